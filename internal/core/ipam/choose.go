@@ -143,7 +143,7 @@ func (p *planner) remembered(w *work, f lb.Family) held {
 func (p *planner) shared(w *work, f lb.Family) held {
 	var first held
 	both := len(w.missing()) == 2
-	for _, s := range p.ledger.mates(w, f) {
+	for _, s := range p.ledger.sharers(w, f) {
 		if lb.FamilyOf(s.addr) != f || p.ledger.holds[s.addr] != nil || !p.mayHave(w, s.addr) ||
 			!w.mayUse(s.home) || s.home.leavesOut(s.addr) {
 			continue
@@ -194,7 +194,7 @@ func (l *ledger) lowest(w *work, x *pool, f lb.Family) (netip.Addr, bool) {
 		return netip.Addr{}, false
 	}
 	s := &x.space[f]
-	if a, ok := s.lowest(&s.fresh, l.spoken); ok {
+	if a, ok := s.lowest(&s.fresh, l.claimed); ok {
 		return a, true
 	}
 	return s.lowest(&s.spare, l.taken)

@@ -128,19 +128,19 @@ func (d *dumb) connected(s *dumbService, a netip.Addr) []*dumbService {
 // join finds an address that others have and s can share: the lowest of those that belong to
 // its other address, else the one that was given first.
 func (d *dumb) join(s *dumbService, f lb.Family) dumbAddress {
-	var mates []netip.Addr
+	var sharers []netip.Addr
 	for _, a := range d.given {
 		p := d.home(a)
 		if s.SharingKey != "" && lb.FamilyOf(a) == f && d.had(a) && p != nil && slices.Contains(d.choice(s), p) &&
 			d.holder(a) == nil && d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, p, a) {
-			mates = append(mates, a)
+			sharers = append(sharers, a)
 		}
 	}
-	if len(mates) == 0 {
+	if len(sharers) == 0 {
 		return dumbAddress{}
 	}
 	if other := cmp.Or(s.expects, s.has[1-f]).addr; other.IsValid() && len(d.connected(s, other)) > 0 {
-		slices.SortFunc(mates, netip.Addr.Compare)
+		slices.SortFunc(sharers, netip.Addr.Compare)
 	}
-	return dumbAddress{mates[0], d.home(mates[0]).Name, false}
+	return dumbAddress{sharers[0], d.home(sharers[0]).Name, false}
 }

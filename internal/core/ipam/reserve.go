@@ -146,7 +146,7 @@ func (p *planner) fill(r *reservation) {
 	for f := range r.pool.space {
 		s := &r.pool.space[f]
 		for {
-			if a, ok := s.lowest(&s.fresh, p.ledger.spoken); !ok || !p.addOfPool(r, a) {
+			if a, ok := s.lowest(&s.fresh, p.ledger.claimed); !ok || !p.addOfPool(r, a) {
 				break
 			}
 		}

@@ -52,8 +52,8 @@ type shared struct {
 // taken reports whether a Service has the address or a reservation keeps it.
 func (l *ledger) taken(a netip.Addr) bool { return l.slots[a] != nil || l.holds[a] != nil }
 
-// spoken is taken, or somebody who is gone may come back for it.
-func (l *ledger) spoken(a netip.Addr) bool { return l.taken(a) || l.had[a] != nil }
+// claimed is taken, or somebody who is gone may come back for it.
+func (l *ledger) claimed(a netip.Addr) bool { return l.taken(a) || l.had[a] != nil }
 
 // users returns the Services that have the address.
 func (l *ledger) users(a netip.Addr) []*work {
@@ -166,9 +166,9 @@ func (l *ledger) share(s *slot) {
 	l.shared[k].slots = append(l.shared[k].slots, s)
 }
 
-// mates returns addresses that others have and w may be able to share. If w has an address
+// sharers returns addresses that others have and w may be able to share. If w has an address
 // of the other family, only those who have that one, too, come into question.
-func (l *ledger) mates(w *work, f lb.Family) []*slot {
+func (l *ledger) sharers(w *work, f lb.Family) []*slot {
 	all := l.shared[sharing{w.svc.SharingKey, f}]
 	switch {
 	case all == nil:

@@ -209,7 +209,7 @@ type Service struct {
 
 	Request Request
 	// Move is whom its addresses should be answered by from now on; zero: no
-	// wish was expressed, or none that can be understood.
+	// request was made, or none that can be understood.
 	Move Move
 
 	// Assigned are the addresses in status.loadBalancer.ingress, in their order.

@@ -13,7 +13,7 @@ import (
 const gossip lb.NodeName = ""
 
 // doubt keeps a node that gossip has declared dead, if it is heard. For a watcher
-// who does not hear it that is a second opinion; the node may object to it as to
+// who does not hear it that is a second opinion; the node may refute it like
 // any other.
 func (m *Machine) doubt(p *peer) {
 	if w := p.watch; w != nil {

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// slowly: at every that-many-th heartbeat what is not urgent is done.
-	slowly = 2
+	// contactEvery: at every that-many-th heartbeat what is not urgent is done.
+	contactEvery = 2
 	// slowAfter is for how long a node must be dead to be talked to at every
 	// rareRounds-th heartbeat only.
 	slowAfter  = time.Minute
-	rareRounds = 5 * slowly
-	// insistence is how often a node that was declared dead tells all that it
+	rareRounds = 5 * contactEvery
+	// aliveRepeats is how often a node that was declared dead tells all that it
 	// is not, in case that packets are lost.
-	insistence = 3
+	aliveRepeats = 3
 	// answering is for how many intervals a watcher is answered.
 	answering = 5
 )
@@ -43,8 +43,8 @@ func (m *Machine) beat() {
 			m.send(p, Packet{Kind: Heartbeat, Routine: !p.heard.IsZero()})
 		}
 	}
-	if m.insist > 0 {
-		m.insist--
+	if m.aliveLeft > 0 {
+		m.aliveLeft--
 		m.sendAll(Packet{Kind: Alive})
 	}
 	for _, name := range m.spread {
@@ -53,15 +53,15 @@ func (m *Machine) beat() {
 		}
 	}
 	m.spread = nil
-	if m.beats%slowly == 0 && len(m.peers) >= len(m.ring) { // somebody is not up
-		m.remindAll()
+	if m.beats%contactEvery == 0 && len(m.peers) >= len(m.ring) { // somebody is not up
+		m.contactDead()
 	}
 }
 
-// remindAll talks to those who are not up. Those who would watch them do most of
+// contactDead talks to those who are not up. Those who would watch them do most of
 // it, so that the cost does not depend on the number of nodes; and all do less
 // when it was for long.
-func (m *Machine) remindAll() {
+func (m *Machine) contactDead() {
 	now := m.beats%rareRounds == 0
 	for _, p := range m.sortedPeers() {
 		if p.up || !now && m.now.Sub(p.gone) > slowAfter {
@@ -71,16 +71,16 @@ func (m *Machine) remindAll() {
 		mine := slices.Contains(watchers, m.cfg.Self)
 		switch {
 		case p.member && p.dead > 0 && (mine || now):
-			m.remind(p, watchers)
+			m.resendVerdict(p, watchers)
 		case !p.member && mine:
 			m.find(p)
 		}
 	}
 }
 
-// remind tells a node that it counts as dead here. One that is not will object.
+// resendVerdict tells a node that it counts as dead here. One that is not will refute that.
 // If it cannot be heard from here, those who hear it will.
-func (m *Machine) remind(p *peer, watchers []lb.NodeName) {
+func (m *Machine) resendVerdict(p *peer, watchers []lb.NodeName) {
 	m.announce(p)
 	for _, name := range watchers {
 		if to := m.peers[name]; to != nil {
@@ -119,7 +119,7 @@ func (m *Machine) judge(p *peer) {
 		w.suspected, w.again = m.now, m.now
 	}
 	if !m.now.Before(w.again) {
-		m.voice(p)
+		m.sendSuspect(p)
 		w.again = m.now.Add(m.cfg.Repeat)
 		if m.now.Sub(w.suspected) > m.cfg.Refute {
 			// Somebody vouches for it, or nobody answers at all. A word that will not
@@ -137,8 +137,8 @@ func (m *Machine) judge(p *peer) {
 	}
 }
 
-// voice tells the suspect and its other watchers.
-func (m *Machine) voice(p *peer) {
+// sendSuspect tells the suspect and its other watchers.
+func (m *Machine) sendSuspect(p *peer) {
 	msg := Packet{Kind: Suspect, Subject: p.name, SubjectIncarnation: p.incarnation, Age: m.now.Sub(p.watch.base)}
 	m.send(p, msg)
 	for _, name := range m.ring.neighbours(p.name) {
@@ -315,7 +315,7 @@ func (m *Machine) handle(from *peer, pk *Packet) {
 func (m *Machine) refute(from *peer, pk *Packet) {
 	if pk.Kind == Verdict && pk.SubjectIncarnation >= m.incarnation {
 		m.incarnation = pk.SubjectIncarnation + 1
-		m.insist = insistence - 1
+		m.aliveLeft = aliveRepeats - 1
 		m.sendAll(Packet{Kind: Alive})
 		if from.up {
 			return

@@ -30,8 +30,8 @@ type Machine struct {
 	news        []byte
 	unable      bool
 	sent        uint64 // packets, to whomever
-	// insist: at how many more heartbeats to tell all that this node is alive.
-	insist int
+	// aliveLeft: at how many more heartbeats to tell all that this node is alive.
+	aliveLeft int
 	// spread: nodes whose verdicts are to be told once more at the next heartbeat.
 	spread []lb.NodeName
 
@@ -188,7 +188,7 @@ func (m *Machine) SetTable(digest uint64, news []byte, able bool) {
 }
 
 // Refused tells that nobody listens at the host of a node that was asked whether it lives (Ask): its speaker has died. Anybody
-// can forge that, so the node may still object.
+// can forge that, so the node may still refute the suspicion.
 func (m *Machine) Refused(node lb.NodeName) {
 	if p, known := m.peers[node]; known && p.watch != nil && p.watch.overdue(m.now, &m.cfg) {
 		p.watch.refused = true

@@ -103,7 +103,7 @@ type Config struct {
 	// late. Default 600 ms. A node that was not running for longer says nothing
 	// of it: no timeout would have covered that.
 	StrainMax time.Duration
-	// Refute is how long a suspect has to object. Default 75 ms.
+	// Refute is how long a suspect has to refute the suspicion. Default 75 ms.
 	Refute time.Duration
 	// Lone is how much longer a suspicion must last that nobody shares or
 	// contradicts, where others could. Default 400 ms.

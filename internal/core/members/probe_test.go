@@ -105,7 +105,7 @@ func (w *watcher) asked(node lb.NodeName) []members.Packet {
 	return out
 }
 
-// TestRefused: when nobody listens at the host of b any more, b is not waited for. It may object, and what a firewall says of a
+// TestRefused: when nobody listens at the host of b any more, b is not waited for. It may refute the suspicion, and what a firewall says of a
 // node that is heard does not count.
 func TestRefused(t *testing.T) {
 	t.Parallel()
@@ -151,7 +151,7 @@ func TestProbesAreFew(t *testing.T) {
 }
 
 // TestGossipIsAnOpinion: gossip declares a node dead that its watcher has not
-// heard for a moment either. The node may object; if it does not, that makes two.
+// heard for a moment either. The node may refute the suspicion; if it does not, that makes two.
 func TestGossipIsAnOpinion(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

@@ -16,7 +16,7 @@ func (m *Machine) Ready() Ready {
 	if m.now.IsZero() {
 		return Ready{} // without a time nothing can be decided
 	}
-	m.unimproved = m.unimproved || m.allChanged
+	m.checkPreference = m.checkPreference || m.allChanged
 	for again := true; again; { // what is written for one group may let another one move
 		again = false
 		for _, g := range m.sorted {
@@ -69,20 +69,20 @@ func (m *Machine) decide(g *group) {
 // not handed it over in time: it may have another plan, or be unable to tell.
 func (m *Machine) overdue(g *group, name lb.NodeName) bool {
 	if _, ok := g.Candidate(name); ok || name == "" || name == m.cfg.Self {
-		g.stranger = time.Time{}
+		g.ineligibleSince = time.Time{}
 		return false
 	}
-	if g.stranger.IsZero() {
-		g.stranger = m.now
+	if g.ineligibleSince.IsZero() {
+		g.ineligibleSince = m.now
 	}
-	if m.now.Sub(g.stranger) < handOverLimit {
-		g.due = g.stranger.Add(handOverLimit)
+	if m.now.Sub(g.ineligibleSince) < handOverLimit {
+		g.due = g.ineligibleSince.Add(handOverLimit)
 		return false
 	}
-	if !g.taken.Equal(g.stranger) && !g.taken.IsZero() && m.now.Sub(g.taken) < strangerRest {
+	if !g.taken.Equal(g.ineligibleSince) && !g.taken.IsZero() && m.now.Sub(g.taken) < retakeInterval {
 		return false
 	}
-	g.taken = g.stranger
+	g.taken = g.ineligibleSince
 	return true
 }
 
@@ -140,7 +140,7 @@ func (m *Machine) answers(g *group) bool {
 // leaveTo lets another node have a group that it holds. If it offers the group to
 // this node, this node starts to answer, and claims the group.
 func (m *Machine) leaveTo(g *group, c claims.Claim) {
-	g.rooted = false
+	g.pinned = false
 	if c.Offered == m.cfg.Self && m.eligible(g, m.cfg.Self) {
 		m.answerFor(g, true, false)
 		m.write(g, m.cfg.Self, "")
@@ -162,7 +162,7 @@ func (m *Machine) takeOver(g *group) {
 	m.answerFor(g, next == m.cfg.Self, false)
 	switch {
 	case next == m.cfg.Self:
-		g.rooted = m.allThere()
+		g.pinned = m.allThere()
 		m.write(g, next, "")
 	case m.table.Claim(g.Key).Node == m.cfg.Self:
 		m.write(g, "", "") // the others must know that this node does not answer

@@ -60,7 +60,7 @@ func (m *Machine) improve() {
 // preferred finds a group that prefers another node. A score below zero says that
 // the endpoints of the node come or go just now; nothing moves because of that.
 func (m *Machine) preferred() (*group, lb.NodeName) {
-	if !m.unimproved {
+	if !m.checkPreference {
 		return nil, ""
 	}
 	for _, g := range m.sorted {
@@ -77,7 +77,7 @@ func (m *Machine) preferred() (*group, lb.NodeName) {
 			return g, best
 		}
 	}
-	m.unimproved = false
+	m.checkPreference = false
 	return nil, ""
 }
 
@@ -105,7 +105,7 @@ func (m *Machine) surplus() (*group, lb.NodeName) {
 	m.spreadAt = m.now.Add(m.cfg.SpreadDelay)
 	if m.allThere() {
 		for _, g := range m.sorted {
-			g.rooted = m.table.Claim(g.Key).Node == m.cfg.Self
+			g.pinned = m.table.Claim(g.Key).Node == m.cfg.Self
 		}
 	}
 	return nil, ""
@@ -133,7 +133,7 @@ func (m *Machine) holdings(all bool) []Holding {
 		if c.Node == "" {
 			continue
 		}
-		h := Holding{Key: g.Key, Owner: c.Node, Fixed: g.Move.To == c.Node || !all && (c.Node != m.cfg.Self || g.rooted)}
+		h := Holding{Key: g.Key, Owner: c.Node, Fixed: g.Move.To == c.Node || !all && (c.Node != m.cfg.Self || g.pinned)}
 		if !h.Fixed {
 			h.Candidates = m.best(g)
 		} else {
@@ -163,7 +163,7 @@ func (m *Machine) best(g *group) []lb.NodeName {
 
 // moved notes that a group has another owner now.
 func (m *Machine) moved(before, after claims.Claim) {
-	m.unimproved = true
+	m.checkPreference = true
 	if before.Node != after.Node {
 		m.balanceAt = m.now.Add(m.cfg.BalanceInterval)
 	}

@@ -124,7 +124,7 @@ func (m *Machine) SetInterfaces(up []string) {
 }
 
 // SetHardware gives the MAC addresses of this node, so that the others can tell
-// it from a stranger. Only the first claims.MaxHardware of them are published.
+// it from a foreign machine. Only the first claims.MaxHardware of them are published.
 func (m *Machine) SetHardware(macs []MAC) {
 	macs = slices.Clone(macs)
 	slices.SortFunc(macs, compareMACs)
@@ -196,7 +196,7 @@ func (m *Machine) setAlive(name lb.NodeName, alive bool) {
 	if name == m.cfg.Self || n.alive == alive {
 		return
 	}
-	n.alive, n.dead, n.rumour = alive, !alive, m.now
+	n.alive, n.dead, n.graceUntil = alive, !alive, m.now
 	if !m.belongs(name) {
 		m.table.ForgetRecord(name)
 	}

@@ -20,13 +20,13 @@ const (
 	// wakeTimeout is how long a node that stood still waits for the table of
 	// another one before it believes that it is cut off from all.
 	wakeTimeout = 500 * time.Millisecond
-	// rumour is how long a new node is believed to live that is heard of, but not
+	// joinGrace is how long a new node is believed to live that is heard of, but not
 	// heard yet: the news that it lives may still be on the way.
-	rumour = 350 * time.Millisecond
-	// strangerRest is how long a node does not take the same group from a living
+	joinGrace = 350 * time.Millisecond
+	// retakeInterval is how long a node does not take the same group from a living
 	// one again. If two nodes have different plans for long, the address must not
 	// fly to and fro.
-	strangerRest = time.Minute
+	retakeInterval = time.Minute
 	// forgetAfter is how long a claim is kept on an address that is in no group.
 	// Other nodes may learn of a Service earlier, and a Service that is created
 	// again should find its owner.
@@ -44,8 +44,8 @@ type Machine struct {
 	self  claims.Record // what this node says of itself
 	nodes map[lb.NodeName]*node
 	peers []lb.NodeName // nodes that should have a speaker, sorted; nil: not told yet
-	// rumours is when the last rumour ends; zero: there is none. See node.
-	rumours time.Time
+	// lastGraceEnd is when the last joinGrace ends; zero: there is none. See node.
+	lastGraceEnd time.Time
 
 	settled  bool      // this node knows the table, so it may claim and answer
 	informed bool      // it has got the whole table of a settled node
@@ -61,11 +61,11 @@ type Machine struct {
 	unused    map[netip.Addr]time.Time
 
 	// See improve.go.
-	unimproved bool      // a group may prefer another node
-	spreading  bool      // nodes have come
-	improveAt  time.Time // when to look for groups to move next
-	spreadAt   time.Time // the same for spread
-	balanceAt  time.Time // and for balance
+	checkPreference bool      // a group may prefer another node
+	spreading       bool      // nodes have come
+	improveAt       time.Time // when to look for groups to move next
+	spreadAt        time.Time // the same for spread
+	balanceAt       time.Time // and for balance
 
 	recent []change // in the table, the newest last; see News
 
@@ -81,8 +81,8 @@ type Machine struct {
 type node struct {
 	alive bool
 	dead  bool // it was alive, and is not any more
-	// rumour: it is believed to live until then, though it is not heard.
-	rumour time.Time
+	// graceUntil: it is believed to live until then, though it is not heard.
+	graceUntil time.Time
 }
 
 // group is what this node knows of the addresses of an announce.Group.
@@ -94,16 +94,16 @@ type group struct {
 	ranked  []lb.NodeName // see ranking
 	free    time.Time     // since when no node holds it; zero: one does
 
-	// stranger is since when a node holds it that is no candidate; zero: none does.
-	// taken is the stranger time at which this node has taken the group from it.
-	stranger, taken time.Time
+	// ineligibleSince is since when a node holds it that is no candidate; zero: none does.
+	// taken is the ineligibleSince time at which this node has taken the group from it.
+	ineligibleSince, taken time.Time
 
 	moveTo  lb.NodeName // where this node should move it to
 	heard   lb.Move     // the last request to move it
 	handing handOver
-	// rooted: this node has taken the group with all nodes there, or held it for long
+	// pinned: this node has taken the group with all nodes there, or held it for long
 	// then, so it does not move because others come.
-	rooted bool
+	pinned bool
 }
 
 // address is what this node does for an address.
@@ -149,8 +149,8 @@ func (m *Machine) Tick(now time.Time) {
 		m.unsettle(wakeTimeout)
 	}
 	m.trySettle()
-	if !m.rumours.IsZero() && !now.Before(m.rumours) {
-		m.rumours, m.allChanged = time.Time{}, true
+	if !m.lastGraceEnd.IsZero() && !now.Before(m.lastGraceEnd) {
+		m.lastGraceEnd, m.allChanged = time.Time{}, true
 	}
 	m.forgetUnused()
 	m.improve()
@@ -205,7 +205,7 @@ func (m *Machine) lives(name lb.NodeName) bool {
 		return true
 	}
 	n := m.nodes[name]
-	return n != nil && (n.alive || m.now.Before(n.rumour))
+	return n != nil && (n.alive || m.now.Before(n.graceUntil))
 }
 
 func (m *Machine) othersAlive() bool {

@@ -143,8 +143,8 @@ func (m *Machine) hearOf(name lb.NodeName) {
 		return
 	}
 	if n := m.node(name); !n.alive && !n.dead {
-		n.rumour = m.now.Add(rumour)
-		m.rumours = n.rumour
+		n.graceUntil = m.now.Add(joinGrace)
+		m.lastGraceEnd = n.graceUntil
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // listened is how long the members machine may take: a node is suspected after
-// 250 to 450 ms and has 75 ms to object; one whose suspicion nobody can share
+// 250 to 450 ms and has 75 ms to refute the suspicion; one whose suspicion nobody can share
 // waits for 400 ms more. One that was late by itself, as after a pause, may be
 // given 600 ms before it is suspected.
 const (

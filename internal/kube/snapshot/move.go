@@ -15,11 +15,11 @@ import (
 // move reads the request to move the addresses to another node. It ignores a request
 // that is wrong: heraldctl writes it, and notices that nothing moves.
 func move(obj *corev1.Service) lb.Move {
-	wish, ok := obj.Annotations[api.AnnotationL2MoveTo]
+	moveRequest, ok := obj.Annotations[api.AnnotationL2MoveTo]
 	if !ok {
 		return lb.Move{} // nearly always
 	}
-	node, when, _ := strings.Cut(strings.TrimSpace(wish), " ")
+	node, when, _ := strings.Cut(strings.TrimSpace(moveRequest), " ")
 	at, err := time.Parse(time.RFC3339, strings.TrimSpace(when))
 	if node == "" || err != nil {
 		return lb.Move{}
