@@ -29,9 +29,8 @@ import (
 const settleTime = 5 * time.Second
 
 const (
-	// announcedInterval is the shortest time between two rounds of announcements: a
-	// burst of Services becomes a few of them, and leaves the API server free for those
-	// who wait for an address.
+	// announcedInterval is the shortest time between two rounds of announcements. A burst of Services takes
+	// only a few rounds, which leaves the API server free for address assignment.
 	announcedInterval = 500 * time.Millisecond
 	// announcedSettle lets what several speakers write at the same time be one round.
 	announcedSettle = 100 * time.Millisecond
@@ -39,9 +38,8 @@ const (
 	announcedRest = 9
 )
 
-// announcements says on each Service who announces it, or why nobody does, and removes
-// what dead nodes have reported. It has a loop of its own, so that nobody waits for it
-// who waits for an address:
+// announcements writes on each Service which nodes announce it, or why none does, and removes the reports
+// of dead nodes. It has its own loop, so it does not delay address assignment:
 //
 //	caches -> snapshot.Build, snapshot.Reports -> announce.Plan, Outcome -> status.Announced -> kube.Writer
 type announcements struct {

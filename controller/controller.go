@@ -170,7 +170,7 @@ func (c *Controller) lead(ctx context.Context, loop func(context.Context) error)
 	c.log.Info("leading")
 	err := loop(ctx)
 	if cause := context.Cause(ctx); errors.Is(cause, journal.ErrLost) {
-		return cause // to be started again, as one who does not lead
+		return cause // the process restarts without the leadership
 	}
 	return err
 }

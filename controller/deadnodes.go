@@ -184,7 +184,8 @@ func wouldBeReady(pod *corev1.Pod) bool {
 	return len(wants) == 0
 }
 
-// tell sends an event about a node, once for each reason. What is not done, only the leader tells.
+// tell sends an event about a node when the reason changes. Any replica sends NodeDead and NodeBack. Only
+// the leader sends the other reasons.
 func (d *deadNodes) tell(node *corev1.Node, why reason.Reason) {
 	name := lb.NodeName(node.Name)
 	done := why.Code == reason.NodeDead || why.Code == reason.NodeBack

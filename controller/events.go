@@ -19,9 +19,9 @@ import (
 // Service has one, and hardly any is ever repeated.
 const eventsKnown = 256
 
-// Of one reason, eventBurst events that all is well are sent at once, then eventRate a second:
-// when a thousand Services come or move together, events would be half of all writes. The
-// conditions of each Service say the same. Warnings are limited for each object only.
+// Normal events are limited for each reason: eventBurst at once, then eventRate a second. Otherwise events
+// would be half of all writes when a thousand Services come or move together. The conditions of each
+// Service say the same. Warnings are limited for each object only.
 const (
 	eventBurst = 100
 	eventRate  = 1

@@ -52,7 +52,7 @@ import (
 
 // reportInterval is the shortest time between two reports. A burst of a
 // thousand Services becomes a few reports, and leaves the API server free for
-// those who wait for an address.
+// address assignment.
 const reportInterval = 500 * time.Millisecond
 
 // reportSettle is how long a report waits after the first change it tells of:
@@ -305,7 +305,7 @@ func (s *speaker) ready() error {
 	return nil
 }
 
-// who is whose reports they are.
+// who returns the identity that this speaker puts on its reports.
 func (s *speaker) who(objs snapshot.Objects) status.Speaker {
 	return status.Speaker{Node: s.self, Namespace: s.opts.Namespace, Owners: ownPod(objs.SpeakerPods, s.opts.PodName)}
 }

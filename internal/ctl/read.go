@@ -153,7 +153,7 @@ func (r *reader) services(also lb.ServiceKey) {
 			err = json.Unmarshal(data, one)
 			objs = append(objs, one)
 		case apierrors.IsNotFound(err):
-			err = nil // whoever asked for it will see
+			err = nil // the caller notices that the Service is missing
 		}
 		r.fail("Service "+also.String(), err)
 	}

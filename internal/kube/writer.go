@@ -218,7 +218,7 @@ func (w *Writer) one(ctx context.Context, write *status.Write) error {
 	return nil
 }
 
-// judge counts the results and remembers who has to wait.
+// judge counts the results and remembers which writes have to wait.
 func (w *Writer) judge(due []status.Write, results []error, again time.Duration) Outcome {
 	now := time.Now()
 	out := Outcome{Again: again}

@@ -88,7 +88,8 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// clientOf is whom a connection counts for. A machine has a whole /64 of IPv6 addresses (RFC 4291 section 2.5.4).
+// clientOf returns the client that a connection counts for. A machine has a whole /64 of IPv6 addresses
+// (RFC 4291 section 2.5.4).
 func clientOf(addr net.Addr) netip.Prefix {
 	from, err := netip.ParseAddrPort(addr.String())
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/heraldlb/herald/internal/listener"
 )
 
-// What a client gets that may be anybody.
+// Limits for clients, which may be untrusted.
 const (
 	maxConnections = 16 // on each port
 	maxHeader      = 16 << 10

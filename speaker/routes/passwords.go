@@ -37,8 +37,8 @@ type passwords struct {
 // secrets are by name.
 type secrets map[string]secret
 
-// secret is a password, or the reason why there is none. With both, the password is the last one that the Secret had: who
-// deletes a Secret, perhaps to create it anew, does not mean to end the session.
+// secret is a password, or the reason why there is none. With both, the password is the last one that the
+// Secret had. Deleting a Secret must not end the session: the user may be about to create it again.
 type secret struct {
 	password bgp.Password
 	problem  string

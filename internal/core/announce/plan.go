@@ -214,9 +214,9 @@ type coverage struct {
 	by  int
 }
 
-// coveredAddresses returns the addresses of a component that an advertisement covers,
-// sorted. The first of the Services that share an address decides for all: core/ipam lets
-// nobody share it who is announced in another way.
+// coveredAddresses returns the addresses of a component that an advertisement covers, sorted. The first of
+// the Services that share an address decides for all: core/ipam lets Services share an address only if they
+// are announced in the same way.
 func (r *Result) coveredAddresses(members []int) []coverage {
 	var out []coverage
 	seen := make(map[netip.Addr]bool, 2)

@@ -84,8 +84,8 @@ func (p *planner) session(peer *lb.Peer) Session {
 	return out
 }
 
-// useBFD gives a session the profile of that name. If there is none, BFD goes on with values that suit most routers: who deletes
-// a profile, perhaps to create it anew, does not mean to end the session.
+// useBFD gives a session the profile of that name. If the profile is missing, BFD uses values that suit
+// most routers. Deleting a profile must not end the session: the user may be about to create it again.
 func (p *planner) useBFD(out *Session, profile string) {
 	i := slices.IndexFunc(p.s.BFDProfiles, func(b lb.BFDProfile) bool { return b.Name == profile })
 	if i >= 0 {

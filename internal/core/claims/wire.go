@@ -18,8 +18,8 @@ type Message struct {
 	Sender lb.NodeName
 	// Whole: these are all entries that the sender has.
 	Whole bool
-	// Answer: the sender waits for a newer claim than one of these. Who has one
-	// sends it back.
+	// Answer: the sender waits for a newer claim than one of these. A receiver that has a newer claim sends it
+	// back.
 	Answer  bool
 	Records []Record
 	Claims  []Claim

@@ -186,9 +186,8 @@ func (p *planner) free(w *work, f lb.Family) held {
 	return first
 }
 
-// lowest returns the lowest address of the family that is free for w in x; if there is none,
-// one that somebody who is gone may come back for. Those that a reservation keeps are offered
-// by it.
+// lowest returns the lowest address of the family that is free for w in x. If there is none, it returns an
+// address that is remembered for a deleted Service. Reservations offer their addresses themselves.
 func (l *ledger) lowest(w *work, x *pool, f lb.Family) (netip.Addr, bool) {
 	if x.spent(w.ns, f) || !w.fits(x, f) {
 		return netip.Addr{}, false
@@ -201,7 +200,7 @@ func (l *ledger) lowest(w *work, x *pool, f lb.Family) (netip.Addr, bool) {
 }
 
 // mayHave reports whether w can have a now, which is in a pool that is for it: it is free, or
-// those who have it share it.
+// the Services that have it can share it with w.
 func (p *planner) mayHave(w *work, a netip.Addr) bool {
 	x := p.pools.poolOf(a)
 	if s := p.ledger.slots[a]; s != nil && s.refuses(w, true).code != "" || s == nil && !w.fits(x, lb.FamilyOf(a)) {

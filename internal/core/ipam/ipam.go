@@ -31,12 +31,11 @@
 // it gives up what it no longer asks for, even if it then has to wait. So two
 // Services can swap their addresses.
 //
-// # Who shares
+// # Sharing
 //
-// Services with the same sharing key share an address if that changes nothing for
-// those who have it: neither their ports, nor which nodes announce them (group.go).
-// So a Service that joins must fit. Of those who have the address already, the one
-// that has changed must fit the others (keep.go), whoever is older.
+// Services with the same sharing key can share an address. A Service that joins must not clash with the
+// ports of the others, or change which nodes announce them (group.go). If a Service changes while it shares
+// an address, it must still fit the others, even if it is the oldest (keep.go).
 //
 // No pool is ever iterated: the cost depends on the addresses in use, and a
 // /64 costs no more than a /28.

@@ -17,7 +17,7 @@ func (p *pool) leaveOut(all []lb.Occupied) {
 			continue
 		}
 		if o.Node && slices.Contains(p.Ranges, o.Range) {
-			p.listed = append(p.listed, o) // whoever lists it means it
+			p.listed = append(p.listed, o) // the pool lists exactly this address, so it is intended
 			continue
 		}
 		p.occupied = append(p.occupied, o)
@@ -45,8 +45,7 @@ func (p *pool) rest(r lb.Range) []lb.Range {
 	return append(out, r)
 }
 
-// occupant returns who uses an address of the pool, unless that is a Service; nil:
-// nobody.
+// occupant returns the user of an address of the pool, other than a Service; nil if there is none.
 func (p *pool) occupant(a netip.Addr) *lb.Occupied {
 	i, found := slices.BinarySearchFunc(p.occupied, a, func(o lb.Occupied, a netip.Addr) int { return o.From.Compare(a) })
 	if !found {
@@ -64,8 +63,8 @@ func (p *pool) leavesOut(a netip.Addr) bool {
 	return p.AvoidBuggyIPs && buggy(a) || p.occupant(a) != nil
 }
 
-// refuses reports whether the pool does not even hand out a to who asks for it. An
-// address of another machine is given: it may be about to move to the cluster.
+// refuses reports whether the pool withholds a even from a Service that requests it. A Service may request
+// the address of another machine: the address may be about to move to the cluster.
 func (p *pool) refuses(a netip.Addr) bool {
 	o := p.occupant(a)
 	return p.AvoidBuggyIPs && buggy(a) || o != nil && o.Kind != lb.ForeignAddress
@@ -75,7 +74,7 @@ func (p *pool) refuses(a netip.Addr) bool {
 // for it; empty: it does not.
 func (p *pool) takesBack(w *work, a netip.Addr) string {
 	switch o := p.occupant(a); {
-	case p.AvoidBuggyIPs && buggy(a): // whoever else uses it
+	case p.AvoidBuggyIPs && buggy(a): // with or without an occupant
 	case o == nil:
 		return p.busy(w, a)
 	case o.Kind == lb.ClusterAddress || o.Kind == lb.ForeignAddress && w.ask.addrs[lb.FamilyOf(a)] == a:

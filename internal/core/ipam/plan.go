@@ -16,7 +16,7 @@ func Plan(s lb.Snapshot) Result {
 	p := newPlanner(s)
 	p.remember(s.Remembered)
 	p.pledge()
-	for _, changed := range []bool{false, true} { // who changes comes last
+	for _, changed := range []bool{false, true} { // changed Services come last
 		for i := range p.work {
 			if w := &p.work[i]; w.changed == changed && !w.left {
 				p.keep(w)

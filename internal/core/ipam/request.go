@@ -14,8 +14,8 @@ import (
 type ask struct {
 	addrs [2]netip.Addr // zero: any
 	pool  *pool         // nil: any that fits
-	// bad says that the configuration cannot meet the request, whoever else
-	// waits. Then nothing new is given, and nothing is taken because of it.
+	// bad says that the configuration cannot meet the request, regardless of other Services. The Service then
+	// gets no new address, and loses none because of the request.
 	bad reason.Reason
 }
 

@@ -40,7 +40,7 @@ func (r *reservation) isFor(w *work) bool {
 }
 
 // reserve gives reservations what they want, before any Service gets something
-// new. Recorded addresses come first, so that who has held one first keeps it;
+// new. Recorded addresses come first, so that a reservation keeps what it holds;
 // then older reservations come before younger ones.
 func (p *planner) reserve(list []lb.Reservation) {
 	for i := range list {

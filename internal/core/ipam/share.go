@@ -18,7 +18,7 @@ type slot struct {
 	key   string            // the sharing key of all Services of the slot
 	users []*work           // in the order in which they kept or got it
 	first *work             // the oldest of them
-	ports map[lb.Port]*work // who uses them; nil if key is empty
+	ports map[lb.Port]*work // the Service that uses each port; nil if key is empty
 	group *group            // nil if key is empty
 }
 
@@ -30,7 +30,7 @@ type ledger struct {
 	shared map[sharing]*shared
 
 	holds map[netip.Addr]*hold           // what reservations keep
-	had   map[netip.Addr][]lb.ServiceKey // who had it, is gone, and may come back
+	had   map[netip.Addr][]lb.ServiceKey // deleted Services that had the address and may come back
 }
 
 // sharing is what leads Services to the same addresses.
@@ -52,7 +52,7 @@ type shared struct {
 // taken reports whether a Service has the address or a reservation keeps it.
 func (l *ledger) taken(a netip.Addr) bool { return l.slots[a] != nil || l.holds[a] != nil }
 
-// claimed is taken, or somebody who is gone may come back for it.
+// claimed reports whether a is taken, or remembered for a deleted Service.
 func (l *ledger) claimed(a netip.Addr) bool { return l.taken(a) || l.had[a] != nil }
 
 // users returns the Services that have the address.
@@ -74,8 +74,8 @@ func refused(by *work, format string, args ...any) refusal {
 	return refusal{reason.SharingRefused, by, fmt.Sprintf(format, args...)}
 }
 
-// clashes says why w and those who have the slot cannot have the same address,
-// whoever had it first.
+// clashes says why w cannot share an address with the users of the slot. It does not matter which Service
+// had the address first.
 func (s *slot) clashes(w *work) refusal {
 	switch {
 	case s.key == "":
@@ -94,7 +94,7 @@ func (s *slot) clashes(w *work) refusal {
 }
 
 // refuses says why w cannot have the slot, which it joins, or has changed since it did:
-// it clashes with those who have the slot, or changes how they are announced.
+// w clashes with the users of the slot, or changes how they are announced.
 func (s *slot) refuses(w *work, joins bool) refusal {
 	if r := s.clashes(w); r.code != "" {
 		return r
@@ -166,8 +166,8 @@ func (l *ledger) share(s *slot) {
 	l.shared[k].slots = append(l.shared[k].slots, s)
 }
 
-// sharers returns addresses that others have and w may be able to share. If w has an address
-// of the other family, only those who have that one, too, come into question.
+// sharers returns the addresses of other Services that w may be able to share. If w has an address of the
+// other family, only Services that share that address count.
 func (l *ledger) sharers(w *work, f lb.Family) []*slot {
 	all := l.shared[sharing{w.svc.SharingKey, f}]
 	switch {

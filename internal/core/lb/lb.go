@@ -208,8 +208,7 @@ type Service struct {
 	SharingTerms string
 
 	Request Request
-	// Move is whom its addresses should be answered by from now on; zero: no
-	// request was made, or none that can be understood.
+	// Move requests that another node answers for the addresses; zero: there is no valid request.
 	Move Move
 
 	// Assigned are the addresses in status.loadBalancer.ingress, in their order.

@@ -56,7 +56,7 @@ func (r Requirement) matches(labels map[string]string) bool {
 }
 
 // MatchesAny reports whether one of the selectors matches. No selectors at all
-// match nothing; a caller for whom "none" means "everything" says so itself.
+// match nothing; a caller that treats "none" as "everything" must check that itself.
 func MatchesAny(selectors []Selector, labels map[string]string) bool {
 	return slices.ContainsFunc(selectors, func(s Selector) bool { return s.Matches(labels) })
 }

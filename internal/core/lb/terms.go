@@ -14,11 +14,10 @@ import (
 // them is a checksum.
 const longestTerms = 1000
 
-// SharingTerms returns what others that share an address with svc rely on; empty: it
-// shares none. The controller writes it on the Service, where its user can read and not
-// change it: so whoever changes something is known, and is the one who loses the address
-// if it does not fit any more. Advertisements for all Services are left out: no Service
-// can leave these.
+// SharingTerms returns what other Services that share an address with svc rely on; empty: svc shares none.
+// The controller writes the terms on the Service, where users cannot change them. So the controller knows
+// which Service has changed. That Service loses the address if it no longer fits. Advertisements for all
+// Services are left out: no Service can leave these.
 func (s *Snapshot) SharingTerms(svc *Service) string {
 	if svc.SharingKey == "" {
 		return ""

@@ -12,9 +12,8 @@ import (
 // gossip has an opinion like a watcher; no node has this name.
 const gossip lb.NodeName = ""
 
-// doubt keeps a node that gossip has declared dead, if it is heard. For a watcher
-// who does not hear it that is a second opinion; the node may refute it like
-// any other.
+// doubt handles a node that gossip has declared dead. The node stays up while it is heard. A watcher that
+// does not hear the node counts gossip as a second vote. The node can still refute the suspicion.
 func (m *Machine) doubt(p *peer) {
 	if w := p.watch; w != nil {
 		unheard := w.silent(m.now, &m.cfg) && m.now.Sub(w.vouched) >= w.timeout(&m.cfg)
@@ -44,8 +43,8 @@ func (m *Machine) ask(p *peer) {
 	}
 }
 
-// judgeDoubted looks at nodes that live by the word of others. They are asked
-// about for a while, until somebody vouches; and again later.
+// judgeDoubted asks the watchers of each doubted node whether they hear it. The node goes down if no
+// watcher vouches in time. While gossip does not list the node, the check is repeated.
 func (m *Machine) judgeDoubted() {
 	m.doubted = slices.DeleteFunc(m.doubted, func(p *peer) bool { return !p.doubted })
 	for _, p := range m.doubted {

@@ -11,14 +11,13 @@ import (
 )
 
 const (
-	// contactEvery: at every that-many-th heartbeat what is not urgent is done.
+	// contactEvery is the number of heartbeats between two calls of contactDead.
 	contactEvery = 2
-	// slowAfter is for how long a node must be dead to be talked to at every
-	// rareRounds-th heartbeat only.
+	// A node that has been down for slowAfter is contacted only once in rareRounds heartbeats.
 	slowAfter  = time.Minute
 	rareRounds = 5 * contactEvery
-	// aliveRepeats is how often a node that was declared dead tells all that it
-	// is not, in case that packets are lost.
+	// aliveRepeats is how many times a node sends Alive to all nodes after it was declared dead. Packets may be
+	// lost.
 	aliveRepeats = 3
 	// answering is for how many intervals a watcher is answered.
 	answering = 5
@@ -58,9 +57,8 @@ func (m *Machine) beat() {
 	}
 }
 
-// contactDead talks to those who are not up. Those who would watch them do most of
-// it, so that the cost does not depend on the number of nodes; and all do less
-// when it was for long.
+// contactDead contacts the nodes that are down. Their neighbours in the ring send most of the packets, so
+// the cost does not depend on the number of nodes. After slowAfter, a node is contacted less often.
 func (m *Machine) contactDead() {
 	now := m.beats%rareRounds == 0
 	for _, p := range m.sortedPeers() {
@@ -78,8 +76,8 @@ func (m *Machine) contactDead() {
 	}
 }
 
-// resendVerdict tells a node that it counts as dead here. One that is not will refute that.
-// If it cannot be heard from here, those who hear it will.
+// resendVerdict tells a node that it counts as dead here. A living node refutes the verdict. Its watchers
+// are asked too, because they may hear the node when this node cannot.
 func (m *Machine) resendVerdict(p *peer, watchers []lb.NodeName) {
 	m.announce(p)
 	for _, name := range watchers {
@@ -122,8 +120,8 @@ func (m *Machine) judge(p *peer) {
 		m.sendSuspect(p)
 		w.again = m.now.Add(m.cfg.Repeat)
 		if m.now.Sub(w.suspected) > m.cfg.Refute {
-			// Somebody vouches for it, or nobody answers at all. A word that will not
-			// count for that long is renewed in time.
+			// Another node vouches for the suspect, or no node answers. Ask less often, but ask again before the last
+			// Vouch expires.
 			w.again = m.now.Add(m.cfg.Interval)
 			if ends := w.vouched.Add(w.timeout(&m.cfg) - m.cfg.Refute); ends.Before(w.again) && m.now.Before(ends.Add(m.cfg.Refute)) {
 				w.again = latest(ends, m.now.Add(m.cfg.Repeat))
@@ -137,7 +135,7 @@ func (m *Machine) judge(p *peer) {
 	}
 }
 
-// sendSuspect tells the suspect and its other watchers.
+// sendSuspect sends Suspect to the suspected node and to its other watchers.
 func (m *Machine) sendSuspect(p *peer) {
 	msg := Packet{Kind: Suspect, Subject: p.name, SubjectIncarnation: p.incarnation, Age: m.now.Sub(p.watch.base)}
 	m.send(p, msg)
@@ -240,7 +238,7 @@ func (m *Machine) meet(p *peer, life uint64) {
 	}
 }
 
-// hear takes what every packet shows.
+// hear processes the fields that all kinds of packets have.
 func (m *Machine) hear(p *peer, pk *Packet, at time.Time) {
 	first := p.heard.IsZero()
 	p.heard, m.heard, m.listened = latest(p.heard, at), latest(m.heard, at), latest(m.listened, at)
@@ -267,7 +265,7 @@ func (m *Machine) hear(p *peer, pk *Packet, at time.Time) {
 		m.announce(p)
 	}
 	if first {
-		m.send(p, Packet{Kind: Alive}) // only now does it know that this is no recording
+		m.send(p, Packet{Kind: Alive}) // this echo proves to the peer that the packet is no recording
 		m.sendVerdicts(p)
 	}
 }
@@ -340,7 +338,7 @@ func (m *Machine) vouch(to, p *peer) {
 	m.send(to, Packet{Kind: Vouch, Subject: p.name, SubjectIncarnation: p.incarnation, Age: age})
 }
 
-// believe takes it that somebody heard a node.
+// believe records that another node has heard p.
 func (m *Machine) believe(p *peer, age time.Duration) {
 	if p.watch != nil {
 		p.watch.vouched = latest(p.watch.vouched, m.now.Add(-age))
@@ -354,15 +352,15 @@ func (m *Machine) believe(p *peer, age time.Duration) {
 	if p.dead > 0 && m.now.Sub(p.declaredDead) >= 2*m.cfg.Silence {
 		m.revive(p) // somebody hears it long after the verdict, though this node does not
 		if p.watch != nil {
-			// It lives by that word, which may be the last one, and only for as long as that counts.
+			// This Vouch may be the last one. It keeps the node up for one timeout only.
 			p.watch.base, p.watch.vouched = m.now.Add(-age), m.now.Add(-age)
 		}
 	}
 }
 
-// accept takes a verdict, unless this node knows better. Who watches the node
-// judges for himself. Others ask its watchers, or wait for a second verdict: one
-// may come from a node that was cut off, and that hears all others again.
+// accept processes a verdict, unless this node knows better. A watcher of p relies on its own observation.
+// Other nodes ask the watchers or wait for a second verdict, because a single verdict may come from a node
+// that was cut off until now.
 func (m *Machine) accept(from, p *peer, incarnation uint64) {
 	switch {
 	case !p.up:

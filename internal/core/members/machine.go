@@ -21,7 +21,7 @@ type Machine struct {
 	ring  ring // of the living, this node included
 	// watched by this node, in order of the ring's distance.
 	watched []*peer
-	// watchers are those who want to be answered, and are not watched.
+	// watchers are the nodes that watch this node and expect its heartbeats.
 	watchers []*peer
 	doubted  []*peer // see peer.doubted; may hold some that are not any more
 
@@ -29,8 +29,8 @@ type Machine struct {
 	digest      uint64 // see SetTable
 	news        []byte
 	unable      bool
-	sent        uint64 // packets, to whomever
-	// aliveLeft: at how many more heartbeats to tell all that this node is alive.
+	sent        uint64 // number of packets sent to all peers
+	// aliveLeft is the number of heartbeats at which this node still sends Alive to all nodes.
 	aliveLeft int
 	// spread: nodes whose verdicts are to be told once more at the next heartbeat.
 	spread []lb.NodeName
@@ -43,8 +43,8 @@ type Machine struct {
 	strain   time.Duration // the same, but for what no timeout covers; decays more slowly
 
 	ready   Ready
-	before  map[lb.NodeName]bool // who was up when Ready was last called
-	changed []lb.NodeName        // who came or went since
+	before  map[lb.NodeName]bool // nodes that were up when Ready was last called
+	changed []lb.NodeName        // nodes that went up or down since then
 }
 
 // New makes a machine that knows of nobody.

@@ -132,18 +132,17 @@ type Kind uint8
 const (
 	// Heartbeat says nothing else.
 	Heartbeat Kind = iota + 1
-	// Suspect: the sender watches Subject and has not heard it for Age. Who
-	// hears it answers with Vouch; the subject itself with anything.
+	// Suspect: the sender watches Subject and has not heard it for Age. A node that hears Subject answers with
+	// Vouch. Subject itself may answer with any packet.
 	Suspect
-	// Ask: does somebody hear Subject? The answer is Vouch or nothing; that of
-	// the subject itself Alive.
+	// Ask: does the receiver hear Subject? If so, it answers with Vouch. Subject itself answers with Alive.
 	Ask
 	// Vouch: the sender heard Subject Age ago.
 	Vouch
 	// Verdict: Subject is dead, in the incarnation SubjectIncarnation.
 	Verdict
-	// Alive: the sender is alive, whatever was said of it. Subject, if there is
-	// one, suspects it: who hears the sender vouches for it there.
+	// Alive: the sender is alive. Subject, if set, is a node that suspects the sender. A receiver that hears
+	// the sender sends Vouch to Subject.
 	Alive
 )
 
@@ -155,7 +154,7 @@ type Packet struct {
 	// packet that does not know the receiver's present life proves nothing: it
 	// may be a recorded one.
 	Life, Echo uint64
-	// Count numbers the packets of the sender's life, to whomever, from 1.
+	// Count numbers the packets of the sender's life from 1, across all receivers.
 	Count uint64
 	// Incarnation of the sender; see Verdict.
 	Incarnation uint64

@@ -74,7 +74,7 @@ func (c *conversation) fresh(count uint64) bool {
 
 // watch is the observation of a neighbour.
 type watch struct {
-	// base is from when on silence counts: the last packet, or later.
+	// base is the start of the silence: the time of the last packet, or later.
 	base time.Time
 	// gap is the longest that heartbeats took lately; it decays.
 	gap time.Duration

@@ -26,10 +26,9 @@ import (
 //	    end before it
 //	    what has changed in the sender's table (the rest)
 //
-// Speakers of two versions run side by side while a cluster is upgraded. Whoever
-// knows more kinds or fields sends them at the end, where others do not look, or
-// to those who said that they know them; an unknown kind is a sign of life like
-// any other.
+// Speakers of two versions run side by side while a cluster is upgraded. A newer speaker adds fields at the
+// end, where older speakers do not look, or sends them only to speakers that support them. A packet of an
+// unknown kind still shows that its sender is alive.
 const (
 	// Magic is the first byte of a datagram with a packet in it, MagicQuiet if the
 	// packet is Routine; no message of gossip, with which heartbeats share a

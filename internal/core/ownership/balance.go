@@ -10,7 +10,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/lb"
 )
 
-// Holding is a group, who owns it, and who might.
+// Holding is a group with its owner and its possible owners.
 type Holding struct {
 	Key   netip.Addr
 	Owner lb.NodeName

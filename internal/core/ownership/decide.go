@@ -168,7 +168,7 @@ func (m *Machine) takeOver(g *group) {
 		m.write(g, "", "") // the others must know that this node does not answer
 	}
 	if next == "" {
-		g.free = time.Time{} // nobody lets time pass
+		g.free = time.Time{} // turns start only when a node is eligible
 	} else {
 		g.due = g.free.Add(time.Duration(turn+1) * m.cfg.ClaimTimeout)
 	}
@@ -211,8 +211,8 @@ func (m *Machine) answer(ip netip.Addr, interfaces []string, silent bool) {
 	}
 }
 
-// starts leaves out of Start what was stopped after all, or has changed again: that is done in the order of Ready, not
-// in the order in which it was decided.
+// starts returns Ready.Start without the entries that were stopped or replaced later. The caller does all
+// stops before all starts, so an outdated entry would undo a stop.
 func (m *Machine) starts() []Answer {
 	if len(m.ready.Start) < 2 && len(m.ready.Stop) == 0 {
 		return m.ready.Start

@@ -91,7 +91,7 @@ func (m *Machine) offer(g *group, must bool) bool {
 	return true
 }
 
-// successor is whom to offer a group when so many were asked already.
+// successor returns the node to offer a group to. turn is the number of earlier offers.
 func (m *Machine) successor(g *group, turn int) lb.NodeName {
 	if turn == 0 && g.moveTo != "" && m.eligible(g, g.moveTo) {
 		return g.moveTo

@@ -124,8 +124,8 @@ func (m *Machine) allThere() bool {
 // Holdings lists the groups that have an owner, by key, as Balance wants them.
 func (m *Machine) Holdings() []Holding { return m.holdings(true) }
 
-// holdings does so; unless all may move, only those that this node has not held
-// for long enough.
+// holdings lists the groups that have an owner. If all is false, a group may move only if this node owns it
+// and it is not pinned.
 func (m *Machine) holdings(all bool) []Holding {
 	out := make([]Holding, 0, len(m.sorted))
 	for _, g := range m.sorted {

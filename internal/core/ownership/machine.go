@@ -20,12 +20,11 @@ const (
 	// wakeTimeout is how long a node that stood still waits for the table of
 	// another one before it believes that it is cut off from all.
 	wakeTimeout = 500 * time.Millisecond
-	// joinGrace is how long a new node is believed to live that is heard of, but not
-	// heard yet: the news that it lives may still be on the way.
+	// joinGrace is how long a new node counts as alive after a message mentions it. The news that the node is
+	// up may still be on the way.
 	joinGrace = 350 * time.Millisecond
-	// retakeInterval is how long a node does not take the same group from a living
-	// one again. If two nodes have different plans for long, the address must not
-	// fly to and fro.
+	// retakeInterval is how long a node waits before it takes the same group from a living node again. The
+	// address must not flap while two nodes have different plans.
 	retakeInterval = time.Minute
 	// forgetAfter is how long a claim is kept on an address that is in no group.
 	// Other nodes may learn of a Service earlier, and a Service that is created
@@ -44,7 +43,7 @@ type Machine struct {
 	self  claims.Record // what this node says of itself
 	nodes map[lb.NodeName]*node
 	peers []lb.NodeName // nodes that should have a speaker, sorted; nil: not told yet
-	// lastGraceEnd is when the last joinGrace ends; zero: there is none. See node.
+	// lastGraceEnd is when the last joinGrace ends; zero: none is running.
 	lastGraceEnd time.Time
 
 	settled  bool      // this node knows the table, so it may claim and answer
@@ -81,7 +80,7 @@ type Machine struct {
 type node struct {
 	alive bool
 	dead  bool // it was alive, and is not any more
-	// graceUntil: it is believed to live until then, though it is not heard.
+	// graceUntil: the node counts as alive until then, although it is not heard.
 	graceUntil time.Time
 }
 
@@ -94,15 +93,15 @@ type group struct {
 	ranked  []lb.NodeName // see ranking
 	free    time.Time     // since when no node holds it; zero: one does
 
-	// ineligibleSince is since when a node holds it that is no candidate; zero: none does.
-	// taken is the ineligibleSince time at which this node has taken the group from it.
+	// ineligibleSince is when this node saw that the holder is no candidate; zero: there is no such holder.
+	// taken is the value of ineligibleSince when this node last took the group from such a holder.
 	ineligibleSince, taken time.Time
 
 	moveTo  lb.NodeName // where this node should move it to
 	heard   lb.Move     // the last request to move it
 	handing handOver
-	// pinned: this node has taken the group with all nodes there, or held it for long
-	// then, so it does not move because others come.
+	// pinned: the group does not move when nodes join. This node took the group, or held it for long, while all
+	// nodes were up.
 	pinned bool
 }
 

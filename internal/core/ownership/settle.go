@@ -35,7 +35,7 @@ func (m *Machine) trySettle() {
 		return
 	}
 	m.settled, m.informed = true, false
-	m.publish() // tells those who wait for a settled node
+	m.publish() // other nodes may be waiting for a settled node
 }
 
 // allStart reports whether every node that should be there, or is, is ready and

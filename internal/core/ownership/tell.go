@@ -86,8 +86,8 @@ func (m *Machine) note(c change) {
 	m.recent = append(m.recent[max(0, len(m.recent)+1-maxNews):], c)
 }
 
-// News is what has changed in the table just now, for the heartbeats. So a node learns
-// of it that has missed it, even if it cannot ask: links may work in one direction only.
+// News returns the latest changes of the table, for the heartbeats. A node that missed a change gets it
+// without asking: links may work in one direction only.
 func (m *Machine) News() []byte {
 	m.recent = slices.DeleteFunc(m.recent, func(c change) bool { return m.now.Sub(c.at) > newsTime })
 	msg := claims.Message{Sender: m.cfg.Self}
@@ -136,8 +136,8 @@ func (m *Machine) mergeRecord(r claims.Record) {
 	m.allChanged = true
 }
 
-// hearOf notes that there was news of a node. If it is not heard itself, it may be
-// about to be; but what others tell of a dead node may be older than its death.
+// hearOf starts the joinGrace of a node that a message mentions and that is not up yet. A dead node gets no
+// grace, because the message may be older than its death.
 func (m *Machine) hearOf(name lb.NodeName) {
 	if name == "" || name == m.cfg.Self {
 		return

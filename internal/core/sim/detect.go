@@ -46,7 +46,7 @@ func (c *Cluster) realize(a, b *node, goodbye bool) {
 		c.meet(b, a)
 		c.introduce(a, b)
 		c.introduce(b, a)
-	default: // by way of a third one, who knows b already
+	default: // through a third node that already knows b
 		for _, p := range c.reachable(a) {
 			if p.sees[b] {
 				c.meet(a, b)
@@ -59,8 +59,8 @@ func (c *Cluster) realize(a, b *node, goodbye bool) {
 	}
 }
 
-// introduce makes a known to all whom b sees: members of gossip tell each other
-// whom they know when they meet, and then all.
+// introduce makes a known to all nodes that b sees. Members of gossip exchange their member lists when they
+// meet, and then tell all nodes.
 func (c *Cluster) introduce(a, b *node) {
 	for _, p := range c.nodes {
 		if p == a || p == b || !b.sees[p] || !c.connected(a, p) {

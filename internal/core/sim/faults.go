@@ -60,7 +60,7 @@ func (c *Cluster) Leave(name lb.NodeName) {
 }
 
 // leave ends a speaker that has given everything away. Its goodbye is a message
-// like others: who misses it has to find out.
+// that can be lost. A node that misses it must detect the death itself.
 func (c *Cluster) leave(n *node) {
 	for _, p := range c.nodes {
 		if p != n && c.reaches(n, p) && c.rng.below(100) >= c.cfg.Loss {

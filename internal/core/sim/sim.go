@@ -9,7 +9,7 @@
 // sender sees, and may be lost; tables are exchanged when two nodes meet and now and
 // then.
 //
-// Who finds out that a node is dead is either modelled too (each of the others
+// The detection of a dead node is either modelled too (each of the others
 // on its own, after a time that is drawn from Config.Detect), or it is the
 // members machine, whose packets go over the same links (Config.Members).
 package sim
@@ -114,8 +114,8 @@ type node struct {
 	ticked     time.Time // when its process last worked
 	inbox      []func()  // what arrived while frozen
 	interfaces []string
-	sees       map[*node]bool // whom gossip on this node believes alive
-	pending    map[*node]bool // of whom it is about to change its mind
+	sees       map[*node]bool // nodes that gossip on this node believes alive
+	pending    map[*node]bool // nodes whose entry in sees is about to change
 	met        map[*node]bool // full states were exchanged with these
 	answers    map[netip.Addr]bool
 	silent     map[netip.Addr]bool

@@ -86,8 +86,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	return nil
 }
 
-// ServeHTTP implements http.Handler. It lets in who has the token. A page of somebody else cannot reach it through a name
-// of its own that leads to this machine (DNS rebinding), because the name has to be this machine's.
+// ServeHTTP implements http.Handler. It accepts only clients that have the token. The host name must be
+// this machine's, which prevents DNS rebinding.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "+

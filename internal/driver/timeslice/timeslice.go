@@ -53,7 +53,7 @@ func Restart() error {
 	return os.NewSyscallError("execve", syscall.Exec(program, os.Args, os.Environ()))
 }
 
-// shorten asks for short slices. Who runs this program with another policy, such as SCHED_FIFO, had a reason.
+// shorten asks for short slices. It changes nothing if the user chose another policy, such as SCHED_FIFO.
 func shorten() error {
 	attr, err := unix.SchedGetAttr(0, 0)
 	if err != nil {

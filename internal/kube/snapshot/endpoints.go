@@ -24,7 +24,7 @@ func groupSlices(objs []*discoveryv1.EndpointSlice) slicesByService {
 	return m
 }
 
-// serviceOf is whose endpoints they are; nobody's if it has no name.
+// serviceOf returns the Service of an EndpointSlice. The name is empty if the slice has no Service.
 func serviceOf(s *discoveryv1.EndpointSlice) lb.ServiceKey {
 	return lb.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
 }

@@ -41,7 +41,7 @@ func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []lb.Peer {
 		sub := b.subject(KindPeer, obj)
 		p := sub.peer(obj)
 		if p.BFDProfile != "" && !slices.Contains(profiles, p.BFDProfile) {
-			// The peer stays in use: who deletes a profile does not mean to end sessions. See bgp.Plan.
+			// The peer stays in use: deleting a profile must not end sessions. See bgp.Plan.
 			sub.note(reason.UnknownReference, "spec.bfdProfile", p.BFDProfile,
 				"%s. Until then, BFD uses 10 x 300 ms", among(KindBFDProfile, profiles))
 		}

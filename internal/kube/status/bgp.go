@@ -105,8 +105,7 @@ func (who Speaker) bgpSession(s *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession
 			LastError: bounded(s.LastError), PrefixesSent: int32(s.Prefixes), BFDState: bfd.State,
 		},
 	}
-	// Of a session that is up, what does not work on it now says more than why
-	// it was down before.
+	// A current problem of the session is more useful than the reason why it was last down.
 	switch {
 	case s.Notice != "":
 		out.Status.LastError = bounded(s.Notice)

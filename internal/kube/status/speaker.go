@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Speaker is who reports.
+// Speaker identifies the speaker that writes a report.
 type Speaker struct {
 	Node      lb.NodeName
 	Namespace string

@@ -23,7 +23,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/lb"
 )
 
-// Key says between whom a session is. It is comparable. Another key is another session.
+// Key identifies a session by its two ends. It is comparable.
 type Key struct {
 	// Peer is the router. It has a zone if it is link-local.
 	Peer netip.Addr
