@@ -3,6 +3,7 @@
 package bgp
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -21,11 +22,14 @@ const (
 	HealthServing
 )
 
+// proxyLag is how far the rules of kube-proxy may be behind the API server. It changes
+// them once a second (minSyncPeriod), and needs time to do so.
+const proxyLag = 2 * time.Second
+
 // How long a route waits for kube-proxy at most.
 const (
 	// SilenceLimit is for replacements of kube-proxy that have no such ports.
-	// They usually change their rules once a second, and need time to do so.
-	SilenceLimit = 2 * time.Second
+	SilenceLimit = proxyLag
 	// NotServingLimit is for a kube-proxy that says that it does not serve. It may
 	// be wrong, so the route does not wait for ever.
 	NotServingLimit = 10 * time.Second
@@ -40,6 +44,10 @@ const (
 // whether it has made the rules. Other Services wait for Delay only, because nodes
 // without endpoints serve them, too.
 //
+// That answer does not say which endpoints the rules are for. If the last Pod of a node
+// is replaced quickly, kube-proxy may still mean the old one. So the gate does not ask
+// until proxyLag after it has withdrawn the announcement.
+//
 // Announcements of the first plan do not wait: the speaker has restarted, and
 // kube-proxy made the rules long ago.
 type ProxyGate struct {
@@ -48,9 +56,11 @@ type ProxyGate struct {
 	// Health returns kube-proxy's last answer at a port.
 	Health func(port uint16) Health
 
-	// since is when the announcements of the last plan were first wanted, or the zero time if they are due. It is nil before the
+	// since is when the announcements of the last plan begin to wait, or the zero time if they are due. It is nil before the
 	// first plan.
 	since map[entryKey]time.Time
+	// stale is until when kube-proxy may answer for the endpoints of an announcement that is gone.
+	stale map[entryKey]time.Time
 	ports []uint16
 }
 
@@ -71,9 +81,15 @@ func (g *ProxyGate) Step(wanted []announce.Announcement, now time.Time) ([]annou
 		begun, known := g.since[key]
 		if !known && g.since != nil {
 			begun = now
+			if until := g.stale[key]; a.HealthPort != 0 && until.After(now) {
+				begun = until
+			}
 		}
 		var left time.Duration
-		if !begun.IsZero() {
+		stale := begun.After(now)
+		if stale {
+			left = begun.Sub(now)
+		} else if !begun.IsZero() {
 			left = begun.Add(g.wait(a.HealthPort)).Sub(now)
 		}
 		if left <= 0 {
@@ -85,12 +101,26 @@ func (g *ProxyGate) Step(wanted []announce.Announcement, now time.Time) ([]annou
 		if again == 0 || left < again {
 			again = left
 		}
-		if a.HealthPort != 0 && !slices.Contains(g.ports, a.HealthPort) {
+		if a.HealthPort != 0 && !stale && !slices.Contains(g.ports, a.HealthPort) {
 			g.ports = append(g.ports, a.HealthPort)
 		}
 	}
+	g.noteWithdrawn(since, now)
 	g.since = since
 	return due, again
+}
+
+// noteWithdrawn updates stale with the announcements that were due, and are not wanted any more.
+func (g *ProxyGate) noteWithdrawn(wanted map[entryKey]time.Time, now time.Time) {
+	if g.stale == nil {
+		g.stale = map[entryKey]time.Time{}
+	}
+	maps.DeleteFunc(g.stale, func(_ entryKey, until time.Time) bool { return !now.Before(until) })
+	for key, begun := range g.since { // in any order
+		if _, ok := wanted[key]; !ok && begun.IsZero() {
+			g.stale[key] = now.Add(proxyLag)
+		}
+	}
 }
 
 // wait returns how long an announcement waits in total.

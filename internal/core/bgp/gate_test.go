@@ -89,6 +89,34 @@ func TestProxyGateHealth(t *testing.T) {
 	}
 }
 
+// TestProxyGateReplaced: just after a withdrawal, kube-proxy still says that it serves the old endpoints.
+func TestProxyGateReplaced(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	start := time.Unix(1_000_000, 0)
+	health := bgp.HealthServing
+	g := bgp.ProxyGate{Health: func(uint16) bgp.Health { return health }}
+	g.Step(announcements("local web"), start)
+	g.Step(nil, start)
+	for _, st := range []struct {
+		at     time.Duration
+		health bgp.Health
+		due    string
+		again  time.Duration
+		ports  int
+	}{
+		{300 * ms, bgp.HealthServing, "web", 1700 * ms, 0},
+		{2000 * ms, bgp.HealthUnknown, "web", bgp.SilenceLimit, 1},
+		{2010 * ms, bgp.HealthServing, "local web", 0, 0},
+	} {
+		health = st.health
+		due, again := g.Step(announcements("local web"), start.Add(st.at))
+		if got := say(due); got != st.due || again != st.again || len(g.Ports()) != st.ports {
+			t.Errorf("due %q, again in %v, ports %v; want %+v", got, again, g.Ports(), st)
+		}
+	}
+}
+
 func announcements(names string) (out []announce.Announcement) {
 	for _, name := range strings.Fields(names) {
 		a := announce.Announcement{Service: lb.ServiceKey{Namespace: "ns", Name: name}, Address: netip.MustParseAddr("192.0.2.1")}
