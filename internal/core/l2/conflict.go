@@ -117,7 +117,7 @@ func (m *Machine) defend(now time.Time, t *target) {
 		return
 	}
 	t.defended = now
-	t.extra = true
+	t.extra, t.reply = true, false
 	t.due = now
 	m.wakeBy(t.due)
 }

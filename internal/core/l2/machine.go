@@ -15,6 +15,7 @@ type Machine struct {
 
 	targets map[targetKey]*target
 	order   []*target // targets in the order of Wanted
+	turn    int       // index in order at which Tick continues
 	pass    uint64    // number of the last Set; targets with an older one are gone
 
 	probesAt time.Time // when the last group of probes begins

@@ -14,6 +14,7 @@ type plan struct {
 	started time.Time // of the burst
 	step    int       // next entry of Config.Repeats; beyond them: refresh
 	extra   bool      // an additional announcement is due, which does not count as a step
+	reply   bool      // the ARP request of this announcement is sent, and the reply is due
 	due     time.Time // zero: nothing is due
 }
 
@@ -29,6 +30,7 @@ func (m *Machine) start(now time.Time, t *target) {
 // advance schedules the next announcement of a target. It skips overdue repeats: after a pause of the process, they would
 // all be sent at once.
 func (m *Machine) advance(now time.Time, t *target) {
+	t.reply = false
 	if t.extra {
 		t.extra = false
 	} else {
@@ -82,31 +84,41 @@ func (m *Machine) Next() time.Time { return m.next }
 
 // Tick appends the packets that are due now to out. It serves a limited number of addresses: call it again while Next is
 // not after now.
+//
+// The addresses take turns, with one announcement each. It takes long to announce thousands of addresses, and clients
+// wait for the first packet of each: no address sends its second packet before that.
 func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 	if m.next.IsZero() || m.next.After(now) {
 		return out
 	}
 	m.next = time.Time{}
-	served := 0
-	for _, t := range m.order {
-		out = m.recheck(now, t, out)
-		if served < batch && !t.due.IsZero() && !t.due.After(now) {
-			served++
-			if t.stage == announcing {
-				out = m.announce(now, t, out)
-				m.advance(now, t)
-			} else {
-				out = m.serveProbe(now, t, out)
-			}
+	for served, idle := 0, 0; idle < len(m.order); m.turn++ {
+		if served == batch {
+			m.next = now
+			break
 		}
-		m.wakeBy(t.due)
+		m.turn %= len(m.order)
+		t := m.order[m.turn]
+		out = m.recheck(now, t, out)
+		switch {
+		case t.due.IsZero() || t.due.After(now):
+			m.wakeBy(t.due)
+			idle++
+			continue
+		case t.stage == announcing:
+			out = m.announce(now, t, out)
+		default:
+			out = m.serveProbe(now, t, out)
+		}
+		served, idle = served+1, 0
 	}
 	return out
 }
 
-// announce appends the packets of the current step of a target.
+// announce appends the next announcement of a target, and schedules the one after it.
 func (m *Machine) announce(now time.Time, t *target, out []Packet) []Packet {
 	if t.Silent {
+		m.advance(now, t)
 		return out
 	}
 	refresh := t.step >= len(m.cfg.Repeats) && !t.extra
@@ -116,13 +128,16 @@ func (m *Machine) announce(now time.Time, t *target, out []Packet) []Packet {
 		out = append(out, t.advertisement())
 	case refresh:
 		out = append(out, t.announcement(ARPRequest))
+	case t.reply:
+		out = append(out, t.announcement(ARPReply))
 	default:
-		t.gratuitous++
-		out = append(out, t.announcement(ARPRequest), t.announcement(ARPReply))
+		t.reply = true
+		return append(out, t.announcement(ARPRequest))
 	}
 	if refresh || !t.extra && !now.Before(t.started.Add(m.cfg.Check)) {
 		out = append(out, t.question())
 	}
+	m.advance(now, t)
 	return out
 }
 

@@ -183,16 +183,17 @@ func TestOverdue(t *testing.T) {
 	}
 }
 
-// TestTickInParts: a take-over of many addresses is served in parts.
+// TestTickInParts: a take-over of many addresses is served in parts. Each address gets its first packet before any
+// gets a second one, even if sending takes so long that repeats become due.
 func TestTickInParts(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
 	w := manyAddresses(500)
 	m.Set(start, w)
 	var got []netip.Addr
-	for !m.Next().After(start) {
-		part := m.Tick(start, nil)
-		if len(part) > 3*batch {
+	for now := start; len(got) < len(w.Addresses); now = now.Add(50 * time.Millisecond) {
+		part := m.Tick(now, nil)
+		if len(part) == 0 || len(part) > 2*batch {
 			t.Fatalf("%d packets in one part", len(part))
 		}
 		for _, p := range part {
@@ -203,7 +204,7 @@ func TestTickInParts(t *testing.T) {
 	for _, a := range w.Addresses {
 		want = append(want, a.IP)
 	}
-	if diff := cmp.Diff(want, slices.Compact(got), cmpAddr()); diff != "" {
+	if diff := cmp.Diff(want, got[:len(want)], cmpAddr()); diff != "" {
 		t.Errorf("announced (-want +got):\n%s", diff)
 	}
 }
