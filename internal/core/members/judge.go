@@ -114,7 +114,7 @@ func (m *Machine) judge(p *peer) {
 		return
 	}
 	if w.suspected.IsZero() {
-		w.suspected, w.again = m.now, m.now
+		w.suspected, w.again = w.suspectedSince(m.now, &m.cfg), m.now
 	}
 	if !m.now.Before(w.again) {
 		m.sendSuspect(p)

@@ -36,7 +36,7 @@
 //
 // A watcher asks a node whose heartbeat is late (Ask). If the speaker there has died and
 // the node lives, its kernel answers with an ICMP error (Refused). Then the watcher does
-// not wait for Silence.
+// not wait for Silence, and Refute counts from when the heartbeat was due.
 //
 // # Returning
 //

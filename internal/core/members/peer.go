@@ -120,6 +120,15 @@ func (w *watch) timeout(c *Config) time.Duration {
 	return max(min(max(c.Silence, w.gap+c.Interval), c.SilenceMax), strained)
 }
 
+// suspectedSince returns when the time to refute a new suspicion starts. A watcher learns of a refusal only with its
+// own next heartbeat, so this time starts when the heartbeat of the node was due. At least Repeat is left to answer.
+func (w *watch) suspectedSince(now time.Time, c *Config) time.Time {
+	if !w.refused {
+		return now
+	}
+	return latest(w.base.Add(c.Interval), now.Add(c.Repeat-c.Refute))
+}
+
 // overdue reports whether a heartbeat is late by a quarter of an Interval, or lost.
 func (w *watch) overdue(now time.Time, c *Config) bool { return now.Sub(w.base) >= c.Interval*5/4 }
 

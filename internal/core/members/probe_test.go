@@ -122,12 +122,23 @@ func TestRefused(t *testing.T) {
 	if at, down := w.down["b"]; down {
 		t.Errorf("b, which was heard again and again, was believed dead after %v", at)
 	}
-	w.until(600*time.Millisecond, nil)
-	w.Refused("b")
-	w.next = w.now // the driver does not wait for the next heartbeat
-	w.until(time.Second, nil)
-	if at := w.down["b"]; at != 676*time.Millisecond {
-		t.Errorf("b is dead after %v, want 676ms", at)
+}
+
+// TestRefusedVerdict: after a refusal, the verdict comes Refute after the heartbeat was due, and no sooner than Repeat after
+// the suspicion.
+func TestRefusedVerdict(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for refused, want := range map[time.Duration]time.Duration{130 * ms: 175 * ms, 200 * ms: 231 * ms} {
+		w := watch("b")
+		w.until(refused, nil)
+		w.Advance(w.now)
+		w.Refused("b")
+		w.next = w.now // the driver does not wait for the next heartbeat
+		w.until(2*time.Second, nil)
+		if got := w.down["b"]; got != want {
+			t.Errorf("refused %v after the last heartbeat: dead after %v, want %v", refused, got, want)
+		}
 	}
 }
 

@@ -30,11 +30,11 @@ import (
 // end, where older speakers do not look, or sends them only to speakers that support them. A packet of an
 // unknown kind still shows that its sender is alive.
 const (
-	// Magic is the first byte of a datagram with a packet in it, MagicQuiet if the
+	// Magic is the first byte of a datagram with a packet in it, MagicRoutine if the
 	// packet is Routine; no message of gossip, with which heartbeats share a
 	// port, begins like that.
-	Magic      = 'H'
-	MagicQuiet = 'h'
+	Magic        = 'H'
+	MagicRoutine = 'h'
 
 	fixedSize = 44
 	maxName   = 253 // of a Kubernetes node
@@ -46,7 +46,7 @@ const (
 
 // Datagram is what arrived on the port that heartbeats share with gossip.
 type Datagram struct {
-	// Data begins with Magic or MagicQuiet. It is the receiver's to keep.
+	// Data begins with Magic or MagicRoutine. It is the receiver's to keep.
 	Data []byte
 	// Age: it arrived that long ago.
 	Age time.Duration

@@ -51,7 +51,7 @@ func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
 	defer func() { _ = datagrams.Close() }()
 	for i := range 4000 {
 		large := make([]byte, 60_000)
-		large[0] = []byte{members.Magic, members.MagicQuiet, 10}[i%3]
+		large[0] = []byte{members.Magic, members.MagicRoutine, 10}[i%3]
 		_, _ = datagrams.Write(large)
 	}
 	if more := heapMB() - before; more > most {

@@ -86,9 +86,9 @@ func (d *Driver) SetTable(digest uint64, news []byte, able bool) {
 	d.machine.SetTable(digest, news, able)
 }
 
-// Beat is when the driver wakes up next by itself, or did last. Whoever has
-// something to do about as often does it then: each time that a process wakes up
-// costs more than what it does. The zero time means that it does not run yet.
+// Beat is when the driver wakes up next by itself, or did last. Other periodic
+// work should run at that time, because waking up the process costs more than the
+// work. The zero time means that it does not run yet.
 func (d *Driver) Beat() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -222,7 +222,7 @@ func (d *Driver) members() map[lb.NodeName]netip.AddrPort {
 // Events is where news arrive.
 func (d *Driver) Events() <-chan Event { return d.events }
 
-// tell hands an event to the consumer, and does not wait for him. Half of the room is
+// tell hands an event to the consumer, and does not wait. Half of the room is
 // for what is said of nodes, which is little.
 func (d *Driver) tell(e Event) {
 	if e.Kind == Message && len(d.events) > backlog/2 {

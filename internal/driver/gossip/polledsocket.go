@@ -94,11 +94,11 @@ func sockaddr(a netip.AddrPort) (family int, sa unix.Sockaddr) {
 }
 
 // deal gives the first socket of the port what does not begin with
-// members.MagicQuiet, and the second one the rest. The first one is not bound yet.
+// members.MagicRoutine, and the second one the rest. The first one is not bound yet.
 func deal(first int) error {
 	prog, err := bpf.Assemble([]bpf.Instruction{
 		bpf.LoadAbsolute{Off: 0, Size: 1},
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: members.MagicQuiet, SkipFalse: 1},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: members.MagicRoutine, SkipFalse: 1},
 		bpf.RetConstant{Val: 1},
 		bpf.RetConstant{Val: 0},
 	})

@@ -13,13 +13,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/members"
 )
 
-const (
-	// probeWait is how long to wait for an answer of the kernel of another node.
-	probeWait = 50 * time.Millisecond
-	// probes is how often to ask, probePause apart: what the kernel says counts only when a heartbeat is late as well.
-	probes     = 5
-	probePause = 20 * time.Millisecond
-)
+// probeWait is how long to wait for an answer of the kernel of another node.
+const probeWait = 50 * time.Millisecond
 
 // probe finds out whether the speaker of a silent node has died while the node lives. Then the kernel of the node
 // answers with an ICMP error (RFC 1122 section 4.1.3.1), which a connected socket gets (udp(7)). A speaker answers nothing.
@@ -29,13 +24,9 @@ func (d *Driver) probe(name lb.NodeName, to netip.AddrPort) {
 		return
 	}
 	defer conn.Close()
-	for range probes {
-		_ = conn.SetDeadline(time.Now().Add(probeWait))
-		_, _ = conn.Write([]byte{members.MagicQuiet})
-		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNREFUSED) {
-			return
-		}
+	_ = conn.SetDeadline(time.Now().Add(probeWait))
+	_, _ = conn.Write([]byte{members.MagicRoutine})
+	if _, err := conn.Read(make([]byte, 1)); errors.Is(err, syscall.ECONNREFUSED) {
 		d.change(name, func(*node) { d.machine.Refused(name) })
-		time.Sleep(probePause)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/members"
 )
 
-// A datagram is members.Magic or MagicQuiet, the version, the packet, and the first half of
+// A datagram is members.Magic or MagicRoutine, the version, the packet, and the first half of
 // the HMAC-SHA-256 of all that (RFC 2104 section 5). It is not encrypted: who
 // can record it learns the names of nodes, which is no secret, and nothing else.
 const (
@@ -40,7 +40,7 @@ func (s *sealer) mac(b []byte) []byte {
 func (s *sealer) seal(p *members.Packet) []byte {
 	magic := byte(members.Magic)
 	if p.Routine {
-		magic = members.MagicQuiet
+		magic = members.MagicRoutine
 	}
 	b := p.Append(append(s.buf[:0], magic, version))
 	s.buf = append(b, s.mac(b)...)
@@ -49,7 +49,7 @@ func (s *sealer) seal(p *members.Packet) []byte {
 
 // open returns the packet in a datagram that was sealed with the secret.
 func (s *sealer) open(b []byte) (members.Packet, bool) {
-	if len(b) < header+sumSize || b[0] != members.Magic && b[0] != members.MagicQuiet || b[1] != version {
+	if len(b) < header+sumSize || b[0] != members.Magic && b[0] != members.MagicRoutine || b[1] != version {
 		return members.Packet{}, false
 	}
 	body, sum := b[:len(b)-sumSize], b[len(b)-sumSize:]
@@ -57,6 +57,6 @@ func (s *sealer) open(b []byte) (members.Packet, bool) {
 		return members.Packet{}, false
 	}
 	p, err := members.Decode(body[header:])
-	p.Routine = b[0] == members.MagicQuiet
+	p.Routine = b[0] == members.MagicRoutine
 	return p, err == nil
 }

@@ -102,7 +102,7 @@ func (t *transport) read() {
 		}
 		from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
 		data := append([]byte(nil), buf[:n]...)
-		if data[0] == members.Magic || data[0] == members.MagicQuiet {
+		if data[0] == members.Magic || data[0] == members.MagicRoutine {
 			t.hear(t.polled, members.Datagram{Data: data})
 			continue
 		}

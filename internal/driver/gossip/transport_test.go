@@ -34,7 +34,7 @@ func TestQuiet(t *testing.T) {
 			t.Parallel()
 			a, _ := listen(t, ip)
 			b, heard := listen(t, ip)
-			quiet, loud := []byte{members.MagicQuiet, 1}, []byte{members.Magic, 2}
+			quiet, loud := []byte{members.MagicRoutine, 1}, []byte{members.Magic, 2}
 			b.polled.poll()
 			for _, data := range [][]byte{quiet, loud} {
 				a.polled.write(data, b.addr)

@@ -14,7 +14,7 @@ const (
 	// A failed probe costs a whole interval before suspicion starts.
 	probeInterval = 500 * time.Millisecond
 	probeTimeout  = 250 * time.Millisecond
-	// A suspect has suspicionMult * log10(nodes) intervals to object, at least
+	// A suspect has suspicionMult * log10(nodes) intervals to refute that, at least
 	// suspicionMult; up to suspicionMaxMult times that if nobody else suspects.
 	suspicionMult    = 3
 	suspicionMaxMult = 2
