@@ -5,14 +5,12 @@ package failover
 import (
 	"context"
 	"maps"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/core/warmup"
 	"github.com/heraldlb/herald/internal/driver/gossip"
@@ -39,7 +37,6 @@ type Engine struct {
 	warm      time.Time // when it wants to look at groups again; zero: not before the next plan
 	answering map[netip.Addr]answer
 	settled   bool                // of the machine, when it was last asked
-	nodes     []lb.NodeName       // that should have a speaker
 	unchecked int                 // of answering; see Answer.Probe
 	looked    time.Time           // for checked ones, last
 	checked   map[netip.Addr]bool // see Plan; only as long as the others do not know it
@@ -172,7 +169,6 @@ func (e *Engine) takePlan(p Plan) {
 		e.answer()
 	}
 	e.giveGroups(time.Now(), true)
-	e.nodes = p.Nodes
 	e.machine.SetPeers(p.Nodes)
 	if !slices.Equal(e.speakers, p.Speakers) {
 		e.speakers = p.Speakers
@@ -263,9 +259,6 @@ func (e *Engine) apply() {
 	if was := e.settled; was != e.machine.Settled() {
 		e.settled = !was
 		e.Changed()
-		if !was {
-			e.compare()
-		}
 		if was {
 			e.Logger.Warn("this speaker stood still or was cut off; it answers for nothing until it knows what the others answer for")
 		}
@@ -275,17 +268,6 @@ func (e *Engine) apply() {
 		e.Changed()
 	}
 }
-
-// compare exchanges tables with some nodes once more when this one has just settled. If it was killed and is back at once, the
-// others take its addresses in the same moment, and the table that it settled with does not say so yet.
-func (e *Engine) compare() {
-	some := slices.Clone(e.nodes)
-	rand.Shuffle(len(some), func(i, j int) { some[i], some[j] = some[j], some[i] })
-	e.Gossip.Sync(some[:min(compared, len(some))]...)
-}
-
-// compared is with how many: with all in a small cluster.
-const compared = 4
 
 // change changes what this node answers for.
 func (e *Engine) change(r *ownership.Ready) {

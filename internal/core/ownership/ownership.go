@@ -19,24 +19,28 @@
 // itself. These rules are all there is:
 //
 //  1. The node that holds the claim on an address answers for it, as long as it
-//     lives and has an interface for it. If it is no candidate any more, it has 0.6 s
-//     to hand the address over (rule 3). Nobody else takes an address from a living node.
+//     lives and has an interface for it. A new node in the table counts as alive for
+//     0.35 s, until its heartbeats arrive. A node that is no candidate any more has
+//     0.6 s to hand the address over (rule 3). Only then may another node take the
+//     address from it, once a minute.
 //  2. If no node holds it, the first eligible node by preference, then by hash,
 //     starts to answer, and writes a claim with the next epoch. All nodes compute
 //     the same first node. If it does not claim within ClaimTimeout, it is the next
 //     node's turn.
-//  3. An owner that should not go on hands the address over: it writes into the
-//     claim to whom it offers the address, and goes on answering. The successor
-//     starts to answer and writes its own claim. The owner stops when it reads
-//     that. A successor that does not react is passed over.
-//  4. A node that answered and loses a claim writes the claim once more, in the
-//     name of the winner. The winner announces the address again when it reads
-//     that, since the network may have learned the MAC address of the loser.
+//  3. An owner that should not go on hands the address over: it writes an offer into
+//     the claim, and goes on answering. The successor starts to answer and writes its
+//     own claim. The owner asks for this claim every 15 ms, and stops when it reads
+//     it. A successor that does not react is passed over.
+//  4. An owner that receives an older claim on its address replies with its own. A node
+//     that answered and loses a claim writes the claim once more, in the name of the
+//     winner. The winner then announces the address again, since the network may have
+//     learned the MAC address of the loser.
 //  5. A node that starts, or stood still, or had no interface, answers for nothing
 //     until it has the table of a settled node, or there is none.
+//  6. A claim is forgotten a minute after its address has left the plan.
 //
-// Rule 3 serves every planned move: the node leaves, is no candidate any more, was
-// asked to move the address, or another node is preferred (package file improve.go).
+// Rule 3 serves every planned move: the node leaves, is no candidate any more, was asked
+// to move the address, is less preferred, or owns more than its share (improve.go).
 package ownership
 
 import (
