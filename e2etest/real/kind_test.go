@@ -45,9 +45,13 @@ func TestKind(t *testing.T) {
 }
 
 func TestContainerlab(t *testing.T) {
-	// In the end, when a node is dead, the client connects 20 times.
-	if out := example(t, "containerlab"); !bytes.Contains(out, bytes.Repeat([]byte("200 "), 20)) {
-		t.Errorf("want 20 answers in the end, got:\n%s", out)
+	for _, name := range []string{"containerlab", "containerlab-multihop"} {
+		t.Run(name, func(t *testing.T) {
+			// In the end, when a node is dead, the client connects 20 times.
+			if out := example(t, name); !bytes.Contains(out, bytes.Repeat([]byte("200 "), 20)) {
+				t.Errorf("want 20 answers in the end, got:\n%s", out)
+			}
+		})
 	}
 }
 

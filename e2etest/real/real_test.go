@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
 	"syscall"
 	"testing"
@@ -147,18 +148,22 @@ func (v visitor) kubectl() {
 	v.contains("pod=web-", "sh", "-c", "kubectl port-forward deployment/web 8080:80 & sleep 1; curl -sS -m2 http://127.0.0.1:8080/; kill $!")
 }
 
-// TestKilled kills the process that has started a lab, as a crashed test would be, and in another lab the one that runs it.
+// TestKilled interrupts or kills the process that has started a lab, or kills the one that runs it.
 func TestKilled(t *testing.T) {
 	needMachine(t)
-	for name, victim := range map[string]func(t *testing.T, starter int) int{
-		"starter":    func(_ *testing.T, starter int) int { return starter },
-		"supervisor": func(t *testing.T, starter int) int { return child(t, child(t, starter)) }, // of the lab's first process
+	for name, end := range map[string]func(t *testing.T, starter int) error{
+		"Ctrl-C":  func(_ *testing.T, starter int) error { return syscall.Kill(-starter, syscall.SIGINT) }, // the whole group, as a terminal does
+		"starter": func(_ *testing.T, starter int) error { return syscall.Kill(starter, syscall.SIGKILL) },
+		"supervisor": func(t *testing.T, starter int) error { // the child of the lab's first process
+			return syscall.Kill(child(t, child(t, starter)), syscall.SIGKILL)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := readHost(t)
 			cmd := exec.Command(os.Args[0], "-test.run=^TestHelperStartsLab$")
 			cmd.Env = append(os.Environ(), "LAB_TEST_HELPER="+t.TempDir())
 			cmd.Stderr = t.Output()
+			cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 			out, err := cmd.StdoutPipe()
 			if err != nil {
 				t.Fatal(err)
@@ -174,7 +179,7 @@ func TestKilled(t *testing.T) {
 				t.Fatalf("the helper has not started a lab: %v", err)
 			}
 			running := descendants(t, cmd.Process.Pid)
-			if err := syscall.Kill(victim(t, cmd.Process.Pid), syscall.SIGKILL); err != nil {
+			if err := end(t, cmd.Process.Pid); err != nil {
 				t.Fatal(err)
 			}
 			ended(t, running)
@@ -195,8 +200,10 @@ func TestHelperStartsLab(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt) // also if a shell has started the tests in the background
+	defer stop()
 	fmt.Print(".")
-	_ = l.Wait(t.Context()) // or until killed
+	_ = l.Wait(ctx) // or until killed
 }
 
 // needMachine skips a test where there can be no such node; in CI it fails instead.

@@ -32,14 +32,14 @@ kind: Service
 metadata: {name: web}
 spec:
   type: LoadBalancer
+  externalTrafficPolicy: Local # a node serves its own Pod, so a dead node harms no connection to others
   selector: {app: web}
   ports: [{port: 80}]
 ---
 apiVersion: apps/v1
-kind: Deployment
+kind: DaemonSet
 metadata: {name: web}
 spec:
-  replicas: 2
   selector: {matchLabels: {app: web}}
   template:
     metadata: {labels: {app: web}}

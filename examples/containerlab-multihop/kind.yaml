@@ -5,3 +5,4 @@ networking:
 nodes:
   - role: control-plane
   - role: worker
+  - role: worker
