@@ -26,7 +26,7 @@ const (
 // them once a second (minSyncPeriod), and needs time to do so.
 const proxyLag = 2 * time.Second
 
-// How long a route waits for kube-proxy at most.
+// How long a route waits for kube-proxy at most, from the first request.
 const (
 	// SilenceLimit is for replacements of kube-proxy that have no such ports.
 	SilenceLimit = proxyLag
@@ -110,14 +110,14 @@ func (g *ProxyGate) Step(wanted []announce.Announcement, now time.Time) ([]annou
 	return due, again
 }
 
-// noteWithdrawn updates stale with the announcements that were due, and are not wanted any more.
+// noteWithdrawn updates stale with the announcements that are not wanted any more.
 func (g *ProxyGate) noteWithdrawn(wanted map[entryKey]time.Time, now time.Time) {
 	if g.stale == nil {
 		g.stale = map[entryKey]time.Time{}
 	}
 	maps.DeleteFunc(g.stale, func(_ entryKey, until time.Time) bool { return !now.Before(until) })
-	for key, begun := range g.since { // in any order
-		if _, ok := wanted[key]; !ok && begun.IsZero() {
+	for key := range g.since { // in any order
+		if _, ok := wanted[key]; !ok {
 			g.stale[key] = now.Add(proxyLag)
 		}
 	}

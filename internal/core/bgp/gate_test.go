@@ -96,7 +96,9 @@ func TestProxyGateReplaced(t *testing.T) {
 	start := time.Unix(1_000_000, 0)
 	health := bgp.HealthServing
 	g := bgp.ProxyGate{Health: func(uint16) bgp.Health { return health }}
-	g.Step(announcements("local web"), start)
+	g.Step(announcements("local web"), start.Add(-1000*ms))
+	g.Step(nil, start.Add(-900*ms))
+	g.Step(announcements("local web"), start.Add(-800*ms)) // these endpoints go before their route is announced
 	g.Step(nil, start)
 	for _, st := range []struct {
 		at     time.Duration
