@@ -95,7 +95,7 @@ func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 	for served, idle := 0, 0; idle < len(m.order); m.turn++ {
 		if served == batch {
 			m.next = now
-			break
+			return out
 		}
 		m.turn %= len(m.order)
 		t := m.order[m.turn]
@@ -112,6 +112,7 @@ func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 		}
 		served, idle = served+1, 0
 	}
+	m.turn = 0 // the next burst goes in the order of Wanted
 	return out
 }
 
