@@ -104,6 +104,7 @@ type Config struct {
 	// of it: no timeout would have covered that.
 	StrainMax time.Duration
 	// Refute is how long a suspect has to refute the suspicion. Default 75 ms.
+	// After a refusal it may be as short as Repeat.
 	Refute time.Duration
 	// Lone is how much longer a suspicion must last that nobody shares or
 	// contradicts, where others could. Default 400 ms.
