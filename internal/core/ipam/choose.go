@@ -93,7 +93,7 @@ func (p *planner) asked(w *work, f lb.Family) held {
 func (p *planner) reserved(w *work, f lb.Family) held {
 	var best held
 	bestRank := 0
-	for _, r := range w.ns.reservations {
+	for _, r := range slices.Concat(w.named, w.ns.selecting) {
 		if !r.isFor(w) {
 			continue
 		}

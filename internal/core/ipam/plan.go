@@ -58,6 +58,8 @@ type work struct {
 	want []lb.Family // in the order of the Service
 	ask  ask
 	have [2]held
+	// named are the reservations that list it by name, and have no selectors.
+	named []*reservation
 
 	// terms are the terms of sharing as they are now, and changed says that others
 	// were written down when the Service got its addresses.

@@ -138,10 +138,12 @@ type namespace struct {
 	lb.Namespace
 	known bool // it is in the snapshot
 
-	work         []*work         // by age; only if there are reservations
-	remembered   []lb.Remembered // those that are gone, by key
-	reservations []*reservation  // those that count or hold something, by age
-	reserved     [2]int64        // addresses that they hold
+	work         []*work          // by age; only if there are reservations
+	remembered   []lb.Remembered  // those that are gone, by key
+	byName       map[string]*work // the Services of work; nil until a reservation names a Service
+	reservations int64            // how many count or hold something
+	selecting    []*reservation   // those of them that do not only name their Services
+	reserved     [2]int64         // addresses that reservations hold
 }
 
 // listed names the pools there are, for a message: a few of them.

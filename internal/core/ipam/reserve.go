@@ -54,19 +54,41 @@ func (p *planner) reserve(list []lb.Reservation) {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
 	for _, r := range p.reservations {
-		r.extra = int64(len(r.ns.reservations)) >= r.ns.mayReserve()
+		r.extra = r.ns.reservations >= r.ns.mayReserve()
 		byUse := func(a, b lb.HeldAddress) int { return cmp.Compare(p.idle(r, a), p.idle(r, b)) }
-		for _, h := range slices.SortedStableFunc(slices.Values(r.Held), byUse) {
+		recorded := slices.Clone(r.Held)
+		slices.SortStableFunc(recorded, byUse)
+		for _, h := range recorded {
 			if p.ledger.holds[h.Address] == nil && p.stillHeld(r, h.Address) {
 				p.hold(r, h.Address, h.Last...)
 			}
 		}
 		if !r.extra || len(r.holds) > 0 {
-			r.ns.reservations = append(r.ns.reservations, r)
+			r.ns.register(r)
 		}
 	}
 	for _, r := range p.reservations {
 		p.fill(r)
+	}
+}
+
+// register lets the Services of the namespace find a reservation. A Service then need not read the names in all of them.
+func (ns *namespace) register(r *reservation) {
+	ns.reservations++
+	if len(r.Services) == 0 || len(r.ServiceSelectors) > 0 {
+		ns.selecting = append(ns.selecting, r)
+		return
+	}
+	if ns.byName == nil {
+		ns.byName = make(map[string]*work, len(ns.work))
+		for _, w := range ns.work {
+			ns.byName[w.svc.Key.Name] = w
+		}
+	}
+	for _, name := range r.Services {
+		if w := ns.byName[name]; w != nil {
+			w.named = append(w.named, r)
+		}
 	}
 }
 
@@ -131,7 +153,7 @@ func (p *planner) fill(r *reservation) {
 		return
 	}
 	for _, w := range r.ns.work {
-		if r.isFor(w) {
+		if (w.have[lb.IPv4].addr.IsValid() || w.have[lb.IPv6].addr.IsValid()) && r.isFor(w) {
 			p.addOfPool(r, w.have[lb.IPv4].addr)
 			p.addOfPool(r, w.have[lb.IPv6].addr)
 		}
@@ -241,6 +263,7 @@ func (p *planner) holding(r *reservation) Holding {
 	slices.SortFunc(r.holds, func(a, b *hold) int { return a.addr.Compare(b.addr) })
 	why := p.lacks(r, out.Wanted)
 	complete := len(why) == 0
+	out.Addresses = slices.Grow(out.Addresses, len(r.holds))
 	for _, h := range r.holds {
 		held := p.held(h)
 		if complete && held.State == Waiting {
