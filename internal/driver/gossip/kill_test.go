@@ -137,17 +137,6 @@ func pair(t *testing.T) (a, b *member) {
 // TestKill detects a member that dies without goodbye.
 func TestKill(t *testing.T) {
 	t.Parallel()
-	for range 3 { // the refusal shows for 30 ms only, and a busy machine may not look in time
-		if kill(t) {
-			return
-		}
-	}
-	t.Error("c was declared dead without asking the kernel of its node")
-}
-
-// kill kills one of three members, and waits until the others know. It reports whether they showed a refusal before.
-func kill(t *testing.T) (asked bool) {
-	t.Helper()
 	a, b := pair(t)
 	c := runProcess(t, "c", a, b)
 	start := time.Now()
@@ -155,14 +144,17 @@ func kill(t *testing.T) (asked bool) {
 	refused := func() bool { // the kernel says that nobody listens there any more
 		return slices.ContainsFunc(slices.Concat(a.State().Nodes, b.State().Nodes), func(n members.NodeState) bool { return n.Node == "c" && n.Watched && n.Timeout < 200*time.Millisecond })
 	}
+	asked := false
 	for !asked && !a.has(downC(false))() {
 		asked = refused()
 		time.Sleep(time.Millisecond)
 	}
+	if !asked {
+		t.Error("c was declared dead without asking the kernel of its node")
+	}
 	a.until(t, "c dead", a.has(downC(false)))
 	b.until(t, "c dead", b.has(downC(false)))
 	t.Logf("both survivors know after %v", time.Since(start).Round(time.Millisecond))
-	return asked
 }
 
 // TestFreeze loses a process that stands still, and takes it back, with a fresh
