@@ -112,7 +112,6 @@ func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 		}
 		served, idle = served+1, 0
 	}
-	m.turn = 0 // the next burst goes in the order of Wanted
 	return out
 }
 

@@ -209,6 +209,20 @@ func TestTickInParts(t *testing.T) {
 	}
 }
 
+// TestDefendInBurst: a defence starts with the request form, also if the address was about to send a reply.
+func TestDefendInBurst(t *testing.T) {
+	t.Parallel()
+	m := New(DefaultConfig())
+	m.Set(start, manyAddresses(batch))
+	first := m.Tick(start, nil)[0]
+	m.defend(start, m.order[0])
+	later := m.Tick(start, m.Tick(start, nil))
+	i := slices.IndexFunc(later, func(p Packet) bool { return p.TargetIP == first.TargetIP })
+	if i < 0 || later[i].Kind != ARPRequest {
+		t.Errorf("the defence of %v does not start with a request", first.TargetIP)
+	}
+}
+
 func TestNothingToDo(t *testing.T) {
 	t.Parallel()
 	m := New(Config{})
