@@ -142,7 +142,7 @@ type namespace struct {
 	remembered   []lb.Remembered  // those that are gone, by key
 	byName       map[string]*work // the Services of work; nil until a reservation names a Service
 	reservations int64            // how many count or hold something
-	selecting    []*reservation   // those of them that do not only name their Services
+	selecting    []*reservation   // those of them that have selectors, or are for all Services
 	reserved     [2]int64         // addresses that reservations hold
 }
 

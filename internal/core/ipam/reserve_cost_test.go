@@ -79,6 +79,17 @@ func TestCostOfReservations(t *testing.T) { //nolint:paralleltest // it measures
 	}
 }
 
+// TestNamesAndSelectors: the lookup by name does not hide a reservation from the Services that it selects.
+func TestNamesAndSelectors(t *testing.T) {
+	t.Parallel()
+	plan := ipam.Plan(crowded(1, true, func(_ int, r *lb.Reservation) {
+		r.IPv4, r.Services, r.ServiceSelectors = 1, []string{"another"}, []lb.Selector{{}}
+	}))
+	if got := plan.Reservations[0].Addresses[0]; got.State != ipam.InUse {
+		t.Errorf("the selected Service does not use the reserved address: %+v", got)
+	}
+}
+
 // processorTime is what the tests have used so far. On a busy machine, the time of
 // day says nothing about the cost.
 func processorTime(t *testing.T) time.Duration {
