@@ -49,4 +49,5 @@ deploy_lab() {
 	run containerlab deploy --topo herald.clab.yml --max-workers 10
 	# If a cluster has workers, kubeadm tells load balancers not to use the control plane.
 	run kubectl label node herald-control-plane node.kubernetes.io/exclude-from-external-load-balancers-
+	run kubectl taint node herald-control-plane node-role.kubernetes.io/control-plane- # it runs a Pod, too
 }

@@ -7,7 +7,6 @@ source ../steps.sh
 
 say "A kind cluster with three nodes, an FRR router behind another one, and a client behind both"
 deploy_lab
-run kubectl taint node herald-control-plane node-role.kubernetes.io/control-plane-
 
 install_herald
 
