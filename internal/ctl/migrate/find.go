@@ -27,7 +27,7 @@ type Found struct {
 	OwnFRR, OtherFRR []string
 	// Webhooks are names of ValidatingWebhookConfigurations.
 	Webhooks []string
-	// Definitions are the CustomResourceDefinitions of metallb.io. OwnDefinitions: Herald has replaced them.
+	// Definitions are the CustomResourceDefinitions of metallb.io. OwnDefinitions: that of pools is Herald's.
 	Definitions    []string
 	OwnDefinitions bool
 	Herald         Workload
@@ -108,21 +108,24 @@ func Find(ask Ask) (Found, error) {
 	if err := f.definitions(ask); err != nil {
 		return f, err
 	}
-	if f.FRR.Name != "" {
-		// Older versions of frr-k8s read all namespaces, and without the definition all of these objects would be gone.
-		configurations, err := list(ask, "frrconfigurations.frrk8s.metallb.io", "-A")
-		if err != nil {
-			return f, err
-		}
-		for _, o := range configurations {
-			if o.Metadata.Namespace == f.FRR.Namespace && strings.HasPrefix(o.Metadata.Name, "metallb-") {
-				f.OwnFRR = append(f.OwnFRR, o.Metadata.Name)
-			} else {
-				f.OtherFRR = append(f.OtherFRR, o.Metadata.Name)
-			}
+	return f, f.leftovers(ask)
+}
+
+// frrConfigurations is the name of a definition of frr-k8s.
+const frrConfigurations = "frrconfigurations.frrk8s.metallb.io"
+
+// usersOfFRR finds out whose FRRConfigurations there are.
+func (f *Found) usersOfFRR(ask Ask) error {
+	// Older versions of frr-k8s read all namespaces, and without the definition all of these objects would be gone.
+	configurations, err := list(ask, frrConfigurations, "-A")
+	for _, o := range configurations {
+		if o.Metadata.Namespace == f.FRR.Namespace && strings.HasPrefix(o.Metadata.Name, "metallb-") {
+			f.OwnFRR = append(f.OwnFRR, o.Metadata.Name)
+		} else {
+			f.OtherFRR = append(f.OtherFRR, o.Metadata.Name)
 		}
 	}
-	return f, f.leftovers(ask)
+	return err
 }
 
 func list(ask Ask, args ...string) ([]object, error) {
@@ -227,6 +230,11 @@ func (f *Found) definitions(ask Ask) error {
 	for _, o := range all {
 		if group := o.Metadata.Name[strings.Index(o.Metadata.Name, ".")+1:]; group == "metallb.io" {
 			f.Definitions = append(f.Definitions, o.Metadata.Name)
+		}
+		if o.Metadata.Name == frrConfigurations && f.FRR.Name != "" {
+			if err := f.usersOfFRR(ask); err != nil {
+				return err
+			}
 		}
 	}
 	pools, err := ask("get", "customresourcedefinition", "ipaddresspools.metallb.io", "-o", "json")

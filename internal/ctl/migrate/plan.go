@@ -14,7 +14,8 @@
 //	finish       is deleted
 //
 // What is found in the cluster says which steps are done. So an interrupted migration goes on where it was, and can go back
-// from anywhere before the last step.
+// from anywhere before the last step. Every command can run twice. So a step that may have been interrupted runs again, in
+// both directions.
 package migrate
 
 import (
@@ -39,7 +40,7 @@ type Options struct {
 type Step struct {
 	Title string
 	Done  bool
-	// Begun says that a part of it is done, so that going back undoes the step.
+	// Begun says that a part of it may be done, so that going back undoes the step.
 	Begun bool
 	// Do and Undo are lines for a shell.
 	Do, Undo []string
@@ -69,10 +70,12 @@ func Steps(f Found, o Options) []Step {
 				` -o yaml | grep -v '^    \(resourceVersion\|uid\):' > ` + quote(o.Saved+".new") +
 				" && mv " + quote(o.Saved+".new") + " " + quote(o.Saved)},
 		},
-		stopController(f),
+		stopController(f, o),
 		{
 			Title: "Replace the definitions. Pools, peers and advertisements stay as they are",
-			Done:  f.OwnDefinitions,
+			// kubectl replaces one after the other. Only the next step shows that it has reached the last one.
+			Done:  f.OwnDefinitions && f.Herald.Name != "",
+			Begun: f.OwnDefinitions || o.HasSaved && f.Controller.Stopped,
 			Do: []string{
 				"kubectl create -k " + quote(o.Chart+"/files/crds") + " 2>&1 | grep -v AlreadyExists || true",
 				"kubectl replace -k " + quote(o.Chart+"/files/crds"),
@@ -82,11 +85,11 @@ func Steps(f Found, o Options) []Step {
 		{
 			Title: "Start Herald beside MetalLB's speakers, on ports of its own",
 			Done:  f.Herald.Ready || f.Herald.Name != "" && f.Herald.Port != besidePort,
-			Begun: f.Herald.Name != "",
+			Begun: f.Herald.Name != "" || f.OwnDefinitions,
 			Do:    install(f, o, beside()),
 			Undo: append([]string{
 				// The Job after it needs Herald's image. Perhaps that is what is missing.
-				"helm uninstall herald -n " + f.Namespace + " --wait || helm uninstall herald -n " + f.Namespace +
+				"helm uninstall herald -n " + f.Namespace + " --wait --ignore-not-found || helm uninstall herald -n " + f.Namespace +
 					" --no-hooks --ignore-not-found",
 				f.kubectl("delete --ignore-not-found secret/herald-memberlist lease/herald-controller configmap/herald-allocations"),
 			}, connectNow(f)...),
@@ -125,7 +128,10 @@ func Left(steps []Step, back bool) []Step {
 	return left
 }
 
-func stopController(f Found) Step {
+func stopController(f Found, o Options) Step {
+	if f.Controller.Name == "" { // the last step has deleted it
+		return Step{Done: true}
+	}
 	// The webhook is part of the controller. Without it, nobody could change a pool.
 	policy := func(from, to string) (lines []string) {
 		for _, name := range f.Webhooks {
@@ -137,6 +143,7 @@ func stopController(f Found) Step {
 	return Step{
 		Title: "Stop MetalLB's controller. Services keep their addresses, and new ones wait",
 		Done:  f.Controller.Stopped,
+		Begun: o.HasSaved,
 		Do:    append(policy("Fail", "Ignore"), f.kubectl("scale deployment/%s --replicas=0", f.Controller.Name)),
 		Undo: append([]string{
 			f.kubectl("scale deployment/%s --replicas=1", f.Controller.Name),
@@ -146,7 +153,9 @@ func stopController(f Found) Step {
 }
 
 func takeOver(f Found) Step {
-	s := Step{Title: "Stop MetalLB's speakers. Herald takes over", Done: f.Speaker.Stopped, Begun: f.Speaker.Stopped || f.FRR.Stopped}
+	s := Step{Title: "Stop MetalLB's speakers. Herald takes over", Done: f.Speaker.Stopped}
+	// Going back waits for MetalLB's speakers before it removes a Herald that works.
+	s.Begun = f.Speaker.Stopped || f.FRR.Stopped || f.Herald.Ready
 	sets := []Workload{f.Speaker}
 	switch {
 	case f.FRR.Name == "":

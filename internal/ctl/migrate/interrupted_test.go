@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/heraldlb/herald/internal/ctl/migrate"
+)
+
+// TestInterrupted: after an interruption inside a step, the next run begins with this step.
+func TestInterrupted(t *testing.T) {
+	t.Parallel()
+	running, stopped := migrate.Workload{Name: "metallb"}, migrate.Workload{Name: "metallb", Stopped: true}
+	beside, alone := migrate.Workload{Name: "herald", Ready: true, Port: 7956}, migrate.Workload{Name: "herald", Ready: true, Port: 7946}
+	for name, c := range map[string]struct {
+		found          migrate.Found
+		forwards, back string // how the title of the first step begins
+	}{
+		"only the webhook is off": {
+			migrate.Found{Controller: running, Speaker: running},
+			"Stop MetalLB's controller", "Undo: Stop MetalLB's controller",
+		},
+		"some definitions are replaced, but not that of pools": {
+			migrate.Found{Controller: stopped, Speaker: running},
+			"Replace the definitions", "Undo: Replace the definitions",
+		},
+		"the definition of pools is replaced, or Helm has left a release without speakers": {
+			migrate.Found{Controller: stopped, Speaker: running, OwnDefinitions: true},
+			"Replace the definitions", "Undo: Start Herald",
+		},
+		"the speakers of MetalLB are starting again": {
+			migrate.Found{Controller: stopped, Speaker: running, OwnDefinitions: true, Herald: beside},
+			"Stop MetalLB's speakers", "Undo: Stop MetalLB's speakers",
+		},
+		"only the controller is deleted": {
+			migrate.Found{Speaker: stopped, OwnDefinitions: true, Herald: alone, Leftovers: []string{"daemonset/metallb"}},
+			"Delete what is left", "",
+		},
+	} {
+		steps := migrate.Steps(c.found, migrate.Options{HasSaved: true, Finish: true})
+		for back, want := range map[bool]string{false: c.forwards, true: c.back} {
+			if got, _, _ := strings.Cut(string(text(migrate.Left(steps, back))), "\n"); want != "" && !strings.HasPrefix(got, "# "+want) {
+				t.Errorf("%s: the first step is %q, want %q", name, got, want)
+			}
+		}
+	}
+}
+
+// TestInterruptedFinish: the last step deletes the definitions of frr-k8s before its DaemonSet.
+func TestInterruptedFinish(t *testing.T) {
+	t.Parallel()
+	ask := kubectl(t, []byte(`
+- {kind: DaemonSet, metadata: {name: frr-k8s-daemon, namespace: lb, labels: {component: frr-k8s}}}
+- {kind: DaemonSet, metadata: {name: speaker, namespace: lb, labels: {app: metallb, component: speaker}}}`))
+	found, err := migrate.Find(func(args ...string) ([]byte, error) {
+		if strings.HasPrefix(args[1], "frrconfigurations") {
+			return nil, errors.New("the server doesn't have this resource type")
+		}
+		return ask(args...)
+	})
+	if err != nil || len(found.Leftovers) != 2 {
+		t.Errorf("left to delete: %v, error: %v", found.Leftovers, err)
+	}
+}
