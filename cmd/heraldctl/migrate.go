@@ -49,6 +49,9 @@ func migrateCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if back && found.Deleting {
+				return errors.New("cannot go back: MetalLB is partly deleted. Run the command with --finish to delete the rest")
+			}
 			o.HelmArgs = args
 			_, err = os.Stat(o.Saved)
 			o.HasSaved = err == nil
@@ -93,6 +96,22 @@ func (s shell) ask(args ...string) ([]byte, error) {
 	return out, nil
 }
 
+// confirm asks the user. Ctrl-C means no.
+func (s shell) confirm() bool {
+	fmt.Fprint(s.OutOrStdout(), "\nGo on? (y/N) ")
+	answer := make(chan string, 1)
+	go func() {
+		line, _ := bufio.NewReader(s.InOrStdin()).ReadString('\n')
+		answer <- line
+	}()
+	select {
+	case line := <-answer:
+		return strings.TrimSpace(line) == "y"
+	case <-s.Context().Done():
+		return false
+	}
+}
+
 // carryOut runs the steps, or only prints them.
 func (s shell) carryOut(steps []migrate.Step, dry, yes bool) error {
 	out := s.OutOrStdout()
@@ -109,11 +128,8 @@ func (s shell) carryOut(steps []migrate.Step, dry, yes bool) error {
 	if dry {
 		return nil
 	}
-	if !yes {
-		fmt.Fprint(out, "\nGo on? (y/N) ")
-		if answer, _ := bufio.NewReader(s.InOrStdin()).ReadString('\n'); strings.TrimSpace(answer) != "y" {
-			return errors.New("nothing was changed")
-		}
+	if !yes && !s.confirm() {
+		return errors.New("nothing was changed")
 	}
 	for i, step := range steps {
 		fmt.Fprintf(out, "\n# %d. %s.\n", i+1, step.Title)

@@ -33,6 +33,8 @@ type Found struct {
 	Herald         Workload
 	// Leftovers are MetalLB's objects in its namespace, ClusterLeftovers those outside of it. None are its configuration.
 	Leftovers, ClusterLeftovers []string
+	// Deleting says that the last step has begun, so MetalLB cannot be started again.
+	Deleting bool
 }
 
 // Workload is a Deployment or a DaemonSet.
@@ -152,6 +154,7 @@ func (f *Found) metallb(o object) error {
 		f.Controller = workload(o)
 	case "DaemonSet speaker":
 		f.Speaker, f.Release = workload(o), o.Metadata.Annotations["meta.helm.sh/release-name"]
+		f.Deleting = o.Metadata.Annotations[deleting] != ""
 		f.flags(o.Spec.Template.Spec.Containers)
 	default:
 		return nil

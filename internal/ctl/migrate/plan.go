@@ -49,6 +49,9 @@ type Step struct {
 // stopped is a label that no node has. A DaemonSet that wants it has no Pods, and is easily started again.
 const stopped = "heraldlb.io/stopped-by-migration"
 
+// deleting is an annotation of MetalLB's speakers. The last step writes it before it deletes anything.
+const deleting = "heraldlb.io/deleted-by-migration"
+
 // besidePort is the port for messages between Herald's speakers while MetalLB's are running.
 const besidePort = 7956
 
@@ -223,6 +226,11 @@ func install(f Found, o Options, values string) []string {
 
 func finish(f Found) Step {
 	s := Step{Title: "Delete what is left of MetalLB. There is no way back from here", Done: len(f.Leftovers)+len(f.ClusterLeftovers) == 0}
+	// The steps before count as done as soon as Herald's speakers are ready.
+	s.Do = []string{f.kubectl("rollout status deployment/herald-controller --timeout=5m")}
+	if f.Speaker.Name != "" {
+		s.Do = append(s.Do, f.kubectl("annotate --overwrite daemonset/%s %s=true", f.Speaker.Name, deleting))
+	}
 	if len(f.ClusterLeftovers) > 0 {
 		s.Do = append(s.Do, "kubectl delete --ignore-not-found "+strings.Join(f.ClusterLeftovers, " "))
 	}
