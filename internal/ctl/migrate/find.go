@@ -27,7 +27,7 @@ type Found struct {
 	OwnFRR, OtherFRR []string
 	// Webhooks are names of ValidatingWebhookConfigurations.
 	Webhooks []string
-	// Definitions are the CustomResourceDefinitions of metallb.io. OwnDefinitions: that of pools is Herald's.
+	// Definitions are the CustomResourceDefinitions of metallb.io. OwnDefinitions: Herald has replaced the one for IPAddressPool.
 	Definitions    []string
 	OwnDefinitions bool
 	Herald         Workload

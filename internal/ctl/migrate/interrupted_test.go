@@ -65,3 +65,22 @@ func TestInterruptedFinish(t *testing.T) {
 		t.Errorf("left to delete: %v, error: %v", found.Leftovers, err)
 	}
 }
+
+// TestControllerStartedByHand: going back restores the definitions, also if MetalLB's controller runs again.
+func TestControllerStartedByHand(t *testing.T) {
+	t.Parallel()
+	found := migrate.Found{Controller: migrate.Workload{Name: "controller"}, OwnDefinitions: true}
+	steps := migrate.Steps(found, migrate.Options{HasSaved: true, Saved: "saved.yaml"})
+	if got := string(text(migrate.Left(steps, true))); !strings.Contains(got, "kubectl replace -f saved.yaml") {
+		t.Errorf("the definitions are not restored:\n%s", got)
+	}
+}
+
+// TestFinishWithoutSpeakers: the last step does not annotate a DaemonSet that does not exist.
+func TestFinishWithoutSpeakers(t *testing.T) {
+	t.Parallel()
+	steps := migrate.Steps(migrate.Found{Leftovers: []string{"deployment/controller"}}, migrate.Options{Finish: true})
+	if got := string(text(steps[len(steps)-1:])); strings.Contains(got, "daemonset/") {
+		t.Errorf("the step names a DaemonSet:\n%s", got)
+	}
+}

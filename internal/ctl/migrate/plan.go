@@ -15,7 +15,7 @@
 //
 // What is found in the cluster says which steps are done. So an interrupted migration goes on where it was, and can go back
 // from anywhere before the last step. Every command can run twice. So a step that may have been interrupted runs again, in
-// both directions.
+// both directions. One exception: while a speaker of Herald is not ready, going back may skip a wait for a rollout.
 package migrate
 
 import (
@@ -76,7 +76,7 @@ func Steps(f Found, o Options) []Step {
 		stopController(f, o),
 		{
 			Title: "Replace the definitions. Pools, peers and advertisements stay as they are",
-			// kubectl replaces one after the other. Only the next step shows that it has reached the last one.
+			// kubectl may have been interrupted between two definitions. Once Herald is installed, all of them are replaced.
 			Done:  f.OwnDefinitions && f.Herald.Name != "",
 			Begun: f.OwnDefinitions || o.HasSaved && f.Controller.Stopped,
 			Do: []string{
@@ -226,7 +226,7 @@ func install(f Found, o Options, values string) []string {
 
 func finish(f Found) Step {
 	s := Step{Title: "Delete what is left of MetalLB. There is no way back from here", Done: len(f.Leftovers)+len(f.ClusterLeftovers) == 0}
-	// The steps before count as done as soon as Herald's speakers are ready.
+	// Wait for Herald's controller: the earlier steps count as done even if only its speakers are ready.
 	s.Do = []string{f.kubectl("rollout status deployment/herald-controller --timeout=5m")}
 	if f.Speaker.Name != "" {
 		s.Do = append(s.Do, f.kubectl("annotate --overwrite daemonset/%s %s=true", f.Speaker.Name, deleting))
