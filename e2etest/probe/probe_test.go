@@ -129,6 +129,39 @@ func TestTCPCut(t *testing.T) {
 	}
 }
 
+// TestTCPSourcePorts: probers choose their ports themselves, and two in a row use none twice.
+func TestTCPSourcePorts(t *testing.T) { //nolint:paralleltest // other probers would want the same ports
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	seen, byKernel := map[int]bool{}, 0
+	for range 2 {
+		s := Start(t.Context(), NewTCP(l.Addr().(*net.TCPAddr).AddrPort(), time.Millisecond, here))
+		for range 200 {
+			c, err := l.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			port := c.RemoteAddr().(*net.TCPAddr).Port
+			_ = c.Close()
+			if seen[port] {
+				t.Errorf("port %d was used twice", port)
+			}
+			if seen[port] = true; port >= 32768 {
+				byKernel++
+			}
+		}
+		if err := s.Stop(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if byKernel > len(seen)/2 { // other programs may have some of the ports
+		t.Errorf("the kernel chose %d of %d ports", byKernel, len(seen))
+	}
+}
+
 func TestTCPNeverAnswered(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)

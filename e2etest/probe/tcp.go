@@ -75,11 +75,11 @@ func (p *TCP) Run(ctx context.Context) error {
 			}
 		}()
 		events := make([]unix.EpollEvent, 64)
-		for next := time.Now(); ctx.Err() == nil; {
+		for next := time.Now().Add(p.every); ctx.Err() == nil; { // the prober before may have used the port of this beat
 			now := time.Now()
 			if !now.Before(next) {
 				next = later(next.Add(p.every), now)
-				if err := p.begin(ep, open, now); err != nil {
+				if err := p.begin(ep, open, now, sourcePort(next, p.every)); err != nil {
 					return err
 				}
 			}
@@ -103,12 +103,24 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-func (p *TCP) begin(ep int, open map[int]time.Time, now time.Time) error {
+// sourcePort returns the port of the connection that belongs to a beat.
+//
+// The kernel may choose a port again after seconds. But a node that did not see a connection end keeps it in conntrack, for
+// two minutes if it was not answered. It sends the next one from that port to the same Pod, even if the Pod is gone. So the ports
+// take turns by the clock, also from one prober to the next: at 5 ms, a port rests for 158 s. They are below those that the kernel gives
+// to other programs (ip_local_port_range).
+func sourcePort(beat time.Time, every time.Duration) uint16 {
+	const first, end = 1024, 32768
+	return uint16(first + beat.UnixNano()/int64(every)%(end-first))
+}
+
+func (p *TCP) begin(ep int, open map[int]time.Time, now time.Time, port uint16) error {
 	target := p.targets[p.tried%len(p.targets)] // only this goroutine changes tried
 	family := unix.AF_INET6
+	var from unix.Sockaddr = &unix.SockaddrInet6{Port: int(port)}
 	var to unix.Sockaddr = &unix.SockaddrInet6{Port: int(target.Port()), Addr: target.Addr().As16()}
 	if target.Addr().Is4() {
-		family = unix.AF_INET
+		family, from = unix.AF_INET, &unix.SockaddrInet4{Port: int(port)}
 		to = &unix.SockaddrInet4{Port: int(target.Port()), Addr: target.Addr().As4()}
 	}
 	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
@@ -120,6 +132,7 @@ func (p *TCP) begin(ep int, open map[int]time.Time, now time.Time) error {
 		_ = unix.Close(fd)
 		return os.NewSyscallError("setsockopt SO_LINGER", err)
 	}
+	_ = unix.Bind(fd, from) // if the port is in use, the kernel chooses another one
 	p.mu.Lock()
 	p.tried++
 	p.mu.Unlock()
