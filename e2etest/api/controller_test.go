@@ -200,15 +200,11 @@ func address0(s *corev1.Service) string {
 }
 
 func (c *controllers) assigns(t *testing.T) {
-	w, err := c.kube.CoreV1().Services("default").Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=one"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.Stop()
+	changes := changesOf(t, c.kube, "default", "metadata.name=one")
 	c.service(t, "one")
 	c.has(t, "one", "192.0.2.0")
-	<-w.ResultChan() // as created
-	s := (<-w.ResultChan()).Object.(*corev1.Service)
+	<-changes // as created
+	s := (<-changes).Object.(*corev1.Service)
 	if address0(s) != "192.0.2.0" || s.Annotations[allocation] != "main" || s.Annotations["mine"] != "kept" {
 		t.Errorf("after the first change: address %q, annotations %v", address0(s), s.Annotations)
 	}

@@ -35,26 +35,6 @@ type meter struct {
 	gifts    int
 }
 
-func measure(t *testing.T, c *controllers, ns string) *meter {
-	t.Helper()
-	w, err := c.kube.CoreV1().Services(ns).Watch(t.Context(), metav1.ListOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := &meter{services: map[string]*corev1.Service{}}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for e := range w.ResultChan() {
-			if s, ok := e.Object.(*corev1.Service); ok {
-				m.event(e.Type, s)
-			}
-		}
-	}()
-	t.Cleanup(func() { w.Stop(); <-done })
-	return m
-}
-
 func (m *meter) event(kind watch.EventType, s *corev1.Service) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -148,7 +128,8 @@ func TestQuotaTakeover(t *testing.T) {
 spec: {addresses: [192.0.2.0/24, "2001:db8::/64"], quotas: [{namespaces: [shop], ipv4: 10}, {ipv6: 7}]}}`)
 	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: more},
 spec: {addresses: [198.51.100.0/24], quotas: [{ipv4: 3}]}}`)
-	m := measure(t, c, "shop")
+	m := &meter{services: map[string]*corev1.Service{}}
+	follow(t, c.kube, "shop", m.event)
 	defer func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()

@@ -97,11 +97,7 @@ func (c *controllers) balancer(ctx context.Context, ns, name string) error {
 
 // quota creates 100 Services at once in a namespace that may have 10 addresses, and watches every change.
 func (c *controllers) quota(t *testing.T) {
-	w, err := c.kube.CoreV1().Services("shop").Watch(t.Context(), metav1.ListOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.Stop()
+	changes := changesOf(t, c.kube, "shop", "")
 	var wg sync.WaitGroup
 	for i := range 100 {
 		wg.Go(func() {
@@ -131,7 +127,7 @@ func (c *controllers) quota(t *testing.T) {
 			return
 		}
 		select {
-		case e := <-w.ResultChan():
+		case e := <-changes:
 			if s, ok := e.Object.(*corev1.Service); ok && e.Type != watch.Deleted {
 				state[s.Name] = allocated(s)
 			}

@@ -163,9 +163,7 @@ func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
 	} else {
 		address = got
 	}
-	changes, err := c.kube.CoreV1().Services("shop").Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=" + victimName})
-	c.must(t, err)
-	defer changes.Stop()
+	changes := changesOf(t, c.kube, "shop", "metadata.name="+victimName)
 
 	if !a.older {
 		if a.with != nil {
@@ -197,7 +195,7 @@ func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
 		}
 		return err
 	})
-	c.unharmed(t, address, changes.ResultChan())
+	c.unharmed(t, address, changes)
 }
 
 // create creates a Service, and returns its address when it has one, or has learnt why not.
@@ -223,7 +221,11 @@ func (c *tenants) unharmed(t *testing.T, address string, seen <-chan watch.Event
 	for quiet := time.After(500 * time.Millisecond); ; {
 		select {
 		case e := <-seen:
-			if s, ok := e.Object.(*corev1.Service); ok && address0(s) != address {
+			s, ok := e.Object.(*corev1.Service)
+			if !ok {
+				t.Fatalf("the watch ended with %v", e.Object)
+			}
+			if address0(s) != address {
 				t.Fatalf("the victim had %s, and has %s", address, allocated(s))
 			}
 		case <-quiet:

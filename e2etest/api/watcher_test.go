@@ -43,30 +43,46 @@ func watchServices(t *testing.T, client kubernetes.Interface) *watcher {
 		services: map[string]*corev1.Service{}, touched: map[string]time.Time{}, ranges: map[string][2]netip.Addr{}, only: map[string]string{},
 		out: map[netip.Addr]time.Time{},
 	}
-	list, err := client.CoreV1().Services("").List(t.Context(), metav1.ListOptions{})
+	follow(t, client, "", w.event)
+	return w
+}
+
+// changesOf returns the changes of Services from now on, until the test ends. A plain watch would miss some: the API server ends it if
+// it falls behind during a burst. An empty namespace or field selector means all.
+func changesOf(t *testing.T, client kubernetes.Interface, ns, fields string) <-chan watch.Event {
+	t.Helper()
+	services := client.CoreV1().Services(ns)
+	list, err := services.List(t.Context(), metav1.ListOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	rw, err := watchtools.NewRetryWatcherWithContext(ctx, list.ResourceVersion, &cache.ListWatch{
+	w, err := watchtools.NewRetryWatcherWithContext(t.Context(), list.ResourceVersion, &cache.ListWatch{
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-			return client.CoreV1().Services("").Watch(ctx, o)
+			o.FieldSelector = fields
+			return services.Watch(ctx, o)
 		},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for e := range rw.ResultChan() {
+	return w.ResultChan()
+}
+
+// follow calls event in the background for each change of a Service. The test fails if the watch cannot go on.
+func follow(t *testing.T, client kubernetes.Interface, ns string, event func(watch.EventType, *corev1.Service)) {
+	t.Helper()
+	changes := changesOf(t, client, ns, "")
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for e := range changes {
 			if s, ok := e.Object.(*corev1.Service); ok {
-				w.event(e.Type, s)
+				event(e.Type, s)
+			} else {
+				t.Errorf("the watch ended with %v", e.Object)
 			}
 		}
-	}()
-	t.Cleanup(func() { cancel(); <-done })
-	return w
+	})
+	t.Cleanup(wg.Wait)
 }
 
 func (w *watcher) fail(format string, args ...any) {
