@@ -200,11 +200,15 @@ func address0(s *corev1.Service) string {
 }
 
 func (c *controllers) assigns(t *testing.T) {
-	changes := changesOf(t, c.kube, "default", "metadata.name=one")
+	w, err := c.kube.CoreV1().Services("default").Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=one"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Stop()
 	c.service(t, "one")
 	c.has(t, "one", "192.0.2.0")
-	<-changes // as created
-	s := (<-changes).Object.(*corev1.Service)
+	<-w.ResultChan() // as created
+	s := (<-w.ResultChan()).Object.(*corev1.Service)
 	if address0(s) != "192.0.2.0" || s.Annotations[allocation] != "main" || s.Annotations["mine"] != "kept" {
 		t.Errorf("after the first change: address %q, annotations %v", address0(s), s.Annotations)
 	}

@@ -22,7 +22,9 @@ func TestLivingService(t *testing.T) {
 	c := newControllers(t, bothFamilies()...)
 	c.start(t).ready(t)
 	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main}, spec: {addresses: [192.0.2.0/30]}}`)
-	changes := changesOf(t, c.kube, "shop", "metadata.name=web")
+	w, err := c.kube.CoreV1().Services("shop").Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=web"})
+	c.must(t, err)
+	defer w.Stop()
 	c.must(t, c.balancer(t.Context(), "shop", "web"))
 	eventually(t, "an address", func(ctx context.Context) error { // else the two are given theirs in the order of their names
 		s, err := c.kube.CoreV1().Services("shop").Get(ctx, "web", metav1.GetOptions{})
@@ -72,7 +74,7 @@ func TestLivingService(t *testing.T) {
 			return nil
 		})
 	}
-	stayed(t, changes, "192.0.2.0")
+	stayed(t, w.ResultChan(), "192.0.2.0")
 }
 
 // stayed goes through all changes of a Service until its type changes: from the first address on, that one is the first.

@@ -97,7 +97,7 @@ func (c *controllers) balancer(ctx context.Context, ns, name string) error {
 
 // quota creates 100 Services at once in a namespace that may have 10 addresses, and watches every change.
 func (c *controllers) quota(t *testing.T) {
-	changes := changesOf(t, c.kube, "shop", "")
+	changes := changesOf(t, c.kube, "shop")
 	var wg sync.WaitGroup
 	for i := range 100 {
 		wg.Go(func() {
@@ -128,7 +128,11 @@ func (c *controllers) quota(t *testing.T) {
 		}
 		select {
 		case e := <-changes:
-			if s, ok := e.Object.(*corev1.Service); ok && e.Type != watch.Deleted {
+			s, ok := e.Object.(*corev1.Service)
+			if !ok {
+				t.Fatalf("the watch ended with %v", e.Object)
+			}
+			if e.Type != watch.Deleted {
 				state[s.Name] = allocated(s)
 			}
 		case <-deadline:

@@ -163,7 +163,9 @@ func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
 	} else {
 		address = got
 	}
-	changes := changesOf(t, c.kube, "shop", "metadata.name="+victimName)
+	changes, err := c.kube.CoreV1().Services("shop").Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=" + victimName})
+	c.must(t, err)
+	defer changes.Stop()
 
 	if !a.older {
 		if a.with != nil {
@@ -195,7 +197,7 @@ func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
 		}
 		return err
 	})
-	c.unharmed(t, address, changes)
+	c.unharmed(t, address, changes.ResultChan())
 }
 
 // create creates a Service, and returns its address when it has one, or has learnt why not.

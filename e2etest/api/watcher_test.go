@@ -3,7 +3,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -48,20 +47,15 @@ func watchServices(t *testing.T, client kubernetes.Interface) *watcher {
 }
 
 // changesOf returns the changes of Services from now on, until the test ends. A plain watch would miss some: the API server ends it if
-// it falls behind during a burst. An empty namespace or field selector means all.
-func changesOf(t *testing.T, client kubernetes.Interface, ns, fields string) <-chan watch.Event {
+// it falls behind during a burst. An empty namespace means all.
+func changesOf(t *testing.T, client kubernetes.Interface, ns string) <-chan watch.Event {
 	t.Helper()
 	services := client.CoreV1().Services(ns)
 	list, err := services.List(t.Context(), metav1.ListOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, err := watchtools.NewRetryWatcherWithContext(t.Context(), list.ResourceVersion, &cache.ListWatch{
-		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-			o.FieldSelector = fields
-			return services.Watch(ctx, o)
-		},
-	})
+	w, err := watchtools.NewRetryWatcherWithContext(t.Context(), list.ResourceVersion, &cache.ListWatch{WatchFuncWithContext: services.Watch})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +65,7 @@ func changesOf(t *testing.T, client kubernetes.Interface, ns, fields string) <-c
 // follow calls event in the background for each change of a Service. The test fails if the watch cannot go on.
 func follow(t *testing.T, client kubernetes.Interface, ns string, event func(watch.EventType, *corev1.Service)) {
 	t.Helper()
-	changes := changesOf(t, client, ns, "")
+	changes := changesOf(t, client, ns)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for e := range changes {
