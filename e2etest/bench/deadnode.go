@@ -99,13 +99,6 @@ func (c *cluster) die(ctx context.Context, node string) (took time.Duration, lin
 	if err := wait(ctx, readyLimit, func(ctx context.Context) error { return c.whole(ctx, node) }); err != nil {
 		return 0, "", err
 	}
-	// The client uses its ports again within seconds. The nodes would send connections from the ports that it used in the death before to
-	// the Pod that was dead then.
-	for _, n := range []string{"node1", "node2", "node3"} {
-		if _, err := c.Exec(ctx, n, "conntrack", "-F"); err != nil {
-			return 0, "", fmt.Errorf("forget connections of %s: %w", n, err)
-		}
-	}
 	s := probe.Start(ctx, probe.NewTCP(netip.MustParseAddrPort("192.168.2.128:80"), clientEvery, func(fn func() error) error { return c.Do("client1", fn) }))
 	defer func() { _ = s.Stop() }()
 	limited, cancel := context.WithTimeout(ctx, deathLimit)

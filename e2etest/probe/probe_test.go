@@ -136,6 +136,9 @@ func TestTCPSourcePorts(t *testing.T) { //nolint:paralleltest // other probers w
 		t.Fatal(err)
 	}
 	defer l.Close()
+	if err := l.(*net.TCPListener).SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
+		t.Fatal(err)
+	}
 	seen, byKernel := map[int]bool{}, 0
 	for range 2 {
 		s := Start(t.Context(), NewTCP(l.Addr().(*net.TCPAddr).AddrPort(), time.Millisecond, here))

@@ -107,8 +107,8 @@ func later(a, b time.Time) time.Time {
 //
 // The kernel may choose a port again after seconds. But a node that did not see a connection end keeps it in conntrack, for
 // two minutes if it was not answered. It sends the next one from that port to the same Pod, even if the Pod is gone. So the ports
-// take turns by the clock, also from one prober to the next: at 5 ms, a port rests for 158 s. They are below those that the kernel gives
-// to other programs (ip_local_port_range).
+// take turns by the clock, also from one prober to the next with the same interval: at 5 ms, a port rests for 158 s. They are below those
+// that the kernel gives to other programs (ip_local_port_range).
 func sourcePort(beat time.Time, every time.Duration) uint16 {
 	const first, end = 1024, 32768
 	return uint16(first + beat.UnixNano()/int64(every)%(end-first))
