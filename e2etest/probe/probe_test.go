@@ -130,7 +130,7 @@ func TestTCPCut(t *testing.T) {
 }
 
 // TestTCPSourcePorts: probers choose their ports themselves, and two in a row use none twice.
-func TestTCPSourcePorts(t *testing.T) { //nolint:paralleltest // other probers would want the same ports
+func TestTCPSourcePorts(t *testing.T) { // not parallel: other probers would want the same ports
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
