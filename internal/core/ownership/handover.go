@@ -111,7 +111,7 @@ func (m *Machine) stopMoving(g *group) {
 	if _, is := m.moving[g.Key]; is {
 		delete(m.moving, g.Key)
 		if m.table.Claim(g.Key).Node == m.cfg.Self { // it failed
-			m.improveAt = m.now.Add(retryMove)
+			m.postpone(retryMove)
 		}
 	}
 	g.handing, g.moveTo = handOver{}, ""

@@ -27,6 +27,9 @@ const (
 	improveInterval = 50 * time.Millisecond
 	// retryMove is the same after a hand-over that failed.
 	retryMove = time.Second
+	// preemptDelay is the same after a node has come. Its speaker is heard at once, but the node may
+	// not reach all Pods yet: the kernel repeats ARP requests, and kube-proxy makes rules, once a second.
+	preemptDelay = 2 * time.Second
 	// moveAge is how old a request may be when a node first sees it. An annotation
 	// stays on its Service: what it asked for was done, or could not be.
 	moveAge = time.Minute
@@ -47,13 +50,20 @@ func (m *Machine) improve() {
 	if !m.settled || m.leaving || len(m.moving) > 0 || m.now.Before(m.improveAt) {
 		return
 	}
-	m.improveAt = m.now.Add(improveInterval)
+	m.postpone(improveInterval)
 	g, to := m.preferred()
 	if g == nil {
 		g, to = m.surplus()
 	}
 	if g != nil {
 		g.moveTo, g.changed = to, true
+	}
+}
+
+// postpone makes improve wait for at least d.
+func (m *Machine) postpone(d time.Duration) {
+	if at := m.now.Add(d); at.After(m.improveAt) {
+		m.improveAt = at
 	}
 }
 

@@ -200,7 +200,10 @@ func (m *Machine) setAlive(name lb.NodeName, alive bool) {
 	if !m.belongs(name) {
 		m.table.ForgetRecord(name)
 	}
-	m.spreading = m.spreading || alive
+	if alive {
+		m.spreading = true
+		m.postpone(preemptDelay)
+	}
 	m.spreadAt = m.now.Add(m.cfg.SpreadDelay)
 	m.allChanged = true
 	m.trySettle()

@@ -354,6 +354,7 @@ func TestPreference(t *testing.T) {
 		return g
 	}
 	c := newCluster(t, prefer("n3", 10), "n1", "n2", "n3")
+	c.run(2 * time.Second)
 	c.expect("at the start", "n3", "n1")
 	c.plan(prefer("n1", 10)...)
 	c.run(time.Second)
@@ -362,6 +363,8 @@ func TestPreference(t *testing.T) {
 	c.run(time.Second)
 	c.expect("without n1", "n2", "n2")
 	c.join("n1")
+	c.run(1500 * time.Millisecond)
+	c.expect("n1 may not reach all Pods yet", "n2", "n2")
 	c.run(time.Second)
 	c.expect("n1 is back; "+two+" prefers nobody", "n1", "n2")
 
