@@ -23,8 +23,7 @@ import (
 // release is the name of the Helm release.
 const release = "herald"
 
-// install puts the namespace and then the chart, or the manifests, into the cluster. It does not wait for Pods, so that
-// it runs while the nodes are still coming up.
+// install puts the namespace and then the chart, or the manifests, into the cluster. It does not wait for Pods.
 func (s *Supervisor) install(ctx context.Context) error {
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.opts.Namespace}}
 	_, err := s.client.CoreV1().Namespaces().Create(ctx, ns, metav1.CreateOptions{})

@@ -21,7 +21,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 	"k8s.io/client-go/kubernetes"
 
@@ -171,10 +170,11 @@ func (s *Supervisor) start(ctx context.Context, stop context.CancelCauseFunc) er
 	if err := s.startRouters(ctx); err != nil {
 		return err
 	}
-	group, both := errgroup.WithContext(ctx)
-	group.Go(func() error { return s.waitNodes(both) })
-	group.Go(func() error { return s.install(both) })
-	if err := group.Wait(); err != nil {
+	// In this order: otherwise both controllers may land on the node that is ready first.
+	if err := s.waitNodes(ctx); err != nil {
+		return err
+	}
+	if err := s.install(ctx); err != nil {
 		return err
 	}
 	if err := s.waitInstalled(ctx); err != nil {
