@@ -155,7 +155,10 @@ func TestJudge(t *testing.T) {
 
 func TestLabName(t *testing.T) {
 	t.Parallel()
-	if got := labName("a-scenario-with-a-very-long-name", "a"); len(got) > 32 || !strings.HasPrefix(got, "a-scenario-with-") {
+	if got := labName("a-scenario-with-a-very-long-name", "a"); len(got) > 32 || !strings.HasPrefix(got, "a-scenario-") {
 		t.Errorf("%q is no name for a lab", got)
+	}
+	if got := labName("migration-frr-k8s", "a"); got == labName("migration-frr-k8s-back", "a") {
+		t.Errorf("two scenarios have the lab %q", got)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"net/netip"
 	"os"
@@ -112,7 +113,7 @@ func (s *session) up(ctx context.Context, key string, o lab.Options) error {
 // labName makes a name that is short enough, and differs between scenarios and between runs that meet on one machine.
 func labName(scenario, key string) string {
 	if len(scenario) > 16 {
-		scenario = scenario[:16]
+		scenario = fmt.Sprintf("%s%04x", scenario[:12], crc32.ChecksumIEEE([]byte(scenario))>>16)
 	}
 	return fmt.Sprintf("%s-%s-%d", scenario, key, os.Getpid())
 }
