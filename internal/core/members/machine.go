@@ -184,6 +184,12 @@ func (m *Machine) Leave(node lb.NodeName, goodbye bool) {
 // SetTable gives the digest of the table that this node shares with the others
 // (core/claims), its newest changes, and whether this node can answer for addresses at all.
 func (m *Machine) SetTable(digest uint64, news []byte, able bool) {
+	if able && m.unable {
+		// The cable may have been out. Then no suspect has heard of the suspicion, so its time to refute starts again.
+		for _, p := range m.watched {
+			p.watch.suspected = time.Time{}
+		}
+	}
 	m.digest, m.news, m.unable = digest, news, !able
 }
 

@@ -32,7 +32,8 @@
 //
 // A verdict needs a second watcher that does not hear the node either. Without
 // one the watcher waits for Lone more: probably it is the one that is cut off. In
-// a cluster of two nodes there is no second watcher, and none is needed.
+// a cluster of two nodes there is no second watcher, and none is needed. A watcher
+// whose cable is back starts its suspicions again.
 //
 // A watcher asks a node whose heartbeat is late (Ask). If the speaker there has died and
 // the node lives, its kernel answers with an ICMP error (Refused). Then the watcher does

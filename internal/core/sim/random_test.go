@@ -247,3 +247,25 @@ func TestBalance(t *testing.T) {
 		return h
 	})
 }
+
+// TestCableBack pulls the cable of a node for about as long as it needs to declare the others dead. Packets flow
+// a moment after the link is up again. What the others have taken by then stays with them.
+func TestCableBack(t *testing.T) {
+	t.Parallel()
+	overSeeds(t, some(), func(cfg sim.Config) *history {
+		cfg.Members, cfg.Detect = true, slowGossip
+		h := newHistory(cfg, 2+int(cfg.Seed%7), 8)
+		n := h.one()
+		h.do("pull the cable of "+string(n), func() { h.Partition(n); h.SetInterfaces(n) })
+		h.Run(500*time.Millisecond + h.span(500*time.Millisecond))
+		h.check(maxOverlap, listened)
+		h.do("link up", func() { h.SetInterfaces(n, "eth0") })
+		h.Run(h.span(100 * time.Millisecond))
+		h.do("packets flow", func() { h.Partition() })
+		h.Run(4 * time.Second)
+		if r := h.check(0, 0); r.Moves != 0 {
+			h.fail("%d addresses moved", r.Moves)
+		}
+		return h
+	})
+}
