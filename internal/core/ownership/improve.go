@@ -27,7 +27,7 @@ const (
 	improveInterval = 50 * time.Millisecond
 	// retryMove is the same after a hand-over that failed.
 	retryMove = time.Second
-	// preemptDelay is the same after a node has come. Its speaker is heard at once, but the node may
+	// preemptDelay is how long improve waits after a node joins. Its speaker is heard at once, but the node may
 	// not reach all Pods yet: the kernel repeats ARP requests, and kube-proxy makes rules, once a second.
 	preemptDelay = 2 * time.Second
 	// moveAge is how old a request may be when a node first sees it. An annotation

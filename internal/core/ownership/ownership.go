@@ -41,7 +41,7 @@
 //
 // Rule 3 serves every planned move: the node leaves, is no candidate any more, was asked
 // to move the address, is less preferred, or owns more than its share (improve.go).
-// The last two wait for two seconds after a node has come.
+// Moves for preference or share wait for two seconds after a node joins.
 package ownership
 
 import (

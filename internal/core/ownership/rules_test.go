@@ -354,8 +354,8 @@ func TestPreference(t *testing.T) {
 		return g
 	}
 	c := newCluster(t, prefer("n3", 10), "n1", "n2", "n3")
-	c.run(2 * time.Second)
 	c.expect("at the start", "n3", "n1")
+	c.run(2 * time.Second) // the nodes have just joined
 	c.plan(prefer("n1", 10)...)
 	c.run(time.Second)
 	c.expect("another preference", "n1", "n1")
@@ -378,6 +378,16 @@ func TestPreference(t *testing.T) {
 	c.plan(fresh...)
 	c.run(5 * time.Second)
 	c.expect("a score below zero moves nothing", "n3", "n2")
+
+	c.kill("n1")
+	c.join("n1")
+	c.lost["n2"] = true
+	request[0].Move = lb.Move{To: "n2", At: c.now}
+	c.plan(request...)
+	c.run(1800 * time.Millisecond)
+	c.expect("a hand-over that fails does not shorten the wait for n1", "n3", "n2")
+	c.run(time.Second)
+	c.expect("the wait is over", "n1", "n2")
 }
 
 // What one node took while others were missing is spread when they come. What it has
