@@ -75,7 +75,7 @@ func (p *TCP) Run(ctx context.Context) error {
 			}
 		}()
 		events := make([]unix.EpollEvent, 64)
-		for next := time.Now().Add(p.every); ctx.Err() == nil; { // the prober before may have used the port of this beat
+		for next := time.Now().Add(p.every); ctx.Err() == nil; { // the previous prober may have used the port of this interval
 			now := time.Now()
 			if !now.Before(next) {
 				next = later(next.Add(p.every), now)
@@ -103,15 +103,14 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// sourcePort returns the port of the connection that belongs to a beat.
+// sourcePort returns the source port for a point in time. Each interval has the next port.
 //
-// The kernel may choose a port again after seconds. But a node that did not see a connection end keeps it in conntrack, for
-// two minutes if it was not answered. It sends the next one from that port to the same Pod, even if the Pod is gone. So the ports
-// take turns by the clock, also from one prober to the next with the same interval: at 5 ms, a port rests for 158 s. They are below those
-// that the kernel gives to other programs (ip_local_port_range).
-func sourcePort(beat time.Time, every time.Duration) uint16 {
+// The kernel would reuse ports within seconds. But a node keeps an unanswered connection in conntrack for two minutes, and
+// sends new connections from that port to the same Pod, even if the Pod is gone. With an interval of 5 ms, a port is used
+// again after 158 s, also by a later prober. Other programs get higher ports (ip_local_port_range).
+func sourcePort(at time.Time, every time.Duration) uint16 {
 	const first, end = 1024, 32768
-	return uint16(first + beat.UnixNano()/int64(every)%(end-first))
+	return uint16(first + at.UnixNano()/int64(every)%(end-first))
 }
 
 func (p *TCP) begin(ep int, open map[int]time.Time, now time.Time, port uint16) error {

@@ -155,7 +155,7 @@ func TestJudge(t *testing.T) {
 
 func TestLabName(t *testing.T) {
 	t.Parallel()
-	if got := labName("a-scenario-with-a-very-long-name", "a"); len(got) > 32 || !strings.HasPrefix(got, "a-scenario-") {
+	if got := labName("a-scenario-with-a-very-long-name", "a"); len(got) > 32 || !strings.HasPrefix(got, "a-scenario-with-") {
 		t.Errorf("%q is no name for a lab", got)
 	}
 	if got := labName("migration-frr-k8s", "a"); got == labName("migration-frr-k8s-back", "a") {

@@ -112,10 +112,8 @@ func (s *session) up(ctx context.Context, key string, o lab.Options) error {
 
 // labName makes a name that is short enough, and differs between scenarios and between runs that meet on one machine.
 func labName(scenario, key string) string {
-	if len(scenario) > 16 {
-		scenario = fmt.Sprintf("%s%04x", scenario[:12], crc32.ChecksumIEEE([]byte(scenario))>>16)
-	}
-	return fmt.Sprintf("%s-%s-%d", scenario, key, os.Getpid())
+	sum := crc32.ChecksumIEEE(fmt.Append(nil, scenario, os.Getpid()))
+	return fmt.Sprintf("%.16s-%s-%08x", scenario, key, sum)
 }
 
 // watch starts the two-owners checker and the capture.
