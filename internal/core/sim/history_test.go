@@ -37,7 +37,7 @@ var slowGossip = sim.Span{Min: 2 * time.Second, Max: 4 * time.Second}
 // the histories without partitions and pauses, half with.
 //
 //   - Without, two nodes never answer for one address for longer than maxOverlap.
-//   - With, that holds one second after all is healed.
+//   - With, each address has one owner a second after all is healed, and the same holds from then on.
 //   - An address that a node could answer for is answered within the detection
 //     bound after the last thing that happened, on each side of a partition.
 //   - When nothing happens any more, every address has one owner, and stays.
@@ -156,6 +156,7 @@ func (h *history) harsh(steps int) {
 	h.recover()
 	h.Run(time.Second)
 	h.watch(time.Hour)
+	h.single()
 	h.Run(4 * time.Second)
 	h.watch(maxOverlap)
 	h.settleDown()
