@@ -68,7 +68,8 @@ const moveLong = `Moves the addresses of a Service to another node, and waits un
 to patch the Service: the command sets the annotation heraldlb.io/l2-move-to, and removes it again.
 
 The addresses can move again later, for example when the node fails. To prefer certain nodes permanently,
-use preferredNodeSelectors of the L2Advertisement.`
+use preferredNodeSelectors of the L2Advertisement. The command refuses a node that has a lower preference
+than the present one, because the addresses would move back.`
 
 func moveCommand(s *source) *cobra.Command {
 	to := ""

@@ -80,6 +80,11 @@ func (v *View) Move(key lb.ServiceKey, to string) (m Move, done bool, err error)
 	if v.cluster.down(api.ComponentSpeaker, to) {
 		return Move{}, false, fmt.Errorf("no speaker Pod is ready on node %q", to)
 	}
+	target, _ := g.Candidate(lb.NodeName(to))
+	if owner, ok := g.Candidate(lb.NodeName(o.Nodes[0])); ok && owner.Score > target.Score {
+		return Move{}, false, fmt.Errorf("the addresses of Service %s would move back at once: node %q has preference %d, and node %q has %d. "+
+			"Change preferredNodeSelectors of the L2Advertisement instead", key, owner.Node, owner.Score, to, target.Score)
+	}
 	return m, false, nil
 }
 

@@ -15,7 +15,7 @@ apiVersion: v1
 kind: Node
 metadata:
   name: node1
-  labels: {}
+  labels: {kubernetes.io/hostname: node1}
 status:
   addresses: [{type: InternalIP, address: 192.168.2.1}]
 ---
@@ -23,7 +23,7 @@ apiVersion: v1
 kind: Node
 metadata:
   name: node2
-  labels: {}
+  labels: {kubernetes.io/hostname: node2}
 status:
   addresses: [{type: InternalIP, address: 192.168.2.2}]
 ---
@@ -31,7 +31,7 @@ apiVersion: v1
 kind: Node
 metadata:
   name: node3
-  labels: {}
+  labels: {kubernetes.io/hostname: node3}
 status:
   addresses: [{type: InternalIP, address: 192.168.2.3}]
 ---
