@@ -12,7 +12,8 @@
 // table, and what has changed in it just now. If that does not explain why a node has
 // another digest, this node sends its Sums, one per part of the table, and the other node
 // answers with the entries of those parts that differ (Difference). So a lost message is
-// repaired by the next heartbeat, and nothing else has to be repeated.
+// repaired by the next heartbeat. Only where two nodes may answer for one address does
+// package ownership not wait for that (its rules 3 and 4).
 //
 // The table decides nothing. Package ownership does.
 package claims

@@ -20,7 +20,8 @@ import (
 //   - spread: nodes have come, and this one owns more than its share. Only groups
 //     move that it has taken while nodes were missing. What it has held for
 //     SpreadDelay with all nodes there stays;
-//   - balance: the same for all groups, if Config.BalanceInterval says so.
+//   - balance: the same for all groups, one in each Config.BalanceInterval. If that
+//     is set, balance replaces spread.
 
 const (
 	// improveInterval is the time between two looks for a group to move.
