@@ -55,9 +55,10 @@ type L2AdvertisementSpec struct {
 	// +kubebuilder:validation:MaxItems=128
 	NodeSelectors []LabelSelector `json:"nodeSelectors,omitempty"`
 
-	// interfaces are the network interfaces to answer on. If empty, nodes
-	// answer on all interfaces. A node needs at least one of these interfaces,
-	// and the interface must be up.
+	// interfaces are the network interfaces to answer on. A node needs at least
+	// one of these interfaces, and the interface must be up. If empty, a node
+	// answers on the interfaces whose network contains the address, or on all
+	// interfaces if there is no such network.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000

@@ -68,9 +68,10 @@ spec:
             properties:
               interfaces:
                 description: |-
-                  interfaces are the network interfaces to answer on. If empty, nodes
-                  answer on all interfaces. A node needs at least one of these interfaces,
-                  and the interface must be up.
+                  interfaces are the network interfaces to answer on. A node needs at least
+                  one of these interfaces, and the interface must be up. If empty, a node
+                  answers on the interfaces whose network contains the address, or on all
+                  interfaces if there is no such network.
                 items:
                   maxLength: 253
                   type: string
