@@ -54,16 +54,17 @@ type announcements struct {
 	}
 	unreachable *telemetry.Latest[telemetry.Unreachable]
 
-	begun map[matter]beginning
+	begun map[subject]pending
 }
 
-// matter is what may pass in a moment: the state of a Service, or a dead node.
-type matter struct {
+// subject is a Service or a node whose state must last for settleTime before it is written.
+type subject struct {
 	service lb.ServiceKey
 	node    lb.NodeName
 }
 
-type beginning struct {
+// pending is the state of a subject, and when it began.
+type pending struct {
 	code reason.Code
 	at   time.Time
 }
@@ -104,8 +105,8 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 	snap, _ := snapshot.Build(objs, a.opts.Options)
 	plan := announce.Plan(&snap, "")
 	reports := snapshot.Reports(objs)
-	s := settling{now: now, before: a.begun, begun: map[matter]beginning{}}
-	writes := s.bury(objs, &reports)
+	s := settling{now: now, before: a.begun, begun: map[subject]pending{}}
+	writes := s.dropDead(objs, &reports)
 
 	services := make(map[lb.ServiceKey]*corev1.Service, len(objs.Services))
 	for _, svc := range objs.Services {
@@ -115,7 +116,7 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 		key := snap.Services[i].Key
 		svc := services[key]
 		why, sure := plan.Outcome(key, &reports, status.Said(svc))
-		if w, ok := status.Announced(svc, why, now); ok && (sure || s.lasted(matter{service: key}, why.Code)) {
+		if w, ok := status.Announced(svc, why, now); ok && (sure || s.lasted(subject{service: key}, why.Code)) {
 			writes = append(writes, w)
 		}
 	}
@@ -124,17 +125,17 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 	return append(writes, aside...), kube.Sooner(s.again, again)
 }
 
-// bury leaves out what dead nodes have reported, and returns the writes that delete it if they have been dead for a while.
-// One that reports again after that lives: only packets from it are lost.
-func (s *settling) bury(objs snapshot.Objects, reports *announce.Reports) []status.Write {
+// dropDead leaves out the reports of dead nodes. It returns the writes that delete the reports after settleTime.
+// A node that reports again after that is alive: only its packets are lost.
+func (s *settling) dropDead(objs snapshot.Objects, reports *announce.Reports) []status.Write {
 	var writes []status.Write
 	dead := reports.Dead()
 	for _, node := range slices.Sorted(maps.Keys(dead)) {
-		m := matter{node: node}
-		if !s.lasted(m, reason.NodeNotAlive) {
+		id := subject{node: node}
+		if !s.lasted(id, reason.NodeNotAlive) {
 			continue
 		}
-		left, deleted := reportsOf(objs, node), s.begun[m].at.Add(settleTime)
+		left, deleted := reportsOf(objs, node), s.begun[id].at.Add(settleTime)
 		fresh := func(o snapshot.Object) bool { return o.GetCreationTimestamp().After(deleted) }
 		if speaker := reports.Speakers[node]; speaker != nil && !speaker.Lost && slices.ContainsFunc(left, fresh) {
 			delete(dead, node)
@@ -171,16 +172,16 @@ func reportsOf(objs snapshot.Objects, node lb.NodeName) []snapshot.Object {
 // settling tells what has been true for settleTime from what may pass.
 type settling struct {
 	now           time.Time
-	before, begun map[matter]beginning
+	before, begun map[subject]pending
 	again         time.Duration // until the next of them has lasted
 }
 
-func (s *settling) lasted(m matter, code reason.Code) bool {
-	b, known := s.before[m]
+func (s *settling) lasted(id subject, code reason.Code) bool {
+	b, known := s.before[id]
 	if !known || b.code != code {
-		b = beginning{code, s.now}
+		b = pending{code, s.now}
 	}
-	s.begun[m] = b
+	s.begun[id] = b
 	left := settleTime - s.now.Sub(b.at)
 	if left <= 0 {
 		return true

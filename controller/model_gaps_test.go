@@ -90,7 +90,7 @@ func TestComesBack(t *testing.T) {
 				want["blue/c"] = []netip.Addr{address(lb.IPv4, 0)}
 			}
 			w.want(t, want)
-			if w.settle(calm()); w.err != nil {
+			if w.settle(noFaults()); w.err != nil {
 				t.Fatal(w.err)
 			}
 			w.want(t, want)
@@ -110,8 +110,8 @@ func plain(ns, name string) *svcIntent {
 	}
 }
 
-// calm are dice for replicas that meet no fault.
-func calm() dice { return dice{rand.New(fixed(0x9fffffff9fffffff))} }
+// noFaults are dice for replicas that meet no fault.
+func noFaults() dice { return dice{rand.New(fixed(0x9fffffff9fffffff))} }
 
 // fixed is a source that always gives the same.
 type fixed uint64
@@ -122,7 +122,7 @@ func (f fixed) Uint64() uint64 { return uint64(f) }
 // decides takes over, if need be, and plans.
 func (r *replica) decides(w *world) {
 	for r.basis = nil; r.basis == nil && w.err == nil && !r.lost; {
-		r.decide(w, 100, calm())
+		r.decide(w, 100, noFaults())
 	}
 }
 
@@ -176,13 +176,13 @@ func TestLostAnswer(t *testing.T) {
 			if len(w.requests) != 1 {
 				t.Fatalf("%d requests are late, want 1", len(w.requests))
 			}
-			w.late(calm())
+			w.late(noFaults())
 		}
 		w.want(t, map[string][]netip.Addr{"blue/a": nil, "green/b": nil})
 		leader.decides(w)
 		leader.writes(w, 100)
 		w.want(t, map[string][]netip.Addr{"blue/a": nil, "green/b": one})
-		w.settle(calm())
+		w.settle(noFaults())
 		w.want(t, map[string][]netip.Addr{"blue/a": nil, "green/b": one})
 	}
 }
@@ -230,7 +230,7 @@ func TestTwoLeaders(t *testing.T) {
 		if !recorded && !old.lost {
 			t.Error("it does not know that it does not lead")
 		}
-		if w.settle(calm()); w.err != nil {
+		if w.settle(noFaults()); w.err != nil {
 			t.Fatal(w.err)
 		}
 		w.want(t, want)
@@ -269,7 +269,7 @@ func TestOldCaches(t *testing.T) {
 		if stale {
 			continue
 		}
-		w.settle(calm())
+		w.settle(noFaults())
 		w.want(t, map[string][]netip.Addr{"blue/a": nil, "blue/b": nil, "green/c": one})
 	}
 }

@@ -26,11 +26,11 @@ type departure struct {
 	at    time.Time // when the replica saw it
 }
 
-// deaf is a store that keeps nothing.
-type deaf struct{}
+// nullStore is a store that keeps nothing.
+type nullStore struct{}
 
-func (deaf) Remembered() []journal.Memo   { return nil }
-func (deaf) SetRemembered([]journal.Memo) {}
+func (nullStore) Remembered() []journal.Memo   { return nil }
+func (nullStore) SetRemembered([]journal.Memo) {}
 
 // departed notes what has gone since the last reading.
 func (r *replica) departed(w *world, now map[string]svc) {

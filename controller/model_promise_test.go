@@ -169,15 +169,15 @@ func (w *world) checkShort(o *oracle, in *resvIntent) {
 		}
 		for n := range last + 1 {
 			a := address(f, n)
-			if q, _ := o.valid(a); q == p && p.gives(a) && o.free(a) && o.room(in.ns, a, everybody) && !o.spokenFor(a) {
+			if q, _ := o.valid(a); q == p && p.gives(a) && o.free(a) && o.room(in.ns, a, everybody) && !o.mayComeBack(a) {
 				w.fail("reservation %s is short, although %s is free", in.key(), a)
 			}
 		}
 	}
 }
 
-// spokenFor reports whether a Service that is gone may come back for a.
-func (o *oracle) spokenFor(a netip.Addr) bool {
+// mayComeBack reports whether a Service that is gone may come back for a.
+func (o *oracle) mayComeBack(a netip.Addr) bool {
 	return slices.ContainsFunc(o.remembered, func(m lb.Remembered) bool { return slices.Contains(m.Addresses, a) })
 }
 

@@ -132,7 +132,7 @@ func newReplica(name string, w *world) *replica {
 	r.journal = journal.New(r.store, home, fmt.Sprint("start ", w.starts), slog.New(slog.DiscardHandler))
 	r.memory, r.witness = controller.NewMemory(window, r.journal), map[string]departure{}
 	if w.store {
-		r.memory = controller.NewMemory(window, deaf{})
+		r.memory = controller.NewMemory(window, nullStore{})
 	}
 	r.catchUp(&w.apiServer)
 	return r

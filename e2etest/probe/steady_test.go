@@ -10,7 +10,7 @@ import (
 func TestSteady(t *testing.T) {
 	t.Parallel()
 	cut := time.Now().Add(-time.Minute)
-	p := &TCP{timeout: patience}
+	p := &TCP{timeout: connectTimeout}
 	for i := range 100 { // one connection every 10 ms, of which the 30th to the 49th fail
 		begun := cut.Add(time.Duration(i-10) * 10 * time.Millisecond)
 		if i >= 30 && i < 50 {

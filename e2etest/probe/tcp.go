@@ -35,14 +35,14 @@ type TCP struct {
 	lastBad time.Time
 }
 
-// patience is how long a connection may take. It is short of the first retransmission of a SYN (1 s), so that an answer
+// connectTimeout is how long a connection may take. It is short of the first retransmission of a SYN (1 s), so that an answer
 // always belongs to a packet that was sent just before.
-const patience = 500 * time.Millisecond
+const connectTimeout = 500 * time.Millisecond
 
 // NewTCP returns a prober that opens a connection every so often. do runs a function on a thread of the
 // network namespace to probe from.
 func NewTCP(target netip.AddrPort, every time.Duration, do func(func() error) error, more ...netip.AddrPort) *TCP {
-	return &TCP{targets: append([]netip.AddrPort{target}, more...), every: every, timeout: patience, do: do}
+	return &TCP{targets: append([]netip.AddrPort{target}, more...), every: every, timeout: connectTimeout, do: do}
 }
 
 // Answers returns when connections were accepted so far.

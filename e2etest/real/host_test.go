@@ -19,8 +19,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// patience is how long the end of a lab may take.
-const patience = 10 * time.Second
+// waitLimit is how long the end of a lab may take.
+const waitLimit = 10 * time.Second
 
 // hostState is what container runtimes and the kubelet could leave on a machine, each part as sorted lines.
 type hostState map[string][]string
@@ -106,7 +106,7 @@ func walk(root string, visit func(string, fs.DirEntry)) {
 // unchanged compares the host with what it was before. Processes that end take a moment.
 func unchanged(t *testing.T, before hostState) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitLimit)
 	for {
 		diff := cmp.Diff(before, readHost(t))
 		if diff == "" {
@@ -193,7 +193,7 @@ func ended(t *testing.T, list []process) {
 		now, _, ok := stat(p.pid)
 		return ok && now == p
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitLimit)
 	for slices.ContainsFunc(list, alive) && time.Now().Before(deadline) {
 		time.Sleep(100 * time.Millisecond)
 	}

@@ -17,7 +17,7 @@ func docker(t *testing.T, argv ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), "bin/lab", append([]string{"isolate", "e2etest/kind/docker.sh"}, argv...)...)
 	cmd.Dir = "../.."
 	cmd.Stderr = t.Output()
-	cmd.WaitDelay = patience // what is left may hold its output
+	cmd.WaitDelay = waitLimit // what is left may hold its output
 	return cmd
 }
 

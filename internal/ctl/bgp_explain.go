@@ -47,7 +47,7 @@ func (v *View) paths(svc *lb.Service, f BGPFilter) []Path {
 		if verdict.Code == reason.NoAdvertisement { // the list of reasons thinks of ARP and NDP
 			fix = "Create a BGPAdvertisement, or have one select the Service and the pool of its address."
 			if _, l2 := v.announce.Group(f.Service); l2 {
-				fix = "Nothing, if an L2Advertisement is all it is to have: heraldctl explain service. Else create a BGPAdvertisement, or have one select it."
+				fix = "If the Service needs only layer 2, see heraldctl explain service. Otherwise create a BGPAdvertisement that selects the Service."
 			}
 		}
 		return []Path{path("", "", verdict, fix)}
@@ -115,7 +115,7 @@ func (v *View) path(svc *lb.Service, node *lb.Node, peer *lb.Peer, w *bgp.Wanted
 		return at(held(svc))
 	case s.Prefixes < s.Wanted-v.heldRoutes(node.Name, session, w):
 		return at(reason.New(reason.NoSession, "the session is up, but the router has %d of %s so far%s", s.Prefixes, plural(s.Wanted, "route"), after(s.LastError)),
-			"Wait a moment. If it stays so: the router does not take routes of that family, or does not read.")
+			"Wait a moment. If this continues, check that the router accepts this address family and reads its messages.")
 	}
 	p := at(reason.New(reason.Announcing, "the router has %s", enumerate(prefixes, 4)), "")
 	if left := v.uncarried(string(node.Name), svc.Key); len(left) > 0 {
@@ -129,7 +129,7 @@ func (v *View) path(svc *lb.Service, node *lb.Node, peer *lb.Peer, w *bgp.Wanted
 // held says why a node whose session is up does not announce a Service yet.
 func held(svc *lb.Service) (reason.Reason, string) {
 	if svc.HealthPort == 0 {
-		return reason.New(reason.ProxyNotReady, "the session is up, and the speaker does not announce it yet"), "Wait a moment. If it stays so, see the log of the speaker."
+		return reason.New(reason.ProxyNotReady, "the session is up, and the speaker does not announce it yet"), "Wait a moment. If this continues, see the log of the speaker."
 	}
 	return reason.New(reason.ProxyNotReady, "the session is up; the speaker waits until kube-proxy says at port %d that it serves the Service", svc.HealthPort),
 		fixOf(reason.ProxyNotReady)

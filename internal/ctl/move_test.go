@@ -20,14 +20,14 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-// mover is an API server whose speakers grant a wish a little later.
+// mover is an API server whose speakers grant a request a little later.
 type mover struct {
-	owner   string
-	after   time.Duration // until a wish is granted; 0: never
-	refuse  error
-	patches []string
-	wished  time.Time
-	to      string
+	owner     string
+	after     time.Duration // until a request is granted; 0: never
+	refuse    error
+	patches   []string
+	requested time.Time
+	to        string
 }
 
 func (m *mover) Patch(_ context.Context, path string, patch []byte) error {
@@ -43,9 +43,9 @@ func (m *mover) Patch(_ context.Context, path string, patch []byte) error {
 	if err := json.Unmarshal(patch, &p); err != nil {
 		return err
 	}
-	if wish := p.Metadata.Annotations["heraldlb.io/l2-move-to"]; wish != nil {
-		m.to, _, _ = strings.Cut(*wish, " ")
-		m.wished = time.Now()
+	if request := p.Metadata.Annotations["heraldlb.io/l2-move-to"]; request != nil {
+		m.to, _, _ = strings.Cut(*request, " ")
+		m.requested = time.Now()
 	}
 	return nil
 }
@@ -54,7 +54,7 @@ func (m *mover) Get(_ context.Context, path string, params url.Values) ([]byte, 
 	if path != "/apis/metallb.io/v1beta1/namespaces/lb/servicel2statuses" || !strings.Contains(params.Get("labelSelector"), "metallb.io/service-name=web") {
 		return nil, errors.New("asked for " + path + " with " + params.Encode())
 	}
-	if m.to != "" && m.after > 0 && time.Since(m.wished) >= m.after {
+	if m.to != "" && m.after > 0 && time.Since(m.requested) >= m.after {
 		m.owner = m.to
 	}
 	status := map[string]any{"node": m.owner, "serviceName": "web", "serviceNamespace": "shop"}
@@ -65,7 +65,7 @@ func (m *mover) Get(_ context.Context, path string, params url.Values) ([]byte, 
 func TestCarry(t *testing.T) {
 	t.Parallel()
 	move := ctl.Move{Service: key("shop/web"), From: "n1", To: "n2"}
-	wish := `/api/v1/namespaces/shop/services/web {"metadata":{"annotations":{"heraldlb.io/l2-move-to":"n2 2026-03-01T12:00:00Z"}}}`
+	request := `/api/v1/namespaces/shop/services/web {"metadata":{"annotations":{"heraldlb.io/l2-move-to":"n2 2026-03-01T12:00:00Z"}}}`
 	end := `/api/v1/namespaces/shop/services/web {"metadata":{"annotations":{"heraldlb.io/l2-move-to":null}}}`
 	other := strings.NewReplacer("shop/services/web", "bank/services/api")
 	for name, tc := range map[string]struct {
@@ -74,12 +74,12 @@ func TestCarry(t *testing.T) {
 		err     string
 		patches []string
 	}{
-		"granted": {api: mover{owner: "n1", after: time.Second}, patches: []string{wish, end}},
+		"granted": {api: mover{owner: "n1", after: time.Second}, patches: []string{request, end}},
 		"shared with another namespace, which must ask, too": {
 			api: mover{owner: "n1", after: time.Second}, with: []lb.ServiceKey{key("bank/api")},
-			patches: []string{wish, other.Replace(wish), end, other.Replace(end)},
+			patches: []string{request, other.Replace(request), end, other.Replace(end)},
 		},
-		"not granted": {api: mover{owner: "n1"}, err: `has not moved to node "n2" after 15s: node n1 answers`, patches: []string{wish, end}},
+		"not granted": {api: mover{owner: "n1"}, err: `has not moved to node "n2" after 15s: node n1 answers`, patches: []string{request, end}},
 		"not allowed": {
 			api: mover{refuse: apierrors.NewForbidden(schema.GroupResource{Resource: "services"}, "web", nil)},
 			err: "you need a role that allows patch for Services",

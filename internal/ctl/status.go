@@ -134,14 +134,14 @@ func (s *Status) programs(v *View) {
 	case c.Leaderless:
 		s.problem("controller", "", "no controller leads, so no Service gets an address. One takes over 15 seconds after the last leader has ended")
 	}
-	dark := map[string]bool{}
+	down := map[string]bool{}
 	for _, p := range c.Programs {
 		switch {
 		case p.Ready:
 		case p.Component == api.ComponentController:
 			s.warning("controller "+p.Pod, "", "the Pod is not ready")
-		case c.down(api.ComponentSpeaker, p.Node) && !dark[p.Node]:
-			dark[p.Node] = true
+		case c.down(api.ComponentSpeaker, p.Node) && !down[p.Node]:
+			down[p.Node] = true
 			s.problem("speaker on "+orDash(p.Node), "", "no speaker is ready on the node, so it announces nothing")
 		}
 	}
@@ -156,7 +156,7 @@ func (s *Status) programs(v *View) {
 	}
 	for _, node := range slices.Sorted(maps.Keys(unheard)) {
 		switch by := enumerate(unheard[node], 3); {
-		case dark[node]:
+		case down[node]:
 		case v.dead[lb.NodeName(node)]:
 			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: other nodes answer for its addresses", by)
 		default:
@@ -222,7 +222,7 @@ func (s *Status) services(v *View) {
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]
 		s.Services.Total++
-		if why, dark := v.dark(svc, reached[svc.Key], announced[svc.Key]); dark {
+		if why, bad := v.whyUnreachable(svc, reached[svc.Key], announced[svc.Key]); bad {
 			s.problem("Service "+svc.Key.String(), why.Code, "%s", why.Text)
 			continue
 		}
@@ -246,10 +246,10 @@ func (v *View) reached() map[lb.ServiceKey]bool {
 	return out
 }
 
-// dark says why clients do not reach a Service. It does less than Explain, because there
+// whyUnreachable says why clients do not reach a Service. It does less than Explain, because there
 // may be thousands of them, and takes the word of the controller: c is the condition
 // heraldlb.io/Announced.
-func (v *View) dark(svc *lb.Service, reached bool, c *metav1.Condition) (why reason.Reason, dark bool) {
+func (v *View) whyUnreachable(svc *lb.Service, reached bool, c *metav1.Condition) (why reason.Reason, unreachable bool) {
 	d := decision(&v.ipam, svc.Key)
 	switch {
 	case d.Reason.Code == reason.OtherLoadBalancer:

@@ -53,9 +53,9 @@ type Cluster struct {
 	log       *slog.Logger
 	sources   []*source
 	changed   func(Kind) // see Options
-	// definitions tells why objects are missing, and undertaker asks it.
+	// definitions tells why objects are missing, and expiry asks it.
 	definitions Definitions
-	undertaker  *Loop
+	expiry      *Loop
 }
 
 // source is one kind and its informer.
@@ -73,7 +73,7 @@ type listerWatchers func(Kind) (*cache.ListWatch, error)
 
 func newCaches(kinds []Kind, connect listerWatchers, log *slog.Logger, changed func(Kind)) (*Cluster, error) {
 	c := &Cluster{log: log, changed: changed}
-	c.undertaker = NewLoop(LoopOptions{Sync: c.bury, Logger: log.With("component", "tombstones")})
+	c.expiry = NewLoop(LoopOptions{Sync: c.expireTombstones, Logger: log.With("component", "tombstones")})
 	for _, k := range kinds {
 		lw, err := connect(k)
 		if err != nil {
@@ -105,7 +105,7 @@ func (c *Cluster) handler(s *source) cache.ResourceEventHandler {
 			}
 			if s.kind.definition != "" {
 				s.tombstones.add(obj.(snapshot.Object))
-				c.undertaker.Poke()
+				c.expiry.Poke()
 			}
 			c.changed(s.kind)
 		},
@@ -148,7 +148,7 @@ func (c *Cluster) RunCaches(ctx context.Context) error {
 			return nil
 		})
 	}
-	g.Go(func() error { return c.undertaker.Run(ctx) })
+	g.Go(func() error { return c.expiry.Run(ctx) })
 	return g.Wait()
 }
 

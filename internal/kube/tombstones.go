@@ -54,9 +54,9 @@ func (t *tombstones) empty() bool {
 	return len(t.objs) == 0
 }
 
-// bury forgets the objects that will not come back. While they may, that is those
-// which are younger than a definition that has just been installed.
-func (t *tombstones) bury(back time.Duration) {
+// expire forgets the objects that will not come back. If back is not 0, their definition has just been
+// installed, and only the objects that are younger than the definition are forgotten.
+func (t *tombstones) expire(back time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.objs, func(_ types.NamespacedName, obj snapshot.Object) bool {
@@ -68,8 +68,8 @@ func nameOf(obj snapshot.Object) types.NamespacedName {
 	return types.NamespacedName{Namespace: obj.GetNamespace(), Name: obj.GetName()}
 }
 
-// bury finds out why objects are missing. It is the Sync of a Loop.
-func (c *Cluster) bury(ctx context.Context) (again time.Duration, err error) {
+// expireTombstones finds out why objects are missing. It is the Sync of a Loop.
+func (c *Cluster) expireTombstones(ctx context.Context) (again time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	for _, s := range c.sources {
@@ -81,7 +81,7 @@ func (c *Cluster) bury(ctx context.Context) (again time.Duration, err error) {
 			err = errors.Join(err, why)
 			continue
 		}
-		s.tombstones.bury(back)
+		s.tombstones.expire(back)
 		again = Sooner(again, back)
 		c.changed(s.kind)
 	}

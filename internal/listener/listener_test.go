@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-const patience = 10 * time.Second
+const waitLimit = 10 * time.Second
 
 // echo answers on loopback with what it reads.
 func echo(t *testing.T, limit int) (address string) {
@@ -48,7 +48,7 @@ func echo(t *testing.T, limit int) (address string) {
 // dial connects from an address of its own.
 func dial(t *testing.T, from, to string) net.Conn {
 	t.Helper()
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: patience}
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: waitLimit}
 	c, err := d.DialContext(t.Context(), "tcp", to)
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +60,7 @@ func dial(t *testing.T, from, to string) net.Conn {
 // talks reports whether the connection is alive.
 func talks(t *testing.T, c net.Conn) bool {
 	t.Helper()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(waitLimit))
 	if _, err := c.Write([]byte("?")); err != nil {
 		return false
 	}

@@ -260,7 +260,7 @@ func (e *Engine) apply() {
 		e.settled = !was
 		e.Changed()
 		if was {
-			e.Logger.Warn("this speaker stood still or was cut off; it answers for nothing until it knows what the others answer for")
+			e.Logger.Warn("this speaker was paused or disconnected; it stops answering until it knows which addresses the other speakers own")
 		}
 	}
 	if len(r.Start)+len(r.Stop) > 0 {

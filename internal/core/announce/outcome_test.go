@@ -96,7 +96,7 @@ func TestOutcome(t *testing.T) {
 	silent.Silent = true
 	short := at("a", announce.ProtocolBGP, 1)
 	short.Note = "not 2001:db8::1"
-	connected, apart, deaf := speakers("a:", "b:"), speakers("a: b", "b: a"), speakers("a: b c", "b: a c", "c: a b")
+	connected, split, isolated := speakers("a:", "b:"), speakers("a: b", "b: a"), speakers("a: b c", "b: a c", "c: a b")
 	withPeers := speakers("a:", "b:")
 	withPeers["b"].Peers = []string{"tor"}
 	noInterfaces := speakers("a:", "b:")
@@ -126,12 +126,12 @@ func TestOutcome(t *testing.T) {
 			s.Services[0].Local = true
 			s.Services[0].Endpoints = []lb.NodeEndpoints{{Node: "a", Draining: 1}, {Node: "b", Count: 1}}
 		}, connected, []announce.Report{l2("a", 1)}, "", `Announcing: announcing from node "a" with protocol "layer2"`, true},
-		{"a partition", nil, apart, []announce.Report{l2("a", 1), l2("b", 9)}, "", `Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
-		{"nobody hears anybody", nil, deaf, []announce.Report{l2("a", 1), l2("b", 9), l2("c", 9)}, "",
+		{"a partition", nil, split, []announce.Report{l2("a", 1), l2("b", 9)}, "", `Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
+		{"nobody hears anybody", nil, isolated, []announce.Report{l2("a", 1), l2("b", 9), l2("c", 9)}, "",
 			`Announcing: announcing from nodes "a" and "b" and "c" with protocol "layer2": their speakers do not hear each other`, false},
-		{"and each takes the other for a stranger", nil, apart, []announce.Report{trouble, l2("b", 9)}, "",
+		{"and each takes the other for a stranger", nil, split, []announce.Report{trouble, l2("b", 9)}, "",
 			`Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
-		{"a partition, and one of them cannot answer", nil, apart, []announce.Report{silent, l2("b", 9)}, "", `AddressConflict: somebody else has it`, true},
+		{"a partition, and one of them cannot answer", nil, split, []announce.Report{silent, l2("b", 9)}, "", `AddressConflict: somebody else has it`, true},
 		{"the report of a node was replaced", nil, connected, []announce.Report{trouble, l2("a", 2)}, "", `Announcing: announcing from node "a" with protocol "layer2"`, true},
 		{"the owner has a problem", nil, connected, []announce.Report{trouble}, "", `AddressConflict: somebody else has it`, true},
 		{"one address of two is covered", func(s *lb.Snapshot) {

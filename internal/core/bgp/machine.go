@@ -132,7 +132,7 @@ func (m *Machine) Receive(msg Message, now time.Time) {
 func (m *Machine) Tick(now time.Time) {
 	due := func(at time.Time) bool { return m.end == nil && !at.IsZero() && !now.Before(at) }
 	if due(m.SilentAt()) {
-		text := fmt.Sprintf("nothing was heard of the router for the hold time of %s", m.hold)
+		text := fmt.Sprintf("router sent nothing for the hold time of %s", m.hold)
 		if m.state != Established {
 			text = fmt.Sprintf("router accepted the connection and then was silent for %s (state %s)", openWait, m.state)
 		}

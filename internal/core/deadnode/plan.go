@@ -47,7 +47,7 @@ func Plan(s *Snapshot) Result {
 	}
 	var back []lb.NodeName // nodes with marked Pods that all speakers hear again
 	for _, node := range p.living {
-		if len(p.Past[node].Marked) > 0 && p.missers(node) == 0 {
+		if len(p.Past[node].Marked) > 0 && p.countNotHearing(node) == 0 {
 			back = append(back, node)
 		}
 	}
@@ -56,7 +56,7 @@ func Plan(s *Snapshot) Result {
 		return r
 	}
 	for _, node := range slices.Sorted(maps.Keys(ready)) {
-		if !p.Reached[node] && p.missers(node) == len(p.living) {
+		if !p.Reached[node] && p.countNotHearing(node) == len(p.living) {
 			r.Changes = append(r.Changes, p.judge(node, ready[node]))
 		}
 	}
@@ -100,8 +100,8 @@ func (a Pod) compare(b Pod) int {
 	return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name), strings.Compare(a.UID, b.UID))
 }
 
-// missers counts the living nodes whose speakers do not hear the speaker of a node.
-func (p *planner) missers(node lb.NodeName) int {
+// countNotHearing counts the living nodes whose speakers do not hear the speaker of a node.
+func (p *planner) countNotHearing(node lb.NodeName) int {
 	n := 0
 	for _, other := range p.living {
 		if slices.Contains(p.Speakers[other].Unreachable, node) {

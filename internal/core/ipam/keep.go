@@ -24,13 +24,13 @@ func (p *planner) keep(w *work) {
 		f := lb.FamilyOf(a)
 		home, why := p.home(w, i)
 		if why == "" {
-			why = w.outgrown(a, home)
+			why = w.whyUnwanted(a, home)
 		}
 		if why == "" && w.changed {
-			why = p.pledged(w, a)
+			why = p.whyPortTaken(w, a)
 		}
 		if s := p.ledger.slots[a]; why == "" && s != nil {
-			why = s.ousts(w)
+			why = s.whyEvicted(w)
 		} else if why == "" && w.changed && !w.fits(home, f) {
 			why = fmt.Sprintf("the terms of sharing have changed, and %s, which it shares, is announced differently", w.have[1-f].addr)
 		}
@@ -43,9 +43,9 @@ func (p *planner) keep(w *work) {
 	}
 }
 
-// ousts says why w loses an address that others have kept already; empty: it does
-// not. Services that have not changed go on sharing, however they came to do so.
-func (s *slot) ousts(w *work) string {
+// whyEvicted says why w loses an address that other Services have kept already; empty: w keeps it.
+// Services that have not changed go on sharing, however they came to do so.
+func (s *slot) whyEvicted(w *work) string {
 	r := s.clashes(w)
 	if r.code == "" && w.changed {
 		r = s.refuses(w, false)
@@ -108,8 +108,8 @@ func (w *work) annotated(i int) []string {
 	return pools
 }
 
-// outgrown says why the Service itself does not want an address any longer.
-func (w *work) outgrown(a netip.Addr, home *pool) string {
+// whyUnwanted says why the Service itself does not want an address any longer.
+func (w *work) whyUnwanted(a netip.Addr, home *pool) string {
 	f := lb.FamilyOf(a)
 	switch {
 	case len(w.want) == 0:
@@ -134,11 +134,11 @@ type use struct {
 	port lb.Port
 }
 
-// pledge notes which ports Services with changed terms had on an address before, and
+// notePorts notes which ports Services with changed terms had on an address before, and
 // still use. If two of them have changed at the same time, neither takes a port from the
 // other.
-func (p *planner) pledge() {
-	p.pledges = map[use]*work{}
+func (p *planner) notePorts() {
+	p.formerPorts = map[use]*work{}
 	for i := range p.work {
 		w := &p.work[i]
 		if !w.changed {
@@ -149,19 +149,19 @@ func (p *planner) pledge() {
 				continue
 			}
 			for _, a := range w.svc.Assigned {
-				if u := (use{a, port}); p.pledges[u] == nil {
-					p.pledges[u] = w
+				if u := (use{a, port}); p.formerPorts[u] == nil {
+					p.formerPorts[u] = w
 				}
 			}
 		}
 	}
 }
 
-// pledged says why w cannot keep an address on which another Service had one of its
+// whyPortTaken says why w cannot keep an address on which another Service had one of its
 // ports before.
-func (p *planner) pledged(w *work, a netip.Addr) string {
+func (p *planner) whyPortTaken(w *work, a netip.Addr) string {
 	for _, port := range w.svc.Ports {
-		if by := p.pledges[use{a, port}]; by != nil && by != w {
+		if by := p.formerPorts[use{a, port}]; by != nil && by != w {
 			return fmt.Sprintf("the terms of sharing have changed, and Service %s, which has it too, used %s/%d on it before", by.svc.Key, port.Protocol, port.Number)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 func Plan(s lb.Snapshot) Result {
 	p := newPlanner(s)
 	p.remember(s.Remembered)
-	p.pledge()
+	p.notePorts()
 	for _, changed := range []bool{false, true} { // changed Services come last
 		for i := range p.work {
 			if w := &p.work[i]; w.changed == changed && !w.left {
@@ -47,7 +47,7 @@ type planner struct {
 
 	reservations []*reservation                 // by age, oldest first
 	memory       map[lb.ServiceKey][]netip.Addr // what Services had that are gone
-	pledges      map[use]*work                  // see pledge
+	formerPorts  map[use]*work                  // see notePorts
 }
 
 // work is one Service on its way through a plan.

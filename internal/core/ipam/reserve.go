@@ -201,7 +201,7 @@ func (p *planner) refuses(r *reservation, a netip.Addr) reason.Reason {
 	no := func(code reason.Code, format string, args ...any) reason.Reason {
 		return because(code, fmt.Sprintf(format, args...))
 	}
-	x, other, user := p.pools.poolOf(a), p.ledger.holds[a], p.stranger(r.ns, a)
+	x, other, user := p.pools.poolOf(a), p.ledger.holds[a], p.foreignUser(r.ns, a)
 	switch {
 	case x == nil && p.pools.frozenAt(a) != nil:
 		return no(reason.AddressOutsidePool, "%s is in pool %q, which is invalid", a, p.pools.frozenAt(a).Name)
@@ -225,9 +225,9 @@ func (p *planner) refuses(r *reservation, a netip.Addr) reason.Reason {
 	return reason.Reason{}
 }
 
-// stranger names a Service of another namespace that has the address, or had it
+// foreignUser names a Service of another namespace that has the address, or had it
 // and may come back. A namespace reserves nothing that another one uses.
-func (p *planner) stranger(ns *namespace, a netip.Addr) string {
+func (p *planner) foreignUser(ns *namespace, a netip.Addr) string {
 	var names []string
 	for _, w := range p.ledger.users(a) {
 		if w.ns != ns {

@@ -122,7 +122,7 @@ func (h *history) check(ip netip.Addr) {
 	if answered && h.holders[ip].has {
 		h.t.Fatalf("seed %d: answers for %v, which somebody else has, after %v", h.seed, ip, h.now.Sub(start))
 	}
-	if patience := h.cfg.ProbeAgain + h.cfg.Probe + 50*ms; !answered && !h.holders[ip].has && h.now.Sub(h.free[ip]) > patience {
+	if limit := h.cfg.ProbeAgain + h.cfg.Probe + 50*ms; !answered && !h.holders[ip].has && h.now.Sub(h.free[ip]) > limit {
 		h.t.Fatalf("seed %d: does not answer for %v, which is free since %v, after %v", h.seed, ip, h.now.Sub(h.free[ip]), h.now.Sub(start))
 	}
 }

@@ -300,7 +300,7 @@ func (m *Machine) handle(from *peer, pk *Packet) {
 			m.send(from, Packet{Kind: Verdict, Subject: p.name, SubjectIncarnation: p.dead})
 		}
 	case Vouch:
-		m.believe(p, pk.Age)
+		m.acceptVouch(p, pk.Age)
 	case Verdict:
 		m.accept(from, p, pk.SubjectIncarnation)
 	case Alive:
@@ -338,8 +338,8 @@ func (m *Machine) vouch(to, p *peer) {
 	m.send(to, Packet{Kind: Vouch, Subject: p.name, SubjectIncarnation: p.incarnation, Age: age})
 }
 
-// believe records that another node has heard p.
-func (m *Machine) believe(p *peer, age time.Duration) {
+// acceptVouch records that another node has heard p.
+func (m *Machine) acceptVouch(p *peer, age time.Duration) {
 	if p.watch != nil {
 		p.watch.vouched = latest(p.watch.vouched, m.now.Add(-age))
 	}

@@ -87,7 +87,7 @@ func (m *Machine) Advance(now time.Time) {
 	if m.now.IsZero() {
 		m.nextBeat = now
 	} else {
-		m.excuse(now, now.Sub(latest(m.Next(), m.now))) // m.now is when it was running last
+		m.discountPause(now, now.Sub(latest(m.Next(), m.now))) // m.now is when it was running last
 	}
 	m.now = now
 }
@@ -115,10 +115,10 @@ func (m *Machine) Next() time.Time {
 // tolerance is how late a timer may be without further ado.
 const tolerance = 10 * time.Millisecond
 
-// excuse makes up for the time in which this node was not running: packets that
+// discountPause makes up for the time in which this node was not running: packets that
 // came meanwhile still wait to be read. Nothing is put off into the future: it
 // may be called more than once before Tick is.
-func (m *Machine) excuse(now time.Time, late time.Duration) {
+func (m *Machine) discountPause(now time.Time, late time.Duration) {
 	if late <= tolerance {
 		return
 	}

@@ -108,7 +108,7 @@ func anything(cfg sim.Config) *history {
 		h.drift()
 	}
 	if cfg.Seed/8%2 == 0 {
-		h.calm(steps)
+		h.ordinary(steps)
 	} else {
 		if cfg.Members {
 			h.cfg.Bound += strained
@@ -123,8 +123,8 @@ func anything(cfg sim.Config) *history {
 	return h
 }
 
-// calm lets nodes die, leave and come, plans change and links go down.
-func (h *history) calm(steps int) {
+// ordinary lets nodes die, leave and come, plans change and links go down.
+func (h *history) ordinary(steps int) {
 	for range steps {
 		h.happen()
 		h.Run(h.span(2 * time.Second))

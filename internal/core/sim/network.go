@@ -47,8 +47,8 @@ func (c *Cluster) input(n *node, give func(*ownership.Machine)) {
 		c.watch.changed(r.Stop)
 		c.answer(n, r.Start)
 	}
-	for _, letter := range r.Send {
-		c.send(n, letter)
+	for _, msg := range r.Send {
+		c.send(n, msg)
 	}
 	for _, name := range r.Sync {
 		if p := c.node(name); c.streams(n, p) {

@@ -30,7 +30,7 @@ var update = flag.Bool("update", false, "rewrite the answers in testdata")
 //	kill|leave|freeze|thaw n1
 //	partition n1 n2      separate these from the others; without names: heal
 //	block n1 n2          lose everything from n1 to n2
-//	move A n1            wish to have A answered by n1
+//	move A n1            ask to have A answered by n1
 //	interfaces n1 eth0   usable interfaces of a node, from now on
 //	groups A B+C A/n1,n2 one group each; + joins addresses, / limits the candidates
 //	run 1s               let time pass

@@ -13,12 +13,12 @@ import (
 // watch looks at the whole cluster after every event and measures what no node
 // can see: two answers for one address, and addresses without an answer.
 type watch struct {
-	addresses []netip.Addr
-	groups    map[netip.Addr]*announce.Group
-	stale     bool                // everything is to be looked at
-	touched   map[netip.Addr]bool // these are
-	calm      time.Time           // the last disturbance
-	sides     [MaxSides]bool      // reused
+	addresses   []netip.Addr
+	groups      map[netip.Addr]*announce.Group
+	stale       bool                // everything is to be looked at
+	touched     map[netip.Addr]bool // these are
+	disturbance time.Time           // the last one
+	sides       [MaxSides]bool      // reused
 
 	overlapSince map[overlap]time.Time
 	darkSince    map[netip.Addr]time.Time
@@ -74,7 +74,7 @@ func (w *watch) disturbed(c *Cluster) {
 		w.measure(c, p, since)
 	}
 	w.stale = true
-	w.calm = c.now
+	w.disturbance = c.now
 	w.addresses = nil
 }
 
@@ -171,8 +171,8 @@ func (w *watch) lookNeglect(c *Cluster, p place, answered bool) {
 }
 
 func (w *watch) measure(c *Cluster, p place, since time.Time) {
-	if since.Before(w.calm) {
-		since = w.calm
+	if since.Before(w.disturbance) {
+		since = w.disturbance
 	}
 	if took := c.now.Sub(since); took > w.longestNeglect.took {
 		w.longestNeglect = neglect{p, c.now, took}

@@ -176,7 +176,7 @@ func takeOver(f Found) Step {
 		s.Undo = append(s.Undo, patch(w, "null"))
 	}
 	if f.FRR.Name != "" && len(f.OtherFRR) > 0 {
-		s.Title = "Stop MetalLB's speakers, and remove their peers from frr-k8s, which has others besides. Herald takes over"
+		s.Title = "Stop MetalLB's speakers, and remove their peers from frr-k8s, but not its other peers. Herald takes over"
 		s.Done = s.Done && len(f.OwnFRR) == 0
 		// A speaker that still runs would create them again, and frr-k8s would keep the sessions for ever.
 		s.Do = append(s.Do, f.kubectl("rollout status daemonset/%s --timeout=5m", f.Speaker.Name),

@@ -313,7 +313,7 @@ func TestSilentRouter(t *testing.T) {
 		d.Set(wanted(sessionAt("bad", at)))
 		awaitState(t, d, "bad", 15*time.Second, established)
 		awaitState(t, d, "bad", 10*time.Second, func(s bgp.SessionState) bool {
-			return strings.Contains(s.LastError, "nothing was heard of the router for the hold time of 3s")
+			return strings.Contains(s.LastError, "router sent nothing for the hold time of 3s")
 		})
 	})
 	t.Run("dies while it gets routes", func(t *testing.T) {
@@ -326,16 +326,16 @@ func TestSilentRouter(t *testing.T) {
 		d := speak(t)
 		d.Set(wanted(sessionAt("bad", at, manyRoutes()...)))
 		awaitState(t, d, "bad", 15*time.Second, func(s bgp.SessionState) bool { return s.LastError != "" })
-		if got, want := stateOf(d, "bad").LastError, "nothing was heard of the router for the hold time of 3s"; got != want {
+		if got, want := stateOf(d, "bad").LastError, "router sent nothing for the hold time of 3s"; got != want {
 			t.Errorf("last error %q, want %q", got, want)
 		}
 	})
-	deaf := func(t *testing.T) *bgpdriver.Driver {
+	notReading := func(t *testing.T) *bgpdriver.Driver {
 		t.Helper()
 		at := listen(t, func(c *net.TCPConn) {
 			_ = c.SetReadBuffer(4096)
 			_ = shake(c, 3)
-			for range 40 { // alive, but deaf
+			for range 40 { // alive, but it reads nothing
 				if _, err := c.Write(keepalive()); err != nil {
 					return
 				}
@@ -352,13 +352,13 @@ func TestSilentRouter(t *testing.T) {
 	}
 	t.Run("does not read", func(t *testing.T) {
 		t.Parallel()
-		awaitState(t, deaf(t), "bad", 25*time.Second, func(s bgp.SessionState) bool {
+		awaitState(t, notReading(t), "bad", 25*time.Second, func(s bgp.SessionState) bool {
 			return strings.Contains(s.LastError, "router does not take what is sent: it has not read anything for 10s")
 		})
 	})
 	t.Run("does not read when BFD loses it", func(t *testing.T) {
 		t.Parallel()
-		d := deaf(t)
+		d := notReading(t)
 		time.Sleep(500 * time.Millisecond) // until the buffers are full
 		d.Lost("bad")
 		awaitState(t, d, "bad", 3*time.Second, func(s bgp.SessionState) bool { return s.LastError == "BFD has lost the router" })

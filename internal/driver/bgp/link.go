@@ -164,7 +164,7 @@ func lostText(err error, state bgp.State, local netip.Addr) string {
 	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 	switch {
 	case closed && state == bgp.OpenSent:
-		return fmt.Sprintf("router accepted the connection and closed it at once: has it a neighbor configured with this node's address %s?", local)
+		return fmt.Sprintf("router accepted the connection and closed it at once: does it have a neighbor with this node's address %s?", local)
 	case closed:
 		return "router closed the connection without saying why"
 	}

@@ -20,8 +20,8 @@ import (
 	"github.com/heraldlb/herald/internal/driver/gossip"
 )
 
-// patience bounds every wait for something that must happen.
-const patience = 20 * time.Second
+// waitLimit bounds every wait for something that must happen.
+const waitLimit = 20 * time.Second
 
 // member is a running driver, and all that it told.
 type member struct {
@@ -120,7 +120,7 @@ func (m *member) readTable() []byte {
 // until waits until ok, or fails the test.
 func (m *member) until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(waitLimit)
 	poll := time.NewTicker(10 * time.Millisecond)
 	defer poll.Stop()
 	for !ok() {

@@ -138,7 +138,7 @@ func (s *speaker) answersFor(ip netip.Addr) bool {
 // answered waits until exactly one of the speakers answers for each address.
 func answered(t *testing.T, groups []announce.Group, speakers []*speaker) map[netip.Addr]*speaker {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitLimit)
 	for {
 		owners := map[netip.Addr]*speaker{}
 		count := 0

@@ -42,7 +42,7 @@ func listenUDP(ctx context.Context, at netip.AddrPort) (*net.UDPConn, error) {
 	conf := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
 		cerr := c.Control(func(fd uintptr) {
 			if err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEPORT, 1); err == nil {
-				err = deal(int(fd))
+				err = steer(int(fd))
 			}
 		})
 		return errors.Join(cerr, err)
@@ -93,9 +93,9 @@ func sockaddr(a netip.AddrPort) (family int, sa unix.Sockaddr) {
 	return unix.AF_INET6, &unix.SockaddrInet6{Port: int(a.Port()), Addr: ip.As16()}
 }
 
-// deal gives the first socket of the port what does not begin with
-// members.MagicRoutine, and the second one the rest. The first one is not bound yet.
-func deal(first int) error {
+// steer sends datagrams that begin with members.MagicRoutine to the second socket of the port,
+// and all others to the first one. The first one is not bound yet.
+func steer(first int) error {
 	prog, err := bpf.Assemble([]bpf.Instruction{
 		bpf.LoadAbsolute{Off: 0, Size: 1},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: members.MagicRoutine, SkipFalse: 1},

@@ -168,7 +168,7 @@ func (j *Journal) look(ctx context.Context) error {
 	}
 	if err != nil {
 		have = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: j.id.Namespace, Name: j.id.Name, Annotations: map[string]string{
-			"kubernetes.io/description": "What the leading controller of Herald is about to write, for the next one to know. Not to be edited.",
+			"kubernetes.io/description": "Herald's controller records pending address changes here, for the next leader. Do not edit.",
 		}}}
 	}
 	if !j.taken {

@@ -33,7 +33,7 @@ type world struct {
 	lost    map[way]int
 	// lop[way] is since when only the first of the two is Up.
 	lop      map[way]time.Duration
-	patience time.Duration // longest time that may last
+	limit    time.Duration // longest time that may last
 	heard    map[way]time.Duration
 	failures []string // that were reported, with their time
 	ever     map[way]bool
@@ -271,10 +271,10 @@ func (w *world) watch() {
 			delete(w.lop, v)
 		} else if since, known := w.lop[v]; !known {
 			w.lop[v] = w.now
-		} else if w.patience > 0 && w.now-since > w.patience {
+		} else if w.limit > 0 && w.now-since > w.limit {
 			w.t.Fatalf("%v: only %d of %v is Up since %v", w.now, v.from, v, since)
 		}
-		if silence := w.now - max(w.heard[v], n.stopped); up && w.patience > 0 && silence > w.patience {
+		if silence := w.now - max(w.heard[v], n.stopped); up && w.limit > 0 && silence > w.limit {
 			w.t.Fatalf("%v: %d is Up with %d, which it has not heard for %v", w.now, v.from, v.to, silence)
 		}
 	})
@@ -347,7 +347,7 @@ func TestSimStorm(t *testing.T) {
 	seeds(t, 120, func(t *testing.T, seed uint64) {
 		w := newWorld(t, seed, 2+int(seed%3))
 		w.maxDelay = time.Duration(1+w.rng.IntN(100)) * time.Millisecond
-		w.patience = detection
+		w.limit = detection
 		for range 3 {
 			w.loss = w.rng.Float64() * 0.6
 			w.run(time.Minute, 500*time.Millisecond, w.fault)

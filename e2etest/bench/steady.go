@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	calmFor    = 30 * time.Second
+	idleFor    = 30 * time.Second
 	stormFor   = 10 * time.Second
 	stormRate  = 20_000
 	moveLimit  = 20 * time.Second
@@ -132,8 +132,8 @@ func (f *failing) move(ctx context.Context, o Options, owner string) error {
 		return nil // only Herald knows the annotation
 	}
 	to := map[string]string{"node1": "node2", "node2": "node1"}[owner]
-	wish := fmt.Sprintf("%s=%s %s", moveToName, to, time.Now().UTC().Format(time.RFC3339))
-	if _, _, err := f.Kubectl(ctx, nil, "annotate", "service", prefix+"-0000", wish); err != nil {
+	request := fmt.Sprintf("%s=%s %s", moveToName, to, time.Now().UTC().Format(time.RFC3339))
+	if _, _, err := f.Kubectl(ctx, nil, "annotate", "service", prefix+"-0000", request); err != nil {
 		return err
 	}
 	return wait(ctx, moveLimit, func(context.Context) error {
@@ -179,7 +179,7 @@ func (f *failing) quietly(ctx context.Context, o Options, work func(instance) (f
 // idleCPU measures the owner's speaker while nothing happens.
 func (f *failing) idleCPU(ctx context.Context, o Options, _ *cluster) ([]Result, error) {
 	percent, err := f.quietly(ctx, o, func(p instance) (float64, error) {
-		return cpuPercent(p, func() error { return sleep(ctx, calmFor) })
+		return cpuPercent(p, func() error { return sleep(ctx, idleFor) })
 	})
 	return []Result{{"speaker_cpu_percent_idle", percent, "%"}}, err
 }
