@@ -150,8 +150,8 @@ prometheus:
     namespace: ""
 
 networkpolicies:
-  # -- Create a NetworkPolicy for the controller: it may only reach the API server, and clients only its metrics. Speakers use the
-  # network of the node, where no NetworkPolicy counts.
+  # -- Create a NetworkPolicy for the controller: it may only reach the API server and, with controller.deadNodes, port 10250 of
+  # the kubelets. Clients may only reach its metrics. Speakers use the network of the node, where no NetworkPolicy applies.
   enabled: false
   # -- Also forbid all traffic of other Pods in this namespace.
   defaultDeny: false

@@ -248,6 +248,13 @@ func TestOwnValues(t *testing.T) {
 			return p.Spec.Egress[0].Ports[0].Port.IntValue() == 443 && p.Spec.Ingress[0].Ports[0].Port.StrVal == "monitoring" &&
 				labels.SelectorFromSet(p.Spec.PodSelector.MatchLabels).Matches(labels.Set(one[*appsv1.Deployment](t, o).Spec.Template.Labels))
 		}},
+		{"network policy lets the controller confirm dead nodes", "networkpolicies.enabled=true", func(t *testing.T, o objects) bool {
+			ports := one[*networkingv1.NetworkPolicy](t, o).Spec.Egress[0].Ports
+			return len(ports) == 2 && ports[1].Port.IntValue() == 10250
+		}},
+		{"network policy without dead nodes", "networkpolicies.enabled=true,controller.deadNodes=false", func(t *testing.T, o objects) bool {
+			return len(one[*networkingv1.NetworkPolicy](t, o).Spec.Egress[0].Ports) == 1
+		}},
 		{"network policy for all", "networkpolicies.enabled=true,networkpolicies.defaultDeny=true", func(_ *testing.T, o objects) bool {
 			return len(find[*networkingv1.NetworkPolicy](o)) == 2
 		}},

@@ -23,6 +23,11 @@ spec:
     - ports:
         - port: {{ .apiPort }}
           protocol: TCP
+        {{- if include "herald.deadNodes" $ }}
+        # The controller connects to the port of the kubelet to confirm that a node is dead.
+        - port: 10250
+          protocol: TCP
+        {{- end }}
 {{- if .defaultDeny }}
 ---
 apiVersion: networking.k8s.io/v1
