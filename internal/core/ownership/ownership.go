@@ -17,7 +17,7 @@
 //
 // All nodes share a table (package claims), which repairs itself. It has a claim for each address, and a
 // record for each node. A node keeps the version of its own record higher than that of any former life.
-// Addresses move in groups; when two groups become one, the claim on its key counts, else the newest one.
+// Addresses move in groups; when two groups become one, the claim on its key counts, else the highest epoch.
 //
 //  1. The node that holds the claim on an address answers for it, while it lives and its record does not
 //     say that it cannot. A node that the table names counts as alive for 0.35 s, until its heartbeats
@@ -25,8 +25,8 @@
 //     to hand the address over (rule 3). Then another node may take the address, once a minute.
 //  2. If no node holds an address, all nodes elect the same one: the node that the address was offered to,
 //     else the first eligible node by preference, then by hash. This node answers, and writes a claim with
-//     the next epoch. If it does not do so within ClaimTimeout, it is the next node's turn. The very first
-//     owner probes the address, and marks its claim Checked. Later owners do not probe.
+//     the next epoch. If it does not do so within ClaimTimeout, it is the next node's turn. Owners probe
+//     the address until one of them has marked its claim Checked.
 //  3. To hand an address over, the owner writes an offer into the claim. It goes on answering, but stops
 //     announcing. The successor answers, and writes its own claim. The owner asks for this claim every 15 ms,
 //     and stops when it reads it. An owner that must go tries another successor every 100 ms; after 0.6 s,
@@ -34,15 +34,16 @@
 //  4. An owner that receives an older claim on its address replies with its own. A node that answered and
 //     loses a claim writes the claim once more, in the name of the winner. The winner then announces the
 //     address again, because the network may have learned the MAC address of the loser.
-//  5. A node that starts, stood still, or had no interface answers for nothing until it is settled. It asks
-//     three nodes for their tables every 250 ms. It is settled when it has the table of a settled node, when
-//     all nodes are ready and none is settled, or after JoinTimeout (0.5 s if it stood still).
+//  5. A node that starts, stood still, or had no interface answers for nothing until it is settled. It forgets
+//     earlier deaths (rule 1), and asks three nodes for their tables every 250 ms. It is settled when it has
+//     the table of a settled node, when all nodes are ready and none is settled, when it is alone, or after
+//     JoinTimeout (0.5 s if it stood still).
 //  6. A claim is forgotten a minute after its address has left the plan. A record is forgotten when its
 //     node is dead and should have no speaker.
 //
 // Rule 3 serves every planned move: the node leaves, is no candidate any more, was asked to move the
 // address, is less preferred, or owns more than its share (improve.go). Moves for preference or share go
-// one at a time. They wait for two seconds after a node joins, and for one after a hand-over has failed.
+// one at a time. They wait for two seconds after a node joins, and for one after such a move has failed.
 package ownership
 
 import (
