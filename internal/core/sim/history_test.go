@@ -67,6 +67,7 @@ var found = []uint64{
 	2629096,  // n0 listens first when its interface is back, and was measured as if it did not
 	50727625, // n4 hears old news of n3, which it has lost, and waits for it
 	51117134, // the same, but n3 has just learned the table again
+	50061325, // n3 hands an address over exactly one second after the healing
 }
 
 // TestFound goes through them again.
@@ -156,7 +157,7 @@ func (h *history) harsh(steps int) {
 	h.recover()
 	h.Run(time.Second)
 	h.watch(time.Hour)
-	h.single()
+	h.singleOf(h.owners) // addresses may be spread just now; the next look limits the overlap
 	h.Run(4 * time.Second)
 	h.watch(maxOverlap)
 	h.settleDown()

@@ -7,7 +7,9 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -88,7 +90,19 @@ func (h *history) span(limit time.Duration) time.Duration {
 func (h *history) one() lb.NodeName { return h.nodes[h.rng.IntN(len(h.nodes))] }
 
 // single asserts that each address that somebody may own has one owner.
-func (h *history) single() {
+func (h *history) single() { h.singleOf(h.Answering) }
+
+// owners lists the nodes that answer for an address, without one that is just handing it over to another of them.
+func (h *history) owners(ip netip.Addr) []lb.NodeName {
+	nodes := h.Answering(ip)
+	offers := func(n lb.NodeName) bool { return slices.Contains(h.Silent(n), ip) }
+	if i := slices.IndexFunc(nodes, offers); i >= 0 && len(nodes) == 2 {
+		return slices.Delete(nodes, i, i+1)
+	}
+	return nodes
+}
+
+func (h *history) singleOf(ownersOf func(netip.Addr) []lb.NodeName) {
 	for _, g := range h.Groups() {
 		want := 0
 		for _, n := range h.nodes {
@@ -97,7 +111,7 @@ func (h *history) single() {
 			}
 		}
 		for _, ip := range g.Addresses {
-			if owners := h.Answering(ip); len(owners) != want {
+			if owners := ownersOf(ip); len(owners) != want {
 				h.fail("%v is answered by %v, want %d", ip, owners, want)
 			}
 		}
