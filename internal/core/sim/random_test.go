@@ -266,7 +266,7 @@ func TestBalance(t *testing.T) {
 // a moment after the link is up again. What the others have taken by then stays with them.
 func TestCableBack(t *testing.T) {
 	t.Parallel()
-	overSeeds(t, some(), func(cfg sim.Config) *history {
+	overSeeds(t, 5*some(), func(cfg sim.Config) *history { // few histories meet the critical moment
 		cfg.Members, cfg.Detect = true, slowGossip
 		h := newHistory(cfg, 2+int(cfg.Seed%7), 8)
 		n := h.one()
