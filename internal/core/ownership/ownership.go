@@ -30,7 +30,8 @@
 //  3. To hand an address over, the owner writes an offer into the claim. It goes on answering, but stops
 //     announcing. The successor answers, and writes its own claim. The owner asks for this claim every 15 ms,
 //     and stops when it reads it. An owner that must go tries another successor every 100 ms; after 0.6 s,
-//     or without a successor, it stops and writes an empty claim. Any other owner then keeps the address.
+//     or without a successor, it stops and writes an empty claim. An owner that may stay keeps the address
+//     if its successor does not react.
 //  4. An owner that receives an older claim on its address replies with its own. A node that answered and
 //     loses a claim writes the claim once more, in the name of the winner. The winner then announces the
 //     address again, because the network may have learned the MAC address of the loser.

@@ -37,7 +37,7 @@ var slowGossip = sim.Span{Min: 2 * time.Second, Max: 4 * time.Second}
 // the histories without partitions and pauses, half with.
 //
 //   - Without, two nodes never answer for one address for longer than maxOverlap.
-//   - With, each address has one owner a second after all is healed, and the same holds from then on.
+//   - With, each address has one owner a second after all is healed. From then on, maxOverlap applies again.
 //   - An address that a node could answer for is answered within the detection
 //     bound after the last thing that happened, on each side of a partition.
 //   - When nothing happens any more, every address has one owner, and stays.
