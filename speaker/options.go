@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -41,9 +42,15 @@ type Options struct {
 	// "secretkey" encrypts gossip. Required.
 	GossipSecretPath string
 
+	// FailoverAfter is how long a speaker may be silent before its addresses move. Required: at least
+	// members.DefaultSilence.
+	FailoverAfter time.Duration
+
 	// L2 are the times of ARP and NDP. Take l2.DefaultConfig and change what should differ.
 	L2 l2.Config
 
+	// L2SpreadAfter is how long no speaker must come or go before the addresses are spread evenly. Required.
+	L2SpreadAfter time.Duration
 	// L2BalanceInterval is how often, at most, an address is moved from a node
 	// that answers for more to one that answers for fewer; 0: never.
 	L2BalanceInterval time.Duration
@@ -70,6 +77,9 @@ const (
 	maxProbe   = 10 * time.Second // RFC 5227 takes 5 to 7
 	minRefresh = 5 * time.Second
 	minBalance = time.Second
+	minSpread  = time.Second
+
+	maxFailoverAfter = 10 * time.Second // a hand-over may take as long, and must end within the grace period of the Pod
 
 	maxAnnounceDelay = time.Minute
 	maxDrainWait     = 20 * time.Second // within the grace period of the Pod
@@ -92,6 +102,11 @@ func (o *Options) Validate() error {
 	require(err == nil && !bind.IsUnspecified(), "--ml-bindaddr %q is not an IP address of this node (in a Pod: set METALLB_ML_BIND_ADDR to status.podIP)", o.GossipBindAddr)
 	require(o.GossipBindPort > 0 && o.GossipBindPort < 65536, "--ml-bindport %d is not a port number", o.GossipBindPort)
 	require(o.GossipSecretPath != "", "--ml-secret-key-path is required: gossip is always encrypted (mount the memberlist Secret there)")
+	require(o.FailoverAfter >= members.DefaultSilence && o.FailoverAfter <= maxFailoverAfter,
+		"--failover-after %v is not between %v and %v (chart: speaker.failoverAfter; take 1s to 3s if nodes pause, or leave it out)",
+		o.FailoverAfter, members.DefaultSilence, maxFailoverAfter)
+	require(o.L2SpreadAfter >= minSpread,
+		"--l2-spread-after %v is less than %v (chart: speaker.spreadAfter; take a longer time, or leave it out)", o.L2SpreadAfter, minSpread)
 	require(o.L2.Probe >= 0 && o.L2.Probe <= maxProbe, "--l2-probe %v is not between 0 (off) and %v", o.L2.Probe, maxProbe)
 	require(o.L2.ProbeAgain >= 0, "--l2-probe-again %v is negative", o.L2.ProbeAgain)
 	require(o.L2.Refresh == 0 || o.L2.Refresh >= minRefresh, "--l2-refresh %v is neither 0 (off) nor at least %v", o.L2.Refresh, minRefresh)
@@ -104,6 +119,9 @@ func (o *Options) Validate() error {
 	require(o.SavedPlanMaxAge >= 0, "--saved-plan-max-age %v is negative", o.SavedPlanMaxAge)
 	return errors.Join(errs...)
 }
+
+// patience is how much longer than by default a speaker may be silent.
+func (o *Options) patience() time.Duration { return max(0, o.FailoverAfter-members.DefaultSilence) }
 
 // gossipKey reads the key of the gossip. The error never holds the key.
 func (o *Options) gossipKey() ([]byte, error) {

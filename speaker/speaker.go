@@ -185,7 +185,8 @@ func (s *speaker) connect() error {
 	}
 	s.gossip, err = gossip.New(gossip.Config{
 		NodeName: s.self, BindAddr: bind, BindPort: uint16(s.opts.GossipBindPort),
-		Secret: key, Table: func() []byte { return s.engine.Table() }, Logger: s.log.With(telemetry.KeyComponent, "gossip"),
+		Secret: key, Table: func() []byte { return s.engine.Table() }, Patience: s.opts.patience(),
+		Logger: s.log.With(telemetry.KeyComponent, "gossip"),
 	})
 	if err != nil {
 		return err
@@ -210,7 +211,9 @@ func (s *speaker) connect() error {
 // assemble makes what stands on the drivers. The configuration has these.
 func (s *speaker) assemble(f failover.Config, r router, sources telemetry.Sources) {
 	s.metrics = telemetry.NewSpeakerMetrics(sources)
-	f.Ownership = ownership.Config{Self: s.self, BalanceInterval: s.opts.L2BalanceInterval}
+	f.Ownership = ownership.Config{
+		Self: s.self, Patience: s.opts.patience(), SpreadDelay: s.opts.L2SpreadAfter, BalanceInterval: s.opts.L2BalanceInterval,
+	}
 	f.Changed, f.TookOver, f.Members = s.reportLoop.Poke, s.metrics.Takeovers.Inc, s.alarmLoop.Poke
 	f.Logger = s.log.With(telemetry.KeyComponent, "failover")
 	s.engine, s.router, s.answers, s.links = failover.New(f), r, f.Responder, f.Links

@@ -53,13 +53,14 @@ func TestOptionsValidate(t *testing.T) {
 	t.Parallel()
 	err := (&Options{GossipBindPort: 70000, GossipLabels: "a in (", L2: l2.Config{Probe: time.Minute, ProbeAgain: -1, Refresh: time.Second}}).Validate()
 	for _, want := range []string{"--namespace", "--node-name", "--ml-bindaddr", "--ml-bindport 70000", "--ml-secret-key-path", "--ml-labels",
-		"--l2-probe 1m0s", "--l2-probe-again -1ns", "--l2-refresh 1s"} {
+		"--l2-probe 1m0s", "--l2-probe-again -1ns", "--l2-refresh 1s",
+		"--failover-after 0s is not between 250ms and 10s", "--l2-spread-after 0s is less than 1s"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error does not name %s: %v", want, err)
 		}
 	}
 	good := Options{Options: snapshot.Options{Namespace: "n"}, NodeName: "a", GossipBindAddr: "192.0.2.1", GossipBindPort: 7946, GossipSecretPath: "/x", GossipLabels: "app=herald",
-		L2: l2.Config{Probe: 300 * time.Millisecond, Refresh: time.Minute}}
+		FailoverAfter: 3 * time.Second, L2SpreadAfter: time.Second, L2: l2.Config{Probe: 300 * time.Millisecond, Refresh: time.Minute}}
 	if err := good.Validate(); err != nil {
 		t.Error(err)
 	}

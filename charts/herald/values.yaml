@@ -270,6 +270,11 @@ speaker:
     mlBindAddrOverride: ""
     # -- Directory where the key for these messages is mounted.
     mlSecretKeyPath: /etc/ml_secret_key
+  # -- How long a speaker may be silent before its addresses move, from 250ms to 10s. Take 1s to 3s for virtual machines that
+  # pause, or for slow bonds. A speaker that is killed or stops is noticed at once anyway. Empty: 250ms.
+  failoverAfter: ""
+  # -- Time from the start of the last speaker until the addresses are spread evenly between nodes, at least 1s. Empty: 30s.
+  spreadAfter: ""
   # -- How long to ask whether another machine uses a new address, before the first announcement ("0s": do not ask). Empty: 1.2s.
   l2Probe: ""
   # -- Longest time until the speaker asks again for an address that is in use. Empty: 30s.

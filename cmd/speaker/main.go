@@ -16,6 +16,8 @@ import (
 
 	"github.com/heraldlb/herald/cmd/internal/program"
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/members"
+	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/timeslice"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -65,9 +67,11 @@ func command() *cobra.Command {
 	f.IntVar(&o.GossipBindPort, "ml-bindport", gossip.DefaultPort, "TCP and UDP port for messages between speakers, the same on all nodes [METALLB_ML_BIND_PORT]")
 	f.StringVar(&o.GossipLabels, "ml-labels", os.Getenv("METALLB_ML_LABELS"), "label selector of the speaker Pods (default: this speaker is alone) [METALLB_ML_LABELS]")
 	f.StringVar(&o.GossipSecretPath, "ml-secret-key-path", os.Getenv("METALLB_ML_SECRET_KEY_PATH"), "directory of the mounted Secret with the key of these messages [METALLB_ML_SECRET_KEY_PATH]")
+	f.DurationVar(&o.FailoverAfter, "failover-after", members.DefaultSilence, "how long a speaker may be silent before its addresses move; at most 10s, the same on all nodes")
 	f.DurationVar(&o.L2.Probe, "l2-probe", o.L2.Probe, "how long to ask whether another machine uses a new address; 0: do not ask")
 	f.DurationVar(&o.L2.ProbeAgain, "l2-probe-again", o.L2.ProbeAgain, "longest time until the speaker asks again for an address that is in use")
 	f.DurationVar(&o.L2.Refresh, "l2-refresh", o.L2.Refresh, "time between two announcements of an address; 0: no repetition")
+	f.DurationVar(&o.L2SpreadAfter, "l2-spread-after", ownership.DefaultSpreadDelay, "time from the start of the last speaker until the addresses are spread evenly between nodes")
 	f.DurationVar(&o.L2BalanceInterval, "l2-balance-interval", 0, "time between two moves that balance the addresses between nodes; 0: no moves")
 	f.StringVar(&o.ExclusionsFile, "excludel2-config", "", "file with patterns of interfaces to ignore (default: interfaces of container networks)")
 	f.DurationVar(&o.BGPAnnounceDelay, "bgp-announce-delay", 25*time.Millisecond, "how long a new route waits for kube-proxy; with externalTrafficPolicy Local it also waits for the health check node port")

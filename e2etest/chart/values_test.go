@@ -36,6 +36,8 @@ func TestSchemaRejects(t *testing.T) {
 		{"speaker.excludeInterfaces.patterns={^(}", "/speaker/excludeInterfaces/patterns/0"},
 		{"speaker.updateStrategy.type=Recreate", "/speaker/updateStrategy/type"},
 		{"speaker.tolerations[0].effect=NoWay", "/speaker/tolerations/0/effect"},
+		{"speaker.failoverAfter=3", "/speaker/failoverAfter"},
+		{"speaker.spreadAfter=never", "/speaker/spreadAfter"},
 		{"speaker.l2Probe=300", "/speaker/l2Probe"},
 		{"speaker.l2Refresh=soon", "/speaker/l2Refresh"},
 		{"speaker.bgpAnnounceDelay=5", "/speaker/bgpAnnounceDelay"},
@@ -208,6 +210,10 @@ func TestOwnValues(t *testing.T) {
 		{"class reaches both", "loadBalancerClass=herald.io/lb", func(t *testing.T, o objects) bool {
 			c, s := pods(t, o)
 			return hasArg(c, "--lb-class=herald.io/lb") && hasArg(s, "--lb-class=herald.io/lb")
+		}},
+		{"times", "speaker.failoverAfter=3s,speaker.spreadAfter=5s", func(t *testing.T, o objects) bool {
+			_, s := pods(t, o)
+			return hasArg(s, "--failover-after=3s") && hasArg(s, "--l2-spread-after=5s")
 		}},
 		{"no RBAC", "rbac.create=false", func(_ *testing.T, o objects) bool {
 			return len(find[*rbacv1.ClusterRole](o))+len(find[*rbacv1.Role](o))+len(find[*rbacv1.RoleBinding](o))+

@@ -127,7 +127,7 @@ func (e *Engine) Run(ctx context.Context) error {
 		e.giveGroups(time.Now(), false)
 		e.apply()
 		// From the last Tick on: since then the process may have stood still, and the machine does not know.
-		e.Responder.Lease(e.machine.Ticked().Add(ownership.DefaultFreezeLimit))
+		e.Responder.Lease(e.machine.Lease())
 		timer.Reset(e.pause())
 	}
 	clear(e.answering) // nobody was there to take these

@@ -332,7 +332,7 @@ func (m *Machine) refute(from *peer, pk *Packet) {
 // vouch tells when this node heard another, unless that is long ago.
 func (m *Machine) vouch(to, p *peer) {
 	age := m.now.Sub(p.useful)
-	if !p.up || p.useful.IsZero() || age >= m.cfg.Silence || p.watch != nil && p.watch.silent(m.now, &m.cfg) {
+	if !p.up || p.useful.IsZero() || age >= m.cfg.Silence+m.cfg.Patience || p.watch != nil && p.watch.silent(m.now, &m.cfg) {
 		return
 	}
 	m.send(to, Packet{Kind: Vouch, Subject: p.name, SubjectIncarnation: p.incarnation, Age: age})
@@ -349,7 +349,8 @@ func (m *Machine) acceptVouch(p *peer, age time.Duration) {
 	case p.doubted:
 		p.askUntil, p.askAgain = time.Time{}, m.now.Add(2*m.cfg.Silence)
 	}
-	if p.dead > 0 && m.now.Sub(p.declaredDead) >= 2*m.cfg.Silence {
+	// A patient watcher may vouch for what it heard before the verdict. That ends no verdict.
+	if p.dead > 0 && age < m.cfg.Silence && m.now.Sub(p.declaredDead) >= 2*m.cfg.Silence {
 		m.revive(p) // somebody hears it long after the verdict, though this node does not
 		if p.watch != nil {
 			// This Vouch may be the last one. It keeps the node up for one timeout only.

@@ -57,7 +57,7 @@
 // A node whose own timers are late has not been listening either, so it waits for
 // that much longer. It also waits longer for a node whose heartbeats were late in
 // the last seconds, or whose packets say that its timers were late in the last
-// minute.
+// minute. Config.Patience makes each of these times longer.
 //
 // # Losses in one direction
 //
@@ -81,6 +81,9 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/lb"
 )
+
+// DefaultSilence is Config.Silence by default.
+const DefaultSilence = 250 * time.Millisecond
 
 // Config is what a Machine is made with. Only Self and Life are required.
 type Config struct {
@@ -110,12 +113,15 @@ type Config struct {
 	// Lone is how much longer a suspicion must last that nobody shares or
 	// contradicts, where others could. Default 400 ms.
 	Lone time.Duration
+	// Patience is added to the time that a node may be silent. It does not delay the verdict after a refusal or
+	// a goodbye. Default 0.
+	Patience time.Duration
 }
 
 func (c Config) withDefaults() Config {
 	c.Interval = cmp.Or(c.Interval, 100*time.Millisecond)
 	c.Repeat = cmp.Or(c.Repeat, 30*time.Millisecond)
-	c.Silence = cmp.Or(c.Silence, 250*time.Millisecond)
+	c.Silence = cmp.Or(c.Silence, DefaultSilence)
 	c.SilenceMax = cmp.Or(c.SilenceMax, 450*time.Millisecond)
 	c.StrainMax = cmp.Or(c.StrainMax, 600*time.Millisecond)
 	c.Refute = cmp.Or(c.Refute, 75*time.Millisecond)

@@ -117,7 +117,7 @@ func (w *watch) timeout(c *Config) time.Duration {
 		return c.Interval
 	}
 	strained := min(2*(c.Interval+w.late), c.StrainMax)
-	return max(min(max(c.Silence, w.gap+c.Interval), c.SilenceMax), strained)
+	return max(min(max(c.Silence, w.gap+c.Interval), c.SilenceMax), strained) + c.Patience
 }
 
 // suspectedSince returns when the time to refute a new suspicion starts. A watcher learns of a refusal only with its

@@ -75,8 +75,8 @@ func (m *Machine) overdue(g *group, name lb.NodeName) bool {
 	if g.ineligibleSince.IsZero() {
 		g.ineligibleSince = m.now
 	}
-	if m.now.Sub(g.ineligibleSince) < handOverLimit {
-		g.due = g.ineligibleSince.Add(handOverLimit)
+	if limit := g.ineligibleSince.Add(handOverLimit + m.cfg.Patience); m.now.Before(limit) {
+		g.due = limit
 		return false
 	}
 	if !g.taken.Equal(g.ineligibleSince) && !g.taken.IsZero() && m.now.Sub(g.taken) < retakeInterval {

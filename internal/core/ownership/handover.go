@@ -68,7 +68,7 @@ func (m *Machine) offer(g *group, must bool) bool {
 	switch {
 	case h.to == "":
 		*h = handOver{to: m.successor(g, 0), since: m.now, offered: m.now}
-	case m.now.Sub(h.since) >= handOverLimit:
+	case m.now.Sub(h.since) >= handOverLimit+m.cfg.Patience:
 		return false
 	case !m.eligible(g, h.to) && !must:
 		return false

@@ -15,7 +15,6 @@ import (
 const (
 	defaultJoinTimeout  = 3 * time.Second
 	defaultClaimTimeout = 2 * time.Second
-	defaultSpreadDelay  = 30 * time.Second
 
 	// wakeTimeout is how long a node that stood still waits for the table of
 	// another one before it believes that it is cut off from all.
@@ -116,10 +115,10 @@ func New(cfg Config) *Machine {
 	if cfg.Self == "" {
 		panic("ownership: Config.Self is empty")
 	}
-	cfg.JoinTimeout = cmp.Or(cfg.JoinTimeout, defaultJoinTimeout)
-	cfg.ClaimTimeout = cmp.Or(cfg.ClaimTimeout, defaultClaimTimeout)
-	cfg.FreezeLimit = cmp.Or(cfg.FreezeLimit, DefaultFreezeLimit)
-	cfg.SpreadDelay = cmp.Or(cfg.SpreadDelay, defaultSpreadDelay)
+	cfg.JoinTimeout = cmp.Or(cfg.JoinTimeout, defaultJoinTimeout) + cfg.Patience
+	cfg.ClaimTimeout = cmp.Or(cfg.ClaimTimeout, defaultClaimTimeout) + cfg.Patience
+	cfg.FreezeLimit = cmp.Or(cfg.FreezeLimit, DefaultFreezeLimit) + cfg.Patience
+	cfg.SpreadDelay = cmp.Or(cfg.SpreadDelay, DefaultSpreadDelay)
 	return &Machine{
 		cfg:       cfg,
 		table:     claims.New(),
@@ -145,7 +144,7 @@ func (m *Machine) Tick(now time.Time) {
 		return
 	}
 	if m.settled && elapsed(last, now) >= m.cfg.FreezeLimit && m.othersAlive() {
-		m.unsettle(wakeTimeout)
+		m.unsettle(wakeTimeout + m.cfg.Patience)
 	}
 	m.trySettle()
 	if !m.lastGraceEnd.IsZero() && !now.Before(m.lastGraceEnd) {
@@ -155,8 +154,8 @@ func (m *Machine) Tick(now time.Time) {
 	m.improve()
 }
 
-// Ticked is the time of the last Tick.
-func (m *Machine) Ticked() time.Time { return m.now }
+// Lease is until when this node may answer without another Tick. Later, the others may have declared it dead.
+func (m *Machine) Lease() time.Time { return m.now.Add(m.cfg.FreezeLimit) }
 
 // Next is when Tick is wanted before the TickInterval is over; the zero time
 // means that it is not. Ask after Ready.

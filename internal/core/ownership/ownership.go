@@ -45,6 +45,8 @@
 // Rule 3 serves every planned move: the node leaves, is no candidate any more, was asked to move the
 // address, is less preferred, or owns more than its share (improve.go). Moves for preference or share go
 // one at a time. They wait for two seconds after a node joins, and for one after such a move has failed.
+//
+// Config.Patience makes the times of rules 1, 2 and 5 longer, and the 0.6 s of rule 3.
 package ownership
 
 import (
@@ -63,6 +65,9 @@ const TickInterval = 100 * time.Millisecond
 // read as soon as it works again.
 const DefaultFreezeLimit = 400 * time.Millisecond
 
+// DefaultSpreadDelay is Config.SpreadDelay by default.
+const DefaultSpreadDelay = 30 * time.Second
+
 // Config is what a Machine is made with.
 type Config struct {
 	// Self is the name of this node. Required.
@@ -76,8 +81,11 @@ type Config struct {
 	// FreezeLimit is the gap between two Ticks after which a node must assume
 	// that the others have declared it dead. Default DefaultFreezeLimit.
 	FreezeLimit time.Duration
+	// Patience is members.Config.Patience: nodes may stand still for so much longer. It is added to the three
+	// times above, and to each other time after which this node acts without the node that it waits for. Default 0.
+	Patience time.Duration
 	// SpreadDelay is how long all must be quiet after a node came, until addresses
-	// that were taken without it are spread evenly. Default 30 s.
+	// that were taken without it are spread evenly. Default DefaultSpreadDelay.
 	SpreadDelay time.Duration
 	// BalanceInterval is how often, at most, a group is moved from a node that
 	// owns more to one that owns fewer, however long it has been there. Default 0: never.

@@ -143,7 +143,7 @@ func (m *Machine) hearOf(name lb.NodeName) {
 		return
 	}
 	if n := m.node(name); !n.alive && !n.dead {
-		n.graceUntil = m.now.Add(joinGrace)
+		n.graceUntil = m.now.Add(joinGrace + m.cfg.Patience)
 		m.lastGraceEnd = n.graceUntil
 	}
 }

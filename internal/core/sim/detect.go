@@ -21,7 +21,7 @@ func (c *Cluster) rewire() {
 				continue
 			}
 			a.pending[b] = true
-			wait := c.cfg.Detect
+			wait := Span{c.cfg.Detect.Min + c.cfg.Patience, c.cfg.Detect.Max + c.cfg.Patience}
 			if connected {
 				wait = c.cfg.Rejoin
 			}

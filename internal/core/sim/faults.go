@@ -25,7 +25,9 @@ func (c *Cluster) Start(names ...lb.NodeName) {
 		n.life++
 		n.since = c.now
 		clear(c.reach)
-		n.machine = ownership.New(ownership.Config{Self: name, BalanceInterval: c.cfg.Balance, SpreadDelay: c.cfg.Spread})
+		n.machine = ownership.New(ownership.Config{
+			Self: name, Patience: c.cfg.Patience, BalanceInterval: c.cfg.Balance, SpreadDelay: c.cfg.Spread,
+		})
 		n.sees, n.pending, n.answers = map[*node]bool{}, map[*node]bool{}, map[netip.Addr]bool{}
 		n.met, n.silent = map[*node]bool{}, map[netip.Addr]bool{}
 		n.digest, n.table = 0, nil

@@ -16,7 +16,7 @@ func (c *Cluster) startMembers(n *node) {
 		return
 	}
 	life := c.wall(n).UnixNano()
-	n.members = members.New(members.Config{Self: n.name, Life: uint64(max(1, life))})
+	n.members = members.New(members.Config{Self: n.name, Life: uint64(max(1, life)), Patience: c.cfg.Patience})
 	n.beatAt = time.Time{}
 	c.listen(n, func(m *members.Machine) { m.Tick(c.monotonic(n)) })
 }

@@ -48,6 +48,8 @@ type Config struct {
 	Lag Span
 	// SyncEvery is the time between exchanges of full states.
 	SyncEvery time.Duration
+	// Patience is that of the members machine and of the ownership machine. Gossip takes that much longer, too.
+	Patience time.Duration
 	// Spread is ownership.Config.SpreadDelay.
 	Spread time.Duration
 	// Balance is the interval of automatic balance; 0 is off.

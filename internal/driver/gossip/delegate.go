@@ -23,6 +23,8 @@ func (d *Driver) config(t *transport) *memberlist.Config {
 
 	c.ProbeInterval, c.ProbeTimeout = probeInterval, probeTimeout
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = suspicionMult, suspicionMaxMult
+	// memberlist must not lose a node that core/members still waits for: only members get messages.
+	c.SuspicionMult += int((d.cfg.Patience + probeInterval - 1) / probeInterval)
 	c.AwarenessMaxMultiplier = awarenessMax
 	c.GossipInterval = gossipInterval
 	c.PushPullInterval, c.TCPTimeout = pushPullInterval, streamTimeout

@@ -63,7 +63,7 @@ func New(cfg Config) (*Driver, error) {
 		due:     latest.NewSignal(),
 		lost:    latest.NewSignal(),
 		sends:   make(chan struct{}, backlog),
-		machine: members.New(members.Config{Self: cfg.NodeName, Life: uint64(time.Now().UnixNano())}),
+		machine: members.New(members.Config{Self: cfg.NodeName, Life: uint64(time.Now().UnixNano()), Patience: cfg.Patience}),
 		seal:    newSealer(cfg.Secret),
 		nodes:   map[lb.NodeName]node{},
 	}, nil

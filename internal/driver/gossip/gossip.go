@@ -14,6 +14,7 @@ package gossip
 import (
 	"log/slog"
 	"net/netip"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/lb"
 )
@@ -35,6 +36,8 @@ type Config struct {
 	// Table returns what this node knows. It is exchanged for that of another
 	// node when two nodes join, and by Sync. Required.
 	Table func() []byte
+	// Patience is how much longer than usual a silent member counts as alive (members.Config.Patience).
+	Patience time.Duration
 	// Logger is required.
 	Logger *slog.Logger
 }

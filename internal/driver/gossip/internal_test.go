@@ -22,6 +22,21 @@ func TestSecretKey(t *testing.T) {
 	}
 }
 
+// TestPatience checks that memberlist waits for a suspect at least as much longer as core/members does.
+func TestPatience(t *testing.T) {
+	t.Parallel()
+	for patience, want := range map[time.Duration]time.Duration{0: 1500 * time.Millisecond, 2750 * time.Millisecond: 4500 * time.Millisecond} {
+		d, err := New(Config{NodeName: "a", Secret: []byte("s"), Patience: patience, Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := d.config(&transport{})
+		if got := time.Duration(c.SuspicionMult) * c.ProbeInterval; got != want {
+			t.Errorf("with a patience of %v, a suspect has %v, want %v", patience, got, want)
+		}
+	}
+}
+
 // TestBacklog drops messages, but no members, when nobody listens.
 func TestBacklog(t *testing.T) {
 	t.Parallel()

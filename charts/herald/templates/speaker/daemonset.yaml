@@ -81,6 +81,12 @@ spec:
             {{- if $s.ignoreExcludeLB }}
             - --ignore-exclude-lb
             {{- end }}
+            {{- with $s.failoverAfter }}
+            - --failover-after={{ . }}
+            {{- end }}
+            {{- with $s.spreadAfter }}
+            - --l2-spread-after={{ . }}
+            {{- end }}
             {{- with $s.l2Probe }}
             - --l2-probe={{ . }}
             {{- end }}
