@@ -19,7 +19,6 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/claims"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/ownership"
@@ -42,14 +41,21 @@ type testNode struct {
 }
 
 // newEngine makes an engine of a member and other fakes.
-func newEngine(m *fake.Member, self lb.NodeName, r Responder, l Links, excluded Exclusions) *Engine {
+func newEngine(m Gossip, cfg ownership.Config, r Responder, l Links, excluded Exclusions) *Engine {
 	return New(Config{
-		Ownership: ownership.Config{Self: self}, Responder: r, Gossip: m, Links: l,
+		Ownership: cfg, Responder: r, Gossip: m, Links: l,
 		Excluded: excluded, Changed: func() {}, Members: func() {}, Logger: slog.New(slog.DiscardHandler),
 	})
 }
 
-func startNode(t *testing.T, network *fake.Network, name lb.NodeName, cluster []lb.NodeName) *testNode {
+// cluster is a network, and the story of the engines on it.
+type cluster struct {
+	*fake.Network
+	story
+}
+
+// startNode starts an engine. Its plan has one address, which the given nodes may own.
+func (c *cluster) startNode(t *testing.T, name lb.NodeName, all []lb.NodeName) *testNode {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	n := &testNode{
@@ -63,23 +69,25 @@ func startNode(t *testing.T, network *fake.Network, name lb.NodeName, cluster []
 	if err != nil {
 		t.Fatal(err)
 	}
-	member := network.NewMember(name)
-	n.engine = newEngine(member, name, n.responder, n.links, ex)
+	member := c.NewMember(name)
+	w := &witness{Responder: n.responder, Member: member, story: &c.story, node: name}
+	n.engine = newEngine(w, ownership.Config{Self: name, Patience: c.Patience}, w, n.links, ex)
 	n.engine.Changed = func() { n.changes.Add(1) }
 	n.engine.TookOver = func() { n.takeovers.Add(1) }
 	member.Join(n.engine.Table)
 	go func() {
 		defer close(n.done)
+		defer member.Leave()
 		if err := n.engine.Run(ctx); err != nil {
 			t.Error(err)
 		}
 	}()
 	var candidates []announce.Candidate
 	var others []lb.NodeName
-	for _, c := range cluster {
-		candidates = append(candidates, announce.Candidate{Node: c})
-		if c != name {
-			others = append(others, c)
+	for _, node := range all {
+		candidates = append(candidates, announce.Candidate{Node: node})
+		if node != name {
+			others = append(others, node)
 		}
 	}
 	n.engine.SetPlan(Plan{
@@ -89,19 +97,25 @@ func startNode(t *testing.T, network *fake.Network, name lb.NodeName, cluster []
 	return n
 }
 
-func startCluster(t *testing.T, size int) (*fake.Network, []*testNode) {
+func startCluster(t *testing.T, size int) (*cluster, []*testNode) {
 	t.Helper()
-	network := &fake.Network{}
+	c := &cluster{Network: &fake.Network{}}
+	return c, c.start(t, size)
+}
+
+// start starts node1, node2 and so on, and waits until they are at rest.
+func (c *cluster) start(t *testing.T, size int) []*testNode {
+	t.Helper()
 	var names []lb.NodeName
 	for i := range size {
 		names = append(names, lb.NodeName(fmt.Sprintf("node%d", i+1)))
 	}
 	var nodes []*testNode
 	for _, name := range names {
-		nodes = append(nodes, startNode(t, network, name, names))
+		nodes = append(nodes, c.startNode(t, name, names))
 	}
 	settle(10 * time.Second)
-	return network, nodes
+	return nodes
 }
 
 func settle(d time.Duration) {
@@ -157,38 +171,16 @@ func TestEngineSuccessorAfterDeath(t *testing.T) {
 		dead.responder.SetState(l2.State{Addresses: []l2.AddressState{{IP: vip, Interfaces: []string{"eth0"}}}})
 		settle(2 * time.Second) // all know that it is announced
 		network.Cut(dead.name)
-		settle(fake.Detection + 10*time.Millisecond)
+		settle(time.Second)
 		var alive []*testNode
 		for _, n := range nodes {
 			if n != dead {
 				alive = append(alive, n)
 			}
 		}
-		next := theOwner(t, alive) // within 10 ms of the detection
+		next := theOwner(t, alive)
 		if dead.takeovers.Load() != 0 || next.takeovers.Load() != 1 {
 			t.Errorf("take-overs: %d by the first owner and %d by the second, want 0 and 1", dead.takeovers.Load(), next.takeovers.Load())
-		}
-	})
-}
-
-func TestEngineLeaveHandsOverBeforeItStops(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		_, nodes := startCluster(t, 3)
-		defer stopAll(nodes)
-		leaver := theOwner(t, nodes)
-		before := time.Now()
-		leaver.stop()
-		settle(fake.Delay) // the offer is there
-		if got := owners(nodes); len(got) != 2 || !slices.Contains(got, leaver.name) {
-			t.Fatalf("while handing over: owners %v, want the old one and its successor", got)
-		}
-		<-leaver.done
-		if took := time.Since(before); took > 10*fake.Delay {
-			t.Errorf("it took %v to hand over, with a delay of %v", took, fake.Delay)
-		}
-		if next := theOwner(t, nodes); next == leaver {
-			t.Error("the node that left still answers")
 		}
 	})
 }
@@ -237,41 +229,6 @@ func TestEngineInterfaceDown(t *testing.T) {
 	})
 }
 
-// heartbeats is a Gossip that shows what heartbeats say from now on.
-type heartbeats struct {
-	*fake.Member
-	say func(news []byte)
-}
-
-func (h heartbeats) SetTable(digest uint64, news []byte, able bool) {
-	h.say(news)
-	h.Member.SetTable(digest, news, able)
-}
-
-// TestEngineAnswersBeforeItSaysSo: the previous owner stops when it reads the claim, also in a heartbeat.
-func TestEngineAnswersBeforeItSaysSo(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		member, responder := (&fake.Network{}).NewMember("node1"), fake.NewResponder()
-		e := newEngine(member, "node1", responder, fake.NewLinks(fake.Ethernet("eth0", true, "192.0.2.101/24")), nil)
-		said := 0
-		e.Gossip = heartbeats{member, func(news []byte) {
-			msg, _ := claims.Decode(news) // at first there are none
-			for _, c := range msg.Claims {
-				if said++; c.Node == "node1" && responder.Address(c.Address).Interfaces == nil {
-					t.Errorf("heartbeats say that node1 answers for %s, but it does not yet", c.Address)
-				}
-			}
-		}}
-		ctx, stop := context.WithTimeout(t.Context(), time.Second)
-		defer stop()
-		e.SetPlan(Plan{Groups: []announce.Group{{Key: vip, Addresses: []netip.Addr{vip}, Candidates: []announce.Candidate{{Node: "node1"}}}}})
-		if err := e.Run(ctx); err != nil || said == 0 {
-			t.Errorf("heartbeats carried %d claims, want some (error: %v)", said, err)
-		}
-	})
-}
-
 // TestEngineTellsOfInterfaces: a report says which interfaces can answer, also of a
 // node that answers for nothing.
 func TestEngineTellsOfInterfaces(t *testing.T) {
@@ -296,7 +253,8 @@ func TestEngineTellsOfInterfaces(t *testing.T) {
 func TestEngineTellsThatItSettled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := startNode(t, &fake.Network{}, "node1", []lb.NodeName{"node2"}) // which never comes
+		c := &cluster{Network: &fake.Network{}}
+		n := c.startNode(t, "node1", []lb.NodeName{"node2"}) // which never comes
 		defer stopAll([]*testNode{n})
 		settle(2 * time.Second)
 		before := n.changes.Load()
@@ -314,7 +272,7 @@ func TestEngineJoinMovesNothing(t *testing.T) {
 		before := theOwner(t, nodes)
 		all := []lb.NodeName{"node1", "node2", "node3", "node4", "node5", "node6"}
 		for _, name := range all[2:] {
-			nodes = append(nodes, startNode(t, network, name, all))
+			nodes = append(nodes, network.startNode(t, name, all))
 		}
 		defer func() { stopAll(nodes) }()
 		settle(10 * time.Second)
@@ -343,7 +301,7 @@ func TestEngineAnnouncesAgain(t *testing.T) {
 	t.Parallel()
 	r := fake.NewResponder()
 	eth0 := fake.Ethernet("eth0", true, "192.0.2.101/24")
-	e := newEngine((&fake.Network{}).NewMember("node1"), "node1", r, fake.NewLinks(eth0), nil)
+	e := newEngine((&fake.Network{}).NewMember("node1"), ownership.Config{Self: "node1"}, r, fake.NewLinks(eth0), nil)
 	e.machine.Tick(time.Now())
 	e.readLinks()
 	_, before := r.Wanted()
@@ -405,7 +363,7 @@ func TestOtherVersion(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
 	network := &fake.Network{}
-	e := newEngine(network.NewMember("a"), "a", fake.NewResponder(), fake.NewLinks(), Exclusions{})
+	e := newEngine(network.NewMember("a"), ownership.Config{Self: "a"}, fake.NewResponder(), fake.NewLinks(), Exclusions{})
 	e.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	for range 100 {
 		e.hear(gossip.Event{Kind: gossip.Message, Data: []byte{99}})

@@ -3,165 +3,133 @@
 // Package fake has what a failover.Engine needs, in memory, for tests. It keeps
 // the time of package time, so a cluster of engines runs in a synctest bubble.
 //
-//	Network, Member    connects the engines
+//	Network, Member    connects the engines; the real core/members finds out who is dead
 //	Responder          keeps what it was told
 //	Links              has the links that a test sets
 package fake
 
 import (
-	"net/netip"
+	"cmp"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 )
 
-const (
-	// Delay is how long a message takes.
-	Delay = time.Millisecond
-	// Detection is how long it takes to find out that a node is dead.
-	Detection = 700 * time.Millisecond
-	// beatInterval is the time between two heartbeats of a node.
-	beatInterval = 100 * time.Millisecond
-	// backlog is how many events may wait for an engine.
-	backlog = 10_000
-)
+// DefaultDelay is Network.Delay by default.
+const DefaultDelay = time.Millisecond
 
-// Network connects Members.
+// Network connects Members. It stands for the sockets and for memberlist. Its memberlist loses a node only when the
+// node says goodbye. Set the fields before the first call.
 type Network struct {
-	mu      sync.Mutex // guards members and their digests
+	// Delay is how long a packet takes. Default DefaultDelay.
+	Delay time.Duration
+	// Patience is gossip.Config.Patience of all members.
+	Patience time.Duration
+
+	mu      sync.Mutex // guards members, and the state of each Member
 	members []*Member
 }
 
-// Member is a failover.Gossip. All members know each other from the beginning, so
-// it need not be told whom to meet.
-type Member struct {
-	network *Network
-	node    lb.NodeName
-	table   func() []byte
-	events  chan gossip.Event
-	digest  uint64    // guarded by Network.mu
-	sent    time.Time // guarded by Network.mu; the last heartbeat
-}
-
-// NewMember makes a Member that hears nothing until Join.
-func (n *Network) NewMember(node lb.NodeName) *Member {
-	return &Member{network: n, node: node, events: make(chan gossip.Event, backlog)}
-}
-
-// Join makes m and all others know each other, and exchanges their tables. The
-// function returns the table of m; it may block until the engine runs.
-func (m *Member) Join(table func() []byte) {
-	m.table = table
-	n := m.network
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, o := range n.members {
-		o.events <- gossip.Event{Kind: gossip.Up, Node: m.node}
-		m.events <- gossip.Event{Kind: gossip.Up, Node: o.node}
-		exchange(m, o)
-	}
-	n.members = append(n.members, m)
-}
-
-// exchange gives each of two members the table of the other.
-func exchange(a, b *Member) {
-	give := func(from, to *Member) {
-		if table := from.table(); len(table) > 0 {
-			to.events <- gossip.Event{Kind: gossip.Message, Data: table}
-		}
-	}
-	time.AfterFunc(Delay, func() { give(a, b) })
-	time.AfterFunc(Delay, func() { give(b, a) })
-}
-
-// Cut cuts a node off: nothing that it sends arrives, and it gets nothing. After
-// Detection the others declare it dead, and it declares the others dead.
+// Cut loses all packets from and to a node, until Mend or until a new Member with its name joins.
 func (n *Network) Cut(node lb.NodeName) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	i := slices.IndexFunc(n.members, func(m *Member) bool { return m.node == node })
-	m := n.members[i]
-	n.members = slices.Delete(n.members, i, i+1)
-	for _, o := range n.members {
-		time.AfterFunc(Detection, func() {
-			o.events <- gossip.Event{Kind: gossip.Down, Node: m.node}
-			m.events <- gossip.Event{Kind: gossip.Down, Node: o.node}
+	n.member(node).cut = true
+}
+
+// Mend ends Cut.
+func (n *Network) Mend(node lb.NodeName) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.member(node).cut = false
+}
+
+// Pause lets the process of a node stand still until Resume. It sends no heartbeats, and packets wait in its
+// sockets. Its engine stands still in its next call of SetTable, in the middle of its work.
+func (n *Network) Pause(node lb.NodeName) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.member(node).resumed = make(chan struct{})
+}
+
+// Resume ends Pause.
+func (n *Network) Resume(node lb.NodeName) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	m := n.member(node)
+	close(m.resumed)
+	waiting := m.waiting
+	m.resumed, m.waiting = nil, nil
+	m.step(func() {
+		for _, do := range waiting {
+			do()
+		}
+	})
+}
+
+// The caller of the following methods holds mu.
+
+// member returns the running member with a name, or nil.
+func (n *Network) member(node lb.NodeName) *Member {
+	if i := slices.IndexFunc(n.members, func(m *Member) bool { return m.node == node }); i >= 0 {
+		return n.members[i]
+	}
+	return nil
+}
+
+// remove ends the member with a name, if there is one.
+func (n *Network) remove(node lb.NodeName) {
+	n.members = slices.DeleteFunc(n.members, func(m *Member) bool { return m.node == node })
+}
+
+// reachable returns the other members that get the packets of a member.
+func (n *Network) reachable(from *Member) []*Member {
+	if from.cut || n.member(from.node) != from {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(n.members), func(to *Member) bool { return to == from || to.cut })
+}
+
+// send carries a packet to one member, or to all if the name is empty. It calls arrive with mu held.
+func (n *Network) send(from *Member, name lb.NodeName, arrive func(to *Member)) {
+	for _, to := range n.reachable(from) {
+		if name != "" && name != to.node {
+			continue
+		}
+		time.AfterFunc(cmp.Or(n.Delay, DefaultDelay), func() {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			if to.resumed != nil {
+				to.waiting = append(to.waiting, func() { arrive(to) })
+			} else {
+				to.step(func() { arrive(to) })
+			}
 		})
 	}
 }
 
-// others returns the members that a member reaches. The caller holds mu.
-func (n *Network) others(m *Member) []*Member {
-	if !slices.Contains(n.members, m) {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(n.members), func(o *Member) bool { return o == m })
-}
-
-// Send implements failover.Gossip.
-func (m *Member) Send(to lb.NodeName, data []byte) {
-	n := m.network
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, o := range n.others(m) {
-		if to == "" || to == o.node {
-			time.AfterFunc(Delay, func() { o.events <- gossip.Event{Kind: gossip.Message, Data: slices.Clone(data)} })
+// exchange gives each of two members the table of the other.
+func (n *Network) exchange(a, b *Member) {
+	give := func(from, to *Member) {
+		table := from.table() // waits for the engine, so mu must be free
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if len(table) > 0 {
+			n.send(from, to.node, func(to *Member) { to.tell(gossip.Event{Kind: gossip.Message, Data: table}) })
 		}
 	}
+	go give(a, b)
+	go give(b, a)
 }
 
-// Sync implements failover.Gossip.
-func (m *Member) Sync(nodes ...lb.NodeName) {
-	n := m.network
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, o := range n.others(m) {
-		if slices.Contains(nodes, o.node) {
-			exchange(m, o)
-		}
+// NewMember makes a Member that hears nothing until Join.
+func (n *Network) NewMember(node lb.NodeName) *Member {
+	return &Member{
+		network: n, node: node, events: make(chan gossip.Event, backlog), left: map[lb.NodeName]bool{},
+		machine: members.New(members.Config{Self: node, Life: uint64(time.Now().UnixNano()), Patience: n.Patience}),
 	}
 }
-
-// SetPeers implements failover.Gossip.
-func (*Member) SetPeers([]netip.AddrPort) {}
-
-// SetTable implements failover.Gossip. The engine wakes up at each Beat and
-// calls it, so it also sends the heartbeat that is due.
-func (m *Member) SetTable(digest uint64, news []byte, _ bool) {
-	n := m.network
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	m.digest = digest
-	if time.Since(m.sent) < beatInterval {
-		return
-	}
-	m.sent = time.Now()
-	for _, o := range n.others(m) {
-		time.AfterFunc(Delay, func() { o.compare(m.node, digest, news) })
-	}
-}
-
-// compare takes the digest of another node from its heartbeat.
-func (m *Member) compare(node lb.NodeName, digest uint64, news []byte) {
-	n := m.network
-	n.mu.Lock()
-	differ := digest != 0 && digest != m.digest
-	n.mu.Unlock()
-	if differ && len(m.events) < backlog/2 { // else the engine has ended
-		m.events <- gossip.Event{Kind: gossip.Differ, Node: node, Digest: digest, Data: news}
-	}
-}
-
-// Beat implements failover.Gossip.
-func (m *Member) Beat() time.Time {
-	n := m.network
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return m.sent.Add(beatInterval)
-}
-
-// Events implements failover.Gossip.
-func (m *Member) Events() <-chan gossip.Event { return m.events }
