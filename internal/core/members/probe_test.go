@@ -252,3 +252,21 @@ func TestLastWord(t *testing.T) {
 		t.Errorf("b is dead again after %v, want %v to 100 ms more: 725 ms after c heard it", at, want)
 	}
 }
+
+// TestAloneOfTwo: in a cluster of two nodes, a node that hears nobody counts as silent only if it can answer for no address.
+func TestAloneOfTwo(t *testing.T) {
+	t.Parallel()
+	for _, unable := range []bool{false, true} {
+		w := watch("b")
+		for since := 100 * ms; since <= time.Second; since += 100 * ms {
+			w.until(since, nil)
+			w.count["b"]++
+			w.Receive(members.Packet{
+				Kind: members.Heartbeat, From: "b", To: "a", Life: 1, Echo: 1, Count: w.count["b"], Alone: true, Unable: unable,
+			})
+		}
+		if _, down := w.down["b"]; down != unable {
+			t.Errorf("b is unable: %v, and down: %v", unable, down)
+		}
+	}
+}

@@ -322,6 +322,34 @@ func TestDeathWhileSettling(t *testing.T) {
 	}
 }
 
+// The owner of a group claims an address that is added to it. So the address stays when the group is divided.
+func TestGroupGrows(t *testing.T) {
+	t.Parallel()
+	both := group(one, "n1", "n2")
+	c := newCluster(t, []announce.Group{both}, "n1", "n2")
+	both.Addresses = []netip.Addr{addr(one), addr(two)}
+	c.plan(both)
+	c.expect("the group has two addresses", "n2", "n2")
+	c.plan(pair("n1", "n2")...)
+	c.expect("the group is divided, and n1 is first for "+two, "n2", "n2")
+}
+
+// Rule 4: an owner replies to an older claim, and does not wait for a heartbeat.
+func TestOwnerReplies(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, pair("n1", "n2"), "n1", "n2")
+	stale := claims.Message{Sender: "n2", Claims: c.nodes["n2"].Claims()}
+	c.lost["n2"] = true
+	c.nodes["n1"].Down("n2")
+	c.work()
+	c.expect("n2 has missed the claim of n1", "n1n2", "n1")
+	c.lost["n2"] = false
+	c.nodes["n1"].Up("n2")
+	c.receive(c.nodes["n1"], stale.Encode())
+	c.work()
+	c.expect("n1 has read the old claim of n2", "n1", "n1")
+}
+
 // A lost message is repaired by the next heartbeat.
 func TestRepair(t *testing.T) {
 	t.Parallel()
