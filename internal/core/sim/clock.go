@@ -35,6 +35,9 @@ func (c *Cluster) wall(n *node) time.Time { return c.now.Add(n.clock + n.jumped 
 func (c *Cluster) monotonic(n *node) time.Time { return c.now.Add(n.clock - n.stood + c.drifted(n)) }
 
 func (c *Cluster) drifted(n *node) time.Duration {
+	if n.drift == 0 {
+		return 0
+	}
 	return time.Duration(int64(c.now.Sub(n.since)) * n.drift / 1_000_000)
 }
 

@@ -2,7 +2,11 @@
 
 package sim
 
-import "time"
+import (
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/members"
+)
 
 // rewire schedules what nodes will find out about each other.
 func (c *Cluster) rewire() {
@@ -39,7 +43,7 @@ func (c *Cluster) realize(a, b *node, goodbye bool) {
 	case !conn:
 		a.sees[b] = false
 		c.trace("%s loses %s", a.name, b.name)
-		c.down(a, b.name, goodbye)
+		c.listen(a, func(m *members.Machine) { m.Leave(b.name, goodbye) })
 	case c.streams(a, b):
 		c.exchange(a, b)
 		c.meet(a, b)
@@ -91,6 +95,5 @@ func (c *Cluster) meet(a, b *node) {
 			}
 		})
 	}
-	c.up(a, b.name)
-	c.heartbeat(a, b)
+	c.listen(a, func(m *members.Machine) { m.Join(b.name) })
 }

@@ -7,11 +7,11 @@ import "time"
 // at does something on a node later, unless the node is restarted before.
 func (c *Cluster) at(d time.Duration, n *node, do func()) {
 	c.seq++
-	c.events.push(event{at: c.now.Add(d), seq: c.seq, node: n, life: n.life, do: do})
+	c.events.push(event{at: c.elapsed + d, seq: c.seq, node: n, life: n.life, do: do})
 }
 
 type event struct {
-	at   time.Time
+	at   time.Duration // since the start: cheaper to compare than a time
 	seq  int
 	node *node
 	life int
@@ -19,10 +19,10 @@ type event struct {
 }
 
 func (e *event) before(o *event) bool {
-	if e.at.Equal(o.at) {
+	if e.at == o.at {
 		return e.seq < o.seq
 	}
-	return e.at.Before(o.at)
+	return e.at < o.at
 }
 
 // events is a heap by time, then age. It is written out because container/heap

@@ -29,10 +29,6 @@ const repaired = 150 * time.Millisecond
 // watchedByAll is the size up to which each node is watched by all others.
 const watchedByAll = 5
 
-// slowGossip is how long gossip takes to find that a node is dead, where the
-// members machine has the task.
-var slowGossip = sim.Span{Min: 2 * time.Second, Max: 4 * time.Second}
-
 // TestHistories goes through what may happen to a cluster, in any order: half of
 // the histories without partitions and pauses, half with.
 //
@@ -42,32 +38,20 @@ var slowGossip = sim.Span{Min: 2 * time.Second, Max: 4 * time.Second}
 //     bound after the last thing that happened, on each side of a partition.
 //   - When nothing happens any more, every address has one owner, and stays.
 //
-// In one of 20 the members machine takes part, in the others detection is
-// modelled. Most clusters are small, because that is where nodes have nobody to
-// ask; one in 250 has up to 30 nodes, and one in 2,500 up to 100.
+// Most clusters are small, because that is where nodes have nobody to ask;
+// one in 250 has up to 30 nodes, and one in 2,500 up to 100.
 func TestHistories(t *testing.T) {
 	t.Parallel()
 	overSeeds(t, *seeds, anything)
 }
 
-// found are seeds that have shown mistakes, or bounds that were too strict. Their
-// histories change with the order in which random numbers are drawn, so what they
-// have shown has a test beside the code as well.
+// found are seeds whose histories fail without one rule of core/ownership. A history changes with the order in which
+// random numbers are drawn. After such a change, switch each rule off, and take the seed that TestHistories names.
+// Rules that few histories need have written cases in core/ownership, in core/members and in testdata.
 var found = []uint64{
-	43627,    // n1 is heard, hears nobody, and cannot tell that its interface is gone
-	850437,   // n2 takes addresses from n1, which lives, and two packets to it are lost
-	1040188,  // n1 was in doubt in a partition that nobody noticed, and did not ask later
-	378174,   // n0 has slept on a claim of n3's former life, which n3 does not know of
-	2283802,  // n0, in doubt because its clock has jumped, takes n1's request for news that n2 lives
-	2546959,  // n3 and n2 took both addresses of a group, and either won one
-	4698181,  // n1 and n2 start at once, and meet 0.2 s after they have taken the same addresses
-	3215965,  // n2, which is next, does not hear that n0 has lost its interface
-	3059662,  // n2, cut off for 0.3 s, hears of neither claim on what it has
-	9018,     // n1 does not reach n2, and n2 cannot ask n0
-	2629096,  // n0 listens first when its interface is back, and was measured as if it did not
-	50727625, // n4 hears old news of n3, which it has lost, and waits for it
-	51117134, // the same, but n3 has just learned the table again
-	50061325, // n3 hands an address over exactly one second after the healing
+	158, // a node that restarts with an earlier time makes its record newer than that of its former life
+	210, // a node that the table names counts as alive until its heartbeats arrive
+	568, // nodes whose digests differ exchange the entries that differ
 }
 
 // TestFound goes through them again.
@@ -93,17 +77,12 @@ func anything(cfg sim.Config) *history {
 		cfg.Loss, cfg.Duplicates = 5, 5
 		cfg.Delay.Max = 20 * time.Millisecond
 	}
-	detection := cfg.Detect.Max
+	cfg.Refusals = cfg.Seed/20%2 == 0
 	if cfg.Seed%4 == 1 {
 		cfg.Spread = 2 * time.Second // after the first look for two owners, and over at the last
 	}
-	if cfg.Seed%20 == 7 {
-		cfg.Members, cfg.Refusals = true, cfg.Seed%40 == 7
-		cfg.Detect = slowGossip
-		detection = listened
-	}
 	// The time to detect; a message that is lost; a plan that is late.
-	cfg.Bound = detection + repaired + cfg.Lag.Max + 4*cfg.Delay.Max
+	cfg.Bound = listened + cfg.Patience + repaired + cfg.Lag.Max + 4*cfg.Delay.Max
 	h := newHistory(cfg, size, addresses)
 	if cfg.Seed%5 == 2 {
 		h.drift()
@@ -111,13 +90,11 @@ func anything(cfg sim.Config) *history {
 	if cfg.Seed/8%2 == 0 {
 		h.ordinary(steps)
 	} else {
-		if cfg.Members {
-			h.cfg.Bound += strained
-		}
-		if cfg.Members && size > watchedByAll {
+		h.cfg.Bound += strained
+		if size > watchedByAll {
 			// A partition can take away a node together with all who watch it. Then
 			// those who are left learn of it by gossip (docs/l2.md, Failure detection).
-			h.cfg.Bound += slowGossip.Max - detection
+			h.cfg.Bound += cfg.Detect.Max - listened
 		}
 		h.harsh(steps)
 	}

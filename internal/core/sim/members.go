@@ -5,16 +5,12 @@ package sim
 import (
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/core/ownership"
 )
 
 // startMembers gives a node a machine that listens for the others.
 func (c *Cluster) startMembers(n *node) {
-	if !c.cfg.Members {
-		return
-	}
 	life := c.wall(n).UnixNano()
 	n.members = members.New(members.Config{Self: n.name, Life: uint64(max(1, life)), Patience: c.cfg.Patience})
 	n.beatAt = time.Time{}
@@ -94,21 +90,4 @@ func (c *Cluster) sendPacket(from *node, p members.Packet) {
 	if c.cfg.Duplicates > 0 && c.rng.below(100) < c.cfg.Duplicates {
 		c.at(c.draw(Span{c.cfg.Delay.Min, 5 * c.cfg.Delay.Max}), to, arrive)
 	}
-}
-
-// up and down tell a node what gossip has found out.
-func (c *Cluster) up(n *node, name lb.NodeName) {
-	if n.members != nil {
-		c.listen(n, func(m *members.Machine) { m.Join(name) })
-		return
-	}
-	c.input(n, func(m *ownership.Machine) { m.Up(name) })
-}
-
-func (c *Cluster) down(n *node, name lb.NodeName, goodbye bool) {
-	if n.members != nil {
-		c.listen(n, func(m *members.Machine) { m.Leave(name, goodbye) })
-		return
-	}
-	c.input(n, func(m *ownership.Machine) { m.Down(name) })
 }

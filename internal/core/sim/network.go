@@ -5,7 +5,6 @@ package sim
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/core/ownership"
@@ -31,9 +30,7 @@ func (c *Cluster) input(n *node, give func(*ownership.Machine)) {
 	n.tick(c)
 	give(n.machine)
 	r := n.machine.Ready()
-	if n.members != nil {
-		n.members.SetTable(n.machine.Digest(), n.machine.News(), n.machine.Able())
-	}
+	n.members.SetTable(n.machine.Digest(), n.machine.News(), n.machine.Able())
 	if now := n.machine.Settled(); now != was {
 		c.watch.stale = true // whether it could answer for what others have
 		c.trace("%s settled: %v", n.name, now)
@@ -99,37 +96,8 @@ func (c *Cluster) nextTick(n *node) {
 		c.input(n, func(*ownership.Machine) {})
 	}
 	if n.machine != nil { // it may have left
-		c.beat(n)
 		c.at(ownership.TickInterval, n, func() { c.nextTick(n) })
 	}
-}
-
-// beat sends heartbeats to the neighbours of a node.
-func (c *Cluster) beat(n *node) {
-	if n.frozen {
-		return
-	}
-	for _, to := range c.neighbours(n) {
-		c.heartbeat(n, to)
-	}
-}
-
-// heartbeat sends the digest of a node's table to another node. Where the members
-// machine takes part, it does that itself.
-func (c *Cluster) heartbeat(from, to *node) {
-	if from.members != nil || !c.direct(from, to) || c.cfg.Loss > 0 && c.rng.below(100) < c.cfg.Loss {
-		return
-	}
-	digest := from.machine.Digest()
-	if to.machine.Digest() == digest {
-		return // nothing would come of it
-	}
-	news := from.machine.News()
-	c.at(c.draw(c.cfg.Delay), to, func() {
-		if to.sees[from] && to.machine.Digest() != digest {
-			c.differ(to, members.Table{Node: from.name, Digest: digest, News: news})
-		}
-	})
 }
 
 func (c *Cluster) differ(n *node, t members.Table) {
@@ -138,28 +106,6 @@ func (c *Cluster) differ(n *node, t members.Table) {
 			panic(fmt.Sprintf("sim: %s cannot read the news of %s: %v", n.name, t.Node, err))
 		}
 	})
-}
-
-// neighbours are the next two nodes on each side that a node believes alive.
-func (c *Cluster) neighbours(n *node) []*node {
-	var ring []*node
-	at := 0
-	for _, p := range c.nodes {
-		if p == n {
-			at = len(ring)
-		} else if !n.sees[p] {
-			continue
-		}
-		ring = append(ring, p)
-	}
-	if len(ring) <= 5 {
-		return slices.Delete(ring, at, at+1)
-	}
-	var out []*node
-	for _, d := range []int{-2, -1, 1, 2} {
-		out = append(out, ring[(at+d+len(ring))%len(ring)])
-	}
-	return out
 }
 
 func (c *Cluster) syncs(n *node) {

@@ -40,7 +40,6 @@ func TestPatience(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			overSeeds(t, min(some(), 28), func(cfg sim.Config) *history {
-				cfg.Members, cfg.Detect = true, slowGossip
 				cfg.Patience, cfg.Refusals = tt.patience, tt.refusals
 				h := newHistory(cfg, 2+int(cfg.Seed%7), 8)
 				h.Run(h.span(time.Second))
@@ -55,6 +54,16 @@ func TestPatience(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestPatientHistories is TestHistories with --failover-after=1s. The pauses in these histories are both shorter and
+// longer than that.
+func TestPatientHistories(t *testing.T) {
+	t.Parallel()
+	overSeeds(t, some(), func(cfg sim.Config) *history {
+		cfg.Patience = time.Second - members.DefaultSilence
+		return anything(cfg)
+	})
 }
 
 // TestSpreadDelay lets a node come late. It gets its share when the delay is over, and not before.

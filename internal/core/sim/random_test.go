@@ -4,7 +4,6 @@ package sim_test
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -18,12 +17,6 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/sim"
-)
-
-var (
-	seeds = flag.Uint64("seeds", 10_000, "how many random histories to go through")
-	trace = flag.Bool("tell", false, "print what happens; for one seed")
-	first = flag.Uint64("first-seed", 1, "the first one's seed; 0: another one each time")
 )
 
 // maxOverlap is the longest that two nodes may answer for one address while all
@@ -170,7 +163,7 @@ func overSeeds(t *testing.T, count uint64, test func(cfg sim.Config) *history) {
 }
 
 // some is the number of seeds for the smaller tests.
-func some() uint64 { return max(1, *seeds/50) }
+func some() uint64 { return max(1, *seeds/25) }
 
 // TestJoin lets nodes join, one after another, on lossy links: no address moves,
 // and never do two answer.
@@ -266,8 +259,7 @@ func TestBalance(t *testing.T) {
 // a moment after the link is up again. What the others have taken by then stays with them.
 func TestCableBack(t *testing.T) {
 	t.Parallel()
-	overSeeds(t, 5*some(), func(cfg sim.Config) *history { // few histories meet the critical moment
-		cfg.Members, cfg.Detect = true, slowGossip
+	overSeeds(t, 10*some(), func(cfg sim.Config) *history { // few histories meet the critical moment
 		h := newHistory(cfg, 2+int(cfg.Seed%7), 8)
 		n := h.one()
 		h.do("pull the cable of "+string(n), func() { h.Partition(n); h.SetInterfaces(n) })

@@ -25,7 +25,6 @@ var update = flag.Bool("update", false, "rewrite the answers in testdata")
 // TestScripts runs the scenarios in testdata. A line is a command, a comment
 // (#), or, after "= ", what the command above it answered:
 //
-//	heartbeats           the members machine finds out who is dead; comes first
 //	start n1 n2          start speakers, new or stopped ones
 //	kill|leave|freeze|thaw n1
 //	partition n1 n2      separate these from the others; without names: heal
@@ -85,9 +84,6 @@ func runScript(t *testing.T, script string) string {
 			names = append(names, lb.NodeName(w))
 		}
 		switch words[0] {
-		case "heartbeats":
-			cfg.Members, cfg.Detect = true, slowGossip
-			c = sim.New(cfg)
 		case "start":
 			nodes = append(nodes, names...)
 			slices.Sort(nodes)

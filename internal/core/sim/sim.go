@@ -1,17 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sim runs many ownership machines against each other in simulated
+// Package sim runs the members and ownership machines of many nodes in simulated
 // time: links that delay, lose, repeat and reorder, nodes that die, freeze and
 // come back, partitions in both directions or one, seeded so that every run can
 // be repeated. It is for tests only.
 //
 // What gossip does is modelled roughly: a message goes once to every node that the
 // sender sees, and may be lost; tables are exchanged when two nodes meet and now and
-// then.
-//
-// The detection of a dead node is either modelled too (each of the others
-// on its own, after a time that is drawn from Config.Detect), or it is the
-// members machine, whose packets go over the same links (Config.Members).
+// then; gossip loses a node after seconds (Config.Detect). The packets of the members
+// machine go over the same links.
 package sim
 
 import (
@@ -40,7 +37,7 @@ type Config struct {
 	// Duplicates is the part of packets that arrive twice, in percent. The second
 	// one has a delay of its own, so it is out of order.
 	Duplicates int
-	// Detect is the time until gossip on a node declares another dead.
+	// Detect is the time until gossip on a node declares another dead. The members machine is faster.
 	Detect Span
 	// Rejoin is the time until nodes meet that can reach each other again.
 	Rejoin Span
@@ -57,9 +54,6 @@ type Config struct {
 	// Bound is the longest that an address may be without an answer although a
 	// node could answer, counted from the last disturbance. 0: not watched.
 	Bound time.Duration
-	// Members has the members machine find out who is dead; Detect is then how
-	// long gossip takes, which is the slow path.
-	Members bool
 	// Refusals: a killed speaker leaves a host that says so, and blocked links are firewalls that do. Else the host has died, too,
 	// and they say nothing.
 	Refusals bool
@@ -72,7 +66,7 @@ func DefaultConfig(seed uint64) Config {
 	return Config{
 		Seed:      seed,
 		Delay:     Span{time.Millisecond, 10 * time.Millisecond},
-		Detect:    Span{300 * time.Millisecond, 600 * time.Millisecond},
+		Detect:    Span{2 * time.Second, 4 * time.Second},
 		Rejoin:    Span{10 * time.Millisecond, 300 * time.Millisecond},
 		Lag:       Span{time.Millisecond, 50 * time.Millisecond},
 		SyncEvery: 5 * time.Second,
@@ -85,6 +79,7 @@ type Cluster struct {
 	rng     random
 	start   time.Time
 	now     time.Time
+	elapsed time.Duration // from start to now
 	events  events
 	seq     int
 	nodes   []*node // by name
@@ -101,7 +96,7 @@ type link struct{ from, to *node }
 type node struct {
 	name       lb.NodeName
 	machine    *ownership.Machine // nil: not running
-	members    *members.Machine   // nil: modelled
+	members    *members.Machine   // finds out who is dead
 	beatAt     time.Time          // when it is to be told the time
 	life       int                // counts starts; what was meant for a former life is dropped
 	joined     bool               // somebody has let it in, in this life
@@ -141,20 +136,22 @@ func New(cfg Config) *Cluster {
 
 // Run lets time pass.
 func (c *Cluster) Run(d time.Duration) {
-	end := c.now.Add(d)
+	end := c.elapsed + d
 	c.watch.look(c) // what was done between
-	for len(c.events) > 0 && !c.events[0].at.After(end) {
+	for len(c.events) > 0 && c.events[0].at <= end {
 		e := c.events.pop()
 		if e.node.life != e.life || e.node.machine == nil {
 			continue
 		}
-		c.now = e.at
+		c.setTime(e.at)
 		e.do()
 		c.watch.look(c)
 	}
-	c.now = end
+	c.setTime(end)
 	c.watch.look(c)
 }
+
+func (c *Cluster) setTime(elapsed time.Duration) { c.elapsed, c.now = elapsed, c.start.Add(elapsed) }
 
 func (c *Cluster) trace(format string, args ...any) {
 	if c.cfg.Trace != nil {
@@ -163,7 +160,7 @@ func (c *Cluster) trace(format string, args ...any) {
 }
 
 // Elapsed is how much time has passed since New.
-func (c *Cluster) Elapsed() time.Duration { return c.now.Sub(c.start) }
+func (c *Cluster) Elapsed() time.Duration { return c.elapsed }
 
 func (c *Cluster) node(name lb.NodeName) *node {
 	for _, n := range c.nodes {
