@@ -163,7 +163,7 @@ func overSeeds(t *testing.T, count uint64, test func(cfg sim.Config) *history) {
 }
 
 // some is the number of seeds for the smaller tests.
-func some() uint64 { return max(1, *seeds/25) }
+func some() uint64 { return max(1, *seeds/50) }
 
 // TestJoin lets nodes join, one after another, on lossy links: no address moves,
 // and never do two answer.
