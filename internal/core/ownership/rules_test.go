@@ -600,3 +600,33 @@ func TestNewsOfTheForgotten(t *testing.T) {
 		t.Errorf("heartbeats carry %q", news)
 	}
 }
+
+// Rule 4: a killed node is back just when another node takes its address, and gets the old table from a third node.
+// Both answer, but only until the next heartbeat (docs/decisions/0011).
+func TestBackDuringTakeOver(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, []announce.Group{group(one, "n1", "n2", "n3")}, "n1", "n2", "n3")
+	c.expect("at first", "n2")
+	old := c.nodes["n3"].Table()
+	c.kill("n2")
+
+	n2 := ownership.New(ownership.Config{Self: "n2"})
+	n2.Tick(c.now)
+	n2.SetInterfaces([]string{"eth0"})
+	n2.SetGroups(c.groups)
+	n2.SetPeers(c.names())
+	for name, other := range c.nodes {
+		n2.Up(name)
+		other.Up("n2")
+	}
+	c.nodes["n2"] = n2
+	c.receive(n2, old)
+	c.work()
+	c.expect("n2 has the old table", "n1n2")
+
+	c.run(10 * time.Millisecond)
+	c.expect("after a heartbeat", "n1")
+	if want := []string{"n1 " + one}; !slices.Equal(c.announce, want) {
+		t.Errorf("announced again: %v, want %v", c.announce, want)
+	}
+}
