@@ -70,3 +70,32 @@ func TestReadsAnewAfterBreak(t *testing.T) {
 		}
 	})
 }
+
+// TestListsAgainHoweverAWatchEnds: the API server may go away at any moment of a watch, and client-go shows each
+// moment in another way. The informer must list again after all of them.
+func TestListsAgainHoweverAWatchEnds(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name  string
+		watch watch.Interface
+		err   error
+	}{
+		{"the connection is refused", nil, syscall.ECONNREFUSED},
+		{"the connection breaks during the request", watch.NewEmptyWatch(), nil},
+		{"the connection breaks during the watch", watch.NewFake(), nil},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			lw := listWatch(&cache.ListWatch{
+				WatchFuncWithContext: func(context.Context, metav1.ListOptions) (watch.Interface, error) { return tt.watch, tt.err },
+			}, func(error) {})
+			from7 := metav1.ListOptions{ResourceVersion: "7", TimeoutSeconds: new(int64(3600))}
+			if w, err := lw.WatchWithContext(t.Context(), from7); err == nil {
+				w.Stop()
+			}
+			if _, err := lw.WatchWithContext(t.Context(), from7); !apierrors.IsResourceExpired(err) {
+				t.Errorf("the next watch: %v, want that the version has expired", err)
+			}
+		})
+	}
+}
