@@ -118,3 +118,22 @@ func TestClientOf(t *testing.T) {
 		}
 	}
 }
+
+// A connection may end by itself while Close goes through the open ones. That is no error of the listener.
+func TestCloseWhileConnectionEnds(t *testing.T) {
+	t.Parallel()
+	inner, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := Limit(inner, 1)
+	dial(t, "127.0.0.1", inner.Addr().String())
+	c, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = c.(*conn).Conn.Close() // the socket is closed, and the listener still counts it as open
+	if err := l.Close(); err != nil {
+		t.Errorf("close: %v", err)
+	}
+}
