@@ -58,3 +58,28 @@ func TestQuiet(t *testing.T) {
 		})
 	}
 }
+
+// TestSendAfterRefusal: a datagram to a dead speaker must not cost the next datagram to a living one. A socket that
+// asks for ICMP errors (IP_RECVERR) reports such an error at the next send, and drops that datagram.
+func TestSendAfterRefusal(t *testing.T) {
+	t.Parallel()
+	a, _ := listen(t, "127.0.0.1")
+	b, heard := listen(t, "127.0.0.1")
+	data := []byte{members.Magic}
+	// The kernel gives the error to one of the two sockets, by a hash of the dead address. Many addresses reach both.
+	for i := range byte(64) {
+		dead := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 9, 1 + i}), b.addr.Port())
+		a.polled.write(data, dead)
+		a.polled.write(data, b.addr)
+		if _, err := a.WriteTo(data, b.addr.String()); err != nil {
+			t.Fatalf("after a refusal from %s: %v", dead, err)
+		}
+		for range 2 {
+			select {
+			case <-heard:
+			case <-time.After(10 * time.Second):
+				t.Fatalf("after a refusal from %s: a datagram is lost", dead)
+			}
+		}
+	}
+}
