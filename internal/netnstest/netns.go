@@ -338,18 +338,21 @@ func (n *NS) Bridge(tb testing.TB, name string, ports ...string) {
 	n.Up(tb, name)
 }
 
-// Eventually waits until check returns nil, because kernels take their time; after five seconds the test fails with
-// the last error.
+// Patience is how long a test waits for something that must happen. It is long, because a busy machine is no fault.
+const Patience = 30 * time.Second
+
+// Eventually waits until check returns nil, because kernels take their time. After Patience the test fails with the
+// last error.
 func Eventually(tb testing.TB, check func() error) {
 	tb.Helper()
-	deadline := time.Now().Add(5 * time.Second)
+	deadline := time.Now().Add(Patience)
 	for {
 		err := check()
 		if err == nil {
 			return
 		}
 		if time.Now().After(deadline) {
-			tb.Fatalf("after 5 s: %v", err)
+			tb.Fatalf("after %v: %v", Patience, err)
 		}
 		time.Sleep(2 * time.Millisecond)
 	}

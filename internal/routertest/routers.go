@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package routertest runs real routers, FRR and BIRD, in network namespaces of
-// tests. A test whose router is not installed is skipped, or fails on CI.
+// tests. It takes them from bin/routers (tools/routers.sh), or else from the
+// machine. A test whose router cannot run is skipped, or fails on CI.
 package routertest
 
 import (
@@ -9,13 +10,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
+	"net"
 	"os"
 	"os/exec"
 	"os/user"
 	"path/filepath"
 	"strconv"
-	"syscall"
 	"testing"
 	"time"
 
@@ -28,7 +28,6 @@ func Start(tb testing.TB, ns *netnstest.NS, name string, args ...string) (stop f
 	var out bytes.Buffer
 	cmd := exec.CommandContext(context.WithoutCancel(tb.Context()), name, args...)
 	cmd.Stdout, cmd.Stderr = &out, &out
-	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	ns.Do(tb, cmd.Start)
 	ended := false
 	stop = func() {
@@ -58,30 +57,24 @@ func Await(tb testing.TB, what string, limit time.Duration, check func() bool) {
 	}
 }
 
-// exists reports whether there is such a file.
-func exists(path string) func() bool {
-	return func() bool { _, err := os.Stat(path); return err == nil }
-}
-
-// missing skips the test, or fails it on CI.
-func missing(tb testing.TB, args ...any) {
+// awaitSocket waits until a program accepts connections. The file alone exists a moment earlier.
+func awaitSocket(tb testing.TB, path string) {
 	tb.Helper()
-	if os.Getenv("CI") == "true" {
-		tb.Fatal(args...)
-	}
-	tb.Skip(append([]any{"SKIPPED, "}, args...)...)
+	Await(tb, "a router listens on "+path, netnstest.Patience, func() bool {
+		conn, err := new(net.Dialer).DialContext(tb.Context(), "unix", path)
+		return err == nil && conn.Close() == nil
+	})
 }
 
 // FRR is a running FRR.
 type FRR struct {
-	tb   testing.TB
-	ns   *netnstest.NS
-	name string
-	bgpd func()
-	rest []func()
+	tb    testing.TB
+	ns    *netnstest.NS
+	dir   string // of its sockets
+	vtysh string
+	bgpd  func()   // kills bgpd
+	rest  []func() // kill the other daemons
 }
-
-const frrDir = "/usr/lib/frr"
 
 // StartFRR starts zebra, more daemons if asked for, and bgpd with a
 // configuration.
@@ -105,20 +98,22 @@ func StartBGPD(tb testing.TB, ns *netnstest.NS, port int, config string) *FRR {
 	return f
 }
 
+// StartBFDD starts bfdd with a configuration, and zebra, which tells bfdd the interfaces.
+func StartBFDD(tb testing.TB, ns *netnstest.NS, config string) *FRR {
+	tb.Helper()
+	f := newFRR(tb, ns)
+	f.rest = []func(){f.daemon("zebra"), f.daemon("bfdd")}
+	f.Configure(config)
+	return f
+}
+
 func newFRR(tb testing.TB, ns *netnstest.NS) *FRR {
 	tb.Helper()
-	if _, err := os.Stat(filepath.Join(frrDir, "bgpd")); err != nil {
-		missing(tb, "FRR is not installed: ", err)
-	}
-	// Not by the last part of the name: subtests of several tests are called "FRR".
-	f := &FRR{tb: tb, ns: ns, name: fmt.Sprintf("herald-test-%d-%08x", os.Getpid(), crc32.ChecksumIEEE([]byte(tb.Name())))}
-	for exists(filepath.Join("/run/frr", f.name))() {
-		f.name += "-next" // a test may have several
-	}
-	dir := filepath.Join("/run/frr", f.name)
-	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
-	if err := giveToFRR(dir); err != nil {
-		missing(tb, "FRR needs root: ", err)
+	f := &FRR{tb: tb, ns: ns, vtysh: program(tb, "vtysh"), dir: socketDir(tb), bgpd: func() {}}
+	if _, unpacked := findUnpacked("vtysh"); !unpacked {
+		if err := giveToFRR(f.dir); err != nil {
+			netnstest.Skip(tb, "the FRR of this machine needs root: "+err.Error())
+		}
 	}
 	return f
 }
@@ -126,16 +121,14 @@ func newFRR(tb testing.TB, ns *netnstest.NS) *FRR {
 // CheckFRR says what is wrong with a file of FRR's configuration.
 func CheckFRR(tb testing.TB, file string) error {
 	tb.Helper()
-	if _, err := exec.LookPath("vtysh"); err != nil {
-		missing(tb, "FRR is not installed: ", err)
-	}
-	out, err := exec.CommandContext(tb.Context(), "vtysh", "-C", "-f", file).CombinedOutput()
+	out, err := exec.CommandContext(tb.Context(), program(tb, "vtysh"), "-C", "-f", file).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%s: %w: %s", file, err, out)
 	}
 	return nil
 }
 
+// giveToFRR gives a directory to the user that the daemons of an installed FRR change to.
 func giveToFRR(dir string) error {
 	u, err := user.Lookup("frr")
 	if err != nil {
@@ -143,16 +136,18 @@ func giveToFRR(dir string) error {
 	}
 	uid, err1 := strconv.Atoi(u.Uid)
 	gid, err2 := strconv.Atoi(u.Gid)
-	return errors.Join(err1, err2, os.MkdirAll(dir, 0o755), os.Chown(filepath.Dir(dir), uid, gid), os.Chown(dir, uid, gid))
+	return errors.Join(err1, err2, os.Chown(dir, uid, gid))
 }
 
 func (f *FRR) daemon(name string, args ...string) func() {
 	f.tb.Helper()
-	socket := filepath.Join("/run/frr", f.name, name+".vty")
-	_ = os.Remove(socket)
-	args = append([]string{"-N", f.name, "-f", "/dev/null", "-A", "127.0.0.1", "--log", "stdout"}, args...)
-	stop := Start(f.tb, f.ns, filepath.Join(frrDir, name), args...)
-	Await(f.tb, name+" is up", 10*time.Second, exists(socket))
+	in := func(file string) string { return filepath.Join(f.dir, file) }
+	args = append(args, "--vty_socket", f.dir, "-z", in("zserv"), "-i", in(name+".pid"), "-f", "/dev/null", "-P", "0", "--log", "stdout")
+	if name == "bfdd" {
+		args = append(args, "--bfdctl", in("bfdd.sock"))
+	}
+	stop := Start(f.tb, f.ns, program(f.tb, name), args...)
+	awaitSocket(f.tb, in(name+".vty"))
 	return stop
 }
 
@@ -176,11 +171,11 @@ func (f *FRR) Stop() {
 // Configure runs lines of configuration.
 func (f *FRR) Configure(lines string) {
 	f.tb.Helper()
-	path := filepath.Join(f.tb.TempDir(), "frr.conf")
+	path := filepath.Join(f.dir, "frr.conf")
 	if err := os.WriteFile(path, []byte(lines), 0o600); err != nil {
 		f.tb.Fatal(err)
 	}
-	out, err := exec.CommandContext(f.tb.Context(), "vtysh", "-N", f.name, "-f", path).CombinedOutput()
+	out, err := exec.CommandContext(f.tb.Context(), f.vtysh, "--vty_socket", f.dir, "-f", path).CombinedOutput()
 	if err != nil {
 		f.tb.Fatalf("vtysh -f: %v\n%s", err, out)
 	}
@@ -189,7 +184,7 @@ func (f *FRR) Configure(lines string) {
 // Show returns what vtysh says.
 func (f *FRR) Show(command string) string {
 	f.tb.Helper()
-	out, err := exec.CommandContext(f.tb.Context(), "vtysh", "-N", f.name, "-c", command).CombinedOutput()
+	out, err := exec.CommandContext(f.tb.Context(), f.vtysh, "--vty_socket", f.dir, "-c", command).CombinedOutput()
 	if err != nil {
 		f.tb.Logf("vtysh: %v", err)
 	}
@@ -200,6 +195,7 @@ func (f *FRR) Show(command string) string {
 type BIRD struct {
 	tb     testing.TB
 	ns     *netnstest.NS
+	birdc  string
 	dir    string
 	config string
 	stop   func()
@@ -208,10 +204,7 @@ type BIRD struct {
 // StartBIRD starts BIRD with a configuration.
 func StartBIRD(tb testing.TB, ns *netnstest.NS, config string) *BIRD {
 	tb.Helper()
-	if _, err := exec.LookPath("bird"); err != nil {
-		missing(tb, "BIRD is not installed: ", err)
-	}
-	b := &BIRD{tb: tb, ns: ns, dir: tb.TempDir(), config: config}
+	b := &BIRD{tb: tb, ns: ns, birdc: program(tb, "birdc"), dir: socketDir(tb), config: config}
 	b.Start()
 	return b
 }
@@ -224,8 +217,8 @@ func (b *BIRD) Start() {
 		b.tb.Fatal(err)
 	}
 	_ = os.Remove(socket)
-	b.stop = Start(b.tb, b.ns, "bird", "-f", "-c", path, "-s", socket)
-	Await(b.tb, "bird is up", 10*time.Second, exists(socket))
+	b.stop = Start(b.tb, b.ns, program(b.tb, "bird"), "-f", "-c", path, "-s", socket)
+	awaitSocket(b.tb, socket)
 }
 
 // Stop kills it.
@@ -234,7 +227,7 @@ func (b *BIRD) Stop() { b.stop() }
 // Show returns what birdc says.
 func (b *BIRD) Show(args ...string) string {
 	b.tb.Helper()
-	out, err := exec.CommandContext(b.tb.Context(), "birdc", append([]string{"-s", filepath.Join(b.dir, "bird.ctl")}, args...)...).CombinedOutput()
+	out, err := exec.CommandContext(b.tb.Context(), b.birdc, append([]string{"-s", filepath.Join(b.dir, "bird.ctl")}, args...)...).CombinedOutput()
 	if err != nil {
 		b.tb.Logf("birdc: %v", err)
 	}

@@ -71,9 +71,7 @@ protocol bfd {
 	// A router that is just up still sends each second (RFC 5880, section 6.8.3).
 	d.await(t, v4, "up with quick packets", func(s bfd.Status) bool { return s.State == bfd.Up && s.DetectionTime == 150*ms })
 
-	if err := b.cmd.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	b.Stop()
 	killed := time.Now()
 	for _, key := range all {
 		d.awaitState(t, key, bfd.Down)

@@ -59,9 +59,7 @@ func TestFRRSingleHop(t *testing.T) {
 			steady(t, d, tt.key, time.Second, 50*ms)
 
 			// Killed, FRR says nothing any more.
-			if err := r.cmd.Process.Kill(); err != nil {
-				t.Fatal(err)
-			}
+			r.Stop()
 			killed := time.Now()
 			d.awaitState(t, tt.key, bfd.Down)
 			last := d.awaitEvents(t, 1, bfd.Failed)[0]
@@ -134,8 +132,8 @@ func TestFRRMultihop(t *testing.T) {
 		a.ns.AddAddr(t, a.name, netip.MustParsePrefix(a.prefix))
 	}
 	mid.Sysctl(t, "net/ipv4/ip_forward", "1")
-	command(t, host, "ip", "route", "add", "198.51.100.0/24", "via", "192.0.2.254")
-	command(t, far, "ip", "route", "add", "192.0.2.0/24", "via", "198.51.100.254")
+	host.AddRoute(t, "frrm", netip.MustParsePrefix("198.51.100.0/24"), netip.MustParseAddr("192.0.2.254"))
+	far.AddRoute(t, "eth0", netip.MustParsePrefix("192.0.2.0/24"), netip.MustParseAddr("198.51.100.254"))
 
 	d := running(t)
 	key := bfd.Key{Peer: netip.MustParseAddr("198.51.100.2"), Source: host4.Addr(), Multihop: true}
@@ -173,19 +171,13 @@ func TestFRRAdminDown(t *testing.T) {
 	r := newFRR(t, far, frrConfig("192.0.2.1", ""))
 	d.awaitState(t, key, bfd.Up)
 
-	must := func(commands ...string) {
-		t.Helper()
-		if _, err := r.vtysh(append([]string{"configure terminal", "bfd", "peer 192.0.2.1"}, commands...)...); err != nil {
-			t.Fatal(err)
-		}
-	}
-	must("shutdown")
+	r.Configure("bfd\n peer 192.0.2.1\n  shutdown\n")
 	d.await(t, key, "held down by FRR", func(s bfd.Status) bool { return s.State == bfd.Down && s.Remote == bfd.AdminDown })
 	d.awaitEvents(t, 1, bfd.Released)
 	if e := d.seen(); len(e) != 2 {
 		t.Errorf("events %v", e)
 	}
-	must("no shutdown")
+	r.Configure("bfd\n peer 192.0.2.1\n  no shutdown\n")
 	d.awaitState(t, key, bfd.Up)
 
 	down := wanted
@@ -230,9 +222,7 @@ func TestFRRIntervals(t *testing.T) {
 			return p.Tx == int(interval/ms) && p.Rx == int(interval/ms) && p.Multiplier == 4
 		})
 	}
-	if _, err := r.vtysh("configure terminal", "bfd", "peer 192.0.2.1", "transmit-interval 400", "receive-interval 150", "detect-multiplier 5"); err != nil {
-		t.Fatal(err)
-	}
+	r.Configure("bfd\n peer 192.0.2.1\n  transmit-interval 400\n  receive-interval 150\n  detect-multiplier 5\n")
 	d.await(t, key, "150 ms and 2 s", func(s bfd.Status) bool {
 		return s.TransmitInterval == 150*ms && s.DetectionTime == 5*400*ms
 	})
@@ -253,10 +243,7 @@ func TestFRREcho(t *testing.T) {
 	d.awaitState(t, key, bfd.Up)
 	r.awaitPeer(host4.Addr(), "without echo", func(p frrPeer) bool { return p.Status == "up" && p.Tx == 50 && p.Echo == 0 })
 	steady(t, d, key, 2*time.Second, 50*ms)
-	text, err := r.vtysh("show bfd peer 192.0.2.1 counters")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := r.Show("show bfd peer 192.0.2.1 counters")
 	if !strings.Contains(text, "Echo packet output: 0 packets") {
 		t.Errorf("FRR sends echo packets:\n%s", text)
 	}

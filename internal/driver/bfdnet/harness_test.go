@@ -3,19 +3,13 @@
 package bfdnet
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net/netip"
 	"os"
-	"os/exec"
-	"os/user"
-	"path/filepath"
-	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -25,6 +19,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
 	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/routertest"
 )
 
 // The tests run one after the other: the ports of BFD belong to one driver at a time, and they are about time.
@@ -141,124 +136,15 @@ func (d *watched) awaitState(tb testing.TB, key bfd.Key, want bfd.State) bfd.Sta
 	return d.await(tb, key, want.String(), func(s bfd.Status) bool { return s.State == want })
 }
 
-// command runs a command in a namespace.
-func command(tb testing.TB, ns *netnstest.NS, name string, args ...string) {
-	tb.Helper()
-	out := &bytes.Buffer{}
-	if err := start(tb, ns, out, name, args...).Wait(); err != nil {
-		tb.Fatalf("%s %v: %v: %s", name, args, err, out)
-	}
-}
-
-// start starts a process in a namespace and kills it at the end of the test.
-func start(tb testing.TB, ns *netnstest.NS, out *bytes.Buffer, name string, args ...string) *exec.Cmd {
-	tb.Helper()
-	cmd := exec.Command(name, args...)
-	cmd.Stdout, cmd.Stderr = out, out
-	ns.Do(tb, func() error {
-		runtime.LockOSThread() // never unlocked: the thread is in another namespace
-		return cmd.Start()
-	})
-	var once sync.Once
-	tb.Cleanup(func() { kill(&once, cmd) })
-	return cmd
-}
-
-func kill(once *sync.Once, cmd *exec.Cmd) {
-	once.Do(func() {
-		_ = cmd.Process.Kill() // it may have ended
-		_ = cmd.Wait()
-	})
-}
-
-// program skips the test if a router is not installed, or fails it on CI.
-func program(tb testing.TB, paths ...string) {
-	tb.Helper()
-	for _, p := range paths {
-		if _, err := os.Stat(p); err != nil {
-			if os.Getenv("CI") == "true" {
-				tb.Fatal(err)
-			}
-			tb.Skipf("SKIPPED: %v", err)
-		}
-	}
-}
-
 // frr is a router that runs FRR's bfdd.
 type frr struct {
-	t   testing.TB
-	dir string
-	cmd *exec.Cmd
+	*routertest.FRR
+	t testing.TB
 }
 
-// newFRR starts zebra, which bfdd has its interfaces from, and bfdd.
 func newFRR(tb testing.TB, ns *netnstest.NS, config string) *frr {
 	tb.Helper()
-	program(tb, "/usr/lib/frr/zebra", "/usr/lib/frr/bfdd", "/usr/bin/vtysh")
-	r := &frr{t: tb, dir: frrDir(tb)}
-	daemon := func(name, config string, more ...string) *exec.Cmd {
-		file := filepath.Join(r.dir, name+".conf")
-		if err := os.WriteFile(file, []byte(config), 0o644); err != nil {
-			tb.Fatal(err)
-		}
-		args := []string{"-u", "frr", "-g", "frr", "-f", file, "-i", filepath.Join(r.dir, name+".pid"),
-			"-z", filepath.Join(r.dir, "zserv"), "--vty_socket", r.dir, "-P", "0", "--log", "stdout"}
-		out := &bytes.Buffer{}
-		cmd := start(tb, ns, out, "/usr/lib/frr/"+name, append(args, more...)...)
-		tb.Cleanup(func() {
-			if tb.Failed() {
-				tb.Logf("%s:\n%s", name, out)
-			}
-		})
-		return cmd
-	}
-	daemon("zebra", "")
-	netnstest.Eventually(tb, func() error {
-		_, err := os.Stat(filepath.Join(r.dir, "zserv"))
-		return err
-	})
-	r.cmd = daemon("bfdd", config, "--bfdctl", filepath.Join(r.dir, "bfdd.sock"))
-	netnstest.Eventually(tb, func() error {
-		_, err := r.vtysh("show version")
-		return err
-	})
-	return r
-}
-
-// frrDir returns a directory that belongs to the user that FRR insists on.
-func frrDir(tb testing.TB) string {
-	tb.Helper()
-	dir, err := os.MkdirTemp("", "frr") //nolint:usetesting // TempDir is inside of a directory that only we may enter
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() {
-		if err := os.RemoveAll(dir); err != nil {
-			tb.Error(err)
-		}
-	})
-	owner, err := user.Lookup("frr")
-	if err != nil {
-		tb.Fatal(err)
-	}
-	uid, _ := strconv.Atoi(owner.Uid)
-	gid, _ := strconv.Atoi(owner.Gid)
-	if err := os.Chown(dir, uid, gid); err != nil {
-		tb.Skipf("SKIPPED, not root: %v", err)
-	}
-	return dir
-}
-
-func (r *frr) vtysh(commands ...string) (string, error) {
-	args := []string{"--vty_socket", r.dir}
-	for _, c := range commands {
-		args = append(args, "-c", c)
-	}
-	out, err := exec.CommandContext(r.t.Context(), "/usr/bin/vtysh", args...).CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("vtysh %q: %w: %s", commands, err, out)
-	}
-	return string(out), nil
+	return &frr{routertest.StartBFDD(tb, ns, config), tb}
 }
 
 // frrPeer is what FRR says about a session.
@@ -275,10 +161,7 @@ type frrPeer struct {
 }
 
 func (r *frr) peer(addr netip.Addr) (frrPeer, error) {
-	out, err := r.vtysh("show bfd peers json")
-	if err != nil {
-		return frrPeer{}, err
-	}
+	out := r.Show("show bfd peers json")
 	var peers []frrPeer
 	if err := json.Unmarshal([]byte(out), &peers); err != nil {
 		return frrPeer{}, fmt.Errorf("%w: %s", err, out)
@@ -304,46 +187,22 @@ func (r *frr) awaitPeer(addr netip.Addr, want string, check func(frrPeer) bool) 
 
 // bird is a router that runs BIRD.
 type bird struct {
-	t      testing.TB
-	socket string
-	cmd    *exec.Cmd
+	*routertest.BIRD
+	t testing.TB
 }
 
 func newBird(tb testing.TB, ns *netnstest.NS, config string) *bird {
 	tb.Helper()
-	program(tb, "/usr/sbin/bird", "/usr/sbin/birdc")
-	dir := tb.TempDir()
-	b := &bird{t: tb, socket: filepath.Join(dir, "bird.ctl")}
-	file := filepath.Join(dir, "bird.conf")
-	if err := os.WriteFile(file, []byte("router id 192.0.2.2;\nprotocol device {}\n"+config), 0o644); err != nil {
-		tb.Fatal(err)
-	}
-	out := &bytes.Buffer{}
-	b.cmd = start(tb, ns, out, "/usr/sbin/bird", "-f", "-c", file, "-s", b.socket, "-P", filepath.Join(dir, "bird.pid"))
-	tb.Cleanup(func() {
-		if tb.Failed() {
-			tb.Logf("bird:\n%s", out)
-		}
-	})
-	return b
+	return &bird{routertest.StartBIRD(tb, ns, "router id 192.0.2.2;\nprotocol device {}\n"+config), tb}
 }
 
-func (b *bird) sessions() (string, error) {
-	out, err := exec.Command("/usr/sbin/birdc", "-s", b.socket, "show", "bfd", "sessions").CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("%w: %s", err, out)
-	}
-	return string(out), nil
-}
+func (b *bird) sessions() string { return b.Show("show", "bfd", "sessions") }
 
 // awaitPeer waits for a line of "show bfd sessions" with the address and the state.
 func (b *bird) awaitPeer(addr netip.Addr, state string) {
 	b.t.Helper()
 	netnstest.Eventually(b.t, func() error {
-		out, err := b.sessions()
-		if err != nil {
-			return err
-		}
+		out := b.sessions()
 		for line := range strings.Lines(out) {
 			if f := strings.Fields(line); len(f) > 2 && f[0] == addr.WithZone("").String() && f[2] == state {
 				return nil

@@ -194,11 +194,9 @@ func TestMany(t *testing.T) {
 	var ends [2]*end
 	for i, ns := range []*netnstest.NS{left, right} {
 		spec.Far = i == 1
-		var commands strings.Builder
 		for n := range spec.Sessions {
-			fmt.Fprintf(&commands, "addr add %v/16 dev eth0\n", spec.address(spec.Far, n))
+			ns.AddAddr(t, "eth0", netip.PrefixFrom(spec.address(spec.Far, n), 16))
 		}
-		batch(t, ns, commands.String())
 		ends[i] = newEnd(t, ns, spec)
 	}
 	for _, e := range ends {
@@ -239,14 +237,4 @@ func TestMany(t *testing.T) {
 	default:
 		t.Error(strings.Join(failed, "\n"))
 	}
-}
-
-// batch runs commands of ip.
-func batch(t *testing.T, ns *netnstest.NS, commands string) {
-	t.Helper()
-	file := t.TempDir() + "/ip"
-	if err := os.WriteFile(file, []byte(commands), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	command(t, ns, "ip", "-batch", file)
 }
