@@ -154,15 +154,9 @@ func (d *Driver) close() {
 
 // loop announces, and joins groups.
 func (d *Driver) loop(ctx context.Context) error {
-	members := groups{log: d.log, joined: map[group]int{}}
 	grouped := latest.New[[]l2.Address]()
 	var joining sync.WaitGroup
-	joining.Go(func() { // to join thousands takes longer than announcements may wait
-		for addresses := range grouped {
-			members.set(addresses)
-		}
-		members.set(nil)
-	})
+	joining.Go(func() { keepGroups(grouped, d.log) }) // to join thousands takes longer than announcements may wait
 	defer joining.Wait()
 	defer close(grouped)
 	timer := time.NewTimer(0)

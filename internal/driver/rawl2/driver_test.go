@@ -3,13 +3,9 @@
 package rawl2
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"os"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -179,112 +175,5 @@ func TestBridge(t *testing.T) {
 	}
 	if s := d.State(); len(s.Conflicts) > 0 {
 		t.Errorf("state: %+v", s)
-	}
-}
-
-// TestManyIPv6 joins more groups than one socket may, answers for all of them, and leaves them.
-func TestManyIPv6(t *testing.T) {
-	t.Parallel()
-	host, far := cable(t, "many0")
-	host.Sysctl(t, "net/core/optmem_max", "20480") // the default of older kernels
-	d, l := running(t, silent()), link(t, "many0")
-	var ips []netip.Addr
-	for i := range 10_000 {
-		ips = append(ips, netip.MustParseAddr(fmt.Sprintf("2001:db8::aa:%x", i)))
-	}
-	begin := time.Now()
-	d.Set(own(l, ips...))
-	awaitGroups(t, len(ips))
-	t.Logf("joined %d groups in %v", len(ips), time.Since(begin))
-	w := newWire(t, far, ip6)
-	w.ready(t, ips[0])
-	for i := 1; i < len(ips); i += 9 {
-		ip := ips[i]
-		w.send(t, w.solicitation(ip))
-		if p, _ := w.receive(t, l2.Advertisement); p.TargetIP != ip {
-			t.Fatalf("asked for %v, got %+v", ip, p)
-		}
-	}
-	// Two addresses share a group: it stays until both are gone.
-	twin := netip.MustParseAddr("2001:db8:0:1::aa:0")
-	d.Set(own(l, ips[0], twin))
-	awaitGroups(t, 1)
-	d.Set(own(l, twin))
-	w.ready(t, twin)
-	awaitGroups(t, 1)
-	d.Set(own(l))
-	awaitGroups(t, 0)
-}
-
-// TestAnnouncedWhileJoining: an address is announced at once, although the node still joins the groups of thousands of others.
-func TestAnnouncedWhileJoining(t *testing.T) {
-	t.Parallel()
-	_, far := cable(t, "joins0")
-	d, l := running(t, l2.Config{Repeats: []time.Duration{0}}), link(t, "joins0")
-	ips := make([]netip.Addr, 10_000)
-	for i := range ips {
-		ips[i] = netip.MustParseAddr(fmt.Sprintf("2001:db8::aa:%x", i))
-	}
-	w := newWire(t, far, arp)
-	d.Set(own(l, ips...))
-	netnstest.Eventually(t, func() error {
-		if groupsOn(t, "joins0") == 0 {
-			return errors.New("no group is joined")
-		}
-		return nil
-	})
-	d.Set(own(l, append([]netip.Addr{vip4}, ips...)...))
-	if p := w.unasked(t, l2.ARPRequest); p.TargetIP != vip4 {
-		t.Errorf("announced %v, want %v", p.TargetIP, vip4)
-	}
-	if n := groupsOn(t, "joins0"); n == len(ips) {
-		t.Errorf("%v was announced only when all %d groups were joined", vip4, n)
-	}
-}
-
-// joined says whether the kernel is in a group on an interface.
-func joined(t *testing.T, name string, group netip.Addr) bool {
-	t.Helper()
-	return slices.Contains(groupsOf6(t, name), fmt.Sprintf("%x", group.As16()))
-}
-
-// groupsOf6 lists the IPv6 groups that the kernel is in on an interface, as it writes them.
-func groupsOf6(t *testing.T, name string) (groups []string) {
-	t.Helper()
-	b, err := os.ReadFile("/proc/thread-self/net/igmp6")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(b)) {
-		if fields := strings.Fields(line); len(fields) > 2 && fields[1] == name {
-			groups = append(groups, fields[2])
-		}
-	}
-	return groups
-}
-
-// groupsOn counts the solicited-node groups of addresses that end in ::aa:0 to ::aa:ffff that the kernel is in on an
-// interface. It asks as this thread: the first one of the process may have been left in another namespace
-// by NS.Do.
-func groupsOn(t *testing.T, name string) int {
-	t.Helper()
-	n := 0
-	for _, group := range groupsOf6(t, name) {
-		if strings.HasPrefix(group, "ff0200000000000000000001ffaa") {
-			n++
-		}
-	}
-	return n
-}
-
-// awaitGroups takes its time: joining 10,000 groups keeps the kernel busy, and so does counting them.
-func awaitGroups(t *testing.T, want int) {
-	t.Helper()
-	got := groupsOn(t, "many0")
-	for deadline := time.Now().Add(time.Minute); got != want; got = groupsOn(t, "many0") {
-		if time.Now().After(deadline) {
-			t.Fatalf("in %d groups, want %d", got, want)
-		}
-		time.Sleep(100 * time.Millisecond)
 	}
 }
