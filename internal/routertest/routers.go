@@ -45,13 +45,13 @@ func Start(tb testing.TB, ns *netnstest.NS, name string, args ...string) (stop f
 	return stop
 }
 
-// Await checks until it is so, or the test fails.
-func Await(tb testing.TB, what string, limit time.Duration, check func() bool) {
+// Await checks until it is so. After netnstest.Patience the test fails.
+func Await(tb testing.TB, what string, check func() bool) {
 	tb.Helper()
-	deadline := time.Now().Add(limit)
+	deadline := time.Now().Add(netnstest.Patience)
 	for !check() {
 		if time.Now().After(deadline) {
-			tb.Fatalf("%s: not within %s", what, limit)
+			tb.Fatalf("%s: not within %s", what, netnstest.Patience)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -60,7 +60,7 @@ func Await(tb testing.TB, what string, limit time.Duration, check func() bool) {
 // awaitSocket waits until a program accepts connections. The file alone exists a moment earlier.
 func awaitSocket(tb testing.TB, path string) {
 	tb.Helper()
-	Await(tb, "a router listens on "+path, netnstest.Patience, func() bool {
+	Await(tb, "a router listens on "+path, func() bool {
 		conn, err := new(net.Dialer).DialContext(tb.Context(), "unix", path)
 		return err == nil && conn.Close() == nil
 	})

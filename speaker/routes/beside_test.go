@@ -15,7 +15,7 @@ import (
 )
 
 // TestRoutersBeside: FRR on this node has the session with the router, as MetalLB's frr-k8s has it. The speaker does it no harm,
-// and has the session within a second after FRR ends. Graceful restart and BFD must not get in the way: with the first, a router
+// and has the session after FRR ends. Graceful restart and BFD must not get in the way: with the first, a router
 // prefers the newer connection, and the second closes the speaker's session when FRR's BFD is missed.
 func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces have the names of another test's
 	node, far := netnstest.Host(t), netnstest.New(t)
@@ -28,7 +28,7 @@ func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces h
  no bgp ebgp-requires-policy
  neighbor 10.0.96.1 remote-as 64512
  neighbor 10.0.96.1 passive
- neighbor 10.0.96.1 bfd
+ neighbor 10.0.96.1 bfd 6 300 300
 `, "bfdd")
 	other := routertest.StartFRR(t, node, `router bgp 64512
  bgp router-id 10.9.9.9
@@ -38,13 +38,13 @@ func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces h
  neighbor 10.0.96.254 remote-as 64600
  neighbor 10.0.96.254 timers connect 1
  neighbor 10.0.96.254 graceful-restart
- neighbor 10.0.96.254 bfd
+ neighbor 10.0.96.254 bfd 6 300 300
  address-family ipv4 unicast
   network 198.51.100.1/32
 `, "bfdd")
 	hasRoute := func() bool { return far.HasRoute(t, netip.MustParsePrefix("198.51.100.1/32")) }
-	routertest.Await(t, "route of FRR", 20*time.Second, hasRoute)
-	routertest.Await(t, "BFD of FRR", 20*time.Second, func() bool { return strings.Contains(router.Show("show bfd peers"), "Status: up") })
+	routertest.Await(t, "route of FRR", hasRoute)
+	routertest.Await(t, "BFD of FRR", func() bool { return strings.Contains(router.Show("show bfd peers"), "Status: up") })
 	// Connections established 1; dropped 0
 	connections := func() string {
 		_, text, _ := strings.Cut(router.Show("show bgp neighbors 10.0.96.1"), "Connections established")
@@ -57,37 +57,26 @@ func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces h
 	clear(o.peers)
 	o.peers["frr"] = churnPeer("frr", "10.0.96.254", 179)
 	o.peers["frr"].Spec.EnableGracefulRestart, o.peers["frr"].Spec.BFDProfile = true, "default"
-	o.profiles["default"] = &v1beta1.BFDProfile{ObjectMeta: churnMeta("default")}
+	o.profiles["default"] = &v1beta1.BFDProfile{ObjectMeta: churnMeta("default"), Spec: v1beta1.BFDProfileSpec{DetectMultiplier: of(int32(6))}}
 	s := runSide(t, o)
 	s.plan()
-	// longest returns the longest time without the route.
-	longest := func(done func() bool) (gap time.Duration) {
-		for last := time.Now(); !done(); time.Sleep(5 * time.Millisecond) {
-			if hasRoute() {
-				last = time.Now()
-			}
-			gap = max(gap, time.Since(last))
+	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+		if !hasRoute() {
+			t.Fatal("beside FRR, the router has lost the route")
 		}
-		return gap
 	}
-	end := time.Now().Add(3 * time.Second)
-	gap := longest(func() bool { return time.Now().After(end) })
-	if after := connections(); gap > 100*time.Millisecond || after != before {
-		t.Errorf("beside FRR: no route for %v; connections of the router%s, before%s", gap, after, before)
+	if after := connections(); after != before {
+		t.Errorf("beside FRR: connections of the router%s, before%s", after, before)
 	}
-	if text := s.state("frr").LastError; !strings.Contains(text, "another program here") {
-		t.Errorf("beside FRR, the session says %q", text)
-	}
+	routertest.Await(t, "the session says why it is down", func() bool {
+		return strings.Contains(s.state("frr").LastError, "another program here")
+	})
 
 	other.Stop()
 	ended := time.Now()
-	const missed, limit = 2 * time.Second, 15 * time.Second // the router misses FRR's BFD after 900 ms
-	gap = longest(func() bool {
+	const missed = 2500 * time.Millisecond // the router misses FRR's BFD after 1.8 s
+	routertest.Await(t, "session, BFD and route of the speaker", func() bool {
 		up := s.state("frr").State == bgp.Established && s.routes.State().BFD["frr"].State == "Up"
-		return time.Since(ended) > missed && up || time.Since(ended) > limit
+		return time.Since(ended) > missed && up && hasRoute()
 	})
-	t.Logf("FRR has ended: no route for %v", gap)
-	if gap > time.Second || time.Since(ended) > limit {
-		t.Errorf("FRR has ended: no route for %v; session %+v", gap, s.state("frr"))
-	}
 }

@@ -108,7 +108,7 @@ func (s *side) state(peer string) bgp.SessionState {
 
 func (s *side) awaitUp(t *testing.T, peer string) {
 	t.Helper()
-	routertest.Await(t, "session with "+peer, 20*time.Second, func() bool { return s.state(peer).State == bgp.Established })
+	routertest.Await(t, "session with "+peer, func() bool { return s.state(peer).State == bgp.Established })
 }
 
 // churnRouters are FRR and BIRD, each behind a cable of its own, with BFD and a
@@ -205,7 +205,7 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the mach
 	for _, peer := range []string{"bird", "frr", "other-a"} {
 		s.awaitUp(t, peer)
 	}
-	routertest.Await(t, "BFD with both", 20*time.Second, func() bool {
+	routertest.Await(t, "BFD with both", func() bool {
 		st := s.routes.State().BFD
 		return st["frr"].State == "Up" && st["bird"].State == "Up"
 	})
@@ -271,7 +271,7 @@ func (s *side) checkRouters(t *testing.T, f *routertest.FRR, b *routertest.BIRD,
 func (s *side) checkRoutes(t *testing.T, peer string, view func() string) {
 	t.Helper()
 	var want, got []string
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(netnstest.Patience)
 	for {
 		want = []string{}
 		for _, session := range s.routes.State().Wanted.Sessions {

@@ -36,7 +36,7 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
 	s := runSide(t, o)
 	expect := func(what, peer string, check func(bgp.SessionState) bool) {
 		t.Helper()
-		routertest.Await(t, what, 20*time.Second, func() bool { return check(s.state(peer)) })
+		routertest.Await(t, what, func() bool { return check(s.state(peer)) })
 	}
 	says := func(text string) func(bgp.SessionState) bool {
 		return func(st bgp.SessionState) bool {
@@ -61,7 +61,7 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
 	delete(o.secrets, "shared")
 	o.mu.Unlock()
 	opens := s.state("frr").Sent[bgp.TypeOpen]
-	routertest.Await(t, "the Secret is gone, and BGPSession says so", 20*time.Second, func() bool {
+	routertest.Await(t, "the Secret is gone, and BGPSession says so", func() bool {
 		return slices.ContainsFunc(s.routes.State().Sessions, func(st bgp.SessionState) bool {
 			return st.Peer == "frr" && strings.Contains(st.Notice, "does not exist")
 		})

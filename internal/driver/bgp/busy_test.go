@@ -52,8 +52,8 @@ func TestKeepalivesDoNotWaitForPlans(t *testing.T) { //nolint:paralleltest // it
 	s.Timers.Hold = 3 * time.Second
 	d := speak(t)
 	d.Set(wanted(s))
-	awaitState(t, d, "tor", 15*time.Second, established)
-	end := time.Now().Add(6 * time.Second)
+	awaitState(t, d, "tor", established)
+	end := time.Now().Add(4 * time.Second) // longer than the hold time
 	done := make(chan struct{})
 	workers := 4 * runtime.GOMAXPROCS(0)
 	for range workers {

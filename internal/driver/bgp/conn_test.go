@@ -51,7 +51,11 @@ func TestDialErrors(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), 700*time.Millisecond)
+			limit := netnstest.Patience
+			if strings.HasPrefix(tt.name, "silent") || strings.HasPrefix(tt.name, "nobody") {
+				limit = 700 * time.Millisecond // only the limit ends these
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
 			c, err := dial(ctx, tt.endpoint)
 			if err == nil {
@@ -79,7 +83,7 @@ func TestDial(t *testing.T) {
 		return err
 	})
 	defer func() { _ = l.Close() }()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), netnstest.Patience)
 	defer cancel()
 	c, err := dial(ctx, bgp.Endpoint{Address: netip.MustParseAddr("10.77.0.254"), Port: l.Addr().(*net.TCPAddr).AddrPort().Port()})
 	if err != nil {
@@ -97,7 +101,7 @@ func TestDial(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.write(ctx, message(bgp.TypeKeepalive), time.Second); err != nil {
+	if err := c.write(ctx, message(bgp.TypeKeepalive), netnstest.Patience); err != nil {
 		t.Fatal(err)
 	}
 	if msg, err := newReader(other).next(); err != nil || msg != (bgp.Keepalive{}) {

@@ -9,14 +9,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/netnstest"
 )
 
 // TestAnotherProgramHasTheSession: a router accepts one session for each address, and another program on this node has it. The
-// speaker says so, and has the session within a second after that program ends, however long that takes.
+// speaker says so, tries again and again without backing off, and has the session when that program ends.
 func TestAnotherProgramHasTheSession(t *testing.T) {
 	t.Parallel()
 	netnstest.Host(t)
@@ -56,14 +55,14 @@ func TestAnotherProgramHasTheSession(t *testing.T) {
 			s := sessionAt("tor", router.Addr().(*net.TCPAddr).AddrPort())
 			s.Key.V4, s.Key.V6 = true, false // as the router does
 			d.Set(wanted(s))
-			awaitState(t, d, "tor", 5*time.Second, func(s bgp.SessionState) bool {
+			awaitState(t, d, "tor", func(s bgp.SessionState) bool {
 				return strings.Contains(s.LastError, "router has a session with this node already")
 			})
-			// With the usual back-off, the next attempt would come after four seconds.
-			await(t, "the router refuses five connections", 10*time.Second, func() bool { return refused.Load() >= 5 })
+			// With the usual back-off, the eighth attempt would come after more than 45 s.
+			await(t, "the router refuses eight connections", func() bool { return refused.Load() >= 8 })
 			_ = other.Close()
 			free.Store(true)
-			awaitState(t, d, "tor", time.Second, established)
+			awaitState(t, d, "tor", established)
 		})
 	}
 }
@@ -92,9 +91,9 @@ func TestAnotherAddressHasASession(t *testing.T) {
 	near.Key.GracefulRestart, far.Key.GracefulRestart = true, true
 	far.Key.Source = netip.MustParseAddr("127.0.0.2")
 	d.Set(wanted(far))
-	awaitState(t, d, "b", 5*time.Second, established)
+	awaitState(t, d, "b", established)
 	d.Set(wanted(near, far))
-	awaitState(t, d, "a", 5*time.Second, established)
+	awaitState(t, d, "a", established)
 }
 
 // TestTries: a session counts the connections that the router closes, until it is up.
@@ -112,9 +111,9 @@ func TestTries(t *testing.T) {
 	})
 	d := speak(t)
 	d.Set(wanted(sessionAt("a", at)))
-	awaitState(t, d, "a", 20*time.Second, func(s bgp.SessionState) bool { return s.Tries >= 2 })
+	awaitState(t, d, "a", func(s bgp.SessionState) bool { return s.Tries >= 2 })
 	close(willing)
-	if s := awaitState(t, d, "a", 20*time.Second, established); s.Tries != 0 {
+	if s := awaitState(t, d, "a", established); s.Tries != 0 {
 		t.Errorf("%d tries since the session was last up, though it is up", s.Tries)
 	}
 }

@@ -5,7 +5,6 @@ package bgp_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/lb"
@@ -31,8 +30,8 @@ router bgp 64600
 	s.Routes[0].Large = []lb.LargeCommunity{{Global: 64512, Local1: 1, Local2: 2}}
 	s.Routes[0].Bandwidth = 125000
 	d.Set(wanted(s))
-	awaitState(t, d, "tor", 15*time.Second, established)
-	await(t, "route in FRR", 5*time.Second, func() bool {
+	awaitState(t, d, "tor", established)
+	await(t, "route in FRR", func() bool {
 		return strings.Contains(f.Show("show bgp ipv4 unicast 198.51.100.1/32"), "best") &&
 			strings.Contains(f.Show("show bgp ipv6 unicast 2001:db8:ff::1/128"), "best")
 	})
@@ -49,7 +48,7 @@ router bgp 64600
 	since := stateOf(d, "tor").Since
 	s.Routes = []bgp.Route{route("198.51.100.2/32")}
 	d.Set(wanted(s))
-	await(t, "change in FRR", 5*time.Second, func() bool {
+	await(t, "change in FRR", func() bool {
 		return strings.Contains(f.Show("show bgp ipv4 unicast 198.51.100.2/32"), "best") &&
 			!strings.Contains(f.Show("show bgp ipv4 unicast 198.51.100.1/32"), "best") &&
 			!strings.Contains(f.Show("show bgp ipv6 unicast 2001:db8:ff::1/128"), "best")
@@ -58,9 +57,9 @@ router bgp 64600
 		t.Errorf("after a change of routes the session is %+v, want one prefix and no reset", got)
 	}
 	f.Show("clear bgp 10.0.1.1 soft in")
-	awaitState(t, d, "tor", 5*time.Second, func(s bgp.SessionState) bool { return s.Received[bgp.TypeRouteRefresh] > 0 })
+	awaitState(t, d, "tor", func(s bgp.SessionState) bool { return s.Received[bgp.TypeRouteRefresh] > 0 })
 	stop()
-	await(t, "FRR hears why", 5*time.Second, func() bool {
+	await(t, "FRR hears why", func() bool {
 		return strings.Contains(f.Show("show bgp neighbors 10.0.1.1"), "Notification received (Cease/Administrative Shutdown)")
 	})
 }
@@ -73,10 +72,10 @@ func TestGoodbye(t *testing.T) {
 	b := startBIRD(t, w.router, numbered(birdGlobal+"protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 64512; ipv4 { import all; export none; }; }\n", n))
 	d, stop := speakUntil(t)
 	d.Set(wanted(session(w.router4(n), route(prefix4))))
-	awaitState(t, d, "tor", 15*time.Second, established)
+	awaitState(t, d, "tor", established)
 	stop()
 	var text string
-	await(t, "BIRD says why", 5*time.Second, func() bool {
+	await(t, "BIRD says why", func() bool {
 		text = b.Show("show", "protocols", "all", "node")
 		return strings.Contains(text, "Administrative shutdown")
 	})

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/netnstest"
@@ -40,8 +39,8 @@ func TestSameHost(t *testing.T) {
 	inner.NextHop4 = outer.NextHop4
 	d := speak(t)
 	d.Set(wanted(outer, inner))
-	awaitState(t, d, "frr", 15*time.Second, established)
-	awaitState(t, d, "bird", 15*time.Second, established)
+	awaitState(t, d, "frr", established)
+	awaitState(t, d, "bird", established)
 	for name, want := range map[string]struct {
 		view func() string
 		seen []string
@@ -58,7 +57,7 @@ func TestSameHost(t *testing.T) {
 		},
 	} {
 		var text string
-		await(t, name+" has the route", 10*time.Second, func() bool { text = want.view(); return strings.Contains(text, "198.51.100.1") })
+		await(t, name+" has the route", func() bool { text = want.view(); return strings.Contains(text, "198.51.100.1") })
 		for _, s := range want.seen {
 			if !strings.Contains(text, s) {
 				t.Errorf("%s does not show %q:\n%s", name, s, text)
@@ -72,7 +71,7 @@ func TestSameHost(t *testing.T) {
 	since := stateOf(d, "frr").Since
 	inner.Key.RouterID = netip.MustParseAddr("10.9.9.7")
 	d.Set(wanted(outer, inner))
-	await(t, "BIRD sees the other router ID", 15*time.Second, func() bool {
+	await(t, "BIRD sees the other router ID", func() bool {
 		return strings.Contains(b.Show("show", "protocols", "all", "node"), "Neighbor ID:      10.9.9.7")
 	})
 	if s := stateOf(d, "frr"); s.Since != since || s.State != bgp.Established {

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -78,7 +79,7 @@ func shake(c net.Conn, hold uint16) error {
 
 // skip reads messages until it has seen these types, in this order.
 func skip(c net.Conn, types ...byte) error {
-	_ = c.SetReadDeadline(time.Now().Add(5 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(netnstest.Patience))
 	header := make([]byte, 19)
 	for len(types) > 0 {
 		if _, err := io.ReadFull(c, header); err != nil {
@@ -176,12 +177,12 @@ func TestHostileRouters(t *testing.T) {
 			bad := listen(t, tt.serve)
 			d := speak(t)
 			d.Set(wanted(sessionAt("bad", bad, route("198.51.100.1/32")), sessionAt("good", good, route("198.51.100.1/32"))))
-			awaitState(t, d, "good", 15*time.Second, established)
-			awaitState(t, d, "bad", 15*time.Second, func(s bgp.SessionState) bool {
+			awaitState(t, d, "good", established)
+			awaitState(t, d, "bad", func(s bgp.SessionState) bool {
 				return tt.want != "" && strings.Contains(s.LastError, tt.want) || tt.want == "" && established(s)
 			})
 			if tt.want == "" {
-				await(t, "UPDATEs are received and dropped", 5*time.Second, func() bool { return stateOf(d, "bad").Received[bgp.TypeUpdate] > 0 })
+				await(t, "UPDATEs are received and dropped", func() bool { return stateOf(d, "bad").Received[bgp.TypeUpdate] > 0 })
 				time.Sleep(50 * time.Millisecond)
 				if s := stateOf(d, "bad"); !established(s) {
 					t.Errorf("the session is %+v, want it to stay", s)
@@ -205,18 +206,21 @@ func TestHostileTogether(t *testing.T) { //nolint:paralleltest // measures the m
 		hostile{"a million routes", millionRoutes, ""},
 		hostile{"never says anything", func(c *net.TCPConn) { _, _ = io.Copy(io.Discard, c) }, ""},
 		hostile{"OPEN and then nothing", func(c *net.TCPConn) { _, _ = c.Write(open(90)); _, _ = io.Copy(io.Discard, c) }, ""},
-		hostile{"does not read", func(c *net.TCPConn) { _ = shake(c, 90); time.Sleep(6 * time.Second) }, ""},
+		hostile{"does not read", func(c *net.TCPConn) { _ = shake(c, 90); <-t.Context().Done() }, ""},
 	)
 	for i, h := range bad {
 		at := listen(t, func(c *net.TCPConn) { attempts[i].Add(1); h.serve(c) })
 		list = append(list, sessionAt(fmt.Sprintf("%02d", i), at, route("198.51.100.1/32")))
 	}
 	slices.SortFunc(list, func(a, b bgp.Session) int { return strings.Compare(a.Peer, b.Peer) })
-	before := heap()
+	before, begun := heap(), time.Now()
 	d := speak(t)
 	d.Set(wanted(list...))
-	awaitState(t, d, "good", 15*time.Second, established)
-	time.Sleep(5 * time.Second)
+	awaitState(t, d, "good", established)
+	// By the fourth attempt, more than two and a half seconds have passed.
+	await(t, "four attempts with the first router, and all routes of a full table", func() bool {
+		return attempts[0].Load() >= 4 && stateOf(d, fmt.Sprintf("%02d", len(hostiles()))).Received[bgp.TypeUpdate] >= 1000
+	})
 	if grown := int64(heap()) - int64(before); grown > 10<<20 {
 		t.Errorf("the heap grew by %d bytes", grown)
 	} else {
@@ -226,9 +230,10 @@ func TestHostileTogether(t *testing.T) { //nolint:paralleltest // measures the m
 		t.Errorf("the session with the good router is %+v", s)
 	}
 	for i, h := range bad {
-		// At once, then after 0.5, 1, 2 s, less a quarter.
-		if n := attempts[i].Load(); n < 1 || n > 5 {
-			t.Errorf("%s: %d connections in 5 s", h.name, n)
+		// At once, then after 0.5, 1, 2 s and so on, less a quarter.
+		n, took := attempts[i].Load(), time.Since(begun)
+		if most := 1 + int64(math.Log2(1+took.Seconds()/0.375)); n < 1 || n > most {
+			t.Errorf("%s: %d connections in %v, want 1 to %d", h.name, n, took, most)
 		}
 	}
 }
@@ -254,7 +259,7 @@ func TestMillionRoutes(t *testing.T) { //nolint:paralleltest // measures the mem
 	before := heap()
 	d := speak(t)
 	d.Set(wanted(sessionAt("bad", at)))
-	awaitState(t, d, "bad", 30*time.Second, func(s bgp.SessionState) bool { return s.Received[bgp.TypeUpdate] >= 1000 })
+	awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.Received[bgp.TypeUpdate] >= 1000 })
 	if grown := int64(heap()) - int64(before); grown > 2<<20 {
 		t.Errorf("the heap grew by %d bytes", grown)
 	}
@@ -296,7 +301,7 @@ func TestTooManyRoutes(t *testing.T) {
 	})
 	d := speak(t)
 	d.Set(wanted(sessionAt("bad", at, manyRoutes()...)))
-	awaitState(t, d, "bad", 15*time.Second, func(s bgp.SessionState) bool { return s.LastError != "" })
+	awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError != "" })
 	if got, want := stateOf(d, "bad").LastError, "router closed the session: we announce more prefixes than it allows"; got != want {
 		t.Errorf("last error %q, want %q", got, want)
 	}
@@ -311,8 +316,8 @@ func TestSilentRouter(t *testing.T) {
 		at := listen(t, func(c *net.TCPConn) { _ = shake(c, 3); _, _ = io.Copy(io.Discard, c) })
 		d := speak(t)
 		d.Set(wanted(sessionAt("bad", at)))
-		awaitState(t, d, "bad", 15*time.Second, established)
-		awaitState(t, d, "bad", 10*time.Second, func(s bgp.SessionState) bool {
+		awaitState(t, d, "bad", established)
+		awaitState(t, d, "bad", func(s bgp.SessionState) bool {
 			return strings.Contains(s.LastError, "router sent nothing for the hold time of 3s")
 		})
 	})
@@ -321,11 +326,11 @@ func TestSilentRouter(t *testing.T) {
 		at := listen(t, func(c *net.TCPConn) {
 			_ = c.SetReadBuffer(4096)
 			_ = shake(c, 3)
-			time.Sleep(12 * time.Second)
+			<-t.Context().Done()
 		})
 		d := speak(t)
 		d.Set(wanted(sessionAt("bad", at, manyRoutes()...)))
-		awaitState(t, d, "bad", 15*time.Second, func(s bgp.SessionState) bool { return s.LastError != "" })
+		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError != "" })
 		if got, want := stateOf(d, "bad").LastError, "router sent nothing for the hold time of 3s"; got != want {
 			t.Errorf("last error %q, want %q", got, want)
 		}
@@ -335,7 +340,7 @@ func TestSilentRouter(t *testing.T) {
 		at := listen(t, func(c *net.TCPConn) {
 			_ = c.SetReadBuffer(4096)
 			_ = shake(c, 3)
-			for range 40 { // alive, but it reads nothing
+			for t.Context().Err() == nil { // alive, but it reads nothing
 				if _, err := c.Write(keepalive()); err != nil {
 					return
 				}
@@ -347,12 +352,12 @@ func TestSilentRouter(t *testing.T) {
 		s.Timers.Hold = 3 * time.Second
 		s.Routes = manyRoutes()
 		d.Set(wanted(s))
-		awaitState(t, d, "bad", 15*time.Second, established)
+		awaitState(t, d, "bad", established)
 		return d
 	}
 	t.Run("does not read", func(t *testing.T) {
 		t.Parallel()
-		awaitState(t, notReading(t), "bad", 25*time.Second, func(s bgp.SessionState) bool {
+		awaitState(t, notReading(t), "bad", func(s bgp.SessionState) bool {
 			return strings.Contains(s.LastError, "router does not take what is sent: it has not read anything for 10s")
 		})
 	})
@@ -360,7 +365,11 @@ func TestSilentRouter(t *testing.T) {
 		t.Parallel()
 		d := notReading(t)
 		time.Sleep(500 * time.Millisecond) // until the buffers are full
+		lost := time.Now()
 		d.Lost("bad")
-		awaitState(t, d, "bad", 3*time.Second, func(s bgp.SessionState) bool { return s.LastError == "BFD has lost the router" })
+		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError == "BFD has lost the router" })
+		if took := time.Since(lost); took > 6*time.Second {
+			t.Errorf("the session ended after %v: it has waited for the write, which takes 10 s", took)
+		}
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
@@ -205,14 +204,14 @@ func (v variant) run(t *testing.T, n int, router func(*world, string) func() str
 	}
 	d := speak(t)
 	d.Set(wanted(s))
-	awaitState(t, d, "tor", 15*time.Second, established)
+	awaitState(t, d, "tor", established)
 	var text string
 	defer func() {
 		if t.Failed() {
 			t.Log(text)
 		}
 	}()
-	await(t, fmt.Sprintf("the router sees %q", v.seen), 10*time.Second, func() bool {
+	await(t, fmt.Sprintf("the router sees %q", v.seen), func() bool {
 		text = view()
 		for _, want := range v.seen {
 			want = strings.ReplaceAll(want, fmt.Sprintf(":%d:", v.n), fmt.Sprintf(":%d:", n))

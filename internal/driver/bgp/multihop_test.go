@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/heraldlb/herald/internal/netnstest"
 )
@@ -38,14 +37,14 @@ func TestMultihop(t *testing.T) {
 			}
 			d := speak(t)
 			d.Set(wanted(session(netip.MustParseAddr(fmt.Sprintf("10.1.%d.254", n)), route(prefix4))))
-			awaitState(t, d, "tor", 15*time.Second, established)
+			awaitState(t, d, "tor", established)
 			var text string
 			defer func() {
 				if t.Failed() {
 					t.Log(text)
 				}
 			}()
-			await(t, "route at the far router", 10*time.Second, func() bool {
+			await(t, "route at the far router", func() bool {
 				text = view()
 				return strings.Contains(text, "198.51.100.1") && strings.Contains(text, fmt.Sprintf("10.0.%d.1", n))
 			})
@@ -80,14 +79,14 @@ func TestRouteReflector(t *testing.T) {
 	s.Routes[0].LocalPref = 222
 	d := speak(t)
 	d.Set(wanted(s))
-	awaitState(t, d, "tor", 15*time.Second, established)
+	awaitState(t, d, "tor", established)
 	var text string
 	defer func() {
 		if t.Failed() {
 			t.Log(text)
 		}
 	}()
-	await(t, "route at the other router", 30*time.Second, func() bool {
+	await(t, "route at the other router", func() bool {
 		text = b.Show("show", "route", "all", "protocol", "node")
 		return strings.Contains(text, "198.51.100.1") && strings.Contains(text, "BGP.next_hop: 10.0.66.1") && strings.Contains(text, "BGP.local_pref: 222")
 	})

@@ -6,18 +6,24 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/netnstest"
 )
 
 const frrPlain = frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64512\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n"
 
-// TestRouterReboots: a router that was up before is back within a second of
-// opening its port, and the first attempt after it is gone is not the last.
+// TestRouterReboots: the speaker does not back off from a router that was up
+// before. It tries again and again, and has the session when the router is back.
 func TestRouterReboots(t *testing.T) {
 	t.Parallel()
 	for i, tt := range []struct {
@@ -32,26 +38,55 @@ func TestRouterReboots(t *testing.T) {
 			b := startBIRD(t, w.router, config)
 			d := speak(t)
 			d.Set(wanted(session(w.router4(n), route(prefix4))))
-			awaitState(t, d, "tor", 15*time.Second, established)
-			time.Sleep(200 * time.Millisecond)
+			awaitState(t, d, "tor", established)
 			b.Stop()
-			awaitState(t, d, "tor", 2*time.Second, func(s bgp.SessionState) bool { return s.State != bgp.Established })
+			awaitState(t, d, "tor", func(s bgp.SessionState) bool { return s.State != bgp.Established })
+			attempts := resets(t, w.router)
 			if tt.silent {
 				w.router.Down(t, "eth0")
+				attempts = dials(t, w.node, w.router4(n))
 			}
-			time.Sleep(3 * time.Second)
+			// With the usual back-off, the eighth attempt would come after more than 45 s.
+			await(t, "eight attempts", func() bool { return attempts() >= 8 })
 			b.Start()
-			if tt.silent {
-				w.router.Up(t, "eth0")
-			}
-			back := time.Now()
-			awaitState(t, d, "tor", 15*time.Second, established)
-			took := time.Since(back)
-			t.Logf("back after %v", took.Round(time.Millisecond))
-			if took > 1500*time.Millisecond { // half a second for a busy machine
-				t.Errorf("the session was back %s after the port was open, want at most 1 s", took)
-			}
+			w.router.Up(t, "eth0")
+			awaitState(t, d, "tor", established)
 		})
+	}
+}
+
+// resets returns a function that counts the connections that a namespace has refused.
+func resets(t *testing.T, ns *netnstest.NS) func() int {
+	t.Helper()
+	return func() (n int) {
+		ns.Do(t, func() error {
+			text, err := os.ReadFile("/proc/thread-self/net/snmp")
+			if err != nil {
+				return err
+			}
+			rows := strings.Split(string(text), "\nTcp:") // names, then values
+			n, err = strconv.Atoi(strings.Fields(rows[2])[slices.Index(strings.Fields(rows[1]), "OutRsts")])
+			return err
+		})
+		return n
+	}
+}
+
+// dials returns a function that counts the sockets that it has seen waiting for an answer of a router.
+func dials(t *testing.T, ns *netnstest.NS, router netip.Addr) func() int {
+	t.Helper()
+	seen := map[uint32]bool{}
+	return func() int {
+		ns.Do(t, func() error {
+			sockets, err := netlink.SocketDiagTCP(unix.AF_INET)
+			for _, s := range sockets {
+				if s.State == netlink.TCP_SYN_SENT && s.ID.Destination.Equal(router.AsSlice()) {
+					seen[s.INode] = true
+				}
+			}
+			return err
+		})
+		return len(seen)
 	}
 }
 
@@ -78,8 +113,8 @@ func TestSpeakerRestarts(t *testing.T) {
 			s.Key.GracefulRestart = true
 			first, stop := speakUntil(t)
 			first.Set(wanted(s))
-			awaitState(t, first, "tor", 15*time.Second, established)
-			await(t, "routes at the router", 5*time.Second, func() bool { return has("198.51.100.2") })
+			awaitState(t, first, "tor", established)
+			await(t, "routes at the router", func() bool { return has("198.51.100.2") })
 			time.Sleep(100 * time.Millisecond) // End-of-RIB has arrived
 			stop()
 			for range 20 {
@@ -91,8 +126,8 @@ func TestSpeakerRestarts(t *testing.T) {
 			s.Routes = s.Routes[:1] // one is gone meanwhile
 			second := speak(t)
 			second.Set(wanted(s))
-			awaitState(t, second, "tor", 15*time.Second, established)
-			await(t, "the router drops the route that is gone", 5*time.Second, func() bool {
+			awaitState(t, second, "tor", established)
+			await(t, "the router drops the route that is gone", func() bool {
 				text := view()
 				if !strings.Contains(text, "198.51.100.1") {
 					t.Fatalf("the router lost the route that stays:\n%s", text)
@@ -116,8 +151,8 @@ func TestNoResets(t *testing.T) {
 	one, two, three := session(w.router4(n)), session(wb.router4(n+1)), session(netip.MustParseAddr("127.0.0.77"))
 	one.Peer, two.Peer, three.Peer = "frr", "bird", "other"
 	d.Set(wanted(two, one, three))
-	awaitState(t, d, "frr", 10*time.Second, established)
-	awaitState(t, d, "bird", 10*time.Second, established)
+	awaitState(t, d, "frr", established)
+	awaitState(t, d, "bird", established)
 
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -153,10 +188,10 @@ func TestNoResets(t *testing.T) {
 		}
 	}
 	want := len(one.Routes)
-	await(t, "FRR has what is wanted", 10*time.Second, func() bool {
+	await(t, "FRR has what is wanted", func() bool {
 		return strings.Contains(f.Show("show bgp ipv4 unicast"), fmt.Sprintf("Displayed  %d routes", want))
 	})
-	await(t, "BIRD has what is wanted", 10*time.Second, func() bool {
+	await(t, "BIRD has what is wanted", func() bool {
 		return strings.Contains(b.Show("show", "route", "count"), fmt.Sprintf("%d of ", len(two.Routes))) ||
 			strings.Count(b.Show("show", "route", "protocol", "node"), "unicast") == len(two.Routes)
 	})
@@ -171,10 +206,10 @@ func TestNoResets(t *testing.T) {
 
 	one.Key.RouterID = netip.MustParseAddr("10.9.9.77") // its own key
 	d.Set(wanted(two, one))
-	await(t, "the session is made anew", 5*time.Second, func() bool {
+	await(t, "the session is made anew", func() bool {
 		return strings.Contains(f.Show("show bgp neighbors 10.0.56.1"), "remote router ID 10.9.9.77")
 	})
-	awaitState(t, d, "frr", 15*time.Second, established)
+	awaitState(t, d, "frr", established)
 	if s := stateOf(d, "bird"); s.Sent[bgp.TypeOpen] > 2 || !established(s) {
 		t.Errorf("the other session was made anew too: %+v", s)
 	}

@@ -48,9 +48,9 @@ func (w *world) router6(n int) netip.Addr {
 	return netip.MustParseAddr(fmt.Sprintf("2001:db8:%d::254", n))
 }
 
-func await(t *testing.T, what string, limit time.Duration, check func() bool) {
+func await(t *testing.T, what string, check func() bool) {
 	t.Helper()
-	routertest.Await(t, what, limit, check)
+	routertest.Await(t, what, check)
 }
 
 func startFRR(t *testing.T, ns *netnstest.NS, config string) *routertest.FRR {
@@ -96,7 +96,7 @@ func stateOf(d *bgpdriver.Driver, peer string) bgp.SessionState {
 	return bgp.SessionState{}
 }
 
-func awaitState(t *testing.T, d *bgpdriver.Driver, peer string, limit time.Duration, check func(bgp.SessionState) bool) bgp.SessionState {
+func awaitState(t *testing.T, d *bgpdriver.Driver, peer string, check func(bgp.SessionState) bool) bgp.SessionState {
 	t.Helper()
 	var s bgp.SessionState
 	defer func() {
@@ -104,7 +104,7 @@ func awaitState(t *testing.T, d *bgpdriver.Driver, peer string, limit time.Durat
 			t.Logf("session %+v", s)
 		}
 	}()
-	await(t, "state of the session", limit, func() bool { s = stateOf(d, peer); return check(s) })
+	await(t, "state of the session", func() bool { s = stateOf(d, peer); return check(s) })
 	return s
 }
 
