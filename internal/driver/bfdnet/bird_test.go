@@ -4,7 +4,6 @@ package bfdnet
 
 import (
 	"testing"
-	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
 )
@@ -23,12 +22,12 @@ func TestBird(t *testing.T) {
 	for _, key := range all {
 		wanted = append(wanted, bfd.Session{Key: key, Settings: settings(50 * ms)})
 	}
-	wanted[2].Settings = settings(100 * ms)
+	wanted[2].Settings = settings(60 * ms)
 	d.Set(wanted)
 	b := newBird(t, far, `
 protocol bfd {
-	interface "eth0" { interval 50 ms; multiplier 3; };
-	multihop { interval 100 ms; multiplier 3; };
+	interface "eth0" { interval 50 ms; multiplier 40; };
+	multihop { interval 60 ms; multiplier 40; };
 	neighbor 192.0.2.1 dev "eth0";
 	neighbor 2001:db8::1 dev "eth0";
 	neighbor 192.0.2.1 local 192.0.2.2 multihop on;
@@ -51,16 +50,11 @@ protocol bfd {
 	}
 	b.awaitPeer(host4.Addr(), "Up")
 	b.awaitPeer(host6.Addr(), "Up")
-	time.Sleep(time.Second)
+	for i, key := range all {
+		steady(t, d, key, wanted[i].TransmitInterval)
+	}
 	if e := d.seen(); len(e) != len(all) {
 		t.Errorf("flapped: %v", e)
-	}
-	for i, key := range all {
-		interval := wanted[i].TransmitInterval
-		s := d.awaitState(t, key, bfd.Up)
-		if s.TransmitInterval != interval || s.DetectionTime != 3*interval {
-			t.Errorf("%v: every %v, detection %v; want %v", key, s.TransmitInterval, s.DetectionTime, interval)
-		}
 	}
 
 	down := wanted[0]
@@ -69,25 +63,7 @@ protocol bfd {
 	b.awaitPeer(host4.Addr(), "Down")
 	d.Set(wanted)
 	// A router that is just up still sends each second (RFC 5880, section 6.8.3).
-	d.await(t, v4, "up with quick packets", func(s bfd.Status) bool { return s.State == bfd.Up && s.DetectionTime == 150*ms })
+	d.await(t, v4, "up with quick packets", func(s bfd.Status) bool { return s.State == bfd.Up && s.DetectionTime == multiplier*50*ms })
 
-	b.Stop()
-	killed := time.Now()
-	for _, key := range all {
-		d.awaitState(t, key, bfd.Down)
-	}
-	failed := d.awaitEvents(t, len(all), bfd.Failed)
-	for _, e := range failed {
-		took, most := e.at.Sub(killed), 200*ms
-		if e.Key == hops {
-			most = 350 * ms
-		}
-		t.Logf("%v: noticed after %v", e.Key, took)
-		if took > most {
-			t.Errorf("%v: noticed after %v, want at most %v", e.Key, took, most)
-		}
-	}
-	if len(failed) != len(all) {
-		t.Errorf("%d sessions failed: %v", len(failed), d.seen())
-	}
+	detects(t, d, b.Stop, all...)
 }

@@ -60,7 +60,7 @@ func (w *wire) send(to netip.Addr, port, ttl int, payload []byte) {
 }
 
 func down() *bfd.Packet {
-	return &bfd.Packet{State: bfd.Down, Multiplier: 3, MyDiscriminator: 7, DesiredMinTx: 1e6, RequiredMinRx: 1e6}
+	return &bfd.Packet{State: bfd.Down, Multiplier: multiplier, MyDiscriminator: 7, DesiredMinTx: 1e6, RequiredMinRx: 1e6}
 }
 
 // TestPackets looks at what goes out: RFC 5881 sections 4 and 5.
@@ -87,22 +87,27 @@ func TestPackets(t *testing.T) {
 			d.Set([]bfd.Session{{Key: tt.key, Settings: settings(50 * ms)}})
 			in := w.next()
 			first := in.Packet
-			if first.State != bfd.Down || first.DesiredMinTx != 1_000_000 || first.RequiredMinRx != 50_000 || first.Multiplier != 3 {
+			if first.State != bfd.Down || first.DesiredMinTx != 1_000_000 || first.RequiredMinRx != 50_000 || first.Multiplier != multiplier {
 				t.Errorf("packet %+v", first)
 			}
 			if in.TTL != 255 || in.Source != tt.from {
 				t.Errorf("from %v with TTL %d, want %v with 255", in.Source, in.TTL, tt.from)
 			}
+
+			// Answered, it comes up.
+			answer := down()
+			answer.State, answer.YourDiscriminator, answer.RequiredMinRx = bfd.Init, first.MyDiscriminator, 50_000
+			w.send(tt.from, tt.port, 255, answer.Append(nil))
+			d.awaitState(t, tt.key, bfd.Up)
+			p := w.next().Packet
+			for p.State == bfd.Down { // sent before the answer came
+				p = w.next().Packet
+			}
+			if p.State != bfd.Up || !p.Poll || p.YourDiscriminator != 7 || p.DesiredMinTx != 50_000 {
+				t.Errorf("packet %+v", p)
+			}
 			if one, two := w.sourcePort(), w.sourcePort(); one < 49152 || two != one {
 				t.Errorf("source ports %d and %d", one, two)
-			}
-
-			// Answered, it comes up at once.
-			answer := down()
-			answer.State, answer.YourDiscriminator = bfd.Init, first.MyDiscriminator
-			w.send(tt.from, tt.port, 255, answer.Append(nil))
-			if p := w.next().Packet; p.State != bfd.Up || !p.Poll || p.YourDiscriminator != 7 || p.DesiredMinTx != 50_000 {
-				t.Errorf("packet %+v", p)
 			}
 		})
 	}

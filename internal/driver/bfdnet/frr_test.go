@@ -19,16 +19,16 @@ func frrConfig(peer, more string) string {
 	return fmt.Sprintf(`
 bfd
  peer %s
-  detect-multiplier 3
+  detect-multiplier %d
   transmit-interval 50
   receive-interval 50
   %s
   no shutdown
-`, peer, more)
+`, peer, multiplier, more)
 }
 
 func settings(interval time.Duration) bfd.Settings {
-	return bfd.Settings{BFDProfile: lb.BFDProfile{TransmitInterval: interval, ReceiveInterval: interval, DetectMultiplier: 3, MinimumTTL: 254}}
+	return bfd.Settings{BFDProfile: lb.BFDProfile{TransmitInterval: interval, ReceiveInterval: interval, DetectMultiplier: multiplier, MinimumTTL: 254}}
 }
 
 //nolint:paralleltest // the ports belong to one driver at a time
@@ -51,29 +51,29 @@ func TestFRRSingleHop(t *testing.T) {
 			local := netip.MustParsePrefix(hostAddress(tt.key)).Addr()
 			r.awaitPeer(local, "up at 50 ms", func(p frrPeer) bool { return p.Status == "up" && p.Tx == 50 && p.Rx == 50 })
 			s := d.await(t, tt.key, "at 50 ms", func(s bfd.Status) bool {
-				return s.TransmitInterval == 50*ms && s.DetectionTime == 150*ms
+				return s.TransmitInterval == 50*ms && s.DetectionTime == multiplier*50*ms
 			})
 			if s.Problem != "" || s.Received == 0 || s.Sent == 0 {
 				t.Errorf("session %+v", s)
 			}
-			steady(t, d, tt.key, time.Second, 50*ms)
-
-			// Killed, FRR says nothing any more.
-			r.Stop()
-			killed := time.Now()
-			d.awaitState(t, tt.key, bfd.Down)
-			last := d.awaitEvents(t, 1, bfd.Failed)[0]
-			if last.Diagnostic != bfd.DetectionExpired {
-				t.Errorf("event %+v", last)
-			}
-			t.Logf("noticed after %v", last.at.Sub(killed))
-			if took := last.at.Sub(killed); took < 90*ms || took > 200*ms {
-				t.Errorf("noticed after %v, want 100 ms to 150 ms", took)
-			}
-			if e := d.seen(); len(e) != 2 {
-				t.Errorf("events %v", e)
-			}
+			steady(t, d, tt.key, 50*ms)
 		})
+	}
+}
+
+// TestFRRKilled: a router that says nothing any more is noticed.
+//
+//nolint:paralleltest // the ports belong to one driver at a time
+func TestFRRKilled(t *testing.T) {
+	_, far := cable(t, "frrk")
+	d := running(t)
+	key := bfd.Key{Peer: far4.Addr()}
+	d.Set([]bfd.Session{{Key: key, Settings: settings(50 * ms)}})
+	r := newFRR(t, far, frrConfig("192.0.2.1", ""))
+	steady(t, d, key, 50*ms)
+	detects(t, d, r.Stop, key)
+	if e := d.seen(); len(e) != 2 {
+		t.Errorf("events %v", e)
 	}
 }
 
@@ -88,29 +88,24 @@ func hostAddress(key bfd.Key) string {
 	}
 }
 
-// steady checks that a session stays up, and how many packets go in both directions.
-func steady(t *testing.T, d *watched, key bfd.Key, period, interval time.Duration) {
+// steady checks that a session stays up while packets go in both directions. The router's packets are the clock that
+// shows a driver that sends too seldom.
+func steady(t *testing.T, d *watched, key bfd.Key, interval time.Duration) {
 	t.Helper()
-	before := d.awaitState(t, key, bfd.Up)
-	var events int
-	netnstest.Eventually(t, func() error { // the news may be on its way
-		events = len(d.seen())
-		if events == 0 || d.seen()[events-1].Kind != bfd.CameUp {
-			return fmt.Errorf("events are %v", d.seen())
-		}
-		return nil
+	d.await(t, key, "up with quick packets", func(s bfd.Status) bool {
+		return s.State == bfd.Up && s.TransmitInterval == interval && s.DetectionTime == multiplier*interval
 	})
-	time.Sleep(period)
-	after := d.awaitState(t, key, bfd.Up)
-	least := uint64(period / interval * 9 / 10)
-	most := uint64(period/interval*4/3) + 4
-	for what, n := range map[string]uint64{"received": after.Received - before.Received, "sent": after.Sent - before.Sent} {
-		if n < least || n > most {
-			t.Errorf("%s %d packets in %v, want %d to %d", what, n, period, least, most)
-		}
+	begun, before, events := time.Now(), d.awaitState(t, key, bfd.Up), len(d.seen())
+	const packets = 10
+	after := d.await(t, key, "sending and receiving", func(s bfd.Status) bool {
+		return s.Sent >= before.Sent+packets && s.Received >= before.Received+packets
+	})
+	sent, received, took := after.Sent-before.Sent, after.Received-before.Received, time.Since(begun)
+	if most := uint64(took*4/3/interval) + 4; sent > most || received > 5*sent {
+		t.Errorf("sent %d packets in %v and received %d, want about as many and at most %d", sent, took, received, most)
 	}
-	if n := len(d.seen()); n != events {
-		t.Errorf("flapped: %v", d.seen()[events:])
+	if all := d.seen(); len(all) != events {
+		t.Errorf("flapped: %v", all[events:])
 	}
 }
 
@@ -137,20 +132,12 @@ func TestFRRMultihop(t *testing.T) {
 
 	d := running(t)
 	key := bfd.Key{Peer: netip.MustParseAddr("198.51.100.2"), Source: host4.Addr(), Multihop: true}
-	d.Set([]bfd.Session{{Key: key, Settings: settings(100 * ms)}})
-	newFRR(t, far, `
-bfd
- peer 192.0.2.1 multihop local-address 198.51.100.2
-  transmit-interval 100
-  receive-interval 100
-  minimum-ttl 254
-  no shutdown
-`)
-	d.awaitState(t, key, bfd.Up)
-	steady(t, d, key, time.Second, 100*ms)
+	d.Set([]bfd.Session{{Key: key, Settings: settings(50 * ms)}})
+	newFRR(t, far, frrConfig("192.0.2.1 multihop local-address 198.51.100.2", "minimum-ttl 254"))
+	steady(t, d, key, 50*ms)
 
 	// A hop more than allowed.
-	strict := settings(100 * ms)
+	strict := settings(50 * ms)
 	strict.MinimumTTL = 255
 	d.Set([]bfd.Session{{Key: key, Settings: strict}})
 	s := d.awaitState(t, key, bfd.Down)
@@ -214,17 +201,17 @@ func TestFRRIntervals(t *testing.T) {
 	r := newFRR(t, far, frrConfig("192.0.2.1", ""))
 	d.awaitState(t, key, bfd.Up)
 	for _, interval := range []time.Duration{200 * ms, 60 * ms, time.Second, 50 * ms} {
-		d.Set([]bfd.Session{{Key: key, Settings: bfd.Settings{BFDProfile: lb.BFDProfile{TransmitInterval: interval, ReceiveInterval: interval, DetectMultiplier: 4}}}})
+		d.Set([]bfd.Session{{Key: key, Settings: bfd.Settings{BFDProfile: lb.BFDProfile{TransmitInterval: interval, ReceiveInterval: interval, DetectMultiplier: multiplier + 1}}}})
 		d.await(t, key, interval.String(), func(s bfd.Status) bool {
-			return s.TransmitInterval == interval && s.DetectionTime == 3*interval
+			return s.TransmitInterval == interval && s.DetectionTime == multiplier*interval
 		})
 		r.awaitPeer(host4.Addr(), interval.String(), func(p frrPeer) bool {
-			return p.Tx == int(interval/ms) && p.Rx == int(interval/ms) && p.Multiplier == 4
+			return p.Tx == int(interval/ms) && p.Rx == int(interval/ms) && p.Multiplier == multiplier+1
 		})
 	}
-	r.Configure("bfd\n peer 192.0.2.1\n  transmit-interval 400\n  receive-interval 150\n  detect-multiplier 5\n")
-	d.await(t, key, "150 ms and 2 s", func(s bfd.Status) bool {
-		return s.TransmitInterval == 150*ms && s.DetectionTime == 5*400*ms
+	r.Configure("bfd\n peer 192.0.2.1\n  transmit-interval 400\n  receive-interval 150\n  detect-multiplier 50\n")
+	d.await(t, key, "150 ms and 20 s", func(s bfd.Status) bool {
+		return s.TransmitInterval == 150*ms && s.DetectionTime == 50*400*ms
 	})
 	if e := d.seen(); len(e) != 1 {
 		t.Errorf("flapped: %v", e)
@@ -242,7 +229,7 @@ func TestFRREcho(t *testing.T) {
 	r := newFRR(t, far, frrConfig("192.0.2.1", "echo-mode"))
 	d.awaitState(t, key, bfd.Up)
 	r.awaitPeer(host4.Addr(), "without echo", func(p frrPeer) bool { return p.Status == "up" && p.Tx == 50 && p.Echo == 0 })
-	steady(t, d, key, 2*time.Second, 50*ms)
+	steady(t, d, key, 50*ms)
 	text := r.Show("show bfd peer 192.0.2.1 counters")
 	if !strings.Contains(text, "Echo packet output: 0 packets") {
 		t.Errorf("FRR sends echo packets:\n%s", text)

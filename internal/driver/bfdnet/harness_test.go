@@ -22,7 +22,7 @@ import (
 	"github.com/heraldlb/herald/internal/routertest"
 )
 
-// The tests run one after the other: the ports of BFD belong to one driver at a time, and they are about time.
+// The tests run one after the other: the ports of BFD belong to one driver at a time.
 
 func TestMain(m *testing.M) {
 	if code, done := netnstest.Enter(); done {
@@ -31,7 +31,11 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-const ms = time.Millisecond
+const (
+	ms = time.Millisecond
+	// multiplier lets a session at 50 ms outlive a machine that stands still. Exact times are tested in core/bgp/bfd.
+	multiplier = 40
+)
 
 var (
 	host4 = netip.MustParsePrefix("192.0.2.1/24")
@@ -210,4 +214,26 @@ func (b *bird) awaitPeer(addr netip.Addr, state string) {
 		}
 		return fmt.Errorf("BIRD's session with %v is not %s:\n%s", addr, state, out)
 	})
+}
+
+// detects stops a router, and checks that all sessions fail, each not before its detection time.
+func detects(t *testing.T, d *watched, stop func(), keys ...bfd.Key) {
+	t.Helper()
+	before := time.Now()
+	detection := map[bfd.Key]time.Duration{}
+	for _, key := range keys { // each gets a packet after that time
+		received := d.awaitState(t, key, bfd.Up).Received
+		detection[key] = d.await(t, key, "receiving", func(s bfd.Status) bool { return s.Received > received }).DetectionTime
+	}
+	stop()
+	failed := d.awaitEvents(t, len(keys), bfd.Failed)
+	for _, e := range failed {
+		if took := e.at.Sub(before); e.Diagnostic != bfd.DetectionExpired || took < detection[e.Key] {
+			t.Errorf("event %+v after %v, want the end of the detection time %v", e, took, detection[e.Key])
+		}
+		d.awaitState(t, e.Key, bfd.Down)
+	}
+	if len(failed) != len(keys) {
+		t.Errorf("%d sessions failed: %v", len(failed), d.seen())
+	}
 }

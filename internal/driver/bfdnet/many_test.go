@@ -12,7 +12,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
@@ -28,17 +27,17 @@ const envMany = "HERALD_TEST_BFD_MANY"
 type manySpec struct {
 	Sessions int
 	Interval time.Duration
-	Period   time.Duration
+	Packets  uint64 // that each session must receive; more than multiplier
 	Far      bool
 }
 
-// manyResult is what one end says when all sessions are up, and after the period.
+// manyResult is what one end says about the time in which the packets came.
 type manyResult struct {
 	Up, Failed     int
+	Behind         int // sessions that have not received enough packets
 	Sent, Received uint64
 	CPU            time.Duration
-	Failures       []string      // the first ones, with when they came
-	Stall          time.Duration // the longest time for which the process did not get to run
+	Failures       []string // the first ones, with when they came
 }
 
 // local is the address of one end of session i.
@@ -61,7 +60,7 @@ func (m manySpec) wanted() []bfd.Session {
 	return list
 }
 
-// run holds the sessions until in ends, and prints a result at the beginning and at the end of the period.
+// run holds the sessions until in ends, and then prints the result.
 func (m manySpec) run(ctx context.Context, in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -76,16 +75,8 @@ func (m manySpec) run(ctx context.Context, in io.Reader, out io.Writer) error {
 			}
 		})
 	}()
-	stalls := make(chan time.Duration, 1)
-	go func() { stalls <- longestStall(ctx) }()
 	d.Set(m.wanted())
-	for result(d).Up < m.Sessions {
-		time.Sleep(50 * ms)
-	}
-	time.Sleep(2 * time.Second) // the other side, too, and the new intervals are agreed on
-	first := result(d)
-	time.Sleep(m.Period)
-	last := result(d)
+	first, last := m.await(d, 1), m.await(d, m.Packets)
 	last.Sent, last.Received, last.CPU = last.Sent-first.Sent, last.Received-first.Received, last.CPU-first.CPU
 	if _, err := fmt.Fprintln(out, "measured"); err != nil {
 		return err
@@ -95,7 +86,6 @@ func (m manySpec) run(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 	cancel()
 	err := <-done
-	last.Stall = <-stalls
 	last.Failed, last.Failures = len(list), list[:min(3, len(list))]
 	if err == nil {
 		err = json.NewEncoder(out).Encode(last)
@@ -103,19 +93,21 @@ func (m manySpec) run(ctx context.Context, in io.Reader, out io.Writer) error {
 	return err
 }
 
-// longestStall returns the longest time for which this process did not get to run.
-func longestStall(ctx context.Context) (longest time.Duration) {
-	for ctx.Err() == nil {
-		began := time.Now()
-		time.Sleep(20 * ms)
-		longest = max(longest, time.Since(began)-20*ms)
+// await returns the result when all sessions are up and have received so many packets, or when it is too late.
+func (m manySpec) await(d *Driver, packets uint64) manyResult {
+	for end := time.Now().Add(netnstest.Patience); ; time.Sleep(50 * ms) {
+		if r := result(d, packets); r.Up == m.Sessions && r.Behind == 0 || time.Now().After(end) {
+			return r
+		}
 	}
-	return longest
 }
 
-func result(d *Driver) manyResult {
+func result(d *Driver, packets uint64) manyResult {
 	var r manyResult
 	for _, s := range d.State() {
+		if s.Received < packets {
+			r.Behind++
+		}
 		if s.State == bfd.Up {
 			r.Up++
 		}
@@ -166,9 +158,9 @@ func (e *end) line(t *testing.T) string {
 	return e.out.Text()
 }
 
-// TestMany holds 300 sessions at 100 ms between two processes for a while. None goes down.
+// TestMany holds 300 sessions between two processes for longer than their detection time. None goes down.
 //
-//nolint:paralleltest // it measures
+//nolint:paralleltest // it keeps the machine busy
 func TestMany(t *testing.T) {
 	if text := os.Getenv(envMany); text != "" {
 		var spec manySpec
@@ -180,12 +172,9 @@ func TestMany(t *testing.T) {
 		}
 		return
 	}
-	if testing.Short() {
-		t.Skip("SKIPPED: takes 10 s")
-	}
 	left, right := netnstest.New(t), netnstest.New(t)
 	netnstest.Veth(t, left, "eth0", right, "eth0")
-	spec := manySpec{Sessions: 300, Interval: 100 * ms, Period: 6 * time.Second}
+	spec := manySpec{Sessions: 300, Interval: 100 * ms, Packets: multiplier + 10}
 	if text := os.Getenv("HERALD_TEST_BFD_SPEC"); text != "" { // for measurements by hand
 		if err := json.Unmarshal([]byte(text), &spec); err != nil {
 			t.Fatal(err)
@@ -209,32 +198,17 @@ func TestMany(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var (
-		stall  time.Duration
-		failed []string
-	)
 	for i, e := range ends {
 		var r manyResult
 		if err := json.Unmarshal([]byte(e.line(t)), &r); err != nil {
 			t.Fatal(err)
 		}
-		perSession := r.CPU.Seconds() / spec.Period.Seconds() / float64(spec.Sessions) * 100
-		t.Logf("end %d: %+v; %.3f %% of a core per session, %v per packet", i, r, perSession, r.CPU/time.Duration(r.Sent+r.Received))
-		stall = max(stall, r.Stall)
+		t.Logf("end %d: %+v; %v of processor time per packet", i, r, r.CPU/time.Duration(1+r.Sent+r.Received))
 		if r.Up != spec.Sessions || r.Failed != 0 {
-			failed = append(failed, fmt.Sprintf("end %d: %d of %d sessions are up, failures: %d, first %v",
-				i, r.Up, spec.Sessions, r.Failed, r.Failures))
+			t.Errorf("end %d: %d of %d sessions are up, failures: %d, first %v", i, r.Up, spec.Sessions, r.Failed, r.Failures)
 		}
-		if least := uint64(spec.Sessions) * uint64(spec.Period/spec.Interval); r.Received < least*9/10 {
-			t.Errorf("end %d: %d packets received, want at least %d", i, r.Received, least)
+		if r.Behind > 0 {
+			t.Errorf("end %d: %d sessions have received fewer than %d packets", i, r.Behind, spec.Packets)
 		}
-	}
-	switch {
-	case len(failed) == 0:
-	case stall > spec.Interval:
-		// A session cannot tell that from a peer that is gone. The machine is too busy for this test.
-		t.Skipf("SKIPPED: a process did not get to run for %v, so: %v", stall, failed)
-	default:
-		t.Error(strings.Join(failed, "\n"))
 	}
 }
