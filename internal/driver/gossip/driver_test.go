@@ -21,7 +21,10 @@ import (
 )
 
 // waitLimit bounds every wait for something that must happen.
-const waitLimit = 20 * time.Second
+const waitLimit = 30 * time.Second
+
+// patience keeps a member alive that a busy machine does not let run. Exact times are tested in core/members.
+const patience = 1500 * time.Millisecond
 
 // member is a running driver, and all that it told.
 type member struct {
@@ -65,6 +68,7 @@ func run(t *testing.T, name lb.NodeName, options ...option) *member {
 	m := &member{name: name, table: "table of " + string(name), news: make(chan struct{}, 1)}
 	cfg := gossip.Config{
 		NodeName: name,
+		Patience: patience,
 		BindAddr: netip.MustParseAddr("127.0.0.1"),
 		Table:    m.readTable,
 		Secret:   []byte("secret of the group"),

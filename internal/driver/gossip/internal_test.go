@@ -8,6 +8,7 @@ import (
 	"net"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -90,34 +91,42 @@ func TestLocalState(t *testing.T) {
 	}
 }
 
-// TestProbe: a silent speaker is waited for less if nobody listens at its node any more.
+// TestProbe: a silent speaker is waited for less if nobody listens at its node any more. The clock is that of synctest,
+// so the machine's timers are never late.
 func TestProbe(t *testing.T) {
 	t.Parallel()
 	for _, listens := range []bool{true, false} {
-		d, err := New(Config{NodeName: "a", Secret: []byte("s"), Table: func() []byte { return nil }, Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer b.Close()
-		if !listens {
-			_ = b.Close()
-		}
-		d.machine.Tick(time.Now())
-		d.machine.Join("b")
-		refused := false
-		for silent := false; !silent; time.Sleep(5 * time.Millisecond) {
-			d.probe("b", b.LocalAddr().(*net.UDPAddr).AddrPort())
-			d.machine.Tick(time.Now())
-			n := d.machine.State().Nodes[0]
-			refused = refused || n.Timeout < 200*time.Millisecond
-			silent = !n.Suspected.IsZero()
-		}
-		if refused == listens {
-			t.Errorf("b listens: %v; it is waited for less: %v", listens, refused)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			if refused := probed(t, listens); refused == listens {
+				t.Errorf("b listens: %v; it is waited for less: %v", listens, refused)
+			}
+		})
 	}
+}
+
+// probed probes a node until it is suspected, and reports whether its timeout became shorter.
+func probed(t *testing.T, listens bool) (refused bool) {
+	t.Helper()
+	d, err := New(Config{NodeName: "a", Secret: []byte("s"), Table: func() []byte { return nil }, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	if !listens {
+		_ = b.Close()
+	}
+	d.machine.Tick(time.Now())
+	d.machine.Join("b")
+	for silent := false; !silent; time.Sleep(20 * time.Millisecond) {
+		d.probe("b", b.LocalAddr().(*net.UDPAddr).AddrPort())
+		d.machine.Tick(time.Now())
+		n := d.machine.State().Nodes[0]
+		refused = refused || n.Timeout < 200*time.Millisecond
+		silent = !n.Suspected.IsZero()
+	}
+	return refused
 }

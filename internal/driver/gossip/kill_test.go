@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,7 +18,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 )
 
@@ -42,7 +40,7 @@ func TestMain(m *testing.M) {
 
 func runChild(name string, peers []string) error {
 	d, err := gossip.New(gossip.Config{
-		NodeName: lb.NodeName(name), BindAddr: netip.MustParseAddr("127.0.0.1"),
+		NodeName: lb.NodeName(name), BindAddr: netip.MustParseAddr("127.0.0.1"), Patience: time.Hour, // it judges nobody
 		Secret: []byte("secret of the group"), Table: func() []byte { return []byte("table of " + name) },
 		Logger: slog.New(slog.DiscardHandler),
 	})
@@ -124,9 +122,9 @@ func (c *child) signal(t *testing.T, s syscall.Signal) {
 }
 
 // pair starts two members that know each other.
-func pair(t *testing.T) (a, b *member) {
+func pair(t *testing.T, options ...option) (a, b *member) {
 	t.Helper()
-	a, b = run(t, "a"), run(t, "b")
+	a, b = run(t, "a", options...), run(t, "b", options...)
 	a.want(b)
 	b.want(a)
 	a.until(t, "b", a.sees(b))
@@ -134,24 +132,14 @@ func pair(t *testing.T) (a, b *member) {
 	return a, b
 }
 
-// TestKill detects a member that dies without goodbye.
+// TestKill detects a member that dies without goodbye. The others would wait for a silent one for an hour: only the
+// kernel of its node can tell them, by saying that nobody listens there any more.
 func TestKill(t *testing.T) {
 	t.Parallel()
-	a, b := pair(t)
+	a, b := pair(t, func(c *gossip.Config) { c.Patience = time.Hour })
 	c := runProcess(t, "c", a, b)
 	start := time.Now()
 	c.signal(t, syscall.SIGKILL)
-	refused := func() bool { // the kernel says that nobody listens there any more
-		return slices.ContainsFunc(slices.Concat(a.State().Nodes, b.State().Nodes), func(n members.NodeState) bool { return n.Node == "c" && n.Watched && n.Timeout < 200*time.Millisecond })
-	}
-	asked := false
-	for !asked && !a.has(downC(false))() {
-		asked = refused()
-		time.Sleep(time.Millisecond)
-	}
-	if !asked {
-		t.Error("c was declared dead without asking the kernel of its node")
-	}
 	a.until(t, "c dead", a.has(downC(false)))
 	b.until(t, "c dead", b.has(downC(false)))
 	t.Logf("both survivors know after %v", time.Since(start).Round(time.Millisecond))

@@ -36,7 +36,7 @@ func runSpeaker(t *testing.T, name lb.NodeName, peers []lb.NodeName, groups []an
 	ctx, cancel := context.WithCancel(t.Context())
 	s := &speaker{name: name, cancel: cancel, done: make(chan struct{}), tables: make(chan chan []byte)}
 	d, err := gossip.New(gossip.Config{
-		NodeName: name, BindAddr: netip.MustParseAddr("127.0.0.1"),
+		NodeName: name, BindAddr: netip.MustParseAddr("127.0.0.1"), Patience: patience,
 		Secret: []byte("secret of the group"), Table: func() []byte { return s.table(ctx) }, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
