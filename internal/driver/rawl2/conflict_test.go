@@ -25,7 +25,7 @@ func TestConflict(t *testing.T) {
 	d.Set(own(link(t, "conflict0"), vip4, vip6))
 	select {
 	case <-d.Changed():
-	case <-time.After(5 * time.Second):
+	case <-time.After(netnstest.Patience):
 		t.Error("no signal")
 	}
 	s := awaitState(t, d, func(s l2.State) bool { return len(s.Conflicts) == 2 })

@@ -160,6 +160,9 @@ func newWire(tb testing.TB, far *netnstest.NS, protocol int) *wire {
 		// A host that joins thousands of groups reports them all at once.
 		closed := raw.Control(func(fd uintptr) {
 			err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, readBuffer)
+			if errors.Is(err, unix.EPERM) { // without root, as much as the machine allows
+				err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF, readBuffer)
+			}
 		})
 		return errors.Join(closed, err)
 	})
@@ -182,7 +185,7 @@ func (w *wire) write(tb testing.TB, frame []byte) {
 // receive returns the next packet of one of these kinds and its frame.
 func (w *wire) receive(tb testing.TB, kinds ...l2.Kind) (l2.Packet, []byte) {
 	tb.Helper()
-	if err := w.conn.SetReadDeadline(time.Now().Add(5 * time.Second)); err != nil {
+	if err := w.conn.SetReadDeadline(time.Now().Add(netnstest.Patience)); err != nil {
 		tb.Fatal(err)
 	}
 	for {
@@ -196,7 +199,7 @@ func (w *wire) receive(tb testing.TB, kinds ...l2.Kind) (l2.Packet, []byte) {
 	}
 }
 
-// unasked is like receive, but for answers: on a busy machine there may be one more of those that ready asked for.
+// unasked is like receive, but leaves out answers.
 func (w *wire) unasked(tb testing.TB, kind l2.Kind) l2.Packet {
 	tb.Helper()
 	for {
@@ -224,7 +227,8 @@ func (w *wire) solicitation(ip netip.Addr) l2.Packet {
 	}
 }
 
-// ready waits until the driver answers on the wire, and drops what else came so far.
+// ready waits until the driver answers on the wire, and drops what else came so far. It may ask more than once, so it
+// ends with a question from another address: no answer to an earlier one follows that answer.
 func (w *wire) ready(tb testing.TB, ips ...netip.Addr) {
 	tb.Helper()
 	for _, ip := range ips {
@@ -247,6 +251,13 @@ func (w *wire) ready(tb testing.TB, ips ...netip.Addr) {
 				}
 			}
 		})
+		q.SenderIP = q.SenderIP.Next()
+		w.send(tb, q)
+		for {
+			if p, _ := w.receive(tb, kind); p.TargetIP == q.SenderIP || p.DestIP == q.SenderIP {
+				break
+			}
+		}
 	}
 }
 

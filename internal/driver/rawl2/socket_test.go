@@ -47,6 +47,7 @@ func polled(tb testing.TB) (fds []int) {
 // TestPortUnpolled: a question wakes up the thread that answers it, and not that of Go's network poller as well.
 func TestPortUnpolled(t *testing.T) {
 	t.Parallel()
+	netnstest.Host(t) // a packet socket needs a capability
 	p, err := openSocket(arp)
 	if err != nil {
 		t.Fatal(err)

@@ -73,9 +73,6 @@ func TestAnswersOnTheWire(t *testing.T) {
 		q.SenderIP, q.SenderMAC = netip.IPv6Unspecified(), l2.MAC{}
 		n.send(t, q)
 		p, frame := n.receive(t, l2.Advertisement)
-		for p.Dst == n.mac { // on a busy machine there may be one more of those that ready asked for
-			p, frame = n.receive(t, l2.Advertisement)
-		}
 		checkNDP(t, p, frame, l.MAC, l2.MAC{0x33, 0x33, 0, 0, 0, 1}, netip.IPv6LinkLocalAllNodes(), false)
 	})
 	t.Run("not ours", func(t *testing.T) {
