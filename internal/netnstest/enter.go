@@ -27,6 +27,8 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
+
+	"github.com/vishvananda/netlink"
 )
 
 // The environment carries the outcome of Enter to the tests, and into processes they start.
@@ -44,7 +46,11 @@ func Enter() (code int, done bool) {
 		return 0, false
 	}
 	if came := os.Getenv(envOutside); came != "" && came != outside {
-		return 0, false // already inside
+		// Already inside. Ubuntu lets everybody make a user namespace, but gives no capabilities in it.
+		if err := mayConfigure(); err != nil {
+			impossible(err)
+		}
+		return 0, false
 	}
 	code, err = rerun(outside, &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET})
 	if errors.Is(err, syscall.EPERM) {
@@ -55,10 +61,19 @@ func Enter() (code int, done bool) {
 		})
 	}
 	if err != nil {
-		impossible(fmt.Errorf("make a network namespace: %w", err))
+		impossible(fmt.Errorf("make one as root, or in a user namespace: %w", err))
 		return 0, false
 	}
 	return code, true
+}
+
+// mayConfigure returns an error if this process may not change its network namespace. It changes nothing.
+func mayConfigure() error {
+	lo := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 1}}
+	if err := netlink.LinkSetName(lo, "lo"); errors.Is(err, syscall.EPERM) {
+		return fmt.Errorf("change the network namespace: %w", err)
+	}
+	return nil
 }
 
 func impossible(err error) {

@@ -80,15 +80,17 @@ func TestOutsideUntouched(t *testing.T) {
 func TestWithoutRoot(t *testing.T) {
 	t.Parallel()
 	Host(t)
-	if os.Getuid() != 0 || os.Getenv("HERALD_NETNSTEST_NOBODY") != "" {
-		t.Skip("SKIPPED: runs from root only")
-	}
 	cmd := exec.Command("/proc/self/exe", "-test.run=^TestPing$", "-test.v")
 	cmd.Dir = "/"
-	cmd.Env = []string{"HERALD_NETNSTEST_NOBODY=1", "CI=true"}
+	cmd.Env = []string{}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	out, err := cmd.CombinedOutput()
-	if err != nil {
+	switch {
+	case cmd.Process == nil:
+		t.Skipf("SKIPPED, only root can become nobody: %v", err)
+	case bytes.Contains(out, []byte("SKIPPED")):
+		Skip(t, "nobody gets no user namespace: "+string(out))
+	case err != nil:
 		t.Errorf("as nobody: %v\n%s", err, out)
 	}
 }
