@@ -3,8 +3,10 @@
 package listener
 
 import (
+	"errors"
 	"io"
 	"net"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -50,6 +52,9 @@ func dial(t *testing.T, from, to string) net.Conn {
 	t.Helper()
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: waitLimit}
 	c, err := d.DialContext(t.Context(), "tcp", to)
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		t.Skipf("SKIPPED, the loopback interface does not have the address %s", from)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

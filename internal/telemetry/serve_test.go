@@ -44,7 +44,7 @@ func serveTest(t *testing.T, secure *tls.Config, h http.Handler) (address string
 	return l.Addr().String()
 }
 
-// fetch is what the kubelet or Prometheus does, from an address of its own: within the second that a probe may take.
+// fetch is what the kubelet or Prometheus does, from an address of its own.
 func fetch(t *testing.T, from, url string, within time.Duration) string {
 	t.Helper()
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
@@ -72,6 +72,9 @@ func heapMB() int {
 // TestAttack: clients open thousands of connections, and send nothing, or ask for the largest page and do not read it.
 // Memory stays bounded, and others get their answers.
 func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
+	if runtime.GOOS != "linux" {
+		t.Skip("SKIPPED, the clients need the loopback addresses 127.0.0.2 and 127.0.0.66")
+	}
 	registry := prometheus.NewRegistry()
 	announced := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "announced"}, []string{"service", "ip"})
 	registry.MustRegister(announced)
@@ -99,10 +102,11 @@ func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
 				_ = c.(*net.TCPConn).SetReadBuffer(4096)
 				_, _ = io.WriteString(c, request) // it may be closed already
 			}
-			if got := fetch(t, "127.0.0.2", "http://"+health+"/healthz", time.Second); got != "ok" {
+			// The answer does not wait until the connections of the attacker time out.
+			if got := fetch(t, "127.0.0.2", "http://"+health+"/healthz", headerTimeout*2/3); got != "ok" {
 				t.Errorf("/healthz says %q", got)
 			}
-			if got := strings.Count(fetch(t, "127.0.0.2", "http://"+metrics+"/metrics", 10*time.Second), "\nannounced{"); got != series {
+			if got := strings.Count(fetch(t, "127.0.0.2", "http://"+metrics+"/metrics", pageTimeout), "\nannounced{"); got != series {
 				t.Errorf("/metrics has %d series, want %d", got, series)
 			}
 			if more := heapMB() - before; more > most {

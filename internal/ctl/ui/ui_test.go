@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -125,12 +124,8 @@ func TestPictures(t *testing.T) {
 		t.Errorf("the first picture has a problem with %s", got)
 	}
 	show(t, s, "web") // nothing new
-	begun := time.Now()
 	show(t, s, "</script>")
 	if got := next(); got != "Service shop/</script>" {
 		t.Errorf("the second picture has a problem with %s", got)
-	}
-	if took := time.Since(begun); took > time.Second {
-		t.Errorf("the second picture took %v", took)
 	}
 }

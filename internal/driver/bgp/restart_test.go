@@ -117,11 +117,11 @@ func TestSpeakerRestarts(t *testing.T) {
 			await(t, "routes at the router", func() bool { return has("198.51.100.2") })
 			time.Sleep(100 * time.Millisecond) // End-of-RIB has arrived
 			stop()
-			for range 20 {
-				if !has("198.51.100.1") || !has("198.51.100.2") {
-					t.Fatalf("the router lost a route while the speaker was away:\n%s", view())
+			for range 5 {
+				time.Sleep(200 * time.Millisecond)
+				if text := view(); !strings.Contains(text, "198.51.100.1") || !strings.Contains(text, "198.51.100.2") {
+					t.Fatalf("the router lost a route while the speaker was away:\n%s", text)
 				}
-				time.Sleep(50 * time.Millisecond)
 			}
 			s.Routes = s.Routes[:1] // one is gone meanwhile
 			second := speak(t)

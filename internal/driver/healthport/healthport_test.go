@@ -43,9 +43,16 @@ func newProxy(t *testing.T, status int) *proxy {
 	return p
 }
 
+// patient returns a driver that does not give up a request on a busy machine.
+func patient() *Driver {
+	d := New()
+	d.client.Timeout = time.Minute
+	return d
+}
+
 func running(t *testing.T) *Driver {
 	t.Helper()
-	d := New()
+	d := patient()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- d.Run(ctx) }()
@@ -72,7 +79,7 @@ func await(t *testing.T, d *Driver, port uint16, want bgp.Health) {
 }
 
 // hosts: nobody listens at the first.
-var hosts = []netip.Addr{netip.MustParseAddr("127.0.0.2"), netip.MustParseAddr("127.0.0.1")}
+var hosts = []netip.Addr{netip.IPv6Loopback(), netip.MustParseAddr("127.0.0.1")}
 
 func TestDriver(t *testing.T) {
 	t.Parallel()
@@ -112,7 +119,7 @@ func TestSilent(t *testing.T) {
 	}
 	port := netip.MustParseAddrPort(l.Addr().String()).Port()
 	l.Close()
-	if got := New().askOne(t.Context(), hosts, port); got != bgp.HealthUnknown {
+	if got := patient().askOne(t.Context(), hosts, port); got != bgp.HealthUnknown {
 		t.Errorf("nobody listens: health %d, want unknown", got)
 	}
 }
@@ -121,7 +128,7 @@ func TestSilent(t *testing.T) {
 func TestRedirect(t *testing.T) {
 	t.Parallel()
 	p := newProxy(t, http.StatusFound)
-	if got := New().askOne(t.Context(), hosts, p.port); got != bgp.HealthNotServing {
+	if got := patient().askOne(t.Context(), hosts, p.port); got != bgp.HealthNotServing {
 		t.Errorf("redirect: health %d, want not serving", got)
 	}
 }

@@ -45,7 +45,7 @@ func running(t *testing.T) *Watcher {
 // await waits, by Changed alone, until the link looks as wanted. A nil check waits until it is gone.
 func await(t *testing.T, w *Watcher, name string, check func(Link) bool) Link {
 	t.Helper()
-	deadline := time.After(5 * time.Second)
+	deadline := time.After(netnstest.Patience)
 	for {
 		links := w.Snapshot()
 		i := slices.IndexFunc(links, func(l Link) bool { return l.Name == name })
