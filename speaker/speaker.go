@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package speaker is the program of each node: it makes the network send the
 // traffic of external addresses to the right nodes.
 //

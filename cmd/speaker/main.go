@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command speaker runs on every node and makes the network send the traffic of
 // external addresses to the node that owns them.
 package main

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package netnstest lets tests use real network interfaces without touching those of the machine.
 //
 // A network namespace belongs to a thread, and Go moves goroutines between threads. So the whole test binary moves:

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package routertest runs real routers, FRR and BIRD, in network namespaces of
 // tests. It takes them from bin/routers (tools/routers.sh), or else from the
 // machine. A test whose router cannot run is skipped, or fails on CI.

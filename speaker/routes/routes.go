@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package routes announces the addresses of Services to routers with BGP.
 //
 //	plan loop ------Set-----> +--------+

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -104,8 +105,8 @@ func check(t *testing.T, o options, program string) v1.Hash {
 // runs unpacks an image and starts its program there, as its user.
 func runs(t *testing.T, img v1.Image, program string) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: chroot is for root")
+	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
+		t.Skip("SKIPPED: to run the program of an image needs Linux, and root for chroot")
 	}
 	dir := t.TempDir()
 	files := mutate.Extract(img)

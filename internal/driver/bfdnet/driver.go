@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package bfdnet holds BFD sessions with routers. core/bgp/bfd decides what to send.
 //
 //	Set ──> Run: opens and closes sockets

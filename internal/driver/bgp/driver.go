@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package bgp holds BGP sessions with routers.
 //
 //	Set(wanted) --> one session per peer --+-- dial, wait, dial again (bgp.Backoff)

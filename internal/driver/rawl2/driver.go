@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package rawl2 answers ARP and NDP for the addresses of this node, and announces them. core/l2 decides what to send.
 //
 //	Set ──> machine (core/l2) <── one goroutine for ARP, one for NDP: read, decide, write

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package timeslice tells the kernel when this program wants to run: soon after a packet comes, and not for each timer.
 //
 // Short time slices: a normal thread that wakes up waits until those before it have had their time slices. Since Linux 6.12 a thread may ask

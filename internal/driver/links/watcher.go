@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package links
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/latest"
+)
+
+const (
+	minInterval = 50 * time.Millisecond // between two listings while the kernel reports changes
+	retry       = time.Second           // until netlink is opened again after an error
+)
+
+// Watcher knows the links of this node. Its methods are safe for concurrent use.
+type Watcher struct {
+	log      *slog.Logger
+	changed  latest.Signal
+	snapshot atomic.Pointer[[]Link]
+}
+
+// New returns a Watcher that does nothing until Run.
+func New(log *slog.Logger) *Watcher {
+	return &Watcher{log: log, changed: latest.NewSignal()}
+}
+
+// Snapshot returns the links, sorted by name; nil before the first listing. Callers must not change it.
+func (w *Watcher) Snapshot() []Link {
+	if s := w.snapshot.Load(); s != nil {
+		return *s
+	}
+	return nil
+}
+
+// Changed receives a value when Snapshot has changed. Several changes may give one value. It has one reader.
+func (w *Watcher) Changed() <-chan struct{} { return w.changed }
+
+// Run watches until ctx ends. It logs errors of netlink, and retries.
+func (w *Watcher) Run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		err := w.watch(ctx)
+		if err == nil {
+			break // ctx has ended
+		}
+		w.log.Warn("watching the network interfaces failed, will retry", "error", err, "after", retry)
+		select {
+		case <-ctx.Done():
+		case <-time.After(retry):
+		}
+	}
+	return nil
+}
+
+// watch subscribes before it lists, so that it misses no change. It returns nil when ctx ends.
+func (w *Watcher) watch(ctx context.Context) error {
+	subscription, err := nl.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR)
+	if err != nil {
+		return fmt.Errorf("subscribe to netlink: %w", err)
+	}
+	poke := latest.NewSignal()
+	failed := make(chan error, 1)
+	var receiver sync.WaitGroup
+	receiver.Go(func() { failed <- receive(subscription, poke) })
+	defer func() {
+		subscription.Close() // ends receive
+		receiver.Wait()
+	}()
+
+	for {
+		switch err := w.list(); {
+		case errors.Is(err, netlink.ErrDumpInterrupted):
+			poke.Poke() // something changed while the kernel was listing
+		case err != nil:
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(minInterval):
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case err := <-failed:
+			return err
+		case <-poke:
+		}
+	}
+}
+
+// receive asks for a listing after every message, until the subscription fails or is closed. It also does so when the
+// kernel has dropped messages (ENOBUFS).
+func receive(subscription *nl.NetlinkSocket, poke latest.Signal) error {
+	for {
+		if _, _, err := subscription.Receive(); err != nil && !errors.Is(err, unix.ENOBUFS) {
+			return fmt.Errorf("receive from netlink: %w", err)
+		}
+		poke.Poke()
+	}
+}
+
+func (w *Watcher) list() error {
+	found, err := netlink.LinkList()
+	if err != nil {
+		return fmt.Errorf("list links: %w", err)
+	}
+	addrs, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	if err != nil {
+		return fmt.Errorf("list addresses: %w", err)
+	}
+	links := convert(found, addrs)
+	if old := w.snapshot.Load(); old != nil && slices.EqualFunc(*old, links, same) {
+		return nil
+	}
+	w.snapshot.Store(&links)
+	w.changed.Poke()
+	return nil
+}
+
+func same(a, b Link) bool {
+	return a.Name == b.Name && a.Index == b.Index && a.MAC == b.MAC && a.Up == b.Up && slices.Equal(a.Addrs, b.Addrs)
+}
+
+func convert(found []netlink.Link, addrs []netlink.Addr) []Link {
+	prefixes := make(map[int][]netip.Prefix, len(found))
+	for _, a := range addrs {
+		if a.IPNet == nil {
+			continue
+		}
+		if ip, ok := netip.AddrFromSlice(a.IP); ok {
+			bits, _ := a.Mask.Size()
+			prefixes[a.LinkIndex] = append(prefixes[a.LinkIndex], netip.PrefixFrom(ip.Unmap(), bits))
+		}
+	}
+	links := make([]Link, 0, len(found))
+	for _, f := range found {
+		attrs := f.Attrs()
+		l := Link{Name: attrs.Name, Index: attrs.Index, Up: up(attrs), Addrs: prefixes[attrs.Index]}
+		if len(attrs.HardwareAddr) == len(l.MAC) {
+			l.MAC = l2.MAC(attrs.HardwareAddr)
+		}
+		slices.SortFunc(l.Addrs, comparePrefixes)
+		links = append(links, l)
+	}
+	slices.SortFunc(links, func(a, b Link) int { return strings.Compare(a.Name, b.Name) })
+	return links
+}
+
+func comparePrefixes(a, b netip.Prefix) int {
+	return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
+}
+
+// up reports whether a link is up. IFF_RUNNING is the operational state; "unknown" counts as up, because many virtual
+// devices report nothing else. IFF_LOWER_UP is the carrier.
+func up(attrs *netlink.LinkAttrs) bool {
+	const all = unix.IFF_UP | unix.IFF_RUNNING | unix.IFF_LOWER_UP
+	return attrs.RawFlags&all == all
+}
