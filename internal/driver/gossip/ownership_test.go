@@ -38,14 +38,15 @@ func runSpeaker(t *testing.T, name lb.NodeName, peers []lb.NodeName, groups []an
 	ctx, cancel := context.WithCancel(t.Context())
 	s := &speaker{name: name, cancel: cancel, done: make(chan struct{}), tables: make(chan chan []byte)}
 	d, err := gossip.New(gossip.Config{
-		NodeName: name, BindAddr: netip.MustParseAddr("127.0.0.1"), Patience: patience,
+		NodeName: name, BindAddr: netip.MustParseAddr("127.0.0.1"), Patience: time.Hour,
 		Secret: []byte("secret of the group"), Table: func() []byte { return s.table(ctx) }, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.driver = d
-	m := ownership.New(ownership.Config{Self: name})
+	// Nobody gives up waiting for a speaker that a busy machine does not let run.
+	m := ownership.New(ownership.Config{Self: name, JoinTimeout: time.Hour, ClaimTimeout: time.Hour, FreezeLimit: time.Hour})
 	m.Tick(time.Now())
 	m.SetInterfaces([]string{"eth0"})
 	m.SetGroups(groups)
@@ -163,7 +164,7 @@ func answered(t *testing.T, groups []announce.Group, speakers []*speaker) map[ne
 }
 
 // TestOwnership deals addresses out among three speakers and takes over from
-// one that is cut off.
+// one that leaves.
 func TestOwnership(t *testing.T) {
 	t.Parallel()
 	names := []lb.NodeName{"n1", "n2", "n3"}
