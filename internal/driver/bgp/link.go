@@ -104,7 +104,9 @@ func (l *link) send(ctx context.Context) *bgp.End {
 		l.s.count(&l.s.state.Sent, m, n)
 	}
 	if at := l.machine.SilentAt(); r.End == nil && !at.IsZero() { // the loop cannot look at the time while it writes
-		defer time.AfterFunc(time.Until(at), l.unlessHeard).Stop()
+		var stop func()
+		ctx, stop = l.untilSilent(ctx, at)
+		defer stop()
 	}
 	err := l.conn.write(ctx, buf, limit)
 	if err == nil || r.End != nil {
@@ -130,11 +132,16 @@ func (l *link) tick() {
 	l.machine.Tick(time.Now())
 }
 
-// unlessHeard ends writing to a router that has been silent for too long.
-func (l *link) unlessHeard() {
-	if len(l.incoming) == 0 {
-		_ = l.conn.tcp.SetWriteDeadline(time.Now())
-	}
+// untilSilent returns a context that ends at the given time, unless the router has sent something by then. A deadline
+// of the socket would not do: write sets a new one for each chunk.
+func (l *link) untilSilent(ctx context.Context, at time.Time) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(time.Until(at), func() {
+		if len(l.incoming) == 0 {
+			cancel(errors.New("it has been silent for the hold time"))
+		}
+	})
+	return ctx, func() { timer.Stop(); cancel(nil) }
 }
 
 // report shows the state of the machine.
