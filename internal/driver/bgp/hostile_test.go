@@ -278,13 +278,15 @@ func heap() uint64 {
 }
 
 // manyRoutes are more than the buffers of two sockets hold: each is in a message of its own.
-func manyRoutes() []bgp.Route {
+func manyRoutes(t *testing.T) []bgp.Route {
+	t.Helper()
+	netnstest.Host(t).Sysctl(t, "net/ipv4/tcp_wmem", "4096 16384 65536") // it does the other tests no harm
 	many := make([]uint32, 250)
 	for i := range many {
 		many[i] = uint32(i)
 	}
 	var out []bgp.Route
-	for i := range 6_000 { // 6 MB
+	for i := range 600 { // 600 kB
 		r := route("198.18.0.0/32")
 		r.Prefix = netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)}), 32)
 		r.Communities = append([]uint32{uint32(i) << 8}, many[1:]...)
@@ -302,7 +304,7 @@ func TestTooManyRoutes(t *testing.T) {
 		_, _ = c.Write(message(3, []byte{6, 1}))
 	})
 	d := speak(t)
-	d.Set(wanted(sessionAt("bad", at, manyRoutes()...)))
+	d.Set(wanted(sessionAt("bad", at, manyRoutes(t)...)))
 	awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError != "" })
 	if got, want := stateOf(d, "bad").LastError, "router closed the session: we announce more prefixes than it allows"; got != want {
 		t.Errorf("last error %q, want %q", got, want)
@@ -331,7 +333,7 @@ func TestSilentRouter(t *testing.T) {
 			<-t.Context().Done()
 		})
 		d := speak(t)
-		d.Set(wanted(sessionAt("bad", at, manyRoutes()...)))
+		d.Set(wanted(sessionAt("bad", at, manyRoutes(t)...)))
 		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError != "" })
 		if got, want := stateOf(d, "bad").LastError, "router sent nothing for the hold time of 3s"; got != want {
 			t.Errorf("last error %q, want %q", got, want)
@@ -352,7 +354,7 @@ func TestSilentRouter(t *testing.T) {
 		d := speak(t)
 		s := sessionAt("bad", at)
 		s.Timers.Hold = 3 * time.Second
-		s.Routes = manyRoutes()
+		s.Routes = manyRoutes(t)
 		d.Set(wanted(s))
 		awaitState(t, d, "bad", established)
 		return d
@@ -366,7 +368,7 @@ func TestSilentRouter(t *testing.T) {
 	t.Run("does not read when BFD loses it", func(t *testing.T) {
 		t.Parallel()
 		d := notReading(t)
-		time.Sleep(500 * time.Millisecond) // until the buffers are full
+		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.Sent[bgp.TypeUpdate] >= 600 }) // it is writing them
 		lost := time.Now()
 		d.Lost("bad")
 		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError == "BFD has lost the router" })
