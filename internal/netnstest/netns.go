@@ -32,7 +32,13 @@ type NS struct {
 func Host(tb testing.TB) *NS {
 	tb.Helper()
 	require(tb)
-	ns, err := netns.Get()
+	// Get asks for the number of its thread, and then opens that thread's file. Without a thread of its own, the
+	// first one may have ended meanwhile, or entered another namespace.
+	var ns netns.NsHandle
+	err := onOwnThread(func() (err error) {
+		ns, err = netns.Get()
+		return err
+	})
 	if err != nil {
 		tb.Fatalf("get the namespace: %v", err)
 	}
