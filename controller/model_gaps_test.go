@@ -18,6 +18,9 @@ import (
 // caches of a new leader.
 func TestModelNotices(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: it tests the model, which TestModel runs")
+	}
 	tests := []struct {
 		name string
 		x    without
@@ -44,9 +47,7 @@ func TestModelNotices(t *testing.T) {
 			if !strings.Contains(strings.ToLower(bad.err.Error()), tt.want) {
 				t.Errorf("found something else with seed %d: %v\n%s", s, bad.err, bad.story(tt.x))
 			}
-			if testing.Verbose() {
-				t.Logf("seed %d: %v\n%s", s, bad.err, bad.story(tt.x))
-			}
+			t.Logf("seed %d: %v", s, bad.err)
 		})
 	}
 }

@@ -30,6 +30,9 @@ const perHistory = 500
 func TestModel(t *testing.T) {
 	t.Parallel()
 	first, n := uint64(time.Now().UnixNano()), (*ops+perHistory-1)/perHistory
+	if testing.Short() {
+		n = 1 + n/50
+	}
 	if *seed != 0 {
 		first, n = *seed, 1
 	}

@@ -9,11 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"unicode"
 )
 
 // TestReasonsAreProduced walks the list of reasons. Each has to be named by a
@@ -26,7 +26,6 @@ func TestReasonsAreProduced(t *testing.T) {
 	root := os.DirFS("..")
 	codes := reasonCodes(t, root)
 	given, expected := map[string]map[string]bool{}, map[string]map[string]bool{} // code, package
-	words := regexp.MustCompile(`\w+`)
 	err := fs.WalkDir(root, ".", func(file string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -41,15 +40,16 @@ func TestReasonsAreProduced(t *testing.T) {
 		if !test && path.Ext(file) != ".go" {
 			return nil
 		}
-		text, err := fs.ReadFile(root, file)
+		data, err := fs.ReadFile(root, file)
 		if err != nil {
 			return err
 		}
+		text := string(data)
 		for name, value := range codes {
 			switch {
-			case strings.Contains(string(text), "reason."+name):
+			case strings.Contains(text, "reason."+name):
 				note(map[bool]map[string]map[string]bool{true: expected, false: given}[test], name, pkg)
-			case test && contains(words, text, value):
+			case test && contains(text, value):
 				note(expected, name, pkg)
 			}
 		}
@@ -81,16 +81,9 @@ func note(where map[string]map[string]bool, name, pkg string) {
 }
 
 // contains looks for a whole word.
-func contains(words *regexp.Regexp, text []byte, word string) bool {
-	if !strings.Contains(string(text), word) {
-		return false
-	}
-	for _, w := range words.FindAllString(string(text), -1) {
-		if w == word {
-			return true
-		}
-	}
-	return false
+func contains(text, word string) bool {
+	apart := func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	return strings.Contains(text, word) && slices.Contains(strings.FieldsFunc(text, apart), word)
 }
 
 // reasonCodes reads the constants of the list: names and values.

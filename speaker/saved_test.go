@@ -32,16 +32,22 @@ func TestRestartWithoutAPIServer(t *testing.T) {
 		w.disk = disk
 		w.advertise(true, true)
 		w.startAll()
-		restart := func() {
+		restartAfter := func(pause time.Duration) {
 			for _, n := range w.names {
 				w.kill(n)
 			}
+			time.Sleep(pause)
 			for _, n := range w.names {
 				w.start(n)
 			}
 		}
+		restart := func() { restartAfter(0) }
 		expect := func(what string, after time.Duration, answering, routes int) {
 			t.Helper()
+			if testing.Short() && after > time.Minute { // running speakers make each minute costly
+				restartAfter(after - time.Minute)
+				after = time.Minute
+			}
 			time.Sleep(after)
 			synctest.Wait()
 			announced := 0

@@ -21,7 +21,11 @@ import (
 func TestRandom(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
-	for i := range 300 {
+	rounds := 300
+	if testing.Short() {
+		rounds = 15
+	}
+	for i := range rounds {
 		rng := rand.New(rand.NewPCG(seed, uint64(i)))
 		s := randomCluster(rng)
 		r := announce.Plan(s, "n0")

@@ -43,7 +43,11 @@ func text(a bgp.Attributes) string {
 // and was told nothing that it knew already.
 func TestRandomTables(t *testing.T) {
 	t.Parallel()
-	for n := range 200 {
+	rounds := 200
+	if testing.Short() {
+		rounds = 10
+	}
+	for n := range rounds {
 		seed := rand.Uint64()
 		r := rand.New(rand.NewPCG(seed, 0))
 		cfg := config()

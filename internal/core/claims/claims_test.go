@@ -45,7 +45,11 @@ func tableOf(all []claims.Claim) *claims.Table {
 // likes; and tables are the same when their digests are.
 func TestMerge(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(2000) {
+	rounds := uint64(2000)
+	if testing.Short() {
+		rounds = 100
+	}
+	for seed := range rounds {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		all := randomClaims(rng, 1+rng.IntN(12))
 		a := tableOf(all)
@@ -74,7 +78,11 @@ func TestMerge(t *testing.T) {
 // are the same.
 func TestDifference(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(500) {
+	rounds := uint64(500)
+	if testing.Short() {
+		rounds = 25
+	}
+	for seed := range rounds {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		a, b := tableOf(randomClaims(rng, 12)), tableOf(randomClaims(rng, 12))
 		a.MergeRecord(claims.Record{Node: "n1", Version: 1 + rng.Uint64N(3)})

@@ -167,7 +167,11 @@ func (w *world) check(r deadnode.Result) {
 func TestRandom(t *testing.T) {
 	t.Parallel()
 	marks := 0
-	for seed := range uint64(500) {
+	rounds := uint64(500)
+	if testing.Short() {
+		rounds = 50
+	}
+	for seed := range rounds {
 		w := newWorld(t, seed)
 		for range 60 {
 			w.happen()
@@ -177,7 +181,7 @@ func TestRandom(t *testing.T) {
 			t.Fatalf("seed %d", seed)
 		}
 	}
-	if marks < 500 {
+	if marks < 500 && !testing.Short() {
 		t.Errorf("only %d Pods were marked in all: the test shows little", marks)
 	}
 }

@@ -23,6 +23,9 @@ import (
 func TestOthersUnharmed(t *testing.T) {
 	t.Parallel()
 	first, n := uint64(time.Now().UnixNano()), 4**clusters
+	if testing.Short() {
+		n = 1 + n/25
+	}
 	if *seed != 0 {
 		first, n = *seed, 1
 	}

@@ -29,6 +29,9 @@ var (
 func TestRandom(t *testing.T) {
 	t.Parallel()
 	first, n := uint64(time.Now().UnixNano()), *clusters
+	if testing.Short() {
+		n = 1 + n/25
+	}
 	if *seed != 0 {
 		first, n = *seed, 1
 	}

@@ -4,7 +4,6 @@ package ipam_test
 
 import (
 	"fmt"
-	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -57,22 +56,29 @@ func crowds(n int) map[string]lb.Snapshot {
 	}
 }
 
-// TestCostOfReservations: 1,000 reservations and 1,000 Services are planned in a
-// moment, whoever made them and whatever they want. One that tries each reserved
-// address with each Service takes seconds.
+// TestCostOfReservations: 1,000 reservations add little to the cost of 1,000 Services,
+// whoever made them and whatever they want. A planner that tries each reserved
+// address with each Service takes a thousand times as long.
 func TestCostOfReservations(t *testing.T) { //nolint:paralleltest // it measures time
+	// within plans until one plan is cheap enough, and returns the cost of the cheapest.
+	within := func(limit time.Duration, snap lb.Snapshot) time.Duration {
+		best := time.Hour
+		for i := 0; i < 5 && best > limit; i++ {
+			begun := processorTime(t)
+			ipam.Plan(snap)
+			best = min(best, processorTime(t)-begun)
+		}
+		return best
+	}
+	plain := crowded(1000, false, func(int, *lb.Reservation) {})
+	plain.Reservations = nil
+	without := within(0, plain)
 	for name, snap := range crowds(1000) {
 		for _, state := range []string{"new", "settled"} {
-			var took []time.Duration
-			for range 5 {
-				begun := processorTime(t)
-				ipam.Plan(snap)
-				took = append(took, processorTime(t)-begun)
-			}
-			best := slices.Min(took)
-			t.Logf("%s, %s: %v", name, state, best)
-			if best > 50*time.Millisecond {
-				t.Errorf("%s, %s: a plan takes %v", name, state, best)
+			took := within(40*without, snap)
+			t.Logf("%s, %s: %v, without reservations %v", name, state, took, without)
+			if took > 40*without {
+				t.Errorf("%s, %s: a plan takes more than 40 times as long as one without reservations", name, state)
 			}
 			snap = after(snap, ipam.Plan(snap))
 		}

@@ -337,7 +337,11 @@ func TestProbeAfterPause(t *testing.T) {
 // of them hears the other after a delay.
 func TestRivals(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(200) {
+	rounds := uint64(200)
+	if testing.Short() {
+		rounds = 10
+	}
+	for seed := range rounds {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		delay := time.Duration(rng.IntN(5)) * ms
 		ms := [2]*Machine{New(prober()), New(prober())}

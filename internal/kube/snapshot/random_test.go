@@ -223,7 +223,11 @@ func encode(t *testing.T, v any) string {
 
 func TestBuildRandom(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(500) {
+	rounds := uint64(500)
+	if testing.Short() {
+		rounds = 25
+	}
+	for seed := range rounds {
 		checkBuild(t, seed)
 	}
 }

@@ -293,7 +293,7 @@ func (w *world) allUp(by string) {
 func seeds(t *testing.T, n uint64, run func(t *testing.T, seed uint64)) {
 	t.Helper()
 	if testing.Short() {
-		n /= 10
+		n /= 40
 	}
 	for seed := range n {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
