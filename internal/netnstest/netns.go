@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 package netnstest
 
 import (
@@ -30,7 +32,13 @@ type NS struct {
 func Host(tb testing.TB) *NS {
 	tb.Helper()
 	require(tb)
-	ns, err := netns.Get()
+	// Get asks for the number of its thread, and then opens that thread's file. Without a thread of its own, the
+	// first one may have ended meanwhile, or entered another namespace.
+	var ns netns.NsHandle
+	err := onOwnThread(func() (err error) {
+		ns, err = netns.Get()
+		return err
+	})
 	if err != nil {
 		tb.Fatalf("get the namespace: %v", err)
 	}
@@ -338,18 +346,21 @@ func (n *NS) Bridge(tb testing.TB, name string, ports ...string) {
 	n.Up(tb, name)
 }
 
-// Eventually waits until check returns nil, because kernels take their time; after five seconds the test fails with
-// the last error.
+// Patience is how long a test waits for something that must happen. It is long, because a busy machine is no fault.
+const Patience = 30 * time.Second
+
+// Eventually waits until check returns nil, because kernels take their time. After Patience the test fails with the
+// last error.
 func Eventually(tb testing.TB, check func() error) {
 	tb.Helper()
-	deadline := time.Now().Add(5 * time.Second)
+	deadline := time.Now().Add(Patience)
 	for {
 		err := check()
 		if err == nil {
 			return
 		}
 		if time.Now().After(deadline) {
-			tb.Fatalf("after 5 s: %v", err)
+			tb.Fatalf("after %v: %v", Patience, err)
 		}
 		time.Sleep(2 * time.Millisecond)
 	}

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 package bgp_test
 
 import (
@@ -7,6 +9,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -78,7 +81,7 @@ func shake(c net.Conn, hold uint16) error {
 
 // skip reads messages until it has seen these types, in this order.
 func skip(c net.Conn, types ...byte) error {
-	_ = c.SetReadDeadline(time.Now().Add(5 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(netnstest.Patience))
 	header := make([]byte, 19)
 	for len(types) > 0 {
 		if _, err := io.ReadFull(c, header); err != nil {
@@ -176,12 +179,12 @@ func TestHostileRouters(t *testing.T) {
 			bad := listen(t, tt.serve)
 			d := speak(t)
 			d.Set(wanted(sessionAt("bad", bad, route("198.51.100.1/32")), sessionAt("good", good, route("198.51.100.1/32"))))
-			awaitState(t, d, "good", 15*time.Second, established)
-			awaitState(t, d, "bad", 15*time.Second, func(s bgp.SessionState) bool {
+			awaitState(t, d, "good", established)
+			awaitState(t, d, "bad", func(s bgp.SessionState) bool {
 				return tt.want != "" && strings.Contains(s.LastError, tt.want) || tt.want == "" && established(s)
 			})
 			if tt.want == "" {
-				await(t, "UPDATEs are received and dropped", 5*time.Second, func() bool { return stateOf(d, "bad").Received[bgp.TypeUpdate] > 0 })
+				await(t, "UPDATEs are received and dropped", func() bool { return stateOf(d, "bad").Received[bgp.TypeUpdate] > 0 })
 				time.Sleep(50 * time.Millisecond)
 				if s := stateOf(d, "bad"); !established(s) {
 					t.Errorf("the session is %+v, want it to stay", s)
@@ -205,18 +208,21 @@ func TestHostileTogether(t *testing.T) { //nolint:paralleltest // measures the m
 		hostile{"a million routes", millionRoutes, ""},
 		hostile{"never says anything", func(c *net.TCPConn) { _, _ = io.Copy(io.Discard, c) }, ""},
 		hostile{"OPEN and then nothing", func(c *net.TCPConn) { _, _ = c.Write(open(90)); _, _ = io.Copy(io.Discard, c) }, ""},
-		hostile{"does not read", func(c *net.TCPConn) { _ = shake(c, 90); time.Sleep(6 * time.Second) }, ""},
+		hostile{"does not read", func(c *net.TCPConn) { _ = shake(c, 90); <-t.Context().Done() }, ""},
 	)
 	for i, h := range bad {
 		at := listen(t, func(c *net.TCPConn) { attempts[i].Add(1); h.serve(c) })
 		list = append(list, sessionAt(fmt.Sprintf("%02d", i), at, route("198.51.100.1/32")))
 	}
 	slices.SortFunc(list, func(a, b bgp.Session) int { return strings.Compare(a.Peer, b.Peer) })
-	before := heap()
+	before, begun := heap(), time.Now()
 	d := speak(t)
 	d.Set(wanted(list...))
-	awaitState(t, d, "good", 15*time.Second, established)
-	time.Sleep(5 * time.Second)
+	awaitState(t, d, "good", established)
+	// By the fourth attempt, more than two and a half seconds have passed.
+	await(t, "four attempts with the first router, and all routes of a full table", func() bool {
+		return attempts[0].Load() >= 4 && stateOf(d, fmt.Sprintf("%02d", len(hostiles()))).Received[bgp.TypeUpdate] >= 1000
+	})
 	if grown := int64(heap()) - int64(before); grown > 10<<20 {
 		t.Errorf("the heap grew by %d bytes", grown)
 	} else {
@@ -226,9 +232,10 @@ func TestHostileTogether(t *testing.T) { //nolint:paralleltest // measures the m
 		t.Errorf("the session with the good router is %+v", s)
 	}
 	for i, h := range bad {
-		// At once, then after 0.5, 1, 2 s, less a quarter.
-		if n := attempts[i].Load(); n < 1 || n > 5 {
-			t.Errorf("%s: %d connections in 5 s", h.name, n)
+		// At once, then after 0.5, 1, 2 s and so on, less a quarter.
+		n, took := attempts[i].Load(), time.Since(begun)
+		if most := 1 + int64(math.Log2(1+took.Seconds()/0.375)); n < 1 || n > most {
+			t.Errorf("%s: %d connections in %v, want 1 to %d", h.name, n, took, most)
 		}
 	}
 }
@@ -254,7 +261,7 @@ func TestMillionRoutes(t *testing.T) { //nolint:paralleltest // measures the mem
 	before := heap()
 	d := speak(t)
 	d.Set(wanted(sessionAt("bad", at)))
-	awaitState(t, d, "bad", 30*time.Second, func(s bgp.SessionState) bool { return s.Received[bgp.TypeUpdate] >= 1000 })
+	awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.Received[bgp.TypeUpdate] >= 1000 })
 	if grown := int64(heap()) - int64(before); grown > 2<<20 {
 		t.Errorf("the heap grew by %d bytes", grown)
 	}
@@ -271,13 +278,15 @@ func heap() uint64 {
 }
 
 // manyRoutes are more than the buffers of two sockets hold: each is in a message of its own.
-func manyRoutes() []bgp.Route {
+func manyRoutes(t *testing.T) []bgp.Route {
+	t.Helper()
+	netnstest.Host(t).Sysctl(t, "net/ipv4/tcp_wmem", "4096 16384 65536") // it does the other tests no harm
 	many := make([]uint32, 250)
 	for i := range many {
 		many[i] = uint32(i)
 	}
 	var out []bgp.Route
-	for i := range 6_000 { // 6 MB
+	for i := range 600 { // 600 kB
 		r := route("198.18.0.0/32")
 		r.Prefix = netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)}), 32)
 		r.Communities = append([]uint32{uint32(i) << 8}, many[1:]...)
@@ -295,8 +304,8 @@ func TestTooManyRoutes(t *testing.T) {
 		_, _ = c.Write(message(3, []byte{6, 1}))
 	})
 	d := speak(t)
-	d.Set(wanted(sessionAt("bad", at, manyRoutes()...)))
-	awaitState(t, d, "bad", 15*time.Second, func(s bgp.SessionState) bool { return s.LastError != "" })
+	d.Set(wanted(sessionAt("bad", at, manyRoutes(t)...)))
+	awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError != "" })
 	if got, want := stateOf(d, "bad").LastError, "router closed the session: we announce more prefixes than it allows"; got != want {
 		t.Errorf("last error %q, want %q", got, want)
 	}
@@ -311,8 +320,8 @@ func TestSilentRouter(t *testing.T) {
 		at := listen(t, func(c *net.TCPConn) { _ = shake(c, 3); _, _ = io.Copy(io.Discard, c) })
 		d := speak(t)
 		d.Set(wanted(sessionAt("bad", at)))
-		awaitState(t, d, "bad", 15*time.Second, established)
-		awaitState(t, d, "bad", 10*time.Second, func(s bgp.SessionState) bool {
+		awaitState(t, d, "bad", established)
+		awaitState(t, d, "bad", func(s bgp.SessionState) bool {
 			return strings.Contains(s.LastError, "router sent nothing for the hold time of 3s")
 		})
 	})
@@ -321,11 +330,11 @@ func TestSilentRouter(t *testing.T) {
 		at := listen(t, func(c *net.TCPConn) {
 			_ = c.SetReadBuffer(4096)
 			_ = shake(c, 3)
-			time.Sleep(12 * time.Second)
+			<-t.Context().Done()
 		})
 		d := speak(t)
-		d.Set(wanted(sessionAt("bad", at, manyRoutes()...)))
-		awaitState(t, d, "bad", 15*time.Second, func(s bgp.SessionState) bool { return s.LastError != "" })
+		d.Set(wanted(sessionAt("bad", at, manyRoutes(t)...)))
+		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError != "" })
 		if got, want := stateOf(d, "bad").LastError, "router sent nothing for the hold time of 3s"; got != want {
 			t.Errorf("last error %q, want %q", got, want)
 		}
@@ -335,7 +344,7 @@ func TestSilentRouter(t *testing.T) {
 		at := listen(t, func(c *net.TCPConn) {
 			_ = c.SetReadBuffer(4096)
 			_ = shake(c, 3)
-			for range 40 { // alive, but it reads nothing
+			for t.Context().Err() == nil { // alive, but it reads nothing
 				if _, err := c.Write(keepalive()); err != nil {
 					return
 				}
@@ -345,22 +354,26 @@ func TestSilentRouter(t *testing.T) {
 		d := speak(t)
 		s := sessionAt("bad", at)
 		s.Timers.Hold = 3 * time.Second
-		s.Routes = manyRoutes()
+		s.Routes = manyRoutes(t)
 		d.Set(wanted(s))
-		awaitState(t, d, "bad", 15*time.Second, established)
+		awaitState(t, d, "bad", established)
 		return d
 	}
 	t.Run("does not read", func(t *testing.T) {
 		t.Parallel()
-		awaitState(t, notReading(t), "bad", 25*time.Second, func(s bgp.SessionState) bool {
+		awaitState(t, notReading(t), "bad", func(s bgp.SessionState) bool {
 			return strings.Contains(s.LastError, "router does not take what is sent: it has not read anything for 10s")
 		})
 	})
 	t.Run("does not read when BFD loses it", func(t *testing.T) {
 		t.Parallel()
 		d := notReading(t)
-		time.Sleep(500 * time.Millisecond) // until the buffers are full
+		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.Sent[bgp.TypeUpdate] >= 600 }) // it is writing them
+		lost := time.Now()
 		d.Lost("bad")
-		awaitState(t, d, "bad", 3*time.Second, func(s bgp.SessionState) bool { return s.LastError == "BFD has lost the router" })
+		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError == "BFD has lost the router" })
+		if took := time.Since(lost); took > 6*time.Second {
+			t.Errorf("the session ended after %v: it has waited for the write, which takes 10 s", took)
+		}
 	})
 }

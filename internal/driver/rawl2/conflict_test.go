@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 package rawl2
 
 import (
@@ -25,7 +27,7 @@ func TestConflict(t *testing.T) {
 	d.Set(own(link(t, "conflict0"), vip4, vip6))
 	select {
 	case <-d.Changed():
-	case <-time.After(5 * time.Second):
+	case <-time.After(netnstest.Patience):
 		t.Error("no signal")
 	}
 	s := awaitState(t, d, func(s l2.State) bool { return len(s.Conflicts) == 2 })

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package rawl2 answers ARP and NDP for the addresses of this node, and announces them. core/l2 decides what to send.
 //
 //	Set ──> machine (core/l2) <── one goroutine for ARP, one for NDP: read, decide, write
@@ -154,15 +156,9 @@ func (d *Driver) close() {
 
 // loop announces, and joins groups.
 func (d *Driver) loop(ctx context.Context) error {
-	members := groups{log: d.log, joined: map[group]int{}}
 	grouped := latest.New[[]l2.Address]()
 	var joining sync.WaitGroup
-	joining.Go(func() { // to join thousands takes longer than announcements may wait
-		for addresses := range grouped {
-			members.set(addresses)
-		}
-		members.set(nil)
-	})
+	joining.Go(func() { keepGroups(grouped, d.log) }) // to join thousands takes longer than announcements may wait
 	defer joining.Wait()
 	defer close(grouped)
 	timer := time.NewTimer(0)
