@@ -312,7 +312,7 @@ func TestQuickstartIsUnedited(t *testing.T) {
 // kubectl apply -k config/default installs what the chart's defaults install.
 func TestKustomizeEqualsChart(t *testing.T) {
 	t.Parallel()
-	out, msg, err := command(t, program(t, "kube", "bin/kube"), "kubectl", "kustomize", root+"/config/default")
+	out, msg, err := command(t, program(t, "kubernetes/kubectl", "bin/kubernetes"), "kustomize", root+"/config/default")
 	if err != nil {
 		t.Fatalf("kubectl kustomize: %v\n%s", err, msg)
 	}
