@@ -63,13 +63,14 @@ func (s suite) objects(t *testing.T) {
 		t.Fatalf("no cases: %v", err)
 	}
 	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txtar"), func(t *testing.T) {
+		kind := strings.TrimSuffix(filepath.Base(file), ".txtar")
+		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			count := map[string]int{}
 			for i, c := range readCases(t, file) {
 				count[c.want]++
 				t.Run(c.name, func(t *testing.T) {
-					runCase(t, s.client, c, fmt.Sprintf("case-%d", i))
+					runCase(t, s.client, c, fmt.Sprintf("%s-%d", kind, i)) // two files have BGPPeers
 				})
 			}
 			if count["accepted"] == 0 || count["rejected"] == 0 {
