@@ -3,12 +3,11 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,13 +18,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 )
 
 var (
-	chaosFor     = flag.Duration("chaos", 35*time.Second, "how long TestControllerChaos makes trouble")
-	chaosProgram = flag.String("chaos-controller", filepath.Join(root, "bin", "controller"), "the program that TestControllerChaos runs")
+	chaosFor     = flag.Duration("chaos", 35*time.Second, "how long TestControllerChaos makes trouble, at least")
+	chaosProgram = flag.String("chaos-controller", "", "the program that TestControllerChaos runs (default: bin/controller)")
 	chaosSeed    = flag.Uint64("chaos-seed", uint64(time.Now().UnixNano()), "what TestControllerChaos does")
 )
 
@@ -44,34 +41,10 @@ type chaos struct {
 // paused, replaced, and woken up again, and requests and answers are lost or
 // late. Somebody else watches all Services in the order in which they change.
 func TestControllerChaos(t *testing.T) {
-	program, err := filepath.Abs(*chaosProgram)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(program); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("%s is missing: make build builds it", program)
-		}
-		t.Skipf("SKIPPED: %s is missing: make build builds it", program)
-	}
-	c := &chaos{
-		controllers: &controllers{config: startServer(t), program: program, dir: t.TempDir()},
-		Rand:        rand.New(rand.NewPCG(*chaosSeed, 0)), counts: map[string]int{},
-	}
+	t.Parallel()
+	c := &chaos{controllers: ownCluster(t), Rand: rand.New(rand.NewPCG(*chaosSeed, 0)), counts: map[string]int{}}
+	c.program = cmp.Or(*chaosProgram, c.program)
 	t.Logf("repeat with -chaos-seed %d, as far as time allows", *chaosSeed)
-	if c.kube, err = kubernetes.NewForConfig(c.config); err != nil {
-		t.Fatal(err)
-	}
-	if c.objects, err = dynamic.NewForConfig(c.config); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range append([]string{herald}, chaosNamespaces()...) {
-		eventually(t, "make namespace "+name, func(ctx context.Context) error {
-			_, err := c.kube.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
-			return err
-		})
-	}
-	install(t, c.objects, "test", readCRDs(t))
 	c.watcher = watchServices(t, c.kube)
 	for _, p := range chaosPools() {
 		c.pool(t, p.name, p.variants[0])
@@ -86,7 +59,14 @@ func TestControllerChaos(t *testing.T) {
 		c.replicas[i] = c.start(t)
 	}
 	c.replicas[0].ready(t)
-	for end := time.Now().Add(*chaosFor); time.Now().Before(end) && !c.watcher.failed(); time.Sleep(time.Duration(c.IntN(60)) * time.Millisecond) {
+	// A slow machine needs longer until enough has happened.
+	enough := func() bool { return c.counts["kill"] > 0 && c.counts["pause"] > 0 && c.watcher.changes() >= 20 }
+	for end := time.Now().Add(*chaosFor); !c.watcher.failed(); time.Sleep(time.Duration(c.IntN(60)) * time.Millisecond) {
+		if over := time.Since(end); over > 0 && enough() {
+			break
+		} else if over > patience {
+			t.Fatalf("too little has happened: %v, %d changes of addresses", c.counts, c.watcher.changes())
+		}
 		c.trouble(t)
 		c.user(t)
 	}
@@ -111,9 +91,6 @@ func TestControllerChaos(t *testing.T) {
 	})
 	for _, problem := range c.watcher.problems() {
 		t.Error(problem)
-	}
-	if c.counts["kill"] == 0 || c.counts["pause"] == 0 || c.watcher.changes() < 20 {
-		t.Errorf("too little has happened: %v", c.counts)
 	}
 }
 
@@ -143,12 +120,10 @@ func (c *chaos) patchPool(t *testing.T, name, patch string) {
 // keepRunning does what a kubelet does: a program that ended is started again.
 func (c *chaos) keepRunning(t *testing.T) {
 	for i, r := range c.replicas {
-		select {
-		case err := <-r.done:
+		if r.hasEnded() {
 			c.counts["ended by itself"]++
-			t.Logf("%s replica %d ended by itself: %v", time.Now().Format("15:04:05.000"), i, err)
+			t.Logf("%s replica %d ended by itself: %v", time.Now().Format("15:04:05.000"), i, r.err)
 			c.replicas[i] = c.start(t)
-		default:
 		}
 	}
 }
@@ -168,8 +143,7 @@ func (c *chaos) trouble(t *testing.T) {
 	switch x := c.IntN(80); {
 	case x == 0:
 		c.counts["kill"]++
-		_ = r.cmd.Process.Kill()
-		if err := <-r.done; err == nil {
+		if r.kill(); r.err == nil {
 			t.Error("a killed controller ended well")
 		}
 		c.asleep[i] = time.Time{}
@@ -198,20 +172,14 @@ func (c *chaos) user(t *testing.T) {
 		n := c.IntN(len(p.variants))
 		c.watcher.pool(p, n)
 		c.patchPool(t, p.name, fmt.Sprintf(`{"spec":{"addresses":[%q]}}`, p.variants[n]))
-		c.watcher.pool(p, n) // until now the old one may have counted
 	case x < 8:
-		c.watcher.touch(ns, name)
 		err = services.Delete(t.Context(), name, metav1.DeleteOptions{})
 	case x < 11:
-		c.watcher.touch(ns, name)
 		ask := []string{"null", `"192.0.2.5"`, `"192.0.2.12"`, `"198.51.100.2"`}[c.IntN(4)]
 		_, err = services.Patch(t.Context(), name, types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"annotations":{"metallb.io/loadBalancerIPs":%s}}}`, ask), metav1.PatchOptions{})
-		c.watcher.touch(ns, name)
 	case x < 13:
-		c.watcher.touch(ns, name)
 		kind := []string{"ClusterIP", "LoadBalancer"}[c.IntN(2)]
 		_, err = services.Patch(t.Context(), name, types.MergePatchType, fmt.Appendf(nil, `{"spec":{"type":%q}}`, kind), metav1.PatchOptions{})
-		c.watcher.touch(ns, name)
 	default:
 		s := &corev1.Service{
 			ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{}},

@@ -8,72 +8,25 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 )
 
-const (
-	herald     = "metallb-system"
-	allocation = "metallb.io/ip-allocated-from-pool"
-)
+const allocation = "metallb.io/ip-allocated-from-pool"
 
 var pools = schema.GroupVersionResource{Group: "metallb.io", Version: "v1beta1", Resource: "ipaddresspools"}
-
-// replica is one running controller.
-type replica struct {
-	cmd           *exec.Cmd
-	done          chan error
-	metrics, live int
-}
-
-// controllers is a cluster with the controller in it.
-type controllers struct {
-	config  *rest.Config
-	kube    kubernetes.Interface
-	objects dynamic.Interface
-	program string
-	dir     string
-}
 
 // TestController runs the controller as a program against a real API server.
 func TestController(t *testing.T) {
 	t.Parallel()
-	program, err := filepath.Abs(filepath.Join(root, "bin", "controller"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(program); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("%s is missing: make build builds it", program)
-		}
-		t.Skipf("SKIPPED: %s is missing: make build builds it", program)
-	}
-	c := &controllers{config: startServer(t), program: program, dir: t.TempDir()}
-	if c.kube, err = kubernetes.NewForConfig(c.config); err != nil {
-		t.Fatal(err)
-	}
-	if c.objects, err = dynamic.NewForConfig(c.config); err != nil {
-		t.Fatal(err)
-	}
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: herald}}
-	eventually(t, "make the namespace", func(ctx context.Context) error {
-		_, err := c.kube.CoreV1().Namespaces().Create(ctx, ns, metav1.CreateOptions{})
-		return err
-	})
+	needHerald(t)
+	c := clusterOn(t, startServer(t))
 	// Started before its kinds exist: it has to wait for them.
 	first := c.start(t)
 	install(t, c.objects, "test", readCRDs(t))
@@ -87,7 +40,7 @@ func TestController(t *testing.T) {
 	}{
 		{"a Service gets an address in one request", c.assigns},
 		{"a changed type gives the address to the one that waits", c.changesType},
-		{"nothing is written in a settled cluster", func(t *testing.T) { c.settled(t, first) }},
+		{"nothing is written in a settled cluster", func(t *testing.T) { c.rest(t, "default", "two") }},
 		{"the next replica leads at once after a stop", func(t *testing.T) { c.hands(t, first) }},
 		{"a broken journal is repaired", c.journalBreaks},
 		{"pools that go with their definition keep their Services", c.definitionGoes},
@@ -98,41 +51,10 @@ func TestController(t *testing.T) {
 	}
 }
 
-// start starts a replica, with the rights of an administrator: rights are the chart's matter.
-func (c *controllers) start(t *testing.T) *replica {
-	t.Helper()
-	r := &replica{metrics: freePort(t), live: freePort(t), done: make(chan error, 1)}
-	kubeconfig := filepath.Join(c.dir, "kubeconfig")
-	text := fmt.Sprintf(`{"apiVersion":"v1","kind":"Config","current-context":"x","contexts":[{"name":"x","context":{"cluster":"x","user":"x"}}],
-"clusters":[{"name":"x","cluster":{"server":%q,"insecure-skip-tls-verify":true}}],"users":[{"name":"x","user":{"token":%q}}]}`, c.config.Host, c.config.BearerToken)
-	if err := os.WriteFile(kubeconfig, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	log, err := os.Create(filepath.Join(c.dir, fmt.Sprintf("controller-%d.log", r.live)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.cmd = exec.Command(c.program, "--kubeconfig", kubeconfig, "--namespace", herald, "--ml-secret-name", "memberlist",
-		"--port", fmt.Sprint(r.metrics), "--health-probe-port", fmt.Sprint(r.live))
-	r.cmd.Stdout, r.cmd.Stderr = log, log
-	r.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := r.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { r.done <- r.cmd.Wait() }()
-	t.Cleanup(func() {
-		_ = r.cmd.Process.Kill()
-		_ = log.Close()
-		if t.Failed() {
-			t.Logf("controller, last lines:\n%s", tail(log.Name(), 20))
-		}
-	})
-	return r
-}
-
 func (r *replica) ready(t *testing.T) {
 	t.Helper()
 	eventually(t, "the controller is ready", func(ctx context.Context) error {
+		r.mustRun(t)
 		_, err := get(ctx, r.live, "/readyz")
 		return err
 	})
@@ -200,15 +122,11 @@ func address0(s *corev1.Service) string {
 }
 
 func (c *controllers) assigns(t *testing.T) {
-	w, err := c.kube.CoreV1().Services("default").Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=one"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.Stop()
+	changes := changesOf(t, c.kube, "default")
 	c.service(t, "one")
 	c.has(t, "one", "192.0.2.0")
-	<-w.ResultChan() // as created
-	s := (<-w.ResultChan()).Object.(*corev1.Service)
+	<-changes // as created
+	s := (<-changes).Object.(*corev1.Service)
 	if address0(s) != "192.0.2.0" || s.Annotations[allocation] != "main" || s.Annotations["mine"] != "kept" {
 		t.Errorf("after the first change: address %q, annotations %v", address0(s), s.Annotations)
 	}
@@ -229,9 +147,10 @@ func (c *controllers) assigns(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := c.kube.CoreV1().Secrets(herald).Get(t.Context(), "memberlist", metav1.GetOptions{}); err != nil {
-		t.Errorf("the key of gossip: %v", err)
-	}
+	eventually(t, "the key of gossip", func(ctx context.Context) error {
+		_, err := c.kube.CoreV1().Secrets(herald).Get(ctx, "herald-memberlist", metav1.GetOptions{})
+		return err
+	})
 }
 
 func (c *controllers) changesType(t *testing.T) {
@@ -273,54 +192,25 @@ func (r *replica) writes(t *testing.T) []string {
 	return out
 }
 
-func (c *controllers) settled(t *testing.T, r *replica) {
-	before := r.writes(t)
-	eventually(t, "the writes come to an end", func(context.Context) error {
-		time.Sleep(6 * time.Second) // longer than counters wait, and what may pass in a moment
-		now := r.writes(t)
-		defer func() { before = now }()
-		if diff := cmp.Diff(before, now); diff != "" {
-			return errors.New(diff)
-		}
-		return nil
-	})
-	// A label wakes the loop; it changes nothing that Herald writes.
-	_, err := c.kube.CoreV1().Services("default").Patch(t.Context(), "two", types.MergePatchType, []byte(`{"metadata":{"labels":{"a":"b"}}}`), metav1.PatchOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	time.Sleep(time.Second)
-	if diff := cmp.Diff(before, r.writes(t)); diff != "" {
-		t.Errorf("writes without a need (-before +after):\n%s", diff)
-	}
-}
-
 func (c *controllers) hands(t *testing.T, first *replica) {
+	leader := c.leader(t, "")
 	second := c.start(t)
 	second.ready(t)
-	if err := first.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
+	first.stop(t)
+	if c.holder(t) == leader {
+		t.Error("the first replica has ended, and has not released the Lease")
 	}
-	select {
-	case err := <-first.done:
-		if err != nil {
-			t.Errorf("the first replica ended with %v", err)
-		}
-	case <-time.After(15 * time.Second):
-		t.Fatal("the first replica does not end")
-	}
-	stopped := time.Now()
 	if err := c.kube.CoreV1().Services("default").Delete(t.Context(), "two", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	c.service(t, "five")
 	c.has(t, "five", "192.0.2.1")
-	if d := time.Since(stopped); d > 10*time.Second {
-		t.Errorf("the next replica took %v: the Lease was not released", d)
-	}
-	if got := second.writes(t); len(got) == 0 {
-		t.Error("the second replica wrote nothing")
-	}
+	eventually(t, "the second replica counts its writes", func(context.Context) error {
+		if len(second.writes(t)) == 0 {
+			return errors.New("it wrote nothing")
+		}
+		return nil
+	})
 }
 
 // journalBreaks: somebody writes nonsense into the journal and makes it immutable, and the next leader finds it so.

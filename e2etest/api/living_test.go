@@ -19,12 +19,10 @@ import (
 // Its first address stays in every change of the Service that somebody who watches can see, as long as it asks for it.
 func TestLivingService(t *testing.T) {
 	t.Parallel()
-	c := newControllers(t, bothFamilies()...)
+	c := sharedCluster(t)
 	c.start(t).ready(t)
 	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main}, spec: {addresses: [192.0.2.0/30]}}`)
-	w, err := c.kube.CoreV1().Services("shop").Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=web"})
-	c.must(t, err)
-	defer w.Stop()
+	changes := changesOf(t, c.kube, "shop")
 	c.must(t, c.balancer(t.Context(), "shop", "web"))
 	eventually(t, "an address", func(ctx context.Context) error { // else the two are given theirs in the order of their names
 		s, err := c.kube.CoreV1().Services("shop").Get(ctx, "web", metav1.GetOptions{})
@@ -74,11 +72,11 @@ func TestLivingService(t *testing.T) {
 			return nil
 		})
 	}
-	stayed(t, w.ResultChan(), "192.0.2.0")
+	stayed(t, changes, "web", "192.0.2.0")
 }
 
 // stayed goes through all changes of a Service until its type changes: from the first address on, that one is the first.
-func stayed(t *testing.T, changes <-chan watch.Event, address string) {
+func stayed(t *testing.T, changes <-chan watch.Event, name, address string) {
 	t.Helper()
 	seen := 0
 	for e := range changes {
@@ -86,6 +84,7 @@ func stayed(t *testing.T, changes <-chan watch.Event, address string) {
 		switch {
 		case !ok:
 			t.Fatalf("the watch ended with %v", e.Object)
+		case s.Name != name:
 		case s.Spec.Type != corev1.ServiceTypeLoadBalancer:
 			if seen < 10 {
 				t.Errorf("%d changes seen, want more", seen)

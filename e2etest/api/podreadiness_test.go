@@ -3,40 +3,23 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"io"
-	"os"
 	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/yaml"
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 )
 
 // TestPodReadinessPolicy: whoever has the controller's token can change nothing of a Pod but its condition Ready.
 func TestPodReadinessPolicy(t *testing.T) {
 	t.Parallel()
-	config := startServer(t, "--disable-admission-plugins=ServiceAccount") // nobody makes any here
-	installPolicy(t, config)
-	admin, err := kubernetes.NewForConfig(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	as := rest.CopyConfig(config)
-	as.Impersonate = rest.ImpersonationConfig{UserName: "system:serviceaccount:metallb-system:herald-controller", Groups: []string{"system:masters"}}
-	controller, err := kubernetes.NewForConfig(as)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := sharedCluster(t)
+	c.apply(t, `{apiVersion: v1, kind: ServiceAccount, metadata: {name: default, namespace: default}}`)
+	admin, controller := c.kube, c.as(t, "herald-controller")
 	eventually(t, "create a Pod", func(ctx context.Context) error {
 		_, err := admin.CoreV1().Pods("default").Create(ctx, &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Name: "web", Labels: map[string]string{"app": "web"}},
@@ -72,42 +55,5 @@ func TestPodReadinessPolicy(t *testing.T) {
 		if err := patch(t.Context(), controller, change); err != nil {
 			t.Errorf("Ready=%s: %v", status, err)
 		}
-	}
-}
-
-// installPolicy applies the policy and its binding as config/default has them.
-func installPolicy(t *testing.T, config *rest.Config) {
-	t.Helper()
-	data, err := os.ReadFile("../../config/manifests/herald.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	client, err := dynamic.NewForConfig(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resources := map[string]string{
-		"ValidatingAdmissionPolicy": "validatingadmissionpolicies", "ValidatingAdmissionPolicyBinding": "validatingadmissionpolicybindings",
-	}
-	installed := 0
-	for d := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(data), 4096); ; {
-		var o unstructured.Unstructured
-		if err := d.Decode(&o.Object); errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			t.Fatal(err)
-		}
-		resource := resources[o.GetKind()]
-		if resource == "" || o.GetName() != "herald-pod-readiness" {
-			continue
-		}
-		gvr := schema.GroupVersionResource{Group: "admissionregistration.k8s.io", Version: "v1", Resource: resource}
-		if _, err := client.Resource(gvr).Create(t.Context(), &o, metav1.CreateOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		installed++
-	}
-	if installed != 2 {
-		t.Fatalf("%d objects installed, want a policy and its binding", installed)
 	}
 }

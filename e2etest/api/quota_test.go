@@ -17,11 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// bothFamilies makes an API server that gives Services IPv4 and IPv6.
-func bothFamilies() []string {
-	return []string{"--service-cluster-ip-range", "10.96.0.0/16,fd00:96::/108"}
-}
-
 // quotaLimits are the pools of TestQuotaTakeover, and how many of their addresses the namespace shop may hold.
 func quotaLimits() map[string]int {
 	return map[string]int{"192.0.2.0/24": 10, "2001:db8::/64": 7, "198.51.100.0/24": 3}
@@ -121,9 +116,10 @@ func (m *meter) complete(services int) error {
 // back, while others wait for what becomes free.
 func TestQuotaTakeover(t *testing.T) {
 	t.Parallel()
-	c := newControllers(t, bothFamilies()...)
+	c := sharedCluster(t)
 	leader := c.start(t)
 	leader.ready(t)
+	c.leader(t, "")
 	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main},
 spec: {addresses: [192.0.2.0/24, "2001:db8::/64"], quotas: [{namespaces: [shop], ipv4: 10}, {ipv6: 7}]}}`)
 	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: more},
@@ -162,12 +158,8 @@ spec: {addresses: [198.51.100.0/24], quotas: [{ipv4: 3}]}}`)
 			}
 			return nil
 		})
-		if err := leader.cmd.Process.Kill(); err != nil {
-			t.Fatal(err)
-		}
-		if err := <-leader.done; err == nil {
-			t.Error("a killed controller ended well")
-		}
+		leader.mustRun(t)
+		leader.kill()
 		t.Logf("round %d: the leader is killed after %d gifts", round, m.given())
 		c.loseLease(t)
 		wg.Wait()

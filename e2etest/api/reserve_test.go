@@ -5,8 +5,6 @@ package api
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -17,8 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 )
 
 var ipReservations = schema.GroupVersionResource{Group: "heraldlb.io", Version: "v1alpha1", Resource: "ipreservations"}
@@ -27,7 +23,7 @@ var ipReservations = schema.GroupVersionResource{Group: "heraldlb.io", Version: 
 // Services that are gone, also by the next controller.
 func TestReserve(t *testing.T) {
 	t.Parallel()
-	c := newControllers(t)
+	c := sharedCluster(t)
 	first := c.start(t)
 	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main},
 spec: {addresses: [192.0.2.0/24], quotas: [{namespaces: [shop], ipv4: 10}]}}`)
@@ -44,37 +40,6 @@ spec: {addresses: [192.0.2.0/24], quotas: [{namespaces: [shop], ipv4: 10}]}}`)
 			return
 		}
 	}
-}
-
-// newControllers starts an API server, and makes what a controller needs.
-func newControllers(t *testing.T, flags ...string) *controllers {
-	t.Helper()
-	program, err := filepath.Abs(filepath.Join(root, "bin", "controller"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(program); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("%s is missing: make build builds it", program)
-		}
-		t.Skipf("SKIPPED: %s is missing: make build builds it", program)
-	}
-	c := &controllers{config: startServer(t, flags...), program: program, dir: t.TempDir()}
-	if c.kube, err = kubernetes.NewForConfig(c.config); err != nil {
-		t.Fatal(err)
-	}
-	if c.objects, err = dynamic.NewForConfig(c.config); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{herald, "shop", "bank"} {
-		ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		eventually(t, "make namespace "+name, func(ctx context.Context) error {
-			_, err := c.kube.CoreV1().Namespaces().Create(ctx, ns, metav1.CreateOptions{})
-			return err
-		})
-	}
-	install(t, c.objects, "test", readCRDs(t))
-	return c
 }
 
 func (c *controllers) make(t *testing.T, gvr schema.GroupVersionResource, ns, manifest string) {
@@ -109,7 +74,7 @@ func (c *controllers) quota(t *testing.T) {
 	wg.Wait()
 	const why = `pool "main" has a quota of 10 for the IPv4 addresses of namespace shop, which holds 10`
 	state := map[string]string{}
-	deadline := time.After(time.Minute)
+	deadline := time.After(patience)
 	for {
 		has, waits := 0, 0
 		for _, s := range state {
@@ -226,10 +191,8 @@ func (c *controllers) remembers(t *testing.T, first *replica) {
 		}
 		return nil
 	})
-	c.must(t, first.cmd.Process.Kill())
-	if err := <-first.done; err == nil {
-		t.Error("a killed controller ended well")
-	}
+	first.mustRun(t)
+	first.kill()
 	c.loseLease(t)
 	c.start(t)
 	c.must(t, c.balancer(t.Context(), "bank", "next"))

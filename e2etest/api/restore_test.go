@@ -12,37 +12,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 )
 
 // TestRestoredEtcd: etcd gets the data of an older copy, so resource versions go back. A watch that goes on from a version that does
 // not exist yet would be silent, and new Services would get no address.
 func TestRestoredEtcd(t *testing.T) {
 	t.Parallel()
-	program, err := filepath.Abs(filepath.Join(root, "bin", "controller"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(program); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("%s is missing: make build builds it", program)
-		}
-		t.Skipf("SKIPPED: %s is missing: make build builds it", program)
-	}
-	s := newServer(t)
-	c := &controllers{config: s.start(t), program: program, dir: t.TempDir()}
-	if c.kube, err = kubernetes.NewForConfig(c.config); err != nil {
-		t.Fatal(err)
-	}
-	if c.objects, err = dynamic.NewForConfig(c.config); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "make the namespace", func(ctx context.Context) error {
-		_, err := c.kube.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: herald}}, metav1.CreateOptions{})
-		return err
-	})
-	install(t, c.objects, "test", readCRDs(t))
+	c := ownCluster(t)
+	s := c.server
 	c.pool(t, "main", "192.0.2.0/28")
 	c.start(t).ready(t)
 	c.start(t).ready(t) // the leader ends if it cannot renew its Lease for too long; this one stays
@@ -51,11 +28,11 @@ func TestRestoredEtcd(t *testing.T) {
 
 	// While etcd stands still, its files are those of one moment.
 	backup := filepath.Join(s.dir, "backup")
-	if err := s.etcdCmd.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := s.etcd.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	err = os.CopyFS(backup, os.DirFS(s.data()))
-	if err := s.etcdCmd.Process.Signal(syscall.SIGCONT); err != nil {
+	err := os.CopyFS(backup, os.DirFS(s.data()))
+	if err := s.etcd.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
 	if err != nil {

@@ -4,18 +4,20 @@ package api
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -35,60 +37,76 @@ const (
 
 var crdResource = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
 
-// kube returns the path of the program that etcd and kube-apiserver are in. Without it the test is skipped, except in
-// continuous integration.
-func kube(t *testing.T) string {
+// patience is the deadline of everything that a test waits for. It only tells late from never.
+const patience = 2 * time.Minute
+
+// program returns the path of a program in bin. Without the program the test is skipped, except in continuous
+// integration.
+func program(t *testing.T, name, target string) string {
 	t.Helper()
-	p, err := filepath.Abs(filepath.Join(root, "bin", "kube"))
+	p, err := filepath.Abs(filepath.Join(root, "bin", name))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(p); err != nil {
 		if os.Getenv("CI") == "true" {
-			t.Fatalf("%s is missing: make bin/kube builds it", p)
+			t.Fatalf("%s is missing: run make %s", p, target)
 		}
-		t.Skipf("SKIPPED: %s is missing: make bin/kube builds it", p)
+		t.Skipf("SKIPPED: %s is missing: run make %s", p, target)
 	}
 	return p
 }
 
-// startServer starts etcd and kube-apiserver on the loopback interface and returns how to reach them. They end with the
-// test, and with this process if it is killed.
-func startServer(t *testing.T, flags ...string) *rest.Config {
+func kubeProgram(t *testing.T, name string) string {
 	t.Helper()
-	return newServer(t, flags...).start(t)
+	return program(t, "kubernetes/"+name, "bin/kubernetes")
 }
 
-// server is etcd and kube-apiserver; it may start again after a stop.
+// server is etcd and kube-apiserver on the loopback interface. It can start again after a stop.
 type server struct {
-	program, dir    string
-	etcd, api       []string // their arguments
-	config          *rest.Config
-	etcdCmd, apiCmd *exec.Cmd
+	dir               string
+	etcdArgs, apiArgs []string
+	config            *rest.Config
+	etcd, api         *process
 }
 
-func newServer(t *testing.T, flags ...string) *server {
+// startServer starts a server that ends with the test.
+func startServer(t *testing.T) *server {
 	t.Helper()
-	program, dir := kube(t), t.TempDir()
+	s := newServer(t, t.TempDir())
+	t.Cleanup(func() { s.end(t) })
+	s.start(t)
+	return s
+}
+
+// auditPolicy logs each request of the controller that changes an object, except its Lease.
+const auditPolicy = `
+apiVersion: audit.k8s.io/v1
+kind: Policy
+omitStages: [RequestReceived]
+rules:
+- {level: None, resources: [{group: coordination.k8s.io}]}
+- {level: Metadata, verbs: [create, update, patch, delete, deletecollection], users: ["` + controllerUser + `"]}`
+
+func newServer(t *testing.T, dir string) *server {
+	t.Helper()
 	etcd := fmt.Sprintf("http://127.0.0.1:%d", freePort(t))
 	peer := fmt.Sprintf("http://127.0.0.1:%d", freePort(t))
 	port := freePort(t)
-	s := &server{program: program, dir: dir}
-	s.etcd = []string{"--data-dir", s.data(), "--unsafe-no-fsync", "--log-level", "warn",
+	s := &server{dir: dir}
+	s.etcdArgs = []string{"--data-dir", s.data(), "--unsafe-no-fsync", "--log-level", "warn",
 		"--listen-client-urls", etcd, "--advertise-client-urls", etcd,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default=" + peer}
 
-	key := filepath.Join(dir, "service-account.key")
-	writeKey(t, key)
-	tokens := filepath.Join(dir, "tokens.csv")
-	if err := os.WriteFile(tokens, []byte(token+",admin,admin,system:masters\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s.api = append([]string{"--etcd-servers", etcd, "--secure-port", fmt.Sprint(port),
+	key := writeFile(t, dir, "service-account.key", newKey(t))
+	s.apiArgs = []string{"--etcd-servers", etcd, "--secure-port", fmt.Sprint(port),
 		"--bind-address", "127.0.0.1", "--advertise-address", "127.0.0.1", "--cert-dir", filepath.Join(dir, "certs"),
 		"--service-account-key-file", key, "--service-account-signing-key-file", key,
-		"--service-account-issuer", "https://kubernetes.default.svc", "--service-cluster-ip-range", "10.96.0.0/16",
-		"--token-auth-file", tokens, "--authorization-mode", "RBAC", "--endpoint-reconciler-type", "none"}, flags...)
+		"--service-account-issuer", "https://kubernetes.default.svc",
+		"--service-cluster-ip-range", "10.96.0.0/16,fd00:96::/108",
+		"--token-auth-file", writeFile(t, dir, "tokens.csv", token+",admin,admin,system:masters\n"),
+		"--audit-policy-file", writeFile(t, dir, "audit.yaml", auditPolicy), "--audit-log-path", s.auditLog(),
+		"--authorization-mode", "RBAC", "--endpoint-reconciler-type", "none"}
 	s.config = &rest.Config{
 		Host:            fmt.Sprintf("https://127.0.0.1:%d", port),
 		BearerToken:     token,
@@ -102,27 +120,43 @@ func newServer(t *testing.T, flags ...string) *server {
 // data is the directory of etcd.
 func (s *server) data() string { return filepath.Join(s.dir, "etcd") }
 
+func (s *server) auditLog() string { return filepath.Join(s.dir, "audit.log") }
+
+// starting limits how many API servers start at the same time. An API server gives up if its start takes too long.
+var starting = make(chan struct{}, runtime.GOMAXPROCS(0))
+
 // start returns when the API server is ready.
-func (s *server) start(t *testing.T) *rest.Config {
+func (s *server) start(t *testing.T) {
 	t.Helper()
-	s.etcdCmd = start(t, s.dir, s.program, "etcd", s.etcd...)
-	s.apiCmd = start(t, s.dir, s.program, "kube-apiserver", s.api...)
+	etcd, api := kubeProgram(t, "etcd"), kubeProgram(t, "kube-apiserver")
+	starting <- struct{}{}
+	defer func() { <-starting }()
+	s.etcd = spawn(t, s.dir, etcd, s.etcdArgs...)
+	s.api = spawn(t, s.dir, api, s.apiArgs...)
 	client, err := rest.UnversionedRESTClientFor(withDefaults(s.config))
 	if err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the API server is ready", func(ctx context.Context) error {
-		return client.Get().AbsPath("/readyz").Do(ctx).Error()
+		s.etcd.mustRun(t)
+		s.api.mustRun(t)
+		return errors.Join(client.Get().AbsPath("/readyz").MaxRetries(0).Do(ctx).Error(),
+			client.Get().AbsPath("/api/v1/namespaces/default").MaxRetries(0).Do(ctx).Error())
 	})
-	return s.config
 }
 
-// stop kills both.
+// stop kills both programs.
 func (s *server) stop() {
-	for _, cmd := range []*exec.Cmd{s.apiCmd, s.etcdCmd} {
-		_ = cmd.Process.Kill()
-		_, _ = cmd.Process.Wait()
-	}
+	s.api.kill()
+	s.etcd.kill()
+}
+
+// end stops the server, and shows its output if the test has failed.
+func (s *server) end(t *testing.T) {
+	t.Helper()
+	s.stop()
+	s.etcd.showIfFailed(t)
+	s.api.showIfFailed(t)
 }
 
 func withDefaults(c *rest.Config) *rest.Config {
@@ -132,37 +166,85 @@ func withDefaults(c *rest.Config) *rest.Config {
 	return c
 }
 
-// start starts one component; its output is shown if the test fails.
-func start(t *testing.T, dir, program, component string, args ...string) *exec.Cmd {
+// process is a program that runs in the background.
+type process struct {
+	cmd   *exec.Cmd
+	log   string        // the file with its output
+	ended chan struct{} // closed when the program has ended
+	err   error         // the result of the program, once ended is closed
+}
+
+// spawn starts a program with its output in a new file in dir. The caller must kill the program.
+func spawn(t *testing.T, dir, path string, args ...string) *process {
 	t.Helper()
-	log, err := os.Create(filepath.Join(dir, component+".log"))
+	log, err := os.CreateTemp(dir, filepath.Base(path)+"-*.log")
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(program, append([]string{component}, args...)...)
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
+	defer log.Close()
+	p := &process{cmd: exec.Command(path, args...), log: log.Name(), ended: make(chan struct{})}
+	p.cmd.Stdout, p.cmd.Stderr = log, log
+	p.cmd.Env = append(os.Environ(), "GOGC=200") // more memory for less processor time
+	p.cmd.SysProcAttr = endsWithParent()
+	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+	go func() {
+		p.err = p.cmd.Wait()
+		close(p.ended)
+	}()
+	return p
+}
+
+// background starts a program that ends with the test.
+func background(t *testing.T, path string, args ...string) *process {
+	t.Helper()
+	p := spawn(t, t.TempDir(), path, args...)
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		_ = log.Close()
-		if t.Failed() {
-			t.Logf("%s, last lines:\n%s", component, tail(log.Name(), 20))
-		}
+		p.kill()
+		p.showIfFailed(t)
 	})
-	return cmd
+	return p
+}
+
+// kill returns when the program has ended. p may be nil.
+func (p *process) kill() {
+	if p != nil {
+		_ = p.cmd.Process.Kill()
+		<-p.ended
+	}
+}
+
+func (p *process) hasEnded() bool {
+	select {
+	case <-p.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+func (p *process) mustRun(t *testing.T) {
+	t.Helper()
+	if p.hasEnded() {
+		t.Fatalf("%s has ended: %v", p.cmd.Path, p.err)
+	}
+}
+
+func (p *process) showIfFailed(t *testing.T) {
+	t.Helper()
+	if p != nil && t.Failed() {
+		t.Logf("%s, last lines:\n%s", filepath.Base(p.cmd.Path), tail(p.log, 20))
+	}
 }
 
 // eventually tries f until it gives no error.
 func eventually(t *testing.T, what string, f func(context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	var last error
-	for {
+	for pause := 10 * time.Millisecond; ; pause = min(pause*3/2, 250*time.Millisecond) {
 		err := f(ctx)
 		if err == nil {
 			return
@@ -172,8 +254,8 @@ func eventually(t *testing.T, what string, f func(context.Context) error) {
 		}
 		select {
 		case <-ctx.Done():
-			t.Fatalf("not within a minute: %s: %v", what, last)
-		case <-time.After(50 * time.Millisecond):
+			t.Fatalf("not within %v: %s: %v", patience, what, last)
+		case <-time.After(pause):
 		}
 	}
 }
@@ -196,16 +278,27 @@ func freePort(t *testing.T) int {
 	return 0
 }
 
-func writeKey(t *testing.T, path string) {
+func newKey(t *testing.T) string {
 	t.Helper()
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	block := &pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}
-	if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
+	der, err := x509.MarshalECPrivateKey(key)
+	if err != nil {
 		t.Fatal(err)
 	}
+	return string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}))
+}
+
+// writeFile returns the path of the file that it has written.
+func writeFile(t *testing.T, dir, name, text string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 func tail(path string, lines int) string {

@@ -37,7 +37,7 @@ type suite struct {
 // TestAPI needs one server for all; its parts do not depend on each other.
 func TestAPI(t *testing.T) {
 	t.Parallel()
-	config := startServer(t)
+	config := startServer(t).config
 	client, err := dynamic.NewForConfig(config)
 	if err != nil {
 		t.Fatal(err)

@@ -37,7 +37,7 @@ type tenants struct {
 // and mallory must not end up on it: only one who fits may share it.
 func TestTenants(t *testing.T) {
 	t.Parallel()
-	c := tenants{controllers: newControllers(t)}
+	c := tenants{controllers: sharedCluster(t)}
 	c.start(t).ready(t)
 	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main}, spec: {addresses: [192.0.2.0/24]}}`)
 	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: strict},
@@ -46,11 +46,17 @@ spec: {addresses: [198.51.100.0/24], autoAssign: false, sharing: Namespace}}`)
 spec: {serviceSelectors: [{matchLabels: {expose: public}}]}}`)
 	c.make(t, l2Advertisements, herald, `{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: far},
 spec: {serviceSelectors: [{matchLabels: {expose: far}}], nodeSelectors: [{matchLabels: {far: away}}]}}`)
+	for name, gvr := range map[string]schema.GroupVersionResource{"main": pools, "strict": pools, "public": l2Advertisements, "far": l2Advertisements} {
+		c.prints(t, gvr, herald, name, validCondition, ".") // the controller knows the object
+	}
 	c.mallory = c.editor(t, "mallory", "bank")
 
 	for i, a := range attacks() {
 		// Each with names of its own: a Service that comes back gets the address that it had.
-		t.Run(a.name, func(t *testing.T) { c.attack(t, a, fmt.Sprint("victim-", i), fmt.Sprint("evil-", i)) })
+		t.Run(a.name, func(t *testing.T) {
+			t.Parallel()
+			c.attack(t, a, fmt.Sprint("victim-", i), fmt.Sprint("evil-", i))
+		})
 	}
 	t.Run("mallory cannot write what Herald has written down", c.forges)
 }
@@ -163,9 +169,7 @@ func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
 	} else {
 		address = got
 	}
-	changes, err := c.kube.CoreV1().Services("shop").Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=" + victimName})
-	c.must(t, err)
-	defer changes.Stop()
+	changes := changesOf(t, c.kube, "shop")
 
 	if !a.older {
 		if a.with != nil {
@@ -188,7 +192,7 @@ func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
 			}
 			return err
 		})
-		time.Sleep(200 * time.Millisecond)
+		c.caughtUp(t)
 	}
 	eventually(t, "mallory is not on the address", func(ctx context.Context) error {
 		s, err := c.kube.CoreV1().Services("bank").Get(ctx, evilName, metav1.GetOptions{})
@@ -197,7 +201,7 @@ func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
 		}
 		return err
 	})
-	c.unharmed(t, address, changes.ResultChan())
+	c.unharmed(t, victimName, address, changes)
 }
 
 // create creates a Service, and returns its address when it has one, or has learnt why not.
@@ -218,22 +222,23 @@ func (c *tenants) create(t *testing.T, client kubernetes.Interface, ns string, s
 }
 
 // unharmed fails if the victim has ever been seen without its address since it got it.
-func (c *tenants) unharmed(t *testing.T, address string, seen <-chan watch.Event) {
+func (c *tenants) unharmed(t *testing.T, name, address string, seen <-chan watch.Event) {
 	t.Helper()
-	for quiet := time.After(500 * time.Millisecond); ; {
-		select {
-		case e := <-seen:
-			s, ok := e.Object.(*corev1.Service)
-			if !ok {
-				t.Fatalf("the watch ended with %v", e.Object)
-			}
-			if address0(s) != address {
-				t.Fatalf("the victim had %s, and has %s", address, allocated(s))
-			}
-		case <-quiet:
+	c.caughtUp(t)
+	c.patch(t, services, "shop", name, `{"metadata":{"annotations":{"last":"change"}}}`)
+	for e := range seen {
+		s, ok := e.Object.(*corev1.Service)
+		switch {
+		case !ok:
+			t.Fatalf("the watch ended with %v", e.Object)
+		case s.Name != name:
+		case address0(s) != address:
+			t.Fatalf("the victim had %s, and has %s", address, allocated(s))
+		case s.Annotations["last"] != "":
 			return
 		}
 	}
+	t.Fatal("the watch ended before the last change")
 }
 
 // forges: who has changed its Service is known from a condition. It is worth something only if mallory cannot write it.

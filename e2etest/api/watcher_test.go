@@ -13,25 +13,22 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 	watchtools "k8s.io/client-go/tools/watch"
 )
 
-// grace is how long ago a reason for a change may be: the controllers have to
-// hear of it, and may be paused or killed meanwhile.
-const grace = 20 * time.Second
-
 // watcher follows all Services, in the order in which they change, and knows
-// what users have done and when.
+// what users have done. A change of an address needs a cause, however long ago that was.
 type watcher struct {
 	mu       sync.Mutex // guards everything below
 	services map[string]*corev1.Service
-	touched  map[string]time.Time // when a user last changed a Service
+	asked    map[types.UID]bool // Services that have asked for an address
 	ranges   map[string][2]netip.Addr
-	only     map[string]string        // pool: namespace
-	out      map[netip.Addr]time.Time // when an address was last in no pool
+	only     map[string]string   // pool: namespace
+	out      map[netip.Addr]bool // addresses that a pool has lost
 	wrong    []string
 	moved    int
 }
@@ -39,8 +36,8 @@ type watcher struct {
 func watchServices(t *testing.T, client kubernetes.Interface) *watcher {
 	t.Helper()
 	w := &watcher{
-		services: map[string]*corev1.Service{}, touched: map[string]time.Time{}, ranges: map[string][2]netip.Addr{}, only: map[string]string{},
-		out: map[netip.Addr]time.Time{},
+		services: map[string]*corev1.Service{}, asked: map[types.UID]bool{}, ranges: map[string][2]netip.Addr{}, only: map[string]string{},
+		out: map[netip.Addr]bool{},
 	}
 	follow(t, client, "", w.event)
 	return w
@@ -101,13 +98,6 @@ func (w *watcher) changes() int {
 	return w.moved
 }
 
-// touch notes that a user changes a Service.
-func (w *watcher) touch(ns, name string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.touched[ns+"/"+name] = time.Now()
-}
-
 // pool notes which addresses a pool has.
 func (w *watcher) pool(p chaosPool, variant int) {
 	w.mu.Lock()
@@ -117,7 +107,7 @@ func (w *watcher) pool(p chaosPool, variant int) {
 	if old, ok := w.ranges[p.name]; ok {
 		for a := old[0]; a.Compare(old[1]) <= 0; a = a.Next() {
 			if !inside(now, a) {
-				w.out[a] = time.Now()
+				w.out[a] = true
 			}
 		}
 	}
@@ -148,6 +138,9 @@ func (w *watcher) event(kind watch.EventType, s *corev1.Service) {
 		return
 	}
 	w.services[key(s)] = s
+	if s.Annotations["metallb.io/loadBalancerIPs"] != "" {
+		w.asked[s.UID] = true
+	}
 	var had []string
 	if before != nil && before.UID == s.UID {
 		had = addressesOf(before)
@@ -170,15 +163,15 @@ func (w *watcher) event(kind watch.EventType, s *corev1.Service) {
 }
 
 func (w *watcher) lost(s *corev1.Service, a netip.Addr) {
-	if s.Spec.Type != corev1.ServiceTypeLoadBalancer || time.Since(w.touched[key(s)]) < grace || time.Since(w.out[a]) < grace {
+	if s.Spec.Type != corev1.ServiceTypeLoadBalancer || w.asked[s.UID] || w.out[a] {
 		return
 	}
-	w.fail("%s has lost %s, which pool %q has had for long", key(s), a, w.poolOf(s.Namespace, a))
+	w.fail("%s has lost %s, which pool %q has always had", key(s), a, w.poolOf(s.Namespace, a))
 }
 
 func (w *watcher) got(s *corev1.Service, a string) {
 	addr := netip.MustParseAddr(a)
-	if w.poolOf(s.Namespace, addr) == "" && time.Since(w.out[addr]) > grace {
+	if w.poolOf(s.Namespace, addr) == "" && !w.out[addr] {
 		w.fail("%s has got %s, which is in no pool", key(s), a)
 	}
 	for _, t := range w.services {

@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/util/jsonpath"
+)
+
+var (
+	services       = corev1.SchemeGroupVersion.WithResource("services")
+	endpointSlices = schema.GroupVersionResource{Group: "discovery.k8s.io", Version: "v1", Resource: "endpointslices"}
+	roleBindings   = schema.GroupVersionResource{Group: "rbac.authorization.k8s.io", Version: "v1", Resource: "rolebindings"}
+	bgpPeers       = schema.GroupVersionResource{Group: "metallb.io", Version: "v1beta2", Resource: "bgppeers"}
+)
+
+// Paths for prints.
+const (
+	validCondition     = `{range .status.conditions[?(@.type=="Valid")]}{.status} {.reason} {.message}{end}`
+	allocatedCondition = `{range .status.conditions[?(@.type=="heraldlb.io/Allocated")]}{.status} {.reason} {.message}{end}`
+)
+
+// matches reports an error unless text matches all patterns. ^ and $ match at each line.
+func matches(text string, patterns ...string) error {
+	for _, p := range patterns {
+		if !regexp.MustCompile("(?m)" + p).MatchString(text) {
+			return fmt.Errorf("no match for %q in:\n%s", p, text)
+		}
+	}
+	return nil
+}
+
+// prints waits until a JSONPath of an object matches a pattern.
+func (c *controllers) prints(t *testing.T, gvr schema.GroupVersionResource, ns, name, path, pattern string) {
+	t.Helper()
+	eventually(t, fmt.Sprintf("%s %s/%s", gvr.Resource, ns, name), func(ctx context.Context) error {
+		u, err := c.objects.Resource(gvr).Namespace(ns).Get(ctx, name, metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		j := jsonpath.New("").AllowMissingKeys(true)
+		c.must(t, j.Parse(path))
+		var out strings.Builder
+		if err := j.Execute(&out, u.Object); err != nil {
+			return err
+		}
+		return matches(out.String(), pattern)
+	})
+}
+
+// event waits for an event of an object whose "TYPE REASON MESSAGE" matches a pattern.
+func (c *controllers) event(t *testing.T, ns, name, pattern string) {
+	t.Helper()
+	eventually(t, "an event of "+name, func(ctx context.Context) error {
+		list, err := c.kube.CoreV1().Events(ns).List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.name=" + name})
+		if err != nil {
+			return err
+		}
+		var out strings.Builder
+		for _, e := range list.Items {
+			fmt.Fprintln(&out, e.Type, e.Reason, e.Message)
+		}
+		return matches(out.String(), pattern)
+	})
+}
+
+// says waits until the output of a command of kubectl or heraldctl matches all patterns.
+func (c *controllers) says(t *testing.T, command string, patterns ...string) {
+	t.Helper()
+	name, args, _ := strings.Cut(command, " ")
+	path := kubeProgram(t, "kubectl")
+	if name != "kubectl" {
+		path = program(t, name, "build")
+	}
+	eventually(t, command, func(context.Context) error {
+		out, err := c.run(t, path, strings.Fields(args)...)
+		if err != nil {
+			return err
+		}
+		return matches(out, patterns...)
+	})
+}
+
+func (c *controllers) patch(t *testing.T, gvr schema.GroupVersionResource, ns, name, patch string, subresource ...string) {
+	t.Helper()
+	_, err := c.objects.Resource(gvr).Namespace(ns).Patch(t.Context(), name, types.MergePatchType, []byte(patch), metav1.PatchOptions{}, subresource...)
+	c.must(t, err)
+}
+
+func (c *controllers) drop(t *testing.T, gvr schema.GroupVersionResource, ns, name string) {
+	t.Helper()
+	c.must(t, c.objects.Resource(gvr).Namespace(ns).Delete(t.Context(), name, metav1.DeleteOptions{}))
+}
+
+// changePool patches a pool, and waits until the controller has seen the change.
+func (c *controllers) changePool(t *testing.T, name, patch string) {
+	t.Helper()
+	u, err := c.objects.Resource(pools).Namespace(herald).Patch(t.Context(), name, types.MergePatchType, []byte(patch), metav1.PatchOptions{})
+	c.must(t, err)
+	c.prints(t, pools, herald, name, `{.status.conditions[?(@.type=="Valid")].observedGeneration}`, fmt.Sprintf("^%d$", u.GetGeneration()))
+}
+
+// markers numbers the Services of caughtUp.
+var markers atomic.Int32
+
+// caughtUp returns when the controller has acted on all changes of Services so far. Use it in place of a sleep, before
+// you assert that something has not happened. The controller sees Services in order, and ends one round before it
+// begins the next. So the round that answers a first new Service knows all changes, and has ended when a second new
+// Service has an answer. The two Services get no address.
+func (c *controllers) caughtUp(t *testing.T) {
+	t.Helper()
+	for range 2 {
+		name := fmt.Sprint("marker-", markers.Add(1))
+		c.apply(t, fmt.Sprintf(`{apiVersion: v1, kind: Service, metadata: {name: %s, annotations: {metallb.io/address-pool: none}},
+spec: {type: LoadBalancer, allocateLoadBalancerNodePorts: false, ports: [{port: 80}]}}`, name))
+		c.prints(t, services, "default", name, allocatedCondition, "^False ")
+		c.drop(t, services, "default", name)
+	}
+}
+
+// keepAddresses fails the test if a Service loses an address from now on, also for a moment.
+func (c *controllers) keepAddresses(t *testing.T) {
+	t.Helper()
+	had := map[types.UID][]string{}
+	follow(t, c.kube, "", func(_ watch.EventType, s *corev1.Service) {
+		has := addressesOf(s)
+		if before := had[s.UID]; len(before) > 0 && !slices.Equal(before, has) {
+			t.Errorf("%s had %v, and has %v", key(s), before, has)
+		}
+		had[s.UID] = has
+	})
+}
+
+// requests returns all requests of controllers that were meant to change an object, from the audit log.
+func (s *server) requests(t *testing.T) []string {
+	t.Helper()
+	log, err := os.ReadFile(s.auditLog())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out []string
+	for line := range strings.Lines(string(log)) {
+		var r struct{ Verb, RequestURI string }
+		if json.Unmarshal([]byte(line), &r) == nil { // the last line may be incomplete
+			out = append(out, r.Verb+" "+r.RequestURI)
+		}
+	}
+	return out
+}
+
+// rest waits until controllers write nothing for a while, although a new label of a Service wakes their loops. A late
+// write only makes it wait longer. A controller that writes again and again fails the test.
+func (c *controllers) rest(t *testing.T, ns, service string) {
+	t.Helper()
+	const quiet = 6 * time.Second // longer than the controller delays any write
+	var since time.Time
+	seen := -1
+	eventually(t, "the writes come to an end", func(context.Context) error {
+		all := c.server.requests(t)
+		if len(all) != seen {
+			c.patch(t, services, ns, service, fmt.Sprintf(`{"metadata":{"labels":{"wake":"%d"}}}`, len(all)))
+			seen, since = len(all), time.Now()
+		}
+		if time.Since(since) < quiet {
+			return fmt.Errorf("the last writes are %q", all[max(0, len(all)-5):])
+		}
+		return nil
+	})
+}
+
+// leader waits until the Lease has a holder other than not, and returns the holder.
+func (c *controllers) leader(t *testing.T, not string) string {
+	t.Helper()
+	var holder string
+	eventually(t, "a new leader", func(context.Context) error {
+		if holder = c.holder(t); holder == "" || holder == not {
+			return fmt.Errorf("the holder of the Lease is %q", holder)
+		}
+		return nil
+	})
+	return holder
+}
+
+// holder returns who has the Lease now, or "".
+func (c *controllers) holder(t *testing.T) string {
+	t.Helper()
+	list, err := c.kube.CoordinationV1().Leases(herald).List(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=herald-controller"})
+	c.must(t, err)
+	if len(list.Items) == 0 || list.Items[0].Spec.HolderIdentity == nil {
+		return ""
+	}
+	return *list.Items[0].Spec.HolderIdentity
+}
+
+// stop ends a replica as a kubelet does.
+func (r *replica) stop(t *testing.T) {
+	t.Helper()
+	if err := r.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-r.ended:
+		if r.err != nil {
+			t.Errorf("the controller ended with %v", r.err)
+		}
+	case <-time.After(patience):
+		t.Fatal("the controller does not end")
+	}
+}
