@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
+	"k8s.io/apimachinery/pkg/util/version"
+	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
 )
@@ -212,7 +214,11 @@ spec: {communities: [{value: "1:2:3"}, {name: a, value: x}]}`,
 				t.Fatalf("change a label: %v", err)
 			}
 			setValid(u, "False", "Invalid", "it was stored before the rules")
-			if _, err := objects.UpdateStatus(t.Context(), u, metav1.UpdateOptions{}); err != nil {
+			_, err = objects.UpdateStatus(t.Context(), u, metav1.UpdateOptions{})
+			if apierrors.IsInvalid(err) && s.olderThan(t, "1.33") {
+				t.Skip("SKIPPED: before 1.33, Kubernetes refuses a status for an object that breaks a rule (kubernetes#129503)")
+			}
+			if err != nil {
 				t.Errorf("write the status: %v", err)
 			}
 		})
@@ -228,6 +234,16 @@ spec: {communities: [{value: "1:2:3"}, {name: a, value: x}]}`,
 			t.Error("autoAssign is still true")
 		}
 	})
+}
+
+// olderThan compares the version of the API server.
+func (s suite) olderThan(t *testing.T, release string) bool {
+	t.Helper()
+	info, err := discovery.NewDiscoveryClientForConfigOrDie(s.config).ServerVersion()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return version.MustParseGeneric(info.GitVersion).LessThan(version.MustParseGeneric(release))
 }
 
 // replaceWebhook does what a user must do before Herald's definitions can be applied over ones with a conversion webhook,
