@@ -37,7 +37,7 @@ type suite struct {
 // TestAPI needs one server for all; its parts do not depend on each other.
 func TestAPI(t *testing.T) {
 	t.Parallel()
-	config := startServer(t)
+	config := startServer(t).config
 	client, err := dynamic.NewForConfig(config)
 	if err != nil {
 		t.Fatal(err)
@@ -63,13 +63,14 @@ func (s suite) objects(t *testing.T) {
 		t.Fatalf("no cases: %v", err)
 	}
 	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txtar"), func(t *testing.T) {
+		kind := strings.TrimSuffix(filepath.Base(file), ".txtar")
+		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			count := map[string]int{}
 			for i, c := range readCases(t, file) {
 				count[c.want]++
 				t.Run(c.name, func(t *testing.T) {
-					runCase(t, s.client, c, fmt.Sprintf("case-%d", i))
+					runCase(t, s.client, c, fmt.Sprintf("%s-%d", kind, i)) // two files have BGPPeers
 				})
 			}
 			if count["accepted"] == 0 || count["rejected"] == 0 {
