@@ -189,7 +189,7 @@ func (r *routed) deadNode(ctx context.Context, o Options, _ *cluster) ([]Result,
 			return nil, fmt.Errorf("before run %d: %w", i+1, err)
 		}
 		begun := time.Now()
-		if err := r.Cut(ctx, "node2"); err != nil {
+		if err := r.Act(ctx, lab.Cut, "node2"); err != nil {
 			return nil, err
 		}
 		at, err := r.routes.Await(ctx, routeLimit, r.web, func(route string) bool { return route != "" && !strings.Contains(route, "192.168.2.12 ") })
@@ -198,7 +198,7 @@ func (r *routed) deadNode(ctx context.Context, o Options, _ *cluster) ([]Result,
 		}
 		all = append(all, milliseconds(at.Sub(begun)))
 		o.say("cut the cable %d: the router has dropped the node after %.0f ms", i+1, all[i])
-		if err := r.Plug(ctx, "node2"); err != nil {
+		if err := r.Act(ctx, lab.Plug, "node2"); err != nil {
 			return nil, err
 		}
 	}

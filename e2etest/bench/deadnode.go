@@ -107,11 +107,11 @@ func (c *cluster) die(ctx context.Context, node string) (took time.Duration, lin
 		return 0, "", fmt.Errorf("before the cut: %w", err)
 	}
 	begun := time.Now()
-	if err := c.Cut(ctx, node); err != nil {
+	if err := c.Act(ctx, lab.Cut, node); err != nil {
 		return 0, "", err
 	}
 	since, err := s.WaitSteady(limited, begun, inARow)
-	return since.Sub(begun), s.Line(begun, 100*time.Millisecond), errors.Join(err, c.Plug(ctx, node))
+	return since.Sub(begun), s.Line(begun, 100*time.Millisecond), errors.Join(err, c.Act(ctx, lab.Plug, node))
 }
 
 // whole returns an error until both Pods are ready and the node answers for the address.

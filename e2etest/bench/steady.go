@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/e2etest/internal/stall"
 	"github.com/heraldlb/herald/e2etest/probe"
 	"github.com/heraldlb/herald/e2etest/wire"
 )
@@ -215,7 +216,7 @@ func (f *failing) load(ctx context.Context, o Options, _ *cluster) ([]Result, er
 	before := f.answers.Moves()
 	stalling, cancel := context.WithTimeout(ctx, o.Load)
 	defer cancel()
-	stood := stalls(stalling, o)
+	stood := stall.Watch(stalling, o.say)
 	if err := busyFor(ctx, o); err != nil {
 		return nil, err
 	}

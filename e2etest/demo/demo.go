@@ -164,7 +164,7 @@ func (d *demo) cut(ctx context.Context) error {
 		return err
 	}
 	cutAt := time.Now()
-	if err := d.lab.Cut(ctx, d.owner); err != nil {
+	if err := d.lab.Act(ctx, lab.Cut, d.owner); err != nil {
 		return errors.Join(err, s.Stop())
 	}
 	d.say("the cable is cut")

@@ -34,7 +34,7 @@ done
 standin=$(mktemp -d)
 cp "$bin/standin" "$standin"
 image pause "$standin" 'ENTRYPOINT ["/standin", "pause"]'
-image nginx:1.29 "$standin" 'ENTRYPOINT ["/standin", "echo", "tcp/80"]'
+image nginx:1.29 "$standin" 'ENTRYPOINT ["/standin", "echo"]'
 
 # A node of kind, a router, and a client with tools: all have the same packages.
 node=$(mktemp -d)

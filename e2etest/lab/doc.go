@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package lab runs a real Kubernetes cluster in network namespaces of one Linux machine, as root. On its nodes an agent of the
-// lab's own runs Pods as processes, or the real kubelet and containerd run them from images (Options.Runtime).
+// Package lab runs a real Kubernetes cluster in network namespaces of one Linux machine, as root. Its nodes run the
+// kubelet, containerd and kube-proxy.
 //
 //	supervisor: PID 1 of its own PID, mount and network namespaces
 //
 //	            ---------------- bridge "lan" -----------------
 //	            |            |             |          |
-//	           cp           node1         node2      client1    ... router1
-//	           etcd         agent         (same)
+//	           cp           node1         node2      client1    ... router1, gateway
+//	           etcd         kubelet       (same)
 //	           apiserver    kube-proxy
 //	           kcm, sched   Pods
 //
@@ -20,6 +20,6 @@
 //	if err != nil { ... }
 //	defer l.Down(ctx)
 //	out, _, err := l.Kubectl(ctx, nil, "get", "nodes")
-//	err = l.Cut(ctx, "node1")
+//	err = l.Act(ctx, lab.Cut, "node1")
 //	out, err = l.Exec(ctx, "client1", "curl", "-s", "http://192.168.2.128/")
 package lab

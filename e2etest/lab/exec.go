@@ -84,7 +84,8 @@ func (l *Lab) Command(ctx context.Context, where string, argv ...string) (*exec.
 	}
 	// A pipe that a child has inherited must not keep Wait waiting after the kill.
 	cmd := exec.CommandContext(ctx, enter[0], append(enter[1:], argv...)...)
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+l.Kubeconfig(),
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+l.Kubeconfig(), "KUBECACHEDIR="+filepath.Join(l.dir, "cache"),
+		"GOGC=400", // kubectl spends a third of its short life collecting garbage
 		"PATH="+filepath.Join(l.dir, BinDir)+":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) }
@@ -161,7 +162,7 @@ func (l *Lab) Logs(ns, pod, container string) ([]byte, error) {
 	if container == "" {
 		container = "*"
 	}
-	files, err := filepath.Glob(filepath.Join(l.LogDir(), "pods*", ns+"_"+pod+"_*", container, "*.log"))
+	files, err := filepath.Glob(filepath.Join(l.LogDir(), PodLogsDir, ns+"_"+pod+"_*", container, "*.log"))
 	if err != nil {
 		return nil, fmt.Errorf("logs of %s/%s: %w", ns, pod, err)
 	}
@@ -199,7 +200,7 @@ func run(path string) int {
 // logNames lists what there are logs of, for messages: components, and Pods as NAMESPACE/POD.
 func (l *Lab) logNames() string {
 	components, _ := filepath.Glob(filepath.Join(l.LogDir(), "*.log"))
-	pods, _ := filepath.Glob(filepath.Join(l.LogDir(), "pods*", "*_*_*"))
+	pods, _ := filepath.Glob(filepath.Join(l.LogDir(), PodLogsDir, "*_*_*"))
 	var names []string
 	for _, path := range components {
 		names = append(names, strings.TrimSuffix(filepath.Base(path), ".log"))
@@ -215,7 +216,7 @@ func (l *Lab) logNames() string {
 }
 
 // ComponentLog returns the log of one of the lab's own programs: etcd, kube-apiserver, kube-controller-manager,
-// kube-scheduler, kube-proxy-NODE, helm, lab, or a node's name for its agent.
+// kube-scheduler, kube-proxy-NODE, kubelet-NODE, containerd-NODE, helm, or lab.
 func (l *Lab) ComponentLog(name string) ([]byte, error) {
 	data, err := os.ReadFile(filepath.Join(l.LogDir(), filepath.Base(name)+".log"))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -39,6 +40,9 @@ type Lab struct {
 
 // ErrNotRunning says that there is no lab of that name.
 var ErrNotRunning = errors.New("not running")
+
+// ErrSpoiled says that Reset could not undo what was done to a lab. Only a new lab helps.
+var ErrSpoiled = errors.New("spoiled")
 
 // Attach finds a running lab by name; "" means the default name, and also the default directory.
 func Attach(ctx context.Context, dir, name string) (*Lab, error) {
@@ -107,8 +111,7 @@ func (l *Lab) Name() string { return l.name }
 // Dir returns the state directory, which is gone after Down.
 func (l *Lab) Dir() string { return l.dir }
 
-// LogDir returns the directory of all logs: components by name, Pods below pods/NAMESPACE_NAME_UID/CONTAINER/N.log, or with
-// Containerd below pods-NODE.
+// LogDir returns the directory of all logs: components by name, Pods below pods/NAMESPACE_NAME_UID/CONTAINER/N.log.
 func (l *Lab) LogDir() string { return filepath.Join(l.dir, LogsDir) }
 
 // Detach lets the lab outlive this process.
@@ -133,7 +136,7 @@ const downTimeout = 10 * time.Second
 func (l *Lab) Down(ctx context.Context) error {
 	machine, group := l.machinePID(), cgroups(l.dir)
 	// A supervisor that does not answer is ended anyway.
-	_, _ = l.call(ctx, http.MethodPost, "/v1/down")
+	_, _ = l.call(ctx, http.MethodPost, "/v1/down", nil)
 	if machine != 0 {
 		if err := endProcess(ctx, machine); err != nil {
 			return fmt.Errorf("end lab %s: %w", l.name, err)
@@ -213,7 +216,7 @@ func (l *Lab) Wait(ctx context.Context) error {
 // Status asks the supervisor for the present state.
 func (l *Lab) Status(ctx context.Context) (Status, error) {
 	var st Status
-	data, err := l.call(ctx, http.MethodGet, "/v1/status")
+	data, err := l.call(ctx, http.MethodGet, "/v1/status", nil)
 	if err != nil {
 		return st, err
 	}
@@ -223,8 +226,8 @@ func (l *Lab) Status(ctx context.Context) (Status, error) {
 	return st, nil
 }
 
-func (l *Lab) call(ctx context.Context, method, path string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://lab"+path, nil)
+func (l *Lab) call(ctx context.Context, method, path string, body io.Reader) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, method, "http://lab"+path, body)
 	if err != nil {
 		return nil, fmt.Errorf("lab %s: %w", l.name, err)
 	}
@@ -237,43 +240,55 @@ func (l *Lab) call(ctx context.Context, method, path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lab %s: %w", l.name, err)
 	}
+	if resp.StatusCode == http.StatusGone {
+		return nil, fmt.Errorf("lab %s is %w: %s", l.name, ErrSpoiled, bytes.TrimSpace(data))
+	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("lab %s: %s", l.name, strings.TrimSpace(string(data)))
 	}
 	return data, nil
 }
 
-func (l *Lab) act(ctx context.Context, node, action string) error {
-	_, err := l.call(ctx, http.MethodPost, "/v1/nodes/"+node+"/"+action)
+// An Action breaks or repairs a node.
+type Action string
+
+// What can be done to a node. The first four also work for its second card, NODE-pub0. Block and Unblock also work for the Switch.
+const (
+	Cut     Action = "cut"     // pull the cable: the link loses its carrier
+	Plug    Action = "plug"    // undo Cut and Block
+	Block   Action = "block"   // the port of the switch forwards nothing, and the link stays up
+	Unblock Action = "unblock" // undo Block
+	Freeze  Action = "freeze"  // stop every process; the kernel still forwards, and answers ARP for the node's own address
+	Thaw    Action = "thaw"    // undo Freeze
+	Kill    Action = "kill"    // cut the power: processes and network are gone at once
+	Reboot  Action = "reboot"  // cut the power, if it is on, and start again with the same name and addresses
+	// Renumber is Reboot, but the node comes back with another MAC address, and with IP addresses that are 40 higher than those it
+	// had first: node1 has .51. The lab may have 40 nodes at most.
+	Renumber Action = "renumber"
+)
+
+// Switch is the target of Act that stands for all ports of the switch.
+const Switch = "switch"
+
+// Act does something to a node, to its second card, or to the Switch.
+func (l *Lab) Act(ctx context.Context, action Action, target string) error {
+	_, err := l.call(ctx, http.MethodPost, "/v1/nodes/"+target+"/"+string(action), nil)
 	return err
 }
 
-// Cut pulls the node's cable: the node's link loses its carrier.
-func (l *Lab) Cut(ctx context.Context, node string) error { return l.act(ctx, node, "cut") }
-
-// Plug undoes Cut and Blackhole.
-func (l *Lab) Plug(ctx context.Context, node string) error { return l.act(ctx, node, "plug") }
-
-// Blackhole stops every frame from and to the node, while its link stays up: a switch that died silently.
-func (l *Lab) Blackhole(ctx context.Context, node string) error { return l.act(ctx, node, "blackhole") }
-
-// Unblackhole undoes Blackhole.
-func (l *Lab) Unblackhole(ctx context.Context, node string) error {
-	return l.act(ctx, node, "unblackhole")
+// Reset makes the lab what Up would make of these options, in a fraction of the time. It repairs nodes and cables, deletes all that
+// runs in the cluster, and checks that each machine is as it was at the start. Then it connects new clients and routers, and installs
+// the chart again.
+//
+// The options must describe the same Cluster as before. The error is ErrSpoiled if the lab does not come to rest.
+func (l *Lab) Reset(ctx context.Context, o Options) error {
+	if err := o.prepare(); err != nil {
+		return err
+	}
+	data, err := json.Marshal(o)
+	if err != nil {
+		return fmt.Errorf("lab options: %w", err)
+	}
+	_, err = l.call(ctx, http.MethodPost, "/v1/reset", bytes.NewReader(data))
+	return err
 }
-
-// Freeze stops every process of the node. Its kernel still answers: ARP for the node's own address, forwarding.
-func (l *Lab) Freeze(ctx context.Context, node string) error { return l.act(ctx, node, "freeze") }
-
-// Thaw undoes Freeze.
-func (l *Lab) Thaw(ctx context.Context, node string) error { return l.act(ctx, node, "thaw") }
-
-// Kill is a power cut: all processes of the node and its network are gone at once, nobody says goodbye.
-func (l *Lab) Kill(ctx context.Context, node string) error { return l.act(ctx, node, "kill") }
-
-// Reboot is a power cut, if the node is on, and a fresh start of the node with the same name and addresses.
-func (l *Lab) Reboot(ctx context.Context, node string) error { return l.act(ctx, node, "reboot") }
-
-// Renumber is Reboot, but the node comes back with another MAC address, and with IP addresses that are 40 higher than those it
-// had first: node1 has .51. The lab may have 40 nodes at most.
-func (l *Lab) Renumber(ctx context.Context, node string) error { return l.act(ctx, node, "renumber") }

@@ -21,14 +21,19 @@ type Options struct {
 	Nodes int
 	// ControlPlaneNode gives node1 the label and the taint of a control-plane node.
 	ControlPlaneNode bool
-	// Runtime is what runs Pods on the nodes: Agent (default), or Containerd.
-	Runtime string
+	// Kubernetes is the directory with etcd, kubectl, the kubelet and the other programs of Kubernetes; default bin/kubernetes.
+	Kubernetes string
+	// NoCNIInterface leaves out mesh_host. As the interface of a CNI, it is on each node, is always up, and has an address.
+	NoCNIInterface bool
+	// SecondNetwork gives each node, and each client on the LAN, the card pub0. Its addresses are in SecondRange4 and SecondRange6,
+	// and end as those on the LAN. The switch has the bridge "pub" for it, with the ports NODE-pub0.
+	SecondNetwork bool
 	// ProxyMode is kube-proxy's: nftables (default) or iptables.
 	ProxyMode string
 	// Families is ipv4 (default), ipv6 or dual.
 	Families string
 	// Subnet and Subnet6 are the LAN of control plane, nodes, clients and routers; default 192.168.2.0/24 and
-	// fd00:2::/64. Addresses: control plane .10, nodes .11 and up, clients .101 and up, routers .200 and up.
+	// fd00:2::/64. Addresses: gateway .1, control plane .10, nodes .11 and up, clients .101 and up, routers .200 and up.
 	Subnet, Subnet6 netip.Prefix
 	// Clients is the number of hosts on the LAN that are not part of the cluster, named client1, client2, ...;
 	// default 1. NoClients asks for none.
@@ -61,10 +66,8 @@ type Options struct {
 	ChartFiles []string
 	// Manifests, if set, are applied instead of the chart: files, or directories with or without kustomization.yaml.
 	Manifests []string
-	// Images says which program an image name stands for. Registry host and tag do not matter. The defaults are
-	// heraldlb/controller and heraldlb/speaker, built to bin/. With Containerd a path may also be a .tar archive of images, and the
-	// defaults are in the one that "make images" has written. With Agent it may be a directory with the files of the image: those
-	// in its usr are added to the machine's.
+	// Images says which program is packed into the image of a name. Registry host and tag do not matter. A path may also be a .tar
+	// archive of images. The defaults are heraldlb/controller and heraldlb/speaker, built to bin/.
 	Images map[string]string
 
 	// Keep leaves the lab running when this process ends: Detach is called for it once it is up.
@@ -93,14 +96,6 @@ type Router struct {
 // Link is a cable of its own between a node and a router.
 type Link struct{ Node, Router string }
 
-// What can run the Pods of a lab.
-const (
-	// Agent is a small program of the lab's own. It runs Pods as processes.
-	Agent = "agent"
-	// Containerd stands for the real kubelet with containerd and runc. Pods run from images.
-	Containerd = "containerd"
-)
-
 const (
 	defaultName      = "lab"
 	defaultNamespace = "metallb-system"
@@ -110,7 +105,7 @@ const (
 	maxRouters = 50
 )
 
-// The ranges of Pods, Services, and hosts that are behind routers, which the LAN must not overlap.
+// The ranges of Pods, Services, hosts that are behind routers, and the second network, which the LAN must not overlap.
 const (
 	PodRange4     = "10.244.0.0/16"
 	PodRange6     = "fd00:244::/48"
@@ -118,10 +113,12 @@ const (
 	ServiceRange6 = "fd00:96::/112"
 	BehindRange4  = "10.99.0.0/16"
 	BehindRange6  = "fd00:99::/48"
+	SecondRange4  = "203.0.113.0/24"
+	SecondRange6  = "2001:db8:113::/64"
 )
 
 // otherPlace matches the names of the places that are no routers.
-var otherPlace = regexp.MustCompile(`^(cp|lan|(node|client)[0-9]+)$`)
+var otherPlace = regexp.MustCompile(`^(cp|lan|pub|gateway|switch|(node|client)[0-9]+)$`)
 
 var namePattern = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,30}[a-z0-9])?$`)
 
@@ -133,7 +130,6 @@ func (o Options) WithDefaults() Options {
 		}
 	}
 	set(&o.Name, defaultName)
-	set(&o.Runtime, Agent)
 	set(&o.ProxyMode, "nftables")
 	set(&o.Families, "ipv4")
 	set(&o.Namespace, defaultNamespace)
@@ -159,11 +155,34 @@ func (o Options) WithDefaults() Options {
 	return o
 }
 
-// IPv4 reports whether the lab has IPv4.
-func (o Options) IPv4() bool { return o.Families != "ipv6" }
+// Ranges returns those of two prefixes whose family the lab has, IPv4 first.
+func (o Options) Ranges(v4, v6 string) []netip.Prefix {
+	var out []netip.Prefix
+	if o.Families != "ipv6" {
+		out = append(out, netip.MustParsePrefix(v4))
+	}
+	if o.Families != "ipv4" {
+		out = append(out, netip.MustParsePrefix(v6))
+	}
+	return out
+}
 
-// IPv6 reports whether the lab has IPv6.
-func (o Options) IPv6() bool { return o.Families != "ipv4" }
+// Cluster is the part of the options that is fixed when a lab starts. Labs with an equal Cluster can replace each other: see Reset.
+type Cluster struct {
+	Nodes                                                  int
+	Kubernetes, ProxyMode, Families, MonitorGrace          string
+	Subnet, Subnet6                                        netip.Prefix
+	ControlPlaneNode, NoCNIInterface, SecondNetwork, Audit bool
+}
+
+// Cluster returns the part of the options that Reset cannot change.
+func (o Options) Cluster() Cluster {
+	o = o.WithDefaults()
+	return Cluster{
+		o.Nodes, o.Kubernetes, o.ProxyMode, o.Families, o.MonitorGrace, o.Subnet, o.Subnet6,
+		o.ControlPlaneNode, o.NoCNIInterface, o.SecondNetwork, o.Audit,
+	}
+}
 
 // validate expects options that have their defaults.
 func (o Options) validate() error {
@@ -176,7 +195,6 @@ func (o Options) validate() error {
 	check(namePattern.MatchString(o.Name), "name %q: want up to 32 lower-case letters, digits and dashes", o.Name)
 	check(o.Nodes >= 1 && o.Nodes <= maxNodes, "nodes %d: want 1 to %d", o.Nodes, maxNodes)
 	check(o.Clients >= 0 && o.Clients <= maxClients, "clients %d: want 0 to %d", o.Clients, maxClients)
-	check(o.Runtime == Agent || o.Runtime == Containerd, "runtime %q: want %s or %s", o.Runtime, Agent, Containerd)
 	check(o.ProxyMode == "nftables" || o.ProxyMode == "iptables", "proxy mode %q: want nftables or iptables", o.ProxyMode)
 	check(o.Families == "ipv4" || o.Families == "ipv6" || o.Families == "dual",
 		"families %q: want ipv4, ipv6 or dual", o.Families)
@@ -204,20 +222,20 @@ func (o Options) validate() error {
 // overlaps finds what addresses the LAN would share with Pods or Services.
 func (o Options) overlaps() []error {
 	var errs []error
-	check := func(lan netip.Prefix, what, used string) {
-		if lan.Overlaps(netip.MustParsePrefix(used)) {
-			errs = append(errs, fmt.Errorf("subnet %s overlaps %s, the range of the %s", lan, used, what))
+	check := func(what, v4, v6 string) {
+		for _, used := range o.Ranges(v4, v6) {
+			for _, lan := range []netip.Prefix{o.Subnet, o.Subnet6} {
+				if lan.Overlaps(used) {
+					errs = append(errs, fmt.Errorf("subnet %s overlaps %s, the range of the %s", lan, used, what))
+				}
+			}
 		}
 	}
-	if o.IPv4() {
-		check(o.Subnet, "Services", ServiceRange4)
-		check(o.Subnet, "Pods", PodRange4)
-		check(o.Subnet, "hosts behind routers", BehindRange4)
-	}
-	if o.IPv6() {
-		check(o.Subnet6, "Services", ServiceRange6)
-		check(o.Subnet6, "Pods", PodRange6)
-		check(o.Subnet6, "hosts behind routers", BehindRange6)
+	check("Services", ServiceRange4, ServiceRange6)
+	check("Pods", PodRange4, PodRange6)
+	check("hosts behind routers", BehindRange4, BehindRange6)
+	if o.SecondNetwork {
+		check("second network", SecondRange4, SecondRange6)
 	}
 	return errs
 }
@@ -236,11 +254,15 @@ func ParseRouter(arg string) (Router, error) {
 	return Router{Name: name, Daemon: daemon, Config: string(config)}, nil
 }
 
-// ParseImage reads a NAME=PATH argument.
-func ParseImage(arg string) (name, path string, err error) {
+// ParseImage reads a NAME=PATH argument into Images.
+func (o *Options) ParseImage(arg string) error {
 	name, path, ok := strings.Cut(arg, "=")
 	if !ok || name == "" || path == "" {
-		return "", "", fmt.Errorf("image %q: want NAME=PATH, for example heraldlb/speaker=bin/speaker", arg)
+		return fmt.Errorf("image %q: want NAME=PATH, for example heraldlb/speaker=bin/speaker", arg)
 	}
-	return name, path, nil
+	if o.Images == nil {
+		o.Images = map[string]string{}
+	}
+	o.Images[name] = path
+	return nil
 }

@@ -135,11 +135,12 @@ func TestListSkipsTheDead(t *testing.T) {
 func TestCheckFilesNamesTargets(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
-	o := Options{Root: root, Images: map[string]string{
+	o := Options{Root: root, Kubernetes: "/nowhere", Images: map[string]string{
 		"heraldlb/speaker": filepath.Join(root, "bin", "speaker"), "other/speaker": "/nowhere/speaker",
 	}, NoInstall: true}
 	want := strings.Join([]string{
-		root + "/bin/kube is missing: make bin/kube (the Kubernetes components; takes some minutes, once)",
+		"/nowhere/etcd is missing: make bin/kubernetes",
+		root + "/bin/containerd is missing: make bin/containerd",
 		root + "/bin/speaker is missing: make build",
 		"/nowhere/speaker is missing: it stands for image other/speaker",
 	}, "\n")

@@ -5,7 +5,6 @@ package lab_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -21,42 +20,42 @@ const frrConfig = `router bgp 65002
  neighbor 192.168.2.200 remote-as 65001
 `
 
-// TestRouters has BIRD and FRR, each from the configuration it was given, hold a BGP session with each other.
-func TestRouters(t *testing.T) {
+// routers has BIRD and FRR, each from the configuration it was given, hold a BGP session with each other.
+func routers(t *testing.T, l *lab.Lab, o lab.Options) {
 	ctx := t.Context()
-	l := up(t, lab.Options{
-		Name: "test-routers", Nodes: 1, NoInstall: true,
-		Routers: []lab.Router{{Daemon: "bird", Config: birdConfig}, {Daemon: "frr", Config: frrConfig}},
-	})
-	eventually(t, 30*time.Second, func() (bool, string) {
+	o.Routers = []lab.Router{{Daemon: "bird", Config: birdConfig}, {Daemon: "frr", Config: frrConfig}}
+	if err := l.Reset(ctx, o); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, func() (bool, string) {
 		bird, err := l.Exec(ctx, "router1", "birdc", "-s", lab.RouterDir+"/router1/bird.ctl", "show", "protocols")
 		if err != nil {
 			t.Fatal(err)
 		}
 		return strings.Contains(string(bird), "Established"), string(bird)
 	})
-	frr, err := l.Exec(ctx, "router2", "vtysh", "-N", "router2", "-c", "show bgp neighbors 192.168.2.200")
-	if err != nil || !strings.Contains(string(frr), "BGP state = Established") {
-		t.Errorf("FRR's side of the session: %v\n%s", err, frr)
-	}
+	eventually(t, func() (bool, string) {
+		frr := run(t, l, "router2", "vtysh -N router2 -c 'show bgp neighbors 192.168.2.200'")
+		return strings.Contains(frr, "BGP state = Established"), frr
+	})
 }
 
-// TestCables: a client behind a router that is behind another, and a cable between a node and a router, which a reboot lays anew.
-func TestCables(t *testing.T) {
+// cables: a client behind a router that is behind another, and a cable between a node and a router, which a reboot lays anew.
+func cables(t *testing.T, l *lab.Lab, o lab.Options) {
 	ctx := t.Context()
-	l := up(t, lab.Options{
-		Name: "test-cables", Nodes: 1, NoInstall: true, Families: "dual",
-		Routers: []lab.Router{{Name: "tor", Daemon: "bird", Config: "protocol device {}\n"}, {Name: "far", Daemon: "bird", Config: "protocol device {}\n"}},
-		Behind:  map[string]string{"far": "tor", "client1": "far"}, Links: []lab.Link{{Node: "node1", Router: "tor"}},
-	})
+	o.Routers = []lab.Router{{Name: "tor", Daemon: "bird", Config: "protocol device {}\n"}, {Name: "far", Daemon: "bird", Config: "protocol device {}\n"}}
+	o.Behind, o.Links = map[string]string{"far": "tor", "client1": "far"}, []lab.Link{{Node: "node1", Router: "tor"}}
+	if err := l.Reset(ctx, o); err != nil {
+		t.Fatal(err)
+	}
 	ping := func(from string, args ...string) {
 		t.Helper()
-		eventually(t, 10*time.Second, func() (bool, string) {
+		eventually(t, func() (bool, string) {
 			out, err := l.Exec(ctx, from, append([]string{"ping", "-c1", "-W1"}, args...)...)
 			return err == nil, string(out)
 		})
 	}
-	for range 2 {
+	for _, reboot := range []bool{true, false} {
 		ping("client1", "192.168.2.11")
 		ping("client1", "fd00:2::b")
 		ping("node1", "10.99.201.2")
@@ -65,7 +64,10 @@ func TestCables(t *testing.T) {
 			t.Fatalf("the cable between tor and node1: %v\n%s", err, out)
 		}
 		ping("node1", "ff02::1%tor")
-		if err := l.Reboot(ctx, "node1"); err != nil {
+		if !reboot {
+			break
+		}
+		if err := l.Act(ctx, lab.Reboot, "node1"); err != nil {
 			t.Fatal(err)
 		}
 	}

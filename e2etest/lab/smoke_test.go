@@ -4,9 +4,13 @@ package lab_test
 
 import (
 	"context"
+	"errors"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/heraldlb/herald/e2etest/internal/need"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -28,25 +33,41 @@ spec:
     metadata: {labels: {app: web}}
     spec:
       terminationGracePeriodSeconds: 3
-      containers: [{name: web, image: "nginx:alpine"}]
+      topologySpreadConstraints:
+      - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: web}}}
+      containers: [{name: web, image: "nginx:alpine", ports: [{containerPort: 8080}]}]
 ---
 apiVersion: v1
 kind: Service
 metadata: {name: web}
-spec: {type: NodePort, clusterIP: 10.96.10.10, selector: {app: web}, ports: [{port: 80, nodePort: 30080}]}
+spec: {type: NodePort, clusterIP: 10.96.10.10, selector: {app: web}, ports: [{port: 80, targetPort: 8080, nodePort: 30080}]}
 `
 
-// TestLabSmoke shows that a lab is a cluster: Pods run and are replaced, Services lead to them, nodes can be broken and
-// repaired, and after Down nothing is left.
-func TestLabSmoke(t *testing.T) {
-	ctx := t.Context()
-	l := up(t, lab.Options{Name: "test-smoke", Nodes: 2, NoInstall: true})
-	if _, _, err := l.Kubectl(ctx, strings.NewReader(workload), "apply", "-f", "-"); err != nil {
+// TestLab shows that a lab is a cluster, that all of it can be broken and repaired, and that nothing is left of it in the end.
+func TestLab(t *testing.T) {
+	t.Parallel()
+	o := lab.Options{Name: "test-lab", Nodes: 2, Families: "dual", SecondNetwork: true, NoInstall: true}
+	l := up(t, o)
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T, *lab.Lab, lab.Options)
+	}{
+		{"Pods", runPods}, {"side by side", sideBySide}, {"networks", breakNetworks}, {"nodes", breakNodes},
+		{"reset", reset}, {"routers", routers}, {"cables", cables}, {"spoiled", spoil},
+	} {
+		if !t.Run(step.name, func(t *testing.T) { step.run(t, l, o) }) {
+			return
+		}
+	}
+	down(t, l)
+}
+
+// runPods: Pods run and are replaced, Services lead to them, and their logs outlive them.
+func runPods(t *testing.T, l *lab.Lab, _ lab.Options) {
+	if _, _, err := l.Kubectl(t.Context(), strings.NewReader(workload), "apply", "-f", "-"); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := l.Kubectl(ctx, nil, "rollout", "status", "deployment/web", "--timeout=60s"); err != nil {
-		t.Fatal(err)
-	}
+	run(t, l, "cp", "kubectl rollout status deployment/web --timeout=60s")
 	answers(t, l, "client1", "http://192.168.2.11:30080/")
 	answers(t, l, "node2", "http://10.96.10.10/")
 
@@ -54,108 +75,146 @@ func TestLabSmoke(t *testing.T) {
 	if len(pods) != 2 {
 		t.Fatalf("Pods: %v, want 2", pods)
 	}
-	if _, _, err := l.Kubectl(ctx, nil, "delete", "pod", pods[0]); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := l.Kubectl(ctx, nil, "rollout", "status", "deployment/web", "--timeout=60s"); err != nil {
-		t.Fatal(err)
-	}
-	after := podNames(t, l)
-	if len(after) != 2 || strings.Contains(strings.Join(after, " "), pods[0]) {
+	run(t, l, "cp", "kubectl delete pod "+pods[0]+" && kubectl rollout status deployment/web --timeout=60s")
+	if after := podNames(t, l); len(after) != 2 || slices.Contains(after, pods[0]) {
 		t.Errorf("Pods after the deletion of %s: %v, want 2 without it", pods[0], after)
 	}
-	if log, err := l.Logs("default", after[0], ""); err != nil || !strings.Contains(string(log), "HTTP on") {
-		t.Errorf("log of %s: %q, %v", after[0], log, err)
+	if log, err := l.Logs("default", pods[0], ""); err != nil || !strings.Contains(string(log), "HTTP on") {
+		t.Errorf("log of the deleted Pod: %q, %v", log, err)
 	}
-	breakNodes(t, l)
+}
 
-	dir, machine := l.Dir(), machines(t, l.Name())
-	if machine == "" {
+// sideBySide starts a second lab with the same addresses. Neither knows of the other, and one can end while the other goes on.
+func sideBySide(t *testing.T, left *lab.Lab, _ lab.Options) {
+	right := up(t, lab.Options{Name: "test-right", Nodes: 1, NoInstall: true})
+	run(t, right, "cp", "kubectl label node node1 side=right")
+	if found := run(t, left, "cp", "kubectl get nodes -l side=right -o name"); found != "" {
+		t.Errorf("the first lab has a node of the second one: %s", found)
+	}
+	run(t, right, "client1", "ping -c1 -w10 192.168.2.11 && ! curl -sS -m5 http://192.168.2.11:30080/")
+	down(t, right)
+	answers(t, left, "client1", "http://192.168.2.11:30080/")
+}
+
+// down ends a lab, and looks for what it has left.
+func down(t *testing.T, l *lab.Lab) {
+	t.Helper()
+	if machines(t, l.Name()) == "" {
 		t.Error("no process of the lab is found while it runs: the search below would prove nothing")
 	}
-	if err := l.Down(ctx); err != nil {
+	if err := l.Down(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if left := machines(t, l.Name()); left != "" {
 		t.Errorf("processes left after Down:\n%s", left)
 	}
-	if _, err := os.Stat(dir); !os.IsNotExist(err) {
+	if _, err := os.Stat(l.Dir()); !os.IsNotExist(err) {
 		t.Errorf("state directory after Down: %v, want that it does not exist", err)
+	}
+	if mounts, err := os.ReadFile("/proc/self/mountinfo"); err != nil || strings.Contains(string(mounts), l.Dir()) {
+		t.Errorf("a mount below %s is left: %v", l.Dir(), err)
+	}
+	for _, name := range []string{"lan", "node1"} {
+		if _, err := net.InterfaceByName(name); err == nil {
+			t.Errorf("the interface %s is left", name)
+		}
 	}
 }
 
-// breakNodes cuts, silences, freezes, kills and reboots, and looks at each from a client's side.
-func breakNodes(t *testing.T, l *lab.Lab) {
+// A step does something to a node or the switch, and says what follows for node2.
+type step struct {
+	action lab.Action
+	target string
+	state  string // of its two networks: + a client reaches it, - not, ? no carrier
+}
+
+// take does a step, and looks at node2 from both sides.
+func take(t *testing.T, l *lab.Lab, s step) {
 	t.Helper()
-	ctx := t.Context()
-	reachable := func(want bool, when string) {
-		t.Helper()
-		args := []string{"ping", "-c1", "-W1", "192.168.2.12"}
-		if want { // the client's kernel asks for the MAC address once a second, and the last time may be just over
-			args = []string{"ping", "-c1", "-w4", "192.168.2.12"}
-		}
-		_, err := l.Exec(ctx, "client1", args...)
-		if (err == nil) != want {
-			t.Errorf("%s: node2 answers: %v, want %v", when, err == nil, want)
-		}
+	if err := l.Act(t.Context(), s.action, s.target); err != nil {
+		t.Fatal(err)
 	}
-	carrier := func(want string) {
-		t.Helper()
-		out, err := l.Exec(ctx, "node2", "cat", "/sys/class/net/eth0/carrier")
-		if err != nil || strings.TrimSpace(string(out)) != want {
-			t.Errorf("carrier of node2: %q, %v, want %s", out, err, want)
+	for i, card := range []struct{ name, address string }{{"eth0", "192.168.2.12"}, {"pub0", "203.0.113.12"}} {
+		// Without what it knows of MAC addresses, the client's kernel asks at once, and gives up soon.
+		ping := "ip neighbour flush all; ping -c1 -w10 " + card.address
+		if s.state[i] != '+' {
+			ping = "! ping -c1 -W0.3 " + card.address
 		}
+		if s.action != lab.Kill {
+			carrier := map[bool]string{true: "0", false: "1"}[s.state[i] == '?']
+			run(t, l, "node2", "grep -x "+carrier+" /sys/class/net/"+card.name+"/carrier")
+		}
+		run(t, l, "client1", ping)
 	}
-	for _, step := range []struct {
-		name      string
-		do        func(context.Context, string) error
-		reachable bool
-	}{
-		{"cut", l.Cut, false}, {"plug", l.Plug, true}, {"blackhole", l.Blackhole, false}, {"unblackhole", l.Unblackhole, true},
-		{"freeze", l.Freeze, true}, {"thaw", l.Thaw, true}, {"kill", l.Kill, false}, {"reboot", l.Reboot, true},
+}
+
+func breakNetworks(t *testing.T, l *lab.Lab, _ lab.Options) {
+	run(t, l, "node2", "ping -c1 -w10 192.168.2.1 && ping -c1 -w10 fd00:2::1 && ip -o address show up dev mesh_host | grep 10.244.2.1/32")
+	for _, s := range []step{
+		{lab.Cut, "node2", "?+"}, {lab.Plug, "node2", "++"}, {lab.Block, "node2", "-+"}, {lab.Unblock, "node2", "++"},
+		{lab.Cut, "node2-pub0", "+?"}, {lab.Plug, "node2-pub0", "++"}, {lab.Block, "node2-pub0", "+-"}, {lab.Unblock, "node2-pub0", "++"},
+		{lab.Block, lab.Switch, "--"}, {lab.Unblock, lab.Switch, "++"},
 	} {
-		if err := step.do(ctx, "node2"); err != nil {
-			t.Fatalf("%s: %v", step.name, err)
-		}
-		reachable(step.reachable, "after "+step.name)
-		switch step.name {
-		case "cut":
-			carrier("0")
-		case "blackhole":
-			carrier("1")
-		case "freeze":
-			frozen(t, l)
-		}
+		t.Run(string(s.action)+" "+s.target, func(t *testing.T) { take(t, l, s) })
 	}
-	eventually(t, 20*time.Second, func() (bool, string) {
-		out, _, err := l.Kubectl(ctx, nil, "get", "pods", "-o", "wide", "--field-selector=spec.nodeName=node2")
-		return err == nil && strings.Contains(string(out), "1/1"), string(out)
+}
+
+func breakNodes(t *testing.T, l *lab.Lab, _ lab.Options) {
+	take(t, l, step{lab.Freeze, "node2", "++"})
+	frozen(t, l)
+	for _, s := range []step{{lab.Thaw, "node2", "++"}, {lab.Kill, "node2", "--"}, {lab.Reboot, "node2", "++"}} {
+		t.Run(string(s.action), func(t *testing.T) { take(t, l, s) })
+	}
+	eventually(t, func() (bool, string) { // its Pod runs again
+		out, err := l.Exec(t.Context(), "node2", "pgrep", "-f", "^/standin echo")
+		return err == nil, string(out)
 	})
+}
+
+// reset: nothing that was done to a lab is left after Reset.
+func reset(t *testing.T, l *lab.Lab, o lab.Options) {
+	run(t, l, "cp", "kubectl label node node1 used=yes && kubectl cordon node1 && nft add table inet left")
+	run(t, l, "node1", "ip address add 192.168.2.77/32 dev lo")
+	run(t, l, "client1", "ip route add 198.51.100.0/24 dev eth0")
+	if err := errors.Join(l.Act(t.Context(), lab.Cut, "node2"), l.Reset(t.Context(), o)); err != nil {
+		t.Fatal(err)
+	}
+	run(t, l, "client1", "ping -c1 -w10 192.168.2.12 && ! ip route | grep 198.51")
+	run(t, l, "node1", "! ip address | grep 192.168.2.77")
+	run(t, l, "cp", "! { nft list tables; kubectl get nodes --show-labels; kubectl get deployments,pods,services; } | grep 'left\\|used\\|Disabled\\|web'")
+}
+
+// spoil: Reset notices what it cannot undo.
+func spoil(t *testing.T, l *lab.Lab, o lab.Options) {
+	run(t, l, "lan", "ip link add other type bridge")
+	if err := l.Reset(t.Context(), o); !errors.Is(err, lab.ErrSpoiled) || !strings.Contains(err.Error(), "other") {
+		t.Errorf("Reset: %v, want that the lab is spoiled by the bridge other", err)
+	}
+}
+
+// run runs a shell command that must succeed, and returns its output.
+func run(t *testing.T, l *lab.Lab, where, command string) string {
+	t.Helper()
+	out, err := l.Exec(t.Context(), where, "sh", "-c", command)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return string(out)
 }
 
 // frozen looks for a process of the node that still runs.
 func frozen(t *testing.T, l *lab.Lab) {
 	t.Helper()
-	out, err := l.Exec(t.Context(), "lan", "ps", "-eo", "stat,args")
-	if err != nil {
-		t.Fatal(err)
-	}
-	seen := 0
-	for line := range strings.Lines(string(out)) {
-		if strings.Contains(line, "node2") {
-			if seen++; !strings.HasPrefix(line, "T") {
-				t.Errorf("a process of the frozen node runs: %s", line)
-			}
-		}
-	}
-	if seen < 3 { // machine, agent, kube-proxy
-		t.Errorf("found %d processes of node2, want at least 3:\n%s", seen, out)
-	}
+	eventually(t, func() (bool, string) { // a process stops when it runs next
+		out := run(t, l, "lan", "ps -eo stat,args | grep '[n]ode2'")
+		return strings.Count(out, "\n") >= 3 && !regexp.MustCompile(`(?m)^[^T]`).MatchString(strings.TrimSpace(out)), out
+	})
 }
 
 // TestParentDies starts a lab from a process that is then killed, as a crashed test would be.
 func TestParentDies(t *testing.T) {
-	needRoot(t)
+	t.Parallel()
+	need.Lab(t)
 	dir := t.TempDir()
 	cmd := exec.Command(os.Args[0], "-test.run=^TestHelperStartsLab$")
 	cmd.Env = append(os.Environ(), "LAB_TEST_HELPER="+dir)
@@ -177,7 +236,7 @@ func TestParentDies(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = cmd.Wait()
-	eventually(t, 10*time.Second, func() (bool, string) {
+	eventually(t, func() (bool, string) {
 		left := machines(t, "test-orphan")
 		return left == "", "still running:\n" + left
 	})
@@ -190,7 +249,7 @@ func TestParentDies(t *testing.T) {
 func TestHelperStartsLab(t *testing.T) {
 	dir := os.Getenv("LAB_TEST_HELPER")
 	if dir == "" {
-		t.Skip("only a helper of TestParentDies")
+		return
 	}
 	_, err := lab.Up(t.Context(), lab.Options{Name: "test-orphan", Nodes: 1, NoInstall: true, StateDir: dir})
 	if err != nil {
@@ -205,7 +264,7 @@ func TestHelperStartsLab(t *testing.T) {
 // up starts a lab for a test, and makes sure that it ends with it.
 func up(t *testing.T, o lab.Options) *lab.Lab {
 	t.Helper()
-	needRoot(t)
+	need.Lab(t)
 	o.StateDir = t.TempDir()
 	o.Progress = t.Output()
 	l, err := lab.Up(t.Context(), o)
@@ -220,29 +279,15 @@ func up(t *testing.T, o lab.Options) *lab.Lab {
 	return l
 }
 
-func needRoot(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("a lab takes seconds; not with -short")
-	}
-	if os.Geteuid() == 0 {
-		return
-	}
-	if os.Getenv("CI") == "true" {
-		t.Fatal("a lab needs root, and in CI nothing may be skipped")
-	}
-	t.Skip("NOT TESTED: a lab needs root; run as root")
-}
-
 // answers waits until a server in the lab says which Pod it is: kube-proxy follows the endpoints with a delay.
 func answers(t *testing.T, l *lab.Lab, from, url string) {
 	t.Helper()
-	eventually(t, 10*time.Second, func() (bool, string) {
+	eventually(t, func() (bool, string) {
 		out, err := l.Exec(t.Context(), from, "curl", "-sS", "-m", "2", url)
 		if err != nil {
 			return false, err.Error()
 		}
-		return strings.Contains(string(out), "pod=web-"), string(out)
+		return strings.Contains(string(out), "pod=web-") && strings.Contains(string(out), "node=node"), string(out)
 	})
 }
 
@@ -283,8 +328,9 @@ func machines(t *testing.T, name string) string {
 	return found.String()
 }
 
-func eventually(t *testing.T, within time.Duration, ok func() (bool, string)) {
+func eventually(t *testing.T, ok func() (bool, string)) {
 	t.Helper()
+	const within = time.Minute
 	deadline := time.Now().Add(within)
 	for {
 		done, last := ok()

@@ -22,9 +22,15 @@ const (
 	APISocket      = "apiserver.sock"
 	KubeconfigFile = "kubeconfig"
 	LogsDir        = "logs"
-	cgroupFile     = "cgroup" // the directory of the lab's cgroups, if it has any
+	PodLogsDir     = "pods"   // below LogsDir
+	cgroupFile     = "cgroup" // the directory of the lab's cgroups
 	BinDir         = "bin"    // first in PATH of commands inside the lab
 )
+
+// Programs are what a lab needs of Kubernetes: the files in Options.Kubernetes.
+func Programs() []string {
+	return []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl"}
+}
 
 // RouterDir is where, inside the lab, each router has a directory: its configuration, and BIRD's control socket.
 const RouterDir = "/run/lab/routers"
@@ -90,7 +96,7 @@ func makeCgroups(dir string) (string, error) {
 
 // cgroups returns the directory that makeCgroups has made, or "". The lab itself removes it, unless its first process is killed.
 func cgroups(dir string) string {
-	group, _ := os.ReadFile(filepath.Join(dir, cgroupFile)) // most labs have none
+	group, _ := os.ReadFile(filepath.Join(dir, cgroupFile)) // a lab that has not started has none
 	return string(group)
 }
 

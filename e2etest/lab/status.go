@@ -19,9 +19,11 @@ type Status struct {
 	LAN []netip.Prefix
 	// Pods and Services hold the cluster-wide ranges, one per family.
 	Pods, Services []netip.Prefix
-	Nodes          []NodeStatus
-	Clients        []HostStatus
-	Routers        []HostStatus
+	// Others are the control plane and the gateway.
+	Others  []HostStatus
+	Nodes   []NodeStatus
+	Clients []HostStatus
+	Routers []HostStatus
 }
 
 // Cable is the state of a node's connection to the LAN.
@@ -29,9 +31,9 @@ type Cable string
 
 // The states of a cable.
 const (
-	CablePlugged    Cable = "plugged"
-	CableCut        Cable = "cut"        // no carrier: the node sees its link go down
-	CableBlackholed Cable = "blackholed" // the carrier stays, but no frame passes
+	CablePlugged Cable = "plugged"
+	CableCut     Cable = "cut"     // no carrier: the node sees its link go down
+	CableBlocked Cable = "blocked" // the carrier stays, but no frame passes
 )
 
 // Power is the state of a node as a machine.
@@ -59,7 +61,7 @@ type NodeStatus struct {
 	Pods  []netip.Prefix
 	Power Power
 	Cable Cable
-	// InnerPID is the process id of the node's agent inside the lab; 0 when the node is off.
+	// InnerPID is the process id of the node's first process inside the lab; 0 when the node is off.
 	InnerPID int
 }
 

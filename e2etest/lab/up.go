@@ -5,6 +5,7 @@ package lab
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,7 +15,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -30,17 +30,7 @@ import (
 // this process ends, unless Options.Keep or Detach say otherwise. An error names the component and its log, and
 // leaves nothing running; the logs stay until the next lab starts.
 func Up(ctx context.Context, o Options) (*Lab, error) {
-	o = o.WithDefaults()
-	if err := o.validate(); err != nil {
-		return nil, err
-	}
-	if os.Geteuid() != 0 {
-		return nil, errors.New("a lab needs root: it makes network namespaces")
-	}
-	if err := o.complete(); err != nil {
-		return nil, err
-	}
-	if err := checkTools(o); err != nil {
+	if err := o.prepare(); err != nil {
 		return nil, err
 	}
 	program, err := buildProgram(ctx, o.Root)
@@ -64,6 +54,33 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	return l, nil
 }
 
+// Check says what keeps this machine from starting such a lab.
+func Check(o Options) error {
+	if err := o.prepare(); err != nil {
+		return err
+	}
+	group, err := cgroup.Make("herald-check")
+	if err != nil {
+		return err
+	}
+	return cgroup.Remove(group)
+}
+
+// prepare fills in the defaults, and checks the options, and that all is there that they need.
+func (o *Options) prepare() error {
+	*o = o.WithDefaults()
+	if err := o.validate(); err != nil {
+		return err
+	}
+	if os.Geteuid() != 0 {
+		return errors.New("a lab needs root: it makes network namespaces")
+	}
+	if err := o.complete(); err != nil {
+		return err
+	}
+	return checkTools(*o)
+}
+
 // launch starts the supervisor and follows its reports until it is ready.
 func (l *Lab) launch(ctx context.Context, o Options, program string, lock *os.File) error {
 	data, err := json.MarshalIndent(o, "", "  ")
@@ -83,11 +100,9 @@ func (l *Lab) launch(ctx context.Context, o Options, program string, lock *os.Fi
 		return fmt.Errorf("log: %w", err)
 	}
 	defer output.Close()
-	group := ""
-	if o.Runtime == Containerd {
-		if group, err = makeCgroups(l.dir); err != nil {
-			return err
-		}
+	group, err := makeCgroups(l.dir)
+	if err != nil {
+		return err
 	}
 	cmd := boot.Command(self, "lab", []string{o.StateDir}, group, self, "serve", l.dir)
 	cmd.SysProcAttr.Cloneflags |= unix.CLONE_NEWNET
@@ -169,15 +184,11 @@ func (o *Options) complete() error {
 			return err
 		}
 	}
-	if o.Chart == "" {
-		o.Chart = filepath.Join(o.Root, "charts", "herald")
-	}
+	o.Chart = cmp.Or(o.Chart, filepath.Join(o.Root, "charts", "herald"))
+	o.Kubernetes = cmp.Or(o.Kubernetes, filepath.Join(o.Root, "bin", "kubernetes"))
 	images := map[string]string{}
 	for _, name := range []string{"controller", "speaker"} {
 		program := filepath.Join(o.Root, "bin", name)
-		if o.Runtime == Containerd {
-			program = filepath.Join(o.Root, "bin", "images-"+runtime.GOARCH+".tar")
-		}
 		_, err := os.Stat(program)
 		// Only the chart is sure to need them.
 		if installsChart := !o.NoInstall && len(o.Manifests) == 0; err == nil || installsChart {
@@ -186,7 +197,7 @@ func (o *Options) complete() error {
 	}
 	maps.Copy(images, o.Images)
 	o.Images = images
-	paths := []*string{&o.Chart}
+	paths := []*string{&o.Chart, &o.Kubernetes}
 	for _, list := range []*[]string{&o.Manifests, &o.ChartFiles} {
 		*list = slices.Clone(*list)
 		for i := range *list {
@@ -214,9 +225,14 @@ func (o *Options) checkFiles() error {
 			errs = append(errs, fmt.Errorf("%s is missing: %s", path, how))
 		}
 	}
-	need(filepath.Join(o.Root, "bin", "kube"), "make bin/kube (the Kubernetes components; takes some minutes, once)")
-	if o.Runtime == Containerd {
-		need(filepath.Join(o.Root, "bin", "containerd"), "make lab-containerd")
+	for _, name := range Programs() {
+		if len(errs) == 0 {
+			need(filepath.Join(o.Kubernetes, name), "make bin/kubernetes")
+		}
+	}
+	need(filepath.Join(o.Root, "bin", "containerd"), "make bin/containerd")
+	if len(o.Routers) > 0 {
+		need(filepath.Join(o.Root, "bin", "routers"), "make bin/routers")
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Images)) {
 		how := "it stands for image " + name
@@ -224,7 +240,7 @@ func (o *Options) checkFiles() error {
 			how = "make build"
 		}
 		if filepath.Ext(o.Images[name]) == ".tar" {
-			how = "make lab-containerd, or make images"
+			how = "make images"
 		}
 		need(o.Images[name], how)
 	}
@@ -261,7 +277,7 @@ func FindRoot() (string, error) {
 	return "", fmt.Errorf("no source tree of Herald above %s", strings.Join(starts, " or "))
 }
 
-// tools are the programs a lab runs, with their Debian packages.
+// checkTools looks for the programs that a lab runs, and names the Debian packages of those that are missing.
 func checkTools(o Options) error {
 	want := map[string]string{
 		"nsenter": "util-linux", "ip": "iproute2", "nft": "nftables", "conntrack": "conntrack", "curl": "curl",
@@ -269,14 +285,6 @@ func checkTools(o Options) error {
 	}
 	if o.ProxyMode == "iptables" {
 		want["iptables"], want["ip6tables"] = "iptables", "iptables"
-	}
-	for _, r := range o.Routers {
-		switch r.Daemon {
-		case "bird":
-			want["bird"] = "bird2"
-		case "frr":
-			want["vtysh"] = "frr"
-		}
 	}
 	missing, packages := []string{}, map[string]bool{}
 	for _, tool := range slices.Sorted(maps.Keys(want)) {
@@ -293,7 +301,7 @@ func checkTools(o Options) error {
 }
 
 // buildProgram returns the lab program, built from this source tree unless this process is it already. Every other
-// program, a test say, cannot be re-executed as supervisor, agent and container.
+// program, a test say, cannot be re-executed as supervisor and node.
 func buildProgram(ctx context.Context, root string) (string, error) {
 	program := filepath.Join(root, "bin", "lab")
 	if exe, err := os.Executable(); err == nil && exe == program {

@@ -7,15 +7,17 @@ package real_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/internal/cgroup"
+	"github.com/heraldlb/herald/e2etest/internal/need"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -53,9 +55,7 @@ spec:
 func TestNode(t *testing.T) {
 	needMachine(t)
 	before := readHost(t)
-	l, err := lab.Up(t.Context(), lab.Options{
-		Name: "test-real", Nodes: 1, Runtime: lab.Containerd, StateDir: t.TempDir(), Progress: t.Output(),
-	})
+	l, err := lab.Up(t.Context(), options("test-real", t.TempDir(), t.Output()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -192,11 +192,9 @@ func TestKilled(t *testing.T) {
 func TestHelperStartsLab(t *testing.T) {
 	dir := os.Getenv("LAB_TEST_HELPER")
 	if dir == "" {
-		t.Skip("only a helper of TestKilled")
+		return
 	}
-	l, err := lab.Up(t.Context(), lab.Options{
-		Name: "test-killed", Nodes: 1, Runtime: lab.Containerd, StateDir: dir, Progress: os.Stderr,
-	})
+	l, err := lab.Up(t.Context(), options("test-killed", dir, os.Stderr))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -206,22 +204,20 @@ func TestHelperStartsLab(t *testing.T) {
 	_ = l.Wait(ctx) // or until killed
 }
 
-// needMachine skips a test where there can be no such node; in CI it fails instead.
+// options are those of a lab with one node, and with Herald from the images that "make images" has written.
+func options(name, dir string, progress io.Writer) lab.Options {
+	images := "../../bin/images-" + runtime.GOARCH + ".tar"
+	return lab.Options{
+		Name: name, Nodes: 1, StateDir: dir, Progress: progress,
+		Images: map[string]string{"heraldlb/controller": images, "heraldlb/speaker": images},
+	}
+}
+
+// needMachine skips a test unless the machine can run a lab, and has what "make real-programs" builds.
 func needMachine(t *testing.T) {
 	t.Helper()
-	why := ""
-	if os.Geteuid() != 0 {
-		why = "containerd and the kubelet need root"
-	} else if group, err := cgroup.Make("herald-test"); err != nil {
-		why = err.Error()
-	} else if err := cgroup.Remove(group); err != nil {
-		t.Fatal(err)
-	}
-	switch {
-	case why == "":
-	case os.Getenv("CI") == "true":
-		t.Fatalf("%s, and in CI nothing may be skipped", why)
-	default:
-		t.Skip("NOT TESTED: " + why)
+	need.Lab(t)
+	if _, err := os.Stat("../../bin/containerlab"); err != nil && os.Getenv("CI") != "true" {
+		t.Skip("NOT TESTED: make test-real builds what this needs")
 	}
 }

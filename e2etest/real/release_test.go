@@ -37,7 +37,7 @@ func TestRelease(t *testing.T) {
 	}
 
 	l, err := lab.Up(t.Context(), lab.Options{
-		Name: "test-release", Nodes: 1, Runtime: lab.Containerd, NoInstall: true, StateDir: t.TempDir(), Progress: t.Output(),
+		Name: "test-release", Nodes: 1, NoInstall: true, StateDir: t.TempDir(), Progress: t.Output(),
 	})
 	if err != nil {
 		t.Fatal(err)

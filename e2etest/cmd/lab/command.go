@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
 	"strings"
 	"syscall"
 	"text/tabwriter"
@@ -18,8 +17,8 @@ import (
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-const longHelp = `A lab is a real Kubernetes cluster on this machine, without containers: real etcd, API server, controller manager,
-scheduler and kube-proxy, with nodes, clients and routers as network namespaces on a bridge. Herald is installed in it
+const longHelp = `A lab is a real Kubernetes cluster on this machine: etcd, API server, controller manager, scheduler, kubelet,
+containerd and kube-proxy, with nodes, clients and routers as network namespaces on a bridge. Herald is installed in it
 from its own Helm chart. It needs root, changes nothing outside, and leaves nothing behind.
 
   lab up                              start one, three nodes and a client, and keep it running
@@ -28,7 +27,8 @@ from its own Helm chart. It needs root, changes nothing outside, and leaves noth
   lab node cut node1                  break something
   lab down                            end it
 
-Places for exec and shell: cp (the control plane), node1, node2, ..., client1, ..., lan (the bridge), and routers by name.`
+Places for exec and shell: cp (the control plane), node1, node2, ..., client1, ..., gateway, lan (the switch), and
+routers by name.`
 
 // newCommand builds the command tree. Flags are variables of this call, not of the package.
 func newCommand() *cobra.Command {
@@ -43,7 +43,7 @@ func newCommand() *cobra.Command {
 	root.PersistentFlags().StringVarP(&name, "name", "n", "", "name of the lab (default \"lab\")")
 	attach := func(ctx context.Context) (*lab.Lab, error) { return lab.Attach(ctx, "", name) }
 	root.AddCommand(upCommand(&name), downCommand(&name), statusCommand(attach), kubectlCommand(&name), shellCommand(attach),
-		execCommand(attach), logsCommand(attach), nodeCommand(attach), isolateCommand())
+		execCommand(attach), logsCommand(attach), nodeCommand(attach), switchCommand(attach), isolateCommand())
 	return root
 }
 
@@ -250,44 +250,57 @@ func logsCommand(attach attachFunc) *cobra.Command {
 }
 
 func nodeCommand(attach attachFunc) *cobra.Command {
-	var names []string
-	cmd := &cobra.Command{
-		Use: "node", Short: "Break and repair nodes",
-		// Without this, cobra would print the help and call that a success.
-		RunE: func(_ *cobra.Command, args []string) error {
-			got := "nothing"
-			if len(args) > 0 {
-				got = strconv.Quote(args[0])
-			}
-			return fmt.Errorf("what to do with the node: want one of %s and the node's name, got %s", strings.Join(names, ", "), got)
-		},
-	}
-	actions := []struct {
-		name, short string
-		do          func(*lab.Lab, context.Context, string) error
+	cmd := group("node", "Break and repair nodes")
+	cmd.Long = "Breaks and repairs nodes. With --second-network, NODE-pub0 names the second card of a node: lab node cut node1-pub0"
+	for _, a := range []struct {
+		action  lab.Action
+		short   string
+		aliases []string
 	}{
-		{"cut", "Pull the cable: the node sees its link go down", (*lab.Lab).Cut},
-		{"plug", "Undo cut and blackhole", (*lab.Lab).Plug},
-		{"blackhole", "Lose every frame while the link stays up", (*lab.Lab).Blackhole},
-		{"unblackhole", "Undo blackhole", (*lab.Lab).Unblackhole},
-		{"freeze", "Stop every process of the node; its kernel still answers", (*lab.Lab).Freeze},
-		{"thaw", "Undo freeze", (*lab.Lab).Thaw},
-		{"kill", "Cut the power: all of the node is gone at once", (*lab.Lab).Kill},
-		{"reboot", "Cut the power, if it is on, and start the node again", (*lab.Lab).Reboot},
-		{"renumber", "Reboot, with another MAC address and an IP address that is 40 higher", (*lab.Lab).Renumber},
-	}
-	for _, a := range actions {
-		names = append(names, a.name)
+		{lab.Cut, "Pull the cable: the node sees its link go down", nil},
+		{lab.Plug, "Undo cut and block", nil},
+		{lab.Block, "The port of the switch forwards nothing, and the link stays up", []string{"blackhole"}},
+		{lab.Unblock, "Undo block", []string{"unblackhole"}},
+		{lab.Freeze, "Stop every process of the node; its kernel still answers", nil},
+		{lab.Thaw, "Undo freeze", nil},
+		{lab.Kill, "Cut the power: all of the node is gone at once", nil},
+		{lab.Reboot, "Cut the power, if it is on, and start the node again", nil},
+		{lab.Renumber, "Reboot, with another MAC address and an IP address that is 40 higher", nil},
+	} {
 		cmd.AddCommand(&cobra.Command{
-			Use: a.name + " NODE", Short: a.short, Args: cobra.ExactArgs(1),
-			RunE: func(cmd *cobra.Command, args []string) error {
-				l, err := attach(cmd.Context())
-				if err != nil {
-					return err
-				}
-				return a.do(l, cmd.Context(), args[0])
-			},
+			Use: string(a.action) + " NODE", Short: a.short, Aliases: a.aliases, Args: cobra.ExactArgs(1),
+			RunE: func(cmd *cobra.Command, args []string) error { return act(cmd, attach, a.action, args[0]) },
 		})
 	}
 	return cmd
+}
+
+func switchCommand(attach attachFunc) *cobra.Command {
+	cmd := group("switch", "Break and repair the switch")
+	for action, short := range map[lab.Action]string{lab.Block: "Forward nothing, while all links stay up", lab.Unblock: "Undo block"} {
+		cmd.AddCommand(&cobra.Command{
+			Use: string(action), Short: short, Args: cobra.NoArgs,
+			RunE: func(cmd *cobra.Command, _ []string) error { return act(cmd, attach, action, lab.Switch) },
+		})
+	}
+	return cmd
+}
+
+// group returns a command that fails without one of its subcommands. Cobra would print the help, and call that a success.
+func group(name, short string) *cobra.Command {
+	return &cobra.Command{Use: name, Short: short, RunE: func(cmd *cobra.Command, args []string) error {
+		var names []string
+		for _, c := range cmd.Commands() {
+			names = append(names, c.Use)
+		}
+		return fmt.Errorf("what to do with the %s: want one of %s; got %q", name, strings.Join(names, ", "), strings.Join(args, " "))
+	}}
+}
+
+func act(cmd *cobra.Command, attach attachFunc, action lab.Action, target string) error {
+	l, err := attach(cmd.Context())
+	if err != nil {
+		return err
+	}
+	return l.Act(cmd.Context(), action, target)
 }

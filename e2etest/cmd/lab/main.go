@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command lab runs a real Kubernetes cluster without containers, in network namespaces of this machine, with Herald
+// Command lab runs a real Kubernetes cluster in network namespaces of this machine, with Herald
 // installed in it. See 'lab help'.
 //
 // The same program is also everything inside a lab: its first argument then names the role.
@@ -16,10 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/e2etest/internal/agent"
 	"github.com/heraldlb/herald/e2etest/internal/boot"
-	"github.com/heraldlb/herald/e2etest/internal/container"
-	"github.com/heraldlb/herald/e2etest/internal/echo"
 	"github.com/heraldlb/herald/e2etest/internal/kubelet"
 	"github.com/heraldlb/herald/e2etest/internal/supervisor"
 )
@@ -37,14 +34,8 @@ func run(args []string) int {
 			return boot.Main(args[1:])
 		case supervisor.Role:
 			return supervisor.Main(ctx, args[1:])
-		case agent.Role:
-			return agent.Main(ctx, args[1:])
 		case kubelet.Role:
 			return kubelet.Main(ctx, args[1:])
-		case container.Role:
-			return container.Main()
-		case echo.Role:
-			return echo.Main(ctx, args[1:])
 		}
 	}
 	cmd := newCommand()

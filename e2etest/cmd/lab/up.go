@@ -27,6 +27,7 @@ With --foreground it stays, and Ctrl-C ends the lab. If something does not start
 
   lab up --nodes 5 --proxy-mode iptables
   lab up --families dual --set speaker.logLevel=debug
+  lab up --second-network                                a second card: pub0
   lab up --no-install                                    only a cluster
   lab up --manifests other.yaml --image example/speaker=bin/other-speaker
   lab up --router tor1=bird:tor1.conf --router tor2=frr:tor2.conf
@@ -51,7 +52,11 @@ Clients and routers can be behind a router instead (--behind client1=tor1), and 
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	f.IntVar(&o.Clients, "clients", 1, "number of clients on the network")
 	f.BoolVar(&o.ControlPlaneNode, "control-plane-node", false, "give node1 the label and taint of a control-plane node")
-	f.StringVar(&o.Runtime, "runtime", lab.Agent, "what runs Pods: agent, or containerd (with the real kubelet; make lab-containerd)")
+	f.String("runtime", "containerd", "")
+	_ = f.MarkDeprecated("runtime", "all nodes run the kubelet and containerd")
+	f.StringVar(&o.Kubernetes, "kubernetes", "", "directory with etcd, kubectl and the programs of Kubernetes (default bin/kubernetes)")
+	f.BoolVar(&o.SecondNetwork, "second-network", false, "give nodes and clients a second card, pub0, in "+lab.SecondRange4+" and "+lab.SecondRange6)
+	f.BoolVar(&o.NoCNIInterface, "no-cni-interface", false, "leave out mesh_host, the interface that stands for that of a CNI")
 	f.StringVar(&o.ProxyMode, "proxy-mode", "nftables", "kube-proxy's mode: nftables or iptables")
 	f.StringVar(&o.Families, "families", "ipv4", "address families: ipv4, ipv6 or dual")
 	f.StringVar(&subnet, "subnet", "192.168.2.0/24", "IPv4 network of nodes and clients")
@@ -66,7 +71,7 @@ Clients and routers can be behind a router instead (--behind client1=tor1), and 
 	f.StringArrayVar(&o.ChartValues, "set", nil, "chart value, KEY=VALUE, as for helm (repeatable)")
 	f.StringArrayVar(&o.ChartFiles, "values", nil, "file of chart values, as for helm (repeatable)")
 	f.StringArrayVar(&o.Manifests, "manifests", nil, "apply this file or directory instead of the chart (repeatable)")
-	f.StringArrayVar(&lists.images, "image", nil, "NAME=PATH: the program an image name stands for (repeatable)")
+	f.StringArrayVar(&lists.images, "image", nil, "NAME=PATH: a program to pack into the image of that name, or a .tar file with images (repeatable)")
 	f.BoolVar(&foreground, "foreground", false, "stay, and end the lab with Ctrl-C")
 	return cmd
 }
@@ -92,26 +97,18 @@ func parseOptions(o *lab.Options, subnet, subnet6 string, lists repeated) error 
 		}
 		o.Routers = append(o.Routers, r)
 	}
+	var errs []error
 	for _, arg := range lists.behind {
-		if err := o.ParseBehind(arg); err != nil {
-			return err
-		}
+		errs = append(errs, o.ParseBehind(arg))
 	}
 	for _, arg := range lists.links {
-		if err := o.ParseLink(arg); err != nil {
-			return err
-		}
+		errs = append(errs, o.ParseLink(arg))
+	}
+	for _, arg := range lists.images {
+		errs = append(errs, o.ParseImage(arg))
 	}
 	o.NoClients = o.Clients == 0
-	o.Images = map[string]string{}
-	for _, arg := range lists.images {
-		name, path, err := lab.ParseImage(arg)
-		if err != nil {
-			return err
-		}
-		o.Images[name] = path
-	}
-	return nil
+	return errors.Join(errs...)
 }
 
 func up(cmd *cobra.Command, o lab.Options, foreground bool) error {

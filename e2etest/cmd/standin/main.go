@@ -7,19 +7,20 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/signal"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 
 	"github.com/heraldlb/herald/e2etest/internal/echo"
 )
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == echo.Role {
-		os.Exit(echo.Main(context.Background(), os.Args[2:]))
+	ctx, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	if len(os.Args) < 2 || os.Args[1] != "echo" {
+		<-ctx.Done()
+	} else if err := echo.Serve(ctx); err != nil {
+		fmt.Fprintf(os.Stderr, "echo: %v\n", err)
+		os.Exit(1)
 	}
-	end := make(chan os.Signal, 1)
-	signal.Notify(end, unix.SIGTERM, unix.SIGINT)
-	<-end
 }

@@ -11,7 +11,6 @@
 package echo
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,42 +18,27 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/signal"
-	"strings"
+	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 )
 
-// Role is the hidden first argument that makes the lab program a Main.
-const Role = "echo"
-
-// Main serves until SIGTERM. The arguments are what to listen on: tcp/80, udp/53, ...
-func Main(ctx context.Context, args []string) int {
-	ctx, stop := signal.NotifyContext(ctx, unix.SIGTERM, unix.SIGINT)
-	defer stop()
-	pod := cmp.Or(os.Getenv("LAB_POD"), os.Getenv("HOSTNAME")) // containerd sets the latter only
-	who := fmt.Sprintf("pod=%s\nnamespace=%s\nnode=%s\n", pod, os.Getenv("LAB_NAMESPACE"), os.Getenv("LAB_NODE"))
-	if err := serve(ctx, who, args); err != nil {
-		fmt.Fprintf(os.Stderr, "echo: %v\n", err)
-		return 1
+// Serve serves until ctx ends, on the ports that its Pod declares. Without any, it serves HTTP on port 80, as nearly all images do.
+func Serve(ctx context.Context) error {
+	name := os.Getenv("HOSTNAME")
+	self, err := findPod(ctx, name)
+	if err != nil { // the kubelets of kind answer nobody
+		fmt.Fprintf(os.Stderr, "echo: node and ports are unknown: %v\n", err)
 	}
-	return 0
-}
-
-func serve(ctx context.Context, who string, listen []string) error {
+	who := fmt.Sprintf("pod=%s\nnamespace=%s\nnode=%s\n", name, self.Metadata.Namespace, self.Spec.NodeName)
 	group, ctx := errgroup.WithContext(ctx)
-	for _, arg := range listen {
-		network, port, _ := strings.Cut(arg, "/")
-		switch network {
-		case "tcp":
-			group.Go(func() error { return serveHTTP(ctx, who, port) })
-		case "udp":
-			group.Go(func() error { return serveUDP(ctx, who, port) })
-		default:
-			return fmt.Errorf("listen on %q: want tcp/PORT or udp/PORT", arg)
+	for _, p := range self.ports() {
+		serve := serveHTTP
+		if p.Protocol == "UDP" {
+			serve = serveUDP
 		}
+		group.Go(func() error { return serve(ctx, who, strconv.Itoa(p.ContainerPort)) })
 	}
 	return group.Wait()
 }

@@ -12,8 +12,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-
-	"github.com/heraldlb/herald/e2etest/internal/nodes"
 )
 
 const (
@@ -26,10 +24,10 @@ const (
 	registries       = run + "/registries"
 )
 
-func writeFiles(cfg nodes.Config) error {
+func writeFiles(cfg Config) error {
 	network, err1 := networkConfig(cfg.PodCIDRs)
 	kubelet, err2 := configuration(cfg)
-	errs := []error{err1, err2, cfg.WriteKubeconfig(kubeconfig, cfg.Token)}
+	errs := []error{err1, err2, cfg.writeKubeconfig(kubeconfig, cfg.Token)}
 	for path, data := range map[string][]byte{
 		containerdConfig:                    []byte(containerd(cfg.Containerd)),
 		kubeletConfig:                       kubelet,
@@ -87,7 +85,7 @@ func networkConfig(pods []netip.Prefix) ([]byte, error) {
 }
 
 // configuration is a KubeletConfiguration.
-func configuration(cfg nodes.Config) ([]byte, error) {
+func configuration(cfg Config) ([]byte, error) {
 	taints := cfg.Taints
 	if taints == nil {
 		taints = []corev1.Taint{}
@@ -95,7 +93,7 @@ func configuration(cfg nodes.Config) ([]byte, error) {
 	return json.Marshal(map[string]any{
 		"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
 		"containerRuntimeEndpoint": "unix://" + socket,
-		"podLogsDir":               filepath.Join(cfg.LogDir, "pods-"+cfg.Node),
+		"podLogsDir":               cfg.PodLogDir,
 		"tlsCertFile":              certificate, "tlsPrivateKeyFile": key,
 		"volumePluginDir":     run + "/volume-plugins",
 		"registerWithTaints":  taints,

@@ -3,6 +3,7 @@
 package kubelet
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +13,8 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/boot"
 )
 
+const volumes = "/var/lib/kubelet"
+
 // kernelSettings are what the kubelet sets for the whole machine unless it reads that they are so.
 func kernelSettings() map[string]string {
 	return map[string]string{
@@ -20,22 +23,26 @@ func kernelSettings() map[string]string {
 	}
 }
 
-// isolate lets the programs of the node write to this only: /run and /var, which are the node's own and in memory, the logs, its
-// own cgroups, and the kernel parameters of its own network.
-func isolate(logs string) error {
-	if err := unix.Mount(logs, logs, "", unix.MS_BIND, ""); err != nil {
-		return fmt.Errorf("keep %s: %w", logs, err)
+// isolate lets the programs of the node write to this only: /run and /var, which are the node's own and in memory, the
+// lab's state directory, its own cgroups, and the kernel parameters of its own network.
+func isolate(state string) error {
+	if err := unix.Mount(state, state, "", unix.MS_BIND, ""); err != nil {
+		return fmt.Errorf("keep %s: %w", state, err)
 	}
 	if err := readOnly("/"); err != nil {
 		return err
 	}
-	if err := boot.Cover("/var", []string{logs}); err != nil {
+	if err := boot.Cover("/var", []string{state}); err != nil {
 		return err
 	}
 	for _, dir := range []string{"/var/lib", "/var/log", "/var/tmp", run} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
+	}
+	// The volumes of Pods have a disk of their own, which a test can fill.
+	if err := errors.Join(os.Mkdir(volumes, 0o755), boot.Cover(volumes, nil)); err != nil {
+		return err
 	}
 	if err := os.Symlink("/run", "/var/run"); err != nil {
 		return err

@@ -16,8 +16,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/heraldlb/herald/e2etest/internal/nodes"
 )
 
 // Role is the hidden first argument that makes the lab program a Main.
@@ -28,6 +26,9 @@ const (
 	run    = "/run/lab-node"
 	socket = "/run/containerd/containerd.sock"
 )
+
+// Started is a file that exists in a node when the node has all its mounts.
+const Started = kubeconfig
 
 // Main runs a node; the one argument is the file of its Config.
 func Main(ctx context.Context, args []string) int {
@@ -40,11 +41,11 @@ func Main(ctx context.Context, args []string) int {
 }
 
 func start(ctx context.Context, log *slog.Logger, args []string) error {
-	cfg, err := nodes.Read(args)
+	cfg, err := readConfig(args)
 	if err != nil {
 		return err
 	}
-	if err := isolate(cfg.LogDir); err != nil {
+	if err := isolate(cfg.StateDir); err != nil {
 		return err
 	}
 	if err := writeFiles(cfg); err != nil {
@@ -56,15 +57,15 @@ func start(ctx context.Context, log *slog.Logger, args []string) error {
 		return err
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return cfg.RunProxy(ctx, log, run) })
+	group.Go(func() error { return cfg.runProxy(ctx, log, run) })
 	group.Go(func() error {
-		return cfg.Keep(ctx, log, "containerd", filepath.Join(cfg.Containerd, "usr/bin/containerd"), "--config="+containerdConfig)
+		return cfg.keep(ctx, log, "containerd", filepath.Join(cfg.Containerd, "usr/bin/containerd"), "--config="+containerdConfig)
 	})
 	group.Go(func() error {
 		if err := await(ctx, socket); err != nil {
 			return err
 		}
-		return cfg.Keep(ctx, log, "kubelet", cfg.Kube, "kubelet", "--config="+kubeletConfig, "--kubeconfig="+kubeconfig,
+		return cfg.keep(ctx, log, "kubelet", filepath.Join(cfg.Programs, "kubelet"), "--config="+kubeletConfig, "--kubeconfig="+kubeconfig,
 			"--hostname-override="+cfg.Node, "--node-ip="+join(cfg.IPs))
 	})
 	return group.Wait()

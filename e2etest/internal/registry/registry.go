@@ -9,17 +9,23 @@ package registry
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"runtime"
+	"slices"
 	"strings"
+	"sync"
 )
 
 const (
@@ -28,11 +34,12 @@ const (
 	layerType    = "application/vnd.oci.image.layer.v1.tar"
 )
 
-// Registry serves images over HTTP. All images are added before it serves.
+// Registry serves images over HTTP. Images may be added while it serves.
 type Registry struct {
-	dir       string            // its files are named by their digests
-	manifests map[string]string // digests by the image's name without host and tag
-	other     string            // digest of the manifest that stands for images that are not there
+	dir string // its files are named by their digests
+
+	mu        sync.Mutex        // guards manifests
+	manifests map[string]string // digests by the image's name without host and tag; "" stands for images that are not there
 }
 
 // New makes an empty registry that keeps its files in dir.
@@ -53,8 +60,8 @@ type manifest struct {
 	Layers        []descriptor `json:"layers"`
 }
 
-// AddProgram adds an image that holds one static program, which runs with args. The name "" is that of all images that are
-// not there.
+// AddProgram adds an image that holds one program, which runs with args, and the libraries that it needs. The name "" is that of
+// all images that are not there.
 func (r *Registry) AddProgram(name, program string, args ...string) error {
 	layer, err := pack(program)
 	if err != nil {
@@ -75,21 +82,29 @@ func (r *Registry) AddProgram(name, program string, args ...string) error {
 	return r.add(name, config, []descriptor{packed})
 }
 
+// pack returns a layer with the program in its top directory, and its libraries where they are on this machine.
 func pack(program string) ([]byte, error) {
-	data, err := os.ReadFile(program)
-	if err != nil {
-		return nil, err
+	files := map[string]string{filepath.Base(program): program}
+	libraries, _ := exec.Command("ldd", program).Output() // it fails for a static program
+	for _, library := range regexp.MustCompile(`/(\S+) \(0x`).FindAllSubmatch(libraries, -1) {
+		files[string(library[1])] = "/" + string(library[1])
 	}
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
-	header := &tar.Header{Typeflag: tar.TypeReg, Name: filepath.Base(program), Mode: 0o755, Size: int64(len(data))}
-	if err := w.WriteHeader(header); err != nil {
-		return nil, err
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		data, err := os.ReadFile(files[name])
+		if err != nil {
+			return nil, err
+		}
+		if err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o755, Size: int64(len(data))}); err != nil {
+			return nil, err
+		}
+		if _, err := w.Write(data); err != nil {
+			return nil, err
+		}
 	}
-	if _, err := w.Write(data); err != nil {
-		return nil, err
-	}
-	return b.Bytes(), w.Close()
+	err := w.Close()
+	return b.Bytes(), err
 }
 
 // AddArchive adds the images of a file as "make images" and "docker save" write it.
@@ -155,10 +170,8 @@ func (r *Registry) add(name string, config []byte, layers []descriptor) error {
 	if err != nil {
 		return err
 	}
-	if name == "" {
-		r.other = m.Digest
-		return nil
-	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.manifests[name] = m.Digest
 	return nil
 }
@@ -188,10 +201,9 @@ func (r *Registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if isManifest {
 		w.Header().Set("Content-Type", manifestType)
 		if !strings.HasPrefix(ref, "sha256:") {
-			digest = r.manifests[Name(name)]
-			if digest == "" {
-				digest = r.other
-			}
+			r.mu.Lock()
+			digest = cmp.Or(r.manifests[Name(name)], r.manifests[""])
+			r.mu.Unlock()
 		}
 		w.Header().Set("Docker-Content-Digest", digest)
 	} else {

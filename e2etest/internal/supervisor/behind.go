@@ -34,24 +34,20 @@ func buildBehind(h host, p plan) error {
 		return err
 	}
 	ns, router := wire.Path(h.name), wire.Path(h.behind)
-	cable := wire.Cable{Near: router, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}
-	if err := cable.Connect(); err != nil {
+	if err := connect(wire.Cable{Near: router, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}, "", h.ips); err != nil {
 		return err
 	}
 	var gateways []netip.Addr
 	for _, ip := range h.ips {
 		gateway := netip.PrefixFrom(nth(ip, gatewayHost), ip.Bits())
 		gateways = append(gateways, gateway.Addr())
-		if err := errors.Join(wire.Address(ns, "eth0", ip), wire.Address(router, h.name, gateway)); err != nil {
+		if err := wire.Address(router, h.name, gateway); err != nil {
 			return err
 		}
 	}
-	if err := errors.Join(wire.Up(router, h.name), wire.Up(ns, "eth0")); err != nil {
-		return err
-	}
 	for f, lan := range p.lan {
 		// Beside the default route: routing daemons resolve no next hop by way of that one.
-		if err := wire.AddRoute(ns, wire.Route{Dst: lan, Via: gateways[f]}); err != nil {
+		if err := wire.AddRoute(ns, lan, gateways[f]); err != nil {
 			return err
 		}
 	}
@@ -67,7 +63,7 @@ func routesBehind(at host, p plan) error {
 			continue
 		}
 		for f, ip := range h.ips {
-			if err := wire.AddRoute(wire.Path(at.name), wire.Route{Dst: ip.Masked(), Via: next.ips[f].Addr()}); err != nil {
+			if err := wire.AddRoute(wire.Path(at.name), ip.Masked(), next.ips[f].Addr()); err != nil {
 				return err
 			}
 		}
@@ -92,15 +88,32 @@ func nextHop(at host, path []host) (host, bool) {
 	return path[0], true
 }
 
-// link connects a node and a router by a cable of its own.
-func link(node, router string) error {
-	// What is left of the cable to a node that was switched off.
-	if err := wire.Remove(wire.Path(router), node); err != nil {
-		return err
+// joinRouters tells a node the ways to the hosts behind routers, and lays the cables that it has to routers.
+func joinRouters(node host, p plan) error {
+	errs := []error{routesBehind(node, p)}
+	for _, router := range node.links {
+		cable := wire.Cable{Near: wire.Path(router), NearName: node.name, Far: wire.Path(node.name), FarName: router}
+		// After a reboot of the node, the router may still have its end of the old cable.
+		errs = append(errs, wire.Remove(cable.Near, cable.NearName), connect(cable, "", nil))
 	}
-	cable := wire.Cable{Near: wire.Path(router), NearName: node, Far: wire.Path(node), FarName: router}
-	if err := cable.Connect(); err != nil {
-		return err
+	return errors.Join(errs...)
+}
+
+// removeOthers undoes buildOthers. The kernel would remove the cables of a namespace, too, but only after a while.
+func removeOthers(p plan) error {
+	var errs []error
+	for _, n := range p.nodes {
+		for _, router := range n.links {
+			errs = append(errs, wire.Remove(wire.Path(router), n.name))
+		}
 	}
-	return errors.Join(wire.Up(wire.Path(router), node), wire.Up(wire.Path(node), router))
+	for _, h := range p.outward() {
+		errs = append(errs, unplug(h), wire.Delete(h.name))
+	}
+	return errors.Join(errs...)
+}
+
+// unplug removes the ports that a machine has at the switch.
+func unplug(h host) error {
+	return errors.Join(wire.Remove(wire.Here, h.name), wire.Remove(wire.Here, h.name+"-"+secondCard))
 }

@@ -30,7 +30,21 @@ func (s *Supervisor) listen(ctx context.Context, stop context.CancelCauseFunc) e
 		_ = json.NewEncoder(w).Encode(s.status())
 	})
 	mux.HandleFunc("POST /v1/nodes/{node}/{action}", func(w http.ResponseWriter, r *http.Request) {
-		if err := s.act(r.PathValue("node"), r.PathValue("action")); err != nil {
+		if err := s.act(r.Context(), lab.Action(r.PathValue("action")), r.PathValue("node")); err != nil {
+			http.Error(w, err.Error(), http.StatusConflict)
+		}
+	})
+	mux.HandleFunc("POST /v1/reset", func(w http.ResponseWriter, r *http.Request) {
+		var o lab.Options
+		if err := json.NewDecoder(r.Body).Decode(&o); err != nil || o.Cluster() != s.opts.Cluster() {
+			http.Error(w, fmt.Sprintf("it is %+v, and cannot become %+v", s.opts.Cluster(), o.Cluster()), http.StatusBadRequest)
+			return
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), startTimeout)
+		defer cancel()
+		if err := s.empty(ctx); err != nil {
+			http.Error(w, err.Error(), http.StatusGone)
+		} else if err := s.refurnish(ctx, o); err != nil {
 			http.Error(w, err.Error(), http.StatusConflict)
 		}
 	})
@@ -73,6 +87,7 @@ func (s *Supervisor) status() lab.Status {
 		Name: s.opts.Name, Ready: s.ready, Namespace: s.opts.Namespace, ProxyMode: s.opts.ProxyMode,
 		Families: s.opts.Families, Kubernetes: s.version, APIServer: "https://" + s.plan.apiServer(),
 		LAN: s.plan.lan, Pods: s.plan.pods, Services: s.plan.services,
+		Others: []lab.HostStatus{hostStatus(s.plan.cp), hostStatus(s.plan.gateway)},
 	}
 	for _, h := range s.plan.nodes {
 		out := lab.NodeStatus{HostStatus: hostStatus(h), Pods: h.pods, Power: lab.PowerOff, Cable: lab.CableCut}

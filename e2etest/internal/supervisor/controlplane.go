@@ -105,14 +105,15 @@ func (s *Supervisor) restConfig() *rest.Config {
 		TLSClientConfig: rest.TLSClientConfig{CAData: s.creds.authority.PEM},
 		Dial:            wire.Dialer(wire.Path(s.plan.cp.name)),
 		QPS:             -1,
+		WarningHandler:  rest.NoWarnings{},
 	}
 }
 
 // startControlPlane starts etcd and the API server, waits for them, then starts the others.
 func (s *Supervisor) startControlPlane(ctx context.Context) error {
 	ns, creds := wire.Path(s.plan.cp.name), s.creds
-	etcd, err := s.startComponent("etcd", ns, s.kube, "etcd", "--data-dir="+filepath.Join(s.private, "etcd"),
-		"--unsafe-no-fsync", "--log-level=warn", "--listen-client-urls=http://127.0.0.1:2379",
+	etcd, err := s.startComponent("etcd", ns, s.program("etcd"), "--data-dir="+filepath.Join(s.private, "etcd"),
+		"--unsafe-no-fsync", "--logger=zap", "--log-level=warn", "--listen-client-urls=http://127.0.0.1:2379",
 		"--advertise-client-urls=http://127.0.0.1:2379", "--listen-peer-urls=http://127.0.0.1:2380",
 		"--initial-advertise-peer-urls=http://127.0.0.1:2380", "--initial-cluster=default=http://127.0.0.1:2380")
 	if err != nil {
@@ -140,7 +141,7 @@ func (s *Supervisor) startControlPlane(ctx context.Context) error {
 		return err
 	}
 	manager := []string{
-		s.kube, "kube-controller-manager", "--kubeconfig=" + creds.kubeconfig("kube-controller-manager"),
+		s.program("kube-controller-manager"), "--kubeconfig=" + creds.kubeconfig("kube-controller-manager"),
 		"--service-account-private-key-file=" + creds.file("service-account.key"), "--root-ca-file=" + creds.file("ca.crt"),
 		"--use-service-account-credentials", "--leader-elect=false", "--bind-address=127.0.0.1",
 		"--allocate-node-cidrs=false", "--cluster-cidr=" + join(s.plan.pods), "--kube-api-qps=500", "--kube-api-burst=500",
@@ -152,7 +153,7 @@ func (s *Supervisor) startControlPlane(ctx context.Context) error {
 	if _, err := s.startComponent("kube-controller-manager", ns, manager...); err != nil {
 		return err
 	}
-	_, err = s.startComponent("kube-scheduler", ns, s.kube, "kube-scheduler",
+	_, err = s.startComponent("kube-scheduler", ns, s.program("kube-scheduler"),
 		"--kubeconfig="+creds.kubeconfig("kube-scheduler"), "--leader-elect=false", "--bind-address=127.0.0.1",
 		"--kube-api-qps=500", "--kube-api-burst=500", "--cert-dir="+filepath.Join(s.private, "scheduler"))
 	return err
@@ -181,7 +182,7 @@ func (s *Supervisor) auditFlags() ([]string, error) {
 func (s *Supervisor) apiServerFlags() []string {
 	creds := s.creds
 	return []string{
-		s.kube, "kube-apiserver",
+		s.program("kube-apiserver"),
 		"--etcd-servers=http://127.0.0.1:2379",
 		"--advertise-address=" + s.plan.cp.ips[0].Addr().String(), "--secure-port=6443",
 		"--tls-cert-file=" + creds.file("apiserver.crt"), "--tls-private-key-file=" + creds.file("apiserver.key"),
@@ -193,6 +194,6 @@ func (s *Supervisor) apiServerFlags() []string {
 		"--service-account-signing-key-file=" + creds.file("service-account.key"),
 		"--service-cluster-ip-range=" + join(s.plan.services),
 		"--kubelet-certificate-authority=" + creds.file("ca.crt"), "--kubelet-preferred-address-types=InternalIP",
-		"--profiling=false",
+		"--profiling=false", "--etcd-count-metric-poll-period=0",
 	}
 }

@@ -10,13 +10,10 @@ import (
 	"net/http"
 	"net/netip"
 	"path/filepath"
-	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/e2etest/internal/echo"
 	"github.com/heraldlb/herald/e2etest/internal/registry"
 	"github.com/heraldlb/herald/e2etest/internal/wire"
-	"github.com/heraldlb/herald/e2etest/lab"
 )
 
 // registryAddr is on the LAN, beside the API server.
@@ -24,30 +21,31 @@ func (s *Supervisor) registryAddr() string {
 	return netip.AddrPortFrom(s.plan.cp.ips[0].Addr(), 5000).String()
 }
 
-// serveImages starts the registry that nodes with containerd pull from.
-func (s *Supervisor) serveImages() error {
-	if s.opts.Runtime != lab.Containerd {
-		return nil
+// addImages puts the images that the options name into the registry, unless they are there already.
+func (s *Supervisor) addImages() error {
+	var errs []error
+	for name, path := range s.opts.Images {
+		switch {
+		case s.images[name] == path:
+		case filepath.Ext(path) == ".tar":
+			errs = append(errs, s.registry.AddArchive(path))
+		default:
+			errs = append(errs, s.registry.AddProgram(registry.Name(name), path))
+		}
+		s.images[name] = path
 	}
+	return errors.Join(errs...)
+}
+
+// serveImages starts the registry that the nodes pull from.
+func (s *Supervisor) serveImages() error {
 	r, err := registry.New(filepath.Join(s.private, "registry"))
 	if err != nil {
 		return err
 	}
+	s.registry, s.images = r, map[string]string{}
 	standin := filepath.Join(s.opts.Root, "bin", "standin")
-	errs := []error{
-		r.AddProgram("lab/pause", standin, "pause"),
-		r.AddProgram("", standin, echo.Role, "tcp/80"),
-	}
-	var archives []string
-	for name, path := range s.opts.Images {
-		if filepath.Ext(path) != ".tar" {
-			errs = append(errs, r.AddProgram(registry.Name(name), path))
-		} else if !slices.Contains(archives, path) {
-			archives = append(archives, path)
-			errs = append(errs, r.AddArchive(path))
-		}
-	}
-	if err := errors.Join(errs...); err != nil {
+	if err := errors.Join(r.AddProgram("lab/pause", standin, "pause"), r.AddProgram("", standin, "echo")); err != nil {
 		return err
 	}
 	var l net.Listener

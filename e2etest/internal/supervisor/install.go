@@ -16,8 +16,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/metadata"
 
 	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/lab"
 )
 
 // release is the name of the Helm release.
@@ -48,7 +51,11 @@ func (s *Supervisor) helm(ctx context.Context) error {
 	s.say("installing %s into namespace %s", s.opts.Chart, s.opts.Namespace)
 	args := []string{
 		"install", release, s.opts.Chart, "--namespace=" + s.opts.Namespace,
-		"--kubeconfig=" + s.creds.kubeconfig("admin"),
+		"--take-ownership", // of the CRDs, which stay when a reset uninstalls the chart
+	}
+	// To apply the CRDs again would be a third of the work of a reset.
+	if s.crds != "" && s.crds == s.listCRDs(ctx) {
+		args = append(args, "--set=crds.enabled=false", "--disable-openapi-validation")
 	}
 	for _, file := range s.opts.ChartFiles {
 		args = append(args, "--values="+file)
@@ -56,7 +63,22 @@ func (s *Supervisor) helm(ctx context.Context) error {
 	for _, value := range s.opts.ChartValues {
 		args = append(args, "--set="+value)
 	}
-	return s.tool(ctx, "helm", filepath.Join(s.opts.Root, "bin", "helm"), args...)
+	err := s.tool(ctx, "helm", s.program("helm"), args...)
+	s.crds = s.listCRDs(ctx)
+	return err
+}
+
+// listCRDs returns a text that changes when somebody deletes or replaces a CRD; it is empty if they cannot be read.
+func (s *Supervisor) listCRDs(ctx context.Context) (text string) {
+	crds := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+	list, err := metadata.NewForConfigOrDie(s.restConfig()).Resource(crds).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return ""
+	}
+	for _, crd := range list.Items {
+		text += fmt.Sprintln(crd.UID, crd.Generation)
+	}
+	return text
 }
 
 // apply repeats a failed attempt: objects of a kind whose definition comes from the same manifests are refused until
@@ -69,8 +91,7 @@ func (s *Supervisor) apply(ctx context.Context, path string) error {
 	}
 	var err error
 	for range 10 {
-		err = s.tool(ctx, "manifests", s.kube, "kubectl", "--kubeconfig="+s.creds.kubeconfig("admin"),
-			"apply", "--server-side", "--force-conflicts", source)
+		err = s.tool(ctx, "manifests", s.program("kubectl"), "apply", "--server-side", "--force-conflicts", source)
 		if err == nil {
 			return nil
 		}
@@ -92,7 +113,8 @@ func (s *Supervisor) tool(ctx context.Context, name, program string, args ...str
 func (s *Supervisor) runIn(ctx context.Context, name, where, program string, args ...string) error {
 	cmd := exec.Command(program, args...)
 	home := filepath.Join(s.private, "home")
-	cmd.Env = append(os.Environ(), "HOME="+home, "XDG_CACHE_HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_DATA_HOME="+home)
+	cmd.Env = append(os.Environ(), "HOME="+home, "XDG_CACHE_HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_DATA_HOME="+home,
+		"GOGC=400", "KUBECONFIG="+s.creds.kubeconfig("admin"))
 	c, err := s.startCommand(name, wire.Path(where), cmd)
 	if err != nil {
 		return err
@@ -119,7 +141,7 @@ func (s *Supervisor) waitInstalled(ctx context.Context) error {
 		return nil
 	}
 	s.say("waiting for the Pods in %s", s.opts.Namespace)
-	err := until(ctx, 100*time.Millisecond, nil, func() (bool, error) {
+	err := until(ctx, 250*time.Millisecond, nil, func() (bool, error) {
 		deployments, err1 := s.client.AppsV1().Deployments(s.opts.Namespace).List(ctx, metav1.ListOptions{})
 		sets, err2 := s.client.AppsV1().DaemonSets(s.opts.Namespace).List(ctx, metav1.ListOptions{})
 		if err1 != nil || err2 != nil {
@@ -192,7 +214,7 @@ func (s *Supervisor) explainPods(ctx context.Context) string {
 				continue
 			}
 			fmt.Fprintf(&b, "%s on %s, container %s: %s\n", p.Name, p.Spec.NodeName, c.Name, stateText(c))
-			dir := filepath.Join(s.logs, "pods*", p.Namespace+"_"+p.Name+"_"+string(p.UID), c.Name)
+			dir := filepath.Join(s.logs, lab.PodLogsDir, p.Namespace+"_"+p.Name+"_"+string(p.UID), c.Name)
 			if runs, err := filepath.Glob(filepath.Join(dir, "*.log")); err == nil && len(runs) > 0 {
 				b.WriteString(tail(runs[len(runs)-1], 12) + "\n")
 			}
@@ -209,7 +231,7 @@ func conditions(p corev1.Pod) string {
 		}
 	}
 	if len(bad) == 0 {
-		return "not started by its node's agent"
+		return "not started by its kubelet"
 	}
 	return errors.Join(bad...).Error()
 }

@@ -3,17 +3,26 @@
 package supervisor
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/e2etest/internal/wire"
 )
 
-// lanName is the bridge's name, and that of the namespace it is in.
-const lanName = "lan"
+const (
+	// lanName is the name of the first bridge, and that of the namespace of the switch.
+	lanName = "lan"
+	// The second network has a bridge of its own. The port for a machine's card is called MACHINE-pub0.
+	secondName = "pub"
+	secondCard = "pub0"
+	// cniInterface is on no list of interfaces that Herald ignores.
+	cniInterface = "mesh_host"
+)
 
 // buildLAN makes the switch. It lives in the supervisor's own namespace, which gets a name so that commands can be run there.
 func buildLAN() error {
@@ -37,31 +46,52 @@ func buildLAN() error {
 	if err != nil {
 		return err
 	}
-	return wire.Bridge(wire.Here, lanName)
+	return errors.Join(wire.Bridge(wire.Here, lanName), wire.Bridge(wire.Here, secondName))
 }
 
-// buildHost makes a machine on the LAN with eth0.
+// buildHost makes a machine on the LAN with eth0, and its card in the second network.
 func buildHost(h host) error {
 	if err := wire.Create(h.name); err != nil {
 		return err
 	}
 	ns := wire.Path(h.name)
-	cable := wire.Cable{Near: wire.Here, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}
-	if err := cable.Connect(); err != nil {
+	err := connect(wire.Cable{Near: wire.Here, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}, lanName, h.ips)
+	if err != nil || len(h.second) == 0 {
 		return err
 	}
-	if err := wire.Attach(wire.Here, h.name, lanName); err != nil {
+	mac := slices.Concat([]byte{0x02, 'P', 'U', 'B'}, h.mac[4:])
+	card := wire.Cable{Near: wire.Here, NearName: h.name + "-" + secondCard, Far: ns, FarName: secondCard, FarMAC: mac}
+	return connect(card, secondName, h.second)
+}
+
+// connect lays a cable, and sets it up. Its far end gets the addresses. Its near end becomes a port of the bridge, if one is named.
+func connect(c wire.Cable, bridge string, ips []netip.Prefix) error {
+	if err := c.Connect(); err != nil {
 		return err
 	}
-	for _, ip := range h.ips {
-		if err := wire.Address(ns, "eth0", ip); err != nil {
-			return err
-		}
+	errs := []error{wire.Attach(c.Near, c.NearName, bridge)}
+	for _, ip := range ips {
+		errs = append(errs, wire.Address(c.Far, c.FarName, ip))
 	}
-	if err := wire.Up(wire.Here, h.name); err != nil {
+	return errors.Join(append(errs, wire.Up(c.Near, c.NearName), wire.Up(c.Far, c.FarName))...)
+}
+
+// buildGateway makes the default gateway of the nodes. It is a router without another network.
+func buildGateway(h host) error {
+	if err := buildHost(h); err != nil {
 		return err
 	}
-	return wire.Up(ns, "eth0")
+	return wire.Sysctl(wire.Path(h.name), "ipv4.ip_forward=1", "-ipv6.conf.all.forwarding=1")
+}
+
+// addCNIInterface makes an interface as Cilium does: one end of a veth pair, with one address of the node's Pod range.
+func addCNIInterface(h host) error {
+	var ips []netip.Prefix
+	for _, pods := range h.pods {
+		ips = append(ips, netip.PrefixFrom(nth(pods, 1), pods.Addr().BitLen()))
+	}
+	ns := wire.Path(h.name)
+	return connect(wire.Cable{Near: ns, NearName: "mesh_net", Far: ns, FarName: cniInterface}, "", ips)
 }
 
 // buildNode makes a node's machine: it forwards, and knows the way to the Pods of all others.
@@ -77,26 +107,22 @@ func buildNode(h host, p plan) error {
 	if err != nil {
 		return err
 	}
-	if err := routesBehind(h, p); err != nil {
-		return err
+	if h.cni {
+		if err := addCNIInterface(h); err != nil {
+			return err
+		}
 	}
 	for _, other := range p.nodes {
 		if other.name == h.name {
 			continue
 		}
 		for f, pods := range other.pods {
-			if err := wire.AddRoute(ns, wire.Route{Dst: pods, Via: other.ips[f].Addr()}); err != nil {
+			if err := wire.AddRoute(ns, pods, other.ips[f].Addr()); err != nil {
 				return err
 			}
 		}
 	}
-	for _, router := range h.links {
-		if err := link(h.name, router); err != nil {
-			return err
-		}
-	}
-	// Without any default route a process on the node could not even begin to talk to a Service's address.
-	return defaultRoutes(ns, p.gateways)
+	return defaultRoutes(ns, addrs(p.gateway.ips))
 }
 
 func defaultRoutes(ns string, gateways []netip.Addr) error {
@@ -105,7 +131,7 @@ func defaultRoutes(ns string, gateways []netip.Addr) error {
 		if gw.Is6() {
 			everything = netip.PrefixFrom(netip.IPv6Unspecified(), 0)
 		}
-		if err := wire.AddRoute(ns, wire.Route{Dst: everything, Via: gw}); err != nil {
+		if err := wire.AddRoute(ns, everything, gw); err != nil {
 			return err
 		}
 	}
@@ -118,9 +144,13 @@ func buildControlPlane(p plan) error {
 	if err := buildHost(p.cp); err != nil {
 		return err
 	}
+	// FRR sends router advertisements. Nodes ignore them anyway, because they forward.
+	if err := wire.Sysctl(wire.Path(p.cp.name), "-ipv6.conf.eth0.accept_ra=0"); err != nil {
+		return err
+	}
 	for _, n := range p.nodes {
 		for f, pods := range n.pods {
-			if err := wire.AddRoute(wire.Path(p.cp.name), wire.Route{Dst: pods, Via: n.ips[f].Addr()}); err != nil {
+			if err := wire.AddRoute(wire.Path(p.cp.name), pods, n.ips[f].Addr()); err != nil {
 				return err
 			}
 		}

@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,10 +23,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/heraldlb/herald/e2etest/internal/agent"
 	"github.com/heraldlb/herald/e2etest/internal/boot"
 	"github.com/heraldlb/herald/e2etest/internal/kubelet"
-	"github.com/heraldlb/herald/e2etest/internal/nodes"
 	"github.com/heraldlb/herald/e2etest/internal/wire"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -37,8 +37,8 @@ type node struct {
 	cable   lab.Cable
 }
 
-// powerOn makes a node's machine and starts its agent.
-func (s *Supervisor) powerOn(h host) error {
+// powerOn makes a node's machine and starts its programs.
+func (s *Supervisor) powerOn(ctx context.Context, h host) error {
 	if err := buildNode(h, s.plan); err != nil {
 		return fmt.Errorf("%s: %w", h.name, err)
 	}
@@ -57,20 +57,18 @@ func (s *Supervisor) powerOn(h host) error {
 	if err := os.WriteFile(config, data, 0o600); err != nil {
 		return fmt.Errorf("%s: %w", h.name, err)
 	}
-	role := agent.Role
-	if s.opts.Runtime == lab.Containerd {
-		role = kubelet.Role
+	cmd := boot.Command(s.self, h.name, []string{filepath.Dir(s.dir)}, "", s.self, kubelet.Role, config)
+	group, err := ownCgroup(cmd, h.name)
+	if err != nil {
+		return fmt.Errorf("%s: %w", h.name, err)
 	}
-	cmd := boot.Command(s.self, h.name, []string{filepath.Dir(s.dir)}, "", s.self, role, config)
-	if s.opts.Runtime == lab.Containerd {
-		group, err := ownCgroup(cmd, h.name)
-		if err != nil {
-			return fmt.Errorf("%s: %w", h.name, err)
-		}
-		defer group.Close()
-	}
+	defer group.Close()
 	machine, err := s.startCommand(h.name, wire.Path(h.name), cmd)
 	if err != nil {
+		return err
+	}
+	// Until then, a command on the node would see the files of this machine.
+	if err := awaitFile(ctx, fmt.Sprintf("/proc/%d/root%s", cmd.Process.Pid, kubelet.Started), machine); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -94,17 +92,17 @@ func ownCgroup(cmd *exec.Cmd, name string) (*os.File, error) {
 	return group, nil
 }
 
-func (s *Supervisor) nodeConfig(h host) (nodes.Config, error) {
+func (s *Supervisor) nodeConfig(h host) (kubelet.Config, error) {
 	cert, key, err := s.creds.authority.Serving(h.name, []string{h.name}, addrs(h.ips), time.Now())
 	if err != nil {
-		return nodes.Config{}, err
+		return kubelet.Config{}, err
 	}
-	c := nodes.Config{
+	c := kubelet.Config{
 		ServingCert: cert, ServingKey: key,
-		Node: h.name, IPs: addrs(h.ips), PodCIDRs: h.pods, ServiceIP: s.plan.kubernetesService()[0],
+		Node: h.name, IPs: addrs(h.ips), PodCIDRs: h.pods,
 		APIServer: "https://" + s.plan.apiServer(), CA: s.creds.authority.PEM, Token: s.creds.identities[h.name].token,
-		Self: s.self, Kube: s.kube, ProxyMode: s.opts.ProxyMode, ClusterCIDR: join(s.plan.pods),
-		ProxyToken: s.creds.identities["kube-proxy"].token, Images: s.opts.Images, LogDir: s.logs,
+		Programs: s.program(""), ProxyMode: s.opts.ProxyMode, ClusterCIDR: join(s.plan.pods),
+		ProxyToken: s.creds.identities["kube-proxy"].token, StateDir: s.dir, LogDir: s.logs, PodLogDir: filepath.Join(s.dir, "nodes", h.name),
 		Containerd: filepath.Join(s.opts.Root, "bin", "containerd"), Registry: "http://" + s.registryAddr(),
 	}
 	if s.opts.ControlPlaneNode && h.name == s.plan.nodes[0].name {
@@ -122,52 +120,84 @@ func (s *Supervisor) nodeNames() []string {
 	return names
 }
 
-// act does to a node what the control socket asks for.
-func (s *Supervisor) act(name, action string) error {
+// act does what the control socket asks for.
+func (s *Supervisor) act(ctx context.Context, action lab.Action, target string) error {
+	s.log.Info("act", "target", target, "action", action)
+	if target == lab.Switch {
+		return s.blockSwitch(ctx, action)
+	}
+	name, second := strings.CutSuffix(target, "-"+secondCard)
 	s.mu.Lock()
 	n, ok := s.nodes[name]
+	off := ok && n.power == lab.PowerOff
 	s.mu.Unlock()
-	if !ok {
+	switch {
+	case !ok:
 		return fmt.Errorf("no node %q; there are: %s", name, strings.Join(s.nodeNames(), ", "))
-	}
-	s.log.Info("node", "node", name, "action", action)
-	if action == "reboot" || action == "renumber" {
-		if n.power != lab.PowerOff {
-			if err := s.powerOff(n); err != nil {
-				return err
-			}
-		}
-		h := n.host
-		if action == "renumber" {
-			h = s.plan.renumbered(h)
-			if err := s.reroute(h); err != nil {
-				return err
-			}
-		}
-		return s.powerOn(h)
-	}
-	s.mu.Lock()
-	power := n.power
-	s.mu.Unlock()
-	if power == lab.PowerOff {
+	case second:
+		_, err := setPort(target, secondName, action)
+		return err
+	case action == lab.Reboot:
+		return s.reboot(ctx, n, n.host)
+	case action == lab.Renumber:
+		return s.reboot(ctx, n, s.plan.renumbered(n.host))
+	case off:
 		return fmt.Errorf("%s is powered off; reboot it first", name)
-	}
-	switch action {
-	case "cut":
-		return s.setCable(n, lab.CableCut, wire.Down(wire.Here, name))
-	case "blackhole":
-		return s.setCable(n, lab.CableBlackholed, wire.Attach(wire.Here, name, ""))
-	case "plug", "unblackhole":
-		err := wire.Attach(wire.Here, name, lanName)
-		return s.setCable(n, lab.CablePlugged, errors.Join(err, wire.Up(wire.Here, name)))
-	case "freeze":
+	case action == lab.Freeze:
 		return s.signalAll(n, unix.SIGSTOP, lab.PowerFrozen)
-	case "thaw":
+	case action == lab.Thaw:
 		return s.signalAll(n, unix.SIGCONT, lab.PowerOn)
-	case "kill":
+	case action == lab.Kill:
 		return s.powerOff(n)
 	}
-	return fmt.Errorf("unknown action %q", action)
+	cable, err := setPort(name, lanName, action)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n.cable = cable
+	return nil
+}
+
+// setPort changes a port of the switch, and returns the new state of its cable.
+func setPort(port, bridge string, action lab.Action) (lab.Cable, error) {
+	switch action {
+	case lab.Cut:
+		return lab.CableCut, wire.Down(wire.Here, port)
+	case lab.Block:
+		return lab.CableBlocked, wire.Attach(wire.Here, port, "")
+	case lab.Plug, lab.Unblock:
+		return lab.CablePlugged, errors.Join(wire.Attach(wire.Here, port, bridge), wire.Up(wire.Here, port))
+	default:
+		return "", fmt.Errorf("%q is nothing that can be done to %s", action, port)
+	}
+}
+
+// blockSwitch lets the switch drop all frames, or forward them again.
+func (s *Supervisor) blockSwitch(ctx context.Context, action lab.Action) error {
+	policy, ok := map[lab.Action]string{lab.Block: "drop", lab.Unblock: "accept"}[action]
+	if !ok {
+		return fmt.Errorf("%q is nothing that can be done to the switch", action)
+	}
+	return s.runIn(ctx, "switch", lanName, "nft",
+		"add table bridge lab; add chain bridge lab forward { type filter hook forward priority 0; policy "+policy+"; }")
+}
+
+// reboot cuts the power of a node, if it is on, and starts the node with the addresses of h.
+func (s *Supervisor) reboot(ctx context.Context, n *node, h host) error {
+	if n.power != lab.PowerOff {
+		if err := s.powerOff(n); err != nil {
+			return err
+		}
+	}
+	if err := s.reroute(h); err != nil {
+		return err
+	}
+	if err := s.powerOn(ctx, h); err != nil {
+		return err
+	}
+	return joinRouters(h, s.plan)
 }
 
 // reroute notes the new addresses of a node, and tells the other machines of the cluster the new way to its Pods.
@@ -184,7 +214,7 @@ func (s *Supervisor) reroute(h host) error {
 	}
 	for _, other := range others {
 		for f, pods := range h.pods {
-			if err := wire.AddRoute(wire.Path(other), wire.Route{Dst: pods, Via: h.ips[f].Addr()}); err != nil {
+			if err := wire.AddRoute(wire.Path(other), pods, h.ips[f].Addr()); err != nil {
 				return err
 			}
 		}
@@ -192,19 +222,9 @@ func (s *Supervisor) reroute(h host) error {
 	return nil
 }
 
-func (s *Supervisor) setCable(n *node, state lab.Cable, err error) error {
-	if err != nil {
-		return err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n.cable = state
-	return nil
-}
-
 // powerOff takes the port away first: whatever the dying processes still send goes nowhere.
 func (s *Supervisor) powerOff(n *node) error {
-	if err := wire.Remove(wire.Here, n.host.name); err != nil {
+	if err := unplug(n.host); err != nil {
 		return err
 	}
 	if err := n.machine.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
@@ -304,54 +324,42 @@ func (s *Supervisor) waitNodes(ctx context.Context) error {
 		return err
 	}
 	s.say("%d nodes are Ready", len(s.plan.nodes))
-	if err := s.assignPodRanges(ctx); err != nil {
-		return err
-	}
-	return s.markControlPlane(ctx)
+	return nil
 }
 
 func (s *Supervisor) explainNodes(waiting string) error {
 	text := "waiting for " + waiting
-	for _, name := range []string{"kube-controller-manager", "kube-proxy-node1", "node1"} {
+	for _, name := range []string{"kube-controller-manager", "kube-proxy-node1", "kubelet-node1", "node1"} {
 		text += "\n" + name + ":\n" + tail(filepath.Join(s.logs, name+".log"), 8)
 	}
 	return errors.New(text)
 }
 
-// assignPodRanges notes each node's range of Pod addresses in its Node, where the agent has written it already.
-func (s *Supervisor) assignPodRanges(ctx context.Context) error {
-	if s.opts.Runtime != lab.Containerd {
-		return nil
-	}
-	for _, n := range s.plan.nodes {
-		patch, err := json.Marshal(map[string]any{"spec": map[string]any{"podCIDR": n.pods[0], "podCIDRs": n.pods}})
+// describeNodes gives each Node its range of Pod addresses and its labels, and undoes what a user has changed in it.
+func (s *Supervisor) describeNodes(ctx context.Context) error {
+	for i, h := range s.plan.nodes {
+		labels := map[string]string{corev1.LabelHostname: h.name, corev1.LabelOSStable: "linux", corev1.LabelArchStable: runtime.GOARCH}
+		if s.opts.ControlPlaneNode && i == 0 {
+			labels["node-role.kubernetes.io/control-plane"] = "" // a node must not give itself this one
+		}
+		labels["$patch"] = "replace"
+		patch, err := json.Marshal(map[string]any{
+			"metadata": map[string]any{"labels": labels},
+			"spec":     map[string]any{"podCIDR": h.pods[0], "podCIDRs": h.pods, "unschedulable": nil},
+		})
 		if err != nil {
 			return err
 		}
-		_, err = s.client.CoreV1().Nodes().Patch(ctx, n.name, types.StrategicMergePatchType, patch, metav1.PatchOptions{})
-		if err != nil {
-			return fmt.Errorf("range of Pod addresses of %s: %w", n.name, err)
+		if _, err = s.client.CoreV1().Nodes().Patch(ctx, h.name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}); err != nil {
+			return fmt.Errorf("describe %s: %w", h.name, err)
 		}
-	}
-	return nil
-}
-
-// markControlPlane sets the label that a node must not give itself.
-func (s *Supervisor) markControlPlane(ctx context.Context) error {
-	if !s.opts.ControlPlaneNode {
-		return nil
-	}
-	patch := []byte(`{"metadata":{"labels":{"node-role.kubernetes.io/control-plane":""}}}`)
-	_, err := s.client.CoreV1().Nodes().Patch(ctx, s.plan.nodes[0].name, types.MergePatchType, patch, metav1.PatchOptions{})
-	if err != nil {
-		return fmt.Errorf("label control-plane node: %w", err)
 	}
 	return nil
 }
 
 func nodeReady(n corev1.Node) bool {
 	for _, taint := range n.Spec.Taints {
-		if taint.Key == corev1.TaintNodeNotReady {
+		if taint.Key == corev1.TaintNodeNotReady || taint.Key == corev1.TaintNodeUnreachable {
 			return false
 		}
 	}
@@ -366,10 +374,7 @@ func proxyReady(ctx context.Context, h host) bool {
 		Timeout:   time.Second,
 		Transport: &http.Transport{DialContext: wire.Dialer(wire.Path(h.name)), DisableKeepAlives: true},
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.ips[0].Addr().String()+":10256/healthz", nil)
-	if h.ips[0].Addr().Is6() {
-		req, err = http.NewRequestWithContext(ctx, http.MethodGet, "http://["+h.ips[0].Addr().String()+"]:10256/healthz", nil)
-	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+netip.AddrPortFrom(h.ips[0].Addr(), 10256).String()+"/healthz", nil)
 	if err != nil {
 		return false
 	}

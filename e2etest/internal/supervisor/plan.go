@@ -14,7 +14,7 @@ import (
 )
 
 // The last part of a machine's address on the LAN. Between the last node and the first client lies room for the
-// pools of the examples. .1 is every machine's default gateway and does not exist.
+// pools of the examples.
 const (
 	gatewayHost = 1
 	cpHost      = 10
@@ -30,6 +30,8 @@ type host struct {
 	name   string
 	ips    []netip.Prefix // on the LAN, or on the network behind its router; with the length
 	mac    net.HardwareAddr
+	second []netip.Prefix // on the second network, if there is one
+	cni    bool           // nodes only: it has the interface of a CNI
 	pods   []netip.Prefix // nodes only
 	behind string         // the router that it is behind; empty: it is on the LAN
 	links  []string       // nodes only: the routers with a cable of its own
@@ -37,31 +39,28 @@ type host struct {
 
 // plan is everything that follows from the options alone. In each list of families IPv4 comes first.
 type plan struct {
-	lan, pods, services []netip.Prefix
-	gateways            []netip.Addr
-	cp                  host
-	nodes, clients      []host
-	routers             []host
+	lan, second    []netip.Prefix
+	pods, services []netip.Prefix
+	cp, gateway    host
+	nodes, clients []host
+	routers        []host
 }
 
 func newPlan(o lab.Options) plan {
-	var p plan
-	if o.IPv4() {
-		p.lan = append(p.lan, o.Subnet)
-		p.pods = append(p.pods, netip.MustParsePrefix(lab.PodRange4))
-		p.services = append(p.services, netip.MustParsePrefix(lab.ServiceRange4))
+	p := plan{
+		lan:  o.Ranges(o.Subnet.String(), o.Subnet6.String()),
+		pods: o.Ranges(lab.PodRange4, lab.PodRange6), services: o.Ranges(lab.ServiceRange4, lab.ServiceRange6),
 	}
-	if o.IPv6() {
-		p.lan = append(p.lan, o.Subnet6)
-		p.pods = append(p.pods, netip.MustParsePrefix(lab.PodRange6))
-		p.services = append(p.services, netip.MustParsePrefix(lab.ServiceRange6))
+	p.cp, p.gateway = p.host("cp", cpHost), p.host("gateway", gatewayHost)
+	for i, r := range o.Routers {
+		p.routers = append(p.routers, p.placed(r.Name, firstRouter+i, o.Behind))
 	}
-	for _, lan := range p.lan {
-		p.gateways = append(p.gateways, nth(lan, gatewayHost))
+	if o.SecondNetwork { // for nodes and clients only
+		p.second = o.Ranges(lab.SecondRange4, lab.SecondRange6)
 	}
-	p.cp = p.host("cp", cpHost)
 	for i := range o.Nodes {
 		n := p.host(fmt.Sprintf("node%d", i+1), firstNode+i)
+		n.cni = !o.NoCNIInterface
 		for _, pods := range p.pods {
 			n.pods = append(n.pods, podPrefix(pods, i+1))
 		}
@@ -75,9 +74,6 @@ func newPlan(o lab.Options) plan {
 	for i := range o.Clients {
 		p.clients = append(p.clients, p.placed(fmt.Sprintf("client%d", i+1), firstClient+i, o.Behind))
 	}
-	for i, r := range o.Routers {
-		p.routers = append(p.routers, p.placed(r.Name, firstRouter+i, o.Behind))
-	}
 	return p
 }
 
@@ -86,6 +82,9 @@ func (p plan) host(name string, n int) host {
 	for _, lan := range p.lan {
 		h.ips = append(h.ips, netip.PrefixFrom(nth(lan, n), lan.Bits()))
 	}
+	for _, second := range p.second {
+		h.second = append(h.second, netip.PrefixFrom(nth(second, n), second.Bits()))
+	}
 	return h
 }
 
@@ -93,7 +92,7 @@ func (p plan) host(name string, n int) host {
 func (p plan) renumbered(n host) host {
 	i := slices.IndexFunc(p.nodes, func(h host) bool { return h.name == n.name })
 	h := p.host(n.name, firstNode+i+renumberBy)
-	h.pods, h.links = n.pods, n.links
+	h.pods, h.links, h.cni = n.pods, n.links, n.cni
 	return h
 }
 

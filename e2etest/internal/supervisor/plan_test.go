@@ -17,7 +17,7 @@ func TestPlan(t *testing.T) {
 	t.Parallel()
 	p := newPlan(lab.Options{Families: "dual", Nodes: 2, Routers: []lab.Router{{Name: "tor"}}}.WithDefaults())
 	got := map[string]string{
-		"lan": join(p.lan), "services": join(p.services), "kubernetes": join(p.kubernetesService()), "gateways": join(p.gateways),
+		"lan": join(p.lan), "services": join(p.services), "kubernetes": join(p.kubernetesService()), "gateways": join(addrs(p.gateway.ips)),
 		"api": p.apiServer(), "cp": join(p.cp.ips), "node1": join(p.nodes[0].ips), "node2": join(p.nodes[1].ips),
 		"pods1": join(p.nodes[0].pods), "pods2": join(p.nodes[1].pods), "mac2": p.nodes[1].mac.String(),
 		"client1": join(p.clients[0].ips), "tor": join(p.routers[0].ips),

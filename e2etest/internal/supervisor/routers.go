@@ -4,12 +4,9 @@ package supervisor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"github.com/heraldlb/herald/e2etest/internal/wire"
@@ -45,59 +42,42 @@ func (s *Supervisor) startRouters(ctx context.Context) error {
 
 func (s *Supervisor) startBIRD(ctx context.Context, name, dir, config string) error {
 	socket := filepath.Join(dir, "bird.ctl")
-	bird, err := s.startComponent(name, wire.Path(name), "bird", "-f", "-c", config, "-s", socket)
-	if err != nil {
-		return err
-	}
-	return awaitFile(ctx, socket, bird)
+	return s.startDaemon(ctx, name, socket, "bird", "-f", "-c", config, "-s", socket)
 }
+
+// frrDir has a directory for each router, with the sockets of its daemons.
+const frrDir = "/run/frr"
 
 // startFRR starts each daemon without a configuration and then loads the whole file into them: a daemon by itself
-// stumbles over the lines that are meant for the others. With -N everything of a router is in /run/frr/NAME.
+// stumbles over the lines that are meant for the others.
 func (s *Supervisor) startFRR(ctx context.Context, name, _, config string) error {
-	dir := filepath.Join("/run/frr", name)
-	if err := giveToFRR(dir); err != nil {
-		return fmt.Errorf("router %s: %w", name, err)
-	}
 	for _, daemon := range []string{"zebra", "bfdd", "bgpd"} {
-		// A daemon that crashes leaves notes in /var/tmp: not in the host's.
-		c, err := s.startComponent(name+"-"+daemon, wire.Path(name), "unshare", "--mount", "--propagation=private", "sh", "-c",
-			`mount -t tmpfs none /var/tmp && exec "$@"`, "sh",
-			"/usr/lib/frr/"+daemon, "-N", name, "-f", "/dev/null", "-A", "127.0.0.1", "--log", "stdout")
-		if err != nil {
-			return err
-		}
-		if err := awaitFile(ctx, filepath.Join(dir, daemon+".vty"), c); err != nil {
+		socket := filepath.Join(frrDir, name, daemon+".vty")
+		if err := s.startDaemon(ctx, name, socket, daemon, "-N", name, "-f", "/dev/null", "-A", "127.0.0.1", "--log", "stdout"); err != nil {
 			return err
 		}
 	}
-	return s.runIn(ctx, name+"-vtysh", name, "vtysh", "-N", name, "-f", config)
+	return s.runIn(ctx, name+"-vtysh", name, s.program("vtysh"), "-N", name, "-f", config)
 }
 
-// giveToFRR makes a directory that belongs to the daemons' own user, to whom they change.
-func giveToFRR(dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	u, err := user.Lookup("frr")
+// startDaemon starts a program of a router, and waits until it has made its socket.
+func (s *Supervisor) startDaemon(ctx context.Context, router, socket, program string, args ...string) error {
+	c, err := s.startComponent(router+"-"+program, wire.Path(router), append([]string{s.program(program)}, args...)...)
 	if err != nil {
 		return err
 	}
-	uid, err1 := strconv.Atoi(u.Uid)
-	gid, err2 := strconv.Atoi(u.Gid)
-	return errors.Join(err1, err2, os.Chown(filepath.Dir(dir), uid, gid), os.Chown(dir, uid, gid))
+	s.daemons = append(s.daemons, c)
+	return awaitFile(ctx, socket, c)
 }
 
-// awaitFile waits until a component has made its socket.
+// awaitFile waits until a component has made a file.
 func awaitFile(ctx context.Context, path string, c *component) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
 	err := until(ctx, 20*time.Millisecond, []*component{c}, func() (bool, error) {
 		_, err := os.Stat(path)
 		return err == nil, nil
 	})
-	if errors.Is(err, context.DeadlineExceeded) {
-		return c.failure(fmt.Errorf("no socket %s in time", path))
+	if ctx.Err() != nil {
+		return c.failure(fmt.Errorf("no %s in time", path))
 	}
 	return err
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package supervisor is the process that a lab consists of: it builds the LAN, starts the control plane and the nodes'
-// agents, installs what was asked for, and then obeys its control socket until it is told to end or until
+// Package supervisor is the process that a lab consists of: it builds the LAN, starts the control plane and the
+// nodes, installs what was asked for, and then obeys its control socket until it is told to end or until
 // whoever started it is gone.
 //
 // It runs as the only program of a "machine" (package boot) in namespaces of its own, so ending it ends the lab.
@@ -9,6 +9,7 @@ package supervisor
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,6 +26,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/heraldlb/herald/e2etest/internal/boot"
+	"github.com/heraldlb/herald/e2etest/internal/registry"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -41,12 +43,17 @@ type Supervisor struct {
 	logs    string
 	private string // on a tmpfs, visible inside only
 	self    string // the lab program
-	kube    string // the Kubernetes program
 	plan    plan
 	creds   *credentials
 	client  kubernetes.Interface
 	log     *slog.Logger
 	report  *json.Encoder // to whoever started us
+
+	registry *registry.Registry
+	images   map[string]string // what the registry has of Options.Images
+	daemons  []*component      // of the routers
+	crds     string            // listCRDs, after the last installation
+	atRest   map[string]string // by place: its state at the start
 
 	mu      sync.Mutex       // guards the following
 	nodes   map[string]*node // by name
@@ -86,7 +93,6 @@ func newSupervisor(dir string, report *json.Encoder) (*Supervisor, error) {
 	if s.self, err = os.Executable(); err != nil {
 		return nil, fmt.Errorf("own program: %w", err)
 	}
-	s.kube = filepath.Join(s.opts.Root, "bin", "kube")
 	s.plan = newPlan(s.opts)
 	if err := os.MkdirAll(s.logs, 0o755); err != nil {
 		return nil, fmt.Errorf("log directory: %w", err)
@@ -163,22 +169,16 @@ func (s *Supervisor) start(ctx context.Context, stop context.CancelCauseFunc) er
 	}
 	s.say("starting %d nodes (kube-proxy in %s mode)", len(s.plan.nodes), s.opts.ProxyMode)
 	for _, n := range s.plan.nodes {
-		if err := s.powerOn(n); err != nil {
+		if err := s.powerOn(ctx, n); err != nil {
 			return err
 		}
 	}
-	if err := s.startRouters(ctx); err != nil {
-		return err
-	}
+	go s.keepPodLogs(serving)
 	// In this order: otherwise both controllers may land on the node that is ready first.
-	if err := s.waitNodes(ctx); err != nil {
-		return err
-	}
-	if err := s.install(ctx); err != nil {
-		return err
-	}
-	if err := s.waitInstalled(ctx); err != nil {
-		return err
+	for _, step := range []func(context.Context) error{s.waitNodes, s.noteRest, s.furnish} {
+		if err := step(ctx); err != nil {
+			return err
+		}
 	}
 	version, err := s.client.Discovery().ServerVersion()
 	if err != nil {
@@ -189,6 +189,28 @@ func (s *Supervisor) start(ctx context.Context, stop context.CancelCauseFunc) er
 	s.mu.Unlock()
 	s.log.Info("ready")
 	return s.report.Encode(lab.Report{Ready: true})
+}
+
+// furnish adds to an empty cluster what the options ask for: clients, routers, images, and the load balancer.
+func (s *Supervisor) furnish(ctx context.Context) error {
+	if err := errors.Join(s.describeNodes(ctx), s.addImages()); err != nil {
+		return err
+	}
+	if err := s.install(ctx); err != nil {
+		return err
+	}
+	if err := buildOthers(s.plan); err != nil {
+		return fmt.Errorf("network: %w", err)
+	}
+	for _, n := range s.plan.nodes {
+		if err := joinRouters(n, s.plan); err != nil {
+			return fmt.Errorf("network: %w", err)
+		}
+	}
+	if err := s.startRouters(ctx); err != nil {
+		return err
+	}
+	return s.waitInstalled(ctx)
 }
 
 // prepare builds what needs no running program.
@@ -202,7 +224,7 @@ func (s *Supervisor) prepare() error {
 	if err := buildControlPlane(s.plan); err != nil {
 		return fmt.Errorf("network: %w", err)
 	}
-	if err := buildOthers(s.plan); err != nil {
+	if err := buildGateway(s.plan.gateway); err != nil {
 		return fmt.Errorf("network: %w", err)
 	}
 	var err error
@@ -222,17 +244,42 @@ func (s *Supervisor) publish() error {
 	if err := os.WriteFile(filepath.Join(s.dir, lab.KubeconfigFile), admin, 0o600); err != nil {
 		return fmt.Errorf("kubeconfig: %w", err)
 	}
-	bin := filepath.Join(s.dir, lab.BinDir)
-	errs := []error{os.MkdirAll(bin, 0o755), os.Symlink(s.kube, filepath.Join(bin, "kubectl"))}
-	for _, name := range []string{"helm", "heraldctl"} {
-		errs = append(errs, os.Symlink(filepath.Join(s.opts.Root, "bin", name), filepath.Join(bin, name)))
+	var errs []error
+	link := func(dir string, names ...string) {
+		for _, name := range names {
+			// The link leads to the file itself: make may give bin/kubernetes another version while the lab runs.
+			file, _ := filepath.EvalSymlinks(filepath.Join(dir, name)) // Up has looked for all that are needed
+			errs = append(errs, os.Symlink(cmp.Or(file, filepath.Join(dir, name)), s.program(name)))
+		}
 	}
+	link(s.opts.Kubernetes, lab.Programs()...)
+	link(filepath.Join(s.opts.Root, "bin"), "helm", "heraldctl")
+	link(filepath.Join(s.opts.Root, "bin", "routers", "bin"), "bird", "birdc", "zebra", "bgpd", "bfdd", "vtysh")
 	return errors.Join(errs...)
+}
+
+// program returns the path of a program that publish has made a link for.
+func (s *Supervisor) program(name string) string { return filepath.Join(s.dir, lab.BinDir, name) }
+
+// keepPodLogs gives each log of a container a second name among the lab's logs. The kubelet deletes the first one with the Pod.
+func (s *Supervisor) keepPodLogs(ctx context.Context) {
+	_ = until(ctx, 250*time.Millisecond, nil, func() (bool, error) {
+		files, _ := filepath.Glob(filepath.Join(s.dir, "nodes", "*", "*", "*", "*.log")) // NODE/POD/CONTAINER/RUN.log
+		for _, file := range files {
+			parts := strings.Split(file, "/")
+			kept := filepath.Join(s.logs, lab.PodLogsDir, filepath.Join(parts[len(parts)-3:]...))
+			_ = os.MkdirAll(filepath.Dir(kept), 0o755)
+			_ = os.Link(file, kept) // nearly always it is there already
+		}
+		return false, nil
+	})
 }
 
 // say reports progress to whoever started the lab.
 func (s *Supervisor) say(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	s.log.Info("progress", "step", text)
-	_ = s.report.Encode(lab.Report{Progress: text}) // a reader that is gone has ended us anyway
+	if !s.ready { // afterwards nobody reads, and to write would end this process
+		_ = s.report.Encode(lab.Report{Progress: text})
+	}
 }

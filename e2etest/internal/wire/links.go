@@ -63,7 +63,7 @@ func Bridge(path, name string) error {
 type Cable struct {
 	Near, Far         string // namespaces
 	NearName, FarName string // interfaces
-	NearMAC, FarMAC   net.HardwareAddr
+	FarMAC            net.HardwareAddr
 }
 
 // Connect makes the pair. Both ends are still down.
@@ -75,7 +75,7 @@ func (c Cable) Connect() error {
 		}
 		defer unix.Close(far)
 		veth := &netlink.Veth{
-			LinkAttrs:        netlink.LinkAttrs{Name: c.NearName, HardwareAddr: c.NearMAC},
+			LinkAttrs:        netlink.LinkAttrs{Name: c.NearName},
 			PeerName:         c.FarName,
 			PeerHardwareAddr: c.FarMAC,
 			PeerNamespace:    netlink.NsFd(far),
@@ -137,50 +137,11 @@ func Address(path, name string, addr netip.Prefix) error {
 	})
 }
 
-// A Route leads to Dst by way of Via (the zero Addr: directly) on the interface Dev (may be empty if Via says it).
-type Route struct {
-	Dst    netip.Prefix
-	Via    netip.Addr
-	Dev    string
-	OnLink bool // Via is reachable on Dev though no route says so
-}
-
-// AddRoute adds a route, or replaces the one to the same destination.
-func AddRoute(path string, r Route) error {
+// AddRoute adds a route by way of a router, or replaces the one to the same destination.
+func AddRoute(path string, dst netip.Prefix, via netip.Addr) error {
 	return in(path, func(h *netlink.Handle) error {
-		route := &netlink.Route{Dst: ipNet(r.Dst), Scope: netlink.SCOPE_LINK}
-		if r.Via.IsValid() {
-			route.Gw, route.Scope = r.Via.AsSlice(), netlink.SCOPE_UNIVERSE
-		}
-		if r.OnLink {
-			route.Flags = int(netlink.FLAG_ONLINK)
-		}
-		if r.Dev != "" {
-			link, err := h.LinkByName(r.Dev)
-			if err != nil {
-				return fmt.Errorf("interface %s: %w", r.Dev, err)
-			}
-			route.LinkIndex = link.Attrs().Index
-		}
-		if err := h.RouteReplace(route); err != nil {
-			return fmt.Errorf("route to %s via %s: %w", r.Dst, r.Via, err)
-		}
-		return nil
-	})
-}
-
-// Neighbour tells an interface the hardware address of a neighbour for good.
-func Neighbour(path, name string, ip netip.Addr, mac net.HardwareAddr) error {
-	return in(path, func(h *netlink.Handle) error {
-		link, err := h.LinkByName(name)
-		if err != nil {
-			return fmt.Errorf("interface %s: %w", name, err)
-		}
-		n := &netlink.Neigh{
-			LinkIndex: link.Attrs().Index, IP: ip.AsSlice(), HardwareAddr: mac, State: netlink.NUD_PERMANENT,
-		}
-		if err := h.NeighSet(n); err != nil {
-			return fmt.Errorf("neighbour %s on %s: %w", ip, name, err)
+		if err := h.RouteReplace(&netlink.Route{Dst: ipNet(dst), Gw: via.AsSlice()}); err != nil {
+			return fmt.Errorf("route to %s via %s: %w", dst, via, err)
 		}
 		return nil
 	})

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package bench
+// Package stall measures whether the machine's processors run. On a virtual machine one of them may stand still for a while, with all
+// that waits for it, and nothing in this machine is to blame or can help.
+package stall
 
 import (
 	"context"
@@ -12,16 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	stallEvery = 5 * time.Millisecond
-	// stallWorth is what is worth a line: a processor that stands still for that long can make a node look dead.
-	stallWorth = 100 * time.Millisecond
-)
+const every = 5 * time.Millisecond
 
-// stalls watches whether the machine's processors run. On a virtual machine one of them may stand still for a while, with all that
-// waits for it, and nothing in this machine is to blame or can help. For each processor a thread that goes before all others wakes up
-// every 5 ms, and looks how late it is. The function returned ends it, and returns the longest time that a processor stood still.
-func stalls(ctx context.Context, o Options) func() (time.Duration, error) {
+// Harmful is how long a processor must stand still to make a node look dead.
+const Harmful = 100 * time.Millisecond
+
+// Watch starts a thread for each processor that goes before all others, wakes up every 5 ms, and looks how late it is. A busy machine
+// does not delay it. Each harmful stall is told to say. The function returned ends the watch, and returns the longest stall. It needs root.
+func Watch(ctx context.Context, say func(format string, args ...any)) func() (time.Duration, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var (
 		wg      sync.WaitGroup
@@ -38,16 +38,17 @@ func stalls(ctx context.Context, o Options) func() (time.Duration, error) {
 				mu.Unlock()
 				return
 			}
-			for ctx.Err() == nil {
-				before := time.Now()
-				pause := unix.NsecToTimespec(stallEvery.Nanoseconds())
+			for before := time.Now(); ctx.Err() == nil; {
+				pause := unix.NsecToTimespec(every.Nanoseconds())
 				_ = unix.Nanosleep(&pause, nil) // too short a sleep does no harm
-				late := time.Since(before) - stallEvery
+				now := time.Now()
+				late := now.Sub(before) - every
+				before = now
 				mu.Lock()
 				longest = max(longest, late)
 				mu.Unlock()
-				if late >= stallWorth {
-					o.say("%s: processor %d stood still for %v", time.Now().UTC().Format(time.TimeOnly), cpu, late.Round(time.Millisecond))
+				if late >= Harmful {
+					say("%s: processor %d stood still for %v", time.Now().UTC().Format(time.TimeOnly), cpu, late.Round(time.Millisecond))
 				}
 			}
 		})

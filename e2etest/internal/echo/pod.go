@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package echo
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"time"
+)
+
+// pod is what the server reads of its Pod. The types of Kubernetes would make the program ten times as large.
+type pod struct {
+	Metadata struct{ Name, Namespace string }
+	Spec     struct {
+		NodeName   string
+		Containers []struct{ Ports []port }
+	}
+}
+
+type port struct {
+	Protocol      string
+	ContainerPort int
+}
+
+func (p pod) ports() []port {
+	var all []port
+	for _, c := range p.Spec.Containers {
+		all = append(all, c.Ports...)
+	}
+	if len(all) == 0 {
+		return []port{{Protocol: "TCP", ContainerPort: 80}}
+	}
+	return all
+}
+
+// findPod asks the kubelet for the Pod of this process. In the lab, a kubelet answers everybody, and has the first address of the
+// network of its Pods.
+func findPod(ctx context.Context, name string) (pod, error) {
+	route, err := net.Dial("udp", net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), "443")) // this sends nothing
+	if err != nil {
+		return pod{}, err
+	}
+	defer route.Close()
+	node := slices.Clone(route.LocalAddr().(*net.UDPAddr).IP)
+	node[len(node)-1] = 1
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+net.JoinHostPort(node.String(), "10250")+"/pods", nil)
+	if err != nil {
+		return pod{}, err
+	}
+	trusting := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the certificate names another address of the node
+	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return pod{}, err
+	}
+	defer resp.Body.Close()
+	var list struct{ Items []pod }
+	if err := json.NewDecoder(resp.Body).Decode(&list); err != nil {
+		return pod{}, fmt.Errorf("%s: %w", resp.Status, err)
+	}
+	namespace, _ := os.ReadFile("/var/run/secrets/kubernetes.io/serviceaccount/namespace") // a Pod need not have it
+	for _, p := range list.Items {
+		if p.Metadata.Name == name && (namespace == nil || p.Metadata.Namespace == string(namespace)) {
+			return p, nil
+		}
+	}
+	return pod{}, fmt.Errorf("the kubelet has no Pod %q", name)
+}

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/discovery"
+	"k8s.io/client-go/metadata"
+
+	"github.com/heraldlb/herald/e2etest/internal/wire"
+	"github.com/heraldlb/herald/e2etest/lab"
+)
+
+// empty takes the lab back to where it was before furnish. It is the first half of lab.Lab.Reset.
+func (s *Supervisor) empty(ctx context.Context) error {
+	s.say("reset")
+	for _, step := range []func(context.Context) error{s.repair, s.waitNodes, s.clear, s.disconnect, s.checkRest} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+		s.log.Info("a step of the reset is done")
+	}
+	return os.RemoveAll(filepath.Join(s.logs, lab.PodLogsDir))
+}
+
+// refurnish is the second half.
+func (s *Supervisor) refurnish(ctx context.Context, o lab.Options) error {
+	s.say("the lab is at rest")
+	o.Name = s.opts.Name
+	s.mu.Lock()
+	s.opts, s.plan = o, newPlan(o)
+	for _, h := range s.plan.nodes {
+		s.nodes[h.name].host = h
+	}
+	s.mu.Unlock()
+	return s.furnish(ctx)
+}
+
+// repair undoes what act has done, and removes the firewalls of the switch and the control plane.
+func (s *Supervisor) repair(ctx context.Context) error {
+	errs := []error{s.runIn(ctx, "reset", lanName, "nft", "flush ruleset"), s.tool(ctx, "reset", "nft", "flush ruleset")}
+	for _, h := range newPlan(s.opts).nodes {
+		n := s.nodes[h.name]
+		if n.power == lab.PowerOff || !slices.Equal(n.host.ips, h.ips) {
+			errs = append(errs, s.reboot(ctx, n, h))
+			continue
+		}
+		errs = append(errs, s.act(ctx, lab.Thaw, h.name), s.act(ctx, lab.Plug, h.name))
+		if len(h.second) > 0 {
+			errs = append(errs, s.act(ctx, lab.Plug, h.name+"-"+secondCard))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// clear uninstalls the chart, deletes all that is in namespaces, and waits until the Pods have ended. The namespaces themselves
+// stay, because Kubernetes needs many seconds to delete one.
+func (s *Supervisor) clear(ctx context.Context) error {
+	err := s.tool(ctx, "helm", s.program("helm"), "uninstall", release, "--namespace="+s.opts.Namespace, "--no-hooks", "--ignore-not-found")
+	if err != nil {
+		return err
+	}
+	served, err := s.client.Discovery().ServerPreferredNamespacedResources()
+	if err != nil {
+		return fmt.Errorf("clear: %w", err)
+	}
+	kinds, err := discovery.GroupVersionResources(discovery.FilteredBy(discovery.SupportsAllVerbs{Verbs: []string{"list", "delete"}}, served))
+	if err != nil {
+		return fmt.Errorf("clear: %w", err)
+	}
+	client := metadata.NewForConfigOrDie(s.restConfig())
+	var left []string
+	err = until(ctx, 250*time.Millisecond, nil, func() (bool, error) {
+		left = nil
+		for kind := range kinds {
+			found, err := deleteAll(ctx, client.Resource(kind))
+			if err != nil {
+				return false, fmt.Errorf("%s: %w", kind.Resource, err)
+			}
+			// A Deployment makes new Pods until it is gone, but nothing makes a Deployment.
+			if found > 0 {
+				left = append(left, fmt.Sprint(found, " ", kind.Resource))
+			} else if kind.Resource != "pods" && kind.Resource != "replicasets" {
+				delete(kinds, kind)
+			}
+		}
+		return left == nil, nil
+	})
+	if err != nil {
+		return fmt.Errorf("clear: %w; left: %s", err, strings.Join(left, ", "))
+	}
+	return nil
+}
+
+// deleteAll deletes the objects of one kind that an empty cluster does not have, and returns how many it has found.
+func deleteAll(ctx context.Context, kind metadata.Getter) (found int, err error) {
+	list, err := kind.List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return 0, err
+	}
+	for _, o := range list.Items {
+		if strings.HasPrefix(o.Namespace, "kube-") || slices.Contains([]string{"kubernetes", "kube-root-ca.crt", "default"}, o.Name) {
+			continue
+		}
+		found++
+		err := kind.Namespace(o.Namespace).Delete(ctx, o.Name, *metav1.NewDeleteOptions(1))
+		if err != nil && !apierrors.IsNotFound(err) {
+			return found, err
+		}
+	}
+	return found, nil
+}
+
+// disconnect removes clients and routers, and all that the nodes have learnt of them.
+func (s *Supervisor) disconnect(ctx context.Context) error {
+	for _, c := range s.daemons {
+		_ = c.cmd.Process.Kill() // it may have ended
+		<-c.done
+	}
+	s.daemons = nil
+	errs := []error{removeOthers(s.plan), os.RemoveAll(lab.RouterDir), os.RemoveAll(frrDir)}
+	for _, n := range s.plan.nodes {
+		errs = append(errs, s.runIn(ctx, "reset", n.name, "sh", "-ec", "ip route flush root "+lab.BehindRange4+
+			"; ip -6 route flush root "+lab.BehindRange6+"; ip neighbour flush all; conntrack -F"))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.plan.clients, s.plan.routers = nil, nil
+	for i, h := range s.plan.nodes {
+		s.plan.nodes[i].links, s.nodes[h.name].host.links = nil, nil
+	}
+	return errors.Join(errs...)
+}
+
+// What a test may have changed in a machine, as shell commands. Link-local addresses of veth pairs are random. kube-proxy makes its
+// tables, and containerd and the kubelet remove the mounts of a Pod, in their own time.
+const (
+	networkState = `ip -brief link | awk '{sub(/@.*/, "", $1); print $1, $2}'
+ip -o address show scope global | awk '{print $2, $4}'; ip route; ip -6 route show type unicast | grep -v ^fe80
+nft list tables | grep -Ev 'kube-proxy| ip6? (filter|nat|mangle)$'
+sysctl net.ipv4.conf.all net.ipv6.conf.all net.netfilter.nf_conntrack_tcp_loose`
+	nodeState = networkState + `
+awk '$2 !~ /^.(run.containerd|run.netns|var.lib.kubelet.pods)/ {print $2, $4}' /proc/mounts; pgrep -lx 'speaker|controller|standin'`
+)
+
+// state describes a machine. The description of a node also has its mounts, and the processes of its Pods.
+func (s *Supervisor) state(ctx context.Context, place string) string {
+	cmd := exec.CommandContext(ctx, "nsenter", "--net="+wire.Path(place), "sh", "-c", networkState)
+	if n := s.nodes[place]; n != nil {
+		cmd = exec.CommandContext(ctx, "nsenter", "--net", "--mount", "--pid", fmt.Sprint("--target=", n.machine.cmd.Process.Pid),
+			"sh", "-c", nodeState)
+	}
+	out, _ := cmd.CombinedOutput() // errors are part of the description
+	return strings.Join(slices.Sorted(strings.Lines(string(out))), "")
+}
+
+// noteRest notes the state of all machines, before anything runs on them.
+func (s *Supervisor) noteRest(ctx context.Context) error {
+	s.atRest = map[string]string{}
+	for _, place := range append(s.nodeNames(), lanName, s.plan.cp.name, s.plan.gateway.name) {
+		s.atRest[place] = s.state(ctx, place)
+	}
+	return nil
+}
+
+// checkRest fails unless each machine is as noteRest has found it. A node that is not gets a reboot first.
+func (s *Supervisor) checkRest(ctx context.Context) error {
+	for _, place := range slices.Sorted(maps.Keys(s.atRest)) {
+		err := s.awaitRest(ctx, place)
+		if n := s.nodes[place]; err != nil && n != nil {
+			s.log.Info("reboot", "why", err)
+			if err = errors.Join(s.reboot(ctx, n, n.host), s.waitNodes(ctx)); err == nil {
+				err = s.awaitRest(ctx, place)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitRest leaves a machine the time to clean up after a Pod that was deleted by force.
+func (s *Supervisor) awaitRest(ctx context.Context, place string) error {
+	soon, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	var diff string
+	err := until(soon, 250*time.Millisecond, nil, func() (bool, error) {
+		diff = cmp.Diff(s.atRest[place], s.state(ctx, place))
+		return diff == "", nil
+	})
+	if err != nil {
+		return fmt.Errorf("%s is not at rest (-start +now):\n%s", place, diff)
+	}
+	return nil
+}
