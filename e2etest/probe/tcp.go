@@ -89,7 +89,7 @@ func (p *TCP) Run(ctx context.Context) error {
 				return os.NewSyscallError("epoll_wait", err)
 			}
 			p.finish(ep, open, events[:max(n, 0)], time.Now())
-			p.expire(ep, open, time.Now())
+			p.expire(ep, open, now) // not the present time: if this thread has stood still since EpollWait, it has missed answers
 		}
 		return nil
 	})
@@ -139,7 +139,7 @@ func (p *TCP) begin(ep int, open map[int]time.Time, now time.Time, port uint16) 
 		p.fail(now)
 		return unix.Close(fd) // no route or no neighbour right now: that is an answer missing, not a failure to probe
 	}
-	open[fd] = now
+	open[fd] = time.Now()
 	ev := unix.EpollEvent{Events: unix.EPOLLOUT, Fd: int32(fd)}
 	if err := unix.EpollCtl(ep, unix.EPOLL_CTL_ADD, fd, &ev); err != nil {
 		return os.NewSyscallError("epoll_ctl", err)
