@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/heraldlb/herald/e2etest/wire"
 )
@@ -32,4 +33,19 @@ func Claimants(claims []Claim, name func(wire.MAC) string) string {
 func (w *Watcher) Claimants() (string, error) {
 	claims, err := w.snapshot()
 	return Claimants(claims, w.cfg.Name), err
+}
+
+// Owners returns the machines that have answered for an address, in the order in which they began. So it has one more than there were moves.
+func Owners(claims []Claim, addr netip.Addr, silence time.Duration) []wire.MAC {
+	var owners []wire.MAC
+	for _, p := range periods(group(claims)[addr], silence) {
+		owners = append(owners, p.mac)
+	}
+	return slices.Compact(owners)
+}
+
+// Owners returns the machines that have answered for an address so far, see the function of the same name.
+func (w *Watcher) Owners(addr netip.Addr) ([]wire.MAC, error) {
+	claims, err := w.snapshot()
+	return Owners(claims, addr, silence), err
 }

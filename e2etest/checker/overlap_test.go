@@ -5,6 +5,7 @@ package checker
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -130,5 +131,24 @@ func TestClaimants(t *testing.T) {
 	claims = append(claims, Claim{Answer: wire.Answer{Addr: addr.Next(), MAC: mac("A")}})
 	if diff := cmp.Diff("A 2\nB 1\n", Claimants(claims, macName)); diff != "" {
 		t.Errorf("claimants (-want +got):\n%s", diff)
+	}
+}
+
+func TestOwners(t *testing.T) {
+	t.Parallel()
+	addr, a, b := netip.MustParseAddr("192.0.2.1"), wire.MAC{2, 0, 0, 0, 0, 0xa}, wire.MAC{2, 0, 0, 0, 0, 0xb}
+	var claims []Claim
+	for _, c := range []struct {
+		ms  int64
+		mac wire.MAC
+	}{
+		{0, a}, {100, a}, {900, a}, // a pause is no move
+		{950, b}, {960, a}, {1050, b}, {1500, b}, // nor is the last answer of the old owner during a hand-over
+		{2000, a},
+	} {
+		claims = append(claims, Claim{At: time.UnixMilli(c.ms), Answer: wire.Answer{Addr: addr, MAC: c.mac}})
+	}
+	if got, want := Owners(claims, addr, silence), []wire.MAC{a, b, a}; !slices.Equal(got, want) {
+		t.Errorf("owners %v, want %v", got, want)
 	}
 }

@@ -21,42 +21,43 @@ const keptKinds = "nodes,services,endpointslices,pods,deployments,replicasets,da
 	"servicebgpstatuses,configurationstates,bgpsessions,ipreservations"
 
 // collect keeps what tells why the scenario failed. What cannot be had is written down instead.
-func (s *session) collect(ctx context.Context, r *running) {
-	dir := filepath.Join(s.dir, r.key)
+func (s *session) collect(ctx context.Context) {
 	keep := func(name string, data []byte, err error) {
 		if err != nil {
 			data = append(data, []byte(fmt.Sprintf("\ncould not be had: %v\n", err))...)
 		}
-		path := filepath.Join(dir, name)
+		path := filepath.Join(s.dir, name)
 		if os.MkdirAll(filepath.Dir(path), 0o755) == nil {
 			_ = os.WriteFile(path, data, 0o600)
 		}
 	}
 	kubectl := func(name string, args ...string) {
-		out, errOut, err := r.lab.Kubectl(ctx, nil, args...)
+		out, errOut, err := s.lab.Kubectl(ctx, nil, args...)
 		keep(name, append(out, errOut...), err)
 	}
 	kubectl("objects.yaml", "get", keptKinds, "-A", "-o", "yaml", "--ignore-not-found")
 	kubectl("objects.txt", "get", keptKinds, "-A", "-o", "wide", "--ignore-not-found")
 	kubectl("events.txt", "get", "events", "-A", "--sort-by=.lastTimestamp")
-	if r.watcher != nil {
-		if os, err := r.watcher.Overlaps(); len(os) > 0 || err != nil {
+	if s.watcher != nil {
+		if os, err := s.watcher.Overlaps(); len(os) > 0 || err != nil {
 			var b strings.Builder
 			for _, o := range os {
-				b.WriteString(r.watcher.Explain(o))
+				b.WriteString(s.watcher.Explain(o))
 			}
 			keep("two-owners.txt", []byte(b.String()), err)
 		}
 	}
-	s.collectPlans(ctx, r, keep)
-	if err := os.CopyFS(filepath.Join(dir, "logs"), os.DirFS(r.lab.LogDir())); err != nil {
+	if s.kube != nil {
+		s.collectPlans(ctx, keep)
+	}
+	if err := os.CopyFS(filepath.Join(s.dir, "logs"), os.DirFS(s.lab.LogDir())); err != nil {
 		keep("logs-incomplete.txt", nil, err)
 	}
 }
 
 // collectPlans asks every Pod of Herald for its last plan, from its own network: Herald answers nobody else.
-func (s *session) collectPlans(ctx context.Context, r *running, keep func(string, []byte, error)) {
-	pods, err := r.kube.CoreV1().Pods(r.status.Namespace).List(ctx, metav1.ListOptions{})
+func (s *session) collectPlans(ctx context.Context, keep func(string, []byte, error)) {
+	pods, err := s.kube.CoreV1().Pods(s.status.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		keep("plans-incomplete.txt", nil, err)
 		return
@@ -64,9 +65,9 @@ func (s *session) collectPlans(ctx context.Context, r *running, keep func(string
 	for _, pod := range pods.Items {
 		ask := []string{"curl", "-sS", "-f", "-m", "5", "http://" + net.JoinHostPort(pod.Status.PodIP, metricsPort) + "/debug/plan"}
 		if !pod.Spec.HostNetwork {
-			ask = append([]string{"ip", "netns", "exec", "pod-" + string(pod.UID)}, ask...)
+			ask = append([]string{"sh", "-c", `nsenter --net --target=$(pidof -s controller) "$@"`, "sh"}, ask...)
 		}
-		out, err := r.lab.Exec(ctx, pod.Spec.NodeName, ask...)
+		out, err := s.lab.Exec(ctx, pod.Spec.NodeName, ask...)
 		keep(filepath.Join("plans", pod.Name+".json"), out, err)
 	}
 }

@@ -4,138 +4,151 @@ package scenario
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/heraldlb/herald/e2etest/internal/stall"
 	"github.com/heraldlb/herald/e2etest/probe"
 )
 
 // Options say how to run scenarios.
 type Options struct {
-	// Dir holds the scenarios, files named *.txtar.
-	Dir string
 	// Root is the top of the source tree.
 	Root string
 	// Artefacts is the directory that keeps what a failed scenario leaves, one directory each.
 	Artefacts string
-	// Runtime is lab.Options.Runtime of labs whose scenario does not choose one.
-	Runtime string
+	// All is the condition [all]: also run the scenarios that only make test-all runs.
+	All bool
 	// Break stops at the end of every scenario, BreakOnFailure when one fails, until the operator goes on.
 	Break, BreakOnFailure bool
-	// Trace receives every command as it runs; may be nil.
+	// Trace receives every command as it runs.
 	Trace io.Writer
-	// Limit is the longest time one scenario may take; default 5 minutes.
-	Limit time.Duration
-	// AtOnce is how many scenarios may run at the same time; default 2. With more of them on a small machine, what they
-	// measure is the machine.
-	AtOnce int
 }
 
 const (
-	defaultLimit  = 5 * time.Minute
-	defaultAtOnce = 2
-	// What finish may need after the limit has passed, to collect what is left and to end the labs.
+	// limit is the longest time that one scenario may take.
+	limit = 10 * time.Minute
+	// finishLimit is for collecting what a failed scenario leaves.
 	finishLimit = time.Minute
+	// maxVoid is how many runs of a scenario may be void. On a machine that stalls more often, it fails.
+	maxVoid = 2
 )
 
-type sessionKey struct{}
+// Result is what became of a scenario.
+type Result struct {
+	Failed, Skipped bool
+	// Log is the script with its output. Notes are lines for the summary of all tests: void runs, known faults, replaced labs.
+	Log   string
+	Notes []string
+}
 
-// Params returns what testscript needs to run the scenarios, until ctx ends.
-func Params(ctx context.Context, o Options) testscript.Params {
-	if o.Limit == 0 {
-		o.Limit = defaultLimit
+// Play runs a scenario in the lab of a slot.
+func (o Options) Play(ctx context.Context, slot *Slot, sc Scenario) Result {
+	if !sc.strict {
+		return o.playOnce(ctx, slot, sc)
 	}
-	if o.AtOnce == 0 {
-		o.AtOnce = defaultAtOnce
+	return unlessVoid(sc.Name, func() (Result, time.Duration) {
+		stop := stall.Watch(ctx, func(format string, args ...any) { fmt.Fprintf(o.Trace, format+"\n", args...) })
+		result := o.playOnce(ctx, slot, sc)
+		longest, _ := stop() // a stall that cannot be measured excuses nothing
+		return result, longest
+	})
+}
+
+// unlessVoid returns the result of play. A run that has failed while the machine stood still is void, and is repeated. Nothing else is.
+func unlessVoid(name string, play func() (Result, time.Duration)) Result {
+	var void []string
+	for {
+		result, stood := play()
+		if !result.Failed || stood < stall.Harmful || len(void) == maxVoid {
+			result.Notes = append(void, result.Notes...)
+			return result
+		}
+		void = append(void, fmt.Sprintf("VOID RUN: %s: it failed, and a processor stood still for %v", name, stood.Round(time.Millisecond)))
 	}
-	slots := make(chan struct{}, o.AtOnce)
-	if o.Trace == nil {
-		o.Trace = io.Discard
+}
+
+func (o Options) playOnce(ctx context.Context, slot *Slot, sc Scenario) Result {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	s := &session{
+		name: sc.Name, opts: o, slot: slot, ctx: ctx, dir: filepath.Join(o.Artefacts, sc.Name), begun: time.Now(),
+		timer: time.AfterFunc(limit, func() { cancel(fmt.Errorf("the scenario took longer than %v", limit)) }),
+		held:  map[string]*probe.Held{}, measured: map[string]*probe.Session{},
 	}
 	cmds := map[string]func(*testscript.TestScript, bool, []string){}
-	for name, c := range commands() {
-		cmds[name] = adapt(name, c)
+	for name := range commands() {
+		cmds[name] = s.adapt(name)
 	}
-	return testscript.Params{
-		Dir:                o.Dir,
-		Cmds:               cmds,
-		Condition:          o.condition,
-		RequireUniqueNames: true,
-		Setup: func(env *testscript.Env) error {
-			slots <- struct{}{}
-			env.Defer(func() { <-slots })
-			return setUp(ctx, env, o)
-		},
+	setup := func(env *testscript.Env) error {
+		env.Setenv("root", o.Root)
+		env.Setenv("ns", s.name)
+		env.Defer(s.finish)
+		return errors.Join(os.RemoveAll(s.dir), os.MkdirAll(s.dir, 0o755))
 	}
+	s.result.Run("", func(t testscript.T) {
+		testscript.RunT(t, testscript.Params{Files: []string{sc.File}, Cmds: cmds, Condition: o.condition, Setup: setup, RequireUniqueNames: true})
+	})
+	return s.result.Result
 }
 
-// condition is for lines that begin with [previous]: whether there is a release to upgrade from. A clone without history has
-// none, and nothing that could be installed changes that, so this is no error in CI either.
+// condition is for lines that begin with [all], or with [previous]: whether there is a release to upgrade from. A clone without history
+// has none, and nothing that could be installed changes that, so this is no error in CI either.
 func (o Options) condition(name string) (bool, error) {
-	if name != previousRelease {
-		return false, fmt.Errorf("unknown condition %q", name)
+	switch name {
+	case "all":
+		return o.All, nil
+	case previousRelease:
+		_, err := os.Stat(previousDir(o.Root))
+		return err == nil, nil
 	}
-	_, err := os.Stat(previousDir(o.Root))
-	return err == nil, nil
+	return false, fmt.Errorf("unknown condition %q", name)
 }
 
-func setUp(ctx context.Context, env *testscript.Env, o Options) error {
-	name := strings.TrimPrefix(filepath.Base(env.WorkDir), "script-")
-	ctx, cancel := context.WithCancelCause(ctx)
-	s := &session{
-		name:   name,
-		opts:   o,
-		ctx:    ctx,
-		cancel: func() { cancel(nil) },
-		timer:  time.AfterFunc(o.Limit, func() { cancel(fmt.Errorf("the scenario took longer than %v", o.Limit)) }),
-		dir:    filepath.Join(o.Artefacts, name),
-		labs:   map[string]*running{},
-		held:   map[string]*probe.Held{},
+// recorder is a testscript.T that only notes the result. A testing.T could not take back the failure of a void run.
+type recorder struct{ Result }
 
-		measured: map[string]*probe.Session{},
-		begun:    time.Now(),
-		limit:    defaultOverlap,
-	}
-	if err := os.RemoveAll(s.dir); err != nil {
-		return fmt.Errorf("remove what an earlier run left: %w", err)
-	}
-	if err := os.MkdirAll(s.dir, 0o755); err != nil {
-		return fmt.Errorf("make the directory of artefacts: %w", err)
-	}
-	env.Setenv("root", o.Root)
-	env.Values[sessionKey{}] = s
-	env.Defer(func() { s.finish(env.T()) })
-	return nil
+func (r *recorder) Log(args ...any)   { r.Result.Log += fmt.Sprintln(args...) }
+func (r *recorder) Skip(args ...any)  { r.Log(args...); r.Skipped = true; runtime.Goexit() }
+func (r *recorder) Fatal(args ...any) { r.Log(args...); r.FailNow() }
+func (r *recorder) FailNow()          { r.Failed = true; runtime.Goexit() }
+func (*recorder) Parallel()           {}
+func (*recorder) Verbose() bool       { return false }
+
+func (r *recorder) Run(_ string, f func(testscript.T)) {
+	var wg sync.WaitGroup
+	wg.Go(func() { f(r) })
+	wg.Wait()
 }
 
 // command is one word of the language. Its output is what the commands stdout and retry -match look at.
 type command struct {
 	usage string
 	help  string
+	early bool // it needs no lab
 	run   func(ctx context.Context, s *session, args []string) (string, error)
 }
 
-func adapt(name string, c command) func(*testscript.TestScript, bool, []string) {
+func (s *session) adapt(name string) func(*testscript.TestScript, bool, []string) {
 	return func(ts *testscript.TestScript, neg bool, args []string) {
-		s, ok := ts.Value(sessionKey{}).(*session)
-		if !ok {
-			ts.Fatalf("scenario: the session is missing")
-		}
 		s.script = ts
 		bang := ""
 		if neg {
 			bang = "! "
 		}
 		fmt.Fprintf(s.opts.Trace, "%7.1fs %s: %s%s %s\n", time.Since(s.begun).Seconds(), s.name, bang, name, strings.Join(args, " "))
-		out, err := c.run(s.ctx, s, args)
+		out, err := s.dispatch(s.ctx, append([]string{name}, args...))
 		fmt.Fprint(ts.Stdout(), out)
 		if err != nil {
 			fmt.Fprintln(ts.Stderr(), err)
@@ -149,7 +162,7 @@ func adapt(name string, c command) func(*testscript.TestScript, bool, []string) 
 	}
 }
 
-// dispatch runs a command by name, for the commands that run others.
+// dispatch runs a command by name.
 func (s *session) dispatch(ctx context.Context, argv []string) (string, error) {
 	if len(argv) == 0 {
 		return "", fmt.Errorf("want a command")
@@ -157,6 +170,9 @@ func (s *session) dispatch(ctx context.Context, argv []string) (string, error) {
 	c, ok := commands()[argv[0]]
 	if !ok {
 		return "", fmt.Errorf("%q is no command of the scenarios that can be run here", argv[0])
+	}
+	if s.lab == nil && !c.early {
+		return "", errors.New("there is no lab yet: begin the scenario with the command lab")
 	}
 	return c.run(ctx, s, argv[1:])
 }

@@ -7,9 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -22,39 +26,38 @@ func TestParseLab(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		args string
-		key  string
-		want lab.Options
+		want wish
 		err  string
 	}{
-		"defaults": {"", "a", lab.Options{}, ""},
+		"defaults": {"", wish{}, ""},
 		"everything": {
-			"name=b nodes=2 clients=3 runtime=containerd proxy=iptables families=dual namespace=lb grace=10s set=x=y install=no", "b",
-			lab.Options{Nodes: 2, Clients: 3, Runtime: lab.Containerd, ProxyMode: "iptables", Families: "dual", Namespace: "lb", MonitorGrace: "10s",
-				ChartValues: []string{"x=y"}, NoInstall: true}, ""},
-		"cables": {"behind=client1=tor behind=far=tor link=node1=tor", "a",
-			lab.Options{Behind: map[string]string{"client1": "tor", "far": "tor"}, Links: []lab.Link{{Node: "node1", Router: "tor"}}}, ""},
-		"release before": {"install=previous", "a", lab.Options{Chart: previousRelease}, ""},
-		"half a cable":   {"link=node1", "", lab.Options{}, `want NODE=ROUTER`},
-		"behind nothing": {"behind=client1=", "", lab.Options{}, `want HOST=ROUTER`},
-		"not a number":   {"nodes=many", "", lab.Options{}, `"nodes=many"`},
-		"unknown option": {"color=red", "", lab.Options{}, "no such option"},
-		"no value":       {"nodes", "", lab.Options{}, "want KEY=VALUE"},
-		"not a time":     {"grace=10", "", lab.Options{}, "missing unit"},
-		"neither nor":    {"install=maybe", "", lab.Options{}, "want yes or no"},
+			"strict nodes=2 clients=3 proxy=iptables families=dual networks=2 namespace=lb grace=10s set=x=y",
+			wish{lab.Options{Nodes: 2, Clients: 3, ProxyMode: "iptables", Families: "dual", SecondNetwork: true, Namespace: "lb",
+				MonitorGrace: "10s", ChartValues: []string{"x=y"}}, true}, ""},
+		"cables": {"behind=client1=tor behind=far=tor link=node1=tor",
+			wish{Options: lab.Options{Behind: map[string]string{"client1": "tor", "far": "tor"}, Links: []lab.Link{{Node: "node1", Router: "tor"}}}}, ""},
+		"release before":  {"install=previous", wish{Options: lab.Options{Chart: previousRelease}}, ""},
+		"half a cable":    {"link=node1", wish{}, `want NODE=ROUTER`},
+		"behind nothing":  {"behind=client1=", wish{}, `want HOST=ROUTER`},
+		"not a number":    {"nodes=many", wish{}, `"nodes=many"`},
+		"unknown option":  {"color=red", wish{}, "no such option"},
+		"no value":        {"nodes", wish{}, "want KEY=VALUE"},
+		"not a time":      {"grace=10", wish{}, "missing unit"},
+		"another release": {"install=maybe", wish{}, "want previous"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			key, got, err := parseLab(strings.Fields(tc.args))
+			got, err := parseLab(strings.Fields(tc.args))
 			if tc.err != "" {
 				if err == nil || !strings.Contains(err.Error(), tc.err) {
 					t.Fatalf("error %v, want one with %q", err, tc.err)
 				}
 				return
 			}
-			if err != nil || key != tc.key {
-				t.Fatalf("key %q, error %v; want %q", key, err, tc.key)
+			if err != nil {
+				t.Fatal(err)
 			}
-			if diff := cmp.Diff(tc.want, got, cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })); diff != "" {
+			if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(wish{}), cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })); diff != "" {
 				t.Errorf("options (-want +got):\n%s", diff)
 			}
 		})
@@ -135,30 +138,121 @@ func TestJudge(t *testing.T) {
 		expected   bool
 		ok         bool
 	}{
-		{0, defaultOverlap, false, true},
-		{100 * time.Millisecond, defaultOverlap, false, true},
-		{101 * time.Millisecond, defaultOverlap, false, false},
+		{0, checker.Limit, false, true},
+		{100 * time.Millisecond, checker.Limit, false, true},
+		{101 * time.Millisecond, checker.Limit, false, false},
 		{101 * time.Millisecond, time.Second, false, true},
-		{5 * time.Second, defaultOverlap, true, true},
-		{50 * time.Millisecond, defaultOverlap, true, false},
+		{5 * time.Second, checker.Limit, true, true},
+		{time.Second, patientOverlap, true, true},
+		{50 * time.Millisecond, checker.Limit, true, false},
 	} {
 		s := &session{opts: Options{Trace: io.Discard}, limit: tc.limit, expected: tc.expected, announced: true}
 		if err := s.judge(fakeOverlaps{tc.saw, 1}); (err == nil) != tc.ok {
 			t.Errorf("overlap %v, limit %v, expected %v: %v, want success %v", tc.saw, tc.limit, tc.expected, err, tc.ok)
 		}
 	}
-	s := &session{opts: Options{Trace: io.Discard}, limit: defaultOverlap, announced: true}
+	s := &session{opts: Options{Trace: io.Discard}, limit: checker.Limit, announced: true}
 	if err := s.judge(fakeOverlaps{0, 0}); err == nil {
 		t.Error("a checker that heard nobody proves nothing")
 	}
 }
 
-func TestLabName(t *testing.T) {
+// TestVoid: only a run that has failed during a stall is repeated, and not for ever.
+func TestVoid(t *testing.T) {
 	t.Parallel()
-	if got := labName("a-scenario-with-a-very-long-name", "a"); len(got) > 32 || !strings.HasPrefix(got, "a-scenario-with-") {
-		t.Errorf("%q is no name for a lab", got)
+	type run struct {
+		failed bool
+		stood  time.Duration
 	}
-	if got := labName("migration-frr-k8s", "a"); got == labName("migration-frr-k8s-back", "a") {
-		t.Errorf("two scenarios have the lab %q", got)
+	const long, short = 600 * time.Millisecond, 99 * time.Millisecond
+	for name, tc := range map[string]struct {
+		runs   []run
+		failed bool
+	}{
+		"passed":                       {[]run{{false, 0}}, false},
+		"passed in spite of a stall":   {[]run{{false, long}}, false},
+		"failed on a running machine":  {[]run{{true, short}}, true},
+		"void, then passed":            {[]run{{true, long}, {false, 0}}, false},
+		"void, then failed":            {[]run{{true, long}, {true, 0}}, true},
+		"a machine that always stalls": {[]run{{true, long}, {true, long}, {true, long}}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := 0
+			got := unlessVoid("cut", func() (Result, time.Duration) {
+				n++
+				return Result{Failed: tc.runs[n-1].failed}, tc.runs[n-1].stood
+			})
+			if n != len(tc.runs) || got.Failed != tc.failed || len(got.Notes) != n-1 {
+				t.Errorf("%d runs with the result %+v; want %d, a note for each but the last, and failed %v", n, got, len(tc.runs), tc.failed)
+			}
+		})
+	}
+}
+
+// TestEach: each scenario is played once, and a strict one has the machine to itself.
+func TestEach(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var all []Scenario
+		for i := range 20 {
+			all = append(all, Scenario{Name: fmt.Sprint(i), wish: wish{lab.Options{Nodes: 2 + i%2}, i%7 == 0}})
+		}
+		var mu sync.Mutex
+		played, running, most := map[string]int{}, 0, 0
+		Each(all, 3, func(_ *Slot, sc Scenario) {
+			mu.Lock()
+			played[sc.Name]++
+			running++
+			mu.Unlock()
+			time.Sleep(time.Second / 2)
+			mu.Lock()
+			if most = max(most, running); sc.strict && running > 1 {
+				t.Errorf("strict scenario %s runs beside %d others", sc.Name, running-1)
+			}
+			mu.Unlock()
+			time.Sleep(time.Second / 2)
+			mu.Lock()
+			running--
+			mu.Unlock()
+		})
+		if len(played) != len(all) || slices.Max(slices.Collect(maps.Values(played))) != 1 || most != 3 {
+			t.Errorf("played %v, at most %d at once; want each of %d once, 3 at once", played, most, len(all))
+		}
+	})
+}
+
+// TestQueue: a slot keeps its kind of lab as long as a scenario wants it, and each kind gets a slot before one gets two.
+func TestQueue(t *testing.T) {
+	t.Parallel()
+	q := &queue{served: map[lab.Cluster]int{}}
+	for i, nodes := range []int{4, 2, 3, 2, 3, 3} {
+		q.waiting = append(q.waiting, Scenario{Name: fmt.Sprint(i), wish: wish{Options: lab.Options{Nodes: nodes}}})
+	}
+	three, _ := q.next(nil)
+	two, _ := q.next(nil)
+	four, _ := q.next(nil)
+	twoAgain, _ := q.next(&two)
+	afterFour, _ := q.next(&four)
+	if diff := cmp.Diff([]int{3, 2, 4, 2, 3}, []int{three.Nodes, two.Nodes, four.Nodes, twoAgain.Nodes, afterFour.Nodes}); diff != "" {
+		t.Errorf("nodes of the scenarios (-want +got):\n%s", diff)
+	}
+}
+
+// TestFewLabs: each further kind of lab costs make test half a minute, and each strict scenario all of its time.
+func TestFewLabs(t *testing.T) {
+	t.Parallel()
+	all, err := Load("../scenarios")
+	if err != nil {
+		t.Fatal(err)
+	}
+	kinds := map[lab.Cluster][]string{}
+	for _, sc := range all {
+		if sc.shares() {
+			kinds[sc.Cluster()] = append(kinds[sc.Cluster()], sc.Name)
+		}
+	}
+	if len(kinds) > 4 {
+		t.Errorf("the scenarios ask for %d kinds of labs; use one of the four usual ones: %v", len(kinds), slices.Collect(maps.Values(kinds)))
 	}
 }

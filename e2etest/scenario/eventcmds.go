@@ -25,10 +25,6 @@ func eventCommands() map[string]command {
 }
 
 func events(ctx context.Context, s *session, args []string) (string, error) {
-	r, err := s.here()
-	if err != nil {
-		return "", err
-	}
 	if len(args) > 1 {
 		return "", fmt.Errorf("want one Service at most, got %q", args)
 	}
@@ -36,7 +32,7 @@ func events(ctx context.Context, s *session, args []string) (string, error) {
 	if len(args) == 1 {
 		options.FieldSelector = "involvedObject.kind=Service,involvedObject.name=" + args[0]
 	}
-	list, err := r.kube.CoreV1().Events("").List(ctx, options)
+	list, err := s.kube.CoreV1().Events("").List(ctx, options)
 	if err != nil {
 		return "", err
 	}

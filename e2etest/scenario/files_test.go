@@ -94,8 +94,10 @@ func checkLine(argv []string, a *txtar.Archive) string {
 			return err.Error()
 		}
 		return checkLine(trial.argv, a)
+	case "known-fault":
+		return checkLine(args[1:], a)
 	case "lab":
-		if _, _, err := parseLab(args); err != nil {
+		if _, err := parseLab(args); err != nil {
 			return err.Error()
 		}
 	case "apply":

@@ -35,10 +35,6 @@ func hold(_ context.Context, s *session, args []string) (string, error) {
 	if err != nil || len(rest) != 3 {
 		return "", errors.Join(err, fmt.Errorf("want NAME N ADDRESS:PORT, got %q", rest))
 	}
-	r, err := s.here()
-	if err != nil {
-		return "", err
-	}
 	n, err := strconv.Atoi(rest[1])
 	if err != nil || n < 1 {
 		return "", fmt.Errorf("%q connections: want a number from 1", rest[1])
@@ -58,7 +54,7 @@ func hold(_ context.Context, s *session, args []string) (string, error) {
 		delete(s.held, rest[0])
 	}
 	from := cmp.Or(f["from"], "client1")
-	h, err := probe.Hold(s.ctx, target, n, every, func(fn func() error) error { return r.lab.Do(from, fn) })
+	h, err := probe.Hold(s.ctx, target, n, every, func(fn func() error) error { return s.lab.Do(from, fn) })
 	if err != nil {
 		return "", err
 	}

@@ -46,15 +46,11 @@ func hostCommands() map[string]command {
 }
 
 func (s *session) exec(ctx context.Context, where string, argv ...string) (string, error) {
-	r, err := s.here()
-	if err != nil {
-		return "", err
-	}
 	if len(argv) > 0 && argv[0] == "curl" {
 		// Quiet, but not about failures; and never for longer than a scenario can wait.
 		argv = slices.Concat([]string{"curl", "-sS", "-f", "--max-time", "3"}, argv[1:])
 	}
-	out, err := r.lab.Exec(ctx, where, argv...)
+	out, err := s.lab.Exec(ctx, where, argv...)
 	return string(out), err
 }
 

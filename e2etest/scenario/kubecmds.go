@@ -62,17 +62,13 @@ func kubeCommands() map[string]command {
 }
 
 func (s *session) kubectl(ctx context.Context, args ...string) (string, error) {
-	r, err := s.here()
-	if err != nil {
-		return "", err
-	}
 	args = slices.Clone(args)
 	for i := 1; i < len(args); i++ {
 		if args[i-1] == "-f" && args[i] != "-" {
 			args[i] = s.script.MkAbs(args[i])
 		}
 	}
-	out, _, err := r.lab.Kubectl(ctx, nil, args...) // the error has standard error in it
+	out, _, err := s.lab.Kubectl(ctx, nil, args...) // the error has standard error in it
 	return string(out), err
 }
 
@@ -109,11 +105,7 @@ func flags(args []string, allowed ...string) (values map[string]string, rest []s
 	values = map[string]string{}
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
 		name := strings.TrimPrefix(args[0], "-")
-		ok := false
-		for _, a := range allowed {
-			ok = ok || a == name
-		}
-		if !ok {
+		if !slices.Contains(allowed, name) {
 			return nil, nil, fmt.Errorf("no such flag -%s", name)
 		}
 		if len(args) < 2 {
@@ -133,15 +125,11 @@ func owner(ctx context.Context, s *session, args []string) (string, error) {
 	if err != nil || len(rest) != 1 {
 		return "", errors.Join(err, fmt.Errorf("want one Service, got %q", rest))
 	}
-	r, err := s.here()
-	if err != nil {
-		return "", err
-	}
-	ns := cmp.Or(f["n"], "default")
+	ns := cmp.Or(f["n"], s.name)
 	selector := fmt.Sprintf("metallb.io/service-name=%s,metallb.io/service-namespace=%s", rest[0], ns)
 	var node string
 	err = poll(ctx, defaultWait, func() error {
-		nodes, err := announcing(ctx, r, selector)
+		nodes, err := announcing(ctx, s, selector)
 		if err != nil {
 			return err
 		}
@@ -157,8 +145,8 @@ func owner(ctx context.Context, s *session, args []string) (string, error) {
 }
 
 // announcing returns the node of each ServiceL2Status that says that its node announces the Service.
-func announcing(ctx context.Context, r *running, selector string) ([]string, error) {
-	statuses := r.dynamic.Resource(resource("metallb.io", "v1beta1", "servicel2statuses")).Namespace(r.status.Namespace)
+func announcing(ctx context.Context, s *session, selector string) ([]string, error) {
+	statuses := s.dynamic.Resource(resource("metallb.io", "v1beta1", "servicel2statuses")).Namespace(s.status.Namespace)
 	list, err := statuses.List(ctx, metav1.ListOptions{LabelSelector: selector})
 	if err != nil {
 		return nil, err
@@ -178,13 +166,9 @@ func leader(ctx context.Context, s *session, args []string) (string, error) {
 	if err != nil || len(rest) != 0 {
 		return "", errors.Join(err, fmt.Errorf("unexpected %q", rest))
 	}
-	r, err := s.here()
-	if err != nil {
-		return "", err
-	}
 	var pod string
 	err = poll(ctx, defaultWait, func() error {
-		leases, err := r.kube.CoordinationV1().Leases(r.status.Namespace).List(ctx, metav1.ListOptions{})
+		leases, err := s.kube.CoordinationV1().Leases(s.status.Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
 		}
@@ -197,7 +181,7 @@ func leader(ctx context.Context, s *session, args []string) (string, error) {
 				}
 			}
 		}
-		return fmt.Errorf("none of %d leases in %s is held by another than %q", len(leases.Items), r.status.Namespace, f["not"])
+		return fmt.Errorf("none of %d leases in %s is held by another than %q", len(leases.Items), s.status.Namespace, f["not"])
 	})
 	s.script.Setenv("leader", pod)
 	return pod + "\n", err
@@ -207,11 +191,7 @@ func speaker(ctx context.Context, s *session, args []string) (string, error) {
 	if len(args) != 1 {
 		return "", fmt.Errorf("want one node, got %q", args)
 	}
-	r, err := s.here()
-	if err != nil {
-		return "", err
-	}
-	pods, err := r.kube.CoreV1().Pods(r.status.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + args[0]})
+	pods, err := s.kube.CoreV1().Pods(s.status.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + args[0]})
 	if err != nil {
 		return "", err
 	}
@@ -231,7 +211,7 @@ func condition(ctx context.Context, s *session, args []string) (string, error) {
 		return "", errors.Join(err, fmt.Errorf("want KIND NAME TYPE, got %q", rest))
 	}
 	path := fmt.Sprintf(`jsonpath={range .status.conditions[?(@.type==%q)]}{.status} {.reason} {.message}{end}`, rest[2])
-	out, err := s.kubectl(ctx, "get", rest[0], rest[1], "-n", cmp.Or(f["n"], "default"), "-o", path)
+	out, err := s.kubectl(ctx, "get", rest[0], rest[1], "-n", cmp.Or(f["n"], s.name), "-o", path)
 	if err == nil && out == "" {
 		err = fmt.Errorf("%s %s has no condition %s", rest[0], rest[1], rest[2])
 	}

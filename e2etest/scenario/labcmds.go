@@ -3,59 +3,62 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"os"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/heraldlb/herald/e2etest/checker"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
 func labCommands() map[string]command {
 	return map[string]command{
 		"lab": {
-			usage: "[name=KEY] [nodes=N] [clients=N] [runtime=agent|containerd] [proxy=nftables|iptables] [families=ipv4|ipv6|dual] [namespace=NS] [grace=10s] [set=KEY=VALUE] [router=NAME=frr|bird:FILE] [behind=HOST=ROUTER] [link=NODE=ROUTER] [install=no|previous] [manifests=FILE] [image=NAME=PROGRAM]",
-			help: "Start a lab, with Herald installed from its chart, and work on it from now on. set is Helm's --set; grace is after how\n" +
-				"    long a silent node counts as lost; install=no leaves Herald out, install=previous installs the release before (make bin/previous).\n" +
+			usage: "[strict] [nodes=N] [clients=N] [proxy=nftables|iptables] [families=ipv4|ipv6|dual] [networks=2] [namespace=NS] [grace=10s] " +
+				"[set=KEY=VALUE] [router=NAME=frr|bird:FILE] [behind=HOST=ROUTER] [link=NODE=ROUTER] [install=previous] [manifests=FILE] [image=NAME=PROGRAM]",
+			help: "Get a lab, with Herald newly installed from its chart. Scenarios share a lab if nodes, proxy, families, networks and grace are equal.\n" +
+				"    strict keeps Herald's usual time for a fail-over, and runs the scenario alone. set is Helm's --set; grace is after how\n" +
+				"    long a silent node counts as lost; install=previous installs the release before (make bin/previous).\n" +
 				"    behind takes a client or a router off the LAN: it reaches it through that router only (10.99.N.2, where N would be the end of\n" +
 				"    its address on the LAN). link is a cable of its own with link-local addresses only; at both ends the interface has the name\n" +
-				"    of the other end. manifests are installed instead of the chart, and image says which program an image stands for.",
-			run: startLab,
-		},
-		"use": {
-			usage: "KEY",
-			help:  "Work on another of the scenario's labs from now on.",
-			run:   useLab,
-		},
-		"down": {
-			usage: "[KEY]",
-			help:  "End a lab, and check that it leaves nothing behind: no process, no namespace, no interface, no mount, no directory.",
-			run:   endLab,
+				"    of the other end. manifests are installed instead of the chart, and image says which program is packed into an image.",
+			early: true,
+			run:   startLab,
 		},
 		"node": {
-			usage: "cut|plug|blackhole|unblackhole|freeze|thaw|kill|reboot|renumber NODE",
-			help: "cut: the cable is pulled, plug: put back. blackhole: nothing passes, though the link stays up. freeze: all processes stand\n" +
+			usage: "cut|plug|block|unblock|freeze|thaw|kill|reboot|renumber NODE",
+			help: "cut: the cable is pulled, plug: put back. block: nothing passes, though the link stays up. freeze: all processes stand\n" +
 				"    still, thaw: go on. kill: power cut, reboot: power cut and start. renumber: reboot, with another\n" +
-				"    MAC address and an IP address that is 40 higher: node1 has .51.",
-			run: changeNode,
+				"    MAC address and an IP address that is 40 higher: node1 has .51. NODE-pub0 is a second card; block switch blocks all ports.",
+			run: func(ctx context.Context, s *session, args []string) (string, error) {
+				if len(args) != 2 {
+					return "", fmt.Errorf("want a verb and a node, got %q", args)
+				}
+				s.changed = time.Now()
+				return "", s.lab.Act(ctx, lab.Action(args[0]), args[1])
+			},
 		},
 		"two-owners": {
 			usage: "limit TIME REASON... | expect REASON...",
-			help: "Every scenario fails when two machines answer for one address for longer than 100 ms. limit allows longer, expect demands that\n" +
-				"    the checker sees it; both want the reason in words.",
+			help: "A scenario fails when two machines answer for one address for longer than 2 s, or 100 ms if it is strict. limit allows longer,\n" +
+				"    expect demands that the checker sees two owners; both want the reason in words.",
 			run: setOverlap,
+		},
+		"owners": {
+			usage: "ADDRESS",
+			help:  "Print the machines that were heard to answer for the address so far, in their order: node1 node2 node1 means two moves.",
+			run:   owners,
 		},
 		"heard": {
 			usage: "",
 			help:  "Print how many addresses each machine was heard to claim so far, by answer or announcement: node1 (02:...) 3.",
 			run: func(_ context.Context, s *session, _ []string) (string, error) {
-				r, err := s.here()
-				if err != nil {
-					return "", err
-				}
-				return r.watcher.Claimants()
+				return s.watcher.Claimants()
 			},
 		},
 		"break": {
@@ -68,70 +71,71 @@ func labCommands() map[string]command {
 	}
 }
 
-const defaultKey = "a"
+// wish is what the command lab asks for.
+type wish struct {
+	lab.Options
+	strict bool
+}
+
+// shares reports whether other scenarios may use the same lab: only Herald's chart can be removed without a trace.
+func (w wish) shares() bool { return w.Chart == "" && len(w.Manifests) == 0 }
 
 // parseLab reads the arguments of the command lab.
-func parseLab(args []string) (key string, o lab.Options, err error) {
-	key = defaultKey
+func parseLab(args []string) (w wish, err error) {
 	for _, arg := range args {
-		k, v, ok := strings.Cut(arg, "=")
-		if !ok || v == "" {
-			return "", o, fmt.Errorf("%q: want KEY=VALUE", arg)
-		}
-		switch k {
-		case "name":
-			key = v
-		case "nodes":
-			o.Nodes, err = strconv.Atoi(v)
-		case "clients":
-			o.Clients, err = strconv.Atoi(v)
-		case "runtime":
-			o.Runtime = v
-		case "proxy":
-			o.ProxyMode = v
-		case "families":
-			o.Families = v
-		case "namespace":
-			o.Namespace = v
-		case "grace":
-			_, err = time.ParseDuration(v)
-			o.MonitorGrace = v
-		case "set":
-			o.ChartValues = append(o.ChartValues, v)
-		case "router":
-			err = addRouter(&o, v)
-		case "behind":
-			err = o.ParseBehind(v)
-		case "link":
-			err = o.ParseLink(v)
-		case "manifests":
-			o.Manifests = append(o.Manifests, v)
-		case "image":
-			var name, path string
-			if name, path, err = lab.ParseImage(v); err == nil {
-				if o.Images == nil {
-					o.Images = map[string]string{}
-				}
-				o.Images[name] = path
-			}
-		case "install":
-			switch v {
-			case "no":
-				o.NoInstall = true
-			case "yes":
-			case previousRelease:
-				o.Chart = previousRelease // until the lab starts
-			default:
-				err = fmt.Errorf("want yes or no, or %s", previousRelease)
-			}
+		k, v, _ := strings.Cut(arg, "=")
+		switch {
+		case arg == "strict":
+			w.strict = true
+		case v == "":
+			err = errors.New("want KEY=VALUE")
 		default:
-			err = fmt.Errorf("no such option")
+			err = w.set(k, v)
 		}
 		if err != nil {
-			return "", o, fmt.Errorf("%q: %w", arg, err)
+			return w, fmt.Errorf("%q: %w", arg, err)
 		}
 	}
-	return key, o, nil
+	return w, nil
+}
+
+func (w *wish) set(key, v string) (err error) {
+	switch key {
+	case "nodes":
+		w.Nodes, err = strconv.Atoi(v)
+	case "clients":
+		w.Clients, err = strconv.Atoi(v)
+	case "proxy":
+		w.ProxyMode = v
+	case "families":
+		w.Families = v
+	case "networks":
+		w.SecondNetwork = v == "2"
+	case "namespace":
+		w.Namespace = v
+	case "grace":
+		_, err = time.ParseDuration(v)
+		w.MonitorGrace = v
+	case "set":
+		w.ChartValues = append(w.ChartValues, v)
+	case "router":
+		err = addRouter(&w.Options, v)
+	case "behind":
+		err = w.ParseBehind(v)
+	case "link":
+		err = w.ParseLink(v)
+	case "manifests":
+		w.Manifests = append(w.Manifests, v)
+	case "image":
+		err = w.ParseImage(v)
+	case "install":
+		if w.Chart = v; v != previousRelease { // startLab finds the chart
+			err = fmt.Errorf("want %s", previousRelease)
+		}
+	default:
+		err = errors.New("no such option")
+	}
+	return err
 }
 
 // addRouter notes a router; Config is the name of its file until the lab starts.
@@ -146,84 +150,37 @@ func addRouter(o *lab.Options, text string) error {
 }
 
 func startLab(ctx context.Context, s *session, args []string) (string, error) {
-	key, o, err := parseLab(args)
-	if err != nil {
-		return "", err
+	w, err := parseLab(args)
+	if err != nil || s.lab != nil {
+		return "", cmp.Or(err, errors.New("a scenario has one lab"))
 	}
-	for i := range o.Routers {
-		path, err := s.file(o.Routers[i].Config)
-		if err != nil {
-			return "", err
-		}
-		text, err := os.ReadFile(path)
-		if err != nil {
-			return "", err
-		}
-		o.Routers[i].Config = string(text)
+	for i, r := range w.Routers {
+		w.Routers[i].Config = s.script.ReadFile(r.Config)
 	}
-	if o.Chart == previousRelease {
-		installPrevious(&o, s.opts.Root)
+	s.limit = checker.Limit
+	times := []string{"speaker.spreadAfter=1h"} // no address moves unless the scenario gives a reason
+	if !w.strict {
+		s.limit, times = patientOverlap, append(times, "speaker.failoverAfter=3s")
 	}
-	return "", s.up(ctx, key, o)
+	if w.Chart == previousRelease {
+		installPrevious(&w.Options, s.opts.Root) // it has no such values
+	} else {
+		w.ChartValues = append(times, w.ChartValues...) // of two values, Helm takes the last
+	}
+	return "", s.enter(ctx, w)
 }
 
-func useLab(_ context.Context, s *session, args []string) (string, error) {
-	if len(args) != 1 || s.labs[args[0]] == nil {
-		return "", fmt.Errorf("want the name of a lab that this scenario started, got %q", args)
-	}
-	s.current = s.labs[args[0]]
-	return "", nil
-}
-
-func endLab(ctx context.Context, s *session, args []string) (string, error) {
-	r, err := s.here()
+func owners(_ context.Context, s *session, args []string) (string, error) {
+	addr, err := netip.ParseAddr(strings.Join(args, " "))
 	if err != nil {
 		return "", err
 	}
-	if len(args) == 1 {
-		if r = s.labs[args[0]]; r == nil {
-			return "", fmt.Errorf("no lab %q", args[0])
-		}
+	macs, err := s.watcher.Owners(addr)
+	names := make([]string, len(macs))
+	for i, mac := range macs {
+		names[i] = cmp.Or(s.machines.names[mac.String()], mac.String())
 	}
-	if err := s.judge(r.watcher); err != nil {
-		return "", err
-	}
-	before, err := traces(r)
-	if err != nil {
-		return "", err
-	}
-	defer before.release()
-	if err := r.stop(); err != nil {
-		return "", fmt.Errorf("two-owners checker: %w", err)
-	}
-	if err := r.lab.Down(ctx); err != nil {
-		return "", err
-	}
-	delete(s.labs, r.key)
-	if s.current == r {
-		s.current = nil
-	}
-	return "", before.gone(ctx)
-}
-
-func changeNode(ctx context.Context, s *session, args []string) (string, error) {
-	r, err := s.here()
-	if err != nil {
-		return "", err
-	}
-	if len(args) != 2 {
-		return "", fmt.Errorf("want a verb and a node, got %q", args)
-	}
-	verbs := map[string]func(context.Context, string) error{
-		"cut": r.lab.Cut, "plug": r.lab.Plug, "blackhole": r.lab.Blackhole, "unblackhole": r.lab.Unblackhole,
-		"freeze": r.lab.Freeze, "thaw": r.lab.Thaw, "kill": r.lab.Kill, "reboot": r.lab.Reboot, "renumber": r.lab.Renumber,
-	}
-	do := verbs[args[0]]
-	if do == nil {
-		return "", fmt.Errorf("%q is nothing that can be done to a node", args[0])
-	}
-	s.changed = time.Now()
-	return "", do(ctx, args[1])
+	return strings.Join(names, " ") + "\n", err
 }
 
 func setOverlap(_ context.Context, s *session, args []string) (string, error) {

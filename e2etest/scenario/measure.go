@@ -23,12 +23,12 @@ func measureCommands() map[string]command {
 		},
 		"answered": {
 			usage: "[-for TIME] [N]",
-			help:  "Wait until N (20) further connections of measure are accepted. Fails after TIME (30s).",
+			help:  "Wait until N (20) further connections of measure are accepted. Fails after TIME (1m).",
 			run:   answered,
 		},
 		"steady": {
 			usage: "[-max TIME] [N]",
-			help:  "Wait until N (200) connections of measure in a row are accepted, and print how long after the last command node the first of them was begun. Fails if that is longer than -max (30s).",
+			help:  "Wait until N (200) connections of measure in a row are accepted, and print how long after the last command node the first of them was begun. Fails if that is longer than -max (1m).",
 			run:   steady,
 		},
 		"gap": {
@@ -52,10 +52,6 @@ func measure(ctx context.Context, s *session, args []string) (string, error) {
 	if err != nil || len(rest) == 0 {
 		return "", errors.Join(err, fmt.Errorf("want ADDRESS:PORT, got %q", rest))
 	}
-	r, err := s.here()
-	if err != nil {
-		return "", err
-	}
 	from := cmp.Or(f["from"], measuring)
 	if s.measured[from] != nil {
 		return "", errors.New("measure is running already: end it with gap")
@@ -74,7 +70,7 @@ func measure(ctx context.Context, s *session, args []string) (string, error) {
 			return "", fmt.Errorf("-every %q: want a time", v)
 		}
 	}
-	s.measured[from] = probe.Start(s.ctx, probe.NewTCP(targets[0], every, func(fn func() error) error { return r.lab.Do(from, fn) }, targets[1:]...))
+	s.measured[from] = probe.Start(s.ctx, probe.NewTCP(targets[0], every, func(fn func() error) error { return s.lab.Do(from, fn) }, targets[1:]...))
 	return "", s.waitAnswers(ctx, from, defaultWait, firstAnswers)
 }
 

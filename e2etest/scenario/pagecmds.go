@@ -32,11 +32,10 @@ func pageCommands() map[string]command {
 
 // browse runs both programs where the API server is. They end with the scenario.
 func browse(_ context.Context, s *session, _ []string) (string, error) {
-	r, err := s.here()
-	if err != nil || s.page != nil {
-		return "", errors.Join(err, errors.New("want a lab, and no other page"))
+	if s.page != nil {
+		return "", errors.New("a page is open already")
 	}
-	ui, err := r.lab.Command(s.ctx, "cp", filepath.Join(s.opts.Root, "bin", "heraldctl"), "ui")
+	ui, err := s.lab.Command(s.ctx, "cp", filepath.Join(s.opts.Root, "bin", "heraldctl"), "ui")
 	if err != nil {
 		return "", err
 	}
@@ -54,7 +53,7 @@ func browse(_ context.Context, s *session, _ []string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("heraldctl ui: %w: %s", err, complaint.String())
 	}
-	chromium, err := r.lab.Command(s.ctx, "cp", browser.Args(s.script.MkAbs("chromium"))...)
+	chromium, err := s.lab.Command(s.ctx, "cp", browser.Args(s.script.MkAbs("chromium"))...)
 	if err != nil {
 		return "", err
 	}

@@ -5,10 +5,8 @@ package scenario
 import (
 	"bufio"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 )
 
@@ -21,12 +19,10 @@ func (s *session) prompt(why string) error {
 	}
 	defer tty.Close()
 	s.timer.Stop()
-	defer s.timer.Reset(s.opts.Limit)
+	defer s.timer.Reset(limit)
 	fmt.Fprintf(tty, "\n--- %s stops here: %s (%.0f s after its start)\n", s.name, why, time.Since(s.begun).Seconds())
-	for _, key := range slices.Sorted(maps.Keys(s.labs)) {
-		cmd := filepath.Join(s.opts.Root, "bin", "lab") + " --name " + s.labs[key].lab.Name()
-		fmt.Fprintf(tty, "lab %s:\n  %s shell [PLACE]\n  %s kubectl get services -A\n  %s status\n", key, cmd, cmd, cmd)
-	}
+	cmd := filepath.Join(s.opts.Root, "bin", "lab") + " --name " + s.lab.Name()
+	fmt.Fprintf(tty, "  %s shell [PLACE]\n  %s kubectl get services -A\n  %s status\n", cmd, cmd, cmd)
 	fmt.Fprintf(tty, "captures: %s\nEnter goes on. ", s.dir)
 	if _, err := bufio.NewReader(tty).ReadString('\n'); err != nil {
 		return fmt.Errorf("break: %w", err)

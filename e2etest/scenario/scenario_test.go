@@ -8,13 +8,14 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/heraldlb/herald/e2etest/internal/need"
 )
 
 var (
 	breakFlag     = flag.Bool("break", false, "stop at the end of every scenario until the operator goes on")
 	breakFailure  = flag.Bool("break-on-failure", false, "stop when a scenario fails until the operator goes on")
-	runtime       = flag.String("runtime", "", "what runs Pods where a scenario does not say it: agent, or containerd with the real kubelet")
+	all           = flag.Bool("all", false, "also run the scenarios of make test-all: migrations, the upgrade, the browser")
+	slots         = flag.Int("slots", 4, "how many labs run at the same time")
 	printCommands = flag.Bool("commands", false, "print the commands of the scenarios, and run none (go test shows what is printed only with -v)")
 )
 
@@ -22,12 +23,7 @@ func TestScenarios(t *testing.T) {
 	if *printCommands {
 		t.Skip("only the commands were asked for")
 	}
-	if os.Geteuid() != 0 {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("scenarios need root, and CI must not skip them")
-		}
-		t.Skip("SKIPPED: scenarios need root (network namespaces)")
-	}
+	need.Lab(t)
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -36,18 +32,27 @@ func TestScenarios(t *testing.T) {
 	if artefacts == "" {
 		artefacts = filepath.Join(os.TempDir(), "herald-scenarios")
 	}
-	o := Options{
-		Dir:            filepath.Join(root, "e2etest", "scenarios"),
-		Root:           root,
-		Artefacts:      artefacts,
-		Runtime:        *runtime,
-		Break:          *breakFlag,
-		BreakOnFailure: *breakFailure,
+	o := Options{Root: root, Artefacts: artefacts, All: *all, Break: *breakFlag, BreakOnFailure: *breakFailure}
+	scenarios, err := Load(filepath.Join(root, "e2etest", "scenarios"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	if testing.Verbose() {
-		o.Trace = os.Stderr
-	}
-	testscript.Run(t, Params(t.Context(), o))
+	Each(scenarios, *slots, func(slot *Slot, sc Scenario) {
+		t.Run(sc.Name, func(t *testing.T) {
+			o := o
+			o.Trace = t.Output()
+			result := o.Play(t.Context(), slot, sc)
+			for _, note := range result.Notes {
+				t.Log(note)
+			}
+			switch {
+			case result.Failed:
+				t.Error(result.Log)
+			case result.Skipped:
+				t.Skip(result.Log)
+			}
+		})
+	})
 }
 
 func TestCommands(t *testing.T) {

@@ -19,16 +19,18 @@ import (
 func versionCommands() map[string]command {
 	return map[string]command{
 		"other-version": {
-			usage: "NODE",
-			help: "End the speaker on that node, and start one instead that speaks another version of the messages between speakers: neither\n" +
-				"    understands what the other one says about addresses.",
-			run: otherVersion,
+			usage: "",
+			help: "Build a speaker that speaks another version of the messages between speakers: neither understands what the other one says\n" +
+				"    about addresses. $other_speaker is the program.",
+			early: true,
+			run:   otherVersion,
 		},
 		"metallb": {
 			usage: "[frr-k8s]",
 			help: "Build the real MetalLB. $metallb is the directory of its source, with its manifests, and $metallb_bin that of the programs\n" +
 				"    controller and speaker, and of the images frr and frr-k8s if they are asked for. The time that it takes does not count.",
-			run: buildMetalLB,
+			early: true,
+			run:   buildMetalLB,
 		},
 	}
 }
@@ -52,21 +54,13 @@ func installPrevious(o *lab.Options, root string) {
 // wireVersion is where the speaker says which version it speaks.
 var wireVersion = regexp.MustCompile(`(?m)^(\twireVersion += )\d+$`)
 
-func otherVersion(ctx context.Context, s *session, args []string) (string, error) {
-	if len(args) != 1 {
-		return "", fmt.Errorf("want one node, got %q", args)
-	}
-	program := filepath.Join(s.dir, "speaker")
-	if _, err := os.Stat(program); err != nil {
-		if err := buildOtherVersion(ctx, s.opts.Root, program); err != nil {
-			return "", err
-		}
-	}
-	// The node starts its next speaker from the same path as before.
-	if _, err := s.exec(ctx, args[0], "mount", "--bind", program, filepath.Join(s.opts.Root, "bin", "speaker")); err != nil {
+func otherVersion(ctx context.Context, s *session, _ []string) (string, error) {
+	program := filepath.Join(s.opts.Root, "bin", "other-version", "speaker")
+	s.script.Setenv("other_speaker", program)
+	if err := os.MkdirAll(filepath.Dir(program), 0o755); err != nil {
 		return "", err
 	}
-	return s.exec(ctx, args[0], "sh", "-c", "kill $(pidof -s speaker)")
+	return "", buildOtherVersion(ctx, s.opts.Root, program)
 }
 
 // buildOtherVersion builds a speaker from this source tree with another number in one place.
@@ -91,7 +85,7 @@ func buildOtherVersion(ctx context.Context, root, program string) error {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-overlay="+overlay, "-o", program, "./cmd/speaker")
-	cmd.Dir = root
+	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build another speaker: %w: %s", err, out)
 	}
@@ -101,7 +95,7 @@ func buildOtherVersion(ctx context.Context, root, program string) error {
 // buildMetalLB takes some minutes the first time. No other scenario should wait for it, so make does not build it.
 func buildMetalLB(ctx context.Context, s *session, args []string) (string, error) {
 	s.timer.Stop()
-	defer s.timer.Reset(s.opts.Limit)
+	defer s.timer.Reset(limit)
 	const module = "go.universe.tf/metallb"
 	bin := filepath.Join(s.opts.Root, "bin", "metallb")
 	run := func(program string, args ...string) (string, error) {

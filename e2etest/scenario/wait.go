@@ -11,24 +11,32 @@ import (
 	"time"
 )
 
-const (
-	defaultWait = 30 * time.Second
-	// Often enough that it adds nothing to what is waited for; a kubectl takes about as long.
-	pollEvery = 100 * time.Millisecond
-)
+const defaultWait = time.Minute
+
+// pause waits between two tries, of which the last one began at that time. A try that takes long keeps a processor busy, as kubectl does, and
+// is followed by a longer pause: other labs need the processor, too.
+func pause(ctx context.Context, begun time.Time) error {
+	return sleep(ctx, min(max(2*time.Since(begun), 100*time.Millisecond), 500*time.Millisecond))
+}
 
 func waitCommands() map[string]command {
 	return map[string]command{
 		"retry": {
 			usage: "[-for TIME] [-match REGEXP] [-not REGEXP] [!] COMMAND...",
 			help: "Run a command again and again, until it succeeds (with !: until it fails), its output matches -match and does not\n" +
-				"    match -not. After TIME (30s) it fails, and shows the last try.",
+				"    match -not. After TIME (1m) it fails, and shows the last try.",
 			run: retry,
 		},
 		"always": {
 			usage: "[-for TIME] [-match REGEXP] [-not REGEXP] [!] COMMAND...",
 			help:  "Like retry, but the command must be as wanted every time for that long (5s).",
 			run:   always,
+		},
+		"known-fault": {
+			usage: "WHAT COMMAND...",
+			help: "The command should succeed, but fails because of a fault of Herald, which WHAT describes. The scenario goes on, and the summary\n" +
+				"    of the tests lists the fault. The scenario fails if the command succeeds.",
+			run: knownFault,
 		},
 	}
 }
@@ -38,14 +46,13 @@ func poll(ctx context.Context, limit time.Duration, try func() error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not within %v", limit))
 	defer cancel()
 	for {
+		begun := time.Now()
 		err := try()
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if pause(ctx, begun) != nil {
 			return fmt.Errorf("%w; the last try: %w", context.Cause(ctx), err)
-		case <-time.After(pollEvery):
 		}
 	}
 }
@@ -124,6 +131,7 @@ func always(ctx context.Context, s *session, args []string) (string, error) {
 		return "", err
 	}
 	for begun := time.Now(); ; {
+		tried := time.Now()
 		out, err := s.dispatch(ctx, t.argv)
 		if err := t.check(out, err); err != nil {
 			return out, fmt.Errorf("after %v: %w", time.Since(begun).Round(time.Millisecond), err)
@@ -131,10 +139,20 @@ func always(ctx context.Context, s *session, args []string) (string, error) {
 		if time.Since(begun) >= t.limit {
 			return out, nil
 		}
-		select {
-		case <-ctx.Done():
-			return out, ctx.Err()
-		case <-time.After(pollEvery):
+		if err := pause(ctx, tried); err != nil {
+			return out, err
 		}
 	}
+}
+
+func knownFault(ctx context.Context, s *session, args []string) (string, error) {
+	if len(args) < 2 {
+		return "", fmt.Errorf("want WHAT and a command, got %q", args)
+	}
+	out, err := s.dispatch(ctx, args[1:])
+	if err == nil {
+		return out, fmt.Errorf("the fault is gone, so remove known-fault from this line: %s", args[0])
+	}
+	s.note("KNOWN FAULT: %s: %s", s.name, args[0])
+	return out + err.Error() + "\n", nil
 }
