@@ -13,12 +13,21 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 MODULES := . e2etest e2etest/kube e2etest/metallb tools tools/golangci-lint tools/images
 # What make deps installs; the programs the lab and the tests call.
 DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-arping iputils-ping ndisc6 nftables procps tcpdump
-# The tests run routers too. (A variable of a target holds for its prerequisites, here deps.)
-test test-real test-scenarios: DEBIAN_PACKAGES += bird2 frr python3
-# promtool tests the alerts of the chart, and chromium the page of heraldctl ui. Without chromium, these tests are skipped.
-test: DEBIAN_PACKAGES += prometheus chromium
+# The race detector needs a C compiler. (A variable of a target holds for its prerequisites, here deps.)
+test test-all: DEBIAN_PACKAGES += gcc libc6-dev
+# Chromium looks at the page of heraldctl ui.
+test-all: DEBIAN_PACKAGES += chromium
 # It makes the images of a kind cluster.
-test test-real example-alone: DEBIAN_PACKAGES += mmdebstrap
+test-all test-real example-alone: DEBIAN_PACKAGES += mmdebstrap
+
+# Which Kubernetes the lab and the tests use: a directory with its programs, a version such as 1.31.4 (needs micromamba), or "source".
+# Empty: ready-made programs if micromamba is installed, and "source" otherwise.
+KUBERNETES ?=
+test-all: KUBERNETES = source
+
+# Why this machine cannot run a lab; empty if it can. make test then runs the rest.
+LINUX := $(filter Linux,$(shell uname -s))
+NO_LAB := $(if $(LINUX),$(if $(filter 0,$(shell id -u)),$(if $(shell command -v apt-get),,the packages of Debian),root),Linux)
 
 KUBE_VERSION := $(shell awk '$$1 == "k8s.io/kubernetes" {print $$2; exit}' e2etest/kube/go.mod 2>/dev/null)
 KUBE_MINOR := $(word 2,$(subst ., ,$(KUBE_VERSION)))
@@ -41,7 +50,7 @@ root:
 	@((EUID == 0)) || { echo "make $(MAKECMDGOALS): it makes network namespaces: run it as root" >&2; exit 1; }
 
 .PHONY: demo
-demo: root deps bin/demo lab-programs ## 13m | 15s | a cluster, a Service, a client, a cut cable: watch Herald work (root)
+demo: root deps bin/demo lab-programs ## 4m | 30s | a cluster, a Service, a client, a cut cable: watch Herald work (root)
 	bin/demo $(DEMO_ARGS)
 
 .PHONY: kind-demo
@@ -61,8 +70,12 @@ example-alone: root deps kind-programs
 	bin/lab isolate e2etest/kind/docker.sh e2etest/kind/images.sh examples/$(EXAMPLE)/demo.sh
 
 .PHONY: test
-test: root deps bin/gotestsum lab-programs lab-containerd kind-programs bin/containerlab bin/previous ## 60m | 33m | all levels, as CI runs them (root)
-	@tools/test.sh unit drivers api images real scenarios
+test: $(if $(NO_LAB),,deps lab-programs bin/prometheus) api-programs ## 25m | 13m | what CI runs: all that this machine can run of levels 1 to 6
+	@NO_LAB='$(NO_LAB)' tools/test.sh unit drivers race api lab scenarios
+
+.PHONY: test-all
+test-all: root deps lab-programs bin/prometheus api-programs real-programs ## 70m | 35m | the same on Kubernetes from source, and kind, containerlab, migrations, upgrade, release, browser (root)
+	@ALL=1 tools/test.sh unit drivers race api lab scenarios page images real
 
 ##@ Programs
 
@@ -87,32 +100,36 @@ release: bin/images-tool bin/helm ## 8m | 1m | VERSION=v0.1.0 REGISTRY=...: push
 ##@ Tests, fast to slow (docs/testing.md says what each level is)
 
 .PHONY: test-unit
-test-unit: bin/gotestsum ## 2m | 15s | levels 1 to 3: planners, machines, loops
+test-unit: bin/gotestsum ## 4m | 1m | levels 1 to 3: planners, machines, loops
 	@tools/test.sh unit
 
 .PHONY: test-drivers
-test-drivers: bin/gotestsum ## 2m | 30s | level 4: ARP, NDP, netlink, gossip in network namespaces
+test-drivers: bin/gotestsum $(if $(NO_LAB),,bin/routers) ## 2m | 30s | level 4: ARP, NDP, netlink, gossip, BGP, BFD in network namespaces
 	@tools/test.sh drivers
 
+.PHONY: test-race
+test-race: bin/gotestsum $(if $(NO_LAB),,bin/routers) ## 6m | 2m | levels 1 to 4 with the race detector
+	@tools/test.sh race
+
 .PHONY: test-api
-test-api: bin/gotestsum bin/kube bin/helm build ## 10m | 1m | level 5: CRDs against a real kube-apiserver, and the chart
+test-api: api-programs $(if $(NO_LAB),,bin/prometheus) ## 5m | 1m | level 5: the controller and the CRDs against a real kube-apiserver, and the chart
 	@tools/test.sh api
 
+.PHONY: test-scenarios
+test-scenarios: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous bin/debian.tar) ## 12m | 8m | level 6: scenarios in the lab (root); RUN=NAME picks some, ALL=1 adds those of test-all
+	@tools/test.sh scenarios
+
 .PHONY: test-images
-test-images: bin/gotestsum ## 5m | 30s | level 6: images are built, pushed to a registry on loopback, pulled and run (root)
+test-images: bin/gotestsum ## 5m | 30s | level 7: images are built, pushed to a registry on loopback, pulled and run (root)
 	@tools/test.sh images
 
 .PHONY: test-real
-test-real: root deps bin/gotestsum lab-programs lab-containerd kind-programs bin/containerlab bin/previous ## 20m | 11m | level 7: Herald's images on nodes with the real kubelet and containerd, on kind and in containerlab (root)
+test-real: root deps bin/gotestsum lab-programs real-programs ## 25m | 9m | level 8: Herald's images and a release in the lab, on kind and in containerlab (root)
 	@tools/test.sh real
 
-.PHONY: test-scenarios
-test-scenarios: root deps bin/gotestsum lab-programs bin/previous ## 40m | 21m | level 8: scenarios in the lab (root); RUN=regexp picks some
-	@tools/test.sh scenarios
-
-# make test goes through the first 10,000.
+# make test goes through the first 2,500.
 SEEDS ?= 1000000
-FIRST_SEED ?= 10001
+FIRST_SEED ?= 2501
 .PHONY: sim
 sim: ## 2m | 1h | simulate histories of clusters: SEEDS of them, from FIRST_SEED on; a failure names its seed
 	go test ./internal/core/sim -run '^TestHistories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
@@ -125,11 +142,8 @@ bench: root deps bin/bench lab-programs ## 70m | 1h | measure; JSON lines to BEN
 
 LAB_ARGS ?=
 .PHONY: lab-up lab-status lab-shell lab-down
-lab-up: root deps lab-programs ## 13m | 10s | start a lab with Herald in it; options in LAB_ARGS
+lab-up: root deps lab-programs ## 4m | 20s | start a lab with Herald in it; options in LAB_ARGS
 	bin/lab up $(LAB_ARGS)
-.PHONY: lab-containerd
-lab-containerd: IMAGES_ARGS = --arch $(shell go env GOARCH)
-lab-containerd: bin/containerd images ## 3m | 10s | what a lab with --runtime containerd needs besides
 lab-status: bin/lab ## | 1s | what is running
 	bin/lab status $(LAB_ARGS)
 lab-shell: bin/lab ## | 1s | a shell inside, with kubectl and heraldctl
@@ -172,7 +186,17 @@ clean: ## | 1s | remove bin/
 
 # All that a lab runs. The programs of the product are rebuilt every time: go build knows what is current.
 .PHONY: lab-programs
-lab-programs: bin/kube bin/helm bin/lab build
+lab-programs: bin/kubernetes bin/helm bin/containerd bin/routers bin/lab build
+
+# Other systems have no kube-apiserver. The tests that need it are skipped there.
+.PHONY: api-programs
+api-programs: $(if $(LINUX),bin/kubernetes) bin/helm bin/gotestsum build
+
+.PHONY: real-programs
+real-programs: kind-programs bin/containerlab bin/previous
+
+bin/kubernetes: FORCE
+	@MAKE='$(MAKE)' tools/kubernetes.sh $(KUBERNETES)
 
 # Not installed: the scripts of these packages would start daemons on this machine.
 bin/containerd: tools/unpack.sh
@@ -180,9 +204,21 @@ bin/containerd: tools/unpack.sh
 	tools/unpack.sh $@ containerd runc containernetworking-plugins
 	@touch $@
 
+bin/routers: tools/routers.sh tools/unpack.sh
+	@mkdir -p bin
+	tools/routers.sh $@
+	@touch $@
+
+# Its promtool tests the alerts of the chart.
+bin/prometheus: tools/unpack.sh
+	@mkdir -p bin
+	tools/unpack.sh $@ prometheus
+	@touch $@
+
 # What kind needs where there is neither Docker nor a registry.
 .PHONY: kind-programs
-kind-programs: bin/kube bin/kubeadm bin/kind bin/lab bin/docker bin/debian.tar lab-containerd
+kind-programs: IMAGES_ARGS = --arch $(shell go env GOARCH)
+kind-programs: bin/kube bin/kubeadm bin/kind bin/lab bin/docker bin/debian.tar images
 
 bin/docker: tools/unpack.sh
 	@mkdir -p bin
@@ -227,10 +263,10 @@ TOOL_helm := helm.sh/helm/v4/cmd/helm
 TOOL_gotestsum := gotest.tools/gotestsum
 TOOL_controller-gen := sigs.k8s.io/controller-tools/cmd/controller-gen
 TOOL_kind := sigs.k8s.io/kind
+# A link is a ready-made program: tools/kubernetes.sh has found it.
 bin/helm bin/gotestsum bin/controller-gen bin/kind: tools/go.mod tools/go.sum
 	@mkdir -p bin
-	go build -C tools -trimpath -ldflags "-s -w" -o ../$@ $(TOOL_$(@F))
-	@touch $@
+	@[[ -L $@ && -e $@ ]] || { echo "building $@"; rm -f $@; go build -C tools -trimpath -ldflags "-s -w" -o ../$@ $(TOOL_$(@F)) && touch $@; }
 
 TOOL_golangci-lint := github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 bin/golangci-lint: tools/golangci-lint/go.mod tools/golangci-lint/go.sum

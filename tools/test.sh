@@ -1,87 +1,78 @@
 #!/usr/bin/env bash
 # Runs levels of tests one after the other, all of them even if one fails, and ends with one summary of all.
-# usage: tools/test.sh LEVEL...    levels: unit drivers api images real scenarios (docs/testing.md)
+# usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios page images real (docs/testing.md)
+#   NO_LAB=WHAT   this machine lacks WHAT for a lab: leave out the levels that need one
+#   ALL=1         also the scenarios of make test-all
+#   RUN=REGEXP    only the scenarios with these names
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 logs=$PWD/bin/test
 gotestsum=$PWD/bin/gotestsum
+PATH=$PATH:$PWD/bin/prometheus/usr/bin
 mkdir -p "$logs"
 
-# run NAME DIR FORMAT go-test-arguments...
+# run LEVEL DIR go-test-arguments...
+# Never from the cache: it knows nothing of the programs in bin/, and would hide a test that fails now and then.
 run() {
-	local name=$1 dir=$2 format=$3
-	shift 3
-	(cd "$dir" && "$gotestsum" --format "$format" --jsonfile "$logs/$name.json" -- "$@")
+	local name=$1 dir=$2 format=pkgname
+	shift 2
+	case $name in scenarios | real) format=testname ;; esac
+	(cd "$dir" && "$gotestsum" --format "$format" --format-hide-empty-pkg --hide-summary skipped --jsonfile "$logs/$name.json" -- \
+		-count 1 -timeout 45m "$@")
 }
 
-# Tests of the speaker with real routers.
-routers='^TestRouters'
-# The scenarios that ask for nodes with the real kubelet.
-kubelet="^TestScenarios\$/^($(grep -l '^lab .*runtime=containerd' e2etest/scenarios/*.txtar | xargs -n 1 basename -s .txtar | paste -sd '|'))\$"
+# leave LEVEL WHY notes a level that cannot run here. In CI that is a failure.
+leave() {
+	echo "LEFT OUT: level $1: it needs $2" | tee -a "$logs/left-out"
+	[[ ${CI-} != true ]]
+}
 
+# These need network namespaces. So do the tests of the speaker with real routers.
+drivers='/internal/driver/\|/internal/netnstest\|/speaker/routes'
+
+# shellcheck disable=SC2046 # one word per package
 level() {
 	case $1 in
-	unit)
-		local packages
-		packages=$(go list ./... | grep -v '/internal/driver/\|/internal/netnstest')
-		# shellcheck disable=SC2086 # one word per package
-		run unit . pkgname -timeout 10m -skip "$routers" $packages
-		;;
-	drivers)
-		local packages
-		packages=$(go list ./... | grep '/internal/driver/\|/internal/netnstest')
-		local rc=0
-		# shellcheck disable=SC2086
-		run drivers . pkgname -timeout 10m $packages || rc=$?
-		run routers . pkgname -timeout 10m -run "$routers" ./speaker/routes || rc=$?
-		return $rc
-		;;
-	api)
-		# Never from the cache: it knows nothing of files outside the module, and these test the chart and the CRDs.
-		run api e2etest pkgname -timeout 15m -count 1 ./api/... ./chart/...
-		;;
-	images)
-		run images tools/images pkgname -timeout 20m -count 1 ./...
-		;;
-	real)
-		local rc=0
-		run real e2etest testname -timeout 25m -count 1 ./real || rc=$?
-		run kubelet e2etest testname -timeout 25m -count 1 -run "$kubelet" ./scenario || rc=$?
-		return $rc
-		;;
-	scenarios)
-		# One package at a time: every scenario is a whole cluster, and this is about time. Never from the cache: what
-		# is tested are the programs in bin/.
-		local packages which=(-skip "$kubelet")
-		[[ ! ${RUN-} ]] || which=(-run "$RUN")
-		packages=$(cd e2etest && go list ./... | grep -v '/e2etest/api\|/e2etest/chart\|/e2etest/real')
-		# shellcheck disable=SC2086
-		run scenarios e2etest testname -timeout 80m -p 1 -count 1 "${which[@]}" $packages
-		;;
+	lab | scenarios) [[ ! ${NO_LAB-} ]] || { leave "$1" "$NO_LAB"; return; } ;;
+	race) command -v "$(go env CC)" >/dev/null || { leave "$1" "a C compiler"; return; } ;;
+	esac
+	case $1 in
+	unit) run unit . $(go list ./... | grep -v "$drivers") ;;
+	drivers) run drivers . -p 4 -parallel 8 $(go list ./... | grep "$drivers") ;; # they mostly wait
+	race) CGO_ENABLED=1 run race . -race -short -vet off -p 3 -parallel 4 ./... ;;
+	api) run api e2etest ./api/... ./chart/... ;;
+	lab) run lab e2etest -skip '^TestScenarios$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|page\|real\)$') ;;
+	scenarios) run scenarios e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario ${ALL:+-all} ;;
+	page | real) run "$1" e2etest "./$1" ;;
+	images) run images tools/images ./... ;;
 	*)
-		echo "unknown level \"$1\": unit, drivers, api, images, real or scenarios" >&2
+		echo "unknown level \"$1\"" >&2
 		return 2
 		;;
 	esac
 }
 
-rm -f "$logs"/*.json
-failed=()
+rm -f "$logs"/*.json "$logs/left-out"
+failed=
+times=
 for l in "$@"; do
-	echo "== level: $l ($(date +%H:%M:%S))"
-	level "$l" || failed+=("$l")
+	echo "== level: $l"
+	began=$SECONDS
+	level "$l" || failed="$failed $l"
+	times="$times, $l $((SECONDS - began)) s"
 done
 
-if (($# > 1)); then
-	echo "== all levels: $* ($(date +%H:%M:%S))"
-	for l in "$@"; do
-		[[ -s $logs/$l.json ]] || echo "level $l gave no results: see above"
-	done
-	# The JSON of all levels once more through gotestsum: the failures and the totals in one place, at the end.
-	"$gotestsum" --format standard-quiet --raw-command -- cat "$logs"/*.json || true
+echo "== summary"
+# The JSON of all levels once more through gotestsum: what was skipped, what has failed, and the totals, in one place.
+"$gotestsum" --format none --raw-command -- cat "$logs"/*.json || true
+cat "$logs/left-out" 2>/dev/null || true
+if [[ -e $logs/scenarios.json ]]; then
+	grep -o '\(KNOWN FAULT\|VOID RUN\|REPLACED LAB\): [^\]*' "$logs/scenarios.json" | sort || true
+	echo "void runs: $(grep -c 'VOID RUN: ' "$logs/scenarios.json" || true)"
 fi
-if ((${#failed[@]} > 0)); then
-	echo "failed levels: ${failed[*]}" >&2
+echo "time: $((SECONDS / 60)) min $((SECONDS % 60)) s: ${times#, }"
+if [[ $failed ]]; then
+	echo "failed levels:$failed" >&2
 	exit 1
 fi
