@@ -4,9 +4,7 @@ package checker
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"strings"
 	"sync"
@@ -22,13 +20,12 @@ const Limit = 100 * time.Millisecond
 
 const (
 	// Every tick asks for a few addresses in turn, so that each of them is asked for every askEvery at most.
-	tick       = 25 * time.Millisecond
-	asksATick  = 4
-	askEvery   = 100 * time.Millisecond
-	maxAsked   = asksATick * int(askEvery/tick)
-	silence    = 6 * askEvery
-	maxClaims  = 500_000
-	frameBytes = 256
+	tick      = 25 * time.Millisecond
+	asksATick = 4
+	askEvery  = 100 * time.Millisecond
+	maxAsked  = asksATick * int(askEvery/tick)
+	silence   = 6 * askEvery
+	maxClaims = 500_000
 )
 
 // Config says what to watch.
@@ -70,33 +67,16 @@ func Listen(cfg Config) (*Watcher, error) {
 
 // Run listens and asks until ctx ends.
 func (w *Watcher) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(w.listen)
+	g.Go(func() error { return w.ask(ctx) })
 	g.Go(func() error {
-		defer w.sock.Close()
-		return w.ask(ctx)
+		return w.sock.Listen(ctx, func(a wire.Answer, at time.Time) {
+			if w.cfg.Watch(a.Addr) {
+				w.record(Claim{At: at, Answer: a})
+			}
+		})
 	})
 	return g.Wait()
-}
-
-func (w *Watcher) listen() error {
-	buf := make([]byte, frameBytes)
-	for {
-		n, at, err := w.sock.Read(buf)
-		switch {
-		case errors.Is(err, wire.ErrTimeout):
-			continue
-		case errors.Is(err, net.ErrClosed):
-			return nil
-		case err != nil:
-			return fmt.Errorf("listen on %s: %w", w.cfg.Interface, err)
-		}
-		if a, ok := wire.Decode(buf[:n]); ok && w.cfg.Watch(a.Addr) {
-			w.record(Claim{At: at, Answer: a})
-		}
-	}
 }
 
 func (w *Watcher) record(c Claim) {
@@ -146,7 +126,7 @@ func (w *Watcher) send(addr netip.Addr) {
 		from = wire.LinkLocal(w.sock.MAC())
 	}
 	// A frame that cannot be sent is a question not asked: nothing is concluded from a missing answer.
-	_ = w.sock.Write(wire.Request(w.sock.MAC(), from, addr))
+	_ = w.sock.Ask(from, addr)
 }
 
 // Overlaps returns all overlaps seen so far, and an error if not everything could be kept.

@@ -4,9 +4,7 @@ package probe
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -61,30 +59,15 @@ func NewAnswers(ifname string, from netip.Addr, targets []netip.Addr) (*Answers,
 // Run asks and listens until ctx ends.
 func (a *Answers) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(a.listen)
+	g.Go(func() error { return a.askAll(ctx) })
 	g.Go(func() error {
-		defer a.sock.Close()
-		return a.askAll(ctx)
+		return a.sock.Listen(ctx, func(said wire.Answer, at time.Time) {
+			if a.hear(said, at) {
+				a.ask(said.Addr)
+			}
+		})
 	})
 	return g.Wait()
-}
-
-func (a *Answers) listen() error {
-	buf := make([]byte, 256)
-	for {
-		n, at, err := a.sock.Read(buf)
-		switch {
-		case errors.Is(err, wire.ErrTimeout):
-			continue
-		case errors.Is(err, net.ErrClosed):
-			return nil
-		case err != nil:
-			return fmt.Errorf("listen for answers: %w", err)
-		}
-		if said, ok := wire.Decode(buf[:n]); ok && a.hear(said, at) {
-			a.ask(said.Addr)
-		}
-	}
 }
 
 // hear notes an answer, and says whether to ask for the address now.
@@ -110,7 +93,7 @@ func (a *Answers) hear(said wire.Answer, at time.Time) (ask bool) {
 
 func (a *Answers) ask(target netip.Addr) {
 	// A frame that cannot be sent is a question not asked; it is asked again.
-	_ = a.sock.Write(wire.Request(a.sock.MAC(), a.from, target))
+	_ = a.sock.Ask(a.from, target)
 }
 
 // askAll goes through the addresses again and again, the pending ones more often.
@@ -238,19 +221,12 @@ func Flood(ctx context.Context, ifname string, from netip.Addr, targets []netip.
 	if err != nil {
 		return 0, err
 	}
-	defer func() {
-		sock.Close()
-		_, _, _ = sock.Read(nil)
-	}()
-	frames := make([][]byte, len(targets))
-	for i, t := range targets {
-		frames[i] = wire.Request(sock.MAC(), from, t)
-	}
+	defer sock.Close()
 	begun := time.Now()
 	for ctx.Err() == nil {
 		due := int(time.Since(begun).Seconds() * float64(perSecond))
 		for ; sent < due; sent++ {
-			if err := sock.Write(frames[sent%len(frames)]); err != nil {
+			if err := sock.Ask(from, targets[sent%len(targets)]); err != nil {
 				return sent, err
 			}
 		}

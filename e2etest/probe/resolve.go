@@ -3,7 +3,6 @@
 package probe
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"time"
@@ -22,14 +21,10 @@ func Resolve(ifname string, from netip.Addr, targets []netip.Addr, pause time.Du
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		sock.Close()
-		_, _, _ = sock.Read(nil)
-	}()
+	defer sock.Close()
 	took := make([]time.Duration, 0, len(targets))
-	buf := make([]byte, 256)
 	for _, t := range targets {
-		d, err := ask(sock, wire.Request(sock.MAC(), from, t), t, buf)
+		d, err := ask(sock, from, t)
 		if err != nil {
 			return nil, err
 		}
@@ -39,23 +34,19 @@ func Resolve(ifname string, from netip.Addr, targets []netip.Addr, pause time.Du
 	return took, nil
 }
 
-func ask(sock *wire.Socket, frame []byte, target netip.Addr, buf []byte) (time.Duration, error) {
+func ask(sock *wire.Socket, from, target netip.Addr) (time.Duration, error) {
 	start := time.Now()
-	if err := sock.Write(frame); err != nil {
+	if err := sock.Ask(from, target); err != nil {
 		return 0, err
 	}
-	for time.Since(start) < answerTimeout {
-		n, at, err := sock.Read(buf)
-		if errors.Is(err, wire.ErrTimeout) {
-			continue
-		}
+	for {
+		a, at, err := sock.Next(start.Add(answerTimeout))
 		if err != nil {
-			return 0, err
+			return 0, fmt.Errorf("nobody answered for %s within %v: %w", target, answerTimeout, err)
 		}
 		// An announcement is no answer to this question.
-		if a, ok := wire.Decode(buf[:n]); ok && a.Addr == target && !a.Announcement {
+		if a.Addr == target && !a.Announcement {
 			return at.Sub(start), nil
 		}
 	}
-	return 0, fmt.Errorf("nobody answered for %s within %v", target, answerTimeout)
 }

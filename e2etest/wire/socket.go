@@ -3,11 +3,14 @@
 package wire
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
-	"sync/atomic"
+	"syscall"
 	"time"
 	"unsafe"
 
@@ -15,17 +18,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Socket sends and receives whole Ethernet frames on one interface. Reading and writing may go on at the same time, each
-// from one goroutine.
+// Socket asks who has an address, and hears the answers, on one interface. One goroutine at a time may call Next or Listen.
 type Socket struct {
-	fd     int
-	mac    MAC
-	closed atomic.Bool
-	oob    []byte
+	file       *os.File
+	conn       syscall.RawConn
+	mac        MAC
+	frame, oob []byte
 }
 
-// readTimeout is how long Close may have to wait for a Read to notice.
-const readTimeout = 100 * time.Millisecond
+// frameBytes is how much of a frame is read.
+const frameBytes = 256
 
 // readBuffer has room for some 20,000 frames.
 const readBuffer = 16 << 20
@@ -38,52 +40,49 @@ func Open(ifname string, promiscuous bool) (*Socket, error) {
 		return nil, fmt.Errorf("open a packet socket on %s: %w", ifname, err)
 	}
 	// Protocol 0 receives nothing until bind: no frame slips in before the filter is there.
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0)
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open a packet socket on %s: %w", ifname, err)
 	}
-	s := &Socket{fd: fd, oob: make([]byte, 128)}
+	s := &Socket{file: os.NewFile(uintptr(fd), ifname), frame: make([]byte, frameBytes), oob: make([]byte, 128)}
 	copy(s.mac[:], ifi.HardwareAddr)
-	if err := s.setUp(ifi.Index, promiscuous); err != nil {
-		_ = unix.Close(fd)
+	s.conn, err = s.file.SyscallConn()
+	if err := errors.Join(err, setUp(fd, ifi.Index, promiscuous)); err != nil {
+		s.Close()
 		return nil, fmt.Errorf("open a packet socket on %s: %w", ifname, err)
 	}
 	return s, nil
 }
 
-func (s *Socket) setUp(index int, promiscuous bool) error {
-	if err := s.attachFilter(); err != nil {
+func setUp(fd, index int, promiscuous bool) error {
+	if err := attachFilter(fd); err != nil {
 		return err
 	}
-	timeout := unix.NsecToTimeval(readTimeout.Nanoseconds())
-	if err := unix.SetsockoptTimeval(s.fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &timeout); err != nil {
-		return os.NewSyscallError("setsockopt SO_RCVTIMEO", err)
-	}
-	if err := unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1); err != nil {
+	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1); err != nil {
 		return os.NewSyscallError("setsockopt SO_TIMESTAMPNS", err)
 	}
 	// A thousand addresses are announced within milliseconds, several times each.
-	if err := unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, readBuffer); err != nil {
+	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, readBuffer); err != nil {
 		return os.NewSyscallError("setsockopt SO_RCVBUFFORCE", err)
 	}
 	if promiscuous {
 		m := unix.PacketMreq{Ifindex: int32(index), Type: unix.PACKET_MR_PROMISC}
-		if err := unix.SetsockoptPacketMreq(s.fd, unix.SOL_PACKET, unix.PACKET_ADD_MEMBERSHIP, &m); err != nil {
+		if err := unix.SetsockoptPacketMreq(fd, unix.SOL_PACKET, unix.PACKET_ADD_MEMBERSHIP, &m); err != nil {
 			return os.NewSyscallError("setsockopt PACKET_ADD_MEMBERSHIP", err)
 		}
 	}
-	return os.NewSyscallError("bind", unix.Bind(s.fd, &unix.SockaddrLinklayer{Protocol: htons(unix.ETH_P_ALL), Ifindex: index}))
+	return os.NewSyscallError("bind", unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: htons(unix.ETH_P_ALL), Ifindex: index}))
 }
 
 // attachFilter lets the kernel drop everything but ARP and ICMPv6: the bridge also carries the whole cluster's traffic.
-func (s *Socket) attachFilter() error {
+func attachFilter(fd int) error {
 	prog, err := bpf.Assemble([]bpf.Instruction{
 		bpf.LoadAbsolute{Off: 12, Size: 2},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: etherARP, SkipTrue: 3},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: etherIPv6, SkipFalse: 3},
 		bpf.LoadAbsolute{Off: ethLen + 6, Size: 1},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: protoICMPv6, SkipFalse: 1},
-		bpf.RetConstant{Val: 256},
+		bpf.RetConstant{Val: frameBytes},
 		bpf.RetConstant{Val: 0},
 	})
 	if err != nil {
@@ -95,36 +94,50 @@ func (s *Socket) attachFilter() error {
 	}
 	fprog := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	return os.NewSyscallError("setsockopt SO_ATTACH_FILTER",
-		unix.SetsockoptSockFprog(s.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &fprog))
+		unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &fprog))
 }
 
 // MAC returns the interface's own address.
 func (s *Socket) MAC() MAC { return s.mac }
 
-// ErrTimeout is returned by Read when nothing has come for a while; read again.
-var ErrTimeout = errors.New("no frame yet")
-
-// Read waits for the next frame and returns its length and the time at which the kernel got it. Frames that this socket
-// sent are not seen. It returns ErrTimeout now and then, and net.ErrClosed after Close.
-func (s *Socket) Read(buf []byte) (int, time.Time, error) {
+// Next waits for the next frame that says where an address is, and returns the time at which the kernel got it. Frames that this
+// socket sent are not seen. At the deadline, unless that is zero, the error is os.ErrDeadlineExceeded.
+func (s *Socket) Next(deadline time.Time) (Answer, time.Time, error) {
+	if err := s.file.SetReadDeadline(deadline); err != nil {
+		return Answer{}, time.Time{}, err
+	}
 	for {
-		if s.closed.Load() {
-			_ = unix.Close(s.fd)
-			return 0, time.Time{}, net.ErrClosed
-		}
-		n, oobn, _, from, err := unix.Recvmsg(s.fd, buf, s.oob, 0)
-		switch {
-		case errors.Is(err, unix.EAGAIN):
-			return 0, time.Time{}, ErrTimeout
-		case errors.Is(err, unix.EINTR):
-			continue
-		case err != nil:
-			return 0, time.Time{}, os.NewSyscallError("recvmsg", err)
+		var n, oobn int
+		var from unix.Sockaddr
+		var recvErr error
+		err := s.conn.Read(func(fd uintptr) bool {
+			n, oobn, _, from, recvErr = unix.Recvmsg(int(fd), s.frame, s.oob, 0)
+			return !errors.Is(recvErr, unix.EAGAIN)
+		})
+		if err != nil || recvErr != nil {
+			return Answer{}, time.Time{}, fmt.Errorf("listen on %s: %w", s.file.Name(), cmp.Or(err, recvErr))
 		}
 		if ll, ok := from.(*unix.SockaddrLinklayer); ok && ll.Pkttype == unix.PACKET_OUTGOING {
 			continue
 		}
-		return n, timestamp(s.oob[:oobn]), nil
+		if a, ok := Decode(s.frame[:n]); ok {
+			return a, timestamp(s.oob[:oobn]), nil
+		}
+	}
+}
+
+// Listen passes each result of Next to hear until ctx ends. Then it closes the socket.
+func (s *Socket) Listen(ctx context.Context, hear func(Answer, time.Time)) error {
+	context.AfterFunc(ctx, s.Close)
+	for {
+		a, at, err := s.Next(time.Time{})
+		if err != nil {
+			if ctx.Err() != nil {
+				return nil //nolint:nilerr // the socket was closed on purpose
+			}
+			return err
+		}
+		hear(a, at)
 	}
 }
 
@@ -143,16 +156,13 @@ func timestamp(oob []byte) time.Time {
 	return time.Now()
 }
 
-// Write sends one frame.
-func (s *Socket) Write(frame []byte) error {
-	if s.closed.Load() {
-		return net.ErrClosed
-	}
-	_, err := unix.Write(s.fd, frame)
-	return os.NewSyscallError("write", err)
+// Ask sends a Request for target. from is the address to ask from.
+func (s *Socket) Ask(from, target netip.Addr) error {
+	_, err := s.file.Write(Request(s.mac, from, target))
+	return err
 }
 
-// Close makes Read return net.ErrClosed, which also releases the socket: somebody must be reading or read once more.
-func (s *Socket) Close() { s.closed.Store(true) }
+// Close releases the socket, and ends a call of Next.
+func (s *Socket) Close() { _ = s.file.Close() }
 
 func htons(v uint16) uint16 { return v<<8 | v>>8 }
