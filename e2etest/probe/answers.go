@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/wire"
 )
 
@@ -167,33 +168,19 @@ func (a *Answers) Except(not wire.MAC) {
 }
 
 // Wait waits until no address is pending, and returns when the last of them was answered.
-func (a *Answers) Wait(ctx context.Context) (time.Time, error) {
-	for {
-		last, open := a.progress()
-		if len(open) == 0 {
-			return last, nil
+func (a *Answers) Wait(ctx context.Context, limit time.Duration) (last time.Time, err error) {
+	err = wait.Within(ctx, limit, 5*time.Millisecond, func(context.Context) error {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		for _, t := range a.targets {
+			if a.state[t].pending {
+				return fmt.Errorf("nobody answers for %s", t)
+			}
+			last = later(last, a.state[t].at)
 		}
-		select {
-		case <-ctx.Done():
-			return last, fmt.Errorf("nobody answers for %d of %d addresses, %s among them: %w", len(open), len(a.targets), open[0], ctx.Err())
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
-}
-
-func (a *Answers) progress() (last time.Time, open []netip.Addr) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, t := range a.targets {
-		s := a.state[t]
-		if s.pending {
-			open = append(open, t)
-		}
-		if s.at.After(last) {
-			last = s.at
-		}
-	}
-	return last, open
+		return nil
+	})
+	return last, err
 }
 
 // By returns how many addresses each machine answered for when it was asked last.

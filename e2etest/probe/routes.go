@@ -5,6 +5,7 @@ package probe
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
 // Routes is what a router's kernel forwards by, as "ip -o monitor route" tells it, with the times of the changes.
@@ -68,24 +71,15 @@ func (r *Routes) read(from io.Reader) {
 
 // Await waits until ok accepts the route to the address, and returns when it changed to that. A route that is not there is empty.
 func (r *Routes) Await(ctx context.Context, limit time.Duration, address netip.Addr, ok func(route string) bool) (time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	ticker := time.NewTicker(2 * time.Millisecond)
-	defer ticker.Stop()
-	for {
+	var change routeChange
+	var ended error
+	err := wait.Within(ctx, limit, 2*time.Millisecond, func(context.Context) error {
 		r.mu.Lock()
-		change, err := r.known[address], r.err
-		r.mu.Unlock()
-		if err != nil {
-			return time.Time{}, err
+		defer r.mu.Unlock()
+		if change, ended = r.known[address], r.err; ended == nil && !ok(change.route) {
+			return fmt.Errorf("the route to %s is %q and did not change as wanted", address, change.route)
 		}
-		if ok(change.route) {
-			return change.at, nil
-		}
-		select {
-		case <-ctx.Done():
-			return time.Time{}, fmt.Errorf("the route to %s is %q and did not change as wanted: %w", address, change.route, ctx.Err())
-		case <-ticker.C:
-		}
-	}
+		return nil
+	})
+	return change.at, errors.Join(ended, err)
 }

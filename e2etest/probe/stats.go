@@ -4,6 +4,7 @@ package probe
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 )
@@ -34,9 +35,6 @@ func Percentile[T cmp.Ordered](values []T, p float64) T {
 		return zero
 	}
 	sorted := slices.Sorted(slices.Values(values))
-	rank := int(p / 100 * float64(len(sorted)))
-	if float64(rank) < p/100*float64(len(sorted)) {
-		rank++
-	}
+	rank := int(math.Ceil(p / 100 * float64(len(sorted))))
 	return sorted[min(max(rank, 1), len(sorted))-1]
 }

@@ -3,17 +3,19 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
-	"slices"
 	"sort"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
 // TCP opens a new connection to one address, or to several in turn, again and again, each independent of the others, and keeps when it
@@ -24,8 +26,8 @@ type TCP struct {
 	timeout time.Duration
 	do      func(func() error) error
 
-	mu      sync.Mutex // guards what follows
-	answers []time.Time
+	mu      sync.Mutex  // guards what follows
+	answers []time.Time // when connections were accepted, in order
 	tried   int
 	reset   int
 	failed  int
@@ -43,13 +45,6 @@ const connectTimeout = 500 * time.Millisecond
 // network namespace to probe from.
 func NewTCP(target netip.AddrPort, every time.Duration, do func(func() error) error, more ...netip.AddrPort) *TCP {
 	return &TCP{targets: append([]netip.AddrPort{target}, more...), every: every, timeout: connectTimeout, do: do}
-}
-
-// Answers returns when connections were accepted so far.
-func (p *TCP) Answers() []time.Time {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return append([]time.Time(nil), p.answers...)
 }
 
 // Counts returns how many connections were begun, accepted and refused.
@@ -260,83 +255,69 @@ func (p *TCP) expire(ep int, open map[int]time.Time, now time.Time) {
 
 // Session is a TCP prober that is running.
 type Session struct {
-	tcp    *TCP
-	cancel context.CancelFunc
-	done   chan error
+	*TCP
+	ctx  context.Context // ends with the prober
+	stop context.CancelCauseFunc
+	done chan error
 }
 
 // Start begins to probe in the background.
 func Start(ctx context.Context, p *TCP) *Session {
-	ctx, cancel := context.WithCancel(ctx)
-	s := &Session{tcp: p, cancel: cancel, done: make(chan error, 1)}
-	go func() { s.done <- p.Run(ctx) }()
+	s := &Session{TCP: p, done: make(chan error, 1)}
+	s.ctx, s.stop = context.WithCancelCause(ctx)
+	go func() {
+		err := p.Run(s.ctx)
+		s.stop(err)
+		s.done <- err
+	}()
 	return s
 }
 
 // WaitAnswers waits until n more connections were accepted.
 func (s *Session) WaitAnswers(ctx context.Context, n int) error {
-	_, before, _ := s.tcp.Counts()
-	for {
-		tried, accepted, refused := s.tcp.Counts()
-		if accepted >= before+n {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%v: of %d connections %d were accepted and %d refused: %w",
-				s.tcp.targets, tried, accepted, refused, ctx.Err())
-		case err := <-s.done:
-			s.done <- err
-			return fmt.Errorf("the prober ended early: %w", err)
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
+	_, before, _ := s.Counts()
+	return s.until(ctx, 5*time.Millisecond, func() bool {
+		_, accepted, _ := s.Counts()
+		return accepted >= before+n
+	})
 }
 
 // WaitSteady waits until n connections in a row are accepted that were begun after a moment, and returns when the first of them was.
-func (s *Session) WaitSteady(ctx context.Context, after time.Time, n int) (time.Time, error) {
-	for {
-		if since, ok := s.tcp.Steady(after, n); ok {
-			return since, nil
-		}
-		select {
-		case <-ctx.Done():
-			tried, accepted, _ := s.tcp.Counts()
-			return time.Time{}, fmt.Errorf("%v: never %d connections in a row were accepted; of %d in all, %d were: %w", s.tcp.targets, n, tried, accepted, ctx.Err())
-		case err := <-s.done:
-			s.done <- err
-			return time.Time{}, fmt.Errorf("the prober ended early: %w", err)
-		case <-time.After(50 * time.Millisecond):
-		}
+func (s *Session) WaitSteady(ctx context.Context, after time.Time, n int) (since time.Time, err error) {
+	err = s.until(ctx, 50*time.Millisecond, func() (ok bool) {
+		since, ok = s.Steady(after, n)
+		return ok
+	})
+	if err != nil {
+		return time.Time{}, fmt.Errorf("never %d connections in a row were accepted: %w", n, err)
 	}
+	return since, nil
 }
 
-// Line draws the connections since a moment; see TCP.Line.
-func (s *Session) Line(since time.Time, step time.Duration) string { return s.tcp.Line(since, step) }
-
-// Longest returns the longest gap so far.
-func (s *Session) Longest() Gap { return LongestGap(s.tcp.Answers()) }
-
-// Counts returns how many connections were begun, accepted and refused so far.
-func (s *Session) Counts() (tried, accepted, refused int) { return s.tcp.Counts() }
-
-// Failed returns how many connections were refused or not accepted in time so far.
-func (s *Session) Failed() int { return s.tcp.Failed() }
-
-// Cut returns how many of the accepted connections were reset at once so far.
-func (s *Session) Cut() int { return s.tcp.Cut() }
+func (s *Session) until(ctx context.Context, pause time.Duration, ok func() bool) error {
+	for !ok() {
+		if err := cmp.Or(context.Cause(s.ctx), wait.Sleep(ctx, pause)); err != nil {
+			tried, accepted, refused := s.Counts()
+			return fmt.Errorf("%v: of %d connections %d were accepted and %d refused: %w", s.targets, tried, accepted, refused, err)
+		}
+	}
+	return nil
+}
 
 // Stop ends the probing.
 func (s *Session) Stop() error {
-	s.cancel()
+	s.stop(nil)
 	return <-s.done
 }
 
+// Longest returns the longest gap so far.
+func (p *TCP) Longest() Gap { return p.LongestSince(time.Time{}) }
+
 // LongestSince returns the longest gap that ended after t.
-func (s *Session) LongestSince(t time.Time) Gap {
-	answers := s.tcp.Answers()
-	slices.SortFunc(answers, time.Time.Compare)
+func (p *TCP) LongestSince(t time.Time) Gap {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	// The last answer before t is the beginning of a gap that t falls into.
-	first := max(0, sort.Search(len(answers), func(i int) bool { return answers[i].After(t) })-1)
-	return LongestGap(answers[first:])
+	first := max(0, sort.Search(len(p.answers), func(i int) bool { return p.answers[i].After(t) })-1)
+	return LongestGap(p.answers[first:])
 }
