@@ -3,14 +3,15 @@
 package probe
 
 import (
-	"bufio"
+	"context"
 	"fmt"
-	"io"
 	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"k8s.io/client-go/kubernetes"
 )
 
 var (
@@ -21,12 +22,18 @@ var (
 // Writes reads the API server's metrics, and returns how many requests have changed objects so far, by "VERB
 // group/resource/subresource". It leaves out what the cluster itself keeps writing (heartbeats, the state of nodes and Pods,
 // tokens, endpoints), so what is left in a settled cluster comes from the load balancer, whichever user it runs as.
-func Writes(metrics io.Reader) (map[string]float64, error) {
+func Writes(ctx context.Context, kube kubernetes.Interface) (map[string]float64, error) {
+	text, err := kube.CoreV1().RESTClient().Get().AbsPath("/metrics").DoRaw(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read the API server's metrics: %w", err)
+	}
+	return parseWrites(string(text))
+}
+
+func parseWrites(metrics string) (map[string]float64, error) {
 	out := map[string]float64{}
-	sc := bufio.NewScanner(metrics)
-	sc.Buffer(nil, 1<<20)
-	for sc.Scan() {
-		m := sampleLine.FindStringSubmatch(sc.Text())
+	for line := range strings.SplitSeq(metrics, "\n") {
+		m := sampleLine.FindStringSubmatch(line)
 		if m == nil {
 			continue
 		}
@@ -53,9 +60,6 @@ func Writes(metrics io.Reader) (map[string]float64, error) {
 			return nil, fmt.Errorf("apiserver_request_total of %s: %w", what, err)
 		}
 		out[labels["verb"]+" "+what] += n
-	}
-	if err := sc.Err(); err != nil {
-		return nil, fmt.Errorf("read metrics: %w", err)
 	}
 	return out, nil
 }

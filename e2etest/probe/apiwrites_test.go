@@ -3,7 +3,6 @@
 package probe
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -22,7 +21,7 @@ apiserver_request_duration_seconds_count{group="",resource="services",verb="PUT"
 
 func TestWrites(t *testing.T) {
 	t.Parallel()
-	got, err := Writes(strings.NewReader(metricsText))
+	got, err := parseWrites(metricsText)
 	if err != nil {
 		t.Fatal(err)
 	}

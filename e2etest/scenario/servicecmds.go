@@ -3,7 +3,6 @@
 package scenario
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/e2etest/burst"
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/probe"
 )
 
@@ -83,17 +83,17 @@ func settled(ctx context.Context, s *session, args []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	last, err := writes(ctx, s)
+	last, err := probe.Writes(ctx, s.kube)
 	if err != nil {
 		return "", err
 	}
 	since, what := time.Now(), []string(nil)
 	return "", poll(ctx, settleLimit+quiet, func() error {
-		if err := sleep(ctx, quiet/3); err != nil { // not more often: the metrics are megabytes
+		if err := wait.Sleep(ctx, quiet/3); err != nil { // not more often: the metrics are megabytes
 			return err
 		}
 		asked := time.Now()
-		now, err := writes(ctx, s)
+		now, err := probe.Writes(ctx, s.kube)
 		if err != nil {
 			return err
 		}
@@ -105,21 +105,4 @@ func settled(ctx context.Context, s *session, args []string) (string, error) {
 		}
 		return nil
 	})
-}
-
-func writes(ctx context.Context, s *session) (map[string]float64, error) {
-	text, err := s.kube.CoreV1().RESTClient().Get().AbsPath("/metrics").DoRaw(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("read the API server's metrics: %w", err)
-	}
-	return probe.Writes(bytes.NewReader(text))
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

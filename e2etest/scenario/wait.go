@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
 const defaultWait = time.Minute
@@ -16,7 +18,7 @@ const defaultWait = time.Minute
 // pause waits between two tries, of which the last one began at that time. A try that takes long keeps a processor busy, as kubectl does, and
 // is followed by a longer pause: other labs need the processor, too.
 func pause(ctx context.Context, begun time.Time) error {
-	return sleep(ctx, min(max(2*time.Since(begun), 100*time.Millisecond), 500*time.Millisecond))
+	return wait.Sleep(ctx, min(max(2*time.Since(begun), 100*time.Millisecond), 500*time.Millisecond))
 }
 
 func waitCommands() map[string]command {
