@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
 	"github.com/heraldlb/herald/e2etest/probe"
 )
@@ -124,7 +125,7 @@ var podPattern = regexp.MustCompile(`(?m)^pod=(.+)$`)
 func (d *demo) reach(ctx context.Context) error {
 	d.step("Reach both Pods from the client, a host outside the cluster that knows nothing but its LAN")
 	seen := map[string]int{}
-	err := poll(ctx, func() error {
+	err := poll(ctx, func(ctx context.Context) error {
 		out, err := d.lab.Exec(ctx, client, "curl", "-sS", "-f", "--max-time", "2", "http://"+vip().String()+"/")
 		if err != nil {
 			return err
@@ -151,51 +152,28 @@ func (d *demo) cut(ctx context.Context) error {
 	d.step("Cut the cable of " + d.owner + ", while the client opens a new connection every 5 ms")
 	s := probe.Start(ctx, probe.NewTCP(netip.AddrPortFrom(vip(), 80), 5*time.Millisecond,
 		func(fn func() error) error { return d.lab.Do(client, fn) }))
-	wait := func(what string) error {
-		ctx, cancel := context.WithTimeout(ctx, waitLimit)
-		defer cancel()
-		if err := s.WaitAnswers(ctx, 50); err != nil {
-			_ = s.Stop()
-			return fmt.Errorf("%s: %w", what, err)
-		}
-		return nil
-	}
-	if err := wait("before the cut"); err != nil {
-		return err
+	defer func() { _ = s.Stop() }()
+	ctx, cancel := context.WithTimeout(ctx, 2*waitLimit)
+	defer cancel()
+	if err := s.WaitAnswers(ctx, 50); err != nil {
+		return fmt.Errorf("before the cut: %w", err)
 	}
 	cutAt := time.Now()
 	if err := d.lab.Act(ctx, lab.Cut, d.owner); err != nil {
-		return errors.Join(err, s.Stop())
+		return err
 	}
 	d.say("the cable is cut")
-	if err := wait("after the cut"); err != nil {
-		return err
-	}
-	if err := d.untilSteady(ctx, s, cutAt); err != nil {
-		return errors.Join(err, s.Stop())
-	}
-	if err := s.Stop(); err != nil {
-		return err
-	}
-	tried, accepted, _ := s.Counts()
-	gap := s.Longest()
-	d.say(fmt.Sprintf("%d of %d connections were accepted", accepted, tried))
-	d.highlight(fmt.Sprintf("measured gap, last answer to first answer: %d ms", gap.Duration().Milliseconds()))
-	return nil
-}
-
-// untilSteady waits until no connection fails any more: at first, kube-proxy still sends some to a Pod of the dead node.
-func (d *demo) untilSteady(ctx context.Context, s *probe.Session, cutAt time.Time) error {
-	ctx, cancel := context.WithTimeout(ctx, waitLimit)
-	defer cancel()
+	// At first, kube-proxy still sends some connections to a Pod of the dead node.
 	steady, err := s.WaitSteady(ctx, cutAt, 200)
 	if err != nil {
-		return err
+		return fmt.Errorf("after the cut: %w", err)
 	}
-	const before, step = time.Second, 100 * time.Millisecond
 	d.say("the connections from a second before the cut on; each character is 0.1 s, x if a connection failed:")
-	d.say(s.Line(cutAt.Add(-before), step))
+	d.say(s.Line(cutAt.Add(-time.Second), 100*time.Millisecond))
 	d.highlight(fmt.Sprintf("no connection fails any more %.1f s after the cut", steady.Sub(cutAt).Seconds()))
+	tried, accepted, _ := s.Counts()
+	d.say(fmt.Sprintf("%d of %d connections were accepted", accepted, tried))
+	d.highlight(fmt.Sprintf("measured gap, last answer to first answer: %d ms", s.Longest().Duration().Milliseconds()))
 	return nil
 }
 
@@ -226,7 +204,7 @@ func (d *demo) finish(ctx context.Context) error {
 
 // findOwner waits until exactly one node says that it announces the Service, apart from old.
 func (d *demo) findOwner(ctx context.Context, old string) error {
-	return poll(ctx, func() error {
+	return poll(ctx, func(ctx context.Context) error {
 		out, _, err := d.lab.Kubectl(ctx, nil, "get", "servicel2statuses", "-n", namespace, "-o", "jsonpath={.items[*].status.node}")
 		if err != nil {
 			return err
@@ -243,10 +221,10 @@ func (d *demo) findOwner(ctx context.Context, old string) error {
 
 func (d *demo) until(ctx context.Context, pattern string, args ...string) error {
 	re := regexp.MustCompile(pattern)
-	return poll(ctx, func() error {
-		out, errOut, err := d.lab.Kubectl(ctx, nil, args...)
+	return poll(ctx, func(ctx context.Context) error {
+		out, _, err := d.lab.Kubectl(ctx, nil, args...)
 		if err != nil {
-			return fmt.Errorf("kubectl %s: %w: %s", strings.Join(args, " "), err, errOut)
+			return err
 		}
 		if !re.Match(out) {
 			return fmt.Errorf("kubectl %s: %q, want %s", strings.Join(args, " "), out, pattern)
@@ -255,26 +233,14 @@ func (d *demo) until(ctx context.Context, pattern string, args ...string) error 
 	})
 }
 
-func poll(ctx context.Context, try func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, waitLimit)
-	defer cancel()
-	for {
-		err := try()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("not within %v: %w", waitLimit, err)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
+func poll(ctx context.Context, try func(context.Context) error) error {
+	return wait.Within(ctx, waitLimit, 50*time.Millisecond, try)
 }
 
 func (d *demo) kubectl(ctx context.Context, args ...string) error {
-	out, errOut, err := d.lab.Kubectl(ctx, nil, args...)
+	out, _, err := d.lab.Kubectl(ctx, nil, args...)
 	if err != nil {
-		return fmt.Errorf("kubectl %s: %w: %s", strings.Join(args, " "), err, errOut)
+		return err
 	}
 	shown := slices.Clone(args)
 	for i, a := range shown {
@@ -292,7 +258,7 @@ func (d *demo) kubectl(ctx context.Context, args ...string) error {
 func (d *demo) exec(ctx context.Context, where string, argv ...string) error {
 	out, err := d.lab.Exec(ctx, where, argv...)
 	if err != nil {
-		return fmt.Errorf("%s: %s: %w", where, strings.Join(argv, " "), err)
+		return err
 	}
 	d.command(where, strings.Join(argv, " "), string(out))
 	return nil

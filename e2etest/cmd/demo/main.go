@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/heraldlb/herald/e2etest/demo"
+	"github.com/heraldlb/herald/e2etest/lab"
 )
 
 func main() {
@@ -47,22 +47,9 @@ func run(root string, keep bool) int {
 	return 0
 }
 
-// findRoot looks upwards for the directory that holds the chart.
 func findRoot(root string) (string, error) {
-	if root != "" {
-		return filepath.Abs(root)
+	if root == "" {
+		return lab.FindRoot()
 	}
-	dir, err := os.Getwd()
-	if err != nil {
-		return "", err
-	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "charts", "herald", "Chart.yaml")); err == nil {
-			return dir, nil
-		}
-		if dir == filepath.Dir(dir) {
-			return "", errors.New("run it inside the source tree, or say where that is with -root")
-		}
-		dir = filepath.Dir(dir)
-	}
+	return filepath.Abs(root)
 }
