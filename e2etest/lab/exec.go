@@ -103,7 +103,7 @@ func (l *Lab) enter(ctx context.Context, where string) ([]string, error) {
 		if n.InnerPID == 0 {
 			return nil, fmt.Errorf("%s is powered off", where)
 		}
-		spaces = fmt.Sprintf("/proc/%d/root/proc/%d/ns", l.pid, n.InnerPID)
+		spaces = fmt.Sprintf("%s/%d/ns", l.ProcDir(), n.InnerPID)
 	}
 	net, err := l.NetnsPath(where)
 	if err != nil {
@@ -118,6 +118,9 @@ func (l *Lab) enter(ctx context.Context, where string) ([]string, error) {
 	}
 	return append(argv, "--"), nil
 }
+
+// ProcDir returns the path of the lab's /proc, valid in this process. It has the processes of all nodes and Pods, and no others.
+func (l *Lab) ProcDir() string { return fmt.Sprintf("/proc/%d/root/proc", l.pid) }
 
 // NetnsPath returns the file of the network namespace of that place, valid in this process.
 func (l *Lab) NetnsPath(where string) (string, error) {
