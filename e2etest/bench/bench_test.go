@@ -4,6 +4,8 @@ package bench
 
 import (
 	"bytes"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -111,12 +113,13 @@ func TestRSS(t *testing.T) {
 	}
 }
 
-func TestPrograms(t *testing.T) {
+func TestProgram(t *testing.T) {
 	t.Parallel()
-	want := map[string]string{"controller": "bin/mc", "speaker": "/src/bin/speaker"}
-	got := programs(Options{Root: "/src", Images: map[string]string{"quay.io/metallb/controller": "bin/mc"}})
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("programs (-want +got):\n%s", diff)
+	o := Options{Images: map[string]string{"quay.io/metallb/controller": "bin/mc", "heraldlb/speaker": "bin/images.tar"}}
+	for part, want := range map[string]string{"controller": "mc", "speaker": "speaker", "kube-proxy": "kube-proxy"} {
+		if got := o.program(part); got != want {
+			t.Errorf("the %s is %q, want %q", part, got, want)
+		}
 	}
 }
 
@@ -129,23 +132,12 @@ func TestProcess(t *testing.T) {
 	if _, err := cpuTime("42 (x) S 1"); err == nil {
 		t.Error("want an error when the times are missing")
 	}
-	if got := variable("A=1\x00HOSTNAME=node1\x00B=2", "HOSTNAME"); got != "node1" {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "environ"), []byte("A=1\x00HOSTNAME=node1\x00B=2"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := process(dir).host(); got != "node1" {
 		t.Errorf("host %q, want node1", got)
-	}
-}
-
-func TestBelow(t *testing.T) {
-	t.Parallel()
-	procs := map[int]process{
-		1:  {0, "/sbin/init", "host"},
-		10: {1, "/lab", "lab"},
-		20: {10, "/speaker", "container"},
-		30: {1, "/speaker", "elsewhere"},
-	}
-	for pid, want := range map[int]bool{20: true, 10: true, 30: false, 99: false} {
-		if got := below(procs, pid, "lab"); got != want {
-			t.Errorf("process %d is below the lab: %v, want %v", pid, got, want)
-		}
 	}
 }
 

@@ -12,12 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/e2etest/burst"
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
 	"github.com/heraldlb/herald/e2etest/probe"
 )
@@ -40,86 +39,53 @@ const bgpRouterConfig = `router bgp 64600
  neighbor 192.168.2.12 bfd 3 100 100
 `
 
-// bgpManifests: both nodes announce everything. The Pods are on node1, so that they outlive node2, which is cut off and drained.
+// bgpManifests: both nodes announce everything.
 const bgpManifests = `
 apiVersion: metallb.io/v1beta1
-kind: IPAddressPool
-metadata: {name: load, namespace: %[1]s}
-spec:
-  addresses: [198.18.0.0/16]
----
-apiVersion: metallb.io/v1beta1
 kind: BFDProfile
-metadata: {name: fast, namespace: %[1]s}
+metadata: {name: fast, namespace: $namespace}
 spec: {transmitInterval: 100, receiveInterval: 100, detectMultiplier: 3}
 ---
 apiVersion: metallb.io/v1beta2
 kind: BGPPeer
-metadata: {name: tor, namespace: %[1]s}
+metadata: {name: tor, namespace: $namespace}
 spec: {myASN: 64512, peerASN: 64600, peerAddress: 192.168.2.200, bfdProfile: fast}
 ---
 apiVersion: metallb.io/v1beta1
 kind: BGPAdvertisement
-metadata: {name: load, namespace: %[1]s}
----
-apiVersion: v1
-kind: Service
-metadata: {name: web}
-spec:
-  type: LoadBalancer
-  selector: {app: server}
-  ports: [{port: 80}]
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: server}
-spec:
-  replicas: 2
-  selector: {matchLabels: {app: server}}
-  template:
-    metadata: {labels: {app: server}}
-    spec:
-      nodeSelector: {kubernetes.io/hostname: node1}
-      containers: [{name: server, image: example/server}]
+metadata: {name: load, namespace: $namespace}
 `
 
 // routed is a lab with a router, and what the router's kernel says of its routes.
 type routed struct {
 	*cluster
-	routes *probe.Routes
-	web    netip.Addr
+	routes  *probe.Routes
+	address netip.Addr // of the Service that the client connects to
 }
 
 // bgp measures what routers see, with FRR.
-func bgp(ctx context.Context, o Options) ([]Result, error) {
-	c, err := up(ctx, o, lab.Options{Nodes: 2, Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: bgpRouterConfig}}})
-	if err != nil {
-		return nil, err
-	}
-	defer c.down(ctx)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+func bgp(ctx context.Context, c *cluster) ([]Result, error) {
 	r := &routed{cluster: c}
-	if err := r.prepare(ctx, o); err != nil {
+	if err := r.prepare(ctx); err != nil {
 		return nil, err
 	}
-	return measureAll(ctx, o, c, []measurement{
-		{o.wantsAny("bgp_dead_node_p50_ms", "bgp_dead_node_max_ms"), r.deadNode},
-		{o.wantsAny("bgp_announce_p50_ms", "bgp_announce_p99_ms"), r.announce},
-		{o.wantsAny("bgp_burst_ratio_500"), r.burst500},
-		{o.wantsAny("bgp_drain_failed_connections"), r.drain},
-		{o.wantsAny("bgp_upgrade_failed_connections"), r.upgrade},
-		{o.wantsAny("bgp_session_resets_under_churn"), r.resets},
+	return c.measureAll(ctx, []measurement{
+		{c.wantsAny("bgp_dead_node_p50_ms", "bgp_dead_node_max_ms"), r.deadNode},
+		{c.wantsAny("bgp_announce_p50_ms", "bgp_announce_p99_ms"), r.announce},
+		{c.wantsAny("bgp_burst_ratio_500"), r.burst500},
+		{c.wantsAny("bgp_drain_failed_connections"), r.drain},
+		{c.wantsAny("bgp_upgrade_failed_connections"), r.upgrade},
+		{c.wantsAny("bgp_session_resets_under_churn"), r.resets},
 	})
 }
 
-func (r *routed) prepare(ctx context.Context, o Options) error {
+func (r *routed) prepare(ctx context.Context) error {
 	for _, args := range [][]string{
 		{"sysctl", "-q", "-w", "net.ipv4.conf.all.accept_redirects=0", "net.ipv4.conf.eth0.accept_redirects=0"},
 		{"ip", "route", "add", bgpRoutes, "via", "192.168.2.200"},
 	} {
-		if out, err := r.Exec(ctx, "client1", args...); err != nil {
-			return fmt.Errorf("%v: %w: %s", args, err, out)
+		if _, err := r.Exec(ctx, "client1", args...); err != nil {
+			return err
 		}
 	}
 	cmd, err := r.Command(ctx, bgpRouter, "ip", "-o", "monitor", "route")
@@ -129,21 +95,11 @@ func (r *routed) prepare(ctx context.Context, o Options) error {
 	if r.routes, err = probe.WatchRoutes(cmd); err != nil {
 		return err
 	}
-	if err := r.apply(ctx, fmt.Sprintf(bgpManifests, o.Namespace)); err != nil {
+	// The Pods are on node1, so that they outlive node2, which is cut off and drained.
+	if err := r.serve(ctx, pool(bgpRoutes), bgpManifests, servers("node1", 2)); err != nil {
 		return err
 	}
-	if err := wait(ctx, readyLimit, r.serversReady); err != nil {
-		return err
-	}
-	err = wait(ctx, readyLimit, func(ctx context.Context) error {
-		out, _, err := r.Kubectl(ctx, nil, "get", "service", "web", "-o", "jsonpath={.status.loadBalancer.ingress[0].ip}")
-		if err != nil {
-			return err
-		}
-		r.web, err = netip.ParseAddr(string(out))
-		return err
-	})
-	if err != nil {
+	if r.address, err = r.web(ctx); err != nil {
 		return err
 	}
 	return r.both(ctx)
@@ -151,21 +107,56 @@ func (r *routed) prepare(ctx context.Context, o Options) error {
 
 // both waits until the router sends the Service's traffic to both nodes.
 func (r *routed) both(ctx context.Context) error {
-	_, err := r.routes.Await(ctx, readyLimit, r.web, func(route string) bool {
+	_, err := r.routes.Await(ctx, readyLimit, r.address, func(route string) bool {
 		return strings.Contains(route, "192.168.2.11 ") && strings.Contains(route, "192.168.2.12 ")
 	})
 	return err
 }
 
-// bfdUp says whether the router's BFD sessions with all nodes are up.
-func (r *routed) bfdUp(ctx context.Context) error {
-	out, err := r.Exec(ctx, bgpRouter, "vtysh", "-N", bgpRouter, "-c", "show bfd peers json")
+// withoutNode2 waits until the router sends the Service's traffic to node1 only, and returns since when it does.
+func (r *routed) withoutNode2(ctx context.Context) (time.Time, error) {
+	return r.routes.Await(ctx, routeLimit, r.address, func(route string) bool { return route != "" && !strings.Contains(route, "192.168.2.12 ") })
+}
+
+// arrival waits until the router has a route to a Service, and returns since when it has.
+func (r *routed) arrival(ctx context.Context, s burst.Created) (time.Time, error) {
+	return r.routes.Await(ctx, routeLimit, s.Addr, func(route string) bool { return route != "" })
+}
+
+// show reads the router's answer to "show WHAT json" into v.
+func (c *cluster) show(ctx context.Context, what string, v any) error {
+	out, err := c.Exec(ctx, bgpRouter, "vtysh", "-N", bgpRouter, "-c", "show "+what+" json")
 	if err != nil {
 		return err
 	}
+	if err := json.Unmarshal(out, v); err != nil {
+		return fmt.Errorf("read the router's %s: %w", what, err)
+	}
+	return nil
+}
+
+// routerSession is what the router says of its session with a node.
+type routerSession struct {
+	Established      int    `json:"connectionsEstablished"`
+	Dropped          int    `json:"connectionsDropped"`
+	LastReset        string `json:"lastResetDueTo"`
+	LastNotification string `json:"lastNotificationReason"`
+	Families         map[string]struct {
+		Accepted int `json:"acceptedPrefixCounter"`
+	} `json:"addressFamilyInfo"`
+}
+
+// sessions returns the router's sessions by the addresses of the nodes.
+func (c *cluster) sessions(ctx context.Context) (all map[string]routerSession, err error) {
+	err = c.show(ctx, "bgp neighbors", &all)
+	return all, err
+}
+
+// bfdUp says whether the router's BFD sessions with all nodes are up.
+func (r *routed) bfdUp(ctx context.Context) error {
 	var peers []struct{ Peer, Status string }
-	if err := json.Unmarshal(out, &peers); err != nil {
-		return fmt.Errorf("read the router's BFD sessions: %w", err)
+	if err := r.show(ctx, "bfd peers", &peers); err != nil {
+		return err
 	}
 	if len(peers) < 2 {
 		return fmt.Errorf("the router has %d BFD sessions", len(peers))
@@ -179,25 +170,25 @@ func (r *routed) bfdUp(ctx context.Context) error {
 }
 
 // deadNode cuts the cable of node2 and waits until the router's kernel sends nothing there any more.
-func (r *routed) deadNode(ctx context.Context, o Options, _ *cluster) ([]Result, error) {
+func (r *routed) deadNode(ctx context.Context) ([]Result, error) {
 	var all []float64
-	for i := range o.Cuts {
+	for i := range r.Cuts {
 		if err := r.both(ctx); err != nil {
 			return nil, fmt.Errorf("before run %d: %w", i+1, err)
 		}
-		if err := wait(ctx, readyLimit, r.bfdUp); err != nil { // it comes after BGP
+		if err := await(ctx, r.bfdUp); err != nil { // it comes after BGP
 			return nil, fmt.Errorf("before run %d: %w", i+1, err)
 		}
 		begun := time.Now()
 		if err := r.Act(ctx, lab.Cut, "node2"); err != nil {
 			return nil, err
 		}
-		at, err := r.routes.Await(ctx, routeLimit, r.web, func(route string) bool { return route != "" && !strings.Contains(route, "192.168.2.12 ") })
+		at, err := r.withoutNode2(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("run %d: %w", i+1, err)
 		}
 		all = append(all, milliseconds(at.Sub(begun)))
-		o.say("cut the cable %d: the router has dropped the node after %.0f ms", i+1, all[i])
+		r.say("cut the cable %d: the router has dropped the node after %.0f ms", i+1, all[i])
 		if err := r.Act(ctx, lab.Plug, "node2"); err != nil {
 			return nil, err
 		}
@@ -207,43 +198,29 @@ func (r *routed) deadNode(ctx context.Context, o Options, _ *cluster) ([]Result,
 
 // announce gives Services an endpoint, one by one: the time from the API server's answer until the route is in the kernel of the
 // router.
-func (r *routed) announce(ctx context.Context, o Options, _ *cluster) ([]Result, error) {
-	if err := burst.Create(ctx, r.kube, "default", "single", "", bgpSingles); err != nil {
-		return nil, err
-	}
-	if err := burst.WaitAll(ctx, r.kube, "default", "single", bgpSingles); err != nil {
-		return nil, err
-	}
-	all, _, err := burst.List(ctx, r.kube)
+func (r *routed) announce(ctx context.Context) ([]Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, manyLimit)
+	defer cancel()
+	all, err := burst.Plan{N: bgpSingles, Namespace: "default", Prefix: "single"}.Run(ctx, r.kube)
 	if err != nil {
 		return nil, err
 	}
 	var times []float64
 	for _, s := range all {
-		if !strings.HasPrefix(s.Name, "single") {
-			continue
-		}
-		if err := sleep(ctx, 50*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return nil, err
 		}
 		if err := r.endpoint(ctx, s.Name); err != nil {
 			return nil, err
 		}
 		answered := time.Now()
-		address, err := addressOf(s)
-		if err != nil {
-			return nil, err
-		}
-		at, err := r.routes.Await(ctx, routeLimit, address, func(route string) bool { return route != "" })
+		at, err := r.arrival(ctx, s)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.Name, err)
 		}
 		times = append(times, milliseconds(max(0, at.Sub(answered))))
 	}
-	if len(times) == 0 {
-		return nil, errors.New("no Service to announce")
-	}
-	o.say("announced %d Services: p50 %.0f ms, p99 %.0f ms", len(times), probe.Percentile(times, 50), probe.Percentile(times, 99))
+	r.say("announced %d Services: p50 %.0f ms, p99 %.0f ms", len(times), probe.Percentile(times, 50), probe.Percentile(times, 99))
 	return []Result{{"bgp_announce_p50_ms", probe.Percentile(times, 50), "ms"}, {"bgp_announce_p99_ms", probe.Percentile(times, 99), "ms"}}, nil
 }
 
@@ -261,118 +238,51 @@ func (c *cluster) endpoint(ctx context.Context, service string) error {
 
 // burst500 creates Services with endpoints; the ratio is the time until the last route is at the router, divided by the time until the
 // last of them is created.
-func (r *routed) burst500(ctx context.Context, o Options, _ *cluster) ([]Result, error) {
-	begun := time.Now()
-	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(burst.Clients)
-	for i := range bgpBurst {
-		g.Go(func() error {
-			name := fmt.Sprintf("many-%04d", i)
-			_, err := r.kube.CoreV1().Services("default").Create(gctx, &corev1.Service{
-				ObjectMeta: metav1.ObjectMeta{Name: name},
-				Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 80}}},
-			}, metav1.CreateOptions{})
-			if err != nil {
-				return err
-			}
-			return r.endpoint(gctx, name)
-		})
-	}
-	if err := g.Wait(); err != nil {
-		return nil, err
-	}
-	created := time.Since(begun)
-	if err := burst.WaitAll(ctx, r.kube, "default", "many", bgpBurst); err != nil {
-		return nil, err
-	}
-	all, _, err := burst.List(ctx, r.kube)
+func (r *routed) burst500(ctx context.Context) ([]Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, manyLimit)
+	defer cancel()
+	all, err := burst.Plan{N: bgpBurst, Namespace: "default", Prefix: "many", Also: r.endpoint}.Run(ctx, r.kube)
 	if err != nil {
 		return nil, err
 	}
-	var last time.Time
+	begun, created, _ := burst.Took(all)
+	var full time.Duration
 	for _, s := range all {
-		if !strings.HasPrefix(s.Name, "many") {
-			continue
-		}
-		address, err := addressOf(s)
-		if err != nil {
-			return nil, err
-		}
-		at, err := r.routes.Await(ctx, routeLimit, address, func(route string) bool { return route != "" })
+		at, err := r.arrival(ctx, s)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.Name, err)
 		}
-		if at.After(last) {
-			last = at
-		}
+		full = max(full, at.Sub(begun))
 	}
-	full := last.Sub(begun)
-	o.say("%d Services with endpoints created in %.1f s, all routes at the router after %.1f s", bgpBurst, created.Seconds(), full.Seconds())
+	r.say("%d Services with endpoints created in %.1f s, all routes at the router after %.1f s", bgpBurst, created.Seconds(), full.Seconds())
 	return []Result{{"bgp_burst_ratio_500", full.Seconds() / created.Seconds(), "ratio"}}, nil
 }
 
-func addressOf(s burst.Service) (netip.Addr, error) {
-	if len(s.IPs) == 0 {
-		return netip.Addr{}, fmt.Errorf("%s has no address", s.Name)
-	}
-	return netip.ParseAddr(s.IPs[0])
-}
-
-// failed opens 200 connections a second through the router while work is done, and counts those that fail.
-func (r *routed) failed(ctx context.Context, o Options, name string, work func(context.Context) error) ([]Result, error) {
+// failed counts the connections through the router that fail from before work is done until both nodes are used again.
+func (r *routed) failed(ctx context.Context, name string, work func(context.Context) error) ([]Result, error) {
 	if err := r.both(ctx); err != nil {
 		return nil, err
 	}
-	s := probe.Start(ctx, probe.NewTCP(netip.AddrPortFrom(r.web, 80), clientEvery, func(fn func() error) error { return r.Do("client1", fn) }))
-	defer func() { _ = s.Stop() }()
-	if err := answered(ctx, s); err != nil {
-		return nil, err
-	}
-	if err := work(ctx); err != nil {
-		return nil, err
-	}
-	if err := sleep(ctx, afterward); err != nil {
-		return nil, err
-	}
-	tried, _, _ := s.Counts()
-	o.say("%s: %d connections, of which %d failed; %d more were accepted and reset at once", name, tried, s.Failed(), s.Cut())
-	return []Result{{name, float64(s.Failed()), "connections"}}, nil
+	return r.failedConnections(ctx, name, r.address, func(*probe.Session) error {
+		if err := work(ctx); err != nil {
+			return err
+		}
+		return r.both(ctx)
+	})
 }
 
 // drain evicts everything from one of the nodes, and takes it out of the routes, as somebody does who is about to repair it.
-func (r *routed) drain(ctx context.Context, o Options, _ *cluster) ([]Result, error) {
-	return r.failed(ctx, o, "bgp_drain_failed_connections", func(ctx context.Context) error {
-		const label = "node.kubernetes.io/exclude-from-external-load-balancers"
-		for _, args := range [][]string{
-			{"drain", "node2", "--ignore-daemonsets", "--force", "--delete-emptydir-data", "--timeout=1m"},
-			{"label", "node", "node2", label + "="},
-		} {
-			if _, _, err := r.Kubectl(ctx, nil, args...); err != nil {
-				return err
-			}
-		}
-		_, err := r.routes.Await(ctx, routeLimit, r.web, func(route string) bool { return route != "" && !strings.Contains(route, "192.168.2.12 ") })
-		if err != nil {
+func (r *routed) drain(ctx context.Context) ([]Result, error) {
+	return r.failed(ctx, "bgp_drain_failed_connections", func(ctx context.Context) error {
+		if err := r.kubectl(ctx, drain("node2"), "label node node2 "+excluded+"="); err != nil {
 			return err
 		}
-		for _, args := range [][]string{{"uncordon", "node2"}, {"label", "node", "node2", label + "-"}} {
-			if _, _, err := r.Kubectl(ctx, nil, args...); err != nil {
-				return err
-			}
-		}
-		return r.both(ctx)
+		_, err := r.withoutNode2(ctx)
+		return errors.Join(err, r.kubectl(ctx, "uncordon node2", "label node node2 "+excluded+"-"))
 	})
 }
 
 // upgrade replaces all speakers, one after the other.
-func (r *routed) upgrade(ctx context.Context, o Options, _ *cluster) ([]Result, error) {
-	return r.failed(ctx, o, "bgp_upgrade_failed_connections", func(ctx context.Context) error {
-		if _, _, err := r.Kubectl(ctx, nil, "rollout", "restart", "daemonset", "-n", o.Namespace); err != nil {
-			return err
-		}
-		if _, _, err := r.Kubectl(ctx, nil, "rollout", "status", "daemonset", "-n", o.Namespace, "--timeout=2m"); err != nil {
-			return err
-		}
-		return r.both(ctx)
-	})
+func (r *routed) upgrade(ctx context.Context) ([]Result, error) {
+	return r.failed(ctx, "bgp_upgrade_failed_connections", r.rollOut)
 }

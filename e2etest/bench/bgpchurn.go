@@ -8,15 +8,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/heraldlb/herald/e2etest/burst"
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
 const (
@@ -27,44 +27,47 @@ const (
 // resets makes random changes of Services, endpoints, nodes, advertisements, communities, timers, other peers, their BFD profiles and
 // their Secrets, and counts the sessions that the router has lost meanwhile. The router is told nothing that is not true of one of them:
 // no change is of a field that a session depends on.
-func (r *routed) resets(ctx context.Context, o Options, _ *cluster) ([]Result, error) {
-	if err := wait(ctx, readyLimit, r.bfdUp); err != nil {
+func (r *routed) resets(ctx context.Context) ([]Result, error) {
+	if err := await(ctx, r.bfdUp); err != nil {
 		return nil, err
 	}
-	before, err := r.dropped(ctx)
+	before, err := r.sessions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	ch := churning{routed: r, namespace: o.Namespace, random: rand.New(rand.NewPCG(1, 2))}
+	ch := churning{routed: r, random: rand.New(rand.NewPCG(1, 2))}
 	begun := time.Now()
 	for range churnEvents {
 		if err := ch.event(ctx); err != nil && !apierrors.IsConflict(err) {
 			return nil, fmt.Errorf("change something: %w", err)
 		}
 	}
-	o.say("%d changes in %.1f s", churnEvents, time.Since(begun).Seconds())
-	if err := sleep(ctx, afterward); err != nil {
+	r.say("%d changes in %.1f s", churnEvents, time.Since(begun).Seconds())
+	if err := wait.Sleep(ctx, afterward); err != nil {
 		return nil, err
 	}
-	after, err := r.dropped(ctx)
+	after, err := r.sessions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if after > before {
-		r.sayWhy(ctx, o)
+	lost := 0
+	for node, s := range after {
+		if n := s.Dropped - before[node].Dropped; n > 0 {
+			lost += n
+			r.say("the router has lost its session with %s %d times, at last because of: %s %s", node, n, s.LastReset, s.LastNotification)
+		}
 	}
 	// What was changed is as it was, for those who come after; and the routes must still be able to arrive.
 	if err := errors.Join(ch.restore(ctx), r.both(ctx)); err != nil {
 		return nil, err
 	}
-	return []Result{{"bgp_session_resets_under_churn", float64(after - before), "sessions"}}, nil
+	return []Result{{"bgp_session_resets_under_churn", float64(lost), "sessions"}}, nil
 }
 
 // churning makes changes.
 type churning struct {
 	*routed
-	namespace string
-	random    *rand.Rand
+	random *rand.Rand
 }
 
 func (c *churning) event(ctx context.Context) error {
@@ -75,7 +78,7 @@ func (c *churning) event(ctx context.Context) error {
 
 // object returns the path of an object of Herald's namespace.
 func (c *churning) object(version, kind, name string) string {
-	return fmt.Sprintf("/apis/metallb.io/%s/namespaces/%s/%s/%s", version, c.namespace, kind, name)
+	return fmt.Sprintf("/apis/metallb.io/%s/namespaces/%s/%s/%s", version, c.Namespace, kind, name)
 }
 
 // set makes or changes an object of a kind that client-go does not know.
@@ -109,10 +112,7 @@ func (c *churning) service(ctx context.Context) error {
 		_, err := services.Patch(ctx, name, types.MergePatchType, []byte(patch), metav1.PatchOptions{})
 		return gone(err)
 	}
-	_, err := services.Create(ctx, &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 80}}},
-	}, metav1.CreateOptions{})
+	_, err := services.Create(ctx, burst.LoadBalancer(name, ""), metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		return nil
 	}
@@ -133,7 +133,7 @@ func (c *churning) endpoints(ctx context.Context) error {
 func (c *churning) node(ctx context.Context) error {
 	labels := fmt.Sprintf(`"rack":"r%d"`, c.random.IntN(3))
 	if c.random.IntN(3) == 0 {
-		labels += `,"node.kubernetes.io/exclude-from-external-load-balancers":` + []string{`""`, "null"}[c.random.IntN(2)]
+		labels += `,"` + excluded + `":` + []string{`""`, "null"}[c.random.IntN(2)]
 	}
 	patch := fmt.Sprintf(`{"metadata":{"labels":{%s}},"spec":{"unschedulable":%t}}`, labels, c.random.IntN(2) == 0)
 	_, err := c.kube.CoreV1().Nodes().Patch(ctx, fmt.Sprintf("node%d", 1+c.random.IntN(2)), types.MergePatchType, []byte(patch), metav1.PatchOptions{})
@@ -189,7 +189,7 @@ func (c *churning) otherProfile(ctx context.Context) error {
 }
 
 func (c *churning) secret(ctx context.Context) error {
-	secrets := c.kube.CoreV1().Secrets(c.namespace)
+	secrets := c.kube.CoreV1().Secrets(c.Namespace)
 	if err := secrets.Delete(ctx, "churn", metav1.DeleteOptions{}); gone(err) != nil || c.random.IntN(3) == 0 {
 		return gone(err)
 	}
@@ -202,57 +202,10 @@ func (c *churning) secret(ctx context.Context) error {
 
 // restore undoes what would disturb other measurements.
 func (c *churning) restore(ctx context.Context) error {
-	var errs []error
-	for i := range 2 {
-		patch := []byte(`{"metadata":{"labels":{"node.kubernetes.io/exclude-from-external-load-balancers":null}},"spec":{"unschedulable":false}}`)
-		_, err := c.kube.CoreV1().Nodes().Patch(ctx, fmt.Sprintf("node%d", 1+i), types.MergePatchType, patch, metav1.PatchOptions{})
-		errs = append(errs, err)
-	}
+	errs := []error{c.kubectl(ctx, "label node node1 node2 "+excluded+"-", "uncordon node1 node2")}
 	for i := range 3 {
 		errs = append(errs, c.remove(ctx, "v1beta2", "bgppeers", fmt.Sprintf("churn-%d", i)))
 	}
 	errs = append(errs, c.remove(ctx, "v1beta1", "bgpadvertisements", "more"), c.set(ctx, "v1beta1", "bgpadvertisements", "BGPAdvertisement", "load", "{}"))
 	return errors.Join(errs...)
-}
-
-// sayWhy shows what router and speakers say about sessions that were lost.
-func (r *routed) sayWhy(ctx context.Context, o Options) {
-	if out, err := r.Exec(ctx, bgpRouter, "vtysh", "-N", bgpRouter, "-c", "show bgp neighbors"); err == nil {
-		for line := range strings.Lines(string(out)) {
-			if strings.Contains(line, "Last reset") || strings.HasPrefix(line, "BGP neighbor is") {
-				o.say("router: %s", strings.TrimSpace(line))
-			}
-		}
-	}
-	logs, err := filepath.Glob(filepath.Join(r.LogDir(), "pods", o.Namespace+"_*speaker*", "speaker", "*.log"))
-	if err != nil {
-		return
-	}
-	for _, name := range logs {
-		text, err := os.ReadFile(name)
-		if err != nil {
-			continue
-		}
-		for line := range strings.Lines(string(text)) {
-			if strings.Contains(line, "BGP session is") || strings.Contains(line, "BFD session changed") {
-				o.say("speaker: %s", strings.TrimSpace(line))
-			}
-		}
-	}
-}
-
-// dropped is how many sessions the router has lost since it started.
-func (r *routed) dropped(ctx context.Context) (int, error) {
-	out, err := r.Exec(ctx, bgpRouter, "vtysh", "-N", bgpRouter, "-c", "show bgp neighbors")
-	if err != nil {
-		return 0, err
-	}
-	total := 0
-	for line := range strings.Lines(string(out)) {
-		var up, down int
-		if _, err := fmt.Sscanf(strings.TrimSpace(line), "Connections established %d; dropped %d", &up, &down); err == nil {
-			total += down
-		}
-	}
-	return total, nil
 }

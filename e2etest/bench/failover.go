@@ -13,95 +13,91 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/e2etest/checker"
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
 	"github.com/heraldlb/herald/e2etest/probe"
 	"github.com/heraldlb/herald/e2etest/wire"
 )
 
 const (
-	clientEvery = 5 * time.Millisecond
 	// failLimit is how long a fail-over may take before it counts as never.
 	failLimit = 30 * time.Second
 	// afterward is watched after a fail-over and after the way back, for two owners; and that long nothing must be written before another.
 	afterward = 3 * time.Second
 )
 
-// failManifests: two of the three nodes may announce, so that all addresses are at one node and move to the other. The Pods are
-// on the third, which stays.
-const failManifests = `
-apiVersion: metallb.io/v1beta1
-kind: IPAddressPool
-metadata: {name: load, namespace: %[1]s}
-spec:
-  addresses: [10.60.16.0/20]
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: server}
-spec:
-  replicas: 2
-  selector: {matchLabels: {app: server}}
-  template:
-    metadata: {labels: {app: server}}
-    spec:
-      nodeSelector: {kubernetes.io/hostname: node3}
-      containers: [{name: server, image: example/server}]
-`
-
-const failAdvertisement = `
-apiVersion: metallb.io/v1beta1
-kind: L2Advertisement
-metadata: {name: load, namespace: %[1]s}
-spec:
-  nodeSelectors:
-  - matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [%[2]s]}]
-`
-
 // fault is a way to lose an owner. Each is told by what it does to a node, and how that is undone.
 type fault struct {
 	name     string // of the results
 	title    string
-	runs     func(Options) int
-	do, undo func(context.Context, Options, *failing, string) error
-	// forgets: the old owner misses the change, and lives.
-	forgets bool
-	// anew: it is started again at once, and may well be the first to answer.
+	runs     int
+	do, undo func(ctx context.Context, node string) error
+	// anew: the speaker is started again at once, and may well be the first to answer. Otherwise it lives, and misses the change.
 	anew bool
 }
 
-func faults() []fault {
-	signal := func(s unix.Signal) func(context.Context, Options, *failing, string) error {
-		return func(ctx context.Context, o Options, f *failing, node string) error {
-			p, err := on(ctx, f.Lab, programs(o)["speaker"], node)
-			if err != nil {
-				return err
-			}
-			return p.signal(s)
-		}
+func (f *failing) faults() []fault {
+	act := func(a lab.Action) func(context.Context, string) error {
+		return func(ctx context.Context, node string) error { return f.Act(ctx, a, node) }
 	}
-	kill := func(ctx context.Context, o Options, f *failing, node string) error {
-		p, err := on(ctx, f.Lab, programs(o)["speaker"], node)
-		if err != nil {
+	signal := func(s unix.Signal) func(context.Context, string) error {
+		return func(_ context.Context, node string) error {
+			_, err := f.signal(node, "speaker", s)
 			return err
 		}
-		if err := p.signal(unix.SIGKILL); err != nil {
-			return err
-		}
-		for ctx.Err() == nil && readProc(p.pid, "cmdline") != "" { // empty as soon as it cannot answer any more
-			time.Sleep(time.Millisecond)
-		}
-		return ctx.Err()
 	}
-	few := func(o Options) int { return max(1, o.Cuts/2) }
+	few := max(1, f.Cuts/2)
 	return []fault{
-		{"l2_cable_cut", "cut the cable", func(o Options) int { return o.Cuts },
-			func(ctx context.Context, _ Options, f *failing, node string) error { return f.Act(ctx, lab.Cut, node) },
-			func(ctx context.Context, _ Options, f *failing, node string) error { return f.Act(ctx, lab.Plug, node) }, true, false},
-		{"l2_freeze", "freeze the speaker", few, signal(unix.SIGSTOP), signal(unix.SIGCONT), true, false},
-		{"l2_kill", "kill the speaker", few, kill, replaced, false, true},
+		{"l2_cable_cut", "cut the cable", f.Cuts, act(lab.Cut), act(lab.Plug), false},
+		{"l2_freeze", "freeze the speaker", few, signal(unix.SIGSTOP), signal(unix.SIGCONT), false},
+		{"l2_kill", "kill the speaker", few, f.kill, f.replace, true},
 	}
+}
+
+// kill returns when the speaker of a node cannot answer any more.
+func (f *failing) kill(ctx context.Context, node string) error {
+	p, err := f.signal(node, "speaker", unix.SIGKILL)
+	for err == nil && p.read("cmdline") != "" {
+		err = wait.Sleep(ctx, time.Millisecond)
+	}
+	return err
+}
+
+// replace deletes the Pod of a speaker that was killed, and waits until a new Pod is ready. The kubelet restarts a container at
+// once only the first time. After that it waits, longer each time (CrashLoopBackOff), and the runs would not be alike.
+func (f *failing) replace(ctx context.Context, node string) error {
+	old, err := f.speakerPod(ctx, node)
+	if err != nil {
+		return err
+	}
+	if err := f.kube.CoreV1().Pods(f.Namespace).Delete(ctx, old.Name, metav1.DeleteOptions{}); err != nil {
+		return fmt.Errorf("delete the speaker of %s: %w", node, err)
+	}
+	return await(ctx, func(ctx context.Context) error {
+		p, err := f.speakerPod(ctx, node)
+		if err == nil && (p.UID == old.UID || notReady(p)) {
+			return fmt.Errorf("no new speaker on %s is ready", node)
+		}
+		return err
+	})
+}
+
+// speakerPod returns the Pod of a node that belongs to a DaemonSet.
+func (f *failing) speakerPod(ctx context.Context, node string) (corev1.Pod, error) {
+	list, err := f.kube.CoreV1().Pods(f.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
+	if err != nil {
+		return corev1.Pod{}, fmt.Errorf("list the Pods of %s: %w", node, err)
+	}
+	for _, p := range list.Items {
+		if owner := metav1.GetControllerOf(&p); owner != nil && owner.Kind == "DaemonSet" {
+			return p, nil
+		}
+	}
+	return corev1.Pod{}, fmt.Errorf("%s has no speaker", node)
 }
 
 // failing is a lab whose addresses are all at one of two nodes.
@@ -118,36 +114,23 @@ type failing struct {
 
 // failovers measures how long it takes until all 1,000 addresses are answered again when their owner is lost, and, in the same lab,
 // that nothing moves and no connection fails when it should not.
-func failovers(ctx context.Context, o Options) (rs []Result, err error) {
-	// One node is to answer for all addresses, also some time after the others are back: nothing is spread where a balance
-	// interval is set.
-	c, err := up(ctx, o, lab.Options{
-		Nodes: 3, Subnet: netip.MustParsePrefix("10.60.0.0/16"), Audit: true, ChartValues: []string{"speaker.l2BalanceInterval=1h"},
-	})
-	if err != nil {
-		return nil, err
-	}
-	defer c.down(ctx)
-	defer func() { c.keepLogs(o, rs) }()
+func failovers(ctx context.Context, c *cluster) ([]Result, error) {
 	f := &failing{cluster: c, names: map[wire.MAC]string{}}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if err := f.prepare(ctx, o); err != nil {
+	if err := f.prepare(ctx); err != nil {
 		return nil, err
 	}
 	var steps []measurement
-	for _, ft := range faults() {
-		steps = append(steps, measurement{o.wantsAny(ft.name+"_p50_ms", ft.name+"_p99_ms", ft.name+"_client_p50_ms", "l2_two_owner_ms_max", "l2_two_owner_healing_ms_max",
-			"api_requests_per_failover"), func(ctx context.Context, o Options, _ *cluster) ([]Result, error) { return f.lose(ctx, o, ft) }})
+	for _, ft := range f.faults() {
+		wanted := c.wantsAny(ft.name+"_p50_ms", ft.name+"_p99_ms", ft.name+"_client_p50_ms",
+			"l2_two_owner_ms_max", "l2_two_owner_healing_ms_max", "api_requests_per_failover")
+		steps = append(steps, measurement{wanted, func(ctx context.Context) ([]Result, error) { return f.lose(ctx, ft) }})
 	}
-	steps = append(steps,
-		measurement{o.wantsAny("l2_handover_failed_connections"), f.handOvers},
-		measurement{o.wantsAny("speaker_cpu_percent_idle"), f.idleCPU},
-		measurement{o.wantsAny("speaker_cpu_percent_arp_storm"), f.storm},
-		measurement{o.wantsAny("l2_false_moves_under_load", "l2_load_machine_stall_ms_max"), f.load},
-	)
-	more, err := measureAll(ctx, o, c, steps)
-	rs = append(rs, more...)
+	rs, err := c.measureAll(ctx, append(steps,
+		measurement{c.wantsAny("l2_handover_failed_connections"), f.handOvers},
+		measurement{c.wantsAny("speaker_cpu_percent_idle"), f.idleCPU},
+		measurement{c.wantsAny("speaker_cpu_percent_arp_storm"), f.storm},
+		measurement{c.wantsAny("l2_false_moves_under_load", "l2_load_machine_stall_ms_max"), f.load},
+	))
 	if len(f.overlaps) > 0 {
 		rs = append(rs, Result{"l2_two_owner_ms_max", milliseconds(slices.Max(f.overlaps)), "ms"})
 	}
@@ -160,15 +143,13 @@ func failovers(ctx context.Context, o Options) (rs []Result, err error) {
 	return rs, err
 }
 
-// prepare creates the Services, gathers their addresses at node1, and begins to ask for them.
-func (f *failing) prepare(ctx context.Context, o Options) error {
-	if err := f.apply(ctx, fmt.Sprintf(failManifests+"---"+failAdvertisement, o.Namespace, "node1")); err != nil {
+// prepare creates the Services, gathers their addresses at node1, and begins to ask for them. Then node2 may announce
+// too. The Pods are on node3, which stays.
+func (f *failing) prepare(ctx context.Context) error {
+	if err := f.serve(ctx, pool(thousandAddresses), byL2(onlyAt("node1")), servers("node3", 2)); err != nil {
 		return err
 	}
-	if err := wait(ctx, readyLimit, f.serversReady); err != nil {
-		return err
-	}
-	if _, err := f.burst(ctx, o, o.Services, "server"); err != nil {
+	if _, _, err := f.burst(ctx, f.Services, "server"); err != nil {
 		return err
 	}
 	for _, n := range f.status.Nodes {
@@ -178,11 +159,8 @@ func (f *failing) prepare(ctx context.Context, o Options) error {
 		}
 		f.names[mac] = n.Name
 	}
-	var err error
-	if f.targets, err = f.addresses(ctx); err != nil {
-		return err
-	}
-	err = f.Do("client1", func() (err error) {
+	f.targets = f.addresses()
+	err := f.Do("client1", func() (err error) {
 		f.answers, err = probe.NewAnswers("eth0", f.status.Clients[0].IPs[0], f.targets)
 		return err
 	})
@@ -190,59 +168,39 @@ func (f *failing) prepare(ctx context.Context, o Options) error {
 		return err
 	}
 	go func() { _ = f.answers.Run(ctx) }() // an error shows as addresses that are never answered
-	if err := f.allAnswered(ctx); err != nil {
+	if _, err := f.answers.Wait(ctx, readyLimit); err != nil {
 		return err
 	}
-	return f.apply(ctx, fmt.Sprintf(failAdvertisement, o.Namespace, "node1, node2"))
+	return f.apply(ctx, byL2(onlyAt("node1, node2")))
 }
 
-func (f *failing) allAnswered(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readyLimit)
-	defer cancel()
-	_, err := f.answers.Wait(ctx)
-	return err
-}
-
-// owner is the one node that answers for all addresses.
-func (f *failing) owner() (string, wire.MAC, error) {
-	by := f.answers.By()
-	for mac, n := range by {
-		if name := f.names[mac]; n == len(f.targets) && name != "" {
-			return name, mac, nil
+// gathered waits until one node answers for all addresses, and returns that node. It need not be the one that answered before: a node
+// that is plugged in again may take the addresses back.
+func (f *failing) gathered(ctx context.Context) (node string, mac wire.MAC, err error) {
+	err = await(ctx, func(ctx context.Context) error {
+		f.answers.Except(wire.MAC{}) // ask for all of them once more
+		if _, err := f.answers.Wait(ctx, readyLimit); err != nil {
+			return err
 		}
-	}
-	return "", wire.MAC{}, fmt.Errorf("no single node answers for all addresses: %v", by)
+		mac = f.answers.Who(f.targets[0])
+		if node = f.names[mac]; node == "" || f.answers.By()[mac] != len(f.targets) {
+			return fmt.Errorf("no single node answers for all addresses: %v", f.answers.By())
+		}
+		return nil
+	})
+	return node, mac, err
 }
 
-// settled waits until nothing is written any more and one node answers for all addresses.
-func (f *failing) settled(ctx context.Context, o Options) (string, wire.MAC, error) {
-	if err := f.atRestFor(ctx, afterward); err != nil {
-		o.say("it does not come to rest: %v", err)
-	}
-	return f.gathered(ctx)
-}
-
-// gathered waits until one node answers for all addresses.
-func (f *failing) gathered(ctx context.Context) (string, wire.MAC, error) {
-	f.answers.Except(wire.MAC{}) // ask all of them once more
-	if err := f.allAnswered(ctx); err != nil {
-		return "", wire.MAC{}, err
-	}
-	return f.owner()
-}
-
-func (f *failing) lose(ctx context.Context, o Options, ft fault) ([]Result, error) {
-	if _, _, err := f.settled(ctx, o); err != nil {
-		return nil, err
-	}
+func (f *failing) lose(ctx context.Context, ft fault) ([]Result, error) {
+	f.rest(ctx, afterward)
 	var all, client []float64
-	for i := range ft.runs(o) {
-		took, seen, err := f.loseOnce(ctx, o, ft)
+	for i := range ft.runs {
+		took, seen, err := f.loseOnce(ctx, ft)
 		if err != nil {
 			return nil, fmt.Errorf("%s, run %d: %w", ft.title, i+1, err)
 		}
 		all, client = append(all, milliseconds(took)), append(client, milliseconds(seen))
-		o.say("%s %d: all answered after %.0f ms; a client's gap %.0f ms; two owners for %v; API requests in all runs: %v", ft.title, i+1, all[i], client[i],
+		f.say("%s %d: all answered after %.0f ms; a client's gap %.0f ms; two owners for %v; API requests in all runs: %v", ft.title, i+1, all[i], client[i],
 			f.overlaps[len(f.overlaps)-1].Round(time.Millisecond), f.requests)
 	}
 	return []Result{
@@ -254,80 +212,75 @@ func (f *failing) lose(ctx context.Context, o Options, ft fault) ([]Result, erro
 
 // loseOnce returns how long it took from the fault until the last of the addresses was answered by another node, and the gap that a
 // client saw who opens a connection to one of them every 5 ms.
-func (f *failing) loseOnce(ctx context.Context, o Options, ft fault) (took, seen time.Duration, err error) {
+func (f *failing) loseOnce(ctx context.Context, ft fault) (took, seen time.Duration, err error) {
 	node, mac, err := f.gathered(ctx)
 	if err != nil {
 		return 0, 0, err
 	}
-	s := probe.Start(ctx, probe.NewTCP(netip.AddrPortFrom(f.targets[0], 80), clientEvery,
-		func(fn func() error) error { return f.Do("client1", fn) }))
-	defer func() { _ = s.Stop() }()
-	if err := answered(ctx, s); err != nil {
+	s, err := f.connect(ctx, f.targets[0])
+	if err != nil {
 		return 0, 0, fmt.Errorf("before the fault: %w", err)
 	}
+	defer func() { _ = s.Stop() }()
 	overlaps, err := f.watch(ctx)
 	if err != nil {
 		return 0, 0, err
 	}
 	defer func() {
 		if err != nil { // what is measured next finds a whole cluster, and nobody who asks for more than it does itself
-			_ = overlaps(o)
-			err = errors.Join(err, ft.undo(ctx, o, f, node))
+			_ = overlaps()
+			err = errors.Join(err, ft.undo(ctx, node))
 			f.answers.Except(wire.MAC{})
 		}
 	}()
 	f.answers.Except(mac)
 	begun := time.Now()
-	if err := ft.do(ctx, o, f, node); err != nil {
+	if err := ft.do(ctx, node); err != nil {
 		return 0, 0, err
 	}
 	if ft.anew {
 		f.answers.Except(wire.MAC{})
 	}
-	limited, cancel := context.WithTimeout(ctx, failLimit)
-	defer cancel()
-	last, err := f.answers.Wait(limited)
+	last, err := f.answers.Wait(ctx, failLimit)
 	if err != nil {
 		return 0, 0, err
 	}
-	if err := f.count(o, ft, begun, last); err != nil {
+	if err := f.count(ft, begun, last); err != nil {
 		return 0, 0, err
 	}
-	if err := sleep(ctx, afterward); err != nil {
+	if err := wait.Sleep(ctx, afterward); err != nil {
 		return 0, 0, err
 	}
 	if err := answered(ctx, s); err != nil {
 		return 0, 0, fmt.Errorf("after the fault: %w", err)
 	}
 	gap := s.LongestSince(begun).Duration()
-	f.overlaps = append(f.overlaps, overlaps(o))
-	return last.Sub(begun), gap, f.heal(ctx, o, ft, node)
+	f.overlaps = append(f.overlaps, overlaps())
+	return last.Sub(begun), gap, f.heal(ctx, ft, node)
 }
 
 // heal undoes the fault and watches what happens then, until nothing is written any more. A node whose cable is plugged in again, or whose speaker goes on after a
 // pause, does not know yet what it has missed: two owners are allowed for a second. A new speaker has no such excuse.
-func (f *failing) heal(ctx context.Context, o Options, ft fault, node string) error {
+func (f *failing) heal(ctx context.Context, ft fault, node string) error {
 	overlaps, err := f.watch(ctx)
 	if err != nil {
 		return err
 	}
-	if err := ft.undo(ctx, o, f, node); err != nil {
+	if err := ft.undo(ctx, node); err != nil {
 		return err
 	}
-	if err := f.atRestFor(ctx, afterward); err != nil {
-		o.say("it does not come to rest: %v", err)
-	}
-	if ft.forgets {
-		f.healing = append(f.healing, overlaps(o))
+	f.rest(ctx, afterward)
+	if !ft.anew {
+		f.healing = append(f.healing, overlaps())
 	} else {
-		f.overlaps = append(f.overlaps, overlaps(o))
+		f.overlaps = append(f.overlaps, overlaps())
 	}
 	return nil
 }
 
 // count reads from the audit log what Herald asked of the API server in that time. A speaker that starts anew asks for everything, which
 // is not the fail-over's doing.
-func (f *failing) count(o Options, ft fault, begun, end time.Time) error {
+func (f *failing) count(ft fault, begun, end time.Time) error {
 	if ft.anew {
 		return nil
 	}
@@ -339,14 +292,14 @@ func (f *failing) count(o Options, ft fault, begun, end time.Time) error {
 	rs, err := probe.Requests(log, begun, end)
 	f.requests = append(f.requests, float64(len(rs)))
 	for _, r := range rs {
-		o.say("asked of the API server meanwhile: %s", r)
+		f.say("asked of the API server meanwhile: %s", r)
 	}
 	return err
 }
 
 // watch starts the two-owners checker; the returned function ends it and returns the longest time for which two machines answered for
 // one address.
-func (f *failing) watch(ctx context.Context) (func(Options) time.Duration, error) {
+func (f *failing) watch(ctx context.Context) (func() time.Duration, error) {
 	mine := map[netip.Addr]bool{}
 	for _, a := range f.targets {
 		mine[a] = true
@@ -365,16 +318,16 @@ func (f *failing) watch(ctx context.Context) (func(Options) time.Duration, error
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = w.Run(ctx) }()
-	return func(o Options) time.Duration {
+	return func() time.Duration {
 		cancel()
 		<-ended
 		found, err := w.Overlaps()
 		if err != nil {
-			o.say("two owners: %v", err)
+			f.say("two owners: %v", err)
 		}
 		longest, ok := checker.Longest(found)
 		if ok && longest.Duration() > checker.Limit {
-			o.say("%s", w.Explain(longest))
+			f.say("%s", w.Explain(longest))
 		}
 		return longest.Duration()
 	}, nil

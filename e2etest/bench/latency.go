@@ -4,8 +4,9 @@ package bench
 
 import (
 	"context"
-	"fmt"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/e2etest/burst"
 	"github.com/heraldlb/herald/e2etest/probe"
@@ -18,23 +19,22 @@ const (
 
 // latency creates single Services, 20 a second, with 5,000 present. The latency of one is the time from the API server's answer to its
 // creation until a watch shows its address; beside it stands how long the creation itself took, which is what a write costs there.
-func latency(ctx context.Context, o Options, c *cluster) ([]Result, error) {
+func (c *cluster) latency(ctx context.Context) ([]Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, manyLimit)
 	defer cancel()
-	n := min(present, o.Many)
-	if n < o.Many {
-		o.say("delete Services until %d are left", n)
-		if err := burst.Delete(ctx, c.kube, "default", prefix, n, o.Many); err != nil {
-			return nil, err
-		}
+	surplus := c.services[min(present, c.Many):]
+	c.say("delete %d Services", len(surplus))
+	err := burst.Each(ctx, len(surplus), func(ctx context.Context, i int) error {
+		return c.kube.CoreV1().Services("default").Delete(ctx, surplus[i].Name, metav1.DeleteOptions{})
+	})
+	if err != nil {
+		return nil, err
 	}
-	if err := c.atRest(ctx); err != nil {
-		o.say("it does not come to rest: %v", err)
-	}
-	o.say("create %d Services, one every %v", latencyRun, paceEvery)
-	var times []burst.Times
-	err := c.spent(ctx, o, func() (err error) {
-		times, err = burst.Paced(ctx, c.kube, "default", "single", latencyRun, paceEvery)
+	c.rest(ctx, longRest)
+	c.say("create %d Services, one every %v", latencyRun, paceEvery)
+	var times []burst.Created
+	err = c.spent(func() (err error) {
+		times, err = burst.Plan{N: latencyRun, Namespace: "default", Prefix: "single", Every: paceEvery}.Run(ctx, c.kube)
 		return err
 	})
 	if err != nil {
@@ -45,11 +45,8 @@ func latency(ctx context.Context, o Options, c *cluster) ([]Result, error) {
 		writes = append(writes, milliseconds(t.Answered.Sub(t.Begun)))
 		addressed = append(addressed, milliseconds(max(0, t.Addressed.Sub(t.Answered))))
 	}
-	if len(times) == 0 {
-		return nil, fmt.Errorf("no Service was created")
-	}
 	p99, api := probe.Percentile(addressed, 99), probe.Percentile(writes, 99)
-	o.say("creation p50 %.1f ms, p99 %.1f ms, max %.1f ms; then to the address p50 %.1f ms, p99 %.1f ms, max %.1f ms",
+	c.say("creation p50 %.1f ms, p99 %.1f ms, max %.1f ms; then to the address p50 %.1f ms, p99 %.1f ms, max %.1f ms",
 		probe.Percentile(writes, 50), api, probe.Percentile(writes, 100),
 		probe.Percentile(addressed, 50), p99, probe.Percentile(addressed, 100))
 	return []Result{

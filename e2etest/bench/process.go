@@ -3,10 +3,10 @@
 package bench
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -18,167 +18,107 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/e2etest/lab"
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
-// process is what finds out which lab a process belongs to.
-type process struct {
-	parent  int
-	program string
-	space   string // its PID namespace
-}
+// process is a process of the lab: its directory in the lab's /proc.
+type process string
 
-// instance is a process of a lab that runs a certain program.
-type instance struct {
-	pid  int
-	host string // the Pod's name, or the node's if it shares the node's network
-}
-
-// signal does not reach another process that has got the same number meanwhile only because the caller has just looked.
-func (i instance) signal(s unix.Signal) error {
-	if err := unix.Kill(i.pid, s); err != nil {
-		return fmt.Errorf("signal %v to process %d (%s): %w", s, i.pid, i.host, err)
-	}
-	return nil
-}
-
-// instances returns the processes of the lab that run the program with these first arguments, oldest first.
-func instances(ctx context.Context, l *lab.Lab, program string, args ...string) ([]instance, error) {
-	space, err := l.Exec(ctx, "cp", "readlink", "/proc/self/ns/pid")
-	if err != nil {
-		return nil, fmt.Errorf("find the lab's processes: %w", err)
-	}
-	procs, err := processes()
-	if err != nil {
-		return nil, err
-	}
-	var out []instance
-	for pid, p := range procs {
-		if filepath.Base(p.program) != filepath.Base(program) || !below(procs, pid, strings.TrimSpace(string(space))) {
-			continue
-		}
-		if have := strings.Split(readProc(pid, "cmdline"), "\x00"); len(have) <= len(args) || !slices.Equal(have[1:len(args)+1], args) {
-			continue
-		}
-		out = append(out, instance{pid, variable(readProc(pid, "environ"), "HOSTNAME")})
-	}
-	if len(out) == 0 {
-		return nil, fmt.Errorf("no process of the lab runs %s %s", program, strings.Join(args, " "))
-	}
-	slices.SortFunc(out, func(a, b instance) int { return a.pid - b.pid })
-	return out, nil
-}
-
-// on returns the only process of the program on that host.
-func on(ctx context.Context, l *lab.Lab, program, host string) (instance, error) {
-	all, err := instances(ctx, l, program)
-	if err != nil {
-		return instance{}, err
-	}
-	i := slices.IndexFunc(all, func(p instance) bool { return p.host == host })
-	if i < 0 {
-		return instance{}, fmt.Errorf("no %s on %s", filepath.Base(program), host)
-	}
-	return all[i], nil
-}
-
-// readProc is empty if the process has ended meanwhile.
-func readProc(pid int, file string) string {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
+// read returns a file of the process. It is empty if the process has ended meanwhile.
+func (p process) read(file string) string {
+	text, _ := os.ReadFile(filepath.Join(string(p), file))
 	return string(text)
 }
 
-// variable returns the value of a variable in an environment, as /proc shows it.
-func variable(environ, name string) string {
-	for v := range strings.SplitSeq(environ, "\x00") {
-		if value, ok := strings.CutPrefix(v, name+"="); ok {
+// host is the name of the process's Pod, or that of the node if the Pod uses the node's network.
+func (p process) host() string {
+	for v := range strings.SplitSeq(p.read("environ"), "\x00") {
+		if value, ok := strings.CutPrefix(v, "HOSTNAME="); ok {
 			return value
 		}
 	}
 	return ""
 }
 
-// programs returns which programs play the two parts: those of Images whose names say so, else Herald's own.
-func programs(o Options) map[string]string {
-	out := map[string]string{
-		"controller": filepath.Join(o.Root, "bin", "controller"),
-		"speaker":    filepath.Join(o.Root, "bin", "speaker"),
+// signal names the process by its directory: its number is valid only inside the lab.
+func (p process) signal(s unix.Signal) error {
+	dir, err := os.Open(string(p))
+	if err != nil {
+		return err
 	}
-	for _, name := range sortedKeys(o.Images) {
-		for _, part := range sortedKeys(out) {
-			if strings.Contains(filepath.Base(name), part) {
-				out[part] = o.Images[name]
-			}
+	defer dir.Close()
+	return os.NewSyscallError("pidfd_send_signal", unix.PidfdSendSignal(int(dir.Fd()), s, nil, 0))
+}
+
+// program returns the file name of the program that plays a part. For "controller" and "speaker" it is that of the image whose name
+// says so. All others have their usual names.
+func (o Options) program(part string) string {
+	if part != "controller" && part != "speaker" {
+		return part
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.Images)) {
+		if path := o.Images[name]; strings.Contains(filepath.Base(name), part) && filepath.Ext(path) != ".tar" {
+			return filepath.Base(path)
+		}
+	}
+	return part
+}
+
+// processes returns the processes that play a part, such as "speaker" or "kube-proxy". The name that a process was called by counts:
+// all programs of Kubernetes may be links to one file.
+func (c *cluster) processes(part string) []process {
+	dirs, _ := filepath.Glob(filepath.Join(c.ProcDir(), "[0-9]*")) // the pattern is valid
+	var out []process
+	for _, dir := range dirs {
+		if name, _, _ := strings.Cut(process(dir).read("cmdline"), "\x00"); filepath.Base(name) == c.program(part) {
+			out = append(out, process(dir))
 		}
 	}
 	return out
 }
 
-func processes() (map[int]process, error) {
-	dirs, err := filepath.Glob("/proc/[0-9]*")
+// on returns the process that plays a part on that host.
+func (c *cluster) on(host, part string) (process, error) {
+	for _, p := range c.processes(part) {
+		if p.host() == host {
+			return p, nil
+		}
+	}
+	return "", fmt.Errorf("no %s runs on %s", c.program(part), host)
+}
+
+// signal sends a signal to the process that plays a part on that host, and returns the process.
+func (c *cluster) signal(host, part string, s unix.Signal) (process, error) {
+	p, err := c.on(host, part)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	out := map[int]process{}
-	for _, dir := range dirs {
-		pid, err := strconv.Atoi(filepath.Base(dir))
-		if err != nil {
-			continue
-		}
-		stat, err1 := os.ReadFile(filepath.Join(dir, "stat"))
-		exe, err2 := os.Readlink(filepath.Join(dir, "exe"))
-		space, err3 := os.Readlink(filepath.Join(dir, "ns", "pid"))
-		if errors.Join(err1, err2, err3) != nil {
-			continue // ended meanwhile, or of the kernel
-		}
-		fields := statFields(stat)
-		if len(fields) < 2 {
-			continue
-		}
-		parent, _ := strconv.Atoi(fields[1])
-		// A program that was built anew meanwhile is still the same program.
-		out[pid] = process{parent, strings.TrimSuffix(exe, " (deleted)"), space}
-	}
-	return out, nil
+	return p, p.signal(s)
 }
 
 // statFields are the fields of /proc/PID/stat from the third on: "PID (NAME) STATE PPID ...", and the name may hold anything.
-func statFields(stat []byte) []string {
-	return strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+func statFields(stat string) []string {
+	return strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
 }
 
-// below says whether the process or one of its ancestors is in that PID namespace: each container of a lab has a PID
-// namespace of its own, below the lab's.
-func below(procs map[int]process, pid int, space string) bool {
-	for range len(procs) {
-		p, ok := procs[pid]
-		if !ok {
-			return false
+// memory returns a measurement of the resident memory of the largest process that plays a part, at rest: the controller that leads,
+// or the busiest speaker.
+func (c *cluster) memory(name, part string) measurement {
+	return measurement{c.wantsAny(name), func(ctx context.Context) ([]Result, error) {
+		c.rest(ctx, longRest)
+		var sizes []float64
+		for _, p := range c.processes(part) {
+			mb, err := rss(p.read("status"))
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", p, err)
+			}
+			sizes = append(sizes, mb)
 		}
-		if p.space == space {
-			return true
+		if len(sizes) == 0 {
+			return nil, fmt.Errorf("no %s runs", c.program(part))
 		}
-		pid = p.parent
-	}
-	return false
-}
-
-// resident returns the resident memory, in MB, of the largest process of that program in the lab: the controller that
-// leads, not the one that stands by; the busiest speaker.
-func resident(ctx context.Context, l *lab.Lab, program string) (float64, error) {
-	all, err := instances(ctx, l, program)
-	if err != nil {
-		return 0, err
-	}
-	largest := 0.0
-	for _, p := range all {
-		mb, err := rss(readProc(p.pid, "status"))
-		if err != nil {
-			return 0, fmt.Errorf("process %d: %w", p.pid, err)
-		}
-		largest = max(largest, mb)
-	}
-	return largest, nil
+		return []Result{{name, slices.Max(sizes), "MB"}}, nil
+	}}
 }
 
 var rssLine = regexp.MustCompile(`(?m)^VmRSS:\s+(\d+) kB$`)
@@ -202,7 +142,7 @@ const (
 
 // cpuTime returns how long the process has been on a core so far, in user and kernel mode.
 func cpuTime(stat string) (time.Duration, error) {
-	fields := statFields([]byte(stat))
+	fields := statFields(stat)
 	if len(fields) <= statSystem {
 		return 0, fmt.Errorf("no processor time in %q", stat)
 	}
@@ -212,8 +152,8 @@ func cpuTime(stat string) (time.Duration, error) {
 }
 
 // cpuPercent returns the share of one core that a process uses while work runs.
-func cpuPercent(p instance, work func() error) (float64, error) {
-	before, err := cpuTime(readProc(p.pid, "stat"))
+func cpuPercent(p process, work func() error) (float64, error) {
+	before, err := cpuTime(p.read("stat"))
 	if err != nil {
 		return 0, err
 	}
@@ -222,47 +162,35 @@ func cpuPercent(p instance, work func() error) (float64, error) {
 		return 0, err
 	}
 	took := time.Since(begun)
-	after, err := cpuTime(readProc(p.pid, "stat"))
+	after, err := cpuTime(p.read("stat"))
 	return 100 * float64(after-before) / float64(took), err
 }
 
 // spent says what the programs of the lab used of the processors while work ran: it tells a slow machine from a slow program.
-func (c *cluster) spent(ctx context.Context, o Options, work func() error) error {
-	before, begun := c.usage(ctx, o), time.Now()
+func (c *cluster) spent(work func() error) error {
+	before, begun := c.usage(), time.Now()
 	if err := work(); err != nil {
 		return err
 	}
-	took, after := time.Since(begun), c.usage(ctx, o)
+	took, after := time.Since(begun), c.usage()
 	var parts []string
-	for _, name := range sortedKeys(after) {
+	for _, name := range slices.Sorted(maps.Keys(after)) {
 		parts = append(parts, fmt.Sprintf("%s %.0f %%", name, 100*float64(after[name]-before[name])/float64(took)))
 	}
-	o.say("used of one core of %d: %s", runtime.NumCPU(), strings.Join(parts, ", "))
+	c.say("used of one core of %d: %s", runtime.NumCPU(), strings.Join(parts, ", "))
 	return nil
 }
 
 // usage returns the processor time of the programs that the measurements are about; what has ended meanwhile is left out.
-func (c *cluster) usage(ctx context.Context, o Options) map[string]time.Duration {
-	kube := filepath.Join(o.Root, "bin", "kube")
-	out := map[string]time.Duration{}
-	add := func(name, program string, args ...string) {
-		found, err := instances(ctx, c.Lab, program, args...)
-		if err != nil {
-			return
-		}
-		for _, p := range found {
-			if t, err := cpuTime(readProc(p.pid, "stat")); err == nil {
-				out[name] += t
+func (c *cluster) usage() map[string]time.Duration {
+	out := map[string]time.Duration{"whole machine": machineTime()}
+	for _, part := range []string{"etcd", "kube-apiserver", "kube-controller-manager", "kubelet", "controller", "speaker"} {
+		for _, p := range c.processes(part) {
+			if t, err := cpuTime(p.read("stat")); err == nil {
+				out[part] += t
 			}
 		}
 	}
-	add("etcd", kube, "etcd")
-	add("API server", kube, "kube-apiserver")
-	add("controller manager", kube, "kube-controller-manager")
-	for name, program := range programs(o) {
-		add(name+"s", program)
-	}
-	out["whole machine"] = machineTime()
 	return out
 }
 
@@ -284,7 +212,7 @@ const quietMachine = 0.2
 // machineBusy returns how many cores are busy, before the bench itself does anything.
 func machineBusy(ctx context.Context) float64 {
 	begun, before := time.Now(), machineTime()
-	if sleep(ctx, 2*time.Second) != nil {
+	if wait.Sleep(ctx, 2*time.Second) != nil {
 		return 0
 	}
 	return float64(machineTime()-before) / float64(time.Since(begun))

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/e2etest/internal/stall"
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/probe"
 	"github.com/heraldlb/herald/e2etest/wire"
 )
@@ -28,116 +29,74 @@ const (
 
 // handOvers opens 200 connections a second to one of the 1,000 addresses while its owner is taken out of service on purpose in one way
 // after the other, and counts those that fail.
-func (f *failing) handOvers(ctx context.Context, o Options, _ *cluster) ([]Result, error) {
-	if _, _, err := f.settled(ctx, o); err != nil {
+func (f *failing) handOvers(ctx context.Context) ([]Result, error) {
+	f.rest(ctx, afterward)
+	if _, _, err := f.gathered(ctx); err != nil {
 		return nil, err
 	}
-	s := probe.Start(ctx, probe.NewTCP(netip.AddrPortFrom(f.targets[0], 80), clientEvery,
-		func(fn func() error) error { return f.Do("client1", fn) }))
-	defer func() { _ = s.Stop() }()
-	if err := answered(ctx, s); err != nil {
-		return nil, err
-	}
-	before := 0
-	var errs []error
-	for _, step := range []struct {
-		title string
-		do    func(context.Context, Options, string) error
-	}{
-		{"exclusion label", f.exclude},
-		{"SIGTERM", f.terminate},
-		{"rollout", f.rollOut},
-		{"drain", f.drain},
-		{"move of one address", f.move},
-	} {
-		owner := f.names[f.answers.Who(f.targets[0])]
-		overlaps, err := f.watch(ctx)
-		if err != nil {
-			return nil, err
+	return f.failedConnections(ctx, "l2_handover_failed_connections", f.targets[0], func(s *probe.Session) error {
+		for _, step := range []struct {
+			title string
+			do    func(ctx context.Context, owner string) error
+		}{
+			{"exclusion label", f.exclude},
+			{"SIGTERM", f.terminate},
+			{"rollout", func(ctx context.Context, _ string) error { return f.rollOut(ctx) }},
+			{"drain", func(ctx context.Context, owner string) error { return f.kubectl(ctx, drain(owner), "uncordon "+owner) }},
+			{"move of one address", f.move},
+		} {
+			before := s.Failed()
+			overlaps, err := f.watch(ctx)
+			if err != nil {
+				return err
+			}
+			err = step.do(ctx, f.names[f.answers.Who(f.targets[0])])
+			f.rest(ctx, afterward)
+			longest := overlaps()
+			if err != nil {
+				return fmt.Errorf("%s: %w", step.title, err)
+			}
+			f.overlaps = append(f.overlaps, longest)
+			f.say("%s: %d connections failed, two owners for %v", step.title, s.Failed()-before, longest.Round(time.Millisecond))
 		}
-		if err := step.do(ctx, o, owner); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", step.title, err))
-		}
-		if err := f.atRestFor(ctx, afterward); err != nil {
-			o.say("it does not come to rest: %v", err)
-		}
-		longest := overlaps(o)
-		f.overlaps = append(f.overlaps, longest)
-		failed := s.Failed()
-		o.say("%s: %d connections failed, two owners for %v", step.title, failed-before, longest.Round(time.Millisecond))
-		before = failed
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-	}
-	tried, _, _ := s.Counts()
-	o.say("%d connections, of which %d failed; %d more were accepted and reset at once", tried, s.Failed(), s.Cut())
-	return []Result{{"l2_handover_failed_connections", float64(s.Failed()), "connections"}}, errors.Join(errs...)
+		return nil
+	})
 }
 
 // moved waits until another machine than this one answers for all addresses.
 func (f *failing) moved(ctx context.Context, from wire.MAC) error {
-	ctx, cancel := context.WithTimeout(ctx, moveLimit)
-	defer cancel()
 	f.answers.Except(from)
-	_, err := f.answers.Wait(ctx)
+	_, err := f.answers.Wait(ctx, moveLimit)
 	return err
 }
 
-func (f *failing) exclude(ctx context.Context, _ Options, owner string) error {
+func (f *failing) exclude(ctx context.Context, owner string) error {
 	from := f.answers.Who(f.targets[0])
-	const label = "node.kubernetes.io/exclude-from-external-load-balancers"
-	if _, _, err := f.Kubectl(ctx, nil, "label", "node", owner, label+"="); err != nil {
+	if err := f.kubectl(ctx, "label node "+owner+" "+excluded+"="); err != nil {
 		return err
 	}
-	if err := f.moved(ctx, from); err != nil {
-		return err
-	}
-	_, _, err := f.Kubectl(ctx, nil, "label", "node", owner, label+"-")
-	return err
+	return errors.Join(f.moved(ctx, from), f.kubectl(ctx, "label node "+owner+" "+excluded+"-"))
 }
 
-func (f *failing) terminate(ctx context.Context, o Options, owner string) error {
+func (f *failing) terminate(ctx context.Context, owner string) error {
 	from := f.answers.Who(f.targets[0])
-	p, err := on(ctx, f.Lab, programs(o)["speaker"], owner)
-	if err != nil {
-		return err
-	}
-	if err := p.signal(unix.SIGTERM); err != nil {
+	if _, err := f.signal(owner, "speaker", unix.SIGTERM); err != nil {
 		return err
 	}
 	return f.moved(ctx, from)
 }
 
-// rollOut replaces all speakers, one after the other. Where the addresses are in the end is not said.
-func (f *failing) rollOut(ctx context.Context, o Options, _ string) error {
-	if _, _, err := f.Kubectl(ctx, nil, "rollout", "restart", "daemonset", "-n", o.Namespace); err != nil {
-		return err
-	}
-	_, _, err := f.Kubectl(ctx, nil, "rollout", "status", "daemonset", "-n", o.Namespace, "--timeout=2m")
-	return err
-}
-
-// drain leaves the speakers, which belong to a DaemonSet, where they are.
-func (f *failing) drain(ctx context.Context, _ Options, owner string) error {
-	if _, _, err := f.Kubectl(ctx, nil, "drain", owner, "--ignore-daemonsets", "--force", "--delete-emptydir-data", "--timeout=1m"); err != nil {
-		return err
-	}
-	_, _, err := f.Kubectl(ctx, nil, "uncordon", owner)
-	return err
-}
-
 // move asks for the other node by annotation.
-func (f *failing) move(ctx context.Context, o Options, owner string) error {
-	if len(o.Manifests) > 0 {
+func (f *failing) move(ctx context.Context, owner string) error {
+	if len(f.Manifests) > 0 {
 		return nil // only Herald knows the annotation
 	}
 	to := map[string]string{"node1": "node2", "node2": "node1"}[owner]
 	request := fmt.Sprintf("%s=%s %s", moveToName, to, time.Now().UTC().Format(time.RFC3339))
-	if _, _, err := f.Kubectl(ctx, nil, "annotate", "service", prefix+"-0000", request); err != nil {
+	if _, _, err := f.Kubectl(ctx, nil, "annotate", "service", f.services[0].Name, request); err != nil {
 		return err
 	}
-	return wait(ctx, moveLimit, func(context.Context) error {
+	return wait.Within(ctx, moveLimit, 200*time.Millisecond, func(context.Context) error {
 		if now := f.names[f.answers.Who(f.targets[0])]; now != to {
 			return fmt.Errorf("%s is still at %s", f.targets[0], now)
 		}
@@ -160,36 +119,33 @@ func (f *failing) mostOwned() string {
 }
 
 // quietly finds the speaker that owns most, waits for rest, and stops the bench's own requests for that time.
-func (f *failing) quietly(ctx context.Context, o Options, work func(instance) (float64, error)) (float64, error) {
-	if err := f.atRest(ctx); err != nil {
-		o.say("it does not come to rest: %v", err)
-	}
-	owner := f.mostOwned()
-	p, err := on(ctx, f.Lab, programs(o)["speaker"], owner)
+func (f *failing) quietly(ctx context.Context, work func(process) (float64, error)) (float64, error) {
+	f.rest(ctx, longRest)
+	p, err := f.on(f.mostOwned(), "speaker")
 	if err != nil {
 		return 0, err
 	}
 	f.answers.Quiet(true)
 	defer f.answers.Quiet(false)
-	if err := sleep(ctx, time.Second); err != nil {
+	if err := wait.Sleep(ctx, time.Second); err != nil {
 		return 0, err
 	}
 	return work(p)
 }
 
 // idleCPU measures the owner's speaker while nothing happens.
-func (f *failing) idleCPU(ctx context.Context, o Options, _ *cluster) ([]Result, error) {
-	percent, err := f.quietly(ctx, o, func(p instance) (float64, error) {
-		return cpuPercent(p, func() error { return sleep(ctx, idleFor) })
+func (f *failing) idleCPU(ctx context.Context) ([]Result, error) {
+	percent, err := f.quietly(ctx, func(p process) (float64, error) {
+		return cpuPercent(p, func() error { return wait.Sleep(ctx, idleFor) })
 	})
 	return []Result{{"speaker_cpu_percent_idle", percent, "%"}}, err
 }
 
 // storm measures it while the client asks 20,000 times a second for addresses of nobody.
-func (f *failing) storm(ctx context.Context, o Options, _ *cluster) ([]Result, error) {
+func (f *failing) storm(ctx context.Context) ([]Result, error) {
 	foreign := probe.Sequence(netip.MustParseAddr("10.60.128.0"), 5000)
 	var sent int
-	percent, err := f.quietly(ctx, o, func(p instance) (float64, error) {
+	percent, err := f.quietly(ctx, func(p process) (float64, error) {
 		ctx, cancel := context.WithTimeout(ctx, stormFor)
 		defer cancel()
 		return cpuPercent(p, func() error {
@@ -199,31 +155,33 @@ func (f *failing) storm(ctx context.Context, o Options, _ *cluster) ([]Result, e
 			})
 		})
 	})
-	o.say("%.0f ARP requests a second", float64(sent)/stormFor.Seconds())
+	f.say("%.0f ARP requests a second", float64(sent)/stormFor.Seconds())
 	return []Result{{"speaker_cpu_percent_arp_storm", percent, "%"}}, err
 }
 
 // load keeps all cores busy and counts the addresses that another machine answers for than before: nothing has failed, so none should.
 // It says, too, whether the machine itself stood still meanwhile.
-func (f *failing) load(ctx context.Context, o Options, _ *cluster) ([]Result, error) {
-	if _, _, err := f.settled(ctx, o); err != nil {
-		o.say("before the load: %v", err) // after a move of one address two nodes answer
+func (f *failing) load(ctx context.Context) ([]Result, error) {
+	f.rest(ctx, afterward)
+	f.answers.Except(wire.MAC{}) // ask for all addresses once more: earlier moves must not count
+	if _, err := f.answers.Wait(ctx, readyLimit); err != nil {
+		return nil, err
 	}
 	overlaps, err := f.watch(ctx)
 	if err != nil {
 		return nil, err
 	}
 	before := f.answers.Moves()
-	stalling, cancel := context.WithTimeout(ctx, o.Load)
+	stalling, cancel := context.WithTimeout(ctx, f.Load)
 	defer cancel()
-	stood := stall.Watch(stalling, o.say)
-	if err := busyFor(ctx, o); err != nil {
+	stood := stall.Watch(stalling, f.say)
+	if err := busyFor(ctx, f.Options); err != nil {
 		return nil, err
 	}
-	f.overlaps = append(f.overlaps, overlaps(o))
+	f.overlaps = append(f.overlaps, overlaps())
 	longest, err := stood()
 	if err != nil {
-		o.say("whether the machine stood still is not known: %v", err)
+		f.say("whether the machine stood still is not known: %v", err)
 	}
 	return []Result{
 		{"l2_false_moves_under_load", float64(f.answers.Moves() - before), "moves"},
@@ -231,7 +189,7 @@ func (f *failing) load(ctx context.Context, o Options, _ *cluster) ([]Result, er
 	}, nil
 }
 
-// busyFor keeps all cores busy for the time of o.Load.
+// busyFor keeps all cores busy for the time of f.Load.
 func busyFor(ctx context.Context, o Options) error {
 	o.say("%d busy loops on %d cores for %v", 2*runtime.NumCPU(), runtime.NumCPU(), o.Load)
 	ctx, cancel := context.WithTimeout(ctx, o.Load)

@@ -21,14 +21,11 @@ const Clients = 16
 
 func name(prefix string, i int) string { return fmt.Sprintf("%s-%04d", prefix, i) }
 
-// loadBalancer returns a Service to create. It selects Pods labelled app=SELECTOR, or none if that is empty.
-func loadBalancer(prefix, selector string, i int) *corev1.Service {
+// LoadBalancer returns a Service to create. It selects Pods labelled app=SELECTOR, or none if that is empty.
+func LoadBalancer(name, selector string) *corev1.Service {
 	s := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Name: name(prefix, i)},
-		Spec: corev1.ServiceSpec{
-			Type:  corev1.ServiceTypeLoadBalancer,
-			Ports: []corev1.ServicePort{{Port: 80}},
-		},
+		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 80}}},
 	}
 	if selector != "" {
 		s.Spec.Selector = map[string]string{"app": selector}
@@ -39,23 +36,19 @@ func loadBalancer(prefix, selector string, i int) *corev1.Service {
 // nodePorts is what the default range of node ports, 30000 to 32767, is enough for.
 const nodePorts = 2000
 
-// Create creates Services of type LoadBalancer named PREFIX-0000 and so on, which select Pods labelled app=SELECTOR; without a
-// selector they have no endpoints. If they are many they get no node ports.
+// Create creates Services of type LoadBalancer named PREFIX-0000 and so on. It does not wait for their addresses. See Plan.
 func Create(ctx context.Context, kube kubernetes.Interface, namespace, prefix, selector string, n int) error {
+	return Plan{Namespace: namespace, Prefix: prefix, Selector: selector, N: n}.create(ctx, kube, make([]Created, n))
+}
+
+// Each calls do for each number below n, with as many calls at a time as there are Clients. It stops at the first error.
+func Each(ctx context.Context, n int, do func(context.Context, int) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(Clients)
 	for i := range n {
-		g.Go(func() error {
-			svc := loadBalancer(prefix, selector, i)
-			svc.Spec.AllocateLoadBalancerNodePorts = new(n <= nodePorts)
-			_, err := kube.CoreV1().Services(namespace).Create(ctx, svc, metav1.CreateOptions{})
-			return err
-		})
+		g.Go(func() error { return do(ctx, i) })
 	}
-	if err := g.Wait(); err != nil {
-		return fmt.Errorf("create %d Services: %w", n, err)
-	}
-	return nil
+	return g.Wait()
 }
 
 // Service is a Service of type LoadBalancer and what it got.
@@ -106,58 +99,4 @@ func Addressed(services []Service) (n int) {
 		}
 	}
 	return n
-}
-
-// Distinct returns an error that names the first address that two Services have.
-func Distinct(services []Service) error {
-	holder := map[string]string{}
-	for _, s := range services {
-		name := s.Namespace + "/" + s.Name
-		for _, ip := range s.IPs {
-			if other, ok := holder[ip]; ok {
-				return fmt.Errorf("%s and %s both have %s", other, name, ip)
-			}
-			holder[ip] = name
-		}
-	}
-	return nil
-}
-
-// WaitAll watches the Services whose name begins with PREFIX- until n of them have an address.
-func WaitAll(ctx context.Context, kube kubernetes.Interface, namespace, prefix string, n int) error {
-	have := map[string]bool{}
-	for {
-		list, err := kube.CoreV1().Services(namespace).List(ctx, metav1.ListOptions{})
-		if err != nil {
-			return fmt.Errorf("list Services: %w", err)
-		}
-		for i := range list.Items {
-			note(have, &list.Items[i], prefix)
-		}
-		if len(have) >= n {
-			return nil
-		}
-		w, err := kube.CoreV1().Services(namespace).Watch(ctx, metav1.ListOptions{ResourceVersion: list.ResourceVersion})
-		if err != nil {
-			return fmt.Errorf("watch Services: %w", err)
-		}
-		for ev := range w.ResultChan() {
-			if s, ok := ev.Object.(*corev1.Service); ok {
-				note(have, s, prefix)
-			}
-			if len(have) >= n {
-				w.Stop()
-				return nil
-			}
-		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("%d of %d Services have an address: %w", len(have), n, ctx.Err())
-		}
-	}
-}
-
-func note(have map[string]bool, s *corev1.Service, prefix string) {
-	if strings.HasPrefix(s.Name, prefix+"-") && len(s.Status.LoadBalancer.Ingress) > 0 {
-		have[s.Name] = true
-	}
 }

@@ -3,53 +3,68 @@
 package burst
 
 import (
-	"context"
+	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes/fake"
+	kubetesting "k8s.io/client-go/testing"
 )
 
-func TestCreateAndWait(t *testing.T) {
+// allocating returns a cluster whose watch shows each new Service with the address that ip gives to its number.
+func allocating(ip func(n int) string) *fake.Clientset {
+	kube, events := fake.NewClientset(), watch.NewFakeWithChanSize(100, false)
+	kube.PrependWatchReactor("services", kubetesting.DefaultWatchReactor(events, nil))
+	kube.PrependReactor("list", "services", func(kubetesting.Action) (bool, runtime.Object, error) {
+		return true, &corev1.ServiceList{ListMeta: metav1.ListMeta{ResourceVersion: "1"}}, nil
+	})
+	kube.PrependReactor("create", "services", func(a kubetesting.Action) (bool, runtime.Object, error) {
+		s := a.(kubetesting.CreateAction).GetObject().(*corev1.Service).DeepCopy()
+		n, err := strconv.Atoi(strings.TrimPrefix(s.Name, "load-"))
+		s.ResourceVersion = "2"
+		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: ip(n)}}
+		events.Modify(s)
+		return true, s, err
+	})
+	return kube
+}
+
+func TestRun(t *testing.T) {
 	t.Parallel()
-	kube := fake.NewClientset()
-	if err := Create(t.Context(), kube, "default", "load", "server", 40); err != nil {
-		t.Fatal(err)
+	ip := func(n int) string { return fmt.Sprintf("192.0.2.%d", n) }
+	all, err := Plan{N: 40, Namespace: "default", Prefix: "load", Every: time.Millisecond}.Run(t.Context(), allocating(ip))
+	if err != nil || len(all) != 40 {
+		t.Fatalf("%d Services, error %v; want 40", len(all), err)
 	}
-	done := make(chan error, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	go func() { done <- WaitAll(ctx, kube, "default", "load", 40) }()
-	list, err := kube.CoreV1().Services("default").List(t.Context(), metav1.ListOptions{})
-	if err != nil || len(list.Items) != 40 {
-		t.Fatalf("%d Services, error %v; want 40", len(list.Items), err)
-	}
-	for i := range list.Items {
-		s := &list.Items[i]
-		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
-		if _, err := kube.CoreV1().Services("default").UpdateStatus(t.Context(), s, metav1.UpdateOptions{}); err != nil {
-			t.Fatal(err)
+	for i, c := range all {
+		if c.Name != name("load", i) || c.Addr.String() != ip(i) || c.Answered.Before(c.Begun) || c.Addressed.Before(c.Begun) {
+			t.Errorf("Service %d: %+v", i, c)
 		}
-	}
-	if err := <-done; err != nil {
-		t.Errorf("wait: %v", err)
 	}
 }
 
-func TestDistinct(t *testing.T) {
+func TestRunWantsDistinctAddresses(t *testing.T) {
 	t.Parallel()
-	ok := []Service{{"a", "x", []string{"192.0.2.1", "2001:db8::1"}}, {"a", "y", []string{"192.0.2.2"}}, {"a", "z", nil}}
-	if err := Distinct(ok); err != nil {
-		t.Errorf("distinct addresses: %v", err)
+	_, err := Plan{N: 2, Namespace: "default", Prefix: "load"}.Run(t.Context(), allocating(func(int) string { return "192.0.2.1" }))
+	if err == nil || !strings.Contains(err.Error(), "both have 192.0.2.1") {
+		t.Errorf("error %v does not name the address", err)
 	}
-	if n := Addressed(ok); n != 2 {
-		t.Errorf("%d have an address, want 2", n)
-	}
-	err := Distinct(append(ok, Service{"b", "w", []string{"2001:db8::1"}}))
-	if err == nil || !strings.Contains(err.Error(), "a/x and b/w both have 2001:db8::1") {
-		t.Errorf("error %v does not name both holders", err)
+}
+
+func TestTook(t *testing.T) {
+	t.Parallel()
+	at := func(s int64) time.Time { return time.Unix(s, 0) }
+	begun, created, addressed := Took([]Created{
+		{Begun: at(11), Answered: at(12), Addressed: at(17)},
+		{Begun: at(10), Answered: at(13), Addressed: at(14)},
+	})
+	if !begun.Equal(at(10)) || created != 3*time.Second || addressed != 7*time.Second {
+		t.Errorf("begun %v, created after %v, addressed after %v; want %v, 3s, 7s", begun, created, addressed, at(10))
 	}
 }

@@ -51,14 +51,16 @@ func command() *cobra.Command {
 			if err := o.Validate(); err != nil { // before the file of results is written
 				return fmt.Errorf("--run: %w", err)
 			}
-			o.Images = map[string]string{}
+			if min(o.Nodes, o.Services, o.Many, o.Cuts) < 1 {
+				return errors.New("--nodes, --services, --many and --cuts: want at least 1")
+			}
+			var lo lab.Options
 			for _, arg := range images {
-				name, path, err := lab.ParseImage(arg)
-				if err != nil {
+				if err := lo.ParseImage(arg); err != nil {
 					return err
 				}
-				o.Images[name] = path
 			}
+			o.Images = lo.Images
 			if o.Root, err = filepath.Abs(o.Root); err != nil {
 				return err
 			}
@@ -73,9 +75,10 @@ func command() *cobra.Command {
 	f.IntVar(&o.Cuts, "cuts", 20, "how often the cable is cut; speakers are frozen and killed half as often")
 	f.DurationVar(&o.Load, "load", 10*time.Minute, "how long all cores are kept busy to see whether an address moves")
 	f.StringArrayVar(&o.Manifests, "manifests", nil, "install this file or directory instead of Herald's chart; may be repeated")
-	f.StringArrayVar(&images, "image", nil, "NAME=PATH: the program that an image name stands for; may be repeated")
+	f.StringArrayVar(&images, "image", nil, "NAME=PATH: a program to pack into the image of that name, or a .tar file with images; may be repeated")
 	f.StringVar(&o.Namespace, "namespace", "metallb-system", "where the pools and the load balancer live")
-	f.StringVar(&o.Runtime, "runtime", lab.Agent, "what runs Pods: agent, or containerd with the real kubelet (make lab-containerd)")
+	f.String("runtime", "containerd", "")
+	_ = f.MarkDeprecated("runtime", "all nodes run the kubelet and containerd")
 	f.StringVar(&o.Root, "root", ".", "top of the source tree")
 	f.StringVar(&out, "out", os.Getenv("BENCH_OUT"), "file for the JSON lines (environment BENCH_OUT)")
 	f.BoolVar(&check, "check", false, "fail when a value misses its target")

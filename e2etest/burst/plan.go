@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package burst
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
+	watchtools "k8s.io/client-go/tools/watch"
+
+	"github.com/heraldlb/herald/e2etest/internal/wait"
+)
+
+// Plan says which Services to create, and how fast.
+type Plan struct {
+	// N Services are created in Namespace. Their names are PREFIX-0000 and so on.
+	N                 int
+	Namespace, Prefix string
+	// Selector makes them select the Pods labelled app=SELECTOR. Without it, they have no endpoints.
+	Selector string
+	// Every is the time between two creations, however long each takes. If it is zero, all Clients create as fast as they can.
+	Every time.Duration
+	// Also is called after the creation of each Service, and counts as a part of it. It may be nil.
+	Also func(ctx context.Context, name string) error
+}
+
+// Created is a new Service, and the moments in its life: its creation was sent, and answered, and a watch showed its address.
+type Created struct {
+	Name                       string
+	Addr                       netip.Addr
+	Begun, Answered, Addressed time.Time
+}
+
+// Run creates the Services, and returns them in the order of their names when each has an address of its own.
+func (p Plan) Run(ctx context.Context, kube kubernetes.Interface) ([]Created, error) {
+	services := kube.CoreV1().Services(p.Namespace)
+	// The watch begins here. It need not go through the Services that are there already.
+	list, err := services.List(ctx, metav1.ListOptions{Limit: 1})
+	if err != nil {
+		return nil, fmt.Errorf("list Services: %w", err)
+	}
+	all := make([]Created, p.N)
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return p.create(ctx, kube, all) })
+	g.Go(func() error {
+		_, err := watchtools.Until(ctx, list.ResourceVersion, &cache.ListWatch{WatchFuncWithContext: services.Watch}, p.addressed(all))
+		if err != nil {
+			return fmt.Errorf("wait for the addresses of %d Services: %w", p.N, err)
+		}
+		return nil
+	})
+	return all, g.Wait()
+}
+
+// create fills in Name, Begun and Answered.
+func (p Plan) create(ctx context.Context, kube kubernetes.Interface, all []Created) error {
+	clients := Clients
+	if p.Every > 0 {
+		clients = p.N // a slow creation must not delay the next one
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(clients)
+	begun := time.Now()
+	for i := range all {
+		g.Go(func() error {
+			if err := wait.Sleep(ctx, time.Until(begun.Add(time.Duration(i)*p.Every))); err != nil {
+				return err
+			}
+			svc := LoadBalancer(name(p.Prefix, i), p.Selector)
+			// Services that come one by one are measured beside thousands of others, which may have all node ports.
+			svc.Spec.AllocateLoadBalancerNodePorts = new(p.N <= nodePorts && p.Every == 0)
+			all[i].Name, all[i].Begun = svc.Name, time.Now()
+			_, err := kube.CoreV1().Services(p.Namespace).Create(ctx, svc, metav1.CreateOptions{})
+			if err == nil && p.Also != nil {
+				err = p.Also(ctx, svc.Name)
+			}
+			all[i].Answered = time.Now()
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return fmt.Errorf("create %d Services: %w", p.N, err)
+	}
+	return nil
+}
+
+// addressed returns a condition that fills in Addr and Addressed. The condition is true when all Services have an address.
+func (p Plan) addressed(all []Created) watchtools.ConditionFunc {
+	waiting := map[string]*Created{}
+	for i := range all {
+		waiting[name(p.Prefix, i)] = &all[i]
+	}
+	holders := map[netip.Addr]string{}
+	return func(ev watch.Event) (bool, error) {
+		s, ok := ev.Object.(*corev1.Service)
+		if !ok || waiting[s.Name] == nil || len(s.Status.LoadBalancer.Ingress) == 0 {
+			return false, nil
+		}
+		addr, err := netip.ParseAddr(s.Status.LoadBalancer.Ingress[0].IP)
+		if other := holders[addr]; other != "" {
+			err = fmt.Errorf("%s and %s both have %s", other, s.Name, addr)
+		}
+		holders[addr] = s.Name
+		waiting[s.Name].Addr, waiting[s.Name].Addressed = addr, time.Now()
+		delete(waiting, s.Name)
+		return len(waiting) == 0, err
+	}
+}
+
+// Took returns when the first request was sent, and the times from then until the last Service was created, and had an address.
+func Took(all []Created) (begun time.Time, created, addressed time.Duration) {
+	begun = slices.MinFunc(all, func(a, b Created) int { return a.Begun.Compare(b.Begun) }).Begun
+	for _, c := range all {
+		created, addressed = max(created, c.Answered.Sub(begun)), max(addressed, c.Addressed.Sub(begun))
+	}
+	return begun, created, addressed
+}
