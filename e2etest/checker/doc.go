@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package checker notices when two machines answer for one address.
 //
 // A change of owner is normal: A answers, then B does. It is wrong when the older owner still answers after the newer one

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package demo shows Herald at work in a lab, from nothing to a cut cable, and says what it does as it does it.
 package demo
 

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package lab runs a real Kubernetes cluster in network namespaces of one Linux machine, as root. Its nodes run the
 // kubelet, containerd and kube-proxy.
 //

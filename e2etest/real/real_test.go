@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package real_test runs Herald's images on a node with the real kubelet and containerd, and checks that none of this leaves a
 // trace on the machine.
 package real_test

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package scenario runs the scenarios: text files that ask for a lab, do something to it, and say what must be seen.
 // An operator should be able to read them like a runbook.
 //

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command bench measures Herald, or another implementation of the same API, in a lab: a table for people, and
 // JSON lines for programs in the file named by BENCH_OUT.
 package main

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command demo shows Herald at work: a cluster in network namespaces, a Service, a client, and a cable that is cut.
 package main
 

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Command lab runs a real Kubernetes cluster in network namespaces of this machine, with Herald
 // installed in it. See 'lab help'.
 //

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package boot is the first process of a machine of the lab: of the lab itself and of each node. It is PID 1 of its PID
 // namespace, so everything in the machine dies with it. It prepares the mounts, starts the one program that matters,
 // and buries orphans, which Go programs that start children themselves cannot do without disturbing os/exec.

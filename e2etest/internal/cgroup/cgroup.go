@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package cgroup makes and removes the cgroups of a lab's nodes. All of them are below one directory, which is below the
 // cgroup of whoever starts the lab. There they have no controllers: nothing is limited, and nothing of the machine's own
 // cgroups changes.

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package kubelet runs a node of the lab as real nodes are: with containerd, the kubelet and kube-proxy.
 //
 // These programs expect a machine of their own. Here they get one that they cannot leave: see isolate.

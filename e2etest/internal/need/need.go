@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package need skips a test that this machine cannot run, and says why. In continuous integration (CI=true), the test fails instead.
 package need
 

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package stall measures whether the machine's processors run. On a virtual machine one of them may stand still for a while, with all
 // that waits for it, and nothing in this machine is to blame or can help.
 package stall

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package supervisor is the process that a lab consists of: it builds the LAN, starts the control plane and the
 // nodes, installs what was asked for, and then obeys its control socket until it is told to end or until
 // whoever started it is gone.

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 // Package wire is the lab's cabling: network namespaces, veth pairs, bridge ports, addresses and routes.
 package wire
 
