@@ -75,7 +75,7 @@ func buildOtherVersion(ctx context.Context, root, program string) error {
 	if !wireVersion.Match(text) {
 		return fmt.Errorf("%s names no wireVersion", source)
 	}
-	changed, overlay := program+".go", program+".json"
+	changed, overlay := program+".source", program+".json"
 	replace, err := json.Marshal(map[string]map[string]string{"Replace": {source: changed}})
 	if err != nil {
 		return err
