@@ -28,7 +28,7 @@ func TestManyIPv6(t *testing.T) { //nolint:paralleltest // it lowers limits of t
 	lowerLimits(t)
 	d, l := running(t, silent()), link(t, "many0")
 	var ips []netip.Addr
-	for i := range 10_000 {
+	for i := range 3000 { // the cost for the kernel grows with the square
 		ips = append(ips, netip.MustParseAddr(fmt.Sprintf("2001:db8::aa:%x", i)))
 	}
 	begin := time.Now()
@@ -166,7 +166,7 @@ func groupsOn(t *testing.T, name string) int {
 	return n
 }
 
-// awaitGroups takes its time: joining 10,000 groups keeps the kernel busy, and so does counting them.
+// awaitGroups takes its time: joining thousands of groups keeps the kernel busy, and so does counting them.
 func awaitGroups(t *testing.T, want int) {
 	t.Helper()
 	got := groupsOn(t, "many0")
