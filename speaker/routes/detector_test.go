@@ -8,6 +8,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,9 +24,11 @@ import (
 
 // fakeBFD keeps what it was told.
 type fakeBFD struct {
+	events chan bfd.Event
+
+	mu     sync.Mutex // guards the rest
 	wanted []bfd.Session
 	state  []bfd.Status
-	events chan bfd.Event
 }
 
 func (f *fakeBFD) Run(ctx context.Context, tell func(bfd.Event)) error {
@@ -39,8 +42,29 @@ func (f *fakeBFD) Run(ctx context.Context, tell func(bfd.Event)) error {
 	}
 }
 
-func (f *fakeBFD) Set(s []bfd.Session) { f.wanted = s }
-func (f *fakeBFD) State() []bfd.Status { return f.state }
+func (f *fakeBFD) Set(s []bfd.Session) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.wanted = s
+}
+
+func (f *fakeBFD) State() []bfd.Status {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.state
+}
+
+func (f *fakeBFD) told() []bfd.Session {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.wanted
+}
+
+func (f *fakeBFD) show(s []bfd.Status) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.state = s
+}
 
 func TestDetector(t *testing.T) {
 	t.Parallel()

@@ -59,7 +59,10 @@ func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have
 
 	f.StopBGP()
 	routertest.Await(t, "the end of bgpd is noticed", func() bool { return s.state("frr").State != bgp.Established })
+	// Until bgpd has its configuration, it closes each connection. After three, the speaker would start BFD first.
+	far.Down(t, "eth0")
 	f.StartBGP(config)
+	far.Up(t, "eth0")
 	firstStays("BFD comes up with another bgpd")
 
 	opens := s.state("frr").Sent[bgp.TypeOpen]

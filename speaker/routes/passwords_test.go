@@ -46,6 +46,24 @@ func (f *fakeStore) put(kind corev1.SecretType, key, value string) {
 	f.secret = &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "tor"}, Type: kind, Data: map[string][]byte{key: []byte(value)}}
 }
 
+func (f *fakeStore) fail(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.err = err
+}
+
+func (f *fakeStore) remove() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.secret = nil
+}
+
+func (f *fakeStore) count() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.reads
+}
+
 func TestPasswords(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -72,14 +90,14 @@ func TestPasswords(t *testing.T) {
 			}
 		}
 		expect(time.Hour, "", "has not been read yet")
-		if store.reads != 0 {
-			t.Errorf("%d reads, though no peer names a Secret", store.reads)
+		if store.count() != 0 {
+			t.Errorf("%d reads, though no peer names a Secret", store.count())
 		}
 		forbidden := apierrors.NewForbidden(schema.GroupResource{Resource: "secrets"}, "tor", nil)
-		store.err = forbidden
+		store.fail(forbidden)
 		s.names.Put([]string{"tor"})
 		expect(time.Second, "", "cannot be read now (Forbidden)")
-		store.err = nil
+		store.fail(nil)
 		expect(secretsRetry, "", "does not exist")
 		store.put(corev1.SecretTypeOpaque, "password", "x")
 		expect(secretsRetry, "", "must be of type kubernetes.io/basic-auth")
@@ -89,24 +107,24 @@ func TestPasswords(t *testing.T) {
 		expect(secretsRetry, "one", "")
 		store.put(corev1.SecretTypeBasicAuth, "password", "two") // rotated
 		expect(secretsEvery, "two", "")
-		store.err = errors.New("connection refused")
+		store.fail(errors.New("connection refused"))
 		expect(time.Minute, "two", "") // what was read stands
-		store.err = forbidden
+		store.fail(forbidden)
 		expect(time.Minute, "two", "")
-		store.err = nil
-		store.secret = nil
+		store.fail(nil)
+		store.remove()
 		expect(time.Minute, "two", "does not exist") // it counts until there is another one
-		store.err = errors.New("connection refused")
+		store.fail(errors.New("connection refused"))
 		expect(time.Minute, "two", "does not exist")
-		store.err = nil
+		store.fail(nil)
 		store.put(corev1.SecretTypeBasicAuth, "password", "")
 		expect(secretsEvery, "two", "has no key password")
-		store.secret = nil
+		store.remove()
 		s.names.Put(nil)
-		reads := store.reads
+		reads := store.count()
 		expect(time.Hour, "", "has not been read yet")
-		if store.reads != reads {
-			t.Errorf("%d more reads, though no peer names a Secret", store.reads-reads)
+		if store.count() != reads {
+			t.Errorf("%d more reads, though no peer names a Secret", store.count()-reads)
 		}
 		cancel()
 		if err := <-done; err != nil {

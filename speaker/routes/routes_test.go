@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -242,8 +243,8 @@ func TestNoBFD(t *testing.T) {
 			go func() { done <- r.Run(ctx) }()
 			r.Set(s, nil)
 			synctest.Wait()
-			if got := len(failures.wanted) == 0; got != off {
-				t.Errorf("NoBFD %t: BFD sessions %v", off, failures.wanted)
+			if got := len(failures.told()) == 0; got != off {
+				t.Errorf("NoBFD %t: BFD sessions %v", off, failures.told())
 			}
 			cancel()
 			if err := <-done; err != nil {
@@ -258,8 +259,8 @@ func TestBFDProblem(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		held, failures := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}, &fakeBFD{events: make(chan bfd.Event)}
-		cfg, changes := testConfig(), 0
-		cfg.Changed = func() { changes++ }
+		cfg, changes := testConfig(), new(atomic.Int64)
+		cfg.Changed = func() { changes.Add(1) }
 		r := assemble(cfg, held, failures, newFakePorts())
 		key := bfd.Key{Peer: netip.MustParseAddr("192.0.2.254")}
 		r.detector.peers[key] = []string{"tor"}
@@ -268,14 +269,14 @@ func TestBFDProblem(t *testing.T) {
 		go func() { done <- r.Run(ctx) }()
 		time.Sleep(2 * bfdEvery)
 		synctest.Wait()
-		if changes != 0 {
-			t.Errorf("%d changes, though nothing happened", changes)
+		if changes.Load() != 0 {
+			t.Errorf("%d changes, though nothing happened", changes.Load())
 		}
-		failures.state = []bfd.Status{{Key: key, State: bfd.Down, Problem: "packet with TTL 254"}}
+		failures.show([]bfd.Status{{Key: key, State: bfd.Down, Problem: "packet with TTL 254"}})
 		time.Sleep(2 * bfdEvery)
 		synctest.Wait()
-		if changes != 1 {
-			t.Errorf("told %d times, want once", changes)
+		if changes.Load() != 1 {
+			t.Errorf("told %d times, want once", changes.Load())
 		}
 		cancel()
 		if err := <-done; err != nil {
@@ -309,8 +310,8 @@ func TestRouterWantsBFDFirst(t *testing.T) {
 		r.Set(s, nil)
 		for _, held := range []bool{true, false} {
 			synctest.Wait()
-			if len(failures.wanted) != 1 || failures.wanted[0].AdminDown != held {
-				t.Errorf("BFD sessions %+v, want one, held down: %t", failures.wanted, held)
+			if len(failures.told()) != 1 || failures.told()[0].AdminDown != held {
+				t.Errorf("BFD sessions %+v, want one, held down: %t", failures.told(), held)
 			}
 			time.Sleep(strictRefusal + bfdEvery)
 		}

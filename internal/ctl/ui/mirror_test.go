@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,15 +17,30 @@ import (
 
 // fakeAPI has one list, in pages of one item, and one watch at a time.
 type fakeAPI struct {
+	mu     sync.Mutex // guards the rest
 	names  []string
 	err    error
 	lists  int
 	events *io.PipeWriter
 }
 
+func (f *fakeAPI) listed() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.lists
+}
+
+func (f *fakeAPI) answer(err error, names ...string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.names, f.err = names, err
+}
+
 func item(name string) string { return fmt.Sprintf(`{"metadata":{"name":%q}}`, name) }
 
 func (f *fakeAPI) Get(_ context.Context, path string, params url.Values) ([]byte, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	if path != "/list" {
 		f.lists++
 		return []byte(path), nil
@@ -41,6 +57,8 @@ func (f *fakeAPI) Get(_ context.Context, path string, params url.Values) ([]byte
 }
 
 func (f *fakeAPI) Watch(_ context.Context, _ string, params url.Values) (io.ReadCloser, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	if params.Get("resourceVersion") != "7" || params.Has("limit") {
 		return nil, errors.New("not from where the list ended")
 	}
@@ -67,8 +85,8 @@ func TestMirror(t *testing.T) {
 					t.Errorf("%s: no %s in %s", when, name, got)
 				}
 			}
-			if api.lists != lists || (m.Trouble() != "") != trouble {
-				t.Errorf("%s: the API server has listed %d times, trouble %q", when, api.lists, m.Trouble())
+			if api.listed() != lists || (m.Trouble() != "") != trouble {
+				t.Errorf("%s: the API server has listed %d times, trouble %q", when, api.listed(), m.Trouble())
 			}
 			synctest.Wait()
 		}
@@ -80,7 +98,7 @@ func TestMirror(t *testing.T) {
 		synctest.Wait()
 		check("after two events", 1, false, "b", "c")
 
-		api.names, api.err = []string{"d"}, errors.New("down")
+		api.answer(errors.New("down"), "d")
 		api.events.Close()
 		for len(m.changed) > 0 {
 			<-m.Changed()
@@ -88,7 +106,7 @@ func TestMirror(t *testing.T) {
 		<-m.Changed()
 		check("the API server is down", 2, true, "b", "c")
 
-		api.err = nil
+		api.answer(nil, "d")
 		<-m.Changed()
 		check("it is back", 3, false, "d")
 		stop()
@@ -104,8 +122,8 @@ func TestMirrorForbidden(t *testing.T) {
 		api := &fakeAPI{names: []string{"a"}, err: errors.New("forbidden")}
 		m := NewMirror(t.Context(), api)
 		for range 2 {
-			if _, err := m.Get(t.Context(), "/list", url.Values{"limit": {"500"}}); !errors.Is(err, api.err) || api.lists != 1 {
-				t.Errorf("error %v after %d requests", err, api.lists)
+			if _, err := m.Get(t.Context(), "/list", url.Values{"limit": {"500"}}); !errors.Is(err, api.err) || api.listed() != 1 {
+				t.Errorf("error %v after %d requests", err, api.listed())
 			}
 		}
 	})
@@ -122,12 +140,12 @@ func TestMirrorSingle(t *testing.T) {
 				t.Errorf("%s, %v", got, err)
 			}
 		}
-		if api.lists != 1 {
-			t.Errorf("asked %d times for the same", api.lists)
+		if api.listed() != 1 {
+			t.Errorf("asked %d times for the same", api.listed())
 		}
 		time.Sleep(askAgain + 1) // in the bubble, this takes no time
-		if _, _ = m.Get(t.Context(), "/one", nil); api.lists != 2 {
-			t.Errorf("asked %d times, want once more", api.lists)
+		if _, _ = m.Get(t.Context(), "/one", nil); api.listed() != 2 {
+			t.Errorf("asked %d times, want once more", api.listed())
 		}
 	})
 }
