@@ -30,7 +30,7 @@ func TestCostOfSize(t *testing.T) { //nolint:paralleltest // it counts allocatio
 		return testing.AllocsPerRun(20, func() { ipam.Plan(snap) }), quickest
 	}
 	want, limit := measure(lb.IPv4, "192.0.2.0/28")
-	limit *= 10
+	want, limit = want*1.1, limit*10 // with the race detector, sync.Pool drops values at random
 	for _, tt := range []struct {
 		family    lb.Family
 		addresses string
