@@ -20,8 +20,9 @@ const (
 	// groupsPerSocket is below what the kernel allows one socket (net.core.optmem_max; 365 groups on older kernels).
 	// A socket for each group would use up the file descriptors of the process.
 	groupsPerSocket = 128
-	// joinAgain is the time until a join that failed is repeated.
-	joinAgain = time.Second
+	// A join that has failed is repeated after joinAgain. The pause doubles up to joinAgainMax, because IPv6 may be off for good.
+	joinAgain    = time.Second
+	joinAgainMax = 30 * time.Second
 )
 
 // groups are the solicited-node groups of IPv6 addresses that this node is in, so that switches with MLD snooping and the
@@ -42,20 +43,20 @@ func keepGroups(news <-chan []l2.Address, log *slog.Logger) {
 	g := groups{joined: map[group]int{}, sockets: map[int]int{}}
 	var addresses []l2.Address
 	var again <-chan time.Time // nil unless a join has failed
-	for open := true; open; {
+	for open, pause := true, joinAgain; open; {
 		select {
 		case addresses, open = <-news:
 		case <-again:
 		}
 		err := g.set(addresses)
 		if err == nil {
-			again = nil
+			again, pause = nil, joinAgain
 			continue
 		}
 		if again == nil {
 			log.Warn("cannot join IPv6 multicast groups: is IPv6 enabled on the interfaces?", "error", err)
 		}
-		again = time.After(joinAgain)
+		again, pause = time.After(pause), min(2*pause, joinAgainMax)
 	}
 }
 
