@@ -147,6 +147,11 @@ func (l *Lab) Down(ctx context.Context) error {
 	if l.cmd != nil {
 		<-l.ended
 	}
+	all, err := lockParent(filepath.Dir(l.dir))
+	if err != nil {
+		return err
+	}
+	defer all.Close()
 	if err := errors.Join(cgroup.Remove(group), os.RemoveAll(l.dir)); err != nil {
 		return fmt.Errorf("remove state of lab %s: %w", l.name, err)
 	}

@@ -323,7 +323,7 @@ func machines(t *testing.T, name string) string {
 	}
 	var found strings.Builder
 	for line := range strings.Lines(string(out)) {
-		if strings.Contains(line, "/"+name+"/bin/lab") {
+		if strings.Contains(line, "/"+name) && strings.Contains(line, "/proc/self/exe") {
 			found.WriteString(line)
 		}
 	}

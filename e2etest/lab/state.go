@@ -102,26 +102,36 @@ func cgroups(dir string) string {
 	return string(group)
 }
 
+// lockParent lets one start or end of a lab at a time change the directory of all labs, until the file is closed. The lock is on the
+// parent, because the directory itself comes and goes.
+func lockParent(stateDir string) (*os.File, error) {
+	_ = os.MkdirAll(filepath.Dir(stateDir), 0o755) // Open says what is wrong
+	parent, err := os.Open(filepath.Dir(stateDir))
+	if err != nil {
+		return nil, fmt.Errorf("state directory: %w", err)
+	}
+	if err := unix.Flock(int(parent.Fd()), unix.LOCK_EX); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", parent.Name(), err), parent.Close())
+	}
+	return parent, nil
+}
+
 // claim makes the state directory of a new lab and removes what dead labs have left. It returns the lab's lock, which
 // the supervisor inherits, so that there is no moment in which a living lab looks dead.
 func claim(o Options) (dir string, lock *os.File, err error) {
-	if err := os.MkdirAll(o.StateDir, 0o755); err != nil {
-		return "", nil, fmt.Errorf("state directory: %w", err)
-	}
-	// One start at a time looks at the directories of all labs.
-	all, err := os.Open(o.StateDir)
+	all, err := lockParent(o.StateDir)
 	if err != nil {
-		return "", nil, fmt.Errorf("state directory: %w", err)
+		return "", nil, err
 	}
 	defer all.Close()
-	if err := unix.Flock(int(all.Fd()), unix.LOCK_EX); err != nil {
-		return "", nil, fmt.Errorf("lock %s: %w", o.StateDir, err)
+	if err := os.MkdirAll(o.StateDir, 0o755); err != nil {
+		return "", nil, fmt.Errorf("state directory: %w", err)
 	}
 	entries, err := os.ReadDir(o.StateDir)
 	for _, e := range entries {
 		old := filepath.Join(o.StateDir, e.Name())
 		if e.IsDir() && !alive(old) {
-			err = errors.Join(err, cgroup.Remove(cgroups(old)), os.RemoveAll(old))
+			_, _ = cgroup.Remove(cgroups(old)), os.RemoveAll(old) // it may be ending just now, and then does this itself
 		}
 	}
 	dir = filepath.Join(o.StateDir, o.Name)

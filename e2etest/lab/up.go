@@ -92,11 +92,6 @@ func (l *Lab) launch(ctx context.Context, o Options, program string, lock *os.Fi
 	if err := os.WriteFile(filepath.Join(l.dir, OptionsFile), data, 0o600); err != nil {
 		return fmt.Errorf("lab options: %w", err)
 	}
-	// Its own copy: somebody may build a newer one while the lab runs.
-	self := filepath.Join(l.dir, BinDir, "lab")
-	if err := copyFile(program, self); err != nil {
-		return fmt.Errorf("lab program: %w", err)
-	}
 	output, err := os.Create(filepath.Join(l.LogDir(), "supervisor.log"))
 	if err != nil {
 		return fmt.Errorf("log: %w", err)
@@ -106,7 +101,7 @@ func (l *Lab) launch(ctx context.Context, o Options, program string, lock *os.Fi
 	if err != nil {
 		return err
 	}
-	cmd := boot.Command(self, "lab", []string{o.StateDir}, group, self, "serve", l.dir)
+	cmd := boot.Command(program, "lab", []string{o.StateDir}, group, boot.Self, "serve", l.dir)
 	cmd.SysProcAttr.Cloneflags |= unix.CLONE_NEWNET
 	cmd.ExtraFiles = []*os.File{lock}
 	cmd.Stderr = output
@@ -333,22 +328,4 @@ func buildProgram(ctx context.Context, root string) (string, error) {
 		return program, nil // no Go here, but somebody has built it
 	}
 	return "", fmt.Errorf("build the lab program: %w: %s", err, bytes.TrimSpace(out))
-}
-
-// copyFile copies a program. Nothing forks meanwhile: the child would have the copy open for writing until it has become another
-// program, and nobody could run it (ETXTBSY).
-func copyFile(from, to string) error {
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o755)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Close())
 }

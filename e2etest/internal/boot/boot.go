@@ -25,6 +25,9 @@ import (
 // Role is the hidden first argument that makes the lab program a Main.
 const Role = "machine"
 
+// Self is the program of the process that starts it, also if somebody has built a newer one meanwhile.
+const Self = "/proc/self/exe"
+
 // CgroupDir is where the machine sees the directory of Command's cgroup.
 const CgroupDir = "/run/cgroup"
 

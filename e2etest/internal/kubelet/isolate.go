@@ -27,14 +27,14 @@ func kernelSettings() map[string]string {
 
 // isolate lets the programs of the node write to this only: /run and /var, which are the node's own and in memory, the
 // lab's state directory, its own cgroups, and the kernel parameters of its own network.
-func isolate(state string) error {
+func isolate(state, sources string) error {
 	if err := unix.Mount(state, state, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("keep %s: %w", state, err)
 	}
 	if err := readOnly("/"); err != nil {
 		return err
 	}
-	if err := boot.Cover("/var", []string{state}); err != nil {
+	if err := boot.Cover("/var", []string{state, sources}); err != nil {
 		return err
 	}
 	for _, dir := range []string{"/var/lib", "/var/log", "/var/tmp", run} {

@@ -47,7 +47,7 @@ func start(ctx context.Context, log *slog.Logger, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := isolate(cfg.StateDir); err != nil {
+	if err := isolate(cfg.StateDir, cfg.Root); err != nil {
 		return err
 	}
 	if err := writeFiles(cfg); err != nil {

@@ -32,6 +32,8 @@ type Config struct {
 	Token     string
 	// ServingCert and ServingKey are for the kubelet port, where the API server fetches logs.
 	ServingCert, ServingKey []byte
+	// Root is the top of the source tree.
+	Root string
 	// Programs is the directory with the kubelet and kube-proxy.
 	Programs    string
 	ProxyMode   string

@@ -59,7 +59,7 @@ func (s *Supervisor) powerOn(ctx context.Context, h host) error {
 	if err := os.WriteFile(config, data, 0o600); err != nil {
 		return fmt.Errorf("%s: %w", h.name, err)
 	}
-	cmd := boot.Command(s.self, h.name, []string{filepath.Dir(s.dir)}, "", s.self, kubelet.Role, config)
+	cmd := boot.Command(boot.Self, h.name, []string{filepath.Dir(s.dir)}, "", boot.Self, kubelet.Role, config)
 	group, err := ownCgroup(cmd, h.name)
 	if err != nil {
 		return fmt.Errorf("%s: %w", h.name, err)
@@ -104,7 +104,7 @@ func (s *Supervisor) nodeConfig(h host) (kubelet.Config, error) {
 		Node: h.name, IPs: addrs(h.ips), PodCIDRs: h.pods,
 		APIServer: "https://" + s.plan.apiServer(), CA: s.creds.authority.PEM, Token: s.creds.identities[h.name].token,
 		Programs: s.program(""), ProxyMode: s.opts.ProxyMode, ClusterCIDR: join(s.plan.pods),
-		ProxyToken: s.creds.identities["kube-proxy"].token, StateDir: s.dir, LogDir: s.logs, PodLogDir: filepath.Join(s.dir, "nodes", h.name),
+		ProxyToken: s.creds.identities["kube-proxy"].token, Root: s.opts.Root, StateDir: s.dir, LogDir: s.logs, PodLogDir: filepath.Join(s.dir, "nodes", h.name),
 		Containerd: filepath.Join(s.opts.Root, "bin", "containerd"), Registry: "http://" + s.registryAddr(),
 	}
 	if s.opts.ControlPlaneNode && h.name == s.plan.nodes[0].name {

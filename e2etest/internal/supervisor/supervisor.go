@@ -44,7 +44,6 @@ type Supervisor struct {
 	dir     string // the lab's state directory, visible to the host
 	logs    string
 	private string // on a tmpfs, visible inside only
-	self    string // the lab program
 	plan    plan
 	creds   *credentials
 	client  kubernetes.Interface
@@ -91,9 +90,6 @@ func newSupervisor(dir string, report *json.Encoder) (*Supervisor, error) {
 	}
 	if err := json.Unmarshal(data, &s.opts); err != nil {
 		return nil, fmt.Errorf("lab options: %w", err)
-	}
-	if s.self, err = os.Executable(); err != nil {
-		return nil, fmt.Errorf("own program: %w", err)
 	}
 	s.plan = newPlan(s.opts)
 	if err := os.MkdirAll(s.logs, 0o755); err != nil {
