@@ -9,7 +9,6 @@ cd "$(dirname "$0")/.."
 
 logs=$PWD/bin/test
 gotestsum=$PWD/bin/gotestsum
-PATH=$PATH:$PWD/bin/prometheus/usr/bin
 mkdir -p "$logs"
 
 # run LEVEL DIR go-test-arguments...
@@ -34,7 +33,7 @@ drivers='/internal/driver/\|/internal/netnstest\|/speaker/routes'
 # shellcheck disable=SC2046 # one word per package
 level() {
 	case $1 in
-	lab | scenarios) [[ ! ${NO_LAB-} ]] || { leave "$1" "$NO_LAB"; return; } ;;
+	scenarios) [[ ! ${NO_LAB-} ]] || { leave "$1" "$NO_LAB"; return; } ;;
 	race) command -v "$(go env CC)" >/dev/null || { leave "$1" "a C compiler"; return; } ;;
 	esac
 	case $1 in
@@ -43,7 +42,10 @@ level() {
 	race) CGO_ENABLED=1 run race . -race -short -vet off -p 3 -parallel 4 ./... ;;
 	api) run api e2etest ./api/... ./chart/... ;;
 	lab) run lab e2etest -skip '^TestScenarios$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|page\|real\)$') ;;
-	scenarios) run scenarios e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario ${ALL:+-all} ;;
+	scenarios)
+		ls e2etest/scenarios | grep -Ex "(${RUN:-.*}).txtar" >/dev/null || { echo "RUN=$RUN: there is no such scenario" >&2; return 2; }
+		run scenarios e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario ${ALL:+-all}
+		;;
 	page | real) run "$1" e2etest "./$1" ;;
 	images) run images tools/images ./... ;;
 	*)

@@ -56,13 +56,7 @@ func alerts(t *testing.T, set ...string) rules {
 // promtool runs Prometheus' own tool on files in dir.
 func promtool(t *testing.T, dir string, args ...string) {
 	t.Helper()
-	path, err := exec.LookPath("promtool")
-	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("promtool is missing: install Debian's package prometheus")
-		}
-		t.Skip("SKIPPED: promtool is missing: install Debian's package prometheus")
-	}
+	path := program(t, "prometheus/usr/bin/promtool", "bin/prometheus")
 	cmd := exec.CommandContext(t.Context(), path, args...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -19,7 +19,7 @@ import (
 )
 
 // askPatience is how long an answer on an established connection may take: longer than a client's first retransmissions.
-const askPatience = 3 * time.Second
+const askPatience = 10 * time.Second
 
 // Held are established connections to one address: idle, or busy with a request every so often.
 type Held struct {

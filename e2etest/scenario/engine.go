@@ -57,35 +57,34 @@ type Result struct {
 
 // Play runs a scenario in the lab of a slot.
 func (o Options) Play(ctx context.Context, slot *Slot, sc Scenario) Result {
-	if !sc.strict {
-		return o.playOnce(ctx, slot, sc)
-	}
-	return unlessVoid(sc.Name, func() (Result, time.Duration) {
-		stop := stall.Watch(ctx, func(format string, args ...any) { fmt.Fprintf(o.Trace, format+"\n", args...) })
-		result := o.playOnce(ctx, slot, sc)
-		longest, _ := stop() // a stall that cannot be measured excuses nothing
-		return result, longest
+	return unlessVoid(sc.Name, func(run int) (Result, time.Duration) {
+		dir := filepath.Join(o.Artefacts, sc.Name)
+		if run > 1 { // keep what the void run has left
+			dir += fmt.Sprint("-run", run)
+		}
+		return o.playOnce(ctx, slot, sc, dir)
 	})
 }
 
 // unlessVoid returns the result of play. A run that has failed while the machine stood still is void, and is repeated. Nothing else is.
-func unlessVoid(name string, play func() (Result, time.Duration)) Result {
+func unlessVoid(name string, play func(run int) (Result, time.Duration)) Result {
 	var void []string
 	for {
-		result, stood := play()
+		result, stood := play(len(void) + 1)
 		if !result.Failed || stood < stall.Harmful || len(void) == maxVoid {
 			result.Notes = append(void, result.Notes...)
 			return result
 		}
-		void = append(void, fmt.Sprintf("VOID RUN: %s: it failed, and a processor stood still for %v", name, stood.Round(time.Millisecond)))
+		void = append(void, fmt.Sprintf("VOID RUN: %s: it failed, and a processor stood still for %v\n%s", name, stood.Round(time.Millisecond), result.Log))
 	}
 }
 
-func (o Options) playOnce(ctx context.Context, slot *Slot, sc Scenario) Result {
+// playOnce also returns the longest stall of the machine, if the scenario is strict.
+func (o Options) playOnce(ctx context.Context, slot *Slot, sc Scenario, dir string) (Result, time.Duration) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := &session{
-		name: sc.Name, opts: o, slot: slot, ctx: ctx, dir: filepath.Join(o.Artefacts, sc.Name), begun: time.Now(),
+		name: sc.Name, opts: o, slot: slot, ctx: ctx, dir: dir, begun: time.Now(),
 		timer: time.AfterFunc(limit, func() { cancel(fmt.Errorf("the scenario took longer than %v", limit)) }),
 		held:  map[string]*probe.Held{}, measured: map[string]*probe.Session{},
 	}
@@ -102,7 +101,7 @@ func (o Options) playOnce(ctx context.Context, slot *Slot, sc Scenario) Result {
 	s.result.Run("", func(t testscript.T) {
 		testscript.RunT(t, testscript.Params{Files: []string{sc.File}, Cmds: cmds, Condition: o.condition, Setup: setup, RequireUniqueNames: true})
 	})
-	return s.result.Result
+	return s.result.Result, s.stood
 }
 
 // condition is for lines that begin with [all], or with [previous]: whether there is a release to upgrade from. A clone without history

@@ -181,7 +181,7 @@ func TestVoid(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := 0
-			got := unlessVoid("cut", func() (Result, time.Duration) {
+			got := unlessVoid("cut", func(int) (Result, time.Duration) {
 				n++
 				return Result{Failed: tc.runs[n-1].failed}, tc.runs[n-1].stood
 			})

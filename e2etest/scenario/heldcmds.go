@@ -26,7 +26,7 @@ func heldCommands() map[string]command {
 		},
 		"held": {
 			usage: "NAME",
-			help:  "Ask once more on each of these connections, and print how many are alive, lost (reset or closed) and silent (no answer in 3s).",
+			help:  "Ask once more on each of these connections, and print how many are alive, lost (reset or closed) and silent (no answer in 10s).",
 			run:   held,
 		},
 	}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/heraldlb/herald/e2etest/checker"
 	"github.com/heraldlb/herald/e2etest/internal/browser"
+	"github.com/heraldlb/herald/e2etest/internal/stall"
 	"github.com/heraldlb/herald/e2etest/lab"
 	"github.com/heraldlb/herald/e2etest/probe"
 	"github.com/heraldlb/herald/e2etest/wire"
@@ -42,6 +43,9 @@ type session struct {
 	begun  time.Time
 	script *testscript.TestScript
 	result recorder
+	// stalls ends the watch for stalls of the machine; it is nil unless the scenario is strict. stood is the longest one.
+	stalls func() (time.Duration, error)
+	stood  time.Duration
 
 	// The command lab sets these. stop ends the watcher and the capture, and returns the watcher's error.
 	lab      *lab.Lab
@@ -90,6 +94,9 @@ func (s *session) enter(ctx context.Context, w wish) (err error) {
 	}
 	if _, err := s.kubectl(ctx, "config", "set-context", "--current", "--namespace="+s.name); err != nil {
 		return err
+	}
+	if w.strict { // only now: a stall while the lab starts excuses nothing
+		s.stalls = stall.Watch(s.ctx, func(format string, args ...any) { fmt.Fprintf(s.opts.Trace, format+"\n", args...) })
 	}
 	return s.watch()
 }
@@ -169,6 +176,12 @@ func (m machines) name(mac wire.MAC) string {
 // finish ends the scenario: the checker's verdict, the break prompt, and artefacts if it has failed. The lab stays as it is.
 func (s *session) finish() {
 	s.timer.Stop()
+	if s.stalls != nil {
+		var err error
+		if s.stood, err = s.stalls(); err != nil {
+			s.result.Log("stalls of the machine were not measured:", err)
+		}
+	}
 	for _, m := range s.measured {
 		_ = m.Stop()
 	}
@@ -198,7 +211,11 @@ func (s *session) finish() {
 		defer cancel()
 		s.collect(ctx)
 	}
-	s.result.Log(fmt.Sprintf("kept: %s (captures, logs, plans, objects)\nrun it again: make test-scenarios RUN=%s", s.dir, s.name))
+	again := "make test-scenarios RUN=" + s.name
+	if s.opts.All {
+		again += " ALL=1"
+	}
+	s.result.Log(fmt.Sprintf("kept: %s (captures, logs, plans, objects)\nrun it again: %s", s.dir, again))
 }
 
 // overlaps is what judge needs of a checker.

@@ -37,9 +37,9 @@ func waitCommands() map[string]command {
 			run:   always,
 		},
 		"known-fault": {
-			usage: "WHAT COMMAND...",
-			help: "The command should succeed, but fails because of a fault of Herald, which WHAT describes. The scenario goes on, and the summary\n" +
-				"    of the tests lists the fault. The scenario fails if the command succeeds.",
+			usage: "WHAT retry|always ...",
+			help: "The output is not as it should be, because of a fault of Herald, which WHAT describes. The scenario goes on, and the summary\n" +
+				"    of the tests lists the fault. The scenario fails if the output is right.",
 			run: knownFault,
 		},
 	}
@@ -97,6 +97,9 @@ func parseTrial(args []string, limit time.Duration) (trial, error) {
 	return t, nil
 }
 
+// errOutput says that a command has run, but has not printed what it should.
+var errOutput = errors.New("wrong output")
+
 // check says what is not as wanted.
 func (t trial) check(out string, err error) error {
 	if err != nil && t.neg {
@@ -109,9 +112,9 @@ func (t trial) check(out string, err error) error {
 	case err != nil:
 		return err
 	case t.match != nil && !t.match.MatchString(out):
-		return fmt.Errorf("output does not match %s:\n%s", t.match, out)
+		return fmt.Errorf("%w: it does not match %s:\n%s", errOutput, t.match, out)
 	case t.not != nil && t.not.MatchString(out):
-		return fmt.Errorf("output matches %s:\n%s", t.not, out)
+		return fmt.Errorf("%w: it matches %s:\n%s", errOutput, t.not, out)
 	}
 	return nil
 }
@@ -154,6 +157,9 @@ func knownFault(ctx context.Context, s *session, args []string) (string, error) 
 		return "", fmt.Errorf("want WHAT and a command, got %q", args)
 	}
 	out, err := s.dispatch(ctx, args[1:])
+	if err != nil && !errors.Is(err, errOutput) {
+		return out, err
+	}
 	if err == nil {
 		return out, fmt.Errorf("the fault is gone, so remove known-fault from this line: %s", args[0])
 	}

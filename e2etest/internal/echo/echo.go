@@ -19,26 +19,37 @@ import (
 	"net/netip"
 	"os"
 	"strconv"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 )
 
-// Serve serves until ctx ends, on the ports that its Pod declares. Without any, it serves HTTP on port 80, as nearly all images do.
+// Serve serves until ctx ends: HTTP on port 80, as nearly all images do, and the other ports that its Pod declares.
 func Serve(ctx context.Context) error {
 	name := os.Getenv("HOSTNAME")
-	self, err := findPod(ctx, name)
-	if err != nil { // the kubelets of kind answer nobody
-		fmt.Fprintf(os.Stderr, "echo: node and ports are unknown: %v\n", err)
-	}
-	who := fmt.Sprintf("pod=%s\nnamespace=%s\nnode=%s\n", name, self.Metadata.Namespace, self.Spec.NodeName)
-	group, ctx := errgroup.WithContext(ctx)
-	for _, p := range self.ports() {
-		serve := serveHTTP
-		if p.Protocol == "UDP" {
-			serve = serveUDP
+	self := sync.OnceValue(func() pod {
+		p, err := findPod(ctx, name)
+		if err != nil { // the kubelets of kind answer nobody
+			fmt.Fprintf(os.Stderr, "echo: node and ports are unknown: %v\n", err)
 		}
-		group.Go(func() error { return serve(ctx, who, strconv.Itoa(p.ContainerPort)) })
+		return p
+	})
+	who := func() string {
+		return fmt.Sprintf("pod=%s\nnamespace=%s\nnode=%s\n", name, self().Metadata.Namespace, self().Spec.NodeName)
+	}
+	var group errgroup.Group // one port that cannot be had does not close the others
+	// It does not wait for the kubelet: a Pod without a probe is ready as soon as it has started.
+	group.Go(func() error { return serveHTTP(ctx, who, "80") })
+	for _, c := range self().Spec.Containers {
+		for _, p := range c.Ports {
+			port := strconv.Itoa(p.ContainerPort)
+			if p.Protocol == "UDP" {
+				group.Go(func() error { return serveUDP(ctx, who, port) })
+			} else if port != "80" {
+				group.Go(func() error { return serveHTTP(ctx, who, port) })
+			}
+		}
 	}
 	return group.Wait()
 }
@@ -50,12 +61,12 @@ func answer(who, client, port string) string {
 	return fmt.Sprintf("%sclient=%s\nport=%s\n", who, client, port)
 }
 
-func serveHTTP(ctx context.Context, who, port string) error {
+func serveHTTP(ctx context.Context, who func() string, port string) error {
 	server := &http.Server{
 		ReadHeaderTimeout: 10 * time.Second,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-			fmt.Fprint(w, answer(who, r.RemoteAddr, port))
+			fmt.Fprint(w, answer(who(), r.RemoteAddr, port))
 		}),
 	}
 	// No keep-alive: a connection on which nobody asks is to be idle, as those of many servers are.
@@ -80,7 +91,7 @@ func serveHTTP(ctx context.Context, who, port string) error {
 	return nil
 }
 
-func serveUDP(ctx context.Context, who, port string) error {
+func serveUDP(ctx context.Context, who func() string, port string) error {
 	conn, err := (&net.ListenConfig{}).ListenPacket(ctx, "udp", ":"+port)
 	if err != nil {
 		return err
@@ -99,6 +110,6 @@ func serveUDP(ctx context.Context, who, port string) error {
 		if err != nil {
 			return err
 		}
-		_, _ = conn.WriteTo([]byte(answer(who, client.String(), port)), client) // UDP: who asked may be gone
+		_, _ = conn.WriteTo([]byte(answer(who(), client.String(), port)), client) // UDP: who asked may be gone
 	}
 }

@@ -19,24 +19,13 @@ type pod struct {
 	Metadata struct{ Name, Namespace string }
 	Spec     struct {
 		NodeName   string
-		Containers []struct{ Ports []port }
+		Containers []struct {
+			Ports []struct {
+				Protocol      string
+				ContainerPort int
+			}
+		}
 	}
-}
-
-type port struct {
-	Protocol      string
-	ContainerPort int
-}
-
-func (p pod) ports() []port {
-	var all []port
-	for _, c := range p.Spec.Containers {
-		all = append(all, c.Ports...)
-	}
-	if len(all) == 0 {
-		return []port{{Protocol: "TCP", ContainerPort: 80}}
-	}
-	return all
 }
 
 // findPod asks the kubelet for the Pod of this process. In the lab, a kubelet answers everybody, and has the first address of the
@@ -54,7 +43,7 @@ func findPod(ctx context.Context, name string) (pod, error) {
 		return pod{}, err
 	}
 	trusting := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the certificate names another address of the node
-	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true}}
+	client := http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true}}
 	resp, err := client.Do(req)
 	if err != nil {
 		return pod{}, err

@@ -21,8 +21,8 @@ const every = 5 * time.Millisecond
 // Harmful is how long a processor must stand still to make a node look dead.
 const Harmful = 100 * time.Millisecond
 
-// Watch starts a thread for each processor that goes before all others, wakes up every 5 ms, and looks how late it is. A busy machine
-// does not delay it. Each harmful stall is told to say. The function returned ends the watch, and returns the longest stall. It needs root.
+// Watch starts a thread for each processor that goes before all others, wakes up every 5 ms, and looks how late it is. Other processes
+// do not delay it. Each harmful stall is told to say. The function returned ends the watch, and returns the longest stall. It needs root.
 func Watch(ctx context.Context, say func(format string, args ...any)) func() (time.Duration, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var (
@@ -31,7 +31,12 @@ func Watch(ctx context.Context, say func(format string, args ...any)) func() (ti
 		longest time.Duration
 		failed  error
 	)
-	for cpu := range runtime.NumCPU() {
+	var allowed unix.CPUSet
+	failed = unix.SchedGetaffinity(0, &allowed)
+	for cpu := range len(allowed) * 64 {
+		if !allowed.IsSet(cpu) {
+			continue
+		}
 		wg.Go(func() {
 			runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
 			if err := goBeforeOthers(cpu); err != nil {
