@@ -30,7 +30,7 @@ func versionCommands() map[string]command {
 		"metallb": {
 			usage: "[frr-k8s]",
 			help: "Build the real MetalLB. $metallb is the directory of its source, with its manifests, and $metallb_bin that of the programs\n" +
-				"    controller and speaker, and of the images frr and frr-k8s if they are asked for. The time that it takes does not count.",
+				"    controller and speaker, and of frr-k8s.tar, the images of frr-k8s, if they are asked for. The time that it takes does not count.",
 			early: true,
 			run:   buildMetalLB,
 		},
@@ -113,7 +113,8 @@ func buildMetalLB(ctx context.Context, s *session, args []string) (string, error
 	if err := os.MkdirAll(bin, 0o755); err != nil {
 		return "", err
 	}
-	if _, err := run("go", "build", "-ldflags=-s -w", "-o", bin+"/", module+"/controller", module+"/speaker"); err != nil {
+	// The lock is for scenarios that run at the same time: one builds, and none packs a program that is half written.
+	if _, err := run("flock", bin, "go", "build", "-ldflags=-s -w", "-o", bin+"/", module+"/controller", module+"/speaker"); err != nil {
 		return "", err
 	}
 	if slices.Equal(args, []string{"frr-k8s"}) {
