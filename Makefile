@@ -17,8 +17,8 @@ DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-
 test test-all: DEBIAN_PACKAGES += gcc libc6-dev
 # Chromium looks at the page of heraldctl ui.
 test-all: DEBIAN_PACKAGES += chromium
-# It makes the images of a kind cluster.
-test-all test-real example-alone: DEBIAN_PACKAGES += mmdebstrap
+# It makes the images of a kind cluster, and that of FRR for the migrations.
+test-all test-real example-alone $(if $(ALL),test-scenarios): DEBIAN_PACKAGES += mmdebstrap
 
 # Which Kubernetes the lab and the tests use: a directory with its programs, a version such as 1.31.4 (needs micromamba), or "source".
 # Empty: ready-made programs if micromamba is installed, and "source" otherwise.
@@ -116,7 +116,7 @@ test-api: api-programs $(if $(NO_LAB),,bin/prometheus) ## 5m | 1m | level 5: the
 	@tools/test.sh api
 
 .PHONY: test-scenarios
-test-scenarios: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous bin/debian.tar) ## 12m | 8m | level 6: scenarios in the lab (root); RUN=NAME picks some, ALL=1 adds those of test-all
+test-scenarios: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous) ## 12m | 8m | level 6: scenarios in the lab (root); RUN=NAME picks some, ALL=1 adds those of test-all
 	@tools/test.sh scenarios
 
 .PHONY: test-images

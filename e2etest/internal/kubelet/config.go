@@ -100,6 +100,8 @@ func configuration(cfg Config) ([]byte, error) {
 		"volumePluginDir":     run + "/volume-plugins",
 		"registerWithTaints":  taints,
 		"serializeImagePulls": false,
+		// No such server runs. Without an address, the kubelet writes an event for each Pod every minute.
+		"clusterDNS": []string{"10.96.0.10"},
 		// Whoever reaches the port is in the lab.
 		"authentication": map[string]any{"anonymous": map[string]any{"enabled": true}, "webhook": map[string]any{"enabled": false}},
 		"authorization":  map[string]any{"mode": "AlwaysAllow"},
