@@ -48,7 +48,8 @@ type witness struct {
 	lease   time.Time   // zero: no limit
 	wanted  bool        // the responder has the address
 	answers bool        // as the story says
-	owner   lb.NodeName // in the last claim that the node has sent
+	owner   lb.NodeName // in the newest claim that the node has sent
+	epoch   uint64      // of that claim
 }
 
 func (w *witness) Set(wanted l2.Wanted) {
@@ -94,13 +95,13 @@ func (w *witness) read(data []byte) {
 	defer w.story.mu.Unlock()
 	msg, _ := claims.Decode(data) // most heartbeats have no news
 	for _, c := range msg.Claims {
-		if c.Address != vip {
+		if c.Address != vip || c.Epoch < w.epoch { // a message may be older than the last heartbeat
 			continue
 		}
 		if c.Node == w.node && w.owner != w.node {
 			w.write("claims")
 		}
-		w.owner = c.Node
+		w.owner, w.epoch = c.Node, c.Epoch
 	}
 }
 
