@@ -34,7 +34,11 @@ func overSeeds(t *testing.T, most int, test func(h *history)) {
 	if seed == 0 {
 		seed = rand.Uint64() >> 1
 	}
-	for i := range *seeds {
+	count := *seeds
+	if testing.Short() {
+		count = min(count, 3)
+	}
+	for i := range count {
 		h := &history{world: newWorld(seed + i), t: t, seed: seed + i}
 		for n := range 2 + h.rng.IntN(most-1) {
 			h.start(lb.NodeName(fmt.Sprint("n", n)))
