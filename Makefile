@@ -71,11 +71,11 @@ example-alone: root deps kind-programs
 
 .PHONY: test
 test: $(if $(NO_LAB),,deps lab-programs bin/prometheus) api-programs ## 25m | 13m | what CI runs: all that this machine can run of levels 1 to 6
-	@NO_LAB='$(NO_LAB)' tools/test.sh unit drivers race api lab scenarios
+	@NO_LAB='$(NO_LAB)' tools/test.sh unit+drivers race api+lab scenarios
 
 .PHONY: test-all
 test-all: root deps lab-programs bin/prometheus api-programs real-programs ## 70m | 35m | the same on Kubernetes from source, and kind, containerlab, migrations, upgrade, release, browser (root)
-	@ALL=1 tools/test.sh unit drivers race api lab scenarios page images real
+	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios page images real
 
 ##@ Programs
 

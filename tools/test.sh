@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs levels of tests one after the other, all of them even if one fails, and ends with one summary of all.
 # usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios page images real (docs/testing.md)
+#   A+B           two levels at the same time: one of them mostly waits
 #   NO_LAB=WHAT   this machine lacks WHAT for a lab: leave out the levels that need one
 #   ALL=1         also the scenarios of make test-all
 #   RUN=REGEXP    only the scenarios with these names
@@ -39,7 +40,7 @@ level() {
 	case $1 in
 	unit) run unit . $(go list ./... | grep -v "$drivers") ;;
 	drivers) run drivers . -p 4 -parallel 8 $(go list ./... | grep "$drivers") ;; # they mostly wait
-	race) CGO_ENABLED=1 run race . -race -short -vet off -p 3 -parallel 4 ./... ;;
+	race) CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 run race . -race -short -vet off -p 4 -parallel 8 $(go list ./... | grep "$drivers") $(go list ./... | grep -v "$drivers") ;;
 	api) run api e2etest ./api/... ./chart/... ;;
 	lab) run lab e2etest -skip '^TestScenarios$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|page\|real\)$') ;;
 	scenarios)
@@ -55,14 +56,22 @@ level() {
 	esac
 }
 
+trap 'kill 0' INT # jobs in the background ignore Ctrl-C
 rm -f "$logs"/*.json "$logs/left-out"
 failed=
 times=
-for l in "$@"; do
-	echo "== level: $l"
+for step in "$@"; do
+	echo "== level: $step"
 	began=$SECONDS
-	level "$l" || failed="$failed $l"
-	times="$times, $l $((SECONDS - began)) s"
+	running=
+	for l in ${step//+/ }; do
+		level "$l" &
+		running="$running $l:$!"
+	done
+	for r in $running; do
+		wait "${r#*:}" || failed="$failed ${r%:*}"
+	done
+	times="$times, $step $((SECONDS - began)) s"
 done
 
 echo "== summary"

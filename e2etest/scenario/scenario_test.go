@@ -8,6 +8,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/heraldlb/herald/e2etest/internal/need"
@@ -17,7 +18,7 @@ var (
 	breakFlag     = flag.Bool("break", false, "stop at the end of every scenario until the operator goes on")
 	breakFailure  = flag.Bool("break-on-failure", false, "stop when a scenario fails until the operator goes on")
 	all           = flag.Bool("all", false, "also run the scenarios of make test-all: migrations, the upgrade, the browser")
-	slots         = flag.Int("slots", 4, "how many labs run at the same time")
+	slots         = flag.Int("slots", 5, "how many labs run at the same time")
 	printCommands = flag.Bool("commands", false, "print the commands of the scenarios, and run none (go test shows what is printed only with -v)")
 )
 
@@ -51,7 +52,8 @@ func TestScenarios(t *testing.T) {
 			case result.Failed:
 				t.Error(result.Log)
 			case result.Skipped:
-				t.Skip(result.Log)
+				why, _, _ := strings.Cut(result.Log, "\n")
+				t.Skip(why)
 			}
 		})
 	})

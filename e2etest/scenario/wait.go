@@ -17,10 +17,10 @@ import (
 
 const defaultWait = time.Minute
 
-// pause waits between two tries, of which the last one began at that time. A try that takes long keeps a processor busy, as kubectl does, and
-// is followed by a longer pause: other labs need the processor, too.
+// pause waits between two tries, of which the first one began at that time. The pauses grow, because a try such as kubectl keeps a
+// processor busy that other labs need.
 func pause(ctx context.Context, begun time.Time) error {
-	return wait.Sleep(ctx, min(max(2*time.Since(begun), 100*time.Millisecond), 500*time.Millisecond))
+	return wait.Sleep(ctx, min(200*time.Millisecond+time.Since(begun)/5, time.Second))
 }
 
 func waitCommands() map[string]command {
@@ -49,8 +49,7 @@ func waitCommands() map[string]command {
 func poll(ctx context.Context, limit time.Duration, try func() error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not within %v", limit))
 	defer cancel()
-	for {
-		begun := time.Now()
+	for begun := time.Now(); ; {
 		err := try()
 		if err == nil {
 			return nil
@@ -138,7 +137,6 @@ func always(ctx context.Context, s *session, args []string) (string, error) {
 		return "", err
 	}
 	for begun := time.Now(); ; {
-		tried := time.Now()
 		out, err := s.dispatch(ctx, t.argv)
 		if err := t.check(out, err); err != nil {
 			return out, fmt.Errorf("after %v: %w", time.Since(begun).Round(time.Millisecond), err)
@@ -146,7 +144,7 @@ func always(ctx context.Context, s *session, args []string) (string, error) {
 		if time.Since(begun) >= t.limit {
 			return out, nil
 		}
-		if err := pause(ctx, tried); err != nil {
+		if err := pause(ctx, begun); err != nil {
 			return out, err
 		}
 	}
