@@ -120,13 +120,25 @@ func (o Options) condition(name string) (bool, error) {
 // recorder is a testscript.T that only notes the result. A testing.T could not take back the failure of a void run.
 type recorder struct{ Result }
 
-func (r *recorder) Log(args ...any)   { r.Result.Log += fmt.Sprintln(args...) }
-func (r *recorder) Skip(args ...any)  { r.Log(args...); r.Skipped = true; runtime.Goexit() }
-func (r *recorder) Fatal(args ...any) { r.Log(args...); r.FailNow() }
-func (r *recorder) FailNow()          { r.Failed = true; runtime.Goexit() }
-func (*recorder) Parallel()           {}
-func (*recorder) Verbose() bool       { return false }
+// Log adds a line to the result.
+func (r *recorder) Log(args ...any) { r.Result.Log += fmt.Sprintln(args...) }
 
+// Skip ends the script.
+func (r *recorder) Skip(args ...any) { r.Log(args...); r.Skipped = true; runtime.Goexit() }
+
+// Fatal is Log and FailNow.
+func (r *recorder) Fatal(args ...any) { r.Log(args...); r.FailNow() }
+
+// FailNow ends the script.
+func (r *recorder) FailNow() { r.Failed = true; runtime.Goexit() }
+
+// Parallel does nothing: Each decides what runs side by side.
+func (*recorder) Parallel() {}
+
+// Verbose is false, so the log has the details only of the part that has failed.
+func (*recorder) Verbose() bool { return false }
+
+// Run calls f in a goroutine that Skip and FailNow can end.
 func (r *recorder) Run(_ string, f func(testscript.T)) {
 	var wg sync.WaitGroup
 	wg.Go(func() { f(r) })
