@@ -159,6 +159,25 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+// TestJudgeAfterCut: a former owner that was cut off has the limit to yield, from when it is back.
+func TestJudgeAfterCut(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		back plug
+		ok   bool
+	}{
+		{plug{"former", time.Unix(29, 0)}, true},
+		{plug{"former", time.Unix(20, 0)}, false},
+		{plug{"another", time.Unix(29, 0)}, false},
+	} {
+		s := &session{opts: Options{Trace: io.Discard}, limit: patientOverlap, plugs: []plug{tc.back}}
+		s.machines.names = map[string]string{checker.Overlap{}.Older.String(): "former"}
+		if err := s.judge(fakeOverlaps{30 * time.Second, 1}); (err == nil) != tc.ok {
+			t.Errorf("an overlap from 0 to 30 s, and %v: %v, want success %v", tc.back, err, tc.ok)
+		}
+	}
+}
+
 // TestVoid: only a run that has failed during a stall is repeated, and not for ever.
 func TestVoid(t *testing.T) {
 	t.Parallel()

@@ -41,8 +41,12 @@ func labCommands() map[string]command {
 				if len(args) != 2 {
 					return "", fmt.Errorf("want a verb and a node, got %q", args)
 				}
+				action, node := lab.Action(args[0]), args[1]
 				s.changed = time.Now()
-				return "", s.lab.Act(ctx, lab.Action(args[0]), args[1])
+				if action == lab.Plug || action == lab.Unblock {
+					s.plugs = append(s.plugs, plug{node, s.changed})
+				}
+				return "", s.lab.Act(ctx, action, node)
 			},
 		},
 		"two-owners": {

@@ -58,6 +58,7 @@ type session struct {
 
 	measured map[string]*probe.Session // by where the connections come from
 	changed  time.Time                 // by the last command node
+	plugs    []plug                    // in their order
 	held     map[string]*probe.Held    // by name
 	page     *browser.Page             // may be nil
 
@@ -67,6 +68,12 @@ type session struct {
 	why      string
 	// announced means that somebody announced an address: then the checker must have heard it.
 	announced bool
+}
+
+// plug is the moment when a node was connected again.
+type plug struct {
+	node string
+	at   time.Time
 }
 
 // note adds a line for the summary of all tests.
@@ -229,6 +236,14 @@ func (s *session) judge(w overlaps) error {
 	os, err := w.Overlaps()
 	if err != nil {
 		return fmt.Errorf("two-owners checker: %w", err)
+	}
+	// A former owner that was cut off has been answering nobody. Its answers count from when it is back.
+	for _, p := range s.plugs {
+		for i, o := range os {
+			if s.machines.names[o.Older.String()] == p.node && p.at.After(o.From) && p.at.Before(o.To) {
+				os[i].From = p.at
+			}
+		}
 	}
 	longest, _ := checker.Longest(os)
 	fmt.Fprintf(s.opts.Trace, "%7.1fs %s: the two-owners checker heard %d answers; longest overlap %v\n",
