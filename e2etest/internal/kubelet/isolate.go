@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/boot"
 )
 
-const volumes = "/var/lib/kubelet"
+const volumes = "/var/lib/kubelet/pods"
 
 // kernelSettings are what the kubelet sets for the whole machine unless it reads that they are so.
 func kernelSettings() map[string]string {
@@ -43,7 +43,7 @@ func isolate(state, sources string) error {
 		}
 	}
 	// The volumes of Pods have a disk of their own, which a test can fill.
-	if err := errors.Join(os.Mkdir(volumes, 0o755), boot.Cover(volumes, nil)); err != nil {
+	if err := errors.Join(os.MkdirAll(volumes, 0o755), boot.Cover(volumes, nil)); err != nil {
 		return err
 	}
 	if err := os.Symlink("/run", "/var/run"); err != nil {

@@ -155,7 +155,7 @@ ip -o address show scope global | awk '{print $2, $4}'; ip route; ip -6 route sh
 nft list tables | grep -Ev 'kube-proxy| ip6? (filter|nat|mangle)$'
 sysctl net.ipv4.conf.all net.ipv6.conf.all net.netfilter.nf_conntrack_tcp_loose`
 	nodeState = networkState + `
-awk '$2 !~ /^.(run.containerd|run.netns|var.lib.kubelet.pods)/ {print $2, $4}' /proc/mounts; pgrep -lx 'speaker|controller|standin'`
+awk '$2 !~ /^.(run.containerd|run.netns|var.lib.kubelet.pods.)/ {print $2, $4}' /proc/mounts; pgrep -lx 'speaker|controller|standin'`
 )
 
 // state describes a machine. The description of a node also has its mounts, and the processes of its Pods.
