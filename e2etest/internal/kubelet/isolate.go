@@ -15,8 +15,6 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/boot"
 )
 
-const volumes = "/var/lib/kubelet/pods"
-
 // kernelSettings are what the kubelet sets for the whole machine unless it reads that they are so.
 func kernelSettings() map[string]string {
 	return map[string]string{
@@ -42,9 +40,8 @@ func isolate(state, sources string) error {
 			return err
 		}
 	}
-	// The volumes of Pods have a disk of their own, which a test can fill.
-	if err := errors.Join(os.MkdirAll(volumes, 0o755), boot.Cover(volumes, nil)); err != nil {
-		return err
+	if err := mountVolumes(); err != nil {
+		return fmt.Errorf("disk for volumes: %w", err)
 	}
 	if err := os.Symlink("/run", "/var/run"); err != nil {
 		return err
@@ -54,6 +51,14 @@ func isolate(state, sources string) error {
 		return fmt.Errorf("mount cgroups: %w", err)
 	}
 	return hideKernelSettings()
+}
+
+// mountVolumes gives the volumes of Pods a disk of their own, which a test can fill. The directory above must be a shared mount.
+// Otherwise the kubelet makes it one, and that hides the disk.
+func mountVolumes() error {
+	const root, volumes = "/var/lib/kubelet", "/var/lib/kubelet/pods"
+	return errors.Join(os.MkdirAll(volumes, 0o755), unix.Mount(root, root, "", unix.MS_BIND, ""),
+		unix.Mount("", root, "", unix.MS_SHARED, ""), boot.Cover(volumes, nil))
 }
 
 // hideKernelSettings makes all parameters but those of the network read-only, and shows the kubelet what it wants to see.

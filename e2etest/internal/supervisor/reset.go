@@ -33,9 +33,9 @@ func (s *Supervisor) empty(ctx context.Context) error {
 		if err := step(ctx); err != nil {
 			return err
 		}
-		s.log.Info("a step of the reset is done")
 	}
-	return os.RemoveAll(filepath.Join(s.logs, lab.PodLogsDir))
+	_ = os.RemoveAll(filepath.Join(s.logs, lab.PodLogsDir)) // keepPodLogs may add an old log meanwhile, which does no harm
+	return nil
 }
 
 // refurnish is the second half.
