@@ -70,7 +70,7 @@ example-alone: root deps kind-programs
 	bin/lab isolate e2etest/kind/docker.sh e2etest/kind/images.sh examples/$(EXAMPLE)/demo.sh
 
 .PHONY: test
-test: $(if $(NO_LAB),,deps lab-programs bin/prometheus) api-programs ## 25m | 13m | what CI runs: all that this machine can run of levels 1 to 6
+test: $(if $(NO_LAB),,deps lab-programs bin/prometheus) api-programs ## 30m | 18m | what CI runs: all that this machine can run of levels 1 to 6
 	@NO_LAB='$(NO_LAB)' tools/test.sh unit+drivers race api+lab scenarios
 
 .PHONY: test-all
@@ -116,7 +116,7 @@ test-api: api-programs $(if $(NO_LAB),,bin/prometheus) ## 5m | 1m | level 5: the
 	@tools/test.sh api
 
 .PHONY: test-scenarios
-test-scenarios: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous) ## 12m | 8m | level 6: scenarios in the lab (root); RUN=NAME picks some, ALL=1 adds those of test-all
+test-scenarios: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous) ## 17m | 13m | level 6: scenarios in the lab (root); RUN=NAME picks some, ALL=1 adds those of test-all
 	@tools/test.sh scenarios
 
 .PHONY: test-images
