@@ -51,7 +51,7 @@ func (d *Driver) step(q *polledSocket) {
 	r := d.machine.Ready()
 	for i := range r.Send {
 		p := &r.Send[i]
-		to := d.nodes[p.To].addr
+		to := d.addrOf(p.To)
 		if p.Lost {
 			go arpProbe(to.Addr()) // the kernel may take long to list its links
 		}
@@ -61,18 +61,18 @@ func (d *Driver) step(q *polledSocket) {
 		q.write(d.seal.seal(p), to)
 	}
 	for _, name := range d.silent {
-		addr := d.nodes[name].addr
+		addr := d.addrOf(name)
 		d.work.Go(func() { d.probe(name, addr) })
 	}
 	d.silent = nil
 	for _, name := range r.Down {
-		d.tell(Event{Kind: Down, Node: name, Addr: d.nodes[name].addr, Left: d.nodes[name].left})
+		d.tell(Event{Kind: Down, Node: name, Addr: d.addrOf(name), Left: d.nodes[name].left})
 	}
 	for _, name := range r.Up {
-		d.tell(Event{Kind: Up, Node: name, Addr: d.nodes[name].addr})
+		d.tell(Event{Kind: Up, Node: name, Addr: d.addrOf(name)})
 	}
 	for _, name := range r.Rejoin {
-		addr := d.nodes[name].addr
+		addr := d.addrOf(name)
 		d.work.Go(func() { d.exchange(addr) })
 	}
 	for _, t := range r.Differ {

@@ -35,6 +35,7 @@ func (d *Driver) config(t *transport) *memberlist.Config {
 
 	c.Delegate = delegate{d}
 	c.Events = delegate{d}
+	c.Conflict = delegate{d}
 	c.Logger = slog.NewLogLogger(d.cfg.Logger.Handler(), slog.LevelDebug)
 	return c
 }
@@ -99,6 +100,11 @@ func (x delegate) NotifyLeave(m *memberlist.Node) {
 		x.d.machine.Leave(name, n.left)
 	})
 	x.d.lost.Poke()
+}
+
+// NotifyConflict implements memberlist.ConflictDelegate. A node has come back with another address.
+func (x delegate) NotifyConflict(_, other *memberlist.Node) {
+	x.d.change(lb.NodeName(other.Name), func(n *node) { n.refused = addrPort(other) })
 }
 
 // change tells the machine what memberlist says of another node.

@@ -49,9 +49,20 @@ type Driver struct {
 
 // node is another speaker. It is remembered when it is gone, because it may come back.
 type node struct {
-	addr   netip.AddrPort
-	member bool // memberlist believes it alive
-	left   bool // it said goodbye
+	addr netip.AddrPort
+	// refused is another address under this name. memberlist refuses it until it has found the first one dead.
+	refused netip.AddrPort
+	member  bool // memberlist believes it alive
+	left    bool // it said goodbye
+}
+
+// addrOf returns where the speaker of a node is. Of two addresses, the one of its Pod counts. The caller holds mu.
+func (d *Driver) addrOf(name lb.NodeName) netip.AddrPort {
+	n := d.nodes[name]
+	if n.refused.IsValid() && slices.Contains(d.peers, n.refused) && !slices.Contains(d.peers, n.addr) {
+		return n.refused
+	}
+	return n.addr
 }
 
 // New refuses to do without a secret. It starts nothing.
@@ -215,7 +226,7 @@ func (d *Driver) members() map[lb.NodeName]netip.AddrPort {
 	defer d.mu.Unlock()
 	for name, n := range d.nodes {
 		if n.member {
-			out[name] = n.addr
+			out[name] = d.addrOf(name)
 		}
 	}
 	return out

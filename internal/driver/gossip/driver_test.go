@@ -243,6 +243,23 @@ func TestGroup(t *testing.T) {
 	}
 }
 
+// A node comes back with another address before memberlist has given up the old one. Here memberlist never does.
+func TestNewAddressBeforeOldIsDead(t *testing.T) {
+	t.Parallel()
+	a, old := run(t, "a"), run(t, "b")
+	a.want(old)
+	a.until(t, "b", a.has(up("b")))
+	b := run(t, "b")
+	a.want(b)
+	b.want(a)
+	b.until(t, "a heartbeat of a", func() bool {
+		nodes := b.State().Nodes
+		return len(nodes) == 1 && !nodes[0].Heard.IsZero()
+	})
+	a.Send("b", []byte("offer"))
+	b.until(t, "the message of a", b.has(message("offer")))
+}
+
 // TestRejoin lets a member come back under its name with another address.
 func TestRejoin(t *testing.T) {
 	t.Parallel()
