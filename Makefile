@@ -201,7 +201,7 @@ bin/kubernetes: FORCE
 # Not installed: the scripts of these packages would start daemons on this machine.
 bin/containerd: tools/unpack.sh
 	@mkdir -p bin
-	tools/unpack.sh $@ containerd runc containernetworking-plugins
+	tools/unpack.sh $@ containerd crun libyajl2 containernetworking-plugins
 	@touch $@
 
 bin/routers: tools/routers.sh tools/unpack.sh

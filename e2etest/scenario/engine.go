@@ -203,7 +203,8 @@ func Commands(w io.Writer) {
 func commands() map[string]command {
 	all := map[string]command{}
 	for _, group := range []map[string]command{
-		labCommands(), kubeCommands(), waitCommands(), hostCommands(), measureCommands(), heldCommands(), serviceCommands(), eventCommands(), versionCommands(), pageCommands(),
+		labCommands(), kubeCommands(), queryCommands(), waitCommands(), hostCommands(), measureCommands(), heldCommands(),
+		serviceCommands(), eventCommands(), versionCommands(), pageCommands(),
 	} {
 		maps.Copy(all, group)
 	}

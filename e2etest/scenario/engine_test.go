@@ -35,7 +35,7 @@ func TestParseLab(t *testing.T) {
 		"everything": {
 			"strict nodes=2 clients=3 proxy=iptables families=dual networks=2 namespace=lb grace=10s set=x=y",
 			wish{lab.Options{Nodes: 2, Clients: 3, ProxyMode: "iptables", Families: "dual", SecondNetwork: true, Namespace: "lb",
-				MonitorGrace: "10s", ChartValues: []string{"x=y"}}, true}, ""},
+				MonitorGrace: "10s", ChartValues: []string{"x=y"}}, true, false}, ""},
 		"cables": {"behind=client1=tor behind=far=tor link=node1=tor",
 			wish{Options: lab.Options{Behind: map[string]string{"client1": "tor", "far": "tor"}, Links: []lab.Link{{Node: "node1", Router: "tor"}}}}, ""},
 		"release before":  {"install=previous", wish{Options: lab.Options{Chart: previousRelease}}, ""},
@@ -217,7 +217,7 @@ func TestEach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var all []Scenario
 		for i := range 20 {
-			all = append(all, Scenario{Name: fmt.Sprint(i), wish: wish{lab.Options{Nodes: 2 + i%2}, i%7 == 0}})
+			all = append(all, Scenario{Name: fmt.Sprint(i), wish: wish{Options: lab.Options{Nodes: 2 + i%2}, strict: i%7 == 0, long: i%5 == 0}})
 		}
 		var mu sync.Mutex
 		played, running, most := map[string]int{}, 0, 0

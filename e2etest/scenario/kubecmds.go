@@ -55,11 +55,6 @@ func kubeCommands() map[string]command {
 			help:  "Put the name of the speaker's Pod on that node into $speaker.",
 			run:   speaker,
 		},
-		"condition": {
-			usage: "[-n NAMESPACE] KIND NAME TYPE",
-			help:  "Print status, reason and message of a condition in one line: True AddressAssigned ...",
-			run:   condition,
-		},
 	}
 }
 
@@ -205,17 +200,4 @@ func speaker(ctx context.Context, s *session, args []string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("no speaker runs on %s", args[0])
-}
-
-func condition(ctx context.Context, s *session, args []string) (string, error) {
-	f, rest, err := flags(args, "n")
-	if err != nil || len(rest) != 3 {
-		return "", errors.Join(err, fmt.Errorf("want KIND NAME TYPE, got %q", rest))
-	}
-	path := fmt.Sprintf(`jsonpath={range .status.conditions[?(@.type==%q)]}{.status} {.reason} {.message}{end}`, rest[2])
-	out, err := s.kubectl(ctx, "get", rest[0], rest[1], "-n", cmp.Or(f["n"], s.name), "-o", path)
-	if err == nil && out == "" {
-		err = fmt.Errorf("%s %s has no condition %s", rest[0], rest[1], rest[2])
-	}
-	return strings.TrimSpace(out) + "\n", err
 }

@@ -21,10 +21,11 @@ import (
 func labCommands() map[string]command {
 	return map[string]command{
 		"lab": {
-			usage: "[strict] [nodes=N] [clients=N] [proxy=nftables|iptables] [families=ipv4|ipv6|dual] [networks=2] [namespace=NS] [grace=10s] " +
+			usage: "[strict] [long] [nodes=N] [clients=N] [proxy=nftables|iptables] [families=ipv4|ipv6|dual] [networks=2] [namespace=NS] [grace=10s] " +
 				"[set=KEY=VALUE] [router=NAME=frr|bird:FILE] [behind=HOST=ROUTER] [link=NODE=ROUTER] [install=previous] [manifests=FILE] [image=NAME=PROGRAM]",
 			help: "Get a lab, with Herald newly installed from its chart. Scenarios share a lab if nodes, proxy, families, networks and grace are equal.\n" +
-				"    strict keeps Herald's usual time for a fail-over, and runs the scenario alone. set is Helm's --set; grace is after how\n" +
+				"    strict keeps Herald's usual time for a fail-over, and runs the scenario alone. long: it waits for a minute or more,\n" +
+				"    so it starts early. set is Helm's --set; grace is after how\n" +
 				"    long a silent node counts as lost; install=previous installs the release before (make bin/previous).\n" +
 				"    behind takes a client or a router off the LAN: it reaches it through that router only (10.99.N.2, where N would be the end of\n" +
 				"    its address on the LAN). link is a cable of its own with link-local addresses only; at both ends the interface has the name\n" +
@@ -80,7 +81,7 @@ func labCommands() map[string]command {
 // wish is what the command lab asks for.
 type wish struct {
 	lab.Options
-	strict bool
+	strict, long bool
 }
 
 // shares reports whether other scenarios may use the same lab: only Herald's chart can be removed without a trace.
@@ -93,6 +94,8 @@ func parseLab(args []string) (w wish, err error) {
 		switch {
 		case arg == "strict":
 			w.strict = true
+		case arg == "long":
+			w.long = true
 		case v == "":
 			err = errors.New("want KEY=VALUE")
 		default:

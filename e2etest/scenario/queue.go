@@ -50,9 +50,12 @@ func Load(dir string) ([]Scenario, error) {
 func Each(all []Scenario, slots int, play func(*Slot, Scenario)) {
 	var patient, strict []Scenario
 	for _, sc := range all {
-		if sc.strict {
+		switch {
+		case sc.strict:
 			strict = append(strict, sc)
-		} else {
+		case sc.long:
+			patient = slices.Insert(patient, 0, sc)
+		default:
 			patient = append(patient, sc)
 		}
 	}

@@ -18,7 +18,7 @@ var (
 	breakFlag     = flag.Bool("break", false, "stop at the end of every scenario until the operator goes on")
 	breakFailure  = flag.Bool("break-on-failure", false, "stop when a scenario fails until the operator goes on")
 	all           = flag.Bool("all", false, "also run the scenarios of make test-all: migrations, the upgrade, the browser")
-	slots         = flag.Int("slots", 5, "how many labs run at the same time")
+	slots         = flag.Int("slots", 6, "how many labs run at the same time")
 	printCommands = flag.Bool("commands", false, "print the commands of the scenarios, and run none (go test shows what is printed only with -v)")
 )
 
@@ -27,6 +27,7 @@ func TestScenarios(t *testing.T) {
 		t.Skip("only the commands were asked for")
 	}
 	need.Lab(t)
+	t.Setenv("GOMAXPROCS", "1") // for the hundred programs of the labs: threads that look for work cost a tenth of the time
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

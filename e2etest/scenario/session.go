@@ -53,6 +53,7 @@ type session struct {
 	machines machines
 	kube     kubernetes.Interface
 	dynamic  dynamic.Interface
+	kinds    []*metav1.APIResourceList // as far as known
 	watcher  *checker.Watcher
 	stop     func() error
 

@@ -20,7 +20,7 @@ const defaultWait = time.Minute
 // pause waits between two tries, of which the first one began at that time. The pauses grow, because a try such as kubectl keeps a
 // processor busy that other labs need.
 func pause(ctx context.Context, begun time.Time) error {
-	return wait.Sleep(ctx, min(200*time.Millisecond+time.Since(begun)/5, time.Second))
+	return wait.Sleep(ctx, min(200*time.Millisecond+time.Since(begun)/10, time.Second))
 }
 
 func waitCommands() map[string]command {

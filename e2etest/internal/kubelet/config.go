@@ -24,6 +24,7 @@ const (
 	key              = run + "/tls.key"
 	plugins          = run + "/cni"
 	registries       = run + "/registries"
+	runtime          = run + "/crun"
 )
 
 func writeFiles(cfg Config) error {
@@ -40,13 +41,17 @@ func writeFiles(cfg Config) error {
 	} {
 		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, data, 0o600))
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, os.WriteFile(runtime, fmt.Appendf(nil, crun, cfg.Containerd), 0o700))...)
 }
+
+// crun starts a container in a fraction of the time of runc. It gets no cgroup of its own: that needs a limit that not everybody may raise.
+const crun = `#!/bin/sh
+LD_LIBRARY_PATH=$(echo '%[1]s'/usr/lib/*-linux-*) exec '%[1]s/usr/bin/crun' --cgroup-manager=disabled "$@"
+`
 
 // containerd returns the configuration of containerd 1.6, whose programs are below dir.
 //
-// The cgroups of the lab have no controllers. With disable_cgroup containerd sets no limits; runc makes a cgroup for each
-// container all the same. Nor may everybody lower an OOM score.
+// The cgroups of the lab have no controllers. With disable_cgroup containerd sets no limits. Nor may everybody lower an OOM score.
 func containerd(dir string) string {
 	const cri = `plugins."io.containerd.grpc.v1.cri"`
 	return fmt.Sprintf(`version = 2
@@ -59,13 +64,13 @@ func containerd(dir string) string {
 [%[1]s.containerd.runtimes.runc]
   runtime_type = "io.containerd.runc.v2"
 [%[1]s.containerd.runtimes.runc.options]
-  BinaryName = "%[2]s/usr/sbin/runc"
+  BinaryName = "%[5]s"
 [%[1]s.cni]
   bin_dir = "%[2]s/usr/lib/cni"
   conf_dir = "%[3]s"
 [%[1]s.registry]
   config_path = "%[4]s"
-`, cri, dir, plugins, registries)
+`, cri, dir, plugins, registries, runtime)
 }
 
 // networkConfig gives each Pod a cable to its node. The nodes know the way to each other's Pods.

@@ -42,7 +42,7 @@ type Config struct {
 	// LogDir takes the logs of the node's programs, and PodLogDir those of its Pods. Both are below StateDir, the only directory
 	// of the machine that the node may write to.
 	StateDir, LogDir, PodLogDir string
-	// Containerd is the directory with containerd, runc and the CNI plugins, and Registry the URL of the lab's registry.
+	// Containerd is the directory with containerd, crun and the CNI plugins, and Registry the URL of the lab's registry.
 	Containerd, Registry string
 }
 
