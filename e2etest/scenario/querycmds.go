@@ -124,7 +124,7 @@ func show(ctx context.Context, s *session, args []string) (string, error) {
 		if err := cmp.Or(sent, err, ended); err != nil {
 			return "", err
 		}
-		if out = strings.TrimSuffix(out, "\x00"); end[2] != 0 {
+		if out = strings.TrimSuffix(out, "\x00"); end[2] > 1 { // 1 is a warning, such as "not in table"
 			return "", fmt.Errorf("%s: %s", line, out)
 		}
 		_, _ = in.Discard(len(end))

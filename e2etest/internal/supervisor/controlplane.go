@@ -196,6 +196,7 @@ func (s *Supervisor) apiServerFlags() []string {
 		"--service-account-signing-key-file=" + creds.file("service-account.key"),
 		"--service-cluster-ip-range=" + join(s.plan.services),
 		"--kubelet-certificate-authority=" + creds.file("ca.crt"), "--kubelet-preferred-address-types=InternalIP",
-		"--profiling=false", "--etcd-count-metric-poll-period=0",
+		// Work in the background that no lab needs.
+		"--profiling=false", "--enable-priority-and-fairness=false", "--etcd-count-metric-poll-period=0",
 	}
 }
