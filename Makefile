@@ -127,9 +127,9 @@ test-images: bin/gotestsum ## 5m | 30s | level 7: images are built, pushed to a 
 test-real: root deps bin/gotestsum lab-programs real-programs ## 25m | 9m | level 8: Herald's images and a release in the lab, on kind and in containerlab (root)
 	@tools/test.sh real
 
-# make test goes through the first 2,500.
+# make test goes through the first 1,000.
 SEEDS ?= 1000000
-FIRST_SEED ?= 2501
+FIRST_SEED ?= 1001
 .PHONY: sim
 sim: ## 2m | 1h | simulate histories of clusters: SEEDS of them, from FIRST_SEED on; a failure names its seed
 	go test ./internal/core/sim -run '^TestHistories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)

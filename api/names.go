@@ -104,6 +104,9 @@ const (
 	// addresses. Its message says under which terms the Service has them. Users cannot
 	// change it, so it shows who has changed something.
 	ConditionShareable = GroupHerald + "/Shareable"
+	// ConditionTentative is on a Service from when it gets an address until the address is announced. Its message lists such
+	// addresses. Only they are exchanged when another machine has them.
+	ConditionTentative = GroupHerald + "/Tentative"
 	// ConditionAnnounced is set on a Service by the controller, from what the
 	// speakers report.
 	ConditionAnnounced = GroupHerald + "/Announced"

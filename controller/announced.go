@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -69,9 +70,9 @@ type pending struct {
 	at   time.Time
 }
 
-func (a *announcements) loop(log *slog.Logger) *kube.Loop {
+func (a *announcements) loop(wake latest.Signal, log *slog.Logger) *kube.Loop {
 	return kube.NewLoop(kube.LoopOptions{
-		Sync: a.sync, Interval: announcedInterval, Settle: announcedSettle, Rest: announcedRest, Logger: log,
+		Signal: wake, Sync: a.sync, Interval: announcedInterval, Settle: announcedSettle, Rest: announcedRest, Logger: log,
 	})
 }
 
@@ -116,6 +117,7 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 		key := snap.Services[i].Key
 		svc := services[key]
 		why, sure := plan.Outcome(key, &reports, status.Said(svc))
+		sure = sure && !(why.Good() && status.Renumbered(svc))
 		if w, ok := status.Announced(svc, why, now); ok && (sure || s.lasted(subject{service: key}, why.Code)) {
 			writes = append(writes, w)
 		}

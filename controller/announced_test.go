@@ -173,8 +173,8 @@ func TestPartition(t *testing.T) {
 	s.want("b has cut in first", s.after(0), fromB, "nodeAssigned")
 	s.says("a", "b")
 	s.want("a says the same", s.after(time.Second))
-	s.want("it lasts", s.after(settleTime), `True Announcing: announcing from nodes "a" and "b" with protocol "layer2": their speakers do not hear each other; `+
-		"see whether packets to the memberlist port (--ml-bindport, TCP and UDP) get through", "nodeAssigned")
+	s.want("it lasts", s.after(settleTime), `True Announcing: announcing from nodes "a" and "b" with protocol "layer2": their speakers do not hear each other: `+
+		"open the memberlist port (--ml-bindport, TCP and UDP) between the nodes", "nodeAssigned")
 	s.says("a")
 	s.says("b")
 	s.want("they have met again", s.after(time.Second), fromB, "nodeAssigned")
@@ -193,7 +193,7 @@ func TestHeardByNobody(t *testing.T) {
 	s.now = s.now.Add(time.Second)
 	s.answers("a")
 	s.want("it lives", s.after(0))
-	s.want("it lasts", s.after(settleTime), `True Announcing: announcing from nodes "a" and "b" with protocol "layer2": their speakers do not hear each other; `+
-		"see whether packets to the memberlist port (--ml-bindport, TCP and UDP) get through", "nodeAssigned")
+	s.want("it lasts", s.after(settleTime), `True Announcing: announcing from nodes "a" and "b" with protocol "layer2": their speakers do not hear each other: `+
+		"open the memberlist port (--ml-bindport, TCP and UDP) between the nodes", "nodeAssigned")
 	s.want("nothing happens", s.after(time.Hour))
 }

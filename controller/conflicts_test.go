@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -33,6 +34,7 @@ func TestConflicts(t *testing.T) {
 	main.Spec.Addresses = []string{"192.0.2.0/24"}
 	web := service("web", "main")
 	web.Status.LoadBalancer.Ingress[0].IP = "192.0.2.0"
+	web.Status.Conditions = append(web.Status.Conditions, metav1.Condition{Type: api.ConditionTentative, Message: "192.0.2.0"})
 	web.Spec.ClusterIPs = []string{"10.96.0.9"}
 	objs := snapshot.Objects{Pools: []*v1beta1.IPAddressPool{main}}
 	objs.Services = append(objs.Services, web)

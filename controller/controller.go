@@ -21,12 +21,15 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/deadnode"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -86,32 +89,20 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	if err := o.validate(); err != nil {
 		return err
 	}
-	c := &Controller{opts: o, log: log, metrics: telemetry.NewControllerMetrics()}
-	loop := kube.NewLoop(kube.LoopOptions{Sync: c.sync, Interval: interval, Logger: log})
-	told := &announcements{opts: o, unreachable: &c.metrics.Unreachable}
-	announced := told.loop(log.With(telemetry.KeyComponent, "announcements"))
-	rights := &passwordRights{
-		role: types.NamespacedName{Namespace: o.Namespace, Name: o.SpeakerSecretsRole}, log: log.With(telemetry.KeyComponent, "passwords"),
-	}
-	granted := rights.loop()
-	dead := newDeadNodes(o, c.leading.Load, log.With(telemetry.KeyComponent, "deadnodes"))
-	deadLoop := kube.NewLoop(kube.LoopOptions{Sync: dead.sync, Logger: dead.log})
+	// The signals start the rounds of the loops. They exist before all parts, so each part is whole when it is made.
+	addresses, announced, granted, died := latest.NewSignal(), latest.NewSignal(), latest.NewSignal(), latest.NewSignal()
 	cluster, err := kube.New(kube.Options{
-		Config:    cfg,
-		Namespace: o.Namespace,
-		Kinds:     kube.ControllerKinds(),
-		UserAgent: "herald-controller",
+		Config: cfg, Namespace: o.Namespace, Kinds: kube.ControllerKinds(), UserAgent: "herald-controller", Logger: log,
 		Changed: func(k kube.Kind) {
 			if k.Speaker {
-				deadLoop.Poke()
+				died.Poke()
 			}
 			if !k.Report {
-				loop.Poke()
+				addresses.Poke()
 				granted.Poke()
 			}
 			announced.Poke()
 		},
-		Logger: log,
 	})
 	if err != nil {
 		return err
@@ -122,26 +113,35 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	}
 	defer stopEvents()
 	// Its reads are not cached. It knows the kinds of Kubernetes, and not Herald's own.
-	c.direct, err = client.New(cluster.Client().Config, client.Options{HTTPClient: cluster.Client().HTTP})
+	direct, err := client.New(cluster.Client().Config, client.Options{HTTPClient: cluster.Client().HTTP})
 	if err != nil {
 		return fmt.Errorf("make the client: %w", err)
 	}
-	c.cluster = cluster
-	rights.cluster, rights.client = cluster, c.direct
-	told.cluster, told.writer = cluster, cluster.NewWriter(eventsFrom(api.EventSourceSpeaker), c.metrics.Client, log, nil)
-	dead.cluster, dead.client, dead.events = cluster, cluster.Client(), eventsFrom(api.EventSourceController)
-	records := cluster.NewJournal(holder())
-	c.writer = cluster.NewWriter(eventsFrom(api.EventSourceController), c.metrics.Client, log, records)
-	c.memory = &memory{window: o.RememberAddresses, store: records}
-	c.guard = &guard{definitions: cluster.Definitions()}
-	tasks := append(c.tasks(cluster, loop), task{work: announced.Run, leaderOnly: true})
+	of := func(component string) *slog.Logger { return log.With(telemetry.KeyComponent, component) }
+	metrics, records := telemetry.NewControllerMetrics(), cluster.NewJournal(holder())
+	c := &Controller{
+		opts: o, log: log, metrics: metrics, cluster: cluster, direct: direct,
+		writer: cluster.NewWriter(eventsFrom(api.EventSourceController), metrics.Client, log, records),
+		memory: &memory{window: o.RememberAddresses, store: records}, guard: &guard{definitions: cluster.Definitions()},
+	}
+	told := &announcements{
+		opts: o, cluster: cluster, unreachable: &metrics.Unreachable, writer: cluster.NewWriter(eventsFrom(api.EventSourceSpeaker), metrics.Client, log, nil),
+	}
+	tasks := c.tasks(cluster, kube.NewLoop(kube.LoopOptions{Signal: addresses, Sync: c.sync, Interval: interval, Logger: log}))
+	tasks = append(tasks, task{work: told.loop(announced, of("announcements")).Run, leaderOnly: true})
 	if o.SpeakerSecretsRole != "" {
-		tasks = append(tasks, task{work: granted.Run, leaderOnly: true})
+		role := types.NamespacedName{Namespace: o.Namespace, Name: o.SpeakerSecretsRole}
+		rights := &passwordRights{role: role, cluster: cluster, client: direct, log: of("passwords")}
+		tasks = append(tasks, task{work: rights.loop(granted).Run, leaderOnly: true})
 	}
 	if o.DeadNodes {
-		tasks = append(tasks, task{work: deadLoop.Run})
+		dead := &deadNodes{
+			opts: o, log: of("deadnodes"), leading: c.leading.Load, cluster: cluster, client: cluster.Client(),
+			events: eventsFrom(api.EventSourceController), reach: reach, history: deadnode.History{}, said: map[lb.NodeName]reason.Code{},
+		}
+		tasks = append(tasks, task{work: kube.NewLoop(kube.LoopOptions{Signal: died, Sync: dead.sync, Logger: dead.log}).Run})
 	}
-	return runReplica(ctx, cluster.Client(), o.Namespace, c.direct, tasks)
+	return runReplica(ctx, cluster.Client(), o.Namespace, direct, tasks)
 }
 
 // tasks are what this replica does for the addresses of Services, and what it serves.
@@ -194,7 +194,7 @@ func (c *Controller) ready() error {
 }
 
 const (
-	// burst is how many writes of one round are one.
+	// burst is the number of writes in a round above which the loop rests afterwards.
 	burst = 16
 	// interval is the shortest time between two rounds. Single Services come one by one, and do not
 	// wait for the round that the writes of the one before lead to.

@@ -65,13 +65,6 @@ type deadNodes struct {
 	said    map[lb.NodeName]reason.Code // the last event about each dead node
 }
 
-func newDeadNodes(o Options, leading func() bool, log *slog.Logger) *deadNodes {
-	return &deadNodes{
-		opts: o, log: log, leading: leading, reach: reach,
-		history: deadnode.History{}, said: map[lb.NodeName]reason.Code{},
-	}
-}
-
 // sync is one round.
 func (d *deadNodes) sync(ctx context.Context) (time.Duration, error) {
 	reached := map[lb.NodeName]bool{}

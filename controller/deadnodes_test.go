@@ -24,6 +24,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/heraldlb/herald/internal/core/deadnode"
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -43,8 +46,10 @@ type mourning struct {
 
 func newMourning(t *testing.T) *mourning {
 	m := &mourning{stage: newStage(t, "a", "b", "c"), version: "1"}
-	m.deadNodes = newDeadNodes(Options{}, func() bool { return true }, slog.New(slog.DiscardHandler))
-	m.cluster, m.client, m.events = m, m, m
+	m.deadNodes = &deadNodes{
+		log: slog.New(slog.DiscardHandler), leading: func() bool { return true }, cluster: m, client: m, events: m,
+		history: deadnode.History{}, said: map[lb.NodeName]reason.Code{},
+	}
 	m.reach = func(_ context.Context, node *corev1.Node, _ time.Duration) bool {
 		return !slices.Contains(m.cutOff, node.Name)
 	}

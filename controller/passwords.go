@@ -17,6 +17,7 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/latest"
 )
 
 // passwordRights lets the speakers read the Secrets that BGPPeers name, and no others. RBAC knows Secrets only by name,
@@ -35,8 +36,8 @@ type passwordRights struct {
 // roleInterval is how often the leader looks whether somebody else has changed the Role.
 const roleInterval = time.Minute
 
-func (p *passwordRights) loop() *kube.Loop {
-	return kube.NewLoop(kube.LoopOptions{Sync: p.sync, Logger: p.log})
+func (p *passwordRights) loop(wake latest.Signal) *kube.Loop {
+	return kube.NewLoop(kube.LoopOptions{Signal: wake, Sync: p.sync, Logger: p.log})
 }
 
 // sync is one round.

@@ -47,7 +47,7 @@ func layers() []layer {
 			why: "the API is what others import: it must not pull in the programs"},
 		{dir: "cmd", may: []string{"api", "controller", "speaker", "internal", "cmd/internal"},
 			why: "main packages only turn flags into options"},
-		{dir: "controller", may: []string{"api", "controller", "internal/core", "internal/kube", "internal/telemetry"},
+		{dir: "controller", may: []string{"api", "controller", "internal/core", "internal/kube", "internal/latest", "internal/telemetry"},
 			why: "the cluster program and the node program share code through internal/ only, and the cluster program has no network of its own"},
 		{dir: "speaker", may: []string{"api", "speaker", "internal/core", "internal/kube", "internal/telemetry", "internal/driver", "internal/latest"},
 			why: "the cluster program and the node program share code through internal/ only"},

@@ -44,18 +44,16 @@ type Options struct {
 	// "secretkey" encrypts gossip. Required.
 	GossipSecretPath string
 
-	// FailoverAfter is how long a speaker may be silent before its addresses move. Required: at least
-	// members.DefaultSilence.
+	// FailoverAfter is how long a node may be silent before its addresses move. Required: at least members.DefaultSilence.
 	FailoverAfter time.Duration
 
 	// L2 are the times of ARP and NDP. Take l2.DefaultConfig and change what should differ.
 	L2 l2.Config
 
-	// L2SpreadAfter is how long no speaker must come or go before the addresses are spread evenly. Required.
-	L2SpreadAfter time.Duration
-	// L2BalanceInterval is how often, at most, an address is moved from a node
-	// that answers for more to one that answers for fewer; 0: never.
-	L2BalanceInterval time.Duration
+	// L2SpreadAfter and L2StandInLimit are SpreadDelay and StandInLimit of ownership.Config. The first one is required.
+	L2SpreadAfter, L2StandInLimit time.Duration
+	// L2DrainLimit is warmup.Machine.Drain.
+	L2DrainLimit time.Duration
 
 	// BGPAnnounceDelay is how long a route is held back after its endpoint was
 	// seen, so that kube-proxy can serve it. BGPDrainWait is how long routers
@@ -78,10 +76,10 @@ type Options struct {
 const (
 	maxProbe   = 10 * time.Second // RFC 5227 takes 5 to 7
 	minRefresh = 5 * time.Second
-	minBalance = time.Second
+	minRate    = 50
 	minSpread  = time.Second
 
-	maxFailoverAfter = 10 * time.Second // a hand-over may take as long, and must end within the grace period of the Pod
+	maxFailoverAfter = 10 * time.Second // after that, Kubernetes is hardly slower
 
 	maxAnnounceDelay = time.Minute
 	maxDrainWait     = 20 * time.Second // within the grace period of the Pod
@@ -112,7 +110,9 @@ func (o *Options) Validate() error {
 	require(o.L2.Probe >= 0 && o.L2.Probe <= maxProbe, "--l2-probe %v is not between 0 (off) and %v", o.L2.Probe, maxProbe)
 	require(o.L2.ProbeAgain >= 0, "--l2-probe-again %v is negative", o.L2.ProbeAgain)
 	require(o.L2.Refresh == 0 || o.L2.Refresh >= minRefresh, "--l2-refresh %v is neither 0 (off) nor at least %v", o.L2.Refresh, minRefresh)
-	require(o.L2BalanceInterval == 0 || o.L2BalanceInterval >= minBalance, "--l2-balance-interval %s: want 0, or at least %s", o.L2BalanceInterval, minBalance)
+	require(o.L2StandInLimit >= 0, "--l2-stand-in-limit %v is negative (chart: speaker.l2StandInLimit)", o.L2StandInLimit)
+	require(o.L2DrainLimit >= 0, "--l2-drain-limit %v is negative (chart: speaker.l2DrainLimit)", o.L2DrainLimit)
+	require(o.L2.Rate == 0 || o.L2.Rate >= minRate, "--l2-announce-rate %d is neither 0 (no limit) nor at least %d (chart: speaker.l2AnnounceRate)", o.L2.Rate, minRate)
 	if _, err := labels.Parse(o.GossipLabels); err != nil {
 		errs = append(errs, fmt.Errorf("--ml-labels %q: %w", o.GossipLabels, err))
 	}
@@ -122,8 +122,11 @@ func (o *Options) Validate() error {
 	return errors.Join(errs...)
 }
 
-// patience is how much longer than by default a speaker may be silent.
-func (o *Options) patience() time.Duration { return max(0, o.FailoverAfter-members.DefaultSilence) }
+// bind returns where the speaker listens for the others. Validate has checked it.
+func (o *Options) bind() netip.AddrPort {
+	ip, _ := netip.ParseAddr(o.GossipBindAddr)
+	return netip.AddrPortFrom(ip, uint16(o.GossipBindPort))
+}
 
 // gossipKey reads the key of the gossip. The error never holds the key.
 func (o *Options) gossipKey() ([]byte, error) {

@@ -5,38 +5,51 @@
 package speaker
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// findPeers returns the other speakers, sorted. A Pod that has failed, ended
-// or is being deleted does not count; one that has no address yet does, but
-// cannot be reached. While an upgrade changes the port, speakers listen on
-// different ones, and their Pods say on which. Others use port.
-func findPeers(pods []*corev1.Pod, self lb.NodeName, port int) (nodes []lb.NodeName, addresses []netip.AddrPort) {
+// findPeers returns the other nodes that have a speaker Pod, with the address of the speaker; it is not valid until the Pod
+// has one. A Pod that is being deleted counts, because the next one usually follows. While an upgrade changes the port,
+// speakers listen on different ones, and their Pods say on which. Others use port.
+func findPeers(pods []*corev1.Pod, self lb.NodeName, port int) map[lb.NodeName]netip.AddrPort {
+	peers := map[lb.NodeName]netip.AddrPort{}
 	for _, pod := range pods {
 		node := lb.NodeName(pod.Spec.NodeName)
-		if node == "" || node == self || pod.DeletionTimestamp != nil ||
-			pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded {
+		if node == "" || node == self {
 			continue
 		}
-		nodes = append(nodes, node)
-		if ip, err := netip.ParseAddr(pod.Status.PodIP); err == nil {
-			addresses = append(addresses, netip.AddrPortFrom(ip, gossipPort(pod, port)))
+		addr := peers[node]
+		if ip, err := netip.ParseAddr(pod.Status.PodIP); err == nil && (!addr.IsValid() || pod.DeletionTimestamp == nil) {
+			addr = netip.AddrPortFrom(ip, gossipPort(pod, port))
 		}
+		peers[node] = addr
 	}
-	slices.Sort(nodes)
-	nodes = slices.Compact(nodes)
-	slices.SortFunc(addresses, func(a, b netip.AddrPort) int {
-		return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Port(), b.Port()))
-	})
-	return nodes, addresses
+	return peers
+}
+
+// going reports whether a speaker that stops now is unlikely to come back: its node is cordoned, shuts down (the kubelet then
+// says that it is not ready), is deleted, or no longer has the labels that the speaker's Pod asks for.
+func going(objs snapshot.Objects, self lb.NodeName) bool {
+	i := slices.IndexFunc(objs.Nodes, func(n *corev1.Node) bool { return n.Name == string(self) })
+	if i < 0 {
+		return true
+	}
+	node := objs.Nodes[i]
+	return node.Spec.Unschedulable || node.DeletionTimestamp != nil ||
+		slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionFalse
+		}) ||
+		slices.ContainsFunc(objs.SpeakerPods, func(p *corev1.Pod) bool {
+			return p.Spec.NodeName == node.Name && !labels.SelectorFromSet(p.Spec.NodeSelector).Matches(labels.Set(node.Labels))
+		})
 }
 
 // portName is what the chart calls the UDP port for messages between speakers.

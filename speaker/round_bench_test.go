@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -17,16 +16,16 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
-	"github.com/heraldlb/herald/internal/telemetry"
+	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 	"github.com/heraldlb/herald/speaker/report"
@@ -84,17 +83,22 @@ type stage struct {
 
 func newStage(b *testing.B, n int, byBGP bool) *stage {
 	b.Helper()
-	answers := &prompt{}
-	s := &speaker{opts: Options{Options: snapshot.Options{Namespace: worldNamespace}, NodeName: "node1"}, self: "node1", log: slog.New(slog.DiscardHandler)}
-	s.metrics = telemetry.NewSpeakerMetrics(telemetry.Sources{})
-	links := fake.NewLinks(fake.Ethernet("eth0", true, "10.60.0.11/16"))
-	member := (&fake.Network{}).NewMember("node1")
-	s.engine = failover.New(failover.Config{
-		Ownership: ownership.Config{Self: "node1"}, Responder: answers, Gossip: member, Links: links,
-		Changed: func() {}, Members: func() {}, Logger: s.log,
-	})
-	s.router = &worldRoutes{node: "node1", changed: func() {}, up: true, since: time.Now()}
-	s.answers, s.links = answers, links
+	o := Options{Options: snapshot.Options{Namespace: worldNamespace}, NodeName: "node1"}
+	wake, log := newSignals(), slog.New(slog.DiscardHandler)
+	cluster, err := watch(&rest.Config{Host: "http://api"}, o, wake, log)
+	if err != nil {
+		b.Fatal(err)
+	}
+	s, err := newSpeaker(o, cluster, drivers{
+		Drivers: failover.Drivers{
+			Responder: &fake.Responder{}, Gossip: (&fake.Network{}).Join("node1"), Proxy: fake.Proxy(nil),
+			Links: fake.NewLinks(fake.Ethernet("eth0", true, "10.60.0.11/16")),
+		},
+		router: &worldRoutes{node: "node1", changed: func() {}, up: true, since: time.Now()},
+	}, wake, log)
+	if err != nil {
+		b.Fatal(err)
+	}
 	ctx, stop := context.WithCancel(b.Context())
 	done := make(chan error, 1)
 	go func() { done <- s.engine.Run(ctx) }()
@@ -105,34 +109,9 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 		}
 	})
 	t := &stage{speaker: s, objs: crowd(n, byBGP)}
-	t.decide(t.objs)
+	t.planner.decide(t.objs)
 	return t
 }
-
-// prompt answers at once for what it is told to.
-type prompt struct {
-	mu    sync.Mutex // guards state
-	state l2.State
-}
-
-func (p *prompt) Set(w l2.Wanted) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.state = l2.State{}
-	for _, a := range w.Addresses {
-		p.state.Addresses = append(p.state.Addresses, l2.AddressState{IP: a.IP, Interfaces: []string{a.Link.Name}})
-	}
-}
-
-func (p *prompt) Lease(time.Time) {}
-
-func (p *prompt) State() l2.State {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.state
-}
-
-func (p *prompt) Changed() <-chan struct{} { return nil }
 
 // settled waits until the engine has taken the plan. The engine was idle when it got
 // the plan, so it takes the plan before the query.
@@ -169,7 +148,7 @@ func BenchmarkPlanRound(b *testing.B) {
 		for b.Loop() {
 			i++
 			t.touch(i % len(t.objs.Services))
-			t.decide(t.objs)
+			t.planner.decide(t.objs)
 			t.settled()
 		}
 	})
@@ -195,12 +174,12 @@ func BenchmarkReportRound(b *testing.B) {
 // report makes a report, and carries out its writes.
 func (t *stage) report() int {
 	now := time.Now().Add(time.Minute)
-	node, ok := t.look()
+	node, ok := t.reporter.look()
 	if !ok {
 		panic("the engine has ended")
 	}
-	p := t.planned.Load()
-	writes, _ := report.Writes(t.who(t.objs), t.objs, report.Plan{Snapshot: p.reading.Snapshot, Plan: &p.plan}, &node, now)
+	p := t.planner.planned.Load()
+	writes, _ := report.Writes(status.Speaker{Node: "node1", Namespace: worldNamespace}, t.objs, report.Plan{Snapshot: p.reading.Snapshot, Plan: &p.plan}, &node, now)
 	for _, w := range writes {
 		switch o := w.Object.(type) {
 		case *v1beta1.ServiceL2Status:

@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -27,7 +26,7 @@ import (
 // first plan from this file.
 const (
 	saveInterval = 5 * time.Second // at least, between two writes
-	// touchInterval is the same at most: the file says until when it was true.
+	// touchInterval is how often the file is written although nothing has changed, because it says until when it was true.
 	touchInterval = time.Minute
 )
 
@@ -35,14 +34,13 @@ const (
 type reading struct {
 	// Node is this speaker's own.
 	Node lb.NodeName
-	// Nodes should have another speaker; Speakers are the addresses of those that run.
-	Nodes    []lb.NodeName
-	Speakers []netip.AddrPort
+	// Peers are the other speakers: see findPeers.
+	Peers map[lb.NodeName]netip.AddrPort
+	// Going means that this node is about to leave: see going.
+	Going    bool `json:"-"`
 	Snapshot *lb.Snapshot
-	// Saved is when this was true, and Checked are the addresses that no machine outside the cluster had then. Only a saved reading
-	// has them.
-	Saved   time.Time
-	Checked []netip.Addr
+	// Saved is when this was true. Only a saved reading has it.
+	Saved time.Time
 }
 
 // encode writes a reading without passwords. BGPPeers with a password in spec.password are left out, because the speaker must
@@ -78,20 +76,13 @@ func decodeReading(file io.Reader, node lb.NodeName) (reading, error) {
 }
 
 // save is one round of the loop that writes the file.
-func (s *speaker) save(context.Context) (time.Duration, error) {
+func (s *planner) save(context.Context) (time.Duration, error) {
 	p := s.planned.Load()
 	if p == nil || !p.reading.Saved.IsZero() {
 		return touchInterval, nil
 	}
 	r := p.reading
 	r.Saved = time.Now()
-	s.engine.Query(func(m *ownership.Machine) {
-		for _, c := range m.Claims() {
-			if c.Checked {
-				r.Checked = append(r.Checked, c.Address)
-			}
-		}
-	})
 	data, err := r.encode()
 	fresh := s.opts.SavedPlan + ".new"
 	if err == nil {
@@ -108,7 +99,7 @@ func (s *speaker) save(context.Context) (time.Duration, error) {
 
 // useSaved is for rounds without a reading of the cluster: until there is one, the speaker uses the file, as long as it is not
 // too old.
-func (s *speaker) useSaved() {
+func (s *planner) useSaved() {
 	switch p := s.planned.Load(); {
 	case p == nil && !s.looked:
 		s.looked = true
@@ -131,7 +122,7 @@ func (s *speaker) useSaved() {
 }
 
 // readSaved reads the file, unless it is too old.
-func (s *speaker) readSaved() (reading, error) {
+func (s *planner) readSaved() (reading, error) {
 	if s.opts.SavedPlan == "" || s.opts.SavedPlanMaxAge == 0 {
 		return reading{}, fs.ErrNotExist
 	}
@@ -140,7 +131,7 @@ func (s *speaker) readSaved() (reading, error) {
 		return reading{}, err
 	}
 	defer func() { _ = f.Close() }()
-	r, err := decodeReading(f, s.self)
+	r, err := decodeReading(f, lb.NodeName(s.opts.NodeName))
 	if err != nil {
 		return reading{}, fmt.Errorf("read %s: %w", s.opts.SavedPlan, err)
 	}

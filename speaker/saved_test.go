@@ -83,7 +83,7 @@ func TestRestartWithoutAPIServer(t *testing.T) {
 
 func savedReading() reading {
 	return reading{
-		Node: "n1", Nodes: []lb.NodeName{"n2"}, Speakers: []netip.AddrPort{netip.MustParseAddrPort("192.0.2.2:7946")},
+		Node: "n1", Peers: map[lb.NodeName]netip.AddrPort{"n2": netip.MustParseAddrPort("192.0.2.2:7946"), "n3": {}},
 		Snapshot: &lb.Snapshot{
 			Services: []lb.Service{{Key: lb.ServiceKey{Namespace: "d", Name: "web"}, Created: time.Unix(1, 0).UTC(), Assigned: []netip.Addr{vip}}},
 			L2Advertisements: []lb.L2Advertisement{{Name: "some", Scope: lb.Scope{

@@ -23,9 +23,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
-	"sync"
-	"sync/atomic"
+	"math/rand/v2"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -35,39 +33,33 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/claims"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/driver/gossip"
+	"github.com/heraldlb/herald/internal/driver/healthport"
 	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/driver/rawl2"
 	"github.com/heraldlb/herald/internal/kube"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
-	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
-	"github.com/heraldlb/herald/speaker/report"
 	"github.com/heraldlb/herald/speaker/routes"
 )
 
-// reportInterval is the shortest time between two reports. A burst of a
-// thousand Services becomes a few reports, and leaves the API server free for
-// address assignment.
-const reportInterval = 500 * time.Millisecond
-
-// reportSettle is how long a report waits after the first change it tells of:
-// so long that a fail-over is over when the API server is told, and what a burst
-// of Services changes twice is written once.
-const reportSettle = time.Second
-
-// alarmSettle is the same after a node has died: the controller takes its Pods out of service. The fail-over is over by then.
-const alarmSettle = 250 * time.Millisecond
-
-// planRest: plans take a quarter of a core at most. With 1,000 Services the
-// interval between them is longer than this rest, so it is for thousands.
-const planRest = 3
+const (
+	// reportInterval is the shortest time between two reports. A burst of a thousand Services becomes a few reports, and leaves
+	// the API server free for address assignment.
+	reportInterval = 500 * time.Millisecond
+	// reportSettle is how long a report waits after the first change that it tells of. By then a fail-over is over, and what a
+	// burst of Services changes twice is written once.
+	reportSettle = time.Second
+	// alarmSettle is how long a report waits after a node has died. The controller takes the Pods of that node out of service.
+	alarmSettle = 250 * time.Millisecond
+	// planRest lets plans take a quarter of a core at most. It matters with thousands of Services.
+	planRest = 3
+)
 
 // task works until its context ends. When it returns an error, the program ends.
 type task func(context.Context) error
@@ -82,271 +74,203 @@ type router interface {
 	State() routes.State
 }
 
-// speaker ties the parts together.
+// signals start the rounds of the loops. They exist before all parts, so each part is whole when it is made.
+type signals struct{ plan, report, alarm, save latest.Signal }
+
+func newSignals() signals {
+	return signals{latest.NewSignal(), latest.NewSignal(), latest.NewSignal(), latest.NewSignal()}
+}
+
+// drivers are the parts that touch the network.
+type drivers struct {
+	failover.Drivers
+	router router
+	// tasks must run until the engine has ended.
+	tasks []task
+	// sources has the states of BGP and BFD, for the metrics.
+	sources telemetry.Sources
+}
+
+// speaker is all parts.
 type speaker struct {
-	opts    Options
-	self    lb.NodeName
-	log     *slog.Logger
-	cluster *kube.Cluster
-	engine  *failover.Engine
-	gossip  *gossip.Driver // is asked for its state
-	router  router
-	drivers []task
-	tasks   []task // what talks to the API server; its requests end soon after their context
-	metrics *telemetry.Metrics
-	page    telemetry.PlanPage
-
-	planLoop, reportLoop, alarmLoop, saveLoop *kube.Loop
-
-	answers   failover.Responder
-	links     failover.Links
-	reporting sync.Mutex   // guards writer
-	writer    *kube.Writer // of the report and the alarm loop
-	planned   atomic.Pointer[planned]
-
-	looked bool // the plan loop has looked for a saved plan
+	opts     Options
+	cluster  *kube.Cluster
+	drivers  drivers
+	engine   *failover.Engine
+	planner  *planner
+	reporter *reporter
+	loops    []*kube.Loop
 }
 
-// planned is the last plan of the plan loop.
-type planned struct {
-	at       time.Time
-	reading  reading
-	problems []snapshot.Problem
-	plan     announce.Result
-}
-
-// Run works until ctx ends, then hands everything over to the other speakers
-// and returns.
+// Run works until ctx ends. If the node is going, it then hands its addresses over to the other speakers.
 func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) error {
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	s, err := newSpeaker(cfg, o, log)
+	wake := newSignals()
+	cluster, err := watch(cfg, o, wake, log)
+	if err != nil {
+		return err
+	}
+	d, err := newDrivers(o, cluster.Client(), wake, log)
+	if err != nil {
+		return err
+	}
+	s, err := newSpeaker(o, cluster, d, wake, log)
 	if err != nil {
 		return err
 	}
 	return s.run(ctx)
 }
 
-func newSpeaker(cfg *rest.Config, o Options, log *slog.Logger) (*speaker, error) {
-	s := &speaker{opts: o, self: lb.NodeName(o.NodeName), log: log}
-	if err := s.watch(cfg); err != nil {
-		return nil, err
-	}
-	return s, s.connect()
-}
-
-// watch makes the two loops, and what they read and write.
-func (s *speaker) watch(cfg *rest.Config) error {
-	s.planLoop = kube.NewLoop(kube.LoopOptions{Sync: s.plan, Rest: planRest, Logger: s.log.With(telemetry.KeyComponent, "plan")})
-	s.reportLoop = kube.NewLoop(kube.LoopOptions{
-		Sync: s.report, Interval: reportInterval, Settle: reportSettle, Logger: s.log.With(telemetry.KeyComponent, "report"),
-	})
-	s.alarmLoop = kube.NewLoop(kube.LoopOptions{Sync: s.report, Settle: alarmSettle, Logger: s.log.With(telemetry.KeyComponent, "alarm")})
-	s.saveLoop = kube.NewLoop(kube.LoopOptions{Sync: s.save, Interval: saveInterval, Rest: planRest, Logger: s.log.With(telemetry.KeyComponent, "save")})
-
-	speakers, err := labels.Parse(s.opts.GossipLabels)
+// watch makes the caches.
+func watch(cfg *rest.Config, o Options, wake signals, log *slog.Logger) (*kube.Cluster, error) {
+	speakers, err := labels.Parse(o.GossipLabels)
 	if err != nil {
-		return fmt.Errorf("--ml-labels: %w", err)
+		return nil, fmt.Errorf("--ml-labels: %w", err)
 	}
-	if s.opts.GossipLabels == "" {
+	if o.GossipLabels == "" {
 		speakers = labels.Nothing()
 	}
-	s.cluster, err = kube.New(kube.Options{
-		Config:    cfg,
-		Namespace: s.opts.Namespace,
-		Kinds:     kube.SpeakerKinds(s.opts.NodeName, speakers),
-		UserAgent: "herald-speaker",
+	return kube.New(kube.Options{
+		Config: cfg, Namespace: o.Namespace, Kinds: kube.SpeakerKinds(o.NodeName, speakers), UserAgent: "herald-speaker", Logger: log,
 		Changed: func(k kube.Kind) {
-			// A speaker reports on thousands of Services when it starts, and what it
-			// has written leads to no other plan.
+			// A speaker reports on thousands of Services when it starts, and what it has written leads to no other plan.
 			if k.Report {
-				s.reportLoop.Poke()
+				wake.report.Poke()
 			} else {
-				s.planLoop.Poke()
+				wake.plan.Poke()
 			}
 		},
-		Logger: s.log,
 	})
-	return err
 }
 
-// connect makes the drivers, then what stands on them.
-func (s *speaker) connect() error {
-	key, err := s.opts.gossipKey()
+func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) (drivers, error) {
+	key, err := o.gossipKey()
 	if err != nil {
-		return err
+		return drivers{}, err
 	}
-	excluded, err := failover.LoadExclusions(s.opts.ExclusionsFile)
-	if err != nil {
-		return err
-	}
-	bind, err := netip.ParseAddr(s.opts.GossipBindAddr)
-	if err != nil {
-		return fmt.Errorf("--ml-bindaddr: %w", err)
-	}
-	s.gossip, err = gossip.New(gossip.Config{
-		NodeName: s.self, BindAddr: bind, BindPort: uint16(s.opts.GossipBindPort),
-		Secret: key, Table: func() []byte { return s.engine.Table() }, Patience: s.opts.patience(),
-		Logger: s.log.With(telemetry.KeyComponent, "gossip"),
+	others, err := gossip.New(gossip.Config{
+		NodeName: lb.NodeName(o.NodeName), Bind: o.bind(), Secret: key, Patience: o.FailoverAfter - members.DefaultSilence,
+		Logger: log.With(telemetry.KeyComponent, "gossip"),
 	})
 	if err != nil {
-		return err
+		return drivers{}, err
 	}
-	network := links.New(s.log.With(telemetry.KeyComponent, "links"))
-	answers := rawl2.New(s.opts.L2, s.log.With(telemetry.KeyComponent, "l2"))
+	network := links.New(log.With(telemetry.KeyComponent, "links"))
+	answers := rawl2.New(o.L2, log.With(telemetry.KeyComponent, "l2"))
+	proxy := healthport.NewProxy(healthport.ProxyURL)
 	routers := routes.New(routes.Config{
-		Node: s.self, AnnounceDelay: s.opts.BGPAnnounceDelay, DrainWait: s.opts.BGPDrainWait, NoBFD: s.opts.NoBFD,
-		ReadSecret: s.readSecret, Links: network.Snapshot, Changed: s.reportLoop.Poke, Logger: s.log,
-	})
-	s.drivers = []task{s.gossip.Run, network.Run, answers.Run}
-	s.assemble(
-		failover.Config{Gossip: s.gossip, Links: network, Responder: answers, Excluded: excluded}, routers,
-		telemetry.Sources{
-			L2: func() []l2.AddressState { return answers.State().Addresses }, BGP: routers.Sessions, BFD: routers.BFDSessions,
-			Speakers: func() []members.State { return []members.State{s.gossip.State()} },
+		Node: lb.NodeName(o.NodeName), AnnounceDelay: o.BGPAnnounceDelay, DrainWait: o.BGPDrainWait, NoBFD: o.NoBFD,
+		Links: network.Snapshot, Changed: wake.report.Poke, Logger: log,
+		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
+			var obj corev1.Secret
+			return &obj, client.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)
 		},
-	)
-	return nil
+	})
+	return drivers{
+		Drivers: failover.Drivers{Responder: answers, Gossip: others, Links: network, Proxy: proxy},
+		router:  routers,
+		tasks:   []task{others.Run, network.Run, answers.Run, proxy.Run, forward(answers.Changed(), wake.report)},
+		sources: telemetry.Sources{BGP: routers.Sessions, BFD: routers.BFDSessions},
+	}, nil
 }
 
-// assemble makes what stands on the drivers. The configuration has these.
-func (s *speaker) assemble(f failover.Config, r router, sources telemetry.Sources) {
-	s.metrics = telemetry.NewSpeakerMetrics(sources)
-	f.Ownership = ownership.Config{
-		Self: s.self, Patience: s.opts.patience(), SpreadDelay: s.opts.L2SpreadAfter, BalanceInterval: s.opts.L2BalanceInterval,
-	}
-	f.Changed, f.TookOver, f.Members = s.reportLoop.Poke, s.metrics.Takeovers.Inc, s.alarmLoop.Poke
-	f.Logger = s.log.With(telemetry.KeyComponent, "failover")
-	s.engine, s.router, s.answers, s.links = failover.New(f), r, f.Responder, f.Links
-	s.writer = s.cluster.NewWriter(nil, s.metrics.Client, s.log.With(telemetry.KeyComponent, "report"), nil)
-	s.page.Set(s.view)
-
-	s.tasks = []task{
-		s.cluster.RunCaches,
-		s.planLoop.Run,
-		s.reportLoop.Run,
-		s.alarmLoop.Run,
-	}
-	if s.opts.SavedPlan != "" {
-		s.tasks = append(s.tasks, s.saveLoop.Run)
+// forward returns a task that passes a signal on.
+func forward(from <-chan struct{}, to latest.Signal) task {
+	return func(ctx context.Context) error {
+		for {
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-from:
+				to.Poke()
+			}
+		}
 	}
 }
 
-// run starts everything. The drivers and the ports outlive the rest by the moment that
-// the engine needs to hand over.
+// newSpeaker creates the engine, the metrics and the loops.
+func newSpeaker(o Options, cluster *kube.Cluster, d drivers, wake signals, log *slog.Logger) (*speaker, error) {
+	excluded, err := failover.LoadExclusions(o.ExclusionsFile)
+	if err != nil {
+		return nil, err
+	}
+	of := func(component string) *slog.Logger { return log.With(telemetry.KeyComponent, component) }
+	engine := failover.New(failover.Config{
+		Drivers: d.Drivers, Drain: o.L2DrainLimit, Excluded: excluded, Changed: wake.report.Poke, Alarm: wake.alarm.Poke, Logger: of("failover"),
+		Ownership: ownership.Config{
+			Self: lb.NodeName(o.NodeName), Addr: o.bind().Addr(), StandInLimit: o.L2StandInLimit, SpreadDelay: o.L2SpreadAfter,
+			Members: members.Config{Silence: o.FailoverAfter, Clock: 1 + rand.Uint64()>>2},
+		},
+	})
+	d.sources.L2 = func() []l2.AddressState { return d.Responder.State().Addresses }
+	d.sources.Takeovers = func() []uint64 { return []uint64{engine.Takeovers()} }
+	d.sources.Speakers = func() (one []members.State) {
+		engine.Query(func(m *ownership.Machine) { one = append(one, m.Members()) })
+		return one
+	}
+	metrics := telemetry.NewSpeakerMetrics(d.sources)
+	p := &planner{opts: o, log: log, cluster: cluster, engine: engine, router: d.router, metrics: metrics, wake: wake}
+	r := &reporter{
+		opts: o, cluster: cluster, writer: cluster.NewWriter(nil, metrics.Client, of("report"), nil),
+		planned: &p.planned, engine: engine, drivers: d, metrics: metrics,
+	}
+	loops := []*kube.Loop{
+		kube.NewLoop(kube.LoopOptions{Signal: wake.plan, Sync: p.sync, Rest: planRest, Logger: of("plan")}),
+		kube.NewLoop(kube.LoopOptions{Signal: wake.report, Sync: r.sync, Interval: reportInterval, Settle: reportSettle, Logger: of("report")}),
+		kube.NewLoop(kube.LoopOptions{Signal: wake.alarm, Sync: r.sync, Settle: alarmSettle, Logger: of("alarm")}),
+	}
+	if o.SavedPlan != "" {
+		loops = append(loops, kube.NewLoop(kube.LoopOptions{Signal: wake.save, Sync: p.save, Interval: saveInterval, Rest: planRest, Logger: of("save")}))
+	}
+	return &speaker{o, cluster, d, engine, p, r, loops}, nil
+}
+
+// run starts everything. The drivers and the ports outlive the rest by the moment that the engine needs to hand over.
 func (s *speaker) run(ctx context.Context) error {
 	driverCtx, stopDrivers := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopDrivers()
 	g, ctx := errgroup.WithContext(ctx)
-	for _, d := range s.drivers {
+	for _, d := range s.drivers.tasks {
 		g.Go(func() error { return d(driverCtx) })
 	}
 	g.Go(func() error {
 		defer stopDrivers()
 		return s.engine.Run(ctx)
 	})
-	g.Go(func() error { return s.router.Run(ctx) })
-	for _, t := range s.tasks {
-		g.Go(func() error { return t(ctx) })
+	g.Go(func() error { return s.drivers.router.Run(ctx) })
+	g.Go(func() error { return s.cluster.RunCaches(ctx) })
+	for _, l := range s.loops {
+		g.Go(func() error { return l.Run(ctx) })
 	}
+	var page telemetry.PlanPage
+	page.Set(s.view)
 	g.Go(func() error {
-		return s.cluster.Serve(driverCtx, s.opts.Ports, s.ready, telemetry.Pages(s.metrics.Registry, &s.page))
+		return s.cluster.Serve(driverCtx, s.opts.Ports, s.ready, telemetry.Pages(s.reporter.metrics.Registry, &page))
 	})
 	return g.Wait()
 }
 
-// plan is one round of the plan loop: read, snapshot, plan, hand over.
-func (s *speaker) plan(ctx context.Context) (time.Duration, error) {
-	start := time.Now()
-	err := s.planOnce(ctx)
-	s.metrics.Client.Round(time.Since(start), err)
-	return 0, err
-}
-
-func (s *speaker) planOnce(ctx context.Context) error {
-	objs, err := s.cluster.Read(ctx)
-	if err != nil {
-		s.useSaved()
-		return err
-	}
-	s.decide(objs)
-	s.reportLoop.Poke()
-	s.saveLoop.Poke()
-	return nil
-}
-
-// decide follows a new reading of the cluster.
-func (s *speaker) decide(objs snapshot.Objects) {
-	snap, problems := snapshot.Build(objs, s.opts.Options)
-	nodes, speakers := findPeers(objs.SpeakerPods, s.self, s.opts.GossipBindPort)
-	s.follow(reading{Node: s.self, Nodes: nodes, Speakers: speakers, Snapshot: &snap}, problems)
-}
-
-// follow makes a plan and hands it over.
-func (s *speaker) follow(r reading, problems []snapshot.Problem) {
-	p := &planned{at: time.Now(), reading: r, problems: problems, plan: announce.Plan(r.Snapshot, s.self)}
-	s.engine.SetPlan(failover.Plan{Groups: p.plan.Groups, Nodes: r.Nodes, Speakers: r.Speakers, Checked: r.Checked})
-	s.planned.Store(p)
-	s.router.Set(r.Snapshot, p.plan.BGP)
-}
-
-// readSecret reads a Secret of Herald's own namespace.
-func (s *speaker) readSecret(ctx context.Context, name string) (*corev1.Secret, error) {
-	var obj corev1.Secret
-	err := s.cluster.Client().Get(ctx, types.NamespacedName{Namespace: s.opts.Namespace, Name: name}, &obj)
-	return &obj, err
-}
-
 func (s *speaker) ready() error {
-	if s.planned.Load() == nil {
+	if s.planner.planned.Load() == nil {
 		return errors.New("there is no plan yet")
 	}
 	settled := false
-	s.engine.Query(func(m *ownership.Machine) { settled = m.Settled() })
+	s.engine.Query(func(m *ownership.Machine) { settled = m.Status().Settled })
 	if !settled {
 		return errors.New("the other speakers have not been heard yet")
 	}
 	return nil
 }
 
-// who returns the identity that this speaker puts on its reports.
-func (s *speaker) who(objs snapshot.Objects) status.Speaker {
-	return status.Speaker{Node: s.self, Namespace: s.opts.Namespace, Owners: ownPod(objs.SpeakerPods, s.opts.PodName)}
-}
-
-// report is one round of the report loop or the alarm loop.
-func (s *speaker) report(ctx context.Context) (time.Duration, error) {
-	s.reporting.Lock()
-	defer s.reporting.Unlock()
-	p := s.planned.Load()
-	if p == nil {
-		return 0, nil // the plan loop pokes once there is something to say
-	}
-	objs, err := s.cluster.ReadAll(ctx)
-	if err != nil {
-		return 0, err
-	}
-	node, ok := s.look()
-	if !ok {
-		return 0, ctx.Err()
-	}
-	writes, announced := report.Writes(s.who(objs), objs, report.Plan{Snapshot: p.reading.Snapshot, Problems: p.problems, Plan: &p.plan}, &node, time.Now())
-	s.metrics.Announced.Set(announced)
-	outcome := s.writer.Apply(ctx, writes) // what failed is logged, and comes up again
-	return outcome.Again, nil
-}
-
 // view is what /debug/plan shows.
 func (s *speaker) view() telemetry.PlanView {
-	p := s.planned.Load()
+	p := s.planner.planned.Load()
 	if p == nil {
 		return telemetry.PlanView{}
 	}
-	var table []claims.Claim
-	s.engine.Query(func(m *ownership.Machine) { table = m.Claims() })
-	return telemetry.PlanView{
-		At: p.at, Snapshot: p.reading.Snapshot, Plan: p.plan, Problems: p.problems,
-		State: map[string]any{"claims": table, "l2": s.answers.State(), "speakers": s.gossip.State(), "bgp": s.router.State()},
-	}
+	state := map[string]any{"l2": s.drivers.Responder.State(), "bgp": s.drivers.router.State()}
+	s.engine.Query(func(m *ownership.Machine) { state["claims"], state["speakers"] = m.Claims(), m.Members() })
+	return telemetry.PlanView{At: p.at, Snapshot: p.reading.Snapshot, Plan: p.plan, Problems: p.problems, State: state}
 }

@@ -31,23 +31,41 @@ func TestFindPeers(t *testing.T) {
 		}
 		return p
 	}
-	nodes, addresses := findPeers([]*corev1.Pod{
+	got := findPeers([]*corev1.Pod{
 		pod("node3", "192.0.2.3", func(p *corev1.Pod) {
 			p.Spec.Containers = []corev1.Container{{}, {Ports: []corev1.ContainerPort{{Name: "health", ContainerPort: 1}, {Name: "memberlist-udp", ContainerPort: 7956}}}}
 		}),
 		pod("node1", "192.0.2.1"),
 		pod("node2", ""), // starting
-		pod("node4", "192.0.2.4", func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }),
+		pod("node1", "192.0.2.4", func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{} }),
 		pod("node5", "192.0.2.5", func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{} }),
 		pod("", ""), // not scheduled
 		pod("self", "192.0.2.9"),
 	}, "self", 7946)
-	if diff := cmp.Diff([]lb.NodeName{"node1", "node2", "node3"}, nodes); diff != "" {
-		t.Errorf("nodes (-want +got):\n%s", diff)
-	}
-	want := []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:7946"), netip.MustParseAddrPort("192.0.2.3:7956")}
-	if diff := cmp.Diff(want, addresses, cmpopts.EquateComparable(netip.AddrPort{})); diff != "" {
+	at := netip.MustParseAddrPort
+	want := map[lb.NodeName]netip.AddrPort{"node1": at("192.0.2.1:7946"), "node2": {}, "node3": at("192.0.2.3:7956"), "node5": at("192.0.2.5:7946")}
+	if diff := cmp.Diff(want, got, cmpopts.EquateComparable(netip.AddrPort{})); diff != "" {
 		t.Errorf("addresses (-want +got):\n%s", diff)
+	}
+}
+
+func TestGoing(t *testing.T) {
+	t.Parallel()
+	for name, edit := range map[string]func(*corev1.Node){
+		"":                   func(*corev1.Node) {},
+		"cordoned":           func(n *corev1.Node) { n.Spec.Unschedulable = true },
+		"shutting down":      func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionFalse },
+		"deleted":            func(n *corev1.Node) { n.Name = "other" },
+		"no longer selected": func(n *corev1.Node) { n.Labels = nil },
+	} {
+		labels := map[string]string{"speaker": "yes"}
+		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "self", Labels: labels}}
+		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
+		edit(node)
+		objs := snapshot.Objects{Nodes: []*corev1.Node{node}, SpeakerPods: []*corev1.Pod{{Spec: corev1.PodSpec{NodeName: "self", NodeSelector: labels}}}}
+		if got := going(objs, "self"); got != (name != "") {
+			t.Errorf("%q: going is %v", name, got)
+		}
 	}
 }
 

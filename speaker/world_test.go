@@ -33,10 +33,8 @@ import (
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
-	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 	"github.com/heraldlb/herald/speaker/routes"
@@ -61,25 +59,13 @@ type world struct {
 type worldNode struct {
 	name    lb.NodeName
 	client  *fakeClient
-	answers announcer
+	answers *fake.Responder
 	routers *worldRoutes
 	links   *fake.Links
 	speaker *speaker
 	log     *bytes.Buffer // of warnings; read it when the speaker is idle
 	stop    context.CancelFunc
 	done    chan error
-}
-
-// announcer announces at once what it is told to.
-type announcer struct{ *fake.Responder }
-
-func (a announcer) State() l2.State {
-	var s l2.State
-	wanted, _ := a.Wanted()
-	for _, w := range wanted.Addresses {
-		s.Addresses = append(s.Addresses, l2.AddressState{IP: w.IP, Interfaces: []string{w.Link.Name}})
-	}
-	return s
 }
 
 // worldRoutes has sessions that are established or not, as the test says.
@@ -151,8 +137,8 @@ func newWorld(t *testing.T, names ...lb.NodeName) *world {
 		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.0.0.1", ClusterIPs: []string{"10.0.0.1"}, Ports: []corev1.ServicePort{{Port: 80}}},
 		Status:     corev1.ServiceStatus{LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: vip.String()}}}},
 	})
-	for i, n := range names {
-		address := fmt.Sprintf("192.0.2.%d", 101+i)
+	for _, n := range names {
+		address := w.address(n)
 		w.api.put("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: string(n)}, Status: corev1.NodeStatus{
 			Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}},
 		}})
@@ -164,6 +150,10 @@ func newWorld(t *testing.T, names ...lb.NodeName) *world {
 	}
 	w.setEndpoints(names...)
 	return w
+}
+
+func (w *world) address(node lb.NodeName) string {
+	return fmt.Sprintf("192.0.2.%d", 101+slices.Index(w.names, node))
 }
 
 func (w *world) setEndpoints(nodes ...lb.NodeName) {
@@ -203,23 +193,27 @@ func (w *world) start(name lb.NodeName) {
 	w.t.Helper()
 	n := &worldNode{
 		name: name, client: newFakeClient(w.api, string(name)), done: make(chan error, 1), log: &bytes.Buffer{},
-		answers: announcer{fake.NewResponder()},
-		links:   fake.NewLinks(fake.Ethernet("eth0", w.link[name], "192.0.2.101/24")),
+		answers: &fake.Responder{},
+		links:   fake.NewLinks(fake.Ethernet("eth0", w.link[name], w.address(name)+"/24")),
 	}
-	s := &speaker{
-		opts: Options{Options: snapshot.Options{Namespace: worldNamespace}, NodeName: string(name), GossipLabels: "app=speaker", GossipBindPort: 7946},
-		self: name, log: slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+	o := Options{
+		Options: snapshot.Options{Namespace: worldNamespace}, NodeName: string(name), GossipLabels: "app=speaker",
+		GossipBindAddr: w.address(name), GossipBindPort: 7946, L2StandInLimit: time.Minute,
 	}
 	if w.disk != "" {
-		s.opts.SavedPlan, s.opts.SavedPlanMaxAge = filepath.Join(w.disk, string(name)), time.Hour
+		o.SavedPlan, o.SavedPlanMaxAge = filepath.Join(w.disk, string(name)), time.Hour
 	}
-	if err := s.watch(&rest.Config{Host: "http://api", Transport: n.client, ContentConfig: rest.ContentConfig{ContentType: runtime.ContentTypeJSON}}); err != nil {
+	wake, log := newSignals(), slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	cluster, err := watch(&rest.Config{Host: "http://api", Transport: n.client, ContentConfig: rest.ContentConfig{ContentType: runtime.ContentTypeJSON}}, o, wake, log)
+	if err != nil {
 		w.t.Fatal(err)
 	}
-	n.routers = &worldRoutes{node: name, changed: s.reportLoop.Poke, up: w.up[name], since: time.Now()}
-	member := w.network.NewMember(name)
-	s.assemble(failover.Config{Gossip: member, Links: n.links, Responder: n.answers}, n.routers, telemetry.Sources{})
-	member.Join(s.engine.Table)
+	n.routers = &worldRoutes{node: name, changed: wake.report.Poke, up: w.up[name], since: time.Now()}
+	d := failover.Drivers{Gossip: w.network.Join(name), Links: n.links, Responder: n.answers, Proxy: fake.Proxy(nil)}
+	s, err := newSpeaker(o, cluster, drivers{Drivers: d, router: n.routers}, wake, log)
+	if err != nil {
+		w.t.Fatal(err)
+	}
 	ctx, stop := context.WithCancel(w.t.Context())
 	n.speaker, n.stop = s, stop
 	go func() { n.done <- s.run(ctx) }()
@@ -259,7 +253,7 @@ func (w *world) setSession(name lb.NodeName, up bool) {
 func (w *world) setLink(name lb.NodeName, up bool) {
 	w.link[name] = up
 	if n := w.alive[name]; n != nil {
-		n.links.Set(fake.Ethernet("eth0", up, "192.0.2.101/24"))
+		n.links.Set(fake.Ethernet("eth0", up, w.address(name)+"/24"))
 	}
 }
 
@@ -274,7 +268,7 @@ func (w *world) startAll() {
 // answering lists who answers for the address of the Service.
 func (w *world) answering() (nodes []lb.NodeName) {
 	for _, n := range w.names {
-		if node := w.alive[n]; node != nil && len(node.answers.Address(vip).Interfaces) > 0 {
+		if node := w.alive[n]; node != nil && len(node.answers.Interfaces(vip)) > 0 {
 			nodes = append(nodes, n)
 		}
 	}
@@ -312,7 +306,7 @@ func (w *world) written() string {
 func (w *world) expected() []string {
 	var out []string
 	for n, node := range w.alive {
-		if len(node.answers.Address(vip).Interfaces) > 0 {
+		if len(node.answers.Interfaces(vip)) > 0 {
 			out = append(out, fmt.Sprintf("%s answers on eth0", n))
 		}
 		if w.bgp && len(w.endpoints) > 0 {

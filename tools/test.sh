@@ -79,7 +79,7 @@ echo "== summary"
 "$gotestsum" --format none --raw-command -- cat "$logs"/*.json || true
 cat "$logs/left-out" 2>/dev/null || true
 if [[ -e $logs/scenarios.json ]]; then
-	grep -o '\(KNOWN FAULT\|VOID RUN\|REPLACED LAB\): [^\]*' "$logs/scenarios.json" | sort || true
+	grep -o '\(VOID RUN\|REPLACED LAB\): [^\]*' "$logs/scenarios.json" | sort || true
 	echo "void runs: $(grep -c 'VOID RUN: ' "$logs/scenarios.json" || true)"
 fi
 echo "time: $((SECONDS / 60)) min $((SECONDS % 60)) s: ${times#, }"

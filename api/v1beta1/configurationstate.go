@@ -63,6 +63,16 @@ type ConfigurationStateStatus struct {
 	// +listType=atomic
 	Unreachable []string `json:"unreachable,omitempty"`
 
+	// standingIn are the nodes whose speakers are away, and for whose addresses this
+	// speaker answers with the MAC address of that node, sorted.
+	// +optional
+	// +listType=atomic
+	StandingIn []string `json:"standingIn,omitempty"`
+
+	// port is the memberlist port of this speaker.
+	// +optional
+	Port int32 `json:"port,omitempty"`
+
 	// interfaces are the network interfaces on which this speaker can answer,
 	// sorted. An empty list means none; no list means that it is not known.
 	// +optional

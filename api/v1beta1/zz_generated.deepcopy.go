@@ -526,6 +526,11 @@ func (in *ConfigurationStateStatus) DeepCopyInto(out *ConfigurationStateStatus) 
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.StandingIn != nil {
+		in, out := &in.StandingIn, &out.StandingIn
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Interfaces != nil {
 		in, out := &in.Interfaces, &out.Interfaces
 		*out = make([]string, len(*in))

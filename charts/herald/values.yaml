@@ -270,10 +270,10 @@ speaker:
     mlBindAddrOverride: ""
     # -- Directory where the key for these messages is mounted.
     mlSecretKeyPath: /etc/ml_secret_key
-  # -- How long a speaker may be silent before its addresses move, from 250ms to 10s. Take 1s to 3s for virtual machines that
-  # pause, or for slow bonds. A speaker that is killed or stops is noticed at once anyway. Empty: 250ms.
+  # -- How long a node may be silent before its addresses move, from 250ms to 10s. A move breaks the connections of an address, so take
+  # 1s to 3s for virtual machines that pause, or for slow bonds. Empty: 250ms.
   failoverAfter: ""
-  # -- Time from the start of the last speaker until the addresses are spread evenly between nodes, at least 1s. Empty: 30s.
+  # -- At a cold start, time from the start of the last speaker until the late nodes get their addresses, at least 1s. Empty: 5s.
   spreadAfter: ""
   # -- How long to ask whether another machine uses a new address, before the first announcement ("0s": do not ask). Empty: 1.2s.
   l2Probe: ""
@@ -281,9 +281,12 @@ speaker:
   l2ProbeAgain: ""
   # -- Time between two announcements of an address ("0s": no repetition). Empty: 60s.
   l2Refresh: ""
-  # -- Time between two moves that balance the addresses between nodes. A move breaks the established connections of the address.
-  # Empty: no moves.
-  l2BalanceInterval: ""
+  # -- How long addresses stay with a node that works while its speaker is away. Another node answers ARP and NDP for it. Empty: 2m.
+  l2StandInLimit: ""
+  # -- How long an address with externalTrafficPolicy Local stays with a node whose Pods terminate and still serve. Empty: 30s.
+  l2DrainLimit: ""
+  # -- How many announcements and probes a node may send in a second, at least 50 (0: no limit). Null: 500.
+  l2AnnounceRate: null
   # -- How long a new BGP route waits for kube-proxy ("0s": it does not wait). With externalTrafficPolicy Local, it also waits for the
   # health check node port. Empty: 25ms.
   bgpAnnounceDelay: ""

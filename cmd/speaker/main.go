@@ -20,9 +20,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/warmup"
 	"github.com/heraldlb/herald/internal/driver/gossip"
-	"github.com/heraldlb/herald/internal/driver/timeslice"
-	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker"
 )
 
@@ -37,10 +36,6 @@ The speaker needs the network namespace of the node and the capability NET_RAW.
 If the description of a flag names an environment variable in brackets, the variable sets the default.`
 
 func main() {
-	// Heartbeats and answers come in time on a busy node (docs/decisions/0010), and cost less on an idle one.
-	if err := timeslice.Restart(); err != nil {
-		telemetry.NewLogger(os.Stdout, slog.LevelInfo).Warn("no short time slices: on a busy node, answers and heartbeats may be late", telemetry.KeyError, err)
-	}
 	if os.Getenv("GOGC") == "" {
 		// Mostly idle with a small heap, and on every node: collecting twice as
 		// often costs no CPU time that can be measured, and saves a sixth of
@@ -69,12 +64,14 @@ func command() *cobra.Command {
 	f.IntVar(&o.GossipBindPort, "ml-bindport", gossip.DefaultPort, "TCP and UDP port for messages between speakers, the same on all nodes [METALLB_ML_BIND_PORT]")
 	f.StringVar(&o.GossipLabels, "ml-labels", os.Getenv("METALLB_ML_LABELS"), "label selector of the speaker Pods (default: this speaker is alone) [METALLB_ML_LABELS]")
 	f.StringVar(&o.GossipSecretPath, "ml-secret-key-path", os.Getenv("METALLB_ML_SECRET_KEY_PATH"), "directory of the mounted Secret with the key of these messages [METALLB_ML_SECRET_KEY_PATH]")
-	f.DurationVar(&o.FailoverAfter, "failover-after", members.DefaultSilence, "how long a speaker may be silent before its addresses move; at most 10s, the same on all nodes")
+	f.DurationVar(&o.FailoverAfter, "failover-after", members.DefaultSilence, "how long a node may be silent before its addresses move; at most 10s, the same on all nodes")
 	f.DurationVar(&o.L2.Probe, "l2-probe", o.L2.Probe, "how long to ask whether another machine uses a new address; 0: do not ask")
 	f.DurationVar(&o.L2.ProbeAgain, "l2-probe-again", o.L2.ProbeAgain, "longest time until the speaker asks again for an address that is in use")
 	f.DurationVar(&o.L2.Refresh, "l2-refresh", o.L2.Refresh, "time between two announcements of an address; 0: no repetition")
-	f.DurationVar(&o.L2SpreadAfter, "l2-spread-after", ownership.DefaultSpreadDelay, "time from the start of the last speaker until the addresses are spread evenly between nodes")
-	f.DurationVar(&o.L2BalanceInterval, "l2-balance-interval", 0, "time between two moves that balance the addresses between nodes; 0: no moves")
+	f.IntVar(&o.L2.Rate, "l2-announce-rate", o.L2.Rate, "how many announcements and probes the node may send in a second; it may save up for two seconds; 0: no limit")
+	f.DurationVar(&o.L2StandInLimit, "l2-stand-in-limit", ownership.DefaultStandInLimit, "how long addresses stay with a node that works while its speaker is away")
+	f.DurationVar(&o.L2DrainLimit, "l2-drain-limit", warmup.DefaultDrain, "how long an address with externalTrafficPolicy Local stays with a node whose Pods terminate and still serve")
+	f.DurationVar(&o.L2SpreadAfter, "l2-spread-after", ownership.DefaultSpreadDelay, "at a cold start, time from the start of the last speaker until the late nodes get their addresses")
 	f.StringVar(&o.ExclusionsFile, "excludel2-config", "", "file with patterns of interfaces to ignore (default: interfaces of container networks)")
 	f.DurationVar(&o.BGPAnnounceDelay, "bgp-announce-delay", 25*time.Millisecond, "how long a new route waits for kube-proxy; with externalTrafficPolicy Local it also waits for the health check node port")
 	f.DurationVar(&o.BGPDrainWait, "bgp-drain-wait", 2*time.Second, "how long the speaker waits before it withdraws its routes when it stops, so that routers can prefer other nodes")

@@ -17,8 +17,8 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/balance"
 	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/ownership"
 )
 
 // Patcher changes an object of an API server: one JSON merge patch.
@@ -179,7 +179,7 @@ func allowed(err error) error {
 // Balance returns the moves, one after the other, that make the nodes answer for
 // about as many addresses each. Only the most preferred nodes of an address get it.
 func (v *View) Balance() []Move {
-	holdings := make([]ownership.Holding, 0, len(v.announce.Groups))
+	holdings := make([]balance.Holding, 0, len(v.announce.Groups))
 	services := map[netip.Addr]Move{}
 	for i := range v.announce.Groups {
 		g := &v.announce.Groups[i]
@@ -188,10 +188,10 @@ func (v *View) Balance() []Move {
 			continue
 		}
 		services[g.Key] = Move{Service: o.key, With: sharers(g, o.key)}
-		holdings = append(holdings, ownership.Holding{Key: g.Key, Owner: lb.NodeName(o.Nodes[0]), Candidates: v.preferred(g)})
+		holdings = append(holdings, balance.Holding{Key: g.Key, Owner: lb.NodeName(o.Nodes[0]), Candidates: v.preferred(g)})
 	}
 	var out []Move
-	for _, m := range ownership.Balance(holdings) {
+	for _, m := range balance.Plan(holdings) {
 		move := services[m.Key]
 		move.From, move.To = string(m.From), string(m.To)
 		out = append(out, move)

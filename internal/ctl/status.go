@@ -148,7 +148,7 @@ func (s *Status) programs(v *View) {
 	if s.Speaker.Pods.Total == 0 {
 		s.problem("speaker", "", "no speaker runs, so no node announces an address")
 	}
-	unheard := map[string][]string{}
+	unheard, reports := map[string][]string{}, announce.Reports{Speakers: v.speakers}
 	for _, node := range slices.Sorted(maps.Keys(v.speakers)) {
 		for _, other := range v.speakers[node].Unreachable {
 			unheard[string(other)] = append(unheard[string(other)], string(node))
@@ -157,10 +157,13 @@ func (s *Status) programs(v *View) {
 	for _, node := range slices.Sorted(maps.Keys(unheard)) {
 		switch by := enumerate(unheard[node], 3); {
 		case down[node]:
+		case v.dead[lb.NodeName(node)] && reports.StandIn(lb.NodeName(node)) != "":
+			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: the node keeps its addresses, and %s stands in",
+				by, reports.StandIn(lb.NodeName(node)))
 		case v.dead[lb.NodeName(node)]:
 			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: other nodes answer for its addresses", by)
 		default:
-			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: both may answer for the same address", by)
+			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: %s", by, reports.OpenPort(lb.NodeName(node)))
 		}
 	}
 	if all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Controller.Versions, s.Speaker.Versions)))); len(all) > 1 {

@@ -61,7 +61,7 @@ func stripService(s *corev1.Service) *corev1.Service {
 	for _, in := range s.Status.LoadBalancer.Ingress {
 		out.Status.LoadBalancer.Ingress = append(out.Status.LoadBalancer.Ingress, corev1.LoadBalancerIngress{IP: in.IP, Hostname: in.Hostname})
 	}
-	for _, of := range []string{api.ConditionAllocated, api.ConditionShareable, api.ConditionAnnounced} {
+	for _, of := range []string{api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced} {
 		if c := condition(s, of); c != nil {
 			out.Status.Conditions = append(out.Status.Conditions, *c)
 		}

@@ -4,7 +4,6 @@ package ctl
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/announce"
@@ -32,25 +31,9 @@ func Look(c *Cluster) *View {
 	v.ipam = ipam.Plan(v.snap)
 	v.announce = announce.Plan(&v.snap, "")
 	reports := snapshot.Reports(c.objects())
-	v.speakers, v.dead = reports.Speakers, dead(&reports)
+	v.speakers, v.dead = reports.Speakers, reports.Dead()
 	v.routed = v.routings()
 	return v
-}
-
-// dead returns the dead nodes that at least half of the speakers do not hear. A node that was cut off and is back does
-// not hear the others for some seconds, although they live.
-func dead(r *announce.Reports) map[lb.NodeName]bool {
-	out := r.Dead()
-	maps.DeleteFunc(out, func(node lb.NodeName, _ bool) bool {
-		missed := 0
-		for _, s := range r.Speakers {
-			if slices.Contains(s.Unreachable, node) {
-				missed++
-			}
-		}
-		return 2*missed < len(r.Speakers)
-	})
-	return out
 }
 
 // owners returns the nodes that report that they answer for a Service. While a living

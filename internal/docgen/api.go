@@ -31,7 +31,7 @@ Each annotation of ` + "`metallb.io/`" + ` also works with MetalLB's old prefix,
 | annotation ` + "`heraldlb.io/l2-move-to`" + ` | ` + "`NODE TIME`" + `: the node that should answer now. ` + "`heraldctl l2 move`" + ` writes it |
 | annotation ` + "`metallb.io/ip-allocated-from-pool`" + ` | written by Herald: the pool of the addresses |
 | annotation ` + "`heraldlb.io/assigned-at`" + ` | written by Herald: since when the Service has each address |
-| conditions ` + "`heraldlb.io/Allocated`, `Shareable`, `Announced`" + ` | written by Herald: [reasons.md](reasons.md) |
+| conditions ` + "`heraldlb.io/Allocated`, `Shareable`, `Tentative`, `Announced`" + ` | written by Herald: [reasons.md](reasons.md) |
 `
 
 // kinds lists all fields of the CustomResourceDefinitions in dir.

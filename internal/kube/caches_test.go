@@ -221,7 +221,7 @@ func TestCachesReports(t *testing.T) {
 			plans, reports int32
 		}{
 			{"a condition", func(s *corev1.Service) {
-				s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAnnounced, Message: "n1"}}
+				s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated, Message: "n1"}}
 			}, 0, 0},
 			{"an address", func(s *corev1.Service) {
 				s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}

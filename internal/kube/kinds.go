@@ -88,7 +88,7 @@ func ControllerKinds() []Kind {
 		func(q *corev1.ResourceQuota) { stripMeta(&q.ObjectMeta); q.Status = corev1.ResourceQuotaStatus{} }, // it changes with each Pod
 		func(o *snapshot.Objects) *[]*corev1.ResourceQuota { return &o.ResourceQuotas })
 
-	common := commonKinds(api.ConditionAllocated, api.ConditionShareable, api.ConditionAnnounced)
+	common := commonKinds(api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced)
 	common[0].fields = nil // Services of all types: see stripService
 	return append(append(common, states, reservations, servers, quotas, slices), reportKinds(nil)...)
 }
@@ -106,7 +106,8 @@ func SpeakerKinds(node string, speakers labels.Selector) []Kind {
 	state.fields = fields.OneTermEqualSelector(metav1.ObjectNameField, api.ComponentSpeaker+"-"+node)
 	state.Report = true
 
-	return append(append(commonKinds(api.ConditionShareable), state, endpointSlices(false), pods), reportKinds(ofNode)...)
+	common := commonKinds(api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced)
+	return append(append(common, state, endpointSlices(false), pods), reportKinds(ofNode)...)
 }
 
 // reportKinds are what speakers write about Services and sessions.

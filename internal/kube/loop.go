@@ -42,6 +42,8 @@ type LoopOptions struct {
 	// Settle is how long to wait after an event before the call that it leads
 	// to, so that what follows closely is part of it. 0: not at all.
 	Settle time.Duration
+	// Signal lets others poke the loop before it exists. Nil: it gets its own.
+	Signal latest.Signal
 	// Logger gets one line when an error appears, changes, or is gone.
 	Logger *slog.Logger
 }
@@ -66,7 +68,10 @@ func NewLoop(o LoopOptions) *Loop {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Loop{Signal: latest.NewSignal(), opts: o}
+	if o.Signal == nil {
+		o.Signal = latest.NewSignal()
+	}
+	return &Loop{Signal: o.Signal, opts: o}
 }
 
 // Run calls Sync until ctx is done. The first call is immediate.

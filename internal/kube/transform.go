@@ -70,7 +70,7 @@ func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 
 func stripNode(n *corev1.Node) {
 	stripMeta(&n.ObjectMeta)
-	n.Spec = corev1.NodeSpec{PodCIDRs: n.Spec.PodCIDRs}
+	n.Spec = corev1.NodeSpec{PodCIDRs: n.Spec.PodCIDRs, Unschedulable: n.Spec.Unschedulable}
 	for i := range n.Status.Conditions { // without the time of the last heartbeat
 		c := &n.Status.Conditions[i]
 		*c = corev1.NodeCondition{Type: c.Type, Status: c.Status}
@@ -83,6 +83,6 @@ func stripPod(p *corev1.Pod) {
 	for i := range p.Spec.Containers { // a speaker may listen on another port than this one does
 		p.Spec.Containers[i] = corev1.Container{Ports: p.Spec.Containers[i].Ports}
 	}
-	p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, Containers: p.Spec.Containers}
+	p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, NodeSelector: p.Spec.NodeSelector, Containers: p.Spec.Containers}
 	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIP: p.Status.PodIP, PodIPs: p.Status.PodIPs}
 }

@@ -322,7 +322,7 @@ func (n *NS) Clog(tb testing.TB, name string) {
 	tb.Helper()
 	slow := &netlink.Tbf{
 		QdiscAttrs: netlink.QdiscAttrs{LinkIndex: n.Link(tb, name).Attrs().Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT},
-		Rate:       12, Buffer: 67e6, Limit: 1 << 20,
+		Rate:       18, Buffer: 67e6, Limit: 1 << 20,
 	}
 	if err := n.Handle.QdiscAdd(slow); err != nil {
 		tb.Fatalf("clog %s: %v", name, err)

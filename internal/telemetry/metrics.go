@@ -32,8 +32,6 @@ type Metrics struct {
 	Invalid     Latest[Invalid]
 	// Announced is what this node announces; set by the speaker.
 	Announced Latest[Announcement]
-	// Takeovers counts how often this node took over addresses; nil for the controller.
-	Takeovers prometheus.Counter
 }
 
 // Unreachable is a Service that has no address, or that no node announces.
@@ -48,10 +46,11 @@ type Announcement struct{ Service, Protocol, Node, IP string }
 // Sources are the states that the metrics of a speaker are read from. Prometheus
 // may ask at any time, so the functions are called from other goroutines.
 type Sources struct {
-	L2       func() []l2.AddressState
-	BGP      func() []bgp.SessionState
-	BFD      func() []bfd.Status
-	Speakers func() []members.State // one: what this speaker knows of the others
+	L2        func() []l2.AddressState
+	BGP       func() []bgp.SessionState
+	BFD       func() []bfd.Status
+	Speakers  func() []members.State // one: what this speaker knows of the others
+	Takeovers func() []uint64        // one: how often this node took over addresses
 }
 
 // NewControllerMetrics returns the metrics of the controller.
@@ -105,7 +104,13 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 				func(*Announcement) float64 { return 1 }},
 		},
 	})
-	m.Takeovers = m.counter("herald_l2_takeovers_total", "How often this node took over addresses from another node. Several addresses at the same time count once.").WithLabelValues()
+	addGroup(m, &group[uint64]{
+		state: from.Takeovers, values: func(*uint64) []string { return nil },
+		metrics: []metric[uint64]{
+			{"herald_l2_takeovers_total", counter, "How often this node took over addresses from another node. Several addresses at the same time count once.",
+				func(n *uint64) float64 { return float64(*n) }},
+		},
+	})
 	addL2(m, from.L2)
 	addBGP(m, from.BGP)
 	addBFD(m, from.BFD)
@@ -196,8 +201,8 @@ func addSpeakers(m *Metrics, state func() []members.State) {
 				func(o *others) float64 { return float64(alive(o.Nodes)) }},
 			{"herald_speaker_cut_off_bool", gauge, "1 if this speaker hears no other speaker: its node may be cut off, or all others are dead.",
 				func(o *others) float64 { return oneIf(o.CutOff) }},
-			{"herald_heartbeat_late_seconds", gauge, "The longest delay of a timer of this speaker in the last seconds. Above 0.1 the node is too busy.",
-				func(o *others) float64 { return o.Late.Seconds() }},
+			{"herald_speaker_deaf_interfaces", gauge, "Interfaces that have a carrier, and on which no other node and no gateway answers any more.",
+				func(o *others) float64 { return float64(len(o.Deaf)) }},
 		},
 	})
 }

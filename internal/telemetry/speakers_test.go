@@ -5,7 +5,6 @@ package telemetry_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
@@ -17,14 +16,14 @@ func TestSpeakers(t *testing.T) {
 	t.Parallel()
 	m := telemetry.NewSpeakerMetrics(telemetry.Sources{Speakers: func() []members.State {
 		return []members.State{{
-			CutOff: true, Late: 20 * time.Millisecond,
+			CutOff: true, Deaf: []string{"eth1"},
 			Nodes: []members.NodeState{{Node: "a", Up: true}, {Node: "b"}},
 		}}
 	}})
 	const want = `
-# HELP herald_heartbeat_late_seconds The longest delay of a timer of this speaker in the last seconds. Above 0.1 the node is too busy.
-# TYPE herald_heartbeat_late_seconds gauge
-herald_heartbeat_late_seconds 0.02
+# HELP herald_speaker_deaf_interfaces Interfaces that have a carrier, and on which no other node and no gateway answers any more.
+# TYPE herald_speaker_deaf_interfaces gauge
+herald_speaker_deaf_interfaces 1
 # HELP herald_speaker_cut_off_bool 1 if this speaker hears no other speaker: its node may be cut off, or all others are dead.
 # TYPE herald_speaker_cut_off_bool gauge
 herald_speaker_cut_off_bool 1
@@ -36,7 +35,7 @@ herald_speakers_alive 1
 herald_speakers_known 2
 `
 	err := testutil.GatherAndCompare(m.Registry, strings.NewReader(want),
-		"herald_heartbeat_late_seconds", "herald_speaker_cut_off_bool", "herald_speakers_alive", "herald_speakers_known")
+		"herald_speaker_deaf_interfaces", "herald_speaker_cut_off_bool", "herald_speakers_alive", "herald_speakers_known")
 	if err != nil {
 		t.Error(err)
 	}

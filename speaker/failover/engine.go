@@ -4,74 +4,52 @@ package failover
 
 import (
 	"context"
-	"maps"
-	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/claims"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/core/warmup"
 	"github.com/heraldlb/herald/internal/driver/gossip"
-	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
 // Engine owns the ownership machine: only the goroutine of Run touches it.
 type Engine struct {
-	Config
-	machine *ownership.Machine
-
-	plans   latest.Value[Plan]
-	queries chan func()
-	ended   chan struct{} // closed when Run returns
+	cfg       Config
+	plans     latest.Value[Plan]
+	queries   chan func(*ownership.Machine)
+	ended     chan struct{} // closed when Run returns
+	takeovers atomic.Uint64
 
 	// The rest belongs to the goroutine of Run.
-	speakers  []netip.AddrPort
-	groups    []announce.Group // of the newest plan
-	confined  map[netip.Addr]bool
-	links     map[string]links.Link // that can answer
-	warming   warmup.Machine
-	warm      time.Time // when it wants to look at groups again; zero: not before the next plan
-	answering map[netip.Addr]answer
-	settled   bool                // of the machine, when it was last asked
-	unchecked int                 // of answering; see Answer.Probe
-	looked    time.Time           // for checked ones, last
-	checked   map[netip.Addr]bool // see Plan; only as long as the others do not know it
-	wanted    l2.Wanted
-	refused   string // why a message was not understood, last: a speaker of another version sends many
-}
-
-// answer is an address that this node answers for.
-type answer struct {
-	ownership.Answer
-	round uint64 // raised to announce it again
+	machine *ownership.Machine
+	plan    Plan
+	named   []string // interfaces of this node that an advertisement names
+	warming warmup.Machine
+	warm    time.Time // when it wants to look at the plan again; zero: not before the next one
+	refused string    // why the last message was not understood: a speaker of another version sends many
 }
 
 // New makes an Engine that does nothing until Run.
 func New(cfg Config) *Engine {
 	return &Engine{
-		Config:    cfg,
-		machine:   ownership.New(cfg.Ownership),
-		plans:     latest.New[Plan](),
-		queries:   make(chan func()),
-		ended:     make(chan struct{}),
-		answering: map[netip.Addr]answer{},
-		checked:   map[netip.Addr]bool{},
+		cfg: cfg, plans: latest.New[Plan](), queries: make(chan func(*ownership.Machine)), ended: make(chan struct{}),
+		machine: ownership.New(cfg.Ownership), warming: warmup.Machine{Drain: cfg.Drain},
 	}
 }
 
 // SetPlan hands over the newest plan.
 func (e *Engine) SetPlan(p Plan) { e.plans.Put(p) }
 
-// Query runs fn in the engine's goroutine and waits for it. It reports false
-// if the engine has ended.
+// Query runs fn in the engine's goroutine and waits for it. It reports false if the engine has ended.
 func (e *Engine) Query(fn func(*ownership.Machine)) bool {
 	done := make(chan struct{})
 	select {
-	case e.queries <- func() { fn(e.machine); close(done) }:
+	case e.queries <- func(m *ownership.Machine) { fn(m); close(done) }:
 		<-done
 		return true
 	case <-e.ended:
@@ -79,264 +57,146 @@ func (e *Engine) Query(fn func(*ownership.Machine)) bool {
 	}
 }
 
-// Table is everything that this node knows, for another speaker.
-func (e *Engine) Table() []byte {
-	var table []byte
-	e.Query(func(m *ownership.Machine) { table = m.Table() })
-	return table
-}
+// Takeovers returns how often this node has taken over addresses that another node announced before.
+func (e *Engine) Takeovers() uint64 { return e.takeovers.Load() }
 
-// Run works until ctx ends; then it goes on until it has given everything away,
-// which the machine gives a limit to.
+// Run works until ctx ends. If the node is going, it then goes on until it has handed over its addresses.
 func (e *Engine) Run(ctx context.Context) error {
 	defer close(e.ended)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	e.machine.Tick(time.Now())
-	e.readLinks()
-	events, done := e.Gossip.Events(), ctx.Done()
-	for !e.machine.Left() {
+	events, heard, done := e.cfg.Gossip.Events(), e.cfg.Responder.Heard(), ctx.Done()
+	for !e.machine.Done() {
+		input := func() {}
 		select {
 		case <-done:
-			done = nil
-			e.Logger.Info("handing over", "addresses", len(e.answering))
-			e.machine.Tick(time.Now())
-			e.machine.Leave()
+			done, input = nil, e.stop
 		case p := <-e.plans:
-			e.machine.Tick(time.Now())
-			e.takePlan(p)
+			input = func() { e.setPlan(p) }
 		case ev := <-events:
-			e.machine.Tick(time.Now())
-			e.hear(ev)
-			for range min(len(events), 1000) { // so that a node that died with a thousand addresses is one batch of work
-				e.hear(<-events)
-			}
-		case <-e.Links.Changed():
-			e.machine.Tick(time.Now())
-			e.readLinks()
-		case now := <-timer.C:
-			e.machine.Tick(now)
-			e.lookForChecked(now)
+			input = func() { e.receive(ev) }
+		case p := <-heard:
+			input = func() { e.machine.Hear(p) }
+		case sick := <-e.cfg.Proxy.Sick():
+			input = func() { e.setSick(sick) }
+		case <-e.cfg.Links.Changed():
+			input = e.setLinks
 		case fn := <-e.queries:
-			fn()
-			continue
-		case <-e.Responder.Changed():
-			e.Changed()
-			continue
+			input = func() { fn(e.machine) }
+		case <-timer.C:
 		}
-		e.giveGroups(time.Now(), false)
-		e.apply()
-		// From the last Tick on: since then the process may have stood still, and the machine does not know.
-		e.Responder.Lease(e.machine.Lease())
-		timer.Reset(e.pause())
+		now := time.Now()
+		e.machine.Tick(now)
+		input()
+		// What has arrived counts before any silence does.
+		for range len(events) {
+			e.receive(<-events)
+		}
+		for range len(heard) {
+			e.machine.Hear(<-heard)
+		}
+		e.look(now)
+		e.do(e.machine.Ready())
+		timer.Reset(time.Until(e.machine.Next()))
 	}
-	clear(e.answering) // nobody was there to take these
-	e.answer()
 	return nil
 }
 
-// pause is the time until the machine wants to be told the time.
-func (e *Engine) pause() time.Duration {
-	pause := untilBeat(time.Until(e.Gossip.Beat()))
-	for _, next := range []time.Time{e.machine.Next(), e.warm} {
-		if !next.IsZero() {
-			pause = min(max(0, time.Until(next)), pause)
+func (e *Engine) stop() {
+	if e.plan.Going {
+		e.cfg.Logger.Info("this node is going: handing over its addresses")
+	}
+	e.machine.Stop(e.plan.Going)
+}
+
+func (e *Engine) setPlan(p Plan) {
+	e.plan, e.warm = p, time.Unix(1, 0)
+	e.cfg.Gossip.SetPeers(p.Speakers)
+	if names := named(p.Groups, e.cfg.Ownership.Self); !slices.Equal(names, e.named) {
+		e.named = names
+		e.setLinks()
+	}
+}
+
+func (e *Engine) setLinks() {
+	if all := e.cfg.Links.Snapshot(); all != nil {
+		known := slices.Clone(e.named)
+		for _, l := range e.machine.Links() {
+			known = append(known, l.Name)
 		}
-	}
-	return pause
-}
-
-// untilBeat is the time until the process wakes up anyway, if that is soon
-// enough for the machine: then one wake-up does for both.
-func untilBeat(beat time.Duration) time.Duration {
-	if beat <= 0 {
-		beat += ownership.TickInterval // it is doing its work just now
-	}
-	if beat <= 0 || beat > ownership.TickInterval {
-		return ownership.TickInterval
-	}
-	return beat
-}
-
-func (e *Engine) takePlan(p Plan) {
-	e.groups = p.Groups
-	maps.DeleteFunc(e.checked, func(ip netip.Addr, _ bool) bool { return e.answering[ip].IP != ip })
-	for _, ip := range p.Checked {
-		e.checked[ip] = true
-	}
-	if c := confined(p.Groups, e.Ownership.Self); !maps.Equal(c, e.confined) {
-		e.confined = c
-		e.answer()
-	}
-	e.giveGroups(time.Now(), true)
-	e.machine.SetPeers(p.Nodes)
-	if !slices.Equal(e.speakers, p.Speakers) {
-		e.speakers = p.Speakers
-		e.Gossip.SetPeers(p.Speakers)
+		e.machine.SetLinks(usable(all, e.cfg.Excluded, known))
+		e.cfg.Changed()
 	}
 }
 
-// giveGroups tells the machine who may own what: after a new plan, and when
-// time makes a difference.
-func (e *Engine) giveGroups(now time.Time, fresh bool) {
-	if !fresh && (e.warm.IsZero() || now.Before(e.warm)) {
+func (e *Engine) setSick(sick bool) {
+	e.cfg.Logger.Info("kube-proxy has changed; a node on which it does not work gets new addresses last", "works", !sick)
+	e.machine.SetSick(sick)
+}
+
+func (e *Engine) receive(ev gossip.Event) {
+	if ev.Data == nil {
+		e.cfg.Logger.Info("memberlist has changed", telemetry.KeyNode, ev.Node, "alive", ev.Alive)
+		e.machine.SetMember(ev.Node, ev.Alive)
 		return
 	}
-	groups, next := e.warming.Apply(now, e.groups)
-	e.warm = next
-	e.machine.SetGroups(groups)
-}
-
-// hear takes what the other speakers say, and what is said of them.
-func (e *Engine) hear(ev gossip.Event) {
-	var err error
-	switch ev.Kind {
-	case gossip.Up:
-		e.Logger.Info("speaker joined", telemetry.KeyNode, ev.Node, telemetry.KeyAddress, ev.Addr)
-		e.machine.Up(ev.Node)
-		e.Changed()
-		e.Members()
-	case gossip.Down:
-		e.Logger.Info("speaker gone", telemetry.KeyNode, ev.Node, "saidGoodbye", ev.Left)
-		e.machine.Down(ev.Node)
-		e.Changed()
-		if !ev.Left { // a speaker that stops says goodbye: its node lives
-			e.Members()
-		}
-	case gossip.Differ:
-		err = e.machine.Differ(ev.Node, ev.Digest, ev.Data)
-	case gossip.Message:
-		err = e.machine.Receive(ev.Data)
-	}
-	if err != nil && err.Error() != e.refused {
+	msg, err := claims.Decode(ev.Data)
+	if err == nil {
+		e.machine.Receive(&msg)
+	} else if err.Error() != e.refused {
 		e.refused = err.Error()
-		e.Logger.Warn("message from another speaker not understood", telemetry.KeyError, err)
+		e.cfg.Logger.Warn("message from another speaker not understood", telemetry.KeyError, err)
 	}
 }
 
-// readLinks tells the machine which interfaces may answer, and the responder
-// what all links look like now.
-func (e *Engine) readLinks() {
-	var up []string
-	var macs []ownership.MAC
-	e.wanted.Own, e.links = nil, map[string]links.Link{}
-	for _, l := range e.Links.Snapshot() {
-		e.wanted.Own = append(e.wanted.Own, l.MAC)
-		if e.Usable(l) { // others neither answer nor ask, so nobody meets their MAC addresses
-			up = append(up, l.Name)
-			macs = append(macs, l.MAC)
-			e.links[l.Name] = l
-		}
+// look gives the machine the inputs that depend on the time.
+func (e *Engine) look(now time.Time) {
+	if !e.warm.IsZero() && !now.Before(e.warm) {
+		plan := e.plan.Plan
+		plan.Groups, e.warm = e.warming.Apply(now, plan.Groups)
+		e.machine.SetPlan(plan)
 	}
-	e.machine.SetHardware(macs)
-	e.machine.SetInterfaces(up)
-	e.answer()
-	e.Changed()
-}
-
-// Usable reports whether an interface can answer at all: it is up, speaks
-// Ethernet, has an address of its own, and is not excluded. A bare bridge port
-// or bond slave has no address; its master answers.
-func (e *Engine) Usable(l links.Link) bool {
-	return l.Up && l.MAC.IsUnicast() && len(l.Addrs) > 0 && !e.Excluded.match(l.Name)
-}
-
-// apply does the work that became due, in the order that Ready documents.
-func (e *Engine) apply() {
-	r := e.machine.Ready()
-	if !r.Empty() {
-		e.change(&r)
-	}
-	// After that: heartbeats carry new claims, too, and a claim tells the previous owner that it may stop.
-	e.Gossip.SetTable(e.machine.Digest(), e.machine.News(), e.machine.Able())
-	if r.Empty() {
-		return
-	}
-	for _, m := range r.Send {
-		e.Gossip.Send(m.To, m.Data)
-	}
-	e.Gossip.Sync(r.Sync...)
-	if was := e.settled; was != e.machine.Settled() {
-		e.settled = !was
-		e.Changed()
-		if was {
-			e.Logger.Warn("this speaker was paused or disconnected; it stops answering until it knows which addresses the other speakers own")
-		}
-	}
-	if len(r.Start)+len(r.Stop) > 0 {
-		e.Logger.Info("answering for other addresses", "started", len(r.Start), "stopped", len(r.Stop), "now", len(e.answering))
-		e.Changed()
+	if e.machine.WantsState() {
+		e.machine.SetState(e.cfg.Responder.State())
 	}
 }
 
-// change changes what this node answers for.
-func (e *Engine) change(r *ownership.Ready) {
-	took := false
-	for _, ip := range r.Stop {
-		delete(e.answering, ip)
+// do does a batch of work, in the order that ownership.Ready asks for.
+func (e *Engine) do(r ownership.Ready) {
+	if r.Wanted != nil {
+		e.answer(*r.Wanted)
 	}
-	for _, a := range r.Start {
-		before, mine := e.answering[a.IP]
-		took = took || !mine && !a.Probe // another node answered for it until now
-		e.answering[a.IP] = answer{a, before.round}
+	e.cfg.Responder.Lease(e.machine.Lease())
+	for _, p := range r.Ask {
+		e.cfg.Responder.Ask(p)
 	}
-	for _, ip := range r.Announce {
-		if a, ok := e.answering[ip]; ok {
-			a.round++
-			e.answering[ip] = a
+	for i := range r.Send {
+		for _, datagram := range r.Send[i].Encode() {
+			for _, to := range r.Send[i].To {
+				e.cfg.Gossip.Send(to, datagram)
+			}
 		}
 	}
-	if took && e.TookOver != nil {
-		e.TookOver()
+	if r.TookOver {
+		e.takeovers.Add(1)
+		e.cfg.Logger.Info("taking over addresses from another node")
 	}
-	if macs := e.machine.PeerHardware(); len(r.Stop)+len(r.Start)+len(r.Announce) > 0 || !slices.Equal(macs, e.wanted.Peers) {
-		e.wanted.Peers = macs
-		e.answer()
+	if s := e.machine.Status(); r.Changed {
+		e.cfg.Logger.Info("other speakers have changed", "unreachable", s.Unreachable, "standingIn", s.StandingIn)
+		e.cfg.Changed()
+	}
+	if r.Alarm {
+		e.cfg.Alarm()
 	}
 }
 
-// answer tells the responder what this node answers for.
-func (e *Engine) answer() {
-	e.unchecked = 0
-	e.wanted.Addresses = make([]l2.Address, 0, len(e.answering))
-	for _, ip := range slices.SortedFunc(maps.Keys(e.answering), netip.Addr.Compare) {
-		a := e.answering[ip]
-		for _, l := range e.linksFor(ip, a.Interfaces) {
-			e.wanted.Addresses = append(e.wanted.Addresses, l2.Address{
-				IP: ip, Link: l2.Link{Name: l.Name, Index: l.Index, MAC: l.MAC},
-				Probe: a.Probe && !e.checked[ip], Silent: a.Silent, Round: a.round,
-			})
-		}
-		if a.Probe {
-			e.unchecked++
-		}
+func (e *Engine) answer(w l2.Wanted) {
+	for _, l := range e.cfg.Links.Snapshot() {
+		w.Own = append(w.Own, l.MAC)
 	}
-	e.Responder.Set(e.wanted)
-}
-
-// checkedInterval is how often the responder is asked whether addresses that it
-// was to probe are announced by now.
-const checkedInterval = 500 * time.Millisecond
-
-// lookForChecked tells the machine which probed addresses are announced: nobody
-// need probe them again. An address that somebody else has on one of several
-// links is announced on the others, but that proves nothing about this one.
-func (e *Engine) lookForChecked(now time.Time) {
-	if e.unchecked == 0 || now.Sub(e.looked) < checkedInterval {
-		return
-	}
-	e.looked = now
-	var checked []netip.Addr
-	for _, s := range e.Responder.State().Addresses {
-		if a, ok := e.answering[s.IP]; ok && a.Probe && len(s.Interfaces) > 0 && !s.Contested {
-			checked = append(checked, s.IP)
-			a.Probe = false
-			e.answering[s.IP] = a
-			delete(e.checked, s.IP)
-		}
-	}
-	if len(checked) > 0 {
-		e.machine.Checked(checked...)
-		e.answer()
+	e.cfg.Responder.Set(w)
+	e.cfg.Changed()
+	if e.machine.Probing() { // a node whose kube-proxy hangs can still give a new address away
+		e.cfg.Proxy.Check()
 	}
 }

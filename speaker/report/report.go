@@ -22,6 +22,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -31,11 +32,9 @@ import (
 
 // Node is what a node does at one moment.
 type Node struct {
-	// Says are its interfaces and their networks, Unreachable the nodes whose speakers it
-	// does not hear, sorted. Until it has Settled, it does not know the latter.
-	Says        v1beta1.ConfigurationStateStatus
-	Unreachable []lb.NodeName
-	Settled     bool
+	// Says are its interfaces, their networks, and its port.
+	Says v1beta1.ConfigurationStateStatus
+	ownership.Status
 	// L2 is what it answers for with ARP and NDP, and what it noticed.
 	L2 l2.State
 	// Stations are the nodes of the cluster that have the MAC addresses of conflicts.
@@ -49,7 +48,7 @@ type Node struct {
 	BFD      map[string]status.BFD
 }
 
-// Plan is what the node does it for.
+// Plan is the plan that the report refers to.
 type Plan struct {
 	Snapshot *lb.Snapshot
 	Problems []snapshot.Problem
@@ -63,6 +62,9 @@ func Writes(who status.Speaker, objs snapshot.Objects, p Plan, n *Node, now time
 	var out []status.Write
 	says := n.Says
 	says.Unreachable = started(n.Unreachable, objs.SpeakerPods)
+	for _, node := range n.StandingIn {
+		says.StandingIn = append(says.StandingIn, string(node))
+	}
 	if w, ok := status.SpeakerState(who, objs.ConfigurationStates, p.Problems, says, n.Settled, now); ok {
 		out = append(out, w)
 	}
@@ -78,7 +80,7 @@ func started(nodes []lb.NodeName, pods []*corev1.Pod) []string {
 	var out []string
 	for _, n := range nodes {
 		if slices.ContainsFunc(pods, func(p *corev1.Pod) bool {
-			return p.Spec.NodeName == string(n) && p.Status.Phase == corev1.PodRunning
+			return p.Spec.NodeName == string(n) && p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil
 		}) {
 			out = append(out, string(n))
 		}
@@ -135,7 +137,7 @@ func (n *Node) answer(r *v1beta1.ServiceL2StatusStatus, self lb.NodeName, s *l2.
 	}
 	text, ours := n.conflict(self, s, others)
 	r.Reason, r.Message = string(reason.AddressConflict), text
-	if len(s.Interfaces) == 0 && !ours {
+	if len(s.Interfaces) == 0 && !ours && !n.Strangers {
 		r.Conflicts = append(r.Conflicts, v1beta1.AddressConflict{Address: s.IP.String(), Machine: others[0].MAC.String()})
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -124,7 +125,10 @@ func TestUnreachable(t *testing.T) {
 	}
 	objs := snapshot.Objects{SpeakerPods: []*corev1.Pod{pod("b", corev1.PodPending), pod("c", corev1.PodRunning)}}
 	for settled, want := range map[bool][]string{true: {"c"}, false: nil} {
-		n := &report.Node{Settled: settled, Unreachable: []lb.NodeName{"b", "c", "d"}, Says: v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}}}
+		n := &report.Node{
+			Status: ownership.Status{Settled: settled, Unreachable: []lb.NodeName{"b", "c", "d"}},
+			Says:   v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}},
+		}
 		writes, _ := report.Writes(status.Speaker{Node: "a"}, objs, planOf("a"), n, time.Now())
 		var p struct {
 			Status v1beta1.ConfigurationStateStatus

@@ -56,7 +56,7 @@ spec:
           {{- include "herald.alertLabels" $r.frequentFailovers | nindent 10 }}
           annotations:
             summary: '{{`Nodes took over addresses {{ printf "%.0f" $value }} times in the last hour`}}'
-            description: 'Each time, established connections of these addresses may break. See whether nodes restart, lose their network, or are too busy (herald_heartbeat_late_seconds above 0.1).'
+            description: 'Each time, established connections of these addresses may break. See whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
         {{- end }}
         {{- if $r.objectInvalid.enabled }}
         - alert: HeraldObjectInvalid

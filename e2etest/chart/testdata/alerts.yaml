@@ -79,7 +79,7 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: 'Nodes took over addresses 60 times in the last hour'
-              description: 'Each time, established connections of these addresses may break. See whether nodes restart, lose their network, or are too busy (herald_heartbeat_late_seconds above 0.1).'
+              description: 'Each time, established connections of these addresses may break. See whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
   - name: addresses move as often as every day
     interval: 1m
     input_series:

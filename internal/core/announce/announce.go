@@ -55,6 +55,13 @@ type Group struct {
 	Addresses []netip.Addr
 	// Services are the Services that use the addresses, oldest first.
 	Services []lb.ServiceKey
+	// IDs are the IDs of these Services, in the same order.
+	IDs []uint64
+	// Tentative are the addresses that were never announced for one of the Services.
+	Tentative []netip.Addr
+	// Owner is the node that the Services name as their owner; empty: they name none. It counts if the speakers know
+	// nothing better, as when all of them have restarted.
+	Owner lb.NodeName
 	// Candidates are the nodes that may own the group, sorted by name. Groups may
 	// share this slice: do not change it.
 	Candidates []Candidate

@@ -17,6 +17,27 @@ func AnnouncingText(node lb.NodeName, protocol string) string {
 	return fmt.Sprintf("announcing from node %q with protocol %q", node, protocol)
 }
 
+// answerer returns the node that a text of Outcome names as the one that answers with ARP and NDP, or the empty name.
+func answerer(text string) lb.NodeName {
+	_, rest, _ := strings.Cut(text, `"`)
+	name, _, _ := strings.Cut(rest, `"`)
+	if !strings.HasPrefix(text, "announcing from node ") || !strings.HasPrefix(rest[len(name):], `" with protocol "`+ProtocolL2+`"`) {
+		return ""
+	}
+	return lb.NodeName(name)
+}
+
+// lastText follows the node that has answered last, in the text of an Outcome in which nobody does.
+const lastText = `" answered last; `
+
+// LastOwner is the answerer, or else the node that answered before nobody did. Clients still send to that node.
+func LastOwner(text string) lb.NodeName {
+	if before, _, found := strings.Cut(text, lastText); found {
+		return lb.NodeName(before[strings.LastIndex(before, `"`)+1:])
+	}
+	return answerer(text)
+}
+
 // Outcome says who announces a Service, or why nobody does: the plan, together with
 // what the speakers of living nodes report.
 //
@@ -28,8 +49,13 @@ func AnnouncingText(node lb.NodeName, protocol string) string {
 func (r *Result) Outcome(key lb.ServiceKey, all *Reports, said string) (why reason.Reason, sure bool) {
 	owners := all.current(key, ProtocolL2)
 	// First, because each of several nodes that answer may report the others as a conflict.
-	if answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Silent }); len(answering) > 1 {
-		return several(answering), false
+	switch answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Silent }); {
+	case len(answering) > 1:
+		return several(answering, all), false
+	case len(answering) == 1:
+		owners = answering // the others have found this node on the network
+	case r.Verdict(ProtocolL2, key).Code == "" && all.StandIn(answerer(said)) != "":
+		return reason.New(reason.Announcing, "%s", said), true // the node still has the address
 	}
 	for _, o := range owners {
 		if o.Problem.Code != "" {
@@ -40,7 +66,11 @@ func (r *Result) Outcome(key lb.ServiceKey, all *Reports, said string) (why reas
 		if why := r.unserved(key, owners[0].Node); why.Code != "" {
 			return why, false // the address may be on its way to another node
 		}
-		return reason.New(reason.Announcing, "%s%s", AnnouncingText(owners[0].Node, ProtocolL2), r.uncoveredText(key)), true
+		text := AnnouncingText(owners[0].Node, ProtocolL2) + r.uncoveredText(key)
+		if other := all.Estranged(owners[0].Node); other != "" {
+			return reason.New(reason.Announcing, "%s; but its speaker and that of node %q do not hear each other: %s", text, other, all.OpenPort(other)), false
+		}
+		return reason.New(reason.Announcing, "%s", text), true
 	}
 	if routed := all.current(key, ProtocolBGP); len(routed) > 0 {
 		one, note := routed[0], ""
@@ -57,7 +87,7 @@ func (r *Result) Outcome(key lb.ServiceKey, all *Reports, said string) (why reas
 	if r.CoveredByBGP(key) {
 		return r.nobodyRoutes(key, all), false
 	}
-	return r.nobodyAnswers(key, all), false
+	return r.nobodyAnswers(key, all, LastOwner(said)), false
 }
 
 // unserved says that a Service cannot be reached although a node answers for its
@@ -77,14 +107,14 @@ func (r *Result) unserved(key lb.ServiceKey, node lb.NodeName) reason.Reason {
 }
 
 // several says that more than one node answers for the same addresses.
-func several(owners []Report) reason.Reason {
+func several(owners []Report, all *Reports) reason.Reason {
 	names := make([]string, len(owners))
 	for i, o := range owners {
 		names[i] = fmt.Sprintf("%q", o.Node)
 	}
 	slices.Sort(names)
-	return reason.New(reason.Announcing, "announcing from nodes %s with protocol %q: their speakers do not hear each other; "+
-		"see whether packets to the memberlist port (--ml-bindport, TCP and UDP) get through", strings.Join(names, " and "), ProtocolL2)
+	return reason.New(reason.Announcing, "announcing from nodes %s with protocol %q: their speakers do not hear each other: %s",
+		strings.Join(names, " and "), ProtocolL2, all.OpenPort(owners[0].Node))
 }
 
 // uncoveredText names the addresses of a Service that no L2Advertisement covers,
@@ -107,7 +137,7 @@ func (r *Result) uncoveredText(key lb.ServiceKey) string {
 }
 
 // nobodyAnswers says why no node answers for a Service.
-func (r *Result) nobodyAnswers(key lb.ServiceKey, all *Reports) reason.Reason {
+func (r *Result) nobodyAnswers(key lb.ServiceKey, all *Reports, last lb.NodeName) reason.Reason {
 	group, ok := r.Group(key)
 	if why := r.Verdict(ProtocolL2, key); why.Code != "" || !ok {
 		return why
@@ -120,6 +150,9 @@ func (r *Result) nobodyAnswers(key lb.ServiceKey, all *Reports) reason.Reason {
 			code = reason.NoCandidate
 		}
 		texts = append(texts, why.Text)
+	}
+	if last != "" {
+		return reason.New(code, `nobody answers for %s; node "%s%s%s`, list(group.Addresses), last, lastText, perNode(texts, len(texts)))
 	}
 	return reason.New(code, "nobody answers for %s yet; %s", list(group.Addresses), perNode(texts, len(texts)))
 }

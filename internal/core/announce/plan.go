@@ -3,6 +3,7 @@
 package announce
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -152,7 +153,13 @@ func (r *Result) addGroup(members []int) {
 	g.Services = make([]lb.ServiceKey, 0, len(members))
 	for _, i := range members {
 		g.Services = append(g.Services, services[i].Key)
+		g.IDs, g.Owner = append(g.IDs, services[i].ID), cmp.Or(g.Owner, services[i].Owner)
 		r.services[i].selected = selected
+	}
+	for _, ip := range g.Addresses {
+		if !slices.ContainsFunc(r.users[ip], func(i int) bool { return !slices.Contains(services[i].Tentative, ip) }) {
+			g.Tentative = append(g.Tentative, ip)
+		}
 	}
 	g.Move = r.move(g.Services)
 	if svc, served := r.decidesWhere(r.unchangedFirst(members)); svc != nil {

@@ -3,6 +3,7 @@
 package announce
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -21,6 +22,10 @@ type Speaker struct {
 	Node lb.NodeName
 	// Unreachable are the nodes whose speakers it does not hear.
 	Unreachable []lb.NodeName
+	// StandingIn are the nodes that it stands in for.
+	StandingIn []lb.NodeName
+	// Port is where it listens for other speakers; 0: it does not say.
+	Port int
 	// Interfaces on which it can answer; nil: it does not say.
 	Interfaces []string
 	// Peers are the BGPPeers that it has an established session with.
@@ -53,7 +58,8 @@ type Reports struct {
 	Services map[lb.ServiceKey][]Report // each list by node, then by time
 }
 
-// Dead returns the nodes whose speakers have stopped, although what they reported
+// Dead is the one rule by which the controller and heraldctl tell the dead. It returns the nodes whose speakers have stopped,
+// although what they reported
 // is still there. The speaker of a node is dead if another speaker does not hear it,
 // and it does not say the same of that one. Two speakers that live but do not hear
 // each other both say so: then both may announce the same address, and the
@@ -71,6 +77,36 @@ func (r *Reports) Dead() map[lb.NodeName]bool {
 		}
 	}
 	return dead
+}
+
+// StandIn returns a node that stands in for another one, or the empty name.
+func (r *Reports) StandIn(node lb.NodeName) (first lb.NodeName) {
+	for name, s := range r.Speakers { // the least of all, whatever the order
+		if slices.Contains(s.StandingIn, node) && (first == "" || name < first) {
+			first = name
+		}
+	}
+	return first
+}
+
+// Estranged returns a node whose speaker and that of this one both live and do not hear each other, or the empty name.
+func (r *Reports) Estranged(node lb.NodeName) lb.NodeName {
+	if s := r.Speakers[node]; s != nil && !s.Lost {
+		for _, name := range s.Unreachable {
+			if other := r.Speakers[name]; other != nil && !other.Lost && !other.hears(node) {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+// OpenPort says what to do if a speaker lives and is not heard.
+func (r *Reports) OpenPort(node lb.NodeName) string {
+	if s := r.Speakers[node]; s != nil && s.Port != 0 {
+		return fmt.Sprintf("open port %d (TCP and UDP) between the nodes", s.Port)
+	}
+	return "open the memberlist port (--ml-bindport, TCP and UDP) between the nodes"
 }
 
 // Forget removes what the speakers of these nodes have said.

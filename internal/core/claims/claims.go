@@ -8,12 +8,9 @@
 // Merge takes an entry from another node. The higher epoch or version wins, so
 // merging gives the same table in any order, and as often as one likes.
 //
-// A change is told once, to all nodes. Each heartbeat carries the Digest of its sender's
-// table, and what has changed in it just now. If that does not explain why a node has
-// another digest, this node sends its Sums, one per part of the table, and the other node
-// answers with the entries of those parts that differ (Difference). So a lost message is
-// repaired by the next heartbeat. Only where two nodes may answer for one address does
-// package ownership not wait for that (its rules 3 and 4).
+// A change is told once, to all nodes. Each heartbeat carries the Digest of its sender's table. A node with another
+// digest sends its Sums, one for each part of the table, and gets the entries of the parts that differ (Difference). So
+// the next heartbeat repairs a lost message, and a node that starts gets the table in the same way.
 //
 // The table decides nothing. Package ownership does.
 package claims
@@ -23,11 +20,9 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
 )
-
-// MAC is an Ethernet address.
-type MAC = [6]byte
 
 // Claim says which node answers for an address.
 type Claim struct {
@@ -36,37 +31,86 @@ type Claim struct {
 	Epoch uint64
 	// Node answers for the address. Empty: no node does.
 	Node lb.NodeName
-	// Offered is the node that Node asks to take the address over. Node answers
-	// until that one has claimed the address. Empty: Node keeps it.
+	// Offered is the node that Node asks to take the address over. Empty: Node keeps it.
 	Offered lb.NodeName
-	// Checked: the address was announced, and no other machine had it. The next
-	// owner need not look for one.
-	Checked bool
+	// Service identifies the Service that the claim was made for (announce.Group.IDs).
+	Service uint64
+	// Announced means that Node has announced the address. Until then it asks whether another machine answers for it.
+	Announced bool
+	// Early means that Node got the address at a cold start, while other speakers were still missing.
+	Early bool
+	// Idle means that Node knows of no node that could answer, as when the Service has no endpoints.
+	Idle bool
+	// Side is how many speakers Node heard during a partition, if it wrote the claim to keep the address; else 0.
+	Side uint64
 }
 
-// Compare orders two claims on one address; the later one wins. With equal
-// epochs the order of names decides, which all nodes know.
+// Compare orders two claims on one address; the later one wins. All nodes order claims with equal epochs alike.
 func Compare(a, b *Claim) int {
-	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Offered, b.Offered))
+	if a.Epoch != b.Epoch {
+		return cmp.Compare(a.Epoch, b.Epoch)
+	}
+	return cmp.Or(cmp.Compare(a.Side, b.Side), cmp.Compare(a.flags(), b.flags()), cmp.Compare(b.Offered, a.Offered),
+		cmp.Compare(a.Node, b.Node), cmp.Compare(a.Service, b.Service))
 }
+
+// Stage says how far a speaker has started.
+type Stage uint8
+
+// The stages, in their order. A speaker that stops goes back to Idle.
+const (
+	Idle    Stage = iota // the speaker has stopped, or was never heard of
+	Planned              // it can get addresses, but does not know the table yet
+	Settled              // it knows the table, and answers
+)
 
 // Record is what a node says of itself.
 type Record struct {
 	Node lb.NodeName
 	// Version counts the changes of the record. Only its node raises it.
 	Version uint64
-	// Ready: the node has a plan and knows its interfaces, so it can own addresses.
-	Ready bool
-	// Settled: the node knows what the others have claimed, so it may claim too.
-	Settled bool
-	// Interfaces that can answer, sorted.
-	Interfaces []string
-	// Hardware lists the MAC addresses of the node, sorted.
-	Hardware []MAC
+	Stage   Stage
+	// Sick means that kube-proxy does not work on the node.
+	Sick bool
+	// Links are the interfaces on which the node may answer: at most MaxLinks.
+	Links []Link
+}
+
+// Link is a network interface of a node.
+type Link struct {
+	Name string
+	MAC  l2.MAC
+	// Up means that the link has a carrier, and that other machines answer on it.
+	Up bool
+	// Addrs are addresses of the node with the lengths of their networks: at most MaxAddrs.
+	Addrs []netip.Prefix
+}
+
+// Limits that let a record fit into a datagram.
+const (
+	MaxLinks = 64
+	MaxAddrs = 8
+)
+
+// Has reports whether an address lies in a network of the link.
+func (l *Link) Has(ip netip.Addr) bool {
+	return slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return !p.IsSingleIP() && p.Contains(ip) })
+}
+
+// Meets reports whether two links are taken to be on one network: they have a prefix or their name in common.
+func (l *Link) Meets(o *Link) bool {
+	return l.Name == o.Name || slices.ContainsFunc(o.Addrs, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && l.Has(p.Addr()) })
+}
+
+// Shares reports whether a node has a link that meets this one.
+func (l *Link) Shares(r *Record) bool {
+	return slices.ContainsFunc(r.Links, func(o Link) bool { return l.Meets(&o) })
 }
 
 // Equal reports whether two records say the same.
 func (r *Record) Equal(o *Record) bool {
-	return r.Node == o.Node && r.Version == o.Version && r.Ready == o.Ready && r.Settled == o.Settled &&
-		slices.Equal(r.Interfaces, o.Interfaces) && slices.Equal(r.Hardware, o.Hardware)
+	return r.Node == o.Node && r.Version == o.Version && r.Stage == o.Stage && r.Sick == o.Sick &&
+		slices.EqualFunc(r.Links, o.Links, func(a, b Link) bool {
+			return a.Name == b.Name && a.MAC == b.MAC && a.Up == b.Up && slices.Equal(a.Addrs, b.Addrs)
+		})
 }

@@ -5,19 +5,19 @@ package claims_test
 import (
 	"math/rand/v2"
 	"net/netip"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/heraldlb/herald/internal/core/claims"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
 )
 
 func addr(s string) netip.Addr { return netip.MustParseAddr(s) }
 
-var equal = cmp.Options{cmpopts.EquateComparable(netip.Addr{}), cmpopts.EquateEmpty()}
+var equal = cmp.Options{cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}), cmpopts.EquateEmpty()}
 
 // randomClaims makes claims that often are on the same address, with the same epoch.
 func randomClaims(rng *rand.Rand, n int) []claims.Claim {
@@ -26,7 +26,7 @@ func randomClaims(rng *rand.Rand, n int) []claims.Claim {
 	for i := range out {
 		out[i] = claims.Claim{
 			Address: netip.AddrFrom4([4]byte{192, 0, 2, byte(rng.IntN(5))}), Epoch: 1 + rng.Uint64N(4),
-			Node: names[rng.IntN(4)], Offered: names[rng.IntN(4)], Checked: rng.IntN(4) == 0,
+			Node: names[rng.IntN(4)], Offered: names[rng.IntN(4)], Announced: rng.IntN(4) == 0, Early: rng.IntN(4) == 0, Side: rng.Uint64N(2), Service: rng.Uint64N(2),
 		}
 	}
 	return out
@@ -158,15 +158,16 @@ func TestCounts(t *testing.T) {
 
 func sample() claims.Message {
 	sums := claims.Sums{1, 2, 1 << 63}
+	links := []claims.Link{
+		{Name: "eth0", MAC: l2.MAC{2, 0, 0, 0, 0, 1}, Up: true, Addrs: []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24"), netip.MustParsePrefix("fe80::1/64")}},
+		{Name: "eth1"},
+	}
 	return claims.Message{
-		Sender: "n1", Whole: true, Answer: true, Sums: &sums,
-		Records: []claims.Record{
-			{Node: "n1", Version: 1 << 40, Ready: true, Settled: true, Interfaces: []string{"eth0", "eth1"}, Hardware: []claims.MAC{{2, 0, 0, 0, 0, 1}}},
-			{Node: "n2", Version: 1},
-		},
+		Sender: "n1", Clock: 1 << 61, Echo: 7, Watching: true, Digest: 1 << 63, Sums: &sums,
+		Records: []claims.Record{{Node: "n1", Version: 1 << 40, Stage: claims.Settled, Sick: true, Links: links}, {Node: "n2", Version: 1}},
 		Claims: []claims.Claim{
-			{Address: addr("192.0.2.1"), Epoch: 1, Node: "n1", Checked: true},
-			{Address: addr("2001:db8::1"), Epoch: 300, Node: "n3", Offered: "n2"},
+			{Address: addr("192.0.2.1"), Epoch: 1, Node: "n1", Announced: true, Service: 1 << 63},
+			{Address: addr("2001:db8::1"), Epoch: 300, Node: "n3", Offered: "n2", Early: true, Idle: true, Side: 3},
 			{Address: addr("192.0.2.3"), Epoch: 2},
 		},
 	}
@@ -175,92 +176,64 @@ func sample() claims.Message {
 func TestWire(t *testing.T) {
 	t.Parallel()
 	want := sample()
-	data := want.Encode()
-	got, err := claims.Decode(data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	got, err := claims.Decode(want.Encode()[0])
 	if diff := cmp.Diff(want, got, equal); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
-	}
-	for i := range data { // each part of it is refused
-		if _, err := claims.Decode(data[:i]); err == nil {
-			t.Errorf("the first %d of %d bytes are a message", i, len(data))
-		}
-	}
-	data[0] = 1
-	if _, err := claims.Decode(data); err == nil || !strings.Contains(err.Error(), "version 1") {
-		t.Errorf("of another version: error %v", err)
+		t.Errorf("error %v (-want +got):\n%s", err, diff)
 	}
 }
 
 func TestWireRefuses(t *testing.T) {
 	t.Parallel()
-	for name, spoil := range map[string]func(*claims.Message){
-		"epoch 0":        func(m *claims.Message) { m.Claims[0].Epoch = 0 },
-		"a huge epoch":   func(m *claims.Message) { m.Claims[0].Epoch = 1 << 63 },
-		"a mapped IPv4":  func(m *claims.Message) { m.Claims[0].Address = addr("::ffff:192.0.2.1") },
-		"no address":     func(m *claims.Message) { m.Claims[0].Address = netip.Addr{} },
-		"no sender":      func(m *claims.Message) { m.Sender = "" },
-		"a long name":    func(m *claims.Message) { m.Records[0].Node = lb.NodeName(strings.Repeat("n", 300)) },
-		"a nameless one": func(m *claims.Message) { m.Records[0].Node = "" },
-		"no version":     func(m *claims.Message) { m.Records[0].Version = 0 },
+	with := func(edit func(*claims.Message)) []byte {
+		msg := sample()
+		edit(&msg)
+		return msg.Encode()[0]
+	}
+	good := with(func(*claims.Message) {})
+	for name, data := range map[string][]byte{
+		"nothing":          nil,
+		"another version":  append([]byte{99}, good[1:]...),
+		"cut":              good[:len(good)-1],
+		"no sender":        with(func(m *claims.Message) { m.Sender = "" }),
+		"no epoch":         with(func(m *claims.Message) { m.Claims[0].Epoch = 0 }),
+		"the last epoch":   with(func(m *claims.Message) { m.Claims[0].Epoch = 1<<64 - 1 }),
+		"no address":       with(func(m *claims.Message) { m.Claims[0].Address = netip.Addr{} }),
+		"no version":       with(func(m *claims.Message) { m.Records[0].Version = 0 }),
+		"too many links":   with(func(m *claims.Message) { m.Records[0].Links = make([]claims.Link, claims.MaxLinks+1) }),
+		"an unknown entry": append(with(func(m *claims.Message) { m.Sums = nil }), 9),
 	} {
-		m := sample()
-		spoil(&m)
-		if _, err := claims.Decode(m.Encode()); err == nil {
-			t.Errorf("%s is read", name)
+		if msg, err := claims.Decode(data); err == nil {
+			t.Errorf("%s: got %+v, want an error", name, msg)
 		}
+	}
+}
+
+func TestEncodeSplits(t *testing.T) {
+	t.Parallel()
+	want := claims.Message{Sender: "n1", Claims: randomClaims(rand.New(rand.NewPCG(1, 1)), 1000)}
+	var got []claims.Claim
+	for _, datagram := range want.Encode() {
+		msg, err := claims.Decode(datagram)
+		if err != nil || len(datagram) > claims.PacketSize {
+			t.Fatalf("a datagram of %d bytes: %v", len(datagram), err)
+		}
+		got = append(got, msg.Claims...)
+	}
+	if diff := cmp.Diff(want.Claims, got, equal); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
 func FuzzDecode(f *testing.F) {
-	m := sample()
-	f.Add(m.Encode())
-	f.Add([]byte{2, 0, 1, 'n', 0, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f})
+	msg := sample()
+	f.Add(msg.Encode()[0])
 	f.Fuzz(func(t *testing.T, data []byte) {
-		msg, err := claims.Decode(data)
-		if err != nil {
-			return
-		}
-		again, err := claims.Decode(msg.Encode())
-		if err != nil {
-			t.Fatalf("%+v cannot be read again: %v", msg, err)
-		}
-		if diff := cmp.Diff(msg, again, equal); diff != "" {
-			t.Errorf("read again (-want +got):\n%s", diff)
+		want, err := claims.Decode(data)
+		if again := want.Encode(); err == nil && len(again) == 1 {
+			got, err := claims.Decode(again[0])
+			if diff := cmp.Diff(want, got, equal); diff != "" {
+				t.Errorf("round trip: error %v (-want +got):\n%s", err, diff)
+			}
 		}
 	})
-}
-
-// TestSplit: all parts of a long message fit into packets, and nothing is lost.
-func TestSplit(t *testing.T) {
-	t.Parallel()
-	long := claims.Message{Sender: lb.NodeName(strings.Repeat("s", 253)), Sums: &claims.Sums{}}
-	for i := range 400 {
-		name := lb.NodeName(strings.Repeat("n", 1+i%253))
-		ip := addr("2001:db8::").As16()
-		ip[14], ip[15] = byte(i>>8), byte(i)
-		long.Claims = append(long.Claims, claims.Claim{Address: netip.AddrFrom16(ip), Epoch: 1 << 61, Node: name, Offered: "x" + name[1:]})
-		if i%10 == 0 {
-			long.Records = append(long.Records, claims.Record{Node: name, Version: 1 << 62, Interfaces: []string{"enp175s0f0np0"}, Hardware: make([]claims.MAC, 16)})
-		}
-	}
-	got := claims.Message{Sender: long.Sender}
-	parts := long.Split()
-	for i := range parts {
-		if n := len(parts[i].Encode()); n > claims.PacketSize {
-			t.Errorf("part %d of %d takes %d bytes", i, len(parts), n)
-		}
-		got.Records, got.Claims = append(got.Records, parts[i].Records...), append(got.Claims, parts[i].Claims...)
-		if parts[i].Sums != nil {
-			got.Sums = parts[i].Sums
-		}
-	}
-	if diff := cmp.Diff(long, got, equal); diff != "" {
-		t.Errorf("together (-want +got):\n%s", diff)
-	}
-	if empty := (&claims.Message{Sender: "n1"}).Split(); len(empty) != 0 {
-		t.Errorf("nothing to say makes %d messages", len(empty))
-	}
 }

@@ -71,16 +71,11 @@ func (t *Table) Merge(c Claim) bool {
 		old = newClaim(c.Address)
 		t.claims[c.Address] = old
 	}
-	next := old.Claim
-	if Compare(&next, &c) < 0 {
-		next = c
-	}
-	next.Checked = old.Checked || c.Checked // true for ever once it was
-	if next == old.Claim {
+	if Compare(&old.Claim, &c) >= 0 {
 		return false
 	}
 	before := old.sum
-	old.Claim, old.sum = next, sumOfClaim(&next)
+	old.Claim, old.sum = c, sumOfClaim(&c)
 	if old.counts {
 		t.replace(old.part, before, old.sum)
 	}
@@ -180,11 +175,6 @@ func (t *Table) Difference(other *Sums) ([]Record, []Claim) {
 		t.selectClaims(func(c *claim) bool { return c.counts && differs[c.part] })
 }
 
-// Counted returns everything that counts: the whole table for a node that has none.
-func (t *Table) Counted() ([]Record, []Claim) {
-	return t.Records(), t.selectClaims(func(c *claim) bool { return c.counts })
-}
-
 func (t *Table) selectClaims(match func(*claim) bool) []Claim {
 	var out []Claim
 	for _, c := range t.claims { // sorted below
@@ -217,7 +207,7 @@ func sumOfClaim(c *Claim) uint64 {
 	ip := c.Address.As16()
 	b := append(buf[:0], ip[:]...)
 	b = binary.BigEndian.AppendUint64(b, c.Epoch)
-	b = append(b, flag(c.Checked, flagChecked))
+	b = append(binary.AppendUvarint(binary.AppendUvarint(b, c.Side), c.Service), c.flags())
 	b = append(append(b, c.Node...), 0)
 	return sum(append(b, c.Offered...))
 }

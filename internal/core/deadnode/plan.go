@@ -17,8 +17,7 @@ import (
 // planner is a Snapshot with what follows from it.
 type planner struct {
 	*Snapshot
-	// silent are the nodes that more than half of the other speakers do not hear. What their own speakers say does not count:
-	// it may be what they said long before they died, or while they were cut off.
+	// silent are the nodes whose speakers are dead (announce.Reports.Dead).
 	silent map[lb.NodeName]bool
 	// living are the other nodes with speakers, by name.
 	living []lb.NodeName
@@ -28,7 +27,7 @@ type planner struct {
 
 // Plan decides what to do now.
 func Plan(s *Snapshot) Result {
-	p := planner{Snapshot: s, silent: silent(s.Speakers), safe: map[lb.ServiceKey]bool{}}
+	p := planner{Snapshot: s, silent: (&announce.Reports{Speakers: s.Speakers}).Dead(), safe: map[lb.ServiceKey]bool{}}
 	for _, node := range slices.Sorted(maps.Keys(s.Speakers)) {
 		if !p.silent[node] {
 			p.living = append(p.living, node)
@@ -41,13 +40,13 @@ func Plan(s *Snapshot) Result {
 	}
 	ready := map[lb.NodeName][]Pod{}
 	for node := range p.silent { // into another map
-		if pods := p.pods(node); len(pods) > 0 {
+		if pods := p.pods(node); len(pods) > 0 && len(p.notHearing(node)) >= min(watchers, len(p.living)) {
 			ready[node] = pods
 		}
 	}
 	var back []lb.NodeName // nodes with marked Pods that all speakers hear again
 	for _, node := range p.living {
-		if len(p.Past[node].Marked) > 0 && p.countNotHearing(node) == 0 {
+		if len(p.Past[node].Marked) > 0 && len(p.notHearing(node)) == 0 {
 			back = append(back, node)
 		}
 	}
@@ -56,7 +55,7 @@ func Plan(s *Snapshot) Result {
 		return r
 	}
 	for _, node := range slices.Sorted(maps.Keys(ready)) {
-		if !p.Reached[node] && p.countNotHearing(node) == len(p.living) {
+		if !p.Reached[node] {
 			r.Changes = append(r.Changes, p.judge(node, ready[node]))
 		}
 	}
@@ -66,22 +65,6 @@ func Plan(s *Snapshot) Result {
 		}
 	}
 	return r
-}
-
-func silent(speakers map[lb.NodeName]*announce.Speaker) map[lb.NodeName]bool {
-	missed := map[lb.NodeName]int{}
-	for _, s := range speakers { // a sum, whatever the order
-		for _, node := range s.Unreachable {
-			missed[node]++
-		}
-	}
-	out := map[lb.NodeName]bool{}
-	for node, n := range missed { // into another map
-		if speakers[node] != nil && 2*n > len(speakers)-1 {
-			out[node] = true
-		}
-	}
-	return out
 }
 
 // pods returns the ready Pods of a node that stand behind served Services and were not marked since it died, sorted.
@@ -100,15 +83,12 @@ func (a Pod) compare(b Pod) int {
 	return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name), strings.Compare(a.UID, b.UID))
 }
 
-// countNotHearing counts the living nodes whose speakers do not hear the speaker of a node.
-func (p *planner) countNotHearing(node lb.NodeName) int {
-	n := 0
-	for _, other := range p.living {
-		if slices.Contains(p.Speakers[other].Unreachable, node) {
-			n++
-		}
-	}
-	return n
+// watchers is how many speakers must miss a node, unless there are fewer. So many exchange heartbeats with it (package ownership).
+const watchers = 4
+
+// notHearing lists the living nodes whose speakers do not hear the speaker of a node.
+func (p *planner) notHearing(node lb.NodeName) []lb.NodeName {
+	return slices.DeleteFunc(slices.Clone(p.living), func(n lb.NodeName) bool { return !slices.Contains(p.Speakers[n].Unreachable, node) })
 }
 
 // ask lists the nodes that the controller must try to reach before it can decide: those that are back, and if a node may
@@ -116,7 +96,9 @@ func (p *planner) countNotHearing(node lb.NodeName) int {
 func (p *planner) ask(dead bool, back []lb.NodeName) []lb.NodeName {
 	want := slices.Clone(back)
 	if dead {
-		want = append(slices.AppendSeq(want, maps.Keys(p.silent)), p.witnesses()...)
+		for node := range p.silent { // sorted below
+			want = append(append(want, node), p.witnesses(node)...)
+		}
 	}
 	slices.Sort(want)
 	return slices.DeleteFunc(slices.Compact(want), func(n lb.NodeName) bool {
@@ -126,12 +108,15 @@ func (p *planner) ask(dead bool, back []lb.NodeName) []lb.NodeName {
 }
 
 // witnesses are the nodes that must be reached for a verdict.
-func (p *planner) witnesses() []lb.NodeName { return p.living[:min(mostAsked, len(p.living))] }
+func (p *planner) witnesses(node lb.NodeName) []lb.NodeName {
+	all := p.notHearing(node)
+	return all[:min(mostAsked, len(all))]
+}
 
 // judge decides about the ready Pods of a dead node.
 func (p *planner) judge(node lb.NodeName, pods []Pod) Change {
 	v := Change{Node: node}
-	heard := slices.DeleteFunc(slices.Clone(p.witnesses()), func(n lb.NodeName) bool { return !p.Reached[n] })
+	heard := slices.DeleteFunc(p.witnesses(node), func(n lb.NodeName) bool { return !p.Reached[n] })
 	if dead := p.dead(); 3*len(dead) > len(p.Speakers) {
 		v.Why = reason.New(reason.TooManyDeadNodes, "Pods of the dead node stay ready: %d of %d nodes are dead, or were a moment ago: %v; "+
 			"with more than a third, it may be the network", len(dead), len(p.Speakers), dead)

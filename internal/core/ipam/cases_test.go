@@ -142,6 +142,9 @@ func after(snap lb.Snapshot, r ipam.Result) lb.Snapshot {
 			panic("no decision for " + svc.Key.String())
 		}
 		svc.Assigned, svc.AssignedPools, svc.SharingTerms = r.Services[j].Addresses, r.Services[j].Pools, r.Services[j].SharingTerms
+		if svc.Tentative == nil || len(svc.Tentative) > 0 {
+			svc.Tentative = svc.Assigned
+		}
 	}
 	snap.Reservations = recorded(snap.Reservations, r)
 	return snap

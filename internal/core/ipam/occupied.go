@@ -77,10 +77,41 @@ func (p *pool) takesBack(w *work, a netip.Addr) string {
 	case p.AvoidBuggyIPs && buggy(a): // with or without an occupant
 	case o == nil:
 		return p.busy(w, a)
-	case o.Kind == lb.ClusterAddress || o.Kind == lb.ForeignAddress && w.ask.addrs[lb.FamilyOf(a)] == a:
+	case o.Kind == lb.ClusterAddress,
+		o.Kind == lb.ForeignAddress && (w.ask.addrs[lb.FamilyOf(a)] == a || !slices.Contains(w.svc.Tentative, a)):
 		return ""
 	}
 	return p.skips(a)
+}
+
+// lastResort returns addresses of other machines that Services get nevertheless, because the plan has no others for them: one
+// for each address that is missing, best the one that the Service has. Anybody on the network can pretend to have an address.
+// If it returns any, it has changed the plan, and another one must be made.
+func (p *planner) lastResort() map[netip.Addr]bool {
+	out := map[netip.Addr]bool{}
+	pools := slices.DeleteFunc(slices.Clone(p.pools.order), func(x *pool) bool { return len(x.occupied) == 0 })
+	find := func(w *work, f lb.Family, own bool) {
+		for _, x := range pools {
+			for _, o := range x.occupied {
+				has := slices.Contains(w.svc.Assigned, o.From)
+				if o.Kind != lb.ForeignAddress || lb.FamilyOf(o.From) != f || !has && (own || out[o.From] || p.ledger.taken(o.From) || !w.mayUse(x)) {
+					continue
+				}
+				out[o.From], w.have[f].addr = true, o.From
+				return
+			}
+		}
+	}
+	for _, own := range []bool{true, false} {
+		for i := 0; i < len(p.work) && len(pools) > 0; i++ {
+			if w := &p.work[i]; !w.left && !w.ask.refused() && w.ask.addrs == [2]netip.Addr{} {
+				for _, f := range w.missing() {
+					find(w, f, own)
+				}
+			}
+		}
+	}
+	return out
 }
 
 // serves reports whether the pool is for w. One that lists the address of a node is not

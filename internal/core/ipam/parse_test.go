@@ -213,6 +213,8 @@ func serviceOption(svc *lb.Service, key, value string) (err error) {
 		svc.SharingTerms = value
 	case "labels":
 		svc.Labels = parseLabels(value)
+	case "announced":
+		svc.Tentative = []netip.Addr{}
 	case "deleting":
 		svc.Deleting = true
 	case "headless":
@@ -402,6 +404,11 @@ func (c *cluster) snapshot() lb.Snapshot {
 	slices.SortFunc(s.Services, func(a, b lb.Service) int {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
+	for i := range s.Services { // unless the case says which
+		if svc := &s.Services[i]; svc.Tentative == nil {
+			svc.Tentative = svc.Assigned
+		}
+	}
 	namespaces := map[string]lb.Namespace{}
 	for _, svc := range c.services {
 		namespaces[svc.Key.Namespace] = lb.Namespace{Name: svc.Key.Namespace}

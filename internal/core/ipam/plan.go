@@ -13,6 +13,15 @@ import (
 // Plan decides for every Service in the snapshot. It never fails, it depends
 // on nothing but s, and it does not change s.
 func Plan(s lb.Snapshot) Result {
+	p := plan(s)
+	if last := p.lastResort(); len(last) > 0 {
+		s.Occupied = slices.DeleteFunc(slices.Clone(s.Occupied), func(o lb.Occupied) bool { return last[o.From] })
+		p = plan(s)
+	}
+	return p.result()
+}
+
+func plan(s lb.Snapshot) *planner {
 	p := newPlanner(s)
 	p.remember(s.Remembered)
 	p.notePorts()
@@ -34,6 +43,10 @@ func Plan(s lb.Snapshot) Result {
 	for i := range p.work {
 		p.choose(&p.work[i])
 	}
+	return p
+}
+
+func (p *planner) result() Result {
 	holdings, services := p.holdings(), p.decisions()
 	return Result{Services: services, Pools: p.usage(), Reservations: holdings}
 }

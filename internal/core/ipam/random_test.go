@@ -41,7 +41,7 @@ func TestRandom(t *testing.T) {
 		for step := range 12 {
 			w.edit()
 			snap := w.snapshot()
-			r := ipam.Plan(snap)
+			r := ipam.FirstPlan(snap)
 			check(t, w, snap, r)
 			if t.Failed() {
 				t.Fatalf("step %d; repeat with: go test -run TestRandom -seed %d\n%s", step, s, format(r))
@@ -128,7 +128,7 @@ func checkShuffled(t *testing.T, w *world, snap lb.Snapshot, r ipam.Result) {
 	w.Shuffle(len(snap.Namespaces), func(i, j int) {
 		snap.Namespaces[i], snap.Namespaces[j] = snap.Namespaces[j], snap.Namespaces[i]
 	})
-	if diff := cmp.Diff(r, ipam.Plan(snap), exact...); diff != "" {
+	if diff := cmp.Diff(r, ipam.FirstPlan(snap), exact...); diff != "" {
 		t.Errorf("the order of the snapshot matters (-sorted +shuffled):\n%s", diff)
 	}
 }
@@ -269,7 +269,7 @@ func checkUnrelated(t *testing.T, w *world, snap lb.Snapshot, r ipam.Result) {
 	if gone < len(snap.Services) {
 		snap.Services = slices.Delete(snap.Services, gone, gone+1)
 	}
-	for _, d := range ipam.Plan(snap).Services {
+	for _, d := range ipam.FirstPlan(snap).Services {
 		for _, c := range d.Cleared {
 			if others[d.Key] {
 				continue

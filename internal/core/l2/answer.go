@@ -2,11 +2,14 @@
 
 package l2
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Step takes a received packet. It returns the answer to send, if there is one. It may make Next earlier.
 func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
-	ip, mac := in.claim()
+	ip, mac := in.Claim()
 	if t := m.targets[targetKey{ip, in.Interface}]; t != nil {
 		m.checkClaim(now, t, mac, &in)
 	}
@@ -17,10 +20,12 @@ func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
 	if t == nil {
 		return Packet{}, false
 	}
-	if t.stage != announcing {
-		if in.SenderIP.IsUnspecified() {
-			m.otherProbe(now, t, mac)
-		}
+	switch probe := in.SenderIP.IsUnspecified(); {
+	case t.stage == announcing, t.stage == standing && !probe: // a probe asks whether a speaker answers by itself
+	case probe:
+		m.otherProbe(now, t, mac)
+		fallthrough
+	default:
 		return Packet{}, false
 	}
 	if in.Kind == ARPRequest {
@@ -38,7 +43,7 @@ func (t *target) answerARP(in *Packet) (Packet, bool) {
 	return Packet{
 		Kind: ARPReply, Interface: t.Link.Index,
 		Src: t.Link.MAC, Dst: in.SenderMAC,
-		SenderMAC: t.Link.MAC, SenderIP: t.IP,
+		SenderMAC: cmp.Or(t.StandIn, t.Link.MAC), SenderIP: t.IP,
 		TargetMAC: in.SenderMAC, TargetIP: in.SenderIP,
 	}, true
 }
@@ -54,6 +59,9 @@ func (t *target) answerSolicitation(in *Packet) (Packet, bool) {
 	out := t.advertisement()
 	if in.SenderIP.IsUnspecified() {
 		return out, true
+	}
+	if t.StandIn != (MAC{}) { // RFC 4861 section 7.2.8
+		out.SenderMAC, out.Override = t.StandIn, false
 	}
 	out.Solicited = true
 	out.DestIP = in.SenderIP

@@ -24,6 +24,7 @@ type otherClaim struct {
 	first, last time.Time
 	ask         time.Time // when to ask the other station next, while announcing
 	confirmed   bool
+	probes      bool // the station only probes, too
 }
 
 const (
@@ -49,19 +50,28 @@ func (m *Machine) foreign(mac MAC) (foreign, peer bool) {
 	if !mac.IsUnicast() || slices.Contains(m.own, mac) {
 		return false, false
 	}
-	return true, slices.Contains(m.peers, [6]byte(mac))
+	return true, slices.Contains(m.peers, mac)
 }
 
 // checkClaim handles a packet in which the station with this MAC claims the address of a target.
 func (m *Machine) checkClaim(now time.Time, t *target, mac MAC, in *Packet) {
 	foreign, peer := m.foreign(mac)
-	if !foreign {
+	if t.StandIn != (MAC{}) {
+		if peer && mac != t.StandIn {
+			t.stage = relieved
+		}
+		return
+	}
+	if !foreign || t.stage != announcing && !peer && t.Probe == ProbeNodes {
 		return
 	}
 	if t.stage != announcing && peer && !in.answers() {
 		// Another node takes over this address, and gossip will say so soon. Only an answer to a probe counts: it may come
 		// from a kernel that has the address.
 		return
+	}
+	if t.other.probes {
+		m.dropClaim(t)
 	}
 	m.note(now, t, mac, peer)
 	switch {
@@ -72,11 +82,14 @@ func (m *Machine) checkClaim(now time.Time, t *target, mac MAC, in *Packet) {
 	}
 }
 
-// otherProbe handles a probe of a station outside the cluster for an address that this node is probing, too. RFC 5227
-// section 2.1.1 and RFC 4862 section 5.4.3 count that as a conflict. The station that probes again later gets the address.
+// otherProbe handles a probe of another station for an address that this node is probing, too. RFC 5227 section 2.1.1 and
+// RFC 4862 section 5.4.3 let both stations give up. Here the lower MAC address goes on: so speakers that do not hear each
+// other still choose one owner. Any other station gives up when it hears the probes of this node.
 func (m *Machine) otherProbe(now time.Time, t *target, mac MAC) {
-	if foreign, peer := m.foreign(mac); foreign && !peer && t.stage == probing {
-		m.note(now, t, mac, false)
+	if foreign, peer := m.foreign(mac); foreign && t.stage == probing && (peer || t.Probe == ProbeAll) && slices.Compare(mac[:], t.Link.MAC[:]) < 0 {
+		first := t.other.mac == MAC{}
+		m.note(now, t, mac, peer)
+		t.other.probes = t.other.probes || first
 		m.backOff(now, t)
 	}
 }
@@ -134,8 +147,10 @@ func (m *Machine) recheck(now time.Time, t *target, out []Packet) []Packet {
 		return out
 	}
 	if !now.Before(s.ask) {
-		s.ask = now.Add(m.interval(s))
-		out = append(out, t.question())
+		if s.ask = now.Add(refill); m.affords(repeatShare) {
+			s.ask, m.spent = now.Add(m.interval(s)), m.spent+1
+			out = append(out, t.question())
+		}
 	}
 	m.wakeBy(s.ask)
 	m.wakeBy(m.end(s))

@@ -4,7 +4,7 @@
 // 5227) and IPv6 neighbour solicitations (RFC 4861), announces addresses, and notices other stations that claim them.
 //
 // It is a machine: packets and the time go in, packets come out. It has no socket, clock, goroutine or lock. The driver
-// rawl2 has all of these. A packet costs two map look-ups, whatever the number of addresses, and allocates nothing.
+// rawl2 has all of these. A packet costs two map look-ups, whatever the number of addresses.
 //
 // An address on one interface has one of these phases. The node answers for it only while it is announcing:
 //
@@ -52,13 +52,25 @@ type Link struct {
 	MAC   MAC
 }
 
+// Probe says whether to look for another station with an address before announcing it.
+type Probe uint8
+
+// The kinds of probes.
+const (
+	NoProbe    Probe = iota // announce at once
+	ProbeNodes              // leave the address to a node of the cluster that answers for it
+	ProbeAll                // leave it to any station
+)
+
 // Address is an address that this node answers for on one link.
 type Address struct {
 	IP   netip.Addr
 	Link Link
-	// Probe makes the node look first whether a station outside the cluster has the address. Set it if no node of the
-	// cluster held the address before. It has no effect on an address that is announced already.
-	Probe bool
+	// Probe says whose answer keeps the node from announcing the address. It has no effect on an address that is announced already.
+	Probe Probe
+	// StandIn is the MAC address of another node, whose speaker is away. If it is set, this node only answers requests, with
+	// that MAC address. It stops when it hears that a third station has the address.
+	StandIn MAC
 	// Round restarts the announcements of an address when it differs from that of the last Set.
 	Round uint64
 	// Silent answers for the address, but does not announce it: another node is about to take it over, and the network must
@@ -74,12 +86,16 @@ type Wanted struct {
 	// network and hear each other, so a claim from them is no conflict.
 	Own []MAC
 	// Peers are the MACs of the other nodes of the cluster. They may claim an address of this node while it moves.
-	Peers [][6]byte
+	Peers []MAC
+	// Asked are the links on which this node asks other machines for their own addresses (Ask), so it must get the replies.
+	// If Listen is set, it must also get all requests there.
+	Asked  []int
+	Listen bool
 }
 
 // State is the current state.
 type State struct {
-	Addresses []AddressState // in the order of Wanted
+	Addresses []AddressState // in the order of Wanted, without those that the node stands in for
 	Conflicts []Conflict     // in the order of Wanted
 }
 
@@ -125,6 +141,9 @@ type Config struct {
 	// long. A claim is forgotten after three requests without an answer. 0: no requests, and claims are kept as long as
 	// the address is wanted.
 	Recheck time.Duration
+	// Rate is how many announcements and probes the node may send in a second, on all links together. It may save up for two
+	// seconds. Probes and first announcements can use all of that, repeats half of it, and refreshes a tenth. 0: no limit.
+	Rate int
 }
 
 // DefaultConfig returns the times that suit ordinary networks.
@@ -140,5 +159,7 @@ func DefaultConfig() Config {
 		Probe:      1200 * ms, // kube-proxy has the rules of a new Service by then: its smallest interval is a second
 		ProbeAgain: 30 * time.Second,
 		Defend:     10 * time.Second, // DEFEND_INTERVAL of RFC 5227
+
+		Rate: 500, // 1,000 addresses move at once
 	}
 }

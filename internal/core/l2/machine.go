@@ -4,22 +4,27 @@ package l2
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 )
 
 // Machine holds the decisions. It is not safe for concurrent use.
 type Machine struct {
 	cfg   Config
-	own   []MAC     // as given last
-	peers [][6]byte // as given last
+	own   []MAC // as given last
+	peers []MAC // as given last
 
 	targets map[targetKey]*target
 	order   []*target // targets in the order of Wanted
+	links   []int     // indices of their links
 	turn    int       // index in order at which Tick continues
 	pass    uint64    // number of the last Set; targets with an older one are gone
 
 	probesAt time.Time // when the last group of probes begins
 	probes   int       // in that group
+
+	spent   float64   // packets that count against Config.Rate
+	spentAt time.Time // when spent was that high
 
 	next     time.Time // when something is due, or earlier; zero: never
 	revision uint64
@@ -32,6 +37,8 @@ const (
 	announcing stage = iota
 	probing          // probes are sent
 	taken            // another station has it
+	standing         // the node stands in
+	relieved         // the node stood in, and has heard of a new owner
 )
 
 // target is one address on one link.
@@ -65,11 +72,11 @@ func (m *Machine) Set(now time.Time, w Wanted) (changed bool) {
 	m.own = append(m.own[:0], w.Own...)
 	m.peers = append(m.peers[:0], w.Peers...)
 	m.pass++
-	m.order = m.order[:0]
+	m.order, m.links = m.order[:0], m.links[:0]
 	for _, want := range w.Addresses {
 		key := targetKey{want.IP, want.Link.Index}
 		t := m.targets[key]
-		if t == nil || t.Link != want.Link {
+		if t == nil || t.Link != want.Link || t.StandIn != want.StandIn || t.Probe != want.Probe && (t.stage != announcing || t.Probe == NoProbe) {
 			changed = true
 			t = m.begin(now, want)
 			m.targets[key] = t
@@ -78,6 +85,9 @@ func (m *Machine) Set(now time.Time, w Wanted) (changed bool) {
 		}
 		t.Address, t.pass = want, m.pass
 		m.order = append(m.order, t)
+		if !slices.Contains(m.links, key.index) {
+			m.links = append(m.links, key.index)
+		}
 	}
 	for key, t := range m.targets { // in any order
 		if t.pass != m.pass {
@@ -91,9 +101,12 @@ func (m *Machine) Set(now time.Time, w Wanted) (changed bool) {
 // begin starts to announce or probe an address.
 func (m *Machine) begin(now time.Time, want Address) *target {
 	t := &target{Address: want}
-	if m.cfg.Probe > 0 && want.Probe {
+	switch {
+	case want.StandIn != MAC{}:
+		t.stage = standing
+	case m.cfg.Probe > 0 && want.Probe != NoProbe:
 		m.probe(now, t)
-	} else {
+	default:
 		m.start(now, t)
 	}
 	return t
@@ -106,7 +119,7 @@ func (m *Machine) again(now time.Time, t *target) {
 		m.start(now, t)
 	case probing:
 		m.probe(now, t)
-	case taken:
+	case taken, standing, relieved:
 	}
 }
 
@@ -115,6 +128,9 @@ func (m *Machine) State() State {
 	s := State{Addresses: make([]AddressState, 0, len(m.order)), Conflicts: []Conflict{}}
 	var a *AddressState
 	for _, t := range m.order {
+		if t.StandIn != (MAC{}) {
+			continue
+		}
 		if a == nil || a.IP != t.IP {
 			s.Addresses = append(s.Addresses, AddressState{IP: t.IP})
 			a = &s.Addresses[len(s.Addresses)-1]
@@ -139,5 +155,5 @@ func (m *Machine) Revision() uint64 { return m.revision }
 // Current reports whether a packet of Tick must still be sent: Set may have changed that.
 func (m *Machine) Current(p *Packet) bool {
 	t := m.targets[targetKey{p.TargetIP, p.Interface}]
-	return t != nil && !(t.Silent && p.gratuitous())
+	return t != nil && t.StandIn == MAC{} && !(t.Silent && p.gratuitous())
 }

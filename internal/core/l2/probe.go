@@ -62,21 +62,28 @@ func (m *Machine) finishProbe(now time.Time, t *target) {
 	m.start(now, t)
 }
 
-// backOff leaves the address to the other station for a while.
+// backOff leaves the address to the other station for a while, on all links where it is not announced yet.
 func (m *Machine) backOff(now time.Time, t *target) {
 	if t.lost == 0 {
 		m.revision++
 	}
-	t.stage = taken
 	t.lost++
-	t.due = now.Add(m.rest(t))
-	m.wakeBy(t.due)
+	due := now.Add(m.rest(t))
+	m.wakeBy(due)
+	for _, link := range m.links {
+		if same := m.targets[targetKey{t.IP, link}]; same != nil && same.stage != announcing {
+			same.stage, same.lost, same.due = taken, t.lost, due
+		}
+	}
 }
 
 // rest returns the time until a target is probed again. It differs between targets and between nodes, so that two nodes
 // that probe at the same time do not do so again.
 func (m *Machine) rest(t *target) time.Duration {
 	d, longest := firstAgain, max(firstAgain, m.cfg.ProbeAgain)
+	if _, peer := m.foreign(t.other.mac); peer { // nothing else tells when that node fails
+		longest = min(longest, 2*firstAgain)
+	}
 	for i := 1; i < t.lost && d < longest; i++ {
 		d *= 2
 	}

@@ -20,7 +20,7 @@ func prober() Config {
 	return Config{Probe: 300 * ms, ProbeAgain: 30 * time.Second, Repeats: []time.Duration{0}, Check: time.Hour, Confirm: 2 * time.Second}
 }
 
-func fresh(ip netip.Addr) Address { return Address{IP: ip, Link: eth0, Probe: true} }
+func fresh(ip netip.Addr) Address { return Address{IP: ip, Link: eth0, Probe: ProbeAll} }
 
 // phase is that of an address on one link.
 type phase string
@@ -108,6 +108,7 @@ func TestProbeHears(t *testing.T) {
 	gratuitousReply := with(gratuitous, func(p *Packet) { p.Kind = ARPReply })
 	arpProbe := with(arpRequest(ip4), func(p *Packet) { p.SenderIP = netip.IPv4Unspecified() })
 	advertised := with(solicitation(ip6), func(p *Packet) { p.Kind, p.Dst, p.DestIP = Advertisement, groupMAC(allNodes), allNodes })
+	lowMAC := MAC{0, 0, 0, 0, 0, 1}
 	detect := func(mac MAC) Packet {
 		return with(solicitation(ip6), func(p *Packet) { p.Src, p.SenderMAC, p.SenderIP = mac, MAC{}, netip.IPv6Unspecified() })
 	}
@@ -119,7 +120,8 @@ func TestProbeHears(t *testing.T) {
 	}{
 		{"a stranger answers", stranger(reply), phaseContested, true},
 		{"a stranger announces", stranger(gratuitous), phaseContested, true},
-		{"a stranger probes too", stranger(arpProbe), phaseContested, true},
+		{"a stranger with a higher MAC address probes too", stranger(arpProbe), phaseProbing, false},
+		{"a stranger with a lower MAC address probes too", with(arpProbe, func(p *Packet) { p.Src, p.SenderMAC = lowMAC, lowMAC }), phaseContested, true},
 		{"a stranger asks from the address", stranger(with(arpRequest(client4), func(p *Packet) { p.SenderIP = ip4 })), phaseContested, true},
 		{"a stranger asks for the address", stranger(arpRequest(ip4)), phaseProbing, false},
 		{"a stranger answers for another address", stranger(with(reply, func(p *Packet) { p.SenderIP = client4 })), phaseProbing, false},
@@ -129,7 +131,7 @@ func TestProbeHears(t *testing.T) {
 		{"a peer probes too", peer(arpProbe), phaseProbing, false},
 		{"our other link probes", own(arpProbe), phaseProbing, false},
 		{"ndp: a stranger answers", stranger(advertised), phaseContested, true},
-		{"ndp: a stranger probes too", detect(otherMAC), phaseContested, true},
+		{"ndp: a stranger probes too", detect(lowMAC), phaseContested, true},
 		{"ndp: a stranger asks from the address", stranger(with(solicitation(client6), func(p *Packet) { p.SenderIP = ip6 })), phaseContested, true},
 		{"ndp: a stranger asks for the address", stranger(solicitation(ip6)), phaseProbing, false},
 		{"ndp: a peer answers", peer(advertised), phaseContested, false},
@@ -143,7 +145,7 @@ func TestProbeHears(t *testing.T) {
 				ip = ip6
 			}
 			w := probeWanted(ip)
-			w.Peers = [][6]byte{clientMAC}
+			w.Peers = []MAC{clientMAC}
 			m := New(prober())
 			m.Set(start, w)
 			m.Tick(start, nil)
@@ -216,7 +218,7 @@ func TestContested(t *testing.T) {
 func TestContestedByPeer(t *testing.T) {
 	t.Parallel()
 	w := probeWanted(ip4)
-	w.Peers = [][6]byte{otherMAC}
+	w.Peers = []MAC{otherMAC}
 	m := New(prober())
 	m.Set(start, w)
 	occupied(m, 0, 1500*ms, otherMAC)
@@ -234,7 +236,9 @@ func TestProbeOnlyWhenFresh(t *testing.T) {
 	t.Parallel()
 	moved := eth0
 	moved.MAC = MAC{2, 0, 0, 0, 0, 7}
-	on := func(l Link, probe bool) Wanted { return wanted(Address{IP: ip4, Link: l, Probe: probe}) }
+	on := func(l Link, probe bool) Wanted {
+		return wanted(Address{IP: ip4, Link: l, Probe: map[bool]Probe{true: ProbeAll}[probe]})
+	}
 	again := on(eth0, true)
 	again.Addresses[0].Round = 1
 	// The user says Probe until the address was announced.
@@ -251,7 +255,7 @@ func TestProbeOnlyWhenFresh(t *testing.T) {
 		{"another round", true, []Wanted{again}, false},
 		{"another round while contested", false, []Wanted{again}, true},
 		{"not fresh any more", true, []Wanted{on(eth0, false)}, false},
-		{"not fresh any more while contested", false, []Wanted{on(eth0, false)}, true},
+		{"not fresh any more while contested", false, []Wanted{on(eth0, false)}, false},
 		{"given back and taken again", true, []Wanted{{}, on(eth0, true)}, true},
 	}
 	for _, tt := range tests {
@@ -292,7 +296,7 @@ func TestProbeMany(t *testing.T) {
 	t.Parallel()
 	w := manyAddresses(500)
 	for i := range w.Addresses {
-		w.Addresses[i].Probe = true
+		w.Addresses[i].Probe = ProbeAll
 	}
 	m := New(prober())
 	m.Set(start, w)
@@ -347,7 +351,7 @@ func TestRivals(t *testing.T) {
 		ms := [2]*Machine{New(prober()), New(prober())}
 		for i, mac := range []MAC{ourMAC, otherMAC} {
 			l := Link{Name: "eth0", Index: 2, MAC: mac}
-			ms[i].Set(start, Wanted{Addresses: []Address{{IP: ip4, Link: l, Probe: true}}, Own: []MAC{mac}})
+			ms[i].Set(start, Wanted{Addresses: []Address{{IP: ip4, Link: l, Probe: ProbeAll}}, Own: []MAC{mac}})
 		}
 		announcing := func() (n int) {
 			for _, m := range ms {

@@ -3,6 +3,7 @@
 package l2
 
 import (
+	"cmp"
 	"hash/fnv"
 	"net/netip"
 	"time"
@@ -92,6 +93,7 @@ func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 		return out
 	}
 	m.next = time.Time{}
+	m.spent, m.spentAt = max(0, m.spent-now.Sub(m.spentAt).Seconds()*float64(m.cfg.Rate)), now
 	for served, idle := 0, 0; idle < len(m.order); m.turn++ {
 		if served == batch {
 			m.next = now
@@ -100,9 +102,14 @@ func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 		m.turn %= len(m.order)
 		t := m.order[m.turn]
 		out = m.recheck(now, t, out)
+		share, before := m.share(t), len(out)
 		switch {
 		case t.due.IsZero() || t.due.After(now):
 			m.wakeBy(t.due)
+			idle++
+			continue
+		case !m.affords(share):
+			m.wakeBy(now.Add(refill))
 			idle++
 			continue
 		case t.stage == announcing:
@@ -110,9 +117,44 @@ func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 		default:
 			out = m.serveProbe(now, t, out)
 		}
+		m.spent += float64(len(out)-before) * cost(share)
 		served, idle = served+1, 0
 	}
 	return out
+}
+
+// The budget of Config.Rate is a bucket that holds the packets of so many seconds. An address that finds too little in it
+// looks again after refill.
+const (
+	savings = 2
+	refill  = 100 * time.Millisecond
+
+	repeatShare  = 0.5
+	refreshShare = 0.1
+)
+
+// affords reports whether less than a share of the budget is spent.
+func (m *Machine) affords(share float64) bool {
+	return m.cfg.Rate <= 0 || m.spent < share*savings*float64(m.cfg.Rate)
+}
+
+// share returns how much of the budget may be spent before the next packet of a target has to wait.
+func (m *Machine) share(t *target) float64 {
+	switch {
+	case t.stage != announcing || t.gratuitous == 0 || t.extra:
+		return 1
+	case t.step < len(m.cfg.Repeats):
+		return repeatShare
+	}
+	return refreshShare
+}
+
+// cost returns what a packet takes from the budget. Refreshes go on for ever, so they must stay at their share of the rate, too.
+func cost(share float64) float64 {
+	if share == refreshShare {
+		return 1 / share
+	}
+	return 1
 }
 
 // announce appends the next announcement of a target, and schedules the one after it.
@@ -134,7 +176,7 @@ func (m *Machine) announce(now time.Time, t *target, out []Packet) []Packet {
 		t.reply = true
 		return append(out, t.announcement(ARPRequest))
 	}
-	if refresh || !t.extra && !now.Before(t.started.Add(m.cfg.Check)) {
+	if refresh || !t.extra && t.gratuitous > 1 && !now.Before(t.started.Add(m.cfg.Check)) {
 		out = append(out, t.question())
 	}
 	m.advance(now, t)
@@ -169,17 +211,18 @@ func (t *target) advertisement() Packet {
 // question returns a request that asks whether another station has the address. Only this node gets the answer, and no
 // cache changes. For IPv4 it is the probe of RFC 5227. For IPv6 it is an ordinary solicitation from the link-local address
 // of our MAC: the answer to a probe would go to all nodes, and point their caches to the other station.
-func (t *target) question() Packet {
-	p := Packet{
-		Interface: t.Link.Index,
-		Src:       t.Link.MAC,
-		SenderMAC: t.Link.MAC, TargetIP: t.IP,
-	}
-	if t.IP.Is4() {
-		p.Kind, p.Dst, p.SenderIP = ARPRequest, broadcastMAC(), netip.IPv4Unspecified()
+func (t *target) question() Packet { return Ask(t.Link, netip.Addr{}, t.IP, MAC{}) }
+
+// Ask returns a request for an address. It goes to the station with the MAC address, or to all if that is zero. The station
+// learns that the address from belongs to the link; from need not be valid.
+func Ask(link Link, from, ip netip.Addr, mac MAC) Packet {
+	p := Packet{Interface: link.Index, Src: link.MAC, SenderMAC: link.MAC, TargetIP: ip}
+	if ip.Is4() {
+		p.Kind, p.Dst, p.SenderIP = ARPRequest, cmp.Or(mac, broadcastMAC()), cmp.Or(from, netip.IPv4Unspecified())
 		return p
 	}
-	group := SolicitedNode(t.IP)
-	p.Kind, p.Dst, p.SenderIP, p.DestIP = Solicitation, groupMAC(group), linkLocal(t.Link.MAC), group
+	// Only a solicitation to the group gets an answer with a MAC address in it, also if just one station receives it.
+	p.DestIP = SolicitedNode(ip)
+	p.Kind, p.Dst, p.SenderIP = Solicitation, cmp.Or(mac, groupMAC(p.DestIP)), cmp.Or(from, linkLocal(link.MAC))
 	return p
 }

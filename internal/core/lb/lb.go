@@ -180,7 +180,9 @@ type Port struct {
 
 // Service is a Service of type LoadBalancer that is Herald's to serve.
 type Service struct {
-	Key     ServiceKey
+	Key ServiceKey
+	// ID is a hash of the UID. It tells the Service from a former one with the same name.
+	ID      uint64
 	Created time.Time
 	Labels  map[string]string
 	// Deleting means that the object has a deletionTimestamp, and waits for a
@@ -215,6 +217,11 @@ type Service struct {
 	Assigned []netip.Addr
 	// AssignedPools are the pools of the annotation ip-allocated-from-pool.
 	AssignedPools []string
+	// Tentative are those of Assigned that were never announced for the Service. Only such an address is exchanged
+	// when another machine has it.
+	Tentative []netip.Addr
+	// Owner is the node that answers for the addresses with ARP or NDP, as the Service says; empty: it names none.
+	Owner NodeName
 
 	// Endpoints counts serving endpoints per node, by node name. An endpoint
 	// serves if it is ready, or, when none of the Service is ready, if it

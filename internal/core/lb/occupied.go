@@ -25,7 +25,7 @@ const (
 	// APIAddress is where the API server is. The Service loses it, because nodes would
 	// not reach the API server.
 	APIAddress
-	// ForeignAddress is in use by a machine outside the cluster. The Service loses it,
-	// unless it asks for it.
+	// ForeignAddress is in use by a machine outside the cluster. The Service loses it only
+	// if the address is tentative, the Service does not ask for it, and there is another one.
 	ForeignAddress
 )

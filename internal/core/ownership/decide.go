@@ -3,229 +3,329 @@
 package ownership
 
 import (
+	"cmp"
+	"math"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/claims"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/members"
 )
 
-// Ready returns the work that became due since the last call.
-func (m *Machine) Ready() Ready {
-	if m.now.IsZero() {
-		return Ready{} // without a time nothing can be decided
-	}
-	m.checkPreference = m.checkPreference || m.allChanged
-	for again := true; again; { // what is written for one group may let another one move
-		again = false
-		for _, g := range m.sorted {
-			if m.allChanged || g.changed || !g.due.IsZero() && !m.now.Before(g.due) {
-				g.changed = false
-				m.decide(g)
-				again = again || g.changed
-			}
-		}
-		m.allChanged = false
-	}
-	if m.leaving && !m.left && len(m.moving) == 0 {
-		m.left = true
-		m.publish()
-	}
-	m.ready.Start = m.starts()
-	m.messages()
-	out := m.ready
-	m.ready = Ready{}
-	return out
-}
+const (
+	// turnTime is how long a node has to take a group, from an owner that is gone or that offers it, before it is the turn
+	// of the next node. Machine.patience is added.
+	turnTime = 300 * time.Millisecond
+	// An owner makes so many offers, each for a second at most, and then none for retryOffer; if it could stay, twice
+	// as long each time. It repeats an offer, because the offer or the claim of the successor may be lost.
+	offers        = 3
+	retryOffer    = time.Second
+	maxRetryOffer = time.Minute
+	repeatOffer   = 20 * time.Millisecond
+	// warmDelay is how long a node must be alive before an owner that could stay offers it a group. The node may not reach all
+	// Pods yet: the kernel repeats ARP requests, and kube-proxy makes rules, once a second.
+	warmDelay = 2 * time.Second
+	// replaceLimit is Config.StandInLimit for a node that has no speaker Pod. A DaemonSet replaces a Pod sooner.
+	replaceLimit = 10 * time.Second
+)
 
 // decide brings one group up to date.
 func (m *Machine) decide(g *group) {
-	g.due = time.Time{}
-	c := m.holder(g)
-	if m.overdue(g, c.Node) {
-		c = claims.Claim{}
+	watched, c := g.watched, m.claim(g)
+	g.due, g.watched = time.Time{}, ""
+	m.locate(g)
+	if g.fits(c) {
+		g.outdated = time.Time{}
+	} else if m.now.Sub(g.renewed) < members.Memory { // the claim may arrive after the plan
+		g.outdated = cmp.Or(g.outdated, m.now)
 	}
-	if c.Node != m.cfg.Self || !m.settled {
-		m.stopMoving(g)
+	if m.alive(g.lostTo) {
+		g.lostTo = ""
 	}
-	if c.Node != "" {
-		g.free, g.ranked = time.Time{}, nil
+	if c.Node == g.Move.To {
+		g.moved = g.Move
 	}
+	var answers []l2.Address
 	switch {
-	case !m.settled:
-		g.free = time.Time{}
-		m.answerFor(g, false, false)
-	case c.Node == "":
-		m.takeOver(g)
+	case m.settled.IsZero() || m.stopped && !m.going:
+		g.offered = time.Time{}
 	case c.Node == m.cfg.Self:
-		m.hold(g, c)
+		g.waiting = time.Time{}
+		answers = m.hold(g, c)
+	case c.Offered == m.cfg.Self && m.woke.IsZero() && slices.Contains(g.IDs, c.Service) && m.can(g, m.cfg.Self, claims.Settled):
+		answers = m.take(g, c, false)
+	case g.held.Node != "":
+		answers = m.contest(g, c)
+	case c.Node == "":
+		answers = m.elect(g, c)
 	default:
-		m.leaveTo(g, c)
+		g.offered = time.Time{}
+		answers = m.follow(g, c, watched)
 	}
+	if !slices.Equal(answers, g.answers) {
+		m.rewatch = m.rewatch || g.watched != ""
+		g.answers, m.rewant = answers, true
+	}
+	m.rewatch = m.rewatch || watched != g.watched
 }
 
-// overdue reports whether a node holds a group although it is no candidate, and has
-// not handed it over in time: it may have another plan, or be unable to tell.
-func (m *Machine) overdue(g *group, name lb.NodeName) bool {
-	if _, ok := g.Candidate(name); ok || name == "" || name == m.cfg.Self {
-		g.ineligibleSince = time.Time{}
-		return false
+// elect gives a group without an owner to the first node that can take it (rule 1).
+func (m *Machine) elect(g *group, c claims.Claim) []l2.Address {
+	if !m.can(g, m.cfg.Self, claims.Settled) || !m.woke.IsZero() {
+		g.waiting = time.Time{}
+		return nil
 	}
-	if g.ineligibleSince.IsZero() {
-		g.ineligibleSince = m.now
-	}
-	if limit := g.ineligibleSince.Add(handOverLimit + m.cfg.Patience); m.now.Before(limit) {
-		g.due = limit
-		return false
-	}
-	if !g.taken.Equal(g.ineligibleSince) && !g.taken.IsZero() && m.now.Sub(g.taken) < retakeInterval {
-		return false
-	}
-	g.taken = g.ineligibleSince
-	return true
-}
-
-// holder returns the claim that counts for a group: the one on its key. Those on
-// other addresses do when groups were joined. The zero Claim means that no node
-// holds the group.
-func (m *Machine) holder(g *group) claims.Claim {
-	if c := m.table.Claim(g.Key); m.holds(g, c.Node) {
-		return c
-	}
-	var best claims.Claim
-	for _, ip := range g.Addresses {
-		if c := m.table.Claim(ip); claims.Compare(&c, &best) > 0 && m.holds(g, c.Node) {
-			best = c
+	g.waiting = cmp.Or(g.waiting, m.now)
+	turn, order := g.waiting, m.order(g)
+	for _, other := range g.Candidates {
+		if order(other.Node, m.cfg.Self) < 0 && m.can(g, other.Node, claims.Planned) {
+			if turn = turn.Add(claimTimeout + m.patience); turn.After(m.now) {
+				m.at(g, turn)
+				return nil
+			}
 		}
 	}
-	return best
+	return m.take(g, c, false)
 }
 
-// holds reports whether a node that has a claim on a group can answer for it. It
-// need not be a candidate: then it hands the group over itself, when it learns that.
-func (m *Machine) holds(g *group, name lb.NodeName) bool {
-	switch {
-	case name == "" || !m.lives(name):
-		return false
-	case name == m.cfg.Self:
-		return m.eligible(g, name) || m.canGoOn(g)
+// follow watches the owner of a group if this node is an heir. It stands in, or takes over (rules 2 to 5).
+func (m *Machine) follow(g *group, c claims.Claim, watched lb.NodeName) []l2.Address {
+	heirs := m.heirs(g, c.Node)
+	heir := slices.Contains(heirs, m.cfg.Self)
+	if !heir && (len(heirs) > 0 || m.neighbour(g, c.Node) != m.cfg.Self) {
+		return nil
 	}
-	r := m.table.Record(name)
-	if r.Version == 0 {
-		return true // its record is on the way
+	if watched != c.Node || heir != g.heir {
+		g.learnt, g.waiting, g.unlinked = m.now, time.Time{}, time.Time{}
 	}
-	if _, ok := g.Candidate(name); ok {
-		return len(m.usable(g, name)) > 0
+	g.watched, g.heir = c.Node, heir
+	since, unsure := m.vacant(g, c)
+	if since.IsZero() || !m.woke.IsZero() {
+		return nil
 	}
-	return r.Ready && len(r.Interfaces) > 0
+	slices.SortFunc(heirs, m.order(g))
+	place := max(0, slices.Index(heirs, m.cfg.Self))
+	if turn := since.Add(time.Duration(place) * (turnTime + m.patience)); m.now.Before(turn) {
+		if m.at(g, turn); place == 0 && unsure && !g.waiting.IsZero() {
+			return m.standIn(g, c.Node)
+		}
+	} else if heir {
+		return m.take(g, c, unsure)
+	}
+	return nil
 }
 
-// canGoOn reports whether this node answers for a part of a group, and can do so
-// a little longer although it should not own it.
-func (m *Machine) canGoOn(g *group) bool {
+// standIn returns the answers that the owner of a group would give.
+func (m *Machine) standIn(g *group, owner lb.NodeName) (out []l2.Address) {
 	for i, ip := range g.Addresses {
-		if len(m.addresses[ip].answer.Interfaces) > 0 && len(m.interfacesFor(g, i)) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// answers reports whether this node answers for a part of a group.
-func (m *Machine) answers(g *group) bool {
-	return slices.ContainsFunc(g.Addresses, func(ip netip.Addr) bool { return len(m.addresses[ip].answer.Interfaces) > 0 })
-}
-
-// leaveTo lets another node have a group that it holds. If it offers the group to
-// this node, this node starts to answer, and claims the group.
-func (m *Machine) leaveTo(g *group, c claims.Claim) {
-	g.pinned = false
-	if c.Offered == m.cfg.Self && m.eligible(g, m.cfg.Self) {
-		m.answerFor(g, true, false)
-		m.write(g, m.cfg.Self, "")
-		return
-	}
-	if m.answers(g) {
-		m.answerFor(g, false, false)
-		m.write(g, c.Node, c.Offered) // the winner announces the addresses again
-	}
-}
-
-// takeOver lets the first eligible node have a group that no node holds.
-func (m *Machine) takeOver(g *group) {
-	if g.free.IsZero() {
-		g.free = m.now
-	}
-	turn := int(m.now.Sub(g.free) / m.cfg.ClaimTimeout)
-	next := m.elect(g, turn)
-	m.answerFor(g, next == m.cfg.Self, false)
-	switch {
-	case next == m.cfg.Self:
-		g.pinned = m.allThere()
-		m.write(g, next, "")
-	case m.table.Claim(g.Key).Node == m.cfg.Self:
-		m.write(g, "", "") // the others must know that this node does not answer
-	}
-	if next == "" {
-		g.free = time.Time{} // turns start only when a node is eligible
-	} else {
-		g.due = g.free.Add(time.Duration(turn+1) * m.cfg.ClaimTimeout)
-	}
-}
-
-// answerFor answers for all addresses of a group, or for none.
-func (m *Machine) answerFor(g *group, yes, silent bool) {
-	for i, ip := range g.Addresses {
-		var interfaces []string
-		if yes {
-			interfaces = m.interfacesFor(g, i)
-		}
-		m.answer(ip, interfaces, silent)
-	}
-}
-
-// interfacesFor returns the interfaces on which this node answers for the i-th
-// address of a group. A node that is no candidate any more goes on where it did.
-func (m *Machine) interfacesFor(g *group, i int) []string {
-	if c, ok := g.CandidateFor(i, m.cfg.Self); ok {
-		return usableOf(c, &m.self)
-	}
-	return slices.DeleteFunc(slices.Clone(m.addresses[g.Addresses[i]].answer.Interfaces), func(name string) bool {
-		_, up := slices.BinarySearch(m.self.Interfaces, name)
-		return !up
-	})
-}
-
-// answer starts or stops answering for an address; no interfaces means stop.
-func (m *Machine) answer(ip netip.Addr, interfaces []string, silent bool) {
-	a := m.addresses[ip]
-	was := len(a.answer.Interfaces) > 0
-	switch {
-	case len(interfaces) == 0 && was:
-		a.answer = Answer{}
-		m.ready.Stop = append(m.ready.Stop, ip)
-	case len(interfaces) > 0 && (a.answer.Silent != silent || !slices.Equal(a.answer.Interfaces, interfaces)):
-		a.answer = Answer{IP: ip, Interfaces: interfaces, Silent: silent, Probe: !m.table.Claim(ip).Checked}
-		m.ready.Start = append(m.ready.Start, a.answer)
-	}
-}
-
-// starts returns Ready.Start without the entries that were stopped or replaced later. The caller does all
-// stops before all starts, so an outdated entry would undo a stop.
-func (m *Machine) starts() []Answer {
-	if len(m.ready.Start) < 2 && len(m.ready.Stop) == 0 {
-		return m.ready.Start
-	}
-	last := make(map[netip.Addr]int, len(m.ready.Start))
-	for i, a := range m.ready.Start {
-		last[a.IP] = i
-	}
-	var out []Answer
-	for i, s := range m.ready.Start {
-		if a := m.addresses[s.IP]; a != nil && len(a.answer.Interfaces) > 0 && last[s.IP] == i {
-			out = append(out, s)
+		theirs, ours := m.linksFor(g, i, owner), m.linksFor(g, i, m.cfg.Self)
+		for j, own := range m.self.Links {
+			var mac l2.MAC
+			if k := slices.IndexFunc(theirs, own.Meets); k >= 0 {
+				mac = theirs[k].MAC
+			} else if slices.ContainsFunc(ours, own.Meets) {
+				mac, _ = m.members.Kernel(owner, own.Name)
+			}
+			if own.Up && mac != (l2.MAC{}) && m.announced(g, ip) {
+				out = append(out, l2.Address{IP: ip, Link: m.links[j].l2(), StandIn: mac})
+			}
 		}
 	}
 	return out
+}
+
+// vacant returns from when on the heirs may take a group from its owner, or the zero time. If it is unsure, a speaker
+// that is not heard may answer for the group.
+func (m *Machine) vacant(g *group, c claims.Claim) (since time.Time, unsure bool) {
+	record, alive, gone := m.table.Record(c.Node), m.alive(c.Node), m.members.Gone(c.Node, m.ownLinks(g))
+	suits, up := m.linked(g, c.Node)
+	speaks := !m.members.Absent(c.Node) && record.Stage == claims.Settled
+	switch {
+	case !gone.IsZero() && g.lostTo != c.Node && !(speaks && up): // an owner that hears others is as right as this node
+		if again := g.learnt.Add(turnTime); again.After(gone) {
+			gone = again // a claim may arrive before the heartbeats of its node do, when a partition ends
+		}
+		return gone, record.Version == 0 || m.members.CutOff() || m.members.Unheard(m.ownLinks(g), c.Node)
+	case !g.outdated.IsZero():
+		return g.outdated.Add(offers * m.offerTime()), !alive
+	case speaks && suits && !up: // its kernel may answer on another link
+		g.waiting, g.unlinked = time.Time{}, cmp.Or(g.unlinked, m.now)
+		return g.unlinked.Add(claimTimeout + m.patience), false
+	case speaks:
+		g.waiting, g.unlinked = time.Time{}, time.Time{}
+		return time.Time{}, false
+	}
+	g.waiting, g.unlinked = cmp.Or(g.waiting, m.now), time.Time{}
+	limit := m.cfg.StandInLimit
+	if _, planned := m.plan.Speakers[c.Node]; !planned {
+		limit = min(limit, max(0, m.departed.Sub(g.waiting))+replaceLimit)
+	}
+	if !c.Announced {
+		limit = min(limit, claimTimeout)
+	}
+	return g.waiting.Add(max(limit, m.patience)), true
+}
+
+// take claims a group for this node, in place of a former claim.
+func (m *Machine) take(g *group, former claims.Claim, unsure bool) []l2.Address {
+	c := claims.Claim{Node: m.cfg.Self, Service: g.IDs[0], Early: m.isCold() && (former.Epoch == 0 || former.Early)}
+	if !g.outdated.IsZero() {
+		c.Side = math.MaxUint16 // the owner has an old plan, whatever side it was on
+	}
+	m.write(g, c, func(ip netip.Addr) bool { return !unsure && m.announced(g, ip) })
+	m.ready.TookOver = m.ready.TookOver || former.Announced && !unsure
+	g.outdated, g.waiting, g.offered, g.watched = time.Time{}, time.Time{}, time.Time{}, ""
+	return m.hold(g, m.claim(g))
+}
+
+// contest decides who keeps a group that this node answers for, and that the claim of another node has won (rule 7).
+func (m *Machine) contest(g *group, c claims.Claim) []l2.Address {
+	held, side := g.held, uint64(m.members.Side())
+	if slices.ContainsFunc(m.links, func(l link) bool { return m.now.Sub(l.away) < members.Memory && slices.Contains(m.ownLinks(g), l.Name) }) {
+		side = 0
+	}
+	since, alive := m.members.Alive(c.Node)
+	parted := !alive || since.After(m.settled) && m.now.Sub(since) < members.Memory
+	if held.Announced && held.Offered == "" && slices.Contains(g.IDs, c.Service) && (!c.Announced || parted && side > c.Side) {
+		held.Side = side
+		m.write(g, held, func(netip.Addr) bool { return true })
+		return m.hold(g, m.claim(g))
+	}
+	if held.Announced { // the network may have learnt the MAC address of this node
+		m.write(g, c, func(ip netip.Addr) bool { return m.table.Claim(ip).Announced })
+	}
+	g.held, g.lostTo, g.offered = claims.Claim{}, c.Node, time.Time{}
+	m.at(g, m.now)
+	return nil
+}
+
+// hold answers for a group that this node has the claim on, and offers it to a better node (rule 6).
+func (m *Machine) hold(g *group, c claims.Claim) []l2.Address {
+	suits, _ := m.linked(g, m.cfg.Self)
+	suits = suits && !m.stopped
+	want := c
+	want.Idle = len(g.Candidates) == 0
+	if want.Offered, want.Early = m.offer(g, c, suits); m.stopped && want.Offered == "" {
+		want.Node = ""
+	}
+	if !slices.Contains(g.IDs, c.Service) {
+		want.Service = g.IDs[0]
+	}
+	differs := func(ip netip.Addr) bool { return m.table.Claim(ip).Node != m.cfg.Self }
+	if want != c || slices.ContainsFunc(g.all(), differs) {
+		m.write(g, want, func(ip netip.Addr) bool { return m.announced(g, ip) })
+	}
+	answers := m.answers(g)
+	if !suits { // it goes on where it did, until the successor answers
+		answers = slices.DeleteFunc(slices.Clone(g.answers), func(a l2.Address) bool { return want.Offered == "" || !g.Has(a.IP) || a.StandIn != l2.MAC{} })
+	}
+	for i := range answers {
+		answers[i].Silent = want.Offered != ""
+	}
+	if g.held = m.table.Claim(g.Key); len(answers) == 0 {
+		g.held = claims.Claim{}
+	}
+	return answers
+}
+
+// answers returns what this node answers for a group if it is the owner.
+func (m *Machine) answers(g *group) []l2.Address {
+	var out []l2.Address
+	for i, ip := range g.Addresses {
+		probe := l2.NoProbe
+		if !m.announced(g, ip) {
+			if _, up := m.linked(g, m.cfg.Self); !up {
+				continue // a probe on the other links would prove nothing
+			}
+			// Nothing on the network takes from a Service what was announced for it, except a node whose MAC address is not known.
+			if probe = l2.ProbeNodes; slices.Contains(g.Tentative, ip) || m.isCold() && g.Owner == "" || g.Owner != "" && m.table.Record(g.Owner).Version == 0 {
+				probe = l2.ProbeAll
+			}
+		}
+		for _, l := range m.linksFor(g, i, m.cfg.Self) {
+			if l.Up {
+				own := &m.links[slices.IndexFunc(m.links, func(own link) bool { return own.Name == l.Name })]
+				out = append(out, l2.Address{IP: ip, Link: own.l2(), Probe: probe, Round: g.round})
+			}
+		}
+	}
+	return out
+}
+
+func (m *Machine) offerTime() time.Duration { return min(turnTime+m.patience, time.Second) }
+
+// offer returns the node that this node offers a group to now, or the empty name. It also returns whether the group still
+// waits for the end of a cold start.
+func (m *Machine) offer(g *group, c claims.Claim, suits bool) (to lb.NodeName, early bool) {
+	better, early := m.better(g, c, suits)
+	if m.now.Sub(cmp.Or(g.offered, m.now)) >= offers*m.offerTime() {
+		if g.pause = min(max(retryOffer, 2*g.pause), maxRetryOffer); !suits {
+			g.pause = retryOffer
+		}
+		g.retry = m.now.Add(g.pause)
+	}
+	if len(better) == 0 || !suits && g.pause > retryOffer {
+		g.pause, g.retry = 0, time.Time{}
+	}
+	if len(better) == 0 || m.now.Before(g.retry) {
+		if g.offered = (time.Time{}); len(better) > 0 {
+			m.at(g, g.retry)
+		}
+		return "", early
+	}
+	g.offered = cmp.Or(g.offered, m.now)
+	to = better[int(m.now.Sub(g.offered)/m.offerTime())%len(better)]
+	if m.now.Sub(g.repeated) >= repeatOffer {
+		g.repeated = m.now
+		for _, ip := range g.all() {
+			if to == c.Offered {
+				m.message(to).Claims = append(m.message(to).Claims, m.table.Claim(ip))
+			}
+		}
+	}
+	m.at(g, g.repeated.Add(repeatOffer))
+	return to, early
+}
+
+// better returns the nodes that a group wants more than its owner, this node, the best one first. The owner wins among
+// equals, because it has the connections. Only at the end of a cold start it does not.
+func (m *Machine) better(g *group, c claims.Claim, suits bool) (nodes []lb.NodeName, early bool) {
+	own, order := m.rank(g, m.cfg.Self), m.order(g)
+	own.suits, own.requested, own.healthy = suits, g.Move.To == m.cfg.Self, own.healthy || c.Announced
+	if own.score < 0 { // its endpoints come or go just now: see package warmup
+		own.score = math.MaxInt
+	}
+	nodes = m.heirs(g, m.cfg.Self)
+	if to := g.Move.To; to != m.cfg.Self && !slices.Contains(nodes, to) && m.can(g, to, claims.Settled) {
+		nodes = append(nodes, to)
+	}
+	quiet := m.arrived.Add(m.cfg.SpreadDelay)
+	spread := c.Early && !m.now.Before(quiet)
+	if spread {
+		nodes = nodes[:0]
+		for _, other := range g.Candidates {
+			if other.Node != m.cfg.Self && m.can(g, other.Node, claims.Settled) {
+				nodes = append(nodes, other.Node)
+			}
+		}
+	} else if c.Early {
+		m.at(g, quiet)
+	}
+	nodes = slices.DeleteFunc(nodes, func(node lb.NodeName) bool {
+		wins := m.rank(g, node).compare(own)
+		return wins < 0 || wins == 0 && (!spread || order(node, m.cfg.Self) > 0)
+	})
+	slices.SortFunc(nodes, order)
+	early = c.Early && (!spread || len(nodes) > 0 || m.isCold())
+	if len(nodes) == 0 || !suits {
+		return nodes, early
+	}
+	if since, _ := m.members.Alive(nodes[0]); m.now.Sub(since) < warmDelay && !m.rank(g, nodes[0]).requested {
+		m.at(g, since.Add(warmDelay))
+		return nil, early
+	}
+	return nodes[:1], early
 }

@@ -4,213 +4,308 @@ package ownership
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
+	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/claims"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/members"
 )
 
+// Machine.patience is added to the first three of these times.
 const (
-	defaultJoinTimeout  = 3 * time.Second
-	defaultClaimTimeout = 2 * time.Second
-
-	// wakeTimeout is how long a node that stood still waits for the table of
-	// another one before it believes that it is cut off from all.
-	wakeTimeout = 500 * time.Millisecond
-	// joinGrace is how long a new node counts as alive after a message mentions it. The news that the node is
-	// up may still be on the way.
-	joinGrace = 350 * time.Millisecond
-	// retakeInterval is how long a node waits before it takes the same group from a living node again. The
-	// address must not flap while two nodes have different plans.
-	retakeInterval = time.Minute
-	// forgetAfter is how long a claim is kept on an address that is in no group.
-	// Other nodes may learn of a Service earlier, and a Service that is created
-	// again should find its owner.
-	forgetAfter = time.Minute
+	// joinTimeout is how long a speaker that starts waits for the table (rule 8).
+	joinTimeout = 3 * time.Second
+	// claimTimeout is how long the first node has to claim a new address: it may not know the Service yet.
+	claimTimeout = 2 * time.Second
+	// freezeLimit is the gap between two Ticks after which the others may have taken over: it may begin just before a heartbeat.
+	freezeLimit = 200 * time.Millisecond
+	// syncTimeout is how long a speaker that was away waits for the table (rule 8).
+	syncTimeout = time.Second
+	// coldLimit is how long after its start a speaker still takes missing speakers for a cold start.
+	coldLimit = 10 * time.Minute
 )
 
-// Machine decides what this node answers for. See the package comment.
-//
-// Inputs may be given in any order and as often as wanted; after one or more
-// of them, Ready returns what is to be done.
+// Machine decides what this node answers for. Call Tick first, then other inputs in any order, then Ready. One
+// goroutine owns a Machine.
 type Machine struct {
-	cfg   Config
-	now   time.Time
-	table *claims.Table
-	self  claims.Record // what this node says of itself
-	nodes map[lb.NodeName]*node
-	peers []lb.NodeName // nodes that should have a speaker, sorted; nil: not told yet
-	// lastGraceEnd is when the last joinGrace ends; zero: none is running.
-	lastGraceEnd time.Time
+	cfg      Config
+	patience time.Duration // how much longer than by default a node may be silent
+	now      time.Time
+	members  *members.Machine
+	table    *claims.Table
+	self     claims.Record
+	links    []link // nil until SetLinks
 
-	settled  bool      // this node knows the table, so it may claim and answer
-	informed bool      // it has got the whole table of a settled node
-	deadline time.Time // when it settles at the latest; zero: no limit yet
-	asked    time.Time // for whole tables, last
+	plan      Plan
+	planned   time.Time // when the first plan came; zero: not yet
+	groups    []*group  // by key
+	addresses map[netip.Addr]*group
+	unused    map[netip.Addr]time.Time // claims on addresses of no group, and when they were last seen
+	ring      ring                     // of the speakers
+	departed  time.Time                // when a speaker left the plan last
+	peers     map[l2.MAC]lb.NodeName   // the other nodes
 
-	leaving, left bool // see Leave
+	settled        time.Time // when this node got the table; zero: not yet
+	woke           time.Time // when it went on after it stood still; zero: the table is up to date
+	lease          time.Time
+	cold           bool      // some speakers were never heard of since this one started
+	arrived        time.Time // when a speaker was last heard of for the first time
+	stopped, going bool      // see Stop
 
-	groups    map[netip.Addr]*group // by key; nil: not told yet
-	sorted    []*group              // the same, by key
-	addresses map[netip.Addr]*address
-	moving    map[netip.Addr]*group // groups that this node hands over, by key
-	unused    map[netip.Addr]time.Time
+	all     bool      // decide on all groups
+	due     time.Time // decide on some groups then; zero: on none
+	rewatch bool
+	rewant  bool
+	probing bool      // see Probing
+	looked  time.Time // of the last SetState
+	tidied  time.Time
+	wanted  l2.Wanted // of the last Ready that had one, without the addresses
+	status  Status
+	failed  []lb.NodeName // unreachable, and not because they were stopped
 
-	// See improve.go.
-	checkPreference bool      // a group may prefer another node
-	spreading       bool      // nodes have come
-	improveAt       time.Time // when to look for groups to move next
-	spreadAt        time.Time // the same for spread
-	balanceAt       time.Time // and for balance
-
-	recent []change // in the table, the newest last; see News
-
-	allChanged bool                // decide on all groups
-	news       map[netip.Addr]bool // addresses whose claims are to be sent to all
-	asks       []*group            // being handed over, whose successors are to be asked
-	newSelf    bool                // the own record is to be sent
-	ready      Ready
+	news    map[lb.NodeName]*claims.Message // to send, by receiver; the empty name stands for all
+	repairs map[lb.NodeName]repair
+	ready   Ready
 }
 
-// node is what the heartbeats say of another node. What it says of itself is in
-// the table.
-type node struct {
-	alive bool
-	dead  bool // it was alive, and is not any more
-	// graceUntil: the node counts as alive until then, although it is not heard.
-	graceUntil time.Time
-}
-
-// group is what this node knows of the addresses of an announce.Group.
-type group struct {
-	announce.Group
-	listed  bool          // in the newest plan; used by SetGroups only
-	changed bool          // decide on it
-	due     time.Time     // decide on it then; zero: when something changes
-	ranked  []lb.NodeName // see ranking
-	free    time.Time     // since when no node holds it; zero: one does
-
-	// ineligibleSince is when this node saw that the holder is no candidate; zero: there is no such holder.
-	// taken is the value of ineligibleSince when this node last took the group from such a holder.
-	ineligibleSince, taken time.Time
-
-	moveTo  lb.NodeName // where this node should move it to
-	heard   lb.Move     // the last request to move it
-	handing handOver
-	// pinned: the group does not move when nodes join. This node took the group, or held it for long, while all
-	// nodes were up.
-	pinned bool
-}
-
-// address is what this node does for an address.
-type address struct {
-	group  *group // nil: in none any more
-	answer Answer // without Interfaces: this node does not answer
-}
-
-// New makes a machine that knows nothing yet and answers for nothing.
+// New makes a machine that does nothing until it has a plan and links.
 func New(cfg Config) *Machine {
 	if cfg.Self == "" {
 		panic("ownership: Config.Self is empty")
 	}
-	cfg.JoinTimeout = cmp.Or(cfg.JoinTimeout, defaultJoinTimeout) + cfg.Patience
-	cfg.ClaimTimeout = cmp.Or(cfg.ClaimTimeout, defaultClaimTimeout) + cfg.Patience
-	cfg.FreezeLimit = cmp.Or(cfg.FreezeLimit, DefaultFreezeLimit) + cfg.Patience
-	cfg.SpreadDelay = cmp.Or(cfg.SpreadDelay, DefaultSpreadDelay)
 	return &Machine{
-		cfg:       cfg,
-		table:     claims.New(),
-		self:      claims.Record{Node: cfg.Self},
-		nodes:     map[lb.NodeName]*node{},
-		addresses: map[netip.Addr]*address{},
-		moving:    map[netip.Addr]*group{},
-		unused:    map[netip.Addr]time.Time{},
-		news:      map[netip.Addr]bool{},
+		cfg: cfg, patience: max(0, cfg.Members.Silence-members.DefaultSilence), members: members.New(cfg.Members),
+		table: claims.New(), self: claims.Record{Node: cfg.Self}, cold: true,
+		unused: map[netip.Addr]time.Time{}, news: map[lb.NodeName]*claims.Message{}, repairs: map[lb.NodeName]repair{},
 	}
 }
 
-// Tick tells the time. It is the first input of all, and then due at least
-// every TickInterval; call it before other inputs too if time may have passed.
+// Tick tells the time.
 func (m *Machine) Tick(now time.Time) {
-	last := m.now
-	m.now = now
-	if last.IsZero() {
-		// A version that is higher than those of this node's former lives, if
-		// the clock is right. If it is not, the others will say so.
-		m.self.Version = uint64(max(0, now.UnixMilli()))
+	// The clock on the wall counts, too: the monotonic clock stands still while a virtual machine is suspended.
+	pause := max(now.Sub(m.now), now.Round(0).Sub(m.now.Round(0))) - m.patience
+	if pause >= freezeLimit && !m.settled.IsZero() && !m.members.Alone() {
+		m.woke = now
+		for i := range m.links {
+			if m.links[i].away = now; !m.links[i].deaf.IsZero() {
+				m.links[i].deaf = now
+			}
+		}
+	}
+	if m.now = now; !m.woke.IsZero() && now.Sub(m.woke) >= syncTimeout {
+		m.woke, m.all = time.Time{}, true
+		m.doubt("")
+	}
+	m.members.Tick(now)
+}
+
+// Lease returns until when this node may answer without another Tick. Ask after Ready.
+func (m *Machine) Lease() time.Time { return m.lease }
+
+// Next returns when Ready has work, at the latest after members.Interval. Ask after Ready.
+func (m *Machine) Next() time.Time {
+	if !m.running() {
+		return m.now.Add(members.Interval)
+	}
+	return earlier(m.members.Next(), m.due)
+}
+
+// SetMember tells what memberlist says of the speaker of a node.
+func (m *Machine) SetMember(node lb.NodeName, member bool) { m.members.SetMember(node, member) }
+
+// SetSick tells whether kube-proxy has stopped working on this node.
+func (m *Machine) SetSick(sick bool) {
+	if m.self.Sick != sick {
+		m.self.Sick, m.all = sick, true
+	}
+}
+
+// Stop ends the work of this speaker; go on as before until Done. If the node is going, the speaker first hands over
+// its addresses. Otherwise they stay with the node, and other nodes stand in.
+func (m *Machine) Stop(going bool) { m.stopped, m.going, m.all = true, going, true }
+
+// Done reports whether the speaker may end. Ask after Ready.
+func (m *Machine) Done() bool {
+	return m.stopped && !slices.ContainsFunc(m.groups, func(g *group) bool { return !g.offered.IsZero() })
+}
+
+func (m *Machine) running() bool { return !m.planned.IsZero() && m.links != nil }
+
+// Ready returns the work that is due.
+func (m *Machine) Ready() Ready {
+	if m.woke.IsZero() {
+		m.lease = m.now.Add(freezeLimit + m.patience)
+	}
+	if !m.running() {
+		return Ready{}
+	}
+	var beats []members.Beat
+	for again := true; again; { // a node that is watched for the first time is asked at once
+		r := m.members.Ready()
+		beats, m.all = append(beats, r.Send...), m.all || r.Changed
+		m.ask(r.Ask)
+		m.settle()
 		m.publish()
+		if again = m.decideAll(); again {
+			m.watch()
+		}
+	}
+	m.tidy()
+	m.want()
+	m.send(beats)
+	r := m.ready
+	m.ready = Ready{}
+	return r
+}
+
+// decideAll brings the groups up to date, and reports whether the nodes to watch may have changed.
+func (m *Machine) decideAll() bool {
+	for m.all || !m.due.IsZero() && !m.now.Before(m.due) {
+		all := m.all
+		m.all, m.due, m.rewatch = false, time.Time{}, m.rewatch || all
+		for _, g := range m.groups {
+			if all || !g.due.IsZero() && !m.now.Before(g.due) {
+				m.decide(g)
+			}
+			m.due = earlier(m.due, g.due)
+		}
+	}
+	return m.rewatch
+}
+
+// settle ends the wait for the table when it is over, or when the whole cluster starts: then nobody has one.
+func (m *Machine) settle() {
+	if !m.settled.IsZero() {
 		return
 	}
-	if m.settled && elapsed(last, now) >= m.cfg.FreezeLimit && m.othersAlive() {
-		m.unsettle(wakeTimeout + m.cfg.Patience)
-	}
-	m.trySettle()
-	if !m.lastGraceEnd.IsZero() && !now.Before(m.lastGraceEnd) {
-		m.lastGraceEnd, m.allChanged = time.Time{}, true
-	}
-	m.forgetUnused()
-	m.improve()
-}
-
-// Lease is until when this node may answer without another Tick. Later, the others may have declared it dead.
-func (m *Machine) Lease() time.Time { return m.now.Add(m.cfg.FreezeLimit) }
-
-// Next is when Tick is wanted before the TickInterval is over; the zero time
-// means that it is not. Ask after Ready.
-func (m *Machine) Next() time.Time {
-	var next time.Time
-	for _, g := range m.moving { // the least of all, whatever the order
-		if next.IsZero() || g.due.Before(next) {
-			next = g.due
+	for node := range m.plan.Speakers { // in any order
+		_, alive := m.members.Alive(node)
+		if (!alive || m.table.Record(node).Stage != claims.Planned) && m.now.Sub(m.planned) < joinTimeout+m.patience {
+			return
 		}
 	}
-	return next
+	m.settled, m.all = m.now, true
+	m.doubt("")
 }
 
-// elapsed measures by the clock on the wall too: the monotonic clock stands
-// still while a virtual machine is suspended.
-func elapsed(from, to time.Time) time.Duration {
-	return max(to.Sub(from), to.Round(0).Sub(from.Round(0)))
-}
-
-// Leave gives everything away and claims nothing any more. Go on as before
-// until Left.
-func (m *Machine) Leave() {
-	m.leaving = true
-	m.allChanged = true
-}
-
-// Left reports whether nothing is left to give away after Leave: everything has
-// another owner, or the time for it is over. Ask after Ready.
-func (m *Machine) Left() bool { return m.left }
-
-// publish makes a new version of what this node says of itself.
-func (m *Machine) publish() {
-	m.self.Ready = m.groups != nil && m.self.Interfaces != nil && !m.left
-	m.self.Settled = m.settled
-	m.self.Version++
-	m.table.MergeRecord(m.self)
-	m.note(change{node: m.cfg.Self})
-	m.newSelf = true
-	m.allChanged = true
-}
-
-// lives reports whether a node is alive, as far as this one knows.
-func (m *Machine) lives(name lb.NodeName) bool {
-	if name == m.cfg.Self {
-		return true
+// synced takes the proof that a node had the same table as this one, after a certain time.
+func (m *Machine) synced(node lb.NodeName, after time.Time) {
+	if m.table.Record(node).Stage != claims.Settled {
+		return
 	}
-	n := m.nodes[name]
-	return n != nil && (n.alive || m.now.Before(n.graceUntil))
-}
-
-func (m *Machine) othersAlive() bool {
-	for _, n := range m.nodes {
-		if n.alive {
-			return true
+	if m.settled.IsZero() || !m.woke.IsZero() && !after.Before(m.woke) {
+		m.settled, m.woke, m.all = cmp.Or(m.settled, m.now), time.Time{}, true
+	}
+	for i := range m.links {
+		if l := &m.links[i]; !after.Before(l.deaf) {
+			l.deaf = time.Time{}
 		}
 	}
-	return false
 }
+
+// doubt is called when no other speaker has confirmed the table after this node was away, from one link or from all. A speaker
+// behind a firewall may have taken over meanwhile, so this node asks the network first (rule 5).
+func (m *Machine) doubt(link string) {
+	for _, g := range m.groups {
+		m.locate(g)
+		if c, links := m.claim(g), m.ownLinks(g); c.Node == m.cfg.Self && (link == "" || slices.Contains(links, link)) && m.members.Unheard(links, "") {
+			m.write(g, c, func(netip.Addr) bool { return false })
+		}
+	}
+}
+
+// watch tells members whom to watch: the neighbours in the ring on each network, so that each node is watched and knows whether its
+// links work, and the owners that this node is an heir of.
+func (m *Machine) watch() {
+	nodes := map[lb.NodeName][]members.Way{}
+	add := func(node lb.NodeName) {
+		if _, known := nodes[node]; !known && node != "" {
+			nodes[node] = m.ways(node)
+		}
+	}
+	for _, own := range m.self.Links {
+		found := 0
+		for node := range m.ring.around(m.cfg.Self) {
+			if r := m.table.Record(node); r.Version == 0 || own.Shares(&r) {
+				if add(node); found == maxHeirs-1 {
+					break
+				}
+				found++
+			}
+		}
+	}
+	for node := range m.ring.around(m.cfg.Self) {
+		if len(nodes) >= maxHeirs {
+			break
+		}
+		add(node)
+	}
+	var standing []lb.NodeName
+	for _, g := range m.groups {
+		if add(g.watched); len(g.answers) > 0 && g.watched != "" {
+			standing = append(standing, g.watched)
+		}
+	}
+	m.members.Watch(nodes)
+	m.rewatch = false
+	m.report(slices.Compact(slices.Sorted(slices.Values(standing))))
+	m.notePeers(slices.Sorted(maps.Keys(nodes)))
+}
+
+// report brings the Status up to date. A node that is cut off says nothing new of the others.
+func (m *Machine) report(standing []lb.NodeName) {
+	s := Status{Settled: !m.settled.IsZero(), Strangers: m.isCold(), Unreachable: m.status.Unreachable, StandingIn: standing}
+	if !m.members.CutOff() {
+		s.Unreachable = slices.DeleteFunc(slices.Sorted(maps.Keys(m.plan.Speakers)), m.alive)
+	}
+	failed := slices.DeleteFunc(slices.Clone(s.Unreachable), func(n lb.NodeName) bool { return m.table.Record(n).Stage == claims.Idle })
+	m.ready.Alarm = m.ready.Alarm || !slices.Equal(failed, m.failed)
+	m.ready.Changed = m.ready.Changed || s.Settled != m.status.Settled || !slices.Equal(s.Unreachable, m.status.Unreachable) ||
+		!slices.Equal(s.StandingIn, m.status.StandingIn)
+	m.status, m.failed = s, failed
+}
+
+// want puts all answers into Ready, if one has changed.
+func (m *Machine) want() {
+	if !m.rewant {
+		return
+	}
+	w := m.wanted
+	for _, g := range m.groups {
+		w.Addresses = append(w.Addresses, g.answers...)
+	}
+	m.probing = slices.ContainsFunc(w.Addresses, func(a l2.Address) bool { return a.Probe != l2.NoProbe })
+	m.ready.Wanted, m.rewant = &w, false
+}
+
+func (m *Machine) alive(node lb.NodeName) bool {
+	_, alive := m.members.Alive(node)
+	return alive || node == m.cfg.Self
+}
+
+// earlier returns the earlier of two times, of which the zero time is none.
+func earlier(a, b time.Time) time.Time {
+	if b.IsZero() || a.IsZero() {
+		return cmp.Or(a, b)
+	}
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// Status returns what this node has to say of the others. Callers must not change it.
+func (m *Machine) Status() Status { return m.status }
+
+// Links returns the links of this node, as it tells them to the others. Callers must not change them.
+func (m *Machine) Links() []claims.Link { return m.table.Record(m.cfg.Self).Links }
+
+// Members returns what this node knows of the others.
+func (m *Machine) Members() members.State { return m.members.State() }
+
+// Claims returns the table of claims, by address.
+func (m *Machine) Claims() []claims.Claim { return m.table.Claims() }

@@ -6,110 +6,220 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"encoding/binary"
+	"iter"
+	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/claims"
 	"github.com/heraldlb/herald/internal/core/lb"
 )
 
-// rank orders nodes for an address: the lowest rank comes first. It is the
-// order of MetalLB, so that a cluster which switches keeps its owners.
-func rank(node lb.NodeName, address string) [sha256.Size]byte {
-	var buf [128]byte
-	b := append(append(append(buf[:0], node...), '#'), address...)
-	return sha256.Sum256(b)
+const (
+	// maxHeirs is how many nodes watch an owner.
+	maxHeirs = 4
+	// moveAge is how long a request to move a group counts. An annotation may stay on its Service for ever.
+	moveAge = time.Minute
+)
+
+// rank says how much a group wants a node. The first field that differs decides.
+type rank struct {
+	suits     bool // the node is a candidate, and has an interface for each address
+	requested bool // somebody has asked for the node (lb.Move)
+	healthy   bool // kube-proxy works there
+	score     int  // see announce.Candidate
 }
 
-// elect returns the node that should take a group which no node holds: the one
-// that its last owner has offered it to, else the first in order. A node that does
-// not claim in its turn is passed over.
-func (m *Machine) elect(g *group, turn int) lb.NodeName {
-	if turn > 0 {
-		eligible := m.order(g)
-		if len(eligible) == 0 {
-			return ""
+func (a rank) compare(b rank) int {
+	return cmp.Or(compareBool(a.suits, b.suits), compareBool(a.requested, b.requested), compareBool(a.healthy, b.healthy), cmp.Compare(a.score, b.score))
+}
+
+func compareBool(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// rank returns the rank of a node that can take a group.
+func (m *Machine) rank(g *group, node lb.NodeName) rank {
+	c, _ := g.Candidate(node)
+	requested := node == g.Move.To && g.Move != g.moved && m.now.Sub(g.Move.At).Abs() <= moveAge
+	return rank{true, requested, !m.table.Record(node).Sick, c.Score}
+}
+
+// order returns a function that sorts the best node for a group first. Among equal ranks it is the order of MetalLB,
+// so that a cluster which switches keeps its owners.
+func (m *Machine) order(g *group) func(a, b lb.NodeName) int {
+	return func(a, b lb.NodeName) int {
+		if c := m.rank(g, b).compare(m.rank(g, a)); c != 0 {
+			return c
 		}
-		return eligible[turn%len(eligible)]
+		x, y := hash(a, g.Key), hash(b, g.Key)
+		return bytes.Compare(x[:], y[:])
 	}
-	if offered := m.table.Claim(g.Key).Offered; m.eligible(g, offered) {
-		return offered
-	}
-	return m.first(g)
 }
 
-// first is the first node of order.
-func (m *Machine) first(g *group) lb.NodeName {
-	for _, name := range g.ranking() {
-		if m.eligible(g, name) {
-			return name
+func hash(node lb.NodeName, key netip.Addr) [sha256.Size]byte {
+	var buf [128]byte
+	return sha256.Sum256(key.AppendTo(append(append(buf[:0], node...), '#')))
+}
+
+// linksFor returns the links on which a node may answer for the i-th address of a group, also those that are down. These are
+// the links that an advertisement names. Otherwise, if any candidate is in the network of the address, they are the links
+// in this network. Otherwise they are all links.
+func (m *Machine) linksFor(g *group, i int, node lb.NodeName) (out []*claims.Link) {
+	c, ok := g.CandidateFor(i, node)
+	links := m.table.Record(node).Links
+	for j := 0; ok && j < len(links); j++ {
+		if l := &links[j]; slices.Contains(c.Interfaces, l.Name) || c.Interfaces == nil && (!g.near[i] || l.Has(g.Addresses[i])) {
+			out = append(out, l)
+		}
+	}
+	return out
+}
+
+// locate finds the addresses of a group that lie in the network of a candidate.
+func (m *Machine) locate(g *group) {
+	g.near = g.near[:0]
+	for _, ip := range g.Addresses {
+		g.near = append(g.near, slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool {
+			_, speaks := m.plan.Speakers[c.Node]
+			return (speaks || c.Node == m.cfg.Self) && slices.ContainsFunc(m.table.Record(c.Node).Links, func(l claims.Link) bool { return l.Has(ip) })
+		}))
+	}
+}
+
+// clientLinks returns those of linksFor by which clients are known to come. For an address in no network of the nodes
+// nobody knows, so it is the link with the address of the speaker, if there is one.
+func (m *Machine) clientLinks(g *group, i int, node lb.NodeName) []*claims.Link {
+	links := m.linksFor(g, i, node)
+	if c, _ := g.CandidateFor(i, node); g.near[i] || c.Interfaces != nil {
+		return links
+	}
+	speaker := cmp.Or(m.plan.Speakers[node].Addr(), m.cfg.Addr)
+	if j := slices.IndexFunc(links, func(l *claims.Link) bool { return l.Has(speaker) }); j >= 0 {
+		return links[j : j+1]
+	}
+	return links
+}
+
+// ownLinks returns the names of the clientLinks of this node, for all addresses of a group.
+func (m *Machine) ownLinks(g *group) (names []string) {
+	for i := range g.Addresses {
+		for _, l := range m.clientLinks(g, i, m.cfg.Self) {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
+// linked reports whether a node is a candidate with a link for each address of a group, and whether it has such links that are up.
+func (m *Machine) linked(g *group, node lb.NodeName) (suits, up bool) {
+	_, suits = g.Candidate(node)
+	up = suits
+	for i := 0; suits && i < len(g.Addresses); i++ {
+		links := m.clientLinks(g, i, node)
+		suits, up = len(links) > 0, up && slices.ContainsFunc(links, func(l *claims.Link) bool { return l.Up })
+	}
+	return suits, up
+}
+
+// can reports whether a node can take a group now.
+func (m *Machine) can(g *group, node lb.NodeName, stage claims.Stage) bool {
+	if m.table.Record(node).Stage < stage || !m.alive(node) {
+		return false
+	}
+	_, up := m.linked(g, node)
+	return up
+}
+
+// heirs returns the nodes that would get a group from its owner, in no order: the healthy ones with the highest scores that
+// are next to the owner in the ring. So a node has few others to watch, however many groups there are.
+func (m *Machine) heirs(g *group, owner lb.NodeName) []lb.NodeName {
+	heirs, sick := make([]lb.NodeName, 0, maxHeirs), []lb.NodeName(nil)
+	for _, r := range g.rings {
+		for node := range r.around(owner) {
+			switch {
+			case !m.can(g, node, claims.Settled):
+			case m.table.Record(node).Sick:
+				sick = append(sick, node)
+			default:
+				if heirs = append(heirs, node); len(heirs) == maxHeirs {
+					return heirs
+				}
+			}
+		}
+	}
+	return append(heirs, sick[:min(len(sick), maxHeirs-len(heirs))]...)
+}
+
+// neighbour returns the node that stands in for an owner without heirs: the next one in the ring on its network.
+func (m *Machine) neighbour(g *group, owner lb.NodeName) lb.NodeName {
+	if suits, _ := m.linked(g, owner); !suits || len(g.Addresses) == 0 {
+		return ""
+	}
+	link := m.clientLinks(g, 0, owner)[0]
+	for node := range m.ring.around(owner) {
+		if r := m.table.Record(node); r.Stage == claims.Settled && m.alive(node) && link.Shares(&r) {
+			return node
 		}
 	}
 	return ""
 }
 
-// order lists the eligible nodes of a group, those to be elected first.
-func (m *Machine) order(g *group) []lb.NodeName {
-	return slices.DeleteFunc(slices.Clone(g.ranking()), func(name lb.NodeName) bool { return !m.eligible(g, name) })
+// ring is an order of nodes. Names that look alike are often racked together and fail together, so their hashes give the order.
+type ring []place
+
+type place struct {
+	at   uint64
+	node lb.NodeName
 }
 
-// ranking lists all candidates by score, then hash. It is kept while the group has
-// no owner: with many nodes it takes a while to make.
-func (g *group) ranking() []lb.NodeName {
-	if g.ranked != nil {
-		return g.ranked
-	}
-	type entry struct {
-		node  lb.NodeName
-		score int
-		rank  [sha256.Size]byte
-	}
-	entries := make([]entry, len(g.Candidates))
-	key := g.Key.String()
-	for i, c := range g.Candidates {
-		entries[i] = entry{c.Node, c.Score, rank(c.Node, key)}
-	}
-	slices.SortFunc(entries, func(a, b entry) int {
-		return cmp.Or(cmp.Compare(b.score, a.score), bytes.Compare(a.rank[:], b.rank[:]))
-	})
-	g.ranked = make([]lb.NodeName, len(entries))
-	for i, e := range entries {
-		g.ranked[i] = e.node
-	}
-	return g.ranked
+func placeOf(node lb.NodeName) place {
+	sum := hash(node, netip.Addr{})
+	return place{binary.BigEndian.Uint64(sum[:]), node}
 }
 
-// eligible reports whether a node may take a group.
-func (m *Machine) eligible(g *group, name lb.NodeName) bool { return len(m.usable(g, name)) > 0 }
+func (a place) compare(b place) int { return cmp.Compare(a.at, b.at) }
 
-// usable returns the interfaces on which a node may answer for the group: nil
-// if it may not own it at all.
-func (m *Machine) usable(g *group, name lb.NodeName) []string {
-	c, ok := g.Candidate(name)
-	if !ok || !m.lives(name) || name == m.cfg.Self && m.leaving {
-		return nil
-	}
-	r := m.table.Record(name)
-	if !r.Ready {
-		return nil
-	}
-	for i := range g.Covers {
-		if own, ok := g.CandidateFor(i, name); !ok || len(usableOf(own, &r)) == 0 {
-			return nil
+// ringsOf returns a ring of the candidates for each score, the highest first.
+func ringsOf(candidates []announce.Candidate) []ring {
+	var out []ring
+	sorted := slices.SortedFunc(slices.Values(candidates), func(a, b announce.Candidate) int { return cmp.Compare(b.Score, a.Score) })
+	for i, c := range sorted {
+		if i == 0 || c.Score != sorted[i-1].Score {
+			out = append(out, nil)
 		}
+		out[len(out)-1] = append(out[len(out)-1], placeOf(c.Node))
 	}
-	return usableOf(c, &r)
-}
-
-func usableOf(c announce.Candidate, r *claims.Record) []string {
-	if c.Interfaces == nil {
-		return r.Interfaces
-	}
-	var out []string
-	for _, i := range c.Interfaces {
-		if _, up := slices.BinarySearch(r.Interfaces, i); up {
-			out = append(out, i)
-		}
+	for _, r := range out {
+		slices.SortFunc(r, place.compare)
 	}
 	return out
+}
+
+// around returns the other nodes of the ring, by their distance from the place of a node.
+func (r ring) around(node lb.NodeName) iter.Seq[lb.NodeName] {
+	return func(yield func(lb.NodeName) bool) {
+		after, found := slices.BinarySearchFunc(r, placeOf(node), place.compare)
+		before, others := after-1+len(r), len(r)
+		if found {
+			after, others = after+1, others-1
+		}
+		for i := range others {
+			at := after + i/2
+			if i%2 == 1 {
+				at = before - i/2
+			}
+			if !yield(r[at%len(r)].node) {
+				return
+			}
+		}
+	}
 }

@@ -10,214 +10,133 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/claims"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/members"
 )
 
-// Receive takes a message or a whole table from another node. An error means
-// that it could not be read; nothing of it was used.
-func (m *Machine) Receive(data []byte) error {
-	msg, err := claims.Decode(data)
-	if err != nil {
-		return err
+// maxRepairPause limits the time between two repairs that change nothing. Tables stay different while plans do.
+const maxRepairPause = 2 * time.Second
+
+// repair is the last time that this node asked another one for what differs in their tables.
+type repair struct {
+	own, other uint64 // the digests
+	at         time.Time
+	pause      time.Duration // until it asks again, if the digests are still the same
+}
+
+// Receive takes a message from another speaker.
+func (m *Machine) Receive(msg *claims.Message) {
+	if msg.Sender == m.cfg.Self || !m.running() {
+		return
 	}
-	if msg.Sender == m.cfg.Self {
-		return nil // from a former life, or an echo
-	}
-	m.node(msg.Sender).dead = false // not any more, though it may not be heard yet
-	settled := false                // the sender, when it wrote this; it may have said so since, in a message that was faster
 	for _, r := range msg.Records {
-		settled = settled || r.Node == msg.Sender && r.Settled
 		m.mergeRecord(r)
 	}
-	var newer []claims.Claim
 	for _, c := range msg.Claims {
-		known := m.table.Claim(c.Address)
-		if (msg.Answer || known.Node == m.cfg.Self) && claims.Compare(&known, &c) > 0 {
-			newer = append(newer, known) // the sender waits for it, or may believe that it owns the address
+		if known := m.table.Claim(c.Address); known.Node == m.cfg.Self && claims.Compare(&known, &c) > 0 {
+			m.message(msg.Sender).Claims = append(m.message(msg.Sender).Claims, known) // the sender may still answer
 		}
-		// The table that settles this node says who answers, also where nothing has changed since. This node may hear
-		// the owners only in a moment.
-		if m.merge(c) || msg.Whole && !m.settled {
-			m.hearOf(c.Node)
-		}
+		m.merge(c)
 	}
-	m.send(msg.Sender, claims.Message{Claims: newer})
 	if msg.Sums != nil {
-		records, differing := m.table.Difference(msg.Sums)
-		m.send(msg.Sender, claims.Message{Records: records, Claims: differing})
+		reply := m.message(msg.Sender)
+		reply.Records, reply.Claims = m.table.Difference(msg.Sums)
 	}
-	if msg.Whole && settled {
-		m.informed = true
+	if msg.Clock == 0 {
+		return
 	}
-	m.trySettle()
-	return nil
+	switch after := m.members.Receive(members.Beat{Node: msg.Sender, Clock: msg.Clock, Echo: msg.Echo, Watching: msg.Watching}); {
+	case after.IsZero():
+	case msg.Digest == m.table.Digest():
+		m.synced(msg.Sender, after)
+	default:
+		m.repair(msg.Sender, msg.Digest)
+	}
 }
 
-// Differ takes the heartbeat of a node that has another table than this one. If its news
-// do not explain the difference, this node asks for it.
-func (m *Machine) Differ(from lb.NodeName, digest uint64, news []byte) error {
-	if len(news) > 0 {
-		if err := m.Receive(news); err != nil {
-			return err
+// repair asks a node for the entries that differ.
+func (m *Machine) repair(node lb.NodeName, digest uint64) {
+	last, next := m.repairs[node], repair{m.table.Digest(), digest, m.now, members.Interval / 4}
+	if last.own == next.own && last.other == next.other {
+		if m.now.Sub(last.at) < last.pause {
+			return
 		}
+		next.pause = min(2*last.pause, maxRepairPause)
 	}
-	if sums := m.table.Sums(); m.table.Digest() != digest {
-		m.send(from, claims.Message{Sums: &sums})
-	}
-	return nil
+	sums := m.table.Sums()
+	m.repairs[node], m.message(node).Sums = next, &sums
 }
 
-const (
-	// newsTime is how long heartbeats carry a change: two or three of them.
-	newsTime = 250 * time.Millisecond
-	// maxNews is how many changes they carry at most, the newest ones.
-	maxNews = 8
-)
-
-// change is a claim or a record that has changed.
-type change struct {
-	address netip.Addr // of a claim; else
-	node    lb.NodeName
-	at      time.Time
-}
-
-func (m *Machine) note(c change) {
-	m.recent = slices.DeleteFunc(m.recent, func(o change) bool { return o.address == c.address && o.node == c.node })
-	c.at = m.now
-	m.recent = append(m.recent[max(0, len(m.recent)+1-maxNews):], c)
-}
-
-// News returns the latest changes of the table, for the heartbeats. A node that missed a change gets it
-// without asking: links may work in one direction only.
-func (m *Machine) News() []byte {
-	m.recent = slices.DeleteFunc(m.recent, func(c change) bool { return m.now.Sub(c.at) > newsTime })
-	msg := claims.Message{Sender: m.cfg.Self}
-	for _, c := range m.recent {
-		if c.node == "" {
-			msg.Claims = append(msg.Claims, m.table.Claim(c.address))
-		} else if r := m.table.Record(c.node); r.Version > 0 { // else it was forgotten
-			msg.Records = append(msg.Records, r)
-		}
-	}
-	for _, part := range msg.Split() {
-		if news := part.Encode(); len(news) <= claims.PacketSize { // else a record with hundreds of interfaces
-			return news
-		}
-	}
-	return nil
-}
-
-// Digest stands for the table of this node, for its heartbeats.
-func (m *Machine) Digest() uint64 { return m.table.Digest() }
-
-// Able reports whether this node can answer for addresses at all.
-func (m *Machine) Able() bool { return m.self.Ready && len(m.self.Interfaces) > 0 }
-
-// Table is everything that this node knows, for one that joins.
-func (m *Machine) Table() []byte {
-	msg := claims.Message{Sender: m.cfg.Self, Whole: true}
-	msg.Records, msg.Claims = m.table.Counted()
-	return msg.Encode()
-}
-
-// mergeRecord takes a record.
 func (m *Machine) mergeRecord(r claims.Record) {
 	if r.Node == m.cfg.Self {
 		if r.Version >= m.self.Version && !r.Equal(&m.self) { // of a former life: the present record must win
-			m.self.Version = r.Version
-			m.publish()
+			m.self.Version = r.Version + 1
 		}
 		return
 	}
-	if !m.belongs(r.Node) || !m.table.MergeRecord(r) {
-		return
-	}
-	m.note(change{node: r.Node})
-	m.hearOf(r.Node)
-	m.allChanged = true
-}
-
-// hearOf starts the joinGrace of a node that a message mentions and that is not up yet. A dead node gets no
-// grace, because the message may be older than its death.
-func (m *Machine) hearOf(name lb.NodeName) {
-	if name == "" || name == m.cfg.Self {
-		return
-	}
-	if n := m.node(name); !n.alive && !n.dead {
-		n.graceUntil = m.now.Add(joinGrace + m.cfg.Patience)
-		m.lastGraceEnd = n.graceUntil
+	first := m.table.Record(r.Node).Version == 0
+	if m.belongs(r.Node) && m.table.MergeRecord(r) {
+		if m.all = true; first {
+			m.arrived = m.now
+		}
 	}
 }
 
-// merge takes a claim, and reports whether it changed the table.
-func (m *Machine) merge(c claims.Claim) bool {
-	before := m.table.Claim(c.Address)
-	if !m.table.Merge(c) {
-		return false
-	}
-	m.moved(before, m.table.Claim(c.Address))
-	m.note(change{address: c.Address})
-	a := m.addresses[c.Address]
-	if a == nil {
+func (m *Machine) merge(c claims.Claim) {
+	changed, g := m.table.Merge(c), m.addresses[c.Address]
+	switch {
+	case g == nil: // as long as its node repeats the claim, a new Service must find it void
 		m.unused[c.Address] = m.now
-		return true
-	}
-	a.group.changed = true
-	if c.Node == m.cfg.Self && c.Epoch > before.Epoch && len(a.answer.Interfaces) > 0 {
-		m.ready.Announce = append(m.ready.Announce, c.Address)
-	}
-	return true
-}
-
-// write makes a new claim on all addresses of a group, and tells it to all nodes.
-func (m *Machine) write(g *group, node, offered lb.NodeName) {
-	epoch := uint64(0)
-	for _, ip := range g.all() {
-		epoch = max(epoch, m.table.Claim(ip).Epoch)
-	}
-	for _, ip := range g.all() {
-		c := claims.Claim{Address: ip, Epoch: epoch + 1, Node: node, Offered: offered}
-		m.moved(m.table.Claim(ip), c)
-		m.table.Merge(c)
-		m.note(change{address: ip})
-		m.news[ip] = true
-	}
-	g.changed = true
-}
-
-// messages tells all nodes what this one has changed, and asks successors for
-// their claims.
-func (m *Machine) messages() {
-	if !m.newSelf && len(m.news)+len(m.asks) == 0 {
-		return
-	}
-	msg := claims.Message{}
-	if m.newSelf {
-		msg.Records = []claims.Record{m.self}
-	}
-	for _, ip := range slices.SortedFunc(maps.Keys(m.news), netip.Addr.Compare) {
-		msg.Claims = append(msg.Claims, m.table.Claim(ip))
-	}
-	m.newSelf = false
-	clear(m.news)
-	m.send("", msg)
-	ask := map[lb.NodeName][]claims.Claim{}
-	for _, g := range m.asks {
-		for _, ip := range g.all() {
-			ask[g.handing.to] = append(ask[g.handing.to], m.table.Claim(ip))
+	case changed:
+		if c.Node == m.cfg.Self {
+			g.round++ // another node has answered, too (rule 7)
 		}
-	}
-	m.asks = nil
-	for _, to := range slices.Sorted(maps.Keys(ask)) {
-		m.send(to, claims.Message{Answer: true, Claims: ask[to]})
+		if c.Node == g.watched {
+			g.waiting = time.Time{} // its speaker is back, although its heartbeats may not count yet
+		}
+		m.at(g, m.now)
 	}
 }
 
-func (m *Machine) send(to lb.NodeName, msg claims.Message) {
-	if len(msg.Records)+len(msg.Claims) == 0 && msg.Sums == nil {
-		return
+// write makes a new claim on all addresses of a group.
+func (m *Machine) write(g *group, c claims.Claim, announced func(netip.Addr) bool) {
+	c.Epoch = 0
+	for _, ip := range g.all() {
+		c.Epoch = max(c.Epoch, m.table.Claim(ip).Epoch+1)
 	}
-	msg.Sender = m.cfg.Self
-	for _, part := range msg.Split() {
-		m.ready.Send = append(m.ready.Send, Message{To: to, Data: part.Encode()})
+	for _, ip := range g.all() {
+		c.Address, c.Announced = ip, announced(ip)
+		m.tell(c)
+	}
+}
+
+// tell puts a claim into the table, and tells it to all nodes.
+func (m *Machine) tell(c claims.Claim) {
+	m.table.Merge(c)
+	m.message("").Claims = append(m.message("").Claims, c)
+}
+
+// message returns what will be sent to a node, or to all nodes if the name is empty.
+func (m *Machine) message(to lb.NodeName) *claims.Message {
+	if m.news[to] == nil {
+		m.news[to] = &claims.Message{Sender: m.cfg.Self}
+	}
+	return m.news[to]
+}
+
+// send puts the messages into Ready, and then the heartbeats with the digest of the table as it is now.
+func (m *Machine) send(beats []members.Beat) {
+	if len(m.news) > 0 {
+		for _, node := range slices.Sorted(maps.Keys(m.news)) {
+			to := []lb.NodeName{node}
+			if node == "" {
+				to = m.members.Living()
+			}
+			m.ready.Send = append(m.ready.Send, Envelope{to, *m.news[node]})
+		}
+		clear(m.news)
+	}
+	for _, b := range beats {
+		msg := claims.Message{Sender: m.cfg.Self, Clock: b.Clock, Echo: b.Echo, Watching: b.Watching, Digest: m.table.Digest()}
+		m.ready.Send = append(m.ready.Send, Envelope{[]lb.NodeName{b.Node}, msg})
 	}
 }

@@ -28,6 +28,9 @@ const (
 	OtherLoadBalancer    Code = "OtherLoadBalancer"
 )
 
+// NeverAnnounced is the reason of the Service condition heraldlb.io/Tentative.
+const NeverAnnounced Code = "NeverAnnounced"
+
 // Reasons of the Service condition heraldlb.io/Shareable.
 const (
 	SharingTerms Code = "SharingTerms"
@@ -115,6 +118,7 @@ func list() []Info {
 		{AddressOccupied, Allocated, false, "The Service asks for an address that the cluster itself uses. The message names the node, the API server or the network. Or it asks for the address of a node, and uses a port that the node needs.", "Ask for another address, or use another port."},
 		{OtherLoadBalancer, Allocated, true, "Another load balancer has given the Service its address, and no pool is for the Service. Herald leaves the address alone and does not announce it.", ""},
 
+		{NeverAnnounced, Tentative, true, "No node has announced the addresses in the message yet. If another machine has one of them, the Service gets another address. The condition goes with the first announcement: from then on the Service keeps its address.", ""},
 		{SharingTerms, Shareable, true, "The Service has a sharing key. The message shows the terms under which it has its address. If you change one of them so that the Service does not fit the others with this address any more, this Service gets another address.", ""},
 
 		{Announcing, Announced, true, "A node announces the Service. The message names the node.", ""},

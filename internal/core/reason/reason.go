@@ -48,6 +48,7 @@ type Subject string
 // The subjects, which are also the conditions and reports that show them.
 const (
 	Allocated Subject = "Service condition heraldlb.io/Allocated"
+	Tentative Subject = "Service condition heraldlb.io/Tentative"
 	Shareable Subject = "Service condition heraldlb.io/Shareable"
 	Announced Subject = "Service condition heraldlb.io/Announced"
 	Node      Subject = "one node's part in announcing a Service"

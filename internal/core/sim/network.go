@@ -3,226 +3,236 @@
 package sim
 
 import (
-	"fmt"
 	"net/netip"
+	"slices"
+	"time"
 
-	"github.com/heraldlb/herald/internal/core/members"
-	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/lb"
 )
 
-// tick tells a machine the time that its node believes it is.
-func (n *node) tick(c *Cluster) {
-	n.ticked = c.now
-	n.machine.Tick(c.wall(n))
+// Network names a network. It is also the index of a node's link to it, minus one.
+type Network int
+
+// The networks.
+const (
+	LAN Network = iota
+	Second
+	mesh
+	// Far has addresses that lie in no network of the nodes. Their clients are on the LAN.
+	Far
+)
+
+// Port is the state of a node's port on a switch.
+type Port int
+
+// The states of a port.
+const (
+	Forwarding Port = iota
+	Blocked         // nothing passes, but there is a carrier
+	Unplugged
+	Apart // the port reaches only other ports that are Apart
+)
+
+// The last parts of the addresses of other machines.
+const (
+	gateway = 1
+	client  = 101
+)
+
+// delay is the longest that a packet takes.
+const delay = 3 * time.Millisecond
+
+type network struct {
+	stopped bool
+	cache   map[netip.Addr]l2.MAC // of the client
+	answers int                   // that the client got
 }
 
-// input gives a machine something and does what comes of it, in the order that
-// ownership.Ready asks for.
-func (c *Cluster) input(n *node, give func(*ownership.Machine)) {
-	if n.frozen {
-		n.inbox = append(n.inbox, func() { c.input(n, give) })
+func (c *Cluster) address(net Network, number byte) netip.Addr {
+	if c.cfg.IPv6 {
+		return netip.AddrFrom16([16]byte{0: 0xfd, 7: byte(net), 15: number})
+	}
+	return netip.AddrFrom4([4]byte{10, 0, byte(net), number})
+}
+
+func linkOf(net Network, number byte) l2.Link {
+	return l2.Link{Name: []string{"eth0", "pub0", "mesh0"}[net], Index: int(net) + 1, MAC: l2.MAC{2, 0, 0, 0, byte(net), number}}
+}
+
+// clientsOf returns the network of the clients of an address.
+func (c *Cluster) clientsOf(ip netip.Addr) Network {
+	if b := ip.AsSlice(); ip == c.address(Second, b[len(b)-1]) {
+		return Second
+	}
+	return LAN
+}
+
+// SetPort changes the port of a node.
+func (c *Cluster) SetPort(name lb.NodeName, net Network, state Port) {
+	c.trace("port of %s on network %d: state %d", name, net, state)
+	n := c.byName[name]
+	n.ports[net] = state
+	c.After(c.upTo(20*time.Millisecond), func() { c.input(n, func(s *speaker) { s.owners.SetLinks(c.links(n)) }) })
+	c.inform()
+}
+
+// SetSwitch stops a switch, or lets it forward again.
+func (c *Cluster) SetSwitch(net Network, forwards bool) {
+	c.trace("switch of network %d forwards: %v", net, forwards)
+	c.networks[net].stopped = !forwards
+	c.inform()
+}
+
+// side returns which ports a node reaches: Forwarding, Apart, or Blocked for none.
+func (c *Cluster) side(n *node, net Network) Port {
+	if n.off || c.networks[net].stopped || n.ports[net] == Unplugged {
+		return Blocked
+	}
+	return n.ports[net]
+}
+
+// reaches reports whether a node reaches the client of a network, and on the LAN the gateway and the API server.
+func (c *Cluster) reaches(n *node, net Network) bool { return c.side(n, net) == Forwarding }
+
+// talks reports whether messages pass between two speakers.
+func (c *Cluster) talks(a, b *node) bool {
+	return c.side(a, LAN) != Blocked && c.side(a, LAN) == c.side(b, LAN) && !a.closed && !b.closed
+}
+
+func (c *Cluster) lost() bool { return c.cfg.Loss > 0 && float64(c.rng.Uint64()%1e6) < c.cfg.Loss*1e6 }
+
+// transmit puts a packet of ARP or NDP on the wire. The sender is nil unless it is a node.
+func (c *Cluster) transmit(from *node, p l2.Packet) {
+	net, side := Network(p.Interface-1), Forwarding
+	if net == mesh || c.networks[net].stopped {
 		return
 	}
-	if n.machine == nil {
-		return // it left a moment ago
+	if from != nil {
+		side = c.side(from, net)
 	}
-	was := n.machine.Settled()
-	n.tick(c)
-	give(n.machine)
-	r := n.machine.Ready()
-	n.members.SetTable(n.machine.Digest(), n.machine.News(), n.machine.Able())
-	if now := n.machine.Settled(); now != was {
-		c.watch.stale = true // whether it could answer for what others have
-		c.trace("%s settled: %v", n.name, now)
-	}
-	for _, ip := range r.Stop {
-		delete(n.answers, ip)
-		delete(n.silent, ip)
-	}
-	if len(r.Stop)+len(r.Start) > 0 {
-		c.trace("%s stops %v, starts %v", n.name, r.Stop, r.Start)
-		c.watch.changed(r.Stop)
-		c.answer(n, r.Start)
-	}
-	for _, msg := range r.Send {
-		c.send(n, msg)
-	}
-	for _, name := range r.Sync {
-		if p := c.node(name); c.streams(n, p) {
-			c.exchange(n, p)
+	to := func(number byte) bool { return !p.Dst.IsUnicast() || p.Dst == linkOf(net, number).MAC }
+	for _, n := range c.nodes {
+		if n != from && side != Blocked && c.side(n, net) == side && to(n.number) && (from == nil || !c.cfg.Isolated && !c.lost()) {
+			c.After(c.upTo(delay), func() { c.receive(n, p) })
 		}
 	}
-	c.wakeLater(n)
-	if n.leaving && n.machine.Left() {
-		c.leave(n)
-	}
-}
-
-// answer lets a node answer for addresses.
-func (c *Cluster) answer(n *node, answers []ownership.Answer) {
-	var ips []netip.Addr
-	for _, a := range answers {
-		if delete(n.silent, a.IP); a.Silent {
-			n.silent[a.IP] = true
-		}
-		if !n.answers[a.IP] { // else only its interfaces have changed
-			n.answers[a.IP] = true
-			ips = append(ips, a.IP)
-		}
-	}
-	c.watch.changed(ips)
-}
-
-// wakeLater sees to it that the machine gets the time when it wants it.
-func (c *Cluster) wakeLater(n *node) {
-	next := n.machine.Next()
-	if next.IsZero() {
+	if from == nil || side != Forwarding {
 		return
 	}
-	next = c.when(n, next.Sub(c.wall(n)))
-	if !next.Before(c.now.Add(ownership.TickInterval)) || n.wake.After(c.now) && !next.Before(n.wake) {
+	if net == LAN && !c.cfg.NoGateway && to(gateway) {
+		c.kernel(nil, gateway, p)
+	}
+	if to(client) {
+		c.kernel(nil, client, p)
+		c.learn(net, p)
+	}
+}
+
+// kernel answers a request for the own address of a machine.
+func (c *Cluster) kernel(n *node, number byte, p l2.Packet) {
+	net := Network(p.Interface - 1)
+	if p.TargetIP != c.address(net, number) || p.Kind != l2.ARPRequest && p.Kind != l2.Solicitation {
 		return
 	}
-	n.wake = next
-	c.at(next.Sub(c.now), n, func() { c.input(n, func(*ownership.Machine) {}) })
-}
-
-func (c *Cluster) ticks(n *node) {
-	c.at(c.draw(Span{0, ownership.TickInterval}), n, func() { c.nextTick(n) })
-}
-
-func (c *Cluster) nextTick(n *node) {
-	if !n.frozen {
-		c.input(n, func(*ownership.Machine) {})
+	mac := linkOf(net, number).MAC
+	reply := l2.Packet{Kind: p.Kind + 1, Interface: p.Interface, Src: mac, Dst: p.Src, SenderMAC: mac, SenderIP: p.TargetIP, TargetIP: p.SenderIP}
+	if p.Kind == l2.Solicitation {
+		reply.TargetIP = p.TargetIP
 	}
-	if n.machine != nil { // it may have left
-		c.at(ownership.TickInterval, n, func() { c.nextTick(n) })
-	}
+	c.transmit(n, reply)
 }
 
-func (c *Cluster) differ(n *node, t members.Table) {
-	c.input(n, func(m *ownership.Machine) {
-		if err := m.Differ(t.Node, t.Digest, t.News); err != nil {
-			panic(fmt.Sprintf("sim: %s cannot read the news of %s: %v", n.name, t.Node, err))
+// receive gives a packet to a node. Like the driver, it lets the machines see only what they have asked for.
+func (c *Cluster) receive(n *node, p l2.Packet) {
+	if n.off {
+		return
+	}
+	c.kernel(n, n.number, p)
+	if s := n.speaker; s != nil && !n.frozen {
+		if reply, ok := s.wire.Step(c.clock(n), p); ok && c.clock(n).Before(s.lease) {
+			c.transmit(n, reply)
 		}
-	})
-}
-
-func (c *Cluster) syncs(n *node) {
-	c.at(c.draw(Span{c.cfg.SyncEvery / 2, c.cfg.SyncEvery}), n, func() {
-		if peers := c.reachable(n); len(peers) > 0 && !n.frozen {
-			c.exchange(n, peers[c.rng.below(len(peers))])
+		if !p.Reply() && !s.listen {
+			c.wake(n)
+			return
 		}
-		c.syncs(n)
-	})
+	}
+	c.input(n, func(s *speaker) { s.owners.Hear(p) })
 }
 
-// exchange is a push/pull: reliable, both ways.
-func (c *Cluster) exchange(a, b *node) {
-	a.met[b], b.met[a] = true, true
-	a.joined, b.joined = true, true
-	for _, pair := range [][2]*node{{a, b}, {b, a}} {
-		from, to := pair[0], pair[1]
-		table, digest := from.sharedTable()
-		c.at(c.draw(c.cfg.Delay), to, func() {
-			if !to.sees[from] && c.connected(to, from) {
-				c.meet(to, from)
-				c.introduce(to, from) // its list of members comes along
-			}
-			if !to.machine.Settled() || to.machine.Digest() != digest { // else it has all that
-				c.receive(to, table)
-			}
-		})
+// learn lets the client of a network take note of a packet.
+func (c *Cluster) learn(net Network, p l2.Packet) {
+	ip, mac := p.Claim()
+	old, known := c.networks[net].cache[ip]
+	if p.Reply() {
+		c.networks[net].answers++
+	}
+	if old == mac || !known && !p.Reply() || known && p.Kind == l2.Advertisement && !p.Override || p.Kind == l2.Solicitation {
+		return
+	}
+	if c.networks[net].cache[ip] = mac; known {
+		c.noteMove(Move{c.now, ip, c.nodeOf(old), c.nodeOf(mac), c.byName[c.nodeOf(old)].speaker.claim(ip).Early})
+		c.trace("%v moves from %s to %s", ip, c.nodeOf(old), c.nodeOf(mac))
 	}
 }
 
-// sharedTable is the table of a node for another one. It is made anew only when it
-// has changed: in large clusters that takes most of the time.
-func (n *node) sharedTable() ([]byte, uint64) {
-	if digest := n.machine.Digest(); digest != n.digest {
-		n.digest, n.table = digest, n.machine.Table()
+// noteMove counts changes as one move while packets of the old owner may still be on their way.
+func (c *Cluster) noteMove(m Move) {
+	if i := slices.IndexFunc(c.Moves, func(o Move) bool { return o.Address == m.Address && m.At-o.At <= 3*delay }); i >= 0 {
+		c.Moves[i].To = m.To
+		return
 	}
-	return n.table, n.digest
+	c.Moves = append(c.Moves, m)
 }
 
-func (c *Cluster) receive(to *node, data []byte) {
-	c.input(to, func(m *ownership.Machine) {
-		if err := m.Receive(data); err != nil {
-			panic(fmt.Sprintf("sim: %s cannot read a message: %v", to.name, err))
+func (c *Cluster) nodeOf(mac l2.MAC) lb.NodeName {
+	if mac == (l2.MAC{}) {
+		return ""
+	}
+	return c.nodes[mac[5]-11].name
+}
+
+// browse lets the clients ask for all addresses.
+func (c *Cluster) browse() {
+	for i := range c.groups {
+		for _, ip := range c.groups[i].Addresses {
+			c.request(ip)
 		}
-	})
+	}
 }
 
-// send sends a message once, to one node or to all that the sender sees.
-func (c *Cluster) send(from *node, msg ownership.Message) {
-	for _, to := range c.nodes {
-		if to == from || !from.sees[to] || msg.To != "" && msg.To != to.name {
+func (c *Cluster) request(ip netip.Addr) {
+	net := c.clientsOf(ip)
+	c.transmit(nil, l2.Ask(linkOf(net, client), c.address(net, client), ip, l2.MAC{}))
+}
+
+// Served lets a new client ask for an address, which takes a moment. It reports whether the client is sent to a node that it reaches.
+func (c *Cluster) Served(ip netip.Addr) bool {
+	net := c.clientsOf(ip)
+	before := c.networks[net].answers
+	c.request(ip)
+	c.Run(2 * delay)
+	return c.networks[net].answers > before && c.Owner(ip) != "" && c.reaches(c.byName[c.Owner(ip)], net)
+}
+
+// Owner returns the node to which the client sends what is for an address.
+func (c *Cluster) Owner(ip netip.Addr) lb.NodeName {
+	return c.nodeOf(c.networks[c.clientsOf(ip)].cache[ip])
+}
+
+// Answering lists the nodes whose speakers answer for an address with their own MAC address.
+func (c *Cluster) Answering(ip netip.Addr) []lb.NodeName {
+	var out []lb.NodeName
+	for _, n := range c.nodes {
+		if n.speaker == nil || n.frozen {
 			continue
 		}
-		if c.direct(from, to) && (c.cfg.Loss == 0 || c.rng.below(100) >= c.cfg.Loss) {
-			c.deliver(to, msg.Data)
-		}
-	}
-}
-
-func (c *Cluster) deliver(to *node, data []byte) {
-	c.at(c.draw(c.cfg.Delay), to, func() { c.receive(to, data) })
-	if c.cfg.Duplicates > 0 && c.rng.below(100) < c.cfg.Duplicates {
-		c.at(c.draw(Span{c.cfg.Delay.Min, 5 * c.cfg.Delay.Max}), to, func() { c.receive(to, data) })
-	}
-}
-
-// direct reports whether packets get from one node to another. The sockets of a
-// frozen process take them.
-func (c *Cluster) direct(from, to *node) bool {
-	return from.machine != nil && to.machine != nil && !from.frozen && from.side == to.side &&
-		(len(c.blocked) == 0 || !c.blocked[link{from, to}])
-}
-
-// reaches reports whether news get from one node to another, by way of others
-// if need be.
-func (c *Cluster) reaches(from, to *node) bool {
-	if c.direct(from, to) {
-		return true
-	}
-	if len(c.blocked) == 0 {
-		return false
-	}
-	seen := c.reach[from]
-	if seen == nil {
-		seen = map[*node]bool{from: true}
-		c.reach[from] = seen
-		for queue := []*node{from}; len(queue) > 0; queue = queue[1:] {
-			for _, next := range c.nodes {
-				if !seen[next] && !next.frozen && c.direct(queue[0], next) {
-					seen[next] = true
-					queue = append(queue, next)
-				}
+		for _, a := range n.speaker.wire.State().Addresses {
+			if a.IP == ip && len(a.Interfaces) > 0 {
+				out = append(out, n.name)
 			}
-		}
-	}
-	return seen[to]
-}
-
-// connected reports whether two nodes can talk with each other. A new life of a
-// node has to be let in by somebody first, over a stream. Until then it knows
-// nobody, so it sends nothing by which the others could find that it lives.
-func (c *Cluster) connected(a, b *node) bool {
-	return !a.frozen && !b.frozen && c.reaches(a, b) && c.reaches(b, a) && (a.joined && b.joined || c.streams(a, b))
-}
-
-// reachable lists the nodes that a full state can be exchanged with.
-func (c *Cluster) reachable(n *node) []*node {
-	var out []*node
-	for _, p := range c.nodes {
-		if p != n && c.streams(n, p) {
-			out = append(out, p)
 		}
 	}
 	return out
-}
-
-// streams reports whether a stream between two nodes works: both directions.
-func (c *Cluster) streams(a, b *node) bool {
-	return !a.frozen && !b.frozen && c.direct(a, b) && c.direct(b, a)
 }

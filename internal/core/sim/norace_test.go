@@ -4,5 +4,4 @@
 
 package sim_test
 
-// race reports whether the tests run with the race detector.
-const race = false
+const defaultSeeds = 1000

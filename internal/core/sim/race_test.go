@@ -4,5 +4,5 @@
 
 package sim_test
 
-// race reports whether the tests run with the race detector.
-const race = true
+// defaultSeeds is small: the simulation has no goroutines, so the race detector only makes it slow.
+const defaultSeeds = 20

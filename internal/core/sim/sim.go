@@ -1,211 +1,204 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sim runs the members and ownership machines of many nodes in simulated
-// time: links that delay, lose, repeat and reorder, nodes that die, freeze and
-// come back, partitions in both directions or one, seeded so that every run can
-// be repeated. It is for tests only.
+// Package sim runs clusters in simulated time, for tests. Each speaker is the real machines of the packages ownership,
+// members and l2. The rest is modelled:
 //
-// What gossip does is modelled roughly: a message goes once to every node that the
-// sender sees, and may be lost; tables are exchanged when two nodes meet and now and
-// then; gossip loses a node after seconds (Config.Detect). The packets of the members
-// machine go over the same links.
+//	client, gateway            client                  a client has an ARP cache: when an entry changes, connections break
+//	      |                      |
+//	======+====+==== LAN ========|======               a switch can stop, and its ports can be blocked or split
+//	           |          =======+==+=== Second
+//	         eth0   node1   pub0 ---+                  a kernel answers for the addresses of its node
+//	                mesh0                              the interface of a CNI leads nowhere
+//
+// Messages between speakers take the LAN. memberlist notices a change after seconds, and the API server tells of one after a
+// moment. A seed makes every run repeatable.
 package sim
 
 import (
+	"container/heap"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/members"
-	"github.com/heraldlb/herald/internal/core/ownership"
 )
 
-// Span is a range of durations, from which one is drawn.
-type Span struct{ Min, Max time.Duration }
-
-// Config says how the network behaves.
+// Config describes a cluster.
 type Config struct {
 	Seed uint64
-	// Delay of a packet.
-	Delay Span
-	// Loss is the part of packets lost, in percent.
-	Loss int
-	// Duplicates is the part of packets that arrive twice, in percent. The second
-	// one has a delay of its own, so it is out of order.
-	Duplicates int
-	// Detect is the time until gossip on a node declares another dead. The members machine is faster.
-	Detect Span
-	// Rejoin is the time until nodes meet that can reach each other again.
-	Rejoin Span
-	// Lag is the time until a node learns of a change of groups or peers.
-	Lag Span
-	// SyncEvery is the time between exchanges of full states.
-	SyncEvery time.Duration
-	// Patience is that of the members machine and of the ownership machine. Gossip takes that much longer, too.
-	Patience time.Duration
-	// Spread is ownership.Config.SpreadDelay.
-	Spread time.Duration
-	// Balance is the interval of automatic balance; 0 is off.
-	Balance time.Duration
-	// Bound is the longest that an address may be without an answer although a
-	// node could answer, counted from the last disturbance. 0: not watched.
-	Bound time.Duration
-	// Refusals: a killed speaker leaves a host that says so, and blocked links are firewalls that do. Else the host has died, too,
-	// and they say nothing.
-	Refusals bool
-	// Trace is told what nodes do; nil: nobody is.
-	Trace func(at time.Duration, what string)
+	// Nodes is the number of nodes, n1 to nN. Their speakers do not run yet.
+	Nodes int
+	// NoGateway leaves the LAN without a gateway. The second network never has one.
+	NoGateway bool
+	// IPv6 gives the nodes IPv6 addresses only.
+	IPv6 bool
+	// Isolated lets nodes exchange no ARP or NDP with each other, as with a private VLAN.
+	Isolated bool
+	// Loss is the part of the packets between nodes that is lost.
+	Loss float64
+	// Silence and StandInLimit are those of package ownership.
+	Silence, StandInLimit time.Duration
+	// Trace is told what happens; it may be nil.
+	Trace func(string)
 }
 
-// DefaultConfig resembles a LAN of servers.
-func DefaultConfig(seed uint64) Config {
-	return Config{
-		Seed:      seed,
-		Delay:     Span{time.Millisecond, 10 * time.Millisecond},
-		Detect:    Span{2 * time.Second, 4 * time.Second},
-		Rejoin:    Span{10 * time.Millisecond, 300 * time.Millisecond},
-		Lag:       Span{time.Millisecond, 50 * time.Millisecond},
-		SyncEvery: 5 * time.Second,
-	}
+// Move is a change in the cache of a client.
+type Move struct {
+	At       time.Duration
+	Address  netip.Addr
+	From, To lb.NodeName
+	// Early means that From had taken the address in what it took for a cold start.
+	Early bool
 }
 
-// Cluster is a number of nodes at one moment of simulated time.
+// Cluster is a cluster at one moment.
 type Cluster struct {
-	cfg     Config
-	rng     random
-	start   time.Time
-	now     time.Time
-	elapsed time.Duration // from start to now
-	events  events
-	seq     int
-	nodes   []*node // by name
-	groups  []announce.Group
-	blocked map[link]bool            // links that lose everything in one direction
-	reach   map[*node]map[*node]bool // see reaches; cleared when links or nodes change
-	sides   int                      // of partitions so far, at least 1
-	watch   watch
+	cfg    Config
+	rng    random
+	now    time.Duration
+	events events
+	seq    int
+
+	nodes    []*node
+	byName   map[lb.NodeName]*node
+	networks [2]network
+	groups   []announce.Group
+	// Moves are all moves so far.
+	Moves []Move
+	// Forgot means that the last speaker has ended that knew of a move, while the Service or a speaker still says otherwise.
+	Forgot bool
 }
 
-// link is the way of packets from one node to another.
-type link struct{ from, to *node }
-
-type node struct {
-	name       lb.NodeName
-	machine    *ownership.Machine // nil: not running
-	members    *members.Machine   // finds out who is dead
-	beatAt     time.Time          // when it is to be told the time
-	life       int                // counts starts; what was meant for a former life is dropped
-	joined     bool               // somebody has let it in, in this life
-	leaving    bool
-	side       int           // of a partition
-	clock      time.Duration // how much its clock was ahead when it was started
-	jumped     time.Duration // how much its clock on the wall has jumped since
-	stood      time.Duration // how long its monotonic clock has stood still since
-	drift      int64         // how much faster its clocks run, in millionths
-	since      time.Time     // from when on it drifts
-	frozen     bool
-	ticked     time.Time // when its process last worked
-	inbox      []func()  // what arrived while frozen
-	interfaces []string
-	sees       map[*node]bool // nodes that gossip on this node believes alive
-	pending    map[*node]bool // nodes whose entry in sees is about to change
-	met        map[*node]bool // full states were exchanged with these
-	answers    map[netip.Addr]bool
-	silent     map[netip.Addr]bool
-	wake       time.Time // when an early tick is due
-	digest     uint64    // of table
-	table      []byte    // see sharedTable
-}
-
-// New makes a cluster without nodes.
+// New makes a cluster.
 func New(cfg Config) *Cluster {
-	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	return &Cluster{
-		cfg: cfg, start: start, now: start,
-		rng:     random{state: cfg.Seed},
-		blocked: map[link]bool{},
-		reach:   map[*node]map[*node]bool{},
-		sides:   1,
-		watch:   newWatch(),
+	c := &Cluster{cfg: cfg, rng: random(cfg.Seed), byName: map[lb.NodeName]*node{}}
+	for i := range cfg.Nodes {
+		n := &node{name: lb.NodeName(fmt.Sprint("n", i+1)), number: byte(11 + i), wanted: true}
+		c.nodes, c.byName[n.name] = append(c.nodes, n), n
 	}
+	for i := range c.networks {
+		c.networks[i].cache = map[netip.Addr]l2.MAC{}
+	}
+	c.every(700*time.Millisecond, c.browse)
+	c.every(time.Second, c.control)
+	c.every(250*time.Millisecond, c.gossip)
+	return c
 }
+
+// Nodes lists the names of all nodes.
+func (c *Cluster) Nodes() []lb.NodeName {
+	names := make([]lb.NodeName, len(c.nodes))
+	for i, n := range c.nodes {
+		names[i] = n.name
+	}
+	return names
+}
+
+// Now returns how much time has passed since New.
+func (c *Cluster) Now() time.Duration { return c.now }
 
 // Run lets time pass.
 func (c *Cluster) Run(d time.Duration) {
-	end := c.elapsed + d
-	c.watch.look(c) // what was done between
+	end := c.now + d
 	for len(c.events) > 0 && c.events[0].at <= end {
-		e := c.events.pop()
-		if e.node.life != e.life || e.node.machine == nil {
-			continue
-		}
-		c.setTime(e.at)
+		e := heap.Pop(&c.events).(*event)
+		c.now = e.at
 		e.do()
-		c.watch.look(c)
 	}
-	c.setTime(end)
-	c.watch.look(c)
+	c.now = end
 }
 
-func (c *Cluster) setTime(elapsed time.Duration) { c.elapsed, c.now = elapsed, c.start.Add(elapsed) }
+// After calls a function when that much time has passed.
+func (c *Cluster) After(d time.Duration, do func()) {
+	c.seq++
+	heap.Push(&c.events, &event{c.now + d, c.seq, do})
+}
+
+func (c *Cluster) every(d time.Duration, do func()) {
+	c.After(d, func() { do(); c.every(d, do) })
+}
+
+// upTo draws a time.
+func (c *Cluster) upTo(limit time.Duration) time.Duration {
+	return time.Duration(c.rng.Uint64() % uint64(limit))
+}
 
 func (c *Cluster) trace(format string, args ...any) {
 	if c.cfg.Trace != nil {
-		c.cfg.Trace(c.Elapsed(), fmt.Sprintf(format, args...))
+		c.cfg.Trace(fmt.Sprintf("%8.3f ", c.now.Seconds()) + fmt.Sprintf(format, args...))
 	}
 }
 
-// Elapsed is how much time has passed since New.
-func (c *Cluster) Elapsed() time.Duration { return c.elapsed }
+// Group returns a group for a new Service whose address has that number in a network. All nodes are candidates.
+func (c *Cluster) Group(network Network, number byte) announce.Group {
+	ip := c.address(network, number)
+	g := announce.Group{Key: ip, Addresses: []netip.Addr{ip}, Tentative: []netip.Addr{ip}, IDs: []uint64{c.rng.Uint64()}}
+	for _, name := range slices.Sorted(slices.Values(c.Nodes())) {
+		g.Candidates = append(g.Candidates, announce.Candidate{Node: name})
+	}
+	return g
+}
 
-func (c *Cluster) node(name lb.NodeName) *node {
-	for _, n := range c.nodes {
-		if n.name == name {
-			return n
+// Groups returns what the API server has.
+func (c *Cluster) Groups() []announce.Group { return slices.Clone(c.groups) }
+
+// SetGroups changes what the API server has.
+func (c *Cluster) SetGroups(groups ...announce.Group) {
+	c.groups = slices.SortedFunc(slices.Values(groups), func(a, b announce.Group) int { return a.Key.Compare(b.Key) })
+	c.inform()
+}
+
+// control is the controller: it writes on each Service which node answers.
+func (c *Cluster) control() {
+	groups, changed := c.Groups(), false
+	for i := range groups {
+		g := &groups[i]
+		owners := slices.DeleteFunc(c.Answering(g.Key), func(n lb.NodeName) bool { return c.byName[n].noAPI || !c.reaches(c.byName[n], LAN) })
+		if len(owners) == 1 && (owners[0] != g.Owner || g.Tentative != nil) {
+			g.Owner, g.Tentative, changed = owners[0], nil, true
 		}
 	}
-	return nil
-}
-
-// answering reports whether a client that reaches the node gets an answer. A
-// process that stood still is kept from answering until it has worked again: the
-// driver of ARP and NDP sees to that.
-func (n *node) answering(ip netip.Addr) bool {
-	return n.machine != nil && !n.frozen && n.answers[ip]
-}
-
-// Answering lists who answers for an address, by name.
-func (c *Cluster) Answering(ip netip.Addr) []lb.NodeName {
-	var out []lb.NodeName
-	for _, n := range c.nodes {
-		if n.answering(ip) {
-			out = append(out, n.name)
-		}
+	if changed {
+		c.SetGroups(groups...)
 	}
-	return out
 }
 
-// Silent lists the addresses of a node that it answers for and does not announce.
-func (c *Cluster) Silent(name lb.NodeName) []netip.Addr {
-	return slices.SortedFunc(maps.Keys(c.node(name).silent), netip.Addr.Compare)
+// random is SplitMix64. Package math/rand is not for pure code.
+type random uint64
+
+// Uint64 returns the next number.
+func (r *random) Uint64() uint64 {
+	*r += 0x9e3779b97f4a7c15
+	z := uint64(*r)
+	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
+	z = (z ^ z>>27) * 0x94d049bb133111eb
+	return z ^ z>>31
 }
 
-// Addresses of all groups, sorted.
-func (c *Cluster) Addresses() []netip.Addr {
-	set := map[netip.Addr]bool{}
-	for _, g := range c.groups {
-		for _, ip := range g.Addresses {
-			set[ip] = true
-		}
-	}
-	return slices.SortedFunc(maps.Keys(set), netip.Addr.Compare)
+type event struct {
+	at  time.Duration
+	seq int
+	do  func()
 }
 
-// Holdings are the owners of all groups, as one node believes.
-func (c *Cluster) Holdings(name lb.NodeName) []ownership.Holding {
-	return c.node(name).machine.Holdings()
+// events implements heap.Interface.
+type events []*event
+
+func (e events) Len() int      { return len(e) }
+func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
+func (e events) Less(i, j int) bool {
+	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].seq < e[j].seq
+}
+
+// Push implements heap.Interface.
+func (e *events) Push(x any) { *e = append(*e, x.(*event)) }
+
+// Pop implements heap.Interface.
+func (e *events) Pop() any {
+	last := (*e)[len(*e)-1]
+	*e = (*e)[:len(*e)-1]
+	return last
 }

@@ -8,6 +8,8 @@
 // then. The node of the old Pod still has rules, and the old Pod still serves while
 // it terminates.
 //
+// The node of the old Pod also has the established connections, and a move would break them.
+//
 // So the machine changes the candidates of a plan before core/ownership gets them:
 //
 //	announce.Plan --groups--> Apply --groups--> core/ownership
@@ -15,7 +17,9 @@
 //	order of preference:
 //	1. nodes that have been candidates for Delay
 //	2. new candidates
-//	3. nodes whose endpoints terminate, as long as all candidates are new
+//	3. nodes whose endpoints terminate: for Machine.Drain, and as long as all candidates are new
+//
+// The last two have scores below zero. An owner with such a score keeps its address.
 //
 // All nodes do the same with their own clocks. They may differ for a moment, just
 // as they may when news of the API server arrive at different times.
@@ -35,6 +39,9 @@ import (
 // between two changes of kube-proxy's rules, and as much again to make them.
 const Delay = 2 * time.Second
 
+// DefaultDrain is the usual Machine.Drain: the default grace period of a Pod.
+const DefaultDrain = 30 * time.Second
+
 // A malus is larger than any score: a score is a sum of weights up to 100.
 const (
 	newMalus      = 1 << 24
@@ -44,12 +51,16 @@ const (
 // Machine remembers since when nodes have been candidates. Only one goroutine may
 // use it.
 type Machine struct {
+	// Drain is how long a node stays a candidate after its last ready endpoint began to terminate, if the endpoint still serves.
+	Drain time.Duration
+
 	since map[membership]time.Time // only of groups with Local
 }
 
 type membership struct {
-	group netip.Addr // its key
-	node  lb.NodeName
+	group    netip.Addr // its key
+	node     lb.NodeName
+	draining bool
 }
 
 // Apply returns the groups with the candidates that count now. next is when to call
@@ -73,34 +84,36 @@ func (m *Machine) Apply(now time.Time, groups []announce.Group) (out []announce.
 // order gives the candidates of a group new scores, and returns the time until which
 // they are valid. The time is zero if the candidates of the plan are right.
 func (m *Machine) order(now time.Time, before map[membership]time.Time, g *announce.Group) (until time.Time) {
-	starting, candidates := 0, slices.Clone(g.Candidates)
+	// within reports whether a node has been in its role for less than a limit.
+	within := func(key membership, limit time.Duration) bool {
+		m.since[key] = cmp.Or(before[key], now)
+		end := m.since[key].Add(limit)
+		if now.Before(end) && (until.IsZero() || end.Before(until)) {
+			until = end
+		}
+		return now.Before(end)
+	}
+	warm, candidates := 0, slices.Clone(g.Candidates)
 	for i := range candidates {
-		key := membership{g.Key, candidates[i].Node}
-		since, known := before[key]
-		if !known {
-			since = now
-		}
-		m.since[key] = since
-		if ready := since.Add(Delay); now.Before(ready) {
-			starting++
+		if within(membership{g.Key, candidates[i].Node, false}, Delay) {
 			candidates[i].Score -= newMalus
-			if until.IsZero() || ready.Before(until) {
-				until = ready
-			}
+		} else {
+			warm++
 		}
 	}
-	all := starting == len(candidates)
-	if starting == 0 || all && len(g.Draining) == 0 {
-		return time.Time{}
+	if warm == 0 {
+		candidates = slices.Clone(g.Candidates) // they are all equal
 	}
-	if all {
-		candidates = slices.Clone(g.Candidates)
-		for _, c := range g.Draining {
+	for _, c := range g.Draining {
+		if within(membership{g.Key, c.Node, true}, m.Drain) || warm == 0 {
 			c.Score -= drainingMalus
 			candidates = append(candidates, c)
 		}
-		slices.SortFunc(candidates, func(a, b announce.Candidate) int { return cmp.Compare(a.Node, b.Node) })
 	}
+	if warm == 0 && len(g.Draining) == 0 {
+		return time.Time{}
+	}
+	slices.SortFunc(candidates, func(a, b announce.Candidate) int { return cmp.Compare(a.Node, b.Node) })
 	g.Candidates = candidates
 	return until
 }

@@ -115,6 +115,20 @@ func TestApply(t *testing.T) {
 	}
 }
 
+func TestDrain(t *testing.T) {
+	t.Parallel()
+	m, start := warmup.Machine{Drain: 30 * time.Second}, time.Unix(1_000_000, 0)
+	m.Apply(start, []announce.Group{local("n1 n2", "")})
+	plan := []announce.Group{local("n2", "n1")}
+	out, next := m.Apply(start.Add(time.Minute), plan)
+	if got := say(out[0].Candidates); got != "n2||n1" || !next.Equal(start.Add(90*time.Second)) {
+		t.Errorf("the Pod begins to drain: %s until %v", got, next.Sub(start))
+	}
+	if out, next = m.Apply(next, plan); say(out[0].Candidates) != "n2||" || !next.IsZero() {
+		t.Errorf("after the limit: %s until %v", say(out[0].Candidates), next)
+	}
+}
+
 // TestApplyLeavesOthers: with externalTrafficPolicy Cluster it does not depend on the candidates' endpoints what they can do.
 func TestApplyLeavesOthers(t *testing.T) {
 	t.Parallel()

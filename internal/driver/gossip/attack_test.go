@@ -9,8 +9,6 @@ import (
 	"net"
 	"runtime"
 	"testing"
-
-	"github.com/heraldlb/herald/internal/core/members"
 )
 
 // heapMB is the memory that is in use now.
@@ -53,7 +51,7 @@ func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
 	defer func() { _ = datagrams.Close() }()
 	for i := range 4000 {
 		large := make([]byte, 60_000)
-		large[0] = []byte{members.Magic, members.MagicRoutine, 10}[i%3]
+		large[0] = []byte{'M', 10}[i%2]
 		_, _ = datagrams.Write(large)
 	}
 	if more := heapMB() - before; more > most {
@@ -63,6 +61,5 @@ func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
 	}
 	b := run(t, "b")
 	b.want(a)
-	b.until(t, "a is a member", b.sees(a))
-	b.until(t, "the table of a", b.has(message("table of a")))
+	b.await(t, "+a")
 }

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package gossip connects this speaker with the others. It finds them, says which of them live, and carries their messages.
+// Package gossip connects this speaker with the others. memberlist says which of them live, and sealed datagrams carry
+// their messages.
 //
-//	memberlist --Join, Leave--> core/members --Up, Down, Differ--> Events --> speaker
-//	heartbeats <--------------> (who is alive)                       ^
-//	memberlist <--------------- Send, Sync                           |
-//	memberlist --------------------------------------Message---------+
+//	SetPeers ---> memberlist ---- Node, Alive ----> Events
+//	Send -------> datagrams ----- Data -----------> Events
 //
-// All of it uses one port, so that a firewall needs one rule. The package does not know what the messages say:
-// core/ownership writes and reads them.
+// Both use one port, so that a firewall needs one rule. The package does not know what the messages say.
 package gossip
 
 import (
@@ -19,51 +17,26 @@ import (
 	"github.com/heraldlb/herald/internal/core/lb"
 )
 
-// DefaultPort is the port of MetalLB's speakers, kept so that firewalls need
-// no change.
+// DefaultPort is the port of MetalLB's speakers, kept so that firewalls need no change.
 const DefaultPort = 7946
 
-// Config is what a Driver is made with.
+// Config is what a Driver is made with. All fields but Patience are required.
 type Config struct {
-	// NodeName is this member's name. Required.
+	// NodeName is this member's name.
 	NodeName lb.NodeName
-	// BindAddr to listen on and to tell others. Required.
-	BindAddr netip.Addr
-	// BindPort, UDP and TCP. 0: any free port (tests).
-	BindPort uint16
-	// Secret encrypts the messages and seals the heartbeats. Required.
+	// Bind is where to listen, with UDP and TCP. Port 0 is any free port.
+	Bind netip.AddrPort
+	// Secret encrypts the messages of memberlist, and seals the datagrams.
 	Secret []byte
-	// Table returns what this node knows. It is exchanged for that of another
-	// node when two nodes join, and by Sync. Required.
-	Table func() []byte
-	// Patience is how much longer than usual a silent member counts as alive (members.Config.Patience).
+	// Patience is how much longer than usual a silent member counts as alive.
 	Patience time.Duration
-	// Logger is required.
-	Logger *slog.Logger
+	Logger   *slog.Logger
 }
 
-// Kind tells the events apart.
-type Kind uint8
-
-// The kinds of events.
-const (
-	// Up: Node is alive, at Addr.
-	Up Kind = iota + 1
-	// Down: Node is dead, or has said goodbye (Left).
-	Down
-	// Differ: Node has another table than this node, with this Digest. Data is what has
-	// changed in it just now.
-	Differ
-	// Message: Data is a message from another speaker, or the table of one.
-	Message
-)
-
-// Event is something that happened to other speakers. Data is the consumer's to keep.
+// Event is a message from another speaker, or says that the speaker of a node has come or gone.
 type Event struct {
-	Kind   Kind
-	Node   lb.NodeName
-	Addr   netip.AddrPort
-	Left   bool
-	Digest uint64
-	Data   []byte
+	// Data is the message; the consumer may keep it. It is nil if the event is about Node.
+	Data  []byte
+	Node  lb.NodeName
+	Alive bool
 }

@@ -8,17 +8,13 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"hash"
-
-	"github.com/heraldlb/herald/internal/core/members"
 )
 
-// A datagram is members.Magic or MagicRoutine, the version, the packet, and the first half of
-// the HMAC-SHA-256 of all that (RFC 2104 section 5). It is not encrypted: who
-// can record it learns the names of nodes, which is no secret, and nothing else.
+// A datagram is magic, the message, and the first half of the HMAC-SHA-256 of both (RFC 2104 section 5). It is not
+// encrypted: who can record it learns the names and addresses of nodes and Services, which ARP tells as well.
 const (
-	version = 1
+	magic   = 'M' // no packet of memberlist begins like that
 	sumSize = sha256.Size / 2
-	header  = 2
 )
 
 // sealer seals and opens datagrams. It is not safe for concurrent use.
@@ -29,7 +25,7 @@ type sealer struct {
 }
 
 func newSealer(secret []byte) *sealer {
-	return &sealer{hash: hmac.New(sha256.New, sign(secret, []byte("herald heartbeat\x00")))}
+	return &sealer{hash: hmac.New(sha256.New, sign(secret, []byte("herald message\x00")))}
 }
 
 func (s *sealer) mac(b []byte) []byte {
@@ -39,26 +35,17 @@ func (s *sealer) mac(b []byte) []byte {
 }
 
 // seal returns a datagram that is valid until the next call.
-func (s *sealer) seal(p *members.Packet) []byte {
-	magic := byte(members.Magic)
-	if p.Routine {
-		magic = members.MagicRoutine
-	}
-	b := p.Append(append(s.buf[:0], magic, version))
+func (s *sealer) seal(message []byte) []byte {
+	b := append(append(s.buf[:0], magic), message...)
 	s.buf = append(b, s.mac(b)...)
 	return s.buf
 }
 
-// open returns the packet in a datagram that was sealed with the secret.
-func (s *sealer) open(b []byte) (members.Packet, bool) {
-	if len(b) < header+sumSize || b[0] != members.Magic && b[0] != members.MagicRoutine || b[1] != version {
-		return members.Packet{}, false
+// open returns the message in a datagram that was sealed with the secret.
+func (s *sealer) open(b []byte) ([]byte, bool) {
+	end := len(b) - sumSize
+	if end < 1 || !hmac.Equal(s.mac(b[:end]), b[end:]) {
+		return nil, false
 	}
-	body, sum := b[:len(b)-sumSize], b[len(b)-sumSize:]
-	if !hmac.Equal(s.mac(body), sum) {
-		return members.Packet{}, false
-	}
-	p, err := members.Decode(body[header:])
-	p.Routine = b[0] == members.MagicRoutine
-	return p, err == nil
+	return b[1:end], true
 }

@@ -5,7 +5,7 @@
 package gossip
 
 import (
-	"context"
+	"bytes"
 	"errors"
 	"fmt"
 	"net"
@@ -16,101 +16,106 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/listener"
 )
 
 const (
-	// maxDatagram is more than memberlist (1,400 bytes) and heartbeats send. What strangers send waits for a moment, too.
-	maxDatagram = 2048
-	// readBuffer of the socket; the kernel may give less.
-	readBuffer = 2 << 20
-	// packetBacklog is what waits for memberlist. More is dropped, as the kernel
-	// would: heartbeats must not wait for memberlist.
+	// maxDatagram has room for a message with the largest record of a node. The packets of memberlist are at most maxPacket long.
+	maxDatagram = 16 << 10
+	maxPacket   = 2048
+	// buffer is the size of the sockets' buffers; the kernel may give less.
+	buffer = 2 << 20
+	// packetBacklog is what waits for memberlist. More is dropped, as the kernel would: messages must not wait for memberlist.
 	packetBacklog = 512
 	acceptPause   = 50 * time.Millisecond
+	// networkControl is the DSCP CS6 (RFC 4594 section 3.1), which BFD has, too. Busy switches send such packets first.
+	networkControl = 48 << 2
 )
 
-// transport is memberlist's way to the network: a UDP socket and a TCP listener
-// on one port. Datagrams that are heartbeats take another way.
-//
-// memberlist has a transport of its own, but it keeps its socket to itself, and
-// allocates 64 KiB for each datagram.
+// transport is memberlist's way to the network, and that of the messages: a UDP socket and a TCP listener on one port.
+// memberlist has a transport of its own, but it keeps its socket to itself.
 type transport struct {
-	udp     *net.UDPConn
-	polled  *polledSocket
-	tcp     net.Listener
+	udp *net.UDPConn
+	tcp net.Listener
+	// out sends the messages. Packets for hosts that do not answer ARP fill the buffer of a socket, so memberlist has another one.
+	out     *net.UDPConn
+	sealer  *sealer // of send
+	secret  []byte
 	key     []byte         // of proofs
 	addr    netip.AddrPort // told to others
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	hear    func(*polledSocket, ...members.Datagram)
 	done    chan struct{}
 	wg      sync.WaitGroup
 }
 
-var _ memberlist.Transport = (*transport)(nil)
-
-// newTransport opens the sockets and starts to read. hear gets the heartbeats that are urgent.
-func newTransport(ctx context.Context, bind netip.AddrPort, secret []byte, hear func(*polledSocket, ...members.Datagram)) (*transport, error) {
-	t := &transport{
-		key:     sign(secret, []byte("herald gossip stream\x00")),
-		packets: make(chan *memberlist.Packet, packetBacklog),
-		streams: make(chan net.Conn),
-		hear:    hear,
-		done:    make(chan struct{}),
-	}
-	if err := t.listen(ctx, bind); err != nil {
-		return nil, err
-	}
-	_ = t.udp.SetReadBuffer(readBuffer) // what the kernel gives will do
-	t.addr = t.udp.LocalAddr().(*net.UDPAddr).AddrPort()
-	t.wg.Go(t.read)
-	t.wg.Go(t.accept)
-	return t, nil
-}
-
-// listen opens the sockets on one port.
-func (t *transport) listen(ctx context.Context, bind netip.AddrPort) (err error) {
+func newTransport(bind netip.AddrPort, secret []byte) (*transport, error) {
 	tcp, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(bind))
 	if err != nil {
-		return fmt.Errorf("listen for TCP on %s: %w", bind, err)
+		return nil, err
 	}
-	t.tcp = listener.Limit(tcp, maxStreams)
-	at := netip.AddrPortFrom(bind.Addr(), t.tcp.Addr().(*net.TCPAddr).AddrPort().Port())
-	if t.udp, err = listenUDP(ctx, at); err != nil {
-		return errors.Join(fmt.Errorf("listen for UDP on %s: %w", at, err), t.tcp.Close())
+	addr := netip.AddrPortFrom(bind.Addr(), tcp.Addr().(*net.TCPAddr).AddrPort().Port())
+	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
+	if err != nil {
+		return nil, errors.Join(err, tcp.Close())
 	}
-	if t.polled, err = openPolledSocket(t.udp); err != nil {
-		return errors.Join(err, t.tcp.Close(), t.udp.Close())
+	out, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(bind.Addr(), 0)))
+	if err != nil {
+		return nil, errors.Join(err, tcp.Close(), udp.Close())
 	}
-	return nil
+	_, _, _ = udp.SetReadBuffer(buffer), out.SetWriteBuffer(buffer), out.SetReadBuffer(0) // what the kernel gives will do
+	control(out, func(fd int) {                                                           // one of them is for the other family
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TOS, networkControl)
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_TCLASS, networkControl)
+	})
+	return &transport{
+		udp: udp, tcp: listener.Limit(tcp, maxStreams), out: out, sealer: newSealer(secret), secret: secret, addr: addr,
+		key:     sign(secret, []byte("herald gossip stream\x00")),
+		packets: make(chan *memberlist.Packet, packetBacklog), streams: make(chan net.Conn), done: make(chan struct{}),
+	}, nil
+}
+
+// control calls a function with the descriptor of a socket, unless that is closed.
+func control(c *net.UDPConn, do func(fd int)) {
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { do(int(fd)) })
+	}
+}
+
+// start begins to read. hear gets the messages that were sealed with the secret.
+func (t *transport) start(hear func([]byte)) {
+	t.wg.Go(func() { t.read(hear) })
+	t.wg.Go(t.accept)
+}
+
+// send sends a message now or not at all. Only one goroutine at a time may call it.
+func (t *transport) send(message []byte, to netip.AddrPort) {
+	var sa unix.Sockaddr = &unix.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()}
+	if to.Addr().Is4() {
+		sa = &unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()}
+	}
+	control(t.out, func(fd int) { _ = unix.Sendto(fd, t.sealer.seal(message), unix.MSG_DONTWAIT, sa) })
 }
 
 // read takes datagrams from the socket until it is closed.
-func (t *transport) read() {
-	buf := make([]byte, maxDatagram)
+func (t *transport) read(hear func([]byte)) {
+	buf, opener := make([]byte, maxDatagram), newSealer(t.secret)
 	for {
 		n, from, err := t.udp.ReadFromUDPAddrPort(buf)
-		now := time.Now()
-		if err != nil {
-			if errors.Is(err, net.ErrClosed) {
-				return
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil || n == 0:
+		case buf[0] == magic:
+			if message, ok := opener.open(buf[:n]); ok {
+				hear(bytes.Clone(message))
 			}
-			continue
-		}
-		if n == 0 {
-			continue
-		}
-		from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
-		data := append([]byte(nil), buf[:n]...)
-		if data[0] == members.Magic || data[0] == members.MagicRoutine {
-			t.hear(t.polled, members.Datagram{Data: data})
-			continue
-		}
-		select {
-		case t.packets <- &memberlist.Packet{Buf: data, From: net.UDPAddrFromAddrPort(from), Timestamp: now}:
-		default:
+		case n <= maxPacket:
+			from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
+			select {
+			case t.packets <- &memberlist.Packet{Buf: bytes.Clone(buf[:n]), From: net.UDPAddrFromAddrPort(from), Timestamp: time.Now()}:
+			default:
+			}
 		}
 	}
 }
@@ -182,8 +187,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 // Shutdown implements memberlist.Transport, which calls it once.
 func (t *transport) Shutdown() error {
 	close(t.done)
-	_ = t.tcp.Close()
-	_ = t.udp.Close()
+	err := errors.Join(t.tcp.Close(), t.udp.Close(), t.out.Close())
 	t.wg.Wait()
-	return unix.Close(t.polled.fd)
+	return err
 }

@@ -4,47 +4,43 @@
 
 package gossip
 
-import "time"
+import (
+	"crypto/sha256"
+	"log/slog"
+	"time"
 
-// The timing of memberlist's own detection of failures. core/members finds dead
-// nodes much sooner; this is the way that needs no watcher, for when most of a
-// cluster dies at once, and to tidy up. So it may be slow, and should be right:
-// with 100 ms probes it lost living members on busy machines, and each of them
-// costs an exchange of states. Measured with 5 nodes, until the last survivor
-// knows: 2.0 to 3.2 s.
-const (
-	// A failed probe costs a whole interval before suspicion starts.
-	probeInterval = 500 * time.Millisecond
-	probeTimeout  = 250 * time.Millisecond
-	// A suspect has suspicionMult * log10(nodes) intervals to refute that, at least
-	// suspicionMult; up to suspicionMaxMult times that if nobody else suspects.
-	suspicionMult    = 3
-	suspicionMaxMult = 2
-	// A node that finds itself slow probes more slowly, at most by this factor:
-	// memberlist's 8 would put detection off to many seconds.
-	awarenessMax = 4
+	"github.com/hashicorp/memberlist"
 )
 
-// The spreading of who comes and goes, and messages.
 const (
-	gossipInterval = 100 * time.Millisecond
-	// packetLimit is what fits into one of memberlist's packets of 1,400 bytes
-	// with its overhead. Longer messages go by TCP.
-	packetLimit = 1250
-)
-
-// The exchange of tables.
-const (
-	// pushPullInterval bounds how long members can differ about who is one.
-	// memberlist stretches it in groups of more than 32.
-	pushPullInterval = 5 * time.Second
-	streamTimeout    = 2 * time.Second
-	// reclaimTime is how long a dead member's name is kept from a new address:
-	// not at all, since a restarted speaker must be let in.
-	reclaimTime = time.Millisecond
-
-	// joinTick is the time until a wanted peer that is no member is tried again.
+	// joinTick is the time until a peer that is no member is tried again.
 	joinTick     = 250 * time.Millisecond
 	joinParallel = 8
 	leaveTimeout = 500 * time.Millisecond
 )
+
+// config returns the settings of memberlist. No fail-over waits for it, unless a node fails together with all that watch it.
+// With five nodes, the last survivor knows of a death after 2 to 3 s.
+func (d *Driver) config() *memberlist.Config {
+	c := memberlist.DefaultLANConfig()
+	c.Name, c.Transport, c.Events = string(d.cfg.NodeName), d.transport, delegate{d}
+	c.BindAddr, c.BindPort = d.Addr().Addr().String(), int(d.Addr().Port())
+	c.SecretKey = secretKey(d.cfg.Secret)
+	c.Logger = slog.NewLogLogger(d.cfg.Logger.Handler(), slog.LevelDebug)
+
+	// A failed probe costs a whole interval. Then a suspect has SuspicionMult x log10(nodes) intervals to refute that, and twice as
+	// long if nobody else suspects it. A node that finds itself slow probes up to four times more slowly.
+	c.ProbeInterval, c.ProbeTimeout = 500*time.Millisecond, 250*time.Millisecond
+	c.SuspicionMult = 3 + int((d.cfg.Patience+c.ProbeInterval-1)/c.ProbeInterval)
+	c.SuspicionMaxTimeoutMult, c.AwarenessMaxMultiplier = 2, 4
+	c.PushPullInterval, c.TCPTimeout = 5*time.Second, 2*time.Second
+	c.DeadNodeReclaimTime = time.Millisecond // a node may come back with another address
+	c.EnableCompression = false              // it costs more than these small packets do
+	return c
+}
+
+// secretKey makes the AES-128 key of the group out of the shared secret, as MetalLB does: the first half of its SHA-256.
+func secretKey(secret []byte) []byte {
+	sum := sha256.Sum256(secret)
+	return sum[:16]
+}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package healthport asks kube-proxy of this node which Services it serves.
+// Package healthport asks kube-proxy of this node which Services it serves (Driver), and whether it works at all (Proxy).
 //
 // A Service with externalTrafficPolicy Local has a health check node port.
 // kube-proxy answers there with HTTP: 200 if the node has endpoints of the Service,

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -127,6 +128,7 @@ func (w *Watcher) list() error {
 		return fmt.Errorf("list addresses: %w", err)
 	}
 	links := convert(found, addrs)
+	addGateways(links)
 	if old := w.snapshot.Load(); old != nil && slices.EqualFunc(*old, links, same) {
 		return nil
 	}
@@ -136,7 +138,8 @@ func (w *Watcher) list() error {
 }
 
 func same(a, b Link) bool {
-	return a.Name == b.Name && a.Index == b.Index && a.MAC == b.MAC && a.Up == b.Up && slices.Equal(a.Addrs, b.Addrs)
+	return a.Name == b.Name && a.Index == b.Index && a.MAC == b.MAC && a.Up == b.Up && slices.Equal(a.Addrs, b.Addrs) &&
+		a.Gateway == b.Gateway && a.Silent == b.Silent && a.Veth == b.Veth
 }
 
 func convert(found []netlink.Link, addrs []netlink.Addr) []Link {
@@ -153,7 +156,9 @@ func convert(found []netlink.Link, addrs []netlink.Addr) []Link {
 	links := make([]Link, 0, len(found))
 	for _, f := range found {
 		attrs := f.Attrs()
-		l := Link{Name: attrs.Name, Index: attrs.Index, Up: up(attrs), Addrs: prefixes[attrs.Index]}
+		l := Link{Name: attrs.Name, Index: attrs.Index, Up: up(attrs), Addrs: prefixes[attrs.Index], Veth: f.Type() == "veth"}
+		_, inVRF := attrs.Slave.(*netlink.VrfSlave)
+		l.Silent = attrs.MasterIndex != 0 && !inVRF || attrs.RawFlags&unix.IFF_NOARP != 0
 		if len(attrs.HardwareAddr) == len(l.MAC) {
 			l.MAC = l2.MAC(attrs.HardwareAddr)
 		}
@@ -162,6 +167,20 @@ func convert(found []netlink.Link, addrs []netlink.Addr) []Link {
 	}
 	slices.SortFunc(links, func(a, b Link) int { return strings.Compare(a.Name, b.Name) })
 	return links
+}
+
+// addGateways asks the kernel for the way to an address of each family that no network has (RFC 5737, RFC 3849). To list all
+// routes would take long on a node with a full table. A change of the route is noticed with the next change of a link.
+func addGateways(links []Link) {
+	for _, nowhere := range []string{"2001:db8:ffff:ffff::1", "192.0.2.255"} {
+		routes, _ := netlink.RouteGet(net.ParseIP(nowhere)) // it fails if there is no route
+		for _, r := range routes {
+			i := slices.IndexFunc(links, func(l Link) bool { return l.Index == r.LinkIndex })
+			if ip, ok := netip.AddrFromSlice(r.Gw); ok && i >= 0 {
+				links[i].Gateway = ip.Unmap()
+			}
+		}
+	}
 }
 
 func comparePrefixes(a, b netip.Prefix) int {

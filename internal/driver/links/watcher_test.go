@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -118,7 +119,7 @@ func TestLoopback(t *testing.T) {
 		Addrs: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/8"), netip.MustParsePrefix("::1/128")},
 	}
 	equal := cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })
-	if diff := cmp.Diff(want, got, equal); diff != "" {
+	if diff := cmp.Diff(want, got, equal, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
 		t.Errorf("lo (-want +got):\n%s", diff)
 	}
 }
@@ -146,4 +147,20 @@ func TestBeforeRun(t *testing.T) {
 	if got := New(slog.New(slog.DiscardHandler)).Snapshot(); got != nil {
 		t.Errorf("snapshot before the first listing: %v", got)
 	}
+}
+
+func TestBridgePortAndGateway(t *testing.T) { //nolint:paralleltest // there is one default route
+	host, far := netnstest.Host(t), netnstest.New(t)
+	netnstest.Veth(t, host, "port0", far, "eth0")
+	for _, line := range []string{
+		"link add bridge0 up type bridge", "link set port0 master bridge0", "address add 198.51.100.2/24 dev bridge0",
+		"route add default via 198.51.100.1",
+	} {
+		if out, err := exec.CommandContext(t.Context(), "ip", strings.Fields(line)...).CombinedOutput(); err != nil {
+			t.Fatalf("ip %s: %v: %s", line, err, out)
+		}
+	}
+	w := running(t)
+	await(t, w, "port0", func(l Link) bool { return l.Silent && l.Veth })
+	await(t, w, "bridge0", func(l Link) bool { return !l.Silent && !l.Veth && l.Gateway == netip.MustParseAddr("198.51.100.1") })
 }

@@ -50,7 +50,7 @@ func BenchmarkARPReply(b *testing.B) {
 	}{{"kernel", kernel}, {"herald", ips[500]}} {
 		b.Run(bb.name, func(b *testing.B) {
 			q := w.request(bb.ip)
-			question := l2.AppendFrame(nil, &q)
+			question := frameOf(&q)
 			var times []time.Duration
 			for b.Loop() {
 				times = append(times, roundTrip(b, fd, question, bb.ip))
@@ -106,7 +106,7 @@ func BenchmarkTakeOver(b *testing.B) {
 					if err != nil {
 						b.Fatalf("%d of %d missing: %v", left, len(ips), err)
 					}
-					if p, err := l2.ParseFrame(w.buf[:n]); err == nil && p.SenderIP == p.TargetIP && p.Kind != l2.ARPReply && p.SenderIP != vip4 && p.SenderIP != vip6 {
+					if p, err := parseFrame(w.buf[:n]); err == nil && p.SenderIP == p.TargetIP && p.Kind != l2.ARPReply && p.SenderIP != vip4 && p.SenderIP != vip6 {
 						left--
 					}
 				}
@@ -136,7 +136,7 @@ func roundTrip(b *testing.B, fd int, question []byte, ip netip.Addr) time.Durati
 		if err != nil {
 			continue
 		}
-		if p, err := l2.ParseFrame(buf[:n]); err == nil && p.Kind == l2.ARPReply && p.SenderIP == ip {
+		if p, err := parseFrame(buf[:n]); err == nil && p.Kind == l2.ARPReply && p.SenderIP == ip {
 			return time.Since(start)
 		}
 	}

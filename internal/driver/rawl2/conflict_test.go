@@ -52,7 +52,7 @@ func TestProbe(t *testing.T) {
 	d, l := running(t, cfg), link(t, "probe0")
 	wanted := own(l, vip4, free4, vip6, free6)
 	for i := range wanted.Addresses {
-		wanted.Addresses[i].Probe = true
+		wanted.Addresses[i].Probe = l2.ProbeAll
 	}
 	d.Set(wanted)
 	s := awaitState(t, d, func(s l2.State) bool {
@@ -98,7 +98,7 @@ func TestProbeMany(t *testing.T) {
 	}
 	wanted := own(link(t, "probes0"), ips...)
 	for i := range wanted.Addresses {
-		wanted.Addresses[i].Probe = true
+		wanted.Addresses[i].Probe = l2.ProbeAll
 	}
 	d.Set(wanted)
 	awaitState(t, d, func(s l2.State) bool {
@@ -123,7 +123,7 @@ func TestProbeDAD(t *testing.T) {
 	cfg.ProbeAgain = time.Second
 	d := running(t, cfg)
 	wanted := own(link(t, "rival0"), vip6)
-	wanted.Addresses[0].Probe = true
+	wanted.Addresses[0].Probe = l2.ProbeAll
 	d.Set(wanted)
 	far.AddAddrDAD(t, "eth0", netip.PrefixFrom(vip6, 64))
 	netnstest.Eventually(t, func() error {

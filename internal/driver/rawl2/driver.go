@@ -21,6 +21,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -31,36 +32,40 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
+// backlog is how many packets may wait for the reader of Heard. More are dropped.
+const backlog = 256
+
 // Driver answers and announces. Its methods are safe for concurrent use.
 type Driver struct {
 	log     *slog.Logger
 	wake    latest.Signal // to Run: something has changed
 	changed latest.Signal // to the user
+	heard   chan l2.Packet
 
 	mu       sync.Mutex // guards all below
 	machine  *l2.Machine
-	arp, ndp *socket      // nil before Run
-	wanted   []l2.Address // as given last
-	moved    bool         // wanted has other addresses or links since Run looked
-	failed   error        // of the packet filters
-	revision uint64       // of the machine, when changed was signalled last
-	alarm    time.Time    // when Run continues by itself
-	lease    time.Time    // zero: no limit
+	arp, ndp *socket   // nil before Run
+	wanted   l2.Wanted // as given last
+	moved    bool      // wanted has other addresses or links since Run looked
+	failed   error     // of the packet filters
+	revision uint64    // of the machine, when changed was signalled last
+	alarm    time.Time // when Run continues by itself
+	lease    time.Time // zero: no limit
 }
 
 // New returns a Driver that does nothing until Run. cfg sets the times of announcements.
 func New(cfg l2.Config, log *slog.Logger) *Driver {
-	return &Driver{log: log, wake: latest.NewSignal(), changed: latest.NewSignal(), machine: l2.New(cfg)}
+	return &Driver{log: log, wake: latest.NewSignal(), changed: latest.NewSignal(), heard: make(chan l2.Packet, backlog), machine: l2.New(cfg)}
 }
 
 // Set takes the whole wanted state. It is idempotent, and may be called before Run. When it returns, the driver answers for
 // the addresses that w contains, unless it must look first whether another station has them, and for no others. It announces
-// new ones soon. w.Addresses must not change afterwards.
+// new ones soon. w must not change afterwards.
 func (d *Driver) Set(w l2.Wanted) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.machine.Set(time.Now(), w) {
-		d.wanted, d.moved = w.Addresses, true
+	if d.machine.Set(time.Now(), w) || w.Listen != d.wanted.Listen || !slices.Equal(w.Asked, d.wanted.Asked) {
+		d.wanted, d.moved = w, true
 		d.filter()
 		d.wake.Poke()
 	}
@@ -73,26 +78,51 @@ func (d *Driver) filter() {
 		return // Run does it
 	}
 	var v4, v6 []uint32
-	for _, a := range d.wanted {
+	for _, a := range d.wanted.Addresses {
 		if a.IP.Is4() {
 			v4 = append(v4, lastBits(a.IP))
 		} else {
 			v6 = append(v6, lastBits(a.IP))
 		}
 	}
-	links := linksOf(d.wanted)
-	d.failed = errors.Join(d.failed, d.arp.pass(links, spansOf(v4)), d.ndp.pass(links, spansOf(v6)))
+	links, spans4, spans6 := linksOf(d.wanted), spansOf(v4), spansOf(v6)
+	if d.wanted.Listen {
+		spans4 = []span{{0, math.MaxUint32}}
+		spans6 = spans4
+	}
+	d.failed = errors.Join(d.failed, d.arp.pass(links, spans4), d.ndp.pass(links, spans6))
 }
 
-// linksOf returns the indices of the links of addresses.
-func linksOf(addresses []l2.Address) []int {
-	var links []int
-	for _, a := range addresses {
-		if i, known := slices.BinarySearch(links, a.Link.Index); !known {
-			links = slices.Insert(links, i, a.Link.Index)
+// linksOf returns the indices of the links that are in use, sorted.
+func linksOf(w l2.Wanted) []int {
+	links := slices.Clone(w.Asked)
+	for _, a := range w.Addresses {
+		if !slices.Contains(links, a.Link.Index) {
+			links = append(links, a.Link.Index)
 		}
 	}
+	slices.Sort(links)
 	return links
+}
+
+// Ask sends a request at once, or not at all, also without a lease. The link must be among l2.Wanted.Asked.
+func (d *Driver) Ask(p l2.Packet) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if to := d.socketFor(&p); to != nil {
+		_ = to.write(p.Interface, frameOf(&p)) // a question without an answer is repeated
+	}
+}
+
+// Heard receives the replies that are sent to this node, and while l2.Wanted.Listen is set, all other packets. It has one reader.
+func (d *Driver) Heard() <-chan l2.Packet { return d.heard }
+
+// socketFor returns nil before Run. The caller holds mu.
+func (d *Driver) socketFor(p *l2.Packet) *socket {
+	if p.TargetIP.Is6() {
+		return d.ndp
+	}
+	return d.arp
 }
 
 // Lease allows the driver to answer and announce until the given time. Call it again to renew the lease. Without any call
@@ -182,7 +212,7 @@ func (d *Driver) loop(ctx context.Context) error {
 			links := linksOf(wanted)
 			d.arp.keep(links)
 			d.ndp.keep(links)
-			grouped.Put(wanted)
+			grouped.Put(wanted.Addresses)
 		}
 		timer.Reset(d.pause())
 	}
@@ -215,16 +245,11 @@ func (d *Driver) announce() {
 func (d *Driver) send(p *l2.Packet) {
 	d.mu.Lock()
 	// Set may have removed the address after Tick. An announcement would take the traffic from the new owner.
-	current := d.machine.Current(p)
+	current, to := d.machine.Current(p), d.socketFor(p)
 	d.mu.Unlock()
-	if !current {
-		return
+	if current {
+		to.send(p.Interface, frameOf(p))
 	}
-	to := d.arp
-	if p.TargetIP.Is6() {
-		to = d.ndp
-	}
-	to.send(p.Interface, l2.AppendFrame(nil, p))
 }
 
 // pause returns the time until Run has something to do.
@@ -238,9 +263,9 @@ func (d *Driver) pause() time.Duration {
 	return max(0, time.Until(d.alarm))
 }
 
-// answer handles one packet. It returns the answer in out, or nothing.
-func (d *Driver) answer(index int, in, out []byte) []byte {
-	p, err := l2.ParseFrame(in)
+// answer handles one packet. It returns the answer, or nothing.
+func (d *Driver) answer(index int, in []byte) []byte {
+	p, err := parseFrame(in)
 	if err != nil {
 		return nil // not for this node
 	}
@@ -248,12 +273,18 @@ func (d *Driver) answer(index int, in, out []byte) []byte {
 	now := time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if p.Reply() || d.wanted.Listen {
+		select {
+		case d.heard <- p:
+		default:
+		}
+	}
 	reply, ok := d.machine.Step(now, p)
 	d.signal()
 	if !ok || !leased(now, d.lease) {
 		return nil
 	}
-	return l2.AppendFrame(out[:0], &reply)
+	return frameOf(&reply)
 }
 
 // signal notifies the reader of Changed if the machine's state changed, and Run if work is due earlier than it expects. The

@@ -165,7 +165,7 @@ func TestBridge(t *testing.T) {
 	d, l := running(t, l2.DefaultConfig()), link(t, "master0")
 	wanted := own(l, vip4, vip6)
 	for i := range wanted.Addresses {
-		wanted.Addresses[i].Probe = true
+		wanted.Addresses[i].Probe = l2.ProbeAll
 	}
 	d.Set(wanted)
 	awaitState(t, d, func(s l2.State) bool {

@@ -58,9 +58,9 @@ const wholeFrame = 2048
 
 // assemble returns the program for a socket.
 func assemble(protocol int, links []int, spans []span) ([]bpf.RawInstruction, error) {
-	program := filterNDP(spans)
+	program := slices.Concat(onlyICMP(), passReplies(54, 1, 136), filterNDP(spans)) // 136: an advertisement
 	if protocol == unix.ETH_P_ARP {
-		program = filterARP(spans)
+		program = slices.Concat(passReplies(20, 2, 2), filterARP(spans)) // 2: a reply
 	}
 	filter, err := bpf.Assemble(append(fromLinks(links), program...))
 	if err != nil {
@@ -85,6 +85,28 @@ func fromLinks(links []int) []bpf.Instruction {
 	return append(program, bpf.RetConstant{Val: 0})
 }
 
+// onlyICMP returns instructions that drop all IPv6 packets but those that may be of neighbour discovery. The socket receives all
+// IPv6 packets for this host, so this cheap check comes first.
+func onlyICMP() []bpf.Instruction {
+	return []bpf.Instruction{
+		bpf.LoadAbsolute{Off: 20, Size: 2}, // next header and hop limit
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.IPPROTO_ICMPV6<<8 | hopLimit, SkipTrue: 1},
+		bpf.RetConstant{Val: 0},
+	}
+}
+
+// passReplies returns instructions that pass a packet to this station that has a value at an offset. Otherwise the program
+// continues after them.
+func passReplies(offset uint32, size int, value uint32) []bpf.Instruction {
+	return []bpf.Instruction{
+		bpf.LoadAbsolute{Off: offset, Size: size},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: value, SkipTrue: 3},
+		bpf.LoadExtension{Num: bpf.ExtType},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.PACKET_HOST, SkipTrue: 1},
+		bpf.RetConstant{Val: wholeFrame},
+	}
+}
+
 // filterARP passes ARP packets about addresses in the spans, unless they are sent to another station.
 func filterARP(spans []span) []bpf.Instruction {
 	return append([]bpf.Instruction{
@@ -95,11 +117,9 @@ func filterARP(spans []span) []bpf.Instruction {
 }
 
 // filterNDP passes neighbour solicitations and advertisements about addresses in the spans, unless they are sent to another
-// station. The socket receives all IPv6 packets for this host, so the cheapest check comes first.
+// station. It follows onlyICMP.
 func filterNDP(spans []span) []bpf.Instruction {
 	return append([]bpf.Instruction{
-		bpf.LoadAbsolute{Off: 20, Size: 2}, // next header and hop limit
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.IPPROTO_ICMPV6<<8 | 255, SkipTrue: 5},
 		bpf.LoadAbsolute{Off: 54, Size: 1}, // ICMPv6 type
 		bpf.JumpIf{Cond: bpf.JumpLessThan, Val: 135, SkipTrue: 3},
 		bpf.JumpIf{Cond: bpf.JumpGreaterThan, Val: 136, SkipTrue: 2},

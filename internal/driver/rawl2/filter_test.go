@@ -117,11 +117,11 @@ func ipv6(v uint32) netip.Addr {
 }
 
 func arpFrame(target, sender netip.Addr) []byte {
-	return l2.AppendFrame(nil, &l2.Packet{Kind: l2.ARPRequest, Dst: broadcast(), Src: otherMAC, SenderMAC: otherMAC, SenderIP: sender, TargetIP: target})
+	return frameOf(&l2.Packet{Kind: l2.ARPRequest, Dst: broadcast(), Src: otherMAC, SenderMAC: otherMAC, SenderIP: sender, TargetIP: target})
 }
 
 func ndpFrame(target, sender netip.Addr) []byte {
-	return l2.AppendFrame(nil, &l2.Packet{Kind: l2.Solicitation, Src: otherMAC, SenderMAC: otherMAC, SenderIP: sender, TargetIP: target, DestIP: target})
+	return frameOf(&l2.Packet{Kind: l2.Solicitation, Src: otherMAC, SenderMAC: otherMAC, SenderIP: sender, TargetIP: target, DestIP: target})
 }
 
 // TestFilterRejects: of what concerns our addresses, only ARP and neighbour discovery passes.
@@ -140,13 +140,13 @@ func TestFilterRejects(t *testing.T) {
 		{"arp reply", filterARP(all), edit(arp(), 21, 2), true},
 		{"cut arp", filterARP(all), arp()[:41], false},
 		{"no spans", filterARP(nil), arp(), false},
-		{"solicitation", filterNDP(all), ndp(), true},
-		{"advertisement", filterNDP(all), edit(ndp(), 54, 136), true},
-		{"router advertisement", filterNDP(all), edit(ndp(), 54, 134), false},
-		{"redirect", filterNDP(all), edit(ndp(), 54, 137), false},
-		{"udp", filterNDP(all), edit(ndp(), 20, 17), false},
-		{"through a router", filterNDP(all), edit(ndp(), 21, 254), false},
-		{"cut solicitation", filterNDP(all), ndp()[:77], false},
+		{"solicitation", append(onlyICMP(), filterNDP(all)...), ndp(), true},
+		{"advertisement", append(onlyICMP(), filterNDP(all)...), edit(ndp(), 54, 136), true},
+		{"router advertisement", append(onlyICMP(), filterNDP(all)...), edit(ndp(), 54, 134), false},
+		{"redirect", append(onlyICMP(), filterNDP(all)...), edit(ndp(), 54, 137), false},
+		{"udp", append(onlyICMP(), filterNDP(all)...), edit(ndp(), 20, 17), false},
+		{"through a router", append(onlyICMP(), filterNDP(all)...), edit(ndp(), 21, 254), false},
+		{"cut solicitation", append(onlyICMP(), filterNDP(all)...), ndp()[:77], false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -208,8 +208,8 @@ func TestFilterInKernel(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen := make(chan l2.Packet, 100)
-		go p.serve(func(_ int, in, _ []byte) []byte {
-			if p, err := l2.ParseFrame(in); err == nil {
+		go p.serve(func(_ int, in []byte) []byte {
+			if p, err := parseFrame(in); err == nil {
 				seen <- p
 			}
 			return nil

@@ -174,7 +174,7 @@ func newWire(tb testing.TB, far *netnstest.NS, protocol int) *wire {
 
 func (w *wire) send(tb testing.TB, p l2.Packet) {
 	tb.Helper()
-	w.write(tb, l2.AppendFrame(nil, &p))
+	w.write(tb, frameOf(&p))
 }
 
 func (w *wire) write(tb testing.TB, frame []byte) {
@@ -195,7 +195,7 @@ func (w *wire) receive(tb testing.TB, kinds ...l2.Kind) (l2.Packet, []byte) {
 		if err != nil {
 			tb.Fatalf("waiting for kinds %v: %v", kinds, err)
 		}
-		if p, err := l2.ParseFrame(w.buf[:n]); err == nil && slices.Contains(kinds, p.Kind) {
+		if p, err := parseFrame(w.buf[:n]); err == nil && slices.Contains(kinds, p.Kind) {
 			return p, slices.Clone(w.buf[:n])
 		}
 	}
@@ -248,7 +248,7 @@ func (w *wire) ready(tb testing.TB, ips ...netip.Addr) {
 				if err != nil {
 					return fmt.Errorf("no answer for %v: %w", ip, err)
 				}
-				if p, err := l2.ParseFrame(w.buf[:n]); err == nil && p.Kind == kind && p.SenderIP == ip && p.Dst == w.mac {
+				if p, err := parseFrame(w.buf[:n]); err == nil && p.Kind == kind && p.SenderIP == ip && p.Dst == w.mac {
 					return nil
 				}
 			}

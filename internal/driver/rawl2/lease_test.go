@@ -22,7 +22,7 @@ func TestLease(t *testing.T) {
 		Kind: l2.ARPRequest, Src: l2.MAC{2, 0, 0, 0, 0, 9}, Dst: broadcast(),
 		SenderMAC: l2.MAC{2, 0, 0, 0, 0, 9}, SenderIP: far4.Addr(), TargetIP: vip4,
 	}
-	answers := func() bool { return len(d.answer(l.Index, l2.AppendFrame(nil, &q), make([]byte, 0, 128))) > 0 }
+	answers := func() bool { return len(d.answer(l.Index, frameOf(&q))) > 0 }
 	if !answers() {
 		t.Fatal("no answer without a limit")
 	}

@@ -14,8 +14,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/heraldlb/herald/internal/core/l2"
 )
 
 // readBuffer has room for about 5,000 requests. The default has room for fewer than 300.
@@ -63,7 +61,7 @@ func networkOrder(protocol int) uint16 {
 	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, uint16(protocol)))
 }
 
-// pass makes the kernel pass only packets about addresses in the spans that come from one of the links.
+// pass makes the kernel pass only replies, and packets about addresses in the spans, that come from one of the links.
 func (s *socket) pass(links []int, spans []span) error {
 	if s.spans != nil && slices.Equal(s.spans, spans) && slices.Equal(s.links, links) {
 		return nil
@@ -85,9 +83,9 @@ func (s *socket) pass(links []int, spans []span) error {
 const round = 64
 
 // serve answers packets until close. answer gets the index of the link.
-func (s *socket) serve(answer func(link int, in, out []byte) []byte) {
+func (s *socket) serve(answer func(link int, in []byte) []byte) {
 	defer close(s.done)
-	in, out := make([]byte, 2048), make([]byte, 0, l2.MaxFrame)
+	in := make([]byte, wholeFrame)
 	fds := []unix.PollFd{{Fd: int32(s.fd), Events: unix.POLLIN}, {Fd: int32(s.stop), Events: unix.POLLIN}}
 	for fds[1].Revents == 0 {
 		_, _ = unix.Poll(fds, -1) // it fails only if a signal comes
@@ -100,7 +98,7 @@ func (s *socket) serve(answer func(link int, in, out []byte) []byte) {
 			if !ok {
 				continue
 			}
-			if reply := answer(link.Ifindex, in[:n], out); len(reply) > 0 {
+			if reply := answer(link.Ifindex, in[:n]); len(reply) > 0 {
 				_ = s.write(link.Ifindex, reply) // a client without an answer asks again
 			}
 		}

@@ -54,7 +54,7 @@ func TestPortUnpolled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go p.serve(func(int, []byte, []byte) []byte { return nil })
+	go p.serve(func(int, []byte) []byte { return nil })
 	defer p.close()
 	if fds := polled(t); slices.Contains(fds, p.fd) {
 		t.Errorf("the poller watches socket %d (and all of %v)", p.fd, fds)
@@ -89,9 +89,9 @@ func TestStuckLink(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go p.serve(func(int, []byte, []byte) []byte { return nil })
+	go p.serve(func(int, []byte) []byte { return nil })
 	defer p.close()
-	frame := l2.AppendFrame(nil, &l2.Packet{Kind: l2.ARPRequest, Src: well.MAC, Dst: otherMAC, SenderMAC: well.MAC, SenderIP: vip4, TargetIP: far4.Addr()})
+	frame := frameOf(&l2.Packet{Kind: l2.ARPRequest, Src: well.MAC, Dst: otherMAC, SenderMAC: well.MAC, SenderIP: vip4, TargetIP: far4.Addr()})
 	for err == nil {
 		err = p.write(stuck.Index, frame)
 	}

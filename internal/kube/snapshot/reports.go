@@ -32,7 +32,10 @@ func Reports(objs Objects) announce.Reports {
 		if node == "" {
 			continue // the controller
 		}
-		speaker := &announce.Speaker{Node: lb.NodeName(node), Interfaces: s.Status.Interfaces, Peers: peers[node]}
+		speaker := &announce.Speaker{Node: lb.NodeName(node), Interfaces: s.Status.Interfaces, Peers: peers[node], Port: int(s.Status.Port)}
+		for _, n := range s.Status.StandingIn {
+			speaker.StandingIn = append(speaker.StandingIn, lb.NodeName(n))
+		}
 		for _, n := range s.Status.Unreachable {
 			speaker.Unreachable = append(speaker.Unreachable, lb.NodeName(n))
 		}

@@ -6,15 +6,18 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"net/netip"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/lb"
 )
 
@@ -77,10 +80,14 @@ func service(obj *corev1.Service) lb.Service {
 		s.BackendKey = labels.Set(obj.Spec.Selector).String() // sorted by key
 	}
 	for _, c := range obj.Status.Conditions {
-		if c.Type == api.ConditionShareable {
+		switch c.Type {
+		case api.ConditionShareable:
 			s.SharingTerms = c.Message
+		case api.ConditionAnnounced:
+			s.Owner = announce.LastOwner(c.Message)
 		}
 	}
+	s.ID, s.Tentative = id(obj), Tentative(obj)
 	s.Move = move(obj)
 	return s
 }
@@ -111,6 +118,25 @@ func Assigned(obj *corev1.Service) []netip.Addr {
 		}
 	}
 	return out
+}
+
+// Tentative returns the assigned addresses that were never announced.
+func Tentative(obj *corev1.Service) []netip.Addr {
+	c := meta.FindStatusCondition(obj.Status.Conditions, api.ConditionTentative)
+	if c == nil {
+		return nil
+	}
+	return slices.DeleteFunc(Assigned(obj), func(a netip.Addr) bool { return !slices.Contains(list(c.Message), a.String()) })
+}
+
+// id returns a hash of the UID, or 0 if there is none.
+func id(obj *corev1.Service) uint64 {
+	if obj.UID == "" {
+		return 0
+	}
+	h := fnv.New64a()
+	h.Write([]byte(obj.UID))
+	return h.Sum64()
 }
 
 // AllocatedPools returns the pools named by the annotation that Herald writes.

@@ -35,6 +35,13 @@ func Unreachable(svc *corev1.Service) string {
 	return ""
 }
 
+// Renumbered reports whether a Service is announced, and has got a new address since. The reports of speakers name no
+// addresses, so for a moment they are about the old one.
+func Renumbered(svc *corev1.Service) bool {
+	return meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionAnnounced) &&
+		meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionTentative)
+}
+
 // Announced returns the write that makes the condition heraldlb.io/Announced of a
 // Service say who announces it, or why nobody does.
 func Announced(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
@@ -43,10 +50,14 @@ func Announced(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bo
 		return Write{}, false // the condition heraldlb.io/Allocated says that there is no address
 	}
 	next := copied(svc)
-	if !say(&next.Status.Conditions, api.ConditionAnnounced, why, svc, now) {
+	say(&next.Status.Conditions, api.ConditionAnnounced, why, svc, now)
+	if why.Good() {
+		without(next, api.ConditionTentative)
+	}
+	w, ok := edit(svc, next)
+	if !ok {
 		return Write{}, false
 	}
-	w, _ := edit(svc, next)
 	if news(svc.Status.Conditions, *meta.FindStatusCondition(next.Status.Conditions, api.ConditionAnnounced)) {
 		w.Events = announcementEvents(have, why)
 	}

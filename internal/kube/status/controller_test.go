@@ -195,7 +195,8 @@ func TestServicePatch(t *testing.T) {
 	got := string(round(cluster(service("a")), opt)[0].Patch)
 	want := `{"metadata":{"resourceVersion":"5","uid":"uid-a","annotations":{` +
 		`"heraldlb.io/assigned-at":"192.0.2.0=2026-01-31T12:00:00Z","metallb.io/ip-allocated-from-pool":"main"}},` +
-		`"status":{"conditions":[{"type":"heraldlb.io/Allocated","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z","reason":"AddressAssigned","message":"192.0.2.0 from pool \"main\""}],` +
+		`"status":{"conditions":[{"type":"heraldlb.io/Allocated","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z","reason":"AddressAssigned","message":"192.0.2.0 from pool \"main\""},` +
+		`{"type":"heraldlb.io/Tentative","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z","reason":"NeverAnnounced","message":"192.0.2.0"}],` +
 		`"loadBalancer":{"ingress":[{"ip":"192.0.2.0"}]}}}`
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -267,7 +268,8 @@ func TestOthersArePreserved(t *testing.T) {
 	for _, c := range got.Status.Conditions {
 		found[c.Type] = c.Status
 	}
-	if diff := cmp.Diff(map[string]metav1.ConditionStatus{api.ConditionAllocated: "True", api.ConditionAnnounced: "True", "other": "False"}, found); diff != "" {
+	conditions := map[string]metav1.ConditionStatus{api.ConditionAllocated: "True", api.ConditionTentative: "True", api.ConditionAnnounced: "True", "other": "False"}
+	if diff := cmp.Diff(conditions, found); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)
 	}
 	if again := events(round(o, later)); again != nil {
@@ -355,6 +357,27 @@ func TestEventsOncePerChange(t *testing.T) {
 	}
 }
 
+// A new address is tentative until it is announced, and never again.
+func TestTentative(t *testing.T) {
+	t.Parallel()
+	o := cluster(service("a"))
+	o = apply(t, o, round(o, opt))
+	if c := o.Services[0].Status.Conditions[1]; c.Reason != string(reason.NeverAnnounced) || len(snapshot.Tentative(o.Services[0])) != 1 {
+		t.Errorf("condition: %+v", c)
+	}
+	for _, step := range []struct {
+		code      reason.Code
+		tentative int
+	}{{reason.AddressConflict, 1}, {reason.Announcing, 0}, {reason.AddressConflict, 0}} {
+		w, _ := status.Announced(o.Services[0], reason.New(step.code, "text"), later.Now)
+		o = apply(t, o, []status.Write{w})
+		o = apply(t, o, round(o, later))
+		if got := snapshot.Tentative(o.Services[0]); len(got) != step.tentative {
+			t.Errorf("after %s: %v are tentative", step.code, got)
+		}
+	}
+}
+
 func TestClearedServiceHasNothingLeft(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"))
@@ -366,7 +389,7 @@ func TestClearedServiceHasNothingLeft(t *testing.T) {
 	if len(s.Status.LoadBalancer.Ingress) > 0 || s.Annotations[api.AnnotationAllocatedFromPool] != "" {
 		t.Errorf("left: %v %v", s.Status.LoadBalancer, s.Annotations)
 	}
-	if c := s.Status.Conditions[0]; c.Status != "False" || c.Reason != string(reason.HeadlessService) || !c.LastTransitionTime.Time.Equal(later.Now) {
+	if c := s.Status.Conditions[0]; len(s.Status.Conditions) != 1 || c.Status != "False" || c.Reason != string(reason.HeadlessService) || !c.LastTransitionTime.Time.Equal(later.Now) {
 		t.Errorf("condition: %+v", c)
 	}
 }

@@ -55,7 +55,9 @@ func allocation(o snapshot.Objects) []string {
 		}
 		line := fmt.Sprintf("%s %v %s", s.Name, ips, s.Annotations[api.AnnotationAllocatedFromPool])
 		for _, c := range s.Status.Conditions {
-			line += fmt.Sprintf(" %s %s: %s", c.Status, c.Reason, c.Message)
+			if c.Type != api.ConditionTentative {
+				line += fmt.Sprintf(" %s %s: %s", c.Status, c.Reason, c.Message)
+			}
 		}
 		out = append(out, line)
 	}

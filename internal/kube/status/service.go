@@ -148,6 +148,9 @@ func service(obj *corev1.Service, d *ipam.Decision, now time.Time, force bool) (
 		next.Status.LoadBalancer.Ingress = ingress(obj.Status.LoadBalancer.Ingress, d.Addresses)
 	}
 	say(&next.Status.Conditions, api.ConditionAllocated, reason.Reason{Code: d.Reason.Code, Text: message(obj, d)}, obj, now)
+	if moves || len(have) == 0 {
+		setTentative(next, obj, d.Addresses, now)
+	}
 	if d.SharingTerms == "" {
 		without(next, api.ConditionShareable)
 	} else {
@@ -202,6 +205,19 @@ func message(obj *corev1.Service, d *ipam.Decision) string {
 		text += ". " + m.String()
 	}
 	return bounded(text)
+}
+
+// setTentative lists in a condition which of the wanted addresses were never announced for a Service.
+func setTentative(next, obj *corev1.Service, want []netip.Addr, now time.Time) {
+	var tentative []string
+	for _, a := range want {
+		if !slices.Contains(snapshot.Assigned(obj), a) || slices.Contains(snapshot.Tentative(obj), a) {
+			tentative = append(tentative, a.String())
+		}
+	}
+	if without(next, api.ConditionTentative); tentative != nil {
+		say(&next.Status.Conditions, api.ConditionTentative, reason.New(reason.NeverAnnounced, "%s", strings.Join(tentative, ", ")), obj, now)
+	}
 }
 
 // setPools makes the annotation name the pools. The old name goes away with the first change.
@@ -344,7 +360,7 @@ func Uninstalled(obj *corev1.Service) (Write, bool) {
 
 // ours are the types of the conditions that Herald writes on Services.
 func ours() []string {
-	return []string{api.ConditionAllocated, api.ConditionShareable, api.ConditionAnnounced}
+	return []string{api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced}
 }
 
 // without removes conditions.

@@ -48,7 +48,7 @@ func SpeakerState(who Speaker, have []*v1beta1.ConfigurationState, problems []sn
 	want := judge(api.ConditionConfigReconcilerValid, problems, nil)
 	want.Interfaces = append([]string{}, said.Interfaces...) // none is something else than not known
 	want.Networks = slices.Compact(slices.Sorted(slices.Values(said.Networks)))
-	want.Unreachable = said.Unreachable
+	want.Unreachable, want.StandingIn, want.Port = said.Unreachable, said.StandingIn, said.Port
 	if !settled {
 		want.Unreachable = old.Status.Unreachable
 	}

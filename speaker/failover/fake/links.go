@@ -18,7 +18,11 @@ type Links struct {
 }
 
 // NewLinks makes Links.
-func NewLinks(ls ...links.Link) *Links { return &Links{links: ls, changed: make(chan struct{}, 1)} }
+func NewLinks(ls ...links.Link) *Links {
+	l := &Links{changed: make(chan struct{}, 1)}
+	l.Set(ls...)
+	return l
+}
 
 // Ethernet is a link with one address.
 func Ethernet(name string, up bool, addr string) links.Link {

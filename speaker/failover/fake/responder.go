@@ -10,69 +10,48 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 )
 
-// Responder is a failover.Responder that keeps what it was told.
+// Responder is a failover.Responder that announces at once what it is told to. No other machine answers it.
 type Responder struct {
-	changed chan struct{}
-
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards wanted
 	wanted l2.Wanted
-	sets   int
-	state  l2.State
 }
-
-// NewResponder makes a Responder.
-func NewResponder() *Responder { return &Responder{changed: make(chan struct{}, 1)} }
 
 // Set implements failover.Responder.
 func (r *Responder) Set(w l2.Wanted) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.wanted = w
-	r.sets++
 }
 
-// Answer is what is wanted for an address on all links.
-type Answer struct {
-	Interfaces    []string
-	Probe, Silent bool
-}
-
-// Wanted returns what the last Set gave, and how often it was called.
-func (r *Responder) Wanted() (wanted l2.Wanted, sets int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.wanted, r.sets
-}
-
-// Address returns what is wanted for an address. Without Interfaces the node is not
-// to answer for it.
-func (r *Responder) Address(ip netip.Addr) (out Answer) {
+// State implements failover.Responder.
+func (r *Responder) State() (s l2.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range r.wanted.Addresses {
+		if len(s.Addresses) == 0 || s.Addresses[len(s.Addresses)-1].IP != a.IP {
+			s.Addresses = append(s.Addresses, l2.AddressState{IP: a.IP})
+		}
+		last := &s.Addresses[len(s.Addresses)-1]
+		last.Interfaces = append(last.Interfaces, a.Link.Name)
+	}
+	return s
+}
+
+// Interfaces returns where the node answers for an address.
+func (r *Responder) Interfaces(ip netip.Addr) []string {
+	for _, a := range r.State().Addresses {
 		if a.IP == ip {
-			out = Answer{append(out.Interfaces, a.Link.Name), a.Probe, a.Silent}
+			return a.Interfaces
 		}
 	}
-	return out
+	return nil
 }
 
 // Lease implements failover.Responder.
 func (*Responder) Lease(time.Time) {}
 
-// SetState sets what State returns.
-func (r *Responder) SetState(s l2.State) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.state = s
-}
+// Ask implements failover.Responder.
+func (*Responder) Ask(l2.Packet) {}
 
-// State implements failover.Responder.
-func (r *Responder) State() l2.State {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.state
-}
-
-// Changed is never signalled.
-func (r *Responder) Changed() <-chan struct{} { return r.changed }
+// Heard implements failover.Responder.
+func (*Responder) Heard() <-chan l2.Packet { return nil }

@@ -137,6 +137,10 @@ spec:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
+              port:
+                description: port is the memberlist port of this speaker.
+                format: int32
+                type: integer
               result:
                 description: result is Valid, Invalid (some object is not used) or
                   Unknown.
@@ -145,6 +149,14 @@ spec:
                 - Invalid
                 - Unknown
                 type: string
+              standingIn:
+                description: |-
+                  standingIn are the nodes whose speakers are away, and for whose addresses this
+                  speaker answers with the MAC address of that node, sorted.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
               unreachable:
                 description: |-
                   unreachable are the nodes whose speakers this speaker does not hear, sorted.

@@ -96,8 +96,14 @@ spec:
             {{- with $s.l2Refresh }}
             - --l2-refresh={{ . }}
             {{- end }}
-            {{- with $s.l2BalanceInterval }}
-            - --l2-balance-interval={{ . }}
+            {{- with $s.l2StandInLimit }}
+            - --l2-stand-in-limit={{ . }}
+            {{- end }}
+            {{- with $s.l2DrainLimit }}
+            - --l2-drain-limit={{ . }}
+            {{- end }}
+            {{- if not (kindIs "invalid" $s.l2AnnounceRate) }}
+            - --l2-announce-rate={{ int $s.l2AnnounceRate }}
             {{- end }}
             {{- with $s.bgpAnnounceDelay }}
             - --bgp-announce-delay={{ . }}

@@ -1,0 +1,8 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ipam
+
+import "github.com/heraldlb/herald/internal/core/lb"
+
+// FirstPlan is Plan without the last resort, which only leaves out some of the occupied addresses.
+func FirstPlan(s lb.Snapshot) Result { return plan(s).result() }

@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package members
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/lb"
+)
+
+const (
+	// overdue is how long after a sign of life the kernel of a watched node is asked.
+	overdue = Interval * 3 / 2
+	// grace is added to Config.Silence.
+	grace = 75 * time.Millisecond
+	// echoAge limits the age of the echo in a heartbeat. For so long, recorded heartbeats can be played back.
+	echoAge = time.Second
+	// answering is how long a node sends heartbeats to a node that has asked for them.
+	answering = 5 * Interval
+	// joining is how long a speaker that starts needs to find the others.
+	joining = 3 * time.Second
+)
+
+// Machine knows who is heard. Call Tick first, then other inputs in any order, then Ready.
+type Machine struct {
+	cfg        Config
+	start, now time.Time
+	late       time.Time // a node that was not heard since then is overdue
+	beatAt     time.Time // when the next heartbeats are due
+	next       time.Time // see Next
+
+	peers   map[lb.NodeName]*peer
+	members int     // how many of peers are members
+	close   []*peer // those that exchange heartbeats with this node, by name
+	links   []*link
+
+	side   int       // see Side
+	sideAt time.Time // when only so many speakers were heard
+
+	ready Ready
+}
+
+// peer is another node.
+type peer struct {
+	name    lb.NodeName
+	member  bool      // memberlist says that its speaker lives
+	watched bool      // by this node
+	wants   time.Time // until when it gets heartbeats, although it is not watched
+	echo    uint64    // its last clock
+	heard   time.Time // its last heartbeat, or when this node began to watch it
+	ways    []*way
+
+	alive, absent bool      // see Alive and Absent
+	changed       time.Time // when alive changed
+}
+
+// New makes a machine that knows of nobody.
+func New(cfg Config) *Machine {
+	cfg.Silence = cmp.Or(cfg.Silence, DefaultSilence)
+	return &Machine{cfg: cfg, peers: map[lb.NodeName]*peer{}}
+}
+
+// Tick tells the time.
+func (m *Machine) Tick(now time.Time) {
+	if m.now, m.late = now, now.Add(-overdue); m.start.IsZero() {
+		m.start = now
+	}
+}
+
+// SetMember tells what memberlist says of the speaker of a node.
+func (m *Machine) SetMember(node lb.NodeName, member bool) {
+	p := m.peer(node)
+	switch {
+	case member && !p.member:
+		m.members++
+	case !member && p.member:
+		m.members--
+	}
+	p.member = member
+	m.judge(p)
+}
+
+// Watch gives all nodes to watch, with the ways to their kernels. It forgets the other nodes that are not alive.
+func (m *Machine) Watch(nodes map[lb.NodeName][]Way) {
+	for _, name := range slices.Sorted(maps.Keys(nodes)) {
+		p := m.peer(name)
+		if !p.watched {
+			if p.watched = true; p.alive {
+				p.heard = m.now
+			}
+			m.send(p)
+		}
+		p.setWays(nodes[name])
+	}
+	for _, p := range m.close {
+		if _, watched := nodes[p.name]; !watched {
+			p.watched, p.ways = false, nil
+		}
+	}
+	maps.DeleteFunc(m.peers, func(_ lb.NodeName, p *peer) bool { return !p.alive && !slices.Contains(m.close, p) })
+}
+
+// Receive takes a heartbeat whose sender is certain. It returns a time after which the heartbeat was sent, or the zero
+// time if the heartbeat may be old.
+func (m *Machine) Receive(b Beat) (after time.Time) {
+	p := m.peer(b.Node)
+	known, age := b.Clock-p.echo < uint64(echoAge), m.clock()-b.Echo
+	if p.echo = b.Clock; b.Watching {
+		p.wants = m.now.Add(answering)
+		m.befriend(p)
+	}
+	if !known { // the sender waits for an echo
+		m.send(p)
+	}
+	if age >= uint64(echoAge) {
+		return time.Time{}
+	}
+	for _, w := range p.ways {
+		if m.overdue(p) || w.Beats && w.verified() { // what its kernel did not answer says nothing now
+			m.forgive(w)
+		}
+	}
+	p.heard = m.now
+	m.judge(p)
+	return m.now.Add(-time.Duration(age))
+}
+
+// Ready returns the work that is due.
+func (m *Machine) Ready() Ready {
+	if m.next = m.beatAt; !m.now.Before(m.beatAt) {
+		m.next = m.now.Add(Interval)
+	}
+	for _, p := range m.close {
+		if m.judge(p); p.watched && !p.absent {
+			m.wakeBy(p.heard.Add(grace + min(m.cfg.Silence, DefaultSilence)))
+		}
+		for _, w := range p.ways {
+			due := m.due(p, w)
+			if !m.now.Before(due) {
+				m.ask(p, w)
+				due = m.due(p, w)
+			}
+			m.wakeBy(due)
+		}
+	}
+	if !m.now.Before(m.beatAt) {
+		m.beat()
+	}
+	r := m.ready
+	m.ready = Ready{}
+	return r
+}
+
+// Next is when Ready has work, at the latest after an Interval. Ask after Ready.
+func (m *Machine) Next() time.Time { return m.next }
+
+func (m *Machine) wakeBy(at time.Time) {
+	if at.Before(m.next) {
+		m.next = at
+	}
+}
+
+// beat sends the heartbeats, and counts the speakers that are heard.
+func (m *Machine) beat() {
+	m.beatAt = m.now.Add(Interval)
+	side := 1 + m.members
+	for _, p := range m.close {
+		m.send(p)
+		switch {
+		case p.member && !p.alive:
+			side--
+		case !p.member && p.alive:
+			side++
+		}
+	}
+	if side <= m.side || m.now.Sub(m.sideAt) > Memory || m.now.Sub(m.start) < joining {
+		m.side, m.sideAt = side, m.now
+	}
+	m.close = slices.DeleteFunc(m.close, func(p *peer) bool { return !p.watched && !m.now.Before(p.wants) && p.alive == p.member })
+}
+
+func (m *Machine) send(p *peer) {
+	m.befriend(p)
+	if p.watched || m.now.Before(p.wants) {
+		m.ready.Send = append(m.ready.Send, Beat{Node: p.name, Clock: m.clock(), Echo: p.echo, Watching: p.watched})
+	}
+}
+
+// judge brings up to date whether the speaker of a node is alive.
+func (m *Machine) judge(p *peer) {
+	silence := m.now.Sub(p.heard) - grace
+	alive := silence < m.cfg.Silence || p.member && !p.watched
+	absent := !alive || p.watched && silence >= DefaultSilence
+	if alive != p.alive {
+		p.changed = m.now
+	}
+	m.ready.Changed = m.ready.Changed || alive != p.alive || absent != p.absent
+	p.alive, p.absent = alive, absent
+}
+
+func (m *Machine) overdue(p *peer) bool { return !p.heard.After(m.late) }
+
+func (m *Machine) clock() uint64 { return m.cfg.Clock + uint64(m.now.Sub(m.start)) }
+
+func (m *Machine) peer(name lb.NodeName) *peer {
+	if m.peers[name] == nil {
+		m.peers[name] = &peer{name: name, absent: true}
+	}
+	return m.peers[name]
+}
+
+// befriend adds a node to those that exchange heartbeats with this one.
+func (m *Machine) befriend(p *peer) {
+	if i, found := slices.BinarySearchFunc(m.close, p, func(a, b *peer) int { return cmp.Compare(a.name, b.name) }); !found {
+		m.close = slices.Insert(m.close, i, p)
+	}
+}
+
+// Alive reports whether the speaker of a node lives, and since when. For a watched node its heartbeats decide, for
+// other nodes memberlist does.
+func (m *Machine) Alive(node lb.NodeName) (since time.Time, alive bool) {
+	if p := m.peers[node]; p != nil && p.alive {
+		return p.changed, true
+	}
+	return time.Time{}, false
+}
+
+// Absent reports whether a speaker may have stopped. It is the opposite of Alive, without the patience of Config.Silence.
+func (m *Machine) Absent(node lb.NodeName) bool { return m.peers[node] == nil || m.peers[node].absent }
+
+// Living lists the nodes whose speakers are alive, sorted.
+func (m *Machine) Living() []lb.NodeName {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.peers)), func(n lb.NodeName) bool { return !m.peers[n].alive })
+}
+
+// Side returns the smallest number of speakers that were alive within the Memory, with this one. After a partition, it is
+// the size of the side that this node was on.
+func (m *Machine) Side() int { return m.side }
+
+// State returns what the machine knows.
+func (m *Machine) State() State {
+	s := State{CutOff: len(m.close) > 0 && len(m.Living()) == 0}
+	for _, l := range m.links {
+		if l.Up && m.Deaf(l.Name) {
+			s.Deaf = append(s.Deaf, l.Name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.peers)) {
+		p := m.peers[name]
+		n := NodeState{Node: name, Up: p.alive, Member: p.member, Watched: p.watched}
+		for _, w := range p.ways {
+			if w.works() {
+				n.Answers = append(n.Answers, w.Link)
+			}
+		}
+		s.Nodes = append(s.Nodes, n)
+	}
+	return s
+}

@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ownership
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/claims"
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/members"
+)
+
+// forgetAfter is how long a claim is kept on an address that is in no group. Other nodes may learn of a Service earlier,
+// and a Service that is created again should find its owner.
+const forgetAfter = time.Minute
+
+// group is what this node knows of an announce.Group.
+type group struct {
+	announce.Group
+	rings   []ring    // of the candidates; see ringsOf
+	near    []bool    // for each address; see locate
+	due     time.Time // decide on it then; zero: when something changes
+	renewed time.Time // when all its Services were new last
+	former  uint64    // a Service that has left the group, while others stay
+	moved   lb.Move   // the last request to move it that was fulfilled
+
+	answers []l2.Address
+	round   uint64       // see l2.Address
+	held    claims.Claim // under which this node answers by itself; zero: it does not
+
+	// As the owner:
+	offered, repeated time.Time     // when this node began to offer the group, and when it did so last; zero: it does not
+	retry             time.Time     // no offer before then
+	pause             time.Duration // between the last offers and retry
+
+	// As another node:
+	watched  lb.NodeName // the owner, if this node is an heir or its neighbour
+	heir     bool
+	learnt   time.Time   // since when
+	waiting  time.Time   // since when the speaker of the owner is away, or there is no owner
+	unlinked time.Time   // since when the owner says that its link is down
+	outdated time.Time   // when the plan changed so that the claim does not fit; zero: it has not
+	lostTo   lb.NodeName // took the group from this node, and was not heard since: so it is not gone, whatever its kernel seems to do
+}
+
+// all lists the addresses of a group, and its key, which no advertisement may cover.
+func (g *group) all() []netip.Addr {
+	if g.Has(g.Key) {
+		return g.Addresses
+	}
+	return append([]netip.Addr{g.Key}, g.Addresses...)
+}
+
+// fits reports whether a claim is right for the plan of this node.
+func (g *group) fits(c claims.Claim) bool {
+	_, candidate := g.Candidate(c.Node)
+	if c.Idle {
+		candidate = len(g.Candidates) == 0
+	}
+	return c.Node == "" || candidate && (slices.Contains(g.IDs, c.Service) || c.Service == g.former)
+}
+
+// SetPlan gives the newest plan.
+func (m *Machine) SetPlan(p Plan) {
+	first, before := m.planned.IsZero(), m.addresses
+	if first {
+		m.planned = m.now
+	}
+	if slices.ContainsFunc(m.ring, func(o place) bool { _, stays := p.Speakers[o.node]; return !stays && o.node != m.cfg.Self }) {
+		m.departed = m.now
+	}
+	m.plan, m.all, m.rewant = p, true, m.rewant || len(p.Groups) != len(m.groups)
+	m.groups, m.addresses = make([]*group, len(p.Groups)), make(map[netip.Addr]*group, len(before))
+	rings := map[*announce.Candidate][]ring{} // groups share their lists of candidates
+	for i := range p.Groups {
+		g := before[p.Groups[i].Key]
+		if g == nil || g.Key != p.Groups[i].Key {
+			g, m.rewant = &group{}, true
+		}
+		fitted := g.IDs == nil || g.fits(m.claim(g))
+		if stays := func(id uint64) bool { return slices.Contains(g.IDs, id) }; !first && !slices.ContainsFunc(p.Groups[i].IDs, stays) {
+			g.renewed, g.former = m.now, 0
+		} else if c := m.claim(g); !first && fitted {
+			g.former = c.Service
+		}
+		g.Group, g.rings, m.groups[i] = p.Groups[i], nil, g
+		if len(g.Candidates) > 0 {
+			if rings[&g.Candidates[0]] == nil {
+				rings[&g.Candidates[0]] = ringsOf(g.Candidates)
+			}
+			g.rings = rings[&g.Candidates[0]]
+		}
+		// Only a change counts. A node that cannot reach the API server sees none, so it takes nothing for its old plan.
+		if !first && fitted && !g.fits(m.claim(g)) {
+			g.outdated = m.now
+		}
+		for _, ip := range g.all() {
+			m.addresses[ip] = g
+			m.table.CountClaim(ip, true)
+			delete(m.unused, ip)
+		}
+	}
+	for ip := range before { // in any order
+		if m.addresses[ip] == nil {
+			m.table.CountClaim(ip, false)
+			m.unused[ip] = m.now
+		}
+	}
+	m.setNodes()
+}
+
+// setNodes follows the nodes and speakers of a new plan.
+func (m *Machine) setNodes() {
+	m.ring = append(m.ring[:0], placeOf(m.cfg.Self))
+	for node := range m.plan.Speakers { // sorted below
+		m.ring = append(m.ring, placeOf(node))
+	}
+	slices.SortFunc(m.ring, place.compare)
+	for _, r := range m.table.Records() {
+		if !m.belongs(r.Node) {
+			m.table.ForgetRecord(r.Node)
+			delete(m.repairs, r.Node)
+		}
+	}
+}
+
+func (m *Machine) belongs(node lb.NodeName) bool {
+	_, found := slices.BinarySearch(m.plan.Nodes, node)
+	return found || node == m.cfg.Self
+}
+
+// missing reports whether there is a speaker that this node has never heard of.
+func (m *Machine) missing() bool {
+	return slices.ContainsFunc(m.ring, func(p place) bool { return p.node != m.cfg.Self && m.table.Record(p.node).Version == 0 })
+}
+
+// isCold reports whether the cluster still starts.
+func (m *Machine) isCold() bool {
+	m.cold = m.cold && m.missing() && m.now.Sub(m.planned) < coldLimit
+	return m.cold
+}
+
+// tidy forgets what is over, once a second.
+func (m *Machine) tidy() {
+	if m.now.Sub(m.tidied) < time.Second {
+		return
+	}
+	m.tidied = m.now
+	if m.status.Strangers != m.isCold() {
+		m.watch()
+	}
+	for ip, since := range m.unused { // in any order
+		if m.now.Sub(since) >= forgetAfter {
+			delete(m.unused, ip)
+			m.table.Forget(ip)
+		}
+	}
+}
+
+// claim returns the claim that counts for a group: the one on its key. Those on other addresses count when groups were
+// joined. Without any, the owner that the Service names has a claim of epoch 0.
+func (m *Machine) claim(g *group) claims.Claim {
+	c := m.table.Claim(g.Key)
+	for i := 0; c.Node == "" && i < len(g.Addresses); i++ {
+		if other := m.table.Claim(g.Addresses[i]); other.Node != "" {
+			c = other
+		}
+	}
+	if c.Epoch == 0 && g.Owner != "" {
+		c.Node, c.Service, c.Announced = g.Owner, g.IDs[0], true
+	}
+	return c
+}
+
+// announced reports whether the last owner has announced an address for a Service of the group.
+func (m *Machine) announced(g *group, ip netip.Addr) bool {
+	c, old := m.table.Claim(ip), !slices.Contains(g.Tentative, ip)
+	if c.Epoch == 0 {
+		return old && g.Owner != ""
+	}
+	return c.Announced && (old || slices.Contains(g.IDs, c.Service))
+}
+
+// Probing reports whether this node asks the network for an address before it announces it.
+func (m *Machine) Probing() bool { return m.probing }
+
+// WantsState reports whether it is time for SetState.
+func (m *Machine) WantsState() bool { return m.probing && m.now.Sub(m.looked) >= 2*members.Interval }
+
+// SetState tells which addresses this node has announced by now: their next owners need not probe them. If a node whose speaker
+// is not heard answers the probes, the address is left to it (rule 5).
+func (m *Machine) SetState(s l2.State) {
+	m.looked = m.now
+	for _, other := range s.Conflicts {
+		g, c := m.addresses[other.Address], m.table.Claim(other.Address)
+		if node := m.peers[other.MAC]; g != nil && c.Node == m.cfg.Self && !c.Announced && node != "" && !m.alive(node) {
+			m.write(g, claims.Claim{Node: node, Service: c.Service}, func(netip.Addr) bool { return true })
+			g.held = claims.Claim{}
+			m.at(g, m.now)
+		}
+	}
+	for _, a := range s.Addresses {
+		g, c := m.addresses[a.IP], m.table.Claim(a.IP)
+		if g == nil || c.Node != m.cfg.Self || c.Announced || len(a.Interfaces) == 0 || a.Contested {
+			continue
+		}
+		c.Epoch, c.Announced = c.Epoch+1, true
+		m.tell(c)
+		if key := m.table.Claim(g.Key); !g.Has(g.Key) && key.Node == m.cfg.Self {
+			key.Epoch, key.Announced = key.Epoch+1, true
+			m.tell(key)
+		}
+		m.at(g, m.now)
+	}
+}
+
+// at makes the machine decide on a group again, at that time or earlier.
+func (m *Machine) at(g *group, due time.Time) {
+	g.due, m.due = earlier(g.due, due), earlier(m.due, due)
+}

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ownership
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/claims"
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/members"
+)
+
+// link is a Link of this node.
+type link struct {
+	Link
+	given []netip.Prefix // Link.Addrs also has those that are remembered
+	deaf  time.Time      // when it was deaf last; zero: the table was up to date since then
+	away  time.Time      // when it was deaf last, or this process stood still
+}
+
+func (l *link) l2() l2.Link { return l2.Link{Name: l.Name, Index: l.Index, MAC: l.MAC} }
+
+// SetLinks gives the interfaces on which this node may answer, also those that are down. A link that loses the addresses
+// of a family while it is down still belongs to their networks, until it gets new ones.
+func (m *Machine) SetLinks(links []Link) {
+	next := make([]link, min(len(links), claims.MaxLinks))
+	carriers := make([]members.Link, len(next))
+	for i := range next {
+		l := &next[i]
+		if j := slices.IndexFunc(m.links, func(old link) bool { return old.Name == links[i].Name }); j >= 0 {
+			*l = m.links[j]
+		}
+		remembered := slices.DeleteFunc(slices.Clone(l.Addrs), func(p netip.Prefix) bool {
+			same := func(o netip.Prefix) bool { return o.Addr().IsGlobalUnicast() && o.Addr().Is4() == p.Addr().Is4() }
+			return !same(p) || slices.ContainsFunc(links[i].Addrs, same) || links[i].Up && slices.ContainsFunc(l.given, same)
+		})
+		l.Link, l.given = links[i], links[i].Addrs
+		l.Addrs = slices.Concat(l.given, remembered)
+		l.Addrs = l.Addrs[:min(len(l.Addrs), claims.MaxAddrs)]
+		carriers[i] = members.Link{Name: l.Name, Up: l.Up, Gateway: l.Gateway}
+	}
+	m.links, m.rewant = next, true
+	m.members.SetLinks(carriers)
+}
+
+// publish writes the record of this node, if it has changed.
+func (m *Machine) publish() {
+	switch {
+	case m.stopped:
+		m.self.Stage = claims.Idle
+	case !m.settled.IsZero():
+		m.self.Stage = claims.Settled
+	default:
+		m.self.Stage = claims.Planned
+	}
+	m.self.Links = m.self.Links[:0]
+	for i := range m.links {
+		l := &m.links[i]
+		if m.members.Deaf(l.Name) && len(m.plan.Speakers) > 0 {
+			l.deaf, l.away = m.now, m.now
+		} else if !l.deaf.IsZero() && m.now.Sub(l.deaf) >= syncTimeout {
+			l.deaf = time.Time{}
+			m.doubt(l.Name)
+		}
+		if !m.members.Proven(l.Name) && m.now.Sub(m.planned) >= joinTimeout {
+			l.away = m.now
+		}
+		m.self.Links = append(m.self.Links, l.Link.Link)
+		m.self.Links[i].Up = l.Up && l.deaf.IsZero()
+	}
+	if known := m.table.Record(m.cfg.Self); !m.self.Equal(&known) {
+		// Higher than in the former lives of this node, if the clock is right. If it is not, the others will say so.
+		m.self.Version = max(m.self.Version+1, uint64(max(0, m.now.UnixMilli())))
+		r := m.self
+		r.Links = slices.Clone(r.Links)
+		m.table.MergeRecord(r)
+		m.message("").Records, m.all = []claims.Record{r}, true
+	}
+}
+
+// ways returns the ways to the kernel of a node, at least one for each link of this node.
+func (m *Machine) ways(node lb.NodeName) []members.Way {
+	var out []members.Way
+	speaker, theirs := m.plan.Speakers[node].Addr(), m.table.Record(node).Links
+	for i := range m.links {
+		own, before := &m.links[i], len(out)
+		for _, l := range theirs {
+			ip, shared := speaker, slices.IndexFunc(l.Addrs, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && own.Has(p.Addr()) })
+			if !own.Meets(&l) {
+				continue
+			}
+			if len(l.Addrs) > 0 && !slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return p.Addr() == speaker }) {
+				ip = l.Addrs[max(0, shared)].Addr()
+			}
+			out = append(out, members.Way{Question: members.Question{Link: own.Name, Addr: ip, MAC: l.MAC}, Down: !l.Up, Beats: ip == speaker && own.Has(ip)})
+		}
+		if len(out) == before {
+			w := members.Way{Question: members.Question{Link: own.Name}}
+			if own.Has(speaker) {
+				w.Addr = speaker
+			}
+			out = append(out, w)
+		}
+	}
+	return out
+}
+
+// ask makes packets of questions.
+func (m *Machine) ask(questions []members.Question) {
+	for _, q := range questions {
+		l := &m.links[slices.IndexFunc(m.links, func(l link) bool { return l.Name == q.Link })]
+		var from netip.Addr
+		if i := slices.IndexFunc(l.given, func(p netip.Prefix) bool { return p.Contains(q.Addr) && p.Addr() != q.Addr }); i >= 0 {
+			from = l.given[i].Addr() // so both kernels learn the other one's MAC address at once after a partition
+		}
+		m.ready.Ask = append(m.ready.Ask, l2.Ask(l.l2(), from, q.Addr, q.MAC))
+	}
+}
+
+// Hear takes a packet of ARP or NDP: see l2.Wanted.Asked.
+func (m *Machine) Hear(p l2.Packet) {
+	i := slices.IndexFunc(m.links, func(l link) bool { return l.Index == p.Interface })
+	if i < 0 {
+		return
+	}
+	ip, mac := p.Claim()
+	if from := (members.Question{Link: m.links[i].Name, Addr: ip, MAC: mac}); p.Reply() {
+		m.members.Answered(from)
+	} else {
+		m.members.Overheard(from)
+	}
+}
+
+// notePeers brings up to date what the responder must know besides the addresses.
+func (m *Machine) notePeers(watched []lb.NodeName) {
+	w := l2.Wanted{Listen: slices.ContainsFunc(m.links, func(l link) bool { return l.Up && m.members.Deaf(l.Name) })}
+	m.peers = m.stations(watched)
+	w.Peers = slices.SortedFunc(maps.Keys(m.peers), func(a, b l2.MAC) int { return slices.Compare(a[:], b[:]) })
+	for i := range m.links {
+		w.Asked = append(w.Asked, m.links[i].Index)
+	}
+	m.rewant = m.rewant || w.Listen != m.wanted.Listen || !slices.Equal(w.Peers, m.wanted.Peers) || !slices.Equal(w.Asked, m.wanted.Asked)
+	m.wanted = w
+}
+
+// Stations returns the other nodes by their MAC addresses.
+func (m *Machine) Stations() map[l2.MAC]lb.NodeName { return m.stations(m.plan.Nodes) }
+
+// stations finds MAC addresses in the records, and in the answers of the kernels of some nodes.
+func (m *Machine) stations(asked []lb.NodeName) map[l2.MAC]lb.NodeName {
+	out := map[l2.MAC]lb.NodeName{}
+	for _, r := range m.table.Records() {
+		for _, l := range r.Links {
+			if r.Node != m.cfg.Self {
+				out[l.MAC] = r.Node
+			}
+		}
+	}
+	for _, node := range asked {
+		for i := range m.links {
+			if mac, ok := m.members.Kernel(node, m.links[i].Name); ok {
+				out[mac] = cmp.Or(out[mac], node)
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/claims"
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/members"
+	"github.com/heraldlb/herald/internal/core/ownership"
+)
+
+type node struct {
+	name   lb.NodeName
+	number byte // the last part of its addresses
+	ports  [2]Port
+	skew   time.Duration // of its clock
+
+	off, frozen bool
+	closed      bool // a firewall drops the messages between speakers
+	noAPI, sick bool
+	wanted      bool     // it has a speaker Pod
+	speaker     *speaker // nil: none runs
+}
+
+// speaker is one life of a speaker.
+type speaker struct {
+	owners *ownership.Machine
+	wire   *l2.Machine
+	lease  time.Time
+	listen bool
+	next   time.Time     // when owners wants to be told the time
+	alarm  time.Duration // when an event wakes the speaker; 0: never
+	inbox  []func(*speaker)
+	member map[*node]bool
+	missed map[*node]time.Duration // when memberlist gives a node up
+}
+
+// Time returns the right time. The clocks of the nodes are a little ahead.
+func (c *Cluster) Time() time.Time { return time.Unix(1_800_000_000, 0).Add(c.now) }
+
+func (c *Cluster) clock(n *node) time.Time { return c.Time().Add(n.skew) }
+
+// Start starts the speakers of nodes, and switches the nodes on. A speaker that runs is killed first.
+func (c *Cluster) Start(names ...lb.NodeName) {
+	for _, name := range names {
+		c.trace("start %s", name)
+		n := c.byName[name]
+		c.end(n)
+		n.off, n.frozen, n.wanted, n.skew = false, false, true, c.upTo(20*time.Second)
+		n.speaker = &speaker{
+			owners: ownership.New(ownership.Config{
+				Self: name, Addr: c.address(LAN, n.number), Members: members.Config{Silence: c.cfg.Silence, Clock: 1 + c.rng.Uint64()>>2},
+				StandInLimit: c.cfg.StandInLimit, SpreadDelay: ownership.DefaultSpreadDelay,
+			}),
+			wire: l2.New(l2.DefaultConfig()), member: map[*node]bool{}, missed: map[*node]time.Duration{},
+		}
+		c.input(n, func(s *speaker) { s.owners.SetLinks(c.links(n)); s.owners.SetSick(n.sick) })
+	}
+	c.inform()
+}
+
+// Stop ends a speaker as SIGTERM does. If the node is going, it has no speaker Pod afterwards.
+func (c *Cluster) Stop(name lb.NodeName, going bool) {
+	c.trace("stop %s, going: %v", name, going)
+	c.byName[name].wanted = !going
+	c.input(c.byName[name], func(s *speaker) { s.owners.Stop(going) })
+	c.inform()
+}
+
+// Kill ends a speaker as SIGKILL does.
+func (c *Cluster) Kill(name lb.NodeName) {
+	c.trace("kill %s", name)
+	c.end(c.byName[name])
+}
+
+// end removes the speaker of a node, and notes whether what it knew is lost.
+func (c *Cluster) end(n *node) {
+	last := n.speaker
+	n.speaker = nil
+	for _, g := range c.groups {
+		owner := c.Owner(g.Key)
+		knows := func(o *node) bool { return o.speaker.claim(g.Key).Node == owner }
+		errs := func(o *node) bool { return o.speaker.claim(g.Key).Node != "" }
+		if last.claim(g.Key).Node == owner && !slices.ContainsFunc(c.nodes, knows) && (g.Owner != owner || slices.ContainsFunc(c.nodes, errs)) {
+			c.Forgot = true
+		}
+	}
+}
+
+// claim returns what a speaker, which may be nil, has in its table for an address.
+func (s *speaker) claim(ip netip.Addr) (found claims.Claim) {
+	if s != nil {
+		for _, c := range s.owners.Claims() {
+			if c.Address == ip {
+				found = c
+			}
+		}
+	}
+	return found
+}
+
+// PowerOff ends the speaker and the kernel of a node.
+func (c *Cluster) PowerOff(name lb.NodeName) {
+	c.trace("power off %s", name)
+	c.end(c.byName[name])
+	c.byName[name].off = true
+}
+
+// SetFrozen lets a speaker stand still, or go on. If all is set, the kernel stands still, too.
+func (c *Cluster) SetFrozen(name lb.NodeName, frozen, all bool) {
+	c.trace("%s stands still: %v, with its kernel: %v", name, frozen, all)
+	n := c.byName[name]
+	if n.frozen, n.off = frozen, frozen && all; n.speaker == nil || frozen {
+		return
+	}
+	inbox := n.speaker.inbox
+	n.speaker.inbox = nil
+	for _, do := range append(inbox, func(*speaker) {}) {
+		c.input(n, do)
+	}
+	c.inform()
+}
+
+// SetClosed closes or opens the port for messages between speakers.
+func (c *Cluster) SetClosed(name lb.NodeName, closed bool) {
+	c.trace("port 7946 of %s is closed: %v", name, closed)
+	c.byName[name].closed = closed
+}
+
+// SetAPI says whether a node reaches the API server.
+func (c *Cluster) SetAPI(name lb.NodeName, reached bool) {
+	c.byName[name].noAPI = !reached
+	c.inform()
+}
+
+// SetSick says whether kube-proxy hangs on a node.
+func (c *Cluster) SetSick(name lb.NodeName, sick bool) {
+	c.byName[name].sick = sick
+	c.input(c.byName[name], func(s *speaker) { s.owners.SetSick(sick) })
+}
+
+// Status returns what a speaker says of the others.
+func (c *Cluster) Status(name lb.NodeName) ownership.Status {
+	return c.byName[name].speaker.owners.Status()
+}
+
+func (c *Cluster) links(n *node) []ownership.Link {
+	var out []ownership.Link
+	for net := range mesh + 1 {
+		wire, ip := linkOf(net, n.number), c.address(net, n.number)
+		l := ownership.Link{Link: claims.Link{Name: wire.Name, MAC: wire.MAC, Up: net == mesh || n.ports[net] != Unplugged}, Index: wire.Index}
+		switch {
+		case net == mesh:
+			l.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen())}
+		case l.Up: // as with systemd-networkd, a link without a carrier has no address
+			l.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen()-8)}
+		}
+		if net == LAN && l.Up && !c.cfg.NoGateway {
+			l.Gateway = c.address(LAN, gateway)
+		}
+		out = append(out, l)
+	}
+	return out
+}
+
+// inform gives each speaker that reaches the API server its plan, after a moment.
+func (c *Cluster) inform() {
+	for _, n := range c.nodes {
+		c.After(c.upTo(50*time.Millisecond), func() {
+			if n.noAPI || !c.reaches(n, LAN) {
+				return
+			}
+			plan := ownership.Plan{Groups: c.groups, Nodes: slices.Sorted(slices.Values(c.Nodes())), Speakers: map[lb.NodeName]netip.AddrPort{}}
+			for _, other := range c.nodes {
+				if other != n && other.wanted {
+					plan.Speakers[other.name] = netip.AddrPortFrom(c.address(LAN, other.number), 7946)
+				}
+			}
+			c.input(n, func(s *speaker) { s.owners.SetPlan(plan) })
+		})
+	}
+}
+
+// gossip is memberlist: it finds a speaker soon, and gives one up after two to four seconds.
+func (c *Cluster) gossip() {
+	for _, n := range c.nodes {
+		for _, other := range c.nodes {
+			s := n.speaker
+			if s == nil || n.frozen || other == n {
+				continue
+			}
+			heard := other.speaker != nil && !other.frozen && c.talks(n, other)
+			if heard || s.missed[other] == 0 {
+				s.missed[other] = c.now + 2*time.Second + c.upTo(2*time.Second)
+			}
+			if member := heard || s.member[other] && c.now < s.missed[other]; member != s.member[other] {
+				s.member[other] = member
+				c.input(n, func(s *speaker) { s.owners.SetMember(other.name, member) })
+			}
+		}
+	}
+}
+
+// input gives a speaker the time and an input, and does its work. That is what speaker/failover does.
+func (c *Cluster) input(n *node, do func(*speaker)) {
+	s, now := n.speaker, c.clock(n)
+	if s == nil {
+		return
+	}
+	if n.frozen {
+		s.inbox = append(s.inbox, do)
+		return
+	}
+	s.owners.Tick(now)
+	do(s)
+	if s.owners.WantsState() {
+		s.owners.SetState(s.wire.State())
+	}
+	r := s.owners.Ready()
+	if s.lease, s.next = s.owners.Lease(), s.owners.Next(); r.Wanted != nil {
+		s.wire.Set(now, *r.Wanted)
+		s.listen = r.Wanted.Listen
+	}
+	for _, p := range r.Ask {
+		c.transmit(n, p)
+	}
+	for i := range r.Send {
+		c.send(n, &r.Send[i])
+	}
+	if s.owners.Done() {
+		c.end(n)
+		return
+	}
+	for now.Before(s.lease) && !s.wire.Next().IsZero() && !s.wire.Next().After(now) {
+		for _, p := range s.wire.Tick(now, nil) {
+			c.transmit(n, p)
+		}
+	}
+	c.wake(n)
+}
+
+func (c *Cluster) send(from *node, e *ownership.Envelope) {
+	if c.cfg.Trace != nil && len(e.Claims)+len(e.Records) > 0 {
+		c.trace("%s to %v: %v %v", from.name, e.To, e.Claims, brief(e.Records))
+	}
+	for _, name := range e.To {
+		if to := c.byName[name]; c.talks(from, to) && !c.lost() {
+			c.After(c.upTo(delay), func() { c.input(to, func(s *speaker) { s.owners.Receive(&e.Message) }) })
+		}
+	}
+}
+
+func brief(records []claims.Record) (out []any) {
+	for _, r := range records {
+		out = append(out, r.Node, r.Stage, r.Links[LAN].Up, r.Links[Second].Up)
+	}
+	return out
+}
+
+// wake makes sure that a speaker gets the time when one of its machines wants it.
+func (c *Cluster) wake(n *node) {
+	s, now := n.speaker, c.clock(n)
+	next := s.next
+	if wire := s.wire.Next(); !wire.IsZero() && wire.Before(next) && now.Before(s.lease) {
+		next = wire
+	}
+	at := c.now + max(next.Sub(now), time.Microsecond)
+	if s.alarm != 0 && s.alarm <= at {
+		return
+	}
+	s.alarm = at
+	c.After(at-c.now, func() {
+		if n.speaker == s && s.alarm == at {
+			s.alarm = 0
+			c.input(n, func(*speaker) {})
+		}
+	})
+}

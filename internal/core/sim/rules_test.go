@@ -1,0 +1,762 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim_test
+
+import (
+	"flag"
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/sim"
+)
+
+var trace = flag.Bool("story", false, "print what happens")
+
+const (
+	ms = time.Millisecond
+	// failover is the longest time until another node serves the address of a node that is gone.
+	failover = 400 * ms
+)
+
+// world is a cluster in which each network has some addresses.
+type world struct {
+	*sim.Cluster
+	fail func(format string, args ...any)
+	// The first address of the LAN, of the second network, and of neither.
+	ip, second, far netip.Addr
+}
+
+func newWorld(cfg sim.Config, fail func(string, ...any)) *world {
+	if *trace {
+		cfg.Trace = func(line string) { fmt.Println(line) }
+	}
+	if cfg.StandInLimit == 0 {
+		cfg.StandInLimit = ownership.DefaultStandInLimit
+	}
+	w := &world{Cluster: sim.New(cfg), fail: fail}
+	groups := []announce.Group{w.Group(sim.LAN, 128), w.Group(sim.Second, 128), w.Group(sim.Far, 128), w.Group(sim.LAN, 129), w.Group(sim.LAN, 130)}
+	w.ip, w.second, w.far = groups[0].Key, groups[1].Key, groups[2].Key
+	w.SetGroups(groups...)
+	return w
+}
+
+// start starts all speakers, and waits until all addresses are served.
+func (w *world) start() {
+	w.Start(w.Nodes()...)
+	w.Run(4 * time.Second)
+	for began := w.Now(); w.Now() < began+10*time.Second && slices.ContainsFunc(w.Groups(), func(g announce.Group) bool { return g.Owner == "" }); {
+		w.Run(time.Second) // lost packets or a patient speaker
+	}
+	w.atRest()
+}
+
+// atRest checks that each address has one node, and that clients are sent there.
+func (w *world) atRest() {
+	for _, g := range w.Groups() {
+		if served := w.Served(g.Key); !served || !slices.Equal(w.Answering(g.Key), []lb.NodeName{w.Owner(g.Key)}) {
+			w.fail("at %v, %v is answered by %v, and the client sends to %q; served: %v", w.Now(), g.Key, w.Answering(g.Key), w.Owner(g.Key), served)
+		}
+	}
+}
+
+// movedOnly checks that addresses have left only these nodes, each address once.
+func (w *world) movedOnly(from ...lb.NodeName) {
+	for i, m := range w.Moves {
+		if !slices.Contains(from, m.From) || slices.ContainsFunc(w.Moves[:i], func(o sim.Move) bool { return o.Address == m.Address }) {
+			w.fail("moves: %v; only those from %v are allowed", w.Moves, from)
+			return
+		}
+	}
+}
+
+// servedWithin checks that a new client is served after some time.
+func (w *world) servedWithin(limit time.Duration, ip netip.Addr) {
+	for end := w.Now() + limit; !w.Served(ip); {
+		if w.Now() > end {
+			w.fail("at %v, %v was not served within %v", w.Now(), ip, limit)
+			return
+		}
+	}
+}
+
+// servedFor checks that new clients are served all the time.
+func (w *world) servedFor(d time.Duration, ip netip.Addr) {
+	for end := w.Now() + d; w.Now() < end; w.Run(50 * ms) {
+		w.servedWithin(0, ip)
+	}
+}
+
+// change changes the group of an address.
+func (w *world) change(ip netip.Addr, edit func(*announce.Group)) {
+	groups := w.Groups()
+	g := &groups[slices.IndexFunc(groups, func(g announce.Group) bool { return g.Key == ip })]
+	g.Candidates = slices.Clone(g.Candidates)
+	edit(g)
+	w.SetGroups(groups...)
+}
+
+func (w *world) other(than ...lb.NodeName) lb.NodeName {
+	return slices.DeleteFunc(w.Nodes(), func(n lb.NodeName) bool { return slices.Contains(than, n) })[0]
+}
+
+func (w *world) wantOwner(ip netip.Addr, want lb.NodeName) {
+	if got := w.Owner(ip); got != want {
+		w.fail("at %v, %v is at %q, want %q", w.Now(), ip, got, want)
+	}
+}
+
+// rule runs a story for clusters of these sizes, with both families and some seeds. The owner is that of world.ip. Afterwards
+// the cluster must come to rest, and only the nodes that the story returns may have lost addresses.
+func rule(t *testing.T, cfg sim.Config, sizes []int, story func(w *world, owner lb.NodeName) (losers []lb.NodeName)) {
+	t.Helper()
+	for _, cfg.Nodes = range sizes {
+		for cfg.Seed = range uint64(4) {
+			cfg.IPv6 = cfg.Seed%2 == 1
+			t.Run(fmt.Sprintf("%d nodes, seed %d", cfg.Nodes, cfg.Seed), func(t *testing.T) {
+				w := newWorld(cfg, t.Fatalf)
+				w.start()
+				losers := story(w, w.Owner(w.ip))
+				w.Run(5 * time.Second)
+				w.atRest()
+				if !slices.Contains(losers, anyMoves) {
+					w.movedOnly(losers...)
+				}
+			})
+		}
+	}
+}
+
+// anyMoves among the losers means that the story checks the moves itself.
+const anyMoves lb.NodeName = "*"
+
+var sizes = []int{2, 3, 7}
+
+func only(nodes ...lb.NodeName) []lb.NodeName { return nodes }
+
+func TestPortFails(t *testing.T) {
+	t.Parallel()
+	for name, state := range map[string]sim.Port{"blocked": sim.Blocked, "unplugged": sim.Unplugged} {
+		for _, d := range []time.Duration{500 * ms, 1200 * ms, 20 * time.Second} {
+			t.Run(fmt.Sprint(name, " for ", d), func(t *testing.T) {
+				t.Parallel()
+				rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+					w.SetPort(owner, sim.LAN, state)
+					w.After(d, func() { w.SetPort(owner, sim.LAN, sim.Forwarding) })
+					w.servedWithin(failover, w.ip)
+					w.Run(d)
+					return only(owner)
+				})
+			})
+		}
+	}
+}
+
+// After the carrier is back, spanning tree keeps the port from forwarding.
+func TestSlowPort(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		for _, state := range []sim.Port{sim.Unplugged, sim.Blocked, sim.Forwarding} {
+			w.SetPort(owner, sim.LAN, state)
+			w.Run(3 * time.Second)
+		}
+		return only(owner)
+	})
+}
+
+func TestSwitchStops(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, _ lb.NodeName) []lb.NodeName {
+		for _, d := range []time.Duration{300 * ms, 1200 * ms, 10 * time.Second} {
+			w.SetSwitch(sim.LAN, false)
+			w.Run(d)
+			w.SetSwitch(sim.LAN, true)
+			w.servedWithin(500*ms, w.ip)
+			w.Run(2 * time.Second)
+		}
+		return nil
+	})
+}
+
+// All links of a network go down, and come back within a moment of each other.
+func TestSwitchRestarts(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, _ lb.NodeName) []lb.NodeName {
+		for _, net := range []sim.Network{sim.LAN, sim.Second} {
+			for i, n := range w.Nodes() {
+				w.SetPort(n, net, sim.Unplugged)
+				w.After(5*time.Second+time.Duration(i)*15*ms, func() { w.SetPort(n, net, sim.Forwarding) })
+			}
+			w.Run(8 * time.Second)
+		}
+		return nil
+	})
+}
+
+func TestSpeakerStandsStill(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		for _, d := range []time.Duration{700 * ms, 10 * time.Second} {
+			w.SetFrozen(owner, true, false)
+			w.Run(failover)
+			w.servedFor(d-failover, w.ip)
+			w.SetFrozen(owner, false, false)
+			w.Run(time.Second)
+		}
+		return nil
+	})
+}
+
+func TestRollout(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, _ lb.NodeName) []lb.NodeName {
+		for _, n := range w.Nodes() {
+			w.Stop(n, false)
+			w.Run(10 * ms)
+			w.servedFor(time.Second, w.ip)
+			w.Start(n)
+			w.servedFor(time.Second, w.ip)
+		}
+		return nil
+	})
+}
+
+// Without a table, the Services say who their owners are. One speaker is back much later than the others.
+func TestAllSpeakersReplaced(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.PowerOff(owner)
+		w.Run(3 * time.Second)
+		w.Start(owner)
+		w.Run(3 * time.Second)
+		late := w.Owner(w.ip)
+		for _, n := range w.Nodes() {
+			w.Kill(n)
+		}
+		w.Start(slices.DeleteFunc(w.Nodes(), func(n lb.NodeName) bool { return n == late })...)
+		w.Run(3500 * ms)
+		w.servedFor(10*time.Second, w.ip)
+		w.Start(late)
+		w.Run(10 * time.Second)
+		return only(owner)
+	})
+}
+
+func TestNodeDiesDuringStandIn(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.Kill(owner)
+		w.Run(5 * time.Second)
+		w.movedOnly()
+		w.PowerOff(owner)
+		w.servedWithin(failover, w.ip)
+		return only(owner)
+	})
+}
+
+func TestStandInLimit(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{StandInLimit: 10 * time.Second}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.SetFrozen(owner, true, false)
+		w.Run(10 * time.Second)
+		w.movedOnly()
+		w.Run(3 * time.Second)
+		if w.Owner(w.ip) == owner {
+			w.fail("the address has not moved")
+		}
+		w.SetFrozen(owner, false, false)
+		return only(owner)
+	})
+}
+
+func TestMachinePauses(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.SetFrozen(owner, true, true)
+		w.servedWithin(failover, w.ip)
+		w.Run(time.Second)
+		w.SetFrozen(owner, false, true)
+		return only(owner)
+	})
+}
+
+func TestPatience(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{Silence: 3 * time.Second}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.SetPort(owner, sim.LAN, sim.Unplugged)
+		w.Run(2400 * ms)
+		w.SetPort(owner, sim.LAN, sim.Forwarding)
+		w.Run(5 * time.Second)
+		w.movedOnly()
+		w.PowerOff(owner)
+		w.servedWithin(3*time.Second+150*ms, w.ip)
+		return only(owner)
+	})
+}
+
+func TestNodeGoes(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.Stop(owner, true)
+		w.servedFor(200*ms, w.ip)
+		if w.Owner(w.ip) == owner {
+			w.fail("the address has not moved")
+		}
+		return only(anyMoves)
+	})
+}
+
+// The owner and all that watch it fail together.
+func TestRackFails(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{3, 9}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		dead := slices.DeleteFunc(w.Nodes(), func(n lb.NodeName) bool { return n == w.other(owner) })
+		for _, n := range dead {
+			w.PowerOff(n)
+		}
+		w.servedWithin(7*time.Second, w.ip)
+		return dead
+	})
+}
+
+func TestNoGateway(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{NoGateway: true}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.PowerOff(owner)
+		w.servedWithin(failover, w.ip)
+		return only(owner)
+	})
+}
+
+// The last node hears nobody but a client.
+func TestOnlyClientIsHeard(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{NoGateway: true}, []int{3}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		dead := only(owner, w.other(owner))
+		w.PowerOff(dead[0])
+		w.PowerOff(dead[1])
+		w.servedWithin(4*time.Second, w.ip)
+		return dead
+	})
+}
+
+// No kernel ever answers, so the heartbeats decide.
+func TestIsolatedPorts(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{Isolated: true}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.Run(20 * time.Second)
+		w.movedOnly()
+		w.PowerOff(owner)
+		w.servedWithin(failover, w.ip)
+		return only(owner)
+	})
+}
+
+func TestPartition(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{5, 9}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		for _, d := range []time.Duration{2 * time.Second, 20 * time.Second} {
+			small := only(owner, w.other(owner))
+			for _, n := range small {
+				w.SetPort(n, sim.LAN, sim.Apart)
+			}
+			w.Run(d)
+			var owners []lb.NodeName
+			for _, g := range w.Groups() {
+				owners = append(owners, w.Owner(g.Key))
+			}
+			for _, n := range small {
+				w.SetPort(n, sim.LAN, sim.Forwarding)
+			}
+			w.Run(12 * time.Second)
+			for i, g := range w.Groups() {
+				w.wantOwner(g.Key, owners[i])
+			}
+			owner = w.Owner(w.ip)
+		}
+		return only(anyMoves)
+	})
+}
+
+// A node loses the network of the speakers, and keeps the one of its clients.
+func TestManagementNetworkLost(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{StandInLimit: 5 * time.Second}, sizes, func(w *world, _ lb.NodeName) []lb.NodeName {
+		owner := w.Owner(w.second)
+		for _, n := range only(w.other(owner), owner) {
+			w.SetPort(n, sim.LAN, sim.Blocked)
+			w.servedFor(15*time.Second, w.second)
+			w.SetPort(n, sim.LAN, sim.Forwarding)
+			w.servedFor(5*time.Second, w.second)
+		}
+		if slices.ContainsFunc(w.Moves, func(m sim.Move) bool { return m.Address == w.second }) {
+			w.fail("moves: %v", w.Moves)
+		}
+		return only(anyMoves)
+	})
+}
+
+func TestSecondCard(t *testing.T) {
+	t.Parallel()
+	for state, limit := range map[sim.Port]time.Duration{sim.Unplugged: failover, sim.Blocked: 3 * time.Second} {
+		t.Run(fmt.Sprint(state), func(t *testing.T) {
+			t.Parallel()
+			rule(t, sim.Config{}, []int{3, 7}, func(w *world, _ lb.NodeName) []lb.NodeName {
+				owner := w.Owner(w.second)
+				w.SetPort(owner, sim.Second, state)
+				w.servedWithin(limit, w.second)
+				w.Run(3 * time.Second)
+				w.SetPort(owner, sim.Second, sim.Forwarding)
+				if len(w.Moves) != 1 {
+					w.fail("moves: %v", w.Moves)
+				}
+				return only(owner)
+			})
+		})
+	}
+}
+
+func TestPortClosed(t *testing.T) {
+	t.Parallel()
+	for name, all := range map[string]bool{"on the owner": false, "on all nodes": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			rule(t, sim.Config{StandInLimit: 5 * time.Second}, []int{2, 3, 4}, func(w *world, owner lb.NodeName) []lb.NodeName {
+				set := func(closed bool) {
+					for _, n := range w.Nodes() {
+						w.SetClosed(n, closed && (all || n == owner))
+					}
+				}
+				set(true)
+				w.SetGroups(append(w.Groups(), w.Group(sim.LAN, 140), w.Group(sim.LAN, 141))...)
+				w.servedFor(15*time.Second, w.ip)
+				w.atRest()
+				w.Start(w.Nodes()...) // they are replaced
+				w.Run(15 * time.Second)
+				w.atRest()
+				set(false)
+				for range 20 {
+					w.Run(100 * ms)
+					w.atRest()
+				}
+				return nil
+			})
+		})
+	}
+}
+
+func TestNodeDiesWhilePortClosed(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{3, 4}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		for _, n := range w.Nodes() {
+			w.SetClosed(n, true)
+		}
+		w.Run(5 * time.Second)
+		w.PowerOff(owner)
+		w.servedWithin(5*time.Second, w.ip)
+		return only(owner)
+	})
+}
+
+func TestColdStart(t *testing.T) {
+	t.Parallel()
+	together, late := newWorld(sim.Config{Nodes: 6}, t.Fatalf), newWorld(sim.Config{Nodes: 6}, t.Fatalf)
+	together.start()
+	together.movedOnly()
+	for _, n := range late.Nodes() {
+		late.Start(n)
+		late.Run(4 * time.Second)
+	}
+	late.Run(2 * time.Second)
+	moves := len(late.Moves)
+	late.Run(time.Minute)
+	for _, g := range late.Groups() {
+		late.wantOwner(g.Key, together.Owner(g.Key))
+	}
+	if moves == 0 || len(late.Moves) != moves {
+		t.Errorf("%d moves within 6 s of the last start; all: %v", moves, late.Moves)
+	}
+}
+
+func TestNewNodeGetsNothing(t *testing.T) {
+	t.Parallel()
+	w := newWorld(sim.Config{Nodes: 4}, t.Fatalf)
+	for _, n := range w.Nodes()[1:] {
+		w.Stop(n, true)
+	}
+	w.Start("n1")
+	w.Run(5 * time.Second)
+	w.Start(w.Nodes()[1:]...)
+	w.Run(time.Minute)
+	w.atRest()
+	w.movedOnly()
+}
+
+func TestNoEndpointsForAMoment(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.change(w.ip, func(g *announce.Group) { g.Move = lb.Move{To: w.other(owner), At: w.Time()} })
+		w.Run(time.Second)
+		w.wantOwner(w.ip, w.other(owner))
+		w.Moves = nil
+		w.change(w.ip, func(g *announce.Group) { g.Candidates, g.Move, g.Owner = nil, lb.Move{}, "" })
+		w.Run(5 * time.Second)
+		if got := w.Answering(w.ip); got != nil {
+			w.fail("%v answer without endpoints", got)
+		}
+		w.change(w.ip, func(g *announce.Group) { g.Candidates = w.Group(sim.LAN, 0).Candidates })
+		return nil
+	})
+}
+
+func TestPreference(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		best := w.other(owner)
+		w.change(w.ip, func(g *announce.Group) { g.Candidates[slices.Index(w.Nodes(), best)].Score = 10 })
+		w.servedFor(200*ms, w.ip)
+		w.wantOwner(w.ip, best)
+		w.PowerOff(best)
+		w.Run(time.Second)
+		second := w.Owner(w.ip)
+		w.Start(best)
+		w.Run(1900 * ms) // the node may not reach all Pods yet
+		w.wantOwner(w.ip, second)
+		w.Run(time.Second)
+		w.wantOwner(w.ip, best)
+		return only(anyMoves)
+	})
+}
+
+func TestOwnerWithoutAPIServer(t *testing.T) {
+	t.Parallel()
+	for name, edit := range map[string]func(*announce.Group, lb.NodeName){
+		"the Service is created again": func(g *announce.Group, _ lb.NodeName) { g.IDs, g.Tentative, g.Owner = []uint64{1}, g.Addresses, "" },
+		"its endpoints leave": func(g *announce.Group, owner lb.NodeName) {
+			g.Candidates = slices.DeleteFunc(g.Candidates, func(c announce.Candidate) bool { return c.Node == owner })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+				w.SetAPI(owner, false)
+				w.change(w.ip, func(g *announce.Group) { edit(g, owner) })
+				w.Run(4 * time.Second)
+				if w.Owner(w.ip) == owner {
+					w.fail("the address has not moved")
+				}
+				w.Run(70 * time.Second)
+				return only(owner)
+			})
+		})
+	}
+}
+
+// An address is given to another Service long after the one that its owner knows was deleted.
+func TestOwnerWithoutAPIServerForLong(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{3, 9}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.SetAPI(owner, false)
+		w.SetGroups(w.Groups()[1:]...)
+		w.Run(5 * time.Minute)
+		w.SetGroups(append(w.Groups(), w.Group(sim.LAN, 128))...)
+		w.Run(4 * time.Second)
+		if w.Owner(w.ip) == owner {
+			w.fail("the address has not moved")
+		}
+		return only(owner)
+	})
+}
+
+func TestSickProxy(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		groups := w.Groups()
+		for i := range byte(20) {
+			groups = append(groups, w.Group(sim.LAN, 140+i))
+		}
+		w.SetGroups(groups...)
+		w.Run(time.Second) // it is found out while the addresses are probed
+		w.SetSick(owner, true)
+		w.Run(4 * time.Second)
+		for _, g := range groups[len(groups)-20:] {
+			if slices.Contains(w.Answering(g.Key), owner) {
+				w.fail("the sick node answers for %v", g.Key)
+			}
+		}
+		return nil
+	})
+}
+
+// A second address joins the group of the first one, and later leaves it.
+func TestRegroup(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		apart, loser := w.Groups(), w.Owner(w.ip.Next())
+		joined := slices.Delete(w.Groups(), 1, 2)
+		joined[0].Addresses, joined[0].IDs = []netip.Addr{w.ip, w.ip.Next()}, slices.Concat(apart[0].IDs, apart[1].IDs)
+		for _, groups := range [][]announce.Group{joined, apart} {
+			w.SetGroups(groups...)
+			w.Run(3 * time.Second)
+			w.wantOwner(w.ip.Next(), owner)
+		}
+		return only(loser)
+	})
+}
+
+func TestStatus(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{2, 3}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.Kill(owner)
+		w.Run(failover)
+		var standing []lb.NodeName
+		for _, n := range w.Nodes() {
+			if n != owner {
+				standing = append(standing, w.Status(n).StandingIn...)
+			}
+		}
+		if got := w.Status(w.other(owner)).Unreachable; !slices.Equal(got, only(owner)) || !slices.Contains(standing, owner) {
+			w.fail("unreachable: %v; stood in for: %v", got, standing)
+		}
+		w.Start(owner)
+		w.Run(time.Second)
+		w.SetPort(owner, sim.LAN, sim.Blocked)
+		w.Run(5 * time.Second)
+		if got := w.Status(owner).Unreachable; len(got) > 0 {
+			w.fail("a node that hears nobody says that %v are unreachable", got)
+		}
+		w.SetPort(owner, sim.LAN, sim.Forwarding)
+		return only(owner)
+	})
+}
+
+// Without a gateway on the second network, only a client can tell two nodes whose port is bad.
+func TestSecondCardOfTwoNodes(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{2}, func(w *world, _ lb.NodeName) []lb.NodeName {
+		owner := w.Owner(w.second)
+		w.SetPort(w.other(owner), sim.Second, sim.Blocked)
+		w.Run(5 * time.Second)
+		w.Kill(owner)
+		w.Run(2 * time.Second)
+		w.Start(owner)
+		w.Run(2 * time.Second)
+		w.SetPort(w.other(owner), sim.Second, sim.Forwarding)
+		w.servedFor(5*time.Second, w.second)
+		w.movedOnly()
+		w.SetPort(owner, sim.Second, sim.Blocked)
+		w.servedWithin(3*time.Second, w.second)
+		w.SetPort(owner, sim.Second, sim.Forwarding)
+		return only(owner)
+	})
+}
+
+// The network of the clients splits, and the speakers hear each other. No side knows better than the other.
+func TestSecondNetworkSplits(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{4, 5}, func(w *world, _ lb.NodeName) []lb.NodeName {
+		owner := w.Owner(w.second)
+		apart := only(w.other(owner), w.other(owner, w.other(owner)))
+		for _, state := range []sim.Port{sim.Apart, sim.Forwarding} {
+			w.SetPort(apart[0], sim.Second, state)
+			w.SetPort(apart[1], sim.Second, state)
+			w.servedFor(10*time.Second, w.second)
+		}
+		return nil
+	})
+}
+
+func TestStartWhileCutOff(t *testing.T) {
+	t.Parallel()
+	for _, noGateway := range []bool{false, true} {
+		t.Run(fmt.Sprint("no gateway: ", noGateway), func(t *testing.T) {
+			t.Parallel()
+			rule(t, sim.Config{NoGateway: noGateway}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+				cut := w.other(owner)
+				w.Start(cut)
+				w.Run(50 * ms) // it has its plan
+				w.SetPort(cut, sim.LAN, sim.Blocked)
+				w.Run(10 * time.Second)
+				w.SetPort(cut, sim.LAN, sim.Forwarding)
+				w.Run(3 * time.Second)
+				w.wantOwner(w.ip, owner)
+				return only(anyMoves)
+			})
+		})
+	}
+}
+
+// With the port closed for longer than the limit of a stand-in, the speakers are replaced one by one. Then the owner is cut off for a while.
+func TestPortClosedForLong(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{StandInLimit: 20 * time.Second}, []int{2, 3}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		for _, n := range w.Nodes() {
+			w.SetClosed(n, true)
+		}
+		w.Run(26 * time.Second)
+		w.Start(owner)
+		w.servedFor(6*time.Second, w.ip)
+		w.movedOnly()
+		w.SetPort(owner, sim.LAN, sim.Blocked)
+		w.Run(5 * time.Second)
+		w.SetPort(owner, sim.LAN, sim.Forwarding)
+		w.Run(5 * time.Second)
+		return only(owner)
+	})
+}
+
+// The Service has one Pod, and externalTrafficPolicy Local.
+func TestStandInWithoutHeir(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{StandInLimit: 5 * time.Second}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.change(w.ip, func(g *announce.Group) { g.Candidates = []announce.Candidate{{Node: owner}} })
+		w.Run(time.Second)
+		w.Kill(owner)
+		w.Run(failover)
+		w.servedFor(4*time.Second, w.ip)
+		w.Start(owner)
+		return nil
+	})
+}
+
+// The Pod of a speaker that does not start is replaced.
+func TestSpeakerReplacedLate(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.Kill(owner)
+		w.Run(30 * time.Second)
+		w.Stop(owner, true)
+		w.servedFor(3*time.Second, w.ip)
+		w.Start(owner)
+		return nil
+	})
+}
+
+func TestEndpointsReturnUnseen(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.change(w.ip, func(g *announce.Group) { g.Candidates = nil })
+		w.Run(time.Second)
+		w.SetAPI(owner, false)
+		w.change(w.ip, func(g *announce.Group) { g.Candidates = w.Group(sim.LAN, 0).Candidates })
+		w.servedWithin(2*time.Second, w.ip)
+		return only(owner)
+	})
+}
+
+// The older of two Services that share an address is deleted, and the owner does not learn it.
+func TestSharerLeavesUnseen(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.change(w.ip, func(g *announce.Group) { g.IDs = []uint64{g.IDs[0], 1} })
+		w.Run(time.Second)
+		w.SetAPI(owner, false)
+		w.change(w.ip, func(g *announce.Group) { g.IDs = g.IDs[1:] })
+		return nil
+	})
+}

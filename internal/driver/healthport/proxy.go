@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package healthport
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"syscall"
+	"time"
+
+	"github.com/heraldlb/herald/internal/latest"
+)
+
+// ProxyURL is where kube-proxy says by default whether it keeps its rules up to date.
+const ProxyURL = "http://127.0.0.1:10256/healthz"
+
+const (
+	proxyInterval = 2 * time.Second        // between two requests
+	proxyRest     = 200 * time.Millisecond // the shortest time between two requests
+	proxyLimit    = 800 * time.Millisecond // for one request: less than a new address is probed
+)
+
+// Proxy finds out whether kube-proxy of this node works. Where nothing has ever listened, the cluster has no kube-proxy, and
+// nothing is wrong.
+type Proxy struct {
+	url   string
+	check latest.Signal
+	sick  latest.Value[bool]
+}
+
+// NewProxy returns a Proxy that does nothing until Run.
+func NewProxy(url string) *Proxy { return &Proxy{url, latest.NewSignal(), latest.New[bool]()} }
+
+// Check asks kube-proxy soon. It returns at once.
+func (p *Proxy) Check() { p.check.Poke() }
+
+// Sick receives true when kube-proxy stops working, and false when it works again. It has one reader.
+func (p *Proxy) Sick() <-chan bool { return p.sick }
+
+// Run asks until ctx ends.
+func (p *Proxy) Run(ctx context.Context) error {
+	client := &http.Client{Timeout: proxyLimit, Transport: &http.Transport{}} // no HTTP proxy
+	defer client.CloseIdleConnections()
+	req, err := http.NewRequestWithContext(ctx, http.MethodHead, p.url, nil)
+	if err != nil {
+		return err
+	}
+	for seen, was := false, false; ctx.Err() == nil; {
+		resp, err := client.Do(req)
+		if err == nil {
+			_ = resp.Body.Close() // only the status matters
+		}
+		seen = seen || !errors.Is(err, syscall.ECONNREFUSED)
+		if sick := seen && (err != nil || resp.StatusCode == http.StatusServiceUnavailable); sick != was && ctx.Err() == nil {
+			was = sick
+			p.sick.Put(sick)
+		}
+		rested := time.Now().Add(proxyRest)
+		select {
+		case <-ctx.Done():
+		case <-time.After(proxyInterval):
+		case <-p.check:
+			time.Sleep(time.Until(rested))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package healthport
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func watchProxy(t *testing.T, url string) *Proxy {
+	p := NewProxy(url)
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = p.Run(ctx) })
+	t.Cleanup(func() { stop(); running.Wait() })
+	return p
+}
+
+func TestProxy(t *testing.T) {
+	t.Parallel()
+	var status atomic.Int32 // 0: it hangs
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if status.Load() == 0 {
+			<-r.Context().Done()
+			return
+		}
+		w.WriteHeader(int(status.Load()))
+	}))
+	p := watchProxy(t, server.URL)
+	for i, next := range []int32{0, http.StatusOK, http.StatusServiceUnavailable, http.StatusOK, -1} {
+		if status.Store(next); next < 0 {
+			server.Close()
+		}
+		p.Check()
+		select {
+		case sick := <-p.Sick():
+			if sick != (next != http.StatusOK) {
+				t.Fatalf("step %d: sick is %v", i, sick)
+			}
+		case <-time.After(time.Minute):
+			t.Fatalf("step %d: no change", i)
+		}
+	}
+}
+
+func TestNoProxy(t *testing.T) {
+	t.Parallel()
+	p := watchProxy(t, "http://127.0.0.1:1/healthz")
+	for range 3 { // each is taken after a request
+		p.check <- struct{}{}
+	}
+	if len(p.Sick()) > 0 {
+		t.Error("a node without kube-proxy is sick")
+	}
+}

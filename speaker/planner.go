@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package speaker
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/telemetry"
+	"github.com/heraldlb/herald/speaker/failover"
+)
+
+// planner is the plan loop and the save loop.
+type planner struct {
+	opts    Options
+	log     *slog.Logger
+	cluster *kube.Cluster
+	engine  *failover.Engine
+	router  router
+	metrics *telemetry.Metrics
+	wake    signals
+
+	planned atomic.Pointer[planned]
+	looked  bool // the plan loop has looked for a saved plan
+}
+
+// planned is the last plan of the plan loop.
+type planned struct {
+	at       time.Time
+	reading  reading
+	problems []snapshot.Problem
+	plan     announce.Result
+}
+
+// sync is one round of the plan loop: read, snapshot, plan, hand over.
+func (s *planner) sync(ctx context.Context) (time.Duration, error) {
+	start := time.Now()
+	objs, err := s.cluster.Read(ctx)
+	if err == nil {
+		s.decide(objs)
+		s.wake.report.Poke()
+		s.wake.save.Poke()
+	} else {
+		s.useSaved()
+	}
+	s.metrics.Client.Round(time.Since(start), err)
+	return 0, err
+}
+
+// decide follows a new reading of the cluster.
+func (s *planner) decide(objs snapshot.Objects) {
+	self := lb.NodeName(s.opts.NodeName)
+	snap, problems := snapshot.Build(objs, s.opts.Options)
+	s.follow(reading{Node: self, Peers: findPeers(objs.SpeakerPods, self, s.opts.GossipBindPort), Going: going(objs, self), Snapshot: &snap}, problems)
+}
+
+// follow makes a plan and hands it over.
+func (s *planner) follow(r reading, problems []snapshot.Problem) {
+	p := &planned{at: time.Now(), reading: r, problems: problems, plan: announce.Plan(r.Snapshot, r.Node)}
+	nodes := make([]lb.NodeName, len(r.Snapshot.Nodes))
+	for i := range nodes {
+		nodes[i] = r.Snapshot.Nodes[i].Name
+	}
+	s.engine.SetPlan(failover.Plan{Plan: ownership.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: r.Peers}, Going: r.Going})
+	s.planned.Store(p)
+	s.router.Set(r.Snapshot, p.plan.BGP)
+}
