@@ -86,9 +86,20 @@ func groups() []group {
 				"l2_freeze_p50_ms", "l2_freeze_p99_ms", "l2_freeze_client_p50_ms", "l2_kill_p50_ms", "l2_kill_p99_ms", "l2_kill_client_p50_ms",
 				"l2_two_owner_ms_max", "l2_two_owner_healing_ms_max", "api_requests_per_failover", "l2_handover_failed_connections",
 				"speaker_cpu_percent_idle", "speaker_cpu_percent_arp_storm", "l2_false_moves_under_load", "l2_load_machine_stall_ms_max"},
-			// One node is to answer for all addresses, also some time after the others are back.
-			lab: &lab.Options{Nodes: 3, Subnet: large, Audit: true, ChartValues: []string{"speaker.spreadAfter=1h"}},
+			lab: &lab.Options{Nodes: 3, Subnet: large, Audit: true},
 			run: failovers,
+		},
+		{
+			title: "established connections",
+			names: []string{"l2_broken_connections_hiccups", "l2_broken_connections_upgrade"},
+			lab:   &lab.Options{Nodes: 3},
+			run:   establishedL2,
+		},
+		{
+			title: "established connections through a router",
+			names: []string{"bgp_broken_connections_upgrade"},
+			lab:   &lab.Options{Nodes: 2, Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: regexp.MustCompile(`.* bfd .*\n`).ReplaceAllString(bgpRouterConfig, "")}}},
+			run:   establishedBGP,
 		},
 		{
 			title: "a node dies with one of two Pods",

@@ -81,14 +81,16 @@ func bgp(ctx context.Context, c *cluster) ([]Result, error) {
 	})
 }
 
+// viaRouter sends the client's packets for bgpRoutes through the router.
+func (c *cluster) viaRouter(ctx context.Context) error {
+	_, err := c.Exec(ctx, "client1", "sh", "-ec",
+		"sysctl -q -w net.ipv4.conf.all.accept_redirects=0 net.ipv4.conf.eth0.accept_redirects=0; ip route add "+bgpRoutes+" via 192.168.2.200")
+	return err
+}
+
 func (r *routed) prepare(ctx context.Context) error {
-	for _, args := range [][]string{
-		{"sysctl", "-q", "-w", "net.ipv4.conf.all.accept_redirects=0", "net.ipv4.conf.eth0.accept_redirects=0"},
-		{"ip", "route", "add", bgpRoutes, "via", "192.168.2.200"},
-	} {
-		if _, err := r.Exec(ctx, "client1", args...); err != nil {
-			return err
-		}
+	if err := r.viaRouter(ctx); err != nil {
+		return err
 	}
 	cmd, err := r.Command(ctx, bgpRouter, "ip", "-o", "monitor", "route")
 	if err != nil {

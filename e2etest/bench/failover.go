@@ -40,6 +40,8 @@ type fault struct {
 	do, undo func(ctx context.Context, node string) error
 	// anew: the speaker is started again at once, and may well be the first to answer. Otherwise it lives, and misses the change.
 	anew bool
+	// stays: the node still forwards, so an answer with its MAC address counts.
+	stays bool
 }
 
 func (f *failing) faults() []fault {
@@ -54,9 +56,9 @@ func (f *failing) faults() []fault {
 	}
 	few := max(1, f.Cuts/2)
 	return []fault{
-		{"l2_cable_cut", "cut the cable", f.Cuts, act(lab.Cut), act(lab.Plug), false},
-		{"l2_freeze", "freeze the speaker", few, signal(unix.SIGSTOP), signal(unix.SIGCONT), false},
-		{"l2_kill", "kill the speaker", few, f.kill, f.replace, true},
+		{"l2_cable_cut", "cut the cable", f.Cuts, act(lab.Cut), act(lab.Plug), false, false},
+		{"l2_freeze", "freeze the speaker", few, signal(unix.SIGSTOP), signal(unix.SIGCONT), false, true},
+		{"l2_kill", "kill the speaker", few, f.kill, f.replace, true, true},
 	}
 }
 
@@ -176,8 +178,7 @@ func (f *failing) prepare(ctx context.Context) error {
 	return f.apply(ctx, byL2(onlyAt("node1, node2")))
 }
 
-// gathered waits until one node answers for all addresses, and returns that node. It need not be the one that answered before: a node
-// that is plugged in again may take the addresses back.
+// gathered waits until one node answers for all addresses, and returns that node. It need not be the one that answered before.
 func (f *failing) gathered(ctx context.Context) (node string, mac wire.MAC, err error) {
 	err = await(ctx, func(ctx context.Context) error {
 		f.answers.Except(wire.MAC{}) // ask for all of them once more
@@ -240,7 +241,7 @@ func (f *failing) loseOnce(ctx context.Context, ft fault) (took, seen time.Durat
 	if err := ft.do(ctx, node); err != nil {
 		return 0, 0, err
 	}
-	if ft.anew {
+	if ft.stays {
 		f.answers.Except(wire.MAC{})
 	}
 	last, err := f.answers.Wait(ctx, failLimit)

@@ -47,8 +47,11 @@ func Targets() []Target {
 		{"alloc_latency_p99_over_api_ms", 50},
 		{"l2_cable_cut_p50_ms", 500},
 		{"l2_cable_cut_p99_ms", 1000},
-		{"l2_freeze_p50_ms", 600},
-		{"l2_kill_p50_ms", 500},
+		{"l2_freeze_p50_ms", 1500}, // only new clients wait for that
+		{"l2_kill_p50_ms", 1500},
+		{"l2_broken_connections_hiccups", 0},
+		{"l2_broken_connections_upgrade", 0},
+		{"bgp_broken_connections_upgrade", 0},
 		{"l2_two_owner_ms_max", 100},
 		{"l2_two_owner_healing_ms_max", 1000},
 		{"l2_handover_failed_connections", 0},

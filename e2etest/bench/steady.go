@@ -82,10 +82,14 @@ func (f *failing) exclude(ctx context.Context, owner string) error {
 
 func (f *failing) terminate(ctx context.Context, owner string) error {
 	from := f.answers.Who(f.targets[0])
+	if err := f.kubectl(ctx, "cordon "+owner); err != nil { // only then does a speaker that stops hand over
+		return err
+	}
+	f.rest(ctx, afterward)
 	if _, err := f.signal(owner, "speaker", unix.SIGTERM); err != nil {
 		return err
 	}
-	return f.moved(ctx, from)
+	return errors.Join(f.moved(ctx, from), f.kubectl(ctx, "uncordon "+owner))
 }
 
 // move asks for the other node by annotation.
