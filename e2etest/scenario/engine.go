@@ -50,7 +50,7 @@ const (
 // Result is what became of a scenario.
 type Result struct {
 	Failed, Skipped bool
-	// Log is the script with its output. Notes are lines for the summary of all tests: void runs, known faults, replaced labs.
+	// Log is the script with its output. Notes are lines for the summary of all tests: void runs, replaced labs.
 	Log   string
 	Notes []string
 }

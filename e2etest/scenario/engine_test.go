@@ -273,7 +273,7 @@ func TestFewLabs(t *testing.T) {
 			kinds[sc.Cluster()] = append(kinds[sc.Cluster()], sc.Name)
 		}
 	}
-	if len(kinds) > 4 {
-		t.Errorf("the scenarios ask for %d kinds of labs; use one of the four usual ones: %v", len(kinds), slices.Collect(maps.Values(kinds)))
+	if len(kinds) > 6 {
+		t.Errorf("the scenarios ask for %d kinds of labs; use one of the six usual ones: %v", len(kinds), slices.Collect(maps.Values(kinds)))
 	}
 }

@@ -96,8 +96,6 @@ func checkLine(argv []string, a *txtar.Archive) string {
 			return err.Error()
 		}
 		return checkLine(trial.argv, a)
-	case "known-fault":
-		return checkLine(args[1:], a)
 	case "lab":
 		if _, err := parseLab(args); err != nil {
 			return err.Error()

@@ -18,6 +18,17 @@ import (
 
 func heldCommands() map[string]command {
 	return map[string]command{
+		"breaks": {
+			usage: "REASON [ADDRESS...]",
+			help: "In every scenario, client1 holds a connection to each announced address, and the scenario fails if one breaks while its Pod\n" +
+				"    lives. breaks closes the connections to these addresses, or to all, until holds. So do heraldctl l2 move and balance while they run.",
+			run: breaks,
+		},
+		"holds": {
+			usage: "ADDRESS...",
+			help:  "End breaks, wait for an answer on the connections to these addresses, and fail if any connection has broken so far.",
+			run:   holds,
+		},
 		"hold": {
 			usage: "[-from WHERE] [-every TIME] NAME N ADDRESS:PORT",
 			help: "Open N connections to that address, from client1, and keep them: idle, or with -every busy with a request every TIME each.\n" +

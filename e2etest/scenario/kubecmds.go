@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,6 +33,9 @@ func kubeCommands() map[string]command {
 			usage: "ARGS...",
 			help:  "Run heraldctl as administrator.",
 			run: func(ctx context.Context, s *session, args []string) (string, error) {
+				if len(args) > 1 && (args[1] == "move" || args[1] == "balance") {
+					defer s.keeper.spare(s.keeper.spare(netip.Addr{})...)
+				}
 				return s.exec(ctx, "cp", append([]string{filepath.Join(s.opts.Root, "bin", "heraldctl")}, args...)...)
 			},
 		},

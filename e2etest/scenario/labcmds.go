@@ -167,9 +167,9 @@ func startLab(ctx context.Context, s *session, args []string) (string, error) {
 		w.Routers[i].Config = s.script.ReadFile(r.Config)
 	}
 	s.limit = checker.Limit
-	times := []string{"speaker.spreadAfter=1h"} // no address moves unless the scenario gives a reason
+	var times []string
 	if !w.strict {
-		s.limit, times = patientOverlap, append(times, "speaker.failoverAfter=3s")
+		s.limit, times = patientOverlap, []string{"speaker.failoverAfter=3s"}
 	}
 	if w.Chart == previousRelease {
 		installPrevious(&w.Options, s.opts.Root) // it has no such values

@@ -56,6 +56,7 @@ type session struct {
 	kinds    []*metav1.APIResourceList // as far as known
 	watcher  *checker.Watcher
 	stop     func() error
+	keeper   *keeper
 
 	measured map[string]*probe.Session // by where the connections come from
 	changed  time.Time                 // by the last command node
@@ -106,7 +107,7 @@ func (s *session) enter(ctx context.Context, w wish) (err error) {
 	if w.strict { // only now: a stall while the lab starts excuses nothing
 		s.stalls = stall.Watch(s.ctx, func(format string, args ...any) { fmt.Fprintf(s.opts.Trace, format+"\n", args...) })
 	}
-	return s.watch()
+	return errors.Join(s.startKeeper(), s.watch())
 }
 
 // watch starts the two-owners checker and the capture.
@@ -188,6 +189,12 @@ func (s *session) finish() {
 		var err error
 		if s.stood, err = s.stalls(); err != nil {
 			s.result.Log("stalls of the machine were not measured:", err)
+		}
+	}
+	if s.keeper != nil {
+		if err := s.keeper.stop(); err != nil {
+			s.result.Log(err)
+			s.result.Failed = true
 		}
 	}
 	for _, m := range s.measured {

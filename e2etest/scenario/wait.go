@@ -36,12 +36,6 @@ func waitCommands() map[string]command {
 			help:  "Like retry, but the command must be as wanted every time for that long (5s).",
 			run:   always,
 		},
-		"known-fault": {
-			usage: "WHAT retry|always ...",
-			help: "The output is not as it should be, because of a fault of Herald, which WHAT describes. The scenario goes on, and the summary\n" +
-				"    of the tests lists the fault. The scenario fails if the output is right.",
-			run: knownFault,
-		},
 	}
 }
 
@@ -148,19 +142,4 @@ func always(ctx context.Context, s *session, args []string) (string, error) {
 			return out, err
 		}
 	}
-}
-
-func knownFault(ctx context.Context, s *session, args []string) (string, error) {
-	if len(args) < 2 {
-		return "", fmt.Errorf("want WHAT and a command, got %q", args)
-	}
-	out, err := s.dispatch(ctx, args[1:])
-	if err != nil && !errors.Is(err, errOutput) {
-		return out, err
-	}
-	if err == nil {
-		return out, fmt.Errorf("the fault is gone, so remove known-fault from this line: %s", args[0])
-	}
-	s.note("KNOWN FAULT: %s: %s", s.name, args[0])
-	return out + err.Error() + "\n", nil
 }

@@ -37,7 +37,7 @@ func writeFiles(cfg Config) error {
 		certificate:                         cfg.ServingCert,
 		key:                                 cfg.ServingKey,
 		plugins + "/10-lab.conflist":        network,
-		registries + "/_default/hosts.toml": fmt.Appendf(nil, "server = %[1]q\n[host.%[1]q]\n", cfg.Registry),
+		registries + "/_default/hosts.toml": fmt.Appendf(nil, "server = %q\n[host]\n", cfg.Registry),
 	} {
 		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, data, 0o600))
 	}
