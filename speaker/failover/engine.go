@@ -182,7 +182,7 @@ func (e *Engine) do(r ownership.Ready) {
 		e.cfg.Logger.Info("taking over addresses from another node")
 	}
 	if s := e.machine.Status(); r.Changed {
-		e.cfg.Logger.Info("other speakers have changed", "unreachable", s.Unreachable, "standingIn", s.StandingIn)
+		e.cfg.Logger.Info("speakers or links have changed", "unreachable", s.Unreachable, "standingIn", s.StandingIn, "linksDown", s.Down)
 		e.cfg.Changed()
 	}
 	if r.Alarm {

@@ -108,7 +108,7 @@ func runCase(t *testing.T, file string, seen *codes) {
 		} else if diff := cmp.Diff(string(archive.Files[i+1].Data), got); diff != "" {
 			t.Errorf("section %d (-want +got):\n%s", i+1, diff)
 		}
-		checkSettled(t, snap, result)
+		checkSettled(t, ipam.Plan, snap, result)
 		c.assign(result)
 	}
 	if *update {
@@ -119,14 +119,14 @@ func runCase(t *testing.T, file string, seen *codes) {
 }
 
 // checkSettled fails unless a second plan changes nothing and says the same.
-func checkSettled(t *testing.T, snap lb.Snapshot, first ipam.Result) {
+func checkSettled(t *testing.T, plan func(lb.Snapshot) ipam.Result, snap lb.Snapshot, first ipam.Result) {
 	t.Helper()
 	want := ipam.Result{Pools: first.Pools, Reservations: first.Reservations}
 	for _, d := range first.Services {
 		d.Added, d.Cleared = nil, nil
 		want.Services = append(want.Services, d)
 	}
-	got := ipam.Plan(after(snap, first))
+	got := plan(after(snap, first))
 	if diff := cmp.Diff(want, got, exact...); diff != "" {
 		t.Errorf("a second plan on the result of the first differs (-first +second):\n%s", diff)
 	}

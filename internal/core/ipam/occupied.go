@@ -92,6 +92,9 @@ func (p *planner) lastResort() map[netip.Addr]bool {
 	pools := slices.DeleteFunc(slices.Clone(p.pools.order), func(x *pool) bool { return len(x.occupied) == 0 })
 	find := func(w *work, f lb.Family, own bool) {
 		for _, x := range pools {
+			if x.count(f).Available > 0 { // something else is the matter
+				continue
+			}
 			for _, o := range x.occupied {
 				has := slices.Contains(w.svc.Assigned, o.From)
 				if o.Kind != lb.ForeignAddress || lb.FamilyOf(o.From) != f || !has && (own || out[o.From] || p.ledger.taken(o.From) || !w.mayUse(x)) {

@@ -58,7 +58,7 @@ func TestNonsense(t *testing.T) {
 	snap.Remembered = []lb.Remembered{{}, {Addresses: []netip.Addr{{}, four, four, six}}, {Key: lb.ServiceKey{Name: "a"}, Addresses: []netip.Addr{four}}}
 	snap.Pools[0].Quotas = []lb.Quota{{}, {IPv4: -9, IPv6: 1 << 62}}
 	r := ipam.Plan(snap)
-	checkSettled(t, snap, r)
+	checkSettled(t, ipam.Plan, snap, r)
 	for _, h := range r.Reservations {
 		if n := len(h.Reason.Text); n == 0 || n > 1010 {
 			t.Errorf("%s: reason with a text of %d bytes", h.Key, n)

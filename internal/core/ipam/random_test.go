@@ -54,12 +54,26 @@ func TestRandom(t *testing.T) {
 func check(t *testing.T, w *world, snap lb.Snapshot, r ipam.Result) {
 	t.Helper()
 	checkDumb(t, snap, r)
-	checkSettled(t, snap, r)
+	checkSettled(t, ipam.FirstPlan, snap, r)
+	checkLastResort(t, snap)
 	checkShuffled(t, w, snap, r)
 	checkAddresses(t, snap, r)
 	checkShared(t, snap, r)
 	checkOldestFirst(t, snap, r)
 	checkUnrelated(t, w, after(snap, r), r)
+}
+
+// checkLastResort fails if a Service gets an address that the next plan takes away again.
+func checkLastResort(t *testing.T, snap lb.Snapshot) {
+	t.Helper()
+	if len(snap.Occupied) == 0 {
+		return
+	}
+	for _, d := range ipam.Plan(after(snap, ipam.Plan(snap))).Services {
+		if len(d.Cleared) > 0 {
+			t.Errorf("%v loses %v in the second plan", d.Key, d.Cleared)
+		}
+	}
 }
 
 // outcome is what both implementations must agree on.

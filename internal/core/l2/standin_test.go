@@ -60,6 +60,9 @@ func TestBudget(t *testing.T) {
 	t.Parallel()
 	cfg := DefaultConfig()
 	for n, within := range map[int]time.Duration{1000: 0, 10_000: 18200 * time.Millisecond} {
+		if testing.Short() && n > 1000 {
+			continue
+		}
 		m := New(cfg)
 		m.Set(start, manyAddresses(n))
 		announced, packets, late := map[netip.Addr]bool{}, 0, 0

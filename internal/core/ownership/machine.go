@@ -262,10 +262,15 @@ func (m *Machine) report(standing []lb.NodeName) {
 	if !m.members.CutOff() {
 		s.Unreachable = slices.DeleteFunc(slices.Sorted(maps.Keys(m.plan.Speakers)), m.alive)
 	}
+	for _, l := range m.self.Links {
+		if !l.Up {
+			s.Down = append(s.Down, l.Name)
+		}
+	}
 	failed := slices.DeleteFunc(slices.Clone(s.Unreachable), func(n lb.NodeName) bool { return m.table.Record(n).Stage == claims.Idle })
 	m.ready.Alarm = m.ready.Alarm || !slices.Equal(failed, m.failed)
 	m.ready.Changed = m.ready.Changed || s.Settled != m.status.Settled || !slices.Equal(s.Unreachable, m.status.Unreachable) ||
-		!slices.Equal(s.StandingIn, m.status.StandingIn)
+		!slices.Equal(s.StandingIn, m.status.StandingIn) || !slices.Equal(s.Down, m.status.Down) || s.Strangers != m.status.Strangers
 	m.status, m.failed = s, failed
 }
 

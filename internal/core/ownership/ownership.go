@@ -99,7 +99,7 @@ type Envelope struct {
 	claims.Message
 }
 
-// Status is what a node has to say of the others.
+// Status is what a node has to say of the others, and of its links.
 type Status struct {
 	// Settled means that this node knows the table.
 	Settled bool
@@ -109,4 +109,6 @@ type Status struct {
 	Unreachable []lb.NodeName
 	// StandingIn are the nodes that this node stands in for, sorted.
 	StandingIn []lb.NodeName
+	// Down are the links of this node that have no carrier, or on which nobody answers.
+	Down []string
 }

@@ -115,8 +115,12 @@ func (w *world) wantOwner(ip netip.Addr, want lb.NodeName) {
 // the cluster must come to rest, and only the nodes that the story returns may have lost addresses.
 func rule(t *testing.T, cfg sim.Config, sizes []int, story func(w *world, owner lb.NodeName) (losers []lb.NodeName)) {
 	t.Helper()
+	seeds := uint64(4)
+	if testing.Short() {
+		seeds, sizes = 1, sizes[:1]
+	}
 	for _, cfg.Nodes = range sizes {
-		for cfg.Seed = range uint64(4) {
+		for cfg.Seed = range seeds {
 			cfg.IPv6 = cfg.Seed%2 == 1
 			t.Run(fmt.Sprintf("%d nodes, seed %d", cfg.Nodes, cfg.Seed), func(t *testing.T) {
 				w := newWorld(cfg, t.Fatalf)
@@ -627,10 +631,14 @@ func TestStatus(t *testing.T) {
 		w.Run(time.Second)
 		w.SetPort(owner, sim.LAN, sim.Blocked)
 		w.Run(5 * time.Second)
-		if got := w.Status(owner).Unreachable; len(got) > 0 {
-			w.fail("a node that hears nobody says that %v are unreachable", got)
+		if got := w.Status(owner); len(got.Unreachable) > 0 || !slices.Equal(got.Down, []string{"eth0"}) {
+			w.fail("a node that hears nobody says %+v", got)
 		}
 		w.SetPort(owner, sim.LAN, sim.Forwarding)
+		w.Run(time.Second)
+		if got := w.Status(owner).Down; got != nil {
+			w.fail("%v are still down", got)
+		}
 		return only(owner)
 	})
 }
