@@ -127,6 +127,10 @@ func (l *ledger) take(w *work, a netip.Addr, home *pool) {
 			l.share(s)
 		}
 	}
+	if s.home == nil && home != nil { // the first Service does not say which pool it is
+		s.home = home
+		home.assigned[lb.FamilyOf(a)]++
+	}
 	home.charge(w.ns, a)
 	s.users = append(s.users, w)
 	if w.age < s.first.age {
