@@ -113,12 +113,13 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 	for _, svc := range objs.Services {
 		services[lb.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
 	}
+	taken := partlyTaken(objs)
 	for i := range snap.Services {
 		key := snap.Services[i].Key
 		svc := services[key]
 		why, sure := plan.Outcome(key, &reports, status.Said(svc))
 		sure = sure && !(why.Good() && status.Renumbered(svc))
-		if w, ok := status.Announced(svc, why, now); ok && (sure || s.lasted(subject{service: key}, why.Code)) {
+		if w, ok := status.Announced(svc, why, now, taken[key]...); ok && (sure || s.lasted(subject{service: key}, why.Code)) {
 			writes = append(writes, w)
 		}
 	}

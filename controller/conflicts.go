@@ -83,3 +83,17 @@ func conflicts(objs snapshot.Objects, pools []lb.Pool, setAside time.Duration, n
 	}
 	return writes, again
 }
+
+// partlyTaken returns the addresses that other machines have, of Services whose owners announce their other addresses.
+func partlyTaken(objs snapshot.Objects) map[lb.ServiceKey][]netip.Addr {
+	out := map[lb.ServiceKey][]netip.Addr{}
+	for _, s := range objs.L2Statuses {
+		key := lb.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
+		for _, c := range s.Status.Conflicts {
+			if ip, err := netip.ParseAddr(c.Address); err == nil && len(s.Status.Interfaces) > 0 {
+				out[key] = append(out[key], ip)
+			}
+		}
+	}
+	return out
+}

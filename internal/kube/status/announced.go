@@ -3,6 +3,8 @@
 package status
 
 import (
+	"net/netip"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // Said returns the message of the condition heraldlb.io/Announced; empty if a
@@ -43,8 +46,8 @@ func Renumbered(svc *corev1.Service) bool {
 }
 
 // Announced returns the write that makes the condition heraldlb.io/Announced of a
-// Service say who announces it, or why nobody does.
-func Announced(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
+// Service say who announces it, or why nobody does. If its owner announces only some of its addresses, taken are the others.
+func Announced(svc *corev1.Service, why reason.Reason, now time.Time, taken ...netip.Addr) (Write, bool) {
 	have := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAnnounced)
 	if svc.DeletionTimestamp != nil || have == nil && why.Code == reason.NoAddress {
 		return Write{}, false // the condition heraldlb.io/Allocated says that there is no address
@@ -53,6 +56,8 @@ func Announced(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bo
 	say(&next.Status.Conditions, api.ConditionAnnounced, why, svc, now)
 	if why.Good() {
 		without(next, api.ConditionTentative)
+	} else if len(taken) > 0 && slices.Contains(snapshot.Assigned(svc), taken[0]) { // or else the report is about former addresses
+		setTentative(next, svc, taken, now)
 	}
 	w, ok := edit(svc, next)
 	if !ok {

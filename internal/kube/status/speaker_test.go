@@ -5,11 +5,13 @@ package status_test
 import (
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -42,6 +44,23 @@ func announced(st metav1.ConditionStatus, r reason.Reason) metav1.Condition {
 	return metav1.Condition{
 		Type: api.ConditionAnnounced, Status: st, Reason: string(r.Code), Message: r.Text,
 		LastTransitionTime: earlier, ObservedGeneration: 3,
+	}
+}
+
+// One of two addresses is announced, and another machine has the other one.
+func TestAnnouncedInPart(t *testing.T) {
+	t.Parallel()
+	svc := web(metav1.Condition{Type: api.ConditionTentative, Status: "True", Reason: string(reason.NeverAnnounced), Message: "192.0.2.1, 2001:db8::1"})
+	svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}, {IP: "2001:db8::1"}}
+	for taken, want := range map[string]string{"2001:db8::1": "2001:db8::1", "2001:db8::9": ""} {
+		w, _ := status.Announced(svc, reason.New(reason.AddressConflict, "text"), now.Time, netip.MustParseAddr(taken))
+		got := ""
+		if c := meta.FindStatusCondition(patched(t, w), api.ConditionTentative); c != nil && c.Message != svc.Status.Conditions[0].Message {
+			got = c.Message
+		}
+		if got != want {
+			t.Errorf("%s is taken: the tentative addresses become %q, want %q", taken, got, want)
+		}
 	}
 }
 
