@@ -16,14 +16,14 @@ import (
 // deadNodes says what becomes of the Pods on nodes that no speaker hears. The controller marks them not ready, or says in an
 // event why it does not.
 func (s *story) deadNodes() []string {
-	dead := (&announce.Reports{Speakers: s.view.speakers}).Dead()
+	dead, reports := s.view.dead, announce.Reports{Speakers: s.view.speakers}
 	ready := map[lb.NodeName]bool{}
 	for _, slice := range s.view.cluster.EndpointSlices {
 		if slice.Namespace != s.key.Namespace || slice.Labels[discoveryv1.LabelServiceName] != s.key.Name {
 			continue
 		}
 		for _, e := range slice.Endpoints {
-			if e.NodeName != nil && dead[lb.NodeName(*e.NodeName)] {
+			if e.NodeName != nil && dead[lb.NodeName(*e.NodeName)] && reports.StandIn(lb.NodeName(*e.NodeName)) == "" {
 				node := lb.NodeName(*e.NodeName)
 				ready[node] = ready[node] || e.Conditions.Ready == nil || *e.Conditions.Ready
 			}

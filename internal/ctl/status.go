@@ -134,7 +134,7 @@ func (s *Status) programs(v *View) {
 	case c.Leaderless:
 		s.problem("controller", "", "no controller leads, so no Service gets an address. One takes over 15 seconds after the last leader has ended")
 	}
-	down := map[string]bool{}
+	down, reports := map[string]bool{}, announce.Reports{Speakers: v.speakers}
 	for _, p := range c.Programs {
 		switch {
 		case p.Ready:
@@ -142,13 +142,17 @@ func (s *Status) programs(v *View) {
 			s.warning("controller "+p.Pod, "", "the Pod is not ready")
 		case c.down(api.ComponentSpeaker, p.Node) && !down[p.Node]:
 			down[p.Node] = true
-			s.problem("speaker on "+orDash(p.Node), "", "no speaker is ready on the node, so it announces nothing")
+			result := "so it announces nothing"
+			if other := reports.StandIn(lb.NodeName(p.Node)); other != "" {
+				result = fmt.Sprintf("but it keeps its addresses for a while, and %s stands in", other)
+			}
+			s.problem("speaker on "+orDash(p.Node), "", "no speaker is ready on the node, %s", result)
 		}
 	}
 	if s.Speaker.Pods.Total == 0 {
 		s.problem("speaker", "", "no speaker runs, so no node announces an address")
 	}
-	unheard, reports := map[string][]string{}, announce.Reports{Speakers: v.speakers}
+	unheard := map[string][]string{}
 	for _, node := range slices.Sorted(maps.Keys(v.speakers)) {
 		for _, other := range v.speakers[node].Unreachable {
 			unheard[string(other)] = append(unheard[string(other)], string(node))
@@ -240,6 +244,9 @@ func (v *View) reached() map[lb.ServiceKey]bool {
 		if v.cluster.answers(s) {
 			out[answeredBy(s)] = true
 		}
+	}
+	for key := range v.kept {
+		out[key] = true
 	}
 	for key, nodes := range v.routed {
 		if slices.ContainsFunc(nodes, func(r routing) bool { return len(r.up) > 0 }) {

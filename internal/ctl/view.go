@@ -21,7 +21,8 @@ type View struct {
 	announce announce.Result
 	routed   map[lb.ServiceKey][]routing
 	speakers map[lb.NodeName]*announce.Speaker
-	dead     map[lb.NodeName]bool // their last reports are still there
+	dead     map[lb.NodeName]bool          // their last reports are still there
+	kept     map[lb.ServiceKey]lb.NodeName // owners for which other nodes stand in
 }
 
 // Look runs the planners. The cluster must not change afterwards.
@@ -32,6 +33,12 @@ func Look(c *Cluster) *View {
 	v.announce = announce.Plan(&v.snap, "")
 	reports := snapshot.Reports(c.objects())
 	v.speakers, v.dead = reports.Speakers, reports.Dead()
+	v.kept = map[lb.ServiceKey]lb.NodeName{}
+	for i := range v.snap.Services {
+		if svc := &v.snap.Services[i]; svc.Owner != "" && reports.StandIn(svc.Owner) != "" && v.announce.Verdict(announce.ProtocolL2, svc.Key).Code == "" {
+			v.kept[svc.Key] = svc.Owner
+		}
+	}
 	v.routed = v.routings()
 	return v
 }
@@ -40,6 +47,9 @@ func Look(c *Cluster) *View {
 // node takes over from a dead one, both do: then the dead one does not count.
 func (v *View) owners(key lb.ServiceKey) []owner {
 	all := v.cluster.owners(key)
+	if node := v.kept[key]; len(all) == 0 && node != "" {
+		return []owner{{node: string(node)}}
+	}
 	alive := slices.DeleteFunc(slices.Clone(all), func(o owner) bool { return v.dead[lb.NodeName(o.node)] })
 	if len(alive) == 0 {
 		return all
