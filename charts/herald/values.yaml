@@ -317,6 +317,7 @@ speaker:
       - ^cni.*
       - ^nodelocaldns.*
       - ^lxc.*
+      - ^br-[0-9a-f]{12}$
   updateStrategy:
     type: RollingUpdate
   serviceAccount:

@@ -69,6 +69,7 @@ data:
       - ^cni.*
       - ^nodelocaldns.*
       - ^lxc.*
+      - ^br-[0-9a-f]{12}$
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -410,7 +411,7 @@ spec:
         app.kubernetes.io/component: speaker
       annotations:
         # The patterns are read at start: new ones restart the speakers, one after the other.
-        checksum/excludel2: c8e2b3c13f9196d0b9a6e556785ed2e973dd11d8a207035cc31e3b25290cee66
+        checksum/excludel2: 5d60d48bfb8f72479d55a34e464c701734a7cbea2a6776c8476402d6affd1bd5
     spec:
       serviceAccountName: herald-speaker
       # ARP and NDP are spoken on the node's own interfaces.

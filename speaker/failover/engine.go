@@ -120,11 +120,7 @@ func (e *Engine) setPlan(p Plan) {
 
 func (e *Engine) setLinks() {
 	if all := e.cfg.Links.Snapshot(); all != nil {
-		known := slices.Clone(e.named)
-		for _, l := range e.machine.Links() {
-			known = append(known, l.Name)
-		}
-		e.machine.SetLinks(usable(all, e.cfg.Excluded, known))
+		e.machine.SetLinks(usable(all, e.cfg.Excluded, e.named, e.machine.Links(), e.cfg.Ownership.Addr))
 		e.cfg.Changed()
 	}
 }
@@ -177,9 +173,12 @@ func (e *Engine) do(r ownership.Ready) {
 			}
 		}
 	}
-	if r.TookOver {
+	if slices.ContainsFunc(r.Taken, func(t ownership.Takeover) bool { return !t.Asking }) {
 		e.takeovers.Add(1)
-		e.cfg.Logger.Info("taking over addresses from another node")
+	}
+	if len(r.Taken) > 0 {
+		t := r.Taken[0]
+		e.cfg.Logger.Info("taking over addresses from another node", "count", len(r.Taken), "first", t.Key, "from", t.From, "why", t.Why, "askingFirst", t.Asking)
 	}
 	if s := e.machine.Status(); r.Changed {
 		e.cfg.Logger.Info("speakers or links have changed", "unreachable", s.Unreachable, "standingIn", s.StandingIn, "linksDown", s.Down)

@@ -176,11 +176,24 @@ func TestUsable(t *testing.T) {
 		link("port", "fe80::1/64", func(l *links.Link) { l.Silent = true }),
 		link("tunnel", "10.0.0.1/24", func(l *links.Link) { l.MAC = l2.MAC{} }),
 		link("docker0", "172.17.0.1/16", func(*links.Link) {}),
+		link("br-0123456789ab", "172.18.0.1/16", func(*links.Link) {}),
 		link("pod", "fe80::1/64", veth), link("named", "fe80::1/64", veth), link("card", "10.0.0.1/24", veth),
-	}, excluded, []string{"named", "port"}) {
+	}, excluded, []string{"named", "port"}, nil, netip.MustParseAddr("10.0.0.1")) {
 		got = append(got, l.Name)
 	}
-	if diff := cmp.Diff([]string{"down", "named", "card", "bare"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"card", "named", "down", "bare"}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+// The address of the speaker and those in use stay among the first, however many others come.
+func TestManyAddresses(t *testing.T) {
+	t.Parallel()
+	l := fake.Ethernet("eth0", true, "10.0.0.1/24")
+	own, used := netip.MustParsePrefix("192.0.2.11/24"), netip.MustParsePrefix("198.51.100.11/24")
+	l.Addrs = append(l.Addrs, netip.MustParsePrefix("192.0.2.5/24"), used, own)
+	got := usable([]links.Link{l}, Exclusions{}, nil, []claims.Link{{Name: "eth0", Addrs: []netip.Prefix{used}}}, own.Addr())[0].Addrs
+	if len(got) != 3 || got[0] != own || got[1] != used {
+		t.Errorf("the order is %v", got)
 	}
 }

@@ -20,6 +20,7 @@ func defaultExclusions() []string {
 	return []string{
 		"^docker.*", "^cbr.*", "^dummy.*", "^virbr.*", "^lxcbr.*", "^veth.*", "^lo$", "^cali.*",
 		"^tunl.*", "^flannel.*", "^kube-ipvs.*", "^cni.*", "^nodelocaldns.*", "^lxc.*",
+		"^br-[0-9a-f]{12}$",
 	}
 }
 

@@ -15,30 +15,39 @@ import (
 )
 
 // usable returns the links that can answer when they are up: those that speak ARP and NDP over Ethernet, and are not excluded. A veth
-// without an address leads to a Pod, unless it is known: an advertisement names it, or it had an address before.
-func usable(all []links.Link, excluded Exclusions, known []string) []ownership.Link {
+// without an address leads to a Pod, unless it is known: an advertisement names it, or it is among the links used so far.
+//
+// Of very many links, and of very many addresses, only the first ones count. So those come first that matter already, and a network
+// gets one address.
+func usable(all []links.Link, excluded Exclusions, named []string, used []claims.Link, speaker netip.Addr) []ownership.Link {
 	var out []ownership.Link
+	ranks := map[string]int{}
 	for _, l := range all {
+		before := slices.IndexFunc(used, func(u claims.Link) bool { return u.Name == l.Name })
+		worth := func(p netip.Prefix) int {
+			return rank(p.Addr() == speaker, p.Addr().IsGlobalUnicast(), !p.IsSingleIP(), before >= 0 && slices.Contains(used[before].Addrs, p))
+		}
 		addrs := slices.SortedStableFunc(slices.Values(l.Addrs), func(a, b netip.Prefix) int { return cmp.Compare(worth(b), worth(a)) })
-		addressed := len(addrs) > 0 && addrs[0].Addr().IsGlobalUnicast()
-		if l.MAC.IsUnicast() && !l.Silent && !excluded.match(l.Name) && (addressed || !l.Veth || slices.Contains(known, l.Name)) {
+		networks := map[netip.Prefix]int{}
+		addrs = slices.DeleteFunc(addrs, func(p netip.Prefix) bool { networks[p.Masked()]++; return networks[p.Masked()] > 1 })
+		addressed, isNamed := slices.ContainsFunc(addrs, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() }), slices.Contains(named, l.Name)
+		if l.MAC.IsUnicast() && !l.Silent && !excluded.match(l.Name) && (addressed || !l.Veth || isNamed || before >= 0) {
 			out = append(out, ownership.Link{Link: claims.Link{Name: l.Name, MAC: l.MAC, Up: l.Up, Addrs: addrs}, Index: l.Index, Gateway: l.Gateway})
+			ranks[l.Name] = rank(addressed && addrs[0].Addr() == speaker, isNamed, l.Gateway.IsValid(), addressed, before >= 0)
 		}
 	}
-	// Of very many links, and of very many addresses, only the first ones count.
-	slices.SortStableFunc(out, func(a, b ownership.Link) int { return cmp.Compare(min(len(b.Addrs), 1), min(len(a.Addrs), 1)) })
+	slices.SortStableFunc(out, func(a, b ownership.Link) int { return cmp.Compare(ranks[b.Name], ranks[a.Name]) })
 	return out
 }
 
-// worth says how much an address tells about the network of its link.
-func worth(p netip.Prefix) int {
-	switch {
-	case !p.Addr().IsGlobalUnicast():
-		return 0
-	case p.IsSingleIP():
-		return 1
+// rank makes a number of some merits, of which each one outweighs all later ones.
+func rank(merits ...bool) (n int) {
+	for _, has := range merits {
+		if n *= 2; has {
+			n++
+		}
 	}
-	return 2
+	return n
 }
 
 // named returns the interfaces of a node that advertisements name, sorted.

@@ -82,6 +82,8 @@ type Link struct {
 	MAC  l2.MAC
 	// Up means that the link has a carrier, and that other machines answer on it.
 	Up bool
+	// Deaf means that it is not Up although it has a carrier.
+	Deaf bool
 	// Addrs are addresses of the node with the lengths of their networks: at most MaxAddrs.
 	Addrs []netip.Prefix
 }
@@ -111,6 +113,6 @@ func (l *Link) Shares(r *Record) bool {
 func (r *Record) Equal(o *Record) bool {
 	return r.Node == o.Node && r.Version == o.Version && r.Stage == o.Stage && r.Sick == o.Sick &&
 		slices.EqualFunc(r.Links, o.Links, func(a, b Link) bool {
-			return a.Name == b.Name && a.MAC == b.MAC && a.Up == b.Up && slices.Equal(a.Addrs, b.Addrs)
+			return a.Name == b.Name && a.MAC == b.MAC && a.Up == b.Up && a.Deaf == b.Deaf && slices.Equal(a.Addrs, b.Addrs)
 		})
 }

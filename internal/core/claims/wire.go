@@ -30,7 +30,7 @@ type Message struct {
 // its length and its bytes.
 //
 //	head    version, sender, clock, echo, watching, digest
-//	record  node, version, stage, sick, number of links; each: name, MAC, up, number of addresses; each: address, length
+//	record  node, version, stage, sick, number of links; each: name, MAC, up, deaf, number of addresses; each: address, length
 //	claim   address, epoch, node, offered to, Service, side, flags (idle, announced, early)
 //	sums    64 numbers
 const (
@@ -80,7 +80,7 @@ func (msg *Message) Encode() [][]byte {
 func (r *Record) append(b []byte) []byte {
 	b = appendNumbers(appendString(b, r.Node), r.Version, uint64(r.Stage), number(r.Sick), uint64(len(r.Links)))
 	for _, l := range r.Links {
-		b = appendNumbers(append(appendString(b, l.Name), l.MAC[:]...), number(l.Up), uint64(len(l.Addrs)))
+		b = appendNumbers(append(appendString(b, l.Name), l.MAC[:]...), number(l.Up), number(l.Deaf), uint64(len(l.Addrs)))
 		for _, p := range l.Addrs {
 			b = appendNumbers(appendString(b, p.Addr().AsSlice()), uint64(p.Bits()))
 		}
@@ -195,7 +195,7 @@ func (r *reader) claim() Claim {
 func (r *reader) record() Record {
 	rec := Record{Node: r.name(), Version: r.upTo(maxEpoch), Stage: Stage(r.upTo(uint64(Settled))), Sick: r.number() != 0}
 	for range r.upTo(MaxLinks) {
-		l := Link{Name: string(r.name()), MAC: l2.MAC(r.take(6)), Up: r.number() != 0}
+		l := Link{Name: string(r.name()), MAC: l2.MAC(r.take(6)), Up: r.number() != 0, Deaf: r.number() != 0}
 		for range r.upTo(MaxAddrs) {
 			ip := r.addr()
 			l.Addrs = append(l.Addrs, netip.PrefixFrom(ip, int(r.upTo(uint64(ip.BitLen())))))

@@ -166,12 +166,13 @@ func (m *Machine) due(p *peer, w *way) time.Time {
 }
 
 // ask counts the last question to a kernel if it was not answered, and sends the next one. Without a witness, the link is trusted
-// only if the node is silent everywhere, or says that its end is down.
+// only if the node is silent everywhere, or says that its end has no carrier.
 func (m *Machine) ask(p *peer, w *way) {
 	l, urgent := m.link(w.Link), m.urgent(p, w)
 	if w.open > 0 && w.gone.IsZero() && (urgent || w.verified() && !w.Beats) {
 		witnesses := m.witnesses(l, p)
-		trusted := len(witnesses) == 0 && urgent && (w.Down || l.plausible() && !slices.ContainsFunc(p.ways, func(o *way) bool { return o.answered.After(w.asked) }))
+		answers := func(o *way) bool { return o != w && o.verified() && o.open < 2 && m.link(o.Link) != nil }
+		trusted := len(witnesses) == 0 && urgent && (w.Down && !w.Deaf || m.overdue(p) && l.plausible() && !slices.ContainsFunc(p.ways, answers))
 		if l.heard.After(w.asked) || trusted {
 			w.missed++
 		}
@@ -224,6 +225,9 @@ func (m *Machine) call(l *link, witnesses []Question) {
 		m.forgiveLink(l.Name)
 	}
 	m.ready.Ask = append(m.ready.Ask, witnesses...)
+	if l.calls == 2 || l.calls%tries == 0 { // the gateway may have another MAC address by now
+		m.question(Question{Link: l.Name, Addr: l.Gateway})
+	}
 }
 
 func (m *Machine) question(q Question) {

@@ -75,8 +75,8 @@ type Question struct {
 // Way is a way to the kernel of another node.
 type Way struct {
 	Question
-	// Down means that the node says that its end does not work.
-	Down bool
+	// Down means that the node says that its end does not work. Deaf means that it has a carrier, so the fault may be at this end.
+	Down, Deaf bool
 	// Beats means that the heartbeats take this way. So they show that it works.
 	Beats bool
 }

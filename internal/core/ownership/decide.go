@@ -56,7 +56,7 @@ func (m *Machine) decide(g *group) {
 		g.waiting = time.Time{}
 		answers = m.hold(g, c)
 	case c.Offered == m.cfg.Self && m.woke.IsZero() && slices.Contains(g.IDs, c.Service) && m.can(g, m.cfg.Self, claims.Settled):
-		answers = m.take(g, c, false)
+		answers = m.take(g, c, offered, false)
 	case g.held.Node != "":
 		answers = m.contest(g, c)
 	case c.Node == "":
@@ -88,7 +88,7 @@ func (m *Machine) elect(g *group, c claims.Claim) []l2.Address {
 			}
 		}
 	}
-	return m.take(g, c, false)
+	return m.take(g, c, "", false)
 }
 
 // follow watches the owner of a group if this node is an heir. It stands in, or takes over (rules 2 to 5).
@@ -102,7 +102,7 @@ func (m *Machine) follow(g *group, c claims.Claim, watched lb.NodeName) []l2.Add
 		g.learnt, g.waiting, g.unlinked = m.now, time.Time{}, time.Time{}
 	}
 	g.watched, g.heir = c.Node, heir
-	since, unsure := m.vacant(g, c)
+	since, why, unsure := m.vacant(g, c)
 	if since.IsZero() || !m.woke.IsZero() {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (m *Machine) follow(g *group, c claims.Claim, watched lb.NodeName) []l2.Add
 			return m.standIn(g, c.Node)
 		}
 	} else if heir {
-		return m.take(g, c, unsure)
+		return m.take(g, c, why, unsure)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (m *Machine) standIn(g *group, owner lb.NodeName) (out []l2.Address) {
 
 // vacant returns from when on the heirs may take a group from its owner, or the zero time. If it is unsure, a speaker
 // that is not heard may answer for the group.
-func (m *Machine) vacant(g *group, c claims.Claim) (since time.Time, unsure bool) {
+func (m *Machine) vacant(g *group, c claims.Claim) (since time.Time, why Cause, unsure bool) {
 	record, alive, gone := m.table.Record(c.Node), m.alive(c.Node), m.members.Gone(c.Node, m.ownLinks(g))
 	suits, up := m.linked(g, c.Node)
 	speaks := !m.members.Absent(c.Node) && record.Stage == claims.Settled
@@ -148,15 +148,15 @@ func (m *Machine) vacant(g *group, c claims.Claim) (since time.Time, unsure bool
 		if again := g.learnt.Add(turnTime); again.After(gone) {
 			gone = again // a claim may arrive before the heartbeats of its node do, when a partition ends
 		}
-		return gone, record.Version == 0 || m.members.CutOff() || m.members.Unheard(m.ownLinks(g), c.Node)
+		return gone, kernel, record.Version == 0 || m.members.CutOff() || m.members.Unheard(m.ownLinks(g), c.Node)
 	case !g.outdated.IsZero():
-		return g.outdated.Add(offers * m.offerTime()), !alive
+		return g.outdated.Add(offers * m.offerTime()), outdated, !alive
 	case speaks && suits && !up: // its kernel may answer on another link
 		g.waiting, g.unlinked = time.Time{}, cmp.Or(g.unlinked, m.now)
-		return g.unlinked.Add(claimTimeout + m.patience), false
+		return g.unlinked.Add(claimTimeout + m.patience), unlinked, false
 	case speaks:
 		g.waiting, g.unlinked = time.Time{}, time.Time{}
-		return time.Time{}, false
+		return time.Time{}, "", false
 	}
 	g.waiting, g.unlinked = cmp.Or(g.waiting, m.now), time.Time{}
 	limit := m.cfg.StandInLimit
@@ -166,17 +166,19 @@ func (m *Machine) vacant(g *group, c claims.Claim) (since time.Time, unsure bool
 	if !c.Announced {
 		limit = min(limit, claimTimeout)
 	}
-	return g.waiting.Add(max(limit, m.patience)), true
+	return g.waiting.Add(max(limit, m.patience)), away, true
 }
 
 // take claims a group for this node, in place of a former claim.
-func (m *Machine) take(g *group, former claims.Claim, unsure bool) []l2.Address {
+func (m *Machine) take(g *group, former claims.Claim, why Cause, unsure bool) []l2.Address {
 	c := claims.Claim{Node: m.cfg.Self, Service: g.IDs[0], Early: m.isCold() && (former.Epoch == 0 || former.Early)}
 	if !g.outdated.IsZero() {
 		c.Side = math.MaxUint16 // the owner has an old plan, whatever side it was on
 	}
 	m.write(g, c, func(ip netip.Addr) bool { return !unsure && m.announced(g, ip) })
-	m.ready.TookOver = m.ready.TookOver || former.Announced && !unsure
+	if former.Announced && former.Node != "" {
+		m.ready.Taken = append(m.ready.Taken, Takeover{g.Key, former.Node, why, unsure})
+	}
 	g.outdated, g.waiting, g.offered, g.watched = time.Time{}, time.Time{}, time.Time{}, ""
 	return m.hold(g, m.claim(g))
 }

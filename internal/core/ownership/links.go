@@ -25,8 +25,8 @@ type link struct {
 
 func (l *link) l2() l2.Link { return l2.Link{Name: l.Name, Index: l.Index, MAC: l.MAC} }
 
-// SetLinks gives the interfaces on which this node may answer, also those that are down. A link that loses the addresses
-// of a family while it is down still belongs to their networks, until it gets new ones.
+// SetLinks gives the interfaces on which this node may answer, also those that are down. A link that loses all addresses
+// of a family still belongs to their networks, until it gets new ones: it may be down, or its network is being set up anew.
 func (m *Machine) SetLinks(links []Link) {
 	next := make([]link, min(len(links), claims.MaxLinks))
 	carriers := make([]members.Link, len(next))
@@ -37,7 +37,7 @@ func (m *Machine) SetLinks(links []Link) {
 		}
 		remembered := slices.DeleteFunc(slices.Clone(l.Addrs), func(p netip.Prefix) bool {
 			same := func(o netip.Prefix) bool { return o.Addr().IsGlobalUnicast() && o.Addr().Is4() == p.Addr().Is4() }
-			return !same(p) || slices.ContainsFunc(links[i].Addrs, same) || links[i].Up && slices.ContainsFunc(l.given, same)
+			return !same(p) || slices.ContainsFunc(links[i].Addrs, same)
 		})
 		l.Link, l.given = links[i], links[i].Addrs
 		l.Addrs = slices.Concat(l.given, remembered)
@@ -71,7 +71,7 @@ func (m *Machine) publish() {
 			l.away = m.now
 		}
 		m.self.Links = append(m.self.Links, l.Link.Link)
-		m.self.Links[i].Up = l.Up && l.deaf.IsZero()
+		m.self.Links[i].Up, m.self.Links[i].Deaf = l.Up && l.deaf.IsZero(), l.Up && !l.deaf.IsZero()
 	}
 	if known := m.table.Record(m.cfg.Self); !m.self.Equal(&known) {
 		// Higher than in the former lives of this node, if the clock is right. If it is not, the others will say so.
@@ -97,7 +97,7 @@ func (m *Machine) ways(node lb.NodeName) []members.Way {
 			if len(l.Addrs) > 0 && !slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return p.Addr() == speaker }) {
 				ip = l.Addrs[max(0, shared)].Addr()
 			}
-			out = append(out, members.Way{Question: members.Question{Link: own.Name, Addr: ip, MAC: l.MAC}, Down: !l.Up, Beats: ip == speaker && own.Has(ip)})
+			out = append(out, members.Way{Question: members.Question{Link: own.Name, Addr: ip, MAC: l.MAC}, Down: !l.Up, Deaf: l.Deaf, Beats: ip == speaker && own.Has(ip)})
 		}
 		if len(out) == before {
 			w := members.Way{Question: members.Question{Link: own.Name}}

@@ -87,11 +87,31 @@ type Ready struct {
 	Wanted *l2.Wanted
 	Ask    []l2.Packet
 	Send   []Envelope
-	// TookOver means that this node now answers for addresses that another node announced before.
-	TookOver bool
+	// Taken are the groups that this node has taken from other nodes.
+	Taken []Takeover
 	// Changed means that Status has changed. Alarm means that a speaker has failed, or is back after that.
 	Changed, Alarm bool
 }
+
+// Takeover says from whom this node has taken a group.
+type Takeover struct {
+	Key  netip.Addr
+	From lb.NodeName
+	Why  Cause
+	// Asking means that this node asks the network before it answers (rule 5).
+	Asking bool
+}
+
+// Cause says in words what the former owner did.
+type Cause string
+
+const (
+	offered  Cause = "it has offered them"
+	kernel   Cause = "its kernel does not answer"
+	outdated Cause = "it does not follow a change of the Service"
+	unlinked Cause = "its link does not work"
+	away     Cause = "its speaker stays away"
+)
 
 // Envelope is a message and its receivers.
 type Envelope struct {

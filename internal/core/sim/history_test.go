@@ -38,7 +38,7 @@ type history struct {
 	restarted map[lb.NodeName]bool
 	until     time.Duration // the last fault ends
 	excuses   []excuse
-	// untold means that a speaker ran, or went on, without the messages of the others. An address that had to move may then move again.
+	// untold means that a speaker of a healthy node got no messages for a while. An address that had to move may then move again.
 	// When the LAN fails, the same holds for the second network.
 	untold, lanFailed bool
 }
@@ -67,6 +67,7 @@ func port(net sim.Network, state sim.Port) fault {
 
 func restart(harmless bool, stop func(*history, lb.NodeName)) fault {
 	return fault{harmless, func(h *history, n lb.NodeName) func() {
+		h.untold = h.untold || harmless
 		stop(h, n)
 		return func() { h.restarted[n] = true; h.Start(n) }
 	}}

@@ -30,6 +30,8 @@ const (
 	acceptPause   = 50 * time.Millisecond
 	// networkControl is the DSCP CS6 (RFC 4594 section 3.1), which BFD has, too. Busy switches send such packets first.
 	networkControl = 48 << 2
+	// interactive does the same in the queue of the node's own card. It is the highest priority that needs no capability.
+	interactive = 6
 )
 
 // transport is memberlist's way to the network, and that of the messages: a UDP socket and a TCP listener on one port.
@@ -67,6 +69,7 @@ func newTransport(bind netip.AddrPort, secret []byte) (*transport, error) {
 	control(out, func(fd int) {                                                           // one of them is for the other family
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TOS, networkControl)
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_TCLASS, networkControl)
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PRIORITY, interactive)
 	})
 	return &transport{
 		udp: udp, tcp: listener.Limit(tcp, maxStreams), out: out, sealer: newSealer(secret), secret: secret, addr: addr,

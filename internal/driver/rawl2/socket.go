@@ -114,6 +114,8 @@ func (s *socket) write(link int, frame []byte) error {
 		if fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0); err != nil {
 			return err
 		}
+		const interactive = 6 // passes a full queue of the card, and needs no capability
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PRIORITY, interactive)
 		s.senders[link] = fd
 	}
 	return unix.Sendto(fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: link, Protocol: networkOrder(s.protocol)})
