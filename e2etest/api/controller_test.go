@@ -134,7 +134,8 @@ func (c *controllers) assigns(t *testing.T) {
 	for _, cond := range s.Status.Conditions {
 		found = append(found, fmt.Sprintf("%s %s %s %s", cond.Type, cond.Status, cond.Reason, cond.Message))
 	}
-	if diff := cmp.Diff([]string{`heraldlb.io/Allocated True AddressAssigned 192.0.2.0 from pool "main"`}, found); diff != "" {
+	want := []string{`heraldlb.io/Allocated True AddressAssigned 192.0.2.0 from pool "main"`, "heraldlb.io/Tentative True NeverAnnounced 192.0.2.0"}
+	if diff := cmp.Diff(want, found); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)
 	}
 	eventually(t, "the event IPAllocated", func(ctx context.Context) error {
