@@ -26,6 +26,8 @@ var (
 const (
 	// hiccup is the longest time for which a port may fail without a move.
 	hiccup = 120 * ms
+	// tussle is how long two nodes that claim an address at the same moment need to agree. Its connections have broken already.
+	tussle = 200 * ms
 	// aftermath is how long after the end of a fault an address may still move because of it: it may be probed first.
 	aftermath = 3 * time.Second
 )
@@ -125,8 +127,11 @@ func (h *history) disturb(loss bool) {
 // wanted reports whether there is a reason for a move.
 func (h *history) wanted(m sim.Move, before []sim.Move) bool {
 	untold := h.untold || m.Address == h.second && h.lanFailed
+	again := func(o sim.Move) bool {
+		return o.Address == m.Address && (m.At-o.At <= tussle || untold && m.At <= h.until+aftermath)
+	}
 	return h.Forgot || m.Early && h.restarted[m.From] ||
-		untold && m.At <= h.until+aftermath && slices.ContainsFunc(before, func(o sim.Move) bool { return o.Address == m.Address }) ||
+		slices.ContainsFunc(before, again) ||
 		slices.ContainsFunc(h.excuses, func(e excuse) bool {
 			// Two nodes alone on a network cannot know whose port is bad.
 			blamed := e.node == m.From || e.second && m.Address == h.second && len(h.Nodes()) == 2
