@@ -70,11 +70,11 @@ example-alone: root deps kind-programs
 	bin/lab isolate e2etest/kind/docker.sh e2etest/kind/images.sh examples/$(EXAMPLE)/demo.sh
 
 .PHONY: test
-test: $(if $(NO_LAB),,deps lab-programs bin/prometheus) api-programs ## 30m | 18m | what CI runs: all that this machine can run of levels 1 to 6
+test: $(if $(NO_LAB),,deps lab-programs bin/prometheus) api-programs ## 30m | 14m | what CI runs: all that this machine can run of levels 1 to 6
 	@NO_LAB='$(NO_LAB)' tools/test.sh unit+drivers race api+lab scenarios
 
 .PHONY: test-all
-test-all: root deps lab-programs bin/prometheus api-programs real-programs ## 70m | 35m | the same on Kubernetes from source, and kind, containerlab, migrations, upgrade, release, browser (root)
+test-all: root deps lab-programs bin/prometheus api-programs real-programs ## 60m | 25m | the same on Kubernetes from source, and kind, containerlab, migrations, upgrade, release, browser (root)
 	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios page images real
 
 ##@ Programs
@@ -116,7 +116,7 @@ test-api: api-programs $(if $(NO_LAB),,bin/prometheus) ## 5m | 1m | level 5: the
 	@tools/test.sh api
 
 .PHONY: test-scenarios
-test-scenarios: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous) ## 17m | 13m | level 6: scenarios in the lab (root); RUN=NAME picks some, ALL=1 adds those of test-all
+test-scenarios: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous) ## 14m | 10m | level 6: scenarios in the lab (root); RUN=NAME picks some, ALL=1 adds those of test-all
 	@tools/test.sh scenarios
 
 .PHONY: test-images
@@ -131,7 +131,7 @@ test-real: root deps bin/gotestsum lab-programs real-programs ## 25m | 9m | leve
 SEEDS ?= 1000000
 FIRST_SEED ?= 1001
 .PHONY: sim
-sim: ## 2m | 1h | simulate histories of clusters: SEEDS of them, from FIRST_SEED on; a failure names its seed
+sim: ## 75m | 70m | simulate histories of clusters: SEEDS of them, from FIRST_SEED on; a failure names its seed
 	go test ./internal/core/sim -run '^TestHistories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
 
 .PHONY: bench
