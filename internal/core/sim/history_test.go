@@ -28,8 +28,9 @@ const (
 	hiccup = 120 * ms
 	// tussle is how long two nodes that claim an address at the same moment need to agree. Its connections have broken already.
 	tussle = 200 * ms
-	// aftermath is how long after the end of a fault an address may still move because of it: it may be probed first.
-	aftermath = 3 * time.Second
+	// aftermath is how long after the end of a fault an address may still move because of it: a contested address rests
+	// for 2 s, and is probed for 1.2 s.
+	aftermath = 3500 * ms
 )
 
 // history is a world in which random things happen, often at the same time.
@@ -154,7 +155,7 @@ func play(seed uint64) (wrong string) {
 		h.disturb(cfg.Loss > 0)
 		h.Run(h.upTo(1500 * ms))
 	}
-	h.Run(max(0, h.until-h.Now()) + 2*aftermath)
+	h.Run(max(0, h.until-h.Now()) + aftermath + 2500*ms)
 	h.atRest()
 	for i, m := range h.Moves {
 		if !h.wanted(m, h.Moves[:i]) {
