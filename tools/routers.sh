@@ -12,8 +12,9 @@ new=$target.new
 # be the one of the machine's loader.
 needs() { apt-cache depends --important "$@" | awk '$1 ~ /Depends:$/ && $2 ~ /^lib/ && $2 != "libc6" {print $2}' | sort -u; }
 apt-cache show frr bird2 2>/dev/null | grep '^Filename:' >/dev/null || apt-get -qq update
-# shellcheck disable=SC2046 # one word per package
-"$tools/unpack.sh" "$new" frr bird2 $(needs --recurse $(needs frr bird2))
+direct=$(needs frr bird2)
+# shellcheck disable=SC2046,SC2086 # one word per package
+"$tools/unpack.sh" "$new" frr bird2 $(printf '%s\n' $direct $(needs --recurse $direct) | sort -u)
 
 # FRR sees this directory as /etc. It insists on its user and groups: here they are other names of root.
 printf '%s\n' root:x:0:0::/:/bin/sh frr:x:0:0::/:/bin/sh >"$new/etc/passwd"
