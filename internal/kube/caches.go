@@ -11,10 +11,12 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -92,13 +94,15 @@ func newCaches(kinds []Kind, connect listerWatchers, log *slog.Logger, changed f
 }
 
 func (c *Cluster) handler(s *source) cache.ResourceEventHandler {
+	changed := func(before, after any) {
+		if s.kind.idle != nil && s.kind.idle(c, before, after) || before != nil && after != nil && sameButVersion(before, after) {
+			return
+		}
+		c.changed(s.kind)
+	}
 	return cache.ResourceEventHandlerFuncs{
-		AddFunc: func(any) { c.changed(s.kind) },
-		UpdateFunc: func(before, after any) {
-			if !sameButVersion(before, after) {
-				c.changed(s.kind)
-			}
-		},
+		AddFunc:    func(obj any) { changed(nil, obj) },
+		UpdateFunc: changed,
 		DeleteFunc: func(obj any) {
 			if t, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 				obj = t.Obj
@@ -107,9 +111,21 @@ func (c *Cluster) handler(s *source) cache.ResourceEventHandler {
 				s.tombstones.add(obj.(snapshot.Object))
 				c.expiry.Poke()
 			}
-			c.changed(s.kind)
+			changed(obj, nil)
 		},
 	}
+}
+
+// service returns a Service as the cache has it now, or nil. If the cache is behind, the Service's own event follows.
+func (c *Cluster) service(key lb.ServiceKey) *corev1.Service {
+	for _, s := range c.sources {
+		if _, ok := s.kind.object.(*corev1.Service); ok {
+			obj, _, _ := s.store.GetByKey(key.String()) // a store in memory has no errors
+			svc, _ := obj.(*corev1.Service)
+			return svc
+		}
+	}
+	return nil
 }
 
 // sameButVersion reports whether two readings of an object differ in nothing

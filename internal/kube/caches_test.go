@@ -264,10 +264,14 @@ func TestCachesForReports(t *testing.T) {
 			t.Errorf("read with reports: error %v, want NotSyncedError", err)
 		}
 		f.server.away[l2Status].Store(false)
+		f.server.sources["Service"].Add(&corev1.Service{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "web"}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer},
+		})
 		settle()
 		plans, before := f.pokes.Load(), f.reports.Load()
 		meta := metav1.ObjectMeta{Namespace: "herald", Name: "a", UID: "u"}
 		f.server.sources[l2Status].Add(&v1beta1.ServiceL2Status{ObjectMeta: meta})
+		meta.Labels = map[string]string{discoveryv1.LabelServiceName: "web"}
 		f.server.sources["EndpointSlice.discovery.k8s.io"].Add(&discoveryv1.EndpointSlice{ObjectMeta: meta})
 		settle()
 		if p, r := f.pokes.Load()-plans, f.reports.Load()-before; p != 0 || r != 2 {
@@ -364,6 +368,55 @@ func TestCachesWakeOnlyForWhatMatters(t *testing.T) {
 		settle()
 		if n := f.pokes.Load() - before; n != 1 {
 			t.Errorf("a new label woke the loop %d times, want 1", n)
+		}
+	})
+}
+
+// TestEndpointsWakeOnlyForPlans: a large cluster has hundreds of changes of endpoints in a second, and nearly none alters a plan.
+func TestEndpointsWakeOnlyForPlans(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, SpeakerKinds("n1", labels.Nothing()), func(s *server) {
+			for name, spec := range map[string]corev1.ServiceSpec{
+				"inner":   {Type: corev1.ServiceTypeClusterIP},
+				"cluster": {Type: corev1.ServiceTypeLoadBalancer},
+				"local":   {Type: corev1.ServiceTypeLoadBalancer, ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal},
+			} {
+				s.sources["Service"].Add(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: spec})
+			}
+		})
+		source := f.server.sources["EndpointSlice.discovery.k8s.io"]
+		for _, step := range []struct {
+			what, service string
+			change        func(runtime.Object)
+			node          string // of the one endpoint; empty: there is none
+			plans         int32
+		}{
+			{"a slice of an unknown Service", "unknown", source.Add, "n1", 0},
+			{"a slice of a Service that is no load balancer", "inner", source.Modify, "n1", 0},
+			{"its Pod goes", "inner", source.Modify, "", 0},
+			{"the slice is given to a load balancer", "cluster", source.Modify, "", 1},
+			{"its first Pod comes", "cluster", source.Modify, "n1", 1},
+			{"its Pod moves", "cluster", source.Modify, "n2", 0},
+			{"its last Pod goes", "cluster", source.Modify, "", 1},
+			{"the slice is taken from the load balancer", "inner", source.Modify, "n1", 1},
+			{"the slice is given to a Service with Local", "local", source.Modify, "n1", 1},
+			{"its Pod moves", "local", source.Modify, "n2", 1},
+			{"the slice is deleted", "local", source.Delete, "n2", 1},
+		} {
+			settle()
+			before := f.pokes.Load()
+			s := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{
+				Namespace: "shop", Name: "slice", Labels: map[string]string{discoveryv1.LabelServiceName: step.service},
+			}}
+			if step.node != "" {
+				s.Endpoints = []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}, NodeName: &step.node}}
+			}
+			step.change(s)
+			settle()
+			if got := f.pokes.Load() - before; got != step.plans {
+				t.Errorf("%s: %d plans, want %d", step.what, got, step.plans)
+			}
 		}
 	})
 }

@@ -36,6 +36,8 @@ type Kind struct {
 	// definition is the name of the CustomResourceDefinition. Empty: a missing
 	// object was deleted, whatever happened to the definition.
 	definition string
+	// idle reports whether a change of an object cannot alter any plan. Either object may be nil. Nil: every change can.
+	idle func(c *Cluster, before, after any) bool
 
 	object runtime.Object
 	strip  func(obj any)
@@ -124,9 +126,15 @@ func reportKinds(of labels.Selector) []Kind {
 }
 
 func endpointSlices(pods bool) Kind {
-	return kindOf(discoveryv1.SchemeGroupVersion.WithKind("EndpointSlice"),
+	k := kindOf(discoveryv1.SchemeGroupVersion.WithKind("EndpointSlice"),
 		func(s *discoveryv1.EndpointSlice) { stripEndpointSlice(s, pods) },
 		func(o *snapshot.Objects) *[]*discoveryv1.EndpointSlice { return &o.EndpointSlices })
+	k.idle = func(c *Cluster, before, after any) bool {
+		b, _ := before.(*discoveryv1.EndpointSlice)
+		a, _ := after.(*discoveryv1.EndpointSlice)
+		return !snapshot.EndpointsMatter(b, a, c.service)
+	}
+	return k
 }
 
 // commonKinds are what both programs watch. Of the conditions of Services they keep

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/heraldlb/herald/internal/core/lb"
@@ -27,6 +28,29 @@ func groupSlices(objs []*discoveryv1.EndpointSlice) slicesByService {
 // serviceOf returns the Service of an EndpointSlice. The name is empty if the slice has no Service.
 func serviceOf(s *discoveryv1.EndpointSlice) lb.ServiceKey {
 	return lb.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
+}
+
+// EndpointsMatter reports whether the change of an EndpointSlice can alter who announces a Service. A slice is nil before it is
+// created and after it is deleted; service returns nil for a Service that is not known.
+//
+// Most slices of a cluster belong to no load balancer. And unless a Service has externalTrafficPolicy Local, it matters only
+// whether any endpoint serves.
+func EndpointsMatter(before, after *discoveryv1.EndpointSlice, service func(lb.ServiceKey) *corev1.Service) bool {
+	if before == nil || after == nil || serviceOf(before) != serviceOf(after) {
+		return slices.ContainsFunc([]*discoveryv1.EndpointSlice{before, after}, func(s *discoveryv1.EndpointSlice) bool {
+			return s != nil && balanced(service(serviceOf(s)))
+		})
+	}
+	svc := service(serviceOf(after))
+	return balanced(svc) && (svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal || anyServes(before) != anyServes(after))
+}
+
+func balanced(svc *corev1.Service) bool {
+	return svc != nil && svc.Spec.Type == corev1.ServiceTypeLoadBalancer
+}
+
+func anyServes(s *discoveryv1.EndpointSlice) bool {
+	return len(slicesByService{{}: {s}}.of(lb.ServiceKey{})) > 0
 }
 
 // endpoint is one backend of one family that serves.
