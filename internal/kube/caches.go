@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
@@ -73,7 +74,7 @@ type source struct {
 // listerWatchers makes the connection of each kind; tests replace it.
 type listerWatchers func(Kind) (*cache.ListWatch, error)
 
-func newCaches(kinds []Kind, connect listerWatchers, log *slog.Logger, changed func(Kind)) (*Cluster, error) {
+func newCaches(kinds []Kind, connect listerWatchers, silenced func() time.Time, log *slog.Logger, changed func(Kind)) (*Cluster, error) {
 	c := &Cluster{log: log, changed: changed}
 	c.expiry = NewLoop(LoopOptions{Sync: c.expireTombstones, Logger: log.With("component", "tombstones")})
 	for _, k := range kinds {
@@ -83,7 +84,7 @@ func newCaches(kinds []Kind, connect listerWatchers, log *slog.Logger, changed f
 		}
 		s := &source{kind: k}
 		s.store, s.informer = cache.NewInformerWithOptions(cache.InformerOptions{
-			ListerWatcher: listWatch(lw, func(err error) { c.answered(s, err) }),
+			ListerWatcher: listWatch(lw, silenced, func(err error) { c.answered(s, err) }),
 			ObjectType:    k.object,
 			Handler:       c.handler(s),
 			Transform:     func(obj any) (any, error) { k.strip(obj); return obj, nil },

@@ -98,7 +98,7 @@ func startWith(t *testing.T, kinds []Kind, prepare func(*server), change func(*C
 	if prepare != nil {
 		prepare(f.server)
 	}
-	c, err := newCaches(kinds, f.server.connect, slog.New(slog.DiscardHandler), func(k Kind) {
+	c, err := newCaches(kinds, f.server.connect, never, slog.New(slog.DiscardHandler), func(k Kind) {
 		if k.Report {
 			f.reports.Add(1)
 		} else {

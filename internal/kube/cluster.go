@@ -34,11 +34,15 @@ func New(o Options) (*Cluster, error) {
 	cfg := rest.CopyConfig(o.Config)
 	cfg.QPS, cfg.Burst = -1, -1
 	cfg.UserAgent = o.UserAgent
+	var connections dialer
+	if cfg.Dial == nil && cfg.Transport == nil {
+		cfg.Dial = connections.dial
+	}
 	client, err := newClient(cfg)
 	if err != nil {
 		return nil, err
 	}
-	c, err := newCaches(o.Kinds, client.watch(o.Namespace), o.Logger, o.Changed)
+	c, err := newCaches(o.Kinds, client.watch(o.Namespace), connections.silencedAt, o.Logger, o.Changed)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,8 @@ package kube
 
 import (
 	"context"
+	"errors"
+	"syscall"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -18,9 +20,12 @@ import (
 // who installs everything with one command.
 const missingPoll = 2 * time.Second
 
+// hiccup is how long after a connection fell silent its watches may go on. Nobody restores etcd in so short a time.
+const hiccup = 10 * time.Second
+
 // listWatch lists and watches one kind for an informer. It waits until the API server knows the kind, and lists again after the API
-// server was away. answered is called after each request for a list.
-func listWatch(lw *cache.ListWatch, answered func(error)) *cache.ListWatch {
+// server was away. silenced is dialer.silencedAt, and answered is called after each request for a list.
+func listWatch(lw *cache.ListWatch, silenced func() time.Time, answered func(error)) *cache.ListWatch {
 	// timeout is when the last watch ends if nothing breaks it. It is zero after a list.
 	var timeout time.Time
 	return &cache.ListWatch{
@@ -33,21 +38,32 @@ func listWatch(lw *cache.ListWatch, answered func(error)) *cache.ListWatch {
 		// does not exist yet, and the watch is silent until it does: for hours, or for ever. So the informer is told that its version
 		// has expired, and lists again; see current. This costs little: an API server that has just started does not know the changes
 		// before its start, so most informers must list anyway.
+		//
+		// That does not hold for a hiccup of the network: it must not make a thousand speakers list all Services.
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 			now := time.Now()
-			if now.Before(timeout) && o.SendInitialEvents == nil {
-				return nil, apierrors.NewResourceExpired("the API server was away")
+			broke := now.Before(timeout)
+			away := func() bool { return broke && time.Since(silenced()) > hiccup }
+			if away() && o.SendInitialEvents == nil {
+				return nil, errAway()
 			}
 			if o.TimeoutSeconds != nil {
 				timeout = now.Add(time.Duration(*o.TimeoutSeconds) * time.Second)
 			}
 			if o.SendInitialEvents == nil {
-				return lw.WatchFuncWithContext(ctx, o)
+				w, err := lw.WatchFuncWithContext(ctx, o)
+				if err == nil && away() { // client-go has tried for long
+					w.Stop()
+					return nil, errAway()
+				}
+				return w, err
 			}
 			return untilKnown(ctx, answered, func() (watch.Interface, error) { return lw.WatchFuncWithContext(ctx, current(o)) })
 		},
 	}
 }
+
+func errAway() error { return apierrors.NewResourceExpired("the API server was away") }
 
 // current makes a list ask for what is there now. An informer asks for the version that it has seen last, or a later one, and
 // waits for it, although the API server may have gone back behind it.
@@ -58,11 +74,12 @@ func current(o metav1.ListOptions) metav1.ListOptions {
 	return o
 }
 
+// untilKnown tries again while the API server does not know the kind, or is not reached.
 func untilKnown[T any](ctx context.Context, answered func(error), try func() (T, error)) (T, error) {
 	for {
 		v, err := try()
 		answered(err)
-		if !apierrors.IsNotFound(err) || !sleep(ctx, missingPoll) {
+		if !apierrors.IsNotFound(err) && !errors.Is(err, syscall.ETIMEDOUT) || !sleep(ctx, missingPoll) {
 			return v, err
 		}
 	}

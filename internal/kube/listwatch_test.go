@@ -35,7 +35,7 @@ func TestReadsAnewAfterBreak(t *testing.T) {
 				asked = o.ResourceVersion
 				return watch.NewEmptyWatch(), answer
 			},
-		}, func(error) {})
+		}, never, func(error) {})
 		watches := func(o metav1.ListOptions) error {
 			o.TimeoutSeconds = new(int64(300))
 			_, err := w.WatchWithContext(t.Context(), o)
@@ -88,13 +88,47 @@ func TestListsAgainHoweverAWatchEnds(t *testing.T) {
 			t.Parallel()
 			lw := listWatch(&cache.ListWatch{
 				WatchFuncWithContext: func(context.Context, metav1.ListOptions) (watch.Interface, error) { return tt.watch, tt.err },
-			}, func(error) {})
+			}, never, func(error) {})
 			from7 := metav1.ListOptions{ResourceVersion: "7", TimeoutSeconds: new(int64(3600))}
 			if w, err := lw.WatchWithContext(t.Context(), from7); err == nil {
 				w.Stop()
 			}
 			if _, err := lw.WatchWithContext(t.Context(), from7); !apierrors.IsResourceExpired(err) {
 				t.Errorf("the next watch: %v, want that the version has expired", err)
+			}
+		})
+	}
+}
+
+func never() time.Time { return time.Time{} }
+
+// TestWatchGoesOnAfterHiccup: the connection fell silent. A list is needed only if the API server stays away.
+func TestWatchGoesOnAfterHiccup(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name          string
+		before, tries time.Duration // until the informer asks again, and until it has a connection
+		lists         bool
+	}{
+		{"another API server answers", 0, 0, false},
+		{"the switch is back after seconds", 0, 5 * time.Second, false},
+		{"the connection is made much later", 0, hiccup + time.Second, true},
+		{"the watch broke long after the hiccup", hiccup + time.Second, 0, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var silenced time.Time
+			lw := listWatch(&cache.ListWatch{WatchFuncWithContext: func(context.Context, metav1.ListOptions) (watch.Interface, error) {
+				time.Sleep(tt.tries)
+				return watch.NewFake(), nil
+			}}, func() time.Time { return silenced }, func(error) {})
+			from7 := metav1.ListOptions{ResourceVersion: "7", TimeoutSeconds: new(int64(3600))}
+			if _, err := lw.WatchWithContext(t.Context(), from7); err != nil {
+				t.Fatal(err)
+			}
+			silenced = time.Now()
+			time.Sleep(tt.before)
+			if _, err := lw.WatchWithContext(t.Context(), from7); apierrors.IsResourceExpired(err) != tt.lists {
+				t.Errorf("%s: error %v; a list is wanted: %t", tt.name, err, tt.lists)
 			}
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"net"
 	"reflect"
 	"strings"
+	"syscall"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -42,6 +43,8 @@ const (
 	retryMax   = 5 * time.Minute
 	// awayMax is the longest wait if the API server did not answer.
 	awayMax = 30 * time.Second
+	// silentMax is that wait if its machine was not reached. Such a try costs the API server nothing.
+	silentMax = 2 * time.Second
 	// conflictFirst and conflictMax do so after a conflict, which the next
 	// event usually solves.
 	conflictFirst = 20 * time.Millisecond
@@ -240,7 +243,9 @@ func (w *Writer) judge(due []status.Write, results []error, again time.Duration)
 			out.Conflicts++
 			result, first, longest = "conflict", conflictFirst, conflictMax
 		case errors.As(err, new(net.Error)):
-			longest = awayMax
+			if longest = awayMax; errors.Is(err, syscall.ETIMEDOUT) {
+				longest = silentMax
+			}
 			fallthrough
 		default:
 			out.Failed++

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// silenceLimit is how long the machine of an API server may leave a packet unanswered. Its kernel answers, so it does not
+// matter how busy the API server is.
+const silenceLimit = 1500 * time.Millisecond
+
+// dialer makes connections that end within 2 s when the machine at the other end dies. client-go needs 45 s to notice that. Until
+// then a controller would not hear that this very node is dead.
+type dialer struct {
+	silenced atomic.Pointer[time.Time] // when a connection ended for that reason last
+}
+
+func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	tcp := net.Dialer{
+		Timeout: 30 * time.Second, Control: limitSilence,
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 1},
+	}
+	conn, err := tcp.DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return &watchedConn{conn, d}, nil
+}
+
+// silencedAt returns when a connection ended last because the other end was silent, or the zero time.
+func (d *dialer) silencedAt() time.Time {
+	if at := d.silenced.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
+
+type watchedConn struct {
+	net.Conn
+	dialer *dialer
+}
+
+// Read implements net.Conn.
+func (c *watchedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if errors.Is(err, syscall.ETIMEDOUT) {
+		c.dialer.silenced.Store(new(time.Now()))
+	}
+	return n, err
+}

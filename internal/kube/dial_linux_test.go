@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"errors"
+	"net"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// silence makes the kernel drop all that arrives for a socket, as if its machine was dead.
+func silence(t *testing.T, c syscall.Conn) {
+	t.Helper()
+	raw, err := c.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var refused error
+	drop := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+	err = raw.Control(func(fd uintptr) {
+		refused = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &drop)
+	})
+	if err := errors.Join(err, refused); err != nil {
+		t.Skipf("a socket cannot be silenced here: %v", err)
+	}
+}
+
+// TestDialNoticesSilence: a connection ends when the other machine is dead, and not when only its program is slow.
+func TestDialNoticesSilence(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, request string
+		dead          bool
+		wait          time.Duration // client-go alone would need 45 s
+	}{
+		{"dead during a watch", "", true, 10 * time.Second},
+		{"dead during a request", "GET", true, 10 * time.Second},
+		{"slow", "GET", false, 3 * time.Second},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			var d dialer
+			client, server := connected(t, &d)
+			if tt.dead {
+				silence(t, server)
+			}
+			_, err := client.Write([]byte(tt.request))
+			if err := errors.Join(err, client.SetReadDeadline(time.Now().Add(tt.wait))); err != nil {
+				t.Fatal(err)
+			}
+			_, err = client.Read(make([]byte, 1))
+			if errors.Is(err, syscall.ETIMEDOUT) != tt.dead || d.silencedAt().IsZero() == tt.dead {
+				t.Errorf("read: %v; silenced at %v", err, d.silencedAt())
+			}
+		})
+	}
+}
+
+func connected(t *testing.T, d *dialer) (client net.Conn, server *net.TCPConn) {
+	t.Helper()
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if client, err = d.dial(t.Context(), "tcp", l.Addr().String()); err != nil {
+		t.Fatal(err)
+	}
+	if server, err = l.AcceptTCP(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = client.Close(), server.Close() })
+	return client, server
+}
