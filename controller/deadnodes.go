@@ -3,6 +3,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,8 +88,9 @@ func (d *deadNodes) sync(ctx context.Context) (time.Duration, error) {
 		d.ask(ctx, nodes, plan.Ask, reached)
 	}
 	var err error
-	for _, c := range plan.Changes {
-		err = errors.Join(err, d.carryOut(ctx, nodes[c.Node], c))
+	now := time.Now()
+	for i, results := range d.patch(ctx, &plan, now) {
+		err = errors.Join(err, d.note(nodes[plan.Changes[i].Node], plan.Changes[i], results, now))
 	}
 	maps.DeleteFunc(d.history, func(n lb.NodeName, _ deadnode.Past) bool { return nodes[n] == nil })
 	if plan.Watch {
@@ -119,10 +121,52 @@ func (d *deadNodes) ask(ctx context.Context, nodes map[lb.NodeName]*corev1.Node,
 	}
 }
 
-// carryOut marks Pods not ready, or ready again.
-func (d *deadNodes) carryOut(ctx context.Context, node *corev1.Node, c deadnode.Change) error {
-	now := time.Now()
-	versions, err := d.patch(ctx, c, now)
+// patched is what became of the write to one Pod.
+type patched struct {
+	// version is the new one. Empty: the Pod was deleted, somebody else has changed it, or it was not ready anyway.
+	version string
+	// err is nil if the Pod needs no other attempt.
+	err error
+}
+
+// patch marks Pods not ready, or ready again, several at a time. The result is parallel to the changes and their Pods.
+func (d *deadNodes) patch(ctx context.Context, plan *deadnode.Result, now time.Time) [][]patched {
+	out := make([][]patched, len(plan.Changes))
+	for i, c := range plan.Changes {
+		out[i] = make([]patched, len(c.Pods))
+	}
+	var g errgroup.Group
+	g.SetLimit(podWriters)
+	for _, turn := range plan.Turns() {
+		c, result := &plan.Changes[turn.Change], &out[turn.Change][turn.Pod]
+		pod := c.Pods[turn.Pod]
+		g.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, patchTimeout)
+			defer cancel()
+			obj := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name}}
+			err := d.client.PatchStatus(ctx, obj, types.StrategicMergePatchType, status.PodReady(pod, d.history[c.Node].Marked[pod], c.Alive, c.Node, now))
+			if wouldBeReady(obj) {
+				result.version = obj.ResourceVersion
+			}
+			if !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+				result.err = err
+			}
+			return nil
+		})
+	}
+	_ = g.Wait() // out has the errors
+	return out
+}
+
+// note records what became of the Pods of a node, and tells of it.
+func (d *deadNodes) note(node *corev1.Node, c deadnode.Change, results []patched, now time.Time) error {
+	var err error
+	versions := map[deadnode.Pod]string{}
+	for i, r := range results {
+		if err = cmp.Or(err, r.err); r.err == nil {
+			versions[c.Pods[i]] = r.version
+		}
+	}
 	if err == nil || !c.Alive { // also if only some Pods were marked
 		d.history.Note(c, versions, now)
 	}
@@ -131,35 +175,6 @@ func (d *deadNodes) carryOut(ctx context.Context, node *corev1.Node, c deadnode.
 	}
 	d.tell(node, c.Why)
 	return nil
-}
-
-// patch writes Pods, several at a time. It returns the new version of each that needs no other attempt; empty: it was
-// deleted, somebody else has changed it, or it was not ready anyway.
-func (d *deadNodes) patch(ctx context.Context, c deadnode.Change, now time.Time) (map[deadnode.Pod]string, error) {
-	objs, errs := make([]corev1.Pod, len(c.Pods)), make([]error, len(c.Pods))
-	marked := d.history[c.Node].Marked
-	var g errgroup.Group
-	g.SetLimit(podWriters)
-	for i, pod := range c.Pods {
-		g.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, patchTimeout)
-			defer cancel()
-			objs[i].Namespace, objs[i].Name = pod.Namespace, pod.Name
-			errs[i] = d.client.PatchStatus(ctx, &objs[i], types.StrategicMergePatchType, status.PodReady(pod, marked[pod], c.Alive, c.Node, now))
-			return nil
-		})
-	}
-	_ = g.Wait() // errs has the errors
-	versions := map[deadnode.Pod]string{}
-	for i, err := range errs {
-		if err == nil || apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
-			versions[c.Pods[i]], errs[i] = "", nil
-			if wouldBeReady(&objs[i]) {
-				versions[c.Pods[i]] = objs[i].ResourceVersion
-			}
-		}
-	}
-	return versions, errors.Join(errs...)
 }
 
 // wouldBeReady reports whether the kubelet would say that a Pod is ready. With publishNotReadyAddresses, Pods stand behind a

@@ -20,7 +20,7 @@ const (
 // Speaker is what the speaker of a node says of itself.
 type Speaker struct {
 	Node lb.NodeName
-	// Unreachable are the nodes whose speakers it does not hear.
+	// Unreachable are the nodes whose speakers it does not hear, sorted.
 	Unreachable []lb.NodeName
 	// StandingIn are the nodes that it stands in for.
 	StandingIn []lb.NodeName
@@ -34,7 +34,10 @@ type Speaker struct {
 	Lost bool
 }
 
-func (s *Speaker) hears(node lb.NodeName) bool { return !slices.Contains(s.Unreachable, node) }
+func (s *Speaker) hears(node lb.NodeName) bool {
+	_, missed := slices.BinarySearch(s.Unreachable, node)
+	return !missed
+}
 
 // Report is what the speaker of a node says of one Service.
 type Report struct {

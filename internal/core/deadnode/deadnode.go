@@ -5,7 +5,7 @@
 //
 // A wrong decision takes capacity away from a Service, so a node counts as dead only if all of this is true:
 //
-//   - More than half of the speakers do not hear the speaker of the node, and no living one hears it.
+//   - Four speakers, or all if there are fewer, say that they do not hear the speaker of the node. Nobody waits for the others.
 //   - The controller cannot reach the node either. If only the speaker is missing, it can.
 //   - The controller reaches at least two of the nodes whose speakers say so. If not, it is probably the controller that
 //     is cut off.
@@ -23,6 +23,7 @@
 package deadnode
 
 import (
+	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
@@ -35,6 +36,9 @@ const (
 	enough = 2
 	// mostAsked bounds how many of them the controller tries to reach.
 	mostAsked = 5
+	// mostMarked bounds the Pods of one namespace and node in one plan. A node has fewer, but whoever may write EndpointSlices
+	// can make up any number. The next plans have the rest.
+	mostMarked = 256
 	// Window is for how long a death counts after the node is back: for the limit of a third of the nodes, and because
 	// a node that dies again and again is left to the kubelet.
 	Window = time.Minute
@@ -87,4 +91,24 @@ type Change struct {
 	// Pods to mark, sorted. If there are none of a dead node, Why says what speaks against it.
 	Pods []Pod
 	Why  reason.Reason
+}
+
+// Turn names one Pod of a Result: Changes[Change].Pods[Pod].
+type Turn struct{ Change, Pod int }
+
+// Turns returns all Pods of the changes in the order in which to write them. Namespaces take turns, so none waits for the many Pods
+// of another one.
+func (r *Result) Turns() []Turn {
+	var rounds [][]Turn
+	had := map[string]int{}
+	for i, c := range r.Changes {
+		for j, pod := range c.Pods {
+			n := had[pod.Namespace]
+			if had[pod.Namespace]++; n == len(rounds) {
+				rounds = append(rounds, nil)
+			}
+			rounds[n] = append(rounds[n], Turn{i, j})
+		}
+	}
+	return slices.Concat(rounds...)
 }

@@ -21,32 +21,57 @@ type planner struct {
 	silent map[lb.NodeName]bool
 	// living are the other nodes with speakers, by name.
 	living []lb.NodeName
-	// safe are the Services with a ready endpoint on a node that lives.
-	safe map[lb.ServiceKey]bool
+	// missed lists for each node the living nodes whose speakers do not hear its speaker, by name.
+	missed map[lb.NodeName][]lb.NodeName
+	// on has the endpoints on each silent node.
+	on map[lb.NodeName][]Endpoint
+	// last are the Pods without which a Service would have no ready endpoint on a living node.
+	last map[Pod]bool
+}
+
+func newPlanner(s *Snapshot) *planner {
+	p := &planner{
+		Snapshot: s, silent: (&announce.Reports{Speakers: s.Speakers}).Dead(),
+		missed: map[lb.NodeName][]lb.NodeName{}, on: map[lb.NodeName][]Endpoint{}, last: map[Pod]bool{},
+	}
+	for _, node := range slices.Sorted(maps.Keys(s.Speakers)) {
+		if p.silent[node] {
+			continue
+		}
+		p.living = append(p.living, node)
+		for _, other := range s.Speakers[node].Unreachable {
+			p.missed[other] = append(p.missed[other], node)
+		}
+	}
+	safe := map[lb.ServiceKey]bool{}
+	for _, e := range s.Endpoints {
+		if e.Node != "" && (!p.silent[e.Node] || p.Reached[e.Node]) {
+			safe[e.Service] = true
+		}
+	}
+	for _, e := range s.Endpoints {
+		if !safe[e.Service] {
+			p.last[e.Pod] = true
+		}
+		if p.silent[e.Node] {
+			p.on[e.Node] = append(p.on[e.Node], e)
+		}
+	}
+	return p
 }
 
 // Plan decides what to do now.
 func Plan(s *Snapshot) Result {
-	p := planner{Snapshot: s, silent: (&announce.Reports{Speakers: s.Speakers}).Dead(), safe: map[lb.ServiceKey]bool{}}
-	for _, node := range slices.Sorted(maps.Keys(s.Speakers)) {
-		if !p.silent[node] {
-			p.living = append(p.living, node)
-		}
-	}
-	for _, e := range s.Endpoints {
-		if e.Node != "" && (!p.silent[e.Node] || p.Reached[e.Node]) {
-			p.safe[e.Service] = true
-		}
-	}
+	p := newPlanner(s)
 	ready := map[lb.NodeName][]Pod{}
 	for node := range p.silent { // into another map
-		if pods := p.pods(node); len(pods) > 0 && len(p.notHearing(node)) >= min(watchers, len(p.living)) {
+		if pods := p.pods(node); len(pods) > 0 && len(p.missed[node]) >= min(watchers, len(p.living)) {
 			ready[node] = pods
 		}
 	}
 	var back []lb.NodeName // nodes with marked Pods that all speakers hear again
 	for _, node := range p.living {
-		if len(p.Past[node].Marked) > 0 && len(p.notHearing(node)) == 0 {
+		if len(p.Past[node].Marked) > 0 && len(p.missed[node]) == 0 {
 			back = append(back, node)
 		}
 	}
@@ -70,8 +95,8 @@ func Plan(s *Snapshot) Result {
 // pods returns the ready Pods of a node that stand behind served Services and were not marked since it died, sorted.
 func (p *planner) pods(node lb.NodeName) []Pod {
 	var out []Pod
-	for _, e := range p.Endpoints {
-		if _, marked := p.Past[node].Marked[e.Pod]; e.Node == node && e.Pod != (Pod{}) && p.Served[e.Service] && !marked {
+	for _, e := range p.on[node] {
+		if _, marked := p.Past[node].Marked[e.Pod]; e.Pod != (Pod{}) && p.Served[e.Service] && !marked {
 			out = append(out, e.Pod)
 		}
 	}
@@ -85,11 +110,6 @@ func (a Pod) compare(b Pod) int {
 
 // watchers is how many speakers must miss a node, unless there are fewer. So many exchange heartbeats with it (package ownership).
 const watchers = 4
-
-// notHearing lists the living nodes whose speakers do not hear the speaker of a node.
-func (p *planner) notHearing(node lb.NodeName) []lb.NodeName {
-	return slices.DeleteFunc(slices.Clone(p.living), func(n lb.NodeName) bool { return !slices.Contains(p.Speakers[n].Unreachable, node) })
-}
 
 // ask lists the nodes that the controller must try to reach before it can decide: those that are back, and if a node may
 // be dead, all of these and the witnesses.
@@ -109,8 +129,8 @@ func (p *planner) ask(dead bool, back []lb.NodeName) []lb.NodeName {
 
 // witnesses are the nodes that must be reached for a verdict.
 func (p *planner) witnesses(node lb.NodeName) []lb.NodeName {
-	all := p.notHearing(node)
-	return all[:min(mostAsked, len(all))]
+	all := p.missed[node]
+	return slices.Clone(all[:min(mostAsked, len(all))])
 }
 
 // judge decides about the ready Pods of a dead node.
@@ -127,14 +147,16 @@ func (p *planner) judge(node lb.NodeName, pods []Pod) Change {
 			"do not hear it, and reaches %d: %v", enough, len(heard), heard)
 		return v
 	}
-	v.Pods = slices.DeleteFunc(slices.Clone(pods), p.isLast)
+	v.Pods = slices.DeleteFunc(slices.Clone(pods), func(pod Pod) bool { return p.last[pod] })
 	if len(v.Pods) == 0 {
 		v.Why = reason.New(reason.LastReadyPods, "%d Pods of the dead node stay ready: a Service has no others", len(pods))
 		return v
 	}
+	kept, had := len(pods)-len(v.Pods), map[string]int{}
+	v.Pods = slices.DeleteFunc(v.Pods, func(pod Pod) bool { had[pod.Namespace]++; return had[pod.Namespace] > mostMarked })
 	v.Why = reason.New(reason.NodeDead, "Pods marked not ready, so that Services send no connections there: %d. No speaker hears the node, "+
 		"and the controller cannot reach it", len(v.Pods))
-	if kept := len(pods) - len(v.Pods); kept > 0 {
+	if kept > 0 {
 		v.Why.Text += fmt.Sprintf(". %d Pods stay ready: a Service has no others", kept)
 	}
 	return v
@@ -169,9 +191,4 @@ func (p *planner) dead() []lb.NodeName {
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
-}
-
-// isLast reports whether a Service would have no ready endpoint on a living node without a Pod.
-func (p *planner) isLast(pod Pod) bool {
-	return slices.ContainsFunc(p.Endpoints, func(e Endpoint) bool { return e.Pod == pod && !p.safe[e.Service] })
 }

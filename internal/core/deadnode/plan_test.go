@@ -3,6 +3,7 @@
 package deadnode_test
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -157,5 +158,31 @@ func TestPlan(t *testing.T) {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+// TestMadeUpPods: a namespace that names 10,000 Pods on a dead node delays no other one, on that node or on another.
+func TestMadeUpPods(t *testing.T) {
+	t.Parallel()
+	s := cluster{speakers: "a:x,y b:x,y c:x,y d:x,y x y", endpoints: "web=a,x,y"}.snapshot()
+	s.Reached = map[lb.NodeName]bool{"a": true, "b": true, "c": true, "d": true, "x": false, "y": false}
+	evil := lb.ServiceKey{Namespace: "a-first", Name: "evil"}
+	s.Served[evil], s.Endpoints = true, append(s.Endpoints, deadnode.Endpoint{Service: evil, Node: "a"})
+	for i := range 10_000 {
+		s.Endpoints = append(s.Endpoints, deadnode.Endpoint{Service: evil, Node: "x", Pod: deadnode.Pod{Namespace: evil.Namespace, Name: strconv.Itoa(i)}})
+	}
+	r := deadnode.Plan(s)
+	turns := r.Turns()
+	var honest []int
+	for i, turn := range turns {
+		if r.Changes[turn.Change].Pods[turn.Pod].Namespace == "default" {
+			honest = append(honest, i)
+		}
+	}
+	if diff := cmp.Diff([]int{1, 3}, honest); diff != "" {
+		t.Errorf("the turns of the other namespace (-want +got):\n%s", diff)
+	}
+	if len(turns) > 300 || !r.Watch {
+		t.Errorf("%d Pods in one round, so the next death would wait; another round follows: %t", len(turns), r.Watch)
 	}
 }

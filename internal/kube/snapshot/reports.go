@@ -36,7 +36,7 @@ func Reports(objs Objects) announce.Reports {
 		for _, n := range s.Status.StandingIn {
 			speaker.StandingIn = append(speaker.StandingIn, lb.NodeName(n))
 		}
-		for _, n := range s.Status.Unreachable {
+		for _, n := range sorted(s.Status.Unreachable) {
 			speaker.Unreachable = append(speaker.Unreachable, lb.NodeName(n))
 		}
 		out.Speakers[speaker.Node] = speaker
