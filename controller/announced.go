@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -22,12 +23,8 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// settleTime is how long it must stay true that nobody announces a Service, or that
-// several nodes do, before that is written, and that a node is dead before its reports
-// are deleted. All this follows from what speakers do not say. While a Service comes up,
-// or an address moves, it is true for a moment: a new address is probed for 1.2 s, and its
-// owner reports it a second later.
-const settleTime = 5 * time.Second
+// settleTime is how long a node must be dead before its reports are deleted.
+const settleTime = announce.Settle
 
 const (
 	// announcedInterval is the shortest time between two rounds of announcements. A burst of Services takes
@@ -58,7 +55,7 @@ type announcements struct {
 	begun map[subject]pending
 }
 
-// subject is a Service or a node whose state must last for settleTime before it is written.
+// subject is a Service or a node whose state must last for a while before it is written.
 type subject struct {
 	service lb.ServiceKey
 	node    lb.NodeName
@@ -107,7 +104,8 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 	plan := announce.Plan(&snap, "")
 	reports := snapshot.Reports(objs)
 	s := settling{now: now, before: a.begun, begun: map[subject]pending{}}
-	writes := s.dropDead(objs, &reports)
+	writes := append(superseded(objs.L2Statuses, &reports), s.dropDead(objs, &reports)...)
+	outcomes := plan.Outcomes(&reports)
 
 	services := make(map[lb.ServiceKey]*corev1.Service, len(objs.Services))
 	for _, svc := range objs.Services {
@@ -117,9 +115,11 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 	for i := range snap.Services {
 		key := snap.Services[i].Key
 		svc := services[key]
-		why, sure := plan.Outcome(key, &reports, status.Said(svc))
-		sure = sure && !(why.Good() && status.Renumbered(svc))
-		if w, ok := status.Announced(svc, why, now, taken[key]...); ok && (sure || s.lasted(subject{service: key}, why.Code)) {
+		why, after := outcomes.Outcome(key, status.Said(svc))
+		if why.Good() && status.Renumbered(svc) {
+			after = announce.Settle
+		}
+		if w, ok := status.Announced(svc, why, now, taken[key]...); ok && (after == 0 || s.lasted(subject{service: key}, why.Code, after)) {
 			writes = append(writes, w)
 		}
 	}
@@ -133,12 +133,13 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 func (s *settling) dropDead(objs snapshot.Objects, reports *announce.Reports) []status.Write {
 	var writes []status.Write
 	dead := reports.Dead()
+	of := reportsOf(objs, dead)
 	for _, node := range slices.Sorted(maps.Keys(dead)) {
 		id := subject{node: node}
-		if !s.lasted(id, reason.NodeNotAlive) {
+		if !s.lasted(id, reason.NodeNotAlive, settleTime) {
 			continue
 		}
-		left, deleted := reportsOf(objs, node), s.begun[id].at.Add(settleTime)
+		left, deleted := of[node], s.begun[id].at.Add(settleTime)
 		fresh := func(o snapshot.Object) bool { return o.GetCreationTimestamp().After(deleted) }
 		if speaker := reports.Speakers[node]; speaker != nil && !speaker.Lost && slices.ContainsFunc(left, fresh) {
 			delete(dead, node)
@@ -152,18 +153,15 @@ func (s *settling) dropDead(objs snapshot.Objects, reports *announce.Reports) []
 	return writes
 }
 
-// reportsOf lists what the speaker of a node has reported of Services and sessions.
-func reportsOf(objs snapshot.Objects, node lb.NodeName) []snapshot.Object {
-	var out []snapshot.Object
+// reportsOf lists what the speakers of some nodes have reported of Services and sessions.
+func reportsOf(objs snapshot.Objects, nodes map[lb.NodeName]bool) map[lb.NodeName][]snapshot.Object {
+	out := map[lb.NodeName][]snapshot.Object{}
 	add := func(obj snapshot.Object) {
-		if lb.NodeName(obj.GetLabels()[api.LabelNode]) == node {
-			out = append(out, obj)
+		if node := reporter(obj); nodes[node] {
+			out[node] = append(out[node], obj)
 		}
 	}
 	for _, s := range objs.L2Statuses {
-		add(s)
-	}
-	for _, s := range objs.BGPStatuses {
 		add(s)
 	}
 	for _, s := range objs.BGPSessions {
@@ -172,20 +170,36 @@ func reportsOf(objs snapshot.Objects, node lb.NodeName) []snapshot.Object {
 	return out
 }
 
-// settling tells what has been true for settleTime from what may pass.
+func reporter(obj snapshot.Object) lb.NodeName { return lb.NodeName(obj.GetLabels()[api.LabelNode]) }
+
+// superseded returns the writes that delete a report of a node without a speaker, if another node has reported the Service since.
+func superseded(all []*v1beta1.ServiceL2Status, reports *announce.Reports) (writes []status.Write) {
+	for _, s := range all {
+		key := lb.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
+		later := func(r announce.Report) bool {
+			return reports.Speakers[r.Node] != nil && !r.At.Before(s.CreationTimestamp.Time)
+		}
+		if reports.Speakers[reporter(s)] == nil && slices.ContainsFunc(reports.Services[key], later) {
+			writes = append(writes, status.Write{Object: s, Delete: true})
+		}
+	}
+	return writes
+}
+
+// settling tells what has been true for long enough from what may pass.
 type settling struct {
 	now           time.Time
 	before, begun map[subject]pending
 	again         time.Duration // until the next of them has lasted
 }
 
-func (s *settling) lasted(id subject, code reason.Code) bool {
+func (s *settling) lasted(id subject, code reason.Code, long time.Duration) bool {
 	b, known := s.before[id]
 	if !known || b.code != code {
 		b = pending{code, s.now}
 	}
 	s.begun[id] = b
-	left := settleTime - s.now.Sub(b.at)
+	left := long - s.now.Sub(b.at)
 	if left <= 0 {
 		return true
 	}

@@ -197,3 +197,23 @@ func TestHeardByNobody(t *testing.T) {
 		"open the memberlist port (--ml-bindport, TCP and UDP) between the nodes", "nodeAssigned")
 	s.want("nothing happens", s.after(time.Hour))
 }
+
+// TestSpeakerReplaced: a report outlives the Pod of its speaker, but it counts only while there is one.
+func TestSpeakerReplaced(t *testing.T) {
+	t.Parallel()
+	s := newStage(t, "a", "b")
+	s.endpoint()
+	s.answers("a")
+	s.want("start", s.after(0), fromA, "nodeAssigned")
+	onlyB := s.objs.ConfigurationStates[1:]
+	s.objs.ConfigurationStates = onlyB
+	s.want("the Pod is gone", s.after(time.Second))
+	s.says("a")
+	s.want("the next one is there", s.after(time.Second))
+	s.objs.ConfigurationStates = onlyB
+	s.want("it is gone for good", s.after(time.Second))
+	s.want("for a while", s.after(settleTime), `False NoCandidate: nobody answers for 192.0.2.1; node "a" answered last; `+
+		`no speaker on node "a" is heard; node "b" may answer for 192.0.2.1, which nobody does yet`, "announceFailed")
+	s.answers("b")
+	s.want("b has taken over", s.after(0), "delete l2-a", fromB, "nodeAssigned")
+}

@@ -90,12 +90,14 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 		return err
 	}
 	// The signals start the rounds of the loops. They exist before all parts, so each part is whole when it is made.
-	addresses, announced, granted, died := latest.NewSignal(), latest.NewSignal(), latest.NewSignal(), latest.NewSignal()
+	addresses, announced, granted := latest.NewSignal(), latest.NewSignal(), latest.NewSignal()
+	died, left := latest.NewSignal(), latest.NewSignal()
 	cluster, err := kube.New(kube.Options{
 		Config: cfg, Namespace: o.Namespace, Kinds: kube.ControllerKinds(), UserAgent: "herald-controller", Logger: log,
 		Changed: func(k kube.Kind) {
 			if k.Speaker {
 				died.Poke()
+				left.Poke()
 			}
 			if !k.Report {
 				addresses.Poke()
@@ -129,6 +131,8 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	}
 	tasks := c.tasks(cluster, kube.NewLoop(kube.LoopOptions{Signal: addresses, Sync: c.sync, Interval: interval, Logger: log}))
 	tasks = append(tasks, task{work: told.loop(announced, of("announcements")).Run, leaderOnly: true})
+	sweep := &sweeper{namespace: o.Namespace, cluster: cluster, client: cluster.Client(), writer: cluster.NewWriter(nil, metrics.Client, log, nil)}
+	tasks = append(tasks, task{work: sweep.loop(left, of("sweep")).Run, leaderOnly: true})
 	if o.SpeakerSecretsRole != "" {
 		role := types.NamespacedName{Namespace: o.Namespace, Name: o.SpeakerSecretsRole}
 		rights := &passwordRights{role: role, cluster: cluster, client: direct, log: of("passwords")}

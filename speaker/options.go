@@ -25,8 +25,8 @@ type Options struct {
 	snapshot.Options
 	// NodeName is the node this speaker runs on. Required.
 	NodeName string
-	// PodName is the Pod this speaker runs in; it owns the status objects, so
-	// that they go when the Pod goes. Empty, or not among the Pods that
+	// PodName is the Pod this speaker runs in. It or its DaemonSet owns the status
+	// objects, so that they go with them. Empty, or not among the Pods that
 	// GossipLabels selects: they have no owner.
 	PodName string
 
@@ -60,6 +60,9 @@ type Options struct {
 	// get to prefer other nodes before the routes of a speaker that ends are
 	// withdrawn.
 	BGPAnnounceDelay, BGPDrainWait time.Duration
+
+	// BGPStatusLimit is that of report.Node.
+	BGPStatusLimit int32
 
 	// NoBFD leaves the UDP ports of BFD to another program on the node.
 	NoBFD bool
@@ -118,6 +121,7 @@ func (o *Options) Validate() error {
 	}
 	require(o.BGPDrainWait >= 0 && o.BGPDrainWait <= maxDrainWait, "--bgp-drain-wait %s: want 0 to %s, which is within the grace period of the Pod", o.BGPDrainWait, maxDrainWait)
 	require(o.BGPAnnounceDelay >= 0 && o.BGPAnnounceDelay <= maxAnnounceDelay, "--bgp-announce-delay %v is not between 0 and %v", o.BGPAnnounceDelay, maxAnnounceDelay)
+	require(o.BGPStatusLimit >= 0, "--bgp-status-limit %d is negative (chart: speaker.bgpStatusLimit)", o.BGPStatusLimit)
 	require(o.SavedPlanMaxAge >= 0, "--saved-plan-max-age %v is negative", o.SavedPlanMaxAge)
 	return errors.Join(errs...)
 }

@@ -66,13 +66,16 @@ func gossipPort(pod *corev1.Pod, fallback int) uint16 {
 	return uint16(fallback)
 }
 
-// ownPod returns a reference to this speaker's own Pod, so that its reports are
-// collected with it. Nil: they have no owner.
-func ownPod(pods []*corev1.Pod, name string) []metav1.OwnerReference {
-	for _, pod := range pods {
-		if pod.Name == name {
-			return []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: name, UID: pod.UID}}
-		}
+// owners returns references to this speaker's own Pod and to its DaemonSet, so that its reports are collected with them. Without
+// a DaemonSet both are the Pod. Nil: the reports have no owner.
+func owners(pods []*corev1.Pod, name string) (pod, set []metav1.OwnerReference) {
+	i := slices.IndexFunc(pods, func(p *corev1.Pod) bool { return p.Name == name })
+	if i < 0 {
+		return nil, nil
 	}
-	return nil
+	pod = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: name, UID: pods[i].UID}}
+	if o := metav1.GetControllerOf(pods[i]); o != nil {
+		return pod, []metav1.OwnerReference{{APIVersion: o.APIVersion, Kind: o.Kind, Name: o.Name, UID: o.UID}}
+	}
+	return pod, pod
 }

@@ -49,7 +49,8 @@ func (r *reporter) sync(ctx context.Context) (time.Duration, error) {
 	if !ok {
 		return 0, ctx.Err()
 	}
-	who := status.Speaker{Node: lb.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace, Owners: ownPod(objs.SpeakerPods, r.opts.PodName)}
+	who := status.Speaker{Node: lb.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
+	who.Owners, who.Set = owners(objs.SpeakerPods, r.opts.PodName)
 	writes, announced := report.Writes(who, objs, report.Plan{Snapshot: p.reading.Snapshot, Problems: p.problems, Plan: &p.plan}, &node, time.Now())
 	r.metrics.Announced.Set(announced)
 	return r.writer.Apply(ctx, writes).Again, nil // what failed is logged, and comes up again
@@ -57,12 +58,10 @@ func (r *reporter) sync(ctx context.Context) (time.Duration, error) {
 
 // look returns what this node does now. It reports false if the engine has ended. What changes meanwhile leads to another report.
 func (r *reporter) look() (report.Node, bool) {
-	n := report.Node{L2: r.drivers.Responder.State(), Links: r.drivers.Links.Snapshot()}
+	n := report.Node{Links: r.drivers.Links.Snapshot(), BGPStatusLimit: r.opts.BGPStatusLimit}
 	n.Says.Port = int32(r.opts.GossipBindPort)
 	ok := r.engine.Query(func(m *ownership.Machine) {
-		if n.Status = m.Status(); len(n.L2.Conflicts) > 0 {
-			n.Stations = m.Stations()
-		}
+		n.Status = m.Status()
 		for _, l := range m.Links() {
 			if !l.Up {
 				continue
@@ -76,7 +75,11 @@ func (r *reporter) look() (report.Node, bool) {
 		}
 	})
 	slices.Sort(n.Says.Interfaces)
+	// After the Status: an engine that has settled has given the responder its addresses.
+	if n.L2 = r.drivers.Responder.State(); len(n.L2.Conflicts) > 0 {
+		ok = r.engine.Query(func(m *ownership.Machine) { n.Stations = m.Stations() })
+	}
 	routed := r.drivers.router.State()
-	n.Routes, n.Sessions, n.BFD = routed.Wanted, routed.Sessions, routed.BFD
+	n.Routes, n.Sessions = routed.Wanted, status.Sessions{States: routed.Sessions, BFD: routed.BFD, Waiting: routed.Waiting}
 	return n, ok
 }

@@ -5,8 +5,16 @@
 package speaker
 
 import (
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // TestReports: whatever happens, the objects of each living speaker soon say what it does,
@@ -43,4 +51,69 @@ func TestReports(t *testing.T) {
 			w.settle("no advertisement")
 		})
 	}
+}
+
+// TestRolloutKeepsReports: a new Pod writes what it says of itself, and nothing about Services.
+func TestRolloutKeepsReports(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "n1")
+		defer w.stopAll()
+		w.advertise(true, true)
+		w.startAll()
+		w.alive["n1"].end(t)
+		w.newPod("n1")
+		w.start("n1")
+		time.Sleep(10 * time.Second)
+		synctest.Wait()
+		if writes := w.written(); strings.Contains(writes, "statuses/") || strings.Count(writes, "POST configurationstates") != 1 {
+			t.Errorf("written:\n%s", writes)
+		}
+		w.settle("after the rollout")
+	})
+}
+
+// TestLargeCluster: above the limit there is no ServiceBGPStatus, and one more Service costs no write.
+func TestLargeCluster(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "n1", "n2")
+		defer w.stopAll()
+		w.statusLimit = 40
+		w.advertise(false, true)
+		w.startAll()
+		services := 1
+		for _, step := range []struct {
+			services, objects int
+			silent            bool
+		}{{20, 40, false}, {21, 0, false}, {22, 0, true}, {20, 0, true}, {16, 32, false}} {
+			for ; services < step.services; services++ {
+				w.addService(services)
+			}
+			for ; services > step.services; services-- {
+				w.api.mu.Lock()
+				w.api.drop(fmt.Sprint("services/default/s", services-1))
+				w.api.mu.Unlock()
+			}
+			time.Sleep(10 * time.Second)
+			synctest.Wait()
+			objects := slices.DeleteFunc(w.reported(), func(line string) bool { return !strings.Contains(line, "announces it") })
+			if writes := w.written(); len(objects) != step.objects || (writes == "") != step.silent {
+				t.Errorf("%d Services: %d ServiceBGPStatus objects, want %d; written:\n%s", services, len(objects), step.objects, writes)
+			}
+		}
+	})
+}
+
+func (w *world) addService(i int) {
+	name := fmt.Sprint("s", i)
+	w.api.put("services", &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Annotations: map[string]string{"metallb.io/ip-allocated-from-pool": "pool"}},
+		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer},
+		Status:     corev1.ServiceStatus{LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: fmt.Sprint("192.0.2.", 1+i)}}}},
+	})
+	w.api.put("endpointslices", &discoveryv1.EndpointSlice{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: name}},
+		Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}}},
+	})
 }

@@ -83,7 +83,7 @@ type stage struct {
 
 func newStage(b *testing.B, n int, byBGP bool) *stage {
 	b.Helper()
-	o := Options{Options: snapshot.Options{Namespace: worldNamespace}, NodeName: "node1"}
+	o := Options{Options: snapshot.Options{Namespace: worldNamespace}, NodeName: "node1", BGPStatusLimit: 2000}
 	wake, log := newSignals(), slog.New(slog.DiscardHandler)
 	cluster, err := watch(&rest.Config{Host: "http://api"}, o, wake, log)
 	if err != nil {

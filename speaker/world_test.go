@@ -53,7 +53,9 @@ type world struct {
 	endpoints []lb.NodeName
 	l2, bgp   bool
 	up, link  map[lb.NodeName]bool
-	disk      string // where speakers save their plans; empty: nowhere
+	// statusLimit is Options.BGPStatusLimit.
+	statusLimit int32
+	disk        string // where speakers save their plans; empty: nowhere
 }
 
 type worldNode struct {
@@ -119,7 +121,7 @@ var vip = netip.MustParseAddr("192.0.2.1")
 func newWorld(t *testing.T, names ...lb.NodeName) *world {
 	w := &world{
 		t: t, api: newFakeAPI(), network: &fake.Network{}, names: names, alive: map[lb.NodeName]*worldNode{},
-		up: map[lb.NodeName]bool{}, link: map[lb.NodeName]bool{},
+		up: map[lb.NodeName]bool{}, link: map[lb.NodeName]bool{}, statusLimit: 100,
 	}
 	own := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: worldNamespace, Name: name} }
 	for _, name := range []string{"l2advertisements", "bgpadvertisements"} { // asked for when an object is gone
@@ -142,14 +144,31 @@ func newWorld(t *testing.T, names ...lb.NodeName) *world {
 		w.api.put("nodes", &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: string(n)}, Status: corev1.NodeStatus{
 			Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}},
 		}})
-		w.api.put("pods", &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: worldNamespace, Name: "speaker-" + string(n), Labels: map[string]string{"app": "speaker"}},
-			Spec:       corev1.PodSpec{NodeName: string(n)}, Status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: address},
-		})
+		w.newPod(n)
 		w.up[n], w.link[n] = true, true
 	}
 	w.setEndpoints(names...)
 	return w
+}
+
+// newPod gives a node a new speaker Pod. The garbage collector deletes what the old one owned.
+func (w *world) newPod(node lb.NodeName) {
+	name := "speaker-" + string(node)
+	w.api.mu.Lock()
+	w.api.drop("pods/" + worldNamespace + "/" + name)
+	for id, obj := range w.api.objects {
+		if owners, _ := metaOf(obj)["ownerReferences"].([]any); len(owners) > 0 && text(owners[0].(fakeObject), "name") == name {
+			w.api.drop(id)
+		}
+	}
+	w.api.mu.Unlock()
+	w.api.put("pods", &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: worldNamespace, Name: name, Labels: map[string]string{"app": "speaker"},
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "speaker", UID: "set", Controller: new(true)}},
+		},
+		Spec: corev1.PodSpec{NodeName: string(node)}, Status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: w.address(node)},
+	})
 }
 
 func (w *world) address(node lb.NodeName) string {
@@ -197,8 +216,8 @@ func (w *world) start(name lb.NodeName) {
 		links:   fake.NewLinks(fake.Ethernet("eth0", w.link[name], w.address(name)+"/24")),
 	}
 	o := Options{
-		Options: snapshot.Options{Namespace: worldNamespace}, NodeName: string(name), GossipLabels: "app=speaker",
-		GossipBindAddr: w.address(name), GossipBindPort: 7946, L2StandInLimit: time.Minute,
+		Options: snapshot.Options{Namespace: worldNamespace}, NodeName: string(name), PodName: "speaker-" + string(name), GossipLabels: "app=speaker",
+		GossipBindAddr: w.address(name), GossipBindPort: 7946, L2StandInLimit: time.Minute, BGPStatusLimit: w.statusLimit,
 	}
 	if w.disk != "" {
 		o.SavedPlan, o.SavedPlanMaxAge = filepath.Join(w.disk, string(name)), time.Hour

@@ -66,9 +66,17 @@ type BGPSessionStatus struct {
 	// +optional
 	LastError string `json:"lastError,omitempty"`
 
-	// prefixesSent is the number of prefixes announced to the router.
+	// prefixesSent is the number of prefixes announced to the router. In a cluster
+	// above the limit for ServiceBGPStatus objects, it may be off by a tenth.
 	// +optional
 	PrefixesSent int32 `json:"prefixesSent"`
+
+	// waiting are the Services whose routes the node holds back until kube-proxy
+	// serves them, as namespace/name, sorted.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1000
+	Waiting []string `json:"waiting,omitempty"`
 
 	// bfdState is the state of the BFD session with the router; empty without
 	// BFD.

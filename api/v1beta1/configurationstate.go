@@ -73,6 +73,11 @@ type ConfigurationStateStatus struct {
 	// +optional
 	Port int32 `json:"port,omitempty"`
 
+	// bgpStatusLimit is set if this speaker writes no ServiceBGPStatus objects:
+	// nodes times Services with BGP are more than this limit.
+	// +optional
+	BGPStatusLimit *int32 `json:"bgpStatusLimit,omitempty"`
+
 	// interfaces are the network interfaces on which this speaker can answer,
 	// sorted. An empty list means none; no list means that it is not known.
 	// +optional

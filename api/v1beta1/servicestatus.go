@@ -89,8 +89,9 @@ type ServiceL2StatusList struct {
 }
 
 // ServiceBGPStatus shows the routers to which a node announces a Service with
-// BGP. The speaker of the node writes it. It has no status subresource, like
-// ServiceL2Status.
+// BGP. The speaker of the node writes it, as long as nodes times Services with
+// BGP are at most speaker.bgpStatusLimit of the chart. Herald itself does not
+// read it. It has no status subresource, like ServiceL2Status.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:printcolumn:name="Node",type=string,JSONPath=`.status.node`

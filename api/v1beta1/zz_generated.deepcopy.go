@@ -531,6 +531,11 @@ func (in *ConfigurationStateStatus) DeepCopyInto(out *ConfigurationStateStatus) 
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.BGPStatusLimit != nil {
+		in, out := &in.BGPStatusLimit, &out.BGPStatusLimit
+		*out = new(int32)
+		**out = **in
+	}
 	if in.Interfaces != nil {
 		in, out := &in.Interfaces, &out.Interfaces
 		*out = make([]string, len(*in))

@@ -293,6 +293,9 @@ speaker:
   # -- How long the speaker waits before it withdraws its routes when it stops, so that routers can prefer other nodes
   # (GRACEFUL_SHUTDOWN). Empty: 2s.
   bgpDrainWait: ""
+  # -- Speakers write a ServiceBGPStatus for each node and Service only while there are at most so many (0: never). Herald itself
+  # does not need them. Null: 2000.
+  bgpStatusLimit: null
   # -- Do not use BFD, even if a BGPPeer asks for it. Only one program on a node can use it.
   noBFD: false
   # -- If a speaker restarts while the API server does not answer, how long it uses the plan that it has saved on the node ("0s":

@@ -95,9 +95,9 @@ func TestWrongUse(t *testing.T) {
 // read back.
 func TestDumpOfCluster(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write([]byte(`{"metadata":{},"items":[]}`))
+		_, _ = w.Write([]byte(listOf(r.URL.Path, "")))
 	}))
 	t.Cleanup(server.Close)
 	dir := t.TempDir()

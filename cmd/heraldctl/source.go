@@ -12,10 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 	_ "k8s.io/client-go/plugin/pkg/client/auth/oidc" // kubeconfigs may ask for it
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/ctl"
+	"github.com/heraldlb/herald/internal/kube"
 )
 
 // source is where the objects come from, as the flags say.
@@ -49,16 +51,17 @@ func (s *source) cluster(cmd *cobra.Command, also lb.ServiceKey) (*ctl.Cluster, 
 }
 
 // connect finds the cluster.
-func (s *source) connect() (*ctl.Client, error) {
+func (s *source) connect() (*kube.Client, error) {
 	cfg, err := s.config().ClientConfig()
 	if err != nil {
 		return nil, s.noConfig(err)
 	}
-	return ctl.Connect(cfg)
+	cfg.QPS, cfg.UserAgent, cfg.WarningHandler = -1, "heraldctl", rest.NoWarnings{}
+	return kube.NewClient(cfg)
 }
 
 // read reads the cluster as the flags say.
-func (s *source) read(cmd *cobra.Command, get ctl.Getter, also lb.ServiceKey) (*ctl.Cluster, error) {
+func (s *source) read(cmd *cobra.Command, from ctl.Source, also lb.ServiceKey) (*ctl.Cluster, error) {
 	opt := ctl.ReadOptions{Namespace: s.heraldNamespace, Operations: s.operations, Also: also, Now: time.Now()}
 	if cmd.Flags().Changed("lb-class") {
 		opt.LBClass = &s.lbClass
@@ -66,7 +69,7 @@ func (s *source) read(cmd *cobra.Command, get ctl.Getter, also lb.ServiceKey) (*
 	if cmd.Flags().Changed("ignore-exclude-lb") {
 		opt.IgnoreExcludeLB = &s.ignoreExcludeLB
 	}
-	return ctl.Read(cmd.Context(), get, opt)
+	return ctl.Read(cmd.Context(), from, opt)
 }
 
 func (s *source) dump(cmd *cobra.Command) (*ctl.Cluster, error) {

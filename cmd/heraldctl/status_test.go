@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -14,7 +15,10 @@ import (
 	"strings"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"github.com/heraldlb/herald/cmd/internal/program"
+	"github.com/heraldlb/herald/internal/kube"
 )
 
 // A cluster with problems has an exit code of its own, for scripts.
@@ -65,10 +69,24 @@ func serve(t *testing.T, items func(path string) string) string {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write([]byte(`{"metadata": {}, "items": [` + items(r.URL.Path) + `]}`))
+		_, _ = w.Write([]byte(listOf(r.URL.Path, items(r.URL.Path))))
 	}))
 	t.Cleanup(server.Close)
 	return kubeconfigOf(t, server.URL)
+}
+
+// listOf is the answer to a request for a list. The client finds the kind itself only if it asks for one object.
+func listOf(path, items string) string {
+	scheme, err := kube.NewScheme()
+	if err != nil {
+		panic(err)
+	}
+	for gvk := range scheme.AllKnownTypes() {
+		if plural, _ := meta.UnsafeGuessKindToResource(gvk); strings.HasSuffix(path, "/"+plural.Resource) && strings.Contains(path, "/"+gvk.GroupVersion().String()+"/") {
+			return fmt.Sprintf(`{"apiVersion": %q, "kind": "%sList", "metadata": {"resourceVersion": "1"}, "items": [%s]}`, gvk.GroupVersion(), gvk.Kind, items)
+		}
+	}
+	return "{}"
 }
 
 func kubeconfigOf(t *testing.T, api string) string {

@@ -14,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/ui"
+	"github.com/heraldlb/herald/internal/kube"
 )
 
 const uiLong = `Shows the cluster as a picture in your browser: which node answers for each address, which Pods get the
@@ -80,7 +81,7 @@ func draw(cmd *cobra.Command, s *source, server *ui.Server) error {
 	if err != nil {
 		return err
 	}
-	mirror := ui.NewMirror(cmd.Context(), api)
+	mirror := kube.NewMirror(cmd.Context(), api)
 	read := func() (*ctl.View, error) {
 		c, err := s.read(cmd, mirror, lb.ServiceKey{})
 		if err != nil {
@@ -95,7 +96,7 @@ func draw(cmd *cobra.Command, s *source, server *ui.Server) error {
 	}
 	go func() {
 		for {
-			trouble := mirror.Trouble()
+			trouble := ""
 			if err != nil {
 				trouble = err.Error()
 			}

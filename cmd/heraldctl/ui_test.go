@@ -16,7 +16,7 @@ import (
 	"testing"
 )
 
-// A change reaches the browser, and costs the API server no request: each list is read once.
+// A change reaches the browser, and costs the API server no request: no request is repeated.
 func TestUI(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -28,7 +28,11 @@ func TestUI(t *testing.T) {
 			mu.Lock()
 			asked[r.URL.String()]++
 			mu.Unlock()
-			fmt.Fprint(w, `{"metadata": {"resourceVersion": "1"}, "items": []}`)
+			fmt.Fprint(w, listOf(r.URL.Path, ""))
+			return
+		}
+		if r.URL.Query().Has("sendInitialEvents") {
+			http.Error(w, "list first", http.StatusBadRequest)
 			return
 		}
 		_ = http.NewResponseController(w).Flush()
@@ -39,7 +43,7 @@ func TestUI(t *testing.T) {
 		for {
 			select {
 			case name := <-events:
-				fmt.Fprintf(w, `{"type": "ADDED", "object": {"metadata": {"name": %q}}}`, name)
+				fmt.Fprintf(w, `{"type": "ADDED", "object": {"apiVersion": "v1", "kind": "Node", "metadata": {"name": %q}}}`, name)
 				_ = http.NewResponseController(w).Flush()
 			case <-r.Context().Done():
 				return

@@ -73,10 +73,6 @@ func dump(t *testing.T, s size) string {
 		}
 		if s.routers == 0 {
 			report("serviceL2Statuses", i*7/3, object{"interfaces": []object{{"name": "eth0"}}})
-			continue
-		}
-		for n := range s.nodes {
-			report("serviceBGPStatuses", n, object{"peers": peers})
 		}
 	}
 	all := object{"format": "heraldlb.io/dump/v1", "taken": "2026-03-01T12:00:00Z", "namespace": herald}

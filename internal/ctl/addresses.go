@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -60,7 +61,7 @@ type Filter struct {
 // Addresses lists who has what, by address, then Service. It is an error to ask
 // for a pool that neither exists nor has given an address.
 func (v *View) Addresses(f Filter) ([]Address, error) {
-	out := []Address{}
+	out, ways := []Address{}, map[way]routing{}
 	known := f.Pool == "" || slices.ContainsFunc(v.snap.Pools, func(p lb.Pool) bool { return p.Name == f.Pool })
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]
@@ -68,7 +69,7 @@ func (v *View) Addresses(f Filter) ([]Address, error) {
 			pool := v.poolOf(svc, j)
 			known = known || pool == f.Pool
 			if (f.Namespace == "" || svc.Key.Namespace == f.Namespace) && (f.Pool == "" || pool == f.Pool) {
-				out = append(out, v.address(svc, j, pool))
+				out = append(out, v.address(svc, j, pool, v.routing(ways, svc.Key, svc.Assigned[j])))
 			}
 		}
 	}
@@ -86,7 +87,35 @@ func (v *View) Addresses(f Filter) ([]Address, error) {
 	return out, nil
 }
 
-func (v *View) address(svc *lb.Service, i int, pool string) Address {
+// routing is who has an address by BGP.
+type routing struct{ nodes, routers []string }
+
+// way identifies a list of paths and a family. Thousands of Services may have the same one, with a thousand nodes.
+type way struct {
+	paths  *announce.Path
+	family lb.Family
+}
+
+// routing finds who has an address of a Service by BGP, unless it is known. The lists are shared.
+func (v *View) routing(known map[way]routing, key lb.ServiceKey, ip netip.Addr) routing {
+	paths := v.routed[key]
+	if len(paths) == 0 {
+		return routing{}
+	}
+	w := way{&paths[0], lb.FamilyOf(ip)}
+	r, ok := known[w]
+	for i := 0; !ok && i < len(paths); i++ {
+		routers := slices.DeleteFunc(slices.Clone(paths[i].Up), func(peer string) bool { return !v.carries(peer, ip) })
+		if len(routers) > 0 && !paths[i].Waiting {
+			r.nodes, r.routers = append(r.nodes, string(paths[i].Node)), append(r.routers, routers...)
+		}
+	}
+	slices.Sort(r.routers)
+	known[w] = routing{slices.Clip(r.nodes), slices.Compact(r.routers)}
+	return known[w]
+}
+
+func (v *View) address(svc *lb.Service, i int, pool string, routed routing) Address {
 	a := Address{
 		Address:    svc.Assigned[i],
 		Namespace:  svc.Key.Namespace,
@@ -98,7 +127,7 @@ func (v *View) address(svc *lb.Service, i int, pool string) Address {
 	if h := v.holding(a.Address); h != nil {
 		a.Reservation = h.Key.String()
 	}
-	obj := v.cluster.service(svc.Key)
+	obj := v.objects[svc.Key]
 	a.Since = status.AssignedAt(obj.Annotations[api.AnnotationAssignedAt])[a.Address]
 	if c := condition(obj, api.ConditionAllocated); a.Since == "" && c != nil && c.Status == metav1.ConditionTrue {
 		a.SinceAtLatest = stamp(c.LastTransitionTime)
@@ -106,14 +135,7 @@ func (v *View) address(svc *lb.Service, i int, pool string) Address {
 	if c := condition(obj, api.ConditionAnnounced); c != nil {
 		a.Announced = c.Reason
 	}
-	for _, r := range v.routed[svc.Key] {
-		routers := slices.DeleteFunc(slices.Clone(r.up), func(peer string) bool { return !v.carries(peer, a.Address) })
-		if len(routers) > 0 {
-			a.Nodes, a.Routers = append(a.Nodes, r.node), append(a.Routers, routers...)
-		}
-	}
-	slices.Sort(a.Routers)
-	a.Routers = slices.Compact(a.Routers)
+	a.Nodes, a.Routers = routed.nodes, routed.routers
 	// A node reports Services. Of a Service that an advertisement covers only
 	// in part, it answers for the covered addresses.
 	if g, ok := v.announce.Group(svc.Key); ok && !g.Has(a.Address) {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
-	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/lb"
@@ -63,9 +62,9 @@ func (f *BGPFilter) admits(node, peer string) bool {
 }
 
 // wanted is what one node wants of BGP. Passwords are of no interest here.
-func (v *View) wanted(node lb.NodeName) bgp.Wanted {
-	plan := announce.Plan(&v.snap, node)
-	return bgp.Plan(&v.snap, node, plan.BGP, bgp.Inputs{Secret: noPassword})
+func wanted(s *lb.Snapshot, node lb.NodeName) bgp.Wanted {
+	plan := announce.Plan(s, node)
+	return bgp.Plan(s, node, plan.BGP, bgp.Inputs{Secret: noPassword})
 }
 
 func noPassword(string) (bgp.Password, error) { return "", nil }
@@ -74,7 +73,10 @@ func noPassword(string) (bgp.Password, error) { return "", nil }
 func (v *View) eachSession(f BGPFilter, do func(lb.NodeName, *bgp.Session, *bgp.Wanted)) {
 	for i := range v.snap.Nodes {
 		node := v.snap.Nodes[i].Name
-		w := v.wanted(node)
+		if f.Node != "" && f.Node != string(node) {
+			continue
+		}
+		w := wanted(&v.snap, node)
 		for j := range w.Sessions {
 			if f.admits(string(node), w.Sessions[j].Peer) {
 				do(node, &w.Sessions[j], &w)
@@ -141,14 +143,10 @@ func reported(o *v1alpha1.BGPSession) Session {
 // session joins what is wanted with what the node reports.
 func (v *View) session(node lb.NodeName, w *bgp.Session) Session {
 	s := Session{Node: string(node), Peer: w.Peer}
-	i := slices.IndexFunc(v.cluster.Sessions, func(o *v1alpha1.BGPSession) bool {
-		n, p := sessionNames(o)
-		return n == s.Node && p == s.Peer
-	})
-	down := v.silent(node)
+	obj, down := v.sessions[[2]string{s.Node, s.Peer}], v.silent(node)
 	switch {
-	case i >= 0:
-		s = reported(v.cluster.Sessions[i])
+	case obj != nil:
+		s = reported(obj)
 		if down != "" {
 			s.Problem = down + ". This is its last report"
 		}
@@ -180,7 +178,11 @@ func (v *View) Routes(f BGPFilter) ([]Route, error) {
 func (v *View) routes(node lb.NodeName, s *bgp.Session, w *bgp.Wanted, of lb.ServiceKey) []Route {
 	var out []Route
 	up := v.session(node, s).State == string(v1alpha1.SessionEstablished)
+	services := servicesOf(s, w)
 	for _, x := range s.Routes {
+		if of != (lb.ServiceKey{}) && !slices.Contains(services[x.Prefix], of) {
+			continue
+		}
 		r := Route{
 			Node: string(node), Peer: s.Peer, Prefix: x.Prefix,
 			Communities: communities(x.Attributes), Bandwidth: x.Bandwidth, Established: up,
@@ -188,16 +190,31 @@ func (v *View) routes(node lb.NodeName, s *bgp.Session, w *bgp.Wanted, of lb.Ser
 		if s.Key.LocalAS == s.Key.PeerAS || s.Key.Dynamic == "internal" {
 			r.LocalPref = x.LocalPref // others are not told (RFC 4271, section 5.1.5)
 		}
-		wanted := of == lb.ServiceKey{}
-		for _, sp := range w.Services {
-			if slices.Contains(sp.Peers, s.Peer) && slices.ContainsFunc(sp.Addresses, x.Prefix.Contains) {
-				r.Services = append(r.Services, sp.Service.String())
-				wanted = wanted || sp.Service == of
+		for _, key := range services[x.Prefix] {
+			r.Services = append(r.Services, key.String())
+		}
+		out = append(out, r)
+	}
+	return out
+}
+
+// servicesOf returns for each route of a session the Services that have an address in it, sorted.
+func servicesOf(s *bgp.Session, w *bgp.Wanted) map[netip.Prefix][]lb.ServiceKey {
+	out, lengths := make(map[netip.Prefix][]lb.ServiceKey, len(s.Routes)), map[int]bool{}
+	for _, x := range s.Routes {
+		lengths[x.Prefix.Bits()] = true
+	}
+	for _, sp := range w.Services {
+		for _, ip := range sp.Addresses {
+			for bits := range lengths { // each has a list of its own
+				if prefix, err := ip.Prefix(bits); err == nil && slices.Contains(sp.Peers, s.Peer) {
+					out[prefix] = append(out[prefix], sp.Service)
+				}
 			}
 		}
-		if wanted {
-			out = append(out, r)
-		}
+	}
+	for prefix, list := range out {
+		out[prefix] = slices.Compact(list)
 	}
 	return out
 }
@@ -240,62 +257,7 @@ func PrintRoutes(w io.Writer, list []Route, format string) error {
 	}.print(w, format, list, map[string]any{"routes": list})
 }
 
-// routing is a node that announces a Service to routers, as far as sessions are
-// up.
-type routing struct {
-	node     string
-	up, down []string // names of BGPPeers
-}
-
-// routings lists, for each Service, the nodes that report that they announce it
-// with BGP, by name. What they report are the routers that are to have it; which
-// of them can is in their BGPSession objects.
-func (v *View) routings() map[lb.ServiceKey][]routing {
-	type end struct{ node, peer string }
-	up := map[end]bool{}
-	for _, o := range v.cluster.Sessions {
-		node, peer := sessionNames(o)
-		up[end{node, peer}] = o.Status.State == v1alpha1.SessionEstablished && v.silent(lb.NodeName(node)) == ""
-	}
-	out := map[lb.ServiceKey][]routing{}
-	for _, s := range v.cluster.BGPStatuses {
-		r := routing{node: cmp.Or(s.Status.Node, s.Labels[api.LabelNode])}
-		for _, peer := range s.Status.Peers {
-			if up[end{r.node, peer}] {
-				r.up = append(r.up, peer)
-			} else {
-				r.down = append(r.down, peer)
-			}
-		}
-		out[serviceOf(s)] = append(out[serviceOf(s)], r)
-	}
-	for _, list := range out {
-		slices.SortFunc(list, func(a, b routing) int { return cmp.Compare(a.node, b.node) })
-	}
-	return out
-}
-
 // carries reports whether sessions with a peer carry the family of an address.
 func (v *View) carries(peer string, a netip.Addr) bool {
-	return slices.ContainsFunc(v.snap.Peers, func(p lb.Peer) bool {
-		return p.Name == peer && (p.DualStack || p.Interface != "" || p.Address.Is4() == a.Is4())
-	})
-}
-
-// uncarried are the addresses of a Service that a node announces to nobody,
-// because no session of it carries their family.
-func (v *View) uncarried(node string, key lb.ServiceKey) []netip.Addr {
-	w := v.wanted(lb.NodeName(node))
-	i := slices.IndexFunc(w.Services, func(sp bgp.ServicePeers) bool { return sp.Service == key })
-	if i < 0 {
-		return nil
-	}
-	return w.Services[i].Uncarried
-}
-
-func serviceOf(s *v1beta1.ServiceBGPStatus) lb.ServiceKey {
-	return lb.ServiceKey{
-		Namespace: cmp.Or(s.Status.ServiceNamespace, s.Labels[api.LabelServiceNamespace]),
-		Name:      cmp.Or(s.Status.ServiceName, s.Labels[api.LabelServiceName]),
-	}
+	return slices.ContainsFunc(v.snap.Peers, func(p lb.Peer) bool { return p.Name == peer && p.Carries(lb.FamilyOf(a)) })
 }

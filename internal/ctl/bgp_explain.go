@@ -14,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/kube/status"
 )
 
 // Path is what becomes of a Service's routes between one node and one router.
@@ -52,7 +53,7 @@ func (v *View) paths(svc *lb.Service, f BGPFilter) []Path {
 		}
 		return []Path{path("", "", verdict, fix)}
 	}
-	out := []Path{}
+	out, snap := []Path{}, v.scope(svc, f)
 	for i := range v.snap.Nodes {
 		node := &v.snap.Nodes[i]
 		if f.Node != "" && f.Node != string(node.Name) {
@@ -64,7 +65,7 @@ func (v *View) paths(svc *lb.Service, f BGPFilter) []Path {
 			out = append(out, path(string(node.Name), "", why, fixOf(why.Code)))
 			continue
 		}
-		w := v.wanted(node.Name)
+		w := wanted(snap, node.Name)
 		for p := range v.snap.Peers {
 			if peer := &v.snap.Peers[p]; f.admits(string(node.Name), peer.Name) {
 				out = append(out, v.path(svc, node, peer, &w))
@@ -75,6 +76,22 @@ func (v *View) paths(svc *lb.Service, f BGPFilter) []Path {
 		}
 	}
 	return out
+}
+
+// mostPlanned bounds nodes times Services in the plans for one explanation.
+const mostPlanned = 50_000
+
+// scope returns the snapshot from which the routes of each node are planned. In a large cluster, it has only the Services with
+// the addresses of this one. Then a router that has some routes, and not all, goes unnoticed.
+func (v *View) scope(svc *lb.Service, f BGPFilter) *lb.Snapshot {
+	if f.Node != "" || len(v.snap.Nodes)*len(v.snap.Services) <= mostPlanned {
+		return &v.snap
+	}
+	narrow := v.snap
+	narrow.L2Advertisements, narrow.Services = nil, slices.DeleteFunc(slices.Clone(v.snap.Services), func(s lb.Service) bool {
+		return !slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return slices.Contains(svc.Assigned, ip) })
+	})
+	return &narrow
 }
 
 func path(node, peer string, why reason.Reason, fix string) Path {
@@ -104,6 +121,8 @@ func (v *View) path(svc *lb.Service, node *lb.Node, peer *lb.Peer, w *bgp.Wanted
 		prefixes[i] = routes[i].Prefix
 	}
 	s := v.session(node.Name, session)
+	_, rough := v.statusLimit()
+	due := s.Wanted - v.heldRoutes(node.Name, session, w)
 	switch {
 	case s.State != string(v1alpha1.SessionEstablished) || s.Problem != "":
 		text := "the session is " + cmp.Or(s.State, "unknown")
@@ -111,15 +130,15 @@ func (v *View) path(svc *lb.Service, node *lb.Node, peer *lb.Peer, w *bgp.Wanted
 			text += ": " + s.Problem
 		}
 		return at(reason.New(reason.NoSession, "%s", text), "Repair the session: docs/bgp.md says what to do for each error.")
-	case !v.reports(node.Name, svc.Key):
+	case v.waits(node.Name, svc.Key):
 		return at(held(svc))
-	case s.Prefixes < s.Wanted-v.heldRoutes(node.Name, session, w):
+	case s.Prefixes < due && (!rough || !status.Roughly(s.Prefixes, due)):
 		return at(reason.New(reason.NoSession, "the session is up, but the router has %d of %s so far%s", s.Prefixes, plural(s.Wanted, "route"), after(s.LastError)),
 			"Wait a moment. If this continues, check that the router accepts this address family and reads its messages.")
 	}
 	p := at(reason.New(reason.Announcing, "the router has %s", enumerate(prefixes, 4)), "")
-	if left := v.uncarried(string(node.Name), svc.Key); len(left) > 0 {
-		p.Text += fmt.Sprintf(", but not %s: no session of the node carries that family", enumerate(left, 2))
+	if i := slices.IndexFunc(w.Services, func(sp bgp.ServicePeers) bool { return sp.Service == svc.Key }); len(w.Services[i].Uncarried) > 0 {
+		p.Text += fmt.Sprintf(", but not %s: no session of the node carries that family", enumerate(w.Services[i].Uncarried, 2))
 		p.Fix = familyFix
 	}
 	p.Announced = true
@@ -135,19 +154,18 @@ func held(svc *lb.Service) (reason.Reason, string) {
 		fixOf(reason.ProxyNotReady)
 }
 
-// reports is whether a node says that it announces a Service with BGP.
-func (v *View) reports(node lb.NodeName, key lb.ServiceKey) bool {
-	return slices.ContainsFunc(v.routed[key], func(r routing) bool { return r.node == string(node) })
+// waits is whether a node says that it holds the routes of a Service back.
+func (v *View) waits(node lb.NodeName, key lb.ServiceKey) bool {
+	p := announce.PathOf(v.routed[key], node)
+	return p != nil && p.Waiting
 }
 
 // heldRoutes is how many routes of a session are for Services only that the node
 // does not announce yet.
 func (v *View) heldRoutes(node lb.NodeName, s *bgp.Session, w *bgp.Wanted) int {
-	count := 0
+	count, services := 0, servicesOf(s, w)
 	for _, x := range s.Routes {
-		if !slices.ContainsFunc(w.Services, func(sp bgp.ServicePeers) bool {
-			return slices.ContainsFunc(sp.Addresses, x.Prefix.Contains) && v.reports(node, sp.Service)
-		}) {
+		if !slices.ContainsFunc(services[x.Prefix], func(key lb.ServiceKey) bool { return !v.waits(node, key) }) {
 			count++
 		}
 	}

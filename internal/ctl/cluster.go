@@ -58,7 +58,6 @@ type Cluster struct {
 	BFDProfiles       []*v1beta1.BFDProfile        `json:"bfdProfiles,omitempty"`
 	Communities       []*v1beta1.Community         `json:"communities,omitempty"`
 	L2Statuses        []*v1beta1.ServiceL2Status   `json:"serviceL2Statuses,omitempty"`
-	BGPStatuses       []*v1beta1.ServiceBGPStatus  `json:"serviceBGPStatuses,omitempty"`
 	Sessions          []*v1alpha1.BGPSession       `json:"bgpSessions,omitempty"`
 	// States are what speakers and the controller say of themselves.
 	States       []*v1beta1.ConfigurationState `json:"configurationStates,omitempty"`
@@ -95,12 +94,12 @@ type KubeProxy struct {
 }
 
 // snapshot is the planners' view of the cluster.
-func (c *Cluster) snapshot() (lb.Snapshot, []snapshot.Problem) {
+func (c *Cluster) snapshot(services map[lb.ServiceKey]*corev1.Service) (lb.Snapshot, []snapshot.Problem) {
 	s, problems := snapshot.Build(c.objects(), snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB})
 	for _, m := range c.Remembered {
 		key := lb.ServiceKey{Namespace: m.Namespace, Name: m.Name}
 		// The controller forgets what a Service has something else for.
-		if svc := c.service(key); svc == nil || len(svc.Status.LoadBalancer.Ingress) == 0 {
+		if svc := services[key]; svc == nil || len(svc.Status.LoadBalancer.Ingress) == 0 {
 			s.Remembered = append(s.Remembered, lb.Remembered{Key: key, Addresses: m.Addresses})
 		}
 	}
@@ -122,28 +121,11 @@ func (c *Cluster) objects() snapshot.Objects {
 		BFDProfiles:       c.BFDProfiles,
 		Communities:       c.Communities,
 		L2Statuses:        c.L2Statuses,
+		BGPSessions:       c.Sessions,
 		Reservations:      c.Reservations,
 
 		ConfigurationStates: c.speakerStates(),
 	}
-}
-
-// service finds a Service of any type.
-func (c *Cluster) service(key lb.ServiceKey) *corev1.Service {
-	for _, s := range c.Services {
-		if s.Namespace == key.Namespace && s.Name == key.Name {
-			return s
-		}
-	}
-	return nil
-}
-
-// down reports whether it is known that no Pod of the component is ready: on
-// that node or, if node is empty, on any.
-func (c *Cluster) down(component, node string) bool {
-	return len(c.Programs) > 0 && !slices.ContainsFunc(c.Programs, func(p Program) bool {
-		return p.Component == component && p.Ready && (node == "" || p.Node == node)
-	})
 }
 
 // speakerStates returns what the speakers say of themselves.
@@ -159,25 +141,22 @@ type owner struct {
 	interfaces []string
 }
 
-// owners returns the nodes that report that they answer for a Service, by
+// owners returns for each Service the nodes that report that they answer for it, by
 // name, and not those that should and cannot. More than one is possible for a
 // moment, while one takes over.
-func (c *Cluster) owners(key lb.ServiceKey) []owner {
-	var out []owner
+func (c *Cluster) owners() map[lb.ServiceKey][]owner {
+	out := map[lb.ServiceKey][]owner{}
 	for _, s := range c.L2Statuses {
-		if answeredBy(s) != key || !c.answers(s) {
-			continue
-		}
-		o := owner{node: cmp.Or(s.Status.Node, s.Labels[api.LabelNode])}
+		key, o := answeredBy(s), owner{node: cmp.Or(s.Status.Node, s.Labels[api.LabelNode])}
 		for _, i := range s.Status.Interfaces {
 			o.interfaces = append(o.interfaces, i.Name)
 		}
 		slices.Sort(o.interfaces)
-		if o.node != "" && !slices.ContainsFunc(out, func(x owner) bool { return x.node == o.node }) {
-			out = append(out, o)
+		at, found := slices.BinarySearchFunc(out[key], o, func(a, b owner) int { return cmp.Compare(a.node, b.node) })
+		if c.answers(s) && o.node != "" && !found {
+			out[key] = slices.Insert(out[key], at, o)
 		}
 	}
-	slices.SortFunc(out, func(a, b owner) int { return cmp.Compare(a.node, b.node) })
 	return out
 }
 

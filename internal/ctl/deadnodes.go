@@ -9,21 +9,20 @@ import (
 
 	discoveryv1 "k8s.io/api/discovery/v1"
 
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/lb"
 )
 
 // deadNodes says what becomes of the Pods on nodes that no speaker hears. The controller marks them not ready, or says in an
 // event why it does not.
 func (s *story) deadNodes() []string {
-	dead, reports := s.view.dead, announce.Reports{Speakers: s.view.speakers}
+	v, dead := s.view, s.view.dead
 	ready := map[lb.NodeName]bool{}
 	for _, slice := range s.view.cluster.EndpointSlices {
 		if slice.Namespace != s.key.Namespace || slice.Labels[discoveryv1.LabelServiceName] != s.key.Name {
 			continue
 		}
 		for _, e := range slice.Endpoints {
-			if e.NodeName != nil && dead[lb.NodeName(*e.NodeName)] && reports.StandIn(lb.NodeName(*e.NodeName)) == "" {
+			if e.NodeName != nil && dead[lb.NodeName(*e.NodeName)] && v.standIns[lb.NodeName(*e.NodeName)] == "" {
 				node := lb.NodeName(*e.NodeName)
 				ready[node] = ready[node] || e.Conditions.Ready == nil || *e.Conditions.Ready
 			}

@@ -23,7 +23,7 @@ import (
 // the details. It speaks only of what concerns the Service. It is an error if
 // the Service does not exist.
 func (v *View) Explain(w io.Writer, key lb.ServiceKey) error {
-	obj := v.cluster.service(key)
+	obj := v.objects[key]
 	if obj == nil {
 		return v.notFound(key)
 	}
@@ -219,7 +219,7 @@ func (s *story) address() []string {
 	}
 	s.adviseOnPools()
 	switch {
-	case s.view.cluster.down(api.ComponentController, ""):
+	case s.view.down(api.ComponentController, ""):
 		s.why = append(s.why, "no controller is ready, so no address changes now")
 		s.fix(fmt.Sprintf("See why no controller is ready: kubectl -n %s get pods -l %s=%s", s.view.cluster.Namespace, labelComponent, api.ComponentController))
 	case len(s.d.Added)+len(s.d.Cleared) > 0:

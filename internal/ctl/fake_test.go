@@ -3,36 +3,44 @@
 package ctl_test
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+	"k8s.io/client-go/rest"
+
+	"github.com/heraldlb/herald/internal/kube"
 )
 
 // fakeServer is an API server that holds whole objects and answers lists in
-// pages of two, and gets of one Service.
+// pages of two, and gets of one object. Client talks to it.
 type fakeServer struct {
-	objects  []*unstructured.Unstructured
-	errors   map[string]error // by resource
-	requests []string         // paths, without parameters
+	*kube.Client
+	objects []*unstructured.Unstructured
+	errors  map[string]error // by resource
+
+	mu       sync.Mutex // guards requests
+	requests []string   // paths, without parameters
 }
 
 // newFakeServer holds the objects of a YAML file of several documents.
 func newFakeServer(t *testing.T, text string) *fakeServer {
 	t.Helper()
 	s := &fakeServer{errors: map[string]error{}}
+	s.Client = clientOf(t, s.answer)
 	d := utilyaml.NewYAMLOrJSONDecoder(strings.NewReader(text), 4096)
 	for {
 		o := &unstructured.Unstructured{}
@@ -47,21 +55,45 @@ func newFakeServer(t *testing.T, text string) *fakeServer {
 	}
 }
 
-// resourceOf names the resource of a kind as paths do.
-func resourceOf(kind string) string {
-	switch kind {
-	case "Community":
-		return "communities"
-	case "ServiceL2Status":
-		return "servicel2statuses"
-	case "ServiceBGPStatus":
-		return "servicebgpstatuses"
+// server is an API server that is given a request, and returns an object or an error.
+type server func(*http.Request) (any, error)
+
+// RoundTrip implements http.RoundTripper.
+func (s server) RoundTrip(r *http.Request) (*http.Response, error) {
+	obj, err := s(r)
+	w := httptest.NewRecorder()
+	w.Header().Set("Content-Type", "application/json")
+	if refusal := new(apierrors.StatusError); errors.As(err, &refusal) {
+		status := refusal.Status()
+		status.Kind, status.APIVersion, obj = "Status", "v1", &status
+		w.WriteHeader(int(status.Code))
+	} else if err != nil {
+		return nil, err
 	}
-	return strings.ToLower(kind) + "s"
+	err = json.NewEncoder(w).Encode(obj)
+	return w.Result(), err
 }
 
-func (s *fakeServer) Get(_ context.Context, path string, params url.Values) ([]byte, error) {
+func clientOf(t *testing.T, s server) *kube.Client {
+	t.Helper()
+	c, err := kube.NewClient(&rest.Config{Host: "http://api", Transport: s, QPS: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// resourceOf names the resource of a kind as paths do.
+func resourceOf(kind string) string {
+	plural, _ := meta.UnsafeGuessKindToResource(schema.GroupVersionKind{Kind: kind})
+	return plural.Resource
+}
+
+func (s *fakeServer) answer(r *http.Request) (any, error) {
+	path, params := r.URL.Path, r.URL.Query()
+	s.mu.Lock()
 	s.requests = append(s.requests, path)
+	s.mu.Unlock()
 	parts := strings.Split(strings.Trim(path, "/"), "/")
 	version := 2 // api/v1
 	if parts[0] == "apis" {
@@ -90,9 +122,14 @@ func (s *fakeServer) Get(_ context.Context, path string, params url.Values) ([]b
 		if len(found) == 0 {
 			return nil, apierrors.NewNotFound(schema.GroupResource{Resource: resource}, name)
 		}
-		return json.Marshal(found[0])
+		return found[0], nil
 	}
-	return page(found, params)
+	for gvk := range s.Scheme.AllKnownTypes() {
+		if resourceOf(gvk.Kind) == resource {
+			return page(api, gvk.Kind, found, params)
+		}
+	}
+	return nil, errors.New("no such kind")
 }
 
 func selected(o *unstructured.Unstructured, params url.Values) bool {
@@ -106,9 +143,9 @@ func selected(o *unstructured.Unstructured, params url.Values) bool {
 }
 
 // page answers a list, two objects at a time.
-func page(found []*unstructured.Unstructured, params url.Values) ([]byte, error) {
+func page(api, kind string, found []*unstructured.Unstructured, params url.Values) (any, error) {
 	if params.Get("limit") == "" {
-		return nil, fmt.Errorf("a list without a limit")
+		return nil, errors.New("a list without a limit")
 	}
 	from, _ := strconv.Atoi(params.Get("continue"))
 	to := min(from+2, len(found))
@@ -120,7 +157,5 @@ func page(found []*unstructured.Unstructured, params url.Values) ([]byte, error)
 	for _, o := range found[from:to] {
 		items = append(items, o.Object)
 	}
-	var b bytes.Buffer
-	err := json.NewEncoder(&b).Encode(map[string]any{"metadata": meta, "items": items})
-	return b.Bytes(), err
+	return map[string]any{"apiVersion": api, "kind": kind + "List", "metadata": meta, "items": items}, nil
 }

@@ -7,24 +7,26 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/balance"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // Patcher changes an object of an API server: one JSON merge patch.
 type Patcher interface {
-	Getter
-	Patch(ctx context.Context, path string, patch []byte) error
+	Source
+	Patch(ctx context.Context, obj snapshot.Object, patch []byte) error
 }
 
 // Move moves the addresses of a Service from one node to another.
@@ -77,7 +79,7 @@ func (v *View) Move(key lb.ServiceKey, to string) (m Move, done bool, err error)
 	if why := v.announce.Explain(announce.ProtocolL2, key, lb.NodeName(to)); why.Code != "" {
 		return Move{}, false, fmt.Errorf("node %q may not answer for Service %s: %s: %s", to, key, why.Code, withoutNode(why.Text, to))
 	}
-	if v.cluster.down(api.ComponentSpeaker, to) {
+	if v.down(api.ComponentSpeaker, to) {
 		return Move{}, false, fmt.Errorf("no speaker Pod is ready on node %q", to)
 	}
 	target, _ := g.Candidate(lb.NodeName(to))
@@ -90,7 +92,7 @@ func (v *View) Move(key lb.ServiceKey, to string) (m Move, done bool, err error)
 
 // unserved says why a Service is none of Herald's.
 func (v *View) unserved(key lb.ServiceKey) error {
-	if v.cluster.service(key) == nil {
+	if v.objects[key] == nil {
 		return fmt.Errorf("there is no Service %s of type LoadBalancer", key)
 	}
 	return fmt.Errorf("Herald does not serve Service %s: see heraldctl explain service %s", key, key) //nolint:staticcheck // a name has a capital letter
@@ -128,32 +130,32 @@ func Carry(ctx context.Context, p Patcher, namespace string, m Move, now time.Ti
 }
 
 func annotate(ctx context.Context, p Patcher, key lb.ServiceKey, value any) error {
-	path := pathCore + "/namespaces/" + key.Namespace + "/services/" + key.Name
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]any{api.AnnotationL2MoveTo: value}}})
 	if err != nil {
 		return err
 	}
-	return p.Patch(ctx, path, patch)
+	return p.Patch(ctx, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}, patch)
 }
 
 // arrives waits until the node alone reports the Service.
-func arrives(ctx context.Context, g Getter, namespace string, m Move) error {
+func arrives(ctx context.Context, from Source, namespace string, m Move) error {
 	ctx, cancel := context.WithTimeout(ctx, carryLimit)
 	defer cancel()
 	tick := time.NewTicker(carryPoll)
 	defer tick.Stop()
 	var nodes []string
+	reports := kindOf("servicel2statuses").In(namespace).
+		Labelled(labels.SelectorFromSet(labels.Set{api.LabelServiceName: m.Service.Name, api.LabelServiceNamespace: m.Service.Namespace}))
 	for {
-		c := &Cluster{Namespace: namespace}
-		r := &reader{ctx: ctx, get: g, cluster: c}
-		c.L2Statuses = list[*v1beta1.ServiceL2Status](r, pathBeta1, namespace, "servicel2statuses",
-			url.Values{"labelSelector": {api.LabelServiceName + "=" + m.Service.Name + "," + api.LabelServiceNamespace + "=" + m.Service.Namespace}})
+		r := &reader{cluster: &Cluster{Namespace: namespace}}
+		r.listed(reports, from.List(ctx, reports, &r.objs))
+		r.cluster.L2Statuses = r.objs.L2Statuses
 		if r.err != nil && ctx.Err() == nil {
 			return r.err
 		}
 		if r.err == nil {
 			nodes = nil
-			for _, o := range c.owners(m.Service) {
+			for _, o := range r.cluster.owners()[m.Service] {
 				nodes = append(nodes, o.node)
 			}
 			if slices.Equal(nodes, []string{m.To}) {
@@ -204,7 +206,7 @@ func (v *View) preferred(g *announce.Group) []lb.NodeName {
 	var out []lb.NodeName
 	best := 0
 	for _, c := range g.Candidates {
-		if v.cluster.down(api.ComponentSpeaker, string(c.Node)) || len(out) > 0 && c.Score < best {
+		if v.down(api.ComponentSpeaker, string(c.Node)) || len(out) > 0 && c.Score < best {
 			continue
 		}
 		if c.Score > best {

@@ -3,9 +3,10 @@
 package ctl_test
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
+	"io"
+	"net/http"
 	"net/url"
 	"strings"
 	"testing"
@@ -30,7 +31,15 @@ type mover struct {
 	to        string
 }
 
-func (m *mover) Patch(_ context.Context, path string, patch []byte) error {
+func (m *mover) answer(r *http.Request) (any, error) {
+	if r.Method == http.MethodGet {
+		return m.list(r.URL.Path, r.URL.Query())
+	}
+	patch, err := io.ReadAll(r.Body)
+	return map[string]any{}, errors.Join(err, m.patch(r.URL.Path, patch))
+}
+
+func (m *mover) patch(path string, patch []byte) error {
 	if m.refuse != nil {
 		return m.refuse
 	}
@@ -50,7 +59,7 @@ func (m *mover) Patch(_ context.Context, path string, patch []byte) error {
 	return nil
 }
 
-func (m *mover) Get(_ context.Context, path string, params url.Values) ([]byte, error) {
+func (m *mover) list(path string, params url.Values) (any, error) {
 	if path != "/apis/metallb.io/v1beta1/namespaces/lb/servicel2statuses" || !strings.Contains(params.Get("labelSelector"), "metallb.io/service-name=web") {
 		return nil, errors.New("asked for " + path + " with " + params.Encode())
 	}
@@ -59,7 +68,7 @@ func (m *mover) Get(_ context.Context, path string, params url.Values) ([]byte, 
 	}
 	status := map[string]any{"node": m.owner, "serviceName": "web", "serviceNamespace": "shop"}
 	item := map[string]any{"metadata": map[string]any{"name": "x", "namespace": "lb"}, "status": status}
-	return json.Marshal(map[string]any{"metadata": map[string]any{}, "items": []any{item}})
+	return map[string]any{"apiVersion": "metallb.io/v1beta1", "kind": "ServiceL2StatusList", "items": []any{item}}, nil
 }
 
 func TestCarry(t *testing.T) {
@@ -90,7 +99,7 @@ func TestCarry(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				move := move
 				move.With = tc.with
-				err := ctl.Carry(t.Context(), &tc.api, "lb", move, now)
+				err := ctl.Carry(t.Context(), clientOf(t, tc.api.answer), "lb", move, now)
 				switch {
 				case tc.err == "" && err != nil:
 					t.Error(err)

@@ -4,10 +4,9 @@ package ctl
 
 import (
 	"context"
-	"net/url"
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // Kind is something that users name on the command line.
@@ -24,32 +23,26 @@ const (
 
 // Names lists the names of one kind, sorted, with a single list of the API server. The
 // namespace is for Services. If it is empty, their names have the form NAMESPACE/NAME.
-func Names(ctx context.Context, g Getter, kind Kind, namespace string) ([]string, error) {
-	r := &reader{ctx: ctx, get: g, cluster: &Cluster{}}
-	read := func(path, namespace, resource string, params url.Values) []*metav1.PartialObjectMetadata {
-		return list[*metav1.PartialObjectMetadata](r, path, namespace, resource, params)
+func Names(ctx context.Context, from Source, kind Kind, namespace string) ([]string, error) {
+	k := kindOf([]string{Services: "services", Namespaces: "namespaces", Nodes: "nodes", Pools: resourcePools, Peers: "bgppeers"}[kind])
+	if kind == Services {
+		k = k.In(namespace)
 	}
-	var found []*metav1.PartialObjectMetadata
-	switch kind {
-	case Services:
-		found = read(pathCore, namespace, "services", url.Values{"fieldSelector": {"spec.type=LoadBalancer"}})
-	case Namespaces:
-		found = read(pathCore, "", "namespaces", nil)
-	case Nodes:
-		found = read(pathCore, "", "nodes", nil)
-	case Pools:
-		found = read(pathBeta1, "", "ipaddresspools", nil)
-	case Peers:
-		found = read(pathBeta2, "", "bgppeers", nil)
-	}
-	var out []string
-	for _, o := range found {
-		name := o.Name
-		if kind == Services && namespace == "" {
-			name = o.Namespace + "/" + o.Name
+	var o snapshot.Objects
+	err := from.List(ctx, k, &o)
+	out := slices.Concat(names(o.Namespaces), names(o.Nodes), names(o.Pools), names(o.Peers), names(o.Services)) // all but one are empty
+	for i, s := range o.Services {
+		if namespace == "" {
+			out[i] = s.Namespace + "/" + s.Name
 		}
-		out = append(out, name)
 	}
 	slices.Sort(out)
-	return out, r.err
+	return out, err
+}
+
+func names[T snapshot.Object](objs []T) (out []string) {
+	for _, o := range objs {
+		out = append(out, o.GetName())
+	}
+	return out
 }

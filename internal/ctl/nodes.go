@@ -65,7 +65,7 @@ func (v *View) silent(node lb.NodeName) string {
 	switch {
 	case v.dead[node]:
 		return "other speakers do not hear the node"
-	case v.cluster.down(api.ComponentSpeaker, string(node)):
+	case v.down(api.ComponentSpeaker, string(node)):
 		return "no speaker Pod is ready on the node"
 	}
 	return ""
@@ -79,13 +79,13 @@ func (v *View) speakerless(key lb.ServiceKey) bool {
 		return false
 	}
 	return !slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool {
-		return !v.cluster.down(api.ComponentSpeaker, string(c.Node))
+		return !v.down(api.ComponentSpeaker, string(c.Node))
 	})
 }
 
 // candidateReason says why a node that may answer does not.
 func (v *View) candidateReason(g *announce.Group, name lb.NodeName, answered bool) reason.Reason {
-	if v.cluster.down(api.ComponentSpeaker, string(name)) {
+	if v.down(api.ComponentSpeaker, string(name)) {
 		return reason.New(reason.NodeNotAlive, "has no speaker Pod that is ready")
 	}
 	c, _ := g.Candidate(name)

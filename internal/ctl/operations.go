@@ -3,19 +3,15 @@
 package ctl
 
 import (
-	"encoding/json"
 	"strings"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/yaml"
 
 	"github.com/heraldlb/herald/api"
 )
-
-const pathCoordination = "/apis/coordination.k8s.io/v1"
 
 // clockSkew is how much the clock of the user may differ from that of the controller.
 const clockSkew = time.Minute
@@ -23,7 +19,7 @@ const clockSkew = time.Minute
 // leader reads which controller leads.
 func (r *reader) leader() {
 	var lease coordinationv1.Lease
-	if !r.one(pathCoordination+"/namespaces/"+r.cluster.Namespace+"/leases/"+api.LeaseController, &lease, "which controller leads") {
+	if !r.one("Lease", r.cluster.Namespace, api.LeaseController, &lease, "which controller leads") {
 		return
 	}
 	spec := &lease.Spec
@@ -38,7 +34,7 @@ func (r *reader) leader() {
 // elsewhere: then it stays unknown.
 func (r *reader) kubeProxy() {
 	var stored corev1.ConfigMap
-	if !r.one(pathCore+"/namespaces/kube-system/configmaps/kube-proxy", &stored, "how kube-proxy is set up") {
+	if !r.one("ConfigMap", "kube-system", "kube-proxy", &stored, "how kube-proxy is set up") {
 		return
 	}
 	var config struct {
@@ -50,26 +46,6 @@ func (r *reader) kubeProxy() {
 	if text := stored.Data["config.conf"]; text != "" && yaml.Unmarshal([]byte(text), &config) == nil {
 		r.cluster.KubeProxy = &KubeProxy{Mode: config.Mode, StrictARP: config.IPVS.StrictARP}
 	}
-}
-
-// one reads a single object. It returns false if there is none, or if the user may not
-// see it; then a note says what is unknown.
-func (r *reader) one(path string, into any, unknown string) bool {
-	if r.err != nil {
-		return false
-	}
-	data, err := r.get.Get(r.ctx, path, nil)
-	switch {
-	case err == nil:
-		err = json.Unmarshal(data, into)
-	case apierrors.IsNotFound(err):
-		return false
-	case apierrors.IsForbidden(err):
-		r.note("You may not read %s, so heraldctl does not know %s.", path, unknown)
-		return false
-	}
-	r.fail(path, err)
-	return err == nil
 }
 
 // tag returns the tag of an image; empty if it has only a digest.

@@ -62,6 +62,7 @@ func (v *View) Owners(f OwnersFilter) ([]Ownership, error) {
 		mine := slices.Contains(o.Nodes, f.Node)
 		known = known || mine
 		if (f.Node == "" || mine) && (f.Namespace == "" || inNamespace(o.group, f.Namespace)) {
+			o.Others = v.others(&o)
 			out = append(out, o)
 		}
 	}
@@ -88,13 +89,17 @@ func (v *View) ownership(g *announce.Group) Ownership {
 	o.Nodes = slices.Compact(o.Nodes)
 	slices.Sort(o.Interfaces)
 	o.Interfaces = slices.Compact(o.Interfaces)
-	for _, c := range g.Candidates {
-		if !v.cluster.down(api.ComponentSpeaker, string(c.Node)) && !slices.Contains(o.Nodes, string(c.Node)) {
-			o.Others = append(o.Others, string(c.Node))
-		}
-	}
 	o.Reason = string(v.whyNot(&o))
 	return o
+}
+
+func (v *View) others(o *Ownership) (out []string) {
+	for _, c := range o.group.Candidates {
+		if !v.down(api.ComponentSpeaker, string(c.Node)) && !slices.Contains(o.Nodes, string(c.Node)) {
+			out = append(out, string(c.Node))
+		}
+	}
+	return out
 }
 
 // whyNot says why nobody answers, or that somebody else does: what the objects
@@ -108,7 +113,7 @@ func (v *View) whyNot(o *Ownership) reason.Code {
 		return reason.NoSpeaker
 	}
 	for _, key := range o.group.Services {
-		obj := v.cluster.service(key)
+		obj := v.objects[key]
 		if obj == nil {
 			continue
 		}

@@ -2,6 +2,11 @@
 
 package ctl
 
+import (
+	"fmt"
+	"slices"
+)
+
 // Picture is what heraldctl ui draws: what other commands say, at one moment.
 type Picture struct {
 	Status    Status    `json:"status"`
@@ -15,12 +20,21 @@ type Picture struct {
 	Notes []string                  `json:"notes"`
 }
 
+// mostDrawn is how many nodes a picture has for one address.
+const mostDrawn = 100
+
 // Picture looks at everything once.
 func (v *View) Picture() (Picture, error) {
 	addresses, err := v.Addresses(Filter{})
 	p := Picture{
 		Status: v.Status(), Addresses: addresses, Sessions: v.peerings(),
 		Nodes: map[string]string{}, Pods: map[string]map[string]int{}, Notes: v.cluster.Notes,
+	}
+	if slices.ContainsFunc(addresses, func(a Address) bool { return len(a.Nodes) > mostDrawn }) {
+		p.Notes = append(slices.Clip(p.Notes), fmt.Sprintf("Only %d of the nodes that announce an address are drawn.", mostDrawn))
+	}
+	for i := range addresses {
+		addresses[i].Nodes = addresses[i].Nodes[:min(len(addresses[i].Nodes), mostDrawn)]
 	}
 	for i := range v.snap.Nodes {
 		name := v.snap.Nodes[i].Name

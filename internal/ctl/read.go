@@ -5,32 +5,33 @@ package ctl
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Getter asks an API server: one GET, the body of the answer. Errors are those
-// of apimachinery's package errors where the server says no.
-type Getter interface {
-	Get(ctx context.Context, path string, params url.Values) ([]byte, error)
+// Source is an API server: a *kube.Client or a *kube.Mirror. It is used concurrently, and its objects are not changed.
+type Source interface {
+	// List reads the objects of a kind into o.
+	List(ctx context.Context, k kube.Kind, o *snapshot.Objects) error
+	// Get reads the object of that name into obj.
+	Get(ctx context.Context, name types.NamespacedName, obj snapshot.Object) error
 }
 
 // ReadOptions say what to read.
@@ -48,41 +49,20 @@ type ReadOptions struct {
 	Now time.Time
 }
 
-// pageSize is how many objects one request asks for.
-const pageSize = "500"
-
 const (
-	pathCore      = "/api/v1"
-	pathDiscovery = "/apis/discovery.k8s.io/v1"
-	pathBeta1     = "/apis/" + api.GroupMetalLB + "/v1beta1"
-	pathHerald    = "/apis/" + api.GroupHerald + "/v1alpha1"
-	pathBeta2     = "/apis/" + api.GroupMetalLB + "/v1beta2"
-
 	defaultNamespace = "metallb-system"
-	labelComponent   = "app.kubernetes.io/component"
+	labelComponent   = kube.LabelComponent
+	// removed stands for a password. It is not empty, because whether there is one decides whether the object is valid.
+	removed = "(removed)"
 )
 
-// Read reads the cluster. The lists are read one after the other: what changes
-// meanwhile may be in one and not yet in another.
-func Read(ctx context.Context, g Getter, opt ReadOptions) (*Cluster, error) {
+// Read reads the cluster. Each list is read by itself: what changes meanwhile may be in one and not yet in another.
+func Read(ctx context.Context, from Source, opt ReadOptions) (*Cluster, error) {
 	c := &Cluster{Format: Format, Taken: metav1.NewTime(opt.Now.UTC().Truncate(time.Second)), Namespace: opt.Namespace}
-	r := &reader{ctx: ctx, get: g, cluster: c}
+	r := &reader{ctx: ctx, from: from, cluster: c}
 	r.pools()
+	r.lists()
 	r.services(opt.Also)
-	c.Nodes = stripped(list[*corev1.Node](r, pathCore, "", "nodes", nil), stripNode)
-	c.Namespaces = stripped(list[*corev1.Namespace](r, pathCore, "", "namespaces", nil), bare)
-	c.ResourceQuotas = stripped(optional[*corev1.ResourceQuota](r, pathCore, "", "resourcequotas", nil, "how many addresses a namespace may reserve"), bare)
-	c.L2Advertisements = own[*v1beta1.L2Advertisement](r, pathBeta1, "l2advertisements")
-	c.BGPAdvertisements = own[*v1beta1.BGPAdvertisement](r, pathBeta1, "bgpadvertisements")
-	c.Peers = stripped(list[*v1beta2.BGPPeer](r, pathBeta2, c.Namespace, "bgppeers", nil), stripPeer)
-	c.BFDProfiles = own[*v1beta1.BFDProfile](r, pathBeta1, "bfdprofiles")
-	c.Communities = own[*v1beta1.Community](r, pathBeta1, "communities")
-	c.L2Statuses = own[*v1beta1.ServiceL2Status](r, pathBeta1, "servicel2statuses")
-	c.BGPStatuses = own[*v1beta1.ServiceBGPStatus](r, pathBeta1, "servicebgpstatuses")
-	c.Sessions = own[*v1alpha1.BGPSession](r, pathHerald, "bgpsessions")
-	c.States = stripped(optional[*v1beta1.ConfigurationState](r, pathBeta1, c.Namespace, "configurationstates", nil,
-		"whether the speakers hear each other"), bare)
-	c.Reservations = stripped(optional[*v1alpha1.IPReservation](r, pathHerald, "", "ipreservations", nil, "which addresses are reserved"), bare)
 	r.memories()
 	r.programs()
 	if opt.Operations {
@@ -104,9 +84,11 @@ func Read(ctx context.Context, g Getter, opt ReadOptions) (*Cluster, error) {
 // reader fills a Cluster. After the first error it reads nothing more.
 type reader struct {
 	ctx     context.Context // a reader lives for one call of Read
-	get     Getter
+	from    Source
+	objs    snapshot.Objects
 	cluster *Cluster
 	err     error
+	denied  []string // resources that the user may not list
 }
 
 func (r *reader) note(format string, args ...any) {
@@ -116,7 +98,9 @@ func (r *reader) note(format string, args ...any) {
 // pools reads the pools and, if nobody named it, finds Herald's namespace.
 func (r *reader) pools() {
 	c := r.cluster
-	c.Pools = stripped(list[*v1beta1.IPAddressPool](r, pathBeta1, c.Namespace, "ipaddresspools", nil), bare)
+	pools := kindOf(resourcePools).In(c.Namespace)
+	r.listed(pools, r.from.List(r.ctx, pools, &r.objs))
+	c.Pools = byName(r.objs.Pools)
 	if c.Namespace != "" || r.err != nil {
 		return
 	}
@@ -136,58 +120,72 @@ func (r *reader) pools() {
 	c.Pools = slices.DeleteFunc(c.Pools, func(p *v1beta1.IPAddressPool) bool { return p.Namespace != c.Namespace })
 }
 
-// services reads the Services of type LoadBalancer, one more if it is named,
-// and their endpoints.
+// lists reads all other lists, at the same time.
+func (r *reader) lists() {
+	if r.err != nil {
+		return
+	}
+	c, o := r.cluster, &r.objs
+	kinds := slices.DeleteFunc(kube.ViewKinds(), func(k kube.Kind) bool { return k.Resource() == resourcePools })
+	errs := make([]error, len(kinds))
+	var wg sync.WaitGroup
+	for i, k := range kinds {
+		if k.Own() {
+			k = k.In(c.Namespace)
+		}
+		wg.Go(func() { errs[i] = r.from.List(r.ctx, k, o) }) // each kind has a field of its own
+	}
+	wg.Wait()
+	for i, k := range kinds {
+		r.listed(k, errs[i])
+	}
+	c.Nodes, c.Namespaces, c.ResourceQuotas = byName(o.Nodes), byName(o.Namespaces), byName(o.ResourceQuotas)
+	c.L2Advertisements, c.BGPAdvertisements, c.Reservations = byName(o.L2Advertisements), byName(o.BGPAdvertisements), byName(o.Reservations)
+	c.Peers, c.BFDProfiles, c.Communities = byName(o.Peers), byName(o.BFDProfiles), byName(o.Communities)
+	c.L2Statuses, c.Sessions, c.States = byName(o.L2Statuses), byName(o.BGPSessions), byName(o.ConfigurationStates)
+	for i, p := range c.Peers {
+		if p.Spec.Password != "" {
+			c.Peers[i] = p.DeepCopy()
+			c.Peers[i].Spec.Password = removed
+		}
+	}
+}
+
+// services keeps the Services of type LoadBalancer and their endpoints, and reads one more Service if it is named.
 func (r *reader) services(also lb.ServiceKey) {
-	c := r.cluster
-	objs := list[*corev1.Service](r, pathCore, "", "services", url.Values{"fieldSelector": {"spec.type=LoadBalancer"}})
-	ours := make(map[lb.ServiceKey]bool, len(objs))
-	for _, s := range objs {
+	c, services := r.cluster, r.objs.Services
+	ours := make(map[lb.ServiceKey]bool, len(services))
+	for _, s := range services {
 		ours[lb.ServiceKey{Namespace: s.Namespace, Name: s.Name}] = true
 	}
 	if also != (lb.ServiceKey{}) && !ours[also] && r.err == nil {
-		data, err := r.get.Get(r.ctx, pathCore+"/namespaces/"+also.Namespace+"/services/"+also.Name, nil)
-		one := &corev1.Service{}
-		switch {
-		case err == nil:
-			err = json.Unmarshal(data, one)
-			objs = append(objs, one)
-		case apierrors.IsNotFound(err):
-			err = nil // the caller notices that the Service is missing
-		}
-		r.fail("Service "+also.String(), err)
-	}
-	c.Services = stripped(objs, stripService)
-	eps := list[*discoveryv1.EndpointSlice](r, pathDiscovery, "", "endpointslices", nil)
-	for _, s := range eps {
-		if s.Namespace == metav1.NamespaceDefault && s.Labels[discoveryv1.LabelServiceName] == "kubernetes" {
-			c.APIServers = append(c.APIServers, bare(s))
+		var one corev1.Service
+		if err := r.from.Get(r.ctx, types.NamespacedName(also), &one); !apierrors.IsNotFound(err) { // else the caller notices that it is missing
+			r.fail("Service "+also.String(), err)
+			services = append(services, &corev1.Service{
+				ObjectMeta: metav1.ObjectMeta{Namespace: also.Namespace, Name: also.Name}, Spec: corev1.ServiceSpec{Type: one.Spec.Type},
+			})
 		}
 	}
-	eps = slices.DeleteFunc(eps, func(s *discoveryv1.EndpointSlice) bool {
-		return !ours[lb.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}]
-	})
-	c.EndpointSlices = stripped(eps, stripEndpointSlice)
+	c.Services = byName(services)
+	for _, s := range byName(r.objs.EndpointSlices) {
+		key := lb.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
+		if key == (lb.ServiceKey{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}) {
+			c.APIServers = append(c.APIServers, s)
+		}
+		if ours[key] {
+			c.EndpointSlices = append(c.EndpointSlices, s)
+		}
+	}
 }
 
 // memories reads what the controller remembers of deleted Services.
 func (r *reader) memories() {
-	if r.err != nil {
-		return
-	}
 	c := r.cluster
-	data, err := r.get.Get(r.ctx, pathCore+"/namespaces/"+c.Namespace+"/configmaps/"+journal.Name, nil)
 	var stored corev1.ConfigMap
-	switch {
-	case err == nil:
-		err = json.Unmarshal(data, &stored)
-	case apierrors.IsNotFound(err):
-		return // nothing has been remembered so far
-	case apierrors.IsForbidden(err):
-		r.note("You may not read the ConfigMap %s in namespace %s, so heraldctl does not know which addresses deleted Services get back.", journal.Name, c.Namespace)
+	if !r.one("ConfigMap", c.Namespace, journal.Name, &stored, "which addresses deleted Services get back") {
 		return
 	}
-	r.fail("ConfigMap "+journal.Name, err)
 	// What has ended, or been given back, stays stored until there is something
 	// new to remember. The controller does not count with it.
 	back := map[lb.ServiceKey]bool{}
@@ -204,18 +202,17 @@ func (r *reader) memories() {
 	})
 }
 
+// unknownPrograms is what the Pods of Herald say.
+const unknownPrograms = "where speakers run, and with which flags"
+
 // programs finds Herald's Pods and the flags they run with.
 func (r *reader) programs() {
-	const unknown = "where speakers run, and with which flags"
-	c, notes := r.cluster, len(r.cluster.Notes)
-	params := url.Values{"labelSelector": {labelComponent + " in (" + api.ComponentController + "," + api.ComponentSpeaker + ")"}}
-	pods := optional[*corev1.Pod](r, pathCore, c.Namespace, "pods", params, unknown)
-	slices.SortFunc(pods, func(a, b *corev1.Pod) int { return cmp.Compare(a.Name, b.Name) })
-	for _, p := range pods {
+	c := r.cluster
+	for _, p := range byName(r.objs.SpeakerPods) {
 		r.program(p)
 	}
-	if len(c.Programs) == 0 && len(c.Notes) == notes {
-		r.note("There is no Pod of Herald in namespace %s (label %s), so heraldctl does not know %s.", c.Namespace, labelComponent, unknown)
+	if len(c.Programs) == 0 && !slices.Contains(r.denied, "pods") {
+		r.note("There is no Pod of Herald in namespace %s (label %s), so heraldctl does not know %s.", c.Namespace, labelComponent, unknownPrograms)
 	}
 }
 
@@ -255,70 +252,53 @@ func flag(args []string, name string) (string, bool) {
 	return "", false
 }
 
-// own reads objects of Herald's own kinds in its own namespace.
-func own[T snapshot.Object](r *reader, path, resource string) []T {
-	return stripped(list[T](r, path, r.cluster.Namespace, resource, nil), bare)
+const resourcePools = "ipaddresspools"
+
+// kindOf returns one of kube.ViewKinds.
+func kindOf(resource string) kube.Kind {
+	kinds := kube.ViewKinds()
+	return kinds[slices.IndexFunc(kinds, func(k kube.Kind) bool { return k.Resource() == resource })]
 }
 
-// optional reads objects that the user may not be allowed to see. Then a note
-// says what is unknown.
-func optional[T snapshot.Object](r *reader, path, namespace, resource string, params url.Values, unknown string) []T {
+// listed takes the error of a list. A kind of Herald's that is not installed has no objects, and neither have some kinds that
+// the user may not see. Then a note says what is unknown.
+func (r *reader) listed(k kube.Kind, err error) {
+	unknown := map[string]string{
+		"resourcequotas": "how many addresses a namespace may reserve", "configurationstates": "whether the speakers hear each other",
+		"ipreservations": "which addresses are reserved", "pods": unknownPrograms,
+	}[k.Resource()]
+	switch {
+	case apierrors.IsNotFound(err) && (k.Group() == api.GroupMetalLB || k.Group() == api.GroupHerald):
+		r.note("The kind %s.%s is not installed: install Herald's CustomResourceDefinitions.", k.Resource(), k.Group())
+	case apierrors.IsForbidden(err) && unknown != "":
+		r.note("You may not list %s, so heraldctl does not know %s.", k.Resource(), unknown)
+		r.denied = append(r.denied, k.Resource())
+	default:
+		r.fail(k.Resource(), err)
+	}
+}
+
+// one reads a single object. It returns false if there is none, or if the user may not
+// see it; then a note says what is unknown.
+func (r *reader) one(kind, namespace, name string, into snapshot.Object, unknown string) bool {
 	if r.err != nil {
-		return nil
+		return false
 	}
-	out := list[T](r, path, namespace, resource, params)
-	if apierrors.IsForbidden(r.err) {
-		r.err = nil
-		r.note("You may not list %s, so heraldctl does not know %s.", resource, unknown)
+	err := r.from.Get(r.ctx, types.NamespacedName{Namespace: namespace, Name: name}, into)
+	switch {
+	case apierrors.IsForbidden(err):
+		r.note("You may not read the %s %s in namespace %s, so heraldctl does not know %s.", kind, name, namespace, unknown)
+	case !apierrors.IsNotFound(err):
+		r.fail(kind+" "+name, err)
 	}
-	return out
+	return err == nil
 }
 
-// list reads all objects of a resource, of one namespace or, if that is empty,
-// of all. A kind of Herald's that is not installed has no objects.
-func list[T snapshot.Object](r *reader, path, namespace, resource string, params url.Values) []T {
-	if r.err != nil {
-		return nil
-	}
-	if namespace != "" {
-		path += "/namespaces/" + namespace
-	}
-	q := url.Values{"limit": {pageSize}}
-	maps.Copy(q, params)
-	var out []T
-	for {
-		var page struct {
-			Metadata metav1.ListMeta `json:"metadata"`
-			Items    []T             `json:"items"`
-		}
-		data, err := r.get.Get(r.ctx, path+"/"+resource, q)
-		if err == nil {
-			err = json.Unmarshal(data, &page)
-		}
-		if group := groupOf(path); apierrors.IsNotFound(err) && group != "" {
-			r.note("The kind %s.%s is not installed: install Herald's CustomResourceDefinitions.", resource, group)
-			return nil
-		}
-		if err != nil {
-			r.fail(resource, err)
-			return nil
-		}
-		out = append(out, page.Items...)
-		if page.Metadata.Continue == "" {
-			return out
-		}
-		q.Set("continue", page.Metadata.Continue)
-	}
-}
-
-// groupOf is the group of Herald's kinds in a path; empty for other kinds.
-func groupOf(path string) string {
-	for _, g := range []string{api.GroupMetalLB, api.GroupHerald} {
-		if strings.HasPrefix(path, "/apis/"+g+"/") {
-			return g
-		}
-	}
-	return ""
+// byName returns the objects sorted by namespace and name.
+func byName[T snapshot.Object](objs []T) []T {
+	return slices.SortedFunc(slices.Values(objs), func(a, b T) int {
+		return cmp.Or(cmp.Compare(a.GetNamespace(), b.GetNamespace()), cmp.Compare(a.GetName(), b.GetName()))
+	})
 }
 
 // fail keeps the first error, with the way out.

@@ -140,10 +140,10 @@ func (s *Status) programs(v *View) {
 		case p.Ready:
 		case p.Component == api.ComponentController:
 			s.warning("controller "+p.Pod, "", "the Pod is not ready")
-		case c.down(api.ComponentSpeaker, p.Node) && !down[p.Node]:
+		case v.down(api.ComponentSpeaker, p.Node) && !down[p.Node]:
 			down[p.Node] = true
 			result := "so it announces nothing"
-			if other := reports.StandIn(lb.NodeName(p.Node)); other != "" {
+			if other := v.standIns[lb.NodeName(p.Node)]; other != "" {
 				result = fmt.Sprintf("but it keeps its addresses for a while, and %s stands in", other)
 			}
 			s.problem("speaker on "+orDash(p.Node), "", "no speaker is ready on the node, %s", result)
@@ -161,9 +161,9 @@ func (s *Status) programs(v *View) {
 	for _, node := range slices.Sorted(maps.Keys(unheard)) {
 		switch by := enumerate(unheard[node], 3); {
 		case down[node]:
-		case v.dead[lb.NodeName(node)] && reports.StandIn(lb.NodeName(node)) != "":
+		case v.dead[lb.NodeName(node)] && v.standIns[lb.NodeName(node)] != "":
 			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: the node keeps its addresses, and %s stands in",
-				by, reports.StandIn(lb.NodeName(node)))
+				by, v.standIns[lb.NodeName(node)])
 		case v.dead[lb.NodeName(node)]:
 			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: other nodes answer for its addresses", by)
 		default:
@@ -195,6 +195,10 @@ func (s *Status) objects(v *View) {
 
 // sessions counts the BGP sessions, and finds those that are down.
 func (s *Status) sessions(v *View) {
+	if limit, passed := v.statusLimit(); passed && limit > 0 {
+		s.warning("ServiceBGPStatus", "", "speakers write no such objects, because nodes times Services with BGP are more than %d. Herald does not "+
+			"need them. If other programs do, raise speaker.bgpStatusLimit of the chart", limit)
+	}
 	for _, one := range v.peerings() {
 		s.Sessions.Total++
 		if one.State == string(v1alpha1.SessionEstablished) && one.Problem == "" {
@@ -222,14 +226,10 @@ func (v *View) peerings() []Session {
 // services counts the Services, and says of each that clients do not reach why.
 func (s *Status) services(v *View) {
 	reached := v.reached()
-	announced := map[lb.ServiceKey]*metav1.Condition{}
-	for _, obj := range v.cluster.Services {
-		announced[lb.ServiceKey{Namespace: obj.Namespace, Name: obj.Name}] = condition(obj, api.ConditionAnnounced)
-	}
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]
 		s.Services.Total++
-		if why, bad := v.whyUnreachable(svc, reached[svc.Key], announced[svc.Key]); bad {
+		if why, bad := v.whyUnreachable(svc, reached[svc.Key], condition(v.objects[svc.Key], api.ConditionAnnounced)); bad {
 			s.problem("Service "+svc.Key.String(), why.Code, "%s", why.Text)
 			continue
 		}
@@ -249,7 +249,7 @@ func (v *View) reached() map[lb.ServiceKey]bool {
 		out[key] = true
 	}
 	for key, nodes := range v.routed {
-		if slices.ContainsFunc(nodes, func(r routing) bool { return len(r.up) > 0 }) {
+		if slices.ContainsFunc(nodes, func(p announce.Path) bool { return p.Announces() }) {
 			out[key] = true
 		}
 	}

@@ -4,8 +4,12 @@ package ctl
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
@@ -19,37 +23,76 @@ type View struct {
 	problems []snapshot.Problem
 	ipam     ipam.Result
 	announce announce.Result
-	routed   map[lb.ServiceKey][]routing
+	routed   map[lb.ServiceKey][]announce.Path
 	speakers map[lb.NodeName]*announce.Speaker
 	dead     map[lb.NodeName]bool          // their last reports are still there
+	standIns map[lb.NodeName]lb.NodeName   // see announce.Reports
 	kept     map[lb.ServiceKey]lb.NodeName // owners for which other nodes stand in
+
+	// These find objects of the cluster quickly.
+	objects  map[lb.ServiceKey]*corev1.Service
+	reported map[lb.ServiceKey][]owner
+	sessions map[[2]string]*v1alpha1.BGPSession // by node and peer
+	ready    map[[2]string]bool                 // by component and node, and by component alone
 }
 
 // Look runs the planners. The cluster must not change afterwards.
 func Look(c *Cluster) *View {
-	v := &View{cluster: c}
-	v.snap, v.problems = c.snapshot()
+	v := &View{
+		cluster: c, reported: c.owners(), kept: map[lb.ServiceKey]lb.NodeName{},
+		objects: map[lb.ServiceKey]*corev1.Service{}, sessions: map[[2]string]*v1alpha1.BGPSession{}, ready: map[[2]string]bool{},
+	}
+	for _, s := range c.Services {
+		v.objects[lb.ServiceKey{Namespace: s.Namespace, Name: s.Name}] = s
+	}
+	for _, s := range c.Sessions {
+		node, peer := sessionNames(s)
+		v.sessions[[2]string{node, peer}] = s
+	}
+	for _, p := range c.Programs {
+		if p.Ready {
+			v.ready[[2]string{p.Component, p.Node}], v.ready[[2]string{p.Component}] = true, true
+		}
+	}
+	v.snap, v.problems = c.snapshot(v.objects)
 	v.ipam = ipam.Plan(v.snap)
 	v.announce = announce.Plan(&v.snap, "")
 	reports := snapshot.Reports(c.objects())
-	v.speakers, v.dead = reports.Speakers, reports.Dead()
-	v.kept = map[lb.ServiceKey]lb.NodeName{}
+	v.speakers, v.dead, v.standIns = reports.Speakers, reports.Dead(), reports.StandIns()
 	for i := range v.snap.Services {
-		if svc := &v.snap.Services[i]; svc.Owner != "" && reports.StandIn(svc.Owner) != "" && v.announce.Verdict(announce.ProtocolL2, svc.Key).Code == "" {
+		if svc := &v.snap.Services[i]; v.standIns[svc.Owner] != "" && v.announce.Verdict(announce.ProtocolL2, svc.Key).Code == "" {
 			v.kept[svc.Key] = svc.Owner
 		}
 	}
-	v.routed = v.routings()
+	maps.DeleteFunc(reports.Sessions, func(node lb.NodeName, _ announce.Sessions) bool { return v.silent(node) != "" })
+	v.routed = v.announce.Paths(&reports)
 	return v
+}
+
+// down reports whether it is known that no Pod of the component is ready: on
+// that node or, if node is empty, on any.
+func (v *View) down(component, node string) bool {
+	return len(v.cluster.Programs) > 0 && !v.ready[[2]string{component, node}]
+}
+
+// statusLimit returns the limit for ServiceBGPStatus objects, if a speaker says that the cluster has passed it.
+func (v *View) statusLimit() (limit int32, passed bool) {
+	for _, s := range v.cluster.States {
+		if s.Status.BGPStatusLimit != nil {
+			return *s.Status.BGPStatusLimit, true
+		}
+	}
+	return 0, false
 }
 
 // owners returns the nodes that report that they answer for a Service. While a living
 // node takes over from a dead one, both do: then the dead one does not count.
 func (v *View) owners(key lb.ServiceKey) []owner {
-	all := v.cluster.owners(key)
+	all := v.reported[key]
 	if node := v.kept[key]; len(all) == 0 && node != "" {
 		return []owner{{node: string(node)}}
 	}
+	all = slices.Clone(all)
 	alive := slices.DeleteFunc(slices.Clone(all), func(o owner) bool { return v.dead[lb.NodeName(o.node)] })
 	if len(alive) == 0 {
 		return all

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/pager"
 
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -37,7 +38,8 @@ type Client struct {
 	metadata metadata.Interface
 }
 
-func newClient(cfg *rest.Config) (*Client, error) {
+// NewClient returns a client of the API server of cfg.
+func NewClient(cfg *rest.Config) (*Client, error) {
 	scheme, err := NewScheme()
 	if err != nil {
 		return nil, fmt.Errorf("make the scheme: %w", err)
@@ -57,7 +59,7 @@ func newClient(cfg *rest.Config) (*Client, error) {
 func (c *Client) as(token string) (*Client, error) {
 	cfg := rest.AnonymousClientConfig(c.Config)
 	cfg.BearerToken = token
-	return newClient(cfg)
+	return NewClient(cfg)
 }
 
 // Get reads the object of that name into obj.
@@ -65,6 +67,29 @@ func (c *Client) Get(ctx context.Context, name types.NamespacedName, obj snapsho
 	obj.SetNamespace(name.Namespace)
 	obj.SetName(name.Name)
 	return c.do(ctx, http.MethodGet, obj, func(*rest.Request) {})
+}
+
+// List reads the objects of a kind into o, in pages. Herald's own kinds are read in all namespaces, unless k is In one.
+func (c *Client) List(ctx context.Context, k Kind, o *snapshot.Objects) error {
+	items, err := c.list(ctx, k)
+	k.put(o, items)
+	return err
+}
+
+func (c *Client) list(ctx context.Context, k Kind) (items []any, err error) {
+	lw, err := c.watch(metav1.NamespaceAll)(k)
+	if err != nil {
+		return nil, err
+	}
+	err = pager.New(pager.ListPageFunc(lw.ListWithContextFunc)).EachListItemWithAlloc(ctx, metav1.ListOptions{}, func(obj runtime.Object) error {
+		k.strip(obj)
+		items = append(items, obj)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return items, nil
 }
 
 // Create makes obj and replaces it with what the server says of it.
@@ -76,6 +101,11 @@ func (c *Client) Create(ctx context.Context, obj snapshot.Object) error {
 // has, and obj with the result.
 func (c *Client) Update(ctx context.Context, obj snapshot.Object) error {
 	return c.do(ctx, http.MethodPut, obj, func(r *rest.Request) { r.Body(obj) })
+}
+
+// Patch applies a JSON merge patch to obj, and replaces obj with the result.
+func (c *Client) Patch(ctx context.Context, obj snapshot.Object, patch []byte) error {
+	return c.do(ctx, http.MethodPatch, obj, func(r *rest.Request) { r.SetHeader("Content-Type", string(types.MergePatchType)).Body(patch) })
 }
 
 // PatchStatus patches the status of obj and replaces obj with the result.

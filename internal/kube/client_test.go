@@ -47,7 +47,7 @@ func testClient(t *testing.T, status int, answer string) (*Client, *wire) {
 	w := &wire{status: status, answer: answer}
 	server := httptest.NewServer(w)
 	t.Cleanup(server.Close)
-	c, err := newClient(&rest.Config{Host: server.URL})
+	c, err := NewClient(&rest.Config{Host: server.URL})
 	if err != nil {
 		t.Fatal(err)
 	}

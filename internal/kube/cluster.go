@@ -38,7 +38,7 @@ func New(o Options) (*Cluster, error) {
 	if cfg.Dial == nil && cfg.Transport == nil {
 		cfg.Dial = connections.dial
 	}
-	client, err := newClient(cfg)
+	client, err := NewClient(cfg)
 	if err != nil {
 		return nil, err
 	}

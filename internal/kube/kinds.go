@@ -4,6 +4,7 @@ package kube
 
 import (
 	authorizationv1 "k8s.io/api/authorization/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/selection"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
@@ -24,7 +26,9 @@ import (
 type Kind struct {
 	gvk schema.GroupVersionKind
 	// own restricts the kind to the program's own namespace.
-	own    bool
+	own bool
+	// in restricts it to another one; empty: it does not.
+	in     string
 	fields fields.Selector // nil: all
 	labels labels.Selector // nil: all
 	// Report: no decision of the program depends on the objects. They are what
@@ -57,7 +61,28 @@ func (k Kind) namespace(own string) string {
 	if k.own {
 		return own
 	}
-	return metav1.NamespaceAll
+	return k.in
+}
+
+// Resource is the name of the kind in URLs and in RBAC.
+func (k Kind) Resource() string { return resourceOf(k.gvk) }
+
+// Group is the API group of the kind.
+func (k Kind) Group() string { return k.gvk.Group }
+
+// Own reports whether the objects that count are in Herald's namespace.
+func (k Kind) Own() bool { return k.own }
+
+// In returns the kind with only the objects of a namespace; empty: of all.
+func (k Kind) In(namespace string) Kind {
+	k.own, k.in = false, namespace
+	return k
+}
+
+// Labelled returns the kind with only the objects that a selector selects.
+func (k Kind) Labelled(selector labels.Selector) Kind {
+	k.labels = selector
+	return k
 }
 
 // restrict makes a list one of this kind's objects only.
@@ -74,10 +99,6 @@ func (k Kind) restrict(o *metav1.ListOptions) {
 // looking at endpoints, and at what speakers report: from these it says who
 // announces a Service.
 func ControllerKinds() []Kind {
-	reservations := configKind("IPReservation", func(o *snapshot.Objects) *[]*v1alpha1.IPReservation { return &o.Reservations })
-	reservations.gvk = v1alpha1.GroupVersion.WithKind("IPReservation")
-	reservations.own = false // they are their users'
-	reservations.definition = "ipreservations." + v1alpha1.GroupVersion.Group
 	states := configurationState()
 	states.Speaker = true
 	slices := endpointSlices(true)
@@ -86,13 +107,38 @@ func ControllerKinds() []Kind {
 	servers := kindOf(slices.gvk, func(s *discoveryv1.EndpointSlice) { stripMeta(&s.ObjectMeta) },
 		func(o *snapshot.Objects) *[]*discoveryv1.EndpointSlice { return &o.APIServers })
 	servers.fields = fields.Set{"metadata.namespace": metav1.NamespaceDefault, "metadata.name": "kubernetes"}.AsSelector()
-	quotas := kindOf(corev1.SchemeGroupVersion.WithKind("ResourceQuota"),
-		func(q *corev1.ResourceQuota) { stripMeta(&q.ObjectMeta); q.Status = corev1.ResourceQuotaStatus{} }, // it changes with each Pod
-		func(o *snapshot.Objects) *[]*corev1.ResourceQuota { return &o.ResourceQuotas })
 
 	common := commonKinds(api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced)
 	common[0].fields = nil // Services of all types: see stripService
-	return append(append(common, states, reservations, servers, quotas, slices), reportKinds(nil)...)
+	return append(append(common, states, reservations(), servers, quotas(), slices), reportKinds(nil)...)
+}
+
+// ViewKinds are what heraldctl reads. It finds the Pods of both programs in SpeakerPods.
+func ViewKinds() []Kind {
+	programs := kindOf(corev1.SchemeGroupVersion.WithKind("Pod"), stripProgram, func(o *snapshot.Objects) *[]*corev1.Pod { return &o.SpeakerPods })
+	programs.own = true
+	either, _ := labels.NewRequirement(LabelComponent, selection.In, []string{api.ComponentController, api.ComponentSpeaker}) // constants
+	programs.labels = labels.NewSelector().Add(*either)
+
+	common := commonKinds(api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced)
+	return append(append(append(common, endpointSlices(false), quotas()), reportKinds(nil)...), configurationState(), reservations(), programs)
+}
+
+// LabelComponent says on a Pod of the chart which program it runs.
+const LabelComponent = "app.kubernetes.io/component"
+
+func reservations() Kind {
+	k := configKind("IPReservation", func(o *snapshot.Objects) *[]*v1alpha1.IPReservation { return &o.Reservations })
+	k.gvk = v1alpha1.GroupVersion.WithKind("IPReservation")
+	k.own = false // they are their users'
+	k.definition = "ipreservations." + v1alpha1.GroupVersion.Group
+	return k
+}
+
+func quotas() Kind {
+	return kindOf(corev1.SchemeGroupVersion.WithKind("ResourceQuota"),
+		func(q *corev1.ResourceQuota) { stripMeta(&q.ObjectMeta); q.Status = corev1.ResourceQuotaStatus{} }, // it changes with each Pod
+		func(o *snapshot.Objects) *[]*corev1.ResourceQuota { return &o.ResourceQuotas })
 }
 
 // SpeakerKinds are what the speaker of a node watches: everything the
@@ -108,17 +154,24 @@ func SpeakerKinds(node string, speakers labels.Selector) []Kind {
 	state.fields = fields.OneTermEqualSelector(metav1.ObjectNameField, api.ComponentSpeaker+"-"+node)
 	state.Report = true
 
+	routes := BGPStatuses()
+	routes.labels, routes.Report = ofNode, true
+
 	common := commonKinds(api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced)
-	return append(append(common, state, endpointSlices(false), pods), reportKinds(ofNode)...)
+	return append(append(common, state, routes, endpointSlices(false), pods), reportKinds(ofNode)...)
+}
+
+// BGPStatuses is the kind ServiceBGPStatus. There is one for each node and Service, so no controller watches them.
+func BGPStatuses() Kind {
+	return configKind("ServiceBGPStatus", func(o *snapshot.Objects) *[]*v1beta1.ServiceBGPStatus { return &o.BGPStatuses })
 }
 
 // reportKinds are what speakers write about Services and sessions.
 func reportKinds(of labels.Selector) []Kind {
 	l2 := configKind("ServiceL2Status", func(o *snapshot.Objects) *[]*v1beta1.ServiceL2Status { return &o.L2Statuses })
-	bgp := configKind("ServiceBGPStatus", func(o *snapshot.Objects) *[]*v1beta1.ServiceBGPStatus { return &o.BGPStatuses })
 	sessions := configKind("BGPSession", func(o *snapshot.Objects) *[]*v1alpha1.BGPSession { return &o.BGPSessions })
 	sessions.gvk = v1alpha1.GroupVersion.WithKind("BGPSession")
-	kinds := []Kind{l2, bgp, sessions}
+	kinds := []Kind{l2, sessions}
 	for i := range kinds {
 		kinds[i].labels, kinds[i].Report = of, true
 	}
@@ -210,13 +263,13 @@ func kindOf[T any, P pointer[T]](gvk schema.GroupVersionKind, strip func(P), lis
 	}
 }
 
-// NewScheme returns a scheme with the kinds that the two programs use, and no
+// NewScheme returns a scheme with the kinds that the programs use, and no
 // others: registering all of Kubernetes costs memory on every node.
 func NewScheme() (*runtime.Scheme, error) {
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{
 		metav1.AddMetaToScheme, corev1.AddToScheme, discoveryv1.AddToScheme, v1beta1.AddToScheme, v1beta2.AddToScheme, v1alpha1.AddToScheme,
-		authorizationv1.AddToScheme,
+		authorizationv1.AddToScheme, coordinationv1.AddToScheme,
 	} {
 		if err := add(s); err != nil {
 			return nil, err

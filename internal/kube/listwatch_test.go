@@ -100,8 +100,6 @@ func TestListsAgainHoweverAWatchEnds(t *testing.T) {
 	}
 }
 
-func never() time.Time { return time.Time{} }
-
 // TestWatchGoesOnAfterHiccup: the connection fell silent. A list is needed only if the API server stays away.
 func TestWatchGoesOnAfterHiccup(t *testing.T) {
 	t.Parallel()

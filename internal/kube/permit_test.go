@@ -73,7 +73,7 @@ func TestPermitted(t *testing.T) {
 		defer close(server.connections)
 		// The program's own credentials must not count.
 		own := &rest.Config{Host: "http://x", Dial: server.dial, QPS: -1, BearerToken: "prometheus"}
-		c, err := newClient(own)
+		c, err := NewClient(own)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,6 +20,9 @@ import (
 // the stripped objects are equal. An object stripped like this must never be
 // sent back whole; writes are patches.
 //
+// heraldctl dump writes such objects into files that people send to each other. So no foreign
+// annotation may stay: kubectl keeps a whole copy of the object in one, passwords included.
+//
 // Informers strip the objects of a list twice, so the second time must change nothing.
 
 // stripMeta leaves out what is large, and what nobody reads.
@@ -40,6 +43,9 @@ func stripService(s *corev1.Service, conditions ...string) {
 	}
 	if s.Spec.Type != corev1.ServiceTypeLoadBalancer {
 		s.Labels, s.Spec = nil, corev1.ServiceSpec{Type: s.Spec.Type, ClusterIPs: s.Spec.ClusterIPs}
+	}
+	for i, p := range s.Spec.Ports {
+		s.Spec.Ports[i] = corev1.ServicePort{Protocol: p.Protocol, Port: p.Port}
 	}
 	shares := s.Annotations[api.AnnotationAllowSharedIP]+s.Annotations[api.AnnotationAllowSharedIPLegacy] != ""
 	if !shares && s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
@@ -79,10 +85,21 @@ func stripNode(n *corev1.Node) {
 }
 
 func stripPod(p *corev1.Pod) {
+	owners := p.OwnerReferences
 	stripMeta(&p.ObjectMeta)
+	p.OwnerReferences = owners
 	for i := range p.Spec.Containers { // a speaker may listen on another port than this one does
 		p.Spec.Containers[i] = corev1.Container{Ports: p.Spec.Containers[i].Ports}
 	}
 	p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, NodeSelector: p.Spec.NodeSelector, Containers: p.Spec.Containers}
 	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIP: p.Status.PodIP, PodIPs: p.Status.PodIPs}
+}
+
+// stripProgram keeps of a Pod what heraldctl says of it: its version, its flags, and whether it is ready.
+func stripProgram(p *corev1.Pod) {
+	stripMeta(&p.ObjectMeta)
+	for i, c := range p.Spec.Containers {
+		p.Spec.Containers[i] = corev1.Container{Name: c.Name, Image: c.Image, Args: c.Args}
+	}
+	p.Spec, p.Status = corev1.PodSpec{NodeName: p.Spec.NodeName, Containers: p.Spec.Containers}, corev1.PodStatus{Conditions: p.Status.Conditions}
 }

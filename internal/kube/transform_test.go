@@ -58,7 +58,7 @@ func TestStripService(t *testing.T) {
 			IPFamilies: []corev1.IPFamily{corev1.IPv4Protocol}, IPFamilyPolicy: &policy,
 			HealthCheckNodePort: 30001, ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal,
 			Selector: map[string]string{"app": "web"}, SessionAffinity: corev1.ServiceAffinityClientIP,
-			Ports: []corev1.ServicePort{{Name: "http", Protocol: corev1.ProtocolTCP, Port: 80, NodePort: 30080}},
+			Ports: []corev1.ServicePort{{Protocol: corev1.ProtocolTCP, Port: 80}},
 		},
 		Status: corev1.ServiceStatus{
 			LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}},
@@ -146,6 +146,7 @@ func TestStripOthers(t *testing.T) {
 	wantPod := &corev1.Pod{ObjectMeta: quiet(nil),
 		Spec:   corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{ContainerPort: 7946}}}}},
 		Status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "192.0.2.9"}}
+	wantPod.OwnerReferences = noisy(nil).OwnerReferences // its DaemonSet
 	if diff := cmp.Diff(wantPod, p); diff != "" {
 		t.Errorf("Pod (-want +got):\n%s", diff)
 	}

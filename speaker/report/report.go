@@ -41,11 +41,11 @@ type Node struct {
 	Stations map[l2.MAC]lb.NodeName
 	Links    []links.Link
 
-	// Routes is what it announces with BGP, Sessions what became of it, and BFD the
-	// state of the BFD session with each peer.
+	// Routes is what it announces with BGP, and Sessions what became of it.
 	Routes   bgp.Wanted
-	Sessions []bgp.SessionState
-	BFD      map[string]status.BFD
+	Sessions status.Sessions
+	// BGPStatusLimit is the largest product of nodes and Services with BGP for which it writes ServiceBGPStatus objects.
+	BGPStatusLimit int32
 }
 
 // Plan is the plan that the report refers to.
@@ -65,23 +65,49 @@ func Writes(who status.Speaker, objs snapshot.Objects, p Plan, n *Node, now time
 	for _, node := range n.StandingIn {
 		says.StandingIn = append(says.StandingIn, string(node))
 	}
+	sessions, routes := n.Sessions, n.Routes.Services
+	if sessions.Rough = tooMany(p, objs.ConfigurationStates, n.BGPStatusLimit); sessions.Rough {
+		says.BGPStatusLimit, routes = &n.BGPStatusLimit, nil
+	}
 	if w, ok := status.SpeakerState(who, objs.ConfigurationStates, p.Problems, says, n.Settled, now); ok {
 		out = append(out, w)
 	}
+	out = append(out, status.BGPSessions(who, objs.BGPSessions, sessions)...)
 	answered, series := answers(who.Node, p, n)
-	out = append(out, status.L2Statuses(who, objs.L2Statuses, answered)...)
-	out = append(out, status.BGPReports(who, objs.BGPStatuses, objs.BGPSessions, n.Routes, n.Sessions, n.BFD)...)
+	if n.Settled { // until then, what the last speaker of the node has written is the best guess
+		out = append(out, status.L2Statuses(who, objs.L2Statuses, answered)...)
+		out = append(out, status.BGPStatuses(who, objs.BGPStatuses, routes)...)
+	}
 	return out, append(series, routed(who.Node, n)...)
+}
+
+// tooMany reports whether there would be more ServiceBGPStatus objects than the limit. If the speaker has said so before, they
+// must be a fifth below it: a Service that comes and goes must not make all of them come and go.
+func tooMany(p Plan, said []*v1beta1.ConfigurationState, limit int32) bool {
+	objects := 0
+	for i := range p.Snapshot.Services {
+		if p.Plan.CoveredByBGP(p.Snapshot.Services[i].Key) {
+			objects += len(p.Snapshot.Nodes)
+		}
+	}
+	if slices.ContainsFunc(said, func(s *v1beta1.ConfigurationState) bool {
+		return s.Status.BGPStatusLimit != nil && *s.Status.BGPStatusLimit == limit
+	}) {
+		limit -= limit / 5
+	}
+	return objects > int(limit)
 }
 
 // started leaves out the nodes whose speaker Pods do not run yet: while speakers are
 // replaced one by one, there is always one, and nobody needs to read about it.
 func started(nodes []lb.NodeName, pods []*corev1.Pod) []string {
+	runs := make(map[string]bool, len(pods))
+	for _, p := range pods {
+		runs[p.Spec.NodeName] = runs[p.Spec.NodeName] || p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil
+	}
 	var out []string
 	for _, n := range nodes {
-		if slices.ContainsFunc(pods, func(p *corev1.Pod) bool {
-			return p.Spec.NodeName == string(n) && p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil
-		}) {
+		if runs[string(n)] {
 			out = append(out, string(n))
 		}
 	}
@@ -146,8 +172,8 @@ func (n *Node) answer(r *v1beta1.ServiceL2StatusStatus, self lb.NodeName, s *l2.
 func routed(self lb.NodeName, n *Node) []telemetry.Announcement {
 	var rows []telemetry.Announcement
 	up := map[string]bool{}
-	for i := range n.Sessions {
-		up[n.Sessions[i].Peer] = n.Sessions[i].State == bgp.Established
+	for _, s := range n.Sessions.States {
+		up[s.Peer] = s.State == bgp.Established
 	}
 	for i := range n.Routes.Services {
 		if sp := &n.Routes.Services[i]; slices.ContainsFunc(sp.Peers, func(peer string) bool { return up[peer] }) {

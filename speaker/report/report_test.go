@@ -76,7 +76,7 @@ func TestAnswers(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := &report.Node{L2: tt.state, Links: tt.links, Stations: map[l2.MAC]lb.NodeName{peer: "b"}}
+			n := &report.Node{Status: ownership.Status{Settled: true}, L2: tt.state, Links: tt.links, Stations: map[l2.MAC]lb.NodeName{peer: "b"}}
 			writes, series := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf("a"), n, time.Now())
 			got, text := "", ""
 			for _, w := range writes {
@@ -110,7 +110,7 @@ func TestAnswers(t *testing.T) {
 // TestOnBehalfOfOthers: a Service without endpoints is not announced, though its address is answered for because of another one.
 func TestOnBehalfOfOthers(t *testing.T) {
 	t.Parallel()
-	n := &report.Node{L2: l2.State{Addresses: []l2.AddressState{{IP: ip, Interfaces: []string{"eth0"}}}}}
+	n := &report.Node{Status: ownership.Status{Settled: true}, L2: l2.State{Addresses: []l2.AddressState{{IP: ip, Interfaces: []string{"eth0"}}}}}
 	writes, _ := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf(), n, time.Now())
 	if len(writes) != 1 { // its ConfigurationState
 		t.Errorf("writes: %+v", writes)

@@ -102,8 +102,9 @@ type Routes struct {
 	plans     latest.Value[plan]
 	secrets   secrets // only loop uses them
 
-	mu     sync.Mutex // guards the rest
-	wanted bgp.Wanted
+	mu      sync.Mutex // guards the rest
+	wanted  bgp.Wanted
+	waiting []lb.ServiceKey
 }
 
 type plan struct {
@@ -117,6 +118,8 @@ type State struct {
 	Sessions []bgp.SessionState // by peer
 	// BFD is the state of BFD with each peer that uses it.
 	BFD map[string]status.BFD
+	// Waiting are the Services whose routes wait for kube-proxy, sorted.
+	Waiting []lb.ServiceKey
 }
 
 // New returns Routes that do nothing until Run.
@@ -149,7 +152,7 @@ func (r *Routes) Set(s *lb.Snapshot, announcements []announce.Announcement) {
 func (r *Routes) State() State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return State{Wanted: r.wanted, Sessions: r.sessions.State(), BFD: r.detector.state()}
+	return State{Wanted: r.wanted, Sessions: r.sessions.State(), BFD: r.detector.state(), Waiting: r.waiting}
 }
 
 // Run works until ctx ends. Then it closes the sessions; see leave.
@@ -232,7 +235,7 @@ func (r *Routes) hosts(s *lb.Snapshot) []netip.Addr {
 
 func (r *Routes) apply(w bgp.Wanted) {
 	r.mu.Lock()
-	r.wanted = w
+	r.wanted, r.waiting = w, r.gate.Waiting()
 	r.mu.Unlock()
 	r.sessions.Set(w)
 	r.detector.set(w, r.sessions.State())

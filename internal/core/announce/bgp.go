@@ -139,15 +139,17 @@ func (r *Result) bgpAdsOf(svc *lb.Service, node *lb.Node) []int {
 // advertisements is for.
 func (r *Result) hasPeer(ads []int, node *lb.Node) bool {
 	for p := range r.snapshot.Peers {
-		peer := &r.snapshot.Peers[p]
-		if len(peer.NodeSelectors) > 0 && !lb.MatchesAny(peer.NodeSelectors, node.Labels) {
-			continue
-		}
-		for _, a := range ads {
-			if to := r.snapshot.BGPAdvertisements[a].Peers; len(to) == 0 || slices.Contains(to, peer.Name) {
-				return true
-			}
+		if peer := &r.snapshot.Peers[p]; peer.Selects(node) && r.isFor(ads, peer) {
+			return true
 		}
 	}
 	return false
+}
+
+// isFor reports whether one of the advertisements is for a peer.
+func (r *Result) isFor(ads []int, peer *lb.Peer) bool {
+	return slices.ContainsFunc(ads, func(a int) bool {
+		to := r.snapshot.BGPAdvertisements[a].Peers
+		return len(to) == 0 || slices.Contains(to, peer.Name)
+	})
 }

@@ -18,6 +18,11 @@ const maxListed = 5
 // Verdict says why no node can announce a Service with a protocol, according to the API
 // server. The zero Reason means that some node can.
 func (r *Result) Verdict(protocol string, key lb.ServiceKey) reason.Reason {
+	return r.verdict(protocol, key, protocol == ProtocolL2)
+}
+
+// verdict asks only a few nodes if it is known that the others would say no, too.
+func (r *Result) verdict(protocol string, key lb.ServiceKey, known bool) reason.Reason {
 	i, ok := r.byKey[key]
 	if !ok {
 		return reason.Reason{}
@@ -40,8 +45,8 @@ func (r *Result) Verdict(protocol string, key lb.ServiceKey) reason.Reason {
 	}
 	var texts []string
 	for n := range r.snapshot.Nodes {
-		if n == maxListed && protocol == ProtocolL2 {
-			break // no node is a candidate
+		if n == maxListed && known {
+			break
 		}
 		why := r.Explain(protocol, key, r.snapshot.Nodes[n].Name)
 		if why.Code == "" {

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -17,11 +18,11 @@ func AnnouncingText(node lb.NodeName, protocol string) string {
 	return fmt.Sprintf("announcing from node %q with protocol %q", node, protocol)
 }
 
-// answerer returns the node that a text of Outcome names as the one that answers with ARP and NDP, or the empty name.
-func answerer(text string) lb.NodeName {
+// announcer returns the node that a text of Outcome names as the one that announces with a protocol, or the empty name.
+func announcer(text, protocol string) lb.NodeName {
 	_, rest, _ := strings.Cut(text, `"`)
 	name, _, _ := strings.Cut(rest, `"`)
-	if !strings.HasPrefix(text, "announcing from node ") || !strings.HasPrefix(rest[len(name):], `" with protocol "`+ProtocolL2+`"`) {
+	if !strings.HasPrefix(text, "announcing from node ") || !strings.HasPrefix(rest[len(name):], `" with protocol "`+protocol+`"`) {
 		return ""
 	}
 	return lb.NodeName(name)
@@ -30,64 +31,103 @@ func answerer(text string) lb.NodeName {
 // lastText follows the node that has answered last, in the text of an Outcome in which nobody does.
 const lastText = `" answered last; `
 
-// LastOwner is the answerer, or else the node that answered before nobody did. Clients still send to that node.
+// LastOwner is the node that answers with ARP and NDP, or else the node that answered before nobody did. Clients still send to that node.
 func LastOwner(text string) lb.NodeName {
 	if before, _, found := strings.Cut(text, lastText); found {
 		return lb.NodeName(before[strings.LastIndex(before, `"`)+1:])
 	}
-	return answerer(text)
+	return announcer(text, ProtocolL2)
 }
 
-// Outcome says who announces a Service, or why nobody does: the plan, together with
-// what the speakers of living nodes report.
+const (
+	// Settle is how long it must stay true that nobody announces a Service, or that several nodes do. All this follows from what
+	// speakers do not say. While a Service comes up, or an address moves, it is true for a moment: a new address is probed for
+	// 1.2 s, and its owner reports it a second later.
+	Settle = 5 * time.Second
+	// objection is how long speakers have to say that the routes of a Service wait.
+	objection = 2 * time.Second
+)
+
+// Outcomes is a plan, together with what the speakers of living nodes report.
+type Outcomes struct {
+	*Result
+	all      *Reports
+	paths    map[lb.ServiceKey][]Path
+	standIns map[lb.NodeName]lb.NodeName
+}
+
+// Outcomes adds reports to the plan. They must not change afterwards.
+func (r *Result) Outcomes(all *Reports) *Outcomes {
+	return &Outcomes{r, all, r.Paths(all), all.StandIns()}
+}
+
+// Outcome says who announces a Service, or why nobody does, and how long that must stay so before it is certain. What a speaker
+// has said is certain at once. What follows from silence, or from two speakers that contradict each other, may pass in a moment.
 //
-// It is sure of what a speaker has said. It is not sure of what follows from silence,
-// or from two speakers that contradict each other: that may pass in a moment.
-//
-// Any number of nodes may announce a Service with BGP, and one is named: the one
-// that said, the last Outcome, names, as long as that is true.
-func (r *Result) Outcome(key lb.ServiceKey, all *Reports, said string) (why reason.Reason, sure bool) {
-	owners := all.current(key, ProtocolL2)
+// said is the text of the last Outcome.
+func (r *Outcomes) Outcome(key lb.ServiceKey, said string) (why reason.Reason, after time.Duration) {
+	all := r.all
+	owners := all.current(key)
 	// First, because each of several nodes that answer may report the others as a conflict.
 	switch answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Silent }); {
 	case len(answering) > 1:
-		return several(answering, all), false
+		return several(answering, all), Settle
 	case len(answering) == 1:
 		owners = answering // the others have found this node on the network
-	case r.Verdict(ProtocolL2, key).Code == "" && all.StandIn(answerer(said)) != "":
-		return reason.New(reason.Announcing, "%s", said), true // the node still has the address
+	case r.standIns[announcer(said, ProtocolL2)] != "" && r.Verdict(ProtocolL2, key).Code == "":
+		return reason.New(reason.Announcing, "%s", said), 0 // the node still has the address
 	}
 	for _, o := range owners {
 		if o.Problem.Code != "" {
-			return o.Problem, true
+			return o.Problem, 0
 		}
 	}
 	if len(owners) > 0 {
 		if why := r.unserved(key, owners[0].Node); why.Code != "" {
-			return why, false // the address may be on its way to another node
+			return why, Settle // the address may be on its way to another node
 		}
 		text := AnnouncingText(owners[0].Node, ProtocolL2) + r.uncoveredText(key)
 		if other := all.Estranged(owners[0].Node); other != "" {
-			return reason.New(reason.Announcing, "%s; but its speaker and that of node %q do not hear each other: %s", text, other, all.OpenPort(other)), false
+			return reason.New(reason.Announcing, "%s; but its speaker and that of node %q do not hear each other: %s", text, other, all.OpenPort(other)), Settle
 		}
-		return reason.New(reason.Announcing, "%s", text), true
-	}
-	if routed := all.current(key, ProtocolBGP); len(routed) > 0 {
-		one, note := routed[0], ""
-		for _, o := range routed {
-			if strings.HasPrefix(said, AnnouncingText(o.Node, ProtocolBGP)) {
-				one = o
-			}
-		}
-		if one.Note != "" {
-			note = "; but " + one.Note
-		}
-		return reason.New(reason.Announcing, "%s%s", AnnouncingText(one.Node, ProtocolBGP), note), true
+		return reason.New(reason.Announcing, "%s", text), 0
 	}
 	if r.CoveredByBGP(key) {
-		return r.nobodyRoutes(key, all), false
+		return r.routed(key, announcer(said, ProtocolBGP))
 	}
-	return r.nobodyAnswers(key, all, LastOwner(said)), false
+	return r.nobodyAnswers(key, LastOwner(said)), Settle
+}
+
+// routed is the Outcome of a Service that no node answers for. Any number of nodes may announce it with BGP, and one is named: the
+// one that was named last, as long as that is true.
+func (r *Outcomes) routed(key lb.ServiceKey, last lb.NodeName) (why reason.Reason, after time.Duration) {
+	paths := r.paths[key]
+	one := PathOf(paths, last)
+	for i := 0; i < len(paths) && (one == nil || !one.Announces()); i++ {
+		one = &paths[i]
+	}
+	if one == nil || !one.Announces() {
+		return r.nobodyRoutes(key), Settle
+	}
+	text := AnnouncingText(one.Node, ProtocolBGP)
+	if left := r.uncarried(key, one); len(left) > 0 {
+		text += fmt.Sprintf("; but not %s: no session with a router carries that family", list(left))
+	}
+	switch g, l2 := r.Group(key); {
+	case last != "":
+	case l2 && len(g.Candidates) > 0: // its owner may be about to report
+		after = Settle
+	default:
+		after = objection
+	}
+	return reason.New(reason.Announcing, "%s", text), after
+}
+
+// uncarried returns the addresses of a Service that a BGPAdvertisement covers, and that a path does not carry.
+func (r *Result) uncarried(key lb.ServiceKey, p *Path) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(r.snapshot.Services[r.byKey[key]].Assigned), func(ip netip.Addr) bool {
+		return p.Carried[lb.FamilyOf(ip)] || len(r.bgpAdsFor(ip, nil)) == 0
+	})
 }
 
 // unserved says that a Service cannot be reached although a node answers for its
@@ -137,24 +177,24 @@ func (r *Result) uncoveredText(key lb.ServiceKey) string {
 }
 
 // nobodyAnswers says why no node answers for a Service.
-func (r *Result) nobodyAnswers(key lb.ServiceKey, all *Reports, last lb.NodeName) reason.Reason {
+func (r *Outcomes) nobodyAnswers(key lb.ServiceKey, last lb.NodeName) reason.Reason {
 	group, ok := r.Group(key)
 	if why := r.Verdict(ProtocolL2, key); why.Code != "" || !ok {
 		return why
 	}
 	code := reason.NoSpeaker
 	var texts []string
-	for _, c := range group.Candidates {
-		why := group.Idle(c.Node, all.Speakers[c.Node])
-		if why.Code != reason.NodeNotAlive {
-			code = reason.NoCandidate
-		}
-		texts = append(texts, why.Text)
+	if len(r.all.Speakers) > 0 && slices.ContainsFunc(group.Candidates, func(c Candidate) bool { return r.all.Speakers[c.Node] != nil }) {
+		code = reason.NoCandidate
 	}
+	for _, c := range group.Candidates[:min(len(group.Candidates), maxListed)] {
+		texts = append(texts, group.Idle(c.Node, r.all.Speakers[c.Node]).Text)
+	}
+	nodes := perNode(texts, len(group.Candidates))
 	if last != "" {
-		return reason.New(code, `nobody answers for %s; node "%s%s%s`, list(group.Addresses), last, lastText, perNode(texts, len(texts)))
+		return reason.New(code, `nobody answers for %s; node "%s%s%s`, list(group.Addresses), last, lastText, nodes)
 	}
-	return reason.New(code, "nobody answers for %s yet; %s", list(group.Addresses), perNode(texts, len(texts)))
+	return reason.New(code, "nobody answers for %s yet; %s", list(group.Addresses), nodes)
 }
 
 // Idle says why a candidate does not answer while nobody does. A nil speaker is one
@@ -183,33 +223,35 @@ func (g *Group) Idle(node lb.NodeName, s *Speaker) reason.Reason {
 }
 
 // nobodyRoutes says why no router has routes of a Service.
-func (r *Result) nobodyRoutes(key lb.ServiceKey, all *Reports) reason.Reason {
-	if why := r.Verdict(ProtocolBGP, key); why.Code != "" {
-		return why
+func (r *Outcomes) nobodyRoutes(key lb.ServiceKey) reason.Reason {
+	paths := r.paths[key]
+	if len(paths) == 0 {
+		return r.verdict(ProtocolBGP, key, true)
+	}
+	code := reason.NoSpeaker
+	switch {
+	case slices.ContainsFunc(paths, func(p Path) bool { return len(p.Up) > 0 }):
+		code = reason.ProxyNotReady
+	case len(r.all.Speakers) > 0 && slices.ContainsFunc(paths, func(p Path) bool { return r.all.Speakers[p.Node] != nil }):
+		code = reason.NoSession
 	}
 	port := r.snapshot.Services[r.byKey[key]].HealthPort
-	code := reason.NoSpeaker
 	var texts []string
-	for i := range r.snapshot.Nodes {
-		node := r.snapshot.Nodes[i].Name
-		if r.Explain(ProtocolBGP, key, node).Code != "" {
-			continue
-		}
-		switch s := all.Speakers[node]; {
-		case s == nil:
-			texts = append(texts, fmt.Sprintf("no speaker on node %q is heard", node))
-		case len(s.Peers) == 0:
-			if code == reason.NoSpeaker {
-				code = reason.NoSession
-			}
-			texts = append(texts, fmt.Sprintf("node %q may announce the Service with BGP, but has no session with a router; see BGPSession objects", node))
+	for _, p := range paths[:min(len(paths), maxListed)] {
+		var text string
+		switch {
+		case r.all.Speakers[p.Node] == nil:
+			text = fmt.Sprintf("no speaker on node %q is heard", p.Node)
+		case len(p.Peers) == 0:
+			text = fmt.Sprintf("node %q has no session that carries the family of %s; see dualStackAddressFamily of the BGPPeer", p.Node, list(r.uncarried(key, &p)))
+		case len(p.Up) == 0:
+			text = fmt.Sprintf("node %q may announce the Service with BGP, but has no session with %s; see BGPSession objects", p.Node, list(p.Peers))
 		case port != 0:
-			code = reason.ProxyNotReady
-			texts = append(texts, fmt.Sprintf("node %q does not announce the Service yet: kube-proxy there does not say at port %d that it serves it", node, port))
+			text = fmt.Sprintf("node %q does not announce the Service yet: kube-proxy there does not say at port %d that it serves it", p.Node, port)
 		default:
-			code = reason.ProxyNotReady
-			texts = append(texts, fmt.Sprintf("node %q does not announce the Service yet: new routes wait for kube-proxy, as long as --bgp-announce-delay says", node))
+			text = fmt.Sprintf("node %q does not announce the Service yet: new routes wait for kube-proxy, as long as --bgp-announce-delay says", p.Node)
 		}
+		texts = append(texts, text)
 	}
-	return reason.New(code, "%s", perNode(texts, len(texts)))
+	return reason.New(code, "%s", perNode(texts, len(paths)))
 }

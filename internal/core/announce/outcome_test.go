@@ -81,24 +81,19 @@ func outcomes(change func(*lb.Snapshot)) (announce.Result, lb.ServiceKey) {
 func byBGP(s *lb.Snapshot) {
 	s.L2Advertisements = nil
 	s.BGPAdvertisements = []lb.BGPAdvertisement{{Name: "bgp", Scope: lb.Scope{AllPools: true}}}
-	s.Peers = []lb.Peer{{Name: "tor"}}
+	s.Peers = []lb.Peer{{Name: "tor", Address: netip.MustParseAddr("192.0.2.254")}}
 }
 
 func TestOutcome(t *testing.T) {
 	t.Parallel()
-	at := func(node, protocol string, second int64) announce.Report {
-		return announce.Report{Node: lb.NodeName(node), Protocol: protocol, At: time.Unix(second, 0)}
+	l2 := func(node string, second int64) announce.Report {
+		return announce.Report{Node: lb.NodeName(node), At: time.Unix(second, 0)}
 	}
-	l2 := func(node string, second int64) announce.Report { return at(node, announce.ProtocolL2, second) }
 	trouble := l2("a", 1)
 	trouble.Problem = reason.New(reason.AddressConflict, "somebody else has it")
 	silent := trouble
 	silent.Silent = true
-	short := at("a", announce.ProtocolBGP, 1)
-	short.Note = "not 2001:db8::1"
 	connected, split, isolated := speakers("a:", "b:"), speakers("a: b", "b: a"), speakers("a: b c", "b: a c", "c: a b")
-	withPeers := speakers("a:", "b:")
-	withPeers["b"].Peers = []string{"tor"}
 	noInterfaces := speakers("a:", "b:")
 	noInterfaces["a"].Interfaces, noInterfaces["b"].Interfaces = []string{}, []string{"eth0"}
 
@@ -158,30 +153,98 @@ func TestOutcome(t *testing.T) {
 		{"no endpoints", func(s *lb.Snapshot) { s.Services[0].Endpoints = nil }, connected, nil, "", `NoEndpoints: `, false},
 		{"no advertisement", func(s *lb.Snapshot) { s.L2Advertisements = nil }, connected, nil, "", `NoAdvertisement: no L2Advertisement or BGPAdvertisement`, false},
 		{"no address", func(s *lb.Snapshot) { s.Services[0].Assigned = nil }, connected, nil, "", `NoAddress: `, false},
-
-		{"routers have it from both", byBGP, connected, []announce.Report{at("a", announce.ProtocolBGP, 1), at("b", announce.ProtocolBGP, 2)}, "",
-			`Announcing: announcing from node "a" with protocol "bgp"`, true},
-		{"and it said b before", byBGP, connected, []announce.Report{at("a", announce.ProtocolBGP, 1), at("b", announce.ProtocolBGP, 2)},
-			`announcing from node "b" with protocol "bgp"; but not x`, `Announcing: announcing from node "b" with protocol "bgp"`, true},
-		{"not all addresses", byBGP, connected, []announce.Report{short}, "", `Announcing: announcing from node "a" with protocol "bgp"; but not 2001:db8::1`, true},
-		{"no session", byBGP, connected, nil, "", `NoSession: node "a" may announce the Service with BGP, but has no session with a router`, false},
-		{"kube-proxy is late", func(s *lb.Snapshot) { byBGP(s); s.Services[0].HealthPort = 30000 }, withPeers, nil, "",
-			`ProxyNotReady: node "a" may announce the Service with BGP, but has no session with a router; see BGPSession objects; ` +
-				`node "b" does not announce the Service yet: kube-proxy there does not say at port 30000 that it serves it`, false},
-		{"no speaker for BGP", byBGP, nil, nil, "", `NoSpeaker: no speaker on node "a" is heard; no speaker on node "b" is heard`, false},
-		{"no peer", func(s *lb.Snapshot) { byBGP(s); s.Peers = nil }, connected, nil, "", `NoCandidate: `, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			r, key := outcomes(tt.change)
-			got, sure := r.Outcome(key, &announce.Reports{Speakers: tt.speakers, Services: map[lb.ServiceKey][]announce.Report{key: tt.reports}}, tt.said)
-			if !strings.HasPrefix(got.String(), tt.want) || sure != tt.sure {
+			got, after := r.Outcomes(&announce.Reports{Speakers: tt.speakers, Services: map[lb.ServiceKey][]announce.Report{key: tt.reports}}).Outcome(key, tt.said)
+			if sure := after == 0; !strings.HasPrefix(got.String(), tt.want) || sure != tt.sure {
 				t.Errorf("got  %s, sure %t\nwant %s, sure %t", got, sure, tt.want, tt.sure)
 			}
 			if one := strings.HasSuffix(tt.want, `"layer2"`) && tt.sure; one && got.String() != tt.want {
 				t.Errorf("more than %q: %q", tt.want, got)
 			}
 		})
+	}
+}
+
+// TestOutcomeBGP: who announces a Service follows from the plan and the sessions.
+func TestOutcomeBGP(t *testing.T) {
+	t.Parallel()
+	const (
+		fromA = `announcing from node "a" with protocol "bgp"`
+		fromB = `announcing from node "b" with protocol "bgp"`
+	)
+	up := announce.Sessions{Up: []string{"tor"}}
+	waits := announce.Sessions{Up: up.Up, Waiting: []lb.ServiceKey{{Namespace: "default", Name: "web"}}}
+	six := netip.MustParseAddr("2001:db8::1")
+	for _, tt := range []struct {
+		name       string
+		change     func(*lb.Snapshot)
+		a, b       announce.Sessions
+		said, want string
+		after      time.Duration
+	}{
+		{"routers have it from both", nil, up, up, "", "Announcing: " + fromA, 2 * time.Second},
+		{"and it said b before", nil, up, up, fromB + "; but not x", "Announcing: " + fromB, 0},
+		{"b has lost its session", nil, up, announce.Sessions{}, fromB, "Announcing: " + fromA, 0},
+		{"a waits for kube-proxy", nil, waits, up, fromA, "Announcing: " + fromB, 0},
+		{"only b has a Pod", func(s *lb.Snapshot) {
+			s.Services[0].Local, s.Services[0].Endpoints = true, []lb.NodeEndpoints{{Node: "b", Count: 1}}
+		}, up, up, fromA, "Announcing: " + fromB, 0},
+		{"a node is about to answer, too", func(s *lb.Snapshot) { s.L2Advertisements = []lb.L2Advertisement{{Scope: lb.Scope{AllPools: true}}} },
+			up, up, "", "Announcing: " + fromA, announce.Settle},
+		{"not all addresses", func(s *lb.Snapshot) {
+			s.Services[0].Assigned, s.Services[0].AssignedPools = append(s.Services[0].Assigned, six), []string{"p"}
+		}, up, up, fromA, "Announcing: " + fromA + "; but not 2001:db8::1: no session with a router carries that family", 0},
+		{"no address", func(s *lb.Snapshot) { s.Peers[0].Address = six }, up, up, "",
+			`NoSession: node "a" has no session that carries the family of 192.0.2.1`, announce.Settle},
+		{"no session", nil, announce.Sessions{}, announce.Sessions{}, fromA,
+			`NoSession: node "a" may announce the Service with BGP, but has no session with tor`, announce.Settle},
+		{"only a router that the Service is not for has a session", func(s *lb.Snapshot) {
+			s.Peers = append(s.Peers, lb.Peer{Name: "upper", Address: s.Peers[0].Address})
+			s.BGPAdvertisements[0].Peers = []string{"upper"}
+		}, up, up, "", `NoSession: node "a" may announce the Service with BGP, but has no session with upper`, announce.Settle},
+		{"kube-proxy is late", func(s *lb.Snapshot) { s.Services[0].HealthPort = 30000 }, announce.Sessions{}, waits, "",
+			`ProxyNotReady: node "a" may announce the Service with BGP, but has no session with tor; see BGPSession objects; ` +
+				`node "b" does not announce the Service yet: kube-proxy there does not say at port 30000 that it serves it`, announce.Settle},
+		{"no peer", func(s *lb.Snapshot) { s.Peers = nil }, up, up, "", "NoCandidate: ", announce.Settle},
+		{"no endpoints", func(s *lb.Snapshot) { s.Services[0].Endpoints = nil }, up, up, fromA, "NoEndpoints: ", announce.Settle},
+	} {
+		r, key := outcomes(func(s *lb.Snapshot) {
+			if byBGP(s); tt.change != nil {
+				tt.change(s)
+			}
+		})
+		all := &announce.Reports{Speakers: speakers("a:", "b:"), Sessions: map[lb.NodeName]announce.Sessions{"a": tt.a, "b": tt.b}}
+		if got, after := r.Outcomes(all).Outcome(key, tt.said); !strings.HasPrefix(got.String(), tt.want) || after != tt.after {
+			t.Errorf("%s:\ngot  %s, after %v\nwant %s, after %v", tt.name, got, after, tt.want, tt.after)
+		}
+	}
+	r, key := outcomes(byBGP)
+	if got, _ := r.Outcomes(&announce.Reports{}).Outcome(key, ""); got.Code != reason.NoSpeaker {
+		t.Errorf("without speakers: %s", got)
+	}
+}
+
+// TestOutcomesOfManyNodes: the work for a Service does not grow with the nodes, whatever is wrong.
+func TestOutcomesOfManyNodes(t *testing.T) { //nolint:paralleltest // AllocsPerRun counts those of all goroutines
+	for name, change := range map[string]func(*lb.Snapshot){
+		"nobody answers": func(*lb.Snapshot) {},
+		"no session":     byBGP,
+		"no peer":        func(s *lb.Snapshot) { byBGP(s); s.Peers = nil },
+	} {
+		s := benchCluster(1000, 1000)
+		change(s)
+		r := announce.Plan(s, "")
+		if n := testing.AllocsPerRun(1, func() {
+			o := r.Outcomes(&announce.Reports{})
+			for i := range s.Services {
+				o.Outcome(s.Services[i].Key, "")
+			}
+		}); n > 200*float64(len(s.Services)) {
+			t.Errorf("%s: %v allocations for %d Services", name, n, len(s.Services))
+		}
 	}
 }
 
@@ -216,7 +279,7 @@ func TestManyIdleNodes(t *testing.T) {
 			s.Nodes = append(s.Nodes, lb.Node{Name: lb.NodeName(fmt.Sprint("n", i))})
 		}
 	})
-	if got, _ := r.Outcome(key, &announce.Reports{}, ""); !strings.HasSuffix(got.Text, `"n4" is heard; and 2 more nodes`) {
+	if got, _ := r.Outcomes(&announce.Reports{}).Outcome(key, ""); !strings.HasSuffix(got.Text, `"n4" is heard; and 2 more nodes`) {
 		t.Error(got)
 	}
 }

@@ -3,7 +3,9 @@
 package announce
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -28,8 +30,6 @@ type Speaker struct {
 	Port int
 	// Interfaces on which it can answer; nil: it does not say.
 	Interfaces []string
-	// Peers are the BGPPeers that it has an established session with.
-	Peers []string
 	// Lost is set when Kubernetes does not hear the node's kubelet either.
 	Lost bool
 }
@@ -39,10 +39,9 @@ func (s *Speaker) hears(node lb.NodeName) bool {
 	return !missed
 }
 
-// Report is what the speaker of a node says of one Service.
+// Report is what the speaker of a node says of one Service that it answers for with ARP and NDP.
 type Report struct {
-	Node     lb.NodeName
-	Protocol string
+	Node lb.NodeName
 	// At is when the speaker began to say it.
 	At time.Time
 	// Problem is why the node does not announce the Service although it should, or
@@ -50,20 +49,17 @@ type Report struct {
 	Problem reason.Reason
 	// Silent is set when the node does not answer because of the Problem.
 	Silent bool
-	// Note says which addresses of the Service the node does not announce; empty: it
-	// announces all.
-	Note string
 }
 
 // Reports is what all speakers say.
 type Reports struct {
 	Speakers map[lb.NodeName]*Speaker
 	Services map[lb.ServiceKey][]Report // each list by node, then by time
+	Sessions map[lb.NodeName]Sessions
 }
 
 // Dead is the one rule by which the controller and heraldctl tell the dead. It returns the nodes whose speakers have stopped,
-// although what they reported
-// is still there. The speaker of a node is dead if another speaker does not hear it,
+// although what they reported is still there. The speaker of a node is dead if another speaker does not hear it,
 // and it does not say the same of that one. Two speakers that live but do not hear
 // each other both say so: then both may announce the same address, and the
 // reports of both are true.
@@ -82,14 +78,15 @@ func (r *Reports) Dead() map[lb.NodeName]bool {
 	return dead
 }
 
-// StandIn returns a node that stands in for another one, or the empty name.
-func (r *Reports) StandIn(node lb.NodeName) (first lb.NodeName) {
+// StandIns returns for each node that another one stands in for the first of these, by name.
+func (r *Reports) StandIns() map[lb.NodeName]lb.NodeName {
+	out := map[lb.NodeName]lb.NodeName{}
 	for name, s := range r.Speakers { // the least of all, whatever the order
-		if slices.Contains(s.StandingIn, node) && (first == "" || name < first) {
-			first = name
+		for _, node := range s.StandingIn {
+			out[node] = min(cmp.Or(out[node], name), name)
 		}
 	}
-	return first
+	return out
 }
 
 // Estranged returns a node whose speaker and that of this one both live and do not hear each other, or the empty name.
@@ -112,34 +109,30 @@ func (r *Reports) OpenPort(node lb.NodeName) string {
 	return "open the memberlist port (--ml-bindport, TCP and UDP) between the nodes"
 }
 
-// Forget removes what the speakers of these nodes have said.
+// Forget removes what the speakers of these nodes have said. It also removes the reports of nodes without a Speaker: reports outlive
+// the Pod of a speaker, so that the next Pod need not write them again.
 func (r *Reports) Forget(nodes map[lb.NodeName]bool) {
-	if len(nodes) == 0 {
-		return
-	}
 	for name := range nodes {
 		delete(r.Speakers, name)
 	}
+	maps.DeleteFunc(r.Sessions, func(node lb.NodeName, _ Sessions) bool { return r.Speakers[node] == nil })
 	for key, list := range r.Services {
-		r.Services[key] = slices.DeleteFunc(list, func(x Report) bool { return nodes[x.Node] })
+		r.Services[key] = slices.DeleteFunc(list, func(x Report) bool { return r.Speakers[x.Node] == nil })
 	}
 }
 
 // current returns the reports on one Service that count: the last one of each node.
 // Of nodes that hear each other only one answers for an address: the one that has said
 // so last.
-func (r *Reports) current(key lb.ServiceKey, protocol string) []Report {
+func (r *Reports) current(key lb.ServiceKey) []Report {
 	var out []Report
 	for _, report := range r.Services[key] {
-		switch last := len(out) - 1; {
-		case report.Protocol != protocol:
-		case last >= 0 && out[last].Node == report.Node:
-			out[last] = report
-		default:
-			out = append(out, report)
+		if last := len(out) - 1; last >= 0 && out[last].Node == report.Node {
+			out = out[:last]
 		}
+		out = append(out, report)
 	}
-	if len(out) < 2 || protocol != ProtocolL2 {
+	if len(out) < 2 {
 		return out
 	}
 	all := slices.Clone(out)

@@ -26,6 +26,9 @@ const (
 // them once a second (minSyncPeriod), and needs time to do so.
 const proxyLag = 2 * time.Second
 
+// moment is the longest Delay that nobody needs to be told of.
+const moment = 500 * time.Millisecond
+
 // How long a route waits for kube-proxy at most, from the first request.
 const (
 	// SilenceLimit is for replacements of kube-proxy that have no such ports.
@@ -60,8 +63,9 @@ type ProxyGate struct {
 	// first plan.
 	since map[entryKey]time.Time
 	// stale is until when kube-proxy may answer for the endpoints of an announcement that is gone.
-	stale map[entryKey]time.Time
-	ports []uint16
+	stale   map[entryKey]time.Time
+	ports   []uint16
+	waiting []lb.ServiceKey
 }
 
 type entryKey struct {
@@ -75,7 +79,7 @@ func (g *ProxyGate) Step(wanted []announce.Announcement, now time.Time) ([]annou
 	since := make(map[entryKey]time.Time, len(wanted))
 	due := make([]announce.Announcement, 0, len(wanted))
 	var again time.Duration
-	g.ports = nil
+	g.ports, g.waiting = nil, nil
 	for _, a := range wanted {
 		key := entryKey{a.Service, a.Address}
 		begun, known := g.since[key]
@@ -98,11 +102,21 @@ func (g *ProxyGate) Step(wanted []announce.Announcement, now time.Time) ([]annou
 			continue
 		}
 		since[key] = begun
+		if a.HealthPort != 0 || g.Delay > moment {
+			g.waiting = append(g.waiting, a.Service)
+		}
 		if again == 0 || left < again {
 			again = left
 		}
 		if a.HealthPort != 0 && !stale && !slices.Contains(g.ports, a.HealthPort) {
 			g.ports = append(g.ports, a.HealthPort)
+		}
+	}
+	slices.SortFunc(g.waiting, lb.ServiceKey.Compare)
+	g.waiting = slices.Compact(g.waiting)
+	for _, a := range due {
+		if i, found := slices.BinarySearchFunc(g.waiting, a.Service, lb.ServiceKey.Compare); found {
+			g.waiting = slices.Delete(g.waiting, i, i+1)
 		}
 	}
 	g.noteWithdrawn(since, now)
@@ -140,3 +154,6 @@ func (g *ProxyGate) wait(port uint16) time.Duration {
 
 // Ports returns the ports at which to ask kube-proxy.
 func (g *ProxyGate) Ports() []uint16 { return g.ports }
+
+// Waiting returns the Services of which no announcement was due at the last Step, sorted. It leaves out those that wait only for a moment.
+func (g *ProxyGate) Waiting() []lb.ServiceKey { return g.waiting }

@@ -137,3 +137,26 @@ func say(as []announce.Announcement) string {
 	}
 	return strings.Join(names, " ")
 }
+
+// TestProxyGateWaiting: all nodes hold a new route back for the Delay. They must not all report that, unless it is long.
+func TestProxyGateWaiting(t *testing.T) {
+	t.Parallel()
+	for delay, want := range map[time.Duration]string{25 * time.Millisecond: "local", 5 * time.Second: "local web"} {
+		g := bgp.ProxyGate{Delay: delay, Health: func(uint16) bgp.Health { return bgp.HealthNotServing }}
+		start := time.Unix(1, 0)
+		g.Step(announcements("old"), start)
+		for _, step := range []struct {
+			at   time.Duration
+			want string
+		}{{0, want}, {bgp.NotServingLimit, ""}} {
+			g.Step(announcements("web old local"), start.Add(step.at))
+			var names []string
+			for _, key := range g.Waiting() {
+				names = append(names, key.Name)
+			}
+			if got := strings.Join(names, " "); got != step.want {
+				t.Errorf("with a delay of %v, after %v: %q wait, want %q", delay, step.at, got, step.want)
+			}
+		}
+	}
+}

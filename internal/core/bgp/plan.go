@@ -47,7 +47,7 @@ func Plan(s *lb.Snapshot, self lb.NodeName, announcements []announce.Announcemen
 	p := planner{s: s, node: &s.Nodes[i], announcements: announcements, in: in}
 	var w Wanted
 	for i := range s.Peers {
-		if peer := &s.Peers[i]; len(peer.NodeSelectors) == 0 || lb.MatchesAny(peer.NodeSelectors, p.node.Labels) {
+		if peer := &s.Peers[i]; peer.Selects(p.node) {
 			w.Sessions = append(w.Sessions, p.session(peer))
 		}
 	}
@@ -102,9 +102,7 @@ func (p *planner) key(peer *lb.Peer) Key {
 		Endpoint: Endpoint{Address: peer.Address, Interface: peer.Interface, Port: peer.Port, Source: peer.SourceAddress, Device: peer.VRF},
 		LocalAS:  peer.MyASN, PeerAS: peer.PeerASN, Dynamic: peer.DynamicASN,
 		RouterID: peer.RouterID, GracefulRestart: peer.GracefulRestart,
-		// An interface without addresses says nothing about the family.
-		V4: peer.DualStack || peer.Interface != "" || peer.Address.Is4(),
-		V6: peer.DualStack || peer.Interface != "" || peer.Address.Is6(),
+		V4: peer.Carries(lb.IPv4), V6: peer.Carries(lb.IPv6),
 	}
 	if peer.LocalASN != 0 {
 		k.LocalAS = peer.LocalASN

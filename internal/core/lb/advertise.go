@@ -90,6 +90,16 @@ type Peer struct {
 	DualStack       bool
 }
 
+// Selects reports whether a node holds a session with the peer.
+func (p *Peer) Selects(n *Node) bool {
+	return len(p.NodeSelectors) == 0 || MatchesAny(p.NodeSelectors, n.Labels)
+}
+
+// Carries reports whether sessions with the peer carry routes of a family. An interface says nothing about the family.
+func (p *Peer) Carries(f Family) bool {
+	return p.DualStack || p.Interface != "" || p.Address.IsValid() && FamilyOf(p.Address) == f
+}
+
 // BFDProfile is the timing of BFD sessions (RFC 5880).
 type BFDProfile struct {
 	Name             string

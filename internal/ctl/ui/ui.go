@@ -3,7 +3,7 @@
 // Package ui is the page of heraldctl ui. It draws what package ctl says about a cluster, and draws it again after every
 // change:
 //
-//	API server --watch--> Mirror --ctl.Read--> Picture --server-sent events--> page/page.js
+//	API server --watch--> kube.Mirror --ctl.Read--> Picture --server-sent events--> page/page.js
 //
 // The page changes nothing, and only the browser that has the token gets it.
 package ui

@@ -52,7 +52,7 @@ type Objects struct {
 
 	ConfigurationStates []*v1beta1.ConfigurationState // what programs say of themselves
 	L2Statuses          []*v1beta1.ServiceL2Status
-	BGPStatuses         []*v1beta1.ServiceBGPStatus
+	BGPStatuses         []*v1beta1.ServiceBGPStatus // only a speaker reads them
 	BGPSessions         []*v1alpha1.BGPSession
 	SpeakerPods         []*corev1.Pod
 }

@@ -5,6 +5,7 @@ package snapshot
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -19,20 +20,15 @@ import (
 func Reports(objs Objects) announce.Reports {
 	out := announce.Reports{
 		Speakers: make(map[lb.NodeName]*announce.Speaker, len(objs.ConfigurationStates)),
-		Services: make(map[lb.ServiceKey][]announce.Report, len(objs.L2Statuses)+len(objs.BGPStatuses)),
-	}
-	peers := map[string][]string{} // with an established session, by node
-	for _, s := range objs.BGPSessions {
-		if s.Status.State == v1alpha1.SessionEstablished {
-			peers[s.Status.Node] = append(peers[s.Status.Node], s.Status.Peer)
-		}
+		Services: make(map[lb.ServiceKey][]announce.Report, len(objs.L2Statuses)),
+		Sessions: sessions(objs.BGPSessions),
 	}
 	for _, s := range objs.ConfigurationStates {
 		node := s.Labels[api.LabelNodeName]
 		if node == "" {
 			continue // the controller
 		}
-		speaker := &announce.Speaker{Node: lb.NodeName(node), Interfaces: s.Status.Interfaces, Peers: peers[node], Port: int(s.Status.Port)}
+		speaker := &announce.Speaker{Node: lb.NodeName(node), Interfaces: s.Status.Interfaces, Port: int(s.Status.Port)}
 		for _, n := range s.Status.StandingIn {
 			speaker.StandingIn = append(speaker.StandingIn, lb.NodeName(n))
 		}
@@ -48,27 +44,39 @@ func Reports(objs Objects) announce.Reports {
 			})
 		}
 	}
-	add := func(namespace, name string, r announce.Report) {
-		key := lb.ServiceKey{Namespace: namespace, Name: name}
-		out.Services[key] = append(out.Services[key], r)
-	}
 	for _, s := range objs.L2Statuses {
-		r := announce.Report{Node: lb.NodeName(s.Status.Node), Protocol: announce.ProtocolL2, At: s.CreationTimestamp.Time, Silent: len(s.Status.Interfaces) == 0}
+		r := announce.Report{Node: lb.NodeName(s.Status.Node), At: s.CreationTimestamp.Time, Silent: len(s.Status.Interfaces) == 0}
 		if _, known := reason.Lookup(reason.Code(s.Status.Reason)); known {
 			r.Problem = reason.Reason{Code: reason.Code(s.Status.Reason), Text: s.Status.Message}
 		}
 		if len(s.Status.Interfaces) > 0 || r.Problem.Code != "" {
-			add(s.Status.ServiceNamespace, s.Status.ServiceName, r)
-		}
-	}
-	for _, s := range objs.BGPStatuses {
-		r := announce.Report{Node: lb.NodeName(s.Status.Node), Protocol: announce.ProtocolBGP, At: s.CreationTimestamp.Time, Note: s.Status.Message}
-		if slices.ContainsFunc(s.Status.Peers, func(p string) bool { return slices.Contains(peers[s.Status.Node], p) }) {
-			add(s.Status.ServiceNamespace, s.Status.ServiceName, r)
+			key := lb.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
+			out.Services[key] = append(out.Services[key], r)
 		}
 	}
 	for _, list := range out.Services { // each by itself
 		slices.SortFunc(list, func(a, b announce.Report) int { return cmp.Or(cmp.Compare(a.Node, b.Node), a.At.Compare(b.At)) })
+	}
+	return out
+}
+
+// sessions reads the sessions that are established.
+func sessions(objs []*v1alpha1.BGPSession) map[lb.NodeName]announce.Sessions {
+	out := map[lb.NodeName]announce.Sessions{}
+	for _, obj := range objs {
+		if obj.Status.State != v1alpha1.SessionEstablished {
+			continue
+		}
+		node := lb.NodeName(obj.Status.Node)
+		s := out[node]
+		s.Up = sorted(append(s.Up, obj.Status.Peer))
+		for _, text := range obj.Status.Waiting {
+			namespace, name, _ := strings.Cut(text, "/")
+			s.Waiting = append(s.Waiting, lb.ServiceKey{Namespace: namespace, Name: name})
+		}
+		slices.SortFunc(s.Waiting, lb.ServiceKey.Compare)
+		s.Waiting = slices.Compact(s.Waiting)
+		out[node] = s
 	}
 	return out
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/lb"
 )
 
 // BFD is the state of the BFD session with a peer, and in words what keeps it
@@ -26,17 +27,22 @@ type BFD struct {
 	Problem string
 }
 
-// BGPReports returns what a speaker has to write about BGP: one
-// ServiceBGPStatus for each Service that it announces routes for, and one
-// BGPSession for each peer it wants a session with.
-func BGPReports(who Speaker, services []*v1beta1.ServiceBGPStatus, sessions []*v1alpha1.BGPSession,
-	wanted bgp.Wanted, states []bgp.SessionState, bfd map[string]BFD) []Write {
-	return append(bgpStatuses(who, services, wanted.Services), bgpSessions(who, sessions, states, bfd)...)
+// mostWaiting is how many Services a BGPSession names. Others count as announced a moment too early.
+const mostWaiting = 1000
+
+// Sessions is what a speaker says of its routers.
+type Sessions struct {
+	States []bgp.SessionState
+	BFD    map[string]BFD // by peer
+	// Waiting are the Services whose routes are held back, sorted.
+	Waiting []lb.ServiceKey
+	// Rough means that the cluster is large: not all nodes may write because there is one more route.
+	Rough bool
 }
 
-// bgpStatuses keeps exactly one object for each Service that routers get routes
+// BGPStatuses returns the writes that keep exactly one object for each Service that routers get routes
 // for, and none for the others.
-func bgpStatuses(who Speaker, have []*v1beta1.ServiceBGPStatus, announced []bgp.ServicePeers) []Write {
+func BGPStatuses(who Speaker, have []*v1beta1.ServiceBGPStatus, announced []bgp.ServicePeers) []Write {
 	var want []*v1beta1.ServiceBGPStatus
 	for i := range announced {
 		p := &announced[i]
@@ -61,8 +67,8 @@ func uncarried(p *bgp.ServicePeers) string {
 	return "not " + strings.Join(texts(p.Uncarried), ", ") + ": no session with a router carries that family"
 }
 
-// bgpSessions keeps exactly one object for each wanted session.
-func bgpSessions(who Speaker, have []*v1alpha1.BGPSession, states []bgp.SessionState, bfd map[string]BFD) []Write {
+// BGPSessions returns the writes that keep exactly one object for each wanted session.
+func BGPSessions(who Speaker, have []*v1alpha1.BGPSession, now Sessions) []Write {
 	mine := map[string]*v1alpha1.BGPSession{}
 	for _, h := range have {
 		if h.Labels[api.LabelNode] == string(who.Node) {
@@ -70,13 +76,19 @@ func bgpSessions(who Speaker, have []*v1alpha1.BGPSession, states []bgp.SessionS
 		}
 	}
 	var out []Write
-	for i := range states {
-		want := who.bgpSession(&states[i], bfd[states[i].Peer])
+	for i := range now.States {
+		want := who.bgpSession(&now.States[i], now.BFD[now.States[i].Peer])
+		for _, key := range now.Waiting[:min(len(now.Waiting), mostWaiting)] {
+			want.Status.Waiting = append(want.Status.Waiting, key.String())
+		}
 		obj, exists := mine[want.Name]
 		if exists && !sameOwner(obj.OwnerReferences, want.OwnerReferences) {
 			continue // made anew once it is gone
 		}
 		delete(mine, want.Name)
+		if exists && now.Rough && Roughly(int(obj.Status.PrefixesSent), int(want.Status.PrefixesSent)) {
+			want.Status.PrefixesSent = obj.Status.PrefixesSent
+		}
 		if !exists {
 			w, _ := update(want, v1alpha1.BGPSessionStatus{}, want.Status)
 			w.Create = true
@@ -90,6 +102,9 @@ func bgpSessions(who Speaker, have []*v1alpha1.BGPSession, states []bgp.SessionS
 	}
 	return out
 }
+
+// Roughly reports whether a count that was written is at most a tenth off.
+func Roughly(written, now int) bool { return 10*max(written-now, now-written) <= now }
 
 func (who Speaker) bgpSession(s *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession {
 	since := metav1.NewTime(s.Since.Truncate(time.Second))

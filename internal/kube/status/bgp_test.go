@@ -26,7 +26,10 @@ import (
 )
 
 func bgpSpeaker() Speaker {
-	return Speaker{Node: "n1", Namespace: "herald", Owners: []metav1.OwnerReference{{Kind: "Pod", Name: "speaker-1", UID: types.UID("u1")}}}
+	return Speaker{
+		Node: "n1", Namespace: "herald", Owners: []metav1.OwnerReference{{Kind: "Pod", Name: "speaker-1", UID: types.UID("u1")}},
+		Set: []metav1.OwnerReference{{Kind: "DaemonSet", Name: "speaker", UID: types.UID("set")}},
+	}
 }
 
 func upSince(t time.Time) bgp.SessionState {
@@ -37,7 +40,8 @@ func upSince(t time.Time) bgp.SessionState {
 // would, and returns the writes.
 func settleBGP(t *testing.T, services *[]*v1beta1.ServiceBGPStatus, sessions *[]*v1alpha1.BGPSession, w bgp.Wanted, states []bgp.SessionState) []Write {
 	t.Helper()
-	writes := BGPReports(bgpSpeaker(), *services, *sessions, w, states, map[string]BFD{"tor": {State: "Up"}})
+	writes := append(BGPStatuses(bgpSpeaker(), *services, w.Services),
+		BGPSessions(bgpSpeaker(), *sessions, Sessions{States: states, BFD: map[string]BFD{"tor": {State: "Up"}}})...)
 	for _, x := range writes {
 		switch obj := x.Object.(type) {
 		case *v1beta1.ServiceBGPStatus:
@@ -145,7 +149,7 @@ func TestBGPReports(t *testing.T) {
 	wanted.Services[1].Peers = []string{"other", "tor"}
 	step("another peer", 2)                   // one object is replaced by another
 	sessions[0].OwnerReferences[0].UID = "u0" // of the Pod before this one
-	writes := BGPReports(bgpSpeaker(), nil, sessions, bgp.Wanted{}, states, map[string]BFD{"tor": {State: "Up"}})
+	writes := BGPSessions(bgpSpeaker(), sessions, Sessions{States: states, BFD: map[string]BFD{"tor": {State: "Up"}}})
 	if len(writes) != 1 || !writes[0].Delete {
 		t.Errorf("session of another Pod: %+v, want it deleted first", writes)
 	}

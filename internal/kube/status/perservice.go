@@ -62,7 +62,7 @@ func (who Speaker) metaOf(generateName, namespace, name string) metav1.ObjectMet
 			api.LabelServiceName:      name,
 			api.LabelServiceNamespace: namespace,
 		},
-		OwnerReferences: who.Owners,
+		OwnerReferences: who.Set,
 	}
 }
 

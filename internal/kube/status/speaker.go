@@ -18,8 +18,10 @@ import (
 type Speaker struct {
 	Node      lb.NodeName
 	Namespace string
-	// Owners is the speaker's Pod: what it wrote goes when it goes. Nil: no owner.
+	// Owners is the speaker's Pod: what it says of itself and its sessions goes when it goes. Nil: no owner.
 	Owners []metav1.OwnerReference
+	// Set is the DaemonSet of the Pod. It owns the reports on Services, so the next Pod on the node need not write them again.
+	Set []metav1.OwnerReference
 }
 
 // L2Statuses returns the writes that keep exactly one object for each report, and no
@@ -49,6 +51,7 @@ func SpeakerState(who Speaker, have []*v1beta1.ConfigurationState, problems []sn
 	want.Interfaces = append([]string{}, said.Interfaces...) // none is something else than not known
 	want.Networks = slices.Compact(slices.Sorted(slices.Values(said.Networks)))
 	want.Unreachable, want.StandingIn, want.Port = said.Unreachable, said.StandingIn, said.Port
+	want.BGPStatusLimit = said.BGPStatusLimit
 	if !settled {
 		want.Unreachable = old.Status.Unreachable
 	}

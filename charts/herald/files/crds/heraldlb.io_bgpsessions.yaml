@@ -96,8 +96,9 @@ spec:
                 description: peerAddress is the address of the router, as found.
                 type: string
               prefixesSent:
-                description: prefixesSent is the number of prefixes announced to the
-                  router.
+                description: |-
+                  prefixesSent is the number of prefixes announced to the router. In a cluster
+                  above the limit for ServiceBGPStatus objects, it may be off by a tenth.
                 format: int32
                 type: integer
               since:
@@ -115,6 +116,15 @@ spec:
                 - OpenConfirm
                 - Established
                 type: string
+              waiting:
+                description: |-
+                  waiting are the Services whose routes the node holds back until kube-proxy
+                  serves them, as namespace/name, sorted.
+                items:
+                  type: string
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         type: object
     served: true

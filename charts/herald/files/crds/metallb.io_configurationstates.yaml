@@ -57,6 +57,12 @@ spec:
           status:
             description: status is what the program says.
             properties:
+              bgpStatusLimit:
+                description: |-
+                  bgpStatusLimit is set if this speaker writes no ServiceBGPStatus objects:
+                  nodes times Services with BGP are more than this limit.
+                format: int32
+                type: integer
               conditions:
                 description: |-
                   conditions holds poolReconcilerValid (controller) or

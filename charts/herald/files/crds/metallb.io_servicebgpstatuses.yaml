@@ -35,8 +35,9 @@ spec:
       openAPIV3Schema:
         description: |-
           ServiceBGPStatus shows the routers to which a node announces a Service with
-          BGP. The speaker of the node writes it. It has no status subresource, like
-          ServiceL2Status.
+          BGP. The speaker of the node writes it, as long as nodes times Services with
+          BGP are at most speaker.bgpStatusLimit of the chart. Herald itself does not
+          read it. It has no status subresource, like ServiceL2Status.
         properties:
           apiVersion:
             description: |-

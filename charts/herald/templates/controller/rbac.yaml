@@ -99,8 +99,11 @@ rules:
     verbs: [get, list, watch, create]
   - apiGroups: [metallb.io]
     # What the speakers report, and what dead nodes have left.
-    resources: [servicel2statuses, servicebgpstatuses]
+    resources: [servicel2statuses]
     verbs: [list, watch, delete]
+  - apiGroups: [metallb.io]
+    resources: [servicebgpstatuses]
+    verbs: [list, delete]
   - apiGroups: [heraldlb.io]
     resources: [bgpsessions]
     verbs: [list, watch, delete]

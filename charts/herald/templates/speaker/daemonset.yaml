@@ -111,6 +111,9 @@ spec:
             {{- with $s.bgpDrainWait }}
             - --bgp-drain-wait={{ . }}
             {{- end }}
+            {{- if not (kindIs "invalid" $s.bgpStatusLimit) }}
+            - --bgp-status-limit={{ int $s.bgpStatusLimit }}
+            {{- end }}
             {{- if $s.noBFD }}
             - --no-bfd
             {{- end }}

@@ -67,7 +67,7 @@ rules:
     resources: [servicel2statuses/status, servicebgpstatuses/status, configurationstates/status]
     verbs: [patch]
   - apiGroups: [""]
-    # Speakers find each other by listing their Pods; a speaker's own Pod owns what it reports.
+    # Speakers find each other by listing their Pods; a speaker's own Pod, or its DaemonSet, owns what it reports.
     resources: [pods]
     verbs: [get, list, watch]
 ---
