@@ -58,7 +58,7 @@ type ConfigurationStateStatus struct {
 
 	// unreachable are the nodes whose speakers this speaker does not hear, sorted.
 	// They are dead, or packets to the memberlist port (--ml-bindport, TCP and UDP)
-	// do not get through.
+	// do not get through. In a large cluster, each speaker looks after 16 nodes.
 	// +optional
 	// +listType=atomic
 	Unreachable []string `json:"unreachable,omitempty"`

@@ -112,6 +112,33 @@ func find(sorted []Candidate, node lb.NodeName) (Candidate, bool) {
 	return sorted[i], true
 }
 
+// Differences compares the groups of two plans. It compares a list of candidates that many groups share only once.
+type Differences struct{ same map[[2]*Candidate]bool }
+
+// Any reports whether two groups differ in anything that bears on their owner.
+func (d *Differences) Any(a, b *Group) bool {
+	return a.Key != b.Key || a.Owner != b.Owner || a.Move != b.Move || !slices.Equal(a.Addresses, b.Addresses) || !slices.Equal(a.IDs, b.IDs) ||
+		!slices.Equal(a.Tentative, b.Tentative) || !d.equal(a.Candidates, b.Candidates) || !slices.EqualFunc(a.Covers, b.Covers, d.equal)
+}
+
+func (d *Differences) equal(a, b []Candidate) bool {
+	if len(a) != len(b) || len(a) == 0 {
+		return len(a) == len(b)
+	}
+	lists := [2]*Candidate{&a[0], &b[0]}
+	same, known := d.same[lists]
+	if !known {
+		if d.same == nil {
+			d.same = map[[2]*Candidate]bool{}
+		}
+		same = slices.EqualFunc(a, b, func(x, y Candidate) bool {
+			return x.Node == y.Node && x.Score == y.Score && slices.Equal(x.Interfaces, y.Interfaces)
+		})
+		d.same[lists] = same
+	}
+	return same
+}
+
 // Has reports whether the group answers for an address.
 func (g *Group) Has(ip netip.Addr) bool {
 	_, ok := slices.BinarySearchFunc(g.Addresses, ip, netip.Addr.Compare)

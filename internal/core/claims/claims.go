@@ -17,6 +17,7 @@ package claims
 
 import (
 	"cmp"
+	"iter"
 	"net/netip"
 	"slices"
 
@@ -107,6 +108,19 @@ func (l *Link) Meets(o *Link) bool {
 // Shares reports whether a node has a link that meets this one.
 func (l *Link) Shares(r *Record) bool {
 	return slices.ContainsFunc(r.Links, func(o Link) bool { return l.Meets(&o) })
+}
+
+// Networks returns the networks of all links.
+func (r *Record) Networks() iter.Seq[netip.Prefix] {
+	return func(yield func(netip.Prefix) bool) {
+		for _, l := range r.Links {
+			for _, p := range l.Addrs {
+				if !p.IsSingleIP() && !yield(p.Masked()) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Equal reports whether two records say the same.

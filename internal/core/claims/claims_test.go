@@ -94,7 +94,7 @@ func TestDifference(t *testing.T) {
 		}
 		pull := func(to, from *claims.Table) int {
 			sums := to.Sums()
-			records, differing := from.Difference(&sums)
+			records, differing := from.Difference(&sums, 0)
 			for _, r := range records {
 				to.MergeRecord(r)
 			}
@@ -127,7 +127,7 @@ func TestDifferenceOfMany(t *testing.T) {
 	}
 	for exchange := 1; a.Digest() != b.Digest(); exchange++ {
 		sums := b.Sums()
-		_, differing := a.Difference(&sums)
+		_, differing := a.Difference(&sums, 7)
 		if len(differing) > 2500 || exchange > 6 {
 			t.Fatalf("exchange %d has %d claims", exchange, len(differing))
 		}

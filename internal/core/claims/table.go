@@ -151,22 +151,25 @@ func (t *Table) Digest() uint64 {
 	return t.digest
 }
 
-// differenceLimit is about how many claims Difference returns: they take 60
-// packets.
+// differenceLimit is about how many entries Difference returns.
 const differenceLimit = 2000
 
 // Difference returns the entries of those parts that are not the same in a table
 // with the given checksums. If they are many, it leaves out whole parts: the next
-// heartbeat finds them.
-func (t *Table) Difference(other *Sums) ([]Record, []Claim) {
+// heartbeat finds them. It begins with a random part, so one that stays different hides no other.
+func (t *Table) Difference(other *Sums, random uint64) ([]Record, []Claim) {
 	var entries [Parts]int
 	for _, c := range t.claims {
 		if c.counts {
 			entries[c.part]++
 		}
 	}
+	for _, r := range t.records {
+		entries[r.part] += recordSize
+	}
 	var differs [Parts]bool
-	for p, left := 0, differenceLimit; p < Parts && left > 0; p++ {
+	for i, left := uint64(0), differenceLimit; i < Parts && left > 0; i++ {
+		p := (random + i) % Parts
 		if differs[p] = t.sums[p] != other[p]; differs[p] {
 			left -= entries[p]
 		}

@@ -53,6 +53,17 @@ const (
 // PacketSize is the most that a datagram of Encode takes, unless it is one record with very many links.
 const PacketSize = 1200
 
+// So many claims fit into a datagram, and a record is as long as so many claims, with usual names.
+const (
+	claimsPerPacket = 32
+	recordSize      = 3
+)
+
+// Packets estimates how many datagrams Encode writes.
+func (msg *Message) Packets() int {
+	return 1 + (len(msg.Claims)+recordSize*len(msg.Records))/claimsPerPacket
+}
+
 // Encode writes a message as datagrams. Each of them is a message by itself.
 func (msg *Message) Encode() [][]byte {
 	head := appendString(append(make([]byte, 0, 64), wireVersion), msg.Sender)

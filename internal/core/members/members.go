@@ -94,8 +94,9 @@ type Link struct {
 type Ready struct {
 	Send []Beat
 	Ask  []Question
-	// Changed means that Alive, Absent, Gone, Kernel or Deaf may return something else now.
-	Changed bool
+	// Changed means that Alive, Absent, Gone, Kernel or Deaf may return something else now. Distant means that Alive and
+	// Absent may, for a node that is not watched.
+	Changed, Distant bool
 }
 
 // State is what a Machine knows, for people.

@@ -197,7 +197,9 @@ func (m *Machine) judge(p *peer) {
 	if alive != p.alive {
 		p.changed = m.now
 	}
-	m.ready.Changed = m.ready.Changed || alive != p.alive || absent != p.absent
+	if alive != p.alive || absent != p.absent {
+		m.ready.Changed, m.ready.Distant = m.ready.Changed || p.watched, true
+	}
 	p.alive, p.absent = alive, absent
 }
 
@@ -231,9 +233,14 @@ func (m *Machine) Alive(node lb.NodeName) (since time.Time, alive bool) {
 // Absent reports whether a speaker may have stopped. It is the opposite of Alive, without the patience of Config.Silence.
 func (m *Machine) Absent(node lb.NodeName) bool { return m.peers[node] == nil || m.peers[node].absent }
 
-// Living lists the nodes whose speakers are alive, sorted.
-func (m *Machine) Living() []lb.NodeName {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.peers)), func(n lb.NodeName) bool { return !m.peers[n].alive })
+// Close lists the nodes whose speakers are alive and exchange heartbeats with this one, sorted.
+func (m *Machine) Close() (nodes []lb.NodeName) {
+	for _, p := range m.close {
+		if p.alive {
+			nodes = append(nodes, p.name)
+		}
+	}
+	return nodes
 }
 
 // Side returns the smallest number of speakers that were alive within the Memory, with this one. After a partition, it is
@@ -242,7 +249,7 @@ func (m *Machine) Side() int { return m.side }
 
 // State returns what the machine knows.
 func (m *Machine) State() State {
-	s := State{CutOff: len(m.close) > 0 && len(m.Living()) == 0}
+	s := State{CutOff: len(m.close) > 0 && len(m.Close()) == 0}
 	for _, l := range m.links {
 		if l.Up && m.Deaf(l.Name) {
 			s.Deaf = append(s.Deaf, l.Name)

@@ -36,6 +36,7 @@ const (
 func (m *Machine) decide(g *group) {
 	watched, c := g.watched, m.claim(g)
 	g.due, g.watched = time.Time{}, ""
+	m.work += 4
 	m.locate(g)
 	if g.fits(c) {
 		g.outdated = time.Time{}
@@ -79,9 +80,9 @@ func (m *Machine) elect(g *group, c claims.Claim) []l2.Address {
 		return nil
 	}
 	g.waiting = cmp.Or(g.waiting, m.now)
-	turn, order := g.waiting, m.order(g)
+	turn, order := g.waiting.Add(m.lag()), m.order(g)
 	for _, other := range g.Candidates {
-		if order(other.Node, m.cfg.Self) < 0 && m.can(g, other.Node, claims.Planned) {
+		if m.can(g, other.Node, claims.Planned) && order(other.Node, m.cfg.Self) < 0 {
 			if turn = turn.Add(claimTimeout + m.patience); turn.After(m.now) {
 				m.at(g, turn)
 				return nil
@@ -93,6 +94,9 @@ func (m *Machine) elect(g *group, c claims.Claim) []l2.Address {
 
 // follow watches the owner of a group if this node is an heir. It stands in, or takes over (rules 2 to 5).
 func (m *Machine) follow(g *group, c claims.Claim, watched lb.NodeName) []l2.Address {
+	if !m.can(g, m.cfg.Self, claims.Settled) && m.neighbour(g, c.Node) != m.cfg.Self {
+		return nil // the search for heirs may be long
+	}
 	heirs := m.heirs(g, c.Node)
 	heir := slices.Contains(heirs, m.cfg.Self)
 	if !heir && (len(heirs) > 0 || m.neighbour(g, c.Node) != m.cfg.Self) {
@@ -283,8 +287,8 @@ func (m *Machine) offer(g *group, c claims.Claim, suits bool) (to lb.NodeName, e
 	if m.now.Sub(g.repeated) >= repeatOffer {
 		g.repeated = m.now
 		for _, ip := range g.all() {
-			if to == c.Offered {
-				m.message(to).Claims = append(m.message(to).Claims, m.table.Claim(ip))
+			if to == c.Offered && m.outbox.repeats.Has(m.now) {
+				m.tellTo(to, m.table.Claim(ip))
 			}
 		}
 	}
@@ -305,7 +309,7 @@ func (m *Machine) better(g *group, c claims.Claim, suits bool) (nodes []lb.NodeN
 		nodes = append(nodes, to)
 	}
 	quiet := m.arrived.Add(m.cfg.SpreadDelay)
-	spread := c.Early && !m.now.Before(quiet)
+	spread := c.Early && suits && !m.now.Before(quiet)
 	if spread {
 		nodes = nodes[:0]
 		for _, other := range g.Candidates {
@@ -313,13 +317,16 @@ func (m *Machine) better(g *group, c claims.Claim, suits bool) (nodes []lb.NodeN
 				nodes = append(nodes, other.Node)
 			}
 		}
-	} else if c.Early {
+	} else if c.Early && suits {
 		m.at(g, quiet)
 	}
 	nodes = slices.DeleteFunc(nodes, func(node lb.NodeName) bool {
 		wins := m.rank(g, node).compare(own)
 		return wins < 0 || wins == 0 && (!spread || order(node, m.cfg.Self) > 0)
 	})
+	if suits && len(nodes) > 0 {
+		nodes = []lb.NodeName{slices.MinFunc(nodes, order)}
+	}
 	slices.SortFunc(nodes, order)
 	early = c.Early && (!spread || len(nodes) > 0 || m.isCold())
 	if len(nodes) == 0 || !suits {
@@ -329,5 +336,5 @@ func (m *Machine) better(g *group, c claims.Claim, suits bool) (nodes []lb.NodeN
 		m.at(g, since.Add(warmDelay))
 		return nil, early
 	}
-	return nodes[:1], early
+	return nodes, early
 }

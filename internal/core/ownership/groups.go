@@ -3,6 +3,7 @@
 package ownership
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -73,8 +74,10 @@ func (m *Machine) SetPlan(p Plan) {
 	if slices.ContainsFunc(m.ring, func(o place) bool { _, stays := p.Speakers[o.node]; return !stays && o.node != m.cfg.Self }) {
 		m.departed = m.now
 	}
-	m.plan, m.all, m.rewant = p, true, m.rewant || len(p.Groups) != len(m.groups)
+	nodes := first || !maps.Equal(p.Speakers, m.plan.Speakers) || !slices.Equal(p.Nodes, m.plan.Nodes)
+	m.plan, m.rewant, m.rewatch = p, m.rewant || len(p.Groups) != len(m.groups), true
 	m.groups, m.addresses = make([]*group, len(p.Groups)), make(map[netip.Addr]*group, len(before))
+	var differences announce.Differences
 	rings := map[*announce.Candidate][]ring{} // groups share their lists of candidates
 	for i := range p.Groups {
 		g := before[p.Groups[i].Key]
@@ -87,12 +90,15 @@ func (m *Machine) SetPlan(p Plan) {
 		} else if c := m.claim(g); !first && fitted {
 			g.former = c.Service
 		}
-		g.Group, g.rings, m.groups[i] = p.Groups[i], nil, g
-		if len(g.Candidates) > 0 {
-			if rings[&g.Candidates[0]] == nil {
-				rings[&g.Candidates[0]] = ringsOf(g.Candidates)
+		changed := differences.Any(&g.Group, &p.Groups[i])
+		if g.Group, m.groups[i] = p.Groups[i], g; changed {
+			m.at(g, m.now)
+			if g.rings = nil; len(g.Candidates) > 0 {
+				if rings[&g.Candidates[0]] == nil {
+					rings[&g.Candidates[0]] = ringsOf(g.Candidates)
+				}
+				g.rings = rings[&g.Candidates[0]]
 			}
-			g.rings = rings[&g.Candidates[0]]
 		}
 		// Only a change counts. A node that cannot reach the API server sees none, so it takes nothing for its old plan.
 		if !first && fitted && !g.fits(m.claim(g)) {
@@ -110,18 +116,21 @@ func (m *Machine) SetPlan(p Plan) {
 			m.unused[ip] = m.now
 		}
 	}
-	m.setNodes()
+	if nodes {
+		m.setNodes()
+	}
 }
 
 // setNodes follows the nodes and speakers of a new plan.
 func (m *Machine) setNodes() {
-	m.ring = append(m.ring[:0], placeOf(m.cfg.Self))
+	m.ring, m.all = append(m.ring[:0], placeOf(m.cfg.Self)), true
 	for node := range m.plan.Speakers { // sorted below
 		m.ring = append(m.ring, placeOf(node))
 	}
 	slices.SortFunc(m.ring, place.compare)
 	for _, r := range m.table.Records() {
 		if !m.belongs(r.Node) {
+			m.networks.replace(&r, &claims.Record{})
 			m.table.ForgetRecord(r.Node)
 			delete(m.repairs, r.Node)
 		}
@@ -220,5 +229,8 @@ func (m *Machine) SetState(s l2.State) {
 
 // at makes the machine decide on a group again, at that time or earlier.
 func (m *Machine) at(g *group, due time.Time) {
-	g.due, m.due = earlier(g.due, due), earlier(m.due, due)
+	if g.due.IsZero() || due.Before(g.due) {
+		g.due = due
+		m.agenda.Add(due.Sub(m.planned), g)
+	}
 }

@@ -79,6 +79,7 @@ func (m *Machine) publish() {
 		r := m.self
 		r.Links = slices.Clone(r.Links)
 		m.table.MergeRecord(r)
+		m.networks.replace(&known, &r)
 		m.message("").Records, m.all = []claims.Record{r}, true
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/members"
+	"github.com/heraldlb/herald/internal/core/pace"
 )
 
 // Machine.patience is added to the first three of these times.
@@ -27,6 +28,14 @@ const (
 	syncTimeout = time.Second
 	// coldLimit is how long after its start a speaker still takes missing speakers for a cold start.
 	coldLimit = 10 * time.Minute
+
+	// mostWork bounds Machine.work in one Ready, so that heartbeats go on. That takes about 10 ms.
+	mostWork = 40_000
+	// A review takes reviewPause for each reviewBatch groups.
+	reviewBatch = 250
+	reviewPause = 25 * time.Millisecond
+	// neighbours is how many nodes a Status speaks of: so many write to the API server when a node dies, not all.
+	neighbours = 16
 )
 
 // Machine decides what this node answers for. Call Tick first, then other inputs in any order, then Ready. One
@@ -48,6 +57,8 @@ type Machine struct {
 	ring      ring                     // of the speakers
 	departed  time.Time                // when a speaker left the plan last
 	peers     map[l2.MAC]lb.NodeName   // the other nodes
+	networks  networks
+	watched   map[lb.NodeName][]members.Way
 
 	settled        time.Time // when this node got the table; zero: not yet
 	woke           time.Time // when it went on after it stood still; zero: the table is up to date
@@ -56,18 +67,21 @@ type Machine struct {
 	arrived        time.Time // when a speaker was last heard of for the first time
 	stopped, going bool      // see Stop
 
-	all     bool      // decide on all groups
-	due     time.Time // decide on some groups then; zero: on none
-	rewatch bool
-	rewant  bool
-	probing bool      // see Probing
-	looked  time.Time // of the last SetState
-	tidied  time.Time
-	wanted  l2.Wanted // of the last Ready that had one, without the addresses
-	status  Status
-	failed  []lb.NodeName // unreachable, and not because they were stopped
+	all, distant bool                // something has changed at this node or one that it watches, or at another one: see review
+	reviewed     time.Time           // when the last review is over
+	agenda       pace.Agenda[*group] // by group.due, counted from planned; a group may also be there for former times
+	work         int                 // in this Ready: about how many nodes were looked at
+	rewatch      bool
+	rewant       bool
+	probing      bool      // see Probing
+	looked       time.Time // of the last SetState
+	tidied       time.Time
+	wanted       l2.Wanted // of the last Ready that had one, without the addresses
+	status       Status
+	failed       []lb.NodeName // unreachable, and not because they were stopped
 
 	news    map[lb.NodeName]*claims.Message // to send, by receiver; the empty name stands for all
+	outbox  outbox
 	repairs map[lb.NodeName]repair
 	ready   Ready
 }
@@ -79,7 +93,7 @@ func New(cfg Config) *Machine {
 	}
 	return &Machine{
 		cfg: cfg, patience: max(0, cfg.Members.Silence-members.DefaultSilence), members: members.New(cfg.Members),
-		table: claims.New(), self: claims.Record{Node: cfg.Self}, cold: true,
+		table: claims.New(), self: claims.Record{Node: cfg.Self}, cold: true, outbox: newOutbox(), networks: networks{},
 		unused: map[netip.Addr]time.Time{}, news: map[lb.NodeName]*claims.Message{}, repairs: map[lb.NodeName]repair{},
 	}
 }
@@ -111,7 +125,10 @@ func (m *Machine) Next() time.Time {
 	if !m.running() {
 		return m.now.Add(members.Interval)
 	}
-	return earlier(m.members.Next(), m.due)
+	if due, _, ok := m.agenda.First(); ok {
+		return earlier(m.members.Next(), m.planned.Add(due))
+	}
+	return m.members.Next()
 }
 
 // SetMember tells what memberlist says of the speaker of a node.
@@ -144,9 +161,10 @@ func (m *Machine) Ready() Ready {
 		return Ready{}
 	}
 	var beats []members.Beat
+	m.work = 0
 	for again := true; again; { // a node that is watched for the first time is asked at once
 		r := m.members.Ready()
-		beats, m.all = append(beats, r.Send...), m.all || r.Changed
+		beats, m.all, m.distant = append(beats, r.Send...), m.all || r.Changed, m.distant || r.Distant
 		m.ask(r.Ask)
 		m.settle()
 		m.publish()
@@ -162,19 +180,31 @@ func (m *Machine) Ready() Ready {
 	return r
 }
 
-// decideAll brings the groups up to date, and reports whether the nodes to watch may have changed.
+// decideAll brings the groups up to date that are due, and reports whether the nodes to watch may have changed.
 func (m *Machine) decideAll() bool {
-	for m.all || !m.due.IsZero() && !m.now.Before(m.due) {
-		all := m.all
-		m.all, m.due, m.rewatch = false, time.Time{}, m.rewatch || all
-		for _, g := range m.groups {
-			if all || !g.due.IsZero() && !m.now.Before(g.due) {
-				m.decide(g)
-			}
-			m.due = earlier(m.due, g.due)
+	if m.all || m.distant && !m.now.Before(m.reviewed) {
+		m.review()
+	}
+	for due, g, ok := m.agenda.First(); ok && m.work < mostWork && due <= m.now.Sub(m.planned); due, g, ok = m.agenda.First() {
+		if m.agenda.Drop(); !g.due.IsZero() && !m.now.Before(g.due) && m.addresses[g.Key] == g {
+			m.decide(g)
 		}
 	}
 	return m.rewatch
+}
+
+// review makes all groups due, because a node has changed. Those that this node owns or watches come first. The others are
+// spread over time: in a large cluster, some node changes all the time.
+func (m *Machine) review() {
+	for i, g := range m.groups {
+		if g.watched != "" || m.claim(g).Node == m.cfg.Self {
+			m.at(g, m.planned)
+		} else {
+			m.at(g, m.now.Add(time.Duration(i/reviewBatch)*reviewPause))
+		}
+	}
+	m.all, m.distant, m.rewatch = false, false, true
+	m.reviewed = m.now.Add(time.Duration(len(m.groups)/reviewBatch) * reviewPause)
 }
 
 // settle ends the wait for the table when it is over, or when the whole cluster starts: then nobody has one.
@@ -211,8 +241,12 @@ func (m *Machine) synced(node lb.NodeName, after time.Time) {
 // behind a firewall may have taken over meanwhile, so this node asks the network first (rule 5).
 func (m *Machine) doubt(link string) {
 	for _, g := range m.groups {
+		c := m.claim(g)
+		if c.Node != m.cfg.Self {
+			continue
+		}
 		m.locate(g)
-		if c, links := m.claim(g), m.ownLinks(g); c.Node == m.cfg.Self && (link == "" || slices.Contains(links, link)) && m.members.Unheard(links, "") {
+		if links := m.ownLinks(g); (link == "" || slices.Contains(links, link)) && m.members.Unheard(links, "") {
 			m.write(g, c, func(netip.Addr) bool { return false })
 		}
 	}
@@ -251,7 +285,7 @@ func (m *Machine) watch() {
 		}
 	}
 	m.members.Watch(nodes)
-	m.rewatch = false
+	m.watched, m.rewatch = nodes, false
 	m.report(slices.Compact(slices.Sorted(slices.Values(standing))))
 	m.notePeers(slices.Sorted(maps.Keys(nodes)))
 }
@@ -260,7 +294,8 @@ func (m *Machine) watch() {
 func (m *Machine) report(standing []lb.NodeName) {
 	s := Status{Settled: !m.settled.IsZero(), Strangers: m.isCold(), Unreachable: m.status.Unreachable, StandingIn: standing}
 	if !m.members.CutOff() {
-		s.Unreachable = slices.DeleteFunc(slices.Sorted(maps.Keys(m.plan.Speakers)), m.alive)
+		s.Unreachable = slices.DeleteFunc(m.ring.nearest(m.cfg.Self, neighbours), m.alive)
+		slices.Sort(s.Unreachable)
 	}
 	for _, l := range m.self.Links {
 		if !l.Up {

@@ -60,6 +60,7 @@ func (m *Machine) order(g *group) func(a, b lb.NodeName) int {
 		if c := m.rank(g, b).compare(m.rank(g, a)); c != 0 {
 			return c
 		}
+		m.work += 2
 		x, y := hash(a, g.Key), hash(b, g.Key)
 		return bytes.Compare(x[:], y[:])
 	}
@@ -88,10 +89,37 @@ func (m *Machine) linksFor(g *group, i int, node lb.NodeName) (out []*claims.Lin
 func (m *Machine) locate(g *group) {
 	g.near = g.near[:0]
 	for _, ip := range g.Addresses {
-		g.near = append(g.near, slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool {
-			_, speaks := m.plan.Speakers[c.Node]
-			return (speaks || c.Node == m.cfg.Self) && slices.ContainsFunc(m.table.Record(c.Node).Links, func(l claims.Link) bool { return l.Has(ip) })
-		}))
+		near := false
+		for bits, prefixes := range m.networks { // in any order
+			prefix, _ := ip.Prefix(bits) // not valid if the length is one of the other family
+			nodes := prefixes[prefix]
+			near = near || len(nodes) > 0 && slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool {
+				_, speaks := m.plan.Speakers[c.Node]
+				return nodes[c.Node] && (speaks || c.Node == m.cfg.Self)
+			})
+		}
+		g.near = append(g.near, near)
+	}
+}
+
+// networks has the nodes in each network, by the length of its prefix.
+type networks map[int]map[netip.Prefix]map[lb.NodeName]bool
+
+// replace follows a change of a record.
+func (n networks) replace(before, after *claims.Record) {
+	for p := range before.Networks() {
+		if delete(n[p.Bits()][p], before.Node); len(n[p.Bits()][p]) == 0 {
+			delete(n[p.Bits()], p)
+		}
+	}
+	for p := range after.Networks() {
+		if n[p.Bits()] == nil {
+			n[p.Bits()] = map[netip.Prefix]map[lb.NodeName]bool{}
+		}
+		if n[p.Bits()][p] == nil {
+			n[p.Bits()][p] = map[lb.NodeName]bool{}
+		}
+		n[p.Bits()][p][after.Node] = true
 	}
 }
 
@@ -99,7 +127,10 @@ func (m *Machine) locate(g *group) {
 // nobody knows, so it is the link with the address of the speaker, if there is one.
 func (m *Machine) clientLinks(g *group, i int, node lb.NodeName) []*claims.Link {
 	links := m.linksFor(g, i, node)
-	if c, _ := g.CandidateFor(i, node); g.near[i] || c.Interfaces != nil {
+	if g.near[i] {
+		return links
+	}
+	if c, _ := g.CandidateFor(i, node); c.Interfaces != nil {
 		return links
 	}
 	speaker := cmp.Or(m.plan.Speakers[node].Addr(), m.cfg.Addr)
@@ -121,7 +152,9 @@ func (m *Machine) ownLinks(g *group) (names []string) {
 
 // linked reports whether a node is a candidate with a link for each address of a group, and whether it has such links that are up.
 func (m *Machine) linked(g *group, node lb.NodeName) (suits, up bool) {
-	_, suits = g.Candidate(node)
+	if suits = true; g.Covers != nil { // else only candidates have links
+		_, suits = g.Candidate(node)
+	}
 	up = suits
 	for i := 0; suits && i < len(g.Addresses); i++ {
 		links := m.clientLinks(g, i, node)
@@ -132,7 +165,7 @@ func (m *Machine) linked(g *group, node lb.NodeName) (suits, up bool) {
 
 // can reports whether a node can take a group now.
 func (m *Machine) can(g *group, node lb.NodeName, stage claims.Stage) bool {
-	if m.table.Record(node).Stage < stage || !m.alive(node) {
+	if m.work++; m.table.Record(node).Stage < stage || !m.alive(node) {
 		return false
 	}
 	_, up := m.linked(g, node)
@@ -200,6 +233,16 @@ func ringsOf(candidates []announce.Candidate) []ring {
 	}
 	for _, r := range out {
 		slices.SortFunc(r, place.compare)
+	}
+	return out
+}
+
+// nearest returns the first nodes of around.
+func (r ring) nearest(node lb.NodeName, n int) (out []lb.NodeName) {
+	for other := range r.around(node) {
+		if out = append(out, other); len(out) == n {
+			break
+		}
 	}
 	return out
 }

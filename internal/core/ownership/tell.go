@@ -3,7 +3,7 @@
 package ownership
 
 import (
-	"maps"
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -33,13 +33,14 @@ func (m *Machine) Receive(msg *claims.Message) {
 	}
 	for _, c := range msg.Claims {
 		if known := m.table.Claim(c.Address); known.Node == m.cfg.Self && claims.Compare(&known, &c) > 0 {
-			m.message(msg.Sender).Claims = append(m.message(msg.Sender).Claims, known) // the sender may still answer
+			m.tellTo(msg.Sender, known) // the sender may still answer
 		}
 		m.merge(c)
 	}
-	if msg.Sums != nil {
+	if msg.Sums != nil && m.outbox.repeats.Has(m.now) {
 		reply := m.message(msg.Sender)
-		reply.Records, reply.Claims = m.table.Difference(msg.Sums)
+		records, differing := m.table.Difference(msg.Sums, m.random())
+		reply.Records, reply.Claims = records, append(reply.Claims, differing...)
 	}
 	if msg.Clock == 0 {
 		return
@@ -53,9 +54,14 @@ func (m *Machine) Receive(msg *claims.Message) {
 	}
 }
 
-// repair asks a node for the entries that differ.
+// repair asks a node for the entries that differ. In a large cluster it first waits for the news that are on their way, and
+// sometimes asks any node instead: from neighbour to neighbour, an entry would need minutes to get round.
 func (m *Machine) repair(node lb.NodeName, digest uint64) {
 	last, next := m.repairs[node], repair{m.table.Digest(), digest, m.now, members.Interval / 4}
+	waits := !m.settled.IsZero() && m.woke.IsZero() && m.now.Sub(m.outbox.heard) < m.lag() && m.now.Sub(cmp.Or(last.at, m.settled)) < 4*m.lag()
+	if waits || !m.outbox.repeats.Has(m.now) {
+		return
+	}
 	if last.own == next.own && last.other == next.other {
 		if m.now.Sub(last.at) < last.pause {
 			return
@@ -63,7 +69,16 @@ func (m *Machine) repair(node lb.NodeName, digest uint64) {
 		next.pause = min(2*last.pause, maxRepairPause)
 	}
 	sums := m.table.Sums()
-	m.repairs[node], m.message(node).Sums = next, &sums
+	m.repairs[node] = next
+	if other := m.ring[m.random()%uint64(len(m.ring))].node; m.lag() > 0 && m.now.UnixMilli()%2 == 0 && other != m.cfg.Self && m.alive(other) {
+		node = other
+	}
+	m.message(node).Sums = &sums
+}
+
+// random returns a number that differs from node to node, and from moment to moment.
+func (m *Machine) random() uint64 {
+	return (m.cfg.Members.Clock + uint64(m.now.UnixNano())) * 0x9e3779b97f4a7c15 >> 32
 }
 
 func (m *Machine) mergeRecord(r claims.Record) {
@@ -73,9 +88,9 @@ func (m *Machine) mergeRecord(r claims.Record) {
 		}
 		return
 	}
-	first := m.table.Record(r.Node).Version == 0
-	if m.belongs(r.Node) && m.table.MergeRecord(r) {
-		if m.all = true; first {
+	if before := m.table.Record(r.Node); m.belongs(r.Node) && m.table.MergeRecord(r) {
+		m.networks.replace(&before, &r)
+		if m.all, m.distant, m.outbox.heard = m.all || m.watched[r.Node] != nil, true, m.now; before.Version == 0 {
 			m.arrived = m.now
 		}
 	}
@@ -87,7 +102,7 @@ func (m *Machine) merge(c claims.Claim) {
 	case g == nil: // as long as its node repeats the claim, a new Service must find it void
 		m.unused[c.Address] = m.now
 	case changed:
-		if c.Node == m.cfg.Self {
+		if m.outbox.heard = m.now; c.Node == m.cfg.Self {
 			g.round++ // another node has answered, too (rule 7)
 		}
 		if c.Node == g.watched {
@@ -99,6 +114,13 @@ func (m *Machine) merge(c claims.Claim) {
 
 // write makes a new claim on all addresses of a group.
 func (m *Machine) write(g *group, c claims.Claim, announced func(netip.Addr) bool) {
+	var concerned []lb.NodeName
+	if former := m.claim(g).Node; len(m.ring) > 1+maxHeirs {
+		m.locate(g)
+		concerned = slices.Concat([]lb.NodeName{former, c.Node, c.Offered}, m.heirs(g, former), m.heirs(g, c.Node))
+		concerned = slices.DeleteFunc(concerned, func(n lb.NodeName) bool { return n == m.cfg.Self || !m.alive(n) || m.watched[n] != nil })
+		slices.Sort(concerned)
+	}
 	c.Epoch = 0
 	for _, ip := range g.all() {
 		c.Epoch = max(c.Epoch, m.table.Claim(ip).Epoch+1)
@@ -106,13 +128,21 @@ func (m *Machine) write(g *group, c claims.Claim, announced func(netip.Addr) boo
 	for _, ip := range g.all() {
 		c.Address, c.Announced = ip, announced(ip)
 		m.tell(c)
+		for _, node := range slices.Compact(slices.Clone(concerned)) { // they cannot wait for their turn
+			m.tellTo(node, c)
+		}
 	}
 }
 
 // tell puts a claim into the table, and tells it to all nodes.
 func (m *Machine) tell(c claims.Claim) {
 	m.table.Merge(c)
-	m.message("").Claims = append(m.message("").Claims, c)
+	m.tellTo("", c)
+}
+
+func (m *Machine) tellTo(to lb.NodeName, c claims.Claim) {
+	msg := m.message(to)
+	msg.Claims = append(msg.Claims, c)
 }
 
 // message returns what will be sent to a node, or to all nodes if the name is empty.
@@ -121,22 +151,4 @@ func (m *Machine) message(to lb.NodeName) *claims.Message {
 		m.news[to] = &claims.Message{Sender: m.cfg.Self}
 	}
 	return m.news[to]
-}
-
-// send puts the messages into Ready, and then the heartbeats with the digest of the table as it is now.
-func (m *Machine) send(beats []members.Beat) {
-	if len(m.news) > 0 {
-		for _, node := range slices.Sorted(maps.Keys(m.news)) {
-			to := []lb.NodeName{node}
-			if node == "" {
-				to = m.members.Living()
-			}
-			m.ready.Send = append(m.ready.Send, Envelope{to, *m.news[node]})
-		}
-		clear(m.news)
-	}
-	for _, b := range beats {
-		msg := claims.Message{Sender: m.cfg.Self, Clock: b.Clock, Echo: b.Echo, Watching: b.Watching, Digest: m.table.Digest()}
-		m.ready.Send = append(m.ready.Send, Envelope{[]lb.NodeName{b.Node}, msg})
-	}
 }

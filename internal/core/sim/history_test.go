@@ -91,7 +91,7 @@ func faults() []fault {
 		toggle(false, func(h *history, n lb.NodeName, on bool) { h.SetFrozen(n, on, true) }),
 		toggle(false, func(h *history, n lb.NodeName, on bool) { // the endpoints of a Service leave the node
 			h.change(h.ip, func(g *announce.Group) {
-				g.Candidates = slices.DeleteFunc(h.Group(sim.LAN, 0).Candidates, func(c announce.Candidate) bool { return on && c.Node == n })
+				g.Candidates = slices.DeleteFunc(slices.Clone(h.Group(sim.LAN, 0).Candidates), func(c announce.Candidate) bool { return on && c.Node == n })
 			})
 		}),
 		restart(true, (*history).Kill),

@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"encoding/binary"
 	"net/netip"
 	"slices"
 	"time"
@@ -34,10 +35,11 @@ const (
 	Apart // the port reaches only other ports that are Apart
 )
 
-// The last parts of the addresses of other machines.
+// The last parts of the addresses of machines.
 const (
-	gateway = 1
-	client  = 101
+	gateway   = 1
+	client    = 2
+	firstNode = 60_001
 )
 
 // delay is the longest that a packet takes.
@@ -49,20 +51,20 @@ type network struct {
 	answers int                   // that the client got
 }
 
-func (c *Cluster) address(net Network, number byte) netip.Addr {
+func (c *Cluster) address(net Network, number uint16) netip.Addr {
 	if c.cfg.IPv6 {
-		return netip.AddrFrom16([16]byte{0: 0xfd, 7: byte(net), 15: number})
+		return netip.AddrFrom16([16]byte{0: 0xfd, 7: byte(net), 14: byte(number >> 8), 15: byte(number)})
 	}
-	return netip.AddrFrom4([4]byte{10, 0, byte(net), number})
+	return netip.AddrFrom4([4]byte{10, byte(net), byte(number >> 8), byte(number)})
 }
 
-func linkOf(net Network, number byte) l2.Link {
-	return l2.Link{Name: []string{"eth0", "pub0", "mesh0"}[net], Index: int(net) + 1, MAC: l2.MAC{2, 0, 0, 0, byte(net), number}}
+func linkOf(net Network, number uint16) l2.Link {
+	return l2.Link{Name: []string{"eth0", "pub0", "mesh0"}[net], Index: int(net) + 1, MAC: l2.MAC{2, 0, 0, byte(net), byte(number >> 8), byte(number)}}
 }
 
 // clientsOf returns the network of the clients of an address.
 func (c *Cluster) clientsOf(ip netip.Addr) Network {
-	if b := ip.AsSlice(); ip == c.address(Second, b[len(b)-1]) {
+	if b := ip.As16(); ip == c.address(Second, binary.BigEndian.Uint16(b[14:])) {
 		return Second
 	}
 	return LAN
@@ -111,10 +113,14 @@ func (c *Cluster) transmit(from *node, p l2.Packet) {
 	if from != nil {
 		side = c.side(from, net)
 	}
-	to := func(number byte) bool { return !p.Dst.IsUnicast() || p.Dst == linkOf(net, number).MAC }
-	for _, n := range c.nodes {
+	to := func(number uint16) bool { return !p.Dst.IsUnicast() || p.Dst == linkOf(net, number).MAC }
+	wait := c.upTo(delay) // a client's request reaches all nodes at once; nodes are slow to read what other nodes send
+	for _, n := range c.audience(&p) {
 		if n != from && side != Blocked && c.side(n, net) == side && to(n.number) && (from == nil || !c.cfg.Isolated && !c.lost()) {
-			c.After(c.upTo(delay), func() { c.receive(n, p) })
+			if from != nil {
+				wait = c.upTo(delay)
+			}
+			c.After(wait, func() { c.receive(n, p) })
 		}
 	}
 	if from == nil || side != Forwarding {
@@ -129,8 +135,26 @@ func (c *Cluster) transmit(from *node, p l2.Packet) {
 	}
 }
 
+// audience returns the nodes that a packet may reach.
+func (c *Cluster) audience(p *l2.Packet) []*node {
+	target := p.TargetIP.As16()
+	number := binary.BigEndian.Uint16(target[14:])
+	if p.Dst.IsUnicast() {
+		number = binary.BigEndian.Uint16(p.Dst[4:])
+	}
+	switch {
+	case !c.cfg.Large && !p.Dst.IsUnicast():
+		return c.nodes
+	case number >= firstNode:
+		return c.nodes[number-firstNode:][:1]
+	case p.Dst.IsUnicast():
+		return nil
+	}
+	return c.concerns[p.TargetIP]
+}
+
 // kernel answers a request for the own address of a machine.
-func (c *Cluster) kernel(n *node, number byte, p l2.Packet) {
+func (c *Cluster) kernel(n *node, number uint16, p l2.Packet) {
 	net := Network(p.Interface - 1)
 	if p.TargetIP != c.address(net, number) || p.Kind != l2.ARPRequest && p.Kind != l2.Solicitation {
 		return
@@ -172,7 +196,7 @@ func (c *Cluster) learn(net Network, p l2.Packet) {
 		return
 	}
 	if c.networks[net].cache[ip] = mac; known {
-		c.noteMove(Move{c.now, ip, c.nodeOf(old), c.nodeOf(mac), c.byName[c.nodeOf(old)].speaker.claim(ip).Early})
+		c.noteMove(Move{c.now, ip, c.nodeOf(old), c.nodeOf(mac), !c.cfg.Large && c.byName[c.nodeOf(old)].speaker.claim(ip).Early})
 		c.trace("%v moves from %s to %s", ip, c.nodeOf(old), c.nodeOf(mac))
 	}
 }
@@ -190,7 +214,7 @@ func (c *Cluster) nodeOf(mac l2.MAC) lb.NodeName {
 	if mac == (l2.MAC{}) {
 		return ""
 	}
-	return c.nodes[mac[5]-11].name
+	return c.nodes[binary.BigEndian.Uint16(mac[4:])-firstNode].name
 }
 
 // browse lets the clients ask for all addresses.
@@ -222,15 +246,18 @@ func (c *Cluster) Owner(ip netip.Addr) lb.NodeName {
 }
 
 // Answering lists the nodes whose speakers answer for an address with their own MAC address.
-func (c *Cluster) Answering(ip netip.Addr) []lb.NodeName {
-	var out []lb.NodeName
+func (c *Cluster) Answering(ip netip.Addr) []lb.NodeName { return c.AllAnswering()[ip] }
+
+// AllAnswering is Answering for all addresses.
+func (c *Cluster) AllAnswering() map[netip.Addr][]lb.NodeName {
+	out := map[netip.Addr][]lb.NodeName{}
 	for _, n := range c.nodes {
 		if n.speaker == nil || n.frozen {
 			continue
 		}
 		for _, a := range n.speaker.wire.State().Addresses {
-			if a.IP == ip && len(a.Interfaces) > 0 {
-				out = append(out, n.name)
+			if len(a.Interfaces) > 0 && !slices.Contains(out[a.IP], n.name) {
+				out[a.IP] = append(out[a.IP], n.name)
 			}
 		}
 	}

@@ -16,13 +16,14 @@ import (
 
 type node struct {
 	name   lb.NodeName
-	number byte // the last part of its addresses
+	number uint16 // the last part of its addresses
 	ports  [2]Port
 	skew   time.Duration // of its clock
 
 	off, frozen bool
 	closed      bool // a firewall drops the messages between speakers
 	noAPI, sick bool
+	informing   bool     // a plan is on its way
 	wanted      bool     // it has a speaker Pod
 	speaker     *speaker // nil: none runs
 }
@@ -36,8 +37,8 @@ type speaker struct {
 	next   time.Time     // when owners wants to be told the time
 	alarm  time.Duration // when an event wakes the speaker; 0: never
 	inbox  []func(*speaker)
-	member map[*node]bool
-	missed map[*node]time.Duration // when memberlist gives a node up
+	member []bool          // for each node
+	missed []time.Duration // when memberlist gives it up
 }
 
 // Time returns the right time. The clocks of the nodes are a little ahead.
@@ -57,7 +58,7 @@ func (c *Cluster) Start(names ...lb.NodeName) {
 				Self: name, Addr: c.address(LAN, n.number), Members: members.Config{Silence: c.cfg.Silence, Clock: 1 + c.rng.Uint64()>>2},
 				StandInLimit: c.cfg.StandInLimit, SpreadDelay: ownership.DefaultSpreadDelay,
 			}),
-			wire: l2.New(l2.DefaultConfig()), member: map[*node]bool{}, missed: map[*node]time.Duration{},
+			wire: l2.New(l2.DefaultConfig()), member: make([]bool, len(c.nodes)), missed: make([]time.Duration, len(c.nodes)),
 		}
 		c.input(n, func(s *speaker) { s.owners.SetLinks(c.links(n)); s.owners.SetSick(n.sick) })
 	}
@@ -81,7 +82,9 @@ func (c *Cluster) Kill(name lb.NodeName) {
 // end removes the speaker of a node, and notes whether what it knew is lost.
 func (c *Cluster) end(n *node) {
 	last := n.speaker
-	n.speaker = nil
+	if n.speaker = nil; c.cfg.Large {
+		return
+	}
 	for _, g := range c.groups {
 		owner := c.Owner(g.Key)
 		knows := func(o *node) bool { return o.speaker.claim(g.Key).Node == owner }
@@ -158,7 +161,7 @@ func (c *Cluster) links(n *node) []ownership.Link {
 		case net == mesh:
 			l.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen())}
 		case l.Up: // as with systemd-networkd, a link without a carrier has no address
-			l.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen()-8)}
+			l.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen()-16)}
 		}
 		if net == LAN && l.Up && !c.cfg.NoGateway {
 			l.Gateway = c.address(LAN, gateway)
@@ -171,11 +174,15 @@ func (c *Cluster) links(n *node) []ownership.Link {
 // inform gives each speaker that reaches the API server its plan, after a moment.
 func (c *Cluster) inform() {
 	for _, n := range c.nodes {
+		if n.informing {
+			continue
+		}
+		n.informing = true
 		c.After(c.upTo(50*time.Millisecond), func() {
-			if n.noAPI || !c.reaches(n, LAN) {
+			if n.informing = false; n.noAPI || !c.reaches(n, LAN) || n.speaker == nil {
 				return
 			}
-			plan := ownership.Plan{Groups: c.groups, Nodes: slices.Sorted(slices.Values(c.Nodes())), Speakers: map[lb.NodeName]netip.AddrPort{}}
+			plan := ownership.Plan{Groups: c.groups, Nodes: c.names, Speakers: make(map[lb.NodeName]netip.AddrPort, len(c.nodes))}
 			for _, other := range c.nodes {
 				if other != n && other.wanted {
 					plan.Speakers[other.name] = netip.AddrPortFrom(c.address(LAN, other.number), 7946)
@@ -189,19 +196,26 @@ func (c *Cluster) inform() {
 // gossip is memberlist: it finds a speaker soon, and gives one up after two to four seconds.
 func (c *Cluster) gossip() {
 	for _, n := range c.nodes {
-		for _, other := range c.nodes {
-			s := n.speaker
-			if s == nil || n.frozen || other == n {
-				continue
+		s := n.speaker
+		if s == nil || n.frozen {
+			continue
+		}
+		changes := map[lb.NodeName]bool{}
+		for i, other := range c.nodes {
+			heard := other != n && other.speaker != nil && !other.frozen && c.talks(n, other)
+			if heard || s.missed[i] == 0 {
+				s.missed[i] = c.now + 2*time.Second + c.upTo(2*time.Second)
 			}
-			heard := other.speaker != nil && !other.frozen && c.talks(n, other)
-			if heard || s.missed[other] == 0 {
-				s.missed[other] = c.now + 2*time.Second + c.upTo(2*time.Second)
+			if member := heard || s.member[i] && c.now < s.missed[i]; member != s.member[i] {
+				s.member[i], changes[other.name] = member, member
 			}
-			if member := heard || s.member[other] && c.now < s.missed[other]; member != s.member[other] {
-				s.member[other] = member
-				c.input(n, func(s *speaker) { s.owners.SetMember(other.name, member) })
-			}
+		}
+		if len(changes) > 0 {
+			c.input(n, func(s *speaker) {
+				for name, member := range changes { // in any order
+					s.owners.SetMember(name, member)
+				}
+			})
 		}
 	}
 }
@@ -216,15 +230,20 @@ func (c *Cluster) input(n *node, do func(*speaker)) {
 		s.inbox = append(s.inbox, do)
 		return
 	}
-	s.owners.Tick(now)
-	do(s)
-	if s.owners.WantsState() {
-		s.owners.SetState(s.wire.State())
+	var r ownership.Ready
+	if c.Step == nil {
+		r = s.step(now, do)
+	} else {
+		r = c.timedStep(s, now, do)
 	}
-	r := s.owners.Ready()
 	if s.lease, s.next = s.owners.Lease(), s.owners.Next(); r.Wanted != nil {
 		s.wire.Set(now, *r.Wanted)
 		s.listen = r.Wanted.Listen
+		for _, a := range r.Wanted.Addresses {
+			if c.cfg.Large && !slices.Contains(c.concerns[a.IP], n) {
+				c.concerns[a.IP] = append(c.concerns[a.IP], n)
+			}
+		}
 	}
 	for _, p := range r.Ask {
 		c.transmit(n, p)
@@ -244,7 +263,24 @@ func (c *Cluster) input(n *node, do func(*speaker)) {
 	c.wake(n)
 }
 
+func (s *speaker) step(now time.Time, do func(*speaker)) ownership.Ready {
+	s.owners.Tick(now)
+	do(s)
+	if s.owners.WantsState() {
+		s.owners.SetState(s.wire.State())
+	}
+	return s.owners.Ready()
+}
+
+func (c *Cluster) timedStep(s *speaker, now time.Time, do func(*speaker)) (r ownership.Ready) {
+	c.Step(func() { r = s.step(now, do) })
+	return r
+}
+
 func (c *Cluster) send(from *node, e *ownership.Envelope) {
+	if c.Sent != nil {
+		c.Sent(from.name, len(e.To)*len(e.Encode()))
+	}
 	if c.cfg.Trace != nil && len(e.Claims)+len(e.Records) > 0 {
 		c.trace("%s to %v: %v %v", from.name, e.To, e.Claims, brief(e.Records))
 	}

@@ -581,7 +581,7 @@ func TestSickProxy(t *testing.T) {
 	t.Parallel()
 	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
 		groups := w.Groups()
-		for i := range byte(20) {
+		for i := range uint16(20) {
 			groups = append(groups, w.Group(sim.LAN, 140+i))
 		}
 		w.SetGroups(groups...)

@@ -15,7 +15,6 @@
 package sim
 
 import (
-	"container/heap"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -24,6 +23,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/pace"
 )
 
 // Config describes a cluster.
@@ -37,6 +37,9 @@ type Config struct {
 	IPv6 bool
 	// Isolated lets nodes exchange no ARP or NDP with each other, as with a private VLAN.
 	Isolated bool
+	// Large makes a thousand nodes affordable: clients ask only when they are told to, a broadcast reaches only the nodes that it
+	// concerns, and Cluster.Forgot is not kept.
+	Large bool
 	// Loss is the part of the packets between nodes that is lost.
 	Loss float64
 	// Silence and StandInLimit are those of package ownership.
@@ -59,30 +62,41 @@ type Cluster struct {
 	cfg    Config
 	rng    random
 	now    time.Duration
-	events events
-	seq    int
+	events pace.Agenda[func()]
 
 	nodes    []*node
 	byName   map[lb.NodeName]*node
 	networks [2]network
 	groups   []announce.Group
+	names    []lb.NodeName // sorted
+	everyone []announce.Candidate
+	concerns map[netip.Addr][]*node // the nodes that have ever answered for an address, with Large
 	// Moves are all moves so far.
 	Moves []Move
+	// Sent is told of each datagram that a speaker sends to another one, and Step runs each step of a speaker. They may be nil.
+	Sent func(from lb.NodeName, datagrams int)
+	Step func(step func())
 	// Forgot means that the last speaker has ended that knew of a move, while the Service or a speaker still says otherwise.
 	Forgot bool
 }
 
 // New makes a cluster.
 func New(cfg Config) *Cluster {
-	c := &Cluster{cfg: cfg, rng: random(cfg.Seed), byName: map[lb.NodeName]*node{}}
+	c := &Cluster{cfg: cfg, rng: random(cfg.Seed), byName: map[lb.NodeName]*node{}, concerns: map[netip.Addr][]*node{}}
 	for i := range cfg.Nodes {
-		n := &node{name: lb.NodeName(fmt.Sprint("n", i+1)), number: byte(11 + i), wanted: true}
+		n := &node{name: lb.NodeName(fmt.Sprint("n", i+1)), number: firstNode + uint16(i), wanted: true}
 		c.nodes, c.byName[n.name] = append(c.nodes, n), n
+	}
+	c.names = slices.Sorted(slices.Values(c.Nodes()))
+	for _, name := range c.names {
+		c.everyone = append(c.everyone, announce.Candidate{Node: name})
 	}
 	for i := range c.networks {
 		c.networks[i].cache = map[netip.Addr]l2.MAC{}
 	}
-	c.every(700*time.Millisecond, c.browse)
+	if !cfg.Large {
+		c.every(700*time.Millisecond, c.browse)
+	}
 	c.every(time.Second, c.control)
 	c.every(250*time.Millisecond, c.gossip)
 	return c
@@ -103,19 +117,16 @@ func (c *Cluster) Now() time.Duration { return c.now }
 // Run lets time pass.
 func (c *Cluster) Run(d time.Duration) {
 	end := c.now + d
-	for len(c.events) > 0 && c.events[0].at <= end {
-		e := heap.Pop(&c.events).(*event)
-		c.now = e.at
-		e.do()
+	for due, do, ok := c.events.First(); ok && due <= end; due, do, ok = c.events.First() {
+		c.events.Drop()
+		c.now = due
+		do()
 	}
 	c.now = end
 }
 
 // After calls a function when that much time has passed.
-func (c *Cluster) After(d time.Duration, do func()) {
-	c.seq++
-	heap.Push(&c.events, &event{c.now + d, c.seq, do})
-}
+func (c *Cluster) After(d time.Duration, do func()) { c.events.Add(c.now+d, do) }
 
 func (c *Cluster) every(d time.Duration, do func()) {
 	c.After(d, func() { do(); c.every(d, do) })
@@ -132,14 +143,11 @@ func (c *Cluster) trace(format string, args ...any) {
 	}
 }
 
-// Group returns a group for a new Service whose address has that number in a network. All nodes are candidates.
-func (c *Cluster) Group(network Network, number byte) announce.Group {
+// Group returns a group for a new Service whose address has that number in a network. All nodes are candidates, in a list that
+// the groups share.
+func (c *Cluster) Group(network Network, number uint16) announce.Group {
 	ip := c.address(network, number)
-	g := announce.Group{Key: ip, Addresses: []netip.Addr{ip}, Tentative: []netip.Addr{ip}, IDs: []uint64{c.rng.Uint64()}}
-	for _, name := range slices.Sorted(slices.Values(c.Nodes())) {
-		g.Candidates = append(g.Candidates, announce.Candidate{Node: name})
-	}
-	return g
+	return announce.Group{Key: ip, Addresses: []netip.Addr{ip}, Tentative: []netip.Addr{ip}, IDs: []uint64{c.rng.Uint64()}, Candidates: c.everyone}
 }
 
 // Groups returns what the API server has.
@@ -153,10 +161,10 @@ func (c *Cluster) SetGroups(groups ...announce.Group) {
 
 // control is the controller: it writes on each Service which node answers.
 func (c *Cluster) control() {
-	groups, changed := c.Groups(), false
+	groups, answering, changed := c.Groups(), c.AllAnswering(), false
 	for i := range groups {
 		g := &groups[i]
-		owners := slices.DeleteFunc(c.Answering(g.Key), func(n lb.NodeName) bool { return c.byName[n].noAPI || !c.reaches(c.byName[n], LAN) })
+		owners := slices.DeleteFunc(answering[g.Key], func(n lb.NodeName) bool { return c.byName[n].noAPI || !c.reaches(c.byName[n], LAN) })
 		if len(owners) == 1 && (owners[0] != g.Owner || g.Tentative != nil) {
 			g.Owner, g.Tentative, changed = owners[0], nil, true
 		}
@@ -176,29 +184,4 @@ func (r *random) Uint64() uint64 {
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
 	z = (z ^ z>>27) * 0x94d049bb133111eb
 	return z ^ z>>31
-}
-
-type event struct {
-	at  time.Duration
-	seq int
-	do  func()
-}
-
-// events implements heap.Interface.
-type events []*event
-
-func (e events) Len() int      { return len(e) }
-func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e events) Less(i, j int) bool {
-	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].seq < e[j].seq
-}
-
-// Push implements heap.Interface.
-func (e *events) Push(x any) { *e = append(*e, x.(*event)) }
-
-// Pop implements heap.Interface.
-func (e *events) Pop() any {
-	last := (*e)[len(*e)-1]
-	*e = (*e)[:len(*e)-1]
-	return last
 }

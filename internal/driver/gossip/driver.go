@@ -9,7 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,7 +30,7 @@ type Driver struct {
 	cfg       Config
 	transport *transport
 	events    chan Event
-	lost      latest.Signal // a peer may be no member
+	renewed   latest.Signal // there are other peers
 
 	// mu guards the rest. memberlist calls the driver with its own locks held, so it must not be called with this one held.
 	mu      sync.Mutex
@@ -45,7 +47,7 @@ func New(cfg Config) (*Driver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start gossip on %s: %w", cfg.Bind, err)
 	}
-	return &Driver{cfg: cfg, transport: t, events: make(chan Event, backlog), lost: latest.NewSignal(), members: map[lb.NodeName]netip.AddrPort{}}, nil
+	return &Driver{cfg: cfg, transport: t, events: make(chan Event, backlog), renewed: latest.NewSignal(), members: map[lb.NodeName]netip.AddrPort{}}, nil
 }
 
 // Addr returns where the driver listens.
@@ -75,7 +77,7 @@ func (d *Driver) SetPeers(peers map[lb.NodeName]netip.AddrPort) {
 	defer d.mu.Unlock()
 	if !maps.Equal(d.peers, peers) {
 		d.peers = peers
-		d.lost.Poke()
+		d.renewed.Poke()
 	}
 }
 
@@ -105,25 +107,21 @@ func (d *Driver) tell(e Event) {
 
 // join tries to join a few of the peers that are no members, again and again, until ctx ends.
 func (d *Driver) join(ctx context.Context, list *memberlist.Memberlist) {
-	for ctx.Err() == nil {
-		var again <-chan time.Time
+	for pause := joinFirst; ctx.Err() == nil; pause = min(2*pause, joinMax) {
 		var g errgroup.Group
-		tried := 0
-		for _, addr := range d.strangers() { // in random order; the first member tells of the others
-			again = time.After(joinTick)
+		strangers := slices.Collect(maps.Values(d.strangers())) // in random order; the first member tells of the others
+		for _, addr := range strangers[:min(len(strangers), joinParallel)] {
 			g.Go(func() error {
 				_, _ = list.Join([]string{addr.String()}) // memberlist logs the error
 				return nil
 			})
-			if tried++; tried == joinParallel {
-				break
-			}
 		}
 		_ = g.Wait()
 		select {
 		case <-ctx.Done():
-		case <-d.lost:
-		case <-again:
+		case <-d.renewed:
+			pause = joinFirst / 2
+		case <-time.After(pause/2 + rand.N(pause)):
 		}
 	}
 }
@@ -160,7 +158,6 @@ func (d *Driver) note(m *memberlist.Node, alive bool) {
 		d.members[name] = netip.AddrPortFrom(ip.Unmap(), m.Port)
 	} else {
 		delete(d.members, name)
-		d.lost.Poke()
 	}
 	d.tell(Event{Node: name, Alive: alive})
 }

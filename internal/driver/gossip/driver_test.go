@@ -221,3 +221,23 @@ func TestNewRefuses(t *testing.T) {
 		}
 	}
 }
+
+// A peer that never answers is tried less and less often.
+func TestJoinBacksOff(t *testing.T) {
+	t.Parallel()
+	dead, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dead.Close()
+	run(t, "a").SetPeers(map[lb.NodeName]netip.AddrPort{"b": dead.Addr().(*net.TCPAddr).AddrPort()})
+	_ = dead.SetDeadline(time.Now().Add(3 * time.Second))
+	tries := 0
+	for conn, err := dead.Accept(); err == nil; conn, err = dead.Accept() {
+		_ = conn.Close()
+		tries++
+	}
+	if tries > 6 { // without back-off: 12
+		t.Errorf("%d tries in 3 s", tries)
+	}
+}

@@ -13,9 +13,11 @@ import (
 )
 
 const (
-	// joinTick is the time until a peer that is no member is tried again.
-	joinTick     = 250 * time.Millisecond
-	joinParallel = 8
+	// A speaker tries to join joinParallel of the peers that are no members, and again after joinFirst. The pause doubles up to
+	// joinMax until there are other peers. A speaker that starts joins by itself, so nobody needs to look for it.
+	joinParallel = 3
+	joinFirst    = 250 * time.Millisecond
+	joinMax      = 8 * time.Second
 	leaveTimeout = 500 * time.Millisecond
 )
 

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pace_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/pace"
+)
+
+func TestBucket(t *testing.T) {
+	t.Parallel()
+	b, start := pace.Bucket{Rate: 10, Size: 5}, time.Unix(1, 0)
+	for _, step := range []struct {
+		at         time.Duration
+		each, want int
+	}{
+		{0, 1, 5}, {300 * time.Millisecond, 1, 3}, {time.Hour, 1, 5},
+		{2 * time.Hour, 25, 1}, {2*time.Hour + 2*time.Second, 1, 0}, {2*time.Hour + 2100*time.Millisecond, 1, 1},
+	} {
+		got := 0
+		for b.Take(start.Add(step.at), step.each) {
+			got++
+		}
+		if got != step.want {
+			t.Errorf("at %v, %d tokens were taken %d times, want %d", step.at, step.each, got, step.want)
+		}
+	}
+}
+
+func TestAgenda(t *testing.T) {
+	t.Parallel()
+	var a pace.Agenda[string]
+	for i, item := range []string{"c", "a", "d", "b", "e"} {
+		a.Add([]time.Duration{2, 1, 2, 1, 2}[i], item)
+	}
+	got := ""
+	for _, item, ok := a.First(); ok; _, item, ok = a.First() {
+		got += item
+		a.Drop()
+	}
+	if got != "abcde" {
+		t.Errorf("order %q", got)
+	}
+}
