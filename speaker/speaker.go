@@ -206,6 +206,7 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, wake signals, log *
 	})
 	d.sources.L2 = func() []l2.AddressState { return d.Responder.State().Addresses }
 	d.sources.Takeovers = func() []uint64 { return []uint64{engine.Takeovers()} }
+	d.sources.Steps = func() []time.Duration { return []time.Duration{engine.LongestStep()} }
 	d.sources.Speakers = func() (one []members.State) {
 		engine.Query(func(m *ownership.Machine) { one = append(one, m.Members()) })
 		return one

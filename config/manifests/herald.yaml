@@ -249,8 +249,11 @@ rules:
     verbs: [get, list, watch, create]
   - apiGroups: [metallb.io]
     # What the speakers report, and what dead nodes have left.
-    resources: [servicel2statuses, servicebgpstatuses]
+    resources: [servicel2statuses]
     verbs: [list, watch, delete]
+  - apiGroups: [metallb.io]
+    resources: [servicebgpstatuses]
+    verbs: [list, delete]
   - apiGroups: [heraldlb.io]
     resources: [bgpsessions]
     verbs: [list, watch, delete]
@@ -311,7 +314,7 @@ rules:
     resources: [servicel2statuses/status, servicebgpstatuses/status, configurationstates/status]
     verbs: [patch]
   - apiGroups: [""]
-    # Speakers find each other by listing their Pods; a speaker's own Pod owns what it reports.
+    # Speakers find each other by listing their Pods; a speaker's own Pod, or its DaemonSet, owns what it reports.
     resources: [pods]
     verbs: [get, list, watch]
 ---

@@ -48,11 +48,14 @@ type group struct {
 	names []string
 	// lab is nil if the group measures this repository's own code, and says nothing about another implementation.
 	lab *lab.Options
-	run func(context.Context, *cluster) ([]Result, error)
+	// metallb measures MetalLB, to compare a later group with.
+	metallb bool
+	run     func(context.Context, *cluster) ([]Result, error)
 }
 
 func groups() []group {
 	large := netip.MustParsePrefix("10.60.0.0/16") // has room for all addresses
+	fleetLab := &lab.Options{Nodes: 1, Subnet: large, MonitorGrace: "3h"}
 	return []group{
 		{
 			title: "plans",
@@ -114,11 +117,38 @@ func groups() []group {
 			lab: &lab.Options{Nodes: 2, Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: bgpRouterConfig}}},
 			run: bgp,
 		},
+		{
+			title: "50 speakers of MetalLB",
+			names: []string{"fleet_metallb_cold_start_s", "fleet_cold_start_ratio"},
+			lab:   fleetLab, metallb: true,
+			run: fleetOf(50, "fleet_metallb_"),
+		},
+		{
+			title: "50 speakers",
+			names: []string{"fleet_cold_start_s", "fleet_cold_start_ratio", "fleet_idle_cpu_percent",
+				"fleet_cut_1_s", "fleet_cut_10_s", "fleet_cut_25_s", "fleet_cut_other_moves", "fleet_pause_moves", "fleet_load_moves"},
+			lab: fleetLab,
+			run: fleetOf(50, "fleet_"),
+		},
+		{
+			title: "100 speakers",
+			names: []string{"fleet_100_cold_start_s", "fleet_100_idle_cpu_percent",
+				"fleet_100_cut_1_s", "fleet_100_cut_10_s", "fleet_100_cut_25_s", "fleet_100_cut_other_moves", "fleet_100_pause_moves", "fleet_100_load_moves"},
+			lab: fleetLab,
+			run: fleetOf(100, "fleet_100_"),
+		},
+		{
+			title: "1,000 nodes and 10,000 Services",
+			names: []string{"big_controller_rss_mb", "big_speaker_rss_mb", "big_writes_per_service", "big_speaker_cpu_percent_churn",
+				"big_step_ms_max", "big_status_s", "big_explain_s"},
+			lab: &lab.Options{Nodes: 2, Subnet: large, MonitorGrace: "3h", Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: bigRouter}}},
+			run: big,
+		},
 	}
 }
 
 func (o Options) wants(g group) bool {
-	if g.lab == nil && len(o.Manifests) > 0 {
+	if (g.lab == nil || g.metallb) && len(o.Manifests) > 0 {
 		return false
 	}
 	return o.wantsAny(g.names...)
@@ -151,7 +181,7 @@ func Run(ctx context.Context, o Options) ([]Result, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	var all []Result
+	var all, earlier []Result
 	for _, g := range groups() {
 		if !o.wants(g) {
 			continue
@@ -160,7 +190,8 @@ func Run(ctx context.Context, o Options) ([]Result, error) {
 		if busy := machineBusy(ctx); busy > quietMachine {
 			o.say("NOISY: other programs keep %.1f of %d cores busy; times and ratios of times say little", busy, runtime.NumCPU())
 		}
-		rs, err := g.measure(ctx, o)
+		rs, err := g.measure(ctx, o, earlier)
+		earlier = append(earlier, rs...)
 		for _, r := range rs {
 			if o.Run == nil || o.Run.MatchString(r.Name) {
 				all = append(all, r)

@@ -45,11 +45,19 @@ type cluster struct {
 	kube   kubernetes.Interface
 	// services are those of the burst, in the order of their names.
 	services []burst.Created
+	// names are those of the group, and earlier the results of the groups before it.
+	names   []string
+	earlier []Result
 }
 
 // measure runs a group, in a lab of its own if it needs one.
-func (g group) measure(ctx context.Context, o Options) (rs []Result, err error) {
-	c := &cluster{Options: o}
+func (g group) measure(ctx context.Context, o Options, earlier []Result) (rs []Result, err error) {
+	if g.metallb {
+		if o, err = o.withMetalLB(ctx); err != nil {
+			return nil, err
+		}
+	}
+	c := &cluster{Options: o, names: g.names, earlier: earlier}
 	if g.lab == nil {
 		return g.run(ctx, c)
 	}

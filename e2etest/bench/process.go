@@ -58,12 +58,7 @@ func (o Options) program(part string) string {
 	if part != "controller" && part != "speaker" {
 		return part
 	}
-	for _, name := range slices.Sorted(maps.Keys(o.Images)) {
-		if path := o.Images[name]; strings.Contains(filepath.Base(name), part) && filepath.Ext(path) != ".tar" {
-			return filepath.Base(path)
-		}
-	}
-	return part
+	return filepath.Base(o.programPath(part))
 }
 
 // processes returns the processes that play a part, such as "speaker" or "kube-proxy". The name that a process was called by counts:

@@ -70,6 +70,20 @@ func Targets() []Target {
 		{"bgp_session_resets_under_churn", 0},
 		{"speaker_cpu_percent_idle", 1},
 		{"speaker_cpu_percent_arp_storm", 5},
+		{"fleet_cold_start_ratio", 0.5},
+		{"fleet_idle_cpu_percent", 1},
+		{"fleet_cut_1_s", 0.5},
+		{"fleet_cut_10_s", 1},
+		{"fleet_cut_25_s", 2},
+		{"fleet_cut_other_moves", 0},
+		{"fleet_pause_moves", 0},
+		{"fleet_load_moves", 0},
+		{"big_controller_rss_mb", 250},
+		{"big_speaker_rss_mb", 150},
+		{"big_writes_per_service", 5},
+		{"big_speaker_cpu_percent_churn", 3},
+		{"big_step_ms_max", 50},
+		{"big_status_s", 5},
 	}
 }
 

@@ -54,11 +54,7 @@ func tenThousandAddresses(ctx context.Context, c *cluster) ([]Result, error) {
 	if err := c.onlyControllers(ctx); err != nil {
 		return nil, err
 	}
-	if _, _, err := c.burst(ctx, c.Many, ""); err != nil {
-		return nil, err
-	}
-	c.say("make %d EndpointSlices", c.Many)
-	if err := burst.Each(ctx, c.Many, func(ctx context.Context, i int) error { return c.endpoint(ctx, c.services[i].Name) }); err != nil {
+	if err := c.withEndpoints(ctx, c.Many); err != nil {
 		return nil, err
 	}
 	l2 := c.wantsAny("arp_reply_ratio_p50", "arp_reply_ratio_p99", "arp_awake_ratio_p50", "arp_awake_ratio_p99", "speaker_rss_mb_10k")
@@ -77,6 +73,15 @@ func tenThousandAddresses(ctx context.Context, c *cluster) ([]Result, error) {
 	})
 }
 
+// withEndpoints creates Services, and an endpoint for each.
+func (c *cluster) withEndpoints(ctx context.Context, n int) error {
+	if _, _, err := c.burst(ctx, n, ""); err != nil {
+		return err
+	}
+	c.say("make %d EndpointSlices", n)
+	return burst.Each(ctx, n, func(ctx context.Context, i int) error { return c.endpoint(ctx, c.services[i].Name) })
+}
+
 // onlyControllers ends the speakers, stops kube-proxy, and creates the pool.
 func (c *cluster) onlyControllers(ctx context.Context) error {
 	if err := c.allowSpeakers(ctx, false); err != nil {
@@ -92,10 +97,13 @@ func (c *cluster) onlyControllers(ctx context.Context) error {
 		return err
 	}
 	proxies := c.processes("kube-proxy")
-	if len(proxies) != 1 {
-		return fmt.Errorf("found kube-proxy %d times, want it on one node", len(proxies))
+	if len(proxies) != len(c.status.Nodes) {
+		return fmt.Errorf("found kube-proxy %d times, want it on each node", len(proxies))
 	}
-	return errors.Join(proxies[0].signal(unix.SIGSTOP), c.apply(ctx, pool(manyAddresses)))
+	for _, p := range proxies {
+		err = errors.Join(err, p.signal(unix.SIGSTOP))
+	}
+	return errors.Join(err, c.apply(ctx, pool(manyAddresses)))
 }
 
 // allowSpeakers asks for speakers on all nodes, or on nodes that do not exist.

@@ -51,6 +51,7 @@ type Sources struct {
 	BFD       func() []bfd.Status
 	Speakers  func() []members.State // one: what this speaker knows of the others
 	Takeovers func() []uint64        // one: how often this node took over addresses
+	Steps     func() []time.Duration // one: the longest step of the fail-over engine
 }
 
 // NewControllerMetrics returns the metrics of the controller.
@@ -109,6 +110,13 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 		metrics: []metric[uint64]{
 			{"herald_l2_takeovers_total", counter, "How often this node took over addresses from another node. Several addresses at the same time count once.",
 				func(n *uint64) float64 { return float64(*n) }},
+		},
+	})
+	addGroup(m, &group[time.Duration]{
+		state: from.Steps, values: func(*time.Duration) []string { return nil },
+		metrics: []metric[time.Duration]{
+			{"herald_l2_longest_step_seconds", gauge, "The longest time for which the fail-over loop was busy at a time. After 0.2 s, other nodes stand in.",
+				(*time.Duration).Seconds},
 		},
 	})
 	addL2(m, from.L2)

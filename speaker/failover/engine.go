@@ -24,6 +24,7 @@ type Engine struct {
 	queries   chan func(*ownership.Machine)
 	ended     chan struct{} // closed when Run returns
 	takeovers atomic.Uint64
+	longest   atomic.Int64 // step, as a time.Duration
 
 	// The rest belongs to the goroutine of Run.
 	machine *ownership.Machine
@@ -59,6 +60,9 @@ func (e *Engine) Query(fn func(*ownership.Machine)) bool {
 
 // Takeovers returns how often this node has taken over addresses that another node announced before.
 func (e *Engine) Takeovers() uint64 { return e.takeovers.Load() }
+
+// LongestStep returns the longest time for which Run has been busy at a time.
+func (e *Engine) LongestStep() time.Duration { return time.Duration(e.longest.Load()) }
 
 // Run works until ctx ends. If the node is going, it then goes on until it has handed over its addresses.
 func (e *Engine) Run(ctx context.Context) error {
@@ -97,6 +101,7 @@ func (e *Engine) Run(ctx context.Context) error {
 		}
 		e.look(now)
 		e.do(e.machine.Ready())
+		e.longest.Store(max(e.longest.Load(), int64(time.Since(now))))
 		timer.Reset(time.Until(e.machine.Next()))
 	}
 	return nil

@@ -167,7 +167,7 @@ spec:
                 description: |-
                   unreachable are the nodes whose speakers this speaker does not hear, sorted.
                   They are dead, or packets to the memberlist port (--ml-bindport, TCP and UDP)
-                  do not get through.
+                  do not get through. In a large cluster, each speaker looks after 16 nodes.
                 items:
                   type: string
                 type: array

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/e2etest/internal/wait"
+	"github.com/heraldlb/herald/e2etest/wire"
+)
+
+const (
+	fleetServices = 200
+	// startTime is the time in which all speakers are started.
+	startTime = 5 * time.Second
+	// steadyTime is how long no owner may change before a start counts as over.
+	steadyTime = 20 * time.Second
+	// askPause is the time between two questions of a census. All nodes get each of them.
+	askPause = 2 * time.Millisecond
+)
+
+// census is who answers for each address. An address is missing if nobody does, or several machines do.
+type census map[netip.Addr]wire.MAC
+
+// fleetOf returns the measurements with so many real speakers. Their names begin with the prefix.
+func fleetOf(nodes int, prefix string) func(context.Context, *cluster) ([]Result, error) {
+	return func(ctx context.Context, c *cluster) ([]Result, error) {
+		f, err := c.newFleet(ctx, nodes)
+		if err != nil {
+			return nil, err
+		}
+		defer f.socket.Close()
+		took, err := f.coldStart(ctx)
+		if err != nil {
+			return nil, err
+		}
+		rs := []Result{{prefix + "cold_start_s", took.Seconds(), "s"}}
+		if i := slices.IndexFunc(c.earlier, func(r Result) bool { return r.Name == "fleet_metallb_cold_start_s" }); i >= 0 && prefix == "fleet_" {
+			rs = append(rs, Result{"fleet_cold_start_ratio", took.Seconds() / c.earlier[i].Value, "ratio"})
+		}
+		var ms []measurement
+		add := func(name, unit string, measure func(context.Context) (float64, error)) {
+			ms = append(ms, measurement{slices.Contains(c.names, prefix+name) && c.wantsAny(prefix+name), func(ctx context.Context) ([]Result, error) {
+				v, err := measure(ctx)
+				if err != nil {
+					return nil, err
+				}
+				return []Result{{prefix + name, v, unit}}, nil
+			}})
+		}
+		add("idle_cpu_percent", "%", f.idle)
+		for _, n := range []int{1, 10, 25} {
+			add(fmt.Sprintf("cut_%d_s", n), "s", func(ctx context.Context) (float64, error) { return f.cut(ctx, n) })
+		}
+		add("cut_other_moves", "addresses", func(context.Context) (float64, error) { return f.others, nil })
+		add("pause_moves", "addresses", func(ctx context.Context) (float64, error) { return f.moves(ctx, f.pause) })
+		add("load_moves", "addresses", func(ctx context.Context) (float64, error) {
+			o := c.Options
+			o.Load = min(o.Load, 2*time.Minute)
+			return f.moves(ctx, func(ctx context.Context) error { return busyFor(ctx, o) })
+		})
+		more, err := c.measureAll(ctx, ms)
+		return append(rs, more...), err
+	}
+}
+
+// ask asks for addresses, and waits for answers after the last question.
+func (f *fleet) ask(addresses []netip.Addr, pause, after time.Duration) (census, error) {
+	out, several := census{}, map[netip.Addr]bool{}
+	listen := func(d time.Duration, hear bool) error {
+		for end := time.Now().Add(d); ; {
+			a, _, err := f.socket.Next(end)
+			if errors.Is(err, os.ErrDeadlineExceeded) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+			if mac, known := out[a.Addr]; hear && !a.Announcement && slices.Contains(addresses, a.Addr) {
+				out[a.Addr], several[a.Addr] = a.MAC, several[a.Addr] || known && mac != a.MAC
+			}
+		}
+	}
+	err := listen(time.Millisecond, false) // what has arrived before
+	for _, ip := range addresses {
+		err = errors.Join(err, f.socket.Ask(f.status.Clients[0].IPs[0], ip), listen(pause, true))
+	}
+	err = errors.Join(err, listen(after, true))
+	maps.DeleteFunc(out, func(ip netip.Addr, _ wire.MAC) bool { return several[ip] })
+	return out, err
+}
+
+// steady waits until each address has had one and the same owner for a while. It returns since when.
+func (f *fleet) steady(ctx context.Context, d time.Duration) (last census, since time.Time, err error) {
+	err = wait.Within(ctx, restLimit, 250*time.Millisecond, func(context.Context) error {
+		now, err := f.ask(f.addresses(), askPause, 300*time.Millisecond)
+		if len(now) < fleetServices || !maps.Equal(now, last) {
+			last, since = now, time.Now()
+		}
+		if time.Since(since) < d {
+			return errors.Join(err, fmt.Errorf("%d of %d addresses have one owner, since %v", len(now), fleetServices, time.Since(since).Round(time.Second)))
+		}
+		return err
+	})
+	return last, since, err
+}
+
+// coldStart returns the time from the start of the first speaker until each address has the owner that it keeps.
+func (f *fleet) coldStart(ctx context.Context) (time.Duration, error) {
+	f.say("start %d speakers within %v", len(f.nodes), startTime)
+	begun := time.Now()
+	for i, n := range f.nodes {
+		if err := errors.Join(wait.Sleep(ctx, time.Until(begun.Add(startTime*time.Duration(i)/time.Duration(len(f.nodes))))), n.speaker.Start()); err != nil {
+			return 0, err
+		}
+		go func() { _ = n.speaker.Wait() }() // it ends with ctx
+	}
+	_, since, err := f.steady(ctx, steadyTime)
+	return since.Sub(begun), err
+}
+
+// idle returns how much of a core a speaker takes on average.
+func (f *fleet) idle(ctx context.Context) (float64, error) {
+	before, begun := f.usage()["speaker"], time.Now()
+	err := wait.Sleep(ctx, 20*time.Second)
+	return 100 * float64(f.usage()["speaker"]-before) / float64(time.Since(begun)) / float64(len(f.nodes)), err
+}
+
+// cut cuts the cables of some owners at once, and returns the seconds until all their addresses are answered again.
+func (f *fleet) cut(ctx context.Context, n int) (float64, error) {
+	before, _, err := f.steady(ctx, 3*time.Second)
+	if err != nil {
+		return 0, err
+	}
+	owners := slices.Collect(maps.Values(before))
+	victims := slices.DeleteFunc(slices.Clone(f.nodes), func(n fleetNode) bool { return !slices.Contains(owners, n.mac) })
+	rand.Shuffle(len(victims), func(i, j int) { victims[i], victims[j] = victims[j], victims[i] })
+	victims = victims[:min(n, len(victims))]
+	lost := func(ip netip.Addr) bool {
+		return slices.ContainsFunc(victims, func(n fleetNode) bool { return n.mac == before[ip] })
+	}
+	dark := slices.DeleteFunc(f.addresses(), func(ip netip.Addr) bool { return !lost(ip) })
+	f.say("cut %d cables, with %d addresses", len(victims), len(dark))
+	if err := f.cables(ctx, victims, "down"); err != nil {
+		return 0, err
+	}
+	begun := time.Now()
+	err = wait.Within(ctx, readyLimit, time.Millisecond, func(context.Context) error {
+		answered, err := f.ask(dark, 0, 40*time.Millisecond)
+		if dark = slices.DeleteFunc(dark, func(ip netip.Addr) bool { return answered[ip] != wire.MAC{} }); len(dark) > 0 {
+			return errors.Join(err, fmt.Errorf("nobody answers for %v", dark))
+		}
+		return err
+	})
+	took := time.Since(begun)
+	if err := errors.Join(err, wait.Sleep(ctx, 3*time.Second), f.cables(ctx, victims, "up")); err != nil {
+		return 0, err
+	}
+	after, _, err := f.steady(ctx, 5*time.Second)
+	for ip, mac := range before {
+		if !lost(ip) && after[ip] != mac {
+			f.others++
+		}
+	}
+	return took.Seconds(), err
+}
+
+// moves counts the addresses that have another owner after a disturbance.
+func (f *fleet) moves(ctx context.Context, disturb func(context.Context) error) (moved float64, err error) {
+	before, _, err := f.steady(ctx, 3*time.Second)
+	if err := errors.Join(err, disturb(ctx)); err != nil {
+		return 0, err
+	}
+	after, _, err := f.steady(ctx, 10*time.Second)
+	for ip, mac := range before {
+		if after[ip] != mac {
+			moved++
+		}
+	}
+	return moved, err
+}
+
+// pause lets all speakers stand still for a second, as virtual machines on one host do.
+func (f *fleet) pause(ctx context.Context) (err error) {
+	speakers := f.processes("speaker")
+	for _, s := range []unix.Signal{unix.SIGSTOP, unix.SIGCONT} {
+		for _, p := range speakers {
+			err = errors.Join(err, p.signal(s))
+		}
+		err = errors.Join(err, wait.Sleep(ctx, time.Second))
+	}
+	return err
+}

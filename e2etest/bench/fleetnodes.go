@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/heraldlb/herald/e2etest/burst"
+	"github.com/heraldlb/herald/e2etest/wire"
+)
+
+// fleet is a lab with many more nodes. Each is a network namespace on the switch with a speaker, a Node and a Pod object. It has
+// no kubelet and no kube-proxy.
+type fleet struct {
+	*cluster
+	nodes  []fleetNode
+	socket *wire.Socket // of the client
+	others float64      // addresses that have moved although their cable was not cut
+}
+
+type fleetNode struct {
+	name, ip string
+	mac      wire.MAC
+	speaker  *exec.Cmd
+}
+
+// newFleet makes the nodes and the Services. The speakers do not run yet.
+func (c *cluster) newFleet(ctx context.Context, nodes int) (*fleet, error) {
+	f := &fleet{cluster: c}
+	// The API server reaches a webhook through kube-proxy of the node.
+	if _, err := c.Exec(ctx, "cp", "ip", "route", "add", "10.96.0.0/16", "via", manyNode); err != nil {
+		return nil, err
+	}
+	if err := await(ctx, func(ctx context.Context) error { return c.apply(ctx, pool(manyAddresses), byL2("")) }); err != nil { // a webhook may be late
+		return nil, err
+	}
+	if err := errors.Join(c.onlyControllers(ctx), c.withEndpoints(ctx, fleetServices)); err != nil {
+		return nil, err
+	}
+	var script strings.Builder
+	for i := range nodes {
+		n := fleetNode{name: fmt.Sprint("n", i), ip: fmt.Sprintf("10.60.%d.%d", 1+i/250, 1+i%250), mac: wire.MAC{2, 0, 0, 1, byte(i >> 8), byte(i)}}
+		f.nodes = append(f.nodes, n)
+		fmt.Fprintf(&script, `ip netns add %[1]s; ip link add %[1]s up master lan type veth peer name eth0 address %[3]s netns %[1]s
+			nsenter --net=/run/netns/%[1]s sh -ec 'echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6
+				ip link set lo up; ip link set eth0 up; ip address add %[2]s/16 dev eth0'
+`, n.name, n.ip, n.mac)
+	}
+	if _, err := c.Exec(ctx, "lan", "sh", "-ec", script.String()); err != nil {
+		return nil, err
+	}
+	err := burst.Each(ctx, nodes, func(ctx context.Context, i int) error {
+		return c.node(ctx, f.nodes[i].name, f.nodes[i].ip, map[string]string{"kubernetes.io/os": "linux", "bench": "no"}) // see allowSpeakers
+	})
+	if err := errors.Join(err, f.prepareSpeakers(ctx)); err != nil {
+		return nil, err
+	}
+	return f, c.Do("client1", func() (err error) {
+		f.socket, err = wire.Open("eth0", false)
+		return err
+	})
+}
+
+// node creates a Node that is ready, and has no kubelet.
+func (c *cluster) node(ctx context.Context, name, ip string, labels map[string]string) error {
+	model, err := c.kube.CoreV1().Nodes().Get(ctx, ownerNode, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	model.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: ip}}
+	_, err = c.kube.CoreV1().Nodes().Create(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}, Status: model.Status}, metav1.CreateOptions{})
+	return err
+}
+
+// prepareSpeakers does what kubelets would do with the Pods of the DaemonSet, but for starting them.
+func (f *fleet) prepareSpeakers(ctx context.Context) error {
+	pods := map[string]corev1.Pod{}
+	err := await(ctx, func(ctx context.Context) error {
+		list, err := f.kube.CoreV1().Pods(f.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "pod-template-generation", FieldSelector: "spec.nodeName!="})
+		for i := 0; err == nil && i < len(list.Items); i++ {
+			pods[list.Items[i].Spec.NodeName] = list.Items[i]
+		}
+		if slices.ContainsFunc(f.nodes, func(n fleetNode) bool { return pods[n.name].Name == "" }) {
+			return errors.Join(err, fmt.Errorf("%d of %d nodes have a speaker Pod", len(pods), len(f.nodes)))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	env, err := f.credentials(ctx, pods[f.nodes[0].name].Spec)
+	for i := 0; err == nil && i < len(f.nodes); i++ {
+		n, pod := &f.nodes[i], pods[f.nodes[i].name].Name
+		running := fmt.Sprintf(`{"status": {"phase": "Running", "podIP": %[1]q, "podIPs": [{"ip": %[1]q}], "conditions": [{"type": "Ready", "status": "True"}]}}`, n.ip)
+		if _, err := f.kube.CoreV1().Pods(f.Namespace).Patch(ctx, pod, types.MergePatchType, []byte(running), metav1.PatchOptions{}, "status"); err != nil {
+			return err
+		}
+		n.speaker, err = f.Command(ctx, n.name, "sh", "-c", `exec "$0" >"$1" 2>&1`, f.programPath("speaker"), filepath.Join(f.LogDir(), "speaker-"+n.name+".log"))
+		if err == nil {
+			n.speaker.Env = slices.Concat(n.speaker.Env, env,
+				[]string{"METALLB_NODE_NAME=" + n.name, "METALLB_POD_NAME=" + pod, "METALLB_ML_BIND_ADDR=" + n.ip, "METALLB_HOST=" + n.ip})
+		}
+	}
+	return err
+}
+
+// credentials writes the token and the key of the speakers into the lab's directory, and returns their environment.
+func (f *fleet) credentials(ctx context.Context, pod corev1.PodSpec) ([]string, error) {
+	kubeconfig := filepath.Join(f.Dir(), "speakers.conf")
+	env := []string{"KUBECONFIG=" + kubeconfig, "METALLB_NAMESPACE=" + f.Namespace, "METALLB_ML_SECRET_KEY_PATH=" + f.Dir(), "GOGC="}
+	for _, v := range pod.Containers[0].Env {
+		if v.Name == "METALLB_ML_LABELS" {
+			env = append(env, v.Name+"="+v.Value)
+		}
+	}
+	token, _, err := f.Kubectl(ctx, nil, "create", "token", "-n", f.Namespace, pod.ServiceAccountName)
+	config, unread := clientcmd.LoadFromFile(f.Kubeconfig())
+	if err := errors.Join(err, unread); err != nil {
+		return nil, err
+	}
+	for name := range config.AuthInfos {
+		config.AuthInfos[name] = &clientcmdapi.AuthInfo{Token: strings.TrimSpace(string(token))}
+	}
+	return env, errors.Join(clientcmd.WriteToFile(*config, kubeconfig), os.WriteFile(filepath.Join(f.Dir(), "secretkey"), []byte("the key of a lab"), 0o600))
+}
+
+// programPath returns the program of the image whose name says that it plays a part, or Herald's own.
+func (o Options) programPath(part string) string {
+	for _, name := range slices.Sorted(maps.Keys(o.Images)) {
+		if path := o.Images[name]; strings.Contains(filepath.Base(name), part) && filepath.Ext(path) != ".tar" {
+			return path
+		}
+	}
+	return filepath.Join(o.Root, "bin", part)
+}
+
+// cables sets the ports of nodes "down" or "up".
+func (f *fleet) cables(ctx context.Context, nodes []fleetNode, state string) error {
+	cmd, err := f.Command(ctx, "lan", "ip", "-batch", "-")
+	if err != nil {
+		return err
+	}
+	var batch strings.Builder
+	for _, n := range nodes {
+		fmt.Fprintln(&batch, "link set", n.name, state)
+	}
+	cmd.Stdin = strings.NewReader(batch.String())
+	return cmd.Run()
+}
+
+// withMetalLB builds MetalLB, and returns the options that install it.
+func (o Options) withMetalLB(ctx context.Context) (Options, error) {
+	const module = "go.universe.tf/metallb"
+	bin, dir := filepath.Join(o.Root, "bin", "metallb"), filepath.Join(o.Root, "e2etest", "metallb")
+	if out, err := exec.CommandContext(ctx, "go", "build", "-C", dir, "-ldflags=-s -w", "-o", bin+"/", module+"/controller", module+"/speaker").CombinedOutput(); err != nil {
+		return o, fmt.Errorf("build MetalLB: %w: %s", err, out)
+	}
+	source, err := exec.CommandContext(ctx, "go", "list", "-C", dir, "-m", "-f", "{{.Dir}}", module).Output()
+	o.Manifests = []string{filepath.Join(strings.TrimSpace(string(source)), "config", "manifests", "metallb-native.yaml")}
+	o.Images = map[string]string{"metallb/controller": filepath.Join(bin, "controller"), "metallb/speaker": filepath.Join(bin, "speaker")}
+	o.Namespace = "metallb-system"
+	return o, err
+}
