@@ -58,7 +58,7 @@ func NewClient(cfg *rest.Config) (*Client, error) {
 // as returns a client for the same API server with the token of somebody else, and no other credentials.
 func (c *Client) as(token string) (*Client, error) {
 	cfg := rest.AnonymousClientConfig(c.Config)
-	cfg.BearerToken = token
+	cfg.BearerToken, cfg.Dial = token, nil // with a Dial, each client would have a connection of its own
 	return NewClient(cfg)
 }
 

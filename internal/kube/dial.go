@@ -47,8 +47,13 @@ type watchedConn struct {
 }
 
 // Read implements net.Conn.
-func (c *watchedConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
+func (c *watchedConn) Read(b []byte) (int, error) { return c.note(c.Conn.Read(b)) }
+
+// Write implements net.Conn.
+func (c *watchedConn) Write(b []byte) (int, error) { return c.note(c.Conn.Write(b)) }
+
+// note sees the result of each call: the kernel tells only one of them why the connection has ended.
+func (c *watchedConn) note(n int, err error) (int, error) {
 	if errors.Is(err, syscall.ETIMEDOUT) {
 		c.dialer.silenced.Store(new(time.Now()))
 	}

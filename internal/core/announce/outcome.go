@@ -104,7 +104,9 @@ func (r *Outcomes) routed(key lb.ServiceKey, last lb.NodeName) (why reason.Reaso
 	paths := r.paths[key]
 	one := PathOf(paths, last)
 	for i := 0; i < len(paths) && (one == nil || !one.Announces()); i++ {
-		one = &paths[i]
+		if r.heard(paths[i].Node) {
+			one = &paths[i]
+		}
 	}
 	if one == nil || !one.Announces() {
 		return r.nobodyRoutes(key), Settle
@@ -121,6 +123,12 @@ func (r *Outcomes) routed(key lb.ServiceKey, last lb.NodeName) (why reason.Reaso
 		after = objection
 	}
 	return reason.New(reason.Announcing, "%s", text), after
+}
+
+// heard reports whether a node has a speaker that is likely to know the newest Services.
+func (r *Outcomes) heard(node lb.NodeName) bool {
+	s := r.all.Speakers[node]
+	return s != nil && !s.Lost
 }
 
 // uncarried returns the addresses of a Service that a BGPAdvertisement covers, and that a path does not carry.
@@ -230,9 +238,9 @@ func (r *Outcomes) nobodyRoutes(key lb.ServiceKey) reason.Reason {
 	}
 	code := reason.NoSpeaker
 	switch {
-	case slices.ContainsFunc(paths, func(p Path) bool { return len(p.Up) > 0 }):
+	case slices.ContainsFunc(paths, func(p Path) bool { return len(p.Up) > 0 && r.heard(p.Node) }):
 		code = reason.ProxyNotReady
-	case len(r.all.Speakers) > 0 && slices.ContainsFunc(paths, func(p Path) bool { return r.all.Speakers[p.Node] != nil }):
+	case len(r.all.Speakers) > 0 && slices.ContainsFunc(paths, func(p Path) bool { return r.heard(p.Node) }):
 		code = reason.NoSession
 	}
 	port := r.snapshot.Services[r.byKey[key]].HealthPort
@@ -240,7 +248,7 @@ func (r *Outcomes) nobodyRoutes(key lb.ServiceKey) reason.Reason {
 	for _, p := range paths[:min(len(paths), maxListed)] {
 		var text string
 		switch {
-		case r.all.Speakers[p.Node] == nil:
+		case !r.heard(p.Node):
 			text = fmt.Sprintf("no speaker on node %q is heard", p.Node)
 		case len(p.Peers) == 0:
 			text = fmt.Sprintf("node %q has no session that carries the family of %s; see dualStackAddressFamily of the BGPPeer", p.Node, list(r.uncarried(key, &p)))

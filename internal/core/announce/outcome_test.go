@@ -52,6 +52,7 @@ func TestDead(t *testing.T) {
 		{"a partition with a dead node on one side", []string{"a: b c", "b: a c", "c:"}, []lb.NodeName{"c"}},
 		{"a died, then b, and a is back", []string{"a: b", "b!: a"}, []lb.NodeName{"b"}},
 		{"a partition, and no kubelet is heard", []string{"a!: b", "b!: a"}, nil},
+		{"the last words of a dead node", []string{"a:", "b!: a", "c: b"}, []lb.NodeName{"b"}},
 		{"one that has never said anything", []string{"a: b"}, []lb.NodeName{"b"}},
 	} {
 		r := announce.Reports{Speakers: speakers(tt.speakers...)}
@@ -94,6 +95,10 @@ func TestOutcome(t *testing.T) {
 	silent := trouble
 	silent.Silent = true
 	connected, split, isolated := speakers("a:", "b:"), speakers("a: b", "b: a"), speakers("a: b c", "b: a c", "c: a b")
+	large := speakers("a: c", "b: d", "c: a", "d: b")
+	for i := range announce.Neighbours {
+		maps.Copy(large, speakers(fmt.Sprint("n", i)))
+	}
 	noInterfaces := speakers("a:", "b:")
 	noInterfaces["a"].Interfaces, noInterfaces["b"].Interfaces = []string{}, []string{"eth0"}
 
@@ -122,6 +127,8 @@ func TestOutcome(t *testing.T) {
 			s.Services[0].Endpoints = []lb.NodeEndpoints{{Node: "a", Draining: 1}, {Node: "b", Count: 1}}
 		}, connected, []announce.Report{l2("a", 1)}, "", `Announcing: announcing from node "a" with protocol "layer2"`, true},
 		{"a partition", nil, split, []announce.Report{l2("a", 1), l2("b", 9)}, "", `Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
+		{"a partition of a large cluster, in which they do not speak of each other", nil, large, []announce.Report{l2("a", 1), l2("b", 9)}, "",
+			`Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
 		{"nobody hears anybody", nil, isolated, []announce.Report{l2("a", 1), l2("b", 9), l2("c", 9)}, "",
 			`Announcing: announcing from nodes "a" and "b" and "c" with protocol "layer2": their speakers do not hear each other`, false},
 		{"and each takes the other for a stranger", nil, split, []announce.Report{trouble, l2("b", 9)}, "",
@@ -222,8 +229,11 @@ func TestOutcomeBGP(t *testing.T) {
 		}
 	}
 	r, key := outcomes(byBGP)
-	if got, _ := r.Outcomes(&announce.Reports{}).Outcome(key, ""); got.Code != reason.NoSpeaker {
-		t.Errorf("without speakers: %s", got)
+	cutOff := r.Outcomes(&announce.Reports{Speakers: speakers("a!:"), Sessions: map[lb.NodeName]announce.Sessions{"a": up}})
+	for said, want := range map[string]reason.Code{"": reason.NoSpeaker, fromA: reason.Announcing} {
+		if got, _ := cutOff.Outcome(key, said); got.Code != want {
+			t.Errorf("the only node with a session does not reach the API server, and the Service said %q: %s, want %s", said, got, want)
+		}
 	}
 }
 

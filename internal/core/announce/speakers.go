@@ -19,6 +19,10 @@ const (
 	ProtocolBGP = "bgp"
 )
 
+// Neighbours is of how many other speakers one says whether it hears them. So many write to the API server when a node dies, not all.
+// Two speakers speak of each other, or neither does.
+const Neighbours = 16
+
 // Speaker is what the speaker of a node says of itself.
 type Speaker struct {
 	Node lb.NodeName
@@ -65,12 +69,13 @@ type Reports struct {
 // reports of both are true.
 //
 // That tells nothing if both speakers stopped, one after the other, and only one of
-// them is back: then the one is dead whose kubelet Kubernetes does not hear.
+// them is back: then the one is dead whose kubelet Kubernetes does not hear. And the last words of such a
+// node do not count against one that Kubernetes hears.
 func (r *Reports) Dead() map[lb.NodeName]bool {
 	dead := map[lb.NodeName]bool{}
 	for _, s := range r.Speakers { // a set, whatever the order
 		for _, name := range s.Unreachable {
-			if other := r.Speakers[name]; other == nil || other.hears(s.Node) || other.Lost && !s.Lost {
+			if other := r.Speakers[name]; other == nil || other.hears(s.Node) && (other.Lost || !s.Lost) || other.Lost && !s.Lost {
 				dead[name] = true
 			}
 		}
@@ -141,8 +146,9 @@ func (r *Reports) current(key lb.ServiceKey) []Report {
 	})
 }
 
-// connected reports whether the speakers of two nodes hear each other.
+// connected reports whether the speakers of two nodes hear each other. In a large cluster they may not speak of each other.
+// Then they may be apart if both miss somebody.
 func (r *Reports) connected(a, b lb.NodeName) bool {
 	x, y := r.Speakers[a], r.Speakers[b]
-	return x != nil && y != nil && x.hears(b) && y.hears(a)
+	return x != nil && y != nil && x.hears(b) && y.hears(a) && (len(r.Speakers) <= 1+Neighbours || len(x.Unreachable) == 0 || len(y.Unreachable) == 0)
 }

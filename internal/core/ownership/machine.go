@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/claims"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
@@ -34,8 +35,6 @@ const (
 	// A review takes reviewPause for each reviewBatch groups.
 	reviewBatch = 250
 	reviewPause = 25 * time.Millisecond
-	// neighbours is how many nodes a Status speaks of: so many write to the API server when a node dies, not all.
-	neighbours = 16
 )
 
 // Machine decides what this node answers for. Call Tick first, then other inputs in any order, then Ready. One
@@ -294,7 +293,7 @@ func (m *Machine) watch() {
 func (m *Machine) report(standing []lb.NodeName) {
 	s := Status{Settled: !m.settled.IsZero(), Strangers: m.isCold(), Unreachable: m.status.Unreachable, StandingIn: standing}
 	if !m.members.CutOff() {
-		s.Unreachable = slices.DeleteFunc(m.ring.nearest(m.cfg.Self, neighbours), m.alive)
+		s.Unreachable = slices.DeleteFunc(m.ring.nearest(m.cfg.Self, announce.Neighbours), m.alive)
 		slices.Sort(s.Unreachable)
 	}
 	for _, l := range m.self.Links {

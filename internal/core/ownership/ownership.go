@@ -125,8 +125,7 @@ type Status struct {
 	Settled bool
 	// Strangers means that the cluster still starts: there are speakers whose MAC addresses this node may not know.
 	Strangers bool
-	// Unreachable are those of the 16 next nodes in the ring that should have a speaker and are not heard, sorted. Two nodes speak
-	// of each other, or neither does.
+	// Unreachable are the nodes that should have a speaker and are not heard, of the announce.Neighbours next ones in the ring, sorted.
 	Unreachable []lb.NodeName
 	// StandingIn are the nodes that this node stands in for, sorted.
 	StandingIn []lb.NodeName

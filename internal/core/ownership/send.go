@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/claims"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/members"
@@ -34,7 +35,7 @@ func newOutbox() outbox {
 
 // lag is how long news may need to reach all nodes: the rest of one round, and another one.
 func (m *Machine) lag() time.Duration {
-	return m.outbox.rounds.Time(2 * max(0, len(m.ring)-1-neighbours))
+	return m.outbox.rounds.Time(2 * max(0, len(m.ring)-1-announce.Neighbours))
 }
 
 // send puts the messages into Ready, and then the heartbeats with the digest of the table as it is now.

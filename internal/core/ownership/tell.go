@@ -58,7 +58,8 @@ func (m *Machine) Receive(msg *claims.Message) {
 // sometimes asks any node instead: from neighbour to neighbour, an entry would need minutes to get round.
 func (m *Machine) repair(node lb.NodeName, digest uint64) {
 	last, next := m.repairs[node], repair{m.table.Digest(), digest, m.now, members.Interval / 4}
-	waits := !m.settled.IsZero() && m.woke.IsZero() && m.now.Sub(m.outbox.heard) < m.lag() && m.now.Sub(cmp.Or(last.at, m.settled)) < 4*m.lag()
+	behind := m.settled.IsZero() || slices.ContainsFunc(m.links, func(l link) bool { return m.members.Proven(l.Name) && m.now.Sub(l.away) < members.Memory })
+	waits := !behind && m.now.Sub(m.outbox.heard) < m.lag() && m.now.Sub(cmp.Or(last.at, m.settled)) < 4*m.lag()
 	if waits || !m.outbox.repeats.Has(m.now) {
 		return
 	}

@@ -126,12 +126,16 @@ func (d *Driver) join(ctx context.Context, list *memberlist.Memberlist) {
 	}
 }
 
-// strangers returns the peers that are no members at their addresses.
+// strangers returns the peers that are no members at their addresses. If they are few among many, it mostly returns none: all
+// speakers have the same strangers, and a few tries are enough for each.
 func (d *Driver) strangers() map[lb.NodeName]netip.AddrPort {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	out := maps.Clone(d.peers)
 	maps.DeleteFunc(out, func(name lb.NodeName, addr netip.AddrPort) bool { return !addr.IsValid() || d.members[name] == addr })
+	if rand.N(1+len(d.peers)) > joinSeekers*len(out) {
+		return nil
+	}
 	return out
 }
 

@@ -18,6 +18,8 @@ const (
 	joinParallel = 3
 	joinFirst    = 250 * time.Millisecond
 	joinMax      = 8 * time.Second
+	// joinSeekers is about how many speakers try to join one that is no member.
+	joinSeekers  = 8
 	leaveTimeout = 500 * time.Millisecond
 )
 
