@@ -135,7 +135,7 @@ sim: ## 75m | 70m | simulate histories of clusters: SEEDS of them, from FIRST_SE
 	go test ./internal/core/sim -run '^TestHistories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
 
 .PHONY: bench
-bench: root deps bin/bench lab-programs ## 70m | 1h | measure; JSON lines to BENCH_OUT, options in BENCH_ARGS (root)
+bench: root deps bin/bench lab-programs ## 110m | 100m | measure; JSON lines to BENCH_OUT, options in BENCH_ARGS (root)
 	BENCH_OUT=$(or $(BENCH_OUT),bin/bench.jsonl) bin/bench $(BENCH_ARGS)
 
 ##@ The lab by hand (root)
