@@ -33,7 +33,9 @@ type Client struct {
 	HTTP   *http.Client
 	Scheme *runtime.Scheme
 
-	codecs serializer.CodecFactory
+	// anonymous is Config without credentials, and without a dialer: with one, clients would not share their connection.
+	anonymous *rest.Config
+	codecs    serializer.CodecFactory
 	// metadata reads names and versions of any kind.
 	metadata metadata.Interface
 }
@@ -52,13 +54,15 @@ func NewClient(cfg *rest.Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make the client for metadata: %w", err)
 	}
-	return &Client{Config: cfg, HTTP: httpClient, Scheme: scheme, codecs: serializer.NewCodecFactory(scheme), metadata: names}, nil
+	return &Client{
+		Config: cfg, HTTP: httpClient, Scheme: scheme, anonymous: rest.AnonymousClientConfig(cfg), codecs: serializer.NewCodecFactory(scheme), metadata: names,
+	}, nil
 }
 
 // as returns a client for the same API server with the token of somebody else, and no other credentials.
 func (c *Client) as(token string) (*Client, error) {
-	cfg := rest.AnonymousClientConfig(c.Config)
-	cfg.BearerToken, cfg.Dial = token, nil // with a Dial, each client would have a connection of its own
+	cfg := rest.CopyConfig(c.anonymous)
+	cfg.BearerToken = token
 	return NewClient(cfg)
 }
 

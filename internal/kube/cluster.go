@@ -42,6 +42,7 @@ func New(o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	client.anonymous.Dial = o.Config.Dial
 	c, err := newCaches(o.Kinds, client.watch(o.Namespace), connections.silencedAt, o.Logger, o.Changed)
 	if err != nil {
 		return nil, err
