@@ -147,7 +147,10 @@ func buildControlPlane(p plan) error {
 		return err
 	}
 	// FRR sends router advertisements. Nodes ignore them anyway, because they forward.
-	if err := wire.Sysctl(wire.Path(p.cp.name), "-ipv6.conf.eth0.accept_ra=0"); err != nil {
+	// They also ignore redirects. A node sends one for a Pod that is gone, and the next Pod with that address would be cut off for minutes.
+	err := wire.Sysctl(wire.Path(p.cp.name), "-ipv6.conf.eth0.accept_ra=0",
+		"ipv4.conf.all.accept_redirects=0", "ipv4.conf.eth0.accept_redirects=0", "-ipv6.conf.eth0.accept_redirects=0")
+	if err != nil {
 		return err
 	}
 	for _, n := range p.nodes {
