@@ -18,7 +18,7 @@ type Message struct {
 	// Clock, Echo and Watching are those of members.Beat. Clock is 0 unless the message is a heartbeat.
 	Clock, Echo uint64
 	Watching    bool
-	// Digest is that of the sender's table, in a heartbeat.
+	// Digest is that of the sender's table, in a heartbeat. It is 0 if the sender has stood still, and its table may be old.
 	Digest  uint64
 	Records []Record
 	Claims  []Claim

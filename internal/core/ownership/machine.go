@@ -59,8 +59,9 @@ type Machine struct {
 	networks  networks
 	watched   map[lb.NodeName][]members.Way
 
-	settled        time.Time // when this node got the table; zero: not yet
-	woke           time.Time // when it went on after it stood still; zero: the table is up to date
+	settled        time.Time     // when this node got the table; zero: not yet
+	woke           time.Time     // when it went on after it stood still; zero: the table is up to date
+	still          []lb.NodeName // see stoodStill
 	lease          time.Time
 	cold           bool      // some speakers were never heard of since this one started
 	arrived        time.Time // when a speaker was last heard of for the first time
@@ -102,7 +103,7 @@ func (m *Machine) Tick(now time.Time) {
 	// The clock on the wall counts, too: the monotonic clock stands still while a virtual machine is suspended.
 	pause := max(now.Sub(m.now), now.Round(0).Sub(m.now.Round(0))) - m.patience
 	if pause >= freezeLimit && !m.settled.IsZero() && !m.members.Alone() {
-		m.woke = now
+		m.woke, m.still = now, nil
 		for i := range m.links {
 			if m.links[i].away = now; !m.links[i].deaf.IsZero() {
 				m.links[i].deaf = now
@@ -232,6 +233,15 @@ func (m *Machine) synced(node lb.NodeName, after time.Time) {
 	for i := range m.links {
 		if l := &m.links[i]; !after.Before(l.deaf) {
 			l.deaf = time.Time{}
+		}
+	}
+}
+
+// stoodStill takes the word of a node that it has stood still, too. If all that this node watches have, none has taken over.
+func (m *Machine) stoodStill(node lb.NodeName, after time.Time) {
+	if _, watched := m.watched[node]; watched && !m.woke.IsZero() && !after.Before(m.woke) && !slices.Contains(m.still, node) {
+		if m.still = append(m.still, node); len(m.still) >= len(m.watched) {
+			m.woke, m.all = time.Time{}, true
 		}
 	}
 }

@@ -30,7 +30,8 @@
 //     the other node has not announced it. Otherwise it stops, and repeats the claim of the winner, which then announces
 //     the address again.
 //  8. A node that starts or stood still, and a link on which nobody was heard, answer and claim nothing until a heartbeat
-//     shows that the table is up to date, or until they have waited long enough. Then rule 5 holds.
+//     shows that the table is up to date, or until they have waited long enough. Then rule 5 holds. The table of a node that has
+//     stood still shows nothing.
 package ownership
 
 import (

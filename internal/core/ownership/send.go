@@ -65,6 +65,9 @@ func (m *Machine) send(beats []members.Beat) {
 	}
 	for _, b := range beats {
 		msg := claims.Message{Sender: m.cfg.Self, Clock: b.Clock, Echo: b.Echo, Watching: b.Watching, Digest: m.table.Digest()}
+		if !m.woke.IsZero() {
+			msg.Digest = 0
+		}
 		m.ready.Send = append(m.ready.Send, Envelope{[]lb.NodeName{b.Node}, msg})
 	}
 }

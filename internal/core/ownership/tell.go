@@ -47,6 +47,8 @@ func (m *Machine) Receive(msg *claims.Message) {
 	}
 	switch after := m.members.Receive(members.Beat{Node: msg.Sender, Clock: msg.Clock, Echo: msg.Echo, Watching: msg.Watching}); {
 	case after.IsZero():
+	case msg.Digest == 0:
+		m.stoodStill(msg.Sender, after)
 	case msg.Digest == m.table.Digest():
 		m.synced(msg.Sender, after)
 	default:

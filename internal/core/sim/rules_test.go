@@ -289,6 +289,38 @@ func TestMachinePauses(t *testing.T) {
 	})
 }
 
+// Two virtual machines on one host stand still. They have the same old table, which proves nothing.
+func TestTwoStandStill(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{3}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		second := w.other(owner)
+		w.SetFrozen(owner, true, true)
+		w.SetFrozen(second, true, true)
+		w.Run(2 * time.Second)
+		w.SetClosed(w.other(owner, second), true) // the node that knows better is heard last
+		w.SetFrozen(owner, false, true)
+		w.SetFrozen(second, false, true)
+		w.servedFor(300*ms, w.ip)
+		w.SetClosed(w.other(owner, second), false)
+		return only(owner, second)
+	})
+}
+
+// If all have stood still, nobody knows better, and nobody waits.
+func TestAllStandStill(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, _ lb.NodeName) []lb.NodeName {
+		for _, frozen := range []bool{true, false} {
+			w.Run(time.Second)
+			for _, n := range w.Nodes() {
+				w.SetFrozen(n, frozen, true)
+			}
+		}
+		w.servedWithin(250*ms, w.ip)
+		return nil
+	})
+}
+
 func TestPatience(t *testing.T) {
 	t.Parallel()
 	rule(t, sim.Config{Silence: 3 * time.Second}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
