@@ -43,8 +43,10 @@ run docker exec herald-router vtysh -c 'show bgp ipv4 unicast'
 
 node=$(kubectl get --namespace metallb-system servicel2statuses --output 'jsonpath={.items[0].status.node}')
 say "$node answers for $address. It stops, and another node answers"
+mac=$(docker inspect "$node" --format '{{.NetworkSettings.Networks.kind.MacAddress}}')
 run docker kill "$node"
-again docker exec herald-client arping -c 1 -I eth0 "$address"
+# The network of a container outlives its processes for a moment. So long, the address stays there.
+again 0 "$(tr a-f A-F <<<"$mac")" docker exec herald-client arping -c 1 -I eth0 "$address"
 again docker exec herald-client curl --silent --show-error --max-time 1 "http://$address/"
 
 if [[ ${KEEP-} ]]; then
