@@ -4,9 +4,9 @@ package healthport
 
 import (
 	"context"
-	"errors"
 	"net/http"
-	"syscall"
+	"net/http/httptrace"
+	"sync/atomic"
 	"time"
 
 	"github.com/heraldlb/herald/internal/latest"
@@ -42,17 +42,18 @@ func (p *Proxy) Sick() <-chan bool { return p.sick }
 func (p *Proxy) Run(ctx context.Context) error {
 	client := &http.Client{Timeout: proxyLimit, Transport: &http.Transport{}} // no HTTP proxy
 	defer client.CloseIdleConnections()
-	req, err := http.NewRequestWithContext(ctx, http.MethodHead, p.url, nil)
+	var seen atomic.Bool // only a connection proves it: on a busy node, a request may time out before it is refused
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { seen.Store(true) }}
+	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), http.MethodHead, p.url, nil)
 	if err != nil {
 		return err
 	}
-	for seen, was := false, false; ctx.Err() == nil; {
+	for was := false; ctx.Err() == nil; {
 		resp, err := client.Do(req)
 		if err == nil {
 			_ = resp.Body.Close() // only the status matters
 		}
-		seen = seen || !errors.Is(err, syscall.ECONNREFUSED)
-		if sick := seen && (err != nil || resp.StatusCode == http.StatusServiceUnavailable); sick != was && ctx.Err() == nil {
+		if sick := seen.Load() && (err != nil || resp.StatusCode == http.StatusServiceUnavailable); sick != was && ctx.Err() == nil {
 			was = sick
 			p.sick.Put(sick)
 		}

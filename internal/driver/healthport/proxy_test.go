@@ -58,3 +58,15 @@ func TestNoProxy(t *testing.T) {
 		t.Error("a node without kube-proxy is sick")
 	}
 }
+
+// A request that fails before it has a connection, as on a busy node, does not prove that the cluster has kube-proxy.
+func TestNoConnection(t *testing.T) {
+	t.Parallel()
+	p := watchProxy(t, "http://127.0.0.1:99999/healthz")
+	for range 3 {
+		p.check <- struct{}{}
+	}
+	if len(p.Sick()) > 0 {
+		t.Error("a node without kube-proxy is sick")
+	}
+}
