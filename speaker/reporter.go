@@ -11,13 +11,22 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/report"
+)
+
+// A speaker writes its ConfigurationState stateBurst times at once, and then once in stateCost seconds. On overloaded machines,
+// speakers miss each other all the time, and writing that would take the processor that they lack.
+const (
+	stateBurst = 10
+	stateCost  = 5
 )
 
 // reporter is the report loop and the alarm loop.
@@ -29,8 +38,9 @@ type reporter struct {
 	drivers drivers
 	metrics *telemetry.Metrics
 
-	mu     sync.Mutex // guards writer
+	mu     sync.Mutex // guards the rest
 	writer *kube.Writer
+	budget pace.Bucket // in seconds: see stateCost
 }
 
 // sync is one round of either loop.
@@ -53,7 +63,15 @@ func (r *reporter) sync(ctx context.Context) (time.Duration, error) {
 	who.Owners, who.Set = owners(objs.SpeakerPods, r.opts.PodName)
 	writes, announced := report.Writes(who, objs, report.Plan{Snapshot: p.reading.Snapshot, Problems: p.problems, Plan: &p.plan}, &node, time.Now())
 	r.metrics.Announced.Set(announced)
-	return r.writer.Apply(ctx, writes).Again, nil // what failed is logged, and comes up again
+	var again time.Duration
+	writes = slices.DeleteFunc(writes, func(w status.Write) bool {
+		if _, own := w.Object.(*v1beta1.ConfigurationState); !own || r.budget.Take(time.Now(), stateCost) {
+			return false
+		}
+		again = time.Second
+		return true
+	})
+	return kube.Sooner(again, r.writer.Apply(ctx, writes).Again), nil // what failed is logged, and comes up again
 }
 
 // look returns what this node does now. It reports false if the engine has ended. What changes meanwhile leads to another report.

@@ -117,3 +117,22 @@ func (w *world) addService(i int) {
 		Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}}},
 	})
 }
+
+// TestFlapping: trouble that comes and goes all the time costs few writes, and the last word is true.
+func TestFlapping(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "n1")
+		defer w.stopAll()
+		w.startAll()
+		const seconds = 200
+		for i := range seconds / 2 {
+			w.setLink("n1", i%2 == 1)
+			time.Sleep(2 * time.Second)
+		}
+		if n := strings.Count(w.written(), "PATCH configurationstates"); n > 1+stateBurst+seconds/stateCost {
+			t.Errorf("%d writes in %d s", n, seconds)
+		}
+		w.settle("it has stopped")
+	})
+}

@@ -37,6 +37,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthport"
 	"github.com/heraldlb/herald/internal/driver/links"
@@ -215,7 +216,7 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, wake signals, log *
 	p := &planner{opts: o, log: log, cluster: cluster, engine: engine, router: d.router, metrics: metrics, wake: wake}
 	r := &reporter{
 		opts: o, cluster: cluster, writer: cluster.NewWriter(nil, metrics.Client, of("report"), nil),
-		planned: &p.planned, engine: engine, drivers: d, metrics: metrics,
+		planned: &p.planned, engine: engine, drivers: d, metrics: metrics, budget: pace.Bucket{Rate: 1, Size: stateBurst * stateCost},
 	}
 	loops := []*kube.Loop{
 		kube.NewLoop(kube.LoopOptions{Signal: wake.plan, Sync: p.sync, Rest: planRest, Logger: of("plan")}),
