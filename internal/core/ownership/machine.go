@@ -27,6 +27,8 @@ const (
 	freezeLimit = 200 * time.Millisecond
 	// syncTimeout is how long a speaker that was away waits for the table (rule 8).
 	syncTimeout = time.Second
+	// joinLimit is how long a speaker that starts waits at most while other speakers start.
+	joinLimit = 15 * time.Second
 	// coldLimit is how long after its start a speaker still takes missing speakers for a cold start.
 	coldLimit = 10 * time.Minute
 
@@ -207,14 +209,15 @@ func (m *Machine) review() {
 	m.reviewed = m.now.Add(time.Duration(len(m.groups)/reviewBatch) * reviewPause)
 }
 
-// settle ends the wait for the table when it is over, or when the whole cluster starts: then nobody has one.
+// settle ends the wait for the table when it is over, or when the whole cluster starts: then nobody has one. While speakers
+// keep coming it waits on, because the addresses of those that come late would have to move.
 func (m *Machine) settle() {
 	if !m.settled.IsZero() {
 		return
 	}
+	waits := m.now.Sub(m.planned) < joinTimeout+m.patience || m.now.Sub(m.arrived) < joinTimeout && m.now.Sub(m.planned) < joinLimit && m.missing()
 	for node := range m.plan.Speakers { // in any order
-		_, alive := m.members.Alive(node)
-		if (!alive || m.table.Record(node).Stage != claims.Planned) && m.now.Sub(m.planned) < joinTimeout+m.patience {
+		if waits && (!m.alive(node) || m.table.Record(node).Stage != claims.Planned) {
 			return
 		}
 	}
@@ -299,10 +302,10 @@ func (m *Machine) watch() {
 	m.notePeers(slices.Sorted(maps.Keys(nodes)))
 }
 
-// report brings the Status up to date. A node that is cut off says nothing new of the others.
+// report brings the Status up to date. A node that is cut off, or has stood still, says nothing new of the others.
 func (m *Machine) report(standing []lb.NodeName) {
 	s := Status{Settled: !m.settled.IsZero(), Strangers: m.isCold(), Unreachable: m.status.Unreachable, StandingIn: standing}
-	if !m.members.CutOff() {
+	if !m.members.CutOff() && m.woke.IsZero() {
 		s.Unreachable = slices.DeleteFunc(m.ring.nearest(m.cfg.Self, announce.Neighbours), m.alive)
 		slices.Sort(s.Unreachable)
 	}

@@ -306,6 +306,19 @@ func TestTwoStandStill(t *testing.T) {
 	})
 }
 
+// While speakers keep coming at a cold start, none takes the addresses of the next ones.
+func TestSlowColdStart(t *testing.T) {
+	t.Parallel()
+	w := newWorld(sim.Config{Nodes: 7}, t.Fatalf)
+	for _, n := range w.Nodes() {
+		w.Start(n)
+		w.Run(time.Second)
+	}
+	w.Run(15 * time.Second)
+	w.atRest()
+	w.movedOnly()
+}
+
 // If all have stood still, nobody knows better, and nobody waits.
 func TestAllStandStill(t *testing.T) {
 	t.Parallel()
