@@ -42,10 +42,15 @@ func fleetOf(nodes int, prefix string) func(context.Context, *cluster) ([]Result
 			return nil, err
 		}
 		defer f.socket.Close()
-		took, err := f.coldStart(ctx)
+		var took time.Duration
+		_, what, err := c.written(ctx, func() (err error) {
+			took, err = f.coldStart(ctx)
+			return err
+		})
 		if err != nil {
 			return nil, err
 		}
+		c.say("writes: %s", what)
 		rs := []Result{{prefix + "cold_start_s", took.Seconds(), "s"}}
 		if i := slices.IndexFunc(c.earlier, func(r Result) bool { return r.Name == "fleet_metallb_cold_start_s" }); i >= 0 && prefix == "fleet_" {
 			rs = append(rs, Result{"fleet_cold_start_ratio", took.Seconds() / c.earlier[i].Value, "ratio"})
@@ -152,17 +157,14 @@ func (f *fleet) cut(ctx context.Context, n int) (float64, error) {
 	}
 	dark := slices.DeleteFunc(f.addresses(), func(ip netip.Addr) bool { return !lost(ip) })
 	f.say("cut %d cables, with %d addresses", len(victims), len(dark))
+	if _, err := f.ask(nil, 0, 100*time.Millisecond); err != nil { // no late answer may count
+		return 0, err
+	}
 	if err := f.cables(ctx, victims, "down"); err != nil {
 		return 0, err
 	}
 	begun := time.Now()
-	err = wait.Within(ctx, readyLimit, time.Millisecond, func(context.Context) error {
-		answered, err := f.ask(dark, 0, 40*time.Millisecond)
-		if dark = slices.DeleteFunc(dark, func(ip netip.Addr) bool { return answered[ip] != wire.MAC{} }); len(dark) > 0 {
-			return errors.Join(err, fmt.Errorf("nobody answers for %v", dark))
-		}
-		return err
-	})
+	err = f.answered(ctx, dark)
 	took := time.Since(begun)
 	if err := errors.Join(err, wait.Sleep(ctx, 3*time.Second), f.cables(ctx, victims, "up")); err != nil {
 		return 0, err
@@ -174,6 +176,32 @@ func (f *fleet) cut(ctx context.Context, n int) (float64, error) {
 		}
 	}
 	return took.Seconds(), err
+}
+
+// answered returns when a machine has answered for each address. It asks for an address when that is announced, and for all only
+// after a second of silence: each question is copied to all nodes, which share the processors.
+func (f *fleet) answered(ctx context.Context, dark []netip.Addr) error {
+	ctx, cancel := context.WithTimeout(ctx, readyLimit)
+	defer cancel()
+	for len(dark) > 0 && ctx.Err() == nil {
+		var ask []netip.Addr
+		switch a, _, err := f.socket.Next(time.Now().Add(time.Second)); {
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			ask = dark
+		case err != nil:
+			return err
+		case !a.Announcement:
+			dark = slices.DeleteFunc(dark, func(ip netip.Addr) bool { return ip == a.Addr })
+		case slices.Contains(dark, a.Addr):
+			ask = []netip.Addr{a.Addr}
+		}
+		for _, ip := range ask {
+			if err := f.socket.Ask(f.status.Clients[0].IPs[0], ip); err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
 }
 
 // moves counts the addresses that have another owner after a disturbance.
