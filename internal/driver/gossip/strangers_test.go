@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package gossip
+
+import (
+	"maps"
+	"net/netip"
+	"strconv"
+	"testing"
+
+	"github.com/heraldlb/herald/internal/core/lb"
+)
+
+// TestFewSeekers: of many speakers, only a few try to join one that is no member. Each call of strangers stands for one speaker.
+func TestFewSeekers(t *testing.T) {
+	t.Parallel()
+	const speakers, rounds = 200, 20
+	d := &Driver{peers: map[lb.NodeName]netip.AddrPort{}}
+	for i := range speakers {
+		d.peers[lb.NodeName(strconv.Itoa(i))] = netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 7946)
+	}
+	d.members = maps.Clone(d.peers)
+	delete(d.members, "7")
+	tries := 0
+	for range speakers * rounds {
+		tries += len(d.strangers())
+	}
+	// The mean is 179, and both bounds are more than ten standard deviations from it.
+	if tries < rounds || tries > 20*rounds {
+		t.Errorf("%d speakers made %d tries in %d rounds, want about %d in each", speakers, tries, rounds, joinSeekers)
+	}
+}
