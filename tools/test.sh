@@ -28,6 +28,12 @@ leave() {
 	[[ ${CI-} != true ]]
 }
 
+# coarse_timers lets the timers of all programs that this shell starts be 2 ms late (proc_pid_timerslack_ns(5)). Each Go program has a
+# thread that wakes up every 20 microseconds while the program is busy. With hundreds of them, that took a sixth of the processor time.
+coarse_timers() {
+	{ echo 2000000 >/proc/self/timerslack_ns; } 2>/dev/null || true
+}
+
 # These need network namespaces. So do the tests of the speaker with real routers.
 drivers='/internal/driver/\|/internal/netnstest\|/speaker/routes'
 
@@ -36,6 +42,9 @@ level() {
 	case $1 in
 	scenarios) [[ ! ${NO_LAB-} ]] || { leave "$1" "$NO_LAB"; return; } ;;
 	race) command -v "$(go env CC)" >/dev/null || { leave "$1" "a C compiler"; return; } ;;
+	esac
+	case $1 in
+	api | lab | scenarios) coarse_timers ;;
 	esac
 	case $1 in
 	unit) run unit . $(go list ./... | grep -v "$drivers") ;;
