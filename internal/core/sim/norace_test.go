@@ -4,4 +4,4 @@
 
 package sim_test
 
-const defaultSeeds = 1000
+const defaultSeeds, defaultNodes, defaultAddresses = 1000, 30, 300

@@ -4,5 +4,5 @@
 
 package sim_test
 
-// defaultSeeds is small: the simulation has no goroutines, so the race detector only makes it slow.
-const defaultSeeds = 20
+// These are small: the simulation has no goroutines, so the race detector only makes it slow.
+const defaultSeeds, defaultNodes, defaultAddresses = 20, 15, 10

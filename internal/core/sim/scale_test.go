@@ -16,8 +16,8 @@ import (
 )
 
 var (
-	manyNodes     = flag.Int("nodes", 30, "the nodes of TestScale")
-	manyAddresses = flag.Int("addresses", 300, "the addresses of TestScale")
+	manyNodes     = flag.Int("nodes", defaultNodes, "the nodes of TestScale")
+	manyAddresses = flag.Int("addresses", defaultAddresses, "the addresses of TestScale")
 )
 
 // storyTime is for how long the messages of each story are counted.
