@@ -3,9 +3,12 @@
 package sim_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"net/netip"
 	"runtime"
 	"slices"
 	"sync"
@@ -26,8 +29,6 @@ var (
 const (
 	// hiccup is the longest time for which a port may fail without a move.
 	hiccup = 120 * ms
-	// tussle is how long two nodes that claim an address at the same moment need to agree. Its connections have broken already.
-	tussle = 200 * ms
 	// aftermath is how long after the end of a fault an address may still move because of it: a contested address rests
 	// for 2 s, and is probed for 1.2 s.
 	aftermath = 3500 * ms
@@ -36,48 +37,53 @@ const (
 // history is a world in which random things happen, often at the same time.
 type history struct {
 	*world
-	rng       *rand.Rand
-	busy      map[lb.NodeName]bool // a fault of the node lasts
-	restarted map[lb.NodeName]bool
-	until     time.Duration // the last fault ends
-	excuses   []excuse
-	// untold means that a speaker of a healthy node got no messages for a while. An address that had to move may then move again.
-	// When the LAN fails, the same holds for the second network.
-	untold, lanFailed bool
+	rng    *rand.Rand
+	busy   map[lb.NodeName]bool // a fault of the node lasts
+	until  time.Duration        // the last fault ends
+	events []event
 }
 
-// excuse lets addresses leave a node from some time on. A client may notice that only when the last fault has ended.
-type excuse struct {
-	node   lb.NodeName
-	from   time.Duration
-	second bool // the fault is on the second network
+// event is a fault that has happened.
+type event struct {
+	effects
+	node     lb.NodeName
+	from, to time.Duration
 }
+
+// effects say what a fault does to its node.
+type effects uint8
+
+const (
+	losesLAN    effects = 1 << iota // it cannot carry the addresses whose clients are on the LAN
+	losesSecond                     // nor those of the second network
+	losesPods                       // it has no endpoints for world.ip
+	muted                           // its speaker gets no messages
+	restarts                        // its speaker loses what it knows
+	flaps                           // it is the fault of a port, which counts only after a hiccup
+)
 
 // A fault begins at a node, and returns how to end it.
 type fault struct {
-	// harmless faults move no address.
-	harmless bool
-	begin    func(h *history, n lb.NodeName) (end func())
+	effects
+	begin func(h *history, n lb.NodeName) (end func())
 }
 
-func port(net sim.Network, state sim.Port) fault {
-	return fault{false, func(h *history, n lb.NodeName) func() {
-		h.lanFailed = h.lanFailed || net == sim.LAN
+func port(e effects, net sim.Network, state sim.Port) fault {
+	return fault{e | flaps, func(h *history, n lb.NodeName) func() {
 		h.SetPort(n, net, state)
 		return func() { h.SetPort(n, net, sim.Forwarding) }
 	}}
 }
 
-func restart(harmless bool, stop func(*history, lb.NodeName)) fault {
-	return fault{harmless, func(h *history, n lb.NodeName) func() {
-		h.untold = h.untold || harmless
+func restart(e effects, stop func(*history, lb.NodeName)) fault {
+	return fault{e | muted | restarts, func(h *history, n lb.NodeName) func() {
 		stop(h, n)
-		return func() { h.restarted[n] = true; h.Start(n) }
+		return func() { h.Start(n) }
 	}}
 }
 
-func toggle(harmless bool, set func(h *history, n lb.NodeName, on bool)) fault {
-	return fault{harmless, func(h *history, n lb.NodeName) func() {
+func toggle(e effects, set func(h *history, n lb.NodeName, on bool)) fault {
+	return fault{e, func(h *history, n lb.NodeName) func() {
 		set(h, n, true)
 		return func() { set(h, n, false) }
 	}}
@@ -85,22 +91,23 @@ func toggle(harmless bool, set func(h *history, n lb.NodeName, on bool)) fault {
 
 func faults() []fault {
 	return []fault{
-		port(sim.LAN, sim.Blocked), port(sim.LAN, sim.Unplugged), port(sim.Second, sim.Blocked), port(sim.Second, sim.Unplugged),
-		restart(false, (*history).PowerOff),
-		restart(false, func(h *history, n lb.NodeName) { h.Stop(n, true) }),
-		toggle(false, func(h *history, n lb.NodeName, on bool) { h.SetFrozen(n, on, true) }),
-		toggle(false, func(h *history, n lb.NodeName, on bool) { // the endpoints of a Service leave the node
+		port(losesLAN|muted, sim.LAN, sim.Blocked), port(losesLAN|muted, sim.LAN, sim.Unplugged),
+		port(losesSecond, sim.Second, sim.Blocked), port(losesSecond, sim.Second, sim.Unplugged),
+		restart(losesLAN|losesSecond, (*history).PowerOff),
+		restart(losesLAN|losesSecond, func(h *history, n lb.NodeName) { h.Stop(n, true) }),
+		toggle(losesLAN|losesSecond|muted, func(h *history, n lb.NodeName, on bool) { h.SetFrozen(n, on, true) }),
+		toggle(losesPods, func(h *history, n lb.NodeName, on bool) {
 			h.change(h.ip, func(g *announce.Group) {
 				g.Candidates = slices.DeleteFunc(slices.Clone(h.Group(sim.LAN, 0).Candidates), func(c announce.Candidate) bool { return on && c.Node == n })
 			})
 		}),
-		restart(true, (*history).Kill),
-		restart(true, func(h *history, n lb.NodeName) { h.Stop(n, false) }),
-		toggle(true, func(h *history, n lb.NodeName, on bool) { h.untold = true; h.SetFrozen(n, on, false) }),
-		toggle(true, func(h *history, n lb.NodeName, on bool) { h.untold = true; h.SetClosed(n, on) }),
-		toggle(true, (*history).SetSick),
-		toggle(true, func(h *history, n lb.NodeName, on bool) { h.SetAPI(n, !on) }),
-		toggle(true, func(h *history, _ lb.NodeName, on bool) { h.lanFailed = true; h.SetSwitch(sim.LAN, !on) }),
+		restart(0, (*history).Kill),
+		restart(0, func(h *history, n lb.NodeName) { h.Stop(n, false) }),
+		toggle(muted, func(h *history, n lb.NodeName, on bool) { h.SetFrozen(n, on, false) }),
+		toggle(muted, (*history).SetClosed),
+		toggle(0, (*history).SetSick),
+		toggle(0, func(h *history, n lb.NodeName, on bool) { h.SetAPI(n, !on) }),
+		toggle(muted, func(h *history, _ lb.NodeName, on bool) { h.SetSwitch(sim.LAN, !on) }),
 	}
 }
 
@@ -111,45 +118,76 @@ func (h *history) upTo(limit time.Duration) time.Duration {
 // disturb begins a fault at a node that has none.
 func (h *history) disturb(loss bool) {
 	nodes, all := h.Nodes(), faults()
-	n, kind := nodes[h.rng.IntN(len(nodes))], h.rng.IntN(len(all))
+	n, f := nodes[h.rng.IntN(len(nodes))], all[h.rng.IntN(len(all))]
 	if h.busy[n] {
 		return
 	}
 	lasts := h.upTo([]time.Duration{hiccup, time.Second, 5 * time.Second}[h.rng.IntN(3)])
-	if short := kind < 4 && lasts < hiccup && !loss; !all[kind].harmless && !short {
-		h.excuses = append(h.excuses, excuse{n, h.Now(), kind == 2 || kind == 3})
+	if f.effects&flaps != 0 && lasts < hiccup && !loss {
+		f.effects &^= losesLAN | losesSecond
 	}
-	end := all[kind].begin(h, n)
+	h.events = append(h.events, event{f.effects, n, h.Now(), h.Now() + lasts})
+	end := f.begin(h, n)
 	h.busy[n], h.until = true, max(h.until, h.Now()+lasts)
 	h.After(lasts, end)
 	h.After(lasts+300*ms, func() { h.busy[n] = false })
 }
 
-// wanted reports whether there is a reason for a move.
-func (h *history) wanted(m sim.Move, before []sim.Move) bool {
-	untold := h.untold || m.Address == h.second && h.lanFailed
-	again := func(o sim.Move) bool {
-		return o.Address == m.Address && (m.At-o.At <= tussle || untold && m.At <= h.until+aftermath)
+// loses returns the effects with which a node cannot carry an address.
+func (h *history) loses(ip netip.Addr) effects {
+	switch ip {
+	case h.ip:
+		return losesLAN | losesPods
+	case h.second:
+		return losesSecond
 	}
-	return h.Forgot || m.Early && h.restarted[m.From] ||
-		slices.ContainsFunc(before, again) ||
-		slices.ContainsFunc(h.excuses, func(e excuse) bool {
-			// Two nodes alone on a network cannot know whose port is bad.
-			blamed := e.node == m.From || e.second && m.Address == h.second && len(h.Nodes()) == 2
-			return blamed && e.from <= m.At && m.At <= h.until+aftermath
-		})
+	return losesLAN
 }
 
-// play runs the history of a seed, and returns what went wrong.
-func play(seed uint64) (wrong string) {
+// failed reports whether a node could not carry an address before it moved. A client may notice a move only when the last fault has ended.
+func (h *history) failed(n lb.NodeName, m sim.Move) bool {
+	return m.At <= h.until+aftermath &&
+		slices.ContainsFunc(h.events, func(e event) bool { return e.node == n && e.effects&h.loses(m.Address) != 0 && e.from <= m.At })
+}
+
+// A limit is a way in which two faults together take an address from a healthy node, because its speakers cannot know better.
+type limit string
+
+const (
+	forgotten limit = "the last speaker that knew of a move has ended"
+	coldStart limit = "a speaker took its start for a cold start"
+	noWitness limit = "all other nodes have lost a network without a gateway"
+	untold    limit = "a speaker could not be told of a move"
+)
+
+// excuse returns why an address has left a healthy node, or nothing.
+func (h *history) excuse(m sim.Move, before []sim.Move) limit {
+	missed := func(o sim.Move) bool {
+		return o.Address == m.Address && m.At <= h.until+aftermath && slices.ContainsFunc(h.events, func(e event) bool {
+			return e.effects&muted != 0 && e.effects&h.loses(m.Address) == 0 && e.from <= m.At && o.At <= e.to+time.Second
+		})
+	}
+	switch {
+	case len(h.events) < 2:
+		return ""
+	case m.Forgotten:
+		return forgotten
+	case m.Early && slices.ContainsFunc(h.events, func(e event) bool { return e.node == m.From && e.effects&restarts != 0 }):
+		return coldStart
+	case m.Address == h.second && !slices.ContainsFunc(h.Nodes(), func(n lb.NodeName) bool { return n != m.From && !h.failed(n, m) }):
+		return noWitness
+	case slices.ContainsFunc(before, missed):
+		return untold
+	}
+	return ""
+}
+
+// play runs the history of a seed. It returns what went wrong, and the first limit that was met.
+func play(seed uint64) (wrong string, met limit) {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	cfg := sim.Config{Seed: seed, Nodes: []int{2, 3, 3, 3, 4, 6}[rng.IntN(6)], IPv6: rng.IntN(2) == 0, Loss: []float64{0, 0, 0.01}[rng.IntN(3)]}
-	h := &history{rng: rng, busy: map[lb.NodeName]bool{}, restarted: map[lb.NodeName]bool{}}
-	h.world = newWorld(cfg, func(format string, args ...any) {
-		if wrong == "" {
-			wrong = fmt.Sprintf(format, args...)
-		}
-	})
+	h := &history{rng: rng, busy: map[lb.NodeName]bool{}}
+	h.world = newWorld(cfg, func(format string, args ...any) { wrong = cmp.Or(wrong, fmt.Sprintf(format, args...)) })
 	h.start()
 	for range 1 + rng.IntN(3) {
 		h.disturb(cfg.Loss > 0)
@@ -158,32 +196,50 @@ func play(seed uint64) (wrong string) {
 	h.Run(max(0, h.until-h.Now()) + aftermath + 2500*ms)
 	h.atRest()
 	for i, m := range h.Moves {
-		if !h.wanted(m, h.Moves[:i]) {
+		if h.failed(m.From, m) {
+			continue
+		}
+		excuse := h.excuse(m, h.Moves[:i])
+		if met = cmp.Or(met, excuse); excuse == "" {
 			h.fail("%v left the healthy node %s for %s at %v", m.Address, m.From, m.To, m.At)
 		}
 	}
-	return wrong
+	return wrong, met
 }
 
-// TestHistories checks in random histories that no address leaves a healthy owner, and that the cluster comes to rest.
+// TestHistories checks in random histories that no address leaves a healthy owner, and that the cluster comes to rest. Few
+// histories may meet a limit: an excuse must not hide a new fault.
 func TestHistories(t *testing.T) {
 	t.Parallel()
 	begin := *first
 	if begin == 0 {
 		begin = rand.Uint64() >> 1
 	}
-	var next, failed atomic.Uint64
+	var next, failed, excused atomic.Uint64
+	var mu sync.Mutex // guards limits
+	limits := map[limit][]uint64{}
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for i := next.Add(1) - 1; i < *seeds && failed.Load() < 20; i = next.Add(1) - 1 {
-				if wrong := play(begin + i); wrong != "" {
+				if wrong, met := play(begin + i); wrong != "" {
 					failed.Add(1)
 					t.Errorf("%s\nagain with: go test ./internal/core/sim -run TestHistories -story -seeds 1 -first-seed %d", wrong, begin+i)
+				} else if met != "" {
+					excused.Add(1)
+					mu.Lock()
+					limits[met] = append(limits[met], begin+i)
+					mu.Unlock()
 				}
 			}
 		})
 	}
 	workers.Wait()
 	t.Logf("%d histories from seed %d", min(next.Load(), *seeds), begin)
+	for _, met := range slices.Sorted(maps.Keys(limits)) {
+		t.Logf("in %d of them, such as %d, %s", len(limits[met]), slices.Min(limits[met]), met)
+	}
+	if most := 5 + *seeds/500; excused.Load() > most {
+		t.Errorf("%d histories have met a limit, want %d at most", excused.Load(), most)
+	}
 }

@@ -196,7 +196,7 @@ func (c *Cluster) learn(net Network, p l2.Packet) {
 		return
 	}
 	if c.networks[net].cache[ip] = mac; known {
-		c.noteMove(Move{c.now, ip, c.nodeOf(old), c.nodeOf(mac), !c.cfg.Large && c.byName[c.nodeOf(old)].speaker.claim(ip).Early})
+		c.noteMove(Move{c.now, ip, c.nodeOf(old), c.nodeOf(mac), !c.cfg.Large && c.byName[c.nodeOf(old)].speaker.claim(ip).Early, c.forgot[ip]})
 		c.trace("%v moves from %s to %s", ip, c.nodeOf(old), c.nodeOf(mac))
 	}
 }

@@ -90,7 +90,7 @@ func (c *Cluster) end(n *node) {
 		knows := func(o *node) bool { return o.speaker.claim(g.Key).Node == owner }
 		errs := func(o *node) bool { return o.speaker.claim(g.Key).Node != "" }
 		if last.claim(g.Key).Node == owner && !slices.ContainsFunc(c.nodes, knows) && (g.Owner != owner || slices.ContainsFunc(c.nodes, errs)) {
-			c.Forgot = true
+			c.forgot[g.Key] = true
 		}
 	}
 }

@@ -38,7 +38,7 @@ type Config struct {
 	// Isolated lets nodes exchange no ARP or NDP with each other, as with a private VLAN.
 	Isolated bool
 	// Large makes a thousand nodes affordable: clients ask only when they are told to, a broadcast reaches only the nodes that it
-	// concerns, and Cluster.Forgot is not kept.
+	// concerns, and moves are never Early or Forgotten.
 	Large bool
 	// Loss is the part of the packets between nodes that is lost.
 	Loss float64
@@ -55,6 +55,8 @@ type Move struct {
 	From, To lb.NodeName
 	// Early means that From had taken the address in what it took for a cold start.
 	Early bool
+	// Forgotten means that the last speaker has ended that knew the owner, while the Service or a speaker still said otherwise.
+	Forgotten bool
 }
 
 // Cluster is a cluster at one moment.
@@ -71,18 +73,17 @@ type Cluster struct {
 	names    []lb.NodeName // sorted
 	everyone []announce.Candidate
 	concerns map[netip.Addr][]*node // the nodes that have ever answered for an address, with Large
+	forgot   map[netip.Addr]bool    // see Move.Forgotten
 	// Moves are all moves so far.
 	Moves []Move
 	// Sent is told of each datagram that a speaker sends to another one, and Step runs each step of a speaker. They may be nil.
 	Sent func(from lb.NodeName, datagrams int)
 	Step func(step func())
-	// Forgot means that the last speaker has ended that knew of a move, while the Service or a speaker still says otherwise.
-	Forgot bool
 }
 
 // New makes a cluster.
 func New(cfg Config) *Cluster {
-	c := &Cluster{cfg: cfg, rng: random(cfg.Seed), byName: map[lb.NodeName]*node{}, concerns: map[netip.Addr][]*node{}}
+	c := &Cluster{cfg: cfg, rng: random(cfg.Seed), byName: map[lb.NodeName]*node{}, concerns: map[netip.Addr][]*node{}, forgot: map[netip.Addr]bool{}}
 	for i := range cfg.Nodes {
 		n := &node{name: lb.NodeName(fmt.Sprint("n", i+1)), number: firstNode + uint16(i), wanted: true}
 		c.nodes, c.byName[n.name] = append(c.nodes, n), n
