@@ -12,33 +12,68 @@ import (
 	"github.com/heraldlb/herald/internal/core/members"
 )
 
-// The gateway is the only witness of two nodes, and it was replaced. Package sim tests the other rules.
-func TestGatewayWithAnotherMAC(t *testing.T) {
-	t.Parallel()
-	gateway, peer := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.12")
-	machines := map[netip.Addr]l2.MAC{gateway: {2, 1}, peer: {2, 12}}
-	m, now := members.New(members.Config{Clock: 1}), time.Unix(1_800_000_000, 0)
-	m.Tick(now)
-	m.SetLinks([]members.Link{{Name: "eth0", Up: true, Gateway: gateway}})
-	m.Watch(map[lb.NodeName][]members.Way{"b": {{Question: members.Question{Link: "eth0", Addr: peer}}}})
-	goneAfter := func(d time.Duration) bool {
-		for end := now.Add(d); now.Before(end); now = now.Add(time.Millisecond) {
-			m.Tick(now)
-			asked := m.Ready().Ask
-			m.Tick(now.Add(time.Microsecond))
-			for _, q := range asked {
-				if mac, there := machines[q.Addr]; there && (q.MAC == l2.MAC{} || q.MAC == mac) {
-					m.Answered(members.Question{Link: q.Link, Addr: q.Addr, MAC: mac})
-				}
-			}
-		}
-		return !m.Gone("b", []string{"eth0"}).IsZero()
-	}
-	if goneAfter(time.Second) {
+// watcher is a node that watches the node b, with the gateway as its only witness. Package sim tests the other rules.
+type watcher struct {
+	*members.Machine
+	now      time.Time
+	machines map[netip.Addr]l2.MAC // that answer
+}
+
+var gateway, peer = netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.12")
+
+func newWatcher(t *testing.T) *watcher {
+	t.Helper()
+	w := &watcher{members.New(members.Config{Clock: 1}), time.Unix(1_800_000_000, 0), map[netip.Addr]l2.MAC{gateway: {2, 1}, peer: {2, 12}}}
+	w.Tick(w.now)
+	w.setCarrier(true)
+	w.Watch(map[lb.NodeName][]members.Way{"b": {{Question: members.Question{Link: "eth0", Addr: peer}}}})
+	if w.goneAfter(time.Second) {
 		t.Fatal("a node that answers is gone")
 	}
-	machines = map[netip.Addr]l2.MAC{gateway: {2, 99}}
-	if !goneAfter(500 * time.Millisecond) {
-		t.Errorf("a node that does not answer is not gone: %+v", m.State())
+	return w
+}
+
+func (w *watcher) setCarrier(up bool) {
+	w.SetLinks([]members.Link{{Name: "eth0", Up: up, Gateway: gateway}})
+}
+
+func (w *watcher) goneAfter(d time.Duration) bool {
+	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(time.Millisecond) {
+		w.Tick(w.now)
+		asked := w.Ready().Ask
+		w.Tick(w.now.Add(time.Microsecond))
+		for _, q := range asked {
+			if mac, there := w.machines[q.Addr]; there && (q.MAC == l2.MAC{} || q.MAC == mac) {
+				w.Answered(members.Question{Link: q.Link, Addr: q.Addr, MAC: mac})
+			}
+		}
+	}
+	return !w.Gone("b", []string{"eth0"}).IsZero()
+}
+
+func TestGatewayWithAnotherMAC(t *testing.T) {
+	t.Parallel()
+	w := newWatcher(t)
+	w.machines = map[netip.Addr]l2.MAC{gateway: {2, 99}}
+	if !w.goneAfter(500 * time.Millisecond) {
+		t.Errorf("a node that does not answer is not gone: %+v", w.State())
+	}
+}
+
+// What a node has found before its cable was out says nothing afterwards: the other node may be back, too.
+func TestCableBack(t *testing.T) {
+	t.Parallel()
+	w := newWatcher(t)
+	if delete(w.machines, peer); !w.goneAfter(500 * time.Millisecond) {
+		t.Fatal("a node that does not answer is not gone")
+	}
+	w.setCarrier(false)
+	w.goneAfter(time.Second)
+	w.setCarrier(true)
+	if w.goneAfter(100 * time.Millisecond) {
+		t.Error("the node is gone before it had the time to answer")
+	}
+	if !w.goneAfter(500 * time.Millisecond) {
+		t.Error("a node that still does not answer is not gone")
 	}
 }
