@@ -68,6 +68,8 @@ type Address struct {
 	Link Link
 	// Probe says whose answer keeps the node from announcing the address. It has no effect on an address that is announced already.
 	Probe Probe
+	// Known means that a node of the cluster has announced the address before. So it is probed even if Config.Probe is 0.
+	Known bool
 	// StandIn is the MAC address of another node, whose speaker is away. If it is set, this node only answers requests, with
 	// that MAC address. It stops when it hears that a third station has the address.
 	StandIn MAC
@@ -130,7 +132,8 @@ type Config struct {
 	// Confirm: a claim of another station is a conflict if it is heard again this long after the first time. 0: it is a
 	// conflict at once.
 	Confirm time.Duration
-	// Probe is how long an address is probed before it is announced, if Address.Probe is set. 0: never.
+	// Probe is how long an address is probed before it is announced, if Address.Probe is set. 0: only a Known address is probed, for
+	// the usual time, and only the answers of nodes count.
 	Probe time.Duration
 	// ProbeAgain is the longest time until a contested address is probed again. The first time is a second, and it doubles
 	// each time.
@@ -156,7 +159,7 @@ func DefaultConfig() Config {
 		Confirm: 2 * time.Second, // longer than a move between nodes, or the healing of a partition, takes
 		Recheck: 1 * time.Second,
 
-		Probe:      1200 * ms, // kube-proxy has the rules of a new Service by then: its smallest interval is a second
+		Probe:      defaultProbe,
 		ProbeAgain: 30 * time.Second,
 		Defend:     10 * time.Second, // DEFEND_INTERVAL of RFC 5227
 

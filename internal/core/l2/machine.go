@@ -74,6 +74,9 @@ func (m *Machine) Set(now time.Time, w Wanted) (changed bool) {
 	m.pass++
 	m.order, m.links = m.order[:0], m.links[:0]
 	for _, want := range w.Addresses {
+		if m.cfg.Probe == 0 && want.Known {
+			want.Probe = min(want.Probe, ProbeNodes)
+		}
 		key := targetKey{want.IP, want.Link.Index}
 		t := m.targets[key]
 		if t == nil || t.Link != want.Link || t.StandIn != want.StandIn || t.Probe != want.Probe && (t.stage != announcing || t.Probe == NoProbe) {
@@ -104,7 +107,7 @@ func (m *Machine) begin(now time.Time, want Address) *target {
 	switch {
 	case want.StandIn != MAC{}:
 		t.stage = standing
-	case m.cfg.Probe > 0 && want.Probe != NoProbe:
+	case want.Probe != NoProbe && (m.cfg.Probe > 0 || want.Known):
 		m.probe(now, t)
 	default:
 		m.start(now, t)

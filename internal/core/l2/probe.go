@@ -3,6 +3,7 @@
 package l2
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 )
@@ -10,6 +11,9 @@ import (
 // firstAgain is the time until a contested address is probed again for the first time. It is short, because the other
 // station may be a node of the cluster that is about to stop, or may have backed off as well.
 const firstAgain = time.Second
+
+// defaultProbe is Config.Probe by default. kube-proxy has the rules of a new Service by then: its smallest interval is a second.
+const defaultProbe = 1200 * time.Millisecond
 
 // probes is how many are spread over Config.Probe.
 const probes = 3
@@ -49,7 +53,7 @@ func (m *Machine) serveProbe(now time.Time, t *target, out []Packet) []Packet {
 	}
 	t.step++
 	// The time counts from now: after a pause of this process, there must still be time for answers.
-	t.due = now.Add(m.cfg.Probe / time.Duration(probes))
+	t.due = now.Add(cmp.Or(m.cfg.Probe, defaultProbe) / probes)
 	m.wakeBy(t.due)
 	return append(out, t.detection())
 }

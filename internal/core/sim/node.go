@@ -53,12 +53,16 @@ func (c *Cluster) Start(names ...lb.NodeName) {
 		n := c.byName[name]
 		c.end(n)
 		n.off, n.frozen, n.wanted, n.skew = false, false, true, c.upTo(20*time.Second)
+		wire := l2.DefaultConfig()
+		if c.cfg.NoProbe {
+			wire.Probe = 0
+		}
 		n.speaker = &speaker{
 			owners: ownership.New(ownership.Config{
 				Self: name, Addr: c.address(LAN, n.number), Members: members.Config{Silence: c.cfg.Silence, Clock: 1 + c.rng.Uint64()>>2},
 				StandInLimit: c.cfg.StandInLimit, SpreadDelay: ownership.DefaultSpreadDelay,
 			}),
-			wire: l2.New(l2.DefaultConfig()), member: make([]bool, len(c.nodes)), missed: make([]time.Duration, len(c.nodes)),
+			wire: l2.New(wire), member: make([]bool, len(c.nodes)), missed: make([]time.Duration, len(c.nodes)),
 		}
 		c.input(n, func(s *speaker) { s.owners.SetLinks(c.links(n)); s.owners.SetSick(n.sick) })
 	}

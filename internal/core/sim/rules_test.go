@@ -360,6 +360,28 @@ func TestNodeGoes(t *testing.T) {
 	})
 }
 
+// A node that goes watches more addresses than it can look at in one step, and its own address is the last one.
+func TestBusyNodeGoes(t *testing.T) {
+	t.Parallel()
+	c := sim.New(sim.Config{Nodes: 2, Large: true, StandInLimit: ownership.DefaultStandInLimit})
+	groups := make([]announce.Group, 8000)
+	for i := range groups {
+		groups[i] = c.Group(sim.LAN, uint16(256+i))
+		groups[i].Owner, groups[i].Tentative = "n1", nil
+	}
+	last := &groups[len(groups)-1]
+	last.Owner = "n2"
+	c.SetGroups(groups...)
+	c.Start(c.Nodes()...)
+	c.Run(time.Second)
+	before := c.Answering(last.Key)
+	c.Stop("n2", true)
+	c.Run(200 * ms)
+	if after := c.Answering(last.Key); !slices.Equal(before, only("n2")) || !slices.Equal(after, only("n1")) {
+		t.Errorf("%v answered before, and %v afterwards", before, after)
+	}
+}
+
 // The owner and all that watch it fail together.
 func TestRackFails(t *testing.T) {
 	t.Parallel()
@@ -760,6 +782,17 @@ func TestPortClosedForLong(t *testing.T) {
 		w.SetPort(owner, sim.LAN, sim.Forwarding)
 		w.Run(5 * time.Second)
 		return only(owner)
+	})
+}
+
+// A user has switched probes off, because a router answers for all addresses. A node that takes over still asks for the owner.
+func TestPortClosedWithoutProbes(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{StandInLimit: 2 * time.Second, NoProbe: true}, []int{2, 3}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.SetClosed(owner, true)
+		w.servedFor(8*time.Second, w.ip)
+		w.SetClosed(owner, false)
+		return nil
 	})
 }
 

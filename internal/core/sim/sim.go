@@ -44,6 +44,8 @@ type Config struct {
 	Loss float64
 	// Silence and StandInLimit are those of package ownership.
 	Silence, StandInLimit time.Duration
+	// NoProbe sets l2.Config.Probe to 0.
+	NoProbe bool
 	// Trace is told what happens; it may be nil.
 	Trace func(string)
 }
