@@ -147,9 +147,9 @@ func (m *Machine) SetSick(sick bool) {
 // its addresses. Otherwise they stay with the node, and other nodes stand in.
 func (m *Machine) Stop(going bool) { m.stopped, m.going, m.all = true, going, true }
 
-// Done reports whether the speaker may end. Ask after Ready.
+// Done reports whether the speaker may end: it has looked at all its groups, and offers none. Ask after Ready.
 func (m *Machine) Done() bool {
-	return m.stopped && !slices.ContainsFunc(m.groups, func(g *group) bool { return !g.offered.IsZero() })
+	return m.stopped && m.work < mostWork && !slices.ContainsFunc(m.groups, func(g *group) bool { return !g.offered.IsZero() })
 }
 
 func (m *Machine) running() bool { return !m.planned.IsZero() && m.links != nil }

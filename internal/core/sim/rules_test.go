@@ -363,8 +363,11 @@ func TestNodeGoes(t *testing.T) {
 // A node that goes watches more addresses than it can look at in one step, and its own address is the last one.
 func TestBusyNodeGoes(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: the race detector only makes it slow")
+	}
 	c := sim.New(sim.Config{Nodes: 2, Large: true, StandInLimit: ownership.DefaultStandInLimit})
-	groups := make([]announce.Group, 8000)
+	groups := make([]announce.Group, 11_000)
 	for i := range groups {
 		groups[i] = c.Group(sim.LAN, uint16(256+i))
 		groups[i].Owner, groups[i].Tentative = "n1", nil
