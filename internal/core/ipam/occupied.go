@@ -107,7 +107,11 @@ func (p *planner) lastResort() map[netip.Addr]bool {
 	}
 	for _, own := range []bool{true, false} {
 		for i := 0; i < len(p.work) && len(pools) > 0; i++ {
-			if w := &p.work[i]; !w.left && !w.ask.refused() && w.ask.addrs == [2]netip.Addr{} {
+			w := &p.work[i]
+			if x := p.pools.byName[w.svc.Request.Pool]; w.ask.refused() && x != nil && x.emptied(w) {
+				w.ask = ask{pool: x}
+			}
+			if !w.left && !w.ask.refused() && w.ask.addrs == [2]netip.Addr{} {
 				for _, f := range w.missing() {
 					find(w, f, own)
 				}
@@ -115,6 +119,15 @@ func (p *planner) lastResort() map[netip.Addr]bool {
 		}
 	}
 	return out
+}
+
+// emptied reports whether the addresses of other machines may help w, which asks for the pool and is refused.
+func (p *pool) emptied(w *work) bool {
+	lacks := func(f lb.Family) bool {
+		return p.space[f].total == 0 && !slices.ContainsFunc(p.occupied, func(o lb.Occupied) bool { return o.Kind == lb.ForeignAddress && lb.FamilyOf(o.From) == f })
+	}
+	asks := &w.svc.Request
+	return asks.Invalid == "" && len(asks.Addresses) == 0 && p.passedOver(w).Code == "" && !(w.bothOrNothing() && slices.ContainsFunc(w.want, lacks))
 }
 
 // serves reports whether the pool is for w. One that lists the address of a node is not
