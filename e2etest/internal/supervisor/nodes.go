@@ -341,6 +341,7 @@ func (s *Supervisor) explainNodes(waiting string) error {
 func (s *Supervisor) describeNodes(ctx context.Context) error {
 	for i, h := range s.plan.nodes {
 		labels := map[string]string{corev1.LabelHostname: h.name, corev1.LabelOSStable: "linux", corev1.LabelArchStable: runtime.GOARCH}
+		labels["example.com/rack"] = "a" // one that a test can take away: the kubelet puts the others back
 		if s.opts.ControlPlaneNode && i == 0 {
 			labels["node-role.kubernetes.io/control-plane"] = "" // a node must not give itself this one
 		}
