@@ -258,6 +258,9 @@ func TestQueue(t *testing.T) {
 	if diff := cmp.Diff([]int{3, 2, 4, 2, 3}, []int{three.Nodes, two.Nodes, four.Nodes, twoAgain.Nodes, afterFour.Nodes}); diff != "" {
 		t.Errorf("nodes of the scenarios (-want +got):\n%s", diff)
 	}
+	if sc, ok := q.next(&twoAgain); ok {
+		t.Errorf("a third lab is started for the last scenario, %s", sc.Name)
+	}
 }
 
 // TestFewLabs: each further kind of lab costs make test half a minute, and each strict scenario all of its time.

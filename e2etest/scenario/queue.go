@@ -90,7 +90,7 @@ type queue struct {
 }
 
 // next returns a scenario for the lab of the last one. If there is none, it chooses the kind of lab that the fewest slots have, and of
-// these the one with the most scenarios.
+// these the one with the most scenarios. No lab is started for a last round: that takes longer than to wait for a lab that runs.
 func (q *queue) next(last *Scenario) (Scenario, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -110,6 +110,9 @@ func (q *queue) next(last *Scenario) (Scenario, bool) {
 		first := slices.MinFunc(q.waiting, func(a, b Scenario) int {
 			return cmp.Or(q.served[a.Cluster()]-q.served[b.Cluster()], wanted[b.Cluster()]-wanted[a.Cluster()])
 		})
+		if last != nil && wanted[first.Cluster()] <= q.served[first.Cluster()] {
+			return Scenario{}, false
+		}
 		i = slices.IndexFunc(q.waiting, func(sc Scenario) bool { return sc.Name == first.Name })
 	}
 	sc := q.waiting[i]

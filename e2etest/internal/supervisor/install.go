@@ -143,7 +143,7 @@ func (s *Supervisor) waitInstalled(ctx context.Context) error {
 		return nil
 	}
 	s.say("waiting for the Pods in %s", s.opts.Namespace)
-	err := until(ctx, 250*time.Millisecond, nil, func() (bool, error) {
+	err := until(ctx, 500*time.Millisecond, nil, func() (bool, error) {
 		deployments, err1 := s.client.AppsV1().Deployments(s.opts.Namespace).List(ctx, metav1.ListOptions{})
 		sets, err2 := s.client.AppsV1().DaemonSets(s.opts.Namespace).List(ctx, metav1.ListOptions{})
 		if err1 != nil || err2 != nil {

@@ -85,7 +85,7 @@ func (s *Supervisor) clear(ctx context.Context) error {
 	}
 	client := metadata.NewForConfigOrDie(s.restConfig())
 	var left []string
-	err = until(ctx, 250*time.Millisecond, nil, func() (bool, error) {
+	err = until(ctx, 500*time.Millisecond, nil, func() (bool, error) {
 		left = nil
 		for kind := range kinds {
 			found, err := deleteAll(ctx, client.Resource(kind))
@@ -117,7 +117,9 @@ func deleteAll(ctx context.Context, kind metadata.Getter) (found int, err error)
 		if strings.HasPrefix(o.Namespace, "kube-") || slices.Contains([]string{"kubernetes", "kube-root-ca.crt", "default"}, o.Name) {
 			continue
 		}
-		found++
+		if found++; o.DeletionGracePeriodSeconds != nil && *o.DeletionGracePeriodSeconds <= 1 {
+			continue
+		}
 		err := kind.Namespace(o.Namespace).Delete(ctx, o.Name, *metav1.NewDeleteOptions(1))
 		if err != nil && !apierrors.IsNotFound(err) {
 			return found, err
