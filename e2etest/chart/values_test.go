@@ -37,6 +37,8 @@ func TestSchemaRejects(t *testing.T) {
 		{"speaker.updateStrategy.type=Recreate", "/speaker/updateStrategy/type"},
 		{"speaker.tolerations[0].effect=NoWay", "/speaker/tolerations/0/effect"},
 		{"speaker.failoverAfter=3", "/speaker/failoverAfter"},
+		{"speaker.failoverAfter=100ms", "from 250ms to 10s"},
+		{"speaker.failoverAfter=30s", "from 250ms to 10s"},
 		{"speaker.spreadAfter=never", "/speaker/spreadAfter"},
 		{"speaker.l2Probe=300", "/speaker/l2Probe"},
 		{"speaker.l2Refresh=soon", "/speaker/l2Refresh"},

@@ -82,6 +82,9 @@ spec:
             - --ignore-exclude-lb
             {{- end }}
             {{- with $s.failoverAfter }}
+            {{- if not (regexMatch `^((2[5-9]\d|[3-9]\d\d|[1-9]\d{3})ms|(0\.(2[5-9]|[3-9])\d*|[1-9](\.\d+)?|10)s)$` .) }}
+            {{- fail (printf "speaker.failoverAfter is %s: want a time from 250ms to 10s, such as 500ms or 1.5s" .) }}
+            {{- end }}
             - --failover-after={{ . }}
             {{- end }}
             {{- with $s.spreadAfter }}
