@@ -31,6 +31,9 @@ func (v *View) part(key lb.ServiceKey) []nodeLine {
 				line = ownerReason(owners[at], reason.Reason{})
 				line.Text += " until its endpoints have terminated"
 			}
+			if other := v.standIns[name]; other != "" {
+				line.Text += fmt.Sprintf("; its speaker is not heard, so %s stands in (see heraldctl status)", other)
+			}
 			first = append(first, nodeLine{string(name), line, true})
 			owners[at].node = "" // has its line
 			continue
@@ -87,6 +90,9 @@ func (v *View) speakerless(key lb.ServiceKey) bool {
 func (v *View) candidateReason(g *announce.Group, name lb.NodeName, answered bool) reason.Reason {
 	if v.down(api.ComponentSpeaker, string(name)) {
 		return reason.New(reason.NodeNotAlive, "has no speaker Pod that is ready")
+	}
+	if v.dead[name] {
+		return reason.New(reason.NodeNotAlive, "is not heard by the other speakers")
 	}
 	c, _ := g.Candidate(name)
 	if s := v.speakers[name]; !answered && s != nil {

@@ -142,7 +142,7 @@ func (s *Status) programs(v *View) {
 			s.warning("controller "+p.Pod, "", "the Pod is not ready")
 		case v.down(api.ComponentSpeaker, p.Node) && !down[p.Node]:
 			down[p.Node] = true
-			result := "so it announces nothing"
+			result := "so it gets no new addresses, and cannot keep its own for long"
 			if other := v.standIns[lb.NodeName(p.Node)]; other != "" {
 				result = fmt.Sprintf("but it keeps its addresses for a while, and %s stands in", other)
 			}
