@@ -32,8 +32,9 @@ func (m *Machine) Receive(msg *claims.Message) {
 		m.mergeRecord(r)
 	}
 	for _, c := range msg.Claims {
-		if known := m.table.Claim(c.Address); known.Node == m.cfg.Self && claims.Compare(&known, &c) > 0 {
-			m.tellTo(msg.Sender, known) // the sender may still answer
+		// The sender may still answer. And nobody asks a node that has stood still for its table, so the tables would stay different.
+		if known := m.table.Claim(c.Address); (known.Node == m.cfg.Self || !m.woke.IsZero()) && claims.Compare(&known, &c) > 0 {
+			m.tellTo(msg.Sender, known)
 		}
 		m.merge(c)
 	}

@@ -29,6 +29,8 @@ var (
 const (
 	// hiccup is the longest time for which a port may fail without a move.
 	hiccup = 120 * ms
+	// fresh is how long a node may not know yet that its probes are over, and that it has announced an address.
+	fresh = 200 * ms
 	// aftermath is how long after the end of a fault an address may still move because of it: a contested address rests
 	// for 2 s, and is probed for 1.2 s.
 	aftermath = 3500 * ms
@@ -157,6 +159,7 @@ const (
 	forgotten limit = "the last speaker that knew of a move has ended"
 	coldStart limit = "a speaker took its start for a cold start"
 	noWitness limit = "all other nodes have lost a network without a gateway"
+	comeback  limit = "the former owner was back just after a take-over"
 	untold    limit = "a speaker could not be told of a move"
 )
 
@@ -178,6 +181,8 @@ func (h *history) excuse(m sim.Move, before []sim.Move) limit {
 		return noWitness
 	case slices.ContainsFunc(before, missed):
 		return untold
+	case slices.ContainsFunc(before, func(o sim.Move) bool { return o.Address == m.Address && o.From == m.To && m.At-o.At <= fresh }):
+		return comeback
 	}
 	return ""
 }
@@ -205,6 +210,17 @@ func play(seed uint64) (wrong string, met limit) {
 		}
 	}
 	return wrong, met
+}
+
+// TestFoundHistories runs histories that have found faults.
+func TestFoundHistories(t *testing.T) {
+	t.Parallel()
+	// A node that had stood still kept a newer claim to itself, and then took the address from its new owner.
+	for _, seed := range []uint64{20096536, 20125929} {
+		if wrong, met := play(seed); wrong != "" || met != "" {
+			t.Errorf("seed %d: %s%s", seed, wrong, met)
+		}
+	}
 }
 
 // TestHistories checks in random histories that no address leaves a healthy owner, and that the cluster comes to rest. Few
