@@ -43,6 +43,7 @@ type history struct {
 	busy   map[lb.NodeName]bool // a fault of the node lasts
 	until  time.Duration        // the last fault ends
 	events []event
+	lossy  bool // the network loses packets, which is a fault, too
 }
 
 // event is a fault that has happened.
@@ -118,14 +119,14 @@ func (h *history) upTo(limit time.Duration) time.Duration {
 }
 
 // disturb begins a fault at a node that has none.
-func (h *history) disturb(loss bool) {
+func (h *history) disturb() {
 	nodes, all := h.Nodes(), faults()
 	n, f := nodes[h.rng.IntN(len(nodes))], all[h.rng.IntN(len(all))]
 	if h.busy[n] {
 		return
 	}
 	lasts := h.upTo([]time.Duration{hiccup, time.Second, 5 * time.Second}[h.rng.IntN(3)])
-	if f.effects&flaps != 0 && lasts < hiccup && !loss {
+	if f.effects&flaps != 0 && lasts < hiccup && !h.lossy {
 		f.effects &^= losesLAN | losesSecond
 	}
 	h.events = append(h.events, event{f.effects, n, h.Now(), h.Now() + lasts})
@@ -171,7 +172,7 @@ func (h *history) excuse(m sim.Move, before []sim.Move) limit {
 		})
 	}
 	switch {
-	case len(h.events) < 2:
+	case len(h.events) < 2 && !h.lossy:
 		return ""
 	case m.Forgotten:
 		return forgotten
@@ -181,7 +182,9 @@ func (h *history) excuse(m sim.Move, before []sim.Move) limit {
 		return noWitness
 	case slices.ContainsFunc(before, missed):
 		return untold
-	case slices.ContainsFunc(before, func(o sim.Move) bool { return o.Address == m.Address && o.From == m.To && m.At-o.At <= fresh }):
+	case slices.ContainsFunc(before, func(o sim.Move) bool {
+		return o.Address == m.Address && (m.To == o.From || m.To == m.From) && m.At-o.At <= fresh
+	}):
 		return comeback
 	}
 	return ""
@@ -191,11 +194,11 @@ func (h *history) excuse(m sim.Move, before []sim.Move) limit {
 func play(seed uint64) (wrong string, met limit) {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	cfg := sim.Config{Seed: seed, Nodes: []int{2, 3, 3, 3, 4, 6}[rng.IntN(6)], IPv6: rng.IntN(2) == 0, Loss: []float64{0, 0, 0.01}[rng.IntN(3)]}
-	h := &history{rng: rng, busy: map[lb.NodeName]bool{}}
+	h := &history{rng: rng, busy: map[lb.NodeName]bool{}, lossy: cfg.Loss > 0}
 	h.world = newWorld(cfg, func(format string, args ...any) { wrong = cmp.Or(wrong, fmt.Sprintf(format, args...)) })
 	h.start()
 	for range 1 + rng.IntN(3) {
-		h.disturb(cfg.Loss > 0)
+		h.disturb()
 		h.Run(h.upTo(1500 * ms))
 	}
 	h.Run(max(0, h.until-h.Now()) + aftermath + 2500*ms)
