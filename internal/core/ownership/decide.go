@@ -251,11 +251,8 @@ func (m *Machine) answers(g *group) []l2.Address {
 				probe = l2.ProbeAll
 			}
 		}
-		for _, l := range m.linksFor(g, i, m.cfg.Self) {
-			if l.Up {
-				own := &m.links[slices.IndexFunc(m.links, func(own link) bool { return own.Name == l.Name })]
-				out = append(out, l2.Address{IP: ip, Link: own.l2(), Probe: probe, Known: probe != l2.NoProbe && g.Owner != "", Round: g.round})
-			}
+		for _, l := range m.answerOn(g, i) {
+			out = append(out, l2.Address{IP: ip, Link: l, Probe: probe, Known: probe != l2.NoProbe && g.Owner != "", Round: g.round})
 		}
 	}
 	return out

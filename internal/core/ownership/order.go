@@ -14,6 +14,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/claims"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
 )
 
@@ -81,6 +82,26 @@ func (m *Machine) linksFor(g *group, i int, node lb.NodeName) (out []*claims.Lin
 		if l := &links[j]; slices.Contains(c.Interfaces, l.Name) || c.Interfaces == nil && (!g.near[i] || l.Has(g.Addresses[i])) {
 			out = append(out, l)
 		}
+	}
+	return out
+}
+
+// answerOn returns the links on which this node answers for the i-th address of a group. If some are in the network of the address, and
+// are known to work, only the oldest of these is used: clients must not learn the MAC address of one that comes and goes, such as a macvlan.
+func (m *Machine) answerOn(g *group, i int) (out []l2.Link) {
+	var oldest *link
+	for _, l := range m.linksFor(g, i, m.cfg.Self) {
+		own := &m.links[slices.IndexFunc(m.links, func(own link) bool { return own.Name == l.Name })]
+		if !l.Up {
+			continue
+		}
+		there := claims.Link{Addrs: own.given}
+		if out = append(out, own.l2()); there.Has(g.Addresses[i]) && m.members.Proven(l.Name) && (oldest == nil || own.Index < oldest.Index) {
+			oldest = own
+		}
+	}
+	if c, _ := g.CandidateFor(i, m.cfg.Self); oldest != nil && c.Interfaces == nil {
+		return []l2.Link{oldest.l2()}
 	}
 	return out
 }
