@@ -5,8 +5,10 @@
 package rawl2
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -24,7 +26,13 @@ import (
 // TestManyIPv6 joins more groups than one socket may, and more than the process may have sockets. It answers for all of
 // them, and leaves them.
 func TestManyIPv6(t *testing.T) { //nolint:paralleltest // it lowers limits of the process and of its namespace
-	_, far := cable(t, "many0")
+	host, far := cable(t, "many0")
+	// The kernel joins the group of the link-local address. With one of 256 random MAC addresses, groupsOn would count that, too.
+	card := host.Link(t, "many0")
+	if err := errors.Join(host.Handle.LinkSetDown(card), host.Handle.LinkSetHardwareAddr(card, net.HardwareAddr{2, 0, 0, 0, 0, 1})); err != nil {
+		t.Fatal(err)
+	}
+	host.Up(t, "many0")
 	lowerLimits(t)
 	d, l := running(t, silent()), link(t, "many0")
 	var ips []netip.Addr
