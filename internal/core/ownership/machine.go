@@ -230,7 +230,8 @@ func (m *Machine) synced(node lb.NodeName, after time.Time) {
 	if m.table.Record(node).Stage != claims.Settled {
 		return
 	}
-	if m.settled.IsZero() || !m.woke.IsZero() && !after.Before(m.woke) {
+	cutOff := func(w members.Way) bool { return w.Beats && w.Down } // so its table may be as old as this one
+	if (m.settled.IsZero() || !m.woke.IsZero() && !after.Before(m.woke)) && !slices.ContainsFunc(m.ways(node), cutOff) {
 		m.settled, m.woke, m.all = cmp.Or(m.settled, m.now), time.Time{}, true
 	}
 	for i := range m.links {

@@ -218,8 +218,10 @@ func play(seed uint64) (wrong string, met limit) {
 // TestFoundHistories runs histories that have found faults.
 func TestFoundHistories(t *testing.T) {
 	t.Parallel()
-	// A node that had stood still kept a newer claim to itself, and then took the address from its new owner.
-	for _, seed := range []uint64{20096536, 20125929} {
+	for _, seed := range []uint64{
+		20096536, 20125929, // a node that had stood still kept a newer claim to itself, and then took the address from its new owner
+		40169403, // it believed the old table of a node that had been cut off
+	} {
 		if wrong, met := play(seed); wrong != "" || met != "" {
 			t.Errorf("seed %d: %s%s", seed, wrong, met)
 		}
