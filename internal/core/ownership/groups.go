@@ -214,7 +214,13 @@ func (m *Machine) SetState(s l2.State) {
 	}
 	for _, a := range s.Addresses {
 		g, c := m.addresses[a.IP], m.table.Claim(a.IP)
-		if g == nil || c.Node != m.cfg.Self || c.Announced || len(a.Interfaces) == 0 || a.Contested {
+		if g == nil || len(a.Interfaces) == 0 || a.Contested {
+			continue
+		}
+		if g.held.Node != "" && c.Node != m.cfg.Self {
+			g.held.Announced = true
+		}
+		if c.Node != m.cfg.Self || c.Announced {
 			continue
 		}
 		c.Epoch, c.Announced = c.Epoch+1, true

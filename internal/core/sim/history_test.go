@@ -29,7 +29,7 @@ var (
 const (
 	// hiccup is the longest time for which a port may fail without a move.
 	hiccup = 120 * ms
-	// fresh is how long a node may not know yet that its probes are over, and that it has announced an address.
+	// fresh is how long after a take-over the former owner, if it is back, may not have heard of it.
 	fresh = 200 * ms
 	// aftermath is how long after the end of a fault an address may still move because of it: a contested address rests
 	// for 2 s, and is probed for 1.2 s.
@@ -220,6 +220,7 @@ func TestFoundHistories(t *testing.T) {
 	t.Parallel()
 	for _, seed := range []uint64{
 		20096536, 20125929, // a node that had stood still kept a newer claim to itself, and then took the address from its new owner
+		50432963, // a node did not know that it had announced the address when the former owner came back
 		40169403, // it believed the old table of a node that had been cut off
 	} {
 		if wrong, met := play(seed); wrong != "" || met != "" {
