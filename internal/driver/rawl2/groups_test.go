@@ -5,10 +5,8 @@
 package rawl2
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -28,10 +26,8 @@ import (
 func TestManyIPv6(t *testing.T) { //nolint:paralleltest // it lowers limits of the process and of its namespace
 	host, far := cable(t, "many0")
 	// The kernel joins the group of the link-local address. With one of 256 random MAC addresses, groupsOn would count that, too.
-	card := host.Link(t, "many0")
-	if err := errors.Join(host.Handle.LinkSetDown(card), host.Handle.LinkSetHardwareAddr(card, net.HardwareAddr{2, 0, 0, 0, 0, 1})); err != nil {
-		t.Fatal(err)
-	}
+	host.Down(t, "many0")
+	host.SetMAC(t, "many0", [6]byte{2, 0, 0, 0, 0, 1})
 	host.Up(t, "many0")
 	lowerLimits(t)
 	d, l := running(t, silent()), link(t, "many0")
