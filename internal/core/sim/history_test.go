@@ -61,6 +61,7 @@ const (
 	losesSecond                     // nor those of the second network
 	losesPods                       // it has no endpoints for world.ip
 	muted                           // its speaker gets no messages
+	stopsLAN                        // the switch forwards nothing, so only the addresses of the second network can move
 	restarts                        // its speaker loses what it knows
 	flaps                           // it is the fault of a port, which counts only after a hiccup
 )
@@ -110,7 +111,7 @@ func faults() []fault {
 		toggle(muted, (*history).SetClosed),
 		toggle(0, (*history).SetSick),
 		toggle(0, func(h *history, n lb.NodeName, on bool) { h.SetAPI(n, !on) }),
-		toggle(muted, func(h *history, _ lb.NodeName, on bool) { h.SetSwitch(sim.LAN, !on) }),
+		toggle(stopsLAN, func(h *history, _ lb.NodeName, on bool) { h.SetSwitch(sim.LAN, !on) }),
 	}
 }
 
@@ -166,9 +167,13 @@ const (
 
 // excuse returns why an address has left a healthy node, or nothing.
 func (h *history) excuse(m sim.Move, before []sim.Move) limit {
+	unheard := muted
+	if m.Address == h.second {
+		unheard |= stopsLAN
+	}
 	missed := func(o sim.Move) bool {
 		return o.Address == m.Address && m.At <= h.until+aftermath && slices.ContainsFunc(h.events, func(e event) bool {
-			return e.effects&muted != 0 && e.effects&h.loses(m.Address) == 0 && e.from <= m.At && o.At <= e.to+time.Second
+			return e.effects&unheard != 0 && e.effects&h.loses(m.Address) == 0 && e.from <= m.At && o.At <= e.to+time.Second
 		})
 	}
 	switch {
@@ -237,7 +242,7 @@ func TestHistories(t *testing.T) {
 	if begin == 0 {
 		begin = rand.Uint64() >> 1
 	}
-	var next, failed, excused atomic.Uint64
+	var next, failed atomic.Uint64
 	var mu sync.Mutex // guards limits
 	limits := map[limit][]uint64{}
 	var workers sync.WaitGroup
@@ -248,7 +253,6 @@ func TestHistories(t *testing.T) {
 					failed.Add(1)
 					t.Errorf("%s\nagain with: go test ./internal/core/sim -run TestHistories -story -seeds 1 -first-seed %d", wrong, begin+i)
 				} else if met != "" {
-					excused.Add(1)
 					mu.Lock()
 					limits[met] = append(limits[met], begin+i)
 					mu.Unlock()
@@ -258,10 +262,12 @@ func TestHistories(t *testing.T) {
 	}
 	workers.Wait()
 	t.Logf("%d histories from seed %d", min(next.Load(), *seeds), begin)
+	var excused uint64
 	for _, met := range slices.Sorted(maps.Keys(limits)) {
+		excused += uint64(len(limits[met]))
 		t.Logf("in %d of them, such as %d, %s", len(limits[met]), slices.Min(limits[met]), met)
 	}
-	if most := 5 + *seeds/500; excused.Load() > most {
-		t.Errorf("%d histories have met a limit, want %d at most", excused.Load(), most)
+	if most := 5 + *seeds/500; excused > most {
+		t.Errorf("%d histories have met a limit, want %d at most", excused, most)
 	}
 }
