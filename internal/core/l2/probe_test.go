@@ -291,6 +291,28 @@ func TestProbeOff(t *testing.T) {
 	}
 }
 
+// TestProbeKnown: with probes off, an address that a node had before is probed. A router that answers for everything does not hold it up.
+func TestProbeKnown(t *testing.T) {
+	t.Parallel()
+	cfg := prober()
+	cfg.Probe = 0
+	w := manyAddresses(1)
+	w.Addresses[0].Probe, w.Addresses[0].Known = ProbeAll, true
+	m, ip := New(cfg), w.Addresses[0].IP
+	m.Set(start, w)
+	if len(m.State().Addresses[0].Interfaces) > 0 {
+		t.Fatal("answered without a probe")
+	}
+	router := MAC{2, 0, 0, 0, 0, 0x99}
+	for now := start; now.Before(start.Add(2 * time.Second)); now = now.Add(100 * time.Millisecond) {
+		m.Tick(now, nil)
+		m.Step(now, Packet{Kind: ARPReply, Interface: w.Addresses[0].Link.Index, Src: router, SenderMAC: router, SenderIP: ip})
+	}
+	if len(m.State().Addresses[0].Interfaces) == 0 {
+		t.Error("the address was left to the router")
+	}
+}
+
 // TestProbeMany: the questions for many addresses are spread, so that the answers fit into the buffer of a socket.
 func TestProbeMany(t *testing.T) {
 	t.Parallel()
