@@ -90,7 +90,7 @@ type queue struct {
 }
 
 // next returns a scenario for the lab of the last one. If there is none, it chooses the kind of lab that the fewest slots have, and of
-// these the one with the most scenarios. No lab is started for a last round: that takes longer than to wait for a lab that runs.
+// these the one with the most scenarios. A slot starts no further lab if the running labs have at most one scenario each to go.
 func (q *queue) next(last *Scenario) (Scenario, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -121,7 +121,7 @@ func (p *planner) lastResort() map[netip.Addr]bool {
 	return out
 }
 
-// emptied reports whether the addresses of other machines may help w, which asks for the pool and is refused.
+// emptied reports whether w, whose request for the pool was refused, could be served with the addresses that other machines have.
 func (p *pool) emptied(w *work) bool {
 	lacks := func(f lb.Family) bool {
 		return p.space[f].total == 0 && !slices.ContainsFunc(p.occupied, func(o lb.Occupied) bool { return o.Kind == lb.ForeignAddress && lb.FamilyOf(o.From) == f })

@@ -218,7 +218,7 @@ func (m *Machine) SetState(s l2.State) {
 			continue
 		}
 		if g.held.Node != "" && c.Node != m.cfg.Self {
-			g.held.Announced = true
+			g.held.Announced = true // another claim has won meanwhile: see contest
 		}
 		if c.Node != m.cfg.Self || c.Announced {
 			continue

@@ -31,7 +31,7 @@
 //     the address again.
 //  8. A node that starts or stood still, and a link on which nobody was heard, answer and claim nothing until a heartbeat
 //     shows that the table is up to date, or until they have waited long enough. Then rule 5 holds. The table of a node that has
-//     stood still shows nothing, and that of a node that was cut off only to a link that was cut off, too.
+//     stood still shows nothing. A node that starts or stood still does not trust that of a node that was cut off, either.
 package ownership
 
 import (

@@ -32,7 +32,8 @@ func (m *Machine) Receive(msg *claims.Message) {
 		m.mergeRecord(r)
 	}
 	for _, c := range msg.Claims {
-		// The sender may still answer. And nobody asks a node that has stood still for its table, so the tables would stay different.
+		// Correct an old claim on an address of this node, because the sender may still answer for it. After standing still, correct
+		// all old claims: nobody asks for the table of such a node.
 		if known := m.table.Claim(c.Address); (known.Node == m.cfg.Self || !m.woke.IsZero()) && claims.Compare(&known, &c) > 0 {
 			m.tellTo(msg.Sender, known)
 		}
