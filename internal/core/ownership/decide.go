@@ -34,8 +34,14 @@ const (
 
 // decide brings one group up to date.
 func (m *Machine) decide(g *group) {
+	if g.due = (time.Time{}); slices.ContainsFunc(g.answers, probed) && !m.looked.Equal(m.now) {
+		// The probes may have ended, and then the group has clients. So first ask for SetState.
+		m.looked = time.Time{}
+		m.at(g, m.now.Add(time.Nanosecond))
+		return
+	}
 	watched, c := g.watched, m.claim(g)
-	g.due, g.watched = time.Time{}, ""
+	g.watched = ""
 	m.work += 4
 	m.locate(g)
 	if g.fits(c) {

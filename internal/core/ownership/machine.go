@@ -149,7 +149,8 @@ func (m *Machine) Stop(going bool) { m.stopped, m.going, m.all = true, going, tr
 
 // Done reports whether the speaker may end: it has looked at all its groups, and offers none. Ask after Ready.
 func (m *Machine) Done() bool {
-	return m.stopped && m.work < mostWork && !slices.ContainsFunc(m.groups, func(g *group) bool { return !g.offered.IsZero() })
+	offers := func(g *group) bool { return !g.offered.IsZero() }
+	return m.stopped && m.work < mostWork && !m.WantsState() && !slices.ContainsFunc(m.groups, offers)
 }
 
 func (m *Machine) running() bool { return !m.planned.IsZero() && m.links != nil }
@@ -331,9 +332,11 @@ func (m *Machine) want() {
 	for _, g := range m.groups {
 		w.Addresses = append(w.Addresses, g.answers...)
 	}
-	m.probing = slices.ContainsFunc(w.Addresses, func(a l2.Address) bool { return a.Probe != l2.NoProbe })
+	m.probing = slices.ContainsFunc(w.Addresses, probed)
 	m.ready.Wanted, m.rewant = &w, false
 }
+
+func probed(a l2.Address) bool { return a.Probe != l2.NoProbe }
 
 func (m *Machine) alive(node lb.NodeName) bool {
 	_, alive := m.members.Alive(node)

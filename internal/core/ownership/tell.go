@@ -110,9 +110,6 @@ func (m *Machine) merge(c claims.Claim) {
 		if m.outbox.heard = m.now; c.Node == m.cfg.Self {
 			g.round++ // another node has answered, too (rule 7)
 		}
-		if g.held.Node != "" && !g.held.Announced {
-			m.looked = time.Time{} // rule 7 must know whether the probes have ended meanwhile
-		}
 		if c.Node == g.watched {
 			g.waiting = time.Time{} // its speaker is back, although its heartbeats may not count yet
 		}

@@ -667,6 +667,18 @@ func TestSickProxy(t *testing.T) {
 	})
 }
 
+// The first client has come just after the probes ended. The address stays, although the node would not get it now.
+func TestSickJustAfterProbes(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, _ lb.NodeName) []lb.NodeName {
+		g := w.Group(sim.LAN, 140)
+		w.SetGroups(append(w.Groups(), g)...)
+		w.servedWithin(2*time.Second, g.Key)
+		w.SetSick(w.Owner(g.Key), true)
+		return nil
+	})
+}
+
 // A second address joins the group of the first one, and later leaves it.
 func TestRegroup(t *testing.T) {
 	t.Parallel()
