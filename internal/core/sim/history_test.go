@@ -18,6 +18,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/core/sim"
 )
 
@@ -207,6 +208,9 @@ func play(seed uint64) (wrong string, met limit) {
 		h.Run(h.upTo(1500 * ms))
 	}
 	h.Run(max(0, h.until-h.Now()) + aftermath + 2500*ms)
+	if h.Spreading() {
+		h.Run(ownership.DefaultSpreadDelay)
+	}
 	h.atRest()
 	for i, m := range h.Moves {
 		if h.failed(m.From, m) {
@@ -226,6 +230,7 @@ func TestFoundHistories(t *testing.T) {
 	for _, seed := range []uint64{
 		20096536, 20125929, // a node that had stood still kept a newer claim to itself, and then took the address from its new owner
 		50432963, // a node did not know that it had announced the address when the former owner came back
+		60055634, // nor when its kube-proxy hung just then
 		40169403, // it believed the old table of a node that had been cut off
 	} {
 		if wrong, met := play(seed); wrong != "" || met != "" {

@@ -111,6 +111,13 @@ func (s *speaker) claim(ip netip.Addr) (found claims.Claim) {
 	return found
 }
 
+// Spreading reports whether an address may still move at the end of a cold start.
+func (c *Cluster) Spreading() bool {
+	return slices.ContainsFunc(c.nodes, func(n *node) bool {
+		return n.speaker != nil && slices.ContainsFunc(n.speaker.owners.Claims(), func(c claims.Claim) bool { return c.Early })
+	})
+}
+
 // PowerOff ends the speaker and the kernel of a node.
 func (c *Cluster) PowerOff(name lb.NodeName) {
 	c.trace("power off %s", name)
