@@ -47,6 +47,7 @@ type link struct {
 	sought   time.Time // when the gateway was asked, before it had answered
 	called   time.Time // when the witnesses were asked
 	calls    int       // how often they were asked since anybody answered
+	open     bool      // the kernel of a node has answered, so nothing filters the questions
 }
 
 // plausible reports whether a link may work although there is no witness. A gateway that has never answered speaks against it.
@@ -100,7 +101,7 @@ func (m *Machine) Answered(by Question) {
 		for _, w := range p.ways {
 			if w.Link == by.Link && w.Addr == by.Addr {
 				m.ready.Changed = m.ready.Changed || !w.works()
-				w.answered, w.mac, l.stranger = m.now, by.MAC, Question{}
+				w.answered, w.mac, l.stranger, l.open = m.now, by.MAC, Question{}, true
 				m.forgive(w)
 			}
 		}
@@ -278,7 +279,7 @@ func (m *Machine) Gone(node lb.NodeName, links []string) (since time.Time) {
 		return since
 	}
 	for _, w := range p.ways {
-		switch worth := w.worth(slices.Contains(links, w.Link)); {
+		switch worth := m.worth(w, slices.Contains(links, w.Link)); {
 		case worth > best:
 			best, since = worth, w.gone
 		case worth == best && !since.IsZero() && (w.gone.IsZero() || w.gone.After(since)):
@@ -288,12 +289,13 @@ func (m *Machine) Gone(node lb.NodeName, links []string) (since time.Time) {
 	return since
 }
 
-// worth says how much a way tells about a network: that of the way, or another one.
-func (w *way) worth(there bool) int {
-	switch {
+// worth says how much a way tells about a network: that of the way, or another one. A node may be watched only after
+// its failure. The way of its heartbeats counts even then, if other nodes answer there: its speaker could not have worked without it.
+func (m *Machine) worth(w *way, there bool) int {
+	switch l := m.link(w.Link); {
 	case there && w.verified():
 		return 4
-	case there && w.Down:
+	case there && (w.Down || w.Beats && l != nil && l.open):
 		return 3
 	case w.verified():
 		return 2

@@ -22,7 +22,8 @@
 //	         | a witness answers, six times
 //	the node is Gone on this network
 //
-// A way of asking counts only after it was answered once. Until then only the heartbeats say whether the node lives.
+// A way of asking counts only after it was answered once; that of the heartbeats also if other nodes answer on its link.
+// Until then only the heartbeats say whether the node lives.
 // A node that is silent everywhere needs no witness where there is nobody else to ask: so two nodes without a gateway fail over.
 //
 // No node tells another one what it has found. A wrong suspicion therefore costs one question.

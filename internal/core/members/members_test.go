@@ -77,3 +77,25 @@ func TestCableBack(t *testing.T) {
 		t.Error("a node that still does not answer is not gone")
 	}
 }
+
+// The node c answers on its second card, and has never answered on the first one, which its heartbeats take.
+func TestNeverAnswered(t *testing.T) {
+	t.Parallel()
+	first, second := netip.MustParseAddr("192.0.2.13"), netip.MustParseAddr("198.51.100.13")
+	for _, filtered := range []bool{false, true} {
+		w := &watcher{members.New(members.Config{Clock: 1}), time.Unix(1_800_000_000, 0), map[netip.Addr]l2.MAC{gateway: {2, 1}, second: {2, 13}}}
+		if !filtered {
+			w.machines[peer] = l2.MAC{2, 12}
+		}
+		w.Tick(w.now)
+		w.SetLinks([]members.Link{{Name: "eth0", Up: true, Gateway: gateway}, {Name: "pub0", Up: true}})
+		w.Watch(map[lb.NodeName][]members.Way{
+			"b": {{Question: members.Question{Link: "eth0", Addr: peer}, Beats: true}},
+			"c": {{Question: members.Question{Link: "eth0", Addr: first}, Beats: true}, {Question: members.Question{Link: "pub0", Addr: second}}},
+		})
+		w.goneAfter(time.Second)
+		if gone := !w.Gone("c", []string{"eth0"}).IsZero(); gone == filtered {
+			t.Errorf("no node answers on eth0: %v; c is gone there: %v", filtered, gone)
+		}
+	}
+}

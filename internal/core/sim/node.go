@@ -163,6 +163,16 @@ func (c *Cluster) Status(name lb.NodeName) ownership.Status {
 	return c.byName[name].speaker.owners.Status()
 }
 
+// Watched returns the nodes that a speaker watches.
+func (c *Cluster) Watched(name lb.NodeName) (nodes []lb.NodeName) {
+	for _, n := range c.byName[name].speaker.owners.Members().Nodes {
+		if n.Watched {
+			nodes = append(nodes, n.Node)
+		}
+	}
+	return nodes
+}
+
 func (c *Cluster) links(n *node) []ownership.Link {
 	var out []ownership.Link
 	for net := range mesh + 1 {

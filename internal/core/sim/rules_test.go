@@ -398,6 +398,23 @@ func TestRackFails(t *testing.T) {
 	})
 }
 
+// The same with only their cables of the LAN. Those that take over have never asked the owner there, and it answers on its second card.
+func TestRackLosesOneNetwork(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{9}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		cut := append(w.Watched(owner), owner)
+		for _, n := range cut {
+			w.SetPort(n, sim.LAN, sim.Unplugged)
+		}
+		w.servedWithin(2*time.Second, w.ip)
+		w.Run(5 * time.Second)
+		for _, n := range cut {
+			w.SetPort(n, sim.LAN, sim.Forwarding)
+		}
+		return cut
+	})
+}
+
 func TestNoGateway(t *testing.T) {
 	t.Parallel()
 	rule(t, sim.Config{NoGateway: true}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
