@@ -199,9 +199,7 @@ func (m *Machine) contest(g *group, c claims.Claim) []l2.Address {
 	if slices.ContainsFunc(m.links, func(l link) bool { return m.now.Sub(l.away) < members.Memory && slices.Contains(m.ownLinks(g), l.Name) }) {
 		side = 0
 	}
-	since, alive := m.members.Alive(c.Node)
-	parted := !alive || since.After(m.settled) && m.now.Sub(since) < members.Memory
-	if held.Announced && held.Offered == "" && slices.Contains(g.IDs, c.Service) && (!c.Announced || parted && side > c.Side) {
+	if held.Announced && held.Offered == "" && slices.Contains(g.IDs, c.Service) && (!c.Announced || side > c.Side) {
 		held.Side = side
 		m.write(g, held, func(netip.Addr) bool { return true })
 		return m.hold(g, m.claim(g))

@@ -474,6 +474,26 @@ func TestPartition(t *testing.T) {
 	})
 }
 
+// The only other node with endpoints is cut off with one more node, for less time than memberlist needs. The owner may not watch it.
+func TestShortPartition(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{9}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		near := append(w.Watched(owner), owner)
+		small := only(w.other(near...), w.other(append(near, w.other(near...))...))
+		w.change(w.ip, func(g *announce.Group) {
+			g.Candidates = slices.DeleteFunc(g.Candidates, func(c announce.Candidate) bool { return c.Node != owner && c.Node != small[0] })
+		})
+		for _, state := range []sim.Port{sim.Forwarding, sim.Apart, sim.Forwarding} {
+			for _, n := range small {
+				w.SetPort(n, sim.LAN, state)
+			}
+			w.Run(1500 * ms)
+		}
+		w.wantOwner(w.ip, owner)
+		return only(anyMoves)
+	})
+}
+
 // A node loses the network of the speakers, and keeps the one of its clients.
 func TestManagementNetworkLost(t *testing.T) {
 	t.Parallel()
