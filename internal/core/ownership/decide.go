@@ -118,7 +118,7 @@ func (m *Machine) follow(g *group, c claims.Claim, watched lb.NodeName) []l2.Add
 	}
 	slices.SortFunc(heirs, m.order(g))
 	place := max(0, slices.Index(heirs, m.cfg.Self))
-	if turn := since.Add(time.Duration(place) * (turnTime + m.patience)); m.now.Before(turn) {
+	if turn := since.Add(m.turn(place)); m.now.Before(turn) {
 		if m.at(g, turn); place == 0 && unsure && !g.waiting.IsZero() {
 			return m.standIn(g, c.Node)
 		}
@@ -126,6 +126,15 @@ func (m *Machine) follow(g *group, c claims.Claim, watched lb.NodeName) []l2.Add
 		return m.take(g, c, why, unsure)
 	}
 	return nil
+}
+
+// turn returns how long an heir waits that has so many others before it. The first one has the most time. The later ones are
+// needed only when several nodes fail together, and if two of them then take a group at once, it has no connections yet.
+func (m *Machine) turn(place int) time.Duration {
+	if place == 0 {
+		return 0
+	}
+	return (turnTime + m.patience) * time.Duration(2+place) / 3
 }
 
 // standIn returns the answers that the owner of a group would give.

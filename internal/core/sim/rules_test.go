@@ -398,7 +398,23 @@ func TestRackFails(t *testing.T) {
 	})
 }
 
-// The same with only their cables of the LAN. Those that take over have never asked the owner there, and it answers on its second card.
+// The owner fails with three of its four heirs. The last one does not know of all of them, and waits for its turn.
+func TestLastHeir(t *testing.T) {
+	t.Parallel()
+	for last := range 4 {
+		rule(t, sim.Config{}, []int{9}, func(w *world, owner lb.NodeName) []lb.NodeName {
+			dead := append(slices.Delete(w.Watched(owner), last, last+1), owner)
+			for _, n := range dead {
+				w.PowerOff(n)
+			}
+			w.servedWithin(failover+500*ms, w.ip)
+			return dead
+		})
+	}
+}
+
+// The owner and all that watch it lose their cables of the LAN. The nodes that take over have never asked it there, and it answers
+// on its second card.
 func TestRackLosesOneNetwork(t *testing.T) {
 	t.Parallel()
 	rule(t, sim.Config{}, []int{9}, func(w *world, owner lb.NodeName) []lb.NodeName {
