@@ -320,12 +320,13 @@ func (m *Machine) Kernel(node lb.NodeName, link string) (mac l2.MAC, ok bool) {
 // Unheard reports whether this node hears no speaker, although the kernel of a node other than besides answers on one of the links.
 // Then other speakers may work there, behind a firewall.
 func (m *Machine) Unheard(links []string, besides lb.NodeName) bool {
+	answers := func(w *way) bool { return w.verified() && w.missed < misses/2 && slices.Contains(links, w.Link) } // else it is about to be gone
 	kernel := false
 	for _, p := range m.close {
 		if !m.overdue(p) {
 			return false
 		}
-		kernel = kernel || p.name != besides && slices.ContainsFunc(p.ways, func(w *way) bool { return w.works() && slices.Contains(links, w.Link) })
+		kernel = kernel || p.name != besides && slices.ContainsFunc(p.ways, answers)
 	}
 	return kernel
 }

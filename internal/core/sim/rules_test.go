@@ -413,6 +413,19 @@ func TestLastHeir(t *testing.T) {
 	}
 }
 
+// An heir that loses all of its neighbours at once does not take that for a firewall, so it needs no probes.
+func TestOnlyNodeLeft(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{5}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		dead := slices.DeleteFunc(w.Nodes(), func(n lb.NodeName) bool { return n == w.other(owner) })
+		for _, n := range dead {
+			w.PowerOff(n)
+		}
+		w.servedWithin(time.Second, w.ip)
+		return dead
+	})
+}
+
 // The owner and all that watch it lose their cables of the LAN. The nodes that take over have never asked it there, and it answers
 // on its second card.
 func TestRackLosesOneNetwork(t *testing.T) {
