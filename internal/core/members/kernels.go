@@ -253,6 +253,12 @@ func (m *Machine) Deaf(name string) bool {
 	})
 }
 
+// Falters reports whether no witness on a link has answered the last time. A link that fails does so well before another node takes over.
+func (m *Machine) Falters(name string) bool {
+	l := m.link(name)
+	return l != nil && l.calls > 1
+}
+
 // Proven reports whether anybody has ever answered on a link.
 func (m *Machine) Proven(name string) bool {
 	l := m.link(name)
