@@ -198,14 +198,17 @@ func (m *Machine) take(g *group, former claims.Claim, why Cause, unsure bool) []
 	if former.Announced && former.Node != "" {
 		m.ready.Taken = append(m.ready.Taken, Takeover{g.Key, former.Node, why, unsure})
 	}
-	g.outdated, g.waiting, g.offered, g.watched = time.Time{}, time.Time{}, time.Time{}, ""
+	g.taken, g.outdated, g.waiting, g.offered, g.watched = m.now, time.Time{}, time.Time{}, time.Time{}, ""
 	return m.hold(g, m.claim(g))
 }
 
 // contest decides who keeps a group that this node answers for, and that the claim of another node has won (rule 7).
 func (m *Machine) contest(g *group, c claims.Claim) []l2.Address {
 	held, side := g.held, uint64(m.members.Side())
-	if slices.ContainsFunc(m.links, func(l link) bool { return m.now.Sub(l.away) < members.Memory && slices.Contains(m.ownLinks(g), l.Name) }) {
+	away := func(l link) bool {
+		return l.away.After(g.taken) && m.now.Sub(l.away) < members.Memory && slices.Contains(m.ownLinks(g), l.Name)
+	}
+	if slices.ContainsFunc(m.links, away) {
 		side = 0
 	}
 	if held.Announced && held.Offered == "" && slices.Contains(g.IDs, c.Service) && (!c.Announced || side > c.Side) {

@@ -34,6 +34,7 @@ type group struct {
 	held    claims.Claim // under which this node answers by itself; zero: it does not
 
 	// As the owner:
+	taken             time.Time     // when this node took the group; zero: in a former life
 	offered, repeated time.Time     // when this node began to offer the group, and when it did so last; zero: it does not
 	retry             time.Time     // no offer before then
 	pause             time.Duration // between the last offers and retry

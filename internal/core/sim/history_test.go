@@ -232,6 +232,7 @@ func TestFoundHistories(t *testing.T) {
 		50432963, // a node did not know that it had announced the address when the former owner came back
 		60055634, // nor when its kube-proxy hung just then
 		80029518, // it took an address back, because it had not yet found that its own port was out
+		81024858, // a new owner yielded to a node that was back, because it had been away itself before it took over
 		40169403, // it believed the old table of a node that had been cut off
 	} {
 		if wrong, met := play(seed); wrong != "" || met != "" {
