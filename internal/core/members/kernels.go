@@ -47,7 +47,7 @@ type link struct {
 	sought   time.Time // when the gateway was asked, before it had answered
 	called   time.Time // when the witnesses were asked
 	calls    int       // how often they were asked since anybody answered
-	open     bool      // the kernel of a node has answered, so nothing filters the questions
+	open     bool      // the kernel of a node has answered, so questions between nodes can pass
 }
 
 // plausible reports whether a link may work although there is no witness. A gateway that has never answered speaks against it.
@@ -251,12 +251,6 @@ func (m *Machine) Deaf(name string) bool {
 	return l == nil || l.calls > calls && slices.ContainsFunc(m.close, func(p *peer) bool {
 		return slices.ContainsFunc(p.ways, func(w *way) bool { return w.Link == name && w.works() })
 	})
-}
-
-// Falters reports whether no witness on a link has answered the last time. A link that fails does so well before another node takes over.
-func (m *Machine) Falters(name string) bool {
-	l := m.link(name)
-	return l != nil && l.calls > 1
 }
 
 // Proven reports whether anybody has ever answered on a link.

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// turnTime is how long a node has to take a group, from an owner that is gone or that offers it, before it is the turn
-	// of the next node. Machine.patience is added.
+	// turnTime is how long the first heir has to take a group from an owner that is gone (see turn), and how long a node has to
+	// take an offer. Machine.patience is added.
 	turnTime = 300 * time.Millisecond
 	// An owner makes so many offers, each for a second at most, and then none for retryOffer; if it could stay, twice
 	// as long each time. It repeats an offer, because the offer or the claim of the successor may be lost.
@@ -49,7 +49,9 @@ func (m *Machine) decide(g *group) {
 	} else if m.now.Sub(g.renewed) < members.Memory { // the claim may arrive after the plan
 		g.outdated = cmp.Or(g.outdated, m.now)
 	}
-	if m.alive(g.lostTo) {
+	if m.now.Before(g.trial) {
+		m.at(g, g.trial)
+	} else if m.alive(g.lostTo) {
 		g.lostTo = ""
 	}
 	if c.Node == g.Move.To {
@@ -129,7 +131,7 @@ func (m *Machine) follow(g *group, c claims.Claim, watched lb.NodeName) []l2.Add
 }
 
 // turn returns how long an heir waits that has so many others before it. The first one has the most time. The later ones are
-// needed only when several nodes fail together, and if two of them then take a group at once, it has no connections yet.
+// needed only when several nodes fail together. If two of them then take a group at once, it moves once more within milliseconds.
 func (m *Machine) turn(place int) time.Duration {
 	if place == 0 {
 		return 0
@@ -211,15 +213,22 @@ func (m *Machine) contest(g *group, c claims.Claim) []l2.Address {
 	if slices.ContainsFunc(m.links, away) {
 		side = 0
 	}
-	if held.Announced && held.Offered == "" && slices.Contains(g.IDs, c.Service) && (!c.Announced || side > c.Side) {
-		held.Side = side
+	// A short partition from a node that is not watched goes unnoticed. Assume one, but not again and again, and not if
+	// both nodes have only taken over at the same time.
+	since, alive := m.members.Alive(c.Node)
+	distant := m.watched[c.Node] == nil && held.Offered == "" && c.Epoch > held.Epoch
+	parted := !alive || since.After(m.settled) && m.now.Sub(since) < members.Memory || distant && m.now.Sub(g.kept) >= members.Memory
+	if held.Announced && held.Offered == "" && slices.Contains(g.IDs, c.Service) && (!c.Announced || parted && side > c.Side) {
+		held.Side, g.kept = side, m.now
 		m.write(g, held, func(netip.Addr) bool { return true })
 		return m.hold(g, m.claim(g))
 	}
 	if held.Announced { // the network may have learnt the MAC address of this node
 		m.write(g, c, func(ip netip.Addr) bool { return m.table.Claim(ip).Announced })
 	}
-	g.held, g.lostTo, g.offered = claims.Claim{}, c.Node, time.Time{}
+	if g.held, g.lostTo, g.offered = (claims.Claim{}), c.Node, (time.Time{}); distant {
+		g.trial = m.now.Add(2 * (turnTime + m.patience))
+	}
 	m.at(g, m.now)
 	return nil
 }

@@ -34,7 +34,7 @@ type group struct {
 	held    claims.Claim // under which this node answers by itself; zero: it does not
 
 	// As the owner:
-	taken             time.Time     // when this node took the group; zero: in a former life
+	taken, kept       time.Time     // when this node took the group, and when it last kept it against another claim
 	offered, repeated time.Time     // when this node began to offer the group, and when it did so last; zero: it does not
 	retry             time.Time     // no offer before then
 	pause             time.Duration // between the last offers and retry
@@ -47,6 +47,7 @@ type group struct {
 	unlinked time.Time   // since when the owner says that its link is down
 	outdated time.Time   // when the plan changed so that the claim does not fit; zero: it has not
 	lostTo   lb.NodeName // took the group from this node, and was not heard since: so it is not gone, whatever its kernel seems to do
+	trial    time.Time   // until then, lostTo may be alive only because memberlist says so
 }
 
 // all lists the addresses of a group, and its key, which no advertisement may cover.

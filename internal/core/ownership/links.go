@@ -20,7 +20,7 @@ type link struct {
 	Link
 	given []netip.Prefix // Link.Addrs also has those that are remembered
 	deaf  time.Time      // when it was deaf last; zero: the table was up to date since then
-	away  time.Time      // when nobody answered on it last, or this process stood still
+	away  time.Time      // when it was deaf last, or this process stood still
 }
 
 func (l *link) l2() l2.Link { return l2.Link{Name: l.Name, Index: l.Index, MAC: l.MAC} }
@@ -67,7 +67,7 @@ func (m *Machine) publish() {
 			l.deaf = time.Time{}
 			m.doubt(l.Name)
 		}
-		if m.members.Falters(l.Name) || !m.members.Proven(l.Name) && m.now.Sub(m.planned) >= joinTimeout {
+		if !m.members.Proven(l.Name) && m.now.Sub(m.planned) >= joinTimeout {
 			l.away = m.now
 		}
 		m.self.Links = append(m.self.Links, l.Link.Link)

@@ -26,9 +26,9 @@
 //     answers, it leaves the address to that node.
 //  6. An owner offers a group to a node that it ranks higher than itself, by writing that into the claim. It answers until
 //     the other node has written its own claim. Without such a node it keeps the claim, even if it cannot answer.
-//  7. An owner that finds its address claimed by another node keeps it unless it was away, or on the smaller side of a
-//     partition. It also keeps it if the other node has not announced it. Otherwise it stops, and repeats the claim of
-//     the winner, which then announces the address again.
+//  7. An owner that finds its address claimed by another node keeps it if it was on the larger side of a partition, or if
+//     the other node has not announced it. Otherwise it stops, and repeats the claim of the winner, which then announces
+//     the address again.
 //  8. A node that starts or stood still, and a link on which nobody was heard, answer and claim nothing until a heartbeat
 //     shows that the table is up to date, or until they have waited long enough. Then rule 5 holds. The table of a node that has
 //     stood still shows nothing. A node that starts or stood still does not trust that of a node that was cut off, either.

@@ -231,7 +231,7 @@ func TestFoundHistories(t *testing.T) {
 		20096536, 20125929, // a node that had stood still kept a newer claim to itself, and then took the address from its new owner
 		50432963, // a node did not know that it had announced the address when the former owner came back
 		60055634, // nor when its kube-proxy hung just then
-		80029518, // it took an address back, because it had not yet found that its own port was out
+		80029518, // it took an address back after its port was out, but not for long enough to find that out
 		81024858, // a new owner yielded to a node that was back, because it had been away itself before it took over
 		40169403, // it believed the old table of a node that had been cut off
 	} {

@@ -102,6 +102,10 @@ func (c *Cluster) talks(a, b *node) bool {
 	return c.side(a, LAN) != Blocked && c.side(a, LAN) == c.side(b, LAN) && !a.closed && !b.closed
 }
 
+func (c *Cluster) drops(net Network, from *node, to lb.NodeName) bool {
+	return c.Drops != nil && net == LAN && from != nil && c.Drops(from.name, to)
+}
+
 func (c *Cluster) lost() bool { return c.cfg.Loss > 0 && float64(c.rng.Uint64()%1e6) < c.cfg.Loss*1e6 }
 
 // transmit puts a packet of ARP or NDP on the wire. The sender is nil unless it is a node.
@@ -116,14 +120,14 @@ func (c *Cluster) transmit(from *node, p l2.Packet) {
 	to := func(number uint16) bool { return !p.Dst.IsUnicast() || p.Dst == linkOf(net, number).MAC }
 	wait := c.upTo(delay) // a client's request reaches all nodes at once; nodes are slow to read what other nodes send
 	for _, n := range c.audience(&p) {
-		if n != from && side != Blocked && c.side(n, net) == side && to(n.number) && (from == nil || !c.cfg.Isolated && !c.lost()) {
+		if n != from && side != Blocked && !c.drops(net, from, n.name) && c.side(n, net) == side && to(n.number) && (from == nil || !c.cfg.Isolated && !c.lost()) {
 			if from != nil {
 				wait = c.upTo(delay)
 			}
 			c.After(wait, func() { c.receive(n, p) })
 		}
 	}
-	if from == nil || side != Forwarding {
+	if from == nil || side != Forwarding || c.drops(net, from, "") {
 		return
 	}
 	if net == LAN && !c.cfg.NoGateway && to(gateway) {

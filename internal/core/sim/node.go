@@ -306,7 +306,7 @@ func (c *Cluster) send(from *node, e *ownership.Envelope) {
 		c.trace("%s to %v: %v %v", from.name, e.To, e.Claims, brief(e.Records))
 	}
 	for _, name := range e.To {
-		if to := c.byName[name]; c.talks(from, to) && !c.lost() {
+		if to := c.byName[name]; c.talks(from, to) && !c.drops(LAN, from, name) && !c.lost() {
 			c.After(c.upTo(delay), func() { c.input(to, func(s *speaker) { s.owners.Receive(&e.Message) }) })
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/core/sim"
 )
@@ -99,6 +100,13 @@ func (w *world) change(ip netip.Addr, edit func(*announce.Group)) {
 	g.Candidates = slices.Clone(g.Candidates)
 	edit(g)
 	w.SetGroups(groups...)
+}
+
+// endpointsOn leaves an address only these candidates.
+func (w *world) endpointsOn(ip netip.Addr, nodes ...lb.NodeName) {
+	w.change(ip, func(g *announce.Group) {
+		g.Candidates = slices.DeleteFunc(g.Candidates, func(c announce.Candidate) bool { return !slices.Contains(nodes, c.Node) })
+	})
 }
 
 func (w *world) other(than ...lb.NodeName) lb.NodeName {
@@ -509,9 +517,7 @@ func TestShortPartition(t *testing.T) {
 	rule(t, sim.Config{}, []int{9}, func(w *world, owner lb.NodeName) []lb.NodeName {
 		near := append(w.Watched(owner), owner)
 		small := only(w.other(near...), w.other(append(near, w.other(near...))...))
-		w.change(w.ip, func(g *announce.Group) {
-			g.Candidates = slices.DeleteFunc(g.Candidates, func(c announce.Candidate) bool { return c.Node != owner && c.Node != small[0] })
-		})
+		w.endpointsOn(w.ip, owner, small[0])
 		for _, state := range []sim.Port{sim.Forwarding, sim.Apart, sim.Forwarding} {
 			for _, n := range small {
 				w.SetPort(n, sim.LAN, state)
@@ -519,6 +525,59 @@ func TestShortPartition(t *testing.T) {
 			w.Run(1500 * ms)
 		}
 		w.wantOwner(w.ip, owner)
+		return only(anyMoves)
+	})
+}
+
+// The owner can receive, but not send. It does not notice that, and must not take its addresses back.
+func TestOwnerCannotSend(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, owner lb.NodeName) []lb.NodeName {
+		w.Run(members.Memory)
+		w.Drops = func(from, _ lb.NodeName) bool { return from == owner }
+		w.Run(600 * ms)
+		heir := w.Owner(w.ip)
+		w.Drops = nil
+		w.Run(time.Second)
+		if w.wantOwner(w.ip, heir); heir == owner {
+			w.fail("nobody has taken over")
+		}
+		return only(anyMoves) // it answers until it has heard of the move
+	})
+}
+
+// All packets between the owner and its only heir are lost, and they are no neighbours. They stop taking the address from each other.
+func TestTwoCannotTalk(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{9}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		pair := only(owner, w.other(append(w.Watched(owner), owner)...))
+		w.endpointsOn(w.ip, pair...)
+		w.Run(time.Second)
+		w.Drops = func(from, to lb.NodeName) bool { return slices.Contains(pair, from) && slices.Contains(pair, to) }
+		w.Run(2 * time.Second)
+		w.Moves = nil
+		w.Run(members.Memory)
+		return nil
+	})
+}
+
+// The owner has an old plan, in which another address is the key of the group. It and its heir must not fight without a pause.
+func TestPlansWithOtherKeys(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{3, 9}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		next := w.Group(sim.LAN, 150).Key
+		w.change(w.ip, func(g *announce.Group) { g.Addresses = []netip.Addr{w.ip, next} })
+		w.Run(2 * time.Second)
+		w.SetAPI(owner, false)
+		w.endpointsOn(w.ip, w.other(append(w.Watched(owner)[1:], owner)...))
+		w.change(w.ip, func(g *announce.Group) { g.Key, g.Addresses = next, []netip.Addr{next} })
+		sent := 0
+		w.Sent = func(_ lb.NodeName, datagrams int) { sent += datagrams }
+		w.Run(5 * time.Second)
+		if each := sent / 5 / len(w.Nodes()); each > 200 {
+			w.fail("%d datagrams for each node and second", each)
+		}
+		w.SetAPI(owner, true)
 		return only(anyMoves)
 	})
 }

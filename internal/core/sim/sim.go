@@ -78,6 +78,9 @@ type Cluster struct {
 	forgot   map[netip.Addr]bool    // see Move.Forgotten
 	// Moves are all moves so far.
 	Moves []Move
+	// Drops says which packets on the LAN are lost, from a node to another one, or to the machines that are no nodes (""). It may be nil.
+	// memberlist does not notice.
+	Drops func(from, to lb.NodeName) bool
 	// Sent is told of each datagram that a speaker sends to another one, and Step runs each step of a speaker. They may be nil.
 	Sent func(from lb.NodeName, datagrams int)
 	Step func(step func())
