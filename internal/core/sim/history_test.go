@@ -164,6 +164,7 @@ const (
 	noWitness limit = "all other nodes have lost a network without a gateway"
 	comeback  limit = "the former owner was back just after a take-over"
 	untold    limit = "a speaker could not be told of a move"
+	twoPorts  limit = "the port of the owner failed for a moment, just after that of its heir"
 )
 
 // excuse returns why an address has left a healthy node, or nothing.
@@ -176,6 +177,13 @@ func (h *history) excuse(m sim.Move, before []sim.Move) limit {
 		return o.Address == m.Address && m.At <= h.until+aftermath && slices.ContainsFunc(h.events, func(e event) bool {
 			return e.effects&unheard != 0 && e.effects&h.loses(m.Address) == 0 && e.from <= m.At && o.At <= e.to+time.Second
 		})
+	}
+	// One of the six questions is lost at the heir, while a witness that is asked a moment later answers. The other five take 100 ms.
+	added := func(own event) bool {
+		return own.node == m.From && own.effects&flaps != 0 && own.to-own.from >= 100*ms && own.from <= m.At && m.At <= own.to+50*ms &&
+			slices.ContainsFunc(h.events, func(e event) bool {
+				return e.node == m.To && e.effects&flaps != 0 && (own.from-e.to).Abs() <= 50*ms
+			})
 	}
 	switch {
 	case len(h.events) < 2 && !h.lossy:
@@ -192,6 +200,8 @@ func (h *history) excuse(m sim.Move, before []sim.Move) limit {
 		return o.Address == m.Address && (m.To == o.From || m.To == m.From) && m.At-o.At <= fresh
 	}):
 		return comeback
+	case slices.ContainsFunc(h.events, added):
+		return twoPorts
 	}
 	return ""
 }
