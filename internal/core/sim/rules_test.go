@@ -804,6 +804,38 @@ func TestSickJustAfterProbes(t *testing.T) {
 	})
 }
 
+// The node goes just after the probes of an address have ended. It hands over this address, too.
+func TestNodeGoesJustAfterProbes(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, sizes, func(w *world, _ lb.NodeName) []lb.NodeName {
+		g := w.Group(sim.LAN, 140)
+		w.SetGroups(g)
+		w.servedWithin(2*time.Second, g.Key)
+		owner := w.Owner(g.Key)
+		w.Stop(owner, true)
+		w.Run(1500 * ms)
+		if w.Owner(g.Key) == owner {
+			w.fail("%v is still at %s", g.Key, owner)
+		}
+		return only(owner)
+	})
+}
+
+// The successor is no neighbour, and dies just after the hand-over. The former owner takes the address back.
+func TestSuccessorDies(t *testing.T) {
+	t.Parallel()
+	rule(t, sim.Config{}, []int{9}, func(w *world, owner lb.NodeName) []lb.NodeName {
+		next := w.other(append(w.Watched(owner), owner)...)
+		w.endpointsOn(w.ip, owner, next)
+		w.change(w.ip, func(g *announce.Group) { g.Move = lb.Move{To: next, At: w.Time()} })
+		w.Run(100 * ms)
+		w.wantOwner(w.ip, next)
+		w.PowerOff(next)
+		w.servedWithin(time.Second, w.ip)
+		return only(anyMoves)
+	})
+}
+
 // A second address joins the group of the first one, and later leaves it.
 func TestRegroup(t *testing.T) {
 	t.Parallel()
