@@ -58,6 +58,10 @@ func newTransport(bind netip.AddrPort, secret []byte) (*transport, error) {
 	}
 	addr := netip.AddrPortFrom(bind.Addr(), tcp.Addr().(*net.TCPAddr).AddrPort().Port())
 	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
+	if bind.Port() == 0 && errors.Is(err, unix.EADDRINUSE) { // the kernel chose a port that is free for TCP only
+		defer func() { _ = tcp.Close() }() // not before it has chosen another one
+		return newTransport(bind, secret)
+	}
 	if err != nil {
 		return nil, errors.Join(err, tcp.Close())
 	}
