@@ -121,13 +121,14 @@ func group(claims []Claim) map[netip.Addr][]Claim {
 // periods returns the periods of one address, sorted by their beginning. The claims are sorted by time.
 //
 // A machine that announces the address anew, after another one was heard and it was not, had stopped too: an address may go away and
-// come back faster than silence when nodes are restarted one after the other. A third of silence is two requests without an answer.
+// come back faster than silence. The proof is a request that only another one answered, or a third of silence, which is two requests.
 func periods(claims []Claim, silence time.Duration) []period {
 	var ps []period
 	current := map[wire.MAC]int{}
 	for at, c := range claims {
 		i, ok := current[c.MAC]
-		again := ok && at > 0 && claims[at-1].MAC != c.MAC && c.Announcement && c.At.Sub(ps[i].last) > silence/3
+		again := ok && c.Announcement && claims[at-1].MAC != c.MAC &&
+			(c.At.Sub(ps[i].last) > silence/3 || missedRequest(claims[:at], ps[i].last.Add(silence/12)))
 		if !ok || again || c.At.Sub(ps[i].last) > silence {
 			i = len(ps)
 			current[c.MAC] = i
@@ -141,6 +142,20 @@ func periods(claims []Claim, silence time.Duration) []period {
 		}
 	}
 	return ps
+}
+
+// missedRequest reports whether a request was answered after t. Answers to one request come within half the time between two requests,
+// so t is that much after the last claim of the machine in question.
+func missedRequest(claims []Claim, t time.Time) bool {
+	for _, c := range slices.Backward(claims) {
+		if !c.At.After(t) {
+			break
+		}
+		if !c.Announcement {
+			return true
+		}
+	}
+	return false
 }
 
 // Timeline tells in words who answered for the address and when, in seconds since start. name translates a MAC.
