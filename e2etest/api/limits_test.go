@@ -93,8 +93,7 @@ func (s suite) poolLimits(t *testing.T) {
 		{"backwards among the most ranges", most, last(most, v6, "10.0.0.2-10.0.0.1"), `ends before it starts`},
 		{"one more", most + 1, prefix, "must have at most 1000 items"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
+		t.Run(c.name, func(t *testing.T) { // one by one: each costs the API server seconds, and it gives up on a request after 34
 			var addresses []string
 			for i := range c.count {
 				addresses = append(addresses, `"`+c.at(i)+`"`)
