@@ -151,8 +151,8 @@ func (t *Table) Digest() uint64 {
 	return t.digest
 }
 
-// differenceLimit is about how many entries Difference returns.
-const differenceLimit = 2000
+// DifferenceLimit is about how many entries Difference returns.
+const DifferenceLimit = 2000
 
 // Difference returns the entries of those parts that are not the same in a table
 // with the given checksums. If they are many, it leaves out whole parts: the next
@@ -165,10 +165,10 @@ func (t *Table) Difference(other *Sums, random uint64) ([]Record, []Claim) {
 		}
 	}
 	for _, r := range t.records {
-		entries[r.part] += recordSize
+		entries[r.part] += RecordSize
 	}
 	var differs [Parts]bool
-	for i, left := uint64(0), differenceLimit; i < Parts && left > 0; i++ {
+	for i, left := uint64(0), DifferenceLimit; i < Parts && left > 0; i++ {
 		p := (random + i) % Parts
 		if differs[p] = t.sums[p] != other[p]; differs[p] {
 			left -= entries[p]

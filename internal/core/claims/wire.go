@@ -22,6 +22,8 @@ type Message struct {
 	Digest  uint64
 	Records []Record
 	Claims  []Claim
+	// Pass asks the receiver to pass the entries on to the nodes after it.
+	Pass bool
 	// Sums are those of the sender's table: it wants the entries that differ. Nil: it wants none.
 	Sums *Sums
 }
@@ -29,12 +31,12 @@ type Message struct {
 // A datagram is a head and entries, each after a byte with its kind. Numbers are uvarints. A string or an address is
 // its length and its bytes.
 //
-//	head    version, sender, clock, echo, watching, digest
+//	head    version, sender, clock, echo, watching, digest, pass
 //	record  node, version, stage, sick, number of links; each: name, MAC, up, deaf, number of addresses; each: address, length
 //	claim   address, epoch, node, offered to, Service, side, flags (idle, announced, early)
 //	sums    64 numbers
 const (
-	wireVersion = 3
+	wireVersion = 4
 
 	kindRecord = 1
 	kindClaim  = 2
@@ -53,21 +55,29 @@ const (
 // PacketSize is the most that a datagram of Encode takes, unless it is one record with very many links.
 const PacketSize = 1200
 
-// So many claims fit into a datagram, and a record is as long as so many claims, with usual names.
+// With usual names, a record is as long as RecordSize claims, and claimsPerPacket claims fit into a datagram.
 const (
+	RecordSize      = 3
 	claimsPerPacket = 32
-	recordSize      = 3
 )
+
+// Add adds the entries of another message.
+func (msg *Message) Add(other *Message) {
+	msg.Records, msg.Claims = append(msg.Records, other.Records...), append(msg.Claims, other.Claims...)
+}
+
+// Empty reports whether a message has no entries.
+func (msg *Message) Empty() bool { return len(msg.Records)+len(msg.Claims) == 0 }
 
 // Packets estimates how many datagrams Encode writes.
 func (msg *Message) Packets() int {
-	return 1 + (len(msg.Claims)+recordSize*len(msg.Records))/claimsPerPacket
+	return 1 + (len(msg.Claims)+RecordSize*len(msg.Records))/claimsPerPacket
 }
 
 // Encode writes a message as datagrams. Each of them is a message by itself.
 func (msg *Message) Encode() [][]byte {
 	head := appendString(append(make([]byte, 0, 64), wireVersion), msg.Sender)
-	head = appendNumbers(head, msg.Clock, msg.Echo, number(msg.Watching), msg.Digest)
+	head = appendNumbers(head, msg.Clock, msg.Echo, number(msg.Watching), msg.Digest, number(msg.Pass))
 	out := [][]byte{head}
 	add := func(entry []byte) {
 		if last := out[len(out)-1]; len(last) > len(head) && len(last)+len(entry) > PacketSize {
@@ -127,7 +137,7 @@ func Decode(data []byte) (Message, error) {
 	if v := r.take(1)[0]; r.err == nil && v != wireVersion {
 		return Message{}, fmt.Errorf("message of version %d, want %d: another version of Herald runs on that node", v, wireVersion)
 	}
-	msg := Message{Sender: r.name(), Clock: r.number(), Echo: r.number(), Watching: r.number() != 0, Digest: r.number()}
+	msg := Message{Sender: r.name(), Clock: r.number(), Echo: r.number(), Watching: r.number() != 0, Digest: r.number(), Pass: r.number() != 0}
 	r.check(msg.Sender != "", "no sender")
 	for len(r.rest) > 0 {
 		switch kind := r.take(1)[0]; kind {

@@ -88,7 +88,7 @@ func (m *Machine) elect(g *group, c claims.Claim) []l2.Address {
 		return nil
 	}
 	g.waiting = cmp.Or(g.waiting, m.now)
-	turn, order := g.waiting.Add(m.lag()), m.order(g)
+	turn, order := m.informed(g.waiting), m.order(g)
 	for _, other := range g.Candidates {
 		if m.can(g, other.Node, claims.Planned) && order(other.Node, m.cfg.Self) < 0 {
 			if turn = turn.Add(claimTimeout + m.patience); turn.After(m.now) {
@@ -102,11 +102,14 @@ func (m *Machine) elect(g *group, c claims.Claim) []l2.Address {
 
 // follow watches the owner of a group if this node is an heir. It stands in, or takes over (rules 2 to 5).
 func (m *Machine) follow(g *group, c claims.Claim, watched lb.NodeName) []l2.Address {
-	if !m.can(g, m.cfg.Self, claims.Settled) && m.neighbour(g, c.Node) != m.cfg.Self {
+	if m.remote(g, c) || !m.can(g, m.cfg.Self, claims.Settled) && m.neighbour(g, c.Node) != m.cfg.Self {
 		return nil // the search for heirs may be long
 	}
 	heirs := m.heirs(g, c.Node)
 	heir := slices.Contains(heirs, m.cfg.Self)
+	if !heir && len(heirs) == maxHeirs && !m.table.Record(heirs[maxHeirs-1]).Sick {
+		g.others = others{c.Node, heirs, m.version(heirs)}
+	}
 	if !heir && (len(heirs) > 0 || m.neighbour(g, c.Node) != m.cfg.Self) {
 		return nil
 	}

@@ -21,7 +21,7 @@ const forgetAfter = time.Minute
 
 // group is what this node knows of an announce.Group.
 type group struct {
-	announce.Group
+	*announce.Group
 	rings   []ring    // of the candidates; see ringsOf
 	near    []bool    // for each address; see locate
 	due     time.Time // decide on it then; zero: when something changes
@@ -42,6 +42,7 @@ type group struct {
 	// As another node:
 	watched  lb.NodeName // the owner, if this node is an heir or its neighbour
 	heir     bool
+	others   others      // as found last
 	learnt   time.Time   // since when
 	waiting  time.Time   // since when the speaker of the owner is away, or there is no owner
 	unlinked time.Time   // since when the owner says that its link is down
@@ -67,7 +68,7 @@ func (g *group) fits(c claims.Claim) bool {
 	return c.Node == "" || candidate && (slices.Contains(g.IDs, c.Service) || c.Service == g.former)
 }
 
-// SetPlan gives the newest plan.
+// SetPlan gives the newest plan, which must not change afterwards.
 func (m *Machine) SetPlan(p Plan) {
 	first, before := m.planned.IsZero(), m.addresses
 	if first {
@@ -84,7 +85,7 @@ func (m *Machine) SetPlan(p Plan) {
 	for i := range p.Groups {
 		g := before[p.Groups[i].Key]
 		if g == nil || g.Key != p.Groups[i].Key {
-			g, m.rewant = &group{}, true
+			g, m.rewant = &group{Group: &announce.Group{}}, true
 		}
 		fitted := g.IDs == nil || g.fits(m.claim(g))
 		if stays := func(id uint64) bool { return slices.Contains(g.IDs, id) }; !first && !slices.ContainsFunc(p.Groups[i].IDs, stays) {
@@ -92,10 +93,10 @@ func (m *Machine) SetPlan(p Plan) {
 		} else if c := m.claim(g); !first && fitted {
 			g.former = c.Service
 		}
-		changed := differences.Any(&g.Group, &p.Groups[i])
-		if g.Group, m.groups[i] = p.Groups[i], g; changed {
+		changed := differences.Any(g.Group, &p.Groups[i])
+		if g.Group, m.groups[i] = &p.Groups[i], g; changed {
 			m.at(g, m.now)
-			if g.rings = nil; len(g.Candidates) > 0 {
+			if g.rings, g.others = nil, (others{}); len(g.Candidates) > 0 {
 				if rings[&g.Candidates[0]] == nil {
 					rings[&g.Candidates[0]] = ringsOf(g.Candidates)
 				}
@@ -125,14 +126,14 @@ func (m *Machine) SetPlan(p Plan) {
 
 // setNodes follows the nodes and speakers of a new plan.
 func (m *Machine) setNodes() {
-	m.ring, m.all = append(m.ring[:0], placeOf(m.cfg.Self)), true
+	m.ring, m.all, m.layout = append(m.ring[:0], m.place), true, m.layout+1
 	for node := range m.plan.Speakers { // sorted below
 		m.ring = append(m.ring, placeOf(node))
 	}
 	slices.SortFunc(m.ring, place.compare)
 	for _, r := range m.table.Records() {
 		if !m.belongs(r.Node) {
-			m.networks.replace(&r, &claims.Record{})
+			m.replaceNetworks(&r, &claims.Record{})
 			m.table.ForgetRecord(r.Node)
 			delete(m.repairs, r.Node)
 		}

@@ -79,7 +79,7 @@ func (m *Machine) publish() {
 		r := m.self
 		r.Links = slices.Clone(r.Links)
 		m.table.MergeRecord(r)
-		m.networks.replace(&known, &r)
+		m.replaceNetworks(&known, &r)
 		m.message("").Records, m.all = []claims.Record{r}, true
 	}
 }
@@ -139,9 +139,13 @@ func (m *Machine) Hear(p l2.Packet) {
 
 // notePeers brings up to date what the responder must know besides the addresses.
 func (m *Machine) notePeers(watched []lb.NodeName) {
-	w := l2.Wanted{Listen: slices.ContainsFunc(m.links, func(l link) bool { return l.Up && m.members.Deaf(l.Name) })}
-	m.peers = m.stations(watched)
-	w.Peers = slices.SortedFunc(maps.Keys(m.peers), func(a, b l2.MAC) int { return slices.Compare(a[:], b[:]) })
+	w := l2.Wanted{Peers: m.wanted.Peers, Listen: slices.ContainsFunc(m.links, func(l link) bool { return l.Up && m.members.Deaf(l.Name) })}
+	if m.noted != m.layout {
+		m.peers, m.noted, w.Peers = m.recorded(), m.layout, nil
+	}
+	if m.addKernels(m.peers, watched); len(m.peers) != len(w.Peers) {
+		w.Peers = slices.SortedFunc(maps.Keys(m.peers), func(a, b l2.MAC) int { return slices.Compare(a[:], b[:]) })
+	}
 	for i := range m.links {
 		w.Asked = append(w.Asked, m.links[i].Index)
 	}
@@ -150,10 +154,14 @@ func (m *Machine) notePeers(watched []lb.NodeName) {
 }
 
 // Stations returns the other nodes by their MAC addresses.
-func (m *Machine) Stations() map[l2.MAC]lb.NodeName { return m.stations(m.plan.Nodes) }
+func (m *Machine) Stations() map[l2.MAC]lb.NodeName {
+	out := m.recorded()
+	m.addKernels(out, m.plan.Nodes)
+	return out
+}
 
-// stations finds MAC addresses in the records, and in the answers of the kernels of some nodes.
-func (m *Machine) stations(asked []lb.NodeName) map[l2.MAC]lb.NodeName {
+// recorded returns the other nodes by the MAC addresses in their records.
+func (m *Machine) recorded() map[l2.MAC]lb.NodeName {
 	out := map[l2.MAC]lb.NodeName{}
 	for _, r := range m.table.Records() {
 		for _, l := range r.Links {
@@ -162,12 +170,16 @@ func (m *Machine) stations(asked []lb.NodeName) map[l2.MAC]lb.NodeName {
 			}
 		}
 	}
-	for _, node := range asked {
+	return out
+}
+
+// addKernels adds the MAC addresses with which the kernels of some nodes have answered.
+func (m *Machine) addKernels(stations map[l2.MAC]lb.NodeName, nodes []lb.NodeName) {
+	for _, node := range nodes {
 		for i := range m.links {
 			if mac, ok := m.members.Kernel(node, m.links[i].Name); ok {
-				out[mac] = cmp.Or(out[mac], node)
+				stations[mac] = cmp.Or(stations[mac], node)
 			}
 		}
 	}
-	return out
 }

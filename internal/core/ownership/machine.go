@@ -48,6 +48,7 @@ type Machine struct {
 	members  *members.Machine
 	table    *claims.Table
 	self     claims.Record
+	place    place
 	links    []link // nil until SetLinks
 
 	plan      Plan
@@ -58,7 +59,9 @@ type Machine struct {
 	ring      ring                     // of the speakers
 	departed  time.Time                // when a speaker left the plan last
 	peers     map[l2.MAC]lb.NodeName   // the other nodes
+	noted     uint64                   // the layout that peers is of
 	networks  networks
+	layout    uint64 // counts the changes of the ring, and of the addresses of its nodes
 	watched   map[lb.NodeName][]members.Way
 
 	settled        time.Time     // when this node got the table; zero: not yet
@@ -95,7 +98,7 @@ func New(cfg Config) *Machine {
 	}
 	return &Machine{
 		cfg: cfg, patience: max(0, cfg.Members.Silence-members.DefaultSilence), members: members.New(cfg.Members),
-		table: claims.New(), self: claims.Record{Node: cfg.Self}, cold: true, outbox: newOutbox(), networks: networks{},
+		table: claims.New(), self: claims.Record{Node: cfg.Self}, place: placeOf(cfg.Self), cold: true, outbox: newOutbox(), networks: networks{},
 		unused: map[netip.Addr]time.Time{}, news: map[lb.NodeName]*claims.Message{}, repairs: map[lb.NodeName]repair{},
 	}
 }
@@ -196,13 +199,13 @@ func (m *Machine) decideAll() bool {
 	return m.rewatch
 }
 
-// review makes all groups due, because a node has changed. Those that this node owns or watches come first. The others are
-// spread over time: in a large cluster, some node changes all the time.
+// review makes all groups due that are not remote, because a node has changed. Those that this node owns or watches come first.
+// The others are spread over time: in a large cluster, some node changes all the time.
 func (m *Machine) review() {
 	for i, g := range m.groups {
-		if g.watched != "" || m.claim(g).Node == m.cfg.Self {
+		if c := m.claim(g); g.watched != "" || c.Node == m.cfg.Self {
 			m.at(g, m.planned)
-		} else {
+		} else if !m.remote(g, c) {
 			m.at(g, m.now.Add(time.Duration(i/reviewBatch)*reviewPause))
 		}
 	}
@@ -267,7 +270,7 @@ func (m *Machine) doubt(link string) {
 }
 
 // watch tells members whom to watch: the neighbours in the ring on each network, so that each node is watched and knows whether its
-// links work, and the owners that this node is an heir of.
+// links work, and the owners that this node is an heir of. A node that hears no speaker is the heir of all. It watches them in turn.
 func (m *Machine) watch() {
 	nodes := map[lb.NodeName][]members.Way{}
 	add := func(node lb.NodeName) {
@@ -292,11 +295,22 @@ func (m *Machine) watch() {
 		}
 		add(node)
 	}
-	var standing []lb.NodeName
+	var standing, silent []lb.NodeName
 	for _, g := range m.groups {
-		if add(g.watched); len(g.answers) > 0 && g.watched != "" {
+		if g.watched == "" {
+			continue
+		}
+		if m.watched[g.watched] != nil || m.alive(g.watched) {
+			add(g.watched)
+		} else {
+			silent = append(silent, g.watched)
+		}
+		if len(g.answers) > 0 {
 			standing = append(standing, g.watched)
 		}
+	}
+	for ; len(silent) > 0 && len(nodes) < maxWatched; silent = silent[1:] {
+		add(silent[0])
 	}
 	m.members.Watch(nodes)
 	m.watched, m.rewatch = nodes, false
@@ -328,7 +342,11 @@ func (m *Machine) want() {
 	if !m.rewant {
 		return
 	}
-	w := m.wanted
+	w, count := m.wanted, 0
+	for _, g := range m.groups {
+		count += len(g.answers)
+	}
+	w.Addresses = slices.Grow(w.Addresses, count) // else this loop would spend most of its time collecting garbage
 	for _, g := range m.groups {
 		w.Addresses = append(w.Addresses, g.answers...)
 	}

@@ -21,6 +21,8 @@ import (
 const (
 	// maxHeirs is how many nodes watch an owner.
 	maxHeirs = 4
+	// maxWatched is how many nodes a node may watch before it leaves out those whose speakers it has not heard.
+	maxWatched = 16
 	// moveAge is how long a request to move a group counts. An annotation may stay on its Service for ever.
 	moveAge = time.Minute
 )
@@ -126,8 +128,12 @@ func (m *Machine) locate(g *group) {
 // networks has the nodes in each network, by the length of its prefix.
 type networks map[int]map[netip.Prefix]map[lb.NodeName]bool
 
-// replace follows a change of a record.
-func (n networks) replace(before, after *claims.Record) {
+// replaceNetworks follows a change of a record.
+func (m *Machine) replaceNetworks(before, after *claims.Record) {
+	n := m.networks
+	if !slices.EqualFunc(before.Links, after.Links, func(a, b claims.Link) bool { return a.MAC == b.MAC && slices.Equal(a.Addrs, b.Addrs) }) {
+		m.layout++
+	}
 	for p := range before.Networks() {
 		if delete(n[p.Bits()][p], before.Node); len(n[p.Bits()][p]) == 0 {
 			delete(n[p.Bits()], p)
@@ -213,14 +219,40 @@ func (m *Machine) heirs(g *group, owner lb.NodeName) []lb.NodeName {
 	return append(heirs, sick[:min(len(sick), maxHeirs-len(heirs))]...)
 }
 
+// others are healthy heirs of an owner, among which this node is not.
+type others struct {
+	owner   lb.NodeName
+	heirs   []lb.NodeName
+	version uint64
+}
+
+// remote reports whether this node has nothing to do with a group, because it has other heirs, and nothing has happened to them.
+// In a large cluster, that is so for nearly all groups.
+func (m *Machine) remote(g *group, c claims.Claim) bool {
+	o := &g.others
+	return o.heirs != nil && o.owner == c.Node && c.Offered != m.cfg.Self && g.lostTo == "" && o.version == m.version(o.heirs)
+}
+
+// version returns a number that changes when one of some nodes may cease to be an heir.
+func (m *Machine) version(nodes []lb.NodeName) uint64 {
+	sum := m.layout
+	for _, node := range nodes {
+		if m.alive(node) {
+			sum += m.table.Record(node).Version
+		}
+	}
+	return sum
+}
+
 // neighbour returns the node that stands in for an owner without heirs: the next one in the ring on its network.
 func (m *Machine) neighbour(g *group, owner lb.NodeName) lb.NodeName {
 	if suits, _ := m.linked(g, owner); !suits || len(g.Addresses) == 0 {
 		return ""
 	}
 	link := m.clientLinks(g, 0, owner)[0]
+	works := func(l claims.Link) bool { return l.Up && link.Meets(&l) }
 	for node := range m.ring.around(owner) {
-		if r := m.table.Record(node); r.Stage == claims.Settled && m.alive(node) && link.Shares(&r) {
+		if r := m.table.Record(node); r.Stage == claims.Settled && m.alive(node) && slices.ContainsFunc(r.Links, works) {
 			return node
 		}
 	}

@@ -3,7 +3,6 @@
 package ownership
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -39,6 +38,9 @@ func (m *Machine) Receive(msg *claims.Message) {
 		}
 		m.merge(c)
 	}
+	if msg.Pass {
+		m.outbox.passed.Add(msg)
+	}
 	if msg.Sums != nil && m.outbox.repeats.Has(m.now) {
 		reply := m.message(msg.Sender)
 		records, differing := m.table.Difference(msg.Sums, m.random())
@@ -58,13 +60,11 @@ func (m *Machine) Receive(msg *claims.Message) {
 	}
 }
 
-// repair asks a node for the entries that differ. In a large cluster it first waits for the news that are on their way, and
-// sometimes asks any node instead: from neighbour to neighbour, an entry would need minutes to get round.
+// repair asks a node for the entries that differ. In a large cluster it sometimes asks any node instead: from neighbour to
+// neighbour, an entry would need minutes to get round.
 func (m *Machine) repair(node lb.NodeName, digest uint64) {
 	last, next := m.repairs[node], repair{m.table.Digest(), digest, m.now, members.Interval / 4}
-	behind := m.settled.IsZero() || slices.ContainsFunc(m.links, func(l link) bool { return m.members.Proven(l.Name) && m.now.Sub(l.away) < members.Memory })
-	waits := !behind && m.now.Sub(m.outbox.heard) < m.lag() && m.now.Sub(cmp.Or(last.at, m.settled)) < 4*m.lag()
-	if waits || !m.outbox.repeats.Has(m.now) {
+	if !m.outbox.repeats.Has(m.now) || !m.outbox.stale.Holds(m.now, claims.DifferenceLimit) {
 		return
 	}
 	if last.own == next.own && last.other == next.other {
@@ -93,16 +93,22 @@ func (m *Machine) mergeRecord(r claims.Record) {
 		}
 		return
 	}
-	if before := m.table.Record(r.Node); m.belongs(r.Node) && m.table.MergeRecord(r) {
-		m.networks.replace(&before, &r)
-		if m.all, m.distant, m.outbox.heard = m.all || m.watched[r.Node] != nil, true, m.now; before.Version == 0 {
-			m.arrived = m.now
-		}
+	before := m.table.Record(r.Node)
+	if !m.belongs(r.Node) || !m.table.MergeRecord(r) {
+		m.outbox.stale.Take(m.now, claims.RecordSize)
+		return
+	}
+	m.replaceNetworks(&before, &r)
+	if m.all, m.distant, m.outbox.heard = m.all || m.watched[r.Node] != nil, true, m.now; before.Version == 0 {
+		m.arrived = m.now
 	}
 }
 
 func (m *Machine) merge(c claims.Claim) {
 	changed, g := m.table.Merge(c), m.addresses[c.Address]
+	if !changed {
+		m.outbox.stale.Take(m.now, 1)
+	}
 	switch {
 	case g == nil: // as long as its node repeats the claim, a new Service must find it void
 		m.unused[c.Address] = m.now

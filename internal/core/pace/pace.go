@@ -19,6 +19,11 @@ type Bucket struct {
 // Has reports whether a token is left.
 func (b *Bucket) Has(now time.Time) bool { return b.full.Sub(now) < b.Time(b.Size) }
 
+// Holds reports whether so many tokens are left.
+func (b *Bucket) Holds(now time.Time, tokens int) bool {
+	return b.full.Sub(now) <= b.Time(b.Size-tokens)
+}
+
 // Take takes tokens if one is left. It may take more than there are: then it is empty for longer.
 func (b *Bucket) Take(now time.Time, tokens int) bool {
 	if !b.Has(now) {

@@ -29,6 +29,14 @@ func TestBucket(t *testing.T) {
 	}
 }
 
+func TestBucketHolds(t *testing.T) {
+	t.Parallel()
+	b, now := pace.Bucket{Rate: 10, Size: 5}, time.Unix(1, 0)
+	if b.Take(now, 2); !b.Holds(now, 3) || b.Holds(now, 4) || !b.Holds(now.Add(100*time.Millisecond), 4) {
+		t.Error("want three tokens now, and four a moment later")
+	}
+}
+
 func TestAgenda(t *testing.T) {
 	t.Parallel()
 	var a pace.Agenda[string]

@@ -111,6 +111,11 @@ func (s *speaker) claim(ip netip.Addr) (found claims.Claim) {
 	return found
 }
 
+// Believes returns the owner of an address in the table of a speaker.
+func (c *Cluster) Believes(name lb.NodeName, ip netip.Addr) lb.NodeName {
+	return c.byName[name].speaker.claim(ip).Node
+}
+
 // Spreading reports whether an address may still move at the end of a cold start.
 func (c *Cluster) Spreading() bool {
 	return slices.ContainsFunc(c.nodes, func(n *node) bool {

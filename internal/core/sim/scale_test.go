@@ -4,6 +4,7 @@ package sim_test
 
 import (
 	"flag"
+	"maps"
 	"net/netip"
 	"slices"
 	"testing"
@@ -38,7 +39,7 @@ type cost struct {
 	mean, most int
 }
 
-func newFleet(t *testing.T, nodes int) *fleet {
+func newFleet(t *testing.T, nodes, addresses int) *fleet {
 	f := &fleet{Cluster: sim.New(sim.Config{Seed: 1, Nodes: nodes, Large: true, StandInLimit: ownership.DefaultStandInLimit}), t: t, sent: map[lb.NodeName]int{}}
 	f.nodes = f.Nodes()
 	f.Sent = func(from lb.NodeName, datagrams int) { f.sent[from] += datagrams }
@@ -47,12 +48,17 @@ func newFleet(t *testing.T, nodes int) *fleet {
 		step()
 		f.longest = max(f.longest, time.Since(began))
 	}
-	groups := make([]announce.Group, *manyAddresses)
+	groups := make([]announce.Group, addresses)
 	for i := range groups {
 		groups[i] = f.Group(sim.LAN, uint16(256+i))
 	}
 	f.SetGroups(groups...)
 	return f
+}
+
+func (f *fleet) start() {
+	f.Start(f.nodes...)
+	f.Run(4 * time.Second)
 }
 
 // tell lets a story begin, and checks that afterwards each address has one owner. Only the addresses of some nodes may move.
@@ -112,10 +118,91 @@ func (f *fleet) play() []cost {
 // TestScale checks that a node of a large cluster sends at most twice as much as one of ten, whatever happens.
 func TestScale(t *testing.T) {
 	t.Parallel()
-	few, many := newFleet(t, 10).play(), newFleet(t, *manyNodes).play()
+	few, many := newFleet(t, 10, *manyAddresses).play(), newFleet(t, *manyNodes, *manyAddresses).play()
 	for i, c := range many {
 		if c.mean > 2*few[i].mean {
 			t.Errorf("%s: %d datagrams for each node and second, and %d with 10 nodes", c.story, c.mean, few[i].mean)
 		}
+	}
+}
+
+// busiest returns the most datagrams that a node sends in a second, on average over some seconds.
+func (f *fleet) busiest(seconds int) int {
+	clear(f.sent)
+	f.Run(time.Duration(seconds) * time.Second)
+	return slices.Max(slices.Collect(maps.Values(f.sent))) / seconds
+}
+
+// A node that hears no speaker does not send heartbeats to all owners.
+func TestNodeAlone(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 30, 100)
+	f.start()
+	f.SetPort("n1", sim.LAN, sim.Unplugged)
+	f.Run(5 * time.Second)
+	if n := len(f.Watched("n1")); n > 4 {
+		t.Errorf("a node without a cable watches %d nodes", n)
+	}
+	f.SetClosed("n2", true)
+	f.Run(5 * time.Second)
+	if n := f.busiest(1); n > 200 {
+		t.Errorf("with a node behind a firewall, one sends %d datagrams in a second", n)
+	}
+}
+
+// The last node takes all addresses, although it watches only some of their owners at a time.
+func TestLastOfMany(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 30, 100)
+	f.start()
+	for _, n := range f.nodes[1:] {
+		f.PowerOff(n)
+	}
+	f.Run(8 * time.Second)
+	if n := len(f.AllAnswering()); n != 100 {
+		t.Errorf("%d of 100 addresses are answered", n)
+	}
+}
+
+// In a large cluster, news reach all nodes in two steps, and need no repair.
+func TestNewsArePassedOn(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 70, 1)
+	f.start()
+	f.Run(5 * time.Second)
+	g := f.Groups()[0]
+	g.Move = lb.Move{To: slices.DeleteFunc(f.Nodes(), func(n lb.NodeName) bool { return n == g.Owner })[0], At: f.Time()}
+	f.SetGroups(g)
+	for end := f.Now() + time.Second; f.Believes(g.Move.To, g.Key) != g.Move.To && f.Now() < end; {
+		f.Run(ms)
+	}
+	f.Run(7 * ms)
+	if late := slices.DeleteFunc(f.Nodes(), func(n lb.NodeName) bool { return f.Believes(n, g.Key) == g.Move.To }); len(late) > 0 {
+		t.Errorf("%v do not know the new owner", late)
+	}
+}
+
+// A group of many addresses is asked to move again and again. The speakers keep to their budget, and agree in the end.
+func TestBudget(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 5, 1)
+	g := f.Groups()[0]
+	for len(g.Addresses) < 500 {
+		g.Addresses = append(g.Addresses, g.Addresses[len(g.Addresses)-1].Next())
+	}
+	f.SetGroups(g)
+	f.start()
+	for i := range 50 {
+		f.After(time.Duration(i)*100*ms, func() {
+			g.Move = lb.Move{To: f.nodes[i%2], At: f.Time()}
+			f.SetGroups(g)
+		})
+	}
+	if n := f.busiest(5); n > 40+200+1500/5 { // heartbeats, rates, reserves
+		t.Errorf("a node sends %d datagrams in a second", n)
+	}
+	f.Run(5 * time.Second)
+	if got := f.Answering(g.Key); !slices.Equal(got, only(g.Move.To)) {
+		t.Errorf("%v answer, want %s", got, g.Move.To)
 	}
 }

@@ -69,6 +69,9 @@ type membership struct {
 func (m *Machine) Apply(now time.Time, groups []announce.Group) (out []announce.Group, next time.Time) {
 	before := m.since
 	m.since = map[membership]time.Time{}
+	if !slices.ContainsFunc(groups, func(g announce.Group) bool { return g.Local }) {
+		return groups, next
+	}
 	out = slices.Clone(groups)
 	for i := range out {
 		if !out[i].Local {
