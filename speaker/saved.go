@@ -45,13 +45,21 @@ type reading struct {
 
 // encode writes a reading without passwords. BGPPeers with a password in spec.password are left out, because the speaker must
 // not connect to them without it. Those with a Secret stay: their sessions wait until the API server returns the Secret.
+//
+// The Services follow the rest one by one, because package json holds all the text of a value in memory.
 func (r reading) encode() ([]byte, error) {
 	s := *r.Snapshot
 	s.Peers = slices.DeleteFunc(slices.Clone(s.Peers), func(p lb.Peer) bool { return p.Password != "" })
-	r.Snapshot = &s
+	services := s.Services
+	r.Snapshot, s.Services = &s, nil
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b) // small, and with a checksum
-	err := errors.Join(json.NewEncoder(z).Encode(r), z.Close())
+	out := json.NewEncoder(z)
+	err := out.Encode(r)
+	for i := 0; err == nil && i < len(services); i++ {
+		err = out.Encode(&services[i])
+	}
+	err = errors.Join(err, z.Close())
 	return b.Bytes(), err
 }
 
@@ -62,17 +70,22 @@ func decodeReading(file io.Reader, node lb.NodeName) (reading, error) {
 		return reading{}, err
 	}
 	var r reading
-	text, err := io.ReadAll(z) // to the end, where the checksum is
-	if err == nil {
-		err = json.Unmarshal(text, &r)
-	}
-	switch {
-	case err != nil:
+	in := json.NewDecoder(z)
+	if err := in.Decode(&r); err != nil {
 		return reading{}, err
-	case r.Node != node || r.Snapshot == nil:
+	}
+	if r.Node != node || r.Snapshot == nil {
 		return reading{}, fmt.Errorf("it is of node %q", r.Node)
 	}
-	return r, nil
+	for { // to the end, where the checksum is
+		var s lb.Service
+		if err := in.Decode(&s); errors.Is(err, io.EOF) {
+			return r, nil
+		} else if err != nil {
+			return reading{}, err
+		}
+		r.Snapshot.Services = append(r.Snapshot.Services, s)
+	}
 }
 
 // save is one round of the loop that writes the file.
