@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -43,6 +44,11 @@ type fleetNode struct {
 // newFleet makes the nodes and the Services. The speakers do not run yet.
 func (c *cluster) newFleet(ctx context.Context, nodes int) (*fleet, error) {
 	f := &fleet{cluster: c}
+	// All network namespaces share one table of neighbours.
+	limit, _ := os.ReadFile("/proc/sys/net/ipv4/neigh/default/gc_thresh3")
+	if n, err := strconv.Atoi(strings.TrimSpace(string(limit))); err == nil && n < 2*nodes*nodes {
+		return nil, fmt.Errorf("%d nodes need more entries for neighbours than the %d of this machine: sysctl net.ipv4.neigh.default.gc_thresh3=%d", nodes, n, 2*nodes*nodes)
+	}
 	// The API server reaches a webhook through kube-proxy of the node.
 	if _, err := c.Exec(ctx, "cp", "ip", "route", "add", "10.96.0.0/16", "via", manyNode); err != nil {
 		return nil, err
