@@ -163,7 +163,7 @@ func sample() claims.Message {
 		{Name: "eth1"},
 	}
 	return claims.Message{
-		Sender: "n1", Clock: 1 << 61, Echo: 7, Watching: true, Digest: 1 << 63, Pass: true, Sums: &sums,
+		Sender: "n1", Clock: 1 << 61, Echo: 7, Watching: true, Digest: 1 << 63, Repair: true, Pass: true, Sums: &sums,
 		Records: []claims.Record{{Node: "n1", Version: 1 << 40, Stage: claims.Settled, Sick: true, Links: links}, {Node: "n2", Version: 1}},
 		Claims: []claims.Claim{
 			{Address: addr("192.0.2.1"), Epoch: 1, Node: "n1", Announced: true, Service: 1 << 63},

@@ -22,6 +22,8 @@ type Message struct {
 	Digest  uint64
 	Records []Record
 	Claims  []Claim
+	// Repair means that the entries are no news, but answer Sums.
+	Repair bool
 	// Pass asks the receiver to pass the entries on to the nodes after it.
 	Pass bool
 	// Sums are those of the sender's table: it wants the entries that differ. Nil: it wants none.
@@ -31,7 +33,7 @@ type Message struct {
 // A datagram is a head and entries, each after a byte with its kind. Numbers are uvarints. A string or an address is
 // its length and its bytes.
 //
-//	head    version, sender, clock, echo, watching, digest, pass
+//	head    version, sender, clock, echo, watching, digest, repair, pass
 //	record  node, version, stage, sick, number of links; each: name, MAC, up, deaf, number of addresses; each: address, length
 //	claim   address, epoch, node, offered to, Service, side, flags (idle, announced, early)
 //	sums    64 numbers
@@ -77,7 +79,7 @@ func (msg *Message) Packets() int {
 // Encode writes a message as datagrams. Each of them is a message by itself.
 func (msg *Message) Encode() [][]byte {
 	head := appendString(append(make([]byte, 0, 64), wireVersion), msg.Sender)
-	head = appendNumbers(head, msg.Clock, msg.Echo, number(msg.Watching), msg.Digest, number(msg.Pass))
+	head = appendNumbers(head, msg.Clock, msg.Echo, number(msg.Watching), msg.Digest, number(msg.Repair), number(msg.Pass))
 	out := [][]byte{head}
 	add := func(entry []byte) {
 		if last := out[len(out)-1]; len(last) > len(head) && len(last)+len(entry) > PacketSize {
@@ -137,7 +139,8 @@ func Decode(data []byte) (Message, error) {
 	if v := r.take(1)[0]; r.err == nil && v != wireVersion {
 		return Message{}, fmt.Errorf("message of version %d, want %d: another version of Herald runs on that node", v, wireVersion)
 	}
-	msg := Message{Sender: r.name(), Clock: r.number(), Echo: r.number(), Watching: r.number() != 0, Digest: r.number(), Pass: r.number() != 0}
+	msg := Message{Sender: r.name(), Clock: r.number(), Echo: r.number(), Watching: r.number() != 0, Digest: r.number()}
+	msg.Repair, msg.Pass = r.number() != 0, r.number() != 0
 	r.check(msg.Sender != "", "no sender")
 	for len(r.rest) > 0 {
 		switch kind := r.take(1)[0]; kind {

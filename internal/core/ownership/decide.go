@@ -204,6 +204,7 @@ func (m *Machine) take(g *group, former claims.Claim, why Cause, unsure bool) []
 		m.ready.Taken = append(m.ready.Taken, Takeover{g.Key, former.Node, why, unsure})
 	}
 	g.taken, g.outdated, g.waiting, g.offered, g.watched = m.now, time.Time{}, time.Time{}, time.Time{}, ""
+	g.from, g.told = former.Node, m.now
 	return m.hold(g, m.claim(g))
 }
 
@@ -222,7 +223,7 @@ func (m *Machine) contest(g *group, c claims.Claim) []l2.Address {
 	distant := m.watched[c.Node] == nil && held.Offered == "" && c.Epoch > held.Epoch
 	parted := !alive || since.After(m.settled) && m.now.Sub(since) < members.Memory || distant && m.now.Sub(g.kept) >= members.Memory
 	if held.Announced && held.Offered == "" && slices.Contains(g.IDs, c.Service) && (!c.Announced || parted && side > c.Side) {
-		held.Side, g.kept = side, m.now
+		held.Side, g.kept, g.from, g.told = side, m.now, c.Node, m.now
 		m.write(g, held, func(netip.Addr) bool { return true })
 		return m.hold(g, m.claim(g))
 	}
@@ -251,6 +252,10 @@ func (m *Machine) hold(g *group, c claims.Claim) []l2.Address {
 	differs := func(ip netip.Addr) bool { return m.table.Claim(ip).Node != m.cfg.Self }
 	if want != c || slices.ContainsFunc(g.all(), differs) {
 		m.write(g, want, func(ip netip.Addr) bool { return m.announced(g, ip) })
+	}
+	if since, alive := m.members.Alive(g.from); alive && since.After(g.told) { // it may still answer, and repairs may take long
+		g.told = since
+		m.tellGroup(g.from, g)
 	}
 	answers := m.answers(g)
 	if !suits { // it goes on where it did, until the successor answers
@@ -310,11 +315,8 @@ func (m *Machine) offer(g *group, c claims.Claim, suits bool) (to lb.NodeName, e
 	g.offered = cmp.Or(g.offered, m.now)
 	to = better[int(m.now.Sub(g.offered)/m.offerTime())%len(better)]
 	if m.now.Sub(g.repeated) >= repeatOffer {
-		g.repeated = m.now
-		for _, ip := range g.all() {
-			if to == c.Offered && m.outbox.repeats.Has(m.now) {
-				m.tellTo(to, m.table.Claim(ip))
-			}
+		if g.repeated = m.now; to == c.Offered && m.outbox.repeats.Has(m.now) {
+			m.tellGroup(to, g)
 		}
 	}
 	m.at(g, g.repeated.Add(repeatOffer))

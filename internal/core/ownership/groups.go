@@ -35,6 +35,8 @@ type group struct {
 
 	// As the owner:
 	taken, kept       time.Time     // when this node took the group, and when it last kept it against another claim
+	from              lb.NodeName   // the former owner, or the node that this one has kept the group against
+	told              time.Time     // when it was told of that last
 	offered, repeated time.Time     // when this node began to offer the group, and when it did so last; zero: it does not
 	retry             time.Time     // no offer before then
 	pause             time.Duration // between the last offers and retry

@@ -20,6 +20,8 @@ const (
 	maxTold = 64
 	// maxRound is the longest time for which news may go round. More news are left to repairs.
 	maxRound = 15 * time.Second
+	// newsPause is how long no news must arrive until a node assumes that none are on their way.
+	newsPause = time.Second
 )
 
 // outbox bounds what a node sends, in datagrams, whatever goes wrong. Only heartbeats do not count.
@@ -28,14 +30,14 @@ type outbox struct {
 	repeats pace.Bucket
 	// direct is for the first word of a change, to heirs and to the nodes that get heartbeats. More are left to repairs.
 	direct pace.Bucket
-	// stale counts the entries that arrive, and are known already. This node asks for a repair only if it can afford one that
-	// brings nothing else: tables also differ while news are on their way.
+	// stale counts the entries that arrive, and are known already. Tables also differ because news are on their way. So while news
+	// arrive, this node asks for a repair only if it can afford one that brings nothing new.
 	stale pace.Bucket
 	// rounds is for the nodes that get the news in turn. What is new meanwhile waits for the next round.
 	rounds      pace.Bucket
 	round       []Envelope     // To are those that do not have it yet
 	own, passed claims.Message // for the next round
-	heard       time.Time      // when the news of another node changed the table last
+	heard       time.Time      // when news arrived last
 }
 
 func newOutbox() outbox {

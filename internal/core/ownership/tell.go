@@ -27,6 +27,9 @@ func (m *Machine) Receive(msg *claims.Message) {
 	if msg.Sender == m.cfg.Self || !m.running() {
 		return
 	}
+	if !msg.Empty() && !msg.Repair {
+		m.outbox.heard = m.now
+	}
 	for _, r := range msg.Records {
 		m.mergeRecord(r)
 	}
@@ -44,7 +47,7 @@ func (m *Machine) Receive(msg *claims.Message) {
 	if msg.Sums != nil && m.outbox.repeats.Has(m.now) {
 		reply := m.message(msg.Sender)
 		records, differing := m.table.Difference(msg.Sums, m.random())
-		reply.Records, reply.Claims = records, append(reply.Claims, differing...)
+		reply.Repair, reply.Records, reply.Claims = true, records, append(reply.Claims, differing...)
 	}
 	if msg.Clock == 0 {
 		return
@@ -64,7 +67,8 @@ func (m *Machine) Receive(msg *claims.Message) {
 // neighbour, an entry would need minutes to get round.
 func (m *Machine) repair(node lb.NodeName, digest uint64) {
 	last, next := m.repairs[node], repair{m.table.Digest(), digest, m.now, members.Interval / 4}
-	if !m.outbox.repeats.Has(m.now) || !m.outbox.stale.Holds(m.now, claims.DifferenceLimit) {
+	waits := m.now.Sub(m.outbox.heard) < newsPause && !m.outbox.stale.Holds(m.now, claims.DifferenceLimit)
+	if waits || !m.outbox.repeats.Has(m.now) {
 		return
 	}
 	if last.own == next.own && last.other == next.other {
@@ -99,7 +103,7 @@ func (m *Machine) mergeRecord(r claims.Record) {
 		return
 	}
 	m.replaceNetworks(&before, &r)
-	if m.all, m.distant, m.outbox.heard = m.all || m.watched[r.Node] != nil, true, m.now; before.Version == 0 {
+	if m.all, m.distant = m.all || m.watched[r.Node] != nil, true; before.Version == 0 {
 		m.arrived = m.now
 	}
 }
@@ -113,7 +117,7 @@ func (m *Machine) merge(c claims.Claim) {
 	case g == nil: // as long as its node repeats the claim, a new Service must find it void
 		m.unused[c.Address] = m.now
 	case changed:
-		if m.outbox.heard = m.now; c.Node == m.cfg.Self {
+		if c.Node == m.cfg.Self {
 			g.round++ // another node has answered, too (rule 7)
 		}
 		if c.Node == g.watched {
@@ -149,6 +153,12 @@ func (m *Machine) write(g *group, c claims.Claim, announced func(netip.Addr) boo
 func (m *Machine) tell(c claims.Claim) {
 	m.table.Merge(c)
 	m.tellTo("", c)
+}
+
+func (m *Machine) tellGroup(to lb.NodeName, g *group) {
+	for _, ip := range g.all() {
+		m.tellTo(to, m.table.Claim(ip))
+	}
 }
 
 func (m *Machine) tellTo(to lb.NodeName, c claims.Claim) {

@@ -206,3 +206,21 @@ func TestBudget(t *testing.T) {
 		t.Errorf("%v answer, want %s", got, g.Move.To)
 	}
 }
+
+// After a partition, the two owners of an address need not wait for repairs.
+func TestOwnersMeetAgain(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 30, 1000)
+	f.start()
+	for _, port := range []sim.Port{sim.Apart, sim.Forwarding} {
+		f.Run(5 * time.Second)
+		for _, n := range f.nodes[:14] {
+			f.SetPort(n, sim.LAN, port)
+		}
+	}
+	f.Run(500 * ms)
+	owners := f.AllAnswering()
+	if maps.DeleteFunc(owners, func(_ netip.Addr, nodes []lb.NodeName) bool { return len(nodes) == 1 }); len(owners) > 0 {
+		t.Errorf("%d addresses have several owners", len(owners))
+	}
+}
