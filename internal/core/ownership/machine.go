@@ -202,6 +202,11 @@ func (m *Machine) decideAll() bool {
 // review makes all groups due that are not remote, because a node has changed. Those that this node owns or watches come first.
 // The others are spread over time: in a large cluster, some node changes all the time.
 func (m *Machine) review() {
+	m.all, m.distant, m.rewatch = false, false, true
+	m.reviewed = m.now.Add(time.Duration(len(m.groups)/reviewBatch) * reviewPause)
+	if m.settled.IsZero() {
+		return
+	}
 	for i, g := range m.groups {
 		if c := m.claim(g); g.watched != "" || c.Node == m.cfg.Self {
 			m.at(g, m.planned)
@@ -209,8 +214,6 @@ func (m *Machine) review() {
 			m.at(g, m.now.Add(time.Duration(i/reviewBatch)*reviewPause))
 		}
 	}
-	m.all, m.distant, m.rewatch = false, false, true
-	m.reviewed = m.now.Add(time.Duration(len(m.groups)/reviewBatch) * reviewPause)
 }
 
 // settle ends the wait for the table when it is over, or when the whole cluster starts: then nobody has one. While speakers

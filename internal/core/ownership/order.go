@@ -115,14 +115,24 @@ func (m *Machine) locate(g *group) {
 		near := false
 		for bits, prefixes := range m.networks { // in any order
 			prefix, _ := ip.Prefix(bits) // not valid if the length is one of the other family
-			nodes := prefixes[prefix]
-			near = near || len(nodes) > 0 && slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool {
-				_, speaks := m.plan.Speakers[c.Node]
-				return nodes[c.Node] && (speaks || c.Node == m.cfg.Self)
-			})
+			near = near || m.anyCandidate(g, prefixes[prefix])
 		}
 		g.near = append(g.near, near)
 	}
+}
+
+// anyCandidate reports whether one of some nodes is a candidate with a speaker. It goes through the shorter list.
+func (m *Machine) anyCandidate(g *group, nodes map[lb.NodeName]bool) bool {
+	speaks := func(node lb.NodeName) bool { _, ok := m.plan.Speakers[node]; return ok || node == m.cfg.Self }
+	if len(nodes) >= len(g.Candidates) {
+		return slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool { return nodes[c.Node] && speaks(c.Node) })
+	}
+	for node := range nodes { // in any order
+		if _, ok := g.Candidate(node); ok && speaks(node) {
+			return true
+		}
+	}
+	return false
 }
 
 // networks has the nodes in each network, by the length of its prefix.
