@@ -23,6 +23,8 @@ const (
 	// A way that has left so many routine questions unanswered, and never worked, is tried only so often.
 	tries  = 10
 	rarely = 10 * time.Second
+	// lateLimit is how much longer than Config.Silence a speaker counts as Late.
+	lateLimit = 2 * time.Second
 )
 
 // way is a Way with what became of the questions.
@@ -262,6 +264,28 @@ func (m *Machine) Proven(name string) bool {
 // Alone reports whether no other speaker is alive, and no kernel answers.
 func (m *Machine) Alone() bool {
 	return m.members == 0 && !slices.ContainsFunc(m.close, func(p *peer) bool { return p.alive || slices.ContainsFunc(p.ways, (*way).works) })
+}
+
+// Late reports whether the speaker of a node has been silent for a moment only, while its kernel answers.
+func (m *Machine) Late(node lb.NodeName) bool {
+	p := m.peers[node]
+	return p != nil && p.absent && m.now.Sub(p.heard) < m.cfg.Silence+lateLimit && slices.ContainsFunc(p.ways, func(w *way) bool { return w.Beats && w.works() })
+}
+
+// Shaken reports whether several watched nodes have failed, and memberlist has not noticed that yet. Then others that seem alive may
+// have failed, too. Only kernels count: the speakers of a busy cluster are silent all the time.
+func (m *Machine) Shaken() bool {
+	failed := 0
+	for _, p := range m.close {
+		silent := func(w *way) bool {
+			l := m.link(w.Link)
+			return w.Beats && l != nil && (!w.gone.IsZero() || l.calls > calls)
+		}
+		if p.member && !p.alive && slices.ContainsFunc(p.ways, silent) {
+			failed++
+		}
+	}
+	return failed > 1
 }
 
 // CutOff reports whether the link that the heartbeats take is deaf.

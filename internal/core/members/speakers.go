@@ -79,7 +79,7 @@ func (m *Machine) SetMember(node lb.NodeName, member bool) {
 	case !member && p.member:
 		m.members--
 	}
-	p.member = member
+	p.member, m.ready.Distant = member, m.ready.Distant || p.watched && !p.alive // see Shaken
 	m.judge(p)
 }
 
@@ -130,9 +130,11 @@ func (m *Machine) Receive(b Beat) (after time.Time) {
 
 // Ready returns the work that is due.
 func (m *Machine) Ready() Ready {
-	if m.next = m.beatAt; !m.now.Before(m.beatAt) {
-		m.next = m.now.Add(Interval)
+	beats := !m.now.Before(m.beatAt)
+	if beats { // on the clock, so the heartbeats of other nodes arrive while this process is awake anyway
+		m.beatAt = m.now.Add(Interval - time.Duration(m.now.UnixNano())%Interval)
 	}
+	m.next = m.beatAt
 	for _, p := range m.close {
 		if m.judge(p); p.watched && !p.absent {
 			m.wakeBy(p.heard.Add(grace + min(m.cfg.Silence, DefaultSilence)))
@@ -146,7 +148,7 @@ func (m *Machine) Ready() Ready {
 			m.wakeBy(due)
 		}
 	}
-	if !m.now.Before(m.beatAt) {
+	if beats {
 		m.beat()
 	}
 	r := m.ready
@@ -165,7 +167,6 @@ func (m *Machine) wakeBy(at time.Time) {
 
 // beat sends the heartbeats, and counts the speakers that are heard.
 func (m *Machine) beat() {
-	m.beatAt = m.now.Add(Interval)
 	side := 1 + m.members
 	for _, p := range m.close {
 		m.send(p)

@@ -89,8 +89,8 @@ func (m *Machine) elect(g *group, c claims.Claim) []l2.Address {
 	}
 	g.waiting = cmp.Or(g.waiting, m.now)
 	turn, order := m.informed(g.waiting), m.order(g)
-	for _, other := range g.Candidates {
-		if m.can(g, other.Node, claims.Planned) && order(other.Node, m.cfg.Self) < 0 {
+	for other := range g.nodes {
+		if m.can(g, other, claims.Planned) && order(other, m.cfg.Self) < 0 {
 			if turn = turn.Add(claimTimeout + m.patience); turn.After(m.now) {
 				m.at(g, turn)
 				return nil
@@ -339,9 +339,9 @@ func (m *Machine) better(g *group, c claims.Claim, suits bool) (nodes []lb.NodeN
 	spread := c.Early && suits && !m.now.Before(quiet)
 	if spread {
 		nodes = nodes[:0]
-		for _, other := range g.Candidates {
-			if other.Node != m.cfg.Self && m.can(g, other.Node, claims.Settled) {
-				nodes = append(nodes, other.Node)
+		for other := range g.nodes {
+			if other != m.cfg.Self && m.can(g, other, claims.Settled) {
+				nodes = append(nodes, other)
 			}
 		}
 	} else if c.Early && suits {

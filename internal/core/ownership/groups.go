@@ -22,7 +22,7 @@ const forgetAfter = time.Minute
 // group is what this node knows of an announce.Group.
 type group struct {
 	*announce.Group
-	rings   []ring    // of the candidates; see ringsOf
+	rings   []ring    // see ringsOf
 	near    []bool    // for each address; see locate
 	due     time.Time // decide on it then; zero: when something changes
 	renewed time.Time // when all its Services were new last
@@ -59,6 +59,17 @@ func (g *group) all() []netip.Addr {
 		return g.Addresses
 	}
 	return append([]netip.Addr{g.Key}, g.Addresses...)
+}
+
+// nodes returns the nodes of the rings.
+func (g *group) nodes(yield func(lb.NodeName) bool) {
+	for _, r := range g.rings {
+		for _, p := range r {
+			if !yield(p.node) {
+				return
+			}
+		}
+	}
 }
 
 // fits reports whether a claim is right for the plan of this node.
@@ -98,9 +109,11 @@ func (m *Machine) SetPlan(p Plan) {
 		changed := differences.Any(g.Group, &p.Groups[i])
 		if g.Group, m.groups[i] = &p.Groups[i], g; changed {
 			m.at(g, m.now)
+		}
+		if changed || nodes {
 			if g.rings, g.others = nil, (others{}); len(g.Candidates) > 0 {
-				if rings[&g.Candidates[0]] == nil {
-					rings[&g.Candidates[0]] = ringsOf(g.Candidates)
+				if _, known := rings[&g.Candidates[0]]; !known {
+					rings[&g.Candidates[0]] = m.ringsOf(g.Candidates)
 				}
 				g.rings = rings[&g.Candidates[0]]
 			}
@@ -164,7 +177,7 @@ func (m *Machine) tidy() {
 		return
 	}
 	m.tidied = m.now
-	if m.status.Strangers != m.isCold() {
+	if m.late || m.status.Strangers != m.isCold() {
 		m.watch()
 	}
 	for ip, since := range m.unused { // in any order

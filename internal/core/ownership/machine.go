@@ -33,7 +33,7 @@ const (
 	coldLimit = 10 * time.Minute
 
 	// mostWork bounds Machine.work in one Ready, so that heartbeats go on. That takes about 10 ms.
-	mostWork = 40_000
+	mostWork = 15_000
 	// A review takes reviewPause for each reviewBatch groups.
 	reviewBatch = 250
 	reviewPause = 25 * time.Millisecond
@@ -83,6 +83,7 @@ type Machine struct {
 	tidied       time.Time
 	wanted       l2.Wanted // of the last Ready that had one, without the addresses
 	status       Status
+	late         bool          // the status leaves out a speaker that is late
 	failed       []lb.NodeName // unreachable, and not because they were stopped
 
 	news    map[lb.NodeName]*claims.Message // to send, by receiver; the empty name stands for all
@@ -292,8 +293,12 @@ func (m *Machine) watch() {
 			}
 		}
 	}
+	least := maxHeirs
+	if m.members.Shaken() { // it may be the heir of nodes that it takes for alive, or wait for heirs that are dead
+		least = maxWatched
+	}
 	for node := range m.ring.around(m.cfg.Self) {
-		if len(nodes) >= maxHeirs {
+		if len(nodes) >= least {
 			break
 		}
 		add(node)
@@ -312,7 +317,7 @@ func (m *Machine) watch() {
 			standing = append(standing, g.watched)
 		}
 	}
-	for ; len(silent) > 0 && len(nodes) < maxWatched; silent = silent[1:] {
+	for ; len(silent) > 0 && len(nodes) < least+maxWatched-maxHeirs; silent = silent[1:] {
 		add(silent[0])
 	}
 	m.members.Watch(nodes)
@@ -321,11 +326,18 @@ func (m *Machine) watch() {
 	m.notePeers(slices.Sorted(maps.Keys(nodes)))
 }
 
-// report brings the Status up to date. A node that is cut off, or has stood still, says nothing new of the others.
+// report brings the Status up to date. A node that is cut off, or has stood still, says nothing new of the others. Speakers that are
+// only late are no news: on a busy host they are all the time, and each report makes work for all nodes.
 func (m *Machine) report(standing []lb.NodeName) {
-	s := Status{Settled: !m.settled.IsZero(), Strangers: m.isCold(), Unreachable: m.status.Unreachable, StandingIn: standing}
+	m.late = false
+	late := func(node lb.NodeName) bool {
+		is := m.members.Late(node) && m.table.Record(node).Stage == claims.Settled
+		m.late = m.late || is
+		return is
+	}
+	s := Status{Settled: !m.settled.IsZero(), Strangers: m.isCold(), Unreachable: m.status.Unreachable, StandingIn: slices.DeleteFunc(standing, late)}
 	if !m.members.CutOff() && m.woke.IsZero() {
-		s.Unreachable = slices.DeleteFunc(m.ring.nearest(m.cfg.Self, announce.Neighbours), m.alive)
+		s.Unreachable = slices.DeleteFunc(m.ring.nearest(m.cfg.Self, announce.Neighbours), func(n lb.NodeName) bool { return m.alive(n) || late(n) })
 		slices.Sort(s.Unreachable)
 	}
 	for _, l := range m.self.Links {
@@ -334,7 +346,7 @@ func (m *Machine) report(standing []lb.NodeName) {
 		}
 	}
 	failed := slices.DeleteFunc(slices.Clone(s.Unreachable), func(n lb.NodeName) bool { return m.table.Record(n).Stage == claims.Idle })
-	m.ready.Alarm = m.ready.Alarm || !slices.Equal(failed, m.failed)
+	m.ready.Alarm = m.ready.Alarm || !slices.Equal(failed, m.failed) && !m.members.Shaken() // else one report tells of all, a little later
 	m.ready.Changed = m.ready.Changed || s.Settled != m.status.Settled || !slices.Equal(s.Unreachable, m.status.Unreachable) ||
 		!slices.Equal(s.StandingIn, m.status.StandingIn) || !slices.Equal(s.Down, m.status.Down) || s.Strangers != m.status.Strangers
 	m.status, m.failed = s, failed

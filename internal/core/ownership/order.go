@@ -123,16 +123,20 @@ func (m *Machine) locate(g *group) {
 
 // anyCandidate reports whether one of some nodes is a candidate with a speaker. It goes through the shorter list.
 func (m *Machine) anyCandidate(g *group, nodes map[lb.NodeName]bool) bool {
-	speaks := func(node lb.NodeName) bool { _, ok := m.plan.Speakers[node]; return ok || node == m.cfg.Self }
 	if len(nodes) >= len(g.Candidates) {
-		return slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool { return nodes[c.Node] && speaks(c.Node) })
+		return slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool { return nodes[c.Node] && m.hasSpeaker(c.Node) })
 	}
 	for node := range nodes { // in any order
-		if _, ok := g.Candidate(node); ok && speaks(node) {
+		if _, ok := g.Candidate(node); ok && m.hasSpeaker(node) {
 			return true
 		}
 	}
 	return false
+}
+
+func (m *Machine) hasSpeaker(node lb.NodeName) bool {
+	_, planned := m.plan.Speakers[node]
+	return planned || node == m.cfg.Self
 }
 
 // networks has the nodes in each network, by the length of its prefix.
@@ -284,10 +288,12 @@ func placeOf(node lb.NodeName) place {
 
 func (a place) compare(b place) int { return cmp.Compare(a.at, b.at) }
 
-// ringsOf returns a ring of the candidates for each score, the highest first.
-func ringsOf(candidates []announce.Candidate) []ring {
+// ringsOf returns a ring of the candidates for each score, the highest first. It leaves out those that never had a speaker, and are to
+// have none: speakers may run on a few nodes of a thousand.
+func (m *Machine) ringsOf(candidates []announce.Candidate) []ring {
 	var out []ring
-	sorted := slices.SortedFunc(slices.Values(candidates), func(a, b announce.Candidate) int { return cmp.Compare(b.Score, a.Score) })
+	sorted := slices.DeleteFunc(slices.Clone(candidates), func(c announce.Candidate) bool { return !m.hasSpeaker(c.Node) && m.table.Record(c.Node).Version == 0 })
+	slices.SortFunc(sorted, func(a, b announce.Candidate) int { return cmp.Compare(b.Score, a.Score) })
 	for i, c := range sorted {
 		if i == 0 || c.Score != sorted[i-1].Score {
 			out = append(out, nil)

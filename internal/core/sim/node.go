@@ -23,6 +23,7 @@ type node struct {
 	off, frozen bool
 	closed      bool // a firewall drops the messages between speakers
 	noAPI, sick bool
+	alarms      int      // see ownership.Ready
 	informing   bool     // a plan is on its way
 	wanted      bool     // it has a speaker Pod
 	speaker     *speaker // nil: none runs
@@ -168,6 +169,9 @@ func (c *Cluster) Status(name lb.NodeName) ownership.Status {
 	return c.byName[name].speaker.owners.Status()
 }
 
+// Alarms returns how often the speakers of a node have wanted to report at once.
+func (c *Cluster) Alarms(name lb.NodeName) int { return c.byName[name].alarms }
+
 // Watched returns the nodes that a speaker watches.
 func (c *Cluster) Watched(name lb.NodeName) (nodes []lb.NodeName) {
 	for _, n := range c.byName[name].speaker.owners.Members().Nodes {
@@ -219,8 +223,10 @@ func (c *Cluster) inform() {
 	}
 }
 
-// gossip is memberlist: it finds a speaker soon, and gives one up after two to four seconds.
+// gossip is memberlist: it finds a speaker soon, and gives one up after two to four seconds. In a large cluster that takes up to four
+// times as long (driver/gossip).
 func (c *Cluster) gossip() {
+	least := time.Duration(min(1+(len(c.nodes)-1)/24, 4)) * 2 * time.Second
 	for _, n := range c.nodes {
 		s := n.speaker
 		if s == nil || n.frozen {
@@ -230,7 +236,7 @@ func (c *Cluster) gossip() {
 		for i, other := range c.nodes {
 			heard := other != n && other.speaker != nil && !other.frozen && c.talks(n, other)
 			if heard || s.missed[i] == 0 {
-				s.missed[i] = c.now + 2*time.Second + c.upTo(2*time.Second)
+				s.missed[i] = c.now + least + c.upTo(least)
 			}
 			if member := heard || s.member[i] && c.now < s.missed[i]; member != s.member[i] {
 				s.member[i], changes[other.name] = member, member
@@ -270,6 +276,9 @@ func (c *Cluster) input(n *node, do func(*speaker)) {
 				c.concerns[a.IP] = append(c.concerns[a.IP], n)
 			}
 		}
+	}
+	if r.Alarm {
+		n.alarms++
 	}
 	for _, p := range r.Ask {
 		c.transmit(n, p)

@@ -856,7 +856,11 @@ func TestStatus(t *testing.T) {
 	t.Parallel()
 	rule(t, sim.Config{}, []int{2, 3}, func(w *world, owner lb.NodeName) []lb.NodeName {
 		w.Kill(owner)
-		w.Run(failover)
+		w.Run(2 * time.Second)
+		if got := w.Status(w.other(owner)); len(got.Unreachable)+len(got.StandingIn) > 0 {
+			w.fail("a speaker that may only be late is reported: %+v", got)
+		}
+		w.Run(1300 * ms)
 		var standing []lb.NodeName
 		for _, n := range w.Nodes() {
 			if n != owner {

@@ -111,7 +111,7 @@ func (f *fleet) play() []cost {
 			}
 		}, nil),
 		f.tell("a rack is lost", func() { ports(rack, sim.Unplugged); f.After(15*time.Second, func() { ports(rack, sim.Forwarding) }) }, rack),
-		f.tell("partition", func() { ports(half, sim.Apart); f.After(10*time.Second, func() { ports(half, sim.Forwarding) }) }, half),
+		f.tell("partition", func() { ports(half, sim.Apart); f.After(18*time.Second, func() { ports(half, sim.Forwarding) }) }, half),
 	}
 }
 
@@ -139,12 +139,12 @@ func TestNodeAlone(t *testing.T) {
 	f := newFleet(t, 30, 100)
 	f.start()
 	f.SetPort("n1", sim.LAN, sim.Unplugged)
-	f.Run(5 * time.Second)
+	f.Run(9 * time.Second)
 	if n := len(f.Watched("n1")); n > 4 {
 		t.Errorf("a node without a cable watches %d nodes", n)
 	}
 	f.SetClosed("n2", true)
-	f.Run(5 * time.Second)
+	f.Run(9 * time.Second)
 	if n := f.busiest(1); n > 200 {
 		t.Errorf("with a node behind a firewall, one sends %d datagrams in a second", n)
 	}
@@ -158,7 +158,7 @@ func TestLastOfMany(t *testing.T) {
 	for _, n := range f.nodes[1:] {
 		f.PowerOff(n)
 	}
-	f.Run(8 * time.Second)
+	f.Run(12 * time.Second)
 	if n := len(f.AllAnswering()); n != 100 {
 		t.Errorf("%d of 100 addresses are answered", n)
 	}
@@ -213,7 +213,7 @@ func TestOwnersMeetAgain(t *testing.T) {
 	f := newFleet(t, 30, 1000)
 	f.start()
 	for _, port := range []sim.Port{sim.Apart, sim.Forwarding} {
-		f.Run(5 * time.Second)
+		f.Run(9 * time.Second)
 		for _, n := range f.nodes[:14] {
 			f.SetPort(n, sim.LAN, port)
 		}
@@ -222,5 +222,31 @@ func TestOwnersMeetAgain(t *testing.T) {
 	owners := f.AllAnswering()
 	if maps.DeleteFunc(owners, func(_ netip.Addr, nodes []lb.NodeName) bool { return len(nodes) == 1 }); len(owners) > 0 {
 		t.Errorf("%d addresses have several owners", len(owners))
+	}
+}
+
+// An owner fails with the eight nodes around it. The next ones do not wait for memberlist.
+func TestNeighboursFail(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 30, 30)
+	f.start()
+	g := f.Groups()[0]
+	dead := []lb.NodeName{g.Owner}
+	for _, n := range f.Watched(g.Owner) {
+		dead = append(dead, f.Watched(n)...)
+	}
+	alarms := map[lb.NodeName]int{}
+	for _, n := range f.nodes {
+		if alarms[n] = f.Alarms(n); slices.Contains(dead, n) {
+			f.PowerOff(n)
+		}
+	}
+	if f.Run(1200 * ms); !f.Served(g.Key) {
+		t.Errorf("%v is not served after the failure of %v", g.Key, dead)
+	}
+	for n, before := range alarms {
+		if f.Alarms(n) > before+1 {
+			t.Errorf("%s reports %d times at once", n, f.Alarms(n)-before)
+		}
 	}
 }
