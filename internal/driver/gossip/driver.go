@@ -53,14 +53,22 @@ func New(cfg Config) (*Driver, error) {
 // Addr returns where the driver listens.
 func (d *Driver) Addr() netip.AddrPort { return d.transport.addr }
 
-// Run takes part in gossip until ctx ends, then says goodbye. It may be called once.
+// Run takes part in gossip from the first SetPeers until ctx ends, then says goodbye. It may be called once.
 func (d *Driver) Run(ctx context.Context) error {
 	d.transport.start(func(data []byte) {
 		if len(d.events) < backlog/2 { // the next heartbeat repairs what is dropped
 			d.tell(Event{Data: data})
 		}
 	})
-	list, err := memberlist.Create(d.config())
+	select {
+	case <-ctx.Done():
+		return d.transport.Shutdown()
+	case <-d.renewed:
+	}
+	d.mu.Lock()
+	peers := len(d.peers)
+	d.mu.Unlock()
+	list, err := memberlist.Create(d.config(peers))
 	if err != nil {
 		return fmt.Errorf("start gossip on %s: %w", d.Addr(), err)
 	}
@@ -75,7 +83,7 @@ func (d *Driver) Run(ctx context.Context) error {
 func (d *Driver) SetPeers(peers map[lb.NodeName]netip.AddrPort) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !maps.Equal(d.peers, peers) {
+	if d.peers == nil || !maps.Equal(d.peers, peers) {
 		d.peers = peers
 		d.renewed.Poke()
 	}

@@ -60,6 +60,7 @@ func run(t *testing.T, name lb.NodeName, options ...func(*gossip.Config)) *membe
 		}
 	})}
 	t.Cleanup(m.stop)
+	m.want()
 	return m
 }
 

@@ -3,10 +3,12 @@
 package gossip
 
 import (
+	"log/slog"
 	"maps"
 	"net/netip"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/lb"
 )
@@ -28,5 +30,15 @@ func TestFewSeekers(t *testing.T) {
 	// The mean is 179, and both bounds are more than ten standard deviations from it.
 	if tries < rounds || tries > 20*rounds {
 		t.Errorf("%d speakers made %d tries in %d rounds, want about %d in each", speakers, tries, rounds, joinSeekers)
+	}
+}
+
+func TestLargeGroupIsCalm(t *testing.T) {
+	t.Parallel()
+	d := &Driver{cfg: Config{Logger: slog.New(slog.DiscardHandler)}, transport: &transport{}}
+	for peers, want := range map[int]time.Duration{4: 500 * time.Millisecond, 49: 1500 * time.Millisecond, 999: 2 * time.Second} {
+		if got := d.config(peers).ProbeInterval; got != want {
+			t.Errorf("%d peers: a probe in %v, want %v", peers, got, want)
+		}
 	}
 }
