@@ -37,10 +37,8 @@ If the description of a flag names an environment variable in brackets, the vari
 
 func main() {
 	if os.Getenv("GOGC") == "" {
-		// Mostly idle with a small heap, and on every node: collecting twice as
-		// often costs no CPU time that can be measured, and saves a sixth of
-		// the heap (docs/decisions/0005).
-		debug.SetGCPercent(50)
+		// Mostly idle, and on every node: collecting four times as often costs little, and saves a third of the heap (docs/decisions/0005).
+		debug.SetGCPercent(25)
 	}
 	os.Exit(program.Run(context.Background(), command()))
 }
