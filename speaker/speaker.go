@@ -158,12 +158,13 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 	if err != nil {
 		return drivers{}, err
 	}
-	network := links.New(log.With(telemetry.KeyComponent, "links"))
+	relinked := latest.NewSignal()
+	network := links.New(log.With(telemetry.KeyComponent, "links"), relinked)
 	answers := rawl2.New(o.L2, log.With(telemetry.KeyComponent, "l2"))
 	proxy := healthport.NewProxy(healthport.ProxyURL)
 	routers := routes.New(routes.Config{
 		Node: lb.NodeName(o.NodeName), AnnounceDelay: o.BGPAnnounceDelay, DrainWait: o.BGPDrainWait, NoBFD: o.NoBFD,
-		Links: network.Snapshot, Changed: wake.report.Poke, Logger: log,
+		Links: network.Snapshot, LinksChanged: relinked, Changed: wake.report.Poke, Logger: log,
 		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
 			var obj corev1.Secret
 			return &obj, client.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)

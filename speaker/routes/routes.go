@@ -49,6 +49,8 @@ type bgpSessions interface {
 	Set(bgp.Wanted)
 	// State returns the sessions, by peer.
 	State() []bgp.SessionState
+	// Readdress tells that the addresses of this node have changed.
+	Readdress()
 	// Lost ends the session with a peer that BFD has lost.
 	Lost(peer string)
 	// Changed is signalled when the state of a session changed.
@@ -86,6 +88,8 @@ type Config struct {
 	ReadSecret func(ctx context.Context, name string) (*corev1.Secret, error)
 	// Links returns the network interfaces of this node.
 	Links func() []links.Link
+	// LinksChanged is signalled when they change.
+	LinksChanged <-chan struct{}
 	// Changed is called when State changed. It must not block.
 	Changed func()
 	Logger  *slog.Logger
@@ -175,6 +179,7 @@ func (r *Routes) Run(ctx context.Context) error {
 func (r *Routes) loop(ctx context.Context) {
 	var p plan
 	var names []string // of Secrets
+	var addresses []netip.Prefix
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	look := time.NewTicker(bfdEvery)
@@ -193,6 +198,12 @@ func (r *Routes) loop(ctx context.Context) {
 				r.passwords.names.Put(names)
 			}
 		case r.secrets = <-r.passwords.found:
+		case <-r.cfg.LinksChanged:
+			if now := addressesOf(r.cfg.Links()); !slices.Equal(now, addresses) { // and not for each Pod
+				addresses = now
+				r.sessions.Readdress()
+			}
+			continue
 		case <-r.ports.Changed():
 		case <-timer.C:
 		case <-r.sessions.Changed():
@@ -220,6 +231,14 @@ func (r *Routes) loop(ctx context.Context) {
 		}
 		timer.Reset(again)
 	}
+}
+
+// addressesOf returns the addresses of this node that could be next hops.
+func addressesOf(all []links.Link) (out []netip.Prefix) {
+	for _, l := range all {
+		out = append(out, l.Addrs...)
+	}
+	return slices.DeleteFunc(out, func(p netip.Prefix) bool { return !p.Addr().IsGlobalUnicast() })
 }
 
 // hosts returns the addresses at which kube-proxy of this node may listen. With --nodeport-addresses=127.0.0.0/8, it is the last one.

@@ -66,6 +66,7 @@ func (f *fakeSessions) Run(ctx context.Context) error {
 	return nil
 }
 
+func (f *fakeSessions) Readdress()               {}
 func (f *fakeSessions) Lost(string)              {}
 func (f *fakeSessions) Changed() <-chan struct{} { return f.changed }
 

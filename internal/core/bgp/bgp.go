@@ -18,6 +18,7 @@ package bgp
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -100,12 +101,13 @@ type Endpoint struct {
 	Password Password
 }
 
-// Name tells routers apart: address and port, or the interface.
+// Name tells routers apart: address and port, or the interface. It is the label peer of the metrics, so an IPv6 address has no
+// brackets, as with MetalLB.
 func (e Endpoint) Name() string {
 	if !e.Address.IsValid() {
 		return e.Interface
 	}
-	return netip.AddrPortFrom(e.Address, e.Port).String()
+	return fmt.Sprintf("%s:%d", e.Address, e.Port)
 }
 
 // Password is a text that is never shown.

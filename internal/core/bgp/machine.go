@@ -47,6 +47,8 @@ type End struct {
 	Send *Notification
 	// Text is the reason in words; empty: the speaker wanted it.
 	Text string
+	// Lasting means that the router has named a cause that stays until somebody acts. Vague means that Text is only a guess.
+	Lasting, Vague bool
 }
 
 // Error implements error, so that an End can be the cause of the end of a context.
@@ -89,6 +91,13 @@ func (m *Machine) Notice() string { return m.table.notice() }
 // After that, only changes are sent.
 func (m *Machine) Set(routes []Route) { m.table.wanted, m.table.dirty = routes, true }
 
+// SetLocal tells that the addresses of this node have changed. Routes whose next hop changes are sent again.
+func (m *Machine) SetLocal(local Local, node4, node6 netip.Addr) {
+	if m.cfg.Local, m.cfg.NextHop4, m.cfg.NextHop6 = local, node4, node6; m.state == Established {
+		m.queue = append(m.queue, m.table.setHops(m.hops())...)
+	}
+}
+
 // SetTimers changes those timers that can change during a session.
 func (m *Machine) SetTimers(t Timers) { m.cfg.Timers = t }
 
@@ -110,7 +119,7 @@ func (m *Machine) Receive(msg Message, now time.Time) {
 	}
 	switch t := msg.Type(); {
 	case t == TypeNotification:
-		m.Close(nil, explain(msg.(Notification), m.cfg.Key.LocalAS))
+		m.state, m.end = Idle, endOf(msg.(Notification), m.cfg.Key.LocalAS)
 	case t == TypeOpen && m.state == OpenSent:
 		m.open(msg.(Open), now)
 	case t == TypeKeepalive && m.state == OpenConfirm:

@@ -14,8 +14,30 @@ import (
 type Local struct {
 	// Address of this end, and of the router, with their zones.
 	Address, Remote netip.Addr
-	// Interface4 and Interface6 are the first addresses of the interface of Address that can be next hops. May be invalid.
+	// Interface4 and Interface6 are addresses of the interface of Address: see NextHop. May be invalid.
 	Interface4, Interface6 netip.Addr
+}
+
+// NextHop chooses the address of a family on an interface that the node is likely to keep. The addresses are sorted by age, the oldest
+// first, and node is that of the Node; it may be invalid. A single address (/32, /128) may float from node to node, as those of keepalived do.
+func NextHop(addresses []netip.Prefix, f lb.Family, node netip.Addr) (best netip.Addr) {
+	bestRank := 0
+	for _, p := range addresses {
+		rank := 0
+		switch ip := p.Addr(); {
+		case lb.FamilyOf(ip) != f || !ip.IsGlobalUnicast():
+		case ip == node:
+			rank = 3
+		case !p.IsSingleIP():
+			rank = 2
+		case !node.IsValid():
+			rank = 1
+		}
+		if rank > bestRank {
+			best, bestRank = p.Addr(), rank
+		}
+	}
+	return best
 }
 
 // MessageType is the type of a message (RFC 4271, section 4.1; RFC 2918).

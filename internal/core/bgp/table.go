@@ -30,6 +30,23 @@ type familyHop struct {
 // open is called when routes may be sent.
 func (t *table) open(hops []familyHop) { t.hops, t.dirty, t.fresh = hops, true, true }
 
+// setHops replaces the next hops, and returns the messages that tell the router.
+func (t *table) setHops(hops []familyHop) (out []Message) {
+	for i, x := range hops {
+		switch old := t.hops[i]; {
+		case x == old:
+		case x.problem == "":
+			out = append(out, x.announcements(x.of(t.sent))...)
+		case old.problem == "":
+			if gone, _ := diff(x.of(t.sent), nil); len(gone) > 0 {
+				out = append(out, Update{Family: x.family, Prefixes: gone})
+			}
+		}
+	}
+	t.hops = hops
+	return out
+}
+
 // of returns those routes that are of the family.
 func (x *familyHop) of(routes []Route) []Route {
 	six := sort.Search(len(routes), func(i int) bool { return routes[i].Prefix.Addr().Is6() })

@@ -5,7 +5,14 @@ package bgp
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
+
+// endOf returns the end of a connection that the router has closed with a NOTIFICATION.
+func endOf(n Notification, localAS uint32) *End {
+	cease := func(subcodes ...uint8) bool { return n.Code == codeCease && slices.Contains(subcodes, n.Subcode) }
+	return &End{Text: explain(n, localAS), Lasting: n.Code == codeOpen || cease(subMaxPrefixes, subShutdown, subDeconfigured), Vague: cease(subRejected)}
+}
 
 // explain says in words what a NOTIFICATION of the router means. The local AS
 // is the one that the router was shown.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/lb"
 )
 
 // conn is a TCP connection with a router.
@@ -20,41 +21,46 @@ type conn struct {
 	tcp    *net.TCPConn
 	reader *reader
 	local  bgp.Local // this end
-	finder *finder   // nil unless the session is unnumbered
+	// addresses are those of the interface of this end, the oldest first.
+	addresses []netip.Prefix
+	finder    *finder // nil unless the session is unnumbered
 }
 
 func newConn(tcp *net.TCPConn, f *finder) *conn {
 	c := &conn{tcp: tcp, reader: newReader(tcp), local: bgp.Local{Address: endOf(tcp.LocalAddr()), Remote: endOf(tcp.RemoteAddr())}, finder: f}
-	c.neighbours()
+	c.findAddresses()
 	return c
 }
 
 func endOf(a net.Addr) netip.Addr { return a.(*net.TCPAddr).AddrPort().Addr().Unmap() }
 
-// neighbours finds the other addresses of this end's interface. Without them, the addresses of the Node are the next hops.
-func (c *conn) neighbours() {
+// findAddresses reads the addresses of this end's interface.
+func (c *conn) findAddresses() {
 	interfaces, _ := net.Interfaces()
 	zone := c.local.Address.Zone()
 	for i := range interfaces {
 		list, _ := interfaces[i].Addrs() // none, if the interface has just been removed
-		var four, six netip.Addr
-		found := false
+		var four, six []netip.Prefix
 		for _, a := range list {
-			p, _ := netip.ParsePrefix(a.String())
-			ip := p.Addr()
-			found = found || ip == c.local.Address.WithZone("") && (zone == "" || zone == interfaces[i].Name)
-			if ip.IsGlobalUnicast() && ip.Is4() && !four.IsValid() {
-				four = ip
-			}
-			if ip.IsGlobalUnicast() && ip.Is6() && !six.IsValid() {
-				six = ip
+			if p, _ := netip.ParsePrefix(a.String()); p.Addr().Is4() {
+				four = append(four, p)
+			} else {
+				six = slices.Insert(six, 0, p) // Linux lists the newest first
 			}
 		}
-		if found {
-			c.local.Interface4, c.local.Interface6 = four, six
+		all := append(four, six...)
+		if slices.ContainsFunc(all, func(p netip.Prefix) bool { return p.Addr() == c.local.Address.WithZone("") }) && (zone == "" || zone == interfaces[i].Name) {
+			c.addresses = all
 			return
 		}
 	}
+}
+
+// end returns this end of the connection, with its next hops.
+func (c *conn) end(want *bgp.Session) bgp.Local {
+	local := c.local
+	local.Interface4, local.Interface6 = bgp.NextHop(c.addresses, lb.IPv4, want.NextHop4), bgp.NextHop(c.addresses, lb.IPv6, want.NextHop6)
+	return local
 }
 
 const (

@@ -96,8 +96,8 @@ func TestDial(t *testing.T) {
 		Address: netip.MustParseAddr("10.77.0.1"), Remote: netip.MustParseAddr("10.77.0.254"),
 		Interface4: netip.MustParseAddr("10.77.0.1"), Interface6: netip.MustParseAddr("2001:db8:77::1"),
 	}
-	if c.local != want {
-		t.Errorf("local %+v, want %+v", c.local, want)
+	if c.end(&bgp.Session{}) != want {
+		t.Errorf("local %+v, want %+v", c.end(&bgp.Session{}), want)
 	}
 	other, err := l.Accept()
 	if err != nil {

@@ -62,6 +62,15 @@ func (d *Driver) Lost(peer string) {
 	}
 }
 
+// Readdress tells that the addresses of this node have changed, so next hops may.
+func (d *Driver) Readdress() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, s := range d.sessions {
+		s.readdressed.Poke()
+	}
+}
+
 // Changed is signalled when the state of a session changed.
 func (d *Driver) Changed() <-chan struct{} { return d.changed }
 

@@ -33,29 +33,29 @@ type link struct {
 
 func newLink(s *session, conn *conn) *link {
 	want := s.wanted()
-	m := bgp.NewMachine(bgp.Config{Session: want, Local: conn.local}, time.Now())
+	m := bgp.NewMachine(bgp.Config{Session: want, Local: conn.end(&want)}, time.Now())
 	m.Set(want.Routes)
 	return &link{s: s, conn: conn, machine: m, incoming: make(chan bgp.Message, 4)}
 }
 
-// run works until the connection or ctx ends. The cause of ctx is a bgp.End. It
-// returns the reason in words; empty: the session was stopped.
-func (l *link) run(ctx context.Context) string {
+// run works until the connection or ctx ends. The cause of ctx is a bgp.End. The text of the
+// result is empty if the session was stopped.
+func (l *link) run(ctx context.Context) bgp.End {
 	go l.read()
-	text := l.loop(ctx)
+	end := l.loop(ctx)
 	_ = l.conn.close()
 	for range l.incoming { // until the reader ends
 	}
-	return text
+	return end
 }
 
-func (l *link) loop(ctx context.Context) string {
+func (l *link) loop(ctx context.Context) bgp.End {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
 		l.tick()
 		if end := l.send(ctx); end != nil {
-			return end.Text
+			return *end
 		}
 		wait := time.Hour
 		if next := l.machine.Next(); !next.IsZero() {
@@ -65,8 +65,10 @@ func (l *link) loop(ctx context.Context) string {
 		select {
 		case msg, ok := <-l.incoming:
 			if !ok {
-				end := bgp.End{Text: lostText(l.readErr, l.machine.State(), l.conn.local.Address)}
-				errors.As(l.readErr, &end)
+				end := lost(l.readErr, l.machine.State(), l.conn.local.Address)
+				if !errors.As(l.readErr, &end) {
+					return end
+				}
 				l.machine.Close(end.Send, end.Text)
 				continue
 			}
@@ -79,6 +81,10 @@ func (l *link) loop(ctx context.Context) string {
 			want := l.s.wanted()
 			l.machine.Set(want.Routes)
 			l.machine.SetTimers(want.Timers)
+			l.machine.SetLocal(l.conn.end(&want), want.NextHop4, want.NextHop6)
+		case <-l.s.readdressed:
+			l.conn.findAddresses()
+			l.s.wake.Poke()
 		case <-timer.C:
 		}
 	}
@@ -168,14 +174,14 @@ func (l *link) read() {
 	}
 }
 
-// lostText explains why a connection ended without a NOTIFICATION.
-func lostText(err error, state bgp.State, local netip.Addr) string {
+// lost explains why a connection ended without a NOTIFICATION.
+func lost(err error, state bgp.State, local netip.Addr) bgp.End {
 	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 	switch {
 	case closed && state == bgp.OpenSent:
-		return fmt.Sprintf("router accepted the connection and closed it at once: does it have a neighbor with this node's address %s?", local)
+		return bgp.End{Text: fmt.Sprintf("router accepted the connection and closed it at once: does it have a neighbor with this node's address %s?", local), Vague: true}
 	case closed:
-		return "router closed the connection without saying why"
+		return bgp.End{Text: "router closed the connection without saying why", Vague: true}
 	}
-	return "connection lost: " + err.Error()
+	return bgp.End{Text: "connection lost: " + err.Error()}
 }

@@ -19,14 +19,16 @@ import (
 // session connects to one router, again and again, and holds each connection as
 // long as it lasts.
 type session struct {
-	key      bgp.Key
-	problem  string
-	poke     func()
-	log      *slog.Logger
-	stop     context.CancelCauseFunc // ends the session for good; the cause is a bgp.End
-	done     chan struct{}
-	failedAt time.Time     // when LastError was set; only run uses it
-	wake     latest.Signal // want changed
+	key         bgp.Key
+	problem     string
+	poke        func()
+	log         *slog.Logger
+	stop        context.CancelCauseFunc // ends the session for good; the cause is a bgp.End
+	done        chan struct{}
+	failedAt    time.Time     // when LastError was set; only run uses it
+	said        string        // what the router has named as the cause, since the session was up last; only run uses it
+	wake        latest.Signal // want changed
+	readdressed latest.Signal // the addresses of the node changed
 
 	mu     sync.Mutex // guards the rest
 	want   bgp.Session
@@ -38,7 +40,7 @@ func newSession(want *bgp.Session, log *slog.Logger, poke func()) *session {
 	return &session{
 		key: want.Key, problem: want.Problem, poke: poke,
 		log:  log.With("peer", want.Peer),
-		done: make(chan struct{}), wake: latest.NewSignal(),
+		done: make(chan struct{}), wake: latest.NewSignal(), readdressed: latest.NewSignal(),
 		want: *want,
 		state: bgp.SessionState{
 			Peer: want.Peer, State: bgp.Idle, Since: time.Now(), Address: want.Key.Address, VRF: want.Key.Device,
@@ -117,11 +119,21 @@ func connecting(state bgp.State) bool {
 }
 
 // failed shows an error, and logs it if it is new. While a router is down, errors
-// may alternate, so each stays for a while.
-func (s *session) failed(state bgp.State, text string) {
+// may alternate, so each stays for a while. What the router has said outranks a guess.
+func (s *session) failed(state bgp.State, end bgp.End) {
 	const while = 10 * time.Second
-	news := false
-	now := time.Now()
+	news, text, now := false, end.Text, time.Now()
+	if s.snapshot().State == bgp.Established {
+		s.said = ""
+	}
+	switch {
+	case end.Lasting:
+		s.said = text
+	case s.said != "" && end.Vague:
+		text = s.said
+	case s.said != "" && text != "":
+		text = s.said + ". Since then: " + text
+	}
 	s.show(func(st *bgp.SessionState) {
 		wasUp := st.State == bgp.Established
 		st.State, st.Prefixes, st.Notice = state, 0, ""
@@ -165,7 +177,7 @@ func (s *session) attempt(ctx context.Context, limit time.Duration) (bgp.Outcome
 	// With graceful restart, a new connection means that the node has restarted. So the router would drop the session of the
 	// other program, which would connect again, and so on.
 	if at := s.snapshot().Address; s.key.GracefulRestart && at.IsValid() && connected(localTo(ctx, s.key.Endpoint, at), netip.AddrPortFrom(at, s.key.Port)) {
-		s.failed(bgp.Active, taken)
+		s.failed(bgp.Active, bgp.End{Text: taken})
 		return bgp.Taken, time.Since(start)
 	}
 	dialing, cancel := context.WithTimeout(ctx, limit)
@@ -173,7 +185,7 @@ func (s *session) attempt(ctx context.Context, limit time.Duration) (bgp.Outcome
 	conn, err := dial(dialing, s.key.Endpoint)
 	if err != nil {
 		if ctx.Err() == nil {
-			s.failed(bgp.Active, err.Error())
+			s.failed(bgp.Active, bgp.End{Text: err.Error()})
 		}
 		return bgp.Unreachable, time.Since(start)
 	}
@@ -185,16 +197,16 @@ func (s *session) attempt(ctx context.Context, limit time.Duration) (bgp.Outcome
 	s.mu.Lock()
 	s.hangUp = hangUp
 	s.mu.Unlock()
-	text := newLink(s, conn).run(linked)
+	end := newLink(s, conn).run(linked)
 	outcome := bgp.Lost
 	if last := s.snapshot(); last.State == bgp.Established {
 		start = last.Since
 	} else {
 		outcome = bgp.Refused
 		if ctx.Err() == nil && connected(conn.local.Address, netip.AddrPortFrom(conn.local.Remote, s.key.Port)) {
-			outcome, text = bgp.Taken, taken+". Its answer: "+text
+			outcome, end = bgp.Taken, bgp.End{Text: taken + ". Its answer: " + end.Text}
 		}
 	}
-	s.failed(bgp.Active, text)
+	s.failed(bgp.Active, end)
 	return outcome, time.Since(start)
 }

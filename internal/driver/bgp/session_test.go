@@ -24,7 +24,7 @@ func TestSince(t *testing.T) {
 			t.Helper()
 			time.Sleep(time.Minute)
 			if state == bgp.Active {
-				s.failed(state, "refused")
+				s.failed(state, bgp.End{Text: "refused"})
 			} else {
 				s.show(func(st *bgp.SessionState) { st.State = state })
 			}
@@ -40,5 +40,32 @@ func TestSince(t *testing.T) {
 		step(bgp.Established, 6*time.Minute)
 		step(bgp.Active, 7*time.Minute)
 		step(bgp.OpenSent, 7*time.Minute)
+	})
+}
+
+// TestRouterOutranksGuess: a router says why it ends a session, and then closes each connection without a word.
+func TestRouterOutranksGuess(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &session{log: slog.New(slog.DiscardHandler), poke: func() {}}
+		guess := bgp.End{Text: "no neighbor?", Vague: true}
+		for _, step := range []struct {
+			up   bool
+			end  bgp.End
+			want string
+		}{
+			{true, bgp.End{Text: "too many prefixes", Lasting: true}, "too many prefixes"},
+			{false, guess, "too many prefixes"},
+			{false, bgp.End{Text: "no route"}, "too many prefixes. Since then: no route"},
+			{true, bgp.End{Text: "reset"}, "reset"},
+			{false, guess, "no neighbor?"},
+		} {
+			if time.Sleep(time.Minute); step.up {
+				s.show(func(st *bgp.SessionState) { st.State = bgp.Established })
+			}
+			if s.failed(bgp.Active, step.end); s.snapshot().LastError != step.want {
+				t.Errorf("after %q: %q, want %q", step.end.Text, s.snapshot().LastError, step.want)
+			}
+		}
 	})
 }

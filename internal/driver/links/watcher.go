@@ -35,12 +35,13 @@ const (
 type Watcher struct {
 	log      *slog.Logger
 	changed  latest.Signal
+	others   []latest.Signal
 	snapshot atomic.Pointer[[]Link]
 }
 
-// New returns a Watcher that does nothing until Run.
-func New(log *slog.Logger) *Watcher {
-	return &Watcher{log: log, changed: latest.NewSignal()}
+// New returns a Watcher that does nothing until Run. It signals others whenever it signals Changed.
+func New(log *slog.Logger, others ...latest.Signal) *Watcher {
+	return &Watcher{log: log, changed: latest.NewSignal(), others: others}
 }
 
 // Snapshot returns the links, sorted by name; nil before the first listing. Callers must not change it.
@@ -134,6 +135,9 @@ func (w *Watcher) list() error {
 	}
 	w.snapshot.Store(&links)
 	w.changed.Poke()
+	for _, s := range w.others {
+		s.Poke()
+	}
 	return nil
 }
 

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bgp
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/heraldlb/herald/internal/core/lb"
+)
+
+func TestNextHopIsKept(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ addresses, node, want string }{
+		{"fd00::f/128 fe80::1/64 192.0.2.1/24 fd00::1/64 fd00::2/64", "", "fd00::1"},
+		{"fd00::1/64 fd00::2/128", "fd00::2", "fd00::2"},
+		{"fd00::1/64", "fd01::1", "fd00::1"},
+		{"fd00::f/128", "fd01::1", "invalid IP"}, // that of the Node is better
+		{"fd00::f/128", "", "fd00::f"},
+	} {
+		var addresses []netip.Prefix
+		for text := range strings.FieldsSeq(c.addresses) {
+			addresses = append(addresses, netip.MustParsePrefix(text))
+		}
+		if node, _ := netip.ParseAddr(c.node); NextHop(addresses, lb.IPv6, node).String() != c.want {
+			t.Errorf("%+v: %v", c, NextHop(addresses, lb.IPv6, node))
+		}
+	}
+}
+
+func TestLastingCauses(t *testing.T) {
+	t.Parallel()
+	for subcode, want := range map[uint8]bool{subMaxPrefixes: true, subShutdown: true, subReset: false, subRejected: false} {
+		if end := endOf(Notification{Code: codeCease, Subcode: subcode}, 1); end.Lasting != want {
+			t.Errorf("%+v", end)
+		}
+	}
+}
+
+func TestNameHasNoBrackets(t *testing.T) {
+	t.Parallel()
+	if name := (Endpoint{Address: netip.MustParseAddr("fd00::1"), Port: 179}).Name(); name != "fd00::1:179" {
+		t.Error(name)
+	}
+}
