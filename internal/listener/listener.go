@@ -2,8 +2,8 @@
 
 // Package listener limits how many connections strangers can keep open.
 //
-// Each port of Herald is open to everybody who reaches the node. If a port has too many connections, the client with
-// the most of them loses its oldest one. So a client that opens thousands of connections only harms itself: probes of
+// Each port of Herald is open to everybody who reaches the node. If a port has too many connections, one that has asked nothing
+// goes first. Otherwise the client with the most of them loses its oldest one. So a client that opens thousands of connections only harms itself: probes of
 // the kubelet, Prometheus and other speakers are always accepted at once. golang.org/x/net/netutil.LimitListener would
 // let them wait until the attacker closes a connection.
 package listener
@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // Limit returns a listener that has at most n connections open. Its Close also closes the connections.
@@ -30,6 +31,7 @@ type conn struct {
 	net.Conn
 	client netip.Prefix
 	from   *limited
+	asked  atomic.Bool
 }
 
 // Accept implements net.Listener.
@@ -69,13 +71,27 @@ func (l *limited) add(c *conn) *conn {
 	for _, o := range l.open {
 		count[o.client]++
 	}
-	excess := l.open[0]
-	for _, o := range l.open {
+	older := l.open[:len(l.open)*3/4] // the newest ones have had no time to ask
+	among := slices.DeleteFunc(slices.Clone(older), func(o *conn) bool { return o.asked.Load() })
+	if len(among) == 0 {
+		among = l.open
+	}
+	excess := among[0]
+	for _, o := range among {
 		if count[o.client] > count[excess.client] {
 			excess = o
 		}
 	}
 	return excess
+}
+
+// Read implements net.Conn.
+func (c *conn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 {
+		c.asked.Store(true)
+	}
+	return n, err
 }
 
 // Close implements net.Conn.

@@ -4,6 +4,7 @@ package listener
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"syscall"
@@ -140,5 +141,21 @@ func TestCloseWhileConnectionEnds(t *testing.T) {
 	_ = c.(*conn).Conn.Close() // the socket is closed, and the listener still counts it as open
 	if err := l.Close(); err != nil {
 		t.Errorf("close: %v", err)
+	}
+}
+
+// A host with many addresses opens a connection from each, and asks nothing.
+func TestSilentClients(t *testing.T) {
+	t.Parallel()
+	address := echo(t, 16)
+	prometheus := dial(t, "127.0.0.2", address)
+	if !talks(t, prometheus) {
+		t.Fatal("the first connection does not work")
+	}
+	for i := range 40 {
+		dial(t, fmt.Sprint("127.0.1.", 1+i), address)
+	}
+	if !talks(t, dial(t, "127.0.0.3", address)) || !talks(t, prometheus) {
+		t.Error("a client that asks has lost its connection")
 	}
 }
