@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -47,7 +48,7 @@ type Workload struct {
 }
 
 // ErrNone says that there is no MetalLB, also none that is stopped.
-var ErrNone = errors.New("there is no MetalLB in this cluster: no Deployment or DaemonSet has its labels")
+var ErrNone = errors.New("there is no MetalLB in this cluster: no Deployment or DaemonSet has its labels, and a ClusterRoleBinding of MetalLB for its namespace")
 
 // ErrSeveral says that several namespaces have workloads with MetalLB's labels.
 var ErrSeveral = errors.New("there are several Deployments or DaemonSets with the labels of MetalLB")
@@ -64,7 +65,8 @@ type object struct {
 		Annotations     map[string]string
 		Generation      int64
 	}
-	Spec struct {
+	Subjects []struct{ Namespace string }
+	Spec     struct {
 		Replicas *int
 		Template struct {
 			Spec struct {
@@ -96,6 +98,11 @@ func Find(ask Ask) (Found, error) {
 	if err != nil {
 		return f, err
 	}
+	granted, err := granted(ask)
+	if err != nil {
+		return f, err
+	}
+	all = slices.DeleteFunc(all, func(o object) bool { return !granted[o.Metadata.Namespace] })
 	for _, o := range all {
 		if err := f.metallb(o); err != nil {
 			return f, err
@@ -111,6 +118,21 @@ func Find(ask Ask) (Found, error) {
 		return f, err
 	}
 	return f, f.leftovers(ask)
+}
+
+// granted returns the namespaces to which a ClusterRoleBinding of MetalLB, frr-k8s or Herald gives rights. Anybody may give the labels
+// of MetalLB to a Deployment, but only an administrator can make such a binding.
+func granted(ask Ask) (map[string]bool, error) {
+	bindings, err := list(ask, "clusterrolebindings")
+	out, ours := map[string]bool{}, regexp.MustCompile("metallb|frr-k8s|herald")
+	for _, o := range bindings {
+		for _, s := range o.Subjects {
+			if m := o.Metadata; ours.MatchString(m.Name + " " + m.Labels["app"] + " " + m.Labels["app.kubernetes.io/name"]) {
+				out[s.Namespace] = true
+			}
+		}
+	}
+	return out, err
 }
 
 // frrConfigurations is the name of a definition of frr-k8s.
@@ -142,8 +164,7 @@ func list(ask Ask, args ...string) ([]object, error) {
 	return l.Items, nil
 }
 
-// metallb notes a Deployment or DaemonSet if it is MetalLB's. Anybody may give these labels to a Deployment of his own, so
-// they must not say which namespace gets Herald, with its rights, if there are two.
+// metallb notes a Deployment or DaemonSet if it is MetalLB's.
 func (f *Found) metallb(o object) error {
 	labels := o.Metadata.Labels
 	if labels["app"] != "metallb" && labels["app.kubernetes.io/name"] != "metallb" {

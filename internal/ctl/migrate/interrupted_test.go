@@ -53,6 +53,7 @@ func TestInterrupted(t *testing.T) {
 func TestInterruptedFinish(t *testing.T) {
 	t.Parallel()
 	ask := kubectl(t, []byte(`
+- {kind: ClusterRoleBinding, metadata: {name: herald-speaker}, subjects: [{namespace: lb}]}
 - {kind: DaemonSet, metadata: {name: frr-k8s-daemon, namespace: lb, labels: {component: frr-k8s}}}
 - {kind: DaemonSet, metadata: {name: speaker, namespace: lb, labels: {app: metallb, component: speaker}}}`))
 	found, err := migrate.Find(func(args ...string) ([]byte, error) {

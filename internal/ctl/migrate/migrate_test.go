@@ -98,17 +98,22 @@ func kubectl(t *testing.T, cluster []byte) migrate.Ask {
 func TestForeignLabels(t *testing.T) {
 	t.Parallel()
 	const metallb = `
+- {kind: ClusterRoleBinding, metadata: {name: "metallb-system:speaker"}, subjects: [{namespace: metallb-system}]}
 - {kind: DaemonSet, metadata: {name: speaker, namespace: metallb-system, labels: {app: metallb, component: speaker}}}`
-	_, err := migrate.Find(kubectl(t, []byte(metallb+`
-- {kind: Deployment, metadata: {name: x, namespace: tenant, labels: {app: metallb, component: controller}}}`)))
-	if !errors.Is(err, migrate.ErrSeveral) {
-		t.Errorf("two namespaces have workloads of MetalLB: error %v", err)
+	const tenant = `
+- {kind: ClusterRoleBinding, metadata: {name: view}, subjects: [{namespace: tenant}]}
+- {kind: Deployment, metadata: {name: x, namespace: tenant, labels: {app: metallb, component: controller}}}`
+	if _, err := migrate.Find(kubectl(t, []byte(tenant))); !errors.Is(err, migrate.ErrNone) {
+		t.Errorf("only a tenant has the labels of MetalLB: error %v", err)
 	}
-	found, err := migrate.Find(kubectl(t, []byte(metallb+`
+	if _, err := migrate.Find(kubectl(t, []byte(metallb+strings.Replace(tenant, "view", "other-metallb", 1)))); !errors.Is(err, migrate.ErrSeveral) {
+		t.Errorf("two namespaces have MetalLB: error %v", err)
+	}
+	found, err := migrate.Find(kubectl(t, []byte(metallb+tenant+`
 - {kind: CustomResourceDefinition, metadata: {name: ipaddresspools.metallb.io}}
 - {kind: DaemonSet, metadata: {name: x, namespace: tenant, labels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: speaker}}}
 - {kind: DaemonSet, metadata: {name: frr, namespace: tenant, labels: {app.kubernetes.io/component: frr-k8s}}}`)))
-	if err != nil || found.Herald.Name != "" || found.FRR.Name != "" {
+	if err != nil || found.Herald.Name != "" || found.FRR.Name != "" || found.Controller.Name != "" {
 		t.Errorf("found %+v, error %v", found, err)
 	}
 }
