@@ -22,6 +22,9 @@ rbac:
 # objects, as MetalLB's webhook does.
 warnings: true
 
+# -- The namespaces of other installations of Herald or MetalLB, which have another loadBalancerClass. Objects there get no warning.
+otherInstallations: []
+
 crds:
   # -- Install and upgrade the CustomResourceDefinitions with this release. `helm uninstall` keeps them, and so your pools and
   # advertisements.

@@ -664,10 +664,8 @@ spec:
         resources: [pods/status]
   matchConditions:
     - name: controller
-      # In any namespace: kustomize may have changed it.
       expression: >-
-        request.userInfo.username.startsWith('system:serviceaccount:') &&
-        request.userInfo.username.endsWith(':herald-controller')
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':herald-controller')
   validations:
     - message: Herald may change only the condition Ready of a Pod
       expression: >-
@@ -709,6 +707,129 @@ spec:
       expression: object.status.?resourceClaimStatuses == oldObject.status.?resourceClaimStatuses
 ---
 apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: herald-controller
+  labels:
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/component: controller
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: ["", coordination.k8s.io, rbac.authorization.k8s.io, metallb.io]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE]
+        resources: [services/status, secrets, configmaps, events, leases, roles, configurationstates, configurationstates/status]
+  matchConditions:
+    - name: controller
+      expression: >-
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':herald-controller') ||
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':herald-uninstall')
+  variables:
+    - name: resource
+      expression: request.resource.resource
+    - name: new
+      expression: dyn(object)
+    - name: old
+      expression: dyn(oldObject)
+    - name: annotations
+      expression: "[variables.old, variables.new].map(o, o == null ? {} : o.metadata.?annotations.orValue({}))"
+  validations:
+    - message: Herald may not change metadata.ownerReferences
+      expression: "variables.new.metadata.?ownerReferences.orValue([]) == (oldObject == null ? [] : variables.old.metadata.?ownerReferences.orValue([]))"
+    - message: Herald may not change metadata.finalizers
+      expression: "variables.new.metadata.?finalizers.orValue([]) == (oldObject == null ? [] : variables.old.metadata.?finalizers.orValue([]))"
+    - message: Herald may not change the labels of a Service
+      expression: variables.resource != 'services' || variables.new.metadata.?labels == variables.old.metadata.?labels
+    - message: Herald may change only its own annotations of a Service
+      expression: >-
+        variables.resource != 'services' || variables.annotations.all(side, side.all(key,
+          key in ['metallb.io/ip-allocated-from-pool', 'metallb.universe.tf/ip-allocated-from-pool', 'heraldlb.io/assigned-at'] ||
+          variables.annotations[0][?key] == variables.annotations[1][?key]))
+    - message: Herald may change only its own conditions of a Service
+      expression: >-
+        variables.resource != 'services' ||
+        variables.new.?status.?conditions.orValue([]).filter(c, !c.type.startsWith('heraldlb.io/')) ==
+        variables.old.?status.?conditions.orValue([]).filter(c, !c.type.startsWith('heraldlb.io/'))
+    - message: Herald may give addresses only to Services of type LoadBalancer and of its class
+      expression: >-
+        variables.resource != 'services' || variables.new.?status.?loadBalancer.?ingress == variables.old.?status.?loadBalancer.?ingress ||
+        variables.old.spec.type == 'LoadBalancer' && variables.old.spec.?loadBalancerClass.orValue('') == ""
+    - message: Herald may create only the Secret with the key of the speakers
+      expression: >-
+        variables.resource != 'secrets' ||
+        object.metadata.name == 'herald-memberlist' && variables.new.type == 'Opaque' && variables.annotations[1].size() == 0
+    - message: Of the configmaps, Herald's controller may write only herald-allocations
+      expression: variables.resource != 'configmaps' || object.metadata.name == 'herald-allocations'
+    - message: Of the configurationstates, Herald's controller may write only controller
+      expression: variables.resource != 'configurationstates' || object.metadata.name == 'controller'
+    - message: Of the leases, Herald's controller may write only herald-controller
+      expression: variables.resource != 'leases' || object.metadata.name == 'herald-controller'
+    - message: Herald's controller may not speak for a node
+      expression: variables.resource != 'configurationstates' || !('metallb.io/node-name' in variables.new.metadata.?labels.orValue({}))
+    - message: Herald may let the speakers only read certain Secrets
+      expression: >-
+        variables.resource != 'roles' || variables.new.?rules.orValue(null) == null || variables.new.rules.all(r,
+          r.resources == ['secrets'] && r.verbs == ['get'] && r.?resourceNames.orValue([]).size() > 0)
+    - message: Herald may write only its own events
+      expression: >-
+        variables.resource != 'events' || [variables.old, variables.new].all(e, e == null ||
+          e.?source.?component.orValue('') in ['metallb-controller', 'metallb-speaker'] ||
+          e.involvedObject.?kind.orValue('') == 'Lease' && e.involvedObject.?name.orValue('') == 'herald-controller')
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: herald-speaker
+  labels:
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/component: speaker
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [metallb.io, heraldlb.io]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE, DELETE]
+        resources:
+          - servicel2statuses
+          - servicel2statuses/status
+          - servicebgpstatuses
+          - servicebgpstatuses/status
+          - configurationstates
+          - configurationstates/status
+          - bgpsessions
+          - bgpsessions/status
+  matchConditions:
+    - name: speaker
+      expression: >-
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':herald-speaker')
+  variables:
+    - name: node
+      expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([''])[0]
+    - name: reports
+      expression: "[dyn(oldObject), dyn(object)].filter(o, o != null)"
+  validations:
+    - message: A speaker needs the token of its Pod, which names its node
+      expression: variables.node != ''
+    - messageExpression: "'The speaker of node ' + variables.node + ' may write only the reports of this node'"
+      expression: >-
+        variables.reports.all(o, request.resource.resource == 'configurationstates' ?
+          o.metadata.name == 'speaker-' + variables.node && o.metadata.?labels[?'metallb.io/node-name'].orValue(variables.node) == variables.node :
+          o.metadata.?labels[?'metallb.io/node'].orValue('') == variables.node && o.?status.?node.orValue('') in ['', variables.node])
+    - message: The name of a BGPSession must begin with that of its node
+      expression: >-
+        request.resource.resource != 'bgpsessions' || variables.node.size() > 200 ||
+        variables.reports.all(o, o.metadata.name.startsWith(variables.node + '.'))
+    - message: A report may have no finalizer
+      expression: request.operation != 'CREATE' || dyn(object).metadata.?finalizers.orValue([]).size() == 0
+---
+apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: herald-pod-readiness
@@ -719,4 +840,30 @@ metadata:
     app.kubernetes.io/component: controller
 spec:
   policyName: herald-pod-readiness
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: herald-controller
+  labels:
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/component: controller
+spec:
+  policyName: herald-controller
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: herald-speaker
+  labels:
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/component: speaker
+spec:
+  policyName: herald-speaker
   validationActions: [Deny]

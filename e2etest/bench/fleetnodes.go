@@ -110,32 +110,36 @@ func (f *fleet) prepareSpeakers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	env, err := f.credentials(ctx, pods[f.nodes[0].name].Spec)
-	for i := 0; err == nil && i < len(f.nodes); i++ {
+	for i := range f.nodes {
 		n, pod := &f.nodes[i], pods[f.nodes[i].name].Name
+		env, err := f.credentials(ctx, pods[n.name])
+		if err != nil {
+			return err
+		}
 		running := fmt.Sprintf(`{"status": {"phase": "Running", "podIP": %[1]q, "podIPs": [{"ip": %[1]q}], "conditions": [{"type": "Ready", "status": "True"}]}}`, n.ip)
 		if _, err := f.kube.CoreV1().Pods(f.Namespace).Patch(ctx, pod, types.MergePatchType, []byte(running), metav1.PatchOptions{}, "status"); err != nil {
 			return err
 		}
 		n.speaker, err = f.Command(ctx, n.name, "sh", "-c", `exec "$0" >"$1" 2>&1`, f.programPath("speaker"), filepath.Join(f.LogDir(), "speaker-"+n.name+".log"))
-		if err == nil {
-			n.speaker.Env = slices.Concat(n.speaker.Env, env,
-				[]string{"METALLB_NODE_NAME=" + n.name, "METALLB_POD_NAME=" + pod, "METALLB_ML_BIND_ADDR=" + n.ip, "METALLB_HOST=" + n.ip})
+		if err != nil {
+			return err
 		}
+		n.speaker.Env = slices.Concat(n.speaker.Env, env,
+			[]string{"METALLB_NODE_NAME=" + n.name, "METALLB_POD_NAME=" + pod, "METALLB_ML_BIND_ADDR=" + n.ip, "METALLB_HOST=" + n.ip})
 	}
-	return err
+	return nil
 }
 
-// credentials writes the token and the key of the speakers into the lab's directory, and returns their environment.
-func (f *fleet) credentials(ctx context.Context, pod corev1.PodSpec) ([]string, error) {
-	kubeconfig := filepath.Join(f.Dir(), "speakers.conf")
+// credentials writes the token and the key of a speaker into the lab's directory, and returns its environment.
+func (f *fleet) credentials(ctx context.Context, pod corev1.Pod) ([]string, error) {
+	kubeconfig := filepath.Join(f.Dir(), pod.Name+".conf")
 	env := []string{"KUBECONFIG=" + kubeconfig, "METALLB_NAMESPACE=" + f.Namespace, "METALLB_ML_SECRET_KEY_PATH=" + f.Dir(), "GOGC="}
-	for _, v := range pod.Containers[0].Env {
+	for _, v := range pod.Spec.Containers[0].Env {
 		if v.Name == "METALLB_ML_LABELS" {
 			env = append(env, v.Name+"="+v.Value)
 		}
 	}
-	token, _, err := f.Kubectl(ctx, nil, "create", "token", "-n", f.Namespace, pod.ServiceAccountName)
+	token, _, err := f.Kubectl(ctx, nil, "create", "token", "-n", f.Namespace, pod.Spec.ServiceAccountName, "--bound-object-kind=Pod", "--bound-object-name="+pod.Name)
 	config, unread := clientcmd.LoadFromFile(f.Kubeconfig())
 	if err := errors.Join(err, unread); err != nil {
 		return nil, err

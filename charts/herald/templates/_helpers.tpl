@@ -158,6 +158,23 @@ limit of the container, with MB in place of MiB: the 5 % between them are for wh
   value: $(MEMORY_LIMIT_MIB)000000
 {{- end }}
 
+{{/* policies is empty if no ValidatingAdmissionPolicies limit the tokens. */}}
+{{- define "herald.policies" -}}
+{{- if and .Values.rbac.create (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
+{{- end }}
+
+{{/*
+isAccount is CEL: the request is of a ServiceAccount of this release. Arguments: the root, and the name. A name that the chart has made
+counts in any namespace, because kustomize may have changed that. Other programs may have accounts with the names that users choose.
+*/}}
+{{- define "herald.isAccount" -}}
+{{- if contains "herald" (last .) -}}
+request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':{{ last . }}')
+{{- else -}}
+request.userInfo.username == 'system:serviceaccount:{{ (first .).Release.Namespace }}:{{ last . }}'
+{{- end }}
+{{- end }}
+
 {{/* deadNodes is empty if the Pods of dead nodes are left alone: without ValidatingAdmissionPolicies the right would be too large. */}}
 {{- define "herald.deadNodes" -}}
 {{- if and .Values.controller.deadNodes (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}true{{ end }}

@@ -16,7 +16,8 @@ spec:
         operations: [CREATE, UPDATE]
         resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
   validations:
-    - expression: object.metadata.namespace == {{ .Release.Namespace | squote }}
+    - expression: >-
+        object.metadata.namespace in {{ prepend .Values.otherInstallations .Release.Namespace | toJson }}
       messageExpression: >-
         'Herald does not read this ' + object.kind + ', because it is in the namespace ' + object.metadata.namespace +
         ': create it in the namespace {{ .Release.Namespace }}'

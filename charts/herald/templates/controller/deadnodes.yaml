@@ -18,10 +18,8 @@ spec:
         resources: [pods/status]
   matchConditions:
     - name: controller
-      # In any namespace: kustomize may have changed it.
       expression: >-
-        request.userInfo.username.startsWith('system:serviceaccount:') &&
-        request.userInfo.username.endsWith(':{{ include "herald.controllerServiceAccount" . }}')
+        {{ include "herald.isAccount" (list . (include "herald.controllerServiceAccount" .)) }}
   validations:
     - message: Herald may change only the condition Ready of a Pod
       expression: >-

@@ -1,0 +1,84 @@
+{{- if include "herald.policies" . }}
+{{- /* RBAC gives the right to write a whole object, or to create any. This policy lists what the controller does with each right. */}}
+{{- $name := printf "%s-controller" (include "herald.fullname" .) }}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "herald.labels" . | nindent 4 }}
+    app.kubernetes.io/component: controller
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: ["", coordination.k8s.io, rbac.authorization.k8s.io, metallb.io]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE]
+        resources: [services/status, secrets, configmaps, events, leases, roles, configurationstates, configurationstates/status]
+  matchConditions:
+    - name: controller
+      expression: >-
+        {{ include "herald.isAccount" (list . (include "herald.controllerServiceAccount" .)) }} ||
+        {{ include "herald.isAccount" (list . (printf "%s-uninstall" (include "herald.fullname" .))) }}
+  variables:
+    - name: resource
+      expression: request.resource.resource
+    - name: new
+      expression: dyn(object)
+    - name: old
+      expression: dyn(oldObject)
+    - name: annotations
+      expression: "[variables.old, variables.new].map(o, o == null ? {} : o.metadata.?annotations.orValue({}))"
+  validations:
+    {{- range list "ownerReferences" "finalizers" }}
+    - message: Herald may not change metadata.{{ . }}
+      expression: "variables.new.metadata.?{{ . }}.orValue([]) == (oldObject == null ? [] : variables.old.metadata.?{{ . }}.orValue([]))"
+    {{- end }}
+    - message: Herald may not change the labels of a Service
+      expression: variables.resource != 'services' || variables.new.metadata.?labels == variables.old.metadata.?labels
+    - message: Herald may change only its own annotations of a Service
+      expression: >-
+        variables.resource != 'services' || variables.annotations.all(side, side.all(key,
+          key in ['metallb.io/ip-allocated-from-pool', 'metallb.universe.tf/ip-allocated-from-pool', 'heraldlb.io/assigned-at'] ||
+          variables.annotations[0][?key] == variables.annotations[1][?key]))
+    - message: Herald may change only its own conditions of a Service
+      expression: >-
+        variables.resource != 'services' ||
+        variables.new.?status.?conditions.orValue([]).filter(c, !c.type.startsWith('heraldlb.io/')) ==
+        variables.old.?status.?conditions.orValue([]).filter(c, !c.type.startsWith('heraldlb.io/'))
+    - message: Herald may give addresses only to Services of type LoadBalancer and of its class
+      expression: >-
+        variables.resource != 'services' || variables.new.?status.?loadBalancer.?ingress == variables.old.?status.?loadBalancer.?ingress ||
+        variables.old.spec.type == 'LoadBalancer' && variables.old.spec.?loadBalancerClass.orValue('') == {{ .Values.loadBalancerClass | toJson }}
+    - message: Herald may create only the Secret with the key of the speakers
+      expression: >-
+        variables.resource != 'secrets' ||
+        object.metadata.name == '{{ include "herald.memberlistSecret" . }}' && variables.new.type == 'Opaque' && variables.annotations[1].size() == 0
+    {{- range $resource, $only := dict "configmaps" "herald-allocations" "leases" "herald-controller" "configurationstates" "controller" }}
+    - message: Of the {{ $resource }}, Herald's controller may write only {{ $only }}
+      expression: variables.resource != '{{ $resource }}' || object.metadata.name == '{{ $only }}'
+    {{- end }}
+    - message: Herald's controller may not speak for a node
+      expression: variables.resource != 'configurationstates' || !('metallb.io/node-name' in variables.new.metadata.?labels.orValue({}))
+    - message: Herald may let the speakers only read certain Secrets
+      expression: >-
+        variables.resource != 'roles' || variables.new.?rules.orValue(null) == null || variables.new.rules.all(r,
+          r.resources == ['secrets'] && r.verbs == ['get'] && r.?resourceNames.orValue([]).size() > 0)
+    - message: Herald may write only its own events
+      expression: >-
+        variables.resource != 'events' || [variables.old, variables.new].all(e, e == null ||
+          e.?source.?component.orValue('') in ['metallb-controller', 'metallb-speaker'] ||
+          e.involvedObject.?kind.orValue('') == 'Lease' && e.involvedObject.?name.orValue('') == 'herald-controller')
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "herald.labels" . | nindent 4 }}
+    app.kubernetes.io/component: controller
+spec:
+  policyName: {{ $name }}
+  validationActions: [Deny]
+{{- end }}
