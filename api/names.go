@@ -56,6 +56,10 @@ const (
 	// ADDRESS=TIME, separated by commas. An address that it had before Herald
 	// came is left out.
 	AnnotationAssignedAt = GroupHerald + "/assigned-at"
+
+	// AnnotationUnreadable exists only in the memory of Herald's programs, and in dumps. It says what could not be decoded of an
+	// object: "status: " or "spec: ", and the error.
+	AnnotationUnreadable = GroupHerald + "/unreadable"
 )
 
 // Labels of the objects Herald writes.
@@ -140,6 +144,8 @@ const (
 	EventAdditionalAssignFailed = "AdditionalAssignFailed"
 	EventDeprecatedAnnotation   = "deprecatedAnnotation"
 	EventMisspeltAnnotation     = "misspeltAnnotation"
+	// EventOverwritten is sent, as a warning, about a Service on which another program keeps undoing what Herald writes.
+	EventOverwritten = "Overwritten"
 	// EventInvalid is sent, as a warning, about a configuration object that
 	// became invalid.
 	EventInvalid = "Invalid"

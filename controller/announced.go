@@ -116,7 +116,7 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 		key := snap.Services[i].Key
 		svc := services[key]
 		why, after := outcomes.Outcome(key, status.Said(svc))
-		if why.Good() && status.Renumbered(svc) {
+		if announce.Announces(why.Text) && status.Renumbered(svc) {
 			after = announce.Settle
 		}
 		if w, ok := status.Announced(svc, why, now, taken[key]...); ok && (after == 0 || s.lasted(subject{service: key}, why.Code, after)) {

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/uuid"
@@ -260,7 +261,8 @@ func (c *Controller) round(ctx context.Context) (out kube.Outcome, decided time.
 	var frozen []string
 	var wait time.Duration
 	if err == nil {
-		frozen, wait, err = c.guard.check(ctx, objs, time.Now())
+		served := slices.DeleteFunc(slices.Clone(objs.Services), func(s *corev1.Service) bool { return !c.opts.Serves(s) }) // others have other pools
+		frozen, wait, err = c.guard.check(ctx, snapshot.Objects{Pools: objs.Pools, Services: served}, time.Now())
 	}
 	if err != nil {
 		c.reportUnknown(ctx, err)

@@ -334,3 +334,22 @@ func TestOptions(t *testing.T) {
 		}
 	}
 }
+
+// A pool that was made after its definition, and is gone, was deleted: also in the first minute.
+func TestGuardInFirstMinute(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	for age, want := range map[time.Duration]int{5 * time.Second: 0, time.Hour: 1} {
+		g, gone := &guard{definitions: &fakeDefinitions{back: kube.Settle - 10*time.Second}}, pool("gone")
+		gone.CreationTimestamp.Time = now.Add(-age)
+		objs := snapshot.Objects{Pools: []*v1beta1.IPAddressPool{pool("main"), gone}, Services: []*corev1.Service{service("a", "gone")}}
+		var frozen []string
+		for _, at := range []time.Duration{-grace, -grace, 0} {
+			frozen, _, _ = g.check(t.Context(), objs, now.Add(at))
+			objs.Pools = objs.Pools[:1]
+		}
+		if len(frozen) != want {
+			t.Errorf("the pool is %v old, and its definition 10 s: frozen are %v", age, frozen)
+		}
+	}
+}

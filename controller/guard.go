@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -21,11 +22,13 @@ import (
 //
 //	a Service has an address of a pool that does not exist, and other pools exist
 //	  kube.Definitions returns an error    nothing is changed
-//	  the pool may come back               it counts as frozen
+//	  the pool may come back               it counts as frozen, unless it was seen since its definition was installed
 //	  a pool has gone within grace         it counts as frozen
 //	  otherwise                            a user deleted the pool
 type guard struct {
 	definitions definitions
+	// created are the times of the pools that exist, and of those that Services still have addresses of.
+	created map[string]time.Time
 
 	// What the check before this one saw, and until when more pools may follow.
 	exist, missing map[string]bool
@@ -46,11 +49,15 @@ const poolDefinition = "ipaddresspools." + api.GroupMetalLB
 // check returns the pools to treat as frozen and when to look again, or an
 // error if nothing may be changed.
 func (g *guard) check(ctx context.Context, objs snapshot.Objects, now time.Time) (frozen []string, again time.Duration, err error) {
-	exist := map[string]bool{}
+	exist, created := map[string]bool{}, map[string]time.Time{}
 	for _, p := range objs.Pools {
-		exist[p.Name] = true
+		exist[p.Name], created[p.Name] = true, p.CreationTimestamp.Time
 	}
 	missing := missingPools(objs.Services, exist)
+	for name := range missing {
+		created[name] = g.created[name]
+	}
+	g.created = created
 	// A leader that has just begun has not seen them go.
 	if lacks(exist, g.exist) || lacks(g.missing, missing) {
 		g.until = now.Add(grace)
@@ -64,8 +71,12 @@ func (g *guard) check(ctx context.Context, objs snapshot.Objects, now time.Time)
 	if err != nil {
 		return nil, 0, fmt.Errorf("look whether the pools %v were deleted: %w", names, err)
 	}
-	if left := max(g.until.Sub(now), back); left > 0 {
+	frozen = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !kube.MayComeBack(created[name], back, now) })
+	switch left := g.until.Sub(now); {
+	case left > 0 && len(frozen) < len(names):
 		return names, left, nil
+	case len(frozen) > 0:
+		return frozen, back, nil
 	}
 	return nil, 0, nil
 }

@@ -50,6 +50,9 @@ func (o *oracle) starved(s svc, missing []lb.Family) netip.Addr {
 	before := func(t svc, a netip.Addr) bool {
 		return slices.Contains(assigned(t), a) || older(t, s) < 0
 	}
+	if asked := s.in.askAddrs; len(asked) == 1 && len(missing) == 2 && s.in.policy == lb.PreferDualStack {
+		missing = []lb.Family{lb.FamilyOf(asked[0])} // it gets the other one only with this one
+	}
 	var found [][]netip.Addr
 	for _, f := range missing {
 		if could := o.could(s, f, before); len(could) > 0 {
@@ -241,7 +244,7 @@ func (o *oracle) holds(s svc, code reason.Code) bool {
 	case reason.InvalidRequest:
 		return in.invalid
 	case reason.FamilyMismatch:
-		return len(in.askAddrs) != len(wants) || anyAsked(func(a netip.Addr) bool { return !slices.Contains(wants, lb.FamilyOf(a)) })
+		return len(in.askAddrs) != len(wants) && (in.policy != lb.PreferDualStack || len(in.askAddrs) > 1) || anyAsked(func(a netip.Addr) bool { return !slices.Contains(wants, lb.FamilyOf(a)) })
 	case reason.UnknownPool:
 		return in.askPool != "" && o.pools[in.askPool].in == nil
 	case reason.PoolNotAllowed:
@@ -254,7 +257,11 @@ func (o *oracle) holds(s svc, code reason.Code) bool {
 			return !ok || !p.gives(a) || (in.askPool != "" && p.name != in.askPool)
 		})
 	case reason.AddressInUse, reason.SharingRefused:
-		return anyAsked(func(a netip.Addr) bool { return lacks(lb.FamilyOf(a)) && o.blocked(s, a, code) })
+		unasked := func(f lb.Family) bool {
+			return lacks(f) && o.served(in, f) && !anyAsked(func(a netip.Addr) bool { return lb.FamilyOf(a) == f })
+		}
+		return anyAsked(func(a netip.Addr) bool { return lacks(lb.FamilyOf(a)) && o.blocked(s, a, code) }) ||
+			code == reason.SharingRefused && in.sharing != "" && slices.ContainsFunc(wants, unasked) // and the pools are full
 	case reason.AddressReserved:
 		return anyAsked(func(a netip.Addr) bool { return lacks(lb.FamilyOf(a)) && o.promised(in, a) })
 	case reason.QuotaExceeded:

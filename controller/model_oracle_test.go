@@ -163,12 +163,12 @@ func (o *oracle) feasible(s *svcIntent) bool {
 	if len(s.askAddrs) == 0 || len(wants) == 0 {
 		return true
 	}
-	if len(s.askAddrs) != len(wants) {
+	if len(s.askAddrs) != len(wants) && (s.policy != lb.PreferDualStack || len(s.askAddrs) > 1) {
 		return false
 	}
 	for _, a := range s.askAddrs {
 		p, _ := o.valid(a)
-		if !o.allows(s, a) || (s.askPool != "" && p.name != s.askPool) {
+		if !slices.Contains(wants, lb.FamilyOf(a)) || !o.allows(s, a) || (s.askPool != "" && p.name != s.askPool) {
 			return false
 		}
 	}
@@ -190,7 +190,12 @@ const last = 19
 
 // offered reports whether s could be given a if nobody had it.
 func (o *oracle) offered(s *svcIntent, a netip.Addr) bool {
-	return o.plainly(s, a) || (o.mine(s, a) && len(s.askAddrs) == 0 && s.askPool == "" && o.feasible(s) && o.allows(s, a))
+	return o.plainly(s, a) || (o.mine(s, a) && !s.asks(a) && s.askPool == "" && o.feasible(s) && o.allows(s, a))
+}
+
+// asks reports whether the Service asks for an address of the family of a.
+func (in *svcIntent) asks(a netip.Addr) bool {
+	return slices.ContainsFunc(in.askAddrs, func(b netip.Addr) bool { return b.Is4() == a.Is4() })
 }
 
 // plainly is offered without reservations.
@@ -200,7 +205,7 @@ func (o *oracle) plainly(s *svcIntent, a netip.Addr) bool {
 	}
 	p, _ := o.valid(a)
 	switch {
-	case len(s.askAddrs) > 0:
+	case s.asks(a):
 		return slices.Contains(s.askAddrs, a)
 	case s.askPool != "":
 		return p.name == s.askPool
@@ -219,7 +224,7 @@ func (o *oracle) mayTake(s svc, a netip.Addr) bool {
 		return true
 	case !o.allows(s.in, a) && !o.shields(s, a):
 		return true
-	case o.feasible(s.in) && len(s.in.askAddrs) > 0 && !slices.Contains(s.in.askAddrs, a):
+	case o.feasible(s.in) && s.in.asks(a) && !slices.Contains(s.in.askAddrs, a):
 		return true
 	case o.feasible(s.in) && s.in.askPool != "" && !o.pools[s.in.askPool].in.gives(a):
 		return true

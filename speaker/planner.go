@@ -60,7 +60,8 @@ func (s *planner) sync(ctx context.Context) (time.Duration, error) {
 func (s *planner) decide(objs snapshot.Objects) {
 	self := lb.NodeName(s.opts.NodeName)
 	snap, problems := snapshot.Build(objs, s.opts.Options)
-	s.follow(reading{Node: self, Peers: findPeers(objs.SpeakerPods, self, s.opts.GossipBindPort), Going: going(objs, self), Snapshot: &snap}, problems)
+	s.follow(reading{Node: self, Peers: findPeers(objs.SpeakerPods, self, s.opts.GossipBindPort), Going: going(objs, self), Snapshot: &snap},
+		snapshot.Concerning(self, problems, objs))
 }
 
 // follow makes a plan and hands it over.

@@ -88,7 +88,8 @@ func watchStatus(cmd *cobra.Command, s *source, output string) error {
 			text = "heraldctl: " + err.Error() + "\n" // the next reading may succeed
 		}
 		if text != last {
-			fmt.Fprint(cmd.OutOrStdout(), fresh(cmd.OutOrStdout(), last != "" && output == "table"), text)
+			fresh(cmd.OutOrStdout(), last != "" && output == "table")
+			fmt.Fprint(cmd.OutOrStdout(), text)
 		}
 		last = text
 		select {
@@ -113,16 +114,11 @@ func statusText(cmd *cobra.Command, s *source, output string) (string, error) {
 	return b.String(), err
 }
 
-// fresh returns what to print before the next status: on a terminal, what clears the
-// screen; elsewhere an empty line between two texts.
-func fresh(w io.Writer, between bool) string {
-	if f, ok := w.(*os.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
-			return "\033[H\033[2J"
-		}
+// fresh prepares for the next status: it clears a terminal, and elsewhere puts an empty line between two texts.
+func fresh(w io.Writer, between bool) {
+	if info, err := os.Stdout.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 && w == ctl.Harmless(os.Stdout) {
+		fmt.Print("\033[H\033[2J")
+	} else if between {
+		fmt.Fprintln(w)
 	}
-	if between {
-		return "\n"
-	}
-	return ""
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // Address is an address that a Service has, or that is reserved. One that is
@@ -128,7 +128,7 @@ func (v *View) address(svc *lb.Service, i int, pool string, routed routing) Addr
 		a.Reservation = h.Key.String()
 	}
 	obj := v.objects[svc.Key]
-	a.Since = status.AssignedAt(obj.Annotations[api.AnnotationAssignedAt])[a.Address]
+	a.Since = stamp(metav1.NewTime(snapshot.AssignedAt(obj)[a.Address]))
 	if c := condition(obj, api.ConditionAllocated); a.Since == "" && c != nil && c.Status == metav1.ConditionTrue {
 		a.SinceAtLatest = stamp(c.LastTransitionTime)
 	}

@@ -82,13 +82,11 @@ func (s *story) announcedL2() announced {
 	default:
 		s.fix("Wait a few seconds. If no node reports the Service then, see the logs of the speakers.")
 	}
-	if a.code == reason.NoAdvertisement || a.code == reason.NoCandidate {
-		s.repair(snapshot.KindL2Advertisement, snapshot.KindBGPAdvertisement)
-	}
+	invalid := (a.code == reason.NoAdvertisement || a.code == reason.NoCandidate) && s.repair(snapshot.KindL2Advertisement, snapshot.KindBGPAdvertisement)
 	if len(a.why) == 0 || len(owners) > 0 {
 		a.nodes = s.nodes(v.part(s.key), a.code == reason.NoCandidate)
 	}
-	if a.code != reason.NoCandidate { // else the nodes say what to do
+	if a.code != reason.NoCandidate && !invalid { // else the nodes say what to do, or the repair does
 		s.fixFor(a.code)
 	}
 	return a

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -132,6 +133,9 @@ func (s *story) tell() {
 	for _, m := range snapshot.MisspeltAnnotations(s.obj.Annotations) {
 		s.fix(m.String() + ".")
 	}
+	if hint := status.ExternalIPs(s.obj, s.d.Addresses); hint != "" {
+		s.fix(hint + ".")
+	}
 }
 
 // repair advises to repair the invalid objects of some kinds, if there are any.
@@ -184,6 +188,11 @@ func (s *story) headline(a announced) {
 	default:
 		s.verdict = fmt.Sprintf("Service %s has %s, but no node announces it: %s.", s.key, has, a.code)
 	}
+	if c := condition(s.obj, api.ConditionAnnounced); a.code == reason.Announcing && c != nil && c.Status == metav1.ConditionFalse && announce.Announces(c.Message) {
+		_, dark, _ := strings.Cut(c.Message, "; ") // its other address
+		a.why = append(a.why, dark)
+		s.fixFor(reason.Code(c.Reason))
+	}
 	s.why = append(s.why, a.why...)
 	if a.who == "" { // the nodes are why
 		s.why = append(s.why, a.nodes...)
@@ -201,8 +210,8 @@ func (s *story) address() []string {
 		if p := s.view.poolOf(s.svc, i); p != "" {
 			line += fmt.Sprintf(" from pool %q", p)
 		}
-		if at := status.AssignedAt(s.obj.Annotations[api.AnnotationAssignedAt])[a]; at != "" {
-			line += ", since " + at
+		if at, known := snapshot.AssignedAt(s.obj)[a]; known {
+			line += ", since " + stamp(metav1.NewTime(at))
 		} else if c != nil && c.Status == metav1.ConditionTrue { // from before Herald wrote it down
 			line += ", since " + orDash(stamp(c.LastTransitionTime)) + " or longer"
 		}

@@ -8,6 +8,8 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
+	"unicode"
+	"unicode/utf8"
 
 	"sigs.k8s.io/yaml"
 )
@@ -46,7 +48,7 @@ func (t table[T]) print(w io.Writer, format string, list []T, data map[string]an
 	for i := range list {
 		cells := t.cells(&list[i], most)[:columns]
 		for j := range cells {
-			cells[j] = orDash(cells[j])
+			cells[j] = orDash(visible(cells[j], ""))
 		}
 		fmt.Fprintln(tabs, strings.Join(cells, "\t"))
 	}
@@ -75,9 +77,35 @@ func aligned(lines []string) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 8, 3, ' ', tabwriter.DiscardEmptyColumns)
 	for _, l := range lines {
-		fmt.Fprintln(w, "  "+l)
+		fmt.Fprintln(w, "  "+visible(l, "\t"))
 	}
 	_ = w.Flush() // a strings.Builder takes everything
+	return b.String()
+}
+
+// Harmless returns a writer that lets no text command a terminal. Much of what heraldctl shows is written by users of the cluster.
+func Harmless(w io.Writer) io.Writer { return harmless{w} }
+
+type harmless struct{ to io.Writer }
+
+// Write implements io.Writer.
+func (h harmless) Write(text []byte) (int, error) {
+	_, err := io.WriteString(h.to, visible(string(text), "\t\n"))
+	return len(text), err
+}
+
+// visible writes control characters as \u001b, except for some. That is right within JSON, too.
+func visible(text, except string) string {
+	var b strings.Builder
+	for len(text) > 0 {
+		r, size := utf8.DecodeRuneInString(text)
+		if unicode.In(r, unicode.Cc, unicode.Bidi_Control) && !strings.ContainsRune(except, r) {
+			fmt.Fprintf(&b, `\u%04x`, r)
+		} else {
+			b.WriteString(text[:size])
+		}
+		text = text[size:]
+	}
 	return b.String()
 }
 

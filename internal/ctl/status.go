@@ -12,11 +12,14 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/kube/status"
 )
 
 // Status is the whole cluster at a glance.
@@ -89,6 +92,7 @@ func (v *View) Status() Status {
 	s.programs(v)
 	s.kubeProxy(v)
 	s.objects(v)
+	s.rivals(v)
 	s.sessions(v)
 	s.services(v)
 	s.pools(v)
@@ -189,6 +193,36 @@ func (s *Status) objects(v *View) {
 	for _, p := range v.problems {
 		if !p.Reason.Good() {
 			s.problem(p.Kind+" "+p.Name, p.Reason.Code, "%s", p.Reason.Text)
+		}
+	}
+	unreadable(s, "ConfigurationState", v.cluster.States)
+	unreadable(s, "ServiceL2Status", v.cluster.L2Statuses)
+	unreadable(s, "BGPSession", v.cluster.Sessions)
+	unreadable(s, "IPReservation", v.cluster.Reservations)
+}
+
+func unreadable[T snapshot.Object](s *Status, kind string, objs []T) {
+	for _, obj := range objs {
+		if why := obj.GetAnnotations()[api.AnnotationUnreadable]; why != "" {
+			s.warning(kind+" "+obj.GetNamespace()+"/"+obj.GetName(), "", "Herald cannot read its %s", why)
+		}
+	}
+}
+
+// rivals finds what undoes the work of Herald.
+func (s *Status) rivals(v *View) {
+	// The controller writes the counters and the conditions of a pool together, and the definitions of MetalLB keep only the counters.
+	pruned := func(p *v1beta1.IPAddressPool) bool {
+		return len(p.Status.Conditions) == 0 && p.Status.AvailableIPv4|p.Status.AvailableIPv6|p.Status.AssignedIPv4|p.Status.AssignedIPv6 != 0
+	}
+	if v.cluster.Leader != "" && slices.ContainsFunc(v.cluster.Pools, pruned) {
+		s.problem("CustomResourceDefinitions", "", "the API server drops Herald's fields, as it does with the definitions of MetalLB: "+
+			"apply Herald's definitions again, and stop what applies the others")
+	}
+	for i := range v.snap.Services {
+		key := v.snap.Services[i].Key
+		if what := status.Overwritten(v.objects[key]); what != "" {
+			s.problem("Service "+key.String(), "", "%s", what)
 		}
 	}
 }

@@ -17,8 +17,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/telemetry"
 )
 
 // NotSyncedError says that no complete reading is possible. Nothing may be
@@ -98,6 +100,10 @@ func (c *Cluster) handler(s *source) cache.ResourceEventHandler {
 	changed := func(before, after any) {
 		if s.kind.idle != nil && s.kind.idle(c, before, after) || before != nil && after != nil && sameButVersion(before, after) {
 			return
+		}
+		if obj, ok := after.(snapshot.Object); ok && obj.GetAnnotations()[api.AnnotationUnreadable] != "" {
+			c.log.Warn("cannot decode a part of an object, and goes on without that part", telemetry.KeyKind, s.kind.String(),
+				telemetry.KeyObject, nameOf(obj).String(), telemetry.KeyError, obj.GetAnnotations()[api.AnnotationUnreadable])
 		}
 		c.changed(s.kind)
 	}

@@ -168,7 +168,7 @@ func (c *Client) to(gv schema.GroupVersion) (rest.Interface, error) {
 		// Smaller and faster; custom resources exist as JSON only.
 		cfg.ContentType = runtime.ContentTypeProtobuf
 	}
-	cfg.NegotiatedSerializer = c.codecs.WithoutConversion()
+	cfg.NegotiatedSerializer = lenient{c.codecs.WithoutConversion()}
 	rc, err := rest.RESTClientForConfigAndClient(cfg, c.HTTP)
 	if err != nil {
 		return nil, fmt.Errorf("make the client for %s: %w", gv, err)

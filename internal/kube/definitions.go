@@ -45,6 +45,11 @@ func (read Definitions) Missing(ctx context.Context, definition string) (time.Du
 	return max(0, Settle-time.Since(crd.CreationTimestamp.Time)), nil
 }
 
+// MayComeBack judges one missing object by the result of Missing. An object that is younger than its definition was deleted.
+func MayComeBack(created time.Time, back time.Duration, now time.Time) bool {
+	return back > 0 && created.Before(now.Add(back-Settle).Add(-time.Second/2)) // the API server counts in seconds
+}
+
 // definition reads the metadata of a CustomResourceDefinition.
 func (c *Client) definition(ctx context.Context, name string) (*metav1.PartialObjectMetadata, error) {
 	kind := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}

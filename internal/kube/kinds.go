@@ -236,7 +236,10 @@ func configurationState() Kind {
 func configKind[T any, P pointer[T]](kind string, list func(*snapshot.Objects) *[]P) Kind {
 	k := kindOf(v1beta1.GroupVersion.WithKind(kind), func(obj P) {
 		obj.SetManagedFields(nil)
-		obj.SetAnnotations(nil)
+		why := obj.GetAnnotations()[api.AnnotationUnreadable]
+		if obj.SetAnnotations(nil); why != "" {
+			obj.SetAnnotations(map[string]string{api.AnnotationUnreadable: why})
+		}
 	}, list)
 	k.own = true
 	return k

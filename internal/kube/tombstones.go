@@ -60,7 +60,7 @@ func (t *tombstones) expire(back time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.objs, func(_ types.NamespacedName, obj snapshot.Object) bool {
-		return back == 0 || time.Since(obj.GetCreationTimestamp().Time) < Settle
+		return !MayComeBack(obj.GetCreationTimestamp().Time, back, time.Now())
 	})
 }
 

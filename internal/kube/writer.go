@@ -7,16 +7,19 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"reflect"
 	"strings"
 	"syscall"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -49,6 +52,10 @@ const (
 	// event usually solves.
 	conflictFirst = 20 * time.Millisecond
 	conflictMax   = 5 * time.Second
+	// A Writer undoes mendsFree times at once what another program does to an object. Then it waits, from retryFirst up to
+	// mendMax, until the program has left the object alone for twice as long.
+	mendsFree = 3
+	mendMax   = 30 * time.Second
 )
 
 // statusClient is the part of a Client that a Writer needs.
@@ -80,6 +87,7 @@ type Writer struct {
 	journal  *journal.Journal // nil: no write moves addresses
 
 	waiting map[objectID]wait
+	mended  map[objectID]wait // failures counts the writes that did not last
 }
 
 type objectID struct {
@@ -109,7 +117,7 @@ func (c *Cluster) NewWriter(events Events, m *telemetry.ClientMetrics, log *slog
 }
 
 func newWriter(c statusClient, wrote func(snapshot.Object), events Events, m *telemetry.ClientMetrics, log *slog.Logger) *Writer {
-	return &Writer{client: c, wrote: wrote, events: events, metrics: m, log: log, parallel: writers, waiting: map[objectID]wait{}}
+	return &Writer{client: c, wrote: wrote, events: events, metrics: m, log: log, parallel: writers, waiting: map[objectID]wait{}, mended: map[objectID]wait{}}
 }
 
 // Outcome is the result of an Apply.
@@ -171,15 +179,23 @@ func Sooner(a, b time.Duration) time.Duration {
 func (w *Writer) due(all []status.Write, now time.Time) (due []status.Write, again time.Duration) {
 	wanted := make(map[objectID]bool, len(all))
 	for i := range all {
-		id := idOf(&all[i])
-		wanted[id] = true
-		rest := w.waiting[id]
-		if left := rest.until.Sub(now); left > 0 && (rest.failures > 0 || all[i].Minor) {
-			again = Sooner(again, left)
-			continue
+		write := &all[i]
+		id := idOf(write)
+		if wanted[id] = true; write.Otherwise != nil && w.waiting[id].failures > 0 {
+			write = write.Otherwise
+			id = idOf(write)
+			wanted[id] = true
 		}
-		due = append(due, all[i])
+		rest := w.waiting[id]
+		if left := rest.until.Sub(now); left > 0 && (rest.failures > 0 || write.Minor) {
+			again = Sooner(again, left)
+		} else if left := w.mended[id].until.Sub(now); left > 0 && write.Mends != "" {
+			again = Sooner(again, left)
+		} else {
+			due = append(due, *write)
+		}
 	}
+	maps.DeleteFunc(w.mended, func(_ objectID, m wait) bool { return now.Sub(m.until) > 2*mendMax })
 	for id, rest := range w.waiting { // only deletes; the order does not matter
 		if !wanted[id] && !now.Before(rest.until) {
 			delete(w.waiting, id)
@@ -234,6 +250,9 @@ func (w *Writer) judge(due []status.Write, results []error, again time.Duration)
 			if due[i].Minor {
 				w.waiting[id] = wait{until: now.Add(minorInterval)}
 			}
+			if due[i].Mends != "" {
+				w.mend(id, &due[i], now)
+			}
 			continue
 		}
 		result, first, longest := "error", retryFirst, retryMax
@@ -257,12 +276,26 @@ func (w *Writer) judge(due []status.Write, results []error, again time.Duration)
 		failures := w.waiting[id].failures
 		delay := min(first<<min(failures, 20), longest)
 		w.waiting[id] = wait{until: now.Add(delay), failures: failures + 1}
-		out.Again = Sooner(out.Again, delay)
+		if out.Again = Sooner(out.Again, delay); due[i].Otherwise != nil {
+			out.Again = Sooner(out.Again, conflictFirst)
+		}
 	}
 	if out.Failed > 0 {
 		w.log.Error("cannot write all objects; trying again later", telemetry.KeyCount, out.Failed, telemetry.KeyError, out.Err)
 	}
 	return out
+}
+
+// mend counts a write that has undone what another program did. It says once that this happens again and again.
+func (w *Writer) mend(id objectID, write *status.Write, now time.Time) {
+	m := wait{until: now, failures: w.mended[id].failures + 1}
+	if m.failures >= mendsFree {
+		m.until = now.Add(min(retryFirst<<min(m.failures-mendsFree, 20), mendMax))
+	}
+	if w.mended[id] = m; m.failures == mendsFree {
+		w.log.Warn("another program undoes what Herald writes; waiting longer each time", telemetry.KeyKind, id.kind, telemetry.KeyObject, id.String(), telemetry.KeyError, write.Mends)
+		w.events.Event(write.Object, corev1.EventTypeWarning, api.EventOverwritten, "Again and again, "+write.Mends)
+	}
 }
 
 func (w *Writer) count(kind, result string) {

@@ -329,3 +329,38 @@ func TestWriterTakesWithoutWaiting(t *testing.T) {
 		}
 	})
 }
+
+// The owner of a Service cannot keep an address by letting the write fail that replaces it.
+func TestWriterTriesOtherwise(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := testWriter(&fakeAPI{fail: map[string]error{"a": errors.New("it is full")}})
+		replaces, takes := write("a"), write("b")
+		replaces.Otherwise, takes.Takes = &takes, true
+		out := f.Apply(t.Context(), []status.Write{replaces})
+		time.Sleep(out.Again)
+		if next := f.Apply(t.Context(), []status.Write{replaces}); out.Written != 0 || out.Again > conflictFirst || next.Written != 1 {
+			t.Errorf("outcomes %+v and %+v", out, next)
+		}
+	})
+}
+
+// Another program undoes each write at once.
+func TestWriterBacksOffFromRival(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, mends := testWriter(&fakeAPI{}), write("a")
+		mends.Mends, mends.Events = "it is undone", nil
+		written := 0
+		for range 3000 { // five minutes
+			written += f.Apply(t.Context(), []status.Write{mends}).Written
+			time.Sleep(100 * time.Millisecond)
+		}
+		if written < 10 || written > 20 || len(f.events.Events) != 1 || <-f.events.Events != "Warning Overwritten Again and again, it is undone" {
+			t.Errorf("%d writes, %d events", written, len(f.events.Events))
+		}
+		if out := f.Apply(t.Context(), []status.Write{write("a")}); out.Written != 1 {
+			t.Errorf("another write to the object waits: %+v", out)
+		}
+	})
+}

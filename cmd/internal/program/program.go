@@ -38,7 +38,7 @@ func Run(ctx context.Context, cmd *cobra.Command) (code int) {
 		if errors.As(err, &exit) {
 			return int(exit)
 		}
-		fmt.Fprintf(os.Stderr, "%s: %v\n", cmd.Name(), err)
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s: %v\n", cmd.Name(), err)
 		return 1
 	}
 	return 0

@@ -28,6 +28,9 @@ func announcer(text, protocol string) lb.NodeName {
 	return lb.NodeName(name)
 }
 
+// Announces reports whether the text of an Outcome names a node that announces the Service, or some of its addresses.
+func Announces(text string) bool { return strings.HasPrefix(text, "announcing from node") }
+
 // lastText follows the node that has answered last, in the text of an Outcome in which nobody does.
 const lastText = `" answered last; `
 
@@ -75,7 +78,7 @@ func (r *Outcomes) Outcome(key lb.ServiceKey, said string) (why reason.Reason, a
 	case len(answering) == 1:
 		owners = answering // the others have found this node on the network
 	case r.standIns[announcer(said, ProtocolL2)] != "" && r.Verdict(ProtocolL2, key).Code == "":
-		return reason.New(reason.Announcing, "%s", said), 0 // the node still has the address
+		owners = []Report{{Node: announcer(said, ProtocolL2)}} // the node still has the address
 	}
 	for _, o := range owners {
 		if o.Problem.Code != "" {
@@ -86,7 +89,10 @@ func (r *Outcomes) Outcome(key lb.ServiceKey, said string) (why reason.Reason, a
 		if why := r.unserved(key, owners[0].Node); why.Code != "" {
 			return why, Settle // the address may be on its way to another node
 		}
-		text := AnnouncingText(owners[0].Node, ProtocolL2) + r.uncoveredText(key)
+		text := AnnouncingText(owners[0].Node, ProtocolL2)
+		if dark := r.dark(key, true); dark.Code != "" {
+			return reason.New(dark.Code, "%s; %s", text, dark.Text), Settle
+		}
 		if other := all.Estranged(owners[0].Node); other != "" {
 			return reason.New(reason.Announcing, "%s; but its speaker and that of node %q do not hear each other: %s", text, other, all.OpenPort(other)), Settle
 		}
@@ -112,8 +118,8 @@ func (r *Outcomes) routed(key lb.ServiceKey, last lb.NodeName) (why reason.Reaso
 		return r.nobodyRoutes(key), Settle
 	}
 	text := AnnouncingText(one.Node, ProtocolBGP)
-	if left := r.uncarried(key, one); len(left) > 0 {
-		text += fmt.Sprintf("; but not %s: no session with a router carries that family", list(left))
+	if dark := r.dark(key, false); dark.Code != "" {
+		return reason.New(dark.Code, "%s; %s", text, dark.Text), Settle
 	}
 	switch g, l2 := r.Group(key); {
 	case last != "":
@@ -165,23 +171,28 @@ func several(owners []Report, all *Reports) reason.Reason {
 		strings.Join(names, " and "), ProtocolL2, all.OpenPort(owners[0].Node))
 }
 
-// uncoveredText names the addresses of a Service that no L2Advertisement covers,
-// though one covers another address of it.
-func (r *Result) uncoveredText(key lb.ServiceKey) string {
-	group, ok := r.Group(key)
-	if !ok {
-		return ""
-	}
-	var left []netip.Addr
-	for _, ip := range r.snapshot.Services[r.byKey[key]].Assigned {
-		if !group.Has(ip) {
-			left = append(left, ip)
+// dark says why clients do not reach an address of a Service, although they reach its other one. answered means that a node answers
+// for its group.
+func (r *Outcomes) dark(key lb.ServiceKey, answered bool) reason.Reason {
+	group, l2 := r.Group(key)
+	paths, addresses := r.paths[key], r.snapshot.Services[r.byKey[key]].Assigned
+	for _, ip := range addresses {
+		family, covered := lb.FamilyOf(ip), l2 && group.Has(ip)
+		carries := slices.IndexFunc(paths, func(p Path) bool { return p.Carried[family] })
+		switch {
+		case len(addresses) == 1, covered && answered:
+		case slices.ContainsFunc(paths, func(p Path) bool { return p.Reached[family] && !p.Waiting && r.heard(p.Node) }):
+		case carries >= 0:
+			return reason.New(reason.NoSession, "but not %s: no session that carries it is up; see BGPSession objects", ip)
+		case covered:
+			return reason.New(r.nobodyAnswers(key, "").Code, "but not %s: no node answers for it", ip)
+		case len(r.bgpAdsFor(ip, nil)) > 0:
+			return reason.New(reason.NoSession, "but not %s: no session with a router carries that family; see dualStackAddressFamily of the BGPPeer", ip)
+		default:
+			return reason.New(reason.NoAdvertisement, "but not %s: no advertisement covers it", ip)
 		}
 	}
-	if len(left) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("; but not %s, which no L2Advertisement covers", list(left))
+	return reason.Reason{}
 }
 
 // nobodyAnswers says why no node answers for a Service.

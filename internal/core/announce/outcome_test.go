@@ -144,7 +144,7 @@ func TestOutcome(t *testing.T) {
 			s.Services[0].Assigned = append(s.Services[0].Assigned, netip.MustParseAddr("2001:db8::1"))
 		},
 			connected, []announce.Report{l2("a", 1)}, "",
-			`Announcing: announcing from node "a" with protocol "layer2"; but not 2001:db8::1, which no L2Advertisement covers`, true},
+			`NoAdvertisement: announcing from node "a" with protocol "layer2"; but not 2001:db8::1: no advertisement covers it`, false},
 		{"nobody answers yet", nil, connected, nil, "",
 			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" may answer for 192.0.2.1, which nobody does yet; node "b" may`, false},
 		{"the owner has stopped", nil, nil, nil, `announcing from node "b" with protocol "layer2"`,
@@ -185,6 +185,10 @@ func TestOutcomeBGP(t *testing.T) {
 	up := announce.Sessions{Up: []string{"tor"}}
 	waits := announce.Sessions{Up: up.Up, Waiting: []lb.ServiceKey{{Namespace: "default", Name: "web"}}}
 	six := netip.MustParseAddr("2001:db8::1")
+	bothFamilies := func(s *lb.Snapshot) {
+		s.Services[0].Assigned, s.Services[0].AssignedPools = append(s.Services[0].Assigned, six), []string{"p"}
+		s.Peers = append(s.Peers, lb.Peer{Name: "tor6", Address: six.Next()})
+	}
 	for _, tt := range []struct {
 		name       string
 		change     func(*lb.Snapshot)
@@ -203,7 +207,10 @@ func TestOutcomeBGP(t *testing.T) {
 			up, up, "", "Announcing: " + fromA, announce.Settle},
 		{"not all addresses", func(s *lb.Snapshot) {
 			s.Services[0].Assigned, s.Services[0].AssignedPools = append(s.Services[0].Assigned, six), []string{"p"}
-		}, up, up, fromA, "Announcing: " + fromA + "; but not 2001:db8::1: no session with a router carries that family", 0},
+		}, up, up, fromA, "NoSession: " + fromA + "; but not 2001:db8::1: no session with a router carries that family", announce.Settle},
+		{"the router of one family is down", bothFamilies, up, up, fromA,
+			"NoSession: " + fromA + "; but not 2001:db8::1: no session that carries it is up", announce.Settle},
+		{"each family has another node", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}}, fromA, "Announcing: " + fromA, 0},
 		{"no address", func(s *lb.Snapshot) { s.Peers[0].Address = six }, up, up, "",
 			`NoSession: node "a" has no session that carries the family of 192.0.2.1`, announce.Settle},
 		{"no session", nil, announce.Sessions{}, announce.Sessions{}, fromA,

@@ -25,8 +25,8 @@ type Path struct {
 	Node lb.NodeName
 	// Peers are the BGPPeers that are to get a route, and Up those of them with an established session.
 	Peers, Up []string
-	// Carried says for each lb.Family whether one of Peers is to get an address of it.
-	Carried [2]bool
+	// Carried says for each lb.Family whether one of Peers is to get an address of it, and Reached whether one of Up is.
+	Carried, Reached [2]bool
 	// Waiting means that the node holds the routes back.
 	Waiting bool
 }
@@ -127,6 +127,7 @@ func (r *Result) path(addresses []netip.Addr, node *lb.Node, up []string) (p Pat
 			}
 			if ok = true; peer.Carries(family) {
 				p.Peers, p.Carried[family] = append(p.Peers, peer.Name), true
+				p.Reached[family] = p.Reached[family] || slices.Contains(up, peer.Name)
 			}
 		}
 	}

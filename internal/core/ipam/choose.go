@@ -16,9 +16,9 @@ func (w *work) bothOrNothing() bool {
 // source finds the best address of a family that w can have beside what it has; zero: none.
 type source func(p *planner, w *work, f lb.Family) held
 
-// sources returns where w may get an address from, the best one first.
-func (w *work) sources() []source {
-	if w.ask.addrs != [2]netip.Addr{} {
+// sources returns where w may get an address of some families from, the best one first. What it asks for comes before all else.
+func (w *work) sources(families ...lb.Family) []source {
+	if slices.ContainsFunc(families, w.asks) {
 		return []source{(*planner).asked}
 	}
 	return []source{(*planner).reserved, (*planner).remembered, (*planner).shared, (*planner).free}
@@ -33,7 +33,7 @@ func (p *planner) choose(w *work) {
 		return
 	}
 	var single held
-	for _, find := range w.sources() {
+	for _, find := range w.sources(missing...) {
 		for _, f := range missing {
 			one := find(p, w, f)
 			if !one.addr.IsValid() {
@@ -71,7 +71,7 @@ func (p *planner) beside(w *work, one held) held {
 		w.group = s.group
 	}
 	defer func() { w.have[f], w.group = held{}, before }()
-	for _, find := range w.sources() {
+	for _, find := range w.sources(1 - f) {
 		if other := find(p, w, 1-f); other.addr.IsValid() {
 			return other
 		}
@@ -82,7 +82,7 @@ func (p *planner) beside(w *work, one held) held {
 // asked finds the very address that w asks for.
 func (p *planner) asked(w *work, f lb.Family) held {
 	a := w.ask.addrs[f]
-	if h := p.ledger.holds[a]; h != nil && !h.by.isFor(w) || !p.mayHave(w, a) {
+	if h := p.ledger.holds[a]; !a.IsValid() || h != nil && !h.by.isFor(w) || !p.mayHave(w, a) {
 		return held{}
 	}
 	return held{a, p.pools.poolOf(a), true}

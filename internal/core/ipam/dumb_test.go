@@ -172,18 +172,11 @@ func (d *dumb) hopeless(s *dumbService) reason.Code {
 }
 
 func (d *dumb) hopelessAddress(s *dumbService, asked *lb.Pool) reason.Code {
-	for _, f := range s.families {
-		n := 0
-		for _, a := range s.Request.Addresses {
-			if lb.FamilyOf(a) == f {
-				n++
-			}
-		}
-		if n != 1 || len(s.Request.Addresses) != len(s.families) {
-			return reason.FamilyMismatch
-		}
+	families := slices.DeleteFunc(slices.Clone(s.families), func(f lb.Family) bool { return !s.asks(f).IsValid() })
+	if len(families) != len(s.Request.Addresses) || len(families) != len(s.families) && s.FamilyPolicy != lb.PreferDualStack {
+		return reason.FamilyMismatch
 	}
-	for _, f := range s.families {
+	for _, f := range families {
 		a := s.asks(f)
 		p := d.grants(a)
 		if asked != nil && (p == nil || p.Name != asked.Name) {
@@ -338,7 +331,7 @@ func (d *dumb) give(s *dumbService) {
 // offers lists what s could have of these families, the best first.
 func (d *dumb) offers(s *dumbService, families ...lb.Family) (out []dumbAddress) {
 	sources := []func(*dumbService, lb.Family) dumbAddress{d.reserved, d.remembered, d.join, d.free}
-	if len(s.Request.Addresses) > 0 {
+	if slices.ContainsFunc(families, func(f lb.Family) bool { return s.asks(f).IsValid() }) {
 		sources = []func(*dumbService, lb.Family) dumbAddress{d.asked}
 	}
 	for _, find := range sources {
@@ -354,7 +347,7 @@ func (d *dumb) offers(s *dumbService, families ...lb.Family) (out []dumbAddress)
 func (d *dumb) asked(s *dumbService, f lb.Family) dumbAddress {
 	a := s.asks(f)
 	r := d.holder(a)
-	if d.mayJoin(s, a, true) && (r == nil || r.admits(s)) && d.quotaAllows(s.Key.Namespace, d.grants(a), a) {
+	if a.IsValid() && d.mayJoin(s, a, true) && (r == nil || r.admits(s)) && d.quotaAllows(s.Key.Namespace, d.grants(a), a) {
 		return dumbAddress{a, d.grants(a).Name, false}
 	}
 	return dumbAddress{}
@@ -392,7 +385,7 @@ func (d *dumb) code(s *dumbService) reason.Code {
 		for _, h := range s.has {
 			if s.Request.Invalid != "" || why == reason.FamilyMismatch ||
 				(s.Request.Pool != "" && s.Request.Pool != h.pool) ||
-				(len(s.Request.Addresses) > 0 && !slices.Contains(s.Request.Addresses, h.addr)) {
+				(s.asks(lb.FamilyOf(h.addr)).IsValid() && !slices.Contains(s.Request.Addresses, h.addr)) {
 				return ""
 			}
 		}

@@ -56,7 +56,7 @@ func (p *planner) reason(w *work) reason.Reason {
 		return because(reason.AddressAssigned, w.describe())
 	}
 	code, why := p.shortage(w, missing)
-	if len(missing) < len(w.want) && !w.bothOrNothing() {
+	if len(missing) < len(w.want) && !w.bothOrNothing() && (len(w.svc.Request.Addresses) > 1 || !slices.ContainsFunc(missing, w.asks)) {
 		return because(reason.SecondFamilyMissing, w.describe()+"; "+why)
 	}
 	return because(code, why+w.keeps())
@@ -68,7 +68,7 @@ func (w *work) content() bool {
 	req := &w.svc.Request
 	for _, f := range w.want {
 		h := &w.have[f]
-		if !h.addr.IsValid() || (len(req.Addresses) > 0 && !slices.Contains(req.Addresses, h.addr)) ||
+		if !h.addr.IsValid() || slices.ContainsFunc(req.Addresses, func(a netip.Addr) bool { return lb.FamilyOf(a) == f && a != h.addr }) ||
 			(req.Pool != "" && (h.home == nil || h.home.Name != req.Pool)) {
 			return false
 		}
@@ -104,10 +104,10 @@ func (w *work) keeps() string {
 
 // shortage says why w lacks addresses that it could have been given.
 func (p *planner) shortage(w *work, missing []lb.Family) (reason.Code, string) {
-	if w.ask.addrs == [2]netip.Addr{} {
-		return p.explain(w, missing)
+	if !slices.ContainsFunc(missing, w.asks) {
+		return p.unshared(w, missing)
 	}
-	for _, f := range missing {
+	for _, f := range slices.DeleteFunc(slices.Clone(missing), func(f lb.Family) bool { return !w.asks(f) }) {
 		a := w.ask.addrs[f]
 		if h := p.ledger.holds[a]; h != nil && !h.by.isFor(w) {
 			return reason.AddressReserved, fmt.Sprintf("%s is reserved by IPReservation %s for other Services", a, h.by.Key)
@@ -122,6 +122,34 @@ func (p *planner) shortage(w *work, missing []lb.Family) (reason.Code, string) {
 		}
 	}
 	return reason.SharingRefused, fmt.Sprintf("%s are not announced together: ask for two addresses that the same Services share, or for free ones", list(w.svc.Request.Addresses))
+}
+
+// unshared is explain. If the pools are full and w wants to share, it first says why that is not possible.
+func (p *planner) unshared(w *work, missing []lb.Family) (reason.Code, string) {
+	code, text := p.explain(w, missing)
+	notFull := func(f lb.Family) bool {
+		return !slices.ContainsFunc(p.candidates(w), func(x *pool) bool { return x.space[f].total > 0 && x.space[f].full() })
+	}
+	if w.svc.SharingKey == "" || code != reason.PoolsExhausted && (code != reason.DualStackUnavailable || slices.ContainsFunc(missing, notFull)) {
+		return code, text
+	}
+	mates := false
+	for _, f := range missing {
+		all := p.ledger.shared[sharing{w.svc.SharingKey, f}]
+		for i := 0; all != nil && i < min(len(all.slots), mostNamed); i++ {
+			s := all.slots[i]
+			if mates = true; s.home == nil || !w.mayUse(s.home) {
+				continue
+			}
+			if r := s.refuses(w, true); r.code == reason.SharingRefused {
+				return r.code, fmt.Sprintf("%s belongs to Service %s, which %s; %s", s.addr, r.by.svc.Key, r.why, text)
+			}
+		}
+	}
+	if !mates {
+		text += fmt.Sprintf("; no Service with an address has the sharing key %q", w.svc.SharingKey)
+	}
+	return code, text
 }
 
 // explain names each pool and says why it was of no use: first the candidates

@@ -31,7 +31,7 @@ import (
 //	    families=4,6  policy=prefer|require|single  ports=80,udp/53
 //	    key=SHARING  local=SELECTOR  pods=SELECTOR  labels=k=v,k=v  headless
 //	    ask=ADDRESS,ADDRESS  askpool=NAME  invalid=TEXT_WITH_UNDERSCORES
-//	    has=ADDRESS,ADDRESS  from=POOL,POOL  deprecated=NAME  born=SECOND
+//	    has=ADDRESS,ADDRESS  former=ADDRESS,ADDRESS  from=POOL,POOL  deprecated=NAME  born=SECOND
 //	    deleting  terms=  (as if nobody had written them down)
 //	reservation NS/NAME OPTION...
 //	    addresses=ADDRESS,ADDRESS  pool=NAME  4=N  6=N  services=a,b  with=LABELS
@@ -231,6 +231,8 @@ func serviceOption(svc *lb.Service, key, value string) (err error) {
 		svc.Created = time.Unix(second, 0)
 	case "invalid":
 		svc.Request.Invalid = strings.ReplaceAll(value, "_", " ")
+	case "former":
+		svc.Former, err = parseAddrs(value)
 	case "has":
 		svc.Assigned, err = parseAddrs(value)
 	case "from":

@@ -100,7 +100,7 @@ func newPlanner(s lb.Snapshot) *planner {
 		pools: pools,
 		ledger: &ledger{
 			pools: pools, slots: make(map[netip.Addr]*slot, len(s.Services)), shared: map[sharing]*shared{},
-			holds: map[netip.Addr]*hold{}, had: map[netip.Addr][]lb.ServiceKey{},
+			holds: map[netip.Addr]*hold{}, had: map[netip.Addr][]lb.ServiceKey{}, former: map[netip.Addr]bool{},
 		},
 		memory:     map[lb.ServiceKey][]netip.Addr{},
 		namespaces: make(map[string]*namespace, len(s.Namespaces)),
@@ -151,7 +151,7 @@ func (p *planner) ofOthers(w *work) bool {
 		!slices.ContainsFunc(svc.Assigned, func(a netip.Addr) bool { return p.pools.poolOf(a) != nil })
 }
 
-// remember notes what Services had that are gone.
+// remember notes what Services had that are gone, or were restored. The latter is the word of a user, so it keeps nothing from reservations.
 func (p *planner) remember(list []lb.Remembered) {
 	for _, r := range list {
 		ns := p.namespaceOf(r.Key.Namespace)
@@ -160,6 +160,14 @@ func (p *planner) remember(list []lb.Remembered) {
 			if x := p.pools.poolOf(a); x != nil && !x.leavesOut(a) {
 				p.memory[r.Key] = append(p.memory[r.Key], a)
 				p.ledger.had[a] = append(p.ledger.had[a], r.Key)
+			}
+		}
+	}
+	for i := range p.work {
+		svc := p.work[i].svc
+		for _, a := range svc.Former {
+			if x := p.pools.poolOf(a); x != nil && !x.leavesOut(a) {
+				p.memory[svc.Key], p.ledger.former[a] = append(p.memory[svc.Key], a), true
 			}
 		}
 	}

@@ -5,6 +5,7 @@ package ipam
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -43,20 +44,19 @@ func (x *poolIndex) check(w *work) ask {
 	for _, one := range req.Addresses {
 		a.addrs[lb.FamilyOf(one)] = one
 	}
-	for _, f := range w.want {
-		if len(req.Addresses) != len(w.want) || !a.addrs[f].IsValid() {
-			a.bad = because(reason.FamilyMismatch, fmt.Sprintf(
-				"asks for %s, but the families of the Service are %s", list(req.Addresses), list(w.want)))
-			return a
-		}
+	// With PreferDualStack it is enough to ask for one address. The other one is then chosen as usual.
+	asked := slices.DeleteFunc(slices.Clone(w.want), func(f lb.Family) bool { return !a.addrs[f].IsValid() })
+	if len(asked) != len(req.Addresses) || len(asked) < len(w.want) && w.bothOrNothing() {
+		a.bad = because(reason.FamilyMismatch, fmt.Sprintf("asks for %s, but the families of the Service are %s", list(req.Addresses), list(w.want)))
 	}
-	for _, f := range w.want {
-		if a.bad = x.askedAddress(w, a.addrs[f], a.pool); a.refused() {
-			return a
-		}
+	for i := 0; i < len(asked) && !a.refused(); i++ {
+		a.bad = x.askedAddress(w, a.addrs[asked[i]], a.pool)
 	}
 	return a
 }
+
+// asks reports whether w asks for a certain address of a family.
+func (w *work) asks(f lb.Family) bool { return w.ask.addrs[f].IsValid() }
 
 // askedFor says why w, which asks for the pool, could never get an address of it.
 func (p *pool) askedFor(w *work) reason.Reason {

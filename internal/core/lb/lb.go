@@ -217,6 +217,8 @@ type Service struct {
 	Assigned []netip.Addr
 	// AssignedPools are the pools of the annotation ip-allocated-from-pool.
 	AssignedPools []string
+	// Former are the addresses that the Service had before it was restored from a backup, as long as it has none.
+	Former []netip.Addr
 	// Tentative are those of Assigned that were never announced for the Service. Only such an address is exchanged
 	// when another machine has it.
 	Tentative []netip.Addr

@@ -8,6 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
@@ -71,6 +75,30 @@ func Build(o Objects, opt Options) (lb.Snapshot, []Problem) {
 	return s, b.problems
 }
 
+// Concerning leaves out the problems of peers and advertisements that do not select a node.
+func Concerning(node lb.NodeName, problems []Problem, o Objects) []Problem {
+	i := slices.IndexFunc(o.Nodes, func(n *corev1.Node) bool { return n.Name == string(node) })
+	if i < 0 {
+		return problems
+	}
+	others := map[[2]string]bool{}
+	note := func(kind string, obj Object, selectors []v1beta1.LabelSelector) {
+		sub := (&builder{}).subject(kind, obj)
+		scope := lb.Scope{NodeSelectors: sub.selectors("", selectors)}
+		others[[2]string{kind, obj.GetName()}] = !sub.bad && !scope.SelectsNode(o.Nodes[i].Labels)
+	}
+	for _, x := range o.Peers {
+		note(KindPeer, x, x.Spec.NodeSelectors)
+	}
+	for _, x := range o.L2Advertisements {
+		note(KindL2Advertisement, x, x.Spec.NodeSelectors)
+	}
+	for _, x := range o.BGPAdvertisements {
+		note(KindBGPAdvertisement, x, x.Spec.NodeSelectors)
+	}
+	return slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return others[[2]string{p.Kind, p.Name}] })
+}
+
 // builder collects the problems of one Build.
 type builder struct {
 	opt      Options
@@ -86,7 +114,11 @@ type subject struct {
 }
 
 func (b *builder) subject(kind string, obj Object) *subject {
-	return &subject{b: b, kind: kind, name: obj.GetName()}
+	s := &subject{b: b, kind: kind, name: obj.GetName()}
+	if why, lost := strings.CutPrefix(obj.GetAnnotations()[api.AnnotationUnreadable], "spec: "); lost {
+		s.fail(reason.BadField, "spec", "", "it cannot be read: %s", why)
+	}
+	return s
 }
 
 // fail records that a field of the object is wrong and that the object is not

@@ -11,6 +11,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -55,5 +56,21 @@ func TestIdle(t *testing.T) {
 	want = []string{want[0], want[3]}
 	if diff := cmp.Diff(want, lines(build(objs).problems)); diff != "" {
 		t.Errorf("without speakers (-want +got):\n%s", diff)
+	}
+}
+
+// TestConcerning: an invalid peer or advertisement is a problem only of the nodes that it selects.
+func TestConcerning(t *testing.T) {
+	t.Parallel()
+	const zone = "nodeSelectors: [{matchLabels: {zone: a}}]"
+	objs := snapshot.Objects{
+		Nodes:             []*corev1.Node{node("n1", map[string]string{"zone": "a"}), node("n2", nil)},
+		Peers:             []*v1beta2.BGPPeer{peer(t, "tor", "{myASN: 1, peerASN: 2, peerAddress: 192.0.2.1, bfdProfile: none, "+zone+"}")},
+		L2Advertisements:  []*v1beta1.L2Advertisement{l2(t, "zone", "{ipAddressPools: [none], "+zone+"}"), l2(t, "all", "ipAddressPools: [none]")},
+		BGPAdvertisements: []*v1beta1.BGPAdvertisement{bgp(t, "zone", 1, "{ipAddressPools: [none], "+zone+"}")},
+	}
+	_, problems := snapshot.Build(objs, snapshot.Options{Namespace: objs.Peers[0].Namespace})
+	if one, two := snapshot.Concerning("n1", problems, objs), snapshot.Concerning("n2", problems, objs); len(one) != 4 || len(two) != 1 || two[0].Name != "all" {
+		t.Errorf("problems of n1: %v\nof n2: %v", one, two)
 	}
 }

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -87,7 +89,7 @@ func service(obj *corev1.Service) lb.Service {
 			s.Owner = announce.LastOwner(c.Message)
 		}
 	}
-	s.ID, s.Tentative = id(obj), Tentative(obj)
+	s.ID, s.Tentative, s.Former = id(obj), Tentative(obj), Former(obj)
 	s.Move = move(obj)
 	return s
 }
@@ -127,6 +129,34 @@ func Tentative(obj *corev1.Service) []netip.Addr {
 		return nil
 	}
 	return slices.DeleteFunc(Assigned(obj), func(a netip.Addr) bool { return !slices.Contains(list(c.Message), a.String()) })
+}
+
+// Former returns the addresses that a Service had before it was restored, one of each family at most. A backup keeps the annotations
+// and loses the status, so the Service has no address, and its annotation names some that are older than the Service.
+func Former(obj *corev1.Service) (out []netip.Addr) {
+	if len(obj.Status.LoadBalancer.Ingress) > 0 {
+		return nil
+	}
+	times := AssignedAt(obj)
+	for _, a := range slices.SortedFunc(maps.Keys(times), netip.Addr.Compare) {
+		if times[a].Before(obj.CreationTimestamp.Time) && (out == nil || lb.FamilyOf(out[len(out)-1]) != lb.FamilyOf(a)) {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// AssignedAt reads the annotation that says when a Service got each address.
+func AssignedAt(obj *corev1.Service) map[netip.Addr]time.Time {
+	out := map[netip.Addr]time.Time{}
+	for _, part := range list(obj.Annotations[api.AnnotationAssignedAt]) {
+		address, text, _ := strings.Cut(part, "=")
+		a, err := netip.ParseAddr(address)
+		if at, bad := time.Parse(time.RFC3339, text); err == nil && bad == nil && a.Zone() == "" {
+			out[a.Unmap()] = at
+		}
+	}
+	return out
 }
 
 // id returns a hash of the UID, or 0 if there is none.
@@ -203,6 +233,12 @@ func request(obj *corev1.Service) (lb.Request, string) {
 		}
 	}
 	return r, sharing
+}
+
+// AsksForAddress reports whether a Service asks for certain addresses.
+func AsksForAddress(obj *corev1.Service) bool {
+	r, _ := request(obj)
+	return len(r.Addresses) > 0 || r.Invalid != ""
 }
 
 // requested parses the addresses that a user asks for. The error continues a sentence.

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -54,7 +55,7 @@ func Announced(svc *corev1.Service, why reason.Reason, now time.Time, taken ...n
 	}
 	next := copied(svc)
 	say(&next.Status.Conditions, api.ConditionAnnounced, why, svc, now)
-	if why.Good() {
+	if why.Good() || announce.Announces(why.Text) {
 		without(next, api.ConditionTentative)
 	} else if len(taken) > 0 && slices.Contains(snapshot.Assigned(svc), taken[0]) { // or else the report is about former addresses
 		setTentative(next, svc, taken, now)

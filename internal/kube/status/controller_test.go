@@ -243,18 +243,18 @@ func TestSharingTerms(t *testing.T) {
 
 func TestOthersArePreserved(t *testing.T) {
 	t.Parallel()
-	proxy, problem := corev1.LoadBalancerIPModeProxy, "x"
+	vip, problem := corev1.LoadBalancerIPModeVIP, "x"
 	dual := corev1.IPFamilyPolicyPreferDualStack
 	svc := service("a", func(s *corev1.Service) {
 		s.Annotations = map[string]string{"mine": "1", api.AnnotationAllocatedFromPoolLegacy: "main"}
 		s.Spec.ClusterIPs, s.Spec.IPFamilyPolicy = []string{"10.96.0.1", "fd00::1"}, &dual
-		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.3", IPMode: &proxy, Ports: []corev1.PortStatus{{Port: 80, Error: &problem}}}}
+		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.3", IPMode: &vip, Ports: []corev1.PortStatus{{Port: 80, Error: &problem}}}}
 		s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAnnounced, Status: "True", Reason: "Announcing"}, {Type: "other", Status: "False", Reason: "R"}}
 	})
 	o := apply(t, cluster(svc), round(cluster(svc), opt)[:1])
 	got := o.Services[0]
 	in := got.Status.LoadBalancer.Ingress
-	if len(in) != 2 || in[0].IP != "192.0.2.3" || *in[0].IPMode != proxy || len(in[0].Ports) != 1 || in[1].IP != "2001:db8::" {
+	if len(in) != 2 || in[0].IP != "192.0.2.3" || *in[0].IPMode != vip || len(in[0].Ports) != 1 || in[1].IP != "2001:db8::" {
 		t.Errorf("ingress: %+v", in)
 	}
 	want := map[string]string{
@@ -351,9 +351,8 @@ func TestEventsOncePerChange(t *testing.T) {
 	if want := `s0 Normal ClearAssignment: Cleared 192.0.2.0 (`; len(got) == 0 || got[0][:len(want)] != want {
 		t.Errorf("events after the pool moved: %q", got)
 	}
-	got = events(round(apply(t, o, writes), later))
-	if want := `s0 Normal IPAllocated: Assigned IP ["198.51.100.0"]`; len(got) == 0 || got[0] != want {
-		t.Errorf("events after that: %q, want first %q", got, want)
+	if want := `s0 Normal IPAllocated: Assigned IP ["198.51.100.0"]`; len(got) < 2 || got[1] != want {
+		t.Errorf("events after the pool moved: %q, want second %q", got, want)
 	}
 }
 
@@ -524,7 +523,7 @@ func TestTakesFirst(t *testing.T) {
 	young := service("young", having("203.0.113.1")) // of no pool
 	young.CreationTimestamp = metav1.NewTime(time.Unix(2, 0))
 	writes := round(cluster(old, young), opt)
-	if len(writes) < 2 || writes[0].Object != snapshot.Object(young) || !writes[0].Takes || writes[1].Object != snapshot.Object(old) {
+	if len(writes) < 2 || writes[0].Object != snapshot.Object(young) || !writes[0].Otherwise.Takes || writes[1].Object != snapshot.Object(old) {
 		t.Errorf("%d writes, the first to %s", len(writes), writes[0].Object.GetName())
 	}
 }

@@ -95,7 +95,7 @@ func TestHold(t *testing.T) {
 			name: "PreferDualStack: the other family does not wait",
 			in:   []*corev1.Service{service("a", having("192.0.2.0"), asking("192.0.2.3")), service("b", dual(corev1.IPFamilyPolicyPreferDualStack))},
 			first: []string{
-				"a [] main",
+				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
 				`b [2001:db8::] main False AddressFreeing: 192.0.2.0 is being taken from Service shop/a, and follows; has 2001:db8::`,
 			},
 			later: []string{
@@ -107,7 +107,7 @@ func TestHold(t *testing.T) {
 			name: "RequireDualStack: both or nothing",
 			in:   []*corev1.Service{service("a", having("192.0.2.0"), asking("192.0.2.3")), service("b", dual(corev1.IPFamilyPolicyRequireDualStack))},
 			first: []string{
-				"a [] main",
+				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
 				`b []  False AddressFreeing: 192.0.2.0 is being taken from Service shop/a, and follows`,
 			},
 			later: []string{

@@ -12,7 +12,6 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
-	"github.com/heraldlb/herald/internal/kube/status"
 )
 
 // TestReservations lets a number of addresses be chosen and used, and checks
@@ -110,7 +109,6 @@ func TestAssignedAt(t *testing.T) {
 	o = apply(t, o, round(o, later))
 	at(o, "2001:db8::=2026-01-31T13:00:00Z,192.0.2.0=2026-01-31T12:00:00Z")
 	o.Services[0].Annotations[api.AnnotationLoadBalancerIPs] = "2001:db8::1,192.0.2.0"
-	o = apply(t, o, round(o, opt)) // takes the old one away
 	o = apply(t, o, round(o, opt))
 	at(o, "2001:db8::1=2026-01-31T12:00:00Z,192.0.2.0=2026-01-31T12:00:00Z")
 	if again := round(o, later); len(again) > 0 {
@@ -120,7 +118,8 @@ func TestAssignedAt(t *testing.T) {
 	o = apply(t, o, round(o, later))
 	o = apply(t, o, round(o, later))
 	at(o, "")
-	if got := status.AssignedAt("192.0.2.1=2026-01-31T12:00:00Z,192.0.2.2=soon,web=2026-01-31T12:00:00Z,192.0.2.3,"); len(got) != 1 {
+	o.Services[0].Annotations[api.AnnotationAssignedAt] = "192.0.2.1=2026-01-31T12:00:00Z,192.0.2.2=soon,web=2026-01-31T12:00:00Z,192.0.2.3,"
+	if got := snapshot.AssignedAt(o.Services[0]); len(got) != 1 {
 		t.Errorf("read %v", got)
 	}
 }

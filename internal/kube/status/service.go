@@ -47,7 +47,7 @@ func services(objs []*corev1.Service, plan []ipam.Decision, opt ControllerOption
 	for _, c := range all {
 		force := slices.ContainsFunc(opt.Underway, func(u Underway) bool { return u.UID == c.obj.UID && u.Version == c.obj.ResourceVersion })
 		switch w, ok := service(c.obj, c.Decision, opt.Now, force); {
-		case ok && w.Takes:
+		case ok && (w.Takes || w.Otherwise != nil):
 			first = append(first, w)
 		case ok:
 			out = append(out, w)
@@ -69,7 +69,29 @@ func shows(obj *corev1.Service, d *ipam.Decision) bool {
 	}
 	return c != nil && c.Reason == string(d.Reason.Code) && c.Message == message(obj, d) && c.ObservedGeneration == obj.Generation &&
 		terms == d.SharingTerms && obj.Annotations[api.AnnotationAllocatedFromPool] == strings.Join(d.Pools, ",") &&
-		slices.Equal(snapshot.Assigned(obj), d.Addresses)
+		slices.Equal(snapshot.Assigned(obj), d.Addresses) && !proxied(obj, d)
+}
+
+// proxied reports whether another load balancer has left ipMode Proxy on an address of Herald's. kube-proxy makes no rules for such an address.
+func proxied(obj *corev1.Service, d *ipam.Decision) bool {
+	return len(d.Pools) > 0 && slices.ContainsFunc(obj.Status.LoadBalancer.Ingress, func(in corev1.LoadBalancerIngress) bool {
+		return in.IPMode != nil && *in.IPMode == corev1.LoadBalancerIPModeProxy
+	})
+}
+
+// Overwritten says what another program has changed on a Service, of what Herald had written; empty: nothing.
+func Overwritten(obj *corev1.Service) string {
+	c, have := meta.FindStatusCondition(obj.Status.Conditions, api.ConditionAllocated), snapshot.Assigned(obj)
+	if c == nil || c.Reason != string(reason.AddressAssigned) || len(have) == 0 {
+		return ""
+	}
+	if i := slices.IndexFunc(have, func(a netip.Addr) bool { return !slices.Contains(strings.Fields(c.Message), a.String()) }); i >= 0 {
+		return fmt.Sprintf("another load balancer writes the address %s into its status: give one of the two a loadBalancerClass", have[i])
+	}
+	if obj.Annotations[api.AnnotationAllocatedFromPool] == "" {
+		return "another program removes the annotation " + api.AnnotationAllocatedFromPool + ": let that program keep annotations that it does not know"
+	}
+	return ""
 }
 
 // patch is the part of an object that one request changes. A nil value in a
@@ -137,14 +159,15 @@ func copied(obj *corev1.Service) *corev1.Service {
 // one: another write to this version is under way, and every new version keeps
 // that from being carried out later.
 func service(obj *corev1.Service, d *ipam.Decision, now time.Time, force bool) (Write, bool) {
-	if w, ok := takeAway(obj, d); ok {
-		return w, true
+	take, takes := takeAway(obj, d)
+	if take.Mends = Overwritten(obj); takes && len(d.Added) == 0 {
+		return take, true
 	}
 	next, have := copied(obj), snapshot.Assigned(obj)
 	setPools(next.Annotations, d.Pools)
-	setAssignedAt(next.Annotations, have, d.Addresses, now)
+	setAssignedAt(next, obj, d.Addresses, now)
 	moves := !slices.Equal(have, d.Addresses)
-	if moves {
+	if moves || proxied(obj, d) {
 		next.Status.LoadBalancer.Ingress = ingress(obj.Status.LoadBalancer.Ingress, d.Addresses)
 	}
 	say(&next.Status.Conditions, api.ConditionAllocated, reason.Reason{Code: d.Reason.Code, Text: message(obj, d)}, obj, now)
@@ -163,7 +186,10 @@ func service(obj *corev1.Service, d *ipam.Decision, now time.Time, force bool) (
 		w, ok = edit(obj, next)
 	}
 	if ok {
-		w.Events = serviceEvents(obj, d, news(obj.Status.Conditions, *cond))
+		w.Events, w.Mends = append(take.Events, serviceEvents(obj, d, news(obj.Status.Conditions, *cond))...), take.Mends
+	}
+	if takes { // in one write if that works: DNS controllers would see a Service without an address
+		w.Otherwise = &take
 	}
 	if moves {
 		w.Moves, w.Addresses = true, d.Addresses
@@ -198,13 +224,24 @@ func takeAway(obj *corev1.Service, d *ipam.Decision) (Write, bool) {
 }
 
 // message is what the condition heraldlb.io/Allocated says. It names misspelt
-// annotations, too: so it changes when the user adds one, and an event follows.
+// annotations and the like, too: so it changes when the user adds one, and an event follows.
 func message(obj *corev1.Service, d *ipam.Decision) string {
 	text := d.Reason.Text
 	for _, m := range snapshot.MisspeltAnnotations(obj.Annotations) {
 		text += ". " + m.String()
 	}
+	if hint := ExternalIPs(obj, d.Addresses); hint != "" {
+		text += ". " + hint
+	}
 	return bounded(text)
+}
+
+// ExternalIPs returns a sentence without its full stop, if a Service seems to ask for addresses with spec.externalIPs, and has others.
+func ExternalIPs(obj *corev1.Service, has []netip.Addr) string {
+	if len(obj.Spec.ExternalIPs) == 0 || snapshot.AsksForAddress(obj) || slices.ContainsFunc(texts(has), func(a string) bool { return slices.Contains(obj.Spec.ExternalIPs, a) }) {
+		return ""
+	}
+	return "spec.externalIPs is no request, and Herald does not announce these addresses: to ask for one, use the annotation " + api.AnnotationLoadBalancerIPs
 }
 
 // setTentative lists in a condition which of the wanted addresses were never announced for a Service.
@@ -233,40 +270,29 @@ func setPools(annotations map[string]string, pools []string) {
 	}
 }
 
-// setAssignedAt makes the annotation name the time of each address that is new.
-// It keeps what it says of the others.
-func setAssignedAt(annotations map[string]string, have, want []netip.Addr, now time.Time) {
-	times := AssignedAt(annotations[api.AnnotationAssignedAt])
+// setAssignedAt makes the annotation name the time of each address that is new. It keeps what it says of the others, and what a
+// restored Service had, while that waits.
+func setAssignedAt(next, obj *corev1.Service, want []netip.Addr, now time.Time) {
+	if len(want) == 0 && snapshot.Former(obj) != nil {
+		return
+	}
+	times := snapshot.AssignedAt(obj)
 	var parts []string
 	for _, a := range want {
-		if !slices.Contains(have, a) {
-			times[a] = now.UTC().Format(time.RFC3339)
+		if !slices.Contains(snapshot.Assigned(obj), a) {
+			times[a] = now
 		}
-		if at := times[a]; at != "" {
-			parts = append(parts, a.String()+"="+at)
+		if at, known := times[a]; known {
+			parts = append(parts, a.String()+"="+at.UTC().Format(time.RFC3339))
 		}
 	}
-	delete(annotations, api.AnnotationAssignedAt)
+	delete(next.Annotations, api.AnnotationAssignedAt)
 	if len(parts) > 0 {
-		annotations[api.AnnotationAssignedAt] = strings.Join(parts, ",")
+		next.Annotations[api.AnnotationAssignedAt] = strings.Join(parts, ",")
 	}
 }
 
-// AssignedAt reads the annotation: the time of each address, as written.
-func AssignedAt(text string) map[netip.Addr]string {
-	out := map[netip.Addr]string{}
-	for part := range strings.SplitSeq(text, ",") {
-		address, at, _ := strings.Cut(part, "=")
-		a, err := netip.ParseAddr(address)
-		if _, bad := time.Parse(time.RFC3339, at); err == nil && bad == nil {
-			out[a] = at
-		}
-	}
-	return out
-}
-
-// ingress returns the wanted list. An address that stays keeps the ipMode and
-// ports that it has.
+// ingress returns the wanted list. An address that stays keeps what others have written of it, except ipMode Proxy.
 func ingress(have []corev1.LoadBalancerIngress, want []netip.Addr) []corev1.LoadBalancerIngress {
 	out := make([]corev1.LoadBalancerIngress, len(want))
 	for i, a := range want {
@@ -275,6 +301,9 @@ func ingress(have []corev1.LoadBalancerIngress, want []netip.Addr) []corev1.Load
 			if b, err := netip.ParseAddr(h.IP); err == nil && b.Unmap() == a {
 				out[i] = h
 			}
+		}
+		if mode := out[i].IPMode; mode != nil && *mode == corev1.LoadBalancerIPModeProxy {
+			out[i].IPMode = nil
 		}
 	}
 	return out

@@ -47,6 +47,10 @@ type Write struct {
 	// Takes means that the write only takes addresses from a Service. It comes first, and does
 	// not wait because other writes to the object have failed.
 	Takes bool
+	// Otherwise replaces the write after a write to the object has failed. Nil: the write waits.
+	Otherwise *Write
+	// Mends says what another program has done that the write undoes; empty: nothing. Such writes wait longer each time.
+	Mends string
 	// Minor writes only bring counters up to date and may wait a moment.
 	Minor bool
 	// Moves means that the write changes the addresses of a Service; Addresses

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package status_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/kube/status"
+)
+
+func settled(t *testing.T, services ...*corev1.Service) snapshot.Objects {
+	t.Helper()
+	o := cluster(services...)
+	return apply(t, o, round(o, opt))
+}
+
+// kube-proxy makes no rules for an address with ipMode Proxy.
+func TestProxyModeGoes(t *testing.T) {
+	t.Parallel()
+	o := settled(t, service("a"))
+	o.Services[0].Status.LoadBalancer.Ingress[0].IPMode = new(corev1.LoadBalancerIPModeProxy)
+	o = apply(t, o, round(o, opt))
+	if in := o.Services[0].Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "192.0.2.0" || *in[0].IPMode != corev1.LoadBalancerIPModeVIP {
+		t.Errorf("ingress: %+v", in)
+	}
+}
+
+// A Service that gets another address never has none, unless that write fails.
+func TestNoGapBetweenAddresses(t *testing.T) {
+	t.Parallel()
+	o := settled(t, service("a"))
+	o.Services[0].Annotations[api.AnnotationLoadBalancerIPs] = "192.0.2.2"
+	w := round(o, opt)[0]
+	if in := afterPatch(t, o.Services[0], w).Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "192.0.2.2" || !w.Moves {
+		t.Errorf("ingress: %+v", in)
+	}
+	if w.Otherwise == nil || !w.Otherwise.Takes || len(afterPatch(t, o.Services[0], *w.Otherwise).Status.LoadBalancer.Ingress) > 0 {
+		t.Errorf("otherwise: %+v", w.Otherwise)
+	}
+}
+
+// A restored Service gets the address that its annotation names, also if the pool is restored after it.
+func TestRestored(t *testing.T) {
+	t.Parallel()
+	o := cluster(service("a", func(s *corev1.Service) {
+		s.CreationTimestamp, s.Annotations = metav1.NewTime(opt.Now), map[string]string{api.AnnotationAssignedAt: "192.0.2.2=2020-01-01T00:00:00Z"}
+	}))
+	pools := o.Pools
+	o.Pools = nil
+	o = apply(t, o, round(o, opt))
+	o.Pools = pools
+	o = apply(t, o, round(o, opt))
+	if got := snapshot.Assigned(o.Services[0]); len(got) != 1 || got[0].String() != "192.0.2.2" {
+		t.Errorf("addresses: %v", got)
+	}
+}
+
+func TestExternalIPs(t *testing.T) {
+	t.Parallel()
+	o := settled(t, service("a", func(s *corev1.Service) { s.Spec.ExternalIPs = []string{"192.0.2.3"} }), service("b", func(s *corev1.Service) {
+		s.Spec.ExternalIPs, s.Spec.LoadBalancerIP = []string{"198.51.100.1"}, "192.0.2.2"
+	}))
+	for i, want := range []bool{true, false} {
+		if c := meta.FindStatusCondition(o.Services[i].Status.Conditions, api.ConditionAllocated); strings.Contains(c.Message, "externalIPs is no request") != want {
+			t.Errorf("%s: %s", o.Services[i].Name, c.Message)
+		}
+	}
+}
+
+// Only writes that undo what another program did are marked so.
+func TestMends(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*corev1.Service){
+		"":                func(s *corev1.Service) { s.Annotations[api.AnnotationLoadBalancerIPs] = "192.0.2.2" },
+		"another program": func(s *corev1.Service) { s.Annotations = nil },
+		"another load":    func(s *corev1.Service) { s.Status.LoadBalancer.Ingress[0].IP = "203.0.113.1" },
+	} {
+		o := settled(t, service("a"))
+		change(o.Services[0])
+		if got := round(o, opt)[0].Mends; !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("mends %q, want %q", got, want)
+		}
+	}
+}
+
+// An address that was announced stays the Service's, although its other address is not announced.
+func TestHalfAnnounced(t *testing.T) {
+	t.Parallel()
+	svc := settled(t, service("a")).Services[0]
+	w, _ := status.Announced(svc, reason.New(reason.NoSession, `announcing from node "a" with protocol "layer2"; but not 2001:db8::1`), time.Now())
+	if next := afterPatch(t, svc, w); !meta.IsStatusConditionFalse(next.Status.Conditions, api.ConditionAnnounced) || snapshot.Tentative(next) != nil {
+		t.Errorf("conditions: %+v", next.Status.Conditions)
+	}
+}
