@@ -25,6 +25,7 @@ const long = `heraldctl shows which Service has which address, and why.
   heraldctl status                        what is wrong in the whole cluster
   heraldctl addresses                     all addresses, with their Services and nodes
   heraldctl explain service shop/web      the address of a Service, who announces it, and what is wrong
+  heraldctl check shop/web                test the way from this machine to a Service
   heraldctl l2 owners                     the node that answers for each address
   heraldctl l2 move shop/web --to node2   move the addresses of a Service to another node
   heraldctl bgp sessions                  the BGP sessions and their errors
@@ -40,6 +41,8 @@ and migrate change something.`
 
 func main() {
 	cmd := command()
+	cmd.SetOut(ctl.Harmless(os.Stdout))
+	cmd.SetErr(ctl.Harmless(os.Stderr))
 	asPlugin(cmd, os.Args)
 	os.Exit(program.Run(context.Background(), cmd))
 }
@@ -68,7 +71,7 @@ func command() *cobra.Command {
 	}
 	s.addFrom(explain)
 	explain.AddCommand(explainServiceCommand(s))
-	cmd.AddCommand(statusCommand(s), addressesCommand(s), explain, l2Command(s), bgpCommand(s), uiCommand(s), dumpCommand(s),
+	cmd.AddCommand(statusCommand(s), addressesCommand(s), explain, checkCommand(s), l2Command(s), bgpCommand(s), uiCommand(s), dumpCommand(s),
 		migrateCommand(s), program.Version(version))
 	f := cmd.PersistentFlags()
 	f.StringVar(&s.kubeconfig, "kubeconfig", "", "kubeconfig file (default: $KUBECONFIG, else ~/.kube/config, else the Pod's ServiceAccount)")

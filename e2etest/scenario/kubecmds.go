@@ -31,12 +31,16 @@ func kubeCommands() map[string]command {
 		},
 		"heraldctl": {
 			usage: "ARGS...",
-			help:  "Run heraldctl as administrator.",
+			help:  "Run heraldctl as administrator; heraldctl check on client1.",
 			run: func(ctx context.Context, s *session, args []string) (string, error) {
 				if len(args) > 1 && (args[1] == "move" || args[1] == "balance") {
 					defer s.keeper.spare(s.keeper.spare(netip.Addr{})...)
 				}
-				return s.exec(ctx, "cp", append([]string{filepath.Join(s.opts.Root, "bin", "heraldctl")}, args...)...)
+				where := "cp"
+				if len(args) > 0 && args[0] == "check" {
+					where = "client1"
+				}
+				return s.exec(ctx, where, append([]string{filepath.Join(s.opts.Root, "bin", "heraldctl")}, args...)...)
 			},
 		},
 		"apply": {

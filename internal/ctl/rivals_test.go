@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/ctl"
+)
+
+func TestRivals(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*ctl.Cluster){
+		"as it does with the definitions of MetalLB":            func(c *ctl.Cluster) { c.Pools[0].Status.AvailableIPv4 = 4 },
+		"another load balancer writes the address 203.0.113.77": func(c *ctl.Cluster) { c.Services[0].Status.LoadBalancer.Ingress[0].IP = "203.0.113.77" },
+		"another program removes the annotation":                func(c *ctl.Cluster) { c.Services[0].Annotations = nil },
+	} {
+		c := healthy(t)
+		change(c)
+		if got := fmt.Sprint(ctl.Look(c).Status().Problems); !strings.Contains(got, want) {
+			t.Errorf("problems %s, want %q", got, want)
+		}
+	}
+}
+
+// An object that cannot be decoded is named, and the others are read.
+func TestUnreadable(t *testing.T) {
+	t.Parallel()
+	c := read(t, threeNodes(t)+`---
+{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: bad, namespace: metallb-system}, status: {since: "2026-12-25t10:00:00z"}}
+---
+{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: good, namespace: metallb-system}, status: {node: node1}}
+---
+{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: odd, namespace: metallb-system}, spec: {addresses: 7}}
+`, []string{"status"})
+	s := ctl.Look(c).Status()
+	if len(c.Sessions) != 2 || c.Sessions[1].Status.Node != "node1" {
+		t.Errorf("sessions: %v", c.Sessions)
+	}
+	for _, want := range []string{"BGPSession metallb-system/bad  Herald cannot read its status: parsing time", "IPAddressPool odd BadField spec: it cannot be read"} {
+		if got := fmt.Sprint(s.Problems, s.Warnings); !strings.Contains(got, want) {
+			t.Errorf("%s, want %q", got, want)
+		}
+	}
+}
+
+// What a tenant writes commands no terminal, and makes no line of its own.
+func TestTextOfTenant(t *testing.T) {
+	t.Parallel()
+	c := healthy(t)
+	c.Services[0].Annotations[api.AnnotationAllowSharedIP] = "a\x1b[2J\nb\u009b\u202e"
+	if got := answer(t, c, []string{"addresses", "-o", "wide"}); !strings.Contains(got, `a\u001b[2J\u000ab\u009b\u202e`) {
+		t.Errorf("%q", got)
+	}
+	var b strings.Builder
+	if fmt.Fprint(ctl.Harmless(&b), "ä\t\x1b]0;x\a\r\n"); b.String() != "ä\t\\u001b]0;x\\u0007\\u000d\n" {
+		t.Errorf("%q", &b)
+	}
+}
