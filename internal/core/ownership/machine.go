@@ -317,7 +317,8 @@ func (m *Machine) watch() {
 			standing = append(standing, g.watched)
 		}
 	}
-	for ; len(silent) > 0 && len(nodes) < least+maxWatched-maxHeirs; silent = silent[1:] {
+	room := least + maxWatched - maxHeirs - len(slices.DeleteFunc(slices.Collect(maps.Keys(nodes)), m.alive))
+	for limit := len(nodes) + room; len(silent) > 0 && len(nodes) < limit; silent = silent[1:] {
 		add(silent[0])
 	}
 	m.members.Watch(nodes)

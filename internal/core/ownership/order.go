@@ -21,7 +21,7 @@ import (
 const (
 	// maxHeirs is how many nodes watch an owner.
 	maxHeirs = 4
-	// maxWatched is how many nodes a node may watch before it leaves out those whose speakers it has not heard.
+	// maxWatched is how many nodes a node watches whose speakers it does not hear, and how many neighbours when it is shaken.
 	maxWatched = 16
 	// moveAge is how long a request to move a group counts. An annotation may stay on its Service for ever.
 	moveAge = time.Minute
@@ -247,9 +247,9 @@ func (m *Machine) remote(g *group, c claims.Claim) bool {
 	return o.heirs != nil && o.owner == c.Node && c.Offered != m.cfg.Self && g.lostTo == "" && o.version == m.version(o.heirs)
 }
 
-// version returns a number that changes when one of some nodes may cease to be an heir.
+// version returns a number that changes when one of some nodes may cease to be an heir, or this node may become one.
 func (m *Machine) version(nodes []lb.NodeName) uint64 {
-	sum := m.layout
+	sum := m.layout + m.self.Version
 	for _, node := range nodes {
 		if m.alive(node) {
 			sum += m.table.Record(node).Version

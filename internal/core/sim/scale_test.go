@@ -250,3 +250,23 @@ func TestNeighboursFail(t *testing.T) {
 		}
 	}
 }
+
+// A node whose kube-proxy works again is an heir again.
+func TestHeirRecovers(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 12, 1)
+	f.start()
+	g := f.Groups()[0]
+	heirs := f.Watched(g.Owner)
+	for _, sick := range []bool{true, false} {
+		for _, n := range heirs {
+			f.SetSick(n, sick)
+		}
+		f.Run(time.Second)
+	}
+	f.PowerOff(g.Owner)
+	f.Run(failover)
+	if got := f.Answering(g.Key); len(got) != 1 || !slices.Contains(heirs, got[0]) {
+		t.Errorf("%v answer, want one of %v", got, heirs)
+	}
+}
