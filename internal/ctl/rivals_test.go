@@ -34,11 +34,11 @@ func TestUnreadable(t *testing.T) {
 ---
 {apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: good, namespace: metallb-system}, status: {node: node1}}
 ---
-{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: odd, namespace: metallb-system}, spec: {addresses: 7}}
+{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: odd, namespace: metallb-system}, spec: {addresses: 7}, status: {assignedIPv4: 1}}
 `, []string{"status"})
 	s := ctl.Look(c).Status()
-	if len(c.Sessions) != 2 || c.Sessions[1].Status.Node != "node1" {
-		t.Errorf("sessions: %v", c.Sessions)
+	if len(c.Sessions) != 2 || c.Sessions[1].Status.Node != "node1" || c.Pools[0].Status.AssignedIPv4 != 1 {
+		t.Errorf("sessions: %v\npools: %v", c.Sessions, c.Pools)
 	}
 	for _, want := range []string{"BGPSession metallb-system/bad  Herald cannot read its status: parsing time", "IPAddressPool odd BadField spec: it cannot be read"} {
 		if got := fmt.Sprint(s.Problems, s.Warnings); !strings.Contains(got, want) {

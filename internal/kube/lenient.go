@@ -15,8 +15,8 @@ import (
 )
 
 // lenient decodes custom resources that the API server accepts and Go does not, such as one with the time 2026-12-25t10:00:00z.
-// Otherwise one such object would keep an informer from reading all others of its kind. The object loses its status, or else its
-// spec too, and gets the annotation api.AnnotationUnreadable. It is not left out: a missing pool would take addresses away.
+// Otherwise one such object would keep an informer from reading all others of its kind. The object loses its status or its
+// spec, and gets the annotation api.AnnotationUnreadable. It is not left out: a missing pool would take addresses away.
 type lenient struct{ runtime.NegotiatedSerializer }
 
 // DecoderToVersion implements runtime.NegotiatedSerializer.
@@ -51,7 +51,8 @@ func (d lenientDecoder) Decode(data []byte, defaults *schema.GroupVersionKind, i
 // mend removes from an object what cannot be decoded.
 func (d lenientDecoder) mend(u *unstructured.Unstructured) {
 	for _, part := range []string{"status", "spec"} {
-		if _, _, err := d.strict.Decode(text(u), nil, nil); err != nil {
+		alone := &unstructured.Unstructured{Object: map[string]any{"apiVersion": u.GetAPIVersion(), "kind": u.GetKind(), part: u.Object[part]}}
+		if _, _, err := d.strict.Decode(text(alone), nil, nil); err != nil {
 			delete(u.Object, part)
 			u.SetAnnotations(map[string]string{api.AnnotationUnreadable: part + ": " + err.Error()})
 		}

@@ -80,7 +80,7 @@ func TestExternalIPs(t *testing.T) {
 func TestMends(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*corev1.Service){
-		"":                func(s *corev1.Service) { s.Annotations[api.AnnotationLoadBalancerIPs] = "192.0.2.2" },
+		"":                func(s *corev1.Service) { s.Annotations = map[string]string{api.AnnotationLoadBalancerIPs: "192.0.2.2"} },
 		"another program": func(s *corev1.Service) { s.Annotations = nil },
 		"another load":    func(s *corev1.Service) { s.Status.LoadBalancer.Ingress[0].IP = "203.0.113.1" },
 	} {

@@ -81,6 +81,10 @@ func proxied(obj *corev1.Service, d *ipam.Decision) bool {
 
 // Overwritten says what another program has changed on a Service, of what Herald had written; empty: nothing.
 func Overwritten(obj *corev1.Service) string {
+	return overwritten(obj, true)
+}
+
+func overwritten(obj *corev1.Service, annotations bool) string {
 	c, have := meta.FindStatusCondition(obj.Status.Conditions, api.ConditionAllocated), snapshot.Assigned(obj)
 	if c == nil || c.Reason != string(reason.AddressAssigned) || len(have) == 0 {
 		return ""
@@ -88,7 +92,7 @@ func Overwritten(obj *corev1.Service) string {
 	if i := slices.IndexFunc(have, func(a netip.Addr) bool { return !slices.Contains(strings.Fields(c.Message), a.String()) }); i >= 0 {
 		return fmt.Sprintf("another load balancer writes the address %s into its status: give one of the two a loadBalancerClass", have[i])
 	}
-	if obj.Annotations[api.AnnotationAllocatedFromPool] == "" {
+	if annotations && obj.Annotations[api.AnnotationAllocatedFromPool] == "" {
 		return "another program removes the annotation " + api.AnnotationAllocatedFromPool + ": let that program keep annotations that it does not know"
 	}
 	return ""
@@ -160,7 +164,8 @@ func copied(obj *corev1.Service) *corev1.Service {
 // that from being carried out later.
 func service(obj *corev1.Service, d *ipam.Decision, now time.Time, force bool) (Write, bool) {
 	take, takes := takeAway(obj, d)
-	if take.Mends = Overwritten(obj); takes && len(d.Added) == 0 {
+	// Users may remove annotations. That must not let them keep an address for longer.
+	if take.Mends = overwritten(obj, !takes && len(d.Added) == 0); takes && len(d.Added) == 0 {
 		return take, true
 	}
 	next, have := copied(obj), snapshot.Assigned(obj)
