@@ -745,8 +745,9 @@ spec:
     - message: Herald may not change the labels of a Service
       expression: variables.resource != 'services' || variables.new.metadata.?labels == variables.old.metadata.?labels
     - message: Herald may change only its own annotations of a Service
+      # Very many annotations make the loop too costly. That must not keep the controller from taking an address away.
       expression: >-
-        variables.resource != 'services' || variables.annotations.all(side, side.all(key,
+        variables.resource != 'services' || variables.annotations[0] == variables.annotations[1] || variables.annotations.all(side, side.all(key,
           key in ['metallb.io/ip-allocated-from-pool', 'metallb.universe.tf/ip-allocated-from-pool', 'heraldlb.io/assigned-at'] ||
           variables.annotations[0][?key] == variables.annotations[1][?key]))
     - message: Herald may change only its own conditions of a Service

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -104,6 +105,15 @@ func TestControllerToken(t *testing.T) {
 {apiVersion: v1, kind: Service, metadata: {name: theirs}, spec: {type: LoadBalancer, loadBalancerClass: example.com/lb, ports: [{port: 80}]}}
 ---
 {apiVersion: v1, kind: Service, metadata: {name: inner}, spec: {ports: [{port: 80}]}}`)
+	many := map[string]string{}
+	for i := range 40_000 {
+		many[strconv.FormatInt(int64(i), 36)] = ""
+	}
+	_, err := c.kube.CoreV1().Services("default").Create(t.Context(), &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Name: "large", Annotations: many},
+		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 80}}},
+	}, metav1.CreateOptions{})
+	c.must(t, err)
 	const (
 		own     = "/namespaces/metallb-system/"
 		ours    = "/api/v1/namespaces/default/services/ours/status"
@@ -119,6 +129,7 @@ func TestControllerToken(t *testing.T) {
 		attempt{http.MethodPatch, strings.Replace(ours, "ours", "theirs", 1), address, "of its class"},
 		attempt{http.MethodPatch, strings.Replace(ours, "ours", "inner", 1), address, "LoadBalancer"},
 		attempt{http.MethodPatch, ours, address, ""},
+		attempt{http.MethodPatch, strings.Replace(ours, "ours", "large", 1), address, ""},
 		attempt{http.MethodPost, "/api/v1" + own + "secrets",
 			`{"metadata": {"name": "herald-memberlist", "annotations": {"kubernetes.io/service-account.name": "default"}}, "type": "kubernetes.io/service-account-token"}`, "only the Secret"},
 		attempt{http.MethodPost, "/api/v1" + own + "secrets", `{"metadata": {"name": "router-password"}}`, "only the Secret"},

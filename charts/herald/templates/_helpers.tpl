@@ -158,9 +158,10 @@ limit of the container, with MB in place of MiB: the 5 % between them are for wh
   value: $(MEMORY_LIMIT_MIB)000000
 {{- end }}
 
-{{/* policies is empty if no ValidatingAdmissionPolicies limit the tokens. */}}
+{{/* policies is empty if no ValidatingAdmissionPolicies limit the tokens. They cannot tell two programs with one account apart. */}}
 {{- define "herald.policies" -}}
-{{- if and .Values.rbac.create (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
+{{- $apart := ne (include "herald.controllerServiceAccount" .) (include "herald.speakerServiceAccount" .) }}
+{{- if and .Values.rbac.create $apart (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
 {{- end }}
 
 {{/*
