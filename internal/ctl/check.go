@@ -181,8 +181,7 @@ func (w *walk) resolve() bool {
 	case err != nil:
 		w.step(name, Skipped, "", "needs root on Linux (%v)", err)
 	case len(macs) == 0 && w.owner == "":
-		w.step(name, Failed, "Clients in the network of an address need an L2Advertisement: they do not ask a router.", "no machine answers")
-		return false
+		w.step(name, Skipped, "", "no machine answers: without a route to the address, clients in its network need an L2Advertisement")
 	case len(macs) == 0:
 		w.step(name, Failed, `See whether the node is in this network. If it is a virtual machine, let it answer for other addresses: "MAC spoofing", `+
 			`"promiscuous mode", or "allowed address pairs" in OpenStack.`, "the answers of %s do not arrive", w.owner)
