@@ -146,11 +146,11 @@ func (s *Status) programs(v *View) {
 			s.warning("controller "+p.Pod, "", "the Pod is not ready")
 		case v.down(api.ComponentSpeaker, p.Node) && !down[p.Node]:
 			down[p.Node] = true
-			result := "so it gets no new addresses, and cannot keep its own for long"
+			result := "no speaker is ready on the node, so it gets no new addresses, and cannot keep its own for long"
 			if other := v.standIns[lb.NodeName(p.Node)]; other != "" {
-				result = fmt.Sprintf("but it keeps its addresses for a while, and %s stands in", other)
+				result = "no speaker is ready: " + standsIn(other)
 			}
-			s.problem("speaker on "+orDash(p.Node), "", "no speaker is ready on the node, %s", result)
+			s.problem("speaker on "+orDash(p.Node), "", "%s", result)
 		}
 	}
 	if s.Speaker.Pods.Total == 0 {
@@ -166,8 +166,7 @@ func (s *Status) programs(v *View) {
 		switch by := enumerate(unheard[node], 3); {
 		case down[node]:
 		case v.dead[lb.NodeName(node)] && v.standIns[lb.NodeName(node)] != "":
-			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: the node keeps its addresses, and %s stands in",
-				by, v.standIns[lb.NodeName(node)])
+			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: %s", by, standsIn(v.standIns[lb.NodeName(node)]))
 		case v.dead[lb.NodeName(node)]:
 			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: other nodes answer for its addresses", by)
 		default:
@@ -177,6 +176,11 @@ func (s *Status) programs(v *View) {
 	if all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Controller.Versions, s.Speaker.Versions)))); len(all) > 1 {
 		s.warning("versions", "", "Pods of the versions %s run at the same time", enumerate(all, 5))
 	}
+}
+
+// standsIn says what becomes of the addresses of a silent speaker, whether the kubelet or another speaker has noticed it first.
+func standsIn(other lb.NodeName) string {
+	return fmt.Sprintf("the node keeps its addresses, and %s stands in", other)
 }
 
 // kubeProxy finds settings that harm Herald.
