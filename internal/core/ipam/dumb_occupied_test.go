@@ -59,7 +59,7 @@ func (d *dumb) grants(a netip.Addr) *lb.Pool {
 func (d *dumb) loses(p *lb.Pool, s *dumbService, a netip.Addr) bool {
 	o, found := d.occupant(p, a)
 	if found && o.Kind == lb.ForeignAddress {
-		return s.asks(lb.FamilyOf(a)) != a || d.hopeless(s) != ""
+		return !slices.Contains(s.Request.Addresses, a)
 	}
 	return found && o.Kind == lb.APIAddress || slices.ContainsFunc(d.snap.Occupied, func(o lb.Occupied) bool {
 		return o.Contains(a) && o.Node && slices.Contains(p.Ranges, o.Range) && common(o.Ports, s.Ports)

@@ -5,4 +5,4 @@ package ipam
 import "github.com/heraldlb/herald/internal/core/lb"
 
 // FirstPlan is Plan without the last resort, which only leaves out some of the occupied addresses.
-func FirstPlan(s lb.Snapshot) Result { return plan(s).result() }
+func FirstPlan(s lb.Snapshot) Result { return plan(s, nil).result() }

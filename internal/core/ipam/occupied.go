@@ -78,7 +78,7 @@ func (p *pool) takesBack(w *work, a netip.Addr) string {
 	case o == nil:
 		return p.busy(w, a)
 	case o.Kind == lb.ClusterAddress,
-		o.Kind == lb.ForeignAddress && (w.ask.addrs[lb.FamilyOf(a)] == a || !slices.Contains(w.svc.Tentative, a)):
+		o.Kind == lb.ForeignAddress && (slices.Contains(w.svc.Request.Addresses, a) || !slices.Contains(w.svc.Tentative, a)):
 		return ""
 	}
 	return p.skips(a)

@@ -4,6 +4,7 @@ package ipam
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -13,16 +14,18 @@ import (
 // Plan decides for every Service in the snapshot. It never fails, it depends
 // on nothing but s, and it does not change s.
 func Plan(s lb.Snapshot) Result {
-	p := plan(s)
+	p := plan(s, nil)
 	if last := p.lastResort(); len(last) > 0 {
 		s.Occupied = slices.DeleteFunc(slices.Clone(s.Occupied), func(o lb.Occupied) bool { return last[o.From] })
-		p = plan(s)
+		p = plan(s, last)
 	}
 	return p.result()
 }
 
-func plan(s lb.Snapshot) *planner {
+// plan gives the addresses in last only to Services for which it has no others.
+func plan(s lb.Snapshot, last map[netip.Addr]bool) *planner {
 	p := newPlanner(s)
+	maps.Copy(p.ledger.last, last)
 	p.remember(s.Remembered)
 	p.notePorts()
 	for _, changed := range []bool{false, true} { // changed Services come last
@@ -100,7 +103,7 @@ func newPlanner(s lb.Snapshot) *planner {
 		pools: pools,
 		ledger: &ledger{
 			pools: pools, slots: make(map[netip.Addr]*slot, len(s.Services)), shared: map[sharing]*shared{},
-			holds: map[netip.Addr]*hold{}, had: map[netip.Addr][]lb.ServiceKey{}, former: map[netip.Addr]bool{},
+			holds: map[netip.Addr]*hold{}, had: map[netip.Addr][]lb.ServiceKey{}, last: map[netip.Addr]bool{},
 		},
 		memory:     map[lb.ServiceKey][]netip.Addr{},
 		namespaces: make(map[string]*namespace, len(s.Namespaces)),
@@ -167,7 +170,7 @@ func (p *planner) remember(list []lb.Remembered) {
 		svc := p.work[i].svc
 		for _, a := range svc.Former {
 			if x := p.pools.poolOf(a); x != nil && !x.leavesOut(a) {
-				p.memory[svc.Key], p.ledger.former[a] = append(p.memory[svc.Key], a), true
+				p.memory[svc.Key], p.ledger.last[a] = append(p.memory[svc.Key], a), true
 			}
 		}
 	}
@@ -205,6 +208,9 @@ func (w *work) missing() []lb.Family {
 }
 
 func (p *planner) decisions() []Decision {
+	for _, all := range p.ledger.shared { // a reason must not depend on the order in which addresses were given
+		slices.SortFunc(all.slots, func(a, b *slot) int { return a.addr.Compare(b.addr) })
+	}
 	out := make([]Decision, 0, len(p.work))
 	for i := range p.work {
 		out = append(out, p.decision(&p.work[i]))
@@ -226,7 +232,9 @@ func (p *planner) decision(w *work) Decision {
 			continue
 		}
 		d.Addresses = append(d.Addresses, h.addr)
-		if h.added {
+		if h.added && slices.Contains(w.svc.Assigned, h.addr) { // it lost the address to a Service that then let go of it
+			d.Cleared = slices.DeleteFunc(d.Cleared, func(c Cleared) bool { return c.Address == h.addr })
+		} else if h.added {
 			d.Added = append(d.Added, h.addr)
 		}
 		switch {

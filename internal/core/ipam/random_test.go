@@ -35,8 +35,11 @@ func TestRandom(t *testing.T) {
 	if *seed != 0 {
 		first, n = *seed, 1
 	}
+	seeds := []uint64{1798319757568458200, 1798320051276103750, 1798320120990477366, 1798320121334231541} // these have found faults
 	for i := range n {
-		s := first + uint64(i)
+		seeds = append(seeds, first+uint64(i))
+	}
+	for _, s := range seeds {
 		w := newWorld(s)
 		for step := range 12 {
 			w.edit()
@@ -102,6 +105,7 @@ func checkDumb(t *testing.T, snap lb.Snapshot, r ipam.Result) {
 				continue
 			}
 			o.Addresses = append(o.Addresses, h.addr)
+			o.Cleared = slices.DeleteFunc(o.Cleared, func(a netip.Addr) bool { return a == h.addr })
 			unknown = unknown || h.pool == ""
 			if !slices.Contains(o.Pools, h.pool) {
 				o.Pools = append(o.Pools, h.pool)

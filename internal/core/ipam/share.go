@@ -29,9 +29,9 @@ type ledger struct {
 	// shared are the addresses that Services with the same key may join.
 	shared map[sharing]*shared
 
-	holds  map[netip.Addr]*hold           // what reservations keep
-	had    map[netip.Addr][]lb.ServiceKey // deleted Services that had the address and may come back
-	former map[netip.Addr]bool            // see lb.Service.Former
+	holds map[netip.Addr]*hold           // what reservations keep
+	had   map[netip.Addr][]lb.ServiceKey // deleted Services that had the address and may come back
+	last  map[netip.Addr]bool            // given last: see lb.Service.Former, and lastResort
 }
 
 // sharing is what leads Services to the same addresses.
@@ -53,8 +53,8 @@ type shared struct {
 // taken reports whether a Service has the address or a reservation keeps it.
 func (l *ledger) taken(a netip.Addr) bool { return l.slots[a] != nil || l.holds[a] != nil }
 
-// claimed reports whether a is taken, or remembered for a deleted or restored Service.
-func (l *ledger) claimed(a netip.Addr) bool { return l.taken(a) || l.had[a] != nil || l.former[a] }
+// claimed reports whether a is taken, or is to be given last.
+func (l *ledger) claimed(a netip.Addr) bool { return l.taken(a) || l.had[a] != nil || l.last[a] }
 
 // users returns the Services that have the address.
 func (l *ledger) users(a netip.Addr) []*work {
