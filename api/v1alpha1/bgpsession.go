@@ -71,6 +71,14 @@ type BGPSessionStatus struct {
 	// +optional
 	PrefixesSent int32 `json:"prefixesSent"`
 
+	// unsentFamilies are those of IPv4 and IPv6 that the session is to carry, and
+	// cannot: the router does not take them, or the node has no next hop for them.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=2
+	// +kubebuilder:validation:items:Enum=IPv4;IPv6
+	UnsentFamilies []string `json:"unsentFamilies,omitempty"`
+
 	// waiting are the Services whose routes the node holds back until kube-proxy
 	// serves them, as namespace/name, sorted.
 	// +optional

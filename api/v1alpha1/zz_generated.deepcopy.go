@@ -75,6 +75,11 @@ func (in *BGPSessionStatus) DeepCopyInto(out *BGPSessionStatus) {
 		in, out := &in.Since, &out.Since
 		*out = (*in).DeepCopy()
 	}
+	if in.UnsentFamilies != nil {
+		in, out := &in.UnsentFamilies, &out.UnsentFamilies
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Waiting != nil {
 		in, out := &in.Waiting, &out.Waiting
 		*out = make([]string, len(*in))

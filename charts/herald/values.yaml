@@ -33,7 +33,7 @@ crds:
 prometheus:
   # -- Add prometheus.io/scrape and prometheus.io/port annotations to the Pods.
   scrapeAnnotations: false
-  # -- Port of /metrics in the Pods. The speakers use it on the node's own address.
+  # -- Port of /metrics in the Pods. The speakers use it on all addresses of the node.
   metricsPort: 9120
   # -- Serve metrics with HTTPS, and only to users who may get the path /metrics. The programs ask the API server about the token
   # of each client (docs/security.md).
@@ -255,7 +255,7 @@ speaker:
     tag: ""
     # -- Empty: the cluster's default.
     pullPolicy: ""
-  # -- Port of /healthz and /readyz on the node's own address.
+  # -- Port of /healthz and /readyz, on all addresses of the node.
   healthProbePort: 17472
   # -- Also run on control-plane nodes.
   tolerateMaster: true

@@ -175,17 +175,21 @@ func several(owners []Report, all *Reports) reason.Reason {
 // for its group.
 func (r *Outcomes) dark(key lb.ServiceKey, answered bool) reason.Reason {
 	group, l2 := r.Group(key)
-	paths, addresses := r.paths[key], r.snapshot.Services[r.byKey[key]].Assigned
-	for _, ip := range addresses {
+	paths, svc := r.paths[key], &r.snapshot.Services[r.byKey[key]]
+	for _, ip := range svc.Assigned {
 		family, covered := lb.FamilyOf(ip), l2 && group.Has(ip)
 		carries := slices.IndexFunc(paths, func(p Path) bool { return p.Carried[family] })
 		switch {
-		case len(addresses) == 1, covered && answered:
+		case svc.Unserved[family]:
+			return reason.New(reason.NoEndpoints, "but not %s: no serving endpoint has an address of that family", ip)
+		case len(svc.Assigned) == 1, covered && answered:
 		case slices.ContainsFunc(paths, func(p Path) bool { return p.Reached[family] && !p.Waiting && r.heard(p.Node) }):
 		case carries >= 0:
 			return reason.New(reason.NoSession, "but not %s: no session that carries it is up; see BGPSession objects", ip)
 		case covered:
 			return reason.New(r.nobodyAnswers(key, "").Code, "but not %s: no node answers for it", ip)
+		case len(r.bgpAdsFor(ip, nil)) > 0 && len(paths) == 0:
+			return reason.New(reason.NoCandidate, "but not %s: no node that may announce it has a BGPPeer", ip)
 		case len(r.bgpAdsFor(ip, nil)) > 0:
 			return reason.New(reason.NoSession, "but not %s: no session with a router carries that family; see dualStackAddressFamily of the BGPPeer", ip)
 		default:
@@ -263,6 +267,8 @@ func (r *Outcomes) nobodyRoutes(key lb.ServiceKey) reason.Reason {
 			text = fmt.Sprintf("no speaker on node %q is heard", p.Node)
 		case len(p.Peers) == 0:
 			text = fmt.Sprintf("node %q has no session that carries the family of %s; see dualStackAddressFamily of the BGPPeer", p.Node, list(r.uncarried(key, &p)))
+		case len(p.Up) == 0 && slices.ContainsFunc(r.all.Sessions[p.Node].Up, func(peer string) bool { return slices.Contains(p.Peers, peer) }):
+			text = fmt.Sprintf("node %q has a session, but cannot send routes of this family on it; see BGPSession objects", p.Node)
 		case len(p.Up) == 0:
 			text = fmt.Sprintf("node %q may announce the Service with BGP, but has no session with %s; see BGPSession objects", p.Node, list(p.Peers))
 		case port != 0:

@@ -183,6 +183,7 @@ func TestOutcomeBGP(t *testing.T) {
 		fromB = `announcing from node "b" with protocol "bgp"`
 	)
 	up := announce.Sessions{Up: []string{"tor"}}
+	unsent := announce.Sessions{Up: up.Up, Unsent: [2][]string{lb.IPv4: up.Up}}
 	waits := announce.Sessions{Up: up.Up, Waiting: []lb.ServiceKey{{Namespace: "default", Name: "web"}}}
 	six := netip.MustParseAddr("2001:db8::1")
 	bothFamilies := func(s *lb.Snapshot) {
@@ -210,6 +211,12 @@ func TestOutcomeBGP(t *testing.T) {
 		}, up, up, fromA, "NoSession: " + fromA + "; but not 2001:db8::1: no session with a router carries that family", announce.Settle},
 		{"the router of one family is down", bothFamilies, up, up, fromA,
 			"NoSession: " + fromA + "; but not 2001:db8::1: no session that carries it is up", announce.Settle},
+		{"the router does not take the family", nil, unsent, unsent, fromA,
+			`NoSession: node "a" has a session, but cannot send routes of this family on it`, announce.Settle},
+		{"it does not take one of the two", bothFamilies, announce.Sessions{Up: []string{"tor", "tor6"}, Unsent: unsent.Unsent}, unsent, fromA,
+			"NoSession: " + fromA + "; but not 192.0.2.1: no session that carries it is up", announce.Settle},
+		{"the Pods have one family", func(s *lb.Snapshot) { bothFamilies(s); s.Services[0].Unserved[lb.IPv6] = true }, up, announce.Sessions{Up: []string{"tor6"}}, fromA,
+			"NoEndpoints: " + fromA + "; but not 2001:db8::1: no serving endpoint has an address of that family", announce.Settle},
 		{"each family has another node", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}}, fromA, "Announcing: " + fromA, 0},
 		{"no address", func(s *lb.Snapshot) { s.Peers[0].Address = six }, up, up, "",
 			`NoSession: node "a" has no session that carries the family of 192.0.2.1`, announce.Settle},

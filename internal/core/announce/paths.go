@@ -16,6 +16,8 @@ import (
 type Sessions struct {
 	// Up are the BGPPeers that it has an established session with.
 	Up []string
+	// Unsent are for each lb.Family those of Up that it cannot send the family to.
+	Unsent [2][]string
 	// Waiting are the Services whose routes it holds back until kube-proxy serves them.
 	Waiting []lb.ServiceKey
 }
@@ -23,7 +25,7 @@ type Sessions struct {
 // Path is the way of the routes of a Service from one node to its routers.
 type Path struct {
 	Node lb.NodeName
-	// Peers are the BGPPeers that are to get a route, and Up those of them with an established session.
+	// Peers are the BGPPeers that are to get a route, and Up those of them with an established session that can carry one.
 	Peers, Up []string
 	// Carried says for each lb.Family whether one of Peers is to get an address of it, and Reached whether one of Up is.
 	Carried, Reached [2]bool
@@ -93,7 +95,7 @@ func (r *Result) kindOf(svc *lb.Service) (kind string) {
 func (r *Result) pathsOf(svc *lb.Service, all *Reports) (out []Path) {
 	add := func(name lb.NodeName) {
 		if node, _ := r.usable(name); node != nil && servesOn(svc, name) {
-			if p, ok := r.path(svc.Assigned, node, all.Sessions[name].Up); ok {
+			if p, ok := r.path(svc.Assigned, node, all.Sessions[name]); ok {
 				out = append(out, p)
 			}
 		}
@@ -113,7 +115,7 @@ func (r *Result) pathsOf(svc *lb.Service, all *Reports) (out []Path) {
 }
 
 // path reports false unless the node has a peer that an advertisement of the addresses is for.
-func (r *Result) path(addresses []netip.Addr, node *lb.Node, up []string) (p Path, ok bool) {
+func (r *Result) path(addresses []netip.Addr, node *lb.Node, s Sessions) (p Path, ok bool) {
 	p.Node = node.Name
 	for _, ip := range addresses {
 		if !r.sharersServe(ip, node.Name) {
@@ -125,14 +127,17 @@ func (r *Result) path(addresses []netip.Addr, node *lb.Node, up []string) (p Pat
 			if !r.isFor(ads, peer) || !peer.Selects(node) {
 				continue
 			}
-			if ok = true; peer.Carries(family) {
-				p.Peers, p.Carried[family] = append(p.Peers, peer.Name), true
-				p.Reached[family] = p.Reached[family] || slices.Contains(up, peer.Name)
+			if ok = true; !peer.Carries(family) {
+				continue
+			}
+			p.Peers, p.Carried[family] = append(p.Peers, peer.Name), true
+			if slices.Contains(s.Up, peer.Name) && !slices.Contains(s.Unsent[family], peer.Name) {
+				p.Up, p.Reached[family] = append(p.Up, peer.Name), true
 			}
 		}
 	}
 	slices.Sort(p.Peers)
-	p.Peers = slices.Compact(p.Peers)
-	p.Up = slices.DeleteFunc(slices.Clone(p.Peers), func(peer string) bool { return !slices.Contains(up, peer) })
+	slices.Sort(p.Up)
+	p.Peers, p.Up = slices.Compact(p.Peers), slices.Compact(p.Up)
 	return p, ok
 }

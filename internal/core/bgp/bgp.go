@@ -205,6 +205,8 @@ type SessionState struct {
 	LastError string
 	// Notice says, of an established session, what does not work on it.
 	Notice string
+	// Unsent says for each lb.Family whether an established session is to carry it, and cannot.
+	Unsent [2]bool
 	// Prefixes that the router has been sent and not been asked to forget.
 	Prefixes int
 	// Tries is how often the router has accepted a connection since the session was last up.

@@ -87,6 +87,14 @@ func (m *Machine) Prefixes() int { return m.table.count() }
 // Notice describes a problem of an established session; empty: there is none.
 func (m *Machine) Notice() string { return m.table.notice() }
 
+// Unsent says for each lb.Family whether the session is to carry it, and cannot.
+func (m *Machine) Unsent() (out [2]bool) {
+	for _, x := range m.table.hops {
+		out[x.family] = x.problem != ""
+	}
+	return out
+}
+
 // Set gives the wanted routes. They are sent when the session is established.
 // After that, only changes are sent.
 func (m *Machine) Set(routes []Route) { m.table.wanted, m.table.dirty = routes, true }

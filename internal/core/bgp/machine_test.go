@@ -314,6 +314,9 @@ func TestNextHops(t *testing.T) {
 			if got4 != tt.want4 || got6 != tt.want6 || gotLL != tt.wantLL || m.Notice() != tt.notice {
 				t.Errorf("next hops %q, %q, %q, notice %q; want %q, %q, %q, %q", got4, got6, gotLL, m.Notice(), tt.want4, tt.want6, tt.wantLL, tt.notice)
 			}
+			if got := m.Unsent(); got != [2]bool{lb.IPv6: tt.only4} {
+				t.Errorf("unsent families: %v", got)
+			}
 		})
 	}
 	cfg, o := config(), peerOpen()

@@ -229,6 +229,8 @@ type Service struct {
 	// serves if it is ready, or, when none of the Service is ready, if it
 	// still serves while terminating (as kube-proxy does).
 	Endpoints []NodeEndpoints
+	// Unserved says for each Family whether the Service has an address of it, while all serving endpoints are of the other one.
+	Unserved [2]bool
 }
 
 // Request is what the user asked for on the Service itself.

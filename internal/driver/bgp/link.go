@@ -154,6 +154,7 @@ func (l *link) untilSilent(ctx context.Context, at time.Time) (_ context.Context
 func (l *link) report() {
 	l.s.show(func(st *bgp.SessionState) {
 		st.State, st.Prefixes, st.Notice = l.machine.State(), l.machine.Prefixes(), l.machine.Notice()
+		st.Unsent = l.machine.Unsent()
 		if st.State == bgp.Established && st.Notice == "" {
 			st.Notice = l.s.want.Notice
 		}

@@ -136,7 +136,7 @@ func (s *session) failed(state bgp.State, end bgp.End) {
 	}
 	s.show(func(st *bgp.SessionState) {
 		wasUp := st.State == bgp.Established
-		st.State, st.Prefixes, st.Notice = state, 0, ""
+		st.State, st.Prefixes, st.Notice, st.Unsent = state, 0, "", [2]bool{}
 		if text != "" && st.LastError != text && (wasUp || st.LastError == "" || now.Sub(s.failedAt) >= while) {
 			st.LastError, s.failedAt, news = text, now, true
 		}

@@ -50,7 +50,17 @@ func balanced(svc *corev1.Service) bool {
 }
 
 func anyServes(s *discoveryv1.EndpointSlice) bool {
-	return len(slicesByService{{}: {s}}.of(lb.ServiceKey{})) > 0
+	return s.AddressType != discoveryv1.AddressTypeFQDN && slices.ContainsFunc(s.Endpoints, func(e discoveryv1.Endpoint) bool {
+		ready, draining := serves(&e)
+		return (ready || draining) && len(e.Addresses) > 0
+	})
+}
+
+// serve reports whether an endpoint of a family serves a Service.
+func (m slicesByService) serve(key lb.ServiceKey, family lb.Family) bool {
+	return slices.ContainsFunc(m[key], func(s *discoveryv1.EndpointSlice) bool {
+		return string(s.AddressType) == family.String() && anyServes(s)
+	})
 }
 
 // endpoint is one backend of one family that serves.

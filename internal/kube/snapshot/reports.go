@@ -70,6 +70,11 @@ func sessions(objs []*v1alpha1.BGPSession) map[lb.NodeName]announce.Sessions {
 		node := lb.NodeName(obj.Status.Node)
 		s := out[node]
 		s.Up = sorted(append(s.Up, obj.Status.Peer))
+		for family := range s.Unsent {
+			if slices.Contains(obj.Status.UnsentFamilies, lb.Family(family).String()) {
+				s.Unsent[family] = sorted(append(s.Unsent[family], obj.Status.Peer))
+			}
+		}
 		for _, text := range obj.Status.Waiting {
 			namespace, name, _ := strings.Cut(text, "/")
 			s.Waiting = append(s.Waiting, lb.ServiceKey{Namespace: namespace, Name: name})

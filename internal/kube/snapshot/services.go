@@ -36,6 +36,10 @@ func (b *builder) services(objs []*corev1.Service, slicesOf []*discoveryv1.Endpo
 			continue // a Service that is being deleted counts while it has an address
 		}
 		s.Endpoints = endpoints.of(s.Key)
+		for _, ip := range s.Assigned {
+			family := lb.FamilyOf(ip)
+			s.Unserved[family] = len(s.Endpoints) > 0 && !endpoints.serve(s.Key, family)
+		}
 		out = append(out, s)
 	}
 	return out

@@ -226,6 +226,21 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
+func TestEndpointsOfOneFamily(t *testing.T) {
+	t.Parallel()
+	web := svc("web")
+	web.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}, {IP: "2001:db8::1"}}
+	for state, want := range map[byte][2]bool{'r': {}, 'n': {lb.IPv6: true}} {
+		got := build(snapshot.Objects{Services: []*corev1.Service{web}, EndpointSlices: []*discoveryv1.EndpointSlice{
+			slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.1", "n1")),
+			slice("web", discoveryv1.AddressTypeIPv6, endpointOf(state, "fd00::1", "n1")),
+		}})
+		if got := got.Services[0].Unserved; got != want {
+			t.Errorf("%c: unserved families are %v, want %v", state, got, want)
+		}
+	}
+}
+
 func TestNodesAndNamespaces(t *testing.T) {
 	t.Parallel()
 	down := node("b", map[string]string{"zone": "1"})

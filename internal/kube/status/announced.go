@@ -54,6 +54,10 @@ func Announced(svc *corev1.Service, why reason.Reason, now time.Time, taken ...n
 		return Write{}, false // the condition heraldlb.io/Allocated says that there is no address
 	}
 	next := copied(svc)
+	if c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated); c != nil && c.Reason == string(reason.OtherLoadBalancer) {
+		without(next, api.ConditionAnnounced) // Herald does not know it
+		return edit(svc, next)
+	}
 	say(&next.Status.Conditions, api.ConditionAnnounced, why, svc, now)
 	if why.Good() || announce.Announces(why.Text) {
 		without(next, api.ConditionTentative)

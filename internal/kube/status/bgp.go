@@ -127,6 +127,11 @@ func (who Speaker) bgpSession(s *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession
 	case bfd.Problem != "" && s.State == bgp.Established:
 		out.Status.LastError = bounded("BFD is not up: " + bfd.Problem)
 	}
+	for family, unsent := range s.Unsent {
+		if unsent {
+			out.Status.UnsentFamilies = append(out.Status.UnsentFamilies, lb.Family(family).String())
+		}
+	}
 	if s.Address.IsValid() {
 		out.Status.PeerAddress = s.Address.String()
 	}

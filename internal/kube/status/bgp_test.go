@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -191,6 +192,16 @@ func TestBGPSessionTellsOfBFD(t *testing.T) {
 				t.Errorf("last error %q, BFD %s; want %q", got.LastError, got.BFDState, tt.want)
 			}
 		})
+	}
+}
+
+func TestUnsentFamilies(t *testing.T) {
+	t.Parallel()
+	s := upSince(time.Unix(0, 0))
+	s.Unsent[lb.IPv6] = true
+	got := snapshot.Reports(snapshot.Objects{BGPSessions: []*v1alpha1.BGPSession{bgpSpeaker().bgpSession(&s, BFD{})}}).Sessions["n1"].Unsent
+	if len(got[lb.IPv4]) != 0 || !slices.Equal(got[lb.IPv6], []string{"tor"}) {
+		t.Errorf("the controller reads %v", got)
 	}
 }
 

@@ -101,3 +101,12 @@ func TestHalfAnnounced(t *testing.T) {
 		t.Errorf("conditions: %+v", next.Status.Conditions)
 	}
 }
+
+// Herald does not know whether the address of another load balancer is announced.
+func TestNotAnnouncedForOthers(t *testing.T) {
+	t.Parallel()
+	svc := &corev1.Service{Status: corev1.ServiceStatus{Conditions: []metav1.Condition{{Type: api.ConditionAllocated, Reason: string(reason.OtherLoadBalancer)}}}}
+	if w, ok := status.Announced(svc, reason.New(reason.NoAdvertisement, "text"), time.Now()); ok {
+		t.Errorf("writes %v", w)
+	}
+}

@@ -116,6 +116,18 @@ spec:
                 - OpenConfirm
                 - Established
                 type: string
+              unsentFamilies:
+                description: |-
+                  unsentFamilies are those of IPv4 and IPv6 that the session is to carry, and
+                  cannot: the router does not take them, or the node has no next hop for them.
+                items:
+                  enum:
+                  - IPv4
+                  - IPv6
+                  type: string
+                maxItems: 2
+                type: array
+                x-kubernetes-list-type: atomic
               waiting:
                 description: |-
                   waiting are the Services whose routes the node holds back until kube-proxy
