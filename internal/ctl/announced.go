@@ -11,6 +11,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -82,11 +83,13 @@ func (s *story) announcedL2() announced {
 	default:
 		s.fix("Wait a few seconds. If no node reports the Service then, see the logs of the speakers.")
 	}
-	invalid := (a.code == reason.NoAdvertisement || a.code == reason.NoCandidate) && s.repair(snapshot.KindL2Advertisement, snapshot.KindBGPAdvertisement)
+	if a.code == reason.NoAdvertisement || a.code == reason.NoCandidate {
+		s.repair(snapshot.KindL2Advertisement, snapshot.KindBGPAdvertisement)
+	}
 	if len(a.why) == 0 || len(owners) > 0 {
 		a.nodes = s.nodes(v.part(s.key), a.code == reason.NoCandidate)
 	}
-	if a.code != reason.NoCandidate && !invalid { // else the nodes say what to do, or the repair does
+	if a.code != reason.NoCandidate { // else the nodes say what to do
 		s.fixFor(a.code)
 	}
 	return a
@@ -129,9 +132,12 @@ func (s *story) nodes(all []nodeLine, advise bool) []string {
 			return same
 		})
 		lines = append(lines, fmt.Sprintf("%s\t%s\t%s", short(names, 3), why.Code, text))
-		if advise {
+		if advise && slices.ContainsFunc(names, s.couldServe) {
 			s.fixFor(why.Code)
 		}
+	}
+	if advise && s.svc.Local {
+		s.fix(localFix)
 	}
 	rest := map[string]bool{}
 	for _, n := range all {
@@ -147,4 +153,11 @@ func (s *story) nodes(all []nodeLine, advise bool) []string {
 		lines = append(lines, "there are no nodes")
 	}
 	return lines
+}
+
+const localFix = "Run a Pod of the Service on a node that may announce it, or set externalTrafficPolicy to Cluster."
+
+// couldServe reports whether it would help if a node might announce the Service.
+func (s *story) couldServe(node string) bool {
+	return !s.svc.Local || slices.ContainsFunc(s.svc.Endpoints, func(e lb.NodeEndpoints) bool { return string(e.Node) == node })
 }

@@ -3,6 +3,7 @@
 package ctl
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -33,33 +34,32 @@ func (s *story) announcedBGP() announced {
 	var all []nodeLine
 	var nodes, peers []string
 	for _, p := range paths {
-		line := nodeLine{name: p.Node, reason: reason.Reason{Code: p.Reason, Text: p.Text}}
+		line := nodeLine{name: p.Node, may: p.open(), reason: reason.Reason{Code: p.Reason, Text: p.Text}}
 		if p.Peer != "" {
 			line.reason.Text = p.Peer + ": " + p.Text
 		}
 		switch {
 		case p.Announced:
-			line.may = true
 			nodes, peers = append(nodes, p.Node), append(peers, p.Peer)
-		case p.Reason == reason.NoSession, p.Reason == reason.ProxyNotReady:
-			line.may = true
-			if a.code == "" || p.Reason == reason.ProxyNotReady {
-				a.code = p.Reason
-			}
+		case p.Reason == reason.NoSession && a.code == "", p.Reason == reason.ProxyNotReady:
+			a.code = p.Reason
 		}
-		if line.may {
+		if line.may || s.couldServe(p.Node) {
 			s.fix(p.Fix)
 		}
 		all = append(all, line)
 	}
 	switch nodes = slices.Compact(nodes); len(nodes) {
 	case 0:
+		a.code = cmp.Or(a.code, reason.NoSession)
 		s.repair(snapshot.KindBGPAdvertisement, snapshot.KindPeer, snapshot.KindBFDProfile)
 	case 1:
 		a.code, a.who = reason.Announcing, fmt.Sprintf("Node %q announces it to %s", nodes[0], enumerate(peers, 3))
 	default:
 		a.code, a.who = reason.Announcing, fmt.Sprintf("%d nodes announce it to routers: %s", len(nodes), enumerate(nodes, 5))
 	}
-	a.nodes = s.nodes(all, a.code == reason.NoCandidate)
+	if a.nodes = s.nodes(all, false); a.code == reason.NoCandidate && s.svc.Local {
+		s.fix(localFix)
+	}
 	return a
 }

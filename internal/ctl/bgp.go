@@ -35,6 +35,12 @@ type Session struct {
 	Problem string `json:"problem,omitempty"`
 	// LastError says why a session that is up was down before.
 	LastError string `json:"lastError,omitempty"`
+	// Unsent are the families that it is to carry, and cannot.
+	Unsent []string `json:"unsentFamilies,omitempty"`
+}
+
+func (s *Session) sends(p netip.Prefix) bool {
+	return !slices.Contains(s.Unsent, lb.FamilyOf(p.Addr()).String())
 }
 
 // Route is a prefix that a node wants a router to have.
@@ -128,7 +134,7 @@ func sessionNames(o *v1alpha1.BGPSession) (node, peer string) {
 func reported(o *v1alpha1.BGPSession) Session {
 	s := Session{
 		Address: o.Status.PeerAddress, State: string(o.Status.State), Prefixes: int(o.Status.PrefixesSent),
-		BFD: string(o.Status.BFDState), Problem: o.Status.LastError,
+		BFD: string(o.Status.BFDState), Problem: o.Status.LastError, Unsent: o.Status.UnsentFamilies,
 	}
 	if o.Status.State == v1alpha1.SessionEstablished {
 		s.Problem, s.LastError = "", s.Problem

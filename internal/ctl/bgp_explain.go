@@ -75,7 +75,19 @@ func (v *View) paths(svc *lb.Service, f BGPFilter) []Path {
 			out = append(out, path(string(node.Name), "", reason.New(reason.NodeNoPeer, "there is no valid BGPPeer"), "Create a BGPPeer for each router."))
 		}
 	}
+	// If some ways are open, the others are most likely closed on purpose.
+	some := slices.ContainsFunc(out, Path.open)
+	for i := range out {
+		if some && !out[i].open() {
+			out[i].Fix = ""
+		}
+	}
 	return out
+}
+
+// open reports whether the configuration has the node announce the Service to the router.
+func (p Path) open() bool {
+	return p.Announced || p.Reason == reason.NoSession || p.Reason == reason.ProxyNotReady
 }
 
 // mostPlanned bounds nodes times Services in the plans for one explanation.
@@ -116,20 +128,24 @@ func (v *View) path(svc *lb.Service, node *lb.Node, peer *lb.Peer, w *bgp.Wanted
 	if len(routes) == 0 {
 		return at(v.noRoute(svc, node, session))
 	}
-	prefixes := make([]netip.Prefix, len(routes))
-	for i := range routes {
-		prefixes[i] = routes[i].Prefix
-	}
 	s := v.session(node.Name, session)
+	var prefixes []netip.Prefix
+	for i := range routes {
+		if s.sends(routes[i].Prefix) {
+			prefixes = append(prefixes, routes[i].Prefix)
+		}
+	}
 	_, rough := v.statusLimit()
-	due := s.Wanted - v.heldRoutes(node.Name, session, w)
+	due := v.dueRoutes(&s, session, w)
 	switch {
 	case s.State != string(v1alpha1.SessionEstablished) || s.Problem != "":
 		text := "the session is " + cmp.Or(s.State, "unknown")
 		if s.Problem != "" {
 			text += ": " + s.Problem
 		}
-		return at(reason.New(reason.NoSession, "%s", text), "Repair the session: docs/bgp.md says what to do for each error.")
+		return at(reason.New(reason.NoSession, "%s", text), v.sessionFix(node.Name))
+	case len(prefixes) == 0:
+		return at(reason.New(reason.NoSession, "the session is up, but without this family%s", after(s.LastError)), unsentFix)
 	case v.waits(node.Name, svc.Key):
 		return at(held(svc))
 	case s.Prefixes < due && (!rough || !status.Roughly(s.Prefixes, due)):
@@ -140,6 +156,8 @@ func (v *View) path(svc *lb.Service, node *lb.Node, peer *lb.Peer, w *bgp.Wanted
 	if i := slices.IndexFunc(w.Services, func(sp bgp.ServicePeers) bool { return sp.Service == svc.Key }); len(w.Services[i].Uncarried) > 0 {
 		p.Text += fmt.Sprintf(", but not %s: no session of the node carries that family", enumerate(w.Services[i].Uncarried, 2))
 		p.Fix = familyFix
+	} else if len(prefixes) < len(routes) {
+		p.Text, p.Fix = p.Text+", but not the other family"+after(s.LastError), unsentFix
 	}
 	p.Announced = true
 	return p
@@ -160,17 +178,27 @@ func (v *View) waits(node lb.NodeName, key lb.ServiceKey) bool {
 	return p != nil && p.Waiting
 }
 
-// heldRoutes is how many routes of a session are for Services only that the node
-// does not announce yet.
-func (v *View) heldRoutes(node lb.NodeName, s *bgp.Session, w *bgp.Wanted) int {
+// dueRoutes is how many routes the router should have by now: not those that the session cannot carry, or that are for Services
+// only that the node does not announce yet.
+func (v *View) dueRoutes(reported *Session, s *bgp.Session, w *bgp.Wanted) int {
 	count, services := 0, servicesOf(s, w)
 	for _, x := range s.Routes {
-		if !slices.ContainsFunc(services[x.Prefix], func(key lb.ServiceKey) bool { return !v.waits(node, key) }) {
+		if reported.sends(x.Prefix) && slices.ContainsFunc(services[x.Prefix], func(key lb.ServiceKey) bool { return !v.waits(lb.NodeName(reported.Node), key) }) {
 			count++
 		}
 	}
 	return count
 }
+
+// sessionFix says what to do about a session of a node that does not work.
+func (v *View) sessionFix(node lb.NodeName) string {
+	if v.silent(node) != "" {
+		return "See whether the node and its speaker run."
+	}
+	return "Repair the session: docs/bgp.md says what to do for each error."
+}
+
+const unsentFix = "Activate the family for this neighbor on the router, and see whether the node has an address of it."
 
 const familyFix = "Set dualStackAddressFamily of the BGPPeer, and activate the family on the router; or add a BGPPeer with an address of that family."
 

@@ -215,10 +215,15 @@ func (w *walk) connect(ctx context.Context, name string, to netip.AddrPort) {
 		w.step(name, Passed, "", "connected")
 	case slices.Contains(errs, nil):
 		w.step(name, Failed, pods, "some connections fail")
-	case len(ranges) > 0 && !slices.ContainsFunc(ranges, allows):
-		w.step(name, Failed, "If this machine is a client, add its address there.", "refused by loadBalancerSourceRanges, which do not have %s", w.from)
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case w.Steps[0].Result == Failed:
+		w.step(name, Failed, "", "no connection, as Herald says")
+	case errors.Is(err, syscall.ECONNREFUSED): // kube-proxy drops what the ranges do not allow
 		w.step(name, Failed, "See whether the Pods listen on targetPort. "+pods, "refused")
+	case len(ranges) > 0 && !slices.ContainsFunc(ranges, allows):
+		w.step(name, Failed, "If this machine is a client, add its address there. Behind NAT, the translated address counts.",
+			"refused by loadBalancerSourceRanges, which do not have %s", w.from)
+	case w.link == "" && !w.view.announce.CoveredByBGP(w.svc.Key):
+		w.step(name, Failed, "See whether the routers on the way have a route to the network of the address, and whether a firewall is in the way.", "no answer")
 	case w.link == "":
 		w.step(name, Failed, "See whether the routers on the way have a route to the address (heraldctl bgp explain), and whether a firewall is in the way.", "no answer")
 	default:

@@ -107,14 +107,14 @@ func (s *story) notServed() {
 		s.fix("Set spec.type to LoadBalancer if the Service needs an external address.")
 	case class != ours && ours == "":
 		s.verdict = fmt.Sprintf("Service %s has spec.loadBalancerClass %q: Herald runs without --lb-class and serves only Services without a class.", s.key, class)
-		s.fix("Create the Service again without spec.loadBalancerClass (the field cannot be changed), or run Herald with --lb-class " + class + ".")
+		s.fix("If Herald is to serve it, and no other load balancer, create it again without spec.loadBalancerClass (the field cannot be changed).")
 	case class != ours:
 		has := "no spec.loadBalancerClass"
 		if class != "" {
 			has = fmt.Sprintf("spec.loadBalancerClass %q", class)
 		}
 		s.verdict = fmt.Sprintf("Service %s has %s: Herald runs with --lb-class %s and serves only Services of that class.", s.key, has, ours)
-		s.fix("Create the Service again with spec.loadBalancerClass " + ours + " (the field cannot be changed).")
+		s.fix("If Herald is to serve it, and no other load balancer, create it again with spec.loadBalancerClass " + ours + " (the field cannot be changed).")
 	default:
 		s.verdict = fmt.Sprintf("Service %s is being deleted and has no address.", s.key)
 	}
@@ -124,6 +124,10 @@ func (s *story) tell() {
 	s.d = decision(&s.view.ipam, s.key)
 	s.section("The Service", asks(s.svc)...)
 	s.section("Its address", s.address()...)
+	if s.d.Reason.Code == reason.OtherLoadBalancer {
+		s.verdict = fmt.Sprintf("Service %s has %s from another load balancer. Herald leaves it alone.", s.key, enumerate(s.svc.Assigned, 2))
+		return
+	}
 	s.reservations()
 	s.headline(s.announced())
 	s.section("Dead nodes with its Pods", s.deadNodes()...)
@@ -139,15 +143,12 @@ func (s *story) tell() {
 }
 
 // repair advises to repair the invalid objects of some kinds, if there are any.
-func (s *story) repair(kinds ...string) bool {
-	some := false
+func (s *story) repair(kinds ...string) {
 	for _, p := range s.view.problems {
 		if slices.Contains(kinds, p.Kind) && !p.Reason.Good() {
-			s.fix(fmt.Sprintf("Repair %s %s: %s.", p.Kind, p.Name, p.Reason.Text))
-			some = true
+			s.fix(fmt.Sprintf("If %s %s is meant for the Service, repair it: %s.", p.Kind, p.Name, p.Reason.Text))
 		}
 	}
-	return some
 }
 
 // adviseOnPools says why the Service has not all the addresses that it wants,
@@ -164,7 +165,8 @@ func (s *story) adviseOnPools() {
 	case reason.NoPools, reason.AddressNotInPool, reason.SecondFamilyMissing:
 		s.repair(snapshot.KindPool)
 	case reason.AddressKept, reason.PoolInvalid:
-		if s.repair(snapshot.KindPool) {
+		before := len(s.fixes)
+		if s.repair(snapshot.KindPool); len(s.fixes) > before {
 			return // the list of reasons says the same in general
 		}
 	}

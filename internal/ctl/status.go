@@ -243,7 +243,8 @@ func (s *Status) sessions(v *View) {
 			s.Sessions.Good++
 			continue
 		}
-		s.problem(fmt.Sprintf("BGP session %s to %s", one.Node, one.Peer), reason.NoSession, "%s", cmp.Or(one.Problem, "the session is "+orDash(one.State)))
+		text := cmp.Or(one.Problem, "the session is "+orDash(one.State))
+		s.Problems = append(s.Problems, Finding{fmt.Sprintf("BGP session %s to %s", one.Node, one.Peer), reason.NoSession, text, v.sessionFix(lb.NodeName(one.Node))})
 	}
 }
 

@@ -203,7 +203,7 @@ func addSpeakers(m *Metrics, state func() []members.State) {
 	addGroup(m, &group[others]{
 		state: state, values: func(*others) []string { return nil },
 		metrics: []metric[others]{
-			{"herald_speakers_known", gauge, "Other speakers that are alive, or that disappeared and may come back.",
+			{"herald_speakers_known", gauge, "Other speakers that are alive, or that disappeared and that this one still looks for.",
 				func(o *others) float64 { return float64(len(o.Nodes)) }},
 			{"herald_speakers_alive", gauge, "Other speakers that are alive.",
 				func(o *others) float64 { return float64(alive(o.Nodes)) }},

@@ -30,7 +30,7 @@ herald_speaker_cut_off_bool 1
 # HELP herald_speakers_alive Other speakers that are alive.
 # TYPE herald_speakers_alive gauge
 herald_speakers_alive 1
-# HELP herald_speakers_known Other speakers that are alive, or that disappeared and may come back.
+# HELP herald_speakers_known Other speakers that are alive, or that disappeared and that this one still looks for.
 # TYPE herald_speakers_known gauge
 herald_speakers_known 2
 `

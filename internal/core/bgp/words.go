@@ -21,9 +21,9 @@ func explain(n Notification, localAS uint32) string {
 	case [2]uint8{codeOpen, subPeerAS}:
 		text := fmt.Sprintf("router says our AS %d is wrong", localAS)
 		if as, ok := asIn(n.Data); ok && as != localAS && as != 0 && as != TransAS {
-			return text + fmt.Sprintf(", it expects %d: set myASN of the BGPPeer to it, or correct the router", as)
+			return text + fmt.Sprintf(", it expects %d: set myASN of the BGPPeer (or localASN, if it has that) to it, or correct the router", as)
 		}
-		return text + ": set myASN of the BGPPeer to the AS that the router is configured for, or correct the router"
+		return text + ": set myASN of the BGPPeer (or localASN, if it has that) to the AS that the router is configured for, or correct the router"
 	case [2]uint8{codeOpen, subRouterID}:
 		return "router does not accept our router ID: set routerID of the BGPPeer to one that no other router has"
 	case [2]uint8{codeOpen, subHoldTime}:

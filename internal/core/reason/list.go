@@ -99,7 +99,7 @@ func list() []Info {
 		{AddressKept, Allocated, true, "The Service keeps its address, although Herald cannot use the pool now: the pool is invalid, or Herald cannot read any pool.", "Repair the pool that the message names."},
 		{SecondFamilyMissing, Allocated, true, "The Service has ipFamilyPolicy PreferDualStack and an address of one family. No address of the other family is free.", "If you want both families, add addresses of the missing family to a pool."},
 		{NoPools, Allocated, false, "There is no IPAddressPool.", "Create an IPAddressPool in Herald's namespace."},
-		{NoPoolFits, Allocated, false, "No pool may serve this Service. The message gives the reason for each pool.", "Change serviceAllocation or autoAssign of a pool, or ask for a pool with the annotation metallb.io/address-pool."},
+		{NoPoolFits, Allocated, false, "No pool may serve this Service. The message gives the reason for each pool.", "Change what the message says of one pool: its serviceAllocation, or the families of its addresses. For a pool with autoAssign: false, ask with the annotation metallb.io/address-pool."},
 		{PoolsExhausted, Allocated, false, "Every pool that may serve the Service is full.", "Add addresses to one of the pools that the message names, or delete Services that you do not need. The Service that has waited longest is served first."},
 		{UnknownPool, Allocated, false, "The Service asks for a pool that does not exist.", "Correct the annotation metallb.io/address-pool, or create the pool."},
 		{PoolNotAllowed, Allocated, false, "The Service asks for a pool that may not serve it, because of the pool's serviceAllocation.", "Ask for another pool, or change the pool's serviceAllocation."},

@@ -15,7 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	"go.uber.org/goleak"
+	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/netnstest"
@@ -35,6 +37,9 @@ func TestDialErrors(t *testing.T) {
 	far := netnstest.New(t)
 	netnstest.Veth(t, host, "err0", far, "eth0")
 	host.AddAddr(t, "err0", netip.MustParsePrefix("192.0.2.1/24"))
+	host.Do(t, func() error {
+		return netlink.RouteReplace(&netlink.Route{Dst: netlink.NewIPNet(net.ParseIP("198.18.0.1")), Type: unix.RTN_UNREACHABLE})
+	})
 	tests := []struct {
 		name     string
 		endpoint bgp.Endpoint
@@ -42,6 +47,7 @@ func TestDialErrors(t *testing.T) {
 	}{
 		{"refused", bgp.Endpoint{Address: netip.MustParseAddr("127.0.0.1"), Port: 1}, "127.0.0.1 refuses connections on port 1"},
 		{"no route", bgp.Endpoint{Address: netip.MustParseAddr("203.0.113.1"), Port: 179}, "no route to 203.0.113.1"},
+		{"unreachable", bgp.Endpoint{Address: netip.MustParseAddr("198.18.0.1"), Port: 179}, "198.18.0.1 cannot be reached: the router is down"},
 		{"silent", bgp.Endpoint{Address: netip.MustParseAddr("192.0.2.9"), Port: 179}, "connection to 192.0.2.9 port 179 times out"},
 		{"silent, with a password", bgp.Endpoint{Address: netip.MustParseAddr("192.0.2.9"), Port: 179, Password: "x"}, "MD5 mismatch suspected"},
 		{"source address", bgp.Endpoint{Address: netip.MustParseAddr("192.0.2.9"), Port: 179, Source: netip.MustParseAddr("192.0.2.77")}, "this node does not have the sourceAddress 192.0.2.77"},

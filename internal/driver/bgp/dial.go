@@ -118,9 +118,13 @@ func describe(err error, e bgp.Endpoint, address netip.Addr) error {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%s refuses connections on port %d: does BGP run there, and is this node allowed to connect?", address, e.Port)
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case errors.Is(err, syscall.EADDRNOTAVAIL) && e.Source.IsValid():
 		return fmt.Errorf("this node does not have the sourceAddress %s", e.Source)
-	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return fmt.Errorf("this node has no address from which to reach %s", address)
+	case errors.Is(err, syscall.EHOSTUNREACH):
+		return fmt.Errorf("%s cannot be reached: the router is down, its address is wrong, or a firewall rejects port %d", address, e.Port)
+	case errors.Is(err, syscall.ENETUNREACH):
 		return fmt.Errorf("no route to %s", address)
 	case timeout(err):
 		if e.Password != "" {
