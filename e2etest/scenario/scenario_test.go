@@ -17,7 +17,7 @@ import (
 var (
 	breakFlag     = flag.Bool("break", false, "stop at the end of every scenario until the operator goes on")
 	breakFailure  = flag.Bool("break-on-failure", false, "stop when a scenario fails until the operator goes on")
-	all           = flag.Bool("all", false, "also run the scenarios of make test-all: migrations, the upgrade, the browser")
+	all           = flag.Bool("all", false, "also run the scenarios of make test-all, such as the migrations")
 	slots         = flag.Int("slots", 6, "how many labs run at the same time")
 	printCommands = flag.Bool("commands", false, "print the commands of the scenarios, and run none (go test shows what is printed only with -v)")
 )
