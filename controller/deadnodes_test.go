@@ -55,7 +55,8 @@ func newMourning(t *testing.T) *mourning {
 	}
 	for _, node := range []string{"a", "c"} {
 		m.stage.objs.EndpointSlices = append(m.stage.objs.EndpointSlices, &discoveryv1.EndpointSlice{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
+			AddressType: discoveryv1.AddressTypeIPv4,
+			ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
 			Endpoints: []discoveryv1.Endpoint{{
 				Addresses: []string{"10.1.0." + node}, NodeName: &node, TargetRef: &corev1.ObjectReference{Name: "web-" + node, UID: types.UID("uid-" + node)},
 			}},
