@@ -19,7 +19,8 @@ type planner struct {
 	*Snapshot
 	// silent are the nodes whose speakers are dead (announce.Reports.Dead).
 	silent map[lb.NodeName]bool
-	// living are the other nodes with speakers, by name.
+	// living are the other nodes with speakers, by name, and those that only one of several speakers misses: a stolen token
+	// must not silence the witnesses.
 	living []lb.NodeName
 	// missed lists for each node the living nodes whose speakers do not hear its speaker, by name.
 	missed map[lb.NodeName][]lb.NodeName
@@ -34,8 +35,14 @@ func newPlanner(s *Snapshot) *planner {
 		Snapshot: s, silent: (&announce.Reports{Speakers: s.Speakers}).Dead(),
 		missed: map[lb.NodeName][]lb.NodeName{}, on: map[lb.NodeName][]Endpoint{}, last: map[Pod]bool{},
 	}
+	accusers := map[lb.NodeName]int{}
+	for _, speaker := range s.Speakers { // sums, whatever the order
+		for _, other := range speaker.Unreachable {
+			accusers[other]++
+		}
+	}
 	for _, node := range slices.Sorted(maps.Keys(s.Speakers)) {
-		if p.silent[node] {
+		if p.silent[node] && accusers[node] >= min(enough, len(s.Speakers)-1) {
 			continue
 		}
 		p.living = append(p.living, node)

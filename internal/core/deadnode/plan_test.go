@@ -121,6 +121,8 @@ func TestPlan(t *testing.T) {
 		{"that is how a flapping cable looks, too: nothing if the controller reaches the node", cluster{speakers: "a:x b:x x:a,b", endpoints: "web=a,x"}, ""},
 		{"the node died with an old report", cluster{speakers: "a:x b:x x:b", endpoints: "web=a,x", cutOff: "x"}, "x NodeDead web-x"},
 		{"a speaker that cannot reach the API server says what is no longer true", cluster{speakers: "a:x b c x", endpoints: "web=a,x", cutOff: "x"}, ""},
+		{"one speaker says that all others are dead", cluster{speakers: "a:b,c,x b:x c:x x", endpoints: "web=b,x", cutOff: "x"}, "x NodeDead web-x"},
+		{"one of five denies a death", cluster{speakers: "a:b,c,d,e b:x c:x d:x e:x x", endpoints: "web=b,x", cutOff: "x"}, "x NodeDead web-x"},
 
 		{"the controller is cut off", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", cutOff: "abx"}, "x DeadNodeUnconfirmed"},
 		{"the controller reaches only its own node", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", cutOff: "bx"}, "x DeadNodeUnconfirmed"},
