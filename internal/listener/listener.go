@@ -2,10 +2,10 @@
 
 // Package listener limits how many connections strangers can keep open.
 //
-// Each port of Herald is open to everybody who reaches the node. If a port has too many connections, one that has asked nothing
-// goes first. Otherwise the client with the most of them loses its oldest one. So a client that opens thousands of connections only harms itself: probes of
-// the kubelet, Prometheus and other speakers are always accepted at once. golang.org/x/net/netutil.LimitListener would
-// let them wait until the attacker closes a connection.
+// Each port of Herald is open to everybody who reaches the node. If a port has too many connections, the client with the most of them
+// loses its oldest one. But if none has more than a quarter, one goes first that has asked nothing that got an answer. So a client that
+// opens thousands of connections only harms itself: probes of the kubelet, Prometheus and other speakers are always accepted at once.
+// golang.org/x/net/netutil.LimitListener would let them wait until the attacker closes a connection.
 package listener
 
 import (
@@ -31,7 +31,8 @@ type conn struct {
 	net.Conn
 	client netip.Prefix
 	from   *limited
-	asked  atomic.Bool
+	// asked is set with the first byte of the client, and answered when the server writes after that.
+	asked, answered atomic.Bool
 }
 
 // Accept implements net.Listener.
@@ -71,16 +72,15 @@ func (l *limited) add(c *conn) *conn {
 	for _, o := range l.open {
 		count[o.client]++
 	}
-	older := l.open[:len(l.open)*3/4] // the newest ones have had no time to ask
-	among := slices.DeleteFunc(slices.Clone(older), func(o *conn) bool { return o.asked.Load() })
-	if len(among) == 0 {
-		among = l.open
-	}
-	excess := among[0]
-	for _, o := range among {
+	excess := l.open[0]
+	for _, o := range l.open {
 		if count[o.client] > count[excess.client] {
 			excess = o
 		}
+	}
+	older := l.open[:len(l.open)*3/4] // the newest ones have had no time to ask
+	if i := slices.IndexFunc(older, func(o *conn) bool { return !o.answered.Load() }); i >= 0 && count[excess.client] <= l.limit/4 {
+		return older[i]
 	}
 	return excess
 }
@@ -92,6 +92,12 @@ func (c *conn) Read(b []byte) (int, error) {
 		c.asked.Store(true)
 	}
 	return n, err
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(b []byte) (int, error) {
+	c.answered.Store(c.asked.Load())
+	return c.Conn.Write(b)
 }
 
 // Close implements net.Conn.

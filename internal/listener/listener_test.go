@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -157,5 +159,34 @@ func TestSilentClients(t *testing.T) {
 	}
 	if !talks(t, dial(t, "127.0.0.3", address)) || !talks(t, prometheus) {
 		t.Error("a client that asks has lost its connection")
+	}
+}
+
+func TestWhoGoes(t *testing.T) {
+	t.Parallel()
+	type client struct {
+		host            byte
+		asked, answered bool
+	}
+	for name, tt := range map[string]struct {
+		first client
+		other func(i byte) client
+	}{
+		"many hosts send one byte each":           {client{0, true, true}, func(i byte) client { return client{i, true, false} }},
+		"one host asks faster than a real client": {client{0, false, false}, func(byte) client { return client{1, true, true} }},
+	} {
+		l := &limited{limit: 16}
+		for i := range byte(17) {
+			who := tt.first
+			if i > 0 {
+				who = tt.other(i)
+			}
+			c := &conn{client: netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, who.host}), 32)}
+			c.asked.Store(who.asked)
+			c.answered.Store(who.answered)
+			if excess := l.add(c); i == 16 && excess != l.open[1] {
+				t.Errorf("%s: connection %d goes, want 1", name, slices.Index(l.open, excess))
+			}
+		}
 	}
 }
