@@ -36,7 +36,8 @@ func stripService(s *corev1.Service, conditions ...string) {
 	annotations := s.Annotations
 	stripMeta(&s.ObjectMeta)
 	maps.DeleteFunc(annotations, func(k, _ string) bool {
-		return !strings.HasPrefix(k, api.Prefix) && !strings.HasPrefix(k, api.PrefixLegacy) && !strings.HasPrefix(k, api.GroupHerald+"/")
+		return k == api.AnnotationUnreadable || // a tenant has made it up: Services are always decoded
+			!strings.HasPrefix(k, api.Prefix) && !strings.HasPrefix(k, api.PrefixLegacy) && !strings.HasPrefix(k, api.GroupHerald+"/")
 	})
 	if len(annotations) > 0 {
 		s.Annotations = annotations

@@ -52,6 +52,8 @@ const (
 	// event usually solves.
 	conflictFirst = 20 * time.Millisecond
 	conflictMax   = 5 * time.Second
+	// conflictsFree is how many conflicts a write may meet before its Otherwise is tried.
+	conflictsFree = 2
 	// A Writer undoes mendsFree times at once what another program does to an object. Then it waits, from retryFirst up to
 	// mendMax, until the program has left the object alone for twice as long.
 	mendsFree = 3
@@ -103,6 +105,7 @@ func (id objectID) String() string {
 type wait struct {
 	until    time.Time
 	failures int
+	refused  bool // the last failure was no conflict
 }
 
 // NewWriter returns a Writer. That of a leader, which gives addresses, records in
@@ -181,7 +184,7 @@ func (w *Writer) due(all []status.Write, now time.Time) (due []status.Write, aga
 	for i := range all {
 		write := &all[i]
 		id := idOf(write)
-		if wanted[id] = true; write.Otherwise != nil && w.waiting[id].failures > 0 {
+		if wanted[id] = true; write.Otherwise != nil && (w.waiting[id].refused || w.waiting[id].failures > conflictsFree) {
 			write = write.Otherwise
 			id = idOf(write)
 			wanted[id] = true
@@ -275,7 +278,7 @@ func (w *Writer) judge(due []status.Write, results []error, again time.Duration)
 		w.count(id.kind, result)
 		failures := w.waiting[id].failures
 		delay := min(first<<min(failures, 20), longest)
-		w.waiting[id] = wait{until: now.Add(delay), failures: failures + 1}
+		w.waiting[id] = wait{until: now.Add(delay), failures: failures + 1, refused: result == "error"}
 		if out.Again = Sooner(out.Again, delay); due[i].Otherwise != nil {
 			out.Again = Sooner(out.Again, conflictFirst)
 		}

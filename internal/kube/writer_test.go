@@ -108,7 +108,7 @@ func testWriter(api *fakeAPI) *writerFixture {
 		mu.Lock()
 		defer mu.Unlock()
 		f.written = append(f.written, obj.GetName()+"@"+obj.GetResourceVersion())
-	}, f.events, telemetry.NewControllerMetrics().Client, slog.New(slog.DiscardHandler))
+	}, f.events, telemetry.NewControllerMetrics(nil).Client, slog.New(slog.DiscardHandler))
 	return f
 }
 
@@ -341,6 +341,24 @@ func TestWriterTriesOtherwise(t *testing.T) {
 		time.Sleep(out.Again)
 		if next := f.Apply(t.Context(), []status.Write{replaces}); out.Written != 0 || out.Again > conflictFirst || next.Written != 1 {
 			t.Errorf("outcomes %+v and %+v", out, next)
+		}
+	})
+}
+
+// Somebody else writes the object now and then, or all the time.
+func TestWriterTriesAgainBeforeOtherwise(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := testWriter(&fakeAPI{fail: map[string]error{"a": apierrors.NewConflict(schema.GroupResource{}, "a", errors.New("it has changed"))}})
+		replaces, takes := write("a"), write("b")
+		replaces.Otherwise, takes.Takes = &takes, true
+		start, conflicts := time.Now(), 0
+		for out := (Outcome{}); out.Written == 0 && time.Since(start) < time.Minute; conflicts += out.Conflicts {
+			time.Sleep(out.Again)
+			out = f.Apply(t.Context(), []status.Write{replaces})
+		}
+		if took := time.Since(start); conflicts != 3 || took > time.Second {
+			t.Errorf("the address was taken away after %d conflicts and %v, want 3, and a second at most", conflicts, took)
 		}
 	})
 }

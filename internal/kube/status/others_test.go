@@ -83,6 +83,15 @@ func TestMends(t *testing.T) {
 		"":                func(s *corev1.Service) { s.Annotations = map[string]string{api.AnnotationLoadBalancerIPs: "192.0.2.2"} },
 		"another program": func(s *corev1.Service) { s.Annotations = nil },
 		"another load":    func(s *corev1.Service) { s.Status.LoadBalancer.Ingress[0].IP = "203.0.113.1" },
+		"another load balancer writes into": func(s *corev1.Service) {
+			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example.com"}}
+		},
+		"another load balancer writes into its": func(s *corev1.Service) {
+			proxy := corev1.LoadBalancerIPModeProxy
+			s.Status.LoadBalancer.Ingress[0].IPMode = &proxy
+		},
+		"another program empties":     func(s *corev1.Service) { s.Status.LoadBalancer.Ingress = nil },
+		"another program empties its": func(s *corev1.Service) { s.Status.Conditions = nil },
 	} {
 		o := settled(t, service("a"))
 		change(o.Services[0])

@@ -3,6 +3,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -74,9 +75,11 @@ func shows(obj *corev1.Service, d *ipam.Decision) bool {
 
 // proxied reports whether another load balancer has left ipMode Proxy on an address of Herald's. kube-proxy makes no rules for such an address.
 func proxied(obj *corev1.Service, d *ipam.Decision) bool {
-	return len(d.Pools) > 0 && slices.ContainsFunc(obj.Status.LoadBalancer.Ingress, func(in corev1.LoadBalancerIngress) bool {
-		return in.IPMode != nil && *in.IPMode == corev1.LoadBalancerIPModeProxy
-	})
+	return len(d.Pools) > 0 && slices.ContainsFunc(obj.Status.LoadBalancer.Ingress, isProxy)
+}
+
+func isProxy(in corev1.LoadBalancerIngress) bool {
+	return in.IPMode != nil && *in.IPMode == corev1.LoadBalancerIPModeProxy
 }
 
 // Overwritten says what another program has changed on a Service, of what Herald had written; empty: nothing.
@@ -86,14 +89,28 @@ func Overwritten(obj *corev1.Service) string {
 
 func overwritten(obj *corev1.Service, annotations bool) string {
 	c, have := meta.FindStatusCondition(obj.Status.Conditions, api.ConditionAllocated), snapshot.Assigned(obj)
-	if c == nil || c.Reason != string(reason.AddressAssigned) || len(have) == 0 {
+	if c == nil || c.Reason != string(reason.AddressAssigned) {
 		return ""
+	}
+	if ingress := obj.Status.LoadBalancer.Ingress; len(have) == 0 && len(ingress) > 0 || slices.ContainsFunc(ingress, isProxy) {
+		return "another load balancer writes into its status: give one of the two a loadBalancerClass"
 	}
 	if i := slices.IndexFunc(have, func(a netip.Addr) bool { return !slices.Contains(strings.Fields(c.Message), a.String()) }); i >= 0 {
 		return fmt.Sprintf("another load balancer writes the address %s into its status: give one of the two a loadBalancerClass", have[i])
 	}
-	if annotations && obj.Annotations[api.AnnotationAllocatedFromPool] == "" {
+	if annotations && len(have) > 0 && obj.Annotations[api.AnnotationAllocatedFromPool] == "" {
 		return "another program removes the annotation " + api.AnnotationAllocatedFromPool + ": let that program keep annotations that it does not know"
+	}
+	return ""
+}
+
+// emptied is for a Service that gets an address again which it has lost, or has lost its conditions. Once, that may be a backup
+// that was restored; only the Writer sees that it happens again and again.
+func emptied(obj *corev1.Service, d *ipam.Decision) string {
+	had := snapshot.AssignedAt(obj)
+	again := slices.ContainsFunc(d.Addresses, func(a netip.Addr) bool { _, ok := had[a]; return ok })
+	if again && (len(obj.Status.LoadBalancer.Ingress) == 0 || meta.FindStatusCondition(obj.Status.Conditions, api.ConditionAllocated) == nil) {
+		return "another program empties its status: if that is a load balancer, give one of the two a loadBalancerClass"
 	}
 	return ""
 }
@@ -191,7 +208,7 @@ func service(obj *corev1.Service, d *ipam.Decision, now time.Time, force bool) (
 		w, ok = edit(obj, next)
 	}
 	if ok {
-		w.Events, w.Mends = append(take.Events, serviceEvents(obj, d, news(obj.Status.Conditions, *cond))...), take.Mends
+		w.Events, w.Mends = append(take.Events, serviceEvents(obj, d, news(obj.Status.Conditions, *cond))...), cmp.Or(take.Mends, emptied(obj, d))
 	}
 	if takes { // in one write if that works: DNS controllers would see a Service without an address
 		w.Otherwise = &take
@@ -307,7 +324,7 @@ func ingress(have []corev1.LoadBalancerIngress, want []netip.Addr) []corev1.Load
 				out[i] = h
 			}
 		}
-		if mode := out[i].IPMode; mode != nil && *mode == corev1.LoadBalancerIPModeProxy {
+		if isProxy(out[i]) {
 			out[i].IPMode = nil
 		}
 	}
