@@ -121,7 +121,7 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 		return fmt.Errorf("make the client: %w", err)
 	}
 	of := func(component string) *slog.Logger { return log.With(telemetry.KeyComponent, component) }
-	metrics, records := telemetry.NewControllerMetrics(), cluster.NewJournal(holder())
+	metrics, records := telemetry.NewControllerMetrics(cluster.Behind), cluster.NewJournal(holder())
 	c := &Controller{
 		opts: o, log: log, metrics: metrics, cluster: cluster, direct: direct,
 		writer: cluster.NewWriter(eventsFrom(api.EventSourceController), metrics.Client, log, records),

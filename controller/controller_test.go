@@ -78,7 +78,7 @@ func (f *fakeCluster) take() []string {
 
 func newController(f *fakeCluster) *Controller {
 	return &Controller{
-		opts: Options{Options: snapshot.Options{Namespace: ns}}, log: discard(), metrics: telemetry.NewControllerMetrics(),
+		opts: Options{Options: snapshot.Options{Namespace: ns}}, log: discard(), metrics: telemetry.NewControllerMetrics(nil),
 		cluster: f, writer: f, guard: &guard{definitions: &fakeDefinitions{}},
 		memory: &memory{},
 	}

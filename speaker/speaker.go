@@ -58,7 +58,7 @@ const (
 	reportSettle = time.Second
 	// alarmSettle is how long a report waits after a node has died. The controller takes the Pods of that node out of service.
 	alarmSettle = 250 * time.Millisecond
-	// planRest lets plans take a quarter of a core at most. It matters with thousands of Services.
+	// planRest lets plans take a quarter of a core, as long as one takes less than 170 ms. It matters with thousands of Services.
 	planRest = 3
 )
 
@@ -213,6 +213,7 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, wake signals, log *
 		engine.Query(func(m *ownership.Machine) { one = append(one, m.Members()) })
 		return one
 	}
+	d.sources.Behind = cluster.Behind
 	metrics := telemetry.NewSpeakerMetrics(d.sources)
 	p := &planner{opts: o, log: log, cluster: cluster, engine: engine, router: d.router, metrics: metrics, wake: wake}
 	r := &reporter{

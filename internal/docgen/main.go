@@ -79,7 +79,7 @@ func metrics() []byte {
 			programs[d.Name] = append(programs[d.Name], program)
 		}
 	}
-	add("controller", telemetry.NewControllerMetrics())
+	add("controller", telemetry.NewControllerMetrics(nil))
 	add("speaker", telemetry.NewSpeakerMetrics(telemetry.Sources{}))
 	for _, d := range all {
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", d.Name, d.Type, strings.Join(d.Labels, ", "), strings.Join(programs[d.Name], ", "), d.Help)

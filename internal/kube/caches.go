@@ -70,6 +70,7 @@ type source struct {
 	informer   cache.Controller
 	tombstones tombstones
 	missing    atomic.Bool   // the API server does not know the kind
+	unread     atomic.Bool   // the last request for a list has failed
 	written    atomic.Uint64 // the newest version that this program has written
 }
 
@@ -150,6 +151,7 @@ func sameButVersion(before, after any) bool {
 // answered notes whether the API server knows a kind. Any other error leaves the last
 // good reading in place: the informer logs it, and tries again by itself.
 func (c *Cluster) answered(s *source, err error) {
+	s.unread.Store(err != nil)
 	if err == nil {
 		s.missing.Store(false)
 	}
@@ -157,6 +159,11 @@ func (c *Cluster) answered(s *source, err error) {
 		c.log.Error("the API server does not know this kind; nothing is changed until its CustomResourceDefinition is installed", "kind", s.kind.String())
 		c.changed(s.kind)
 	}
+}
+
+// Behind reports whether a reading may be old, because the API server is away or refuses a list.
+func (c *Cluster) Behind() bool {
+	return slices.ContainsFunc(c.sources, func(s *source) bool { return s.unread.Load() })
 }
 
 // RunCaches keeps the caches up to date until ctx is done.

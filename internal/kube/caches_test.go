@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,6 +35,7 @@ import (
 type server struct {
 	sources map[string]*fcache.FakeControllerSource
 	away    map[string]*atomic.Bool
+	down    atomic.Bool // it refuses all connections
 }
 
 func newServer(kinds []Kind) *server {
@@ -53,12 +55,18 @@ func (s *server) connect(k Kind) (*cache.ListWatch, error) {
 	notFound := apierrors.NewNotFound(schema.GroupResource{Group: k.gvk.Group, Resource: resourceOf(k.gvk)}, "")
 	return &cache.ListWatch{
 		ListWithContextFunc: func(_ context.Context, o metav1.ListOptions) (runtime.Object, error) {
+			if s.down.Load() {
+				return nil, syscall.ECONNREFUSED
+			}
 			if away.Load() {
 				return nil, notFound
 			}
 			return source.List(o)
 		},
 		WatchFuncWithContext: func(_ context.Context, o metav1.ListOptions) (watch.Interface, error) {
+			if s.down.Load() {
+				return nil, syscall.ECONNREFUSED
+			}
 			if away.Load() {
 				return nil, notFound
 			}
@@ -328,9 +336,19 @@ func TestCachesLostWatchKeepsTheReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, ControllerKinds(), func(s *server) { s.sources[poolKind].Add(testPool("a")) })
 		settle()
+		f.server.down.Store(true)
 		f.server.sources[poolKind].ResetWatch()
+		time.Sleep(time.Minute)
 		if diff := cmp.Diff([]string{"a"}, poolNames(t, f)); diff != "" {
 			t.Errorf("pools (-want +got):\n%s", diff)
+		}
+		if !f.Behind() {
+			t.Error("the reading counts as current without an API server")
+		}
+		f.server.down.Store(false)
+		time.Sleep(2 * time.Minute) // the longest pause of an informer, and more
+		if f.Behind() {
+			t.Error("the reading counts as old, although the API server is back")
 		}
 	})
 }

@@ -3,6 +3,7 @@
 package telemetry
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -52,11 +53,12 @@ type Sources struct {
 	Speakers  func() []members.State // one: what this speaker knows of the others
 	Takeovers func() []uint64        // one: how often this node took over addresses
 	Steps     func() []time.Duration // one: the longest step of the fail-over engine
+	Behind    func() bool            // the speaker cannot read the cluster
 }
 
-// NewControllerMetrics returns the metrics of the controller.
-func NewControllerMetrics() *Metrics {
-	m := newMetrics()
+// NewControllerMetrics returns the metrics of the controller. behind reports whether it cannot read the cluster; nil: it can.
+func NewControllerMetrics(behind func() bool) *Metrics {
+	m := newMetrics(behind)
 	type pool = ipam.Usage
 	addGroup(m, &group[pool]{
 		state: m.Pools.Get, labels: []string{"pool"}, values: func(p *pool) []string { return []string{p.Name} },
@@ -96,7 +98,7 @@ func NewControllerMetrics() *Metrics {
 
 // NewSpeakerMetrics returns the metrics of a speaker.
 func NewSpeakerMetrics(from Sources) *Metrics {
-	m := newMetrics()
+	m := newMetrics(from.Behind)
 	addGroup(m, &group[Announcement]{
 		state: m.Announced.Get, labels: []string{"service", "protocol", "node", "ip"},
 		values: func(a *Announcement) []string { return []string{a.Service, a.Protocol, a.Node, a.IP} },
@@ -235,23 +237,30 @@ func oneIf(b bool) float64 {
 // ClientMetrics are about Herald and the Kubernetes API.
 type ClientMetrics struct {
 	updates, errors prometheus.Counter
-	loaded, stale   prometheus.Gauge
+	loaded          prometheus.Gauge
+	failed          atomic.Bool // the last round
 	rounds          prometheus.Observer
 	// Writes counts requests by kind of object and result (ok, conflict, error).
 	Writes *prometheus.CounterVec
 }
 
-func newMetrics() *Metrics {
+func newMetrics(behind func() bool) *Metrics {
 	m := &Metrics{Registry: prometheus.NewRegistry()}
 	m.Registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.Client = &ClientMetrics{
 		updates: m.counter("metallb_k8s_client_updates_total", "Rounds: the program reads the state of the cluster and applies it.").WithLabelValues(),
 		errors:  m.counter("metallb_k8s_client_update_errors_total", "Rounds that ended with an error. The program tries again.").WithLabelValues(),
 		loaded:  m.gauge("metallb_k8s_client_config_loaded_bool", "1 if the program has applied a configuration since it started.").WithLabelValues(),
-		stale:   m.gauge("metallb_k8s_client_config_stale_bool", "1 if the program could not apply the newest configuration and uses an older one.").WithLabelValues(),
 		rounds:  m.histogram("herald_sync_duration_seconds", "Duration of a round.", prometheus.ExponentialBuckets(0.001, 4, 8)).WithLabelValues(),
 		Writes:  m.counter("herald_api_writes_total", "Requests that change an object, by result: ok, conflict or error. A settled cluster causes none.", "kind", "result"),
 	}
+	addGroup(m, &group[bool]{
+		state: func() []bool { return []bool{m.Client.failed.Load() || behind != nil && behind()} }, values: func(*bool) []string { return nil },
+		metrics: []metric[bool]{
+			{"metallb_k8s_client_config_stale_bool", gauge, "1 if the program cannot read or apply the newest configuration, and uses an older one.",
+				func(stale *bool) float64 { return oneIf(*stale) }},
+		},
+	})
 	return m
 }
 
@@ -259,11 +268,10 @@ func newMetrics() *Metrics {
 func (m *ClientMetrics) Round(d time.Duration, err error) {
 	m.updates.Inc()
 	m.rounds.Observe(d.Seconds())
+	m.failed.Store(err != nil)
 	if err != nil {
 		m.errors.Inc()
-		m.stale.Set(1)
 		return
 	}
-	m.stale.Set(0)
 	m.loaded.Set(1)
 }

@@ -33,7 +33,7 @@ func get(t *testing.T, m *telemetry.Metrics, p *telemetry.PlanPage, path string)
 
 func TestPlanPageForTheHostOnly(t *testing.T) {
 	t.Parallel()
-	m, p := telemetry.NewControllerMetrics(), &telemetry.PlanPage{}
+	m, p := telemetry.NewControllerMetrics(nil), &telemetry.PlanPage{}
 	p.Set(func() telemetry.PlanView { return telemetry.PlanView{Plan: "the plan"} })
 	local := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 9), Port: 9120}
 	for from, want := range map[string]int{
@@ -52,7 +52,7 @@ func TestPlanPageForTheHostOnly(t *testing.T) {
 
 func TestPoolsGoAway(t *testing.T) {
 	t.Parallel()
-	m := telemetry.NewControllerMetrics()
+	m := telemetry.NewControllerMetrics(nil)
 	m.Pools.Set([]ipam.Usage{{Name: "b"}, {Name: "a"}})
 	m.Pools.Set([]ipam.Usage{{Name: "b", IPv4: ipam.Count{Total: 9, Assigned: 2}, IPv6: ipam.Count{Total: 7, Assigned: 1}, Services: 4}})
 	_, body := get(t, m, &telemetry.PlanPage{}, "/metrics")
@@ -100,7 +100,8 @@ func TestL2Counters(t *testing.T) {
 
 func TestRound(t *testing.T) {
 	t.Parallel()
-	m := telemetry.NewControllerMetrics()
+	behind := false
+	m := telemetry.NewControllerMetrics(func() bool { return behind })
 	m.Client.Round(time.Millisecond, errors.New("no"))
 	_, body := get(t, m, &telemetry.PlanPage{}, "/metrics")
 	for _, want := range []string{
@@ -118,11 +119,15 @@ func TestRound(t *testing.T) {
 			t.Errorf("no line %q", want)
 		}
 	}
+	behind = true // without an API server there is no event, and so no round
+	if _, body = get(t, m, &telemetry.PlanPage{}, "/metrics"); !strings.Contains(body, "metallb_k8s_client_config_stale_bool 1\n") {
+		t.Error("the configuration is not stale, although the program cannot read the cluster")
+	}
 }
 
 func TestPlanPage(t *testing.T) {
 	t.Parallel()
-	m, p := telemetry.NewControllerMetrics(), &telemetry.PlanPage{}
+	m, p := telemetry.NewControllerMetrics(nil), &telemetry.PlanPage{}
 	if code, _ := get(t, m, p, "/debug/plan"); code != 503 {
 		t.Errorf("without a plan: status %d, want 503", code)
 	}

@@ -74,7 +74,7 @@ spec:
           {{- include "herald.alertLabels" $r.staleConfig | nindent 10 }}
           annotations:
             summary: '{{`{{ $labels.pod }} uses an old configuration`}}'
-            description: '{{`It cannot apply the new one. Its log says why: kubectl logs -n {{ $labels.namespace }} {{ $labels.pod }}`}}'
+            description: '{{`It cannot read or apply the new one. Its log says why: kubectl logs -n {{ $labels.namespace }} {{ $labels.pod }}`}}'
         {{- end }}
         {{- if $r.configNotLoaded.enabled }}
         - alert: MetalLBConfigNotLoaded

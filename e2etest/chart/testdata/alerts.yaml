@@ -117,7 +117,7 @@ tests:
           - exp_labels: {severity: warning, namespace: lb, pod: speaker-1, container: speaker}
             exp_annotations:
               summary: 'speaker-1 uses an old configuration'
-              description: 'It cannot apply the new one. Its log says why: kubectl logs -n lb speaker-1'
+              description: 'It cannot read or apply the new one. Its log says why: kubectl logs -n lb speaker-1'
       - eval_time: 2m
         alertname: MetalLBConfigNotLoaded
         exp_alerts:
