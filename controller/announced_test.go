@@ -175,7 +175,7 @@ func TestPartition(t *testing.T) {
 	s.says("a", "b")
 	s.want("a says the same", s.after(time.Second))
 	s.want("it lasts", s.after(settleTime), `True Announcing: announcing from nodes "a" and "b" with protocol "layer2": their speakers do not hear each other: `+
-		"open the memberlist port (--ml-bindport, TCP and UDP) between the nodes", "nodeAssigned")
+		"open the memberlist port (TCP and UDP) between the nodes; if it is open, see that both speakers have the same key", "nodeAssigned")
 	s.says("a")
 	s.says("b")
 	s.want("they have met again", s.after(time.Second), fromB, "nodeAssigned")
@@ -195,7 +195,7 @@ func TestHeardByNobody(t *testing.T) {
 	s.answers("a")
 	s.want("it lives", s.after(0))
 	s.want("it lasts", s.after(settleTime), `True Announcing: announcing from nodes "a" and "b" with protocol "layer2": their speakers do not hear each other: `+
-		"open the memberlist port (--ml-bindport, TCP and UDP) between the nodes", "nodeAssigned")
+		"open the memberlist port (TCP and UDP) between the nodes; if it is open, see that both speakers have the same key", "nodeAssigned")
 	s.want("nothing happens", s.after(time.Hour))
 }
 

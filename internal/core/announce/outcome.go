@@ -74,7 +74,11 @@ func (r *Outcomes) Outcome(key lb.ServiceKey, said string) (why reason.Reason, a
 	// First, because each of several nodes that answer may report the others as a conflict.
 	switch answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Silent }); {
 	case len(answering) > 1:
-		return several(answering, all), Settle
+		why = several(answering, all)
+		if dark := r.dark(key, true); dark.Code != "" {
+			why = reason.New(dark.Code, "%s; %s", why.Text, dark.Text)
+		}
+		return why, Settle
 	case len(answering) == 1:
 		owners = answering // the others have found this node on the network
 	case r.standIns[announcer(said, ProtocolL2)] != "" && r.Verdict(ProtocolL2, key).Code == "":
@@ -184,6 +188,8 @@ func (r *Outcomes) dark(key lb.ServiceKey, answered bool) reason.Reason {
 			return reason.New(reason.NoEndpoints, "but not %s: no serving endpoint has an address of that family", ip)
 		case len(svc.Assigned) == 1, covered && answered:
 		case slices.ContainsFunc(paths, func(p Path) bool { return p.Reached[family] && !p.Waiting && r.heard(p.Node) }):
+		case slices.ContainsFunc(paths, func(p Path) bool { return p.Reached[family] && r.heard(p.Node) }):
+			return reason.New(reason.ProxyNotReady, "but not %s: its routes wait for kube-proxy", ip)
 		case carries >= 0:
 			return reason.New(reason.NoSession, "but not %s: no session that carries it is up; see BGPSession objects", ip)
 		case covered:

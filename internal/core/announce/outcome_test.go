@@ -145,6 +145,10 @@ func TestOutcome(t *testing.T) {
 		},
 			connected, []announce.Report{l2("a", 1)}, "",
 			`NoAdvertisement: announcing from node "a" with protocol "layer2"; but not 2001:db8::1: no advertisement covers it`, false},
+		{"and two nodes answer for it", func(s *lb.Snapshot) {
+			s.L2Advertisements[0].Scope = lb.Scope{Pools: []string{"p"}}
+			s.Services[0].Assigned = append(s.Services[0].Assigned, netip.MustParseAddr("2001:db8::1"))
+		}, split, []announce.Report{l2("a", 1), l2("b", 9)}, "", `NoAdvertisement: announcing from nodes "a" and "b"`, false},
 		{"nobody answers yet", nil, connected, nil, "",
 			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" may answer for 192.0.2.1, which nobody does yet; node "b" may`, false},
 		{"the owner has stopped", nil, nil, nil, `announcing from node "b" with protocol "layer2"`,
@@ -217,6 +221,8 @@ func TestOutcomeBGP(t *testing.T) {
 			"NoSession: " + fromA + "; but not 192.0.2.1: no session that carries it is up", announce.Settle},
 		{"the Pods have one family", func(s *lb.Snapshot) { bothFamilies(s); s.Services[0].Unserved[lb.IPv6] = true }, up, announce.Sessions{Up: []string{"tor6"}}, fromA,
 			"NoEndpoints: " + fromA + "; but not 2001:db8::1: no serving endpoint has an address of that family", announce.Settle},
+		{"the node of one family waits for kube-proxy", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}, Waiting: waits.Waiting}, fromA,
+			"ProxyNotReady: " + fromA + "; but not 2001:db8::1: its routes wait for kube-proxy", announce.Settle},
 		{"each family has another node", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}}, fromA, "Announcing: " + fromA, 0},
 		{"no address", func(s *lb.Snapshot) { s.Peers[0].Address = six }, up, up, "",
 			`NoSession: node "a" has no session that carries the family of 192.0.2.1`, announce.Settle},

@@ -108,10 +108,11 @@ func (r *Reports) Estranged(node lb.NodeName) lb.NodeName {
 
 // OpenPort says what to do if a speaker lives and is not heard.
 func (r *Reports) OpenPort(node lb.NodeName) string {
+	port := "the memberlist port"
 	if s := r.Speakers[node]; s != nil && s.Port != 0 {
-		return fmt.Sprintf("open port %d (TCP and UDP) between the nodes", s.Port)
+		port = fmt.Sprintf("port %d", s.Port)
 	}
-	return "open the memberlist port (--ml-bindport, TCP and UDP) between the nodes"
+	return "open " + port + " (TCP and UDP) between the nodes; if it is open, see that both speakers have the same key"
 }
 
 // Forget removes what the speakers of these nodes have said. It also removes the reports of nodes without a Speaker: reports outlive

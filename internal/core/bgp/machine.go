@@ -237,7 +237,7 @@ func (m *Machine) judge(o Open) (*Notification, string) {
 	case o.RouterID.IsUnspecified() || !o.RouterID.Is4():
 		return refuse(subRouterID, "router has no router ID")
 	case o.RouterID == key.RouterID && o.AS == key.LocalAS:
-		return refuse(subRouterID, "router has the same router ID as this node, %s: set routerID of the BGPPeer, or correct the router", o.RouterID)
+		return refuse(subRouterID, "router has the same router ID as this node, %s: correct the router, or give this node a BGPPeer of its own with another routerID", o.RouterID)
 	case o.Hold != 0 && o.Hold < minHold:
 		return refuse(subHoldTime, "router wants a hold time of %s; 3 s is the shortest there is", o.Hold)
 	case !(key.V4 && o.V4) && !(key.V6 && o.V6):

@@ -25,7 +25,7 @@ func explain(n Notification, localAS uint32) string {
 		}
 		return text + ": set myASN of the BGPPeer (or localASN, if it has that) to the AS that the router is configured for, or correct the router"
 	case [2]uint8{codeOpen, subRouterID}:
-		return "router does not accept our router ID: set routerID of the BGPPeer to one that no other router has"
+		return "router does not accept our router ID: correct the router that has the same, or give this node a BGPPeer of its own with another routerID"
 	case [2]uint8{codeOpen, subHoldTime}:
 		return "router does not accept our hold time: change holdTime of the BGPPeer"
 	case [2]uint8{codeOpen, subCapability}:
