@@ -190,6 +190,7 @@ func TestMetalLBOnlyValues(t *testing.T) {
 		{"frrk8s.external=true", "announces routes itself, without frr-k8s"},
 		{"speaker.securityContext.runAsUser=1000", "needs raw sockets and nothing else"},
 		{"tls.minVersion=VersionTLS12", "tls.minVersion: it cannot be set"},
+		{"prometheus.secureMetricsPort=9443", "set prometheus.secure=true and prometheus.metricsPort=9443"},
 		{"speaker.image.repository=quay.io/metallb/speaker", "this is an image of MetalLB"},
 	} {
 		t.Run(tc.set, func(t *testing.T) {

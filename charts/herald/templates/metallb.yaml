@@ -24,6 +24,9 @@ The others are refused here, and not by the schema, because a template can say w
 {{- $refused = append $refused (printf "tls.%s: it cannot be set. Remove the value" .) }}
 {{- end }}
 {{- end }}
+{{- with $v.prometheus.secureMetricsPort }}
+{{- $refused = append $refused (printf "prometheus.secureMetricsPort=%v: there is only one port for metrics. Remove the value, and set prometheus.secure=true and prometheus.metricsPort=%v" . .) }}
+{{- end }}
 {{- range list "controller" "speaker" }}
 {{- $repository := (get $v .).image.repository }}
 {{- if regexMatch "(^|/)metallb/(controller|speaker)$" $repository }}
