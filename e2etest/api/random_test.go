@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// random: the API server and a plain second implementation agree on random pools. Addresses are taken from few bits,
-// so that about half of the pools are wrong. SEED repeats a run.
+// random: the API server and a plain second implementation agree on random pools. Half of the pools
+// are wrong. SEED repeats a run.
 func (s suite) random(t *testing.T) {
 	seed := rand.Uint64()
 	if s := os.Getenv("SEED"); s != "" {
@@ -25,14 +25,9 @@ func (s suite) random(t *testing.T) {
 		seed = n
 	}
 	r := rand.New(rand.NewPCG(seed, 0))
-	count := map[bool]int{}
-	for range 150 {
-		var addresses []string
-		for range 1 + r.IntN(6) {
-			addresses = append(addresses, randomRange(r))
-		}
-		wrong := overlap(addresses)
-		count[wrong]++
+	for i := range 150 {
+		wrong := i%2 == 0
+		addresses := randomPool(r, wrong)
 		err := dryCreate(t, s.client, fmt.Sprintf("{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: random}, spec: {addresses: [\"%s\"]}}",
 			strings.Join(addresses, `", "`)))
 		said := err != nil && strings.Contains(err.Error(), "overlaps with")
@@ -40,8 +35,18 @@ func (s suite) random(t *testing.T) {
 			t.Errorf("SEED=%d: %q: overlap is %t, but the API server says %v", seed, addresses, wrong, err)
 		}
 	}
-	if count[true] < 20 || count[false] < 20 {
-		t.Errorf("SEED=%d: %d right and %d wrong pools: the choice is poor", seed, count[false], count[true])
+}
+
+// randomPool returns ranges of which some overlap, or none.
+func randomPool(r *rand.Rand, overlaps bool) []string {
+	for {
+		addresses := make([]string, 1+r.IntN(6))
+		for i := range addresses {
+			addresses[i] = randomRange(r)
+		}
+		if overlap(addresses) == overlaps {
+			return addresses
+		}
 	}
 }
 
