@@ -37,17 +37,26 @@ func TestModel(t *testing.T) {
 		first, n = *seed, 1
 	}
 	seen := occurrences{}
-	if s, bad := search(without{}, first, n, seen); bad != nil {
-		t.Fatalf("%v\nrepeat with: go test ./controller -run '^%s$' -seed %d\n%s", bad.err, t.Name(), s, bad.story(without{}))
+	play := func(count int) {
+		if s, bad := search(without{}, first, count, seen); bad != nil {
+			t.Fatalf("%v\nrepeat with: go test ./controller -run '^%s$' -seed %d\n%s", bad.err, t.Name(), s, bad.story(without{}))
+		}
+		first += uint64(count)
 	}
-	t.Log(seen)
+	play(n)
 	if n*perHistory >= 100_000 {
+		// Some things occur in only a few of these histories. There are more of them until all has occurred: ten times as many at most.
+		more := 100
 		for _, what := range mustOccur() {
+			for ; seen[what] == 0 && more > 0; more-- {
+				play(n / 10)
+			}
 			if seen[what] == 0 {
-				t.Errorf("%q occurred %d times: the histories are poor: %v", what, seen[what], seen)
+				t.Errorf("%q never occurred: the histories are poor: %v", what, seen)
 			}
 		}
 	}
+	t.Log(seen)
 }
 
 // occurrences counts what histories have come across.
