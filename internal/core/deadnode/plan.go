@@ -19,8 +19,8 @@ type planner struct {
 	*Snapshot
 	// silent are the nodes whose speakers are dead (announce.Reports.Dead).
 	silent map[lb.NodeName]bool
-	// living are the other nodes with speakers, by name, and those that only one of several speakers misses: a stolen token
-	// must not silence the witnesses.
+	// living are the other nodes with speakers, by name, and witnesses that only one speaker misses: a stolen token must not
+	// silence them.
 	living []lb.NodeName
 	// missed lists for each node the living nodes whose speakers do not hear its speaker, by name.
 	missed map[lb.NodeName][]lb.NodeName
@@ -42,7 +42,7 @@ func newPlanner(s *Snapshot) *planner {
 		}
 	}
 	for _, node := range slices.Sorted(maps.Keys(s.Speakers)) {
-		if p.silent[node] && accusers[node] >= min(enough, len(s.Speakers)-1) {
+		if p.silent[node] && (accusers[node] >= enough || len(s.Speakers[node].Unreachable) == 0) {
 			continue
 		}
 		p.living = append(p.living, node)

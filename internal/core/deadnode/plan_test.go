@@ -127,6 +127,7 @@ func TestPlan(t *testing.T) {
 		{"the controller is cut off", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", cutOff: "abx"}, "x DeadNodeUnconfirmed"},
 		{"the controller reaches only its own node", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", cutOff: "bx"}, "x DeadNodeUnconfirmed"},
 		{"two nodes: nobody can confirm it", cluster{speakers: "a:x x", endpoints: "web=a,x", cutOff: "x"}, "x TooManyDeadNodes"},
+		{"two of three nodes", cluster{speakers: "a:x,y x y", endpoints: "web=a,x", cutOff: "xy"}, "x TooManyDeadNodes"},
 		{"a third of the nodes", cluster{speakers: "a:x,y b:x,y c:x,y d:x,y x y", endpoints: "web=a,x,y", cutOff: "xy"}, "x NodeDead web-x; y NodeDead web-y"},
 		{"more than a third", cluster{speakers: "a:x,y b:x,y c:x,y x y", endpoints: "web=a,x,y", cutOff: "xy"}, "x TooManyDeadNodes; y TooManyDeadNodes"},
 		{"a network in two halves, of which one has the API server", cluster{speakers: "a:x,y,z b:x,y,z c:x,y,z x y z", endpoints: "web=a,x", cutOff: "xyz"}, "x TooManyDeadNodes"},
