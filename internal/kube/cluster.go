@@ -35,8 +35,9 @@ func New(o Options) (*Cluster, error) {
 	cfg.QPS, cfg.Burst = -1, -1
 	cfg.UserAgent = o.UserAgent
 	var connections dialer
+	var unconnected func() bool
 	if cfg.Dial == nil && cfg.Transport == nil {
-		cfg.Dial = connections.dial
+		cfg.Dial, unconnected = connections.dial, connections.unconnected
 	}
 	client, err := NewClient(cfg)
 	if err != nil {
@@ -47,7 +48,7 @@ func New(o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.namespace, c.client, c.definitions = o.Namespace, client, client.definition
+	c.namespace, c.client, c.definitions, c.unconnected = o.Namespace, client, client.definition, unconnected
 	return c, nil
 }
 

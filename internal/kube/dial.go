@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -19,6 +20,7 @@ const silenceLimit = 1500 * time.Millisecond
 // then a controller would not hear that this very node is dead.
 type dialer struct {
 	silenced atomic.Pointer[time.Time] // when a connection ended for that reason last
+	open     atomic.Int32              // connections
 }
 
 func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
@@ -30,8 +32,12 @@ func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	return &watchedConn{conn, d}, nil
+	d.open.Add(1)
+	return &watchedConn{Conn: conn, dialer: d}, nil
 }
+
+// unconnected reports whether no connection is open. client-go hides from informers that an API server is silent.
+func (d *dialer) unconnected() bool { return d.open.Load() == 0 }
 
 // silencedAt returns when a connection ended last because the other end was silent, or the zero time.
 func (d *dialer) silencedAt() time.Time {
@@ -44,6 +50,13 @@ func (d *dialer) silencedAt() time.Time {
 type watchedConn struct {
 	net.Conn
 	dialer *dialer
+	closed sync.Once
+}
+
+// Close implements net.Conn.
+func (c *watchedConn) Close() error {
+	c.closed.Do(func() { c.dialer.open.Add(-1) })
+	return c.Conn.Close()
 }
 
 // Read implements net.Conn.

@@ -89,7 +89,7 @@ type Writer struct {
 	journal  *journal.Journal // nil: no write moves addresses
 
 	waiting map[objectID]wait
-	mended  map[objectID]wait // failures counts the writes that did not last
+	mended  map[instance]wait // failures counts the writes that did not last
 }
 
 type objectID struct {
@@ -99,6 +99,12 @@ type objectID struct {
 
 func (id objectID) String() string {
 	return strings.TrimPrefix(id.namespace+"/"+id.name, "/")
+}
+
+// instance tells an object from one that was made again with its name.
+type instance struct {
+	objectID
+	uid types.UID
 }
 
 // wait says when an object may be written again.
@@ -120,7 +126,7 @@ func (c *Cluster) NewWriter(events Events, m *telemetry.ClientMetrics, log *slog
 }
 
 func newWriter(c statusClient, wrote func(snapshot.Object), events Events, m *telemetry.ClientMetrics, log *slog.Logger) *Writer {
-	return &Writer{client: c, wrote: wrote, events: events, metrics: m, log: log, parallel: writers, waiting: map[objectID]wait{}, mended: map[objectID]wait{}}
+	return &Writer{client: c, wrote: wrote, events: events, metrics: m, log: log, parallel: writers, waiting: map[objectID]wait{}, mended: map[instance]wait{}}
 }
 
 // Outcome is the result of an Apply.
@@ -192,13 +198,13 @@ func (w *Writer) due(all []status.Write, now time.Time) (due []status.Write, aga
 		rest := w.waiting[id]
 		if left := rest.until.Sub(now); left > 0 && (rest.failures > 0 || write.Minor) {
 			again = Sooner(again, left)
-		} else if left := w.mended[id].until.Sub(now); left > 0 && write.Mends != "" {
+		} else if left := w.mended[instance{id, write.Object.GetUID()}].until.Sub(now); left > 0 && write.Mends != "" {
 			again = Sooner(again, left)
 		} else {
 			due = append(due, *write)
 		}
 	}
-	maps.DeleteFunc(w.mended, func(_ objectID, m wait) bool { return now.Sub(m.until) > 2*mendMax })
+	maps.DeleteFunc(w.mended, func(_ instance, m wait) bool { return now.Sub(m.until) > 2*mendMax })
 	for id, rest := range w.waiting { // only deletes; the order does not matter
 		if !wanted[id] && !now.Before(rest.until) {
 			delete(w.waiting, id)
@@ -291,11 +297,12 @@ func (w *Writer) judge(due []status.Write, results []error, again time.Duration)
 
 // mend counts a write that has undone what another program did. It says once that this happens again and again.
 func (w *Writer) mend(id objectID, write *status.Write, now time.Time) {
-	m := wait{until: now, failures: w.mended[id].failures + 1}
+	this := instance{id, write.Object.GetUID()}
+	m := wait{until: now, failures: w.mended[this].failures + 1}
 	if m.failures >= mendsFree {
 		m.until = now.Add(min(retryFirst<<min(m.failures-mendsFree, 20), mendMax))
 	}
-	if w.mended[id] = m; m.failures == mendsFree {
+	if w.mended[this] = m; m.failures == mendsFree {
 		w.log.Warn("another program undoes what Herald writes; waiting longer each time", telemetry.KeyKind, id.kind, telemetry.KeyObject, id.String(), telemetry.KeyError, write.Mends)
 		w.events.Event(write.Object, corev1.EventTypeWarning, api.EventOverwritten, "Again and again, "+write.Mends)
 	}

@@ -380,5 +380,9 @@ func TestWriterBacksOffFromRival(t *testing.T) {
 		if out := f.Apply(t.Context(), []status.Write{write("a")}); out.Written != 1 {
 			t.Errorf("another write to the object waits: %+v", out)
 		}
+		mends.Object.SetUID("restored")
+		if out := f.Apply(t.Context(), []status.Write{mends}); out.Written != 1 {
+			t.Errorf("a new object of the same name waits: %+v", out)
+		}
 	})
 }
