@@ -6,6 +6,9 @@ topology:
       daemons: [bgpd, bfdd]
       startup-config: __clabNodeName__.conf
       sysctls: {net.ipv4.fib_multipath_hash_policy: 1} # spread connections, not clients
+      exec:
+        # containerlab replaces vtysh while FRR starts. If FRR misses it just then, it has no configuration.
+        - vtysh --boot
   nodes:
     herald: # the kind cluster: containerlab makes it, its containers are the three below
       kind: k8s-kind

@@ -7,6 +7,8 @@ topology:
       startup-config: __clabNodeName__.conf
       sysctls: {net.ipv4.fib_multipath_hash_policy: 1} # spread connections, not clients
       exec:
+        # containerlab replaces vtysh while FRR starts. If FRR misses it just then, it has no configuration.
+        - vtysh --boot
         - ip link add nodes type bridge
         - ip link set nodes up
         - ip link set eth1 master nodes
