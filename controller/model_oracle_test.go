@@ -276,7 +276,7 @@ func (o *oracle) onlyKept(t svc, a netip.Addr) bool {
 	if !o.allows(t.in, a) && !o.unsure(t.in, a) && !t.in.deleting { // which keeps all
 		return true
 	}
-	if p, ok := o.valid(a); ok && p.name == t.in.askPool {
+	if p, ok := o.valid(a); ok && p.name == t.in.askPool && !t.in.invalid && (len(t.in.askAddrs) > 0 || o.feasible(t.in)) {
 		return false // it has what it asks for
 	}
 	return slices.Contains(assigned(t), a) && slices.ContainsFunc(from(t, a), func(name string) bool {
