@@ -44,11 +44,20 @@ func Pages(r *prometheus.Registry, plan *PlanPage) http.Handler {
 
 // oneAtATime makes one page after the other, however many clients ask: with 10,000 Services, the values behind a page
 // take much more memory than its text. TimeoutHandler keeps the text, so that nobody waits for a client that reads slowly.
+// Clients take turns, so that nobody waits for all the requests of another.
 func oneAtATime(h http.Handler) http.Handler {
-	var mu sync.Mutex // held while a page is made
+	making := make(chan struct{}, 1) // full while a page is made
+	var last sync.Map                // by client: a channel that is closed when its last request is done
 	return http.TimeoutHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		mu.Lock()
-		defer mu.Unlock()
+		client, _, _ := net.SplitHostPort(r.RemoteAddr) // the server has put it together
+		done := make(chan struct{})
+		defer close(done)
+		defer last.CompareAndDelete(client, done)
+		if before, ok := last.Swap(client, done); ok {
+			<-before.(chan struct{})
+		}
+		making <- struct{}{}
+		defer func() { <-making }()
 		if r.Context().Err() == nil { // the client has not gone meanwhile
 			h.ServeHTTP(w, r)
 		}

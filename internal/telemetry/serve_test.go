@@ -11,11 +11,13 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -116,6 +118,26 @@ func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
 			}
 		})
 	}
+}
+
+// TestTurns: however many pages one client has asked for, another client waits for one of them.
+func TestTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		made := make(chan string)
+		pages := oneAtATime(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { made <- r.RemoteAddr }))
+		for _, from := range []string{"192.0.2.66:1", "192.0.2.66:2", "192.0.2.66:3", "192.0.2.2:1"} {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil)
+			r.RemoteAddr = from
+			go pages.ServeHTTP(httptest.NewRecorder(), r)
+			synctest.Wait()
+		}
+		for i, want := range []string{"192.0.2.66:1", "192.0.2.2:1", "192.0.2.66:2", "192.0.2.66:3"} {
+			if got := <-made; got != want {
+				t.Errorf("page %d is for %s, want %s", i+1, got, want)
+			}
+		}
+	})
 }
 
 // TestCertificate: the server signs a certificate itself, or takes the one that is in a directory now.
