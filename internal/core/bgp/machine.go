@@ -259,11 +259,14 @@ func families(v4, v6 bool) string {
 }
 
 // hops returns the next hop for each family, or why its routes cannot be sent. It is the address of the session. For the other
-// family it is an address of the interface, or else of the node.
+// family, and if that address floats, it is an address of the interface, or else of the node.
 func (m *Machine) hops() []familyHop {
 	local, session := m.cfg.Local, m.cfg.Local.Address.WithZone("")
 	if session.IsLoopback() { // the router is on this host, and other routers need an address of the node
 		session, local.Interface4, local.Interface6 = netip.Addr{}, netip.Addr{}, netip.Addr{}
+	}
+	if local.Floating {
+		session = firstOf([]netip.Addr{local.Interface4, local.Interface6, session}, lb.FamilyOf(session))
 	}
 	four := familyHop{family: lb.IPv4, nextHop: firstOf([]netip.Addr{session, local.Interface4, m.cfg.NextHop4, local.Address}, lb.IPv4)}
 	six := familyHop{family: lb.IPv6, nextHop: firstOf([]netip.Addr{session, local.Interface6, m.cfg.NextHop6}, lb.IPv6)}

@@ -5,6 +5,7 @@ package bgp
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/lb"
@@ -16,6 +17,15 @@ type Local struct {
 	Address, Remote netip.Addr
 	// Interface4 and Interface6 are addresses of the interface of Address: see NextHop. May be invalid.
 	Interface4, Interface6 netip.Addr
+	// Floating: nobody has asked for Address, and it may go to another node: see Floats.
+	Floating bool
+}
+
+// Floats reports whether an address of an interface is a single one within a network of that interface. Of two IPv6 addresses in
+// one network, Linux connects from the newer one.
+func Floats(addresses []netip.Prefix, a netip.Addr) bool {
+	return slices.Contains(addresses, netip.PrefixFrom(a, a.BitLen())) &&
+		slices.ContainsFunc(addresses, func(p netip.Prefix) bool { return !p.IsSingleIP() && p.Contains(a) })
 }
 
 // NextHop chooses the address of a family on an interface that the node is likely to keep. The addresses are sorted by age, the oldest

@@ -60,6 +60,7 @@ func (c *conn) findAddresses() {
 func (c *conn) end(want *bgp.Session) bgp.Local {
 	local := c.local
 	local.Interface4, local.Interface6 = bgp.NextHop(c.addresses, lb.IPv4, want.NextHop4), bgp.NextHop(c.addresses, lb.IPv6, want.NextHop6)
+	local.Floating = !want.Key.Source.IsValid() && bgp.Floats(c.addresses, local.Address)
 	return local
 }
 

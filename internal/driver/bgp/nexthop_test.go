@@ -36,3 +36,24 @@ protocol bgp { local as 64600; neighbor 10.0.91.1 as 64512; passive; ipv4 { impo
 		t.Errorf("the session was reset: %+v", now)
 	}
 }
+
+// TestFloatingSource: the kernel connects from an address that floats. That is the next hop only if the BGPPeer names it.
+func TestFloatingSource(t *testing.T) {
+	t.Parallel()
+	const n = 92
+	floating := netip.MustParseAddr("2001:db8:92::f")
+	w := newWorld(t, n)
+	w.node.AddAddr(t, w.nic, netip.PrefixFrom(floating, 128))
+	router := startBIRD(t, w.router, `router id 10.0.92.254;
+protocol device {}
+protocol bgp { local as 64600; neighbor 2001:db8:92::f as 64512; passive; error wait time 0, 0; ipv6 { import all; export none; }; }`)
+	s := session(w.router6(n), route("2001:db8:100::1/128"))
+	d := speak(t)
+	for _, c := range []struct{ source, hop netip.Addr }{{hop: w.node6(n)}, {floating, floating}} {
+		s.Key.Source = c.source
+		d.Set(wanted(s))
+		await(t, "the next hop is "+c.hop.String(), func() bool {
+			return strings.Contains(router.Show("show", "route", "all"), "next_hop: "+c.hop.String())
+		})
+	}
+}
