@@ -145,7 +145,7 @@ type Status struct {
 	TransmitInterval time.Duration
 	// DetectionTime is how long the peer may be silent; 0: it was never heard.
 	DetectionTime time.Duration
-	// Problem says in words what was wrong with the last packet from the peer that was not taken, or why the driver cannot send or
+	// Problem says in words what was wrong with the last packet from the peer, or why the driver cannot send or
 	// receive any now; empty: nothing.
 	Problem string
 	Counters

@@ -75,8 +75,7 @@ func (m *Machine) Step(now time.Time, in *Arrival) {
 	if s == nil {
 		return
 	}
-	if wrong := s.check(in); wrong != "" {
-		s.lastDrop = wrong
+	if s.lastDrop = s.check(in); s.lastDrop != "" {
 		return
 	}
 	s.counters.Received++

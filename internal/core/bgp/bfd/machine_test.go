@@ -128,6 +128,10 @@ func TestDropped(t *testing.T) {
 			if taken := s.Received - before.Received; (taken == 1) == (tt.unknown || tt.drop != "") {
 				t.Errorf("%d packets taken", taken)
 			}
+			good := p.arrival(0, p.last[0])
+			if p.m[1].Step(p.now, &good); p.status(1).Problem != "" {
+				t.Errorf("after a good packet: %q", p.status(1).Problem)
+			}
 		})
 	}
 }

@@ -22,7 +22,7 @@ type session struct {
 	state             State
 	diagnostic        Diagnostic
 	local             uint32 // discriminator
-	lastDrop          string // what was wrong with a packet from the peer
+	lastDrop          string // what was wrong with the last packet from the peer
 	counters          Counters
 	advertised, inUse pace
 	poll              bool // the peer is asked whether it knows the advertised intervals
