@@ -214,6 +214,9 @@ func install(f Found, o Options, values string) []string {
 	for _, a := range o.HelmArgs {
 		args = append(args, quote(a))
 	}
+	if len(o.HelmArgs) > 0 { // they may be the values of MetalLB, and its names are taken
+		args = append(args, "--set nameOverride=,fullnameOverride=")
+	}
 	if values != "" {
 		args = append(args, values)
 	}
