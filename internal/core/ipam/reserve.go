@@ -366,7 +366,7 @@ func (ns *namespace) reservedAll(f lb.Family) bool { return ns.reserved[f] >= ns
 func (ns *namespace) reserveLimit() string {
 	why := "the default; services.loadbalancers in a ResourceQuota changes it"
 	if ns.LoadBalancers != nil {
-		why = "services.loadbalancers of its ResourceQuota"
+		why = "the load balancers that its ResourceQuota allows"
 	}
 	return fmt.Sprintf("namespace %s has a limit of %d for reserved addresses of each family (%s)", ns.Name, ns.mayReserve(), why)
 }
