@@ -15,6 +15,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
 )
 
 // TestReports: whatever happens, the objects of each living speaker soon say what it does,
@@ -51,6 +54,30 @@ func TestReports(t *testing.T) {
 			w.settle("no advertisement")
 		})
 	}
+}
+
+// TestInvalidForOneNode: a BGPPeer that names a missing BFDProfile makes only the node invalid that it selects.
+func TestInvalidForOneNode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "n1", "n2")
+		defer w.stopAll()
+		w.api.edit("nodes//n1", func(o fakeObject) { metaOf(o)["labels"] = fakeObject{"rack": "a"} })
+		peer := &v1beta2.BGPPeer{ObjectMeta: metav1.ObjectMeta{Namespace: worldNamespace, Name: "rack"}}
+		peer.Spec.MyASN, peer.Spec.PeerASN, peer.Spec.PeerAddress, peer.Spec.BFDProfile = 64512, 64600, "192.0.2.253", "missing"
+		peer.Spec.NodeSelectors = []v1beta1.LabelSelector{{MatchLabels: map[string]string{"rack": "a"}}}
+		w.api.put("bgppeers", peer)
+		w.start("n1")
+		w.start("n2")
+		time.Sleep(time.Minute)
+		for node, want := range map[string]string{"n1": "Invalid", "n2": "Valid"} {
+			w.api.edit("configurationstates/"+worldNamespace+"/speaker-"+node, func(o fakeObject) {
+				if got := text(o["status"].(fakeObject), "result"); got != want {
+					t.Errorf("the configuration of %s is %s, want %s", node, got, want)
+				}
+			})
+		}
+	})
 }
 
 // TestRolloutKeepsReports: a new Pod writes what it says of itself, and nothing about Services.

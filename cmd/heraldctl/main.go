@@ -41,8 +41,6 @@ and migrate change something.`
 
 func main() {
 	cmd := command()
-	cmd.SetOut(ctl.Harmless(os.Stdout))
-	cmd.SetErr(ctl.Harmless(os.Stderr))
 	asPlugin(cmd, os.Args)
 	os.Exit(program.Run(context.Background(), cmd))
 }
@@ -55,6 +53,8 @@ func command() *cobra.Command {
 		Long:    long,
 		Version: version,
 	}
+	cmd.SetOut(ctl.Harmless(os.Stdout))
+	cmd.SetErr(ctl.Harmless(os.Stderr))
 	explain := &cobra.Command{
 		Use:               "explain",
 		Short:             "Explain the state of a Service",

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/heraldlb/herald/internal/ctl"
 )
 
 const dumped = `
@@ -39,6 +41,16 @@ func run(t *testing.T, args ...string) (stdout, stderr string, err error) {
 	cmd.SetErr(&errs)
 	err = cmd.ExecuteContext(t.Context())
 	return out.String(), errs.String(), err
+}
+
+// All commands print through the filter for escape sequences.
+func TestTerminalIsGuarded(t *testing.T) {
+	t.Parallel()
+	for _, cmd := range command().Commands() {
+		if cmd.OutOrStdout() != ctl.Harmless(os.Stdout) || cmd.ErrOrStderr() != ctl.Harmless(os.Stderr) {
+			t.Errorf("%s prints what tenants have written as it is", cmd.Name())
+		}
+	}
 }
 
 func TestFromDump(t *testing.T) {

@@ -29,8 +29,9 @@ import (
 
 // fakeSessions keeps what it was told, and when; all sessions are established.
 type fakeSessions struct {
-	begun   time.Time
-	changed chan struct{}
+	begun       time.Time
+	changed     chan struct{}
+	readdressed atomic.Int32
 
 	mu   sync.Mutex // guards the rest
 	sets []string
@@ -66,7 +67,7 @@ func (f *fakeSessions) Run(ctx context.Context) error {
 	return nil
 }
 
-func (f *fakeSessions) Readdress()               {}
+func (f *fakeSessions) Readdress()               { f.readdressed.Add(1) }
 func (f *fakeSessions) Lost(string)              {}
 func (f *fakeSessions) Changed() <-chan struct{} { return f.changed }
 
@@ -143,6 +144,36 @@ func bgpService(name, address string) lb.Service {
 		Key: lb.ServiceKey{Namespace: "d", Name: name}, Assigned: []netip.Addr{netip.MustParseAddr(address)}, AssignedPools: []string{"p"},
 		Endpoints: []lb.NodeEndpoints{{Node: "n1", Count: 1}},
 	}
+}
+
+// TestReaddress: sessions look for their next hops when the addresses of the node change, and not for each new Pod.
+func TestReaddress(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		card := func(name, address string) links.Link {
+			return links.Link{Name: name, Addrs: []netip.Prefix{netip.MustParsePrefix(address)}}
+		}
+		changed, read := make(chan struct{}), make(chan []links.Link)
+		held, cfg := &fakeSessions{}, testConfig()
+		cfg.LinksChanged, cfg.Links = changed, func() []links.Link { return <-read }
+		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
+		go func() { _ = r.Run(t.Context()) }()
+		for _, step := range []struct {
+			links []links.Link
+			want  int32
+		}{
+			{[]links.Link{card("eth0", "2001:db8::1/64")}, 1},
+			{[]links.Link{card("eth0", "2001:db8::1/64"), card("veth1", "fe80::1/64")}, 0},
+			{[]links.Link{card("eth0", "2001:db8::2/64"), card("veth1", "fe80::1/64")}, 1},
+		} {
+			changed <- struct{}{}
+			read <- step.links
+			synctest.Wait()
+			if got := held.readdressed.Swap(0); got != step.want {
+				t.Errorf("with %v, the sessions were told %d times, want %d", step.links, got, step.want)
+			}
+		}
+	})
 }
 
 // TestRouter: the first plan is carried out at once, a new route waits for
