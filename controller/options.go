@@ -14,7 +14,7 @@ import (
 // flags.
 type Options struct {
 	snapshot.Options
-	// MLSecretName is the Secret with the key that encrypts gossip. The
+	// MLSecretName is the Secret with the key of the speakers. The
 	// controller makes it when it is missing. Empty: it makes none.
 	MLSecretName string
 	// SpeakerSecretsRole is the Role that lets speakers read the Secrets with the

@@ -63,7 +63,7 @@ func (s *gossipSecret) sync(ctx context.Context) (time.Duration, error) {
 			Data:       map[string][]byte{secretKey: key},
 		}
 		if err = s.client.Create(ctx, &secret); err == nil {
-			s.log.Info("made the Secret with the key that encrypts gossip", "secret", s.id.String())
+			s.log.Info("made the Secret with the key of the speakers", "secret", s.id.String())
 		}
 	}
 	if apierrors.IsAlreadyExists(err) {

@@ -104,7 +104,7 @@ func (o *Options) Validate() error {
 	bind, err := netip.ParseAddr(o.GossipBindAddr)
 	require(err == nil && !bind.IsUnspecified(), "--ml-bindaddr %q is not an IP address of this node (in a Pod: set METALLB_ML_BIND_ADDR to status.podIP)", o.GossipBindAddr)
 	require(o.GossipBindPort > 0 && o.GossipBindPort < 65536, "--ml-bindport %d is not a port number", o.GossipBindPort)
-	require(o.GossipSecretPath != "", "--ml-secret-key-path is required: gossip is always encrypted (mount the memberlist Secret there)")
+	require(o.GossipSecretPath != "", "--ml-secret-key-path is required: speakers only believe who has the key (mount the memberlist Secret there)")
 	require(o.FailoverAfter >= members.DefaultSilence && o.FailoverAfter <= maxFailoverAfter,
 		"--failover-after %v is not between %v and %v (chart: speaker.failoverAfter; take 1s to 3s if nodes pause, or leave it out)",
 		o.FailoverAfter, members.DefaultSilence, maxFailoverAfter)
