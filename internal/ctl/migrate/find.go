@@ -120,14 +120,14 @@ func Find(ask Ask) (Found, error) {
 	return f, f.leftovers(ask)
 }
 
-// granted returns the namespaces to which a ClusterRoleBinding of MetalLB, frr-k8s or Herald gives rights. Anybody may give the labels
-// of MetalLB to a Deployment, but only an administrator can make such a binding.
+// granted returns the namespaces to which a ClusterRoleBinding for the programs of MetalLB, frr-k8s or Herald gives rights. Anybody
+// may give the labels of MetalLB to a Deployment, but only an administrator can make such a binding.
 func granted(ask Ask) (map[string]bool, error) {
 	bindings, err := list(ask, "clusterrolebindings")
-	out, ours := map[string]bool{}, regexp.MustCompile("metallb|frr-k8s|herald")
+	out, ours := map[string]bool{}, regexp.MustCompile("(metallb|herald).*(controller|speaker|operator)|frr-k8s")
 	for _, o := range bindings {
 		for _, s := range o.Subjects {
-			if m := o.Metadata; ours.MatchString(m.Name + " " + m.Labels["app"] + " " + m.Labels["app.kubernetes.io/name"]) {
+			if m := o.Metadata; ours.MatchString(m.Labels["app"] + " " + m.Labels["app.kubernetes.io/name"] + " " + m.Name) {
 				out[s.Namespace] = true
 			}
 		}

@@ -101,12 +101,12 @@ func TestForeignLabels(t *testing.T) {
 - {kind: ClusterRoleBinding, metadata: {name: "metallb-system:speaker"}, subjects: [{namespace: metallb-system}]}
 - {kind: DaemonSet, metadata: {name: speaker, namespace: metallb-system, labels: {app: metallb, component: speaker}}}`
 	const tenant = `
-- {kind: ClusterRoleBinding, metadata: {name: view}, subjects: [{namespace: tenant}]}
+- {kind: ClusterRoleBinding, metadata: {name: metallb-viewer}, subjects: [{namespace: tenant}]}
 - {kind: Deployment, metadata: {name: x, namespace: tenant, labels: {app: metallb, component: controller}}}`
 	if _, err := migrate.Find(kubectl(t, []byte(tenant))); !errors.Is(err, migrate.ErrNone) {
 		t.Errorf("only a tenant has the labels of MetalLB: error %v", err)
 	}
-	if _, err := migrate.Find(kubectl(t, []byte(metallb+strings.Replace(tenant, "view", "other-metallb", 1)))); !errors.Is(err, migrate.ErrSeveral) {
+	if _, err := migrate.Find(kubectl(t, []byte(metallb+strings.Replace(tenant, "metallb-viewer", "other-metallb-controller", 1)))); !errors.Is(err, migrate.ErrSeveral) {
 		t.Errorf("two namespaces have MetalLB: error %v", err)
 	}
 	found, err := migrate.Find(kubectl(t, []byte(metallb+tenant+`
