@@ -207,7 +207,9 @@ func (w *walk) connect(ctx context.Context, name string, to netip.AddrPort) {
 		g.Go(func() error { errs[i] = w.net.Connect(ctx, to); return errs[i] })
 	}
 	err := g.Wait()
-	ranges := w.view.objects[w.svc.Key].Spec.LoadBalancerSourceRanges
+	ranges := slices.DeleteFunc(slices.Clone(w.view.objects[w.svc.Key].Spec.LoadBalancerSourceRanges), func(text string) bool {
+		return strings.Contains(text, ":") != to.Addr().Is6() // kube-proxy only looks at those of the address's family
+	})
 	allows := func(text string) bool { p, _ := netip.ParsePrefix(strings.TrimSpace(text)); return p.Contains(w.from) }
 	pods := fmt.Sprintf("Try each Pod from a node: kubectl get endpointslices -n %s -l kubernetes.io/service-name=%s", w.svc.Key.Namespace, w.svc.Key.Name)
 	switch {

@@ -79,6 +79,7 @@ func TestCheck(t *testing.T) {
 		{&client{from: near, link: "eth0", macs: []string{"its own", "other"}}, nil, true, "several machines answer: its own and other"},
 		{&client{from: far, refusal: timeout}, []string{"10.0.0.0/8"}, true, "refused by loadBalancerSourceRanges, which do not have 203.0.113.101"},
 		{&client{from: far, refusal: timeout}, []string{"10.0.0.0/8", " 203.0.113.0/24"}, true, "no answer See whether the routers on the way have a route to the network"},
+		{&client{from: far, refusal: timeout}, []string{"2001:db8::/32"}, true, "no answer See whether the routers on the way"},
 		{&client{from: near, link: "eth0", macs: own, refusal: timeout}, nil, true, "no answer See whether a firewall"},
 		{&client{from: far, refusal: syscall.ECONNREFUSED}, []string{"10.0.0.0/8"}, true, "TCP/80 failed refused See whether the Pods listen"},
 		{&client{from: far, refusal: timeout, good: 1}, nil, true, "some connections fail"},
