@@ -17,6 +17,11 @@ func TestRivals(t *testing.T) {
 		"as it does with the definitions of MetalLB":            func(c *ctl.Cluster) { c.Pools[0].Status.AvailableIPv4 = 4 },
 		"another load balancer writes the address 203.0.113.77": func(c *ctl.Cluster) { c.Services[0].Status.LoadBalancer.Ingress[0].IP = "203.0.113.77" },
 		"another program removes the annotation":                func(c *ctl.Cluster) { c.Services[0].Annotations = nil },
+		"another program empties its status": func(c *ctl.Cluster) {
+			s := c.Services[0]
+			s.Annotations[api.AnnotationAssignedAt] = s.Status.LoadBalancer.Ingress[0].IP + "=2020-01-01T00:00:00Z"
+			s.Status.LoadBalancer.Ingress = nil
+		},
 	} {
 		c := healthy(t)
 		change(c)

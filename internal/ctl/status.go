@@ -303,6 +303,8 @@ func (v *View) whyUnreachable(svc *lb.Service, reached bool, c *metav1.Condition
 	switch {
 	case d.Reason.Code == reason.OtherLoadBalancer:
 		return reason.Reason{}, false
+	case len(svc.Assigned) == 0 && status.Emptied(v.objects[svc.Key], d) != "":
+		return reason.Reason{Code: reason.NoAddress, Text: "it was restored just now, or " + status.Emptied(v.objects[svc.Key], d)}, true
 	case len(svc.Assigned) == 0 && len(d.Addresses) > 0:
 		return reason.Reason{Code: reason.NoAddress, Text: "the controller has not assigned " + enumerate(d.Addresses, 2) + " yet"}, true
 	case len(svc.Assigned) == 0:

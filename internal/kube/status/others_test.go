@@ -34,6 +34,28 @@ func TestProxyModeGoes(t *testing.T) {
 	}
 }
 
+func TestHostnameGoes(t *testing.T) {
+	t.Parallel()
+	o := settled(t, service("a"))
+	o.Services[0].Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example.com"}}
+	o = apply(t, o, round(o, opt))
+	if in := o.Services[0].Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "192.0.2.0" {
+		t.Errorf("ingress: %+v", in)
+	}
+}
+
+func TestNoGapBetweenPools(t *testing.T) {
+	t.Parallel()
+	o := settled(t, service("a"))
+	other := o.Pools[0].DeepCopy()
+	other.Name, other.UID, other.Spec.Addresses = "other", "other", []string{"198.51.100.1/32"}
+	o.Pools = append(o.Pools, other)
+	o.Services[0].Annotations[api.AnnotationAddressPool] = other.Name
+	if in := afterPatch(t, o.Services[0], round(o, opt)[0]).Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "198.51.100.1" {
+		t.Errorf("ingress: %+v", in)
+	}
+}
+
 // A Service that gets another address never has none, unless that write fails.
 func TestNoGapBetweenAddresses(t *testing.T) {
 	t.Parallel()

@@ -104,9 +104,9 @@ func overwritten(obj *corev1.Service, annotations bool) string {
 	return ""
 }
 
-// emptied is for a Service that gets an address again which it has lost, or has lost its conditions. Once, that may be a backup
+// Emptied is for a Service that gets an address again which it has lost, or has lost its conditions. Once, that may be a backup
 // that was restored; only the Writer sees that it happens again and again.
-func emptied(obj *corev1.Service, d *ipam.Decision) string {
+func Emptied(obj *corev1.Service, d *ipam.Decision) string {
 	had := snapshot.AssignedAt(obj)
 	again := slices.ContainsFunc(d.Addresses, func(a netip.Addr) bool { _, ok := had[a]; return ok })
 	if again && (len(obj.Status.LoadBalancer.Ingress) == 0 || meta.FindStatusCondition(obj.Status.Conditions, api.ConditionAllocated) == nil) {
@@ -208,7 +208,7 @@ func service(obj *corev1.Service, d *ipam.Decision, now time.Time, force bool) (
 		w, ok = edit(obj, next)
 	}
 	if ok {
-		w.Events, w.Mends = append(take.Events, serviceEvents(obj, d, news(obj.Status.Conditions, *cond))...), cmp.Or(take.Mends, emptied(obj, d))
+		w.Events, w.Mends = append(take.Events, serviceEvents(obj, d, news(obj.Status.Conditions, *cond))...), cmp.Or(take.Mends, Emptied(obj, d))
 	}
 	if takes { // in one write if that works: DNS controllers would see a Service without an address
 		w.Otherwise = &take
