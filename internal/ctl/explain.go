@@ -105,6 +105,9 @@ func (s *story) notServed() {
 	case s.obj.Spec.Type != corev1.ServiceTypeLoadBalancer:
 		s.verdict = fmt.Sprintf("Service %s is of type %s: Herald gives addresses only to Services of type LoadBalancer.", s.key, s.obj.Spec.Type)
 		s.fix("Set spec.type to LoadBalancer if the Service needs an external address.")
+		if hint := status.ExternalIPs(s.obj, nil); hint != "" {
+			s.fix(hint + ".")
+		}
 	case class != ours && ours == "":
 		s.verdict = fmt.Sprintf("Service %s has spec.loadBalancerClass %q: Herald runs without --lb-class and serves only Services without a class.", s.key, class)
 		s.fix("If Herald is to serve it, and no other load balancer, create it again without spec.loadBalancerClass (the field cannot be changed).")
@@ -177,6 +180,8 @@ func (s *story) adviseOnPools() {
 func (s *story) headline(a announced) {
 	has := enumerate(s.svc.Assigned, 2)
 	switch {
+	case len(s.svc.Assigned) == 0 && status.Emptied(s.obj, s.d) != "":
+		s.verdict = fmt.Sprintf("Service %s has lost %s. It was restored just now, or %s.", s.key, enumerate(s.d.Addresses, 2), status.Emptied(s.obj, s.d))
 	case len(s.svc.Assigned) == 0 && len(s.d.Addresses) > 0:
 		s.verdict = fmt.Sprintf("Service %s has no address yet. It will get %s.", s.key, enumerate(s.d.Addresses, 2))
 	case len(s.svc.Assigned) == 0:

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/ctl"
 )
@@ -63,5 +65,40 @@ func TestTextOfTenant(t *testing.T) {
 	var b strings.Builder
 	if fmt.Fprint(ctl.Harmless(&b), "ä\t\x1b]0;x\a\r\n"); b.String() != "ä\t\\u001b]0;x\\u0007\\u000d\n" {
 		t.Errorf("%q", &b)
+	}
+}
+
+// explain names what keeps a Service from having the address that its user expects.
+func TestExplainNoAddress(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*corev1.Service){
+		"another program empties its status": func(s *corev1.Service) {
+			s.Annotations[api.AnnotationAssignedAt] = s.Status.LoadBalancer.Ingress[0].IP + "=2020-01-01T00:00:00Z"
+		},
+		"spec.externalIPs is no request": func(s *corev1.Service) {
+			s.Spec.Type, s.Spec.ExternalIPs = corev1.ServiceTypeClusterIP, []string{"192.0.2.7"}
+		},
+	} {
+		c := healthy(t)
+		s := c.Services[0]
+		change(s)
+		s.Status.LoadBalancer.Ingress = nil
+		if got := answer(t, c, []string{"explain", "service", s.Namespace + "/" + s.Name}); !strings.Contains(strings.Join(strings.Fields(got), " "), want) {
+			t.Errorf("%s\nwant %q", got, want)
+		}
+	}
+}
+
+// A session that is up does not hide that BFD is not.
+func TestSessionWithoutBFD(t *testing.T) {
+	t.Parallel()
+	c := read(t, threeNodes(t)+`---
+{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: tor, namespace: metallb-system}, spec: {myASN: 1, peerASN: 2, peerAddress: 192.0.2.1}}
+---
+{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: node1.tor, namespace: metallb-system},
+ status: {node: node1, peer: tor, state: Established, bfdState: Down, lastError: "BFD is not up: no packets"}}
+`, []string{"status"})
+	if got := fmt.Sprint(ctl.Look(c).Status().Warnings); !strings.Contains(got, "BFD is not up: no packets") {
+		t.Errorf("warnings: %s", got)
 	}
 }

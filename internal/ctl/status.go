@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -241,6 +242,9 @@ func (s *Status) sessions(v *View) {
 		s.Sessions.Total++
 		if one.State == string(v1alpha1.SessionEstablished) && one.Problem == "" {
 			s.Sessions.Good++
+			if strings.HasPrefix(one.LastError, status.NoBFD) {
+				s.warning(fmt.Sprintf("BGP session %s to %s", one.Node, one.Peer), "", "%s", one.LastError)
+			}
 			continue
 		}
 		text := cmp.Or(one.Problem, "the session is "+orDash(one.State))

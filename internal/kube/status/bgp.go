@@ -125,7 +125,7 @@ func (who Speaker) bgpSession(s *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession
 	case s.Notice != "":
 		out.Status.LastError = bounded(s.Notice)
 	case bfd.Problem != "" && s.State == bgp.Established:
-		out.Status.LastError = bounded("BFD is not up: " + bfd.Problem)
+		out.Status.LastError = bounded(NoBFD + bfd.Problem)
 	}
 	for family, unsent := range s.Unsent {
 		if unsent {
@@ -150,3 +150,6 @@ func (who Speaker) sessionName(peer string) string {
 	sum := sha256.Sum256([]byte(name))
 	return fmt.Sprintf("%s-%x", strings.TrimRight(name[:validation.DNS1123SubdomainMaxLength-17], ".-"), sum[:8])
 }
+
+// NoBFD begins the lastError of a BGPSession while BFD does not work.
+const NoBFD = "BFD is not up: "
