@@ -180,7 +180,7 @@ func (w *walk) resolve() bool {
 	switch {
 	case err != nil:
 		w.step(name, Skipped, "", "needs root on Linux (%v)", err)
-	case len(macs) == 0 && w.Steps[0].Result == Failed:
+	case len(macs) == 0 && w.owner == "" && w.Steps[0].Result == Failed:
 		w.step(name, Skipped, "", "no machine answers, as Herald says")
 	case len(macs) == 0 && w.owner == "":
 		w.step(name, Skipped, "", "no machine answers: without a route to the address, clients in its network need an L2Advertisement")
@@ -231,7 +231,7 @@ func (w *walk) connect(ctx context.Context, name string, to netip.AddrPort) {
 	case w.link == "":
 		w.step(name, Failed, "See whether the routers on the way have a route to the address (heraldctl bgp explain), and whether a firewall is in the way.", "no answer")
 	default:
-		w.step(name, Failed, "See whether a firewall or a NetworkPolicy is in the way, whether kube-proxy runs on the node, and whether the Pods have targetPort. "+pods, "no answer")
+		w.step(name, Failed, "See whether a firewall or a NetworkPolicy is in the way, whether kube-proxy runs on the node, and whether targetPort names a port of the Pods. "+pods, "no answer")
 	}
 }
 
