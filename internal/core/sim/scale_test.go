@@ -40,6 +40,9 @@ type cost struct {
 }
 
 func newFleet(t *testing.T, nodes, addresses int) *fleet {
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: one goroutine runs all nodes, so the race detector only makes it slow")
+	}
 	f := &fleet{Cluster: sim.New(sim.Config{Seed: 1, Nodes: nodes, Large: true, StandInLimit: ownership.DefaultStandInLimit}), t: t, sent: map[lb.NodeName]int{}}
 	f.nodes = f.Nodes()
 	f.Sent = func(from lb.NodeName, datagrams int) { f.sent[from] += datagrams }
