@@ -671,40 +671,16 @@ spec:
       expression: >-
         object.status.?conditions.orValue([]).filter(c, c.type != 'Ready') ==
         oldObject.status.?conditions.orValue([]).filter(c, c.type != 'Ready')
+    - message: Herald may change only the conditions in the status of a Pod
+      expression: >-
+        [dyn(object.status), dyn(oldObject.status)].all(side, side.all(key,
+        key == 'conditions' || dyn(object.status)[?key] == dyn(oldObject.status)[?key]))
     - message: Herald may not change metadata.labels of a Pod
       expression: object.metadata.?labels == oldObject.metadata.?labels
     - message: Herald may not change metadata.annotations of a Pod
       expression: object.metadata.?annotations == oldObject.metadata.?annotations
     - message: Herald may not change metadata.finalizers of a Pod
       expression: object.metadata.?finalizers == oldObject.metadata.?finalizers
-    - message: Herald may not change status.phase of a Pod
-      expression: object.status.?phase == oldObject.status.?phase
-    - message: Herald may not change status.reason of a Pod
-      expression: object.status.?reason == oldObject.status.?reason
-    - message: Herald may not change status.message of a Pod
-      expression: object.status.?message == oldObject.status.?message
-    - message: Herald may not change status.nominatedNodeName of a Pod
-      expression: object.status.?nominatedNodeName == oldObject.status.?nominatedNodeName
-    - message: Herald may not change status.hostIP of a Pod
-      expression: object.status.?hostIP == oldObject.status.?hostIP
-    - message: Herald may not change status.hostIPs of a Pod
-      expression: object.status.?hostIPs == oldObject.status.?hostIPs
-    - message: Herald may not change status.podIP of a Pod
-      expression: object.status.?podIP == oldObject.status.?podIP
-    - message: Herald may not change status.podIPs of a Pod
-      expression: object.status.?podIPs == oldObject.status.?podIPs
-    - message: Herald may not change status.startTime of a Pod
-      expression: object.status.?startTime == oldObject.status.?startTime
-    - message: Herald may not change status.qosClass of a Pod
-      expression: object.status.?qosClass == oldObject.status.?qosClass
-    - message: Herald may not change status.initContainerStatuses of a Pod
-      expression: object.status.?initContainerStatuses == oldObject.status.?initContainerStatuses
-    - message: Herald may not change status.containerStatuses of a Pod
-      expression: object.status.?containerStatuses == oldObject.status.?containerStatuses
-    - message: Herald may not change status.ephemeralContainerStatuses of a Pod
-      expression: object.status.?ephemeralContainerStatuses == oldObject.status.?ephemeralContainerStatuses
-    - message: Herald may not change status.resourceClaimStatuses of a Pod
-      expression: object.status.?resourceClaimStatuses == oldObject.status.?resourceClaimStatuses
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

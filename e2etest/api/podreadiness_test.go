@@ -37,9 +37,10 @@ func TestPodReadinessPolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := map[string]string{
-		`{"status":{"podIP":"10.9.9.9","podIPs":[{"$patch":"replace"},{"ip":"10.9.9.9"}]}}`: "may not change status.podIP",
+		`{"status":{"podIP":"10.9.9.9","podIPs":[{"$patch":"replace"},{"ip":"10.9.9.9"}]}}`: "may change only the conditions in the status",
 		`{"metadata":{"labels":{"app":"other"}}}`:                                           "may not change metadata.labels",
-		`{"status":{"phase":"Failed"}}`:                                                     "may not change status.phase",
+		`{"status":{"phase":"Failed"}}`:                                                     "may change only the conditions in the status",
+		`{"status":{"resize":"Infeasible"}}`:                                                "may change only the conditions in the status",
 		`{"status":{"conditions":[{"type":"Initialized","status":"False"}]}}`:               "may change only the condition Ready",
 	}
 	for change, why := range refused {

@@ -25,9 +25,11 @@ spec:
       expression: >-
         object.status.?conditions.orValue([]).filter(c, c.type != 'Ready') ==
         oldObject.status.?conditions.orValue([]).filter(c, c.type != 'Ready')
-    {{- range list "metadata.?labels" "metadata.?annotations" "metadata.?finalizers" "status.?phase" "status.?reason" "status.?message"
-      "status.?nominatedNodeName" "status.?hostIP" "status.?hostIPs" "status.?podIP" "status.?podIPs" "status.?startTime" "status.?qosClass"
-      "status.?initContainerStatuses" "status.?containerStatuses" "status.?ephemeralContainerStatuses" "status.?resourceClaimStatuses" }}
+    - message: Herald may change only the conditions in the status of a Pod
+      expression: >-
+        [dyn(object.status), dyn(oldObject.status)].all(side, side.all(key,
+        key == 'conditions' || dyn(object.status)[?key] == dyn(oldObject.status)[?key]))
+    {{- range list "metadata.?labels" "metadata.?annotations" "metadata.?finalizers" }}
     - message: Herald may not change {{ . | replace "?" "" }} of a Pod
       expression: object.{{ . }} == oldObject.{{ . }}
     {{- end }}
