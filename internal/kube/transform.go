@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/heraldlb/herald/api"
 )
@@ -46,7 +47,7 @@ func stripService(s *corev1.Service, conditions ...string) {
 		s.Labels, s.Spec = nil, corev1.ServiceSpec{Type: s.Spec.Type, ClusterIPs: s.Spec.ClusterIPs}
 	}
 	for i, p := range s.Spec.Ports {
-		s.Spec.Ports[i] = corev1.ServicePort{Protocol: p.Protocol, Port: p.Port}
+		s.Spec.Ports[i] = corev1.ServicePort{Protocol: p.Protocol, Port: p.Port, TargetPort: intstr.IntOrString{Type: p.TargetPort.Type}}
 	}
 	shares := s.Annotations[api.AnnotationAllowSharedIP]+s.Annotations[api.AnnotationAllowSharedIPLegacy] != ""
 	if !shares && s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
@@ -55,7 +56,7 @@ func stripService(s *corev1.Service, conditions ...string) {
 	s.Status.Conditions = slices.Clone(slices.DeleteFunc(s.Status.Conditions, func(c metav1.Condition) bool { return !slices.Contains(conditions, c.Type) }))
 }
 
-// stripEndpointSlice keeps where the endpoints are, and for the controller also which Pods they are.
+// stripEndpointSlice keeps where the endpoints are and whether they have ports, and for the controller also which Pods they are.
 func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 	service := s.Labels[discoveryv1.LabelServiceName]
 	stripMeta(&s.ObjectMeta)
@@ -63,7 +64,7 @@ func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 	if service != "" {
 		s.Labels = map[string]string{discoveryv1.LabelServiceName: service}
 	}
-	s.Ports = nil
+	s.Ports = make([]discoveryv1.EndpointPort, min(1, len(s.Ports)))
 	for i := range s.Endpoints {
 		e := &s.Endpoints[i]
 		var pod *corev1.ObjectReference

@@ -106,7 +106,7 @@ func TestStripOthers(t *testing.T) {
 	withPods := slice.DeepCopy()
 	stripEndpointSlice(slice, false)
 	wantSlice := &discoveryv1.EndpointSlice{
-		ObjectMeta: quiet(nil), AddressType: discoveryv1.AddressTypeIPv4,
+		ObjectMeta: quiet(nil), AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{}},
 		Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}, NodeName: &node, Conditions: discoveryv1.EndpointConditions{Ready: &yes}}},
 	}
 	wantSlice.Labels = map[string]string{discoveryv1.LabelServiceName: "web"}

@@ -31,8 +31,16 @@ func announcer(text, protocol string) lb.NodeName {
 // Announces reports whether the text of an Outcome names a node that announces the Service, or some of its addresses.
 func Announces(text string) bool { return strings.HasPrefix(text, "announcing from node") }
 
-// lastText follows the node that has answered last, in the text of an Outcome in which nobody does.
-const lastText = `" answered last; `
+// lastText follows the node that has answered last, in the text of an Outcome that names no other owner.
+const lastText = `" answered last`
+
+// withLast makes a text name the node that has answered last, if there is one. When all speakers start at once, they know nothing else.
+func withLast(why reason.Reason, last lb.NodeName) reason.Reason {
+	if last != "" {
+		why.Text += `; node "` + string(last) + lastText
+	}
+	return why
+}
 
 // LastOwner is the node that answers with ARP and NDP, or else the node that answered before nobody did. Clients still send to that node.
 func LastOwner(text string) lb.NodeName {
@@ -70,7 +78,7 @@ func (r *Result) Outcomes(all *Reports) *Outcomes {
 // said is the text of the last Outcome.
 func (r *Outcomes) Outcome(key lb.ServiceKey, said string) (why reason.Reason, after time.Duration) {
 	all := r.all
-	owners := all.current(key)
+	owners, last := all.current(key), LastOwner(said)
 	// First, because each of several nodes that answer may report the others as a conflict.
 	switch answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Silent }); {
 	case len(answering) > 1:
@@ -80,18 +88,18 @@ func (r *Outcomes) Outcome(key lb.ServiceKey, said string) (why reason.Reason, a
 		}
 		return why, Settle
 	case len(answering) == 1:
-		owners = answering // the others have found this node on the network
-	case r.standIns[announcer(said, ProtocolL2)] != "" && r.Verdict(ProtocolL2, key).Code == "":
-		owners = []Report{{Node: announcer(said, ProtocolL2)}} // the node still has the address
+		owners, last = answering, answering[0].Node // the others have found this node on the network
+	case r.standIns[last] != "" && r.Verdict(ProtocolL2, key).Code == "":
+		owners = []Report{{Node: last}} // the node still has the address
 	}
 	for _, o := range owners {
 		if o.Problem.Code != "" {
-			return o.Problem, 0
+			return withLast(o.Problem, last), 0
 		}
 	}
 	if len(owners) > 0 {
 		if why := r.unserved(key, owners[0].Node); why.Code != "" {
-			return why, Settle // the address may be on its way to another node
+			return withLast(why, last), Settle // the address may be on its way to another node
 		}
 		text := AnnouncingText(owners[0].Node, ProtocolL2)
 		if dark := r.dark(key, true); dark.Code != "" {
@@ -102,10 +110,14 @@ func (r *Outcomes) Outcome(key lb.ServiceKey, said string) (why reason.Reason, a
 		}
 		return reason.New(reason.Announcing, "%s", text), 0
 	}
-	if r.CoveredByBGP(key) {
-		return r.routed(key, announcer(said, ProtocolBGP))
+	if !r.CoveredByBGP(key) {
+		return r.nobodyAnswers(key, last), Settle
 	}
-	return r.nobodyAnswers(key, LastOwner(said)), Settle
+	why, after = r.routed(key, announcer(said, ProtocolBGP))
+	if g, l2 := r.Group(key); l2 && len(g.Candidates) > 0 {
+		why = withLast(why, last)
+	}
+	return why, after
 }
 
 // routed is the Outcome of a Service that no node answers for. Any number of nodes may announce it with BGP, and one is named: the
@@ -175,7 +187,7 @@ func several(owners []Report, all *Reports) reason.Reason {
 		strings.Join(names, " and "), ProtocolL2, all.OpenPort(owners[0].Node))
 }
 
-// dark says why clients do not reach an address of a Service, although they reach its other one. answered means that a node answers
+// dark says why clients do not reach an address of a Service, although a node announces the Service. answered means that a node answers
 // for its group.
 func (r *Outcomes) dark(key lb.ServiceKey, answered bool) reason.Reason {
 	group, l2 := r.Group(key)
@@ -186,6 +198,8 @@ func (r *Outcomes) dark(key lb.ServiceKey, answered bool) reason.Reason {
 		switch {
 		case svc.Unserved[family]:
 			return reason.New(reason.NoEndpoints, "but not %s: no serving endpoint has an address of that family", ip)
+		case svc.Portless:
+			return reason.New(reason.NoEndpoints, "but no connection gets through: the Pods have none of the ports that targetPort names")
 		case len(svc.Assigned) == 1, covered && answered:
 		case slices.ContainsFunc(paths, func(p Path) bool { return p.Reached[family] && !p.Waiting && r.heard(p.Node) }):
 		case slices.ContainsFunc(paths, func(p Path) bool { return p.Reached[family] && r.heard(p.Node) }):
@@ -221,7 +235,7 @@ func (r *Outcomes) nobodyAnswers(key lb.ServiceKey, last lb.NodeName) reason.Rea
 	}
 	nodes := perNode(texts, len(group.Candidates))
 	if last != "" {
-		return reason.New(code, `nobody answers for %s; node "%s%s%s`, list(group.Addresses), last, lastText, nodes)
+		return reason.New(code, `nobody answers for %s; node "%s%s; %s`, list(group.Addresses), last, lastText, nodes)
 	}
 	return reason.New(code, "nobody answers for %s yet; %s", list(group.Addresses), nodes)
 }

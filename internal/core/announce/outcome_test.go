@@ -139,6 +139,10 @@ func TestOutcome(t *testing.T) {
 			`announcing from node "a" with protocol "layer2"`, `Announcing: announcing from node "a" with protocol "layer2"`, true},
 		{"the report of a node was replaced", nil, connected, []announce.Report{trouble, l2("a", 2)}, "", `Announcing: announcing from node "a" with protocol "layer2"`, true},
 		{"the owner has a problem", nil, connected, []announce.Report{trouble}, "", `AddressConflict: somebody else has it`, true},
+		{"an heir has found the owner, whose speaker restarts", nil, connected, []announce.Report{silent}, `announcing from node "b" with protocol "layer2"`,
+			`AddressConflict: somebody else has it; node "b" answered last`, true},
+		{"a misspelt targetPort", func(s *lb.Snapshot) { s.Services[0].Portless = true }, connected, []announce.Report{l2("a", 1)}, "",
+			`NoEndpoints: announcing from node "a" with protocol "layer2"; but no connection gets through: the Pods have none of the ports`, false},
 		{"one address of two is covered", func(s *lb.Snapshot) {
 			s.L2Advertisements[0].Scope = lb.Scope{Pools: []string{"p"}}
 			s.Services[0].Assigned = append(s.Services[0].Assigned, netip.MustParseAddr("2001:db8::1"))
@@ -175,6 +179,13 @@ func TestOutcome(t *testing.T) {
 			if one := strings.HasSuffix(tt.want, `"layer2"`) && tt.sure; one && got.String() != tt.want {
 				t.Errorf("more than %q: %q", tt.want, got)
 			}
+			// Whatever else there is to say, the Service does not forget its owner.
+			if len(tt.reports) == 1 {
+				all := &announce.Reports{Speakers: tt.speakers, Services: map[lb.ServiceKey][]announce.Report{key: tt.reports}}
+				if got, _ := r.Outcomes(all).Outcome(key, announce.AnnouncingText("c", announce.ProtocolL2)); announce.LastOwner(got.Text) == "" {
+					t.Errorf("no owner in %q", got)
+				}
+			}
 		})
 	}
 }
@@ -210,6 +221,8 @@ func TestOutcomeBGP(t *testing.T) {
 		}, up, up, fromA, "Announcing: " + fromB, 0},
 		{"a node is about to answer, too", func(s *lb.Snapshot) { s.L2Advertisements = []lb.L2Advertisement{{Scope: lb.Scope{AllPools: true}}} },
 			up, up, "", "Announcing: " + fromA, announce.Settle},
+		{"and one has answered before", func(s *lb.Snapshot) { s.L2Advertisements = []lb.L2Advertisement{{Scope: lb.Scope{AllPools: true}}} },
+			up, up, `announcing from node "b" with protocol "layer2"`, "Announcing: " + fromA + `; node "b" answered last`, announce.Settle},
 		{"not all addresses", func(s *lb.Snapshot) {
 			s.Services[0].Assigned, s.Services[0].AssignedPools = append(s.Services[0].Assigned, six), []string{"p"}
 		}, up, up, fromA, "NoSession: " + fromA + "; but not 2001:db8::1: no session with a router carries that family", announce.Settle},

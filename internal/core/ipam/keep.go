@@ -15,7 +15,7 @@ const headless = "the Service has no ClusterIP"
 // keep goes through what w has been assigned before and takes away what the
 // configuration does not allow. Of two Services that cannot share an address, the
 // one that was here first keeps it: one that has not changed its terms of sharing,
-// or else the older one.
+// one that has it from Herald, or else the older one.
 func (p *planner) keep(w *work) {
 	for i, a := range w.svc.Assigned {
 		if slices.Contains(w.svc.Assigned[:i], a) {
@@ -55,6 +55,8 @@ func (s *slot) whyEvicted(w *work) string {
 		return ""
 	case r.by.age < w.age:
 		return fmt.Sprintf("the older Service %s, which has it too, %s", r.by.svc.Key, r.why)
+	case w.svc.Foreign && !w.changed:
+		return fmt.Sprintf("Herald has given it to Service %s, which %s", r.by.svc.Key, r.why)
 	}
 	return fmt.Sprintf("the terms of sharing have changed, and Service %s, which has it too, %s", r.by.svc.Key, r.why)
 }

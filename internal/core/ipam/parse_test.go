@@ -231,6 +231,8 @@ func serviceOption(svc *lb.Service, key, value string) (err error) {
 		svc.Created = time.Unix(second, 0)
 	case "invalid":
 		svc.Request.Invalid = strings.ReplaceAll(value, "_", " ")
+	case "foreign":
+		svc.Foreign = true
 	case "former":
 		svc.Former, err = parseAddrs(value)
 	case "has":

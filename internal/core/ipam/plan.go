@@ -28,9 +28,10 @@ func plan(s lb.Snapshot, last map[netip.Addr]bool) *planner {
 	maps.Copy(p.ledger.last, last)
 	p.remember(s.Remembered)
 	p.notePorts()
-	for _, changed := range []bool{false, true} { // changed Services come last
+	// Changed Services come last. And what another program has written into a status takes nothing from a Service that Herald has served.
+	for _, turn := range [][2]bool{{false, false}, {false, true}, {true, false}, {true, true}} {
 		for i := range p.work {
-			if w := &p.work[i]; w.changed == changed && !w.left {
+			if w := &p.work[i]; turn == [2]bool{w.changed, w.svc.Foreign} && !w.left {
 				p.keep(w)
 			}
 		}

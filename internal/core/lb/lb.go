@@ -215,6 +215,8 @@ type Service struct {
 
 	// Assigned are the addresses in status.loadBalancer.ingress, in their order.
 	Assigned []netip.Addr
+	// Foreign says that Herald has judged the Service, and has not given it all of Assigned: another program has written some.
+	Foreign bool
 	// AssignedPools are the pools of the annotation ip-allocated-from-pool.
 	AssignedPools []string
 	// Former are the addresses that the Service had before it was restored from a backup, as long as it has none.
@@ -231,6 +233,8 @@ type Service struct {
 	Endpoints []NodeEndpoints
 	// Unserved says for each Family whether the Service has an address of it, while all serving endpoints are of the other one.
 	Unserved [2]bool
+	// Portless says that endpoints serve, but none of them has a port that the Service names.
+	Portless bool
 }
 
 // Request is what the user asked for on the Service itself.

@@ -42,8 +42,12 @@ func EndpointsMatter(before, after *discoveryv1.EndpointSlice, service func(lb.S
 		})
 	}
 	svc := service(serviceOf(after))
-	return balanced(svc) && (svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal || anyServes(before) != anyServes(after))
+	return balanced(svc) && (svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal ||
+		anyServes(before) != anyServes(after) || hasPorts(before) != hasPorts(after))
 }
+
+// hasPorts reports whether a slice has a port. Kubernetes leaves out those whose name its Pods do not know.
+func hasPorts(s *discoveryv1.EndpointSlice) bool { return len(s.Ports) > 0 }
 
 func balanced(svc *corev1.Service) bool {
 	return svc != nil && svc.Spec.Type == corev1.ServiceTypeLoadBalancer

@@ -16,7 +16,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
@@ -36,6 +38,7 @@ func (b *builder) services(objs []*corev1.Service, slicesOf []*discoveryv1.Endpo
 			continue // a Service that is being deleted counts while it has an address
 		}
 		s.Endpoints = endpoints.of(s.Key)
+		s.Portless = len(s.Endpoints) > 0 && namesPorts(obj) && !slices.ContainsFunc(endpoints[s.Key], hasPorts)
 		for _, ip := range s.Assigned {
 			family := lb.FamilyOf(ip)
 			s.Unserved[family] = len(s.Endpoints) > 0 && !endpoints.serve(s.Key, family)
@@ -87,6 +90,8 @@ func service(obj *corev1.Service) lb.Service {
 	}
 	for _, c := range obj.Status.Conditions {
 		switch c.Type {
+		case api.ConditionAllocated:
+			s.Foreign = slices.ContainsFunc(s.Assigned, func(a netip.Addr) bool { return c.Status != metav1.ConditionTrue || !Names(&c, a) })
 		case api.ConditionShareable:
 			s.SharingTerms = c.Message
 		case api.ConditionAnnounced:
@@ -96,6 +101,23 @@ func service(obj *corev1.Service) lb.Service {
 	s.ID, s.Tentative, s.Former = id(obj), Tentative(obj), Former(obj)
 	s.Move = move(obj)
 	return s
+}
+
+// Names reports whether the message of a condition has an address as one of its words.
+func Names(c *metav1.Condition, a netip.Addr) bool {
+	var buffer [64]byte
+	want := a.AppendTo(buffer[:0])
+	for word := range strings.FieldsSeq(c.Message) {
+		if word == string(want) {
+			return true
+		}
+	}
+	return false
+}
+
+// namesPorts reports whether each targetPort of a Service is a name.
+func namesPorts(obj *corev1.Service) bool {
+	return len(obj.Spec.Ports) > 0 && !slices.ContainsFunc(obj.Spec.Ports, func(p corev1.ServicePort) bool { return p.TargetPort.Type != intstr.String })
 }
 
 // families returns the address families of the ClusterIPs, in their order. The API

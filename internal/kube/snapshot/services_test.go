@@ -12,7 +12,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -237,6 +239,42 @@ func TestEndpointsOfOneFamily(t *testing.T) {
 		}})
 		if got := got.Services[0].Unserved; got != want {
 			t.Errorf("%c: unserved families are %v, want %v", state, got, want)
+		}
+	}
+}
+
+func TestMisspeltTargetPort(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		target intstr.IntOrString
+		ports  int
+		want   bool
+	}{{intstr.FromString("htp"), 0, true}, {intstr.FromString("http"), 1, false}, {intstr.FromInt32(80), 0, false}} {
+		web, pods := svc("web"), slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.1", "n1"))
+		web.Spec.Ports, pods.Ports = []corev1.ServicePort{{Port: 80, TargetPort: tt.target}}, make([]discoveryv1.EndpointPort, tt.ports)
+		got := build(snapshot.Objects{Services: []*corev1.Service{web}, EndpointSlices: []*discoveryv1.EndpointSlice{pods}})
+		if got := got.Services[0].Portless; got != tt.want {
+			t.Errorf("targetPort %s, and a slice with %d ports: portless is %t", tt.target.String(), tt.ports, got)
+		}
+	}
+}
+
+func TestForeignAddress(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		status  metav1.ConditionStatus
+		message string
+		want    bool
+	}{
+		{metav1.ConditionTrue, `192.0.2.1 from pool "p"`, false},
+		{metav1.ConditionTrue, `192.0.2.10 from pool "p"`, true},
+		{metav1.ConditionFalse, `192.0.2.1 is in use`, true},
+	} {
+		web := svc("web")
+		web.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
+		web.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated, Status: tt.status, Message: tt.message}}
+		if got := build(snapshot.Objects{Services: []*corev1.Service{web}}).Services[0].Foreign; got != tt.want {
+			t.Errorf("%s, %s: foreign is %t", tt.status, tt.message, got)
 		}
 	}
 }

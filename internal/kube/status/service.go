@@ -95,7 +95,7 @@ func overwritten(obj *corev1.Service, annotations bool) string {
 	if ingress := obj.Status.LoadBalancer.Ingress; len(have) == 0 && len(ingress) > 0 || slices.ContainsFunc(ingress, isProxy) {
 		return "another load balancer writes into its status: give one of the two a loadBalancerClass"
 	}
-	if i := slices.IndexFunc(have, func(a netip.Addr) bool { return !slices.Contains(strings.Fields(c.Message), a.String()) }); i >= 0 {
+	if i := slices.IndexFunc(have, func(a netip.Addr) bool { return !snapshot.Names(c, a) }); i >= 0 {
 		return fmt.Sprintf("another load balancer writes the address %s into its status: give one of the two a loadBalancerClass", have[i])
 	}
 	if annotations && len(have) > 0 && obj.Annotations[api.AnnotationAllocatedFromPool] == "" {
