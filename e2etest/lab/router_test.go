@@ -5,6 +5,8 @@
 package lab_test
 
 import (
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -30,9 +32,12 @@ func routers(t *testing.T, l *lab.Lab, o lab.Options) {
 		t.Fatal(err)
 	}
 	eventually(t, func() (bool, string) {
-		bird, err := l.Exec(ctx, "router1", "birdc", "-s", lab.RouterDir+"/router1/bird.ctl", "show", "protocols")
+		cmd := exec.CommandContext(ctx, "../../bin/lab", "--name", l.Name(), "exec", "router1", // as in the help of the program
+			"birdc", "-s", lab.RouterDir+"/router1/bird.ctl", "show", "protocols")
+		cmd.Env = append(cmd.Environ(), "HERALD_LAB_DIR="+filepath.Dir(filepath.Dir(l.Kubeconfig())))
+		bird, err := cmd.CombinedOutput()
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("%v: %s", err, bird)
 		}
 		return strings.Contains(string(bird), "Established"), string(bird)
 	})

@@ -214,7 +214,7 @@ func become(ctx context.Context, l *lab.Lab, where string, argv []string) error 
 	if err != nil {
 		return err
 	}
-	if err := syscall.Exec(cmd.Path, cmd.Args, cmd.Env); err != nil {
+	if err := syscall.Exec(cmd.Path, cmd.Args, cmd.Environ()); err != nil { // in cmd.Env, the PATH of the user would win
 		return fmt.Errorf("run %s: %w", cmd.Path, err)
 	}
 	return nil
