@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
 )
@@ -25,7 +26,7 @@ func (n *Node) conflict(self lb.NodeName, a *l2.AddressState, others []l2.Confli
 		texts[i] = fmt.Sprintf("%s (seen on %s)", c.MAC, c.Interface)
 		if node, ok := n.Stations[c.MAC]; ok {
 			ours = true
-			texts[i] = fmt.Sprintf("node %q of this cluster, %s", node, texts[i])
+			texts[i] = announce.NodeText(node) + ", " + texts[i]
 			remedy = "that node has the address on an interface (with kube-proxy in IPVS mode set strictARP: true, else remove it there), " +
 				"or another load balancer runs there, or its speaker cannot be reached on the memberlist port or has another key"
 		}

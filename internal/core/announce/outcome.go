@@ -18,6 +18,9 @@ func AnnouncingText(node lb.NodeName, protocol string) string {
 	return fmt.Sprintf("announcing from node %q with protocol %q", node, protocol)
 }
 
+// NodeText names a node that a speaker has found with one of its addresses.
+func NodeText(node lb.NodeName) string { return fmt.Sprintf("node %q of this cluster", node) }
+
 // announcer returns the node that a text of Outcome names as the one that announces with a protocol, or the empty name.
 func announcer(text, protocol string) lb.NodeName {
 	_, rest, _ := strings.Cut(text, `"`)
@@ -89,10 +92,13 @@ func (r *Outcomes) Outcome(key lb.ServiceKey, said string) (why reason.Reason, a
 		return why, Settle
 	case len(answering) == 1:
 		owners, last = answering, answering[0].Node // the others have found this node on the network
-	case r.standIns[last] != "" && r.Verdict(ProtocolL2, key).Code == "":
+	case r.standIns[announcer(said, ProtocolL2)] != "" && r.Verdict(ProtocolL2, key).Code == "":
 		owners = []Report{{Node: last}} // the node still has the address
 	}
 	for _, o := range owners {
+		if o.Silent && !strings.Contains(o.Problem.Text, NodeText(last)) {
+			last = "" // it is not known to have the address
+		}
 		if o.Problem.Code != "" {
 			return withLast(o.Problem, last), 0
 		}

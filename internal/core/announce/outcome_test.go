@@ -94,6 +94,8 @@ func TestOutcome(t *testing.T) {
 	trouble.Problem = reason.New(reason.AddressConflict, "somebody else has it")
 	silent := trouble
 	silent.Silent = true
+	found := silent
+	found.Problem.Text = announce.NodeText("b")
 	connected, split, isolated := speakers("a:", "b:"), speakers("a: b", "b: a"), speakers("a: b c", "b: a c", "c: a b")
 	large := speakers("a: c", "b: d", "c: a", "d: b")
 	for i := range announce.Neighbours {
@@ -139,8 +141,10 @@ func TestOutcome(t *testing.T) {
 			`announcing from node "a" with protocol "layer2"`, `Announcing: announcing from node "a" with protocol "layer2"`, true},
 		{"the report of a node was replaced", nil, connected, []announce.Report{trouble, l2("a", 2)}, "", `Announcing: announcing from node "a" with protocol "layer2"`, true},
 		{"the owner has a problem", nil, connected, []announce.Report{trouble}, "", `AddressConflict: somebody else has it`, true},
-		{"an heir has found the owner, whose speaker restarts", nil, connected, []announce.Report{silent}, `announcing from node "b" with protocol "layer2"`,
-			`AddressConflict: somebody else has it; node "b" answered last`, true},
+		{"an heir has found the owner, whose speaker restarts", nil, connected, []announce.Report{found}, `announcing from node "b" with protocol "layer2"`,
+			`AddressConflict: node "b" of this cluster; node "b" answered last`, true},
+		{"a stand-in hides no conflict", nil, map[lb.NodeName]*announce.Speaker{"a": {Node: "a", StandingIn: []lb.NodeName{"b"}}}, []announce.Report{found},
+			`somebody has it; node "b" answered last`, `AddressConflict: `, true},
 		{"a misspelt targetPort", func(s *lb.Snapshot) { s.Services[0].Portless = true }, connected, []announce.Report{l2("a", 1)}, "",
 			`NoEndpoints: announcing from node "a" with protocol "layer2"; but no connection gets through: the Pods have none of the ports`, false},
 		{"one address of two is covered", func(s *lb.Snapshot) {
@@ -179,14 +183,21 @@ func TestOutcome(t *testing.T) {
 			if one := strings.HasSuffix(tt.want, `"layer2"`) && tt.sure; one && got.String() != tt.want {
 				t.Errorf("more than %q: %q", tt.want, got)
 			}
-			// Whatever else there is to say, the Service does not forget its owner.
-			if len(tt.reports) == 1 {
-				all := &announce.Reports{Speakers: tt.speakers, Services: map[lb.ServiceKey][]announce.Report{key: tt.reports}}
-				if got, _ := r.Outcomes(all).Outcome(key, announce.AnnouncingText("c", announce.ProtocolL2)); announce.LastOwner(got.Text) == "" {
-					t.Errorf("no owner in %q", got)
-				}
+			if len(tt.reports) == 1 && !tt.reports[0].Silent && announce.LastOwner(got.Text) != tt.reports[0].Node {
+				t.Errorf("%q does not name the owner", got)
 			}
 		})
+	}
+}
+
+// An owner that was forgotten is better than one that is gone: its heir would wait for as long as another machine answers.
+func TestStrangerEndsLastOwner(t *testing.T) {
+	t.Parallel()
+	r, key := outcomes(nil)
+	heir := announce.Report{Node: "a", Silent: true, Problem: reason.New(reason.AddressConflict, "somebody else has it")}
+	all := &announce.Reports{Speakers: speakers("a:"), Services: map[lb.ServiceKey][]announce.Report{key: {heir}}}
+	if got, _ := r.Outcomes(all).Outcome(key, announce.AnnouncingText("b", announce.ProtocolL2)); got != heir.Problem {
+		t.Errorf("got %s", got)
 	}
 }
 

@@ -28,7 +28,7 @@ func plan(s lb.Snapshot, last map[netip.Addr]bool) *planner {
 	maps.Copy(p.ledger.last, last)
 	p.remember(s.Remembered)
 	p.notePorts()
-	// Changed Services come last. And what another program has written into a status takes nothing from a Service that Herald has served.
+	// Changed Services come last. Of the others, those come first whose addresses no other program can have written.
 	for _, turn := range [][2]bool{{false, false}, {false, true}, {true, false}, {true, true}} {
 		for i := range p.work {
 			if w := &p.work[i]; turn == [2]bool{w.changed, w.svc.Foreign} && !w.left {

@@ -215,7 +215,7 @@ type Service struct {
 
 	// Assigned are the addresses in status.loadBalancer.ingress, in their order.
 	Assigned []netip.Addr
-	// Foreign says that Herald has judged the Service, and has not given it all of Assigned: another program has written some.
+	// Foreign says that Herald has not confirmed all of Assigned for the Service: another program may have written some.
 	Foreign bool
 	// AssignedPools are the pools of the annotation ip-allocated-from-pool.
 	AssignedPools []string

@@ -88,6 +88,7 @@ func service(obj *corev1.Service) lb.Service {
 	if s.Local || s.SharingKey != "" {
 		s.BackendKey = labels.Set(obj.Spec.Selector).String() // sorted by key
 	}
+	s.Foreign = len(s.Assigned) > 0
 	for _, c := range obj.Status.Conditions {
 		switch c.Type {
 		case api.ConditionAllocated:

@@ -64,6 +64,7 @@ func TestService(t *testing.T) {
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.2"}, {Hostname: "h"}, {IP: "2001:DB8::1"}, {IP: "192.0.2.2"}}
 			s.Annotations = map[string]string{"metallb.io/ip-allocated-from-pool": "a, b"}
 		}, func(s *lb.Service) {
+			s.Foreign = true
 			s.Assigned, s.AssignedPools = addrs("192.0.2.2", "2001:db8::1"), []string{"a", "b"}
 		}},
 		{"assigned by an old release", annotated("metallb.universe.tf/ip-allocated-from-pool", "a"),
@@ -269,10 +270,13 @@ func TestForeignAddress(t *testing.T) {
 		{metav1.ConditionTrue, `192.0.2.1 from pool "p"`, false},
 		{metav1.ConditionTrue, `192.0.2.10 from pool "p"`, true},
 		{metav1.ConditionFalse, `192.0.2.1 is in use`, true},
+		{"", "", true},
 	} {
 		web := svc("web")
 		web.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
-		web.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated, Status: tt.status, Message: tt.message}}
+		if tt.status != "" {
+			web.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated, Status: tt.status, Message: tt.message}}
+		}
 		if got := build(snapshot.Objects{Services: []*corev1.Service{web}}).Services[0].Foreign; got != tt.want {
 			t.Errorf("%s, %s: foreign is %t", tt.status, tt.message, got)
 		}

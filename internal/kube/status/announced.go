@@ -42,8 +42,7 @@ func Unreachable(svc *corev1.Service) string {
 // Renumbered reports whether a Service is announced, and has got a new address since. The reports of speakers name no
 // addresses, so for a moment they are about the old one.
 func Renumbered(svc *corev1.Service) bool {
-	return meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionAnnounced) &&
-		meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionTentative)
+	return announce.Announces(Said(svc)) && meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionTentative)
 }
 
 // Announced returns the write that makes the condition heraldlb.io/Announced of a
