@@ -13,7 +13,10 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/txtar"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/ctl"
 )
@@ -97,5 +100,27 @@ func TestCheck(t *testing.T) {
 	}
 	if _, err := ctl.Look(healthy(t)).Check(t.Context(), &client{}, "", key("shop/none")); !strings.Contains(fmt.Sprint(err), "there is no Service shop/none") {
 		t.Errorf("a Service that does not exist: %v", err)
+	}
+}
+
+// When Herald knows of a fault itself, check adds only what Herald does not know.
+func TestCheckOfKnownFault(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*ctl.Cluster){
+		"no machine answers, as Herald says": func(c *ctl.Cluster) { c.L2Statuses = nil },
+		"the answers of node2 do not arrive": func(c *ctl.Cluster) {
+			meta.SetStatusCondition(&c.Services[0].Status.Conditions, metav1.Condition{
+				Type: api.ConditionAnnounced, Status: metav1.ConditionFalse, Reason: "NoEndpoints",
+				Message: `announcing from node "node2" with protocol "layer2"; but no connection gets through`,
+			})
+		},
+	} {
+		cluster := healthy(t)
+		change(cluster)
+		near := &client{from: "192.168.2.101", link: "eth0", refusal: os.ErrDeadlineExceeded}
+		checks, err := ctl.Look(cluster).Check(t.Context(), near, "", lb.ServiceKey{})
+		if err != nil || checks[0].Steps[0].Result != ctl.Failed || checks[0].Steps[2].Text != want {
+			t.Errorf("want %q, got %v, %v", want, checks, err)
+		}
 	}
 }
