@@ -260,6 +260,17 @@ func TestMisspeltTargetPort(t *testing.T) {
 	}
 }
 
+// Kubernetes may correct the ports of a slice and leave its endpoints as they are.
+func TestPortsOfSliceMatter(t *testing.T) {
+	t.Parallel()
+	before := slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.1", "n1"))
+	after := before.DeepCopy()
+	after.Ports = make([]discoveryv1.EndpointPort, 1)
+	if !snapshot.EndpointsMatter(before, after, func(lb.ServiceKey) *corev1.Service { return svc("web") }) {
+		t.Error("a slice gets its first port, and no round begins")
+	}
+}
+
 func TestForeignAddress(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
