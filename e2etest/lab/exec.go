@@ -151,16 +151,6 @@ func (l *Lab) Do(where string, fn func() error) error {
 	return wire.Do(path, fn)
 }
 
-// Dialer returns a dial function, for http.Transport and the like, that dials from that place. The address must be an
-// IP address.
-func (l *Lab) Dialer(where string) (func(ctx context.Context, network, addr string) (net.Conn, error), error) {
-	path, err := l.NetnsPath(where)
-	if err != nil {
-		return nil, err
-	}
-	return wire.Dialer(path), nil
-}
-
 // Logs returns what a container has written so far, of all its runs if several. container may be empty if the Pod has
 // only one.
 func (l *Lab) Logs(ns, pod, container string) ([]byte, error) {

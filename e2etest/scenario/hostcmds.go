@@ -50,10 +50,19 @@ func hostCommands() map[string]command {
 func (s *session) exec(ctx context.Context, where string, argv ...string) (string, error) {
 	if len(argv) > 0 && argv[0] == "curl" {
 		// Quiet, but not about failures; and never for longer than a scenario can wait.
-		argv = slices.Concat([]string{"curl", "-sS", "-f", "--max-time", "3"}, argv[1:])
+		argv = slices.Concat([]string{"curl", "-sS", "-f", "--max-time", "3", "--local-port", fmt.Sprint(s.sourcePort(), "-", lastPort)}, argv[1:])
 	}
 	out, err := s.lab.Exec(ctx, where, argv...)
 	return string(out), err
+}
+
+// These ports are above those that the kernel gives to connections (ip_local_port_range).
+const firstPort, lastPort = 61000, 65535
+
+// sourcePort returns the port for the next connection that may stay unanswered. The kernel would give its port to another connection
+// within seconds, which a node's conntrack then sends to the same Pod, even if the Pod is gone.
+func (s *session) sourcePort() int {
+	return firstPort + int(s.connections.Add(1)%(lastPort-firstPort))
 }
 
 // It asks that many times and for that long: kube-proxy takes up to a second until it knows all Pods that are ready.

@@ -36,7 +36,7 @@ const keeperPause = 300 * time.Millisecond
 type keeper struct {
 	kube      kubernetes.Interface
 	namespace string
-	dial      func(ctx context.Context, network, addr string) (net.Conn, error)
+	dial      func(ctx context.Context, to netip.AddrPort) (net.Conn, error)
 	cancel    context.CancelFunc
 	running   sync.WaitGroup
 
@@ -52,10 +52,14 @@ type kept struct {
 	asked  time.Time // when the last request was sent that was answered
 }
 
-func (s *session) startKeeper() error {
-	dial, err := s.lab.Dialer("client1")
-	if err != nil {
-		return err
+func (s *session) startKeeper() {
+	dial := func(ctx context.Context, to netip.AddrPort) (conn net.Conn, err error) {
+		d := net.Dialer{Timeout: 2 * time.Second, LocalAddr: &net.TCPAddr{Port: s.sourcePort()}}
+		err = s.lab.Do("client1", func() (err error) {
+			conn, err = d.DialContext(ctx, "tcp", to.String())
+			return err
+		})
+		return conn, err
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	k := &keeper{kube: s.kube, namespace: s.name, dial: dial, cancel: cancel, conns: map[netip.Addr]*kept{}}
@@ -67,7 +71,6 @@ func (s *session) startKeeper() error {
 		}
 	})
 	s.keeper = k
-	return nil
 }
 
 // follow begins to hold the addresses that are announced, and ends that for those that no Service has any more.
@@ -124,9 +127,8 @@ func (k *keeper) keep(ctx context.Context, c *kept, to netip.AddrPort) {
 
 // talk uses one connection until it ends, and returns the Pod that has answered on it, if any. Silence does not end it.
 func (k *keeper) talk(ctx context.Context, c *kept, to netip.AddrPort) (pod string, err error) {
-	soon, cancel := context.WithTimeout(ctx, 2*time.Second)
-	conn, err := k.dial(soon, "tcp", to.String())
-	if cancel(); err != nil {
+	conn, err := k.dial(ctx, to)
+	if err != nil {
 		return "", err
 	}
 	defer conn.Close()

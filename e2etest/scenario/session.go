@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -57,6 +58,8 @@ type session struct {
 	watcher  *checker.Watcher
 	stop     func() error
 	keeper   *keeper
+
+	connections atomic.Uint32 // how many sourcePort has served; the keeper calls it, too
 
 	measured map[string]*probe.Session // by where the connections come from
 	changed  time.Time                 // by the last command node
@@ -107,7 +110,8 @@ func (s *session) enter(ctx context.Context, w wish) (err error) {
 	if w.strict { // only now: a stall while the lab starts excuses nothing
 		s.stalls = stall.Watch(s.ctx, func(format string, args ...any) { fmt.Fprintf(s.opts.Trace, format+"\n", args...) })
 	}
-	return errors.Join(s.startKeeper(), s.watch())
+	s.startKeeper()
+	return s.watch()
 }
 
 // watch starts the two-owners checker and the capture.
