@@ -135,8 +135,8 @@ type Config struct {
 	// Probe is how long an address is probed before it is announced, if Address.Probe is set. 0: only a Known address is probed, for
 	// the usual time, and only the answers of nodes count.
 	Probe time.Duration
-	// ProbeAgain is the longest time until a contested address is probed again. The first time is a second, and it doubles
-	// each time.
+	// ProbeAgain is the longest time until a contested address is probed again. The first time is a second at most, and it
+	// doubles each time. 0: a second.
 	ProbeAgain time.Duration
 	// Defend is the shortest time between two announcements that defend an address. 0: it is not defended.
 	Defend time.Duration

@@ -84,7 +84,7 @@ func (m *Machine) backOff(now time.Time, t *target) {
 // rest returns the time until a target is probed again. It differs between targets and between nodes, so that two nodes
 // that probe at the same time do not do so again.
 func (m *Machine) rest(t *target) time.Duration {
-	d, longest := firstAgain, max(firstAgain, m.cfg.ProbeAgain)
+	d, longest := firstAgain, cmp.Or(m.cfg.ProbeAgain, firstAgain)
 	if _, peer := m.foreign(t.other.mac); peer { // nothing else tells when that node fails
 		longest = min(longest, 2*firstAgain)
 	}
