@@ -85,7 +85,7 @@ func (b *Backoff) Wait(o Outcome, took time.Duration, random float64) time.Durat
 	case o == Unreachable && b.wasUp:
 		return max(reconnectEvery-took, minWait)
 	case o == Taken && b.taken < takenLimit:
-		b.taken++
+		b.taken, b.failures = b.taken+1, 0
 		return takenEvery
 	}
 	wait := min(backoffFirst<<min(b.failures, 20), cmp.Or(b.Limit, DefaultConnect))

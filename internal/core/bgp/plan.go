@@ -35,7 +35,12 @@ type Inputs struct {
 	NoBFD bool
 	// Draining asks routers to prefer other nodes (RFC 8326), unless they keep the routes while the speaker restarts (RFC 4724).
 	Draining bool
+	// ControlPlane is announced beside the Services.
+	ControlPlane ControlPlane
 }
+
+// ControlPlane has the addresses of the API server on this node, and the routers that get them.
+type ControlPlane struct{ Addresses, Routers []netip.Addr }
 
 // Plan says what node self wants of BGP: a session for each peer that selects
 // it, with the routes that announcements (announce.Result.BGP) amount to.
@@ -136,8 +141,10 @@ func firstOf(list []netip.Addr, f lb.Family) netip.Addr {
 // takes reports whether a router gets a route for an announcement.
 func (p *planner) takes(s *Session, a announce.Announcement) bool {
 	peers := p.s.BGPAdvertisements[a.Advertisement].Peers
-	return (len(peers) == 0 || slices.Contains(peers, s.Peer)) && (a.Address.Is4() && s.Key.V4 || a.Address.Is6() && s.Key.V6)
+	return (len(peers) == 0 || slices.Contains(peers, s.Peer)) && s.Key.carries(a.Address)
 }
+
+func (k *Key) carries(a netip.Addr) bool { return a.Is4() && k.V4 || a.Is6() && k.V6 }
 
 // routesFor returns the routes of a session.
 func (p *planner) routesFor(s *Session) []Route {
@@ -146,6 +153,11 @@ func (p *planner) routesFor(s *Session) []Route {
 		if p.takes(s, a) {
 			prefix := aggregate(a.Address, &p.s.BGPAdvertisements[a.Advertisement])
 			sources[prefix] = append(sources[prefix], a)
+		}
+	}
+	for _, a := range p.in.ControlPlane.Addresses {
+		if prefix := netip.PrefixFrom(a, a.BitLen()); sources[prefix] == nil && s.Key.carries(a) && slices.Contains(p.in.ControlPlane.Routers, s.Key.Address) {
+			sources[prefix] = nil
 		}
 	}
 	list := make([]Route, 0, len(sources))

@@ -142,8 +142,8 @@ func TestBackoff(t *testing.T) {
 		{"a bad OPEN is not forgiven for a connection", []step{
 			{bgp.Refused, 0, 500 * ms}, {bgp.Refused, 0, 1000 * ms}, {bgp.Unreachable, 0, 2000 * ms}, {bgp.Refused, 0, 4000 * ms}, {bgp.Refused, 0, 5000 * ms},
 		}},
-		{"another program has the session: twice a second, and no failure", []step{
-			{bgp.Refused, 0, 500 * ms}, {bgp.Taken, 0, 500 * ms}, {bgp.Taken, 0, 500 * ms}, {bgp.Taken, 0, 500 * ms}, {bgp.Refused, 0, 1000 * ms},
+		{"another program has the session: twice a second, and earlier failures are forgotten", []step{
+			{bgp.Refused, 0, 500 * ms}, {bgp.Refused, 0, 1000 * ms}, {bgp.Taken, 0, 500 * ms}, {bgp.Taken, 0, 500 * ms}, {bgp.Refused, 0, 500 * ms},
 		}},
 		{"another program has the session for more than an hour: longer and longer", append(slices.Repeat([]step{{bgp.Taken, 0, 500 * ms}}, 7200),
 			step{bgp.Taken, 0, 500 * ms}, step{bgp.Taken, 0, 1000 * ms}, step{bgp.Lost, time.Minute, 50 * ms}, step{bgp.Taken, 0, 500 * ms},
