@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package vip
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/l2"
+)
+
+// obstacles keep a node from serving. The texts are empty while all is well.
+type obstacles struct {
+	conflict string // another machine answers for the address
+	taken    string // another program has put it on an interface of this node, so no probe finds that
+	lost     string // the node's own address is gone
+	broken   string // the rules cannot be set
+
+	// Strangers are nodes with another key, or with other addresses beside this one. They may have been there first, and must be
+	// left alone also while their owner restarts. Everybody can pose as one, so they count only until a node with the key has served.
+	stranger      netip.Addr // one that has served
+	strangerHeard time.Time  // any of them
+	served        bool
+}
+
+// SetL2 tells what this node answers for.
+func (m *Machine) SetL2(s l2.State) {
+	m.self.Serves = slices.ContainsFunc(s.Addresses, func(a l2.AddressState) bool { return len(a.Interfaces) > 0 })
+	if m.conflict = ""; len(s.Conflicts) > 0 {
+		c := s.Conflicts[0]
+		m.conflict = fmt.Sprintf("another machine (%s) answers for %s on %s. If it is a node with kube-vip or keepalived, stop that; "+
+			"if it is a node with Herald, open the ports %d and %d; otherwise take another address",
+			c.MAC, c.Address, c.Interface, m.cfg.Port, m.cfg.Port+1)
+	}
+}
+
+// SetLinks tells the interfaces of this node.
+func (m *Machine) SetLinks(links []Link) {
+	if m.taken, m.lost = "", ""; !m.place.Holds(links) {
+		m.lost = fmt.Sprintf("interface %s no longer has its own addresses %v", m.place.Link, m.place.Own)
+	}
+	for _, l := range links {
+		if i := slices.IndexFunc(l.Addrs, func(p netip.Prefix) bool { return slices.Contains(m.addresses, p.Addr()) }); i >= 0 && !m.cfg.bgp() {
+			m.taken = fmt.Sprintf("%s is on the interface %s of this node: stop kube-vip or keepalived, on this node last", l.Addrs[i].Addr(), l.Name)
+		}
+	}
+}
+
+// SetKernel tells the open connections to the address that pass this node, or why the rules cannot be set.
+func (m *Machine) SetKernel(clients []Client, err error) {
+	if m.waker.own, m.broken = clients, ""; err != nil {
+		m.broken = err.Error()
+	}
+}
+
+func (m *Machine) hearStranger(now time.Time, b *Beacon) {
+	if slices.ContainsFunc(b.Addresses, func(a netip.Addr) bool { return slices.Contains(m.addresses, a) }) && !m.cfg.bgp() {
+		if m.strangerHeard = now; b.Serves {
+			m.stranger = b.Addr
+		}
+	}
+}
+
+// weigh puts the obstacles into what this node says of itself.
+func (m *Machine) weigh(now time.Time, heard []*peer) {
+	var stranger string
+	if m.served = m.served || m.self.Serves || slices.ContainsFunc(heard, serves); m.served || now.Sub(m.strangerHeard) >= silence {
+		m.stranger = netip.Addr{}
+	} else if m.stranger.IsValid() {
+		stranger = fmt.Sprintf("the node %s serves the address with another key, or with other addresses: copy its %s, and give the same --address", m.stranger, m.cfg.KeyFile)
+	}
+	m.self.Problem, m.self.Barred = cmp.Or(m.broken, m.lost, m.taken, stranger, m.conflict), !m.self.Serves && m.taken+stranger != ""
+	if m.broken+m.lost != "" {
+		m.self.Best, m.self.Worst = NotListening, NotListening
+	}
+}
