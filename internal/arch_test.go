@@ -94,6 +94,7 @@ func libraries() []library {
 			"its settings decide how fast a dead node is noticed; they live in one place"},
 		{"github.com/vishvananda/netlink", []string{"internal/driver/links", "internal/driver/bgp", "internal/netnstest"},
 			"the rest of the program sees links as values, and so can be tested without a kernel; BGP looks for TCP connections of others"},
+		{"github.com/google/nftables", []string{"internal/driver/nft"}, "all rules in the kernel are in one table, which one driver writes"},
 		{"github.com/vishvananda/netns", []string{"internal/netnstest"},
 			"network namespaces are for tests: the product works in the one it is started in"},
 		{"github.com/mdlayher/arp", []string{"internal/driver/rawl2", "internal/driver/reach"}, "packets are decided on in core/l2 and sent by rawl2; heraldctl check asks as a client"},

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+// Package nft keeps Herald's table of nftables, "inet herald", as it is wanted. It touches no other table.
+//
+// The table outlives the process, so that a restart breaks no connection. Its rules only match addresses that have a lease, so
+// they end by themselves after an uninstallation. It needs CAP_NET_ADMIN and Linux 5.4.
+package nft
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/google/nftables"
+
+	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/latest"
+)
+
+const (
+	// lookInterval is the time between two looks at the table. A firewall that is loaded anew may have removed it.
+	lookInterval = time.Second
+	// The table is written again each renewInterval. It works for leaseTime: longer than other nodes stand in for this one.
+	renewInterval = 30 * time.Second
+	leaseTime     = 3 * time.Minute
+)
+
+// Found is the result of a look at the table.
+type Found struct {
+	// Clients have connections to the addresses through this node.
+	Clients []vip.Client
+	// Err says why the table is not as wanted.
+	Err error
+}
+
+// Driver keeps the table.
+type Driver struct {
+	set   latest.Value[[]vip.Translation]
+	found latest.Value[Found]
+}
+
+// New returns a Driver that does nothing until Run, or an error if this process cannot have a table.
+func New() (*Driver, error) {
+	var c nftables.Conn
+	c.AddTable(table())
+	return &Driver{latest.New[[]vip.Translation](), latest.New[Found]()}, explain(c.Flush())
+}
+
+// Serves reports whether the table is that of a node that serves an address, and its lease lasts.
+func Serves(address netip.Addr) bool {
+	var c nftables.Conn
+	r := render([]vip.Translation{{From: address, To: address}})
+	resets, _ := c.GetRules(r.table, &nftables.Chain{Name: resetOutName})
+	leases, _ := c.GetSetElements(r.addresses[0].lease)
+	return len(resets) > 0 && len(leases) > 0 && slices.Equal(leases[0].Key, address.AsSlice())
+}
+
+// Set gives the whole wanted state. It is idempotent and returns at once. Until the first call, the table stays as it is.
+func (d *Driver) Set(wanted []vip.Translation) { d.set.Put(wanted) }
+
+// Found receives the result of each look.
+func (d *Driver) Found() <-chan Found { return d.found }
+
+// Run works until ctx ends.
+func (d *Driver) Run(ctx context.Context) error {
+	look := time.NewTicker(lookInterval)
+	defer look.Stop()
+	var wanted []vip.Translation
+	var written time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case next := <-d.set:
+			if slices.Equal(next, wanted) {
+				continue
+			}
+			wanted, written = next, time.Time{}
+		case <-look.C:
+		}
+		if wanted == nil {
+			continue
+		}
+		var found Found
+		rules := render(wanted)
+		if time.Since(written) >= renewInterval || !rules.present() {
+			if found.Err = explain(rules.write()); found.Err == nil {
+				written = time.Now()
+			}
+		}
+		found.Clients = rules.readClients()
+		d.found.Put(found)
+	}
+}
+
+func explain(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, os.ErrPermission):
+		return errors.New("this process may not change nftables: give it the capability NET_ADMIN")
+	}
+	return fmt.Errorf("write the table of nftables (it needs Linux 5.4 with nft_nat, nft_ct and nft_reject_inet): %w", err)
+}
+
+// present reports whether the kernel has rules in the first chain.
+func (r *ruleset) present() bool {
+	var c nftables.Conn
+	have, err := c.GetRules(r.table, r.chains[0])
+	return err == nil && len(have) > 0
+}
+
+// write replaces all rules and leases in one transaction. The clients stay.
+func (r *ruleset) write() error {
+	var c nftables.Conn
+	c.AddTable(r.table)
+	c.FlushTable(r.table)
+	var errs []error
+	for _, a := range r.addresses {
+		errs = append(errs, c.AddSet(a.clients, nil), c.AddSet(a.lease, nil))
+		c.FlushSet(a.lease)
+		errs = append(errs, c.SetAddElements(a.lease, []nftables.SetElement{{Key: a.From.AsSlice(), Timeout: leaseTime}}))
+	}
+	for _, chain := range r.chains {
+		c.AddChain(chain)
+	}
+	for _, rule := range r.rules {
+		c.AddRule(rule)
+	}
+	return errors.Join(append(errs, c.Flush())...)
+}
+
+// readClients returns what it can read.
+func (r *ruleset) readClients() (out []vip.Client) {
+	var c nftables.Conn
+	for _, a := range r.addresses {
+		elements, _ := c.GetSetElements(a.clients)
+		for _, e := range elements {
+			if n := int(a.size); len(e.Key) == n+2*word {
+				ip, _ := netip.AddrFromSlice(e.Key[:n])
+				out = append(out, vip.Client{From: netip.AddrPortFrom(ip, binary.BigEndian.Uint16(e.Key[n:])), Port: binary.BigEndian.Uint16(e.Key[n+word:])})
+			}
+		}
+	}
+	return out
+}
