@@ -34,8 +34,8 @@ coarse_timers() {
 	{ echo 2000000 >/proc/self/timerslack_ns; } 2>/dev/null || true
 }
 
-# These need network namespaces. So do the tests of the speaker with real routers.
-drivers='/internal/driver/\|/internal/netnstest\|/speaker/routes'
+# These need network namespaces. So do the tests of the speaker with real routers and rules.
+drivers='/internal/driver/\|/internal/netnstest\|/speaker/routes\|/speaker/vip'
 
 # shellcheck disable=SC2046 # one word per package
 level() {

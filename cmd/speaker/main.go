@@ -53,6 +53,7 @@ func command() *cobra.Command {
 	}, func(ctx context.Context, cfg *rest.Config, log *slog.Logger) error {
 		return speaker.Run(ctx, cfg, o, log)
 	})
+	cmd.AddCommand(vipCommand())
 	f := cmd.Flags()
 	f.StringVar(&o.NodeName, "node-name", os.Getenv("METALLB_NODE_NAME"), "name of the node of this speaker [METALLB_NODE_NAME]")
 	f.StringVar(&o.PodName, "pod-name", os.Getenv("METALLB_POD_NAME"), "name of the Pod of this speaker; it or its DaemonSet owns the status objects [METALLB_POD_NAME]")

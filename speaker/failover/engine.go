@@ -117,7 +117,7 @@ func (e *Engine) stop() {
 func (e *Engine) setPlan(p Plan) {
 	e.plan, e.warm = p, time.Unix(1, 0)
 	e.cfg.Gossip.SetPeers(p.Speakers)
-	if names := named(p.Groups, e.cfg.Ownership.Self); !slices.Equal(names, e.named) {
+	if names := named(p.Groups, e.cfg.Ownership.Self); !slices.Equal(names, e.named) || e.machine.Links() == nil {
 		e.named = names
 		e.setLinks()
 	}

@@ -15,13 +15,16 @@ import (
 // advertisement says: those of container runtimes and overlays.
 type Exclusions []*regexp.Regexp
 
-// defaultExclusions apply when no file is given or it does not exist.
-func defaultExclusions() []string {
-	return []string{
+// DefaultExclusions apply when no file is given or it does not exist.
+func DefaultExclusions() (ex Exclusions) {
+	for _, p := range []string{
 		"^docker.*", "^cbr.*", "^dummy.*", "^virbr.*", "^lxcbr.*", "^veth.*", "^lo$", "^cali.*",
 		"^tunl.*", "^flannel.*", "^kube-ipvs.*", "^cni.*", "^nodelocaldns.*", "^lxc.*",
 		"^br-[0-9a-f]{12}$",
+	} {
+		ex = append(ex, regexp.MustCompile(p))
 	}
+	return ex
 }
 
 // LoadExclusions reads the file of --excludel2-config, whose only key is
@@ -29,20 +32,21 @@ func defaultExclusions() []string {
 // absent means the defaults; one that cannot be understood is an error, since
 // silently answering on the wrong interface would be worse.
 func LoadExclusions(path string) (Exclusions, error) {
-	patterns := defaultExclusions()
 	text, err := os.ReadFile(path)
-	if err == nil {
-		var file struct {
-			Patterns []string `json:"announcedInterfacesToExclude"`
-		}
-		err = yaml.UnmarshalStrict(text, &file)
-		patterns = file.Patterns
+	if errors.Is(err, os.ErrNotExist) {
+		return DefaultExclusions(), nil
 	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	var file struct {
+		Patterns []string `json:"announcedInterfacesToExclude"`
+	}
+	if err == nil {
+		err = yaml.UnmarshalStrict(text, &file)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("interface exclusions in %s: %w (want announcedInterfacesToExclude: [\"^docker.*\", ...])", path, err)
 	}
-	ex := make(Exclusions, len(patterns))
-	for i, p := range patterns {
+	ex := make(Exclusions, len(file.Patterns))
+	for i, p := range file.Patterns {
 		if ex[i], err = regexp.Compile(p); err != nil {
 			return nil, fmt.Errorf("interface exclusions in %s: pattern %q: %w", path, p, err)
 		}

@@ -47,28 +47,35 @@ func Run(ctx context.Context, cmd *cobra.Command) (code int) {
 // Daemon makes cmd, of which Use, Short, Long and Version are set, a program that runs in a cluster: with a log, and a way to the
 // API server. Its other flags are added by the caller.
 func Daemon(cmd *cobra.Command, run func(context.Context, *rest.Config, *slog.Logger) error) *cobra.Command {
-	var logLevel, kubeconfig string
+	var kubeconfig string
+	Logging(cmd, func(ctx context.Context, log *slog.Logger) error {
+		cfg, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
+		if err != nil {
+			return fmt.Errorf("find the API server: %w (outside a Pod give --kubeconfig)", err)
+		}
+		return run(ctx, cfg, log)
+	})
+	cmd.CompletionOptions.DisableDefaultCmd = true
+	cmd.AddCommand(Version(cmd.Version))
+	cmd.Flags().StringVar(&kubeconfig, "kubeconfig", os.Getenv("KUBECONFIG"), "kubeconfig file; only needed outside a Pod [KUBECONFIG]")
+	return cmd
+}
+
+// Logging makes cmd a command without arguments that writes a log.
+func Logging(cmd *cobra.Command, run func(context.Context, *slog.Logger) error) *cobra.Command {
+	logLevel := cmd.Flags().String("log-level", "info", "all, debug, info, warn, error or none")
 	cmd.Args = cobra.NoArgs
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		level, err := telemetry.ParseLevel(logLevel)
+		level, err := telemetry.ParseLevel(*logLevel)
 		if err != nil {
 			return fmt.Errorf("--log-level: %w", err)
 		}
 		log := telemetry.NewLogger(os.Stdout, level)
 		// Kubernetes' libraries keep their logger in a global variable. What they say below level info would drown the rest.
 		klog.SetSlogLogger(telemetry.NewLogger(os.Stdout, max(level, slog.LevelInfo)).With(telemetry.KeyComponent, "client-go"))
-		cfg, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
-		if err != nil {
-			return fmt.Errorf("find the API server: %w (outside a Pod give --kubeconfig)", err)
-		}
-		log.Info("starting", telemetry.KeyVersion, cmd.Version)
-		return run(cmd.Context(), cfg, log)
+		log.Info("starting", telemetry.KeyVersion, cmd.Root().Version)
+		return run(cmd.Context(), log)
 	}
-	cmd.CompletionOptions.DisableDefaultCmd = true
-	cmd.AddCommand(Version(cmd.Version))
-	f := cmd.Flags()
-	f.StringVar(&logLevel, "log-level", "info", "all, debug, info, warn, error or none")
-	f.StringVar(&kubeconfig, "kubeconfig", os.Getenv("KUBECONFIG"), "kubeconfig file; only needed outside a Pod [KUBECONFIG]")
 	return cmd
 }
 

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"github.com/heraldlb/herald/cmd/internal/program"
+	corevip "github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/speaker/vip"
+)
+
+const vipLong = `Serves the address of the control plane. It runs on each node of the control plane, and needs no cluster and no
+credentials. "heraldctl vip manifest" writes a static Pod, a DaemonSet or a systemd unit that runs it.
+
+It needs the network namespace of the node, and the capabilities NET_RAW and NET_ADMIN.`
+
+func vipCommand() *cobra.Command {
+	var c corevip.Config
+	cmd := &cobra.Command{Use: "vip", Short: "Serve the address of the control plane", Long: vipLong}
+	cmd.Flags().AddFlagSet(program.VIPFlags(&c))
+	return program.Logging(cmd, func(ctx context.Context, log *slog.Logger) error { return vip.Run(ctx, c, log) })
+}

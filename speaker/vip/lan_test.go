@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package vip
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/driver/vipsock"
+	"github.com/heraldlb/herald/internal/netnstest"
+)
+
+// configVariable makes the test binary the program: each node needs a process in its own namespace.
+const configVariable = "HERALD_TEST_VIP"
+
+func TestMain(m *testing.M) {
+	if text := os.Getenv(configVariable); text != "" {
+		var cfg vip.Config
+		fmt.Println(json.Unmarshal([]byte(text), &cfg), Run(context.Background(), cfg, slog.Default()))
+		os.Exit(1)
+	}
+	if code, done := netnstest.Enter(); done {
+		os.Exit(code)
+	}
+	os.Exit(m.Run())
+}
+
+var addresses = []netip.Addr{netip.MustParseAddr("192.0.2.9"), netip.MustParseAddr("2001:db8::9")}
+
+// lan is a switch with machines.
+type lan struct {
+	t   *testing.T
+	ns  *netnstest.NS
+	cfg vip.Config
+}
+
+// machine is on the lan, or is a Pod.
+type machine struct {
+	*lan
+	name   string
+	ns     *netnstest.NS
+	cmd    *exec.Cmd
+	server *httptest.Server
+	hangs  atomic.Bool
+}
+
+func newLAN(t *testing.T) *lan {
+	t.Helper()
+	l := &lan{t: t, ns: netnstest.New(t)}
+	l.cfg = vip.Config{Addresses: addresses, Port: vip.DefaultPort, APIPort: vip.DefaultAPIPort, KeyFile: l.key("right"), FailoverAfter: 2 * time.Second}
+	return l
+}
+
+func (l *lan) key(word string) string {
+	path := filepath.Join(l.t.TempDir(), "key")
+	if err := os.WriteFile(path, []byte(strings.Repeat(word, 4)), 0o600); err != nil {
+		l.t.Fatal(err)
+	}
+	return path
+}
+
+// machines connects machines with these last parts of their addresses.
+func (l *lan) machines(numbers ...int) (all []*machine) {
+	var ports []string
+	for _, n := range numbers {
+		m := &machine{lan: l, name: fmt.Sprint("m", n), ns: netnstest.New(l.t)}
+		netnstest.Veth(l.t, l.ns, m.name, m.ns, "eth0")
+		m.ns.Up(l.t, "lo")
+		m.ns.AddAddr(l.t, "eth0", netip.MustParsePrefix(fmt.Sprintf("192.0.2.%d/24", n)))
+		m.ns.AddAddr(l.t, "eth0", netip.MustParsePrefix(fmt.Sprintf("2001:db8::%d/64", n)))
+		all, ports = append(all, m), append(ports, m.name)
+	}
+	l.ns.Bridge(l.t, "switch", ports...)
+	return all
+}
+
+// pod gives a machine a Pod. Only IPv4 works there, and others reach it through the machine.
+func (m *machine) pod(others ...*machine) *machine {
+	p, network := &machine{lan: m.lan, name: "the Pod of " + m.name, ns: netnstest.New(m.t)}, "10.0."+m.name[1:]
+	netnstest.Veth(m.t, m.ns, "veth0", p.ns, "eth0")
+	m.ns.Sysctl(m.t, "net/ipv4/ip_forward", "1")
+	m.ns.AddAddr(m.t, "veth0", netip.MustParsePrefix(network+".1/24"))
+	p.ns.AddAddr(m.t, "eth0", netip.MustParsePrefix(network+".2/24"))
+	p.ns.AddRoute(m.t, "eth0", netip.MustParsePrefix("0.0.0.0/0"), netip.MustParseAddr(network+".1"))
+	for _, other := range others {
+		other.ns.AddRoute(m.t, "eth0", netip.MustParsePrefix(network+".0/24"), netip.MustParseAddr("192.0.2."+m.name[1:]))
+	}
+	return p
+}
+
+// start starts the program. It ends with the test.
+func (m *machine) start(cfg vip.Config) {
+	self, err1 := os.Executable()
+	text, err2 := json.Marshal(cfg)
+	if err := errors.Join(err1, err2); err != nil {
+		m.t.Fatal(err)
+	}
+	var out bytes.Buffer
+	cmd := exec.CommandContext(m.t.Context(), self)
+	cmd.Env, cmd.Stdout, cmd.Stderr = []string{configVariable + "=" + string(text), "GORACE=halt_on_error=1"}, &out, &out
+	m.ns.Do(m.t, cmd.Start)
+	m.cmd = cmd
+	m.t.Cleanup(func() {
+		if _ = cmd.Wait(); m.t.Failed() || cmd.ProcessState.Exited() {
+			m.t.Errorf("%s: %v\n%s", m.name, cmd.ProcessState, out.String())
+		}
+	})
+}
+
+// listen starts what stands for an API server. It answers with the name of the machine. At /watch, it then stays silent.
+func (m *machine) listen() {
+	m.server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if m.hangs.Load() {
+			<-r.Context().Done()
+		}
+		if _, _ = io.WriteString(w, m.name); r.URL.Path == "/watch" {
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		}
+	}))
+	m.server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo)
+	_ = m.server.Listener.Close()
+	m.ns.Do(m.t, func() (err error) {
+		m.server.Listener, err = (&net.ListenConfig{KeepAlive: -1}).Listen(m.t.Context(), "tcp", ":6443")
+		return err
+	})
+	m.server.StartTLS()
+	m.t.Cleanup(m.unlisten)
+}
+
+func (m *machine) unlisten() { _ = m.server.Config.Close() }
+
+// open connects to an address, and returns the name of the server and the connection. It sends no keep-alives.
+func (m *machine) open(to netip.Addr, path string) (server string, conn net.Conn, err error) {
+	m.ns.Do(m.t, func() error {
+		conn, err = (&net.Dialer{Timeout: time.Second, KeepAlive: -1}).DialContext(m.t.Context(), "tcp", netip.AddrPortFrom(to, 6443).String())
+		return nil
+	})
+	if err != nil {
+		return "", nil, err
+	}
+	raw := conn
+	m.t.Cleanup(func() { _ = raw.Close() })
+	conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // the certificate of httptest
+	_ = conn.SetDeadline(time.Now().Add(2 * time.Second))
+	_, _ = fmt.Fprintf(conn, "GET %s HTTP/1.0\r\n\r\n", path)
+	buf := make([]byte, 1024)
+	n, err := conn.Read(buf)
+	if _, server, _ = strings.Cut(string(buf[:n]), "\r\n\r\n"); server != "" {
+		err = nil
+	}
+	return server, conn, err
+}
+
+// reaches waits until clients reach a server, and returns their watches, by a description.
+func reaches(server *machine, clients ...*machine) map[string]net.Conn {
+	server.t.Helper()
+	watches := map[string]net.Conn{}
+	for _, c := range clients {
+		for _, to := range c.cfg.Addresses {
+			if what := fmt.Sprint(c.name, " to ", to); to.Is4() || !strings.Contains(c.name, "Pod") {
+				netnstest.Eventually(c.t, func() error {
+					got, conn, err := c.open(to, "/watch")
+					if watches[what] = conn; got != server.name {
+						return fmt.Errorf("%s: reaches %q, want %s: %w", what, got, server.name, err)
+					}
+					return nil
+				})
+			}
+		}
+	}
+	return watches
+}
+
+// woken checks that watches are reset, although they only read.
+func woken(t *testing.T, watches map[string]net.Conn) {
+	t.Helper()
+	deadline := time.Now().Add(netnstest.Patience)
+	for what, conn := range watches {
+		_ = conn.SetDeadline(deadline)
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("%s: got %v, want a reset", what, err)
+		}
+	}
+}
+
+// await waits for a status.
+func (m *machine) await(what string, check func(*vip.Status) bool) {
+	m.t.Helper()
+	netnstest.Eventually(m.t, func() (err error) {
+		var s vip.Status
+		m.ns.Do(m.t, func() error { s, err = vipsock.Ask(m.t.Context(), nil); return nil })
+		if err != nil || !check(&s) {
+			return fmt.Errorf("%s: not %s: %+v: %w", m.name, what, s, err)
+		}
+		return nil
+	})
+}
+
+func (m *machine) complains(text string) {
+	m.t.Helper()
+	m.await("a problem with "+text, func(s *vip.Status) bool { return strings.Contains(s.Problem(), text) })
+}

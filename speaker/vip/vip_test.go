@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package vip
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/driver/nft"
+	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/routertest"
+)
+
+// pair starts two nodes, of which the first one serves, and returns them and a client.
+func pair(l *lan) (first, second, client *machine) {
+	all := l.machines(11, 12, 101)
+	first, second, client = all[0], all[1], all[2]
+	first.listen()
+	first.start(l.cfg)
+	second.start(l.cfg)
+	reaches(first, client)
+	second.listen()
+	first.await("two ready nodes", func(s *vip.Status) bool { return len(s.Nodes) == 2 && s.Nodes[1].Worst == vip.Ready })
+	return first, second, client
+}
+
+// knows waits until a node has been told of so many connections.
+func (m *machine) knows(clients int) {
+	m.t.Helper()
+	m.await("told of the clients", func(s *vip.Status) bool { return s.Standby >= clients })
+}
+
+func TestNodeDies(t *testing.T) {
+	t.Parallel()
+	first, second, client := pair(newLAN(t))
+	pod := second.pod(first)
+	reaches(first, first, first.pod(second))
+	watches := reaches(first, client, second, pod)
+	second.knows(3 + 2 + 5) // also the two that pair has left open
+	first.lan.ns.Down(t, first.name)
+	woken(t, watches)
+	reaches(second, client, second, pod)
+}
+
+func TestServerHangs(t *testing.T) {
+	t.Parallel()
+	first, second, client := pair(newLAN(t))
+	watches := reaches(first, client, first, second)
+	first.hangs.Store(true)
+	woken(t, watches)
+	reaches(second, client, first, second)
+}
+
+func TestProcessIsKilled(t *testing.T) {
+	t.Parallel()
+	first, second, client := pair(newLAN(t))
+	watches := reaches(first, client, first)
+	_ = first.cmd.Process.Kill()
+	second.await("alone", func(s *vip.Status) bool { return s.Nodes[1].Unheard })
+	client.ns.Down(t, "eth0") // it forgets its neighbours, and the other node must stand in
+	client.ns.Up(t, "eth0")
+	client.ns.AddAddr(t, "eth0", netip.MustParsePrefix("2001:db8::101/64"))
+	reaches(first, client, first)
+	reaches(second, second)
+	first.ns.Do(t, func() error {
+		if !nft.Serves(addresses[0]) || nft.Serves(addresses[0].Next()) {
+			return errors.New("the table does not say what the node has served")
+		}
+		return nil
+	})
+	first.start(first.cfg)
+	first.await("back", func(s *vip.Status) bool { return s.Nodes[0].Serves && s.Successors() == 1 })
+	for what, conn := range watches {
+		_ = conn.SetDeadline(time.Now().Add(100 * time.Millisecond))
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("%s: the restart has broken the connection: %v", what, err)
+		}
+	}
+	reaches(first, second)
+	_ = first.cmd.Process.Kill()
+	first.unlisten()
+	reaches(second, client, second)
+}
+
+func TestFirewallIsReloaded(t *testing.T) {
+	t.Parallel()
+	l := newLAN(t)
+	l.cfg.Addresses = addresses[1:] // so the beacons use IPv6
+	first, _, client := pair(l)
+	first.flushRules()
+	reaches(first, client, first)
+}
+
+func TestMistakes(t *testing.T) {
+	t.Parallel()
+	l := newLAN(t)
+	all := l.machines(11, 12, 13, 101)
+	node, stranger, keepalived, client := all[0], all[1], all[2], all[3]
+	for _, a := range addresses {
+		keepalived.ns.AddAddr(t, "eth0", netip.PrefixFrom(a, a.BitLen()))
+	}
+	for _, m := range all[:3] {
+		m.listen()
+	}
+	cfg := l.cfg
+	cfg.KeyFile = filepath.Join(t.TempDir(), "late")
+	node.start(cfg)
+	node.complains("read the key")
+	if err := os.Link(l.cfg.KeyFile, cfg.KeyFile); err != nil {
+		t.Fatal(err)
+	}
+	node.complains("another machine (" + keepalived.ns.Link(t, "eth0").Attrs().HardwareAddr.String())
+	reaches(keepalived, client, node)
+	for _, a := range addresses {
+		keepalived.ns.DelAddr(t, "eth0", netip.PrefixFrom(a, a.BitLen()))
+	}
+	reaches(node, client, node)
+
+	cfg.KeyFile = l.key("wrong")
+	stranger.start(cfg)
+	stranger.complains("with another key")
+	reaches(node, client, stranger)
+	node.await("undisturbed", func(s *vip.Status) bool { return len(s.Nodes) == 1 && s.Nodes[0].Serves && s.Problem() == "" })
+	if err := os.Rename(l.key("right"), cfg.KeyFile); err != nil {
+		t.Fatal(err)
+	}
+	node.await("joined", func(s *vip.Status) bool { return s.Nodes[0].Serves && s.Successors() == 1 })
+}
+
+func TestBGP(t *testing.T) {
+	t.Parallel()
+	l := newLAN(t)
+	all := l.machines(11, 12, 1)
+	nodes, router := all[:2], all[2]
+	l.cfg.Addresses = []netip.Addr{netip.MustParseAddr("203.0.113.9")}
+	l.cfg.Routers, l.cfg.MyASN, l.cfg.PeerASN, l.cfg.HoldTime = []netip.Addr{netip.MustParseAddr("192.0.2.1")}, 64512, 64600, vip.DefaultHoldTime
+	bird := routertest.StartBIRD(t, router.ns, `router id 192.0.2.1;
+		protocol device {}
+		protocol kernel { ipv4 { export all; }; merge paths; }
+		template bgp node { local as 64600; passive; ipv4 { import all; export none; }; }
+		protocol bgp from node { neighbor 192.0.2.11 as 64512; }
+		protocol bgp from node { neighbor 192.0.2.12 as 64512; }`)
+	paths := func(want int) {
+		t.Helper()
+		routertest.Await(t, "the paths", func() bool { return strings.Count(bird.Show("show", "route"), "via ") == want })
+	}
+	for _, n := range nodes {
+		n.ns.AddRoute(t, "eth0", netip.MustParsePrefix("0.0.0.0/0"), l.cfg.Routers[0])
+		n.start(l.cfg)
+	}
+	nodes[0].listen()
+	paths(1)
+	watches := reaches(nodes[0], router, nodes[0])
+	nodes[1].listen()
+	paths(2)
+	nodes[0].hangs.Store(true)
+	paths(1)
+	woken(t, watches)
+	reaches(nodes[1], router, nodes[1])
+}
+
+func TestFollow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now()
+		ask := func() (vip.Status, error) {
+			if since := time.Since(begun); since < 2*time.Second || since > time.Minute {
+				return vip.Status{}, errors.New("refused")
+			}
+			return vip.Status{Addresses: addresses, Nodes: []vip.Node{{Serves: true}}}, nil
+		}
+		var story []string
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		_ = follow(ctx, ask, func(s *vip.Status) {
+			what := "nothing"
+			if s != nil && slices.Equal(s.Addresses, addresses) {
+				what = map[bool]string{true: "serves", false: s.Problem()}[s.Nodes[0].Serves]
+			}
+			story = append(story, time.Since(begun).String()+" "+what)
+		})
+		if want := []string{"2s serves", "1m15s speaker vip has ended on this node: look at its Pod or its unit", "11m0s nothing"}; !slices.Equal(want, story) {
+			t.Errorf("got %q, want %q", story, want)
+		}
+	})
+}
+
+// flushRules does what a firewall does when it is loaded.
+func (m *machine) flushRules() {
+	if _, err := exec.LookPath("nft"); err != nil {
+		netnstest.Skip(m.t, "the program nft is missing")
+	}
+	m.ns.Do(m.t, exec.CommandContext(m.t.Context(), "nft", "flush", "ruleset").Run)
+}
