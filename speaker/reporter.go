@@ -77,7 +77,7 @@ func (r *reporter) sync(ctx context.Context) (time.Duration, error) {
 // look returns what this node does now. It reports false if the engine has ended. What changes meanwhile leads to another report.
 func (r *reporter) look() (report.Node, bool) {
 	n := report.Node{Links: r.drivers.Links.Snapshot(), BGPStatusLimit: r.opts.BGPStatusLimit}
-	n.Says.Port = int32(r.opts.GossipBindPort)
+	n.Says.Port, n.Says.ControlPlane = int32(r.opts.GossipBindPort), status.ControlPlane(r.drivers.controlPlane.Load())
 	ok := r.engine.Query(func(m *ownership.Machine) {
 		n.Status = m.Status()
 		for _, l := range m.Links() {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ownership"
+	corevip "github.com/heraldlb/herald/internal/core/vip"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/speaker/failover"
@@ -94,7 +96,7 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 			Responder: &fake.Responder{}, Gossip: (&fake.Network{}).Join("node1"), Proxy: fake.Proxy(nil),
 			Links: fake.NewLinks(fake.Ethernet("eth0", true, "10.60.0.11/16")),
 		},
-		router: &worldRoutes{node: "node1", changed: func() {}, up: true, since: time.Now()},
+		router: &worldRoutes{node: "node1", changed: func() {}, up: true, since: time.Now()}, controlPlane: &atomic.Pointer[corevip.Status]{},
 	}, wake, log)
 	if err != nil {
 		b.Fatal(err)

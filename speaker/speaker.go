@@ -24,6 +24,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -33,11 +34,13 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/core/pace"
+	corevip "github.com/heraldlb/herald/internal/core/vip"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthport"
 	"github.com/heraldlb/herald/internal/driver/links"
@@ -47,6 +50,7 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/routes"
+	vipnode "github.com/heraldlb/herald/speaker/vip"
 )
 
 const (
@@ -71,6 +75,8 @@ type router interface {
 	Run(ctx context.Context) error
 	// Set gives the newest plan; it returns at once.
 	Set(*lb.Snapshot, []announce.Announcement)
+	// SetControlPlane gives the routes to the API server of this node; it returns at once.
+	SetControlPlane(bgp.ControlPlane)
 	// State returns what is wanted now, and what became of it.
 	State() routes.State
 }
@@ -86,6 +92,8 @@ func newSignals() signals {
 type drivers struct {
 	failover.Drivers
 	router router
+	// controlPlane is what "speaker vip" on this node says; it holds nil on other nodes.
+	controlPlane *atomic.Pointer[corevip.Status]
 	// tasks must run until the engine has ended.
 	tasks []task
 	// sources has the states of BGP and BFD, for the metrics.
@@ -170,12 +178,28 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 			return &obj, client.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)
 		},
 	})
-	return drivers{
+	d := drivers{
 		Drivers: failover.Drivers{Responder: answers, Gossip: others, Links: network, Proxy: proxy},
-		router:  routers,
-		tasks:   []task{others.Run, network.Run, answers.Run, proxy.Run, forward(answers.Changed(), wake.report)},
-		sources: telemetry.Sources{BGP: routers.Sessions, BFD: routers.BFDSessions},
-	}, nil
+		router:  routers, controlPlane: &atomic.Pointer[corevip.Status]{},
+	}
+	d.tasks = []task{others.Run, network.Run, answers.Run, proxy.Run, forward(answers.Changed(), wake.report), d.followControlPlane(wake.report)}
+	d.sources = telemetry.Sources{BGP: routers.Sessions, BFD: routers.BFDSessions, ControlPlane: d.controlPlane.Load}
+	return d, nil
+}
+
+// followControlPlane returns a task that shares the BGP sessions with "speaker vip" on this node, and notes what that says.
+func (d *drivers) followControlPlane(changed latest.Signal) task {
+	held := func() []corevip.Held {
+		state := d.router.State()
+		return corevip.HeldBy(state.Wanted, state.Sessions)
+	}
+	return func(ctx context.Context) error {
+		return vipnode.Follow(ctx, held, func(s *corevip.Status) {
+			d.controlPlane.Store(s)
+			d.router.SetControlPlane(s.Routes())
+			changed.Poke()
+		})
+	}
 }
 
 // forward returns a task that passes a signal on.

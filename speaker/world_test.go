@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,6 +35,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/lb"
+	corevip "github.com/heraldlb/herald/internal/core/vip"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/failover/fake"
@@ -91,6 +93,8 @@ func (f *worldRoutes) Set(s *lb.Snapshot, announcements []announce.Announcement)
 	f.mu.Unlock()
 	f.changed()
 }
+
+func (*worldRoutes) SetControlPlane(bgp.ControlPlane) {}
 
 func (f *worldRoutes) State() routes.State {
 	f.mu.Lock()
@@ -229,7 +233,7 @@ func (w *world) start(name lb.NodeName) {
 	}
 	n.routers = &worldRoutes{node: name, changed: wake.report.Poke, up: w.up[name], since: time.Now()}
 	d := failover.Drivers{Gossip: w.network.Join(name), Links: n.links, Responder: n.answers, Proxy: fake.Proxy(nil)}
-	s, err := newSpeaker(o, cluster, drivers{Drivers: d, router: n.routers}, wake, log)
+	s, err := newSpeaker(o, cluster, drivers{Drivers: d, router: n.routers, controlPlane: &atomic.Pointer[corevip.Status]{}}, wake, log)
 	if err != nil {
 		w.t.Fatal(err)
 	}

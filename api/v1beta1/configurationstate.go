@@ -88,6 +88,37 @@ type ConfigurationStateStatus struct {
 	// +optional
 	// +listType=atomic
 	Networks []string `json:"networks,omitempty"`
+
+	// controlPlane is set if this node takes part in serving the address of the control plane.
+	// +optional
+	ControlPlane *ControlPlaneStatus `json:"controlPlane,omitempty"`
+}
+
+// ControlPlaneStatus is what one node does for the address of the control plane.
+type ControlPlaneStatus struct {
+	// addresses are those of the control plane. No pool gives them out.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=2
+	Addresses []string `json:"addresses"`
+
+	// serves means that this node answers ARP and NDP for the addresses, or wants
+	// routers to send it their clients.
+	// +optional
+	Serves bool `json:"serves,omitempty"`
+
+	// apiServer is how the API server of this node answers /readyz: Ready, Answering
+	// (with anything but 200), Silent or NotListening.
+	// +optional
+	APIServer string `json:"apiServer,omitempty"`
+
+	// unheard are the host names of the other nodes that this one no longer hears.
+	// +optional
+	// +listType=atomic
+	Unheard []string `json:"unheard,omitempty"`
+
+	// problem says what is wrong on this node, and how to mend it.
+	// +optional
+	Problem string `json:"problem,omitempty"`
 }
 
 // ConfigurationStateList is a list of ConfigurationState.

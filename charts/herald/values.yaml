@@ -88,6 +88,11 @@ prometheus:
       enabled: true
       labels:
         severity: critical
+    # -- Something is wrong with the address of the control plane, or no other node could serve it.
+    controlPlane:
+      enabled: true
+      labels:
+        severity: warning
     # -- Several nodes answer for one address.
     twoOwners:
       enabled: true

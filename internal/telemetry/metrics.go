@@ -14,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/members"
+	"github.com/heraldlb/herald/internal/core/vip"
 )
 
 // Metrics are the metrics of one program. This file defines all of them; `go
@@ -54,6 +55,8 @@ type Sources struct {
 	Takeovers func() []uint64        // one: how often this node took over addresses
 	Steps     func() []time.Duration // one: the longest step of the fail-over engine
 	Behind    func() bool            // the speaker cannot read the cluster
+	// ControlPlane returns what this node does for the address of the control plane, or nil.
+	ControlPlane func() *vip.Status
 }
 
 // NewControllerMetrics returns the metrics of the controller. behind reports whether it cannot read the cluster; nil: it can.
@@ -125,7 +128,33 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 	addBGP(m, from.BGP)
 	addBFD(m, from.BFD)
 	addSpeakers(m, from.Speakers)
+	addControlPlane(m, from.ControlPlane)
 	return m
+}
+
+func addControlPlane(m *Metrics, state func() *vip.Status) {
+	type status = vip.Status
+	addGroup(m, &group[status]{
+		state: func() []status {
+			if state != nil {
+				if s := state(); s != nil && len(s.Addresses) > 0 {
+					return []status{*s}
+				}
+			}
+			return nil
+		},
+		labels: []string{"ip"}, values: func(s *status) []string { return []string{s.Addresses[0].String()} },
+		metrics: []metric[status]{
+			{"herald_vip_serves_bool", gauge, "1 if this node serves the address of the control plane. Only nodes with speaker vip have these metrics.",
+				func(s *status) float64 { return oneIf(s.Nodes[0].Serves) }},
+			{"herald_vip_api_server_health", gauge, "How the API server of this node answers: 3 ready, 2 answering, 1 silent, 0 not listening.",
+				func(s *status) float64 { return float64(s.Nodes[0].Best) }},
+			{"herald_vip_successors", gauge, "Other nodes that are heard, and whose API servers answer.",
+				func(s *status) float64 { return float64(s.Successors()) }},
+			{"herald_vip_problem_bool", gauge, "1 if something is wrong with the address on this node. heraldctl status says what.",
+				func(s *status) float64 { return oneIf(s.Problem() != "") }},
+		},
+	})
 }
 
 func addL2(m *Metrics, state func() []l2.AddressState) {

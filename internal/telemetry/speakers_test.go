@@ -3,12 +3,15 @@
 package telemetry_test
 
 import (
+	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/heraldlb/herald/internal/core/members"
+	"github.com/heraldlb/herald/internal/core/vip"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -38,5 +41,33 @@ herald_speakers_known 2
 		"herald_speaker_deaf_interfaces", "herald_speaker_cut_off_bool", "herald_speakers_alive", "herald_speakers_known")
 	if err != nil {
 		t.Error(err)
+	}
+}
+
+func TestControlPlane(t *testing.T) {
+	t.Parallel()
+	var status *vip.Status
+	m := telemetry.NewSpeakerMetrics(telemetry.Sources{ControlPlane: func() *vip.Status { return status }})
+	values := func() (out []string) {
+		families, err := m.Registry.Gather()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, f := range families {
+			if name, ok := strings.CutPrefix(f.GetName(), "herald_vip_"); ok {
+				out = append(out, fmt.Sprint(name, "=", f.GetMetric()[0].GetGauge().GetValue()))
+			}
+		}
+		return out
+	}
+	if got := values(); got != nil {
+		t.Errorf("a node outside the control plane has %v", got)
+	}
+	status = &vip.Status{
+		Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.9")},
+		Nodes:     []vip.Node{{Serves: true, Best: vip.Ready}, {Best: vip.Answering}, {Best: vip.Ready, Unheard: true}, {Best: vip.Silent}},
+	}
+	if got, want := strings.Join(values(), " "), "api_server_health=3 problem_bool=0 serves_bool=1 successors=1"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -104,7 +104,10 @@ type Routes struct {
 	passwords *passwords
 	gate      bgp.ProxyGate
 	plans     latest.Value[plan]
-	secrets   secrets // only loop uses them
+	beside    latest.Value[bgp.ControlPlane]
+	// Only loop uses these.
+	secrets      secrets
+	controlPlane bgp.ControlPlane
 
 	mu      sync.Mutex // guards the rest
 	wanted  bgp.Wanted
@@ -137,7 +140,7 @@ func assemble(cfg Config, sessions bgpSessions, failures bfdSessions, ports heal
 	return &Routes{
 		cfg: cfg, sessions: sessions, ports: ports, passwords: &passwords{cfg.ReadSecret, latest.New[[]string](), latest.New[secrets]()},
 		detector: newDetector(failures, cfg.Links, sessions.Lost, cfg.Changed, cfg.Logger.With(telemetry.KeyComponent, "bfd")),
-		gate:     bgp.ProxyGate{Delay: cfg.AnnounceDelay, Health: ports.Health}, plans: latest.New[plan](),
+		gate:     bgp.ProxyGate{Delay: cfg.AnnounceDelay, Health: ports.Health}, plans: latest.New[plan](), beside: latest.New[bgp.ControlPlane](),
 	}
 }
 
@@ -151,6 +154,9 @@ func (r *Routes) BFDSessions() []bfd.Status { return r.detector.sessions.State()
 func (r *Routes) Set(s *lb.Snapshot, announcements []announce.Announcement) {
 	r.plans.Put(plan{s, announcements})
 }
+
+// SetControlPlane gives the routes to the API server of this node. It returns at once.
+func (r *Routes) SetControlPlane(c bgp.ControlPlane) { r.beside.Put(c) }
 
 // State returns what is wanted now, and what became of it.
 func (r *Routes) State() State {
@@ -198,6 +204,11 @@ func (r *Routes) loop(ctx context.Context) {
 				r.passwords.names.Put(names)
 			}
 		case r.secrets = <-r.passwords.found:
+		case c := <-r.beside:
+			if slices.Equal(c.Addresses, r.controlPlane.Addresses) && slices.Equal(c.Routers, r.controlPlane.Routers) {
+				continue
+			}
+			r.controlPlane = c
 		case <-r.cfg.LinksChanged:
 			if now := addressesOf(r.cfg.Links()); !slices.Equal(now, addresses) { // and not for each Pod
 				addresses = now
@@ -225,7 +236,7 @@ func (r *Routes) loop(ctx context.Context) {
 		}
 		due, again := r.gate.Step(p.announcements, time.Now())
 		r.ports.Set(r.hosts(p.snapshot), r.gate.Ports())
-		r.apply(bgp.Plan(p.snapshot, r.cfg.Node, due, bgp.Inputs{Secret: r.secrets.get, NoBFD: r.cfg.NoBFD}))
+		r.apply(bgp.Plan(p.snapshot, r.cfg.Node, due, bgp.Inputs{Secret: r.secrets.get, NoBFD: r.cfg.NoBFD, ControlPlane: r.controlPlane}))
 		if again == 0 {
 			again = time.Hour
 		}
@@ -268,7 +279,7 @@ func (r *Routes) apply(w bgp.Wanted) {
 // alone.
 func (r *Routes) leave(p plan) {
 	due, _ := r.gate.Step(p.announcements, time.Now())
-	draining := bgp.Plan(p.snapshot, r.cfg.Node, due, bgp.Inputs{Secret: r.secrets.get, Draining: true})
+	draining := bgp.Plan(p.snapshot, r.cfg.Node, due, bgp.Inputs{Secret: r.secrets.get, Draining: true, ControlPlane: r.controlPlane})
 	if !slices.ContainsFunc(draining.Sessions, func(s bgp.Session) bool { return !s.Key.GracefulRestart && len(s.Routes) > 0 }) {
 		return
 	}

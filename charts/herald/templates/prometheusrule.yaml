@@ -29,6 +29,23 @@ spec:
             summary: '{{`Clients do not reach the Service {{ $labels.service }}: {{ $labels.reason }}`}}'
             description: '{{`To see why, and what to do: heraldctl explain service {{ $labels.service }}`}}'
         {{- end }}
+        {{- if ($r.controlPlane).enabled }}
+        - alert: HeraldControlPlaneProblem
+          expr: herald_vip_problem_bool == 1
+          for: 1m
+          {{- include "herald.alertLabels" $r.controlPlane | nindent 10 }}
+          annotations:
+            summary: '{{`The node of {{ $labels.pod }} has a problem with the address {{ $labels.ip }} of the control plane`}}'
+            description: 'To see which: heraldctl status'
+        - alert: HeraldControlPlaneAlone
+          # A control plane that never had a second node is left alone.
+          expr: herald_vip_serves_bool == 1 and herald_vip_successors == 0 and on (ip) max by (ip) (max_over_time(herald_vip_successors[1d])) > 0
+          for: 5m
+          {{- include "herald.alertLabels" $r.controlPlane | nindent 10 }}
+          annotations:
+            summary: '{{`No other node could serve the address {{ $labels.ip }} of the control plane`}}'
+            description: 'To see why, run this on a node of the control plane: heraldctl vip status'
+        {{- end }}
         {{- if $r.twoOwners.enabled }}
         - alert: HeraldTwoOwners
           expr: count by (ip) (count by (ip, node) (metallb_speaker_announced{protocol="layer2"})) > 1

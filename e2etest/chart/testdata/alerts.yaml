@@ -48,6 +48,36 @@ tests:
             exp_annotations:
               summary: '2 nodes answer for the address 192.0.2.1'
               description: 'Some connections fail. The speakers of these nodes do not hear each other. See whether a firewall blocks port 7946 (TCP and UDP) between the nodes.'
+  - name: the control plane has lost its other nodes, and another one never had any
+    interval: 1m
+    input_series:
+      - series: 'herald_vip_serves_bool{ip="192.0.2.9",pod="speaker-1"}'
+        values: '1x10'
+      - series: 'herald_vip_successors{ip="192.0.2.9",pod="speaker-1"}'
+        values: '2 2 0x8'
+      - series: 'herald_vip_problem_bool{ip="192.0.2.9",pod="speaker-1"}'
+        values: '0x10'
+      - series: 'herald_vip_problem_bool{ip="192.0.2.9",pod="speaker-2"}'
+        values: '1x10'
+      - series: 'herald_vip_serves_bool{ip="192.0.2.8",pod="speaker-3"}'
+        values: '1x10'
+      - series: 'herald_vip_successors{ip="192.0.2.8",pod="speaker-3"}'
+        values: '0x10'
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: HeraldControlPlaneAlone
+        exp_alerts:
+          - exp_labels: {severity: warning, ip: 192.0.2.9, pod: speaker-1}
+            exp_annotations:
+              summary: 'No other node could serve the address 192.0.2.9 of the control plane'
+              description: 'To see why, run this on a node of the control plane: heraldctl vip status'
+      - eval_time: 2m
+        alertname: HeraldControlPlaneProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, ip: 192.0.2.9, pod: speaker-2}
+            exp_annotations:
+              summary: 'The node of speaker-2 has a problem with the address 192.0.2.9 of the control plane'
+              description: 'To see which: heraldctl status'
   - name: a speaker hears no other
     interval: 1m
     input_series:

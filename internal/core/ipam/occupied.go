@@ -77,7 +77,7 @@ func (p *pool) takesBack(w *work, a netip.Addr) string {
 	case p.AvoidBuggyIPs && buggy(a): // with or without an occupant
 	case o == nil:
 		return p.busy(w, a)
-	case o.Kind == lb.ClusterAddress,
+	case o.Kind == lb.ClusterAddress, o.Kind == lb.ControlPlaneAddress && !slices.Contains(w.svc.Tentative, a),
 		o.Kind == lb.ForeignAddress && (slices.Contains(w.svc.Request.Addresses, a) || !slices.Contains(w.svc.Tentative, a)):
 		return ""
 	}

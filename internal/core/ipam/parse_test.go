@@ -37,7 +37,7 @@ import (
 //	    addresses=ADDRESS,ADDRESS  pool=NAME  4=N  6=N  services=a,b  with=LABELS
 //	    invalid=TEXT_WITH_UNDERSCORES
 //	occupied RANGE BY_WITH_UNDERSCORES OPTION... | free RANGE
-//	    api  foreign  node  ports=80,udp/53
+//	    api  foreign  control-plane  node  ports=80,udp/53
 //	remember NS/NAME ADDRESS,ADDRESS | forget NS/NAME
 //	delete advertisement NAME | delete pool NAME | delete service NS/NAME | delete pools | delete reservation NS/NAME
 //
@@ -263,6 +263,8 @@ func (c *cluster) occupy(add bool, addresses string, options []string) error {
 			o.Kind = lb.APIAddress
 		case "foreign":
 			o.Kind = lb.ForeignAddress
+		case "control-plane":
+			o.Kind = lb.ControlPlaneAddress
 		case "node":
 			o.Node = true
 		case "ports":

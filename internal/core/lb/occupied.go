@@ -28,4 +28,6 @@ const (
 	// ForeignAddress is in use by a machine outside the cluster. The Service loses it only
 	// if the address is tentative, the Service does not ask for it, and there is another one.
 	ForeignAddress
+	// ControlPlaneAddress is that of the control plane, as speakers say. On their word, the Service loses it only if it is tentative.
+	ControlPlaneAddress
 )

@@ -38,6 +38,13 @@ func occupied(o Objects, pools []lb.Pool) []lb.Occupied {
 			}
 		}
 	}
+	for _, s := range o.ConfigurationStates {
+		if c := s.Status.ControlPlane; c != nil {
+			for _, ip := range c.Addresses {
+				x.add(ip, lb.Occupied{By: "the control plane", Kind: lb.ControlPlaneAddress})
+			}
+		}
+	}
 	for _, p := range o.Pools {
 		for _, c := range p.Status.Conflicts {
 			x.add(c.Address, lb.Occupied{By: "another machine on the network (" + c.Machine + ")", Kind: lb.ForeignAddress})

@@ -43,6 +43,9 @@ func TestOccupied(t *testing.T) {
 				corev1.NodeAddress{Type: corev1.NodeHostName, Address: "192.0.2.3"}),
 		},
 		APIServers: []*discoveryv1.EndpointSlice{servers},
+		ConfigurationStates: []*v1beta1.ConfigurationState{
+			{Status: v1beta1.ConfigurationStateStatus{ControlPlane: &v1beta1.ControlPlaneStatus{Addresses: []string{"192.0.2.10", "192.0.2.2"}}}},
+		},
 		Services: []*corev1.Service{svc("a", func(s *corev1.Service) {
 			s.Spec.Type, s.Spec.ClusterIPs = corev1.ServiceTypeClusterIP, []string{"192.0.2.18", "10.96.0.1"}
 		})},
@@ -60,6 +63,7 @@ func TestOccupied(t *testing.T) {
 		{Range: rangeOf("192.0.2.1/32"), By: `the API server on node "cp"`, Kind: lb.APIAddress, Node: true, Ports: append(append([]lb.Port{}, kubelet...), api...)},
 		{Range: rangeOf("192.0.2.2/32"), By: `node "n1"`, Node: true, Ports: kubelet},
 		{Range: rangeOf("192.0.2.9/32"), By: "the API server", Kind: lb.APIAddress, Ports: api},
+		{Range: rangeOf("192.0.2.10/32"), By: "the control plane", Kind: lb.ControlPlaneAddress},
 		{Range: rangeOf("192.0.2.16-192.0.2.17"), By: "the network of the Pods"},
 		{Range: rangeOf("192.0.2.18/32"), By: "Service shop/a as its ClusterIP"},
 		{Range: rangeOf("192.0.2.19-192.0.2.20"), By: "the network of the Pods"},

@@ -11,6 +11,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/vip"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -35,6 +36,27 @@ func L2Statuses(who Speaker, have []*v1beta1.ServiceL2Status, reports []v1beta1.
 	return perService(who, have, want, func(s *v1beta1.ServiceL2Status) any { return s.Status })
 }
 
+// ControlPlane returns what a speaker reports of the address of the control plane; nil for nil.
+func ControlPlane(s *vip.Status) *v1beta1.ControlPlaneStatus {
+	if s == nil {
+		return nil
+	}
+	self := s.Nodes[0]
+	out := &v1beta1.ControlPlaneStatus{Serves: self.Serves, Problem: s.Problem()}
+	if self.Addr.IsValid() {
+		out.APIServer = self.Best.String()
+	}
+	for _, a := range s.Addresses {
+		out.Addresses = append(out.Addresses, a.String())
+	}
+	for _, n := range s.Nodes {
+		if n.Unheard {
+			out.Unheard = append(out.Unheard, n.Name)
+		}
+	}
+	return out
+}
+
 // SpeakerState returns the write for the ConfigurationState of a speaker. said are its unreachable nodes, its interfaces
 // and their networks. A speaker that has not settled does not know who lives: then what it said of that before stays.
 func SpeakerState(who Speaker, have []*v1beta1.ConfigurationState, problems []snapshot.Problem, said v1beta1.ConfigurationStateStatus,
@@ -51,7 +73,7 @@ func SpeakerState(who Speaker, have []*v1beta1.ConfigurationState, problems []sn
 	want.Interfaces = append([]string{}, said.Interfaces...) // none is something else than not known
 	want.Networks = slices.Compact(slices.Sorted(slices.Values(said.Networks)))
 	want.Unreachable, want.StandingIn, want.Port = said.Unreachable, said.StandingIn, said.Port
-	want.BGPStatusLimit = said.BGPStatusLimit
+	want.BGPStatusLimit, want.ControlPlane = said.BGPStatusLimit, said.ControlPlane
 	if !settled {
 		want.Unreachable = old.Status.Unreachable
 	}

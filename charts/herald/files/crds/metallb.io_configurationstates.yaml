@@ -125,6 +125,42 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              controlPlane:
+                description: controlPlane is set if this node takes part in serving
+                  the address of the control plane.
+                properties:
+                  addresses:
+                    description: addresses are those of the control plane. No pool
+                      gives them out.
+                    items:
+                      type: string
+                    maxItems: 2
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  apiServer:
+                    description: |-
+                      apiServer is how the API server of this node answers /readyz: Ready, Answering
+                      (with anything but 200), Silent or NotListening.
+                    type: string
+                  problem:
+                    description: problem says what is wrong on this node, and how
+                      to mend it.
+                    type: string
+                  serves:
+                    description: |-
+                      serves means that this node answers ARP and NDP for the addresses, or wants
+                      routers to send it their clients.
+                    type: boolean
+                  unheard:
+                    description: unheard are the host names of the other nodes that
+                      this one no longer hears.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                required:
+                - addresses
+                type: object
               errorSummary:
                 description: errorSummary holds what is wrong with which object; empty
                   if Valid.
