@@ -43,7 +43,7 @@ cp LICENSE "$stage"
 sed "s|VERSION|$version|" tools/krew.yaml >"$out/krew.yaml"
 for platform in linux-amd64 linux-arm64 darwin-amd64 darwin-arm64; do
 	GOOS=${platform%-*} GOARCH=${platform#*-} GOFLAGS='' GOAMD64=v1 GOARM64=v8.0 GOWORK=off CGO_ENABLED=0 \
-		go build -trimpath -buildvcs=false -ldflags "-s -w -buildid= -X main.version=$version" -o "$stage/heraldctl" ./cmd/heraldctl
+		go build -trimpath -buildvcs=false -ldflags "-s -w -buildid= -X main.version=$version -X main.speakerImage=$registry/speaker:$version" -o "$stage/heraldctl" ./cmd/heraldctl
 	archive=heraldctl-$platform.tar.gz
 	tar -C "$stage" --mtime="$time" --owner=0 --group=0 --numeric-owner --mode=a+rX,go-w -cf - heraldctl LICENSE | gzip -n >"$out/$archive"
 	cat >>"$out/krew.yaml" <<-END
@@ -54,6 +54,12 @@ for platform in linux-amd64 linux-arm64 darwin-amd64 darwin-arm64; do
 	END
 done
 bin/images-tool --version "$version" --modules "$stage/heraldctl" >"$out/heraldctl.spdx.json"
+
+# The speaker, for nodes that run "speaker vip" with systemd.
+for arch in amd64 arm64; do
+	GOOS=linux GOARCH=$arch GOFLAGS='' GOAMD64=v1 GOARM64=v8.0 GOWORK=off CGO_ENABLED=0 \
+		go build -trimpath -buildvcs=false -ldflags "-s -w -buildid= -X main.version=$version" -o "$out/herald-speaker-linux-$arch" ./cmd/speaker
+done
 
 # What has changed: the part of the changelog for this version, or what is not released yet.
 notes() { awk -v title="## $1" '/^## / {on = $0 == title; next} on && (text = text || NF)' CHANGELOG.md; }

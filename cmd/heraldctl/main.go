@@ -35,9 +35,10 @@ const long = `heraldctl shows which Service has which address, and why.
   heraldctl explain service shop/web --from cluster.yaml
 
   heraldctl migrate                       replace MetalLB with Herald, step by step
+  heraldctl vip manifest --address IP     an address for the control plane, before there is a cluster
 
 It uses the permissions of your kubeconfig or, inside a Pod, of the ServiceAccount. Only l2 move, l2 balance
-and migrate change something.`
+and migrate change something in the cluster.`
 
 func main() {
 	cmd := command()
@@ -72,7 +73,7 @@ func command() *cobra.Command {
 	s.addFrom(explain)
 	explain.AddCommand(explainServiceCommand(s))
 	cmd.AddCommand(statusCommand(s), addressesCommand(s), explain, checkCommand(s), l2Command(s), bgpCommand(s), uiCommand(s), dumpCommand(s),
-		migrateCommand(s), program.Version(version))
+		migrateCommand(s), vipCommand(), program.Version(version))
 	f := cmd.PersistentFlags()
 	f.StringVar(&s.kubeconfig, "kubeconfig", "", "kubeconfig file (default: $KUBECONFIG, else ~/.kube/config, else the Pod's ServiceAccount)")
 	f.StringVar(&s.context, "context", "", "context of the kubeconfig (default: the current context)")

@@ -36,6 +36,8 @@ type Status struct {
 	// a node announces.
 	Services Share      `json:"services"`
 	Pools    []PoolFill `json:"pools"`
+	// ControlPlane is nil unless Herald serves its address.
+	ControlPlane *ControlPlane `json:"controlPlane,omitempty"`
 	// Problems keep clients from a Service, or will when something else fails.
 	Problems []Finding `json:"problems"`
 	// Warnings can wait.
@@ -91,6 +93,7 @@ func (v *View) Status() Status {
 		Warnings:   []Finding{},
 	}
 	s.programs(v)
+	s.controlPlane(v)
 	s.kubeProxy(v)
 	s.objects(v)
 	s.rivals(v)

@@ -46,6 +46,9 @@ func (s *Status) lines() []string {
 		fmt.Sprintf("controller\t%s ready\t%s\t%s", s.Controller.Pods, strings.Join(s.Controller.Versions, ", "), leader),
 		fmt.Sprintf("speaker\t%s ready\t%s", s.Speaker.Pods, strings.Join(s.Speaker.Versions, ", ")),
 	}
+	if s.ControlPlane != nil {
+		lines = append(lines, "control plane\t"+s.ControlPlane.Text)
+	}
 	if s.Sessions.Total > 0 {
 		lines = append(lines, fmt.Sprintf("BGP sessions\t%s up", s.Sessions))
 	}

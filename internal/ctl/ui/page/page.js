@@ -276,6 +276,7 @@ function footer(p) {
     return el("label", "", `${x.name}: ${m.value.toLocaleString("en")} of ${count(x.total, `${x.family} address`)} used`, m);
   };
   const notes = [...p.status.warnings.map((w) => `${w.about}: ${w.text}`), ...(p.notes ?? [])];
+  if (p.status.controlPlane) notes.unshift(`control plane: ${p.status.controlPlane.text}`);
   document.getElementById("pools").replaceChildren(...full.map(bar), ...notes.map((n) => el("small", "", sentence(n))));
 }
 

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+)
+
+func manifest(t *testing.T, args ...string) (text, notice string, err error) {
+	t.Helper()
+	var out, errs bytes.Buffer
+	cmd := vipManifestCommand()
+	cmd.SilenceUsage, cmd.SilenceErrors = true, true
+	cmd.SetOut(&out)
+	cmd.SetErr(&errs)
+	cmd.SetArgs(args)
+	err = cmd.ExecuteContext(t.Context())
+	return out.String(), errs.String(), err
+}
+
+func TestVIPManifest(t *testing.T) {
+	t.Parallel()
+	key := filepath.Join(t.TempDir(), "herald", "vip.key")
+	flags := []string{"--address", "192.0.2.9", "--address", "2001:db8::9", "--key-file", key}
+	want := []string{"vip", "--address=192.0.2.9,2001:db8::9", "--key-file=" + key}
+
+	text, notice, err := manifest(t, flags...)
+	var pod corev1.Pod
+	if err != nil || yaml.UnmarshalStrict([]byte(text), &pod) != nil || !slices.Equal(pod.Spec.Containers[0].Args, want) || pod.Spec.Volumes[0].HostPath.Path != filepath.Dir(key) {
+		t.Fatalf("%v:\n%s", err, text)
+	}
+	first, err := os.ReadFile(key)
+	if err != nil || len(first) < 16 || !strings.Contains(notice, "Made a new key") || strings.Contains(text+notice, string(first[:16])) {
+		t.Fatalf("the key has %d bytes (%v); the command says: %s", len(first), err, notice)
+	}
+
+	text, notice, err = manifest(t, append(flags, "--kind", "daemonset")...)
+	var set appsv1.DaemonSet
+	if err != nil || yaml.UnmarshalStrict([]byte(text), &set) != nil || !slices.Equal(set.Spec.Template.Spec.Containers[0].Args, want) {
+		t.Fatalf("%v:\n%s", err, text)
+	}
+	if again, _ := os.ReadFile(key); notice != "" || !bytes.Equal(first, again) {
+		t.Errorf("the key was replaced: %s", notice)
+	}
+
+	text, _, err = manifest(t, append(flags, "--kind", "systemd")...)
+	if err != nil || !strings.Contains(text, "\nExecStart=/usr/local/bin/herald-speaker vip \""+want[1]+"\" ") {
+		t.Errorf("%v:\n%s", err, text)
+	}
+}
+
+func TestVIPManifestRefuses(t *testing.T) {
+	t.Parallel()
+	for args, want := range map[string]string{
+		"--kind pod":                            "--address is required",
+		"--address 192.0.2.9/24":                "without a prefix length",
+		"--address 192.0.2.9 --kind job":        "use pod, daemonset or systemd",
+		"--address 192.0.2.9 --key-file my.key": "whole paths",
+	} {
+		if text, _, err := manifest(t, strings.Fields(args)...); text != "" || err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %q and %v, want an error with %q", args, text, err, want)
+		}
+	}
+}
+
+func TestSpeakerImageIsThatOfTheChart(t *testing.T) {
+	t.Parallel()
+	chart, err := os.ReadFile("../../charts/herald/Chart.yaml")
+	if _, tag, _ := strings.Cut(speakerImage, ":"); err != nil || !strings.Contains(string(chart), "\nappVersion: "+tag+"\n") {
+		t.Errorf("the chart has another version than %s (%v)", speakerImage, err)
+	}
+}

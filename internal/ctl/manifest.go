@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"text/template"
+
+	"github.com/heraldlb/herald/internal/core/vip"
+)
+
+// Manifest is what runs "speaker vip" on a node. All fields are required.
+type Manifest struct {
+	// Kind is pod, daemonset or systemd.
+	Kind string
+	// Image has the speaker, and Program is its path on the node.
+	Image, Program string
+	// Args are the flags that make Config.
+	Args   []string
+	Config vip.Config
+}
+
+// The directories are mounted, not the files: so the Pod starts without them, and can say what is missing.
+const manifests = `{{define "spec" -}}
+hostNetwork: true
+dnsPolicy: Default
+priorityClassName: system-node-critical
+automountServiceAccountToken: false
+enableServiceLinks: false
+containers:
+  - name: vip
+    image: {{printf "%q" .Image}}
+    imagePullPolicy: IfNotPresent
+    args:
+      - vip
+      {{- range .Args}}
+      - {{printf "%q" .}}
+      {{- end}}
+    resources:
+      requests: {cpu: 25m, memory: 32Mi}
+    securityContext:
+      runAsUser: 0
+      runAsGroup: 0
+      allowPrivilegeEscalation: false
+      readOnlyRootFilesystem: true
+      seccompProfile: {type: RuntimeDefault}
+      capabilities: {drop: [ALL], add: [NET_ADMIN, NET_RAW]}
+    volumeMounts:
+      {{- range $i, $dir := .Directories}}
+      - {name: secrets-{{$i}}, mountPath: {{printf "%q" $dir}}, readOnly: true}
+      {{- end}}
+volumes:
+  {{- range $i, $dir := .Directories}}
+  - name: secrets-{{$i}}
+    hostPath: {path: {{printf "%q" $dir}}, type: DirectoryOrCreate}
+  {{- end}}
+{{- end}}
+
+{{- define "metadata" -}}
+metadata:
+  name: herald-vip
+  namespace: kube-system
+  labels: {app.kubernetes.io/name: herald-vip}
+{{- end}}
+
+{{- define "pod" -}}
+apiVersion: v1
+kind: Pod
+{{template "metadata"}}
+spec:
+{{spec 2}}
+{{end}}
+
+{{- define "daemonset" -}}
+apiVersion: apps/v1
+kind: DaemonSet
+{{template "metadata"}}
+spec:
+  selector:
+    matchLabels: {app.kubernetes.io/name: herald-vip}
+  minReadySeconds: 10
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: herald-vip}
+    spec:
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
+      tolerations: [{operator: Exists}]
+{{spec 6}}
+{{end}}
+
+{{- define "systemd" -}}
+[Unit]
+Description=Herald: the address of the control plane
+# It waits for the addresses of the node by itself.
+After=network.target
+
+[Service]
+ExecStart={{.Program}} vip{{range .Args}} {{printf "%q" .}}{{end}}
+Restart=always
+RestartSec=1
+CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW
+NoNewPrivileges=yes
+ProtectSystem=strict
+ProtectHome=read-only
+
+[Install]
+WantedBy=multi-user.target
+{{end}}`
+
+// Directories returns those with the files that the program reads.
+func (m *Manifest) Directories() []string {
+	dirs := []string{filepath.Dir(m.Config.KeyFile)}
+	if m.Config.PasswordFile != "" {
+		dirs = append(dirs, filepath.Dir(m.Config.PasswordFile))
+	}
+	return slices.Compact(dirs)
+}
+
+// Render returns the text of the manifest, or all that is wrong with the flags.
+func (m *Manifest) Render() (string, error) {
+	if err := m.Config.Validate(); err != nil {
+		return "", err
+	}
+	if !slices.Contains([]string{"pod", "daemonset", "systemd"}, m.Kind) {
+		return "", fmt.Errorf("--kind %q is unknown: use pod, daemonset or systemd", m.Kind)
+	}
+	for _, dir := range m.Directories() {
+		if !filepath.IsAbs(dir) || dir == "/" {
+			return "", fmt.Errorf("--key-file and --bgp-password-file need whole paths in a directory of their own, such as %s", vip.DefaultKeyFile)
+		}
+	}
+	t := template.New("")
+	render := func(name string) (string, error) {
+		var b strings.Builder
+		err := t.ExecuteTemplate(&b, name, m)
+		return b.String(), err
+	}
+	template.Must(t.Funcs(template.FuncMap{"spec": func(depth int) (string, error) {
+		text, err := render("spec")
+		indent := strings.Repeat(" ", depth)
+		return indent + strings.ReplaceAll(text, "\n", "\n"+indent), err
+	}}).Parse(manifests))
+	return render(m.Kind)
+}
