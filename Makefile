@@ -53,6 +53,10 @@ root:
 demo: root deps bin/demo lab-programs ## 4m | 30s | a cluster, a Service, a client, a cut cable: watch Herald work (root)
 	bin/demo $(DEMO_ARGS)
 
+.PHONY: vip-demo
+vip-demo: root deps bin/demo kubeadm-programs ## 6m | 2m | kubeadm makes a control plane of three nodes through Herald's address; its owner loses its power (root)
+	bin/demo -vip $(DEMO_ARGS)
+
 .PHONY: kind-demo
 kind-demo: bin/kind ## 4m | 2m | the same on kind, with Docker: runs examples/kind/demo.sh (without Docker: 17m, root)
 	@$(MAKE) example EXAMPLE=kind
@@ -116,7 +120,7 @@ test-api: api-programs $(if $(NO_LAB),,bin/prometheus) ## 5m | 1m | level 5: the
 	@tools/test.sh api
 
 .PHONY: test-scenarios
-test-scenarios: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous) ## 14m | 10m | level 6: scenarios in the lab (root); RUN=NAME picks some, ALL=1 adds those of test-all
+test-scenarios: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous kubeadm-programs) ## 14m | 10m | level 6: scenarios in the lab (root); RUN=NAME picks some, ALL=1 adds those of test-all
 	@tools/test.sh scenarios
 
 .PHONY: test-images
@@ -135,7 +139,7 @@ sim: ## 75m | 70m | simulate histories of clusters: SEEDS of them, from FIRST_SE
 	go test ./internal/core/sim -run '^TestHistories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
 
 .PHONY: bench
-bench: root deps bin/bench lab-programs ## 110m | 100m | measure; JSON lines to BENCH_OUT, options in BENCH_ARGS (root)
+bench: root deps bin/bench kubeadm-programs bin/keepalived ## 120m | 110m | measure; JSON lines to BENCH_OUT, options in BENCH_ARGS (root)
 	BENCH_OUT=$(or $(BENCH_OUT),bin/bench.jsonl) bin/bench $(BENCH_ARGS)
 
 ##@ The lab by hand (root)
@@ -188,6 +192,10 @@ clean: ## | 1s | remove bin/
 .PHONY: lab-programs
 lab-programs: bin/kubernetes bin/helm bin/containerd bin/routers bin/lab build
 
+.PHONY: kubeadm-programs
+kubeadm-programs: lab-programs
+	@[[ $$(readlink bin/kubernetes/kubeadm) != ../kubeadm ]] || $(MAKE) bin/kubeadm
+
 # Other systems have no kube-apiserver. The tests that need it are skipped there.
 .PHONY: api-programs
 api-programs: $(if $(LINUX),bin/kubernetes) bin/helm bin/gotestsum build
@@ -207,6 +215,12 @@ bin/containerd: tools/unpack.sh
 bin/routers: tools/routers.sh tools/unpack.sh
 	@mkdir -p bin
 	tools/routers.sh $@
+	@touch $@
+
+# make bench compares the address of the control plane with it. It gets the libraries that a small Debian lacks.
+bin/keepalived: tools/unpack.sh
+	@mkdir -p bin
+	tools/unpack.sh $@ keepalived libnl-3-200 libnl-genl-3-200 libsnmp40 libsensors5 libwrap0 libpci3 libnsl2 libnftnl11 libmnl0 libglib2.0-0
 	@touch $@
 
 # Its promtool tests the alerts of the chart.

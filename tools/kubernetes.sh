@@ -46,12 +46,13 @@ esac
 if [[ $which == source ]]; then
 	"${MAKE:-make}" --silent bin/kube
 	for p in $programs; do ln -sf ../kube "bin/kubernetes/$p"; done # it looks at the name that it is called by
+	ln -sf ../kubeadm bin/kubernetes/ # few targets build it
 	exit
 fi
 for p in $programs; do
 	[[ -x $from/$p ]] || { echo "KUBERNETES=$which: the directory has no $p; it needs $programs" >&2 && exit 1; }
 done
-for p in $programs; do ln -sf "$from/$p" bin/kubernetes/; done
+for p in $programs kubeadm; do ln -sf "$from/$p" bin/kubernetes/; done # only lab up --kubeadm needs the last one
 # The lab needs Helm 4. Without it here, make builds it.
 if [[ ! -e bin/helm && $("$from/helm" version --short 2>/dev/null) == v4.* ]]; then
 	ln -sf "$from/helm" bin/helm

@@ -111,6 +111,12 @@ func groups() []group {
 			run:   deaths,
 		},
 		{
+			title: "the address of the control plane",
+			names: append(vipDeathNames(), "vip_apiserver_killed_ms_p50", "vip_apiserver_hung_ms_p50", "vip_false_moves", "vip_rss_mb"),
+			lab:   &lab.Options{Nodes: 3, Kubeadm: true},
+			run:   vip,
+		},
+		{
 			title: "BGP with FRR",
 			names: []string{"bgp_dead_node_p50_ms", "bgp_dead_node_max_ms", "bgp_announce_p50_ms", "bgp_announce_p99_ms", "bgp_burst_ratio_500",
 				"bgp_drain_failed_connections", "bgp_upgrade_failed_connections", "bgp_session_resets_under_churn"},

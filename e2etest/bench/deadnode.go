@@ -84,12 +84,14 @@ func (c *cluster) die(ctx context.Context, address netip.Addr) (took time.Durati
 }
 
 // whole returns an error until both Pods are ready and node1 answers for the address.
-func (c *cluster) whole(ctx context.Context) error {
+func (c *cluster) whole(ctx context.Context) error { return c.ownedBy(ctx, "node1") }
+
+func (c *cluster) ownedBy(ctx context.Context, node string) error {
 	if err := c.serversReady(ctx); err != nil {
 		return err
 	}
 	out, _, err := c.Kubectl(ctx, nil, "get", "servicel2statuses", "-A", "-o", "jsonpath={.items[*].status.node}")
-	if err != nil || string(out) != "node1" {
+	if err != nil || string(out) != node {
 		return errors.Join(err, fmt.Errorf("%q announce the address", out))
 	}
 	return nil

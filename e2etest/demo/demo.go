@@ -31,6 +31,8 @@ type Options struct {
 	Root string
 	// Keep leaves the lab running at the end.
 	Keep bool
+	// VIP shows the address of the control plane, instead of that of a Service.
+	VIP bool
 }
 
 const (
@@ -49,14 +51,19 @@ func vip() netip.Addr { return netip.AddrFrom4([4]byte{192, 168, 2, 128}) }
 // Run plays the demo. The lab is gone when it returns, however it ends, unless Keep asks otherwise.
 func Run(ctx context.Context, o Options) (err error) {
 	d := &demo{teller: newTeller(o.Out), opts: o}
-	d.title("Herald: a cluster without a cloud, a Service with an address, and a cable that is cut")
+	title := "Herald: a cluster without a cloud, a Service with an address, and a cable that is cut"
+	steps := []func(context.Context) error{d.apply, d.inspect, d.reach, d.cut, d.after}
+	if o.VIP {
+		title, steps = "Herald: one address for three API servers, and a node that loses its power", []func(context.Context) error{d.controlPlane}
+	}
+	d.title(title)
 	if err := d.start(ctx); err != nil {
 		return err
 	}
 	defer func() {
 		err = errors.Join(err, d.finish(context.WithoutCancel(ctx)))
 	}()
-	for _, step := range []func(context.Context) error{d.apply, d.inspect, d.reach, d.cut, d.after} {
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -77,7 +84,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 	if d.opts.Keep {
 		name = keptName
 	}
-	d.lab, err = lab.Up(ctx, lab.Options{Name: name, Root: d.opts.Root, Progress: d.lines()})
+	d.lab, err = lab.Up(ctx, lab.Options{Name: name, Root: d.opts.Root, Progress: d.lines(), Kubeadm: d.opts.VIP})
 	if err != nil {
 		return err
 	}

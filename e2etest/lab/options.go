@@ -23,6 +23,9 @@ type Options struct {
 	Nodes int
 	// ControlPlaneNode gives node1 the label and the taint of a control-plane node.
 	ControlPlaneNode bool
+	// Kubeadm makes all nodes a control plane, with the real kubeadm. Herald serves its address, which is .9 on the LAN. Such a lab
+	// cannot be reset.
+	Kubeadm bool
 	// Kubernetes is the directory with etcd, kubectl, the kubelet and the other programs of Kubernetes; default bin/kubernetes.
 	Kubernetes string
 	// NoCNIInterface leaves out mesh_host. As the interface of a CNI, it is on each node, is always up, and has an address.
@@ -171,10 +174,10 @@ func (o Options) Ranges(v4, v6 string) []netip.Prefix {
 
 // Cluster is the part of the options that is fixed when a lab starts. Labs with an equal Cluster can replace each other: see Reset.
 type Cluster struct {
-	Nodes                                                  int
-	Kubernetes, ProxyMode, Families, MonitorGrace          string
-	Subnet, Subnet6                                        netip.Prefix
-	ControlPlaneNode, NoCNIInterface, SecondNetwork, Audit bool
+	Nodes                                                           int
+	Kubernetes, ProxyMode, Families, MonitorGrace                   string
+	Subnet, Subnet6                                                 netip.Prefix
+	ControlPlaneNode, NoCNIInterface, SecondNetwork, Audit, Kubeadm bool
 }
 
 // Cluster returns the part of the options that Reset cannot change.
@@ -182,7 +185,7 @@ func (o Options) Cluster() Cluster {
 	o = o.WithDefaults()
 	return Cluster{
 		o.Nodes, o.Kubernetes, o.ProxyMode, o.Families, o.MonitorGrace, o.Subnet, o.Subnet6,
-		o.ControlPlaneNode, o.NoCNIInterface, o.SecondNetwork, o.Audit,
+		o.ControlPlaneNode, o.NoCNIInterface, o.SecondNetwork, o.Audit, o.Kubeadm,
 	}
 }
 
@@ -202,6 +205,7 @@ func (o Options) validate() error {
 		"families %q: want ipv4, ipv6 or dual", o.Families)
 	check(o.Subnet.Addr().Is4() && o.Subnet.Bits() <= 24, "subnet %s: want an IPv4 prefix of /24 or shorter", o.Subnet)
 	check(o.Subnet6.Addr().Is6() && o.Subnet6.Bits() <= 64, "subnet %s: want an IPv6 prefix of /64 or shorter", o.Subnet6)
+	check(!o.Kubeadm || !o.Audit && o.MonitorGrace == "", "kubeadm: its control plane has neither an audit log nor another grace period")
 	errs = append(errs, o.overlaps()...)
 	for name, path := range o.Images {
 		check(name != "" && path != "", "image %q=%q: want NAME=PATH", name, path)

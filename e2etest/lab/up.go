@@ -227,6 +227,9 @@ func (o *Options) checkFiles() error {
 			need(filepath.Join(o.Kubernetes, name), "make bin/kubernetes")
 		}
 	}
+	if o.Kubeadm {
+		need(filepath.Join(o.Kubernetes, "kubeadm"), "make kubeadm-programs")
+	}
 	need(filepath.Join(o.Root, "bin", "containerd"), "make bin/containerd")
 	if len(o.Routers) > 0 {
 		need(filepath.Join(o.Root, "bin", "routers"), "make bin/routers")

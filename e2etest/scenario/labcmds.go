@@ -21,7 +21,7 @@ import (
 func labCommands() map[string]command {
 	return map[string]command{
 		"lab": {
-			usage: "[strict] [long] [nodes=N] [clients=N] [proxy=nftables|iptables] [families=ipv4|ipv6|dual] [networks=2] [namespace=NS] [grace=10s] " +
+			usage: "[strict] [long] [kubeadm] [nodes=N] [clients=N] [proxy=nftables|iptables] [families=ipv4|ipv6|dual] [networks=2] [namespace=NS] [grace=10s] " +
 				"[set=KEY=VALUE] [router=NAME=frr|bird:FILE] [behind=HOST=ROUTER] [link=NODE=ROUTER] [install=previous] [manifests=FILE] [image=NAME=PROGRAM]",
 			help: "Get a lab, with Herald newly installed from its chart. Scenarios share a lab if nodes, proxy, families, networks and grace are equal.\n" +
 				"    strict keeps Herald's usual time for a fail-over, and runs the scenario alone. long: it waits for a minute or more,\n" +
@@ -29,7 +29,8 @@ func labCommands() map[string]command {
 				"    long a silent node counts as lost; install=previous installs the release before (make bin/previous).\n" +
 				"    behind takes a client or a router off the LAN: it reaches it through that router only (10.99.N.2, where N would be the end of\n" +
 				"    its address on the LAN). link is a cable of its own with link-local addresses only; at both ends the interface has the name\n" +
-				"    of the other end. manifests are installed instead of the chart, and image says which program is packed into an image.",
+				"    of the other end. manifests are installed instead of the chart, and image says which program is packed into an image.\n" +
+				"    kubeadm makes all nodes a control plane, whose address 192.168.2.9 Herald serves.",
 			early: true,
 			run:   startLab,
 		},
@@ -85,7 +86,7 @@ type wish struct {
 }
 
 // shares reports whether other scenarios may use the same lab: only Herald's chart can be removed without a trace.
-func (w wish) shares() bool { return w.Chart == "" && len(w.Manifests) == 0 }
+func (w wish) shares() bool { return w.Chart == "" && len(w.Manifests) == 0 && !w.Kubeadm }
 
 // parseLab reads the arguments of the command lab.
 func parseLab(args []string) (w wish, err error) {
@@ -96,6 +97,8 @@ func parseLab(args []string) (w wish, err error) {
 			w.strict = true
 		case arg == "long":
 			w.long = true
+		case arg == "kubeadm":
+			w.Kubeadm = true
 		case v == "":
 			err = errors.New("want KEY=VALUE")
 		default:

@@ -120,7 +120,7 @@ func (s *session) watch() error {
 		Interface: "lan",
 		// Addresses of machines are not Herald's business, nor are link-local ones.
 		Watch:   func(a netip.Addr) bool { return !s.machines.own[a] && !a.IsLinkLocalUnicast() },
-		AskFrom: s.status.Others[0].IPs[0].Prev(), // the lab gives .10 to the control plane, and nothing to .9
+		AskFrom: s.status.Others[1].IPs[0].Next(), // the lab gives .1 to the gateway, and nothing to .2
 		Name:    s.machines.name,
 	}
 	err := s.lab.Do("lan", func() (err error) {

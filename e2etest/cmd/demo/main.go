@@ -21,11 +21,12 @@ import (
 func main() {
 	keep := flag.Bool("keep", false, "leave the lab running at the end")
 	root := flag.String("root", "", "top of the source tree; default: found from the working directory")
+	vip := flag.Bool("vip", false, "show the address of the control plane instead")
 	flag.Parse()
-	os.Exit(run(*root, *keep))
+	os.Exit(run(*root, *keep, *vip))
 }
 
-func run(root string, keep bool) int {
+func run(root string, keep, vip bool) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if os.Geteuid() != 0 {
@@ -37,7 +38,7 @@ func run(root string, keep bool) int {
 		fmt.Fprintln(os.Stderr, "demo:", err)
 		return 1
 	}
-	switch err := demo.Run(ctx, demo.Options{Out: os.Stdout, Root: root, Keep: keep}); {
+	switch err := demo.Run(ctx, demo.Options{Out: os.Stdout, Root: root, Keep: keep, VIP: vip}); {
 	case ctx.Err() != nil:
 		fmt.Fprintln(os.Stderr, "\ndemo: interrupted; the lab is gone")
 		return 130

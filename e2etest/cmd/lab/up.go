@@ -53,6 +53,7 @@ Clients and routers can be behind a router instead (--behind client1=tor1), and 
 	f := cmd.Flags()
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	f.IntVar(&o.Clients, "clients", 1, "number of clients on the network")
+	f.BoolVar(&o.Kubeadm, "kubeadm", false, "make all nodes a control plane with kubeadm; Herald serves its address, .9")
 	f.BoolVar(&o.ControlPlaneNode, "control-plane-node", false, "give node1 the label and taint of a control-plane node")
 	f.String("runtime", "containerd", "")
 	_ = f.MarkDeprecated("runtime", "all nodes run the kubelet and containerd")

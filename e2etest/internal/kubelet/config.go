@@ -18,7 +18,7 @@ import (
 
 const (
 	containerdConfig = run + "/containerd.toml"
-	kubeletConfig    = run + "/kubelet.json"
+	kubeletConfig    = run + "/kubelet/lab.conf"
 	kubeconfig       = run + "/kubeconfig"
 	certificate      = run + "/tls.crt"
 	key              = run + "/tls.key"

@@ -25,7 +25,7 @@ func kernelSettings() map[string]string {
 
 // isolate lets the programs of the node write to this only: /run and /var, which are the node's own and in memory, the
 // lab's state directory, its own cgroups, and the kernel parameters of its own network.
-func isolate(state, sources string) error {
+func isolate(state, sources, disk string) error {
 	if err := unix.Mount(state, state, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("keep %s: %w", state, err)
 	}
@@ -40,6 +40,9 @@ func isolate(state, sources string) error {
 			return err
 		}
 	}
+	if err := mountDisk(disk); err != nil {
+		return fmt.Errorf("disk for kubeadm: %w", err)
+	}
 	if err := mountVolumes(); err != nil {
 		return fmt.Errorf("disk for volumes: %w", err)
 	}
@@ -51,6 +54,22 @@ func isolate(state, sources string) error {
 		return fmt.Errorf("mount cgroups: %w", err)
 	}
 	return hideKernelSettings()
+}
+
+// mountDisk puts what kubeadm writes into a directory, if there is one. The node gets an /etc of its own for that.
+func mountDisk(disk string) error {
+	if disk == "" {
+		return nil
+	}
+	errs := []error{
+		os.Mkdir(run+"/etc", 0o755), os.Mkdir(run+"/work", 0o755),
+		unix.Mount("overlay", "/etc", "overlay", 0, "lowerdir=/etc,upperdir="+run+"/etc,workdir="+run+"/work"),
+	}
+	for _, dir := range []string{"/etc/kubernetes", "/etc/herald", "/var/lib/etcd", "/var/lib/kubelet"} {
+		kept := filepath.Join(disk, filepath.Base(dir))
+		errs = append(errs, os.MkdirAll(kept, 0o755), os.MkdirAll(dir, 0o755), unix.Mount(kept, dir, "", unix.MS_BIND, ""))
+	}
+	return errors.Join(errs...)
 }
 
 // mountVolumes gives the volumes of Pods a disk of their own, which a test can fill. The directory above must be a shared mount.

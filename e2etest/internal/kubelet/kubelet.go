@@ -47,8 +47,13 @@ func start(ctx context.Context, log *slog.Logger, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := isolate(cfg.StateDir, cfg.Root); err != nil {
+	if err := isolate(cfg.StateDir, cfg.Root, cfg.Disk); err != nil {
 		return err
+	}
+	files := []string{"--config=" + kubeletConfig, "--kubeconfig=" + kubeconfig}
+	if cfg.Disk != "" {
+		files = []string{"--config=/var/lib/kubelet/config.yaml", "--config-dir=" + filepath.Dir(kubeletConfig),
+			"--kubeconfig=/etc/kubernetes/kubelet.conf", "--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf"}
 	}
 	if err := writeFiles(cfg); err != nil {
 		return err
@@ -67,8 +72,8 @@ func start(ctx context.Context, log *slog.Logger, args []string) error {
 		if err := await(ctx, socket); err != nil {
 			return err
 		}
-		return cfg.keep(ctx, log, "kubelet", filepath.Join(cfg.Programs, "kubelet"), "--config="+kubeletConfig, "--kubeconfig="+kubeconfig,
-			"--hostname-override="+cfg.Node, "--node-ip="+join(cfg.IPs))
+		return cfg.keep(ctx, log, "kubelet",
+			append([]string{filepath.Join(cfg.Programs, "kubelet"), "--hostname-override=" + cfg.Node, "--node-ip=" + join(cfg.IPs)}, files...)...)
 	})
 	return group.Wait()
 }

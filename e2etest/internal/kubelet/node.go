@@ -44,6 +44,8 @@ type Config struct {
 	StateDir, LogDir, PodLogDir string
 	// Containerd is the directory with containerd, crun and the CNI plugins, and Registry the URL of the lab's registry.
 	Containerd, Registry string
+	// Disk is a directory below StateDir for what outlives a reboot. With it, the kubelet waits for kubeadm.
+	Disk string
 }
 
 // readConfig reads the one argument of the role.

@@ -22,15 +22,15 @@ import (
 type Authority struct {
 	key  *ecdsa.PrivateKey
 	cert *x509.Certificate
-	// PEM is the authority's certificate.
-	PEM []byte
+	// PEM is the authority's certificate, and KeyPEM its key.
+	PEM, KeyPEM []byte
 }
 
 const lifetime = 30 * 24 * time.Hour
 
 // NewAuthority makes a certificate authority.
 func NewAuthority(name string, now time.Time) (*Authority, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, keyPEM, err := NewKey()
 	if err != nil {
 		return nil, fmt.Errorf("key of authority %s: %w", name, err)
 	}
@@ -51,7 +51,7 @@ func NewAuthority(name string, now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("certificate of authority %s: %w", name, err)
 	}
-	return &Authority{key: key, cert: cert, PEM: encode("CERTIFICATE", der)}, nil
+	return &Authority{key: key, cert: cert, PEM: encode("CERTIFICATE", der), KeyPEM: keyPEM}, nil
 }
 
 // Serving makes a server's certificate and key for these names and addresses.

@@ -11,6 +11,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"debug/elf"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -73,7 +74,7 @@ func (r *Registry) AddProgram(name, program string, args ...string) error {
 	}
 	config, err := json.Marshal(map[string]any{
 		"os": "linux", "architecture": runtime.GOARCH,
-		"config": map[string]any{"Entrypoint": append([]string{"/" + filepath.Base(program)}, args...)},
+		"config": map[string]any{"Entrypoint": append([]string{"/" + filepath.Base(program)}, args...), "Env": []string{"PATH=/"}},
 		"rootfs": map[string]any{"type": "layers", "diff_ids": []string{packed.Digest}},
 	})
 	if err != nil {
@@ -88,6 +89,14 @@ func pack(program string) ([]byte, error) {
 	libraries, _ := exec.Command("ldd", program).Output() // it fails for a static program
 	for _, library := range regexp.MustCompile(`/(\S+) \(0x`).FindAllSubmatch(libraries, -1) {
 		files[string(library[1])] = "/" + string(library[1])
+	}
+	if f, err := elf.Open(program); err == nil { // ldd does not name the loader of a program without libraries
+		defer f.Close()
+		if section := f.Section(".interp"); section != nil {
+			loader, _ := section.Data()
+			name := string(bytes.Trim(loader, "/\x00"))
+			files[name] = "/" + name
+		}
 	}
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)

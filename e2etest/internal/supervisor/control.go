@@ -38,7 +38,7 @@ func (s *Supervisor) listen(ctx context.Context, stop context.CancelCauseFunc) e
 	})
 	mux.HandleFunc("POST /v1/reset", func(w http.ResponseWriter, r *http.Request) {
 		var o lab.Options
-		if err := json.NewDecoder(r.Body).Decode(&o); err != nil || o.Cluster() != s.opts.Cluster() {
+		if err := json.NewDecoder(r.Body).Decode(&o); err != nil || o.Cluster() != s.opts.Cluster() || o.Kubeadm {
 			http.Error(w, fmt.Sprintf("it is %+v, and cannot become %+v", s.opts.Cluster(), o.Cluster()), http.StatusBadRequest)
 			return
 		}

@@ -113,6 +113,7 @@ func (s *Supervisor) restConfig() *rest.Config {
 
 // startControlPlane starts etcd and the API server, waits for them, then starts the others.
 func (s *Supervisor) startControlPlane(ctx context.Context) error {
+	s.say("starting etcd and kube-apiserver")
 	ns, creds := wire.Path(s.plan.cp.name), s.creds
 	etcd, err := s.startComponent("etcd", ns, s.program("etcd"), "--data-dir="+filepath.Join(s.private, "etcd"),
 		"--unsafe-no-fsync", "--logger=zap", "--log-level=warn", "--listen-client-urls=http://127.0.0.1:2379",

@@ -105,7 +105,7 @@ func (s *Supervisor) nodeConfig(h host) (kubelet.Config, error) {
 		APIServer: "https://" + s.plan.apiServer(), CA: s.creds.authority.PEM, Token: s.creds.identities[h.name].token,
 		Programs: s.program(""), ProxyMode: s.opts.ProxyMode, ClusterCIDR: join(s.plan.pods),
 		ProxyToken: s.creds.identities["kube-proxy"].token, Root: s.opts.Root, StateDir: s.dir, LogDir: s.logs, PodLogDir: filepath.Join(s.dir, "nodes", h.name),
-		Containerd: filepath.Join(s.opts.Root, "bin", "containerd"), Registry: "http://" + s.registryAddr(),
+		Containerd: filepath.Join(s.opts.Root, "bin", "containerd"), Registry: "http://" + s.registryAddr(), Disk: s.disk(h.name),
 	}
 	if s.opts.ControlPlaneNode && h.name == s.plan.nodes[0].name {
 		c.Taints = []corev1.Taint{{Key: "node-role.kubernetes.io/control-plane", Effect: corev1.TaintEffectNoSchedule}}
@@ -342,7 +342,7 @@ func (s *Supervisor) describeNodes(ctx context.Context) error {
 	for i, h := range s.plan.nodes {
 		labels := map[string]string{corev1.LabelHostname: h.name, corev1.LabelOSStable: "linux", corev1.LabelArchStable: runtime.GOARCH}
 		labels["example.com/rack"] = "a" // one that a test can take away: the kubelet puts the others back
-		if s.opts.ControlPlaneNode && i == 0 {
+		if s.opts.ControlPlaneNode && i == 0 || s.opts.Kubeadm {
 			labels["node-role.kubernetes.io/control-plane"] = "" // a node must not give itself this one
 		}
 		labels["$patch"] = "replace"

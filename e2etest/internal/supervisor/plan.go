@@ -19,6 +19,7 @@ import (
 // pools of the examples.
 const (
 	gatewayHost = 1
+	vipHost     = 9
 	cpHost      = 10
 	firstNode   = 11
 	firstClient = 101
@@ -46,11 +47,12 @@ type plan struct {
 	cp, gateway    host
 	nodes, clients []host
 	routers        []host
+	kubeadm        bool
 }
 
 func newPlan(o lab.Options) plan {
 	p := plan{
-		lan:  o.Ranges(o.Subnet.String(), o.Subnet6.String()),
+		lan: o.Ranges(o.Subnet.String(), o.Subnet6.String()), kubeadm: o.Kubeadm,
 		pods: o.Ranges(lab.PodRange4, lab.PodRange6), services: o.Ranges(lab.ServiceRange4, lab.ServiceRange6),
 	}
 	p.cp, p.gateway = p.host("cp", cpHost), p.host("gateway", gatewayHost)
@@ -148,8 +150,14 @@ func (p plan) path(h host) []host {
 
 // apiServer is the address at which the API server is known on the LAN.
 func (p plan) apiServer() string {
+	if p.kubeadm {
+		return netip.AddrPortFrom(p.vip()[0], 6443).String()
+	}
 	return netip.AddrPortFrom(p.cp.ips[0].Addr(), 6443).String()
 }
+
+// vip returns the addresses of a control plane that kubeadm makes.
+func (p plan) vip() []netip.Addr { return addrs(p.host("", vipHost).ips) }
 
 // kubernetesService is the first address of each Service range: the API server as Pods know it.
 func (p plan) kubernetesService() []netip.Addr {

@@ -149,7 +149,11 @@ func (s *Supervisor) cleanUp() error {
 
 func (s *Supervisor) start(ctx context.Context, stop context.CancelCauseFunc) error {
 	serving := ctx // the sockets outlive the start
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	limit := startTimeout
+	if s.opts.Kubeadm {
+		limit *= time.Duration(s.opts.Nodes)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	s.say("building the network: %d nodes, %d clients, %s", len(s.plan.nodes), len(s.plan.clients), join(s.plan.lan))
 	if err := s.prepare(); err != nil {
@@ -158,22 +162,16 @@ func (s *Supervisor) start(ctx context.Context, stop context.CancelCauseFunc) er
 	if err := s.listen(serving, stop); err != nil {
 		return err
 	}
-	s.say("starting etcd and kube-apiserver")
-	if err := s.startControlPlane(ctx); err != nil {
-		return err
-	}
 	if err := s.serveImages(); err != nil {
 		return err
 	}
-	s.say("starting %d nodes (kube-proxy in %s mode)", len(s.plan.nodes), s.opts.ProxyMode)
-	for _, n := range s.plan.nodes {
-		if err := s.powerOn(ctx, n); err != nil {
-			return err
-		}
-	}
 	go s.keepPodLogs(serving)
+	steps := []func(context.Context) error{s.startControlPlane, s.startNodes}
+	if s.opts.Kubeadm {
+		steps = []func(context.Context) error{s.startNodes, s.kubeadm}
+	}
 	// In this order: otherwise both controllers may land on the node that is ready first.
-	for _, step := range []func(context.Context) error{s.waitNodes, s.noteRest, s.furnish} {
+	for _, step := range append(steps, s.waitNodes, s.noteRest, s.furnish) {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -187,6 +185,16 @@ func (s *Supervisor) start(ctx context.Context, stop context.CancelCauseFunc) er
 	s.mu.Unlock()
 	s.log.Info("ready")
 	return s.report.Encode(lab.Report{Ready: true})
+}
+
+func (s *Supervisor) startNodes(ctx context.Context) error {
+	s.say("starting %d nodes (kube-proxy in %s mode)", len(s.plan.nodes), s.opts.ProxyMode)
+	for _, n := range s.plan.nodes {
+		if err := s.powerOn(ctx, n); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // furnish adds to an empty cluster what the options ask for: clients, routers, images, and the load balancer.
@@ -250,7 +258,7 @@ func (s *Supervisor) publish() error {
 			errs = append(errs, os.Symlink(cmp.Or(file, filepath.Join(dir, name)), s.program(name)))
 		}
 	}
-	link(s.opts.Kubernetes, lab.Programs()...)
+	link(s.opts.Kubernetes, append(lab.Programs(), "kubeadm")...)
 	link(filepath.Join(s.opts.Root, "bin"), "helm", "heraldctl")
 	link(filepath.Join(s.opts.Root, "bin", "routers", "bin"), "bird", "birdc", "zebra", "bgpd", "bfdd", "vtysh")
 	return errors.Join(errs...)

@@ -1,0 +1,280 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/rest"
+
+	"github.com/heraldlb/herald/e2etest/internal/wait"
+	"github.com/heraldlb/herald/e2etest/lab"
+	"github.com/heraldlb/herald/e2etest/probe"
+)
+
+// keepalived has two addresses. The first instance has the times of kubeadm's guide, and the second one VRRP 3 with 0.1 s.
+const keepalived = `global_defs { script_user root }
+vrrp_script check { script "/usr/bin/curl -sfk --max-time 2 -o /dev/null https://localhost:6443/healthz"
+  interval 3
+  weight -2
+  fall 10
+  rise 2
+}
+vrrp_instance guide { interface eth0
+  virtual_router_id 51
+  priority %[1]d
+  virtual_ipaddress { 192.168.2.8 }
+  track_script { check }
+}
+vrrp_instance tuned { interface eth0
+  virtual_router_id 52
+  priority %[1]d
+  version 3
+  advert_int 0.1
+  virtual_ipaddress { 192.168.2.7 }
+  track_script { check }
+}
+`
+
+// told is how long a connection must be open until the other nodes know it, with room to spare.
+const told = 3 * time.Second
+
+// controlPlane is a lab that kubeadm has made.
+type controlPlane struct {
+	*cluster
+	config *rest.Config
+	owner  lab.VIPNode
+	others []lab.VIPNode
+	took   map[string][]float64 // by the name of the result
+}
+
+// vipAddresses returns those of the control plane, by the beginning of the names of their results.
+func vipAddresses() map[string]netip.Addr {
+	return map[string]netip.Addr{
+		"vip_": netip.MustParseAddr("192.168.2.9"), "vip_keepalived_": netip.MustParseAddr("192.168.2.8"), "vip_keepalived_tuned_": netip.MustParseAddr("192.168.2.7"),
+	}
+}
+
+func vip(ctx context.Context, c *cluster) (rs []Result, err error) {
+	p := &controlPlane{cluster: c, took: map[string][]float64{}}
+	if p.config, err = c.RESTConfig(); err != nil {
+		return nil, err
+	}
+	repeat := func(once func(context.Context) error) func(context.Context) ([]Result, error) {
+		return func(ctx context.Context) ([]Result, error) {
+			for range max(1, c.Cuts/4) {
+				limited, cancel := context.WithTimeout(ctx, restLimit)
+				err := errors.Join(p.whole(limited), once(limited))
+				if cancel(); err != nil {
+					return nil, err
+				}
+			}
+			return nil, nil
+		}
+	}
+	rs, err = c.measureAll(ctx, []measurement{
+		{c.wantsAny("vip_apiserver_killed_ms_p50"), repeat(p.signal("KILL", "vip_apiserver_killed_ms_p50"))},
+		{c.wantsAny("vip_apiserver_hung_ms_p50"), repeat(p.signal("STOP", "vip_apiserver_hung_ms_p50"))},
+		{c.wantsAny("vip_rss_mb"), p.memory},
+		{c.wantsAny("vip_false_moves"), p.falseMoves},
+		{c.wantsAny(vipDeathNames()...), repeat(p.death)},
+	})
+	for _, name := range slices.Sorted(maps.Keys(p.took)) {
+		unit := name[strings.LastIndex(name[:len(name)-4], "_")+1 : len(name)-4]
+		rs = append(rs, Result{name, probe.Percentile(p.took[name], 50), unit})
+	}
+	return rs, err
+}
+
+func vipDeathNames() []string {
+	names := []string{"vip_node_death_client_s_p50"}
+	for _, who := range slices.Sorted(maps.Keys(vipAddresses())) {
+		names = append(names, who+"node_death_ms_p50", who+"watch_resumes_ms_p50")
+	}
+	return names
+}
+
+func (p *controlPlane) note(name string, value float64) {
+	p.say("%s: %.2f", strings.TrimSuffix(name, "_p50"), value)
+	p.took[name] = append(p.took[name], value)
+}
+
+func (p *controlPlane) whole(ctx context.Context) error {
+	return wait.Within(ctx, restLimit, time.Second, func(ctx context.Context) (err error) {
+		p.owner, p.others, err = p.VIP(ctx)
+		return err
+	})
+}
+
+func (p *controlPlane) api(server netip.Addr) probe.API {
+	return probe.NewAPI(p.config, server, func(fn func() error) error { return p.Do("client1", fn) })
+}
+
+// shell runs a command on nodes.
+func (p *controlPlane) shell(ctx context.Context, command string, nodes ...lab.VIPNode) (err error) {
+	for _, n := range nodes {
+		_, failed := p.Exec(ctx, n.Name, "sh", "-c", command)
+		err = errors.Join(err, failed)
+	}
+	return err
+}
+
+func (p *controlPlane) all() []lab.VIPNode { return append([]lab.VIPNode{p.owner}, p.others...) }
+
+// signal returns a measurement of the time from a signal for the owner's API server until a new request is answered.
+func (p *controlPlane) signal(signal, name string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		begun := time.Now()
+		if err := p.shell(ctx, "pkill -"+signal+" -x kube-apiserver", p.owner); err != nil {
+			return err
+		}
+		at, err := p.api(vipAddresses()["vip_"]).Answered(ctx)
+		p.note(name, milliseconds(at.Sub(begun)))
+		return errors.Join(err, p.shell(ctx, "pkill -CONT -x kube-apiserver; true", p.owner))
+	}
+}
+
+func (p *controlPlane) memory(ctx context.Context) ([]Result, error) {
+	var most float64
+	for _, n := range p.all() {
+		out, err := p.Exec(ctx, n.Name, "sh", "-c", "ps -o rss= -p $(pgrep -f '^/speaker vip')")
+		var kb float64
+		if _, bad := fmt.Sscan(string(out), &kb); bad != nil {
+			return nil, errors.Join(err, bad)
+		}
+		most = max(most, kb/1024)
+	}
+	return []Result{{"vip_rss_mb", most, "MB"}}, nil
+}
+
+// death lets the owner die. It also has the addresses of keepalived, the address of a Service, and one of its two Pods.
+func (p *controlPlane) death(ctx context.Context) error {
+	service, err := p.crowd(ctx)
+	if err != nil {
+		return err
+	}
+	s, err := p.connect(ctx, service)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = s.Stop() }()
+	watches := map[string]func(context.Context, time.Time) (time.Time, error){}
+	for who, address := range vipAddresses() {
+		if watches[who], err = p.api(address).Watch(ctx, p.api(p.others[0].Addr)); err != nil {
+			return err
+		}
+	}
+	leader, _, _ := p.Kubectl(ctx, nil, "get", "lease", "-n", "kube-system", "kube-controller-manager", "-o", "jsonpath={.spec.holderIdentity}")
+	p.say("%s dies; kube-controller-manager leads on %.5s", p.owner.Name, leader)
+	if _, err := s.WaitSteady(ctx, time.Now().Add(told), inARow); err != nil {
+		return err
+	}
+	begun := time.Now()
+	err = p.Act(ctx, lab.Cut, p.owner.Name) // to end its programs takes the processor for a while, so that comes later
+	cut := time.Now()
+	var g errgroup.Group
+	answered := map[string]*time.Time{}
+	for who, address := range vipAddresses() {
+		at := new(time.Time)
+		answered[who] = at
+		g.Go(func() (err error) { *at, err = p.api(address).Answered(ctx); return err })
+	}
+	steady, failed := s.WaitSteady(ctx, begun, inARow)
+	if err := errors.Join(err, failed, g.Wait()); err != nil {
+		return err
+	}
+	p.note("vip_node_death_client_s_p50", steady.Sub(begun).Seconds())
+	for _, who := range slices.Sorted(maps.Keys(watches)) {
+		at, err := watches[who](ctx, cut)
+		if err != nil {
+			return err
+		}
+		p.note(who+"node_death_ms_p50", milliseconds(answered[who].Sub(begun)))
+		p.note(who+"watch_resumes_ms_p50", milliseconds(at.Sub(begun)))
+	}
+	return errors.Join(p.shell(ctx, "pkill -x keepalived; while pgrep -x keepalived; do sleep 0.1; done", p.others...), p.Act(ctx, lab.Reboot, p.owner.Name))
+}
+
+// crowd gives the owner all else that can fail over, and returns the address of the Service.
+func (p *controlPlane) crowd(ctx context.Context) (netip.Addr, error) {
+	preferred := "preferredNodeSelectors: [{weight: 1, preference: {matchLabels: {kubernetes.io/hostname: " + p.owner.Name + "}}}]"
+	err := p.kubectl(ctx, "delete deployments,services -l !component --cascade=foreground")
+	if err := errors.Join(err, p.serve(ctx, pool("192.168.2.128/28"), byL2(preferred), servers(p.owner.Name, 1), servers(p.others[0].Name, 1))); err != nil {
+		return netip.Addr{}, err
+	}
+	for i, n := range p.all() {
+		err = errors.Join(err, p.shell(ctx, fmt.Sprintf(`cat >/run/keepalived.conf <<'END' && cd %q && LD_LIBRARY_PATH=$(echo "$PWD"/usr/lib/*-linux-*):$(echo "$PWD"/lib/*-linux-*) `+
+			"usr/sbin/keepalived --vrrp -f /run/keepalived.conf\n%sEND", filepath.Join(p.Root, "bin", "keepalived"), fmt.Sprintf(keepalived, 101-min(i, 1))), n))
+	}
+	address, failed := p.web(ctx)
+	return address, errors.Join(err, failed, await(ctx, func(ctx context.Context) error {
+		return errors.Join(p.shell(ctx, "ip address | grep 192.168.2.8/ && ip address | grep 192.168.2.7/", p.owner), p.ownedBy(ctx, p.owner.Name))
+	}))
+}
+
+// falseMoves counts how often the address moves while all API servers are sick, or Herald restarts.
+func (p *controlPlane) falseMoves(ctx context.Context) ([]Result, error) {
+	const lasts = 30 * time.Second
+	troubles := []struct {
+		name string
+		do   func(context.Context) error
+	}{
+		{"all API servers are overloaded", func(ctx context.Context) error { return p.overload(ctx, lasts) }},
+		{"etcd has no quorum", func(ctx context.Context) error {
+			return errors.Join(p.shell(ctx, "pkill -STOP -x etcd", p.others...), wait.Sleep(ctx, lasts), p.shell(ctx, "pkill -CONT -x etcd", p.others...))
+		}},
+		{"the process is killed", func(ctx context.Context) error { return p.shell(ctx, "pkill -KILL -f '^/speaker vip'", p.owner) }},
+		{"all nodes get another image", func(ctx context.Context) (err error) {
+			for _, n := range p.all() {
+				err = errors.Join(err, p.shell(ctx, `sed -i 's/speaker:.*"/speaker:next"/' /etc/kubernetes/manifests/herald-vip.yaml`, n), wait.Sleep(ctx, lasts/3))
+			}
+			return err
+		}},
+	}
+	moves := 0
+	for _, trouble := range troubles {
+		if err := p.whole(ctx); err != nil {
+			return nil, err
+		}
+		before, err := p.takeovers(ctx)
+		if err := errors.Join(err, trouble.do(ctx), wait.Sleep(ctx, lasts/3), p.whole(ctx)); err != nil {
+			return nil, fmt.Errorf("%s: %w", trouble.name, err)
+		}
+		after, err := p.takeovers(ctx)
+		if err != nil {
+			return nil, err
+		}
+		p.say("%s: %d moves", trouble.name, after-before)
+		moves += after - before
+	}
+	return []Result{{"vip_false_moves", float64(moves), "moves"}}, nil
+}
+
+// takeovers counts the lines in all logs with which a node has taken the address from another one.
+func (p *controlPlane) takeovers(ctx context.Context) (int, error) {
+	out, err := p.Exec(ctx, "cp", "sh", "-ec", `cat "$0"/kube-system_herald-vip-*/vip/*.log`, filepath.Join(p.LogDir(), lab.PodLogsDir))
+	return strings.Count(string(out), "taking over addresses"), err
+}
+
+// overload keeps each API server busy with many requests for a large list.
+func (p *controlPlane) overload(ctx context.Context, lasts time.Duration) error {
+	const clients = 100 // for each server
+	ctx, cancel := context.WithTimeout(ctx, lasts)
+	defer cancel()
+	var g errgroup.Group
+	for _, n := range p.all() {
+		g.Go(func() error { return p.api(n.Addr).Flood(ctx, clients) })
+	}
+	return g.Wait()
+}

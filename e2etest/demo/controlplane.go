@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/heraldlb/herald/e2etest/lab"
+	"github.com/heraldlb/herald/e2etest/probe"
+)
+
+// controlPlane is the story of Options.VIP.
+func (d *demo) controlPlane(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 4*waitLimit)
+	defer cancel()
+	d.step("Ask a node who serves the address. That needs no API server")
+	var owner lab.VIPNode
+	var others []lab.VIPNode
+	if err := poll(ctx, func(ctx context.Context) (err error) { owner, others, err = d.lab.VIP(ctx); return err }); err != nil {
+		return err
+	}
+	if err := d.exec(ctx, others[0].Name, "heraldctl", "vip", "status"); err != nil {
+		return err
+	}
+
+	d.step("Cut the power of " + owner.Name + ", while a client watches an object through the address")
+	config, err := d.lab.RESTConfig()
+	if err != nil {
+		return err
+	}
+	outside := func(fn func() error) error { return d.lab.Do(client, fn) }
+	api := probe.NewAPI(config, netip.AddrFrom4([4]byte{192, 168, 2, 9}), outside)
+	resumed, err := api.Watch(ctx, probe.NewAPI(config, others[0].Addr, outside))
+	if err != nil {
+		return err
+	}
+	if _, err := resumed(ctx, time.Now().Add(2*time.Second)); err != nil { // by then the other nodes know the connection
+		return err
+	}
+	begun := time.Now()
+	if err := d.lab.Act(ctx, lab.Cut, owner.Name); err != nil { // to end its programs takes the processor for a while, so that comes later
+		return err
+	}
+	cut := time.Now()
+	answered, err := api.Answered(ctx)
+	if err != nil {
+		return err
+	}
+	d.highlight(fmt.Sprintf("a new request is answered after %d ms", answered.Sub(begun).Milliseconds()))
+	event, err := resumed(ctx, cut)
+	if err != nil {
+		return err
+	}
+	d.highlight(fmt.Sprintf("the open watch delivers the next event after %d ms. etcd may have to elect first; without Herald, client-go waits 30 to 45 s", event.Sub(begun).Milliseconds()))
+	if err := d.lab.Act(ctx, lab.Kill, owner.Name); err != nil {
+		return err
+	}
+
+	d.step("See who serves now")
+	return poll(ctx, func(ctx context.Context) error {
+		out, err := d.lab.Exec(ctx, others[0].Name, "heraldctl", "vip", "status") // its exit code tells of the dead node
+		if !strings.Contains(string(out), "not heard") {
+			return errors.Join(err, fmt.Errorf("%s is still heard", owner.Name))
+		}
+		d.command(others[0].Name, "heraldctl vip status", string(out))
+		return nil
+	})
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package probe
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1apply "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/heraldlb/herald/e2etest/internal/wait"
+)
+
+const (
+	// A new request begins each requestEvery, and may take requestTimeout: less than the first retransmission of a SYN.
+	requestEvery   = 20 * time.Millisecond
+	requestTimeout = 900 * time.Millisecond
+	// writeEvery is the time between two changes of the object that is watched.
+	writeEvery = 50 * time.Millisecond
+)
+
+// API is a client of the API servers at one address.
+type API struct{ config *rest.Config }
+
+// NewAPI returns one with the credentials of a config. do runs a function on a thread of the network namespace to connect from.
+func NewAPI(config *rest.Config, server netip.Addr, do func(func() error) error) API {
+	c := rest.CopyConfig(config)
+	c.Host, c.ServerName = "https://"+netip.AddrPortFrom(server, 6443).String(), "kubernetes"
+	c.Dial = func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+		err = do(func() (err error) {
+			conn, err = (&net.Dialer{KeepAlive: 30 * time.Second}).DialContext(ctx, network, addr) // as client-go dials
+			return err
+		})
+		return conn, err
+	}
+	return API{c}
+}
+
+// Answered makes requests, each on a new connection, and returns when the first one is answered.
+func (a API) Answered(ctx context.Context) (time.Time, error) {
+	secure, err := rest.TLSConfigFor(a.config)
+	if err != nil {
+		return time.Time{}, err
+	}
+	client := http.Client{Timeout: requestTimeout, Transport: &http.Transport{DialContext: a.config.Dial, TLSClientConfig: secure, DisableKeepAlives: true}}
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, a.config.Host+"/version", nil)
+	if err != nil {
+		return time.Time{}, err
+	}
+	answered := make(chan time.Time)
+	for {
+		asking.Go(func() {
+			if answer, err := client.Do(request); err == nil && answer.Body.Close() == nil {
+				select {
+				case answered <- time.Now():
+				case <-ctx.Done():
+				}
+			}
+		})
+		select {
+		case at := <-answered:
+			return at, nil
+		case <-ctx.Done():
+			return time.Time{}, fmt.Errorf("no answer from %s: %w", a.config.Host, ctx.Err())
+		case <-time.After(requestEvery):
+		}
+	}
+}
+
+// Flood lets some clients list a large kind, again and again, until ctx ends. It fails if none gets an answer.
+func (a API) Flood(ctx context.Context, clients int) error {
+	client := kubernetes.NewForConfigOrDie(a.config).Discovery().RESTClient()
+	var asking sync.WaitGroup
+	var answered atomic.Bool
+	for range clients {
+		asking.Go(func() {
+			for ctx.Err() == nil {
+				if _, err := client.Get().AbsPath("/apis/apiextensions.k8s.io/v1/customresourcedefinitions").DoRaw(ctx); err == nil {
+					answered.Store(true)
+				}
+			}
+		})
+	}
+	if asking.Wait(); !answered.Load() {
+		return fmt.Errorf("%s has answered no request", a.config.Host)
+	}
+	return nil
+}
+
+// Watch lets an informer of client-go follow a ConfigMap, which another client changes again and again, until ctx ends. It returns
+// when events arrive. The result waits for the event of a change that was begun after a moment, and returns when that arrived.
+func (a API) Watch(ctx context.Context, writer API) (resumed func(context.Context, time.Time) (time.Time, error), err error) {
+	const name, layout = "watched", time.RFC3339Nano
+	changes := kubernetes.NewForConfigOrDie(writer.config).CoreV1().ConfigMaps("default")
+	go func() {
+		for wait.Sleep(ctx, writeEvery) == nil {
+			soon, cancel := context.WithTimeout(ctx, 4*writeEvery) // etcd loses a write while it has no leader
+			change := corev1apply.ConfigMap(name, "default").WithData(map[string]string{"at": time.Now().Format(layout)})
+			_, _ = changes.Apply(soon, change, metav1.ApplyOptions{FieldManager: "probe"})
+			cancel()
+		}
+	}()
+	var events sync.Map // when each change arrived, by when it was begun
+	informer := cache.NewSharedInformer(cache.NewFilteredListWatchFromClient(kubernetes.NewForConfigOrDie(a.config).CoreV1().RESTClient(), "configmaps", "default",
+		func(o *metav1.ListOptions) { o.FieldSelector = "metadata.name=" + name }), &corev1.ConfigMap{}, 0)
+	_, _ = informer.AddEventHandler(cache.ResourceEventHandlerFuncs{UpdateFunc: func(_, obj any) { // it fails only after the informer has stopped
+		begun, _ := time.Parse(layout, obj.(*corev1.ConfigMap).Data["at"])
+		events.LoadOrStore(begun, time.Now())
+	}})
+	go informer.RunWithContext(ctx)
+	resumed = func(ctx context.Context, after time.Time) (first time.Time, err error) {
+		for first.IsZero() && err == nil {
+			err = wait.Sleep(ctx, writeEvery)
+			for begun, arrived := range events.Range {
+				if at := arrived.(time.Time); begun.(time.Time).After(after) && (first.IsZero() || at.Before(first)) {
+					first = at
+				}
+			}
+		}
+		return first, err
+	}
+	_, err = resumed(ctx, time.Now())
+	return resumed, err
+}
