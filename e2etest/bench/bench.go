@@ -154,7 +154,7 @@ func groups() []group {
 }
 
 func (o Options) wants(g group) bool {
-	if (g.lab == nil || g.metallb) && len(o.Manifests) > 0 {
+	if (g.lab == nil || g.metallb || g.lab.Kubeadm) && len(o.Manifests) > 0 {
 		return false
 	}
 	return o.wantsAny(g.names...)
