@@ -129,7 +129,10 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	if err != nil {
 		return err
 	}
-	return s.run(ctx)
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.followControlPlane(ctx) })
+	g.Go(func() error { return s.run(ctx) })
+	return g.Wait()
 }
 
 // watch makes the caches.
@@ -182,24 +185,9 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 		Drivers: failover.Drivers{Responder: answers, Gossip: others, Links: network, Proxy: proxy},
 		router:  routers, controlPlane: &atomic.Pointer[corevip.Status]{},
 	}
-	d.tasks = []task{others.Run, network.Run, answers.Run, proxy.Run, forward(answers.Changed(), wake.report), d.followControlPlane(wake.report)}
+	d.tasks = []task{others.Run, network.Run, answers.Run, proxy.Run, forward(answers.Changed(), wake.report)}
 	d.sources = telemetry.Sources{BGP: routers.Sessions, BFD: routers.BFDSessions, ControlPlane: d.controlPlane.Load}
 	return d, nil
-}
-
-// followControlPlane returns a task that shares the BGP sessions with "speaker vip" on this node, and notes what that says.
-func (d *drivers) followControlPlane(changed latest.Signal) task {
-	held := func() []corevip.Held {
-		state := d.router.State()
-		return corevip.HeldBy(state.Wanted, state.Sessions)
-	}
-	return func(ctx context.Context) error {
-		return vipnode.Follow(ctx, held, func(s *corevip.Status) {
-			d.controlPlane.Store(s)
-			d.router.SetControlPlane(s.Routes())
-			changed.Poke()
-		})
-	}
 }
 
 // forward returns a task that passes a signal on.
@@ -253,6 +241,22 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, wake signals, log *
 		loops = append(loops, kube.NewLoop(kube.LoopOptions{Signal: wake.save, Sync: p.save, Interval: saveInterval, Rest: planRest, Logger: of("save")}))
 	}
 	return &speaker{o, cluster, d, engine, p, r, loops}, nil
+}
+
+// followControlPlane shares the BGP sessions with "speaker vip" on this node, and notes what that says.
+func (s *speaker) followControlPlane(ctx context.Context) error {
+	held := func() []corevip.Held {
+		state := s.drivers.router.State()
+		if s.planner.planned.Load() == nil || ctx.Err() != nil { // sessions that are down for a restart are still wanted
+			return nil
+		}
+		return corevip.HeldBy(state.Wanted, state.Sessions)
+	}
+	return vipnode.Follow(ctx, held, func(status *corevip.Status) {
+		s.drivers.controlPlane.Store(status)
+		s.drivers.router.SetControlPlane(status.Routes())
+		s.planner.wake.report.Poke()
+	})
 }
 
 // run starts everything. The drivers and the ports outlive the rest by the moment that the engine needs to hand over.

@@ -36,6 +36,8 @@ const (
 	minKey = 16
 )
 
+var errSecrets = errors.New("the key or the password has changed")
+
 // program is what outlives a try to serve.
 type program struct {
 	cfg     vip.Config
@@ -85,7 +87,9 @@ func (p *program) retry(ctx context.Context, component string, try func() error)
 
 // show makes an error the status, and returns it.
 func (p *program) show(err error) error {
-	if err != nil {
+	if errors.Is(err, errSecrets) { // as in any restart, the speaker keeps the last status
+		p.status.Store(nil)
+	} else if err != nil {
 		p.status.Store(&vip.Status{Addresses: p.cfg.Sorted(), Nodes: []vip.Node{{Name: p.name, Problem: err.Error()}}})
 	}
 	return err
@@ -126,7 +130,7 @@ func (p *program) followSecrets(ctx context.Context, key, password []byte) error
 		case <-time.After(retryInterval):
 		}
 		if k, pw, err := p.secrets(); err == nil && !(bytes.Equal(k, key) && bytes.Equal(pw, password)) {
-			return errors.New("the key or the password has changed: starting again")
+			return errSecrets
 		}
 	}
 }

@@ -238,7 +238,7 @@ func (m *Machine) Step(now time.Time) Work {
 	for _, p := range peers {
 		if p.Unheard = now.Sub(p.heard) >= silence; !p.Unheard {
 			heard = append(heard, p)
-		} else if p.Serves && !m.self.Serves && !m.cfg.bgp() { // it keeps the address for a while, and cannot say that its server has ended
+		} else if (p.Serves || p.Former) && !m.self.Serves && !m.cfg.bgp() { // it keeps the address for a while, and cannot say that its server has ended
 			w.Probe = append(w.Probe, p.Addr)
 		}
 	}

@@ -130,6 +130,19 @@ func TestMoves(t *testing.T) {
 	}
 }
 
+func TestOwnerEndsWhileItStarts(t *testing.T) {
+	t.Parallel()
+	c := settled(t, config())
+	before, _ := c.owner()
+	before.kill()
+	c.start(before)
+	c.run(time.Second)
+	before.kill()
+	before.health = NotListening
+	c.run(5 * time.Second)
+	c.owner()
+}
+
 // TestKubeadm follows the rules of nodes whose API servers come one after the other.
 func TestKubeadm(t *testing.T) {
 	t.Parallel()
@@ -245,6 +258,23 @@ func TestRecordedBeacon(t *testing.T) {
 	}
 }
 
+func TestStrangerWithoutServer(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, config(), Ready)
+	c.run(5 * time.Second)
+	first := c.nodes[0]
+	c.nodes = append(c.nodes, &node{key: 1, place: Place{"eth0", []netip.Prefix{netip.MustParsePrefix("192.0.2.12/24")}}})
+	c.start(c.nodes[1])
+	c.run(5 * time.Second)
+	first.powerOff()
+	c.run(lastWake)
+	c.start(first)
+	c.run(5 * time.Second)
+	if owner, _ := c.owner(); owner != first {
+		t.Error("a node with a wrong key and no API server has taken the address during a reboot")
+	}
+}
+
 func TestKeepalivedOnTheNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, config(), Ready)
@@ -348,6 +378,12 @@ func TestSharesSession(t *testing.T) {
 	}
 	if run(restartTime, false); len(c.nodes[0].work.BGP.Sessions) != 1 {
 		t.Error("the session waits for ever for a speaker with graceful restart")
+	}
+	first := c.nodes[0]
+	first.machine.SetHeld(c.now, []Held{{Router: c.cfg.Routers[0], Up: true, Restarts: true}})
+	first.machine.SetHeld(c.now, []Held{})
+	if c.run(trial + tick); len(first.work.BGP.Sessions) != 1 {
+		t.Error("the session waits for a speaker whose BGPPeer was deleted")
 	}
 }
 

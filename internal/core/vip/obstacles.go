@@ -67,7 +67,9 @@ func (m *Machine) hearStranger(now time.Time, b *Beacon) {
 // weigh puts the obstacles into what this node says of itself.
 func (m *Machine) weigh(now time.Time, heard []*peer) {
 	var stranger string
-	if m.served = m.served || m.self.Serves || slices.ContainsFunc(heard, serves); m.served || now.Sub(m.strangerHeard) >= silence {
+	// Without an API server, it has nothing to offer in their place.
+	gone := now.Sub(m.strangerHeard) >= 2*silence && m.self.Best > NotListening
+	if m.served = m.served || m.self.Serves || slices.ContainsFunc(heard, serves); m.served || gone {
 		m.stranger = netip.Addr{}
 	} else if m.stranger.IsValid() {
 		stranger = fmt.Sprintf("the node %s serves the address with another key, or with other addresses: copy its %s, and give the same --address", m.stranger, m.cfg.KeyFile)

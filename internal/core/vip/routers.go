@@ -38,8 +38,9 @@ type Held struct {
 	V6 bool `json:"v6,omitempty"`
 }
 
-// HeldBy returns the sessions of a speaker that another program could not have at the same time.
-func HeldBy(wanted bgp.Wanted, states []bgp.SessionState) (out []Held) {
+// HeldBy returns the sessions of a speaker that another program could not have at the same time. It is not nil.
+func HeldBy(wanted bgp.Wanted, states []bgp.SessionState) []Held {
+	out := []Held{}
 	for i := range wanted.Sessions {
 		s := &wanted.Sessions[i]
 		if s.Key.Address.IsValid() && s.Key.Device == "" && s.Problem == "" {
@@ -70,7 +71,7 @@ type router struct {
 	trial time.Time // the next one; zero: none is planned
 }
 
-// SetHeld tells which sessions the speaker of this node wants.
+// SetHeld tells which sessions the speaker of this node wants. A speaker that starts or ends says nothing.
 func (m *Machine) SetHeld(now time.Time, held []Held) {
 	for i := range m.routers {
 		r := &m.routers[i]
@@ -80,10 +81,13 @@ func (m *Machine) SetHeld(now time.Time, held []Held) {
 				r.held, r.asked = h, now
 			}
 		}
-		if r.held.Up && r.held.Restarts {
+		switch {
+		case r.held.Up && r.held.Restarts:
 			r.until = now.Add(restartTime)
-		} else if r.held.Up {
+		case r.held.Up:
 			r.until = now.Add(reconnectTime)
+		case r.until.Sub(now) > trial: // the speaker runs, so this is no restart: its BGPPeer may be gone, or wrong
+			r.until = now.Add(trial)
 		}
 	}
 }

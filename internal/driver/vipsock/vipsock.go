@@ -50,14 +50,14 @@ func Serve(ctx context.Context, status func() *vip.Status, held func([]vip.Held)
 		reading.Go(func() {
 			defer func() { _ = conn.Close() }()
 			var sessions []vip.Held
-			if json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&sessions) == nil {
+			if json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&sessions) == nil && sessions != nil {
 				held(sessions)
 			}
 		})
 	}
 }
 
-// Ask returns the status, which has at least one node. The speaker tells its sessions; others give nil.
+// Ask returns the status, which has at least one node. The speaker tells its sessions, unless held returns nil. Others give nil.
 func Ask(ctx context.Context, held func() []vip.Held) (s vip.Status, err error) {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", name)
 	if err != nil {
