@@ -82,8 +82,6 @@ const (
 	minRate    = 50
 	minSpread  = time.Second
 
-	maxFailoverAfter = 10 * time.Second // after that, Kubernetes is hardly slower
-
 	maxAnnounceDelay = time.Minute
 	maxDrainWait     = 20 * time.Second // within the grace period of the Pod
 )
@@ -105,9 +103,9 @@ func (o *Options) Validate() error {
 	require(err == nil && !bind.IsUnspecified(), "--ml-bindaddr %q is not an IP address of this node (in a Pod: set METALLB_ML_BIND_ADDR to status.podIP)", o.GossipBindAddr)
 	require(o.GossipBindPort > 0 && o.GossipBindPort < 65536, "--ml-bindport %d is not a port number", o.GossipBindPort)
 	require(o.GossipSecretPath != "", "--ml-secret-key-path is required: speakers only believe who has the key (mount the memberlist Secret there)")
-	require(o.FailoverAfter >= members.DefaultSilence && o.FailoverAfter <= maxFailoverAfter,
+	require(o.FailoverAfter >= members.DefaultSilence && o.FailoverAfter <= members.MaxSilence,
 		"--failover-after %v is not between %v and %v (chart: speaker.failoverAfter; take 1s to 3s if nodes pause, or leave it out)",
-		o.FailoverAfter, members.DefaultSilence, maxFailoverAfter)
+		o.FailoverAfter, members.DefaultSilence, members.MaxSilence)
 	require(o.L2SpreadAfter >= minSpread,
 		"--l2-spread-after %v is less than %v (chart: speaker.spreadAfter; take a longer time, or leave it out)", o.L2SpreadAfter, minSpread)
 	require(o.L2.Probe >= 0 && o.L2.Probe <= maxProbe, "--l2-probe %v is not between 0 (off) and %v", o.L2.Probe, maxProbe)

@@ -43,6 +43,9 @@ const Interval = 100 * time.Millisecond
 // DefaultSilence is Config.Silence by default.
 const DefaultSilence = 250 * time.Millisecond
 
+// MaxSilence is the longest Config.Silence that users may set. After that, Kubernetes is hardly slower.
+const MaxSilence = 10 * time.Second
+
 // Memory is how long a node remembers that it did not hear others: see Machine.Side.
 const Memory = 10 * time.Second
 

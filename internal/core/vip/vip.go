@@ -39,9 +39,6 @@ const (
 	DefaultHoldTime = 9 * time.Second
 )
 
-// maxFailoverAfter is as for the speaker.
-const maxFailoverAfter = 10 * time.Second
-
 // Config is the same on all nodes of a control plane. The errors of Validate name its fields by their flags.
 type Config struct {
 	// Addresses has at most one address of each family. Required.
@@ -82,8 +79,8 @@ func (c *Config) Validate() error {
 	require(c.Port > 0 && c.Port < 65535, "--port %d is not between 1 and 65534", c.Port)
 	require(c.APIPort > 0, "--api-port 0 is no port")
 	require(c.KeyFile != "", "--key-file is required: nodes only believe who has the key")
-	require(c.FailoverAfter >= members.DefaultSilence && c.FailoverAfter <= maxFailoverAfter,
-		"--failover-after %v is not between %v and %v", c.FailoverAfter, members.DefaultSilence, maxFailoverAfter)
+	require(c.FailoverAfter >= members.DefaultSilence && c.FailoverAfter <= members.MaxSilence,
+		"--failover-after %v is not between %v and %v", c.FailoverAfter, members.DefaultSilence, members.MaxSilence)
 	if c.bgp() {
 		require(c.MyASN != 0 && c.PeerASN != 0, "--bgp-router needs --bgp-my-asn and --bgp-peer-asn")
 		require(c.HoldTime >= 3*time.Second && c.HoldTime <= time.Hour, "--bgp-hold-time %v is not between 3s and 1h", c.HoldTime)
