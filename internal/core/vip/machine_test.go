@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
@@ -104,6 +105,7 @@ func TestMoves(t *testing.T) {
 		"its server is killed":      {func(n *node) { n.health = NotListening }, 700 * time.Millisecond},
 		"its server hangs":          {func(n *node) { n.health = Silent }, 4500 * time.Millisecond},
 		"its server is not ready":   {func(n *node) { n.health = Answering }, 4500 * time.Millisecond},
+		"its own address is gone":   {func(n *node) { n.machine.SetLinks(nil) }, 200 * time.Millisecond},
 		"its rules cannot be set":   {func(n *node) { n.machine.SetKernel(nil, errors.New("no")) }, 200 * time.Millisecond},
 		"both end, the kernel runs": {func(n *node) { n.kill(); n.health = NotListening }, 4 * time.Second},
 	} {
@@ -272,6 +274,41 @@ func TestStrangerWithoutServer(t *testing.T) {
 	c.run(5 * time.Second)
 	if owner, _ := c.owner(); owner != first {
 		t.Error("a node with a wrong key and no API server has taken the address during a reboot")
+	}
+}
+
+// TestCandidates looks at what one node says of itself and of another one in its plan.
+func TestCandidates(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, config(), Ready)
+	m, now := c.nodes[0].machine, c.now.Add(listenFirst)
+	hear := func(clock int64, n Node) {
+		n.Addr, n.Serves = netip.MustParseAddr("192.0.2.12"), true
+		m.Hear(now, &Beacon{Node: n, Addresses: m.addresses, Clock: clock, Echo: m.clock(now)}, true)
+	}
+	hear(2, Node{Worst: Ready, Interface: "ens3"})
+	hear(1, Node{Worst: Silent}) // it was overtaken on its way
+	want := []announce.Candidate{
+		{Node: "192.0.2.11", Score: int(Silent)}, // its worst, as the other node sees it
+		{Node: "192.0.2.12", Score: int(Ready), Interfaces: []string{"ens3"}},
+	}
+	if diff := cmp.Diff(want, m.Step(now).Plan.Groups[0].Candidates); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestSpeakerReconnects(t *testing.T) {
+	t.Parallel()
+	c := settled(t, routed())
+	n := c.nodes[0]
+	n.machine.SetHeld(c.now, []Held{{Router: c.cfg.Routers[0], Up: true}})
+	n.machine.SetHeld(c.now, []Held{{Router: c.cfg.Routers[0]}})
+	n.session = bgp.Active
+	if c.run(time.Second); len(n.work.BGP.Sessions) != 0 {
+		t.Error("the node competes with a speaker that has just lost its session")
+	}
+	if c.run(2 * time.Second); len(n.work.BGP.Sessions) != 1 {
+		t.Error("the node waits for ever")
 	}
 }
 
