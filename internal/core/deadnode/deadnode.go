@@ -14,7 +14,7 @@
 //
 //   - A Service keeps its last ready Pods.
 //   - If more than a third of the nodes are dead, or were within a minute, nothing happens: that is no dead node, but a
-//     broken network.
+//     broken network. It may come back node by node, so the last ones get some time, too.
 //   - The kubelet has the last word. Each Pod is marked once for each death of its node. If the Pod is ready again after
 //     that, the kubelet lives.
 //
@@ -42,6 +42,8 @@ const (
 	// Window is for how long a death counts after the node is back: for the limit of a third of the nodes, and because
 	// a node that dies again and again is left to the kubelet.
 	Window = time.Minute
+	// healTime is how long a node is spared after it was one of too many dead ones.
+	healTime = 10 * time.Second
 )
 
 // Pod names one Pod, and no later one of the same name.
@@ -91,6 +93,8 @@ type Change struct {
 	// Pods to mark, sorted. If there are none of a dead node, Why says what speaks against it.
 	Pods []Pod
 	Why  reason.Reason
+	// Crowded means that more than a third of the nodes are dead.
+	Crowded bool
 }
 
 // Turn names one Pod of a Result: Changes[Change].Pods[Pod].

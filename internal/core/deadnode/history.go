@@ -19,6 +19,8 @@ type Past struct {
 	Marked map[Pod]string
 	// Last is when Pods of the node were marked last, and Restored when they were restored last.
 	Last, Restored time.Time
+	// Crowded is when it was last one of too many dead nodes.
+	Crowded time.Time
 }
 
 // Note records a Change: the versions that the Pods have after it.
@@ -30,6 +32,8 @@ func (h History) Note(c Change, versions map[Pod]string, now time.Time) {
 		if len(c.Pods) > 0 {
 			past.Restored = now
 		}
+	case c.Crowded:
+		past.Crowded = now
 	case len(versions) > 0:
 		if past.Marked == nil {
 			past.Marked = map[Pod]string{}

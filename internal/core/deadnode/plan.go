@@ -147,6 +147,11 @@ func (p *planner) judge(node lb.NodeName, pods []Pod) Change {
 	if dead := p.dead(); 3*len(dead) > len(p.Speakers) {
 		v.Why = reason.New(reason.TooManyDeadNodes, "Pods of the dead node stay ready: %d of %d nodes are dead, or were a moment ago: %v; "+
 			"with more than a third, it may be the network", len(dead), len(p.Speakers), dead)
+		v.Crowded = true
+		return v
+	}
+	if p.Now.Sub(p.Past[node].Crowded) < healTime {
+		v.Why = reason.New(reason.TooManyDeadNodes, "Pods of the dead node stay ready: other nodes are just coming back, and it may follow")
 		return v
 	}
 	if len(heard) < enough {

@@ -101,6 +101,19 @@ func marked(last, restored time.Duration, pods ...deadnode.Pod) deadnode.History
 	return deadnode.History{"x": p}
 }
 
+// crowded is the past of node x, which was dead together with half of all nodes that long ago, and alone a moment ago.
+func crowded(ago time.Duration) deadnode.History {
+	h := deadnode.History{}
+	note := func(c cluster, at time.Time) {
+		s := c.snapshot()
+		s.Now, s.Past, s.Reached = at, h, map[lb.NodeName]bool{"a": true, "b": true, "x": false, "y": !strings.Contains(c.cutOff, "y")}
+		h.Note(deadnode.Plan(s).Changes[0], nil, at)
+	}
+	note(cluster{speakers: "a:x,y b:x,y x y", endpoints: "web=a,x", cutOff: "xy"}, now.Add(-ago))
+	note(cluster{speakers: "a:x b:x y:x x", endpoints: "web=a,x", cutOff: "x"}, now.Add(-time.Millisecond))
+	return h
+}
+
 func TestPlan(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -136,6 +149,8 @@ func TestPlan(t *testing.T) {
 		{"speakers that are stopped do not count as dead nodes", cluster{speakers: "a:x,y b:x,y x y", endpoints: "web=a,x", cutOff: "x"}, "x NodeDead web-x"},
 		{"another node died a moment ago", cluster{speakers: "a:y b:y x:y y", endpoints: "web=a,y", cutOff: "y", past: marked(time.Second, time.Second)}, "y TooManyDeadNodes"},
 		{"another node died a minute ago", cluster{speakers: "a:y b:y x:y y", endpoints: "web=a,y", cutOff: "y", past: marked(time.Minute, time.Minute)}, "y NodeDead web-y"},
+		{"the network comes back node by node", cluster{speakers: "a:x b:x y:x x", endpoints: "web=a,x", cutOff: "x", past: crowded(time.Second)}, "x TooManyDeadNodes"},
+		{"one node does not come back with it", cluster{speakers: "a:x b:x y:x x", endpoints: "web=a,x", cutOff: "x", past: crowded(10 * time.Second)}, "x NodeDead web-x"},
 
 		{"the last ready Pod", cluster{speakers: "a:x b:x x", endpoints: "web=x", cutOff: "x"}, "x LastReadyPods"},
 		{"the others are on dead nodes", cluster{speakers: "a:x,y b:x,y c:x,y d:x,y x y", endpoints: "web=x,y", cutOff: "xy"}, "x LastReadyPods; y LastReadyPods"},
