@@ -112,9 +112,10 @@ func groups() []group {
 		},
 		{
 			title: "the address of the control plane",
-			names: append(vipDeathNames(), "vip_apiserver_killed_ms_p50", "vip_apiserver_hung_ms_p50", "vip_false_moves", "vip_rss_mb"),
-			lab:   &lab.Options{Nodes: 3, Kubeadm: true},
-			run:   vip,
+			names: append(vipDeathNames(), "vip_apiserver_killed_ms_p50", "vip_apiserver_hung_ms_p50", "vip_false_moves", "vip_rss_mb",
+				"vip_all_leaders_client_s_p50", "vip_from_keepalived_gap_ms_p50"),
+			lab: &lab.Options{Nodes: 3, Kubeadm: true},
+			run: vip,
 		},
 		{
 			title: "BGP with FRR",

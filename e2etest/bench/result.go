@@ -43,6 +43,7 @@ func Targets() []Target {
 		{"vip_false_moves", 0},
 		{"vip_node_death_client_s_p50", 5},
 		{"vip_rss_mb", 30},
+		{"vip_from_keepalived_gap_ms_p50", 1000},
 		{"plan_ipam_10k_ms", 50},
 		{"plan_announce_10k_ms", 50},
 		{"pool_fill_65k_ms", 200},

@@ -6,6 +6,7 @@ package bench
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/e2etest/internal/wait"
@@ -24,6 +26,7 @@ import (
 )
 
 // keepalived has two addresses. The first instance has the times of kubeadm's guide, and the second one VRRP 3 with 0.1 s.
+// It takes the priority of the node, and the first address.
 const keepalived = `global_defs { script_user root }
 vrrp_script check { script "/usr/bin/curl -sfk --max-time 2 -o /dev/null https://localhost:6443/healthz"
   interval 3
@@ -34,7 +37,7 @@ vrrp_script check { script "/usr/bin/curl -sfk --max-time 2 -o /dev/null https:/
 vrrp_instance guide { interface eth0
   virtual_router_id 51
   priority %[1]d
-  virtual_ipaddress { 192.168.2.8 }
+  virtual_ipaddress { %[2]s }
   track_script { check }
 }
 vrrp_instance tuned { interface eth0
@@ -46,6 +49,12 @@ vrrp_instance tuned { interface eth0
   track_script { check }
 }
 `
+
+const stopKeepalived = "pkill -x keepalived; while pgrep -x keepalived; do sleep 0.1; done"
+
+// askEtcd is a command that takes the rest of a path, and a request. It asks the node's own member.
+const askEtcd = "cd /etc/kubernetes/pki/etcd && curl -sS --max-time 5 --cacert ca.crt --cert healthcheck-client.crt --key healthcheck-client.key " +
+	"https://127.0.0.1:2379/v3/maintenance/%s -d '%s'"
 
 // told is how long a connection must be open until the other nodes know it, with room to spare.
 const told = 3 * time.Second
@@ -71,9 +80,10 @@ func vip(ctx context.Context, c *cluster) (rs []Result, err error) {
 	if p.config, err = c.RESTConfig(); err != nil {
 		return nil, err
 	}
-	repeat := func(once func(context.Context) error) func(context.Context) ([]Result, error) {
+	often, seldom := max(1, c.Cuts/4), max(1, c.Cuts/16)
+	repeat := func(times int, once func(context.Context) error) func(context.Context) ([]Result, error) {
 		return func(ctx context.Context) ([]Result, error) {
-			for range max(1, c.Cuts/4) {
+			for range times {
 				limited, cancel := context.WithTimeout(ctx, restLimit)
 				err := errors.Join(p.whole(limited), once(limited))
 				if cancel(); err != nil {
@@ -84,11 +94,13 @@ func vip(ctx context.Context, c *cluster) (rs []Result, err error) {
 		}
 	}
 	rs, err = c.measureAll(ctx, []measurement{
-		{c.wantsAny("vip_apiserver_killed_ms_p50"), repeat(p.signal("KILL", "vip_apiserver_killed_ms_p50"))},
-		{c.wantsAny("vip_apiserver_hung_ms_p50"), repeat(p.signal("STOP", "vip_apiserver_hung_ms_p50"))},
+		{c.wantsAny("vip_apiserver_killed_ms_p50"), repeat(often, p.signal("KILL", "vip_apiserver_killed_ms_p50"))},
+		{c.wantsAny("vip_apiserver_hung_ms_p50"), repeat(often, p.signal("STOP", "vip_apiserver_hung_ms_p50"))},
 		{c.wantsAny("vip_rss_mb"), p.memory},
 		{c.wantsAny("vip_false_moves"), p.falseMoves},
-		{c.wantsAny(vipDeathNames()...), repeat(p.death)},
+		{c.wantsAny(vipDeathNames()...), repeat(often, p.death)},
+		{c.wantsAny("vip_all_leaders_client_s_p50"), repeat(seldom, p.allLeaders)},
+		{c.wantsAny("vip_from_keepalived_gap_ms_p50"), repeat(often, p.fromKeepalived)},
 	})
 	for _, name := range slices.Sorted(maps.Keys(p.took)) {
 		unit := name[strings.LastIndex(name[:len(name)-4], "_")+1 : len(name)-4]
@@ -158,13 +170,12 @@ func (p *controlPlane) memory(ctx context.Context) ([]Result, error) {
 	return []Result{{"vip_rss_mb", most, "MB"}}, nil
 }
 
-// death lets the owner die. It also has the addresses of keepalived, the address of a Service, and one of its two Pods.
+// death lets the owner die. It also leads etcd, and has the addresses of keepalived, the address of a Service, and one of its two Pods.
 func (p *controlPlane) death(ctx context.Context) error {
-	service, err := p.crowd(ctx)
-	if err != nil {
+	if err := errors.Join(p.startKeepalived(ctx, vipAddresses()["vip_keepalived_"]), p.dismiss(ctx, p.owner)); err != nil {
 		return err
 	}
-	s, err := p.connect(ctx, service)
+	s, err := p.crowd(ctx)
 	if err != nil {
 		return err
 	}
@@ -175,8 +186,6 @@ func (p *controlPlane) death(ctx context.Context) error {
 			return err
 		}
 	}
-	leader, _, _ := p.Kubectl(ctx, nil, "get", "lease", "-n", "kube-system", "kube-controller-manager", "-o", "jsonpath={.spec.holderIdentity}")
-	p.say("%s dies; kube-controller-manager leads on %.5s", p.owner.Name, leader)
 	if _, err := s.WaitSteady(ctx, time.Now().Add(told), inARow); err != nil {
 		return err
 	}
@@ -203,24 +212,113 @@ func (p *controlPlane) death(ctx context.Context) error {
 		p.note(who+"node_death_ms_p50", milliseconds(answered[who].Sub(begun)))
 		p.note(who+"watch_resumes_ms_p50", milliseconds(at.Sub(begun)))
 	}
-	return errors.Join(p.shell(ctx, "pkill -x keepalived; while pgrep -x keepalived; do sleep 0.1; done", p.others...), p.Act(ctx, lab.Reboot, p.owner.Name))
+	return errors.Join(p.shell(ctx, stopKeepalived, p.others...), p.Act(ctx, lab.Reboot, p.owner.Name))
 }
 
-// crowd gives the owner all else that can fail over, and returns the address of the Service.
-func (p *controlPlane) crowd(ctx context.Context) (netip.Addr, error) {
+// allLeaders lets the owner die while it leads kube-controller-manager, too. No EndpointSlice changes until that has a new leader.
+func (p *controlPlane) allLeaders(ctx context.Context) error {
+	if err := p.dismiss(ctx, p.others...); err != nil {
+		return err
+	}
+	s, err := p.crowd(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = s.Stop() }()
+	if _, err := s.WaitSteady(ctx, time.Now().Add(told), inARow); err != nil {
+		return err
+	}
+	begun := time.Now()
+	err = p.Act(ctx, lab.Cut, p.owner.Name)
+	steady, failed := s.WaitSteady(ctx, begun, inARow)
+	if err := errors.Join(err, failed); err != nil {
+		return err
+	}
+	p.note("vip_all_leaders_client_s_p50", steady.Sub(begun).Seconds())
+	return p.Act(ctx, lab.Reboot, p.owner.Name)
+}
+
+// dismiss sees to it that kube-controller-manager leads on none of some nodes.
+func (p *controlPlane) dismiss(ctx context.Context, nodes ...lab.VIPNode) error {
+	signal := func(name string) error { return p.shell(ctx, "pkill -"+name+" -x kube-controller; true", nodes...) } // Linux keeps 15 letters
+	return errors.Join(signal("STOP"), await(ctx, func(ctx context.Context) error {
+		lease, err := p.kube.CoordinationV1().Leases("kube-system").Get(ctx, "kube-controller-manager", metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		leader := *lease.Spec.HolderIdentity
+		if time.Since(lease.Spec.RenewTime.Time) > told || slices.ContainsFunc(nodes, func(n lab.VIPNode) bool { return strings.HasPrefix(leader, n.Name) }) {
+			return fmt.Errorf("kube-controller-manager still has the leader %s", leader)
+		}
+		return nil
+	}), signal("CONT"))
+}
+
+// crowd gives the owner a Service and the lead of etcd, and returns a client of the Service.
+func (p *controlPlane) crowd(ctx context.Context) (*probe.Session, error) {
 	preferred := "preferredNodeSelectors: [{weight: 1, preference: {matchLabels: {kubernetes.io/hostname: " + p.owner.Name + "}}}]"
 	err := p.kubectl(ctx, "delete deployments,services -l !component --cascade=foreground")
 	if err := errors.Join(err, p.serve(ctx, pool("192.168.2.128/28"), byL2(preferred), servers(p.owner.Name, 1), servers(p.others[0].Name, 1))); err != nil {
-		return netip.Addr{}, err
+		return nil, err
 	}
+	address, err := p.web(ctx)
+	if err := errors.Join(err, await(ctx, func(ctx context.Context) error { return errors.Join(p.ownedBy(ctx, p.owner.Name), p.leadsEtcd(ctx)) })); err != nil {
+		return nil, err
+	}
+	return p.connect(ctx, address)
+}
+
+// leadsEtcd returns an error unless the owner leads etcd, and then asks the others to hand over.
+func (p *controlPlane) leadsEtcd(ctx context.Context) error {
+	var status struct {
+		Leader string
+		Header struct {
+			Member string `json:"member_id"`
+		}
+	}
+	out, err := p.Exec(ctx, p.owner.Name, "sh", "-c", fmt.Sprintf(askEtcd, "status", "{}"))
+	if err := errors.Join(err, json.Unmarshal(out, &status)); err != nil || status.Leader != "" && status.Leader == status.Header.Member {
+		return err
+	}
+	err = p.shell(ctx, fmt.Sprintf(askEtcd, "transfer-leadership", `{"targetID": "`+status.Header.Member+`"}`), p.others...)
+	return errors.Join(fmt.Errorf("%s does not lead etcd: %s", p.owner.Name, out), err)
+}
+
+// startKeepalived returns when the owner has both addresses.
+func (p *controlPlane) startKeepalived(ctx context.Context, first netip.Addr) (err error) {
 	for i, n := range p.all() {
 		err = errors.Join(err, p.shell(ctx, fmt.Sprintf(`cat >/run/keepalived.conf <<'END' && cd %q && LD_LIBRARY_PATH=$(echo "$PWD"/usr/lib/*-linux-*):$(echo "$PWD"/lib/*-linux-*) `+
-			"usr/sbin/keepalived --vrrp -f /run/keepalived.conf\n%sEND", filepath.Join(p.Root, "bin", "keepalived"), fmt.Sprintf(keepalived, 101-min(i, 1))), n))
+			"usr/sbin/keepalived --vrrp -f /run/keepalived.conf\n%sEND", filepath.Join(p.Root, "bin", "keepalived"), fmt.Sprintf(keepalived, 101-min(i, 1), first)), n))
 	}
-	address, failed := p.web(ctx)
-	return address, errors.Join(err, failed, await(ctx, func(ctx context.Context) error {
-		return errors.Join(p.shell(ctx, "ip address | grep 192.168.2.8/ && ip address | grep 192.168.2.7/", p.owner), p.ownedBy(ctx, p.owner.Name))
-	}))
+	return errors.Join(err, p.until(ctx, fmt.Sprintf("ip address | grep %s/ && ip address | grep 192.168.2.7/", first), p.owner))
+}
+
+// until waits until a command succeeds on nodes.
+func (p *controlPlane) until(ctx context.Context, command string, nodes ...lab.VIPNode) error {
+	return await(ctx, func(ctx context.Context) error { return p.shell(ctx, command, nodes...) })
+}
+
+// fromKeepalived gives the address to keepalived, and takes it back as docs/control-plane.md says.
+func (p *controlPlane) fromKeepalived(ctx context.Context) error {
+	address := vipAddresses()["vip_"]
+	if err := errors.Join(
+		p.shell(ctx, "mv /etc/kubernetes/manifests/herald-vip.yaml /etc/kubernetes", p.all()...),
+		p.until(ctx, "! pgrep -f '^/speaker vip'", p.all()...),
+		p.shell(ctx, "nft delete table inet herald", p.all()...),
+		p.startKeepalived(ctx, address),
+		p.shell(ctx, "mv /etc/kubernetes/herald-vip.yaml /etc/kubernetes/manifests", p.all()...),
+		p.until(ctx, "heraldctl vip status | grep 'another machine' && heraldctl vip status | grep -c ' Ready ' | grep -x 3", p.all()...),
+		p.shell(ctx, stopKeepalived, p.others...),
+	); err != nil {
+		return err
+	}
+	begun := time.Now()
+	if err := p.shell(ctx, fmt.Sprintf("pkill -x keepalived; while ip address | grep %s/; do sleep 0.01; done", address), p.owner); err != nil {
+		return err
+	}
+	at, err := p.api(address).Answered(ctx)
+	p.note("vip_from_keepalived_gap_ms_p50", milliseconds(at.Sub(begun)))
+	return errors.Join(err, p.shell(ctx, stopKeepalived, p.owner))
 }
 
 // falseMoves counts how often the address moves while all API servers are sick, or Herald restarts.
