@@ -37,6 +37,10 @@ const (
 	batch = 400
 	// writeTimeout bounds one request, also during shutdown.
 	writeTimeout = 10 * time.Second
+	// An urgent write is given up after urgentTimeout and sent again, urgentTries times. etcd loses the writes that arrive while it
+	// elects a leader, and says so only after seven seconds.
+	urgentTimeout = time.Second
+	urgentTries   = 3
 	// minorInterval is the shortest time between two writes of an object that
 	// only bring counters up to date.
 	minorInterval = time.Second
@@ -233,7 +237,7 @@ func (w *Writer) one(ctx context.Context, write *status.Write) error {
 			return nil
 		}
 	}
-	if err := w.client.PatchStatus(ctx, obj, write.PatchType, write.Patch); err != nil {
+	if err := w.patch(ctx, obj, write); err != nil {
 		return err
 	}
 	if write.Complete != nil && !write.Complete(obj) {
@@ -244,6 +248,18 @@ func (w *Writer) one(ctx context.Context, write *status.Write) error {
 		w.events.Event(obj, e.Type, e.Reason, e.Message)
 	}
 	return nil
+}
+
+// patch may send a patch several times. It names a version of its object, so only one of them counts.
+func (w *Writer) patch(ctx context.Context, obj snapshot.Object, write *status.Write) error {
+	for try := 0; write.Urgent && try < urgentTries; try++ {
+		limited, cancel := context.WithTimeout(ctx, urgentTimeout)
+		err := w.client.PatchStatus(limited, obj, write.PatchType, write.Patch)
+		if cancel(); !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, syscall.ETIMEDOUT) {
+			return err
+		}
+	}
+	return w.client.PatchStatus(ctx, obj, write.PatchType, write.Patch)
 }
 
 // judge counts the results and remembers which writes have to wait.

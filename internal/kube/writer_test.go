@@ -386,3 +386,30 @@ func TestWriterBacksOffFromRival(t *testing.T) {
 		}
 	})
 }
+
+// electing loses the patches that arrive before a time, as etcd does while it has no leader.
+type electing struct {
+	fakeAPI
+	until time.Time
+}
+
+func (e *electing) PatchStatus(ctx context.Context, _ snapshot.Object, _ types.PatchType, _ []byte) error {
+	if time.Now().Before(e.until) {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+func TestUrgentWrite(t *testing.T) {
+	t.Parallel()
+	for urgent, want := range map[bool]time.Duration{true: 2 * urgentTimeout, false: writeTimeout} {
+		synctest.Test(t, func(t *testing.T) {
+			w, began := testWriter(nil), time.Now()
+			w.client = &electing{until: began.Add(1200 * time.Millisecond)}
+			out := w.Apply(t.Context(), []status.Write{{Object: &v1beta1.ConfigurationState{}, Urgent: urgent}})
+			if took := time.Since(began); took != want || (out.Written == 1) != urgent {
+				t.Errorf("urgent: %t: %+v after %v, want %v", urgent, out, took, want)
+			}
+		})
+	}
+}

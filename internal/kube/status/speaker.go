@@ -77,5 +77,7 @@ func SpeakerState(who Speaker, have []*v1beta1.ConfigurationState, problems []sn
 	if !settled {
 		want.Unreachable = old.Status.Unreachable
 	}
-	return state(old, old == fresh, want, now)
+	w, ok := state(old, old == fresh, want, now)
+	w.Urgent = slices.ContainsFunc(want.Unreachable, func(node string) bool { return !slices.Contains(old.Status.Unreachable, node) })
+	return w, ok
 }

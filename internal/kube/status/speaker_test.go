@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -237,5 +238,26 @@ func TestSpeakerState(t *testing.T) {
 	want := []string{"[] []", "[node2] [eth0]", "-", "-", "[] [eth0]", "delete", "[] [eth0]"}
 	if diff := cmp.Diff(want, told); diff != "" {
 		t.Errorf("writes (-want +got):\n%s", diff)
+	}
+}
+
+func TestSpeakerStateChanges(t *testing.T) {
+	t.Parallel()
+	type says = v1beta1.ConfigurationStateStatus
+	change := func(before, after says) status.Write {
+		w, _ := status.SpeakerState(node1, nil, nil, before, true, now.Time)
+		have := w.Object.DeepCopyObject().(*v1beta1.ConfigurationState)
+		if err := json.Unmarshal(w.Patch, have); err != nil {
+			t.Fatal(err)
+		}
+		w, _ = status.SpeakerState(node1, []*v1beta1.ConfigurationState{have}, nil, after, true, now.Time)
+		return w
+	}
+	if dead := (says{Unreachable: []string{"node2"}}); !change(says{}, dead).Urgent || change(dead, says{}).Urgent {
+		t.Error("only the news of a death are urgent")
+	}
+	w := change(says{ControlPlane: &v1beta1.ControlPlaneStatus{Serves: true, Problem: "old"}}, says{ControlPlane: &v1beta1.ControlPlaneStatus{}})
+	if want := `"controlPlane":{"problem":null,"serves":null}`; !strings.Contains(string(w.Patch), want) {
+		t.Errorf("the patch %s leaves what is over, want %s", w.Patch, want)
 	}
 }

@@ -51,6 +51,8 @@ type Write struct {
 	Otherwise *Write
 	// Mends says what another program has done that the write undoes; empty: nothing. Such writes wait longer each time.
 	Mends string
+	// Urgent means that clients wait for the Patch. It is sent again if the answer is late.
+	Urgent bool
 	// Minor writes only bring counters up to date and may wait a moment.
 	Minor bool
 	// Moves means that the write changes the addresses of a Service; Addresses
@@ -70,16 +72,8 @@ type Event struct {
 // update returns the write that gives an object of Herald's own kinds another status, and whether it has not got this one
 // already.
 func update(obj snapshot.Object, have, want any) (Write, bool) {
-	before, after := fields(have), fields(want)
-	changes := map[string]any{}
-	for name := range before {
-		changes[name] = nil // removes it
-	}
-	for name, value := range after {
-		if changes[name] = value; bytes.Equal(before[name], value) {
-			delete(changes, name)
-		}
-	}
+	after := fields(want)
+	changes := differences(fields(have), after)
 	if len(changes) == 0 {
 		return Write{}, false
 	}
@@ -90,6 +84,25 @@ func update(obj snapshot.Object, have, want any) (Write, bool) {
 	}
 	p := patch{Metadata: patchMeta{ResourceVersion: obj.GetResourceVersion(), UID: string(obj.GetUID())}, Status: changes}
 	return Write{Object: obj, PatchType: types.MergePatchType, Patch: encode(p)}, true
+}
+
+// differences returns a merge patch (RFC 7386). It must name all that goes, also inside of a field.
+func differences(before, after map[string]json.RawMessage) map[string]any {
+	changes := map[string]any{}
+	for name := range before {
+		changes[name] = nil // removes it
+	}
+	for name, value := range after {
+		switch old := before[name]; {
+		case bytes.Equal(old, value):
+			delete(changes, name)
+		case len(old) > 0 && old[0] == '{' && value[0] == '{':
+			changes[name] = differences(fields(old), fields(value))
+		default:
+			changes[name] = value
+		}
+	}
+	return changes
 }
 
 func fields(status any) map[string]json.RawMessage {
