@@ -24,8 +24,10 @@ var speakerImage = "heraldlb/speaker:0.1.0-dev" //nolint:gochecknoglobals // the
 
 const manifestLong = `Prints what runs "speaker vip" on a node of the control plane. Give the same flags on all nodes.
 
-The nodes believe only who has their key. If this machine has no key yet, the command makes one. Copy that file to the
-other nodes before you run the command there.`
+Only nodes with the same key take part. If this machine has no key yet, the command makes one, so run it as root. Copy the
+key to the other nodes before you run the command there:
+
+  tar -C /etc -c herald | ssh root@NODE tar -C /etc -x`
 
 const manifestExample = `  heraldctl vip manifest --address 192.168.2.9 > /etc/kubernetes/manifests/herald-vip.yaml
   heraldctl vip manifest --address 192.168.2.9 --kind daemonset > /var/lib/rancher/k3s/server/manifests/herald-vip.yaml
@@ -41,7 +43,10 @@ Exit code:
   2  there are problems`
 
 func vipCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "vip", Short: "Give the control plane an address, and show who serves it"}
+	cmd := &cobra.Command{
+		Use: "vip", Short: "Give the control plane an address, and show who serves it",
+		Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
 	cmd.AddCommand(vipManifestCommand(), vipStatusCommand())
 	return cmd
 }
@@ -52,7 +57,13 @@ func vipManifestCommand() *cobra.Command {
 	passed := program.VIPFlags(&m.Config)
 	cmd := &cobra.Command{
 		Use: "manifest --address IP", Short: "Print a static Pod, a DaemonSet or a systemd unit that serves the address",
-		Long: manifestLong, Example: manifestExample, Args: cobra.NoArgs,
+		Long: manifestLong, Example: manifestExample,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return fmt.Errorf("%q is no flag: give the address as --address IP", args[0])
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			passed.VisitAll(func(f *pflag.Flag) {
 				if f.Changed {
@@ -89,7 +100,7 @@ func ensureKey(path string) string {
 		err = os.WriteFile(path, []byte(rand.Text()+"\n"), 0o600)
 	}
 	if err != nil {
-		return fmt.Sprintf("Made no key (%v). Put the same 16 or more random characters into %s on each node of the control plane.\n", err, path)
+		return fmt.Sprintf("Made no key (%v). Run this as root, or put the same 16 or more random characters into %s on each node of the control plane.\n", err, path)
 	}
 	return fmt.Sprintf("Made a new key in %s. All nodes of the control plane need the same one:\n"+
 		"copy it to the others, or replace it with theirs if they have one already.\n", path)

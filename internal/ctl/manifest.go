@@ -131,6 +131,9 @@ func (m *Manifest) Render() (string, error) {
 	if !slices.Contains([]string{"pod", "daemonset", "systemd"}, m.Kind) {
 		return "", fmt.Errorf("--kind %q is unknown: use pod, daemonset or systemd", m.Kind)
 	}
+	if !filepath.IsAbs(m.Program) {
+		return "", fmt.Errorf("--program %q is no whole path, such as /usr/local/bin/herald-speaker", m.Program)
+	}
 	for _, dir := range m.Directories() {
 		if !filepath.IsAbs(dir) || dir == "/" {
 			return "", fmt.Errorf("--key-file and --bgp-password-file need whole paths in a directory of their own, such as %s", vip.DefaultKeyFile)

@@ -80,7 +80,8 @@ func VIPProblems(s *vip.Status) (out []Finding) {
 		}
 	}
 	if len(out) == 0 && !slices.ContainsFunc(s.Nodes, func(n vip.Node) bool { return n.Serves && n.Best >= vip.Answering }) {
-		out = append(out, Finding{About: "control plane", Text: "no node with an API server that answers serves the address"})
+		out = append(out, Finding{About: "control plane", Text: "no API server answers at the address. That is normal before the cluster is made; " +
+			"otherwise look at the API servers, and at --api-port"})
 	}
 	return out
 }
@@ -102,6 +103,9 @@ func PrintVIP(w io.Writer, s *vip.Status, format string) error {
 		}
 	}
 	text := fmt.Sprintf("Control plane at %s, as %s sees it\n\n", enumerate(s.Addresses, 2), s.Nodes[0].Name) + aligned(lines)
+	if len(s.Nodes) == 1 && s.Nodes[0].Serves {
+		text += "\nNo other node is heard. If there are others, compare their --address and their key, and open the ports between them.\n"
+	}
 	if lines = nil; len(s.Routers) > 0 {
 		for _, r := range s.Routers {
 			lines = append(lines, fmt.Sprintf("%s\t%s\t%s", r.Addr, map[bool]string{true: "up", false: "down"}[r.Up],

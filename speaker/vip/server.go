@@ -26,6 +26,7 @@ import (
 	"github.com/heraldlb/herald/internal/driver/rawl2"
 	"github.com/heraldlb/herald/internal/driver/readyz"
 	"github.com/heraldlb/herald/internal/driver/tickle"
+	"github.com/heraldlb/herald/internal/driver/vipsock"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
@@ -62,6 +63,9 @@ func (p *program) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if other, err := vipsock.Ask(ctx, nil); err == nil && !slices.Equal(other.Addresses, p.cfg.Sorted()) {
+		return fmt.Errorf("another speaker vip on this node serves %v, and a node has rules for one: stop that one, or this one", other.Addresses)
+	}
 	s := &server{program: p, changed: latest.NewSignal(), prober: readyz.New(p.cfg.APIPort), sessions: bgp.New(p.log.With(telemetry.KeyComponent, "bgp"))}
 	if s.place, err = p.cfg.Locate(p.links()); err != nil {
 		return err
@@ -73,6 +77,7 @@ func (p *program) serve(ctx context.Context) error {
 		return err
 	}
 	s.machine = vip.New(time.Now(), p.cfg, vip.Host{Name: p.name, Place: s.place, Password: string(password), Served: nft.Serves(p.cfg.Sorted()[0])})
+	s.machine.SetLinks(p.links())
 
 	g, ctx := errgroup.WithContext(ctx)
 	for _, run := range []func(context.Context) error{s.prober.Run, s.rules.Run, s.beacons.Run, s.sessions.Run} {
@@ -156,6 +161,7 @@ func (s *server) loop(ctx context.Context) error {
 		case held := <-s.held:
 			s.machine.SetHeld(time.Now(), held)
 		case <-s.changed:
+			s.engine.Query(func(m *ownership.Machine) { s.machine.SetUnreachable(m.Status().Unreachable) })
 		case <-beat.C:
 			all := s.links()
 			if s.machine.SetLinks(all); !s.place.Holds(all) {

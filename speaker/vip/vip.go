@@ -99,7 +99,7 @@ func (p *program) show(err error) error {
 func (p *program) links() (out []vip.Link) {
 	for _, l := range p.network.Snapshot() {
 		if len(l.Addrs) > 0 || l.Name == p.cfg.Interface {
-			out = append(out, vip.Link{Name: l.Name, Addrs: l.Addrs, Default: l.Gateway.IsValid()})
+			out = append(out, vip.Link{Name: l.Name, MAC: l.MAC, Addrs: l.Addrs, Default: l.Gateway.IsValid()})
 		}
 	}
 	return out
@@ -111,7 +111,7 @@ func (p *program) secrets() (key, password []byte, err error) {
 		return nil, nil, fmt.Errorf("read the key: %w. Copy it from another node of the control plane; on the first one, heraldctl vip manifest makes it", err)
 	}
 	if key = bytes.TrimSpace(key); len(key) < minKey {
-		return nil, nil, fmt.Errorf("the key in %s has %d bytes, and needs %d: copy it again from another node of the control plane", p.cfg.KeyFile, len(key), minKey)
+		return nil, nil, fmt.Errorf("the key in %s has %d bytes, and needs at least %d: copy it again from another node of the control plane", p.cfg.KeyFile, len(key), minKey)
 	}
 	if p.cfg.PasswordFile != "" {
 		if password, err = os.ReadFile(p.cfg.PasswordFile); err != nil {

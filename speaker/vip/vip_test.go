@@ -17,6 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/nftables"
+
 	"github.com/heraldlb/herald/internal/core/vip"
 	"github.com/heraldlb/herald/internal/driver/nft"
 	"github.com/heraldlb/herald/internal/netnstest"
@@ -101,6 +103,38 @@ func TestFirewallIsReloaded(t *testing.T) {
 	first, _, client := pair(l)
 	first.flushRules()
 	reaches(first, client, first)
+}
+
+// TestBridge: with br_netfilter, as kubeadm wants it, the rules of a node also see the frames that only pass its bridge.
+func TestBridge(t *testing.T) {
+	t.Parallel()
+	if _, err := os.Stat("/proc/sys/net/bridge"); err != nil {
+		netnstest.Skip(t, "the kernel has no br_netfilter")
+	}
+	l := newLAN(t)
+	l.cfg.Addresses = addresses[:1]
+	all := l.machines(11, 12)
+	owner, host, guest := all[0], all[1], &machine{lan: l, name: "guest", ns: netnstest.New(t)}
+	netnstest.Veth(t, host.ns, "tap0", guest.ns, "eth0")
+	guest.ns.AddAddr(t, "eth0", netip.MustParsePrefix("192.0.2.77/24"))
+	host.ns.DelAddr(t, "eth0", netip.MustParsePrefix("192.0.2.12/24"))
+	host.ns.Bridge(t, "br0", "eth0", "tap0")
+	host.ns.AddAddr(t, "br0", netip.MustParsePrefix("192.0.2.12/24"))
+	host.ns.Sysctl(t, "net/bridge/bridge-nf-call-iptables", "1")
+	owner.listen()
+	owner.start(l.cfg)
+	reaches(owner, guest)
+	host.start(l.cfg)
+	netnstest.Eventually(t, func() (err error) {
+		host.ns.Do(t, func() error {
+			if rules, _ := new(nftables.Conn).GetRules(&nftables.Table{Family: nftables.TableFamilyINet, Name: "herald"}, &nftables.Chain{Name: "translate-in"}); len(rules) == 0 {
+				err = errors.New("the host has no rules")
+			}
+			return nil
+		})
+		return err
+	})
+	reaches(owner, guest)
 }
 
 func TestMistakes(t *testing.T) {

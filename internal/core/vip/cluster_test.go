@@ -58,6 +58,7 @@ type node struct {
 	serves  bool
 	served  bool // as the rules in the kernel say
 	key     int
+	walled  bool      // a firewall drops the messages of the engine
 	session bgp.State // empty: established
 	woken   []Connection
 	// Its API server answers with health after delay.
@@ -134,7 +135,7 @@ func (c *cluster) step(n *node, running []*node) {
 	}
 	n.work = n.machine.Step(c.now)
 	if n.work.Rules != nil {
-		n.served = n.work.Rules[0].Local == Here
+		n.served = len(n.work.Rules) > 0 && n.work.Rules[0].Local == Here
 	}
 	n.woken = append(n.woken, n.work.Wake...)
 	if serves := n.machine.Status().Nodes[0].Serves; serves && !n.serves && c.last != n {
@@ -147,6 +148,7 @@ func (c *cluster) step(n *node, running []*node) {
 		n.engine.SetState(state)
 	}
 	r := n.engine.Ready()
+	n.machine.SetUnreachable(n.engine.Status().Unreachable)
 	if r.Wanted != nil {
 		n.wanted = *r.Wanted
 	}
@@ -157,7 +159,7 @@ func (c *cluster) step(n *node, running []*node) {
 			}
 		}
 		if other != n {
-			n.engine.SetMember(Name(other.place.Addr()), other.machine != nil)
+			n.engine.SetMember(Name(other.place.Addr()), other.machine != nil && !n.walled && !other.walled)
 		}
 	}
 	for _, other := range running {
@@ -172,7 +174,7 @@ func deliver(now time.Time, from *node, messages []ownership.Envelope, to *node)
 		}
 	}
 	for i := range messages {
-		if slices.Contains(messages[i].To, Name(to.place.Addr())) {
+		if slices.Contains(messages[i].To, Name(to.place.Addr())) && !from.walled && !to.walled {
 			to.engine.Receive(&messages[i].Message)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/ownership"
 )
@@ -23,6 +24,8 @@ const (
 	// A node sends a beacon to those that it hears each beaconInterval, and to everybody each searchInterval.
 	beaconInterval = 250 * time.Millisecond
 	searchInterval = time.Second
+	// late is the age of a beacon at which its sender may have ended.
+	late = 3 * beaconInterval
 	// silence is how long a beacon counts, and memory how long its node does.
 	silence = 2 * time.Second
 	memory  = 10 * time.Minute
@@ -40,10 +43,10 @@ type Node struct {
 	Worst Health `json:"worst"`
 	// Serves means that it answers ARP and NDP for the address, or wants routers to send it there.
 	Serves bool `json:"serves,omitempty"`
-	// Former means that it served before it restarted, and does not know yet who does. Barred means that it must not begin to.
+	// Former means that it served before it restarted, and does not know yet who does. Barred means that it must not serve.
 	Former bool `json:"former,omitempty"`
 	Barred bool `json:"barred,omitempty"`
-	// Routed means that it has a session with a router. Interface is that of its Config.
+	// Routed means that it has a session with a router. Interface is where it serves.
 	Routed    bool   `json:"routed,omitempty"`
 	Interface string `json:"interface,omitempty"`
 	// Problem says what is wrong, and how to mend it.
@@ -94,8 +97,10 @@ func (s *Status) Successors() (n int) {
 // Translation is what the kernel does with packets for one address (rule 3).
 type Translation struct {
 	From, To netip.Addr
-	// Link is where packets come from the network. These are always translated.
+	// Link is where packets come from the network. These are always translated, if they were sent to MAC: a bridge also shows the
+	// kernel what only passes it. The zero MAC stands for all.
 	Link  string
+	MAC   l2.MAC
 	Local Local
 }
 
@@ -137,6 +142,8 @@ type peer struct {
 	heard   time.Time
 	refused bool // its API server has refused this node, after its last beacon
 	clients map[Client]bool
+	// missed is since when the engine does not hear it, although its beacons arrive; zero: it does.
+	missed time.Time
 }
 
 // Machine decides what this node does for the address. One goroutine owns it.
@@ -144,6 +151,7 @@ type Machine struct {
 	cfg       Config
 	addresses []netip.Addr
 	place     Place
+	mac       l2.MAC // of its link
 	password  string
 	started   time.Time
 
@@ -176,7 +184,7 @@ type Host struct {
 func New(now time.Time, cfg Config, host Host) *Machine {
 	m := &Machine{
 		cfg: cfg, addresses: cfg.Sorted(), place: host.Place, password: host.Password, started: now,
-		self:   Node{Name: host.Name, Addr: host.Addr(), Interface: cfg.Interface, Former: host.Served && !cfg.bgp(), Serves: host.Served && cfg.bgp()},
+		self:   Node{Name: host.Name, Addr: host.Addr(), Interface: host.Link, Former: host.Served && !cfg.bgp(), Serves: host.Served && cfg.bgp()},
 		health: newHistory(now), peers: map[netip.Addr]*peer{}, greeted: map[netip.Addr]int64{},
 	}
 	for _, r := range cfg.Routers {
@@ -238,7 +246,9 @@ func (m *Machine) Step(now time.Time) Work {
 	for _, p := range peers {
 		if p.Unheard = now.Sub(p.heard) >= silence; !p.Unheard {
 			heard = append(heard, p)
-		} else if (p.Serves || p.Former) && !m.self.Serves && !m.cfg.bgp() { // it keeps the address for a while, and cannot say that its server has ended
+		}
+		// It keeps the address for a while, and cannot say that its server has ended.
+		if now.Sub(p.heard) >= late && (p.Serves || p.Former) && !m.self.Serves && !m.cfg.bgp() {
 			w.Probe = append(w.Probe, p.Addr)
 		}
 	}
@@ -268,6 +278,9 @@ func (m *Machine) decide(now time.Time, peers, heard []*peer, w *Work) {
 	}
 	local := Elsewhere
 	switch {
+	case m.taken != "": // what listens on the address itself, such as haproxy, must go on getting its clients
+		w.Rules = []Translation{}
+		return
 	case m.self.Serves:
 		local = Here
 	case !m.elsewhere:
@@ -276,7 +289,7 @@ func (m *Machine) decide(now time.Time, peers, heard []*peer, w *Work) {
 		local = Meanwhile
 	}
 	for i, a := range m.addresses {
-		w.Rules = append(w.Rules, Translation{From: a, To: m.place.Own[i].Addr(), Link: m.place.Link, Local: local})
+		w.Rules = append(w.Rules, Translation{From: a, To: m.place.Own[i].Addr(), Link: m.place.Link, MAC: m.mac, Local: local})
 	}
 }
 
@@ -288,10 +301,7 @@ func (m *Machine) plan(peers []*peer) *ownership.Plan {
 	g := announce.Group{Key: m.addresses[0], Addresses: m.addresses, Tentative: m.addresses, IDs: []uint64{1}}
 	plan := &ownership.Plan{Speakers: map[lb.NodeName]netip.AddrPort{}}
 	add := func(n *Node, score Health, may bool) {
-		c := announce.Candidate{Node: Name(n.Addr), Score: int(score)}
-		if n.Interface != "" {
-			c.Interfaces = []string{n.Interface}
-		}
+		c := announce.Candidate{Node: Name(n.Addr), Score: int(score), Interfaces: []string{n.Interface}}
 		if plan.Nodes = append(plan.Nodes, c.Node); may && !n.Barred {
 			g.Candidates = append(g.Candidates, c)
 		}
@@ -305,7 +315,7 @@ func (m *Machine) plan(peers []*peer) *ownership.Plan {
 		add(&m.self, m.self.Best, true)
 	}
 	for _, p := range peers {
-		add(&p.Node, p.Worst, !p.refused || !p.Unheard || m.self.Worst == NotListening)
+		add(&p.Node, p.Worst, !p.refused || m.self.Worst == NotListening)
 		plan.Speakers[Name(p.Addr)] = netip.AddrPortFrom(p.Addr, m.cfg.Port)
 	}
 	slices.Sort(plan.Nodes)

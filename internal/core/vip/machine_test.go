@@ -107,7 +107,7 @@ func TestMoves(t *testing.T) {
 		"its server is not ready":   {func(n *node) { n.health = Answering }, 4500 * time.Millisecond},
 		"its own address is gone":   {func(n *node) { n.machine.SetLinks(nil) }, 200 * time.Millisecond},
 		"its rules cannot be set":   {func(n *node) { n.machine.SetKernel(nil, errors.New("no")) }, 200 * time.Millisecond},
-		"both end, the kernel runs": {func(n *node) { n.kill(); n.health = NotListening }, 4 * time.Second},
+		"both end, the kernel runs": {func(n *node) { n.kill(); n.health = NotListening }, 2 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -289,7 +289,7 @@ func TestCandidates(t *testing.T) {
 	hear(2, Node{Worst: Ready, Interface: "ens3"})
 	hear(1, Node{Worst: Silent}) // it was overtaken on its way
 	want := []announce.Candidate{
-		{Node: "192.0.2.11", Score: int(Silent)}, // its worst, as the other node sees it
+		{Node: "192.0.2.11", Score: int(Silent), Interfaces: []string{"eth0"}}, // its worst, as the other node sees it
 		{Node: "192.0.2.12", Score: int(Ready), Interfaces: []string{"ens3"}},
 	}
 	if diff := cmp.Diff(want, m.Step(now).Plan.Groups[0].Candidates); diff != "" {
@@ -312,6 +312,50 @@ func TestSpeakerReconnects(t *testing.T) {
 	}
 }
 
+func TestFirewallHidesTheEngine(t *testing.T) {
+	t.Parallel()
+	c := settled(t, config())
+	c.nodes[1].walled = true
+	c.run(2 * blockedAfter)
+	if s := c.nodes[0].machine.Status(); !strings.Contains(s.Problem(), "192.0.2.12 is heard on port 7948, but not on port 7947") {
+		t.Errorf("the problem is %q", s.Problem())
+	}
+	c.nodes[1].walled = false
+	c.run(blockedAfter)
+	if s := c.nodes[0].machine.Status(); s.Problem() != "" {
+		t.Errorf("the problem stays: %q", s.Problem())
+	}
+}
+
+// TestOwnAddressIsGone: such a node hears nobody, so it must stop by itself.
+func TestOwnAddressIsGone(t *testing.T) {
+	t.Parallel()
+	c := settled(t, config())
+	owner, _ := c.owner()
+	owner.walled, owner.key = true, 1
+	owner.machine.SetLinks(nil)
+	if c.run(time.Second); owner.serves {
+		t.Error("it still answers for the address")
+	}
+}
+
+// TestSecondFamilyIsGone: when no node has IPv6 any more, IPv4 still follows the API servers.
+func TestSecondFamilyIsGone(t *testing.T) {
+	t.Parallel()
+	c := settled(t, config())
+	for _, n := range c.nodes {
+		n.machine.place.Own = append(n.machine.place.Own, netip.MustParsePrefix("2001:db8::1/64"))
+		n.machine.SetLinks([]Link{{Name: "eth0", Addrs: n.place.Own}})
+	}
+	c.run(Window)
+	before, _ := c.owner()
+	before.health = NotListening
+	c.run(time.Second)
+	if after, _ := c.owner(); after == before {
+		t.Error("the address stays with the server that has ended")
+	}
+}
+
 func TestKeepalivedOnTheNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, config(), Ready)
@@ -320,6 +364,9 @@ func TestKeepalivedOnTheNode(t *testing.T) {
 	c.run(10 * time.Second)
 	if s := n.machine.Status(); n.serves || !strings.Contains(s.Problem(), "on the interface eth0") {
 		t.Errorf("the node does not wait: %+v", s)
+	}
+	if n.work.Rules == nil || len(n.work.Rules) > 0 {
+		t.Errorf("the rules take the clients of a proxy that listens on the address: %#v", n.work.Rules)
 	}
 	n.machine.SetLinks([]Link{{Name: "eth0", Addrs: n.place.Own}})
 	if c.run(4 * tick); !n.serves {
@@ -469,6 +516,8 @@ func TestLocate(t *testing.T) {
 		{"192.0.2.9", "", "192.0.2.1", "eth1 192.0.2.11 192.0.2.255"},
 		{"203.0.113.9", "", "10.0.0.1", "eth0 198.51.100.11 198.51.100.255"},
 		{"203.0.113.9", "", "", "no interface of this node is in the network of 203.0.113.9"},
+		{"10.244.0.1", "", "", "10.244.0.1 is this node's own address"},
+		{"192.0.2.255", "", "", "192.0.2.255 is the first or last address of the network 192.0.2.0/24"},
 		{"192.0.2.9", "eth7", "", "this node has no interface eth7"},
 		{"198.51.100.9 2001:db8::9", "", "", "interface eth0 has no address of its own that 2001:db8::9"},
 	} {

@@ -28,6 +28,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/members"
 )
 
@@ -78,7 +79,8 @@ func (c *Config) Validate() error {
 	}
 	require(c.Port > 0 && c.Port < 65535, "--port %d is not between 1 and 65534", c.Port)
 	require(c.APIPort > 0, "--api-port 0 is no port")
-	require(c.KeyFile != "", "--key-file is required: nodes only believe who has the key")
+	require(c.APIPort != c.Port, "--port %d is that of the API server: --port is for messages between the nodes, and --api-port for the server", c.Port)
+	require(c.KeyFile != "", "--key-file is required: only nodes with the key take part")
 	require(c.FailoverAfter >= members.DefaultSilence && c.FailoverAfter <= members.MaxSilence,
 		"--failover-after %v is not between %v and %v", c.FailoverAfter, members.DefaultSilence, members.MaxSilence)
 	if c.bgp() {
@@ -104,6 +106,7 @@ func sameFamily(a netip.Addr) func(netip.Addr) bool {
 // Link is an interface of this node.
 type Link struct {
 	Name  string
+	MAC   l2.MAC // zero if it has none
 	Addrs []netip.Prefix
 	// Default means that a default route goes through it.
 	Default bool
@@ -120,9 +123,11 @@ type Place struct {
 func (p Place) Addr() netip.Addr { return p.Own[0].Addr() }
 
 // Holds reports whether the node still has the addresses of the place.
-func (p Place) Holds(links []Link) bool {
-	return slices.ContainsFunc(links, func(l Link) bool {
-		return l.Name == p.Link && !slices.ContainsFunc(p.Own, func(own netip.Prefix) bool { return !slices.Contains(l.Addrs, own) })
+func (p Place) Holds(links []Link) bool { return len(p.missing(links)) == 0 }
+
+func (p Place) missing(links []Link) []netip.Prefix {
+	return slices.DeleteFunc(slices.Clone(p.Own), func(own netip.Prefix) bool {
+		return slices.ContainsFunc(links, func(l Link) bool { return l.Name == p.Link && slices.Contains(l.Addrs, own) })
 	})
 }
 
@@ -147,10 +152,15 @@ func (c *Config) Locate(links []Link) (Place, error) {
 		all := own(l, near)
 		return l.Name == c.Interface || c.Interface == "" && len(all) > 0 && all[0].Contains(near)
 	})
+	isOwn := func(l Link) bool {
+		return slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return p.Addr() == near })
+	}
 	switch {
 	case i >= 0:
 	case c.Interface != "":
 		return Place{}, fmt.Errorf("this node has no interface %s: correct --interface, or leave it out", c.Interface)
+	case !c.bgp() && slices.ContainsFunc(links, isOwn):
+		return Place{}, fmt.Errorf("%s is this node's own address: give a free one as --address", near)
 	case !c.bgp():
 		return Place{}, fmt.Errorf("no interface of this node is in the network of %s: correct --address, or give --interface or --bgp-router", near)
 	default:
@@ -163,6 +173,9 @@ func (c *Config) Locate(links []Link) (Place, error) {
 		all := own(links[i], a)
 		if len(all) == 0 {
 			return Place{}, fmt.Errorf("interface %s has no address of its own that %s could be translated to: give it one of that family", p.Link, a)
+		}
+		if network := all[0].Masked(); a.Is4() && network.Bits() < 31 && (a == network.Addr() || a == broadcast(network)) {
+			return Place{}, fmt.Errorf("%s is the first or last address of the network %s, which no machine can have: correct --address", a, network)
 		}
 		p.Own = append(p.Own, all[0])
 	}
@@ -185,8 +198,12 @@ func (p Place) everybody() netip.Addr {
 	if p.Addr().Is6() {
 		return netip.IPv6LinkLocalAllNodes().WithZone(p.Link)
 	}
-	b := p.Addr().As4()
-	for bit := p.Own[0].Bits(); bit < 32; bit++ {
+	return broadcast(p.Own[0])
+}
+
+func broadcast(network netip.Prefix) netip.Addr {
+	b := network.Addr().As4()
+	for bit := network.Bits(); bit < 32; bit++ {
 		b[bit/8] |= 0x80 >> (bit % 8)
 	}
 	return netip.AddrFrom4(b)

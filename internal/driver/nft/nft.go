@@ -79,7 +79,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case next := <-d.set:
-			if slices.Equal(next, wanted) {
+			if wanted != nil && slices.Equal(next, wanted) {
 				continue
 			}
 			wanted, written = next, time.Time{}
@@ -110,11 +110,11 @@ func explain(err error) error {
 	return fmt.Errorf("write the table of nftables (it needs Linux 5.4 with nft_nat, nft_ct and nft_reject_inet): %w", err)
 }
 
-// present reports whether the kernel has rules in the first chain.
+// present reports whether the kernel has rules in the first chain, if it should.
 func (r *ruleset) present() bool {
 	var c nftables.Conn
 	have, err := c.GetRules(r.table, r.chains[0])
-	return err == nil && len(have) > 0
+	return err == nil && (len(have) > 0 || len(r.rules) == 0)
 }
 
 // write replaces all rules and leases in one transaction. The clients stay.

@@ -13,6 +13,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/vip"
 )
 
@@ -77,6 +78,9 @@ func render(wanted []vip.Translation) *ruleset {
 	for _, t := range wanted {
 		a := r.address(t)
 		to := a.match(a.destination)
+		if a.MAC != (l2.MAC{}) {
+			natIn(to, arrivesOn(a.Link), notSentTo(a.MAC), part{&expr.Verdict{Kind: expr.VerdictAccept}})
+		}
 		if a.Local == vip.Elsewhere {
 			natIn(to, arrivesOn(a.Link), a.translate())
 			noteOut(to, tcp(), hasBit(expr.CtKeySTATUS, statusDNAT), reset)
@@ -171,6 +175,15 @@ func arrivesOn(link string) part {
 	name := make([]byte, unix.IFNAMSIZ)
 	copy(name, link)
 	return part{&expr.Meta{Key: expr.MetaKeyIIFNAME, Register: unix.NFT_REG_1}, equal(name)}
+}
+
+// notSentTo matches frames for other machines. "meta pkttype" would not: br_netfilter shows all frames as if they were for this one.
+func notSentTo(mac l2.MAC) part {
+	return part{
+		&expr.Meta{Key: expr.MetaKeyIIFTYPE, Register: unix.NFT_REG_1}, equal(binaryutil.NativeEndian.PutUint16(unix.ARPHRD_ETHER)),
+		&expr.Payload{Base: expr.PayloadBaseLLHeader, Len: uint32(len(mac)), DestRegister: unix.NFT_REG_1},
+		&expr.Cmp{Op: expr.CmpOpNeq, Register: unix.NFT_REG_1, Data: mac[:]},
+	}
 }
 
 func masked(mask []byte, op expr.CmpOp, value []byte) part {
