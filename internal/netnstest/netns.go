@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"runtime"
 	"slices"
 	"testing"
@@ -112,6 +113,22 @@ func (n *NS) Do(tb testing.TB, fn func() error) {
 func (n *NS) Sysctl(tb testing.TB, path, value string) {
 	tb.Helper()
 	n.Do(tb, func() error { return os.WriteFile("/proc/sys/"+path, []byte(value), 0) })
+}
+
+// NFT runs a command of nft(8), and returns what it prints. It skips the test if the program is missing.
+func (n *NS) NFT(tb testing.TB, command string) string {
+	tb.Helper()
+	if _, err := exec.LookPath("nft"); err != nil {
+		Skip(tb, "the program nft is missing")
+	}
+	var out []byte
+	n.Do(tb, func() (err error) {
+		if out, err = exec.CommandContext(tb.Context(), "nft", command).CombinedOutput(); err != nil {
+			return fmt.Errorf("nft %s: %w: %s", command, err, out)
+		}
+		return nil
+	})
+	return string(out)
 }
 
 // Link returns an interface by its name.

@@ -9,15 +9,12 @@ import (
 	"errors"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/google/nftables"
 
 	"github.com/heraldlb/herald/internal/core/vip"
 	"github.com/heraldlb/herald/internal/driver/nft"
@@ -125,14 +122,11 @@ func TestBridge(t *testing.T) {
 	owner.start(l.cfg)
 	reaches(owner, guest)
 	host.start(l.cfg)
-	netnstest.Eventually(t, func() (err error) {
-		host.ns.Do(t, func() error {
-			if rules, _ := new(nftables.Conn).GetRules(&nftables.Table{Family: nftables.TableFamilyINet, Name: "herald"}, &nftables.Chain{Name: "translate-in"}); len(rules) == 0 {
-				err = errors.New("the host has no rules")
-			}
-			return nil
-		})
-		return err
+	netnstest.Eventually(t, func() error {
+		if !strings.Contains(host.ns.NFT(t, "list ruleset"), "dnat") {
+			return errors.New("the host has no rules")
+		}
+		return nil
 	})
 	reaches(owner, guest)
 }
@@ -232,9 +226,4 @@ func TestFollow(t *testing.T) {
 }
 
 // flushRules does what a firewall does when it is loaded.
-func (m *machine) flushRules() {
-	if _, err := exec.LookPath("nft"); err != nil {
-		netnstest.Skip(m.t, "the program nft is missing")
-	}
-	m.ns.Do(m.t, exec.CommandContext(m.t.Context(), "nft", "flush", "ruleset").Run)
-}
+func (m *machine) flushRules() { m.ns.NFT(m.t, "flush ruleset") }
