@@ -15,6 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/members"
 	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/wake"
 )
 
 const tick = 25 * time.Millisecond
@@ -60,7 +61,7 @@ type node struct {
 	key     int
 	walled  bool      // a firewall drops the messages of the engine
 	session bgp.State // empty: established
-	woken   []Connection
+	woken   []wake.Connection
 	// Its API server answers with health after delay.
 	health Health
 	delay  time.Duration

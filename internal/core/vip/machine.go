@@ -16,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/wake"
 )
 
 const (
@@ -126,7 +127,7 @@ type Work struct {
 	// Probe are the nodes whose API servers are to be asked.
 	Probe []netip.Addr
 	Send  []Envelope
-	Wake  []Connection
+	Wake  []wake.Connection
 }
 
 // Envelope is a beacon and its receiver.
@@ -231,7 +232,7 @@ func (m *Machine) Hear(now time.Time, b *Beacon, sealed bool) {
 		m.beaconed = time.Time{}
 	}
 	p.Node, p.clock, p.heard, p.refused = b.Node, b.Clock, now, false
-	b.Page.update(p.clients)
+	b.Page.Update(p.clients)
 }
 
 // clock does not jump when the time of the node is set.

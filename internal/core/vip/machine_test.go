@@ -16,6 +16,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/wake"
 )
 
 // TestStays has all that must not move the address.
@@ -26,7 +27,7 @@ func TestStays(t *testing.T) {
 			owner.health = Answering
 			c.run(2 * time.Second)
 			others[0].health, others[1].health = Answering, Answering
-			c.run(lastWake)
+			c.run(wake.Last)
 			others[0].health, others[1].health = Ready, Ready
 			c.run(2 * time.Second)
 			owner.health = Ready
@@ -87,7 +88,7 @@ func TestStays(t *testing.T) {
 			c.run(2 * Window)
 			before, others := c.owner()
 			happens(c, before, others)
-			c.run(lastWake)
+			c.run(wake.Last)
 			if after, _ := c.owner(); after != before || c.begun != 0 {
 				t.Errorf("the address has moved %d times", c.begun)
 			}
@@ -124,7 +125,7 @@ func TestMoves(t *testing.T) {
 				if before.health = Ready; before.machine == nil {
 					c.start(before)
 				}
-				if c.run(lastWake); c.begun != 1 {
+				if c.run(wake.Last); c.begun != 1 {
 					t.Errorf("the address has moved %d times, want once", c.begun)
 				}
 			}
@@ -161,7 +162,7 @@ func TestKubeadm(t *testing.T) {
 			first.health = Answering
 			c.run(time.Second)
 			c.start(second)
-			c.run(lastWake)
+			c.run(wake.Last)
 			for n, local := range map[*node]Local{first: Here, second: Elsewhere} {
 				want := []Translation{{From: address, To: n.place.Addr(), Link: "eth0", Local: local}}
 				if diff := cmp.Diff(want, n.work.Rules, cmpopts.EquateComparable(address)); diff != "" {
@@ -193,11 +194,11 @@ func TestWakes(t *testing.T) {
 			c := settled(t, cfg)
 			owner := c.servers()[0]
 			var clients []Client
-			want := map[Connection]bool{}
+			want := map[wake.Connection]bool{}
 			for i := range uint16(1000) {
 				clients = append(clients, Client{netip.AddrPortFrom(netip.MustParseAddr("198.51.100.100"), 32768+2*i), 6443})
 				if i >= 96 {
-					want[Connection{clients[i].From, netip.AddrPortFrom(address, 6443)}] = true
+					want[wake.Connection{Client: clients[i].From, Server: netip.AddrPortFrom(address, 6443)}] = true
 				}
 			}
 			owner.machine.SetKernel(clients, nil)
@@ -207,7 +208,7 @@ func TestWakes(t *testing.T) {
 			owner.powerOff()
 			c.run(3 * time.Second)
 			for _, n := range c.servers() {
-				got := map[Connection]bool{}
+				got := map[wake.Connection]bool{}
 				for _, one := range n.woken {
 					got[one] = true
 				}
@@ -215,9 +216,9 @@ func TestWakes(t *testing.T) {
 					t.Errorf("%v has woken %d connections, want the %d that were open last", n.place.Addr(), len(got), len(want))
 				}
 			}
-			c.run(lastWake)
+			c.run(wake.Last)
 			c.servers()[0].woken = nil
-			if c.run(lastWake); c.servers()[0].woken != nil {
+			if c.run(wake.Last); c.servers()[0].woken != nil {
 				t.Error("clients are woken for ever")
 			}
 		})
@@ -233,7 +234,7 @@ func TestPagesFitIntoPackets(t *testing.T) {
 	}
 	for _, p := range w.pages() {
 		data, err := json.Marshal(Beacon{Node: Node{Name: "control-plane-1.example.com", Addr: long}, Addresses: []netip.Addr{address, long}, Page: p})
-		if err != nil || len(data) > 1200 || len(p.Clients) == 0 {
+		if err != nil || len(data) > 1200 || len(p.Items) == 0 {
 			t.Errorf("%v: %d bytes: %s", err, len(data), data)
 		}
 	}
@@ -269,7 +270,7 @@ func TestStrangerWithoutServer(t *testing.T) {
 	c.start(c.nodes[1])
 	c.run(5 * time.Second)
 	first.powerOff()
-	c.run(lastWake)
+	c.run(wake.Last)
 	c.start(first)
 	c.run(5 * time.Second)
 	if owner, _ := c.owner(); owner != first {

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package wake_test
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/wake"
+)
+
+type port uint16
+
+func (p port) Key() uint16 { return uint16(p) }
+
+// TestPages: one round of pages makes the list of the receiver right, whatever it had.
+func TestPages(t *testing.T) {
+	t.Parallel()
+	heard := map[port]bool{}
+	for round, n := range []port{100, 7, 1000, 0} {
+		var all []port
+		for i := range n {
+			all = append(all, port(round)*10+2*i)
+		}
+		for _, p := range wake.Pages(all, 10, 20) {
+			p.Update(heard)
+		}
+		if got := slices.Sorted(maps.Keys(heard)); !slices.Equal(got, all) {
+			t.Errorf("of %d items: got %v", n, got)
+		}
+	}
+}
+
+func TestPageHasALimit(t *testing.T) {
+	t.Parallel()
+	for _, p := range wake.Pages(make([]port, 100), 10, 20) {
+		if len(p.Items) > 20 {
+			t.Errorf("page %d has %d items", p.Number, len(p.Items))
+		}
+	}
+}
+
+func TestAlarm(t *testing.T) {
+	t.Parallel()
+	began := time.Unix(1, 0)
+	alarm := wake.NewAlarm(began)
+	var got []int64
+	for d := time.Duration(0); d < time.Minute; d += 50 * time.Millisecond {
+		rings, last := alarm.Rings(began.Add(d))
+		if rings {
+			got = append(got, d.Milliseconds())
+		}
+		if last {
+			got = append(got, -1)
+		}
+	}
+	if want := []int64{100, 700, 1900, 4300, 9100, 18700, -1}; !slices.Equal(got, want) {
+		t.Errorf("rings after %v ms, want %v", got, want)
+	}
+}
