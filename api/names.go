@@ -44,6 +44,12 @@ const (
 	// once, and only if TIME is at most a minute ago. While the annotation is
 	// there, preferences and balancing do not move the addresses away again.
 	AnnotationL2MoveTo = GroupHerald + "/l2-move-to"
+
+	// AnnotationWakeClients, if "true", resets the connections of the Service at once
+	// when their node dies. AnnotationEgress, if "true", lets its Pods call out with its
+	// addresses. Both need speakers with NET_ADMIN.
+	AnnotationWakeClients = GroupHerald + "/wake-clients"
+	AnnotationEgress      = GroupHerald + "/egress"
 )
 
 // Annotations written to a Service.
@@ -114,6 +120,8 @@ const (
 	// ConditionAnnounced is set on a Service by the controller, from what the
 	// speakers report.
 	ConditionAnnounced = GroupHerald + "/Announced"
+	// ConditionRules is set by the controller on a Service with AnnotationWakeClients or AnnotationEgress.
+	ConditionRules = GroupHerald + "/Rules"
 	// ConditionPoolReconcilerValid is set on the controller's
 	// ConfigurationState.
 	ConditionPoolReconcilerValid = "poolReconcilerValid"

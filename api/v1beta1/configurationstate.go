@@ -89,9 +89,41 @@ type ConfigurationStateStatus struct {
 	// +listType=atomic
 	Networks []string `json:"networks,omitempty"`
 
+	// sideNetworks are those of networks whose interface does not have the default
+	// route, while another one does.
+	// +optional
+	// +listType=atomic
+	SideNetworks []string `json:"sideNetworks,omitempty"`
+
+	// strictNetworks are those of sideNetworks whose interface has rp_filter=1, and so
+	// drops requests that come through a router.
+	// +optional
+	// +listType=atomic
+	StrictNetworks []string `json:"strictNetworks,omitempty"`
+
+	// rules is set if this speaker may set rules in the kernel (speaker.netAdmin).
+	// +optional
+	Rules *RulesStatus `json:"rules,omitempty"`
+
 	// controlPlane is set if this node takes part in serving the address of the control plane.
 	// +optional
 	ControlPlane *ControlPlaneStatus `json:"controlPlane,omitempty"`
+}
+
+// RulesStatus is what the rules of one node do.
+type RulesStatus struct {
+	// connections is the number of TCP connections that this node still serves for
+	// addresses that have left it. It may be ten seconds old.
+	// +optional
+	Connections int32 `json:"connections"`
+
+	// idle means that this node has no address, and no such connections.
+	// +optional
+	Idle bool `json:"idle,omitempty"`
+
+	// problem says which rules do not work, and how to mend that.
+	// +optional
+	Problem string `json:"problem,omitempty"`
 }
 
 // ControlPlaneStatus is what one node does for the address of the control plane.

@@ -87,6 +87,11 @@ type IPAddressPoolSpec struct {
 	// +optional
 	// +kubebuilder:default=Cluster
 	Sharing Sharing `json:"sharing,omitempty"`
+
+	// allowEgress lets the Pods of a Service call out with its address of this
+	// pool, if the Service has the annotation heraldlb.io/egress: "true".
+	// +optional
+	AllowEgress bool `json:"allowEgress,omitempty"`
 }
 
 // Sharing is who can share an address.

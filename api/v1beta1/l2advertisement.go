@@ -65,6 +65,18 @@ type L2AdvertisementSpec struct {
 	// +kubebuilder:validation:items:MaxLength=253
 	Interfaces []string `json:"interfaces,omitempty"`
 
+	// gateway is the router that gets the replies for IPv4 addresses, in place of
+	// the default route of the node. Name it if the addresses are in a second
+	// network. It needs speaker.netAdmin in the values of the chart.
+	// +optional
+	// +kubebuilder:validation:Format=ipv4
+	Gateway string `json:"gateway,omitempty"`
+
+	// gatewayV6 is the same for IPv6 addresses. It may be link-local.
+	// +optional
+	// +kubebuilder:validation:Format=ipv6
+	GatewayV6 string `json:"gatewayV6,omitempty"`
+
 	// serviceSelectors select Services by their labels. A Service must match at
 	// least one selector. If empty, the advertisement is for all Services.
 	// +optional

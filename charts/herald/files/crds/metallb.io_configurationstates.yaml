@@ -191,10 +191,45 @@ spec:
                 - Invalid
                 - Unknown
                 type: string
+              rules:
+                description: rules is set if this speaker may set rules in the kernel
+                  (speaker.netAdmin).
+                properties:
+                  connections:
+                    description: |-
+                      connections is the number of TCP connections that this node still serves for
+                      addresses that have left it. It may be ten seconds old.
+                    format: int32
+                    type: integer
+                  idle:
+                    description: idle means that this node has no address, and no
+                      such connections.
+                    type: boolean
+                  problem:
+                    description: problem says which rules do not work, and how to
+                      mend that.
+                    type: string
+                type: object
+              sideNetworks:
+                description: |-
+                  sideNetworks are those of networks whose interface does not have the default
+                  route, while another one does.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
               standingIn:
                 description: |-
                   standingIn are the nodes whose speakers are away, and for whose addresses this
                   speaker answers with the MAC address of that node, sorted.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
+              strictNetworks:
+                description: |-
+                  strictNetworks are those of sideNetworks whose interface has rp_filter=1, and so
+                  drops requests that come through a router.
                 items:
                   type: string
                 type: array

@@ -66,6 +66,17 @@ spec:
           spec:
             description: spec is the desired state.
             properties:
+              gateway:
+                description: |-
+                  gateway is the router that gets the replies for IPv4 addresses, in place of
+                  the default route of the node. Name it if the addresses are in a second
+                  network. It needs speaker.netAdmin in the values of the chart.
+                format: ipv4
+                type: string
+              gatewayV6:
+                description: gatewayV6 is the same for IPv6 addresses. It may be link-local.
+                format: ipv6
+                type: string
               interfaces:
                 description: |-
                   interfaces are the network interfaces to answer on. A node needs at least
