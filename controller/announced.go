@@ -58,6 +58,7 @@ type announcements struct {
 // subject is a Service or a node whose state must last for a while before it is written.
 type subject struct {
 	service lb.ServiceKey
+	rules   bool // the condition heraldlb.io/Rules of the Service
 	node    lb.NodeName
 }
 
@@ -120,6 +121,11 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 			after = announce.Settle
 		}
 		if w, ok := status.Announced(svc, why, now, taken[key]...); ok && (after == 0 || s.lasted(subject{service: key}, why.Code, after)) {
+			writes = append(writes, w)
+			continue // a second write would name an old version of the Service
+		}
+		why = plan.Rules(&snap.Services[i], reports.Speakers)
+		if w, ok := status.Rules(svc, why, now); ok && s.lasted(subject{service: key, rules: true}, why.Code, announce.Settle) {
 			writes = append(writes, w)
 		}
 	}

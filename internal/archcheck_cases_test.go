@@ -57,7 +57,7 @@ func TestCheck(t *testing.T) {
 		{"second importer of GoBGP", "internal/driver/bfdnet/x.go", `package bfdnet; import _ "github.com/osrg/gobgp/v3/api"`,
 			[]string{"which only internal/driver/bgp may"}},
 		{"second importer of netlink", "speaker/x.go", `package speaker; import _ "github.com/vishvananda/netlink"`,
-			[]string{"which only internal/driver/links and internal/driver/bgp and internal/netnstest may"}},
+			[]string{"which only internal/driver/links and internal/driver/bgp and internal/driver/conntrack and internal/driver/policy and internal/netnstest may"}},
 		{"init", "speaker/x.go", "package speaker; func init() {}", []string{"func init"}},
 		{"exit in a library", "speaker/x.go", "package speaker; import \"os\"; func f() { os.Exit(1) }", []string{"os.Exit outside package main"}},
 		{"own context in a library", "speaker/x.go", "package speaker; import \"context\"; var c = context.Background()",

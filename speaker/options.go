@@ -55,6 +55,13 @@ type Options struct {
 	// L2DrainLimit is warmup.Machine.Drain.
 	L2DrainLimit time.Duration
 
+	// NetAdmin means that the speaker has that capability, and sets rules in the kernel. Only then do the next two fields count.
+	NetAdmin bool
+	// RelayLimit is that of ownership.Config.
+	RelayLimit time.Duration
+	// ClusterNetworks are inside the cluster, besides the addresses and podCIDRs of the Nodes.
+	ClusterNetworks []netip.Prefix
+
 	// BGPAnnounceDelay is how long a route is held back after its endpoint was
 	// seen, so that kube-proxy can serve it. BGPDrainWait is how long routers
 	// get to prefer other nodes before the routes of a speaker that ends are
@@ -113,6 +120,7 @@ func (o *Options) Validate() error {
 	require(o.L2.Refresh == 0 || o.L2.Refresh >= minRefresh, "--l2-refresh %v is neither 0 (off) nor at least %v", o.L2.Refresh, minRefresh)
 	require(o.L2StandInLimit >= 0, "--l2-stand-in-limit %v is negative (chart: speaker.l2StandInLimit)", o.L2StandInLimit)
 	require(o.L2DrainLimit >= 0, "--l2-drain-limit %v is negative (chart: speaker.l2DrainLimit)", o.L2DrainLimit)
+	require(o.RelayLimit >= 0, "--relay-limit %v is negative (chart: speaker.relayLimit)", o.RelayLimit)
 	require(o.L2.Rate == 0 || o.L2.Rate >= minRate, "--l2-announce-rate %d is neither 0 (no limit) nor at least %d (chart: speaker.l2AnnounceRate)", o.L2.Rate, minRate)
 	if _, err := labels.Parse(o.GossipLabels); err != nil {
 		errs = append(errs, fmt.Errorf("--ml-labels %q: %w", o.GossipLabels, err))

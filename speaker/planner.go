@@ -13,10 +13,12 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/ownership"
+	corerules "github.com/heraldlb/herald/internal/core/rules"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
+	"github.com/heraldlb/herald/speaker/rules"
 )
 
 // planner is the plan loop and the save loop.
@@ -26,6 +28,7 @@ type planner struct {
 	cluster *kube.Cluster
 	engine  *failover.Engine
 	router  router
+	rules   *rules.Keeper // nil without NET_ADMIN
 	metrics *telemetry.Metrics
 	wake    signals
 
@@ -70,6 +73,9 @@ func (s *planner) follow(r reading, problems []snapshot.Problem) {
 	nodes := make([]lb.NodeName, len(r.Snapshot.Nodes))
 	for i := range nodes {
 		nodes[i] = r.Snapshot.Nodes[i].Name
+	}
+	if s.rules != nil {
+		s.rules.Ask(corerules.Ask(r.Snapshot, &p.plan, s.opts.ClusterNetworks))
 	}
 	s.engine.SetPlan(failover.Plan{Plan: ownership.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: r.Peers}, Going: r.Going})
 	s.planned.Store(p)

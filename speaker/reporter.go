@@ -15,6 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -93,6 +94,8 @@ func (r *reporter) look() (report.Node, bool) {
 		}
 	})
 	slices.Sort(n.Says.Interfaces)
+	n.Says.Rules = r.drivers.rules.Status()
+	n.Says.SideNetworks, n.Says.StrictNetworks = report.SideNetworks(n.Links, n.Says.Interfaces, links.Strict)
 	// After the Status: an engine that has settled has given the responder its addresses.
 	if n.L2 = r.drivers.Responder.State(); len(n.L2.Conflicts) > 0 {
 		ok = r.engine.Query(func(m *ownership.Machine) { n.Stations = m.Stations() })

@@ -50,6 +50,7 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/routes"
+	"github.com/heraldlb/herald/speaker/rules"
 	vipnode "github.com/heraldlb/herald/speaker/vip"
 )
 
@@ -92,6 +93,8 @@ func newSignals() signals {
 type drivers struct {
 	failover.Drivers
 	router router
+	// rules is nil without NET_ADMIN.
+	rules *rules.Keeper
 	// controlPlane is what "speaker vip" on this node says; it holds nil on other nodes.
 	controlPlane *atomic.Pointer[corevip.Status]
 	// tasks must run until the engine has ended.
@@ -144,8 +147,12 @@ func watch(cfg *rest.Config, o Options, wake signals, log *slog.Logger) (*kube.C
 	if o.GossipLabels == "" {
 		speakers = labels.Nothing()
 	}
+	kinds := kube.SpeakerKinds(o.NodeName, speakers)
+	if o.NetAdmin {
+		kinds = append(kinds, kube.NodePods(o.NodeName))
+	}
 	return kube.New(kube.Options{
-		Config: cfg, Namespace: o.Namespace, Kinds: kube.SpeakerKinds(o.NodeName, speakers), UserAgent: "herald-speaker", Logger: log,
+		Config: cfg, Namespace: o.Namespace, Kinds: kinds, UserAgent: "herald-speaker", Logger: log,
 		Changed: func(k kube.Kind) {
 			// A speaker reports on thousands of Services when it starts, and what it has written leads to no other plan.
 			if k.Report {
@@ -169,8 +176,8 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 	if err != nil {
 		return drivers{}, err
 	}
-	relinked := latest.NewSignal()
-	network := links.New(log.With(telemetry.KeyComponent, "links"), relinked)
+	relinked, reruled := latest.NewSignal(), latest.NewSignal()
+	network := links.New(log.With(telemetry.KeyComponent, "links"), relinked, reruled)
 	answers := rawl2.New(o.L2, log.With(telemetry.KeyComponent, "l2"))
 	proxy := healthport.NewProxy(healthport.ProxyURL)
 	routers := routes.New(routes.Config{
@@ -186,6 +193,13 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 		router:  routers, controlPlane: &atomic.Pointer[corevip.Status]{},
 	}
 	d.tasks = []task{others.Run, network.Run, answers.Run, proxy.Run, forward(answers.Changed(), wake.report)}
+	if o.NetAdmin {
+		d.rules = rules.New(rules.Config{
+			Node: lb.NodeName(o.NodeName), Links: network.Snapshot, LinksChanged: reruled, Send: others.Send, Changed: wake.report.Poke,
+			Logger: log.With(telemetry.KeyComponent, "rules"),
+		})
+		d.Rules, d.tasks = d.rules, append(d.tasks, d.rules.Run)
+	}
 	d.sources = telemetry.Sources{BGP: routers.Sessions, BFD: routers.BFDSessions, ControlPlane: d.controlPlane.Load}
 	return d, nil
 }
@@ -211,10 +225,14 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, wake signals, log *
 		return nil, err
 	}
 	of := func(component string) *slog.Logger { return log.With(telemetry.KeyComponent, component) }
+	if !o.NetAdmin {
+		o.RelayLimit = 0
+	}
 	engine := failover.New(failover.Config{
 		Drivers: d.Drivers, Drain: o.L2DrainLimit, Excluded: excluded, Changed: wake.report.Poke, Alarm: wake.alarm.Poke, Logger: of("failover"),
 		Ownership: ownership.Config{
 			Self: lb.NodeName(o.NodeName), Addr: o.bind().Addr(), StandInLimit: o.L2StandInLimit, SpreadDelay: o.L2SpreadAfter,
+			Rules: o.NetAdmin, RelayLimit: o.RelayLimit,
 			Members: members.Config{Silence: o.FailoverAfter, Clock: 1 + rand.Uint64()>>2},
 		},
 	})
@@ -227,7 +245,7 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, wake signals, log *
 	}
 	d.sources.Behind = cluster.Behind
 	metrics := telemetry.NewSpeakerMetrics(d.sources)
-	p := &planner{opts: o, log: log, cluster: cluster, engine: engine, router: d.router, metrics: metrics, wake: wake}
+	p := &planner{opts: o, log: log, cluster: cluster, engine: engine, router: d.router, rules: d.rules, metrics: metrics, wake: wake}
 	r := &reporter{
 		opts: o, cluster: cluster, writer: cluster.NewWriter(nil, metrics.Client, of("report"), nil),
 		planned: &p.planned, engine: engine, drivers: d, metrics: metrics, budget: pace.Bucket{Rate: 1, Size: stateBurst * stateCost},
@@ -303,6 +321,9 @@ func (s *speaker) view() telemetry.PlanView {
 		return telemetry.PlanView{}
 	}
 	state := map[string]any{"l2": s.drivers.Responder.State(), "bgp": s.drivers.router.State()}
+	if s.drivers.rules != nil {
+		state["rules"] = s.drivers.rules.View()
+	}
 	s.engine.Query(func(m *ownership.Machine) { state["claims"], state["speakers"] = m.Claims(), m.Members() })
 	return telemetry.PlanView{At: p.at, Snapshot: p.reading.Snapshot, Plan: p.plan, Problems: p.problems, State: state}
 }

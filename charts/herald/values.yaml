@@ -293,6 +293,12 @@ speaker:
   l2StandInLimit: ""
   # -- How long an address with externalTrafficPolicy Local stays with a node whose Pods terminate and still serve. Empty: 30s.
   l2DrainLimit: ""
+  # -- Give the speaker NET_ADMIN, and let it list Pods. Connections then outlive a move, and gateways, egress and waking clients work.
+  netAdmin: false
+  # -- With netAdmin, how long a node still serves the connections of an address that has left it ("0s": not at all). Empty: 1h.
+  relayLimit: ""
+  # -- With netAdmin, the networks of the Pods, if the CNI does not use the podCIDRs of the Nodes. Egress leaves traffic to them alone.
+  clusterNetworks: []
   # -- How many announcements and probes a node may send in a second, at least 50 (0: no limit). Null: 500.
   l2AnnounceRate: null
   # -- How long a new BGP route waits for kube-proxy ("0s": it does not wait). With externalTrafficPolicy Local, it also waits for the

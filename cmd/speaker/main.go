@@ -9,6 +9,7 @@ package main
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"os"
 	"runtime/debug"
 	"time"
@@ -31,7 +32,7 @@ var version = "dev"
 const long = `The speaker runs on each node. The speakers agree which node answers for an external address. This node
 answers ARP and NDP requests for it. With BGP, each node announces routes to its routers.
 
-The speaker needs the network namespace of the node and the capability NET_RAW.
+The speaker needs the network namespace of the node and the capability NET_RAW. With --net-admin, it needs NET_ADMIN, too.
 
 If the description of a flag names an environment variable in brackets, the variable sets the default.`
 
@@ -71,6 +72,13 @@ func command() *cobra.Command {
 	f.DurationVar(&o.L2StandInLimit, "l2-stand-in-limit", ownership.DefaultStandInLimit, "how long addresses stay with a node that works while its speaker is away")
 	f.DurationVar(&o.L2DrainLimit, "l2-drain-limit", warmup.DefaultDrain, "how long an address with externalTrafficPolicy Local stays with a node whose Pods terminate and still serve")
 	f.DurationVar(&o.L2SpreadAfter, "l2-spread-after", ownership.DefaultSpreadDelay, "at a cold start, time from the start of the last speaker until the late nodes get their addresses")
+	f.BoolVar(&o.NetAdmin, "net-admin", false, "set rules in the kernel: connections outlive a move, and gateways, egress and waking clients work")
+	f.DurationVar(&o.RelayLimit, "relay-limit", ownership.DefaultRelayLimit, "with --net-admin, how long a node still serves the connections of an address that has left it; 0: not at all")
+	f.Func("cluster-network", "with --net-admin, a network of Pods that the podCIDRs of the Nodes do not name; may be repeated", func(text string) error {
+		p, err := netip.ParsePrefix(text)
+		o.ClusterNetworks = append(o.ClusterNetworks, p)
+		return err
+	})
 	f.StringVar(&o.ExclusionsFile, "excludel2-config", "", "file with patterns of interfaces to ignore (default: interfaces of container networks)")
 	f.DurationVar(&o.BGPAnnounceDelay, "bgp-announce-delay", 25*time.Millisecond, "how long a new route waits for kube-proxy; with externalTrafficPolicy Local it also waits for the health check node port")
 	f.DurationVar(&o.BGPDrainWait, "bgp-drain-wait", 2*time.Second, "how long the speaker waits before it withdraws its routes when it stops, so that routers can prefer other nodes")

@@ -29,9 +29,11 @@ Each annotation of ` + "`metallb.io/`" + ` also works with MetalLB's old prefix,
 | annotation ` + "`metallb.io/address-pool`" + ` | the pool that the addresses must come from |
 | annotation ` + "`metallb.io/allow-shared-ip`" + ` | the sharing key. Services with the same key can share an address |
 | annotation ` + "`heraldlb.io/l2-move-to`" + ` | ` + "`NODE TIME`" + `: the node that should answer now. ` + "`heraldctl l2 move`" + ` writes it |
+| annotation ` + "`heraldlb.io/wake-clients`" + ` | "true": when its node dies, its connections are reset at once ([connections.md](connections.md#wake-clients)) |
+| annotation ` + "`heraldlb.io/egress`" + ` | "true": its Pods call out with its addresses ([connections.md](connections.md#egress)) |
 | annotation ` + "`metallb.io/ip-allocated-from-pool`" + ` | written by Herald: the pool of the addresses |
 | annotation ` + "`heraldlb.io/assigned-at`" + ` | written by Herald: since when the Service has each address |
-| conditions ` + "`heraldlb.io/Allocated`, `Shareable`, `Tentative`, `Announced`" + ` | written by Herald: [reasons.md](reasons.md) |
+| conditions ` + "`heraldlb.io/Allocated`, `Shareable`, `Tentative`, `Announced`, `Rules`" + ` | written by Herald: [reasons.md](reasons.md) |
 `
 
 // kinds lists all fields of the CustomResourceDefinitions in dir.

@@ -108,7 +108,7 @@ func ControllerKinds() []Kind {
 		func(o *snapshot.Objects) *[]*discoveryv1.EndpointSlice { return &o.APIServers })
 	servers.fields = fields.Set{"metadata.namespace": metav1.NamespaceDefault, "metadata.name": "kubernetes"}.AsSelector()
 
-	common := commonKinds(api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced)
+	common := commonKinds(api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced, api.ConditionRules)
 	common[0].fields = nil // Services of all types: see stripService
 	return append(append(common, states, reservations(), servers, quotas(), slices), reportKinds(nil)...)
 }
@@ -120,7 +120,7 @@ func ViewKinds() []Kind {
 	either, _ := labels.NewRequirement(LabelComponent, selection.In, []string{api.ComponentController, api.ComponentSpeaker}) // constants
 	programs.labels = labels.NewSelector().Add(*either)
 
-	common := commonKinds(api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced)
+	common := commonKinds(api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced, api.ConditionRules)
 	return append(append(append(common, endpointSlices(false), quotas()), reportKinds(nil)...), configurationState(), reservations(), programs)
 }
 
@@ -159,6 +159,13 @@ func SpeakerKinds(node string, speakers labels.Selector) []Kind {
 
 	common := commonKinds(api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced)
 	return append(append(common, state, routes, endpointSlices(false), pods), reportKinds(ofNode)...)
+}
+
+// NodePods is the kind Pod, with those of one node. Only they may call out with the address of their Service.
+func NodePods(node string) Kind {
+	k := kindOf(corev1.SchemeGroupVersion.WithKind("Pod"), stripNodePod, func(o *snapshot.Objects) *[]*corev1.Pod { return &o.NodePods })
+	k.fields = fields.OneTermEqualSelector("spec.nodeName", node)
+	return k
 }
 
 // BGPStatuses is the kind ServiceBGPStatus. There is one for each node and Service, so no controller watches them.

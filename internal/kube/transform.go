@@ -97,6 +97,11 @@ func stripPod(p *corev1.Pod) {
 	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIP: p.Status.PodIP, PodIPs: p.Status.PodIPs}
 }
 
+func stripNodePod(p *corev1.Pod) {
+	stripMeta(&p.ObjectMeta)
+	p.Spec, p.Status = corev1.PodSpec{HostNetwork: p.Spec.HostNetwork}, corev1.PodStatus{Phase: p.Status.Phase, PodIPs: p.Status.PodIPs}
+}
+
 // stripProgram keeps of a Pod what heraldctl says of it: its version, its flags, and whether it is ready.
 func stripProgram(p *corev1.Pod) {
 	stripMeta(&p.ObjectMeta)

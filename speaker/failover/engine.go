@@ -11,6 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/claims"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/rules"
 	"github.com/heraldlb/herald/internal/core/warmup"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/latest"
@@ -70,6 +71,10 @@ func (e *Engine) Run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	events, heard, done := e.cfg.Gossip.Events(), e.cfg.Responder.Heard(), ctx.Done()
+	var applied <-chan uint64
+	if e.cfg.Rules != nil {
+		applied = e.cfg.Rules.Applied()
+	}
 	for !e.machine.Done() {
 		input := func() {}
 		select {
@@ -85,6 +90,8 @@ func (e *Engine) Run(ctx context.Context) error {
 			input = func() { e.setSick(sick) }
 		case <-e.cfg.Links.Changed():
 			input = e.setLinks
+		case version := <-applied:
+			input = func() { e.machine.SetApplied(version) }
 		case fn := <-e.queries:
 			input = func() { fn(e.machine) }
 		case <-timer.C:
@@ -141,6 +148,12 @@ func (e *Engine) receive(ev gossip.Event) {
 		e.machine.SetMember(ev.Node, ev.Alive)
 		return
 	}
+	if len(ev.Data) > 0 && ev.Data[0] == rules.PageKind {
+		if e.cfg.Rules != nil {
+			e.cfg.Rules.Hear(ev.Data)
+		}
+		return
+	}
 	msg, err := claims.Decode(ev.Data)
 	if err == nil {
 		e.machine.Receive(&msg)
@@ -166,6 +179,9 @@ func (e *Engine) look(now time.Time) {
 func (e *Engine) do(r ownership.Ready) {
 	if r.Wanted != nil {
 		e.answer(*r.Wanted)
+	}
+	if r.Parts != nil {
+		e.cfg.Rules.SetParts(*r.Parts)
 	}
 	e.cfg.Responder.Lease(e.machine.Lease())
 	for _, p := range r.Ask {

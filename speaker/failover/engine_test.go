@@ -110,7 +110,7 @@ func withPair(t *testing.T, test func(*testing.T, *pair)) {
 		for i, name := range []lb.NodeName{"a", "b"} {
 			n := &testNode{Responder: &fake.Responder{}, Member: p.network.Join(name), pair: p, name: name}
 			n.engine = New(Config{
-				Drivers:   Drivers{n, n, fake.NewLinks(fake.Ethernet("eth0", true, "192.0.2.11/24")), fake.Proxy(nil)},
+				Drivers:   Drivers{n, n, fake.NewLinks(fake.Ethernet("eth0", true, "192.0.2.11/24")), fake.Proxy(nil), nil},
 				Ownership: ownership.Config{Self: name, Members: members.Config{Clock: uint64(i+1) << 50}, StandInLimit: time.Minute},
 				Drain:     30 * time.Second, Changed: func() {}, Alarm: func() {}, Logger: slog.New(slog.DiscardHandler),
 			})

@@ -61,12 +61,22 @@ type Proxy interface {
 	Sick() <-chan bool
 }
 
-// Drivers are what an Engine works with.
+// Rules keeps the rules in the kernel (speaker/rules). None of its methods blocks.
+type Rules interface {
+	// SetParts gives the whole wanted state, and Applied receives its version when the rules follow it.
+	SetParts(ownership.Parts)
+	Applied() <-chan uint64
+	// Hear takes a datagram of another speaker that begins with rules.PageKind.
+	Hear(page []byte)
+}
+
+// Drivers are what an Engine works with. Rules is nil unless ownership.Config.Rules is set.
 type Drivers struct {
 	Responder Responder
 	Gossip    Gossip
 	Links     Links
 	Proxy     Proxy
+	Rules     Rules
 }
 
 // Config is what an Engine is made with. All fields are required, but for Excluded and Drain.

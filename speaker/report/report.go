@@ -81,6 +81,27 @@ func Writes(who status.Speaker, objs snapshot.Objects, p Plan, n *Node, now time
 	return out, append(series, routed(who.Node, n)...)
 }
 
+// SideNetworks returns the networks of those used links that lack the default route, sorted: replies to remote clients leave by
+// another link. It also returns those on which such clients are dropped.
+func SideNetworks(all []links.Link, used []string, strict func(link string) bool) (side, dropping []string) {
+	if !slices.ContainsFunc(all, func(l links.Link) bool { return l.Gateway.IsValid() }) {
+		return nil, nil
+	}
+	for _, l := range all {
+		for _, a := range l.Addrs {
+			if l.Gateway.IsValid() || a.IsSingleIP() || !a.Addr().IsGlobalUnicast() || !slices.Contains(used, l.Name) {
+				continue
+			}
+			if side = append(side, a.Masked().String()); a.Addr().Is4() && strict(l.Name) {
+				dropping = append(dropping, a.Masked().String())
+			}
+		}
+	}
+	slices.Sort(side)
+	slices.Sort(dropping)
+	return slices.Compact(side), slices.Compact(dropping)
+}
+
 // tooMany reports whether there would be more ServiceBGPStatus objects than the limit. If the speaker has said so before, they
 // must be a fifth below it: a Service that comes and goes must not make all of them come and go.
 func tooMany(p Plan, said []*v1beta1.ConfigurationState, limit int32) bool {

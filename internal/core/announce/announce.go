@@ -78,6 +78,8 @@ type Group struct {
 	// Move is the last request to move the group to a certain node; zero: none, or not
 	// from all namespaces that have Services in the group.
 	Move lb.Move
+	// Wake means that a Service asks to wake its clients when the owner dies.
+	Wake bool `json:",omitempty"`
 }
 
 // Candidate is a node that may own a group, according to the API server.
@@ -117,7 +119,7 @@ type Differences struct{ same map[[2]*Candidate]bool }
 
 // Any reports whether two groups differ in anything that bears on their owner.
 func (d *Differences) Any(a, b *Group) bool {
-	return a.Key != b.Key || a.Owner != b.Owner || a.Move != b.Move || !slices.Equal(a.Addresses, b.Addresses) || !slices.Equal(a.IDs, b.IDs) ||
+	return a.Key != b.Key || a.Owner != b.Owner || a.Move != b.Move || a.Wake != b.Wake || !slices.Equal(a.Addresses, b.Addresses) || !slices.Equal(a.IDs, b.IDs) ||
 		!slices.Equal(a.Tentative, b.Tentative) || !d.equal(a.Candidates, b.Candidates) || !slices.EqualFunc(a.Covers, b.Covers, d.equal)
 }
 

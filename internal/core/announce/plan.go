@@ -168,6 +168,11 @@ func (r *Result) addGroup(members []int) {
 	} else if served {
 		g.Candidates = selected
 	}
+	for _, i := range members {
+		if services[i].Rules != nil {
+			r.follow(&g, &services[i], selected)
+		}
+	}
 	r.Groups = append(r.Groups, g)
 }
 

@@ -36,6 +36,9 @@ type Speaker struct {
 	Interfaces []string
 	// Lost is set when Kubernetes does not hear the node's kubelet either.
 	Lost bool
+	// NetAdmin means that it sets rules in the kernel. RulesProblem says which of them do not work.
+	NetAdmin     bool
+	RulesProblem string
 }
 
 func (s *Speaker) hears(node lb.NodeName) bool {

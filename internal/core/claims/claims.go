@@ -44,7 +44,13 @@ type Claim struct {
 	Idle bool
 	// Side is how many speakers Node heard during a partition, if it wrote the claim to keep the address; else 0.
 	Side uint64
+	// Former are the nodes that had the address before Node, and still serve their connections: at most MaxFormer names with
+	// commas between them, the last owner first.
+	Former string
 }
+
+// MaxFormer is how many former owners a claim names.
+const MaxFormer = 3
 
 // Compare orders two claims on one address; the later one wins. All nodes order claims with equal epochs alike.
 func Compare(a, b *Claim) int {
@@ -52,7 +58,7 @@ func Compare(a, b *Claim) int {
 		return cmp.Compare(a.Epoch, b.Epoch)
 	}
 	return cmp.Or(cmp.Compare(a.Side, b.Side), cmp.Compare(a.flags(), b.flags()), cmp.Compare(b.Offered, a.Offered),
-		cmp.Compare(a.Node, b.Node), cmp.Compare(a.Service, b.Service))
+		cmp.Compare(a.Node, b.Node), cmp.Compare(a.Service, b.Service), cmp.Compare(a.Former, b.Former))
 }
 
 // Stage says how far a speaker has started.

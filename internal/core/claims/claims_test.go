@@ -27,6 +27,7 @@ func randomClaims(rng *rand.Rand, n int) []claims.Claim {
 		out[i] = claims.Claim{
 			Address: netip.AddrFrom4([4]byte{192, 0, 2, byte(rng.IntN(5))}), Epoch: 1 + rng.Uint64N(4),
 			Node: names[rng.IntN(4)], Offered: names[rng.IntN(4)], Announced: rng.IntN(4) == 0, Early: rng.IntN(4) == 0, Side: rng.Uint64N(2), Service: rng.Uint64N(2),
+			Former: string(names[rng.IntN(2)]),
 		}
 	}
 	return out
@@ -166,7 +167,7 @@ func sample() claims.Message {
 		Sender: "n1", Clock: 1 << 61, Echo: 7, Watching: true, Digest: 1 << 63, Repair: true, Pass: true, Sums: &sums,
 		Records: []claims.Record{{Node: "n1", Version: 1 << 40, Stage: claims.Settled, Sick: true, Links: links}, {Node: "n2", Version: 1}},
 		Claims: []claims.Claim{
-			{Address: addr("192.0.2.1"), Epoch: 1, Node: "n1", Announced: true, Service: 1 << 63},
+			{Address: addr("192.0.2.1"), Epoch: 1, Node: "n1", Announced: true, Service: 1 << 63, Former: "n2,n3"},
 			{Address: addr("2001:db8::1"), Epoch: 300, Node: "n3", Offered: "n2", Early: true, Idle: true, Side: 3},
 			{Address: addr("192.0.2.3"), Epoch: 2},
 		},

@@ -212,7 +212,7 @@ func sumOfClaim(c *Claim) uint64 {
 	b = binary.BigEndian.AppendUint64(b, c.Epoch)
 	b = append(binary.AppendUvarint(binary.AppendUvarint(b, c.Side), c.Service), c.flags())
 	b = append(append(b, c.Node...), 0)
-	return sum(append(b, c.Offered...))
+	return sum(append(append(b, c.Offered...), c.Former...))
 }
 
 func sumOfRecord(r *Record) uint64 {

@@ -35,7 +35,7 @@ type Message struct {
 //
 //	head    version, sender, clock, echo, watching, digest, repair, pass
 //	record  node, version, stage, sick, number of links; each: name, MAC, up, deaf, number of addresses; each: address, length
-//	claim   address, epoch, node, offered to, Service, side, flags (idle, announced, early)
+//	claim   address, epoch, node, offered to, Service, side, flags (former, idle, announced, early); with the first one, former
 //	sums    64 numbers
 const (
 	wireVersion = 4
@@ -47,6 +47,7 @@ const (
 	flagEarly     = 1 << 0
 	flagAnnounced = 1 << 1
 	flagIdle      = 1 << 2
+	flagFormer    = 1 << 3
 
 	// maxEpoch leaves room to count on.
 	maxEpoch = 1 << 62
@@ -92,7 +93,11 @@ func (msg *Message) Encode() [][]byte {
 	}
 	for _, c := range msg.Claims {
 		b := appendNumbers(appendString([]byte{kindClaim}, c.Address.AsSlice()), c.Epoch)
-		add(appendNumbers(appendString(appendString(b, c.Node), c.Offered), c.Service, c.Side, uint64(c.flags())))
+		b = appendNumbers(appendString(appendString(b, c.Node), c.Offered), c.Service, c.Side, uint64(c.flags())|number(c.Former != "")*flagFormer)
+		if c.Former != "" {
+			b = appendString(b, c.Former)
+		}
+		add(b)
 	}
 	if msg.Sums != nil {
 		add(appendNumbers([]byte{kindSums}, msg.Sums[:]...))
@@ -212,6 +217,9 @@ func (r *reader) claim() Claim {
 	c := Claim{Address: r.addr(), Epoch: r.upTo(maxEpoch), Node: r.name(), Offered: r.name(), Service: r.number(), Side: r.number()}
 	flags := r.number()
 	c.Early, c.Announced, c.Idle = flags&flagEarly != 0, flags&flagAnnounced != 0, flags&flagIdle != 0
+	if flags&flagFormer != 0 {
+		c.Former = string(r.take(r.upTo(MaxFormer * (maxName + 1))))
+	}
 	r.check(c.Epoch > 0, "claim without an epoch")
 	return c
 }

@@ -28,6 +28,8 @@ type L2Advertisement struct {
 	Interfaces []string
 	// Preferred gives nodes a score; the highest sum wins the election.
 	Preferred []Preference
+	// Gateways get the replies, for each Family; not valid: the routes of the node decide.
+	Gateways [2]netip.Addr `json:",omitzero"`
 }
 
 // Preference adds Weight to the score of nodes that Selector matches.

@@ -74,6 +74,8 @@ type Node struct {
 	Excluded bool
 	// Addresses are the node's InternalIPs, in the order of its status.
 	Addresses []netip.Addr
+	// PodNetworks are its spec.podCIDRs.
+	PodNetworks []netip.Prefix `json:",omitempty"`
 }
 
 // Pool is a set of addresses that Services may get.
@@ -89,6 +91,8 @@ type Pool struct {
 	// NamespaceSharing means that only Services of the same namespace may come to
 	// share an address of the pool.
 	NamespaceSharing bool
+	// AllowEgress lets Pods call out with the addresses.
+	AllowEgress bool `json:",omitempty"`
 	// Frozen means the object is invalid as it stands now. What was assigned
 	// from it stays assigned, and nothing new is handed out. Ranges may be
 	// empty then.
@@ -212,6 +216,8 @@ type Service struct {
 	Request Request
 	// Move requests that another node answers for the addresses; zero: there is no valid request.
 	Move Move
+	// Rules is nil unless it asks for any.
+	Rules *Rules `json:",omitempty"`
 
 	// Assigned are the addresses in status.loadBalancer.ingress, in their order.
 	Assigned []netip.Addr

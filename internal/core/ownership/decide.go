@@ -65,7 +65,11 @@ func (m *Machine) decide(g *group) {
 		g.waiting = time.Time{}
 		answers = m.hold(g, c)
 	case c.Offered == m.cfg.Self && m.woke.IsZero() && slices.Contains(g.IDs, c.Service) && m.can(g, m.cfg.Self, claims.Settled):
-		answers = m.take(g, c, offered, false)
+		if m.prepare(g, c) {
+			answers = m.take(g, c, offered, false)
+		} else { // it stays an heir
+			answers = m.follow(g, c, watched)
+		}
 	case g.held.Node != "":
 		answers = m.contest(g, c)
 	case c.Node == "":
@@ -79,6 +83,7 @@ func (m *Machine) decide(g *group) {
 		g.answers, m.rewant = answers, true
 	}
 	m.rewatch = m.rewatch || watched != g.watched
+	m.cast(g)
 }
 
 // elect gives a group without an owner to the first node that can take it (rule 1).
@@ -196,7 +201,7 @@ func (m *Machine) vacant(g *group, c claims.Claim) (since time.Time, why Cause, 
 // take claims a group for this node, in place of a former claim.
 func (m *Machine) take(g *group, former claims.Claim, why Cause, unsure bool) []l2.Address {
 	c := claims.Claim{Node: m.cfg.Self, Service: g.IDs[0], Early: m.isCold() && (former.Epoch == 0 || former.Early)}
-	if !g.outdated.IsZero() {
+	if c.Former = m.formerAfter(g, former, why); !g.outdated.IsZero() {
 		c.Side = math.MaxUint16 // the owner has an old plan, whatever side it was on
 	}
 	m.write(g, c, func(ip netip.Addr) bool { return !unsure && m.announced(g, ip) })
@@ -245,6 +250,9 @@ func (m *Machine) hold(g *group, c claims.Claim) []l2.Address {
 	want.Idle = len(g.Candidates) == 0
 	if want.Offered, want.Early = m.offer(g, c, suits); m.stopped && want.Offered == "" {
 		want.Node = ""
+	}
+	if want.Offered == "" { // else this claim might overtake that of the successor
+		want.Former = m.formerNow(g, c)
 	}
 	if !slices.Contains(g.IDs, c.Service) {
 		want.Service = g.IDs[0]

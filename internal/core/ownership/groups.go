@@ -33,6 +33,10 @@ type group struct {
 	round   uint64       // see l2.Address
 	held    claims.Claim // under which this node answers by itself; zero: it does not
 
+	role     role
+	prepared prepared
+	waits    bool // it is in Machine.preparing
+
 	// As the owner:
 	taken, kept       time.Time     // when this node took the group, and when it last kept it against another claim
 	from              lb.NodeName   // the former owner, or the node that this one has kept the group against

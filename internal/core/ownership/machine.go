@@ -86,6 +86,11 @@ type Machine struct {
 	late         bool          // the status leaves out a speaker that is late
 	failed       []lb.NodeName // unreachable, and not because they were stopped
 
+	parts, applied uint64   // versions of Parts: the last one, and that of the rules
+	reparts        bool     // a role has changed
+	laid           uint64   // the layout that the last Parts are of
+	preparing      []*group // wait for SetApplied
+
 	news    map[lb.NodeName]*claims.Message // to send, by receiver; the empty name stands for all
 	outbox  outbox
 	repairs map[lb.NodeName]repair
@@ -181,6 +186,7 @@ func (m *Machine) Ready() Ready {
 	}
 	m.tidy()
 	m.want()
+	m.tellParts()
 	m.send(beats)
 	r := m.ready
 	m.ready = Ready{}
@@ -274,7 +280,7 @@ func (m *Machine) doubt(link string) {
 }
 
 // watch tells members whom to watch: the neighbours in the ring on each network, so that each node is watched and knows whether its
-// links work, and the owners that this node is an heir of. A node that hears no speaker is the heir of all. It watches them in turn.
+// links work, the owners that this node is an heir of, and the former owners of its own groups. A node that hears no speaker is the heir of all. It watches them in turn.
 func (m *Machine) watch() {
 	nodes := map[lb.NodeName][]members.Way{}
 	add := func(node lb.NodeName) {
@@ -320,6 +326,9 @@ func (m *Machine) watch() {
 	room := least + maxWatched - maxHeirs - len(slices.DeleteFunc(slices.Collect(maps.Keys(nodes)), m.alive))
 	for limit := len(nodes) + room; len(silent) > 0 && len(nodes) < limit; silent = silent[1:] {
 		add(silent[0])
+	}
+	for _, node := range m.formerOwners() {
+		add(node)
 	}
 	m.members.Watch(nodes)
 	m.watched, m.rewatch = nodes, false

@@ -32,6 +32,8 @@
 //  8. A node that starts or stood still, and a link on which nobody was heard, answer and claim nothing until a heartbeat
 //     shows that the table is up to date, or until they have waited long enough. Then rule 5 holds. The table of a node that has
 //     stood still shows nothing. A node that starts or stood still does not trust that of a node that was cut off, either.
+//  9. With Config.RelayLimit, a claim names the former owners whose kernels still work. Each node of this chain passes the packets that
+//     it does not know to the next one. A node takes an offer only when it does so (parts.go).
 package ownership
 
 import (
@@ -49,6 +51,7 @@ import (
 const (
 	DefaultStandInLimit = 2 * time.Minute
 	DefaultSpreadDelay  = 5 * time.Second
+	DefaultRelayLimit   = time.Hour
 )
 
 // Config is what a Machine is made with.
@@ -62,6 +65,10 @@ type Config struct {
 	StandInLimit time.Duration
 	// SpreadDelay is how long no speaker must come, at a cold start, until addresses go to the nodes that were late.
 	SpreadDelay time.Duration
+	// Rules means that this node sets rules in its kernel: it gets Ready.Parts, and answers them with SetApplied.
+	Rules bool
+	// RelayLimit is how long after a move the former owners serve their connections. 0: they do not. It needs Rules.
+	RelayLimit time.Duration
 }
 
 // Plan is what the API server says.
@@ -86,8 +93,10 @@ type Link struct {
 type Ready struct {
 	// Wanted is all that this node answers for; nil if that has not changed. It lacks Own.
 	Wanted *l2.Wanted
-	Ask    []l2.Packet
-	Send   []Envelope
+	// Parts is nil if they have not changed.
+	Parts *Parts
+	Ask   []l2.Packet
+	Send  []Envelope
 	// Taken are the groups that this node has taken from other nodes.
 	Taken []Takeover
 	// Changed means that Status has changed. Alarm means that a speaker has failed, or is back after that.

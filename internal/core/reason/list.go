@@ -71,6 +71,15 @@ const (
 	LastReadyPods       Code = "LastReadyPods"
 )
 
+// Reasons of the Service condition heraldlb.io/Rules.
+const (
+	RulesSet      Code = "RulesSet"
+	NeedsNetAdmin Code = "NeedsNetAdmin"
+	RulesRefused  Code = "RulesRefused"
+	RulesFailed   Code = "RulesFailed"
+	PodElsewhere  Code = "PodElsewhere"
+)
+
 // Reasons of the condition Valid of configuration objects.
 const (
 	ObjectValid        Code = "Valid"
@@ -88,6 +97,7 @@ const (
 	NoNodeSelected     Code = "NoNodeSelected"
 	NoInterfaceFound   Code = "NoInterfaceFound"
 	OutsideNetworks    Code = "OutsideNetworks"
+	GatewayUnused      Code = "GatewayUnused"
 	ReservationShort   Code = "ReservationIncomplete"
 	ReservationQuota   Code = "ReservationOverQuota"
 	ReservationWaits   Code = "ReservationWaits"
@@ -147,6 +157,12 @@ func list() []Info {
 		{DeadNodeUnconfirmed, DeadNode, false, "No speaker hears the node, but the controller cannot confirm it, because it reaches fewer than two of the other nodes. The Pods of the node stay ready.", "See whether a NetworkPolicy or a firewall keeps the controller from the kubelet port of the nodes (10250)."},
 		{LastReadyPods, DeadNode, false, "The node is dead, but a Service has no ready Pods on other nodes. The Pods stay ready.", "Run more replicas, and spread them over the nodes."},
 
+		{RulesSet, Rules, true, "The Service gets what its annotations heraldlb.io/egress and heraldlb.io/wake-clients ask for.", ""},
+		{NeedsNetAdmin, Rules, false, "The Service asks for rules in the kernel, and the speakers may not set any.", "Set speaker.netAdmin: true in the values of the chart."},
+		{RulesRefused, Rules, false, "The Service cannot have what its annotations ask for.", "Change the field or the annotation that the reason RulesRefused names."},
+		{RulesFailed, Rules, false, "The node that has the address cannot set all its rules.", "Repair what the message names."},
+		{PodElsewhere, Rules, false, "A Pod runs on another node than the one that has the address, so it calls out as other Pods do.", "Run one replica, or keep all of them on one node with podAffinity."},
+
 		{ObjectValid, Object, true, "The object is in use.", ""},
 		{BadAddress, Object, false, "An entry in addresses is neither a prefix nor a range.", "Write it like 192.0.2.0/24 or 192.0.2.10-192.0.2.20."},
 		{PoolOverlap, Object, false, "The pool overlaps with an older pool. Services keep their addresses, but the pool gives out no new ones.", "Remove the shared addresses from one of the two pools."},
@@ -158,6 +174,7 @@ func list() []Info {
 		{BadField, Object, false, "A field has an invalid value.", "Correct the value that the message names."},
 		{NoNodeSelected, Object, false, "The advertisement selects no node, so it announces nothing.", "Correct nodeSelectors, or label a node."},
 		{NoInterfaceFound, Object, false, "No node that the L2Advertisement selects has one of its interfaces up, so it announces nothing.", "Correct interfaces. Without interfaces, Herald uses all of them."},
+		{GatewayUnused, Object, true, "The L2Advertisement names a gateway, but the speakers may not set rules, so replies take the routes of the node.", "Set speaker.netAdmin: true in the values of the chart."},
 		{OutsideNetworks, Object, true, "The pool is announced with ARP and NDP only, but no node has an interface in its network.", "If clients have no route to a node, use addresses of the network of the nodes, or announce the pool with BGP."},
 
 		{AddressOutsidePool, Object, false, "An address of the IPReservation is in no pool that its namespace may use.", "Choose another address, or change serviceAllocation of the pool."},

@@ -51,6 +51,7 @@ const (
 	Tentative Subject = "Service condition heraldlb.io/Tentative"
 	Shareable Subject = "Service condition heraldlb.io/Shareable"
 	Announced Subject = "Service condition heraldlb.io/Announced"
+	Rules     Subject = "Service condition heraldlb.io/Rules"
 	Node      Subject = "one node's part in announcing a Service"
 	DeadNode  Subject = "event about a dead node"
 	Object    Subject = "condition Valid of a configuration object"

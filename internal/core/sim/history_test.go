@@ -210,6 +210,9 @@ func (h *history) excuse(m sim.Move, before []sim.Move) limit {
 func play(seed uint64) (wrong string, met limit) {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	cfg := sim.Config{Seed: seed, Nodes: []int{2, 3, 3, 3, 4, 6}[rng.IntN(6)], IPv6: rng.IntN(2) == 0, Loss: []float64{0, 0, 0.01}[rng.IntN(3)]}
+	if seed%5 == 0 {
+		cfg.RelayLimit = ownership.DefaultRelayLimit
+	}
 	h := &history{rng: rng, busy: map[lb.NodeName]bool{}, lossy: cfg.Loss > 0}
 	h.world = newWorld(cfg, func(format string, args ...any) { wrong = cmp.Or(wrong, fmt.Sprintf(format, args...)) })
 	h.start()

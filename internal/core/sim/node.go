@@ -27,6 +27,8 @@ type node struct {
 	informing   bool     // a plan is on its way
 	wanted      bool     // it has a speaker Pod
 	speaker     *speaker // nil: none runs
+
+	parts []ownership.Part // its kernel has the rules for them
 }
 
 // speaker is one life of a speaker.
@@ -40,6 +42,8 @@ type speaker struct {
 	inbox  []func(*speaker)
 	member []bool          // for each node
 	missed []time.Duration // when memberlist gives it up
+
+	applying time.Duration // when the kernel has its last rules
 }
 
 // Time returns the right time. The clocks of the nodes are a little ahead.
@@ -61,7 +65,7 @@ func (c *Cluster) Start(names ...lb.NodeName) {
 		n.speaker = &speaker{
 			owners: ownership.New(ownership.Config{
 				Self: name, Addr: c.address(LAN, n.number), Members: members.Config{Silence: c.cfg.Silence, Clock: 1 + c.rng.Uint64()>>2},
-				StandInLimit: c.cfg.StandInLimit, SpreadDelay: ownership.DefaultSpreadDelay,
+				StandInLimit: c.cfg.StandInLimit, SpreadDelay: ownership.DefaultSpreadDelay, Rules: c.cfg.RelayLimit > 0, RelayLimit: c.cfg.RelayLimit,
 			}),
 			wire: l2.New(wire), member: make([]bool, len(c.nodes)), missed: make([]time.Duration, len(c.nodes)),
 		}
@@ -128,7 +132,7 @@ func (c *Cluster) Spreading() bool {
 func (c *Cluster) PowerOff(name lb.NodeName) {
 	c.trace("power off %s", name)
 	c.end(c.byName[name])
-	c.byName[name].off = true
+	c.byName[name].off, c.byName[name].parts = true, nil
 }
 
 // SetFrozen lets a speaker stand still, or go on. If all is set, the kernel stands still, too.
@@ -276,6 +280,9 @@ func (c *Cluster) input(n *node, do func(*speaker)) {
 				c.concerns[a.IP] = append(c.concerns[a.IP], n)
 			}
 		}
+	}
+	if r.Parts != nil {
+		c.apply(n, s, r.Parts)
 	}
 	if r.Alarm {
 		n.alarms++

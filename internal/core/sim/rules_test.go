@@ -57,11 +57,14 @@ func (w *world) start() {
 	w.atRest()
 }
 
-// atRest checks that each address has one node, and that clients are sent there.
+// atRest checks that each address has one node, that clients are sent there, and that their packets go in no circle.
 func (w *world) atRest() {
 	for _, g := range w.Groups() {
 		if served := w.Served(g.Key); !served || !slices.Equal(w.Answering(g.Key), []lb.NodeName{w.Owner(g.Key)}) {
 			w.fail("at %v, %v is answered by %v, and the client sends to %q; served: %v", w.Now(), g.Key, w.Answering(g.Key), w.Owner(g.Key), served)
+		}
+		if chain := w.Chain(g.Key); isCircle(chain) {
+			w.fail("at %v, packets for %v pass %v", w.Now(), g.Key, chain)
 		}
 	}
 }

@@ -42,8 +42,8 @@ type Config struct {
 	Large bool
 	// Loss is the part of the packets between nodes that is lost.
 	Loss float64
-	// Silence and StandInLimit are those of package ownership.
-	Silence, StandInLimit time.Duration
+	// Silence, StandInLimit and RelayLimit are those of package ownership.
+	Silence, StandInLimit, RelayLimit time.Duration
 	// NoProbe sets l2.Config.Probe to 0.
 	NoProbe bool
 	// Trace is told what happens; it may be nil.
@@ -81,6 +81,8 @@ type Cluster struct {
 	// Drops says which packets on the LAN are lost, from a node to another one, or to the machines that are no nodes (""). It may be nil.
 	// memberlist does not notice.
 	Drops func(from, to lb.NodeName) bool
+	// RulesHang means that no kernel takes new rules.
+	RulesHang bool
 	// Sent is told of each datagram that a speaker sends to another one, and Step runs each step of a speaker. They may be nil.
 	Sent func(from lb.NodeName, datagrams int)
 	Step func(step func())

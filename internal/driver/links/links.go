@@ -8,6 +8,7 @@ package links
 
 import (
 	"net/netip"
+	"os"
 
 	"github.com/heraldlb/herald/internal/core/l2"
 )
@@ -25,4 +26,13 @@ type Link struct {
 	Silent bool
 	// Veth means that the link is one end of a veth pair, as those of Pods are.
 	Veth bool
+}
+
+// Strict reports whether a link drops the IPv4 packets whose replies would leave by another link (RFC 3704 section 2.2).
+func Strict(name string) bool {
+	mode := func(link string) string {
+		text, _ := os.ReadFile("/proc/sys/net/ipv4/conf/" + link + "/rp_filter") // the link may be gone
+		return string(text)
+	}
+	return max(mode("all"), mode(name)) == "1\n"
 }

@@ -2,9 +2,10 @@
 
 //go:build linux
 
-// Package nft keeps Herald's table of nftables, "inet herald", as it is wanted. It touches no other table.
+// Package nft keeps Herald's tables of nftables as they are wanted: "herald" for the address of the control plane (Driver), and
+// "herald-speaker" for the addresses of Services (Write). It touches no other table.
 //
-// The table outlives the process, so that a restart breaks no connection. Its rules only match addresses that have a lease, so
+// A table outlives its process, so that a restart breaks no connection. Its rules only match addresses that have a lease, so
 // they end by themselves after an uninstallation. It needs CAP_NET_ADMIN and Linux 5.4.
 package nft
 
@@ -30,6 +31,8 @@ const (
 	// The table is written again each renewInterval. It works for leaseTime: longer than other nodes stand in for this one.
 	renewInterval = 30 * time.Second
 	leaseTime     = 3 * time.Minute
+	// needs is the kernel that the table needs.
+	needs = "5.4 with nft_nat, nft_ct and nft_reject_inet"
 )
 
 // Found is the result of a look at the table.
@@ -50,7 +53,7 @@ type Driver struct {
 func New() (*Driver, error) {
 	var c nftables.Conn
 	c.AddTable(table())
-	return &Driver{latest.New[[]vip.Translation](), latest.New[Found]()}, explain(c.Flush())
+	return &Driver{latest.New[[]vip.Translation](), latest.New[Found]()}, explain(c.Flush(), needs)
 }
 
 // Serves reports whether the table is that of a node that serves an address, and its lease lasts.
@@ -91,7 +94,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		var found Found
 		rules := render(wanted)
 		if time.Since(written) >= renewInterval || !rules.present() {
-			if found.Err = explain(rules.write()); found.Err == nil {
+			if found.Err = explain(rules.write(), needs); found.Err == nil {
 				written = time.Now()
 			}
 		}
@@ -100,14 +103,14 @@ func (d *Driver) Run(ctx context.Context) error {
 	}
 }
 
-func explain(err error) error {
+func explain(err error, linux string) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, os.ErrPermission):
 		return errors.New("this process may not change nftables: give it the capability NET_ADMIN")
 	}
-	return fmt.Errorf("write the table of nftables (it needs Linux 5.4 with nft_nat, nft_ct and nft_reject_inet): %w", err)
+	return fmt.Errorf("write the table of nftables (it needs Linux %s): %w", linux, err)
 }
 
 // present reports whether the kernel has rules in the first chain, if it should.
@@ -128,13 +131,18 @@ func (r *ruleset) write() error {
 		c.FlushSet(a.lease)
 		errs = append(errs, c.SetAddElements(a.lease, []nftables.SetElement{{Key: a.From.AsSlice(), Timeout: leaseTime}}))
 	}
+	r.add(&c)
+	return errors.Join(append(errs, c.Flush())...)
+}
+
+// add adds the chains and the rules to a transaction.
+func (r *ruleset) add(c *nftables.Conn) {
 	for _, chain := range r.chains {
 		c.AddChain(chain)
 	}
 	for _, rule := range r.rules {
 		c.AddRule(rule)
 	}
-	return errors.Join(append(errs, c.Flush())...)
 }
 
 // readClients returns what it can read.

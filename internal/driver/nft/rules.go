@@ -22,9 +22,10 @@ const (
 	clientTime = 2 * time.Minute
 	// word is the size of a register, and of each part of a key at least.
 	word = 4
-	// dynsetDelete is NFT_DYNSET_OP_DELETE, and statusDNAT is IPS_DST_NAT.
-	dynsetDelete = 2
-	statusDNAT   = 1 << 5
+	// dynsetDelete is NFT_DYNSET_OP_DELETE, statusDNAT is IPS_DST_NAT, and statusConfirmed is IPS_CONFIRMED: all but the first packet have it.
+	dynsetDelete    = 2
+	statusConfirmed = 1 << 3
+	statusDNAT      = 1 << 5
 	// Offsets and flags in the header of TCP (RFC 9293 section 3.1).
 	tcpSource, tcpDestination, tcpSequence, tcpFlags = 0, 2, 4, 13
 	fin, rst, psh                                    = 0x01, 0x04, 0x08
@@ -79,7 +80,7 @@ func render(wanted []vip.Translation) *ruleset {
 		a := r.address(t)
 		to := a.match(a.destination)
 		if a.MAC != (l2.MAC{}) {
-			natIn(to, arrivesOn(a.Link), notSentTo(a.MAC), part{&expr.Verdict{Kind: expr.VerdictAccept}})
+			natIn(to, arrivesOn(a.Link), notSentTo(a.MAC), verdict(expr.VerdictAccept))
 		}
 		if a.Local == vip.Elsewhere {
 			natIn(to, arrivesOn(a.Link), a.translate())
@@ -98,13 +99,17 @@ func render(wanted []vip.Translation) *ruleset {
 			note(to, tcp(), flags(fin|rst|psh, expr.CmpOpEq, psh), hasBit(expr.CtKeySTATE, expr.CtStateBitESTABLISHED), a.client(), a.change(unix.NFT_DYNSET_OP_UPDATE))
 			note(to, tcp(), a.client(), in(a.clients), a.change(unix.NFT_DYNSET_OP_UPDATE))
 		}
-		// Otherwise the answer to a packet of package tickle would belong to a connection that is not translated.
-		wake(a.match(a.source), tcp(), part{transport(tcpSequence, word, unix.NFT_REG_1), equal(make([]byte, word)), &expr.Notrack{}})
+		wake(a.match(a.source), untrackTickle())
 	}
 	return r
 }
 
-// chain adds a base chain, and returns a function that adds a rule to it.
+// untrackTickle hides the packets of package tickle. Otherwise the answers would belong to connections that are not translated.
+func untrackTickle() part {
+	return append(tcp(), transport(tcpSequence, word, unix.NFT_REG_1), equal(make([]byte, word)), &expr.Notrack{})
+}
+
+// chain adds a chain, and returns a function that adds a rule to it. Without a hook, only other rules lead to it.
 func (r *ruleset) chain(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority nftables.ChainPriority) func(...part) {
 	c := &nftables.Chain{Table: r.table, Name: name, Type: kind, Hooknum: hook, Priority: &priority}
 	r.chains = append(r.chains, c)
@@ -131,11 +136,11 @@ func (r *ruleset) address(t vip.Translation) address {
 
 // match matches packets that have the address at an offset, while its lease lasts.
 func (a *address) match(offset uint32) part {
-	return slices.Concat(part{&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: unix.NFT_REG_1}, equal([]byte{a.family}), a.network(offset)}, in(a.lease))
+	return slices.Concat(part{&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: unix.NFT_REG_1}, equal([]byte{a.family}), network(offset, a.size)}, in(a.lease))
 }
 
-func (a *address) network(offset uint32) expr.Any {
-	return &expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: a.size, DestRegister: unix.NFT_REG_1}
+func network(offset, size uint32) expr.Any {
+	return &expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: size, DestRegister: unix.NFT_REG_1}
 }
 
 func (a *address) translate() part {
@@ -148,7 +153,7 @@ func (a *address) translate() part {
 // client loads the key of the set of clients.
 func (a *address) client() part {
 	next := unix.NFT_REG32_00 + a.size/word
-	return part{a.network(a.source), transport(tcpSource, 2, next), transport(tcpDestination, 2, next+1)}
+	return part{network(a.source, a.size), transport(tcpSource, 2, next), transport(tcpDestination, 2, next+1)}
 }
 
 func (a *address) change(operation uint32) part {
@@ -167,9 +172,15 @@ func transport(offset, size, register uint32) expr.Any {
 	return &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offset, Len: size, DestRegister: register}
 }
 
-func tcp() part {
-	return part{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: unix.NFT_REG_1}, equal([]byte{unix.IPPROTO_TCP})}
+func tcp() part { return protocol(unix.IPPROTO_TCP) }
+
+func protocol(number byte) part {
+	return part{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: unix.NFT_REG_1}, equal([]byte{number})}
 }
+
+func verdict(kind expr.VerdictKind) part { return part{&expr.Verdict{Kind: kind}} }
+
+func ct(key expr.CtKey) part { return part{&expr.Ct{Key: key, Register: unix.NFT_REG_1}} }
 
 func arrivesOn(link string) part {
 	name := make([]byte, unix.IFNAMSIZ)
@@ -198,5 +209,5 @@ func flags(mask byte, op expr.CmpOp, value byte) part {
 }
 
 func hasBit(key expr.CtKey, bit uint32) part {
-	return append(part{&expr.Ct{Key: key, Register: unix.NFT_REG_1}}, masked(binaryutil.NativeEndian.PutUint32(bit), expr.CmpOpNeq, make([]byte, word))...)
+	return append(ct(key), masked(native(bit), expr.CmpOpNeq, make([]byte, word))...)
 }

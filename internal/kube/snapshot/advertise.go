@@ -4,6 +4,7 @@ package snapshot
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,6 +58,7 @@ func (b *builder) l2Advertisements(objs []*v1beta1.L2Advertisement, pools []*v1b
 			Name:       obj.Name,
 			Scope:      sub.scope(spec.IPAddressPools, spec.IPAddressPoolSelectors, spec.NodeSelectors, spec.ServiceSelectors, pools),
 			Interfaces: sorted(spec.Interfaces),
+			Gateways:   [...]netip.Addr{sub.gateway("spec.gateway", spec.Gateway, lb.IPv4), sub.gateway("spec.gatewayV6", spec.GatewayV6, lb.IPv6)},
 		}
 		if len(a.Interfaces) == 0 {
 			a.Interfaces = nil

@@ -54,7 +54,7 @@ func TestL2Advertisement(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			got := build(snapshot.Objects{Pools: labelledPools(t), L2Advertisements: []*v1beta1.L2Advertisement{l2(t, "x", tt.spec)}})
-			if diff := cmp.Diff(tt.want, got.L2Advertisements); diff != "" {
+			if diff := cmp.Diff(tt.want, got.L2Advertisements, compareAddrs); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 			if diff := cmp.Diff(tt.problems, lines(got.problems)); diff != "" {

@@ -60,7 +60,7 @@ func Build(o Objects, opt Options) (lb.Snapshot, []Problem) {
 	var s lb.Snapshot
 	s.Nodes = b.nodes(o.Nodes)
 	s.Namespaces = namespaces(o.Namespaces, o.ResourceQuotas)
-	s.Services = b.services(o.Services, o.EndpointSlices)
+	s.Services = b.services(o.Services, o.EndpointSlices, o.NodePods)
 	s.Pools = b.pools(pools)
 	s.Occupied = occupied(o, s.Pools)
 	s.Reservations = reservations(o.Reservations)

@@ -16,12 +16,15 @@ import (
 type speakers struct {
 	interfaces map[lb.NodeName][]string // nil: not known
 	networks   []netip.Prefix
+	// some means that any speaker reports, and netAdmin that any may set rules.
+	some, netAdmin bool
 }
 
 func speakersOf(o Objects) speakers {
 	out := speakers{interfaces: map[lb.NodeName][]string{}}
 	for _, s := range o.ConfigurationStates {
 		out.interfaces[lb.NodeName(s.Labels[api.LabelNodeName])] = s.Status.Interfaces
+		out.some, out.netAdmin = out.some || s.Labels[api.LabelNodeName] != "", out.netAdmin || s.Status.Rules != nil
 		for _, text := range s.Status.Networks {
 			if p, err := netip.ParsePrefix(text); err == nil && !slices.Contains(out.networks, p) {
 				out.networks = append(out.networks, p)
@@ -43,6 +46,9 @@ func (b *builder) idle(o Objects, s *lb.Snapshot) {
 		if nodes := sub.selected(s.Nodes, &ad.Scope); len(nodes) > 0 && ad.Interfaces != nil && !known.mayHave(nodes, ad.Interfaces) {
 			sub.note(reason.NoInterfaceFound, "spec.interfaces", strings.Join(ad.Interfaces, ", "),
 				"no selected node has one of these interfaces up: correct the names, or leave them out to use all interfaces")
+		}
+		if ad.Gateways != [2]netip.Addr{} && known.some && !known.netAdmin {
+			sub.note(reason.GatewayUnused, "spec.gateway", "", "replies do not go there until you set speaker.netAdmin: true in the values of the chart")
 		}
 	}
 	for i := range s.BGPAdvertisements {

@@ -35,6 +35,11 @@ func (b *builder) nodes(objs []*corev1.Node) []lb.Node {
 				n.Addresses = append(n.Addresses, ip.Unmap())
 			}
 		}
+		for _, text := range obj.Spec.PodCIDRs {
+			if p, err := netip.ParsePrefix(text); err == nil {
+				n.PodNetworks = append(n.PodNetworks, p)
+			}
+		}
 		out = append(out, n)
 	}
 	slices.SortFunc(out, func(a, b lb.Node) int { return strings.Compare(string(a.Name), string(b.Name)) })

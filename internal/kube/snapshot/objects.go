@@ -36,6 +36,8 @@ type Objects struct {
 	// reads them, and ResourceQuotas.
 	APIServers     []*discoveryv1.EndpointSlice
 	ResourceQuotas []*corev1.ResourceQuota
+	// NodePods are the Pods on its own node. Only a speaker with NET_ADMIN reads them.
+	NodePods []*corev1.Pod
 
 	Pools             []*v1beta1.IPAddressPool
 	L2Advertisements  []*v1beta1.L2Advertisement

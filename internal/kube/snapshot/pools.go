@@ -33,6 +33,7 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, taken *[]claim) lb.Pool {
 		Name:          obj.Name,
 		AutoAssign:    either(obj.Spec.AutoAssign, true),
 		AvoidBuggyIPs: obj.Spec.AvoidBuggyIPs,
+		AllowEgress:   obj.Spec.AllowEgress,
 
 		NamespaceSharing: obj.Spec.Sharing == v1beta1.SharingNamespace,
 	}

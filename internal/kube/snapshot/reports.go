@@ -29,6 +29,9 @@ func Reports(objs Objects) announce.Reports {
 			continue // the controller
 		}
 		speaker := &announce.Speaker{Node: lb.NodeName(node), Interfaces: s.Status.Interfaces, Port: int(s.Status.Port)}
+		if r := s.Status.Rules; r != nil {
+			speaker.NetAdmin, speaker.RulesProblem = true, r.Problem
+		}
 		for _, n := range s.Status.StandingIn {
 			speaker.StandingIn = append(speaker.StandingIn, lb.NodeName(n))
 		}

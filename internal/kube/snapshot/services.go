@@ -26,7 +26,7 @@ import (
 )
 
 // services returns the Services that Herald serves, oldest first.
-func (b *builder) services(objs []*corev1.Service, slicesOf []*discoveryv1.EndpointSlice) []lb.Service {
+func (b *builder) services(objs []*corev1.Service, slicesOf []*discoveryv1.EndpointSlice, pods []*corev1.Pod) []lb.Service {
 	endpoints := groupSlices(slicesOf)
 	out := make([]lb.Service, 0, len(objs))
 	for _, obj := range slices.SortedFunc(slices.Values(objs), older) {
@@ -37,7 +37,7 @@ func (b *builder) services(objs []*corev1.Service, slicesOf []*discoveryv1.Endpo
 		if s.Deleting && len(s.Assigned) == 0 {
 			continue // a Service that is being deleted counts while it has an address
 		}
-		s.Endpoints = endpoints.of(s.Key)
+		s.Endpoints, s.Rules = endpoints.of(s.Key), rules(obj, endpoints[s.Key], pods)
 		s.Portless = len(s.Endpoints) > 0 && namesPorts(obj) && !slices.ContainsFunc(endpoints[s.Key], hasPorts)
 		for _, ip := range s.Assigned {
 			family := lb.FamilyOf(ip)

@@ -73,6 +73,24 @@ func Announced(svc *corev1.Service, why reason.Reason, now time.Time, taken ...n
 	return w, true
 }
 
+// Rules returns the write for the condition heraldlb.io/Rules of a Service. The zero Reason removes it.
+func Rules(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
+	if svc.DeletionTimestamp != nil || why.Code == "" && meta.FindStatusCondition(svc.Status.Conditions, api.ConditionRules) == nil {
+		return Write{}, false
+	}
+	next := copied(svc)
+	if why.Code == "" {
+		without(next, api.ConditionRules)
+		return edit(svc, next)
+	}
+	say(&next.Status.Conditions, api.ConditionRules, why, svc, now)
+	w, ok := edit(svc, next)
+	if !why.Good() && news(svc.Status.Conditions, *meta.FindStatusCondition(next.Status.Conditions, api.ConditionRules)) {
+		w.Events = []Event{{corev1.EventTypeWarning, string(why.Code), why.Text}}
+	}
+	return w, ok
+}
+
 // announcementEvents tell of a new owner once, and of a failure once per
 // cause. That endpoints are not ready yet, or the address is not there yet, is
 // part of every Service's beginning and no failure; losing them later is one.

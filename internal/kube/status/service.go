@@ -411,7 +411,7 @@ func Uninstalled(obj *corev1.Service) (Write, bool) {
 
 // ours are the types of the conditions that Herald writes on Services.
 func ours() []string {
-	return []string{api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced}
+	return []string{api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced, api.ConditionRules}
 }
 
 // without removes conditions.

@@ -105,6 +105,15 @@ spec:
             {{- with $s.l2DrainLimit }}
             - --l2-drain-limit={{ . }}
             {{- end }}
+            {{- if $s.netAdmin }}
+            - --net-admin
+            {{- with $s.relayLimit }}
+            - --relay-limit={{ . }}
+            {{- end }}
+            {{- range $s.clusterNetworks }}
+            - --cluster-network={{ . }}
+            {{- end }}
+            {{- end }}
             {{- if not (kindIs "invalid" $s.l2AnnounceRate) }}
             - --l2-announce-rate={{ int $s.l2AnnounceRate }}
             {{- end }}
@@ -182,7 +191,7 @@ spec:
               type: RuntimeDefault
             capabilities:
               drop: [ALL]
-              add: [NET_RAW]
+              add: [NET_RAW{{ if $s.netAdmin }}, NET_ADMIN{{ end }}]
           volumeMounts:
             - name: memberlist
               mountPath: {{ $s.memberlist.mlSecretKeyPath }}

@@ -12,6 +12,12 @@ rules:
   - apiGroups: [""]
     resources: [services, nodes, namespaces]
     verbs: [list, watch]
+  {{- if .Values.speaker.netAdmin }}
+  - apiGroups: [""]
+    # Egress is for the Pods that a Service selects. Its endpoints do not prove that: whoever may write them can name any Pod.
+    resources: [pods]
+    verbs: [list, watch]
+  {{- end }}
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list, watch]

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rules_test
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/rules"
+	"github.com/heraldlb/herald/internal/core/wake"
+)
+
+func connections(server, client netip.Addr, n uint16) (out []wake.Connection) {
+	for i := range n {
+		out = append(out, wake.Connection{Client: netip.AddrPortFrom(client, 30000+2*i), Server: netip.AddrPortFrom(server, 80)})
+	}
+	return out
+}
+
+// pair is an owner and its heir.
+type pair struct {
+	*testing.T
+	owner, heir rules.Waker
+	now         time.Time
+}
+
+// run returns the connections that the heir wakes first.
+func (p *pair) run(d time.Duration) (first []wake.Connection) {
+	for end := p.now.Add(d); p.now.Before(end); p.now = p.now.Add(rules.WakeInterval) {
+		send, _ := p.owner.Step(p.now)
+		for _, d := range send {
+			if p.heir.Hear(p.now, d.Data); d.To != "heir" || len(d.Data) > 1300 || len(send) > 10 {
+				p.Fatalf("%d datagrams, one to %s with %d bytes", len(send), d.To, len(d.Data))
+			}
+		}
+		if _, woken := p.heir.Step(p.now); first == nil {
+			first = woken
+		}
+	}
+	return first
+}
+
+func TestWaker(t *testing.T) {
+	t.Parallel()
+	for _, server := range list(first, addr("2001:db8::80")) {
+		p, asked := &pair{T: t, owner: rules.Waker{Self: "owner"}, now: time.Unix(1, 0)}, map[netip.Addr]bool{server: true}
+		all := connections(server, server.Next(), rules.MaxWoken)
+		p.owner.SetParts([]ownership.Part{{Address: server, Successors: []lb.NodeName{"heir"}}}, asked)
+		p.owner.SetOwn(all)
+		if woken := p.run(4 * time.Second); woken != nil || p.heir.Standby() != len(all) {
+			t.Fatalf("the heir knows %d connections, and has woken %d", p.heir.Standby(), len(woken))
+		}
+		p.owner.SetOwn(all[:100])
+		p.heir.SetParts([]ownership.Part{{Address: server, Links: []int{1}, Former: []lb.NodeName{"owner"}}}, asked)
+		if woken := p.run(time.Minute); woken != nil {
+			t.Fatalf("%d connections are woken although they are relayed", len(woken))
+		}
+		p.heir.SetParts([]ownership.Part{{Address: server, Links: []int{1}}}, asked)
+		if diff := cmp.Diff(all[:100], p.run(wake.Last), equal); diff != "" {
+			t.Errorf("woken (-want +got):\n%s", diff)
+		}
+		if woken := p.run(10 * time.Minute); woken != nil || !p.heir.Idle() || !p.owner.Idle() {
+			t.Errorf("it goes on for ever: %d connections", len(woken))
+		}
+	}
+}
+
+func TestHearsOnlyWholeConnections(t *testing.T) {
+	t.Parallel()
+	owner := rules.Waker{Self: "owner"}
+	owner.SetParts([]ownership.Part{{Address: first, Successors: []lb.NodeName{"heir"}}}, map[netip.Addr]bool{first: true})
+	owner.SetOwn(connections(first, pod, 1))
+	send, _ := owner.Step(time.Time{})
+	for n := range send[0].Data {
+		var heir rules.Waker
+		if heir.Hear(time.Time{}, send[0].Data[:n]); heir.Standby() != 0 {
+			t.Errorf("%d bytes have a connection", n)
+		}
+	}
+}
+
+func TestCensus(t *testing.T) {
+	t.Parallel()
+	asked := &rules.Asked{Wake: map[netip.Addr]bool{first: true, second: true}, Inside: []netip.Prefix{prefix("10.244.0.0/16")}}
+	c := rules.NewCensus("n1", asked, []ownership.Part{{Address: first, Owner: true}, {Address: second, Former: []lb.NodeName{"n2", "n1"}}})
+	client := addr("198.51.100.7")
+	for _, some := range [][]wake.Connection{
+		connections(first, client, 10_000), connections(second, client, 3), connections(second, pod, 5), connections(second.Next(), client, 7),
+	} {
+		for _, one := range some {
+			c.Add(one)
+		}
+	}
+	if c.Left != 3 || len(c.Woken) != rules.MaxWoken/2+3 || !c.Owner {
+		t.Errorf("%d are left, and %d would be woken; owner: %v", c.Left, len(c.Woken), c.Owner)
+	}
+	if rules.NewCensus("n1", &rules.Asked{}, []ownership.Part{{Address: first, Owner: true}}).Needed() {
+		t.Error("a mere owner lists its connections")
+	}
+}

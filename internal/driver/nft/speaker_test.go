@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package nft_test
+
+import (
+	"net/netip"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/rules"
+	"github.com/heraldlb/herald/internal/driver/nft"
+	"github.com/heraldlb/herald/internal/netnstest"
+)
+
+// everything has all kinds of rules, for so many addresses of each family.
+func everything(n int) *rules.Wanted {
+	w := &rules.Wanted{}
+	for i, text := range []string{"10.0.0.0/8", "fd00::/8"} {
+		network := netip.MustParsePrefix(text)
+		all := []netip.Addr{network.Addr().Next()}
+		for len(all) < n {
+			all = append(all, all[len(all)-1].Next())
+		}
+		to := ownership.Hop{Link: 1, Addr: all[0]}
+		w.Relays = append(w.Relays, rules.Relay{To: to, Addresses: all})
+		w.Gateways = append(w.Gateways, rules.Gateway{To: to, Mark: rules.FirstMark + uint32(i), Addresses: all, Pods: all[:1]})
+		w.Egress = append(w.Egress, rules.Egress{Address: all[0], Pods: all[:1], Links: []int{1}})
+		w.Woken, w.Nodes, w.Inside = append(w.Woken, all...), append(w.Nodes, all[0]), append(w.Inside, network)
+	}
+	w.Reset, w.Last = w.Woken, w.Woken
+	return w
+}
+
+func write(t *testing.T, ns *netnstest.NS, w *rules.Wanted, tables int) {
+	t.Helper()
+	var written, found int
+	ns.Do(t, func() (err error) {
+		written, err = nft.Write(w)
+		found = nft.Tables()
+		return err
+	})
+	if written != tables || found != tables {
+		t.Errorf("%d tables are written, and %d found, want %d", written, found, tables)
+	}
+}
+
+func TestOnlyOwnTables(t *testing.T) {
+	t.Parallel()
+	ns := netnstest.New(t)
+	ns.NFT(t, "table ip other { chain in { type filter hook input priority 0; tcp dport 1 drop; }; }")
+	before := ns.NFT(t, "list ruleset")
+	write(t, ns, everything(10_000), 2)
+	write(t, ns, &rules.Wanted{}, 0)
+	if after := ns.NFT(t, "list ruleset"); after != before {
+		t.Errorf("before:\n%s\nafter:\n%s", before, after)
+	}
+}
+
+// TestRulesEnd: each rule that does anything to a packet needs an element of a set that runs out.
+func TestRulesEnd(t *testing.T) {
+	t.Parallel()
+	ns := netnstest.New(t)
+	write(t, ns, everything(1), 2)
+	all := ns.NFT(t, "list ruleset")
+	acts := regexp.MustCompile(`.*\b(drop|dup|reject|snat|notrack|mark set .* \|)\b.*`).FindAllString(all, -1)
+	for _, rule := range acts {
+		set := regexp.MustCompile(`[^=] @(\w+)`).FindStringSubmatch(rule)
+		if set == nil || !regexp.MustCompile(`set `+set[1]+` \{[^}]*expires`).MatchString(all) {
+			t.Errorf("for ever: %s", strings.TrimSpace(rule))
+		}
+	}
+	if len(acts) < 10 {
+		t.Errorf("only %d rules act:\n%s", len(acts), all)
+	}
+}
