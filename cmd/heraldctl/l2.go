@@ -25,7 +25,7 @@ func l2Command(s *source) *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(ownersCommand(s), moveCommand(s), balanceCommand(s))
+	cmd.AddCommand(ownersCommand(s), moveCommand(s), balanceCommand(s), drainCommand(s))
 	return cmd
 }
 
@@ -172,4 +172,61 @@ func balanceCommand(s *source) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show the moves, but do not make them")
 	return cmd
+}
+
+const drainLong = `Moves all addresses of a node to other nodes. With speaker.netAdmin, the node goes on serving the connections that it has.
+With --wait, the command returns when these have ended, or when speaker.relayLimit has: then you can switch the node off.
+
+New addresses may go to the node again. The label node.kubernetes.io/exclude-from-external-load-balancers prevents that.
+The command does not change what the node announces with BGP, and it does not move Pods.`
+
+// drainPoll is the time between two looks at a node that still serves connections.
+const drainPoll = 2 * time.Second
+
+func drainCommand(s *source) *cobra.Command {
+	wait := false
+	cmd := &cobra.Command{
+		Use: "drain NODE", Short: "Move all addresses away from a node, and wait for its connections", Long: drainLong,
+		Example: "  heraldctl l2 drain node2 --wait", ValidArgsFunction: s.complete(ctl.Nodes),
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return errors.New("name one node: heraldctl l2 drain NODE")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			api, err := s.connect()
+			for said := ""; err == nil; {
+				var d ctl.Drain
+				if d, err = drain(cmd, s, api, args[0], wait); err == nil && d.Text != said {
+					said = d.Text
+					fmt.Fprintln(cmd.OutOrStdout(), said)
+				}
+				if err != nil || d.Done || !wait {
+					break
+				}
+				select {
+				case <-cmd.Context().Done():
+					err = cmd.Context().Err()
+				case <-time.After(drainPoll):
+				}
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&wait, "wait", false, "return when the node serves no connection any more")
+	return cmd
+}
+
+// drain looks at a node once, and carries out the moves.
+func drain(cmd *cobra.Command, s *source, api ctl.Patcher, node string, wait bool) (ctl.Drain, error) {
+	c, err := s.read(cmd, api, lb.ServiceKey{})
+	if err != nil {
+		return ctl.Drain{}, err
+	}
+	d, err := ctl.Look(c).Drain(node, wait)
+	for i := 0; err == nil && i < len(d.Moves); i++ {
+		err = carry(cmd, api, c.Namespace, d.Moves[i])
+	}
+	return d, err
 }

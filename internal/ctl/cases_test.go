@@ -182,13 +182,22 @@ func answer(t *testing.T, c *ctl.Cluster, args []string) string {
 }
 
 // answerL2 answers heraldctl l2 owners [--node N] [-n NS] [-o FORMAT], and says
-// what l2 move NS/NAME --to NODE and l2 balance would do.
+// what l2 move NS/NAME --to NODE, l2 drain NODE [--wait] and l2 balance would do.
 func answerL2(w io.Writer, v *ctl.View, args []string) error {
 	switch args[0] {
 	case "move":
 		m, done, err := v.Move(key(args[1]), args[3])
 		if err == nil {
 			fmt.Fprintf(w, "%s from %s to %s, done: %v\n", m.Service, m.From, m.To, done)
+		}
+		return err
+	case "drain":
+		d, err := v.Drain(args[1], len(args) > 2)
+		if err == nil {
+			for _, m := range d.Moves {
+				fmt.Fprintf(w, "%s from %s to %s\n", m.Service, m.From, m.To)
+			}
+			fmt.Fprintf(w, "%s Done: %v\n", d.Text, d.Done)
 		}
 		return err
 	case "balance":

@@ -214,6 +214,7 @@ func (w *walk) connect(ctx context.Context, name string, to netip.AddrPort) {
 	})
 	allows := func(text string) bool { p, _ := netip.ParsePrefix(strings.TrimSpace(text)); return p.Contains(w.from) }
 	pods := fmt.Sprintf("Try each Pod from a node: kubectl get endpointslices -n %s -l kubernetes.io/service-name=%s", w.svc.Key.Namespace, w.svc.Key.Name)
+	astray, advice := w.view.returnPath(w.svc.Key, w.Address, w.owner)
 	switch {
 	case err == nil:
 		w.step(name, Passed, "", "connected")
@@ -226,6 +227,8 @@ func (w *walk) connect(ctx context.Context, name string, to netip.AddrPort) {
 	case len(ranges) > 0 && !slices.ContainsFunc(ranges, allows):
 		w.step(name, Failed, "If this machine is a client, add its address there. Behind NAT, the translated address counts.",
 			"refused by loadBalancerSourceRanges, which do not have %s", w.from)
+	case w.link == "" && astray != "":
+		w.step(name, Failed, advice, "no answer: %s", astray)
 	case w.link == "" && !w.view.announce.CoveredByBGP(w.svc.Key):
 		w.step(name, Failed, "See whether the routers on the way have a route to the network of the address, and whether a firewall is in the way.", "no answer")
 	case w.link == "":

@@ -133,6 +133,8 @@ func (s *story) tell() {
 	}
 	s.reservations()
 	s.headline(s.announced())
+	s.section("Rules in the kernel", s.rules()...)
+	s.section("Replies", s.replies()...)
 	s.section("Dead nodes with its Pods", s.deadNodes()...)
 	for _, old := range s.svc.Request.Deprecated {
 		s.fix(fmt.Sprintf("The annotation %s is deprecated: use %s.", old, api.Prefix+strings.TrimPrefix(old, api.PrefixLegacy)))

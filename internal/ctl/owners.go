@@ -41,6 +41,8 @@ type NodeShare struct {
 	Node      string `json:"node"`
 	Addresses int    `json:"addresses"`
 	Sets      int    `json:"sets"`
+	// Connections is how many it still serves for addresses that have left it. It is nil without speaker.netAdmin.
+	Connections *int32 `json:"connections,omitempty"`
 	// Unreachable are the nodes whose speakers this one does not hear. If they live,
 	// they may answer for the same addresses.
 	Unreachable []string `json:"unreachable,omitempty"`
@@ -139,6 +141,9 @@ func (v *View) Shares() []NodeShare {
 			i = len(out)
 			at[node] = i
 			one := NodeShare{Node: node}
+			if r := v.says(node).Rules; r != nil && !v.dead[lb.NodeName(node)] {
+				one.Connections = &r.Connections
+			}
 			if s := v.speakers[lb.NodeName(node)]; s != nil {
 				for _, other := range s.Unreachable {
 					one.Unreachable = append(one.Unreachable, string(other))
@@ -179,9 +184,18 @@ func PrintOwners(w io.Writer, list []Ownership, shares []NodeShare, format strin
 		return err
 	}
 	fmt.Fprintln(w)
+	titles := []string{"NODE", "ADDRESSES"}
+	if slices.ContainsFunc(shares, func(s NodeShare) bool { return s.Connections != nil }) {
+		titles = append(titles, "CONNECTIONS OF FORMER ADDRESSES")
+	}
 	err = table[NodeShare]{
-		titles: []string{"NODE", "ADDRESSES"},
-		cells:  func(s *NodeShare, _ int) []string { return []string{s.Node, fmt.Sprint(s.Addresses)} },
+		titles: titles,
+		cells: func(s *NodeShare, _ int) []string {
+			if s.Connections == nil {
+				return []string{s.Node, fmt.Sprint(s.Addresses), ""}[:len(titles)]
+			}
+			return []string{s.Node, fmt.Sprint(s.Addresses), fmt.Sprint(*s.Connections)}
+		},
 	}.print(w, format, shares, nil)
 	for _, s := range shares {
 		if len(s.Unreachable) > 0 {

@@ -14,6 +14,8 @@ type Picture struct {
 	Sessions  []Session `json:"sessions"`
 	// Nodes are all nodes, with what is wrong with their speakers. Empty: nothing.
 	Nodes map[string]string `json:"nodes"`
+	// Connections counts those that a node still serves for addresses that have left it, if there are any.
+	Connections map[string]int32 `json:"connections,omitempty"`
 	// Pods counts the serving endpoints of each Service on each node. The node "" is for
 	// those outside the cluster.
 	Pods  map[string]map[string]int `json:"pods"`
@@ -28,7 +30,7 @@ func (v *View) Picture() (Picture, error) {
 	addresses, err := v.Addresses(Filter{})
 	p := Picture{
 		Status: v.Status(), Addresses: addresses, Sessions: v.peerings(),
-		Nodes: map[string]string{}, Pods: map[string]map[string]int{}, Notes: v.cluster.Notes,
+		Nodes: map[string]string{}, Connections: map[string]int32{}, Pods: map[string]map[string]int{}, Notes: v.cluster.Notes,
 	}
 	if slices.ContainsFunc(addresses, func(a Address) bool { return len(a.Nodes) > mostDrawn }) {
 		p.Notes = append(slices.Clip(p.Notes), fmt.Sprintf("Only %d of the nodes that announce an address are drawn.", mostDrawn))
@@ -39,6 +41,9 @@ func (v *View) Picture() (Picture, error) {
 	for i := range v.snap.Nodes {
 		name := v.snap.Nodes[i].Name
 		p.Nodes[string(name)] = v.silent(name)
+		if r := v.says(string(name)).Rules; r != nil && r.Connections > 0 && !v.dead[name] {
+			p.Connections[string(name)] = r.Connections
+		}
 	}
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]

@@ -3,13 +3,16 @@
 package ctl
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
@@ -32,8 +35,9 @@ type View struct {
 	// These find objects of the cluster quickly.
 	objects  map[lb.ServiceKey]*corev1.Service
 	reported map[lb.ServiceKey][]owner
-	sessions map[[2]string]*v1alpha1.BGPSession // by node and peer
-	ready    map[[2]string]bool                 // by component and node, and by component alone
+	sessions map[[2]string]*v1alpha1.BGPSession           // by node and peer
+	states   map[string]*v1beta1.ConfigurationStateStatus // by node
+	ready    map[[2]string]bool                           // by component and node, and by component alone
 }
 
 // Look runs the planners. The cluster must not change afterwards.
@@ -48,6 +52,10 @@ func Look(c *Cluster) *View {
 	for _, s := range c.Sessions {
 		node, peer := sessionNames(s)
 		v.sessions[[2]string{node, peer}] = s
+	}
+	v.states = map[string]*v1beta1.ConfigurationStateStatus{}
+	for _, s := range c.States {
+		v.states[s.Labels[api.LabelNodeName]] = &s.Status
 	}
 	for _, p := range c.Programs {
 		if p.Ready {
@@ -73,6 +81,11 @@ func Look(c *Cluster) *View {
 // that node or, if node is empty, on any.
 func (v *View) down(component, node string) bool {
 	return len(v.cluster.Programs) > 0 && !v.ready[[2]string{component, node}]
+}
+
+// says returns what the speaker of a node says of itself, which may be nothing.
+func (v *View) says(node string) *v1beta1.ConfigurationStateStatus {
+	return cmp.Or(v.states[node], &v1beta1.ConfigurationStateStatus{})
 }
 
 // statusLimit returns the limit for ServiceBGPStatus objects, if a speaker says that the cluster has passed it.

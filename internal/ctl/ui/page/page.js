@@ -183,13 +183,14 @@ function nodes(p, good, many) {
   const load = new Map(Object.keys(p.nodes).sort(byName).map((n) => [n, 0]));
   good.forEach((s) => s.nodes.forEach((n) => load.set(n, (load.get(n) ?? 0) + s.ips.length)));
   const most = Math.max(...load.values());
-  const matter = [...load].filter(([n, has]) => load.size <= 6 || many || has || p.nodes[n]);
+  const matter = [...load].filter(([n, has]) => load.size <= 6 || many || has || p.nodes[n] || p.connections?.[n]);
   const boxes = matter.map(([n, has]) => {
     const find = () => {
       search.value = n;
       render();
     };
-    const state = el("small", "", p.nodes[n] || count(has, "address"));
+    const left = p.connections?.[n] ? `, ${count(p.connections[n], "older connection")}` : "";
+    const state = el("small", "", p.nodes[n] || count(has, "address") + left);
     const e = box("n:" + n, p.nodes[n] ? "bad" : has ? "" : "idle", find, el("b", "", n), state);
     return style(e, "--load", `${(100 * has) / most}%`);
   });
