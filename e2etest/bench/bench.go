@@ -99,6 +99,12 @@ func groups() []group {
 			run:   establishedL2,
 		},
 		{
+			title: "rules in the kernel",
+			names: []string{"l2_move_broken_connections", "relay_throughput_ratio", "rules_cost_percent", "l2_wake_ms_p50"},
+			lab:   &lab.Options{Nodes: 3, ChartValues: []string{"speaker.netAdmin=true"}},
+			run:   kernelRules,
+		},
+		{
 			title: "established connections through a router",
 			names: []string{"bgp_broken_connections_upgrade"},
 			lab:   &lab.Options{Nodes: 2, Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: regexp.MustCompile(`.* bfd .*\n`).ReplaceAllString(bgpRouterConfig, "")}}},

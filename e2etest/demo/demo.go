@@ -18,6 +18,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
 	"github.com/heraldlb/herald/e2etest/probe"
@@ -52,7 +54,7 @@ func vip() netip.Addr { return netip.AddrFrom4([4]byte{192, 168, 2, 128}) }
 func Run(ctx context.Context, o Options) (err error) {
 	d := &demo{teller: newTeller(o.Out), opts: o}
 	title := "Herald: a cluster without a cloud, a Service with an address, and a cable that is cut"
-	steps := []func(context.Context) error{d.apply, d.inspect, d.reach, d.cut, d.after}
+	steps := []func(context.Context) error{d.apply, d.inspect, d.reach, d.move, d.cut, d.after}
 	if o.VIP {
 		title, steps = "Herald: one address for three API servers, and a node that loses its power", []func(context.Context) error{d.controlPlane}
 	}
@@ -84,7 +86,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 	if d.opts.Keep {
 		name = keptName
 	}
-	d.lab, err = lab.Up(ctx, lab.Options{Name: name, Root: d.opts.Root, Progress: d.lines(), Kubeadm: d.opts.VIP})
+	d.lab, err = lab.Up(ctx, lab.Options{Name: name, Root: d.opts.Root, Progress: d.lines(), Kubeadm: d.opts.VIP, ChartValues: []string{"speaker.netAdmin=true"}})
 	if err != nil {
 		return err
 	}
@@ -155,6 +157,30 @@ func (d *demo) reach(ctx context.Context) error {
 		return fmt.Errorf("reach both Pods: %w", err)
 	}
 	return d.exec(ctx, client, "ip", "neighbour", "show", vip().String())
+}
+
+func (d *demo) move(ctx context.Context) error {
+	d.step("Take the address away from " + d.owner + " during a download; speaker.netAdmin is set")
+	curl := []string{"curl", "-sS", "--limit-rate", "4M", "-o", "/dev/null", "-w", "%{size_download} bytes in %{time_total} s\n", "http://" + vip().String() + "/?bytes=40000000"}
+	var got []byte
+	download, downloading := errgroup.WithContext(ctx)
+	download.Go(func() (err error) {
+		got, err = d.lab.Exec(downloading, client, curl...)
+		return err
+	})
+	err := poll(downloading, func(ctx context.Context) error {
+		_, err := d.lab.Exec(ctx, client, "sh", "-c", "ss -Htn state established dst "+vip().String()+" | grep -q .")
+		return err
+	})
+	if err == nil {
+		err = d.exec(downloading, "cp", "heraldctl", "l2", "drain", d.owner, "--wait")
+	}
+	if err := errors.Join(err, download.Wait()); err != nil {
+		return err
+	}
+	d.command(client, "curl --limit-rate 4M -o /dev/null "+curl[len(curl)-1], string(got))
+	d.highlight("the download went on through " + d.owner + ", and is complete")
+	return d.findOwner(ctx, d.owner)
 }
 
 func (d *demo) cut(ctx context.Context) error {

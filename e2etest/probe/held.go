@@ -15,6 +15,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -113,16 +114,21 @@ func (c *heldConn) ask() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err == nil {
-		c.err = c.exchange()
+		c.err = c.request("GET / HTTP/1.1\r\nHost: held\r\n\r\n", 0)
 	}
 	return c.err
 }
 
-func (c *heldConn) exchange() error {
+// request sends a head and so many zeros, and reads the answer.
+func (c *heldConn) request(head string, size int) error {
 	if err := c.conn.SetDeadline(time.Now().Add(askPatience)); err != nil {
 		return err
 	}
-	if _, err := io.WriteString(c.conn, "GET / HTTP/1.1\r\nHost: held\r\n\r\n"); err != nil {
+	_, err := io.WriteString(c.conn, head)
+	for zeros := make([]byte, min(size, 1<<20)); err == nil && size > 0; size -= len(zeros) {
+		_, err = c.conn.Write(zeros[:min(size, len(zeros))])
+	}
+	if err != nil {
 		return err
 	}
 	answer, err := http.ReadResponse(c.reader, nil)
@@ -131,6 +137,25 @@ func (c *heldConn) exchange() error {
 	}
 	_, err = io.Copy(io.Discard, answer.Body)
 	return errors.Join(err, answer.Body.Close())
+}
+
+// Sleep only reads from idle connections, and returns when all of them have been reset.
+func (h *Held) Sleep() error {
+	limit := time.Now().Add(askPatience)
+	for _, c := range h.conns {
+		_ = c.conn.SetDeadline(limit) // the read says if it is closed
+		if _, err := c.reader.ReadByte(); !errors.Is(err, syscall.ECONNRESET) {
+			return fmt.Errorf("a client was not woken: %w", err)
+		}
+	}
+	return nil
+}
+
+// Upload sends zeros on the first connection, and returns how many bytes a second arrive.
+func (h *Held) Upload(size int) (float64, error) {
+	c, began := h.conns[0], time.Now()
+	err := c.request(fmt.Sprintf("POST / HTTP/1.1\r\nHost: held\r\nContent-Length: %d\r\n\r\n", size), size)
+	return float64(size) / time.Since(began).Seconds(), err
 }
 
 // Close ends them.

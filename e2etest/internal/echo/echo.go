@@ -8,12 +8,15 @@
 //	node=node2
 //	client=192.168.2.101
 //	port=80
+//
+// It reads all that is sent to it. With ?bytes=N, so many zeros follow the answer.
 package echo
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -61,12 +64,18 @@ func answer(who, client, port string) string {
 	return fmt.Sprintf("%sclient=%s\nport=%s\n", who, client, port)
 }
 
+const chunk = 32 << 10
+
 func serveHTTP(ctx context.Context, who func() string, port string) error {
 	server := &http.Server{
 		ReadHeaderTimeout: 10 * time.Second,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
 			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 			fmt.Fprint(w, answer(who(), r.RemoteAddr, port))
+			for n, _ := strconv.Atoi(r.URL.Query().Get("bytes")); n > 0 && r.Context().Err() == nil; n -= chunk {
+				_, _ = w.Write(make([]byte, min(n, chunk)))
+			}
 		}),
 	}
 	// No keep-alive: a connection on which nobody asks is to be idle, as those of many servers are.

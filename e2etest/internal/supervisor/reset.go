@@ -128,6 +128,9 @@ func deleteAll(ctx context.Context, kind metadata.Getter) (found int, err error)
 	return found, nil
 }
 
+// forgetRules removes the tables that a speaker with NET_ADMIN leaves behind.
+const forgetRules = "for f in ip ip6; do nft add table $f herald-speaker; nft delete table $f herald-speaker; done; "
+
 // disconnect removes clients and routers, and all that the nodes have learnt of them.
 func (s *Supervisor) disconnect(ctx context.Context) error {
 	for _, c := range s.daemons {
@@ -137,7 +140,7 @@ func (s *Supervisor) disconnect(ctx context.Context) error {
 	s.daemons = nil
 	errs := []error{removeOthers(s.plan), os.RemoveAll(lab.RouterDir), os.RemoveAll(frrDir)}
 	for _, n := range s.plan.nodes {
-		errs = append(errs, s.runIn(ctx, "reset", n.name, "sh", "-ec", "ip route flush root "+lab.BehindRange4+
+		errs = append(errs, s.runIn(ctx, "reset", n.name, "sh", "-ec", forgetRules+"ip route flush root "+lab.BehindRange4+
 			"; ip -6 route flush root "+lab.BehindRange6+"; ip neighbour flush all; conntrack -F"))
 	}
 	s.mu.Lock()

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/heraldlb/herald/e2etest/internal/wait"
+	"github.com/heraldlb/herald/e2etest/lab"
+	"github.com/heraldlb/herald/e2etest/probe"
+)
+
+const (
+	// Half of movedConnections are idle, and the others are used each heldEvery.
+	movedConnections, moves = 1000, 20
+	// Throughput is compared in so many pairs of uploads.
+	uploads, uploadSize = 101, 64 << 20
+	sleepers            = 100
+)
+
+// relayed is a Service whose two Pods are on node1.
+type relayed struct {
+	*cluster
+	address netip.Addr
+}
+
+// kernelRules measures what speaker.netAdmin does.
+func kernelRules(ctx context.Context, c *cluster) ([]Result, error) {
+	if err := c.serve(ctx, pool("192.168.2.128/28"), byL2(""), servers("node1", 2)); err != nil {
+		return nil, err
+	}
+	address, err := c.web(ctx)
+	if err := errors.Join(err, c.kubectl(ctx, "annotate service web-0000 heraldlb.io/wake-clients=true")); err != nil {
+		return nil, err
+	}
+	r := &relayed{c, address}
+	return c.measureAll(ctx, []measurement{
+		{c.wantsAny("l2_move_broken_connections"), r.broken},
+		{c.wantsAny("relay_throughput_ratio", "rules_cost_percent"), r.throughput},
+		{c.wantsAny("l2_wake_ms_p50"), r.wake},
+	})
+}
+
+// holdAt moves the address to a node, and opens connections.
+func (r *relayed) holdAt(ctx context.Context, node string, n int, every time.Duration) (*probe.Held, error) {
+	if err := await(ctx, func(ctx context.Context) error { return r.move(ctx, node) }); err != nil {
+		return nil, err
+	}
+	return probe.Hold(ctx, netip.AddrPortFrom(r.address, 80), n, every, func(fn func() error) error { return r.Do("client1", fn) })
+}
+
+func (r *relayed) move(ctx context.Context, to string) error {
+	_, err := r.Exec(ctx, "cp", "heraldctl", "l2", "move", "default/web-0000", "--to", to)
+	return err
+}
+
+// broken opens connections on two nodes, and moves the address forth and back among all three.
+func (r *relayed) broken(ctx context.Context) ([]Result, error) {
+	var all []*probe.Held
+	for i, node := range []string{"node2", "node2", "node3", "node3"} {
+		h, err := r.holdAt(ctx, node, movedConnections/4, time.Duration(i%2)*heldEvery)
+		if err != nil {
+			return nil, err
+		}
+		defer h.Close()
+		all = append(all, h)
+	}
+	for i := range moves {
+		if err := r.move(ctx, fmt.Sprint("node", []int{1, 2, 3, 2, 1, 3}[i%6])); err != nil {
+			return nil, err
+		}
+	}
+	broken := movedConnections
+	for _, h := range all {
+		broken -= h.Ask().Alive
+	}
+	return []Result{{"l2_move_broken_connections", float64(broken), "connections"}}, nil
+}
+
+// throughput compares uploads, because only the packets of the client are relayed. To find the cost of the rules, it switches the
+// table of the owner off. The speaker switches it on again when it renews the rules.
+func (r *relayed) throughput(ctx context.Context) ([]Result, error) {
+	old, err := r.holdAt(ctx, "node2", 1, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer old.Close()
+	direct, err := r.holdAt(ctx, "node3", 1, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer direct.Close()
+	upload := func(h *probe.Held, flags string) float64 {
+		_, before := r.Exec(ctx, "node3", "nft", "add table ip herald-speaker {"+flags+"}")
+		rate, failed := h.Upload(uploadSize)
+		err = errors.Join(err, before, failed)
+		return rate
+	}
+	var ratios, costs []float64
+	for i := 0; i < uploads && err == nil; i++ {
+		var rates [2]float64 // with the rules and without, each one first in turn
+		for _, off := range []int{i % 2, 1 - i%2} {
+			rates[off] = upload(direct, []string{"", "flags dormant;"}[off])
+		}
+		ratios, costs = append(ratios, upload(old, "")/rates[0]), append(costs, 100*(1-rates[0]/rates[1]))
+	}
+	r.say("cost of the rules: quartiles %.1f and %.1f %%", probe.Percentile(costs, 25), probe.Percentile(costs, 75))
+	return []Result{{"relay_throughput_ratio", probe.Percentile(ratios, 50), "ratio"}, {"rules_cost_percent", probe.Percentile(costs, 50), "%"}}, err
+}
+
+// wake measures when the last of some clients that only read is reset.
+func (r *relayed) wake(ctx context.Context) ([]Result, error) {
+	var all []float64
+	for range max(1, r.Cuts/4) {
+		h, err := r.holdAt(ctx, "node3", sleepers, 0)
+		if err := errors.Join(err, wait.Sleep(ctx, told)); err != nil {
+			return nil, err
+		}
+		begun := time.Now()
+		err = errors.Join(r.Act(ctx, lab.Cut, "node3"), h.Sleep())
+		all = append(all, milliseconds(time.Since(begun)))
+		h.Close()
+		if err := errors.Join(err, r.Act(ctx, lab.Reboot, "node3")); err != nil {
+			return nil, err
+		}
+	}
+	r.say("all clients are awake after %.0f ms", all)
+	return []Result{{"l2_wake_ms_p50", probe.Percentile(all, 50), "ms"}}, nil
+}
