@@ -23,9 +23,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/ownership"
 )
 
+// A node can use MaxGateways gateways. Each one has a mark from FirstMark on. The bits outside MarkMask stay as they are: CNIs and
+// kube-proxy use them.
 const (
-	// MaxGateways is how many gateways a node can use. Each one has a mark from FirstMark on. The bits outside MarkMask stay as they are:
-	// CNIs and kube-proxy use them.
 	MaxGateways = 32
 	FirstMark   = 0x1020
 	MarkMask    = 0x103f
