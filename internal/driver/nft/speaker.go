@@ -16,6 +16,7 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
+	"go4.org/netipx"
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/rules"
@@ -217,11 +218,7 @@ func (f *family) networks(all []netip.Prefix) *nftables.Set {
 		if p.Addr().Is4() != f.is4 {
 			continue
 		}
-		b := p.Addr().AsSlice()
-		for bit := p.Bits(); bit < p.Addr().BitLen(); bit++ {
-			b[bit/8] |= 0x80 >> (bit % 8)
-		}
-		last, _ := netip.AddrFromSlice(b)
+		last := netipx.PrefixLastIP(p)
 		if s.elements = append(s.elements, nftables.SetElement{Key: p.Addr().AsSlice()}); last.Next().IsValid() {
 			s.elements = append(s.elements, nftables.SetElement{Key: last.Next().AsSlice(), IntervalEnd: true})
 		}
