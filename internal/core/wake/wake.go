@@ -33,18 +33,26 @@ type Page[T Item] struct {
 	Items  []T `json:"items,omitempty"`
 }
 
-// Pages divides a list into pages of about size items. A page leaves out what is more than most.
+// Pages divides a list into pages of about size items, or into more pages if one would have more than most. If very many items have the
+// same key, a page leaves some out.
 func Pages[T Item](all []T, size, most int) []Page[T] {
-	out := make([]Page[T], len(all)/size|1) // Linux prefers even ports
-	for i := range out {
-		out[i].Number, out[i].Of = i, len(out)
-	}
-	for _, item := range all {
-		if p := &out[int(item.Key())%len(out)]; len(p.Items) < most {
-			p.Items = append(p.Items, item)
+	const tries = 10
+	for n, try := len(all)/size|1, 1; ; n, try = (n+n/16+2)|1, try+1 { // odd, because Linux prefers even ports
+		out, room := make([]Page[T], n), true
+		for i := range out {
+			out[i].Number, out[i].Of = i, n
+		}
+		for _, item := range all {
+			if p := &out[int(item.Key())%n]; len(p.Items) < most {
+				p.Items = append(p.Items, item)
+			} else {
+				room = false
+			}
+		}
+		if room || try == tries {
+			return out
 		}
 	}
-	return out
 }
 
 // Update replaces this part of a list.

@@ -4,6 +4,7 @@ package wake_test
 
 import (
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -29,6 +30,24 @@ func TestPages(t *testing.T) {
 		}
 		if got := slices.Sorted(maps.Keys(heard)); !slices.Equal(got, all) {
 			t.Errorf("of %d items: got %v", n, got)
+		}
+	}
+}
+
+// TestNoneIsLeftOut: ports are random, so some pages get more than their share.
+func TestNoneIsLeftOut(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(1, 2))
+	for n := 0; n <= 4096; n += 1 + n/50 {
+		all, listed := make([]port, n), 0
+		for i := range all {
+			all[i] = port(2 * random.IntN(1<<15))
+		}
+		for _, p := range wake.Pages(all, 14, 26) {
+			listed += len(p.Items)
+		}
+		if listed != n {
+			t.Errorf("of %d items, the pages have %d", n, listed)
 		}
 	}
 }
