@@ -145,7 +145,7 @@ func (h *Held) Sleep() error {
 	for _, c := range h.conns {
 		_ = c.conn.SetDeadline(limit) // the read says if it is closed
 		if _, err := c.reader.ReadByte(); !errors.Is(err, syscall.ECONNRESET) {
-			return fmt.Errorf("a client was not woken: %w", err)
+			return fmt.Errorf("the client %s was not woken: %w", c.conn.LocalAddr(), err)
 		}
 	}
 	return nil

@@ -232,7 +232,7 @@ func (l *loop) begin(counted chan<- count) {
 	l.counting = true
 	go func() {
 		began := time.Now()
-		c.err = conntrack.Each(c.Add)
+		c.err = conntrack.Each(c.Add, c.HasLeft)
 		c.took = time.Since(began)
 		counted <- c
 	}()

@@ -231,6 +231,10 @@ func (c *Census) Needed() bool { return len(c.left)+len(c.room) > 0 }
 // Wakes reports whether the clients of an address of the node are to be woken.
 func (c *Census) Wakes() bool { return len(c.room) > 0 }
 
+// HasLeft reports whether the address of a connection has left the node. The kernel must forget such a connection when it has ended.
+// Its client may use the port again with the next owner. If those packets came here, they would be invalid: neither relayed nor reset.
+func (c *Census) HasLeft(one wake.Connection) bool { return c.left[one.Server.Addr()] }
+
 // Add counts a connection. Those of the cluster's own nodes and Pods do not depend on the owner: their kube-proxy takes them.
 func (c *Census) Add(one wake.Connection) {
 	ip := one.Server.Addr()

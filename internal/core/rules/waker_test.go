@@ -99,6 +99,9 @@ func TestCensus(t *testing.T) {
 	if c.Left != 3 || len(c.Woken) != rules.MaxWoken/2+3 || !c.Owner {
 		t.Errorf("%d are left, and %d would be woken; owner: %v", c.Left, len(c.Woken), c.Owner)
 	}
+	if c.HasLeft(connections(first, client, 1)[0]) || !c.HasLeft(connections(second, client, 1)[0]) {
+		t.Error("the kernel must forget the ended connections of the second address, and only these")
+	}
 	if rules.NewCensus("n1", &rules.Asked{}, []ownership.Part{{Address: first, Owner: true}}).Needed() {
 		t.Error("a mere owner lists its connections")
 	}

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-// Package conntrack lists the open TCP connections that the kernel tracks. It keeps none in memory: a node may have a million.
+// Package conntrack lists the TCP connections that the kernel tracks. It does not keep all of them in memory: a node may have a million.
 package conntrack
 
 import (
@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
@@ -17,32 +18,51 @@ import (
 	"github.com/heraldlb/herald/internal/core/wake"
 )
 
+// maxForgotten bounds the work and the memory of one call of Each.
+const maxForgotten = 10_000
+
 // Of nf_conntrack_tcp.h and nf_conntrack_common.h. The states from established to closeWait may still carry data.
 const (
 	established, closeWait = 3, 5
+	timeWait, closed       = 7, 8
 	seenReply, sourceNAT   = 1 << 1, 1 << 4
 )
 
 // Each calls a function with each connection, as the client sees it. If this node has translated the source of a connection, it calls
 // it again as the other end sees it. It needs CAP_NET_ADMIN.
-func Each(visit func(wake.Connection)) error {
-	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
-	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
-	err := request.ExecuteIter(unix.NETLINK_NETFILTER, 0, func(msg []byte) bool {
+//
+// The kernel remembers a connection for two minutes after its end. Each deletes those for which forget returns true.
+func Each(visit func(wake.Connection), forget func(wake.Connection) bool) error {
+	var ended [][]byte
+	err := request(nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP, []byte{unix.AF_UNSPEC, nl.NFNETLINK_V0, 0, 0}).ExecuteIter(unix.NETLINK_NETFILTER, 0, func(msg []byte) bool {
 		flow := msg[min(len(msg), nl.SizeofNfgenmsg):]
 		state, status := find(flow, nl.CTA_PROTOINFO, nl.CTA_PROTOINFO_TCP, nl.CTA_PROTOINFO_TCP_STATE), number(find(flow, nl.CTA_STATUS))
-		if len(state) != 1 || state[0] < established || state[0] > closeWait || status&seenReply == 0 {
-			return true
-		}
-		if visit(tuple(find(flow, nl.CTA_TUPLE_ORIG))); status&sourceNAT != 0 {
-			visit(tuple(find(flow, nl.CTA_TUPLE_REPLY)))
+		switch original := find(flow, nl.CTA_TUPLE_ORIG); {
+		case len(state) != 1:
+		case state[0] == timeWait || state[0] == closed:
+			if len(ended) < maxForgotten && forget(tuple(original)) {
+				ended = append(ended, slices.Clone(msg))
+			}
+		case state[0] >= established && state[0] <= closeWait && status&seenReply != 0:
+			if visit(tuple(original)); status&sourceNAT != 0 {
+				visit(tuple(find(flow, nl.CTA_TUPLE_REPLY)))
+			}
 		}
 		return true
 	})
+	for _, msg := range ended { // it has the ID, so the kernel does not delete a newer connection of the same ports
+		_, _ = request(nl.IPCTNL_MSG_CT_DELETE, unix.NLM_F_ACK, msg).Execute(unix.NETLINK_NETFILTER, 0) // it may be gone
+	}
 	if err != nil && !errors.Is(err, nl.ErrDumpInterrupted) {
 		return fmt.Errorf("list the connections (it needs nf_conntrack_netlink): %w", err)
 	}
 	return nil
+}
+
+func request(kind, flags int, body []byte) *nl.NetlinkRequest {
+	r := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|kind, flags)
+	r.AddRawData(body)
+	return r
 }
 
 func tuple(b []byte) wake.Connection {

@@ -32,18 +32,26 @@ func TestEach(t *testing.T) {
 			}
 			return errors.Join(err, l.Close())
 		})
-		has := func(want ...wake.Connection) error {
-			var got []wake.Connection
-			ns.Do(t, func() error { return conntrack.Each(func(c wake.Connection) { got = append(got, c) }) })
-			if fmt.Sprint(got) != fmt.Sprint(want) {
-				return fmt.Errorf("got %v, want %v", got, want)
+		has := func(forget bool, open, ended []wake.Connection) error {
+			var got [2][]wake.Connection
+			ns.Do(t, func() error {
+				return conntrack.Each(func(c wake.Connection) { got[0] = append(got[0], c) }, func(c wake.Connection) bool {
+					got[1] = append(got[1], c)
+					return forget
+				})
+			})
+			if fmt.Sprint(got[0], got[1]) != fmt.Sprint(open, ended) {
+				return fmt.Errorf("open and ended are %v, want %v and %v", got, open, ended)
 			}
 			return nil
 		}
-		open := wake.Connection{Client: netip.MustParseAddrPort(client.LocalAddr().String()), Server: netip.AddrPortFrom(netip.MustParseAddr(host), 80)}
-		if err := errors.Join(has(open), client.Close(), server.Close()); err != nil {
+		one := []wake.Connection{{Client: netip.MustParseAddrPort(client.LocalAddr().String()), Server: netip.AddrPortFrom(netip.MustParseAddr(host), 80)}}
+		if err := errors.Join(has(true, one, nil), client.Close(), server.Close()); err != nil {
 			t.Error(err)
 		}
-		netnstest.Eventually(t, func() error { return has() })
+		netnstest.Eventually(t, func() error { return has(false, nil, one) })
+		if err := errors.Join(has(true, nil, one), has(false, nil, nil)); err != nil {
+			t.Error(err)
+		}
 	}
 }
