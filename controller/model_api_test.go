@@ -123,6 +123,8 @@ type apiServer struct {
 	requests []func()
 	// bases are the readings that patches were decided on.
 	bases map[string]*reading
+	// gifts are the readings on which Services last got an address, by key and address.
+	gifts map[string]*reading
 }
 
 // stamp fills in what the API server says of a new or changed object.

@@ -93,6 +93,7 @@ func (w *world) checkWrite(r *reading, before, after svc) {
 		if slices.Contains(had, a) {
 			continue
 		}
+		w.gifts[after.in.key()+" "+a.String()] = r
 		w.checkPromises(o, seen, a)
 		if !o.offered(seen.in, a) {
 			w.fail("%s gets %s, which the configuration does not offer it", after.in.key(), a)
@@ -109,8 +110,14 @@ func (w *world) checkWrite(r *reading, before, after svc) {
 }
 
 // checkSecond: s has been given a, which t has. That is right only if the
-// replica knew, and the two may share it as far as it knew.
+// replica knew, and the two may share it as far as it knew. If the request for s was late, the one for t may be the second: it
+// was then decided on a reading that gives a to the same version of s.
 func (w *world) checkSecond(r *reading, s, t svc, a netip.Addr) {
+	if later := w.gifts[t.in.key()+" "+a.String()]; later != nil && !r.oracle.decided(t, a) {
+		if then, ok := later.services[s.in.key()]; ok && then.version() == s.version() && later.oracle.decided(s, a) {
+			r, s, t = later, later.services[t.in.key()], s
+		}
+	}
 	seen, ok := r.services[t.in.key()]
 	switch {
 	case !ok || seen.uid() != t.uid():

@@ -93,7 +93,7 @@ type world struct {
 
 func newWorld(without without) *world {
 	w := &world{without: without, seen: occurrences{}, gone: map[string]*svcIntent{}}
-	w.journals, w.bases = map[string]*corev1.ConfigMap{}, map[string]*reading{}
+	w.journals, w.bases, w.gifts = map[string]*corev1.ConfigMap{}, map[string]*reading{}, map[string]*reading{}
 	w.now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for i := range w.replicas {
 		w.start(i)
