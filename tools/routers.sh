@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Unpacks FRR and BIRD with their libraries into a new directory, without installing them.
-# DIRECTORY/bin has the commands zebra, bgpd, bfdd, vtysh, bird and birdc. They take the usual arguments.
+# Unpacks FRR, BIRD, radvd, dnsmasq and Kea with their libraries into a new directory, without installing them.
+# DIRECTORY/bin has the commands zebra, bgpd, bfdd, vtysh, bird, birdc, radvd, dnsmasq and kea-dhcp4. They take the usual arguments.
 # usage: tools/routers.sh DIRECTORY
 set -euo pipefail
 
@@ -11,10 +11,11 @@ new=$target.new
 # Also the libraries that this machine has: the directory still works after "apt-get autoremove". The C library must
 # be the one of the machine's loader.
 needs() { apt-cache depends --important "$@" | awk '$1 ~ /Depends:$/ && $2 ~ /^lib/ && $2 != "libc6" {print $2}' | sort -u; }
-apt-cache show frr bird2 2>/dev/null | grep '^Filename:' >/dev/null || apt-get -qq update
-direct=$(needs frr bird2)
+packages=(frr bird2 radvd dnsmasq-base kea-dhcp4-server kea-common)
+apt-cache show "${packages[@]}" 2>/dev/null | grep '^Filename:' >/dev/null || apt-get -qq update
+direct=$(needs "${packages[@]}")
 # shellcheck disable=SC2046,SC2086 # one word per package
-"$tools/unpack.sh" "$new" frr bird2 $(printf '%s\n' $direct $(needs --recurse $direct) | sort -u)
+"$tools/unpack.sh" "$new" "${packages[@]}" $(printf '%s\n' $direct $(needs --recurse $direct) | sort -u)
 
 # FRR sees this directory as /etc. It insists on its user and groups: here they are other names of root.
 printf '%s\n' root:x:0:0::/:/bin/sh frr:x:0:0::/:/bin/sh >"$new/etc/passwd"
@@ -36,7 +37,7 @@ tree=${tree%/*}
 hide() { case $tree in "$1"/*) ;; *) mount -n -t tmpfs none "$1" ;; esac }
 
 case $name in
-bird | birdc) program=usr/sbin/$name ;;
+bird | birdc | radvd | dnsmasq | kea-dhcp4) program=usr/sbin/$name ;;
 *)
 	[ "${HERALD_ROUTER_PID-}" = $$ ] || HERALD_ROUTER_PID=$$ exec unshare --mount "$0" "$@"
 	if [ "$name" = vtysh ]; then
@@ -60,7 +61,7 @@ case $program in usr/lib/frr/*) set -- --moduledir "${libraries%%:*}/modules" "$
 LD_LIBRARY_PATH=$libraries exec "$tree/$program" "$@"
 END
 chmod 755 "$new/run"
-for name in zebra bgpd bfdd vtysh bird birdc; do
+for name in zebra bgpd bfdd vtysh bird birdc radvd dnsmasq kea-dhcp4; do
 	ln -s ../run "$new/bin/$name"
 done
 rm -rf "$target"

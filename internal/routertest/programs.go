@@ -14,8 +14,8 @@ import (
 	"github.com/heraldlb/herald/internal/netnstest"
 )
 
-// program returns the path of a program of FRR or BIRD. It skips the test if the program is missing or cannot start.
-func program(tb testing.TB, name string) string {
+// Program returns the path of a program that routers run. It skips the test if the program is missing or cannot start.
+func Program(tb testing.TB, name string) string {
 	tb.Helper()
 	if path, ok := findUnpacked(name); ok {
 		// FRR from there needs a mount namespace, which not every machine allows.
@@ -31,7 +31,7 @@ func program(tb testing.TB, name string) string {
 			return path
 		}
 	}
-	netnstest.Skip(tb, name+" is missing: run tools/routers.sh bin/routers, or install FRR and BIRD 2")
+	netnstest.Skip(tb, name+" is missing: run tools/routers.sh bin/routers, or install it")
 	return ""
 }
 

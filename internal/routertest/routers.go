@@ -111,7 +111,7 @@ func StartBFDD(tb testing.TB, ns *netnstest.NS, config string) *FRR {
 
 func newFRR(tb testing.TB, ns *netnstest.NS) *FRR {
 	tb.Helper()
-	f := &FRR{tb: tb, ns: ns, vtysh: program(tb, "vtysh"), dir: socketDir(tb), bgpd: func() {}}
+	f := &FRR{tb: tb, ns: ns, vtysh: Program(tb, "vtysh"), dir: socketDir(tb), bgpd: func() {}}
 	if _, unpacked := findUnpacked("vtysh"); !unpacked {
 		if err := giveToFRR(f.dir); err != nil {
 			netnstest.Skip(tb, "the FRR of this machine needs root: "+err.Error())
@@ -123,7 +123,7 @@ func newFRR(tb testing.TB, ns *netnstest.NS) *FRR {
 // CheckFRR says what is wrong with a file of FRR's configuration.
 func CheckFRR(tb testing.TB, file string) error {
 	tb.Helper()
-	out, err := exec.CommandContext(tb.Context(), program(tb, "vtysh"), "-C", "-f", file).CombinedOutput()
+	out, err := exec.CommandContext(tb.Context(), Program(tb, "vtysh"), "-C", "-f", file).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%s: %w: %s", file, err, out)
 	}
@@ -148,7 +148,7 @@ func (f *FRR) daemon(name string, args ...string) func() {
 	if name == "bfdd" {
 		args = append(args, "--bfdctl", in("bfdd.sock"))
 	}
-	stop := Start(f.tb, f.ns, program(f.tb, name), args...)
+	stop := Start(f.tb, f.ns, Program(f.tb, name), args...)
 	awaitSocket(f.tb, in(name+".vty"))
 	return stop
 }
@@ -206,7 +206,7 @@ type BIRD struct {
 // StartBIRD starts BIRD with a configuration.
 func StartBIRD(tb testing.TB, ns *netnstest.NS, config string) *BIRD {
 	tb.Helper()
-	b := &BIRD{tb: tb, ns: ns, birdc: program(tb, "birdc"), dir: socketDir(tb), config: config}
+	b := &BIRD{tb: tb, ns: ns, birdc: Program(tb, "birdc"), dir: socketDir(tb), config: config}
 	b.Start()
 	return b
 }
@@ -219,7 +219,7 @@ func (b *BIRD) Start() {
 		b.tb.Fatal(err)
 	}
 	_ = os.Remove(socket)
-	b.stop = Start(b.tb, b.ns, program(b.tb, "bird"), "-f", "-c", path, "-s", socket)
+	b.stop = Start(b.tb, b.ns, Program(b.tb, "bird"), "-f", "-c", path, "-s", socket)
 	awaitSocket(b.tb, socket)
 }
 

@@ -260,7 +260,7 @@ func (s *Supervisor) publish() error {
 	}
 	link(s.opts.Kubernetes, append(lab.Programs(), "kubeadm")...)
 	link(filepath.Join(s.opts.Root, "bin"), "helm", "heraldctl", "standin")
-	link(filepath.Join(s.opts.Root, "bin", "routers", "bin"), "bird", "birdc", "zebra", "bgpd", "bfdd", "vtysh")
+	link(filepath.Join(s.opts.Root, "bin", "routers", "bin"), "bird", "birdc", "zebra", "bgpd", "bfdd", "vtysh", "radvd", "dnsmasq", "kea-dhcp4")
 	return errors.Join(errs...)
 }
 
