@@ -23,9 +23,9 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/deadnode"
-	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/source"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -279,14 +279,21 @@ func (c *Controller) round(ctx context.Context) (out kube.Outcome, decided time.
 	if len(snap.Reservations) > 0 {
 		wait = kube.Sooner(wait, c.memory.ends(begun))
 	}
-	plan := ipam.Plan(snap)
-	at := time.Now()
+	planned := source.Plan(snap)
+	plan, at := planned.Result, time.Now()
+	opt := status.ControllerOptions{Namespace: c.opts.Namespace, Now: at, Underway: c.writer.Underway(), Pools: snap.Pools}
+	if source.Used(&snap) {
+		var ends time.Time
+		if opt.Pools, ends = source.Next(&snap, &planned, snapshot.Witnesses(objs), at); !ends.IsZero() {
+			wait = kube.Sooner(wait, ends.Sub(at))
+		}
+	}
 	c.page.Set(func() telemetry.PlanView {
 		return telemetry.PlanView{At: at, Snapshot: &snap, Plan: plan, Problems: problems}
 	})
 	c.metrics.Pools.Set(plan.Pools)
 	c.metrics.Invalid.Set(invalid(problems))
-	writes := status.Controller(objs, plan, problems, status.ControllerOptions{Namespace: c.opts.Namespace, Now: at, Underway: c.writer.Underway()})
+	writes := status.Controller(objs, plan, problems, opt)
 	decided = time.Since(begun)
 	out = c.writer.Apply(ctx, writes)
 	if out.Written > 0 {

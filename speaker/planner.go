@@ -14,23 +14,27 @@ import (
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/ownership"
 	corerules "github.com/heraldlb/herald/internal/core/rules"
+	"github.com/heraldlb/herald/internal/core/source"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/rules"
+	"github.com/heraldlb/herald/speaker/sources"
 )
 
 // planner is the plan loop and the save loop.
 type planner struct {
-	opts    Options
-	log     *slog.Logger
-	cluster *kube.Cluster
-	engine  *failover.Engine
-	router  router
-	rules   *rules.Keeper // nil without NET_ADMIN
-	metrics *telemetry.Metrics
-	wake    signals
+	opts     Options
+	log      *slog.Logger
+	cluster  *kube.Cluster
+	engine   *failover.Engine
+	router   router
+	rules    *rules.Keeper // nil without NET_ADMIN
+	prefixes *sources.Prefixes
+	leases   *sources.Leases
+	metrics  *telemetry.Metrics
+	wake     signals
 
 	planned atomic.Pointer[planned]
 	looked  bool // the plan loop has looked for a saved plan
@@ -42,6 +46,8 @@ type planned struct {
 	reading  reading
 	problems []snapshot.Problem
 	plan     announce.Result
+	// ends is when the next lease ends; zero: never.
+	ends time.Time
 }
 
 // sync is one round of the plan loop: read, snapshot, plan, hand over.
@@ -56,20 +62,31 @@ func (s *planner) sync(ctx context.Context) (time.Duration, error) {
 		s.useSaved()
 	}
 	s.metrics.Client.Round(time.Since(start), err)
-	return 0, err
+	p := s.planned.Load()
+	if p == nil || p.ends.IsZero() {
+		return 0, err
+	}
+	if !time.Now().Before(p.ends) { // also without a reading
+		s.follow(p.reading, p.problems)
+	}
+	return max(p.ends.Sub(start), time.Nanosecond), err
 }
 
 // decide follows a new reading of the cluster.
 func (s *planner) decide(objs snapshot.Objects) {
 	self := lb.NodeName(s.opts.NodeName)
 	snap, problems := snapshot.Build(objs, s.opts.Options)
+	s.prefixes.Set(&snap)
+	s.leases.Set(&snap)
 	s.follow(reading{Node: self, Peers: findPeers(objs.SpeakerPods, self, s.opts.GossipBindPort), Going: going(objs, self), Snapshot: &snap},
 		snapshot.Concerning(self, problems, objs))
 }
 
 // follow makes a plan and hands it over.
 func (s *planner) follow(r reading, problems []snapshot.Problem) {
-	p := &planned{at: time.Now(), reading: r, problems: problems, plan: announce.Plan(r.Snapshot, r.Node)}
+	p := &planned{at: time.Now(), problems: problems}
+	r.Snapshot, p.ends = source.Unexpired(r.Snapshot, p.at)
+	p.reading, p.plan = r, announce.Plan(r.Snapshot, r.Node)
 	nodes := make([]lb.NodeName, len(r.Snapshot.Nodes))
 	for i := range nodes {
 		nodes[i] = r.Snapshot.Nodes[i].Name

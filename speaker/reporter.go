@@ -94,7 +94,11 @@ func (r *reporter) look() (report.Node, bool) {
 		}
 	})
 	slices.Sort(n.Says.Interfaces)
-	n.Says.Rules = r.drivers.rules.Status()
+	n.Says.Rules, n.Says.PreferredPrefixes = r.drivers.rules.Status(), status.Prefixes(r.drivers.prefixes.Preferred())
+	n.Says.Leases = map[string][]v1beta1.Lease{}
+	for pool, leases := range r.drivers.leases.Asked() { // into another map
+		n.Says.Leases[pool] = status.Leases(leases)
+	}
 	n.Says.SideNetworks, n.Says.StrictNetworks = report.SideNetworks(n.Links, n.Says.Interfaces, links.Strict)
 	// After the Status: an engine that has settled has given the responder its addresses.
 	if n.L2 = r.drivers.Responder.State(); len(n.L2.Conflicts) > 0 {

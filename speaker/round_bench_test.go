@@ -31,6 +31,7 @@ import (
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 	"github.com/heraldlb/herald/speaker/report"
+	"github.com/heraldlb/herald/speaker/sources"
 )
 
 // crowd is a cluster of n Services with an address and an endpoint each, and one node to announce them.
@@ -97,6 +98,7 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 			Links: fake.NewLinks(fake.Ethernet("eth0", true, "10.60.0.11/16")),
 		},
 		router: &worldRoutes{node: "node1", changed: func() {}, up: true, since: time.Now()}, controlPlane: &atomic.Pointer[corevip.Status]{},
+		prefixes: &sources.Prefixes{}, leases: &sources.Leases{},
 	}, wake, log)
 	if err != nil {
 		b.Fatal(err)

@@ -41,16 +41,19 @@ import (
 	"github.com/heraldlb/herald/internal/core/ownership"
 	"github.com/heraldlb/herald/internal/core/pace"
 	corevip "github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/driver/dhcp"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthport"
 	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/driver/rawl2"
+	"github.com/heraldlb/herald/internal/driver/solicit"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/routes"
 	"github.com/heraldlb/herald/speaker/rules"
+	"github.com/heraldlb/herald/speaker/sources"
 	vipnode "github.com/heraldlb/herald/speaker/vip"
 )
 
@@ -95,6 +98,9 @@ type drivers struct {
 	router router
 	// rules is nil without NET_ADMIN.
 	rules *rules.Keeper
+	// prefixes and leases ask the network for the pools whose addresses it decides.
+	prefixes *sources.Prefixes
+	leases   *sources.Leases
 	// controlPlane is what "speaker vip" on this node says; it holds nil on other nodes.
 	controlPlane *atomic.Pointer[corevip.Status]
 	// tasks must run until the engine has ended.
@@ -176,8 +182,8 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 	if err != nil {
 		return drivers{}, err
 	}
-	relinked, reruled := latest.NewSignal(), latest.NewSignal()
-	network := links.New(log.With(telemetry.KeyComponent, "links"), relinked, reruled)
+	relinked, reruled, renumbered := latest.NewSignal(), latest.NewSignal(), latest.NewSignal()
+	network := links.New(log.With(telemetry.KeyComponent, "links"), relinked, reruled, renumbered)
 	answers := rawl2.New(o.L2, log.With(telemetry.KeyComponent, "l2"))
 	proxy := healthport.NewProxy(healthport.ProxyURL)
 	routers := routes.New(routes.Config{
@@ -192,7 +198,13 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 		Drivers: failover.Drivers{Responder: answers, Gossip: others, Links: network, Proxy: proxy},
 		router:  routers, controlPlane: &atomic.Pointer[corevip.Status]{},
 	}
-	d.tasks = []task{others.Run, network.Run, answers.Run, proxy.Run, forward(answers.Changed(), wake.report)}
+	d.prefixes = &sources.Prefixes{Links: network.Snapshot, Look: renumbered, Ask: solicit.Routers, Changed: wake.report.Poke, Logger: log}
+	d.leases = &sources.Leases{
+		Node: lb.NodeName(o.NodeName), Links: network.Snapshot, Look: latest.NewSignal(), Obtain: dhcp.Obtain, Release: dhcp.Release,
+		Changed: wake.report.Poke, Logger: log,
+	}
+	leasing := kube.NewLoop(kube.LoopOptions{Signal: d.leases.Look, Sync: d.leases.Sync})
+	d.tasks = []task{others.Run, network.Run, answers.Run, proxy.Run, d.prefixes.Run, leasing.Run, forward(answers.Changed(), wake.report)}
 	if o.NetAdmin {
 		d.rules = rules.New(rules.Config{
 			Node: lb.NodeName(o.NodeName), Links: network.Snapshot, LinksChanged: reruled, Send: others.Send, Changed: wake.report.Poke,
@@ -245,7 +257,7 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, wake signals, log *
 	}
 	d.sources.Behind = cluster.Behind
 	metrics := telemetry.NewSpeakerMetrics(d.sources)
-	p := &planner{opts: o, log: log, cluster: cluster, engine: engine, router: d.router, rules: d.rules, metrics: metrics, wake: wake}
+	p := &planner{opts: o, log: log, cluster: cluster, engine: engine, router: d.router, rules: d.rules, prefixes: d.prefixes, leases: d.leases, metrics: metrics, wake: wake}
 	r := &reporter{
 		opts: o, cluster: cluster, writer: cluster.NewWriter(nil, metrics.Client, of("report"), nil),
 		planned: &p.planned, engine: engine, drivers: d, metrics: metrics, budget: pace.Bucket{Rate: 1, Size: stateBurst * stateCost},

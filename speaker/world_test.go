@@ -40,6 +40,7 @@ import (
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 	"github.com/heraldlb/herald/speaker/routes"
+	"github.com/heraldlb/herald/speaker/sources"
 )
 
 // world is a cluster of speakers that are whole but for their drivers: caches,
@@ -233,7 +234,8 @@ func (w *world) start(name lb.NodeName) {
 	}
 	n.routers = &worldRoutes{node: name, changed: wake.report.Poke, up: w.up[name], since: time.Now()}
 	d := failover.Drivers{Gossip: w.network.Join(name), Links: n.links, Responder: n.answers, Proxy: fake.Proxy(nil)}
-	s, err := newSpeaker(o, cluster, drivers{Drivers: d, router: n.routers, controlPlane: &atomic.Pointer[corevip.Status]{}}, wake, log)
+	s, err := newSpeaker(o, cluster, drivers{Drivers: d, router: n.routers, controlPlane: &atomic.Pointer[corevip.Status]{},
+		prefixes: &sources.Prefixes{}, leases: &sources.Leases{}}, wake, log)
 	if err != nil {
 		w.t.Fatal(err)
 	}

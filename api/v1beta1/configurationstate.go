@@ -101,6 +101,17 @@ type ConfigurationStateStatus struct {
 	// +listType=atomic
 	StrictNetworks []string `json:"strictNetworks,omitempty"`
 
+	// preferredPrefixes are the IPv6 prefixes among networks that routers prefer,
+	// sorted. They are only reported while a pool follows a prefix.
+	// +optional
+	// +listType=atomic
+	PreferredPrefixes []string `json:"preferredPrefixes,omitempty"`
+
+	// leases are those that this speaker has asked a DHCP server for, by the name
+	// of their pool.
+	// +optional
+	Leases map[string][]Lease `json:"leases,omitempty"`
+
 	// rules is set if this speaker may set rules in the kernel (speaker.netAdmin).
 	// +optional
 	Rules *RulesStatus `json:"rules,omitempty"`

@@ -16,6 +16,8 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // +kubebuilder:printcolumn:name="Valid",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].status`
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].reason`
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].message`,priority=1
+// +kubebuilder:printcolumn:name="Prefix",type=string,JSONPath=`.status.ipv6Prefix.current`,priority=1
+// +kubebuilder:printcolumn:name="DHCP Client",type=string,JSONPath=`.status.dhcp.client`,priority=1
 // +kubebuilder:printcolumn:name="Reserved IPv4",type=integer,JSONPath=`.status.reservedIPv4`,priority=1
 // +kubebuilder:printcolumn:name="Reserved IPv6",type=integer,JSONPath=`.status.reservedIPv6`,priority=1
 type IPAddressPool struct {
@@ -35,12 +37,14 @@ type IPAddressPool struct {
 
 // IPAddressPoolSpec lists the addresses of the pool, and says which Services
 // may get them.
+//
+// +kubebuilder:validation:XValidation:rule="[has(self.addresses), has(self.ipv6Prefix), has(self.dhcp)].exists_one(x, x)",message="a pool needs exactly one of addresses, ipv6Prefix and dhcp"
 type IPAddressPoolSpec struct {
 	// addresses are the ranges of the pool, each a prefix (192.0.2.0/24; host
 	// bits are allowed and ignored) or a first and a last address
 	// (192.0.2.10-192.0.2.20). IPv4 and IPv6 may be mixed. Ranges may not
 	// overlap, neither in this pool nor with another one.
-	// +required
+	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=1000
@@ -49,7 +53,17 @@ type IPAddressPoolSpec struct {
 	// +kubebuilder:validation:items:XValidation:rule="@addressFamily",messageExpression="@addressFamilyMessage"
 	// +kubebuilder:validation:items:XValidation:rule="@addressOrder",messageExpression="@addressOrderMessage"
 	// +kubebuilder:validation:XValidation:rule="@addressOverlap",messageExpression="@addressOverlapMessage"
-	Addresses []string `json:"addresses"`
+	Addresses []string `json:"addresses,omitempty"`
+
+	// ipv6Prefix makes the pool follow an IPv6 prefix that changes, in place of
+	// addresses. A Service keeps its suffix.
+	// +optional
+	IPv6Prefix *IPv6Prefix `json:"ipv6Prefix,omitempty"`
+
+	// dhcp makes the pool lease an IPv4 address for each Service from the DHCP
+	// server of the network, in place of addresses.
+	// +optional
+	DHCP *DHCP `json:"dhcp,omitempty"`
 
 	// autoAssign allows Services to get an address of this pool without asking
 	// for the pool.
@@ -203,6 +217,14 @@ type IPAddressPoolStatus struct {
 	// IPv6 addresses.
 	// +optional
 	UsedIPv6 string `json:"usedIPv6,omitempty"`
+
+	// ipv6Prefix says which prefix the pool follows.
+	// +optional
+	IPv6Prefix *IPv6PrefixStatus `json:"ipv6Prefix,omitempty"`
+
+	// dhcp lists the leases of the pool.
+	// +optional
+	DHCP *DHCPStatus `json:"dhcp,omitempty"`
 
 	// conflicts are addresses that another machine on the network uses. The pool
 	// does not give them out for some time. A Service that asks for such an

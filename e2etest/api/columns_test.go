@@ -34,8 +34,8 @@ func (s suite) columns(t *testing.T) {
 		{
 			`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: p}, spec: {addresses: [192.0.2.0/28, "2001:db8::/124"]}}`,
 			`{usedIPv4: 3/16, usedIPv6: 1/16, reservedIPv4: 2, ` + valid + `}`,
-			"Name, Auto Assign, Avoid Buggy IPs, Addresses, Used IPv4, Used IPv6, Valid, Reason | Message, Reserved IPv4, Reserved IPv6",
-			`p, true, false, ["192.0.2.0/28","2001:db8::/124"], 3/16, 1/16, True, Valid | used, 2, <nil>`,
+			"Name, Auto Assign, Avoid Buggy IPs, Addresses, Used IPv4, Used IPv6, Valid, Reason | Message, Prefix, DHCP Client, Reserved IPv4, Reserved IPv6",
+			`p, true, false, ["192.0.2.0/28","2001:db8::/124"], 3/16, 1/16, True, Valid | used, <nil>, <nil>, 2, <nil>`,
 		},
 		{
 			`{apiVersion: heraldlb.io/v1alpha1, kind: IPReservation, metadata: {name: webs}, spec: {pool: main, ipv4: 2, services: [web]}}`,

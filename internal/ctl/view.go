@@ -16,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/source"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -63,7 +64,7 @@ func Look(c *Cluster) *View {
 		}
 	}
 	v.snap, v.problems = c.snapshot(v.objects)
-	v.ipam = ipam.Plan(v.snap)
+	v.ipam = source.Plan(v.snap).Result
 	v.announce = announce.Plan(&v.snap, "")
 	reports := snapshot.Reports(c.objects())
 	v.speakers, v.dead, v.standIns = reports.Speakers, reports.Dead(), reports.StandIns()

@@ -40,6 +40,9 @@ func (k ServiceKey) Compare(o ServiceKey) int {
 
 // Snapshot is the state of a cluster at one moment, as far as Herald cares.
 type Snapshot struct {
+	// Cluster tells this cluster from others on the same network. It is empty unless a pool uses DHCP.
+	Cluster string `json:",omitempty"`
+
 	Pools             []Pool             // by name
 	Namespaces        []Namespace        // by name
 	Services          []Service          // by creation time, then key: older first
@@ -93,6 +96,9 @@ type Pool struct {
 	NamespaceSharing bool
 	// AllowEgress lets Pods call out with the addresses.
 	AllowEgress bool `json:",omitempty"`
+	// With Prefix or DHCP, the network decides the Ranges (package source).
+	Prefix *PrefixSource `json:",omitempty"`
+	DHCP   *DHCPSource   `json:",omitempty"`
 	// Frozen means the object is invalid as it stands now. What was assigned
 	// from it stays assigned, and nothing new is handed out. Ranges may be
 	// empty then.

@@ -16,6 +16,8 @@ const (
 	AddressNotInPool     Code = "AddressNotInPool"
 	AddressInUse         Code = "AddressInUse"
 	AddressFreeing       Code = "AddressFreeing"
+	LeasePending         Code = "LeasePending"
+	LeaseFailed          Code = "LeaseFailed"
 	SharingRefused       Code = "SharingRefused"
 	InvalidRequest       Code = "InvalidRequest"
 	FamilyMismatch       Code = "FamilyMismatch"
@@ -97,6 +99,7 @@ const (
 	NoNodeSelected     Code = "NoNodeSelected"
 	NoInterfaceFound   Code = "NoInterfaceFound"
 	OutsideNetworks    Code = "OutsideNetworks"
+	NoPrefix           Code = "NoPrefix"
 	GatewayUnused      Code = "GatewayUnused"
 	ReservationShort   Code = "ReservationIncomplete"
 	ReservationQuota   Code = "ReservationOverQuota"
@@ -117,6 +120,8 @@ func list() []Info {
 		{AddressNotInPool, Allocated, false, "The Service asks for an address that is in no pool that may serve it.", "Ask for another address, or add the address to a pool."},
 		{AddressInUse, Allocated, false, "The Service asks for an address that another Service has and does not share.", "Ask for another address, or let both Services share it with metallb.io/allow-shared-ip."},
 		{AddressFreeing, Allocated, false, "The controller is taking the address, or an address that counts for the same quota, from another Service.", "Wait a moment. If the reason stays, the controller cannot update the Service that the message names: see the log of the controller."},
+		{LeasePending, Allocated, false, "The pool asks the DHCP server for an address.", "Wait a few seconds."},
+		{LeaseFailed, Allocated, false, "No DHCP server answers, or it offers an address that the Service cannot have. Herald asks again every 10 seconds.", "Do what the message says. status.dhcp of the pool has the MAC address to look for in the log of the server."},
 		{SharingRefused, Allocated, false, "The Service wants to share an address, but its sharing key, ports or Pods do not fit. The message names the other Service, and the rule.", "Change what the message names, in one of the two Services, or let the Service have an address of its own."},
 		{InvalidRequest, Allocated, false, "An annotation or spec.loadBalancerIP of the Service is invalid.", "Correct the value that the message names."},
 		{FamilyMismatch, Allocated, false, "The Service asks for addresses of other families than it has.", "Ask only for families in spec.ipFamilies. With RequireDualStack, ask for one address of each."},
@@ -175,6 +180,7 @@ func list() []Info {
 		{NoNodeSelected, Object, false, "The advertisement selects no node, so it announces nothing.", "Correct nodeSelectors, or label a node."},
 		{NoInterfaceFound, Object, false, "No node that the L2Advertisement selects has one of its interfaces up, so it announces nothing.", "Correct interfaces. Without interfaces, Herald uses all of them."},
 		{GatewayUnused, Object, true, "The L2Advertisement names a gateway, but the speakers may not set rules, so replies take the routes of the node.", "Set speaker.netAdmin: true in the values of the chart."},
+		{NoPrefix, Object, false, "The pool follows an IPv6 prefix, and most nodes do not have one yet. This lasts some seconds after you have created the pool.", "Let the nodes accept router advertisements: with forwarding, that needs accept_ra=2. Check spec.ipv6Prefix.within."},
 		{OutsideNetworks, Object, true, "The pool is announced with ARP and NDP only, but no node has an interface in its network.", "If clients have no route to a node, use addresses of the network of the nodes, or announce the pool with BGP."},
 
 		{AddressOutsidePool, Object, false, "An address of the IPReservation is in no pool that its namespace may use.", "Choose another address, or change serviceAllocation of the pool."},

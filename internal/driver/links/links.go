@@ -20,6 +20,8 @@ type Link struct {
 	MAC   l2.MAC // zero if it has no Ethernet address
 	Up    bool   // set up by the administrator, and has carrier
 	Addrs []netip.Prefix
+	// Deprecated are those of Addrs whose preferred lifetime is over (RFC 4862 section 5.5.4).
+	Deprecated []netip.Prefix
 	// Gateway is the router of a default route on the link, of IPv4 if there is one; it is not valid if there is none.
 	Gateway netip.Addr
 	// Silent means that the link takes no part in ARP and NDP: it is a port of a bridge or a bond, or has the flag NOARP.

@@ -143,24 +143,27 @@ func (w *Watcher) list() error {
 
 func same(a, b Link) bool {
 	return a.Name == b.Name && a.Index == b.Index && a.MAC == b.MAC && a.Up == b.Up && slices.Equal(a.Addrs, b.Addrs) &&
-		a.Gateway == b.Gateway && a.Silent == b.Silent && a.Veth == b.Veth
+		a.Gateway == b.Gateway && a.Silent == b.Silent && a.Veth == b.Veth && slices.Equal(a.Deprecated, b.Deprecated)
 }
 
 func convert(found []netlink.Link, addrs []netlink.Addr) []Link {
-	prefixes := make(map[int][]netip.Prefix, len(found))
+	prefixes, deprecated := make(map[int][]netip.Prefix, len(found)), map[int][]netip.Prefix{}
 	for _, a := range addrs {
 		if a.IPNet == nil {
 			continue
 		}
 		if ip, ok := netip.AddrFromSlice(a.IP); ok {
 			bits, _ := a.Mask.Size()
-			prefixes[a.LinkIndex] = append(prefixes[a.LinkIndex], netip.PrefixFrom(ip.Unmap(), bits))
+			p := netip.PrefixFrom(ip.Unmap(), bits)
+			if prefixes[a.LinkIndex] = append(prefixes[a.LinkIndex], p); a.Flags&unix.IFA_F_DEPRECATED != 0 {
+				deprecated[a.LinkIndex] = append(deprecated[a.LinkIndex], p)
+			}
 		}
 	}
 	links := make([]Link, 0, len(found))
 	for _, f := range found {
 		attrs := f.Attrs()
-		l := Link{Name: attrs.Name, Index: attrs.Index, Up: up(attrs), Addrs: prefixes[attrs.Index], Veth: f.Type() == "veth"}
+		l := Link{Name: attrs.Name, Index: attrs.Index, Up: up(attrs), Addrs: prefixes[attrs.Index], Deprecated: deprecated[attrs.Index], Veth: f.Type() == "veth"}
 		_, inVRF := attrs.Slave.(*netlink.VrfSlave)
 		l.Silent = attrs.MasterIndex != 0 && !inVRF || attrs.RawFlags&unix.IFF_NOARP != 0
 		if len(attrs.HardwareAddr) == len(l.MAC) {

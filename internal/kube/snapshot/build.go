@@ -62,6 +62,9 @@ func Build(o Objects, opt Options) (lb.Snapshot, []Problem) {
 	s.Namespaces = namespaces(o.Namespaces, o.ResourceQuotas)
 	s.Services = b.services(o.Services, o.EndpointSlices, o.NodePods)
 	s.Pools = b.pools(pools)
+	if slices.ContainsFunc(s.Pools, func(p lb.Pool) bool { return p.DHCP != nil }) {
+		s.Cluster = clusterID(o.Namespaces)
+	}
 	s.Occupied = occupied(o, s.Pools)
 	s.Reservations = reservations(o.Reservations)
 	profiles := own(o.BFDProfiles, opt.Namespace)

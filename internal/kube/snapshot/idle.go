@@ -85,7 +85,7 @@ func (x *speakers) mayHave(nodes []lb.NodeName, names []string) bool {
 // reachable notes a range of a pool that is announced with ARP and NDP only, although no node
 // is in its network. That may be meant: a router may have a route to a node.
 func (x *speakers) reachable(b *builder, s *lb.Snapshot, p *lb.Pool) {
-	if p.Frozen || len(x.networks) == 0 ||
+	if p.Frozen || p.Prefix != nil || p.DHCP != nil || len(x.networks) == 0 ||
 		!slices.ContainsFunc(s.L2Advertisements, func(ad lb.L2Advertisement) bool { return ad.SelectsPool(p.Name) }) ||
 		slices.ContainsFunc(s.BGPAdvertisements, func(ad lb.BGPAdvertisement) bool { return ad.SelectsPool(p.Name) }) {
 		return

@@ -20,8 +20,12 @@ import (
 func (b *builder) pools(objs []*v1beta1.IPAddressPool) []lb.Pool {
 	out := make([]lb.Pool, 0, len(objs))
 	var taken []claim
-	for _, obj := range objs {
-		out = append(out, b.pool(obj, &taken))
+	for _, plain := range []bool{true, false} { // what the network decides must not freeze a pool
+		for _, obj := range objs {
+			if plain == (obj.Spec.IPv6Prefix == nil && obj.Spec.DHCP == nil) {
+				out = append(out, b.pool(obj, &taken))
+			}
+		}
 	}
 	slices.SortFunc(out, func(a, b lb.Pool) int { return strings.Compare(a.Name, b.Name) })
 	return out
@@ -37,7 +41,16 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, taken *[]claim) lb.Pool {
 
 		NamespaceSharing: obj.Spec.Sharing == v1beta1.SharingNamespace,
 	}
-	p.Ranges = sub.ranges(obj.Spec.Addresses, taken)
+	switch {
+	case obj.Spec.IPv6Prefix != nil:
+		p.Prefix, p.Ranges = sub.follow(obj, taken)
+	case obj.Spec.DHCP != nil:
+		p.DHCP, p.Ranges = sub.lease(obj, taken)
+		p.AvoidBuggyIPs = false
+	default:
+		p.Ranges = sub.ranges(obj.Spec.Addresses, taken)
+	}
+	slices.SortFunc(p.Ranges, func(a, b lb.Range) int { return a.From.Compare(b.From) })
 	if a := obj.Spec.AllocateTo; a != nil {
 		p.Pin = &lb.Pin{
 			Priority:           a.Priority,
@@ -88,7 +101,6 @@ func (s *subject) ranges(addresses []string, taken *[]claim) []lb.Range {
 	if overlaps {
 		*taken = slices.DeleteFunc(*taken, func(c claim) bool { return c.pool == s.name })
 	}
-	slices.SortFunc(out, func(a, b lb.Range) int { return a.From.Compare(b.From) })
 	return out
 }
 

@@ -30,6 +30,8 @@ type ControllerOptions struct {
 	Now time.Time
 	// Underway are writes to Services whose outcome is not known.
 	Underway []Underway
+	// Pools have the prefixes and leases that the status of each pool should show (source.Next).
+	Pools []lb.Pool
 }
 
 // Controller returns what the controller has to write so that the cluster
@@ -81,7 +83,12 @@ func configuration(o snapshot.Objects, usage []ipam.Usage, problems []snapshot.P
 		differs := say(&conditions, api.ConditionValid, validity(obj, byObject[[2]string{obj.kind, obj.GetName()}], use.Occupied), obj, opt.Now)
 		var have, want any = v1beta1.ConfigurationStatus{Conditions: obj.conditions}, v1beta1.ConfigurationStatus{Conditions: conditions}
 		if isPool {
-			have, want = pool.Status, poolStatus(pool.Status, use, conditions)
+			next := pool.Status
+			if i := slices.IndexFunc(opt.Pools, func(p lb.Pool) bool { return p.Name == pool.Name }); i >= 0 {
+				next = withSources(next, &opt.Pools[i])
+			}
+			differs = differs || len(differences(fields(pool.Status), fields(next))) > 0 // Services wait for it
+			have, want = pool.Status, poolStatus(next, use, conditions)
 		}
 		if w, ok := update(obj.Object, have, want); ok {
 			w.Minor, w.Events = !differs, invalid(obj.conditions, conditions)

@@ -345,7 +345,7 @@ func serviceEvents(obj *corev1.Service, d *ipam.Decision, news bool) []Event {
 		out = append(out, Event{corev1.EventTypeWarning, event, bounded(fmt.Sprintf("%s %q: %s", what, d.Key, d.Reason.Text))})
 	}
 	switch d.Reason.Code {
-	case reason.AddressFreeing, reason.ServiceDeleting: // nothing is wrong
+	case reason.AddressFreeing, reason.LeasePending, reason.ServiceDeleting: // nothing is wrong
 	case reason.InvalidRequest, reason.FamilyMismatch, reason.HeadlessService:
 		failed(api.EventLoadBalancerFailed, "Invalid request of")
 	case reason.SecondFamilyMissing:

@@ -75,6 +75,7 @@ func SpeakerState(who Speaker, have []*v1beta1.ConfigurationState, problems []sn
 	want.Unreachable, want.StandingIn, want.Port = said.Unreachable, said.StandingIn, said.Port
 	want.BGPStatusLimit, want.ControlPlane = said.BGPStatusLimit, said.ControlPlane
 	want.SideNetworks, want.StrictNetworks, want.Rules = said.SideNetworks, said.StrictNetworks, said.Rules
+	want.PreferredPrefixes, want.Leases = said.PreferredPrefixes, said.Leases
 	if !settled {
 		want.Unreachable = old.Status.Unreachable
 	}

@@ -173,6 +173,50 @@ spec:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
+              leases:
+                additionalProperties:
+                  items:
+                    description: Lease is what a DHCP server has given to a Service,
+                      or is asked for.
+                    properties:
+                      address:
+                        description: address is the leased address; empty while there
+                          is none.
+                        type: string
+                      mac:
+                        description: |-
+                          mac is the made-up MAC address by which the server knows the Service. Use
+                          it for a fixed lease.
+                        type: string
+                      problem:
+                        description: problem says why the last request has failed.
+                        type: string
+                      server:
+                        description: server is the address of the server that has
+                          given it.
+                        type: string
+                      service:
+                        description: service is the namespace and the name of the
+                          Service.
+                        type: string
+                      since:
+                        description: since is when the server was last asked for it
+                          with success.
+                        format: date-time
+                        type: string
+                      until:
+                        description: until is when the lease ends.
+                        format: date-time
+                        type: string
+                    required:
+                    - mac
+                    - service
+                    type: object
+                  type: array
+                description: |-
+                  leases are those that this speaker has asked a DHCP server for, by the name
+                  of their pool.
+                type: object
               networks:
                 description: networks are the networks of these interfaces, sorted.
                 items:
@@ -183,6 +227,14 @@ spec:
                 description: port is the memberlist port of this speaker.
                 format: int32
                 type: integer
+              preferredPrefixes:
+                description: |-
+                  preferredPrefixes are the IPv6 prefixes among networks that routers prefer,
+                  sorted. They are only reported while a pool follows a prefix.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
               result:
                 description: result is Valid, Invalid (some object is not used) or
                   Unknown.

@@ -44,6 +44,14 @@ spec:
       name: Message
       priority: 1
       type: string
+    - jsonPath: .status.ipv6Prefix.current
+      name: Prefix
+      priority: 1
+      type: string
+    - jsonPath: .status.dhcp.client
+      name: DHCP Client
+      priority: 1
+      type: string
     - jsonPath: .status.reservedIPv4
       name: Reserved IPv4
       priority: 1
@@ -117,6 +125,69 @@ spec:
                   avoidBuggyIPs leaves out IPv4 addresses that end in .0 or .255, which
                   some old network equipment drops.
                 type: boolean
+              dhcp:
+                description: |-
+                  dhcp makes the pool lease an IPv4 address for each Service from the DHCP
+                  server of the network, in place of addresses.
+                properties:
+                  maxLeases:
+                    default: 32
+                    description: |-
+                      maxLeases is the most addresses that the pool takes from the server, so that
+                      some are left for other machines.
+                    format: int32
+                    maximum: 250
+                    minimum: 1
+                    type: integer
+                  network:
+                    description: |-
+                      network is where the server is, such as 192.168.2.0/24. Without it, Herald
+                      asks on the interface of the default route.
+                    maxLength: 18
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write an IPv4 network such as 192.168.2.0/24
+                      rule: isCIDR(self) && cidr(self).ip().family() == 4
+                type: object
+              ipv6Prefix:
+                description: |-
+                  ipv6Prefix makes the pool follow an IPv6 prefix that changes, in place of
+                  addresses. A Service keeps its suffix.
+                properties:
+                  keepOldFor:
+                    default: 2h
+                    description: |-
+                      keepOldFor limits how long Services keep their old addresses after the prefix
+                      has changed. They lose them sooner if the nodes do.
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a duration such as 30m or 2h
+                      rule: self.matches('^([0-9]{1,5}[hms])+$')
+                  suffixes:
+                    description: |-
+                      suffixes are the last 64 bits of the addresses, as a range (::1:1-::1:ff)
+                      or a prefix (::1:0/120).
+                    maxLength: 90
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'suffixes are the last 64 bits of addresses: write
+                        a range such as ::1:1-::1:ff'
+                      rule: self.startsWith('::')
+                  within:
+                    default: 2000::/3
+                    description: |-
+                      within has all prefixes that count. Set it to the network of your provider
+                      if the nodes have several prefixes.
+                    maxLength: 45
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write an IPv6 prefix of at most 64 bits, such as 2001:db8::/32
+                      rule: isCIDR(self) && cidr(self).ip().family() == 6 && cidr(self).prefixLength()
+                        <= 64
+                required:
+                - suffixes
+                type: object
               quotas:
                 description: |-
                   quotas limit the number of addresses that each namespace can have from
@@ -424,9 +495,11 @@ spec:
                 - Cluster
                 - Namespace
                 type: string
-            required:
-            - addresses
             type: object
+            x-kubernetes-validations:
+            - message: a pool needs exactly one of addresses, ipv6Prefix and dhcp
+              rule: '[has(self.addresses), has(self.ipv6Prefix), has(self.dhcp)].exists_one(x,
+                x)'
           status:
             description: status is the observed state.
             properties:
@@ -537,6 +610,76 @@ spec:
                 x-kubernetes-list-map-keys:
                 - address
                 x-kubernetes-list-type: map
+              dhcp:
+                description: dhcp lists the leases of the pool.
+                properties:
+                  client:
+                    description: client is the node whose speaker talks to the server.
+                    type: string
+                  leases:
+                    description: leases are those that Services use or wait for.
+                    items:
+                      description: Lease is what a DHCP server has given to a Service,
+                        or is asked for.
+                      properties:
+                        address:
+                          description: address is the leased address; empty while
+                            there is none.
+                          type: string
+                        mac:
+                          description: |-
+                            mac is the made-up MAC address by which the server knows the Service. Use
+                            it for a fixed lease.
+                          type: string
+                        problem:
+                          description: problem says why the last request has failed.
+                          type: string
+                        server:
+                          description: server is the address of the server that has
+                            given it.
+                          type: string
+                        service:
+                          description: service is the namespace and the name of the
+                            Service.
+                          type: string
+                        since:
+                          description: since is when the server was last asked for
+                            it with success.
+                          format: date-time
+                          type: string
+                        until:
+                          description: until is when the lease ends.
+                          format: date-time
+                          type: string
+                      required:
+                      - mac
+                      - service
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
+              ipv6Prefix:
+                description: ipv6Prefix says which prefix the pool follows.
+                properties:
+                  current:
+                    description: current is the prefix in which all Services have
+                      an address.
+                    type: string
+                  old:
+                    description: old is the one before it, while Services keep their
+                      addresses in it.
+                    type: string
+                  oldUntil:
+                    description: oldUntil is when they lose these at the latest.
+                    format: date-time
+                    type: string
+                  unused:
+                    description: unused are other prefixes that the nodes have.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               reservedIPv4:
                 description: |-
                   reservedIPv4 is the number of unused IPv4 addresses that are reserved by

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package v1beta1
+
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+// IPv6Prefix is a range of suffixes in the IPv6 prefix that the nodes have.
+type IPv6Prefix struct {
+	// suffixes are the last 64 bits of the addresses, as a range (::1:1-::1:ff)
+	// or a prefix (::1:0/120).
+	// +required
+	// +kubebuilder:validation:MaxLength=90
+	// +kubebuilder:validation:XValidation:rule="self.startsWith('::')",message="suffixes are the last 64 bits of addresses: write a range such as ::1:1-::1:ff"
+	Suffixes string `json:"suffixes"`
+
+	// within has all prefixes that count. Set it to the network of your provider
+	// if the nodes have several prefixes.
+	// +optional
+	// +kubebuilder:default="2000::/3"
+	// +kubebuilder:validation:MaxLength=45
+	// +kubebuilder:validation:XValidation:rule="isCIDR(self) && cidr(self).ip().family() == 6 && cidr(self).prefixLength() <= 64",message="write an IPv6 prefix of at most 64 bits, such as 2001:db8::/32"
+	Within string `json:"within,omitempty"`
+
+	// keepOldFor limits how long Services keep their old addresses after the prefix
+	// has changed. They lose them sooner if the nodes do.
+	// +optional
+	// +kubebuilder:default="2h"
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:MaxLength=32
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,5}[hms])+$')",message="write a duration such as 30m or 2h"
+	KeepOldFor *metav1.Duration `json:"keepOldFor,omitempty"`
+}
+
+// IPv6PrefixStatus says which prefixes a pool knows.
+type IPv6PrefixStatus struct {
+	// current is the prefix in which all Services have an address.
+	// +optional
+	Current string `json:"current,omitempty"`
+
+	// old is the one before it, while Services keep their addresses in it.
+	// +optional
+	Old string `json:"old,omitempty"`
+
+	// oldUntil is when they lose these at the latest.
+	// +optional
+	OldUntil *metav1.Time `json:"oldUntil,omitempty"`
+
+	// unused are other prefixes that the nodes have.
+	// +optional
+	// +listType=atomic
+	Unused []string `json:"unused,omitempty"`
+}
+
+// DHCP says where a pool leases IPv4 addresses.
+type DHCP struct {
+	// network is where the server is, such as 192.168.2.0/24. Without it, Herald
+	// asks on the interface of the default route.
+	// +optional
+	// +kubebuilder:validation:MaxLength=18
+	// +kubebuilder:validation:XValidation:rule="isCIDR(self) && cidr(self).ip().family() == 4",message="write an IPv4 network such as 192.168.2.0/24"
+	Network string `json:"network,omitempty"`
+
+	// maxLeases is the most addresses that the pool takes from the server, so that
+	// some are left for other machines.
+	// +optional
+	// +kubebuilder:default=32
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=250
+	MaxLeases int32 `json:"maxLeases,omitempty"`
+}
+
+// DHCPStatus lists the leases of a pool.
+type DHCPStatus struct {
+	// client is the node whose speaker talks to the server.
+	// +optional
+	Client string `json:"client,omitempty"`
+
+	// leases are those that Services use or wait for.
+	// +optional
+	// +listType=atomic
+	Leases []Lease `json:"leases,omitempty"`
+}
+
+// Lease is what a DHCP server has given to a Service, or is asked for.
+type Lease struct {
+	// service is the namespace and the name of the Service.
+	// +required
+	Service string `json:"service"`
+
+	// mac is the made-up MAC address by which the server knows the Service. Use
+	// it for a fixed lease.
+	// +required
+	MAC string `json:"mac"`
+
+	// address is the leased address; empty while there is none.
+	// +optional
+	Address string `json:"address,omitempty"`
+
+	// server is the address of the server that has given it.
+	// +optional
+	Server string `json:"server,omitempty"`
+
+	// since is when the server was last asked for it with success.
+	// +optional
+	Since *metav1.Time `json:"since,omitempty"`
+
+	// until is when the lease ends.
+	// +optional
+	Until *metav1.Time `json:"until,omitempty"`
+
+	// problem says why the last request has failed.
+	// +optional
+	Problem string `json:"problem,omitempty"`
+}

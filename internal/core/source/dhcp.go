@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package source
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/ipam"
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/reason"
+)
+
+// lender is what lend has done to a snapshot.
+//
+// ipam.Plan decides who may have a lease, with all its rules. For that, a pool gets placeholders in 0.0.0.0/8, where no network is.
+// The middle bytes are the index of the pool. A Service that is given a placeholder waits for a lease.
+type lender struct {
+	pools []lb.Pool
+	given map[netip.Addr]bool // placeholders
+}
+
+// lend gives each lease that nobody uses to its Service, and fills the pools up with placeholders.
+func lend(s *lb.Snapshot) *lender {
+	used, services := map[netip.Addr]bool{}, map[lb.ServiceKey]*lb.Service{}
+	for i := range s.Services {
+		services[s.Services[i].Key] = &s.Services[i]
+		for _, a := range s.Services[i].Assigned {
+			used[a] = true
+		}
+	}
+	for i := range s.Pools {
+		p := &s.Pools[i]
+		if p.DHCP == nil {
+			continue
+		}
+		for _, l := range p.DHCP.Leases {
+			if svc := services[l.Service]; svc != nil && !svc.Deleting && p.Contains(l.Address) && !used[l.Address] {
+				svc.Assigned, used[l.Address] = append(slices.Clone(svc.Assigned), l.Address), true
+			}
+		}
+		p.Ranges = slices.DeleteFunc(slices.Clone(p.Ranges), func(r lb.Range) bool { return !used[r.From] })
+		if room := p.DHCP.MaxLeases - len(p.Ranges); room > 0 {
+			placeholder := func(n int) netip.Addr { return netip.AddrFrom4([4]byte{0, byte(i >> 8), byte(i), byte(n)}) }
+			p.Ranges = slices.Insert(p.Ranges, 0, lb.Range{From: placeholder(1), To: placeholder(room)})
+		}
+		for j := range s.Reservations {
+			if r := &s.Reservations[j]; r.Pool == p.Name {
+				r.Invalid = fmt.Sprintf("pool %q gets its addresses by DHCP: reserve them at the server", p.Name)
+			}
+		}
+	}
+	return &lender{s.Pools, map[netip.Addr]bool{}}
+}
+
+// settle takes the placeholder out of a decision, and says what the server has answered.
+func (x *lender) settle(r *Result, d *ipam.Decision, svc *lb.Service) {
+	at := slices.IndexFunc(d.Addresses, netip.Addr.Is4)
+	i := slices.IndexFunc(x.pools, func(p lb.Pool) bool { return at >= 0 && p.DHCP != nil && p.Contains(d.Addresses[at]) })
+	if i < 0 {
+		return
+	}
+	a, p := d.Addresses[at], &x.pools[i]
+	if l := find(p.DHCP.Leases, func(l lb.Lease) bool { return l.Address == a }); l.Address == a {
+		if l.Problem != "" {
+			d.Reason.Text += fmt.Sprintf("; its lease ends at %s, and is not renewed: %s", l.Until.UTC().Format(time.RFC3339), l.Problem)
+		}
+		return
+	}
+	if !x.given[a] {
+		x.given[a], r.Waiting[p.Name] = true, append(r.Waiting[p.Name], d.Key)
+		r.Pools[i].IPv4.Assigned--
+	}
+	r.Pools[i].Services--
+	d.Addresses, d.Pools = slices.Delete(d.Addresses, at, at+1), slices.DeleteFunc(d.Pools, func(name string) bool { return name == p.Name })
+	if len(d.Addresses) == 0 || svc.FamilyPolicy == lb.RequireDualStack && slices.Contains(d.Added, d.Addresses[0]) {
+		d.Addresses, d.Pools, d.SharingTerms = nil, nil, ""
+	}
+	switch l := find(p.DHCP.Leases, func(l lb.Lease) bool { return l.Service == d.Key }); {
+	case p.DHCP.Client == "" && l.MAC != "":
+		d.Reason = reason.New(reason.LeaseFailed, "no speaker can ask for pool %q: none runs, or no node is in spec.dhcp.network", p.Name)
+	case l.Problem != "":
+		d.Reason = reason.New(reason.LeaseFailed, "node %s gets no lease for pool %q: %s", p.DHCP.Client, p.Name, l.Problem)
+	case l.Address.IsValid():
+		d.Reason = reason.New(reason.LeaseFailed, "other Services use %s, the lease of this name: share it with them, or use another name", l.Address)
+	default:
+		d.Reason = reason.New(reason.LeasePending, "pool %q asks the DHCP server for an address", p.Name)
+	}
+	for _, other := range d.Addresses {
+		d.Reason.Text += "; has " + other.String()
+	}
+}
+
+// find returns the zero value if there is no such element.
+func find[T any](list []T, is func(T) bool) (out T) {
+	if i := slices.IndexFunc(list, is); i >= 0 {
+		return list[i]
+	}
+	return out
+}
+
+// nextLeases lists the leases that Services use or wait for, with the newest that is known of each.
+func nextLeases(p *lb.Pool, cluster string, r *Result, witnesses []Witness, now time.Time) *lb.DHCPSource {
+	next, used := *p.DHCP, map[netip.Addr]bool{}
+	for i := range r.Services {
+		for _, a := range r.Services[i].Addresses {
+			used[a] = true
+		}
+	}
+	waiting := r.Waiting[p.Name]
+	next.Leases = slices.DeleteFunc(slices.Clone(next.Leases), func(l lb.Lease) bool {
+		return !slices.Contains(waiting, l.Service) && (!used[l.Address] || !p.Contains(l.Address))
+	})
+	for _, key := range waiting {
+		if !slices.ContainsFunc(next.Leases, func(l lb.Lease) bool { return l.Service == key }) {
+			next.Leases = append(next.Leases, lb.Lease{Service: key, MAC: mac(cluster, p.Name, key)})
+		}
+	}
+	slices.SortFunc(next.Leases, func(a, b lb.Lease) int { return a.Service.Compare(b.Service) })
+	client := choose(&next, witnesses)
+	next.Client = client.Node
+	for i := range next.Leases {
+		l := &next.Leases[i]
+		if said := find(client.Leases[p.Name], func(s lb.Lease) bool { return s.MAC == l.MAC }); said.MAC != "" {
+			if l.Problem = said.Problem; said.Valid(now) && said.Since.After(l.Since) {
+				l.Address, l.Server, l.Since, l.Until = said.Address, said.Server, said.Since, said.Until
+			}
+		}
+		if !l.Valid(now) {
+			*l = lb.Lease{Service: l.Service, MAC: l.MAC, Problem: l.Problem}
+		}
+	}
+	return &next
+}
+
+// choose finds the node that talks to the server: a living one in the network of the pool, or of its leases. It stays the same
+// while it can. Two clients at a time do no harm, because the server cannot tell them apart.
+func choose(p *lb.DHCPSource, witnesses []Witness) Witness {
+	leased := find(p.Leases, func(l lb.Lease) bool { return l.Address.IsValid() }).Address
+	able := slices.DeleteFunc(slices.Clone(witnesses), func(w Witness) bool {
+		return w.Dead || !slices.ContainsFunc(w.Networks, func(n netip.Prefix) bool { return Fits(p, leased, n) })
+	})
+	if len(able) == 0 {
+		return Witness{}
+	}
+	return able[max(0, slices.IndexFunc(able, func(w Witness) bool { return w.Node == p.Client }))]
+}
+
+// Fits reports whether the server may be in a network of a node. leased is an address that the server has given, if there is one.
+func Fits(p *lb.DHCPSource, leased netip.Addr, network netip.Prefix) bool {
+	return network.Addr().Is4() && (!p.Network.IsValid() || p.Network.Overlaps(network)) && (!leased.IsValid() || network.Contains(leased))
+}
+
+// mac makes up the MAC address by which a server knows a Service. It is never that of a node: some servers then mix up their leases,
+// whatever the client identifier is, and the node loses its address.
+func mac(cluster, pool string, key lb.ServiceKey) string {
+	sum := sha256.Sum256([]byte(cluster + "/" + pool + "/" + key.String()))
+	return fmt.Sprintf("02:%02x:%02x:%02x:%02x:%02x", sum[0], sum[1], sum[2], sum[3], sum[4]) // locally administered (IEEE 802c)
+}
+
+// Hostname is what a Service calls itself at the server: one label of DNS (RFC 1123 section 2.1). With the namespace in it, a
+// tenant cannot take a name such as "wpad".
+func Hostname(key lb.ServiceKey) string {
+	const longest = 63
+	name := key.Name + "-" + key.Namespace
+	return strings.TrimLeft(name[max(0, len(name)-longest):], "-")
+}
+
+// Refuse says why a pool cannot use an address that a server offers for a lease; empty: it can.
+func Refuse(s *lb.Snapshot, pool *lb.Pool, l *lb.Lease, a netip.Addr) string {
+	node := find(s.Nodes, func(n lb.Node) bool { return slices.Contains(n.Addresses, a) })
+	other := find(s.Pools, func(p lb.Pool) bool { return p.Name != pool.Name && p.Contains(a) })
+	twin := find(pool.DHCP.Leases, func(o lb.Lease) bool { return o.Address == a && o.MAC != l.MAC })
+	switch {
+	case node.Name != "":
+		return fmt.Sprintf("it is the address of node %s: take it out of the range of the server", node.Name)
+	case other.Name != "":
+		return fmt.Sprintf("it is in pool %q: take it out of the range of the server", other.Name)
+	case twin.MAC != "":
+		return fmt.Sprintf("Service %s has it: the server must tell clients apart by their identifier", twin.Service)
+	case pool.DHCP.Network.IsValid() && !pool.DHCP.Network.Contains(a):
+		return "it is not in spec.dhcp.network"
+	}
+	return ""
+}
+
+// Unexpired returns the snapshot without the addresses whose leases have ended, and when the next one ends; zero: never. A speaker
+// stops announcing them also while the controller or the API server is away.
+func Unexpired(s *lb.Snapshot, now time.Time) (_ *lb.Snapshot, next time.Time) {
+	ended := map[netip.Addr]bool{}
+	for i := range s.Pools {
+		for _, l := range cmp.Or(s.Pools[i].DHCP, &lb.DHCPSource{}).Leases {
+			if l.Valid(now) {
+				next = sooner(next, l.Until)
+			} else if s.Pools[i].Contains(l.Address) {
+				ended[l.Address] = true
+			}
+		}
+	}
+	if len(ended) == 0 {
+		return s, next
+	}
+	out := *s
+	out.Services = slices.Clone(s.Services)
+	for i := range out.Services {
+		out.Services[i].Assigned = slices.DeleteFunc(slices.Clone(s.Services[i].Assigned), func(a netip.Addr) bool { return ended[a] })
+	}
+	return &out, next
+}

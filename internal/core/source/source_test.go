@@ -1,0 +1,332 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package source_test
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/ipam"
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/source"
+)
+
+var addr = netip.MustParseAddr
+
+// world is a controller with its cluster: it writes each plan back.
+type world struct {
+	*testing.T
+	lb.Snapshot
+	nodes []source.Witness
+	now   time.Time
+	plan  source.Result
+	again time.Time
+	// events are the addresses that were added and cleared.
+	events []string
+}
+
+func newWorld(t *testing.T, pools ...lb.Pool) *world {
+	t.Helper()
+	t.Parallel()
+	w := &world{T: t, Snapshot: lb.Snapshot{Pools: pools}, now: time.Unix(1e9, 0)}
+	for i := range 3 {
+		w.nodes = append(w.nodes, source.Witness{Node: lb.NodeName(fmt.Sprint("n", i+1)), Networks: prefixes("192.168.2.0/24")})
+	}
+	return w
+}
+
+func prefixes(texts ...string) (out []netip.Prefix) {
+	for _, text := range texts {
+		out = append(out, netip.MustParsePrefix(text))
+	}
+	return out
+}
+
+func key(name string) lb.ServiceKey { return lb.ServiceKey{Namespace: "ns", Name: name} }
+
+func (w *world) add(name string, families ...lb.Family) *lb.Service {
+	n := len(w.Services)
+	w.Services = append(w.Services, lb.Service{
+		Key: key(name), Created: w.now.Add(time.Duration(n)), Families: families, FamilyPolicy: lb.RequireDualStack,
+		Ports: []lb.Port{{Protocol: "TCP", Number: uint16(n + 1)}},
+	})
+	return &w.Services[n]
+}
+
+// settle makes rounds until one changes nothing.
+func (w *world) settle() {
+	w.Helper()
+	state := func() (s string) {
+		for _, p := range w.Pools {
+			s += fmt.Sprint(p.Ranges, p.Prefix, p.DHCP)
+		}
+		return s + fmt.Sprint(w.Services)
+	}
+	for range 8 {
+		before := state()
+		if w.plan = source.Plan(w.Snapshot); state() != before {
+			w.Fatal("Plan has changed its snapshot")
+		}
+		w.Pools, w.again = source.Next(&w.Snapshot, &w.plan, w.nodes, w.now)
+		w.write()
+		if state() == before {
+			return
+		}
+	}
+	w.Fatal("it does not settle")
+}
+
+func (w *world) write() {
+	for i := range w.Services {
+		svc := &w.Services[i]
+		d := w.decision(svc.Key.Name)
+		svc.Assigned, svc.AssignedPools = d.Addresses, d.Pools
+		for _, a := range d.Added {
+			w.events = append(w.events, "+"+a.String())
+		}
+		for _, c := range d.Cleared {
+			w.events = append(w.events, "-"+c.Address.String())
+		}
+	}
+	for i := range w.Pools {
+		p := &w.Pools[i]
+		if p.Prefix != nil {
+			p.Ranges, p.Frozen = nil, !p.Prefix.Current.IsValid()
+			for _, x := range slices.DeleteFunc([]netip.Prefix{p.Prefix.Current, p.Prefix.Old}, func(x netip.Prefix) bool { return !x.IsValid() }) {
+				p.Ranges = append(p.Ranges, lb.Range{From: lb.InPrefix(x, p.Prefix.Suffixes.From), To: lb.InPrefix(x, p.Prefix.Suffixes.To)})
+			}
+		}
+		if p.DHCP != nil {
+			p.Ranges = nil
+			for _, l := range slices.DeleteFunc(slices.Clone(p.DHCP.Leases), func(l lb.Lease) bool { return !l.Address.IsValid() }) {
+				p.Ranges = append(p.Ranges, lb.Range{From: l.Address, To: l.Address})
+			}
+		}
+		slices.SortFunc(p.Ranges, func(a, b lb.Range) int { return a.From.Compare(b.From) })
+	}
+}
+
+func (w *world) decision(name string) ipam.Decision {
+	return w.plan.Services[slices.IndexFunc(w.plan.Services, func(d ipam.Decision) bool { return d.Key.Name == name })]
+}
+
+// has settles, and compares the addresses of a Service, or its reason if it has none.
+func (w *world) has(name, want string) {
+	w.Helper()
+	w.settle()
+	d := w.decision(name)
+	if got := cmp.Or(strings.Trim(fmt.Sprint(d.Addresses), "[]"), string(d.Reason.Code)); got != want {
+		w.Fatalf("%s has %s (%s), want %s", name, got, d.Reason, want)
+	}
+	for _, a := range d.Addresses { // otherwise they would look like those of another program
+		if !slices.Contains(strings.Fields(d.Reason.Text), a.String()) {
+			w.Errorf("%q does not name %s", d.Reason.Text, a)
+		}
+	}
+}
+
+func (w *world) happened(want string) {
+	w.Helper()
+	if got := strings.Join(w.events, " "); got != want {
+		w.Errorf("events are %s, want %s", got, want)
+	}
+	w.events = nil
+}
+
+const one, two, three = "2001:db8:1::/64", "2001:db8:2::/64", "2001:db8:3::/64"
+
+func following() lb.Pool {
+	return lb.Pool{Name: "home", AutoAssign: true, Frozen: true, Prefix: &lb.PrefixSource{
+		Suffixes: lb.Range{From: addr("::1:1"), To: addr("::1:ff")}, Within: netip.MustParsePrefix("2000::/3"), KeepOld: time.Hour,
+	}}
+}
+
+// see gives the first nodes some networks, of which the first ones are preferred.
+func (w *world) see(nodes, preferred int, networks ...string) {
+	for i := range nodes {
+		w.nodes[i].Networks, w.nodes[i].Preferred = prefixes(networks...), prefixes(networks[:preferred]...)
+	}
+}
+
+func TestServiceKeepsItsSuffix(t *testing.T) {
+	w := newWorld(t, following())
+	w.add("suffix", lb.IPv6).Request.Addresses = []netip.Addr{addr("::1:7")}
+	w.add("whole", lb.IPv6).Request.Addresses = []netip.Addr{addr("2001:db8:1::1:1")}
+	w.add("any", lb.IPv6)
+	w.Reservations = []lb.Reservation{{Key: key("kept"), Addresses: []netip.Addr{addr("::1:2")}, Services: []string{"later"}}}
+	w.has("any", string(reason.NoPoolFits))
+	w.see(3, 2, one, "fd00::/64")
+	w.has("any", "2001:db8:1::1:3")
+	w.happened("+2001:db8:1::1:7 +2001:db8:1::1:1 +2001:db8:1::1:3")
+
+	w.see(3, 2, two, one) // the router prefers both
+	w.has("any", "2001:db8:2::1:3 2001:db8:1::1:3")
+	w.happened("+2001:db8:2::1:7 +2001:db8:2::1:1 +2001:db8:2::1:3")
+	w.add("later", lb.IPv6)
+	w.has("later", "2001:db8:2::1:2")
+	if w.again != w.now.Add(time.Hour) {
+		t.Errorf("the next round is at %v", w.again)
+	}
+
+	w.now, w.events = w.again, nil
+	w.has("any", "2001:db8:2::1:3")
+	w.happened("-2001:db8:1::1:7 -2001:db8:1::1:1 -2001:db8:1::1:3")
+}
+
+func TestWhichPrefix(t *testing.T) {
+	t.Parallel()
+	const first, both = "2001:db8:1::1:1", "2001:db8:2::1:1 2001:db8:1::1:1"
+	for name, c := range map[string]struct {
+		change func(w *world)
+		want   string
+	}{
+		"one node has another":      {func(w *world) { w.see(1, 1, two) }, first},
+		"only one node has any":     {func(w *world) { w.see(3, 0); w.see(1, 1, two) }, first},
+		"one calls the others dead": {func(w *world) { w.see(1, 1, two); w.nodes[1].Dead, w.nodes[2].Dead = true, true }, first},
+		"no router confirms it":     {func(w *world) { w.see(3, 1, one, two) }, first},
+		"withdrawn, no successor":   {func(w *world) { w.see(3, 0, one) }, first},
+		"no speaker reports":        {func(w *world) { w.nodes = nil }, first},
+		"not within":                {func(w *world) { w.see(3, 1, "fd00::/64", one) }, first},
+		"most nodes":                {func(w *world) { w.see(2, 1, two, one) }, both},
+		"a cluster of one":          {func(w *world) { w.see(1, 1, two, one); w.nodes = w.nodes[:1] }, both},
+		"the old one is not valid":  {func(w *world) { w.see(3, 1, two) }, "2001:db8:2::1:1"},
+		"and back":                  {func(w *world) { w.see(3, 1, two, one); w.settle(); w.see(3, 1, one) }, first},
+		"twice":                     {func(w *world) { w.see(3, 2, two, one); w.settle(); w.see(3, 3, three, two, one) }, "2001:db8:3::1:1 2001:db8:2::1:1"},
+		"the status is lost":        {func(w *world) { w.Pools[0] = following() }, first},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, following())
+			w.add("a", lb.IPv6)
+			w.see(3, 1, one)
+			w.has("a", first)
+			c.change(w)
+			w.has("a", c.want)
+		})
+	}
+}
+
+func leasing() lb.Pool {
+	return lb.Pool{Name: "dhcp", AutoAssign: true, DHCP: &lb.DHCPSource{MaxLeases: 2}}
+}
+
+// answer lets a node report a lease for an hour, or a problem.
+func (w *world) answer(node int, name, address, problem string) {
+	leases := w.Pools[0].DHCP.Leases
+	l := leases[slices.IndexFunc(leases, func(l lb.Lease) bool { return l.Service.Name == name })]
+	if l.Problem = problem; address != "" {
+		l.Address, l.Since, l.Until = addr(address), w.now, w.now.Add(time.Hour)
+	}
+	w.nodes[node].Leases = map[string][]lb.Lease{"dhcp": {l}}
+}
+
+func (w *world) lists(want string) {
+	w.Helper()
+	got := string(w.Pools[0].DHCP.Client) + ":"
+	for _, l := range w.Pools[0].DHCP.Leases {
+		got += " " + l.Service.Name
+	}
+	if got != want {
+		w.Errorf("the pool lists %q, want %q", got, want)
+	}
+}
+
+func TestLifeOfALease(t *testing.T) {
+	w := newWorld(t, leasing())
+	w.add("a", lb.IPv4)
+	w.has("a", string(reason.LeasePending))
+	if use := w.plan.Pools[0]; use.IPv4.Assigned != 0 || use.IPv4.Total != 2 || use.Services != 0 {
+		t.Errorf("the pool counts %+v", use)
+	}
+	w.answer(0, "a", "", "no server")
+	w.has("a", string(reason.LeaseFailed))
+	w.answer(1, "a", "192.168.2.99", "") // it is not the client
+	w.has("a", string(reason.LeaseFailed))
+	w.nodes[1].Leases = nil
+	w.answer(0, "a", "192.168.2.50", "")
+	w.has("a", "192.168.2.50")
+	w.happened("+192.168.2.50")
+
+	w.nodes[0].Dead, w.nodes[1].Networks = true, prefixes("10.0.0.0/24")
+	w.has("a", "192.168.2.50")
+	w.nodes[0].Dead = false
+	w.settle()
+	w.lists("n3: a")
+
+	w.now = w.now.Add(time.Minute)
+	w.answer(2, "a", "192.168.2.51", "")
+	w.has("a", "192.168.2.51")
+	w.happened("+192.168.2.51 -192.168.2.50")
+	w.answer(2, "a", "", "no server")
+	if w.has("a", "192.168.2.51"); !strings.Contains(w.decision("a").Reason.Text, "is not renewed: no server") {
+		t.Errorf("it says %s", w.decision("a").Reason)
+	}
+
+	if s, next := source.Unexpired(&w.Snapshot, w.now); len(s.Services[0].Assigned) != 1 || next != w.now.Add(time.Hour) || next != w.again {
+		t.Errorf("a speaker sees %v until %v", s.Services[0].Assigned, next)
+	}
+	w.now = w.again
+	if s, next := source.Unexpired(&w.Snapshot, w.now); len(s.Services[0].Assigned) != 0 || !next.IsZero() {
+		t.Errorf("a speaker still sees %v", s.Services[0].Assigned)
+	}
+	w.has("a", string(reason.LeaseFailed))
+	w.happened("-192.168.2.51")
+	w.Services = nil
+	w.settle()
+	w.lists("n3:")
+}
+
+func TestLeasesFollowTheRulesOfPools(t *testing.T) {
+	w := newWorld(t, leasing(), lb.Pool{Name: "six", AutoAssign: true, Ranges: []lb.Range{{From: addr("fd00::1"), To: addr("fd00::9")}}})
+	w.add("a", lb.IPv4).SharingKey = "k"
+	w.add("mate", lb.IPv4).SharingKey = "k"
+	w.add("dual", lb.IPv6, lb.IPv4)
+	w.add("more", lb.IPv4)
+	w.Reservations = []lb.Reservation{{Key: key("r"), Pool: "dhcp", IPv4: 1}}
+	w.has("more", string(reason.PoolsExhausted))
+	w.has("dual", string(reason.LeasePending))
+	w.lists("n1: a dual")
+	w.answer(0, "a", "192.168.2.50", "")
+	w.has("mate", "192.168.2.50")
+	w.answer(0, "dual", "192.168.2.51", "")
+	w.has("dual", "fd00::1 192.168.2.51")
+
+	w.Services = w.Services[1:]
+	w.has("mate", "192.168.2.50")
+	w.lists("n1: a dual")
+	w.Services = w.Services[1:]
+	w.has("more", string(reason.LeasePending)) // a lease of its own, with its own name
+	w.lists("n1: dual more")
+	w.nodes = nil
+	w.has("more", string(reason.LeaseFailed))
+	w.has("dual", "fd00::1 192.168.2.51")
+}
+
+func TestRefuse(t *testing.T) {
+	t.Parallel()
+	p := leasing()
+	p.DHCP.Network, p.DHCP.Leases = netip.MustParsePrefix("192.168.2.0/24"), []lb.Lease{{MAC: "a", Address: addr("192.168.2.50")}, {MAC: "b", Address: addr("192.168.2.51")}}
+	s := &lb.Snapshot{
+		Nodes: []lb.Node{{Name: "n1", Addresses: []netip.Addr{addr("192.168.2.11")}}},
+		Pools: []lb.Pool{p, {Name: "plain", Ranges: []lb.Range{{From: addr("192.168.2.128"), To: addr("192.168.2.140")}}}},
+	}
+	for a, want := range map[string]string{
+		"192.168.2.11": "node n1", "192.168.2.130": "plain", "192.168.2.51": "tell clients apart", "10.0.0.1": "spec.dhcp.network", "192.168.2.50": "", "192.168.2.52": "",
+	} {
+		if got := source.Refuse(s, &p, &p.DHCP.Leases[0], addr(a)); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: got %q, want %q", a, got, want)
+		}
+	}
+}
+
+func TestHostname(t *testing.T) {
+	t.Parallel()
+	if got := source.Hostname(lb.ServiceKey{Name: "web", Namespace: strings.Repeat("n", 62)}); got != strings.Repeat("n", 62) {
+		t.Errorf("got %q", got)
+	}
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package dhcp_test
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/driver/dhcp"
+	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/routertest"
+)
+
+// lan has a node, and a server that gives out 192.168.2.50 and .51 for an hour, and lists its leases in a file.
+type lan struct {
+	node   *netnstest.NS
+	leases string
+}
+
+func newLAN(t *testing.T, program string) lan {
+	t.Helper()
+	dir, server := t.TempDir(), netnstest.New(t)
+	l := lan{netnstest.New(t), filepath.Join(dir, "leases")}
+	netnstest.Veth(t, l.node, "eth0", server, "eth0")
+	server.AddAddr(t, "eth0", netip.MustParsePrefix("192.168.2.1/24"))
+	switch path := routertest.Program(t, program); program {
+	case "dnsmasq":
+		routertest.Start(t, server, path, "--no-daemon", "--conf-file=/dev/null", "--port=0", "--no-ping", "--dhcp-range=192.168.2.50,192.168.2.51,1h", "--dhcp-leasefile="+l.leases)
+	case "kea-dhcp4":
+		config := `{"Dhcp4": {"interfaces-config": {"interfaces": ["eth0"], "service-sockets-max-retries": 1000, "service-sockets-retry-wait-time": 20},
+			"lease-database": {"type": "memfile", "lfc-interval": 0, "name": %q}, "valid-lifetime": 3600,
+			"subnet4": [{"id": 1, "subnet": "192.168.2.0/24", "pools": [{"pool": "192.168.2.50-192.168.2.51"}]}]}}`
+		if err := os.WriteFile(dir+"/kea.json", fmt.Appendf(nil, config, l.leases), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		routertest.Start(t, server, "env", "KEA_PIDFILE_DIR="+dir, "KEA_LOCKFILE_DIR=none", "KEA_DHCP_DATA_DIR="+dir, path, "-c", dir+"/kea.json")
+	}
+	l.lists(t, "")
+	return l
+}
+
+func (l lan) lists(t *testing.T, pattern string) {
+	t.Helper()
+	netnstest.Eventually(t, func() error {
+		text, err := os.ReadFile(l.leases)
+		if !regexp.MustCompile(pattern).Match(text) {
+			return errors.Join(err, fmt.Errorf("the leases do not match %s:\n%s", pattern, text))
+		}
+		return err
+	})
+}
+
+func (l lan) obtain(t *testing.T, had lb.Lease, refusal string) (got lb.Lease, err error) {
+	t.Helper()
+	l.node.Do(t, func() error {
+		got, err = dhcp.Obtain(t.Context(), dhcp.Request{Link: "eth0", Hostname: "web-shop", Lease: had, Refuse: func(netip.Addr) string { return refusal }})
+		return nil
+	})
+	return got, err
+}
+
+func TestServers(t *testing.T) {
+	t.Parallel()
+	for _, program := range []string{"dnsmasq", "kea-dhcp4"} {
+		t.Run(program, func(t *testing.T) {
+			t.Parallel()
+			l := newLAN(t, program)
+			a, first := l.obtain(t, lb.Lease{MAC: "02:00:00:00:00:0a"}, "")
+			l.lists(t, "02:00:00:00:00:0a.*web-shop")
+			b, second := l.obtain(t, lb.Lease{MAC: "02:00:00:00:00:0b"}, "")
+			if err := errors.Join(first, second); err != nil || a.Address == b.Address || a.Until.Sub(a.Since).Hours() != 1 || a.Server.String() != "192.168.2.1" {
+				t.Fatalf("got %+v and %+v: %v", a, b, err)
+			}
+
+			l.node.SetMAC(t, "eth0", [6]byte{2, 1, 1, 1, 1, 1}) // another node
+			if again, err := l.obtain(t, a, ""); err != nil || again.Address != a.Address {
+				t.Errorf("renewed as %+v: %v", again, err)
+			}
+
+			l.node.Do(t, func() error { return dhcp.Release("eth0", a) })
+			if c, err := l.obtain(t, lb.Lease{MAC: "02:00:00:00:00:0c"}, ""); err != nil || c.Address != a.Address {
+				t.Errorf("after the release, the next client gets %+v: %v", c, err)
+			}
+
+			wrong := b
+			wrong.Address = a.Address
+			if again, err := l.obtain(t, wrong, ""); err != nil || again.Address != b.Address {
+				t.Errorf("the server corrects the address to %+v: %v", again, err)
+			}
+		})
+	}
+}
+
+func TestNoLease(t *testing.T) {
+	t.Parallel()
+	for program, want := range map[string]string{"dnsmasq": "the DHCP server 192.168.2.1 offers 192.168.2.5", "none": "no DHCP server answers on eth0"} {
+		t.Run(program, func(t *testing.T) {
+			t.Parallel()
+			l := lan{node: netnstest.New(t)}
+			if netnstest.Veth(t, l.node, "eth0", l.node, "peer"); program != "none" {
+				l = newLAN(t, program)
+			}
+			if got, err := l.obtain(t, lb.Lease{MAC: "02:00:00:00:00:0a"}, "a node has it"); !strings.Contains(fmt.Sprint(err), want) || got.Address.IsValid() {
+				t.Errorf("got %+v and the error %v, want %q", got, err, want)
+			}
+		})
+	}
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/source"
+)
+
+// The defaults and limits of the CRD. That of another load balancer may be installed.
+const (
+	globalUnicast            = "2000::/3"
+	defaultKeepOld           = 2 * time.Hour
+	defaultLeases, maxLeases = 32, 250
+)
+
+// follow reads a pool that follows a prefix. It is frozen until it has one.
+func (s *subject) follow(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.PrefixSource, []lb.Range) {
+	spec, have := obj.Spec.IPv6Prefix, either(obj.Status.IPv6Prefix, v1beta1.IPv6PrefixStatus{})
+	p := &lb.PrefixSource{Within: prefix(cmp.Or(spec.Within, globalUnicast)), KeepOld: either(spec.KeepOldFor, metav1.Duration{Duration: defaultKeepOld}).Duration}
+	p.Prefixes = lb.Prefixes{Current: prefix(have.Current), Old: prefix(have.Old), OldUntil: timeOf(have.OldUntil), Unused: prefixes(have.Unused)}
+	if !p.Within.Addr().Is6() || p.Within.Bits() > lb.PrefixBits {
+		s.fail(reason.BadAddress, "spec.ipv6Prefix.within", spec.Within, "write an IPv6 prefix of at most 64 bits, such as 2001:db8::/32")
+	}
+	r, err := ParseRange(spec.Suffixes)
+	if err != nil || !prefix("::/64").Contains(r.To) || r.From.IsUnspecified() {
+		s.fail(reason.BadAddress, "spec.ipv6Prefix.suffixes", spec.Suffixes, "write a range of the last 64 bits of addresses, such as ::1:1-::1:ff")
+		return p, nil
+	}
+	p.Suffixes = r
+	if !p.Current.IsValid() {
+		s.fail(reason.NoPrefix, "spec.ipv6Prefix", "", "most nodes must have an address with /64 in the same prefix within %s, and they do not yet", p.Within)
+		return p, nil
+	}
+	in := func(x netip.Prefix) lb.Range { return lb.Range{From: lb.InPrefix(x, r.From), To: lb.InPrefix(x, r.To)} }
+	out := []lb.Range{in(p.Current)}
+	if other := s.claim(out[0], taken); other != "" {
+		s.fail(reason.PoolOverlap, "spec.ipv6Prefix.suffixes", spec.Suffixes, "pool %q has some of %s: use other suffixes", other, out[0])
+	}
+	if p.Old.IsValid() && s.claim(in(p.Old), taken) == "" {
+		out = append(out, in(p.Old))
+	}
+	return p, out
+}
+
+// lease reads a pool that leases its addresses. It leaves out those that other pools have.
+func (s *subject) lease(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.DHCPSource, []lb.Range) {
+	spec, have := obj.Spec.DHCP, either(obj.Status.DHCP, v1beta1.DHCPStatus{})
+	p := &lb.DHCPSource{Network: prefix(spec.Network), MaxLeases: min(int(cmp.Or(spec.MaxLeases, defaultLeases)), maxLeases), Client: lb.NodeName(have.Client)}
+	if spec.Network != "" && !p.Network.Addr().Is4() {
+		s.fail(reason.BadAddress, "spec.dhcp.network", spec.Network, "write an IPv4 network such as 192.168.2.0/24")
+	}
+	var out []lb.Range
+	for _, l := range have.Leases {
+		one := leaseOf(l)
+		if r := (lb.Range{From: one.Address, To: one.Address}); one.Address.Is4() && s.claim(r, taken) == "" {
+			out = append(out, r)
+		}
+		p.Leases = append(p.Leases, one)
+	}
+	return p, out
+}
+
+// clusterID returns the UID of the namespace kube-system, which lasts as long as the cluster.
+func clusterID(all []*corev1.Namespace) string {
+	if i := slices.IndexFunc(all, func(n *corev1.Namespace) bool { return n.Name == metav1.NamespaceSystem }); i >= 0 {
+		return string(all[i].UID)
+	}
+	return ""
+}
+
+// claim takes a range for the pool, or returns the pool that has a part of it.
+func (s *subject) claim(r lb.Range, taken *[]claim) string {
+	at, found := slices.BinarySearchFunc(*taken, r, claim.compare)
+	if found {
+		return (*taken)[at].pool
+	}
+	*taken = slices.Insert(*taken, at, claim{r, s.name})
+	return ""
+}
+
+// Witnesses reads what the speakers say of the network, sorted by node. It leaves out the nodes that Kubernetes has lost.
+func Witnesses(o Objects) (out []source.Witness) {
+	reports := Reports(Objects{ConfigurationStates: o.ConfigurationStates, Nodes: o.Nodes})
+	dead := reports.Dead()
+	for _, s := range o.ConfigurationStates {
+		node := lb.NodeName(s.Labels[api.LabelNodeName])
+		if speaker := reports.Speakers[node]; speaker == nil || speaker.Lost {
+			continue
+		}
+		w := source.Witness{
+			Node: node, Dead: dead[node], Networks: prefixes(s.Status.Networks), Preferred: prefixes(s.Status.PreferredPrefixes), Leases: map[string][]lb.Lease{},
+		}
+		for pool, leases := range s.Status.Leases { // into another map
+			for _, l := range leases {
+				w.Leases[pool] = append(w.Leases[pool], leaseOf(l))
+			}
+		}
+		out = append(out, w)
+	}
+	slices.SortFunc(out, func(a, b source.Witness) int { return cmp.Compare(a.Node, b.Node) })
+	return out
+}
+
+func leaseOf(l v1beta1.Lease) lb.Lease {
+	namespace, name, _ := strings.Cut(l.Service, "/")
+	address, _ := netip.ParseAddr(l.Address) // it may be empty
+	server, _ := netip.ParseAddr(l.Server)
+	return lb.Lease{
+		Service: lb.ServiceKey{Namespace: namespace, Name: name}, MAC: l.MAC, Address: address, Server: server,
+		Since: timeOf(l.Since), Until: timeOf(l.Until), Problem: l.Problem,
+	}
+}
+
+func timeOf(t *metav1.Time) time.Time { return either(t, metav1.Time{}).Time }
+
+// prefix returns the zero value for a text that is no prefix.
+func prefix(text string) netip.Prefix {
+	p, _ := netip.ParsePrefix(text)
+	return p.Masked()
+}
+
+func prefixes(texts []string) (out []netip.Prefix) {
+	for _, text := range texts {
+		out = append(out, prefix(text))
+	}
+	return out
+}

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// TestSources: the status gives the ranges. What the network decides never freezes another pool, not even a younger one.
+func TestSources(t *testing.T) {
+	t.Parallel()
+	const follows = `ipv6Prefix: {suffixes: "::1-::9"}`
+	for name, c := range map[string]struct {
+		spec, status, ranges string
+		problem              reason.Code
+	}{
+		"no prefix yet":    {follows, `{}`, "[]", reason.NoPrefix},
+		"two prefixes":     {follows, `ipv6Prefix: {current: "2001:2::/64", old: "2001:1::/64"}`, "[2001:1::1-2001:1::9 2001:2::1-2001:2::9]", ""},
+		"current is taken": {follows, `ipv6Prefix: {current: "2001:db8::/64"}`, "[2001:db8::1-2001:db8::9]", reason.PoolOverlap},
+		"old is taken":     {follows, `ipv6Prefix: {current: "2001:2::/64", old: "2001:db8::/64"}`, "[2001:2::1-2001:2::9]", ""},
+		"long suffixes":    {`ipv6Prefix: {suffixes: "::1-::1:0:0:0:0"}`, `{}`, "[]", reason.BadAddress},
+		"within IPv4":      {`ipv6Prefix: {suffixes: "::1-::9", within: 10.0.0.0/8}`, `ipv6Prefix: {current: "2001:2::/64"}`, "[2001:2::1-2001:2::9]", reason.BadAddress},
+		"leases":           {`dhcp: {}`, `dhcp: {leases: [{address: 192.0.2.99}, {address: 192.0.2.1}, {}, {address: 192.0.2.50}]}`, "[192.0.2.50 192.0.2.99]", ""},
+		"DHCP in IPv6":     {`dhcp: {network: "fd00::/64"}`, `{}`, "[]", reason.BadAddress},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			obj := pool(t, "a", 9, c.spec)
+			obj.Status = spec[v1beta1.IPAddressPoolStatus](t, c.status)
+			plain := pool(t, "b", 1, `addresses: [192.0.2.0/28, "2001:db8::/120"]`)
+			s, problems := snapshot.Build(snapshot.Objects{Pools: []*v1beta1.IPAddressPool{obj, plain}}, snapshot.Options{Namespace: ns})
+			var problem reason.Code
+			for _, p := range problems {
+				problem += p.Reason.Code
+			}
+			if got := fmt.Sprint(s.Pools[0].Ranges); got != c.ranges || problem != c.problem || s.Pools[0].Frozen != (problem != "") || s.Pools[1].Frozen {
+				t.Errorf("got %+v and %v, want %s and %q", s.Pools, problems, c.ranges, c.problem)
+			}
+		})
+	}
+}

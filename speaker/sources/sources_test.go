@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package sources_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/driver/dhcp"
+	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/speaker/sources"
+)
+
+func prefixes(texts ...string) (out []netip.Prefix) {
+	for _, text := range texts {
+		out = append(out, netip.MustParsePrefix(text))
+	}
+	return out
+}
+
+func TestPrefixes(t *testing.T) {
+	t.Parallel()
+	const one, two, forged = "2001:db8:1::/64", "2001:db8:2::/64", "2001:db8:bad::/64"
+	synctest.Test(t, func(t *testing.T) {
+		var link atomic.Pointer[links.Link]
+		var router atomic.Pointer[[]netip.Prefix]
+		var asked atomic.Int32
+		p := &sources.Prefixes{
+			Links: func() []links.Link { return []links.Link{*link.Load()} }, Look: latest.NewSignal(), Changed: func() {},
+			Ask: func(ctx context.Context, _ string, heard func([]netip.Prefix)) error {
+				if asked.Add(1); router.Load() != nil {
+					heard(*router.Load())
+				}
+				<-ctx.Done()
+				return nil
+			},
+		}
+		has := func(deprecated int, all ...string) {
+			link.Store(&links.Link{Name: "eth0", Up: true, Addrs: prefixes(all...), Deprecated: prefixes(all[:deprecated]...)})
+			p.Look.Poke()
+		}
+		after := func(d time.Duration, want ...string) {
+			t.Helper()
+			time.Sleep(d)
+			if synctest.Wait(); !slices.Equal(p.Preferred(), prefixes(want...)) {
+				t.Errorf("got %v, want %v", p.Preferred(), want)
+			}
+		}
+		has(1, two, one)
+		go func() { _ = p.Run(t.Context()) }()
+		if after(time.Hour); asked.Load() > 0 {
+			t.Error("it asks although no pool follows a prefix")
+		}
+		p.Set(&lb.Snapshot{Pools: []lb.Pool{{Prefix: &lb.PrefixSource{}}}})
+		after(6*time.Second, one) // no router answers
+
+		router.Store(new(prefixes(one)))
+		has(0, one, forged)
+		after(time.Second, one)
+		after(time.Hour, one)
+
+		router.Store(new(prefixes(two)))
+		has(0, one, two, forged)
+		after(time.Second, one, two)
+		after(5*time.Second, two)
+		router.Store(nil)
+		after(time.Hour, two)
+
+		asked.Store(0)
+		for i := range 1000 {
+			has(0, two, fmt.Sprintf("2001:db8:bad:%x::/64", i))
+			after(10*time.Millisecond, two)
+		}
+		if asked.Load() > 11 {
+			t.Errorf("%d questions in 10 s", asked.Load())
+		}
+	})
+}
+
+func TestLeases(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		leased, log := netip.MustParseAddr("192.168.2.50"), make(chan string, 1000)
+		var silent atomic.Bool
+		c := &sources.Leases{
+			Node: "n1", Look: latest.NewSignal(), Changed: func() {}, Logger: slog.New(slog.DiscardHandler),
+			Links: func() []links.Link {
+				return []links.Link{
+					{Name: "cni", Up: true, Addrs: prefixes("10.244.0.1/24")},
+					{Name: "eth0", Up: true, Addrs: prefixes("192.168.2.11/24"), Gateway: netip.MustParseAddr("192.168.2.1")},
+				}
+			},
+			Obtain: func(_ context.Context, r dhcp.Request) (lb.Lease, error) {
+				if log <- r.Hostname + "@" + r.Link; silent.Load() || r.Refuse(leased) != "" || r.Refuse(netip.MustParseAddr("10.0.0.1")) == "" {
+					return r.Lease, errors.New("no answer")
+				}
+				r.Lease.Address, r.Lease.Since, r.Lease.Until, r.Lease.Problem = leased, time.Now(), time.Now().Add(time.Hour), ""
+				return r.Lease, nil
+			},
+			Release: func(_ string, l lb.Lease) error { log <- "release " + l.Address.String(); return nil },
+		}
+		go func() { _ = kube.NewLoop(kube.LoopOptions{Signal: c.Look, Sync: c.Sync}).Run(t.Context()) }()
+		after := func(d time.Duration, want ...string) {
+			t.Helper()
+			time.Sleep(d)
+			var got []string
+			for synctest.Wait(); len(log) > 0; {
+				got = append(got, <-log)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+		list := func(client lb.NodeName) {
+			web := lb.Lease{Service: lb.ServiceKey{Namespace: "ns", Name: "web"}, MAC: "m"}
+			c.Set(&lb.Snapshot{Pools: []lb.Pool{{Name: "p", DHCP: &lb.DHCPSource{Client: client, Leases: []lb.Lease{web}}}}})
+		}
+		const ask = "web-ns@eth0"
+		list("n2")
+		after(time.Hour)
+		list("n1")
+		after(29*time.Minute+55*time.Second, ask)
+		silent.Store(true)
+		after(30*time.Second, ask, ask, ask)
+		if l := c.Asked()["p"][0]; l.Address != leased || !strings.Contains(l.Problem, "no answer") {
+			t.Errorf("it reports %+v", l)
+		}
+		silent.Store(false)
+		after(time.Minute, ask)
+
+		list("n2") // that releases nothing
+		if after(time.Minute); len(c.Asked()) > 0 {
+			t.Errorf("it still reports %v", c.Asked())
+		}
+		list("n1")
+		after(time.Minute, ask)
+		c.Set(&lb.Snapshot{Services: []lb.Service{{Assigned: []netip.Addr{leased}}}}) // the pool is gone
+		after(time.Minute)
+		c.Set(&lb.Snapshot{})
+		after(time.Hour, "release 192.168.2.50")
+	})
+}
