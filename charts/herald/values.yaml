@@ -11,6 +11,12 @@ imagePullSecrets: []
 # -- Serve only Services with this spec.loadBalancerClass. Empty: only Services without a class.
 loadBalancerClass: ""
 
+# -- Make the pool "default" of these addresses, and announce it with ARP and NDP: a range such as 192.168.2.130-192.168.2.140, a
+# CIDR, or a list of these.
+addresses: []
+# -- Make the pool "dhcp", which leases its addresses from the DHCP server of the nodes' network, and announce it with ARP.
+dhcp: false
+
 rbac:
   # -- Create Roles, ClusterRoles and their bindings.
   create: true
