@@ -60,6 +60,23 @@ type BGPAdvertisementSpec struct {
 	// +kubebuilder:validation:Maximum=4294967295
 	LocalPref *uint32 `json:"localPref,omitempty"`
 
+	// asPathPrepend is how often the nodes repeat their AS number in the AS
+	// path, towards peers of another AS. Routers prefer the shorter path. If
+	// several advertisements give a route, the highest value counts.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=32
+	ASPathPrepend int32 `json:"asPathPrepend,omitempty"`
+
+	// med is the MULTI_EXIT_DISC attribute. Of routes from the same AS, routers
+	// prefer the one with the lower value. 0 sends none, which routers take for
+	// 0. If several advertisements give a route, the highest value counts.
+	// +optional
+	// +kubebuilder:validation:Format=int64
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=4294967295
+	MED uint32 `json:"med,omitempty"`
+
 	// communities are added to the announcement: standard communities
 	// (64512:100), large communities (large:64512:1:2), or names of aliases
 	// from a Community object.

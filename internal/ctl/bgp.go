@@ -49,6 +49,8 @@ type Route struct {
 	Peer        string       `json:"peer"`
 	Prefix      netip.Prefix `json:"prefix"`
 	LocalPref   uint32       `json:"localPref,omitempty"`
+	Prepend     uint8        `json:"asPathPrepend,omitempty"`
+	MED         uint32       `json:"med,omitempty"`
 	Communities []string     `json:"communities,omitempty"`
 	// Bandwidth of the link bandwidth community, in bytes per second.
 	Bandwidth float32  `json:"bandwidth,omitempty"`
@@ -190,11 +192,13 @@ func (v *View) routes(node lb.NodeName, s *bgp.Session, w *bgp.Wanted, of lb.Ser
 			continue
 		}
 		r := Route{
-			Node: string(node), Peer: s.Peer, Prefix: x.Prefix,
+			Node: string(node), Peer: s.Peer, Prefix: x.Prefix, MED: x.MED,
 			Communities: communities(x.Attributes), Bandwidth: x.Bandwidth, Established: up,
 		}
 		if s.Key.LocalAS == s.Key.PeerAS || s.Key.Dynamic == "internal" {
 			r.LocalPref = x.LocalPref // others are not told (RFC 4271, section 5.1.5)
+		} else {
+			r.Prepend = x.Prepend
 		}
 		for _, key := range services[x.Prefix] {
 			r.Services = append(r.Services, key.String())
@@ -249,7 +253,7 @@ func PrintSessions(w io.Writer, list []Session, format string) error {
 // PrintRoutes writes the list as table, wide, json or yaml.
 func PrintRoutes(w io.Writer, list []Route, format string) error {
 	return table[Route]{
-		titles: []string{"PREFIX", "NODE", "PEER", "SESSION", "LOCAL PREF", "COMMUNITIES", "SERVICES"},
+		titles: []string{"PREFIX", "NODE", "PEER", "SESSION", "LOCAL PREF", "COMMUNITIES", "SERVICES", "PREPEND", "MED"}, wide: 2,
 		cells: func(r *Route, most int) []string {
 			session, pref := "down", ""
 			if r.Established {
@@ -258,7 +262,10 @@ func PrintRoutes(w io.Writer, list []Route, format string) error {
 			if r.LocalPref != 0 {
 				pref = fmt.Sprint(r.LocalPref)
 			}
-			return []string{r.Prefix.String(), r.Node, r.Peer, session, pref, strings.Join(r.Communities, ","), short(r.Services, most)}
+			return []string{
+				r.Prefix.String(), r.Node, r.Peer, session, pref, strings.Join(r.Communities, ","), short(r.Services, most),
+				fmt.Sprint(r.Prepend), fmt.Sprint(r.MED),
+			}
 		},
 	}.print(w, format, list, map[string]any{"routes": list})
 }

@@ -146,6 +146,8 @@ type Route struct {
 // Attributes are what routes may have in common.
 type Attributes struct {
 	LocalPref   uint32 // shown to peers of the same AS only
+	Prepend     uint8  // how often the AS number is repeated, for peers of another AS
+	MED         uint32 // 0: none
 	Communities []uint32
 	Large       []lb.LargeCommunity
 	// Bandwidth in bytes per second, for the link bandwidth community; 0: none.
@@ -158,6 +160,8 @@ func (a Attributes) Equal(b Attributes) bool { return a.compare(b) == 0 }
 func (a Attributes) compare(b Attributes) int {
 	return cmp.Or(
 		cmp.Compare(a.LocalPref, b.LocalPref),
+		cmp.Compare(a.Prepend, b.Prepend),
+		cmp.Compare(a.MED, b.MED),
 		slices.Compare(a.Communities, b.Communities),
 		slices.CompareFunc(a.Large, b.Large, compareLarge),
 		cmp.Compare(a.Bandwidth, b.Bandwidth),

@@ -187,6 +187,7 @@ func (p *planner) attributes(sources []announce.Announcement, draining bool) Att
 			seen[a.Advertisement] = true
 			// Those for all Services cannot differ here: see snapshot.conflicts.
 			out.LocalPref = max(out.LocalPref, ad.LocalPref)
+			out.Prepend, out.MED = max(out.Prepend, ad.Prepend), max(out.MED, ad.MED)
 			out.Communities = append(out.Communities, ad.Communities...)
 			out.Large = append(out.Large, ad.LargeCommunities...)
 		}

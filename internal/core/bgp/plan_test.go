@@ -65,6 +65,9 @@ func lines(w bgp.Wanted) []string {
 	for _, s := range w.Sessions {
 		for _, r := range s.Routes {
 			line := fmt.Sprintf("%s %s pref=%d", s.Peer, r.Prefix, r.LocalPref)
+			if r.Prepend > 0 || r.MED > 0 {
+				line += fmt.Sprintf(" prepend=%d med=%d", r.Prepend, r.MED)
+			}
 			for _, c := range r.Communities {
 				line += fmt.Sprintf(" %d:%d", c>>16, c&0xffff)
 			}
@@ -129,6 +132,17 @@ func TestPlanRoutes(t *testing.T) {
 			s.BGPAdvertisements[0].Communities = []uint32{1<<16 | 1, 1<<16 | 2}
 			s.BGPAdvertisements = append(s.BGPAdvertisements, more)
 		}, []string{"tor 198.51.100.1/32 pref=100 1:1 1:2 65535:65281 1:2:3"}},
+		{"the highest prepend and MED count", func(s *lb.Snapshot) {
+			more := advertisement("more")
+			more.Prepend, more.MED = 3, 10
+			s.BGPAdvertisements[0].Prepend, s.BGPAdvertisements[0].MED = 1, 50
+			s.BGPAdvertisements = append(s.BGPAdvertisements, more)
+		}, []string{"tor 198.51.100.1/32 pref=100 prepend=3 med=50"}},
+		{"prepend and MED of another site", func(s *lb.Snapshot) {
+			standby := advertisement("standby")
+			standby.Prepend, standby.MED, standby.NodeSelectors = 3, 10, rack("b")
+			s.BGPAdvertisements = append(s.BGPAdvertisements, standby)
+		}, []string{"tor 198.51.100.1/32 pref=100"}},
 		{"peers filter", func(s *lb.Snapshot) {
 			s.Peers = append(s.Peers, peer("tor2"))
 			more := advertisement("more")

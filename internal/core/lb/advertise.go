@@ -45,6 +45,8 @@ type BGPAdvertisement struct {
 	AggregationLength   int // IPv4 prefix length
 	AggregationLengthV6 int // IPv6 prefix length
 	LocalPref           uint32
+	Prepend             uint8            `json:",omitzero"` // how often the AS number is repeated
+	MED                 uint32           `json:",omitzero"` // 0: none
 	Communities         []uint32         // RFC 1997, sorted
 	LargeCommunities    []LargeCommunity // RFC 8092, sorted
 	Peers               []string         // nil means all; sorted

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"slices"
 	"time"
 
 	packet "github.com/osrg/gobgp/v3/pkg/packet/bgp"
@@ -213,12 +214,16 @@ func (e *encoder) updates(u bgp.Update) []*packet.BGPMessage {
 
 // attributes returns all attributes but MP_REACH_NLRI, by type.
 func (e *encoder) attributes(a bgp.Update) []packet.PathAttributeInterface {
+	length := 1 + int(a.Prepend) // of the AS path
 	attrs := []packet.PathAttributeInterface{
 		packet.NewPathAttributeOrigin(packet.BGP_ORIGIN_ATTR_TYPE_IGP),
-		packet.NewPathAttributeAsPath(e.path()),
+		packet.NewPathAttributeAsPath(e.path(length)),
 	}
 	if a.Family == lb.IPv4 && a.NextHop.Is4() {
 		attrs = append(attrs, packet.NewPathAttributeNextHop(a.NextHop.String()))
+	}
+	if a.MED > 0 {
+		attrs = append(attrs, packet.NewPathAttributeMultiExitDisc(a.MED))
 	}
 	if e.internal {
 		attrs = append(attrs, packet.NewPathAttributeLocalPref(a.LocalPref))
@@ -230,7 +235,7 @@ func (e *encoder) attributes(a bgp.Update) []packet.PathAttributeInterface {
 		attrs = append(attrs, packet.NewPathAttributeExtendedCommunities([]packet.ExtendedCommunityInterface{e.bandwidth(a.Bandwidth)}))
 	}
 	if !e.internal && !e.fourByteAS && e.localAS > math.MaxUint16 {
-		attrs = append(attrs, packet.NewPathAttributeAs4Path([]*packet.As4PathParam{packet.NewAs4PathParam(packet.BGP_ASPATH_ATTR_TYPE_SEQ, []uint32{e.localAS})}))
+		attrs = append(attrs, packet.NewPathAttributeAs4Path([]*packet.As4PathParam{e.path4(length)}))
 	}
 	if len(a.Large) > 0 {
 		large := make([]*packet.LargeCommunity, len(a.Large))
@@ -242,14 +247,18 @@ func (e *encoder) attributes(a bgp.Update) []packet.PathAttributeInterface {
 	return attrs
 }
 
-func (e *encoder) path() []packet.AsPathParamInterface {
+func (e *encoder) path(length int) []packet.AsPathParamInterface {
 	switch {
 	case e.internal:
 		return nil
 	case e.fourByteAS:
-		return []packet.AsPathParamInterface{packet.NewAs4PathParam(packet.BGP_ASPATH_ATTR_TYPE_SEQ, []uint32{e.localAS})}
+		return []packet.AsPathParamInterface{e.path4(length)}
 	}
-	return []packet.AsPathParamInterface{packet.NewAsPathParam(packet.BGP_ASPATH_ATTR_TYPE_SEQ, []uint16{twoBytes(e.localAS)})}
+	return []packet.AsPathParamInterface{packet.NewAsPathParam(packet.BGP_ASPATH_ATTR_TYPE_SEQ, slices.Repeat([]uint16{twoBytes(e.localAS)}, length))}
+}
+
+func (e *encoder) path4(length int) *packet.As4PathParam {
+	return packet.NewAs4PathParam(packet.BGP_ASPATH_ATTR_TYPE_SEQ, slices.Repeat([]uint32{e.localAS}, length))
 }
 
 // bandwidth returns the link bandwidth community. Over an external session it

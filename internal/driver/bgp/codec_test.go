@@ -79,6 +79,7 @@ func TestUpdates(t *testing.T) {
 	t.Parallel()
 	v4, v6 := []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}, []netip.Prefix{netip.MustParsePrefix("2001:db8:ff::/64")}
 	attributes := bgp.Attributes{LocalPref: 200, Communities: []uint32{1, bgp.GracefulShutdown}, Large: []lb.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}}, Bandwidth: 125000}
+	standby := bgp.Update{Attributes: bgp.Attributes{Prepend: 2, MED: 50}, Family: lb.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4}
 	tests := []struct {
 		name    string
 		encoder encoder
@@ -96,6 +97,18 @@ func TestUpdates(t *testing.T) {
 		{
 			"router with two-byte AS", encoder{localAS: 4200000001}, bgp.Update{Family: lb.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4},
 			"[198.51.100.1/32] {Origin: i} {AsPath: 23456} {Nexthop: 192.0.2.1} 4200000001",
+		},
+		{
+			"prepend and MED", encoder{localAS: 64512, fourByteAS: true}, standby,
+			"[198.51.100.1/32] {Origin: i} {AsPath: 64512 64512 64512} {Nexthop: 192.0.2.1} {Med: 50}",
+		},
+		{
+			"prepend and MED, internal", encoder{localAS: 64512, internal: true, fourByteAS: true}, standby,
+			"[198.51.100.1/32] {Origin: i} {AsPath: } {Nexthop: 192.0.2.1} {Med: 50} {LocalPref: 0}",
+		},
+		{
+			"prepend and MED, router with two-byte AS", encoder{localAS: 4200000001}, standby,
+			"[198.51.100.1/32] {Origin: i} {AsPath: 23456 23456 23456} {Nexthop: 192.0.2.1} {Med: 50} 4200000001 4200000001 4200000001",
 		},
 		{
 			"IPv6", encoder{localAS: 64512, fourByteAS: true}, bgp.Update{Family: lb.IPv6, NextHop: netip.MustParseAddr("2001:db8::1"), Prefixes: v6},
@@ -155,7 +168,7 @@ func TestManyPrefixes(t *testing.T) {
 		many := make([]uint32, 250)
 		large := make([]lb.LargeCommunity, 200)
 		for _, m := range []bgp.Message{
-			bgp.Update{Family: f, NextHop: next, Prefixes: prefixes, Attributes: bgp.Attributes{Communities: many, Large: large}},
+			bgp.Update{Family: f, NextHop: next, Prefixes: prefixes, Attributes: bgp.Attributes{Communities: many, Large: large, Prepend: 32, MED: 1}},
 			bgp.Update{Family: f, Prefixes: prefixes},
 		} {
 			got := map[string]bool{}

@@ -111,6 +111,8 @@ func (s *subject) bgpAdvertisement(obj *v1beta1.BGPAdvertisement, pools []*v1bet
 		AggregationLength:   int(either(spec.AggregationLength, 32)),
 		AggregationLengthV6: int(either(spec.AggregationLengthV6, 128)),
 		LocalPref:           either(spec.LocalPref, defaultLocalPref),
+		Prepend:             uint8(spec.ASPathPrepend),
+		MED:                 spec.MED,
 		WeightByEndpoints:   spec.Weighted == v1beta1.BGPWeightedEndpoints,
 	}
 	s.resolveCommunities(&a, spec.Communities, aliases)

@@ -94,10 +94,10 @@ func TestBGPAdvertisement(t *testing.T) {
 		problems   []string
 	}{
 		{"defaults", `{}`, []lb.BGPAdvertisement{base}, nil},
-		{"all fields", `{aggregationLength: 24, aggregationLengthV6: 64, localPref: 0, peers: [r2, r1], weighted: endpoints, communities: ["65535:1", blackhole, far, "large:1:2:3", "65535:1"]}`,
+		{"all fields", `{aggregationLength: 24, aggregationLengthV6: 64, localPref: 0, asPathPrepend: 3, med: 50, peers: [r2, r1], weighted: endpoints, communities: ["65535:1", blackhole, far, "large:1:2:3", "65535:1"]}`,
 			with(func(a *lb.BGPAdvertisement) {
 				a.AggregationLength, a.AggregationLengthV6, a.LocalPref, a.WeightByEndpoints = 24, 64, 0, true
-				a.Peers = []string{"r1", "r2"}
+				a.Peers, a.Prepend, a.MED = []string{"r1", "r2"}, 3, 50
 				a.Communities = []uint32{65535<<16 | 1, 65535<<16 | 666}
 				a.LargeCommunities = []lb.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}, {Global: 64512, Local1: 1, Local2: 2}}
 			}), nil},

@@ -82,6 +82,15 @@ spec:
                 maximum: 128
                 minimum: 1
                 type: integer
+              asPathPrepend:
+                description: |-
+                  asPathPrepend is how often the nodes repeat their AS number in the AS
+                  path, towards peers of another AS. Routers prefer the shorter path. If
+                  several advertisements give a route, the highest value counts.
+                format: int32
+                maximum: 32
+                minimum: 0
+                type: integer
               communities:
                 description: |-
                   communities are added to the announcement: standard communities
@@ -190,6 +199,15 @@ spec:
                   localPref is the LOCAL_PREF attribute, sent to peers of the same AS
                   only. Absent: 100. If several advertisements with serviceSelectors
                   select a Service, the highest value counts.
+                format: int64
+                maximum: 4294967295
+                minimum: 0
+                type: integer
+              med:
+                description: |-
+                  med is the MULTI_EXIT_DISC attribute. Of routes from the same AS, routers
+                  prefer the one with the lower value. 0 sends none, which routers take for
+                  0. If several advertisements give a route, the highest value counts.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
