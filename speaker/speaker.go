@@ -186,9 +186,14 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 	network := links.New(log.With(telemetry.KeyComponent, "links"), relinked, reruled, renumbered)
 	answers := rawl2.New(o.L2, log.With(telemetry.KeyComponent, "l2"))
 	proxy := healthport.NewProxy(healthport.ProxyURL)
+	var gatewaysFile string
+	if o.SavedPlan != "" {
+		gatewaysFile = o.SavedPlan + ".gateways"
+	}
 	routers := routes.New(routes.Config{
 		Node: lb.NodeName(o.NodeName), AnnounceDelay: o.BGPAnnounceDelay, DrainWait: o.BGPDrainWait, NoBFD: o.NoBFD,
 		Links: network.Snapshot, LinksChanged: relinked, Changed: wake.report.Poke, Logger: log,
+		Gateways: links.DefaultGateways, GatewaysFile: gatewaysFile,
 		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
 			var obj corev1.Secret
 			return &obj, client.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)

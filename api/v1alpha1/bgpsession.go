@@ -49,6 +49,11 @@ type BGPSessionStatus struct {
 	// +optional
 	Peer string `json:"peer,omitempty"`
 
+	// gateway is the default gateway that the session is with, as
+	// ADDRESS%INTERFACE, if the BGPPeer has defaultGateways.
+	// +optional
+	Gateway string `json:"gateway,omitempty"`
+
 	// peerAddress is the address of the router, as found.
 	// +optional
 	PeerAddress string `json:"peerAddress,omitempty"`

@@ -42,22 +42,29 @@ type DynamicASN string
 // BGPPeerSpec holds the settings of the BGP session. Both versions of BGPPeer
 // use it.
 //
-// +kubebuilder:validation:XValidation:rule="(has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN)",message="neither peerASN nor dynamicASN is set: set peerASN to the AS number of the router, or dynamicASN to internal or external"
+// +kubebuilder:validation:XValidation:rule="has(self.myASN) || (has(self.fromNode) && has(self.fromNode.myASN))",fieldPath=".myASN",reason="FieldValueRequired",message="set myASN to the AS number of the nodes, or set fromNode.myASN"
+// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.myASN)) || !(has(self.myASN) || (has(self.localASN) && self.localASN != 0))",fieldPath=".fromNode.myASN",message="fromNode.myASN excludes myASN and localASN: remove them"
+// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.peerASN)) || !((has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN))",fieldPath=".fromNode.peerASN",message="fromNode.peerASN excludes peerASN and dynamicASN: remove them"
+// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.sourceAddress)) || !(has(self.sourceAddress) && size(self.sourceAddress) > 0)",fieldPath=".fromNode.sourceAddress",message="fromNode.sourceAddress excludes sourceAddress: remove one of them"
+// +kubebuilder:validation:XValidation:rule="!(has(self.fromNode) && has(self.fromNode.peerAddress)) || !((has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0) || has(self.defaultGateways))",fieldPath=".fromNode.peerAddress",message="fromNode.peerAddress excludes peerAddress, interface and defaultGateways: remove them"
+// +kubebuilder:validation:XValidation:rule="!has(self.defaultGateways) || !((has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0) || (has(self.vrf) && size(self.vrf) > 0))",fieldPath=".defaultGateways",message="defaultGateways excludes peerAddress, interface and vrf: remove them"
+// +kubebuilder:validation:XValidation:rule="(has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN) || (has(self.fromNode) && has(self.fromNode.peerASN))",message="neither peerASN nor dynamicASN is set: set peerASN to the AS number of the router, or dynamicASN to internal or external"
 // +kubebuilder:validation:XValidation:rule="!(has(self.peerASN) && self.peerASN != 0) || !has(self.dynamicASN)",fieldPath=".dynamicASN",messageExpression="'dynamicASN ' + self.dynamicASN + ' and peerASN exclude each other: remove one of them'"
-// +kubebuilder:validation:XValidation:rule="(has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0)",message="neither peerAddress nor interface is set: set peerAddress to the address of the router, or interface to the network interface behind which it is"
+// +kubebuilder:validation:XValidation:rule="(has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface) > 0) || has(self.defaultGateways) || (has(self.fromNode) && has(self.fromNode.peerAddress))",message="neither peerAddress nor interface is set: set peerAddress to the address of the router, or interface to the network interface behind which it is, or defaultGateways, or fromNode.peerAddress"
 // +kubebuilder:validation:XValidation:rule="!(has(self.peerAddress) && size(self.peerAddress) > 0) || !(has(self.interface) && size(self.interface) > 0)",fieldPath=".interface",messageExpression="'interface ' + self.interface + ' and peerAddress ' + self.peerAddress + ' exclude each other: remove one of them'"
 // +kubebuilder:validation:XValidation:rule="!(has(self.password) && size(self.password) > 0) || !(has(self.passwordSecret) && has(self.passwordSecret.name) && size(self.passwordSecret.name) > 0)",fieldPath=".passwordSecret",messageExpression="'passwordSecret ' + self.passwordSecret.name + ' and password exclude each other: remove password'"
-// +kubebuilder:validation:XValidation:rule="!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN) && self.peerASN == self.myASN) || (has(self.dynamicASN) && self.dynamicASN == 'internal'))",fieldPath=".ebgpMultiHop",message="ebgpMultiHop true is for a peer of another AS, but peerASN is the same as myASN (or dynamicASN is internal): remove ebgpMultiHop, or correct peerASN"
+// +kubebuilder:validation:XValidation:rule="!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN) && has(self.myASN) && self.peerASN == self.myASN) || (has(self.dynamicASN) && self.dynamicASN == 'internal'))",fieldPath=".ebgpMultiHop",message="ebgpMultiHop true is for a peer of another AS, but peerASN is the same as myASN (or dynamicASN is internal): remove ebgpMultiHop, or correct peerASN"
 // +kubebuilder:validation:XValidation:rule="!has(self.keepaliveTime) || !self.keepaliveTime.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$') || (has(self.holdTime) && !self.holdTime.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')) || duration(self.keepaliveTime) <= (has(self.holdTime) ? duration(self.holdTime) : duration('90s'))",fieldPath=".keepaliveTime",messageExpression="'keepaliveTime ' + self.keepaliveTime + ' is longer than holdTime ' + (has(self.holdTime) ? self.holdTime : '90s') + ': make it a third of holdTime, or remove it'"
 type BGPPeerSpec struct {
-	// myASN is the AS number of the nodes.
-	// +required
+	// myASN is the AS number of the nodes. Set either myASN or fromNode.myASN.
+	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=4294967295
-	MyASN uint32 `json:"myASN"`
+	MyASN uint32 `json:"myASN,omitempty"`
 
-	// peerASN is the AS number of the router. Set either peerASN or dynamicASN.
+	// peerASN is the AS number of the router. Set one of peerASN, dynamicASN
+	// and fromNode.peerASN.
 	// +optional
 	// +kubebuilder:validation:Format=int64
 	// +kubebuilder:validation:Minimum=0
@@ -77,8 +84,8 @@ type BGPPeerSpec struct {
 	// +kubebuilder:validation:Maximum=4294967295
 	LocalASN uint32 `json:"localASN,omitempty"`
 
-	// peerAddress is the address of the router. Set either peerAddress or
-	// interface.
+	// peerAddress is the address of the router. Set one of peerAddress,
+	// interface, defaultGateways and fromNode.peerAddress.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || isIP(self)",messageExpression="'peerAddress \"' + self + '\" is no IP address: write one such as 192.0.2.1 or 2001:db8::1, without a prefix length; for a link-local address use interface'"
@@ -90,6 +97,15 @@ type BGPPeerSpec struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	Interface string `json:"interface,omitempty"`
+
+	// defaultGateways gives each node a session with each of its default
+	// gateways. A session goes on when its default route disappears.
+	// +optional
+	DefaultGateways *DefaultGateways `json:"defaultGateways,omitempty"`
+
+	// fromNode takes values from labels or annotations of each node.
+	// +optional
+	FromNode *PeerFromNode `json:"fromNode,omitempty"`
 
 	// sourceAddress is the local address of the session.
 	// +optional
@@ -188,6 +204,92 @@ type BGPPeerSpec struct {
 	// +optional
 	// +kubebuilder:default=false
 	DisableMP bool `json:"disableMP,omitempty"`
+}
+
+// DefaultGateways says which gateways of the default routes in the main table
+// of a node are routers to connect to.
+type DefaultGateways struct {
+	// within are the networks in which a gateway must be, all of one family,
+	// such as 10.0.0.0/16. Link-local gateways are within fe80::/64.
+	// +required
+	Within Networks `json:"within"`
+
+	// interfaces are the uplinks. Default routes on other interfaces do not
+	// count. If empty, all interfaces count. Link-local gateways need the list.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=15
+	Interfaces []string `json:"interfaces,omitempty"`
+}
+
+// Networks are prefixes of one family.
+// +listType=atomic
+// +kubebuilder:validation:MinItems=1
+// +kubebuilder:validation:MaxItems=64
+// +kubebuilder:validation:items:MaxLength=64
+// +kubebuilder:validation:items:XValidation:rule="isCIDR(self)",messageExpression="'within: \"' + self + '\" is no network: write one such as 10.0.0.0/16 or 2001:db8::/48'"
+// +kubebuilder:validation:XValidation:rule="self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))",message="within has IPv4 and IPv6 networks: use one family, and dualStackAddressFamily or a second BGPPeer for the other one"
+type Networks []string
+
+// PeerFromNode names the labels or annotations of a node that stand for fields
+// of the BGPPeer. A kubelet can label its own node, so each value has limits.
+type PeerFromNode struct {
+	// peerAddress is the address of the router.
+	// +optional
+	PeerAddress *AddressFromNode `json:"peerAddress,omitempty"`
+
+	// sourceAddress is the local address of the session.
+	// +optional
+	SourceAddress *AddressFromNode `json:"sourceAddress,omitempty"`
+
+	// myASN is the AS number of the node.
+	// +optional
+	MyASN *ASNFromNode `json:"myASN,omitempty"`
+
+	// peerASN is the AS number of the router.
+	// +optional
+	PeerASN *ASNFromNode `json:"peerASN,omitempty"`
+}
+
+// AddressFromNode is an address in a label or an annotation of a node.
+type AddressFromNode struct {
+	// key names the label. If it begins with heraldlb.io/, an annotation of
+	// this name counts first. Labels cannot hold IPv6 addresses.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=317
+	Key string `json:"key"`
+
+	// within are the networks in which the address must be, all of one family.
+	// +required
+	Within Networks `json:"within"`
+}
+
+// ASNFromNode is an AS number in a label or an annotation of a node.
+// +kubebuilder:validation:XValidation:rule="self.min <= self.max",fieldPath=".max",message="max is less than min: exchange them"
+type ASNFromNode struct {
+	// key names the label. If it begins with heraldlb.io/, an annotation of
+	// this name counts first.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=317
+	Key string `json:"key"`
+
+	// min is the lowest AS number that a node may give.
+	// +required
+	// +kubebuilder:validation:Format=int64
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=4294967295
+	Min uint32 `json:"min"`
+
+	// max is the highest AS number that a node may give.
+	// +required
+	// +kubebuilder:validation:Format=int64
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=4294967295
+	Max uint32 `json:"max"`
 }
 
 // SecretReference names a Secret.

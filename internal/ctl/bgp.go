@@ -20,7 +20,8 @@ import (
 // Session is the session of a node with a router: one that the plan wants, one
 // that the node reports, or both.
 type Session struct {
-	Node    string `json:"node"`
+	Node string `json:"node"`
+	// Peer is the name of the BGPPeer. For a default gateway, it is a bgp.SessionName.
 	Peer    string `json:"peer"`
 	Address string `json:"address,omitempty"`
 	// State is what the node reports; empty: it reports nothing.
@@ -65,14 +66,15 @@ type BGPFilter struct {
 	Service    lb.ServiceKey // for routes
 }
 
-func (f *BGPFilter) admits(node, peer string) bool {
+func (f *BGPFilter) admits(node, session string) bool {
+	peer, _ := bgp.SplitName(session)
 	return (f.Node == "" || f.Node == node) && (f.Peer == "" || f.Peer == peer)
 }
 
 // wanted is what one node wants of BGP. Passwords are of no interest here.
-func wanted(s *lb.Snapshot, node lb.NodeName) bgp.Wanted {
-	plan := announce.Plan(s, node)
-	return bgp.Plan(s, node, plan.BGP, bgp.Inputs{Secret: noPassword})
+func (v *View) wanted(s *lb.Snapshot, node lb.NodeName, announcements []announce.Announcement) bgp.Wanted {
+	r := bgp.Resolver{Node: node, Known: v.gateways[node]} // only the node sees its default routes
+	return bgp.Plan(r.Resolve(s, func() []bgp.Gateway { return nil }, nil), node, announcements, bgp.Inputs{Secret: noPassword})
 }
 
 func noPassword(string) (bgp.Password, error) { return "", nil }
@@ -84,7 +86,7 @@ func (v *View) eachSession(f BGPFilter, do func(lb.NodeName, *bgp.Session, *bgp.
 		if f.Node != "" && f.Node != string(node) {
 			continue
 		}
-		w := wanted(&v.snap, node)
+		w := v.wanted(&v.snap, node, announce.Plan(&v.snap, node).BGP)
 		for j := range w.Sessions {
 			if f.admits(string(node), w.Sessions[j].Peer) {
 				do(node, &w.Sessions[j], &w)
@@ -130,7 +132,7 @@ func (v *View) Sessions(f BGPFilter) ([]Session, error) {
 }
 
 func sessionNames(o *v1alpha1.BGPSession) (node, peer string) {
-	return cmp.Or(o.Status.Node, o.Labels[api.LabelNode]), cmp.Or(o.Status.Peer, o.Labels[api.LabelPeer])
+	return cmp.Or(o.Status.Node, o.Labels[api.LabelNode]), bgp.SessionName(cmp.Or(o.Status.Peer, o.Labels[api.LabelPeer]), o.Status.Gateway)
 }
 
 func reported(o *v1alpha1.BGPSession) Session {

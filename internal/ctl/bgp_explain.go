@@ -65,10 +65,10 @@ func (v *View) paths(svc *lb.Service, f BGPFilter) []Path {
 			out = append(out, path(string(node.Name), "", why, fixOf(why.Code)))
 			continue
 		}
-		w := wanted(snap, node.Name)
+		w := v.wanted(snap, node.Name, announce.Plan(snap, node.Name).BGP)
 		for p := range v.snap.Peers {
 			if peer := &v.snap.Peers[p]; f.admits(string(node.Name), peer.Name) {
-				out = append(out, v.path(svc, node, peer, &w))
+				out = append(out, v.pathsTo(svc, node, peer, &w)...)
 			}
 		}
 		if len(v.snap.Peers) == 0 {
@@ -115,15 +115,23 @@ func fixOf(code reason.Code) string {
 	return info.Fix
 }
 
-// path explains one node and one router; the node may announce the Service.
-func (v *View) path(svc *lb.Service, node *lb.Node, peer *lb.Peer, w *bgp.Wanted) Path {
-	i := slices.IndexFunc(w.Sessions, func(s bgp.Session) bool { return s.Peer == peer.Name })
-	if i < 0 {
-		return path(string(node.Name), peer.Name, reason.New(reason.NodeNoPeer, "the BGPPeer does not select the node"),
-			"Change nodeSelectors of the BGPPeer, or the labels of the node.")
+// pathsTo explains the sessions that one node has for one BGPPeer; the node may announce the Service.
+func (v *View) pathsTo(svc *lb.Service, node *lb.Node, peer *lb.Peer, w *bgp.Wanted) (out []Path) {
+	for i := range w.Sessions {
+		if name, _ := bgp.SplitName(w.Sessions[i].Peer); name == peer.Name {
+			out = append(out, v.path(svc, node, &w.Sessions[i], w))
+		}
 	}
-	session := &w.Sessions[i]
-	at := func(why reason.Reason, fix string) Path { return path(string(node.Name), peer.Name, why, fix) }
+	if out == nil {
+		return []Path{path(string(node.Name), peer.Name, reason.New(reason.NodeNoPeer, "the BGPPeer does not select the node"),
+			"Change nodeSelectors of the BGPPeer, or the labels of the node.")}
+	}
+	return out
+}
+
+// path explains one session.
+func (v *View) path(svc *lb.Service, node *lb.Node, session *bgp.Session, w *bgp.Wanted) Path {
+	at := func(why reason.Reason, fix string) Path { return path(string(node.Name), session.Peer, why, fix) }
 	routes := v.routes(node.Name, session, w, svc.Key)
 	if len(routes) == 0 {
 		return at(v.noRoute(svc, node, session))
@@ -213,6 +221,7 @@ func after(text string) string {
 // noRoute says why a session that exists carries no route of the Service.
 func (v *View) noRoute(svc *lb.Service, node *lb.Node, session *bgp.Session) (reason.Reason, string) {
 	covering, others := []string{}, []string{}
+	peer, _ := bgp.SplitName(session.Peer)
 	for i := range v.snap.BGPAdvertisements {
 		ad := &v.snap.BGPAdvertisements[i]
 		pools := slices.ContainsFunc(svc.Assigned, func(ip netip.Addr) bool {
@@ -223,13 +232,13 @@ func (v *View) noRoute(svc *lb.Service, node *lb.Node, session *bgp.Session) (re
 			continue
 		}
 		covering = append(covering, ad.Name)
-		if len(ad.Peers) > 0 && !slices.Contains(ad.Peers, session.Peer) {
+		if len(ad.Peers) > 0 && !slices.Contains(ad.Peers, peer) {
 			others = append(others, ad.Name)
 		}
 	}
 	if len(covering) > 0 && len(covering) == len(others) {
 		return reason.New(reason.NodeNoPeer, "peers of BGPAdvertisement %s does not name it", enumerate(others, 3)),
-			fmt.Sprintf("Add %s to peers of the BGPAdvertisement.", session.Peer)
+			fmt.Sprintf("Add %s to peers of the BGPAdvertisement.", peer)
 	}
 	carried := func(ip netip.Addr) bool { return ip.Is4() && session.Key.V4 || ip.Is6() && session.Key.V6 }
 	if !slices.ContainsFunc(svc.Assigned, carried) {

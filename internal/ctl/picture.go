@@ -5,6 +5,8 @@ package ctl
 import (
 	"fmt"
 	"slices"
+
+	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
 // Picture is what heraldctl ui draws: what other commands say, at one moment.
@@ -34,6 +36,9 @@ func (v *View) Picture() (Picture, error) {
 	}
 	if slices.ContainsFunc(addresses, func(a Address) bool { return len(a.Nodes) > mostDrawn }) {
 		p.Notes = append(slices.Clip(p.Notes), fmt.Sprintf("Only %d of the nodes that announce an address are drawn.", mostDrawn))
+	}
+	for i := range p.Sessions { // a BGPPeer is drawn as one router
+		p.Sessions[i].Peer, _ = bgp.SplitName(p.Sessions[i].Peer)
 	}
 	for i := range addresses {
 		addresses[i].Nodes = addresses[i].Nodes[:min(len(addresses[i].Nodes), mostDrawn)]

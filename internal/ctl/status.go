@@ -15,7 +15,6 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -261,7 +260,7 @@ func (v *View) peerings() []Session {
 	out := []Session{}
 	for i := range v.snap.Nodes {
 		node := v.snap.Nodes[i].Name
-		wanted := bgp.Plan(&v.snap, node, nil, bgp.Inputs{Secret: noPassword})
+		wanted := v.wanted(&v.snap, node, nil)
 		for j := range wanted.Sessions {
 			out = append(out, v.session(node, &wanted.Sessions[j]))
 		}

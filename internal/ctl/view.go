@@ -37,6 +37,7 @@ type View struct {
 	objects  map[lb.ServiceKey]*corev1.Service
 	reported map[lb.ServiceKey][]owner
 	sessions map[[2]string]*v1alpha1.BGPSession           // by node and peer
+	gateways map[lb.NodeName][]string                     // the names of the sessions with default gateways
 	states   map[string]*v1beta1.ConfigurationStateStatus // by node
 	ready    map[[2]string]bool                           // by component and node, and by component alone
 }
@@ -44,7 +45,7 @@ type View struct {
 // Look runs the planners. The cluster must not change afterwards.
 func Look(c *Cluster) *View {
 	v := &View{
-		cluster: c, reported: c.owners(), kept: map[lb.ServiceKey]lb.NodeName{},
+		cluster: c, reported: c.owners(), kept: map[lb.ServiceKey]lb.NodeName{}, gateways: map[lb.NodeName][]string{},
 		objects: map[lb.ServiceKey]*corev1.Service{}, sessions: map[[2]string]*v1alpha1.BGPSession{}, ready: map[[2]string]bool{},
 	}
 	for _, s := range c.Services {
@@ -53,6 +54,9 @@ func Look(c *Cluster) *View {
 	for _, s := range c.Sessions {
 		node, peer := sessionNames(s)
 		v.sessions[[2]string{node, peer}] = s
+		if s.Status.Gateway != "" {
+			v.gateways[lb.NodeName(node)] = append(v.gateways[lb.NodeName(node)], peer)
+		}
 	}
 	v.states = map[string]*v1beta1.ConfigurationStateStatus{}
 	for _, s := range c.States {

@@ -77,7 +77,12 @@ func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 }
 
 func stripNode(n *corev1.Node) {
+	annotations := n.Annotations
 	stripMeta(&n.ObjectMeta)
+	maps.DeleteFunc(annotations, func(k, _ string) bool { return !strings.HasPrefix(k, api.GroupHerald+"/") })
+	if len(annotations) > 0 { // a BGPPeer may take values from them
+		n.Annotations = annotations
+	}
 	n.Spec = corev1.NodeSpec{PodCIDRs: n.Spec.PodCIDRs, Unschedulable: n.Spec.Unschedulable}
 	for i := range n.Status.Conditions { // without the time of the last heartbeat
 		c := &n.Status.Conditions[i]

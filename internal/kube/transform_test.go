@@ -153,6 +153,16 @@ func TestStripOthers(t *testing.T) {
 	}
 }
 
+// TestStripNodeAnnotations: a BGPPeer may take values from those of Herald.
+func TestStripNodeAnnotations(t *testing.T) {
+	t.Parallel()
+	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{"heraldlb.io/router": "2001:db8::1", "example.com/password": "x"}}}
+	stripNode(n)
+	if diff := cmp.Diff(map[string]string{"heraldlb.io/router": "2001:db8::1"}, n.Annotations); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 // TestStripQuota: a quota changes with every Pod of its namespace. That may wake nobody.
 func TestStripQuota(t *testing.T) {
 	t.Parallel()

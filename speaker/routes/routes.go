@@ -69,12 +69,12 @@ type healthPorts interface {
 	Changed() <-chan struct{}
 }
 
-// bfdEvery is the time between two looks for something that keeps BFD down. No event
-// tells of that.
+// bfdEvery is the time between two looks for something that keeps BFD down, and for new default
+// gateways. No event tells of these.
 const bfdEvery = 5 * time.Second
 
-// Config is the configuration of Routes. All fields but the two durations and
-// NoBFD are required.
+// Config is the configuration of Routes. All fields but the two durations,
+// NoBFD and GatewaysFile are required.
 type Config struct {
 	// Node is the node this speaker runs on.
 	Node lb.NodeName
@@ -90,6 +90,10 @@ type Config struct {
 	Links func() []links.Link
 	// LinksChanged is signalled when they change.
 	LinksChanged <-chan struct{}
+	// Gateways returns the default gateways of this node.
+	Gateways func() ([]bgp.Gateway, error)
+	// GatewaysFile keeps the gateways in use for the next speaker.
+	GatewaysFile string
 	// Changed is called when State changed. It must not block.
 	Changed func()
 	Logger  *slog.Logger
@@ -102,6 +106,7 @@ type Routes struct {
 	ports     healthPorts
 	detector  *detector
 	passwords *passwords
+	peers     *peers // only loop uses it
 	gate      bgp.ProxyGate
 	plans     latest.Value[plan]
 	beside    latest.Value[bgp.ControlPlane]
@@ -139,6 +144,7 @@ func New(cfg Config) *Routes {
 func assemble(cfg Config, sessions bgpSessions, failures bfdSessions, ports healthPorts) *Routes {
 	return &Routes{
 		cfg: cfg, sessions: sessions, ports: ports, passwords: &passwords{cfg.ReadSecret, latest.New[[]string](), latest.New[secrets]()},
+		peers:    newPeers(cfg),
 		detector: newDetector(failures, cfg.Links, sessions.Lost, cfg.Changed, cfg.Logger.With(telemetry.KeyComponent, "bfd")),
 		gate:     bgp.ProxyGate{Delay: cfg.AnnounceDelay, Health: ports.Health}, plans: latest.New[plan](), beside: latest.New[bgp.ControlPlane](),
 	}
@@ -229,14 +235,17 @@ func (r *Routes) loop(ctx context.Context) {
 				bfd = now
 				r.cfg.Changed()
 			}
-			continue
+			if p.snapshot == nil || !r.peers.look(p.snapshot, r.sessions.State()) {
+				continue
+			}
 		}
 		if p.snapshot == nil {
 			continue
 		}
 		due, again := r.gate.Step(p.announcements, time.Now())
 		r.ports.Set(r.hosts(p.snapshot), r.gate.Ports())
-		r.apply(bgp.Plan(p.snapshot, r.cfg.Node, due, bgp.Inputs{Secret: r.secrets.get, NoBFD: r.cfg.NoBFD, ControlPlane: r.controlPlane}))
+		r.peers.resolve(p.snapshot, r.sessions.State())
+		r.apply(bgp.Plan(r.peers.plain, r.cfg.Node, due, bgp.Inputs{Secret: r.secrets.get, NoBFD: r.cfg.NoBFD, ControlPlane: r.controlPlane}))
 		if again == 0 {
 			again = time.Hour
 		}
@@ -279,7 +288,7 @@ func (r *Routes) apply(w bgp.Wanted) {
 // alone.
 func (r *Routes) leave(p plan) {
 	due, _ := r.gate.Step(p.announcements, time.Now())
-	draining := bgp.Plan(p.snapshot, r.cfg.Node, due, bgp.Inputs{Secret: r.secrets.get, Draining: true, ControlPlane: r.controlPlane})
+	draining := bgp.Plan(r.peers.plain, r.cfg.Node, due, bgp.Inputs{Secret: r.secrets.get, Draining: true, ControlPlane: r.controlPlane})
 	if !slices.ContainsFunc(draining.Sessions, func(s bgp.Session) bool { return !s.Key.GracefulRestart && len(s.Routes) > 0 }) {
 		return
 	}

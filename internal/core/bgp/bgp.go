@@ -7,6 +7,8 @@
 //	                            v
 //	Message in, time --> Machine (one connection) --> messages out, or the end and why
 //
+// Before Plan, Resolver makes plain peers of those that leave something to the node.
+//
 // Plan is a planner. Machine is the state machine of RFC 4271, section 8, cut
 // down to what a node needs that only speaks: the connection exists already
 // (the transport dials it), routes that the peer sends are not looked at, and
@@ -45,7 +47,7 @@ type ServicePeers struct {
 // Session is one wanted session with a router, with all that the node's own
 // state decides already filled in.
 type Session struct {
-	// Peer is the name of the BGPPeer object.
+	// Peer is the name of the BGPPeer object. For a default gateway, it is a SessionName.
 	Peer string
 	// Key cannot change while a session is up: another key is another session.
 	Key Key

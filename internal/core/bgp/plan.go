@@ -69,7 +69,7 @@ type planner struct {
 
 func (p *planner) session(peer *lb.Peer) Session {
 	out := Session{Peer: peer.Name, Key: p.key(peer), MultiHop: peer.EBGPMultiHop, Timers: Timers{Hold: peer.HoldTime, Keepalive: peer.KeepaliveTime, Connect: peer.ConnectTime}}
-	out.Key.Password = Password(peer.Password)
+	out.Key.Password, out.Problem, out.Notice = Password(peer.Password), peer.Problem, peer.Notice
 	if peer.PasswordSecret != "" {
 		password, err := p.in.Secret(peer.PasswordSecret)
 		switch {

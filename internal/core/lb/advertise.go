@@ -73,9 +73,15 @@ type Peer struct {
 	// LocalASN, when not 0, is shown to this peer instead of MyASN.
 	LocalASN uint32
 
-	// Exactly one of Address and Interface is set.
+	// Exactly one of Address, Interface, Gateways and FromNode.Address is set.
 	Address   netip.Addr
 	Interface string
+
+	// Gateways and FromNode leave fields to each node. bgp.Resolver fills these in.
+	Gateways Gateways `json:",omitzero"`
+	FromNode FromNode `json:",omitzero"`
+	// Problem says why bgp.Resolver could not do that. Notice says what it has taken from its memory.
+	Problem, Notice string `json:",omitempty"`
 
 	SourceAddress netip.Addr // zero: the kernel's choice
 	Port          uint16
@@ -94,6 +100,22 @@ type Peer struct {
 	DualStack       bool
 }
 
+// Gateways says which default gateways of a node are routers.
+type Gateways struct {
+	Within     []netip.Prefix // of one family; nil: none is
+	Interfaces []string       // nil means all
+}
+
+// FromNode has the fields of a Peer that labels or annotations of a node can give.
+type FromNode struct{ Address, SourceAddress, MyASN, PeerASN NodeValue }
+
+// NodeValue is an address or an AS number in a label or an annotation of a node.
+type NodeValue struct {
+	Key      string         // "": the field is not taken from the node
+	Within   []netip.Prefix // the limits of an address, of one family
+	Min, Max uint32         // the limits of an AS number
+}
+
 // Selects reports whether a node holds a session with the peer.
 func (p *Peer) Selects(n *Node) bool {
 	return len(p.NodeSelectors) == 0 || MatchesAny(p.NodeSelectors, n.Labels)
@@ -101,7 +123,18 @@ func (p *Peer) Selects(n *Node) bool {
 
 // Carries reports whether sessions with the peer carry routes of a family. An interface says nothing about the family.
 func (p *Peer) Carries(f Family) bool {
-	return p.DualStack || p.Interface != "" || p.Address.IsValid() && FamilyOf(p.Address) == f
+	like := Like(p.Address, p.Gateways.Within, p.FromNode.Address.Within)
+	return p.DualStack || p.Interface != "" || like.IsValid() && FamilyOf(like) == f
+}
+
+// Like returns an address of the family that an address has, or will have if it must be within one of the lists.
+func Like(a netip.Addr, within ...[]netip.Prefix) netip.Addr {
+	for _, list := range within {
+		if len(list) > 0 {
+			return list[0].Addr()
+		}
+	}
+	return a
 }
 
 // BFDProfile is the timing of BFD sessions (RFC 5880).

@@ -69,6 +69,8 @@ type Namespace struct {
 type Node struct {
 	Name   NodeName
 	Labels map[string]string
+	// Annotations are those that begin with heraldlb.io/.
+	Annotations map[string]string `json:",omitempty"`
 	// NetworkUnavailable is the Node condition of that name being True.
 	NetworkUnavailable bool
 	// Excluded means the node carries the label

@@ -164,3 +164,37 @@ func TestBridgePortAndGateway(t *testing.T) { //nolint:paralleltest // there is 
 	await(t, w, "port0", func(l Link) bool { return l.Silent && l.Veth })
 	await(t, w, "bridge0", func(l Link) bool { return !l.Silent && !l.Veth && l.Gateway == netip.MustParseAddr("198.51.100.1") })
 }
+
+func TestDefaultGateways(t *testing.T) { //nolint:paralleltest // the routes are those of the whole namespace
+	host, far := netnstest.Host(t), netnstest.New(t)
+	netnstest.Veth(t, host, "up1", far, "eth1")
+	netnstest.Veth(t, host, "up2", far, "eth2")
+	for _, line := range []string{
+		"address add 10.1.1.2/24 dev up1", "address add 10.1.2.2/24 dev up2",
+		"route add default metric 10 nexthop via 10.1.1.1 nexthop via 10.1.2.1",
+		"route add default metric 20 via 10.1.1.3",
+		"-4 route add default metric 30 via inet6 fe80::4 dev up2",
+		"-4 route add default metric 40 nexthop via inet6 fe80::5 dev up1 nexthop via inet6 fe80::5 dev up2",
+		"-6 route add default metric 10 nexthop via fe80::1 dev up1 nexthop via fe80::1 dev up2",
+		// These do not count.
+		"route add default metric 50 dev up1", "route add default table 200 via 10.1.1.9", "route add 0.0.0.0/1 via 10.1.1.9",
+	} {
+		if out, err := exec.CommandContext(t.Context(), "ip", strings.Fields(line)...).CombinedOutput(); err != nil {
+			t.Fatalf("ip %s: %v: %s", line, err, out)
+		}
+	}
+	gateways, err := DefaultGateways()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, g := range gateways {
+		if strings.HasPrefix(g.Interface, "up") { // other tests have routes, too
+			got = append(got, g.String())
+		}
+	}
+	want := []string{"10.1.1.1%up1", "10.1.2.1%up2", "10.1.1.3%up1", "fe80::4%up2", "fe80::5%up1", "fe80::5%up2", "fe80::1%up1", "fe80::1%up2"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}

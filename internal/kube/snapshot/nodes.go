@@ -16,7 +16,7 @@ import (
 func (b *builder) nodes(objs []*corev1.Node) []lb.Node {
 	out := make([]lb.Node, 0, len(objs))
 	for _, obj := range objs {
-		n := lb.Node{Name: lb.NodeName(obj.Name), Labels: obj.Labels}
+		n := lb.Node{Name: lb.NodeName(obj.Name), Labels: obj.Labels, Annotations: obj.Annotations}
 		// Only the label's presence counts, as for the service controller of
 		// a cloud.
 		if _, ok := obj.Labels[api.LabelExcludeNode]; ok && !b.opt.IgnoreExcludeLB {

@@ -80,13 +80,62 @@ func (s *subject) peer(obj *v1beta2.BGPPeer) lb.Peer {
 		VRF:             spec.VRF,
 		DualStack:       spec.DualStackAddressFamily,
 	}
-	if !p.Address.IsValid() && p.Interface == "" { // a connection to nowhere reaches the node itself
+	if g := spec.DefaultGateways; g != nil {
+		p.Gateways = s.gateways(g)
+	}
+	if n := spec.FromNode; n != nil {
+		p.FromNode = lb.FromNode{
+			Address: s.nodeAddress("peerAddress", n.PeerAddress), SourceAddress: s.nodeAddress("sourceAddress", n.SourceAddress),
+			MyASN: nodeASN(n.MyASN), PeerASN: nodeASN(n.PeerASN),
+		}
+	}
+	router, source := lb.Like(p.Address, p.Gateways.Within, p.FromNode.Address.Within), lb.Like(p.SourceAddress, p.FromNode.SourceAddress.Within)
+	if !router.IsValid() && p.Interface == "" { // a connection to nowhere reaches the node itself
 		s.fail(reason.BadField, "spec.peerAddress", spec.PeerAddress, "set peerAddress to an IP address, or set interface")
 	}
-	if p.Address.IsValid() && p.SourceAddress.IsValid() && p.Address.BitLen() != p.SourceAddress.BitLen() {
-		s.fail(reason.BadField, "spec.sourceAddress", spec.SourceAddress, "it is %s and peerAddress is %s: use one family", lb.FamilyOf(p.SourceAddress), lb.FamilyOf(p.Address))
+	if router.IsValid() && source.IsValid() && router.BitLen() != source.BitLen() {
+		field := "spec.sourceAddress"
+		if !p.SourceAddress.IsValid() {
+			field = "spec.fromNode.sourceAddress"
+		}
+		s.fail(reason.BadField, field, spec.SourceAddress, "it is %s and the address of the router is %s: use one family", lb.FamilyOf(source), lb.FamilyOf(router))
 	}
 	return p
+}
+
+func (s *subject) gateways(spec *v1beta1.DefaultGateways) lb.Gateways {
+	g := lb.Gateways{Within: s.networks("spec.defaultGateways.within", spec.Within), Interfaces: spec.Interfaces}
+	// Each link has the same link-local network, also that of a Pod which sends router advertisements.
+	if len(g.Interfaces) == 0 && slices.ContainsFunc(g.Within, netip.MustParsePrefix("fe80::/10").Overlaps) {
+		s.fail(reason.BadField, "spec.defaultGateways.interfaces", "", "within allows link-local gateways, which any interface can have: name the uplinks")
+	}
+	return g
+}
+
+func (s *subject) nodeAddress(field string, spec *v1beta1.AddressFromNode) lb.NodeValue {
+	if spec == nil {
+		return lb.NodeValue{}
+	}
+	return lb.NodeValue{Key: spec.Key, Within: s.networks("spec.fromNode."+field+".within", spec.Within)}
+}
+
+func nodeASN(spec *v1beta1.ASNFromNode) lb.NodeValue {
+	if spec == nil {
+		return lb.NodeValue{}
+	}
+	return lb.NodeValue{Key: spec.Key, Min: spec.Min, Max: spec.Max}
+}
+
+func (s *subject) networks(field string, texts []string) (out []netip.Prefix) {
+	for _, text := range texts {
+		p, err := netip.ParsePrefix(text)
+		if err != nil {
+			s.fail(reason.BadField, field, text, "write a network such as 10.0.0.0/16")
+			continue
+		}
+		out = append(out, p)
+	}
+	return out
 }
 
 // address parses an optional address.

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/lb"
@@ -22,6 +24,7 @@ func TestPeer(t *testing.T) {
 		Port: 179, HoldTime: 90 * time.Second, KeepaliveTime: 30 * time.Second,
 	}
 	const least = `myASN: 64512, peerASN: 64513, peerAddress: 192.0.2.1`
+	network := func(text string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(text)} }
 	tests := []struct {
 		name, spec string
 		want       func(*lb.Peer)
@@ -44,7 +47,23 @@ func TestPeer(t *testing.T) {
 		{name: "password", spec: least + `, password: secret`, want: func(p *lb.Peer) { p.Password = "secret" }},
 		{name: "no address", spec: `myASN: 1, peerASN: 2`, problem: `BadField: spec.peerAddress: set peerAddress to an IP address, or set interface`},
 		{name: "bad address", spec: `myASN: 1, peerASN: 2, peerAddress: router`, problem: `BadField: spec.peerAddress "router": set peerAddress to an IP address, or set interface`},
-		{name: "two families", spec: least + `, sourceAddress: "2001:db8::1"`, problem: `BadField: spec.sourceAddress "2001:db8::1": it is IPv6 and peerAddress is IPv4: use one family`},
+		{name: "two families", spec: least + `, sourceAddress: "2001:db8::1"`, problem: `BadField: spec.sourceAddress "2001:db8::1": it is IPv6 and the address of the router is IPv4: use one family`},
+		{name: "default gateways", spec: `myASN: 64512, peerASN: 64513, defaultGateways: {within: ["fe80::/64"], interfaces: [eth1]}`, want: func(p *lb.Peer) {
+			p.Address, p.Gateways = netip.Addr{}, lb.Gateways{Within: network("fe80::/64"), Interfaces: []string{"eth1"}}
+		}},
+		{name: "link-local gateways anywhere", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: ["::/0"]}`,
+			problem: `BadField: spec.defaultGateways.interfaces: within allows link-local gateways, which any interface can have: name the uplinks`},
+		{name: "bad network", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: [10.0.0.0/8, rack]}`,
+			problem: `BadField: spec.defaultGateways.within "rack": write a network such as 10.0.0.0/16`},
+		{name: "from the node", spec: `fromNode: {peerAddress: {key: a, within: [10.1.0.0/16]}, sourceAddress: {key: b, within: [10.2.0.0/16]},
+			myASN: {key: c, min: 1, max: 2}, peerASN: {key: d, min: 3, max: 4}}`, want: func(p *lb.Peer) {
+			p.Address, p.MyASN, p.PeerASN, p.FromNode = netip.Addr{}, 0, 0, lb.FromNode{
+				Address: lb.NodeValue{Key: "a", Within: network("10.1.0.0/16")}, SourceAddress: lb.NodeValue{Key: "b", Within: network("10.2.0.0/16")},
+				MyASN: lb.NodeValue{Key: "c", Min: 1, Max: 2}, PeerASN: lb.NodeValue{Key: "d", Min: 3, Max: 4},
+			}
+		}},
+		{name: "two families from the node", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: [10.0.0.0/8]}, fromNode: {sourceAddress: {key: a, within: ["2001:db8::/32"]}}`,
+			problem: `BadField: spec.fromNode.sourceAddress: it is IPv6 and the address of the router is IPv4: use one family`},
 		{name: "bfd", spec: least + `, bfdProfile: slow`, want: func(p *lb.Peer) { p.BFDProfile = "slow" },
 			problem: `UnknownReference: spec.bfdProfile "slow": no BFDProfile has this name: create it, or use one of fast. ` +
 				`Until then, BFD uses 10 x 300 ms`},
@@ -68,13 +87,36 @@ func TestPeer(t *testing.T) {
 			if tt.problem == "" {
 				problems = nil
 			}
-			if diff := cmp.Diff(want, got.Peers, compareAddrs); diff != "" {
+			if diff := cmp.Diff(want, got.Peers, cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 			if diff := cmp.Diff(problems, lines(got.problems)); diff != "" {
 				t.Errorf("problems (-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+// TestSessionsOfOnePeer: a node sends a family to a BGPPeer if one of its established sessions does.
+func TestSessionsOfOnePeer(t *testing.T) {
+	t.Parallel()
+	session := func(state v1alpha1.SessionState, unsent ...string) *v1alpha1.BGPSession {
+		return &v1alpha1.BGPSession{Status: v1alpha1.BGPSessionStatus{Node: "n1", Peer: "tor", State: state, UnsentFamilies: unsent}}
+	}
+	both, four, down := session(v1alpha1.SessionEstablished), session(v1alpha1.SessionEstablished, "IPv6"), session("Active")
+	for i, tt := range []struct {
+		sessions []*v1alpha1.BGPSession
+		unsent   []string
+	}{
+		{[]*v1alpha1.BGPSession{both, four}, nil},
+		{[]*v1alpha1.BGPSession{four, both}, nil},
+		{[]*v1alpha1.BGPSession{four, four}, []string{"tor"}},
+		{[]*v1alpha1.BGPSession{down, four, down}, []string{"tor"}},
+	} {
+		got := snapshot.Reports(snapshot.Objects{BGPSessions: tt.sessions}).Sessions["n1"]
+		if diff := cmp.Diff([][]string{{"tor"}, nil, tt.unsent}, [][]string{got.Up, got.Unsent[lb.IPv4], got.Unsent[lb.IPv6]}, cmpopts.EquateEmpty()); diff != "" {
+			t.Errorf("case %d (-want +got):\n%s", i, diff)
+		}
 	}
 }
 

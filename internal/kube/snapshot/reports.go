@@ -63,7 +63,7 @@ func Reports(objs Objects) announce.Reports {
 	return out
 }
 
-// sessions reads the sessions that are established.
+// sessions reads the sessions that are established. A node may have several for one BGPPeer: then one that sends a family is enough.
 func sessions(objs []*v1alpha1.BGPSession) map[lb.NodeName]announce.Sessions {
 	out := map[lb.NodeName]announce.Sessions{}
 	for _, obj := range objs {
@@ -72,12 +72,14 @@ func sessions(objs []*v1alpha1.BGPSession) map[lb.NodeName]announce.Sessions {
 		}
 		node := lb.NodeName(obj.Status.Node)
 		s := out[node]
-		s.Up = sorted(append(s.Up, obj.Status.Peer))
 		for family := range s.Unsent {
-			if slices.Contains(obj.Status.UnsentFamilies, lb.Family(family).String()) {
+			if !slices.Contains(obj.Status.UnsentFamilies, lb.Family(family).String()) {
+				s.Unsent[family] = slices.DeleteFunc(s.Unsent[family], func(peer string) bool { return peer == obj.Status.Peer })
+			} else if !slices.Contains(s.Up, obj.Status.Peer) {
 				s.Unsent[family] = sorted(append(s.Unsent[family], obj.Status.Peer))
 			}
 		}
+		s.Up = sorted(append(s.Up, obj.Status.Peer))
 		for _, text := range obj.Status.Waiting {
 			namespace, name, _ := strings.Cut(text, "/")
 			s.Waiting = append(s.Waiting, lb.ServiceKey{Namespace: namespace, Name: name})

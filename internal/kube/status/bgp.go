@@ -49,10 +49,15 @@ func BGPStatuses(who Speaker, have []*v1beta1.ServiceBGPStatus, announced []bgp.
 		if len(p.Peers) == 0 {
 			continue
 		}
+		peers := make([]string, len(p.Peers))
+		for j, session := range p.Peers {
+			peers[j], _ = bgp.SplitName(session)
+		}
+		slices.Sort(peers)
 		want = append(want, &v1beta1.ServiceBGPStatus{
 			ObjectMeta: who.metaOf(api.GenerateNameBGPStatus, p.Service.Namespace, p.Service.Name),
 			Status: v1beta1.ServiceBGPStatusStatus{
-				Node: string(who.Node), ServiceName: p.Service.Name, ServiceNamespace: p.Service.Namespace, Peers: p.Peers, Message: uncarried(p),
+				Node: string(who.Node), ServiceName: p.Service.Name, ServiceNamespace: p.Service.Namespace, Peers: slices.Compact(peers), Message: uncarried(p),
 			},
 		})
 	}
@@ -108,6 +113,7 @@ func Roughly(written, now int) bool { return 10*max(written-now, now-written) <=
 
 func (who Speaker) bgpSession(s *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession {
 	since := metav1.NewTime(s.Since.Truncate(time.Second))
+	peer, gateway := bgp.SplitName(s.Peer)
 	out := &v1alpha1.BGPSession{
 		ObjectMeta: metav1.ObjectMeta{
 			Name:            who.sessionName(s.Peer),
@@ -116,7 +122,7 @@ func (who Speaker) bgpSession(s *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession
 			OwnerReferences: who.Owners,
 		},
 		Status: v1alpha1.BGPSessionStatus{
-			Node: string(who.Node), Peer: s.Peer, State: v1alpha1.SessionState(s.State), Since: &since,
+			Node: string(who.Node), Peer: peer, Gateway: gateway, State: v1alpha1.SessionState(s.State), Since: &since,
 			LastError: bounded(s.LastError), PrefixesSent: int32(s.Prefixes), BFDState: bfd.State,
 		},
 	}
@@ -135,20 +141,21 @@ func (who Speaker) bgpSession(s *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession
 	if s.Address.IsValid() {
 		out.Status.PeerAddress = s.Address.String()
 	}
-	if len(validation.IsValidLabelValue(s.Peer)) == 0 {
-		out.Labels[api.LabelPeer] = s.Peer
+	if len(validation.IsValidLabelValue(peer)) == 0 {
+		out.Labels[api.LabelPeer] = peer
 	}
 	return out
 }
 
-// sessionName is "node.peer", or begins so if that would be too long.
-func (who Speaker) sessionName(peer string) string {
-	name := string(who.Node) + "." + peer
-	if len(name) <= validation.DNS1123SubdomainMaxLength {
+// sessionName is "node.peer", or begins so if that would be too long, or if the session is with a default gateway.
+func (who Speaker) sessionName(session string) string {
+	whole := string(who.Node) + "." + session
+	name, gateway := bgp.SplitName(whole)
+	if gateway == "" && len(name) <= validation.DNS1123SubdomainMaxLength {
 		return name
 	}
-	sum := sha256.Sum256([]byte(name))
-	return fmt.Sprintf("%s-%x", strings.TrimRight(name[:validation.DNS1123SubdomainMaxLength-17], ".-"), sum[:8])
+	sum := sha256.Sum256([]byte(whole))
+	return fmt.Sprintf("%s-%x", strings.TrimRight(name[:min(len(name), validation.DNS1123SubdomainMaxLength-17)], ".-"), sum[:8])
 }
 
 // NoBFD begins the lastError of a BGPSession while BFD does not work.

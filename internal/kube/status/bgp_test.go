@@ -239,3 +239,22 @@ func TestSessionNames(t *testing.T) {
 		t.Error("two peers have one name")
 	}
 }
+
+// TestGatewayReports: each default gateway has a BGPSession with a name that the API server accepts. All reports name the BGPPeer.
+func TestGatewayReports(t *testing.T) {
+	t.Parallel()
+	names := []string{"tor/fe80::1%eth1", "tor/fe80::1%eth2"}
+	var services []*v1beta1.ServiceBGPStatus
+	var sessions []*v1alpha1.BGPSession
+	settleBGP(t, &services, &sessions, bgp.Wanted{Services: []bgp.ServicePeers{{Service: lb.ServiceKey{Namespace: "d", Name: "a"}, Peers: names}}},
+		[]bgp.SessionState{{Peer: names[0], State: bgp.Established}, {Peer: names[1], State: bgp.Active}})
+	if len(sessions) != 2 || sessions[0].Name == sessions[1].Name || !slices.Equal(services[0].Status.Peers, []string{"tor"}) {
+		t.Fatalf("sessions %v, and peers %v; want two with different names, and tor", sessions, services[0].Status.Peers)
+	}
+	for i, s := range sessions {
+		if !strings.HasPrefix(s.Name, "n1.tor-") || len(validation.IsDNS1123Subdomain(s.Name)) > 0 || s.Labels[api.LabelPeer] != "tor" ||
+			s.Status.Peer+"/"+s.Status.Gateway != names[i] {
+			t.Errorf("session %s is reported as %+v", names[i], s)
+		}
+	}
+}

@@ -81,6 +81,11 @@ spec:
                 - Init
                 - Up
                 type: string
+              gateway:
+                description: |-
+                  gateway is the default gateway that the session is with, as
+                  ADDRESS%INTERFACE, if the BGPPeer has defaultGateways.
+                type: string
               lastError:
                 description: |-
                   lastError says why the session was closed, or why it cannot be

@@ -89,6 +89,45 @@ spec:
                   rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
                     && duration(self) >= duration('1s') && duration(self) <= duration('65535s')
                     && duration(self).getMilliseconds() % 1000 == 0
+              defaultGateways:
+                description: |-
+                  defaultGateways gives each node a session with each of its default
+                  gateways. A session goes on when its default route disappears.
+                properties:
+                  interfaces:
+                    description: |-
+                      interfaces are the uplinks. Default routes on other interfaces do not
+                      count. If empty, all interfaces count. Link-local gateways need the list.
+                    items:
+                      maxLength: 15
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  within:
+                    description: |-
+                      within are the networks in which a gateway must be, all of one family,
+                      such as 10.0.0.0/16. Link-local gateways are within fe80::/64.
+                    items:
+                      maxLength: 64
+                      type: string
+                      x-kubernetes-validations:
+                      - messageExpression: '''within: "'' + self + ''" is no network:
+                          write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                        rule: isCIDR(self)
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: 'within has IPv4 and IPv6 networks: use one family,
+                        and dualStackAddressFamily or a second BGPPeer for the other
+                        one'
+                      rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))
+                required:
+                - within
+                type: object
               disableMP:
                 default: false
                 description: disableMP has no effect any more.
@@ -124,6 +163,141 @@ spec:
                     from false to true, since'') + '' it is agreed when a session
                     opens: delete the BGPPeer and create it again'''
                   rule: self == oldSelf
+              fromNode:
+                description: fromNode takes values from labels or annotations of each
+                  node.
+                properties:
+                  myASN:
+                    description: myASN is the AS number of the node.
+                    properties:
+                      key:
+                        description: |-
+                          key names the label. If it begins with heraldlb.io/, an annotation of
+                          this name counts first.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      max:
+                        description: max is the highest AS number that a node may
+                          give.
+                        format: int64
+                        maximum: 4294967295
+                        minimum: 1
+                        type: integer
+                      min:
+                        description: min is the lowest AS number that a node may give.
+                        format: int64
+                        maximum: 4294967295
+                        minimum: 1
+                        type: integer
+                    required:
+                    - key
+                    - max
+                    - min
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .max
+                      message: 'max is less than min: exchange them'
+                      rule: self.min <= self.max
+                  peerASN:
+                    description: peerASN is the AS number of the router.
+                    properties:
+                      key:
+                        description: |-
+                          key names the label. If it begins with heraldlb.io/, an annotation of
+                          this name counts first.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      max:
+                        description: max is the highest AS number that a node may
+                          give.
+                        format: int64
+                        maximum: 4294967295
+                        minimum: 1
+                        type: integer
+                      min:
+                        description: min is the lowest AS number that a node may give.
+                        format: int64
+                        maximum: 4294967295
+                        minimum: 1
+                        type: integer
+                    required:
+                    - key
+                    - max
+                    - min
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .max
+                      message: 'max is less than min: exchange them'
+                      rule: self.min <= self.max
+                  peerAddress:
+                    description: peerAddress is the address of the router.
+                    properties:
+                      key:
+                        description: |-
+                          key names the label. If it begins with heraldlb.io/, an annotation of
+                          this name counts first. Labels cannot hold IPv6 addresses.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      within:
+                        description: within are the networks in which the address
+                          must be, all of one family.
+                        items:
+                          maxLength: 64
+                          type: string
+                          x-kubernetes-validations:
+                          - messageExpression: '''within: "'' + self + ''" is no network:
+                              write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                            rule: isCIDR(self)
+                        maxItems: 64
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: 'within has IPv4 and IPv6 networks: use one family,
+                            and dualStackAddressFamily or a second BGPPeer for the
+                            other one'
+                          rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))
+                    required:
+                    - key
+                    - within
+                    type: object
+                  sourceAddress:
+                    description: sourceAddress is the local address of the session.
+                    properties:
+                      key:
+                        description: |-
+                          key names the label. If it begins with heraldlb.io/, an annotation of
+                          this name counts first. Labels cannot hold IPv6 addresses.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      within:
+                        description: within are the networks in which the address
+                          must be, all of one family.
+                        items:
+                          maxLength: 64
+                          type: string
+                          x-kubernetes-validations:
+                          - messageExpression: '''within: "'' + self + ''" is no network:
+                              write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                            rule: isCIDR(self)
+                        maxItems: 64
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: 'within has IPv4 and IPv6 networks: use one family,
+                            and dualStackAddressFamily or a second BGPPeer for the
+                            other one'
+                          rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))
+                    required:
+                    - key
+                    - within
+                    type: object
+                type: object
               holdTime:
                 description: |-
                   holdTime is the time after which the session ends if the router is
@@ -162,7 +336,8 @@ spec:
                 minimum: 0
                 type: integer
               myASN:
-                description: myASN is the AS number of the nodes.
+                description: myASN is the AS number of the nodes. Set either myASN
+                  or fromNode.myASN.
                 format: int64
                 maximum: 4294967295
                 minimum: 1
@@ -266,16 +441,17 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               peerASN:
-                description: peerASN is the AS number of the router. Set either peerASN
-                  or dynamicASN.
+                description: |-
+                  peerASN is the AS number of the router. Set one of peerASN, dynamicASN
+                  and fromNode.peerASN.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               peerAddress:
                 description: |-
-                  peerAddress is the address of the router. Set either peerAddress or
-                  interface.
+                  peerAddress is the address of the router. Set one of peerAddress,
+                  interface, defaultGateways and fromNode.peerAddress.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
@@ -313,22 +489,51 @@ spec:
                 description: vrf is the VRF device of the session.
                 maxLength: 64
                 type: string
-            required:
-            - myASN
             type: object
             x-kubernetes-validations:
+            - fieldPath: .myASN
+              message: set myASN to the AS number of the nodes, or set fromNode.myASN
+              reason: FieldValueRequired
+              rule: has(self.myASN) || (has(self.fromNode) && has(self.fromNode.myASN))
+            - fieldPath: .fromNode.myASN
+              message: 'fromNode.myASN excludes myASN and localASN: remove them'
+              rule: '!(has(self.fromNode) && has(self.fromNode.myASN)) || !(has(self.myASN)
+                || (has(self.localASN) && self.localASN != 0))'
+            - fieldPath: .fromNode.peerASN
+              message: 'fromNode.peerASN excludes peerASN and dynamicASN: remove them'
+              rule: '!(has(self.fromNode) && has(self.fromNode.peerASN)) || !((has(self.peerASN)
+                && self.peerASN != 0) || has(self.dynamicASN))'
+            - fieldPath: .fromNode.sourceAddress
+              message: 'fromNode.sourceAddress excludes sourceAddress: remove one
+                of them'
+              rule: '!(has(self.fromNode) && has(self.fromNode.sourceAddress)) ||
+                !(has(self.sourceAddress) && size(self.sourceAddress) > 0)'
+            - fieldPath: .fromNode.peerAddress
+              message: 'fromNode.peerAddress excludes peerAddress, interface and defaultGateways:
+                remove them'
+              rule: '!(has(self.fromNode) && has(self.fromNode.peerAddress)) || !((has(self.peerAddress)
+                && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface)
+                > 0) || has(self.defaultGateways))'
+            - fieldPath: .defaultGateways
+              message: 'defaultGateways excludes peerAddress, interface and vrf: remove
+                them'
+              rule: '!has(self.defaultGateways) || !((has(self.peerAddress) && size(self.peerAddress)
+                > 0) || (has(self.interface) && size(self.interface) > 0) || (has(self.vrf)
+                && size(self.vrf) > 0))'
             - message: 'neither peerASN nor dynamicASN is set: set peerASN to the
                 AS number of the router, or dynamicASN to internal or external'
               rule: (has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN)
+                || (has(self.fromNode) && has(self.fromNode.peerASN))
             - fieldPath: .dynamicASN
               messageExpression: '''dynamicASN '' + self.dynamicASN + '' and peerASN
                 exclude each other: remove one of them'''
               rule: '!(has(self.peerASN) && self.peerASN != 0) || !has(self.dynamicASN)'
             - message: 'neither peerAddress nor interface is set: set peerAddress
                 to the address of the router, or interface to the network interface
-                behind which it is'
+                behind which it is, or defaultGateways, or fromNode.peerAddress'
               rule: (has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface)
-                && size(self.interface) > 0)
+                && size(self.interface) > 0) || has(self.defaultGateways) || (has(self.fromNode)
+                && has(self.fromNode.peerAddress))
             - fieldPath: .interface
               messageExpression: '''interface '' + self.interface + '' and peerAddress
                 '' + self.peerAddress + '' exclude each other: remove one of them'''
@@ -345,8 +550,8 @@ spec:
                 is the same as myASN (or dynamicASN is internal): remove ebgpMultiHop,
                 or correct peerASN'
               rule: '!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN)
-                && self.peerASN == self.myASN) || (has(self.dynamicASN) && self.dynamicASN
-                == ''internal''))'
+                && has(self.myASN) && self.peerASN == self.myASN) || (has(self.dynamicASN)
+                && self.dynamicASN == ''internal''))'
             - fieldPath: .keepaliveTime
               messageExpression: '''keepaliveTime '' + self.keepaliveTime + '' is
                 longer than holdTime '' + (has(self.holdTime) ? self.holdTime : ''90s'')
@@ -499,6 +704,45 @@ spec:
                   rule: self.matches('^(0|([0-9]{1,6}([.][0-9]+)?[hm]|[0-9]{1,12}([.][0-9]+)?(s|ms|us|ns))+)$')
                     && duration(self) >= duration('1s') && duration(self) <= duration('65535s')
                     && duration(self).getMilliseconds() % 1000 == 0
+              defaultGateways:
+                description: |-
+                  defaultGateways gives each node a session with each of its default
+                  gateways. A session goes on when its default route disappears.
+                properties:
+                  interfaces:
+                    description: |-
+                      interfaces are the uplinks. Default routes on other interfaces do not
+                      count. If empty, all interfaces count. Link-local gateways need the list.
+                    items:
+                      maxLength: 15
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  within:
+                    description: |-
+                      within are the networks in which a gateway must be, all of one family,
+                      such as 10.0.0.0/16. Link-local gateways are within fe80::/64.
+                    items:
+                      maxLength: 64
+                      type: string
+                      x-kubernetes-validations:
+                      - messageExpression: '''within: "'' + self + ''" is no network:
+                          write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                        rule: isCIDR(self)
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: 'within has IPv4 and IPv6 networks: use one family,
+                        and dualStackAddressFamily or a second BGPPeer for the other
+                        one'
+                      rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))
+                required:
+                - within
+                type: object
               disableMP:
                 default: false
                 description: disableMP has no effect any more.
@@ -534,6 +778,141 @@ spec:
                     from false to true, since'') + '' it is agreed when a session
                     opens: delete the BGPPeer and create it again'''
                   rule: self == oldSelf
+              fromNode:
+                description: fromNode takes values from labels or annotations of each
+                  node.
+                properties:
+                  myASN:
+                    description: myASN is the AS number of the node.
+                    properties:
+                      key:
+                        description: |-
+                          key names the label. If it begins with heraldlb.io/, an annotation of
+                          this name counts first.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      max:
+                        description: max is the highest AS number that a node may
+                          give.
+                        format: int64
+                        maximum: 4294967295
+                        minimum: 1
+                        type: integer
+                      min:
+                        description: min is the lowest AS number that a node may give.
+                        format: int64
+                        maximum: 4294967295
+                        minimum: 1
+                        type: integer
+                    required:
+                    - key
+                    - max
+                    - min
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .max
+                      message: 'max is less than min: exchange them'
+                      rule: self.min <= self.max
+                  peerASN:
+                    description: peerASN is the AS number of the router.
+                    properties:
+                      key:
+                        description: |-
+                          key names the label. If it begins with heraldlb.io/, an annotation of
+                          this name counts first.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      max:
+                        description: max is the highest AS number that a node may
+                          give.
+                        format: int64
+                        maximum: 4294967295
+                        minimum: 1
+                        type: integer
+                      min:
+                        description: min is the lowest AS number that a node may give.
+                        format: int64
+                        maximum: 4294967295
+                        minimum: 1
+                        type: integer
+                    required:
+                    - key
+                    - max
+                    - min
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .max
+                      message: 'max is less than min: exchange them'
+                      rule: self.min <= self.max
+                  peerAddress:
+                    description: peerAddress is the address of the router.
+                    properties:
+                      key:
+                        description: |-
+                          key names the label. If it begins with heraldlb.io/, an annotation of
+                          this name counts first. Labels cannot hold IPv6 addresses.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      within:
+                        description: within are the networks in which the address
+                          must be, all of one family.
+                        items:
+                          maxLength: 64
+                          type: string
+                          x-kubernetes-validations:
+                          - messageExpression: '''within: "'' + self + ''" is no network:
+                              write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                            rule: isCIDR(self)
+                        maxItems: 64
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: 'within has IPv4 and IPv6 networks: use one family,
+                            and dualStackAddressFamily or a second BGPPeer for the
+                            other one'
+                          rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))
+                    required:
+                    - key
+                    - within
+                    type: object
+                  sourceAddress:
+                    description: sourceAddress is the local address of the session.
+                    properties:
+                      key:
+                        description: |-
+                          key names the label. If it begins with heraldlb.io/, an annotation of
+                          this name counts first. Labels cannot hold IPv6 addresses.
+                        maxLength: 317
+                        minLength: 1
+                        type: string
+                      within:
+                        description: within are the networks in which the address
+                          must be, all of one family.
+                        items:
+                          maxLength: 64
+                          type: string
+                          x-kubernetes-validations:
+                          - messageExpression: '''within: "'' + self + ''" is no network:
+                              write one such as 10.0.0.0/16 or 2001:db8::/48'''
+                            rule: isCIDR(self)
+                        maxItems: 64
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: 'within has IPv4 and IPv6 networks: use one family,
+                            and dualStackAddressFamily or a second BGPPeer for the
+                            other one'
+                          rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))
+                    required:
+                    - key
+                    - within
+                    type: object
+                type: object
               holdTime:
                 description: |-
                   holdTime is the time after which the session ends if the router is
@@ -572,7 +951,8 @@ spec:
                 minimum: 0
                 type: integer
               myASN:
-                description: myASN is the AS number of the nodes.
+                description: myASN is the AS number of the nodes. Set either myASN
+                  or fromNode.myASN.
                 format: int64
                 maximum: 4294967295
                 minimum: 1
@@ -676,16 +1056,17 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               peerASN:
-                description: peerASN is the AS number of the router. Set either peerASN
-                  or dynamicASN.
+                description: |-
+                  peerASN is the AS number of the router. Set one of peerASN, dynamicASN
+                  and fromNode.peerASN.
                 format: int64
                 maximum: 4294967295
                 minimum: 0
                 type: integer
               peerAddress:
                 description: |-
-                  peerAddress is the address of the router. Set either peerAddress or
-                  interface.
+                  peerAddress is the address of the router. Set one of peerAddress,
+                  interface, defaultGateways and fromNode.peerAddress.
                 maxLength: 64
                 type: string
                 x-kubernetes-validations:
@@ -723,22 +1104,51 @@ spec:
                 description: vrf is the VRF device of the session.
                 maxLength: 64
                 type: string
-            required:
-            - myASN
             type: object
             x-kubernetes-validations:
+            - fieldPath: .myASN
+              message: set myASN to the AS number of the nodes, or set fromNode.myASN
+              reason: FieldValueRequired
+              rule: has(self.myASN) || (has(self.fromNode) && has(self.fromNode.myASN))
+            - fieldPath: .fromNode.myASN
+              message: 'fromNode.myASN excludes myASN and localASN: remove them'
+              rule: '!(has(self.fromNode) && has(self.fromNode.myASN)) || !(has(self.myASN)
+                || (has(self.localASN) && self.localASN != 0))'
+            - fieldPath: .fromNode.peerASN
+              message: 'fromNode.peerASN excludes peerASN and dynamicASN: remove them'
+              rule: '!(has(self.fromNode) && has(self.fromNode.peerASN)) || !((has(self.peerASN)
+                && self.peerASN != 0) || has(self.dynamicASN))'
+            - fieldPath: .fromNode.sourceAddress
+              message: 'fromNode.sourceAddress excludes sourceAddress: remove one
+                of them'
+              rule: '!(has(self.fromNode) && has(self.fromNode.sourceAddress)) ||
+                !(has(self.sourceAddress) && size(self.sourceAddress) > 0)'
+            - fieldPath: .fromNode.peerAddress
+              message: 'fromNode.peerAddress excludes peerAddress, interface and defaultGateways:
+                remove them'
+              rule: '!(has(self.fromNode) && has(self.fromNode.peerAddress)) || !((has(self.peerAddress)
+                && size(self.peerAddress) > 0) || (has(self.interface) && size(self.interface)
+                > 0) || has(self.defaultGateways))'
+            - fieldPath: .defaultGateways
+              message: 'defaultGateways excludes peerAddress, interface and vrf: remove
+                them'
+              rule: '!has(self.defaultGateways) || !((has(self.peerAddress) && size(self.peerAddress)
+                > 0) || (has(self.interface) && size(self.interface) > 0) || (has(self.vrf)
+                && size(self.vrf) > 0))'
             - message: 'neither peerASN nor dynamicASN is set: set peerASN to the
                 AS number of the router, or dynamicASN to internal or external'
               rule: (has(self.peerASN) && self.peerASN != 0) || has(self.dynamicASN)
+                || (has(self.fromNode) && has(self.fromNode.peerASN))
             - fieldPath: .dynamicASN
               messageExpression: '''dynamicASN '' + self.dynamicASN + '' and peerASN
                 exclude each other: remove one of them'''
               rule: '!(has(self.peerASN) && self.peerASN != 0) || !has(self.dynamicASN)'
             - message: 'neither peerAddress nor interface is set: set peerAddress
                 to the address of the router, or interface to the network interface
-                behind which it is'
+                behind which it is, or defaultGateways, or fromNode.peerAddress'
               rule: (has(self.peerAddress) && size(self.peerAddress) > 0) || (has(self.interface)
-                && size(self.interface) > 0)
+                && size(self.interface) > 0) || has(self.defaultGateways) || (has(self.fromNode)
+                && has(self.fromNode.peerAddress))
             - fieldPath: .interface
               messageExpression: '''interface '' + self.interface + '' and peerAddress
                 '' + self.peerAddress + '' exclude each other: remove one of them'''
@@ -755,8 +1165,8 @@ spec:
                 is the same as myASN (or dynamicASN is internal): remove ebgpMultiHop,
                 or correct peerASN'
               rule: '!(has(self.ebgpMultiHop) && self.ebgpMultiHop) || !((has(self.peerASN)
-                && self.peerASN == self.myASN) || (has(self.dynamicASN) && self.dynamicASN
-                == ''internal''))'
+                && has(self.myASN) && self.peerASN == self.myASN) || (has(self.dynamicASN)
+                && self.dynamicASN == ''internal''))'
             - fieldPath: .keepaliveTime
               messageExpression: '''keepaliveTime '' + self.keepaliveTime + '' is
                 longer than holdTime '' + (has(self.holdTime) ? self.holdTime : ''90s'')
