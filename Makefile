@@ -62,7 +62,7 @@ kind-demo: bin/kind ## 4m | 2m | the same on kind, with Docker: runs examples/ki
 	@$(MAKE) example EXAMPLE=kind
 
 .PHONY: clab-demo
-clab-demo: bin/kind bin/containerlab ## 8m | 2m | BGP with two routers in containerlab, with Docker or as root; EXAMPLE=containerlab-multihop for another one
+clab-demo: bin/kind bin/containerlab ## 8m | 2m | BGP with two routers in containerlab, with Docker or as root; EXAMPLE=containerlab-multihop or containerlab-racks for others
 	@$(MAKE) example EXAMPLE=$(or $(EXAMPLE),containerlab)
 
 .PHONY: example example-alone

@@ -47,7 +47,7 @@ func TestKind(t *testing.T) {
 }
 
 func TestContainerlab(t *testing.T) {
-	for _, name := range []string{"containerlab", "containerlab-multihop"} {
+	for _, name := range []string{"containerlab", "containerlab-multihop", "containerlab-racks"} {
 		t.Run(name, func(t *testing.T) {
 			// In the end, when a node is dead, the client connects 20 times.
 			if out := example(t, name); !bytes.Contains(out, bytes.Repeat([]byte("200 "), 20)) {

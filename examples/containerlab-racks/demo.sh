@@ -1,0 +1,30 @@
+#!/usr/bin/env bash
+# Herald and two racks in containerlab, one command after the other. "make clab-demo" builds what this needs, and runs it.
+# In the end it removes the lab. With KEEP=1 the lab stays.
+set -euo pipefail
+cd "$(dirname "$0")"
+source ../steps.sh
+
+say "A kind cluster with three nodes in two racks, two FRR routers in each rack, a spine, and a client behind it"
+deploy_lab
+
+install_herald
+
+say "One BGPPeer: each node has a session with both of its default gateways"
+run kubectl apply --filename - <herald.yaml
+again 6 'Established.*Up' kubectl get --namespace metallb-system bgpsessions --output wide
+run kubectl rollout status --timeout 3m daemonset/web
+
+say "ECMP: the spine spreads connections over the four routers"
+again 4 nexthop docker exec clab-herald-racks-spine ip route show 198.51.100.0
+again docker exec clab-herald-racks-client curl --silent --show-error --max-time 1 http://198.51.100.0/
+
+say "Rack 2 becomes a standby: its AS path is longer, so the spine uses only rack 1"
+run kubectl label node herald-control-plane example.com/site=standby
+again 2 nexthop docker exec clab-herald-racks-spine ip route show 198.51.100.0
+
+say "Rack 1 dies: the spine uses rack 2"
+run docker kill herald-worker herald-worker2
+again 2 'via 10.0.[34].2' docker exec clab-herald-racks-spine ip route show 198.51.100.0
+run docker exec clab-herald-racks-client curl --silent --show-error --fail-early --max-time 1 --output /dev/null \
+	--header 'Connection: close' --write-out '%{http_code} ' 'http://198.51.100.0/?[1-20]'
