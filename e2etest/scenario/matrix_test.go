@@ -13,8 +13,8 @@ import (
 	"golang.org/x/tools/txtar"
 )
 
-// cells is how many kinds of sessions are tested with routers: 15 with FRR, 14 with BIRD.
-const cells = 29
+// cells is how many kinds of sessions are tested with routers: 17 with FRR, 16 with BIRD.
+const cells = 33
 
 // TestMatrix: every cell of the table of routers in the scenarios' README is a step of the scenario that it names.
 func TestMatrix(t *testing.T) {
