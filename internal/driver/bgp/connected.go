@@ -20,11 +20,15 @@ import (
 // connected reports whether any program in this network namespace has an established TCP connection from this local address to
 // that address and port: a router tells its neighbors apart by their addresses. If the kernel does not say, nobody has.
 func connected(local netip.Addr, remote netip.AddrPort) bool {
+	var link uint32 // each uplink may have the same link-local addresses
+	if zone, err := net.InterfaceByName(remote.Addr().Zone()); err == nil {
+		link = uint32(zone.Index)
+	}
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} { // sockets of IPv6 can speak IPv4, too
 		sockets, _ := netlink.SocketDiagTCP(family)
 		if slices.ContainsFunc(sockets, func(s *netlink.Socket) bool {
 			return s.State == netlink.TCP_ESTABLISHED && s.ID.Source.Equal(local.AsSlice()) &&
-				s.ID.Destination.Equal(remote.Addr().AsSlice()) && s.ID.DestinationPort == remote.Port()
+				s.ID.Destination.Equal(remote.Addr().AsSlice()) && s.ID.DestinationPort == remote.Port() && (link == 0 || s.ID.Interface == link)
 		}) {
 			return true
 		}

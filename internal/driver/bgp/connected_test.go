@@ -5,6 +5,7 @@
 package bgp_test
 
 import (
+	"context"
 	"io"
 	"net"
 	"net/netip"
@@ -96,6 +97,39 @@ func TestAnotherAddressHasASession(t *testing.T) {
 	awaitState(t, d, "b", established)
 	d.Set(wanted(near, far))
 	awaitState(t, d, "a", established)
+}
+
+// TestAnotherUplinkHasASession: two uplinks may have the same link-local addresses at both ends, for example VLANs of one card.
+func TestAnotherUplinkHasASession(t *testing.T) {
+	t.Parallel()
+	host, far, d := netnstest.Host(t), netnstest.New(t), speak(t)
+	var router net.Listener
+	far.Do(t, func() (err error) {
+		router, err = net.Listen("tcp6", "[::]:179")
+		return err
+	})
+	t.Cleanup(func() { _ = router.Close() })
+	go func() {
+		for {
+			c, err := router.Accept()
+			if err != nil {
+				return
+			}
+			context.AfterFunc(t.Context(), func() { _ = c.Close() }) // the cable may go before the speaker closes
+			go func() { _ = shake(c, 90); _, _ = io.Copy(io.Discard, c) }()
+		}
+	}()
+	var all bgp.Wanted
+	for _, uplink := range []string{"uplink1", "uplink2"} {
+		netnstest.Veth(t, host, uplink, far, uplink)
+		host.AddAddr(t, uplink, netip.MustParsePrefix("fe80::2/64"))
+		far.AddAddr(t, uplink, netip.MustParsePrefix("fe80::1/64"))
+		s := sessionAt(uplink, netip.MustParseAddrPort("[fe80::1%"+uplink+"]:179"))
+		s.Key.GracefulRestart, s.Key.V4, s.Key.V6 = true, true, false // as the router does
+		all.Sessions = append(all.Sessions, wanted(s).Sessions...)
+		d.Set(all)
+		awaitState(t, d, uplink, established)
+	}
 }
 
 // TestTries: a session counts the connections that the router closes, until it is up.
