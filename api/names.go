@@ -52,6 +52,18 @@ const (
 	AnnotationEgress      = GroupHerald + "/egress"
 )
 
+// Annotations of other load balancers that are read from a Service. MetalLB's annotation for the same purpose wins.
+const (
+	// These are lists of wanted addresses. Cilium writes the alias on the Service of a Gateway.
+	AnnotationKubeVIPIPs     = "kube-vip.io/loadbalancerIPs"
+	AnnotationCiliumIPs      = "lbipam.cilium.io/ips"
+	AnnotationCiliumIPsAlias = "io.cilium/lb-ipam-ips"
+
+	// These are sharing keys. kube-vip has none.
+	AnnotationCiliumSharingKey      = "lbipam.cilium.io/sharing-key"
+	AnnotationCiliumSharingKeyAlias = "io.cilium/lb-ipam-sharing-key"
+)
+
 // Annotations written to a Service.
 const (
 	// AnnotationAllocatedFromPool names the pool the addresses came from.

@@ -5,12 +5,15 @@ package ctl
 import (
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // asks says what a Service wants, and what is behind it, a line each.
-func asks(svc *lb.Service) []string {
+func asks(svc *lb.Service, obj *corev1.Service) []string {
 	lines := []string{"wants " + families(svc)}
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	r := &svc.Request
@@ -20,8 +23,8 @@ func asks(svc *lb.Service) []string {
 	if r.Pool != "" {
 		add("asks for pool %q (annotation %s)", r.Pool, api.AnnotationAddressPool)
 	}
-	if svc.SharingKey != "" {
-		add("shares addresses with Services of the key %q (annotation %s)", svc.SharingKey, api.AnnotationAllowSharedIP)
+	if key, name := snapshot.SharingKey(obj); key != "" {
+		add("shares addresses with Services of the key %q (annotation %s)", key, name)
 	}
 	if svc.Local {
 		add("has externalTrafficPolicy Local: only nodes with a serving endpoint announce it")

@@ -125,7 +125,7 @@ func (s *story) notServed() {
 
 func (s *story) tell() {
 	s.d = decision(&s.view.ipam, s.key)
-	s.section("The Service", asks(s.svc)...)
+	s.section("The Service", asks(s.svc, s.obj)...)
 	s.section("Its address", s.address()...)
 	if s.d.Reason.Code == reason.OtherLoadBalancer {
 		s.verdict = fmt.Sprintf("Service %s has %s from another load balancer. Herald leaves it alone.", s.key, enumerate(s.svc.Assigned, 2))

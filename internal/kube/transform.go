@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // The functions of this file run on every object on its way into a cache.
@@ -21,8 +22,8 @@ import (
 // the stripped objects are equal. An object stripped like this must never be
 // sent back whole; writes are patches.
 //
-// heraldctl dump writes such objects into files that people send to each other. So no foreign
-// annotation may stay: kubectl keeps a whole copy of the object in one, passwords included.
+// heraldctl dump writes such objects into files that people send to each other. So no annotation
+// may stay that Herald does not read: kubectl keeps a whole copy of the object in one, passwords included.
 //
 // Informers strip the objects of a list twice, so the second time must change nothing.
 
@@ -38,7 +39,7 @@ func stripService(s *corev1.Service, conditions ...string) {
 	stripMeta(&s.ObjectMeta)
 	maps.DeleteFunc(annotations, func(k, _ string) bool {
 		return k == api.AnnotationUnreadable || // a tenant has made it up: Services are always decoded
-			!strings.HasPrefix(k, api.Prefix) && !strings.HasPrefix(k, api.PrefixLegacy) && !strings.HasPrefix(k, api.GroupHerald+"/")
+			!snapshot.Reads(k)
 	})
 	if len(annotations) > 0 {
 		s.Annotations = annotations
@@ -49,8 +50,7 @@ func stripService(s *corev1.Service, conditions ...string) {
 	for i, p := range s.Spec.Ports {
 		s.Spec.Ports[i] = corev1.ServicePort{Protocol: p.Protocol, Port: p.Port, TargetPort: intstr.IntOrString{Type: p.TargetPort.Type}}
 	}
-	shares := s.Annotations[api.AnnotationAllowSharedIP]+s.Annotations[api.AnnotationAllowSharedIPLegacy] != ""
-	if !shares && s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
+	if key, _ := snapshot.SharingKey(s); key == "" && s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
 		s.Spec.Selector = nil // it only says who may share an address; 10,000 of them take 4 MB on each node
 	}
 	s.Status.Conditions = slices.Clone(slices.DeleteFunc(s.Status.Conditions, func(c metav1.Condition) bool { return !slices.Contains(conditions, c.Type) }))

@@ -30,6 +30,24 @@ func quiet(annotations map[string]string) metav1.ObjectMeta {
 	return m
 }
 
+// Of the annotations of other load balancers, those stay that Herald reads. Sharing needs the selector.
+func TestStripServiceOfOthers(t *testing.T) {
+	t.Parallel()
+	want := &corev1.Service{
+		ObjectMeta: quiet(map[string]string{
+			api.AnnotationKubeVIPIPs: "a", api.AnnotationCiliumIPs: "b", api.AnnotationCiliumIPsAlias: "c",
+			api.AnnotationCiliumSharingKey: "d", api.AnnotationCiliumSharingKeyAlias: "e",
+		}),
+		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": "web"}},
+	}
+	svc := want.DeepCopy()
+	svc.Annotations["kube-vip.io/vipHost"] = "node1"
+	stripService(svc)
+	if diff := cmp.Diff(want, svc); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 func TestStripService(t *testing.T) {
 	t.Parallel()
 	policy := corev1.IPFamilyPolicySingleStack

@@ -74,7 +74,7 @@ func (d *dumb) ofOthers(s *dumbService) bool {
 			return false
 		}
 	}
-	asks := s.Request.Invalid != "" || s.Request.Pool != "" || len(s.Request.Addresses) > 0
+	asks := s.Request.Pool != "" || !s.Request.OfOthers && (s.Request.Invalid != "" || len(s.Request.Addresses) > 0)
 	return len(s.Assigned) > 0 && len(s.AssignedPools) == 0 && !asks
 }
 

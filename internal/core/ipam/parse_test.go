@@ -30,7 +30,7 @@ import (
 //	service NS/NAME OPTION...
 //	    families=4,6  policy=prefer|require|single  ports=80,udp/53
 //	    key=SHARING  local=SELECTOR  pods=SELECTOR  labels=k=v,k=v  headless
-//	    ask=ADDRESS,ADDRESS  askpool=NAME  invalid=TEXT_WITH_UNDERSCORES
+//	    ask=ADDRESS,ADDRESS  askpool=NAME  invalid=TEXT_WITH_UNDERSCORES  ofothers
 //	    has=ADDRESS,ADDRESS  former=ADDRESS,ADDRESS  from=POOL,POOL  deprecated=NAME  born=SECOND
 //	    deleting  terms=  (as if nobody had written them down)
 //	reservation NS/NAME OPTION...
@@ -221,6 +221,8 @@ func serviceOption(svc *lb.Service, key, value string) (err error) {
 		svc.Headless, svc.Families = true, nil
 	case "ask":
 		svc.Request.Addresses, err = parseAddrs(value)
+	case "ofothers":
+		svc.Request.OfOthers = true
 	case "askpool":
 		svc.Request.Pool = value
 	case "deprecated":

@@ -144,10 +144,11 @@ func newPlanner(s lb.Snapshot) *planner {
 }
 
 // ofOthers reports whether another load balancer has given w its addresses: no pool is
-// for w, w asks for nothing, and nothing says that Herald gave them.
+// for w, w asks Herald for nothing, and nothing says that Herald gave them.
 func (p *planner) ofOthers(w *work) bool {
 	svc := w.svc
-	if len(svc.Assigned) == 0 || len(svc.AssignedPools) > 0 || len(svc.Request.Addresses) > 0 || svc.Request.Pool != "" || svc.Request.Invalid != "" {
+	asks := !svc.Request.OfOthers && (len(svc.Request.Addresses) > 0 || svc.Request.Invalid != "")
+	if len(svc.Assigned) == 0 || len(svc.AssignedPools) > 0 || asks || svc.Request.Pool != "" {
 		return false
 	}
 	return len(p.candidates(w)) == 0 &&

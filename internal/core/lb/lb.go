@@ -215,7 +215,7 @@ type Service struct {
 	// and for Services that neither are Local nor have a SharingKey. Two Services of
 	// one namespace have the same Pods if it is the same, and not empty.
 	BackendKey string
-	// SharingKey is the value of allow-shared-ip; empty: the address is not shared.
+	// SharingKey is the value of allow-shared-ip, or of Cilium's annotation; empty: the address is not shared.
 	SharingKey string
 	// SharingTerms are the terms under which the Service got, or kept, its addresses:
 	// what Snapshot.SharingTerms said then. Empty: nobody wrote them down.
@@ -256,6 +256,8 @@ type Request struct {
 	// Addresses were asked for by annotation or spec.loadBalancerIP; at most
 	// one per family.
 	Addresses []netip.Addr
+	// OfOthers says that Addresses and Invalid come from an annotation of another load balancer, which may still serve the Service.
+	OfOthers bool `json:",omitempty"`
 	// Pool was asked for by annotation.
 	Pool string
 	// Invalid says, when not empty, why the request cannot be understood. The

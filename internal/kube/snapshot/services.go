@@ -198,21 +198,18 @@ func id(obj *corev1.Service) uint64 {
 
 // AllocatedPools returns the pools named by the annotation that Herald writes.
 func AllocatedPools(obj *corev1.Service) []string {
-	text, _ := annotation(obj, api.AnnotationAllocatedFromPool, api.AnnotationAllocatedFromPoolLegacy)
+	text, _ := first(obj, api.AnnotationAllocatedFromPool, api.AnnotationAllocatedFromPoolLegacy)
 	return list(text)
 }
 
-// annotation returns the value of the annotation with the new name or, if there is
-// none, with the old name. It reports whether it used the old name. An empty value
-// counts as none.
-func annotation(obj *corev1.Service, name, legacy string) (value string, old bool) {
-	if v := strings.TrimSpace(obj.Annotations[name]); v != "" {
-		return v, false
+// first returns the value and the name of the first of these annotations that a Service has. An empty value counts as none.
+func first(obj *corev1.Service, names ...string) (value, name string) {
+	for _, name := range names {
+		if v := strings.TrimSpace(obj.Annotations[name]); v != "" {
+			return v, name
+		}
 	}
-	if v := strings.TrimSpace(obj.Annotations[legacy]); v != "" {
-		return v, true
-	}
-	return "", false
+	return "", ""
 }
 
 // list splits a comma list and leaves out empty parts.
@@ -229,25 +226,25 @@ func list(text string) []string {
 // request reads the annotations and fields with which a user asks for addresses, and
 // the sharing key.
 func request(obj *corev1.Service) (lb.Request, string) {
-	var r lb.Request
-	read := func(name, legacy string) string {
-		v, old := annotation(obj, name, legacy)
-		if old {
-			r.Deprecated = append(r.Deprecated, legacy)
+	ips, named := first(obj, api.AnnotationLoadBalancerIPs, api.AnnotationLoadBalancerIPsLegacy)
+	pool, poolBy := first(obj, api.AnnotationAddressPool, api.AnnotationAddressPoolLegacy)
+	sharing, sharingBy := SharingKey(obj)
+	r := lb.Request{Pool: pool}
+	for _, name := range []string{poolBy, sharingBy, named} { // sorted
+		if strings.HasPrefix(name, api.PrefixLegacy) {
+			r.Deprecated = append(r.Deprecated, name)
 		}
-		return v
 	}
-	ips := read(api.AnnotationLoadBalancerIPs, api.AnnotationLoadBalancerIPsLegacy)
-	r.Pool = read(api.AnnotationAddressPool, api.AnnotationAddressPoolLegacy)
-	sharing := read(api.AnnotationAllowSharedIP, api.AnnotationAllowSharedIPLegacy)
-	slices.Sort(r.Deprecated)
-	named := api.AnnotationLoadBalancerIPs // what the user has written
-	if slices.Contains(r.Deprecated, api.AnnotationLoadBalancerIPsLegacy) {
-		named = api.AnnotationLoadBalancerIPsLegacy
+	one := obj.Spec.LoadBalancerIP
+	if others, name := first(obj, othersForAddresses()...); ips == "" && others != "" {
+		ips, named, r.OfOthers = others, name, true
+		if slices.Contains(list(ips), one) { // kube-vip's cloud provider writes both
+			one = ""
+		}
 	}
 
 	var err error
-	switch one := obj.Spec.LoadBalancerIP; {
+	switch {
 	case ips != "" && one != "":
 		r.Invalid = fmt.Sprintf("the annotation %s %q and spec.loadBalancerIP %q are both set: remove one of the two", named, ips, one)
 	case ips != "":
@@ -259,7 +256,26 @@ func request(obj *corev1.Service) (lb.Request, string) {
 			r.Invalid = fmt.Sprintf("spec.loadBalancerIP %q %v", one, err)
 		}
 	}
+	if r.OfOthers { // with 0.0.0.0 or ::, kube-vip takes any address from DHCP
+		r.Addresses = slices.DeleteFunc(r.Addresses, netip.Addr.IsUnspecified)
+	}
 	return r, sharing
+}
+
+// othersForAddresses are the annotations with which users of other load balancers ask for addresses.
+func othersForAddresses() []string {
+	return []string{api.AnnotationKubeVIPIPs, api.AnnotationCiliumIPs, api.AnnotationCiliumIPsAlias}
+}
+
+// SharingKey returns the sharing key of a Service, and the annotation that has it.
+func SharingKey(obj *corev1.Service) (key, name string) {
+	return first(obj, api.AnnotationAllowSharedIP, api.AnnotationAllowSharedIPLegacy, api.AnnotationCiliumSharingKey, api.AnnotationCiliumSharingKeyAlias)
+}
+
+// Reads reports whether an annotation of a Service may matter to Herald.
+func Reads(name string) bool {
+	return strings.HasPrefix(name, api.Prefix) || strings.HasPrefix(name, api.PrefixLegacy) || strings.HasPrefix(name, api.GroupHerald+"/") ||
+		slices.Contains(othersForAddresses(), name) || name == api.AnnotationCiliumSharingKey || name == api.AnnotationCiliumSharingKeyAlias
 }
 
 // AsksForAddress reports whether a Service asks for certain addresses.

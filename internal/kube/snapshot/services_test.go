@@ -108,6 +108,37 @@ func TestService(t *testing.T) {
 			s.Request.Invalid = `the annotation metallb.universe.tf/loadBalancerIPs "typo" has "typo" in it, which is no IP address`
 			s.Request.Deprecated = []string{"metallb.universe.tf/loadBalancerIPs"}
 		}},
+		{"as kube-vip's cloud provider writes it", func(s *corev1.Service) {
+			s.Annotations = map[string]string{"kube-vip.io/loadbalancerIPs": "2001:db8::5,192.0.2.5"}
+			s.Spec.LoadBalancerIP = "2001:db8::5"
+		}, func(s *lb.Service) {
+			s.Request = lb.Request{Addresses: addrs("2001:db8::5", "192.0.2.5"), OfOthers: true}
+		}},
+		{"kube-vip's DHCP is any address", func(s *corev1.Service) {
+			s.Annotations = map[string]string{"kube-vip.io/loadbalancerIPs": "0.0.0.0,2001:db8::5"}
+			s.Spec.LoadBalancerIP = "0.0.0.0"
+		}, func(s *lb.Service) { s.Request = lb.Request{Addresses: addrs("2001:db8::5"), OfOthers: true} }},
+		{"kube-vip's annotation against the field", func(s *corev1.Service) {
+			s.Annotations = map[string]string{"kube-vip.io/loadbalancerIPs": "192.0.2.5"}
+			s.Spec.LoadBalancerIP = "192.0.2.6"
+		}, func(s *lb.Service) {
+			s.Request.OfOthers = true
+			s.Request.Invalid = `the annotation kube-vip.io/loadbalancerIPs "192.0.2.5" and spec.loadBalancerIP "192.0.2.6" are both set: remove one of the two`
+		}},
+		{"Cilium", annotated("lbipam.cilium.io/ips", "192.0.2.5", "lbipam.cilium.io/sharing-key", "k"), func(s *lb.Service) {
+			s.Request, s.SharingKey = lb.Request{Addresses: addrs("192.0.2.5"), OfOthers: true}, "k"
+		}},
+		{"Cilium's aliases", annotated("io.cilium/lb-ipam-ips", "192.0.2.5", "io.cilium/lb-ipam-sharing-key", "k"), func(s *lb.Service) {
+			s.Request, s.SharingKey = lb.Request{Addresses: addrs("192.0.2.5"), OfOthers: true}, "k"
+		}},
+		{"Cilium allows two of a family", annotated("lbipam.cilium.io/ips", "192.0.2.5,192.0.2.6"), func(s *lb.Service) {
+			s.Request.OfOthers = true
+			s.Request.Invalid = `the annotation lbipam.cilium.io/ips "192.0.2.5,192.0.2.6" has more than one IPv4 address in it: ask for at most one of each family`
+		}},
+		{"MetalLB's annotations win", annotated(
+			"metallb.io/loadBalancerIPs", "192.0.2.5", "kube-vip.io/loadbalancerIPs", "192.0.2.6", "lbipam.cilium.io/ips", "typo",
+			"metallb.io/allow-shared-ip", "ours", "lbipam.cilium.io/sharing-key", "theirs"),
+			func(s *lb.Service) { s.Request.Addresses, s.SharingKey = addrs("192.0.2.5"), "ours" }},
 		{"a bad field", func(s *corev1.Service) { s.Spec.LoadBalancerIP = "fe80::1%eth0" }, func(s *lb.Service) {
 			s.Request.Invalid = `spec.loadBalancerIP "fe80::1%eth0" has "fe80::1%eth0" in it, which is no IP address`
 		}},
