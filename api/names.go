@@ -50,6 +50,10 @@ const (
 	// addresses. Both need speakers with NET_ADMIN.
 	AnnotationWakeClients = GroupHerald + "/wake-clients"
 	AnnotationEgress      = GroupHerald + "/egress"
+
+	// AnnotationWithoutEndpoints, if "true", says that every node serves the Service, whatever its endpoints and its
+	// externalTrafficPolicy say.
+	AnnotationWithoutEndpoints = GroupHerald + "/announce-without-endpoints"
 )
 
 // Annotations of other load balancers that are read from a Service. MetalLB's annotation for the same purpose wins.

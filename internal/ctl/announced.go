@@ -138,6 +138,10 @@ func (s *story) nodes(all []nodeLine, advise bool) []string {
 	}
 	if advise && s.svc.Local {
 		s.fix(localFix)
+		if s.couldServe("") {
+			s.fix("An endpoint is on no node. If every node serves the Service, as with a Gateway of Cilium, set the annotation " +
+				api.AnnotationWithoutEndpoints + ` to "true".`)
+		}
 	}
 	rest := map[string]bool{}
 	for _, n := range all {

@@ -26,6 +26,9 @@ func asks(svc *lb.Service, obj *corev1.Service) []string {
 	if key, name := snapshot.SharingKey(obj); key != "" {
 		add("shares addresses with Services of the key %q (annotation %s)", key, name)
 	}
+	if svc.Everywhere {
+		add("is announced whatever its endpoints and its externalTrafficPolicy say (annotation %s)", api.AnnotationWithoutEndpoints)
+	}
 	if svc.Local {
 		add("has externalTrafficPolicy Local: only nodes with a serving endpoint announce it")
 	}

@@ -34,6 +34,8 @@ func TestExplainBGP(t *testing.T) {
 		{func() { s.Peers = []lb.Peer{{Name: "tor"}} }, reason.NoEndpoints},
 		{func() { web.Endpoints = []lb.NodeEndpoints{{Node: "n2", Count: 1}} }, reason.NodeNoEndpoint},
 		{func() { web.Endpoints = []lb.NodeEndpoints{{Node: "n1", Count: 1}} }, ""},
+		{func() { web.Endpoints, web.Local = nil, false }, reason.NoEndpoints},
+		{func() { web.Everywhere = true }, ""},
 		{func() { s.Nodes[0].Excluded = true }, reason.NodeExcluded},
 		{func() { s.Nodes[0].NetworkUnavailable = true }, reason.NodeNetworkUnavailable},
 	} {

@@ -262,9 +262,9 @@ func (r *Result) decidesWhere(sharers []int) (svc *lb.Service, served bool) {
 	return nil, served
 }
 
-// serves reports whether any endpoint of the Service serves.
+// serves reports whether any endpoint of the Service serves, or the Service needs none.
 func serves(svc *lb.Service) bool {
-	return slices.ContainsFunc(svc.Endpoints, func(e lb.NodeEndpoints) bool { return e.Count > 0 })
+	return svc.Everywhere || slices.ContainsFunc(svc.Endpoints, func(e lb.NodeEndpoints) bool { return e.Count > 0 })
 }
 
 // local returns the candidates with a serving endpoint, and those with draining

@@ -62,7 +62,7 @@ func TestPlan(t *testing.T) {
 //	node n1 zone=a                             labels; also: excluded unavailable
 //	pool p 192.0.2.0-192.0.2.9,2001:db8::-2001:db8::9   also: frozen
 //	l2 ad pools=p,q nodes=zone:a services=app:web interfaces=eth0 prefer=50*zone:a
-//	service ns/name 192.0.2.1,2001:db8::1 app=web   also: local deleting eps=n1*2,n2,n3~ from=p (~ is draining) move=n1@TIME
+//	service ns/name 192.0.2.1,2001:db8::1 app=web   also: local everywhere deleting eps=n1*2,n2,n3~ from=p (~ is draining) move=n1@TIME
 func parse(t *testing.T, text string) *lb.Snapshot {
 	t.Helper()
 	s := &lb.Snapshot{}
@@ -158,6 +158,8 @@ func parseService(t *testing.T, name string, words []string) lb.Service {
 		switch {
 		case k == "local":
 			svc.Local = true
+		case k == "everywhere":
+			svc.Everywhere = true
 		case k == "changed": // since it got its address
 			svc.SharingKey, svc.SharingTerms = "k", "other terms"
 		case k == "move":

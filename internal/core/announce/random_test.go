@@ -111,7 +111,7 @@ func dumbServes(s *lb.Snapshot, node *lb.Node, group []*lb.Service) bool {
 		if svc.Local && total > 0 {
 			return here > 0
 		}
-		anywhere = anywhere || total > 0
+		anywhere = anywhere || total > 0 || svc.Everywhere
 	}
 	return anywhere
 }
@@ -248,6 +248,7 @@ func randomCluster(rng *rand.Rand) *lb.Snapshot {
 				svc.Endpoints = append(svc.Endpoints, lb.NodeEndpoints{Node: n.Name, Count: rng.IntN(3)})
 			}
 		}
+		svc.Everywhere = !svc.Local && chance(4)
 		s.Services = append(s.Services, svc)
 	}
 	return s

@@ -26,6 +26,7 @@ func TestRules(t *testing.T) {
 			"local eps=n2", "", lb.Rules{Egress: true, Pods: []lb.Placement{here, {Pod: "b", Node: "n1"}}}, able, reason.PodElsewhere, `Pod b on node "n1"`,
 		},
 		"no Local":      {"eps=n2", "", lb.Rules{Egress: true}, able, reason.RulesRefused, "externalTrafficPolicy"},
+		"everywhere":    {"everywhere eps=n2", "", lb.Rules{Egress: true}, able, reason.RulesRefused, "announce-without-endpoints"},
 		"another pool":  {"local eps=n2", "closed", lb.Rules{Egress: true}, able, reason.RulesRefused, "allowEgress"},
 		"no NET_ADMIN":  {"local eps=n2", "", lb.Rules{Wake: true}, announce.Speaker{}, reason.NeedsNetAdmin, "speaker.netAdmin"},
 		"an old kernel": {"local eps=n2", "", lb.Rules{Wake: true}, announce.Speaker{NetAdmin: true, RulesProblem: "5.8"}, reason.RulesFailed, `"n2": 5.8`},

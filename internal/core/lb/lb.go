@@ -206,7 +206,9 @@ type Service struct {
 	Headless     bool
 	Ports        []Port
 
-	// Local is externalTrafficPolicy: Local.
+	// Everywhere says that every node serves the Service, whatever its Endpoints are.
+	Everywhere bool `json:",omitempty"`
+	// Local is externalTrafficPolicy: Local, unless Everywhere.
 	Local bool
 	// HealthPort is where kube-proxy of each node says whether it serves the
 	// Service there (spec.healthCheckNodePort); 0 unless Local.

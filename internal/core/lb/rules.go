@@ -35,6 +35,8 @@ func (s *Snapshot) HasEgress(svc *Service) bool {
 // EgressRefusal says why the Pods of a Service may not call out with its addresses, and what to do; empty: they may.
 func (s *Snapshot) EgressRefusal(svc *Service) string {
 	switch {
+	case svc.Everywhere:
+		return "it does not go with announce-without-endpoints, because the address must be on the node of the Pod"
 	case !svc.Local:
 		return "it needs spec.externalTrafficPolicy: Local, so that the address is on the node of the Pod"
 	case svc.BackendKey == "":

@@ -139,7 +139,7 @@ func list() []Info {
 		{Announcing, Announced, true, "Each address of the Service is announced. The message names a node that announces it.", ""},
 		{NoAddress, Announced, false, "The Service has no address yet.", "See the condition heraldlb.io/Allocated."},
 		{NoAdvertisement, Announced, false, "No L2Advertisement or BGPAdvertisement selects both the Service and the pool of its address.", "Let an L2Advertisement or a BGPAdvertisement select them, or create one. Without ipAddressPools it selects all pools."},
-		{NoEndpoints, Announced, false, "The Service has no ready endpoint, or none with a port that its targetPort names.", "See why the Pods of the Service are not ready, and whether the selector and the targetPort of the Service are correct."},
+		{NoEndpoints, Announced, false, "The Service has no ready endpoint, or none with a port that its targetPort names.", "See why the Pods of the Service are not ready, and whether the selector and the targetPort of the Service are correct. If every node serves it without Pods, set the annotation heraldlb.io/announce-without-endpoints to \"true\"."},
 		{NoCandidate, Announced, false, "There are advertisements, but no node may announce the Service. The message gives the reason for each node.", "Solve the problem of at least one node."},
 		{NoSpeaker, Announced, false, "No speaker runs on the nodes that may announce the Service.", "See why the speaker Pods on these nodes are not running."},
 		{NoSession, Announced, false, "No node that may announce the Service with BGP has a session with a router.", "See what is wrong with the sessions: heraldctl bgp sessions, or kubectl get bgpsessions -A -o wide."},

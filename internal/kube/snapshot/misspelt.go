@@ -11,7 +11,7 @@ import (
 )
 
 // Misspelt is an annotation that Herald does not read, and the one that the user
-// probably means.
+// probably means. If the value is what is wrong, Name has it too, and Meant are the right values.
 type Misspelt struct{ Name, Meant string }
 
 // String is a sentence for the user, without its full stop.
@@ -35,6 +35,9 @@ func MisspeltAnnotations(all map[string]string) []Misspelt {
 		if right := nearest(name); right != "" {
 			out = append(out, Misspelt{name, right})
 		}
+	}
+	if value, given := all[api.AnnotationWithoutEndpoints]; given && value != "true" && value != "false" {
+		out = append(out, Misspelt{fmt.Sprintf("%s: %.40q", api.AnnotationWithoutEndpoints, value), `"true" or "false"`})
 	}
 	slices.SortFunc(out, func(a, b Misspelt) int { return strings.Compare(a.Name, b.Name) })
 	return out

@@ -38,10 +38,11 @@ func (b *builder) services(objs []*corev1.Service, slicesOf []*discoveryv1.Endpo
 			continue // a Service that is being deleted counts while it has an address
 		}
 		s.Endpoints, s.Rules = endpoints.of(s.Key), rules(obj, endpoints[s.Key], pods)
-		s.Portless = len(s.Endpoints) > 0 && namesPorts(obj) && !slices.ContainsFunc(endpoints[s.Key], hasPorts)
+		counts := len(s.Endpoints) > 0 && !s.Everywhere
+		s.Portless = counts && namesPorts(obj) && !slices.ContainsFunc(endpoints[s.Key], hasPorts)
 		for _, ip := range s.Assigned {
 			family := lb.FamilyOf(ip)
-			s.Unserved[family] = len(s.Endpoints) > 0 && !endpoints.serve(s.Key, family)
+			s.Unserved[family] = counts && !endpoints.serve(s.Key, family)
 		}
 		out = append(out, s)
 	}
@@ -68,7 +69,7 @@ func service(obj *corev1.Service) lb.Service {
 		Deleting:      obj.DeletionTimestamp != nil,
 		FamilyPolicy:  lb.SingleStack,
 		Headless:      obj.Spec.ClusterIP == corev1.ClusterIPNone,
-		Local:         obj.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal,
+		Everywhere:    obj.Annotations[api.AnnotationWithoutEndpoints] == "true",
 		Assigned:      Assigned(obj),
 		AssignedPools: AllocatedPools(obj),
 	}
@@ -81,7 +82,8 @@ func service(obj *corev1.Service) lb.Service {
 	for _, p := range obj.Spec.Ports {
 		s.Ports = append(s.Ports, lb.Port{Protocol: cmp.Or(string(p.Protocol), string(corev1.ProtocolTCP)), Number: uint16(p.Port)})
 	}
-	if s.Local {
+	if obj.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal && !s.Everywhere {
+		s.Local = true
 		s.HealthPort = uint16(obj.Spec.HealthCheckNodePort)
 	}
 	s.Request, s.SharingKey = request(obj)

@@ -60,6 +60,11 @@ func TestService(t *testing.T) {
 			s.Spec.Selector = map[string]string{"tier": "1", "app": "web", "b": "c"}
 			s.Spec.HealthCheckNodePort = 30001
 		}, func(s *lb.Service) { s.Local, s.BackendKey, s.HealthPort = true, "app=web,b=c,tier=1", 30001 }},
+		{"without endpoints: Local does not count", func(s *corev1.Service) {
+			s.Annotations = map[string]string{"heraldlb.io/announce-without-endpoints": "true"}
+			s.Spec.ExternalTrafficPolicy, s.Spec.HealthCheckNodePort = corev1.ServiceExternalTrafficPolicyLocal, 30001
+		}, func(s *lb.Service) { s.Everywhere = true }},
+		{"without endpoints: only true counts", annotated("heraldlb.io/announce-without-endpoints", "yes"), func(*lb.Service) {}},
 		{"assigned: host names of others do not count", func(s *corev1.Service) {
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.2"}, {Hostname: "h"}, {IP: "2001:DB8::1"}, {IP: "192.0.2.2"}}
 			s.Annotations = map[string]string{"metallb.io/ip-allocated-from-pool": "a, b"}
