@@ -31,6 +31,10 @@ warnings: true
 # -- The namespaces of other installations of Herald or MetalLB, which have another loadBalancerClass. Objects there get no warning.
 otherInstallations: []
 
+# -- Create a SecurityContextConstraints for the speaker, and let the platform choose the user of the controller. Empty: do so if the
+# cluster has SecurityContextConstraints (docs/platforms.md).
+openShift: null
+
 crds:
   # -- Install and upgrade the CustomResourceDefinitions with this release. `helm uninstall` keeps them, and so your pools and
   # advertisements.
@@ -360,7 +364,8 @@ speaker:
     kubernetes.io/os: linux
   # -- Added to the tolerations for control-plane nodes.
   tolerations: []
-  priorityClassName: ""
+  # -- With this class, other Pods cannot push the speaker from its node, and it stops last when the node shuts down.
+  priorityClassName: system-node-critical
   # -- RuntimeClass of the Pods. It must allow the network of the node, and raw sockets.
   runtimeClassName: ""
   affinity: {}

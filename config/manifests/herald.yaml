@@ -424,6 +424,7 @@ spec:
       terminationGracePeriodSeconds: 30
       nodeSelector:
         kubernetes.io/os: linux
+      priorityClassName: "system-node-critical"
       tolerations:
         - key: node-role.kubernetes.io/control-plane
           operator: Exists

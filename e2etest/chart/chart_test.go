@@ -108,6 +108,9 @@ func TestSpeaker(t *testing.T) {
 	if diff := cmp.Diff(want, admin.Containers[0].SecurityContext); diff != "" {
 		t.Errorf("with speaker.netAdmin (-want +got):\n%s", diff)
 	}
+	if pod.PriorityClassName != "system-node-critical" {
+		t.Errorf("priority class: want system-node-critical, got %q", pod.PriorityClassName)
+	}
 	wantTolerations := []corev1.Toleration{
 		{Key: "node-role.kubernetes.io/control-plane", Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
 		{Key: "node-role.kubernetes.io/master", Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},

@@ -89,7 +89,7 @@ speaker:
   excludeInterfaces: {enabled: false}
   updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 2}}
   tolerations: [{operator: Exists}]
-  priorityClassName: system-node-critical
+  priorityClassName: own-class
   labels: {team: net}
 `
 
@@ -111,6 +111,7 @@ func TestMetalLBValues(t *testing.T) {
 		"node selector":          controller.NodeSelector["role"] == "infra",
 		"controller tolerations": len(controller.Tolerations) == 1 && controller.Tolerations[0].Key == "infra",
 		"priority":               controller.PriorityClassName == "system-cluster-critical",
+		"priority of speakers":   speaker.PriorityClassName == "own-class",
 		"own affinity replaces":  controller.Affinity.NodeAffinity != nil && controller.Affinity.PodAntiAffinity == nil,
 		"annotation":             deployment.Spec.Template.Annotations["note"] == "x",
 		"scrape annotation":      deployment.Spec.Template.Annotations["prometheus.io/port"] == "7472",

@@ -191,3 +191,20 @@ annotations:
   helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
   helm.sh/hook-output-log-policy: hook-failed
 {{- end }}
+
+{{/* openShift is empty on other platforms. */}}
+{{- define "herald.openShift" -}}
+{{- $found := .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
+{{- if or .Values.openShift (and $found (kindIs "invalid" .Values.openShift)) }}true{{ end }}
+{{- end }}
+
+{{/* OpenShift gives each namespace its own users, and refuses the chart's. One that the user has chosen stays. */}}
+{{- define "herald.controllerSecurityContext" -}}
+{{- $context := deepCopy (default dict .Values.controller.securityContext) }}
+{{- range $field := list "runAsUser" "runAsGroup" }}
+{{- if and (include "herald.openShift" $) (eq (int (get $context $field)) 65532) }}
+{{- $_ := unset $context $field }}
+{{- end }}
+{{- end }}
+{{- toYaml $context }}
+{{- end }}
