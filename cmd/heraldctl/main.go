@@ -35,6 +35,7 @@ const long = `heraldctl shows which Service has which address, and why.
   heraldctl explain service shop/web --from cluster.yaml
 
   heraldctl migrate                       replace MetalLB with Herald, step by step
+  heraldctl migrate from kube-vip         the same for kube-vip, cilium or servicelb
   heraldctl vip manifest --address IP     an address for the control plane, before there is a cluster
 
 It uses the permissions of your kubeconfig or, inside a Pod, of the ServiceAccount. Only l2 move, l2 balance

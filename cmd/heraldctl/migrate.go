@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -30,13 +31,14 @@ func migrateCommand(s *source) *cobra.Command {
 		Use:   "migrate [-- HELM-ARGUMENTS]",
 		Short: "Replace MetalLB with Herald",
 		Long:  migrateLong,
+		Args:  cobra.ArbitraryArgs,
 		Example: `  heraldctl migrate --dry-run -- -f values.yaml     print the commands, and run none
   heraldctl migrate -- -f values.yaml
   heraldctl migrate --back -- -f values.yaml
   heraldctl migrate --finish -- -f values.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("context") {
-				return errors.New("--context does not go with migrate: kubectl config use-context")
+				return errContext
 			}
 			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
 				return fmt.Errorf("%q: write -- in front of arguments for helm", args[0])
@@ -68,10 +70,58 @@ func migrateCommand(s *source) *cobra.Command {
 	f.StringVar(&o.Saved, "saved", "metallb-definitions.yaml", "file for MetalLB's definitions, which --back needs; each cluster needs its own")
 	f.BoolVar(&o.Finish, "finish", false, "also delete what is left of MetalLB")
 	f.BoolVar(&back, "back", false, "go back to MetalLB")
-	f.BoolVar(&dry, "dry-run", false, "print the commands, and run none")
-	f.BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.PersistentFlags().BoolVar(&dry, "dry-run", false, "print the commands, and run none")
+	cmd.PersistentFlags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.AddCommand(migrateFromCommand(s, &dry, &yes))
 	return cmd
 }
+
+const migrateFromLong = `Takes over from kube-vip and its cloud provider, from Cilium's LB-IPAM and L2 announcements, or from ServiceLB of k3s.
+
+The command says which Services keep their addresses, which do not, and why. Then it stops the other load balancer from giving out
+addresses, and creates pools and advertisements, with kubectl. At the end it says how you switch the other one off.
+If it is interrupted, run it again.
+
+Install Herald first, without pools. --namespace is that of the other load balancer, and kube-system by default.`
+
+func migrateFromCommand(s *source, dry, yes *bool) *cobra.Command {
+	var addresses []string
+	cmd := &cobra.Command{
+		Use:   "from kube-vip|cilium|servicelb",
+		Short: "Replace kube-vip, Cilium's load balancer or ServiceLB with Herald",
+		Long:  migrateFromLong,
+		Example: `  heraldctl migrate from kube-vip --dry-run
+  heraldctl migrate from servicelb --addresses 192.168.2.130-192.168.2.140`,
+		Args:      cobra.ExactArgs(1),
+		ValidArgs: []string{"kube-vip", "cilium", "servicelb"},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("context") {
+				return errContext
+			}
+			sh := shell{cmd, s.kubeconfig}
+			c, err := migrate.From(sh.ask, migrate.Other{
+				Name: args[0], Namespace: cmp.Or(s.namespace, "kube-system"), HeraldNamespace: cmp.Or(s.heraldNamespace, "metallb-system"), Addresses: addresses,
+			})
+			if err != nil {
+				return err
+			}
+			fmt.Fprintln(cmd.OutOrStdout(), comment(c.Report))
+			if !c.Installed && !*dry {
+				return errors.New("nothing was changed: install Herald first, or name its namespace with --herald-namespace")
+			}
+			if err := sh.carryOut(c.Steps, *dry, *yes); err != nil || c.SwitchOff == "" {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", comment("Then switch "+args[0]+" off yourself. If Helm, GitOps or a manifest of k3s has installed it, "+
+				"make these changes there.\n"+c.SwitchOff))
+			return nil
+		},
+	}
+	cmd.Flags().StringSliceVar(&addresses, "addresses", nil, "CIDRs or ranges for one more pool, for Services that cannot keep their addresses")
+	return cmd
+}
+
+var errContext = errors.New("--context does not go with migrate: kubectl config use-context")
 
 // shell runs commands of the migration.
 type shell struct {
@@ -143,11 +193,18 @@ func (s shell) carryOut(steps []migrate.Step, dry, yes bool) error {
 				c.Cancel = func() error { return nil }
 			}
 			if err := c.Run(); err != nil {
-				return fmt.Errorf("step %d has failed: %w. Run the command again to go on, or with --back to go back", i+1, err)
+				return fmt.Errorf("step %d has failed: %w. Run the command again to go on%s", i+1, err, s.wayBack())
 			}
 		}
 	}
 	return nil
+}
+
+func (s shell) wayBack() string {
+	if s.Flags().Lookup("back") == nil {
+		return ""
+	}
+	return ", or with --back to go back"
 }
 
 func comment(text string) string { return "# " + strings.ReplaceAll(text, "\n", "\n# ") }

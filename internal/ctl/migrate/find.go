@@ -66,9 +66,11 @@ type object struct {
 		Generation      int64
 	}
 	Subjects []struct{ Namespace string }
+	Data     map[string]string
 	Spec     struct {
-		Replicas *int
-		Template struct {
+		Containers []container
+		Replicas   *int
+		Template   struct {
 			Spec struct {
 				NodeSelector map[string]string
 				Containers   []container
@@ -152,12 +154,14 @@ func (f *Found) usersOfFRR(ask Ask) error {
 	return err
 }
 
-func list(ask Ask, args ...string) ([]object, error) {
+func list(ask Ask, args ...string) ([]object, error) { return get[object](ask, args...) }
+
+func get[T any](ask Ask, args ...string) ([]T, error) {
 	out, err := ask(append(append([]string{"get"}, args...), "-o", "json", "--ignore-not-found")...)
 	if err != nil || len(out) == 0 {
 		return nil, err
 	}
-	var l struct{ Items []object }
+	var l struct{ Items []T }
 	if err := json.Unmarshal(out, &l); err != nil {
 		return nil, fmt.Errorf("kubectl get %s: %w", args[0], err)
 	}

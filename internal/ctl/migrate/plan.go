@@ -16,6 +16,8 @@
 // What is found in the cluster says which steps are done. So an interrupted migration goes on where it was, and can go back
 // from anywhere before the last step. Every command can run twice. So a step that may have been interrupted runs again, in
 // both directions. One exception: while a speaker of Herald is not ready, going back may skip a wait for a rollout.
+//
+// From is the way from other load balancers, whose objects have to be converted.
 package migrate
 
 import (
