@@ -126,7 +126,7 @@ type Wanted struct {
 	Gateways []Gateway
 	Egress   []Egress
 	// Woken are the addresses whose clients this node may wake. It resets the connections to Reset that it does not know:
-	// kube-proxy might send their packets to a Pod that has died with its node.
+	// kube-proxy might send their packets to a Pod that has died with its node, or drop them because the node has no Pod.
 	Woken, Reset []netip.Addr
 	// Last are the addresses whose last former owner this node is. It must not route a packet back that kube-proxy does not take.
 	Last []netip.Addr
@@ -165,7 +165,7 @@ func Want(a *Asked, parts []ownership.Part, links []Link) (w Wanted, problem str
 		if p.Next.Addr.IsValid() {
 			r := entry(&w.Relays, Relay{To: p.Next}, func(r Relay) bool { return r.To == p.Next })
 			r.Addresses = append(r.Addresses, p.Address)
-		} else if a.Wake[p.Address] {
+		} else if a.Wake[p.Address] || !p.Owner {
 			w.Reset = append(w.Reset, p.Address)
 		}
 		if !p.Owner && !p.Next.Addr.IsValid() {

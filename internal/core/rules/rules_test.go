@@ -131,3 +131,12 @@ func TestTooManyGateways(t *testing.T) {
 		t.Errorf("%d gateways, and the problem %q", len(got.Gateways), problem)
 	}
 }
+
+// TestLastNodeResets: its kube-proxy drops the packets if the Service is Local, and the node has no Pod any more.
+func TestLastNodeResets(t *testing.T) {
+	t.Parallel()
+	w, _ := rules.Want(&rules.Asked{}, []ownership.Part{{Address: first, Owner: true}, {Address: second}}, nil)
+	if len(w.Reset) != 1 || w.Reset[0] != second {
+		t.Errorf("it resets unknown connections to %v, want %s", w.Reset, second)
+	}
+}
