@@ -141,8 +141,8 @@ func (f *family) relay(w *rules.Wanted, strict bool) {
 			part{&expr.Dup{RegAddr: unix.NFT_REG_1, RegDev: unix.NFT_REG_2, IsRegDevSet: true}})
 		pass(to, verdict(expr.VerdictDrop))
 	}
-	if len(reset) > 0 {
-		pass(f.address(f.destination), in(f.leased("reset", reset)), tcp(), flags(fin|rst, expr.CmpOpEq, 0), part{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})
+	if len(reset) > 0 { // if the kernel is strict, an invalid packet may be of a connection that works
+		pass(hasBit(expr.CtKeySTATE, expr.CtStateBitNEW), f.address(f.destination), in(f.leased("reset", reset)), tcp(), flags(fin|rst, expr.CmpOpEq, 0), part{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})
 	}
 }
 
