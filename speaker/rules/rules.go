@@ -14,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"reflect"
 	"slices"
 	"sync"
@@ -132,6 +133,8 @@ type loop struct {
 	unmet             string
 	writeErr, listErr error
 
+	// egress are the addresses that had a rule for egress since the last count.
+	egress   []netip.Addr
 	counting bool
 	countAt  time.Time // not before then
 	told     time.Time // the number of connections
@@ -215,6 +218,11 @@ func (l *loop) apply(anyway bool) {
 		l.tables, l.writeErr = nft.Write(&l.wanted)
 		l.writeErr, l.written = cmp.Or(l.writeErr, routing), time.Now()
 	}
+	for _, e := range l.wanted.Egress {
+		if !slices.Contains(l.egress, e.Address) {
+			l.egress = append(l.egress, e.Address)
+		}
+	}
 	l.waker.SetParts(l.have.List, l.want.Wake)
 	l.applied.Put(l.have.Version)
 }
@@ -225,14 +233,22 @@ func (l *loop) begin(counted chan<- count) {
 		return
 	}
 	c := count{Census: rules.NewCensus(l.cfg.Node, l.want, l.have.List), version: l.have.Version}
-	if !c.Needed() {
+	ended := l.egress
+	l.egress = nil
+	for _, e := range l.wanted.Egress {
+		l.egress, ended = append(l.egress, e.Address), slices.DeleteFunc(ended, func(a netip.Addr) bool { return a == e.Address })
+	}
+	if !c.Needed() && len(ended) == 0 {
 		l.finish(c)
 		return
 	}
 	l.counting = true
 	go func() {
 		began := time.Now()
-		c.err = conntrack.Each(c.Add, c.HasLeft)
+		if len(ended) > 0 {
+			c.err = conntrack.EndEgress(ended)
+		}
+		c.err = cmp.Or(conntrack.Each(c.Add, c.HasLeft), c.err)
 		c.took = time.Since(began)
 		counted <- c
 	}()

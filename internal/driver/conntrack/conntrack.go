@@ -18,7 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/wake"
 )
 
-// maxForgotten bounds the work and the memory of one call of Each.
+// maxForgotten bounds the work and the memory of one sweep.
 const maxForgotten = 10_000
 
 // Of nf_conntrack_tcp.h and nf_conntrack_common.h. The states from established to closeWait may still carry data.
@@ -33,24 +33,41 @@ const (
 //
 // The kernel remembers a connection for two minutes after its end. Each deletes those for which forget returns true.
 func Each(visit func(wake.Connection), forget func(wake.Connection) bool) error {
-	var ended [][]byte
-	err := request(nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP, []byte{unix.AF_UNSPEC, nl.NFNETLINK_V0, 0, 0}).ExecuteIter(unix.NETLINK_NETFILTER, 0, func(msg []byte) bool {
-		flow := msg[min(len(msg), nl.SizeofNfgenmsg):]
+	return sweep(func(flow []byte) bool {
 		state, status := find(flow, nl.CTA_PROTOINFO, nl.CTA_PROTOINFO_TCP, nl.CTA_PROTOINFO_TCP_STATE), number(find(flow, nl.CTA_STATUS))
 		switch original := find(flow, nl.CTA_TUPLE_ORIG); {
 		case len(state) != 1:
 		case state[0] == timeWait || state[0] == closed:
-			if len(ended) < maxForgotten && forget(tuple(original)) {
-				ended = append(ended, slices.Clone(msg))
-			}
+			return forget(tuple(original))
 		case state[0] >= established && state[0] <= closeWait && status&seenReply != 0:
 			if visit(tuple(original)); status&sourceNAT != 0 {
 				visit(tuple(find(flow, nl.CTA_TUPLE_REPLY)))
 			}
 		}
+		return false
+	})
+}
+
+// EndEgress deletes the flows other than TCP whose source this node translates to one of some addresses. Such a flow would keep
+// the address for as long as it sends, also without the rule.
+func EndEgress(addresses []netip.Addr) error {
+	return sweep(func(flow []byte) bool {
+		reply := find(flow, nl.CTA_TUPLE_REPLY)
+		return number(find(flow, nl.CTA_STATUS))&sourceNAT != 0 && number(find(reply, nl.CTA_TUPLE_PROTO, nl.CTA_PROTO_NUM)) != unix.IPPROTO_TCP &&
+			slices.Contains(addresses, tuple(reply).Server.Addr())
+	})
+}
+
+// sweep calls a function with the attributes of each flow, and deletes those for which it returns true.
+func sweep(drop func(flow []byte) bool) error {
+	var dropped [][]byte
+	err := request(nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP, []byte{unix.AF_UNSPEC, nl.NFNETLINK_V0, 0, 0}).ExecuteIter(unix.NETLINK_NETFILTER, 0, func(msg []byte) bool {
+		if drop(msg[min(len(msg), nl.SizeofNfgenmsg):]) && len(dropped) < maxForgotten {
+			dropped = append(dropped, slices.Clone(msg))
+		}
 		return true
 	})
-	for _, msg := range ended { // it has the ID, so the kernel does not delete a newer connection of the same ports
+	for _, msg := range dropped { // it has the ID, so the kernel does not delete a newer flow of the same ports
 		_, _ = request(nl.IPCTNL_MSG_CT_DELETE, unix.NLM_F_ACK, msg).Execute(unix.NETLINK_NETFILTER, 0) // it may be gone
 	}
 	if err != nil && !errors.Is(err, nl.ErrDumpInterrupted) {

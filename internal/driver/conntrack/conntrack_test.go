@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/heraldlb/herald/internal/core/wake"
@@ -53,5 +54,29 @@ func TestEach(t *testing.T) {
 		if err := errors.Join(has(true, nil, one), has(false, nil, nil)); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+func TestEndEgress(t *testing.T) {
+	t.Parallel()
+	ns := netnstest.New(t)
+	ns.NFT(t, "table ip nat { chain out { type nat hook postrouting priority 100; udp dport 5060 counter snat to 127.0.0.9; }; }")
+	ns.Do(t, func() error {
+		server, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", "127.0.0.1:5060")
+		if err != nil {
+			return err
+		}
+		defer func() { _ = server.Close() }()
+		for _, ended := range []string{"127.0.0.8", "127.0.0.9", "127.0.0.8"} {
+			err = errors.Join(err, conntrack.EndEgress([]netip.Addr{netip.MustParseAddr(ended)}))
+			for range 2 {
+				_, failed := server.WriteTo([]byte{0}, server.LocalAddr())
+				err = errors.Join(err, failed)
+			}
+		}
+		return err
+	})
+	if rules := ns.NFT(t, "list table ip nat"); !strings.Contains(rules, "packets 2 ") { // only the first packet of a flow comes there
+		t.Errorf("want two flows:\n%s", rules)
 	}
 }
