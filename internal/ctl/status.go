@@ -200,6 +200,8 @@ func (s *Status) objects(v *View) {
 	for _, p := range v.problems {
 		if !p.Reason.Good() {
 			s.problem(p.Kind+" "+p.Name, p.Reason.Code, "%s", p.Reason.Text)
+		} else if p.Reason.Code == reason.GatewayUnused {
+			s.warning(p.Kind+" "+p.Name, p.Reason.Code, "%s", p.Reason.Text)
 		}
 	}
 	unreadable(s, "ConfigurationState", v.cluster.States)
@@ -274,6 +276,9 @@ func (s *Status) services(v *View) {
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]
 		s.Services.Total++
+		if why := v.announce.Rules(svc, v.speakers); why.Code != "" && !why.Good() {
+			s.warning("Service "+svc.Key.String(), why.Code, "%s", why.Text)
+		}
 		if why, bad := v.whyUnreachable(svc, reached[svc.Key], condition(v.objects[svc.Key], api.ConditionAnnounced)); bad {
 			s.problem("Service "+svc.Key.String(), why.Code, "%s", why.Text)
 			continue
