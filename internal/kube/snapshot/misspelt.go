@@ -24,7 +24,7 @@ func (m Misspelt) String() string {
 const mostEdits = 2
 
 // MisspeltAnnotations finds the annotations that look like one with which users ask
-// for addresses, by name. Other annotations that Herald does not know are left out:
+// for something, by name. Other annotations that Herald does not know are left out:
 // they may be somebody else's. Nobody writes a hundred by mistake: that would only cost time.
 func MisspeltAnnotations(all map[string]string) []Misspelt {
 	if len(all) > 100 {
@@ -46,17 +46,20 @@ func MisspeltAnnotations(all map[string]string) []Misspelt {
 // nearest returns the annotation that a misspelt name is nearest to. Empty: the name is
 // right, or none is near.
 func nearest(name string) string {
-	short, ok := strings.CutPrefix(name, api.Prefix)
-	if !ok {
-		short, ok = strings.CutPrefix(name, api.PrefixLegacy)
+	prefix, short, _ := strings.Cut(name, "/")
+	var read []string
+	switch prefix += "/"; prefix {
+	case api.Prefix, api.PrefixLegacy:
+		prefix, read = api.Prefix, []string{api.AnnotationLoadBalancerIPs, api.AnnotationAddressPool, api.AnnotationAllowSharedIP}
+	case api.GroupHerald + "/":
+		read = []string{api.AnnotationWakeClients, api.AnnotationEgress, api.AnnotationWithoutEndpoints}
 	}
-	read := []string{api.AnnotationLoadBalancerIPs, api.AnnotationAddressPool, api.AnnotationAllowSharedIP}
-	if !ok || api.Prefix+short == api.AnnotationAllocatedFromPool || slices.Contains(read, api.Prefix+short) {
+	if prefix+short == api.AnnotationAllocatedFromPool || slices.Contains(read, prefix+short) {
 		return ""
 	}
 	least, found := mostEdits+1, ""
 	for _, right := range read {
-		if n := edits(letters(short), letters(strings.TrimPrefix(right, api.Prefix))); n < least {
+		if n := edits(letters(short), letters(strings.TrimPrefix(right, prefix))); n < least {
 			least, found = n, right
 		}
 	}
