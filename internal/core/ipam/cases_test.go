@@ -51,7 +51,8 @@ func TestCases(t *testing.T) {
 		return // not all cases have run
 	}
 	for _, i := range reason.All() {
-		ours := i.Subject == reason.Allocated && i.Code != reason.AddressFreeing // the writer's
+		others := []reason.Code{reason.AddressFreeing, reason.LeasePending, reason.LeaseFailed} // of the writer, and of package source
+		ours := i.Subject == reason.Allocated && !slices.Contains(others, i.Code)
 		if ours = ours || slices.Contains(ofReservations(), i.Code); ours && !seen.seen[i.Code] {
 			t.Errorf("no case has the reason %s", i.Code)
 		}
