@@ -21,12 +21,14 @@ import (
 // ipam.Plan decides who may have a lease, with all its rules. For that, a pool gets placeholders in 0.0.0.0/8, where no network is.
 // The middle bytes are the index of the pool. A Service that is given a placeholder waits for a lease.
 type lender struct {
-	pools []lb.Pool
-	given map[netip.Addr]bool // placeholders
+	pools    []lb.Pool
+	occupied []lb.Occupied
+	given    map[netip.Addr]bool // placeholders
 }
 
 // lend gives each lease that nobody uses to its Service, and fills the pools up with placeholders.
 func lend(s *lb.Snapshot) *lender {
+	x := &lender{s.Pools, s.Occupied, map[netip.Addr]bool{}}
 	used, services := map[netip.Addr]bool{}, map[lb.ServiceKey]*lb.Service{}
 	for i := range s.Services {
 		services[s.Services[i].Key] = &s.Services[i]
@@ -40,7 +42,7 @@ func lend(s *lb.Snapshot) *lender {
 			continue
 		}
 		for _, l := range p.DHCP.Leases {
-			if svc := services[l.Service]; svc != nil && !svc.Deleting && p.Contains(l.Address) && !used[l.Address] {
+			if svc := services[l.Service]; svc != nil && !svc.Deleting && p.Contains(l.Address) && !used[l.Address] && x.occupant(l.Address) == "" {
 				svc.Assigned, used[l.Address] = append(slices.Clone(svc.Assigned), l.Address), true
 			}
 		}
@@ -55,7 +57,12 @@ func lend(s *lb.Snapshot) *lender {
 			}
 		}
 	}
-	return &lender{s.Pools, map[netip.Addr]bool{}}
+	return x
+}
+
+// occupant says who has an address, other than a Service; empty: nobody.
+func (x *lender) occupant(a netip.Addr) string {
+	return find(x.occupied, func(o lb.Occupied) bool { return o.Contains(a) }).By
 }
 
 // settle takes the placeholder out of a decision, and says what the server has answered.
@@ -86,6 +93,8 @@ func (x *lender) settle(r *Result, d *ipam.Decision, svc *lb.Service) {
 		d.Reason = reason.New(reason.LeaseFailed, "no speaker can ask for pool %q: none runs, or no node is in spec.dhcp.network", p.Name)
 	case l.Problem != "":
 		d.Reason = reason.New(reason.LeaseFailed, "node %s gets no lease for pool %q: %s", p.DHCP.Client, p.Name, l.Problem)
+	case x.occupant(l.Address) != "":
+		d.Reason = reason.New(reason.LeaseFailed, "the leased address %s belongs to %s: take it out of the range of the server", l.Address, x.occupant(l.Address))
 	case l.Address.IsValid():
 		d.Reason = reason.New(reason.LeaseFailed, "other Services use %s, the lease of this name: share it with them, or use another name", l.Address)
 	default:

@@ -87,6 +87,7 @@ func (w *world) write() {
 		svc := &w.Services[i]
 		d := w.decision(svc.Key.Name)
 		svc.Assigned, svc.AssignedPools = d.Addresses, d.Pools
+		svc.Tentative = d.Addresses // no speaker announces them
 		for _, a := range d.Added {
 			w.events = append(w.events, "+"+a.String())
 		}
@@ -328,5 +329,39 @@ func TestHostname(t *testing.T) {
 	t.Parallel()
 	if got := source.Hostname(lb.ServiceKey{Name: "web", Namespace: strings.Repeat("n", 62)}); got != strings.Repeat("n", 62) {
 		t.Errorf("got %q", got)
+	}
+}
+
+// leased returns a world in which Service a has 192.168.2.50, from node n1.
+func leased(t *testing.T) *world {
+	t.Helper()
+	w := newWorld(t, leasing())
+	w.add("a", lb.IPv4)
+	w.settle()
+	w.answer(0, "a", "192.168.2.50", "")
+	w.has("a", "192.168.2.50")
+	w.events = nil
+	return w
+}
+
+func (w *world) says(name, want string) {
+	w.Helper()
+	if got := w.decision(name).Reason.Text; !strings.Contains(got, want) {
+		w.Errorf("%s says %q, want %q", name, got, want)
+	}
+}
+
+func TestOccupiedLease(t *testing.T) {
+	t.Parallel()
+	for by, kind := range map[string]lb.OccupiedKind{"a printer": lb.ForeignAddress, "the control plane": lb.ControlPlaneAddress} {
+		t.Run(by, func(t *testing.T) {
+			w, a := leased(t), addr("192.168.2.50")
+			w.Occupied = []lb.Occupied{{Range: lb.Range{From: a, To: a}, By: by, Kind: kind}}
+			w.has("a", string(reason.LeaseFailed))
+			w.says("a", "belongs to "+by)
+			w.Occupied = nil
+			w.has("a", "192.168.2.50")
+			w.happened("-192.168.2.50 +192.168.2.50")
+		})
 	}
 }
