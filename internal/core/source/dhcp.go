@@ -114,7 +114,7 @@ func find[T any](list []T, is func(T) bool) (out T) {
 }
 
 // nextLeases lists the leases that Services use or wait for, with the newest that is known of each.
-func nextLeases(p *lb.Pool, cluster string, r *Result, witnesses []Witness, now time.Time) *lb.DHCPSource {
+func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now time.Time) *lb.DHCPSource {
 	next, used := *p.DHCP, map[netip.Addr]bool{}
 	for i := range r.Services {
 		for _, a := range r.Services[i].Addresses {
@@ -127,7 +127,7 @@ func nextLeases(p *lb.Pool, cluster string, r *Result, witnesses []Witness, now 
 	})
 	for _, key := range waiting {
 		if !slices.ContainsFunc(next.Leases, func(l lb.Lease) bool { return l.Service == key }) {
-			next.Leases = append(next.Leases, lb.Lease{Service: key, MAC: mac(cluster, p.Name, key)})
+			next.Leases = append(next.Leases, lb.Lease{Service: key, MAC: mac(s.Cluster, p.Name, key)})
 		}
 	}
 	slices.SortFunc(next.Leases, func(a, b lb.Lease) int { return a.Service.Compare(b.Service) })
@@ -135,8 +135,14 @@ func nextLeases(p *lb.Pool, cluster string, r *Result, witnesses []Witness, now 
 	next.Client = client.Node
 	for i := range next.Leases {
 		l := &next.Leases[i]
-		if said := find(client.Leases[p.Name], func(s lb.Lease) bool { return s.MAC == l.MAC }); said.MAC != "" {
-			if l.Problem = said.Problem; said.Valid(now) && said.Since.After(l.Since) {
+		said := find(client.Leases[p.Name], func(o lb.Lease) bool { return o.MAC == l.MAC })
+		if said.MAC != "" {
+			l.Problem = said.Problem
+		}
+		if said.Valid(now) && (said.Since.After(l.Since) || l.Since.After(now)) { // a time in the future proves nothing
+			if why := Refuse(s, &lb.Pool{Name: p.Name, DHCP: &next}, l, said.Address); why != "" {
+				l.Problem = fmt.Sprintf("a speaker reports %s, but %s", said.Address, why)
+			} else {
 				l.Address, l.Server, l.Since, l.Until = said.Address, said.Server, said.Since, said.Until
 			}
 		}
@@ -186,6 +192,8 @@ func Refuse(s *lb.Snapshot, pool *lb.Pool, l *lb.Lease, a netip.Addr) string {
 	other := find(s.Pools, func(p lb.Pool) bool { return p.Name != pool.Name && p.Contains(a) })
 	twin := find(pool.DHCP.Leases, func(o lb.Lease) bool { return o.Address == a && o.MAC != l.MAC })
 	switch {
+	case !a.Is4() || !a.IsGlobalUnicast() || a.As4()[0] == 0:
+		return "no host of an IPv4 network can have it"
 	case node.Name != "":
 		return fmt.Sprintf("it is the address of node %s: take it out of the range of the server", node.Name)
 	case other.Name != "":

@@ -90,7 +90,7 @@ func Next(s *lb.Snapshot, r *Result, witnesses []Witness, now time.Time) (pools 
 			again = sooner(again, p.Prefix.OldUntil)
 		}
 		if p.DHCP != nil {
-			p.DHCP = nextLeases(p, s.Cluster, r, witnesses, now)
+			p.DHCP = nextLeases(s, p, r, witnesses, now)
 			for _, l := range p.DHCP.Leases {
 				again = sooner(again, l.Until)
 			}

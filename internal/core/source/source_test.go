@@ -365,3 +365,26 @@ func TestOccupiedLease(t *testing.T) {
 		})
 	}
 }
+
+func TestWrongReports(t *testing.T) {
+	w := leased(t)
+	w.Nodes = []lb.Node{{Name: "n2", Addresses: []netip.Addr{addr("192.168.2.12")}}}
+	w.add("b", lb.IPv4)
+	w.settle()
+	for a, why := range map[string]string{"192.168.2.12": "node n2", "192.168.2.50": "ns/a has it", "127.0.0.1": "no host", "0.0.0.1": "no host", "fd00::1": "no host"} {
+		w.answer(0, "b", a, "")
+		w.has("b", string(reason.LeaseFailed))
+		w.says("b", why)
+	}
+}
+
+func TestLeaseFromTheFuture(t *testing.T) {
+	w := leased(t)
+	for _, ahead := range []time.Duration{5 * time.Second, 1e5 * time.Hour} {
+		w.answer(0, "a", "192.168.2.51", "")
+		w.nodes[0].Leases["dhcp"][0].Since = w.now.Add(ahead)
+		w.has("a", "192.168.2.51")
+		w.answer(0, "a", "192.168.2.52", "")
+		w.has("a", "192.168.2.52")
+	}
+}
