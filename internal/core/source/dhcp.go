@@ -156,9 +156,18 @@ func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now 
 // choose finds the node that talks to the server: a living one in the network of the pool, or of its leases. It stays the same
 // while it can. Two clients at a time do no harm, because the server cannot tell them apart.
 func choose(p *lb.DHCPSource, witnesses []Witness) Witness {
-	leased := find(p.Leases, func(l lb.Lease) bool { return l.Address.IsValid() }).Address
+	reaches := func(w Witness, l lb.Lease) bool {
+		return !w.Dead && slices.ContainsFunc(w.Networks, func(n netip.Prefix) bool { return Fits(p, l.Address, n) })
+	}
+	// The leases that a node can renew decide. Without any, a lease that has no address yet decides.
+	leases := slices.DeleteFunc(slices.Clone(p.Leases), func(l lb.Lease) bool {
+		return !l.Address.IsValid() || !slices.ContainsFunc(witnesses, func(w Witness) bool { return reaches(w, l) })
+	})
+	if len(leases) == 0 {
+		leases = append(leases, find(p.Leases, func(l lb.Lease) bool { return !l.Address.IsValid() }))
+	}
 	able := slices.DeleteFunc(slices.Clone(witnesses), func(w Witness) bool {
-		return w.Dead || !slices.ContainsFunc(w.Networks, func(n netip.Prefix) bool { return Fits(p, leased, n) })
+		return !slices.ContainsFunc(leases, func(l lb.Lease) bool { return reaches(w, l) })
 	})
 	if len(able) == 0 {
 		return Witness{}

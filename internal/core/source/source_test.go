@@ -388,3 +388,21 @@ func TestLeaseFromTheFuture(t *testing.T) {
 		w.has("a", "192.168.2.52")
 	}
 }
+
+func TestNetworkChanges(t *testing.T) {
+	w := leased(t)
+	w.see(3, 0, "10.0.0.0/24")
+	w.add("b", lb.IPv4)
+	w.has("b", string(reason.LeasePending))
+	w.answer(0, "b", "10.0.0.50", "")
+	w.has("b", "10.0.0.50")
+	w.answer(0, "a", "", "no interface")
+	for range 3 { // no other node would do better
+		w.now = w.now.Add(time.Minute)
+		w.has("a", "192.168.2.50")
+		w.lists("n1: a b")
+	}
+	w.Pools[0].DHCP.Network, w.nodes[2].Networks = prefixes("10.1.0.0/24")[0], prefixes("10.1.0.0/24")
+	w.settle()
+	w.lists("n3: a b")
+}
