@@ -16,6 +16,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
+// turn is how long each node may ask while requests fail.
+const turn = time.Minute
+
 // lender is what lend has done to a snapshot.
 //
 // ipam.Plan decides who may have a lease, with all its rules. For that, a pool gets placeholders in 0.0.0.0/8, where no network is.
@@ -92,7 +95,7 @@ func (x *lender) settle(r *Result, d *ipam.Decision, svc *lb.Service) {
 	case p.DHCP.Client == "" && l.MAC != "":
 		d.Reason = reason.New(reason.LeaseFailed, "no speaker can ask for pool %q: none runs, or no node is in spec.dhcp.network", p.Name)
 	case l.Problem != "":
-		d.Reason = reason.New(reason.LeaseFailed, "node %s gets no lease for pool %q: %s", p.DHCP.Client, p.Name, l.Problem)
+		d.Reason = reason.New(reason.LeaseFailed, "pool %q gets no lease: %s", p.Name, l.Problem)
 	case x.occupant(l.Address) != "":
 		d.Reason = reason.New(reason.LeaseFailed, "the leased address %s belongs to %s: take it out of the range of the server", l.Address, x.occupant(l.Address))
 	case l.Address.IsValid():
@@ -113,8 +116,9 @@ func find[T any](list []T, is func(T) bool) (out T) {
 	return out
 }
 
-// nextLeases lists the leases that Services use or wait for, with the newest that is known of each.
-func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now time.Time) *lb.DHCPSource {
+// nextLeases lists the leases that Services use or wait for, with the newest that is known of each. It also returns when
+// the turn of the client ends; zero: never.
+func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now time.Time) (*lb.DHCPSource, time.Time) {
 	next, used := *p.DHCP, map[netip.Addr]bool{}
 	for i := range r.Services {
 		for _, a := range r.Services[i].Addresses {
@@ -131,7 +135,7 @@ func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now 
 		}
 	}
 	slices.SortFunc(next.Leases, func(a, b lb.Lease) int { return a.Service.Compare(b.Service) })
-	client := choose(&next, witnesses)
+	client, until := choose(&next, witnesses, now)
 	next.Client = client.Node
 	for i := range next.Leases {
 		l := &next.Leases[i]
@@ -150,12 +154,14 @@ func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now 
 			*l = lb.Lease{Service: l.Service, MAC: l.MAC, Problem: l.Problem}
 		}
 	}
-	return &next
+	return &next, until
 }
 
 // choose finds the node that talks to the server: a living one in the network of the pool, or of its leases. It stays the same
 // while it can. Two clients at a time do no harm, because the server cannot tell them apart.
-func choose(p *lb.DHCPSource, witnesses []Witness) Witness {
+//
+// While requests fail, the nodes take turns. The clock says whose turn it is, so a server that is down costs one change in each turn.
+func choose(p *lb.DHCPSource, witnesses []Witness, now time.Time) (_ Witness, until time.Time) {
 	reaches := func(w Witness, l lb.Lease) bool {
 		return !w.Dead && slices.ContainsFunc(w.Networks, func(n netip.Prefix) bool { return Fits(p, l.Address, n) })
 	}
@@ -170,9 +176,12 @@ func choose(p *lb.DHCPSource, witnesses []Witness) Witness {
 		return !slices.ContainsFunc(leases, func(l lb.Lease) bool { return reaches(w, l) })
 	})
 	if len(able) == 0 {
-		return Witness{}
+		return Witness{}, time.Time{}
 	}
-	return able[max(0, slices.IndexFunc(able, func(w Witness) bool { return w.Node == p.Client }))]
+	if slices.ContainsFunc(leases, func(l lb.Lease) bool { return l.Problem != "" }) {
+		return able[int(now.Unix()/int64(turn.Seconds()))%len(able)], now.Truncate(turn).Add(turn)
+	}
+	return able[max(0, slices.IndexFunc(able, func(w Witness) bool { return w.Node == p.Client }))], time.Time{}
 }
 
 // Fits reports whether the server may be in a network of a node. leased is an address that the server has given, if there is one.

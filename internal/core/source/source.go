@@ -90,7 +90,9 @@ func Next(s *lb.Snapshot, r *Result, witnesses []Witness, now time.Time) (pools 
 			again = sooner(again, p.Prefix.OldUntil)
 		}
 		if p.DHCP != nil {
-			p.DHCP = nextLeases(s, p, r, witnesses, now)
+			var until time.Time
+			p.DHCP, until = nextLeases(s, p, r, witnesses, now)
+			again = sooner(again, until)
 			for _, l := range p.DHCP.Leases {
 				again = sooner(again, l.Until)
 			}

@@ -239,6 +239,7 @@ func (w *world) lists(want string) {
 
 func TestLifeOfALease(t *testing.T) {
 	w := newWorld(t, leasing())
+	w.now = w.now.Truncate(time.Hour) // the turn of n1
 	w.add("a", lb.IPv4)
 	w.has("a", string(reason.LeasePending))
 	if use := w.plan.Pools[0]; use.IPv4.Assigned != 0 || use.IPv4.Total != 2 || use.Services != 0 {
@@ -263,15 +264,16 @@ func TestLifeOfALease(t *testing.T) {
 	w.answer(2, "a", "192.168.2.51", "")
 	w.has("a", "192.168.2.51")
 	w.happened("+192.168.2.51 -192.168.2.50")
+	ends := w.again
 	w.answer(2, "a", "", "no server")
 	if w.has("a", "192.168.2.51"); !strings.Contains(w.decision("a").Reason.Text, "is not renewed: no server") {
 		t.Errorf("it says %s", w.decision("a").Reason)
 	}
 
-	if s, next := source.Unexpired(&w.Snapshot, w.now); len(s.Services[0].Assigned) != 1 || next != w.now.Add(time.Hour) || next != w.again {
+	if s, next := source.Unexpired(&w.Snapshot, w.now); len(s.Services[0].Assigned) != 1 || next != w.now.Add(time.Hour) || next != ends {
 		t.Errorf("a speaker sees %v until %v", s.Services[0].Assigned, next)
 	}
-	w.now = w.again
+	w.now = ends
 	if s, next := source.Unexpired(&w.Snapshot, w.now); len(s.Services[0].Assigned) != 0 || !next.IsZero() {
 		t.Errorf("a speaker still sees %v", s.Services[0].Assigned)
 	}
@@ -279,7 +281,7 @@ func TestLifeOfALease(t *testing.T) {
 	w.happened("-192.168.2.51")
 	w.Services = nil
 	w.settle()
-	w.lists("n3:")
+	w.lists("n2:")
 }
 
 func TestLeasesFollowTheRulesOfPools(t *testing.T) {
@@ -405,4 +407,33 @@ func TestNetworkChanges(t *testing.T) {
 	w.Pools[0].DHCP.Network, w.nodes[2].Networks = prefixes("10.1.0.0/24")[0], prefixes("10.1.0.0/24")
 	w.settle()
 	w.lists("n3: a b")
+}
+
+func TestNodesTakeTurns(t *testing.T) {
+	w := newWorld(t, leasing())
+	w.add("a", lb.IPv4)
+	w.settle()
+	client := func() int {
+		return slices.IndexFunc(w.nodes, func(n source.Witness) bool { return n.Node == w.Pools[0].DHCP.Client })
+	}
+	for _, meanwhile := range []string{string(reason.LeaseFailed), "192.168.2.50"} { // a new lease, and a renewal
+		clients, reasons := map[int]bool{}, map[reason.Reason]bool{}
+		for range w.nodes {
+			w.answer(client(), "a", "", "no server")
+			w.has("a", meanwhile)
+			clients[client()], reasons[w.decision("a").Reason] = true, true
+			w.now = w.again
+		}
+		if len(clients) != len(w.nodes) || len(reasons) != 1 {
+			t.Fatalf("the nodes %v have asked, with the reasons %v", clients, reasons)
+		}
+		w.settle()
+		good := client()
+		w.answer(good, "a", "192.168.2.50", "")
+		w.has("a", "192.168.2.50")
+		w.now = w.now.Add(time.Minute)
+		if w.settle(); client() != good {
+			t.Error("a node that gets answers is replaced")
+		}
+	}
 }
