@@ -19,6 +19,9 @@ import (
 // turn is how long each node may ask while requests fail.
 const turn = time.Minute
 
+// grace is how long a Service keeps an address whose lease the pool has forgotten, unless the server confirms it.
+const grace = 5 * time.Minute
+
 // lender is what lend has done to a snapshot.
 //
 // ipam.Plan decides who may have a lease, with all its rules. For that, a pool gets placeholders in 0.0.0.0/8, where no network is.
@@ -44,6 +47,7 @@ func lend(s *lb.Snapshot) *lender {
 		if p.DHCP == nil {
 			continue
 		}
+		p.Frozen = p.Frozen || len(forgotten(s, p, time.Time{})) > 0 // until its status lists them
 		for _, l := range p.DHCP.Leases {
 			if svc := services[l.Service]; svc != nil && !svc.Deleting && p.Contains(l.Address) && !used[l.Address] && x.occupant(l.Address) == "" {
 				svc.Assigned, used[l.Address] = append(slices.Clone(svc.Assigned), l.Address), true
@@ -129,6 +133,7 @@ func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now 
 	next.Leases = slices.DeleteFunc(slices.Clone(next.Leases), func(l lb.Lease) bool {
 		return !slices.Contains(waiting, l.Service) && (!used[l.Address] || !p.Contains(l.Address))
 	})
+	next.Leases = append(next.Leases, forgotten(s, p, now.Add(grace))...)
 	for _, key := range waiting {
 		if !slices.ContainsFunc(next.Leases, func(l lb.Lease) bool { return l.Service == key }) {
 			next.Leases = append(next.Leases, lb.Lease{Service: key, MAC: mac(s.Cluster, p.Name, key)})
@@ -155,6 +160,22 @@ func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now 
 		}
 	}
 	return &next, until
+}
+
+// forgotten returns leases for the addresses that Services have from a pool without a status: the pool was created again.
+func forgotten(s *lb.Snapshot, p *lb.Pool, until time.Time) (out []lb.Lease) {
+	if p.DHCP.Client != "" || len(p.DHCP.Leases) > 0 {
+		return nil
+	}
+	for i := range s.Services {
+		svc := &s.Services[i]
+		l := lb.Lease{Service: svc.Key, MAC: mac(s.Cluster, p.Name, svc.Key), Address: find(svc.Assigned, netip.Addr.Is4), Until: until}
+		shared := slices.ContainsFunc(out, func(o lb.Lease) bool { return o.Address == l.Address })
+		if slices.Contains(svc.AssignedPools, p.Name) && !shared && Refuse(s, p, &l, l.Address) == "" {
+			out = append(out, l)
+		}
+	}
+	return out
 }
 
 // choose finds the node that talks to the server: a living one in the network of the pool, or of its leases. It stays the same

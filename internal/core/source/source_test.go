@@ -437,3 +437,19 @@ func TestNodesTakeTurns(t *testing.T) {
 		}
 	}
 }
+
+func TestLeasesAreLost(t *testing.T) {
+	w := leased(t)
+	before := w.Pools[0].DHCP.Leases[0]
+	w.Pools[0] = leasing()
+	w.has("a", "192.168.2.50")
+	if w.happened(""); w.Pools[0].DHCP.Leases[0] != before {
+		t.Errorf("the pool lists %v", w.Pools[0].DHCP.Leases)
+	}
+
+	w.Pools[0], w.nodes[0].Leases = leasing(), nil // and no server confirms the address
+	w.has("a", "192.168.2.50")
+	w.happened("")
+	w.now = w.again
+	w.has("a", string(reason.LeasePending))
+}
