@@ -119,7 +119,10 @@ func nextPrefix(p lb.PrefixSource, witnesses []Witness, now time.Time) *lb.Prefi
 	// Best is a new one: after a change, a router may go on preferring the old one for hours.
 	choice := slices.Concat(slices.DeleteFunc(slices.Clone(preferred), func(x netip.Prefix) bool { return slices.Contains(known, x) }), known)
 	if i := slices.IndexFunc(choice, func(x netip.Prefix) bool { return slices.Contains(preferred, x) }); i >= 0 && choice[i] != p.Current {
-		p.Current, p.Old, p.OldUntil = choice[i], p.Current, now.Add(p.KeepOld)
+		if choice[i] == p.Old || !slices.Contains(preferred, p.Old) { // else two forged prefixes would push out the real one
+			p.Old, p.OldUntil = p.Current, now.Add(p.KeepOld)
+		}
+		p.Current = choice[i]
 	}
 	if !p.Old.IsValid() || !now.Before(p.OldUntil) || v.most(func(w Witness) bool { return !slices.Contains(w.Networks, p.Old) }) {
 		p.Old, p.OldUntil = netip.Prefix{}, time.Time{}

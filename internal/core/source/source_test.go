@@ -198,7 +198,8 @@ func TestWhichPrefix(t *testing.T) {
 		"a cluster of one":          {func(w *world) { w.see(1, 1, two, one); w.nodes = w.nodes[:1] }, both},
 		"the old one is not valid":  {func(w *world) { w.see(3, 1, two) }, "2001:db8:2::1:1"},
 		"and back":                  {func(w *world) { w.see(3, 1, two, one); w.settle(); w.see(3, 1, one) }, first},
-		"twice":                     {func(w *world) { w.see(3, 2, two, one); w.settle(); w.see(3, 3, three, two, one) }, "2001:db8:3::1:1 2001:db8:2::1:1"},
+		"twice":                     {func(w *world) { w.see(3, 2, two, one); w.settle(); w.see(3, 3, three, two, one) }, "2001:db8:3::1:1 " + first},
+		"twice, the first ends":     {func(w *world) { w.see(3, 2, two, one); w.settle(); w.see(3, 2, three, two, one) }, "2001:db8:3::1:1 2001:db8:2::1:1"},
 		"the status is lost":        {func(w *world) { w.Pools[0] = following() }, first},
 	} {
 		t.Run(name, func(t *testing.T) {
