@@ -24,37 +24,37 @@ func renumber(s *lb.Snapshot, pools prefixPools) prefixPools {
 	}
 	for i := range s.Services {
 		svc := &s.Services[i]
-		if len(pools.all(svc.Assigned)) < len(svc.Assigned) { // its suffix is its own, whoever has that in the new prefix
+		if len(pools.all(svc.Assigned, svc)) < len(svc.Assigned) { // its suffix is its own, whoever has that in the new prefix
 			svc.Tentative = nil
 		}
-		svc.Assigned, svc.Former, svc.Request.Addresses = pools.all(svc.Assigned), pools.all(svc.Former), pools.all(svc.Request.Addresses)
+		svc.Assigned, svc.Former, svc.Request.Addresses = pools.all(svc.Assigned, svc), pools.all(svc.Former, svc), pools.all(svc.Request.Addresses, svc)
 	}
 	s.Remembered = slices.Clone(s.Remembered)
 	for i := range s.Remembered {
-		s.Remembered[i].Addresses = pools.all(s.Remembered[i].Addresses)
+		s.Remembered[i].Addresses = pools.all(s.Remembered[i].Addresses, nil)
 	}
 	for i := range s.Reservations {
 		r := &s.Reservations[i]
-		r.Addresses, r.Held = pools.all(r.Addresses), slices.Clone(r.Held)
+		r.Addresses, r.Held = pools.all(r.Addresses, nil), slices.Clone(r.Held)
 		for j := range r.Held {
-			r.Held[j].Address = pools.current(r.Held[j].Address)
+			r.Held[j].Address = pools.current(r.Held[j].Address, nil)
 		}
 	}
 	return pools
 }
 
 // all is current for a list. Each address of the result is there once.
-func (pools prefixPools) all(in []netip.Addr) (out []netip.Addr) {
+func (pools prefixPools) all(in []netip.Addr, svc *lb.Service) (out []netip.Addr) {
 	for _, a := range in {
-		if a = pools.current(a); !slices.Contains(out, a) {
+		if a = pools.current(a, svc); !slices.Contains(out, a) {
 			out = append(out, a)
 		}
 	}
 	return out
 }
 
-// current moves a suffix of a pool into its current prefix. It leaves other addresses as they are.
-func (pools prefixPools) current(a netip.Addr) netip.Addr {
+// current moves a suffix of a pool into its current prefix. It leaves other addresses as they are. svc may be nil.
+func (pools prefixPools) current(a netip.Addr, svc *lb.Service) netip.Addr {
 	if a.Is4() {
 		return a
 	}
@@ -67,18 +67,26 @@ func (pools prefixPools) current(a netip.Addr) netip.Addr {
 			return lb.InPrefix(p.Current, a)
 		case pools[i].Contains(a):
 			return a
-		case fits && out == a:
+		case fits && out == a && (svc == nil || means(svc, a, pools[i].Name)):
 			out = lb.InPrefix(p.Current, a)
 		}
 	}
 	return out
 }
 
+// means reports whether an address of a Service, which no pool contains, may stand for a suffix of the named pool.
+func means(svc *lb.Service, a netip.Addr, pool string) bool {
+	if slices.Contains(svc.Assigned, a) {
+		return slices.Contains(svc.AssignedPools, pool)
+	}
+	return svc.Request.Pool == "" || svc.Request.Pool == pool
+}
+
 // keepOld lets a Service keep its address in the old prefix, as long as it has that suffix.
 func (pools prefixPools) keepOld(d *ipam.Decision, svc *lb.Service) {
 	for _, a := range svc.Assigned {
 		old := slices.ContainsFunc(pools, func(p lb.Pool) bool { return p.Prefix != nil && p.Prefix.Old.Contains(a) && p.Contains(a) })
-		if old && !slices.Contains(d.Addresses, a) && slices.Contains(d.Addresses, pools.current(a)) {
+		if old && !slices.Contains(d.Addresses, a) && slices.Contains(d.Addresses, pools.current(a, svc)) {
 			d.Addresses = append(d.Addresses, a)
 			d.Reason.Text += fmt.Sprintf("; %s stays while the old prefix lasts", a)
 		}

@@ -46,7 +46,7 @@ func Plan(s lb.Snapshot) Result {
 		d := &r.Services[at]
 		leases.settle(&r, d, svc)
 		prefixes.keepOld(d, svc)
-		restate(d, svc.Assigned, prefixes.current)
+		restate(d, svc.Assigned, func(a netip.Addr) netip.Addr { return prefixes.current(a, svc) })
 	}
 	return r
 }

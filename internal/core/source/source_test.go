@@ -454,3 +454,22 @@ func TestLeasesAreLost(t *testing.T) {
 	w.now = w.again
 	w.has("a", string(reason.LeasePending))
 }
+
+func TestAddressOfAnUnreadablePool(t *testing.T) {
+	w := newWorld(t, following(), lb.Pool{Name: "static", Ranges: []lb.Range{{From: addr("2001:db8:9::1:1"), To: addr("2001:db8:9::1:2")}}})
+	w.see(3, 1, one)
+	w.add("pool", lb.IPv6).Request.Pool = "static"
+	w.add("address", lb.IPv6).Request.Addresses = []netip.Addr{addr("2001:db8:9::1:2")}
+	w.settle()
+	w.Pools[1].Ranges, w.Pools[1].Frozen = nil, true
+	w.has("pool", "2001:db8:9::1:1")
+	w.has("address", "2001:db8:9::1:2")
+}
+
+func TestSuffixOfTheRequestedPool(t *testing.T) {
+	w := newWorld(t, following(), following())
+	w.Pools[1].Name, w.Pools[1].Prefix.Within = "local", netip.MustParsePrefix("fd00::/8")
+	w.see(3, 2, one, "fd00::/64")
+	w.add("a", lb.IPv6).Request = lb.Request{Pool: "local", Addresses: []netip.Addr{addr("::1:7")}}
+	w.has("a", "fd00::1:7")
+}
