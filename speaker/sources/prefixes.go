@@ -9,6 +9,7 @@ package sources
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -32,7 +33,7 @@ const (
 // Prefixes finds out which IPv6 prefixes of the node its routers prefer.
 //
 // The kernel believes any advertisement, and one that is forged reaches all nodes. So a new prefix counts only when a router names
-// it again, after this node has asked. On a link where no router has ever answered, the word of the kernel counts.
+// it again, after this node has asked. The word of the kernel counts only if no router has ever answered, on any link.
 type Prefixes struct {
 	// Links returns the links of the node. Look is poked when they change.
 	Links func() []links.Link
@@ -73,8 +74,11 @@ func (p *Prefixes) Set(s *lb.Snapshot) {
 func (p *Prefixes) Preferred() (out []netip.Prefix) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	routed := slices.ContainsFunc(slices.Collect(maps.Values(p.verdicts)), func(v verdict) bool { return v.answered })
 	for _, v := range p.verdicts { // sorted below
-		out = append(out, v.preferred...)
+		if v.answered || !routed {
+			out = append(out, v.preferred...)
+		}
 	}
 	slices.SortFunc(out, netip.Prefix.Compare)
 	return slices.Compact(out)
@@ -141,6 +145,9 @@ func (p *Prefixes) keepOnly(questions []question) {
 func (p *Prefixes) ask(round context.Context, q question) {
 	window, stop := context.WithTimeout(round, answerTime)
 	defer stop()
+	p.update(q.link, func(v *verdict) { // a prefix that the link has lost needs no answer
+		v.preferred = slices.DeleteFunc(slices.Clone(v.preferred), func(x netip.Prefix) bool { return !slices.Contains(q.all, x) })
+	})
 	var now verdict
 	err := p.Ask(window, q.link, func(heard []netip.Prefix) {
 		named := slices.DeleteFunc(slices.Clone(q.all), func(x netip.Prefix) bool { return !slices.Contains(heard, x) && !slices.Contains(now.preferred, x) })
@@ -172,9 +179,9 @@ func (p *Prefixes) update(link string, change func(*verdict)) {
 		p.verdicts = map[string]verdict{}
 	}
 	v := p.verdicts[link]
-	before := v.preferred
+	before := v
 	change(&v)
-	if p.verdicts[link] = v; !slices.Equal(before, v.preferred) {
+	if p.verdicts[link] = v; before.answered != v.answered || !slices.Equal(before.preferred, v.preferred) {
 		p.Changed()
 	}
 }

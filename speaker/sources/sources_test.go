@@ -88,6 +88,34 @@ func TestPrefixes(t *testing.T) {
 		if asked.Load() > 11 {
 			t.Errorf("%d questions in 10 s", asked.Load())
 		}
+
+		has(0, one) // no router takes the prefix back, but the link has lost it
+		after(2 * time.Second)
+	})
+}
+
+func TestLinkWithoutRouter(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		routed := prefixes("2001:db8:1::/64")
+		p := &sources.Prefixes{
+			Look: latest.NewSignal(), Changed: func() {},
+			Links: func() []links.Link {
+				return []links.Link{{Name: "eth0", Up: true, Addrs: routed}, {Name: "eth1", Up: true, Addrs: prefixes("2001:db8:bad::/64")}}
+			},
+			Ask: func(ctx context.Context, link string, heard func([]netip.Prefix)) error {
+				if link == "eth0" {
+					heard(routed)
+				}
+				<-ctx.Done()
+				return nil
+			},
+		}
+		p.Set(&lb.Snapshot{Pools: []lb.Pool{{Prefix: &lb.PrefixSource{}}}})
+		go func() { _ = p.Run(t.Context()) }()
+		if time.Sleep(10 * time.Second); !slices.Equal(p.Preferred(), routed) {
+			t.Errorf("got %v, want %v", p.Preferred(), routed)
+		}
 	})
 }
 
