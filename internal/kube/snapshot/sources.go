@@ -91,10 +91,17 @@ func (s *subject) claim(r lb.Range, taken *[]claim) string {
 	return ""
 }
 
-// Witnesses reads what the speakers say of the network, sorted by node. It leaves out the nodes that Kubernetes has lost.
+// Witnesses reads what the speakers say of the network, sorted by node. A speaker says nothing if Kubernetes has
+// lost its node, or if only others report it. It is listed, so that the other one of two does not decide alone.
 func Witnesses(o Objects) (out []source.Witness) {
 	reports := Reports(Objects{ConfigurationStates: o.ConfigurationStates, Nodes: o.Nodes})
 	dead := reports.Dead()
+	for _, n := range o.Nodes {
+		node := lb.NodeName(n.Name)
+		if speaker := reports.Speakers[node]; speaker == nil && dead[node] || speaker != nil && speaker.Lost {
+			out = append(out, source.Witness{Node: node, Dead: true})
+		}
+	}
 	for _, s := range o.ConfigurationStates {
 		node := lb.NodeName(s.Labels[api.LabelNodeName])
 		if speaker := reports.Speakers[node]; speaker == nil || speaker.Lost {

@@ -4,10 +4,17 @@ package snapshot_test
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
+	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/source"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -42,5 +49,25 @@ func TestSources(t *testing.T) {
 				t.Errorf("got %+v and %v, want %s and %q", s.Pools, problems, c.ranges, c.problem)
 			}
 		})
+	}
+}
+
+// TestOneOfTwoNodes: one node decides the prefix only if the other node has no speaker.
+func TestOneOfTwoNodes(t *testing.T) {
+	t.Parallel()
+	state := func(node, more string) *v1beta1.ConfigurationState {
+		s := &v1beta1.ConfigurationState{Status: spec[v1beta1.ConfigurationStateStatus](t, `{networks: ["2001:2::/64"], preferredPrefixes: ["2001:2::/64"]`+more+`}`)}
+		s.Labels = map[string]string{api.LabelNodeName: node}
+		return s
+	}
+	nodes := spec[[]*corev1.Node](t, `[{metadata: {name: n1}}, {metadata: {name: n2}, status: {conditions: [{type: Ready, status: Unknown}]}}]`)
+	s := &lb.Snapshot{Pools: []lb.Pool{{Prefix: &lb.PrefixSource{Within: netip.MustParsePrefix("2000::/3")}}}}
+	for name, states := range map[string][]*v1beta1.ConfigurationState{
+		"no speaker": {state("n1", "")}, "lost": {state("n1", ""), state("n2", "")}, "no report": {state("n1", ", unreachable: [n2]")},
+	} {
+		pools, _ := source.Next(s, nil, snapshot.Witnesses(snapshot.Objects{Nodes: nodes, ConfigurationStates: states}), time.Time{})
+		if got := pools[0].Prefix.Current; got.IsValid() != (name == "no speaker") {
+			t.Errorf("%s: the pool has %v", name, got)
+		}
 	}
 }
