@@ -20,6 +20,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/core/source"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -222,7 +223,7 @@ func (c *converter) finalizers() {
 // report says what the planners make of the cluster after the steps.
 func (c *converter) report() string {
 	s := c.snapshot()
-	plan, kept := ipam.Plan(s), 0
+	plan, kept := source.Plan(s), 0
 	var lines []string
 	decisions := map[lb.ServiceKey]*ipam.Decision{}
 	for i := range plan.Services {

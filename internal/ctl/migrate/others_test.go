@@ -91,3 +91,19 @@ func TestFromUnreadable(t *testing.T) {
 		t.Errorf("error: %v", err)
 	}
 }
+
+func TestFromWithDHCP(t *testing.T) {
+	t.Parallel()
+	const cluster = `
+- {kind: DaemonSet, metadata: {name: herald-speaker, namespace: metallb-system, labels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: speaker}}}
+- {kind: Node, metadata: {name: node1}}
+- {kind: IPAddressPool, metadata: {name: dhcp, namespace: metallb-system}, spec: {dhcp: {}}}
+- {kind: Service, metadata: {name: web, namespace: shop}, spec: {type: LoadBalancer, clusterIPs: [10.96.0.1], ports: [{port: 80, protocol: TCP}]}}`
+	c, err := migrate.From(kubectl(t, []byte(cluster)), other("servicelb"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(c.Report, "shop/web then has the reason LeasePending") {
+		t.Error(c.Report)
+	}
+}

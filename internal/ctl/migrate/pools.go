@@ -14,8 +14,8 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/source"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -179,7 +179,7 @@ func (c *converter) apply() ([]string, error) {
 		commands, errs = append(commands, "kubectl apply -f - <<'EOF'\n"+string(text)+"EOF"), append(errs, err)
 	}
 	pools, holder, used := c.newPools(), c.holder(), &netipx.IPSetBuilder{}
-	for _, d := range ipam.Plan(c.snapshot()).Services {
+	for _, d := range source.Plan(c.snapshot()).Services {
 		for _, ip := range d.Addresses {
 			if len(d.Pools) > 0 && !slices.Contains(d.Added, ip) {
 				used.Add(ip)
