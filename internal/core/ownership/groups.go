@@ -85,61 +85,92 @@ func (g *group) fits(c claims.Claim) bool {
 	return c.Node == "" || candidate && (slices.Contains(g.IDs, c.Service) || c.Service == g.former)
 }
 
-// SetPlan gives the newest plan, which must not change afterwards.
+// SetPlan gives the newest plan, which must not change afterwards. A group that has not changed costs one comparison.
 func (m *Machine) SetPlan(p Plan) {
-	first, before := m.planned.IsZero(), m.addresses
+	first, before := m.planned.IsZero(), m.groups
 	if first {
-		m.planned = m.now
+		m.planned, m.addresses = m.now, make(map[netip.Addr]*group, len(p.Groups))
 	}
 	if slices.ContainsFunc(m.ring, func(o place) bool { _, stays := p.Speakers[o.node]; return !stays && o.node != m.cfg.Self }) {
 		m.departed = m.now
 	}
 	nodes := first || !maps.Equal(p.Speakers, m.plan.Speakers) || !slices.Equal(p.Nodes, m.plan.Nodes)
-	m.plan, m.rewant, m.rewatch = p, m.rewant || len(p.Groups) != len(m.groups), true
-	m.groups, m.addresses = make([]*group, len(p.Groups)), make(map[netip.Addr]*group, len(before))
+	m.plan, m.groups, m.rewatch = p, make([]*group, len(p.Groups)), true
 	var differences announce.Differences
 	rings := map[*announce.Candidate][]ring{} // groups share their lists of candidates
 	for i := range p.Groups {
-		g := before[p.Groups[i].Key]
-		if g == nil || g.Key != p.Groups[i].Key {
-			g, m.rewant = &group{Group: &announce.Group{}}, true
+		next := &p.Groups[i]
+		for ; len(before) > 0 && before[0].Key.Less(next.Key); before = before[1:] {
+			m.remove(before[0])
 		}
-		fitted := g.IDs == nil || g.fits(m.claim(g))
-		if stays := func(id uint64) bool { return slices.Contains(g.IDs, id) }; !first && !slices.ContainsFunc(p.Groups[i].IDs, stays) {
-			g.renewed, g.former = m.now, 0
-		} else if c := m.claim(g); !first && fitted {
-			g.former = c.Service
+		if len(before) > 0 && before[0].Key == next.Key {
+			m.groups[i], before = before[0], before[1:]
+		} else {
+			m.groups[i] = &group{}
 		}
-		changed := differences.Any(g.Group, &p.Groups[i])
-		if g.Group, m.groups[i] = &p.Groups[i], g; changed {
-			m.at(g, m.now)
+		g := m.groups[i]
+		changed := g.Group == nil || differences.Any(g.Group, next)
+		if changed {
+			m.change(g, next, first)
 		}
-		if changed || nodes {
-			if g.rings, g.others = nil, (others{}); len(g.Candidates) > 0 {
-				if _, known := rings[&g.Candidates[0]]; !known {
-					rings[&g.Candidates[0]] = m.ringsOf(g.Candidates)
-				}
-				g.rings = rings[&g.Candidates[0]]
+		if g.Group = next; !changed && !nodes {
+			continue
+		}
+		if g.rings, g.others = nil, (others{}); len(g.Candidates) > 0 {
+			if _, known := rings[&g.Candidates[0]]; !known {
+				rings[&g.Candidates[0]] = m.ringsOf(g.Candidates)
 			}
-		}
-		// Only a change counts. A node that cannot reach the API server sees none, so it takes nothing for its old plan.
-		if !first && fitted && !g.fits(m.claim(g)) {
-			g.outdated = m.now
-		}
-		for _, ip := range g.all() {
-			m.addresses[ip] = g
-			m.table.CountClaim(ip, true)
-			delete(m.unused, ip)
+			g.rings = rings[&g.Candidates[0]]
 		}
 	}
-	for ip := range before { // in any order
-		if m.addresses[ip] == nil {
-			m.table.CountClaim(ip, false)
-			m.unused[ip] = m.now
-		}
+	for _, g := range before {
+		m.remove(g)
 	}
 	if nodes {
 		m.setNodes()
+	}
+}
+
+// change follows a group that is new, or differs from the last plan.
+func (m *Machine) change(g *group, next *announce.Group, first bool) {
+	fitted, stays := true, false
+	if g.Group != nil {
+		c := m.claim(g)
+		if fitted = g.fits(c); fitted {
+			g.former = c.Service
+		}
+		stays = slices.ContainsFunc(next.IDs, func(id uint64) bool { return slices.Contains(g.IDs, id) })
+		m.release(g, func(ip netip.Addr) bool { return ip != next.Key && !next.Has(ip) })
+	}
+	if g.Group = next; !first && !stays {
+		g.renewed, g.former = m.now, 0
+	}
+	// Only a change counts. A node that cannot reach the API server sees none, so it takes nothing for its old plan.
+	if !first && fitted && !g.fits(m.claim(g)) {
+		g.outdated = m.now
+	}
+	for _, ip := range g.all() {
+		m.addresses[ip] = g
+		m.table.CountClaim(ip, true)
+		delete(m.unused, ip)
+	}
+	m.at(g, m.now)
+}
+
+// remove follows a group that is no longer in the plan.
+func (m *Machine) remove(g *group) {
+	m.release(g, func(netip.Addr) bool { return true })
+	m.rewant = true
+}
+
+// release notes that addresses have left a group. Another group may have them already.
+func (m *Machine) release(g *group, leaves func(netip.Addr) bool) {
+	for _, ip := range g.all() {
+		if leaves(ip) && m.addresses[ip] == g {
+			delete(m.addresses, ip)
+			m.table.CountClaim(ip, false)
+			m.unused[ip] = m.now
+		}
 	}
 }
 
