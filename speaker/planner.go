@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/lb"
@@ -37,7 +38,8 @@ type planner struct {
 	wake     signals
 
 	planned atomic.Pointer[planned]
-	looked  bool // the plan loop has looked for a saved plan
+	looked  bool                  // the plan loop has looked for a saved plan
+	saved   weak.Pointer[planned] // what the save loop has written last
 }
 
 // planned is the last plan of the plan loop.

@@ -6,6 +6,7 @@ package speaker
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -17,6 +18,7 @@ import (
 	"os"
 	"slices"
 	"time"
+	"weak"
 
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -26,7 +28,7 @@ import (
 // first plan from this file.
 const (
 	saveInterval = 5 * time.Second // at least, between two writes
-	// touchInterval is how often the file is written although nothing has changed, because it says until when it was true.
+	// touchInterval is how often the file gets a new modification time, which says until when it was true.
 	touchInterval = time.Minute
 )
 
@@ -40,7 +42,7 @@ type reading struct {
 	Going    bool `json:"-"`
 	Snapshot *lb.Snapshot
 	// Saved is when this was true. Only a saved reading has it.
-	Saved time.Time
+	Saved time.Time `json:"-"`
 }
 
 // encode writes a reading without passwords. BGPPeers with a password in spec.password are left out, because the speaker must
@@ -94,12 +96,14 @@ func (s *planner) save(context.Context) (time.Duration, error) {
 	if p == nil || !p.reading.Saved.IsZero() {
 		return touchInterval, nil
 	}
-	r := p.reading
-	r.Saved = time.Now()
-	data, err := r.encode()
+	now := time.Now()
+	if weak.Make(p) == s.saved && os.Chtimes(s.opts.SavedPlan, now, now) == nil {
+		return touchInterval, nil
+	}
+	data, err := p.reading.encode()
 	fresh := s.opts.SavedPlan + ".new"
 	if err == nil {
-		err = os.WriteFile(fresh, data, 0o600)
+		err = cmp.Or(os.WriteFile(fresh, data, 0o600), os.Chtimes(fresh, now, now))
 	}
 	if err == nil {
 		err = os.Rename(fresh, s.opts.SavedPlan)
@@ -107,6 +111,7 @@ func (s *planner) save(context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, fmt.Errorf("save the plan: %w", err)
 	}
+	s.saved = weak.Make(p)
 	return touchInterval, nil
 }
 
@@ -145,9 +150,11 @@ func (s *planner) readSaved() (reading, error) {
 	}
 	defer func() { _ = f.Close() }()
 	r, err := decodeReading(f, lb.NodeName(s.opts.NodeName))
-	if err != nil {
+	info, unknown := f.Stat()
+	if err := cmp.Or(err, unknown); err != nil {
 		return reading{}, fmt.Errorf("read %s: %w", s.opts.SavedPlan, err)
 	}
+	r.Saved = info.ModTime()
 	if age := time.Since(r.Saved); age > s.opts.SavedPlanMaxAge {
 		return reading{}, fmt.Errorf("%s is %s old, and --saved-plan-max-age is %s", s.opts.SavedPlan, age.Round(time.Second), s.opts.SavedPlanMaxAge)
 	}

@@ -6,6 +6,7 @@ package speaker
 
 import (
 	"bytes"
+	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -78,6 +79,32 @@ func TestRestartWithoutAPIServer(t *testing.T) {
 		expect("restart with another plan", time.Second, 0, 3)
 		w.api.down.Store(false)
 		w.settle("the end")
+	})
+}
+
+// TestUnchangedPlan: the file stays young without being written again, and comes back if it is deleted.
+func TestUnchangedPlan(t *testing.T) {
+	t.Parallel()
+	s := &planner{opts: Options{NodeName: "n1", SavedPlan: filepath.Join(t.TempDir(), "plan"), SavedPlanMaxAge: time.Hour}}
+	s.planned.Store(&planned{reading: savedReading()})
+	synctest.Test(t, func(t *testing.T) {
+		saveLater := func() os.FileInfo {
+			time.Sleep(2 * time.Hour)
+			_, unsaved := s.save(t.Context())
+			_, unread := s.readSaved()
+			file, err := os.Stat(s.opts.SavedPlan)
+			if err := errors.Join(unsaved, unread, err); err != nil {
+				t.Fatal(err)
+			}
+			return file
+		}
+		if first := saveLater(); !os.SameFile(first, saveLater()) {
+			t.Error("the same plan was written again")
+		}
+		if err := os.Remove(s.opts.SavedPlan); err != nil {
+			t.Fatal(err)
+		}
+		saveLater()
 	})
 }
 
