@@ -14,12 +14,13 @@ mkdir -p "$logs"
 
 # run LEVEL DIR go-test-arguments...
 # Never from the cache: it knows nothing of the programs in bin/, and would hide a test that fails now and then.
+# go vet is left to make lint: on a new machine it first reads all dependencies, which takes a third as long as compiling them.
 run() {
 	local name=$1 dir=$2 format=pkgname
 	shift 2
 	case $name in scenarios | real) format=testname ;; esac
 	(cd "$dir" && "$gotestsum" --format "$format" --format-hide-empty-pkg --hide-summary skipped --jsonfile "$logs/$name.json" -- \
-		-count 1 -timeout 45m "$@")
+		-count 1 -vet off -timeout 45m "$@")
 }
 
 # leave LEVEL WHY notes a level that cannot run here. In CI that is a failure.
@@ -49,7 +50,7 @@ level() {
 	case $1 in
 	unit) run unit . $(go list ./... | grep -v "$drivers") ;;
 	drivers) run drivers . -p 4 -parallel 8 $(go list ./... | grep "$drivers") ;; # they mostly wait
-	race) CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 run race . -race -short -vet off -p 4 -parallel 8 $(go list ./... | grep "$drivers") $(go list ./... | grep -v "$drivers") ;;
+	race) CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 run race . -race -short -p 4 -parallel 8 $(go list ./... | grep "$drivers") $(go list ./... | grep -v "$drivers") ;;
 	api) run api e2etest ./api/... ./chart/... ;;
 	lab) run lab e2etest -skip '^TestScenarios$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|page\|real\)$') ;;
 	scenarios)
