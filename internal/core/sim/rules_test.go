@@ -1025,3 +1025,19 @@ func TestSharerLeavesUnseen(t *testing.T) {
 		return nil
 	})
 }
+
+// An address joins a group with a lower key, and its own group ends in the same plan. The speakers do not forget its claim.
+func TestAddressJoinsEarlierGroup(t *testing.T) {
+	t.Parallel()
+	w := newWorld(sim.Config{Seed: 1, Nodes: 3}, t.Errorf)
+	w.start()
+	g, joins := w.Groups()[0], w.Groups()[1].Key
+	g.Addresses = []netip.Addr{g.Key, joins}
+	w.SetGroups(g)
+	w.Run(70 * time.Second)
+	for _, n := range w.Nodes() {
+		if got := w.Believes(n, joins); got != g.Owner {
+			t.Errorf("%s believes that %q has %v, want %s", n, got, joins, g.Owner)
+		}
+	}
+}
