@@ -74,7 +74,7 @@ func (n *testNode) Send(to lb.NodeName, data []byte) {
 }
 
 func (p *pair) plan(going bool, g announce.Group) {
-	g.Key, g.Addresses, g.IDs = vip, []netip.Addr{vip}, []uint64{1}
+	g.Key, g.Addresses, g.IDs = vip, append([]netip.Addr{vip}, g.Addresses...), []uint64{1}
 	for name, n := range p.nodes {
 		peers := map[lb.NodeName]netip.AddrPort{"a": {}, "b": {}}
 		delete(peers, name)
@@ -137,6 +137,32 @@ func TestHandOver(t *testing.T) {
 			t.Errorf("%d take-overs, or the engine has not ended", n)
 		}
 	})
+}
+
+// A prefix does not begin and end on all nodes at the same moment.
+func TestOwnerLacksOnePrefix(t *testing.T) {
+	t.Parallel()
+	for second, want := range map[string][]string{
+		"2001:db8:2::7": nil,
+		"2001:db8:2::8": {"b answers", "b claims", "a stops"}, // no renumbering, so perhaps another network
+	} {
+		withPair(t, func(t *testing.T, p *pair) {
+			set := func(node lb.NodeName, addrs ...string) {
+				l := fake.Ethernet("eth0", true, "192.0.2.11/24")
+				for _, a := range addrs {
+					l.Addrs = append(l.Addrs, netip.MustParsePrefix(a))
+				}
+				p.nodes[node].engine.cfg.Links.(*fake.Links).Set(l)
+			}
+			set("a", "2001:db8:1::a/64", "2001:db8:2::a/64")
+			set("b", "2001:db8:1::b/64", "2001:db8:2::b/64")
+			p.expect(t, time.Second)
+			p.plan(false, announce.Group{Candidates: candidates("a", "b"), Addresses: []netip.Addr{netip.MustParseAddr("2001:db8:1::7"), netip.MustParseAddr(second)}})
+			p.expect(t, 5*time.Second, "a claims")
+			set("a", "2001:db8:2::a/64")
+			p.expect(t, 10*time.Second, want...)
+		})
+	}
 }
 
 func TestStopKeepsTheClaim(t *testing.T) {

@@ -85,7 +85,19 @@ func (m *Machine) linksFor(g *group, i int, node lb.NodeName) (out []*claims.Lin
 			out = append(out, l)
 		}
 	}
+	// A prefix does not begin and end on all nodes at the same moment. That must not move the addresses of a Service that has both.
+	for j := 0; ok && out == nil && c.Interfaces == nil && j < len(links); j++ {
+		if slices.ContainsFunc(g.Addresses, func(ip netip.Addr) bool { return sameSuffix(ip, g.Addresses[i]) && links[j].Has(ip) }) {
+			out = append(out, &links[j])
+		}
+	}
 	return out
+}
+
+// sameSuffix reports whether two IPv6 addresses have the same interface identifier (RFC 4291 section 2.5.1).
+func sameSuffix(a, b netip.Addr) bool {
+	x, y := a.As16(), b.As16()
+	return a.Is6() && b.Is6() && bytes.Equal(x[8:], y[8:])
 }
 
 // answerOn returns the links on which this node answers for the i-th address of a group. If some are in the network of the address, and
