@@ -12,6 +12,9 @@ logs=$PWD/bin/test
 gotestsum=$PWD/bin/gotestsum
 mkdir -p "$logs"
 
+# Compiler, linker, Helm and the simulations have small heaps, and would spend much of their time collecting garbage.
+export GOGC=${GOGC:-400}
+
 # run LEVEL DIR go-test-arguments...
 # Never from the cache: it knows nothing of the programs in bin/, and would hide a test that fails now and then.
 # go vet is left to make lint: on a new machine it first reads all dependencies, which takes a third as long as compiling them.

@@ -106,7 +106,8 @@ func newServer(t *testing.T, dir string) *server {
 		"--service-cluster-ip-range", "10.96.0.0/16,fd00:96::/108",
 		"--token-auth-file", writeFile(t, dir, "tokens.csv", token+",admin,admin,system:masters\n"),
 		"--audit-policy-file", writeFile(t, dir, "audit.yaml", auditPolicy), "--audit-log-path", s.auditLog(),
-		"--authorization-mode", "RBAC", "--endpoint-reconciler-type", "none"}
+		"--authorization-mode", "RBAC", "--endpoint-reconciler-type", "none",
+		"--enable-priority-and-fairness=false", "--etcd-count-metric-poll-period=0"} // work in the background that no test needs
 	s.config = &rest.Config{
 		Host:            fmt.Sprintf("https://127.0.0.1:%d", port),
 		BearerToken:     token,
@@ -184,7 +185,7 @@ func spawn(t *testing.T, dir, path string, args ...string) *process {
 	defer log.Close()
 	p := &process{cmd: exec.Command(path, args...), log: log.Name(), ended: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	p.cmd.Env = append(os.Environ(), "GOGC=200") // more memory for less processor time
+	p.cmd.Env = append(os.Environ(), "GOGC=400") // more memory for less processor time
 	p.cmd.SysProcAttr = endsWithParent()
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
