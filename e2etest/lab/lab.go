@@ -285,7 +285,7 @@ func (l *Lab) Act(ctx context.Context, action Action, target string) error {
 
 // Reset makes the lab what Up would make of these options, in a fraction of the time. It repairs nodes and cables, deletes all that
 // runs in the cluster, and checks that each machine is as it was at the start. Then it connects new clients and routers, and installs
-// the chart again.
+// the chart again, unless Options.KeepHerald is set.
 //
 // The options must describe the same Cluster as before. The error is ErrSpoiled if the lab does not come to rest.
 func (l *Lab) Reset(ctx context.Context, o Options) error {

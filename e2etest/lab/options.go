@@ -75,6 +75,8 @@ type Options struct {
 	// archive of images. The defaults are heraldlb/controller and heraldlb/speaker, built to bin/.
 	Images map[string]string
 
+	// KeepHerald makes Reset leave Herald running as it is, whatever the options say about its chart. Up ignores it.
+	KeepHerald bool
 	// Keep leaves the lab running when this process ends: Detach is called for it once it is up.
 	Keep bool
 	// Progress receives one line per step, for people to read; may be nil.

@@ -84,7 +84,7 @@ func (o Options) playOnce(ctx context.Context, slot *Slot, sc Scenario, dir stri
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := &session{
-		name: sc.Name, opts: o, slot: slot, ctx: ctx, dir: dir, begun: time.Now(),
+		name: sc.Name, values: sc.ChartValues, opts: o, slot: slot, ctx: ctx, dir: dir, begun: time.Now(),
 		timer: time.AfterFunc(limit, func() { cancel(fmt.Errorf("the scenario took longer than %v", limit)) }),
 		held:  map[string]*probe.Held{}, measured: map[string]*probe.Session{},
 	}

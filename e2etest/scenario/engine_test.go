@@ -33,9 +33,9 @@ func TestParseLab(t *testing.T) {
 	}{
 		"defaults": {"", wish{}, ""},
 		"everything": {
-			"strict nodes=2 clients=3 proxy=iptables families=dual networks=2 namespace=lb grace=10s set=x=y",
+			"strict after=move nodes=2 clients=3 proxy=iptables families=dual networks=2 namespace=lb grace=10s set=x=y",
 			wish{lab.Options{Nodes: 2, Clients: 3, ProxyMode: "iptables", Families: "dual", SecondNetwork: true, Namespace: "lb",
-				MonitorGrace: "10s", ChartValues: []string{"x=y"}}, true, false}, ""},
+				MonitorGrace: "10s", ChartValues: []string{"x=y"}}, true, false, "move"}, ""},
 		"cables": {"behind=client1=tor behind=far=tor link=node1=tor",
 			wish{Options: lab.Options{Behind: map[string]string{"client1": "tor", "far": "tor"}, Links: []lab.Link{{Node: "node1", Router: "tor"}}}}, ""},
 		"release before":  {"install=previous", wish{Options: lab.Options{Chart: previousRelease}}, ""},
@@ -215,9 +215,9 @@ func TestVoid(t *testing.T) {
 func TestEach(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var all []Scenario
+		var all []Chain
 		for i := range 20 {
-			all = append(all, Scenario{Name: fmt.Sprint(i), wish: wish{Options: lab.Options{Nodes: 2 + i%2}, strict: i%7 == 0, long: i%5 == 0}})
+			all = append(all, Chain{{Name: fmt.Sprint(i), wish: wish{Options: lab.Options{Nodes: 2 + i%2}, strict: i%7 == 0, long: i%5 == 0}}})
 		}
 		var mu sync.Mutex
 		played, running, most := map[string]int{}, 0, 0
@@ -247,19 +247,55 @@ func TestEach(t *testing.T) {
 func TestQueue(t *testing.T) {
 	t.Parallel()
 	q := &queue{served: map[lab.Cluster]int{}}
-	for i, nodes := range []int{4, 2, 3, 2, 3, 3} {
-		q.waiting = append(q.waiting, Scenario{Name: fmt.Sprint(i), wish: wish{Options: lab.Options{Nodes: nodes}}})
+	for i, nodes := range []int{4, 2, 3, 2, 3, 3, 3, 3} {
+		q.waiting = append(q.waiting, Chain{{Name: fmt.Sprint(i), wish: wish{Options: lab.Options{Nodes: nodes}}}})
 	}
-	three, _ := q.next(nil)
-	two, _ := q.next(nil)
-	four, _ := q.next(nil)
-	twoAgain, _ := q.next(&two)
-	afterFour, _ := q.next(&four)
-	if diff := cmp.Diff([]int{3, 2, 4, 2, 3}, []int{three.Nodes, two.Nodes, four.Nodes, twoAgain.Nodes, afterFour.Nodes}); diff != "" {
+	three, two, four := q.next(nil), q.next(nil), q.next(nil)
+	twoAgain, afterFour := q.next(two), q.next(four)
+	if diff := cmp.Diff([]int{3, 2, 4, 2, 3}, []int{three[0].Nodes, two[0].Nodes, four[0].Nodes, twoAgain[0].Nodes, afterFour[0].Nodes}); diff != "" {
 		t.Errorf("nodes of the scenarios (-want +got):\n%s", diff)
 	}
-	if sc, ok := q.next(&twoAgain); ok {
-		t.Errorf("a third lab is started for the last scenario, %s", sc.Name)
+	if c := q.next(twoAgain); c != nil {
+		t.Errorf("a third lab is started for the last scenarios, first %s", c[0].Name)
+	}
+}
+
+// TestLink: no scenario is lost because of what it says after "after=".
+func TestLink(t *testing.T) {
+	t.Parallel()
+	for lines, want := range map[string]string{
+		"a after=c set=x=1, b, c set=y=2, d after=a": strings.ReplaceAll("b[] | c* a* d* | ", "*", "[controller.rememberAddresses=0s x=1 y=2]"),
+		"a set=x=1, b after=a set=x=2":               "b: set=x=2: its chain has x=1",
+		"a, b after=typo":                            "b: after=typo: want the last scenario of a chain",
+		"a, b after=a, c after=a":                    "c: after=a: want the last scenario of a chain",
+		"a after=b, b after=a":                       "a: after=b: want the last scenario of a chain",
+		"a, b after=a nodes=2":                       "b: the others of its chain have another kind of lab",
+		"a, b after=a strict":                        "b: the others of its chain have another kind of lab",
+	} {
+		var all []Scenario
+		for line := range strings.SplitSeq(lines, ",") {
+			words := strings.Fields(line)
+			w, err := parseLab(words[1:])
+			if err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, Scenario{words[0], words[0], w})
+		}
+		chains, err := link(all)
+		var got strings.Builder
+		if err != nil {
+			got.WriteString(err.Error())
+			chains = nil
+		}
+		for _, c := range chains {
+			for _, sc := range c {
+				fmt.Fprint(&got, sc.Name, sc.ChartValues, " ")
+			}
+			got.WriteString("| ")
+		}
+		if got.String() != want {
+			t.Errorf("%s:\n got %s\nwant %s", lines, &got, want)
+		}
 	}
 }
 
@@ -271,7 +307,7 @@ func TestFewLabs(t *testing.T) {
 		t.Fatal(err)
 	}
 	kinds := map[lab.Cluster][]string{}
-	for _, sc := range all {
+	for _, sc := range slices.Concat(all...) {
 		if sc.shares() {
 			kinds[sc.Cluster()] = append(kinds[sc.Cluster()], sc.Name)
 		}

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,9 +22,10 @@ import (
 func labCommands() map[string]command {
 	return map[string]command{
 		"lab": {
-			usage: "[strict] [long] [kubeadm] [nodes=N] [clients=N] [proxy=nftables|iptables] [families=ipv4|ipv6|dual] [networks=2] [namespace=NS] [grace=10s] " +
+			usage: "[strict] [long] [kubeadm] [after=SCENARIO] [nodes=N] [clients=N] [proxy=nftables|iptables] [families=ipv4|ipv6|dual] [networks=2] [namespace=NS] [grace=10s] " +
 				"[set=KEY=VALUE] [router=NAME=frr|bird:FILE] [behind=HOST=ROUTER] [link=NODE=ROUTER] [install=previous] [manifests=FILE] [image=NAME=PROGRAM]",
 			help: "Get a lab, with Herald newly installed from its chart. Scenarios share a lab if nodes, proxy, families, networks and grace are equal.\n" +
+				"    after runs the scenario right after that one, and keeps its Herald if it has passed. All of such a chain get the values of all.\n" +
 				"    strict keeps Herald's usual time for a fail-over, and runs the scenario alone. long: it waits for a minute or more,\n" +
 				"    so it starts early. set is Helm's --set; grace is after how\n" +
 				"    long a silent node counts as lost; install=previous installs the release before (make bin/previous).\n" +
@@ -83,6 +85,7 @@ func labCommands() map[string]command {
 type wish struct {
 	lab.Options
 	strict, long bool
+	after        string // the scenario whose Herald this one keeps
 }
 
 // shares reports whether other scenarios may use the same lab: only Herald's chart can be removed without a trace.
@@ -101,6 +104,8 @@ func parseLab(args []string) (w wish, err error) {
 			w.Kubeadm = true
 		case v == "":
 			err = errors.New("want KEY=VALUE")
+		case k == "after":
+			w.after = v
 		default:
 			err = w.set(k, v)
 		}
@@ -177,7 +182,7 @@ func startLab(ctx context.Context, s *session, args []string) (string, error) {
 	if w.Chart == previousRelease {
 		installPrevious(&w.Options, s.opts.Root) // it has no such values
 	} else {
-		w.ChartValues = append(times, w.ChartValues...) // of two values, Helm takes the last
+		w.ChartValues = slices.Concat(times, s.values) // of two values, Helm takes the last
 	}
 	return "", s.enter(ctx, w)
 }

@@ -6,7 +6,9 @@ package scenario
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,8 +24,23 @@ type Scenario struct {
 	wish
 }
 
+// A Chain is scenarios that run one after the other with one Herald, always in this order.
+type Chain []Scenario
+
+func (c Chain) cluster() lab.Cluster { return c[0].Cluster() }
+
+// length is about the time that the chain takes, in usual scenarios.
+func (c Chain) length() (n int) {
+	for _, sc := range c {
+		if n++; sc.long {
+			n += 2
+		}
+	}
+	return n
+}
+
 // Load reads the scenarios of a directory: the files named *.txtar.
-func Load(dir string) ([]Scenario, error) {
+func Load(dir string) ([]Chain, error) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.txtar"))
 	if err != nil || len(files) == 0 {
 		return nil, fmt.Errorf("no scenarios in %s", dir)
@@ -42,32 +59,78 @@ func Load(dir string) ([]Scenario, error) {
 		}
 		all = append(all, Scenario{strings.TrimSuffix(filepath.Base(file), ".txtar"), file, w})
 	}
-	return all, nil
+	return link(all)
+}
+
+// link puts each scenario behind the one that it names.
+func link(all []Scenario) (chains []Chain, err error) {
+	for after := ""; len(all) > 0; {
+		i := slices.IndexFunc(all, func(sc Scenario) bool { return sc.after == after })
+		switch {
+		case i < 0 && after == "":
+			return nil, fmt.Errorf("%s: after=%s: want the last scenario of a chain", all[0].File, all[0].after)
+		case i < 0:
+			after = ""
+			continue
+		case after == "":
+			chains = append(chains, nil)
+		}
+		chains[len(chains)-1] = append(chains[len(chains)-1], all[i])
+		after = all[i].Name
+		all = slices.Delete(all, i, i+1)
+	}
+	for _, c := range chains {
+		err = errors.Join(err, c.shareValues())
+	}
+	return chains, err
+}
+
+// shareValues gives each scenario the chart values of all, or says why one Herald cannot serve them.
+func (c Chain) shareValues() error {
+	if len(c) == 1 {
+		return nil
+	}
+	// Otherwise the addresses of the scenario before would be given out last.
+	values := map[string]string{"controller.rememberAddresses": "controller.rememberAddresses=0s"}
+	for _, sc := range c {
+		if !sc.shares() || sc.Cluster() != c.cluster() || sc.strict != c[0].strict || sc.Namespace != c[0].Namespace {
+			return fmt.Errorf("%s: the others of its chain have another kind of lab", sc.File)
+		}
+		for _, v := range sc.ChartValues {
+			key, _, _ := strings.Cut(v, "=")
+			if values[key] = cmp.Or(values[key], v); values[key] != v {
+				return fmt.Errorf("%s: set=%s: its chain has %s", sc.File, v, values[key])
+			}
+		}
+	}
+	for i := range c {
+		c[i].ChartValues = slices.Sorted(maps.Values(values))
+	}
+	return nil
 }
 
 // Each calls play for each scenario: first for those that are patient, in that many slots at once, then for the strict ones, alone.
 // Each slot has at most one lab. They all end before Each returns.
-func Each(all []Scenario, slots int, play func(*Slot, Scenario)) {
-	var patient, strict []Scenario
-	for _, sc := range all {
-		switch {
-		case sc.strict:
-			strict = append(strict, sc)
-		case sc.long:
-			patient = slices.Insert(patient, 0, sc)
-		default:
-			patient = append(patient, sc)
+func Each(all []Chain, slots int, play func(*Slot, Scenario)) {
+	q := &queue{served: map[lab.Cluster]int{}}
+	var strict []Scenario
+	for _, c := range slices.SortedStableFunc(slices.Values(all), func(a, b Chain) int { return b.length() - a.length() }) {
+		if c[0].strict {
+			strict = append(strict, c...)
+		} else {
+			q.waiting = append(q.waiting, c)
 		}
 	}
-	q := &queue{waiting: patient, served: map[lab.Cluster]int{}}
 	heir := &Slot{} // keeps a lab for the strict scenarios
 	var once sync.Once
 	var wg sync.WaitGroup
 	for range slots {
 		wg.Go(func() {
 			slot := &Slot{}
-			for sc, ok := q.next(nil); ok; sc, ok = q.next(&sc) {
-				play(slot, sc)
+			for c := q.next(nil); c != nil; c = q.next(c) {
+				for _, sc := range c {
+					play(slot, sc)
+				}
 			}
 			if len(strict) > 0 && slot.fits(strict[0].wish) {
 				once.Do(func() { heir, slot = slot, heir })
@@ -82,41 +145,45 @@ func Each(all []Scenario, slots int, play func(*Slot, Scenario)) {
 	}
 }
 
-// queue hands out scenarios so that few labs are started.
+// queue hands out chains so that few labs are started.
 type queue struct {
 	mu      sync.Mutex // guards what follows
-	waiting []Scenario
+	waiting []Chain
 	served  map[lab.Cluster]int // how many slots have a lab of that kind
 }
 
-// next returns a scenario for the lab of the last one. If there is none, it chooses the kind of lab that the fewest slots have, and of
-// these the one with the most scenarios. A slot starts no further lab if the running labs have at most one scenario each to go.
-func (q *queue) next(last *Scenario) (Scenario, bool) {
+// worthALab is the length of the waiting chains, for each lab that serves them, above which one more lab pays for its start.
+const worthALab = 3
+
+// next returns a chain for the lab of the last one. If there is none, it chooses the kind of lab with the most work for each slot that
+// has one. It returns nil when the slot is no longer needed.
+func (q *queue) next(last Chain) Chain {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	wanted := map[lab.Cluster]int{}
-	for _, sc := range q.waiting {
-		wanted[sc.Cluster()]++
+	for _, c := range q.waiting {
+		wanted[c.cluster()] += c.length()
 	}
-	i := -1
+	var kind lab.Cluster
 	if last != nil {
-		q.served[last.Cluster()]--
-		i = slices.IndexFunc(q.waiting, func(sc Scenario) bool { return sc.Cluster() == last.Cluster() })
+		kind = last.cluster()
+		q.served[kind]--
 	}
 	if len(q.waiting) == 0 {
-		return Scenario{}, false
+		return nil
 	}
-	if i < 0 {
-		first := slices.MinFunc(q.waiting, func(a, b Scenario) int {
-			return cmp.Or(q.served[a.Cluster()]-q.served[b.Cluster()], wanted[b.Cluster()]-wanted[a.Cluster()])
-		})
-		if last != nil && wanted[first.Cluster()] <= q.served[first.Cluster()] {
-			return Scenario{}, false
+	if wanted[kind] == 0 {
+		kind = slices.MaxFunc(q.waiting, func(x, y Chain) int {
+			a, b := x.cluster(), y.cluster()
+			return cmp.Or(wanted[a]*q.served[b]-wanted[b]*q.served[a], wanted[a]-wanted[b])
+		}).cluster()
+		if last != nil && wanted[kind] <= worthALab*q.served[kind] {
+			return nil
 		}
-		i = slices.IndexFunc(q.waiting, func(sc Scenario) bool { return sc.Name == first.Name })
 	}
-	sc := q.waiting[i]
+	i := slices.IndexFunc(q.waiting, func(c Chain) bool { return c.cluster() == kind })
+	c := q.waiting[i]
 	q.waiting = slices.Delete(q.waiting, i, i+1)
-	q.served[sc.Cluster()]++
-	return sc, true
+	q.served[kind]++
+	return c
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -35,7 +36,8 @@ const patientOverlap = 2 * time.Second
 
 // session is the state of one scenario. It belongs to the scenario's goroutine.
 type session struct {
-	name   string // also that of its namespace
+	name   string   // also that of its namespace
+	values []string // of the chart, for all of its chain
 	opts   Options
 	slot   *Slot
 	ctx    context.Context
@@ -106,6 +108,12 @@ func (s *session) enter(ctx context.Context, w wish) (err error) {
 	}
 	if _, err := s.kubectl(ctx, "config", "set-context", "--current", "--namespace="+s.name); err != nil {
 		return err
+	}
+	if len(s.slot.passed) > 0 { // the speakers may not have noticed yet that the lab is repaired
+		_, err := retry(ctx, s, []string{"-not", ".", "get", "-n", s.status.Namespace, "configurationstates", "{.items[*].status.unreachable}"})
+		if err != nil {
+			return fmt.Errorf("the speakers still miss each other after %s: %w", w.after, err)
+		}
 	}
 	if w.strict { // only now: a stall while the lab starts excuses nothing
 		s.stalls = stall.Watch(s.ctx, func(format string, args ...any) { fmt.Fprintf(s.opts.Trace, format+"\n", args...) })
@@ -222,6 +230,9 @@ func (s *session) finish() {
 		}
 	}
 	if !s.result.Failed {
+		if s.lab != nil {
+			s.slot.passed = append(s.slot.passed, s.name)
+		}
 		_ = os.RemoveAll(s.dir)
 		return
 	}
@@ -230,7 +241,8 @@ func (s *session) finish() {
 		defer cancel()
 		s.collect(ctx)
 	}
-	again := "make test-scenarios RUN=" + s.name
+	again := "make test-scenarios RUN='" + strings.Join(append(s.slot.passed, s.name), "|") + "'"
+	s.slot.passed = nil
 	if s.opts.All {
 		again += " ALL=1"
 	}

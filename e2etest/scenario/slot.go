@@ -11,6 +11,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/heraldlb/herald/e2etest/lab"
@@ -18,8 +19,9 @@ import (
 
 // A Slot holds the lab in which scenarios take turns. The zero value has none yet.
 type Slot struct {
-	lab  *lab.Lab
-	wish wish // what the lab was started for
+	lab    *lab.Lab
+	wish   wish     // what the lab was started for
+	passed []string // the scenarios that its Herald has seen, unless one has failed
 }
 
 // fits reports whether the lab of the slot can serve a scenario.
@@ -29,9 +31,12 @@ func (s *Slot) fits(w wish) bool {
 
 // take returns a lab as it is wished for: the one that the slot has, if it fits and comes to rest, and a new one otherwise.
 func (s *Slot) take(ctx context.Context, w wish, session *session) (*lab.Lab, error) {
+	if w.KeepHerald = slices.Contains(s.passed, w.after); !w.KeepHerald {
+		s.passed = nil
+	}
 	if s.fits(w) {
 		err := s.lab.Reset(ctx, w.Options)
-		if !errors.Is(err, lab.ErrSpoiled) {
+		if w.KeepHerald || !errors.Is(err, lab.ErrSpoiled) { // what is left may be Herald's fault
 			return s.lab, err
 		}
 		session.note("REPLACED LAB: %v", err)
@@ -51,6 +56,6 @@ func (s *Slot) take(ctx context.Context, w wish, session *session) (*lab.Lab, er
 func (s *Slot) End() {
 	if s.lab != nil {
 		_ = s.lab.Down(context.Background()) //nolint:forbidigo // also after Ctrl-C. The next lab removes what this leaves.
-		s.lab = nil
+		s.lab, s.passed = nil, nil
 	}
 }

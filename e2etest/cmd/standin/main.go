@@ -2,7 +2,7 @@
 
 // Command standin is in the images that the lab has made itself. "standin pause" does nothing: containerd starts it first in
 // each Pod, and it keeps the Pod's namespaces. "standin echo" is the server that stands for every image that the lab does not
-// know.
+// know. "standin linger" is a preStop hook that lasts until the lab is reset, or the grace period ends. A hook that sleeps cannot be cut short.
 package main
 
 import (

@@ -57,6 +57,8 @@ func containerd(dir string) string {
 	return fmt.Sprintf(`version = 2
 [plugins."io.containerd.internal.v1.opt"]
   path = "/var/lib/containerd/opt"
+[plugins."io.containerd.gc.v1.scheduler"]
+  pause_threshold = 0.001 # otherwise it looks for garbage many times a second
 [%[1]s]
   sandbox_image = "lab/pause"
   disable_cgroup = true

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -29,7 +30,7 @@ import (
 // empty takes the lab back to where it was before furnish. It is the first half of lab.Lab.Reset.
 func (s *Supervisor) empty(ctx context.Context) error {
 	s.say("reset")
-	for _, step := range []func(context.Context) error{s.repair, s.waitNodes, s.clear, s.disconnect, s.checkRest} {
+	for _, step := range []func(context.Context) error{s.repair, s.waitNodes, s.uninstall, s.clear, s.disconnect, s.checkRest} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -51,9 +52,10 @@ func (s *Supervisor) refurnish(ctx context.Context, o lab.Options) error {
 	return s.furnish(ctx)
 }
 
-// repair undoes what act has done, and removes the firewalls of the switch and the control plane.
+// repair undoes what act has done, removes the firewalls of the switch and the control plane, and lets terminating Pods end.
 func (s *Supervisor) repair(ctx context.Context) error {
 	errs := []error{s.runIn(ctx, "reset", lanName, "nft", "flush ruleset"), s.tool(ctx, "reset", "nft", "flush ruleset")}
+	_ = s.tool(ctx, "reset", "pkill", "-f", "^/standin linger") // it fails if there is none
 	for _, h := range newPlan(s.opts).nodes {
 		n := s.nodes[h.name]
 		if n.power == lab.PowerOff || !slices.Equal(n.host.ips, h.ips) {
@@ -68,13 +70,16 @@ func (s *Supervisor) repair(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// clear uninstalls the chart, deletes all that is in namespaces, and waits until the Pods have ended. The namespaces themselves
+func (s *Supervisor) uninstall(ctx context.Context) error {
+	if s.kept {
+		return nil
+	}
+	return s.tool(ctx, "helm", s.program("helm"), "uninstall", release, "--namespace="+s.opts.Namespace, "--no-hooks", "--ignore-not-found")
+}
+
+// clear deletes all that is in namespaces, and waits until the Pods have ended. The namespaces themselves
 // stay, because Kubernetes needs many seconds to delete one.
 func (s *Supervisor) clear(ctx context.Context) error {
-	err := s.tool(ctx, "helm", s.program("helm"), "uninstall", release, "--namespace="+s.opts.Namespace, "--no-hooks", "--ignore-not-found")
-	if err != nil {
-		return err
-	}
 	served, err := s.client.Discovery().ServerPreferredNamespacedResources()
 	if err != nil {
 		return fmt.Errorf("clear: %w", err)
@@ -88,14 +93,14 @@ func (s *Supervisor) clear(ctx context.Context) error {
 	err = until(ctx, 500*time.Millisecond, nil, func() (bool, error) {
 		left = nil
 		for kind := range kinds {
-			found, err := deleteAll(ctx, client.Resource(kind))
+			found, err := s.deleteAll(ctx, kind.Resource, client.Resource(kind))
 			if err != nil {
 				return false, fmt.Errorf("%s: %w", kind.Resource, err)
 			}
 			// A Deployment makes new Pods until it is gone, but nothing makes a Deployment.
 			if found > 0 {
 				left = append(left, fmt.Sprint(found, " ", kind.Resource))
-			} else if kind.Resource != "pods" && kind.Resource != "replicasets" {
+			} else if !slices.Contains([]string{"pods", "replicasets", "events"}, kind.Resource) {
 				delete(kinds, kind)
 			}
 		}
@@ -108,13 +113,17 @@ func (s *Supervisor) clear(ctx context.Context) error {
 }
 
 // deleteAll deletes the objects of one kind that an empty cluster does not have, and returns how many it has found.
-func deleteAll(ctx context.Context, kind metadata.Getter) (found int, err error) {
+// A Herald that is kept must take back its reports about Services and routers by itself.
+func (s *Supervisor) deleteAll(ctx context.Context, resource string, kind metadata.Getter) (found int, err error) {
 	list, err := kind.List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return 0, err
 	}
+	if s.kept && slices.Contains([]string{"servicel2statuses", "servicebgpstatuses", "bgpsessions"}, resource) {
+		return len(list.Items), nil
+	}
 	for _, o := range list.Items {
-		if strings.HasPrefix(o.Namespace, "kube-") || slices.Contains([]string{"kubernetes", "kube-root-ca.crt", "default"}, o.Name) {
+		if s.stays(resource, &o) {
 			continue
 		}
 		if found++; o.DeletionGracePeriodSeconds != nil && *o.DeletionGracePeriodSeconds <= 1 {
@@ -128,6 +137,14 @@ func deleteAll(ctx context.Context, kind metadata.Getter) (found int, err error)
 	return found, nil
 }
 
+// stays reports whether an object is part of an empty cluster, or of a Herald that is kept.
+func (s *Supervisor) stays(resource string, o metav1.Object) bool {
+	if s.kept && o.GetNamespace() == s.opts.Namespace && (strings.Contains(o.GetName(), release) || resource == "configurationstates") {
+		return true
+	}
+	return strings.HasPrefix(o.GetNamespace(), "kube-") || slices.Contains([]string{"kubernetes", "kube-root-ca.crt", "default"}, o.GetName())
+}
+
 // forgetRules removes the tables that a speaker with NET_ADMIN leaves behind.
 const forgetRules = "for f in ip ip6; do nft add table $f herald-speaker; nft delete table $f herald-speaker; done; "
 
@@ -139,9 +156,13 @@ func (s *Supervisor) disconnect(ctx context.Context) error {
 	}
 	s.daemons = nil
 	errs := []error{removeOthers(s.plan), os.RemoveAll(lab.RouterDir), os.RemoveAll(frrDir)}
+	forget := forgetRules + "conntrack -F"
+	if s.kept { // its connections to the API server depend on conntrack
+		forget = "for f in ipv4 ipv6; do conntrack -D -f $f -p tcp --dport 80 >/dev/null || true; done" // it fails if there are none
+	}
+	forget += "; ip route flush root " + lab.BehindRange4 + "; ip -6 route flush root " + lab.BehindRange6 + "; ip neighbour flush all"
 	for _, n := range s.plan.nodes {
-		errs = append(errs, s.runIn(ctx, "reset", n.name, "sh", "-ec", forgetRules+"ip route flush root "+lab.BehindRange4+
-			"; ip -6 route flush root "+lab.BehindRange6+"; ip neighbour flush all; conntrack -F"))
+		errs = append(errs, s.runIn(ctx, "reset", n.name, "sh", "-ec", forget))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,8 +181,11 @@ ip -o address show scope global | awk '{print $2, $4}'; ip route; ip -6 route sh
 nft list tables | grep -Ev 'kube-proxy| ip6? (filter|nat|mangle)$'
 sysctl net.ipv4.conf.all net.ipv6.conf.all net.netfilter.nf_conntrack_tcp_loose`
 	nodeState = networkState + `
-awk '$2 !~ /^.(run.containerd|run.netns|var.lib.kubelet.pods.)/ {print $2, $4}' /proc/mounts; pgrep -lx 'speaker|controller|standin'`
+awk '$2 !~ /^.(run.containerd|run.netns|var.lib.kubelet.pods.)/ {print $2, $4}' /proc/mounts; pgrep -lx 'speaker|controller|standin' 2>/dev/null`
 )
+
+// ofHerald matches the lines of a state that a running Herald adds: the cables of its Pods, its tables, and its processes.
+var ofHerald = regexp.MustCompile(`(?m)^.*(\bveth[0-9a-f]{8}\b.*|speaker|controller|standin)\n`)
 
 // state describes a machine. The description of a node also has its mounts, and the processes of its Pods.
 func (s *Supervisor) state(ctx context.Context, place string) string {
@@ -171,6 +195,9 @@ func (s *Supervisor) state(ctx context.Context, place string) string {
 			"sh", "-c", nodeState)
 	}
 	out, _ := cmd.CombinedOutput() // errors are part of the description
+	if s.kept {
+		out = ofHerald.ReplaceAll(out, nil)
+	}
 	return strings.Join(slices.Sorted(strings.Lines(string(out))), "")
 }
 
@@ -183,11 +210,11 @@ func (s *Supervisor) noteRest(ctx context.Context) error {
 	return nil
 }
 
-// checkRest fails unless each machine is as noteRest has found it. A node that is not gets a reboot first.
+// checkRest fails unless each machine is as noteRest has found it. A node that is not gets a reboot first, unless Herald runs on it.
 func (s *Supervisor) checkRest(ctx context.Context) error {
 	for _, place := range slices.Sorted(maps.Keys(s.atRest)) {
 		err := s.awaitRest(ctx, place)
-		if n := s.nodes[place]; err != nil && n != nil {
+		if n := s.nodes[place]; err != nil && n != nil && !s.kept {
 			s.log.Info("reboot", "why", err)
 			if err = errors.Join(s.reboot(ctx, n, n.host), s.waitNodes(ctx)); err == nil {
 				err = s.awaitRest(ctx, place)

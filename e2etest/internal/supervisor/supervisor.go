@@ -55,6 +55,7 @@ type Supervisor struct {
 	daemons  []*component      // of the routers
 	crds     string            // listCRDs, after the last installation
 	atRest   map[string]string // by place: its state at the start
+	kept     bool              // Herald runs on through this reset
 
 	mu      sync.Mutex       // guards the following
 	nodes   map[string]*node // by name
