@@ -52,10 +52,9 @@ func (s *Supervisor) refurnish(ctx context.Context, o lab.Options) error {
 	return s.furnish(ctx)
 }
 
-// repair undoes what act has done, removes the firewalls of the switch and the control plane, and lets terminating Pods end.
+// repair undoes what act has done, and removes the firewalls of the switch and the control plane.
 func (s *Supervisor) repair(ctx context.Context) error {
 	errs := []error{s.runIn(ctx, "reset", lanName, "nft", "flush ruleset"), s.tool(ctx, "reset", "nft", "flush ruleset")}
-	_ = s.tool(ctx, "reset", "pkill", "-f", "^/standin linger") // it fails if there is none
 	for _, h := range newPlan(s.opts).nodes {
 		n := s.nodes[h.name]
 		if n.power == lab.PowerOff || !slices.Equal(n.host.ips, h.ips) {
@@ -92,6 +91,8 @@ func (s *Supervisor) clear(ctx context.Context) error {
 	var left []string
 	err = until(ctx, 500*time.Millisecond, nil, func() (bool, error) {
 		left = nil
+		// A Pod may have begun to end with its whole grace period. This process sees only those of its lab.
+		_ = exec.CommandContext(ctx, "pkill", "-f", "^/standin linger").Run() // it fails if there is none
 		for kind := range kinds {
 			found, err := s.deleteAll(ctx, kind.Resource, client.Resource(kind))
 			if err != nil {

@@ -415,6 +415,9 @@ func TestAnnounces(t *testing.T) {
 // TestSharesSession has speakers that want the sessions from the same moment on, and a router that takes one from each node.
 func TestSharesSession(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("SKIPPED with -short: it simulates many minutes, in one goroutine")
+	}
 	c := settled(t, routed())
 	speakers := make([]*Held, len(c.nodes))
 	c.ownSessions = true
