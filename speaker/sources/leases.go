@@ -43,6 +43,7 @@ type Leases struct {
 	snapshot atomic.Pointer[lb.Snapshot]
 	asked    atomic.Pointer[map[string][]lb.Lease]
 	own      map[string]*lease // by MAC address
+	yields   bool              // the last request was a renewal, and has failed
 }
 
 // lease is one that this node looks after.
@@ -67,6 +68,8 @@ func (c *Leases) Asked() map[string][]lb.Lease {
 }
 
 // Sync asks for the lease that has waited longest, and returns when to call it again. Only one goroutine may call it.
+//
+// A request that fails takes seconds. So renewals go before new leases, which any tenant can ask for, except after one that has failed.
 func (c *Leases) Sync(ctx context.Context) (time.Duration, error) {
 	s := c.snapshot.Load()
 	if s == nil {
@@ -77,11 +80,14 @@ func (c *Leases) Sync(ctx context.Context) (time.Duration, error) {
 	if len(listed) == 0 {
 		return 0, nil
 	}
-	next := slices.MinFunc(listed, func(a, b *lease) int { return a.due.Compare(b.due) })
-	if wait := time.Until(next.due); wait > 0 {
-		return wait, nil
+	now := time.Now()
+	slices.SortStableFunc(listed, func(a, b *lease) int { return a.due.Compare(b.due) })
+	if listed[0].due.After(now) {
+		return listed[0].due.Sub(now), nil
 	}
+	next := listed[max(0, slices.IndexFunc(listed, func(l *lease) bool { return !l.due.After(now) && l.Valid(now) != c.yields }))]
 	c.ask(ctx, s, next)
+	c.yields = next.Valid(now) && next.Problem != ""
 	return time.Nanosecond, nil
 }
 

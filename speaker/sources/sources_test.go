@@ -182,3 +182,43 @@ func TestLeases(t *testing.T) {
 		after(time.Hour, "release 192.168.2.50")
 	})
 }
+
+// Thirty requests that fail again and again keep no other Service from its lease, be they renewals or not.
+func TestFailingRequests(t *testing.T) {
+	t.Parallel()
+	for _, renewals := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			running := lb.Lease{Address: netip.MustParseAddr("192.168.2.50"), Until: time.Now().Add(time.Hour)}
+			good, failing := running, lb.Lease{}
+			if renewals {
+				good, failing = failing, good
+			}
+			pool := &lb.DHCPSource{Client: "n1"}
+			for i := range 30 {
+				failing.MAC = fmt.Sprint(i)
+				pool.Leases = append(pool.Leases, failing)
+			}
+			pool.Leases = append(pool.Leases, good)
+			var asked []string
+			c := &sources.Leases{
+				Node: "n1", Look: latest.NewSignal(), Changed: func() {},
+				Links: func() []links.Link {
+					return []links.Link{{Up: true, Addrs: prefixes("192.168.2.11/24"), Gateway: netip.MustParseAddr("192.168.2.1")}}
+				},
+				Obtain: func(_ context.Context, r dhcp.Request) (lb.Lease, error) {
+					asked = append(asked, r.Lease.MAC)
+					return r.Lease, errors.New("no answer")
+				},
+			}
+			c.Set(&lb.Snapshot{Pools: []lb.Pool{{DHCP: pool}}})
+			for range 2 {
+				if _, err := c.Sync(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if !slices.Contains(asked, good.MAC) {
+				t.Errorf("renewals fail: %t; the first requests are for %q", renewals, asked)
+			}
+		})
+	}
+}
