@@ -43,7 +43,7 @@ type client struct {
 	*nclient4.Client
 	Request
 	mac     net.HardwareAddr
-	refused error // the last offer
+	refused error // the last offer that was of no use, or the last refusal of a server
 }
 
 // Obtain renews a lease, or gets a new one. That takes 18 s at most. Only the server that has given an address can replace it.
@@ -58,7 +58,7 @@ func Obtain(ctx context.Context, r Request) (lb.Lease, error) {
 	}
 	defer func() { _ = c.Close() }()
 	if r.Lease.Address.IsValid() {
-		if l, err := c.request(ctx, r.Lease.Address); err == nil {
+		if l, err := c.request(ctx, r.Lease.Address, r.Lease.Server); err == nil {
 			return l, nil
 		}
 	}
@@ -66,20 +66,22 @@ func Obtain(ctx context.Context, r Request) (lb.Lease, error) {
 	if err != nil {
 		return r.Lease, err
 	}
-	return c.request(ctx, address(offer.YourIPAddr), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(offer.ServerIdentifier())))
+	return c.request(ctx, address(offer.YourIPAddr), address(offer.ServerIdentifier()), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(offer.ServerIdentifier())))
 }
 
-func (c *client) request(ctx context.Context, a netip.Addr, more ...dhcpv4.Modifier) (lb.Lease, error) {
+// request takes a refusal only from the given server: other servers refuse all addresses that are not theirs.
+func (c *client) request(ctx context.Context, a, server netip.Addr, more ...dhcpv4.Modifier) (lb.Lease, error) {
 	l, asked := c.Lease, time.Now().Truncate(time.Second) // as the API keeps it
 	ack, err := c.ask(ctx, dhcpv4.MessageTypeRequest, a, func(m *dhcpv4.DHCPv4) bool {
-		refusal := m.MessageType() == dhcpv4.MessageTypeNak && (!l.Address.IsValid() || address(m.ServerIdentifier()) == l.Server)
+		refusal := m.MessageType() == dhcpv4.MessageTypeNak && address(m.ServerIdentifier()) == server
 		return refusal || address(m.YourIPAddr) == a && c.accepts(dhcpv4.MessageTypeAck)(m)
 	}, more...)
 	switch {
 	case err != nil:
 		return l, err
 	case ack.MessageType() == dhcpv4.MessageTypeNak || ack.IPAddressLeaseTime(0) == 0:
-		return l, fmt.Errorf("the DHCP server %s refuses %s: look into its log", ack.ServerIdentifier(), a)
+		c.refused = fmt.Errorf("the DHCP server %s refuses %s: look into its log", ack.ServerIdentifier(), a)
+		return l, c.refused
 	}
 	l.Address, l.Server, l.Since, l.Until, l.Problem = a, address(ack.ServerIdentifier()), asked, asked.Add(ack.IPAddressLeaseTime(0)), ""
 	return l, nil

@@ -7,12 +7,16 @@ package dhcp_test
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+	"github.com/insomniacslk/dhcp/dhcpv4/nclient4"
 
 	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/driver/dhcp"
@@ -113,5 +117,54 @@ func TestNoLease(t *testing.T) {
 				t.Errorf("got %+v and the error %v, want %q", got, err, want)
 			}
 		})
+	}
+}
+
+// refusing is a server that refuses each request in the name of one address. If it is willing, it then grants it as 192.168.2.1.
+// Of two real servers, either may answer first.
+func refusing(t *testing.T, name string, willing bool) lan {
+	t.Helper()
+	l, server := lan{node: netnstest.New(t)}, netnstest.New(t)
+	netnstest.Veth(t, l.node, "eth0", server, "eth0")
+	var conn net.PacketConn
+	server.Do(t, func() (err error) {
+		conn, err = nclient4.NewRawUDPConn("eth0", nclient4.ServerPort)
+		return err
+	})
+	t.Cleanup(func() { _ = conn.Close() })
+	go func() {
+		for b := make([]byte, nclient4.MaxMessageSize); ; {
+			n, _, err := conn.ReadFrom(b)
+			m, bad := dhcpv4.FromBytes(b[:n])
+			if err != nil || bad != nil {
+				return
+			}
+			send := func(kind dhcpv4.MessageType, from string) {
+				reply, _ := dhcpv4.NewReplyFromRequest(m, dhcpv4.WithMessageType(kind), dhcpv4.WithYourIP(net.ParseIP("192.168.2.50")),
+					dhcpv4.WithLeaseTime(3600), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(net.ParseIP(from))))
+				_, _ = conn.WriteTo(reply.ToBytes(), &net.UDPAddr{IP: net.IPv4bcast, Port: nclient4.ClientPort})
+			}
+			grant := dhcpv4.MessageTypeOffer
+			if m.MessageType() == dhcpv4.MessageTypeRequest {
+				send(dhcpv4.MessageTypeNak, name)
+				grant = dhcpv4.MessageTypeAck
+			}
+			if willing {
+				send(grant, "192.168.2.1")
+			}
+		}
+	}()
+	return l
+}
+
+func TestRefusals(t *testing.T) {
+	t.Parallel()
+	had, err := refusing(t, "192.168.2.2", true).obtain(t, lb.Lease{MAC: "02:00:00:00:00:0a"}, "")
+	if err != nil {
+		t.Fatalf("another server refuses: %v", err)
+	}
+	got, err := refusing(t, "192.168.2.1", false).obtain(t, had, "")
+	if got != had || !strings.Contains(fmt.Sprint(err), "192.168.2.1 refuses 192.168.2.50") {
+		t.Errorf("its own server refuses: got %+v and the error %v", got, err)
 	}
 }
