@@ -49,7 +49,7 @@ type Resolver struct {
 	// Known are the names of the sessions with default gateways. The caller may set those of an earlier Resolver.
 	Known []string
 
-	good map[[2]string]string // the last good value, by BGPPeer and key
+	good map[[2]string]string // the last good value, by BGPPeer and field
 }
 
 // Resolve returns a snapshot in which the peers of the node are plain ones. It calls routes only if a peer needs the default gateways.
@@ -77,7 +77,12 @@ func (r *Resolver) Resolve(s *lb.Snapshot, routes func() []Gateway, states []Ses
 			if !slices.Contains(routes(), g) {
 				one.Notice = fmt.Sprintf("the default route through %s is gone; the session goes on", g)
 			}
-			out.Peers, known = append(out.Peers, one), append(known, one.Name)
+			if other := rival(s.Peers, &one, &s.Nodes[at]); other != "" && !slices.Contains(r.Known, one.Name) {
+				one.Problem = fmt.Sprintf("BGPPeer %q has the session of this node with %s: delete that one when you are ready", other, g.Address)
+			} else {
+				known = append(known, one.Name)
+			}
+			out.Peers = append(out.Peers, one)
 			include(out.BGPAdvertisements, peer.Name, one.Name)
 		}
 		if len(gateways) == 0 { // a session that says what is wrong
@@ -89,6 +94,16 @@ func (r *Resolver) Resolve(s *lb.Snapshot, routes func() []Gateway, states []Ses
 	slices.SortFunc(out.Peers, func(a, b lb.Peer) int { return strings.Compare(a.Name, b.Name) })
 	r.Known, r.good = known, good
 	return &out
+}
+
+// rival returns the name of a BGPPeer that names the router of a session itself, if there is one. A router takes only one of the two.
+func rival(peers []lb.Peer, session *lb.Peer, node *lb.Node) string {
+	for i := range peers {
+		if p := &peers[i]; p.Address == session.Address && p.Port == session.Port && p.VRF == session.VRF && p.SourceAddress == session.SourceAddress && p.Selects(node) {
+			return p.Name
+		}
+	}
+	return ""
 }
 
 // include adds a session to the advertisements that name its BGPPeer.
@@ -131,7 +146,7 @@ func (r *Resolver) gateways(peer *lb.Peer, routes []Gateway, states []SessionSta
 // fill returns the peer with the values that the node gives. It notes in good those that it has used.
 func (r *Resolver) fill(peer lb.Peer, node *lb.Node, good map[[2]string]string) lb.Peer {
 	take := func(field string, v lb.NodeValue, limits string, use func(string) bool) {
-		text, key := cmp.Or(node.Annotations[v.Key], node.Labels[v.Key]), [2]string{peer.Name, v.Key}
+		text, key := cmp.Or(node.Annotations[v.Key], node.Labels[v.Key]), [2]string{peer.Name, field}
 		wrong := fmt.Sprintf("%s of this node is %.64q, but spec.fromNode.%s allows only %s: correct one of the two", v.Key, text, field, limits)
 		if text == "" {
 			wrong = fmt.Sprintf("this node has no label %s for spec.fromNode.%s: set it (an annotation must begin with heraldlb.io/)", v.Key, field)

@@ -99,6 +99,21 @@ func TestKnownGateways(t *testing.T) {
 	expect("fe80::1%eth3")
 }
 
+// The way from a BGPPeer for each rack to one for all racks, and back: the session that runs goes on.
+func TestGatewayOfAnotherPeer(t *testing.T) {
+	t.Parallel()
+	s, r := cluster(), bgp.Resolver{Node: self}
+	one, all := s.Peers[0], s.Peers[0]
+	all.Name, all.Address, all.Gateways = "all", netip.Addr{}, lb.Gateways{Within: networks("0.0.0.0/0")}
+	for i, peers := range [][]lb.Peer{{all, one}, {all, one}, {all}, {all, one}} {
+		s.Peers = peers
+		sessions := resolved(&r, &s, one.Address.String()+"%eth0", "").Sessions
+		if waits := strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`); waits != (i < 2) || waits && sessions[1].Problem != "" {
+			t.Errorf("step %d: %+v", i, sessions)
+		}
+	}
+}
+
 func TestFromNode(t *testing.T) {
 	t.Parallel()
 	s, r := cluster(), bgp.Resolver{Node: self}
@@ -118,7 +133,9 @@ func TestFromNode(t *testing.T) {
 		want   string
 	}{
 		{func() {}, first},
-		{func() { labels["as"] = "64999" }, first + badAS("64999")},
+		{func() { from.MyASN.Key = "typo" }, first +
+			"this node has no label typo for spec.fromNode.myASN: set it (an annotation must begin with heraldlb.io/); the session goes on with 65000"},
+		{func() { from.MyASN.Key, labels["as"] = "as", "64999" }, first + badAS("64999")},
 		{func() { labels["as"] = "65100" }, first + badAS("65100")},
 		{func() { labels["as"] = "4295032296" }, first + badAS("4295032296")}, // 65000 + 2^32
 		{func() { labels["as"], labels["router"] = "65000", "10.0.2.1" }, second},
