@@ -36,8 +36,9 @@ type Cluster struct {
 	IgnoreExcludeLB bool   `json:"ignoreExcludeLB,omitempty"`
 	// Notes say what could not be read, and what was guessed.
 	Notes []string `json:"notes,omitempty"`
-	// Programs are Herald's Pods. Empty: none was found, or none may be read.
+	// Programs are Herald's Pods. Empty: none was found (Absent), or none may be read.
 	Programs []Program `json:"programs,omitempty"`
+	Absent   bool      `json:"absent,omitempty"`
 	// Leader is the Pod of the controller that leads. Empty: none does (Leaderless), or
 	// it is not known.
 	Leader     string `json:"leader,omitempty"`

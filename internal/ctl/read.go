@@ -211,7 +211,7 @@ func (r *reader) programs() {
 	for _, p := range byName(r.objs.SpeakerPods) {
 		r.program(p)
 	}
-	if len(c.Programs) == 0 && !slices.Contains(r.denied, "pods") {
+	if c.Absent = len(c.Programs) == 0 && !slices.Contains(r.denied, "pods"); c.Absent {
 		r.note("There is no Pod of Herald in namespace %s (label %s), so heraldctl does not know %s.", c.Namespace, labelComponent, unknownPrograms)
 	}
 }

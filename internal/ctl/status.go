@@ -132,6 +132,9 @@ func (v *View) component(name string) ComponentStatus {
 // versions that do not go together.
 func (s *Status) programs(v *View) {
 	c := v.cluster
+	if c.Absent {
+		s.problem("Herald", "", "it has no Pod in namespace %s: install it, or name its namespace", c.Namespace)
+	}
 	if len(c.Programs) == 0 {
 		return // a note says that nothing is known of them
 	}
