@@ -357,15 +357,11 @@ func TestNotes(t *testing.T) {
 		t.Fatal("no NOTES in the output of helm install")
 	}
 	_, rest, _ := strings.Cut(notes, "<<EOF\n")
-	manifest, _, ok := strings.Cut(rest, "\n  EOF")
+	manifest, _, ok := strings.Cut(rest, "\nEOF\n") // a shell does not end at an indented one
 	if !ok {
 		t.Fatalf("no manifest between <<EOF and EOF in\n%s", notes)
 	}
-	var lines []string
-	for line := range strings.Lines(manifest) {
-		lines = append(lines, strings.TrimPrefix(line, "  "))
-	}
-	objs, err := decode(strings.Join(lines, ""))
+	objs, err := decode(manifest)
 	if err != nil {
 		t.Fatal(err)
 	}
