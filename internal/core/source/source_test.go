@@ -33,7 +33,6 @@ type world struct {
 
 func newWorld(t *testing.T, pools ...lb.Pool) *world {
 	t.Helper()
-	t.Parallel()
 	w := &world{T: t, Snapshot: lb.Snapshot{Pools: pools}, now: time.Unix(1e9, 0)}
 	for i := range 3 {
 		w.nodes = append(w.nodes, source.Witness{Node: lb.NodeName(fmt.Sprint("n", i+1)), Networks: prefixes("192.168.2.0/24")})
@@ -156,6 +155,7 @@ func (w *world) see(nodes, preferred int, networks ...string) {
 }
 
 func TestServiceKeepsItsSuffix(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, following())
 	w.add("suffix", lb.IPv6).Request.Addresses = []netip.Addr{addr("::1:7")}
 	w.add("whole", lb.IPv6).Request.Addresses = []netip.Addr{addr("2001:db8:1::1:1")}
@@ -203,6 +203,7 @@ func TestWhichPrefix(t *testing.T) {
 		"the status is lost":        {func(w *world) { w.Pools[0] = following() }, first},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			w := newWorld(t, following())
 			w.add("a", lb.IPv6)
 			w.see(3, 1, one)
@@ -239,6 +240,7 @@ func (w *world) lists(want string) {
 }
 
 func TestLifeOfALease(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, leasing())
 	w.now = w.now.Truncate(time.Hour) // the turn of n1
 	w.add("a", lb.IPv4)
@@ -286,6 +288,7 @@ func TestLifeOfALease(t *testing.T) {
 }
 
 func TestLeasesFollowTheRulesOfPools(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, leasing(), lb.Pool{Name: "six", AutoAssign: true, Ranges: []lb.Range{{From: addr("fd00::1"), To: addr("fd00::9")}}})
 	w.add("a", lb.IPv4).SharingKey = "k"
 	w.add("mate", lb.IPv4).SharingKey = "k"
@@ -358,6 +361,7 @@ func TestOccupiedLease(t *testing.T) {
 	t.Parallel()
 	for by, kind := range map[string]lb.OccupiedKind{"a printer": lb.ForeignAddress, "the control plane": lb.ControlPlaneAddress} {
 		t.Run(by, func(t *testing.T) {
+			t.Parallel()
 			w, a := leased(t), addr("192.168.2.50")
 			w.Occupied = []lb.Occupied{{Range: lb.Range{From: a, To: a}, By: by, Kind: kind}}
 			w.has("a", string(reason.LeaseFailed))
@@ -370,6 +374,7 @@ func TestOccupiedLease(t *testing.T) {
 }
 
 func TestWrongReports(t *testing.T) {
+	t.Parallel()
 	w := leased(t)
 	w.Nodes = []lb.Node{{Name: "n2", Addresses: []netip.Addr{addr("192.168.2.12")}}}
 	w.add("b", lb.IPv4)
@@ -382,6 +387,7 @@ func TestWrongReports(t *testing.T) {
 }
 
 func TestLeaseFromTheFuture(t *testing.T) {
+	t.Parallel()
 	w := leased(t)
 	for _, ahead := range []time.Duration{5 * time.Second, 1e5 * time.Hour} {
 		w.answer(0, "a", "192.168.2.51", "")
@@ -393,6 +399,7 @@ func TestLeaseFromTheFuture(t *testing.T) {
 }
 
 func TestNetworkChanges(t *testing.T) {
+	t.Parallel()
 	w := leased(t)
 	w.see(3, 0, "10.0.0.0/24")
 	w.add("b", lb.IPv4)
@@ -411,6 +418,7 @@ func TestNetworkChanges(t *testing.T) {
 }
 
 func TestNodesTakeTurns(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, leasing())
 	w.add("a", lb.IPv4)
 	w.settle()
@@ -440,6 +448,7 @@ func TestNodesTakeTurns(t *testing.T) {
 }
 
 func TestLeasesAreLost(t *testing.T) {
+	t.Parallel()
 	w := leased(t)
 	before := w.Pools[0].DHCP.Leases[0]
 	w.Pools[0] = leasing()
@@ -456,6 +465,7 @@ func TestLeasesAreLost(t *testing.T) {
 }
 
 func TestAddressOfAnUnreadablePool(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, following(), lb.Pool{Name: "static", Ranges: []lb.Range{{From: addr("2001:db8:9::1:1"), To: addr("2001:db8:9::1:2")}}})
 	w.see(3, 1, one)
 	w.add("pool", lb.IPv6).Request.Pool = "static"
@@ -467,6 +477,7 @@ func TestAddressOfAnUnreadablePool(t *testing.T) {
 }
 
 func TestSuffixOfTheRequestedPool(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, following(), following())
 	w.Pools[1].Name, w.Pools[1].Prefix.Within = "local", netip.MustParsePrefix("fd00::/8")
 	w.see(3, 2, one, "fd00::/64")
