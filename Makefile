@@ -74,7 +74,7 @@ example-alone: root deps kind-programs
 	bin/lab isolate e2etest/kind/docker.sh e2etest/kind/images.sh examples/$(EXAMPLE)/demo.sh
 
 .PHONY: test
-test: $(if $(NO_LAB),,deps lab-programs bin/prometheus) api-programs ## 30m | 16m | what CI runs: all that this machine can run of levels 1 to 6
+test: $(if $(NO_LAB),,deps lab-programs bin/prometheus) api-programs ## 35m | 16m | what CI runs: all that this machine can run of levels 1 to 6
 	@NO_LAB='$(NO_LAB)' tools/test.sh unit+drivers race api+lab scenarios
 
 .PHONY: test-all

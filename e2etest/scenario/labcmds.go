@@ -25,7 +25,7 @@ func labCommands() map[string]command {
 			usage: "[strict] [long] [kubeadm] [after=SCENARIO] [nodes=N] [clients=N] [proxy=nftables|iptables] [families=ipv4|ipv6|dual] [networks=2] [namespace=NS] [grace=10s] " +
 				"[set=KEY=VALUE] [router=NAME=frr|bird:FILE] [behind=HOST=ROUTER] [link=NODE=ROUTER] [install=previous] [manifests=FILE] [image=NAME=PROGRAM]",
 			help: "Get a lab, with Herald newly installed from its chart. Scenarios share a lab if nodes, proxy, families, networks and grace are equal.\n" +
-				"    after runs the scenario right after that one, and keeps its Herald if it has passed. All of such a chain get the values of all.\n" +
+				"    after runs the scenario right after that one, and keeps its Herald if it has passed. Such a chain shares its chart values.\n" +
 				"    strict keeps Herald's usual time for a fail-over, and runs the scenario alone. long: it waits for a minute or more,\n" +
 				"    so it starts early. set is Helm's --set; grace is after how\n" +
 				"    long a silent node counts as lost; install=previous installs the release before (make bin/previous).\n" +

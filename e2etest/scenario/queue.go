@@ -29,7 +29,7 @@ type Chain []Scenario
 
 func (c Chain) cluster() lab.Cluster { return c[0].Cluster() }
 
-// length is about the time that the chain takes, in usual scenarios.
+// length counts the scenarios, and a long one three times.
 func (c Chain) length() (n int) {
 	for _, sc := range c {
 		if n++; sc.long {
@@ -152,7 +152,7 @@ type queue struct {
 	served  map[lab.Cluster]int // how many slots have a lab of that kind
 }
 
-// worthALab is the length of the waiting chains, for each lab that serves them, above which one more lab pays for its start.
+// One more lab pays for its start if each running one has more than worthALab scenarios to go.
 const worthALab = 3
 
 // next returns a chain for the lab of the last one. If there is none, it chooses the kind of lab with the most work for each slot that
