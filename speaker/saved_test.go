@@ -168,6 +168,7 @@ func TestBadSavedPlan(t *testing.T) {
 		w.api.down.Store(true)
 		w.start("n1")
 		time.Sleep(time.Minute)
+		synctest.Wait()
 		if got := w.answering(); len(got) != 0 {
 			t.Errorf("%v answers", got)
 		}
