@@ -279,7 +279,7 @@ func TestLink(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			all = append(all, Scenario{words[0], words[0], w})
+			all = append(all, Scenario{Name: words[0], File: words[0], wish: w})
 		}
 		chains, err := link(all)
 		var got strings.Builder

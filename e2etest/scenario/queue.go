@@ -21,6 +21,7 @@ import (
 // Scenario is a file, and what its command lab asks for.
 type Scenario struct {
 	Name, File string
+	OnlyAll    bool // it skips itself without Options.All
 	wish
 }
 
@@ -51,13 +52,13 @@ func Load(dir string) ([]Chain, error) {
 		if err != nil {
 			return nil, err
 		}
-		_, rest, _ := strings.Cut(string(text), "\nlab ")
+		head, rest, _ := strings.Cut(string(text), "\nlab ")
 		line, _, _ := strings.Cut(rest, "\n")
 		w, err := parseLab(strings.Fields(line))
 		if err != nil {
 			return nil, fmt.Errorf("%s: lab: %w", file, err)
 		}
-		all = append(all, Scenario{strings.TrimSuffix(filepath.Base(file), ".txtar"), file, w})
+		all = append(all, Scenario{strings.TrimSuffix(filepath.Base(file), ".txtar"), file, strings.Contains(head, "\n[!all] skip "), w})
 	}
 	return link(all)
 }

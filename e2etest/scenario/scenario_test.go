@@ -18,7 +18,7 @@ var (
 	breakFlag     = flag.Bool("break", false, "stop at the end of every scenario until the operator goes on")
 	breakFailure  = flag.Bool("break-on-failure", false, "stop when a scenario fails until the operator goes on")
 	all           = flag.Bool("all", false, "also run the scenarios of make test-all, such as the migrations")
-	slots         = flag.Int("slots", 6, "how many labs run at the same time")
+	slots         = flag.Int("slots", 7, "how many labs run at the same time")
 	printCommands = flag.Bool("commands", false, "print the commands of the scenarios, and run none (go test shows what is printed only with -v)")
 )
 
@@ -41,7 +41,7 @@ func TestScenarios(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	Each(scenarios, *slots, func(slot *Slot, sc Scenario) {
+	play := func(slot *Slot, sc Scenario) {
 		t.Run(sc.Name, func(t *testing.T) {
 			o := o
 			o.Trace = t.Output()
@@ -57,7 +57,16 @@ func TestScenarios(t *testing.T) {
 				t.Skip(why)
 			}
 		})
-	})
+	}
+	var work []Chain
+	for _, c := range scenarios {
+		if len(c) == 1 && c[0].OnlyAll && !*all { // Each would plan labs for it
+			play(&Slot{}, c[0])
+		} else {
+			work = append(work, c)
+		}
+	}
+	Each(work, *slots, play)
 }
 
 func TestCommands(t *testing.T) {
