@@ -130,6 +130,7 @@ func churnRouters(t *testing.T) (f *routertest.FRR, b *routertest.BIRD, other *e
  bgp router-id 10.9.9.1
  no bgp ebgp-requires-policy
  neighbor 10.0.90.1 remote-as 64512
+ neighbor 10.0.90.1 passive
  neighbor 10.0.90.1 password of-frr
  neighbor 10.0.90.1 bfd 10 300 300
  address-family ipv4 unicast

@@ -24,7 +24,7 @@ func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have
 	netnstest.Veth(t, node, "bfd0", far, "eth0")
 	node.AddAddr(t, "bfd0", netip.MustParsePrefix("10.0.95.1/24"))
 	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.0.95.254/24"))
-	const config = "router bgp 64600\n bgp router-id 10.9.9.1\n no bgp ebgp-requires-policy\n neighbor 10.0.95.1 remote-as 64512\n neighbor 10.0.95.1 bfd 20 100 100\n"
+	const config = "router bgp 64600\n bgp router-id 10.9.9.1\n no bgp ebgp-requires-policy\n neighbor 10.0.95.1 remote-as 64512\n neighbor 10.0.95.1 passive\n neighbor 10.0.95.1 bfd 20 100 100\n"
 	f := routertest.StartFRR(t, far, config, "bfdd")
 	o := newObjects(netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), 1))
 	clear(o.peers)

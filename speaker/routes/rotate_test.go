@@ -25,7 +25,7 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
 	netnstest.Veth(t, node, "pass0", far, "eth0")
 	node.AddAddr(t, "pass0", netip.MustParsePrefix("10.0.94.1/24"))
 	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.0.94.254/24"))
-	f := routertest.StartFRR(t, far, "router bgp 64600\n bgp router-id 10.9.9.1\n no bgp ebgp-requires-policy\n neighbor 10.0.94.1 remote-as 64512\n neighbor 10.0.94.1 password first\n")
+	f := routertest.StartFRR(t, far, "router bgp 64600\n bgp router-id 10.9.9.1\n no bgp ebgp-requires-policy\n neighbor 10.0.94.1 remote-as 64512\n neighbor 10.0.94.1 passive\n neighbor 10.0.94.1 password first\n")
 	easy := newEasyRouter(t)
 
 	o := newObjects(easy.at)

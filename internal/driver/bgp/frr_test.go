@@ -21,6 +21,7 @@ router bgp 64600
  bgp router-id 10.9.9.1
  no bgp ebgp-requires-policy
  neighbor 10.0.1.1 remote-as 64512
+ neighbor 10.0.1.1 passive
  address-family ipv6 unicast
   neighbor 10.0.1.1 activate
  exit-address-family

@@ -22,7 +22,7 @@ import (
 	"github.com/heraldlb/herald/internal/netnstest"
 )
 
-const frrPlain = frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64512\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n"
+const frrPlain = frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64512\n neighbor 10.0.%[1]d.1 passive\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n"
 
 // TestRouterReboots: the speaker does not back off from a router that was up
 // before. It tries again and again, and has the session when the router is back.
