@@ -99,3 +99,27 @@ func TestNeverAnswered(t *testing.T) {
 		}
 	}
 }
+
+// Many silent nodes get no more heartbeats than four do, and none of them is left out.
+func TestSilentNodesTakeTurns(t *testing.T) {
+	t.Parallel()
+	w, nodes := newWatcher(t), map[lb.NodeName][]members.Way{}
+	for _, name := range "bcdefghijklm" {
+		nodes[lb.NodeName(name)] = nil
+	}
+	w.Watch(nodes)
+	w.Ready()
+	beats := map[lb.NodeName]int{}
+	for range 3 {
+		w.now = w.now.Add(members.Interval)
+		w.Tick(w.now)
+		for _, b := range w.Ready().Send {
+			beats[b.Node]++
+		}
+	}
+	for name := range nodes {
+		if beats[name] != 1 {
+			t.Errorf("%s gets %d heartbeats in three intervals, want 1", name, beats[name])
+		}
+	}
+}

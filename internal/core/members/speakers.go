@@ -22,6 +22,8 @@ const (
 	answering = 5 * Interval
 	// joining is how long a speaker that starts needs to find the others.
 	joining = 3 * time.Second
+	// maxSilent is how many silent nodes get a heartbeat in each Interval. If there are more, they take turns.
+	maxSilent = 4
 )
 
 // Machine knows who is heard. Call Tick first, then other inputs in any order, then Ready.
@@ -35,6 +37,7 @@ type Machine struct {
 	peers   map[lb.NodeName]*peer
 	members int     // how many of peers are members
 	close   []*peer // those that exchange heartbeats with this node, by name
+	turn    int     // of the silent ones among them
 	links   []*link
 
 	side   int       // see Side
@@ -168,14 +171,23 @@ func (m *Machine) wakeBy(at time.Time) {
 // beat sends the heartbeats, and counts the speakers that are heard.
 func (m *Machine) beat() {
 	side := 1 + m.members
+	var silent []*peer
 	for _, p := range m.close {
-		m.send(p)
+		if p.alive || m.now.Before(p.wants) {
+			m.send(p)
+		} else if p.watched {
+			silent = append(silent, p)
+		}
 		switch {
 		case p.member && !p.alive:
 			side--
 		case !p.member && p.alive:
 			side++
 		}
+	}
+	for range min(len(silent), maxSilent) {
+		m.turn = (m.turn + 1) % len(silent)
+		m.send(silent[m.turn])
 	}
 	if side <= m.side || m.now.Sub(m.sideAt) > Memory || m.now.Sub(m.start) < joining {
 		m.side, m.sideAt = side, m.now
