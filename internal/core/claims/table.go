@@ -5,6 +5,7 @@ package claims
 import (
 	"cmp"
 	"encoding/binary"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -25,6 +26,7 @@ type Sums [Parts]uint64
 // some have forgotten must not come back from others.
 type Table struct {
 	claims  map[netip.Addr]*claim
+	counted [Parts][]*claim // those that count
 	records map[lb.NodeName]*record
 	sums    Sums
 	digest  uint64 // of sums; 0: to be made anew
@@ -105,10 +107,15 @@ func (t *Table) CountClaim(ip netip.Addr, counts bool) {
 		c = newClaim(ip)
 		t.claims[ip] = c
 	}
-	if c != nil && c.counts != counts {
-		c.counts = counts
-		t.replace(c.part, c.sum, 0)
+	if c == nil || c.counts == counts {
+		return
 	}
+	if c.counts = counts; counts {
+		t.counted[c.part] = append(t.counted[c.part], c)
+	} else {
+		t.counted[c.part] = slices.DeleteFunc(t.counted[c.part], func(o *claim) bool { return o == c })
+	}
+	t.replace(c.part, c.sum, 0)
 }
 
 // replace takes a checksum out of that of a part, or puts it in, or both.
@@ -132,7 +139,11 @@ func (t *Table) ForgetRecord(node lb.NodeName) {
 }
 
 // Claims lists all claims by address.
-func (t *Table) Claims() []Claim { return t.selectClaims(func(*claim) bool { return true }) }
+func (t *Table) Claims() []Claim {
+	out := made(slices.Collect(maps.Values(t.claims)))
+	slices.SortFunc(out, func(a, b Claim) int { return a.Address.Compare(b.Address) })
+	return out
+}
 
 // Records lists all records by node.
 func (t *Table) Records() []Record { return t.selectRecords(func(*record) bool { return true }) }
@@ -158,34 +169,30 @@ const DifferenceLimit = 2000
 // with the given checksums. If they are many, it leaves out whole parts: the next
 // heartbeat finds them. It begins with a random part, so one that stays different hides no other.
 func (t *Table) Difference(other *Sums, random uint64) ([]Record, []Claim) {
-	var entries [Parts]int
-	for _, c := range t.claims {
-		if c.counts {
-			entries[c.part]++
-		}
-	}
+	var records [Parts]int
 	for _, r := range t.records {
-		entries[r.part] += RecordSize
+		records[r.part]++
 	}
 	var differs [Parts]bool
+	var claims []*claim
 	for i, left := uint64(0), DifferenceLimit; i < Parts && left > 0; i++ {
 		p := (random + i) % Parts
 		if differs[p] = t.sums[p] != other[p]; differs[p] {
-			left -= entries[p]
+			claims = append(claims, t.counted[p]...)
+			left -= len(t.counted[p]) + RecordSize*records[p]
 		}
 	}
-	return t.selectRecords(func(r *record) bool { return differs[r.part] }),
-		t.selectClaims(func(c *claim) bool { return c.counts && differs[c.part] })
+	return t.selectRecords(func(r *record) bool { return differs[r.part] }), made(claims)
 }
 
-func (t *Table) selectClaims(match func(*claim) bool) []Claim {
-	var out []Claim
-	for _, c := range t.claims { // sorted below
-		if c.Epoch > 0 && match(c) {
+// made leaves out the entries of addresses that nobody has claimed yet.
+func made(claims []*claim) []Claim {
+	out := make([]Claim, 0, len(claims))
+	for _, c := range claims {
+		if c.Epoch > 0 {
 			out = append(out, c.Claim)
 		}
 	}
-	slices.SortFunc(out, func(a, b Claim) int { return a.Address.Compare(b.Address) })
 	return out
 }
 

@@ -84,15 +84,16 @@ func (msg *Message) Encode() [][]byte {
 	out := [][]byte{head}
 	add := func(entry []byte) {
 		if last := out[len(out)-1]; len(last) > len(head) && len(last)+len(entry) > PacketSize {
-			out = append(out, head[:len(head):len(head)])
+			out = append(out, append(make([]byte, 0, PacketSize), head...))
 		}
 		out[len(out)-1] = append(out[len(out)-1], entry...)
 	}
 	for i := range msg.Records {
 		add(msg.Records[i].append([]byte{kindRecord}))
 	}
+	var b []byte
 	for _, c := range msg.Claims {
-		b := appendNumbers(appendString([]byte{kindClaim}, c.Address.AsSlice()), c.Epoch)
+		b = appendNumbers(appendString(append(b[:0], kindClaim), c.Address.AsSlice()), c.Epoch)
 		b = appendNumbers(appendString(appendString(b, c.Node), c.Offered), c.Service, c.Side, uint64(c.flags())|number(c.Former != "")*flagFormer)
 		if c.Former != "" {
 			b = appendString(b, c.Former)
