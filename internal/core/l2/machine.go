@@ -26,6 +26,9 @@ type Machine struct {
 	spent   float64   // packets that count against Config.Rate
 	spentAt time.Time // when spent was that high
 
+	refreshes float64   // the same for refreshes alone: see mayRefresh
+	refreshAt time.Time // when they get their next share
+
 	next     time.Time // when something is due, or earlier; zero: never
 	revision uint64
 }

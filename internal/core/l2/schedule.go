@@ -108,6 +108,10 @@ func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 			m.wakeBy(t.due)
 			idle++
 			continue
+		case share == refreshShare && !m.mayRefresh(now):
+			m.wakeBy(m.refreshAt)
+			idle++
+			continue
 		case !m.affords(share):
 			m.wakeBy(now.Add(refill))
 			idle++
@@ -117,7 +121,9 @@ func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 		default:
 			out = m.serveProbe(now, t, out)
 		}
-		m.spent += float64(len(out)-before) * cost(share)
+		if m.spent += float64(len(out) - before); share == refreshShare {
+			m.refreshes += float64(len(out) - before)
+		}
 		served, idle = served+1, 0
 	}
 	return out
@@ -149,12 +155,14 @@ func (m *Machine) share(t *target) float64 {
 	return refreshShare
 }
 
-// cost returns what a packet takes from the budget. Refreshes go on for ever, so they must stay at their share of the rate, too.
-func cost(share float64) float64 {
-	if share == refreshShare {
-		return 1 / share
+// mayRefresh reports whether refreshes are within their share of the rate: they go on for ever. They get that share once in each
+// refreshGrid, so a node with thousands of addresses need not look through them more often.
+func (m *Machine) mayRefresh(now time.Time) bool {
+	share := refreshShare * refreshGrid.Seconds() * float64(m.cfg.Rate)
+	if !now.Before(m.refreshAt) {
+		m.refreshes, m.refreshAt = max(0, m.refreshes-share), now.Add(refreshGrid-time.Duration(now.UnixNano())%refreshGrid)
 	}
-	return 1
+	return m.cfg.Rate <= 0 || m.refreshes < share
 }
 
 // announce appends the next announcement of a target, and schedules the one after it.
