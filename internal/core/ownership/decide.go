@@ -41,7 +41,7 @@ func (m *Machine) decide(g *group) {
 		return
 	}
 	watched, c := g.watched, m.claim(g)
-	g.watched = ""
+	g.watched, g.remote = "", false
 	m.work += 4
 	m.locate(g)
 	if g.fits(c) {
@@ -107,14 +107,15 @@ func (m *Machine) elect(g *group, c claims.Claim) []l2.Address {
 
 // follow watches the owner of a group if this node is an heir. It stands in, or takes over (rules 2 to 5).
 func (m *Machine) follow(g *group, c claims.Claim, watched lb.NodeName) []l2.Address {
-	if m.remote(g, c) || !m.can(g, m.cfg.Self, claims.Settled) && m.neighbour(g, c.Node) != m.cfg.Self {
+	if g.owner.node != c.Node {
+		g.owner = placeOf(c.Node)
+	}
+	g.remote = c.Offered != m.cfg.Self && g.lostTo == "" && m.beyond(g)
+	if g.remote || !m.can(g, m.cfg.Self, claims.Settled) && m.neighbour(g, c.Node) != m.cfg.Self {
 		return nil // the search for heirs may be long
 	}
 	heirs := m.heirs(g, c.Node)
 	heir := slices.Contains(heirs, m.cfg.Self)
-	if !heir && len(heirs) == maxHeirs && !m.table.Record(heirs[maxHeirs-1]).Sick {
-		g.others = others{c.Node, heirs, m.version(heirs)}
-	}
 	if !heir && (len(heirs) > 0 || m.neighbour(g, c.Node) != m.cfg.Self) {
 		return nil
 	}

@@ -46,9 +46,12 @@ type group struct {
 	pause             time.Duration // between the last offers and retry
 
 	// As another node:
+	remote   bool // the owner was beyond the reach of this node at the last decision
+	owner    place
+	reach    *reach
+	layout   uint64      // that reach is of
 	watched  lb.NodeName // the owner, if this node is an heir or its neighbour
 	heir     bool
-	others   others      // as found last
 	learnt   time.Time   // since when
 	waiting  time.Time   // since when the speaker of the owner is away, or there is no owner
 	unlinked time.Time   // since when the owner says that its link is down
@@ -97,7 +100,6 @@ func (m *Machine) SetPlan(p Plan) {
 	nodes := first || !maps.Equal(p.Speakers, m.plan.Speakers) || !slices.Equal(p.Nodes, m.plan.Nodes)
 	m.plan, m.groups, m.rewatch = p, make([]*group, len(p.Groups)), true
 	var differences announce.Differences
-	rings := map[*announce.Candidate][]ring{} // groups share their lists of candidates
 	for i := range p.Groups {
 		next := &p.Groups[i]
 		for ; len(before) > 0 && before[0].Key.Less(next.Key); before = before[1:] {
@@ -113,21 +115,36 @@ func (m *Machine) SetPlan(p Plan) {
 		if changed {
 			m.change(g, next, first)
 		}
-		if g.Group = next; !changed && !nodes {
-			continue
-		}
-		if g.rings, g.others = nil, (others{}); len(g.Candidates) > 0 {
-			if _, known := rings[&g.Candidates[0]]; !known {
-				rings[&g.Candidates[0]] = m.ringsOf(g.Candidates)
-			}
-			g.rings = rings[&g.Candidates[0]]
+		if g.Group, g.reach = next, nil; changed || nodes {
+			g.rings = nil
 		}
 	}
+	m.shareRings()
 	for _, g := range before {
 		m.remove(g)
 	}
 	if nodes {
 		m.setNodes()
+	}
+}
+
+// shareRings gives rings to the groups that have none. Groups with the same list of candidates share them, also with groups of former plans.
+func (m *Machine) shareRings() {
+	m.reaches = map[kind]*reach{}
+	rings := map[*announce.Candidate][]ring{}
+	for _, g := range m.groups {
+		if g.rings != nil {
+			rings[&g.Candidates[0]] = g.rings
+		}
+	}
+	for _, g := range m.groups {
+		if g.rings != nil || len(g.Candidates) == 0 {
+			continue
+		}
+		if _, known := rings[&g.Candidates[0]]; !known {
+			rings[&g.Candidates[0]] = m.ringsOf(g.Candidates)
+		}
+		g.rings = rings[&g.Candidates[0]]
 	}
 }
 

@@ -61,6 +61,7 @@ type Machine struct {
 	peers     map[l2.MAC]lb.NodeName   // the other nodes
 	noted     uint64                   // the layout that peers is of
 	networks  networks
+	reaches   map[kind]*reach
 	layout    uint64 // counts the changes of the ring, and of the addresses of its nodes
 	watched   map[lb.NodeName][]members.Way
 
@@ -76,6 +77,7 @@ type Machine struct {
 	reviewed     time.Time           // when the last review is over
 	agenda       pace.Agenda[*group] // by group.due, counted from planned; a group may also be there for former times
 	work         int                 // in this Ready: about how many nodes were looked at
+	pass         uint64              // counts the calls of decideAll
 	rewatch      bool
 	rewant       bool
 	probing      bool      // see Probing
@@ -195,7 +197,7 @@ func (m *Machine) Ready() Ready {
 
 // decideAll brings the groups up to date that are due, and reports whether the nodes to watch may have changed.
 func (m *Machine) decideAll() bool {
-	if m.all || m.distant && !m.now.Before(m.reviewed) {
+	if m.pass++; m.all || m.distant && !m.now.Before(m.reviewed) {
 		m.review()
 	}
 	for due, g, ok := m.agenda.First(); ok && m.work < mostWork && due <= m.now.Sub(m.planned); due, g, ok = m.agenda.First() {
@@ -215,9 +217,11 @@ func (m *Machine) review() {
 		return
 	}
 	for i, g := range m.groups {
-		if c := m.claim(g); g.watched != "" || c.Node == m.cfg.Self {
+		switch {
+		case g.remote && m.work < mostWork && m.beyond(g):
+		case g.watched != "" || m.claim(g).Node == m.cfg.Self:
 			m.at(g, m.planned)
-		} else if !m.remote(g, c) {
+		default:
 			m.at(g, m.now.Add(time.Duration(i/reviewBatch)*reviewPause))
 		}
 	}

@@ -245,31 +245,6 @@ func (m *Machine) heirs(g *group, owner lb.NodeName) []lb.NodeName {
 	return append(heirs, sick[:min(len(sick), maxHeirs-len(heirs))]...)
 }
 
-// others are healthy heirs of an owner, among which this node is not.
-type others struct {
-	owner   lb.NodeName
-	heirs   []lb.NodeName
-	version uint64
-}
-
-// remote reports whether this node has nothing to do with a group, because it has other heirs, and nothing has happened to them.
-// In a large cluster, that is so for nearly all groups.
-func (m *Machine) remote(g *group, c claims.Claim) bool {
-	o := &g.others
-	return o.heirs != nil && o.owner == c.Node && c.Offered != m.cfg.Self && g.lostTo == "" && o.version == m.version(o.heirs)
-}
-
-// version returns a number that changes when one of some nodes may cease to be an heir, or this node may become one.
-func (m *Machine) version(nodes []lb.NodeName) uint64 {
-	sum := m.layout + m.self.Version
-	for _, node := range nodes {
-		if m.alive(node) {
-			sum += m.table.Record(node).Version
-		}
-	}
-	return sum
-}
-
 // neighbour returns the node that stands in for an owner without heirs: the next one in the ring on its network.
 func (m *Machine) neighbour(g *group, owner lb.NodeName) lb.NodeName {
 	if suits, _ := m.linked(g, owner); !suits || len(g.Addresses) == 0 {
