@@ -21,12 +21,13 @@ func TestRestoredEtcd(t *testing.T) {
 	c := ownCluster(t)
 	s := c.server
 	c.pool(t, "main", "192.0.2.0/28")
-	c.start(t).ready(t)
-	c.start(t).ready(t) // the leader ends if it cannot renew its Lease for too long; this one stays
+	first := c.start(t)
+	first.ready(t)
 	c.service(t, "before")
 	c.has(t, "before", "192.0.2.0")
 
-	// While etcd stands still, its files are those of one moment.
+	// While etcd stands still, its files are those of one moment. The copy may take longer than a leader lasts without etcd.
+	first.stop(t)
 	backup := filepath.Join(s.dir, "backup")
 	if err := s.etcd.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -39,6 +40,8 @@ func TestRestoredEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	c.start(t).ready(t)
+	c.start(t).ready(t) // the leader ends if it cannot renew its Lease for too long; this one stays
 	for i := range 1000 { // so many that it takes a while until the versions are reached again
 		if _, err := c.kube.CoreV1().ConfigMaps("default").Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "x"}}, metav1.CreateOptions{}); err != nil {
 			t.Fatalf("ConfigMap %d: %v", i, err)
