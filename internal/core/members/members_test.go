@@ -3,6 +3,7 @@
 package members_test
 
 import (
+	"maps"
 	"net/netip"
 	"testing"
 	"time"
@@ -100,26 +101,25 @@ func TestNeverAnswered(t *testing.T) {
 	}
 }
 
-// Many silent nodes get no more heartbeats than four do, and none of them is left out.
-func TestSilentNodesTakeTurns(t *testing.T) {
+// Silent bystanders share two heartbeats in each interval. Any other node that is watched gets one.
+func TestBystandersTakeTurns(t *testing.T) {
 	t.Parallel()
 	w, nodes := newWatcher(t), map[lb.NodeName][]members.Way{}
-	for _, name := range "bcdefghijklm" {
-		nodes[lb.NodeName(name)] = nil
+	want := map[lb.NodeName]int{"b": 3, "c": 1, "d": 1, "e": 1, "f": 1, "g": 1, "h": 1}
+	for name := range want {
+		nodes[name] = nil
 	}
-	w.Watch(nodes)
+	w.Watch(nodes, "c", "d", "e", "f", "g", "h")
 	w.Ready()
-	beats := map[lb.NodeName]int{}
+	got := map[lb.NodeName]int{}
 	for range 3 {
 		w.now = w.now.Add(members.Interval)
 		w.Tick(w.now)
 		for _, b := range w.Ready().Send {
-			beats[b.Node]++
+			got[b.Node]++
 		}
 	}
-	for name := range nodes {
-		if beats[name] != 1 {
-			t.Errorf("%s gets %d heartbeats in three intervals, want 1", name, beats[name])
-		}
+	if !maps.Equal(got, want) {
+		t.Errorf("heartbeats in three intervals: %v, want %v", got, want)
 	}
 }

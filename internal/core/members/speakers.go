@@ -22,8 +22,8 @@ const (
 	answering = 5 * Interval
 	// joining is how long a speaker that starts needs to find the others.
 	joining = 3 * time.Second
-	// maxSilent is how many silent nodes get a heartbeat in each Interval. If there are more, they take turns.
-	maxSilent = 4
+	// maxSilent is how many silent bystanders get a heartbeat in each Interval. If there are more, they take turns.
+	maxSilent = 2
 )
 
 // Machine knows who is heard. Call Tick first, then other inputs in any order, then Ready.
@@ -37,7 +37,7 @@ type Machine struct {
 	peers   map[lb.NodeName]*peer
 	members int     // how many of peers are members
 	close   []*peer // those that exchange heartbeats with this node, by name
-	turn    int     // of the silent ones among them
+	turn    int     // see maxSilent
 	links   []*link
 
 	side   int       // see Side
@@ -48,13 +48,14 @@ type Machine struct {
 
 // peer is another node.
 type peer struct {
-	name    lb.NodeName
-	member  bool      // memberlist says that its speaker lives
-	watched bool      // by this node
-	wants   time.Time // until when it gets heartbeats, although it is not watched
-	echo    uint64    // its last clock
-	heard   time.Time // its last heartbeat, or when this node began to watch it
-	ways    []*way
+	name      lb.NodeName
+	member    bool      // memberlist says that its speaker lives
+	watched   bool      // by this node
+	bystander bool      // see Watch
+	wants     time.Time // until when it gets heartbeats, although it is not watched
+	echo      uint64    // its last clock
+	heard     time.Time // its last heartbeat, or when this node began to watch it
+	ways      []*way
 
 	alive, absent bool      // see Alive and Absent
 	changed       time.Time // when alive changed
@@ -87,7 +88,8 @@ func (m *Machine) SetMember(node lb.NodeName, member bool) {
 }
 
 // Watch gives all nodes to watch, with the ways to their kernels. It forgets the other nodes that are not alive.
-func (m *Machine) Watch(nodes map[lb.NodeName][]Way) {
+// Bystanders are those of them that lose nothing if their return is noticed late.
+func (m *Machine) Watch(nodes map[lb.NodeName][]Way, bystanders ...lb.NodeName) {
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		p := m.peer(name)
 		if !p.watched {
@@ -96,6 +98,7 @@ func (m *Machine) Watch(nodes map[lb.NodeName][]Way) {
 			}
 			m.send(p)
 		}
+		p.bystander = slices.Contains(bystanders, name)
 		p.setWays(nodes[name])
 	}
 	for _, p := range m.close {
@@ -173,7 +176,7 @@ func (m *Machine) beat() {
 	side := 1 + m.members
 	var silent []*peer
 	for _, p := range m.close {
-		if p.alive || m.now.Before(p.wants) {
+		if !p.bystander || p.alive || m.now.Before(p.wants) {
 			m.send(p)
 		} else if p.watched {
 			silent = append(silent, p)

@@ -42,7 +42,7 @@ func (m *Machine) decide(g *group) {
 	}
 	watched, c := g.watched, m.claim(g)
 	g.watched, g.remote = "", false
-	m.work += 4
+	m.work += 12
 	m.locate(g)
 	if g.fits(c) {
 		g.outdated = time.Time{}

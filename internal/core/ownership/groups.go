@@ -88,7 +88,7 @@ func (g *group) fits(c claims.Claim) bool {
 	return c.Node == "" || candidate && (slices.Contains(g.IDs, c.Service) || c.Service == g.former)
 }
 
-// SetPlan gives the newest plan, which must not change afterwards. A group that has not changed costs one comparison.
+// SetPlan gives the newest plan, which must not change afterwards. Only groups that have changed are decided again.
 func (m *Machine) SetPlan(p Plan) {
 	first, before := m.planned.IsZero(), m.groups
 	if first {

@@ -218,7 +218,7 @@ func (m *Machine) review() {
 	}
 	for i, g := range m.groups {
 		switch {
-		case g.remote && m.work < mostWork && m.beyond(g):
+		case g.remote && m.work < mostWork/2 && m.beyond(g): // the other half is for the groups that come first
 		case g.watched != "" || m.claim(g).Node == m.cfg.Self:
 			m.at(g, m.planned)
 		default:
@@ -286,7 +286,7 @@ func (m *Machine) doubt(link string) {
 // watch tells members whom to watch: the neighbours in the ring on each network, so that each node is watched and knows whether its
 // links work, the owners that this node is an heir of, and the former owners of its own groups. A node that hears no speaker is the heir of all. It watches them in turn.
 func (m *Machine) watch() {
-	nodes := map[lb.NodeName][]members.Way{}
+	nodes, bystanders := map[lb.NodeName][]members.Way{}, map[lb.NodeName]bool{}
 	add := func(node lb.NodeName) {
 		if _, known := nodes[node]; !known && node != "" {
 			nodes[node] = m.ways(node)
@@ -311,6 +311,9 @@ func (m *Machine) watch() {
 		if len(nodes) >= least {
 			break
 		}
+		if _, known := nodes[node]; !known && len(nodes) >= maxHeirs {
+			bystanders[node] = true
+		}
 		add(node)
 	}
 	var standing, silent []lb.NodeName
@@ -318,6 +321,7 @@ func (m *Machine) watch() {
 		if g.watched == "" {
 			continue
 		}
+		delete(bystanders, g.watched)
 		if m.watched[g.watched] != nil || m.alive(g.watched) {
 			add(g.watched)
 		} else {
@@ -332,9 +336,10 @@ func (m *Machine) watch() {
 		add(silent[0])
 	}
 	for _, node := range m.formerOwners() {
+		delete(bystanders, node)
 		add(node)
 	}
-	m.members.Watch(nodes)
+	m.members.Watch(nodes, slices.Sorted(maps.Keys(bystanders))...)
 	m.watched, m.rewatch = nodes, false
 	m.report(slices.Compact(slices.Sorted(slices.Values(standing))))
 	m.notePeers(slices.Sorted(maps.Keys(nodes)))

@@ -10,6 +10,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/claims"
 )
 
+// maxReach is after how many places the search for the end of a reach gives up. Then the reach is the whole ring.
+const maxReach = 32
+
 // reach is the stretch of a ring around this node in which it may be the heir of an owner. On each side it ends at the fourth node
 // that could be an heir, too: these are nearer to any owner beyond them.
 //
@@ -69,7 +72,7 @@ func (m *Machine) kindOf(g *group) kind {
 func (m *Machine) farthest(g *group, direction int) uint64 {
 	for _, r := range g.rings {
 		self, here := slices.BinarySearchFunc(r, m.place, place.compare)
-		for i, found := 1, 0; here && i < len(r); i++ {
+		for i, found := 1, 0; here && i < min(len(r), maxReach); i++ {
 			p := r[(self+len(r)+i*direction)%len(r)]
 			if m.can(g, p.node, claims.Settled) && !m.table.Record(p.node).Sick {
 				found++
