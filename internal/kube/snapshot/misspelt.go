@@ -46,6 +46,9 @@ func MisspeltAnnotations(all map[string]string) []Misspelt {
 // nearest returns the annotation that a misspelt name is nearest to. Empty: the name is
 // right, or none is near.
 func nearest(name string) string {
+	if name == api.AnnotationAllocatedFromPool || name == api.AnnotationAssignedAt { // each Service has them
+		return ""
+	}
 	prefix, short, _ := strings.Cut(name, "/")
 	var read []string
 	switch prefix += "/"; prefix {
@@ -54,7 +57,7 @@ func nearest(name string) string {
 	case api.GroupHerald + "/":
 		read = []string{api.AnnotationWakeClients, api.AnnotationEgress, api.AnnotationWithoutEndpoints}
 	}
-	if prefix+short == api.AnnotationAllocatedFromPool || slices.Contains(read, prefix+short) {
+	if slices.Contains(read, prefix+short) {
 		return ""
 	}
 	least, found := mostEdits+1, ""
@@ -68,7 +71,7 @@ func nearest(name string) string {
 
 // letters returns a name without what people write in different ways.
 func letters(name string) string {
-	return strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(name))
+	return strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(name), "-", ""), "_", "")
 }
 
 // edits counts the characters that must be inserted, deleted or replaced to turn one

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -69,5 +70,13 @@ func TestMisspeltAnnotationsAreFew(t *testing.T) {
 	}
 	if got := snapshot.MisspeltAnnotations(all); got != nil {
 		t.Errorf("%d found, want none", len(got))
+	}
+}
+
+// Each Service has these annotations, and each round looks at them.
+func TestOwnAnnotationsAreCheap(t *testing.T) { //nolint:paralleltest // it counts the allocations of the process
+	own := map[string]string{api.AnnotationAssignedAt: "x", api.AnnotationAllocatedFromPool: "x"}
+	if n := testing.AllocsPerRun(100, func() { snapshot.MisspeltAnnotations(own) }); n > 0 {
+		t.Errorf("%v allocations", n)
 	}
 }
