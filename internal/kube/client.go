@@ -85,7 +85,17 @@ func (c *Client) list(ctx context.Context, k Kind) (items []any, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = pager.New(pager.ListPageFunc(lw.ListWithContextFunc)).EachListItemWithAlloc(ctx, metav1.ListOptions{}, func(obj runtime.Object) error {
+	page := func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+		list, err := lw.ListWithContextFunc(ctx, o)
+		if l, ok := list.(metav1.ListInterface); ok && err == nil && k.Report && o.Continue == "" && l.GetContinue() != "" {
+			// Reports are a moment old anyway, and the API server has thousands of them much sooner from its cache than from etcd.
+			// It may then send all of them in one page.
+			o.ResourceVersion = "0"
+			return lw.ListWithContextFunc(ctx, o)
+		}
+		return list, err
+	}
+	err = pager.New(page).EachListItemWithAlloc(ctx, metav1.ListOptions{}, func(obj runtime.Object) error {
 		k.strip(obj)
 		items = append(items, obj)
 		return nil
