@@ -144,6 +144,7 @@ func answers(self lb.NodeName, p Plan, n *Node) (reports []v1beta1.ServiceL2Stat
 	for i := range n.L2.Addresses {
 		states[n.L2.Addresses[i].IP] = &n.L2.Addresses[i]
 	}
+	reports, series = slices.Grow(reports, len(states)), slices.Grow(series, len(states)+len(n.Routes.Services))
 	conflicts := map[netip.Addr][]l2.Conflict{}
 	for _, c := range n.L2.Conflicts {
 		conflicts[c.Address] = append(conflicts[c.Address], c)
@@ -191,7 +192,7 @@ func (n *Node) answer(r *v1beta1.ServiceL2StatusStatus, self lb.NodeName, s *l2.
 
 // routed returns a series for each address that the node announces to a router.
 func routed(self lb.NodeName, n *Node) []telemetry.Announcement {
-	var rows []telemetry.Announcement
+	rows := make([]telemetry.Announcement, 0, len(n.Routes.Services))
 	up := map[string]bool{}
 	for _, s := range n.Sessions.States {
 		up[s.Peer] = s.State == bgp.Established

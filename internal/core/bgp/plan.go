@@ -218,7 +218,7 @@ func sorted(list []netip.Addr) []netip.Addr {
 
 // services says which peers get routes for which Service.
 func (p *planner) services(sessions []Session) []ServicePeers {
-	var out []ServicePeers
+	out := slices.Grow([]ServicePeers(nil), len(p.announcements))
 	for _, a := range p.announcements { // those of a Service are neighbours
 		if len(out) == 0 || out[len(out)-1].Service != a.Service {
 			out = append(out, ServicePeers{Service: a.Service})
