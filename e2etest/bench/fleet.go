@@ -179,15 +179,15 @@ func (f *fleet) cut(ctx context.Context, n int) (float64, error) {
 }
 
 // answered returns when a machine has answered for each address. It asks for an address when that is announced, and for all only
-// after a second of silence: each question is copied to all nodes, which share the processors.
+// once a second: each question is copied to all nodes, which share the processors.
 func (f *fleet) answered(ctx context.Context, dark []netip.Addr) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
-	for len(dark) > 0 && ctx.Err() == nil {
+	for all := time.Now().Add(time.Second); len(dark) > 0 && ctx.Err() == nil; {
 		var ask []netip.Addr
-		switch a, _, err := f.socket.Next(time.Now().Add(time.Second)); {
+		switch a, _, err := f.socket.Next(all); {
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			ask = dark
+			ask, all = dark, time.Now().Add(time.Second)
 		case err != nil:
 			return err
 		case !a.Announcement:
