@@ -288,6 +288,12 @@ func (m *Machine) Shaken() bool {
 	return failed > 1
 }
 
+// Survived reports whether a speaker is alive, and has sent a heartbeat since the watched nodes that are not alive fell silent.
+func (m *Machine) Survived(node lb.NodeName) bool {
+	p := m.peers[node]
+	return p != nil && p.alive && p.member && !slices.ContainsFunc(m.close, func(o *peer) bool { return o.watched && !o.alive && o.heard.After(p.lived) })
+}
+
 // CutOff reports whether the link that the heartbeats take is deaf.
 func (m *Machine) CutOff() bool {
 	return slices.ContainsFunc(m.close, func(p *peer) bool {

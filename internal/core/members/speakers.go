@@ -55,6 +55,7 @@ type peer struct {
 	wants     time.Time // until when it gets heartbeats, although it is not watched
 	echo      uint64    // its last clock
 	heard     time.Time // its last heartbeat, or when this node began to watch it
+	lived     time.Time // its last heartbeat was sent after that
 	ways      []*way
 
 	alive, absent bool      // see Alive and Absent
@@ -129,9 +130,9 @@ func (m *Machine) Receive(b Beat) (after time.Time) {
 			m.forgive(w)
 		}
 	}
-	p.heard = m.now
+	p.heard, p.lived = m.now, m.now.Add(-time.Duration(age))
 	m.judge(p)
-	return m.now.Add(-time.Duration(age))
+	return p.lived
 }
 
 // Ready returns the work that is due.

@@ -64,6 +64,8 @@ type Machine struct {
 	reaches   map[kind]*reach
 	layout    uint64 // counts the changes of the ring, and of the addresses of its nodes
 	watched   map[lb.NodeName][]members.Way
+	// bystanders are watched only to find out whether they have failed together with others.
+	bystanders map[lb.NodeName]bool
 
 	settled        time.Time     // when this node got the table; zero: not yet
 	woke           time.Time     // when it went on after it stood still; zero: the table is up to date
@@ -307,14 +309,20 @@ func (m *Machine) watch() {
 	if m.members.Shaken() { // it may be the heir of nodes that it takes for alive, or wait for heirs that are dead
 		least = maxWatched
 	}
+	survivors := 0
 	for node := range m.ring.around(m.cfg.Self) {
-		if len(nodes) >= least {
+		if len(nodes)+survivors >= least {
 			break
 		}
-		if _, known := nodes[node]; !known && len(nodes) >= maxHeirs {
+		switch _, known := nodes[node]; {
+		case known || len(nodes) < maxHeirs:
+			add(node)
+		case m.members.Survived(node):
+			survivors++
+		default:
+			add(node)
 			bystanders[node] = true
 		}
-		add(node)
 	}
 	var standing, silent []lb.NodeName
 	for _, g := range m.groups {
@@ -340,7 +348,7 @@ func (m *Machine) watch() {
 		add(node)
 	}
 	m.members.Watch(nodes, slices.Sorted(maps.Keys(bystanders))...)
-	m.watched, m.rewatch = nodes, false
+	m.watched, m.bystanders, m.rewatch = nodes, bystanders, false
 	m.report(slices.Compact(slices.Sorted(slices.Values(standing))))
 	m.notePeers(slices.Sorted(maps.Keys(nodes)))
 }

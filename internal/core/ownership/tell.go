@@ -61,6 +61,7 @@ func (m *Machine) Receive(msg *claims.Message) {
 	default:
 		m.repair(msg.Sender, msg.Digest)
 	}
+	m.rewatch = m.rewatch || m.bystanders[msg.Sender] && m.members.Survived(msg.Sender)
 }
 
 // repair asks a node for the entries that differ. In a large cluster it sometimes asks any node instead: from neighbour to
