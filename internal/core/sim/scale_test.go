@@ -273,3 +273,17 @@ func TestHeirRecovers(t *testing.T) {
 		t.Errorf("%v answer, want one of %v", got, heirs)
 	}
 }
+
+// A node whose neighbours fail asks the next ones whether they live. It does not go on watching those that do.
+func TestSurvivorsAreLeftAlone(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 30, 0)
+	f.start()
+	neighbours := f.Watched("n1")
+	f.PowerOff(neighbours[0])
+	f.PowerOff(neighbours[1])
+	f.Run(time.Second)
+	if got := f.Watched("n1"); !slices.Equal(got, neighbours) {
+		t.Errorf("n1 watches %v, want %v", got, neighbours)
+	}
+}
