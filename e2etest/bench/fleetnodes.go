@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -124,6 +125,9 @@ func (f *fleet) prepareSpeakers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// As in a container. The kernel shares the processors among sessions (sched(7), autogroup): in one session, all speakers
+		// together would get as much as the API server does.
+		n.speaker.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 		n.speaker.Env = slices.Concat(n.speaker.Env, env,
 			[]string{"METALLB_NODE_NAME=" + n.name, "METALLB_POD_NAME=" + pod, "METALLB_ML_BIND_ADDR=" + n.ip, "METALLB_HOST=" + n.ip})
 	}
