@@ -255,8 +255,8 @@ func TestQueue(t *testing.T) {
 	if diff := cmp.Diff([]int{3, 2, 4, 2, 3}, []int{three[0].Nodes, two[0].Nodes, four[0].Nodes, twoAgain[0].Nodes, afterFour[0].Nodes}); diff != "" {
 		t.Errorf("nodes of the scenarios (-want +got):\n%s", diff)
 	}
-	if c := q.next(twoAgain); c != nil {
-		t.Errorf("a third lab is started for the last scenarios, first %s", c[0].Name)
+	if c := q.next(twoAgain); c == nil || c[0].Nodes != 3 {
+		t.Errorf("a free slot gets %v, want one of the scenarios that wait", c)
 	}
 }
 

@@ -153,11 +153,8 @@ type queue struct {
 	served  map[lab.Cluster]int // how many slots have a lab of that kind
 }
 
-// One more lab pays for its start if each running one has more than worthALab scenarios to go.
-const worthALab = 3
-
 // next returns a chain for the lab of the last one. If there is none, it chooses the kind of lab with the most work for each slot that
-// has one. It returns nil when the slot is no longer needed.
+// has one. It returns nil when no chain waits.
 func (q *queue) next(last Chain) Chain {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -178,9 +175,6 @@ func (q *queue) next(last Chain) Chain {
 			a, b := x.cluster(), y.cluster()
 			return cmp.Or(wanted[a]*q.served[b]-wanted[b]*q.served[a], wanted[a]-wanted[b])
 		}).cluster()
-		if last != nil && wanted[kind] <= worthALab*q.served[kind] {
-			return nil
-		}
 	}
 	i := slices.IndexFunc(q.waiting, func(c Chain) bool { return c.cluster() == kind })
 	c := q.waiting[i]
