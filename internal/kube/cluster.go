@@ -4,9 +4,11 @@ package kube
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -36,15 +38,26 @@ func New(o Options) (*Cluster, error) {
 	cfg.UserAgent = o.UserAgent
 	var connections dialer
 	var unconnected func() bool
+	batchedCfg := rest.CopyConfig(cfg)
 	if cfg.Dial == nil && cfg.Transport == nil {
-		cfg.Dial, unconnected = connections.dial, connections.unconnected
+		cfg.Dial, batchedCfg.Dial, unconnected = connections.dial, connections.dialBatched, connections.unconnected
 	}
 	client, err := NewClient(cfg)
 	if err != nil {
 		return nil, err
 	}
+	batched := *client
+	if batched.HTTP, err = rest.HTTPClientFor(batchedCfg); err != nil {
+		return nil, fmt.Errorf("make the HTTP client: %w", err)
+	}
+	connect := func(k Kind) (*cache.ListWatch, error) {
+		if k.busy {
+			return batched.watch(o.Namespace)(k)
+		}
+		return client.watch(o.Namespace)(k)
+	}
 	client.anonymous.Dial = o.Config.Dial
-	c, err := newCaches(o.Kinds, client.watch(o.Namespace), connections.silencedAt, o.Logger, o.Changed)
+	c, err := newCaches(o.Kinds, connect, connections.silencedAt, o.Logger, o.Changed)
 	if err != nil {
 		return nil, err
 	}

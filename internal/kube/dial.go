@@ -36,6 +36,15 @@ func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, e
 	return &watchedConn{Conn: conn, dialer: d}, nil
 }
 
+// dialBatched is dial for a connection that is read in batches.
+func (d *dialer) dialBatched(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := d.dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return &batchedConn{Conn: conn}, nil
+}
+
 // unconnected reports whether no connection is open. client-go hides from informers that an API server is silent.
 func (d *dialer) unconnected() bool { return d.open.Load() == 0 }
 
@@ -69,6 +78,23 @@ func (c *watchedConn) Write(b []byte) (int, error) { return c.note(c.Conn.Write(
 func (c *watchedConn) note(n int, err error) (int, error) {
 	if errors.Is(err, syscall.ETIMEDOUT) {
 		c.dialer.silenced.Store(new(time.Now()))
+	}
+	return n, err
+}
+
+// batchedConn lets data gather in the kernel for as long as a Loop waits between two rounds anyway. To wake up for an event costs
+// more than to decode it. Data that come after a quiet time are read at once. Only one goroutine at a time may read.
+type batchedConn struct {
+	net.Conn
+	emptied time.Time // when a read last got all that was there
+}
+
+// Read implements net.Conn.
+func (c *batchedConn) Read(b []byte) (int, error) {
+	time.Sleep(defaultInterval - time.Since(c.emptied))
+	n, err := c.Conn.Read(b)
+	if n < len(b) {
+		c.emptied = time.Now()
 	}
 	return n, err
 }

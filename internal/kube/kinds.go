@@ -42,6 +42,8 @@ type Kind struct {
 	definition string
 	// idle reports whether a change of an object cannot alter any plan. Either object may be nil. Nil: every change can.
 	idle func(c *Cluster, before, after any) bool
+	// busy: the objects change all the time. They are watched on a connection of their own, which is read in batches.
+	busy bool
 
 	object runtime.Object
 	strip  func(obj any)
@@ -157,8 +159,11 @@ func SpeakerKinds(node string, speakers labels.Selector) []Kind {
 	routes := BGPStatuses()
 	routes.labels, routes.Report = ofNode, true
 
+	slices := endpointSlices(false)
+	slices.busy = true
+
 	common := commonKinds(api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced)
-	return append(append(common, state, routes, endpointSlices(false), pods), reportKinds(ofNode)...)
+	return append(append(common, state, routes, slices, pods), reportKinds(ofNode)...)
 }
 
 // NodePods is the kind Pod, with those of one node. Only they may call out with the address of their Service.

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/rest"
+)
+
+// TestBatchedConn: only a read that follows a short one closely has to wait.
+func TestBatchedConn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		client, server := net.Pipe()
+		conn, buffer := &batchedConn{Conn: client}, make([]byte, 4)
+		for _, step := range []struct {
+			name, data  string
+			quiet, want time.Duration
+		}{
+			{"the first event", "a", 0, 0},
+			{"the next one", "b", 10 * time.Millisecond, defaultInterval - 10*time.Millisecond},
+			{"after a quiet time", "full", time.Second, 0},
+			{"the rest of a long list", "c", 0, 0},
+		} {
+			time.Sleep(step.quiet)
+			go func() { _, _ = server.Write([]byte(step.data)) }()
+			begun := time.Now()
+			n, err := conn.Read(buffer)
+			if took := time.Since(begun); err != nil || string(buffer[:n]) != step.data || took != step.want {
+				t.Errorf("%s: read %q, %v after %v; want %q after %v", step.name, buffer[:n], err, took, step.data, step.want)
+			}
+		}
+	})
+}
+
+// TestEndpointsHaveTheirOwnConnection: no other answer for a speaker waits for a batch.
+func TestEndpointsHaveTheirOwnConnection(t *testing.T) {
+	t.Parallel()
+	type request struct{ resource, from string }
+	requests := make(chan request, 100)
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		requests <- request{path.Base(r.URL.Path), r.RemoteAddr}
+		<-r.Context().Done()
+	}))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+	kinds := SpeakerKinds("node1", labels.Everything())
+	c, err := New(Options{
+		Config:    &rest.Config{Host: server.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}},
+		Namespace: "herald", Kinds: kinds, UserAgent: "test", Changed: func(Kind) {}, Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- c.RunCaches(ctx) }()
+	from := map[string]string{}
+	for range kinds {
+		r := <-requests
+		from[r.resource] = r.from
+	}
+	cancel()
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+	if from["endpointslices"] == "" || from["endpointslices"] == from["services"] || from["services"] != from["nodes"] {
+		t.Errorf("want one connection for endpointslices, and one for the rest: %v", from)
+	}
+}
