@@ -30,7 +30,6 @@ type Engine struct {
 	// The rest belongs to the goroutine of Run.
 	machine *ownership.Machine
 	plan    Plan
-	named   []string // interfaces of this node that an advertisement names
 	warming warmup.Machine
 	warm    time.Time // when it wants to look at the plan again; zero: not before the next one
 	refused string    // why the last message was not understood: a speaker of another version sends many
@@ -45,7 +44,10 @@ func New(cfg Config) *Engine {
 }
 
 // SetPlan hands over the newest plan.
-func (e *Engine) SetPlan(p Plan) { e.plans.Put(p) }
+func (e *Engine) SetPlan(p Plan) {
+	p.named = named(p.Groups, e.cfg.Ownership.Self) // here, because the steps of Run must be short
+	e.plans.Put(p)
+}
 
 // Query runs fn in the engine's goroutine and waits for it. It reports false if the engine has ended.
 func (e *Engine) Query(fn func(*ownership.Machine)) bool {
@@ -122,17 +124,17 @@ func (e *Engine) stop() {
 }
 
 func (e *Engine) setPlan(p Plan) {
+	renamed := !slices.Equal(p.named, e.plan.named)
 	e.plan, e.warm = p, time.Unix(1, 0)
 	e.cfg.Gossip.SetPeers(p.Speakers)
-	if names := named(p.Groups, e.cfg.Ownership.Self); !slices.Equal(names, e.named) || e.machine.Links() == nil {
-		e.named = names
+	if renamed || e.machine.Links() == nil {
 		e.setLinks()
 	}
 }
 
 func (e *Engine) setLinks() {
 	if all := e.cfg.Links.Snapshot(); all != nil {
-		e.machine.SetLinks(usable(all, e.cfg.Excluded, e.named, e.machine.Links(), e.cfg.Ownership.Addr))
+		e.machine.SetLinks(usable(all, e.cfg.Excluded, e.plan.named, e.machine.Links(), e.cfg.Ownership.Addr))
 		e.cfg.Changed()
 	}
 }

@@ -78,7 +78,7 @@ func (p *pair) plan(going bool, g announce.Group) {
 	for name, n := range p.nodes {
 		peers := map[lb.NodeName]netip.AddrPort{"a": {}, "b": {}}
 		delete(peers, name)
-		n.engine.SetPlan(Plan{ownership.Plan{Groups: []announce.Group{g}, Nodes: []lb.NodeName{"a", "b"}, Speakers: peers}, going})
+		n.engine.SetPlan(Plan{Plan: ownership.Plan{Groups: []announce.Group{g}, Nodes: []lb.NodeName{"a", "b"}, Speakers: peers}, Going: going})
 	}
 }
 

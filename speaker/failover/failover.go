@@ -98,4 +98,6 @@ type Plan struct {
 	ownership.Plan
 	// Going means that this node is about to leave. If its speaker stops now, it hands over its addresses.
 	Going bool
+
+	named []string // the interfaces of this node that an advertisement names
 }
