@@ -35,7 +35,6 @@ type group struct {
 
 	role     role
 	prepared prepared
-	waits    bool // it is in Machine.preparing
 
 	// As the owner:
 	taken, kept       time.Time     // when this node took the group, and when it last kept it against another claim
@@ -46,12 +45,13 @@ type group struct {
 	pause             time.Duration // between the last offers and retry
 
 	// As another node:
+	waits    bool // it is in Machine.preparing
+	heir     bool // of the owner that it watches
 	remote   bool // the owner was beyond the reach of this node at the last decision
 	owner    place
 	reach    *reach
 	layout   uint64      // that reach is of
 	watched  lb.NodeName // the owner, if this node is an heir or its neighbour
-	heir     bool
 	learnt   time.Time   // since when
 	waiting  time.Time   // since when the speaker of the owner is away, or there is no owner
 	unlinked time.Time   // since when the owner says that its link is down
