@@ -288,10 +288,12 @@ func (m *Machine) Shaken() bool {
 	return failed > 1
 }
 
-// Survived reports whether a speaker is alive, and has sent a heartbeat since the watched nodes that are not alive fell silent.
+// Survived reports whether a speaker is alive, and has sent a heartbeat since the watched nodes that are not alive fell silent. That
+// counts only for a moment: the node may be the next one to fail.
 func (m *Machine) Survived(node lb.NodeName) bool {
 	p := m.peers[node]
-	return p != nil && p.alive && p.member && !slices.ContainsFunc(m.close, func(o *peer) bool { return o.watched && !o.alive && o.heard.After(p.lived) })
+	later := func(o *peer) bool { return o.watched && !o.alive && o.heard.After(p.lived) }
+	return p != nil && p.alive && p.member && m.now.Sub(p.lived) < routine && !slices.ContainsFunc(m.close, later)
 }
 
 // CutOff reports whether the link that the heartbeats take is deaf.

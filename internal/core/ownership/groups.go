@@ -229,7 +229,7 @@ func (m *Machine) tidy() {
 		return
 	}
 	m.tidied = m.now
-	if m.late || m.status.Strangers != m.isCold() {
+	if m.late || m.status.Strangers != m.isCold() || m.members.Shaken() {
 		m.watch()
 	}
 	for ip, since := range m.unused { // in any order

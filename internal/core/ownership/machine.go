@@ -264,7 +264,8 @@ func (m *Machine) synced(node lb.NodeName, after time.Time) {
 // stoodStill takes the word of a node that it has stood still, too. If all that this node watches have, none has taken over.
 func (m *Machine) stoodStill(node lb.NodeName, after time.Time) {
 	if _, watched := m.watched[node]; watched && !m.woke.IsZero() && !after.Before(m.woke) && !slices.Contains(m.still, node) {
-		if m.still = append(m.still, node); len(m.still) >= len(m.watched) {
+		m.still = slices.DeleteFunc(append(m.still, node), func(n lb.NodeName) bool { return m.watched[n] == nil })
+		if len(m.still) >= len(m.watched) {
 			m.woke, m.all = time.Time{}, true
 		}
 	}

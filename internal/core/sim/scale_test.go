@@ -287,3 +287,25 @@ func TestSurvivorsAreLeftAlone(t *testing.T) {
 		t.Errorf("n1 watches %v, want %v", got, neighbours)
 	}
 }
+
+// The same nine nodes fail in two waves. Those of the second one have answered after the first, and nobody who is left watches them.
+func TestSecondWave(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 30, 1)
+	f.start()
+	g := f.Groups()[0]
+	inner := append(f.Watched(g.Owner), g.Owner)
+	var outer []lb.NodeName
+	for _, n := range inner {
+		outer = append(outer, slices.DeleteFunc(f.Watched(n), func(o lb.NodeName) bool { return slices.Contains(inner, o) })...)
+	}
+	for _, wave := range [][]lb.NodeName{outer, inner} {
+		f.Run(1200 * ms)
+		for _, n := range wave {
+			f.PowerOff(n)
+		}
+	}
+	if f.Run(2700 * ms); !f.Served(g.Key) { // memberlist needs 4 s or more
+		t.Errorf("%v is not served after the failure of %v, and then of %v", g.Key, outer, inner)
+	}
+}
