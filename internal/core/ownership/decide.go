@@ -95,7 +95,7 @@ func (m *Machine) elect(g *group, c claims.Claim) []l2.Address {
 	g.waiting = cmp.Or(g.waiting, m.now)
 	turn, order := m.informed(g.waiting), m.order(g)
 	for other := range g.nodes {
-		if m.can(g, other, claims.Planned) && order(other, m.cfg.Self) < 0 {
+		if m.alive(other) && order(other, m.cfg.Self) < 0 && m.can(g, other, claims.Planned) { // the cheapest test first
 			if turn = turn.Add(claimTimeout + m.patience); turn.After(m.now) {
 				m.at(g, turn)
 				return nil
