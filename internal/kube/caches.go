@@ -58,8 +58,8 @@ type Cluster struct {
 	log       *slog.Logger
 	sources   []*source
 	changed   func(Kind) // see Options
-	// unconnected reports whether no connection to the API server is open; nil: unknown.
-	unconnected func() bool
+	// unconnected is that of the dialer; nil: unknown.
+	unconnected func(Kind) bool
 	// definitions tells why objects are missing, and expiry asks it.
 	definitions Definitions
 	expiry      *Loop
@@ -165,7 +165,7 @@ func (c *Cluster) answered(s *source, err error) {
 
 // Behind reports whether a reading may be old, because the API server is away or refuses a list.
 func (c *Cluster) Behind() bool {
-	return c.unconnected != nil && c.unconnected() || slices.ContainsFunc(c.sources, func(s *source) bool { return s.unread.Load() })
+	return slices.ContainsFunc(c.sources, func(s *source) bool { return s.unread.Load() || c.unconnected != nil && c.unconnected(s.kind) })
 }
 
 // RunCaches keeps the caches up to date until ctx is done.

@@ -206,3 +206,34 @@ func TestListPresent(t *testing.T) {
 		t.Errorf("requests (-want +got):\n%s", diff)
 	}
 }
+
+// TestLongListOfReports: only reports may come from the cache of the API server, and only if they do not fit into a page.
+func TestLongListOfReports(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		kind   Kind
+		pages  int
+		second string // the query of the second request
+	}{
+		{reportKinds(nil)[0], 1, ""},
+		{reportKinds(nil)[0], 2, "limit=500&resourceVersion=0"},
+		{configurationState(), 2, "continue=more&limit=500"},
+	} {
+		queries := make(chan string, 3)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			queries <- r.URL.RawQuery
+			w.Header().Set("Content-Type", "application/json")
+			more := map[bool]string{true: "more"}[len(queries) < tt.pages]
+			fmt.Fprintf(w, `{"apiVersion": "metallb.io/v1beta1", "kind": "%sList", "metadata": {"continue": %q}, "items": [{}]}`, tt.kind.gvk.Kind, more)
+		}))
+		c, err := NewClient(&rest.Config{Host: server.URL})
+		if err == nil {
+			_, err = c.list(t.Context(), tt.kind)
+		}
+		server.Close()
+		close(queries)
+		if first, second := <-queries, <-queries; err != nil || first != "limit=500" || second != tt.second {
+			t.Errorf("%s in %d pages: asked for %q and %q, want %q second; %v", tt.kind, tt.pages, first, second, tt.second, err)
+		}
+	}
+}

@@ -37,7 +37,7 @@ func New(o Options) (*Cluster, error) {
 	cfg.QPS, cfg.Burst = -1, -1
 	cfg.UserAgent = o.UserAgent
 	var connections dialer
-	var unconnected func() bool
+	var unconnected func(Kind) bool
 	batchedCfg := rest.CopyConfig(cfg)
 	if cfg.Dial == nil && cfg.Transport == nil {
 		cfg.Dial, batchedCfg.Dial, unconnected = connections.dial, connections.dialBatched, connections.unconnected

@@ -16,14 +16,31 @@ import (
 // matter how busy the API server is.
 const silenceLimit = 1500 * time.Millisecond
 
+// batchTime is the longest time by which a batchedConn delays an event. kube-proxy takes up to a second for the same event.
+const batchTime = 40 * time.Millisecond
+
 // dialer makes connections that end within 2 s when the machine at the other end dies. client-go needs 45 s to notice that. Until
 // then a controller would not hear that this very node is dead.
 type dialer struct {
 	silenced atomic.Pointer[time.Time] // when a connection ended for that reason last
-	open     atomic.Int32              // connections
+	// plain and batched count the open connections of dial and dialBatched.
+	plain, batched atomic.Int32
 }
 
 func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return d.connect(ctx, network, address, &d.plain)
+}
+
+// dialBatched is dial for a connection that is read in batches.
+func (d *dialer) dialBatched(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := d.connect(ctx, network, address, &d.batched)
+	if err != nil {
+		return nil, err
+	}
+	return &batchedConn{Conn: conn}, nil
+}
+
+func (d *dialer) connect(ctx context.Context, network, address string, open *atomic.Int32) (net.Conn, error) {
 	tcp := net.Dialer{
 		Timeout: 30 * time.Second, Control: limitSilence,
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 1},
@@ -32,21 +49,17 @@ func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	d.open.Add(1)
-	return &watchedConn{Conn: conn, dialer: d}, nil
+	open.Add(1)
+	return &watchedConn{Conn: conn, dialer: d, open: open}, nil
 }
 
-// dialBatched is dial for a connection that is read in batches.
-func (d *dialer) dialBatched(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := d.dial(ctx, network, address)
-	if err != nil {
-		return nil, err
+// unconnected reports whether the watch of a kind has no connection. client-go hides from informers that an API server is silent.
+func (d *dialer) unconnected(k Kind) bool {
+	if k.busy {
+		return d.batched.Load() == 0
 	}
-	return &batchedConn{Conn: conn}, nil
+	return d.plain.Load() == 0
 }
-
-// unconnected reports whether no connection is open. client-go hides from informers that an API server is silent.
-func (d *dialer) unconnected() bool { return d.open.Load() == 0 }
 
 // silencedAt returns when a connection ended last because the other end was silent, or the zero time.
 func (d *dialer) silencedAt() time.Time {
@@ -59,12 +72,13 @@ func (d *dialer) silencedAt() time.Time {
 type watchedConn struct {
 	net.Conn
 	dialer *dialer
+	open   *atomic.Int32 // counts it
 	closed sync.Once
 }
 
 // Close implements net.Conn.
 func (c *watchedConn) Close() error {
-	c.closed.Do(func() { c.dialer.open.Add(-1) })
+	c.closed.Do(func() { c.open.Add(-1) })
 	return c.Conn.Close()
 }
 
@@ -82,8 +96,8 @@ func (c *watchedConn) note(n int, err error) (int, error) {
 	return n, err
 }
 
-// batchedConn lets data gather in the kernel for as long as a Loop waits between two rounds anyway. To wake up for an event costs
-// more than to decode it. Data that come after a quiet time are read at once. Only one goroutine at a time may read.
+// batchedConn lets data gather in the kernel for batchTime after each read, because to wake up for an event costs more than to
+// decode it. Data that come after a quiet time are read at once. Only one goroutine at a time may read.
 type batchedConn struct {
 	net.Conn
 	emptied time.Time // when a read last got all that was there
@@ -91,7 +105,7 @@ type batchedConn struct {
 
 // Read implements net.Conn.
 func (c *batchedConn) Read(b []byte) (int, error) {
-	time.Sleep(defaultInterval - time.Since(c.emptied))
+	time.Sleep(batchTime - time.Since(c.emptied))
 	n, err := c.Conn.Read(b)
 	if n < len(b) {
 		c.emptied = time.Now()

@@ -4,6 +4,7 @@ package kube
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -28,7 +29,7 @@ func TestBatchedConn(t *testing.T) {
 			quiet, want time.Duration
 		}{
 			{"the first event", "a", 0, 0},
-			{"the next one", "b", 10 * time.Millisecond, defaultInterval - 10*time.Millisecond},
+			{"the next one", "b", 10 * time.Millisecond, batchTime - 10*time.Millisecond},
 			{"after a quiet time", "full", time.Second, 0},
 			{"the rest of a long list", "c", 0, 0},
 		} {
@@ -77,5 +78,25 @@ func TestEndpointsHaveTheirOwnConnection(t *testing.T) {
 	}
 	if from["endpointslices"] == "" || from["endpointslices"] == from["services"] || from["services"] != from["nodes"] {
 		t.Errorf("want one connection for endpointslices, and one for the rest: %v", from)
+	}
+}
+
+// TestUnconnected: one connection does not hide the loss of the other one.
+func TestUnconnected(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(nil)
+	defer server.Close()
+	var d dialer
+	plain, err1 := d.dial(t.Context(), "tcp", server.Listener.Addr().String())
+	batched, err2 := d.dialBatched(t.Context(), "tcp", server.Listener.Addr().String())
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	for i, conn := range []net.Conn{plain, batched} {
+		k := Kind{busy: i == 1}
+		before := d.unconnected(k)
+		if err := conn.Close(); err != nil || before || !d.unconnected(k) {
+			t.Errorf("busy: %v; unconnected before Close: %v, afterwards: %v; %v", k.busy, before, d.unconnected(k), err)
+		}
 	}
 }
