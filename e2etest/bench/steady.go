@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os/exec"
 	"runtime"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -202,7 +203,8 @@ func busyFor(ctx context.Context, o Options) error {
 	defer cancel()
 	var hogs []*exec.Cmd
 	for range 2 * runtime.NumCPU() {
-		hog := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done")
+		hog := exec.CommandContext(ctx, "sh", "-c", "while kill -0 $PPID; do :; done")
+		hog.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // so that each one weighs as much as a container: see prepareSpeakers
 		if err := hog.Start(); err != nil {
 			return fmt.Errorf("keep a core busy: %w", err)
 		}
