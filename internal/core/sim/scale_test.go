@@ -93,6 +93,20 @@ func (f *fleet) tell(story string, begin func(), from []lb.NodeName) cost {
 	return c
 }
 
+// spread waits for the end of a cold start. Until all speakers have heard of each other, an address may move once more.
+func (f *fleet) spread() {
+	f.t.Helper()
+	before := f.AllAnswering()
+	for ; f.Spreading(); f.Run(2 * time.Second) {
+		if f.Now() > 2*storyTime {
+			f.t.Fatalf("%d nodes: the cold start is not over after %v", len(f.nodes), f.Now())
+		}
+	}
+	moved := f.AllAnswering()
+	maps.DeleteFunc(moved, func(ip netip.Addr, nodes []lb.NodeName) bool { return slices.Equal(nodes, before[ip]) })
+	f.t.Logf("%d nodes: the cold start is over within %v; %d addresses have moved after %v", len(f.nodes), f.Now(), len(moved), storyTime)
+}
+
 // play tells all stories, one after the other.
 func (f *fleet) play() []cost {
 	rack, half := f.nodes[:max(1, len(f.nodes)/20)], f.nodes[:len(f.nodes)/2-1]
@@ -101,12 +115,14 @@ func (f *fleet) play() []cost {
 			f.SetPort(n, sim.LAN, state)
 		}
 	}
+	cold := f.tell("cold start", func() {
+		for i, batch := range slices.Collect(slices.Chunk(f.nodes, len(f.nodes)/5)) {
+			f.After(time.Duration(i)*time.Second, func() { f.Start(batch...) })
+		}
+	}, nil)
+	f.spread()
 	return []cost{
-		f.tell("cold start", func() {
-			for i, batch := range slices.Collect(slices.Chunk(f.nodes, len(f.nodes)/5)) {
-				f.After(time.Duration(i)*time.Second, func() { f.Start(batch...) })
-			}
-		}, nil),
+		cold,
 		f.tell("rollout", func() {
 			for i, n := range f.nodes[:5] {
 				f.After(time.Duration(i)*5*time.Second, func() { f.Stop(n, false) })
