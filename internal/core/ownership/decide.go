@@ -224,10 +224,11 @@ func (m *Machine) contest(g *group, c claims.Claim) []l2.Address {
 		side = 0
 	}
 	// A short partition from a node that is not watched goes unnoticed. Assume one, but not again and again, and not if
-	// both nodes have only taken over at the same time.
+	// both nodes have only taken over at the same time, or before the news of the other one could be here.
 	since, alive := m.members.Alive(c.Node)
 	distant := m.watched[c.Node] == nil && held.Offered == "" && c.Epoch > held.Epoch
-	parted := !alive || since.After(m.settled) && m.now.Sub(since) < members.Memory || distant && m.now.Sub(g.kept) >= members.Memory
+	parted := !alive || since.After(m.settled) && m.now.Sub(since) < members.Memory || distant && m.now.Sub(g.kept) >= members.Memory &&
+		!m.now.Before(m.informed(g.taken))
 	if held.Announced && held.Offered == "" && slices.Contains(g.IDs, c.Service) && (!c.Announced || parted && side > c.Side) {
 		held.Side, g.kept, g.from, g.told = side, m.now, c.Node, m.now
 		m.write(g, held, func(netip.Addr) bool { return true })
