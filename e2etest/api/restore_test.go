@@ -41,7 +41,7 @@ func TestRestoredEtcd(t *testing.T) {
 	}
 
 	c.start(t).ready(t)
-	c.start(t).ready(t) // the leader ends if it cannot renew its Lease for too long; this one stays
+	c.start(t).ready(t)   // the leader ends if it cannot renew its Lease for too long; this one stays
 	for i := range 1000 { // so many that it takes a while until the versions are reached again
 		if _, err := c.kube.CoreV1().ConfigMaps("default").Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "x"}}, metav1.CreateOptions{}); err != nil {
 			t.Fatalf("ConfigMap %d: %v", i, err)
