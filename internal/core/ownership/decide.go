@@ -78,6 +78,11 @@ func (m *Machine) decide(g *group) {
 		g.offered = time.Time{}
 		answers = m.follow(g, c, watched)
 	}
+	// A former owner that is back may still answer, and repairs may take long. If the group has moved on, its new owner does not know of that node.
+	if since, alive := m.members.Alive(g.from); alive && since.After(g.told) {
+		g.told = since
+		m.tellGroup(g.from, g)
+	}
 	if !slices.Equal(answers, g.answers) {
 		m.rewatch = m.rewatch || g.watched != ""
 		g.answers, m.rewant = answers, true
@@ -262,10 +267,6 @@ func (m *Machine) hold(g *group, c claims.Claim) []l2.Address {
 	differs := func(ip netip.Addr) bool { return m.table.Claim(ip).Node != m.cfg.Self }
 	if want != c || slices.ContainsFunc(g.all(), differs) {
 		m.write(g, want, func(ip netip.Addr) bool { return m.announced(g, ip) })
-	}
-	if since, alive := m.members.Alive(g.from); alive && since.After(g.told) { // it may still answer, and repairs may take long
-		g.told = since
-		m.tellGroup(g.from, g)
 	}
 	answers := m.answers(g)
 	if !suits { // it goes on where it did, until the successor answers

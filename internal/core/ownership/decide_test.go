@@ -13,32 +13,63 @@ import (
 	"github.com/heraldlb/herald/internal/core/lb"
 )
 
+// heir returns the machine of one of forty nodes, which has just taken a group from the first of the others. It watches nobody.
+func heir() (m *Machine, g *group, others []lb.NodeName) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	m, p := forty(rng)
+	shuffle(rng, m)
+	others = slices.DeleteFunc(slices.Clone(p.Nodes), func(n lb.NodeName) bool { return n == m.cfg.Self })
+	for i, node := range others {
+		m.SetMember(node, i > 0)
+	}
+	m.SetLinks([]Link{{Link: claims.Link{Name: "eth0", Up: true, Addrs: []netip.Prefix{netip.MustParsePrefix("10.0.0.99/24")}}}})
+	m.members.Ready()
+	m.settled, g = m.now, m.groups[0]
+	m.publish()
+	m.merge(claimOf(g, others[0], 1))
+	m.locate(g)
+	m.take(g, m.claim(g), kernel, false)
+	return m, g, others
+}
+
+func claimOf(g *group, node lb.NodeName, epoch uint64) claims.Claim {
+	return claims.Claim{Address: g.Key, Epoch: epoch, Node: node, Service: g.IDs[0], Announced: true}
+}
+
 // An owner learns of a later claim by a node that it does not watch. If it has only just taken over, the other node was first. It must
 // give way: in a partition that it has not noticed yet, its claim would count all nodes for its side, and win against the larger one.
 func TestLateHeirGivesWay(t *testing.T) {
 	t.Parallel()
 	for after, keeps := range map[time.Duration]bool{time.Millisecond: false, time.Minute: true} {
-		rng := rand.New(rand.NewPCG(1, 1))
-		m, p := forty(rng)
-		shuffle(rng, m)
-		for _, node := range p.Nodes {
-			m.SetMember(node, node != m.cfg.Self)
-		}
-		m.SetLinks([]Link{{Link: claims.Link{Name: "eth0", Up: true, Addrs: []netip.Prefix{netip.MustParsePrefix("10.0.0.99/24")}}}})
-		m.members.Ready()
-		m.settled = m.now
-		m.publish()
-
-		g, others := m.groups[0], slices.DeleteFunc(p.Nodes, func(n lb.NodeName) bool { return n == m.cfg.Self })
-		dead := claims.Claim{Address: g.Key, Epoch: 1, Node: others[0], Service: g.IDs[0], Announced: true}
-		m.merge(dead)
-		m.locate(g)
-		m.take(g, dead, kernel, false)
-
+		m, g, others := heir()
 		m.now = m.now.Add(after)
-		m.merge(claims.Claim{Address: g.Key, Epoch: 9, Node: others[1], Service: g.IDs[0], Announced: true})
+		m.merge(claimOf(g, others[1], 9))
 		if m.decide(g); (m.claim(g).Node == m.cfg.Self) != keeps {
 			t.Errorf("%v after it took over, %s has the claim %+v", after, m.cfg.Self, m.claim(g))
+		}
+	}
+}
+
+// During a partition, a group moves on to a third node. Afterwards only the node in the middle knows both owners, and it tells.
+func TestOwnersAreIntroduced(t *testing.T) {
+	t.Parallel()
+	for name, meet := range map[string]func(m *Machine, g *group, first lb.NodeName){
+		"the first owner is back": func(m *Machine, g *group, first lb.NodeName) {
+			m.SetMember(first, true)
+			m.decide(g)
+		},
+		"the first owner tells its claim": func(m *Machine, g *group, first lb.NodeName) {
+			m.Receive(&claims.Message{Sender: first, Claims: []claims.Claim{claimOf(g, first, 1)}})
+		},
+	} {
+		m, g, others := heir()
+		m.merge(claimOf(g, others[1], 9))
+		m.decide(g)
+		clear(m.news)
+		m.Tick(m.now.Add(time.Millisecond))
+		meet(m, g, others[0])
+		if told := m.message(others[0]).Claims; len(told) != 1 || told[0].Node != others[1] {
+			t.Errorf("%s: it is told %+v, want the claim of %s", name, told, others[1])
 		}
 	}
 }

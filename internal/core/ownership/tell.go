@@ -34,9 +34,10 @@ func (m *Machine) Receive(msg *claims.Message) {
 		m.mergeRecord(r)
 	}
 	for _, c := range msg.Claims {
-		// Correct an old claim on an address of this node, because the sender may still answer for it. After standing still, correct
-		// all old claims: nobody asks for the table of such a node.
-		if known := m.table.Claim(c.Address); (known.Node == m.cfg.Self || !m.woke.IsZero()) && claims.Compare(&known, &c) > 0 {
+		// Correct an old claim of the sender itself, or on an address of this node, because the sender may still answer for it. After
+		// standing still, correct all old claims: nobody asks for the table of such a node.
+		known := m.table.Claim(c.Address)
+		if (c.Node == msg.Sender && known.Node != c.Node || known.Node == m.cfg.Self || !m.woke.IsZero()) && claims.Compare(&known, &c) > 0 {
 			m.tellTo(msg.Sender, known)
 		}
 		m.merge(c)
