@@ -135,8 +135,11 @@ func (f *fleet) coldStart(ctx context.Context) (time.Duration, error) {
 	return since.Sub(begun), err
 }
 
-// idle returns how much of a core a speaker takes on average.
+// idle returns how much of a core a speaker takes on average, after the controller has written the owners of all Services.
 func (f *fleet) idle(ctx context.Context) (float64, error) {
+	if err := f.atRest(ctx, longRest); err != nil {
+		return 0, err
+	}
 	before, begun := f.usage()["speaker"], time.Now()
 	err := wait.Sleep(ctx, 20*time.Second)
 	return 100 * float64(f.usage()["speaker"]-before) / float64(time.Since(begun)) / float64(len(f.nodes)), err
