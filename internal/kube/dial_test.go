@@ -94,6 +94,9 @@ func TestUnconnected(t *testing.T) {
 	}
 	for i, conn := range []net.Conn{plain, batched} {
 		k := Kind{busy: i == 1}
+		if _, batches := conn.(*batchedConn); batches != k.busy {
+			t.Errorf("busy: %v; the connection is read in batches: %v", k.busy, batches)
+		}
 		before := d.unconnected(k)
 		if err := conn.Close(); err != nil || before || !d.unconnected(k) {
 			t.Errorf("busy: %v; unconnected before Close: %v, afterwards: %v; %v", k.busy, before, d.unconnected(k), err)
