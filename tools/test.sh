@@ -40,6 +40,8 @@ coarse_timers() {
 
 # These need network namespaces. So do the tests of the speaker with real routers and rules.
 drivers='/internal/driver/\|/internal/netnstest\|/speaker/routes\|/speaker/vip'
+# These simulate whole clusters in one goroutine, where no race can be. The tests of speaker/... run the same machines with real goroutines.
+simulations='/internal/core/sim$\|/internal/core/vip$'
 
 # shellcheck disable=SC2046 # one word per package
 level() {
@@ -53,7 +55,10 @@ level() {
 	case $1 in
 	unit) run unit . $(go list ./... | grep -v "$drivers") ;;
 	drivers) run drivers . -p 4 -parallel 8 $(go list ./... | grep "$drivers") ;; # they mostly wait
-	race) CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 run race . -race -short -p 4 -parallel 8 $(go list ./... | grep "$drivers") $(go list ./... | grep -v "$drivers") ;;
+	race)
+		CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 run race . -race -short -p 4 -parallel 8 \
+			$(go list ./... | grep "$drivers") $(go list ./... | grep -v "$drivers\|$simulations")
+		;;
 	api) run api e2etest ./api/... ./chart/... ;;
 	lab) run lab e2etest -skip '^TestScenarios$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|page\|real\)$') ;;
 	scenarios)
