@@ -187,6 +187,9 @@ func (m *Machine) vacant(g *group, c claims.Claim) (since time.Time, why Cause, 
 	case !g.outdated.IsZero():
 		return g.outdated.Add(offers * m.offerTime()), outdated, !alive
 	case speaks && suits && !up: // its kernel may answer on another link
+		if g.unlinked.IsZero() { // the record may be old while repairs are behind: then the owner corrects it
+			m.tellRecord(c.Node, record)
+		}
 		g.waiting, g.unlinked = time.Time{}, cmp.Or(g.unlinked, m.now)
 		return g.unlinked.Add(claimTimeout + m.patience), unlinked, false
 	case speaks:

@@ -73,3 +73,30 @@ func TestOwnersAreIntroduced(t *testing.T) {
 		}
 	}
 }
+
+// The link of an owner was deaf for a moment, and only the news of that has reached an heir. The heir shows the owner what it is about
+// to act on, and the owner corrects it.
+func TestOldRecordMovesNothing(t *testing.T) {
+	t.Parallel()
+	owner, g, others := heir()
+	c, old := owner.claim(g), owner.table.Record(owner.cfg.Self)
+	old.Version, old.Links = old.Version-1, slices.Clone(old.Links)
+	old.Links[0].Up, old.Links[0].Deaf = false, true
+
+	m := New(Config{Self: others[1]})
+	m.Tick(owner.now)
+	m.SetPlan(Plan{Groups: owner.plan.Groups, Nodes: owner.plan.Nodes, Speakers: map[lb.NodeName]netip.AddrPort{c.Node: {}}})
+	m.SetLinks([]Link{})
+	m.SetMember(c.Node, true)
+	m.mergeRecord(old)
+	g = m.groups[0]
+	m.locate(g)
+	if _, why, _ := m.vacant(g, c); why != unlinked {
+		t.Fatalf("with the old record, the cause is %q", why)
+	}
+	owner.Receive(m.message(c.Node))
+	m.Receive(owner.message(m.cfg.Self))
+	if since, why, _ := m.vacant(g, c); !since.IsZero() {
+		t.Errorf("the heir takes over, because %s", why)
+	}
+}

@@ -31,6 +31,9 @@ func (m *Machine) Receive(msg *claims.Message) {
 		m.outbox.heard = m.now
 	}
 	for _, r := range msg.Records {
+		if r.Node == m.cfg.Self && r.Version < m.table.Record(r.Node).Version { // the sender may be an heir that is about to act on it
+			m.tellRecord(msg.Sender, m.table.Record(r.Node))
+		}
 		m.mergeRecord(r)
 	}
 	for _, c := range msg.Claims {
@@ -48,7 +51,7 @@ func (m *Machine) Receive(msg *claims.Message) {
 	if msg.Sums != nil && m.outbox.repeats.Has(m.now) {
 		reply := m.message(msg.Sender)
 		records, differing := m.table.Difference(msg.Sums, m.random())
-		reply.Repair, reply.Records, reply.Claims = true, records, append(reply.Claims, differing...)
+		reply.Repair, reply.Records, reply.Claims = true, append(reply.Records, records...), append(reply.Claims, differing...)
 	}
 	if msg.Clock == 0 {
 		return
@@ -166,6 +169,12 @@ func (m *Machine) tellGroup(to lb.NodeName, g *group) {
 func (m *Machine) tellTo(to lb.NodeName, c claims.Claim) {
 	msg := m.message(to)
 	msg.Claims = append(msg.Claims, c)
+}
+
+func (m *Machine) tellRecord(to lb.NodeName, r claims.Record) {
+	if msg := m.message(to); !slices.ContainsFunc(msg.Records, func(o claims.Record) bool { return o.Equal(&r) }) {
+		msg.Records = append(msg.Records, r)
+	}
 }
 
 // message returns what will be sent to a node, or to all nodes if the name is empty.
