@@ -256,7 +256,10 @@ func TestQueue(t *testing.T) {
 		t.Errorf("nodes of the scenarios (-want +got):\n%s", diff)
 	}
 	if c := q.next(twoAgain); c == nil || c[0].Nodes != 3 {
-		t.Errorf("a free slot gets %v, want one of the scenarios that wait", c)
+		t.Errorf("a free slot gets %v, want one of the three scenarios that wait for two labs", c)
+	}
+	if c := q.next(Chain{{wish: wish{Options: lab.Options{Nodes: 5}}}}); c != nil {
+		t.Errorf("a lab is started for %v, although two scenarios wait for three labs", c)
 	}
 }
 

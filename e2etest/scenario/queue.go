@@ -154,7 +154,7 @@ type queue struct {
 }
 
 // next returns a chain for the lab of the last one. If there is none, it chooses the kind of lab with the most work for each slot that
-// has one. It returns nil when no chain waits.
+// has one. It returns nil unless more scenarios wait than these slots take next: to start a lab costs as much as a scenario.
 func (q *queue) next(last Chain) Chain {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -175,6 +175,9 @@ func (q *queue) next(last Chain) Chain {
 			a, b := x.cluster(), y.cluster()
 			return cmp.Or(wanted[a]*q.served[b]-wanted[b]*q.served[a], wanted[a]-wanted[b])
 		}).cluster()
+		if last != nil && wanted[kind] <= q.served[kind] {
+			return nil
+		}
 	}
 	i := slices.IndexFunc(q.waiting, func(c Chain) bool { return c.cluster() == kind })
 	c := q.waiting[i]
