@@ -78,7 +78,8 @@ func (s *session) kubectl(ctx context.Context, args ...string) (string, error) {
 }
 
 func apply(ctx context.Context, s *session, args []string) (string, error) {
-	kargs := []string{"apply"}
+	// To find unknown fields, kubectl reads the schemas, which takes four times as long as the rest. make test-all has the time.
+	kargs := []string{"apply", fmt.Sprint("--validate=", s.opts.All), "--openapi-patch=false"}
 	for _, arg := range args {
 		if filepath.Ext(arg) != ".yaml" {
 			kargs = append(kargs, arg)
