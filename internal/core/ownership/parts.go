@@ -40,6 +40,9 @@ type Part struct {
 	Former []lb.NodeName
 	// Next gets the packets of connections that this node does not know; zero: no node does.
 	Next Hop
+	// Head is the owner, if this node is a former one. It gets such packets instead if they come straight from a client that has not
+	// learnt of the move yet: their connection may be one of a node before this one in the chain.
+	Head Hop
 	// Successors need the connections of this node to wake their clients; none unless the group asks for that.
 	Successors []lb.NodeName
 }
@@ -54,7 +57,7 @@ type Hop struct {
 type role struct {
 	owner              bool
 	former, successors string
-	next               lb.NodeName
+	next, head         lb.NodeName
 }
 
 // prepared is what a node has done for an offer.
@@ -159,6 +162,9 @@ func (m *Machine) cast(g *group) {
 		if r.owner, r.former = place == 0, c.Former; place+1 < len(chain) {
 			r.next = chain[place+1]
 		}
+		if !r.owner {
+			r.head = c.Node
+		}
 		if g.Wake && r.owner {
 			r.successors = join(m.heirs(g, c.Node))
 		} else if g.Wake {
@@ -183,7 +189,10 @@ func (m *Machine) tellParts() {
 			continue
 		}
 		for _, ip := range g.Addresses {
-			p := Part{Address: ip, Owner: g.role.owner, Former: split(g.role.former), Next: m.hop(ip, g.role.next), Successors: split(g.role.successors)}
+			p := Part{
+				Address: ip, Owner: g.role.owner, Former: split(g.role.former), Successors: split(g.role.successors),
+				Next: m.hop(ip, g.role.next), Head: m.hop(ip, g.role.head),
+			}
 			for _, a := range g.answers {
 				if p.Owner && a.IP == ip && a.Probe == l2.NoProbe {
 					p.Links = append(p.Links, a.Link.Index)

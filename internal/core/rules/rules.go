@@ -122,9 +122,10 @@ func (l *Link) has(ip netip.Addr) bool {
 
 // Wanted is the whole state of the kernel.
 type Wanted struct {
-	Relays   []Relay
-	Gateways []Gateway
-	Egress   []Egress
+	// Strays take the place of Relays for packets that no other node has passed on.
+	Relays, Strays []Relay
+	Gateways       []Gateway
+	Egress         []Egress
 	// Woken are the addresses whose clients this node may wake. It resets the connections to Reset that it does not know:
 	// kube-proxy might send their packets to a Pod that has died with its node, or drop them because the node has no Pod.
 	Woken, Reset []netip.Addr
@@ -162,9 +163,11 @@ func Want(a *Asked, parts []ownership.Part, links []Link) (w Wanted, problem str
 		if owned[p.Address] = p.Owner; a.Wake[p.Address] {
 			w.Woken = append(w.Woken, p.Address)
 		}
+		if p.Head.Addr.IsValid() {
+			relay(&w.Strays, p.Head, p.Address)
+		}
 		if p.Next.Addr.IsValid() {
-			r := entry(&w.Relays, Relay{To: p.Next}, func(r Relay) bool { return r.To == p.Next })
-			r.Addresses = append(r.Addresses, p.Address)
+			relay(&w.Relays, p.Next, p.Address)
 		} else if a.Wake[p.Address] || !p.Owner {
 			w.Reset = append(w.Reset, p.Address)
 		}
@@ -191,6 +194,11 @@ func Want(a *Asked, parts []ownership.Part, links []Link) (w Wanted, problem str
 		}
 	}
 	return w, problem
+}
+
+func relay(list *[]Relay, to ownership.Hop, ip netip.Addr) {
+	r := entry(list, Relay{To: to}, func(r Relay) bool { return r.To == to })
+	r.Addresses = append(r.Addresses, ip)
 }
 
 // entry finds an element of a list, or adds it.

@@ -97,6 +97,10 @@ func TestWant(t *testing.T) {
 			parts: []ownership.Part{{Address: first, Next: former}, {Address: second, Next: former}},
 			want:  rules.Wanted{Relays: []rules.Relay{{former, list(first, second)}}},
 		},
+		"a former owner also passes packets to the owner": {
+			parts: []ownership.Part{{Address: first, Head: former}},
+			want:  rules.Wanted{Strays: []rules.Relay{{former, list(first)}}, Reset: list(first), Last: list(first)},
+		},
 		"only the last of a chain resets": {
 			asked: rules.Asked{Wake: map[netip.Addr]bool{first: true, second: true}}, parts: []ownership.Part{{Address: first, Next: former}, {Address: second}},
 			want: rules.Wanted{Relays: []rules.Relay{{former, list(first)}}, Woken: list(first, second), Reset: list(second), Last: list(second)},

@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -25,18 +26,35 @@ func (c *Cluster) apply(n *node, s *speaker, parts *ownership.Parts) {
 	})
 }
 
-// Chain returns the nodes that a packet passes if none of them knows its connection. If there is a loop, the last one is there twice.
+// Chain returns the nodes that a packet passes if none of them knows its connection. If there is a loop, the last one is there twice. A
+// former owner that passes the packet to the owner, and gets it back, is there only once.
 func (c *Cluster) Chain(ip netip.Addr) (chain []lb.NodeName) {
-	for n := c.byName[c.Owner(ip)]; n != nil && !n.off; {
+	first := c.byName[c.Owner(ip)]
+	if first == nil || first.off {
+		return nil
+	}
+	for n := cmp.Or(c.at(first.part(ip).Head), first); n != nil && !n.off; n = c.at(n.part(ip).Next) {
 		if chain = append(chain, n.name); slices.Contains(chain[:len(chain)-1], n.name) {
 			break
 		}
-		i := slices.IndexFunc(n.parts, func(p ownership.Part) bool { return p.Address == ip && p.Next.Addr.IsValid() })
-		if i < 0 {
-			break
-		}
-		next := n.parts[i].Next
-		n = c.nodes[slices.IndexFunc(c.nodes, func(o *node) bool { return c.address(Network(next.Link-1), o.number) == next.Addr })]
+	}
+	if !slices.Contains(chain, first.name) {
+		return slices.Insert(chain, 0, first.name)
 	}
 	return chain
+}
+
+func (n *node) part(ip netip.Addr) ownership.Part {
+	if i := slices.IndexFunc(n.parts, func(p ownership.Part) bool { return p.Address == ip }); i >= 0 {
+		return n.parts[i]
+	}
+	return ownership.Part{}
+}
+
+// at returns the node that a hop leads to; nil for the zero Hop.
+func (c *Cluster) at(hop ownership.Hop) *node {
+	if !hop.Addr.IsValid() {
+		return nil
+	}
+	return c.nodes[slices.IndexFunc(c.nodes, func(o *node) bool { return c.address(Network(hop.Link-1), o.number) == hop.Addr })]
 }

@@ -61,6 +61,24 @@ func TestRelay(t *testing.T) {
 	})
 }
 
+// An address returns to a former owner, and the client misses the announcement. Its packets still reach all nodes that have connections.
+func TestRelayForLateClient(t *testing.T) {
+	t.Parallel()
+	rule(t, relaying, []int{3}, func(w *world, a lb.NodeName) []lb.NodeName {
+		b := w.other(a)
+		c := w.other(a, b)
+		w.moveKeeping(w.ip, b, a)
+		w.moveKeeping(w.ip, c, b, a)
+		w.Drops = func(from, to lb.NodeName) bool { return from == b && to == "" }
+		w.change(w.ip, func(g *announce.Group) { g.Move = lb.Move{To: b, At: w.Time()} })
+		w.Run(300 * ms)
+		w.wantOwner(w.ip, c)
+		w.wantChain(w.ip, b, c, a)
+		w.Drops = nil
+		return only(anyMoves)
+	})
+}
+
 func TestRelayOutlivesTrouble(t *testing.T) {
 	t.Parallel()
 	rule(t, relaying, []int{4}, func(w *world, a lb.NodeName) []lb.NodeName {

@@ -28,7 +28,7 @@ const (
 	SpeakerLease = 90 * time.Second
 	// speakerTable exists for each family that has rules, because a table of both families cannot pass packets on.
 	speakerTable = "herald-speaker"
-	// maxHops bounds how often a packet is passed on while the nodes disagree.
+	// maxHops bounds how often a packet is passed on while the nodes disagree. So a packet with more hops left comes from a client.
 	maxHops = 16
 	// beforeMasquerade is a priority: kube-proxy and CNIs have 100.
 	beforeMasquerade        = 90
@@ -116,8 +116,8 @@ func (f *family) render(w *rules.Wanted, strict bool) {
 // relay finds the packets of connections that the kernel does not know. It leaves other invalid packets alone, such as those outside
 // of a window: the last node would reset their connection.
 func (f *family) relay(w *rules.Wanted, strict bool) {
-	relays := slices.DeleteFunc(slices.Clone(w.Relays), func(r rules.Relay) bool { return r.To.Addr.Is4() != f.is4 })
-	reset := f.ours(w.Reset)
+	foreign := func(r rules.Relay) bool { return r.To.Addr.Is4() != f.is4 }
+	relays, reset := slices.DeleteFunc(slices.Clone(w.Relays), foreign), f.ours(w.Reset)
 	if len(relays)+len(reset) == 0 {
 		return
 	}
@@ -132,18 +132,26 @@ func (f *family) relay(w *rules.Wanted, strict bool) {
 	} else {
 		find(invalid, tcp(), flags(fin|rst, expr.CmpOpNeq, 0), unknown)
 	}
+	first := slices.Concat(f.hasHops(expr.CmpOpGt, maxHops), load(unix.NFT_REG_1, []byte{maxHops}), part{&expr.Payload{ // the copy gets a new checksum
+		OperationType: expr.PayloadWrite, Base: expr.PayloadBaseNetworkHeader, Offset: f.hops, Len: 1, SourceRegister: unix.NFT_REG_1,
+	}})
+	for i, r := range slices.DeleteFunc(slices.Clone(w.Strays), foreign) {
+		pass(f.address(f.destination), in(f.leased(fmt.Sprint("stray", i), r.Addresses)), first, duplicate(r), verdict(expr.VerdictDrop))
+	}
 	for i, r := range relays {
 		to := slices.Concat(f.address(f.destination), in(f.leased(fmt.Sprint("relay", i), r.Addresses)))
-		pass(to, f.hasHops(expr.CmpOpGt, maxHops), load(unix.NFT_REG_1, []byte{maxHops}), part{&expr.Payload{ // the copy gets a new checksum
-			OperationType: expr.PayloadWrite, Base: expr.PayloadBaseNetworkHeader, Offset: f.hops, Len: 1, SourceRegister: unix.NFT_REG_1,
-		}})
-		pass(to, f.hasHops(expr.CmpOpGt, 1), load(unix.NFT_REG_1, r.To.Addr.AsSlice()), load(unix.NFT_REG_2, native(uint32(r.To.Link))),
-			part{&expr.Dup{RegAddr: unix.NFT_REG_1, RegDev: unix.NFT_REG_2, IsRegDevSet: true}})
+		pass(to, first)
+		pass(to, f.hasHops(expr.CmpOpGt, 1), duplicate(r))
 		pass(to, verdict(expr.VerdictDrop))
 	}
 	if len(reset) > 0 { // if the kernel is strict, an invalid packet may be of a connection that works
 		pass(hasBit(expr.CtKeySTATE, expr.CtStateBitNEW), f.address(f.destination), in(f.leased("reset", reset)), tcp(), flags(fin|rst, expr.CmpOpEq, 0), part{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})
 	}
+}
+
+func duplicate(r rules.Relay) part {
+	return slices.Concat(load(unix.NFT_REG_1, r.To.Addr.AsSlice()), load(unix.NFT_REG_2, native(uint32(r.To.Link))),
+		part{&expr.Dup{RegAddr: unix.NFT_REG_1, RegDev: unix.NFT_REG_2, IsRegDevSet: true}})
 }
 
 // egress translates the connections that leave the cluster. What goes to another node is for a Pod there, whatever its address is.

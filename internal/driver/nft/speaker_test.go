@@ -31,7 +31,7 @@ func everything(n int) *rules.Wanted {
 		w.Egress = append(w.Egress, rules.Egress{Address: all[0], Pods: all[:1], Links: []int{1}})
 		w.Woken, w.Nodes, w.Inside = append(w.Woken, all...), append(w.Nodes, all[0]), append(w.Inside, network)
 	}
-	w.Reset, w.Last = w.Woken, w.Woken
+	w.Reset, w.Last, w.Strays = w.Woken, w.Woken, w.Relays
 	return w
 }
 
