@@ -78,7 +78,7 @@ func (s *session) kubectl(ctx context.Context, args ...string) (string, error) {
 }
 
 func apply(ctx context.Context, s *session, args []string) (string, error) {
-	// To find unknown fields, kubectl reads the schemas, which takes four times as long as the rest. make test-all has the time.
+	// To find unknown fields, kubectl reads the schemas, which takes most of its time. make test-all has the time.
 	kargs := []string{"apply", fmt.Sprint("--validate=", s.opts.All), "--openapi-patch=false"}
 	for _, arg := range args {
 		if filepath.Ext(arg) != ".yaml" {

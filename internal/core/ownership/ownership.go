@@ -33,7 +33,8 @@
 //     shows that the table is up to date, or until they have waited long enough. Then rule 5 holds. The table of a node that has
 //     stood still shows nothing. A node that starts or stood still does not trust that of a node that was cut off, either.
 //  9. With Config.RelayLimit, a claim names the former owners whose kernels still work. Each node of this chain passes the packets that
-//     it does not know to the next one. A node takes an offer only when it does so (parts.go).
+//     it does not know to the next one; those that come straight from a client begin at the owner. A node takes an offer only when it
+//     does so (parts.go).
 package ownership
 
 import (

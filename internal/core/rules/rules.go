@@ -122,7 +122,7 @@ func (l *Link) has(ip netip.Addr) bool {
 
 // Wanted is the whole state of the kernel.
 type Wanted struct {
-	// Strays take the place of Relays for packets that no other node has passed on.
+	// Strays take the place of Relays and Reset for packets that no other node has passed on.
 	Relays, Strays []Relay
 	Gateways       []Gateway
 	Egress         []Egress
