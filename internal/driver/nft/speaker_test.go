@@ -6,6 +6,7 @@ package nft_test
 
 import (
 	"net/netip"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -37,6 +38,9 @@ func everything(n int) *rules.Wanted {
 
 func write(t *testing.T, ns *netnstest.NS, w *rules.Wanted, tables int) {
 	t.Helper()
+	if users, _ := os.ReadFile("/proc/self/uid_map"); strings.HasSuffix(string(users), " 1\n") { // see netnstest.Enter
+		netnstest.Skip(t, "it needs root: in a user namespace, newer kernels refuse rules that change a packet")
+	}
 	var written, found int
 	ns.Do(t, func() (err error) {
 		written, err = nft.Write(w)
