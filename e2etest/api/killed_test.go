@@ -15,7 +15,6 @@ import (
 // TestLeaderKilled kills the leader in the middle of 100 new Services. The other replica takes over when the Lease has
 // run out. Each Service gets an address of its own, and keeps it, also when a third replica leads.
 func TestLeaderKilled(t *testing.T) {
-	t.Parallel()
 	c := ownCluster(t)
 	pool := chaosPool{name: "main", variants: []string{"192.0.2.128-192.0.2.250"}}
 	c.pool(t, pool.name, pool.variants[0])
@@ -48,6 +47,7 @@ func TestLeaderKilled(t *testing.T) {
 	first.kill()
 	create(80, 100) // however quick the first leader was, some work is left
 	wg.Wait()
+	t.Parallel() // only now, so that the other tests run while the Lease runs out
 	leader = c.leader(t, leader)
 	before := c.distinct(t, "shop", 100)
 
