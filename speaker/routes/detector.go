@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"math"
 	"net/netip"
 	"slices"
 	"sync"
@@ -40,10 +41,19 @@ type detector struct {
 	lost     func(peer string)
 	changed  func()
 	log      *slog.Logger
+	again    *time.Timer      // fires when set is to be called, though nothing has changed
+	started  map[bfd.Key]bool // the sessions that are not held down; only set uses it
 
 	mu    sync.Mutex // guards peers
 	peers map[bfd.Key][]string
 }
+
+// afterBGP is how long BGP is up before BFD starts.
+//
+// FRR replaces its BFD session some milliseconds after BGP has come up, because
+// only then it knows its own address. If the first BFD session is up by then, it goes
+// down, and ends the BGP session. Nothing tells a neighbour that this is over.
+const afterBGP = time.Second
 
 // A router may accept no BGP session without BFD. It is taken for one of these
 // when it has closed strictCloses connections in a row, or refused all of them for
@@ -54,17 +64,24 @@ const (
 )
 
 func newDetector(s bfdSessions, links func() []links.Link, lost func(peer string), changed func(), log *slog.Logger) *detector {
-	return &detector{sessions: s, links: links, lost: lost, changed: changed, log: log, peers: map[bfd.Key][]string{}}
+	return &detector{sessions: s, links: links, lost: lost, changed: changed, log: log, again: time.NewTimer(never), peers: map[bfd.Key][]string{}}
 }
 
-// due reports whether BFD may start: when the BGP session is up, or the router seems
-// to want BFD first.
-//
-// Starting earlier does harm with FRR. It replaces its BFD session when BGP comes
-// up, because only then it knows its own address. If the first BFD session is up
-// at that time, it goes down, and ends the BGP session.
-func due(s *bgp.SessionState) bool {
-	return s.State == bgp.Established || s.Tries >= strictCloses || !s.Since.IsZero() && time.Since(s.Since) >= strictRefusal
+const never = time.Duration(math.MaxInt64)
+
+// startsIn returns how long BFD is still held down, if the BGP session stays as it is.
+// BFD starts after BGP, unless the router seems to want it first. What has started goes on
+// while BGP is up.
+func startsIn(s *bgp.SessionState, started bool) time.Duration {
+	switch {
+	case s.State == bgp.Established && started, s.Closed >= strictCloses:
+		return 0
+	case s.Since.IsZero():
+		return never
+	case s.State == bgp.Established:
+		return afterBGP - time.Since(s.Since)
+	}
+	return strictRefusal - time.Since(s.Since)
 }
 
 // set gives the wanted sessions. Sessions that are not due are held down, and
@@ -75,7 +92,7 @@ func (d *detector) set(w bgp.Wanted, states []bgp.SessionState) {
 	for i := range states {
 		held[states[i].Peer] = states[i]
 	}
-	peers := map[bfd.Key][]string{}
+	peers, started, again := map[bfd.Key][]string{}, map[bfd.Key]bool{}, never
 	var wanted []bfd.Session
 	for i := range w.Sessions {
 		s := &w.Sessions[i]
@@ -95,11 +112,17 @@ func (d *detector) set(w bgp.Wanted, states []bgp.SessionState) {
 		if at < 0 {
 			at = len(wanted)
 			wanted = append(wanted, bfd.Session{Key: key, Settings: bfd.Settings{BFDProfile: *s.BFD}})
-			wanted[at].AdminDown = true
 		}
-		wanted[at].AdminDown = wanted[at].AdminDown && !due(&state)
+		if wait := startsIn(&state, d.started[key]); wait > 0 {
+			again = min(again, wait)
+		} else {
+			started[key] = true
+		}
+		wanted[at].AdminDown = !started[key]
 		peers[key] = append(peers[key], s.Peer)
 	}
+	d.started = started
+	d.again.Reset(again)
 	d.mu.Lock()
 	d.peers = peers
 	d.mu.Unlock()

@@ -116,12 +116,14 @@ func TestDetector(t *testing.T) {
 		}{
 			{"nothing was tried", nil, true},
 			{"BGP is being tried", []bgp.SessionState{{Peer: "near", State: bgp.Active, Since: time.Now()}}, true},
-			{"BGP is up", []bgp.SessionState{{Peer: "near", State: bgp.Established, Since: time.Now()}}, false},
+			{"BGP has just come up", []bgp.SessionState{{Peer: "near", State: bgp.Established, Since: time.Now()}}, true},
+			{"BGP is up", []bgp.SessionState{{Peer: "near", State: bgp.Established, Since: time.Now().Add(-afterBGP)}}, false},
 			{"BGP is down", []bgp.SessionState{{Peer: "near", State: bgp.Active, Since: time.Now()}}, true},
-			{"that of another peer with the same router is up", []bgp.SessionState{{Peer: "near"}, {Peer: "again", State: bgp.Established}}, false},
+			{"that of another peer with the same router is up", []bgp.SessionState{{Peer: "near"}, {Peer: "again", State: bgp.Established, Since: time.Now().Add(-afterBGP)}}, false},
 			{"the router refuses all connections", []bgp.SessionState{{Peer: "near", State: bgp.Active, Since: time.Now().Add(-strictRefusal)}}, false},
-			{"the router has closed two connections", []bgp.SessionState{{Peer: "near", State: bgp.Active, Since: time.Now(), Tries: 2}}, true},
-			{"it has closed three", []bgp.SessionState{{Peer: "near", State: bgp.Active, Since: time.Now(), Tries: 3}}, false},
+			{"the router has closed two connections", []bgp.SessionState{{Peer: "near", State: bgp.Active, Since: time.Now(), Closed: 2}}, true},
+			{"it has closed three", []bgp.SessionState{{Peer: "near", State: bgp.Active, Since: time.Now(), Closed: 3}}, false},
+			{"that router has accepted BGP", []bgp.SessionState{{Peer: "near", State: bgp.Established, Since: time.Now()}}, false},
 		} {
 			b.set(w, step.states)
 			for _, s := range detector.wanted {

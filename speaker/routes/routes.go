@@ -227,10 +227,10 @@ func (r *Routes) loop(ctx context.Context) {
 			r.detector.set(r.wanted, r.sessions.State())
 			r.cfg.Changed()
 			continue
+		case <-r.detector.again.C:
+			r.detector.set(r.wanted, r.sessions.State())
+			continue
 		case <-look.C:
-			if len(r.wanted.Sessions) > 0 { // no event says that a router refuses connections for long, and so may want BFD first
-				r.detector.set(r.wanted, r.sessions.State())
-			}
 			if now := r.detector.state(); !maps.Equal(now, bfd) {
 				bfd = now
 				r.cfg.Changed()

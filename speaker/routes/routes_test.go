@@ -57,7 +57,7 @@ func (f *fakeSessions) State() []bgp.SessionState {
 	defer f.mu.Unlock()
 	var out []bgp.SessionState
 	for _, s := range f.last.Sessions {
-		out = append(out, bgp.SessionState{Peer: s.Peer, State: bgp.Established})
+		out = append(out, bgp.SessionState{Peer: s.Peer, State: bgp.Established, Since: f.begun})
 	}
 	return out
 }
@@ -323,33 +323,40 @@ type refused struct{ fakeSessions }
 func (f *refused) State() []bgp.SessionState {
 	out := f.fakeSessions.State()
 	for i := range out {
-		out[i].State, out[i].Since = bgp.Active, f.begun
+		out[i].State = bgp.Active
 	}
 	return out
 }
 
-// TestRouterWantsBFDFirst: a router refuses all connections until BFD is up. Nothing else happens that would tell the speaker.
-func TestRouterWantsBFDFirst(t *testing.T) {
+// TestBFDStarts: BFD starts a while after BGP, or before it if the router refuses all connections for long. Nothing else happens
+// that would tell the speaker.
+func TestBFDStarts(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		held, failures := &refused{fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}}, &fakeBFD{events: make(chan bfd.Event)}
-		r := assemble(testConfig(), held, failures, newFakePorts())
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- r.Run(ctx) }()
-		s := bgpSnapshot()
-		s.Peers[0].BFDProfile, s.BFDProfiles = "fast", []lb.BFDProfile{{Name: "fast"}}
-		r.Set(s, nil)
-		for _, held := range []bool{true, false} {
-			synctest.Wait()
-			if len(failures.told()) != 1 || failures.told()[0].AdminDown != held {
-				t.Errorf("BFD sessions %+v, want one, held down: %t", failures.told(), held)
+	for after, sessions := range map[time.Duration]func() bgpSessions{
+		time.Second:   func() bgpSessions { return &fakeSessions{begun: time.Now()} },
+		strictRefusal: func() bgpSessions { return &refused{fakeSessions{begun: time.Now()}} },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			failures := &fakeBFD{events: make(chan bfd.Event)}
+			r := assemble(testConfig(), sessions(), failures, newFakePorts())
+			ctx, cancel := context.WithCancel(t.Context())
+			done := make(chan error, 1)
+			go func() { done <- r.Run(ctx) }()
+			s := bgpSnapshot()
+			s.Peers[0].BFDProfile, s.BFDProfiles = "fast", []lb.BFDProfile{{Name: "fast"}}
+			r.Set(s, nil)
+			time.Sleep(after - time.Millisecond)
+			for _, held := range []bool{true, false} {
+				synctest.Wait()
+				if len(failures.told()) != 1 || failures.told()[0].AdminDown != held {
+					t.Errorf("at about %v: BFD sessions %+v, want one, held down: %t", after, failures.told(), held)
+				}
+				time.Sleep(time.Millisecond)
 			}
-			time.Sleep(strictRefusal + bfdEvery)
-		}
-		cancel()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
+			cancel()
+			if err := <-done; err != nil {
+				t.Error(err)
+			}
+		})
+	}
 }

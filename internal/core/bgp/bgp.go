@@ -215,8 +215,8 @@ type SessionState struct {
 	Unsent [2]bool
 	// Prefixes that the router has been sent and not been asked to forget.
 	Prefixes int
-	// Tries is how often the router has accepted a connection since the session was last up.
-	Tries int
+	// Closed is how many connections have ended without a session, since the session was last up.
+	Closed int
 	// Sent and Received count messages since the session was first wanted.
 	Sent, Received MessageCounts
 }

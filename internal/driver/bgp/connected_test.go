@@ -132,8 +132,8 @@ func TestAnotherUplinkHasASession(t *testing.T) {
 	}
 }
 
-// TestTries: a session counts the connections that the router closes, until it is up.
-func TestTries(t *testing.T) {
+// TestClosed: a session counts the connections that the router closes, until it is up.
+func TestClosed(t *testing.T) {
 	t.Parallel()
 	willing := make(chan struct{})
 	at := listen(t, func(c *net.TCPConn) {
@@ -147,9 +147,19 @@ func TestTries(t *testing.T) {
 	})
 	d := speak(t)
 	d.Set(wanted(sessionAt("a", at)))
-	awaitState(t, d, "a", func(s bgp.SessionState) bool { return s.Tries >= 2 })
+	awaitState(t, d, "a", func(s bgp.SessionState) bool { return s.Closed >= 2 })
 	close(willing)
-	if s := awaitState(t, d, "a", established); s.Tries != 0 {
-		t.Errorf("%d tries since the session was last up, though it is up", s.Tries)
+	if s := awaitState(t, d, "a", established); s.Closed != 0 {
+		t.Errorf("%d closed since the session was last up, though it is up", s.Closed)
+	}
+}
+
+// TestOpenIsNotClosed: a connection that may yet become a session does not count.
+func TestOpenIsNotClosed(t *testing.T) {
+	t.Parallel()
+	d := speak(t)
+	d.Set(wanted(sessionAt("a", listen(t, func(c *net.TCPConn) { _, _ = io.Copy(io.Discard, c) }))))
+	if s := awaitState(t, d, "a", func(s bgp.SessionState) bool { return s.State == bgp.OpenSent }); s.Closed != 0 {
+		t.Errorf("%d closed, though the first connection is open", s.Closed)
 	}
 }

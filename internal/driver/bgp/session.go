@@ -96,7 +96,7 @@ func (s *session) show(fn func(*bgp.SessionState)) {
 	before := s.state
 	fn(&s.state)
 	if s.state.State == bgp.Established {
-		s.state.Tries = 0
+		s.state.Closed = 0
 	}
 	if s.state.State != before.State && !(connecting(before.State) && connecting(s.state.State)) {
 		s.state.Since = time.Now()
@@ -189,9 +189,7 @@ func (s *session) attempt(ctx context.Context, limit time.Duration) (bgp.Outcome
 		}
 		return bgp.Unreachable, time.Since(start)
 	}
-	s.show(func(st *bgp.SessionState) {
-		st.State, st.Address, st.Tries = bgp.OpenSent, conn.local.Remote, st.Tries+1
-	})
+	s.show(func(st *bgp.SessionState) { st.State, st.Address = bgp.OpenSent, conn.local.Remote })
 	linked, hangUp := context.WithCancelCause(ctx)
 	defer hangUp(nil)
 	s.mu.Lock()
@@ -203,6 +201,7 @@ func (s *session) attempt(ctx context.Context, limit time.Duration) (bgp.Outcome
 		start = last.Since
 	} else {
 		outcome = bgp.Refused
+		s.show(func(st *bgp.SessionState) { st.Closed++ })
 		if ctx.Err() == nil && connected(conn.local.Address, netip.AddrPortFrom(conn.local.Remote, s.key.Port)) {
 			outcome, end = bgp.Taken, bgp.End{Text: taken + ". Its answer: " + end.Text}
 		}
