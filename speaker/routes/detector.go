@@ -172,7 +172,7 @@ func (d *detector) state() map[string]status.BFD {
 		one := status.BFD{State: v1alpha1.BFDState(s.State.String())} // both are the names of RFC 5880
 		if s.State != bfd.Up {
 			one.Problem = s.Problem
-			if one.Problem == "" && s.DetectionTime == 0 {
+			if one.Problem == "" && s.DetectionTime == 0 && s.State != bfd.AdminDown { // a router need not answer before BFD starts
 				one.Problem = "no BFD packets come from the router: is BFD enabled there?"
 			}
 		}

@@ -148,6 +148,12 @@ func TestDetector(t *testing.T) {
 		if diff := cmp.Diff(map[string]status.BFD{"near": {State: "Up"}, "again": {State: "Up"}}, b.state()); diff != "" {
 			t.Errorf("states (-want +got):\n%s", diff)
 		}
+		for state, silence := range map[bfd.State]bool{bfd.AdminDown: false, bfd.Down: true} {
+			detector.state[0].State = state
+			if got := b.state()["near"].Problem; (got != "") != silence {
+				t.Errorf("%s, and the router is silent: problem %q", state, got)
+			}
+		}
 		detector.state[0].State, detector.state[0].Problem = bfd.Down, "packet with TTL 254"
 		if got := b.state()["near"]; got != (status.BFD{State: "Down", Problem: "packet with TTL 254"}) {
 			t.Errorf("state %+v", got)

@@ -219,16 +219,16 @@ func (r *Routes) loop(ctx context.Context) {
 			if now := addressesOf(r.cfg.Links()); !slices.Equal(now, addresses) { // and not for each Pod
 				addresses = now
 				r.sessions.Readdress()
+				r.detect() // the router may now be more than a hop away, or no longer
 			}
 			continue
 		case <-r.ports.Changed():
 		case <-timer.C:
 		case <-r.sessions.Changed():
-			r.detector.set(r.wanted, r.sessions.State())
-			r.cfg.Changed()
+			r.detect()
 			continue
 		case <-r.detector.again.C:
-			r.detector.set(r.wanted, r.sessions.State())
+			r.detect()
 			continue
 		case <-look.C:
 			if now := r.detector.state(); !maps.Equal(now, bfd) {
@@ -277,7 +277,12 @@ func (r *Routes) apply(w bgp.Wanted) {
 	r.wanted, r.waiting = w, r.gate.Waiting()
 	r.mu.Unlock()
 	r.sessions.Set(w)
-	r.detector.set(w, r.sessions.State())
+	r.detect()
+}
+
+// detect makes BFD follow the BGP sessions.
+func (r *Routes) detect() {
+	r.detector.set(r.wanted, r.sessions.State())
 	r.cfg.Changed()
 }
 

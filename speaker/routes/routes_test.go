@@ -337,8 +337,10 @@ func TestBFDStarts(t *testing.T) {
 		strictRefusal: func() bgpSessions { return &refused{fakeSessions{begun: time.Now()}} },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			failures := &fakeBFD{events: make(chan bfd.Event)}
-			r := assemble(testConfig(), sessions(), failures, newFakePorts())
+			failures, cfg, toldAt := &fakeBFD{events: make(chan bfd.Event)}, testConfig(), new(atomic.Int64)
+			begun := time.Now()
+			cfg.Changed = func() { toldAt.Store(int64(time.Since(begun))) }
+			r := assemble(cfg, sessions(), failures, newFakePorts())
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
 			go func() { done <- r.Run(ctx) }()
@@ -353,10 +355,38 @@ func TestBFDStarts(t *testing.T) {
 				}
 				time.Sleep(time.Millisecond)
 			}
+			if got := time.Duration(toldAt.Load()); got != after {
+				t.Errorf("the last change was told after %v, want %v", got, after)
+			}
 			cancel()
 			if err := <-done; err != nil {
 				t.Error(err)
 			}
 		})
 	}
+}
+
+// TestBFDFollowsAddresses: a router of the same AS is one hop away as soon as the node has an address in its network.
+func TestBFDFollowsAddresses(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		failures, cfg, changed := &fakeBFD{}, testConfig(), make(chan struct{})
+		var address atomic.Value
+		cfg.LinksChanged = changed
+		cfg.Links = func() []links.Link { return []links.Link{{Addrs: []netip.Prefix{address.Load().(netip.Prefix)}}} }
+		address.Store(netip.MustParsePrefix("203.0.113.1/24"))
+		r := assemble(cfg, &fakeSessions{}, failures, newFakePorts())
+		go func() { _ = r.Run(t.Context()) }()
+		s := bgpSnapshot()
+		s.Peers[0].PeerASN, s.Peers[0].BFDProfile, s.BFDProfiles = s.Peers[0].MyASN, "fast", []lb.BFDProfile{{Name: "fast"}}
+		r.Set(s, nil)
+		for _, multihop := range []bool{true, false} {
+			synctest.Wait()
+			if told := failures.told(); len(told) != 1 || told[0].Key.Multihop != multihop {
+				t.Errorf("with %v: BFD sessions %+v, want one, multihop: %t", address.Load(), told, multihop)
+			}
+			address.Store(netip.MustParsePrefix("192.0.2.1/24"))
+			changed <- struct{}{}
+		}
+	})
 }
