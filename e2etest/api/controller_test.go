@@ -32,6 +32,7 @@ func TestController(t *testing.T) {
 	install(t, c.objects, "test", readCRDs(t))
 	c.pool(t, "main", "192.0.2.0/30")
 	first.ready(t)
+	c.prints(t, pools, herald, "main", validCondition, "^True ") // the controller knows the pool
 
 	// In this order, in one cluster: each begins as the one before ends.
 	for _, step := range []struct {
@@ -139,11 +140,11 @@ func (c *controllers) assigns(t *testing.T) {
 		t.Errorf("conditions (-want +got):\n%s", diff)
 	}
 	eventually(t, "the event IPAllocated", func(ctx context.Context) error {
-		l, err := c.kube.CoreV1().Events("default").List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.name=one"})
+		l, err := c.kube.CoreV1().Events("default").List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.name=one,source=metallb-controller"}) // Kubernetes has events of its own
 		if err != nil {
 			return err
 		}
-		if len(l.Items) != 1 || l.Items[0].Reason != "IPAllocated" || l.Items[0].Message != `Assigned IP ["192.0.2.0"]` || l.Items[0].Source.Component != "metallb-controller" {
+		if len(l.Items) != 1 || l.Items[0].Reason != "IPAllocated" || l.Items[0].Message != `Assigned IP ["192.0.2.0"]` {
 			return fmt.Errorf("events are %v", l.Items)
 		}
 		return nil
@@ -257,13 +258,7 @@ func (c *controllers) definitionGoes(t *testing.T) {
 	})
 	install(t, c.objects, "test", readCRDs(t))
 	c.pool(t, "other", "198.51.100.0/24")
-	eventually(t, "the controller is ready again", func(ctx context.Context) error {
-		body, err := get(ctx, last.metrics, "/debug/plan")
-		if err == nil && !strings.Contains(body, `"198.51.100.0"`) {
-			err = errors.New("the pool is not in the plan")
-		}
-		return err
-	})
+	c.prints(t, pools, herald, "other", validCondition, "^True ") // the controller works again
 	for name, address := range map[string]string{"three": "192.0.2.2", "four": "192.0.2.3", "waiting": "192.0.2.0", "five": "192.0.2.1"} {
 		s, err := c.kube.CoreV1().Services("default").Get(t.Context(), name, metav1.GetOptions{})
 		if err != nil {

@@ -27,8 +27,8 @@ func TestPodReadinessPolicy(t *testing.T) {
 		}, metav1.CreateOptions{})
 		return err
 	})
-	patch := func(ctx context.Context, client kubernetes.Interface, change string) error {
-		_, err := client.CoreV1().Pods("default").Patch(ctx, "web", types.StrategicMergePatchType, []byte(change), metav1.PatchOptions{}, "status")
+	patch := func(ctx context.Context, client kubernetes.Interface, change string, dryRun ...string) error {
+		_, err := client.CoreV1().Pods("default").Patch(ctx, "web", types.StrategicMergePatchType, []byte(change), metav1.PatchOptions{DryRun: dryRun}, "status")
 		return err
 	}
 	const running = `{"status":{"phase":"Running","podIP":"10.1.0.1","podIPs":[{"$patch":"replace"},{"ip":"10.1.0.1"}],"conditions":[
@@ -45,8 +45,8 @@ func TestPodReadinessPolicy(t *testing.T) {
 	}
 	for change, why := range refused {
 		eventually(t, "refuse "+change, func(ctx context.Context) error { // the policy counts a moment after it was made
-			if err := patch(ctx, controller, change); err == nil || !strings.Contains(err.Error(), why) {
-				return errors.Join(errors.New("want: "+why), err, patch(ctx, admin, running), patch(ctx, admin, `{"metadata":{"labels":{"app":"web"}}}`))
+			if err := patch(ctx, controller, change, metav1.DryRunAll); err == nil || !strings.Contains(err.Error(), why) {
+				return errors.Join(errors.New("want: "+why), err)
 			}
 			return nil
 		})

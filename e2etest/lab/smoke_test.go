@@ -7,6 +7,7 @@ package lab_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -77,10 +78,12 @@ func runPods(t *testing.T, l *lab.Lab, _ lab.Options) {
 	if len(pods) != 2 {
 		t.Fatalf("Pods: %v, want 2", pods)
 	}
-	run(t, l, "cp", "kubectl delete pod "+pods[0]+" && kubectl rollout status deployment/web --timeout=60s")
-	if after := podNames(t, l); len(after) != 2 || slices.Contains(after, pods[0]) {
-		t.Errorf("Pods after the deletion of %s: %v, want 2 without it", pods[0], after)
-	}
+	run(t, l, "cp", "kubectl delete pod "+pods[0])
+	eventually(t, func() (bool, string) {
+		after := podNames(t, l)
+		return len(after) == 2 && !slices.Contains(after, pods[0]), fmt.Sprintf("Pods after the deletion of %s: %v, want 2 without it", pods[0], after)
+	})
+	run(t, l, "cp", "kubectl wait --for=condition=Ready pods --all --timeout=60s")
 	if log, err := l.Logs("default", pods[0], ""); err != nil || !strings.Contains(string(log), "HTTP on") {
 		t.Errorf("log of the deleted Pod: %q, %v", log, err)
 	}
