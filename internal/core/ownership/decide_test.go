@@ -11,6 +11,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/claims"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/members"
 )
 
 // heir returns the machine of one of forty nodes, which has just taken a group from the first of the others. It watches nobody.
@@ -98,5 +99,30 @@ func TestOldRecordMovesNothing(t *testing.T) {
 	m.Receive(owner.message(m.cfg.Self))
 	if since, why, _ := m.vacant(g, c); !since.IsZero() {
 		t.Errorf("the heir takes over, because %s", why)
+	}
+}
+
+// Two tables stay different. The pauses between repairs grow to their limit, and differ from node to node.
+func TestRepairsBackOff(t *testing.T) {
+	t.Parallel()
+	pauses := map[time.Duration]bool{}
+	for clock := range uint64(10) {
+		m, _, others := heir()
+		m.cfg.Members.Clock = clock
+		var asked []time.Time
+		for range 100 {
+			m.now = m.now.Add(members.Interval)
+			clear(m.news)
+			if m.repair(others[1], 1); len(m.news) > 0 {
+				asked = append(asked, m.now)
+			}
+		}
+		first, last := asked[1].Sub(asked[0]), asked[len(asked)-1].Sub(asked[len(asked)-2])
+		if pauses[last] = true; first != members.Interval || last < maxRepairPause*3/4 || last > maxRepairPause {
+			t.Errorf("the first pause is %v, and the last one %v", first, last)
+		}
+	}
+	if len(pauses) == 1 {
+		t.Errorf("all nodes make the same pause: %v", pauses)
 	}
 }

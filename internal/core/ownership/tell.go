@@ -18,8 +18,8 @@ const maxRepairPause = 2 * time.Second
 // repair is the last time that this node asked another one for what differs in their tables.
 type repair struct {
 	own, other uint64 // the digests
-	at         time.Time
-	pause      time.Duration // until it asks again, if the digests are still the same
+	pause      time.Duration
+	again      time.Time // when it asks again, if the digests are still the same
 }
 
 // Receive takes a message from another speaker.
@@ -71,18 +71,19 @@ func (m *Machine) Receive(msg *claims.Message) {
 // repair asks a node for the entries that differ. In a large cluster it sometimes asks any node instead: from neighbour to
 // neighbour, an entry would need minutes to get round.
 func (m *Machine) repair(node lb.NodeName, digest uint64) {
-	last, next := m.repairs[node], repair{m.table.Digest(), digest, m.now, members.Interval / 4}
+	last, next := m.repairs[node], repair{own: m.table.Digest(), other: digest, pause: members.Interval / 4}
 	waits := m.now.Sub(m.outbox.heard) < newsPause && !m.outbox.stale.Holds(m.now, claims.DifferenceLimit)
 	if waits || !m.outbox.repeats.Has(m.now) {
 		return
 	}
 	if last.own == next.own && last.other == next.other {
-		if m.now.Sub(last.at) < last.pause {
+		if m.now.Before(last.again) {
 			return
 		}
 		next.pause = min(2*last.pause, maxRepairPause)
 	}
 	sums := m.table.Sums()
+	next.again = m.now.Add(next.pause - time.Duration(m.random())%(next.pause/4)) // nodes that began together do not stay in step
 	m.repairs[node] = next
 	if other := m.ring[m.random()%uint64(len(m.ring))].node; m.lag() > 0 && m.now.UnixMilli()%2 == 0 && other != m.cfg.Self && m.alive(other) {
 		node = other

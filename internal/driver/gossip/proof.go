@@ -21,7 +21,7 @@ import (
 const (
 	challengeSize = 16
 	proofTimeout  = time.Second
-	// maxStreams is enough for all speakers of a large cluster that join at the same time.
+	// maxStreams need not grow with the cluster: a speaker calls joinParallel others at a time, which it picks at random.
 	maxStreams = 256
 )
 
