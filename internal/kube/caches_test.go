@@ -218,7 +218,12 @@ func TestCachesReports(t *testing.T) {
 			}
 		}
 
-		// What the controller says on a Service does not concern a speaker.
+		// Of what the controller says on a Service, only the last owner concerns a speaker.
+		announced := func(text string) func(*corev1.Service) {
+			return func(s *corev1.Service) {
+				s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAnnounced, Message: text}}
+			}
+		}
 		svc := &corev1.Service{ObjectMeta: meta}
 		source := f.server.sources["Service"]
 		source.Add(svc)
@@ -231,6 +236,10 @@ func TestCachesReports(t *testing.T) {
 			{"a condition", func(s *corev1.Service) {
 				s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated, Message: "n1"}}
 			}, 0, 0},
+			{"nodes with BGP", announced(`announcing from nodes "n1", "n2" with protocol "bgp"`), 0, 0},
+			{"an owner", announced(`announcing from node "n1" with protocol "layer2"`), 1, 0},
+			{"the owner is silent", announced(`nobody answers for 192.0.2.1; node "n1" answered last`), 0, 0},
+			{"another owner", announced(`announcing from node "n2" with protocol "layer2"`), 1, 0},
 			{"an address", func(s *corev1.Service) {
 				s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
 			}, 1, 0},
@@ -375,10 +384,11 @@ func TestCachesWakeOnlyForWhatMatters(t *testing.T) {
 		before := f.pokes.Load()
 		heartbeat := node.DeepCopy()
 		heartbeat.Status.Conditions[0].LastHeartbeatTime = metav1.Now()
+		heartbeat.Status.Conditions = append(heartbeat.Status.Conditions, corev1.NodeCondition{Type: corev1.NodeDiskPressure, Status: corev1.ConditionTrue})
 		f.server.sources["Node"].Modify(heartbeat)
 		settle()
 		if n := f.pokes.Load() - before; n != 0 {
-			t.Errorf("a heartbeat woke the loop %d times", n)
+			t.Errorf("a heartbeat that tells of a full disk woke the loop %d times", n)
 		}
 		labelled := node.DeepCopy()
 		labelled.Labels = map[string]string{"zone": "a"}

@@ -110,7 +110,7 @@ func ControllerKinds() []Kind {
 		func(o *snapshot.Objects) *[]*discoveryv1.EndpointSlice { return &o.APIServers })
 	servers.fields = fields.Set{"metadata.namespace": metav1.NamespaceDefault, "metadata.name": "kubernetes"}.AsSelector()
 
-	common := commonKinds(api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced, api.ConditionRules)
+	common := commonKinds(stripControllerService, nil)
 	common[0].fields = nil // Services of all types: see stripService
 	return append(append(common, states, reservations(), servers, quotas(), slices), reportKinds(nil)...)
 }
@@ -122,7 +122,7 @@ func ViewKinds() []Kind {
 	either, _ := labels.NewRequirement(LabelComponent, selection.In, []string{api.ComponentController, api.ComponentSpeaker}) // constants
 	programs.labels = labels.NewSelector().Add(*either)
 
-	common := commonKinds(api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced, api.ConditionRules)
+	common := commonKinds(stripControllerService, nil)
 	return append(append(append(common, endpointSlices(false), quotas()), reportKinds(nil)...), configurationState(), reservations(), programs)
 }
 
@@ -162,7 +162,8 @@ func SpeakerKinds(node string, speakers labels.Selector) []Kind {
 	slices := endpointSlices(false)
 	slices.busy = true
 
-	common := commonKinds(api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced)
+	// Namespaces decide which addresses a Service gets. A speaker needs only the one whose UID names the cluster.
+	common := commonKinds(stripSpeakerService, fields.OneTermEqualSelector(metav1.ObjectNameField, metav1.NamespaceSystem))
 	return append(append(common, state, routes, slices, pods), reportKinds(ofNode)...)
 }
 
@@ -202,13 +203,15 @@ func endpointSlices(pods bool) Kind {
 	return k
 }
 
-// commonKinds are what both programs watch. Of the conditions of Services they keep
-// those of the given types.
-func commonKinds(conditions ...string) []Kind {
-	services := kindOf(corev1.SchemeGroupVersion.WithKind("Service"),
-		func(s *corev1.Service) { stripService(s, conditions...) },
+// commonKinds are what both programs watch. They differ in what they keep of a Service, and in which namespaces they know; nil: all.
+func commonKinds(strip func(*corev1.Service), known fields.Selector) []Kind {
+	services := kindOf(corev1.SchemeGroupVersion.WithKind("Service"), strip,
 		func(o *snapshot.Objects) *[]*corev1.Service { return &o.Services })
 	services.fields = fields.OneTermEqualSelector("spec.type", string(corev1.ServiceTypeLoadBalancer))
+
+	namespaces := kindOf(corev1.SchemeGroupVersion.WithKind("Namespace"), func(n *corev1.Namespace) { stripMeta(&n.ObjectMeta) },
+		func(o *snapshot.Objects) *[]*corev1.Namespace { return &o.Namespaces })
+	namespaces.fields = known
 
 	peers := configKind("BGPPeer", func(o *snapshot.Objects) *[]*v1beta2.BGPPeer { return &o.Peers })
 	peers.gvk.Version = v1beta2.GroupVersion.Version
@@ -217,9 +220,7 @@ func commonKinds(conditions ...string) []Kind {
 		services,
 		kindOf(corev1.SchemeGroupVersion.WithKind("Node"), stripNode,
 			func(o *snapshot.Objects) *[]*corev1.Node { return &o.Nodes }),
-		kindOf(corev1.SchemeGroupVersion.WithKind("Namespace"),
-			func(n *corev1.Namespace) { stripMeta(&n.ObjectMeta) },
-			func(o *snapshot.Objects) *[]*corev1.Namespace { return &o.Namespaces }),
+		namespaces,
 		configKind("IPAddressPool", func(o *snapshot.Objects) *[]*v1beta1.IPAddressPool { return &o.Pools }),
 		configKind("L2Advertisement", func(o *snapshot.Objects) *[]*v1beta1.L2Advertisement { return &o.L2Advertisements }),
 		configKind("BGPAdvertisement", func(o *snapshot.Objects) *[]*v1beta1.BGPAdvertisement { return &o.BGPAdvertisements }),

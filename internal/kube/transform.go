@@ -9,10 +9,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/lb"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -56,6 +59,23 @@ func stripService(s *corev1.Service, conditions ...string) {
 	s.Status.Conditions = slices.Clone(slices.DeleteFunc(s.Status.Conditions, func(c metav1.Condition) bool { return !slices.Contains(conditions, c.Type) }))
 }
 
+// stripControllerService is stripService with all conditions of Herald.
+func stripControllerService(s *corev1.Service) {
+	stripService(s, api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced, api.ConditionRules)
+}
+
+// stripSpeakerService is stripService for a speaker. Of the condition Announced it keeps only the last owner: with BGP, the rest changes
+// on all Services whenever a node comes or goes.
+func stripSpeakerService(s *corev1.Service) {
+	var owner lb.NodeName
+	if c := meta.FindStatusCondition(s.Status.Conditions, api.ConditionAnnounced); c != nil {
+		owner = announce.LastOwner(c.Message)
+	}
+	if stripService(s, api.ConditionShareable, api.ConditionTentative); owner != "" {
+		s.Status.Conditions = append(s.Status.Conditions, metav1.Condition{Type: api.ConditionAnnounced, Message: announce.LastText(owner)})
+	}
+}
+
 // stripEndpointSlice keeps where the endpoints are and whether they have ports, and for the controller also which Pods they are.
 func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 	service := s.Labels[discoveryv1.LabelServiceName]
@@ -84,11 +104,13 @@ func stripNode(n *corev1.Node) {
 		n.Annotations = annotations
 	}
 	n.Spec = corev1.NodeSpec{PodCIDRs: n.Spec.PodCIDRs, Unschedulable: n.Spec.Unschedulable}
-	for i := range n.Status.Conditions { // without the time of the last heartbeat
-		c := &n.Status.Conditions[i]
-		*c = corev1.NodeCondition{Type: c.Type, Status: c.Status}
+	var conditions []corev1.NodeCondition
+	for _, c := range n.Status.Conditions {
+		if c.Type == corev1.NodeReady || c.Type == corev1.NodeNetworkUnavailable {
+			conditions = append(conditions, corev1.NodeCondition{Type: c.Type, Status: c.Status}) // without the time of the last heartbeat
+		}
 	}
-	n.Status = corev1.NodeStatus{Conditions: n.Status.Conditions, Addresses: n.Status.Addresses, DaemonEndpoints: n.Status.DaemonEndpoints}
+	n.Status = corev1.NodeStatus{Conditions: conditions, Addresses: n.Status.Addresses, DaemonEndpoints: n.Status.DaemonEndpoints}
 }
 
 func stripPod(p *corev1.Pod) {

@@ -40,10 +40,13 @@ const lastText = `" answered last`
 // withLast makes a text name the node that has answered last, if there is one. When all speakers start at once, they know nothing else.
 func withLast(why reason.Reason, last lb.NodeName) reason.Reason {
 	if last != "" {
-		why.Text += `; node "` + string(last) + lastText
+		why.Text += "; " + LastText(last)
 	}
 	return why
 }
+
+// LastText is the shortest text that has this node as its LastOwner.
+func LastText(last lb.NodeName) string { return `node "` + string(last) + lastText }
 
 // LastOwner is the node that answers with ARP and NDP, or else the node that answered before nobody did. Clients still send to that node.
 func LastOwner(text string) lb.NodeName {
@@ -241,7 +244,7 @@ func (r *Outcomes) nobodyAnswers(key lb.ServiceKey, last lb.NodeName) reason.Rea
 	}
 	nodes := perNode(texts, len(group.Candidates))
 	if last != "" {
-		return reason.New(code, `nobody answers for %s; node "%s%s; %s`, list(group.Addresses), last, lastText, nodes)
+		return reason.New(code, "nobody answers for %s; %s; %s", list(group.Addresses), LastText(last), nodes)
 	}
 	return reason.New(code, "nobody answers for %s yet; %s", list(group.Addresses), nodes)
 }
