@@ -84,7 +84,7 @@ func startsIn(s *bgp.SessionState, started bool) time.Duration {
 	return strictRefusal - time.Since(s.Since)
 }
 
-// set gives the wanted sessions. Sessions that are not due are held down, and
+// set gives the wanted sessions. Sessions that have not started (see startsIn) are held down, and
 // tell the router so. The states have the addresses of routers that are found
 // behind an interface.
 func (d *detector) set(w bgp.Wanted, states []bgp.SessionState) {
