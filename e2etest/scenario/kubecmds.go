@@ -14,7 +14,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -62,6 +64,11 @@ func kubeCommands() map[string]command {
 			usage: "NODE",
 			help:  "Put the name of the speaker's Pod on that node into $speaker.",
 			run:   speaker,
+		},
+		"speaker-ready": {
+			usage: "NODE...",
+			help:  "Wait until each of the nodes has a speaker whose Pod is ready.",
+			run:   speakerReady,
 		},
 	}
 }
@@ -197,16 +204,44 @@ func speaker(ctx context.Context, s *session, args []string) (string, error) {
 	if len(args) != 1 {
 		return "", fmt.Errorf("want one node, got %q", args)
 	}
-	pods, err := s.kube.CoreV1().Pods(s.status.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + args[0]})
+	pod, err := s.speakerOn(ctx, args[0])
 	if err != nil {
 		return "", err
 	}
-	for _, p := range pods.Items {
+	s.script.Setenv("speaker", pod.Name)
+	return pod.Name + "\n", nil
+}
+
+// speakerReady does not ask the DaemonSet: its status may still count a Pod that was deleted.
+func speakerReady(ctx context.Context, s *session, nodes []string) (string, error) {
+	if len(nodes) == 0 {
+		return "", errors.New("want nodes")
+	}
+	ready := func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue }
+	return "", poll(ctx, 90*time.Second, func() error {
+		for _, node := range nodes {
+			pod, err := s.speakerOn(ctx, node)
+			if err != nil {
+				return err
+			}
+			if !slices.ContainsFunc(pod.Status.Conditions, ready) {
+				return fmt.Errorf("the speaker %s on %s is not ready", pod.Name, node)
+			}
+		}
+		return nil
+	})
+}
+
+func (s *session) speakerOn(ctx context.Context, node string) (*corev1.Pod, error) {
+	pods, err := s.kube.CoreV1().Pods(s.status.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
+	if err != nil {
+		return nil, err
+	}
+	for i := range pods.Items {
 		// The speaker is the Pod that uses the node's network.
-		if p.Spec.HostNetwork && p.DeletionTimestamp == nil {
-			s.script.Setenv("speaker", p.Name)
-			return p.Name + "\n", nil
+		if p := &pods.Items[i]; p.Spec.HostNetwork && p.DeletionTimestamp == nil {
+			return p, nil
 		}
 	}
-	return "", fmt.Errorf("no speaker runs on %s", args[0])
+	return nil, fmt.Errorf("no speaker runs on %s", node)
 }
