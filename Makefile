@@ -16,7 +16,7 @@ DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-
 # The race detector needs a C compiler. (A variable of a target holds for its prerequisites, here deps.)
 test test-all: DEBIAN_PACKAGES += gcc libc6-dev
 # Chromium looks at the page of heraldctl ui.
-test-all: DEBIAN_PACKAGES += chromium
+test-all bench: DEBIAN_PACKAGES += chromium
 # It makes the images of a kind cluster, and that of FRR for the migrations.
 test-all test-real example-alone $(if $(ALL),test-scenarios): DEBIAN_PACKAGES += mmdebstrap
 

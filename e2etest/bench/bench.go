@@ -59,7 +59,7 @@ func groups() []group {
 	return []group{
 		{
 			title: "plans",
-			names: []string{"plan_ipam_10k_ms", "plan_announce_10k_ms", "pool_fill_65k_ms"},
+			names: []string{"plan_ipam_10k_ms", "plan_announce_10k_ms", "pool_fill_65k_ms", "big_machine_step_ms"},
 			run:   plans,
 		},
 		{
@@ -112,9 +112,10 @@ func groups() []group {
 		},
 		{
 			title: "a node dies with one of two Pods",
-			names: []string{"node_death_client_s_p50", "node_death_client_s_max", "node_death_false"},
-			lab:   &lab.Options{Nodes: 3},
-			run:   deaths,
+			names: []string{"node_death_client_s_p50", "node_death_client_s_max", "node_death_false",
+				"node_death_marked_s", "node_death_marked_silent_api_s", "node_death_marked_made_up_pods_s"},
+			lab: &lab.Options{Nodes: 3},
+			run: deaths,
 		},
 		{
 			title: "the address of the control plane",
@@ -153,7 +154,7 @@ func groups() []group {
 		{
 			title: "1,000 nodes and 10,000 Services",
 			names: []string{"big_controller_rss_mb", "big_speaker_rss_mb", "big_writes_per_service", "big_speaker_cpu_percent_churn",
-				"big_step_ms_max", "big_status_s", "big_explain_s"},
+				"big_step_ms_max", "big_status_s", "big_explain_s", "big_ui_s"},
 			lab: &lab.Options{Nodes: 2, Subnet: large, MonitorGrace: "3h", Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: bigRouter}}},
 			run: big,
 		},

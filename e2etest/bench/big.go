@@ -8,17 +8,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/e2etest/burst"
+	"github.com/heraldlb/herald/e2etest/internal/browser"
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
@@ -54,6 +57,7 @@ func big(ctx context.Context, c *cluster) ([]Result, error) {
 		{c.wantsAny("big_step_ms_max"), c.longestStep},
 		c.heraldctl("big_status_s", "status"),
 		c.heraldctl("big_explain_s", "explain", "service", "default/"+c.services[0].Name),
+		{c.wantsAny("big_ui_s"), c.page},
 	})
 }
 
@@ -139,4 +143,38 @@ func (c *cluster) heraldctl(name string, args ...string) measurement {
 		c.say("heraldctl %s:\n%.600s", args[0], out)
 		return []Result{{name, time.Since(begun).Seconds(), "s"}}, err
 	}}
+}
+
+// page measures the time from the start of heraldctl ui until a browser shows the Services.
+func (c *cluster) page(ctx context.Context) ([]Result, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ui, err := c.Command(ctx, "cp", filepath.Join(c.Root, "bin", "heraldctl"), "ui")
+	if err != nil {
+		return nil, err
+	}
+	profile, err := os.MkdirTemp("", "herald-chromium-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(profile) }()
+	chromium, err := c.Command(ctx, "cp", browser.Args(profile)...)
+	if err != nil {
+		return nil, err
+	}
+	begun := time.Now()
+	page, err := browser.OpenUI(chromium, ui)
+	if err != nil {
+		return nil, err
+	}
+	defer page.Close()
+	err = await(ctx, func(context.Context) error {
+		text, err := page.Eval("document.body.innerText")
+		if !strings.Contains(text, "Clients reach all") {
+			return errors.Join(err, fmt.Errorf("the page says: %.600s", text))
+		}
+		c.say("heraldctl ui:\n%.600s", text)
+		return nil
+	})
+	return []Result{{"big_ui_s", time.Since(begun).Seconds(), "s"}}, err
 }

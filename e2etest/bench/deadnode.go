@@ -12,8 +12,13 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/heraldlb/herald/e2etest/burst"
+	"github.com/heraldlb/herald/e2etest/internal/wait"
 	"github.com/heraldlb/herald/e2etest/lab"
 	"github.com/heraldlb/herald/e2etest/probe"
 )
@@ -23,6 +28,8 @@ const (
 	inARow = 200
 	// deathLimit is how long clients may notice the death of a node before it counts as for ever: Kubernetes alone takes 50 s.
 	deathLimit = 2 * time.Minute
+	// shortRest is for how long nothing must be written before a node dies.
+	shortRest = 3 * time.Second
 )
 
 // deaths measures for how long clients notice that a node has died, with one of two Pods on it.
@@ -40,6 +47,9 @@ func deaths(ctx context.Context, c *cluster) ([]Result, error) {
 	return c.measureAll(ctx, []measurement{
 		{c.wantsAny("node_death_client_s_p50", "node_death_client_s_max"), seen},
 		{c.wantsAny("node_death_false"), c.deathsImagined},
+		c.marked("node_death_marked_s", nil),
+		c.marked("node_death_marked_made_up_pods_s", c.makeUpPods),
+		c.marked("node_death_marked_silent_api_s", c.silenceAPI),
 	})
 }
 
@@ -81,6 +91,93 @@ func (c *cluster) die(ctx context.Context, address netip.Addr) (took time.Durati
 	}
 	since, err := s.WaitSteady(limited, begun, inARow)
 	return since.Sub(begun), s.Line(begun, 100*time.Millisecond), errors.Join(err, c.Act(ctx, lab.Plug, "node1"))
+}
+
+// A hindrance makes it harder to mark the Pods of a dead node, until it is undone.
+type hindrance func(context.Context) (undo func() error, err error)
+
+// marked returns a measurement of the time from the death of node1 until its Pod is marked not ready. The hindrance may be nil.
+func (c *cluster) marked(name string, hinder hindrance) measurement {
+	return measurement{c.wantsAny(name), func(ctx context.Context) ([]Result, error) {
+		var all []float64
+		for range max(1, c.Cuts/4) {
+			took, err := c.mark(ctx, hinder)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+			all = append(all, took.Seconds())
+		}
+		c.say("%s: %.2f", name, all)
+		return []Result{{name, probe.Percentile(all, 50), "s"}}, nil
+	}}
+}
+
+func (c *cluster) mark(ctx context.Context, hinder hindrance) (took time.Duration, err error) {
+	if err := errors.Join(await(ctx, c.whole), c.atRest(ctx, shortRest)); err != nil {
+		return 0, err
+	}
+	undo := func() error { return nil }
+	if hinder != nil {
+		if undo, err = hinder(ctx); err != nil {
+			return 0, err
+		}
+	}
+	begun := time.Now()
+	err = errors.Join(c.Act(ctx, lab.Cut, "node1"), wait.Within(ctx, deathLimit, 50*time.Millisecond, func(ctx context.Context) error {
+		pods, err := c.kube.CoreV1().Pods("default").List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=node1"})
+		if err == nil && !slices.ContainsFunc(pods.Items, notReady) {
+			return errors.New("the Pod of the dead node is ready")
+		}
+		return err
+	}))
+	took = time.Since(begun)
+	return took, errors.Join(err, undo(), c.Act(ctx, lab.Plug, "node1"))
+}
+
+// crowd is a Service in a namespace that sorts before "default".
+const crowd = `
+apiVersion: v1
+kind: Namespace
+metadata: {name: crowd}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: crowd, namespace: crowd}
+spec: {type: LoadBalancer, ports: [{port: 80}]}
+`
+
+// makeUpPods lets another namespace say that it has 10,000 Pods on node1. They have no ports, so kube-proxy has nothing to do.
+func (c *cluster) makeUpPods(ctx context.Context) (undo func() error, err error) {
+	err = errors.Join(c.apply(ctx, crowd), burst.Each(ctx, 11, func(ctx context.Context, i int) error {
+		node, count := "node1", 1000
+		if i == 0 { // the last Pods of a Service are never marked
+			node, count = "node2", 1
+		}
+		slice := &discoveryv1.EndpointSlice{
+			ObjectMeta:  metav1.ObjectMeta{Name: fmt.Sprint("crowd", i), Labels: map[string]string{discoveryv1.LabelServiceName: "crowd"}},
+			AddressType: discoveryv1.AddressTypeIPv4,
+		}
+		for j := range count {
+			ip := fmt.Sprintf("10.%d.%d.%d", 100+i, j/250, 1+j%250)
+			pod := &corev1.ObjectReference{Kind: "Pod", Namespace: "crowd", Name: ip, UID: types.UID(ip)}
+			slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{Addresses: []string{ip}, NodeName: &node, TargetRef: pod})
+		}
+		_, err := c.kube.DiscoveryV1().EndpointSlices("crowd").Create(ctx, slice, metav1.CreateOptions{})
+		return err
+	}), c.atRest(ctx, shortRest))
+	return func() error { return c.kubectl(ctx, "delete services,endpointslices --all -n crowd") }, err
+}
+
+// silenceAPI drops the packets of all connections that nodes and Pods have with the API server. New ones work, as if one of several had died.
+func (c *cluster) silenceAPI(ctx context.Context) (undo func() error, err error) {
+	const rules = `add table inet old
+		add chain inet old in { type filter hook input priority 0; }
+		add chain inet old out { type filter hook output priority 0; }
+		add rule inet old in tcp dport 6443 tcp flags syn ct mark set %[1]d
+		add rule inet old in iifname != lo tcp dport 6443 ct mark != %[1]d drop
+		add rule inet old out oifname != lo tcp sport 6443 ct mark != %[1]d drop`
+	nft := func(commands string) error { _, err := c.Exec(ctx, "cp", "nft", commands); return err }
+	return func() error { return nft("delete table inet old") }, nft(fmt.Sprintf(rules, time.Now().Unix()))
 }
 
 // whole returns an error until both Pods are ready and node1 answers for the address.

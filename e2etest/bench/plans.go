@@ -16,14 +16,14 @@ import (
 
 const planRuns = 5
 
-// plans runs the Go benchmarks that make a full plan for 10,000 Services, and the one that fills a /16 from nothing, and takes the
-// median of several runs.
+// plans runs the Go benchmarks of the core that have a target, and takes the median of several runs.
 func plans(ctx context.Context, c *cluster) ([]Result, error) {
 	var rs []Result
 	for _, p := range []struct{ name, bench, times, pkg string }{
 		{"plan_ipam_10k_ms", "Plan10k", "20x", "./internal/core/ipam"},
 		{"plan_announce_10k_ms", "Plan10k", "20x", "./internal/core/announce"},
 		{"pool_fill_65k_ms", "Fill65k", "3x", "./internal/core/ipam"},
+		{"big_machine_step_ms", "LongestStep", "1x", "./internal/core/ownership"},
 	} {
 		if !c.wantsAny(p.name) {
 			continue

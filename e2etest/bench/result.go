@@ -71,6 +71,8 @@ func Targets() []Target {
 		{"node_death_client_s_p50", 2},
 		{"node_death_client_s_max", 3},
 		{"node_death_false", 0},
+		{"node_death_marked_made_up_pods_s", 1.7},
+		{"node_death_marked_silent_api_s", 3.2}, // 1.2 s as usual, and two to notice the silence
 		{"bgp_dead_node_p50_ms", 400},
 		{"bgp_dead_node_max_ms", 600},
 		{"bgp_announce_p99_ms", 150},
@@ -93,6 +95,7 @@ func Targets() []Target {
 		{"big_speaker_rss_mb", 150},
 		{"big_writes_per_service", 5},
 		{"big_speaker_cpu_percent_churn", 3},
+		{"big_machine_step_ms", 50},
 		{"big_step_ms_max", 50},
 		{"big_status_s", 5},
 	}

@@ -5,14 +5,10 @@
 package scenario
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strings"
 
 	"github.com/heraldlb/herald/e2etest/internal/browser"
 )
@@ -41,26 +37,12 @@ func browse(_ context.Context, s *session, _ []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	out, err := ui.StdoutPipe()
-	if err != nil {
-		return "", err
-	}
-	var complaint strings.Builder
-	ui.Stderr = &complaint
-	if err := ui.Start(); err != nil {
-		return "", err
-	}
-	line, err := bufio.NewReader(out).ReadString('\n')
-	go func() { _ = ui.Wait() }() // killed by the context
-	if err != nil {
-		return "", fmt.Errorf("heraldctl ui: %w: %s", err, complaint.String())
-	}
 	chromium, err := s.lab.Command(s.ctx, "cp", browser.Args(s.script.MkAbs("chromium"))...)
 	if err != nil {
 		return "", err
 	}
-	s.page, err = browser.Open(chromium, regexp.MustCompile(`http\S+`).FindString(line))
-	return line, err
+	s.page, err = browser.OpenUI(chromium, ui)
+	return "", err
 }
 
 func page(_ context.Context, s *session, args []string) (string, error) {

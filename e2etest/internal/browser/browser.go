@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 )
@@ -72,6 +73,26 @@ func Open(cmd *exec.Cmd, url string) (*Page, error) {
 		return nil, fmt.Errorf("open %s: %w", url, err)
 	}
 	return p, nil
+}
+
+// OpenUI starts heraldctl ui, and opens its page as Open does. The command ui must end with a context.
+func OpenUI(cmd, ui *exec.Cmd) (*Page, error) {
+	out, err := ui.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	var complaint strings.Builder
+	ui.Stderr = &complaint
+	if err := ui.Start(); err != nil {
+		return nil, err
+	}
+	line, err := bufio.NewReader(out).ReadString('\n')
+	if err != nil {
+		err = errors.Join(err, ui.Wait())
+		return nil, fmt.Errorf("heraldctl ui: %w: %s", err, complaint.String())
+	}
+	go func() { _ = ui.Wait() }() // killed by the context
+	return Open(cmd, regexp.MustCompile(`http\S+`).FindString(line))
 }
 
 func (p *Page) open(url string) error {
