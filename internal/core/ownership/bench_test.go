@@ -84,9 +84,10 @@ func (c *crowd) step(input func()) {
 	})
 }
 
+// run lets time pass. A step that leaves work for the next one counts as 10 ms: see mostWork.
 func (c *crowd) run(d time.Duration) {
 	for end := c.clock.Add(d); c.clock.Before(end); c.step(func() {}) {
-		c.clock = c.clock.Add(max(c.Next().Sub(c.clock), time.Millisecond))
+		c.clock = c.clock.Add(max(c.Next().Sub(c.clock), 10*time.Millisecond))
 	}
 }
 
