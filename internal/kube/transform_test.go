@@ -11,8 +11,10 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
 )
 
 // noisy is the metadata that real objects have.
@@ -191,5 +193,28 @@ func TestStripQuota(t *testing.T) {
 	strip(quota)
 	if diff := cmp.Diff(&corev1.ResourceQuota{ObjectMeta: quiet(nil), Spec: corev1.ResourceQuotaSpec{Hard: five}}, quota); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+// Informers strip the objects of a list twice. The owner is all that speakers know when they start together.
+func TestStripKeepsOwner(t *testing.T) {
+	t.Parallel()
+	svc := &corev1.Service{}
+	svc.Status.Conditions = []metav1.Condition{{Type: api.ConditionAnnounced, Message: `announcing from node "n1" with protocol "layer2"`}}
+	stripSpeakerService(svc)
+	stripSpeakerService(svc)
+	if c := svc.Status.Conditions; len(c) != 1 || announce.LastOwner(c[0].Message) != "n1" {
+		t.Errorf("got %v, want n1 as the last owner", c)
+	}
+}
+
+// Some clusters make a namespace every few seconds, and none of these concerns a speaker.
+func TestSpeakerKnowsOneNamespace(t *testing.T) {
+	t.Parallel()
+	kinds := SpeakerKinds("n1", labels.Nothing())
+	var o metav1.ListOptions
+	kinds[slices.IndexFunc(kinds, func(k Kind) bool { return k.String() == "Namespace" })].restrict(&o)
+	if o.FieldSelector != "metadata.name=kube-system" {
+		t.Errorf("a speaker lists the namespaces with %q", o.FieldSelector)
 	}
 }
