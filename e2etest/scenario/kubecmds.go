@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -67,7 +66,7 @@ func kubeCommands() map[string]command {
 		},
 		"speaker-ready": {
 			usage: "NODE...",
-			help:  "Wait until each of the nodes has a speaker whose Pod is ready.",
+			help:  "Fail unless each of the nodes has a speaker whose Pod is ready.",
 			run:   speakerReady,
 		},
 	}
@@ -218,18 +217,16 @@ func speakerReady(ctx context.Context, s *session, nodes []string) (string, erro
 		return "", errors.New("want nodes")
 	}
 	ready := func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue }
-	return "", poll(ctx, 90*time.Second, func() error {
-		for _, node := range nodes {
-			pod, err := s.speakerOn(ctx, node)
-			if err != nil {
-				return err
-			}
-			if !slices.ContainsFunc(pod.Status.Conditions, ready) {
-				return fmt.Errorf("the speaker %s on %s is not ready", pod.Name, node)
-			}
+	for _, node := range nodes {
+		pod, err := s.speakerOn(ctx, node)
+		if err != nil {
+			return "", err
 		}
-		return nil
-	})
+		if !slices.ContainsFunc(pod.Status.Conditions, ready) {
+			return "", fmt.Errorf("the speaker %s on %s is not ready", pod.Name, node)
+		}
+	}
+	return "", nil
 }
 
 func (s *session) speakerOn(ctx context.Context, node string) (*corev1.Pod, error) {
