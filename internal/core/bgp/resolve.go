@@ -61,6 +61,7 @@ func (r *Resolver) Resolve(s *lb.Snapshot, routes func() []Gateway, states []Ses
 	}
 	out, known, good := *s, []string{}, map[[2]string]string{}
 	out.Peers, out.BGPAdvertisements = nil, slices.Clone(s.BGPAdvertisements)
+	var fresh []lb.Peer // sessions with gateways that are not known yet
 	for i := range s.Peers {
 		if !s.Peers[i].Selects(&s.Nodes[at]) {
 			continue
@@ -77,12 +78,11 @@ func (r *Resolver) Resolve(s *lb.Snapshot, routes func() []Gateway, states []Ses
 			if !slices.Contains(routes(), g) {
 				one.Notice = fmt.Sprintf("the default route through %s is gone; the session goes on", g)
 			}
-			if other := rival(s.Peers, &one, &s.Nodes[at]); other != "" && !slices.Contains(r.Known, one.Name) {
-				one.Problem = fmt.Sprintf("BGPPeer %q has the session of this node with %s: delete that one when you are ready", other, g.Address)
+			if slices.Contains(r.Known, one.Name) {
+				out.Peers, known = append(out.Peers, one), append(known, one.Name)
 			} else {
-				known = append(known, one.Name)
+				fresh = append(fresh, one)
 			}
-			out.Peers = append(out.Peers, one)
 			include(out.BGPAdvertisements, peer.Name, one.Name)
 		}
 		if len(gateways) == 0 { // a session that says what is wrong
@@ -91,16 +91,28 @@ func (r *Resolver) Resolve(s *lb.Snapshot, routes func() []Gateway, states []Ses
 			out.Peers = append(out.Peers, peer)
 		}
 	}
+	for _, one := range fresh {
+		if other := rival(out.Peers, &one); other != "" {
+			one.Problem = fmt.Sprintf("BGPPeer %q has the session of this node with %s: delete that one when you are ready", other, one.Address)
+		} else {
+			known = append(known, one.Name)
+		}
+		out.Peers = append(out.Peers, one)
+	}
 	slices.SortFunc(out.Peers, func(a, b lb.Peer) int { return strings.Compare(a.Name, b.Name) })
 	r.Known, r.good = known, good
 	return &out
 }
 
-// rival returns the name of a BGPPeer that names the router of a session itself, if there is one. A router takes only one of the two.
-func rival(peers []lb.Peer, session *lb.Peer, node *lb.Node) string {
+// rival returns the name of another BGPPeer with the router of a session, if there is one. A router takes only one of the two.
+// For a peer without a source address, the kernel may choose that of the other one.
+func rival(peers []lb.Peer, session *lb.Peer) string {
 	for i := range peers {
-		if p := &peers[i]; p.Address == session.Address && p.Port == session.Port && p.VRF == session.VRF && p.SourceAddress == session.SourceAddress && p.Selects(node) {
-			return p.Name
+		p := &peers[i]
+		twoSources := p.SourceAddress.IsValid() && session.SourceAddress.IsValid() && p.SourceAddress != session.SourceAddress
+		if p.Address == session.Address && p.Port == session.Port && p.VRF == session.VRF && !twoSources {
+			name, _ := SplitName(p.Name)
+			return name
 		}
 	}
 	return ""

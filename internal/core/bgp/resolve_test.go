@@ -114,6 +114,36 @@ func TestGatewayOfAnotherPeer(t *testing.T) {
 	}
 }
 
+// However the other BGPPeer finds the router, the node does not connect twice from what may be one address.
+func TestRivalsOfAGateway(t *testing.T) {
+	t.Parallel()
+	anywhere, own, other := lb.Gateways{Within: networks("0.0.0.0/0")}, netip.MustParseAddr("10.1.0.2"), netip.MustParseAddr("10.1.0.3")
+	for name, c := range map[string]struct {
+		change func(running, added *lb.Peer)
+		waits  bool
+	}{
+		"one source address":   {func(running, _ *lb.Peer) { running.SourceAddress = own }, true},
+		"two source addresses": {func(running, added *lb.Peer) { running.SourceAddress, added.SourceAddress = own, other }, false},
+		"another port":         {func(running, _ *lb.Peer) { running.Port++ }, false},
+		"default gateways":     {func(running, _ *lb.Peer) { running.Address, running.Gateways = netip.Addr{}, anywhere }, true},
+		"a label": {func(running, _ *lb.Peer) {
+			running.Address, running.FromNode.Address = netip.Addr{}, lb.NodeValue{Key: "router", Within: anywhere.Within}
+		}, true},
+	} {
+		s, r := cluster(), bgp.Resolver{Node: self}
+		added, router := s.Peers[0], s.Peers[0].Address.String()
+		added.Name, added.Address, added.Gateways = "all", netip.Addr{}, anywhere
+		s.Nodes[0].Labels = map[string]string{"router": router}
+		c.change(&s.Peers[0], &added)
+		resolved(&r, &s, router+"%eth0", "")
+		s.Peers = []lb.Peer{added, s.Peers[0]}
+		sessions := resolved(&r, &s, router+"%eth0", "").Sessions
+		if strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`) != c.waits || sessions[1].Problem != "" {
+			t.Errorf("%s: %+v", name, sessions)
+		}
+	}
+}
+
 func TestFromNode(t *testing.T) {
 	t.Parallel()
 	s, r := cluster(), bgp.Resolver{Node: self}
