@@ -52,8 +52,8 @@ type Prefixes struct {
 
 // verdict is what is known of one link.
 type verdict struct {
-	preferred []netip.Prefix
-	answered  bool // ever
+	preferred []netip.Prefix // nil: there is no verdict yet
+	answered  bool           // ever
 }
 
 // question is what the kernel says of one link.
@@ -133,10 +133,15 @@ func (p *Prefixes) keepOnly(questions []question) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for link, v := range p.verdicts { // each by itself
-		if !slices.ContainsFunc(questions, func(q question) bool { return q.link == link }) && v.preferred != nil {
-			p.verdicts[link] = verdict{answered: v.answered}
-			p.Changed()
+		if slices.ContainsFunc(questions, func(q question) bool { return q.link == link }) || v.preferred == nil {
+			continue
 		}
+		v.preferred = nil
+		if p.wanted.Load() && slices.ContainsFunc(p.Links(), func(l links.Link) bool { return l.Name == link && l.Up }) {
+			v.preferred = []netip.Prefix{} // it has lost its last prefix, and the next one is a change
+		}
+		p.verdicts[link] = v
+		p.Changed()
 	}
 }
 

@@ -91,6 +91,12 @@ func TestPrefixes(t *testing.T) {
 
 		has(0, one) // no router takes the prefix back, but the link has lost it
 		after(2 * time.Second)
+
+		has(0) // the old prefix ends before the new one comes
+		after(time.Hour)
+		router.Store(new(prefixes(two)))
+		has(0, two)
+		after(time.Second, two)
 	})
 }
 
