@@ -166,6 +166,7 @@ const (
 	EventAllocationFailed       = "AllocationFailed"
 	EventLoadBalancerFailed     = "LoadBalancerFailed"
 	EventAdditionalAssignFailed = "AdditionalAssignFailed"
+	EventLeaseNotRenewed        = "LeaseNotRenewed"
 	EventDeprecatedAnnotation   = "deprecatedAnnotation"
 	EventMisspeltAnnotation     = "misspeltAnnotation"
 	// EventOverwritten is sent, as a warning, about a Service on which another program keeps undoing what Herald writes.

@@ -203,7 +203,7 @@ func (s *Status) objects(v *View) {
 	for _, p := range v.problems {
 		if !p.Reason.Good() {
 			s.problem(p.Kind+" "+p.Name, p.Reason.Code, "%s", p.Reason.Text)
-		} else if p.Reason.Code == reason.GatewayUnused {
+		} else if p.Reason.Code == reason.GatewayUnused || p.Reason.Code == reason.AddressLeased {
 			s.warning(p.Kind+" "+p.Name, p.Reason.Code, "%s", p.Reason.Text)
 		}
 	}
@@ -281,6 +281,9 @@ func (s *Status) services(v *View) {
 		s.Services.Total++
 		if why := v.announce.Rules(svc, v.speakers); why.Code != "" && !why.Good() {
 			s.warning("Service "+svc.Key.String(), why.Code, "%s", why.Text)
+		}
+		if why := decision(&v.ipam, svc.Key).Reason; why.Code == reason.LeaseNotRenewed {
+			s.problem("Service "+svc.Key.String(), why.Code, "%s", why.Text)
 		}
 		if why, bad := v.whyUnreachable(svc, reached[svc.Key], condition(v.objects[svc.Key], api.ConditionAnnounced)); bad {
 			s.problem("Service "+svc.Key.String(), why.Code, "%s", why.Text)

@@ -123,7 +123,7 @@ func (c *Leases) ask(ctx context.Context, s *lb.Snapshot, l *lease) {
 		l.Lease = lb.Lease{Service: l.Service, MAC: l.MAC}
 	}
 	link, ok := c.link(l)
-	err := errors.New("the node that asks has no interface in the network of the server: set spec.dhcp.network")
+	err := errors.New("the node that asks has no interface in the network of the server: set or correct spec.dhcp.network")
 	if ok {
 		l.link = link.Name
 		l.Lease, err = c.Obtain(ctx, dhcp.Request{Link: link.Name, Hostname: source.Hostname(l.Service), Lease: l.Lease, Refuse: func(a netip.Addr) string {

@@ -51,7 +51,7 @@ func TestCases(t *testing.T) {
 		return // not all cases have run
 	}
 	for _, i := range reason.All() {
-		others := []reason.Code{reason.AddressFreeing, reason.LeasePending, reason.LeaseFailed} // of the writer, and of package source
+		others := []reason.Code{reason.AddressFreeing, reason.LeasePending, reason.LeaseFailed, reason.LeaseNotRenewed} // of the writer, and of package source
 		ours := i.Subject == reason.Allocated && !slices.Contains(others, i.Code)
 		if ours = ours || slices.Contains(ofReservations(), i.Code); ours && !seen.seen[i.Code] {
 			t.Errorf("no case has the reason %s", i.Code)

@@ -18,6 +18,7 @@ const (
 	AddressFreeing       Code = "AddressFreeing"
 	LeasePending         Code = "LeasePending"
 	LeaseFailed          Code = "LeaseFailed"
+	LeaseNotRenewed      Code = "LeaseNotRenewed"
 	SharingRefused       Code = "SharingRefused"
 	InvalidRequest       Code = "InvalidRequest"
 	FamilyMismatch       Code = "FamilyMismatch"
@@ -99,6 +100,7 @@ const (
 	NoNodeSelected     Code = "NoNodeSelected"
 	NoInterfaceFound   Code = "NoInterfaceFound"
 	OutsideNetworks    Code = "OutsideNetworks"
+	AddressLeased      Code = "AddressLeased"
 	NoPrefix           Code = "NoPrefix"
 	GatewayUnused      Code = "GatewayUnused"
 	ReservationShort   Code = "ReservationIncomplete"
@@ -122,6 +124,7 @@ func list() []Info {
 		{AddressFreeing, Allocated, false, "The controller is taking the address, or an address that counts for the same quota, from another Service.", "Wait a moment. If the reason stays, the controller cannot update the Service that the message names: see the log of the controller."},
 		{LeasePending, Allocated, false, "The pool asks the DHCP server for an address.", "Wait a few seconds."},
 		{LeaseFailed, Allocated, false, "No DHCP server answers, or it offers an address that the Service cannot have. Herald asks again every 10 seconds.", "Do what the message says. status.dhcp of the pool has the MAC address to look for in the log of the server."},
+		{LeaseNotRenewed, Allocated, true, "The Service has an address from DHCP, but will lose it, because its lease is not renewed. The message says when, and why.", "Before the lease ends, see that the DHCP server answers the nodes. status.dhcp of the pool has the MAC address to look for in its log."},
 		{SharingRefused, Allocated, false, "The Service wants to share an address, but its sharing key, ports or Pods do not fit. The message names the other Service, and the rule.", "Change what the message names, in one of the two Services, or let the Service have an address of its own."},
 		{InvalidRequest, Allocated, false, "An annotation or spec.loadBalancerIP of the Service is invalid.", "Correct the value that the message names."},
 		{FamilyMismatch, Allocated, false, "The Service asks for addresses of other families than it has.", "Ask only for families in spec.ipFamilies. With RequireDualStack, ask for one address of each."},
@@ -179,9 +182,10 @@ func list() []Info {
 		{BadField, Object, false, "A field has an invalid value.", "Correct the value that the message names."},
 		{NoNodeSelected, Object, false, "The advertisement selects no node, so it announces nothing.", "Correct nodeSelectors, or label a node."},
 		{NoInterfaceFound, Object, false, "No node that the L2Advertisement selects has one of its interfaces up, so it announces nothing.", "Correct interfaces. Without interfaces, Herald uses all of them."},
+		{AddressLeased, Object, true, "Another pool has leased an address of this pool, so a DHCP server gives out addresses of its range. This pool leaves that address out.", "Take the addresses of the pool out of the range of the DHCP server, or the other way round."},
 		{GatewayUnused, Object, true, "The L2Advertisement names a gateway, but the speakers may not set rules, so replies take the routes of the node.", "Set speaker.netAdmin: true in the values of the chart."},
 		{NoPrefix, Object, false, "The pool follows an IPv6 prefix, and most nodes do not have one yet. This lasts some seconds after you have created the pool.", "Let the nodes accept router advertisements: with forwarding, that needs accept_ra=2. Check spec.ipv6Prefix.within."},
-		{OutsideNetworks, Object, true, "The pool is announced with ARP and NDP only, but no node has an interface in its network.", "If clients have no route to a node, use addresses of the network of the nodes, or announce the pool with BGP."},
+		{OutsideNetworks, Object, true, "No node has an interface in the network of the pool, although the pool is announced with ARP and NDP only, or asks a DHCP server there.", "If clients have no route to a node, use addresses of the network of the nodes, or announce the pool with BGP. With DHCP, correct spec.dhcp.network."},
 
 		{AddressOutsidePool, Object, false, "An address of the IPReservation is in no pool that its namespace may use.", "Choose another address, or change serviceAllocation of the pool."},
 		{ReservedByOther, Object, false, "Another IPReservation has an address that this one wants.", "Choose another address, or delete the other IPReservation."},

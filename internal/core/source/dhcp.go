@@ -81,8 +81,8 @@ func (x *lender) settle(r *Result, d *ipam.Decision, svc *lb.Service) {
 	}
 	a, p := d.Addresses[at], &x.pools[i]
 	if l := find(p.DHCP.Leases, func(l lb.Lease) bool { return l.Address == a }); l.Address == a {
-		if l.Problem != "" {
-			d.Reason.Text += fmt.Sprintf("; its lease ends at %s, and is not renewed: %s", l.Until.UTC().Format(time.RFC3339), l.Problem)
+		if l.Problem != "" && d.Reason.Good() {
+			d.Reason = reason.New(reason.LeaseNotRenewed, "%s; its lease ends at %s, and is not renewed: %s", d.Reason.Text, l.Until.UTC().Format(time.RFC3339), l.Problem)
 		}
 		return
 	}
@@ -121,7 +121,7 @@ func find[T any](list []T, is func(T) bool) (out T) {
 }
 
 // nextLeases lists the leases that Services use or wait for, with the newest that is known of each. It also returns when
-// the turn of the client ends; zero: never.
+// the turn of the client ends, or a renewal is overdue; zero: never.
 func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now time.Time) (*lb.DHCPSource, time.Time) {
 	next, used := *p.DHCP, map[netip.Addr]bool{}
 	for i := range r.Services {
@@ -155,12 +155,23 @@ func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now 
 				l.Address, l.Server, l.Since, l.Until = said.Address, said.Server, said.Since, said.Until
 			}
 		}
+		// The word of the client counts even if it is of no use: its clock may be slow.
+		if last := cmp.Or(said, *l); l.Problem == "" && !last.Since.IsZero() {
+			if at := overdue(last); now.Before(at) {
+				until = sooner(until, at)
+			} else {
+				l.Problem = "no speaker has asked in time: see that one runs in the network of the lease, and that the clocks of the nodes are right"
+			}
+		}
 		if !l.Valid(now) {
 			*l = lb.Lease{Service: l.Service, MAC: l.MAC, Problem: l.Problem}
 		}
 	}
 	return &next, until
 }
+
+// overdue returns when a lease should long have been renewed: T2 of RFC 2131 section 4.4.5.
+func overdue(l lb.Lease) time.Time { return l.Until.Add(-l.Until.Sub(l.Since) / 8) }
 
 // forgotten returns leases for the addresses that Services have from a pool without a status: the pool was created again.
 func forgotten(s *lb.Snapshot, p *lb.Pool, until time.Time) (out []lb.Lease) {
@@ -206,8 +217,12 @@ func choose(p *lb.DHCPSource, witnesses []Witness, now time.Time) (_ Witness, un
 }
 
 // Fits reports whether the server may be in a network of a node. leased is an address that the server has given, if there is one.
+// A lease is renewed in its own network, so a mistake in the network of the pool ends none.
 func Fits(p *lb.DHCPSource, leased netip.Addr, network netip.Prefix) bool {
-	return network.Addr().Is4() && (!p.Network.IsValid() || p.Network.Overlaps(network)) && (!leased.IsValid() || network.Contains(leased))
+	if leased.IsValid() {
+		return network.Contains(leased)
+	}
+	return network.Addr().Is4() && (!p.Network.IsValid() || p.Network.Overlaps(network))
 }
 
 // mac makes up the MAC address by which a server knows a Service. It is never that of a node: some servers then mix up their leases,
@@ -239,7 +254,7 @@ func Refuse(s *lb.Snapshot, pool *lb.Pool, l *lb.Lease, a netip.Addr) string {
 		return fmt.Sprintf("it is in pool %q: take it out of the range of the server", other.Name)
 	case twin.MAC != "":
 		return fmt.Sprintf("Service %s has it: the server must tell clients apart by their identifier", twin.Service)
-	case pool.DHCP.Network.IsValid() && !pool.DHCP.Network.Contains(a):
+	case pool.DHCP.Network.IsValid() && !pool.DHCP.Network.Contains(a) && a != l.Address:
 		return "it is not in spec.dhcp.network"
 	}
 	return ""

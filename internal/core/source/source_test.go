@@ -267,13 +267,13 @@ func TestLifeOfALease(t *testing.T) {
 	w.answer(2, "a", "192.168.2.51", "")
 	w.has("a", "192.168.2.51")
 	w.happened("+192.168.2.51 -192.168.2.50")
-	ends := w.again
+	ends := w.now.Add(time.Hour)
 	w.answer(2, "a", "", "no server")
-	if w.has("a", "192.168.2.51"); !strings.Contains(w.decision("a").Reason.Text, "is not renewed: no server") {
+	if w.has("a", "192.168.2.51"); w.decision("a").Reason.Code != reason.LeaseNotRenewed || !strings.Contains(w.decision("a").Reason.Text, "no server") {
 		t.Errorf("it says %s", w.decision("a").Reason)
 	}
 
-	if s, next := source.Unexpired(&w.Snapshot, w.now); len(s.Services[0].Assigned) != 1 || next != w.now.Add(time.Hour) || next != ends {
+	if s, next := source.Unexpired(&w.Snapshot, w.now); len(s.Services[0].Assigned) != 1 || next != ends {
 		t.Errorf("a speaker sees %v until %v", s.Services[0].Assigned, next)
 	}
 	w.now = ends
@@ -412,9 +412,61 @@ func TestNetworkChanges(t *testing.T) {
 		w.has("a", "192.168.2.50")
 		w.lists("n1: a b")
 	}
-	w.Pools[0].DHCP.Network, w.nodes[2].Networks = prefixes("10.1.0.0/24")[0], prefixes("10.1.0.0/24")
+}
+
+func TestMistakeInTheNetwork(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	w.Pools[0].DHCP.Network = netip.MustParsePrefix("192.168.3.0/24")
+	for range 4 {
+		w.now = w.now.Add(30 * time.Minute)
+		w.answer(0, "a", "192.168.2.50", "")
+		w.has("a", "192.168.2.50")
+		w.lists("n1: a")
+	}
+	w.add("b", lb.IPv4)
 	w.settle()
-	w.lists("n3: a b")
+	w.answer(0, "b", "192.168.2.51", "")
+	w.has("b", string(reason.LeaseFailed))
+	w.says("b", "not in spec.dhcp.network")
+}
+
+// A lease that is not renewed says so before it ends, also if no speaker reports a problem. Then the other nodes get their turns.
+func TestOverdueLease(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]func(w *world){
+		"the client is stuck":       func(*world) {},
+		"no node is in its network": func(w *world) { w.see(3, 0, "10.0.0.0/24") },
+		"the clock of the client is slow": func(w *world) {
+			w.now = w.now.Add(-2 * time.Hour)
+			w.answer(0, "a", "192.168.2.50", "")
+			w.now = w.now.Add(2 * time.Hour)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := leased(t)
+			fault(w)
+			w.settle()
+			w.now = w.again
+			if w.has("a", "192.168.2.50"); w.decision("a").Reason.Code != reason.LeaseNotRenewed {
+				t.Fatalf("it says %s", w.decision("a").Reason)
+			}
+			w.see(3, 0, "192.168.2.0/24")
+			for range w.nodes {
+				if w.settle(); w.Pools[0].DHCP.Client == "n2" {
+					w.answer(1, "a", "192.168.2.50", "")
+					w.settle()
+				}
+				w.now = w.now.Add(time.Minute)
+			}
+			if w.has("a", "192.168.2.50"); w.decision("a").Reason.Code != reason.AddressAssigned {
+				t.Errorf("it says %s", w.decision("a").Reason)
+			}
+			w.lists("n2: a")
+			w.happened("")
+		})
+	}
 }
 
 func TestNodesTakeTurns(t *testing.T) {

@@ -128,7 +128,7 @@ func (c *converter) kubeVIPPool(data map[string]string, key string, to *v1beta1.
 		c.note("%s is left out: %v.", key, err)
 		return
 	case set(addresses).Contains(netip.IPv4Unspecified()):
-		c.note("%s is left out: it stands for DHCP.", key)
+		c.note("%s is left out: it stands for DHCP. A pool with spec.dhcp does the same in Herald, with leases of its own.", key)
 		return
 	}
 	for _, p := range set(addresses).Prefixes() {

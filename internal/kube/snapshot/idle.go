@@ -83,8 +83,12 @@ func (x *speakers) mayHave(nodes []lb.NodeName, names []string) bool {
 }
 
 // reachable notes a range of a pool that is announced with ARP and NDP only, although no node
-// is in its network. That may be meant: a router may have a route to a node.
+// is in its network. That may be meant: a router may have a route to a node. It also notes a DHCP server that no node can ask.
 func (x *speakers) reachable(b *builder, s *lb.Snapshot, p *lb.Pool) {
+	if p.DHCP != nil && p.DHCP.Network.IsValid() && len(x.networks) > 0 && !slices.ContainsFunc(x.networks, p.DHCP.Network.Overlaps) {
+		(&subject{b: b, kind: KindPool, name: p.Name}).note(reason.OutsideNetworks, "spec.dhcp.network", p.DHCP.Network.String(),
+			"no node has an interface in this network, so the pool gets no new leases")
+	}
 	if p.Frozen || p.Prefix != nil || p.DHCP != nil || len(x.networks) == 0 ||
 		!slices.ContainsFunc(s.L2Advertisements, func(ad lb.L2Advertisement) bool { return ad.SelectsPool(p.Name) }) ||
 		slices.ContainsFunc(s.BGPAdvertisements, func(ad lb.BGPAdvertisement) bool { return ad.SelectsPool(p.Name) }) {

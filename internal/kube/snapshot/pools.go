@@ -19,19 +19,24 @@ import (
 // pools turns the objects, oldest first, into pools by name.
 func (b *builder) pools(objs []*v1beta1.IPAddressPool) []lb.Pool {
 	out := make([]lb.Pool, 0, len(objs))
-	var taken []claim
+	var taken, leased []claim
 	for _, plain := range []bool{true, false} { // what the network decides must not freeze a pool
 		for _, obj := range objs {
 			if plain == (obj.Spec.IPv6Prefix == nil && obj.Spec.DHCP == nil) {
-				out = append(out, b.pool(obj, &taken))
+				out = append(out, b.pool(obj, &taken, &leased))
 			}
+		}
+	}
+	for i := range out {
+		if p := &out[i]; p.DHCP == nil {
+			p.Ranges = (&subject{b: b, kind: KindPool, name: p.Name}).unleased(p.Ranges, leased)
 		}
 	}
 	slices.SortFunc(out, func(a, b lb.Pool) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
-func (b *builder) pool(obj *v1beta1.IPAddressPool, taken *[]claim) lb.Pool {
+func (b *builder) pool(obj *v1beta1.IPAddressPool, taken, leased *[]claim) lb.Pool {
 	sub := b.subject(KindPool, obj)
 	p := lb.Pool{
 		Name:          obj.Name,
@@ -45,7 +50,7 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, taken *[]claim) lb.Pool {
 	case obj.Spec.IPv6Prefix != nil:
 		p.Prefix, p.Ranges = sub.follow(obj, taken)
 	case obj.Spec.DHCP != nil:
-		p.DHCP, p.Ranges = sub.lease(obj, taken)
+		p.DHCP, p.Ranges = sub.lease(obj, leased)
 		p.AvoidBuggyIPs = false
 	default:
 		p.Ranges = sub.ranges(obj.Spec.Addresses, taken)

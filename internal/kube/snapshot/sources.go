@@ -55,7 +55,7 @@ func (s *subject) follow(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.Prefix
 	return p, out
 }
 
-// lease reads a pool that leases its addresses. It leaves out those that other pools have.
+// lease reads a pool that leases its addresses. It leaves out those that older pools have leased.
 func (s *subject) lease(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.DHCPSource, []lb.Range) {
 	spec, have := obj.Spec.DHCP, either(obj.Status.DHCP, v1beta1.DHCPStatus{})
 	p := &lb.DHCPSource{Network: prefix(spec.Network), MaxLeases: min(int(cmp.Or(spec.MaxLeases, defaultLeases)), maxLeases), Client: lb.NodeName(have.Client)}
@@ -71,6 +71,27 @@ func (s *subject) lease(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.DHCPSou
 		p.Leases = append(p.Leases, one)
 	}
 	return p, out
+}
+
+// unleased returns the ranges without the addresses that other pools have leased. A pool refuses a lease in the range of another
+// one, so the range came later, and must not take the address from its Service.
+func (s *subject) unleased(ranges []lb.Range, leased []claim) (out []lb.Range) {
+	for _, r := range ranges {
+		for _, l := range leased {
+			if !r.Contains(l.From) {
+				continue
+			}
+			s.note(reason.AddressLeased, "spec.addresses", l.From.String(), "pool %q has leased this address, so this pool leaves it out", l.pool)
+			if r.From != l.From {
+				out = append(out, lb.Range{From: r.From, To: l.From.Prev()})
+			}
+			r.From = l.From.Next()
+		}
+		if r.From.IsValid() && !r.To.Less(r.From) {
+			out = append(out, r)
+		}
+	}
+	return out
 }
 
 // clusterID returns the UID of the namespace kube-system, which lasts as long as the cluster.

@@ -32,7 +32,7 @@ func TestSources(t *testing.T) {
 		"old is taken":     {follows, `ipv6Prefix: {current: "2001:2::/64", old: "2001:db8::/64"}`, "[2001:2::1-2001:2::9]", ""},
 		"long suffixes":    {`ipv6Prefix: {suffixes: "::1-::1:0:0:0:0"}`, `{}`, "[]", reason.BadAddress},
 		"within IPv4":      {`ipv6Prefix: {suffixes: "::1-::9", within: 10.0.0.0/8}`, `ipv6Prefix: {current: "2001:2::/64"}`, "[2001:2::1-2001:2::9]", reason.BadAddress},
-		"leases":           {`dhcp: {}`, `dhcp: {leases: [{address: 192.0.2.99}, {address: 192.0.2.1}, {}, {address: 192.0.2.50}]}`, "[192.0.2.50 192.0.2.99]", ""},
+		"leases":           {`dhcp: {}`, `dhcp: {leases: [{address: 192.0.2.99}, {}, {address: 192.0.2.50}]}`, "[192.0.2.50 192.0.2.99]", ""},
 		"DHCP in IPv6":     {`dhcp: {network: "fd00::/64"}`, `{}`, "[]", reason.BadAddress},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -49,6 +49,21 @@ func TestSources(t *testing.T) {
 				t.Errorf("got %+v and %v, want %s and %q", s.Pools, problems, c.ranges, c.problem)
 			}
 		})
+	}
+}
+
+// TestPoolOverLeases: a range that comes later takes no leased address, and says so.
+func TestPoolOverLeases(t *testing.T) {
+	t.Parallel()
+	leasing, plain := pool(t, "a", 1, `dhcp: {}`), pool(t, "b", 9, `addresses: [192.0.2.1-192.0.2.9, 192.0.2.20/32, 192.0.2.30/31]`)
+	leasing.Status = spec[v1beta1.IPAddressPoolStatus](t, `dhcp: {leases: [{address: 192.0.2.20}, {address: 192.0.2.5}, {address: 192.0.2.1}, {address: 192.0.2.9}]}`)
+	s, problems := snapshot.Build(snapshot.Objects{Pools: []*v1beta1.IPAddressPool{leasing, plain}}, snapshot.Options{Namespace: ns})
+	const want = "[192.0.2.1 192.0.2.5 192.0.2.9 192.0.2.20] [192.0.2.2-192.0.2.4 192.0.2.6-192.0.2.8 192.0.2.30-192.0.2.31]"
+	if got := fmt.Sprint(s.Pools[0].Ranges, s.Pools[1].Ranges); got != want || s.Pools[0].Frozen || s.Pools[1].Frozen {
+		t.Errorf("got %+v, want %s", s.Pools, want)
+	}
+	if len(problems) != 4 || problems[0].Name != "b" || problems[0].Reason.Code != reason.AddressLeased {
+		t.Errorf("the problems are %v", problems)
 	}
 }
 

@@ -17,7 +17,7 @@ func TestEventOfReason(t *testing.T) {
 	want := map[reason.Code]string{
 		reason.AddressAssigned: "", reason.AddressKept: "", reason.AddressFreeing: "", reason.ServiceDeleting: "", reason.OtherLoadBalancer: "",
 		reason.InvalidRequest: "LoadBalancerFailed", reason.FamilyMismatch: "LoadBalancerFailed", reason.HeadlessService: "LoadBalancerFailed",
-		reason.SecondFamilyMissing: "AdditionalAssignFailed", reason.LeasePending: "",
+		reason.SecondFamilyMissing: "AdditionalAssignFailed", reason.LeasePending: "", reason.LeaseNotRenewed: "LeaseNotRenewed",
 	}
 	for _, info := range reason.All() {
 		if info.Subject != reason.Allocated {

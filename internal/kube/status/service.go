@@ -348,6 +348,8 @@ func serviceEvents(obj *corev1.Service, d *ipam.Decision, news bool) []Event {
 	case reason.AddressFreeing, reason.LeasePending, reason.ServiceDeleting: // nothing is wrong
 	case reason.InvalidRequest, reason.FamilyMismatch, reason.HeadlessService:
 		failed(api.EventLoadBalancerFailed, "Invalid request of")
+	case reason.LeaseNotRenewed:
+		failed(api.EventLeaseNotRenewed, "Failed to renew the lease of")
 	case reason.SecondFamilyMissing:
 		failed(api.EventAdditionalAssignFailed, "Failed to allocate an additional IP for")
 	default:
