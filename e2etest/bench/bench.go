@@ -105,6 +105,12 @@ func groups() []group {
 			run:   kernelRules,
 		},
 		{
+			title: "an IPv6 prefix that changes",
+			names: []string{"prefix_change_s_max"},
+			lab:   &lab.Options{Nodes: 3, Families: "dual"},
+			run:   prefixChanges,
+		},
+		{
 			title: "established connections through a router",
 			names: []string{"bgp_broken_connections_upgrade"},
 			lab:   &lab.Options{Nodes: 2, Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: regexp.MustCompile(`.* bfd .*\n`).ReplaceAllString(bgpRouterConfig, "")}}},

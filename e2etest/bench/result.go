@@ -39,6 +39,7 @@ func Targets() []Target {
 		{"l2_move_broken_connections", 0},
 		{"l2_wake_ms_p50", 1000},
 		{"rules_cost_percent", 3},
+		{"prefix_change_s_max", 5},
 		{"vip_node_death_ms_p50", 500},
 		{"vip_watch_resumes_ms_p50", 2000},
 		{"vip_apiserver_killed_ms_p50", 1000},
