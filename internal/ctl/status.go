@@ -350,6 +350,9 @@ func (s *Status) pools(v *View) {
 	for i := range v.ipam.Pools {
 		p := &v.ipam.Pools[i]
 		s.Pools = append(s.Pools, PoolFill{p.Name, fill(p.IPv4), fill(p.IPv6)})
+		if slices.ContainsFunc(v.snap.Pools, func(x lb.Pool) bool { return x.Name == p.Name && x.Frozen }) {
+			continue // it gives out nothing, and says why
+		}
 		for _, f := range []struct {
 			family lb.Family
 			fill   FamilyFill
