@@ -12,7 +12,7 @@ imagePullSecrets: []
 loadBalancerClass: ""
 
 # -- Make the pool "default" of these addresses, and announce it with ARP and NDP: a range such as 192.168.2.130-192.168.2.140, a
-# CIDR, or a list of these.
+# CIDR, or a list of these: --set 'addresses={192.168.2.128/28,fd00::/120}'.
 addresses: []
 # -- Make the pool "dhcp", which leases its addresses from the DHCP server of the nodes' network, and announce it with ARP.
 dhcp: false

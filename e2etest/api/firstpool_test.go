@@ -30,4 +30,8 @@ func TestFirstPool(t *testing.T) {
 	if second, specs := with("upgrade", "{192.168.2.128/28,fd00::/120}"); second != first || !strings.Contains(specs, `["192.168.2.128/28","fd00::/120"]`) {
 		t.Errorf("the objects %s have become %s: %s", first, second, specs)
 	}
+	notes, err := c.run(t, helm, "upgrade", "herald", root+"/charts/herald", "--namespace=default", "--set=dhcp=true")
+	if c.must(t, err); !strings.Contains(notes, `the pool "default" is still there`) {
+		t.Errorf("without the value addresses, the notes are:\n%s", notes)
+	}
 }

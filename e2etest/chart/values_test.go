@@ -36,6 +36,8 @@ func TestSchemaRejects(t *testing.T) {
 		{"speaker.excludeInterfaces.patterns={^(}", "/speaker/excludeInterfaces/patterns/0"},
 		{"speaker.updateStrategy.type=Recreate", "/speaker/updateStrategy/type"},
 		{"speaker.tolerations[0].effect=NoWay", "/speaker/tolerations/0/effect"},
+		{"addresses=192.168.2.130-140", `addresses has "192.168.2.130-140": want a range`},
+		{"addresses={fd00::/120,192.168.2.130}", `addresses has "192.168.2.130": want a range`},
 		{"speaker.failoverAfter=3", "/speaker/failoverAfter"},
 		{"speaker.failoverAfter=100ms", "from 250ms to 10s"},
 		{"speaker.failoverAfter=30s", "from 250ms to 10s"},

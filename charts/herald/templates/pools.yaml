@@ -3,7 +3,16 @@ Helm cannot create an object together with its CustomResourceDefinition. So at f
 carry the marks of the release, so the next upgrade adopts them. Like all pools, they outlive "helm uninstall".
 */}}
 {{- $pools := dict }}
-{{- with .Values.addresses }}{{ $_ := set $pools "default" (dict "addresses" (kindIs "string" . | ternary (list .) .)) }}{{ end }}
+{{- with .Values.addresses }}
+{{- $ranges := kindIs "string" . | ternary (list .) . }}
+{{- range $ranges }}
+{{- /* The API server knows more mistakes, but tells of them only when all else is installed. */}}
+{{- if not (regexMatch `^(IP/\d+|IP-IP)$` (regexReplaceAll `[[:xdigit:]]*:[[:xdigit:]:.]*|(\d+\.){3}\d+` (nospace .) "IP")) }}
+{{- fail (printf "addresses has %q: want a range such as 192.168.2.130-192.168.2.140, or a CIDR such as 192.168.2.128/28" .) }}
+{{- end }}
+{{- end }}
+{{- $_ := set $pools "default" (dict "addresses" $ranges) }}
+{{- end }}
 {{- if .Values.dhcp }}{{ $_ := set $pools "dhcp" (dict "dhcp" dict) }}{{ end }}
 {{- $first := and .Values.crds.enabled (not (.Capabilities.APIVersions.Has "metallb.io/v1beta1/IPAddressPool")) }}
 {{- range $name, $pool := $pools }}
