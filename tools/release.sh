@@ -29,7 +29,7 @@ bin/helm package "$stage/herald" --destination "$out"
 chart=$out/herald-${version#v}.tgz
 touch -d "$time" "$chart"
 plain=()
-[[ $registry != 127.0.0.1:* ]] || plain=(--plain-http)
+[[ $registry != 127.0.0.1:* && $registry != localhost:* ]] || plain=(--plain-http)
 bin/helm push "$chart" "oci://$registry/charts" "${plain[@]}"
 
 # The same without Helm: what config/default has, in one file.

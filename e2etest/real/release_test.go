@@ -57,15 +57,19 @@ func TestRelease(t *testing.T) {
 	v.run("node1", "sh", "-c", `mkdir -p "$0" && echo "server = \"http://$1\"" >"$0/hosts.toml"`, "/run/lab-node/registries/"+host, host)
 
 	v.run("cp", "helm", "install", "herald", "oci://"+host+"/herald/charts/herald", "--plain-http",
-		"--version="+strings.TrimPrefix(releaseVersion, "v"), "--namespace=metallb-system", "--wait", "--timeout=2m")
+		"--version="+strings.TrimPrefix(releaseVersion, "v"), "--namespace=metallb-system", "--set=addresses=192.168.2.130-192.168.2.140")
 	v.contains(host+"/herald/speaker:"+releaseVersion, "kubectl", "get", "pods", "-n", "metallb-system", "-o", "yaml")
+	v.run("cp", "kubectl", "create", "deployment", "my-lb", "--image=nginx", "--port=80")
+	v.run("cp", "kubectl", "expose", "deployment", "my-lb", "--type=LoadBalancer")
+	v.contains("pod=my-lb-", "client1:curl", "-sS", "-m2", "http://192.168.2.130/")
+
+	// The same without Helm.
+	v.run("cp", "helm", "uninstall", "herald", "--namespace=metallb-system", "--wait")
+	v.run("cp", "kubectl", "delete", "service", "my-lb")
+	v.run("cp", "kubectl", "delete", "--namespace=metallb-system", "ipaddresspools,l2advertisements", "--all")
+	v.run("cp", "kubectl", "apply", "--server-side", "-f", filepath.Join(dir, "herald.yaml"))
 	v.service()
 	v.heraldctl(dir)
-	// The same objects without Helm.
-	v.run("cp", "helm", "uninstall", "herald", "--namespace=metallb-system", "--wait")
-	v.run("cp", "kubectl", "apply", "--server-side", "--force-conflicts", "-f", filepath.Join(dir, "herald.yaml"))
-	v.run("cp", "kubectl", "rollout", "status", "--namespace=metallb-system", "daemonset/herald-speaker", "--timeout=60s")
-	v.contains("Announcing", "kubectl", "get", "service", "web", "-o", "yaml")
 }
 
 // release returns the directory with the files of a release.
