@@ -91,6 +91,7 @@ func (r *Resolver) Resolve(s *lb.Snapshot, routes func() []Gateway, states []Ses
 			out.Peers = append(out.Peers, peer)
 		}
 	}
+	slices.SortStableFunc(fresh, func(a, b lb.Peer) int { return a.Created.Compare(b.Created) }) // a new Pod knows none
 	for _, one := range fresh {
 		if other := rival(out.Peers, &one); other != "" {
 			one.Problem = fmt.Sprintf("BGPPeer %q has the session of this node with %s: delete that one when you are ready", other, one.Address)
@@ -110,7 +111,8 @@ func rival(peers []lb.Peer, session *lb.Peer) string {
 	for i := range peers {
 		p := &peers[i]
 		twoSources := p.SourceAddress.IsValid() && session.SourceAddress.IsValid() && p.SourceAddress != session.SourceAddress
-		if p.Address == session.Address && p.Port == session.Port && p.VRF == session.VRF && !twoSources {
+		same := p.Address == session.Address || p.Interface != "" && p.Interface == session.Address.Zone()
+		if same && p.Port == session.Port && p.VRF == session.VRF && !twoSources {
 			name, _ := SplitName(p.Name)
 			return name
 		}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -114,32 +115,35 @@ func TestGatewayOfAnotherPeer(t *testing.T) {
 	}
 }
 
-// However the other BGPPeer finds the router, the node does not connect twice from what may be one address.
+// However the older BGPPeer finds the router, the node does not connect twice from what may be one address. Nor does a new speaker.
 func TestRivalsOfAGateway(t *testing.T) {
 	t.Parallel()
-	anywhere, own, other := lb.Gateways{Within: networks("0.0.0.0/0")}, netip.MustParseAddr("10.1.0.2"), netip.MustParseAddr("10.1.0.3")
+	const router = "10.0.1.1"
+	anywhere := lb.Gateways{Within: append(networks("0.0.0.0/0"), networks("fe80::/10")...)}
+	own, other := netip.MustParseAddr("10.0.1.2"), netip.MustParseAddr("10.0.1.3")
 	for name, c := range map[string]struct {
-		change func(running, added *lb.Peer)
-		waits  bool
+		gateway string
+		older   lb.Peer
+		source  netip.Addr
+		waits   bool
 	}{
-		"one source address":   {func(running, _ *lb.Peer) { running.SourceAddress = own }, true},
-		"two source addresses": {func(running, added *lb.Peer) { running.SourceAddress, added.SourceAddress = own, other }, false},
-		"another port":         {func(running, _ *lb.Peer) { running.Port++ }, false},
-		"default gateways":     {func(running, _ *lb.Peer) { running.Address, running.Gateways = netip.Addr{}, anywhere }, true},
-		"a label": {func(running, _ *lb.Peer) {
-			running.Address, running.FromNode.Address = netip.Addr{}, lb.NodeValue{Key: "router", Within: anywhere.Within}
-		}, true},
+		"one source address":   {router, lb.Peer{Address: netip.MustParseAddr(router), SourceAddress: own}, netip.Addr{}, true},
+		"two source addresses": {router, lb.Peer{Address: netip.MustParseAddr(router), SourceAddress: own}, other, false},
+		"another port":         {router, lb.Peer{Address: netip.MustParseAddr(router), Port: 1}, netip.Addr{}, false},
+		"default gateways":     {router, lb.Peer{Gateways: anywhere}, netip.Addr{}, true},
+		"a label":              {router, lb.Peer{FromNode: lb.FromNode{Address: lb.NodeValue{Key: "router", Within: anywhere.Within}}}, netip.Addr{}, true},
+		"an interface":         {"fe80::1", lb.Peer{Interface: "eth0"}, netip.Addr{}, true},
 	} {
-		s, r := cluster(), bgp.Resolver{Node: self}
-		added, router := s.Peers[0], s.Peers[0].Address.String()
-		added.Name, added.Address, added.Gateways = "all", netip.Addr{}, anywhere
-		s.Nodes[0].Labels = map[string]string{"router": router}
-		c.change(&s.Peers[0], &added)
-		resolved(&r, &s, router+"%eth0", "")
-		s.Peers = []lb.Peer{added, s.Peers[0]}
-		sessions := resolved(&r, &s, router+"%eth0", "").Sessions
-		if strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`) != c.waits || sessions[1].Problem != "" {
-			t.Errorf("%s: %+v", name, sessions)
+		s, running := cluster(), &bgp.Resolver{Node: self}
+		c.older.Name, s.Nodes[0].Labels = "tor", map[string]string{"router": router}
+		s.Peers = []lb.Peer{c.older}
+		resolved(running, &s, c.gateway+"%eth0", "")
+		s.Peers = []lb.Peer{{Name: "all", Created: time.Unix(1, 0), Gateways: anywhere, SourceAddress: c.source}, c.older}
+		for _, r := range []*bgp.Resolver{running, {Node: self}} {
+			sessions := resolved(r, &s, c.gateway+"%eth0", "").Sessions
+			if strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`) != c.waits || sessions[1].Problem != "" {
+				t.Errorf("%s: %+v", name, sessions)
+			}
 		}
 	}
 }

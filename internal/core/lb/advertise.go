@@ -63,6 +63,7 @@ type LargeCommunity struct {
 // Peer is a router that nodes hold BGP sessions with.
 type Peer struct {
 	Name          string
+	Created       time.Time
 	NodeSelectors []Selector // any of them; nil means every node
 
 	MyASN uint32

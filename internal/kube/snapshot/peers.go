@@ -59,6 +59,7 @@ func (s *subject) peer(obj *v1beta2.BGPPeer) lb.Peer {
 	hold := either(spec.HoldTime, metav1.Duration{Duration: 90 * time.Second}).Duration
 	p := lb.Peer{
 		Name:            obj.Name,
+		Created:         obj.CreationTimestamp.Time,
 		NodeSelectors:   s.selectors("spec.nodeSelectors", spec.NodeSelectors),
 		MyASN:           spec.MyASN,
 		PeerASN:         spec.PeerASN,

@@ -20,7 +20,7 @@ import (
 func TestPeer(t *testing.T) {
 	t.Parallel()
 	base := lb.Peer{
-		Name: "x", MyASN: 64512, PeerASN: 64513, Address: netip.MustParseAddr("192.0.2.1"),
+		Name: "x", Created: peer(t, "x", "{}").CreationTimestamp.Time, MyASN: 64512, PeerASN: 64513, Address: netip.MustParseAddr("192.0.2.1"),
 		Port: 179, HoldTime: 90 * time.Second, KeepaliveTime: 30 * time.Second,
 	}
 	const least = `myASN: 64512, peerASN: 64513, peerAddress: 192.0.2.1`
@@ -82,6 +82,7 @@ func TestPeer(t *testing.T) {
 			if tt.want != nil {
 				p := base
 				tt.want(&p)
+				p.Created = base.Created
 				want = []lb.Peer{p, other}
 			}
 			if tt.problem == "" {
