@@ -16,7 +16,7 @@ func (p *pool) leaveOut(all []lb.Occupied) {
 		if !slices.ContainsFunc(p.Ranges, func(r lb.Range) bool { return r.Contains(o.From) || o.Contains(r.From) }) {
 			continue
 		}
-		if o.Node && slices.Contains(p.Ranges, o.Range) {
+		if o.Node && slices.Contains(p.Ranges, o.Range) && !slices.ContainsFunc(p.Cut, func(r lb.Range) bool { return r.Contains(o.From) }) {
 			p.listed = append(p.listed, o) // the pool lists exactly this address, so it is intended
 			continue
 		}

@@ -101,6 +101,8 @@ type Pool struct {
 	// With Prefix or DHCP, the network decides the Ranges (package source).
 	Prefix *PrefixSource `json:",omitempty"`
 	DHCP   *DHCPSource   `json:",omitempty"`
+	// Cut are the ranges of the object in which other pools have leases. Ranges has only the rest of them.
+	Cut []Range `json:",omitempty"`
 	// Frozen means the object is invalid as it stands now. What was assigned
 	// from it stays assigned, and nothing new is handed out. Ranges may be
 	// empty then.

@@ -197,6 +197,10 @@ func choose(p *lb.DHCPSource, witnesses []Witness, now time.Time) (_ Witness, un
 	reaches := func(w Witness, l lb.Lease) bool {
 		return !w.Dead && slices.ContainsFunc(w.Networks, func(n netip.Prefix) bool { return Fits(p, l.Address, n) })
 	}
+	outside := func(w Witness) bool { return !reaches(w, lb.Lease{}) }
+	if inside := slices.DeleteFunc(slices.Clone(witnesses), outside); len(inside) > 0 { // else the network of the pool is wrong
+		witnesses = inside
+	}
 	// The leases that a node can renew decide. Without any, a lease that has no address yet decides.
 	leases := slices.DeleteFunc(slices.Clone(p.Leases), func(l lb.Lease) bool {
 		return !l.Address.IsValid() || !slices.ContainsFunc(witnesses, func(w Witness) bool { return reaches(w, l) })

@@ -412,6 +412,9 @@ func TestNetworkChanges(t *testing.T) {
 		w.has("a", "192.168.2.50")
 		w.lists("n1: a b")
 	}
+	w.Pools[0].DHCP.Network, w.nodes[2].Networks = prefixes("10.1.0.0/24")[0], prefixes("10.1.0.0/24")
+	w.settle()
+	w.lists("n3: a b")
 }
 
 func TestMistakeInTheNetwork(t *testing.T) {

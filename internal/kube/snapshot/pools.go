@@ -29,7 +29,7 @@ func (b *builder) pools(objs []*v1beta1.IPAddressPool) []lb.Pool {
 	}
 	for i := range out {
 		if p := &out[i]; p.DHCP == nil {
-			p.Ranges = (&subject{b: b, kind: KindPool, name: p.Name}).unleased(p.Ranges, leased)
+			(&subject{b: b, kind: KindPool, name: p.Name}).cut(p, leased)
 		}
 	}
 	slices.SortFunc(out, func(a, b lb.Pool) int { return strings.Compare(a.Name, b.Name) })

@@ -73,10 +73,12 @@ func (s *subject) lease(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.DHCPSou
 	return p, out
 }
 
-// unleased returns the ranges without the addresses that other pools have leased. A pool refuses a lease in the range of another
+// cut takes the addresses that other pools have leased out of a pool. A pool refuses a lease in the range of another
 // one, so the range came later, and must not take the address from its Service.
-func (s *subject) unleased(ranges []lb.Range, leased []claim) (out []lb.Range) {
-	for _, r := range ranges {
+func (s *subject) cut(p *lb.Pool, leased []claim) {
+	var out []lb.Range
+	for _, whole := range p.Ranges {
+		r := whole
 		for _, l := range leased {
 			if !r.Contains(l.From) {
 				continue
@@ -87,11 +89,14 @@ func (s *subject) unleased(ranges []lb.Range, leased []claim) (out []lb.Range) {
 			}
 			r.From = l.From.Next()
 		}
+		if r != whole {
+			p.Cut = append(p.Cut, whole)
+		}
 		if r.From.IsValid() && !r.To.Less(r.From) {
 			out = append(out, r)
 		}
 	}
-	return out
+	p.Ranges = out
 }
 
 // clusterID returns the UID of the namespace kube-system, which lasts as long as the cluster.

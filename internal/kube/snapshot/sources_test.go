@@ -67,6 +67,18 @@ func TestPoolOverLeases(t *testing.T) {
 	}
 }
 
+// TestNodeBesideALease: a pool gives out the address of a node only if it lists just that one, not if just that one is left of a range.
+func TestNodeBesideALease(t *testing.T) {
+	t.Parallel()
+	leasing, plain := pool(t, "a", 1, `dhcp: {}`), pool(t, "b", 9, `addresses: [192.0.2.1-192.0.2.9]`)
+	leasing.Status = spec[v1beta1.IPAddressPoolStatus](t, `dhcp: {leases: [{address: 192.0.2.2}]}`)
+	nodes := spec[[]*corev1.Node](t, `[{metadata: {name: n1}, status: {addresses: [{type: InternalIP, address: 192.0.2.1}]}}]`)
+	s, _ := snapshot.Build(snapshot.Objects{Nodes: nodes, Pools: []*v1beta1.IPAddressPool{leasing, plain}}, snapshot.Options{Namespace: ns})
+	if use := source.Plan(s).Pools[1]; len(use.Occupied) != 1 || use.IPv4.Total != 7 {
+		t.Errorf("the pool has %+v", use)
+	}
+}
+
 // TestOneOfTwoNodes: one node decides the prefix only if the other node has no speaker.
 func TestOneOfTwoNodes(t *testing.T) {
 	t.Parallel()

@@ -89,7 +89,7 @@ func Overwritten(obj *corev1.Service) string {
 
 func overwritten(obj *corev1.Service, annotations bool) string {
 	c, have := meta.FindStatusCondition(obj.Status.Conditions, api.ConditionAllocated), snapshot.Assigned(obj)
-	if c == nil || c.Reason != string(reason.AddressAssigned) {
+	if c == nil || c.Reason != string(reason.AddressAssigned) && c.Reason != string(reason.LeaseNotRenewed) {
 		return ""
 	}
 	if ingress := obj.Status.LoadBalancer.Ingress; len(have) == 0 && len(ingress) > 0 || slices.ContainsFunc(ingress, isProxy) {
