@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/pace"
 )
 
 // Times of a Machine.
@@ -162,13 +163,7 @@ func (m *Machine) Tick(now time.Time) {
 }
 
 // Next returns when Tick is due, or the zero time.
-func (m *Machine) Next() time.Time {
-	silent, send := m.SilentAt(), m.sendAt()
-	if silent.IsZero() || !send.IsZero() && send.Before(silent) {
-		return send
-	}
-	return silent
-}
+func (m *Machine) Next() time.Time { return pace.Earlier(m.SilentAt(), m.sendAt()) }
 
 // SilentAt is when the router has been silent for too long, or the zero time.
 func (m *Machine) SilentAt() time.Time {

@@ -161,7 +161,7 @@ func (p *planner) routesFor(s *Session) []Route {
 		}
 	}
 	list := make([]Route, 0, len(sources))
-	for _, prefix := range slices.SortedFunc(maps.Keys(sources), comparePrefix) {
+	for _, prefix := range slices.SortedFunc(maps.Keys(sources), netip.Prefix.Compare) {
 		list = append(list, Route{Prefix: prefix, Attributes: p.attributes(sources[prefix], p.in.Draining && !s.Key.GracefulRestart)})
 	}
 	return list

@@ -131,7 +131,7 @@ func (x *familyHop) announcements(routes []Route) []Message {
 func diff(before, after []Route) (gone []netip.Prefix, news []Route) {
 	i := 0
 	for _, r := range after {
-		for i < len(before) && comparePrefix(before[i].Prefix, r.Prefix) < 0 {
+		for i < len(before) && before[i].Prefix.Compare(r.Prefix) < 0 {
 			gone = append(gone, before[i].Prefix)
 			i++
 		}
@@ -148,12 +148,4 @@ func diff(before, after []Route) (gone []netip.Prefix, news []Route) {
 		gone = append(gone, before[i].Prefix)
 	}
 	return gone, news
-}
-
-// comparePrefix orders prefixes by address, then length.
-func comparePrefix(a, b netip.Prefix) int {
-	if c := a.Addr().Compare(b.Addr()); c != 0 {
-		return c
-	}
-	return a.Bits() - b.Bits()
 }

@@ -7,6 +7,8 @@ import (
 	"hash/fnv"
 	"net/netip"
 	"time"
+
+	"github.com/heraldlb/herald/internal/core/pace"
 )
 
 // plan is the schedule of a target: first the burst (Config.Repeats), then the slow refresh. While probing, step counts
@@ -52,11 +54,7 @@ func (m *Machine) advance(now time.Time, t *target) {
 }
 
 // wakeBy makes Next return this time or an earlier one. The zero time changes nothing.
-func (m *Machine) wakeBy(at time.Time) {
-	if !at.IsZero() && (m.next.IsZero() || at.Before(m.next)) {
-		m.next = at
-	}
-}
+func (m *Machine) wakeBy(at time.Time) { m.next = pace.Earlier(m.next, at) }
 
 // refreshGrid groups refreshes by the second, because waking up the process costs more than sending a packet.
 const refreshGrid = time.Second

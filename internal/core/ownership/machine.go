@@ -141,7 +141,7 @@ func (m *Machine) Next() time.Time {
 		return m.now.Add(members.Interval)
 	}
 	if due, _, ok := m.agenda.First(); ok {
-		return earlier(m.members.Next(), m.planned.Add(due))
+		return pace.Earlier(m.members.Next(), m.planned.Add(due))
 	}
 	return m.members.Next()
 }
@@ -402,17 +402,6 @@ func probed(a l2.Address) bool { return a.Probe != l2.NoProbe }
 func (m *Machine) alive(node lb.NodeName) bool {
 	_, alive := m.members.Alive(node)
 	return alive || node == m.cfg.Self
-}
-
-// earlier returns the earlier of two times, of which the zero time is none.
-func earlier(a, b time.Time) time.Time {
-	if b.IsZero() || a.IsZero() {
-		return cmp.Or(a, b)
-	}
-	if b.Before(a) {
-		return b
-	}
-	return a
 }
 
 // Status returns what this node has to say of the others. Callers must not change it.

@@ -8,6 +8,14 @@ import (
 	"time"
 )
 
+// Earlier returns the earlier of two times, of which the zero time is none.
+func Earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
 // Bucket is a token bucket. It is full at first.
 type Bucket struct {
 	// Rate is how many tokens it gains in a second, and Size how many it holds.

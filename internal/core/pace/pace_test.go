@@ -9,6 +9,16 @@ import (
 	"github.com/heraldlb/herald/internal/core/pace"
 )
 
+func TestEarlier(t *testing.T) {
+	t.Parallel()
+	none, first, second := time.Time{}, time.Unix(1, 0), time.Unix(2, 0)
+	for _, c := range [][3]time.Time{{none, none, none}, {none, first, first}, {first, none, first}, {first, second, first}, {second, first, first}} {
+		if got := pace.Earlier(c[0], c[1]); got != c[2] {
+			t.Errorf("of %v and %v: got %v", c[0], c[1], got)
+		}
+	}
+}
+
 func TestBucket(t *testing.T) {
 	t.Parallel()
 	b, start := pace.Bucket{Rate: 10, Size: 5}, time.Unix(1, 0)

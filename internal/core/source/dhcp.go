@@ -13,6 +13,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -158,7 +159,7 @@ func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now 
 		// The word of the client counts even if it is of no use: its clock may be slow.
 		if last := cmp.Or(said, *l); l.Problem == "" && !last.Since.IsZero() {
 			if at := overdue(last); now.Before(at) {
-				until = sooner(until, at)
+				until = pace.Earlier(until, at)
 			} else {
 				l.Problem = "no speaker has asked in time: see that one runs in the network of the lease, and that the clocks of the nodes are right"
 			}
@@ -271,7 +272,7 @@ func Unexpired(s *lb.Snapshot, now time.Time) (_ *lb.Snapshot, next time.Time) {
 	for i := range s.Pools {
 		for _, l := range cmp.Or(s.Pools[i].DHCP, &lb.DHCPSource{}).Leases {
 			if l.Valid(now) {
-				next = sooner(next, l.Until)
+				next = pace.Earlier(next, l.Until)
 			} else if s.Pools[i].Contains(l.Address) {
 				ended[l.Address] = true
 			}

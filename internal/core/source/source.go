@@ -9,13 +9,13 @@
 package source
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/pace"
 )
 
 // Result is the plan for all pools.
@@ -87,24 +87,16 @@ func Next(s *lb.Snapshot, r *Result, witnesses []Witness, now time.Time) (pools 
 		p := &pools[i]
 		if p.Prefix != nil {
 			p.Prefix = nextPrefix(*p.Prefix, witnesses, now)
-			again = sooner(again, p.Prefix.OldUntil)
+			again = pace.Earlier(again, p.Prefix.OldUntil)
 		}
 		if p.DHCP != nil {
 			var until time.Time
 			p.DHCP, until = nextLeases(s, p, r, witnesses, now)
-			again = sooner(again, until)
+			again = pace.Earlier(again, until)
 			for _, l := range p.DHCP.Leases {
-				again = sooner(again, l.Until)
+				again = pace.Earlier(again, l.Until)
 			}
 		}
 	}
 	return pools, again
-}
-
-// sooner returns the first of two times; zero is never.
-func sooner(a, b time.Time) time.Time {
-	if a.IsZero() || b.Before(a) {
-		return cmp.Or(b, a)
-	}
-	return a
 }

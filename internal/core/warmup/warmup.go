@@ -33,6 +33,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/pace"
 )
 
 // Delay is how long a node must be a candidate to count as ready: the interval
@@ -74,11 +75,8 @@ func (m *Machine) Apply(now time.Time, groups []announce.Group) (out []announce.
 	}
 	out = slices.Clone(groups)
 	for i := range out {
-		if !out[i].Local {
-			continue
-		}
-		if until := m.order(now, before, &out[i]); !until.IsZero() && (next.IsZero() || until.Before(next)) {
-			next = until
+		if out[i].Local {
+			next = pace.Earlier(next, m.order(now, before, &out[i]))
 		}
 	}
 	return out, next
@@ -91,8 +89,8 @@ func (m *Machine) order(now time.Time, before map[membership]time.Time, g *annou
 	within := func(key membership, limit time.Duration) bool {
 		m.since[key] = cmp.Or(before[key], now)
 		end := m.since[key].Add(limit)
-		if now.Before(end) && (until.IsZero() || end.Before(until)) {
-			until = end
+		if now.Before(end) {
+			until = pace.Earlier(until, end)
 		}
 		return now.Before(end)
 	}
