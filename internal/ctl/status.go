@@ -284,6 +284,8 @@ func (s *Status) services(v *View) {
 		}
 		if why := decision(&v.ipam, svc.Key).Reason; why.Code == reason.LeaseNotRenewed {
 			s.problem("Service "+svc.Key.String(), why.Code, "%s", why.Text)
+		} else if !why.Good() && len(svc.Assigned) > 0 { // it keeps an address, but not the one that it asks for
+			s.warning("Service "+svc.Key.String(), why.Code, "%s", why.Text)
 		}
 		if why, bad := v.whyUnreachable(svc, reached[svc.Key], condition(v.objects[svc.Key], api.ConditionAnnounced)); bad {
 			s.problem("Service "+svc.Key.String(), why.Code, "%s", why.Text)
