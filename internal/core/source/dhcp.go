@@ -30,12 +30,12 @@ const grace = 5 * time.Minute
 type lender struct {
 	pools    []lb.Pool
 	occupied []lb.Occupied
-	given    map[netip.Addr]bool // placeholders
+	given    map[netip.Addr]lb.ServiceKey // of the Services that share a placeholder, the one whose name the lease has
 }
 
 // lend gives each lease that nobody uses to its Service, and fills the pools up with placeholders.
 func lend(s *lb.Snapshot) *lender {
-	x := &lender{s.Pools, s.Occupied, map[netip.Addr]bool{}}
+	x := &lender{s.Pools, s.Occupied, map[netip.Addr]lb.ServiceKey{}}
 	used, services := map[netip.Addr]bool{}, map[lb.ServiceKey]*lb.Service{}
 	for i := range s.Services {
 		services[s.Services[i].Key] = &s.Services[i]
@@ -87,8 +87,8 @@ func (x *lender) settle(r *Result, d *ipam.Decision, svc *lb.Service) {
 		}
 		return
 	}
-	if !x.given[a] {
-		x.given[a], r.Waiting[p.Name] = true, append(r.Waiting[p.Name], d.Key)
+	if _, shared := x.given[a]; !shared {
+		x.given[a], r.Waiting[p.Name] = d.Key, append(r.Waiting[p.Name], d.Key)
 		r.Pools[i].IPv4.Assigned--
 	}
 	r.Pools[i].Services--
@@ -96,7 +96,7 @@ func (x *lender) settle(r *Result, d *ipam.Decision, svc *lb.Service) {
 	if len(d.Addresses) == 0 || svc.FamilyPolicy == lb.RequireDualStack && slices.Contains(d.Added, d.Addresses[0]) {
 		d.Addresses, d.Pools, d.SharingTerms = nil, nil, ""
 	}
-	switch l := find(p.DHCP.Leases, func(l lb.Lease) bool { return l.Service == d.Key }); {
+	switch l := find(p.DHCP.Leases, func(l lb.Lease) bool { return l.Service == x.given[a] }); {
 	case p.DHCP.Client == "" && l.MAC != "":
 		d.Reason = reason.New(reason.LeaseFailed, "no speaker can ask for pool %q: none runs, or no node is in spec.dhcp.network", p.Name)
 	case l.Problem != "":
@@ -161,7 +161,7 @@ func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now 
 			if at := overdue(last); now.Before(at) {
 				until = pace.Earlier(until, at)
 			} else {
-				l.Problem = "no speaker has asked in time: see that one runs in the network of the lease, and that the clocks of the nodes are right"
+				l.Problem = "no speaker has got an answer in time: see that the DHCP server and a speaker run in its network, and that the clocks of the nodes are right"
 			}
 		}
 		if !l.Valid(now) {

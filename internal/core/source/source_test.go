@@ -298,6 +298,9 @@ func TestLeasesFollowTheRulesOfPools(t *testing.T) {
 	w.has("more", string(reason.PoolsExhausted))
 	w.has("dual", string(reason.LeasePending))
 	w.lists("n1: a dual")
+	w.now = w.now.Truncate(time.Hour) // the turn of n1
+	w.answer(0, "a", "", "no server")
+	w.has("mate", string(reason.LeaseFailed))
 	w.answer(0, "a", "192.168.2.50", "")
 	w.has("mate", "192.168.2.50")
 	w.answer(0, "dual", "192.168.2.51", "")
