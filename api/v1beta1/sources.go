@@ -54,7 +54,7 @@ type IPv6PrefixStatus struct {
 // DHCP says where a pool leases IPv4 addresses.
 type DHCP struct {
 	// network is where the server is, such as 192.168.2.0/24. Without it, Herald
-	// asks on the interface of the default route. It counts for new leases only.
+	// asks on the interface of the default route.
 	// +optional
 	// +kubebuilder:validation:MaxLength=18
 	// +kubebuilder:validation:XValidation:rule="isCIDR(self) && cidr(self).ip().family() == 4",message="write an IPv4 network such as 192.168.2.0/24"

@@ -142,7 +142,7 @@ spec:
                   network:
                     description: |-
                       network is where the server is, such as 192.168.2.0/24. Without it, Herald
-                      asks on the interface of the default route. It counts for new leases only.
+                      asks on the interface of the default route.
                     maxLength: 18
                     type: string
                     x-kubernetes-validations:
