@@ -10,8 +10,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/lb"
 )
 
-// leaveOut finds out which addresses of the pool are in use by others than Services.
-func (p *pool) leaveOut(all []lb.Occupied) {
+// leaveOut finds out which addresses of the pool are in use by others than Services, and returns them.
+func (p *pool) leaveOut(all []lb.Occupied) (holes []lb.Range) {
 	for _, o := range all {
 		if !slices.ContainsFunc(p.Ranges, func(r lb.Range) bool { return r.Contains(o.From) || o.Contains(r.From) }) {
 			continue
@@ -20,29 +20,12 @@ func (p *pool) leaveOut(all []lb.Occupied) {
 			p.listed = append(p.listed, o) // the pool lists exactly this address, so it is intended
 			continue
 		}
-		p.occupied = append(p.occupied, o)
+		p.occupied, holes = append(p.occupied, o), append(holes, o.Range)
 		if s := &p.space[lb.FamilyOf(o.From)]; s.occupied == "" {
 			s.occupied = fmt.Sprintf("%s belongs to %s", o.Range, o.By)
 		}
 	}
-}
-
-// rest returns what is left of a range of the pool without occupied addresses.
-func (p *pool) rest(r lb.Range) []lb.Range {
-	var out []lb.Range
-	for _, o := range p.occupied {
-		if !r.Contains(o.From) && !o.Contains(r.From) {
-			continue
-		}
-		if r.From.Less(o.From) {
-			out = append(out, lb.Range{From: r.From, To: o.From.Prev()})
-		}
-		if !o.To.Less(r.To) {
-			return out
-		}
-		r.From = o.To.Next()
-	}
-	return append(out, r)
+	return holes
 }
 
 // occupant returns the user of an address of the pool, other than a Service; nil if there is none.

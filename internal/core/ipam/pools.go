@@ -74,11 +74,11 @@ func indexPools(pools []lb.Pool, occupied []lb.Occupied) *poolIndex {
 	x := &poolIndex{byName: make(map[string]*pool, len(pools))}
 	for i := range pools {
 		p := &pool{Pool: &pools[i]}
-		p.leaveOut(occupied)
+		holes := p.leaveOut(occupied)
 		for _, r := range p.Ranges {
 			s := &p.space[lb.FamilyOf(r.From)]
 			s.skipBuggy = p.AvoidBuggyIPs
-			for _, r := range p.rest(r) {
+			for _, r := range r.Without(holes) {
 				s.ranges = append(s.ranges, r)
 				s.total = saturatingAdd(s.total, size(r, p.AvoidBuggyIPs))
 			}

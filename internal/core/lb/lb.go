@@ -143,6 +143,23 @@ func (r Range) Contains(a netip.Addr) bool {
 	return a.BitLen() == r.From.BitLen() && r.From.Compare(a) <= 0 && a.Compare(r.To) <= 0
 }
 
+// Without returns what is left of the range beside some holes, which are sorted and disjoint.
+func (r Range) Without(holes []Range) (out []Range) {
+	for _, h := range holes {
+		if !r.Contains(h.From) && !h.Contains(r.From) {
+			continue
+		}
+		if r.From.Less(h.From) {
+			out = append(out, Range{From: r.From, To: h.From.Prev()})
+		}
+		if !h.To.Less(r.To) {
+			return out
+		}
+		r.From = h.To.Next()
+	}
+	return append(out, r)
+}
+
 // String returns the address, or the first and the last one.
 func (r Range) String() string {
 	if r.From == r.To {

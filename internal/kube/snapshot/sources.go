@@ -73,30 +73,23 @@ func (s *subject) lease(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.DHCPSou
 	return p, out
 }
 
-// cut takes the addresses that other pools have leased out of a pool. A pool refuses a lease in the range of another
-// one, so the range came later, and must not take the address from its Service.
+// cut takes the addresses that other pools have leased out of a pool. The lease was there first, because no pool accepts one in the
+// range of another. So its Service keeps the address.
 func (s *subject) cut(p *lb.Pool, leased []claim) {
-	var out []lb.Range
-	for _, whole := range p.Ranges {
-		r := whole
+	var rest []lb.Range
+	for _, r := range p.Ranges {
+		var holes []lb.Range
 		for _, l := range leased {
-			if !r.Contains(l.From) {
-				continue
+			if r.Contains(l.From) {
+				holes = append(holes, l.Range)
+				s.note(reason.AddressLeased, "spec.addresses", l.From.String(), "pool %q has leased this address, so this pool leaves it out", l.pool)
 			}
-			s.note(reason.AddressLeased, "spec.addresses", l.From.String(), "pool %q has leased this address, so this pool leaves it out", l.pool)
-			if r.From != l.From {
-				out = append(out, lb.Range{From: r.From, To: l.From.Prev()})
-			}
-			r.From = l.From.Next()
 		}
-		if r != whole {
-			p.Cut = append(p.Cut, whole)
-		}
-		if r.From.IsValid() && !r.To.Less(r.From) {
-			out = append(out, r)
+		if rest = append(rest, r.Without(holes)...); holes != nil {
+			p.Cut = append(p.Cut, r)
 		}
 	}
-	p.Ranges = out
+	p.Ranges = rest
 }
 
 // clusterID returns the UID of the namespace kube-system, which lasts as long as the cluster.
