@@ -30,7 +30,7 @@ const grace = 5 * time.Minute
 type lender struct {
 	pools    []lb.Pool
 	occupied []lb.Occupied
-	given    map[netip.Addr]lb.ServiceKey // of the Services that share a placeholder, the one whose name the lease has
+	given    map[netip.Addr]lb.ServiceKey // the first Service that got each placeholder; the lease has its name
 }
 
 // lend gives each lease that nobody uses to its Service, and fills the pools up with placeholders.
@@ -82,8 +82,11 @@ func (x *lender) settle(r *Result, d *ipam.Decision, svc *lb.Service) {
 	}
 	a, p := d.Addresses[at], &x.pools[i]
 	if l := find(p.DHCP.Leases, func(l lb.Lease) bool { return l.Address == a }); l.Address == a {
-		if l.Problem != "" && d.Reason.Good() {
-			d.Reason = reason.New(reason.LeaseNotRenewed, "%s; its lease ends at %s, and is not renewed: %s", d.Reason.Text, l.Until.UTC().Format(time.RFC3339), l.Problem)
+		if l.Problem != "" {
+			d.Reason.Text += fmt.Sprintf("; its lease ends at %s, and is not renewed: %s", l.Until.UTC().Format(time.RFC3339), l.Problem)
+			if d.Reason.Good() { // otherwise the condition would turn True
+				d.Reason.Code = reason.LeaseNotRenewed
+			}
 		}
 		return
 	}
@@ -156,7 +159,7 @@ func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now 
 				l.Address, l.Server, l.Since, l.Until = said.Address, said.Server, said.Since, said.Until
 			}
 		}
-		// The word of the client counts even if it is of no use: its clock may be slow.
+		// A client with a slow clock reports leases that look old. They are not taken over above, but they show that it is late.
 		if last := cmp.Or(said, *l); l.Problem == "" && !last.Since.IsZero() {
 			if at := overdue(last); now.Before(at) {
 				until = pace.Earlier(until, at)
@@ -171,7 +174,7 @@ func nextLeases(s *lb.Snapshot, p *lb.Pool, r *Result, witnesses []Witness, now 
 	return &next, until
 }
 
-// overdue returns when a lease should long have been renewed: T2 of RFC 2131 section 4.4.5.
+// overdue returns the time at which a renewal is late: T2 of RFC 2131 section 4.4.5.
 func overdue(l lb.Lease) time.Time { return l.Until.Add(-l.Until.Sub(l.Since) / 8) }
 
 // forgotten returns leases for the addresses that Services have from a pool without a status: the pool was created again.

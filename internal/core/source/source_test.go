@@ -475,6 +475,18 @@ func TestOverdueLease(t *testing.T) {
 	}
 }
 
+// A Service whose request is wrong keeps its address and its reason. It is told all the same that its lease ends.
+func TestLeaseOfAWrongRequest(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	w.Services[0].Request.Pool, w.now = "gone", w.now.Truncate(time.Hour) // the turn of n1
+	w.answer(0, "a", "", "no server")
+	if w.has("a", "192.168.2.50"); w.decision("a").Reason.Code != reason.UnknownPool {
+		t.Errorf("it says %s", w.decision("a").Reason)
+	}
+	w.says("a", "is not renewed: no server")
+}
+
 func TestNodesTakeTurns(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, leasing())
