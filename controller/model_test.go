@@ -67,7 +67,7 @@ type occurrences map[string]int
 func mustOccur() []string {
 	out := []string{"came back", "came back although others were lower", "needed by another", "reserved and in use", "settled at the limit of a quota"}
 	for _, i := range reason.All() {
-		if i.Code == reason.AddressOccupied || i.Code == reason.OtherLoadBalancer || strings.HasPrefix(string(i.Code), "Lease") {
+		if i.Code == reason.AddressOccupied || i.Code == reason.OtherLoadBalancer || i.Code == reason.LeasePending || i.Code == reason.LeaseFailed || i.Code == reason.LeaseNotRenewed {
 			continue // the histories have no nodes, no other load balancer and no DHCP server
 		}
 		if i.Subject == reason.Allocated && i.Code != reason.AddressFreeing && i.Code != reason.ServiceDeleting {

@@ -65,9 +65,11 @@ func TestRelease(t *testing.T) {
 
 	// The same without Helm.
 	v.run("cp", "helm", "uninstall", "herald", "--namespace=metallb-system", "--wait")
+	v.run("cp", "kubectl", "apply", "--server-side", "-f", filepath.Join(dir, "herald.yaml"))
+	v.run("cp", "kubectl", "rollout", "status", "--namespace=metallb-system", "daemonset/herald-speaker", "--timeout=60s")
+	v.contains("Announcing", "kubectl", "get", "service", "my-lb", "-o", "yaml")
 	v.run("cp", "kubectl", "delete", "service", "my-lb")
 	v.run("cp", "kubectl", "delete", "--namespace=metallb-system", "ipaddresspools,l2advertisements", "--all")
-	v.run("cp", "kubectl", "apply", "--server-side", "-f", filepath.Join(dir, "herald.yaml"))
 	v.service()
 	v.heraldctl(dir)
 }

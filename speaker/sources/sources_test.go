@@ -97,6 +97,19 @@ func TestPrefixes(t *testing.T) {
 		router.Store(new(prefixes(two)))
 		has(0, two)
 		after(time.Second, two)
+
+		// After a link was down, or no pool has followed a prefix, it waits for all routers: a part of the prefixes would look like a change.
+		link.Store(&links.Link{Name: "eth0"})
+		p.Look.Poke()
+		after(time.Hour)
+		has(0, two)
+		after(time.Second)
+		after(4*time.Second, two)
+		p.Set(&lb.Snapshot{})
+		after(time.Hour)
+		p.Set(&lb.Snapshot{Pools: []lb.Pool{{Prefix: &lb.PrefixSource{}}}})
+		after(time.Second)
+		after(4*time.Second, two)
 	})
 }
 

@@ -268,8 +268,11 @@ func TestLifeOfALease(t *testing.T) {
 	w.has("a", "192.168.2.51")
 	w.happened("+192.168.2.51 -192.168.2.50")
 	ends := w.now.Add(time.Hour)
+	if w.again != ends.Add(-time.Hour/8) {
+		t.Errorf("the next round is at %v", w.again)
+	}
 	w.answer(2, "a", "", "no server")
-	if w.has("a", "192.168.2.51"); w.decision("a").Reason.Code != reason.LeaseNotRenewed || !strings.Contains(w.decision("a").Reason.Text, "no server") {
+	if w.has("a", "192.168.2.51"); w.decision("a").Reason.Code != reason.LeaseNotRenewed || !strings.Contains(w.decision("a").Reason.Text, "is not renewed: no server") {
 		t.Errorf("it says %s", w.decision("a").Reason)
 	}
 
@@ -442,6 +445,7 @@ func TestOverdueLease(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(w *world){
 		"the client is stuck":       func(*world) {},
+		"the client says nothing":   func(w *world) { w.nodes[0].Leases = nil },
 		"no node is in its network": func(w *world) { w.see(3, 0, "10.0.0.0/24") },
 		"the clock of the client is slow": func(w *world) {
 			w.now = w.now.Add(-2 * time.Hour)
@@ -473,6 +477,18 @@ func TestOverdueLease(t *testing.T) {
 			w.happened("")
 		})
 	}
+}
+
+// The pool never takes over a lease that has ended, so only the report shows that the clock of the client is slow.
+func TestFirstLeaseWithASlowClock(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, leasing())
+	w.add("a", lb.IPv4)
+	w.settle()
+	w.answer(0, "a", "192.168.2.50", "")
+	w.now = w.now.Add(2 * time.Hour)
+	w.has("a", string(reason.LeaseFailed))
+	w.says("a", "clocks")
 }
 
 // A Service whose request is wrong keeps its address and its reason. It is told all the same that its lease ends.

@@ -67,6 +67,17 @@ func TestPoolOverLeases(t *testing.T) {
 	}
 }
 
+func TestOneLeaseInTwoPools(t *testing.T) {
+	t.Parallel()
+	a, b := pool(t, "a", 1, `dhcp: {}`), pool(t, "b", 9, `dhcp: {}`)
+	a.Status = spec[v1beta1.IPAddressPoolStatus](t, `dhcp: {leases: [{address: 192.0.2.1}]}`)
+	b.Status = a.Status
+	s, _ := snapshot.Build(snapshot.Objects{Pools: []*v1beta1.IPAddressPool{a, b}}, snapshot.Options{Namespace: ns})
+	if len(s.Pools[0].Ranges)+len(s.Pools[1].Ranges) != 1 {
+		t.Errorf("got %+v", s.Pools)
+	}
+}
+
 // TestNodeBesideALease: a pool gives out the address of a node only if it lists just that one, not if just that one is left of a range.
 func TestNodeBesideALease(t *testing.T) {
 	t.Parallel()

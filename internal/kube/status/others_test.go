@@ -112,6 +112,9 @@ func TestMends(t *testing.T) {
 			proxy := corev1.LoadBalancerIPModeProxy
 			s.Status.LoadBalancer.Ingress[0].IPMode = &proxy
 		},
+		"another program removes": func(s *corev1.Service) {
+			meta.FindStatusCondition(s.Status.Conditions, api.ConditionAllocated).Reason, s.Annotations = "LeaseNotRenewed", nil
+		},
 		"another program empties":     func(s *corev1.Service) { s.Status.LoadBalancer.Ingress = nil },
 		"another program empties its": func(s *corev1.Service) { s.Status.Conditions = nil },
 	} {
