@@ -136,7 +136,7 @@ SEEDS ?= 1000000
 FIRST_SEED ?= 1001
 .PHONY: sim
 sim: ## 75m | 70m | simulate histories of clusters: SEEDS of them, from FIRST_SEED on; a failure names its seed
-	go test ./internal/core/sim -run '^TestHistories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
+	go test ./internal/testing/sim -run '^TestHistories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
 
 .PHONY: bench
 bench: root deps bin/bench kubeadm-programs bin/keepalived ## 120m | 110m | measure; JSON lines to BENCH_OUT, options in BENCH_ARGS (root)

@@ -45,11 +45,11 @@ const (
 	// there, preferences and balancing do not move the addresses away again.
 	AnnotationL2MoveTo = GroupHerald + "/l2-move-to"
 
-	// AnnotationWakeClients, if "true", resets the connections of the Service at once
+	// AnnotationResetConnections, if "true", resets the connections of the Service at once
 	// when their node dies. AnnotationEgress, if "true", lets its Pods call out with its
 	// addresses. Both need speakers with NET_ADMIN.
-	AnnotationWakeClients = GroupHerald + "/wake-clients"
-	AnnotationEgress      = GroupHerald + "/egress"
+	AnnotationResetConnections = GroupHerald + "/wake-clients"
+	AnnotationEgress           = GroupHerald + "/egress"
 
 	// AnnotationWithoutEndpoints, if "true", says that every node serves the Service, whatever its endpoints and its
 	// externalTrafficPolicy say.
@@ -136,7 +136,7 @@ const (
 	// ConditionAnnounced is set on a Service by the controller, from what the
 	// speakers report.
 	ConditionAnnounced = GroupHerald + "/Announced"
-	// ConditionRules is set by the controller on a Service with AnnotationWakeClients or AnnotationEgress.
+	// ConditionRules is set by the controller on a Service with AnnotationResetConnections or AnnotationEgress.
 	ConditionRules = GroupHerald + "/Rules"
 	// ConditionPoolReconcilerValid is set on the controller's
 	// ConfigurationState.

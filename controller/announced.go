@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -24,7 +24,7 @@ import (
 )
 
 // settleTime is how long a node must be dead before its reports are deleted.
-const settleTime = announce.Settle
+const settleTime = announce.Debounce
 
 const (
 	// announcedInterval is the shortest time between two rounds of announcements. A burst of Services takes
@@ -57,9 +57,9 @@ type announcements struct {
 
 // subject is a Service or a node whose state must last for a while before it is written.
 type subject struct {
-	service lb.ServiceKey
+	service model.ServiceKey
 	rules   bool // the condition heraldlb.io/Rules of the Service
-	node    lb.NodeName
+	node    model.NodeName
 }
 
 // pending is the state of a subject, and when it began.
@@ -70,7 +70,7 @@ type pending struct {
 
 func (a *announcements) loop(wake latest.Signal, log *slog.Logger) *kube.Loop {
 	return kube.NewLoop(kube.LoopOptions{
-		Signal: wake, Sync: a.sync, Interval: announcedInterval, Settle: announcedSettle, Rest: announcedRest, Logger: log,
+		Signal: wake, Sync: a.sync, Interval: announcedInterval, Debounce: announcedSettle, Rest: announcedRest, Logger: log,
 	})
 }
 
@@ -83,7 +83,7 @@ func (a *announcements) sync(ctx context.Context) (time.Duration, error) {
 	a.unreachable.Set(unreachable(objs.Services, a.opts))
 	writes, again := a.decide(objs, time.Now())
 	out := a.writer.Apply(ctx, writes) // what failed is logged, and comes up again
-	return kube.Sooner(again, out.Again), nil
+	return kube.Sooner(again, out.RequeueAfter), nil
 }
 
 // unreachable lists the Services that say that clients do not reach them.
@@ -108,9 +108,9 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 	writes := append(superseded(objs.L2Statuses, &reports), s.dropDead(objs, &reports)...)
 	outcomes := plan.Outcomes(&reports)
 
-	services := make(map[lb.ServiceKey]*corev1.Service, len(objs.Services))
+	services := make(map[model.ServiceKey]*corev1.Service, len(objs.Services))
 	for _, svc := range objs.Services {
-		services[lb.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
+		services[model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
 	}
 	taken := partlyTaken(objs)
 	for i := range snap.Services {
@@ -118,14 +118,14 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 		svc := services[key]
 		why, after := outcomes.Outcome(key, status.Said(svc))
 		if announce.Announces(why.Text) && status.Renumbered(svc) {
-			after = announce.Settle
+			after = announce.Debounce
 		}
 		if w, ok := status.Announced(svc, why, now, taken[key]...); ok && (after == 0 || s.lasted(subject{service: key}, why.Code, after)) {
 			writes = append(writes, w)
 			continue // a second write would name an old version of the Service
 		}
 		why = plan.Rules(&snap.Services[i], reports.Speakers)
-		if w, ok := status.Rules(svc, why, now); ok && s.lasted(subject{service: key, rules: true}, why.Code, announce.Settle) {
+		if w, ok := status.Rules(svc, why, now); ok && s.lasted(subject{service: key, rules: true}, why.Code, announce.Debounce) {
 			writes = append(writes, w)
 		}
 	}
@@ -147,7 +147,7 @@ func (s *settling) dropDead(objs snapshot.Objects, reports *announce.Reports) []
 		}
 		left, deleted := of[node], s.begun[id].at.Add(settleTime)
 		fresh := func(o snapshot.Object) bool { return o.GetCreationTimestamp().After(deleted) }
-		if speaker := reports.Speakers[node]; speaker != nil && !speaker.Lost && slices.ContainsFunc(left, fresh) {
+		if speaker := reports.Speakers[node]; speaker != nil && !speaker.KubeletLost && slices.ContainsFunc(left, fresh) {
 			delete(dead, node)
 			continue
 		}
@@ -160,8 +160,8 @@ func (s *settling) dropDead(objs snapshot.Objects, reports *announce.Reports) []
 }
 
 // reportsOf lists what the speakers of some nodes have reported of Services and sessions.
-func reportsOf(objs snapshot.Objects, nodes map[lb.NodeName]bool) map[lb.NodeName][]snapshot.Object {
-	out := map[lb.NodeName][]snapshot.Object{}
+func reportsOf(objs snapshot.Objects, nodes map[model.NodeName]bool) map[model.NodeName][]snapshot.Object {
+	out := map[model.NodeName][]snapshot.Object{}
 	add := func(obj snapshot.Object) {
 		if node := reporter(obj); nodes[node] {
 			out[node] = append(out[node], obj)
@@ -176,12 +176,14 @@ func reportsOf(objs snapshot.Objects, nodes map[lb.NodeName]bool) map[lb.NodeNam
 	return out
 }
 
-func reporter(obj snapshot.Object) lb.NodeName { return lb.NodeName(obj.GetLabels()[api.LabelNode]) }
+func reporter(obj snapshot.Object) model.NodeName {
+	return model.NodeName(obj.GetLabels()[api.LabelNode])
+}
 
 // superseded returns the writes that delete a report of a node without a speaker, if another node has reported the Service since.
 func superseded(all []*v1beta1.ServiceL2Status, reports *announce.Reports) (writes []status.Write) {
 	for _, s := range all {
-		key := lb.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
+		key := model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
 		later := func(r announce.Report) bool {
 			return reports.Speakers[r.Node] != nil && !r.At.Before(s.CreationTimestamp.Time)
 		}

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -30,22 +30,22 @@ const mostOfPool = 16
 // as the speakers report it. The loop for addresses reads it there, and so does the next
 // leader. They are given out again after the time that setAside says. It also returns how
 // long it is until the first of them is.
-func conflicts(objs snapshot.Objects, pools []lb.Pool, setAside time.Duration, now time.Time) (writes []status.Write, again time.Duration) {
+func conflicts(objs snapshot.Objects, pools []model.Pool, setAside time.Duration, now time.Time) (writes []status.Write, again time.Duration) {
 	// If a node answers for a Service, that is the machine that another node has found: their speakers do not understand each
 	// other, as in some upgrades.
-	answered := map[lb.ServiceKey]bool{}
+	answered := map[model.ServiceKey]bool{}
 	for _, s := range objs.L2Statuses {
 		if len(s.Status.Interfaces) > 0 && len(s.Status.Conflicts) == 0 {
-			answered[lb.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}] = true
+			answered[model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}] = true
 		}
 	}
 	reported := map[string]string{} // address -> machine
 	for _, s := range objs.L2Statuses {
-		if setAside <= 0 || answered[lb.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}] {
+		if setAside <= 0 || answered[model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}] {
 			continue
 		}
 		for _, c := range s.Status.Conflicts {
-			reported[c.Address] = max(reported[c.Address], c.Machine)
+			reported[c.Address] = max(reported[c.Address], c.MAC)
 		}
 	}
 	over := func(c v1beta1.AddressConflict) bool { return c.Until == nil || !c.Until.After(now) }
@@ -53,14 +53,14 @@ func conflicts(objs snapshot.Objects, pools []lb.Pool, setAside time.Duration, n
 	for _, obj := range objs.Pools {
 		for _, c := range obj.Status.Conflicts {
 			if !over(c) {
-				machines[c.Machine]++
+				machines[c.MAC]++
 				delete(reported, c.Address) // known
 			}
 		}
 	}
 	until := metav1.NewTime(now.Add(setAside).Truncate(time.Second))
 	for _, obj := range objs.Pools {
-		i := slices.IndexFunc(pools, func(p lb.Pool) bool { return p.Name == obj.Name })
+		i := slices.IndexFunc(pools, func(p model.Pool) bool { return p.Name == obj.Name })
 		if i < 0 || obj.DeletionTimestamp != nil {
 			continue
 		}
@@ -72,7 +72,7 @@ func conflicts(objs snapshot.Objects, pools []lb.Pool, setAside time.Duration, n
 				continue
 			}
 			machines[machine]++
-			want = append(want, v1beta1.AddressConflict{Address: address, Machine: machine, Until: &until})
+			want = append(want, v1beta1.AddressConflict{Address: address, MAC: machine, Until: &until})
 		}
 		for _, c := range want {
 			again = kube.Sooner(again, c.Until.Sub(now))
@@ -85,10 +85,10 @@ func conflicts(objs snapshot.Objects, pools []lb.Pool, setAside time.Duration, n
 }
 
 // partlyTaken returns the addresses that other machines have, of Services whose owners announce their other addresses.
-func partlyTaken(objs snapshot.Objects) map[lb.ServiceKey][]netip.Addr {
-	out := map[lb.ServiceKey][]netip.Addr{}
+func partlyTaken(objs snapshot.Objects) map[model.ServiceKey][]netip.Addr {
+	out := map[model.ServiceKey][]netip.Addr{}
 	for _, s := range objs.L2Statuses {
-		key := lb.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
+		key := model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
 		for _, c := range s.Status.Conflicts {
 			if ip, err := netip.ParseAddr(c.Address); err == nil && len(s.Status.Interfaces) > 0 {
 				out[key] = append(out[key], ip)

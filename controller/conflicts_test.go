@@ -21,7 +21,7 @@ import (
 func reportConflicts(machine string, addresses ...string) *v1beta1.ServiceL2Status {
 	s := &v1beta1.ServiceL2Status{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: machine}}
 	for _, a := range addresses {
-		s.Status.Conflicts = append(s.Status.Conflicts, v1beta1.AddressConflict{Address: a, Machine: machine})
+		s.Status.Conflicts = append(s.Status.Conflicts, v1beta1.AddressConflict{Address: a, MAC: machine})
 	}
 	return s
 }
@@ -58,7 +58,7 @@ func TestConflicts(t *testing.T) {
 			t.Errorf("written again: %s", more[0].Patch)
 		}
 		for _, c := range objs.Pools[0].Status.Conflicts {
-			aside = append(aside, c.Address+" "+c.Machine)
+			aside = append(aside, c.Address+" "+c.MAC)
 		}
 		snap, _ = snapshot.Build(objs, snapshot.Options{Namespace: ns})
 		return aside, fmt.Sprint(ipam.Plan(snap).Services[0].Addresses), again

@@ -23,9 +23,9 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/deadnode"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/core/source"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -50,11 +50,11 @@ type writer interface {
 	// addresses. What the one before it has begun is Underway. It may be
 	// called again.
 	TakeOver(ctx context.Context) error
-	// Settle finds out what has become of writes that were not answered for
+	// ResolveInFlight finds out what has become of writes that were not answered for
 	// certain; the next Read shows it. After an error there may be no plan.
-	Settle(ctx context.Context) error
-	// Underway returns the writes that may still be carried out.
-	Underway() []status.Underway
+	ResolveInFlight(ctx context.Context) error
+	// InFlight returns the writes that may still be carried out.
+	InFlight() []status.InFlight
 	// Apply returns when all writes have been answered. A failed one does not
 	// stop the others. The next Read shows the effect of those that succeeded.
 	// journal.ErrLost means that another replica has taken over.
@@ -97,14 +97,14 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 		Config: cfg, Namespace: o.Namespace, Kinds: kube.ControllerKinds(), UserAgent: "herald-controller", Logger: log,
 		Changed: func(k kube.Kind) {
 			if k.Speaker {
-				died.Poke()
-				left.Poke()
+				died.Notify()
+				left.Notify()
 			}
 			if !k.Report {
-				addresses.Poke()
-				granted.Poke()
+				addresses.Notify()
+				granted.Notify()
 			}
-			announced.Poke()
+			announced.Notify()
 		},
 	})
 	if err != nil {
@@ -142,7 +142,7 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	if o.DeadNodes {
 		dead := &deadNodes{
 			opts: o, log: of("deadnodes"), leading: c.leading.Load, cluster: cluster, client: cluster.Client(),
-			events: eventsFrom(api.EventSourceController), reach: reach, history: deadnode.History{}, said: map[lb.NodeName]reason.Code{},
+			events: eventsFrom(api.EventSourceController), reach: reach, history: deadnode.History{}, said: map[model.NodeName]reason.Code{},
 		}
 		tasks = append(tasks, task{work: kube.NewLoop(kube.LoopOptions{Signal: died, Sync: dead.sync, Logger: dead.log}).Run})
 	}
@@ -211,7 +211,7 @@ const (
 func (c *Controller) sync(ctx context.Context) (time.Duration, error) {
 	started := time.Now()
 	out, decided, err := c.round(ctx)
-	c.metrics.Client.Round(time.Since(started), errors.Join(err, out.Err))
+	c.metrics.Client.ObserveReconcile(time.Since(started), errors.Join(err, out.Err))
 	switch {
 	case errors.Is(out.Err, journal.ErrLost):
 		c.resign(out.Err)
@@ -225,7 +225,7 @@ func (c *Controller) sync(ctx context.Context) (time.Duration, error) {
 		case <-time.After(2*decided - time.Since(started)):
 		}
 	}
-	return out.Again, err // what could not be written is logged, and waits on its own
+	return out.RequeueAfter, err // what could not be written is logged, and waits on its own
 }
 
 // read returns a reading that a plan may be made from: complete, and with
@@ -244,7 +244,7 @@ func (c *Controller) read(ctx context.Context) (snapshot.Objects, error) {
 		}
 		c.caughtUp = true
 	}
-	if err := c.writer.Settle(ctx); err != nil {
+	if err := c.writer.ResolveInFlight(ctx); err != nil {
 		return snapshot.Objects{}, err
 	}
 	return c.cluster.Read(ctx)
@@ -272,19 +272,19 @@ func (c *Controller) round(ctx context.Context) (out kube.Outcome, decided time.
 	begun := time.Now()
 	snap, problems := snapshot.Build(objs, c.opts.Options)
 	for _, name := range frozen {
-		snap.Pools = append(snap.Pools, lb.Pool{Name: name, Frozen: true})
+		snap.Pools = append(snap.Pools, model.Pool{Name: name, Frozen: true})
 	}
-	slices.SortFunc(snap.Pools, func(a, b lb.Pool) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(snap.Pools, func(a, b model.Pool) int { return strings.Compare(a.Name, b.Name) })
 	snap.Remembered = c.memory.recall(objs.Services, begun)
 	if len(snap.Reservations) > 0 {
 		wait = kube.Sooner(wait, c.memory.ends(begun))
 	}
-	planned := source.Plan(snap)
+	planned := dynamic.Plan(snap)
 	plan, at := planned.Result, time.Now()
-	opt := status.ControllerOptions{Namespace: c.opts.Namespace, Now: at, Underway: c.writer.Underway(), Pools: snap.Pools}
-	if source.Used(&snap) {
+	opt := status.ControllerOptions{Namespace: c.opts.Namespace, Now: at, InFlight: c.writer.InFlight(), Pools: snap.Pools}
+	if dynamic.InUse(&snap) {
 		var ends time.Time
-		if opt.Pools, ends = source.Next(&snap, &planned, snapshot.Witnesses(objs), at); !ends.IsZero() {
+		if opt.Pools, ends = dynamic.Next(&snap, &planned, snapshot.SpeakerObservations(objs), at); !ends.IsZero() {
 			wait = kube.Sooner(wait, ends.Sub(at))
 		}
 	}
@@ -299,7 +299,7 @@ func (c *Controller) round(ctx context.Context) (out kube.Outcome, decided time.
 	if out.Written > 0 {
 		c.log.Debug("wrote", telemetry.KeyCount, out.Written, "conflicts", out.Conflicts, telemetry.KeyDuration, time.Since(at))
 	}
-	out.Again = kube.Sooner(wait, out.Again)
+	out.RequeueAfter = kube.Sooner(wait, out.RequeueAfter)
 	return out, decided, nil
 }
 

@@ -45,16 +45,16 @@ type fakeCluster struct {
 	written  []string // kind and name
 	outcome  kube.Outcome
 	steps    []string // other requests
-	underway []status.Underway
+	underway []status.InFlight
 	fail     map[string]error
 }
 
 func (f *fakeCluster) Read(context.Context) (snapshot.Objects, error) { return f.objs, f.err }
 
-func (f *fakeCluster) CatchUp(context.Context) error  { return f.step("catch up") }
-func (f *fakeCluster) TakeOver(context.Context) error { return f.step("take over") }
-func (f *fakeCluster) Settle(context.Context) error   { return f.step("settle") }
-func (f *fakeCluster) Underway() []status.Underway    { return f.underway }
+func (f *fakeCluster) CatchUp(context.Context) error         { return f.step("catch up") }
+func (f *fakeCluster) TakeOver(context.Context) error        { return f.step("take over") }
+func (f *fakeCluster) ResolveInFlight(context.Context) error { return f.step("settle") }
+func (f *fakeCluster) InFlight() []status.InFlight           { return f.underway }
 
 func (f *fakeCluster) step(what string) error {
 	f.steps = append(f.steps, what)
@@ -174,7 +174,7 @@ func TestSyncSaysWhyItCannotTakeOver(t *testing.T) {
 
 func TestSyncGoesOnWhenAWriteFails(t *testing.T) {
 	t.Parallel()
-	f := &fakeCluster{outcome: kube.Outcome{Failed: 1, Err: errors.New("refused"), Again: time.Second}}
+	f := &fakeCluster{outcome: kube.Outcome{Failed: 1, Err: errors.New("refused"), RequeueAfter: time.Second}}
 	c := newController(f)
 	again, err := c.sync(t.Context())
 	if again != time.Second || err != nil {
@@ -307,9 +307,9 @@ func TestSyncKeepsAddressesWhileThePoolsComeBack(t *testing.T) {
 	t.Parallel()
 	f := &fakeCluster{objs: snapshot.Objects{Pools: []*v1beta1.IPAddressPool{pool("main")}, Services: []*corev1.Service{service("web", "other")}}}
 	c := newController(f)
-	c.guard.definitions = &fakeDefinitions{back: kube.Settle}
+	c.guard.definitions = &fakeDefinitions{back: kube.ReinstallGrace}
 	again, err := c.sync(t.Context())
-	if err != nil || again != kube.Settle {
+	if err != nil || again != kube.ReinstallGrace {
 		t.Errorf("again in %v, error %v; want a look when the definition has settled", again, err)
 	}
 	page := planPage(c)
@@ -340,7 +340,7 @@ func TestGuardInFirstMinute(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	for age, want := range map[time.Duration]int{5 * time.Second: 0, time.Hour: 1} {
-		g, gone := &guard{definitions: &fakeDefinitions{back: kube.Settle - 10*time.Second}}, pool("gone")
+		g, gone := &guard{definitions: &fakeDefinitions{back: kube.ReinstallGrace - 10*time.Second}}, pool("gone")
 		gone.CreationTimestamp.Time = now.Add(-age)
 		objs := snapshot.Objects{Pools: []*v1beta1.IPAddressPool{pool("main"), gone}, Services: []*corev1.Service{service("a", "gone")}}
 		var frozen []string

@@ -19,7 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/internal/core/deadnode"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -63,14 +63,14 @@ type deadNodes struct {
 	reach  func(ctx context.Context, node *corev1.Node, limit time.Duration) bool
 
 	history deadnode.History
-	said    map[lb.NodeName]reason.Code // the last event about each dead node
+	said    map[model.NodeName]reason.Code // the last event about each dead node
 }
 
 // sync is one round.
 func (d *deadNodes) sync(ctx context.Context) (time.Duration, error) {
-	reached := map[lb.NodeName]bool{}
+	reached := map[model.NodeName]bool{}
 	var plan deadnode.Result
-	nodes := map[lb.NodeName]*corev1.Node{}
+	nodes := map[model.NodeName]*corev1.Node{}
 	for range asksAtMost {
 		objs, err := d.cluster.ReadAll(ctx)
 		if err != nil {
@@ -78,22 +78,22 @@ func (d *deadNodes) sync(ctx context.Context) (time.Duration, error) {
 		}
 		clear(nodes)
 		for _, n := range objs.Nodes {
-			nodes[lb.NodeName(n.Name)] = n
+			nodes[model.NodeName(n.Name)] = n
 		}
 		s := snapshot.DeadNodes(objs, d.opts.Options, time.Now())
-		s.Reached, s.Past = reached, d.history
-		if plan = deadnode.Plan(&s); len(plan.Ask) == 0 {
+		s.Reached, s.History = reached, d.history
+		if plan = deadnode.Plan(&s); len(plan.Probe) == 0 {
 			break
 		}
-		d.ask(ctx, nodes, plan.Ask, reached)
+		d.ask(ctx, nodes, plan.Probe, reached)
 	}
 	var err error
 	now := time.Now()
 	for i, results := range d.patch(ctx, &plan, now) {
 		err = errors.Join(err, d.note(nodes[plan.Changes[i].Node], plan.Changes[i], results, now))
 	}
-	maps.DeleteFunc(d.history, func(n lb.NodeName, _ deadnode.Past) bool { return nodes[n] == nil })
-	if plan.Watch {
+	maps.DeleteFunc(d.history, func(n model.NodeName, _ deadnode.NodeHistory) bool { return nodes[n] == nil })
+	if plan.Recheck {
 		return watchInterval, err
 	}
 	clear(d.said)
@@ -102,7 +102,7 @@ func (d *deadNodes) sync(ctx context.Context) (time.Duration, error) {
 
 // ask tries to reach nodes, all at the same time, and notes the answers. A node that does not exist, or has no address,
 // proves nothing, so it counts as reached.
-func (d *deadNodes) ask(ctx context.Context, nodes map[lb.NodeName]*corev1.Node, names []lb.NodeName, reached map[lb.NodeName]bool) {
+func (d *deadNodes) ask(ctx context.Context, nodes map[model.NodeName]*corev1.Node, names []model.NodeName, reached map[model.NodeName]bool) {
 	limit := standbyReachTime
 	if d.leading() {
 		limit = reachTime
@@ -137,7 +137,7 @@ func (d *deadNodes) patch(ctx context.Context, plan *deadnode.Result, now time.T
 	}
 	var g errgroup.Group
 	g.SetLimit(podWriters)
-	for _, turn := range plan.Turns() {
+	for _, turn := range plan.WriteOrder() {
 		c, result := &plan.Changes[turn.Change], &out[turn.Change][turn.Pod]
 		pod := c.Pods[turn.Pod]
 		g.Go(func() error {
@@ -168,7 +168,7 @@ func (d *deadNodes) note(node *corev1.Node, c deadnode.Change, results []patched
 		}
 	}
 	if err == nil || !c.Alive { // also if only some Pods were marked
-		d.history.Note(c, versions, now)
+		d.history.Record(c, versions, now)
 	}
 	if err != nil {
 		return fmt.Errorf("mark Pods of node %s (alive: %t): %w", c.Node, c.Alive, err)
@@ -195,8 +195,8 @@ func wouldBeReady(pod *corev1.Pod) bool {
 // tell sends an event about a node when the reason changes. Any replica sends NodeDead and NodeBack. Only
 // the leader sends the other reasons.
 func (d *deadNodes) tell(node *corev1.Node, why reason.Reason) {
-	name := lb.NodeName(node.Name)
-	done := why.Code == reason.NodeDead || why.Code == reason.NodeBack
+	name := model.NodeName(node.Name)
+	done := why.Code == reason.NodeDead || why.Code == reason.NodeRecovered
 	if d.said[name] == why.Code || !done && !d.leading() {
 		return
 	}

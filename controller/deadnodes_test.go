@@ -25,7 +25,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/internal/core/deadnode"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -48,7 +48,7 @@ func newMourning(t *testing.T) *mourning {
 	m := &mourning{stage: newStage(t, "a", "b", "c"), version: "1"}
 	m.deadNodes = &deadNodes{
 		log: slog.New(slog.DiscardHandler), leading: func() bool { return true }, cluster: m, client: m, events: m,
-		history: deadnode.History{}, said: map[lb.NodeName]reason.Code{},
+		history: deadnode.History{}, said: map[model.NodeName]reason.Code{},
 	}
 	m.reach = func(_ context.Context, node *corev1.Node, _ time.Duration) bool {
 		return !slices.Contains(m.cutOff, node.Name)

@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Memory is the memory of deleted Services for the model, which is another
@@ -20,6 +20,6 @@ func NewMemory(window time.Duration, s store) Memory {
 }
 
 // Recall returns what is remembered.
-func (m Memory) Recall(services []*corev1.Service, now time.Time) []lb.Remembered {
+func (m Memory) Recall(services []*corev1.Service, now time.Time) []model.Remembered {
 	return m.m.recall(services, now)
 }

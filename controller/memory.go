@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -32,8 +32,8 @@ type memory struct {
 	window time.Duration // 0: nothing is remembered
 	store  store
 
-	entries map[lb.ServiceKey]journal.Memo // nil: not loaded yet
-	last    []*corev1.Service              // of the round before
+	entries map[model.ServiceKey]journal.Memo // nil: not loaded yet
+	last    []*corev1.Service                 // of the round before
 }
 
 // mostStored bounds the store: all of it is written anew each time that an address changes.
@@ -41,18 +41,18 @@ const mostStored = 500
 
 // recall notes which Services have gone since the last round, and returns what is
 // remembered, by key.
-func (m *memory) recall(services []*corev1.Service, now time.Time) []lb.Remembered {
+func (m *memory) recall(services []*corev1.Service, now time.Time) []model.Remembered {
 	if m.window <= 0 {
 		return nil
 	}
 	if m.entries == nil {
-		m.entries = map[lb.ServiceKey]journal.Memo{}
+		m.entries = map[model.ServiceKey]journal.Memo{}
 		for _, e := range m.store.Remembered() {
 			m.entries[e.Key] = e
 		}
 	}
 	news := m.note(services, now)
-	maps.DeleteFunc(m.entries, func(_ lb.ServiceKey, e journal.Memo) bool { return !now.Before(e.Until) })
+	maps.DeleteFunc(m.entries, func(_ model.ServiceKey, e journal.Memo) bool { return !now.Before(e.Until) })
 	for _, s := range services {
 		if len(m.entries) > 0 && len(s.Status.LoadBalancer.Ingress) > 0 {
 			delete(m.entries, keyOf(s)) // it has an address again
@@ -64,11 +64,11 @@ func (m *memory) recall(services []*corev1.Service, now time.Time) []lb.Remember
 	if news { // if there is no room for all, the oldest are left out
 		m.store.SetRemembered(list[:min(len(list), mostStored)])
 	}
-	var out []lb.Remembered
+	var out []model.Remembered
 	for _, e := range list {
 		out = append(out, e.Remembered)
 	}
-	slices.SortFunc(out, func(a, b lb.Remembered) int { return a.Key.Compare(b.Key) })
+	slices.SortFunc(out, func(a, b model.Remembered) int { return a.Key.Compare(b.Key) })
 	return out
 }
 
@@ -94,7 +94,7 @@ func (m *memory) note(services []*corev1.Service, now time.Time) (news bool) {
 			continue
 		}
 		if had := snapshot.Assigned(s); len(had) > 0 {
-			m.entries[keyOf(s)] = journal.Memo{Remembered: lb.Remembered{Key: keyOf(s), Addresses: had}, Until: now.Add(m.window).UTC().Truncate(time.Second)}
+			m.entries[keyOf(s)] = journal.Memo{Remembered: model.Remembered{Key: keyOf(s), Addresses: had}, Until: now.Add(m.window).UTC().Truncate(time.Second)}
 			news = true
 		}
 	}
@@ -102,6 +102,6 @@ func (m *memory) note(services []*corev1.Service, now time.Time) (news bool) {
 	return news
 }
 
-func keyOf(s *corev1.Service) lb.ServiceKey {
-	return lb.ServiceKey{Namespace: s.Namespace, Name: s.Name}
+func keyOf(s *corev1.Service) model.ServiceKey {
+	return model.ServiceKey{Namespace: s.Namespace, Name: s.Name}
 }

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/journal"
 )
 
@@ -39,7 +39,7 @@ func having(name string, uid int, ips ...string) *corev1.Service {
 	return s
 }
 
-func remembered(t *testing.T, got []lb.Remembered, want ...string) {
+func remembered(t *testing.T, got []model.Remembered, want ...string) {
 	t.Helper()
 	var lines []string
 	for _, r := range got {
@@ -55,7 +55,7 @@ func TestMemory(t *testing.T) {
 	now, s := time.Now(), &shelf{}
 	start := func() *memory { return &memory{window: 10 * time.Minute, store: s} }
 	m := start()
-	recall := func(services ...*corev1.Service) []lb.Remembered { return m.recall(services, now) }
+	recall := func(services ...*corev1.Service) []model.Remembered { return m.recall(services, now) }
 	web, api, none := having("web", 1, "192.0.2.1", "2001:db8::1"), having("api", 2, "192.0.2.2"), having("none", 3)
 
 	remembered(t, recall(web, api, none))

@@ -54,7 +54,7 @@ func TestInvalid(t *testing.T) {
 	t.Parallel()
 	got := invalid([]snapshot.Problem{
 		{Kind: snapshot.KindPool, Name: "main", Reason: reason.New(reason.PoolOverlap, "")},
-		{Kind: snapshot.KindPool, Name: "far", Reason: reason.New(reason.OutsideNetworks, "")}, // good to know, but no error
+		{Kind: snapshot.KindPool, Name: "far", Reason: reason.New(reason.OutsideNodeSubnets, "")}, // good to know, but no error
 	})
 	if diff := cmp.Diff([]telemetry.Invalid{{Kind: "IPAddressPool", Name: "main", Reason: "PoolOverlap"}}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -234,7 +234,7 @@ func (a *apiServer) patchService(key string, w *status.Write) (svc, error) {
 	if !ok {
 		return svc{}, errNotFound
 	}
-	if w.Takes {
+	if w.Revokes {
 		return a.takeFrom(old, w)
 	}
 	var p wire

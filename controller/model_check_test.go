@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -32,9 +32,9 @@ func (w *world) checkPlan(r *reading) {
 		if s.in.foreign {
 			w.fail("a decision for %s, which is of another class", s.in.key())
 		}
-		var missing []lb.Family
+		var missing []model.Family
 		for _, f := range s.in.wants() {
-			if !slices.ContainsFunc(d.Addresses, func(a netip.Addr) bool { return lb.FamilyOf(a) == f }) {
+			if !slices.ContainsFunc(d.Addresses, func(a netip.Addr) bool { return model.FamilyOf(a) == f }) {
 				missing = append(missing, f)
 			}
 		}
@@ -46,12 +46,12 @@ func (w *world) checkPlan(r *reading) {
 
 // starved returns an address that s could have of a missing family if younger
 // Services got nothing new; with RequireDualStack only if it could have both.
-func (o *oracle) starved(s svc, missing []lb.Family) netip.Addr {
+func (o *oracle) starved(s svc, missing []model.Family) netip.Addr {
 	before := func(t svc, a netip.Addr) bool {
 		return slices.Contains(assigned(t), a) || older(t, s) < 0
 	}
-	if asked := s.in.askAddrs; len(asked) == 1 && len(missing) == 2 && s.in.policy == lb.PreferDualStack {
-		missing = []lb.Family{lb.FamilyOf(asked[0])} // it gets the other one only with this one
+	if asked := s.in.askAddrs; len(asked) == 1 && len(missing) == 2 && s.in.policy == model.PreferDualStack {
+		missing = []model.Family{model.FamilyOf(asked[0])} // it gets the other one only with this one
 	}
 	var found [][]netip.Addr
 	for _, f := range missing {
@@ -62,7 +62,7 @@ func (o *oracle) starved(s svc, missing []lb.Family) netip.Addr {
 	switch {
 	case len(found) == 0:
 		return netip.Addr{}
-	case s.in.policy != lb.RequireDualStack || len(s.in.wants()) < 2:
+	case s.in.policy != model.RequireDualStack || len(s.in.wants()) < 2:
 		return found[0][0]
 	case len(found) < len(missing):
 		return netip.Addr{}
@@ -233,8 +233,8 @@ func good(code reason.Code) bool {
 // cases of ipam to say.
 func (o *oracle) holds(s svc, code reason.Code) bool {
 	in, have, wants := s.in, assigned(s), s.in.wants()
-	lacks := func(f lb.Family) bool {
-		return !slices.ContainsFunc(have, func(a netip.Addr) bool { return lb.FamilyOf(a) == f })
+	lacks := func(f model.Family) bool {
+		return !slices.ContainsFunc(have, func(a netip.Addr) bool { return model.FamilyOf(a) == f })
 	}
 	anyAsked := func(ok func(a netip.Addr) bool) bool { return slices.ContainsFunc(in.askAddrs, ok) }
 	switch code {
@@ -243,7 +243,7 @@ func (o *oracle) holds(s svc, code reason.Code) bool {
 	case reason.AddressKept:
 		return len(have) > 0 && slices.ContainsFunc(have, func(a netip.Addr) bool { return o.shields(s, a) })
 	case reason.SecondFamilyMissing:
-		return len(have) == 1 && len(wants) == 2 && in.policy == lb.PreferDualStack
+		return len(have) == 1 && len(wants) == 2 && in.policy == model.PreferDualStack
 	case reason.NoPools:
 		return len(o.pools) == 0
 	case reason.HeadlessService:
@@ -251,7 +251,7 @@ func (o *oracle) holds(s svc, code reason.Code) bool {
 	case reason.InvalidRequest:
 		return in.invalid
 	case reason.FamilyMismatch:
-		return len(in.askAddrs) != len(wants) && (in.policy != lb.PreferDualStack || len(in.askAddrs) > 1) || anyAsked(func(a netip.Addr) bool { return !slices.Contains(wants, lb.FamilyOf(a)) })
+		return len(in.askAddrs) != len(wants) && (in.policy != model.PreferDualStack || len(in.askAddrs) > 1) || anyAsked(func(a netip.Addr) bool { return !slices.Contains(wants, model.FamilyOf(a)) })
 	case reason.UnknownPool:
 		return in.askPool != "" && o.pools[in.askPool].in == nil
 	case reason.PoolNotAllowed:
@@ -264,21 +264,21 @@ func (o *oracle) holds(s svc, code reason.Code) bool {
 			return !ok || !p.gives(a) || (in.askPool != "" && p.name != in.askPool)
 		})
 	case reason.AddressInUse, reason.SharingRefused:
-		unasked := func(f lb.Family) bool {
-			return lacks(f) && o.served(in, f) && !anyAsked(func(a netip.Addr) bool { return lb.FamilyOf(a) == f })
+		unasked := func(f model.Family) bool {
+			return lacks(f) && o.served(in, f) && !anyAsked(func(a netip.Addr) bool { return model.FamilyOf(a) == f })
 		}
-		return anyAsked(func(a netip.Addr) bool { return lacks(lb.FamilyOf(a)) && o.blocked(s, a, code) }) ||
+		return anyAsked(func(a netip.Addr) bool { return lacks(model.FamilyOf(a)) && o.blocked(s, a, code) }) ||
 			code == reason.SharingRefused && in.sharing != "" && slices.ContainsFunc(wants, unasked) // and the pools are full
 	case reason.AddressReserved:
-		return anyAsked(func(a netip.Addr) bool { return lacks(lb.FamilyOf(a)) && o.promised(in, a) })
+		return anyAsked(func(a netip.Addr) bool { return lacks(model.FamilyOf(a)) && o.promised(in, a) })
 	case reason.QuotaExceeded:
-		return slices.ContainsFunc(wants, func(f lb.Family) bool { return lacks(f) && o.overQuota(in, f) })
-	case reason.NoPoolFits:
-		return !slices.ContainsFunc(wants, func(f lb.Family) bool { return lacks(f) && o.served(in, f) })
+		return slices.ContainsFunc(wants, func(f model.Family) bool { return lacks(f) && o.overQuota(in, f) })
+	case reason.NoEligiblePool:
+		return !slices.ContainsFunc(wants, func(f model.Family) bool { return lacks(f) && o.served(in, f) })
 	case reason.PoolsExhausted:
-		return slices.ContainsFunc(wants, func(f lb.Family) bool { return lacks(f) && o.served(in, f) })
+		return slices.ContainsFunc(wants, func(f model.Family) bool { return lacks(f) && o.served(in, f) })
 	case reason.DualStackUnavailable:
-		return in.policy == lb.RequireDualStack && len(wants) == 2 && (len(have) < 2 || o.halfPool(in))
+		return in.policy == model.RequireDualStack && len(wants) == 2 && (len(have) < 2 || o.halfPool(in))
 	}
 	return false
 }
@@ -287,7 +287,7 @@ func (o *oracle) holds(s svc, code reason.Code) bool {
 // what it has.
 func (o *oracle) halfPool(s *svcIntent) bool {
 	p := o.pools[s.askPool].in
-	return p != nil && slices.ContainsFunc(s.wants(), func(f lb.Family) bool { return !hasAny(p, f) })
+	return p != nil && slices.ContainsFunc(s.wants(), func(f model.Family) bool { return !hasAny(p, f) })
 }
 
 // notFor: a pool that s asks for, by name or address, is not for it.
@@ -316,7 +316,7 @@ func (o *oracle) blocked(s svc, a netip.Addr, code reason.Code) bool {
 }
 
 // served reports whether a pool that s may use has addresses of the family.
-func (o *oracle) served(s *svcIntent, f lb.Family) bool {
+func (o *oracle) served(s *svcIntent, f model.Family) bool {
 	for n := range last + 1 {
 		if o.plainly(s, address(f, n)) {
 			return true

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestModelNotices switches off what keeps addresses apart, quotas, reservations
@@ -86,9 +86,9 @@ func TestComesBack(t *testing.T) {
 			round()
 			w.putService(plain("blue", "b"))
 			round()
-			want := map[string][]netip.Addr{"blue/c": {address(lb.IPv4, 2)}, "blue/b": {address(lb.IPv4, 1)}}
+			want := map[string][]netip.Addr{"blue/c": {address(model.IPv4, 2)}, "blue/b": {address(model.IPv4, 1)}}
 			if late {
-				want["blue/c"] = []netip.Addr{address(lb.IPv4, 0)}
+				want["blue/c"] = []netip.Addr{address(model.IPv4, 0)}
 			}
 			w.want(t, want)
 			if w.settle(noFaults()); w.err != nil {
@@ -101,13 +101,13 @@ func TestComesBack(t *testing.T) {
 
 // tiny is a pool of a few IPv4 addresses.
 func tiny(from, to int) *poolIntent {
-	return &poolIntent{name: "p0", segments: []segment{{family: lb.IPv4, from: from, to: to}}}
+	return &poolIntent{name: "p0", segments: []segment{{family: model.IPv4, from: from, to: to}}}
 }
 
 func plain(ns, name string) *svcIntent {
 	return &svcIntent{
-		ns: ns, name: name, balancer: true, selector: "x", policy: lb.SingleStack,
-		families: []lb.Family{lb.IPv4}, ports: []lb.Port{{Protocol: "TCP", Number: 80}},
+		ns: ns, name: name, balancer: true, selector: "x", policy: model.SingleStack,
+		families: []model.Family{model.IPv4}, ports: []model.Port{{Protocol: "TCP", Number: 80}},
 	}
 }
 
@@ -146,7 +146,7 @@ func (w *world) want(t *testing.T, have map[string][]netip.Addr) {
 	}
 }
 
-var one = []netip.Addr{address(lb.IPv4, 1)}
+var one = []netip.Addr{address(model.IPv4, 1)}
 
 // TestLostAnswer: the answer to a write does not reach the controller, its cache
 // does not show the write yet, and the next plan wants to give the address to
@@ -200,7 +200,7 @@ func TestLostAnswer(t *testing.T) {
 //	old leader   wakes up: all its requests conflict
 func TestTwoLeaders(t *testing.T) {
 	t.Parallel()
-	want := map[string][]netip.Addr{"blue/a": {address(lb.IPv4, 2)}, "blue/b": nil}
+	want := map[string][]netip.Addr{"blue/a": {address(model.IPv4, 2)}, "blue/b": nil}
 	for _, recorded := range []bool{false, true} {
 		w := newWorld(without{})
 		old, next := w.replicas[0], w.replicas[1]

@@ -13,7 +13,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // What users mean by their objects, and the objects that say so.
@@ -26,10 +26,10 @@ const home = "herald"
 type svcIntent struct {
 	ns, name string
 	tier     string // label
-	families []lb.Family
-	policy   lb.FamilyPolicy
+	families []model.Family
+	policy   model.FamilyPolicy
 	headless bool
-	ports    []lb.Port
+	ports    []model.Port
 	local    bool
 	selector string
 	sharing  string
@@ -48,11 +48,11 @@ type svcIntent struct {
 func (in *svcIntent) key() string { return in.ns + "/" + in.name }
 
 // wants returns the families that the Service should have addresses of.
-func (in *svcIntent) wants() []lb.Family {
+func (in *svcIntent) wants() []model.Family {
 	switch {
 	case in.headless:
 		return nil
-	case in.policy == lb.SingleStack:
+	case in.policy == model.SingleStack:
 		return in.families[:1]
 	}
 	return in.families
@@ -125,7 +125,7 @@ func (in *svcIntent) object() *corev1.Service {
 	if !in.headless {
 		s.Spec.ClusterIPs = nil
 		for _, f := range in.families {
-			s.Spec.ClusterIPs = append(s.Spec.ClusterIPs, map[lb.Family]string{lb.IPv4: "10.96.0.1", lb.IPv6: "fd00:96::1"}[f])
+			s.Spec.ClusterIPs = append(s.Spec.ClusterIPs, map[model.Family]string{model.IPv4: "10.96.0.1", model.IPv6: "fd00:96::1"}[f])
 		}
 		s.Spec.ClusterIP = s.Spec.ClusterIPs[0]
 	}
@@ -157,14 +157,14 @@ type pinIntent struct {
 // segment is a range of the model's small world: the last bytes of addresses
 // of one family.
 type segment struct {
-	family   lb.Family
+	family   model.Family
 	from, to int
 	cidr     bool // written as a prefix, with host bits
 }
 
 // address returns the n-th address of a family.
-func address(f lb.Family, n int) netip.Addr {
-	if f == lb.IPv4 {
+func address(f model.Family, n int) netip.Addr {
+	if f == model.IPv4 {
 		return netip.AddrFrom4([4]byte{203, 0, 113, byte(n)})
 	}
 	return netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, 15: byte(n)})
@@ -177,7 +177,7 @@ func number(a netip.Addr) int {
 }
 
 func (s segment) contains(a netip.Addr) bool {
-	return lb.FamilyOf(a) == s.family && s.from <= number(a) && number(a) <= s.to
+	return model.FamilyOf(a) == s.family && s.from <= number(a) && number(a) <= s.to
 }
 
 func (s segment) overlaps(o segment) bool {

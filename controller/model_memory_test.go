@@ -10,7 +10,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/journal"
 )
 
@@ -97,8 +97,8 @@ func (w *world) checkComeback(o *oracle) {
 
 // denied: s could have a, which it had, but has got something else.
 func (o *oracle) denied(s svc, a netip.Addr, got []netip.Addr) bool {
-	f := lb.FamilyOf(a)
-	sibling := slices.IndexFunc(got, func(b netip.Addr) bool { return lb.FamilyOf(b) == f })
+	f := model.FamilyOf(a)
+	sibling := slices.IndexFunc(got, func(b netip.Addr) bool { return model.FamilyOf(b) == f })
 	if sibling < 0 || o.mine(s.in, got[sibling]) || !o.offered(s.in, a) || o.holder(a) != nil {
 		return false // if it has got nothing, checkPlan looks why
 	}
@@ -112,7 +112,7 @@ func (o *oracle) denied(s svc, a netip.Addr, got []netip.Addr) bool {
 func (o *oracle) lower(s svc, a netip.Addr) bool {
 	p, _ := o.valid(a)
 	for n := range number(a) {
-		b := address(lb.FamilyOf(a), n)
+		b := address(model.FamilyOf(a), n)
 		if q, _ := o.valid(b); q == p && o.plainly(s.in, b) && o.free(b) {
 			return true
 		}
@@ -129,7 +129,7 @@ func (w *world) checkNeed(o *oracle, s svc) {
 	}
 	for _, a := range d.Added {
 		p, _ := o.valid(a)
-		if o.holder(a) != nil || slices.Contains(o.known[s.in.key()].addrs, a) || slices.ContainsFunc(o.remembered, func(m lb.Remembered) bool {
+		if o.holder(a) != nil || slices.Contains(o.known[s.in.key()].addrs, a) || slices.ContainsFunc(o.remembered, func(m model.Remembered) bool {
 			return m.Key == keyOf(s.in) && slices.Contains(m.Addresses, a)
 		}) {
 			continue
@@ -142,8 +142,8 @@ func (w *world) checkNeed(o *oracle, s svc) {
 		}
 		w.seen["needed by another"]++
 		for n := range last + 1 {
-			b := address(lb.FamilyOf(a), n)
-			if q, _ := o.valid(b); q == p && p.gives(b) && o.free(b) && !slices.ContainsFunc(o.remembered, func(m lb.Remembered) bool { return slices.Contains(m.Addresses, b) }) {
+			b := address(model.FamilyOf(a), n)
+			if q, _ := o.valid(b); q == p && p.gives(b) && o.free(b) && !slices.ContainsFunc(o.remembered, func(m model.Remembered) bool { return slices.Contains(m.Addresses, b) }) {
 				w.fail("%s takes %s, which somebody may come back for, although %s is free", s.in.key(), a, b)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // The oracle: the contract said again, dumbly, about intents. It answers
@@ -61,7 +61,7 @@ func newOracle(r *reading) *oracle {
 }
 
 // row is the position of a family in owners.
-func row(f lb.Family) int { return int(f) }
+func row(f model.Family) int { return int(f) }
 
 func older(a, b svc) int {
 	return cmp.Or(a.obj.CreationTimestamp.Compare(b.obj.CreationTimestamp.Time), keyOf(a.in).Compare(keyOf(b.in)))
@@ -85,7 +85,7 @@ func (o *oracle) admits(p *poolIntent, s *svcIntent) bool { return p.admits(s, o
 
 // valid returns the pool in use that contains a.
 func (o *oracle) valid(a netip.Addr) (*poolIntent, bool) {
-	p := o.owners[row(lb.FamilyOf(a))][number(a)]
+	p := o.owners[row(model.FamilyOf(a))][number(a)]
 	if p == nil {
 		return nil, false
 	}
@@ -136,7 +136,7 @@ func (o *oracle) unsure(s *svcIntent, a netip.Addr) bool {
 // has it.
 func (o *oracle) allows(s *svcIntent, a netip.Addr) bool {
 	p, ok := o.valid(a)
-	return ok && p.gives(a) && o.admits(p, s) && slices.Contains(s.wants(), lb.FamilyOf(a))
+	return ok && p.gives(a) && o.admits(p, s) && slices.Contains(s.wants(), model.FamilyOf(a))
 }
 
 // feasible reports whether the request can be met if nobody else is served.
@@ -157,18 +157,18 @@ func (o *oracle) feasible(s *svcIntent) bool {
 					lacks++
 				}
 			}
-			return lacks < len(wants) && (lacks == 0 || s.policy != lb.RequireDualStack)
+			return lacks < len(wants) && (lacks == 0 || s.policy != model.RequireDualStack)
 		}
 	}
 	if len(s.askAddrs) == 0 || len(wants) == 0 {
 		return true
 	}
-	if len(s.askAddrs) != len(wants) && (s.policy != lb.PreferDualStack || len(s.askAddrs) > 1) {
+	if len(s.askAddrs) != len(wants) && (s.policy != model.PreferDualStack || len(s.askAddrs) > 1) {
 		return false
 	}
 	for _, a := range s.askAddrs {
 		p, _ := o.valid(a)
-		if !slices.Contains(wants, lb.FamilyOf(a)) || !o.allows(s, a) || (s.askPool != "" && p.name != s.askPool) {
+		if !slices.Contains(wants, model.FamilyOf(a)) || !o.allows(s, a) || (s.askPool != "" && p.name != s.askPool) {
 			return false
 		}
 	}
@@ -176,7 +176,7 @@ func (o *oracle) feasible(s *svcIntent) bool {
 }
 
 // hasAny reports whether the pool has addresses of the family at all.
-func hasAny(p *poolIntent, f lb.Family) bool {
+func hasAny(p *poolIntent, f model.Family) bool {
 	for n := range last + 1 {
 		if p.gives(address(f, n)) {
 			return true
@@ -220,7 +220,7 @@ func (o *oracle) mayTake(s svc, a netip.Addr) bool {
 	switch {
 	case len(o.pools) == 0:
 		return false
-	case !slices.Contains(s.in.wants(), lb.FamilyOf(a)) || twin:
+	case !slices.Contains(s.in.wants(), model.FamilyOf(a)) || twin:
 		return true
 	case !o.allows(s.in, a) && !o.shields(s, a):
 		return true
@@ -240,8 +240,8 @@ func (o *oracle) mayTake(s svc, a netip.Addr) bool {
 // takesPort reports whether s now uses a port that another Service has had on a. That one has changed at the same time.
 func (o *oracle) takesPort(s svc, a netip.Addr) bool {
 	return slices.ContainsFunc(o.ages, func(t svc) bool {
-		had := lb.PortsOfTerms(find(t, api.ConditionShareable).Message)
-		return t.uid() != s.uid() && changed(t) && slices.Contains(assigned(t), a) && slices.ContainsFunc(s.in.ports, func(p lb.Port) bool {
+		had := model.PortsOfTerms(find(t, api.ConditionShareable).Message)
+		return t.uid() != s.uid() && changed(t) && slices.Contains(assigned(t), a) && slices.ContainsFunc(s.in.ports, func(p model.Port) bool {
 			return slices.Contains(t.in.ports, p) && slices.Contains(had, p)
 		})
 	})
@@ -255,7 +255,7 @@ func (o *oracle) decided(t svc, a netip.Addr) bool {
 
 // could lists the addresses of the family that s could be given, if only the
 // Services that satisfy before had what the plan lets them have.
-func (o *oracle) could(s svc, f lb.Family, before func(t svc, a netip.Addr) bool) []netip.Addr {
+func (o *oracle) could(s svc, f model.Family, before func(t svc, a netip.Addr) bool) []netip.Addr {
 	if !slices.Contains(s.in.wants(), f) || !o.feasible(s.in) {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -34,7 +34,7 @@ func (o *oracle) promised(s *svcIntent, a netip.Addr) bool {
 
 // count returns what a namespace holds of a pool after the plan, its Services
 // only as far as they satisfy counts.
-func (o *oracle) count(ns string, p *poolIntent, f lb.Family, certain bool, counts func(t svc, a netip.Addr) bool) map[netip.Addr]bool {
+func (o *oracle) count(ns string, p *poolIntent, f model.Family, certain bool, counts func(t svc, a netip.Addr) bool) map[netip.Addr]bool {
 	out := map[netip.Addr]bool{}
 	for _, t := range o.ages {
 		d := o.decisions[t.in.key()]
@@ -48,13 +48,13 @@ func (o *oracle) count(ns string, p *poolIntent, f lb.Family, certain bool, coun
 				pools = pools[i : i+1]
 			}
 			named := len(pools) == 0 || slices.Contains(pools, p.name)
-			if lb.FamilyOf(a) == f && ((q == p && named) || (!certain && (q == p || named))) && counts(t, a) {
+			if model.FamilyOf(a) == f && ((q == p && named) || (!certain && (q == p || named))) && counts(t, a) {
 				out[a] = true
 			}
 		}
 	}
 	for a, in := range o.holders {
-		if q, ok := o.valid(a); ok && q == p && in.ns == ns && lb.FamilyOf(a) == f {
+		if q, ok := o.valid(a); ok && q == p && in.ns == ns && model.FamilyOf(a) == f {
 			out[a] = true
 		}
 	}
@@ -66,16 +66,16 @@ func everybody(svc, netip.Addr) bool { return true }
 // room reports whether a namespace certainly may hold a.
 func (o *oracle) room(ns string, a netip.Addr, counts func(t svc, a netip.Addr) bool) bool {
 	p, _ := o.valid(a)
-	limit := p.limit(ns, o.namespaces[ns].in, lb.FamilyOf(a))
+	limit := p.limit(ns, o.namespaces[ns].in, model.FamilyOf(a))
 	if limit < 0 {
 		return true
 	}
-	return o.count(ns, p, lb.FamilyOf(a), true, counts)[a] || len(o.count(ns, p, lb.FamilyOf(a), false, counts)) < limit
+	return o.count(ns, p, model.FamilyOf(a), true, counts)[a] || len(o.count(ns, p, model.FamilyOf(a), false, counts)) < limit
 }
 
 // spent reports whether the quota for addresses of the pool may have no room, or
 // has none for certain.
-func (o *oracle) spent(ns string, p *poolIntent, f lb.Family, certain bool) bool {
+func (o *oracle) spent(ns string, p *poolIntent, f model.Family, certain bool) bool {
 	limit := p.limit(ns, o.namespaces[ns].in, f)
 	return limit >= 0 && len(o.count(ns, p, f, certain, everybody)) >= limit
 }
@@ -100,11 +100,11 @@ func (o *oracle) stillWanted(v resv, a netip.Addr) bool {
 	}
 	n := 0
 	for _, b := range recorded(v) {
-		if lb.FamilyOf(b) == lb.FamilyOf(a) {
+		if model.FamilyOf(b) == model.FamilyOf(a) {
 			n++
 		}
 	}
-	if n > in.n[row(lb.FamilyOf(a))] {
+	if n > in.n[row(model.FamilyOf(a))] {
 		return false // some have to go
 	}
 	named := o.pools[in.pool].in
@@ -119,7 +119,7 @@ func (o *oracle) free(a netip.Addr) bool {
 // abroad reports whether a Service of another namespace has a, or had it and may come back.
 func (o *oracle) abroad(ns string, a netip.Addr) bool {
 	return slices.ContainsFunc(o.ages, func(t svc) bool { return t.in.ns != ns && o.decided(t, a) }) ||
-		slices.ContainsFunc(o.remembered, func(m lb.Remembered) bool { return m.Key.Namespace != ns && slices.Contains(m.Addresses, a) })
+		slices.ContainsFunc(o.remembered, func(m model.Remembered) bool { return m.Key.Namespace != ns && slices.Contains(m.Addresses, a) })
 }
 
 // checkReserving: a reservation keeps what it has, and gets what it can, but nothing that
@@ -163,7 +163,7 @@ func (w *world) checkShort(o *oracle, in *resvIntent) {
 	if p == nil || o.frozen[in.pool] || !o.openTo(p, in.ns) {
 		return
 	}
-	for _, f := range []lb.Family{lb.IPv4, lb.IPv6} {
+	for _, f := range []model.Family{model.IPv4, model.IPv6} {
 		if o.holding(in, f) >= in.n[row(f)] {
 			continue
 		}
@@ -178,14 +178,14 @@ func (w *world) checkShort(o *oracle, in *resvIntent) {
 
 // mayComeBack reports whether a Service that is gone may come back for a.
 func (o *oracle) mayComeBack(a netip.Addr) bool {
-	return slices.ContainsFunc(o.remembered, func(m lb.Remembered) bool { return slices.Contains(m.Addresses, a) })
+	return slices.ContainsFunc(o.remembered, func(m model.Remembered) bool { return slices.Contains(m.Addresses, a) })
 }
 
 // holding counts what a reservation holds after the plan.
-func (o *oracle) holding(in *resvIntent, f lb.Family) int {
+func (o *oracle) holding(in *resvIntent, f model.Family) int {
 	n := 0
 	for a, r := range o.holders {
-		if r == in && lb.FamilyOf(a) == f {
+		if r == in && model.FamilyOf(a) == f {
 			n++
 		}
 	}
@@ -200,7 +200,7 @@ func (w *world) checkQuotas(o *oracle) {
 			continue
 		}
 		for _, ns := range nsNames() {
-			for _, f := range []lb.Family{lb.IPv4, lb.IPv6} {
+			for _, f := range []model.Family{model.IPv4, model.IPv6} {
 				limit := p.limit(ns, o.namespaces[ns].in, f)
 				has := o.count(ns, p, f, true, everybody)
 				if limit < 0 || len(has) <= limit {
@@ -246,7 +246,7 @@ func (w *world) checkPromises(o *oracle, s svc, a netip.Addr) {
 func (w *world) countSpent(o *oracle) {
 	for i := range o.list {
 		for _, ns := range nsNames() {
-			for _, f := range []lb.Family{lb.IPv4, lb.IPv6} {
+			for _, f := range []model.Family{model.IPv4, model.IPv6} {
 				p := o.list[i].in
 				if n := len(o.count(ns, p, f, true, everybody)); n > 0 && n == p.limit(ns, o.namespaces[ns].in, f) {
 					w.seen["settled at the limit of a quota"]++
@@ -290,7 +290,7 @@ func (w *world) checkReservation(o *oracle, v resv) {
 			w.fail("reservation %s: %s is %s by %v, but says %s by %v", v.in.key(), a, state, users, held[i].State, held[i].UsedBy)
 		}
 	}
-	if n := o.holding(v.in, lb.IPv4) + o.holding(v.in, lb.IPv6); n != len(held) {
+	if n := o.holding(v.in, model.IPv4) + o.holding(v.in, model.IPv6); n != len(held) {
 		w.fail("reservation %s holds %d addresses, and says %d", v.in.key(), n, len(held))
 	}
 	i := slices.IndexFunc(v.obj.Status.Conditions, isValid)
@@ -309,13 +309,13 @@ func (w *world) checkReservation(o *oracle, v resv) {
 func (o *oracle) holdsFor(in *resvIntent, code reason.Code, held int, waits bool) bool {
 	p := o.pools[in.pool].in
 	anyNamed := func(ok func(a netip.Addr) bool) bool { return slices.ContainsFunc(in.addrs, ok) }
-	short := func(ok func(f lb.Family) bool) bool {
-		return slices.ContainsFunc([]lb.Family{lb.IPv4, lb.IPv6}, func(f lb.Family) bool { return p != nil && o.holding(in, f) < in.n[row(f)] && ok(f) })
+	short := func(ok func(f model.Family) bool) bool {
+		return slices.ContainsFunc([]model.Family{model.IPv4, model.IPv6}, func(f model.Family) bool { return p != nil && o.holding(in, f) < in.n[row(f)] && ok(f) })
 	}
 	switch code {
 	case reason.ObjectValid:
 		return held == in.wanted() && !waits
-	case reason.ReservationWaits:
+	case reason.ReservationPending:
 		return held == in.wanted() && waits
 	case reason.UnknownReference:
 		return in.pool != "" && p == nil
@@ -329,18 +329,18 @@ func (o *oracle) holdsFor(in *resvIntent, code reason.Code, held int, waits bool
 	case reason.UsedByOther:
 		return anyNamed(func(a netip.Addr) bool { return o.abroad(in.ns, a) })
 	case reason.ReservationQuota:
-		return short(func(f lb.Family) bool { return o.spent(in.ns, p, f, false) }) || anyNamed(func(a netip.Addr) bool {
+		return short(func(f model.Family) bool { return o.spent(in.ns, p, f, false) }) || anyNamed(func(a netip.Addr) bool {
 			q, ok := o.valid(a)
-			return ok && o.spent(in.ns, q, lb.FamilyOf(a), false)
+			return ok && o.spent(in.ns, q, model.FamilyOf(a), false)
 		})
 	case reason.ReservationShort:
-		return short(func(f lb.Family) bool { return !o.spent(in.ns, p, f, true) })
+		return short(func(f model.Family) bool { return !o.spent(in.ns, p, f, true) })
 	}
 	return false
 }
 
 // overQuota: s lacks an address of the family that only the quota keeps it from.
-func (o *oracle) overQuota(s *svcIntent, f lb.Family) bool {
+func (o *oracle) overQuota(s *svcIntent, f model.Family) bool {
 	for n := range last + 1 {
 		a := address(f, n)
 		if p, ok := o.valid(a); ok && o.plainly(s, a) && !o.promised(s, a) && o.spent(s.ns, p, f, false) {

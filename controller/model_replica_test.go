@@ -16,7 +16,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/controller"
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -66,7 +66,7 @@ type reading struct {
 	namespaces map[string]nsp
 	// reservations and what follows is about Services that are not there.
 	reservations map[string]resv
-	remembered   []lb.Remembered
+	remembered   []model.Remembered
 	known        map[string]departure
 
 	decisions map[string]*ipam.Decision
@@ -173,7 +173,7 @@ func (r *replica) takeOver(w *world, d dice) bool {
 }
 
 // look finds out what has become of writes that were not answered, as
-// kube.Writer.Settle does.
+// kube.Writer.ResolveInFlight does.
 func (r *replica) look(w *world) {
 	for _, e := range r.journal.Open() {
 		if w.without.look {
@@ -181,7 +181,7 @@ func (r *replica) look(w *world) {
 			continue
 		}
 		live, ok := w.services.live[e.Key().String()]
-		if ok && e.MayReach(live.uid(), live.obj.ResourceVersion) {
+		if ok && e.Targets(live.uid(), live.obj.ResourceVersion) {
 			continue
 		}
 		r.journal.Close(e.UID, e.Version)
@@ -196,11 +196,11 @@ func (r *replica) decide(w *world, most int, d dice) {
 	if len(r.pending) > 0 || r.lost || r.takeOver(w, d) {
 		return // a round ends before the next one begins
 	}
-	var open []status.Underway
+	var open []status.InFlight
 	if r.journal != nil {
 		r.look(w)
 		for _, e := range r.journal.Open() {
-			open = append(open, status.Underway{UID: e.UID, Version: e.Version, Addresses: e.Addresses})
+			open = append(open, status.InFlight{UID: e.UID, Version: e.Version, Addresses: e.Addresses})
 		}
 	}
 	b := &reading{services: r.services.read(), pools: r.pools.read(), namespaces: r.namespaces.read(), reservations: r.reservations.read(), decisions: map[string]*ipam.Decision{}}
@@ -220,7 +220,7 @@ func (r *replica) decide(w *world, most int, d dice) {
 	w.checkReserving(b.oracle)
 	w.checkQuotas(b.oracle)
 	w.checkComeback(b.oracle)
-	opt := status.ControllerOptions{Namespace: home, Now: w.now, Underway: open}
+	opt := status.ControllerOptions{Namespace: home, Now: w.now, InFlight: open}
 	writes := status.Controller(objs, b.plan, problems, opt)
 	for _, write := range writes {
 		id := objectID(&write)
@@ -241,7 +241,7 @@ func (r *replica) decide(w *world, most int, d dice) {
 }
 
 // spoil takes from a snapshot what the planner shall not know.
-func (w *world) spoil(snap *lb.Snapshot) {
+func (w *world) spoil(snap *model.Snapshot) {
 	if w.memory {
 		snap.Remembered = nil
 	}
@@ -287,7 +287,7 @@ func (r *replica) record(w *world, f fate) bool {
 	case errors.Is(err, journal.ErrLost):
 		r.lost, r.pending = true, nil
 	default:
-		r.pending = slices.DeleteFunc(r.pending, func(x status.Write) bool { return x.Moves })
+		r.pending = slices.DeleteFunc(r.pending, func(x status.Write) bool { return x.ChangesIPs })
 	}
 	return r.store.requests > before
 }
@@ -307,7 +307,7 @@ func (r *replica) write(w *world, pick int, f fate) {
 			r.services.wait(&w.services, after)
 		}
 		switch { // as kube.Writer does
-		case !write.Moves:
+		case !write.ChangesIPs:
 		case err == nil, errors.Is(err, errNotFound):
 			r.journal.Close(obj.UID, obj.ResourceVersion)
 		case errors.Is(err, errRefused):

@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"github.com/heraldlb/herald/api/v1alpha1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -18,7 +18,7 @@ func (r *replica) abandon(w *world) {
 		return
 	}
 	for i := range r.pending[:min(parallel, len(r.pending))] {
-		if write := r.pending[i]; write.Moves || isReservation(&write) {
+		if write := r.pending[i]; write.ChangesIPs || isReservation(&write) {
 			w.delay(r, &write)
 		}
 	}
@@ -68,4 +68,4 @@ func (w *world) carryOut(r *replica, write *status.Write, f fate) (svc, error) {
 	return after, nil
 }
 
-func keyOf(in *svcIntent) lb.ServiceKey { return lb.ServiceKey{Namespace: in.ns, Name: in.name} }
+func keyOf(in *svcIntent) model.ServiceKey { return model.ServiceKey{Namespace: in.ns, Name: in.name} }

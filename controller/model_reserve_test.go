@@ -10,7 +10,7 @@ import (
 
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -79,7 +79,7 @@ func (q *quotaIntent) object() v1beta1.NamespaceQuota {
 
 // limit returns how many addresses a namespace may hold, -1 for any number;
 // labels are nil as long as they are not known.
-func (in *poolIntent) limit(ns string, labels *nsIntent, f lb.Family) int {
+func (in *poolIntent) limit(ns string, labels *nsIntent, f model.Family) int {
 	if labels == nil && len(in.quotas) > 0 {
 		return 0 // until it is known
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Who may share an address, said again. There are no advertisements in the model.
@@ -17,7 +17,7 @@ import (
 // mayShare reports whether two Services can have the same address at all.
 func mayShare(a, b *svcIntent) bool {
 	return a.sharing != "" && a.sharing == b.sharing &&
-		!slices.ContainsFunc(a.ports, func(p lb.Port) bool { return slices.Contains(b.ports, p) })
+		!slices.ContainsFunc(a.ports, func(p model.Port) bool { return slices.Contains(b.ports, p) })
 }
 
 func samePods(a, b *svcIntent) bool { return a.ns == b.ns && a.selector == b.selector }
@@ -69,7 +69,7 @@ func (o *oracle) suits(s svc, a netip.Addr, counts func(t svc, a netip.Addr) boo
 		return true
 	}
 	for _, b := range d.Addresses {
-		if lb.FamilyOf(b) == lb.FamilyOf(a) {
+		if model.FamilyOf(b) == model.FamilyOf(a) {
 			continue
 		}
 		here := o.connected(s, b, counts)

@@ -70,13 +70,13 @@ func mustOccur() []string {
 		if i.Code == reason.AddressOccupied || i.Code == reason.OtherLoadBalancer || i.Code == reason.LeasePending || i.Code == reason.LeaseFailed || i.Code == reason.LeaseNotRenewed {
 			continue // the histories have no nodes, no other load balancer and no DHCP server
 		}
-		if i.Subject == reason.Allocated && i.Code != reason.AddressFreeing && i.Code != reason.ServiceDeleting {
+		if i.Subject == reason.Allocated && i.Code != reason.AddressReleasing && i.Code != reason.ServiceDeleting {
 			out = append(out, string(i.Code))
 		}
 	}
 	for _, c := range []reason.Code{
 		reason.ObjectValid, reason.UnknownReference, reason.AddressOutsidePool,
-		reason.ReservedByOther, reason.UsedByOther, reason.ReservationShort, reason.ReservationQuota, reason.ReservationWaits,
+		reason.ReservedByOther, reason.UsedByOther, reason.ReservationShort, reason.ReservationQuota, reason.ReservationPending,
 	} {
 		out = append(out, string(c))
 	}

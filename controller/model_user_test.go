@@ -5,7 +5,7 @@ package controller_test
 import (
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // What users do.
@@ -62,7 +62,7 @@ func poolNames() []string { return []string{"p0", "p1", "p2", "p3", "p4"} }
 func tiers() []string     { return []string{"", "web", "db"} }
 
 func newService(ns, name string, r dice) *svcIntent {
-	in := &svcIntent{ns: ns, name: name, balancer: !r.one(12), families: []lb.Family{r.family()}, policy: lb.SingleStack, selector: "x"}
+	in := &svcIntent{ns: ns, name: name, balancer: !r.one(12), families: []model.Family{r.family()}, policy: model.SingleStack, selector: "x"}
 	in.foreign = in.balancer && r.one(25)
 	in.headless = r.one(25)
 	in.tier = pick(r, tiers())
@@ -104,9 +104,9 @@ func (w *world) editService(old *svcIntent, r dice) {
 }
 
 func (in *svcIntent) setPorts(r dice) {
-	in.ports = some(r, []lb.Port{{Protocol: "TCP", Number: 80}, {Protocol: "TCP", Number: 443}, {Protocol: "UDP", Number: 53}})
+	in.ports = some(r, []model.Port{{Protocol: "TCP", Number: 80}, {Protocol: "TCP", Number: 443}, {Protocol: "UDP", Number: 53}})
 	if len(in.ports) == 0 {
-		in.ports = []lb.Port{{Protocol: "TCP", Number: uint16(1000 + r.IntN(3))}}
+		in.ports = []model.Port{{Protocol: "TCP", Number: uint16(1000 + r.IntN(3))}}
 	}
 }
 
@@ -114,10 +114,10 @@ func (in *svcIntent) setSharing(r dice) { in.sharing = pick(r, []string{"", "k1"
 
 // setPolicy upgrades or downgrades. The first family stays, as in Kubernetes.
 func (in *svcIntent) setPolicy(r dice) {
-	in.policy = pick(r, []lb.FamilyPolicy{lb.SingleStack, lb.PreferDualStack, lb.RequireDualStack})
+	in.policy = pick(r, []model.FamilyPolicy{model.SingleStack, model.PreferDualStack, model.RequireDualStack})
 	in.families = in.families[:1:1]
-	if in.policy == lb.RequireDualStack || (in.policy == lb.PreferDualStack && !r.one(4)) {
-		in.families = append(in.families, lb.IPv4+lb.IPv6-in.families[0])
+	if in.policy == model.RequireDualStack || (in.policy == model.PreferDualStack && !r.one(4)) {
+		in.families = append(in.families, model.IPv4+model.IPv6-in.families[0])
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // A history is a list of operations. Each carries its own seed and finds its
@@ -330,6 +330,6 @@ func some[T any](d dice, from []T) []T {
 	return out
 }
 
-func (d dice) family() lb.Family { return pick(d, []lb.Family{lb.IPv4, lb.IPv6}) }
+func (d dice) family() model.Family { return pick(d, []model.Family{model.IPv4, model.IPv6}) }
 
-func (d dice) address(f lb.Family) netip.Addr { return address(f, d.IntN(last+1)) }
+func (d dice) address(f model.Family) netip.Addr { return address(f, d.IntN(last+1)) }

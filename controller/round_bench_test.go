@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -47,9 +47,9 @@ func settled(n int) snapshot.Objects {
 		})
 	}
 	// The conditions say what a plan says.
-	byKey := map[lb.ServiceKey]*corev1.Service{}
+	byKey := map[model.ServiceKey]*corev1.Service{}
 	for _, svc := range o.Services {
-		byKey[lb.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
+		byKey[model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
 	}
 	snap, _ := snapshot.Build(o, snapshot.Options{Namespace: "metallb-system"})
 	for _, d := range ipam.Plan(snap).Services {

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/members"
+	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -44,21 +44,21 @@ type Options struct {
 	// "secretkey" encrypts gossip. Required.
 	GossipSecretPath string
 
-	// FailoverAfter is how long a node may be silent before its addresses move. Required: at least members.DefaultSilence.
+	// FailoverAfter is how long a node may be silent before its addresses move. Required: at least liveness.DefaultDeadInterval.
 	FailoverAfter time.Duration
 
 	// L2 are the times of ARP and NDP. Take l2.DefaultConfig and change what should differ.
 	L2 l2.Config
 
-	// L2SpreadAfter and L2StandInLimit are SpreadDelay and StandInLimit of ownership.Config. The first one is required.
-	L2SpreadAfter, L2StandInLimit time.Duration
-	// L2DrainLimit is warmup.Machine.Drain.
+	// L2SpreadAfter and L2ProxyTimeout are SpreadDelay and StandInLimit of election.Config. The first one is required.
+	L2SpreadAfter, L2ProxyTimeout time.Duration
+	// L2DrainLimit is warmup.Warmup.Drain.
 	L2DrainLimit time.Duration
 
 	// NetAdmin means that the speaker has that capability, and sets rules in the kernel. Only then do the next two fields count.
 	NetAdmin bool
-	// RelayLimit is that of ownership.Config.
-	RelayLimit time.Duration
+	// ConnectionDrainTimeout is that of election.Config.
+	ConnectionDrainTimeout time.Duration
 	// ClusterNetworks are inside the cluster, besides the addresses and podCIDRs of the Nodes.
 	ClusterNetworks []netip.Prefix
 
@@ -110,17 +110,17 @@ func (o *Options) Validate() error {
 	require(err == nil && !bind.IsUnspecified(), "--ml-bindaddr %q is not an IP address of this node (in a Pod: set METALLB_ML_BIND_ADDR to status.podIP)", o.GossipBindAddr)
 	require(o.GossipBindPort > 0 && o.GossipBindPort < 65536, "--ml-bindport %d is not a port number", o.GossipBindPort)
 	require(o.GossipSecretPath != "", "--ml-secret-key-path is required: speakers only believe who has the key (mount the memberlist Secret there)")
-	require(o.FailoverAfter >= members.DefaultSilence && o.FailoverAfter <= members.MaxSilence,
+	require(o.FailoverAfter >= liveness.DefaultDeadInterval && o.FailoverAfter <= liveness.MaxDeadInterval,
 		"--failover-after %v is not between %v and %v (chart: speaker.failoverAfter; take 1s to 3s if nodes pause, or leave it out)",
-		o.FailoverAfter, members.DefaultSilence, members.MaxSilence)
+		o.FailoverAfter, liveness.DefaultDeadInterval, liveness.MaxDeadInterval)
 	require(o.L2SpreadAfter >= minSpread,
 		"--l2-spread-after %v is less than %v (chart: speaker.spreadAfter; take a longer time, or leave it out)", o.L2SpreadAfter, minSpread)
 	require(o.L2.Probe >= 0 && o.L2.Probe <= maxProbe, "--l2-probe %v is not between 0 (off) and %v", o.L2.Probe, maxProbe)
-	require(o.L2.ProbeAgain >= 0, "--l2-probe-again %v is negative", o.L2.ProbeAgain)
+	require(o.L2.MaxProbeBackoff >= 0, "--l2-probe-again %v is negative", o.L2.MaxProbeBackoff)
 	require(o.L2.Refresh == 0 || o.L2.Refresh >= minRefresh, "--l2-refresh %v is neither 0 (off) nor at least %v", o.L2.Refresh, minRefresh)
-	require(o.L2StandInLimit >= 0, "--l2-stand-in-limit %v is negative (chart: speaker.l2StandInLimit)", o.L2StandInLimit)
+	require(o.L2ProxyTimeout >= 0, "--l2-stand-in-limit %v is negative (chart: speaker.l2StandInLimit)", o.L2ProxyTimeout)
 	require(o.L2DrainLimit >= 0, "--l2-drain-limit %v is negative (chart: speaker.l2DrainLimit)", o.L2DrainLimit)
-	require(o.RelayLimit >= 0, "--relay-limit %v is negative (chart: speaker.relayLimit)", o.RelayLimit)
+	require(o.ConnectionDrainTimeout >= 0, "--relay-limit %v is negative (chart: speaker.relayLimit)", o.ConnectionDrainTimeout)
 	require(o.L2.Rate == 0 || o.L2.Rate >= minRate, "--l2-announce-rate %d is neither 0 (no limit) nor at least %d (chart: speaker.l2AnnounceRate)", o.L2.Rate, minRate)
 	if _, err := labels.Parse(o.GossipLabels); err != nil {
 		errs = append(errs, fmt.Errorf("--ml-labels %q: %w", o.GossipLabels, err))

@@ -12,17 +12,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // findPeers returns the other nodes that have a speaker Pod, with the address of the speaker; it is not valid until the Pod
 // has one. A Pod that is being deleted counts, because the next one usually follows. While an upgrade changes the port,
 // speakers listen on different ones, and their Pods say on which. Others use port.
-func findPeers(pods []*corev1.Pod, self lb.NodeName, port int) map[lb.NodeName]netip.AddrPort {
-	peers := map[lb.NodeName]netip.AddrPort{}
+func findPeers(pods []*corev1.Pod, self model.NodeName, port int) map[model.NodeName]netip.AddrPort {
+	peers := map[model.NodeName]netip.AddrPort{}
 	for _, pod := range pods {
-		node := lb.NodeName(pod.Spec.NodeName)
+		node := model.NodeName(pod.Spec.NodeName)
 		if node == "" || node == self {
 			continue
 		}
@@ -37,7 +37,7 @@ func findPeers(pods []*corev1.Pod, self lb.NodeName, port int) map[lb.NodeName]n
 
 // going reports whether a speaker that stops now is unlikely to come back: its node is cordoned, shuts down (the kubelet then
 // says that it is not ready), is deleted, or no longer has the labels that the speaker's Pod asks for.
-func going(objs snapshot.Objects, self lb.NodeName) bool {
+func going(objs snapshot.Objects, self model.NodeName) bool {
 	i := slices.IndexFunc(objs.Nodes, func(n *corev1.Node) bool { return n.Name == string(self) })
 	if i < 0 {
 		return true

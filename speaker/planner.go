@@ -12,16 +12,16 @@ import (
 	"weak"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/ownership"
-	corerules "github.com/heraldlb/herald/internal/core/rules"
-	"github.com/heraldlb/herald/internal/core/source"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
+	"github.com/heraldlb/herald/internal/core/model"
+	corerules "github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/telemetry"
+	"github.com/heraldlb/herald/speaker/datapath"
+	"github.com/heraldlb/herald/speaker/dynamicpools"
 	"github.com/heraldlb/herald/speaker/failover"
-	"github.com/heraldlb/herald/speaker/rules"
-	"github.com/heraldlb/herald/speaker/sources"
 )
 
 // planner is the plan loop and the save loop.
@@ -31,9 +31,9 @@ type planner struct {
 	cluster  *kube.Cluster
 	engine   *failover.Engine
 	router   router
-	rules    *rules.Keeper // nil without NET_ADMIN
-	prefixes *sources.Prefixes
-	leases   *sources.Leases
+	rules    *datapath.Reconciler // nil without NET_ADMIN
+	prefixes *dynamicpools.Prefixes
+	leases   *dynamicpools.Leases
 	metrics  *telemetry.Metrics
 	wake     signals
 
@@ -58,12 +58,12 @@ func (s *planner) sync(ctx context.Context) (time.Duration, error) {
 	objs, err := s.cluster.Read(ctx)
 	if err == nil {
 		s.decide(objs)
-		s.wake.report.Poke()
-		s.wake.save.Poke()
+		s.wake.report.Notify()
+		s.wake.save.Notify()
 	} else {
 		s.useSaved()
 	}
-	s.metrics.Client.Round(time.Since(start), err)
+	s.metrics.Client.ObserveReconcile(time.Since(start), err)
 	p := s.planned.Load()
 	if p == nil || p.ends.IsZero() {
 		return 0, err
@@ -76,7 +76,7 @@ func (s *planner) sync(ctx context.Context) (time.Duration, error) {
 
 // decide follows a new reading of the cluster.
 func (s *planner) decide(objs snapshot.Objects) {
-	self := lb.NodeName(s.opts.NodeName)
+	self := model.NodeName(s.opts.NodeName)
 	snap, problems := snapshot.Build(objs, s.opts.Options)
 	s.prefixes.Set(&snap)
 	s.leases.Set(&snap)
@@ -87,16 +87,16 @@ func (s *planner) decide(objs snapshot.Objects) {
 // follow makes a plan and hands it over.
 func (s *planner) follow(r reading, problems []snapshot.Problem) {
 	p := &planned{at: time.Now(), problems: problems}
-	r.Snapshot, p.ends = source.Unexpired(r.Snapshot, p.at)
+	r.Snapshot, p.ends = dynamic.WithoutExpiredLeases(r.Snapshot, p.at)
 	p.reading, p.plan = r, announce.Plan(r.Snapshot, r.Node)
-	nodes := make([]lb.NodeName, len(r.Snapshot.Nodes))
+	nodes := make([]model.NodeName, len(r.Snapshot.Nodes))
 	for i := range nodes {
 		nodes[i] = r.Snapshot.Nodes[i].Name
 	}
 	if s.rules != nil {
-		s.rules.Ask(corerules.Ask(r.Snapshot, &p.plan, s.opts.ClusterNetworks))
+		s.rules.SetInputs(corerules.NewInputs(r.Snapshot, &p.plan, s.opts.ClusterNetworks))
 	}
-	s.engine.SetPlan(failover.Plan{Plan: ownership.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: r.Peers}, Going: r.Going})
+	s.engine.SetPlan(failover.Plan{Plan: election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: r.Peers}, Leaving: r.Going})
 	s.planned.Store(p)
 	s.router.Set(r.Snapshot, p.plan.BGP)
 }

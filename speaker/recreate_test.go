@@ -13,7 +13,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestRecreate: the only Pod of a Service with externalTrafficPolicy Local is told to end before there is a new one (strategy
@@ -32,13 +32,13 @@ func TestRecreate(t *testing.T) {
 			node                 string
 			ready, serving, ends bool
 			begins, lasts        time.Duration
-			want                 []lb.NodeName
+			want                 []model.NodeName
 		}{
-			{"a Pod is ready", "n1", true, true, false, 5 * time.Second, time.Minute, []lb.NodeName{"n1"}},
-			{"it ends, and serves", "n1", false, true, true, 0, 30 * time.Second, []lb.NodeName{"n1"}},
+			{"a Pod is ready", "n1", true, true, false, 5 * time.Second, time.Minute, []model.NodeName{"n1"}},
+			{"it ends, and serves", "n1", false, true, true, 0, 30 * time.Second, []model.NodeName{"n1"}},
 			{"it serves no longer", "n1", false, false, true, time.Second, time.Second, nil},
 			{"a new one is not ready", "n2", false, false, false, 0, 10 * time.Second, nil},
-			{"it is", "n2", true, true, false, time.Second, 10 * time.Second, []lb.NodeName{"n2"}},
+			{"it is", "n2", true, true, false, time.Second, 10 * time.Second, []model.NodeName{"n2"}},
 		} {
 			w.api.put("endpointslices", &discoveryv1.EndpointSlice{
 				ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: "web-1", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},

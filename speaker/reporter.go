@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/kube"
@@ -41,7 +41,7 @@ type reporter struct {
 
 	mu     sync.Mutex // guards the rest
 	writer *kube.Writer
-	budget pace.Bucket // in seconds: see stateCost
+	budget pace.TokenBucket // in seconds: see stateCost
 }
 
 // sync is one round of either loop.
@@ -60,7 +60,7 @@ func (r *reporter) sync(ctx context.Context) (time.Duration, error) {
 	if !ok {
 		return 0, ctx.Err()
 	}
-	who := status.Speaker{Node: lb.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
+	who := status.Speaker{Node: model.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
 	who.Owners, who.Set = owners(objs.SpeakerPods, r.opts.PodName)
 	writes, announced := report.Writes(who, objs, report.Plan{Snapshot: p.reading.Snapshot, Problems: p.problems, Plan: &p.plan}, &node, time.Now())
 	r.metrics.Announced.Set(announced)
@@ -72,39 +72,39 @@ func (r *reporter) sync(ctx context.Context) (time.Duration, error) {
 		again = time.Second
 		return true
 	})
-	return kube.Sooner(again, r.writer.Apply(ctx, writes).Again), nil // what failed is logged, and comes up again
+	return kube.Sooner(again, r.writer.Apply(ctx, writes).RequeueAfter), nil // what failed is logged, and comes up again
 }
 
 // look returns what this node does now. It reports false if the engine has ended. What changes meanwhile leads to another report.
 func (r *reporter) look() (report.Node, bool) {
 	n := report.Node{Links: r.drivers.Links.Snapshot(), BGPStatusLimit: r.opts.BGPStatusLimit}
-	n.Says.Port, n.Says.ControlPlane = int32(r.opts.GossipBindPort), status.ControlPlane(r.drivers.controlPlane.Load())
-	ok := r.engine.Query(func(m *ownership.Machine) {
+	n.State.Port, n.State.ControlPlane = int32(r.opts.GossipBindPort), status.ControlPlane(r.drivers.controlPlane.Load())
+	ok := r.engine.Query(func(m *election.Machine) {
 		n.Status = m.Status()
-		for _, l := range m.Links() {
+		for _, l := range m.Interfaces() {
 			if !l.Up {
 				continue
 			}
-			n.Says.Interfaces = append(n.Says.Interfaces, l.Name)
+			n.State.Interfaces = append(n.State.Interfaces, l.Name)
 			for _, a := range l.Addrs {
 				if !a.IsSingleIP() && !a.Addr().IsLinkLocalUnicast() {
-					n.Says.Networks = append(n.Says.Networks, a.Masked().String())
+					n.State.Subnets = append(n.State.Subnets, a.Masked().String())
 				}
 			}
 		}
 	})
-	slices.Sort(n.Says.Interfaces)
-	n.Says.Rules, n.Says.PreferredPrefixes = r.drivers.rules.Status(), status.Prefixes(r.drivers.prefixes.Preferred())
-	n.Says.Leases = map[string][]v1beta1.Lease{}
-	for pool, leases := range r.drivers.leases.Asked() { // into another map
-		n.Says.Leases[pool] = status.Leases(leases)
+	slices.Sort(n.State.Interfaces)
+	n.State.Rules, n.State.PreferredPrefixes = r.drivers.rules.Status(), status.Prefixes(r.drivers.prefixes.Preferred())
+	n.State.Leases = map[string][]v1beta1.Lease{}
+	for pool, leases := range r.drivers.leases.Requested() { // into another map
+		n.State.Leases[pool] = status.Leases(leases)
 	}
-	n.Says.SideNetworks, n.Says.StrictNetworks = report.SideNetworks(n.Links, n.Says.Interfaces, links.Strict)
+	n.State.SecondarySubnets, n.State.StrictRPFSubnets = report.SecondarySubnets(n.Links, n.State.Interfaces, links.StrictReversePath)
 	// After the Status: an engine that has settled has given the responder its addresses.
 	if n.L2 = r.drivers.Responder.State(); len(n.L2.Conflicts) > 0 {
-		ok = r.engine.Query(func(m *ownership.Machine) { n.Stations = m.Stations() })
+		ok = r.engine.Query(func(m *election.Machine) { n.NodesByMAC = m.NodesByMAC() })
 	}
 	routed := r.drivers.router.State()
-	n.Routes, n.Sessions = routed.Wanted, status.Sessions{States: routed.Sessions, BFD: routed.BFD, Waiting: routed.Waiting}
+	n.Routes, n.Sessions = routed.Desired, status.Sessions{States: routed.Sessions, BFD: routed.BFD, Waiting: routed.Waiting}
 	return n, ok
 }

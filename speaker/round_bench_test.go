@@ -24,14 +24,14 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/ownership"
-	corevip "github.com/heraldlb/herald/internal/core/vip"
+	corevip "github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/speaker/dynamicpools"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 	"github.com/heraldlb/herald/speaker/report"
-	"github.com/heraldlb/herald/speaker/sources"
 )
 
 // crowd is a cluster of n Services with an address and an endpoint each, and one node to announce them.
@@ -98,7 +98,7 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 			Links: fake.NewLinks(fake.Ethernet("eth0", true, "10.60.0.11/16")),
 		},
 		router: &worldRoutes{node: "node1", changed: func() {}, up: true, since: time.Now()}, controlPlane: &atomic.Pointer[corevip.Status]{},
-		prefixes: &sources.Prefixes{}, leases: &sources.Leases{},
+		prefixes: &dynamicpools.Prefixes{}, leases: &dynamicpools.Leases{},
 	}, wake, log)
 	if err != nil {
 		b.Fatal(err)
@@ -120,7 +120,7 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 // settled waits until the engine has taken the plan. The engine was idle when it got
 // the plan, so it takes the plan before the query.
 func (t *stage) settled() {
-	t.engine.Query(func(*ownership.Machine) {})
+	t.engine.Query(func(*election.Machine) {})
 }
 
 // touch replaces one Service, as a watch event does.

@@ -20,7 +20,7 @@ import (
 	"time"
 	"weak"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -35,12 +35,12 @@ const (
 // reading is all that a plan is made from.
 type reading struct {
 	// Node is this speaker's own.
-	Node lb.NodeName
+	Node model.NodeName
 	// Peers are the other speakers: see findPeers.
-	Peers map[lb.NodeName]netip.AddrPort
+	Peers map[model.NodeName]netip.AddrPort
 	// Going means that this node is about to leave: see going.
 	Going    bool `json:"-"`
-	Snapshot *lb.Snapshot
+	Snapshot *model.Snapshot
 	// Saved is when this was true. Only a saved reading has it.
 	Saved time.Time `json:"-"`
 }
@@ -51,7 +51,7 @@ type reading struct {
 // The Services follow the rest one by one, because package json holds all the text of a value in memory.
 func (r reading) encode() ([]byte, error) {
 	s := *r.Snapshot
-	s.Peers = slices.DeleteFunc(slices.Clone(s.Peers), func(p lb.Peer) bool { return p.Password != "" })
+	s.Peers = slices.DeleteFunc(slices.Clone(s.Peers), func(p model.Peer) bool { return p.Password != "" })
 	services := s.Services
 	r.Snapshot, s.Services = &s, nil
 	var b bytes.Buffer
@@ -66,7 +66,7 @@ func (r reading) encode() ([]byte, error) {
 }
 
 // decodeReading reads what encode has written for this node.
-func decodeReading(file io.Reader, node lb.NodeName) (reading, error) {
+func decodeReading(file io.Reader, node model.NodeName) (reading, error) {
 	z, err := gzip.NewReader(file)
 	if err != nil {
 		return reading{}, err
@@ -80,7 +80,7 @@ func decodeReading(file io.Reader, node lb.NodeName) (reading, error) {
 		return reading{}, fmt.Errorf("it is of node %q", r.Node)
 	}
 	for { // to the end, where the checksum is
-		var s lb.Service
+		var s model.Service
 		if err := in.Decode(&s); errors.Is(err, io.EOF) {
 			return r, nil
 		} else if err != nil {
@@ -134,7 +134,7 @@ func (s *planner) useSaved() {
 	case p != nil && !p.reading.Saved.IsZero() && time.Since(p.reading.Saved) > s.opts.SavedPlanMaxAge:
 		s.log.Warn("the saved plan is too old: announcing nothing until the API server answers", "flag", "--saved-plan-max-age")
 		r := p.reading
-		r.Snapshot, r.Saved = &lb.Snapshot{}, time.Now()
+		r.Snapshot, r.Saved = &model.Snapshot{}, time.Now()
 		s.follow(r, nil)
 	}
 }
@@ -149,7 +149,7 @@ func (s *planner) readSaved() (reading, error) {
 		return reading{}, err
 	}
 	defer func() { _ = f.Close() }()
-	r, err := decodeReading(f, lb.NodeName(s.opts.NodeName))
+	r, err := decodeReading(f, model.NodeName(s.opts.NodeName))
 	info, unknown := f.Stat()
 	if err := cmp.Or(err, unknown); err != nil {
 		return reading{}, fmt.Errorf("read %s: %w", s.opts.SavedPlan, err)

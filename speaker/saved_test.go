@@ -19,7 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestRestartWithoutAPIServer: the API server is gone, and all speakers restart. They go on with what they have saved, for an hour
@@ -53,7 +53,7 @@ func TestRestartWithoutAPIServer(t *testing.T) {
 			synctest.Wait()
 			announced := 0
 			for _, n := range w.alive {
-				announced += len(n.routers.State().Wanted.Services)
+				announced += len(n.routers.State().Desired.Services)
 			}
 			if got := w.answering(); len(got) != answering || announced != routes {
 				t.Errorf("%s: %v answer, and %d nodes announce a route; want %d and %d", what, got, announced, answering, routes)
@@ -110,13 +110,13 @@ func TestUnchangedPlan(t *testing.T) {
 
 func savedReading() reading {
 	return reading{
-		Node: "n1", Peers: map[lb.NodeName]netip.AddrPort{"n2": netip.MustParseAddrPort("192.0.2.2:7946"), "n3": {}},
-		Snapshot: &lb.Snapshot{
-			Services: []lb.Service{{Key: lb.ServiceKey{Namespace: "d", Name: "web"}, Created: time.Unix(1, 0).UTC(), Assigned: []netip.Addr{vip}}},
-			L2Advertisements: []lb.L2Advertisement{{Name: "some", Scope: lb.Scope{
-				AllPools: true, NodeSelectors: []lb.Selector{{Requirements: []lb.Requirement{{Key: "a", Op: lb.In, Values: []string{"b"}}}}}, ServiceSelectors: []lb.Selector{},
+		Node: "n1", Peers: map[model.NodeName]netip.AddrPort{"n2": netip.MustParseAddrPort("192.0.2.2:7946"), "n3": {}},
+		Snapshot: &model.Snapshot{
+			Services: []model.Service{{Key: model.ServiceKey{Namespace: "d", Name: "web"}, Created: time.Unix(1, 0).UTC(), Assigned: []netip.Addr{vip}}},
+			L2Advertisements: []model.L2Advertisement{{Name: "some", Scope: model.Scope{
+				AllPools: true, NodeSelectors: []model.Selector{{Requirements: []model.Requirement{{Key: "a", Op: model.In, Values: []string{"b"}}}}}, ServiceSelectors: []model.Selector{},
 			}}},
-			Peers: []lb.Peer{{Name: "open"}, {Name: "password", Password: "hunter2"}, {Name: "secret", PasswordSecret: "tor"}},
+			Peers: []model.Peer{{Name: "open"}, {Name: "password", Password: "hunter2"}, {Name: "secret", PasswordSecret: "tor"}},
 		},
 	}
 }
@@ -143,7 +143,7 @@ func TestSavedReading(t *testing.T) {
 	damaged[len(damaged)/2] ^= 1
 	for name, tt := range map[string]struct {
 		data []byte
-		node lb.NodeName
+		node model.NodeName
 	}{
 		"empty": {nil, "n1"}, "cut off": {data[:len(data)-9], "n1"}, "damaged": {damaged, "n1"}, "foreign": {[]byte("{}"), "n1"}, "of another node": {data, "n2"},
 	} {

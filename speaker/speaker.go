@@ -35,25 +35,25 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
+	corevip "github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/members"
-	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
-	corevip "github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/driver/arpndp"
 	"github.com/heraldlb/herald/internal/driver/dhcp"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthport"
 	"github.com/heraldlb/herald/internal/driver/links"
-	"github.com/heraldlb/herald/internal/driver/rawl2"
 	"github.com/heraldlb/herald/internal/driver/solicit"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
+	"github.com/heraldlb/herald/speaker/datapath"
+	"github.com/heraldlb/herald/speaker/dynamicpools"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/routes"
-	"github.com/heraldlb/herald/speaker/rules"
-	"github.com/heraldlb/herald/speaker/sources"
 	vipnode "github.com/heraldlb/herald/speaker/vip"
 )
 
@@ -78,7 +78,7 @@ type router interface {
 	// Run works until ctx ends, then takes leave of the routers.
 	Run(ctx context.Context) error
 	// Set gives the newest plan; it returns at once.
-	Set(*lb.Snapshot, []announce.Announcement)
+	Set(*model.Snapshot, []announce.Announcement)
 	// SetControlPlane gives the routes to the API server of this node; it returns at once.
 	SetControlPlane(bgp.ControlPlane)
 	// State returns what is wanted now, and what became of it.
@@ -97,10 +97,10 @@ type drivers struct {
 	failover.Drivers
 	router router
 	// rules is nil without NET_ADMIN.
-	rules *rules.Keeper
+	rules *datapath.Reconciler
 	// prefixes and leases ask the network for the pools whose addresses it decides.
-	prefixes *sources.Prefixes
-	leases   *sources.Leases
+	prefixes *dynamicpools.Prefixes
+	leases   *dynamicpools.Leases
 	// controlPlane is what "speaker vip" on this node says; it holds nil on other nodes.
 	controlPlane *atomic.Pointer[corevip.Status]
 	// tasks must run until the engine has ended.
@@ -162,9 +162,9 @@ func watch(cfg *rest.Config, o Options, wake signals, log *slog.Logger) (*kube.C
 		Changed: func(k kube.Kind) {
 			// A speaker reports on thousands of Services when it starts, and what it has written leads to no other plan.
 			if k.Report {
-				wake.report.Poke()
+				wake.report.Notify()
 			} else {
-				wake.plan.Poke()
+				wake.plan.Notify()
 			}
 		},
 	})
@@ -176,23 +176,23 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 		return drivers{}, err
 	}
 	others, err := gossip.New(gossip.Config{
-		NodeName: lb.NodeName(o.NodeName), Bind: o.bind(), Secret: key, Patience: o.FailoverAfter - members.DefaultSilence,
+		NodeName: model.NodeName(o.NodeName), Bind: o.bind(), Secret: key, GracePeriod: o.FailoverAfter - liveness.DefaultDeadInterval,
 		Logger: log.With(telemetry.KeyComponent, "gossip"),
 	})
 	if err != nil {
 		return drivers{}, err
 	}
 	relinked, reruled, renumbered := latest.NewSignal(), latest.NewSignal(), latest.NewSignal()
-	network := links.New(log.With(telemetry.KeyComponent, "links"), relinked, reruled, renumbered)
-	answers := rawl2.New(o.L2, log.With(telemetry.KeyComponent, "l2"))
+	network := links.NewWatcher(log.With(telemetry.KeyComponent, "links"), relinked, reruled, renumbered)
+	answers := arpndp.New(o.L2, log.With(telemetry.KeyComponent, "l2"))
 	proxy := healthport.NewProxy(healthport.ProxyURL)
 	var gatewaysFile string
 	if o.SavedPlan != "" {
 		gatewaysFile = o.SavedPlan + ".gateways"
 	}
 	routers := routes.New(routes.Config{
-		Node: lb.NodeName(o.NodeName), AnnounceDelay: o.BGPAnnounceDelay, DrainWait: o.BGPDrainWait, NoBFD: o.NoBFD,
-		Links: network.Snapshot, LinksChanged: relinked, Changed: wake.report.Poke, Logger: log,
+		Node: model.NodeName(o.NodeName), AnnounceDelay: o.BGPAnnounceDelay, DrainWait: o.BGPDrainWait, NoBFD: o.NoBFD,
+		Links: network.Snapshot, LinksChanged: relinked, Changed: wake.report.Notify, Logger: log,
 		Gateways: links.DefaultGateways, GatewaysFile: gatewaysFile,
 		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
 			var obj corev1.Secret
@@ -203,16 +203,16 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 		Drivers: failover.Drivers{Responder: answers, Gossip: others, Links: network, Proxy: proxy},
 		router:  routers, controlPlane: &atomic.Pointer[corevip.Status]{},
 	}
-	d.prefixes = &sources.Prefixes{Links: network.Snapshot, Look: renumbered, Ask: solicit.Routers, Changed: wake.report.Poke, Logger: log}
-	d.leases = &sources.Leases{
-		Node: lb.NodeName(o.NodeName), Links: network.Snapshot, Look: latest.NewSignal(), Obtain: dhcp.Obtain, Release: dhcp.Release,
-		Changed: wake.report.Poke, Logger: log,
+	d.prefixes = &dynamicpools.Prefixes{Interfaces: network.Snapshot, Trigger: renumbered, Solicit: solicit.Routers, Changed: wake.report.Notify, Logger: log}
+	d.leases = &dynamicpools.Leases{
+		Node: model.NodeName(o.NodeName), Interfaces: network.Snapshot, Trigger: latest.NewSignal(), Obtain: dhcp.Obtain, Release: dhcp.Release,
+		Changed: wake.report.Notify, Logger: log,
 	}
-	leasing := kube.NewLoop(kube.LoopOptions{Signal: d.leases.Look, Sync: d.leases.Sync})
+	leasing := kube.NewLoop(kube.LoopOptions{Signal: d.leases.Trigger, Sync: d.leases.Sync})
 	d.tasks = []task{others.Run, network.Run, answers.Run, proxy.Run, d.prefixes.Run, leasing.Run, forward(answers.Changed(), wake.report)}
 	if o.NetAdmin {
-		d.rules = rules.New(rules.Config{
-			Node: lb.NodeName(o.NodeName), Links: network.Snapshot, LinksChanged: reruled, Send: others.Send, Changed: wake.report.Poke,
+		d.rules = datapath.New(datapath.Config{
+			Node: model.NodeName(o.NodeName), Links: network.Snapshot, LinksChanged: reruled, Send: others.Send, Changed: wake.report.Notify,
 			Logger: log.With(telemetry.KeyComponent, "rules"),
 		})
 		d.Rules, d.tasks = d.rules, append(d.tasks, d.rules.Run)
@@ -229,7 +229,7 @@ func forward(from <-chan struct{}, to latest.Signal) task {
 			case <-ctx.Done():
 				return nil
 			case <-from:
-				to.Poke()
+				to.Notify()
 			}
 		}
 	}
@@ -243,34 +243,34 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, wake signals, log *
 	}
 	of := func(component string) *slog.Logger { return log.With(telemetry.KeyComponent, component) }
 	if !o.NetAdmin {
-		o.RelayLimit = 0
+		o.ConnectionDrainTimeout = 0
 	}
 	engine := failover.New(failover.Config{
-		Drivers: d.Drivers, Drain: o.L2DrainLimit, Excluded: excluded, Changed: wake.report.Poke, Alarm: wake.alarm.Poke, Logger: of("failover"),
-		Ownership: ownership.Config{
-			Self: lb.NodeName(o.NodeName), Addr: o.bind().Addr(), StandInLimit: o.L2StandInLimit, SpreadDelay: o.L2SpreadAfter,
-			Rules: o.NetAdmin, RelayLimit: o.RelayLimit,
-			Members: members.Config{Silence: o.FailoverAfter, Clock: 1 + rand.Uint64()>>2},
+		Drivers: d.Drivers, Drain: o.L2DrainLimit, Excluded: excluded, Changed: wake.report.Notify, Alarm: wake.alarm.Notify, Logger: of("failover"),
+		Ownership: election.Config{
+			Self: model.NodeName(o.NodeName), Addr: o.bind().Addr(), ProxyTimeout: o.L2ProxyTimeout, SpreadDelay: o.L2SpreadAfter,
+			Rules: o.NetAdmin, DrainTimeout: o.ConnectionDrainTimeout,
+			Liveness: liveness.Config{DeadInterval: o.FailoverAfter, Clock: 1 + rand.Uint64()>>2},
 		},
 	})
-	d.sources.L2 = func() []l2.AddressState { return d.Responder.State().Addresses }
+	d.sources.L2 = func() []l2.VIPState { return d.Responder.State().Addresses }
 	d.sources.Takeovers = func() []uint64 { return []uint64{engine.Takeovers()} }
-	d.sources.Steps = func() []time.Duration { return []time.Duration{engine.LongestStep()} }
-	d.sources.Speakers = func() (one []members.State) {
-		engine.Query(func(m *ownership.Machine) { one = append(one, m.Members()) })
+	d.sources.LongestStep = func() []time.Duration { return []time.Duration{engine.LongestStep()} }
+	d.sources.Speakers = func() (one []liveness.View) {
+		engine.Query(func(m *election.Machine) { one = append(one, m.Liveness()) })
 		return one
 	}
-	d.sources.Behind = cluster.Behind
+	d.sources.Stale = cluster.Behind
 	metrics := telemetry.NewSpeakerMetrics(d.sources)
 	p := &planner{opts: o, log: log, cluster: cluster, engine: engine, router: d.router, rules: d.rules, prefixes: d.prefixes, leases: d.leases, metrics: metrics, wake: wake}
 	r := &reporter{
 		opts: o, cluster: cluster, writer: cluster.NewWriter(nil, metrics.Client, of("report"), nil),
-		planned: &p.planned, engine: engine, drivers: d, metrics: metrics, budget: pace.Bucket{Rate: 1, Size: stateBurst * stateCost},
+		planned: &p.planned, engine: engine, drivers: d, metrics: metrics, budget: pace.TokenBucket{Rate: 1, Size: stateBurst * stateCost},
 	}
 	loops := []*kube.Loop{
 		kube.NewLoop(kube.LoopOptions{Signal: wake.plan, Sync: p.sync, Rest: planRest, Logger: of("plan")}),
-		kube.NewLoop(kube.LoopOptions{Signal: wake.report, Sync: r.sync, Interval: reportInterval, Settle: reportSettle, Logger: of("report")}),
-		kube.NewLoop(kube.LoopOptions{Signal: wake.alarm, Sync: r.sync, Settle: alarmSettle, Logger: of("alarm")}),
+		kube.NewLoop(kube.LoopOptions{Signal: wake.report, Sync: r.sync, Interval: reportInterval, Debounce: reportSettle, Logger: of("report")}),
+		kube.NewLoop(kube.LoopOptions{Signal: wake.alarm, Sync: r.sync, Debounce: alarmSettle, Logger: of("alarm")}),
 	}
 	if o.SavedPlan != "" {
 		loops = append(loops, kube.NewLoop(kube.LoopOptions{Signal: wake.save, Sync: p.save, Interval: saveInterval, Rest: planRest, Logger: of("save")}))
@@ -280,17 +280,17 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, wake signals, log *
 
 // followControlPlane shares the BGP sessions with "speaker vip" on this node, and notes what that says.
 func (s *speaker) followControlPlane(ctx context.Context) error {
-	held := func() []corevip.Held {
+	held := func() []corevip.SpeakerSession {
 		state := s.drivers.router.State()
 		if s.planner.planned.Load() == nil || ctx.Err() != nil { // sessions that are down for a restart are still wanted
 			return nil
 		}
-		return corevip.HeldBy(state.Wanted, state.Sessions)
+		return corevip.SpeakerSessions(state.Desired, state.Sessions)
 	}
 	return vipnode.Follow(ctx, held, func(status *corevip.Status) {
 		s.drivers.controlPlane.Store(status)
 		s.drivers.router.SetControlPlane(status.Routes())
-		s.planner.wake.report.Poke()
+		s.planner.wake.report.Notify()
 	})
 }
 
@@ -324,7 +324,7 @@ func (s *speaker) ready() error {
 		return errors.New("there is no plan yet")
 	}
 	settled := false
-	s.engine.Query(func(m *ownership.Machine) { settled = m.Status().Settled })
+	s.engine.Query(func(m *election.Machine) { settled = m.Status().Synced })
 	if !settled {
 		return errors.New("the other speakers have not been heard yet")
 	}
@@ -341,6 +341,6 @@ func (s *speaker) view() telemetry.PlanView {
 	if s.drivers.rules != nil {
 		state["rules"] = s.drivers.rules.View()
 	}
-	s.engine.Query(func(m *ownership.Machine) { state["claims"], state["speakers"] = m.Claims(), m.Members() })
+	s.engine.Query(func(m *election.Machine) { state["claims"], state["speakers"] = m.Claims(), m.Liveness() })
 	return telemetry.PlanView{At: p.at, Snapshot: p.reading.Snapshot, Plan: p.plan, Problems: p.problems, State: state}
 }

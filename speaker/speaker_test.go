@@ -18,7 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -43,7 +43,7 @@ func TestFindPeers(t *testing.T) {
 		pod("self", "192.0.2.9"),
 	}, "self", 7946)
 	at := netip.MustParseAddrPort
-	want := map[lb.NodeName]netip.AddrPort{"node1": at("192.0.2.1:7946"), "node2": {}, "node3": at("192.0.2.3:7956"), "node5": at("192.0.2.5:7946")}
+	want := map[model.NodeName]netip.AddrPort{"node1": at("192.0.2.1:7946"), "node2": {}, "node3": at("192.0.2.3:7956"), "node5": at("192.0.2.5:7946")}
 	if diff := cmp.Diff(want, got, cmpopts.EquateComparable(netip.AddrPort{})); diff != "" {
 		t.Errorf("addresses (-want +got):\n%s", diff)
 	}
@@ -71,7 +71,7 @@ func TestGoing(t *testing.T) {
 
 func TestOptionsValidate(t *testing.T) {
 	t.Parallel()
-	err := (&Options{GossipBindPort: 70000, GossipLabels: "a in (", L2: l2.Config{Probe: time.Minute, ProbeAgain: -1, Refresh: time.Second}}).Validate()
+	err := (&Options{GossipBindPort: 70000, GossipLabels: "a in (", L2: l2.Config{Probe: time.Minute, MaxProbeBackoff: -1, Refresh: time.Second}}).Validate()
 	for _, want := range []string{"--namespace", "--node-name", "--ml-bindaddr", "--ml-bindport 70000", "--ml-secret-key-path", "--ml-labels",
 		"--l2-probe 1m0s", "--l2-probe-again -1ns", "--l2-refresh 1s",
 		"--failover-after 0s is not between 250ms and 10s", "--l2-spread-after 0s is less than 1s"} {

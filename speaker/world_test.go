@@ -34,13 +34,13 @@ import (
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
-	corevip "github.com/heraldlb/herald/internal/core/vip"
+	corevip "github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/speaker/dynamicpools"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 	"github.com/heraldlb/herald/speaker/routes"
-	"github.com/heraldlb/herald/speaker/sources"
 )
 
 // world is a cluster of speakers that are whole but for their drivers: caches,
@@ -49,20 +49,20 @@ type world struct {
 	t       *testing.T
 	api     *fakeAPI
 	network *fake.Network
-	names   []lb.NodeName
-	alive   map[lb.NodeName]*worldNode
+	names   []model.NodeName
+	alive   map[model.NodeName]*worldNode
 
 	// What is so.
-	endpoints []lb.NodeName
+	endpoints []model.NodeName
 	l2, bgp   bool
-	up, link  map[lb.NodeName]bool
+	up, link  map[model.NodeName]bool
 	// statusLimit is Options.BGPStatusLimit.
 	statusLimit int32
 	disk        string // where speakers save their plans; empty: nowhere
 }
 
 type worldNode struct {
-	name    lb.NodeName
+	name    model.NodeName
 	client  *fakeClient
 	answers *fake.Responder
 	routers *worldRoutes
@@ -75,12 +75,12 @@ type worldNode struct {
 
 // worldRoutes has sessions that are established or not, as the test says.
 type worldRoutes struct {
-	node    lb.NodeName
+	node    model.NodeName
 	changed func()
 	mu      sync.Mutex // guards the rest
 	up      bool
 	since   time.Time
-	wanted  bgp.Wanted
+	wanted  bgp.Desired
 }
 
 func (f *worldRoutes) Run(ctx context.Context) error {
@@ -88,7 +88,7 @@ func (f *worldRoutes) Run(ctx context.Context) error {
 	return nil
 }
 
-func (f *worldRoutes) Set(s *lb.Snapshot, announcements []announce.Announcement) {
+func (f *worldRoutes) Set(s *model.Snapshot, announcements []announce.Announcement) {
 	f.mu.Lock()
 	f.wanted = bgp.Plan(s, f.node, announcements, bgp.Inputs{})
 	f.mu.Unlock()
@@ -100,7 +100,7 @@ func (*worldRoutes) SetControlPlane(bgp.ControlPlane) {}
 func (f *worldRoutes) State() routes.State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := routes.State{Wanted: f.wanted}
+	out := routes.State{Desired: f.wanted}
 	for _, s := range f.wanted.Sessions {
 		state := bgp.SessionState{Peer: s.Peer, State: bgp.Active, Since: f.since}
 		if f.up {
@@ -123,10 +123,10 @@ const worldNamespace = "herald"
 // vip is the address of the Service.
 var vip = netip.MustParseAddr("192.0.2.1")
 
-func newWorld(t *testing.T, names ...lb.NodeName) *world {
+func newWorld(t *testing.T, names ...model.NodeName) *world {
 	w := &world{
-		t: t, api: newFakeAPI(), network: &fake.Network{}, names: names, alive: map[lb.NodeName]*worldNode{},
-		up: map[lb.NodeName]bool{}, link: map[lb.NodeName]bool{}, statusLimit: 100,
+		t: t, api: newFakeAPI(), network: &fake.Network{}, names: names, alive: map[model.NodeName]*worldNode{},
+		up: map[model.NodeName]bool{}, link: map[model.NodeName]bool{}, statusLimit: 100,
 	}
 	own := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: worldNamespace, Name: name} }
 	for _, name := range []string{"l2advertisements", "bgpadvertisements"} { // asked for when an object is gone
@@ -157,7 +157,7 @@ func newWorld(t *testing.T, names ...lb.NodeName) *world {
 }
 
 // newPod gives a node a new speaker Pod. The garbage collector deletes what the old one owned.
-func (w *world) newPod(node lb.NodeName) {
+func (w *world) newPod(node model.NodeName) {
 	name := "speaker-" + string(node)
 	w.api.mu.Lock()
 	w.api.drop("pods/" + worldNamespace + "/" + name)
@@ -176,11 +176,11 @@ func (w *world) newPod(node lb.NodeName) {
 	})
 }
 
-func (w *world) address(node lb.NodeName) string {
+func (w *world) address(node model.NodeName) string {
 	return fmt.Sprintf("192.0.2.%d", 101+slices.Index(w.names, node))
 }
 
-func (w *world) setEndpoints(nodes ...lb.NodeName) {
+func (w *world) setEndpoints(nodes ...model.NodeName) {
 	w.endpoints = nodes
 	s := &discoveryv1.EndpointSlice{
 		ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: "web-1", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
@@ -213,7 +213,7 @@ func (w *world) advertise(l2, bgp bool) {
 }
 
 // start begins the life of a speaker.
-func (w *world) start(name lb.NodeName) {
+func (w *world) start(name model.NodeName) {
 	w.t.Helper()
 	n := &worldNode{
 		name: name, client: newFakeClient(w.api, string(name)), done: make(chan error, 1), log: &bytes.Buffer{},
@@ -222,7 +222,7 @@ func (w *world) start(name lb.NodeName) {
 	}
 	o := Options{
 		Options: snapshot.Options{Namespace: worldNamespace}, NodeName: string(name), PodName: "speaker-" + string(name), GossipLabels: "app=speaker",
-		GossipBindAddr: w.address(name), GossipBindPort: 7946, L2StandInLimit: time.Minute, BGPStatusLimit: w.statusLimit,
+		GossipBindAddr: w.address(name), GossipBindPort: 7946, L2ProxyTimeout: time.Minute, BGPStatusLimit: w.statusLimit,
 	}
 	if w.disk != "" {
 		o.SavedPlan, o.SavedPlanMaxAge = filepath.Join(w.disk, string(name)), time.Hour
@@ -232,10 +232,10 @@ func (w *world) start(name lb.NodeName) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	n.routers = &worldRoutes{node: name, changed: wake.report.Poke, up: w.up[name], since: time.Now()}
+	n.routers = &worldRoutes{node: name, changed: wake.report.Notify, up: w.up[name], since: time.Now()}
 	d := failover.Drivers{Gossip: w.network.Join(name), Links: n.links, Responder: n.answers, Proxy: fake.Proxy(nil)}
 	s, err := newSpeaker(o, cluster, drivers{Drivers: d, router: n.routers, controlPlane: &atomic.Pointer[corevip.Status]{},
-		prefixes: &sources.Prefixes{}, leases: &sources.Leases{}}, wake, log)
+		prefixes: &dynamicpools.Prefixes{}, leases: &dynamicpools.Leases{}}, wake, log)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -246,7 +246,7 @@ func (w *world) start(name lb.NodeName) {
 }
 
 // kill ends a speaker without a goodbye.
-func (w *world) kill(name lb.NodeName) {
+func (w *world) kill(name model.NodeName) {
 	n := w.alive[name]
 	delete(w.alive, name)
 	close(n.client.dead)
@@ -268,14 +268,14 @@ func (w *world) stopAll() {
 	}
 }
 
-func (w *world) setSession(name lb.NodeName, up bool) {
+func (w *world) setSession(name model.NodeName, up bool) {
 	w.up[name] = up
 	if n := w.alive[name]; n != nil {
 		n.routers.set(up)
 	}
 }
 
-func (w *world) setLink(name lb.NodeName, up bool) {
+func (w *world) setLink(name model.NodeName, up bool) {
 	w.link[name] = up
 	if n := w.alive[name]; n != nil {
 		n.links.Set(fake.Ethernet("eth0", up, w.address(name)+"/24"))
@@ -291,7 +291,7 @@ func (w *world) startAll() {
 }
 
 // answering lists who answers for the address of the Service.
-func (w *world) answering() (nodes []lb.NodeName) {
+func (w *world) answering() (nodes []model.NodeName) {
 	for _, n := range w.names {
 		if node := w.alive[n]; node != nil && len(node.answers.Interfaces(vip)) > 0 {
 			nodes = append(nodes, n)
@@ -396,7 +396,7 @@ func (w *world) reported() []string {
 			read(&o)
 			node, text = o.Labels[api.LabelNodeName], fmt.Sprintf(": unreachable %v, interfaces %v", o.Status.Unreachable, o.Status.Interfaces)
 		}
-		if w.alive[lb.NodeName(node)] != nil {
+		if w.alive[model.NodeName(node)] != nil {
 			out = append(out, node+text)
 		}
 	}

@@ -39,9 +39,9 @@ coarse_timers() {
 }
 
 # These need network namespaces. So do the tests of the speaker with real routers and rules.
-drivers='/internal/driver/\|/internal/netnstest\|/speaker/routes\|/speaker/vip'
+drivers='/internal/driver/\|/internal/testing/netns\|/speaker/routes\|/speaker/vip'
 # These simulate whole clusters in one goroutine, where no race can be. The tests of speaker/... run the same machines with real goroutines.
-simulations='/internal/core/sim$\|/internal/core/vip$'
+simulations='/internal/testing/sim$\|/internal/core/controlplane$'
 
 # shellcheck disable=SC2046 # one word per package
 level() {

@@ -67,7 +67,7 @@ type ConfigurationStateStatus struct {
 	// speaker answers with the MAC address of that node, sorted.
 	// +optional
 	// +listType=atomic
-	StandingIn []string `json:"standingIn,omitempty"`
+	ProxyingFor []string `json:"standingIn,omitempty"`
 
 	// port is the memberlist port of this speaker.
 	// +optional
@@ -87,19 +87,19 @@ type ConfigurationStateStatus struct {
 	// networks are the networks of these interfaces, sorted.
 	// +optional
 	// +listType=atomic
-	Networks []string `json:"networks,omitempty"`
+	Subnets []string `json:"networks,omitempty"`
 
 	// sideNetworks are those of networks whose interface does not have the default
 	// route, while another one does.
 	// +optional
 	// +listType=atomic
-	SideNetworks []string `json:"sideNetworks,omitempty"`
+	SecondarySubnets []string `json:"sideNetworks,omitempty"`
 
 	// strictNetworks are those of sideNetworks whose interface has rp_filter=1, and so
 	// drops requests that come through a router.
 	// +optional
 	// +listType=atomic
-	StrictNetworks []string `json:"strictNetworks,omitempty"`
+	StrictRPFSubnets []string `json:"strictNetworks,omitempty"`
 
 	// preferredPrefixes are the IPv6 prefixes among networks that routers prefer,
 	// sorted. They are only reported while a pool follows a prefix.
@@ -147,7 +147,7 @@ type ControlPlaneStatus struct {
 	// serves means that this node answers ARP and NDP for the addresses, or wants
 	// routers to send it their clients.
 	// +optional
-	Serves bool `json:"serves,omitempty"`
+	Serving bool `json:"serves,omitempty"`
 
 	// apiServer is how the API server of this node answers /readyz: Ready, Answering
 	// (with anything but 200), Silent or NotListening.
@@ -157,7 +157,7 @@ type ControlPlaneStatus struct {
 	// unheard are the host names of the other nodes that this one no longer hears.
 	// +optional
 	// +listType=atomic
-	Unheard []string `json:"unheard,omitempty"`
+	Unreachable []string `json:"unheard,omitempty"`
 
 	// problem says what is wrong on this node, and how to mend it.
 	// +optional

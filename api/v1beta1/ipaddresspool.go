@@ -252,7 +252,7 @@ type AddressConflict struct {
 
 	// machine is the MAC address of the other machine.
 	// +optional
-	Machine string `json:"machine,omitempty"`
+	MAC string `json:"machine,omitempty"`
 
 	// until is the time from which the pool may give the address out again.
 	// +optional

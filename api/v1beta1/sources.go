@@ -58,7 +58,7 @@ type DHCP struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=18
 	// +kubebuilder:validation:XValidation:rule="isCIDR(self) && cidr(self).ip().family() == 4",message="write an IPv4 network such as 192.168.2.0/24"
-	Network string `json:"network,omitempty"`
+	Subnet string `json:"network,omitempty"`
 
 	// maxLeases is the most addresses that the pool takes from the server, so that
 	// some are left for other machines.

@@ -571,8 +571,8 @@ func (in *ConfigurationStateStatus) DeepCopyInto(out *ConfigurationStateStatus) 
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
-	if in.StandingIn != nil {
-		in, out := &in.StandingIn, &out.StandingIn
+	if in.ProxyingFor != nil {
+		in, out := &in.ProxyingFor, &out.ProxyingFor
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
@@ -586,18 +586,18 @@ func (in *ConfigurationStateStatus) DeepCopyInto(out *ConfigurationStateStatus) 
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
-	if in.Networks != nil {
-		in, out := &in.Networks, &out.Networks
+	if in.Subnets != nil {
+		in, out := &in.Subnets, &out.Subnets
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
-	if in.SideNetworks != nil {
-		in, out := &in.SideNetworks, &out.SideNetworks
+	if in.SecondarySubnets != nil {
+		in, out := &in.SecondarySubnets, &out.SecondarySubnets
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
-	if in.StrictNetworks != nil {
-		in, out := &in.StrictNetworks, &out.StrictNetworks
+	if in.StrictRPFSubnets != nil {
+		in, out := &in.StrictRPFSubnets, &out.StrictRPFSubnets
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
@@ -676,8 +676,8 @@ func (in *ControlPlaneStatus) DeepCopyInto(out *ControlPlaneStatus) {
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
-	if in.Unheard != nil {
-		in, out := &in.Unheard, &out.Unheard
+	if in.Unreachable != nil {
+		in, out := &in.Unreachable, &out.Unreachable
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -34,7 +34,7 @@ func addressesCommand(s *source) *cobra.Command {
 		Example: addressesExample,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := s.look(cmd, output, lb.ServiceKey{})
+			v, err := s.look(cmd, output, model.ServiceKey{})
 			if err != nil {
 				return err
 			}

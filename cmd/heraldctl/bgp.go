@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -48,7 +48,7 @@ func sessionsCommand(s *source) *cobra.Command {
   heraldctl bgp sessions --peer tor1 -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := s.look(cmd, output, lb.ServiceKey{})
+			v, err := s.look(cmd, output, model.ServiceKey{})
 			if err != nil {
 				return err
 			}

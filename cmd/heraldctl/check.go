@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/cmd/internal/program"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
-	"github.com/heraldlb/herald/internal/driver/reach"
+	"github.com/heraldlb/herald/internal/driver/netcheck"
 )
 
 const checkLong = `Goes the way of a client from this machine to a Service, or to all Services, and compares what it finds with
@@ -36,7 +36,7 @@ func checkCommand(s *source) *cobra.Command {
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: s.complete(ctl.Services),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			var key lb.ServiceKey
+			var key model.ServiceKey
 			if len(args) == 1 {
 				if key, err = s.serviceKey(args[0]); err != nil {
 					return err
@@ -46,7 +46,7 @@ func checkCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			checks, err := v.Check(cmd.Context(), reach.Host{}, s.namespace, key)
+			checks, err := v.Check(cmd.Context(), netcheck.Host{}, s.namespace, key)
 			if err == nil {
 				err = ctl.PrintChecks(cmd.OutOrStdout(), checks, output)
 			}

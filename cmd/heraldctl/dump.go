@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -42,7 +42,7 @@ func dumpCommand(s *source) *cobra.Command {
 				file = args[0]
 			}
 			s.operations = true
-			c, err := s.cluster(cmd, lb.ServiceKey{})
+			c, err := s.cluster(cmd, model.ServiceKey{})
 			if err != nil {
 				return err
 			}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -55,20 +55,20 @@ func explainService(cmd *cobra.Command, s *source, name string) error {
 	if err != nil {
 		return err
 	}
-	return ctl.Look(c).Explain(cmd.OutOrStdout(), key)
+	return ctl.NewView(c).Explain(cmd.OutOrStdout(), key)
 }
 
 // serviceKey reads NAMESPACE/NAME, or NAME with -n.
-func (s *source) serviceKey(arg string) (lb.ServiceKey, error) {
+func (s *source) serviceKey(arg string) (model.ServiceKey, error) {
 	ns, name, ok := strings.Cut(arg, "/")
 	switch {
 	case !ok:
 		ns, name = s.serviceNamespace(), arg
 	case s.namespace != "" && s.namespace != ns:
-		return lb.ServiceKey{}, fmt.Errorf("the Service %s is not in the namespace of -n %s: leave out one of the two", arg, s.namespace)
+		return model.ServiceKey{}, fmt.Errorf("the Service %s is not in the namespace of -n %s: leave out one of the two", arg, s.namespace)
 	}
 	if ns == "" || name == "" || strings.Contains(name, "/") {
-		return lb.ServiceKey{}, fmt.Errorf("%q names no Service: write NAMESPACE/NAME", arg)
+		return model.ServiceKey{}, fmt.Errorf("%q names no Service: write NAMESPACE/NAME", arg)
 	}
-	return lb.ServiceKey{Namespace: ns, Name: name}, nil
+	return model.ServiceKey{Namespace: ns, Name: name}, nil
 }

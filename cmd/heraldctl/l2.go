@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -45,7 +45,7 @@ func ownersCommand(s *source) *cobra.Command {
   heraldctl l2 owners -n shop -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := s.look(cmd, output, lb.ServiceKey{})
+			v, err := s.look(cmd, output, model.ServiceKey{})
 			if err != nil {
 				return err
 			}
@@ -103,7 +103,7 @@ func moveCommand(s *source) *cobra.Command {
 				return err
 			}
 			tell(cmd.ErrOrStderr(), c)
-			m, done, err := ctl.Look(c).Move(key, to)
+			m, done, err := ctl.NewView(c).Move(key, to)
 			if err != nil {
 				return err
 			}
@@ -121,7 +121,7 @@ func moveCommand(s *source) *cobra.Command {
 
 // carry carries out a move and says so.
 func carry(cmd *cobra.Command, api ctl.Patcher, namespace string, m ctl.Move) error {
-	if err := ctl.Carry(cmd.Context(), api, namespace, m, time.Now()); err != nil {
+	if err := ctl.ApplyMove(cmd.Context(), api, namespace, m, time.Now()); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "Service %s moved from node %s to node %s.\n", m.Service, m.From, m.To)
@@ -145,12 +145,12 @@ func balanceCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c, err := s.read(cmd, api, lb.ServiceKey{})
+			c, err := s.read(cmd, api, model.ServiceKey{})
 			if err != nil {
 				return err
 			}
 			tell(cmd.ErrOrStderr(), c)
-			moves := ctl.Look(c).Balance()
+			moves := ctl.NewView(c).Balance()
 			if len(moves) == 0 {
 				fmt.Fprintln(cmd.OutOrStdout(), "Nothing to move: the addresses are balanced.")
 			}
@@ -220,11 +220,11 @@ func drainCommand(s *source) *cobra.Command {
 
 // drain looks at a node once, and carries out the moves.
 func drain(cmd *cobra.Command, s *source, api ctl.Patcher, node string, wait bool) (ctl.Drain, error) {
-	c, err := s.read(cmd, api, lb.ServiceKey{})
+	c, err := s.read(cmd, api, model.ServiceKey{})
 	if err != nil {
 		return ctl.Drain{}, err
 	}
-	d, err := ctl.Look(c).Drain(node, wait)
+	d, err := ctl.NewView(c).Drain(node, wait)
 	for i := 0; err == nil && i < len(d.Moves); i++ {
 		err = carry(cmd, api, c.Namespace, d.Moves[i])
 	}

@@ -55,8 +55,8 @@ func command() *cobra.Command {
 		Long:    long,
 		Version: version,
 	}
-	cmd.SetOut(ctl.Harmless(os.Stdout))
-	cmd.SetErr(ctl.Harmless(os.Stderr))
+	cmd.SetOut(ctl.EscapeControls(os.Stdout))
+	cmd.SetErr(ctl.EscapeControls(os.Stderr))
 	explain := &cobra.Command{
 		Use:               "explain",
 		Short:             "Explain the state of a Service",

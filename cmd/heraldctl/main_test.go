@@ -47,7 +47,7 @@ func run(t *testing.T, args ...string) (stdout, stderr string, err error) {
 func TestTerminalIsGuarded(t *testing.T) {
 	t.Parallel()
 	for _, cmd := range command().Commands() {
-		if cmd.OutOrStdout() != ctl.Harmless(os.Stdout) || cmd.ErrOrStderr() != ctl.Harmless(os.Stderr) {
+		if cmd.OutOrStdout() != ctl.EscapeControls(os.Stdout) || cmd.ErrOrStderr() != ctl.EscapeControls(os.Stderr) {
 			t.Errorf("%s prints what tenants have written as it is", cmd.Name())
 		}
 	}

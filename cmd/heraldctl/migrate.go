@@ -60,7 +60,7 @@ func migrateCommand(s *source) *cobra.Command {
 			if back && found.OwnDefinitions && !o.HasSaved {
 				return fmt.Errorf("%s is missing: run the command where the migration began, or name the file with --saved", o.Saved)
 			}
-			steps := migrate.Left(migrate.Steps(found, o), back)
+			steps := migrate.Remaining(migrate.Steps(found, o), back)
 			fmt.Fprintf(cmd.OutOrStdout(), "%s\n", comment(found.String()))
 			return sh.carryOut(steps, dry, yes)
 		},

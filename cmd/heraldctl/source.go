@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/kube"
 )
@@ -39,7 +39,7 @@ func (s *source) addFrom(cmd *cobra.Command) {
 
 // cluster reads the dump or the cluster; from that, a Service of any type too,
 // if one is named.
-func (s *source) cluster(cmd *cobra.Command, also lb.ServiceKey) (*ctl.Cluster, error) {
+func (s *source) cluster(cmd *cobra.Command, also model.ServiceKey) (*ctl.Cluster, error) {
 	if s.from != "" {
 		return s.dump(cmd)
 	}
@@ -61,7 +61,7 @@ func (s *source) connect() (*kube.Client, error) {
 }
 
 // read reads the cluster as the flags say.
-func (s *source) read(cmd *cobra.Command, from ctl.Source, also lb.ServiceKey) (*ctl.Cluster, error) {
+func (s *source) read(cmd *cobra.Command, from ctl.Source, also model.ServiceKey) (*ctl.Cluster, error) {
 	opt := ctl.ReadOptions{Namespace: s.heraldNamespace, Operations: s.operations, Also: also, Now: time.Now()}
 	if cmd.Flags().Changed("lb-class") {
 		opt.LBClass = &s.lbClass
@@ -128,7 +128,7 @@ func tell(w io.Writer, c *ctl.Cluster) {
 }
 
 // look reads the cluster and runs the planners.
-func (s *source) look(cmd *cobra.Command, output string, also lb.ServiceKey) (*ctl.View, error) {
+func (s *source) look(cmd *cobra.Command, output string, also model.ServiceKey) (*ctl.View, error) {
 	if err := ctl.CheckOutput(output); err != nil {
 		return nil, err
 	}
@@ -137,5 +137,5 @@ func (s *source) look(cmd *cobra.Command, output string, also lb.ServiceKey) (*c
 		return nil, err
 	}
 	tell(cmd.ErrOrStderr(), c)
-	return ctl.Look(c), nil
+	return ctl.NewView(c), nil
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/cmd/internal/program"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -47,7 +47,7 @@ func statusCommand(s *source) *cobra.Command {
 			if watch {
 				return watchStatus(cmd, s, output)
 			}
-			v, err := s.look(cmd, output, lb.ServiceKey{})
+			v, err := s.look(cmd, output, model.ServiceKey{})
 			if err != nil {
 				return err
 			}
@@ -104,11 +104,11 @@ func statusText(cmd *cobra.Command, s *source, output string) (string, error) {
 	if err := ctl.CheckOutput(output); err != nil {
 		return "", err
 	}
-	c, err := s.cluster(cmd, lb.ServiceKey{})
+	c, err := s.cluster(cmd, model.ServiceKey{})
 	if err != nil {
 		return "", err
 	}
-	status := ctl.Look(c).Status()
+	status := ctl.NewView(c).Status()
 	var b strings.Builder
 	err = ctl.PrintStatus(&b, &status, output)
 	return b.String(), err
@@ -116,7 +116,7 @@ func statusText(cmd *cobra.Command, s *source, output string) (string, error) {
 
 // fresh prepares for the next status: it clears a terminal, and elsewhere puts an empty line between two texts.
 func fresh(w io.Writer, between bool) {
-	if info, err := os.Stdout.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 && w == ctl.Harmless(os.Stdout) {
+	if info, err := os.Stdout.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 && w == ctl.EscapeControls(os.Stdout) {
 		fmt.Print("\033[H\033[2J")
 	} else if between {
 		fmt.Fprintln(w)

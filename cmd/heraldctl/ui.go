@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/ui"
 	"github.com/heraldlb/herald/internal/kube"
@@ -75,7 +75,7 @@ func draw(cmd *cobra.Command, s *source, server *ui.Server) error {
 		if err != nil {
 			return err
 		}
-		return server.Show(ctl.Look(c), "")
+		return server.Show(ctl.NewView(c), "")
 	}
 	api, err := s.connect()
 	if err != nil {
@@ -83,11 +83,11 @@ func draw(cmd *cobra.Command, s *source, server *ui.Server) error {
 	}
 	mirror := kube.NewMirror(cmd.Context(), api)
 	read := func() (*ctl.View, error) {
-		c, err := s.read(cmd, mirror, lb.ServiceKey{})
+		c, err := s.read(cmd, mirror, model.ServiceKey{})
 		if err != nil {
 			return nil, err
 		}
-		return ctl.Look(c), nil
+		return ctl.NewView(c), nil
 	}
 	started := time.Now()
 	view, err := read()

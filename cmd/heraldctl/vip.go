@@ -16,7 +16,7 @@ import (
 
 	"github.com/heraldlb/herald/cmd/internal/program"
 	"github.com/heraldlb/herald/internal/ctl"
-	"github.com/heraldlb/herald/internal/driver/vipsock"
+	"github.com/heraldlb/herald/internal/driver/localapi"
 )
 
 // speakerImage is set when a release is built.
@@ -114,7 +114,7 @@ func vipStatusCommand() *cobra.Command {
 			if err := ctl.CheckOutput(output); err != nil {
 				return err
 			}
-			s, err := vipsock.Ask(cmd.Context(), nil)
+			s, err := localapi.Query(cmd.Context(), nil)
 			if err != nil {
 				return fmt.Errorf("speaker vip does not answer on this machine: %w. On a node of the control plane, look at "+
 					`"crictl ps -a --name vip" or "systemctl status herald-vip". Elsewhere, use "heraldctl status"`, err)

@@ -18,10 +18,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/cmd/internal/program"
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/members"
-	"github.com/heraldlb/herald/internal/core/ownership"
-	"github.com/heraldlb/herald/internal/core/warmup"
+	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/speaker"
 )
@@ -64,16 +63,16 @@ func command() *cobra.Command {
 	f.IntVar(&o.GossipBindPort, "ml-bindport", gossip.DefaultPort, "TCP and UDP port for messages between speakers, the same on all nodes [METALLB_ML_BIND_PORT]")
 	f.StringVar(&o.GossipLabels, "ml-labels", os.Getenv("METALLB_ML_LABELS"), "label selector of the speaker Pods (default: this speaker is alone) [METALLB_ML_LABELS]")
 	f.StringVar(&o.GossipSecretPath, "ml-secret-key-path", os.Getenv("METALLB_ML_SECRET_KEY_PATH"), "directory of the mounted Secret with the key of these messages [METALLB_ML_SECRET_KEY_PATH]")
-	f.DurationVar(&o.FailoverAfter, "failover-after", members.DefaultSilence, "how long a node may be silent before its addresses move; at most 10s, the same on all nodes")
+	f.DurationVar(&o.FailoverAfter, "failover-after", liveness.DefaultDeadInterval, "how long a node may be silent before its addresses move; at most 10s, the same on all nodes")
 	f.DurationVar(&o.L2.Probe, "l2-probe", o.L2.Probe, "how long to ask whether another machine uses a new address; 0: do not ask")
-	f.DurationVar(&o.L2.ProbeAgain, "l2-probe-again", o.L2.ProbeAgain, "longest time until the speaker asks again for an address that is in use")
+	f.DurationVar(&o.L2.MaxProbeBackoff, "l2-probe-again", o.L2.MaxProbeBackoff, "longest time until the speaker asks again for an address that is in use")
 	f.DurationVar(&o.L2.Refresh, "l2-refresh", o.L2.Refresh, "time between two announcements of an address; 0: no repetition")
 	f.IntVar(&o.L2.Rate, "l2-announce-rate", o.L2.Rate, "how many announcements and probes the node may send in a second; it may save up for two seconds; 0: no limit")
-	f.DurationVar(&o.L2StandInLimit, "l2-stand-in-limit", ownership.DefaultStandInLimit, "how long addresses stay with a node that works while its speaker is away")
-	f.DurationVar(&o.L2DrainLimit, "l2-drain-limit", warmup.DefaultDrain, "how long an address with externalTrafficPolicy Local stays with a node whose Pods terminate and still serve")
-	f.DurationVar(&o.L2SpreadAfter, "l2-spread-after", ownership.DefaultSpreadDelay, "at a cold start, time from the start of the last speaker until the late nodes get their addresses")
+	f.DurationVar(&o.L2ProxyTimeout, "l2-stand-in-limit", election.DefaultProxyTimeout, "how long addresses stay with a node that works while its speaker is away")
+	f.DurationVar(&o.L2DrainLimit, "l2-drain-limit", election.DefaultEndpointDrain, "how long an address with externalTrafficPolicy Local stays with a node whose Pods terminate and still serve")
+	f.DurationVar(&o.L2SpreadAfter, "l2-spread-after", election.DefaultSpreadDelay, "at a cold start, time from the start of the last speaker until the late nodes get their addresses")
 	f.BoolVar(&o.NetAdmin, "net-admin", false, "set rules in the kernel: connections outlive a move, and gateways, egress and waking clients work")
-	f.DurationVar(&o.RelayLimit, "relay-limit", ownership.DefaultRelayLimit, "with --net-admin, how long a node still serves the connections of an address that has left it; 0: not at all")
+	f.DurationVar(&o.ConnectionDrainTimeout, "relay-limit", election.DefaultDrainTimeout, "with --net-admin, how long a node still serves the connections of an address that has left it; 0: not at all")
 	f.Func("cluster-network", "with --net-admin, a network of Pods that the podCIDRs of the Nodes do not name; may be repeated", func(text string) error {
 		p, err := netip.ParsePrefix(text)
 		o.ClusterNetworks = append(o.ClusterNetworks, p)

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heraldlb/herald/cmd/internal/program"
-	corevip "github.com/heraldlb/herald/internal/core/vip"
+	corevip "github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/speaker/vip"
 )
 

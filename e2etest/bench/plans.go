@@ -23,7 +23,7 @@ func plans(ctx context.Context, c *cluster) ([]Result, error) {
 		{"plan_ipam_10k_ms", "Plan10k", "20x", "./internal/core/ipam"},
 		{"plan_announce_10k_ms", "Plan10k", "20x", "./internal/core/announce"},
 		{"pool_fill_65k_ms", "Fill65k", "3x", "./internal/core/ipam"},
-		{"big_machine_step_ms", "LongestStep", "1x", "./internal/core/ownership"},
+		{"big_machine_step_ms", "LongestStep", "1x", "./internal/core/election"},
 	} {
 		if !c.wantsAny(p.name) {
 			continue

@@ -15,7 +15,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -62,7 +62,7 @@ type Filter struct {
 // for a pool that neither exists nor has given an address.
 func (v *View) Addresses(f Filter) ([]Address, error) {
 	out, ways := []Address{}, map[way]routing{}
-	known := f.Pool == "" || slices.ContainsFunc(v.snap.Pools, func(p lb.Pool) bool { return p.Name == f.Pool })
+	known := f.Pool == "" || slices.ContainsFunc(v.snap.Pools, func(p model.Pool) bool { return p.Name == f.Pool })
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]
 		for j := range svc.Assigned {
@@ -93,16 +93,16 @@ type routing struct{ nodes, routers []string }
 // way identifies a list of paths and a family. Thousands of Services may have the same one, with a thousand nodes.
 type way struct {
 	paths  *announce.Path
-	family lb.Family
+	family model.Family
 }
 
 // routing finds who has an address of a Service by BGP, unless it is known. The lists are shared.
-func (v *View) routing(known map[way]routing, key lb.ServiceKey, ip netip.Addr) routing {
+func (v *View) routing(known map[way]routing, key model.ServiceKey, ip netip.Addr) routing {
 	paths := v.routed[key]
 	if len(paths) == 0 {
 		return routing{}
 	}
-	w := way{&paths[0], lb.FamilyOf(ip)}
+	w := way{&paths[0], model.FamilyOf(ip)}
 	r, ok := known[w]
 	for i := 0; !ok && i < len(paths); i++ {
 		routers := slices.DeleteFunc(slices.Clone(paths[i].Up), func(peer string) bool { return !v.carries(peer, ip) })
@@ -115,14 +115,14 @@ func (v *View) routing(known map[way]routing, key lb.ServiceKey, ip netip.Addr) 
 	return known[w]
 }
 
-func (v *View) address(svc *lb.Service, i int, pool string, routed routing) Address {
+func (v *View) address(svc *model.Service, i int, pool string, routed routing) Address {
 	a := Address{
 		Address:    svc.Assigned[i],
 		Namespace:  svc.Key.Namespace,
 		Service:    svc.Key.Name,
 		Pool:       pool,
 		SharingKey: svc.SharingKey,
-		Quota:      v.quota(pool, svc.Key.Namespace, lb.FamilyOf(svc.Assigned[i])),
+		Quota:      v.quota(pool, svc.Key.Namespace, model.FamilyOf(svc.Assigned[i])),
 	}
 	if h := v.holding(a.Address); h != nil {
 		a.Reservation = h.Key.String()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -163,5 +163,5 @@ const localFix = "Run a Pod of the Service on a node that may announce it, or se
 
 // couldServe reports whether it would help if a node might announce the Service.
 func (s *story) couldServe(node string) bool {
-	return !s.svc.Local || slices.ContainsFunc(s.svc.Endpoints, func(e lb.NodeEndpoints) bool { return string(e.Node) == node })
+	return !s.svc.Local || slices.ContainsFunc(s.svc.Endpoints, func(e model.NodeEndpoints) bool { return string(e.Node) == node })
 }

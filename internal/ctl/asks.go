@@ -8,12 +8,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // asks says what a Service wants, and what is behind it, a line each.
-func asks(svc *lb.Service, obj *corev1.Service) []string {
+func asks(svc *model.Service, obj *corev1.Service) []string {
 	lines := []string{"wants " + families(svc)}
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	r := &svc.Request
@@ -35,7 +35,7 @@ func asks(svc *lb.Service, obj *corev1.Service) []string {
 	return append(lines, endpoints(svc))
 }
 
-func families(svc *lb.Service) string {
+func families(svc *model.Service) string {
 	switch {
 	case svc.Headless:
 		return "no address: it is headless (clusterIP: None)"
@@ -43,14 +43,14 @@ func families(svc *lb.Service) string {
 		return "an address, but it has no ClusterIP yet"
 	case len(svc.Families) == 1:
 		return fmt.Sprintf("an %s address", svc.Families[0])
-	case svc.FamilyPolicy == lb.RequireDualStack:
+	case svc.FamilyPolicy == model.RequireDualStack:
 		return "an IPv4 and an IPv6 address, or none (RequireDualStack)"
 	}
 	return fmt.Sprintf("an IPv4 and an IPv6 address, or one of them (%s)", svc.FamilyPolicy)
 }
 
 // endpoints says where the Service's traffic can go.
-func endpoints(svc *lb.Service) string {
+func endpoints(svc *model.Service) string {
 	total := 0
 	var where []string
 	for _, e := range svc.Endpoints {

@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Session is the session of a node with a router: one that the plan wants, one
@@ -41,7 +41,7 @@ type Session struct {
 }
 
 func (s *Session) sends(p netip.Prefix) bool {
-	return !slices.Contains(s.Unsent, lb.FamilyOf(p.Addr()).String())
+	return !slices.Contains(s.Unsent, model.FamilyOf(p.Addr()).String())
 }
 
 // Route is a prefix that a node wants a router to have.
@@ -63,7 +63,7 @@ type Route struct {
 // BGPFilter chooses sessions and routes; empty fields choose all.
 type BGPFilter struct {
 	Node, Peer string
-	Service    lb.ServiceKey // for routes
+	Service    model.ServiceKey // for routes
 }
 
 func (f *BGPFilter) admits(node, session string) bool {
@@ -72,7 +72,7 @@ func (f *BGPFilter) admits(node, session string) bool {
 }
 
 // wanted is what one node wants of BGP. Passwords are of no interest here.
-func (v *View) wanted(s *lb.Snapshot, node lb.NodeName, announcements []announce.Announcement) bgp.Wanted {
+func (v *View) wanted(s *model.Snapshot, node model.NodeName, announcements []announce.Announcement) bgp.Desired {
 	r := bgp.Resolver{Node: node, Known: v.gateways[node]} // only the node sees its default routes
 	return bgp.Plan(r.Resolve(s, func() []bgp.Gateway { return nil }, nil), node, announcements, bgp.Inputs{Secret: noPassword})
 }
@@ -80,7 +80,7 @@ func (v *View) wanted(s *lb.Snapshot, node lb.NodeName, announcements []announce
 func noPassword(string) (bgp.Password, error) { return "", nil }
 
 // eachSession goes through the sessions that the plan wants.
-func (v *View) eachSession(f BGPFilter, do func(lb.NodeName, *bgp.Session, *bgp.Wanted)) {
+func (v *View) eachSession(f BGPFilter, do func(model.NodeName, *bgp.Session, *bgp.Desired)) {
 	for i := range v.snap.Nodes {
 		node := v.snap.Nodes[i].Name
 		if f.Node != "" && f.Node != string(node) {
@@ -100,10 +100,10 @@ func (v *View) checkBGP(f BGPFilter) error {
 	if f.Node != "" && !v.hasNode(f.Node) {
 		return fmt.Errorf("there is no node %q", f.Node)
 	}
-	if f.Peer != "" && !slices.ContainsFunc(v.snap.Peers, func(p lb.Peer) bool { return p.Name == f.Peer }) {
+	if f.Peer != "" && !slices.ContainsFunc(v.snap.Peers, func(p model.Peer) bool { return p.Name == f.Peer }) {
 		return fmt.Errorf("there is no valid BGPPeer %q in namespace %s", f.Peer, v.cluster.Namespace)
 	}
-	if f.Service != (lb.ServiceKey{}) {
+	if f.Service != (model.ServiceKey{}) {
 		if _, ok := v.service(f.Service); !ok {
 			return v.unserved(f.Service)
 		}
@@ -117,7 +117,7 @@ func (v *View) Sessions(f BGPFilter) ([]Session, error) {
 		return nil, err
 	}
 	out := []Session{}
-	v.eachSession(f, func(node lb.NodeName, s *bgp.Session, _ *bgp.Wanted) { out = append(out, v.session(node, s)) })
+	v.eachSession(f, func(node model.NodeName, s *bgp.Session, _ *bgp.Desired) { out = append(out, v.session(node, s)) })
 	for _, o := range v.cluster.Sessions { // what is reported and not wanted
 		node, peer := sessionNames(o)
 		known := slices.ContainsFunc(out, func(s Session) bool { return s.Node == node && s.Peer == peer })
@@ -151,7 +151,7 @@ func reported(o *v1alpha1.BGPSession) Session {
 }
 
 // session joins what is wanted with what the node reports.
-func (v *View) session(node lb.NodeName, w *bgp.Session) Session {
+func (v *View) session(node model.NodeName, w *bgp.Session) Session {
 	s := Session{Node: string(node), Peer: w.Peer}
 	obj, down := v.sessions[[2]string{s.Node, s.Peer}], v.silent(node)
 	switch {
@@ -178,19 +178,19 @@ func (v *View) Routes(f BGPFilter) ([]Route, error) {
 		return nil, err
 	}
 	out := []Route{}
-	v.eachSession(f, func(node lb.NodeName, s *bgp.Session, w *bgp.Wanted) {
+	v.eachSession(f, func(node model.NodeName, s *bgp.Session, w *bgp.Desired) {
 		out = append(out, v.routes(node, s, w, f.Service)...)
 	})
 	slices.SortStableFunc(out, func(a, b Route) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer)) })
 	return out, nil
 }
 
-func (v *View) routes(node lb.NodeName, s *bgp.Session, w *bgp.Wanted, of lb.ServiceKey) []Route {
+func (v *View) routes(node model.NodeName, s *bgp.Session, w *bgp.Desired, of model.ServiceKey) []Route {
 	var out []Route
 	up := v.session(node, s).State == string(v1alpha1.SessionEstablished)
 	services := servicesOf(s, w)
 	for _, x := range s.Routes {
-		if of != (lb.ServiceKey{}) && !slices.Contains(services[x.Prefix], of) {
+		if of != (model.ServiceKey{}) && !slices.Contains(services[x.Prefix], of) {
 			continue
 		}
 		r := Route{
@@ -211,8 +211,8 @@ func (v *View) routes(node lb.NodeName, s *bgp.Session, w *bgp.Wanted, of lb.Ser
 }
 
 // servicesOf returns for each route of a session the Services that have an address in it, sorted.
-func servicesOf(s *bgp.Session, w *bgp.Wanted) map[netip.Prefix][]lb.ServiceKey {
-	out, lengths := make(map[netip.Prefix][]lb.ServiceKey, len(s.Routes)), map[int]bool{}
+func servicesOf(s *bgp.Session, w *bgp.Desired) map[netip.Prefix][]model.ServiceKey {
+	out, lengths := make(map[netip.Prefix][]model.ServiceKey, len(s.Routes)), map[int]bool{}
 	for _, x := range s.Routes {
 		lengths[x.Prefix.Bits()] = true
 	}
@@ -274,5 +274,5 @@ func PrintRoutes(w io.Writer, list []Route, format string) error {
 
 // carries reports whether sessions with a peer carry the family of an address.
 func (v *View) carries(peer string, a netip.Addr) bool {
-	return slices.ContainsFunc(v.snap.Peers, func(p lb.Peer) bool { return p.Name == peer && p.Carries(lb.FamilyOf(a)) })
+	return slices.ContainsFunc(v.snap.Peers, func(p model.Peer) bool { return p.Name == peer && p.Carries(model.FamilyOf(a)) })
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -42,7 +42,7 @@ func (v *View) ExplainBGP(f BGPFilter) ([]Path, error) {
 	return v.paths(svc, f), nil
 }
 
-func (v *View) paths(svc *lb.Service, f BGPFilter) []Path {
+func (v *View) paths(svc *model.Service, f BGPFilter) []Path {
 	if verdict := v.announce.Verdict(announce.ProtocolBGP, f.Service); verdict.Code != "" && verdict.Code != reason.NoCandidate {
 		fix := fixOf(verdict.Code)
 		if verdict.Code == reason.NoAdvertisement { // the list of reasons thinks of ARP and NDP
@@ -95,12 +95,12 @@ const mostPlanned = 50_000
 
 // scope returns the snapshot from which the routes of each node are planned. In a large cluster, it has only the Services with
 // the addresses of this one. Then a router that has some routes, and not all, goes unnoticed.
-func (v *View) scope(svc *lb.Service, f BGPFilter) *lb.Snapshot {
+func (v *View) scope(svc *model.Service, f BGPFilter) *model.Snapshot {
 	if f.Node != "" || len(v.snap.Nodes)*len(v.snap.Services) <= mostPlanned {
 		return &v.snap
 	}
 	narrow := v.snap
-	narrow.L2Advertisements, narrow.Services = nil, slices.DeleteFunc(slices.Clone(v.snap.Services), func(s lb.Service) bool {
+	narrow.L2Advertisements, narrow.Services = nil, slices.DeleteFunc(slices.Clone(v.snap.Services), func(s model.Service) bool {
 		return !slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return slices.Contains(svc.Assigned, ip) })
 	})
 	return &narrow
@@ -116,7 +116,7 @@ func fixOf(code reason.Code) string {
 }
 
 // pathsTo explains the sessions that one node has for one BGPPeer; the node may announce the Service.
-func (v *View) pathsTo(svc *lb.Service, node *lb.Node, peer *lb.Peer, w *bgp.Wanted) (out []Path) {
+func (v *View) pathsTo(svc *model.Service, node *model.Node, peer *model.Peer, w *bgp.Desired) (out []Path) {
 	for i := range w.Sessions {
 		if name, _ := bgp.SplitName(w.Sessions[i].Peer); name == peer.Name {
 			out = append(out, v.path(svc, node, &w.Sessions[i], w))
@@ -130,7 +130,7 @@ func (v *View) pathsTo(svc *lb.Service, node *lb.Node, peer *lb.Peer, w *bgp.Wan
 }
 
 // path explains one session.
-func (v *View) path(svc *lb.Service, node *lb.Node, session *bgp.Session, w *bgp.Wanted) Path {
+func (v *View) path(svc *model.Service, node *model.Node, session *bgp.Session, w *bgp.Desired) Path {
 	at := func(why reason.Reason, fix string) Path { return path(string(node.Name), session.Peer, why, fix) }
 	routes := v.routes(node.Name, session, w, svc.Key)
 	if len(routes) == 0 {
@@ -172,7 +172,7 @@ func (v *View) path(svc *lb.Service, node *lb.Node, session *bgp.Session, w *bgp
 }
 
 // held says why a node whose session is up does not announce a Service yet.
-func held(svc *lb.Service) (reason.Reason, string) {
+func held(svc *model.Service) (reason.Reason, string) {
 	if svc.HealthPort == 0 {
 		return reason.New(reason.ProxyNotReady, "the session is up, and the speaker does not announce it yet"), "Wait a moment. If this continues, see the log of the speaker."
 	}
@@ -181,17 +181,17 @@ func held(svc *lb.Service) (reason.Reason, string) {
 }
 
 // waits is whether a node says that it holds the routes of a Service back.
-func (v *View) waits(node lb.NodeName, key lb.ServiceKey) bool {
+func (v *View) waits(node model.NodeName, key model.ServiceKey) bool {
 	p := announce.PathOf(v.routed[key], node)
 	return p != nil && p.Waiting
 }
 
 // dueRoutes is how many routes the router should have by now: not those that the session cannot carry, or that are for Services
 // only that the node does not announce yet.
-func (v *View) dueRoutes(reported *Session, s *bgp.Session, w *bgp.Wanted) int {
+func (v *View) dueRoutes(reported *Session, s *bgp.Session, w *bgp.Desired) int {
 	count, services := 0, servicesOf(s, w)
 	for _, x := range s.Routes {
-		if reported.sends(x.Prefix) && slices.ContainsFunc(services[x.Prefix], func(key lb.ServiceKey) bool { return !v.waits(lb.NodeName(reported.Node), key) }) {
+		if reported.sends(x.Prefix) && slices.ContainsFunc(services[x.Prefix], func(key model.ServiceKey) bool { return !v.waits(model.NodeName(reported.Node), key) }) {
 			count++
 		}
 	}
@@ -199,7 +199,7 @@ func (v *View) dueRoutes(reported *Session, s *bgp.Session, w *bgp.Wanted) int {
 }
 
 // sessionFix says what to do about a session of a node that does not work.
-func (v *View) sessionFix(node lb.NodeName) string {
+func (v *View) sessionFix(node model.NodeName) string {
 	if v.silent(node) != "" {
 		return "See whether the node and its speaker run."
 	}
@@ -219,7 +219,7 @@ func after(text string) string {
 }
 
 // noRoute says why a session that exists carries no route of the Service.
-func (v *View) noRoute(svc *lb.Service, node *lb.Node, session *bgp.Session) (reason.Reason, string) {
+func (v *View) noRoute(svc *model.Service, node *model.Node, session *bgp.Session) (reason.Reason, string) {
 	covering, others := []string{}, []string{}
 	peer, _ := bgp.SplitName(session.Peer)
 	for i := range v.snap.BGPAdvertisements {

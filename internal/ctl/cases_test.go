@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/rogpeppe/go-internal/txtar"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -132,9 +132,9 @@ func reload(t *testing.T, c *ctl.Cluster, format string) *ctl.Cluster {
 	return out
 }
 
-func key(text string) lb.ServiceKey {
+func key(text string) model.ServiceKey {
 	ns, name, _ := strings.Cut(text, "/")
-	return lb.ServiceKey{Namespace: ns, Name: name}
+	return model.ServiceKey{Namespace: ns, Name: name}
 }
 
 // answer answers one question; an error is an answer too.
@@ -144,7 +144,7 @@ func answer(t *testing.T, c *ctl.Cluster, args []string) string {
 	var err error
 	switch args[0] {
 	case "explain":
-		err = ctl.Look(c).Explain(&b, key(args[2]))
+		err = ctl.NewView(c).Explain(&b, key(args[2]))
 	case "addresses":
 		f, output := ctl.Filter{}, "table"
 		for i := 1; i+1 < len(args); i += 2 {
@@ -158,7 +158,7 @@ func answer(t *testing.T, c *ctl.Cluster, args []string) string {
 			}
 		}
 		var list []ctl.Address
-		if list, err = ctl.Look(c).Addresses(f); err == nil {
+		if list, err = ctl.NewView(c).Addresses(f); err == nil {
 			err = ctl.PrintAddresses(&b, list, output)
 		}
 	case "status":
@@ -166,12 +166,12 @@ func answer(t *testing.T, c *ctl.Cluster, args []string) string {
 		if len(args) > 1 {
 			output = args[2]
 		}
-		s := ctl.Look(c).Status()
+		s := ctl.NewView(c).Status()
 		err = ctl.PrintStatus(&b, &s, output)
 	case "bgp":
-		err = answerBGP(&b, ctl.Look(c), args[1:])
+		err = answerBGP(&b, ctl.NewView(c), args[1:])
 	case "l2":
-		err = answerL2(&b, ctl.Look(c), args[1:])
+		err = answerL2(&b, ctl.NewView(c), args[1:])
 	default:
 		t.Fatalf("no such question: %s", args[0])
 	}

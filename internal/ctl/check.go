@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Network is the way of a client from this machine (internal/driver/reach). It is used concurrently.
+// Network is the way of a client from this machine (internal/driver/netcheck). It is used concurrently.
 type Network interface {
 	// Route returns the address from which this machine sends to another one, and the interface if the other one is in its network.
 	Route(to netip.Addr) (from netip.Addr, link string, err error)
@@ -63,7 +63,7 @@ const (
 )
 
 // Check tests a Service, or with the zero key all that Herald serves in a namespace (empty: in any).
-func (v *View) Check(ctx context.Context, net Network, namespace string, key lb.ServiceKey) ([]Check, error) {
+func (v *View) Check(ctx context.Context, net Network, namespace string, key model.ServiceKey) ([]Check, error) {
 	if _, ours := v.service(key); !ours && v.objects[key] != nil {
 		return nil, fmt.Errorf("the Service %s is not Herald's: heraldctl explain service %[1]s says why", key)
 	} else if !ours && key.Name != "" {
@@ -72,7 +72,7 @@ func (v *View) Check(ctx context.Context, net Network, namespace string, key lb.
 	var walks []*walk
 	reached := v.reached()
 	for _, obj := range v.cluster.Services {
-		svc, ours := v.service(lb.ServiceKey{Namespace: obj.Namespace, Name: obj.Name})
+		svc, ours := v.service(model.ServiceKey{Namespace: obj.Namespace, Name: obj.Name})
 		if !ours || key.Name != "" && svc.Key != key || key.Name == "" && namespace != "" && obj.Namespace != namespace {
 			continue
 		}
@@ -102,8 +102,8 @@ type walk struct {
 	Check
 	view  *View
 	net   Network
-	svc   *lb.Service
-	owner lb.NodeName // answers for the address, says Herald; empty: no node does
+	svc   *model.Service
+	owner model.NodeName // answers for the address, says Herald; empty: no node does
 	from  netip.Addr
 	link  string
 }
@@ -116,7 +116,7 @@ func (w *walk) step(name string, r Result, fix, format string, args ...any) {
 func (w *walk) listen(reached bool) {
 	v, key := w.view, w.svc.Key
 	if g, ok := v.announce.Group(key); ok && g.Has(w.Address) && len(v.owners(key)) > 0 {
-		w.owner = lb.NodeName(v.owners(key)[0].node)
+		w.owner = model.NodeName(v.owners(key)[0].node)
 	}
 	switch why, bad := v.whyUnreachable(w.svc, reached, condition(v.objects[key], api.ConditionAnnounced)); {
 	case bad:
@@ -151,7 +151,7 @@ func (w *walk) route() bool {
 	case err != nil:
 		w.step("route", Failed, "Give this machine a route to the address, or run the check on a client that has one.", "no route from here")
 		return false
-	case w.from == w.Address || slices.ContainsFunc(w.view.snap.Nodes, func(n lb.Node) bool { return slices.Contains(n.Addresses, w.from) }):
+	case w.from == w.Address || slices.ContainsFunc(w.view.snap.Nodes, func(n model.Node) bool { return slices.Contains(n.Addresses, w.from) }):
 		w.step("route", Skipped, "", "this machine is a node, so its own kube-proxy takes the connections: run the check on a client, too")
 	case w.link == "":
 		w.step("route", Passed, "", "from %s through a router", w.from)

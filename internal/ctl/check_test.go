@@ -17,7 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -89,7 +89,7 @@ func TestCheck(t *testing.T) {
 	} {
 		cluster := healthy(t)
 		cluster.Services[0].Spec.LoadBalancerSourceRanges = c.ranges
-		checks, err := ctl.Look(cluster).Check(t.Context(), c.client, "", lb.ServiceKey{})
+		checks, err := ctl.NewView(cluster).Check(t.Context(), c.client, "", model.ServiceKey{})
 		if err != nil || len(checks) != 1 {
 			t.Fatal(checks, err)
 		}
@@ -98,7 +98,7 @@ func TestCheck(t *testing.T) {
 			t.Errorf("want %q, failed: %t; got %v\n%s", c.want, c.failed, err, &b)
 		}
 	}
-	if _, err := ctl.Look(healthy(t)).Check(t.Context(), &client{}, "", key("shop/none")); !strings.Contains(fmt.Sprint(err), "there is no Service shop/none") {
+	if _, err := ctl.NewView(healthy(t)).Check(t.Context(), &client{}, "", key("shop/none")); !strings.Contains(fmt.Sprint(err), "there is no Service shop/none") {
 		t.Errorf("a Service that does not exist: %v", err)
 	}
 }
@@ -118,7 +118,7 @@ func TestCheckOfKnownFault(t *testing.T) {
 		cluster := healthy(t)
 		change(cluster)
 		near := &client{from: "192.168.2.101", link: "eth0", refusal: os.ErrDeadlineExceeded}
-		checks, err := ctl.Look(cluster).Check(t.Context(), near, "", lb.ServiceKey{})
+		checks, err := ctl.NewView(cluster).Check(t.Context(), near, "", model.ServiceKey{})
 		if err != nil || checks[0].Steps[0].Result != ctl.Failed || checks[0].Steps[2].Text != want {
 			t.Errorf("want %q, got %v, %v", want, checks, err)
 		}

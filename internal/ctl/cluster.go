@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -36,9 +36,9 @@ type Cluster struct {
 	IgnoreExcludeLB bool   `json:"ignoreExcludeLB,omitempty"`
 	// Notes say what could not be read, and what was guessed.
 	Notes []string `json:"notes,omitempty"`
-	// Programs are Herald's Pods. Empty: none was found (Absent), or none may be read.
-	Programs []Program `json:"programs,omitempty"`
-	Absent   bool      `json:"absent,omitempty"`
+	// Pods are Herald's Pods. Empty: none was found (Absent), or none may be read.
+	Pods   []ComponentPod `json:"programs,omitempty"`
+	Absent bool           `json:"absent,omitempty"`
 	// Leader is the Pod of the controller that leads. Empty: none does (Leaderless), or
 	// it is not known.
 	Leader     string `json:"leader,omitempty"`
@@ -66,19 +66,19 @@ type Cluster struct {
 
 	// Remembered are Services that are gone, and what they get if they come
 	// back, by namespace and name.
-	Remembered []Memory `json:"remembered,omitempty"`
+	Remembered []RememberedService `json:"remembered,omitempty"`
 }
 
-// Memory is what the controller remembers of a Service that is gone.
-type Memory struct {
+// RememberedService is what the controller remembers of a Service that is gone.
+type RememberedService struct {
 	Namespace string       `json:"namespace"`
 	Name      string       `json:"name"`
 	Addresses []netip.Addr `json:"addresses"`
 	Until     metav1.Time  `json:"until"`
 }
 
-// Program is a Pod of Herald.
-type Program struct {
+// ComponentPod is a Pod of Herald.
+type ComponentPod struct {
 	// Component is api.ComponentController or api.ComponentSpeaker.
 	Component string `json:"component"`
 	Pod       string `json:"pod"`
@@ -95,13 +95,13 @@ type KubeProxy struct {
 }
 
 // snapshot is the planners' view of the cluster.
-func (c *Cluster) snapshot(services map[lb.ServiceKey]*corev1.Service) (lb.Snapshot, []snapshot.Problem) {
+func (c *Cluster) snapshot(services map[model.ServiceKey]*corev1.Service) (model.Snapshot, []snapshot.Problem) {
 	s, problems := snapshot.Build(c.objects(), snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB})
 	for _, m := range c.Remembered {
-		key := lb.ServiceKey{Namespace: m.Namespace, Name: m.Name}
+		key := model.ServiceKey{Namespace: m.Namespace, Name: m.Name}
 		// The controller forgets what a Service has something else for.
 		if svc := services[key]; svc == nil || len(svc.Status.LoadBalancer.Ingress) == 0 {
-			s.Remembered = append(s.Remembered, lb.Remembered{Key: key, Addresses: m.Addresses})
+			s.Remembered = append(s.Remembered, model.Remembered{Key: key, Addresses: m.Addresses})
 		}
 	}
 	return s, problems
@@ -145,8 +145,8 @@ type owner struct {
 // owners returns for each Service the nodes that report that they answer for it, by
 // name, and not those that should and cannot. More than one is possible for a
 // moment, while one takes over.
-func (c *Cluster) owners() map[lb.ServiceKey][]owner {
-	out := map[lb.ServiceKey][]owner{}
+func (c *Cluster) owners() map[model.ServiceKey][]owner {
+	out := map[model.ServiceKey][]owner{}
 	for _, s := range c.L2Statuses {
 		key, o := answeredBy(s), owner{node: cmp.Or(s.Status.Node, s.Labels[api.LabelNode])}
 		for _, i := range s.Status.Interfaces {
@@ -168,8 +168,8 @@ func (c *Cluster) answers(s *v1beta1.ServiceL2Status) bool {
 }
 
 // answeredBy names the Service of a report.
-func answeredBy(s *v1beta1.ServiceL2Status) lb.ServiceKey {
-	return lb.ServiceKey{
+func answeredBy(s *v1beta1.ServiceL2Status) model.ServiceKey {
+	return model.ServiceKey{
 		Namespace: cmp.Or(s.Status.ServiceNamespace, s.Labels[api.LabelServiceNamespace]),
 		Name:      cmp.Or(s.Status.ServiceName, s.Labels[api.LabelServiceName]),
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -23,7 +23,7 @@ import (
 // Explain says what a Service has, or why it has nothing, then what to do, then
 // the details. It speaks only of what concerns the Service. It is an error if
 // the Service does not exist.
-func (v *View) Explain(w io.Writer, key lb.ServiceKey) error {
+func (v *View) Explain(w io.Writer, key model.ServiceKey) error {
 	obj := v.objects[key]
 	if obj == nil {
 		return v.notFound(key)
@@ -46,7 +46,7 @@ func (v *View) Explain(w io.Writer, key lb.ServiceKey) error {
 	return err
 }
 
-func (v *View) notFound(key lb.ServiceKey) error {
+func (v *View) notFound(key model.ServiceKey) error {
 	var same []string
 	for _, s := range v.cluster.Services {
 		if s.Name == key.Name {
@@ -63,8 +63,8 @@ func (v *View) notFound(key lb.ServiceKey) error {
 type story struct {
 	view *View
 	obj  *corev1.Service
-	key  lb.ServiceKey
-	svc  *lb.Service // nil: not Herald's to serve
+	key  model.ServiceKey
+	svc  *model.Service // nil: not Herald's to serve
 	d    *ipam.Decision
 
 	verdict string   // one sentence
@@ -164,7 +164,7 @@ func (s *story) adviseOnPools() {
 		s.why = []string{r.Text}
 	}
 	switch r.Code {
-	case reason.NoPoolFits, reason.PoolsExhausted, reason.QuotaExceeded, reason.DualStackUnavailable:
+	case reason.NoEligiblePool, reason.PoolsExhausted, reason.QuotaExceeded, reason.DualStackUnavailable:
 		s.why = strings.Split(r.Text, "; ") // one for each pool
 		s.repair(snapshot.KindPool)
 	case reason.NoPools, reason.AddressNotInPool, reason.SecondFamilyMissing:

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/core/controlplane"
 )
 
 // Manifest is what runs "speaker vip" on a node. All fields are required.
@@ -20,7 +20,7 @@ type Manifest struct {
 	Image, Program string
 	// Args are the flags that make Config.
 	Args   []string
-	Config vip.Config
+	Config controlplane.Config
 }
 
 // The directories are mounted, not the files: so the Pod starts without them, and can say what is missing.
@@ -136,7 +136,7 @@ func (m *Manifest) Render() (string, error) {
 	}
 	for _, dir := range m.Directories() {
 		if !filepath.IsAbs(dir) || dir == "/" {
-			return "", fmt.Errorf("--key-file and --bgp-password-file need whole paths in a directory of their own, such as %s", vip.DefaultKeyFile)
+			return "", fmt.Errorf("--key-file and --bgp-password-file need whole paths in a directory of their own, such as %s", controlplane.DefaultKeyFile)
 		}
 	}
 	t := template.New("")

@@ -18,8 +18,8 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/balance"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/ctl/balance"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -31,20 +31,20 @@ type Patcher interface {
 
 // Move moves the addresses of a Service from one node to another.
 type Move struct {
-	Service lb.ServiceKey `json:"service"`
-	From    string        `json:"from"`
-	To      string        `json:"to"`
+	Service model.ServiceKey `json:"service"`
+	From    string           `json:"from"`
+	To      string           `json:"to"`
 	// With are Services that share the addresses, one of each other namespace. Speakers
 	// move addresses only if all namespaces ask for it.
-	With []lb.ServiceKey `json:"with,omitempty"`
+	With []model.ServiceKey `json:"with,omitempty"`
 }
 
 // sharers returns one Service of each namespace that shares the group with a Service,
 // but not of its own.
-func sharers(g *announce.Group, of lb.ServiceKey) []lb.ServiceKey {
-	var out []lb.ServiceKey
+func sharers(g *announce.Group, of model.ServiceKey) []model.ServiceKey {
+	var out []model.ServiceKey
 	for _, key := range g.Services {
-		if key.Namespace != of.Namespace && !slices.ContainsFunc(out, func(o lb.ServiceKey) bool { return o.Namespace == key.Namespace }) {
+		if key.Namespace != of.Namespace && !slices.ContainsFunc(out, func(o model.ServiceKey) bool { return o.Namespace == key.Namespace }) {
 			out = append(out, key)
 		}
 	}
@@ -53,7 +53,7 @@ func sharers(g *announce.Group, of lb.ServiceKey) []lb.ServiceKey {
 
 // Move checks whether a Service's addresses can go to a node. Done means that
 // they are there already.
-func (v *View) Move(key lb.ServiceKey, to string) (m Move, done bool, err error) {
+func (v *View) Move(key model.ServiceKey, to string) (m Move, done bool, err error) {
 	svc, ok := v.service(key)
 	switch {
 	case !ok:
@@ -76,14 +76,14 @@ func (v *View) Move(key lb.ServiceKey, to string) (m Move, done bool, err error)
 	if !v.hasNode(to) {
 		return Move{}, false, fmt.Errorf("there is no node %q", to)
 	}
-	if why := v.announce.Explain(announce.ProtocolL2, key, lb.NodeName(to)); why.Code != "" {
+	if why := v.announce.Explain(announce.ProtocolL2, key, model.NodeName(to)); why.Code != "" {
 		return Move{}, false, fmt.Errorf("node %q may not answer for Service %s: %s: %s", to, key, why.Code, withoutNode(why.Text, to))
 	}
 	if v.down(api.ComponentSpeaker, to) {
 		return Move{}, false, fmt.Errorf("no speaker Pod is ready on node %q", to)
 	}
-	target, _ := g.Candidate(lb.NodeName(to))
-	if owner, ok := g.Candidate(lb.NodeName(o.Nodes[0])); ok && owner.Score > target.Score {
+	target, _ := g.Candidate(model.NodeName(to))
+	if owner, ok := g.Candidate(model.NodeName(o.Nodes[0])); ok && owner.Score > target.Score {
 		return Move{}, false, fmt.Errorf("the addresses of Service %s would move back at once: node %q has preference %d, and node %q has %d. "+
 			"Change preferredNodeSelectors of the L2Advertisement instead", key, owner.Node, owner.Score, to, target.Score)
 	}
@@ -91,7 +91,7 @@ func (v *View) Move(key lb.ServiceKey, to string) (m Move, done bool, err error)
 }
 
 // unserved says why a Service is none of Herald's.
-func (v *View) unserved(key lb.ServiceKey) error {
+func (v *View) unserved(key model.ServiceKey) error {
 	if v.objects[key] == nil {
 		return fmt.Errorf("there is no Service %s of type LoadBalancer", key)
 	}
@@ -104,10 +104,10 @@ const (
 	carryLimit = 15 * time.Second
 )
 
-// Carry carries out a move: it sets the annotation for the speakers, waits until
+// ApplyMove carries out a move: it sets the annotation for the speakers, waits until
 // only the new node reports that it answers, and removes the annotation.
-func Carry(ctx context.Context, p Patcher, namespace string, m Move, now time.Time) error {
-	all := append([]lb.ServiceKey{m.Service}, m.With...)
+func ApplyMove(ctx context.Context, p Patcher, namespace string, m Move, now time.Time) error {
+	all := append([]model.ServiceKey{m.Service}, m.With...)
 	var err error
 	for i, key := range all {
 		if err = annotate(ctx, p, key, m.To+" "+now.UTC().Format(time.RFC3339)); err != nil {
@@ -129,7 +129,7 @@ func Carry(ctx context.Context, p Patcher, namespace string, m Move, now time.Ti
 	return err
 }
 
-func annotate(ctx context.Context, p Patcher, key lb.ServiceKey, value any) error {
+func annotate(ctx context.Context, p Patcher, key model.ServiceKey, value any) error {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]any{api.AnnotationL2MoveTo: value}}})
 	if err != nil {
 		return err
@@ -181,7 +181,7 @@ func allowed(err error) error {
 // Balance returns the moves, one after the other, that make the nodes answer for
 // about as many addresses each. Only the most preferred nodes of an address get it.
 func (v *View) Balance() []Move {
-	holdings := make([]balance.Holding, 0, len(v.announce.Groups))
+	holdings := make([]balance.Assignment, 0, len(v.announce.Groups))
 	services := map[netip.Addr]Move{}
 	for i := range v.announce.Groups {
 		g := &v.announce.Groups[i]
@@ -190,7 +190,7 @@ func (v *View) Balance() []Move {
 			continue
 		}
 		services[g.Key] = Move{Service: o.key, With: sharers(g, o.key)}
-		holdings = append(holdings, balance.Holding{Key: g.Key, Owner: lb.NodeName(o.Nodes[0]), Candidates: v.preferred(g)})
+		holdings = append(holdings, balance.Assignment{Key: g.Key, Owner: model.NodeName(o.Nodes[0]), Candidates: v.preferred(g)})
 	}
 	var out []Move
 	for _, m := range balance.Plan(holdings) {
@@ -202,8 +202,8 @@ func (v *View) Balance() []Move {
 }
 
 // preferred lists the candidates with the highest score that have a speaker.
-func (v *View) preferred(g *announce.Group) []lb.NodeName {
-	var out []lb.NodeName
+func (v *View) preferred(g *announce.Group) []model.NodeName {
+	var out []model.NodeName
 	best := 0
 	for _, c := range g.Candidates {
 		if v.down(api.ComponentSpeaker, string(c.Node)) || len(out) > 0 && c.Score < best {

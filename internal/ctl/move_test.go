@@ -17,7 +17,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -79,13 +79,13 @@ func TestCarry(t *testing.T) {
 	other := strings.NewReplacer("shop/services/web", "bank/services/api")
 	for name, tc := range map[string]struct {
 		api     mover
-		with    []lb.ServiceKey
+		with    []model.ServiceKey
 		err     string
 		patches []string
 	}{
 		"granted": {api: mover{owner: "n1", after: time.Second}, patches: []string{request, end}},
 		"shared with another namespace, which must ask, too": {
-			api: mover{owner: "n1", after: time.Second}, with: []lb.ServiceKey{key("bank/api")},
+			api: mover{owner: "n1", after: time.Second}, with: []model.ServiceKey{key("bank/api")},
 			patches: []string{request, other.Replace(request), end, other.Replace(end)},
 		},
 		"not granted": {api: mover{owner: "n1"}, err: `has not moved to node "n2" after 15s: node n1 answers`, patches: []string{request, end}},
@@ -99,7 +99,7 @@ func TestCarry(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				move := move
 				move.With = tc.with
-				err := ctl.Carry(t.Context(), clientOf(t, tc.api.answer), "lb", move, now)
+				err := ctl.ApplyMove(t.Context(), clientOf(t, tc.api.answer), "lb", move, now)
 				switch {
 				case tc.err == "" && err != nil:
 					t.Error(err)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -17,7 +17,7 @@ import (
 // is the planner's word; whether it does is the node's own, in its
 // ServiceL2Status; whether it could, if it may but does not, depends on a
 // speaker that runs there.
-func (v *View) part(key lb.ServiceKey) []nodeLine {
+func (v *View) part(key model.ServiceKey) []nodeLine {
 	owners := v.owners(key)
 	group, _ := v.announce.Group(key)
 	var first, rest []nodeLine
@@ -64,7 +64,7 @@ func ownerReason(o owner, why reason.Reason) reason.Reason {
 }
 
 // silent says why what a node has reported does not count any more; empty: it does.
-func (v *View) silent(node lb.NodeName) string {
+func (v *View) silent(node model.NodeName) string {
 	switch {
 	case v.dead[node]:
 		return "other speakers do not hear the node"
@@ -76,7 +76,7 @@ func (v *View) silent(node lb.NodeName) string {
 
 // speakerless reports whether it is known that no speaker runs on any node that
 // may announce the Service.
-func (v *View) speakerless(key lb.ServiceKey) bool {
+func (v *View) speakerless(key model.ServiceKey) bool {
 	g, ok := v.announce.Group(key)
 	if !ok {
 		return false
@@ -87,7 +87,7 @@ func (v *View) speakerless(key lb.ServiceKey) bool {
 }
 
 // candidateReason says why a node that may answer does not.
-func (v *View) candidateReason(g *announce.Group, name lb.NodeName, answered bool) reason.Reason {
+func (v *View) candidateReason(g *announce.Group, name model.NodeName, answered bool) reason.Reason {
 	if v.down(api.ComponentSpeaker, string(name)) {
 		return reason.New(reason.NodeNotAlive, "has no speaker Pod that is ready")
 	}
@@ -96,7 +96,7 @@ func (v *View) candidateReason(g *announce.Group, name lb.NodeName, answered boo
 	}
 	c, _ := g.Candidate(name)
 	if s := v.speakers[name]; !answered && s != nil {
-		if why := g.Idle(name, s); why.Code == reason.NodeNoInterface {
+		if why := g.IdleReason(name, s); why.Code == reason.NodeNoInterface {
 			return why
 		}
 	}

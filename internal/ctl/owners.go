@@ -14,7 +14,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -32,7 +32,7 @@ type Ownership struct {
 	Others []string `json:"others,omitempty"`
 	Reason string   `json:"reason,omitempty"`
 
-	key   lb.ServiceKey // the oldest Service
+	key   model.ServiceKey // the oldest Service
 	group *announce.Group
 }
 
@@ -75,7 +75,7 @@ func (v *View) Owners(f OwnersFilter) ([]Ownership, error) {
 }
 
 func inNamespace(g *announce.Group, namespace string) bool {
-	return slices.ContainsFunc(g.Services, func(k lb.ServiceKey) bool { return k.Namespace == namespace })
+	return slices.ContainsFunc(g.Services, func(k model.ServiceKey) bool { return k.Namespace == namespace })
 }
 
 func (v *View) ownership(g *announce.Group) Ownership {
@@ -141,10 +141,10 @@ func (v *View) Shares() []NodeShare {
 			i = len(out)
 			at[node] = i
 			one := NodeShare{Node: node}
-			if r := v.says(node).Rules; r != nil && !v.dead[lb.NodeName(node)] {
+			if r := v.says(node).Rules; r != nil && !v.dead[model.NodeName(node)] {
 				one.Connections = &r.Connections
 			}
-			if s := v.speakers[lb.NodeName(node)]; s != nil {
+			if s := v.speakers[model.NodeName(node)]; s != nil {
 				for _, other := range s.Unreachable {
 					one.Unreachable = append(one.Unreachable, string(other))
 				}

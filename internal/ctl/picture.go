@@ -9,8 +9,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
-// Picture is what heraldctl ui draws: what other commands say, at one moment.
-type Picture struct {
+// Overview is what heraldctl ui draws: what other commands say, at one moment.
+type Overview struct {
 	Status    Status    `json:"status"`
 	Addresses []Address `json:"addresses"`
 	Sessions  []Session `json:"sessions"`
@@ -27,10 +27,10 @@ type Picture struct {
 // mostDrawn is how many nodes a picture has for one address.
 const mostDrawn = 100
 
-// Picture looks at everything once.
-func (v *View) Picture() (Picture, error) {
+// Overview looks at everything once.
+func (v *View) Overview() (Overview, error) {
 	addresses, err := v.Addresses(Filter{})
-	p := Picture{
+	p := Overview{
 		Status: v.Status(), Addresses: addresses, Sessions: v.peerings(),
 		Nodes: map[string]string{}, Connections: map[string]int32{}, Pods: map[string]map[string]int{}, Notes: v.cluster.Notes,
 	}

@@ -83,8 +83,8 @@ func aligned(lines []string) string {
 	return b.String()
 }
 
-// Harmless returns a writer that lets no text command a terminal. Much of what heraldctl shows is written by users of the cluster.
-func Harmless(w io.Writer) io.Writer { return harmless{w} }
+// EscapeControls returns a writer that lets no text command a terminal. Much of what heraldctl shows is written by users of the cluster.
+func EscapeControls(w io.Writer) io.Writer { return harmless{w} }
 
 type harmless struct{ to io.Writer }
 

@@ -20,7 +20,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -44,7 +44,7 @@ type ReadOptions struct {
 	// Operations also reads which controller leads, and how kube-proxy is set up.
 	Operations bool
 	// Also is read even if it is not of type LoadBalancer. It may not exist.
-	Also lb.ServiceKey
+	Also model.ServiceKey
 	// Now is when the reading is made.
 	Now time.Time
 }
@@ -152,13 +152,13 @@ func (r *reader) lists() {
 }
 
 // services keeps the Services of type LoadBalancer and their endpoints, and reads one more Service if it is named.
-func (r *reader) services(also lb.ServiceKey) {
+func (r *reader) services(also model.ServiceKey) {
 	c, services := r.cluster, r.objs.Services
-	ours := make(map[lb.ServiceKey]bool, len(services))
+	ours := make(map[model.ServiceKey]bool, len(services))
 	for _, s := range services {
-		ours[lb.ServiceKey{Namespace: s.Namespace, Name: s.Name}] = true
+		ours[model.ServiceKey{Namespace: s.Namespace, Name: s.Name}] = true
 	}
-	if also != (lb.ServiceKey{}) && !ours[also] && r.err == nil {
+	if also != (model.ServiceKey{}) && !ours[also] && r.err == nil {
 		var one corev1.Service
 		if err := r.from.Get(r.ctx, types.NamespacedName(also), &one); !apierrors.IsNotFound(err) { // else the caller notices that it is missing
 			r.fail("Service "+also.String(), err)
@@ -169,8 +169,8 @@ func (r *reader) services(also lb.ServiceKey) {
 	}
 	c.Services = byName(services)
 	for _, s := range byName(r.objs.EndpointSlices) {
-		key := lb.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
-		if key == (lb.ServiceKey{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}) {
+		key := model.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
+		if key == (model.ServiceKey{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}) {
 			c.APIServers = append(c.APIServers, s)
 		}
 		if ours[key] {
@@ -188,16 +188,16 @@ func (r *reader) memories() {
 	}
 	// What has ended, or been given back, stays stored until there is something
 	// new to remember. The controller does not count with it.
-	back := map[lb.ServiceKey]bool{}
+	back := map[model.ServiceKey]bool{}
 	for _, s := range c.Services {
-		back[lb.ServiceKey{Namespace: s.Namespace, Name: s.Name}] = len(s.Status.LoadBalancer.Ingress) > 0
+		back[model.ServiceKey{Namespace: s.Namespace, Name: s.Name}] = len(s.Status.LoadBalancer.Ingress) > 0
 	}
 	for _, m := range journal.Memos(&stored) {
 		if m.Until.After(c.Taken.Time) && !back[m.Key] {
-			c.Remembered = append(c.Remembered, Memory{m.Key.Namespace, m.Key.Name, m.Addresses, metav1.NewTime(m.Until)})
+			c.Remembered = append(c.Remembered, RememberedService{m.Key.Namespace, m.Key.Name, m.Addresses, metav1.NewTime(m.Until)})
 		}
 	}
-	slices.SortFunc(c.Remembered, func(a, b Memory) int {
+	slices.SortFunc(c.Remembered, func(a, b RememberedService) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
 }
@@ -211,7 +211,7 @@ func (r *reader) programs() {
 	for _, p := range byName(r.objs.SpeakerPods) {
 		r.program(p)
 	}
-	if c.Absent = len(c.Programs) == 0 && !slices.Contains(r.denied, "pods"); c.Absent {
+	if c.Absent = len(c.Pods) == 0 && !slices.Contains(r.denied, "pods"); c.Absent {
 		r.note("There is no Pod of Herald in namespace %s (label %s), so heraldctl does not know %s.", c.Namespace, labelComponent, unknownPrograms)
 	}
 }
@@ -226,7 +226,7 @@ func (r *reader) program(p *corev1.Pod) {
 	ready := p.DeletionTimestamp == nil && slices.ContainsFunc(p.Status.Conditions, func(x corev1.PodCondition) bool {
 		return x.Type == corev1.PodReady && x.Status == corev1.ConditionTrue
 	})
-	c.Programs = append(c.Programs, Program{Component: component, Pod: p.Name, Node: p.Spec.NodeName, Ready: ready, Version: tag(p.Spec.Containers[i].Image)})
+	c.Pods = append(c.Pods, ComponentPod{Component: component, Pod: p.Name, Node: p.Spec.NodeName, Ready: ready, Version: tag(p.Spec.Containers[i].Image)})
 	if class, ok := flag(p.Spec.Containers[i].Args, "--lb-class"); ok {
 		c.LBClass = class
 	}

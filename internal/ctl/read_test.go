@@ -15,7 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -203,13 +203,13 @@ func TestReadErrors(t *testing.T) {
 func TestReadOneMore(t *testing.T) {
 	t.Parallel()
 	const plain = "apiVersion: v1\nkind: Service\nmetadata: {name: db, namespace: shop}\nspec: {type: ClusterIP}\n"
-	for _, also := range []lb.ServiceKey{{Namespace: "shop", Name: "db"}, {Namespace: "shop", Name: "nothing"}} {
+	for _, also := range []model.ServiceKey{{Namespace: "shop", Name: "db"}, {Namespace: "shop", Name: "nothing"}} {
 		c, err := ctl.Read(t.Context(), newFakeServer(t, plain), ctl.ReadOptions{Also: also, Now: now})
 		if err != nil {
 			t.Fatal(err)
 		}
 		var b bytes.Buffer
-		err = ctl.Look(c).Explain(&b, also)
+		err = ctl.NewView(c).Explain(&b, also)
 		if also.Name == "db" && (err != nil || !strings.HasPrefix(b.String(), "Service shop/db is of type ClusterIP: ")) {
 			t.Errorf("%v, %q", err, b.String())
 		}

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -33,7 +33,7 @@ func (v *View) unused() []Address {
 			}
 			out = append(out, Address{
 				Address: a.Address, Namespace: h.Key.Namespace, Pool: a.Pool, Reservation: h.Key.String(),
-				Quota: v.quota(a.Pool, h.Key.Namespace, lb.FamilyOf(a.Address)),
+				Quota: v.quota(a.Pool, h.Key.Namespace, model.FamilyOf(a.Address)),
 			})
 		}
 	}
@@ -43,18 +43,18 @@ func (v *View) unused() []Address {
 // assigned reports whether a Service shows the address. The plan may be about
 // to give it.
 func (v *View) assigned(a netip.Addr) bool {
-	return slices.ContainsFunc(v.snap.Services, func(s lb.Service) bool { return slices.Contains(s.Assigned, a) })
+	return slices.ContainsFunc(v.snap.Services, func(s model.Service) bool { return slices.Contains(s.Assigned, a) })
 }
 
 // quota is "used/limit" of a namespace, or empty if it is not limited.
-func (v *View) quota(pool, namespace string, f lb.Family) string {
+func (v *View) quota(pool, namespace string, f model.Family) string {
 	for i := range v.snap.Pools {
 		p := &v.snap.Pools[i]
 		if p.Name != pool {
 			continue
 		}
 		limit := p.Limit(v.namespace(namespace), f)
-		if limit == lb.NoLimit {
+		if limit == model.NoLimit {
 			return ""
 		}
 		return fmt.Sprintf("%d/%d", v.holds(p, namespace, f), limit)
@@ -62,18 +62,18 @@ func (v *View) quota(pool, namespace string, f lb.Family) string {
 	return ""
 }
 
-func (v *View) namespace(name string) lb.Namespace {
-	if i := slices.IndexFunc(v.snap.Namespaces, func(n lb.Namespace) bool { return n.Name == name }); i >= 0 {
+func (v *View) namespace(name string) model.Namespace {
+	if i := slices.IndexFunc(v.snap.Namespaces, func(n model.Namespace) bool { return n.Name == name }); i >= 0 {
 		return v.snap.Namespaces[i]
 	}
-	return lb.Namespace{Name: name}
+	return model.Namespace{Name: name}
 }
 
 // holds is how many addresses of a pool the Services and reservations of a namespace have.
-func (v *View) holds(p *lb.Pool, namespace string, f lb.Family) int {
+func (v *View) holds(p *model.Pool, namespace string, f model.Family) int {
 	has := map[netip.Addr]bool{}
 	add := func(a netip.Addr) {
-		if lb.FamilyOf(a) == f && p.Contains(a) {
+		if model.FamilyOf(a) == f && p.Contains(a) {
 			has[a] = true
 		}
 	}

@@ -27,7 +27,7 @@ func TestRivals(t *testing.T) {
 	} {
 		c := healthy(t)
 		change(c)
-		if got := fmt.Sprint(ctl.Look(c).Status().Problems); !strings.Contains(got, want) {
+		if got := fmt.Sprint(ctl.NewView(c).Status().Problems); !strings.Contains(got, want) {
 			t.Errorf("problems %s, want %q", got, want)
 		}
 	}
@@ -43,7 +43,7 @@ func TestUnreadable(t *testing.T) {
 ---
 {apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: odd, namespace: metallb-system}, spec: {addresses: 7}, status: {assignedIPv4: 1}}
 `, []string{"status"})
-	s := ctl.Look(c).Status()
+	s := ctl.NewView(c).Status()
 	if len(c.Sessions) != 2 || c.Sessions[1].Status.Node != "node1" || c.Pools[0].Status.AssignedIPv4 != 1 {
 		t.Errorf("sessions: %v\npools: %v", c.Sessions, c.Pools)
 	}
@@ -63,7 +63,7 @@ func TestTextOfTenant(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	var b strings.Builder
-	if fmt.Fprint(ctl.Harmless(&b), "ä\t\x1b]0;x\a\r\n"); b.String() != "ä\t\\u001b]0;x\\u0007\\u000d\n" {
+	if fmt.Fprint(ctl.EscapeControls(&b), "ä\t\x1b]0;x\a\r\n"); b.String() != "ä\t\\u001b]0;x\\u0007\\u000d\n" {
 		t.Errorf("%q", &b)
 	}
 }
@@ -98,7 +98,7 @@ func TestSessionWithoutBFD(t *testing.T) {
 {apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: node1.tor, namespace: metallb-system},
  status: {node: node1, peer: tor, state: Established, bfdState: Down, lastError: "BFD is not up: no packets"}}
 `, []string{"status"})
-	if got := fmt.Sprint(ctl.Look(c).Status().Warnings); !strings.Contains(got, "BFD is not up: no packets") {
+	if got := fmt.Sprint(ctl.NewView(c).Status().Warnings); !strings.Contains(got, "BFD is not up: no packets") {
 		t.Errorf("warnings: %s", got)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Drain is what is left to do until a node can be switched off.
@@ -28,7 +28,7 @@ func (v *View) Drain(node string, wait bool) (Drain, error) {
 	switch {
 	case !v.hasNode(node):
 		return Drain{}, fmt.Errorf("there is no node %q", node)
-	case wait && (v.states[node] == nil || v.dead[lb.NodeName(node)]):
+	case wait && (v.states[node] == nil || v.dead[model.NodeName(node)]):
 		return Drain{}, fmt.Errorf("no speaker reports from node %q, so its connections are not known: see heraldctl status", node)
 	case wait && rules == nil:
 		return Drain{}, errors.New("--wait needs speaker.netAdmin: true in the values of the chart. Without it, a move breaks the connections of its addresses")
@@ -49,17 +49,17 @@ func (v *View) Drain(node string, wait bool) (Drain, error) {
 
 // movesFrom moves addresses only to nodes whose rules work, if their connections are to go on.
 func (v *View) movesFrom(node string, keep bool) (moves []Move, err error) {
-	load := map[lb.NodeName]int{}
+	load := map[model.NodeName]int{}
 	for _, s := range v.Shares() {
-		load[lb.NodeName(s.Node)] = s.Addresses
+		load[model.NodeName(s.Node)] = s.Addresses
 	}
 	owned, err := v.Owners(OwnersFilter{Node: node})
 	for _, o := range owned {
-		if _, may := o.group.Candidate(lb.NodeName(node)); !may && len(o.Others) > 0 || len(o.Nodes) > 1 {
+		if _, may := o.group.Candidate(model.NodeName(node)); !may && len(o.Others) > 0 || len(o.Nodes) > 1 {
 			continue // it is moving
 		}
-		others := slices.DeleteFunc(v.preferred(o.group), func(n lb.NodeName) bool { return string(n) == node })
-		able := slices.DeleteFunc(slices.Clone(others), func(n lb.NodeName) bool {
+		others := slices.DeleteFunc(v.preferred(o.group), func(n model.NodeName) bool { return string(n) == node })
+		able := slices.DeleteFunc(slices.Clone(others), func(n model.NodeName) bool {
 			rules := v.says(string(n)).Rules
 			return keep && (rules == nil || rules.Problem != "")
 		})
@@ -72,7 +72,7 @@ func (v *View) movesFrom(node string, keep bool) (moves []Move, err error) {
 		case len(able) == 0:
 			err = errors.Join(err, fmt.Errorf("the connections of Service %s would break: the speaker of node %q has no NET_ADMIN, or its rules do not work", o.key, others[0]))
 		default:
-			to := slices.MinFunc(able, func(a, b lb.NodeName) int { return cmp.Compare(load[a], load[b]) })
+			to := slices.MinFunc(able, func(a, b model.NodeName) int { return cmp.Compare(load[a], load[b]) })
 			load[to] += len(o.Addresses)
 			moves = append(moves, Move{Service: o.key, From: node, To: string(to), With: sharers(o.group, o.key)})
 		}
@@ -94,7 +94,7 @@ func (s *story) rules() []string {
 func (s *story) replies() (lines []string) {
 	for _, o := range s.view.owners(s.key) {
 		for _, ip := range s.svc.Assigned {
-			if problem, fix := s.view.returnPath(s.key, ip, lb.NodeName(o.node)); problem != "" {
+			if problem, fix := s.view.returnPath(s.key, ip, model.NodeName(o.node)); problem != "" {
 				lines = append(lines, problem)
 				s.fix(fix)
 			}
@@ -104,22 +104,22 @@ func (s *story) replies() (lines []string) {
 }
 
 // returnPath says why clients behind a router may not reach an address on its node, and what to do. Empty: nothing is known.
-func (v *View) returnPath(key lb.ServiceKey, ip netip.Addr, node lb.NodeName) (problem, fix string) {
-	i, says := slices.IndexFunc(v.snap.Nodes, func(n lb.Node) bool { return n.Name == node }), v.says(string(node))
+func (v *View) returnPath(key model.ServiceKey, ip netip.Addr, node model.NodeName) (problem, fix string) {
+	i, says := slices.IndexFunc(v.snap.Nodes, func(n model.Node) bool { return n.Name == node }), v.says(string(node))
 	if i < 0 {
 		return "", ""
 	}
 	has := func(network string) bool { p, _ := netip.ParsePrefix(network); return p.Contains(ip) }
-	ad, field := v.announce.ReturnPath(key, ip, &v.snap.Nodes[i]), [...]string{"gateway", "gatewayV6"}[lb.FamilyOf(ip)]
+	ad, field := v.announce.ReturnPath(key, ip, &v.snap.Nodes[i]), [...]string{"gateway", "gatewayV6"}[model.FamilyOf(ip)]
 	switch {
-	case slices.ContainsFunc(says.StrictNetworks, has):
+	case slices.ContainsFunc(says.StrictRPFSubnets, has):
 		return fmt.Sprintf("%s drops requests for %s that come through a router: the interface has rp_filter=1, and lacks the default route", node, ip),
 			"Set net.ipv4.conf.INTERFACE.rp_filter=2 on the nodes."
 	case ad != nil && says.Rules == nil:
 		return fmt.Sprintf("%s does not use the gateway of L2Advertisement %s", node, ad.Name), "Set speaker.netAdmin: true in the values of the chart."
 	case ad != nil && says.Rules.Problem != "":
 		return fmt.Sprintf("%s: %s", node, says.Rules.Problem), ""
-	case ad == nil && slices.ContainsFunc(says.SideNetworks, has):
+	case ad == nil && slices.ContainsFunc(says.SecondarySubnets, has):
 		return fmt.Sprintf("replies from %s to clients behind a router leave %s by its default route, which is on another interface; a firewall may drop them", ip, node),
 			fmt.Sprintf("If the nodes have no routes of their own for these replies, name the router as spec.%s of the L2Advertisement. That needs speaker.netAdmin.", field)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -112,7 +112,7 @@ func (s *Status) warning(about string, code reason.Code, format string, args ...
 
 func (v *View) component(name string) ComponentStatus {
 	var out ComponentStatus
-	for _, p := range v.cluster.Programs {
+	for _, p := range v.cluster.Pods {
 		if p.Component != name {
 			continue
 		}
@@ -135,7 +135,7 @@ func (s *Status) programs(v *View) {
 	if c.Absent {
 		s.problem("Herald", "", "it has no Pod in namespace %s: install it, or name its namespace", c.Namespace)
 	}
-	if len(c.Programs) == 0 {
+	if len(c.Pods) == 0 {
 		return // a note says that nothing is known of them
 	}
 	switch {
@@ -145,7 +145,7 @@ func (s *Status) programs(v *View) {
 		s.problem("controller", "", "no controller leads, so no Service gets an address. One takes over 15 seconds after the last leader has ended")
 	}
 	down, reports := map[string]bool{}, announce.Reports{Speakers: v.speakers}
-	for _, p := range c.Programs {
+	for _, p := range c.Pods {
 		switch {
 		case p.Ready:
 		case p.Component == api.ComponentController:
@@ -153,7 +153,7 @@ func (s *Status) programs(v *View) {
 		case v.down(api.ComponentSpeaker, p.Node) && !down[p.Node]:
 			down[p.Node] = true
 			result := "no speaker is ready on the node, so it gets no new addresses, and cannot keep its own for long"
-			if other := v.standIns[lb.NodeName(p.Node)]; other != "" {
+			if other := v.standIns[model.NodeName(p.Node)]; other != "" {
 				result = "no speaker is ready: " + standsIn(other)
 			}
 			s.problem("speaker on "+orDash(p.Node), "", "%s", result)
@@ -171,12 +171,12 @@ func (s *Status) programs(v *View) {
 	for _, node := range slices.Sorted(maps.Keys(unheard)) {
 		switch by := enumerate(unheard[node], 3); {
 		case down[node]:
-		case v.dead[lb.NodeName(node)] && v.standIns[lb.NodeName(node)] != "":
-			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: %s", by, standsIn(v.standIns[lb.NodeName(node)]))
-		case v.dead[lb.NodeName(node)]:
+		case v.dead[model.NodeName(node)] && v.standIns[model.NodeName(node)] != "":
+			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: %s", by, standsIn(v.standIns[model.NodeName(node)]))
+		case v.dead[model.NodeName(node)]:
 			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: other nodes answer for its addresses", by)
 		default:
-			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: %s", by, reports.OpenPort(lb.NodeName(node)))
+			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: %s", by, reports.OpenPortHint(model.NodeName(node)))
 		}
 	}
 	if all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Controller.Versions, s.Speaker.Versions)))); len(all) > 1 {
@@ -185,7 +185,7 @@ func (s *Status) programs(v *View) {
 }
 
 // standsIn says what becomes of the addresses of a silent speaker, whether the kubelet or another speaker has noticed it first.
-func standsIn(other lb.NodeName) string {
+func standsIn(other model.NodeName) string {
 	return fmt.Sprintf("the node keeps its addresses, and %s stands in", other)
 }
 
@@ -255,7 +255,7 @@ func (s *Status) sessions(v *View) {
 			continue
 		}
 		text := cmp.Or(one.Problem, "the session is "+orDash(one.State))
-		s.Problems = append(s.Problems, Finding{fmt.Sprintf("BGP session %s to %s", one.Node, one.Peer), reason.NoSession, text, v.sessionFix(lb.NodeName(one.Node))})
+		s.Problems = append(s.Problems, Finding{fmt.Sprintf("BGP session %s to %s", one.Node, one.Peer), reason.NoSession, text, v.sessionFix(model.NodeName(one.Node))})
 	}
 }
 
@@ -296,8 +296,8 @@ func (s *Status) services(v *View) {
 }
 
 // reached are the Services that a node reports to announce.
-func (v *View) reached() map[lb.ServiceKey]bool {
-	out := map[lb.ServiceKey]bool{}
+func (v *View) reached() map[model.ServiceKey]bool {
+	out := map[model.ServiceKey]bool{}
 	for _, s := range v.cluster.L2Statuses {
 		if v.cluster.answers(s) {
 			out[answeredBy(s)] = true
@@ -317,7 +317,7 @@ func (v *View) reached() map[lb.ServiceKey]bool {
 // whyUnreachable says why clients do not reach a Service. It does less than Explain, because there
 // may be thousands of them, and takes the word of the controller: c is the condition
 // heraldlb.io/Announced.
-func (v *View) whyUnreachable(svc *lb.Service, reached bool, c *metav1.Condition) (why reason.Reason, unreachable bool) {
+func (v *View) whyUnreachable(svc *model.Service, reached bool, c *metav1.Condition) (why reason.Reason, unreachable bool) {
 	d := decision(&v.ipam, svc.Key)
 	switch {
 	case d.Reason.Code == reason.OtherLoadBalancer:
@@ -352,13 +352,13 @@ func (s *Status) pools(v *View) {
 	for i := range v.ipam.Pools {
 		p := &v.ipam.Pools[i]
 		s.Pools = append(s.Pools, PoolFill{p.Name, fill(p.IPv4), fill(p.IPv6)})
-		if slices.ContainsFunc(v.snap.Pools, func(x lb.Pool) bool { return x.Name == p.Name && x.Frozen }) {
+		if slices.ContainsFunc(v.snap.Pools, func(x model.Pool) bool { return x.Name == p.Name && x.Frozen }) {
 			continue // it gives out nothing, and says why
 		}
 		for _, f := range []struct {
-			family lb.Family
+			family model.Family
 			fill   FamilyFill
-		}{{lb.IPv4, fill(p.IPv4)}, {lb.IPv6, fill(p.IPv6)}} {
+		}{{model.IPv4, fill(p.IPv4)}, {model.IPv6, fill(p.IPv6)}} {
 			if f.fill.nearlyFull() {
 				s.warning("IPAddressPool "+p.Name, reason.PoolsExhausted, "%d of %d %s addresses are free", f.fill.Free, f.fill.Total, f.family)
 			}

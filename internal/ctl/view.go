@@ -15,69 +15,69 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/source"
+	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // View is a cluster with what the planners make of it.
 type View struct {
 	cluster  *Cluster
-	snap     lb.Snapshot
+	snap     model.Snapshot
 	problems []snapshot.Problem
 	ipam     ipam.Result
 	announce announce.Result
-	routed   map[lb.ServiceKey][]announce.Path
-	speakers map[lb.NodeName]*announce.Speaker
-	dead     map[lb.NodeName]bool          // their last reports are still there
-	standIns map[lb.NodeName]lb.NodeName   // see announce.Reports
-	kept     map[lb.ServiceKey]lb.NodeName // owners for which other nodes stand in
+	routed   map[model.ServiceKey][]announce.Path
+	speakers map[model.NodeName]*announce.Speaker
+	dead     map[model.NodeName]bool             // their last reports are still there
+	standIns map[model.NodeName]model.NodeName   // see announce.Reports
+	kept     map[model.ServiceKey]model.NodeName // owners for which other nodes stand in
 
 	// These find objects of the cluster quickly.
-	objects  map[lb.ServiceKey]*corev1.Service
-	reported map[lb.ServiceKey][]owner
+	objects  map[model.ServiceKey]*corev1.Service
+	reported map[model.ServiceKey][]owner
 	sessions map[[2]string]*v1alpha1.BGPSession           // by node and peer
-	gateways map[lb.NodeName][]string                     // the names of the sessions with default gateways
+	gateways map[model.NodeName][]string                  // the names of the sessions with default gateways
 	states   map[string]*v1beta1.ConfigurationStateStatus // by node
 	ready    map[[2]string]bool                           // by component and node, and by component alone
 }
 
-// Look runs the planners. The cluster must not change afterwards.
-func Look(c *Cluster) *View {
+// NewView runs the planners. The cluster must not change afterwards.
+func NewView(c *Cluster) *View {
 	v := &View{
-		cluster: c, reported: c.owners(), kept: map[lb.ServiceKey]lb.NodeName{}, gateways: map[lb.NodeName][]string{},
-		objects: map[lb.ServiceKey]*corev1.Service{}, sessions: map[[2]string]*v1alpha1.BGPSession{}, ready: map[[2]string]bool{},
+		cluster: c, reported: c.owners(), kept: map[model.ServiceKey]model.NodeName{}, gateways: map[model.NodeName][]string{},
+		objects: map[model.ServiceKey]*corev1.Service{}, sessions: map[[2]string]*v1alpha1.BGPSession{}, ready: map[[2]string]bool{},
 	}
 	for _, s := range c.Services {
-		v.objects[lb.ServiceKey{Namespace: s.Namespace, Name: s.Name}] = s
+		v.objects[model.ServiceKey{Namespace: s.Namespace, Name: s.Name}] = s
 	}
 	for _, s := range c.Sessions {
 		node, peer := sessionNames(s)
 		v.sessions[[2]string{node, peer}] = s
 		if s.Status.Gateway != "" {
-			v.gateways[lb.NodeName(node)] = append(v.gateways[lb.NodeName(node)], peer)
+			v.gateways[model.NodeName(node)] = append(v.gateways[model.NodeName(node)], peer)
 		}
 	}
 	v.states = map[string]*v1beta1.ConfigurationStateStatus{}
 	for _, s := range c.States {
 		v.states[s.Labels[api.LabelNodeName]] = &s.Status
 	}
-	for _, p := range c.Programs {
+	for _, p := range c.Pods {
 		if p.Ready {
 			v.ready[[2]string{p.Component, p.Node}], v.ready[[2]string{p.Component}] = true, true
 		}
 	}
 	v.snap, v.problems = c.snapshot(v.objects)
-	v.ipam = source.Plan(v.snap).Result
+	v.ipam = dynamic.Plan(v.snap).Result
 	v.announce = announce.Plan(&v.snap, "")
 	reports := snapshot.Reports(c.objects())
-	v.speakers, v.dead, v.standIns = reports.Speakers, reports.Dead(), reports.StandIns()
+	v.speakers, v.dead, v.standIns = reports.Speakers, reports.Dead(), reports.Proxies()
 	for i := range v.snap.Services {
 		if svc := &v.snap.Services[i]; v.standIns[svc.Owner] != "" && v.announce.Verdict(announce.ProtocolL2, svc.Key).Code == "" {
 			v.kept[svc.Key] = svc.Owner
 		}
 	}
-	maps.DeleteFunc(reports.Sessions, func(node lb.NodeName, _ announce.Sessions) bool { return v.silent(node) != "" })
+	maps.DeleteFunc(reports.Sessions, func(node model.NodeName, _ announce.Sessions) bool { return v.silent(node) != "" })
 	v.routed = v.announce.Paths(&reports)
 	return v
 }
@@ -85,7 +85,7 @@ func Look(c *Cluster) *View {
 // down reports whether it is known that no Pod of the component is ready: on
 // that node or, if node is empty, on any.
 func (v *View) down(component, node string) bool {
-	return len(v.cluster.Programs) > 0 && !v.ready[[2]string{component, node}]
+	return len(v.cluster.Pods) > 0 && !v.ready[[2]string{component, node}]
 }
 
 // says returns what the speaker of a node says of itself, which may be nothing.
@@ -105,13 +105,13 @@ func (v *View) statusLimit() (limit int32, passed bool) {
 
 // owners returns the nodes that report that they answer for a Service. While a living
 // node takes over from a dead one, both do: then the dead one does not count.
-func (v *View) owners(key lb.ServiceKey) []owner {
+func (v *View) owners(key model.ServiceKey) []owner {
 	all := v.reported[key]
 	if node := v.kept[key]; len(all) == 0 && node != "" {
 		return []owner{{node: string(node)}}
 	}
 	all = slices.Clone(all)
-	alive := slices.DeleteFunc(slices.Clone(all), func(o owner) bool { return v.dead[lb.NodeName(o.node)] })
+	alive := slices.DeleteFunc(slices.Clone(all), func(o owner) bool { return v.dead[model.NodeName(o.node)] })
 	if len(alive) == 0 {
 		return all
 	}
@@ -119,8 +119,8 @@ func (v *View) owners(key lb.ServiceKey) []owner {
 }
 
 // service finds a Service that is Herald's to serve.
-func (v *View) service(key lb.ServiceKey) (*lb.Service, bool) {
-	i := slices.IndexFunc(v.snap.Services, func(s lb.Service) bool { return s.Key == key })
+func (v *View) service(key model.ServiceKey) (*model.Service, bool) {
+	i := slices.IndexFunc(v.snap.Services, func(s model.Service) bool { return s.Key == key })
 	if i < 0 {
 		return nil, false
 	}
@@ -128,12 +128,12 @@ func (v *View) service(key lb.ServiceKey) (*lb.Service, bool) {
 }
 
 func (v *View) hasNode(name string) bool {
-	return slices.ContainsFunc(v.snap.Nodes, func(n lb.Node) bool { return string(n.Name) == name })
+	return slices.ContainsFunc(v.snap.Nodes, func(n model.Node) bool { return string(n.Name) == name })
 }
 
 // decision finds what a plan says about a Service. Nil: nothing.
-func decision(plan *ipam.Result, key lb.ServiceKey) *ipam.Decision {
-	i, ok := slices.BinarySearchFunc(plan.Services, key, func(d ipam.Decision, k lb.ServiceKey) int { return d.Key.Compare(k) })
+func decision(plan *ipam.Result, key model.ServiceKey) *ipam.Decision {
+	i, ok := slices.BinarySearchFunc(plan.Services, key, func(d ipam.Decision, k model.ServiceKey) int { return d.Key.Compare(k) })
 	if !ok {
 		return nil
 	}
@@ -143,7 +143,7 @@ func decision(plan *ipam.Result, key lb.ServiceKey) *ipam.Decision {
 // poolOf names the pool that the i-th address of a Service is from: what the
 // controller wrote down, or if that says too little, the pool that has the
 // address. Empty: unknown.
-func (v *View) poolOf(svc *lb.Service, i int) string {
+func (v *View) poolOf(svc *model.Service, i int) string {
 	if len(svc.AssignedPools) == 1 {
 		return svc.AssignedPools[0]
 	}

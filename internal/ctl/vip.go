@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // ControlPlane is what the speakers report of the address of the control plane.
@@ -35,22 +35,22 @@ func (s *Status) controlPlane(v *View) {
 			continue
 		}
 		c.Addresses = append(c.Addresses, said.Addresses...)
-		if c.APIServers.Total++; v.dead[lb.NodeName(node)] {
+		if c.APIServers.Total++; v.dead[model.NodeName(node)] {
 			continue
 		}
 		about := "control plane on " + node
-		if said.Serves {
+		if said.Serving {
 			c.Nodes = append(c.Nodes, node)
 		}
 		switch {
 		case said.Problem != "":
 			s.problem(about, "", "%s", said.Problem)
-		case said.APIServer == vip.Ready.String() || said.APIServer == vip.Answering.String():
+		case said.APIServer == controlplane.Ready.String() || said.APIServer == controlplane.Answering.String():
 			c.APIServers.Good++
 		default:
 			s.warning(about, "", "the API server is %s", said.APIServer)
 		}
-		for _, other := range said.Unheard {
+		for _, other := range said.Unreachable {
 			if !unheard[other] {
 				unheard[other] = true
 				s.warning("control plane on "+other, "", "not heard by %s: the node is down, speaker vip has ended there, or a firewall is in the way", node)
@@ -67,19 +67,19 @@ func (s *Status) controlPlane(v *View) {
 }
 
 // VIPProblems lists what is wrong with the address of the control plane, as one node sees it.
-func VIPProblems(s *vip.Status) (out []Finding) {
+func VIPProblems(s *controlplane.Status) (out []Finding) {
 	for i, n := range s.Nodes {
 		if i == 0 {
 			n.Problem = s.Problem()
 		}
-		if n.Unheard {
+		if n.Unreachable {
 			n.Problem = "it is not heard: the node is down, speaker vip has ended there, or a firewall is in the way"
 		}
 		if n.Problem != "" {
 			out = append(out, Finding{About: n.Name, Text: n.Problem})
 		}
 	}
-	if len(out) == 0 && !slices.ContainsFunc(s.Nodes, func(n vip.Node) bool { return n.Serves && n.Best >= vip.Answering }) {
+	if len(out) == 0 && !slices.ContainsFunc(s.Nodes, func(n controlplane.Node) bool { return n.Serving && n.Best >= controlplane.Answering }) {
 		out = append(out, Finding{About: "control plane", Text: "no API server answers at the address. That is normal before the cluster is made; " +
 			"otherwise look at the API servers, and at --api-port"})
 	}
@@ -87,7 +87,7 @@ func VIPProblems(s *vip.Status) (out []Finding) {
 }
 
 // PrintVIP writes the status of a node as table (text for people), json or yaml.
-func PrintVIP(w io.Writer, s *vip.Status, format string) error {
+func PrintVIP(w io.Writer, s *controlplane.Status, format string) error {
 	if format != "table" && format != "wide" {
 		return encode(w, format, s)
 	}
@@ -96,14 +96,14 @@ func PrintVIP(w io.Writer, s *vip.Status, format string) error {
 		switch {
 		case !n.Addr.IsValid():
 			lines = append(lines, n.Name+"\t-\t-\tno")
-		case n.Unheard:
+		case n.Unreachable:
 			lines = append(lines, fmt.Sprintf("%s\t%s\t?\t?", n.Name, n.Addr))
 		default:
-			lines = append(lines, fmt.Sprintf("%s\t%s\t%s\t%s", n.Name, n.Addr, n.Best, map[bool]string{true: "yes", false: "no"}[n.Serves]))
+			lines = append(lines, fmt.Sprintf("%s\t%s\t%s\t%s", n.Name, n.Addr, n.Best, map[bool]string{true: "yes", false: "no"}[n.Serving]))
 		}
 	}
 	text := fmt.Sprintf("Control plane at %s, as %s sees it\n\n", enumerate(s.Addresses, 2), s.Nodes[0].Name) + aligned(lines)
-	if len(s.Nodes) == 1 && s.Nodes[0].Serves {
+	if len(s.Nodes) == 1 && s.Nodes[0].Serving {
 		text += "\nNo other node is heard. If there are others, compare their --address and their key, and open the ports between them.\n"
 	}
 	if lines = nil; len(s.Routers) > 0 {

@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -119,7 +119,7 @@ func (c *Cluster) handler(s *source) cache.ResourceEventHandler {
 			}
 			if s.kind.definition != "" {
 				s.tombstones.add(obj.(snapshot.Object))
-				c.expiry.Poke()
+				c.expiry.Notify()
 			}
 			changed(obj, nil)
 		},
@@ -127,7 +127,7 @@ func (c *Cluster) handler(s *source) cache.ResourceEventHandler {
 }
 
 // service returns a Service as the cache has it now, or nil. If the cache is behind, the Service's own event follows.
-func (c *Cluster) service(key lb.ServiceKey) *corev1.Service {
+func (c *Cluster) service(key model.ServiceKey) *corev1.Service {
 	for _, s := range c.sources {
 		if _, ok := s.kind.object.(*corev1.Service); ok {
 			obj, _, _ := s.store.GetByKey(key.String()) // a store in memory has no errors

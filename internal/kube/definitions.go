@@ -12,9 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Settle is how long after the installation of a CustomResourceDefinition its
+// ReinstallGrace is how long after the installation of a CustomResourceDefinition its
 // objects may still come back.
-const Settle = time.Minute
+const ReinstallGrace = time.Minute
 
 // Definitions reads the metadata of a CustomResourceDefinition, and tells whether
 // somebody deleted an object, or its definition.
@@ -42,12 +42,12 @@ func (read Definitions) Missing(ctx context.Context, definition string) (time.Du
 	case crd.DeletionTimestamp != nil:
 		return 0, fmt.Errorf("the CustomResourceDefinition %s is being deleted: nothing is changed until it is back", definition)
 	}
-	return max(0, Settle-time.Since(crd.CreationTimestamp.Time)), nil
+	return max(0, ReinstallGrace-time.Since(crd.CreationTimestamp.Time)), nil
 }
 
 // MayComeBack judges one missing object by the result of Missing. An object that is younger than its definition was deleted.
 func MayComeBack(created time.Time, back time.Duration, now time.Time) bool {
-	return back > 0 && created.Before(now.Add(back-Settle).Add(-time.Second/2)) // the API server counts in seconds
+	return back > 0 && created.Before(now.Add(back-ReinstallGrace).Add(-time.Second/2)) // the API server counts in seconds
 }
 
 // definition reads the metadata of a CustomResourceDefinition.

@@ -40,7 +40,7 @@ func (w *Writer) record(ctx context.Context, due []status.Write) error {
 	if err != nil {
 		result = "error"
 	}
-	if slices.ContainsFunc(due, func(x status.Write) bool { return x.Moves }) {
+	if slices.ContainsFunc(due, func(x status.Write) bool { return x.ChangesIPs }) {
 		w.count("ConfigMap", result)
 	} else if err != nil && !errors.Is(err, journal.ErrLost) { // else the writes that move tell of it
 		w.log.Error("cannot store what deleted Services had; trying again later", telemetry.KeyError, err)
@@ -52,7 +52,7 @@ func (w *Writer) record(ctx context.Context, due []status.Write) error {
 // need not keep it.
 func (w *Writer) answered(write *status.Write, err error) {
 	switch {
-	case !write.Moves || w.journal == nil:
+	case !write.ChangesIPs || w.journal == nil:
 	case err == nil, apierrors.IsNotFound(err):
 		w.journal.Close(write.Object.GetUID(), write.Object.GetResourceVersion())
 	case refused(err):
@@ -74,19 +74,19 @@ func refused(err error) bool {
 	return code >= http.StatusBadRequest && code < http.StatusInternalServerError && code != http.StatusRequestTimeout
 }
 
-// Underway returns the writes to Services whose outcome is not known.
-func (w *Writer) Underway() []status.Underway {
-	var out []status.Underway
+// InFlight returns the writes to Services whose outcome is not known.
+func (w *Writer) InFlight() []status.InFlight {
+	var out []status.InFlight
 	for _, e := range w.journal.Open() {
-		out = append(out, status.Underway{UID: e.UID, Version: e.Version, Addresses: e.Addresses})
+		out = append(out, status.InFlight{UID: e.UID, Version: e.Version, Addresses: e.Addresses})
 	}
 	return out
 }
 
-// Settle looks at every Service to which a write may be under way, past the
+// ResolveInFlight looks at every Service to which a write may be under way, past the
 // cache, and lets the next Read show what it finds. No plan may be made after
 // an error. What is still Underway after it has not been carried out so far.
-func (w *Writer) Settle(ctx context.Context) error {
+func (w *Writer) ResolveInFlight(ctx context.Context) error {
 	open := w.journal.Open()
 	errs := make([]error, len(open))
 	have := make([]*corev1.Service, len(open))
@@ -106,7 +106,7 @@ func (w *Writer) Settle(ctx context.Context) error {
 			w.journal.Close(e.UID, e.Version)
 		case errs[i] != nil:
 			return fmt.Errorf("look what has become of a write to Service %s: %w", e.Key(), errs[i])
-		case !e.MayReach(have[i].UID, have[i].ResourceVersion):
+		case !e.Targets(have[i].UID, have[i].ResourceVersion):
 			w.journal.Close(e.UID, e.Version)
 			if have[i].UID == e.UID {
 				w.wrote(have[i])

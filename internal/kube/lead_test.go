@@ -81,13 +81,13 @@ func leader(t *testing.T, api *fakeAPI, m *fakeMap) *writerFixture {
 func gift(name string) status.Write {
 	return status.Write{
 		Object: &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID("uid-" + name), ResourceVersion: "1"}},
-		Patch:  []byte("{}"), PatchType: types.StrategicMergePatchType, Moves: true, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
+		Patch:  []byte("{}"), PatchType: types.StrategicMergePatchType, ChangesIPs: true, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
 	}
 }
 
 func underway(w *Writer) []string {
 	var out []string
-	for _, u := range w.Underway() {
+	for _, u := range w.InFlight() {
 		out = append(out, fmt.Sprintf("%s@%s %v", u.UID, u.Version, u.Addresses))
 	}
 	return out
@@ -125,7 +125,7 @@ func TestWriterWithoutAJournalGivesNothing(t *testing.T) {
 		all := []status.Write{gift("a"), write("pool")}
 		m.err = errors.New("timeout")
 		out := f.Apply(t.Context(), all)
-		if diff := cmp.Diff([]string{"pool"}, f.api.take()); diff != "" || out.Err == nil || out.Again != retryFirst {
+		if diff := cmp.Diff([]string{"pool"}, f.api.take()); diff != "" || out.Err == nil || out.RequeueAfter != retryFirst {
 			t.Errorf("outcome %+v, requests (-want +got):\n%s", out, diff)
 		}
 		f.Apply(t.Context(), all)
@@ -161,7 +161,7 @@ func TestWriterCannotRemember(t *testing.T) {
 	f.journal.SetRemembered([]journal.Memo{{}})
 	m.err = errors.New("quota exceeded")
 	out := f.Apply(t.Context(), []status.Write{write("pool")})
-	if out.Written != 1 || out.Err == nil || out.Again != awayMax || !strings.Contains(log.String(), "quota exceeded") {
+	if out.Written != 1 || out.Err == nil || out.RequeueAfter != awayMax || !strings.Contains(log.String(), "quota exceeded") {
 		t.Errorf("outcome %+v, log %q", out, log.String())
 	}
 }
@@ -193,20 +193,20 @@ func TestSettle(t *testing.T) {
 			f := leader(t, &fakeAPI{}, &fakeMap{})
 			f.api.setFail("a", tt.answer)
 			f.Apply(t.Context(), []status.Write{gift("a")})
-			if got := len(f.Underway()) > 0; got != tt.open {
+			if got := len(f.InFlight()) > 0; got != tt.open {
 				t.Fatalf("under way: %v, want %v", underway(f.Writer), tt.open)
 			}
 			f.written = nil
 			f.api.setFail("get", errors.New("no connection"))
-			if err := f.Settle(t.Context()); (err != nil) != tt.open {
+			if err := f.ResolveInFlight(t.Context()); (err != nil) != tt.open {
 				t.Errorf("settle without a connection: %v", err)
 			}
 			f.api.setFail("get", nil)
 			f.api.live = tt.live
-			if err := f.Settle(t.Context()); err != nil {
+			if err := f.ResolveInFlight(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if got := len(f.Underway()) > 0; got != tt.after {
+			if got := len(f.InFlight()) > 0; got != tt.after {
 				t.Errorf("under way after settling: %v, want %v", underway(f.Writer), tt.after)
 			}
 			if got := len(f.written) > 0; got != tt.seen {

@@ -39,9 +39,9 @@ type LoopOptions struct {
 	// Interval is over. So the work of many events leaves others their time, however much
 	// a call has to do. The first event after a rest is served at once.
 	Rest int
-	// Settle is how long to wait after an event before the call that it leads
+	// Debounce is how long to wait after an event before the call that it leads
 	// to, so that what follows closely is part of it. 0: not at all.
-	Settle time.Duration
+	Debounce time.Duration
 	// Signal lets others poke the loop before it exists. Nil: it gets its own.
 	Signal latest.Signal
 	// Logger gets one line when an error appears, changes, or is gone.
@@ -87,7 +87,7 @@ func (l *Loop) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 		case <-l.Signal:
-			sleep(ctx, l.opts.Settle)
+			sleep(ctx, l.opts.Debounce)
 		case <-timer.C:
 		}
 		timer.Stop()

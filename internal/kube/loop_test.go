@@ -54,10 +54,10 @@ const ms = time.Millisecond
 func TestLoopSettles(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		got := run(t, &recorder{}, kube.LoopOptions{Interval: 40 * ms, Settle: 500 * ms}, 3*time.Second, func(l *kube.Loop) {
+		got := run(t, &recorder{}, kube.LoopOptions{Interval: 40 * ms, Debounce: 500 * ms}, 3*time.Second, func(l *kube.Loop) {
 			for _, after := range []time.Duration{1000 * ms, 100 * ms, 399 * ms, 501 * ms} { // at 1000, 1100, 1499 and 2000
 				time.Sleep(after)
-				l.Poke()
+				l.Notify()
 			}
 		})
 		want := []time.Duration{0, 1500 * ms, 2500 * ms}
@@ -73,7 +73,7 @@ func TestLoopFirstEventAtOnceThenBounded(t *testing.T) {
 		got := run(t, &recorder{}, kube.LoopOptions{Interval: 40 * ms}, 1500*ms, func(l *kube.Loop) {
 			time.Sleep(time.Second)
 			for range 100 { // one event every ms
-				l.Poke()
+				l.Notify()
 				time.Sleep(ms)
 			}
 		})
@@ -100,11 +100,11 @@ func TestLoopRests(t *testing.T) {
 			got := run(t, &recorder{takes: tt.takes}, o, 2*time.Second, func(l *kube.Loop) {
 				time.Sleep(time.Second)
 				for range 170 { // one event every ms
-					l.Poke()
+					l.Notify()
 					time.Sleep(ms)
 				}
 				time.Sleep(230 * ms)
-				l.Poke()
+				l.Notify()
 			})
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("a call takes %v (-want +got):\n%s", tt.takes, diff)
@@ -118,8 +118,8 @@ func TestLoopEventDuringCallLeadsToOneMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got := run(t, &recorder{takes: 200 * ms}, kube.LoopOptions{Interval: 40 * ms}, time.Second, func(l *kube.Loop) {
 			time.Sleep(50 * ms)
-			l.Poke()
-			l.Poke()
+			l.Notify()
+			l.Notify()
 		})
 		if diff := cmp.Diff([]time.Duration{0, 200 * ms}, got); diff != "" {
 			t.Errorf("calls (-want +got):\n%s", diff)
@@ -174,7 +174,7 @@ func TestLoopEventDoesNotWaitForBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		got := run(t, &recorder{err: errors.New("no")}, kube.LoopOptions{}, 9*time.Second, func(l *kube.Loop) {
 			time.Sleep(8 * time.Second) // the next retry comes after 12 seconds
-			l.Poke()
+			l.Notify()
 		})
 		if last := got[len(got)-1]; last != 8*time.Second {
 			t.Errorf("the last call came after %v, want 8s: %v", last, got)
@@ -224,7 +224,7 @@ func TestLoopServesSingleEvents(t *testing.T) {
 				mu.Lock()
 				asked = append(asked, time.Now())
 				mu.Unlock()
-				l.Poke()
+				l.Notify()
 			}
 			synctest.Wait()
 			cancel()

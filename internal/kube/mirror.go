@@ -62,7 +62,7 @@ func (m *Mirror) List(ctx context.Context, k Kind, o *snapshot.Objects) error {
 	}
 	if a.err == nil && a.watched == nil {
 		k.definition, k.idle = "", nil // it shows what is there
-		a.watched, a.err = newCaches([]Kind{k}, m.client.watch(""), never, slog.New(slog.DiscardHandler), func(Kind) { m.changed.Poke() })
+		a.watched, a.err = newCaches([]Kind{k}, m.client.watch(""), never, slog.New(slog.DiscardHandler), func(Kind) { m.changed.Notify() })
 		if a.err == nil {
 			go func(c *Cluster) { _ = c.RunCaches(m.ctx) }(a.watched) // it returns no error
 		}

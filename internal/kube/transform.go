@@ -15,7 +15,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -67,7 +67,7 @@ func stripControllerService(s *corev1.Service) {
 // stripSpeakerService is stripService for a speaker. Of the condition Announced it keeps only the last owner: with BGP, the rest changes
 // on all Services whenever a node comes or goes.
 func stripSpeakerService(s *corev1.Service) {
-	var owner lb.NodeName
+	var owner model.NodeName
 	if c := meta.FindStatusCondition(s.Status.Conditions, api.ConditionAnnounced); c != nil {
 		owner = announce.LastOwner(c.Message)
 	}

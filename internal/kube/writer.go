@@ -138,8 +138,8 @@ type Outcome struct {
 	Written   int
 	Conflicts int // objects that changed meanwhile: no error, the next plan sees the new ones
 	Failed    int
-	// Again says when something is left to do; 0 when nothing is.
-	Again time.Duration
+	// RequeueAfter says when something is left to do; 0 when nothing is.
+	RequeueAfter time.Duration
 	// Err is the first failure. It is logged already, and the objects that
 	// failed are left alone for a while, so that a caller can go on.
 	Err error
@@ -163,7 +163,7 @@ func (w *Writer) Apply(ctx context.Context, all []status.Write) Outcome {
 	}
 	results := make([]error, len(due))
 	begun := w.each(ctx, len(due), func(i int) {
-		if results[i] = unrecorded; unrecorded == nil || !due[i].Moves {
+		if results[i] = unrecorded; unrecorded == nil || !due[i].ChangesIPs {
 			results[i] = w.one(ctx, &due[i])
 		}
 	})
@@ -174,7 +174,7 @@ func (w *Writer) Apply(ctx context.Context, all []status.Write) Outcome {
 	}
 	out := w.judge(due[:begun], results, again)
 	if unrecorded != nil {
-		out.Err, out.Again = unrecorded, Sooner(out.Again, awayMax) // writes that move may wait for less
+		out.Err, out.RequeueAfter = unrecorded, Sooner(out.RequeueAfter, awayMax) // writes that move may wait for less
 	}
 	return out
 }
@@ -194,15 +194,15 @@ func (w *Writer) due(all []status.Write, now time.Time) (due []status.Write, aga
 	for i := range all {
 		write := &all[i]
 		id := idOf(write)
-		if wanted[id] = true; write.Otherwise != nil && (w.waiting[id].refused || w.waiting[id].failures > conflictsFree) {
-			write = write.Otherwise
+		if wanted[id] = true; write.Fallback != nil && (w.waiting[id].refused || w.waiting[id].failures > conflictsFree) {
+			write = write.Fallback
 			id = idOf(write)
 			wanted[id] = true
 		}
 		rest := w.waiting[id]
 		if left := rest.until.Sub(now); left > 0 && (rest.failures > 0 || write.Minor) {
 			again = Sooner(again, left)
-		} else if left := w.mended[instance{id, write.Object.GetUID()}].until.Sub(now); left > 0 && write.Mends != "" {
+		} else if left := w.mended[instance{id, write.Object.GetUID()}].until.Sub(now); left > 0 && write.Drift != "" {
 			again = Sooner(again, left)
 		} else {
 			due = append(due, *write)
@@ -265,7 +265,7 @@ func (w *Writer) patch(ctx context.Context, obj snapshot.Object, write *status.W
 // judge counts the results and remembers which writes have to wait.
 func (w *Writer) judge(due []status.Write, results []error, again time.Duration) Outcome {
 	now := time.Now()
-	out := Outcome{Again: again}
+	out := Outcome{RequeueAfter: again}
 	for i := range due {
 		id, err := idOf(&due[i]), results[i]
 		if err == nil {
@@ -275,7 +275,7 @@ func (w *Writer) judge(due []status.Write, results []error, again time.Duration)
 			if due[i].Minor {
 				w.waiting[id] = wait{until: now.Add(minorInterval)}
 			}
-			if due[i].Mends != "" {
+			if due[i].Drift != "" {
 				w.mend(id, &due[i], now)
 			}
 			continue
@@ -301,8 +301,8 @@ func (w *Writer) judge(due []status.Write, results []error, again time.Duration)
 		failures := w.waiting[id].failures
 		delay := min(first<<min(failures, 20), longest)
 		w.waiting[id] = wait{until: now.Add(delay), failures: failures + 1, refused: result == "error"}
-		if out.Again = Sooner(out.Again, delay); due[i].Otherwise != nil {
-			out.Again = Sooner(out.Again, conflictFirst)
+		if out.RequeueAfter = Sooner(out.RequeueAfter, delay); due[i].Fallback != nil {
+			out.RequeueAfter = Sooner(out.RequeueAfter, conflictFirst)
 		}
 	}
 	if out.Failed > 0 {
@@ -319,8 +319,8 @@ func (w *Writer) mend(id objectID, write *status.Write, now time.Time) {
 		m.until = now.Add(min(retryFirst<<min(m.failures-mendsFree, 20), mendMax))
 	}
 	if w.mended[this] = m; m.failures == mendsFree {
-		w.log.Warn("another program undoes what Herald writes; waiting longer each time", telemetry.KeyKind, id.kind, telemetry.KeyObject, id.String(), telemetry.KeyError, write.Mends)
-		w.events.Event(write.Object, corev1.EventTypeWarning, api.EventOverwritten, "Again and again, "+write.Mends)
+		w.log.Warn("another program undoes what Herald writes; waiting longer each time", telemetry.KeyKind, id.kind, telemetry.KeyObject, id.String(), telemetry.KeyError, write.Drift)
+		w.events.Event(write.Object, corev1.EventTypeWarning, api.EventOverwritten, "Again and again, "+write.Drift)
 	}
 }
 
@@ -336,7 +336,7 @@ func idOf(write *status.Write) objectID {
 	if name == "" {
 		name = obj.GetGenerateName() + fmt.Sprint(obj.GetLabels())
 	}
-	return objectID{reflect.TypeOf(obj).Elem().Name(), obj.GetNamespace(), name, write.Takes}
+	return objectID{reflect.TypeOf(obj).Elem().Name(), obj.GetNamespace(), name, write.Revokes}
 }
 
 // blank returns an empty object of the same type, name and namespace.

@@ -133,7 +133,7 @@ func TestWriterWritesInParallelAndBounded(t *testing.T) {
 		}
 		started := time.Now()
 		out := f.Apply(t.Context(), all)
-		if out.Written != batch || out.Again == 0 || out.Err != nil {
+		if out.Written != batch || out.RequeueAfter == 0 || out.Err != nil {
 			t.Errorf("outcome %+v, want %d written and more to do", out, batch)
 		}
 		if f.api.most != writers {
@@ -154,7 +154,7 @@ func TestWriterConflictIsNoFailure(t *testing.T) {
 		f := testWriter(&fakeAPI{})
 		f.api.setFail("a", conflict)
 		out := f.Apply(t.Context(), []status.Write{write("a"), write("b")})
-		want := Outcome{Written: 1, Conflicts: 1, Again: conflictFirst}
+		want := Outcome{Written: 1, Conflicts: 1, RequeueAfter: conflictFirst}
 		if diff := cmp.Diff(want, out); diff != "" {
 			t.Errorf("outcome (-want +got):\n%s", diff)
 		}
@@ -169,8 +169,8 @@ func TestWriterConflictIsNoFailure(t *testing.T) {
 		}
 
 		f.api.setFail("", nil)
-		time.Sleep(out.Again)
-		if out := f.Apply(t.Context(), []status.Write{write("a")}); out.Written != 1 || out.Again != 0 {
+		time.Sleep(out.RequeueAfter)
+		if out := f.Apply(t.Context(), []status.Write{write("a")}); out.Written != 1 || out.RequeueAfter != 0 {
 			t.Errorf("next round: %+v, want one written and nothing left", out)
 		}
 	})
@@ -183,7 +183,7 @@ func TestWriterFailureDelaysOnlyThatObject(t *testing.T) {
 		f.api.setFail("a", errors.New("refused"))
 		all := []status.Write{write("a"), write("b")}
 		out := f.Apply(t.Context(), all)
-		if out.Failed != 1 || out.Written != 1 || out.Err == nil || out.Again != retryFirst {
+		if out.Failed != 1 || out.Written != 1 || out.Err == nil || out.RequeueAfter != retryFirst {
 			t.Errorf("first round: %+v", out)
 		}
 		f.api.take()
@@ -192,12 +192,12 @@ func TestWriterFailureDelaysOnlyThatObject(t *testing.T) {
 		if diff := cmp.Diff([]string{"b"}, f.api.take()); diff != "" {
 			t.Errorf("requests while a waits (-want +got):\n%s", diff)
 		}
-		if out.Again != retryFirst/2 {
-			t.Errorf("again in %v, want %v", out.Again, retryFirst/2)
+		if out.RequeueAfter != retryFirst/2 {
+			t.Errorf("again in %v, want %v", out.RequeueAfter, retryFirst/2)
 		}
-		time.Sleep(out.Again)
+		time.Sleep(out.RequeueAfter)
 		out = f.Apply(t.Context(), []status.Write{write("a")})
-		if out.Failed != 1 || out.Again != 2*retryFirst {
+		if out.Failed != 1 || out.RequeueAfter != 2*retryFirst {
 			t.Errorf("second failure: %+v, want a wait twice as long", out)
 		}
 	})
@@ -210,11 +210,11 @@ func TestWriterComesBackSoon(t *testing.T) {
 		f := testWriter(&fakeAPI{})
 		f.api.setFail("a", fmt.Errorf("dial: %w", syscall.ECONNREFUSED))
 		var out Outcome
-		for begun := time.Now(); time.Since(begun) < time.Hour; time.Sleep(out.Again) {
+		for begun := time.Now(); time.Since(begun) < time.Hour; time.Sleep(out.RequeueAfter) {
 			out = f.Apply(t.Context(), []status.Write{write("a")})
 		}
-		if out.Again != 30*time.Second {
-			t.Errorf("after an hour, the next try is in %v, want 30s", out.Again)
+		if out.RequeueAfter != 30*time.Second {
+			t.Errorf("after an hour, the next try is in %v, want 30s", out.RequeueAfter)
 		}
 	})
 }
@@ -227,7 +227,7 @@ func TestWriterCountersWait(t *testing.T) {
 		minor.Minor = true
 		f.Apply(t.Context(), []status.Write{minor})
 		out := f.Apply(t.Context(), []status.Write{minor})
-		if out.Written != 0 || out.Again != minorInterval {
+		if out.Written != 0 || out.RequeueAfter != minorInterval {
 			t.Errorf("second time at once: %+v, want nothing written and again in %v", out, minorInterval)
 		}
 		if out := f.Apply(t.Context(), []status.Write{write("a")}); out.Written != 1 {
@@ -319,7 +319,7 @@ func TestWriterTakesWithoutWaiting(t *testing.T) {
 		f.api.take()
 		f.api.setFail("a", nil)
 		takes := write("a")
-		takes.Takes = true
+		takes.Revokes = true
 		f.Apply(t.Context(), []status.Write{write("a")})
 		if calls := f.api.take(); len(calls) > 0 {
 			t.Fatalf("%v: it does not wait, so this test proves nothing", calls)
@@ -336,10 +336,10 @@ func TestWriterTriesOtherwise(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := testWriter(&fakeAPI{fail: map[string]error{"a": errors.New("it is full")}})
 		replaces, takes := write("a"), write("b")
-		replaces.Otherwise, takes.Takes = &takes, true
+		replaces.Fallback, takes.Revokes = &takes, true
 		out := f.Apply(t.Context(), []status.Write{replaces})
-		time.Sleep(out.Again)
-		if next := f.Apply(t.Context(), []status.Write{replaces}); out.Written != 0 || out.Again > conflictFirst || next.Written != 1 {
+		time.Sleep(out.RequeueAfter)
+		if next := f.Apply(t.Context(), []status.Write{replaces}); out.Written != 0 || out.RequeueAfter > conflictFirst || next.Written != 1 {
 			t.Errorf("outcomes %+v and %+v", out, next)
 		}
 	})
@@ -351,10 +351,10 @@ func TestWriterTriesAgainBeforeOtherwise(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := testWriter(&fakeAPI{fail: map[string]error{"a": apierrors.NewConflict(schema.GroupResource{}, "a", errors.New("it has changed"))}})
 		replaces, takes := write("a"), write("b")
-		replaces.Otherwise, takes.Takes = &takes, true
+		replaces.Fallback, takes.Revokes = &takes, true
 		start, conflicts := time.Now(), 0
 		for out := (Outcome{}); out.Written == 0 && time.Since(start) < time.Minute; conflicts += out.Conflicts {
-			time.Sleep(out.Again)
+			time.Sleep(out.RequeueAfter)
 			out = f.Apply(t.Context(), []status.Write{replaces})
 		}
 		if took := time.Since(start); conflicts != 3 || took > time.Second {
@@ -368,7 +368,7 @@ func TestWriterBacksOffFromRival(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f, mends := testWriter(&fakeAPI{}), write("a")
-		mends.Mends, mends.Events = "it is undone", nil
+		mends.Drift, mends.Events = "it is undone", nil
 		written := 0
 		for range 3000 { // five minutes
 			written += f.Apply(t.Context(), []status.Write{mends}).Written

@@ -27,8 +27,8 @@ type Signal chan struct{}
 // NewSignal returns a Signal that says nothing yet.
 func NewSignal() Signal { return make(Signal, 1) }
 
-// Poke never blocks, and any goroutine may call it.
-func (s Signal) Poke() {
+// Notify never blocks, and any goroutine may call it.
+func (s Signal) Notify() {
 	select {
 	case s <- struct{}{}:
 	default: // it says so already

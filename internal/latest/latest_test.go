@@ -30,8 +30,8 @@ func TestValue(t *testing.T) {
 func TestSignal(t *testing.T) {
 	t.Parallel()
 	s := latest.NewSignal()
-	s.Poke()
-	s.Poke()
+	s.Notify()
+	s.Notify()
 	<-s
 	select {
 	case <-s:

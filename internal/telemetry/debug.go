@@ -10,14 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // PlanView is what /debug/plan shows: the last snapshot and what was made of
 // it.
 type PlanView struct {
 	At       time.Time
-	Snapshot *lb.Snapshot
+	Snapshot *model.Snapshot
 	Plan     any
 	// Problems are those of configuration objects.
 	Problems any `json:",omitempty"`

@@ -11,10 +11,10 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
+	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/members"
-	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/core/liveness"
 )
 
 // Metrics are the metrics of one program. This file defines all of them; `go
@@ -48,15 +48,15 @@ type Announcement struct{ Service, Protocol, Node, IP string }
 // Sources are the states that the metrics of a speaker are read from. Prometheus
 // may ask at any time, so the functions are called from other goroutines.
 type Sources struct {
-	L2        func() []l2.AddressState
-	BGP       func() []bgp.SessionState
-	BFD       func() []bfd.Status
-	Speakers  func() []members.State // one: what this speaker knows of the others
-	Takeovers func() []uint64        // one: how often this node took over addresses
-	Steps     func() []time.Duration // one: the longest step of the fail-over engine
-	Behind    func() bool            // the speaker cannot read the cluster
+	L2          func() []l2.VIPState
+	BGP         func() []bgp.SessionState
+	BFD         func() []bfd.Status
+	Speakers    func() []liveness.View // one: what this speaker knows of the others
+	Takeovers   func() []uint64        // one: how often this node took over addresses
+	LongestStep func() []time.Duration // one: the longest step of the fail-over engine
+	Stale       func() bool            // the speaker cannot read the cluster
 	// ControlPlane returns what this node does for the address of the control plane, or nil.
-	ControlPlane func() *vip.Status
+	ControlPlane func() *controlplane.Status
 }
 
 // NewControllerMetrics returns the metrics of the controller. behind reports whether it cannot read the cluster; nil: it can.
@@ -101,7 +101,7 @@ func NewControllerMetrics(behind func() bool) *Metrics {
 
 // NewSpeakerMetrics returns the metrics of a speaker.
 func NewSpeakerMetrics(from Sources) *Metrics {
-	m := newMetrics(from.Behind)
+	m := newMetrics(from.Stale)
 	addGroup(m, &group[Announcement]{
 		state: m.Announced.Get, labels: []string{"service", "protocol", "node", "ip"},
 		values: func(a *Announcement) []string { return []string{a.Service, a.Protocol, a.Node, a.IP} },
@@ -118,7 +118,7 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 		},
 	})
 	addGroup(m, &group[time.Duration]{
-		state: from.Steps, values: func(*time.Duration) []string { return nil },
+		state: from.LongestStep, values: func(*time.Duration) []string { return nil },
 		metrics: []metric[time.Duration]{
 			{"herald_l2_longest_step_seconds", gauge, "The longest time for which the fail-over loop was busy at a time. After 0.2 s, other nodes stand in.",
 				(*time.Duration).Seconds},
@@ -132,8 +132,8 @@ func NewSpeakerMetrics(from Sources) *Metrics {
 	return m
 }
 
-func addControlPlane(m *Metrics, state func() *vip.Status) {
-	type status = vip.Status
+func addControlPlane(m *Metrics, state func() *controlplane.Status) {
+	type status = controlplane.Status
 	addGroup(m, &group[status]{
 		state: func() []status {
 			if state != nil {
@@ -146,19 +146,19 @@ func addControlPlane(m *Metrics, state func() *vip.Status) {
 		labels: []string{"ip"}, values: func(s *status) []string { return []string{s.Addresses[0].String()} },
 		metrics: []metric[status]{
 			{"herald_vip_serves_bool", gauge, "1 if this node serves the address of the control plane. Only nodes with speaker vip have these metrics.",
-				func(s *status) float64 { return oneIf(s.Nodes[0].Serves) }},
+				func(s *status) float64 { return oneIf(s.Nodes[0].Serving) }},
 			{"herald_vip_api_server_health", gauge, "How the API server of this node answers: 3 ready, 2 answering, 1 silent, 0 not listening.",
 				func(s *status) float64 { return float64(s.Nodes[0].Best) }},
 			{"herald_vip_successors", gauge, "Other nodes that are heard, and whose API servers answer.",
-				func(s *status) float64 { return float64(s.Successors()) }},
+				func(s *status) float64 { return float64(s.Backups()) }},
 			{"herald_vip_problem_bool", gauge, "1 if something is wrong with the address on this node. heraldctl status says what.",
 				func(s *status) float64 { return oneIf(s.Problem() != "") }},
 		},
 	})
 }
 
-func addL2(m *Metrics, state func() []l2.AddressState) {
-	type address = l2.AddressState
+func addL2(m *Metrics, state func() []l2.VIPState) {
+	type address = l2.VIPState
 	addGroup(m, &group[address]{
 		state: state, labels: []string{"ip"}, values: func(a *address) []string { return []string{a.IP.String()} },
 		metrics: []metric[address]{
@@ -229,8 +229,8 @@ func addBFD(m *Metrics, state func() []bfd.Status) {
 	})
 }
 
-func addSpeakers(m *Metrics, state func() []members.State) {
-	type others = members.State
+func addSpeakers(m *Metrics, state func() []liveness.View) {
+	type others = liveness.View
 	addGroup(m, &group[others]{
 		state: state, values: func(*others) []string { return nil },
 		metrics: []metric[others]{
@@ -239,14 +239,14 @@ func addSpeakers(m *Metrics, state func() []members.State) {
 			{"herald_speakers_alive", gauge, "Other speakers that are alive.",
 				func(o *others) float64 { return float64(alive(o.Nodes)) }},
 			{"herald_speaker_cut_off_bool", gauge, "1 if this speaker hears no other speaker: its node may be cut off, or all others are dead.",
-				func(o *others) float64 { return oneIf(o.CutOff) }},
+				func(o *others) float64 { return oneIf(o.Isolated) }},
 			{"herald_speaker_deaf_interfaces", gauge, "Interfaces that have a carrier, and on which no other node and no gateway answers any more.",
-				func(o *others) float64 { return float64(len(o.Deaf)) }},
+				func(o *others) float64 { return float64(len(o.IsolatedInterfaces)) }},
 		},
 	})
 }
 
-func alive(nodes []members.NodeState) int {
+func alive(nodes []liveness.PeerView) int {
 	n := 0
 	for _, node := range nodes {
 		if node.Up {
@@ -293,8 +293,8 @@ func newMetrics(behind func() bool) *Metrics {
 	return m
 }
 
-// Round records one round of the loop.
-func (m *ClientMetrics) Round(d time.Duration, err error) {
+// ObserveReconcile records one round of the loop.
+func (m *ClientMetrics) ObserveReconcile(d time.Duration, err error) {
 	m.updates.Inc()
 	m.rounds.Observe(d.Seconds())
 	m.failed.Store(err != nil)

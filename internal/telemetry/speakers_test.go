@@ -10,17 +10,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/heraldlb/herald/internal/core/members"
-	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
 func TestSpeakers(t *testing.T) {
 	t.Parallel()
-	m := telemetry.NewSpeakerMetrics(telemetry.Sources{Speakers: func() []members.State {
-		return []members.State{{
-			CutOff: true, Deaf: []string{"eth1"},
-			Nodes: []members.NodeState{{Node: "a", Up: true}, {Node: "b"}},
+	m := telemetry.NewSpeakerMetrics(telemetry.Sources{Speakers: func() []liveness.View {
+		return []liveness.View{{
+			Isolated: true, IsolatedInterfaces: []string{"eth1"},
+			Nodes: []liveness.PeerView{{Node: "a", Up: true}, {Node: "b"}},
 		}}
 	}})
 	const want = `
@@ -46,8 +46,8 @@ herald_speakers_known 2
 
 func TestControlPlane(t *testing.T) {
 	t.Parallel()
-	var status *vip.Status
-	m := telemetry.NewSpeakerMetrics(telemetry.Sources{ControlPlane: func() *vip.Status { return status }})
+	var status *controlplane.Status
+	m := telemetry.NewSpeakerMetrics(telemetry.Sources{ControlPlane: func() *controlplane.Status { return status }})
 	values := func() (out []string) {
 		families, err := m.Registry.Gather()
 		if err != nil {
@@ -63,9 +63,9 @@ func TestControlPlane(t *testing.T) {
 	if got := values(); got != nil {
 		t.Errorf("a node outside the control plane has %v", got)
 	}
-	status = &vip.Status{
+	status = &controlplane.Status{
 		Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.9")},
-		Nodes:     []vip.Node{{Serves: true, Best: vip.Ready}, {Best: vip.Answering}, {Best: vip.Ready, Unheard: true}, {Best: vip.Silent}},
+		Nodes:     []controlplane.Node{{Serving: true, Best: controlplane.Ready}, {Best: controlplane.Answering}, {Best: controlplane.Ready, Unreachable: true}, {Best: controlplane.Silent}},
 	}
 	if got, want := strings.Join(values(), " "), "api_server_health=3 problem_bool=0 serves_bool=1 successors=1"; got != want {
 		t.Errorf("got %s, want %s", got, want)

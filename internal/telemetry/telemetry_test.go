@@ -19,7 +19,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -78,11 +78,11 @@ func TestPoolsGoAway(t *testing.T) {
 
 func TestL2Counters(t *testing.T) {
 	t.Parallel()
-	owned := []l2.AddressState{
+	owned := []l2.VIPState{
 		{IP: netip.MustParseAddr("192.0.2.1"), RequestsReceived: 7, ResponsesSent: 6, GratuitousSent: 5},
 		{IP: netip.MustParseAddr("192.0.2.2")},
 	}
-	m := telemetry.NewSpeakerMetrics(telemetry.Sources{L2: func() []l2.AddressState { return owned }})
+	m := telemetry.NewSpeakerMetrics(telemetry.Sources{L2: func() []l2.VIPState { return owned }})
 	_, body := get(t, m, &telemetry.PlanPage{}, "/metrics")
 	for _, want := range []string{
 		`metallb_layer2_requests_received{ip="192.0.2.1"} 7`, `metallb_layer2_responses_sent{ip="192.0.2.1"} 6`,
@@ -102,7 +102,7 @@ func TestRound(t *testing.T) {
 	t.Parallel()
 	behind := false
 	m := telemetry.NewControllerMetrics(func() bool { return behind })
-	m.Client.Round(time.Millisecond, errors.New("no"))
+	m.Client.ObserveReconcile(time.Millisecond, errors.New("no"))
 	_, body := get(t, m, &telemetry.PlanPage{}, "/metrics")
 	for _, want := range []string{
 		"metallb_k8s_client_updates_total 1", "metallb_k8s_client_update_errors_total 1",
@@ -112,7 +112,7 @@ func TestRound(t *testing.T) {
 			t.Errorf("no line %q", want)
 		}
 	}
-	m.Client.Round(time.Millisecond, nil)
+	m.Client.ObserveReconcile(time.Millisecond, nil)
 	_, body = get(t, m, &telemetry.PlanPage{}, "/metrics")
 	for _, want := range []string{"metallb_k8s_client_config_loaded_bool 1", "metallb_k8s_client_config_stale_bool 0"} {
 		if !strings.Contains(body, want+"\n") {
@@ -131,7 +131,7 @@ func TestPlanPage(t *testing.T) {
 	if code, _ := get(t, m, p, "/debug/plan"); code != 503 {
 		t.Errorf("without a plan: status %d, want 503", code)
 	}
-	snap := &lb.Snapshot{Peers: []lb.Peer{{Name: "r1", Password: "opensesame", Address: netip.MustParseAddr("192.0.2.1")}}}
+	snap := &model.Snapshot{Peers: []model.Peer{{Name: "r1", Password: "opensesame", Address: netip.MustParseAddr("192.0.2.1")}}}
 	p.Set(func() telemetry.PlanView { return telemetry.PlanView{Snapshot: snap, Plan: []string{"x"}} })
 	code, body := get(t, m, p, "/debug/plan")
 	if code != 200 || !json.Valid([]byte(body)) || !strings.Contains(body, `"192.0.2.1"`) {

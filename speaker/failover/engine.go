@@ -8,11 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/claims"
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/ownership"
-	"github.com/heraldlb/herald/internal/core/rules"
-	"github.com/heraldlb/herald/internal/core/warmup"
+	"github.com/heraldlb/herald/internal/core/replication"
+	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -22,15 +21,15 @@ import (
 type Engine struct {
 	cfg       Config
 	plans     latest.Value[Plan]
-	queries   chan func(*ownership.Machine)
+	queries   chan func(*election.Machine)
 	ended     chan struct{} // closed when Run returns
 	takeovers atomic.Uint64
 	longest   atomic.Int64 // step, as a time.Duration
 
 	// The rest belongs to the goroutine of Run.
-	machine *ownership.Machine
+	machine *election.Machine
 	plan    Plan
-	warming warmup.Machine
+	warming election.Warmup
 	warm    time.Time // when it wants to look at the plan again; zero: not before the next one
 	refused string    // why the last message was not understood: a speaker of another version sends many
 }
@@ -38,8 +37,8 @@ type Engine struct {
 // New makes an Engine that does nothing until Run.
 func New(cfg Config) *Engine {
 	return &Engine{
-		cfg: cfg, plans: latest.New[Plan](), queries: make(chan func(*ownership.Machine)), ended: make(chan struct{}),
-		machine: ownership.New(cfg.Ownership), warming: warmup.Machine{Drain: cfg.Drain},
+		cfg: cfg, plans: latest.New[Plan](), queries: make(chan func(*election.Machine)), ended: make(chan struct{}),
+		machine: election.New(cfg.Ownership), warming: election.Warmup{Drain: cfg.Drain},
 	}
 }
 
@@ -50,10 +49,10 @@ func (e *Engine) SetPlan(p Plan) {
 }
 
 // Query runs fn in the engine's goroutine and waits for it. It reports false if the engine has ended.
-func (e *Engine) Query(fn func(*ownership.Machine)) bool {
+func (e *Engine) Query(fn func(*election.Machine)) bool {
 	done := make(chan struct{})
 	select {
-	case e.queries <- func(m *ownership.Machine) { fn(m); close(done) }:
+	case e.queries <- func(m *election.Machine) { fn(m); close(done) }:
 		<-done
 		return true
 	case <-e.ended:
@@ -72,7 +71,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	defer close(e.ended)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	events, heard, done := e.cfg.Gossip.Events(), e.cfg.Responder.Heard(), ctx.Done()
+	events, heard, done := e.cfg.Gossip.Events(), e.cfg.Responder.Received(), ctx.Done()
 	var applied <-chan uint64
 	if e.cfg.Rules != nil {
 		applied = e.cfg.Rules.Applied()
@@ -87,13 +86,13 @@ func (e *Engine) Run(ctx context.Context) error {
 		case ev := <-events:
 			input = func() { e.receive(ev) }
 		case p := <-heard:
-			input = func() { e.machine.Hear(p) }
-		case sick := <-e.cfg.Proxy.Sick():
+			input = func() { e.machine.ReceivePacket(p) }
+		case sick := <-e.cfg.Proxy.Unhealthy():
 			input = func() { e.setSick(sick) }
 		case <-e.cfg.Links.Changed():
 			input = e.setLinks
 		case version := <-applied:
-			input = func() { e.machine.SetApplied(version) }
+			input = func() { e.machine.SetRulesApplied(version) }
 		case fn := <-e.queries:
 			input = func() { fn(e.machine) }
 		case <-timer.C:
@@ -106,7 +105,7 @@ func (e *Engine) Run(ctx context.Context) error {
 			e.receive(<-events)
 		}
 		for range len(heard) {
-			e.machine.Hear(<-heard)
+			e.machine.ReceivePacket(<-heard)
 		}
 		e.look(now)
 		e.do(e.machine.Ready())
@@ -117,31 +116,31 @@ func (e *Engine) Run(ctx context.Context) error {
 }
 
 func (e *Engine) stop() {
-	if e.plan.Going {
+	if e.plan.Leaving {
 		e.cfg.Logger.Info("this node is going: handing over its addresses")
 	}
-	e.machine.Stop(e.plan.Going)
+	e.machine.Stop(e.plan.Leaving)
 }
 
 func (e *Engine) setPlan(p Plan) {
 	renamed := !slices.Equal(p.named, e.plan.named)
 	e.plan, e.warm = p, time.Unix(1, 0)
 	e.cfg.Gossip.SetPeers(p.Speakers)
-	if renamed || e.machine.Links() == nil {
+	if renamed || e.machine.Interfaces() == nil {
 		e.setLinks()
 	}
 }
 
 func (e *Engine) setLinks() {
 	if all := e.cfg.Links.Snapshot(); all != nil {
-		e.machine.SetLinks(usable(all, e.cfg.Excluded, e.plan.named, e.machine.Links(), e.cfg.Ownership.Addr))
+		e.machine.SetInterfaces(usable(all, e.cfg.Excluded, e.plan.named, e.machine.Interfaces(), e.cfg.Ownership.Addr))
 		e.cfg.Changed()
 	}
 }
 
 func (e *Engine) setSick(sick bool) {
 	e.cfg.Logger.Info("kube-proxy has changed; a node on which it does not work gets new addresses last", "works", !sick)
-	e.machine.SetSick(sick)
+	e.machine.SetUnhealthy(sick)
 }
 
 func (e *Engine) receive(ev gossip.Event) {
@@ -150,13 +149,13 @@ func (e *Engine) receive(ev gossip.Event) {
 		e.machine.SetMember(ev.Node, ev.Alive)
 		return
 	}
-	if len(ev.Data) > 0 && ev.Data[0] == rules.PageKind {
+	if len(ev.Data) > 0 && ev.Data[0] == ruleset.PageKind {
 		if e.cfg.Rules != nil {
 			e.cfg.Rules.Hear(ev.Data)
 		}
 		return
 	}
-	msg, err := claims.Decode(ev.Data)
+	msg, err := replication.Decode(ev.Data)
 	if err == nil {
 		e.machine.Receive(&msg)
 	} else if err.Error() != e.refused {
@@ -172,22 +171,22 @@ func (e *Engine) look(now time.Time) {
 		plan.Groups, e.warm = e.warming.Apply(now, plan.Groups)
 		e.machine.SetPlan(plan)
 	}
-	if e.machine.WantsState() {
-		e.machine.SetState(e.cfg.Responder.State())
+	if e.machine.NeedsResponderState() {
+		e.machine.SetResponderState(e.cfg.Responder.State())
 	}
 }
 
-// do does a batch of work, in the order that ownership.Ready asks for.
-func (e *Engine) do(r ownership.Ready) {
-	if r.Wanted != nil {
-		e.answer(*r.Wanted)
+// do does a batch of work, in the order that election.Ready asks for.
+func (e *Engine) do(r election.Ready) {
+	if r.Responder != nil {
+		e.answer(*r.Responder)
 	}
-	if r.Parts != nil {
-		e.cfg.Rules.SetParts(*r.Parts)
+	if r.Roles != nil {
+		e.cfg.Rules.SetParts(*r.Roles)
 	}
 	e.cfg.Responder.Lease(e.machine.Lease())
-	for _, p := range r.Ask {
-		e.cfg.Responder.Ask(p)
+	for _, p := range r.Probes {
+		e.cfg.Responder.SendProbe(p)
 	}
 	for i := range r.Send {
 		for _, datagram := range r.Send[i].Encode() {
@@ -196,15 +195,15 @@ func (e *Engine) do(r ownership.Ready) {
 			}
 		}
 	}
-	if slices.ContainsFunc(r.Taken, func(t ownership.Takeover) bool { return !t.Asking }) {
+	if slices.ContainsFunc(r.Takeovers, func(t election.Takeover) bool { return !t.Probing }) {
 		e.takeovers.Add(1)
 	}
-	if len(r.Taken) > 0 {
-		t := r.Taken[0]
-		e.cfg.Logger.Info("taking over addresses from another node", "count", len(r.Taken), "first", t.Key, "from", t.From, "why", t.Why, "askingFirst", t.Asking)
+	if len(r.Takeovers) > 0 {
+		t := r.Takeovers[0]
+		e.cfg.Logger.Info("taking over addresses from another node", "count", len(r.Takeovers), "first", t.Key, "from", t.From, "why", t.Cause, "askingFirst", t.Probing)
 	}
 	if s := e.machine.Status(); r.Changed {
-		e.cfg.Logger.Info("speakers or links have changed", "unreachable", s.Unreachable, "standingIn", s.StandingIn, "linksDown", s.Down)
+		e.cfg.Logger.Info("speakers or links have changed", "unreachable", s.Unreachable, "standingIn", s.ProxyingFor, "linksDown", s.DownInterfaces)
 		e.cfg.Changed()
 	}
 	if r.Alarm {
@@ -212,9 +211,9 @@ func (e *Engine) do(r ownership.Ready) {
 	}
 }
 
-func (e *Engine) answer(w l2.Wanted) {
+func (e *Engine) answer(w l2.Desired) {
 	for _, l := range e.cfg.Links.Snapshot() {
-		w.Own = append(w.Own, l.MAC)
+		w.LocalMACs = append(w.LocalMACs, l.MAC)
 	}
 	e.cfg.Responder.Set(w)
 	e.cfg.Changed()

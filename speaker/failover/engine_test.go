@@ -15,11 +15,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/claims"
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/members"
-	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 )
@@ -29,7 +29,7 @@ var vip = netip.MustParseAddr("192.0.2.1")
 // pair is two engines, and the order in which they did things.
 type pair struct {
 	network fake.Network
-	nodes   map[lb.NodeName]*testNode
+	nodes   map[model.NodeName]*testNode
 
 	mu    sync.Mutex // guards story
 	story []string
@@ -40,7 +40,7 @@ type testNode struct {
 	*fake.Responder
 	*fake.Member
 	pair    *pair
-	name    lb.NodeName
+	name    model.NodeName
 	engine  *Engine
 	stop    func()
 	answers bool // with its own MAC address
@@ -54,9 +54,9 @@ func (n *testNode) write(what string) {
 	}
 }
 
-func (n *testNode) Set(w l2.Wanted) {
+func (n *testNode) Set(w l2.Desired) {
 	was := n.answers
-	n.answers = len(w.Addresses) > 0 && w.Addresses[0].StandIn == l2.MAC{}
+	n.answers = len(w.VIPs) > 0 && w.VIPs[0].ProxyFor == l2.MAC{}
 	switch is := n.answers; {
 	case is && !was:
 		n.write("answers")
@@ -66,8 +66,8 @@ func (n *testNode) Set(w l2.Wanted) {
 	n.Responder.Set(w)
 }
 
-func (n *testNode) Send(to lb.NodeName, data []byte) {
-	if msg, _ := claims.Decode(data); len(msg.Claims) > 0 && msg.Claims[0].Node == n.name && msg.Claims[0].Offered == "" {
+func (n *testNode) Send(to model.NodeName, data []byte) {
+	if msg, _ := replication.Decode(data); len(msg.Claims) > 0 && msg.Claims[0].Owner == n.name && msg.Claims[0].OfferedTo == "" {
 		n.write("claims")
 	}
 	n.Member.Send(to, data)
@@ -76,9 +76,9 @@ func (n *testNode) Send(to lb.NodeName, data []byte) {
 func (p *pair) plan(going bool, g announce.Group) {
 	g.Key, g.Addresses, g.IDs = vip, append([]netip.Addr{vip}, g.Addresses...), []uint64{1}
 	for name, n := range p.nodes {
-		peers := map[lb.NodeName]netip.AddrPort{"a": {}, "b": {}}
+		peers := map[model.NodeName]netip.AddrPort{"a": {}, "b": {}}
 		delete(peers, name)
-		n.engine.SetPlan(Plan{Plan: ownership.Plan{Groups: []announce.Group{g}, Nodes: []lb.NodeName{"a", "b"}, Speakers: peers}, Going: going})
+		n.engine.SetPlan(Plan{Plan: election.Plan{Groups: []announce.Group{g}, Nodes: []model.NodeName{"a", "b"}, Speakers: peers}, Leaving: going})
 	}
 }
 
@@ -95,7 +95,7 @@ func (p *pair) expect(t *testing.T, d time.Duration, want ...string) {
 	p.story = nil
 }
 
-func candidates(names ...lb.NodeName) (out []announce.Candidate) {
+func candidates(names ...model.NodeName) (out []announce.Candidate) {
 	for _, name := range names {
 		out = append(out, announce.Candidate{Node: name})
 	}
@@ -106,12 +106,12 @@ func candidates(names ...lb.NodeName) (out []announce.Candidate) {
 func withPair(t *testing.T, test func(*testing.T, *pair)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		p := &pair{nodes: map[lb.NodeName]*testNode{}}
-		for i, name := range []lb.NodeName{"a", "b"} {
+		p := &pair{nodes: map[model.NodeName]*testNode{}}
+		for i, name := range []model.NodeName{"a", "b"} {
 			n := &testNode{Responder: &fake.Responder{}, Member: p.network.Join(name), pair: p, name: name}
 			n.engine = New(Config{
 				Drivers:   Drivers{n, n, fake.NewLinks(fake.Ethernet("eth0", true, "192.0.2.11/24")), fake.Proxy(nil), nil},
-				Ownership: ownership.Config{Self: name, Members: members.Config{Clock: uint64(i+1) << 50}, StandInLimit: time.Minute},
+				Ownership: election.Config{Self: name, Liveness: liveness.Config{Clock: uint64(i+1) << 50}, ProxyTimeout: time.Minute},
 				Drain:     30 * time.Second, Changed: func() {}, Alarm: func() {}, Logger: slog.New(slog.DiscardHandler),
 			})
 			ctx, cancel := context.WithCancel(t.Context())
@@ -133,7 +133,7 @@ func TestHandOver(t *testing.T) {
 		synctest.Wait()
 		p.nodes["a"].stop()
 		p.expect(t, 0, "b answers", "b claims", "a stops")
-		if n := p.nodes["b"].engine.Takeovers(); n != 1 || p.nodes["a"].engine.Query(func(*ownership.Machine) {}) {
+		if n := p.nodes["b"].engine.Takeovers(); n != 1 || p.nodes["a"].engine.Query(func(*election.Machine) {}) {
 			t.Errorf("%d take-overs, or the engine has not ended", n)
 		}
 	})
@@ -147,7 +147,7 @@ func TestOwnerLacksOnePrefix(t *testing.T) {
 		"2001:db8:2::8": {"b answers", "b claims", "a stops"}, // no renumbering, so perhaps another network
 	} {
 		withPair(t, func(t *testing.T, p *pair) {
-			set := func(node lb.NodeName, addrs ...string) {
+			set := func(node model.NodeName, addrs ...string) {
 				l := fake.Ethernet("eth0", true, "192.0.2.11/24")
 				for _, a := range addrs {
 					l.Addrs = append(l.Addrs, netip.MustParsePrefix(a))
@@ -185,24 +185,24 @@ func TestDrainLimit(t *testing.T) {
 
 func TestUsable(t *testing.T) {
 	t.Parallel()
-	link := func(name, addr string, edit func(*links.Link)) links.Link {
+	link := func(name, addr string, edit func(*links.Interface)) links.Interface {
 		l := fake.Ethernet(name, true, addr)
 		edit(&l)
 		return l
 	}
-	veth := func(l *links.Link) { l.Veth = true }
+	veth := func(l *links.Interface) { l.Veth = true }
 	excluded, err := LoadExclusions("")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, l := range usable([]links.Link{
-		link("bare", "fe80::1/64", func(l *links.Link) { l.Addrs = nil }),
-		link("down", "192.0.2.1/24", func(l *links.Link) { l.Up = false }),
-		link("port", "fe80::1/64", func(l *links.Link) { l.Silent = true }),
-		link("tunnel", "10.0.0.1/24", func(l *links.Link) { l.MAC = l2.MAC{} }),
-		link("docker0", "172.17.0.1/16", func(*links.Link) {}),
-		link("br-0123456789ab", "172.18.0.1/16", func(*links.Link) {}),
+	for _, l := range usable([]links.Interface{
+		link("bare", "fe80::1/64", func(l *links.Interface) { l.Addrs = nil }),
+		link("down", "192.0.2.1/24", func(l *links.Interface) { l.Up = false }),
+		link("port", "fe80::1/64", func(l *links.Interface) { l.NoARP = true }),
+		link("tunnel", "10.0.0.1/24", func(l *links.Interface) { l.MAC = l2.MAC{} }),
+		link("docker0", "172.17.0.1/16", func(*links.Interface) {}),
+		link("br-0123456789ab", "172.18.0.1/16", func(*links.Interface) {}),
 		link("pod", "fe80::1/64", veth), link("named", "fe80::1/64", veth), link("card", "10.0.0.1/24", veth),
 	}, excluded, []string{"named", "port"}, nil, netip.MustParseAddr("10.0.0.1")) {
 		got = append(got, l.Name)
@@ -218,7 +218,7 @@ func TestManyAddresses(t *testing.T) {
 	l := fake.Ethernet("eth0", true, "10.0.0.1/24")
 	own, used := netip.MustParsePrefix("192.0.2.11/24"), netip.MustParsePrefix("198.51.100.11/24")
 	l.Addrs = append(l.Addrs, netip.MustParsePrefix("192.0.2.5/24"), used, own)
-	got := usable([]links.Link{l}, Exclusions{}, nil, []claims.Link{{Name: "eth0", Addrs: []netip.Prefix{used}}}, own.Addr())[0].Addrs
+	got := usable([]links.Interface{l}, Exclusions{}, nil, []replication.Interface{{Name: "eth0", Addrs: []netip.Prefix{used}}}, own.Addr())[0].Addrs
 	if len(got) != 3 || got[0] != own || got[1] != used {
 		t.Errorf("the order is %v", got)
 	}

@@ -2,11 +2,11 @@
 
 // Package failover lets one node answer for each address, whatever happens to the others.
 //
-//	plan loop ---SetPlan-->  +--------+ <--Set, Ask, Heard--> ARP and NDP (driver/rawl2)
+//	plan loop ---SetPlan-->  +--------+ <--Set, Ask, Heard--> ARP and NDP (driver/arpndp)
 //	driver/links --------->  | Engine | <--Send, Events-----> other speakers (driver/gossip)
 //	kube-proxy ----------->  +--------+ ---Changed----------> report loop
 //
-// core/ownership decides; the Engine gives it the time and its inputs, and does its work. The API server takes no part: the
+// core/election decides; the Engine gives it the time and its inputs, and does its work. The API server takes no part: the
 // plan only says which addresses exist, and which nodes may own them.
 package failover
 
@@ -15,32 +15,33 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/links"
 )
 
-// Responder answers ARP and NDP (internal/driver/rawl2). None of its methods blocks.
+// Responder answers ARP and NDP (internal/driver/arpndp). None of its methods blocks.
 type Responder interface {
 	// Set gives the whole wanted state, and is idempotent. When it returns, questions about these addresses get an answer.
-	Set(l2.Wanted)
+	Set(l2.Desired)
 	// Lease lets it answer until then; later only if this was called again.
 	Lease(until time.Time)
 	// State returns what is answered for, and what was noticed.
 	State() l2.State
-	// Ask sends a request to another machine, and Heard receives the replies.
-	Ask(l2.Packet)
-	Heard() <-chan l2.Packet
+	// SendProbe sends a request to another machine, and Heard receives the replies.
+	SendProbe(l2.Packet)
+	Received() <-chan l2.Packet
 }
 
 // Gossip connects this speaker with the others (internal/driver/gossip). None of its methods blocks.
 type Gossip interface {
 	// SetPeers gives the addresses of the other speakers.
-	SetPeers(map[lb.NodeName]netip.AddrPort)
+	SetPeers(map[model.NodeName]netip.AddrPort)
 	// Send sends a message, which may get lost.
-	Send(to lb.NodeName, message []byte)
+	Send(to model.NodeName, message []byte)
 	// Events says who comes and goes, and has their messages.
 	Events() <-chan gossip.Event
 }
@@ -48,7 +49,7 @@ type Gossip interface {
 // Links knows the network interfaces (internal/driver/links).
 type Links interface {
 	// Snapshot returns the links sorted by name; nil before the first listing.
-	Snapshot() []links.Link
+	Snapshot() []links.Interface
 	// Changed is signalled after a link or an address changed.
 	Changed() <-chan struct{}
 }
@@ -57,20 +58,20 @@ type Links interface {
 type Proxy interface {
 	// Check makes it look soon.
 	Check()
-	// Sick receives each change.
-	Sick() <-chan bool
+	// Unhealthy receives each change.
+	Unhealthy() <-chan bool
 }
 
-// Rules keeps the rules in the kernel (speaker/rules). None of its methods blocks.
+// Rules keeps the rules in the kernel (speaker/datapath). None of its methods blocks.
 type Rules interface {
 	// SetParts gives the whole wanted state, and Applied receives its version when the rules follow it.
-	SetParts(ownership.Parts)
+	SetParts(ruleset.Roles)
 	Applied() <-chan uint64
-	// Hear takes a datagram of another speaker that begins with rules.PageKind.
+	// Hear takes a datagram of another speaker that begins with ruleset.PageKind.
 	Hear(page []byte)
 }
 
-// Drivers are what an Engine works with. Rules is nil unless ownership.Config.Rules is set.
+// Drivers are what an Engine works with. Rules is nil unless election.Config.Rules is set.
 type Drivers struct {
 	Responder Responder
 	Gossip    Gossip
@@ -82,8 +83,8 @@ type Drivers struct {
 // Config is what an Engine is made with. All fields are required, but for Excluded and Drain.
 type Config struct {
 	Drivers
-	Ownership ownership.Config
-	// Drain is warmup.Machine.Drain.
+	Ownership election.Config
+	// Drain is warmup.Warmup.Drain.
 	Drain time.Duration
 	// Excluded interfaces never answer.
 	Excluded Exclusions
@@ -95,9 +96,9 @@ type Config struct {
 
 // Plan is what the plan loop hands over.
 type Plan struct {
-	ownership.Plan
-	// Going means that this node is about to leave. If its speaker stops now, it hands over its addresses.
-	Going bool
+	election.Plan
+	// Leaving means that this node is about to leave. If its speaker stops now, it hands over its addresses.
+	Leaving bool
 
 	named []string // the interfaces of this node that an advertisement names
 }

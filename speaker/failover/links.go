@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/claims"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/driver/links"
 )
 
@@ -19,11 +19,11 @@ import (
 //
 // Of very many links, and of very many addresses, only the first ones count. So those come first that matter already, and a network
 // gets one address.
-func usable(all []links.Link, excluded Exclusions, named []string, used []claims.Link, speaker netip.Addr) []ownership.Link {
-	var out []ownership.Link
+func usable(all []links.Interface, excluded Exclusions, named []string, used []replication.Interface, speaker netip.Addr) []election.Interface {
+	var out []election.Interface
 	ranks := map[string]int{}
 	for _, l := range all {
-		before := slices.IndexFunc(used, func(u claims.Link) bool { return u.Name == l.Name })
+		before := slices.IndexFunc(used, func(u replication.Interface) bool { return u.Name == l.Name })
 		worth := func(p netip.Prefix) int {
 			return rank(p.Addr() == speaker, p.Addr().IsGlobalUnicast(), !p.IsSingleIP(), before >= 0 && slices.Contains(used[before].Addrs, p))
 		}
@@ -31,12 +31,12 @@ func usable(all []links.Link, excluded Exclusions, named []string, used []claims
 		networks := map[netip.Prefix]int{}
 		addrs = slices.DeleteFunc(addrs, func(p netip.Prefix) bool { networks[p.Masked()]++; return networks[p.Masked()] > 1 })
 		addressed, isNamed := slices.ContainsFunc(addrs, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() }), slices.Contains(named, l.Name)
-		if l.MAC.IsUnicast() && !l.Silent && !excluded.match(l.Name) && (addressed || !l.Veth || isNamed || before >= 0) {
-			out = append(out, ownership.Link{Link: claims.Link{Name: l.Name, MAC: l.MAC, Up: l.Up, Addrs: addrs}, Index: l.Index, Gateway: l.Gateway})
+		if l.MAC.IsUnicast() && !l.NoARP && !excluded.match(l.Name) && (addressed || !l.Veth || isNamed || before >= 0) {
+			out = append(out, election.Interface{Interface: replication.Interface{Name: l.Name, MAC: l.MAC, Up: l.Up, Addrs: addrs}, Index: l.Index, Gateway: l.Gateway})
 			ranks[l.Name] = rank(addressed && addrs[0].Addr() == speaker, isNamed, l.Gateway.IsValid(), addressed, before >= 0)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b ownership.Link) int { return cmp.Compare(ranks[b.Name], ranks[a.Name]) })
+	slices.SortStableFunc(out, func(a, b election.Interface) int { return cmp.Compare(ranks[b.Name], ranks[a.Name]) })
 	return out
 }
 
@@ -51,7 +51,7 @@ func rank(merits ...bool) (n int) {
 }
 
 // named returns the interfaces of a node that advertisements name, sorted.
-func named(groups []announce.Group, node lb.NodeName) (names []string) {
+func named(groups []announce.Group, node model.NodeName) (names []string) {
 	for g := range groups {
 		for i := range groups[g].Addresses {
 			c, _ := groups[g].CandidateFor(i, node)

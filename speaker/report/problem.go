@@ -10,7 +10,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // conflict names the other stations that have an address, and this node, which heard
@@ -19,12 +19,12 @@ import (
 //
 // An address that is also configured on an interface of this node is most likely on
 // every node: kube-proxy in IPVS mode puts it there, and every kernel answers for it.
-func (n *Node) conflict(self lb.NodeName, a *l2.AddressState, others []l2.Conflict) (text string, ours bool) {
+func (n *Node) conflict(self model.NodeName, a *l2.VIPState, others []l2.Conflict) (text string, ours bool) {
 	texts := make([]string, len(others))
 	remedy := "find the machine with that MAC address, or take the address out of the pool"
 	for i, c := range others {
 		texts[i] = fmt.Sprintf("%s (seen on %s)", c.MAC, c.Interface)
-		if node, ok := n.Stations[c.MAC]; ok {
+		if node, ok := n.NodesByMAC[c.MAC]; ok {
 			ours = true
 			texts[i] = announce.NodeText(node) + ", " + texts[i]
 			remedy = "that node has the address on an interface (with kube-proxy in IPVS mode set strictARP: true, else remove it there), " +

@@ -20,9 +20,9 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -32,17 +32,17 @@ import (
 
 // Node is what a node does at one moment.
 type Node struct {
-	// Says are its interfaces, their networks, and its port.
-	Says v1beta1.ConfigurationStateStatus
-	ownership.Status
+	// State are its interfaces, their networks, and its port.
+	State v1beta1.ConfigurationStateStatus
+	election.Status
 	// L2 is what it answers for with ARP and NDP, and what it noticed.
 	L2 l2.State
-	// Stations are the nodes of the cluster that have the MAC addresses of conflicts.
-	Stations map[l2.MAC]lb.NodeName
-	Links    []links.Link
+	// NodesByMAC are the nodes of the cluster that have the MAC addresses of conflicts.
+	NodesByMAC map[l2.MAC]model.NodeName
+	Links      []links.Interface
 
 	// Routes is what it announces with BGP, and Sessions what became of it.
-	Routes   bgp.Wanted
+	Routes   bgp.Desired
 	Sessions status.Sessions
 	// BGPStatusLimit is the largest product of nodes and Services with BGP for which it writes ServiceBGPStatus objects.
 	BGPStatusLimit int32
@@ -50,7 +50,7 @@ type Node struct {
 
 // Plan is the plan that the report refers to.
 type Plan struct {
-	Snapshot *lb.Snapshot
+	Snapshot *model.Snapshot
 	Problems []snapshot.Problem
 	Plan     *announce.Result
 }
@@ -60,31 +60,31 @@ type Plan struct {
 // another node is dead must be known when it reports that node's addresses.
 func Writes(who status.Speaker, objs snapshot.Objects, p Plan, n *Node, now time.Time) ([]status.Write, []telemetry.Announcement) {
 	var out []status.Write
-	says := n.Says
+	says := n.State
 	says.Unreachable = started(n.Unreachable, objs.SpeakerPods)
-	for _, node := range n.StandingIn {
-		says.StandingIn = append(says.StandingIn, string(node))
+	for _, node := range n.ProxyingFor {
+		says.ProxyingFor = append(says.ProxyingFor, string(node))
 	}
 	sessions, routes := n.Sessions, n.Routes.Services
 	if sessions.Rough = tooMany(p, objs.ConfigurationStates, n.BGPStatusLimit); sessions.Rough {
 		says.BGPStatusLimit, routes = &n.BGPStatusLimit, nil
 	}
-	if w, ok := status.SpeakerState(who, objs.ConfigurationStates, p.Problems, says, n.Settled, now); ok {
+	if w, ok := status.SpeakerState(who, objs.ConfigurationStates, p.Problems, says, n.Synced, now); ok {
 		out = append(out, w)
 	}
 	out = append(out, status.BGPSessions(who, objs.BGPSessions, sessions)...)
 	answered, series := answers(who.Node, p, n)
-	if n.Settled { // until then, what the last speaker of the node has written is the best guess
+	if n.Synced { // until then, what the last speaker of the node has written is the best guess
 		out = append(out, status.L2Statuses(who, objs.L2Statuses, answered)...)
 		out = append(out, status.BGPStatuses(who, objs.BGPStatuses, routes)...)
 	}
 	return out, append(series, routed(who.Node, n)...)
 }
 
-// SideNetworks returns the networks of those used links that lack the default route, sorted: replies to remote clients leave by
+// SecondarySubnets returns the networks of those used links that lack the default route, sorted: replies to remote clients leave by
 // another link. It also returns those on which such clients are dropped.
-func SideNetworks(all []links.Link, used []string, strict func(link string) bool) (side, dropping []string) {
-	if !slices.ContainsFunc(all, func(l links.Link) bool { return l.Gateway.IsValid() }) {
+func SecondarySubnets(all []links.Interface, used []string, strict func(link string) bool) (side, dropping []string) {
+	if !slices.ContainsFunc(all, func(l links.Interface) bool { return l.Gateway.IsValid() }) {
 		return nil, nil
 	}
 	for _, l := range all {
@@ -121,7 +121,7 @@ func tooMany(p Plan, said []*v1beta1.ConfigurationState, limit int32) bool {
 
 // started leaves out the nodes whose speaker Pods do not run yet: while speakers are
 // replaced one by one, there is always one, and nobody needs to read about it.
-func started(nodes []lb.NodeName, pods []*corev1.Pod) []string {
+func started(nodes []model.NodeName, pods []*corev1.Pod) []string {
 	runs := make(map[string]bool, len(pods))
 	for _, p := range pods {
 		runs[p.Spec.NodeName] = runs[p.Spec.NodeName] || p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil
@@ -139,8 +139,8 @@ func started(nodes []lb.NodeName, pods []*corev1.Pod) []string {
 // would if nobody else had them, and a series for each address that it answers for.
 // While it is still being found out whether somebody else has an address there is
 // nothing to report.
-func answers(self lb.NodeName, p Plan, n *Node) (reports []v1beta1.ServiceL2StatusStatus, series []telemetry.Announcement) {
-	states := make(map[netip.Addr]*l2.AddressState, len(n.L2.Addresses))
+func answers(self model.NodeName, p Plan, n *Node) (reports []v1beta1.ServiceL2StatusStatus, series []telemetry.Announcement) {
+	states := make(map[netip.Addr]*l2.VIPState, len(n.L2.Addresses))
 	for i := range n.L2.Addresses {
 		states[n.L2.Addresses[i].IP] = &n.L2.Addresses[i]
 	}
@@ -176,7 +176,7 @@ func answers(self lb.NodeName, p Plan, n *Node) (reports []v1beta1.ServiceL2Stat
 }
 
 // answer adds to a report what becomes of one address, which others may have, too.
-func (n *Node) answer(r *v1beta1.ServiceL2StatusStatus, self lb.NodeName, s *l2.AddressState, others []l2.Conflict) {
+func (n *Node) answer(r *v1beta1.ServiceL2StatusStatus, self model.NodeName, s *l2.VIPState, others []l2.Conflict) {
 	for _, name := range s.Interfaces {
 		r.Interfaces = append(r.Interfaces, v1beta1.InterfaceInfo{Name: name})
 	}
@@ -185,13 +185,13 @@ func (n *Node) answer(r *v1beta1.ServiceL2StatusStatus, self lb.NodeName, s *l2.
 	}
 	text, ours := n.conflict(self, s, others)
 	r.Reason, r.Message = string(reason.AddressConflict), text
-	if len(s.Interfaces) == 0 && !ours && !n.Strangers {
-		r.Conflicts = append(r.Conflicts, v1beta1.AddressConflict{Address: s.IP.String(), Machine: others[0].MAC.String()})
+	if len(s.Interfaces) == 0 && !ours && !n.ColdStart {
+		r.Conflicts = append(r.Conflicts, v1beta1.AddressConflict{Address: s.IP.String(), MAC: others[0].MAC.String()})
 	}
 }
 
 // routed returns a series for each address that the node announces to a router.
-func routed(self lb.NodeName, n *Node) []telemetry.Announcement {
+func routed(self model.NodeName, n *Node) []telemetry.Announcement {
 	rows := make([]telemetry.Announcement, 0, len(n.Routes.Services))
 	up := map[string]bool{}
 	for _, s := range n.Sessions.States {
@@ -208,6 +208,6 @@ func routed(self lb.NodeName, n *Node) []telemetry.Announcement {
 }
 
 // row is a series of metallb_speaker_announced.
-func row(self lb.NodeName, key lb.ServiceKey, protocol string, ip netip.Addr) telemetry.Announcement {
+func row(self model.NodeName, key model.ServiceKey, protocol string, ip netip.Addr) telemetry.Announcement {
 	return telemetry.Announcement{Service: key.String(), Protocol: protocol, Node: string(self), IP: ip.String()}
 }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/ownership"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -26,15 +26,15 @@ import (
 var ip = netip.MustParseAddr("192.0.2.1")
 
 // planOf is a plan for one Service, which has an endpoint on each of the nodes.
-func planOf(endpoints ...lb.NodeName) report.Plan {
-	s := &lb.Snapshot{
-		Nodes:            []lb.Node{{Name: "a"}},
-		Pools:            []lb.Pool{{Name: "p", Ranges: []lb.Range{{From: ip, To: ip}}}},
-		L2Advertisements: []lb.L2Advertisement{{Name: "l2", Scope: lb.Scope{AllPools: true}}},
-		Services:         []lb.Service{{Key: lb.ServiceKey{Namespace: "default", Name: "my-lb"}, Assigned: []netip.Addr{ip}}},
+func planOf(endpoints ...model.NodeName) report.Plan {
+	s := &model.Snapshot{
+		Nodes:            []model.Node{{Name: "a"}},
+		Pools:            []model.Pool{{Name: "p", Ranges: []model.Range{{From: ip, To: ip}}}},
+		L2Advertisements: []model.L2Advertisement{{Name: "l2", Scope: model.Scope{AllPools: true}}},
+		Services:         []model.Service{{Key: model.ServiceKey{Namespace: "default", Name: "my-lb"}, Assigned: []netip.Addr{ip}}},
 	}
 	for _, n := range endpoints {
-		s.Services[0].Endpoints = append(s.Services[0].Endpoints, lb.NodeEndpoints{Node: n, Count: 1})
+		s.Services[0].Endpoints = append(s.Services[0].Endpoints, model.NodeEndpoints{Node: n, Count: 1})
 	}
 	plan := announce.Plan(s, "a")
 	return report.Plan{Snapshot: s, Plan: &plan}
@@ -47,21 +47,21 @@ func TestAnswers(t *testing.T) {
 		stranger = l2.MAC{2, 0, 0, 0, 0, 9}
 		peer     = l2.MAC{2, 0, 0, 0, 0, 2}
 	)
-	announced := []l2.AddressState{{IP: ip, Interfaces: []string{"eth0"}}}
-	contested := []l2.AddressState{{IP: ip, Contested: true}}
+	announced := []l2.VIPState{{IP: ip, Interfaces: []string{"eth0"}}}
+	contested := []l2.VIPState{{IP: ip, Contested: true}}
 	conflict := func(mac l2.MAC) []l2.Conflict {
 		return []l2.Conflict{{Address: netip.MustParseAddr("192.0.2.0")}, {Address: ip, Interface: "eth0", MAC: mac}, {Address: netip.MustParseAddr("192.0.2.2")}}
 	}
 	tests := []struct {
 		name  string
 		state l2.State
-		links []links.Link
+		links []links.Interface
 		want  string // interfaces and reason; empty: no report
 		text  []string
 	}{
 		{"announced", l2.State{Addresses: announced}, nil, "eth0", nil},
 		{"not started yet", l2.State{}, nil, "", nil},
-		{"being probed", l2.State{Addresses: []l2.AddressState{{IP: ip}}}, nil, "", nil},
+		{"being probed", l2.State{Addresses: []l2.VIPState{{IP: ip}}}, nil, "", nil},
 		{"lost to a peer for a moment", l2.State{Addresses: contested}, nil, "", nil},
 		{"somebody else's", l2.State{Addresses: contested, Conflicts: conflict(stranger)}, nil, " AddressConflict",
 			[]string{`node "a" does not announce 192.0.2.1`, "02:00:00:00:00:09 (seen on eth0)", "find the machine"}},
@@ -70,13 +70,13 @@ func TestAnswers(t *testing.T) {
 		{"a node of the cluster", l2.State{Addresses: contested, Conflicts: conflict(peer)}, nil, " AddressConflict",
 			[]string{`node "b" of this cluster, 02:00:00:00:00:02 (seen on eth0)`, "IPVS mode set strictARP: true"}},
 		{"on an interface of this node", l2.State{Addresses: announced, Conflicts: conflict(stranger)},
-			[]links.Link{{Name: "kube-ipvs0", Addrs: []netip.Prefix{netip.PrefixFrom(ip, 32)}}}, "eth0 AddressConflict",
+			[]links.Interface{{Name: "kube-ipvs0", Addrs: []netip.Prefix{netip.PrefixFrom(ip, 32)}}}, "eth0 AddressConflict",
 			[]string{"configured on interface kube-ipvs0", "strictARP: true"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := &report.Node{Status: ownership.Status{Settled: true}, L2: tt.state, Links: tt.links, Stations: map[l2.MAC]lb.NodeName{peer: "b"}}
+			n := &report.Node{Status: election.Status{Synced: true}, L2: tt.state, Links: tt.links, NodesByMAC: map[l2.MAC]model.NodeName{peer: "b"}}
 			writes, series := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf("a"), n, time.Now())
 			got, text := "", ""
 			for _, w := range writes {
@@ -110,7 +110,7 @@ func TestAnswers(t *testing.T) {
 // TestOnBehalfOfOthers: a Service without endpoints is not announced, though its address is answered for because of another one.
 func TestOnBehalfOfOthers(t *testing.T) {
 	t.Parallel()
-	n := &report.Node{Status: ownership.Status{Settled: true}, L2: l2.State{Addresses: []l2.AddressState{{IP: ip, Interfaces: []string{"eth0"}}}}}
+	n := &report.Node{Status: election.Status{Synced: true}, L2: l2.State{Addresses: []l2.VIPState{{IP: ip, Interfaces: []string{"eth0"}}}}}
 	writes, _ := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf(), n, time.Now())
 	if len(writes) != 1 { // its ConfigurationState
 		t.Errorf("writes: %+v", writes)
@@ -126,8 +126,8 @@ func TestUnreachable(t *testing.T) {
 	objs := snapshot.Objects{SpeakerPods: []*corev1.Pod{pod("b", corev1.PodPending), pod("c", corev1.PodRunning)}}
 	for settled, want := range map[bool][]string{true: {"c"}, false: nil} {
 		n := &report.Node{
-			Status: ownership.Status{Settled: settled, Unreachable: []lb.NodeName{"b", "c", "d"}},
-			Says:   v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}},
+			Status: election.Status{Synced: settled, Unreachable: []model.NodeName{"b", "c", "d"}},
+			State:  v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}},
 		}
 		writes, _ := report.Writes(status.Speaker{Node: "a"}, objs, planOf("a"), n, time.Now())
 		var p struct {

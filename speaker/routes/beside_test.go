@@ -12,19 +12,19 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/netnstest"
-	"github.com/heraldlb/herald/internal/routertest"
+	"github.com/heraldlb/herald/internal/testing/netns"
+	"github.com/heraldlb/herald/internal/testing/router"
 )
 
 // TestRoutersBeside: FRR on this node has the session with the router, as MetalLB's frr-k8s has it. The speaker does it no harm,
 // and has the session after FRR ends. Graceful restart and BFD must not get in the way: with the first, a router
 // prefers the newer connection, and the second closes the speaker's session when FRR's BFD is missed.
 func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces have the names of another test's
-	node, far := netnstest.Host(t), netnstest.New(t)
-	netnstest.Veth(t, node, "beside0", far, "eth0")
+	node, far := netns.Host(t), netns.New(t)
+	netns.Veth(t, node, "beside0", far, "eth0")
 	node.AddAddr(t, "beside0", netip.MustParsePrefix("10.0.96.1/24"))
 	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.0.96.254/24"))
-	router := routertest.StartFRR(t, far, `router bgp 64600
+	frr := router.StartFRR(t, far, `router bgp 64600
  bgp router-id 10.9.9.1
  bgp graceful-restart
  no bgp ebgp-requires-policy
@@ -32,7 +32,7 @@ func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces h
  neighbor 10.0.96.1 passive
  neighbor 10.0.96.1 bfd 6 300 300
 `, "bfdd")
-	other := routertest.StartFRR(t, node, `router bgp 64512
+	other := router.StartFRR(t, node, `router bgp 64512
  bgp router-id 10.9.9.9
  bgp graceful-restart preserve-fw-state
  no bgp ebgp-requires-policy
@@ -45,11 +45,11 @@ func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces h
   network 198.51.100.1/32
 `, "bfdd")
 	hasRoute := func() bool { return far.HasRoute(t, netip.MustParsePrefix("198.51.100.1/32")) }
-	routertest.Await(t, "route of FRR", hasRoute)
-	routertest.Await(t, "BFD of FRR", func() bool { return strings.Contains(router.Show("show bfd peers"), "Status: up") })
+	router.Await(t, "route of FRR", hasRoute)
+	router.Await(t, "BFD of FRR", func() bool { return strings.Contains(frr.Show("show bfd peers"), "Status: up") })
 	// Connections established 1; dropped 0
 	connections := func() string {
-		_, text, _ := strings.Cut(router.Show("show bgp neighbors 10.0.96.1"), "Connections established")
+		_, text, _ := strings.Cut(frr.Show("show bgp neighbors 10.0.96.1"), "Connections established")
 		text, _, _ = strings.Cut(text, "\n")
 		return text
 	}
@@ -70,14 +70,14 @@ func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces h
 	if after := connections(); after != before {
 		t.Errorf("beside FRR: connections of the router%s, before%s", after, before)
 	}
-	routertest.Await(t, "the session says why it is down", func() bool {
+	router.Await(t, "the session says why it is down", func() bool {
 		return strings.Contains(s.state("frr").LastError, "another program here")
 	})
 
 	other.Stop()
 	ended := time.Now()
 	const missed = 2500 * time.Millisecond // the router misses FRR's BFD after 1.8 s
-	routertest.Await(t, "session, BFD and route of the speaker", func() bool {
+	router.Await(t, "session, BFD and route of the speaker", func() bool {
 		up := s.state("frr").State == bgp.Established && s.routes.State().BFD["frr"].State == "Up"
 		return time.Since(ended) > missed && up && hasRoute()
 	})

@@ -27,11 +27,11 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
-	"github.com/heraldlb/herald/internal/netnstest"
-	"github.com/heraldlb/herald/internal/routertest"
+	"github.com/heraldlb/herald/internal/testing/netns"
+	"github.com/heraldlb/herald/internal/testing/router"
 )
 
 var (
@@ -40,7 +40,7 @@ var (
 )
 
 // churnNode is the node whose speaker TestRoutersChurn runs.
-const churnNode = lb.NodeName("n1")
+const churnNode = model.NodeName("n1")
 
 // side is what TestRoutersChurn runs: the BGP side of a speaker, from objects to
 // sockets. Only the API server is missing.
@@ -62,7 +62,7 @@ func runSide(t *testing.T, o *objects) *side {
 			}
 			return nil, apierrors.NewNotFound(schema.GroupResource{Resource: "secrets"}, name)
 		},
-		Links: func() []links.Link { return nil }, Changed: func() {},
+		Links: func() []links.Interface { return nil }, Changed: func() {},
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
@@ -110,23 +110,23 @@ func (s *side) state(peer string) bgp.SessionState {
 
 func (s *side) awaitUp(t *testing.T, peer string) {
 	t.Helper()
-	routertest.Await(t, "session with "+peer, func() bool { return s.state(peer).State == bgp.Established })
+	router.Await(t, "session with "+peer, func() bool { return s.state(peer).State == bgp.Established })
 }
 
 // churnRouters are FRR and BIRD, each behind a cable of its own, with BFD and a
 // password, and a third one that lets anybody in.
-func churnRouters(t *testing.T) (f *routertest.FRR, b *routertest.BIRD, other *easyRouter) {
+func churnRouters(t *testing.T) (f *router.FRR, b *router.BIRD, other *easyRouter) {
 	t.Helper()
-	node := netnstest.Host(t)
-	var far [2]*netnstest.NS
+	node := netns.Host(t)
+	var far [2]*netns.NS
 	for i := range far {
-		far[i] = netnstest.New(t)
+		far[i] = netns.New(t)
 		nic := fmt.Sprintf("churn%d", i)
-		netnstest.Veth(t, node, nic, far[i], "eth0")
+		netns.Veth(t, node, nic, far[i], "eth0")
 		node.AddAddr(t, nic, netip.MustParsePrefix(fmt.Sprintf("10.0.%d.1/24", 90+i)))
 		far[i].AddAddr(t, "eth0", netip.MustParsePrefix(fmt.Sprintf("10.0.%d.254/24", 90+i)))
 	}
-	f = routertest.StartFRR(t, far[0], `router bgp 64600
+	f = router.StartFRR(t, far[0], `router bgp 64600
  bgp router-id 10.9.9.1
  no bgp ebgp-requires-policy
  neighbor 10.0.90.1 remote-as 64512
@@ -136,7 +136,7 @@ func churnRouters(t *testing.T) (f *routertest.FRR, b *routertest.BIRD, other *e
  address-family ipv4 unicast
   neighbor 10.0.90.1 activate
 `, "bfdd")
-	b = routertest.StartBIRD(t, far[1], `router id 10.9.9.2;
+	b = router.StartBIRD(t, far[1], `router id 10.9.9.2;
 protocol device {}
 protocol bfd { interface "eth0" { interval 300 ms; multiplier 10; }; }
 protocol bgp node { local as 64600; neighbor 10.0.91.1 as 64512; password "of-bird"; bfd on; ipv4 { import all; export none; }; }
@@ -208,7 +208,7 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the mach
 	for _, peer := range []string{"bird", "frr", "other-a"} {
 		s.awaitUp(t, peer)
 	}
-	routertest.Await(t, "BFD with both", func() bool {
+	router.Await(t, "BFD with both", func() bool {
 		st := s.routes.State().BFD
 		return st["frr"].State == "Up" && st["bird"].State == "Up"
 	})
@@ -254,7 +254,7 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the mach
 }
 
 // checkRouters: the routers have what is wanted, and lost no session.
-func (s *side) checkRouters(t *testing.T, f *routertest.FRR, b *routertest.BIRD, before map[string]bgp.SessionState) {
+func (s *side) checkRouters(t *testing.T, f *router.FRR, b *router.BIRD, before map[string]bgp.SessionState) {
 	t.Helper()
 	s.checkRoutes(t, "frr", func() string { return f.Show("show bgp ipv4 unicast") })
 	s.checkRoutes(t, "bird", func() string { return b.Show("show", "route", "protocol", "node") })
@@ -274,10 +274,10 @@ func (s *side) checkRouters(t *testing.T, f *routertest.FRR, b *routertest.BIRD,
 func (s *side) checkRoutes(t *testing.T, peer string, view func() string) {
 	t.Helper()
 	var want, got []string
-	deadline := time.Now().Add(netnstest.Patience)
+	deadline := time.Now().Add(netns.Timeout)
 	for {
 		want = []string{}
-		for _, session := range s.routes.State().Wanted.Sessions {
+		for _, session := range s.routes.State().Desired.Sessions {
 			for _, r := range session.Routes {
 				if session.Peer == peer {
 					want = append(want, r.Prefix.String())

@@ -37,7 +37,7 @@ type bfdSessions interface {
 // 10.2).
 type detector struct {
 	sessions bfdSessions
-	links    func() []links.Link
+	links    func() []links.Interface
 	lost     func(peer string)
 	changed  func()
 	log      *slog.Logger
@@ -63,7 +63,7 @@ const (
 	strictRefusal = 30 * time.Second
 )
 
-func newDetector(s bfdSessions, links func() []links.Link, lost func(peer string), changed func(), log *slog.Logger) *detector {
+func newDetector(s bfdSessions, links func() []links.Interface, lost func(peer string), changed func(), log *slog.Logger) *detector {
 	return &detector{sessions: s, links: links, lost: lost, changed: changed, log: log, again: time.NewTimer(never), peers: map[bfd.Key][]string{}}
 }
 
@@ -87,7 +87,7 @@ func startsIn(s *bgp.SessionState, started bool) time.Duration {
 // set gives the wanted sessions. Sessions that have not started (see startsIn) are held down, and
 // tell the router so. The states have the addresses of routers that are found
 // behind an interface.
-func (d *detector) set(w bgp.Wanted, states []bgp.SessionState) {
+func (d *detector) set(w bgp.Desired, states []bgp.SessionState) {
 	held := make(map[string]bgp.SessionState, len(states))
 	for i := range states {
 		held[states[i].Peer] = states[i]

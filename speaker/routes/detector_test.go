@@ -17,7 +17,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -71,11 +71,11 @@ func TestDetector(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		detector := &fakeBFD{events: make(chan bfd.Event)}
 		var lost []string
-		network := func() []links.Link {
-			return []links.Link{{Name: "eth0", Up: true, Addrs: []netip.Prefix{netip.MustParsePrefix("192.0.2.101/24")}}}
+		network := func() []links.Interface {
+			return []links.Interface{{Name: "eth0", Up: true, Addrs: []netip.Prefix{netip.MustParsePrefix("192.0.2.101/24")}}}
 		}
 		b := newDetector(detector, network, func(p string) { lost = append(lost, p) }, func() {}, slog.New(slog.DiscardHandler))
-		profile := &lb.BFDProfile{Name: "fast", ReceiveInterval: 100 * time.Millisecond, TransmitInterval: 100 * time.Millisecond, DetectMultiplier: 3}
+		profile := &model.BFDProfile{Name: "fast", ReceiveInterval: 100 * time.Millisecond, TransmitInterval: 100 * time.Millisecond, DetectMultiplier: 3}
 		session := func(peer, address string, as uint32) bgp.Session {
 			s := bgp.Session{Peer: peer, BFD: profile, Key: bgp.Key{LocalAS: 64512, PeerAS: as}}
 			if address != "" {
@@ -91,7 +91,7 @@ func TestDetector(t *testing.T) {
 		plain.BFD = nil
 		broken := session("broken", "192.0.2.8", 64600)
 		broken.Problem = "no Secret"
-		w := bgp.Wanted{Sessions: []bgp.Session{
+		w := bgp.Desired{Sessions: []bgp.Session{
 			session("near", "192.0.2.1", 64600), session("again", "192.0.2.1", 64600), far, plain, broken,
 			session("inside", "192.0.2.2", 64512), session("reflector", "203.0.113.2", 64512), session("link", "", 64600), session("unknown", "", 64600),
 		}}

@@ -12,20 +12,20 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/netnstest"
-	"github.com/heraldlb/herald/internal/routertest"
+	"github.com/heraldlb/herald/internal/testing/netns"
+	"github.com/heraldlb/herald/internal/testing/router"
 )
 
 // TestRoutersBFD: the first session is not lost when BFD comes up, a cut cable
 // is noticed by BFD and healed, and BFD that the router's operator shuts down
 // takes nothing along.
 func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have the names of another test's
-	node, far := netnstest.Host(t), netnstest.New(t)
-	netnstest.Veth(t, node, "bfd0", far, "eth0")
+	node, far := netns.Host(t), netns.New(t)
+	netns.Veth(t, node, "bfd0", far, "eth0")
 	node.AddAddr(t, "bfd0", netip.MustParsePrefix("10.0.95.1/24"))
 	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.0.95.254/24"))
 	const config = "router bgp 64600\n bgp router-id 10.9.9.1\n no bgp ebgp-requires-policy\n neighbor 10.0.95.1 remote-as 64512\n neighbor 10.0.95.1 passive\n neighbor 10.0.95.1 bfd 20 100 100\n"
-	f := routertest.StartFRR(t, far, config, "bfdd")
+	f := router.StartFRR(t, far, config, "bfdd")
 	o := newObjects(netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), 1))
 	clear(o.peers)
 	o.peers["frr"] = churnPeer("frr", "10.0.95.254", 179)
@@ -37,7 +37,7 @@ func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have
 	s.plan()
 	bfdUp := func(what string) {
 		t.Helper()
-		routertest.Await(t, what, func() bool { return s.routes.State().BFD["frr"].State == "Up" })
+		router.Await(t, what, func() bool { return s.routes.State().BFD["frr"].State == "Up" })
 	}
 	firstStays := func(what string) {
 		t.Helper()
@@ -52,13 +52,13 @@ func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have
 
 	far.Down(t, "eth0")
 	// Far below the hold time; how far is for the bench to say.
-	routertest.Await(t, "the cut cable is noticed", func() bool { return s.state("frr").State != bgp.Established })
+	router.Await(t, "the cut cable is noticed", func() bool { return s.state("frr").State != bgp.Established })
 	far.Up(t, "eth0")
 	s.awaitUp(t, "frr")
 	bfdUp("BFD is back")
 
 	f.StopBGP()
-	routertest.Await(t, "the end of bgpd is noticed", func() bool { return s.state("frr").State != bgp.Established })
+	router.Await(t, "the end of bgpd is noticed", func() bool { return s.state("frr").State != bgp.Established })
 	// Until bgpd has its configuration, it closes each connection. After three, the speaker would start BFD first.
 	far.Down(t, "eth0")
 	f.StartBGP(config)
@@ -67,7 +67,7 @@ func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have
 
 	opens := s.state("frr").Sent[bgp.TypeOpen]
 	f.Configure("bfd\n peer 10.0.95.1 local-address 10.0.95.254 interface eth0\n  shutdown\n")
-	routertest.Await(t, "BFD is shut down", func() bool { return s.routes.State().BFD["frr"].State != "Up" })
+	router.Await(t, "BFD is shut down", func() bool { return s.routes.State().BFD["frr"].State != "Up" })
 	time.Sleep(time.Second)
 	if st := s.state("frr"); st.State != bgp.Established || st.Sent[bgp.TypeOpen] != opens {
 		t.Errorf("BGP did not outlive BFD that was shut down on purpose: %+v\n%s", st, f.Show("show bfd peers"))

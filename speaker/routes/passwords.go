@@ -17,7 +17,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/latest"
 )
 
@@ -47,7 +47,7 @@ type secret struct {
 }
 
 // secretsOf lists the Secrets that peers name.
-func secretsOf(s *lb.Snapshot) []string {
+func secretsOf(s *model.Snapshot) []string {
 	var out []string
 	for i := range s.Peers {
 		if name := s.Peers[i].PasswordSecret; name != "" {

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -21,7 +21,7 @@ type peers struct {
 	cfg      Config
 	resolver bgp.Resolver
 	gateways func() []bgp.Gateway // asks the kernel at most once between two looks
-	plain    *lb.Snapshot         // the last result
+	plain    *model.Snapshot      // the last result
 }
 
 func newPeers(cfg Config) *peers {
@@ -40,7 +40,7 @@ func (p *peers) read() []bgp.Gateway {
 }
 
 // resolve sets plain.
-func (p *peers) resolve(s *lb.Snapshot, states []bgp.SessionState) {
+func (p *peers) resolve(s *model.Snapshot, states []bgp.SessionState) {
 	before := p.resolver.Known
 	p.plain = p.resolver.Resolve(s, p.gateways, states)
 	if p.cfg.GatewaysFile == "" || slices.Equal(before, p.resolver.Known) {
@@ -52,9 +52,9 @@ func (p *peers) resolve(s *lb.Snapshot, states []bgp.SessionState) {
 }
 
 // look resolves the last snapshot again, with the default routes as they are now. It reports whether the result is another one.
-func (p *peers) look(s *lb.Snapshot, states []bgp.SessionState) bool {
+func (p *peers) look(s *model.Snapshot, states []bgp.SessionState) bool {
 	before := p.plain.Peers
 	p.gateways = sync.OnceValue(p.read)
 	p.resolve(s, states)
-	return !slices.EqualFunc(before, p.plain.Peers, func(a, b lb.Peer) bool { return a.Name == b.Name && a.Problem == b.Problem && a.Notice == b.Notice })
+	return !slices.EqualFunc(before, p.plain.Peers, func(a, b model.Peer) bool { return a.Name == b.Name && a.Problem == b.Problem && a.Notice == b.Notice })
 }

@@ -17,7 +17,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestGateways: a new default route is found without an event, and the next speaker knows it although it is gone. Routes that stay
@@ -35,7 +35,7 @@ func TestGateways(t *testing.T) {
 			}
 			return []bgp.Gateway{{Address: netip.MustParseAddr("10.0.1.1"), Interface: "eth1"}}, nil
 		}
-		speak := func(s *lb.Snapshot, later bool, wantLists int32, want ...string) {
+		speak := func(s *model.Snapshot, later bool, wantLists int32, want ...string) {
 			t.Helper()
 			held := &fakeSessions{begun: time.Now()}
 			r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
@@ -56,7 +56,7 @@ func TestGateways(t *testing.T) {
 		}
 		speak(bgpSnapshot(), false, 0, "0s keeps plain")
 		s := bgpSnapshot()
-		s.Peers = []lb.Peer{{Name: "tor", Gateways: lb.Gateways{Within: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/16")}}}}
+		s.Peers = []model.Peer{{Name: "tor", Gateways: model.Gateways{Within: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/16")}}}}
 		speak(s, true, 4, "0s tor", "5s tor/10.0.1.1%eth1")
 		present.Store(false)
 		speak(s, false, 4, "0s tor/10.0.1.1%eth1")

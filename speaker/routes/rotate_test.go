@@ -13,19 +13,19 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/netnstest"
-	"github.com/heraldlb/herald/internal/routertest"
+	"github.com/heraldlb/herald/internal/testing/netns"
+	"github.com/heraldlb/herald/internal/testing/router"
 )
 
 // TestRoutersPasswords: a rotated Secret counts without a restart, a wrong one is the
 // peer's reason, and without the Secret nobody tries without a password, not
 // even with a router that would not mind.
 func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers have the names of another test's
-	node, far := netnstest.Host(t), netnstest.New(t)
-	netnstest.Veth(t, node, "pass0", far, "eth0")
+	node, far := netns.Host(t), netns.New(t)
+	netns.Veth(t, node, "pass0", far, "eth0")
 	node.AddAddr(t, "pass0", netip.MustParsePrefix("10.0.94.1/24"))
 	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.0.94.254/24"))
-	f := routertest.StartFRR(t, far, "router bgp 64600\n bgp router-id 10.9.9.1\n no bgp ebgp-requires-policy\n neighbor 10.0.94.1 remote-as 64512\n neighbor 10.0.94.1 passive\n neighbor 10.0.94.1 password first\n")
+	f := router.StartFRR(t, far, "router bgp 64600\n bgp router-id 10.9.9.1\n no bgp ebgp-requires-policy\n neighbor 10.0.94.1 remote-as 64512\n neighbor 10.0.94.1 passive\n neighbor 10.0.94.1 password first\n")
 	easy := newEasyRouter(t)
 
 	o := newObjects(easy.at)
@@ -38,7 +38,7 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
 	s := runSide(t, o)
 	expect := func(what, peer string, check func(bgp.SessionState) bool) {
 		t.Helper()
-		routertest.Await(t, what, func() bool { return check(s.state(peer)) })
+		router.Await(t, what, func() bool { return check(s.state(peer)) })
 	}
 	says := func(text string) func(bgp.SessionState) bool {
 		return func(st bgp.SessionState) bool {
@@ -63,7 +63,7 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
 	delete(o.secrets, "shared")
 	o.mu.Unlock()
 	opens := s.state("frr").Sent[bgp.TypeOpen]
-	routertest.Await(t, "the Secret is gone, and BGPSession says so", func() bool {
+	router.Await(t, "the Secret is gone, and BGPSession says so", func() bool {
 		return slices.ContainsFunc(s.routes.State().Sessions, func(st bgp.SessionState) bool {
 			return st.Peer == "frr" && strings.Contains(st.Notice, "does not exist")
 		})

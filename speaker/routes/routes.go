@@ -31,7 +31,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/bfdnet"
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
 	"github.com/heraldlb/herald/internal/driver/healthport"
@@ -46,13 +46,13 @@ type bgpSessions interface {
 	// Run works until ctx ends.
 	Run(ctx context.Context) error
 	// Set gives the whole wanted state; it is idempotent and returns at once.
-	Set(bgp.Wanted)
+	Set(bgp.Desired)
 	// State returns the sessions, by peer.
 	State() []bgp.SessionState
-	// Readdress tells that the addresses of this node have changed.
-	Readdress()
-	// Lost ends the session with a peer that BFD has lost.
-	Lost(peer string)
+	// AddressesChanged tells that the addresses of this node have changed.
+	AddressesChanged()
+	// BFDDown ends the session with a peer that BFD has lost.
+	BFDDown(peer string)
 	// Changed is signalled when the state of a session changed.
 	Changed() <-chan struct{}
 }
@@ -77,7 +77,7 @@ const bfdEvery = 5 * time.Second
 // NoBFD and GatewaysFile are required.
 type Config struct {
 	// Node is the node this speaker runs on.
-	Node lb.NodeName
+	Node model.NodeName
 	// AnnounceDelay is how long a new route is held back after its endpoint was
 	// seen. DrainWait is how long routers get to prefer other nodes before a
 	// speaker that ends withdraws its routes.
@@ -87,7 +87,7 @@ type Config struct {
 	// ReadSecret reads a Secret of Herald's own namespace.
 	ReadSecret func(ctx context.Context, name string) (*corev1.Secret, error)
 	// Links returns the network interfaces of this node.
-	Links func() []links.Link
+	Links func() []links.Interface
 	// LinksChanged is signalled when they change.
 	LinksChanged <-chan struct{}
 	// Gateways returns the default gateways of this node.
@@ -115,23 +115,23 @@ type Routes struct {
 	controlPlane bgp.ControlPlane
 
 	mu      sync.Mutex // guards the rest
-	wanted  bgp.Wanted
-	waiting []lb.ServiceKey
+	wanted  bgp.Desired
+	waiting []model.ServiceKey
 }
 
 type plan struct {
-	snapshot      *lb.Snapshot
+	snapshot      *model.Snapshot
 	announcements []announce.Announcement
 }
 
 // State is what this node wants of its routers, and what became of it.
 type State struct {
-	Wanted   bgp.Wanted
+	Desired  bgp.Desired
 	Sessions []bgp.SessionState // by peer
 	// BFD is the state of BFD with each peer that uses it.
 	BFD map[string]status.BFD
 	// Waiting are the Services whose routes wait for kube-proxy, sorted.
-	Waiting []lb.ServiceKey
+	Waiting []model.ServiceKey
 }
 
 // New returns Routes that do nothing until Run.
@@ -145,7 +145,7 @@ func assemble(cfg Config, sessions bgpSessions, failures bfdSessions, ports heal
 	return &Routes{
 		cfg: cfg, sessions: sessions, ports: ports, passwords: &passwords{cfg.ReadSecret, latest.New[[]string](), latest.New[secrets]()},
 		peers:    newPeers(cfg),
-		detector: newDetector(failures, cfg.Links, sessions.Lost, cfg.Changed, cfg.Logger.With(telemetry.KeyComponent, "bfd")),
+		detector: newDetector(failures, cfg.Links, sessions.BFDDown, cfg.Changed, cfg.Logger.With(telemetry.KeyComponent, "bfd")),
 		gate:     bgp.ProxyGate{Delay: cfg.AnnounceDelay, Health: ports.Health}, plans: latest.New[plan](), beside: latest.New[bgp.ControlPlane](),
 	}
 }
@@ -157,7 +157,7 @@ func (r *Routes) Sessions() []bgp.SessionState { return r.sessions.State() }
 func (r *Routes) BFDSessions() []bfd.Status { return r.detector.sessions.State() }
 
 // Set gives the newest plan. It returns at once.
-func (r *Routes) Set(s *lb.Snapshot, announcements []announce.Announcement) {
+func (r *Routes) Set(s *model.Snapshot, announcements []announce.Announcement) {
 	r.plans.Put(plan{s, announcements})
 }
 
@@ -168,7 +168,7 @@ func (r *Routes) SetControlPlane(c bgp.ControlPlane) { r.beside.Put(c) }
 func (r *Routes) State() State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return State{Wanted: r.wanted, Sessions: r.sessions.State(), BFD: r.detector.state(), Waiting: r.waiting}
+	return State{Desired: r.wanted, Sessions: r.sessions.State(), BFD: r.detector.state(), Waiting: r.waiting}
 }
 
 // Run works until ctx ends. Then it closes the sessions; see leave.
@@ -218,7 +218,7 @@ func (r *Routes) loop(ctx context.Context) {
 		case <-r.cfg.LinksChanged:
 			if now := addressesOf(r.cfg.Links()); !slices.Equal(now, addresses) { // and not for each Pod
 				addresses = now
-				r.sessions.Readdress()
+				r.sessions.AddressesChanged()
 				r.detect() // the router may now be more than a hop away, or no longer
 			}
 			continue
@@ -254,7 +254,7 @@ func (r *Routes) loop(ctx context.Context) {
 }
 
 // addressesOf returns the addresses of this node that could be next hops.
-func addressesOf(all []links.Link) (out []netip.Prefix) {
+func addressesOf(all []links.Interface) (out []netip.Prefix) {
 	for _, l := range all {
 		out = append(out, l.Addrs...)
 	}
@@ -262,7 +262,7 @@ func addressesOf(all []links.Link) (out []netip.Prefix) {
 }
 
 // hosts returns the addresses at which kube-proxy of this node may listen. With --nodeport-addresses=127.0.0.0/8, it is the last one.
-func (r *Routes) hosts(s *lb.Snapshot) []netip.Addr {
+func (r *Routes) hosts(s *model.Snapshot) []netip.Addr {
 	var out []netip.Addr
 	for i := range s.Nodes {
 		if s.Nodes[i].Name == r.cfg.Node {
@@ -272,7 +272,7 @@ func (r *Routes) hosts(s *lb.Snapshot) []netip.Addr {
 	return append(out, netip.AddrFrom4([4]byte{127, 0, 0, 1}))
 }
 
-func (r *Routes) apply(w bgp.Wanted) {
+func (r *Routes) apply(w bgp.Desired) {
 	r.mu.Lock()
 	r.wanted, r.waiting = w, r.gate.Waiting()
 	r.mu.Unlock()

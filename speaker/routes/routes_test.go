@@ -23,7 +23,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/links"
 )
 
@@ -35,10 +35,10 @@ type fakeSessions struct {
 
 	mu   sync.Mutex // guards the rest
 	sets []string
-	last bgp.Wanted
+	last bgp.Desired
 }
 
-func (f *fakeSessions) Set(w bgp.Wanted) {
+func (f *fakeSessions) Set(w bgp.Desired) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.last = w
@@ -67,8 +67,8 @@ func (f *fakeSessions) Run(ctx context.Context) error {
 	return nil
 }
 
-func (f *fakeSessions) Readdress()               { f.readdressed.Add(1) }
-func (f *fakeSessions) Lost(string)              {}
+func (f *fakeSessions) AddressesChanged()        { f.readdressed.Add(1) }
+func (f *fakeSessions) BFDDown(string)           {}
 func (f *fakeSessions) Changed() <-chan struct{} { return f.changed }
 
 // fakePorts are answered by a kube-proxy that a test plays.
@@ -122,27 +122,27 @@ func testConfig() Config {
 		ReadSecret: func(context.Context, string) (*corev1.Secret, error) {
 			return nil, errors.New("no Secret is read here")
 		},
-		Links: func() []links.Link { return nil }, Changed: func() {}, Logger: slog.New(slog.DiscardHandler),
+		Links: func() []links.Interface { return nil }, Changed: func() {}, Logger: slog.New(slog.DiscardHandler),
 	}
 }
 
-func bgpSnapshot() *lb.Snapshot {
-	peer := func(name string, restart bool) lb.Peer {
-		return lb.Peer{Name: name, MyASN: 64512, PeerASN: 64600, Address: netip.MustParseAddr("192.0.2.254"), Port: 179, GracefulRestart: restart}
+func bgpSnapshot() *model.Snapshot {
+	peer := func(name string, restart bool) model.Peer {
+		return model.Peer{Name: name, MyASN: 64512, PeerASN: 64600, Address: netip.MustParseAddr("192.0.2.254"), Port: 179, GracefulRestart: restart}
 	}
-	return &lb.Snapshot{
-		Nodes:             []lb.Node{{Name: "n1"}, {Name: "n2"}},
-		Pools:             []lb.Pool{{Name: "p", Ranges: []lb.Range{{From: netip.MustParseAddr("198.51.100.0"), To: netip.MustParseAddr("198.51.100.255")}}}},
-		BGPAdvertisements: []lb.BGPAdvertisement{{Name: "all", Scope: lb.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128}},
-		Peers:             []lb.Peer{peer("keeps", true), peer("plain", false)},
-		Services:          []lb.Service{bgpService("a", "198.51.100.1")},
+	return &model.Snapshot{
+		Nodes:             []model.Node{{Name: "n1"}, {Name: "n2"}},
+		Pools:             []model.Pool{{Name: "p", Ranges: []model.Range{{From: netip.MustParseAddr("198.51.100.0"), To: netip.MustParseAddr("198.51.100.255")}}}},
+		BGPAdvertisements: []model.BGPAdvertisement{{Name: "all", Scope: model.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128}},
+		Peers:             []model.Peer{peer("keeps", true), peer("plain", false)},
+		Services:          []model.Service{bgpService("a", "198.51.100.1")},
 	}
 }
 
-func bgpService(name, address string) lb.Service {
-	return lb.Service{
-		Key: lb.ServiceKey{Namespace: "d", Name: name}, Assigned: []netip.Addr{netip.MustParseAddr(address)}, AssignedPools: []string{"p"},
-		Endpoints: []lb.NodeEndpoints{{Node: "n1", Count: 1}},
+func bgpService(name, address string) model.Service {
+	return model.Service{
+		Key: model.ServiceKey{Namespace: "d", Name: name}, Assigned: []netip.Addr{netip.MustParseAddr(address)}, AssignedPools: []string{"p"},
+		Endpoints: []model.NodeEndpoints{{Node: "n1", Count: 1}},
 	}
 }
 
@@ -150,21 +150,21 @@ func bgpService(name, address string) lb.Service {
 func TestReaddress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		card := func(name, address string) links.Link {
-			return links.Link{Name: name, Addrs: []netip.Prefix{netip.MustParsePrefix(address)}}
+		card := func(name, address string) links.Interface {
+			return links.Interface{Name: name, Addrs: []netip.Prefix{netip.MustParsePrefix(address)}}
 		}
-		changed, read := make(chan struct{}), make(chan []links.Link)
+		changed, read := make(chan struct{}), make(chan []links.Interface)
 		held, cfg := &fakeSessions{}, testConfig()
-		cfg.LinksChanged, cfg.Links = changed, func() []links.Link { return <-read }
+		cfg.LinksChanged, cfg.Links = changed, func() []links.Interface { return <-read }
 		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
 		go func() { _ = r.Run(t.Context()) }()
 		for _, step := range []struct {
-			links []links.Link
+			links []links.Interface
 			want  int32
 		}{
-			{[]links.Link{card("eth0", "2001:db8::1/64")}, 1},
-			{[]links.Link{card("eth0", "2001:db8::1/64"), card("veth1", "fe80::1/64")}, 0},
-			{[]links.Link{card("eth0", "2001:db8::2/64"), card("veth1", "fe80::1/64")}, 1},
+			{[]links.Interface{card("eth0", "2001:db8::1/64")}, 1},
+			{[]links.Interface{card("eth0", "2001:db8::1/64"), card("veth1", "fe80::1/64")}, 0},
+			{[]links.Interface{card("eth0", "2001:db8::2/64"), card("veth1", "fe80::1/64")}, 1},
 		} {
 			changed <- struct{}{}
 			read <- step.links
@@ -186,7 +186,7 @@ func TestRouter(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- r.Run(ctx) }()
-		plan := func(s *lb.Snapshot) {
+		plan := func(s *model.Snapshot) {
 			p := announce.Plan(s, "n1")
 			r.Set(s, p.BGP)
 		}
@@ -268,7 +268,7 @@ func TestNoBFD(t *testing.T) {
 			cfg, failures := testConfig(), &fakeBFD{}
 			cfg.NoBFD = off
 			s := bgpSnapshot()
-			s.Peers[0].BFDProfile, s.BFDProfiles = "fast", []lb.BFDProfile{{Name: "fast"}}
+			s.Peers[0].BFDProfile, s.BFDProfiles = "fast", []model.BFDProfile{{Name: "fast"}}
 			r := assemble(cfg, &fakeSessions{changed: make(chan struct{})}, failures, newFakePorts())
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
@@ -345,7 +345,7 @@ func TestBFDStarts(t *testing.T) {
 			done := make(chan error, 1)
 			go func() { done <- r.Run(ctx) }()
 			s := bgpSnapshot()
-			s.Peers[0].BFDProfile, s.BFDProfiles = "fast", []lb.BFDProfile{{Name: "fast"}}
+			s.Peers[0].BFDProfile, s.BFDProfiles = "fast", []model.BFDProfile{{Name: "fast"}}
 			r.Set(s, nil)
 			time.Sleep(after - time.Millisecond)
 			for _, held := range []bool{true, false} {
@@ -373,12 +373,14 @@ func TestBFDFollowsAddresses(t *testing.T) {
 		failures, cfg, changed := &fakeBFD{}, testConfig(), make(chan struct{})
 		var address atomic.Value
 		cfg.LinksChanged = changed
-		cfg.Links = func() []links.Link { return []links.Link{{Addrs: []netip.Prefix{address.Load().(netip.Prefix)}}} }
+		cfg.Links = func() []links.Interface {
+			return []links.Interface{{Addrs: []netip.Prefix{address.Load().(netip.Prefix)}}}
+		}
 		address.Store(netip.MustParsePrefix("203.0.113.1/24"))
 		r := assemble(cfg, &fakeSessions{}, failures, newFakePorts())
 		go func() { _ = r.Run(t.Context()) }()
 		s := bgpSnapshot()
-		s.Peers[0].PeerASN, s.Peers[0].BFDProfile, s.BFDProfiles = s.Peers[0].MyASN, "fast", []lb.BFDProfile{{Name: "fast"}}
+		s.Peers[0].PeerASN, s.Peers[0].BFDProfile, s.BFDProfiles = s.Peers[0].MyASN, "fast", []model.BFDProfile{{Name: "fast"}}
 		r.Set(s, nil)
 		for _, multihop := range []bool{true, false} {
 			synctest.Wait()

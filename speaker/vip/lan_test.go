@@ -26,9 +26,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/vip"
-	"github.com/heraldlb/herald/internal/driver/vipsock"
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/driver/localapi"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 // configVariable makes the test binary the program: each node needs a process in its own namespace.
@@ -36,11 +36,11 @@ const configVariable = "HERALD_TEST_VIP"
 
 func TestMain(m *testing.M) {
 	if text := os.Getenv(configVariable); text != "" {
-		var cfg vip.Config
+		var cfg controlplane.Config
 		fmt.Println(json.Unmarshal([]byte(text), &cfg), Run(context.Background(), cfg, slog.Default()))
 		os.Exit(1)
 	}
-	if code, done := netnstest.Enter(); done {
+	if code, done := netns.Enter(); done {
 		os.Exit(code)
 	}
 	os.Exit(m.Run())
@@ -51,15 +51,15 @@ var addresses = []netip.Addr{netip.MustParseAddr("192.0.2.9"), netip.MustParseAd
 // lan is a switch with machines.
 type lan struct {
 	t   *testing.T
-	ns  *netnstest.NS
-	cfg vip.Config
+	ns  *netns.NS
+	cfg controlplane.Config
 }
 
 // machine is on the lan, or is a Pod.
 type machine struct {
 	*lan
 	name   string
-	ns     *netnstest.NS
+	ns     *netns.NS
 	cmd    *exec.Cmd
 	server *httptest.Server
 	hangs  atomic.Bool
@@ -67,8 +67,8 @@ type machine struct {
 
 func newLAN(t *testing.T) *lan {
 	t.Helper()
-	l := &lan{t: t, ns: netnstest.New(t)}
-	l.cfg = vip.Config{Addresses: addresses, Port: vip.DefaultPort, APIPort: vip.DefaultAPIPort, KeyFile: l.key("right"), FailoverAfter: 2 * time.Second}
+	l := &lan{t: t, ns: netns.New(t)}
+	l.cfg = controlplane.Config{Addresses: addresses, Port: controlplane.DefaultPort, APIPort: controlplane.DefaultAPIPort, KeyFile: l.key("right"), FailoverAfter: 2 * time.Second}
 	return l
 }
 
@@ -84,8 +84,8 @@ func (l *lan) key(word string) string {
 func (l *lan) machines(numbers ...int) (all []*machine) {
 	var ports []string
 	for _, n := range numbers {
-		m := &machine{lan: l, name: fmt.Sprint("m", n), ns: netnstest.New(l.t)}
-		netnstest.Veth(l.t, l.ns, m.name, m.ns, "eth0")
+		m := &machine{lan: l, name: fmt.Sprint("m", n), ns: netns.New(l.t)}
+		netns.Veth(l.t, l.ns, m.name, m.ns, "eth0")
 		m.ns.Up(l.t, "lo")
 		m.ns.AddAddr(l.t, "eth0", netip.MustParsePrefix(fmt.Sprintf("192.0.2.%d/24", n)))
 		m.ns.AddAddr(l.t, "eth0", netip.MustParsePrefix(fmt.Sprintf("2001:db8::%d/64", n)))
@@ -97,8 +97,8 @@ func (l *lan) machines(numbers ...int) (all []*machine) {
 
 // pod gives a machine a Pod. Only IPv4 works there, and others reach it through the machine.
 func (m *machine) pod(others ...*machine) *machine {
-	p, network := &machine{lan: m.lan, name: "the Pod of " + m.name, ns: netnstest.New(m.t)}, "10.0."+m.name[1:]
-	netnstest.Veth(m.t, m.ns, "veth0", p.ns, "eth0")
+	p, network := &machine{lan: m.lan, name: "the Pod of " + m.name, ns: netns.New(m.t)}, "10.0."+m.name[1:]
+	netns.Veth(m.t, m.ns, "veth0", p.ns, "eth0")
 	m.ns.Sysctl(m.t, "net/ipv4/ip_forward", "1")
 	m.ns.AddAddr(m.t, "veth0", netip.MustParsePrefix(network+".1/24"))
 	p.ns.AddAddr(m.t, "eth0", netip.MustParsePrefix(network+".2/24"))
@@ -110,7 +110,7 @@ func (m *machine) pod(others ...*machine) *machine {
 }
 
 // start starts the program. It ends with the test.
-func (m *machine) start(cfg vip.Config) {
+func (m *machine) start(cfg controlplane.Config) {
 	self, err1 := os.Executable()
 	text, err2 := json.Marshal(cfg)
 	if err := errors.Join(err1, err2); err != nil {
@@ -180,7 +180,7 @@ func reaches(server *machine, clients ...*machine) map[string]net.Conn {
 	for _, c := range clients {
 		for _, to := range c.cfg.Addresses {
 			if what := fmt.Sprint(c.name, " to ", to); to.Is4() || !strings.Contains(c.name, "Pod") {
-				netnstest.Eventually(c.t, func() error {
+				netns.Eventually(c.t, func() error {
 					got, conn, err := c.open(to, "/watch")
 					if watches[what] = conn; got != server.name {
 						return fmt.Errorf("%s: reaches %q, want %s: %w", what, got, server.name, err)
@@ -196,7 +196,7 @@ func reaches(server *machine, clients ...*machine) map[string]net.Conn {
 // woken checks that watches are reset, although they only read.
 func woken(t *testing.T, watches map[string]net.Conn) {
 	t.Helper()
-	deadline := time.Now().Add(netnstest.Patience)
+	deadline := time.Now().Add(netns.Timeout)
 	for what, conn := range watches {
 		_ = conn.SetDeadline(deadline)
 		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
@@ -206,11 +206,11 @@ func woken(t *testing.T, watches map[string]net.Conn) {
 }
 
 // await waits for a status.
-func (m *machine) await(what string, check func(*vip.Status) bool) {
+func (m *machine) await(what string, check func(*controlplane.Status) bool) {
 	m.t.Helper()
-	netnstest.Eventually(m.t, func() (err error) {
-		var s vip.Status
-		m.ns.Do(m.t, func() error { s, err = vipsock.Ask(m.t.Context(), nil); return nil })
+	netns.Eventually(m.t, func() (err error) {
+		var s controlplane.Status
+		m.ns.Do(m.t, func() error { s, err = localapi.Query(m.t.Context(), nil); return nil })
 		if err != nil || !check(&s) {
 			return fmt.Errorf("%s: not %s: %+v: %w", m.name, what, s, err)
 		}
@@ -220,5 +220,5 @@ func (m *machine) await(what string, check func(*vip.Status) bool) {
 
 func (m *machine) complains(text string) {
 	m.t.Helper()
-	m.await("a problem with "+text, func(s *vip.Status) bool { return strings.Contains(s.Problem(), text) })
+	m.await("a problem with "+text, func(s *controlplane.Status) bool { return strings.Contains(s.Problem(), text) })
 }

@@ -9,8 +9,8 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/vip"
-	"github.com/heraldlb/herald/internal/driver/vipsock"
+	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/driver/localapi"
 )
 
 const (
@@ -23,23 +23,23 @@ const (
 
 // Follow is the speaker's end. It tells the program on this node the speaker's BGP sessions, and calls changed with each new status,
 // or with nil when there is none any more. It works until ctx ends.
-func Follow(ctx context.Context, held func() []vip.Held, changed func(*vip.Status)) error {
-	return follow(ctx, func() (vip.Status, error) { return vipsock.Ask(ctx, held) }, changed)
+func Follow(ctx context.Context, held func() []controlplane.SpeakerSession, changed func(*controlplane.Status)) error {
+	return follow(ctx, func() (controlplane.Status, error) { return localapi.Query(ctx, held) }, changed)
 }
 
-func follow(ctx context.Context, ask func() (vip.Status, error), changed func(*vip.Status)) error {
-	var last *vip.Status
+func follow(ctx context.Context, ask func() (controlplane.Status, error), changed func(*controlplane.Status)) error {
+	var last *controlplane.Status
 	var answered time.Time
 	for {
-		next, pause := last, vip.AskInterval
+		next, pause := last, controlplane.PollInterval
 		switch s, err := ask(); {
 		case err == nil:
 			next, answered, s.Standby = &s, time.Now(), 0 // the speaker does not report that number
 		case time.Since(answered) >= forgetTime:
 			next, pause = nil, lookInterval
 		case time.Since(answered) >= restartTime:
-			self := vip.Node{Name: last.Nodes[0].Name, Problem: "speaker vip has ended on this node: look at its Pod or its unit"}
-			next = &vip.Status{Addresses: last.Addresses, Nodes: []vip.Node{self}}
+			self := controlplane.Node{Name: last.Nodes[0].Name, Problem: "speaker vip has ended on this node: look at its Pod or its unit"}
+			next = &controlplane.Status{Addresses: last.Addresses, Nodes: []controlplane.Node{self}}
 		}
 		if !reflect.DeepEqual(next, last) {
 			last = next

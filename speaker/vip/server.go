@@ -16,17 +16,17 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/members"
-	"github.com/heraldlb/herald/internal/core/ownership"
-	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/driver/arpndp"
 	"github.com/heraldlb/herald/internal/driver/bgp"
 	"github.com/heraldlb/herald/internal/driver/gossip"
+	"github.com/heraldlb/herald/internal/driver/localapi"
 	"github.com/heraldlb/herald/internal/driver/nft"
-	"github.com/heraldlb/herald/internal/driver/rawl2"
 	"github.com/heraldlb/herald/internal/driver/readyz"
 	"github.com/heraldlb/herald/internal/driver/tickle"
-	"github.com/heraldlb/herald/internal/driver/vipsock"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
@@ -44,17 +44,17 @@ const (
 // server is one try to serve, at one place. Only the goroutine of loop touches the machine.
 type server struct {
 	*program
-	place   vip.Place
-	machine *vip.Machine
+	place   controlplane.Attachment
+	machine *controlplane.Machine
 	changed latest.Signal
 
 	prober   *readyz.Prober
 	rules    *nft.Driver
-	beacons  *gossip.Beacons
+	beacons  *gossip.HelloSocket
 	sessions *bgp.Driver
 	// These are nil with BGP.
 	engine    *failover.Engine
-	responder *rawl2.Driver
+	responder *arpndp.Driver
 }
 
 // serve works until ctx ends, or something fails, or the node has other addresses or secrets.
@@ -63,7 +63,7 @@ func (p *program) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if other, err := vipsock.Ask(ctx, nil); err == nil && !slices.Equal(other.Addresses, p.cfg.Sorted()) {
+	if other, err := localapi.Query(ctx, nil); err == nil && !slices.Equal(other.Addresses, p.cfg.Sorted()) {
 		return fmt.Errorf("another speaker vip on this node serves %v, and a node has rules for one: stop that one, or this one", other.Addresses)
 	}
 	s := &server{program: p, changed: latest.NewSignal(), prober: readyz.New(p.cfg.APIPort), sessions: bgp.New(p.log.With(telemetry.KeyComponent, "bgp"))}
@@ -73,11 +73,11 @@ func (p *program) serve(ctx context.Context) error {
 	if s.rules, err = nft.New(); err != nil {
 		return err
 	}
-	if s.beacons, err = gossip.NewBeacons(p.cfg.Port+1, key); err != nil {
+	if s.beacons, err = gossip.NewHelloSocket(p.cfg.Port+1, key); err != nil {
 		return err
 	}
-	s.machine = vip.New(time.Now(), p.cfg, vip.Host{Name: p.name, Place: s.place, Password: string(password), Served: nft.Serves(p.cfg.Sorted()[0])})
-	s.machine.SetLinks(p.links())
+	s.machine = controlplane.New(time.Now(), p.cfg, controlplane.Host{Name: p.name, Attachment: s.place, Password: string(password), Served: nft.Serves(p.cfg.Sorted()[0])})
+	s.machine.SetInterfaces(p.links())
 
 	g, ctx := errgroup.WithContext(ctx)
 	for _, run := range []func(context.Context) error{s.prober.Run, s.rules.Run, s.beacons.Run, s.sessions.Run} {
@@ -98,23 +98,23 @@ func (p *program) serve(ctx context.Context) error {
 
 // startEngine runs the engine of the speaker, with ports and a key of its own. Its drivers outlive it.
 func (s *server) startEngine(ctx context.Context, g *errgroup.Group, key []byte) error {
-	self := vip.Name(s.place.Addr())
+	self := controlplane.Name(s.place.Addr())
 	others, err := gossip.New(gossip.Config{
 		NodeName: self, Bind: netip.AddrPortFrom(s.place.Addr(), s.cfg.Port), Secret: fmt.Append(slices.Clip(key), s.cfg.Sorted()),
-		Patience: s.cfg.FailoverAfter - members.DefaultSilence, Logger: s.log.With(telemetry.KeyComponent, "gossip"),
+		GracePeriod: s.cfg.FailoverAfter - liveness.DefaultDeadInterval, Logger: s.log.With(telemetry.KeyComponent, "gossip"),
 	})
 	if err != nil {
 		return err
 	}
 	times := l2.DefaultConfig()
-	times.Probe, times.ProbeAgain = probeTime, probeAgain
-	s.responder = rawl2.New(times, s.log.With(telemetry.KeyComponent, "l2"))
+	times.Probe, times.MaxProbeBackoff = probeTime, probeAgain
+	s.responder = arpndp.New(times, s.log.With(telemetry.KeyComponent, "l2"))
 	s.engine = failover.New(failover.Config{
 		Drivers:  failover.Drivers{Responder: s.responder, Gossip: others, Links: s.network, Proxy: noProxy{}},
-		Excluded: failover.DefaultExclusions(), Changed: s.changed.Poke, Alarm: func() {}, Logger: s.log.With(telemetry.KeyComponent, "failover"),
-		Ownership: ownership.Config{
-			Self: self, Addr: s.place.Addr(), StandInLimit: ownership.DefaultStandInLimit, SpreadDelay: never,
-			Members: members.Config{Silence: s.cfg.FailoverAfter, Clock: 1 + rand.Uint64()>>2},
+		Excluded: failover.DefaultExclusions(), Changed: s.changed.Notify, Alarm: func() {}, Logger: s.log.With(telemetry.KeyComponent, "failover"),
+		Ownership: election.Config{
+			Self: self, Addr: s.place.Addr(), ProxyTimeout: election.DefaultProxyTimeout, SpreadDelay: never,
+			Liveness: liveness.Config{DeadInterval: s.cfg.FailoverAfter, Clock: 1 + rand.Uint64()>>2},
 		},
 	})
 	drivers, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -133,12 +133,12 @@ type noProxy struct{}
 // Check implements failover.Proxy.
 func (noProxy) Check() {}
 
-// Sick implements failover.Proxy.
-func (noProxy) Sick() <-chan bool { return nil }
+// Unhealthy implements failover.Proxy.
+func (noProxy) Unhealthy() <-chan bool { return nil }
 
 func (s *server) loop(ctx context.Context) error {
-	s.log.Info("taking part", telemetry.KeyAddress, s.cfg.Sorted(), "interface", s.place.Link, "own", s.place.Own)
-	beat := time.NewTicker(vip.Interval)
+	s.log.Info("taking part", telemetry.KeyAddress, s.cfg.Sorted(), "interface", s.place.Interface, "own", s.place.Own)
+	beat := time.NewTicker(controlplane.Interval)
 	defer beat.Stop()
 	for {
 		if s.responder != nil {
@@ -152,19 +152,19 @@ func (s *server) loop(ctx context.Context) error {
 			return nil
 		case a := <-s.prober.Answers():
 			s.machine.Probed(time.Now(), a.Node, a.Health)
-		case heard := <-s.beacons.Heard():
-			if b := new(vip.Beacon); json.Unmarshal(heard.Data, b) == nil {
-				s.machine.Hear(time.Now(), b, heard.Sealed)
+		case heard := <-s.beacons.Received():
+			if b := new(controlplane.Hello); json.Unmarshal(heard.Data, b) == nil {
+				s.machine.Receive(time.Now(), b, heard.Authenticated)
 			}
-		case found := <-s.rules.Found():
+		case found := <-s.rules.Reports():
 			s.machine.SetKernel(found.Clients, found.Err)
 		case held := <-s.held:
-			s.machine.SetHeld(time.Now(), held)
+			s.machine.SetSpeakerSessions(time.Now(), held)
 		case <-s.changed:
-			s.engine.Query(func(m *ownership.Machine) { s.machine.SetUnreachable(m.Status().Unreachable) })
+			s.engine.Query(func(m *election.Machine) { s.machine.SetUnreachable(m.Status().Unreachable) })
 		case <-beat.C:
 			all := s.links()
-			if s.machine.SetLinks(all); !s.place.Holds(all) {
+			if s.machine.SetInterfaces(all); !s.place.Intact(all) {
 				if next, err := s.cfg.Locate(all); err == nil { // else its addresses may come back
 					return fmt.Errorf("the node's own address has changed to %v", next.Own)
 				}
@@ -173,7 +173,7 @@ func (s *server) loop(ctx context.Context) error {
 	}
 }
 
-func (s *server) do(w vip.Work) {
+func (s *server) do(w controlplane.Work) {
 	if w.Rules != nil {
 		s.rules.Set(w.Rules)
 	}
@@ -183,21 +183,21 @@ func (s *server) do(w vip.Work) {
 	s.sessions.Set(w.BGP)
 	s.prober.Set(w.Probe)
 	for i := range w.Send {
-		if data, err := json.Marshal(w.Send[i].Beacon); err == nil {
+		if data, err := json.Marshal(w.Send[i].Hello); err == nil {
 			s.beacons.Send(w.Send[i].To, data)
 		}
 	}
-	if err := tickle.Send(w.Wake); err != nil {
+	if err := tickle.Send(w.Tickle); err != nil {
 		s.log.Warn("clients may wait for a node that is gone", telemetry.KeyError, err)
 	}
 }
 
 // publish makes a status the present one, and logs what is new in it.
-func (s *server) publish(next vip.Status) {
-	before := cmp.Or(s.status.Swap(&next), &vip.Status{Nodes: []vip.Node{{}}})
+func (s *server) publish(next controlplane.Status) {
+	before := cmp.Or(s.status.Swap(&next), &controlplane.Status{Nodes: []controlplane.Node{{}}})
 	for _, n := range next.Nodes {
-		if !slices.ContainsFunc(before.Nodes, func(old vip.Node) bool { old.Worst = n.Worst; return old == n }) {
-			s.log.Info("a node has changed", telemetry.KeyNode, n.Name, telemetry.KeyAddress, n.Addr, "serves", n.Serves, "apiServer", n.Best, "heard", !n.Unheard)
+		if !slices.ContainsFunc(before.Nodes, func(old controlplane.Node) bool { old.Worst = n.Worst; return old == n }) {
+			s.log.Info("a node has changed", telemetry.KeyNode, n.Name, telemetry.KeyAddress, n.Addr, "serves", n.Serving, "apiServer", n.Best, "heard", !n.Unreachable)
 		}
 	}
 	if problem := next.Nodes[0].Problem; problem != "" && problem != before.Nodes[0].Problem {

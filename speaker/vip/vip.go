@@ -6,7 +6,7 @@
 // speaker or before there is one, and never talks to the cluster.
 //
 //	API server --readyz-->  +----------+ --plan--> failover.Engine --> ARP, NDP      (or BGP sessions)
-//	other nodes <-beacons-> | core/vip | --rules-> nftables --clients--> tickle
+//	other nodes <-beacons-> | core/controlplane | --rules-> nftables --clients--> tickle
 //	speaker <---vipsock---> +----------+ <--vipsock--- heraldctl vip status
 package vip
 
@@ -22,9 +22,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/driver/links"
-	"github.com/heraldlb/herald/internal/driver/vipsock"
+	"github.com/heraldlb/herald/internal/driver/localapi"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -40,27 +40,27 @@ var errSecrets = errors.New("the key or the password has changed")
 
 // program is what outlives a try to serve.
 type program struct {
-	cfg     vip.Config
+	cfg     controlplane.Config
 	name    string
 	log     *slog.Logger
 	network *links.Watcher
-	held    latest.Value[[]vip.Held]
-	status  atomic.Pointer[vip.Status]
+	held    latest.Value[[]controlplane.SpeakerSession]
+	status  atomic.Pointer[controlplane.Status]
 }
 
 // Run works until ctx ends. It returns an error only for a Config that is not valid. Whatever else is wrong may be mended while it
 // runs, so it shows that in its status, and tries again.
-func Run(ctx context.Context, cfg vip.Config, log *slog.Logger) error {
+func Run(ctx context.Context, cfg controlplane.Config, log *slog.Logger) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	p := &program{cfg: cfg, log: log, network: links.New(log.With(telemetry.KeyComponent, "links")), held: latest.New[[]vip.Held]()}
+	p := &program{cfg: cfg, log: log, network: links.NewWatcher(log.With(telemetry.KeyComponent, "links")), held: latest.New[[]controlplane.SpeakerSession]()}
 	p.name, _ = os.Hostname() // only people read it
 	var g errgroup.Group
 	g.Go(func() error { return p.network.Run(ctx) })
 	g.Go(func() error {
 		return p.retry(ctx, "status", func() error {
-			return vipsock.Serve(ctx, p.status.Load, p.held.Put)
+			return localapi.Serve(ctx, p.status.Load, p.held.Put)
 		})
 	})
 	select {
@@ -90,16 +90,16 @@ func (p *program) show(err error) error {
 	if errors.Is(err, errSecrets) { // as in any restart, the speaker keeps the last status
 		p.status.Store(nil)
 	} else if err != nil {
-		p.status.Store(&vip.Status{Addresses: p.cfg.Sorted(), Nodes: []vip.Node{{Name: p.name, Problem: err.Error()}}})
+		p.status.Store(&controlplane.Status{Addresses: p.cfg.Sorted(), Nodes: []controlplane.Node{{Name: p.name, Problem: err.Error()}}})
 	}
 	return err
 }
 
 // links returns the interfaces that can have the address.
-func (p *program) links() (out []vip.Link) {
+func (p *program) links() (out []controlplane.Interface) {
 	for _, l := range p.network.Snapshot() {
 		if len(l.Addrs) > 0 || l.Name == p.cfg.Interface {
-			out = append(out, vip.Link{Name: l.Name, MAC: l.MAC, Addrs: l.Addrs, Default: l.Gateway.IsValid()})
+			out = append(out, controlplane.Interface{Name: l.Name, MAC: l.MAC, Addrs: l.Addrs, Default: l.Gateway.IsValid()})
 		}
 	}
 	return out

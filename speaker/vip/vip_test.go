@@ -16,10 +16,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/driver/nft"
-	"github.com/heraldlb/herald/internal/netnstest"
-	"github.com/heraldlb/herald/internal/routertest"
+	"github.com/heraldlb/herald/internal/testing/netns"
+	testrouter "github.com/heraldlb/herald/internal/testing/router"
 )
 
 // pair starts two nodes, of which the first one serves, and returns them and a client.
@@ -31,14 +31,14 @@ func pair(l *lan) (first, second, client *machine) {
 	second.start(l.cfg)
 	reaches(first, client)
 	second.listen()
-	first.await("two ready nodes", func(s *vip.Status) bool { return len(s.Nodes) == 2 && s.Nodes[1].Worst == vip.Ready })
+	first.await("two ready nodes", func(s *controlplane.Status) bool { return len(s.Nodes) == 2 && s.Nodes[1].Worst == controlplane.Ready })
 	return first, second, client
 }
 
 // knows waits until a node has been told of so many connections.
 func (m *machine) knows(clients int) {
 	m.t.Helper()
-	m.await("told of the clients", func(s *vip.Status) bool { return s.Standby >= clients })
+	m.await("told of the clients", func(s *controlplane.Status) bool { return s.Standby >= clients })
 }
 
 func TestNodeDies(t *testing.T) {
@@ -67,7 +67,7 @@ func TestProcessIsKilled(t *testing.T) {
 	first, second, client := pair(newLAN(t))
 	watches := reaches(first, client, first)
 	_ = first.cmd.Process.Kill()
-	second.await("alone", func(s *vip.Status) bool { return s.Nodes[1].Unheard })
+	second.await("alone", func(s *controlplane.Status) bool { return s.Nodes[1].Unreachable })
 	client.ns.Down(t, "eth0") // it forgets its neighbours, and the other node must stand in
 	client.ns.Up(t, "eth0")
 	client.ns.AddAddr(t, "eth0", netip.MustParsePrefix("2001:db8::101/64"))
@@ -80,7 +80,7 @@ func TestProcessIsKilled(t *testing.T) {
 		return nil
 	})
 	first.start(first.cfg)
-	first.await("back", func(s *vip.Status) bool { return s.Nodes[0].Serves && s.Successors() == 1 })
+	first.await("back", func(s *controlplane.Status) bool { return s.Nodes[0].Serving && s.Backups() == 1 })
 	for what, conn := range watches {
 		_ = conn.SetDeadline(time.Now().Add(100 * time.Millisecond))
 		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -106,13 +106,13 @@ func TestFirewallIsReloaded(t *testing.T) {
 func TestBridge(t *testing.T) {
 	t.Parallel()
 	if _, err := os.Stat("/proc/sys/net/bridge"); err != nil {
-		netnstest.Skip(t, "the kernel has no br_netfilter")
+		netns.Skip(t, "the kernel has no br_netfilter")
 	}
 	l := newLAN(t)
 	l.cfg.Addresses = addresses[:1]
 	all := l.machines(11, 12)
-	owner, host, guest := all[0], all[1], &machine{lan: l, name: "guest", ns: netnstest.New(t)}
-	netnstest.Veth(t, host.ns, "tap0", guest.ns, "eth0")
+	owner, host, guest := all[0], all[1], &machine{lan: l, name: "guest", ns: netns.New(t)}
+	netns.Veth(t, host.ns, "tap0", guest.ns, "eth0")
 	guest.ns.AddAddr(t, "eth0", netip.MustParsePrefix("192.0.2.77/24"))
 	host.ns.DelAddr(t, "eth0", netip.MustParsePrefix("192.0.2.12/24"))
 	host.ns.Bridge(t, "br0", "eth0", "tap0")
@@ -122,7 +122,7 @@ func TestBridge(t *testing.T) {
 	owner.start(l.cfg)
 	reaches(owner, guest)
 	host.start(l.cfg)
-	netnstest.Eventually(t, func() error {
+	netns.Eventually(t, func() error {
 		if !strings.Contains(host.ns.NFT(t, "list ruleset"), "dnat") {
 			return errors.New("the host has no rules")
 		}
@@ -160,11 +160,11 @@ func TestMistakes(t *testing.T) {
 	stranger.start(cfg)
 	stranger.complains("with another key")
 	reaches(node, client, stranger)
-	node.await("undisturbed", func(s *vip.Status) bool { return len(s.Nodes) == 1 && s.Nodes[0].Serves && s.Problem() == "" })
+	node.await("undisturbed", func(s *controlplane.Status) bool { return len(s.Nodes) == 1 && s.Nodes[0].Serving && s.Problem() == "" })
 	if err := os.Rename(l.key("right"), cfg.KeyFile); err != nil {
 		t.Fatal(err)
 	}
-	node.await("joined", func(s *vip.Status) bool { return s.Nodes[0].Serves && s.Successors() == 1 })
+	node.await("joined", func(s *controlplane.Status) bool { return s.Nodes[0].Serving && s.Backups() == 1 })
 }
 
 func TestBGP(t *testing.T) {
@@ -173,8 +173,8 @@ func TestBGP(t *testing.T) {
 	all := l.machines(11, 12, 1)
 	nodes, router := all[:2], all[2]
 	l.cfg.Addresses = []netip.Addr{netip.MustParseAddr("203.0.113.9")}
-	l.cfg.Routers, l.cfg.MyASN, l.cfg.PeerASN, l.cfg.HoldTime = []netip.Addr{netip.MustParseAddr("192.0.2.1")}, 64512, 64600, vip.DefaultHoldTime
-	bird := routertest.StartBIRD(t, router.ns, `router id 192.0.2.1;
+	l.cfg.Routers, l.cfg.MyASN, l.cfg.PeerASN, l.cfg.HoldTime = []netip.Addr{netip.MustParseAddr("192.0.2.1")}, 64512, 64600, controlplane.DefaultHoldTime
+	bird := testrouter.StartBIRD(t, router.ns, `router id 192.0.2.1;
 		protocol device {}
 		protocol kernel { ipv4 { export all; }; merge paths; }
 		template bgp node { local as 64600; passive; ipv4 { import all; export none; }; }
@@ -182,7 +182,7 @@ func TestBGP(t *testing.T) {
 		protocol bgp from node { neighbor 192.0.2.12 as 64512; }`)
 	paths := func(want int) {
 		t.Helper()
-		routertest.Await(t, "the paths", func() bool { return strings.Count(bird.Show("show", "route"), "via ") == want })
+		testrouter.Await(t, "the paths", func() bool { return strings.Count(bird.Show("show", "route"), "via ") == want })
 	}
 	for _, n := range nodes {
 		n.ns.AddRoute(t, "eth0", netip.MustParsePrefix("0.0.0.0/0"), l.cfg.Routers[0])
@@ -203,19 +203,19 @@ func TestFollow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
-		ask := func() (vip.Status, error) {
+		ask := func() (controlplane.Status, error) {
 			if since := time.Since(begun); since < 2*time.Second || since > time.Minute {
-				return vip.Status{}, errors.New("refused")
+				return controlplane.Status{}, errors.New("refused")
 			}
-			return vip.Status{Addresses: addresses, Nodes: []vip.Node{{Serves: true}}}, nil
+			return controlplane.Status{Addresses: addresses, Nodes: []controlplane.Node{{Serving: true}}}, nil
 		}
 		var story []string
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		_ = follow(ctx, ask, func(s *vip.Status) {
+		_ = follow(ctx, ask, func(s *controlplane.Status) {
 			what := "nothing"
 			if s != nil && slices.Equal(s.Addresses, addresses) {
-				what = map[bool]string{true: "serves", false: s.Problem()}[s.Nodes[0].Serves]
+				what = map[bool]string{true: "serves", false: s.Problem()}[s.Nodes[0].Serving]
 			}
 			story = append(story, time.Since(begun).String()+" "+what)
 		})

@@ -4,14 +4,14 @@
 //
 // It is a planner: a snapshot goes in, a plan comes out. Things that change too
 // fast for the API server are not here: which nodes are alive, which interfaces are
-// up, and which node owns an address. core/ownership combines them with the plan.
+// up, and which node owns an address. core/election combines them with the plan.
 //
-//	lb.Snapshot --announce.Plan--> Group: key, addresses, candidates --> core/ownership
+//	model.Snapshot --announce.Plan--> Group: key, addresses, candidates --> core/election
 //	                          \--> Verdict(protocol, service), Explain(protocol, service, node)
 //
 // Announcements with BGP need no owner. This part of the plan is for one node only:
 //
-//	lb.Snapshot --announce.Plan--> Announcement: address, advertisement --> core/bgp
+//	model.Snapshot --announce.Plan--> Announcement: address, advertisement --> core/bgp
 package announce
 
 import (
@@ -19,14 +19,14 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Result is a plan.
 type Result struct {
 	// Self is the node that the plan is for. The part for ARP and NDP is the same
 	// for every node, because each must know which nodes can take over.
-	Self lb.NodeName
+	Self model.NodeName
 
 	// Groups are the addresses to announce with ARP and NDP, sorted by Key. A group
 	// may have no candidate.
@@ -36,9 +36,9 @@ type Result struct {
 	// Services.
 	BGP []Announcement
 
-	snapshot  *lb.Snapshot
+	snapshot  *model.Snapshot
 	services  []serviceView // parallel to snapshot.Services
-	byKey     map[lb.ServiceKey]int
+	byKey     map[model.ServiceKey]int
 	selection *selection
 	// users lists the Services of each address. The first one decides how the address is
 	// announced.
@@ -54,14 +54,14 @@ type Group struct {
 	// Addresses are the addresses that an L2Advertisement covers, sorted.
 	Addresses []netip.Addr
 	// Services are the Services that use the addresses, oldest first.
-	Services []lb.ServiceKey
+	Services []model.ServiceKey
 	// IDs are the IDs of these Services, in the same order.
 	IDs []uint64
 	// Tentative are the addresses that were never announced for one of the Services.
 	Tentative []netip.Addr
 	// Owner is the node that the Services name as their owner; empty: they name none. It counts if the speakers know
 	// nothing better, as when all of them have restarted.
-	Owner lb.NodeName
+	Owner model.NodeName
 	// Candidates are the nodes that may own the group, sorted by name. Groups may
 	// share this slice: do not change it.
 	Candidates []Candidate
@@ -77,14 +77,14 @@ type Group struct {
 	Covers [][]Candidate
 	// Move is the last request to move the group to a certain node; zero: none, or not
 	// from all namespaces that have Services in the group.
-	Move lb.Move
-	// Wake means that a Service asks to wake its clients when the owner dies.
-	Wake bool `json:",omitempty"`
+	Move model.Move
+	// ResetConnections means that a Service asks to wake its clients when the owner dies.
+	ResetConnections bool `json:",omitempty"`
 }
 
 // Candidate is a node that may own a group, according to the API server.
 type Candidate struct {
-	Node lb.NodeName
+	Node model.NodeName
 	// Score is the sum of the weights of the preferredNodeSelectors that match the
 	// node. The highest score is preferred.
 	Score int
@@ -93,19 +93,19 @@ type Candidate struct {
 }
 
 // Candidate finds a node among the group's candidates.
-func (g *Group) Candidate(node lb.NodeName) (Candidate, bool) { return find(g.Candidates, node) }
+func (g *Group) Candidate(node model.NodeName) (Candidate, bool) { return find(g.Candidates, node) }
 
 // CandidateFor finds a node among those that may answer for the i-th address. Its
 // Interfaces are those for this address.
-func (g *Group) CandidateFor(i int, node lb.NodeName) (Candidate, bool) {
+func (g *Group) CandidateFor(i int, node model.NodeName) (Candidate, bool) {
 	if g.Covers == nil {
 		return g.Candidate(node)
 	}
 	return find(g.Covers[i], node)
 }
 
-func find(sorted []Candidate, node lb.NodeName) (Candidate, bool) {
-	i, ok := slices.BinarySearchFunc(sorted, node, func(c Candidate, n lb.NodeName) int {
+func find(sorted []Candidate, node model.NodeName) (Candidate, bool) {
+	i, ok := slices.BinarySearchFunc(sorted, node, func(c Candidate, n model.NodeName) int {
 		return cmp.Compare(c.Node, n)
 	})
 	if !ok {
@@ -114,16 +114,16 @@ func find(sorted []Candidate, node lb.NodeName) (Candidate, bool) {
 	return sorted[i], true
 }
 
-// Differences compares the groups of two plans. It compares a list of candidates that many groups share only once.
-type Differences struct{ same map[[2]*Candidate]bool }
+// GroupComparer compares the groups of two plans. It compares a list of candidates that many groups share only once.
+type GroupComparer struct{ same map[[2]*Candidate]bool }
 
-// Any reports whether two groups differ in anything that bears on their owner.
-func (d *Differences) Any(a, b *Group) bool {
-	return a.Key != b.Key || a.Owner != b.Owner || a.Move != b.Move || a.Wake != b.Wake || !slices.Equal(a.Addresses, b.Addresses) || !slices.Equal(a.IDs, b.IDs) ||
+// Differ reports whether two groups differ in anything that bears on their owner.
+func (d *GroupComparer) Differ(a, b *Group) bool {
+	return a.Key != b.Key || a.Owner != b.Owner || a.Move != b.Move || a.ResetConnections != b.ResetConnections || !slices.Equal(a.Addresses, b.Addresses) || !slices.Equal(a.IDs, b.IDs) ||
 		!slices.Equal(a.Tentative, b.Tentative) || !d.equal(a.Candidates, b.Candidates) || !slices.EqualFunc(a.Covers, b.Covers, d.equal)
 }
 
-func (d *Differences) equal(a, b []Candidate) bool {
+func (d *GroupComparer) equal(a, b []Candidate) bool {
 	if len(a) != len(b) || len(a) == 0 {
 		return len(a) == len(b)
 	}
@@ -149,7 +149,7 @@ func (g *Group) Has(ip netip.Addr) bool {
 
 // Group finds the group of a Service. A Service has no group if no advertisement
 // covers one of its addresses.
-func (r *Result) Group(key lb.ServiceKey) (*Group, bool) {
+func (r *Result) Group(key model.ServiceKey) (*Group, bool) {
 	i, ok := r.byKey[key]
 	if !ok || r.services[i].group < 0 {
 		return nil, false

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -15,7 +15,7 @@ import (
 // advertisement. An address that several advertisements or Services name has
 // several.
 type Announcement struct {
-	Service lb.ServiceKey
+	Service model.ServiceKey
 	Address netip.Addr
 	// Advertisement is an index in the snapshot's BGPAdvertisements.
 	Advertisement int
@@ -63,14 +63,14 @@ func (r *Result) planBGP() {
 
 // sharersServe reports whether the node can serve all Services that share an address.
 // Routers send the traffic of all to the same nodes.
-func (r *Result) sharersServe(ip netip.Addr, node lb.NodeName) bool {
+func (r *Result) sharersServe(ip netip.Addr, node model.NodeName) bool {
 	svc, _ := r.decidesWhere(r.users[ip])
 	return svc == nil || servesOn(svc, node)
 }
 
 // bgpAdsFor lists the advertisements that cover an address, and select the node; a nil
 // node stands for any. The first of the Services that have the address decides for all.
-func (r *Result) bgpAdsFor(ip netip.Addr, node *lb.Node) []int {
+func (r *Result) bgpAdsFor(ip netip.Addr, node *model.Node) []int {
 	svc := &r.snapshot.Services[r.users[ip][0]]
 	var out []int
 	pools := r.selection.poolsOf(ip, svc)
@@ -84,8 +84,8 @@ func (r *Result) bgpAdsFor(ip netip.Addr, node *lb.Node) []int {
 }
 
 // usable finds a node that may announce addresses, or says why it may not.
-func (r *Result) usable(name lb.NodeName) (*lb.Node, reason.Reason) {
-	at, ok := slices.BinarySearchFunc(r.snapshot.Nodes, name, func(n lb.Node, want lb.NodeName) int { return cmp.Compare(n.Name, want) })
+func (r *Result) usable(name model.NodeName) (*model.Node, reason.Reason) {
+	at, ok := slices.BinarySearchFunc(r.snapshot.Nodes, name, func(n model.Node, want model.NodeName) int { return cmp.Compare(n.Name, want) })
 	switch {
 	case !ok:
 		return nil, reason.New(reason.NodeNotSelected, "node %q does not exist", name)
@@ -98,14 +98,14 @@ func (r *Result) usable(name lb.NodeName) (*lb.Node, reason.Reason) {
 }
 
 // servesOn reports whether traffic for the Service may be sent to the node.
-func servesOn(svc *lb.Service, node lb.NodeName) bool {
+func servesOn(svc *model.Service, node model.NodeName) bool {
 	if svc.Local {
 		return endpointsOn(svc, node) > 0
 	}
 	return serves(svc)
 }
 
-func endpointsOn(svc *lb.Service, node lb.NodeName) int {
+func endpointsOn(svc *model.Service, node model.NodeName) int {
 	for _, e := range svc.Endpoints {
 		if e.Node == node {
 			return e.Count
@@ -116,7 +116,7 @@ func endpointsOn(svc *lb.Service, node lb.NodeName) int {
 
 // CoveredByBGP reports whether a BGPAdvertisement covers an address of the
 // Service, whichever nodes it selects.
-func (r *Result) CoveredByBGP(key lb.ServiceKey) bool {
+func (r *Result) CoveredByBGP(key model.ServiceKey) bool {
 	i, ok := r.byKey[key]
 	if !ok || len(r.snapshot.BGPAdvertisements) == 0 {
 		return false
@@ -127,7 +127,7 @@ func (r *Result) CoveredByBGP(key lb.ServiceKey) bool {
 
 // bgpAdsOf returns the advertisements that cover any address of a Service, and select the
 // node.
-func (r *Result) bgpAdsOf(svc *lb.Service, node *lb.Node) []int {
+func (r *Result) bgpAdsOf(svc *model.Service, node *model.Node) []int {
 	var ads []int
 	for _, ip := range svc.Assigned {
 		ads = append(ads, r.bgpAdsFor(ip, node)...)
@@ -137,7 +137,7 @@ func (r *Result) bgpAdsOf(svc *lb.Service, node *lb.Node) []int {
 
 // hasPeer reports whether the node has a session that one of the
 // advertisements is for.
-func (r *Result) hasPeer(ads []int, node *lb.Node) bool {
+func (r *Result) hasPeer(ads []int, node *model.Node) bool {
 	for p := range r.snapshot.Peers {
 		if peer := &r.snapshot.Peers[p]; peer.Selects(node) && r.isFor(ads, peer) {
 			return true
@@ -147,7 +147,7 @@ func (r *Result) hasPeer(ads []int, node *lb.Node) bool {
 }
 
 // isFor reports whether one of the advertisements is for a peer.
-func (r *Result) isFor(ads []int, peer *lb.Peer) bool {
+func (r *Result) isFor(ads []int, peer *model.Peer) bool {
 	return slices.ContainsFunc(ads, func(a int) bool {
 		to := r.snapshot.BGPAdvertisements[a].Peers
 		return len(to) == 0 || slices.Contains(to, peer.Name)

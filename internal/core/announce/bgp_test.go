@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -17,11 +17,11 @@ import (
 // after the other.
 func TestExplainBGP(t *testing.T) {
 	t.Parallel()
-	s := lb.Snapshot{
-		Nodes: []lb.Node{{Name: "n1"}, {Name: "n2"}},
-		Pools: []lb.Pool{parsePool("p", []string{"192.0.2.0-192.0.2.9"})},
-		Services: []lb.Service{{
-			Key: lb.ServiceKey{Namespace: "shop", Name: "web"}, Assigned: []netip.Addr{netip.MustParseAddr("192.0.2.1")}, Local: true,
+	s := model.Snapshot{
+		Nodes: []model.Node{{Name: "n1"}, {Name: "n2"}},
+		Pools: []model.Pool{parsePool("p", []string{"192.0.2.0-192.0.2.9"})},
+		Services: []model.Service{{
+			Key: model.ServiceKey{Namespace: "shop", Name: "web"}, Assigned: []netip.Addr{netip.MustParseAddr("192.0.2.1")}, Local: true,
 		}},
 	}
 	web := &s.Services[0]
@@ -30,10 +30,12 @@ func TestExplainBGP(t *testing.T) {
 		want reason.Code
 	}{
 		{func() {}, reason.NodeNotSelected},
-		{func() { s.BGPAdvertisements = []lb.BGPAdvertisement{{Name: "ad", Scope: lb.Scope{AllPools: true}}} }, reason.NodeNoPeer},
-		{func() { s.Peers = []lb.Peer{{Name: "tor"}} }, reason.NoEndpoints},
-		{func() { web.Endpoints = []lb.NodeEndpoints{{Node: "n2", Count: 1}} }, reason.NodeNoEndpoint},
-		{func() { web.Endpoints = []lb.NodeEndpoints{{Node: "n1", Count: 1}} }, ""},
+		{func() {
+			s.BGPAdvertisements = []model.BGPAdvertisement{{Name: "ad", Scope: model.Scope{AllPools: true}}}
+		}, reason.NodeNoPeer},
+		{func() { s.Peers = []model.Peer{{Name: "tor"}} }, reason.NoEndpoints},
+		{func() { web.Endpoints = []model.NodeEndpoints{{Node: "n2", Count: 1}} }, reason.NodeNoEndpoint},
+		{func() { web.Endpoints = []model.NodeEndpoints{{Node: "n1", Count: 1}} }, ""},
 		{func() { web.Endpoints, web.Local = nil, false }, reason.NoEndpoints},
 		{func() { web.Everywhere = true }, ""},
 		{func() { s.Nodes[0].Excluded = true }, reason.NodeExcluded},
@@ -51,15 +53,15 @@ func TestExplainBGP(t *testing.T) {
 // announced in another way than the others, but goes on if they have no endpoints.
 func TestChangedSharer(t *testing.T) {
 	t.Parallel()
-	service := func(name, terms string, labels map[string]string) lb.Service {
-		return lb.Service{
-			Key: lb.ServiceKey{Namespace: "shop", Name: name}, Assigned: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
-			SharingKey: "k", SharingTerms: terms, Labels: labels, Endpoints: []lb.NodeEndpoints{{Node: "n1", Count: 1}},
+	service := func(name, terms string, labels map[string]string) model.Service {
+		return model.Service{
+			Key: model.ServiceKey{Namespace: "shop", Name: name}, Assigned: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
+			SharingKey: "k", SharingTerms: terms, Labels: labels, Endpoints: []model.NodeEndpoints{{Node: "n1", Count: 1}},
 		}
 	}
-	selects := func(name, value string) lb.BGPAdvertisement {
-		only := lb.Selector{Requirements: []lb.Requirement{{Key: "app", Op: lb.In, Values: []string{value}}}}
-		return lb.BGPAdvertisement{Name: name, Scope: lb.Scope{AllPools: true, ServiceSelectors: []lb.Selector{only}}}
+	selects := func(name, value string) model.BGPAdvertisement {
+		only := model.Selector{Requirements: []model.Requirement{{Key: "app", Op: model.In, Values: []string{value}}}}
+		return model.BGPAdvertisement{Name: name, Scope: model.Scope{AllPools: true, ServiceSelectors: []model.Selector{only}}}
 	}
 	for name, tt := range map[string]struct {
 		label string // of the Service that has changed
@@ -72,11 +74,11 @@ func TestChangedSharer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := lb.Snapshot{
-				Nodes:             []lb.Node{{Name: "n1"}},
-				Pools:             []lb.Pool{parsePool("p", []string{"192.0.2.0-192.0.2.9"})},
-				Services:          []lb.Service{service("web", "", map[string]string{"app": "web"}), service("changed", "other terms", map[string]string{"app": tt.label})},
-				BGPAdvertisements: []lb.BGPAdvertisement{selects("for-other", "other"), selects("for-web", "web")},
+			s := model.Snapshot{
+				Nodes:             []model.Node{{Name: "n1"}},
+				Pools:             []model.Pool{parsePool("p", []string{"192.0.2.0-192.0.2.9"})},
+				Services:          []model.Service{service("web", "", map[string]string{"app": "web"}), service("changed", "other terms", map[string]string{"app": tt.label})},
+				BGPAdvertisements: []model.BGPAdvertisement{selects("for-other", "other"), selects("for-web", "web")},
 			}
 			if tt.idle {
 				s.Services[0].Endpoints = nil

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -17,12 +17,12 @@ const maxListed = 5
 
 // Verdict says why no node can announce a Service with a protocol, according to the API
 // server. The zero Reason means that some node can.
-func (r *Result) Verdict(protocol string, key lb.ServiceKey) reason.Reason {
+func (r *Result) Verdict(protocol string, key model.ServiceKey) reason.Reason {
 	return r.verdict(protocol, key, protocol == ProtocolL2)
 }
 
 // verdict asks only a few nodes if it is known that the others would say no, too.
-func (r *Result) verdict(protocol string, key lb.ServiceKey, known bool) reason.Reason {
+func (r *Result) verdict(protocol string, key model.ServiceKey, known bool) reason.Reason {
 	i, ok := r.byKey[key]
 	if !ok {
 		return reason.Reason{}
@@ -60,7 +60,7 @@ func (r *Result) verdict(protocol string, key lb.ServiceKey, known bool) reason.
 }
 
 // notCovered explains a Service none of whose addresses is covered.
-func (r *Result) notCovered(by string, svc *lb.Service) reason.Reason {
+func (r *Result) notCovered(by string, svc *model.Service) reason.Reason {
 	var texts []string
 	for _, ip := range svc.Assigned {
 		if pools := r.selection.poolsOf(ip, svc); len(pools) > 0 {
@@ -74,7 +74,7 @@ func (r *Result) notCovered(by string, svc *lb.Service) reason.Reason {
 
 // Explain says why a node cannot announce a Service with a protocol. The zero Reason means
 // that it can, as far as the API server knows.
-func (r *Result) Explain(protocol string, key lb.ServiceKey, name lb.NodeName) reason.Reason {
+func (r *Result) Explain(protocol string, key model.ServiceKey, name model.NodeName) reason.Reason {
 	i, ok := r.byKey[key]
 	if !ok {
 		return reason.Reason{}

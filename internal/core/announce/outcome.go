@@ -9,26 +9,26 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
 // AnnouncingText says that a node announces a Service.
-func AnnouncingText(node lb.NodeName, protocol string) string {
+func AnnouncingText(node model.NodeName, protocol string) string {
 	return fmt.Sprintf("announcing from node %q with protocol %q", node, protocol)
 }
 
 // NodeText names a node that a speaker has found with one of its addresses.
-func NodeText(node lb.NodeName) string { return fmt.Sprintf("node %q of this cluster", node) }
+func NodeText(node model.NodeName) string { return fmt.Sprintf("node %q of this cluster", node) }
 
 // announcer returns the node that a text of Outcome names as the one that announces with a protocol, or the empty name.
-func announcer(text, protocol string) lb.NodeName {
+func announcer(text, protocol string) model.NodeName {
 	_, rest, _ := strings.Cut(text, `"`)
 	name, _, _ := strings.Cut(rest, `"`)
 	if !strings.HasPrefix(text, "announcing from node ") || !strings.HasPrefix(rest[len(name):], `" with protocol "`+protocol+`"`) {
 		return ""
 	}
-	return lb.NodeName(name)
+	return model.NodeName(name)
 }
 
 // Announces reports whether the text of an Outcome names a node that announces the Service, or some of its addresses.
@@ -38,7 +38,7 @@ func Announces(text string) bool { return strings.HasPrefix(text, "announcing fr
 const lastText = `" answered last`
 
 // withLast makes a text name the node that has answered last, if there is one. When all speakers start at once, they know nothing else.
-func withLast(why reason.Reason, last lb.NodeName) reason.Reason {
+func withLast(why reason.Reason, last model.NodeName) reason.Reason {
 	if last != "" {
 		why.Text += "; " + LastText(last)
 	}
@@ -46,21 +46,21 @@ func withLast(why reason.Reason, last lb.NodeName) reason.Reason {
 }
 
 // LastText is the shortest text that has this node as its LastOwner.
-func LastText(last lb.NodeName) string { return `node "` + string(last) + lastText }
+func LastText(last model.NodeName) string { return `node "` + string(last) + lastText }
 
 // LastOwner is the node that answers with ARP and NDP, or else the node that answered before nobody did. Clients still send to that node.
-func LastOwner(text string) lb.NodeName {
+func LastOwner(text string) model.NodeName {
 	if before, _, found := strings.Cut(text, lastText); found {
-		return lb.NodeName(before[strings.LastIndex(before, `"`)+1:])
+		return model.NodeName(before[strings.LastIndex(before, `"`)+1:])
 	}
 	return announcer(text, ProtocolL2)
 }
 
 const (
-	// Settle is how long it must stay true that nobody announces a Service, or that several nodes do. All this follows from what
+	// Debounce is how long it must stay true that nobody announces a Service, or that several nodes do. All this follows from what
 	// speakers do not say. While a Service comes up, or an address moves, it is true for a moment: a new address is probed for
 	// 1.2 s, and its owner reports it a second later.
-	Settle = 5 * time.Second
+	Debounce = 5 * time.Second
 	// objection is how long speakers have to say that the routes of a Service wait.
 	objection = 2 * time.Second
 )
@@ -69,37 +69,37 @@ const (
 type Outcomes struct {
 	*Result
 	all      *Reports
-	paths    map[lb.ServiceKey][]Path
-	standIns map[lb.NodeName]lb.NodeName
+	paths    map[model.ServiceKey][]Path
+	standIns map[model.NodeName]model.NodeName
 }
 
 // Outcomes adds reports to the plan. They must not change afterwards.
 func (r *Result) Outcomes(all *Reports) *Outcomes {
-	return &Outcomes{r, all, r.Paths(all), all.StandIns()}
+	return &Outcomes{r, all, r.Paths(all), all.Proxies()}
 }
 
 // Outcome says who announces a Service, or why nobody does, and how long that must stay so before it is certain. What a speaker
 // has said is certain at once. What follows from silence, or from two speakers that contradict each other, may pass in a moment.
 //
 // said is the text of the last Outcome.
-func (r *Outcomes) Outcome(key lb.ServiceKey, said string) (why reason.Reason, after time.Duration) {
+func (r *Outcomes) Outcome(key model.ServiceKey, said string) (why reason.Reason, after time.Duration) {
 	all := r.all
 	owners, last := all.current(key), LastOwner(said)
 	// First, because each of several nodes that answer may report the others as a conflict.
-	switch answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Silent }); {
+	switch answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Suppressed }); {
 	case len(answering) > 1:
 		why = several(answering, all)
 		if dark := r.dark(key, true); dark.Code != "" {
 			why = reason.New(dark.Code, "%s; %s", why.Text, dark.Text)
 		}
-		return why, Settle
+		return why, Debounce
 	case len(answering) == 1:
 		owners, last = answering, answering[0].Node // the others have found this node on the network
 	case r.standIns[announcer(said, ProtocolL2)] != "" && r.Verdict(ProtocolL2, key).Code == "":
 		owners = []Report{{Node: last}} // the node still has the address
 	}
 	for _, o := range owners {
-		if o.Silent && !strings.Contains(o.Problem.Text, NodeText(last)) {
+		if o.Suppressed && !strings.Contains(o.Problem.Text, NodeText(last)) {
 			last = "" // it is not known to have the address
 		}
 		if o.Problem.Code != "" {
@@ -108,19 +108,19 @@ func (r *Outcomes) Outcome(key lb.ServiceKey, said string) (why reason.Reason, a
 	}
 	if len(owners) > 0 {
 		if why := r.unserved(key, owners[0].Node); why.Code != "" {
-			return withLast(why, last), Settle // the address may be on its way to another node
+			return withLast(why, last), Debounce // the address may be on its way to another node
 		}
 		text := AnnouncingText(owners[0].Node, ProtocolL2)
 		if dark := r.dark(key, true); dark.Code != "" {
-			return reason.New(dark.Code, "%s; %s", text, dark.Text), Settle
+			return reason.New(dark.Code, "%s; %s", text, dark.Text), Debounce
 		}
-		if other := all.Estranged(owners[0].Node); other != "" {
-			return reason.New(reason.Announcing, "%s; but its speaker and that of node %q do not hear each other: %s", text, other, all.OpenPort(other)), Settle
+		if other := all.PartitionedPeer(owners[0].Node); other != "" {
+			return reason.New(reason.Announcing, "%s; but its speaker and that of node %q do not hear each other: %s", text, other, all.OpenPortHint(other)), Debounce
 		}
 		return reason.New(reason.Announcing, "%s", text), 0
 	}
 	if !r.CoveredByBGP(key) {
-		return r.nobodyAnswers(key, last), Settle
+		return r.nobodyAnswers(key, last), Debounce
 	}
 	why, after = r.routed(key, announcer(said, ProtocolBGP))
 	if g, l2 := r.Group(key); l2 && len(g.Candidates) > 0 {
@@ -131,7 +131,7 @@ func (r *Outcomes) Outcome(key lb.ServiceKey, said string) (why reason.Reason, a
 
 // routed is the Outcome of a Service that no node answers for. Any number of nodes may announce it with BGP, and one is named: the
 // one that was named last, as long as that is true.
-func (r *Outcomes) routed(key lb.ServiceKey, last lb.NodeName) (why reason.Reason, after time.Duration) {
+func (r *Outcomes) routed(key model.ServiceKey, last model.NodeName) (why reason.Reason, after time.Duration) {
 	paths := r.paths[key]
 	one := PathOf(paths, last)
 	for i := 0; i < len(paths) && (one == nil || !one.Announces()); i++ {
@@ -140,16 +140,16 @@ func (r *Outcomes) routed(key lb.ServiceKey, last lb.NodeName) (why reason.Reaso
 		}
 	}
 	if one == nil || !one.Announces() {
-		return r.nobodyRoutes(key), Settle
+		return r.nobodyRoutes(key), Debounce
 	}
 	text := AnnouncingText(one.Node, ProtocolBGP)
 	if dark := r.dark(key, false); dark.Code != "" {
-		return reason.New(dark.Code, "%s; %s", text, dark.Text), Settle
+		return reason.New(dark.Code, "%s; %s", text, dark.Text), Debounce
 	}
 	switch g, l2 := r.Group(key); {
 	case last != "":
 	case l2 && len(g.Candidates) > 0: // its owner may be about to report
-		after = Settle
+		after = Debounce
 	default:
 		after = objection
 	}
@@ -157,28 +157,28 @@ func (r *Outcomes) routed(key lb.ServiceKey, last lb.NodeName) (why reason.Reaso
 }
 
 // heard reports whether a node has a speaker that is likely to know the newest Services.
-func (r *Outcomes) heard(node lb.NodeName) bool {
+func (r *Outcomes) heard(node model.NodeName) bool {
 	s := r.all.Speakers[node]
-	return s != nil && !s.Lost
+	return s != nil && !s.KubeletLost
 }
 
 // uncarried returns the addresses of a Service that a BGPAdvertisement covers, and that a path does not carry.
-func (r *Result) uncarried(key lb.ServiceKey, p *Path) []netip.Addr {
+func (r *Result) uncarried(key model.ServiceKey, p *Path) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(r.snapshot.Services[r.byKey[key]].Assigned), func(ip netip.Addr) bool {
-		return p.Carried[lb.FamilyOf(ip)] || len(r.bgpAdsFor(ip, nil)) == 0
+		return p.Carried[model.FamilyOf(ip)] || len(r.bgpAdsFor(ip, nil)) == 0
 	})
 }
 
 // unserved says that a Service cannot be reached although a node answers for its
 // address: it has no Pod there, and externalTrafficPolicy Local. The node was chosen for
 // others that share the address, and have other Pods.
-func (r *Result) unserved(key lb.ServiceKey, node lb.NodeName) reason.Reason {
+func (r *Result) unserved(key model.ServiceKey, node model.NodeName) reason.Reason {
 	i, ok := r.byKey[key]
 	if !ok {
 		return reason.Reason{}
 	}
 	svc := &r.snapshot.Services[i]
-	if !svc.Local || slices.ContainsFunc(svc.Endpoints, func(e lb.NodeEndpoints) bool { return e.Node == node && e.Count+e.Draining > 0 }) {
+	if !svc.Local || slices.ContainsFunc(svc.Endpoints, func(e model.NodeEndpoints) bool { return e.Node == node && e.Count+e.Draining > 0 }) {
 		return reason.Reason{}
 	}
 	return reason.New(reason.NoEndpoints, "node %q answers for %s, but has no serving endpoint of this Service, which externalTrafficPolicy Local asks for; "+
@@ -193,16 +193,16 @@ func several(owners []Report, all *Reports) reason.Reason {
 	}
 	slices.Sort(names)
 	return reason.New(reason.Announcing, "announcing from nodes %s with protocol %q: their speakers do not hear each other: %s",
-		strings.Join(names, " and "), ProtocolL2, all.OpenPort(owners[0].Node))
+		strings.Join(names, " and "), ProtocolL2, all.OpenPortHint(owners[0].Node))
 }
 
 // dark says why clients do not reach an address of a Service, although a node announces the Service. answered means that a node answers
 // for its group.
-func (r *Outcomes) dark(key lb.ServiceKey, answered bool) reason.Reason {
+func (r *Outcomes) dark(key model.ServiceKey, answered bool) reason.Reason {
 	group, l2 := r.Group(key)
 	paths, svc := r.paths[key], &r.snapshot.Services[r.byKey[key]]
 	for _, ip := range svc.Assigned {
-		family, covered := lb.FamilyOf(ip), l2 && group.Has(ip)
+		family, covered := model.FamilyOf(ip), l2 && group.Has(ip)
 		carries := slices.IndexFunc(paths, func(p Path) bool { return p.Carried[family] })
 		switch {
 		case svc.Unserved[family]:
@@ -229,7 +229,7 @@ func (r *Outcomes) dark(key lb.ServiceKey, answered bool) reason.Reason {
 }
 
 // nobodyAnswers says why no node answers for a Service.
-func (r *Outcomes) nobodyAnswers(key lb.ServiceKey, last lb.NodeName) reason.Reason {
+func (r *Outcomes) nobodyAnswers(key model.ServiceKey, last model.NodeName) reason.Reason {
 	group, ok := r.Group(key)
 	if why := r.Verdict(ProtocolL2, key); why.Code != "" || !ok {
 		return why
@@ -240,7 +240,7 @@ func (r *Outcomes) nobodyAnswers(key lb.ServiceKey, last lb.NodeName) reason.Rea
 		code = reason.NoCandidate
 	}
 	for _, c := range group.Candidates[:min(len(group.Candidates), maxListed)] {
-		texts = append(texts, group.Idle(c.Node, r.all.Speakers[c.Node]).Text)
+		texts = append(texts, group.IdleReason(c.Node, r.all.Speakers[c.Node]).Text)
 	}
 	nodes := perNode(texts, len(group.Candidates))
 	if last != "" {
@@ -249,9 +249,9 @@ func (r *Outcomes) nobodyAnswers(key lb.ServiceKey, last lb.NodeName) reason.Rea
 	return reason.New(code, "nobody answers for %s yet; %s", list(group.Addresses), nodes)
 }
 
-// Idle says why a candidate does not answer while nobody does. A nil speaker is one
+// IdleReason says why a candidate does not answer while nobody does. A nil speaker is one
 // that does not run.
-func (g *Group) Idle(node lb.NodeName, s *Speaker) reason.Reason {
+func (g *Group) IdleReason(node model.NodeName, s *Speaker) reason.Reason {
 	if s == nil {
 		return reason.New(reason.NodeNotAlive, "no speaker on node %q is heard", node)
 	}
@@ -275,7 +275,7 @@ func (g *Group) Idle(node lb.NodeName, s *Speaker) reason.Reason {
 }
 
 // nobodyRoutes says why no router has routes of a Service.
-func (r *Outcomes) nobodyRoutes(key lb.ServiceKey) reason.Reason {
+func (r *Outcomes) nobodyRoutes(key model.ServiceKey) reason.Reason {
 	paths := r.paths[key]
 	if len(paths) == 0 {
 		return r.verdict(ProtocolBGP, key, true)

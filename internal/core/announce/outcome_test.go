@@ -14,19 +14,19 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
 // speakers makes reports from "node: unreachable nodes"; a node with an exclamation mark is one whose kubelet is silent.
-func speakers(lines ...string) map[lb.NodeName]*announce.Speaker {
-	out := map[lb.NodeName]*announce.Speaker{}
+func speakers(lines ...string) map[model.NodeName]*announce.Speaker {
+	out := map[model.NodeName]*announce.Speaker{}
 	for _, line := range lines {
 		name, rest, _ := strings.Cut(line, ":")
 		name, lost := strings.CutSuffix(name, "!")
-		s := &announce.Speaker{Node: lb.NodeName(name), Lost: lost}
+		s := &announce.Speaker{Node: model.NodeName(name), KubeletLost: lost}
 		for _, n := range strings.Fields(rest) {
-			s.Unreachable = append(s.Unreachable, lb.NodeName(n))
+			s.Unreachable = append(s.Unreachable, model.NodeName(n))
 		}
 		out[s.Node] = s
 	}
@@ -38,22 +38,22 @@ func TestDead(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		speakers []string
-		want     []lb.NodeName
+		want     []model.NodeName
 	}{
 		{"all hear each other", []string{"a:", "b:", "c:"}, nil},
 		{"one node", []string{"a:"}, nil},
-		{"a death, before all have noticed", []string{"a: c", "b:", "c:"}, []lb.NodeName{"c"}},
-		{"a death", []string{"a: c", "b: c", "c:"}, []lb.NodeName{"c"}},
-		{"of two nodes", []string{"a: b", "b:"}, []lb.NodeName{"b"}},
-		{"one after the other", []string{"a: b c", "b: c", "c:"}, []lb.NodeName{"b", "c"}},
-		{"one after the other, and the last one was the first to die", []string{"a: b c", "b: c", "c: b"}, []lb.NodeName{"b", "c"}},
+		{"a death, before all have noticed", []string{"a: c", "b:", "c:"}, []model.NodeName{"c"}},
+		{"a death", []string{"a: c", "b: c", "c:"}, []model.NodeName{"c"}},
+		{"of two nodes", []string{"a: b", "b:"}, []model.NodeName{"b"}},
+		{"one after the other", []string{"a: b c", "b: c", "c:"}, []model.NodeName{"b", "c"}},
+		{"one after the other, and the last one was the first to die", []string{"a: b c", "b: c", "c: b"}, []model.NodeName{"b", "c"}},
 		{"a partition", []string{"a: b c", "b: a", "c: a"}, nil},
 		{"nobody hears anybody", []string{"a: b c", "b: a c", "c: a b"}, nil},
-		{"a partition with a dead node on one side", []string{"a: b c", "b: a c", "c:"}, []lb.NodeName{"c"}},
-		{"a died, then b, and a is back", []string{"a: b", "b!: a"}, []lb.NodeName{"b"}},
+		{"a partition with a dead node on one side", []string{"a: b c", "b: a c", "c:"}, []model.NodeName{"c"}},
+		{"a died, then b, and a is back", []string{"a: b", "b!: a"}, []model.NodeName{"b"}},
 		{"a partition, and no kubelet is heard", []string{"a!: b", "b!: a"}, nil},
-		{"the last words of a dead node", []string{"a:", "b!: a", "c: b"}, []lb.NodeName{"b"}},
-		{"one that has never said anything", []string{"a: b"}, []lb.NodeName{"b"}},
+		{"the last words of a dead node", []string{"a:", "b!: a", "c: b"}, []model.NodeName{"b"}},
+		{"one that has never said anything", []string{"a: b"}, []model.NodeName{"b"}},
 	} {
 		r := announce.Reports{Speakers: speakers(tt.speakers...)}
 		if diff := cmp.Diff(tt.want, slices.Sorted(maps.Keys(r.Dead()))); diff != "" {
@@ -63,14 +63,14 @@ func TestDead(t *testing.T) {
 }
 
 // outcomes is a cluster of two nodes with one Service.
-func outcomes(change func(*lb.Snapshot)) (announce.Result, lb.ServiceKey) {
+func outcomes(change func(*model.Snapshot)) (announce.Result, model.ServiceKey) {
 	ip := netip.MustParseAddr("192.0.2.1")
-	s := &lb.Snapshot{
-		Nodes:            []lb.Node{{Name: "a"}, {Name: "b"}},
-		Pools:            []lb.Pool{{Name: "p", Ranges: []lb.Range{{From: ip, To: ip}}}},
-		L2Advertisements: []lb.L2Advertisement{{Name: "l2", Scope: lb.Scope{AllPools: true}}},
-		Services: []lb.Service{{
-			Key: lb.ServiceKey{Namespace: "default", Name: "web"}, Assigned: []netip.Addr{ip}, Endpoints: []lb.NodeEndpoints{{Node: "a", Count: 1}},
+	s := &model.Snapshot{
+		Nodes:            []model.Node{{Name: "a"}, {Name: "b"}},
+		Pools:            []model.Pool{{Name: "p", Ranges: []model.Range{{From: ip, To: ip}}}},
+		L2Advertisements: []model.L2Advertisement{{Name: "l2", Scope: model.Scope{AllPools: true}}},
+		Services: []model.Service{{
+			Key: model.ServiceKey{Namespace: "default", Name: "web"}, Assigned: []netip.Addr{ip}, Endpoints: []model.NodeEndpoints{{Node: "a", Count: 1}},
 		}},
 	}
 	if change != nil {
@@ -79,26 +79,26 @@ func outcomes(change func(*lb.Snapshot)) (announce.Result, lb.ServiceKey) {
 	return announce.Plan(s, ""), s.Services[0].Key
 }
 
-func byBGP(s *lb.Snapshot) {
+func byBGP(s *model.Snapshot) {
 	s.L2Advertisements = nil
-	s.BGPAdvertisements = []lb.BGPAdvertisement{{Name: "bgp", Scope: lb.Scope{AllPools: true}}}
-	s.Peers = []lb.Peer{{Name: "tor", Address: netip.MustParseAddr("192.0.2.254")}}
+	s.BGPAdvertisements = []model.BGPAdvertisement{{Name: "bgp", Scope: model.Scope{AllPools: true}}}
+	s.Peers = []model.Peer{{Name: "tor", Address: netip.MustParseAddr("192.0.2.254")}}
 }
 
 func TestOutcome(t *testing.T) {
 	t.Parallel()
 	l2 := func(node string, second int64) announce.Report {
-		return announce.Report{Node: lb.NodeName(node), At: time.Unix(second, 0)}
+		return announce.Report{Node: model.NodeName(node), At: time.Unix(second, 0)}
 	}
 	trouble := l2("a", 1)
 	trouble.Problem = reason.New(reason.AddressConflict, "somebody else has it")
 	silent := trouble
-	silent.Silent = true
+	silent.Suppressed = true
 	found := silent
 	found.Problem.Text = announce.NodeText("b")
 	connected, split, isolated := speakers("a:", "b:"), speakers("a: b", "b: a"), speakers("a: b c", "b: a c", "c: a b")
 	large := speakers("a: c", "b: d", "c: a", "d: b")
-	for i := range announce.Neighbours {
+	for i := range announce.ReportedPeers {
 		maps.Copy(large, speakers(fmt.Sprint("n", i)))
 	}
 	noInterfaces := speakers("a:", "b:")
@@ -106,8 +106,8 @@ func TestOutcome(t *testing.T) {
 
 	for _, tt := range []struct {
 		name     string
-		change   func(*lb.Snapshot)
-		speakers map[lb.NodeName]*announce.Speaker
+		change   func(*model.Snapshot)
+		speakers map[model.NodeName]*announce.Speaker
 		reports  []announce.Report
 		said     string
 		want     string
@@ -117,16 +117,16 @@ func TestOutcome(t *testing.T) {
 		{"it moved, and the old owner has not said so yet", nil, connected, []announce.Report{l2("a", 2), l2("b", 1)}, "",
 			`Announcing: announcing from node "a" with protocol "layer2"`, true},
 		{"it moved in the same second", nil, connected, []announce.Report{l2("a", 1), l2("b", 1)}, "", `Announcing: announcing from nodes "a" and "b"`, false},
-		{"another Service shares the address, and has other Pods", func(s *lb.Snapshot) {
+		{"another Service shares the address, and has other Pods", func(s *model.Snapshot) {
 			s.Services[0].Local = true
 			s.Services = append(s.Services, s.Services[0])
 			s.Services[1].Key.Namespace = "red"
-			s.Services[1].Endpoints = []lb.NodeEndpoints{{Node: "b", Count: 1}}
+			s.Services[1].Endpoints = []model.NodeEndpoints{{Node: "b", Count: 1}}
 		}, connected, []announce.Report{l2("b", 1)}, "",
 			`NoEndpoints: node "b" answers for 192.0.2.1, but has no serving endpoint of this Service, which externalTrafficPolicy Local asks for; with Local, Services that share an address need the same Pods`, false},
-		{"the last endpoint of the owner terminates", func(s *lb.Snapshot) {
+		{"the last endpoint of the owner terminates", func(s *model.Snapshot) {
 			s.Services[0].Local = true
-			s.Services[0].Endpoints = []lb.NodeEndpoints{{Node: "a", Draining: 1}, {Node: "b", Count: 1}}
+			s.Services[0].Endpoints = []model.NodeEndpoints{{Node: "a", Draining: 1}, {Node: "b", Count: 1}}
 		}, connected, []announce.Report{l2("a", 1)}, "", `Announcing: announcing from node "a" with protocol "layer2"`, true},
 		{"a partition", nil, split, []announce.Report{l2("a", 1), l2("b", 9)}, "", `Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
 		{"a partition of a large cluster, in which they do not speak of each other", nil, large, []announce.Report{l2("a", 1), l2("b", 9)}, "",
@@ -137,24 +137,24 @@ func TestOutcome(t *testing.T) {
 			`Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
 		{"a partition, and one of them cannot answer", nil, split, []announce.Report{silent, l2("b", 9)}, "",
 			`Announcing: announcing from node "b" with protocol "layer2"; but its speaker and that of node "a" do not hear each other: open the`, false},
-		{"another node stands in", nil, map[lb.NodeName]*announce.Speaker{"b": {Node: "b", StandingIn: []lb.NodeName{"a"}}}, nil,
+		{"another node stands in", nil, map[model.NodeName]*announce.Speaker{"b": {Node: "b", Proxying: []model.NodeName{"a"}}}, nil,
 			`announcing from node "a" with protocol "layer2"`, `Announcing: announcing from node "a" with protocol "layer2"`, true},
 		{"the report of a node was replaced", nil, connected, []announce.Report{trouble, l2("a", 2)}, "", `Announcing: announcing from node "a" with protocol "layer2"`, true},
 		{"the owner has a problem", nil, connected, []announce.Report{trouble}, "", `AddressConflict: somebody else has it`, true},
 		{"an heir has found the owner, whose speaker restarts", nil, connected, []announce.Report{found}, `announcing from node "b" with protocol "layer2"`,
 			`AddressConflict: node "b" of this cluster; node "b" answered last`, true},
-		{"a stand-in hides no conflict", nil, map[lb.NodeName]*announce.Speaker{"a": {Node: "a", StandingIn: []lb.NodeName{"b"}}}, []announce.Report{found},
+		{"a stand-in hides no conflict", nil, map[model.NodeName]*announce.Speaker{"a": {Node: "a", Proxying: []model.NodeName{"b"}}}, []announce.Report{found},
 			`somebody has it; node "b" answered last`, `AddressConflict: `, true},
-		{"a misspelt targetPort", func(s *lb.Snapshot) { s.Services[0].Portless = true }, connected, []announce.Report{l2("a", 1)}, "",
+		{"a misspelt targetPort", func(s *model.Snapshot) { s.Services[0].Portless = true }, connected, []announce.Report{l2("a", 1)}, "",
 			`NoEndpoints: announcing from node "a" with protocol "layer2"; but no connection gets through: the Pods have none of the ports`, false},
-		{"one address of two is covered", func(s *lb.Snapshot) {
-			s.L2Advertisements[0].Scope = lb.Scope{Pools: []string{"p"}}
+		{"one address of two is covered", func(s *model.Snapshot) {
+			s.L2Advertisements[0].Scope = model.Scope{Pools: []string{"p"}}
 			s.Services[0].Assigned = append(s.Services[0].Assigned, netip.MustParseAddr("2001:db8::1"))
 		},
 			connected, []announce.Report{l2("a", 1)}, "",
 			`NoAdvertisement: announcing from node "a" with protocol "layer2"; but not 2001:db8::1: no advertisement covers it`, false},
-		{"and two nodes answer for it", func(s *lb.Snapshot) {
-			s.L2Advertisements[0].Scope = lb.Scope{Pools: []string{"p"}}
+		{"and two nodes answer for it", func(s *model.Snapshot) {
+			s.L2Advertisements[0].Scope = model.Scope{Pools: []string{"p"}}
 			s.Services[0].Assigned = append(s.Services[0].Assigned, netip.MustParseAddr("2001:db8::1"))
 		}, split, []announce.Report{l2("a", 1), l2("b", 9)}, "", `NoAdvertisement: announcing from nodes "a" and "b"`, false},
 		{"nobody answers yet", nil, connected, nil, "",
@@ -165,25 +165,25 @@ func TestOutcome(t *testing.T) {
 			`NoCandidate: nobody answers for 192.0.2.1; node "b" answered last; node "a" may`, false},
 		{"no speaker runs", nil, nil, nil, "",
 			`NoSpeaker: nobody answers for 192.0.2.1 yet; no speaker on node "a" is heard; no speaker on node "b" is heard`, false},
-		{"no interface", func(s *lb.Snapshot) { s.L2Advertisements[0].Interfaces = []string{"eth1", "eth2"} }, noInterfaces, nil, "",
+		{"no interface", func(s *model.Snapshot) { s.L2Advertisements[0].Interfaces = []string{"eth1", "eth2"} }, noInterfaces, nil, "",
 			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" has none of the interfaces eth1, eth2 up; node "b" has none of`, false},
-		{"no interface at all", func(s *lb.Snapshot) { s.Nodes = s.Nodes[:1] }, noInterfaces, nil, "",
+		{"no interface at all", func(s *model.Snapshot) { s.Nodes = s.Nodes[:1] }, noInterfaces, nil, "",
 			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" has no usable interface`, false},
-		{"no endpoints", func(s *lb.Snapshot) { s.Services[0].Endpoints = nil }, connected, nil, "", `NoEndpoints: `, false},
-		{"no advertisement", func(s *lb.Snapshot) { s.L2Advertisements = nil }, connected, nil, "", `NoAdvertisement: no L2Advertisement or BGPAdvertisement`, false},
-		{"no address", func(s *lb.Snapshot) { s.Services[0].Assigned = nil }, connected, nil, "", `NoAddress: `, false},
+		{"no endpoints", func(s *model.Snapshot) { s.Services[0].Endpoints = nil }, connected, nil, "", `NoEndpoints: `, false},
+		{"no advertisement", func(s *model.Snapshot) { s.L2Advertisements = nil }, connected, nil, "", `NoAdvertisement: no L2Advertisement or BGPAdvertisement`, false},
+		{"no address", func(s *model.Snapshot) { s.Services[0].Assigned = nil }, connected, nil, "", `NoAddress: `, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			r, key := outcomes(tt.change)
-			got, after := r.Outcomes(&announce.Reports{Speakers: tt.speakers, Services: map[lb.ServiceKey][]announce.Report{key: tt.reports}}).Outcome(key, tt.said)
+			got, after := r.Outcomes(&announce.Reports{Speakers: tt.speakers, Services: map[model.ServiceKey][]announce.Report{key: tt.reports}}).Outcome(key, tt.said)
 			if sure := after == 0; !strings.HasPrefix(got.String(), tt.want) || sure != tt.sure {
 				t.Errorf("got  %s, sure %t\nwant %s, sure %t", got, sure, tt.want, tt.sure)
 			}
 			if one := strings.HasSuffix(tt.want, `"layer2"`) && tt.sure; one && got.String() != tt.want {
 				t.Errorf("more than %q: %q", tt.want, got)
 			}
-			if len(tt.reports) == 1 && !tt.reports[0].Silent && announce.LastOwner(got.Text) != tt.reports[0].Node {
+			if len(tt.reports) == 1 && !tt.reports[0].Suppressed && announce.LastOwner(got.Text) != tt.reports[0].Node {
 				t.Errorf("%q does not name the owner", got)
 			}
 		})
@@ -194,8 +194,8 @@ func TestOutcome(t *testing.T) {
 func TestStrangerEndsLastOwner(t *testing.T) {
 	t.Parallel()
 	r, key := outcomes(nil)
-	heir := announce.Report{Node: "a", Silent: true, Problem: reason.New(reason.AddressConflict, "somebody else has it")}
-	all := &announce.Reports{Speakers: speakers("a:"), Services: map[lb.ServiceKey][]announce.Report{key: {heir}}}
+	heir := announce.Report{Node: "a", Suppressed: true, Problem: reason.New(reason.AddressConflict, "somebody else has it")}
+	all := &announce.Reports{Speakers: speakers("a:"), Services: map[model.ServiceKey][]announce.Report{key: {heir}}}
 	if got, _ := r.Outcomes(all).Outcome(key, announce.AnnouncingText("b", announce.ProtocolL2)); got != heir.Problem {
 		t.Errorf("got %s", got)
 	}
@@ -209,16 +209,16 @@ func TestOutcomeBGP(t *testing.T) {
 		fromB = `announcing from node "b" with protocol "bgp"`
 	)
 	up := announce.Sessions{Up: []string{"tor"}}
-	unsent := announce.Sessions{Up: up.Up, Unsent: [2][]string{lb.IPv4: up.Up}}
-	waits := announce.Sessions{Up: up.Up, Waiting: []lb.ServiceKey{{Namespace: "default", Name: "web"}}}
+	unsent := announce.Sessions{Up: up.Up, Unsent: [2][]string{model.IPv4: up.Up}}
+	waits := announce.Sessions{Up: up.Up, Waiting: []model.ServiceKey{{Namespace: "default", Name: "web"}}}
 	six := netip.MustParseAddr("2001:db8::1")
-	bothFamilies := func(s *lb.Snapshot) {
+	bothFamilies := func(s *model.Snapshot) {
 		s.Services[0].Assigned, s.Services[0].AssignedPools = append(s.Services[0].Assigned, six), []string{"p"}
-		s.Peers = append(s.Peers, lb.Peer{Name: "tor6", Address: six.Next()})
+		s.Peers = append(s.Peers, model.Peer{Name: "tor6", Address: six.Next()})
 	}
 	for _, tt := range []struct {
 		name       string
-		change     func(*lb.Snapshot)
+		change     func(*model.Snapshot)
 		a, b       announce.Sessions
 		said, want string
 		after      time.Duration
@@ -227,53 +227,57 @@ func TestOutcomeBGP(t *testing.T) {
 		{"and it said b before", nil, up, up, fromB + "; but not x", "Announcing: " + fromB, 0},
 		{"b has lost its session", nil, up, announce.Sessions{}, fromB, "Announcing: " + fromA, 0},
 		{"a waits for kube-proxy", nil, waits, up, fromA, "Announcing: " + fromB, 0},
-		{"only b has a Pod", func(s *lb.Snapshot) {
-			s.Services[0].Local, s.Services[0].Endpoints = true, []lb.NodeEndpoints{{Node: "b", Count: 1}}
+		{"only b has a Pod", func(s *model.Snapshot) {
+			s.Services[0].Local, s.Services[0].Endpoints = true, []model.NodeEndpoints{{Node: "b", Count: 1}}
 		}, up, up, fromA, "Announcing: " + fromB, 0},
-		{"a node is about to answer, too", func(s *lb.Snapshot) { s.L2Advertisements = []lb.L2Advertisement{{Scope: lb.Scope{AllPools: true}}} },
-			up, up, "", "Announcing: " + fromA, announce.Settle},
-		{"and one has answered before", func(s *lb.Snapshot) { s.L2Advertisements = []lb.L2Advertisement{{Scope: lb.Scope{AllPools: true}}} },
-			up, up, `announcing from node "b" with protocol "layer2"`, "Announcing: " + fromA + `; node "b" answered last`, announce.Settle},
-		{"not all addresses", func(s *lb.Snapshot) {
+		{"a node is about to answer, too", func(s *model.Snapshot) {
+			s.L2Advertisements = []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}}
+		},
+			up, up, "", "Announcing: " + fromA, announce.Debounce},
+		{"and one has answered before", func(s *model.Snapshot) {
+			s.L2Advertisements = []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}}
+		},
+			up, up, `announcing from node "b" with protocol "layer2"`, "Announcing: " + fromA + `; node "b" answered last`, announce.Debounce},
+		{"not all addresses", func(s *model.Snapshot) {
 			s.Services[0].Assigned, s.Services[0].AssignedPools = append(s.Services[0].Assigned, six), []string{"p"}
-		}, up, up, fromA, "NoSession: " + fromA + "; but not 2001:db8::1: no session with a router carries that family", announce.Settle},
+		}, up, up, fromA, "NoSession: " + fromA + "; but not 2001:db8::1: no session with a router carries that family", announce.Debounce},
 		{"the router of one family is down", bothFamilies, up, up, fromA,
-			"NoSession: " + fromA + "; but not 2001:db8::1: no session that carries it is up", announce.Settle},
+			"NoSession: " + fromA + "; but not 2001:db8::1: no session that carries it is up", announce.Debounce},
 		{"the router does not take the family", nil, unsent, unsent, fromA,
-			`NoSession: node "a" has a session, but cannot send routes of this family on it`, announce.Settle},
+			`NoSession: node "a" has a session, but cannot send routes of this family on it`, announce.Debounce},
 		{"it does not take one of the two", bothFamilies, announce.Sessions{Up: []string{"tor", "tor6"}, Unsent: unsent.Unsent}, unsent, fromA,
-			"NoSession: " + fromA + "; but not 192.0.2.1: no session that carries it is up", announce.Settle},
-		{"the Pods have one family", func(s *lb.Snapshot) { bothFamilies(s); s.Services[0].Unserved[lb.IPv6] = true }, up, announce.Sessions{Up: []string{"tor6"}}, fromA,
-			"NoEndpoints: " + fromA + "; but not 2001:db8::1: no serving endpoint has an address of that family", announce.Settle},
+			"NoSession: " + fromA + "; but not 192.0.2.1: no session that carries it is up", announce.Debounce},
+		{"the Pods have one family", func(s *model.Snapshot) { bothFamilies(s); s.Services[0].Unserved[model.IPv6] = true }, up, announce.Sessions{Up: []string{"tor6"}}, fromA,
+			"NoEndpoints: " + fromA + "; but not 2001:db8::1: no serving endpoint has an address of that family", announce.Debounce},
 		{"the node of one family waits for kube-proxy", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}, Waiting: waits.Waiting}, fromA,
-			"ProxyNotReady: " + fromA + "; but not 2001:db8::1: its routes wait for kube-proxy", announce.Settle},
+			"ProxyNotReady: " + fromA + "; but not 2001:db8::1: its routes wait for kube-proxy", announce.Debounce},
 		{"each family has another node", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}}, fromA, "Announcing: " + fromA, 0},
-		{"no address", func(s *lb.Snapshot) { s.Peers[0].Address = six }, up, up, "",
-			`NoSession: node "a" has no session that carries the family of 192.0.2.1`, announce.Settle},
+		{"no address", func(s *model.Snapshot) { s.Peers[0].Address = six }, up, up, "",
+			`NoSession: node "a" has no session that carries the family of 192.0.2.1`, announce.Debounce},
 		{"no session", nil, announce.Sessions{}, announce.Sessions{}, fromA,
-			`NoSession: node "a" may announce the Service with BGP, but has no session with tor`, announce.Settle},
-		{"only a router that the Service is not for has a session", func(s *lb.Snapshot) {
-			s.Peers = append(s.Peers, lb.Peer{Name: "upper", Address: s.Peers[0].Address})
+			`NoSession: node "a" may announce the Service with BGP, but has no session with tor`, announce.Debounce},
+		{"only a router that the Service is not for has a session", func(s *model.Snapshot) {
+			s.Peers = append(s.Peers, model.Peer{Name: "upper", Address: s.Peers[0].Address})
 			s.BGPAdvertisements[0].Peers = []string{"upper"}
-		}, up, up, "", `NoSession: node "a" may announce the Service with BGP, but has no session with upper`, announce.Settle},
-		{"kube-proxy is late", func(s *lb.Snapshot) { s.Services[0].HealthPort = 30000 }, announce.Sessions{}, waits, "",
+		}, up, up, "", `NoSession: node "a" may announce the Service with BGP, but has no session with upper`, announce.Debounce},
+		{"kube-proxy is late", func(s *model.Snapshot) { s.Services[0].HealthPort = 30000 }, announce.Sessions{}, waits, "",
 			`ProxyNotReady: node "a" may announce the Service with BGP, but has no session with tor; see BGPSession objects; ` +
-				`node "b" does not announce the Service yet: kube-proxy there does not say at port 30000 that it serves it`, announce.Settle},
-		{"no peer", func(s *lb.Snapshot) { s.Peers = nil }, up, up, "", "NoCandidate: ", announce.Settle},
-		{"no endpoints", func(s *lb.Snapshot) { s.Services[0].Endpoints = nil }, up, up, fromA, "NoEndpoints: ", announce.Settle},
+				`node "b" does not announce the Service yet: kube-proxy there does not say at port 30000 that it serves it`, announce.Debounce},
+		{"no peer", func(s *model.Snapshot) { s.Peers = nil }, up, up, "", "NoCandidate: ", announce.Debounce},
+		{"no endpoints", func(s *model.Snapshot) { s.Services[0].Endpoints = nil }, up, up, fromA, "NoEndpoints: ", announce.Debounce},
 	} {
-		r, key := outcomes(func(s *lb.Snapshot) {
+		r, key := outcomes(func(s *model.Snapshot) {
 			if byBGP(s); tt.change != nil {
 				tt.change(s)
 			}
 		})
-		all := &announce.Reports{Speakers: speakers("a:", "b:"), Sessions: map[lb.NodeName]announce.Sessions{"a": tt.a, "b": tt.b}}
+		all := &announce.Reports{Speakers: speakers("a:", "b:"), Sessions: map[model.NodeName]announce.Sessions{"a": tt.a, "b": tt.b}}
 		if got, after := r.Outcomes(all).Outcome(key, tt.said); !strings.HasPrefix(got.String(), tt.want) || after != tt.after {
 			t.Errorf("%s:\ngot  %s, after %v\nwant %s, after %v", tt.name, got, after, tt.want, tt.after)
 		}
 	}
 	r, key := outcomes(byBGP)
-	cutOff := r.Outcomes(&announce.Reports{Speakers: speakers("a!:"), Sessions: map[lb.NodeName]announce.Sessions{"a": up}})
+	cutOff := r.Outcomes(&announce.Reports{Speakers: speakers("a!:"), Sessions: map[model.NodeName]announce.Sessions{"a": up}})
 	for said, want := range map[string]reason.Code{"": reason.NoSpeaker, fromA: reason.Announcing} {
 		if got, _ := cutOff.Outcome(key, said); got.Code != want {
 			t.Errorf("the only node with a session does not reach the API server, and the Service said %q: %s, want %s", said, got, want)
@@ -283,10 +287,10 @@ func TestOutcomeBGP(t *testing.T) {
 
 // TestOutcomesOfManyNodes: the work for a Service does not grow with the nodes, whatever is wrong.
 func TestOutcomesOfManyNodes(t *testing.T) { //nolint:paralleltest // AllocsPerRun counts those of all goroutines
-	for name, change := range map[string]func(*lb.Snapshot){
-		"nobody answers": func(*lb.Snapshot) {},
+	for name, change := range map[string]func(*model.Snapshot){
+		"nobody answers": func(*model.Snapshot) {},
 		"no session":     byBGP,
-		"no peer":        func(s *lb.Snapshot) { byBGP(s); s.Peers = nil },
+		"no peer":        func(s *model.Snapshot) { byBGP(s); s.Peers = nil },
 	} {
 		s := benchCluster(1000, 1000)
 		change(s)
@@ -318,7 +322,7 @@ func TestIdle(t *testing.T) {
 		{&announce.Speaker{Interfaces: []string{"eth0", "eth7"}},
 			reason.Reason{Code: reason.NodeNotElected, Text: `node "a" may answer for 192.0.2.1, 2001:db8::1, which nobody does yet`}},
 	} {
-		if diff := cmp.Diff(tt.want, g.Idle("a", tt.speaker)); diff != "" {
+		if diff := cmp.Diff(tt.want, g.IdleReason("a", tt.speaker)); diff != "" {
 			t.Errorf("%+v (-want +got):\n%s", tt.speaker, diff)
 		}
 	}
@@ -327,10 +331,10 @@ func TestIdle(t *testing.T) {
 // TestManyIdleNodes: a sentence names five nodes at most.
 func TestManyIdleNodes(t *testing.T) {
 	t.Parallel()
-	r, key := outcomes(func(s *lb.Snapshot) {
+	r, key := outcomes(func(s *model.Snapshot) {
 		s.Nodes = nil
 		for i := range 7 {
-			s.Nodes = append(s.Nodes, lb.Node{Name: lb.NodeName(fmt.Sprint("n", i))})
+			s.Nodes = append(s.Nodes, model.Node{Name: model.NodeName(fmt.Sprint("n", i))})
 		}
 	})
 	if got, _ := r.Outcomes(&announce.Reports{}).Outcome(key, ""); !strings.HasSuffix(got.Text, `"n4" is heard; and 2 more nodes`) {

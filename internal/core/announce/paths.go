@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Sessions is what the speaker of a node says of its routers. It names no Service that it announces: a thousand nodes would
@@ -16,18 +16,18 @@ import (
 type Sessions struct {
 	// Up are the BGPPeers that it has an established session with.
 	Up []string
-	// Unsent are for each lb.Family those of Up that it cannot send the family to.
+	// Unsent are for each model.Family those of Up that it cannot send the family to.
 	Unsent [2][]string
 	// Waiting are the Services whose routes it holds back until kube-proxy serves them.
-	Waiting []lb.ServiceKey
+	Waiting []model.ServiceKey
 }
 
 // Path is the way of the routes of a Service from one node to its routers.
 type Path struct {
-	Node lb.NodeName
+	Node model.NodeName
 	// Peers are the BGPPeers that are to get a route, and Up those of them with an established session that can carry one.
 	Peers, Up []string
-	// Carried says for each lb.Family whether one of Peers is to get an address of it, and Reached whether one of Up is.
+	// Carried says for each model.Family whether one of Peers is to get an address of it, and Reached whether one of Up is.
 	Carried, Reached [2]bool
 	// Waiting means that the node holds the routes back.
 	Waiting bool
@@ -38,12 +38,12 @@ func (p *Path) Announces() bool { return len(p.Up) > 0 && !p.Waiting }
 
 // Paths returns for each Service the nodes that may announce it with BGP, by name, with what their speakers say. Services that
 // are announced alike share a list, so the work grows with nodes plus Services. Callers must not change the lists.
-func (r *Result) Paths(all *Reports) map[lb.ServiceKey][]Path {
-	out := map[lb.ServiceKey][]Path{}
+func (r *Result) Paths(all *Reports) map[model.ServiceKey][]Path {
+	out := map[model.ServiceKey][]Path{}
 	if len(r.snapshot.BGPAdvertisements) == 0 {
 		return out
 	}
-	waiting := map[lb.ServiceKey][]lb.NodeName{}
+	waiting := map[model.ServiceKey][]model.NodeName{}
 	for node, s := range all.Sessions { // the order does not reach the result
 		for _, key := range s.Waiting {
 			waiting[key] = append(waiting[key], node)
@@ -74,15 +74,15 @@ func (r *Result) Paths(all *Reports) map[lb.ServiceKey][]Path {
 }
 
 // PathOf finds the path from a node in a list of Paths. It returns nil if there is none.
-func PathOf(paths []Path, node lb.NodeName) *Path {
-	if i, ok := slices.BinarySearchFunc(paths, node, func(p Path, n lb.NodeName) int { return cmp.Compare(p.Node, n) }); ok {
+func PathOf(paths []Path, node model.NodeName) *Path {
+	if i, ok := slices.BinarySearchFunc(paths, node, func(p Path, n model.NodeName) int { return cmp.Compare(p.Node, n) }); ok {
 		return &paths[i]
 	}
 	return nil
 }
 
 // kindOf returns a text that is equal for Services with equal paths. It is empty if the paths depend on the endpoints.
-func (r *Result) kindOf(svc *lb.Service) (kind string) {
+func (r *Result) kindOf(svc *model.Service) (kind string) {
 	for _, ip := range svc.Assigned {
 		if decides, _ := r.decidesWhere(r.users[ip]); decides != nil || svc.Local || !serves(svc) {
 			return ""
@@ -92,8 +92,8 @@ func (r *Result) kindOf(svc *lb.Service) (kind string) {
 	return kind
 }
 
-func (r *Result) pathsOf(svc *lb.Service, all *Reports) (out []Path) {
-	add := func(name lb.NodeName) {
+func (r *Result) pathsOf(svc *model.Service, all *Reports) (out []Path) {
+	add := func(name model.NodeName) {
 		if node, _ := r.usable(name); node != nil && servesOn(svc, name) {
 			if p, ok := r.path(svc.Assigned, node, all.Sessions[name]); ok {
 				out = append(out, p)
@@ -115,13 +115,13 @@ func (r *Result) pathsOf(svc *lb.Service, all *Reports) (out []Path) {
 }
 
 // path reports false unless the node has a peer that an advertisement of the addresses is for.
-func (r *Result) path(addresses []netip.Addr, node *lb.Node, s Sessions) (p Path, ok bool) {
+func (r *Result) path(addresses []netip.Addr, node *model.Node, s Sessions) (p Path, ok bool) {
 	p.Node = node.Name
 	for _, ip := range addresses {
 		if !r.sharersServe(ip, node.Name) {
 			continue
 		}
-		ads, family := r.bgpAdsFor(ip, node), lb.FamilyOf(ip)
+		ads, family := r.bgpAdsFor(ip, node), model.FamilyOf(ip)
 		for i := range r.snapshot.Peers {
 			peer := &r.snapshot.Peers[i]
 			if !r.isFor(ads, peer) || !peer.Selects(node) {

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // serviceView is the plan for one Service.
@@ -22,12 +22,12 @@ type serviceView struct {
 
 // Plan decides which nodes may announce which addresses. The result refers to s,
 // so s must not change.
-func Plan(s *lb.Snapshot, self lb.NodeName) Result {
+func Plan(s *model.Snapshot, self model.NodeName) Result {
 	r := Result{
 		Self:      self,
 		snapshot:  s,
 		services:  make([]serviceView, len(s.Services)),
-		byKey:     make(map[lb.ServiceKey]int, len(s.Services)),
+		byKey:     make(map[model.ServiceKey]int, len(s.Services)),
 		selection: newSelection(s),
 	}
 	for i := range s.Services {
@@ -150,7 +150,7 @@ func (r *Result) addGroup(members []int) {
 	}
 	members = slices.DeleteFunc(members, func(i int) bool { return !slices.ContainsFunc(services[i].Assigned, g.Has) })
 	selected := r.selection.candidates(sets)
-	g.Services = make([]lb.ServiceKey, 0, len(members))
+	g.Services = make([]model.ServiceKey, 0, len(members))
 	for _, i := range members {
 		g.Services = append(g.Services, services[i].Key)
 		g.IDs, g.Owner = append(g.IDs, services[i].ID), cmp.Or(g.Owner, services[i].Owner)
@@ -178,12 +178,12 @@ func (r *Result) addGroup(members []int) {
 
 // move returns the last request to move the addresses of these Services. Services of
 // another namespace are moved only if that asks for the same node.
-func (r *Result) move(services []lb.ServiceKey) lb.Move {
+func (r *Result) move(services []model.ServiceKey) model.Move {
 	if len(services) == 1 {
 		return r.snapshot.Services[r.byKey[services[0]]].Move
 	}
-	var newest lb.Move
-	byNamespace := map[string]lb.Move{}
+	var newest model.Move
+	byNamespace := map[string]model.Move{}
 	for _, key := range services {
 		svc := &r.snapshot.Services[r.byKey[key]]
 		if last, seen := byNamespace[key.Namespace]; !seen || svc.Move.At.After(last.At) {
@@ -195,7 +195,7 @@ func (r *Result) move(services []lb.ServiceKey) lb.Move {
 	}
 	for _, m := range byNamespace {
 		if m.To != newest.To {
-			return lb.Move{}
+			return model.Move{}
 		}
 	}
 	return newest
@@ -247,7 +247,7 @@ func (r *Result) coveredAddresses(members []int) []coverage {
 // decidesWhere finds the Service with externalTrafficPolicy Local whose endpoints say which
 // nodes can serve those that share an address: all of them have the same Pods then
 // (core/ipam). nil: any node can, if one of the Services is served at all.
-func (r *Result) decidesWhere(sharers []int) (svc *lb.Service, served bool) {
+func (r *Result) decidesWhere(sharers []int) (svc *model.Service, served bool) {
 	for _, i := range sharers { // unchanged first
 		switch svc := &r.snapshot.Services[i]; {
 		case !serves(svc):
@@ -263,13 +263,13 @@ func (r *Result) decidesWhere(sharers []int) (svc *lb.Service, served bool) {
 }
 
 // serves reports whether any endpoint of the Service serves, or the Service needs none.
-func serves(svc *lb.Service) bool {
-	return svc.Everywhere || slices.ContainsFunc(svc.Endpoints, func(e lb.NodeEndpoints) bool { return e.Count > 0 })
+func serves(svc *model.Service) bool {
+	return svc.Everywhere || slices.ContainsFunc(svc.Endpoints, func(e model.NodeEndpoints) bool { return e.Count > 0 })
 }
 
 // local returns the candidates with a serving endpoint, and those with draining
 // endpoints only. All lists are sorted by node.
-func local(candidates []Candidate, endpoints []lb.NodeEndpoints) (serving, draining []Candidate) {
+func local(candidates []Candidate, endpoints []model.NodeEndpoints) (serving, draining []Candidate) {
 	for _, e := range endpoints {
 		switch c, ok := find(candidates, e.Node); {
 		case !ok:

@@ -17,7 +17,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 var update = flag.Bool("update", false, "rewrite the plans in testdata")
@@ -63,9 +63,9 @@ func TestPlan(t *testing.T) {
 //	pool p 192.0.2.0-192.0.2.9,2001:db8::-2001:db8::9   also: frozen
 //	l2 ad pools=p,q nodes=zone:a services=app:web interfaces=eth0 prefer=50*zone:a
 //	service ns/name 192.0.2.1,2001:db8::1 app=web   also: local everywhere deleting eps=n1*2,n2,n3~ from=p (~ is draining) move=n1@TIME
-func parse(t *testing.T, text string) *lb.Snapshot {
+func parse(t *testing.T, text string) *model.Snapshot {
 	t.Helper()
-	s := &lb.Snapshot{}
+	s := &model.Snapshot{}
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
@@ -87,8 +87,8 @@ func parse(t *testing.T, text string) *lb.Snapshot {
 	return s
 }
 
-func parseNode(name string, words []string) lb.Node {
-	n := lb.Node{Name: lb.NodeName(name), Labels: map[string]string{}}
+func parseNode(name string, words []string) model.Node {
+	n := model.Node{Name: model.NodeName(name), Labels: map[string]string{}}
 	for _, w := range words {
 		switch k, v, _ := strings.Cut(w, "="); k {
 		case "excluded":
@@ -102,8 +102,8 @@ func parseNode(name string, words []string) lb.Node {
 	return n
 }
 
-func parsePool(name string, words []string) lb.Pool {
-	p := lb.Pool{Name: name}
+func parsePool(name string, words []string) model.Pool {
+	p := model.Pool{Name: name}
 	for _, w := range words {
 		if w == "frozen" {
 			p.Frozen = true
@@ -111,15 +111,15 @@ func parsePool(name string, words []string) lb.Pool {
 		}
 		for r := range strings.SplitSeq(w, ",") {
 			from, to, _ := strings.Cut(r, "-")
-			p.Ranges = append(p.Ranges, lb.Range{From: netip.MustParseAddr(from), To: netip.MustParseAddr(to)})
+			p.Ranges = append(p.Ranges, model.Range{From: netip.MustParseAddr(from), To: netip.MustParseAddr(to)})
 		}
 	}
 	return p
 }
 
-func parseL2(t *testing.T, name string, words []string) lb.L2Advertisement {
+func parseL2(t *testing.T, name string, words []string) model.L2Advertisement {
 	t.Helper()
-	ad := lb.L2Advertisement{Name: name, Scope: lb.Scope{AllPools: true}}
+	ad := model.L2Advertisement{Name: name, Scope: model.Scope{AllPools: true}}
 	for _, w := range words {
 		switch k, v, _ := strings.Cut(w, "="); k {
 		case "pools":
@@ -136,7 +136,7 @@ func parseL2(t *testing.T, name string, words []string) lb.L2Advertisement {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ad.Preferred = append(ad.Preferred, lb.Preference{Weight: n, Selector: parseSelector(sel)})
+			ad.Preferred = append(ad.Preferred, model.Preference{Weight: n, Selector: parseSelector(sel)})
 		default:
 			t.Fatalf("unknown word %q", w)
 		}
@@ -144,15 +144,15 @@ func parseL2(t *testing.T, name string, words []string) lb.L2Advertisement {
 	return ad
 }
 
-func parseSelector(s string) lb.Selector {
+func parseSelector(s string) model.Selector {
 	k, v, _ := strings.Cut(s, ":")
-	return lb.Selector{Requirements: []lb.Requirement{{Key: k, Op: lb.In, Values: []string{v}}}}
+	return model.Selector{Requirements: []model.Requirement{{Key: k, Op: model.In, Values: []string{v}}}}
 }
 
-func parseService(t *testing.T, name string, words []string) lb.Service {
+func parseService(t *testing.T, name string, words []string) model.Service {
 	t.Helper()
 	ns, base, _ := strings.Cut(name, "/")
-	svc := lb.Service{Key: lb.ServiceKey{Namespace: ns, Name: base}, Labels: map[string]string{}}
+	svc := model.Service{Key: model.ServiceKey{Namespace: ns, Name: base}, Labels: map[string]string{}}
 	for _, w := range words {
 		k, v, hasValue := strings.Cut(w, "=")
 		switch {
@@ -168,7 +168,7 @@ func parseService(t *testing.T, name string, words []string) lb.Service {
 			if err != nil {
 				t.Fatal(err)
 			}
-			svc.Move = lb.Move{To: lb.NodeName(node), At: when}
+			svc.Move = model.Move{To: model.NodeName(node), At: when}
 		case k == "from":
 			svc.AssignedPools = strings.Split(v, ",")
 		case k == "eps":
@@ -178,7 +178,7 @@ func parseService(t *testing.T, name string, words []string) lb.Service {
 						svc.Endpoints[last].Draining = 1
 						continue
 					}
-					svc.Endpoints = append(svc.Endpoints, lb.NodeEndpoints{Node: lb.NodeName(node), Draining: 1})
+					svc.Endpoints = append(svc.Endpoints, model.NodeEndpoints{Node: model.NodeName(node), Draining: 1})
 					continue
 				}
 				node, count, many := strings.Cut(e, "*")
@@ -189,7 +189,7 @@ func parseService(t *testing.T, name string, words []string) lb.Service {
 						t.Fatal(err)
 					}
 				}
-				svc.Endpoints = append(svc.Endpoints, lb.NodeEndpoints{Node: lb.NodeName(node), Count: n})
+				svc.Endpoints = append(svc.Endpoints, model.NodeEndpoints{Node: model.NodeName(node), Count: n})
 			}
 		case hasValue:
 			svc.Labels[k] = v
@@ -203,7 +203,7 @@ func parseService(t *testing.T, name string, words []string) lb.Service {
 }
 
 // render writes a plan as text: the groups, then every reason why not.
-func render(s *lb.Snapshot, r *announce.Result) string {
+func render(s *model.Snapshot, r *announce.Result) string {
 	var b strings.Builder
 	for _, g := range r.Groups {
 		fmt.Fprintf(&b, "group %v: answer for %v, used by %v\n", g.Key, g.Addresses, g.Services)

@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestRandom compares plans of random clusters with a second implementation
@@ -45,7 +45,7 @@ func TestRandom(t *testing.T) {
 
 // checkReasons asserts that whoever is not announced, or may not announce, has
 // a reason, and nobody else.
-func checkReasons(t *testing.T, s *lb.Snapshot, r *announce.Result, svc *lb.Service) {
+func checkReasons(t *testing.T, s *model.Snapshot, r *announce.Result, svc *model.Service) {
 	t.Helper()
 	g, ok := r.Group(svc.Key)
 	announced := ok && len(g.Candidates) > 0
@@ -76,7 +76,7 @@ func candidatesOf(r *announce.Result) map[netip.Addr]string {
 	return out
 }
 
-func dumbPlan(s *lb.Snapshot) map[netip.Addr]string {
+func dumbPlan(s *model.Snapshot) map[netip.Addr]string {
 	out := map[netip.Addr]string{}
 	for i := range s.Services {
 		for _, ip := range s.Services[i].Assigned {
@@ -94,7 +94,7 @@ func dumbPlan(s *lb.Snapshot) map[netip.Addr]string {
 }
 
 // dumbServes reports whether the node serves the oldest Service with policy Local that has endpoints, or, without such, whether any does.
-func dumbServes(s *lb.Snapshot, node *lb.Node, group []*lb.Service) bool {
+func dumbServes(s *model.Snapshot, node *model.Node, group []*model.Service) bool {
 	anywhere := false
 	for i := range s.Services { // the oldest first
 		svc := &s.Services[i]
@@ -117,9 +117,9 @@ func dumbServes(s *lb.Snapshot, node *lb.Node, group []*lb.Service) bool {
 }
 
 // closure finds all Services that are connected with ip by common addresses.
-func closure(s *lb.Snapshot, ip netip.Addr) []*lb.Service {
+func closure(s *model.Snapshot, ip netip.Addr) []*model.Service {
 	ips := []netip.Addr{ip}
-	var group []*lb.Service
+	var group []*model.Service
 	for grown := true; grown; {
 		grown = false
 		for i := range s.Services {
@@ -133,8 +133,8 @@ func closure(s *lb.Snapshot, ip netip.Addr) []*lb.Service {
 	return group
 }
 
-func dumbAds(s *lb.Snapshot, svc *lb.Service, ip netip.Addr) []*lb.L2Advertisement {
-	var out []*lb.L2Advertisement
+func dumbAds(s *model.Snapshot, svc *model.Service, ip netip.Addr) []*model.L2Advertisement {
+	var out []*model.L2Advertisement
 	for i := range s.L2Advertisements {
 		ad := &s.L2Advertisements[i]
 		if !ad.SelectsService(svc.Labels) {
@@ -150,14 +150,14 @@ func dumbAds(s *lb.Snapshot, svc *lb.Service, ip netip.Addr) []*lb.L2Advertiseme
 }
 
 // oldest returns the oldest Service that has an address.
-func oldest(s *lb.Snapshot, ip netip.Addr) *lb.Service {
-	i := slices.IndexFunc(s.Services, func(svc lb.Service) bool { return slices.Contains(svc.Assigned, ip) })
+func oldest(s *model.Snapshot, ip netip.Addr) *model.Service {
+	i := slices.IndexFunc(s.Services, func(svc model.Service) bool { return slices.Contains(svc.Assigned, ip) })
 	return &s.Services[i]
 }
 
-func covered(s *lb.Snapshot, ip netip.Addr) bool { return len(dumbAds(s, oldest(s, ip), ip)) > 0 }
+func covered(s *model.Snapshot, ip netip.Addr) bool { return len(dumbAds(s, oldest(s, ip), ip)) > 0 }
 
-func dumbCandidate(s *lb.Snapshot, node *lb.Node, group []*lb.Service) string {
+func dumbCandidate(s *model.Snapshot, node *model.Node, group []*model.Service) string {
 	if node.NetworkUnavailable || node.Excluded || !dumbServes(s, node, group) {
 		return ""
 	}
@@ -199,28 +199,28 @@ func dumbCandidate(s *lb.Snapshot, node *lb.Node, group []*lb.Service) string {
 
 // randomCluster makes a small cluster in which everything collides with
 // everything.
-func randomCluster(rng *rand.Rand) *lb.Snapshot {
-	s := &lb.Snapshot{}
+func randomCluster(rng *rand.Rand) *model.Snapshot {
+	s := &model.Snapshot{}
 	chance := func(n int) bool { return rng.IntN(n) == 0 }
 	label := func() string { return string(rune('a' + rng.IntN(2))) }
-	selectors := func() []lb.Selector {
+	selectors := func() []model.Selector {
 		if chance(2) {
 			return nil
 		}
-		return []lb.Selector{parseSelector("k:" + label())}
+		return []model.Selector{parseSelector("k:" + label())}
 	}
 	for i := range 1 + rng.IntN(4) {
-		s.Nodes = append(s.Nodes, lb.Node{
-			Name: lb.NodeName(fmt.Sprint("n", i)), Labels: map[string]string{"k": label()},
+		s.Nodes = append(s.Nodes, model.Node{
+			Name: model.NodeName(fmt.Sprint("n", i)), Labels: map[string]string{"k": label()},
 			Excluded: chance(8), NetworkUnavailable: chance(8),
 		})
 	}
 	for i, name := range []string{"p0", "p1"} {
 		from := netip.AddrFrom4([4]byte{192, 0, 2, byte(8 * i)})
-		s.Pools = append(s.Pools, lb.Pool{Name: name, Ranges: []lb.Range{{From: from, To: netip.AddrFrom4([4]byte{192, 0, 2, byte(8*i + 7)})}}})
+		s.Pools = append(s.Pools, model.Pool{Name: name, Ranges: []model.Range{{From: from, To: netip.AddrFrom4([4]byte{192, 0, 2, byte(8*i + 7)})}}})
 	}
 	for i := range rng.IntN(4) {
-		ad := lb.L2Advertisement{Name: fmt.Sprint("ad", i), Scope: lb.Scope{AllPools: true, NodeSelectors: selectors(), ServiceSelectors: selectors()}}
+		ad := model.L2Advertisement{Name: fmt.Sprint("ad", i), Scope: model.Scope{AllPools: true, NodeSelectors: selectors(), ServiceSelectors: selectors()}}
 		if chance(2) {
 			ad.AllPools, ad.Pools = false, []string{fmt.Sprint("p", rng.IntN(2))}
 		}
@@ -228,13 +228,13 @@ func randomCluster(rng *rand.Rand) *lb.Snapshot {
 			ad.Interfaces = strings.Split([]string{"eth0", "eth0,eth1", "eth1"}[rng.IntN(3)], ",")
 		}
 		if chance(2) {
-			ad.Preferred = []lb.Preference{{Weight: 1 + rng.IntN(9), Selector: parseSelector("k:" + label())}}
+			ad.Preferred = []model.Preference{{Weight: 1 + rng.IntN(9), Selector: parseSelector("k:" + label())}}
 		}
 		s.L2Advertisements = append(s.L2Advertisements, ad)
 	}
 	for i := range rng.IntN(6) {
-		svc := lb.Service{
-			Key:    lb.ServiceKey{Namespace: "ns", Name: fmt.Sprint("s", i)},
+		svc := model.Service{
+			Key:    model.ServiceKey{Namespace: "ns", Name: fmt.Sprint("s", i)},
 			Labels: map[string]string{"k": label()}, Local: chance(2),
 		}
 		for range rng.IntN(3) {
@@ -245,7 +245,7 @@ func randomCluster(rng *rand.Rand) *lb.Snapshot {
 		}
 		for _, n := range s.Nodes {
 			if chance(2) {
-				svc.Endpoints = append(svc.Endpoints, lb.NodeEndpoints{Node: n.Name, Count: rng.IntN(3)})
+				svc.Endpoints = append(svc.Endpoints, model.NodeEndpoints{Node: n.Name, Count: rng.IntN(3)})
 			}
 		}
 		svc.Everywhere = !svc.Local && chance(4)
@@ -255,23 +255,23 @@ func randomCluster(rng *rand.Rand) *lb.Snapshot {
 }
 
 // benchCluster has n Services of all sorts on a number of nodes.
-func benchCluster(services, nodes int) *lb.Snapshot {
-	s := &lb.Snapshot{
-		Pools:            []lb.Pool{{Name: "p", Ranges: []lb.Range{{From: netip.MustParseAddr("10.0.0.0"), To: netip.MustParseAddr("10.0.255.255")}}}},
-		L2Advertisements: []lb.L2Advertisement{{Name: "all", Scope: lb.Scope{AllPools: true}}, {Name: "web", Scope: lb.Scope{AllPools: true, ServiceSelectors: []lb.Selector{parseSelector("app:web")}}}},
+func benchCluster(services, nodes int) *model.Snapshot {
+	s := &model.Snapshot{
+		Pools:            []model.Pool{{Name: "p", Ranges: []model.Range{{From: netip.MustParseAddr("10.0.0.0"), To: netip.MustParseAddr("10.0.255.255")}}}},
+		L2Advertisements: []model.L2Advertisement{{Name: "all", Scope: model.Scope{AllPools: true}}, {Name: "web", Scope: model.Scope{AllPools: true, ServiceSelectors: []model.Selector{parseSelector("app:web")}}}},
 	}
 	for i := range nodes {
-		s.Nodes = append(s.Nodes, lb.Node{Name: lb.NodeName(fmt.Sprintf("node-%03d", i)), Labels: map[string]string{"zone": "a"}})
+		s.Nodes = append(s.Nodes, model.Node{Name: model.NodeName(fmt.Sprintf("node-%03d", i)), Labels: map[string]string{"zone": "a"}})
 	}
 	for i := range services {
-		svc := lb.Service{
-			Key:      lb.ServiceKey{Namespace: "ns", Name: fmt.Sprintf("s-%05d", i)},
+		svc := model.Service{
+			Key:      model.ServiceKey{Namespace: "ns", Name: fmt.Sprintf("s-%05d", i)},
 			Labels:   map[string]string{"app": []string{"web", "db"}[i%2]},
 			Assigned: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})},
 			Local:    i%3 == 0,
 		}
 		for e := range 3 {
-			svc.Endpoints = append(svc.Endpoints, lb.NodeEndpoints{Node: s.Nodes[(i%(nodes-3))+e].Name, Count: 1})
+			svc.Endpoints = append(svc.Endpoints, model.NodeEndpoints{Node: s.Nodes[(i%(nodes-3))+e].Name, Count: 1})
 		}
 		if i%10 == 9 { // shares the address of the one before
 			svc.Assigned = s.Services[i-1].Assigned
@@ -303,13 +303,13 @@ func BenchmarkUnusual(b *testing.B) {
 	for i := range 1000 {
 		from := netip.AddrFrom4([4]byte{10, 0, byte(i * 10 >> 8), byte(i * 10)})
 		to := netip.AddrFrom4([4]byte{10, 0, byte((i*10 + 9) >> 8), byte(i*10 + 9)})
-		pools.Pools = append(pools.Pools, lb.Pool{Name: fmt.Sprintf("p-%03d", i), Ranges: []lb.Range{{From: from, To: to}}})
+		pools.Pools = append(pools.Pools, model.Pool{Name: fmt.Sprintf("p-%03d", i), Ranges: []model.Range{{From: from, To: to}}})
 	}
 	for i := range pools.Services {
 		pools.Services[i].AssignedPools = []string{fmt.Sprintf("p-%03d", i/10)}
 		sharers.Services[i].Assigned = sharers.Services[0].Assigned
 	}
-	for name, s := range map[string]*lb.Snapshot{"pools=1000": pools, "sharers=10000": sharers} {
+	for name, s := range map[string]*model.Snapshot{"pools=1000": pools, "sharers=10000": sharers} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				announce.Plan(s, "node-000")

@@ -8,15 +8,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
 // ReturnPath returns the first advertisement that names a gateway for an address of a Service on a node; nil: none does.
-func (r *Result) ReturnPath(key lb.ServiceKey, ip netip.Addr, node *lb.Node) *lb.L2Advertisement {
+func (r *Result) ReturnPath(key model.ServiceKey, ip netip.Addr, node *model.Node) *model.L2Advertisement {
 	for i := range r.snapshot.L2Advertisements {
 		ad := &r.snapshot.L2Advertisements[i]
-		if !ad.Gateways[lb.FamilyOf(ip)].IsValid() || !ad.SelectsNode(node.Labels) {
+		if !ad.Gateways[model.FamilyOf(ip)].IsValid() || !ad.SelectsNode(node.Labels) {
 			continue
 		}
 		if svc := &r.snapshot.Services[r.byKey[key]]; covers(&ad.Scope, svc, r.selection.poolsOf(ip, svc)) {
@@ -28,18 +28,18 @@ func (r *Result) ReturnPath(key lb.ServiceKey, ip netip.Addr, node *lb.Node) *lb
 
 // follow gives a group what its Services ask of the kernel. With egress, a Pod needs the address before it is ready: it may have to
 // call out to become so.
-func (r *Result) follow(g *Group, svc *lb.Service, selected []Candidate) {
-	if g.Wake = g.Wake || svc.Rules.Wake; len(g.Candidates) > 0 || !r.snapshot.HasEgress(svc) {
+func (r *Result) follow(g *Group, svc *model.Service, selected []Candidate) {
+	if g.ResetConnections = g.ResetConnections || svc.Rules.ResetConnections; len(g.Candidates) > 0 || !r.snapshot.HasEgress(svc) {
 		return
 	}
 	g.Local, g.Candidates = true, slices.DeleteFunc(slices.Clone(selected), func(c Candidate) bool {
-		return !slices.ContainsFunc(svc.Rules.Pods, func(p lb.Placement) bool { return p.Node == c.Node })
+		return !slices.ContainsFunc(svc.Rules.Pods, func(p model.Placement) bool { return p.Node == c.Node })
 	})
 }
 
 // Rules says what becomes of that which a Service asks of the kernel. It is the zero Reason if the Service asks for nothing, or has no
 // address.
-func (r *Result) Rules(svc *lb.Service, speakers map[lb.NodeName]*Speaker) reason.Reason {
+func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker) reason.Reason {
 	if svc.Rules == nil || len(svc.Assigned) == 0 {
 		return reason.Reason{}
 	}
@@ -64,7 +64,7 @@ func (r *Result) Rules(svc *lb.Service, speakers map[lb.NodeName]*Speaker) reaso
 	return granted(svc, owner)
 }
 
-func granted(svc *lb.Service, owner lb.NodeName) reason.Reason {
+func granted(svc *model.Service, owner model.NodeName) reason.Reason {
 	var elsewhere, does []string
 	for _, p := range svc.Rules.Pods {
 		if p.Node != owner { // only the controller knows its name
@@ -72,14 +72,14 @@ func granted(svc *lb.Service, owner lb.NodeName) reason.Reason {
 		}
 	}
 	if len(elsewhere) > 0 {
-		return reason.New(reason.PodElsewhere, "only the Pods on the node that has %s call out with it. On other nodes: %d, such as the %s",
+		return reason.New(reason.PodNotOnOwner, "only the Pods on the node that has %s call out with it. On other nodes: %d, such as the %s",
 			list(svc.Assigned), len(elsewhere), strings.Join(elsewhere[:min(len(elsewhere), maxListed)], ", "))
 	}
 	if svc.Rules.Egress {
 		does = append(does, "the Pods call out with "+list(svc.Assigned))
 	}
-	if svc.Rules.Wake {
+	if svc.Rules.ResetConnections {
 		does = append(does, "clients are woken when the node dies")
 	}
-	return reason.New(reason.RulesSet, "%s", strings.Join(does, "; "))
+	return reason.New(reason.RulesApplied, "%s", strings.Join(does, "; "))
 }

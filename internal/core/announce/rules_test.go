@@ -7,35 +7,35 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
 func TestRules(t *testing.T) {
 	t.Parallel()
-	able, here := announce.Speaker{NetAdmin: true}, lb.Placement{Pod: "a", Node: "n2"}
+	able, here := announce.Speaker{NetAdmin: true}, model.Placement{Pod: "a", Node: "n2"}
 	for name, tc := range map[string]struct {
 		service, pool string
-		rules         lb.Rules
+		rules         model.Rules
 		speaker       announce.Speaker
 		want          reason.Code
 		text          string
 	}{
-		"a Pod that is not ready": {"local", "", lb.Rules{Egress: true, Pods: []lb.Placement{here}}, able, reason.RulesSet, "call out with 192.0.2.1"},
+		"a Pod that is not ready": {"local", "", model.Rules{Egress: true, Pods: []model.Placement{here}}, able, reason.RulesApplied, "call out with 192.0.2.1"},
 		"two nodes": {
-			"local eps=n2", "", lb.Rules{Egress: true, Pods: []lb.Placement{here, {Pod: "b", Node: "n1"}}}, able, reason.PodElsewhere, `Pod b on node "n1"`,
+			"local eps=n2", "", model.Rules{Egress: true, Pods: []model.Placement{here, {Pod: "b", Node: "n1"}}}, able, reason.PodNotOnOwner, `Pod b on node "n1"`,
 		},
-		"no Local":      {"eps=n2", "", lb.Rules{Egress: true}, able, reason.RulesRefused, "externalTrafficPolicy"},
-		"everywhere":    {"everywhere eps=n2", "", lb.Rules{Egress: true}, able, reason.RulesRefused, "announce-without-endpoints"},
-		"another pool":  {"local eps=n2", "closed", lb.Rules{Egress: true}, able, reason.RulesRefused, "allowEgress"},
-		"no NET_ADMIN":  {"local eps=n2", "", lb.Rules{Wake: true}, announce.Speaker{}, reason.NeedsNetAdmin, "speaker.netAdmin"},
-		"an old kernel": {"local eps=n2", "", lb.Rules{Wake: true}, announce.Speaker{NetAdmin: true, RulesProblem: "5.8"}, reason.RulesFailed, `"n2": 5.8`},
+		"no Local":      {"eps=n2", "", model.Rules{Egress: true}, able, reason.RulesRefused, "externalTrafficPolicy"},
+		"everywhere":    {"everywhere eps=n2", "", model.Rules{Egress: true}, able, reason.RulesRefused, "announce-without-endpoints"},
+		"another pool":  {"local eps=n2", "closed", model.Rules{Egress: true}, able, reason.RulesRefused, "allowEgress"},
+		"no NET_ADMIN":  {"local eps=n2", "", model.Rules{ResetConnections: true}, announce.Speaker{}, reason.NeedsNetAdmin, "speaker.netAdmin"},
+		"an old kernel": {"local eps=n2", "", model.Rules{ResetConnections: true}, announce.Speaker{NetAdmin: true, RulesProblem: "5.8"}, reason.RulesFailed, `"n2": 5.8`},
 	} {
 		s := parse(t, "node n1\nnode n2\npool p 192.0.2.0-192.0.2.9\nl2 all\nservice shop/mail 192.0.2.1 "+tc.service)
 		svc := &s.Services[0]
 		svc.Rules, svc.BackendKey, s.Pools[0].AllowEgress = &tc.rules, "app", tc.pool != "closed"
 		plan := announce.Plan(s, "n1")
-		if got := plan.Rules(svc, map[lb.NodeName]*announce.Speaker{"n2": &tc.speaker}); got.Code != tc.want || !strings.Contains(got.Text, tc.text) {
+		if got := plan.Rules(svc, map[model.NodeName]*announce.Speaker{"n2": &tc.speaker}); got.Code != tc.want || !strings.Contains(got.Text, tc.text) {
 			t.Errorf("%s: got %v, want %s with %q", name, got, tc.want, tc.text)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // uncovered stands for the empty set of advertisements.
@@ -18,13 +18,13 @@ const uncovered = ""
 // nodes that they select. Ten thousand Services usually have only a few different
 // sets of advertisements, so there is one list of nodes for each set.
 type selection struct {
-	snapshot *lb.Snapshot
-	pools    map[string]*lb.Pool
+	snapshot *model.Snapshot
+	pools    map[string]*model.Pool
 	nodes    map[string][]Candidate // by set of advertisements, or by several sets
 }
 
-func newSelection(s *lb.Snapshot) *selection {
-	x := &selection{snapshot: s, pools: map[string]*lb.Pool{}, nodes: map[string][]Candidate{}}
+func newSelection(s *model.Snapshot) *selection {
+	x := &selection{snapshot: s, pools: map[string]*model.Pool{}, nodes: map[string][]Candidate{}}
 	for i := range s.Pools {
 		x.pools[s.Pools[i].Name] = &s.Pools[i]
 	}
@@ -32,7 +32,7 @@ func newSelection(s *lb.Snapshot) *selection {
 }
 
 // setsOf returns, for each assigned address of svc, the set that covers it.
-func (x *selection) setsOf(svc *lb.Service) []string {
+func (x *selection) setsOf(svc *model.Service) []string {
 	out := make([]string, 0, len(svc.Assigned))
 	for _, ip := range svc.Assigned {
 		out = append(out, x.setFor(svc, x.poolsOf(ip, svc)))
@@ -41,7 +41,7 @@ func (x *selection) setsOf(svc *lb.Service) []string {
 }
 
 // setFor returns the set of advertisements that cover the Service and one of the pools.
-func (x *selection) setFor(svc *lb.Service, pools []string) string {
+func (x *selection) setFor(svc *model.Service, pools []string) string {
 	var ads []int
 	for i := range x.snapshot.L2Advertisements {
 		if covers(&x.snapshot.L2Advertisements[i].Scope, svc, pools) {
@@ -60,7 +60,7 @@ func (x *selection) setFor(svc *lb.Service, pools []string) string {
 
 // covers reports whether an advertisement covers the Service and one of the pools. An
 // address without a pool is not Herald's: another load balancer has given it.
-func covers(ad *lb.Scope, svc *lb.Service, pools []string) bool {
+func covers(ad *model.Scope, svc *model.Service, pools []string) bool {
 	return len(pools) > 0 && (ad.AllPools || slices.ContainsFunc(pools, ad.SelectsPool)) && ad.SelectsService(svc.Labels)
 }
 
@@ -81,7 +81,7 @@ func (x *selection) selected(ads []int) []Candidate {
 
 // candidate returns a node as the advertisements of a set see it, with the best
 // score and all interfaces. It reports false if none of them selects the node.
-func (x *selection) candidate(ads []int, node *lb.Node) (Candidate, bool) {
+func (x *selection) candidate(ads []int, node *model.Node) (Candidate, bool) {
 	c := Candidate{Node: node.Name}
 	found := false
 	for _, a := range ads {
@@ -147,7 +147,7 @@ func intersect(a, b []Candidate) []Candidate {
 // poolsOf returns the pool of an address. An address from a pool that is frozen now still
 // belongs to that pool, even if another pool contains it. If no pool contains the
 // address, it belongs to the pools that the Service names.
-func (x *selection) poolsOf(ip netip.Addr, svc *lb.Service) []string {
+func (x *selection) poolsOf(ip netip.Addr, svc *model.Service) []string {
 	for _, name := range svc.AssignedPools {
 		if p := x.pools[name]; p != nil && p.Contains(ip) {
 			return []string{name}

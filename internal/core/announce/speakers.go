@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -19,50 +19,50 @@ const (
 	ProtocolBGP = "bgp"
 )
 
-// Neighbours is of how many other speakers one says whether it hears them. So many write to the API server when a node dies, not all.
+// ReportedPeers is of how many other speakers one says whether it hears them. So many write to the API server when a node dies, not all.
 // Two speakers speak of each other, or neither does.
-const Neighbours = 16
+const ReportedPeers = 16
 
 // Speaker is what the speaker of a node says of itself.
 type Speaker struct {
-	Node lb.NodeName
+	Node model.NodeName
 	// Unreachable are the nodes whose speakers it does not hear, sorted.
-	Unreachable []lb.NodeName
-	// StandingIn are the nodes that it stands in for.
-	StandingIn []lb.NodeName
+	Unreachable []model.NodeName
+	// Proxying are the nodes that it stands in for.
+	Proxying []model.NodeName
 	// Port is where it listens for other speakers; 0: it does not say.
 	Port int
 	// Interfaces on which it can answer; nil: it does not say.
 	Interfaces []string
-	// Lost is set when Kubernetes does not hear the node's kubelet either.
-	Lost bool
+	// KubeletLost is set when Kubernetes does not hear the node's kubelet either.
+	KubeletLost bool
 	// NetAdmin means that it sets rules in the kernel. RulesProblem says which of them do not work.
 	NetAdmin     bool
 	RulesProblem string
 }
 
-func (s *Speaker) hears(node lb.NodeName) bool {
+func (s *Speaker) hears(node model.NodeName) bool {
 	_, missed := slices.BinarySearch(s.Unreachable, node)
 	return !missed
 }
 
 // Report is what the speaker of a node says of one Service that it answers for with ARP and NDP.
 type Report struct {
-	Node lb.NodeName
+	Node model.NodeName
 	// At is when the speaker began to say it.
 	At time.Time
 	// Problem is why the node does not announce the Service although it should, or
 	// what is wrong although it does. The zero Reason: nothing.
 	Problem reason.Reason
-	// Silent is set when the node does not answer because of the Problem.
-	Silent bool
+	// Suppressed is set when the node does not answer because of the Problem.
+	Suppressed bool
 }
 
 // Reports is what all speakers say.
 type Reports struct {
-	Speakers map[lb.NodeName]*Speaker
-	Services map[lb.ServiceKey][]Report // each list by node, then by time
-	Sessions map[lb.NodeName]Sessions
+	Speakers map[model.NodeName]*Speaker
+	Services map[model.ServiceKey][]Report // each list by node, then by time
+	Sessions map[model.NodeName]Sessions
 }
 
 // Dead is the one rule by which the controller and heraldctl tell the dead. It returns the nodes whose speakers have stopped,
@@ -74,11 +74,11 @@ type Reports struct {
 // That tells nothing if both speakers stopped, one after the other, and only one of
 // them is back: then the one is dead whose kubelet Kubernetes does not hear. And the last words of such a
 // node do not count against one that Kubernetes hears.
-func (r *Reports) Dead() map[lb.NodeName]bool {
-	dead := map[lb.NodeName]bool{}
+func (r *Reports) Dead() map[model.NodeName]bool {
+	dead := map[model.NodeName]bool{}
 	for _, s := range r.Speakers { // a set, whatever the order
 		for _, name := range s.Unreachable {
-			if other := r.Speakers[name]; other == nil || other.hears(s.Node) && (other.Lost || !s.Lost) || other.Lost && !s.Lost {
+			if other := r.Speakers[name]; other == nil || other.hears(s.Node) && (other.KubeletLost || !s.KubeletLost) || other.KubeletLost && !s.KubeletLost {
 				dead[name] = true
 			}
 		}
@@ -86,22 +86,22 @@ func (r *Reports) Dead() map[lb.NodeName]bool {
 	return dead
 }
 
-// StandIns returns for each node that another one stands in for the first of these, by name.
-func (r *Reports) StandIns() map[lb.NodeName]lb.NodeName {
-	out := map[lb.NodeName]lb.NodeName{}
+// Proxies returns for each node that another one stands in for the first of these, by name.
+func (r *Reports) Proxies() map[model.NodeName]model.NodeName {
+	out := map[model.NodeName]model.NodeName{}
 	for name, s := range r.Speakers { // the least of all, whatever the order
-		for _, node := range s.StandingIn {
+		for _, node := range s.Proxying {
 			out[node] = min(cmp.Or(out[node], name), name)
 		}
 	}
 	return out
 }
 
-// Estranged returns a node whose speaker and that of this one both live and do not hear each other, or the empty name.
-func (r *Reports) Estranged(node lb.NodeName) lb.NodeName {
-	if s := r.Speakers[node]; s != nil && !s.Lost {
+// PartitionedPeer returns a node whose speaker and that of this one both live and do not hear each other, or the empty name.
+func (r *Reports) PartitionedPeer(node model.NodeName) model.NodeName {
+	if s := r.Speakers[node]; s != nil && !s.KubeletLost {
 		for _, name := range s.Unreachable {
-			if other := r.Speakers[name]; other != nil && !other.Lost && !other.hears(node) {
+			if other := r.Speakers[name]; other != nil && !other.KubeletLost && !other.hears(node) {
 				return name
 			}
 		}
@@ -109,8 +109,8 @@ func (r *Reports) Estranged(node lb.NodeName) lb.NodeName {
 	return ""
 }
 
-// OpenPort says what to do if a speaker lives and is not heard.
-func (r *Reports) OpenPort(node lb.NodeName) string {
+// OpenPortHint says what to do if a speaker lives and is not heard.
+func (r *Reports) OpenPortHint(node model.NodeName) string {
 	port := "the memberlist port"
 	if s := r.Speakers[node]; s != nil && s.Port != 0 {
 		port = fmt.Sprintf("port %d", s.Port)
@@ -120,11 +120,11 @@ func (r *Reports) OpenPort(node lb.NodeName) string {
 
 // Forget removes what the speakers of these nodes have said. It also removes the reports of nodes without a Speaker: reports outlive
 // the Pod of a speaker, so that the next Pod need not write them again.
-func (r *Reports) Forget(nodes map[lb.NodeName]bool) {
+func (r *Reports) Forget(nodes map[model.NodeName]bool) {
 	for name := range nodes {
 		delete(r.Speakers, name)
 	}
-	maps.DeleteFunc(r.Sessions, func(node lb.NodeName, _ Sessions) bool { return r.Speakers[node] == nil })
+	maps.DeleteFunc(r.Sessions, func(node model.NodeName, _ Sessions) bool { return r.Speakers[node] == nil })
 	for key, list := range r.Services {
 		r.Services[key] = slices.DeleteFunc(list, func(x Report) bool { return r.Speakers[x.Node] == nil })
 	}
@@ -133,7 +133,7 @@ func (r *Reports) Forget(nodes map[lb.NodeName]bool) {
 // current returns the reports on one Service that count: the last one of each node.
 // Of nodes that hear each other only one answers for an address: the one that has said
 // so last.
-func (r *Reports) current(key lb.ServiceKey) []Report {
+func (r *Reports) current(key model.ServiceKey) []Report {
 	var out []Report
 	for _, report := range r.Services[key] {
 		if last := len(out) - 1; last >= 0 && out[last].Node == report.Node {
@@ -152,7 +152,7 @@ func (r *Reports) current(key lb.ServiceKey) []Report {
 
 // connected reports whether the speakers of two nodes hear each other. In a large cluster they may not speak of each other.
 // Then they may be apart if both miss somebody.
-func (r *Reports) connected(a, b lb.NodeName) bool {
+func (r *Reports) connected(a, b model.NodeName) bool {
 	x, y := r.Speakers[a], r.Speakers[b]
-	return x != nil && y != nil && x.hears(b) && y.hears(a) && (len(r.Speakers) <= 1+Neighbours || len(x.Unreachable) == 0 || len(y.Unreachable) == 0)
+	return x != nil && y != nil && x.hears(b) && y.hears(a) && (len(r.Speakers) <= 1+ReportedPeers || len(x.Unreachable) == 0 || len(y.Unreachable) == 0)
 }

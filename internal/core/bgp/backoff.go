@@ -41,10 +41,10 @@ const (
 	Refused
 	// Lost: there was a session.
 	Lost
-	// Taken: like Refused, but another program on this node has a session with the
+	// InUse: like Refused, but another program on this node has a session with the
 	// router, such as the load balancer that Herald replaces. A router accepts one
 	// session for each address.
-	Taken
+	InUse
 )
 
 // Backoff says when to try again. The zero value is ready to use: the first
@@ -84,7 +84,7 @@ func (b *Backoff) Wait(o Outcome, took time.Duration, random float64) time.Durat
 		b.wasUp = true
 	case o == Unreachable && b.wasUp:
 		return max(reconnectEvery-took, minWait)
-	case o == Taken && b.taken < takenLimit:
+	case o == InUse && b.taken < takenLimit:
 		b.taken, b.failures = b.taken+1, 0
 		return takenEvery
 	}

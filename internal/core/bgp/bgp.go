@@ -25,11 +25,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Wanted is everything that a node wants of BGP.
-type Wanted struct {
+// Desired is everything that a node wants of BGP.
+type Desired struct {
 	Sessions []Session // by Peer
 	// Services are those that routes are announced for, by Service.
 	Services []ServicePeers
@@ -37,7 +37,7 @@ type Wanted struct {
 
 // ServicePeers says which routers get routes for a Service.
 type ServicePeers struct {
-	Service   lb.ServiceKey
+	Service   model.ServiceKey
 	Addresses []netip.Addr // sorted; each has a route on some session
 	// Uncarried are addresses of a family that no session carries, sorted.
 	Uncarried []netip.Addr
@@ -56,7 +56,7 @@ type Session struct {
 	Timers Timers
 	// BFD is nil without BFD. MultiHop is set when the router may be several
 	// hops away although it is of another AS.
-	BFD      *lb.BFDProfile
+	BFD      *model.BFDProfile
 	MultiHop bool
 	// Problem says, when not empty, why there must be no connection (a Secret
 	// is missing, for example).
@@ -151,7 +151,7 @@ type Attributes struct {
 	Prepend     uint8  // how often the AS number is repeated, for peers of another AS
 	MED         uint32 // 0: none
 	Communities []uint32
-	Large       []lb.LargeCommunity
+	Large       []model.LargeCommunity
 	// Bandwidth in bytes per second, for the link bandwidth community; 0: none.
 	Bandwidth float32
 }
@@ -170,7 +170,7 @@ func (a Attributes) compare(b Attributes) int {
 	)
 }
 
-func compareLarge(a, b lb.LargeCommunity) int {
+func compareLarge(a, b model.LargeCommunity) int {
 	return cmp.Or(cmp.Compare(a.Global, b.Global), cmp.Compare(a.Local1, b.Local1), cmp.Compare(a.Local2, b.Local2))
 }
 
@@ -211,7 +211,7 @@ type SessionState struct {
 	LastError string
 	// Notice says, of an established session, what does not work on it.
 	Notice string
-	// Unsent says for each lb.Family whether an established session is to carry it, and cannot.
+	// Unsent says for each model.Family whether an established session is to carry it, and cannot.
 	Unsent [2]bool
 	// Prefixes that the router has been sent and not been asked to forget.
 	Prefixes int

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Health is kube-proxy's answer at the health check node port of a Service.
@@ -31,8 +31,8 @@ const moment = 500 * time.Millisecond
 
 // How long a route waits for kube-proxy at most, from the first request.
 const (
-	// SilenceLimit is for replacements of kube-proxy that have no such ports.
-	SilenceLimit = proxyLag
+	// NoAnswerLimit is for replacements of kube-proxy that have no such ports.
+	NoAnswerLimit = proxyLag
 	// NotServingLimit is for a kube-proxy that says that it does not serve. It may
 	// be wrong, so the route does not wait for ever.
 	NotServingLimit = 10 * time.Second
@@ -65,11 +65,11 @@ type ProxyGate struct {
 	// stale is until when kube-proxy may answer for the endpoints of an announcement that is gone.
 	stale   map[entryKey]time.Time
 	ports   []uint16
-	waiting []lb.ServiceKey
+	waiting []model.ServiceKey
 }
 
 type entryKey struct {
-	service lb.ServiceKey
+	service model.ServiceKey
 	address netip.Addr
 }
 
@@ -112,10 +112,10 @@ func (g *ProxyGate) Step(wanted []announce.Announcement, now time.Time) ([]annou
 			g.ports = append(g.ports, a.HealthPort)
 		}
 	}
-	slices.SortFunc(g.waiting, lb.ServiceKey.Compare)
+	slices.SortFunc(g.waiting, model.ServiceKey.Compare)
 	g.waiting = slices.Compact(g.waiting)
 	for _, a := range due {
-		if i, found := slices.BinarySearchFunc(g.waiting, a.Service, lb.ServiceKey.Compare); found {
+		if i, found := slices.BinarySearchFunc(g.waiting, a.Service, model.ServiceKey.Compare); found {
 			g.waiting = slices.Delete(g.waiting, i, i+1)
 		}
 	}
@@ -148,7 +148,7 @@ func (g *ProxyGate) wait(port uint16) time.Duration {
 	case HealthNotServing:
 		return max(g.Delay, NotServingLimit)
 	default:
-		return max(g.Delay, SilenceLimit)
+		return max(g.Delay, NoAnswerLimit)
 	}
 }
 
@@ -156,4 +156,4 @@ func (g *ProxyGate) wait(port uint16) time.Duration {
 func (g *ProxyGate) Ports() []uint16 { return g.ports }
 
 // Waiting returns the Services of which no announcement was due at the last Step, sorted. It leaves out those that wait only for a moment.
-func (g *ProxyGate) Waiting() []lb.ServiceKey { return g.waiting }
+func (g *ProxyGate) Waiting() []model.ServiceKey { return g.waiting }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestProxyGateHealth: a Service named "local" has port 30000, others have none.
@@ -42,7 +42,7 @@ func TestProxyGateHealth(t *testing.T) {
 		{"kube-proxy says when", []step{
 			{0, "", unknown, "", 0},
 			{time.Second, "local web", unknown, "", delay},
-			{time.Second + delay, "local web", unknown, "web", bgp.SilenceLimit - delay},
+			{time.Second + delay, "local web", unknown, "web", bgp.NoAnswerLimit - delay},
 			{1900 * time.Millisecond, "local web", notServing, "web", 9100 * time.Millisecond},
 			{1950 * time.Millisecond, "local web", serving, "local web", 0},
 			{2 * time.Second, "local web", notServing, "local web", 0}, // once is enough
@@ -54,8 +54,8 @@ func TestProxyGateHealth(t *testing.T) {
 		}},
 		{"nobody answers", []step{
 			{0, "", unknown, "", 0},
-			{time.Second, "local", unknown, "", bgp.SilenceLimit},
-			{time.Second + bgp.SilenceLimit, "local", unknown, "local", 0},
+			{time.Second, "local", unknown, "", bgp.NoAnswerLimit},
+			{time.Second + bgp.NoAnswerLimit, "local", unknown, "local", 0},
 		}},
 		{"kube-proxy never serves", []step{
 			{0, "", unknown, "", 0},
@@ -108,7 +108,7 @@ func TestProxyGateReplaced(t *testing.T) {
 		ports  int
 	}{
 		{300 * ms, bgp.HealthServing, "web", 1700 * ms, 0},
-		{2000 * ms, bgp.HealthUnknown, "web", bgp.SilenceLimit, 1},
+		{2000 * ms, bgp.HealthUnknown, "web", bgp.NoAnswerLimit, 1},
 		{2010 * ms, bgp.HealthServing, "local web", 0, 0},
 	} {
 		health = st.health
@@ -121,7 +121,7 @@ func TestProxyGateReplaced(t *testing.T) {
 
 func announcements(names string) (out []announce.Announcement) {
 	for _, name := range strings.Fields(names) {
-		a := announce.Announcement{Service: lb.ServiceKey{Namespace: "ns", Name: name}, Address: netip.MustParseAddr("192.0.2.1")}
+		a := announce.Announcement{Service: model.ServiceKey{Namespace: "ns", Name: name}, Address: netip.MustParseAddr("192.0.2.1")}
 		if name == "local" {
 			a.HealthPort = 30000
 		}

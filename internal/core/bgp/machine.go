@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
 )
 
@@ -48,8 +48,8 @@ type End struct {
 	Send *Notification
 	// Text is the reason in words; empty: the speaker wanted it.
 	Text string
-	// Lasting means that the router has named a cause that stays until somebody acts. Vague means that Text is only a guess.
-	Lasting, Vague bool
+	// Persistent means that the router has named a cause that stays until somebody acts. Vague means that Text is only a guess.
+	Persistent, Uncertain bool
 }
 
 // Error implements error, so that an End can be the cause of the end of a context.
@@ -88,7 +88,7 @@ func (m *Machine) Prefixes() int { return m.table.count() }
 // Notice describes a problem of an established session; empty: there is none.
 func (m *Machine) Notice() string { return m.table.notice() }
 
-// Unsent says for each lb.Family whether the session is to carry it, and cannot.
+// Unsent says for each model.Family whether the session is to carry it, and cannot.
 func (m *Machine) Unsent() (out [2]bool) {
 	for _, x := range m.table.hops {
 		out[x.family] = x.problem != ""
@@ -118,8 +118,8 @@ func (m *Machine) Close(n *Notification, text string) {
 	}
 }
 
-// Heard says that the router is not silent.
-func (m *Machine) Heard(now time.Time) { m.heardAt = now }
+// ResetHoldTimer says that the router is not silent.
+func (m *Machine) ResetHoldTimer(now time.Time) { m.heardAt = now }
 
 // Receive takes a message of the router.
 func (m *Machine) Receive(msg Message, now time.Time) {
@@ -149,7 +149,7 @@ func (m *Machine) Receive(msg Message, now time.Time) {
 // Tick passes the time. Call it at the time of Next, or at any other time.
 func (m *Machine) Tick(now time.Time) {
 	due := func(at time.Time) bool { return m.end == nil && !at.IsZero() && !now.Before(at) }
-	if due(m.SilentAt()) {
+	if due(m.HoldDeadline()) {
 		text := fmt.Sprintf("router sent nothing for the hold time of %s", m.hold)
 		if m.state != Established {
 			text = fmt.Sprintf("router accepted the connection and then was silent for %s (state %s)", openWait, m.state)
@@ -163,10 +163,10 @@ func (m *Machine) Tick(now time.Time) {
 }
 
 // Next returns when Tick is due, or the zero time.
-func (m *Machine) Next() time.Time { return pace.Earlier(m.SilentAt(), m.sendAt()) }
+func (m *Machine) Next() time.Time { return pace.Earlier(m.HoldDeadline(), m.sendAt()) }
 
-// SilentAt is when the router has been silent for too long, or the zero time.
-func (m *Machine) SilentAt() time.Time {
+// HoldDeadline is when the router has been silent for too long, or the zero time.
+func (m *Machine) HoldDeadline() time.Time {
 	switch {
 	case m.state != Established:
 		return m.heardAt.Add(openWait)
@@ -261,10 +261,10 @@ func (m *Machine) hops() []familyHop {
 		session, local.Interface4, local.Interface6 = netip.Addr{}, netip.Addr{}, netip.Addr{}
 	}
 	if local.Floating {
-		session = firstOf([]netip.Addr{local.Interface4, local.Interface6, session}, lb.FamilyOf(session))
+		session = firstOf([]netip.Addr{local.Interface4, local.Interface6, session}, model.FamilyOf(session))
 	}
-	four := familyHop{family: lb.IPv4, nextHop: firstOf([]netip.Addr{session, local.Interface4, m.cfg.NextHop4, local.Address}, lb.IPv4)}
-	six := familyHop{family: lb.IPv6, nextHop: firstOf([]netip.Addr{session, local.Interface6, m.cfg.NextHop6}, lb.IPv6)}
+	four := familyHop{family: model.IPv4, nextHop: firstOf([]netip.Addr{session, local.Interface4, m.cfg.NextHop4, local.Address}, model.IPv4)}
+	six := familyHop{family: model.IPv6, nextHop: firstOf([]netip.Addr{session, local.Interface6, m.cfg.NextHop6}, model.IPv6)}
 	if session.Is6() && session.IsLinkLocalUnicast() && local.Interface6.IsValid() {
 		six.nextHop, six.linkLocal = local.Interface6, session // RFC 2545, section 3: the router is on the same link
 	}

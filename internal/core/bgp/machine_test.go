@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 var (
@@ -72,8 +72,8 @@ func TestMachineComesUp(t *testing.T) {
 	}
 	m.Receive(bgp.Keepalive{}, begin)
 	want = []bgp.Message{
-		bgp.Update{Family: lb.IPv4, NextHop: addr("192.0.2.1"), Prefixes: []netip.Prefix{pfx("198.51.100.1/32")}},
-		bgp.Update{Family: lb.IPv4},
+		bgp.Update{Family: model.IPv4, NextHop: addr("192.0.2.1"), Prefixes: []netip.Prefix{pfx("198.51.100.1/32")}},
+		bgp.Update{Family: model.IPv4},
 	}
 	if diff := cmp.Diff(want, m.Ready().Send, compare); diff != "" || m.State() != bgp.Established {
 		t.Errorf("after KEEPALIVE in %s (-want +got):\n%s", m.State(), diff)
@@ -204,7 +204,7 @@ func TestMachineStates(t *testing.T) {
 		{bgp.OpenConfirm, bgp.Refresh{}, 2},
 		{bgp.Established, peerOpen(), 3},
 		{bgp.Established, bgp.Update{}, 0},
-		{bgp.Established, bgp.Refresh{Family: lb.IPv6}, 0},
+		{bgp.Established, bgp.Refresh{Family: model.IPv6}, 0},
 	}
 	for _, tt := range tests {
 		m := inState(t, tt.state)
@@ -243,11 +243,11 @@ func TestRefresh(t *testing.T) {
 	a, b, c := bgp.Route{Prefix: pfx("198.51.100.1/32")}, bgp.Route{Prefix: pfx("198.51.100.2/32")}, bgp.Route{Prefix: pfx("2001:db8:ff::1/128")}
 	m, _ := up(t, cfg, peerOpen(), a, b, c)
 	m.Set([]bgp.Route{b, c})
-	m.Receive(bgp.Refresh{Family: lb.IPv4}, begin)
+	m.Receive(bgp.Refresh{Family: model.IPv4}, begin)
 	want := []bgp.Message{
-		bgp.Update{Family: lb.IPv4, NextHop: addr("192.0.2.1"), Prefixes: []netip.Prefix{a.Prefix, b.Prefix}},
-		bgp.Update{Family: lb.IPv4},
-		bgp.Update{Family: lb.IPv4, Prefixes: []netip.Prefix{a.Prefix}},
+		bgp.Update{Family: model.IPv4, NextHop: addr("192.0.2.1"), Prefixes: []netip.Prefix{a.Prefix, b.Prefix}},
+		bgp.Update{Family: model.IPv4},
+		bgp.Update{Family: model.IPv4, Prefixes: []netip.Prefix{a.Prefix}},
 	}
 	if diff := cmp.Diff(want, m.Ready().Send, compare); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -302,7 +302,7 @@ func TestNextHops(t *testing.T) {
 				if !ok || !a.NextHop.IsValid() {
 					continue
 				}
-				if a.Family == lb.IPv4 {
+				if a.Family == model.IPv4 {
 					got4 = a.NextHop.String()
 				} else {
 					got6 = a.NextHop.String()
@@ -314,7 +314,7 @@ func TestNextHops(t *testing.T) {
 			if got4 != tt.want4 || got6 != tt.want6 || gotLL != tt.wantLL || m.Notice() != tt.notice {
 				t.Errorf("next hops %q, %q, %q, notice %q; want %q, %q, %q, %q", got4, got6, gotLL, m.Notice(), tt.want4, tt.want6, tt.wantLL, tt.notice)
 			}
-			if got := m.Unsent(); got != [2]bool{lb.IPv6: tt.only4} {
+			if got := m.Unsent(); got != [2]bool{model.IPv6: tt.only4} {
 				t.Errorf("unsent families: %v", got)
 			}
 		})

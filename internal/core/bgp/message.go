@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Local is this end of a connection.
@@ -21,21 +21,21 @@ type Local struct {
 	Floating bool
 }
 
-// Floats reports whether an address of an interface is a single one within a network of that interface. Of two IPv6 addresses in
+// IsFloating reports whether an address of an interface is a single one within a network of that interface. Of two IPv6 addresses in
 // one network, Linux connects from the newer one.
-func Floats(addresses []netip.Prefix, a netip.Addr) bool {
+func IsFloating(addresses []netip.Prefix, a netip.Addr) bool {
 	return slices.Contains(addresses, netip.PrefixFrom(a, a.BitLen())) &&
 		slices.ContainsFunc(addresses, func(p netip.Prefix) bool { return !p.IsSingleIP() && p.Contains(a) })
 }
 
 // NextHop chooses the address of a family on an interface that the node is likely to keep. The addresses are sorted by age, the oldest
 // first, and node is that of the Node; it may be invalid. A single address (/32, /128) may float from node to node, as those of keepalived do.
-func NextHop(addresses []netip.Prefix, f lb.Family, node netip.Addr) (best netip.Addr) {
+func NextHop(addresses []netip.Prefix, f model.Family, node netip.Addr) (best netip.Addr) {
 	bestRank := 0
 	for _, p := range addresses {
 		rank := 0
 		switch ip := p.Addr(); {
-		case lb.FamilyOf(ip) != f || !ip.IsGlobalUnicast():
+		case model.FamilyOf(ip) != f || !ip.IsGlobalUnicast():
 		case ip == node:
 			rank = 3
 		case !p.IsSingleIP():
@@ -113,7 +113,7 @@ type Keepalive struct{}
 // One that is sent announces prefixes, or withdraws them if it has no next hop. Without prefixes, it says that all routes of
 // the family have been sent (End-of-RIB, RFC 4724). The driver needs several messages for many prefixes.
 type Update struct {
-	Family   lb.Family
+	Family   model.Family
 	Prefixes []netip.Prefix
 	Attributes
 	// NextHop of the routes, and LinkLocal besides it (RFC 2545), or invalid.
@@ -121,7 +121,7 @@ type Update struct {
 }
 
 // Refresh is a ROUTE-REFRESH message.
-type Refresh struct{ Family lb.Family }
+type Refresh struct{ Family model.Family }
 
 // Notification is a NOTIFICATION message.
 type Notification struct {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 func TestNextHopIsKept(t *testing.T) {
@@ -23,8 +23,8 @@ func TestNextHopIsKept(t *testing.T) {
 		for text := range strings.FieldsSeq(c.addresses) {
 			addresses = append(addresses, netip.MustParsePrefix(text))
 		}
-		if node, _ := netip.ParseAddr(c.node); NextHop(addresses, lb.IPv6, node).String() != c.want {
-			t.Errorf("%+v: %v", c, NextHop(addresses, lb.IPv6, node))
+		if node, _ := netip.ParseAddr(c.node); NextHop(addresses, model.IPv6, node).String() != c.want {
+			t.Errorf("%+v: %v", c, NextHop(addresses, model.IPv6, node))
 		}
 	}
 }
@@ -32,7 +32,7 @@ func TestNextHopIsKept(t *testing.T) {
 func TestLastingCauses(t *testing.T) {
 	t.Parallel()
 	for subcode, want := range map[uint8]bool{subMaxPrefixes: true, subShutdown: true, subReset: false, subRejected: false} {
-		if end := endOf(Notification{Code: codeCease, Subcode: subcode}, 1); end.Lasting != want {
+		if end := endOf(Notification{Code: codeCease, Subcode: subcode}, 1); end.Persistent != want {
 			t.Errorf("%+v", end)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // bytesPerEndpoint is the bandwidth that one endpoint stands for: 1 Mbit/s, in
@@ -44,13 +44,13 @@ type ControlPlane struct{ Addresses, Routers []netip.Addr }
 
 // Plan says what node self wants of BGP: a session for each peer that selects
 // it, with the routes that announcements (announce.Result.BGP) amount to.
-func Plan(s *lb.Snapshot, self lb.NodeName, announcements []announce.Announcement, in Inputs) Wanted {
-	i, ok := slices.BinarySearchFunc(s.Nodes, self, func(n lb.Node, want lb.NodeName) int { return cmp.Compare(n.Name, want) })
+func Plan(s *model.Snapshot, self model.NodeName, announcements []announce.Announcement, in Inputs) Desired {
+	i, ok := slices.BinarySearchFunc(s.Nodes, self, func(n model.Node, want model.NodeName) int { return cmp.Compare(n.Name, want) })
 	if !ok {
-		return Wanted{}
+		return Desired{}
 	}
 	p := planner{s: s, node: &s.Nodes[i], announcements: announcements, in: in}
-	var w Wanted
+	var w Desired
 	for i := range s.Peers {
 		if peer := &s.Peers[i]; peer.Selects(p.node) {
 			w.Sessions = append(w.Sessions, p.session(peer))
@@ -61,13 +61,13 @@ func Plan(s *lb.Snapshot, self lb.NodeName, announcements []announce.Announcemen
 }
 
 type planner struct {
-	s             *lb.Snapshot
-	node          *lb.Node
+	s             *model.Snapshot
+	node          *model.Node
 	announcements []announce.Announcement
 	in            Inputs
 }
 
-func (p *planner) session(peer *lb.Peer) Session {
+func (p *planner) session(peer *model.Peer) Session {
 	out := Session{Peer: peer.Name, Key: p.key(peer), MultiHop: peer.EBGPMultiHop, Timers: Timers{Hold: peer.HoldTime, Keepalive: peer.KeepaliveTime, Connect: peer.ConnectTime}}
 	out.Key.Password, out.Problem, out.Notice = Password(peer.Password), peer.Problem, peer.Notice
 	if peer.PasswordSecret != "" {
@@ -83,8 +83,8 @@ func (p *planner) session(peer *lb.Peer) Session {
 	if peer.BFDProfile != "" && !p.in.NoBFD {
 		p.useBFD(&out, peer.BFDProfile)
 	}
-	out.NextHop4 = firstOf(p.node.Addresses, lb.IPv4)
-	out.NextHop6 = firstOf(p.node.Addresses, lb.IPv6)
+	out.NextHop4 = firstOf(p.node.Addresses, model.IPv4)
+	out.NextHop6 = firstOf(p.node.Addresses, model.IPv6)
 	out.Routes = p.routesFor(&out)
 	return out
 }
@@ -92,22 +92,22 @@ func (p *planner) session(peer *lb.Peer) Session {
 // useBFD gives a session the profile of that name. If the profile is missing, BFD uses values that suit
 // most routers. Deleting a profile must not end the session: the user may be about to create it again.
 func (p *planner) useBFD(out *Session, profile string) {
-	i := slices.IndexFunc(p.s.BFDProfiles, func(b lb.BFDProfile) bool { return b.Name == profile })
+	i := slices.IndexFunc(p.s.BFDProfiles, func(b model.BFDProfile) bool { return b.Name == profile })
 	if i >= 0 {
 		out.BFD = &p.s.BFDProfiles[i]
 		return
 	}
 	const interval = 300 * time.Millisecond
-	out.BFD = &lb.BFDProfile{Name: profile, ReceiveInterval: interval, TransmitInterval: interval, DetectMultiplier: 10, MinimumTTL: 1}
+	out.BFD = &model.BFDProfile{Name: profile, ReceiveInterval: interval, TransmitInterval: interval, DetectMultiplier: 10, MinimumTTL: 1}
 	out.Notice = fmt.Sprintf("the BFDProfile %q does not exist: create it; until then, BFD uses 10 x 300 ms", profile)
 }
 
-func (p *planner) key(peer *lb.Peer) Key {
+func (p *planner) key(peer *model.Peer) Key {
 	k := Key{
 		Endpoint: Endpoint{Address: peer.Address, Interface: peer.Interface, Port: peer.Port, Source: peer.SourceAddress, Device: peer.VRF},
 		LocalAS:  peer.MyASN, PeerAS: peer.PeerASN, Dynamic: peer.DynamicASN,
 		RouterID: peer.RouterID, GracefulRestart: peer.GracefulRestart,
-		V4: peer.Carries(lb.IPv4), V6: peer.Carries(lb.IPv6),
+		V4: peer.Carries(model.IPv4), V6: peer.Carries(model.IPv6),
 	}
 	if peer.LocalASN != 0 {
 		k.LocalAS = peer.LocalASN
@@ -121,7 +121,7 @@ func (p *planner) key(peer *lb.Peer) Key {
 // routerID is the node's first IPv4 address, or four bytes that stay the same
 // as long as the node has its name (RFC 6286: it need not be an address).
 func (p *planner) routerID() netip.Addr {
-	if a := firstOf(p.node.Addresses, lb.IPv4); a.IsValid() {
+	if a := firstOf(p.node.Addresses, model.IPv4); a.IsValid() {
 		return a
 	}
 	sum := sha256.Sum256([]byte(p.node.Name))
@@ -129,9 +129,9 @@ func (p *planner) routerID() netip.Addr {
 	return netip.AddrFrom4([4]byte(sum[:4]))
 }
 
-func firstOf(list []netip.Addr, f lb.Family) netip.Addr {
+func firstOf(list []netip.Addr, f model.Family) netip.Addr {
 	for _, a := range list {
-		if a.IsValid() && lb.FamilyOf(a) == f {
+		if a.IsValid() && model.FamilyOf(a) == f {
 			return a
 		}
 	}
@@ -168,7 +168,7 @@ func (p *planner) routesFor(s *Session) []Route {
 }
 
 // aggregate returns the prefix that an advertisement announces for an address.
-func aggregate(a netip.Addr, ad *lb.BGPAdvertisement) netip.Prefix {
+func aggregate(a netip.Addr, ad *model.BGPAdvertisement) netip.Prefix {
 	bits := ad.AggregationLengthV6
 	if a.Is4() {
 		bits = ad.AggregationLength

@@ -17,50 +17,50 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
-const self = lb.NodeName("n1")
+const self = model.NodeName("n1")
 
-func cluster() lb.Snapshot {
-	return lb.Snapshot{
-		Nodes: []lb.Node{
+func cluster() model.Snapshot {
+	return model.Snapshot{
+		Nodes: []model.Node{
 			{Name: "n1", Labels: map[string]string{"rack": "a"}, Addresses: []netip.Addr{addr("2001:db8::1"), addr("192.0.2.1")}},
 			{Name: "n2", Labels: map[string]string{"rack": "b"}},
 		},
-		Pools:             []lb.Pool{{Name: "p", Ranges: []lb.Range{{From: addr("198.51.100.0"), To: addr("198.51.100.255")}, {From: addr("2001:db8:ff::"), To: addr("2001:db8:ff::ffff")}}}},
-		BGPAdvertisements: []lb.BGPAdvertisement{advertisement("all")},
-		Peers:             []lb.Peer{peer("tor")},
-		Services:          []lb.Service{service("a", "198.51.100.1")},
+		Pools:             []model.Pool{{Name: "p", Ranges: []model.Range{{From: addr("198.51.100.0"), To: addr("198.51.100.255")}, {From: addr("2001:db8:ff::"), To: addr("2001:db8:ff::ffff")}}}},
+		BGPAdvertisements: []model.BGPAdvertisement{advertisement("all")},
+		Peers:             []model.Peer{peer("tor")},
+		Services:          []model.Service{service("a", "198.51.100.1")},
 	}
 }
 
-func advertisement(name string) lb.BGPAdvertisement {
-	return lb.BGPAdvertisement{Name: name, Scope: lb.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128, LocalPref: 100}
+func advertisement(name string) model.BGPAdvertisement {
+	return model.BGPAdvertisement{Name: name, Scope: model.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128, LocalPref: 100}
 }
 
-func peer(name string) lb.Peer {
-	return lb.Peer{Name: name, MyASN: 64512, PeerASN: 64600, Address: addr("192.0.2.254"), Port: 179, HoldTime: 90 * time.Second}
+func peer(name string) model.Peer {
+	return model.Peer{Name: name, MyASN: 64512, PeerASN: 64600, Address: addr("192.0.2.254"), Port: 179, HoldTime: 90 * time.Second}
 }
 
-func service(name string, addresses ...string) lb.Service {
-	s := lb.Service{Key: lb.ServiceKey{Namespace: "d", Name: name}, Labels: map[string]string{"name": name}, AssignedPools: []string{"p"}}
+func service(name string, addresses ...string) model.Service {
+	s := model.Service{Key: model.ServiceKey{Namespace: "d", Name: name}, Labels: map[string]string{"name": name}, AssignedPools: []string{"p"}}
 	for _, a := range addresses {
 		s.Assigned = append(s.Assigned, addr(a))
 	}
-	s.Endpoints = []lb.NodeEndpoints{{Node: "n1", Count: 2}}
+	s.Endpoints = []model.NodeEndpoints{{Node: "n1", Count: 2}}
 	return s
 }
 
 func noSecret(string) (bgp.Password, error) { return "", errors.New("no Secret") }
 
-func plan(s *lb.Snapshot) bgp.Wanted {
+func plan(s *model.Snapshot) bgp.Desired {
 	r := announce.Plan(s, self)
 	return bgp.Plan(s, self, r.BGP, bgp.Inputs{Secret: noSecret})
 }
 
 // lines writes the routes of a plan, one per line: peer prefix attributes.
-func lines(w bgp.Wanted) []string {
+func lines(w bgp.Desired) []string {
 	var out []string
 	for _, s := range w.Sessions {
 		for _, r := range s.Routes {
@@ -87,78 +87,78 @@ func TestPlanRoutes(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name   string
-		change func(s *lb.Snapshot)
+		change func(s *model.Snapshot)
 		want   []string
 	}{
-		{"plain", func(*lb.Snapshot) {}, []string{"tor 198.51.100.1/32 pref=100"}},
-		{"peer of another node", func(s *lb.Snapshot) { s.Peers[0].NodeSelectors = rack("b") }, nil},
-		{"advertisement for another node", func(s *lb.Snapshot) { s.BGPAdvertisements[0].NodeSelectors = rack("b") }, nil},
-		{"advertisement for another pool", func(s *lb.Snapshot) {
+		{"plain", func(*model.Snapshot) {}, []string{"tor 198.51.100.1/32 pref=100"}},
+		{"peer of another node", func(s *model.Snapshot) { s.Peers[0].NodeSelectors = rack("b") }, nil},
+		{"advertisement for another node", func(s *model.Snapshot) { s.BGPAdvertisements[0].NodeSelectors = rack("b") }, nil},
+		{"advertisement for another pool", func(s *model.Snapshot) {
 			s.BGPAdvertisements[0].AllPools, s.BGPAdvertisements[0].Pools = false, []string{"q"}
 		}, nil},
-		{"advertisement for another peer", func(s *lb.Snapshot) { s.BGPAdvertisements[0].Peers = []string{"x"} }, nil},
-		{"advertisement for another Service", func(s *lb.Snapshot) { s.BGPAdvertisements[0].ServiceSelectors = named("b") }, nil},
-		{"node not available", func(s *lb.Snapshot) { s.Nodes[0].NetworkUnavailable = true }, nil},
-		{"node excluded", func(s *lb.Snapshot) { s.Nodes[0].Excluded = true }, nil},
-		{"no endpoints", func(s *lb.Snapshot) { s.Services[0].Endpoints = nil }, nil},
-		{"Cluster, endpoints elsewhere", func(s *lb.Snapshot) { s.Services[0].Endpoints[0].Node = "n2" }, []string{"tor 198.51.100.1/32 pref=100"}},
-		{"Local, endpoints elsewhere", func(s *lb.Snapshot) { s.Services[0].Local = true; s.Services[0].Endpoints[0].Node = "n2" }, nil},
-		{"Local, endpoints here", func(s *lb.Snapshot) { s.Services[0].Local = true }, []string{"tor 198.51.100.1/32 pref=100"}},
-		{"weighted", func(s *lb.Snapshot) { s.Services[0].Local = true; s.BGPAdvertisements[0].WeightByEndpoints = true }, []string{"tor 198.51.100.1/32 pref=100 bw=250000"}},
-		{"weighted, but Cluster", func(s *lb.Snapshot) { s.BGPAdvertisements[0].WeightByEndpoints = true }, []string{"tor 198.51.100.1/32 pref=100"}},
-		{"only the family of the session", func(s *lb.Snapshot) {
+		{"advertisement for another peer", func(s *model.Snapshot) { s.BGPAdvertisements[0].Peers = []string{"x"} }, nil},
+		{"advertisement for another Service", func(s *model.Snapshot) { s.BGPAdvertisements[0].ServiceSelectors = named("b") }, nil},
+		{"node not available", func(s *model.Snapshot) { s.Nodes[0].NetworkUnavailable = true }, nil},
+		{"node excluded", func(s *model.Snapshot) { s.Nodes[0].Excluded = true }, nil},
+		{"no endpoints", func(s *model.Snapshot) { s.Services[0].Endpoints = nil }, nil},
+		{"Cluster, endpoints elsewhere", func(s *model.Snapshot) { s.Services[0].Endpoints[0].Node = "n2" }, []string{"tor 198.51.100.1/32 pref=100"}},
+		{"Local, endpoints elsewhere", func(s *model.Snapshot) { s.Services[0].Local = true; s.Services[0].Endpoints[0].Node = "n2" }, nil},
+		{"Local, endpoints here", func(s *model.Snapshot) { s.Services[0].Local = true }, []string{"tor 198.51.100.1/32 pref=100"}},
+		{"weighted", func(s *model.Snapshot) { s.Services[0].Local = true; s.BGPAdvertisements[0].WeightByEndpoints = true }, []string{"tor 198.51.100.1/32 pref=100 bw=250000"}},
+		{"weighted, but Cluster", func(s *model.Snapshot) { s.BGPAdvertisements[0].WeightByEndpoints = true }, []string{"tor 198.51.100.1/32 pref=100"}},
+		{"only the family of the session", func(s *model.Snapshot) {
 			s.Services[0].Assigned = append(s.Services[0].Assigned, addr("2001:db8:ff::1"))
 		}, []string{"tor 198.51.100.1/32 pref=100"}},
-		{"both families", func(s *lb.Snapshot) {
+		{"both families", func(s *model.Snapshot) {
 			s.Services[0].Assigned = append(s.Services[0].Assigned, addr("2001:db8:ff::1"))
 			s.Peers[0].DualStack = true
 		}, []string{"tor 198.51.100.1/32 pref=100", "tor 2001:db8:ff::1/128 pref=100"}},
-		{"IPv6 session", func(s *lb.Snapshot) {
+		{"IPv6 session", func(s *model.Snapshot) {
 			s.Services[0].Assigned = append(s.Services[0].Assigned, addr("2001:db8:ff::1"))
 			s.Peers[0].Address = addr("2001:db8::254")
 		}, []string{"tor 2001:db8:ff::1/128 pref=100"}},
-		{"aggregate of two Services", func(s *lb.Snapshot) {
+		{"aggregate of two Services", func(s *model.Snapshot) {
 			s.Services = append(s.Services, service("b", "198.51.100.7"))
 			s.BGPAdvertisements[0].AggregationLength = 28
 		}, []string{"tor 198.51.100.0/28 pref=100"}},
-		{"aggregate and single addresses", func(s *lb.Snapshot) {
+		{"aggregate and single addresses", func(s *model.Snapshot) {
 			more := advertisement("more")
 			more.AggregationLength, more.LocalPref = 24, 50
 			s.BGPAdvertisements = append(s.BGPAdvertisements, more)
 		}, []string{"tor 198.51.100.0/24 pref=50", "tor 198.51.100.1/32 pref=100"}},
-		{"communities of two advertisements are united", func(s *lb.Snapshot) {
+		{"communities of two advertisements are united", func(s *model.Snapshot) {
 			more := advertisement("more")
-			more.Communities, more.LargeCommunities = []uint32{1<<16 | 2, 65535<<16 | 65281}, []lb.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}}
+			more.Communities, more.LargeCommunities = []uint32{1<<16 | 2, 65535<<16 | 65281}, []model.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}}
 			s.BGPAdvertisements[0].Communities = []uint32{1<<16 | 1, 1<<16 | 2}
 			s.BGPAdvertisements = append(s.BGPAdvertisements, more)
 		}, []string{"tor 198.51.100.1/32 pref=100 1:1 1:2 65535:65281 1:2:3"}},
-		{"the highest prepend and MED count", func(s *lb.Snapshot) {
+		{"the highest prepend and MED count", func(s *model.Snapshot) {
 			more := advertisement("more")
 			more.Prepend, more.MED = 3, 10
 			s.BGPAdvertisements[0].Prepend, s.BGPAdvertisements[0].MED = 1, 50
 			s.BGPAdvertisements = append(s.BGPAdvertisements, more)
 		}, []string{"tor 198.51.100.1/32 pref=100 prepend=3 med=50"}},
-		{"prepend and MED of another site", func(s *lb.Snapshot) {
+		{"prepend and MED of another site", func(s *model.Snapshot) {
 			standby := advertisement("standby")
 			standby.Prepend, standby.MED, standby.NodeSelectors = 3, 10, rack("b")
 			s.BGPAdvertisements = append(s.BGPAdvertisements, standby)
 		}, []string{"tor 198.51.100.1/32 pref=100"}},
-		{"peers filter", func(s *lb.Snapshot) {
+		{"peers filter", func(s *model.Snapshot) {
 			s.Peers = append(s.Peers, peer("tor2"))
 			more := advertisement("more")
 			more.Communities, more.Peers = []uint32{1<<16 | 1}, []string{"tor2"}
 			s.BGPAdvertisements = append(s.BGPAdvertisements, more)
 		}, []string{"tor 198.51.100.1/32 pref=100", "tor2 198.51.100.1/32 pref=100 1:1"}},
-		{"shared address", func(s *lb.Snapshot) { s.Services = append(s.Services, service("b", "198.51.100.1")) }, []string{"tor 198.51.100.1/32 pref=100"}},
-		{"shared address, only the older one selected", func(s *lb.Snapshot) {
+		{"shared address", func(s *model.Snapshot) { s.Services = append(s.Services, service("b", "198.51.100.1")) }, []string{"tor 198.51.100.1/32 pref=100"}},
+		{"shared address, only the older one selected", func(s *model.Snapshot) {
 			s.Services = append(s.Services, service("b", "198.51.100.1"))
 			s.BGPAdvertisements[0].ServiceSelectors = named("a")
 		}, []string{"tor 198.51.100.1/32 pref=100"}},
-		{"shared address, only the younger one selected", func(s *lb.Snapshot) {
+		{"shared address, only the younger one selected", func(s *model.Snapshot) {
 			s.Services = append(s.Services, service("b", "198.51.100.1"))
 			s.BGPAdvertisements[0].ServiceSelectors = named("b")
 		}, nil},
-		{"shared address, each selected by one", func(s *lb.Snapshot) {
+		{"shared address, each selected by one", func(s *model.Snapshot) {
 			s.Services = append(s.Services, service("b", "198.51.100.1"))
 			s.BGPAdvertisements[0].ServiceSelectors = named("a")
 			more := advertisement("more")
@@ -178,12 +178,12 @@ func TestPlanRoutes(t *testing.T) {
 	}
 }
 
-func rack(name string) []lb.Selector { return label("rack", name) }
+func rack(name string) []model.Selector { return label("rack", name) }
 
-func named(name string) []lb.Selector { return label("name", name) }
+func named(name string) []model.Selector { return label("name", name) }
 
-func label(key, value string) []lb.Selector {
-	return []lb.Selector{{Requirements: []lb.Requirement{{Key: key, Op: lb.In, Values: []string{value}}}}}
+func label(key, value string) []model.Selector {
+	return []model.Selector{{Requirements: []model.Requirement{{Key: key, Op: model.In, Values: []string{value}}}}}
 }
 
 func TestPlanSessions(t *testing.T) {
@@ -193,8 +193,8 @@ func TestPlanSessions(t *testing.T) {
 	p.LocalASN, p.PasswordSecret, p.BFDProfile, p.Interface, p.Address = 65000, "tor-password", "fast", "eth1", netip.Addr{}
 	p.RouterID, p.GracefulRestart = addr("9.9.9.9"), true
 	p.Port, p.SourceAddress, p.VRF = 1179, addr("192.0.2.7"), "red"
-	s.Peers = append([]lb.Peer{p}, s.Peers...)
-	s.BFDProfiles = []lb.BFDProfile{{Name: "fast", DetectMultiplier: 3}}
+	s.Peers = append([]model.Peer{p}, s.Peers...)
+	s.BFDProfiles = []model.BFDProfile{{Name: "fast", DetectMultiplier: 3}}
 	w := plan(&s)
 	if len(w.Sessions) != 2 {
 		t.Fatalf("%d sessions, want 2", len(w.Sessions))
@@ -217,7 +217,7 @@ func TestPlanSessions(t *testing.T) {
 	if got := bgp.Plan(&s, "unknown", nil, bgp.Inputs{Secret: noSecret}); len(got.Sessions) != 0 {
 		t.Errorf("an unknown node wants %+v", got)
 	}
-	wantServices := []bgp.ServicePeers{{Service: lb.ServiceKey{Namespace: "d", Name: "a"}, Addresses: []netip.Addr{addr("198.51.100.1")}, Peers: []string{"full", "tor"}}}
+	wantServices := []bgp.ServicePeers{{Service: model.ServiceKey{Namespace: "d", Name: "a"}, Addresses: []netip.Addr{addr("198.51.100.1")}, Peers: []string{"full", "tor"}}}
 	if diff := cmp.Diff(wantServices, w.Services, compare); diff != "" {
 		t.Errorf("services (-want +got):\n%s", diff)
 	}
@@ -228,7 +228,7 @@ func TestPlanGone(t *testing.T) {
 	t.Parallel()
 	s := cluster()
 	s.Peers[0].BFDProfile, s.Peers[0].PasswordSecret = "fast", "tor-password"
-	s.BFDProfiles = []lb.BFDProfile{{Name: "fast", DetectMultiplier: 7}}
+	s.BFDProfiles = []model.BFDProfile{{Name: "fast", DetectMultiplier: 7}}
 	in := bgp.Inputs{Secret: func(string) (bgp.Password, error) { return "x", nil }}
 	first := bgp.Plan(&s, self, nil, in)
 
@@ -278,8 +278,8 @@ func TestPasswordIsNotShown(t *testing.T) {
 
 func TestProxyGateForgets(t *testing.T) {
 	t.Parallel()
-	one := announce.Announcement{Service: lb.ServiceKey{Name: "a"}, Address: addr("198.51.100.1")}
-	two := announce.Announcement{Service: lb.ServiceKey{Name: "b"}, Address: addr("198.51.100.2")}
+	one := announce.Announcement{Service: model.ServiceKey{Name: "a"}, Address: addr("198.51.100.1")}
+	two := announce.Announcement{Service: model.ServiceKey{Name: "b"}, Address: addr("198.51.100.2")}
 	s := bgp.ProxyGate{Delay: 50 * time.Millisecond}
 	step := func(after time.Duration, wanted []announce.Announcement, due int, again time.Duration) {
 		t.Helper()
@@ -313,7 +313,7 @@ func TestPlanRandom(t *testing.T) {
 	}
 }
 
-func randomCluster(r *rand.Rand) lb.Snapshot {
+func randomCluster(r *rand.Rand) model.Snapshot {
 	s := cluster()
 	s.Peers, s.BGPAdvertisements, s.Services = nil, nil, nil
 	for i := range r.IntN(4) {
@@ -347,9 +347,9 @@ func randomCluster(r *rand.Rand) lb.Snapshot {
 		}
 		v.Local = r.IntN(2) == 0
 		v.Endpoints = nil
-		for _, n := range []lb.NodeName{"n1", "n2"} {
+		for _, n := range []model.NodeName{"n1", "n2"} {
 			if r.IntN(2) == 0 {
-				v.Endpoints = append(v.Endpoints, lb.NodeEndpoints{Node: n, Count: 1 + r.IntN(3)})
+				v.Endpoints = append(v.Endpoints, model.NodeEndpoints{Node: n, Count: 1 + r.IntN(3)})
 			}
 		}
 		s.Services = append(s.Services, v)
@@ -358,15 +358,15 @@ func randomCluster(r *rand.Rand) lb.Snapshot {
 }
 
 // covers is whether an advertisement of this node covers an address.
-func covers(s *lb.Snapshot, a *lb.BGPAdvertisement, v *lb.Service) bool {
+func covers(s *model.Snapshot, a *model.BGPAdvertisement, v *model.Service) bool {
 	return a.SelectsNode(s.Nodes[0].Labels) && a.SelectsService(v.Labels)
 }
 
 // dumb tries every peer, every possible prefix, every Service and address.
-func dumb(s *lb.Snapshot) []string {
-	var w bgp.Wanted
+func dumb(s *model.Snapshot) []string {
+	var w bgp.Desired
 	for _, p := range s.Peers {
-		if len(p.NodeSelectors) > 0 && !lb.MatchesAny(p.NodeSelectors, s.Nodes[0].Labels) {
+		if len(p.NodeSelectors) > 0 && !model.MatchesAny(p.NodeSelectors, s.Nodes[0].Labels) {
 			continue
 		}
 		session := bgp.Session{Peer: p.Name}
@@ -396,7 +396,7 @@ func dumb(s *lb.Snapshot) []string {
 	return lines(w)
 }
 
-func dumbRoute(s *lb.Snapshot, peer string, prefix netip.Prefix) (bgp.Route, bool) {
+func dumbRoute(s *model.Snapshot, peer string, prefix netip.Prefix) (bgp.Route, bool) {
 	found := false
 	communities := map[uint32]bool{}
 	weights := map[netip.Addr]int{}
@@ -446,17 +446,17 @@ func dumbRoute(s *lb.Snapshot, peer string, prefix netip.Prefix) (bgp.Route, boo
 }
 
 // onlyElsewhere reports whether the oldest Service with policy Local that has the address, and endpoints, has none here.
-func onlyElsewhere(s *lb.Snapshot, ip netip.Addr) bool {
+func onlyElsewhere(s *model.Snapshot, ip netip.Addr) bool {
 	for _, v := range s.Services {
 		if v.Local && len(v.Endpoints) > 0 && slices.Contains(v.Assigned, ip) {
-			return !slices.ContainsFunc(v.Endpoints, func(e lb.NodeEndpoints) bool { return e.Node == self })
+			return !slices.ContainsFunc(v.Endpoints, func(e model.NodeEndpoints) bool { return e.Node == self })
 		}
 	}
 	return false
 }
 
-func oldest(s *lb.Snapshot, ip netip.Addr) *lb.Service {
-	i := slices.IndexFunc(s.Services, func(v lb.Service) bool { return slices.Contains(v.Assigned, ip) })
+func oldest(s *model.Snapshot, ip netip.Addr) *model.Service {
+	i := slices.IndexFunc(s.Services, func(v model.Service) bool { return slices.Contains(v.Assigned, ip) })
 	return &s.Services[i]
 }
 
@@ -465,7 +465,7 @@ func oldest(s *lb.Snapshot, ip netip.Addr) *lb.Service {
 func TestUncarried(t *testing.T) {
 	t.Parallel()
 	s := cluster()
-	s.Services = []lb.Service{service("a", "198.51.100.1", "2001:db8:ff::1")}
+	s.Services = []model.Service{service("a", "198.51.100.1", "2001:db8:ff::1")}
 	for _, tt := range []struct {
 		six, limited         bool // a second peer has an IPv6 address; an advertisement is for it alone
 		addresses, uncarried []netip.Addr
@@ -477,10 +477,10 @@ func TestUncarried(t *testing.T) {
 		if tt.six {
 			six := peer("six")
 			six.Address = addr("2001:db8::254")
-			s.Peers = []lb.Peer{six, peer("tor")}
+			s.Peers = []model.Peer{six, peer("tor")}
 		}
 		if tt.limited {
-			ads := []lb.BGPAdvertisement{advertisement("four"), advertisement("six")}
+			ads := []model.BGPAdvertisement{advertisement("four"), advertisement("six")}
 			ads[0].Peers, ads[1].Peers = []string{"tor"}, []string{"six"}
 			s.BGPAdvertisements = ads
 		}

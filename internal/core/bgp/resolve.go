@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // maxGateways limits the sessions of a node for one BGPPeer. Forged router advertisements can add any number of default routes.
@@ -45,7 +45,7 @@ func SplitName(session string) (peer, gateway string) {
 // Resolver fills in what BGPPeers leave to a node: its default gateways, and values of its labels and annotations. It remembers
 // both, so that no session ends because a route or a label is gone, or is wrong. The limits of the BGPPeer also apply to its memory.
 type Resolver struct {
-	Node lb.NodeName
+	Node model.NodeName
 	// Known are the names of the sessions with default gateways. The caller may set those of an earlier Resolver.
 	Known []string
 
@@ -54,14 +54,14 @@ type Resolver struct {
 
 // Resolve returns a snapshot in which the peers of the node are plain ones. It calls routes only if a peer needs the default gateways.
 // The states say what has become of the last result.
-func (r *Resolver) Resolve(s *lb.Snapshot, routes func() []Gateway, states []SessionState) *lb.Snapshot {
-	at, ok := slices.BinarySearchFunc(s.Nodes, r.Node, func(n lb.Node, want lb.NodeName) int { return cmp.Compare(n.Name, want) })
+func (r *Resolver) Resolve(s *model.Snapshot, routes func() []Gateway, states []SessionState) *model.Snapshot {
+	at, ok := slices.BinarySearchFunc(s.Nodes, r.Node, func(n model.Node, want model.NodeName) int { return cmp.Compare(n.Name, want) })
 	if !ok {
 		return s
 	}
 	out, known, good := *s, []string{}, map[[2]string]string{}
 	out.Peers, out.BGPAdvertisements = nil, slices.Clone(s.BGPAdvertisements)
-	var fresh []lb.Peer // sessions with gateways that are not known yet
+	var fresh []model.Peer // sessions with gateways that are not known yet
 	for i := range s.Peers {
 		if !s.Peers[i].Selects(&s.Nodes[at]) {
 			continue
@@ -91,7 +91,7 @@ func (r *Resolver) Resolve(s *lb.Snapshot, routes func() []Gateway, states []Ses
 			out.Peers = append(out.Peers, peer)
 		}
 	}
-	slices.SortStableFunc(fresh, func(a, b lb.Peer) int { return a.Created.Compare(b.Created) }) // a new Pod knows none
+	slices.SortStableFunc(fresh, func(a, b model.Peer) int { return a.Created.Compare(b.Created) }) // a new Pod knows none
 	for _, one := range fresh {
 		if other := rival(out.Peers, &one); other != "" {
 			one.Problem = fmt.Sprintf("BGPPeer %q has the session of this node with %s: delete that one when you are ready", other, one.Address)
@@ -100,14 +100,14 @@ func (r *Resolver) Resolve(s *lb.Snapshot, routes func() []Gateway, states []Ses
 		}
 		out.Peers = append(out.Peers, one)
 	}
-	slices.SortFunc(out.Peers, func(a, b lb.Peer) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out.Peers, func(a, b model.Peer) int { return strings.Compare(a.Name, b.Name) })
 	r.Known, r.good = known, good
 	return &out
 }
 
 // rival returns the name of another BGPPeer with the router of a session, if there is one. A router takes only one of the two.
 // For a peer without a source address, the kernel may choose that of the other one.
-func rival(peers []lb.Peer, session *lb.Peer) string {
+func rival(peers []model.Peer, session *model.Peer) string {
 	for i := range peers {
 		p := &peers[i]
 		twoSources := p.SourceAddress.IsValid() && session.SourceAddress.IsValid() && p.SourceAddress != session.SourceAddress
@@ -121,7 +121,7 @@ func rival(peers []lb.Peer, session *lb.Peer) string {
 }
 
 // include adds a session to the advertisements that name its BGPPeer.
-func include(ads []lb.BGPAdvertisement, peer, session string) {
+func include(ads []model.BGPAdvertisement, peer, session string) {
 	for i := range ads {
 		if slices.Contains(ads[i].Peers, peer) {
 			ads[i].Peers = append(slices.Clone(ads[i].Peers), session)
@@ -133,7 +133,7 @@ func include(ads []lb.BGPAdvertisement, peer, session string) {
 //
 // A gateway is forgotten when all of this is true: its route is gone, its session is down, and another route has taken its place.
 // Until then, the session of a broken uplink shows that it is broken.
-func (r *Resolver) gateways(peer *lb.Peer, routes []Gateway, states []SessionState) (out []Gateway) {
+func (r *Resolver) gateways(peer *model.Peer, routes []Gateway, states []SessionState) (out []Gateway) {
 	forbidden := func(g Gateway) bool {
 		return !within(peer.Gateways.Within, g.Address) || len(peer.Gateways.Interfaces) > 0 && !slices.Contains(peer.Gateways.Interfaces, g.Interface)
 	}
@@ -158,8 +158,8 @@ func (r *Resolver) gateways(peer *lb.Peer, routes []Gateway, states []SessionSta
 }
 
 // fill returns the peer with the values that the node gives. It notes in good those that it has used.
-func (r *Resolver) fill(peer lb.Peer, node *lb.Node, good map[[2]string]string) lb.Peer {
-	take := func(field string, v lb.NodeValue, limits string, use func(string) bool) {
+func (r *Resolver) fill(peer model.Peer, node *model.Node, good map[[2]string]string) model.Peer {
+	take := func(field string, v model.NodeValue, limits string, use func(string) bool) {
 		text, key := cmp.Or(node.Annotations[v.Key], node.Labels[v.Key]), [2]string{peer.Name, field}
 		wrong := fmt.Sprintf("%s of this node is %.64q, but spec.fromNode.%s allows only %s: correct one of the two", v.Key, text, field, limits)
 		if text == "" {
@@ -174,7 +174,7 @@ func (r *Resolver) fill(peer lb.Peer, node *lb.Node, good map[[2]string]string) 
 			peer.Problem = cmp.Or(peer.Problem, wrong)
 		}
 	}
-	address := func(field string, v lb.NodeValue, to *netip.Addr) {
+	address := func(field string, v model.NodeValue, to *netip.Addr) {
 		if v.Key != "" {
 			take(field, v, fmt.Sprint("addresses in ", v.Within), func(text string) bool {
 				a, _ := netip.ParseAddr(text)
@@ -182,7 +182,7 @@ func (r *Resolver) fill(peer lb.Peer, node *lb.Node, good map[[2]string]string) 
 			})
 		}
 	}
-	number := func(field string, v lb.NodeValue, to *uint32) {
+	number := func(field string, v model.NodeValue, to *uint32) {
 		if v.Key != "" {
 			take(field, v, fmt.Sprintf("%d to %d", v.Min, v.Max), func(text string) bool {
 				n, err := strconv.ParseUint(text, 10, 32)

@@ -13,13 +13,13 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 func networks(text string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(text)} }
 
 // resolved plans with default routes such as "10.0.1.1%eth1 10.0.2.1%eth2". The sessions with the gateways in down have failed.
-func resolved(r *bgp.Resolver, s *lb.Snapshot, routes, down string) bgp.Wanted {
+func resolved(r *bgp.Resolver, s *model.Snapshot, routes, down string) bgp.Desired {
 	var gateways []bgp.Gateway
 	for text := range strings.FieldsSeq(routes) {
 		address, link, _ := strings.Cut(text, "%")
@@ -56,7 +56,7 @@ func TestGateways(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, r := cluster(), bgp.Resolver{Node: self}
-			s.Peers[0].Address, s.Peers[0].Gateways = netip.Addr{}, lb.Gateways{Within: networks("10.0.0.0/16"), Interfaces: []string{"eth1", "eth2"}}
+			s.Peers[0].Address, s.Peers[0].Gateways = netip.Addr{}, model.Gateways{Within: networks("10.0.0.0/16"), Interfaces: []string{"eth1", "eth2"}}
 			s.BGPAdvertisements[0].Peers = []string{"tor"}
 			for i, step := range steps {
 				var want []string
@@ -78,7 +78,7 @@ func TestGateways(t *testing.T) {
 func TestKnownGateways(t *testing.T) {
 	t.Parallel()
 	s := cluster()
-	s.Peers[0].Address, s.Peers[0].Gateways = netip.Addr{}, lb.Gateways{Within: networks("fe80::/64"), Interfaces: []string{"eth1", "eth2"}}
+	s.Peers[0].Address, s.Peers[0].Gateways = netip.Addr{}, model.Gateways{Within: networks("fe80::/64"), Interfaces: []string{"eth1", "eth2"}}
 	r := bgp.Resolver{Node: self, Known: []string{"tor/fe80::1%eth1", "tor/fe80::1%cni0", "other/fe80::2%eth1", "tor/nonsense"}}
 	expect := func(routes string, want ...string) {
 		t.Helper()
@@ -105,8 +105,8 @@ func TestGatewayOfAnotherPeer(t *testing.T) {
 	t.Parallel()
 	s, r := cluster(), bgp.Resolver{Node: self}
 	one, all := s.Peers[0], s.Peers[0]
-	all.Name, all.Address, all.Gateways = "all", netip.Addr{}, lb.Gateways{Within: networks("0.0.0.0/0")}
-	for i, peers := range [][]lb.Peer{{all, one}, {all, one}, {all}, {all, one}} {
+	all.Name, all.Address, all.Gateways = "all", netip.Addr{}, model.Gateways{Within: networks("0.0.0.0/0")}
+	for i, peers := range [][]model.Peer{{all, one}, {all, one}, {all}, {all, one}} {
 		s.Peers = peers
 		sessions := resolved(&r, &s, one.Address.String()+"%eth0", "").Sessions
 		if waits := strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`); waits != (i < 2) || waits && sessions[1].Problem != "" {
@@ -119,26 +119,26 @@ func TestGatewayOfAnotherPeer(t *testing.T) {
 func TestRivalsOfAGateway(t *testing.T) {
 	t.Parallel()
 	const router = "10.0.1.1"
-	anywhere := lb.Gateways{Within: append(networks("0.0.0.0/0"), networks("fe80::/10")...)}
+	anywhere := model.Gateways{Within: append(networks("0.0.0.0/0"), networks("fe80::/10")...)}
 	own, other := netip.MustParseAddr("10.0.1.2"), netip.MustParseAddr("10.0.1.3")
 	for name, c := range map[string]struct {
 		gateway string
-		older   lb.Peer
+		older   model.Peer
 		source  netip.Addr
 		waits   bool
 	}{
-		"one source address":   {router, lb.Peer{Address: netip.MustParseAddr(router), SourceAddress: own}, netip.Addr{}, true},
-		"two source addresses": {router, lb.Peer{Address: netip.MustParseAddr(router), SourceAddress: own}, other, false},
-		"another port":         {router, lb.Peer{Address: netip.MustParseAddr(router), Port: 1}, netip.Addr{}, false},
-		"default gateways":     {router, lb.Peer{Gateways: anywhere}, netip.Addr{}, true},
-		"a label":              {router, lb.Peer{FromNode: lb.FromNode{Address: lb.NodeValue{Key: "router", Within: anywhere.Within}}}, netip.Addr{}, true},
-		"an interface":         {"fe80::1", lb.Peer{Interface: "eth0"}, netip.Addr{}, true},
+		"one source address":   {router, model.Peer{Address: netip.MustParseAddr(router), SourceAddress: own}, netip.Addr{}, true},
+		"two source addresses": {router, model.Peer{Address: netip.MustParseAddr(router), SourceAddress: own}, other, false},
+		"another port":         {router, model.Peer{Address: netip.MustParseAddr(router), Port: 1}, netip.Addr{}, false},
+		"default gateways":     {router, model.Peer{Gateways: anywhere}, netip.Addr{}, true},
+		"a label":              {router, model.Peer{FromNode: model.FromNode{Address: model.NodeValue{Key: "router", Within: anywhere.Within}}}, netip.Addr{}, true},
+		"an interface":         {"fe80::1", model.Peer{Interface: "eth0"}, netip.Addr{}, true},
 	} {
 		s, running := cluster(), &bgp.Resolver{Node: self}
 		c.older.Name, s.Nodes[0].Labels = "tor", map[string]string{"router": router}
-		s.Peers = []lb.Peer{c.older}
+		s.Peers = []model.Peer{c.older}
 		resolved(running, &s, c.gateway+"%eth0", "")
-		s.Peers = []lb.Peer{{Name: "all", Created: time.Unix(1, 0), Gateways: anywhere, SourceAddress: c.source}, c.older}
+		s.Peers = []model.Peer{{Name: "all", Created: time.Unix(1, 0), Gateways: anywhere, SourceAddress: c.source}, c.older}
 		for _, r := range []*bgp.Resolver{running, {Node: self}} {
 			sessions := resolved(r, &s, c.gateway+"%eth0", "").Sessions
 			if strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`) != c.waits || sessions[1].Problem != "" {
@@ -152,9 +152,9 @@ func TestFromNode(t *testing.T) {
 	t.Parallel()
 	s, r := cluster(), bgp.Resolver{Node: self}
 	from := &s.Peers[0].FromNode
-	s.Peers[0].Address, *from = netip.Addr{}, lb.FromNode{
-		Address: lb.NodeValue{Key: "router", Within: networks("10.0.0.0/16")}, SourceAddress: lb.NodeValue{Key: "heraldlb.io/source", Within: networks("10.1.0.0/16")},
-		MyASN: lb.NodeValue{Key: "as", Min: 65000, Max: 65099}, PeerASN: lb.NodeValue{Key: "router-as", Min: 64600, Max: 64699},
+	s.Peers[0].Address, *from = netip.Addr{}, model.FromNode{
+		Address: model.NodeValue{Key: "router", Within: networks("10.0.0.0/16")}, SourceAddress: model.NodeValue{Key: "heraldlb.io/source", Within: networks("10.1.0.0/16")},
+		MyASN: model.NodeValue{Key: "as", Min: 65000, Max: 65099}, PeerASN: model.NodeValue{Key: "router-as", Min: 64600, Max: 64699},
 	}
 	labels := map[string]string{"router": "10.0.1.1", "heraldlb.io/source": "10.1.0.9", "as": "65000", "router-as": "64699"}
 	s.Nodes[0].Labels, s.Nodes[0].Annotations = labels, map[string]string{"heraldlb.io/source": "10.1.0.2"}

@@ -8,7 +8,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // table compares the wanted routes with those that the router has. Both are sorted by prefix, so those of IPv4 come first.
@@ -21,7 +21,7 @@ type table struct {
 
 // familyHop is the next hop for the routes of a family.
 type familyHop struct {
-	family             lb.Family
+	family             model.Family
 	nextHop, linkLocal netip.Addr
 	// problem says why routes of the family cannot be sent; empty: they can.
 	problem string
@@ -50,7 +50,7 @@ func (t *table) setHops(hops []familyHop) (out []Message) {
 // of returns those routes that are of the family.
 func (x *familyHop) of(routes []Route) []Route {
 	six := sort.Search(len(routes), func(i int) bool { return routes[i].Prefix.Addr().Is6() })
-	if x.family == lb.IPv4 {
+	if x.family == model.IPv4 {
 		return routes[:six]
 	}
 	return routes[six:]
@@ -78,7 +78,7 @@ func (t *table) notice() string {
 }
 
 // refresh returns messages that repeat what the router has of a family.
-func (t *table) refresh(f lb.Family) []Message {
+func (t *table) refresh(f model.Family) []Message {
 	for _, x := range t.hops {
 		if x.family == f && x.problem == "" {
 			return append(x.announcements(x.of(t.sent)), Update{Family: f})

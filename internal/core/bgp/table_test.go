@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // peerTable is a router: it believes what it is told.
@@ -64,7 +64,7 @@ func TestRandomTables(t *testing.T) {
 			}
 			refreshed := r.IntN(8) == 0
 			if refreshed {
-				m.Receive(bgp.Refresh{Family: lb.IPv4}, begin)
+				m.Receive(bgp.Refresh{Family: model.IPv4}, begin)
 			}
 			m.Set(want)
 			updates := router.take(m.Ready().Send)
@@ -143,11 +143,11 @@ func TestBackoff(t *testing.T) {
 			{bgp.Refused, 0, 500 * ms}, {bgp.Refused, 0, 1000 * ms}, {bgp.Unreachable, 0, 2000 * ms}, {bgp.Refused, 0, 4000 * ms}, {bgp.Refused, 0, 5000 * ms},
 		}},
 		{"another program has the session: twice a second, and earlier failures are forgotten", []step{
-			{bgp.Refused, 0, 500 * ms}, {bgp.Refused, 0, 1000 * ms}, {bgp.Taken, 0, 500 * ms}, {bgp.Taken, 0, 500 * ms}, {bgp.Refused, 0, 500 * ms},
+			{bgp.Refused, 0, 500 * ms}, {bgp.Refused, 0, 1000 * ms}, {bgp.InUse, 0, 500 * ms}, {bgp.InUse, 0, 500 * ms}, {bgp.Refused, 0, 500 * ms},
 		}},
-		{"another program has the session for more than an hour: longer and longer", append(slices.Repeat([]step{{bgp.Taken, 0, 500 * ms}}, 7200),
-			step{bgp.Taken, 0, 500 * ms}, step{bgp.Taken, 0, 1000 * ms}, step{bgp.Lost, time.Minute, 50 * ms}, step{bgp.Taken, 0, 500 * ms},
-			step{bgp.Taken, 0, 500 * ms})},
+		{"another program has the session for more than an hour: longer and longer", append(slices.Repeat([]step{{bgp.InUse, 0, 500 * ms}}, 7200),
+			step{bgp.InUse, 0, 500 * ms}, step{bgp.InUse, 0, 1000 * ms}, step{bgp.Lost, time.Minute, 50 * ms}, step{bgp.InUse, 0, 500 * ms},
+			step{bgp.InUse, 0, 500 * ms})},
 		{"a session that does not last is one more failure", []step{
 			{bgp.Lost, time.Second, 500 * ms}, {bgp.Lost, time.Second, 1000 * ms}, {bgp.Refused, 0, 2000 * ms}, {bgp.Lost, time.Minute, 50 * ms}, {bgp.Lost, time.Second, 500 * ms},
 		}},

@@ -11,7 +11,7 @@ import (
 // endOf returns the end of a connection that the router has closed with a NOTIFICATION.
 func endOf(n Notification, localAS uint32) *End {
 	cease := func(subcodes ...uint8) bool { return n.Code == codeCease && slices.Contains(subcodes, n.Subcode) }
-	return &End{Text: explain(n, localAS), Lasting: n.Code == codeOpen || cease(subMaxPrefixes, subShutdown, subDeconfigured), Vague: cease(subRejected)}
+	return &End{Text: explain(n, localAS), Persistent: n.Code == codeOpen || cease(subMaxPrefixes, subShutdown, subDeconfigured), Uncertain: cease(subRejected)}
 }
 
 // explain says in words what a NOTIFICATION of the router means. The local AS

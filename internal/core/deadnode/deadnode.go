@@ -27,7 +27,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -53,8 +53,8 @@ type Pod struct {
 
 // Endpoint is a ready endpoint of a Service.
 type Endpoint struct {
-	Service lb.ServiceKey
-	Node    lb.NodeName
+	Service model.ServiceKey
+	Node    model.NodeName
 	Pod     Pod // the zero Pod: the endpoint is something else
 }
 
@@ -62,48 +62,48 @@ type Endpoint struct {
 type Snapshot struct {
 	Now time.Time
 	// Speakers is what the speakers of all nodes say.
-	Speakers map[lb.NodeName]*announce.Speaker
+	Speakers map[model.NodeName]*announce.Speaker
 	// Endpoints of all Services that are ready, in any order.
 	Endpoints []Endpoint
 	// Served are the Services whose Pods may be marked.
-	Served map[lb.ServiceKey]bool
+	Served map[model.ServiceKey]bool
 	// Reached says whether a node answered when the controller tried to reach it just now. A node that it did not try is
 	// not in it.
-	Reached map[lb.NodeName]bool
-	// Past is what this controller has done.
-	Past History
+	Reached map[model.NodeName]bool
+	// History is what this controller has done.
+	History History
 }
 
 // Result is what is to be done.
 type Result struct {
-	// Ask are the nodes that the controller must try to reach. While there are any, nothing else is decided.
-	Ask []lb.NodeName
+	// Probe are the nodes that the controller must try to reach. While there are any, nothing else is decided.
+	Probe []model.NodeName
 	// Changes are the dead nodes with ready Pods, by name, then the nodes that live again.
 	Changes []Change
-	// Watch is set while time alone can lead to another result.
-	Watch bool
+	// Recheck is set while time alone can lead to another result.
+	Recheck bool
 }
 
 // Change is what happens to the Pods of a node.
 type Change struct {
-	Node lb.NodeName
+	Node model.NodeName
 	// Alive is set if the node lives again. Its marked Pods become ready, if they are in Pods. If not, it is for the kubelet
 	// to say whether they are.
 	Alive bool
 	// Pods to mark, sorted. If there are none of a dead node, Why says what speaks against it.
 	Pods []Pod
 	Why  reason.Reason
-	// Crowded means that more than a third of the nodes are dead.
-	Crowded bool
+	// MassFailure means that more than a third of the nodes are dead.
+	MassFailure bool
 }
 
-// Turn names one Pod of a Result: Changes[Change].Pods[Pod].
-type Turn struct{ Change, Pod int }
+// PodIndex names one Pod of a Result: Changes[Change].Pods[Pod].
+type PodIndex struct{ Change, Pod int }
 
-// Turns returns all Pods of the changes in the order in which to write them. Namespaces take turns, so none waits for the many Pods
+// WriteOrder returns all Pods of the changes in the order in which to write them. Namespaces take turns, so none waits for the many Pods
 // of another one.
-func (r *Result) Turns() []Turn {
-	var rounds [][]Turn
+func (r *Result) WriteOrder() []PodIndex {
+	var rounds [][]PodIndex
 	had := map[string]int{}
 	for i, c := range r.Changes {
 		for j, pod := range c.Pods {
@@ -111,7 +111,7 @@ func (r *Result) Turns() []Turn {
 			if had[pod.Namespace]++; n == len(rounds) {
 				rounds = append(rounds, nil)
 			}
-			rounds[n] = append(rounds[n], Turn{i, j})
+			rounds[n] = append(rounds[n], PodIndex{i, j})
 		}
 	}
 	return slices.Concat(rounds...)

@@ -6,40 +6,40 @@ import (
 	"maps"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // History is what one controller has done. It is lost when the controller restarts: then the kubelet restores the Pods.
-type History map[lb.NodeName]Past
+type History map[model.NodeName]NodeHistory
 
-// Past is what was done about one node.
-type Past struct {
+// NodeHistory is what was done about one node.
+type NodeHistory struct {
 	// Marked are the Pods that were marked since the node died, with their versions after that. One without a version
 	// cannot be restored: it was deleted, or somebody else has changed it.
 	Marked map[Pod]string
-	// Last is when Pods of the node were marked last, and Restored when they were restored last.
-	Last, Restored time.Time
-	// Crowded is when it was last one of too many dead nodes.
-	Crowded time.Time
+	// LastMarked is when Pods of the node were marked last, and Restored when they were restored last.
+	LastMarked, LastRestored time.Time
+	// LastMassFailure is when it was last one of too many dead nodes.
+	LastMassFailure time.Time
 }
 
-// Note records a Change: the versions that the Pods have after it.
-func (h History) Note(c Change, versions map[Pod]string, now time.Time) {
+// Record records a Change: the versions that the Pods have after it.
+func (h History) Record(c Change, versions map[Pod]string, now time.Time) {
 	past := h[c.Node]
 	switch {
 	case c.Alive:
 		past.Marked = nil
 		if len(c.Pods) > 0 {
-			past.Restored = now
+			past.LastRestored = now
 		}
-	case c.Crowded:
-		past.Crowded = now
+	case c.MassFailure:
+		past.LastMassFailure = now
 	case len(versions) > 0:
 		if past.Marked == nil {
 			past.Marked = map[Pod]string{}
 		}
 		maps.Copy(past.Marked, versions)
-		past.Last = now
+		past.LastMarked = now
 	}
 	h[c.Node] = past
 }

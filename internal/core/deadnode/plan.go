@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -18,14 +18,14 @@ import (
 type planner struct {
 	*Snapshot
 	// silent are the nodes whose speakers are dead (announce.Reports.Dead).
-	silent map[lb.NodeName]bool
+	silent map[model.NodeName]bool
 	// living are the other nodes with speakers, by name, and witnesses that only one speaker misses: a stolen token must not
 	// silence them.
-	living []lb.NodeName
+	living []model.NodeName
 	// missed lists for each node the living nodes whose speakers do not hear its speaker, by name.
-	missed map[lb.NodeName][]lb.NodeName
+	missed map[model.NodeName][]model.NodeName
 	// on has the endpoints on each silent node.
-	on map[lb.NodeName][]Endpoint
+	on map[model.NodeName][]Endpoint
 	// last are the Pods without which a Service would have no ready endpoint on a living node.
 	last map[Pod]bool
 }
@@ -33,9 +33,9 @@ type planner struct {
 func newPlanner(s *Snapshot) *planner {
 	p := &planner{
 		Snapshot: s, silent: (&announce.Reports{Speakers: s.Speakers}).Dead(),
-		missed: map[lb.NodeName][]lb.NodeName{}, on: map[lb.NodeName][]Endpoint{}, last: map[Pod]bool{},
+		missed: map[model.NodeName][]model.NodeName{}, on: map[model.NodeName][]Endpoint{}, last: map[Pod]bool{},
 	}
-	accusers := map[lb.NodeName]int{}
+	accusers := map[model.NodeName]int{}
 	for _, speaker := range s.Speakers { // sums, whatever the order
 		for _, other := range speaker.Unreachable {
 			accusers[other]++
@@ -50,7 +50,7 @@ func newPlanner(s *Snapshot) *planner {
 			p.missed[other] = append(p.missed[other], node)
 		}
 	}
-	safe := map[lb.ServiceKey]bool{}
+	safe := map[model.ServiceKey]bool{}
 	for _, e := range s.Endpoints {
 		if e.Node != "" && (!p.silent[e.Node] || p.Reached[e.Node]) {
 			safe[e.Service] = true
@@ -70,20 +70,20 @@ func newPlanner(s *Snapshot) *planner {
 // Plan decides what to do now.
 func Plan(s *Snapshot) Result {
 	p := newPlanner(s)
-	ready := map[lb.NodeName][]Pod{}
+	ready := map[model.NodeName][]Pod{}
 	for node := range p.silent { // into another map
 		if pods := p.pods(node); len(pods) > 0 && len(p.missed[node]) >= min(watchers, len(p.living)) {
 			ready[node] = pods
 		}
 	}
-	var back []lb.NodeName // nodes with marked Pods that all speakers hear again
+	var back []model.NodeName // nodes with marked Pods that all speakers hear again
 	for _, node := range p.living {
-		if len(p.Past[node].Marked) > 0 && len(p.missed[node]) == 0 {
+		if len(p.History[node].Marked) > 0 && len(p.missed[node]) == 0 {
 			back = append(back, node)
 		}
 	}
-	r := Result{Ask: p.ask(len(ready) > 0, back), Watch: len(ready)+len(back) > 0}
-	if len(r.Ask) > 0 {
+	r := Result{Probe: p.ask(len(ready) > 0, back), Recheck: len(ready)+len(back) > 0}
+	if len(r.Probe) > 0 {
 		return r
 	}
 	for _, node := range slices.Sorted(maps.Keys(ready)) {
@@ -100,10 +100,10 @@ func Plan(s *Snapshot) Result {
 }
 
 // pods returns the ready Pods of a node that stand behind served Services and were not marked since it died, sorted.
-func (p *planner) pods(node lb.NodeName) []Pod {
+func (p *planner) pods(node model.NodeName) []Pod {
 	var out []Pod
 	for _, e := range p.on[node] {
-		if _, marked := p.Past[node].Marked[e.Pod]; e.Pod != (Pod{}) && p.Served[e.Service] && !marked {
+		if _, marked := p.History[node].Marked[e.Pod]; e.Pod != (Pod{}) && p.Served[e.Service] && !marked {
 			out = append(out, e.Pod)
 		}
 	}
@@ -115,12 +115,12 @@ func (a Pod) compare(b Pod) int {
 	return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name), strings.Compare(a.UID, b.UID))
 }
 
-// watchers is how many speakers must miss a node, unless there are fewer. So many exchange heartbeats with it (package ownership).
+// watchers is how many speakers must miss a node, unless there are fewer. So many exchange heartbeats with it (package election).
 const watchers = 4
 
 // ask lists the nodes that the controller must try to reach before it can decide: those that are back, and if a node may
 // be dead, all of these and the witnesses.
-func (p *planner) ask(dead bool, back []lb.NodeName) []lb.NodeName {
+func (p *planner) ask(dead bool, back []model.NodeName) []model.NodeName {
 	want := slices.Clone(back)
 	if dead {
 		for node := range p.silent { // sorted below
@@ -128,29 +128,29 @@ func (p *planner) ask(dead bool, back []lb.NodeName) []lb.NodeName {
 		}
 	}
 	slices.Sort(want)
-	return slices.DeleteFunc(slices.Compact(want), func(n lb.NodeName) bool {
+	return slices.DeleteFunc(slices.Compact(want), func(n model.NodeName) bool {
 		_, known := p.Reached[n]
 		return known
 	})
 }
 
 // witnesses are the nodes that must be reached for a verdict.
-func (p *planner) witnesses(node lb.NodeName) []lb.NodeName {
+func (p *planner) witnesses(node model.NodeName) []model.NodeName {
 	all := p.missed[node]
 	return slices.Clone(all[:min(mostAsked, len(all))])
 }
 
 // judge decides about the ready Pods of a dead node.
-func (p *planner) judge(node lb.NodeName, pods []Pod) Change {
+func (p *planner) judge(node model.NodeName, pods []Pod) Change {
 	v := Change{Node: node}
-	heard := slices.DeleteFunc(p.witnesses(node), func(n lb.NodeName) bool { return !p.Reached[n] })
+	heard := slices.DeleteFunc(p.witnesses(node), func(n model.NodeName) bool { return !p.Reached[n] })
 	if dead := p.dead(); 3*len(dead) > len(p.Speakers) {
 		v.Why = reason.New(reason.TooManyDeadNodes, "Pods of the dead node stay ready: %d of %d nodes are dead, or were a moment ago: %v; "+
 			"with more than a third, it may be the network", len(dead), len(p.Speakers), dead)
-		v.Crowded = true
+		v.MassFailure = true
 		return v
 	}
-	if p.Now.Sub(p.Past[node].Crowded) < healTime {
+	if p.Now.Sub(p.History[node].LastMassFailure) < healTime {
 		v.Why = reason.New(reason.TooManyDeadNodes, "Pods of the dead node stay ready: other nodes are just coming back, and it may follow")
 		return v
 	}
@@ -176,11 +176,11 @@ func (p *planner) judge(node lb.NodeName, pods []Pod) Change {
 
 // returned decides about the marked Pods of a node that lives again. If it dies again and again, or if Kubernetes has given
 // it up, it is left to the kubelet.
-func (p *planner) returned(node lb.NodeName) Change {
-	past := p.Past[node]
-	c := Change{Node: node, Alive: true, Why: reason.New(reason.NodeBack, "The node lives again. Its Pods are ready again, or the kubelet will say whether they are")}
+func (p *planner) returned(node model.NodeName) Change {
+	past := p.History[node]
+	c := Change{Node: node, Alive: true, Why: reason.New(reason.NodeRecovered, "The node lives again. Its Pods are ready again, or the kubelet will say whether they are")}
 	for pod, version := range past.Marked { // sorted below
-		if version != "" && !p.Speakers[node].Lost && p.Now.Sub(past.Restored) >= Window {
+		if version != "" && !p.Speakers[node].KubeletLost && p.Now.Sub(past.LastRestored) >= Window {
 			c.Pods = append(c.Pods, pod)
 		}
 	}
@@ -189,15 +189,15 @@ func (p *planner) returned(node lb.NodeName) Change {
 }
 
 // dead lists the nodes that are dead, or were within the Window, sorted.
-func (p *planner) dead() []lb.NodeName {
-	var out []lb.NodeName
+func (p *planner) dead() []model.NodeName {
+	var out []model.NodeName
 	for node := range p.silent { // sorted below
 		if !p.Reached[node] {
 			out = append(out, node)
 		}
 	}
-	for node, past := range p.Past {
-		if p.Speakers[node] != nil && p.Now.Sub(past.Last) < Window {
+	for node, past := range p.History {
+		if p.Speakers[node] != nil && p.Now.Sub(past.LastMarked) < Window {
 			out = append(out, node)
 		}
 	}

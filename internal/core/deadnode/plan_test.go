@@ -12,7 +12,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/deadnode"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 var now = time.Unix(1_800_000_000, 0)
@@ -29,22 +29,22 @@ type cluster struct {
 }
 
 func (c cluster) snapshot() *deadnode.Snapshot {
-	s := &deadnode.Snapshot{Now: now, Speakers: map[lb.NodeName]*announce.Speaker{}, Served: map[lb.ServiceKey]bool{}, Past: c.past}
+	s := &deadnode.Snapshot{Now: now, Speakers: map[model.NodeName]*announce.Speaker{}, Served: map[model.ServiceKey]bool{}, History: c.past}
 	for _, word := range strings.Fields(c.speakers) {
 		name, says, _ := strings.Cut(word, ":")
 		node, lost := strings.CutSuffix(name, "!")
-		speaker := &announce.Speaker{Node: lb.NodeName(node), Lost: lost}
+		speaker := &announce.Speaker{Node: model.NodeName(node), KubeletLost: lost}
 		for _, n := range strings.FieldsFunc(says, func(r rune) bool { return r == ',' }) {
-			speaker.Unreachable = append(speaker.Unreachable, lb.NodeName(n))
+			speaker.Unreachable = append(speaker.Unreachable, model.NodeName(n))
 		}
 		s.Speakers[speaker.Node] = speaker
 	}
 	for _, word := range strings.Fields(c.endpoints) {
 		name, nodes, _ := strings.Cut(word, "=")
-		key := lb.ServiceKey{Namespace: "default", Name: name}
+		key := model.ServiceKey{Namespace: "default", Name: name}
 		s.Served[key] = strings.ToLower(name) == name
 		for _, n := range strings.Split(nodes, ",") {
-			s.Endpoints = append(s.Endpoints, deadnode.Endpoint{Service: key, Node: lb.NodeName(n), Pod: pod(strings.ToLower(name), n)})
+			s.Endpoints = append(s.Endpoints, deadnode.Endpoint{Service: key, Node: model.NodeName(n), Pod: pod(strings.ToLower(name), n)})
 		}
 	}
 	return s
@@ -59,16 +59,16 @@ func (c cluster) plan(t *testing.T) string {
 	t.Helper()
 	s := c.snapshot()
 	r := deadnode.Plan(s)
-	if len(r.Ask) > 0 {
+	if len(r.Probe) > 0 {
 		if len(r.Changes) > 0 {
 			t.Error("something is decided before the controller has tried to reach the nodes")
 		}
-		s.Reached = map[lb.NodeName]bool{}
-		for _, n := range r.Ask {
+		s.Reached = map[model.NodeName]bool{}
+		for _, n := range r.Probe {
 			s.Reached[n] = !strings.Contains(c.cutOff, string(n))
 		}
-		if r = deadnode.Plan(s); len(r.Ask) > 0 {
-			t.Errorf("asks again for %v", r.Ask)
+		if r = deadnode.Plan(s); len(r.Probe) > 0 {
+			t.Errorf("asks again for %v", r.Probe)
 		}
 	}
 	var out []string
@@ -91,9 +91,9 @@ func (c cluster) plan(t *testing.T) string {
 
 // marked is the past of node x whose Pod of the Service web was marked, and restored, that long ago.
 func marked(last, restored time.Duration, pods ...deadnode.Pod) deadnode.History {
-	p := deadnode.Past{Marked: map[deadnode.Pod]string{}, Last: now.Add(-last)}
+	p := deadnode.NodeHistory{Marked: map[deadnode.Pod]string{}, LastMarked: now.Add(-last)}
 	if restored > 0 {
-		p.Restored = now.Add(-restored)
+		p.LastRestored = now.Add(-restored)
 	}
 	for _, pod := range pods {
 		p.Marked[pod] = "1"
@@ -106,8 +106,8 @@ func crowded(ago time.Duration) deadnode.History {
 	h := deadnode.History{}
 	note := func(c cluster, at time.Time) {
 		s := c.snapshot()
-		s.Now, s.Past, s.Reached = at, h, map[lb.NodeName]bool{"a": true, "b": true, "x": false, "y": !strings.Contains(c.cutOff, "y")}
-		h.Note(deadnode.Plan(s).Changes[0], nil, at)
+		s.Now, s.History, s.Reached = at, h, map[model.NodeName]bool{"a": true, "b": true, "x": false, "y": !strings.Contains(c.cutOff, "y")}
+		h.Record(deadnode.Plan(s).Changes[0], nil, at)
 	}
 	note(cluster{speakers: "a:x,y b:x,y x y", endpoints: "web=a,x", cutOff: "xy"}, now.Add(-ago))
 	note(cluster{speakers: "a:x b:x y:x x", endpoints: "web=a,x", cutOff: "x"}, now.Add(-time.Millisecond))
@@ -183,14 +183,14 @@ func TestPlan(t *testing.T) {
 func TestMadeUpPods(t *testing.T) {
 	t.Parallel()
 	s := cluster{speakers: "a:x,y b:x,y c:x,y d:x,y x y", endpoints: "web=a,x,y"}.snapshot()
-	s.Reached = map[lb.NodeName]bool{"a": true, "b": true, "c": true, "d": true, "x": false, "y": false}
-	evil := lb.ServiceKey{Namespace: "a-first", Name: "evil"}
+	s.Reached = map[model.NodeName]bool{"a": true, "b": true, "c": true, "d": true, "x": false, "y": false}
+	evil := model.ServiceKey{Namespace: "a-first", Name: "evil"}
 	s.Served[evil], s.Endpoints = true, append(s.Endpoints, deadnode.Endpoint{Service: evil, Node: "a"})
 	for i := range 10_000 {
 		s.Endpoints = append(s.Endpoints, deadnode.Endpoint{Service: evil, Node: "x", Pod: deadnode.Pod{Namespace: evil.Namespace, Name: strconv.Itoa(i)}})
 	}
 	r := deadnode.Plan(s)
-	turns := r.Turns()
+	turns := r.WriteOrder()
 	var honest []int
 	for i, turn := range turns {
 		if r.Changes[turn.Change].Pods[turn.Pod].Namespace == "default" {
@@ -200,7 +200,7 @@ func TestMadeUpPods(t *testing.T) {
 	if diff := cmp.Diff([]int{1, 3}, honest); diff != "" {
 		t.Errorf("the turns of the other namespace (-want +got):\n%s", diff)
 	}
-	if len(turns) > 300 || !r.Watch {
-		t.Errorf("%d Pods in one round, so the next death would wait; another round follows: %t", len(turns), r.Watch)
+	if len(turns) > 300 || !r.Recheck {
+		t.Errorf("%d Pods in one round, so the next death would wait; another round follows: %t", len(turns), r.Recheck)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/deadnode"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // world is a cluster in which things go wrong at random. The controller runs on the first node.
@@ -19,29 +19,29 @@ type world struct {
 	t        *testing.T
 	rand     *rand.Rand
 	now      time.Time
-	nodes    []lb.NodeName
-	dead     map[lb.NodeName]bool // no packet from or to it
-	stopped  map[lb.NodeName]bool // only its speaker
-	cutOff   bool                 // the controller reaches its own node and the API server
-	services [][]lb.NodeName      // where their Pods are
+	nodes    []model.NodeName
+	dead     map[model.NodeName]bool // no packet from or to it
+	stopped  map[model.NodeName]bool // only its speaker
+	cutOff   bool                    // the controller reaches its own node and the API server
+	services [][]model.NodeName      // where their Pods are
 	unready  map[deadnode.Pod]bool
-	reports  map[lb.NodeName]*announce.Speaker
+	reports  map[model.NodeName]*announce.Speaker
 	history  deadnode.History
-	since    map[lb.NodeName]time.Time // of the last mark
+	since    map[model.NodeName]time.Time // of the last mark
 	marks    int
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{
-		t: t, rand: rand.New(rand.NewPCG(seed, 0)), now: now, dead: map[lb.NodeName]bool{}, stopped: map[lb.NodeName]bool{},
-		unready: map[deadnode.Pod]bool{}, reports: map[lb.NodeName]*announce.Speaker{}, history: deadnode.History{},
-		since: map[lb.NodeName]time.Time{},
+		t: t, rand: rand.New(rand.NewPCG(seed, 0)), now: now, dead: map[model.NodeName]bool{}, stopped: map[model.NodeName]bool{},
+		unready: map[deadnode.Pod]bool{}, reports: map[model.NodeName]*announce.Speaker{}, history: deadnode.History{},
+		since: map[model.NodeName]time.Time{},
 	}
 	for i := range 2 + w.rand.IntN(8) {
-		w.nodes = append(w.nodes, lb.NodeName(fmt.Sprint("n", i)))
+		w.nodes = append(w.nodes, model.NodeName(fmt.Sprint("n", i)))
 	}
 	for range 1 + w.rand.IntN(4) {
-		var on []lb.NodeName
+		var on []model.NodeName
 		for _, n := range w.nodes {
 			if w.rand.IntN(3) == 0 {
 				on = append(on, n)
@@ -56,7 +56,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 }
 
 // report makes the speaker of a node say what is true now.
-func (w *world) report(node lb.NodeName) {
+func (w *world) report(node model.NodeName) {
 	s := &announce.Speaker{Node: node}
 	for _, n := range w.nodes {
 		if n != node && (w.dead[n] || w.stopped[n]) {
@@ -81,7 +81,7 @@ func (w *world) happen() {
 		w.cutOff = !w.cutOff
 	case 4: // the kubelets of living nodes report their Pods
 		for pod := range w.unready {
-			if !w.dead[lb.NodeName(pod.Name)] {
+			if !w.dead[model.NodeName(pod.Name)] {
 				delete(w.unready, pod)
 			}
 		}
@@ -95,9 +95,9 @@ func (w *world) happen() {
 }
 
 func (w *world) snapshot() *deadnode.Snapshot {
-	s := &deadnode.Snapshot{Now: w.now, Speakers: w.reports, Served: map[lb.ServiceKey]bool{}, Past: w.history}
+	s := &deadnode.Snapshot{Now: w.now, Speakers: w.reports, Served: map[model.ServiceKey]bool{}, History: w.history}
 	for i, on := range w.services {
-		key := lb.ServiceKey{Name: fmt.Sprint(i)}
+		key := model.ServiceKey{Name: fmt.Sprint(i)}
 		s.Served[key] = i > 0
 		for _, n := range on {
 			if pod := podOf(key, n); !w.unready[pod] {
@@ -108,7 +108,7 @@ func (w *world) snapshot() *deadnode.Snapshot {
 	return s
 }
 
-func podOf(key lb.ServiceKey, node lb.NodeName) deadnode.Pod {
+func podOf(key model.ServiceKey, node model.NodeName) deadnode.Pod {
 	return deadnode.Pod{Namespace: key.Name, Name: string(node)}
 }
 
@@ -116,9 +116,9 @@ func podOf(key lb.ServiceKey, node lb.NodeName) deadnode.Pod {
 func (w *world) act() {
 	s := w.snapshot()
 	r := deadnode.Plan(s)
-	if len(r.Ask) > 0 {
-		s.Reached = map[lb.NodeName]bool{}
-		for _, n := range r.Ask {
+	if len(r.Probe) > 0 {
+		s.Reached = map[model.NodeName]bool{}
+		for _, n := range r.Probe {
 			s.Reached[n] = n == w.nodes[0] || !w.dead[n] && !w.cutOff
 		}
 		r = deadnode.Plan(s)
@@ -137,7 +137,7 @@ func (w *world) act() {
 			w.unready[pod], versions[pod] = true, "1"
 			w.since[c.Node] = w.now
 		}
-		w.history.Note(c, versions, w.now)
+		w.history.Record(c, versions, w.now)
 	}
 	w.check(r)
 }
@@ -157,7 +157,7 @@ func (w *world) check(r deadnode.Result) {
 		return
 	}
 	for i, on := range w.services {
-		if len(on) > 0 && !slices.ContainsFunc(on, func(n lb.NodeName) bool { return !w.unready[podOf(lb.ServiceKey{Name: fmt.Sprint(i)}, n)] }) {
+		if len(on) > 0 && !slices.ContainsFunc(on, func(n model.NodeName) bool { return !w.unready[podOf(model.ServiceKey{Name: fmt.Sprint(i)}, n)] }) {
 			w.t.Errorf("Service %d has no ready Pod left: they are on %v", i, on)
 		}
 	}

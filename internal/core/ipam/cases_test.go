@@ -18,7 +18,7 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -51,7 +51,7 @@ func TestCases(t *testing.T) {
 		return // not all cases have run
 	}
 	for _, i := range reason.All() {
-		others := []reason.Code{reason.AddressFreeing, reason.LeasePending, reason.LeaseFailed, reason.LeaseNotRenewed} // of the writer, and of package source
+		others := []reason.Code{reason.AddressReleasing, reason.LeasePending, reason.LeaseFailed, reason.LeaseNotRenewed} // of the writer, and of package dynamic
 		ours := i.Subject == reason.Allocated && !slices.Contains(others, i.Code)
 		if ours = ours || slices.Contains(ofReservations(), i.Code); ours && !seen.seen[i.Code] {
 			t.Errorf("no case has the reason %s", i.Code)
@@ -63,7 +63,7 @@ func TestCases(t *testing.T) {
 func ofReservations() []reason.Code {
 	return []reason.Code{
 		reason.ObjectValid, reason.UnknownReference, reason.BadField, reason.AddressOutsidePool,
-		reason.ReservedByOther, reason.ReservationShort, reason.ReservationQuota, reason.ReservationWaits,
+		reason.ReservedByOther, reason.ReservationShort, reason.ReservationQuota, reason.ReservationPending,
 	}
 }
 
@@ -120,7 +120,7 @@ func runCase(t *testing.T, file string, seen *codes) {
 }
 
 // checkSettled fails unless a second plan changes nothing and says the same.
-func checkSettled(t *testing.T, plan func(lb.Snapshot) ipam.Result, snap lb.Snapshot, first ipam.Result) {
+func checkSettled(t *testing.T, plan func(model.Snapshot) ipam.Result, snap model.Snapshot, first ipam.Result) {
 	t.Helper()
 	want := ipam.Result{Pools: first.Pools, Reservations: first.Reservations}
 	for _, d := range first.Services {
@@ -134,11 +134,11 @@ func checkSettled(t *testing.T, plan func(lb.Snapshot) ipam.Result, snap lb.Snap
 }
 
 // after is the snapshot that follows when a plan has been written.
-func after(snap lb.Snapshot, r ipam.Result) lb.Snapshot {
+func after(snap model.Snapshot, r ipam.Result) model.Snapshot {
 	snap.Services = slices.Clone(snap.Services)
 	for i := range snap.Services {
 		svc := &snap.Services[i]
-		j, ok := slices.BinarySearchFunc(r.Services, svc.Key, func(d ipam.Decision, k lb.ServiceKey) int { return d.Key.Compare(k) })
+		j, ok := slices.BinarySearchFunc(r.Services, svc.Key, func(d ipam.Decision, k model.ServiceKey) int { return d.Key.Compare(k) })
 		if !ok {
 			panic("no decision for " + svc.Key.String())
 		}

@@ -6,18 +6,18 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 func (w *work) bothOrNothing() bool {
-	return len(w.want) == 2 && w.svc.FamilyPolicy == lb.RequireDualStack
+	return len(w.want) == 2 && w.svc.FamilyPolicy == model.RequireDualStack
 }
 
 // source finds the best address of a family that w can have beside what it has; zero: none.
-type source func(p *planner, w *work, f lb.Family) held
+type source func(p *planner, w *work, f model.Family) held
 
 // sources returns where w may get an address of some families from, the best one first. What it asks for comes before all else.
-func (w *work) sources(families ...lb.Family) []source {
+func (w *work) sources(families ...model.Family) []source {
 	if slices.ContainsFunc(families, w.asks) {
 		return []source{(*planner).asked}
 	}
@@ -59,13 +59,13 @@ func (p *planner) choose(w *work) {
 }
 
 func (p *planner) give(w *work, h held) {
-	w.have[lb.FamilyOf(h.addr)] = h
+	w.have[model.FamilyOf(h.addr)] = h
 	p.ledger.take(w, h.addr, h.home)
 }
 
 // beside finds an address of the other family for w, as if it had this one.
 func (p *planner) beside(w *work, one held) held {
-	f, before := lb.FamilyOf(one.addr), w.group
+	f, before := model.FamilyOf(one.addr), w.group
 	w.have[f] = one
 	if s := p.ledger.slots[one.addr]; s != nil {
 		w.group = s.group
@@ -80,7 +80,7 @@ func (p *planner) beside(w *work, one held) held {
 }
 
 // asked finds the very address that w asks for.
-func (p *planner) asked(w *work, f lb.Family) held {
+func (p *planner) asked(w *work, f model.Family) held {
 	a := w.ask.addrs[f]
 	if h := p.ledger.holds[a]; !a.IsValid() || h != nil && !h.by.isFor(w) || !p.mayHave(w, a) {
 		return held{}
@@ -90,7 +90,7 @@ func (p *planner) asked(w *work, f lb.Family) held {
 
 // reserved finds an address that a reservation keeps for w: best the one that
 // w had last.
-func (p *planner) reserved(w *work, f lb.Family) held {
+func (p *planner) reserved(w *work, f model.Family) held {
 	var best held
 	bestRank := 0
 	for _, r := range slices.Concat(w.named, w.ns.selecting) {
@@ -99,7 +99,7 @@ func (p *planner) reserved(w *work, f lb.Family) held {
 		}
 		for _, h := range r.holds {
 			x := h.home
-			if lb.FamilyOf(h.addr) != f || x == nil || x.leavesOut(h.addr) || !x.serves(w) ||
+			if model.FamilyOf(h.addr) != f || x == nil || x.leavesOut(h.addr) || !x.serves(w) ||
 				(w.ask.pool != nil && w.ask.pool != x) || !p.mayHave(w, h.addr) {
 				continue
 			}
@@ -128,9 +128,9 @@ func (p *planner) rank(w *work, h *hold) int {
 }
 
 // remembered finds an address that w had before it was deleted.
-func (p *planner) remembered(w *work, f lb.Family) held {
+func (p *planner) remembered(w *work, f model.Family) held {
 	for _, a := range p.memory[w.svc.Key] {
-		if x := p.pools.poolOf(a); lb.FamilyOf(a) == f && p.ledger.holds[a] == nil && w.mayUse(x) && p.mayHave(w, a) {
+		if x := p.pools.poolOf(a); model.FamilyOf(a) == f && p.ledger.holds[a] == nil && w.mayUse(x) && p.mayHave(w, a) {
 			return held{a, x, true}
 		}
 	}
@@ -140,11 +140,11 @@ func (p *planner) remembered(w *work, f lb.Family) held {
 // shared finds an address of others with the same sharing key, best one beside which there is
 // one of the other family, if w needs both. These may keep it although the pool does not give
 // it out any more.
-func (p *planner) shared(w *work, f lb.Family) held {
+func (p *planner) shared(w *work, f model.Family) held {
 	var first held
 	both := len(w.missing()) == 2
 	for _, s := range p.ledger.sharers(w, f) {
-		if lb.FamilyOf(s.addr) != f || p.ledger.holds[s.addr] != nil || !p.mayHave(w, s.addr) ||
+		if model.FamilyOf(s.addr) != f || p.ledger.holds[s.addr] != nil || !p.mayHave(w, s.addr) ||
 			!w.mayUse(s.home) || s.home.leavesOut(s.addr) {
 			continue
 		}
@@ -161,7 +161,7 @@ func (p *planner) shared(w *work, f lb.Family) held {
 
 // free finds the lowest free address: best in the pool of the other address of w, or in one
 // that has a free address of both families.
-func (p *planner) free(w *work, f lb.Family) held {
+func (p *planner) free(w *work, f model.Family) held {
 	var first held
 	other := &w.have[1-f]
 	for _, x := range p.pools.order {
@@ -188,7 +188,7 @@ func (p *planner) free(w *work, f lb.Family) held {
 
 // lowest returns the lowest address of the family that is free for w in x. If there is none, it returns an
 // address that is remembered for a deleted Service. Reservations offer their addresses themselves.
-func (l *ledger) lowest(w *work, x *pool, f lb.Family) (netip.Addr, bool) {
+func (l *ledger) lowest(w *work, x *pool, f model.Family) (netip.Addr, bool) {
 	if x.spent(w.ns, f) || !w.fits(x, f) {
 		return netip.Addr{}, false
 	}
@@ -203,7 +203,7 @@ func (l *ledger) lowest(w *work, x *pool, f lb.Family) (netip.Addr, bool) {
 // the Services that have it can share it with w.
 func (p *planner) mayHave(w *work, a netip.Addr) bool {
 	x := p.pools.poolOf(a)
-	if s := p.ledger.slots[a]; s != nil && s.refuses(w, true).code != "" || s == nil && !w.fits(x, lb.FamilyOf(a)) {
+	if s := p.ledger.slots[a]; s != nil && s.refuses(w, true).code != "" || s == nil && !w.fits(x, model.FamilyOf(a)) {
 		return false
 	}
 	return x.allows(w.ns, a)

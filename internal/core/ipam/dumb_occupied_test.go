@@ -7,30 +7,30 @@ import (
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // occupant says who uses an address of the pool, unless that is a Service, or a node whose
 // address the pool lists by itself.
-func (d *dumb) occupant(p *lb.Pool, a netip.Addr) (by lb.Occupied, found bool) {
+func (d *dumb) occupant(p *model.Pool, a netip.Addr) (by model.Occupied, found bool) {
 	for _, o := range d.snap.Occupied {
-		if o.Contains(a) && !(o.Node && slices.Contains(p.Ranges, lb.Range{From: a, To: a})) {
+		if o.Contains(a) && !(o.Node && slices.Contains(p.Ranges, model.Range{From: a, To: a})) {
 			return o, true
 		}
 	}
-	return lb.Occupied{}, false
+	return model.Occupied{}, false
 }
 
 // addresses lists what the pool hands out by itself.
-func (d *dumb) addresses(p *lb.Pool, f lb.Family) []netip.Addr {
+func (d *dumb) addresses(p *model.Pool, f model.Family) []netip.Addr {
 	return slices.DeleteFunc(addresses(p, f), func(a netip.Addr) bool { _, found := d.occupant(p, a); return found })
 }
 
 // total counts the IPv4 addresses that the pool hands out by itself, and others of it that
 // Services have.
-func (d *dumb) total(p *lb.Pool, r ipam.Result) int64 {
+func (d *dumb) total(p *model.Pool, r ipam.Result) int64 {
 	all := map[netip.Addr]bool{}
-	for _, a := range d.addresses(p, lb.IPv4) {
+	for _, a := range d.addresses(p, model.IPv4) {
 		all[a] = true
 	}
 	for _, dec := range r.Services {
@@ -44,24 +44,24 @@ func (d *dumb) total(p *lb.Pool, r ipam.Result) int64 {
 }
 
 // grants returns the valid pool that hands out a to who asks for it.
-func (d *dumb) grants(a netip.Addr) *lb.Pool {
+func (d *dumb) grants(a netip.Addr) *model.Pool {
 	p := d.container(a)
-	if p == nil || !slices.Contains(addresses(p, lb.FamilyOf(a)), a) {
+	if p == nil || !slices.Contains(addresses(p, model.FamilyOf(a)), a) {
 		return nil
 	}
-	if o, found := d.occupant(p, a); found && o.Kind != lb.ForeignAddress {
+	if o, found := d.occupant(p, a); found && o.Kind != model.ForeignAddress {
 		return nil
 	}
 	return p
 }
 
 // loses: s has an address of the pool, and cannot keep it because of who uses it.
-func (d *dumb) loses(p *lb.Pool, s *dumbService, a netip.Addr) bool {
+func (d *dumb) loses(p *model.Pool, s *dumbService, a netip.Addr) bool {
 	o, found := d.occupant(p, a)
-	if found && o.Kind == lb.ForeignAddress {
+	if found && o.Kind == model.ForeignAddress {
 		return !slices.Contains(s.Request.Addresses, a)
 	}
-	return found && o.Kind == lb.APIAddress || slices.ContainsFunc(d.snap.Occupied, func(o lb.Occupied) bool {
+	return found && o.Kind == model.APIAddress || slices.ContainsFunc(d.snap.Occupied, func(o model.Occupied) bool {
 		return o.Contains(a) && o.Node && slices.Contains(p.Ranges, o.Range) && common(o.Ports, s.Ports)
 	})
 }
@@ -74,19 +74,19 @@ func (d *dumb) ofOthers(s *dumbService) bool {
 			return false
 		}
 	}
-	asks := s.Request.Pool != "" || !s.Request.OfOthers && (s.Request.Invalid != "" || len(s.Request.Addresses) > 0)
+	asks := s.Request.Pool != "" || !s.Request.FromOtherLB && (s.Request.Invalid != "" || len(s.Request.Addresses) > 0)
 	return len(s.Assigned) > 0 && len(s.AssignedPools) == 0 && !asks
 }
 
 // serves: the pool is for s, which uses no port that nodes need whose addresses it lists.
-func (d *dumb) serves(p *lb.Pool, s *dumbService) bool {
-	return d.admits(p, s) && !slices.ContainsFunc(d.snap.Occupied, func(o lb.Occupied) bool {
+func (d *dumb) serves(p *model.Pool, s *dumbService) bool {
+	return d.admits(p, s) && !slices.ContainsFunc(d.snap.Occupied, func(o model.Occupied) bool {
 		return o.Node && slices.Contains(p.Ranges, o.Range) && common(o.Ports, s.Ports)
 	})
 }
 
-func common(a, b []lb.Port) bool {
-	return slices.ContainsFunc(a, func(p lb.Port) bool { return slices.Contains(b, p) })
+func common(a, b []model.Port) bool {
+	return slices.ContainsFunc(a, func(p model.Port) bool { return slices.Contains(b, p) })
 }
 
 // editOccupied lets others than Services use an address, or no longer. Some pools list one

@@ -7,12 +7,12 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // dumbReservation is a reservation of the dumb implementation.
 type dumbReservation struct {
-	*lb.Reservation
+	*model.Reservation
 	holds map[netip.Addr][]string // with the last users
 	// recorded: it has held something before.
 	recorded bool
@@ -32,14 +32,14 @@ func (r *dumbReservation) sorted() []netip.Addr {
 	return out
 }
 
-func (r *dumbReservation) lacks(f lb.Family) bool {
+func (r *dumbReservation) lacks(f model.Family) bool {
 	n := 0
 	for a := range r.holds {
-		if lb.FamilyOf(a) == f {
+		if model.FamilyOf(a) == f {
 			n++
 		}
 	}
-	if f == lb.IPv4 {
+	if f == model.IPv4 {
 		return n < r.IPv4
 	}
 	return n < r.IPv6
@@ -72,19 +72,19 @@ func (d *dumb) reserve() {
 	}
 }
 
-func (d *dumb) open(r *dumbReservation, p *lb.Pool) bool {
+func (d *dumb) open(r *dumbReservation, p *model.Pool) bool {
 	return p.Pin == nil || p.Pin.AllowsNamespace(d.namespace(r.Key.Namespace))
 }
 
 func (d *dumb) recorded(r *dumbReservation) {
 	held := slices.Clone(r.Held)
-	idle := func(h lb.HeldAddress) int {
+	idle := func(h model.HeldAddress) int {
 		if slices.ContainsFunc(d.having(h.Address), r.admits) {
 			return 0
 		}
 		return 2 - min(len(h.Last), 1)
 	}
-	slices.SortFunc(held, func(a, b lb.HeldAddress) int {
+	slices.SortFunc(held, func(a, b model.HeldAddress) int {
 		return cmp.Or(cmp.Compare(idle(a), idle(b)), a.Address.Compare(b.Address))
 	})
 	for _, h := range held {
@@ -101,7 +101,7 @@ func (d *dumb) recorded(r *dumbReservation) {
 			if slices.Contains(r.Addresses, h.Address) && (in == nil || fits) {
 				r.holds[h.Address] = h.Last
 			}
-		case !r.lacks(lb.FamilyOf(h.Address)):
+		case !r.lacks(model.FamilyOf(h.Address)):
 		case named == nil || named.Frozen || (fits && in == named):
 			r.holds[h.Address] = h.Last
 		}
@@ -109,7 +109,7 @@ func (d *dumb) recorded(r *dumbReservation) {
 }
 
 // container is the valid pool with a in its ranges.
-func (d *dumb) container(a netip.Addr) *lb.Pool {
+func (d *dumb) container(a netip.Addr) *model.Pool {
 	for i := range d.snap.Pools {
 		if p := &d.snap.Pools[i]; !p.Frozen && p.Contains(a) {
 			return p
@@ -139,12 +139,12 @@ func (d *dumb) fill(r *dumbReservation) {
 		return
 	}
 	more := func(a netip.Addr, last ...string) bool {
-		return a.IsValid() && r.lacks(lb.FamilyOf(a)) && d.home(a) == p && hold(a, last...)
+		return a.IsValid() && r.lacks(model.FamilyOf(a)) && d.home(a) == p && hold(a, last...)
 	}
 	for _, s := range d.svcs {
 		if r.admits(s) {
-			more(s.has[lb.IPv4].addr)
-			more(s.has[lb.IPv6].addr)
+			more(s.has[model.IPv4].addr)
+			more(s.has[model.IPv6].addr)
 		}
 	}
 	for _, m := range d.snap.Remembered {
@@ -154,7 +154,7 @@ func (d *dumb) fill(r *dumbReservation) {
 			}
 		}
 	}
-	for _, f := range []lb.Family{lb.IPv4, lb.IPv6} {
+	for _, f := range []model.Family{model.IPv4, model.IPv6} {
 		for a := d.lowestFree(p, f); !d.isRemembered(a) && more(a); {
 			a = d.lowestFree(p, f)
 		}
@@ -191,14 +191,14 @@ func (d *dumb) mayReserve(r *dumbReservation, a netip.Addr) bool {
 	n := 0
 	for _, o := range d.reservations {
 		for b := range o.holds {
-			if o.Key.Namespace == r.Key.Namespace && lb.FamilyOf(a) == lb.FamilyOf(b) {
+			if o.Key.Namespace == r.Key.Namespace && model.FamilyOf(a) == model.FamilyOf(b) {
 				n++
 			}
 		}
 	}
 	return n < d.limit(r) &&
 		!slices.ContainsFunc(d.having(a), func(s *dumbService) bool { return s.Key.Namespace != r.Key.Namespace }) &&
-		!slices.ContainsFunc(d.snap.Remembered, func(m lb.Remembered) bool {
+		!slices.ContainsFunc(d.snap.Remembered, func(m model.Remembered) bool {
 			return m.Key.Namespace != r.Key.Namespace && slices.Contains(m.Addresses, a)
 		})
 }
@@ -206,7 +206,7 @@ func (d *dumb) mayReserve(r *dumbReservation, a netip.Addr) bool {
 // having lists the Services that have an address.
 func (d *dumb) having(a netip.Addr) []*dumbService {
 	return slices.DeleteFunc(slices.Clone(d.svcs), func(s *dumbService) bool {
-		return s.has[lb.FamilyOf(a)].addr != a && !(s.others && slices.Contains(s.Assigned, a))
+		return s.has[model.FamilyOf(a)].addr != a && !(s.others && slices.Contains(s.Assigned, a))
 	})
 }
 
@@ -227,15 +227,15 @@ func (d *dumb) last(r *dumbReservation, a netip.Addr) []string {
 // had: a Service has the address.
 func (d *dumb) had(a netip.Addr) bool {
 	return slices.ContainsFunc(d.svcs, func(s *dumbService) bool {
-		return s.has[lb.FamilyOf(a)].addr == a || (s.others && slices.Contains(s.Assigned, a))
+		return s.has[model.FamilyOf(a)].addr == a || (s.others && slices.Contains(s.Assigned, a))
 	})
 }
 
 func (d *dumb) isRemembered(a netip.Addr) bool {
-	return slices.ContainsFunc(d.snap.Remembered, func(m lb.Remembered) bool { return slices.Contains(m.Addresses, a) })
+	return slices.ContainsFunc(d.snap.Remembered, func(m model.Remembered) bool { return slices.Contains(m.Addresses, a) })
 }
 
-func (d *dumb) lowestFree(p *lb.Pool, f lb.Family) netip.Addr {
+func (d *dumb) lowestFree(p *model.Pool, f model.Family) netip.Addr {
 	for _, remembered := range []bool{false, true} {
 		for _, a := range d.addresses(p, f) {
 			if !d.had(a) && d.holder(a) == nil && d.isRemembered(a) == remembered {
@@ -246,7 +246,7 @@ func (d *dumb) lowestFree(p *lb.Pool, f lb.Family) netip.Addr {
 	return netip.Addr{}
 }
 
-func (d *dumb) namespace(name string) lb.Namespace {
+func (d *dumb) namespace(name string) model.Namespace {
 	for _, ns := range d.snap.Namespaces {
 		if ns.Name == name {
 			return ns
@@ -257,12 +257,12 @@ func (d *dumb) namespace(name string) lb.Namespace {
 
 // quotaAllows: the namespace holds the address of the pool, or may hold one
 // more.
-func (d *dumb) quotaAllows(ns string, p *lb.Pool, a netip.Addr) bool {
+func (d *dumb) quotaAllows(ns string, p *model.Pool, a netip.Addr) bool {
 	limit := int64(-1)
-	for _, specific := range []func(q lb.Quota) bool{
-		func(q lb.Quota) bool { return slices.Contains(q.Namespaces, ns) },
-		func(q lb.Quota) bool { return lb.MatchesAny(q.NamespaceSelectors, d.namespace(ns).Labels) },
-		func(q lb.Quota) bool { return len(q.Namespaces)+len(q.NamespaceSelectors) == 0 },
+	for _, specific := range []func(q model.Quota) bool{
+		func(q model.Quota) bool { return slices.Contains(q.Namespaces, ns) },
+		func(q model.Quota) bool { return model.MatchesAny(q.NamespaceSelectors, d.namespace(ns).Labels) },
+		func(q model.Quota) bool { return len(q.Namespaces)+len(q.NamespaceSelectors) == 0 },
 	} {
 		for _, q := range p.Quotas {
 			n := map[bool]int64{true: q.IPv4, false: q.IPv6}[a.Is4()]
@@ -274,12 +274,12 @@ func (d *dumb) quotaAllows(ns string, p *lb.Pool, a netip.Addr) bool {
 			break
 		}
 	}
-	holds := d.holdings(ns, p, lb.FamilyOf(a))
+	holds := d.holdings(ns, p, model.FamilyOf(a))
 	return limit < 0 || holds[a] || int64(len(holds)) < limit
 }
 
 // holdings is what the namespace holds of a pool.
-func (d *dumb) holdings(ns string, p *lb.Pool, f lb.Family) map[netip.Addr]bool {
+func (d *dumb) holdings(ns string, p *model.Pool, f model.Family) map[netip.Addr]bool {
 	out := map[netip.Addr]bool{}
 	for _, s := range d.svcs {
 		if h := s.has[f]; s.Key.Namespace == ns && h.addr.IsValid() && h.pool == p.Name {
@@ -288,7 +288,7 @@ func (d *dumb) holdings(ns string, p *lb.Pool, f lb.Family) map[netip.Addr]bool 
 	}
 	for _, r := range d.reservations {
 		for a := range r.holds {
-			if r.Key.Namespace == ns && lb.FamilyOf(a) == f && d.container(a) == p {
+			if r.Key.Namespace == ns && model.FamilyOf(a) == f && d.container(a) == p {
 				out[a] = true
 			}
 		}
@@ -297,7 +297,7 @@ func (d *dumb) holdings(ns string, p *lb.Pool, f lb.Family) map[netip.Addr]bool 
 }
 
 // suitable: s may have addresses of the pool that are meant for it.
-func (d *dumb) suitable(s *dumbService, p *lb.Pool) bool {
+func (d *dumb) suitable(s *dumbService, p *model.Pool) bool {
 	return p != nil && d.serves(p, s) && (s.Request.Pool == "" || s.Request.Pool == p.Name)
 }
 
@@ -312,12 +312,12 @@ func (d *dumb) mine(s *dumbService) (out []netip.Addr) {
 }
 
 // reserved is the best address that is reserved for s.
-func (d *dumb) reserved(s *dumbService, f lb.Family) dumbAddress {
+func (d *dumb) reserved(s *dumbService, f model.Family) dumbAddress {
 	var best netip.Addr
 	bestRank := 9
 	for _, r := range d.reservations {
 		for _, a := range r.sorted() {
-			if !r.admits(s) || lb.FamilyOf(a) != f || !d.suitable(s, d.home(a)) || !d.mayJoin(s, a, true) {
+			if !r.admits(s) || model.FamilyOf(a) != f || !d.suitable(s, d.home(a)) || !d.mayJoin(s, a, true) {
 				continue
 			}
 			rank := 4
@@ -343,10 +343,10 @@ func (d *dumb) reserved(s *dumbService, f lb.Family) dumbAddress {
 }
 
 // remembered is an address that s had before it was deleted.
-func (d *dumb) remembered(s *dumbService, f lb.Family) dumbAddress {
+func (d *dumb) remembered(s *dumbService, f model.Family) dumbAddress {
 	for _, a := range d.mine(s) {
 		p := d.home(a)
-		if lb.FamilyOf(a) == f && d.suitable(s, p) && (p.AutoAssign || s.Request.Pool != "") && d.holder(a) == nil &&
+		if model.FamilyOf(a) == f && d.suitable(s, p) && (p.AutoAssign || s.Request.Pool != "") && d.holder(a) == nil &&
 			d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, p, a) {
 			return dumbAddress{a, p.Name, false}
 		}

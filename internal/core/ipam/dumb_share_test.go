@@ -9,13 +9,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Who may share an address, in the dumb implementation. It knows no advertisements.
 
 // dumbTerms says the same as the terms of a Service that nobody advertises.
-func dumbTerms(s *lb.Service) string {
+func dumbTerms(s *model.Service) string {
 	if s.SharingKey == "" {
 		return ""
 	}
@@ -47,7 +47,7 @@ func (d *dumb) note(list ...netip.Addr) {
 func (d *dumb) mayJoin(s *dumbService, a netip.Addr, fresh bool) bool {
 	found := false
 	for _, o := range d.svcs {
-		h := o.has[lb.FamilyOf(a)]
+		h := o.has[model.FamilyOf(a)]
 		if o == s || h.addr != a {
 			continue
 		}
@@ -65,7 +65,7 @@ func (d *dumb) mayJoin(s *dumbService, a netip.Addr, fresh bool) bool {
 // wasOther: another Service that has changed, too, had a port of s on a before.
 func (d *dumb) wasOther(s *dumbService, a netip.Addr) bool {
 	return slices.ContainsFunc(d.svcs, func(o *dumbService) bool {
-		return o != s && o.changed && slices.Contains(o.Assigned, a) && slices.ContainsFunc(s.Ports, func(p lb.Port) bool {
+		return o != s && o.changed && slices.Contains(o.Assigned, a) && slices.ContainsFunc(s.Ports, func(p model.Port) bool {
 			had := strings.Contains(strings.ReplaceAll(o.SharingTerms, ",", " ")+" ", " "+p.Protocol+"/"+strconv.Itoa(int(p.Number))+" ")
 			return had && slices.Contains(o.Ports, p)
 		})
@@ -74,7 +74,7 @@ func (d *dumb) wasOther(s *dumbService, a netip.Addr) bool {
 
 func compatible(s, o *dumbService) bool {
 	return s.SharingKey != "" && s.SharingKey == o.SharingKey &&
-		!slices.ContainsFunc(s.Ports, func(p lb.Port) bool { return slices.Contains(o.Ports, p) })
+		!slices.ContainsFunc(s.Ports, func(p model.Port) bool { return slices.Contains(o.Ports, p) })
 }
 
 // suits: s has the same Pods as all who are connected with a, if one of them is Local,
@@ -91,10 +91,10 @@ func (d *dumb) suits(s *dumbService, a netip.Addr, fresh bool) bool {
 		}
 	}
 	other := s.expects.addr
-	if h := s.has[1-lb.FamilyOf(a)]; h.addr.IsValid() {
+	if h := s.has[1-model.FamilyOf(a)]; h.addr.IsValid() {
 		other = h.addr
 	}
-	if !other.IsValid() || lb.FamilyOf(other) == lb.FamilyOf(a) {
+	if !other.IsValid() || model.FamilyOf(other) == model.FamilyOf(a) {
 		return true
 	}
 	here := d.connected(s, other)
@@ -127,11 +127,11 @@ func (d *dumb) connected(s *dumbService, a netip.Addr) []*dumbService {
 
 // join finds an address that others have and s can share: the lowest of those that belong to
 // its other address, else the one that was given first.
-func (d *dumb) join(s *dumbService, f lb.Family) dumbAddress {
+func (d *dumb) join(s *dumbService, f model.Family) dumbAddress {
 	var sharers []netip.Addr
 	for _, a := range d.given {
 		p := d.home(a)
-		if s.SharingKey != "" && lb.FamilyOf(a) == f && d.had(a) && p != nil && slices.Contains(d.choice(s), p) &&
+		if s.SharingKey != "" && model.FamilyOf(a) == f && d.had(a) && p != nil && slices.Contains(d.choice(s), p) &&
 			d.holder(a) == nil && d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, p, a) {
 			sharers = append(sharers, a)
 		}

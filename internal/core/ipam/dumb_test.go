@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -15,7 +15,7 @@ import (
 // every other Service for each question, remembers nothing and explains
 // nothing. It shares no code with the first one.
 type dumb struct {
-	snap lb.Snapshot
+	snap model.Snapshot
 	svcs []*dumbService // oldest first
 	turn []*dumbService // in the order in which they may keep what they have
 	// given are the addresses that somebody has, in the order in which that became clear.
@@ -25,9 +25,9 @@ type dumb struct {
 }
 
 type dumbService struct {
-	*lb.Service
-	families []lb.Family
-	has      map[lb.Family]dumbAddress
+	*model.Service
+	families []model.Family
+	has      map[model.Family]dumbAddress
 	cleared  []netip.Addr
 	code     reason.Code
 	changed  bool        // the terms of sharing are not those that were written down
@@ -41,13 +41,13 @@ type dumbAddress struct {
 	frozen bool
 }
 
-func dumbPlan(snap lb.Snapshot) *dumb {
+func dumbPlan(snap model.Snapshot) *dumb {
 	d := &dumb{snap: snap}
 	for i := range snap.Services {
-		s := &dumbService{Service: &snap.Services[i], has: map[lb.Family]dumbAddress{}}
+		s := &dumbService{Service: &snap.Services[i], has: map[model.Family]dumbAddress{}}
 		s.others = d.ofOthers(s)
 		s.families = s.Families
-		if s.FamilyPolicy == lb.SingleStack && len(s.families) > 1 {
+		if s.FamilyPolicy == model.SingleStack && len(s.families) > 1 {
 			s.families = s.families[:1]
 		}
 		d.svcs = append(d.svcs, s)
@@ -88,7 +88,7 @@ func dumbPlan(snap lb.Snapshot) *dumb {
 	return d
 }
 
-func (d *dumb) pool(name string) *lb.Pool {
+func (d *dumb) pool(name string) *model.Pool {
 	for i := range d.snap.Pools {
 		if d.snap.Pools[i].Name == name {
 			return &d.snap.Pools[i]
@@ -98,12 +98,12 @@ func (d *dumb) pool(name string) *lb.Pool {
 }
 
 // addresses lists what a pool may hand out of a family.
-func addresses(p *lb.Pool, f lb.Family) []netip.Addr {
+func addresses(p *model.Pool, f model.Family) []netip.Addr {
 	var out []netip.Addr
 	for _, r := range p.Ranges {
 		for a := r.From; a.IsValid() && a.Compare(r.To) <= 0; a = a.Next() {
 			ends := a.AsSlice()[len(a.AsSlice())-1]
-			if lb.FamilyOf(a) == f && !(p.AvoidBuggyIPs && a.Is4() && (ends == 0 || ends == 255)) {
+			if model.FamilyOf(a) == f && !(p.AvoidBuggyIPs && a.Is4() && (ends == 0 || ends == 255)) {
 				out = append(out, a)
 			}
 		}
@@ -111,7 +111,7 @@ func addresses(p *lb.Pool, f lb.Family) []netip.Addr {
 	return out
 }
 
-func (d *dumb) admits(p *lb.Pool, s *dumbService) bool {
+func (d *dumb) admits(p *model.Pool, s *dumbService) bool {
 	for _, ns := range d.snap.Namespaces {
 		if ns.Name == s.Key.Namespace {
 			return p.Pin == nil || p.Pin.Allows(ns, s.Labels)
@@ -121,10 +121,10 @@ func (d *dumb) admits(p *lb.Pool, s *dumbService) bool {
 }
 
 // home is the valid pool that hands out a.
-func (d *dumb) home(a netip.Addr) *lb.Pool {
+func (d *dumb) home(a netip.Addr) *model.Pool {
 	for i := range d.snap.Pools {
 		p := &d.snap.Pools[i]
-		if !p.Frozen && slices.Contains(d.addresses(p, lb.FamilyOf(a)), a) {
+		if !p.Frozen && slices.Contains(d.addresses(p, model.FamilyOf(a)), a) {
 			return p
 		}
 	}
@@ -137,7 +137,7 @@ func (d *dumb) hopeless(s *dumbService) reason.Code {
 	if r.Invalid != "" {
 		return reason.InvalidRequest
 	}
-	var asked *lb.Pool
+	var asked *model.Pool
 	if r.Pool != "" {
 		asked = d.pool(r.Pool)
 		if asked == nil {
@@ -162,18 +162,18 @@ func (d *dumb) hopeless(s *dumbService) reason.Code {
 			empty++
 		}
 	}
-	if s.FamilyPolicy == lb.RequireDualStack && len(s.families) == 2 && empty > 0 {
+	if s.FamilyPolicy == model.RequireDualStack && len(s.families) == 2 && empty > 0 {
 		return reason.DualStackUnavailable
 	}
 	if empty == len(s.families) {
-		return reason.NoPoolFits
+		return reason.NoEligiblePool
 	}
 	return ""
 }
 
-func (d *dumb) hopelessAddress(s *dumbService, asked *lb.Pool) reason.Code {
-	families := slices.DeleteFunc(slices.Clone(s.families), func(f lb.Family) bool { return !s.asks(f).IsValid() })
-	if len(families) != len(s.Request.Addresses) || len(families) != len(s.families) && s.FamilyPolicy != lb.PreferDualStack {
+func (d *dumb) hopelessAddress(s *dumbService, asked *model.Pool) reason.Code {
+	families := slices.DeleteFunc(slices.Clone(s.families), func(f model.Family) bool { return !s.asks(f).IsValid() })
+	if len(families) != len(s.Request.Addresses) || len(families) != len(s.families) && s.FamilyPolicy != model.PreferDualStack {
 		return reason.FamilyMismatch
 	}
 	for _, f := range families {
@@ -197,9 +197,9 @@ func (d *dumb) hopelessAddress(s *dumbService, asked *lb.Pool) reason.Code {
 	return ""
 }
 
-func (s *dumbService) asks(f lb.Family) netip.Addr {
+func (s *dumbService) asks(f model.Family) netip.Addr {
 	for _, a := range s.Request.Addresses {
-		if lb.FamilyOf(a) == f {
+		if model.FamilyOf(a) == f {
 			return a
 		}
 	}
@@ -212,7 +212,7 @@ func (d *dumb) keep(s *dumbService) {
 			continue
 		}
 		h := d.origin(s, i)
-		f := lb.FamilyOf(a)
+		f := model.FamilyOf(a)
 		ok := h.addr.IsValid() && slices.Contains(s.families, f) && !s.has[f].addr.IsValid()
 		if d.hopeless(s) == "" {
 			ok = ok && (!s.asks(f).IsValid() || s.asks(f) == a)
@@ -229,7 +229,7 @@ func (d *dumb) keep(s *dumbService) {
 
 func (d *dumb) origin(s *dumbService, i int) dumbAddress {
 	a := s.Assigned[i]
-	if p := d.container(a); p != nil && slices.Contains(addresses(p, lb.FamilyOf(a)), a) && d.admits(p, s) && !d.loses(p, s, a) {
+	if p := d.container(a); p != nil && slices.Contains(addresses(p, model.FamilyOf(a)), a) && d.admits(p, s) && !d.loses(p, s, a) {
 		return dumbAddress{a, p.Name, false}
 	}
 	names := s.AssignedPools
@@ -257,8 +257,8 @@ func (d *dumb) origin(s *dumbService, i int) dumbAddress {
 }
 
 // choice lists the pools that may serve s, in order.
-func (d *dumb) choice(s *dumbService) []*lb.Pool {
-	var out []*lb.Pool
+func (d *dumb) choice(s *dumbService) []*model.Pool {
+	var out []*model.Pool
 	for i := range d.snap.Pools {
 		p := &d.snap.Pools[i]
 		switch {
@@ -267,7 +267,7 @@ func (d *dumb) choice(s *dumbService) []*lb.Pool {
 			out = append(out, p)
 		}
 	}
-	order := func(p *lb.Pool) (int, int) {
+	order := func(p *model.Pool) (int, int) {
 		switch {
 		case p.Pin == nil:
 			return 2, 0
@@ -276,7 +276,7 @@ func (d *dumb) choice(s *dumbService) []*lb.Pool {
 		}
 		return 0, p.Pin.Priority
 	}
-	slices.SortFunc(out, func(a, b *lb.Pool) int {
+	slices.SortFunc(out, func(a, b *model.Pool) int {
 		a1, a2 := order(a)
 		b1, b2 := order(b)
 		return cmp.Or(cmp.Compare(a1, b1), cmp.Compare(a2, b2), cmp.Compare(a.Name, b.Name))
@@ -285,7 +285,7 @@ func (d *dumb) choice(s *dumbService) []*lb.Pool {
 }
 
 // lowest is the lowest free address, if the quota allows another one.
-func (d *dumb) lowest(s *dumbService, p *lb.Pool, f lb.Family) netip.Addr {
+func (d *dumb) lowest(s *dumbService, p *model.Pool, f model.Family) netip.Addr {
 	best := d.lowestFree(p, f)
 	if best.IsValid() && !d.quotaAllows(s.Key.Namespace, p, best) {
 		return netip.Addr{}
@@ -293,8 +293,8 @@ func (d *dumb) lowest(s *dumbService, p *lb.Pool, f lb.Family) netip.Addr {
 	return best
 }
 
-func (s *dumbService) lacks() []lb.Family {
-	return slices.DeleteFunc(slices.Clone(s.families), func(f lb.Family) bool { return s.has[f].addr.IsValid() })
+func (s *dumbService) lacks() []model.Family {
+	return slices.DeleteFunc(slices.Clone(s.families), func(f model.Family) bool { return s.has[f].addr.IsValid() })
 }
 
 // give gives s the best address that it can have, with one of the other family beside it.
@@ -305,7 +305,7 @@ func (d *dumb) give(s *dumbService) {
 	}
 	take := func(list ...dumbAddress) {
 		for _, o := range list {
-			s.has[lb.FamilyOf(o.addr)] = o
+			s.has[model.FamilyOf(o.addr)] = o
 			d.note(o.addr)
 		}
 	}
@@ -316,23 +316,23 @@ func (d *dumb) give(s *dumbService) {
 			return
 		}
 		s.expects = o
-		others := d.offers(s, 1-lb.FamilyOf(o.addr))
+		others := d.offers(s, 1-model.FamilyOf(o.addr))
 		s.expects = dumbAddress{}
 		if len(others) > 0 {
 			take(o, others[0])
 			return
 		}
 	}
-	if len(offers) > 0 && s.FamilyPolicy != lb.RequireDualStack {
+	if len(offers) > 0 && s.FamilyPolicy != model.RequireDualStack {
 		take(offers[0])
 	}
 }
 
 // offers lists what s could have of these families, the best first.
-func (d *dumb) offers(s *dumbService, families ...lb.Family) (out []dumbAddress) {
-	sources := []func(*dumbService, lb.Family) dumbAddress{d.reserved, d.remembered, d.join, d.free}
-	if slices.ContainsFunc(families, func(f lb.Family) bool { return s.asks(f).IsValid() }) {
-		sources = []func(*dumbService, lb.Family) dumbAddress{d.asked}
+func (d *dumb) offers(s *dumbService, families ...model.Family) (out []dumbAddress) {
+	sources := []func(*dumbService, model.Family) dumbAddress{d.reserved, d.remembered, d.join, d.free}
+	if slices.ContainsFunc(families, func(f model.Family) bool { return s.asks(f).IsValid() }) {
+		sources = []func(*dumbService, model.Family) dumbAddress{d.asked}
 	}
 	for _, find := range sources {
 		for _, f := range families {
@@ -344,7 +344,7 @@ func (d *dumb) offers(s *dumbService, families ...lb.Family) (out []dumbAddress)
 	return out
 }
 
-func (d *dumb) asked(s *dumbService, f lb.Family) dumbAddress {
+func (d *dumb) asked(s *dumbService, f model.Family) dumbAddress {
 	a := s.asks(f)
 	r := d.holder(a)
 	if a.IsValid() && d.mayJoin(s, a, true) && (r == nil || r.admits(s)) && d.quotaAllows(s.Key.Namespace, d.grants(a), a) {
@@ -354,7 +354,7 @@ func (d *dumb) asked(s *dumbService, f lb.Family) dumbAddress {
 }
 
 // free is the lowest free address: best of the pool of the other one, or of a pool that has both.
-func (d *dumb) free(s *dumbService, f lb.Family) (first dumbAddress) {
+func (d *dumb) free(s *dumbService, f model.Family) (first dumbAddress) {
 	other := cmp.Or(s.expects, s.has[1-f])
 	for _, p := range d.choice(s) {
 		o := dumbAddress{d.lowest(s, p, f), p.Name, false}
@@ -385,7 +385,7 @@ func (d *dumb) code(s *dumbService) reason.Code {
 		for _, h := range s.has {
 			if s.Request.Invalid != "" || why == reason.FamilyMismatch ||
 				(s.Request.Pool != "" && s.Request.Pool != h.pool) ||
-				(s.asks(lb.FamilyOf(h.addr)).IsValid() && !slices.Contains(s.Request.Addresses, h.addr)) {
+				(s.asks(model.FamilyOf(h.addr)).IsValid() && !slices.Contains(s.Request.Addresses, h.addr)) {
 				return ""
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -50,7 +50,7 @@ func (p *planner) reason(w *work) reason.Reason {
 		return because(w.ask.bad.Code, w.ask.bad.Text+w.keeps())
 	case w.left:
 		return because(reason.NoPools, "there is no IPAddressPool in Herald's own namespace; those of other namespaces do not count")
-	case len(missing) == 0 && slices.ContainsFunc(w.want, func(f lb.Family) bool { return w.have[f].home.keepsOnly() }):
+	case len(missing) == 0 && slices.ContainsFunc(w.want, func(f model.Family) bool { return w.have[f].home.keepsOnly() }):
 		return because(reason.AddressKept, w.describe())
 	case len(missing) == 0:
 		return because(reason.AddressAssigned, w.describe())
@@ -68,7 +68,7 @@ func (w *work) content() bool {
 	req := &w.svc.Request
 	for _, f := range w.want {
 		h := &w.have[f]
-		if !h.addr.IsValid() || slices.ContainsFunc(req.Addresses, func(a netip.Addr) bool { return lb.FamilyOf(a) == f && a != h.addr }) ||
+		if !h.addr.IsValid() || slices.ContainsFunc(req.Addresses, func(a netip.Addr) bool { return model.FamilyOf(a) == f && a != h.addr }) ||
 			(req.Pool != "" && (h.home == nil || h.home.Name != req.Pool)) {
 			return false
 		}
@@ -103,11 +103,11 @@ func (w *work) keeps() string {
 }
 
 // shortage says why w lacks addresses that it could have been given.
-func (p *planner) shortage(w *work, missing []lb.Family) (reason.Code, string) {
+func (p *planner) shortage(w *work, missing []model.Family) (reason.Code, string) {
 	if !slices.ContainsFunc(missing, w.asks) {
 		return p.unshared(w, missing)
 	}
-	for _, f := range slices.DeleteFunc(slices.Clone(missing), func(f lb.Family) bool { return !w.asks(f) }) {
+	for _, f := range slices.DeleteFunc(slices.Clone(missing), func(f model.Family) bool { return !w.asks(f) }) {
 		a := w.ask.addrs[f]
 		if h := p.ledger.holds[a]; h != nil && !h.by.isFor(w) {
 			return reason.AddressReserved, fmt.Sprintf("%s is reserved by IPReservation %s for other Services", a, h.by.Key)
@@ -125,9 +125,9 @@ func (p *planner) shortage(w *work, missing []lb.Family) (reason.Code, string) {
 }
 
 // unshared is explain. If the pools are full and w wants to share, it first says why that is not possible.
-func (p *planner) unshared(w *work, missing []lb.Family) (reason.Code, string) {
+func (p *planner) unshared(w *work, missing []model.Family) (reason.Code, string) {
 	code, text := p.explain(w, missing)
-	notFull := func(f lb.Family) bool {
+	notFull := func(f model.Family) bool {
 		return !slices.ContainsFunc(p.candidates(w), func(x *pool) bool { return x.space[f].total > 0 && x.space[f].full() })
 	}
 	if w.svc.SharingKey == "" || code != reason.PoolsExhausted && (code != reason.DualStackUnavailable || slices.ContainsFunc(missing, notFull)) {
@@ -154,7 +154,7 @@ func (p *planner) unshared(w *work, missing []lb.Family) (reason.Code, string) {
 
 // explain names each pool and says why it was of no use: first the candidates
 // in the order of choice, then the others by name.
-func (p *planner) explain(w *work, missing []lb.Family) (reason.Code, string) {
+func (p *planner) explain(w *work, missing []model.Family) (reason.Code, string) {
 	tried := p.candidates(w)
 	fits, quota := false, false
 	var texts []string
@@ -182,7 +182,7 @@ func (p *planner) explain(w *work, missing []lb.Family) (reason.Code, string) {
 	}
 	switch {
 	case len(tried) == 0 || (!fits && !w.bothOrNothing()):
-		return reason.NoPoolFits, text
+		return reason.NoEligiblePool, text
 	case quota:
 		return reason.QuotaExceeded, text
 	case w.bothOrNothing():
@@ -192,7 +192,7 @@ func (p *planner) explain(w *work, missing []lb.Family) (reason.Code, string) {
 }
 
 // shortOf says that the pool has no address of these families to give to the namespace.
-func (p *pool) shortOf(ns *namespace, fs ...lb.Family) string {
+func (p *pool) shortOf(ns *namespace, fs ...model.Family) string {
 	var parts []string
 	for _, f := range fs {
 		s := &p.space[f]

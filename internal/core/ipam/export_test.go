@@ -2,7 +2,7 @@
 
 package ipam
 
-import "github.com/heraldlb/herald/internal/core/lb"
+import "github.com/heraldlb/herald/internal/core/model"
 
 // FirstPlan is Plan without the last resort, which only leaves out some of the occupied addresses.
-func FirstPlan(s lb.Snapshot) Result { return plan(s, nil).result() }
+func FirstPlan(s model.Snapshot) Result { return plan(s, nil).result() }

@@ -3,7 +3,7 @@
 package ipam
 
 import (
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // group is Services that share addresses, with all their addresses: what one node
@@ -67,7 +67,7 @@ func (g *group) isOnly(w *work) bool { return len(g.services) == 1 && g.services
 // has that one already, some node answers for it: when w joins the others, they would
 // have to go there, or w to their node. One that w keeps has been with them before.
 func (w *work) tied(s *slot, joins bool) bool {
-	other := &w.have[1-lb.FamilyOf(s.addr)]
+	other := &w.have[1-model.FamilyOf(s.addr)]
 	switch {
 	case !other.addr.IsValid():
 		return false
@@ -79,7 +79,7 @@ func (w *work) tied(s *slot, joins bool) bool {
 
 // fits reports whether w can have a free address of the pool: this must not change
 // how those are announced that share the other address of w.
-func (w *work) fits(x *pool, f lb.Family) bool {
+func (w *work) fits(x *pool, f model.Family) bool {
 	return w.group == nil || w.group.root().isOnly(w) || w.alike(x, w.have[1-f].home)
 }
 

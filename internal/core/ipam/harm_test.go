@@ -15,7 +15,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestOthersUnharmed changes one Service after the other, in any way that its owner can.
@@ -77,9 +77,9 @@ func (h *harm) some(options ...string) string {
 }
 
 // attack changes, creates or deletes one Service.
-func (h *harm) attack() lb.ServiceKey {
-	key := lb.ServiceKey{Namespace: []string{"blue", "red"}[h.IntN(2)], Name: fmt.Sprint("s", h.IntN(4))}
-	i := slices.IndexFunc(h.services, func(s lb.Service) bool { return s.Key == key })
+func (h *harm) attack() model.ServiceKey {
+	key := model.ServiceKey{Namespace: []string{"blue", "red"}[h.IntN(2)], Name: fmt.Sprint("s", h.IntN(4))}
+	i := slices.IndexFunc(h.services, func(s model.Service) bool { return s.Key == key })
 	if i >= 0 && h.IntN(5) == 0 {
 		h.do("delete service " + key.String())
 		return key
@@ -96,23 +96,23 @@ func (h *harm) attack() lb.ServiceKey {
 		}
 	}
 	h.do(line)
-	if i = slices.IndexFunc(h.services, func(s lb.Service) bool { return s.Key == key }); h.IntN(3) == 0 {
-		h.services[i].Move = lb.Move{To: "n1", At: time.Unix(int64(len(h.done)), 0)}
+	if i = slices.IndexFunc(h.services, func(s model.Service) bool { return s.Key == key }); h.IntN(3) == 0 {
+		h.services[i].Move = model.Move{To: "n1", At: time.Unix(int64(len(h.done)), 0)}
 	}
 	return key
 }
 
 // moment is who has what, and who may answer for it.
 type moment struct {
-	services []lb.Service
+	services []model.Service
 	plan     announce.Result
 }
 
-func (m *moment) service(key lb.ServiceKey) *lb.Service {
-	if i := slices.IndexFunc(m.services, func(s lb.Service) bool { return s.Key == key }); i >= 0 {
+func (m *moment) service(key model.ServiceKey) *model.Service {
+	if i := slices.IndexFunc(m.services, func(s model.Service) bool { return s.Key == key }); i >= 0 {
 		return &m.services[i]
 	}
-	return &lb.Service{}
+	return &model.Service{}
 }
 
 // now plans who may answer for what. Where Pods run depends on nothing but their
@@ -120,7 +120,7 @@ func (m *moment) service(key lb.ServiceKey) *lb.Service {
 func (h *harm) now() moment {
 	s := h.snapshot()
 	for i, side := range []string{"l", "l", "r", "r"} {
-		s.Nodes = append(s.Nodes, lb.Node{Name: lb.NodeName(fmt.Sprint("n", i)), Labels: map[string]string{"side": side}})
+		s.Nodes = append(s.Nodes, model.Node{Name: model.NodeName(fmt.Sprint("n", i)), Labels: map[string]string{"side": side}})
 	}
 	for i := range s.Services {
 		svc := &s.Services[i]
@@ -128,7 +128,7 @@ func (h *harm) now() moment {
 		sum.Write([]byte(svc.Key.Namespace + svc.BackendKey))
 		for n := range s.Nodes {
 			if sum.Sum32()>>(n+4)&1 == 1 || n == int(sum.Sum32()%4) {
-				svc.Endpoints = append(svc.Endpoints, lb.NodeEndpoints{Node: s.Nodes[n].Name, Count: 1})
+				svc.Endpoints = append(svc.Endpoints, model.NodeEndpoints{Node: s.Nodes[n].Name, Count: 1})
 			}
 		}
 	}
@@ -136,7 +136,7 @@ func (h *harm) now() moment {
 }
 
 // check compares what the others had before with what they have now.
-func (h *harm) check(t *testing.T, changed lb.ServiceKey, before, after moment) {
+func (h *harm) check(t *testing.T, changed model.ServiceKey, before, after moment) {
 	t.Helper()
 	for i := range before.services {
 		svc := &before.services[i]
@@ -157,13 +157,13 @@ func (h *harm) check(t *testing.T, changed lb.ServiceKey, before, after moment) 
 		if len(after.service(svc.Key).Assigned) > len(svc.Assigned) {
 			continue // it has waited for an address of the other family, which may be announced otherwise
 		}
-		for _, other := range before.plan.Groups { // core/ownership: who answers for the key answers for the group
+		for _, other := range before.plan.Groups { // core/election: who answers for the key answers for the group
 			if other.Key != was.Key && other.Has(is.Key) {
 				t.Errorf("%s goes to the node that answered for %s only", svc.Key, is.Key)
 			}
 		}
 		samePods := func(of *moment, g *announce.Group) bool {
-			return !slices.ContainsFunc(g.Services, func(key lb.ServiceKey) bool {
+			return !slices.ContainsFunc(g.Services, func(key model.ServiceKey) bool {
 				o := of.service(key)
 				return key.Namespace != svc.Key.Namespace || o.BackendKey != svc.BackendKey
 			})
@@ -172,14 +172,14 @@ func (h *harm) check(t *testing.T, changed lb.ServiceKey, before, after moment) 
 			continue // with the same Pods, some may have externalTrafficPolicy Local
 		}
 		for _, c := range was.Candidates {
-			if svc.Local && !slices.ContainsFunc(svc.Endpoints, func(e lb.NodeEndpoints) bool { return e.Node == c.Node }) {
+			if svc.Local && !slices.ContainsFunc(svc.Endpoints, func(e model.NodeEndpoints) bool { return e.Node == c.Node }) {
 				continue // the node answered for others only
 			}
 			if got, _ := is.Candidate(c.Node); !cmp.Equal(c, got) {
 				t.Errorf("%s is not announced from node %s as it was: %+v, %+v", svc.Key, c.Node, c, got)
 			}
 		}
-		if is.Move.To != "" && !slices.ContainsFunc(is.Services, func(key lb.ServiceKey) bool {
+		if is.Move.To != "" && !slices.ContainsFunc(is.Services, func(key model.ServiceKey) bool {
 			return key.Namespace == svc.Key.Namespace && after.service(key).Move.To == is.Move.To
 		}) {
 			t.Errorf("%s is moved to %s by another namespace", svc.Key, is.Move.To)

@@ -44,7 +44,7 @@ package ipam
 import (
 	"net/netip"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -61,9 +61,9 @@ type Result struct {
 // recorded in its status, and comes back with the next snapshot: so a number of
 // addresses of a pool stays the same addresses.
 type Holding struct {
-	Key       lb.ReservationKey
+	Key       model.ReservationKey
 	Addresses []Held // by address
-	Wanted    int
+	Desired   int
 	// Reason is the condition Valid: True if it is Good.
 	Reason reason.Reason
 }
@@ -74,7 +74,7 @@ type Held struct {
 	Pool    string // empty: no pool that can be used now has it
 	State   HoldState
 	// UsedBy are the Services that have the address.
-	UsedBy []lb.ServiceKey // by key
+	UsedBy []model.ServiceKey // by key
 	// Last are the names of the Services of the reservation that use it, or
 	// did so last; one of them gets it back first.
 	Last []string
@@ -107,7 +107,7 @@ const (
 // All of them after the write has succeeded: after a conflict there is a new
 // snapshot and a new plan.
 type Decision struct {
-	Key lb.ServiceKey
+	Key model.ServiceKey
 	// Addresses is what status.loadBalancer.ingress should hold, in the order
 	// of the Service's families.
 	Addresses []netip.Addr
@@ -147,7 +147,7 @@ type Usage struct {
 	IPv6     Count
 	// Occupied are the addresses of the pool that it does not give out, because others
 	// than Services use them.
-	Occupied []lb.Occupied
+	Occupied []model.Occupied
 }
 
 // Count is the usage of one pool by one family.

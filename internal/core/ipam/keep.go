@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 const headless = "the Service has no ClusterIP"
@@ -21,7 +21,7 @@ func (p *planner) keep(w *work) {
 		if slices.Contains(w.svc.Assigned[:i], a) {
 			continue // listed twice
 		}
-		f := lb.FamilyOf(a)
+		f := model.FamilyOf(a)
 		home, why := p.home(w, i)
 		if why == "" {
 			why = w.whyUnwanted(a, home)
@@ -112,7 +112,7 @@ func (w *work) annotated(i int) []string {
 
 // whyUnwanted says why the Service itself does not want an address any longer.
 func (w *work) whyUnwanted(a netip.Addr, home *pool) string {
-	f := lb.FamilyOf(a)
+	f := model.FamilyOf(a)
 	switch {
 	case len(w.want) == 0:
 		return headless
@@ -133,7 +133,7 @@ func (w *work) whyUnwanted(a netip.Addr, home *pool) string {
 // use is a port of an address.
 type use struct {
 	addr netip.Addr
-	port lb.Port
+	port model.Port
 }
 
 // notePorts notes which ports Services with changed terms had on an address before, and
@@ -146,7 +146,7 @@ func (p *planner) notePorts() {
 		if !w.changed {
 			continue
 		}
-		for _, port := range lb.PortsOfTerms(w.svc.SharingTerms) {
+		for _, port := range model.PortsOfTerms(w.svc.SharingTerms) {
 			if !slices.Contains(w.svc.Ports, port) {
 				continue
 			}

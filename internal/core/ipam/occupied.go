@@ -7,21 +7,21 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // leaveOut finds out which addresses of the pool are in use by others than Services, and returns them.
-func (p *pool) leaveOut(all []lb.Occupied) (holes []lb.Range) {
+func (p *pool) leaveOut(all []model.Occupied) (holes []model.Range) {
 	for _, o := range all {
-		if !slices.ContainsFunc(p.Ranges, func(r lb.Range) bool { return r.Contains(o.From) || o.Contains(r.From) }) {
+		if !slices.ContainsFunc(p.Ranges, func(r model.Range) bool { return r.Contains(o.From) || o.Contains(r.From) }) {
 			continue
 		}
-		if o.Node && slices.Contains(p.Ranges, o.Range) && !slices.ContainsFunc(p.Cut, func(r lb.Range) bool { return r.Contains(o.From) }) {
+		if o.Node && slices.Contains(p.Ranges, o.Range) && !slices.ContainsFunc(p.LeasedElsewhere, func(r model.Range) bool { return r.Contains(o.From) }) {
 			p.listed = append(p.listed, o) // the pool lists exactly this address, so it is intended
 			continue
 		}
 		p.occupied, holes = append(p.occupied, o), append(holes, o.Range)
-		if s := &p.space[lb.FamilyOf(o.From)]; s.occupied == "" {
+		if s := &p.space[model.FamilyOf(o.From)]; s.occupied == "" {
 			s.occupied = fmt.Sprintf("%s belongs to %s", o.Range, o.By)
 		}
 	}
@@ -29,8 +29,8 @@ func (p *pool) leaveOut(all []lb.Occupied) (holes []lb.Range) {
 }
 
 // occupant returns the user of an address of the pool, other than a Service; nil if there is none.
-func (p *pool) occupant(a netip.Addr) *lb.Occupied {
-	i, found := slices.BinarySearchFunc(p.occupied, a, func(o lb.Occupied, a netip.Addr) int { return o.From.Compare(a) })
+func (p *pool) occupant(a netip.Addr) *model.Occupied {
+	i, found := slices.BinarySearchFunc(p.occupied, a, func(o model.Occupied, a netip.Addr) int { return o.From.Compare(a) })
 	if !found {
 		i--
 	}
@@ -50,7 +50,7 @@ func (p *pool) leavesOut(a netip.Addr) bool {
 // the address of another machine: the address may be about to move to the cluster.
 func (p *pool) refuses(a netip.Addr) bool {
 	o := p.occupant(a)
-	return p.AvoidBuggyIPs && buggy(a) || o != nil && o.Kind != lb.ForeignAddress
+	return p.AvoidBuggyIPs && buggy(a) || o != nil && o.Kind != model.ForeignAddress
 }
 
 // takesBack says why w loses a, which is in the ranges of the pool, although the pool is
@@ -60,8 +60,8 @@ func (p *pool) takesBack(w *work, a netip.Addr) string {
 	case p.AvoidBuggyIPs && buggy(a): // with or without an occupant
 	case o == nil:
 		return p.busy(w, a)
-	case o.Kind == lb.ClusterAddress, o.Kind == lb.ControlPlaneAddress && !slices.Contains(w.svc.Tentative, a),
-		o.Kind == lb.ForeignAddress && (slices.Contains(w.svc.Request.Addresses, a) || !slices.Contains(w.svc.Tentative, a)):
+	case o.Kind == model.ClusterAddress, o.Kind == model.ControlPlaneAddress && !slices.Contains(w.svc.Tentative, a),
+		o.Kind == model.ForeignAddress && (slices.Contains(w.svc.Request.Addresses, a) || !slices.Contains(w.svc.Tentative, a)):
 		return ""
 	}
 	return p.skips(a)
@@ -73,14 +73,14 @@ func (p *pool) takesBack(w *work, a netip.Addr) string {
 func (p *planner) lastResort() map[netip.Addr]bool {
 	out := map[netip.Addr]bool{}
 	pools := slices.DeleteFunc(slices.Clone(p.pools.order), func(x *pool) bool { return len(x.occupied) == 0 })
-	find := func(w *work, f lb.Family, own bool) {
+	find := func(w *work, f model.Family, own bool) {
 		for _, x := range pools {
 			if x.count(f).Available > 0 { // something else is the matter
 				continue
 			}
 			for _, o := range x.occupied {
 				has := slices.Contains(w.svc.Assigned, o.From)
-				if o.Kind != lb.ForeignAddress || lb.FamilyOf(o.From) != f || !has && (own || out[o.From] || p.ledger.taken(o.From) || !w.mayUse(x)) {
+				if o.Kind != model.ForeignAddress || model.FamilyOf(o.From) != f || !has && (own || out[o.From] || p.ledger.taken(o.From) || !w.mayUse(x)) {
 					continue
 				}
 				out[o.From], w.have[f].addr = true, o.From
@@ -106,8 +106,8 @@ func (p *planner) lastResort() map[netip.Addr]bool {
 
 // emptied reports whether w, whose request for the pool was refused, could be served with the addresses that other machines have.
 func (p *pool) emptied(w *work) bool {
-	lacks := func(f lb.Family) bool {
-		return p.space[f].total == 0 && !slices.ContainsFunc(p.occupied, func(o lb.Occupied) bool { return o.Kind == lb.ForeignAddress && lb.FamilyOf(o.From) == f })
+	lacks := func(f model.Family) bool {
+		return p.space[f].total == 0 && !slices.ContainsFunc(p.occupied, func(o model.Occupied) bool { return o.Kind == model.ForeignAddress && model.FamilyOf(o.From) == f })
 	}
 	asks := &w.svc.Request
 	return asks.Invalid == "" && len(asks.Addresses) == 0 && p.passedOver(w).Code == "" && !(w.bothOrNothing() && slices.ContainsFunc(w.want, lacks))

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // parseQuota reads WHO:IPV4:IPV6. WHO is * for everybody, names of namespaces,
 // or {LABELS} of them; a limit is a number or -.
-func parseQuota(text string) (q lb.Quota, err error) {
+func parseQuota(text string) (q model.Quota, err error) {
 	parts := strings.Split(text, ":")
 	if len(parts) != 3 {
 		return q, fmt.Errorf("a quota is WHO:IPV4:IPV6")
@@ -24,12 +24,12 @@ func parseQuota(text string) (q lb.Quota, err error) {
 	switch who := parts[0]; {
 	case who == "*":
 	case strings.HasPrefix(who, "{"):
-		q.NamespaceSelectors = []lb.Selector{parseSelector(strings.Trim(who, "{}"))}
+		q.NamespaceSelectors = []model.Selector{parseSelector(strings.Trim(who, "{}"))}
 	default:
 		q.Namespaces = strings.Split(who, ",")
 	}
 	for i, n := range []*int64{&q.IPv4, &q.IPv6} {
-		if *n = lb.NoLimit; parts[i+1] != "-" && err == nil {
+		if *n = model.NoLimit; parts[i+1] != "-" && err == nil {
 			*n, err = strconv.ParseInt(parts[i+1], 10, 64)
 		}
 	}
@@ -40,8 +40,8 @@ func parseQuota(text string) (q lb.Quota, err error) {
 func (c *cluster) reservation(name string, options []string) error {
 	namespace, rest, _ := strings.Cut(name, "/")
 	c.clock++
-	r := lb.Reservation{Key: lb.ReservationKey{Namespace: namespace, Name: rest}, Created: time.Unix(int64(c.clock), 0)}
-	i := slices.IndexFunc(c.reservations, func(o lb.Reservation) bool { return o.Key == r.Key })
+	r := model.Reservation{Key: model.ReservationKey{Namespace: namespace, Name: rest}, Created: time.Unix(int64(c.clock), 0)}
+	i := slices.IndexFunc(c.reservations, func(o model.Reservation) bool { return o.Key == r.Key })
 	if i >= 0 {
 		r.Created, r.Held = c.reservations[i].Created, c.reservations[i].Held
 	}
@@ -59,7 +59,7 @@ func (c *cluster) reservation(name string, options []string) error {
 	return nil
 }
 
-func reservationOption(r *lb.Reservation, key, value string) (err error) {
+func reservationOption(r *model.Reservation, key, value string) (err error) {
 	switch key {
 	case "addresses":
 		r.Addresses, err = parseAddrs(value)
@@ -85,25 +85,25 @@ func (c *cluster) remember(name, addresses string) error {
 	namespace, rest, _ := strings.Cut(name, "/")
 	addrs, err := parseAddrs(addresses)
 	c.forget(name)
-	c.remembered = append(c.remembered, lb.Remembered{Key: lb.ServiceKey{Namespace: namespace, Name: rest}, Addresses: addrs})
+	c.remembered = append(c.remembered, model.Remembered{Key: model.ServiceKey{Namespace: namespace, Name: rest}, Addresses: addrs})
 	return err
 }
 
 func (c *cluster) forget(name string) {
-	c.remembered = slices.DeleteFunc(c.remembered, func(m lb.Remembered) bool { return m.Key.String() == name })
+	c.remembered = slices.DeleteFunc(c.remembered, func(m model.Remembered) bool { return m.Key.String() == name })
 }
 
 // addReservations completes a snapshot.
-func (c *cluster) addReservations(s *lb.Snapshot) {
+func (c *cluster) addReservations(s *model.Snapshot) {
 	s.Reservations, s.Remembered = slices.Clone(c.reservations), slices.Clone(c.remembered)
-	slices.SortFunc(s.Reservations, func(a, b lb.Reservation) int {
+	slices.SortFunc(s.Reservations, func(a, b model.Reservation) int {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
-	slices.SortFunc(s.Remembered, func(a, b lb.Remembered) int { return a.Key.Compare(b.Key) })
+	slices.SortFunc(s.Remembered, func(a, b model.Remembered) int { return a.Key.Compare(b.Key) })
 }
 
 // recorded returns the reservations with what they hold.
-func recorded(list []lb.Reservation, r ipam.Result) []lb.Reservation {
+func recorded(list []model.Reservation, r ipam.Result) []model.Reservation {
 	out := slices.Clone(list)
 	for i := range out {
 		j := slices.IndexFunc(r.Reservations, func(h ipam.Holding) bool { return h.Key == out[i].Key })
@@ -112,7 +112,7 @@ func recorded(list []lb.Reservation, r ipam.Result) []lb.Reservation {
 		}
 		out[i].Held = nil
 		for _, h := range r.Reservations[j].Addresses {
-			out[i].Held = append(out[i].Held, lb.HeldAddress{Address: h.Address, Last: h.Last})
+			out[i].Held = append(out[i].Held, model.HeldAddress{Address: h.Address, Last: h.Last})
 		}
 	}
 	return out

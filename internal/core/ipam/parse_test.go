@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // cluster is the cluster of a case. Each line of a section adds an object, or
@@ -45,17 +45,17 @@ import (
 // line is younger than the one before it. Namespaces exist when a Service is
 // in them, unless "no namespace NAME" says that the cache lacks it.
 type cluster struct {
-	pools      []lb.Pool
-	namespaces []lb.Namespace
+	pools      []model.Pool
+	namespaces []model.Namespace
 	absent     []string
-	services   []lb.Service
+	services   []model.Service
 	clock      int
 
-	advertisements []lb.L2Advertisement
+	advertisements []model.L2Advertisement
 
-	reservations []lb.Reservation
-	remembered   []lb.Remembered
-	occupied     []lb.Occupied
+	reservations []model.Reservation
+	remembered   []model.Remembered
+	occupied     []model.Occupied
 }
 
 func (c *cluster) edit(section string) error {
@@ -79,10 +79,10 @@ func (c *cluster) line(words []string) error {
 	switch words[0] {
 	case "pool":
 		p, err := parsePool(words[1], words[2:])
-		c.pools = append(slices.DeleteFunc(c.pools, func(o lb.Pool) bool { return o.Name == p.Name }), p)
+		c.pools = append(slices.DeleteFunc(c.pools, func(o model.Pool) bool { return o.Name == p.Name }), p)
 		return err
 	case "namespace":
-		ns := lb.Namespace{Name: words[1], Labels: parseLabels(strings.Join(words[2:], ","))}
+		ns := model.Namespace{Name: words[1], Labels: parseLabels(strings.Join(words[2:], ","))}
 		if text, limited := ns.Labels["loadbalancers"]; limited {
 			delete(ns.Labels, "loadbalancers")
 			n, err := strconv.ParseInt(text, 10, 64)
@@ -91,7 +91,7 @@ func (c *cluster) line(words []string) error {
 			}
 			ns.LoadBalancers = &n
 		}
-		c.namespaces = append(slices.DeleteFunc(c.namespaces, func(o lb.Namespace) bool { return o.Name == ns.Name }), ns)
+		c.namespaces = append(slices.DeleteFunc(c.namespaces, func(o model.Namespace) bool { return o.Name == ns.Name }), ns)
 		c.absent = slices.DeleteFunc(c.absent, func(n string) bool { return n == ns.Name })
 		return nil
 	case "no":
@@ -117,7 +117,7 @@ func (c *cluster) line(words []string) error {
 }
 
 func (c *cluster) advertise(name string, options []string) error {
-	ad := lb.L2Advertisement{Name: name, Scope: lb.Scope{AllPools: true}}
+	ad := model.L2Advertisement{Name: name, Scope: model.Scope{AllPools: true}}
 	for _, o := range options {
 		switch key, value, _ := strings.Cut(o, "="); key {
 		case "pools":
@@ -132,22 +132,22 @@ func (c *cluster) advertise(name string, options []string) error {
 			return fmt.Errorf("unknown option %q", o)
 		}
 	}
-	c.advertisements = append(slices.DeleteFunc(c.advertisements, func(o lb.L2Advertisement) bool { return o.Name == name }), ad)
+	c.advertisements = append(slices.DeleteFunc(c.advertisements, func(o model.L2Advertisement) bool { return o.Name == name }), ad)
 	return nil
 }
 
 func (c *cluster) remove(words []string) error {
 	switch {
 	case words[0] == "advertisement":
-		c.advertisements = slices.DeleteFunc(c.advertisements, func(o lb.L2Advertisement) bool { return o.Name == words[1] })
+		c.advertisements = slices.DeleteFunc(c.advertisements, func(o model.L2Advertisement) bool { return o.Name == words[1] })
 	case words[0] == "pools":
 		c.pools = nil
 	case words[0] == "pool":
-		c.pools = slices.DeleteFunc(c.pools, func(p lb.Pool) bool { return p.Name == words[1] })
+		c.pools = slices.DeleteFunc(c.pools, func(p model.Pool) bool { return p.Name == words[1] })
 	case words[0] == "service":
-		c.services = slices.DeleteFunc(c.services, func(s lb.Service) bool { return s.Key.String() == words[1] })
+		c.services = slices.DeleteFunc(c.services, func(s model.Service) bool { return s.Key.String() == words[1] })
 	case words[0] == "reservation":
-		c.reservations = slices.DeleteFunc(c.reservations, func(r lb.Reservation) bool { return r.Key.String() == words[1] })
+		c.reservations = slices.DeleteFunc(c.reservations, func(r model.Reservation) bool { return r.Key.String() == words[1] })
 	default:
 		return fmt.Errorf("cannot delete %q", words[0])
 	}
@@ -160,14 +160,14 @@ func (c *cluster) service(name string, options []string) error {
 		return fmt.Errorf("%q is not namespace/name", name)
 	}
 	c.clock++
-	svc := lb.Service{
-		Key:          lb.ServiceKey{Namespace: namespace, Name: rest},
+	svc := model.Service{
+		Key:          model.ServiceKey{Namespace: namespace, Name: rest},
 		Created:      time.Unix(int64(c.clock), 0),
-		Families:     []lb.Family{lb.IPv4},
-		FamilyPolicy: lb.SingleStack,
-		Ports:        []lb.Port{{Protocol: "TCP", Number: 80}},
+		Families:     []model.Family{model.IPv4},
+		FamilyPolicy: model.SingleStack,
+		Ports:        []model.Port{{Protocol: "TCP", Number: 80}},
 	}
-	i := slices.IndexFunc(c.services, func(s lb.Service) bool { return s.Key == svc.Key })
+	i := slices.IndexFunc(c.services, func(s model.Service) bool { return s.Key == svc.Key })
 	if i >= 0 {
 		old := c.services[i]
 		svc.Created, svc.Assigned, svc.AssignedPools, svc.SharingTerms = old.Created, old.Assigned, old.AssignedPools, old.SharingTerms
@@ -186,7 +186,7 @@ func (c *cluster) service(name string, options []string) error {
 	return nil
 }
 
-func serviceOption(svc *lb.Service, key, value string) (err error) {
+func serviceOption(svc *model.Service, key, value string) (err error) {
 	switch key {
 	case "families":
 		svc.Families = nil
@@ -195,11 +195,11 @@ func serviceOption(svc *lb.Service, key, value string) (err error) {
 			if err != nil {
 				return err
 			}
-			svc.Families = append(svc.Families, lb.Family(n/6)) // 4 or 6
+			svc.Families = append(svc.Families, model.Family(n/6)) // 4 or 6
 		}
 	case "policy":
-		svc.FamilyPolicy = map[string]lb.FamilyPolicy{
-			"prefer": lb.PreferDualStack, "require": lb.RequireDualStack, "single": lb.SingleStack,
+		svc.FamilyPolicy = map[string]model.FamilyPolicy{
+			"prefer": model.PreferDualStack, "require": model.RequireDualStack, "single": model.SingleStack,
 		}[value]
 	case "ports":
 		svc.Ports, err = parsePorts(value)
@@ -222,7 +222,7 @@ func serviceOption(svc *lb.Service, key, value string) (err error) {
 	case "ask":
 		svc.Request.Addresses, err = parseAddrs(value)
 	case "ofothers":
-		svc.Request.OfOthers = true
+		svc.Request.FromOtherLB = true
 	case "askpool":
 		svc.Request.Pool = value
 	case "deprecated":
@@ -236,7 +236,7 @@ func serviceOption(svc *lb.Service, key, value string) (err error) {
 	case "foreign":
 		svc.Foreign = true
 	case "former":
-		svc.Former, err = parseAddrs(value)
+		svc.RestoredIPs, err = parseAddrs(value)
 	case "has":
 		svc.Assigned, err = parseAddrs(value)
 	case "from":
@@ -253,20 +253,20 @@ func serviceOption(svc *lb.Service, key, value string) (err error) {
 // occupy adds or removes a range that others than Services use.
 func (c *cluster) occupy(add bool, addresses string, options []string) error {
 	r, err := parseRange(addresses)
-	c.occupied = slices.DeleteFunc(c.occupied, func(o lb.Occupied) bool { return o.Range == r })
+	c.occupied = slices.DeleteFunc(c.occupied, func(o model.Occupied) bool { return o.Range == r })
 	if !add || err != nil {
 		return err
 	}
-	o := lb.Occupied{Range: r, By: strings.ReplaceAll(options[0], "_", " ")}
+	o := model.Occupied{Range: r, By: strings.ReplaceAll(options[0], "_", " ")}
 	for _, option := range options[1:] {
 		key, value, _ := strings.Cut(option, "=")
 		switch key {
 		case "api":
-			o.Kind = lb.APIAddress
+			o.Kind = model.APIAddress
 		case "foreign":
-			o.Kind = lb.ForeignAddress
+			o.Kind = model.ForeignAddress
 		case "control-plane":
-			o.Kind = lb.ControlPlaneAddress
+			o.Kind = model.ControlPlaneAddress
 		case "node":
 			o.Node = true
 		case "ports":
@@ -279,8 +279,8 @@ func (c *cluster) occupy(add bool, addresses string, options []string) error {
 	return err
 }
 
-func parsePorts(value string) ([]lb.Port, error) {
-	var out []lb.Port
+func parsePorts(value string) ([]model.Port, error) {
+	var out []model.Port
 	for p := range strings.SplitSeq(value, ",") {
 		protocol, number, ok := strings.Cut(p, "/")
 		if !ok {
@@ -290,7 +290,7 @@ func parsePorts(value string) ([]lb.Port, error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, lb.Port{Protocol: strings.ToUpper(protocol), Number: uint16(n)})
+		out = append(out, model.Port{Protocol: strings.ToUpper(protocol), Number: uint16(n)})
 	}
 	return out, nil
 }
@@ -320,11 +320,11 @@ func parseLabels(value string) map[string]string {
 	return out
 }
 
-func parsePool(name string, options []string) (lb.Pool, error) {
-	p := lb.Pool{Name: name, AutoAssign: true}
-	pin := func() *lb.Pin {
+func parsePool(name string, options []string) (model.Pool, error) {
+	p := model.Pool{Name: name, AutoAssign: true}
+	pin := func() *model.Pin {
 		if p.Pin == nil {
-			p.Pin = &lb.Pin{}
+			p.Pin = &model.Pin{}
 		}
 		return p.Pin
 	}
@@ -339,7 +339,7 @@ func parsePool(name string, options []string) (lb.Pool, error) {
 		case "frozen":
 			p.Frozen = true
 		case "quota":
-			var q lb.Quota
+			var q model.Quota
 			q, err = parseQuota(value)
 			p.Quotas = append(p.Quotas, q)
 		case "sharing":
@@ -355,7 +355,7 @@ func parsePool(name string, options []string) (lb.Pool, error) {
 		case "with":
 			pin().ServiceSelectors = append(pin().ServiceSelectors, parseSelector(value))
 		default:
-			var r lb.Range
+			var r model.Range
 			r, err = parseRange(o)
 			p.Ranges = append(p.Ranges, r)
 		}
@@ -363,29 +363,29 @@ func parsePool(name string, options []string) (lb.Pool, error) {
 			return p, fmt.Errorf("option %q: %w", o, err)
 		}
 	}
-	slices.SortFunc(p.Ranges, func(a, b lb.Range) int { return a.From.Compare(b.From) })
+	slices.SortFunc(p.Ranges, func(a, b model.Range) int { return a.From.Compare(b.From) })
 	return p, nil
 }
 
-func parseSelector(value string) lb.Selector {
-	var s lb.Selector
+func parseSelector(value string) model.Selector {
+	var s model.Selector
 	for l := range strings.SplitSeq(value, ",") {
 		k, v, ok := strings.Cut(l, "=")
 		switch {
 		case ok && strings.HasSuffix(k, "!"):
-			s.Requirements = append(s.Requirements, lb.Requirement{Key: strings.TrimSuffix(k, "!"), Op: lb.NotIn, Values: strings.Split(v, "|")})
+			s.Requirements = append(s.Requirements, model.Requirement{Key: strings.TrimSuffix(k, "!"), Op: model.NotIn, Values: strings.Split(v, "|")})
 		case ok:
-			s.Requirements = append(s.Requirements, lb.Requirement{Key: k, Op: lb.In, Values: strings.Split(v, "|")})
+			s.Requirements = append(s.Requirements, model.Requirement{Key: k, Op: model.In, Values: strings.Split(v, "|")})
 		case strings.HasPrefix(k, "!"):
-			s.Requirements = append(s.Requirements, lb.Requirement{Key: k[1:], Op: lb.DoesNotExist})
+			s.Requirements = append(s.Requirements, model.Requirement{Key: k[1:], Op: model.DoesNotExist})
 		default:
-			s.Requirements = append(s.Requirements, lb.Requirement{Key: k, Op: lb.Exists})
+			s.Requirements = append(s.Requirements, model.Requirement{Key: k, Op: model.Exists})
 		}
 	}
 	return s
 }
 
-func parseRange(text string) (r lb.Range, err error) {
+func parseRange(text string) (r model.Range, err error) {
 	if from, to, ok := strings.Cut(text, "-"); ok {
 		if r.From, err = netip.ParseAddr(from); err == nil {
 			r.To, err = netip.ParseAddr(to)
@@ -406,10 +406,10 @@ func parseRange(text string) (r lb.Range, err error) {
 }
 
 // snapshot is the cluster as a planner sees it.
-func (c *cluster) snapshot() lb.Snapshot {
-	s := lb.Snapshot{Pools: slices.Clone(c.pools), Services: slices.Clone(c.services), L2Advertisements: slices.Clone(c.advertisements)}
-	slices.SortFunc(s.Pools, func(a, b lb.Pool) int { return strings.Compare(a.Name, b.Name) })
-	slices.SortFunc(s.Services, func(a, b lb.Service) int {
+func (c *cluster) snapshot() model.Snapshot {
+	s := model.Snapshot{Pools: slices.Clone(c.pools), Services: slices.Clone(c.services), L2Advertisements: slices.Clone(c.advertisements)}
+	slices.SortFunc(s.Pools, func(a, b model.Pool) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(s.Services, func(a, b model.Service) int {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
 	for i := range s.Services { // unless the case says which
@@ -417,12 +417,12 @@ func (c *cluster) snapshot() lb.Snapshot {
 			svc.Tentative = svc.Assigned
 		}
 	}
-	namespaces := map[string]lb.Namespace{}
+	namespaces := map[string]model.Namespace{}
 	for _, svc := range c.services {
-		namespaces[svc.Key.Namespace] = lb.Namespace{Name: svc.Key.Namespace}
+		namespaces[svc.Key.Namespace] = model.Namespace{Name: svc.Key.Namespace}
 	}
 	for _, r := range c.reservations {
-		namespaces[r.Key.Namespace] = lb.Namespace{Name: r.Key.Namespace}
+		namespaces[r.Key.Namespace] = model.Namespace{Name: r.Key.Namespace}
 	}
 	for _, ns := range c.namespaces {
 		namespaces[ns.Name] = ns
@@ -433,14 +433,14 @@ func (c *cluster) snapshot() lb.Snapshot {
 	for _, ns := range namespaces {
 		s.Namespaces = append(s.Namespaces, ns)
 	}
-	slices.SortFunc(s.Namespaces, func(a, b lb.Namespace) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(s.Namespaces, func(a, b model.Namespace) int { return strings.Compare(a.Name, b.Name) })
 	c.addReservations(&s)
-	s.Occupied = slices.SortedFunc(slices.Values(c.occupied), func(a, b lb.Occupied) int { return a.From.Compare(b.From) })
+	s.Occupied = slices.SortedFunc(slices.Values(c.occupied), func(a, b model.Occupied) int { return a.From.Compare(b.From) })
 	return s
 }
 
 // assign writes a plan into the cluster.
 func (c *cluster) assign(r ipam.Result) {
-	s := after(lb.Snapshot{Services: c.services, Reservations: c.reservations}, r)
+	s := after(model.Snapshot{Services: c.services, Reservations: c.reservations}, r)
 	c.services, c.reservations = s.Services, s.Reservations
 }

@@ -8,22 +8,22 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Plan decides for every Service in the snapshot. It never fails, it depends
 // on nothing but s, and it does not change s.
-func Plan(s lb.Snapshot) Result {
+func Plan(s model.Snapshot) Result {
 	p := plan(s, nil)
 	if last := p.lastResort(); len(last) > 0 {
-		s.Occupied = slices.DeleteFunc(slices.Clone(s.Occupied), func(o lb.Occupied) bool { return last[o.From] })
+		s.Occupied = slices.DeleteFunc(slices.Clone(s.Occupied), func(o model.Occupied) bool { return last[o.From] })
 		p = plan(s, last)
 	}
 	return p.result()
 }
 
 // plan gives the addresses in last only to Services for which it has no others.
-func plan(s lb.Snapshot, last map[netip.Addr]bool) *planner {
+func plan(s model.Snapshot, last map[netip.Addr]bool) *planner {
 	p := newPlanner(s)
 	maps.Copy(p.ledger.last, last)
 	p.remember(s.Remembered)
@@ -62,17 +62,17 @@ type planner struct {
 	namespaces map[string]*namespace
 	work       []work // by age, oldest first
 
-	reservations []*reservation                 // by age, oldest first
-	memory       map[lb.ServiceKey][]netip.Addr // what Services had that are gone
-	formerPorts  map[use]*work                  // see notePorts
+	reservations []*reservation                    // by age, oldest first
+	memory       map[model.ServiceKey][]netip.Addr // what Services had that are gone
+	formerPorts  map[use]*work                     // see notePorts
 }
 
 // work is one Service on its way through a plan.
 type work struct {
-	svc  *lb.Service
+	svc  *model.Service
 	age  int // position in planner.work
 	ns   *namespace
-	want []lb.Family // in the order of the Service
+	want []model.Family // in the order of the Service
 	ask  ask
 	have [2]held
 	// named are the reservations that list it by name, and have no selectors.
@@ -98,15 +98,15 @@ type held struct {
 	added bool
 }
 
-func newPlanner(s lb.Snapshot) *planner {
+func newPlanner(s model.Snapshot) *planner {
 	pools := indexPools(s.Pools, s.Occupied)
 	p := &planner{
 		pools: pools,
 		ledger: &ledger{
 			pools: pools, slots: make(map[netip.Addr]*slot, len(s.Services)), shared: map[sharing]*shared{},
-			holds: map[netip.Addr]*hold{}, had: map[netip.Addr][]lb.ServiceKey{}, last: map[netip.Addr]bool{},
+			holds: map[netip.Addr]*hold{}, had: map[netip.Addr][]model.ServiceKey{}, last: map[netip.Addr]bool{},
 		},
-		memory:     map[lb.ServiceKey][]netip.Addr{},
+		memory:     map[model.ServiceKey][]netip.Addr{},
 		namespaces: make(map[string]*namespace, len(s.Namespaces)),
 		work:       make([]work, len(s.Services)),
 	}
@@ -134,7 +134,7 @@ func newPlanner(s lb.Snapshot) *planner {
 		w.ask = p.pools.check(w)
 		if w.left = len(s.Pools) == 0 || p.ofOthers(w); w.left {
 			for _, a := range w.svc.Assigned {
-				w.have[lb.FamilyOf(a)].addr = a
+				w.have[model.FamilyOf(a)].addr = a
 			}
 		}
 		w.terms = s.SharingTerms(w.svc)
@@ -147,7 +147,7 @@ func newPlanner(s lb.Snapshot) *planner {
 // for w, w asks Herald for nothing, and nothing says that Herald gave them.
 func (p *planner) ofOthers(w *work) bool {
 	svc := w.svc
-	asks := !svc.Request.OfOthers && (len(svc.Request.Addresses) > 0 || svc.Request.Invalid != "")
+	asks := !svc.Request.FromOtherLB && (len(svc.Request.Addresses) > 0 || svc.Request.Invalid != "")
 	if len(svc.Assigned) == 0 || len(svc.AssignedPools) > 0 || asks || svc.Request.Pool != "" {
 		return false
 	}
@@ -157,7 +157,7 @@ func (p *planner) ofOthers(w *work) bool {
 }
 
 // remember notes what Services had that are gone, or were restored. The latter is the word of a user, so it keeps nothing from reservations.
-func (p *planner) remember(list []lb.Remembered) {
+func (p *planner) remember(list []model.Remembered) {
 	for _, r := range list {
 		ns := p.namespaceOf(r.Key.Namespace)
 		ns.remembered = append(ns.remembered, r)
@@ -170,7 +170,7 @@ func (p *planner) remember(list []lb.Remembered) {
 	}
 	for i := range p.work {
 		svc := p.work[i].svc
-		for _, a := range svc.Former {
+		for _, a := range svc.RestoredIPs {
 			if x := p.pools.poolOf(a); x != nil && !x.leavesOut(a) {
 				p.memory[svc.Key], p.ledger.last[a] = append(p.memory[svc.Key], a), true
 			}
@@ -181,26 +181,26 @@ func (p *planner) remember(list []lb.Remembered) {
 func (p *planner) namespaceOf(name string) *namespace {
 	ns := p.namespaces[name]
 	if ns == nil {
-		ns = &namespace{Namespace: lb.Namespace{Name: name}}
+		ns = &namespace{Namespace: model.Namespace{Name: name}}
 		p.namespaces[name] = ns
 	}
 	return ns
 }
 
 // wanted returns the families that the Service should have addresses of.
-func wanted(svc *lb.Service) []lb.Family {
+func wanted(svc *model.Service) []model.Family {
 	switch {
 	case svc.Headless:
 		return nil
-	case svc.FamilyPolicy == lb.SingleStack && len(svc.Families) > 1:
+	case svc.FamilyPolicy == model.SingleStack && len(svc.Families) > 1:
 		return svc.Families[:1]
 	}
 	return svc.Families
 }
 
 // missing returns the wanted families that w has no address of.
-func (w *work) missing() []lb.Family {
-	var out []lb.Family
+func (w *work) missing() []model.Family {
+	var out []model.Family
 	for _, f := range w.want {
 		if !w.have[f].addr.IsValid() {
 			out = append(out, f)
@@ -260,12 +260,12 @@ func (p *planner) decision(w *work) Decision {
 func (p *planner) usage() []Usage {
 	out := make([]Usage, 0, len(p.pools.all))
 	for _, x := range p.pools.all {
-		out = append(out, Usage{Name: x.Name, Services: x.services, IPv4: x.count(lb.IPv4), IPv6: x.count(lb.IPv6), Occupied: x.occupied})
+		out = append(out, Usage{Name: x.Name, Services: x.services, IPv4: x.count(model.IPv4), IPv6: x.count(model.IPv6), Occupied: x.occupied})
 	}
 	return out
 }
 
-func (p *pool) count(f lb.Family) Count {
+func (p *pool) count(f model.Family) Count {
 	c := Count{Total: p.space[f].total, Assigned: p.assigned[f]}
 	if !p.Frozen {
 		c.Reserved = p.space[f].held

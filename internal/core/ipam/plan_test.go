@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestNonsense gives Plan what no careful caller would: it must neither panic
@@ -19,23 +19,25 @@ func TestNonsense(t *testing.T) {
 	t.Parallel()
 	four, six := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
 	long := strings.Repeat("ä", 100_000)
-	base := lb.Service{Families: []lb.Family{lb.IPv4, lb.IPv4, 0}}
-	odd := []func(*lb.Service){
-		func(*lb.Service) {},
-		func(s *lb.Service) { s.Families = nil },
-		func(s *lb.Service) { s.Assigned = []netip.Addr{{}, netip.MustParseAddr("::ffff:192.0.2.1")} },
-		func(s *lb.Service) { s.Assigned = []netip.Addr{netip.MustParseAddr("fe80::1%eth0"), four, six, four} },
-		func(s *lb.Service) { s.Request.Addresses = []netip.Addr{{}} },
-		func(s *lb.Service) { s.Request.Addresses = []netip.Addr{four, four, six} },
-		func(s *lb.Service) { s.Request.Pool = long },
-		func(s *lb.Service) { s.Request.Invalid = long },
-		func(s *lb.Service) { s.SharingKey, s.Assigned = long, []netip.Addr{four} },
-		func(s *lb.Service) { s.AssignedPools = []string{"", long, "empty"} },
+	base := model.Service{Families: []model.Family{model.IPv4, model.IPv4, 0}}
+	odd := []func(*model.Service){
+		func(*model.Service) {},
+		func(s *model.Service) { s.Families = nil },
+		func(s *model.Service) { s.Assigned = []netip.Addr{{}, netip.MustParseAddr("::ffff:192.0.2.1")} },
+		func(s *model.Service) {
+			s.Assigned = []netip.Addr{netip.MustParseAddr("fe80::1%eth0"), four, six, four}
+		},
+		func(s *model.Service) { s.Request.Addresses = []netip.Addr{{}} },
+		func(s *model.Service) { s.Request.Addresses = []netip.Addr{four, four, six} },
+		func(s *model.Service) { s.Request.Pool = long },
+		func(s *model.Service) { s.Request.Invalid = long },
+		func(s *model.Service) { s.SharingKey, s.Assigned = long, []netip.Addr{four} },
+		func(s *model.Service) { s.AssignedPools = []string{"", long, "empty"} },
 	}
-	snap := lb.Snapshot{Pools: []lb.Pool{
+	snap := model.Snapshot{Pools: []model.Pool{
 		{Name: "empty", AutoAssign: true},
-		{Name: "backwards", AutoAssign: true, Ranges: []lb.Range{{From: six, To: six.Prev()}}},
-		{Name: "zero", AutoAssign: true, Pin: &lb.Pin{Priority: -1}, Ranges: []lb.Range{{}}},
+		{Name: "backwards", AutoAssign: true, Ranges: []model.Range{{From: six, To: six.Prev()}}},
+		{Name: "zero", AutoAssign: true, Pin: &model.Pin{Priority: -1}, Ranges: []model.Range{{}}},
 		{Name: "", Frozen: true},
 	}}
 	for i, f := range odd {
@@ -44,19 +46,19 @@ func TestNonsense(t *testing.T) {
 		f(&svc)
 		snap.Services = append(snap.Services, svc)
 	}
-	odder := []lb.Reservation{
+	odder := []model.Reservation{
 		{},
 		{Pool: "empty", IPv4: -1, IPv6: 1 << 30},
-		{Pool: long, IPv4: 3, Held: []lb.HeldAddress{{}, {Address: four}, {Address: four}, {Address: six, Last: []string{long}}}},
-		{Addresses: []netip.Addr{{}, four, four, netip.MustParseAddr("fe80::1%eth0")}, Held: []lb.HeldAddress{{Address: netip.MustParseAddr("::ffff:192.0.2.1")}}},
-		{Invalid: long, Held: []lb.HeldAddress{{}, {Address: six}}},
+		{Pool: long, IPv4: 3, Held: []model.HeldAddress{{}, {Address: four}, {Address: four}, {Address: six, Last: []string{long}}}},
+		{Addresses: []netip.Addr{{}, four, four, netip.MustParseAddr("fe80::1%eth0")}, Held: []model.HeldAddress{{Address: netip.MustParseAddr("::ffff:192.0.2.1")}}},
+		{Invalid: long, Held: []model.HeldAddress{{}, {Address: six}}},
 	}
 	for i, res := range odder {
 		res.Key.Name = string(rune('a' + i))
 		snap.Reservations = append(snap.Reservations, res)
 	}
-	snap.Remembered = []lb.Remembered{{}, {Addresses: []netip.Addr{{}, four, four, six}}, {Key: lb.ServiceKey{Name: "a"}, Addresses: []netip.Addr{four}}}
-	snap.Pools[0].Quotas = []lb.Quota{{}, {IPv4: -9, IPv6: 1 << 62}}
+	snap.Remembered = []model.Remembered{{}, {Addresses: []netip.Addr{{}, four, four, six}}, {Key: model.ServiceKey{Name: "a"}, Addresses: []netip.Addr{four}}}
+	snap.Pools[0].Quotas = []model.Quota{{}, {IPv4: -9, IPv6: 1 << 62}}
 	r := ipam.Plan(snap)
 	checkSettled(t, ipam.Plan, snap, r)
 	for _, h := range r.Reservations {
@@ -82,7 +84,7 @@ func TestNonsense(t *testing.T) {
 // TestInputUnchanged: a snapshot is shared with other readers.
 func TestInputUnchanged(t *testing.T) {
 	t.Parallel()
-	build := func() lb.Snapshot {
+	build := func() model.Snapshot {
 		var c cluster
 		must(c.edit(`
 pool web 192.0.2.20/30 192.0.2.0/30 2001:db8::/64

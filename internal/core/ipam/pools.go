@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // pool is a pool of the snapshot with what is known about its use.
 type pool struct {
-	*lb.Pool
+	*model.Pool
 	space [2]space
 
 	assigned [2]int64 // addresses given from this pool
@@ -24,8 +24,8 @@ type pool struct {
 	allowances [2]map[*namespace]*allowance
 	services   int
 
-	occupied []lb.Occupied // what is not given out, by From
-	listed   []lb.Occupied // nodes' own addresses that are given out
+	occupied []model.Occupied // what is not given out, by From
+	listed   []model.Occupied // nodes' own addresses that are given out
 
 	ads []advertisement // sorted by way; only if a Service shares addresses
 }
@@ -52,7 +52,7 @@ func (p *pool) keeps(ns *namespace, labels map[string]string) bool {
 		return true
 	}
 	return !ns.known && len(p.Pin.NamespaceSelectors) > 0 &&
-		(len(p.Pin.ServiceSelectors) == 0 || lb.MatchesAny(p.Pin.ServiceSelectors, labels))
+		(len(p.Pin.ServiceSelectors) == 0 || model.MatchesAny(p.Pin.ServiceSelectors, labels))
 }
 
 // poolIndex finds pools by name, by address and in the order of choice.
@@ -66,17 +66,17 @@ type poolIndex struct {
 }
 
 type poolRange struct {
-	lb.Range
+	model.Range
 	pool *pool
 }
 
-func indexPools(pools []lb.Pool, occupied []lb.Occupied) *poolIndex {
+func indexPools(pools []model.Pool, occupied []model.Occupied) *poolIndex {
 	x := &poolIndex{byName: make(map[string]*pool, len(pools))}
 	for i := range pools {
 		p := &pool{Pool: &pools[i]}
 		holes := p.leaveOut(occupied)
 		for _, r := range p.Ranges {
-			s := &p.space[lb.FamilyOf(r.From)]
+			s := &p.space[model.FamilyOf(r.From)]
 			s.skipBuggy = p.AvoidBuggyIPs
 			for _, r := range r.Without(holes) {
 				s.ranges = append(s.ranges, r)
@@ -135,15 +135,15 @@ func (x *poolIndex) frozenAt(a netip.Addr) *pool {
 
 // namespace is a namespace with what is in it.
 type namespace struct {
-	lb.Namespace
+	model.Namespace
 	known bool // it is in the snapshot
 
-	work         []*work          // by age; only if there are reservations
-	remembered   []lb.Remembered  // those that are gone, by key
-	byName       map[string]*work // the Services of work; nil until a reservation names a Service
-	reservations int64            // how many count or hold something
-	selecting    []*reservation   // those of them that have selectors, or are for all Services
-	reserved     [2]int64         // addresses that reservations hold
+	work         []*work            // by age; only if there are reservations
+	remembered   []model.Remembered // those that are gone, by key
+	byName       map[string]*work   // the Services of work; nil until a reservation names a Service
+	reservations int64              // how many count or hold something
+	selecting    []*reservation     // those of them that have selectors, or are for all Services
+	reserved     [2]int64           // addresses that reservations hold
 }
 
 // listed names the pools there are, for a message: a few of them.

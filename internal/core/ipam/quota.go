@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // allowance is what one namespace may hold of one pool and family, and what it
@@ -19,7 +19,7 @@ type allowance struct {
 func (a *allowance) spent() bool { return int64(len(a.has)) >= a.limit }
 
 // allowance returns the allowance of a namespace, nil if it has no limit.
-func (p *pool) allowance(ns *namespace, f lb.Family) *allowance {
+func (p *pool) allowance(ns *namespace, f model.Family) *allowance {
 	if len(p.Quotas) == 0 {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (p *pool) allowance(ns *namespace, f lb.Family) *allowance {
 		if !ns.known { // its labels may matter
 			n = 0
 		}
-		if n != lb.NoLimit {
+		if n != model.NoLimit {
 			a = &allowance{limit: n, has: map[netip.Addr]struct{}{}}
 		}
 		p.allowances[f][ns] = a
@@ -43,7 +43,7 @@ func (p *pool) allowance(ns *namespace, f lb.Family) *allowance {
 // allows reports whether the namespace may hold the address of the pool: it
 // does already, or its quota has room.
 func (p *pool) allows(ns *namespace, a netip.Addr) bool {
-	q := p.allowance(ns, lb.FamilyOf(a))
+	q := p.allowance(ns, model.FamilyOf(a))
 	if q == nil {
 		return true
 	}
@@ -53,7 +53,7 @@ func (p *pool) allows(ns *namespace, a netip.Addr) bool {
 
 // spent reports whether the quota of the namespace has no room for another
 // address.
-func (p *pool) spent(ns *namespace, f lb.Family) bool {
+func (p *pool) spent(ns *namespace, f model.Family) bool {
 	q := p.allowance(ns, f)
 	return q != nil && q.spent()
 }
@@ -63,13 +63,13 @@ func (p *pool) charge(ns *namespace, a netip.Addr) {
 	if p == nil {
 		return
 	}
-	if q := p.allowance(ns, lb.FamilyOf(a)); q != nil {
+	if q := p.allowance(ns, model.FamilyOf(a)); q != nil {
 		q.has[a] = struct{}{}
 	}
 }
 
 // overQuota says that the namespace has used up its quota.
-func (p *pool) overQuota(ns *namespace, f lb.Family) string {
+func (p *pool) overQuota(ns *namespace, f model.Family) string {
 	q := p.allowance(ns, f)
 	if !ns.known {
 		return fmt.Sprintf("pool %q has quotas, and namespace %s is not known yet", p.Name, ns.Name)

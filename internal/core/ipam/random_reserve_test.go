@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -36,8 +36,8 @@ func checkReservations(t *testing.T, d *dumb, r ipam.Result) {
 			got[h.Key.String()] = nil
 		}
 		short := h.Reason.Code == reason.ReservationShort || h.Reason.Code == reason.ReservationQuota
-		if complete := len(h.Addresses) >= h.Wanted; (complete && short) || (!complete && h.Reason.Good()) {
-			t.Errorf("reservation %s has %d of %d: %s", h.Key, len(h.Addresses), h.Wanted, h.Reason)
+		if complete := len(h.Addresses) >= h.Desired; (complete && short) || (!complete && h.Reason.Good()) {
+			t.Errorf("reservation %s has %d of %d: %s", h.Key, len(h.Addresses), h.Desired, h.Reason)
 		}
 	}
 	if diff := cmp.Diff(want, got, exact...); diff != "" {
@@ -47,7 +47,7 @@ func checkReservations(t *testing.T, d *dumb, r ipam.Result) {
 		t.Errorf("last users differ from the dumb plan (-want +got):\n%s", diff)
 	}
 	for _, dec := range r.Services {
-		svc := d.snap.Services[slices.IndexFunc(d.snap.Services, func(s lb.Service) bool { return s.Key == dec.Key })]
+		svc := d.snap.Services[slices.IndexFunc(d.snap.Services, func(s model.Service) bool { return s.Key == dec.Key })]
 		for _, a := range dec.Added {
 			if h := d.holder(a); h != nil && !h.admits(&dumbService{Service: &svc}) {
 				t.Errorf("%s was given %s, which is reserved by %s", dec.Key, a, h.Key)
@@ -61,19 +61,19 @@ func checkReservations(t *testing.T, d *dumb, r ipam.Result) {
 
 // checkQuota: who was given an address is within the quota of its namespace,
 // however it was given.
-func checkQuota(t *testing.T, d *dumb, dec ipam.Decision, p *lb.Pool, a netip.Addr) {
+func checkQuota(t *testing.T, d *dumb, dec ipam.Decision, p *model.Pool, a netip.Addr) {
 	t.Helper()
-	if r := d.holder(a); r != nil && slices.ContainsFunc(r.Held, func(h lb.HeldAddress) bool { return h.Address == a }) {
+	if r := d.holder(a); r != nil && slices.ContainsFunc(r.Held, func(h model.HeldAddress) bool { return h.Address == a }) {
 		return // counted when it was reserved; the quota may have shrunk since
 	}
-	limit := p.Limit(d.namespace(dec.Key.Namespace), lb.FamilyOf(a))
+	limit := p.Limit(d.namespace(dec.Key.Namespace), model.FamilyOf(a))
 	before := 0 // what the namespace kept, which no quota takes away
 	for _, s := range d.svcs {
-		if s.Key.Namespace == dec.Key.Namespace && s.has[lb.FamilyOf(a)].pool == p.Name && slices.Contains(s.Assigned, s.has[lb.FamilyOf(a)].addr) {
+		if s.Key.Namespace == dec.Key.Namespace && s.has[model.FamilyOf(a)].pool == p.Name && slices.Contains(s.Assigned, s.has[model.FamilyOf(a)].addr) {
 			before++
 		}
 	}
-	if n := len(d.holdings(dec.Key.Namespace, p, lb.FamilyOf(a))); limit >= 0 && int64(n) > limit && before == 0 {
+	if n := len(d.holdings(dec.Key.Namespace, p, model.FamilyOf(a))); limit >= 0 && int64(n) > limit && before == 0 {
 		t.Errorf("%s was given %s, and its namespace has %d of pool %s, more than %d", dec.Key, a, n, p.Name, limit)
 	}
 }
@@ -107,8 +107,8 @@ func (w *world) editMemory() {
 }
 
 // noneOf is an address of the family that no pool has.
-func noneOf(f lb.Family) netip.Addr {
-	if f == lb.IPv4 {
+func noneOf(f model.Family) netip.Addr {
+	if f == model.IPv4 {
 		return netip.IPv4Unspecified()
 	}
 	return netip.IPv6Unspecified()

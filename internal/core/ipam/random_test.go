@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -54,7 +54,7 @@ func TestRandom(t *testing.T) {
 	}
 }
 
-func check(t *testing.T, w *world, snap lb.Snapshot, r ipam.Result) {
+func check(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	checkDumb(t, snap, r)
 	checkSettled(t, ipam.FirstPlan, snap, r)
@@ -67,7 +67,7 @@ func check(t *testing.T, w *world, snap lb.Snapshot, r ipam.Result) {
 }
 
 // checkLastResort fails if a Service gets an address that the next plan takes away again.
-func checkLastResort(t *testing.T, snap lb.Snapshot) {
+func checkLastResort(t *testing.T, snap model.Snapshot) {
 	t.Helper()
 	if len(snap.Occupied) == 0 {
 		return
@@ -88,7 +88,7 @@ type outcome struct {
 	Code      reason.Code
 }
 
-func checkDumb(t *testing.T, snap lb.Snapshot, r ipam.Result) {
+func checkDumb(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	if len(snap.Pools) == 0 {
 		return
@@ -134,7 +134,7 @@ func checkDumb(t *testing.T, snap lb.Snapshot, r ipam.Result) {
 }
 
 // checkShuffled: the order of the snapshot does not matter.
-func checkShuffled(t *testing.T, w *world, snap lb.Snapshot, r ipam.Result) {
+func checkShuffled(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	snap.Pools, snap.Services, snap.Namespaces = slices.Clone(snap.Pools), slices.Clone(snap.Services), slices.Clone(snap.Namespaces)
 	snap.Reservations = slices.Clone(snap.Reservations)
@@ -153,7 +153,7 @@ func checkShuffled(t *testing.T, w *world, snap lb.Snapshot, r ipam.Result) {
 
 // checkAddresses: nothing new from where nothing may be given, at most one
 // address of each family, and the bookkeeping adds up.
-func checkAddresses(t *testing.T, snap lb.Snapshot, r ipam.Result) {
+func checkAddresses(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	d := &dumb{snap: snap}
 	for i, svc := range byKey(snap.Services) {
@@ -173,19 +173,19 @@ func checkAddresses(t *testing.T, snap lb.Snapshot, r ipam.Result) {
 				t.Errorf("%s was given %s, which it may not have", svc.Key, a)
 			}
 		}
-		var families []lb.Family
+		var families []model.Family
 		had, lost := map[netip.Addr]bool{}, map[netip.Addr]bool{} // an address may be listed twice
 		for _, a := range svc.Assigned {
 			had[a], lost[a] = true, true
 		}
 		for _, a := range dec.Addresses {
-			families = append(families, lb.FamilyOf(a))
+			families = append(families, model.FamilyOf(a))
 			if had[a] == slices.Contains(dec.Added, a) {
 				t.Errorf("%s: had %s: %v, Added %v", svc.Key, a, had[a], dec.Added)
 			}
 			delete(lost, a)
 		}
-		want := slices.DeleteFunc(slices.Clone(svc.Families), func(f lb.Family) bool { return !slices.Contains(families, f) })
+		want := slices.DeleteFunc(slices.Clone(svc.Families), func(f model.Family) bool { return !slices.Contains(families, f) })
 		if len(snap.Pools) > 0 && !slices.Equal(families, want) {
 			t.Errorf("%s: families %v have addresses of %v", svc.Key, svc.Families, families)
 		}
@@ -203,19 +203,19 @@ func checkAddresses(t *testing.T, snap lb.Snapshot, r ipam.Result) {
 	}
 }
 
-func byKey(services []lb.Service) []lb.Service {
-	return slices.SortedFunc(slices.Values(services), func(a, b lb.Service) int { return a.Key.Compare(b.Key) })
+func byKey(services []model.Service) []model.Service {
+	return slices.SortedFunc(slices.Values(services), func(a, b model.Service) int { return a.Key.Compare(b.Key) })
 }
 
 // checkShared: Services that have the same address are allowed to. Of their Pods only
 // a Service that is new to the address is asked.
-func checkShared(t *testing.T, snap lb.Snapshot, r ipam.Result) {
+func checkShared(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	if len(snap.Pools) == 0 {
 		return // then nothing is touched, not even this
 	}
-	holders := map[netip.Addr][]lb.Service{}
-	added := map[lb.ServiceKey][]netip.Addr{}
+	holders := map[netip.Addr][]model.Service{}
+	added := map[model.ServiceKey][]netip.Addr{}
 	for i, svc := range byKey(snap.Services) {
 		if r.Services[i].Reason.Code == reason.OtherLoadBalancer {
 			continue
@@ -223,7 +223,7 @@ func checkShared(t *testing.T, snap lb.Snapshot, r ipam.Result) {
 		added[svc.Key] = r.Services[i].Added
 		for _, a := range r.Services[i].Addresses {
 			for _, o := range holders[a] {
-				common := slices.ContainsFunc(svc.Ports, func(p lb.Port) bool { return slices.Contains(o.Ports, p) })
+				common := slices.ContainsFunc(svc.Ports, func(p model.Port) bool { return slices.Contains(o.Ports, p) })
 				samePods := svc.Key.Namespace == o.Key.Namespace && svc.BackendKey != "" && svc.BackendKey == o.BackendKey
 				otherPods := (slices.Contains(added[svc.Key], a) || slices.Contains(added[o.Key], a)) && (svc.Local || o.Local) && !samePods
 				if svc.SharingKey == "" || svc.SharingKey != o.SharingKey || otherPods || common {
@@ -238,7 +238,7 @@ func checkShared(t *testing.T, snap lb.Snapshot, r ipam.Result) {
 // checkOldestFirst: a Service that waits without asking for anything has not
 // been passed over by a younger one, but for its quota, and for what is
 // reserved for the younger one.
-func checkOldestFirst(t *testing.T, snap lb.Snapshot, r ipam.Result) {
+func checkOldestFirst(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	if len(snap.Pools) == 0 {
 		return
@@ -268,9 +268,9 @@ func checkOldestFirst(t *testing.T, snap lb.Snapshot, r ipam.Result) {
 
 // checkUnrelated: what concerns other objects moves nobody. Only the addresses of another
 // load balancer go, when a new pool is for its Services.
-func checkUnrelated(t *testing.T, w *world, snap lb.Snapshot, r ipam.Result) {
+func checkUnrelated(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
-	others := map[lb.ServiceKey]bool{}
+	others := map[model.ServiceKey]bool{}
 	for _, d := range r.Services {
 		others[d.Key] = d.Reason.Code == reason.OtherLoadBalancer
 	}
@@ -280,7 +280,7 @@ func checkUnrelated(t *testing.T, w *world, snap lb.Snapshot, r ipam.Result) {
 		p.AutoAssign = !p.AutoAssign
 		q := &snap.Pools[w.IntN(len(snap.Pools))]
 		q.Frozen = true
-		snap.Pools = append(snap.Pools, lb.Pool{Name: "a-first", AutoAssign: true, Ranges: []lb.Range{mustRange("203.0.113.0/24")}})
+		snap.Pools = append(snap.Pools, model.Pool{Name: "a-first", AutoAssign: true, Ranges: []model.Range{mustRange("203.0.113.0/24")}})
 	}
 	gone := w.IntN(len(snap.Services) + 1)
 	snap.Services = slices.Clone(snap.Services)
@@ -297,7 +297,7 @@ func checkUnrelated(t *testing.T, w *world, snap lb.Snapshot, r ipam.Result) {
 	}
 }
 
-func mustRange(s string) lb.Range {
+func mustRange(s string) model.Range {
 	r, err := parseRange(s)
 	if err != nil {
 		panic(err)

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -42,10 +42,10 @@ func (x *poolIndex) check(w *work) ask {
 		return a
 	}
 	for _, one := range req.Addresses {
-		a.addrs[lb.FamilyOf(one)] = one
+		a.addrs[model.FamilyOf(one)] = one
 	}
 	// With PreferDualStack it is enough to ask for one address. The other one is then chosen as usual.
-	asked := slices.DeleteFunc(slices.Clone(w.want), func(f lb.Family) bool { return !a.addrs[f].IsValid() })
+	asked := slices.DeleteFunc(slices.Clone(w.want), func(f model.Family) bool { return !a.addrs[f].IsValid() })
 	if len(asked) != len(req.Addresses) || len(asked) < len(w.want) && w.bothOrNothing() {
 		a.bad = because(reason.FamilyMismatch, fmt.Sprintf("asks for %s, but the families of the Service are %s", list(req.Addresses), list(w.want)))
 	}
@@ -56,14 +56,14 @@ func (x *poolIndex) check(w *work) ask {
 }
 
 // asks reports whether w asks for a certain address of a family.
-func (w *work) asks(f lb.Family) bool { return w.ask.addrs[f].IsValid() }
+func (w *work) asks(f model.Family) bool { return w.ask.addrs[f].IsValid() }
 
 // askedFor says why w, which asks for the pool, could never get an address of it.
 func (p *pool) askedFor(w *work) reason.Reason {
 	if bad := p.passedOver(w); bad.Code != "" || len(w.svc.Request.Addresses) > 0 {
 		return bad
 	}
-	var lacking []lb.Family
+	var lacking []model.Family
 	for _, f := range w.want {
 		if p.space[f].total == 0 {
 			lacking = append(lacking, f)
@@ -73,7 +73,7 @@ func (p *pool) askedFor(w *work) reason.Reason {
 	case len(lacking) > 0 && w.bothOrNothing():
 		return because(reason.DualStackUnavailable, p.shortOf(w.ns, lacking...))
 	case len(lacking) > 0 && len(lacking) == len(w.want):
-		return because(reason.NoPoolFits, p.shortOf(w.ns, lacking...))
+		return because(reason.NoEligiblePool, p.shortOf(w.ns, lacking...))
 	}
 	return reason.Reason{}
 }

@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -22,7 +22,7 @@ type hold struct {
 
 // reservation is a reservation on its way through a plan.
 type reservation struct {
-	*lb.Reservation
+	*model.Reservation
 	ns     *namespace
 	pool   *pool  // of which it wants a number of addresses; nil: there is none
 	number [2]int // of each family
@@ -42,12 +42,12 @@ func (r *reservation) isFor(w *work) bool {
 // reserve gives reservations what they want, before any Service gets something
 // new. Recorded addresses come first, so that a reservation keeps what it holds;
 // then older reservations come before younger ones.
-func (p *planner) reserve(list []lb.Reservation) {
+func (p *planner) reserve(list []model.Reservation) {
 	for i := range list {
 		r := &list[i]
 		p.reservations = append(p.reservations, &reservation{
 			Reservation: r, ns: p.namespaceOf(r.Key.Namespace),
-			pool: p.pools.byName[r.Pool], number: [2]int{lb.IPv4: r.IPv4, lb.IPv6: r.IPv6},
+			pool: p.pools.byName[r.Pool], number: [2]int{model.IPv4: r.IPv4, model.IPv6: r.IPv6},
 		})
 	}
 	slices.SortStableFunc(p.reservations, func(a, b *reservation) int {
@@ -55,7 +55,7 @@ func (p *planner) reserve(list []lb.Reservation) {
 	})
 	for _, r := range p.reservations {
 		r.extra = r.ns.reservations >= r.ns.mayReserve()
-		byUse := func(a, b lb.HeldAddress) int { return cmp.Compare(p.idle(r, a), p.idle(r, b)) }
+		byUse := func(a, b model.HeldAddress) int { return cmp.Compare(p.idle(r, a), p.idle(r, b)) }
 		recorded := slices.Clone(r.Held)
 		slices.SortStableFunc(recorded, byUse)
 		for _, h := range recorded {
@@ -94,7 +94,7 @@ func (ns *namespace) register(r *reservation) {
 
 // idle sorts recorded addresses: if the number was lowered, those that Services of the reservation have are the last to
 // go, then those that such Services had.
-func (p *planner) idle(r *reservation, h lb.HeldAddress) int {
+func (p *planner) idle(r *reservation, h model.HeldAddress) int {
 	switch {
 	case slices.ContainsFunc(p.ledger.users(h.Address), r.isFor):
 		return 0
@@ -106,7 +106,7 @@ func (p *planner) idle(r *reservation, h lb.HeldAddress) int {
 
 // stillHeld reports whether the configuration still allows what is recorded.
 func (p *planner) stillHeld(r *reservation, a netip.Addr) bool {
-	x, f := p.pools.poolOf(a), lb.FamilyOf(a)
+	x, f := p.pools.poolOf(a), model.FamilyOf(a)
 	switch {
 	case !a.IsValid() || r.ns.mayReserve() == 0 || slices.ContainsFunc(p.ledger.users(a), func(w *work) bool { return w.ns != r.ns }):
 		return false
@@ -129,11 +129,11 @@ func (r *reservation) mayUse(x *pool, a netip.Addr) bool {
 func (p *planner) hold(r *reservation, a netip.Addr, last ...string) {
 	h := &hold{by: r, addr: a, home: p.pools.poolOf(a), last: last}
 	r.holds = append(r.holds, h)
-	r.count[lb.FamilyOf(a)]++
-	r.ns.reserved[lb.FamilyOf(a)]++
+	r.count[model.FamilyOf(a)]++
+	r.ns.reserved[model.FamilyOf(a)]++
 	p.ledger.holds[a] = h
 	if h.home != nil && !h.home.leavesOut(a) && p.ledger.slots[a] == nil {
-		h.home.space[lb.FamilyOf(a)].held++
+		h.home.space[model.FamilyOf(a)].held++
 	}
 	h.home.charge(r.ns, a)
 }
@@ -149,13 +149,13 @@ func (p *planner) fill(r *reservation) {
 	for _, a := range r.Addresses {
 		p.add(r, a)
 	}
-	if r.pool.keepsOnly() || !r.pool.isFor(r.ns) || !r.short(lb.IPv4) && !r.short(lb.IPv6) {
+	if r.pool.keepsOnly() || !r.pool.isFor(r.ns) || !r.short(model.IPv4) && !r.short(model.IPv6) {
 		return
 	}
 	for _, w := range r.ns.work {
-		if (w.have[lb.IPv4].addr.IsValid() || w.have[lb.IPv6].addr.IsValid()) && r.isFor(w) {
-			p.addOfPool(r, w.have[lb.IPv4].addr)
-			p.addOfPool(r, w.have[lb.IPv6].addr)
+		if (w.have[model.IPv4].addr.IsValid() || w.have[model.IPv6].addr.IsValid()) && r.isFor(w) {
+			p.addOfPool(r, w.have[model.IPv4].addr)
+			p.addOfPool(r, w.have[model.IPv6].addr)
 		}
 	}
 	for _, gone := range r.ns.remembered { // known by name only
@@ -177,14 +177,14 @@ func (p *planner) fill(r *reservation) {
 
 // short reports whether the reservation wants another address of its pool, and its namespace
 // may reserve one.
-func (r *reservation) short(f lb.Family) bool {
+func (r *reservation) short(f model.Family) bool {
 	return r.count[f] < r.number[f] && !r.ns.reservedAll(f)
 }
 
 // addOfPool holds an address if the reservation wants one more of its pool, and may have
 // this one.
 func (p *planner) addOfPool(r *reservation, a netip.Addr, last ...string) bool {
-	return r.short(lb.FamilyOf(a)) && p.pools.poolOf(a) == r.pool && p.add(r, a, last...)
+	return r.short(model.FamilyOf(a)) && p.pools.poolOf(a) == r.pool && p.add(r, a, last...)
 }
 
 // add holds an address if the reservation may have it.
@@ -216,8 +216,8 @@ func (p *planner) refuses(r *reservation, a netip.Addr) reason.Reason {
 	case user != "":
 		return no(reason.UsedByOther, "%s is not reserved: Service %s has it, or had it a moment ago", a, user)
 	case !x.allows(r.ns, a):
-		return no(reason.ReservationQuota, "%s is not reserved: %s", a, x.overQuota(r.ns, lb.FamilyOf(a)))
-	case r.ns.reservedAll(lb.FamilyOf(a)):
+		return no(reason.ReservationQuota, "%s is not reserved: %s", a, x.overQuota(r.ns, model.FamilyOf(a)))
+	case r.ns.reservedAll(model.FamilyOf(a)):
 		return no(reason.ReservationQuota, "%s is not reserved: %s", a, r.ns.reserveLimit())
 	case other != nil:
 		return no(reason.ReservedByOther, "%s is reserved by %s", a, other.by.Key)
@@ -259,19 +259,19 @@ func (p *planner) holdings() []Holding {
 }
 
 func (p *planner) holding(r *reservation) Holding {
-	out := Holding{Key: r.Key, Wanted: cmp.Or(len(r.Addresses), r.IPv4+r.IPv6)}
+	out := Holding{Key: r.Key, Desired: cmp.Or(len(r.Addresses), r.IPv4+r.IPv6)}
 	slices.SortFunc(r.holds, func(a, b *hold) int { return a.addr.Compare(b.addr) })
-	why := p.lacks(r, out.Wanted)
+	why := p.lacks(r, out.Desired)
 	complete := len(why) == 0
 	out.Addresses = slices.Grow(out.Addresses, len(r.holds))
 	for _, h := range r.holds {
 		held := p.held(h)
 		if complete && held.State == Waiting {
-			why = append(why, because(reason.ReservationWaits, fmt.Sprintf("%s is still used by Service %s", h.addr, held.UsedBy[0])))
+			why = append(why, because(reason.ReservationPending, fmt.Sprintf("%s is still used by Service %s", h.addr, held.UsedBy[0])))
 		}
 		out.Addresses = append(out.Addresses, held)
 	}
-	code, text := reason.ObjectValid, fmt.Sprintf("holds %d of %d", len(r.holds), out.Wanted)
+	code, text := reason.ObjectValid, fmt.Sprintf("holds %d of %d", len(r.holds), out.Desired)
 	for _, w := range why {
 		code, text = why[0].Code, text+"; "+w.Text
 	}
@@ -304,7 +304,7 @@ func (p *planner) lacks(r *reservation, wanted int) (why []reason.Reason) {
 	case !x.isFor(r.ns):
 		no(reason.AddressOutsidePool, "%s", x.notFor(r.ns))
 	default:
-		for _, f := range []lb.Family{lb.IPv4, lb.IPv6} {
+		for _, f := range []model.Family{model.IPv4, model.IPv6} {
 			switch {
 			case r.count[f] >= r.number[f]:
 			case x.spent(r.ns, f):
@@ -334,7 +334,7 @@ func (p *planner) held(h *hold) Held {
 			mine = append(mine, w.svc.Key.Name)
 		}
 	}
-	slices.SortFunc(out.UsedBy, lb.ServiceKey.Compare)
+	slices.SortFunc(out.UsedBy, model.ServiceKey.Compare)
 	slices.Sort(mine)
 	switch {
 	case len(mine) > 0:
@@ -360,7 +360,7 @@ func (ns *namespace) mayReserve() int64 {
 }
 
 // reservedAll reports whether the namespace has reserved all that it may.
-func (ns *namespace) reservedAll(f lb.Family) bool { return ns.reserved[f] >= ns.mayReserve() }
+func (ns *namespace) reservedAll(f model.Family) bool { return ns.reserved[f] >= ns.mayReserve() }
 
 // reserveLimit says how many addresses the namespace may reserve, and why.
 func (ns *namespace) reserveLimit() string {

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // crowded is a cluster with n Services and n reservations, all in one namespace
 // or each in one of its own.
-func crowded(n int, oneNamespace bool, edit func(i int, r *lb.Reservation)) lb.Snapshot {
-	s := lb.Snapshot{Pools: genericPool("10.2.0.0/16")}
+func crowded(n int, oneNamespace bool, edit func(i int, r *model.Reservation)) model.Snapshot {
+	s := model.Snapshot{Pools: genericPool("10.2.0.0/16")}
 	namespace := func(i int) string {
 		if oneNamespace {
 			return "ns-0000"
@@ -24,33 +24,33 @@ func crowded(n int, oneNamespace bool, edit func(i int, r *lb.Reservation)) lb.S
 	}
 	for i := range n {
 		if i == 0 || !oneNamespace {
-			s.Namespaces = append(s.Namespaces, lb.Namespace{Name: namespace(i)})
+			s.Namespaces = append(s.Namespaces, model.Namespace{Name: namespace(i)})
 		}
-		r := lb.Reservation{Key: lb.ReservationKey{Namespace: namespace(i), Name: fmt.Sprintf("r-%04d", i)}, Pool: "zz-generic", IPv4: 256}
+		r := model.Reservation{Key: model.ReservationKey{Namespace: namespace(i), Name: fmt.Sprintf("r-%04d", i)}, Pool: "zz-generic", IPv4: 256}
 		edit(i, &r)
 		s.Reservations = append(s.Reservations, r)
 	}
-	s.Services = services(n, func(i int, svc *lb.Service) { svc.Key.Namespace = namespace(i) })
+	s.Services = services(n, func(i int, svc *model.Service) { svc.Key.Namespace = namespace(i) })
 	return s
 }
 
 // crowds are clusters whose reservations make more work than others.
-func crowds(n int) map[string]lb.Snapshot {
+func crowds(n int) map[string]model.Snapshot {
 	others := make([]string, 256) // names of no Service
 	for i := range others {
 		others[i] = fmt.Sprintf("svc-x%04d", i)
 	}
-	allowed := crowded(n, true, func(i int, r *lb.Reservation) {
+	allowed := crowded(n, true, func(i int, r *model.Reservation) {
 		r.IPv4, r.Services = 1, []string{fmt.Sprintf("svc-%05d", i)}
 	})
 	many := int64(n)
 	allowed.Namespaces[0].LoadBalancers = &many
-	full := crowded(n, true, func(_ int, r *lb.Reservation) { r.Services = others })
+	full := crowded(n, true, func(_ int, r *model.Reservation) { r.Services = others })
 	full.Pools = genericPool("10.2.0.0/24")
-	return map[string]lb.Snapshot{
-		"greedy":          crowded(n, true, func(int, *lb.Reservation) {}),
-		"greedy-everyone": crowded(n, false, func(int, *lb.Reservation) {}),
-		"for-nobody":      crowded(n, true, func(_ int, r *lb.Reservation) { r.Services = others }),
+	return map[string]model.Snapshot{
+		"greedy":          crowded(n, true, func(int, *model.Reservation) {}),
+		"greedy-everyone": crowded(n, false, func(int, *model.Reservation) {}),
+		"for-nobody":      crowded(n, true, func(_ int, r *model.Reservation) { r.Services = others }),
 		"for-nobody-full": full,
 		"one-each":        allowed,
 	}
@@ -61,7 +61,7 @@ func crowds(n int) map[string]lb.Snapshot {
 // address with each Service takes a thousand times as long.
 func TestCostOfReservations(t *testing.T) { //nolint:paralleltest // it measures time
 	// within plans until one plan is cheap enough, and returns the cost of the cheapest.
-	within := func(limit time.Duration, snap lb.Snapshot) time.Duration {
+	within := func(limit time.Duration, snap model.Snapshot) time.Duration {
 		best := time.Hour
 		for i := 0; i < 5 && best > limit; i++ {
 			begun := processorTime(t)
@@ -70,7 +70,7 @@ func TestCostOfReservations(t *testing.T) { //nolint:paralleltest // it measures
 		}
 		return best
 	}
-	plain := crowded(1000, false, func(int, *lb.Reservation) {})
+	plain := crowded(1000, false, func(int, *model.Reservation) {})
 	plain.Reservations = nil
 	without := within(0, plain)
 	for name, snap := range crowds(1000) {
@@ -88,8 +88,8 @@ func TestCostOfReservations(t *testing.T) { //nolint:paralleltest // it measures
 // TestNamesAndSelectors: the lookup by name does not hide a reservation from the Services that it selects.
 func TestNamesAndSelectors(t *testing.T) {
 	t.Parallel()
-	plan := ipam.Plan(crowded(1, true, func(_ int, r *lb.Reservation) {
-		r.IPv4, r.Services, r.ServiceSelectors = 1, []string{"another"}, []lb.Selector{{}}
+	plan := ipam.Plan(crowded(1, true, func(_ int, r *model.Reservation) {
+		r.IPv4, r.Services, r.ServiceSelectors = 1, []string{"another"}, []model.Selector{{}}
 	}))
 	if got := plan.Reservations[0].Addresses[0]; got.State != ipam.InUse {
 		t.Errorf("the selected Service does not use the reserved address: %+v", got)
@@ -112,7 +112,7 @@ func BenchmarkReservations1k(b *testing.B) {
 	for name, snap := range crowds(1000) {
 		for _, s := range []struct {
 			name string
-			snap lb.Snapshot
+			snap model.Snapshot
 		}{{"new", snap}, {"settled", after(snap, ipam.Plan(snap))}} {
 			b.Run(name+"/"+s.name, func(b *testing.B) {
 				for b.Loop() {

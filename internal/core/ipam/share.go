@@ -7,19 +7,19 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
 // slot is an address in use.
 type slot struct {
 	addr  netip.Addr
-	home  *pool             // where it was given from; nil: a frozen pool, unknown which
-	key   string            // the sharing key of all Services of the slot
-	users []*work           // in the order in which they kept or got it
-	first *work             // the oldest of them
-	ports map[lb.Port]*work // the Service that uses each port; nil if key is empty
-	group *group            // nil if key is empty
+	home  *pool                // where it was given from; nil: a frozen pool, unknown which
+	key   string               // the sharing key of all Services of the slot
+	users []*work              // in the order in which they kept or got it
+	first *work                // the oldest of them
+	ports map[model.Port]*work // the Service that uses each port; nil if key is empty
+	group *group               // nil if key is empty
 }
 
 // ledger knows who has which address.
@@ -29,15 +29,15 @@ type ledger struct {
 	// shared are the addresses that Services with the same key may join.
 	shared map[sharing]*shared
 
-	holds map[netip.Addr]*hold           // what reservations keep
-	had   map[netip.Addr][]lb.ServiceKey // deleted Services that had the address and may come back
-	last  map[netip.Addr]bool            // given last: see lb.Service.Former, and lastResort
+	holds map[netip.Addr]*hold              // what reservations keep
+	had   map[netip.Addr][]model.ServiceKey // deleted Services that had the address and may come back
+	last  map[netip.Addr]bool               // given last: see model.Service.RestoredIPs, and lastResort
 }
 
 // sharing is what leads Services to the same addresses.
 type sharing struct {
 	key    string
-	family lb.Family
+	family model.Family
 }
 
 // shared are the addresses of one family that Services with the same key have, in
@@ -47,7 +47,7 @@ type shared struct {
 	// used is how many of the first slots have a port in use. Once given, a port is
 	// not given back during a plan. So ten thousand Services with the same key and the
 	// same port do not look at each other's addresses again and again.
-	used map[lb.Port]int
+	used map[model.Port]int
 }
 
 // taken reports whether a Service has the address or a reservation keeps it.
@@ -100,7 +100,7 @@ func (s *slot) refuses(w *work, joins bool) refusal {
 	if r := s.clashes(w); r.code != "" {
 		return r
 	}
-	other := w.have[1-lb.FamilyOf(s.addr)].addr
+	other := w.have[1-model.FamilyOf(s.addr)].addr
 	switch {
 	case !s.group.root().samePods(w):
 		return refused(s.first, "shares it, but with externalTrafficPolicy Local both need the same Pods: the same namespace and the same selector")
@@ -124,13 +124,13 @@ func (l *ledger) take(w *work, a netip.Addr, home *pool) {
 		l.slots[a] = s
 		l.count(a, home)
 		if s.key != "" {
-			s.ports, s.group = make(map[lb.Port]*work, len(w.svc.Ports)), &group{slots: []*slot{s}}
+			s.ports, s.group = make(map[model.Port]*work, len(w.svc.Ports)), &group{slots: []*slot{s}}
 			l.share(s)
 		}
 	}
 	if s.home == nil && home != nil { // the first Service does not say which pool it is
 		s.home = home
-		home.assigned[lb.FamilyOf(a)]++
+		home.assigned[model.FamilyOf(a)]++
 	}
 	home.charge(w.ns, a)
 	s.users = append(s.users, w)
@@ -147,7 +147,7 @@ func (l *ledger) take(w *work, a netip.Addr, home *pool) {
 }
 
 func (l *ledger) count(a netip.Addr, home *pool) {
-	f := lb.FamilyOf(a)
+	f := model.FamilyOf(a)
 	if home != nil {
 		home.assigned[f]++
 	}
@@ -164,16 +164,16 @@ func (l *ledger) count(a netip.Addr, home *pool) {
 
 // share lets others with the same key find the slot.
 func (l *ledger) share(s *slot) {
-	k := sharing{s.key, lb.FamilyOf(s.addr)}
+	k := sharing{s.key, model.FamilyOf(s.addr)}
 	if l.shared[k] == nil {
-		l.shared[k] = &shared{used: map[lb.Port]int{}}
+		l.shared[k] = &shared{used: map[model.Port]int{}}
 	}
 	l.shared[k].slots = append(l.shared[k].slots, s)
 }
 
 // sharers returns the addresses of other Services that w may be able to share. If w has an address of the
 // other family, only Services that share that address count.
-func (l *ledger) sharers(w *work, f lb.Family) []*slot {
+func (l *ledger) sharers(w *work, f model.Family) []*slot {
 	all := l.shared[sharing{w.svc.SharingKey, f}]
 	switch {
 	case all == nil:

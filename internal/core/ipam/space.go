@@ -7,7 +7,7 @@ import (
 	"math/big"
 	"net/netip"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // space is the addresses of one pool in one family. A cursor finds the
@@ -15,12 +15,12 @@ import (
 // back once the first one has been chosen, so the cursor only moves up, and
 // passes each address in use once.
 type space struct {
-	ranges    []lb.Range // sorted, disjoint
-	skipBuggy bool       // leave out addresses that end in .0 or .255
-	total     int64      // saturating
-	used      int64      // addresses of this space that somebody has
-	held      int64      // others that a reservation holds
-	occupied  string     // says whose the first range is that is left out as occupied
+	ranges    []model.Range // sorted, disjoint
+	skipBuggy bool          // leave out addresses that end in .0 or .255
+	total     int64         // saturating
+	used      int64         // addresses of this space that somebody has
+	held      int64         // others that a reservation holds
+	occupied  string        // says whose the first range is that is left out as occupied
 
 	fresh cursor // to addresses that nobody comes back for
 	spare cursor // to those that are remembered for Services that are gone, too
@@ -64,7 +64,7 @@ func buggy(a netip.Addr) bool {
 }
 
 // size counts the addresses of r, without buggy ones if skipBuggy.
-func size(r lb.Range, skipBuggy bool) int64 {
+func size(r model.Range, skipBuggy bool) int64 {
 	from, to := new(big.Int).SetBytes(r.From.AsSlice()), new(big.Int).SetBytes(r.To.AsSlice())
 	n := new(big.Int).Sub(to.Add(to, big.NewInt(1)), from)
 	switch {

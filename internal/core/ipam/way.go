@@ -7,19 +7,19 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // advertisement is an L2Advertisement or BGPAdvertisement, as far as it matters for
 // Services that share an address.
 type advertisement struct {
-	*lb.Scope
+	*model.Scope
 	// way is the same for two advertisements that differ only in what they select.
 	way string
 }
 
 // advertisements returns those of the snapshot, sorted by way.
-func advertisements(s *lb.Snapshot) []advertisement {
+func advertisements(s *model.Snapshot) []advertisement {
 	var out []advertisement
 	for i, ad := range s.L2Advertisements {
 		ad.Name, ad.Scope = "", withoutCover(ad.Scope)
@@ -35,15 +35,15 @@ func advertisements(s *lb.Snapshot) []advertisement {
 
 // withoutCover returns the scope without the pools and Services that it covers. All other
 // fields of an advertisement are part of its way, also those that are added later.
-func withoutCover(s lb.Scope) lb.Scope {
+func withoutCover(s model.Scope) model.Scope {
 	s.AllPools, s.Pools, s.ServiceSelectors = false, nil, nil
 	return s
 }
 
 // advertisements gives each pool its advertisements. They matter only if Services
 // share addresses.
-func (p *planner) advertisements(s *lb.Snapshot) {
-	if !slices.ContainsFunc(s.Services, func(svc lb.Service) bool { return svc.SharingKey != "" }) {
+func (p *planner) advertisements(s *model.Snapshot) {
+	if !slices.ContainsFunc(s.Services, func(svc model.Service) bool { return svc.SharingKey != "" }) {
 		return
 	}
 	ads := advertisements(s)

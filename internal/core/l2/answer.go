@@ -35,15 +35,15 @@ func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
 }
 
 func (t *target) answerARP(in *Packet) (Packet, bool) {
-	if in.Dst != broadcastMAC() && in.Dst != t.Link.MAC || in.gratuitous() {
+	if in.Dst != broadcastMAC() && in.Dst != t.Interface.MAC || in.gratuitous() {
 		return Packet{}, false
 	}
 	t.requests++
 	t.responses++
 	return Packet{
-		Kind: ARPReply, Interface: t.Link.Index,
-		Src: t.Link.MAC, Dst: in.SenderMAC,
-		SenderMAC: cmp.Or(t.StandIn, t.Link.MAC), SenderIP: t.IP,
+		Kind: ARPReply, Interface: t.Interface.Index,
+		Src: t.Interface.MAC, Dst: in.SenderMAC,
+		SenderMAC: cmp.Or(t.ProxyFor, t.Interface.MAC), SenderIP: t.IP,
 		TargetMAC: in.SenderMAC, TargetIP: in.SenderIP,
 	}, true
 }
@@ -51,7 +51,7 @@ func (t *target) answerARP(in *Packet) (Packet, bool) {
 // answerSolicitation follows RFC 4861 section 7.2.4. The sender gets a solicited advertisement. If the sender has no
 // address yet (duplicate address detection), all nodes get an unsolicited one.
 func (t *target) answerSolicitation(in *Packet) (Packet, bool) {
-	if in.Dst != t.Link.MAC && in.Dst != groupMAC(in.DestIP) {
+	if in.Dst != t.Interface.MAC && in.Dst != groupMAC(in.DestIP) {
 		return Packet{}, false
 	}
 	t.requests++
@@ -60,8 +60,8 @@ func (t *target) answerSolicitation(in *Packet) (Packet, bool) {
 	if in.SenderIP.IsUnspecified() {
 		return out, true
 	}
-	if t.StandIn != (MAC{}) { // RFC 4861 section 7.2.8
-		out.SenderMAC, out.Override = t.StandIn, false
+	if t.ProxyFor != (MAC{}) { // RFC 4861 section 7.2.8
+		out.SenderMAC, out.Override = t.ProxyFor, false
 	}
 	out.Solicited = true
 	out.DestIP = in.SenderIP

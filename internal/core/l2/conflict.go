@@ -56,8 +56,8 @@ func (m *Machine) foreign(mac MAC) (foreign, peer bool) {
 // checkClaim handles a packet in which the station with this MAC claims the address of a target.
 func (m *Machine) checkClaim(now time.Time, t *target, mac MAC, in *Packet) {
 	foreign, peer := m.foreign(mac)
-	if t.StandIn != (MAC{}) {
-		if peer && mac != t.StandIn {
+	if t.ProxyFor != (MAC{}) {
+		if peer && mac != t.ProxyFor {
 			t.stage = relieved
 		}
 		return
@@ -86,7 +86,7 @@ func (m *Machine) checkClaim(now time.Time, t *target, mac MAC, in *Packet) {
 // RFC 4862 section 5.4.3 let both stations give up. Here the lower MAC address goes on: so speakers that do not hear each
 // other still choose one owner. Any other station gives up when it hears the probes of this node.
 func (m *Machine) otherProbe(now time.Time, t *target, mac MAC) {
-	if foreign, peer := m.foreign(mac); foreign && t.stage == probing && (peer || t.Probe == ProbeAll) && slices.Compare(mac[:], t.Link.MAC[:]) < 0 {
+	if foreign, peer := m.foreign(mac); foreign && t.stage == probing && (peer || t.Probe == ProbeAll) && slices.Compare(mac[:], t.Interface.MAC[:]) < 0 {
 		first := t.other.mac == MAC{}
 		m.note(now, t, mac, peer)
 		t.other.probes = t.other.probes || first

@@ -179,7 +179,7 @@ func TestDefence(t *testing.T) {
 	if diff := cmp.Diff(announcement("20s"), sent(m, start.Add(20*s)), sorted); diff != "" {
 		t.Errorf("the next repeat (-want +got):\n%s", diff)
 	}
-	w.Peers = []MAC{otherMAC}
+	w.PeerMACs = []MAC{otherMAC}
 	m.Set(start.Add(30*s), w)
 	m.Step(start.Add(30*s), claim())
 	if got := sent(m, start.Add(30*s)); got != nil {

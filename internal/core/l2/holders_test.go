@@ -35,7 +35,7 @@ type history struct {
 	m       *Machine
 	now     time.Time
 	cfg     Config
-	wanted  Wanted
+	wanted  Desired
 	holders map[netip.Addr]*holder
 	free    map[netip.Addr]time.Time // since when nobody has it and the link is as it is
 }
@@ -44,14 +44,14 @@ const heldAddresses = 8
 
 func newHistory(t *testing.T, seed uint64, rng *rand.Rand) *history {
 	cfg := prober()
-	cfg.Recheck, cfg.ProbeAgain, cfg.Defend = time.Second, 4*time.Second, 10*time.Second
+	cfg.Recheck, cfg.MaxProbeBackoff, cfg.Defend = time.Second, 4*time.Second, 10*time.Second
 	h := &history{
 		t: t, seed: seed, rng: rng, cfg: cfg, m: New(cfg), now: start,
 		holders: map[netip.Addr]*holder{}, free: map[netip.Addr]time.Time{},
 	}
 	for i := range heldAddresses {
 		ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)})
-		h.wanted.Addresses = append(h.wanted.Addresses, fresh(ip))
+		h.wanted.VIPs = append(h.wanted.VIPs, fresh(ip))
 		h.holders[ip] = &holder{has: rng.IntN(2) == 0, until: start}
 		h.free[ip] = start
 	}
@@ -62,7 +62,7 @@ func newHistory(t *testing.T, seed uint64, rng *rand.Rand) *history {
 // step is ten milliseconds.
 func (h *history) step() {
 	h.now = h.now.Add(10 * ms)
-	for _, a := range h.wanted.Addresses {
+	for _, a := range h.wanted.VIPs {
 		if who := h.holders[a.IP]; !h.now.Before(who.until) {
 			// He comes only to what is not announced; what happens else is the matter of conflicts.
 			who.has = !who.has && h.phase(a.IP) != phaseAnnouncing
@@ -81,7 +81,7 @@ func (h *history) step() {
 			h.sent(&p)
 		}
 	}
-	for _, a := range h.wanted.Addresses {
+	for _, a := range h.wanted.VIPs {
 		h.check(a.IP)
 	}
 }
@@ -90,14 +90,14 @@ func (h *history) step() {
 func (h *history) change() {
 	w := h.wanted
 	if h.rng.IntN(2) == 0 {
-		w.Addresses = nil
+		w.VIPs = nil
 		for ip := range h.free {
 			h.free[ip] = h.now
 		}
 	} else {
 		gone := h.rng.IntN(heldAddresses)
-		w.Addresses = append(append([]Address(nil), w.Addresses[:gone]...), w.Addresses[gone+1:]...)
-		h.free[h.wanted.Addresses[gone].IP] = h.now
+		w.VIPs = append(append([]VIP(nil), w.VIPs[:gone]...), w.VIPs[gone+1:]...)
+		h.free[h.wanted.VIPs[gone].IP] = h.now
 	}
 	h.m.Set(h.now, w)
 	h.m.Set(h.now, h.wanted)
@@ -122,7 +122,7 @@ func (h *history) check(ip netip.Addr) {
 	if answered && h.holders[ip].has {
 		h.t.Fatalf("seed %d: answers for %v, which somebody else has, after %v", h.seed, ip, h.now.Sub(start))
 	}
-	if limit := h.cfg.ProbeAgain + h.cfg.Probe + 50*ms; !answered && !h.holders[ip].has && h.now.Sub(h.free[ip]) > limit {
+	if limit := h.cfg.MaxProbeBackoff + h.cfg.Probe + 50*ms; !answered && !h.holders[ip].has && h.now.Sub(h.free[ip]) > limit {
 		h.t.Fatalf("seed %d: does not answer for %v, which is free since %v, after %v", h.seed, ip, h.now.Sub(h.free[ip]), h.now.Sub(start))
 	}
 }

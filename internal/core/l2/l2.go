@@ -12,7 +12,7 @@
 //	 │  no node of the cluster had it before       ^  ^   │ burst of announcements starts again; another station
 //	 └──────────────> probing ─── no answer ───────┘  └───┘ claims it: announced at once, at most every Config.Defend
 //	                   │   ^
-//	  another station  │   │ after a while, which gets longer each time, up to Config.ProbeAgain
+//	  another station  │   │ after a while, which gets longer each time, up to Config.MaxProbeBackoff
 //	  has or wants it  v   │
 //	                 contested
 //
@@ -45,64 +45,64 @@ func (m MAC) MarshalText() ([]byte, error) { return []byte(m.String()), nil }
 // IsUnicast reports whether the address can belong to one station.
 func (m MAC) IsUnicast() bool { return m != MAC{} && m[0]&1 == 0 }
 
-// Link is a network interface of this node.
-type Link struct {
+// Interface is a network interface of this node.
+type Interface struct {
 	Name  string
 	Index int
 	MAC   MAC
 }
 
-// Probe says whether to look for another station with an address before announcing it.
-type Probe uint8
+// ProbeMode says whether to look for another station with an address before announcing it.
+type ProbeMode uint8
 
 // The kinds of probes.
 const (
-	NoProbe    Probe = iota // announce at once
-	ProbeNodes              // leave the address to a node of the cluster that answers for it
-	ProbeAll                // leave it to any station
+	NoProbe    ProbeMode = iota // announce at once
+	ProbeNodes                  // leave the address to a node of the cluster that answers for it
+	ProbeAll                    // leave it to any station
 )
 
-// Address is an address that this node answers for on one link.
-type Address struct {
-	IP   netip.Addr
-	Link Link
+// VIP is an address that this node answers for on one link.
+type VIP struct {
+	IP        netip.Addr
+	Interface Interface
 	// Probe says whose answer keeps the node from announcing the address. It has no effect on an address that is announced already.
-	Probe Probe
-	// Known means that a node of the cluster has announced the address before. So it is probed even if Config.Probe is 0.
-	Known bool
-	// StandIn is the MAC address of another node, whose speaker is away. If it is set, this node only answers requests, with
+	Probe ProbeMode
+	// PreviouslyAnnounced means that a node of the cluster has announced the address before. So it is probed even if Config.Probe is 0.
+	PreviouslyAnnounced bool
+	// ProxyFor is the MAC address of another node, whose speaker is away. If it is set, this node only answers requests, with
 	// that MAC address. It stops when it hears that a third station has the address.
-	StandIn MAC
-	// Round restarts the announcements of an address when it differs from that of the last Set.
-	Round uint64
-	// Silent answers for the address, but does not announce it: another node is about to take it over, and the network must
+	ProxyFor MAC
+	// Generation restarts the announcements of an address when it differs from that of the last Set.
+	Generation uint64
+	// AnswerOnly answers for the address, but does not announce it: another node is about to take it over, and the network must
 	// believe the one that it heard last. An address that is no longer silent is announced as if taken over anew.
-	Silent bool
+	AnswerOnly bool
 }
 
-// Wanted is the whole wanted state.
-type Wanted struct {
-	// Addresses are without duplicates. Those with the same IP follow each other. State keeps this order.
-	Addresses []Address
-	// Own are the MACs of all links of this node, also of those on which nothing is announced. Two of them may be on one
+// Desired is the whole wanted state.
+type Desired struct {
+	// VIPs are without duplicates. Those with the same IP follow each other. State keeps this order.
+	VIPs []VIP
+	// LocalMACs are the MACs of all links of this node, also of those on which nothing is announced. Two of them may be on one
 	// network and hear each other, so a claim from them is no conflict.
-	Own []MAC
-	// Peers are the MACs of the other nodes of the cluster. They may claim an address of this node while it moves.
-	Peers []MAC
-	// Asked are the links on which this node asks other machines for their own addresses (Ask), so it must get the replies.
+	LocalMACs []MAC
+	// PeerMACs are the MACs of the other nodes of the cluster. They may claim an address of this node while it moves.
+	PeerMACs []MAC
+	// ProbeInterfaces are the links on which this node asks other machines for their own addresses (Ask), so it must get the replies.
 	// If Listen is set, it must also get all requests there.
-	Asked  []int
-	Listen bool
+	ProbeInterfaces []int
+	ReceiveAll      bool
 }
 
 // State is the current state.
 type State struct {
-	Addresses []AddressState // in the order of Wanted, without those that the node stands in for
-	Conflicts []Conflict     // in the order of Wanted
+	Addresses []VIPState // in the order of Wanted, without those that the node stands in for
+	Conflicts []Conflict // in the order of Wanted
 }
 
-// AddressState is the state of one wanted address.
-type AddressState struct {
+// VIPState is the state of one wanted address.
+type VIPState struct {
 	IP               netip.Addr
 	Interfaces       []string // where the node answers for it. None: it is probed, or Contested
 	Contested        bool     // another station has it on at least one interface
@@ -132,12 +132,12 @@ type Config struct {
 	// Confirm: a claim of another station is a conflict if it is heard again this long after the first time. 0: it is a
 	// conflict at once.
 	Confirm time.Duration
-	// Probe is how long an address is probed before it is announced, if Address.Probe is set. 0: only a Known address is probed, for
+	// Probe is how long an address is probed before it is announced, if VIP.Probe is set. 0: only a Known address is probed, for
 	// the usual time, and only the answers of nodes count.
 	Probe time.Duration
-	// ProbeAgain is the longest time until a contested address is probed again. The first time is a second at most, and it
+	// MaxProbeBackoff is the longest time until a contested address is probed again. The first time is a second at most, and it
 	// doubles each time. 0: a second.
-	ProbeAgain time.Duration
+	MaxProbeBackoff time.Duration
 	// Defend is the shortest time between two announcements that defend an address. 0: it is not defended.
 	Defend time.Duration
 	// Recheck is the time between two requests to a station that claims an address. For a conflict it is five times as
@@ -159,9 +159,9 @@ func DefaultConfig() Config {
 		Confirm: 2 * time.Second, // longer than a move between nodes, or the healing of a partition, takes
 		Recheck: 1 * time.Second,
 
-		Probe:      defaultProbe,
-		ProbeAgain: 30 * time.Second,
-		Defend:     10 * time.Second, // DEFEND_INTERVAL of RFC 5227
+		Probe:           defaultProbe,
+		MaxProbeBackoff: 30 * time.Second,
+		Defend:          10 * time.Second, // DEFEND_INTERVAL of RFC 5227
 
 		Rate: 500, // 1,000 addresses move at once
 	}

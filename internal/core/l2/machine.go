@@ -46,7 +46,7 @@ const (
 
 // target is one address on one link.
 type target struct {
-	Address // as given last
+	VIP // as given last
 	plan
 	pass  uint64
 	stage stage
@@ -71,25 +71,25 @@ func New(cfg Config) *Machine {
 // Set takes the whole wanted state. It starts to announce or probe addresses that are new on a link, or whose link has
 // another MAC. When it returns, the machine no longer answers for addresses that are not wanted. The caller may change w
 // afterwards. Set is idempotent. It reports whether an address came to a link, or went.
-func (m *Machine) Set(now time.Time, w Wanted) (changed bool) {
-	m.own = append(m.own[:0], w.Own...)
-	m.peers = append(m.peers[:0], w.Peers...)
+func (m *Machine) Set(now time.Time, w Desired) (changed bool) {
+	m.own = append(m.own[:0], w.LocalMACs...)
+	m.peers = append(m.peers[:0], w.PeerMACs...)
 	m.pass++
 	m.order, m.links = m.order[:0], m.links[:0]
-	for _, want := range w.Addresses {
-		if m.cfg.Probe == 0 && want.Known {
+	for _, want := range w.VIPs {
+		if m.cfg.Probe == 0 && want.PreviouslyAnnounced {
 			want.Probe = min(want.Probe, ProbeNodes)
 		}
-		key := targetKey{want.IP, want.Link.Index}
+		key := targetKey{want.IP, want.Interface.Index}
 		t := m.targets[key]
-		if t == nil || t.Link != want.Link || t.StandIn != want.StandIn || t.Probe != want.Probe && (t.stage != announcing || t.Probe == NoProbe) {
+		if t == nil || t.Interface != want.Interface || t.ProxyFor != want.ProxyFor || t.Probe != want.Probe && (t.stage != announcing || t.Probe == NoProbe) {
 			changed = true
 			t = m.begin(now, want)
 			m.targets[key] = t
-		} else if t.Round != want.Round || t.Silent && !want.Silent {
+		} else if t.Generation != want.Generation || t.AnswerOnly && !want.AnswerOnly {
 			m.again(now, t)
 		}
-		t.Address, t.pass = want, m.pass
+		t.VIP, t.pass = want, m.pass
 		m.order = append(m.order, t)
 		if !slices.Contains(m.links, key.index) {
 			m.links = append(m.links, key.index)
@@ -105,12 +105,12 @@ func (m *Machine) Set(now time.Time, w Wanted) (changed bool) {
 }
 
 // begin starts to announce or probe an address.
-func (m *Machine) begin(now time.Time, want Address) *target {
-	t := &target{Address: want}
+func (m *Machine) begin(now time.Time, want VIP) *target {
+	t := &target{VIP: want}
 	switch {
-	case want.StandIn != MAC{}:
+	case want.ProxyFor != MAC{}:
 		t.stage = standing
-	case want.Probe != NoProbe && (m.cfg.Probe > 0 || want.Known):
+	case want.Probe != NoProbe && (m.cfg.Probe > 0 || want.PreviouslyAnnounced):
 		m.probe(now, t)
 	default:
 		m.start(now, t)
@@ -131,25 +131,25 @@ func (m *Machine) again(now time.Time, t *target) {
 
 // State returns the current state.
 func (m *Machine) State() State {
-	s := State{Addresses: make([]AddressState, 0, len(m.order)), Conflicts: []Conflict{}}
-	var a *AddressState
+	s := State{Addresses: make([]VIPState, 0, len(m.order)), Conflicts: []Conflict{}}
+	var a *VIPState
 	for _, t := range m.order {
-		if t.StandIn != (MAC{}) {
+		if t.ProxyFor != (MAC{}) {
 			continue
 		}
 		if a == nil || a.IP != t.IP {
-			s.Addresses = append(s.Addresses, AddressState{IP: t.IP})
+			s.Addresses = append(s.Addresses, VIPState{IP: t.IP})
 			a = &s.Addresses[len(s.Addresses)-1]
 		}
 		if t.stage == announcing {
-			a.Interfaces = append(a.Interfaces, t.Link.Name)
+			a.Interfaces = append(a.Interfaces, t.Interface.Name)
 		}
 		a.Contested = a.Contested || t.lost > 0
 		a.RequestsReceived += t.requests
 		a.ResponsesSent += t.responses
 		a.GratuitousSent += t.gratuitous
 		if t.other.confirmed {
-			s.Conflicts = append(s.Conflicts, Conflict{Address: t.IP, Interface: t.Link.Name, MAC: t.other.mac, LastSeen: t.other.last})
+			s.Conflicts = append(s.Conflicts, Conflict{Address: t.IP, Interface: t.Interface.Name, MAC: t.other.mac, LastSeen: t.other.last})
 		}
 	}
 	return s
@@ -158,8 +158,8 @@ func (m *Machine) State() State {
 // Revision changes when a claim of another station appears, becomes a conflict, or ends, and when probing ends.
 func (m *Machine) Revision() uint64 { return m.revision }
 
-// Current reports whether a packet of Tick must still be sent: Set may have changed that.
-func (m *Machine) Current(p *Packet) bool {
+// ShouldSend reports whether a packet of Tick must still be sent: Set may have changed that.
+func (m *Machine) ShouldSend(p *Packet) bool {
 	t := m.targets[targetKey{p.TargetIP, p.Interface}]
-	return t != nil && t.StandIn == MAC{} && !(t.Silent && p.gratuitous())
+	return t != nil && t.ProxyFor == MAC{} && !(t.AnswerOnly && p.gratuitous())
 }

@@ -26,14 +26,14 @@ var (
 	allNodes = netip.MustParseAddr("ff02::1")
 
 	start = time.Unix(1_000_000, 0)
-	eth0  = Link{Name: "eth0", Index: 2, MAC: ourMAC}
-	eth1  = Link{Name: "eth1", Index: 3, MAC: secondMAC}
+	eth0  = Interface{Name: "eth0", Index: 2, MAC: ourMAC}
+	eth1  = Interface{Name: "eth1", Index: 3, MAC: secondMAC}
 )
 
-func on(ip netip.Addr, l Link) Address { return Address{IP: ip, Link: l} }
+func on(ip netip.Addr, l Interface) VIP { return VIP{IP: ip, Interface: l} }
 
-func wanted(addresses ...Address) Wanted {
-	return Wanted{Own: []MAC{ourMAC, secondMAC}, Addresses: addresses}
+func wanted(addresses ...VIP) Desired {
+	return Desired{LocalMACs: []MAC{ourMAC, secondMAC}, VIPs: addresses}
 }
 
 // owning returns a machine that announces ip4 and ip6 on eth0 only, with eth1 present.
@@ -134,16 +134,16 @@ func TestSetAgainstModel(t *testing.T) {
 	m := New(DefaultConfig())
 	now := start
 	for round := range 2000 {
-		var w Wanted
-		var links []Link
+		var w Desired
+		var links []Interface
 		for _, index := range rng.Perm(6)[:rng.IntN(4)] {
-			links = append(links, Link{fmt.Sprint("eth", rng.IntN(3)), 1 + index, MAC{2, byte(rng.IntN(2)), 0, 0, 0, byte(rng.IntN(2))}})
+			links = append(links, Interface{fmt.Sprint("eth", rng.IntN(3)), 1 + index, MAC{2, byte(rng.IntN(2)), 0, 0, 0, byte(rng.IntN(2))}})
 		}
 		for i := range 6 {
 			ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
 			for _, l := range links {
 				if rng.IntN(3) > 0 {
-					w.Addresses = append(w.Addresses, on(ip, l))
+					w.VIPs = append(w.VIPs, on(ip, l))
 				}
 			}
 		}
@@ -157,7 +157,7 @@ func TestSetAgainstModel(t *testing.T) {
 				ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
 				got, _ := m.Step(now, with(arpRequest(ip), func(p *Packet) { p.Interface = index }))
 				want := model(w, ip, index)
-				if current := m.Current(&Packet{TargetIP: ip, Interface: index}); current != (want != MAC{}) {
+				if current := m.ShouldSend(&Packet{TargetIP: ip, Interface: index}); current != (want != MAC{}) {
 					t.Fatalf("seed %d round %d: a packet about %v on link %d is current: %v", seed, round, ip, index, current)
 				}
 				if got.SenderMAC != want {
@@ -179,10 +179,10 @@ func TestSetAgainstModel(t *testing.T) {
 	}
 }
 
-func reaches(m *Machine) map[targetKey]Link {
-	set := map[targetKey]Link{}
+func reaches(m *Machine) map[targetKey]Interface {
+	set := map[targetKey]Interface{}
 	for key, t := range m.targets {
-		set[key] = t.Link
+		set[key] = t.Interface
 	}
 	return set
 }
@@ -190,10 +190,10 @@ func reaches(m *Machine) map[targetKey]Link {
 // claimed is the address a sent packet is about.
 func (p Packet) claimed() netip.Addr { return p.TargetIP }
 
-func model(w Wanted, ip netip.Addr, index int) MAC {
-	for _, a := range w.Addresses {
-		if a.IP == ip && a.Link.Index == index {
-			return a.Link.MAC
+func model(w Desired, ip netip.Addr, index int) MAC {
+	for _, a := range w.VIPs {
+		if a.IP == ip && a.Interface.Index == index {
+			return a.Interface.MAC
 		}
 	}
 	return MAC{}
@@ -206,7 +206,7 @@ func TestState(t *testing.T) {
 	m.Step(start, solicitation(ip6))
 	m.Step(start, with(solicitation(ip6), func(p *Packet) { p.Interface = eth1.Index }))
 	want := State{
-		Addresses: []AddressState{
+		Addresses: []VIPState{
 			{IP: ip6, Interfaces: []string{"eth0", "eth1"}, RequestsReceived: 2, ResponsesSent: 2},
 			{IP: ip4, Interfaces: []string{"eth1"}},
 		},
@@ -216,7 +216,7 @@ func TestState(t *testing.T) {
 		t.Errorf("state (-want +got):\n%s", diff)
 	}
 	m.Set(start, wanted())
-	if diff := cmp.Diff(State{Addresses: []AddressState{}, Conflicts: []Conflict{}}, m.State()); diff != "" {
+	if diff := cmp.Diff(State{Addresses: []VIPState{}, Conflicts: []Conflict{}}, m.State()); diff != "" {
 		t.Errorf("state without addresses (-want +got):\n%s", diff)
 	}
 }
@@ -227,7 +227,7 @@ func TestSetKeepsNothing(t *testing.T) {
 	m := New(DefaultConfig())
 	w := wanted(on(ip4, eth0))
 	m.Set(start, w)
-	w.Own[0], w.Addresses[0].Link.MAC = otherMAC, otherMAC
+	w.LocalMACs[0], w.VIPs[0].Interface.MAC = otherMAC, otherMAC
 	m.Set(start, wanted(on(ip4, eth0)))
 	if got, _ := m.Step(start, arpRequest(ip4)); got.SenderMAC != ourMAC {
 		t.Errorf("answer from %v", got.SenderMAC)
@@ -240,11 +240,11 @@ func TestSetKeepsNothing(t *testing.T) {
 	}
 }
 
-func manyAddresses(n int) Wanted {
+func manyAddresses(n int) Desired {
 	w := wanted()
 	for i := range n {
-		w.Addresses = append(w.Addresses, on(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), eth0))
-		w.Addresses = append(w.Addresses, on(netip.MustParseAddr(fmt.Sprintf("2001:db8::%x", i+1)), eth0))
+		w.VIPs = append(w.VIPs, on(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), eth0))
+		w.VIPs = append(w.VIPs, on(netip.MustParseAddr(fmt.Sprintf("2001:db8::%x", i+1)), eth0))
 	}
 	return w
 }
@@ -254,7 +254,7 @@ func BenchmarkStep(b *testing.B) {
 		w := manyAddresses(n / 2)
 		m := New(DefaultConfig())
 		m.Set(start, w)
-		for _, in := range []Packet{arpRequest(w.Addresses[0].IP), solicitation(w.Addresses[n-1].IP)} {
+		for _, in := range []Packet{arpRequest(w.VIPs[0].IP), solicitation(w.VIPs[n-1].IP)} {
 			b.Run(fmt.Sprintf("%s/addresses=%d", map[Kind]string{ARPRequest: "arp", Solicitation: "ndp"}[in.Kind], n), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
@@ -271,7 +271,7 @@ func TestNoAllocationPerReply(t *testing.T) { //nolint:paralleltest // AllocsPer
 	w := manyAddresses(500)
 	m := New(DefaultConfig())
 	m.Set(start, w)
-	for _, in := range []Packet{arpRequest(w.Addresses[0].IP), solicitation(w.Addresses[1].IP), arpRequest(client4)} {
+	for _, in := range []Packet{arpRequest(w.VIPs[0].IP), solicitation(w.VIPs[1].IP), arpRequest(client4)} {
 		if n := testing.AllocsPerRun(1000, func() { m.Step(start, in) }); n != 0 {
 			t.Errorf("%v allocations for %+v", n, in)
 		}

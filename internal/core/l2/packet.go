@@ -49,8 +49,8 @@ func (p *Packet) answers() bool {
 	return p.Kind == ARPReply && p.Dst != broadcastMAC() || p.Kind == Advertisement
 }
 
-// Reply reports whether the packet answers a request of the station that it is sent to.
-func (p *Packet) Reply() bool { return p.answers() && p.Dst.IsUnicast() }
+// IsUnicastReply reports whether the packet answers a request of the station that it is sent to.
+func (p *Packet) IsUnicastReply() bool { return p.answers() && p.Dst.IsUnicast() }
 
 // gratuitous reports an ARP packet about the sender's own address, which asks nothing.
 func (p *Packet) gratuitous() bool { return p.SenderIP == p.TargetIP }

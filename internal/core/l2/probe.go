@@ -84,7 +84,7 @@ func (m *Machine) backOff(now time.Time, t *target) {
 // rest returns the time until a target is probed again. It differs between targets and between nodes, so that two nodes
 // that probe at the same time do not do so again.
 func (m *Machine) rest(t *target) time.Duration {
-	d, longest := firstAgain, cmp.Or(m.cfg.ProbeAgain, firstAgain)
+	d, longest := firstAgain, cmp.Or(m.cfg.MaxProbeBackoff, firstAgain)
 	if _, peer := m.foreign(t.other.mac); peer { // nothing else tells when that node fails
 		longest = min(longest, 2*firstAgain)
 	}
@@ -92,7 +92,7 @@ func (m *Machine) rest(t *target) time.Duration {
 		d *= 2
 	}
 	d = min(d, longest)
-	return d - time.Duration(hash(t.IP, t.Link.MAC, byte(t.lost))%uint64(d/4+1))
+	return d - time.Duration(hash(t.IP, t.Interface.MAC, byte(t.lost))%uint64(d/4+1))
 }
 
 // detection returns a probe: a request from a station that does not have the address. For IPv6 the answer goes to all

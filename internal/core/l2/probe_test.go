@@ -17,10 +17,10 @@ const ms = time.Millisecond
 
 // prober probes for 300 ms and announces once.
 func prober() Config {
-	return Config{Probe: 300 * ms, ProbeAgain: 30 * time.Second, Repeats: []time.Duration{0}, Check: time.Hour, Confirm: 2 * time.Second}
+	return Config{Probe: 300 * ms, MaxProbeBackoff: 30 * time.Second, Repeats: []time.Duration{0}, Check: time.Hour, Confirm: 2 * time.Second}
 }
 
-func fresh(ip netip.Addr) Address { return Address{IP: ip, Link: eth0, Probe: ProbeAll} }
+func fresh(ip netip.Addr) VIP { return VIP{IP: ip, Interface: eth0, Probe: ProbeAll} }
 
 // phase is that of an address on one link.
 type phase string
@@ -31,7 +31,7 @@ const (
 	phaseContested  phase = "contested"
 )
 
-func phaseOf(a AddressState) phase {
+func phaseOf(a VIPState) phase {
 	switch {
 	case len(a.Interfaces) > 0:
 		return phaseAnnouncing
@@ -48,10 +48,10 @@ func probed(cfg Config, ips ...netip.Addr) *Machine {
 	return m
 }
 
-func probeWanted(ips ...netip.Addr) Wanted {
+func probeWanted(ips ...netip.Addr) Desired {
 	w := wanted()
 	for _, ip := range ips {
-		w.Addresses = append(w.Addresses, fresh(ip))
+		w.VIPs = append(w.VIPs, fresh(ip))
 	}
 	return w
 }
@@ -72,7 +72,7 @@ func TestProbe(t *testing.T) {
 			t.Errorf("answered while probing: %+v", got)
 		}
 	}
-	state := State{Addresses: []AddressState{
+	state := State{Addresses: []VIPState{
 		{IP: ip4}, {IP: ip6},
 	}, Conflicts: []Conflict{}}
 	if diff := cmp.Diff(state, m.State(), cmpAddr()); diff != "" {
@@ -145,7 +145,7 @@ func TestProbeHears(t *testing.T) {
 				ip = ip6
 			}
 			w := probeWanted(ip)
-			w.Peers = []MAC{clientMAC}
+			w.PeerMACs = []MAC{clientMAC}
 			m := New(prober())
 			m.Set(start, w)
 			m.Tick(start, nil)
@@ -218,7 +218,7 @@ func TestContested(t *testing.T) {
 func TestContestedByPeer(t *testing.T) {
 	t.Parallel()
 	w := probeWanted(ip4)
-	w.Peers = []MAC{otherMAC}
+	w.PeerMACs = []MAC{otherMAC}
 	m := New(prober())
 	m.Set(start, w)
 	occupied(m, 0, 1500*ms, otherMAC)
@@ -236,27 +236,27 @@ func TestProbeOnlyWhenFresh(t *testing.T) {
 	t.Parallel()
 	moved := eth0
 	moved.MAC = MAC{2, 0, 0, 0, 0, 7}
-	on := func(l Link, probe bool) Wanted {
-		return wanted(Address{IP: ip4, Link: l, Probe: map[bool]Probe{true: ProbeAll}[probe]})
+	on := func(l Interface, probe bool) Desired {
+		return wanted(VIP{IP: ip4, Interface: l, Probe: map[bool]ProbeMode{true: ProbeAll}[probe]})
 	}
 	again := on(eth0, true)
-	again.Addresses[0].Round = 1
+	again.VIPs[0].Generation = 1
 	// The user says Probe until the address was announced.
 	tests := []struct {
 		name    string
 		checked bool
-		sets    []Wanted
+		sets    []Desired
 		probing bool
 	}{
-		{"new MAC", true, []Wanted{on(moved, false)}, false},
-		{"new MAC while contested", false, []Wanted{on(moved, true)}, true},
-		{"down and up", true, []Wanted{{}, on(eth0, false)}, false},
-		{"down and up while contested", false, []Wanted{{}, on(eth0, true)}, true},
-		{"another round", true, []Wanted{again}, false},
-		{"another round while contested", false, []Wanted{again}, true},
-		{"not fresh any more", true, []Wanted{on(eth0, false)}, false},
-		{"not fresh any more while contested", false, []Wanted{on(eth0, false)}, false},
-		{"given back and taken again", true, []Wanted{{}, on(eth0, true)}, true},
+		{"new MAC", true, []Desired{on(moved, false)}, false},
+		{"new MAC while contested", false, []Desired{on(moved, true)}, true},
+		{"down and up", true, []Desired{{}, on(eth0, false)}, false},
+		{"down and up while contested", false, []Desired{{}, on(eth0, true)}, true},
+		{"another round", true, []Desired{again}, false},
+		{"another round while contested", false, []Desired{again}, true},
+		{"not fresh any more", true, []Desired{on(eth0, false)}, false},
+		{"not fresh any more while contested", false, []Desired{on(eth0, false)}, false},
+		{"given back and taken again", true, []Desired{{}, on(eth0, true)}, true},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -297,8 +297,8 @@ func TestProbeKnown(t *testing.T) {
 	cfg := prober()
 	cfg.Probe = 0
 	w := manyAddresses(1)
-	w.Addresses[0].Probe, w.Addresses[0].Known = ProbeAll, true
-	m, ip := New(cfg), w.Addresses[0].IP
+	w.VIPs[0].Probe, w.VIPs[0].PreviouslyAnnounced = ProbeAll, true
+	m, ip := New(cfg), w.VIPs[0].IP
 	m.Set(start, w)
 	if len(m.State().Addresses[0].Interfaces) > 0 {
 		t.Fatal("answered without a probe")
@@ -306,7 +306,7 @@ func TestProbeKnown(t *testing.T) {
 	router := MAC{2, 0, 0, 0, 0, 0x99}
 	for now := start; now.Before(start.Add(2 * time.Second)); now = now.Add(100 * time.Millisecond) {
 		m.Tick(now, nil)
-		m.Step(now, Packet{Kind: ARPReply, Interface: w.Addresses[0].Link.Index, Src: router, SenderMAC: router, SenderIP: ip})
+		m.Step(now, Packet{Kind: ARPReply, Interface: w.VIPs[0].Interface.Index, Src: router, SenderMAC: router, SenderIP: ip})
 	}
 	if len(m.State().Addresses[0].Interfaces) == 0 {
 		t.Error("the address was left to the router")
@@ -317,8 +317,8 @@ func TestProbeKnown(t *testing.T) {
 func TestProbeMany(t *testing.T) {
 	t.Parallel()
 	w := manyAddresses(500)
-	for i := range w.Addresses {
-		w.Addresses[i].Probe = ProbeAll
+	for i := range w.VIPs {
+		w.VIPs[i].Probe = ProbeAll
 	}
 	m := New(prober())
 	m.Set(start, w)
@@ -372,8 +372,8 @@ func TestRivals(t *testing.T) {
 		delay := time.Duration(rng.IntN(5)) * ms
 		ms := [2]*Machine{New(prober()), New(prober())}
 		for i, mac := range []MAC{ourMAC, otherMAC} {
-			l := Link{Name: "eth0", Index: 2, MAC: mac}
-			ms[i].Set(start, Wanted{Addresses: []Address{{IP: ip4, Link: l, Probe: ProbeAll}}, Own: []MAC{mac}})
+			l := Interface{Name: "eth0", Index: 2, MAC: mac}
+			ms[i].Set(start, Desired{VIPs: []VIP{{IP: ip4, Interface: l, Probe: ProbeAll}}, LocalMACs: []MAC{mac}})
 		}
 		announcing := func() (n int) {
 			for _, m := range ms {

@@ -165,7 +165,7 @@ func (m *Machine) mayRefresh(now time.Time) bool {
 
 // announce appends the next announcement of a target, and schedules the one after it.
 func (m *Machine) announce(now time.Time, t *target, out []Packet) []Packet {
-	if t.Silent {
+	if t.AnswerOnly {
 		m.advance(now, t)
 		return out
 	}
@@ -193,12 +193,12 @@ func (m *Machine) announce(now time.Time, t *target, out []Packet) []Packet {
 // the reply form the target is the sender, too: Linux recognises it by that.
 func (t *target) announcement(kind Kind) Packet {
 	p := Packet{
-		Kind: kind, Interface: t.Link.Index,
-		Src: t.Link.MAC, Dst: broadcastMAC(),
-		SenderMAC: t.Link.MAC, SenderIP: t.IP, TargetIP: t.IP,
+		Kind: kind, Interface: t.Interface.Index,
+		Src: t.Interface.MAC, Dst: broadcastMAC(),
+		SenderMAC: t.Interface.MAC, SenderIP: t.IP, TargetIP: t.IP,
 	}
 	if kind == ARPReply {
-		p.TargetMAC = t.Link.MAC
+		p.TargetMAC = t.Interface.MAC
 	}
 	return p
 }
@@ -207,9 +207,9 @@ func (t *target) announcement(kind Kind) Packet {
 func (t *target) advertisement() Packet {
 	all := netip.IPv6LinkLocalAllNodes()
 	return Packet{
-		Kind: Advertisement, Interface: t.Link.Index,
-		Src: t.Link.MAC, Dst: groupMAC(all),
-		SenderMAC: t.Link.MAC, SenderIP: t.IP, TargetIP: t.IP, DestIP: all,
+		Kind: Advertisement, Interface: t.Interface.Index,
+		Src: t.Interface.MAC, Dst: groupMAC(all),
+		SenderMAC: t.Interface.MAC, SenderIP: t.IP, TargetIP: t.IP, DestIP: all,
 		Override: true,
 	}
 }
@@ -217,11 +217,11 @@ func (t *target) advertisement() Packet {
 // question returns a request that asks whether another station has the address. Only this node gets the answer, and no
 // cache changes. For IPv4 it is the probe of RFC 5227. For IPv6 it is an ordinary solicitation from the link-local address
 // of our MAC: the answer to a probe would go to all nodes, and point their caches to the other station.
-func (t *target) question() Packet { return Ask(t.Link, netip.Addr{}, t.IP, MAC{}) }
+func (t *target) question() Packet { return NewRequest(t.Interface, netip.Addr{}, t.IP, MAC{}) }
 
-// Ask returns a request for an address. It goes to the station with the MAC address, or to all if that is zero. The station
+// NewRequest returns a request for an address. It goes to the station with the MAC address, or to all if that is zero. The station
 // learns that the address from belongs to the link; from need not be valid.
-func Ask(link Link, from, ip netip.Addr, mac MAC) Packet {
+func NewRequest(link Interface, from, ip netip.Addr, mac MAC) Packet {
 	p := Packet{Interface: link.Index, Src: link.MAC, SenderMAC: link.MAC, TargetIP: ip}
 	if ip.Is4() {
 		p.Kind, p.Dst, p.SenderIP = ARPRequest, cmp.Or(mac, broadcastMAC()), cmp.Or(from, netip.IPv4Unspecified())

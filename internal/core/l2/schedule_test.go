@@ -92,18 +92,18 @@ func TestBurstAgain(t *testing.T) {
 	moved.MAC, renewed.Index = secondMAC, 9
 	tests := []struct {
 		name   string
-		change func(m *Machine, now time.Time, set func(...Link))
+		change func(m *Machine, now time.Time, set func(...Interface))
 		want   []string // sent in the first 100 ms after the change
 	}{
-		{"nothing changed", func(_ *Machine, _ time.Time, set func(...Link)) { set(eth0) }, nil},
-		{"link down", func(_ *Machine, _ time.Time, set func(...Link)) { set() }, nil},
-		{"another link came", func(_ *Machine, _ time.Time, set func(...Link)) { set(eth0, eth1) },
+		{"nothing changed", func(_ *Machine, _ time.Time, set func(...Interface)) { set(eth0) }, nil},
+		{"link down", func(_ *Machine, _ time.Time, set func(...Interface)) { set() }, nil},
+		{"another link came", func(_ *Machine, _ time.Time, set func(...Interface)) { set(eth0, eth1) },
 			[]string{"10s request 192.0.2.1 at 02:00:00:00:00:02", "10s reply 192.0.2.1 at 02:00:00:00:00:02"}},
-		{"link up again", func(_ *Machine, _ time.Time, set func(...Link)) { set(); set(eth0) },
+		{"link up again", func(_ *Machine, _ time.Time, set func(...Interface)) { set(); set(eth0) },
 			[]string{"10s request 192.0.2.1 at 02:00:00:00:00:01", "10s reply 192.0.2.1 at 02:00:00:00:00:01"}},
-		{"new mac", func(_ *Machine, _ time.Time, set func(...Link)) { set(moved) },
+		{"new mac", func(_ *Machine, _ time.Time, set func(...Interface)) { set(moved) },
 			[]string{"10s request 192.0.2.1 at 02:00:00:00:00:02", "10s reply 192.0.2.1 at 02:00:00:00:00:02"}},
-		{"made anew", func(_ *Machine, _ time.Time, set func(...Link)) { set(renewed) },
+		{"made anew", func(_ *Machine, _ time.Time, set func(...Interface)) { set(renewed) },
 			[]string{"10s request 192.0.2.1 at 02:00:00:00:00:01", "10s reply 192.0.2.1 at 02:00:00:00:00:01"}},
 	}
 	for _, tt := range tests {
@@ -113,10 +113,10 @@ func TestBurstAgain(t *testing.T) {
 			cfg.Refresh = 0
 			m := New(cfg)
 			now := start
-			set := func(links ...Link) {
+			set := func(links ...Interface) {
 				w := wanted()
 				for _, l := range links {
-					w.Addresses = append(w.Addresses, on(ip4, l))
+					w.VIPs = append(w.VIPs, on(ip4, l))
 				}
 				m.Set(now, w)
 			}
@@ -191,7 +191,7 @@ func TestTickInParts(t *testing.T) {
 	w := manyAddresses(500)
 	m.Set(start, w)
 	var got []netip.Addr
-	for now := start; len(got) < len(w.Addresses); now = now.Add(50 * time.Millisecond) {
+	for now := start; len(got) < len(w.VIPs); now = now.Add(50 * time.Millisecond) {
 		part := m.Tick(now, nil)
 		if len(part) == 0 || len(part) > 2*batch {
 			t.Fatalf("%d packets in one part", len(part))
@@ -201,7 +201,7 @@ func TestTickInParts(t *testing.T) {
 		}
 	}
 	var want []netip.Addr
-	for _, a := range w.Addresses {
+	for _, a := range w.VIPs {
 		want = append(want, a.IP)
 	}
 	if diff := cmp.Diff(want, got[:len(want)], cmpAddr()); diff != "" {
@@ -242,7 +242,7 @@ func TestSilent(t *testing.T) {
 	set := func(m *Machine, now time.Time, silent bool) {
 		w := wanted()
 		for _, ip := range []netip.Addr{ip4, ip6} {
-			w.Addresses = append(w.Addresses, Address{IP: ip, Link: eth0, Silent: silent})
+			w.VIPs = append(w.VIPs, VIP{IP: ip, Interface: eth0, AnswerOnly: silent})
 		}
 		m.Set(now, w)
 	}
@@ -262,7 +262,7 @@ func TestSilent(t *testing.T) {
 	}
 	set(m, start, true)
 	for i := range due {
-		if m.Current(&due[i]) {
+		if m.ShouldSend(&due[i]) {
 			t.Errorf("still to be sent: %+v", due[i])
 		}
 	}
@@ -284,7 +284,7 @@ func TestSilent(t *testing.T) {
 			t.Errorf("%v after it is not silent any more there are %d announcements, want 3", at, n)
 		}
 		for i := range ps {
-			if !m.Current(&ps[i]) {
+			if !m.ShouldSend(&ps[i]) {
 				t.Errorf("not to be sent: %+v", ps[i])
 			}
 		}

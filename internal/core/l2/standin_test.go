@@ -12,8 +12,8 @@ func TestStandIn(t *testing.T) {
 	t.Parallel()
 	owner := MAC{2, 0, 0, 0, 0, 9}
 	m := New(DefaultConfig())
-	w := wanted(Address{IP: ip4, Link: eth0, StandIn: owner}, Address{IP: ip6, Link: eth0, StandIn: owner})
-	w.Peers = []MAC{owner, otherMAC}
+	w := wanted(VIP{IP: ip4, Interface: eth0, ProxyFor: owner}, VIP{IP: ip6, Interface: eth0, ProxyFor: owner})
+	w.PeerMACs = []MAC{owner, otherMAC}
 	m.Set(start, w)
 	if out := m.Tick(start.Add(time.Hour), nil); len(out)+len(m.State().Addresses) > 0 {
 		t.Errorf("it announces %v, and reports %v", out, m.State())
@@ -23,11 +23,11 @@ func TestStandIn(t *testing.T) {
 			t.Errorf("answer %+v, %v", out, ok)
 		}
 	}
-	if _, ok := m.Step(start, Ask(Link{Index: 2, MAC: otherMAC}, netip.Addr{}, ip4, MAC{})); ok {
+	if _, ok := m.Step(start, NewRequest(Interface{Index: 2, MAC: otherMAC}, netip.Addr{}, ip4, MAC{})); ok {
 		t.Error("it answers a probe")
 	}
 	for _, mac := range []MAC{owner, clientMAC, otherMAC} { // only another node relieves it
-		m.Step(start, Ask(Link{Index: 2, MAC: mac}, ip4, ip4, MAC{}))
+		m.Step(start, NewRequest(Interface{Index: 2, MAC: mac}, ip4, ip4, MAC{}))
 		if _, ok := m.Step(start, arpRequest(ip4)); ok != (mac != otherMAC) {
 			t.Errorf("after an announcement of %v, it answers: %v", mac, ok)
 		}
@@ -38,8 +38,8 @@ func TestStandIn(t *testing.T) {
 func TestProbeNodes(t *testing.T) {
 	t.Parallel()
 	for mac, want := range map[MAC]int{otherMAC: 2, clientMAC: 0} {
-		w := wanted(Address{IP: ip4, Link: eth0, Probe: ProbeNodes}, Address{IP: ip4, Link: eth1, Probe: ProbeNodes})
-		w.Peers = []MAC{clientMAC}
+		w := wanted(VIP{IP: ip4, Interface: eth0, Probe: ProbeNodes}, VIP{IP: ip4, Interface: eth1, Probe: ProbeNodes})
+		w.PeerMACs = []MAC{clientMAC}
 		m := New(DefaultConfig())
 		m.Set(start, w)
 		for d := time.Duration(0); d < 10*time.Second; d += 100 * time.Millisecond {

@@ -16,8 +16,8 @@ func Earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// Bucket is a token bucket. It is full at first.
-type Bucket struct {
+// TokenBucket is a token bucket. It is full at first.
+type TokenBucket struct {
 	// Rate is how many tokens it gains in a second, and Size how many it holds.
 	Rate, Size int
 
@@ -25,15 +25,15 @@ type Bucket struct {
 }
 
 // Has reports whether a token is left.
-func (b *Bucket) Has(now time.Time) bool { return b.full.Sub(now) < b.Time(b.Size) }
+func (b *TokenBucket) Has(now time.Time) bool { return b.full.Sub(now) < b.Time(b.Size) }
 
 // Holds reports whether so many tokens are left.
-func (b *Bucket) Holds(now time.Time, tokens int) bool {
+func (b *TokenBucket) Holds(now time.Time, tokens int) bool {
 	return b.full.Sub(now) <= b.Time(b.Size-tokens)
 }
 
 // Take takes tokens if one is left. It may take more than there are: then it is empty for longer.
-func (b *Bucket) Take(now time.Time, tokens int) bool {
+func (b *TokenBucket) Take(now time.Time, tokens int) bool {
 	if !b.Has(now) {
 		return false
 	}
@@ -42,33 +42,33 @@ func (b *Bucket) Take(now time.Time, tokens int) bool {
 }
 
 // Time returns how long the bucket needs to gain so many tokens.
-func (b *Bucket) Time(tokens int) time.Duration {
+func (b *TokenBucket) Time(tokens int) time.Duration {
 	return time.Duration(tokens) * time.Second / time.Duration(b.Rate)
 }
 
-// Agenda holds items until they are due. The zero Agenda is empty.
-type Agenda[T any] struct {
+// TimerHeap holds items until they are due. The zero Agenda is empty.
+type TimerHeap[T any] struct {
 	entries entries[T]
 	added   uint64
 }
 
 // Add adds an item. Of items that are due at the same time, the first one comes first.
-func (a *Agenda[T]) Add(due time.Duration, item T) {
+func (a *TimerHeap[T]) Add(due time.Duration, item T) {
 	a.added++
 	a.entries = append(a.entries, entry[T]{due, a.added, item})
 	heap.Fix(&a.entries, len(a.entries)-1)
 }
 
-// First returns the item that is due first. It reports false if there is none.
-func (a *Agenda[T]) First() (due time.Duration, item T, ok bool) {
+// Peek returns the item that is due first. It reports false if there is none.
+func (a *TimerHeap[T]) Peek() (due time.Duration, item T, ok bool) {
 	if len(a.entries) == 0 {
 		return 0, item, false
 	}
 	return a.entries[0].due, a.entries[0].item, true
 }
 
-// Drop removes the First item.
-func (a *Agenda[T]) Drop() { heap.Pop(&a.entries) }
+// Pop removes the First item.
+func (a *TimerHeap[T]) Pop() { heap.Pop(&a.entries) }
 
 type entry[T any] struct {
 	due    time.Duration

@@ -21,7 +21,7 @@ func TestEarlier(t *testing.T) {
 
 func TestBucket(t *testing.T) {
 	t.Parallel()
-	b, start := pace.Bucket{Rate: 10, Size: 5}, time.Unix(1, 0)
+	b, start := pace.TokenBucket{Rate: 10, Size: 5}, time.Unix(1, 0)
 	for _, step := range []struct {
 		at         time.Duration
 		each, want int
@@ -41,7 +41,7 @@ func TestBucket(t *testing.T) {
 
 func TestBucketHolds(t *testing.T) {
 	t.Parallel()
-	b, now := pace.Bucket{Rate: 10, Size: 5}, time.Unix(1, 0)
+	b, now := pace.TokenBucket{Rate: 10, Size: 5}, time.Unix(1, 0)
 	if b.Take(now, 2); !b.Holds(now, 3) || b.Holds(now, 4) || !b.Holds(now.Add(100*time.Millisecond), 4) {
 		t.Error("want three tokens now, and four a moment later")
 	}
@@ -49,14 +49,14 @@ func TestBucketHolds(t *testing.T) {
 
 func TestAgenda(t *testing.T) {
 	t.Parallel()
-	var a pace.Agenda[string]
+	var a pace.TimerHeap[string]
 	for i, item := range []string{"c", "a", "d", "b", "e"} {
 		a.Add([]time.Duration{2, 1, 2, 1, 2}[i], item)
 	}
 	got := ""
-	for _, item, ok := a.First(); ok; _, item, ok = a.First() {
+	for _, item, ok := a.Peek(); ok; _, item, ok = a.Peek() {
 		got += item
-		a.Drop()
+		a.Pop()
 	}
 	if got != "abcde" {
 		t.Errorf("order %q", got)

@@ -53,8 +53,8 @@ var ErrNone = errors.New("there is no MetalLB in this cluster: no Deployment or 
 // ErrSeveral says that several namespaces have workloads with MetalLB's labels.
 var ErrSeveral = errors.New("there are several Deployments or DaemonSets with the labels of MetalLB")
 
-// Ask runs kubectl with these arguments, and returns what it prints.
-type Ask func(args ...string) ([]byte, error)
+// Kubectl runs kubectl with these arguments, and returns what it prints.
+type Kubectl func(args ...string) ([]byte, error)
 
 // object is what is read of any object.
 type object struct {
@@ -94,7 +94,7 @@ type container struct {
 }
 
 // Find looks at a cluster.
-func Find(ask Ask) (Found, error) {
+func Find(ask Kubectl) (Found, error) {
 	var f Found
 	all, err := list(ask, "deployments,daemonsets", "-A")
 	if err != nil {
@@ -124,7 +124,7 @@ func Find(ask Ask) (Found, error) {
 
 // granted returns the namespaces to which a ClusterRoleBinding for the programs of MetalLB, frr-k8s or Herald gives rights. Anybody
 // may give the labels of MetalLB to a Deployment, but only an administrator can make such a binding.
-func granted(ask Ask) (map[string]bool, error) {
+func granted(ask Kubectl) (map[string]bool, error) {
 	bindings, err := list(ask, "clusterrolebindings")
 	out, ours := map[string]bool{}, regexp.MustCompile("(metallb|herald).*(controller|speaker|operator)|frr-k8s")
 	for _, o := range bindings {
@@ -141,7 +141,7 @@ func granted(ask Ask) (map[string]bool, error) {
 const frrConfigurations = "frrconfigurations.frrk8s.metallb.io"
 
 // usersOfFRR finds out whose FRRConfigurations there are.
-func (f *Found) usersOfFRR(ask Ask) error {
+func (f *Found) usersOfFRR(ask Kubectl) error {
 	// Older versions of frr-k8s read all namespaces, and without the definition all of these objects would be gone.
 	configurations, err := list(ask, frrConfigurations, "-A")
 	for _, o := range configurations {
@@ -154,9 +154,9 @@ func (f *Found) usersOfFRR(ask Ask) error {
 	return err
 }
 
-func list(ask Ask, args ...string) ([]object, error) { return get[object](ask, args...) }
+func list(ask Kubectl, args ...string) ([]object, error) { return get[object](ask, args...) }
 
-func get[T any](ask Ask, args ...string) ([]T, error) {
+func get[T any](ask Kubectl, args ...string) ([]T, error) {
 	out, err := ask(append(append([]string{"get"}, args...), "-o", "json", "--ignore-not-found")...)
 	if err != nil || len(out) == 0 {
 		return nil, err
@@ -250,7 +250,7 @@ func (f *Found) flags(containers []container) {
 }
 
 // definitions finds the definitions of metallb.io, and whose they are: only Herald's pools have quotas.
-func (f *Found) definitions(ask Ask) error {
+func (f *Found) definitions(ask Kubectl) error {
 	all, err := list(ask, "customresourcedefinitions")
 	if err != nil {
 		return err
@@ -271,7 +271,7 @@ func (f *Found) definitions(ask Ask) error {
 }
 
 // leftovers lists what MetalLB's installation consists of, except for the definitions.
-func (f *Found) leftovers(ask Ask) error {
+func (f *Found) leftovers(ask Kubectl) error {
 	// The workloads come last: without them, nobody would find the rest.
 	inside, err := list(ask, "services,configmaps,secrets,serviceaccounts,roles,rolebindings,networkpolicies,deployments,daemonsets", "-n", f.Namespace)
 	if err != nil {

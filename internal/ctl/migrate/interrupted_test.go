@@ -42,7 +42,7 @@ func TestInterrupted(t *testing.T) {
 	} {
 		steps := migrate.Steps(c.found, migrate.Options{HasSaved: true, Finish: true})
 		for back, want := range map[bool]string{false: c.forwards, true: c.back} {
-			if got, _, _ := strings.Cut(string(text(migrate.Left(steps, back))), "\n"); want != "" && !strings.HasPrefix(got, "# "+want) {
+			if got, _, _ := strings.Cut(string(text(migrate.Remaining(steps, back))), "\n"); want != "" && !strings.HasPrefix(got, "# "+want) {
 				t.Errorf("%s: the first step is %q, want %q", name, got, want)
 			}
 		}
@@ -72,7 +72,7 @@ func TestControllerStartedByHand(t *testing.T) {
 	t.Parallel()
 	found := migrate.Found{Controller: migrate.Workload{Name: "controller"}, OwnDefinitions: true}
 	steps := migrate.Steps(found, migrate.Options{HasSaved: true, Saved: "saved.yaml"})
-	if got := string(text(migrate.Left(steps, true))); !strings.Contains(got, "kubectl replace -f saved.yaml") {
+	if got := string(text(migrate.Remaining(steps, true))); !strings.Contains(got, "kubectl replace -f saved.yaml") {
 		t.Errorf("the definitions are not restored:\n%s", got)
 	}
 }

@@ -40,10 +40,10 @@ func TestSteps(t *testing.T) {
 				t.Fatal(err)
 			}
 			o := migrate.Options{Chart: "charts/herald", Saved: "saved.yaml", HelmArgs: []string{"-f", "my values.yaml"}}
-			forwards := migrate.Left(migrate.Steps(found, o), false)
-			back := migrate.Left(migrate.Steps(found, o), true)
+			forwards := migrate.Remaining(migrate.Steps(found, o), false)
+			back := migrate.Remaining(migrate.Steps(found, o), true)
 			o.Finish = true
-			finish := migrate.Left(migrate.Steps(found, o), false)[len(forwards):]
+			finish := migrate.Remaining(migrate.Steps(found, o), false)[len(forwards):]
 			got := []txtar.File{
 				file.Files[0], {Name: "found", Data: []byte(found.String() + "\n")},
 				{Name: "forwards", Data: text(forwards)}, {Name: "finish", Data: text(finish)}, {Name: "back", Data: text(back)},
@@ -70,7 +70,7 @@ func text(steps []migrate.Step) []byte {
 }
 
 // kubectl answers from a list of objects.
-func kubectl(t *testing.T, cluster []byte) migrate.Ask {
+func kubectl(t *testing.T, cluster []byte) migrate.Kubectl {
 	t.Helper()
 	var objects []map[string]any
 	if err := yaml.Unmarshal(cluster, &objects); err != nil {

@@ -18,9 +18,9 @@ import (
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/core/source"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -50,7 +50,7 @@ type Conversion struct {
 // converter makes a Conversion. It changes its copy of the cluster as the steps will, and then asks Herald's own planners.
 type converter struct {
 	Other
-	ask Ask
+	ask Kubectl
 	err error // after the first one, nothing more is read
 
 	options   snapshot.Options
@@ -70,7 +70,7 @@ type converter struct {
 }
 
 // From looks at a cluster, and says how Herald takes over. It changes nothing.
-func From(ask Ask, o Other) (Conversion, error) {
+func From(ask Kubectl, o Other) (Conversion, error) {
 	c := &converter{Other: o, ask: ask, lost: map[netip.Addr]string{}}
 	convert := map[string]func() error{"kube-vip": c.kubeVIP, "cilium": c.cilium, "servicelb": c.serviceLB}[o.Name]
 	if convert == nil {
@@ -94,7 +94,7 @@ func From(ask Ask, o Other) (Conversion, error) {
 		{Title: "Stop " + o.Name + " from giving out addresses. It goes on announcing them", Do: c.stop},
 		{Title: "Create pools and advertisements", Do: apply},
 	}
-	return Conversion{Report: c.report(), Steps: Left(steps, false), SwitchOff: strings.Join(c.off, "\n"), Installed: c.installed}, err
+	return Conversion{Report: c.report(), Steps: Remaining(steps, false), SwitchOff: strings.Join(c.off, "\n"), Installed: c.installed}, err
 }
 
 func read[T any](c *converter, args ...string) (out []T) {
@@ -169,7 +169,7 @@ func (c *converter) mark(s *corev1.Service, verb, key, value string) {
 
 // has returns the addresses that a Service could keep: the first one of each family. kube-vip writes no status while a Service
 // with the policy Local has no Pod, so there the request counts.
-func (c *converter) has(s *lb.Service) (out []netip.Addr) {
+func (c *converter) has(s *model.Service) (out []netip.Addr) {
 	all := s.Assigned
 	if len(all) == 0 && c.Name == "kube-vip" {
 		all = s.Request.Addresses
@@ -201,7 +201,7 @@ func (c *converter) share() {
 	}
 }
 
-func (c *converter) object(key lb.ServiceKey) *corev1.Service {
+func (c *converter) object(key model.ServiceKey) *corev1.Service {
 	return c.services[slices.IndexFunc(c.services, func(s *corev1.Service) bool { return s.Namespace == key.Namespace && s.Name == key.Name })]
 }
 
@@ -223,9 +223,9 @@ func (c *converter) finalizers() {
 // report says what the planners make of the cluster after the steps.
 func (c *converter) report() string {
 	s := c.snapshot()
-	plan, kept := source.Plan(s), 0
+	plan, kept := dynamic.Plan(s), 0
 	var lines []string
-	decisions := map[lb.ServiceKey]*ipam.Decision{}
+	decisions := map[model.ServiceKey]*ipam.Decision{}
 	for i := range plan.Services {
 		decisions[plan.Services[i].Key] = &plan.Services[i]
 	}

@@ -115,8 +115,8 @@ func Steps(f Found, o Options) []Step {
 	return steps
 }
 
-// Left returns the steps that are still to do, in this order. With back, these are the ones that undo what is done.
-func Left(steps []Step, back bool) []Step {
+// Remaining returns the steps that are still to do, in this order. With back, these are the ones that undo what is done.
+func Remaining(steps []Step, back bool) []Step {
 	var left []Step
 	for i := range steps {
 		s := steps[i]

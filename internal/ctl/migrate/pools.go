@@ -14,8 +14,8 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/source"
+	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -94,7 +94,7 @@ func (c *converter) existing() *netipx.IPSet {
 // keep makes a pool of the addresses that Services have, and that the other pools would take away from them.
 func (c *converter) keep() {
 	s, kept := c.snapshot(), &netipx.IPSetBuilder{}
-	namespaces := map[string]lb.Namespace{}
+	namespaces := map[string]model.Namespace{}
 	for _, ns := range s.Namespaces {
 		namespaces[ns.Name] = ns
 	}
@@ -102,7 +102,7 @@ func (c *converter) keep() {
 		svc := &s.Services[i]
 		for _, ip := range c.has(svc) {
 			buggy := ip.Is4() && (ip.As4()[3] == 0 || ip.As4()[3] == 255)
-			if !slices.ContainsFunc(s.Pools, func(p lb.Pool) bool {
+			if !slices.ContainsFunc(s.Pools, func(p model.Pool) bool {
 				return p.Contains(ip) && (!p.AvoidBuggyIPs || !buggy) && (p.Pin == nil || p.Pin.Allows(namespaces[svc.Key.Namespace], svc.Labels))
 			}) {
 				kept.Add(ip)
@@ -149,7 +149,7 @@ func sameName[T metav1.Object](a T) func(T) bool {
 }
 
 // snapshot returns the cluster with what is converted so far.
-func (c *converter) snapshot() lb.Snapshot {
+func (c *converter) snapshot() model.Snapshot {
 	o := c.cluster
 	o.Pools, o.L2Advertisements = slices.Clone(o.Pools), slices.Concat(o.L2Advertisements, c.newAds())
 	for _, p := range c.newPools() {
@@ -179,7 +179,7 @@ func (c *converter) apply() ([]string, error) {
 		commands, errs = append(commands, "kubectl apply -f - <<'EOF'\n"+string(text)+"EOF"), append(errs, err)
 	}
 	pools, holder, used := c.newPools(), c.holder(), &netipx.IPSetBuilder{}
-	for _, d := range source.Plan(c.snapshot()).Services {
+	for _, d := range dynamic.Plan(c.snapshot()).Services {
 		for _, ip := range d.Addresses {
 			if len(d.Pools) > 0 && !slices.Contains(d.Added, ip) {
 				used.Add(ip)

@@ -23,7 +23,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -55,12 +55,12 @@ func (s *Server) Path() string { return "/" + s.token + "/" }
 
 // Show shows a view. The trouble says why it may be old.
 func (s *Server) Show(v *ctl.View, trouble string) error {
-	picture, err := v.Picture()
+	picture, err := v.Overview()
 	if err != nil {
 		return err
 	}
 	data, err := json.Marshal(struct {
-		ctl.Picture
+		ctl.Overview
 		Trouble string `json:"trouble"`
 	}{picture, trouble})
 	if err != nil {
@@ -143,7 +143,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
 	var text bytes.Buffer
 	if view == nil {
 		text.WriteString("The cluster has not been read yet.")
-	} else if err := view.Explain(&text, lb.ServiceKey{Namespace: namespace, Name: name}); err != nil {
+	} else if err := view.Explain(&text, model.ServiceKey{Namespace: namespace, Name: name}); err != nil {
 		text.WriteString(err.Error())
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -43,7 +43,7 @@ func start(t *testing.T, name string) (*Server, string) {
 func show(t *testing.T, s *Server, name string) {
 	t.Helper()
 	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.96.0.1"}}
-	if err := s.Show(ctl.Look(&ctl.Cluster{Services: []*corev1.Service{svc}}), ""); err != nil {
+	if err := s.Show(ctl.NewView(&ctl.Cluster{Services: []*corev1.Service{svc}}), ""); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -109,7 +109,7 @@ func TestPictures(t *testing.T) {
 	lines.Buffer(nil, 1<<20)
 	next := func() string {
 		for lines.Scan() {
-			var p ctl.Picture
+			var p ctl.Overview
 			if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
 				if err := json.Unmarshal([]byte(data), &p); err != nil || len(p.Status.Problems) == 0 {
 					t.Fatalf("%s: %v", data, err)

@@ -62,7 +62,7 @@ func (d *Driver) Set(wanted []bfd.Session) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.wanted = wanted
-	d.wake.Poke()
+	d.wake.Notify()
 }
 
 // State returns the state of all sessions, in the order of their keys.
@@ -209,7 +209,7 @@ func (d *Driver) tick() {
 
 // flush carries out what the machine wants. The caller holds the mutex.
 func (d *Driver) flush() {
-	b := d.machine.Take()
+	b := d.machine.Ready()
 	for i := range b.Send {
 		d.send(&b.Send[i])
 	}

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 // wire is a BFD port in another namespace, without a BFD program.
@@ -23,7 +23,7 @@ type wire struct {
 	l *port
 }
 
-func newWire(tb testing.TB, ns *netnstest.NS, at netip.Addr, port int) *wire {
+func newWire(tb testing.TB, ns *netns.NS, at netip.Addr, port int) *wire {
 	tb.Helper()
 	w := &wire{t: tb}
 	ns.Do(tb, func() (err error) {
@@ -38,7 +38,7 @@ func newWire(tb testing.TB, ns *netnstest.NS, at netip.Addr, port int) *wire {
 func (w *wire) next() bfd.Arrival {
 	w.t.Helper()
 	var in bfd.Arrival
-	netnstest.Eventually(w.t, func() error {
+	netns.Eventually(w.t, func() error {
 		var err error
 		outer := w.l.raw.Control(func(fd uintptr) { in, err = receive(int(fd)) })
 		return errors.Join(outer, err)
@@ -191,14 +191,14 @@ func TestProblems(t *testing.T) {
 	other.close()
 	host.AddAddr(t, "prob0", netip.MustParsePrefix("203.0.113.2/24"))
 	host.AddAddr(t, "prob0", netip.MustParsePrefix("192.0.2.77/24"))
-	netnstest.Veth(t, host, "prob1", far, "eth1")
+	netns.Veth(t, host, "prob1", far, "eth1")
 	host.AddAddr(t, "prob1", netip.MustParsePrefix("fe80::8/64"))
 	host.AddAddr(t, "prob1", netip.MustParsePrefix("2001:db8::3/64"))
 	for _, key := range keys {
 		working(key)
 	}
 	d.Set(nil)
-	netnstest.Eventually(t, func() error {
+	netns.Eventually(t, func() error {
 		if s := d.State(); len(s) != 0 {
 			return fmt.Errorf("state %+v", s)
 		}
@@ -210,7 +210,7 @@ func TestProblems(t *testing.T) {
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestInterfaceRemade(t *testing.T) {
-	host := netnstest.Host(t)
+	host := netns.Host(t)
 	d := running(t)
 	key := bfd.Key{Peer: farL.Addr().WithZone("again0"), Device: "again0"}
 	d.Set([]bfd.Session{{Key: key, Settings: settings(50 * ms)}})

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 // frrConfig is a bfdd configuration with one peer.
@@ -30,7 +30,7 @@ bfd
 }
 
 func settings(interval time.Duration) bfd.Settings {
-	return bfd.Settings{BFDProfile: lb.BFDProfile{TransmitInterval: interval, ReceiveInterval: interval, DetectMultiplier: multiplier, MinimumTTL: 254}}
+	return bfd.Settings{BFDProfile: model.BFDProfile{TransmitInterval: interval, ReceiveInterval: interval, DetectMultiplier: multiplier, MinimumTTL: 254}}
 }
 
 //nolint:paralleltest // the ports belong to one driver at a time
@@ -115,11 +115,11 @@ func steady(t *testing.T, d *watched, key bfd.Key, interval time.Duration) {
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestFRRMultihop(t *testing.T) {
-	host, mid, far := netnstest.Host(t), netnstest.New(t), netnstest.New(t)
-	netnstest.Veth(t, host, "frrm", mid, "left")
-	netnstest.Veth(t, mid, "right", far, "eth0")
+	host, mid, far := netns.Host(t), netns.New(t), netns.New(t)
+	netns.Veth(t, host, "frrm", mid, "left")
+	netns.Veth(t, mid, "right", far, "eth0")
 	for _, a := range []struct {
-		ns     *netnstest.NS
+		ns     *netns.NS
 		name   string
 		prefix string
 	}{
@@ -203,7 +203,7 @@ func TestFRRIntervals(t *testing.T) {
 	r := newFRR(t, far, frrConfig("192.0.2.1", ""))
 	d.awaitState(t, key, bfd.Up)
 	for _, interval := range []time.Duration{200 * ms, 60 * ms, time.Second, 50 * ms} {
-		d.Set([]bfd.Session{{Key: key, Settings: bfd.Settings{BFDProfile: lb.BFDProfile{TransmitInterval: interval, ReceiveInterval: interval, DetectMultiplier: multiplier + 1}}}})
+		d.Set([]bfd.Session{{Key: key, Settings: bfd.Settings{BFDProfile: model.BFDProfile{TransmitInterval: interval, ReceiveInterval: interval, DetectMultiplier: multiplier + 1}}}})
 		d.await(t, key, interval.String(), func(s bfd.Status) bool {
 			return s.TransmitInterval == interval && s.DetectionTime == multiplier*interval
 		})

@@ -20,14 +20,14 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
-	"github.com/heraldlb/herald/internal/netnstest"
-	"github.com/heraldlb/herald/internal/routertest"
+	"github.com/heraldlb/herald/internal/testing/netns"
+	"github.com/heraldlb/herald/internal/testing/router"
 )
 
 // The tests run one after the other: the ports of BFD belong to one driver at a time.
 
 func TestMain(m *testing.M) {
-	if code, done := netnstest.Enter(); done {
+	if code, done := netns.Enter(); done {
 		os.Exit(code)
 	}
 	goleak.VerifyTestMain(m)
@@ -49,10 +49,10 @@ var (
 )
 
 // cable connects an interface of this host with eth0 of a new namespace. Both have all addresses above.
-func cable(tb testing.TB, name string) (host, far *netnstest.NS) {
+func cable(tb testing.TB, name string) (host, far *netns.NS) {
 	tb.Helper()
-	host, far = netnstest.Host(tb), netnstest.New(tb)
-	netnstest.Veth(tb, host, name, far, "eth0")
+	host, far = netns.Host(tb), netns.New(tb)
+	netns.Veth(tb, host, name, far, "eth0")
 	for _, p := range []netip.Prefix{host4, host6, hostL} {
 		host.AddAddr(tb, name, p)
 	}
@@ -108,7 +108,7 @@ func (d *watched) seen() []timedEvent {
 func (d *watched) awaitEvents(tb testing.TB, n int, kind bfd.Kind) []timedEvent {
 	tb.Helper()
 	var events []timedEvent
-	netnstest.Eventually(tb, func() error {
+	netns.Eventually(tb, func() error {
 		all := d.seen()
 		events = slices.DeleteFunc(slices.Clone(all), func(e timedEvent) bool { return e.Kind != kind })
 		if len(events) < n {
@@ -123,7 +123,7 @@ func (d *watched) awaitEvents(tb testing.TB, n int, kind bfd.Kind) []timedEvent 
 func (d *watched) await(tb testing.TB, key bfd.Key, want string, check func(bfd.Status) bool) bfd.Status {
 	tb.Helper()
 	var last bfd.Status
-	netnstest.Eventually(tb, func() error {
+	netns.Eventually(tb, func() error {
 		for _, s := range d.State() {
 			if s.Key == key {
 				last = s
@@ -144,13 +144,13 @@ func (d *watched) awaitState(tb testing.TB, key bfd.Key, want bfd.State) bfd.Sta
 
 // frr is a router that runs FRR's bfdd.
 type frr struct {
-	*routertest.FRR
+	*router.FRR
 	t testing.TB
 }
 
-func newFRR(tb testing.TB, ns *netnstest.NS, config string) *frr {
+func newFRR(tb testing.TB, ns *netns.NS, config string) *frr {
 	tb.Helper()
-	return &frr{routertest.StartBFDD(tb, ns, config), tb}
+	return &frr{router.StartBFDD(tb, ns, config), tb}
 }
 
 // frrPeer is what FRR says about a session.
@@ -182,7 +182,7 @@ func (r *frr) peer(addr netip.Addr) (frrPeer, error) {
 
 func (r *frr) awaitPeer(addr netip.Addr, want string, check func(frrPeer) bool) {
 	r.t.Helper()
-	netnstest.Eventually(r.t, func() error {
+	netns.Eventually(r.t, func() error {
 		p, err := r.peer(addr)
 		if err == nil && !check(p) {
 			err = fmt.Errorf("FRR's session is not %s: %+v", want, p)
@@ -193,13 +193,13 @@ func (r *frr) awaitPeer(addr netip.Addr, want string, check func(frrPeer) bool) 
 
 // bird is a router that runs BIRD.
 type bird struct {
-	*routertest.BIRD
+	*router.BIRD
 	t testing.TB
 }
 
-func newBird(tb testing.TB, ns *netnstest.NS, config string) *bird {
+func newBird(tb testing.TB, ns *netns.NS, config string) *bird {
 	tb.Helper()
-	return &bird{routertest.StartBIRD(tb, ns, "router id 192.0.2.2;\nprotocol device {}\n"+config), tb}
+	return &bird{router.StartBIRD(tb, ns, "router id 192.0.2.2;\nprotocol device {}\n"+config), tb}
 }
 
 func (b *bird) sessions() string { return b.Show("show", "bfd", "sessions") }
@@ -207,7 +207,7 @@ func (b *bird) sessions() string { return b.Show("show", "bfd", "sessions") }
 // awaitPeer waits for a line of "show bfd sessions" with the address and the state.
 func (b *bird) awaitPeer(addr netip.Addr, state string) {
 	b.t.Helper()
-	netnstest.Eventually(b.t, func() error {
+	netns.Eventually(b.t, func() error {
 		out := b.sessions()
 		for line := range strings.Lines(out) {
 			if f := strings.Fields(line); len(f) > 2 && f[0] == addr.WithZone("").String() && f[2] == state {

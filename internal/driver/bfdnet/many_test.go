@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 const envMany = "HERALD_TEST_BFD_MANY"
@@ -97,7 +97,7 @@ func (m manySpec) run(ctx context.Context, in io.Reader, out io.Writer) error {
 
 // await returns the result when all sessions are up and have received so many packets, or when it is too late.
 func (m manySpec) await(d *Driver, packets uint64) manyResult {
-	for end := time.Now().Add(netnstest.Patience); ; time.Sleep(50 * ms) {
+	for end := time.Now().Add(netns.Timeout); ; time.Sleep(50 * ms) {
 		if r := result(d, packets); r.Up == m.Sessions && r.Behind == 0 || time.Now().After(end) {
 			return r
 		}
@@ -130,7 +130,7 @@ type end struct {
 	out *bufio.Scanner
 }
 
-func newEnd(t *testing.T, ns *netnstest.NS, spec manySpec) *end {
+func newEnd(t *testing.T, ns *netns.NS, spec manySpec) *end {
 	t.Helper()
 	text, err := json.Marshal(spec)
 	if err != nil {
@@ -174,8 +174,8 @@ func TestMany(t *testing.T) {
 		}
 		return
 	}
-	left, right := netnstest.New(t), netnstest.New(t)
-	netnstest.Veth(t, left, "eth0", right, "eth0")
+	left, right := netns.New(t), netns.New(t)
+	netns.Veth(t, left, "eth0", right, "eth0")
 	spec := manySpec{Sessions: 300, Interval: 100 * ms, Packets: multiplier + 10}
 	if text := os.Getenv("HERALD_TEST_BFD_SPEC"); text != "" { // for measurements by hand
 		if err := json.Unmarshal([]byte(text), &spec); err != nil {
@@ -183,7 +183,7 @@ func TestMany(t *testing.T) {
 		}
 	}
 	var ends [2]*end
-	for i, ns := range []*netnstest.NS{left, right} {
+	for i, ns := range []*netns.NS{left, right} {
 		spec.Far = i == 1
 		for n := range spec.Sessions {
 			ns.AddAddr(t, "eth0", netip.PrefixFrom(spec.address(spec.Far, n), 16))

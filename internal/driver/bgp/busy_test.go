@@ -17,7 +17,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestKeepalivesDoNotWaitForPlans: plans of 10,000 Services are made without a
@@ -76,18 +76,18 @@ func TestKeepalivesDoNotWaitForPlans(t *testing.T) { //nolint:paralleltest // it
 }
 
 // manyServices is a cluster with that many Services, all announced by n1.
-func manyServices(n int) *lb.Snapshot {
-	s := &lb.Snapshot{
-		Nodes:             []lb.Node{{Name: "n1"}},
-		Pools:             []lb.Pool{{Name: "p", Ranges: []lb.Range{{From: netip.MustParseAddr("198.18.0.0"), To: netip.MustParseAddr("198.18.255.255")}}}},
-		BGPAdvertisements: []lb.BGPAdvertisement{{Name: "all", Scope: lb.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128, Communities: []uint32{1, 2}}},
-		Peers:             []lb.Peer{{Name: "tor", MyASN: 64512, PeerASN: 64600, Address: netip.MustParseAddr("127.0.0.1"), Port: 179}},
+func manyServices(n int) *model.Snapshot {
+	s := &model.Snapshot{
+		Nodes:             []model.Node{{Name: "n1"}},
+		Pools:             []model.Pool{{Name: "p", Ranges: []model.Range{{From: netip.MustParseAddr("198.18.0.0"), To: netip.MustParseAddr("198.18.255.255")}}}},
+		BGPAdvertisements: []model.BGPAdvertisement{{Name: "all", Scope: model.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128, Communities: []uint32{1, 2}}},
+		Peers:             []model.Peer{{Name: "tor", MyASN: 64512, PeerASN: 64600, Address: netip.MustParseAddr("127.0.0.1"), Port: 179}},
 	}
 	for i := range n {
-		s.Services = append(s.Services, lb.Service{
-			Key:      lb.ServiceKey{Namespace: "d", Name: "s" + netip.AddrFrom4([4]byte{0, 0, byte(i >> 8), byte(i)}).String()},
+		s.Services = append(s.Services, model.Service{
+			Key:      model.ServiceKey{Namespace: "d", Name: "s" + netip.AddrFrom4([4]byte{0, 0, byte(i >> 8), byte(i)}).String()},
 			Assigned: []netip.Addr{netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)})}, AssignedPools: []string{"p"},
-			Endpoints: []lb.NodeEndpoints{{Node: "n1", Count: 1}},
+			Endpoints: []model.NodeEndpoints{{Node: "n1", Count: 1}},
 		})
 	}
 	return s

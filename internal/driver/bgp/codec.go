@@ -16,7 +16,7 @@ import (
 	packet "github.com/osrg/gobgp/v3/pkg/packet/bgp"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // restartSeconds is how long a router keeps the routes of a speaker that restarts (RFC 4724).
@@ -45,9 +45,9 @@ func decode(t bgp.MessageType, body []byte) (msg bgp.Message, err error) {
 		return bgp.Notification{Code: body.ErrorCode, Subcode: body.ErrorSubcode, Data: body.Data}, nil
 	case *packet.BGPRouteRefresh:
 		if body.AFI == packet.AFI_IP6 {
-			return bgp.Refresh{Family: lb.IPv6}, nil
+			return bgp.Refresh{Family: model.IPv6}, nil
 		}
-		return bgp.Refresh{Family: lb.IPv4}, nil
+		return bgp.Refresh{Family: model.IPv4}, nil
 	}
 	return nil, errors.New("router sent a message of an unknown type")
 }
@@ -153,8 +153,8 @@ func twoBytes(as uint32) uint16 {
 	return uint16(as)
 }
 
-func routeFamily(f lb.Family) packet.RouteFamily {
-	if f == lb.IPv4 {
+func routeFamily(f model.Family) packet.RouteFamily {
+	if f == model.IPv4 {
 		return packet.RF_IPv4_UC
 	}
 	return packet.RF_IPv6_UC
@@ -195,9 +195,9 @@ func (e *encoder) updates(u bgp.Update) []*packet.BGPMessage {
 	var out []*packet.BGPMessage
 	for _, part := range chunks(u.Prefixes, room) {
 		switch {
-		case u.Family == lb.IPv4 && !u.NextHop.IsValid():
+		case u.Family == model.IPv4 && !u.NextHop.IsValid():
 			out = append(out, packet.NewBGPUpdateMessage(prefixes4(part), nil, nil))
-		case u.Family == lb.IPv4 && u.NextHop.Is4():
+		case u.Family == model.IPv4 && u.NextHop.Is4():
 			out = append(out, packet.NewBGPUpdateMessage(nil, attrs, prefixes4(part)))
 		case !u.NextHop.IsValid():
 			out = append(out, packet.NewBGPUpdateMessage(nil, []packet.PathAttributeInterface{packet.NewPathAttributeMpUnreachNLRI(prefixes(u.Family, part))}, nil))
@@ -219,7 +219,7 @@ func (e *encoder) attributes(a bgp.Update) []packet.PathAttributeInterface {
 		packet.NewPathAttributeOrigin(packet.BGP_ORIGIN_ATTR_TYPE_IGP),
 		packet.NewPathAttributeAsPath(e.path(length)),
 	}
-	if a.Family == lb.IPv4 && a.NextHop.Is4() {
+	if a.Family == model.IPv4 && a.NextHop.Is4() {
 		attrs = append(attrs, packet.NewPathAttributeNextHop(a.NextHop.String()))
 	}
 	if a.MED > 0 {
@@ -282,10 +282,10 @@ func prefixes4(list []netip.Prefix) []*packet.IPAddrPrefix {
 	return out
 }
 
-func prefixes(f lb.Family, list []netip.Prefix) []packet.AddrPrefixInterface {
+func prefixes(f model.Family, list []netip.Prefix) []packet.AddrPrefixInterface {
 	out := make([]packet.AddrPrefixInterface, len(list))
 	for i, p := range list {
-		if f == lb.IPv4 {
+		if f == model.IPv4 {
 			out[i] = packet.NewIPAddrPrefix(uint8(p.Bits()), p.Addr().String())
 		} else {
 			out[i] = packet.NewIPv6AddrPrefix(uint8(p.Bits()), p.Addr().String())

@@ -15,7 +15,7 @@ import (
 	packet "github.com/osrg/gobgp/v3/pkg/packet/bgp"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // cut splits bytes into messages.
@@ -78,8 +78,8 @@ func TestOldRouter(t *testing.T) {
 func TestUpdates(t *testing.T) {
 	t.Parallel()
 	v4, v6 := []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}, []netip.Prefix{netip.MustParsePrefix("2001:db8:ff::/64")}
-	attributes := bgp.Attributes{LocalPref: 200, Communities: []uint32{1, bgp.GracefulShutdown}, Large: []lb.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}}, Bandwidth: 125000}
-	standby := bgp.Update{Attributes: bgp.Attributes{Prepend: 2, MED: 50}, Family: lb.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4}
+	attributes := bgp.Attributes{LocalPref: 200, Communities: []uint32{1, bgp.GracefulShutdown}, Large: []model.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}}, Bandwidth: 125000}
+	standby := bgp.Update{Attributes: bgp.Attributes{Prepend: 2, MED: 50}, Family: model.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4}
 	tests := []struct {
 		name    string
 		encoder encoder
@@ -87,15 +87,15 @@ func TestUpdates(t *testing.T) {
 		want    string
 	}{
 		{
-			"external", encoder{localAS: 4200000001, fourByteAS: true}, bgp.Update{Attributes: attributes, Family: lb.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4},
+			"external", encoder{localAS: 4200000001, fourByteAS: true}, bgp.Update{Attributes: attributes, Family: model.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4},
 			"[198.51.100.1/32] {Origin: i} {AsPath: 4200000001} {Nexthop: 192.0.2.1} {Communities: 0:1, planned-shut} {Extcomms: [23456:125000]} {LargeCommunity: [ 1:2:3]}",
 		},
 		{
-			"internal", encoder{localAS: 64512, internal: true, fourByteAS: true}, bgp.Update{Attributes: attributes, Family: lb.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4},
+			"internal", encoder{localAS: 64512, internal: true, fourByteAS: true}, bgp.Update{Attributes: attributes, Family: model.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4},
 			"[198.51.100.1/32] {Origin: i} {AsPath: } {Nexthop: 192.0.2.1} {LocalPref: 200} {Communities: 0:1, planned-shut} {Extcomms: [64512:125000]} {LargeCommunity: [ 1:2:3]}",
 		},
 		{
-			"router with two-byte AS", encoder{localAS: 4200000001}, bgp.Update{Family: lb.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4},
+			"router with two-byte AS", encoder{localAS: 4200000001}, bgp.Update{Family: model.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4},
 			"[198.51.100.1/32] {Origin: i} {AsPath: 23456} {Nexthop: 192.0.2.1} 4200000001",
 		},
 		{
@@ -111,11 +111,11 @@ func TestUpdates(t *testing.T) {
 			"[198.51.100.1/32] {Origin: i} {AsPath: 23456 23456 23456} {Nexthop: 192.0.2.1} {Med: 50} 4200000001 4200000001 4200000001",
 		},
 		{
-			"IPv6", encoder{localAS: 64512, fourByteAS: true}, bgp.Update{Family: lb.IPv6, NextHop: netip.MustParseAddr("2001:db8::1"), Prefixes: v6},
+			"IPv6", encoder{localAS: 64512, fourByteAS: true}, bgp.Update{Family: model.IPv6, NextHop: netip.MustParseAddr("2001:db8::1"), Prefixes: v6},
 			"[] {MpReach(ipv6-unicast): {Nexthop: 2001:db8::1, NLRIs: [2001:db8:ff::/64]}} {Origin: i} {AsPath: 64512}",
 		},
 		{
-			"IPv4 over IPv6", encoder{localAS: 64512, fourByteAS: true}, bgp.Update{Family: lb.IPv4, NextHop: netip.MustParseAddr("2001:db8::1"), LinkLocal: netip.MustParseAddr("fe80::1"), Prefixes: v4},
+			"IPv4 over IPv6", encoder{localAS: 64512, fourByteAS: true}, bgp.Update{Family: model.IPv4, NextHop: netip.MustParseAddr("2001:db8::1"), LinkLocal: netip.MustParseAddr("fe80::1"), Prefixes: v4},
 			"[] {MpReach(ipv4-unicast): {Nexthop: 2001:db8::1, NLRIs: [198.51.100.1/32]}} {Origin: i} {AsPath: 64512}",
 		},
 	}
@@ -150,23 +150,23 @@ func TestUpdates(t *testing.T) {
 func TestManyPrefixes(t *testing.T) {
 	t.Parallel()
 	e := encoder{localAS: 64512, fourByteAS: true}
-	for _, f := range []lb.Family{lb.IPv4, lb.IPv6} {
+	for _, f := range []model.Family{model.IPv4, model.IPv6} {
 		var prefixes []netip.Prefix
 		want := map[string]bool{}
 		for i := range 5000 {
 			p := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}), 32)
-			if f == lb.IPv6 {
+			if f == model.IPv6 {
 				p = netip.PrefixFrom(netip.AddrFrom16([16]byte{0x20, 1, 14: byte(i >> 8), 15: byte(i)}), 128)
 			}
 			prefixes = append(prefixes, p)
 			want[p.String()] = true
 		}
 		next := netip.MustParseAddr("192.0.2.1")
-		if f == lb.IPv6 {
+		if f == model.IPv6 {
 			next = netip.MustParseAddr("2001:db8::1")
 		}
 		many := make([]uint32, 250)
-		large := make([]lb.LargeCommunity, 200)
+		large := make([]model.LargeCommunity, 200)
 		for _, m := range []bgp.Message{
 			bgp.Update{Family: f, NextHop: next, Prefixes: prefixes, Attributes: bgp.Attributes{Communities: many, Large: large, Prepend: 32, MED: 1}},
 			bgp.Update{Family: f, Prefixes: prefixes},

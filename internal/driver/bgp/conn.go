@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // conn is a TCP connection with a router.
@@ -59,8 +59,8 @@ func (c *conn) findAddresses() {
 // end returns this end of the connection, with its next hops.
 func (c *conn) end(want *bgp.Session) bgp.Local {
 	local := c.local
-	local.Interface4, local.Interface6 = bgp.NextHop(c.addresses, lb.IPv4, want.NextHop4), bgp.NextHop(c.addresses, lb.IPv6, want.NextHop6)
-	local.Floating = !want.Key.Source.IsValid() && bgp.Floats(c.addresses, local.Address)
+	local.Interface4, local.Interface6 = bgp.NextHop(c.addresses, model.IPv4, want.NextHop4), bgp.NextHop(c.addresses, model.IPv6, want.NextHop6)
+	local.Floating = !want.Key.Source.IsValid() && bgp.IsFloating(c.addresses, local.Address)
 	return local
 }
 

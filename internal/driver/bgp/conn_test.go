@@ -20,11 +20,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 func TestMain(m *testing.M) {
-	if code, done := netnstest.Enter(); done {
+	if code, done := netns.Enter(); done {
 		os.Exit(code)
 	}
 	goleak.VerifyTestMain(m)
@@ -33,9 +33,9 @@ func TestMain(m *testing.M) {
 // TestDialErrors says in words what is wrong.
 func TestDialErrors(t *testing.T) {
 	t.Parallel()
-	host := netnstest.Host(t)
-	far := netnstest.New(t)
-	netnstest.Veth(t, host, "err0", far, "eth0")
+	host := netns.Host(t)
+	far := netns.New(t)
+	netns.Veth(t, host, "err0", far, "eth0")
 	host.AddAddr(t, "err0", netip.MustParsePrefix("192.0.2.1/24"))
 	host.Do(t, func() error {
 		return netlink.RouteReplace(&netlink.Route{Dst: netlink.NewIPNet(net.ParseIP("198.18.0.1")), Type: unix.RTN_UNREACHABLE})
@@ -59,7 +59,7 @@ func TestDialErrors(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			limit := netnstest.Patience
+			limit := netns.Timeout
 			if strings.HasPrefix(tt.name, "silent") || strings.HasPrefix(tt.name, "nobody") {
 				limit = 700 * time.Millisecond // only the limit ends these
 			}
@@ -80,8 +80,8 @@ func TestDialErrors(t *testing.T) {
 // what Local says.
 func TestDial(t *testing.T) {
 	t.Parallel()
-	host, far := netnstest.Host(t), netnstest.New(t)
-	netnstest.Veth(t, host, "dial0", far, "eth0")
+	host, far := netns.Host(t), netns.New(t)
+	netns.Veth(t, host, "dial0", far, "eth0")
 	host.AddAddr(t, "dial0", netip.MustParsePrefix("10.77.0.1/24"))
 	host.AddAddr(t, "dial0", netip.MustParsePrefix("2001:db8:77::1/64"))
 	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.77.0.254/24"))
@@ -91,7 +91,7 @@ func TestDial(t *testing.T) {
 		return err
 	})
 	defer func() { _ = l.Close() }()
-	ctx, cancel := context.WithTimeout(t.Context(), netnstest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), netns.Timeout)
 	defer cancel()
 	c, err := dial(ctx, bgp.Endpoint{Address: netip.MustParseAddr("10.77.0.254"), Port: l.Addr().(*net.TCPAddr).AddrPort().Port()})
 	if err != nil {
@@ -109,7 +109,7 @@ func TestDial(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.write(ctx, message(bgp.TypeKeepalive), netnstest.Patience); err != nil {
+	if err := c.write(ctx, message(bgp.TypeKeepalive), netns.Timeout); err != nil {
 		t.Fatal(err)
 	}
 	if msg, err := newReader(other).next(); err != nil || msg != (bgp.Keepalive{}) {

@@ -14,14 +14,14 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 // TestAnotherProgramHasTheSession: a router accepts one session for each address, and another program on this node has it. The
 // speaker says so, tries again and again without backing off, and has the session when that program ends.
 func TestAnotherProgramHasTheSession(t *testing.T) {
 	t.Parallel()
-	netnstest.Host(t)
+	netns.Host(t)
 	for _, at := range []string{"127.0.0.1:0", "[::1]:0"} {
 		t.Run(at, func(t *testing.T) {
 			t.Parallel()
@@ -74,7 +74,7 @@ func TestAnotherProgramHasTheSession(t *testing.T) {
 // another local address.
 func TestAnotherAddressHasASession(t *testing.T) {
 	t.Parallel()
-	netnstest.Host(t)
+	netns.Host(t)
 	router, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func TestAnotherAddressHasASession(t *testing.T) {
 // TestAnotherUplinkHasASession: two uplinks may have the same link-local addresses at both ends, for example VLANs of one card.
 func TestAnotherUplinkHasASession(t *testing.T) {
 	t.Parallel()
-	host, far, d := netnstest.Host(t), netnstest.New(t), speak(t)
+	host, far, d := netns.Host(t), netns.New(t), speak(t)
 	var router net.Listener
 	far.Do(t, func() (err error) {
 		router, err = net.Listen("tcp6", "[::]:179")
@@ -119,9 +119,9 @@ func TestAnotherUplinkHasASession(t *testing.T) {
 			go func() { _ = shake(c, 90); _, _ = io.Copy(io.Discard, c) }()
 		}
 	}()
-	var all bgp.Wanted
+	var all bgp.Desired
 	for _, uplink := range []string{"uplink1", "uplink2"} {
-		netnstest.Veth(t, host, uplink, far, uplink)
+		netns.Veth(t, host, uplink, far, uplink)
 		host.AddAddr(t, uplink, netip.MustParsePrefix("fe80::2/64"))
 		far.AddAddr(t, uplink, netip.MustParsePrefix("fe80::1/64"))
 		s := sessionAt(uplink, netip.MustParseAddrPort("[fe80::1%"+uplink+"]:179"))

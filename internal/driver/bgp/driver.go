@@ -32,7 +32,7 @@ import (
 // Driver holds the wanted sessions.
 type Driver struct {
 	log     *slog.Logger
-	set     latest.Value[bgp.Wanted]
+	set     latest.Value[bgp.Desired]
 	changed latest.Signal
 
 	mu       sync.Mutex // guards sessions
@@ -44,16 +44,16 @@ type Driver struct {
 // New returns a Driver that does nothing until Run.
 func New(log *slog.Logger) *Driver {
 	return &Driver{
-		log: log, set: latest.New[bgp.Wanted](), changed: latest.NewSignal(),
+		log: log, set: latest.New[bgp.Desired](), changed: latest.NewSignal(),
 		sessions: map[string]*session{},
 	}
 }
 
 // Set gives the whole wanted state. It is idempotent and returns at once.
-func (d *Driver) Set(w bgp.Wanted) { d.set.Put(w) }
+func (d *Driver) Set(w bgp.Desired) { d.set.Put(w) }
 
-// Lost ends the session with a router that BFD has lost.
-func (d *Driver) Lost(peer string) {
+// BFDDown ends the session with a router that BFD has lost.
+func (d *Driver) BFDDown(peer string) {
 	d.mu.Lock()
 	s := d.sessions[peer]
 	d.mu.Unlock()
@@ -62,12 +62,12 @@ func (d *Driver) Lost(peer string) {
 	}
 }
 
-// Readdress tells that the addresses of this node have changed, so next hops may.
-func (d *Driver) Readdress() {
+// AddressesChanged tells that the addresses of this node have changed, so next hops may.
+func (d *Driver) AddressesChanged() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, s := range d.sessions {
-		s.readdressed.Poke()
+		s.readdressed.Notify()
 	}
 }
 
@@ -110,7 +110,7 @@ func (d *Driver) Run(ctx context.Context) error {
 }
 
 // apply starts, changes and ends sessions.
-func (d *Driver) apply(ctx context.Context, w bgp.Wanted) {
+func (d *Driver) apply(ctx context.Context, w bgp.Desired) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	wanted := make(map[string]bool, len(w.Sessions))
@@ -131,7 +131,7 @@ func (d *Driver) apply(ctx context.Context, w bgp.Wanted) {
 		if !wanted[name] {
 			s.stop(bgp.End{Send: bgp.Deconfigured()})
 			delete(d.sessions, name)
-			d.changed.Poke()
+			d.changed.Notify()
 		}
 	}
 }
@@ -140,7 +140,7 @@ func (d *Driver) apply(ctx context.Context, w bgp.Wanted) {
 // closed its connection: routers allow one connection per address.
 func (d *Driver) start(ctx context.Context, want *bgp.Session) *session {
 	before := d.sessions[want.Peer]
-	s := newSession(want, d.log, d.changed.Poke)
+	s := newSession(want, d.log, d.changed.Notify)
 	ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	d.sessions[want.Peer] = s
 	d.running.Go(func() {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestFRR announces, changes and withdraws routes of both families.
@@ -30,7 +30,7 @@ router bgp 64600
 	s := session(w.router4(1), route("198.51.100.1/32"), route("2001:db8:ff::1/128"))
 	s.Key.V6 = true
 	s.Routes[0].Communities = []uint32{64512<<16 | 7, bgp.GracefulShutdown}
-	s.Routes[0].Large = []lb.LargeCommunity{{Global: 64512, Local1: 1, Local2: 2}}
+	s.Routes[0].Large = []model.LargeCommunity{{Global: 64512, Local1: 1, Local2: 2}}
 	s.Routes[0].Bandwidth = 125000
 	d.Set(wanted(s))
 	awaitState(t, d, "tor", established)

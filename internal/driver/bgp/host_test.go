@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/netnstest"
-	"github.com/heraldlb/herald/internal/routertest"
+	"github.com/heraldlb/herald/internal/testing/netns"
+	"github.com/heraldlb/herald/internal/testing/router"
 )
 
 // TestSameHost: FRR and BIRD run on the node itself, on one address and two
@@ -22,8 +22,8 @@ import (
 // with a loopback address, as next hop.
 func TestSameHost(t *testing.T) {
 	t.Parallel()
-	host := netnstest.Host(t)
-	f := routertest.StartBGPD(t, host, 1791, frrGlobal+` neighbor 127.0.0.2 remote-as 64512
+	host := netns.Host(t)
+	f := router.StartBGPD(t, host, 1791, frrGlobal+` neighbor 127.0.0.2 remote-as 64512
  neighbor 127.0.0.2 ebgp-multihop 2
  neighbor 127.0.0.2 passive
  address-family ipv4 unicast
@@ -93,7 +93,7 @@ func TestExampleConfigs(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, file := range append(files, wrong) {
-		if err := routertest.CheckFRR(t, file); (err == nil) != (file != wrong) {
+		if err := router.CheckFRR(t, file); (err == nil) != (file != wrong) {
 			t.Errorf("%s: %v", file, err)
 		}
 	}

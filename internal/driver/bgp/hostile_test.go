@@ -22,7 +22,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 // message returns a BGP message of a type.
@@ -47,7 +47,7 @@ func keepalive() []byte { return message(4, nil) }
 // serve, one after the other.
 func listen(t *testing.T, serve func(c *net.TCPConn)) netip.AddrPort {
 	t.Helper()
-	netnstest.Host(t) // loopback is up
+	netns.Host(t) // loopback is up
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func shake(c net.Conn, hold uint16) error {
 
 // skip reads messages until it has seen these types, in this order.
 func skip(c net.Conn, types ...byte) error {
-	_ = c.SetReadDeadline(time.Now().Add(netnstest.Patience))
+	_ = c.SetReadDeadline(time.Now().Add(netns.Timeout))
 	header := make([]byte, 19)
 	for len(types) > 0 {
 		if _, err := io.ReadFull(c, header); err != nil {
@@ -280,7 +280,7 @@ func heap() uint64 {
 // manyRoutes are more than the buffers of two sockets hold: each is in a message of its own.
 func manyRoutes(t *testing.T) []bgp.Route {
 	t.Helper()
-	netnstest.Host(t).Sysctl(t, "net/ipv4/tcp_wmem", "4096 16384 65536") // it does the other tests no harm
+	netns.Host(t).Sysctl(t, "net/ipv4/tcp_wmem", "4096 16384 65536") // it does the other tests no harm
 	many := make([]uint32, 250)
 	for i := range many {
 		many[i] = uint32(i)
@@ -370,7 +370,7 @@ func TestSilentRouter(t *testing.T) {
 		d := notReading(t)
 		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.Sent[bgp.TypeUpdate] >= 600 }) // it is writing them
 		lost := time.Now()
-		d.Lost("bad")
+		d.BFDDown("bad")
 		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError == "BFD has lost the router" })
 		if took := time.Since(lost); took > 6*time.Second {
 			t.Errorf("the session ended after %v: it has waited for the write, which takes 10 s", took)

@@ -84,7 +84,7 @@ func (l *link) loop(ctx context.Context) bgp.End {
 			l.machine.SetLocal(l.conn.end(&want), want.NextHop4, want.NextHop6)
 		case <-l.s.readdressed:
 			l.conn.findAddresses()
-			l.s.wake.Poke()
+			l.s.wake.Notify()
 		case <-timer.C:
 		}
 	}
@@ -109,7 +109,7 @@ func (l *link) send(ctx context.Context) *bgp.End {
 		buf = b
 		l.s.count(&l.s.state.Sent, m, n)
 	}
-	if at := l.machine.SilentAt(); r.End == nil && !at.IsZero() { // the loop cannot look at the time while it writes
+	if at := l.machine.HoldDeadline(); r.End == nil && !at.IsZero() { // the loop cannot look at the time while it writes
 		var stop func()
 		ctx, stop = l.untilSilent(ctx, at)
 		defer stop()
@@ -133,7 +133,7 @@ func (l *link) send(ctx context.Context) *bgp.End {
 // tick passes the time to the machine.
 func (l *link) tick() {
 	if len(l.incoming) > 0 {
-		l.machine.Heard(time.Now()) // its messages wait, perhaps because sending took long
+		l.machine.ResetHoldTimer(time.Now()) // its messages wait, perhaps because sending took long
 	}
 	l.machine.Tick(time.Now())
 }
@@ -180,9 +180,9 @@ func lost(err error, state bgp.State, local netip.Addr) bgp.End {
 	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 	switch {
 	case closed && state == bgp.OpenSent:
-		return bgp.End{Text: fmt.Sprintf("router accepted the connection and closed it at once: does it have a neighbor with this node's address %s?", local), Vague: true}
+		return bgp.End{Text: fmt.Sprintf("router accepted the connection and closed it at once: does it have a neighbor with this node's address %s?", local), Uncertain: true}
 	case closed:
-		return bgp.End{Text: "router closed the connection without saying why", Vague: true}
+		return bgp.End{Text: "router closed the connection without saying why", Uncertain: true}
 	}
 	return bgp.End{Text: "connection lost: " + err.Error()}
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 // TestMultihop: the router of the session is behind another one, which only
@@ -22,8 +22,8 @@ func TestMultihop(t *testing.T) {
 			t.Parallel()
 			n := 62 + i
 			w := newWorld(t, n)
-			far := netnstest.New(t)
-			netnstest.Veth(t, w.router, "eth1", far, "eth0")
+			far := netns.New(t)
+			netns.Veth(t, w.router, "eth1", far, "eth0")
 			w.router.Sysctl(t, "net/ipv4/ip_forward", "1")
 			w.router.AddAddr(t, "eth1", netip.MustParsePrefix(fmt.Sprintf("10.1.%d.1/24", n)))
 			far.AddAddr(t, "eth0", netip.MustParsePrefix(fmt.Sprintf("10.1.%d.254/24", n)))
@@ -60,8 +60,8 @@ func TestRouteReflector(t *testing.T) {
 	t.Parallel()
 	const n = 66
 	w := newWorld(t, n)
-	far := netnstest.New(t)
-	netnstest.Veth(t, w.router, "eth1", far, "eth0")
+	far := netns.New(t)
+	netns.Veth(t, w.router, "eth1", far, "eth0")
 	w.router.Sysctl(t, "net/ipv4/ip_forward", "1")
 	w.router.AddAddr(t, "eth1", netip.MustParsePrefix("10.1.66.1/24"))
 	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.1.66.254/24"))

@@ -30,7 +30,7 @@ protocol bgp { local as 64600; neighbor 10.0.91.1 as 64512; passive; ipv4 { impo
 	for _, hop := range []string{"2001:db8:91::1", "2001:db8:91::2"} {
 		await(t, "the next hop is "+hop, func() bool { return strings.Contains(router.Show("show", "route", "all"), "next_hop: "+hop) })
 		w.node.DelAddr(t, w.nic, netip.MustParsePrefix(hop+"/64"))
-		d.Readdress()
+		d.AddressesChanged()
 	}
 	if now := stateOf(d, "tor"); now.State != bgp.Established || now.Since != since {
 		t.Errorf("the session was reset: %+v", now)

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 func message(kind bgp.MessageType, body ...byte) []byte {
@@ -30,7 +30,7 @@ func TestReader(t *testing.T) {
 	update := message(bgp.TypeUpdate, bytes.Repeat([]byte{7}, 4000)...)
 	refresh := message(bgp.TypeRouteRefresh, 0, 1, 0, 1)
 	r := newReader(bytes.NewReader(bytes.Join([][]byte{update, message(bgp.TypeKeepalive), update, refresh}, nil)))
-	want := []bgp.Message{bgp.Update{}, bgp.Keepalive{}, bgp.Update{}, bgp.Refresh{Family: lb.IPv4}}
+	want := []bgp.Message{bgp.Update{}, bgp.Keepalive{}, bgp.Update{}, bgp.Refresh{Family: model.IPv4}}
 	var got []bgp.Message
 	for {
 		msg, err := r.next()

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 const frrPlain = frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64512\n neighbor 10.0.%[1]d.1 passive\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n"
@@ -58,7 +58,7 @@ func TestRouterReboots(t *testing.T) {
 }
 
 // resets returns a function that counts the connections that a namespace has refused.
-func resets(t *testing.T, ns *netnstest.NS) func() int {
+func resets(t *testing.T, ns *netns.NS) func() int {
 	t.Helper()
 	return func() (n int) {
 		ns.Do(t, func() error {
@@ -75,7 +75,7 @@ func resets(t *testing.T, ns *netnstest.NS) func() int {
 }
 
 // dials returns a function that counts the sockets that it has seen waiting for an answer of a router.
-func dials(t *testing.T, ns *netnstest.NS, router netip.Addr) func() int {
+func dials(t *testing.T, ns *netns.NS, router netip.Addr) func() int {
 	t.Helper()
 	seen := map[uint32]bool{}
 	return func() int {

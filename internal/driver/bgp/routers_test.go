@@ -14,14 +14,14 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
-	"github.com/heraldlb/herald/internal/netnstest"
-	"github.com/heraldlb/herald/internal/routertest"
+	"github.com/heraldlb/herald/internal/testing/netns"
+	"github.com/heraldlb/herald/internal/testing/router"
 )
 
 // world is a node and a router with a cable between them: the node is in the
 // namespace of the test binary, the router in another.
 type world struct {
-	node, router *netnstest.NS
+	node, router *netns.NS
 	nic          string // the node's end; the router's is eth0
 }
 
@@ -29,8 +29,8 @@ type world struct {
 // they differ in the number n of their network.
 func newWorld(t *testing.T, n int) *world {
 	t.Helper()
-	w := &world{node: netnstest.Host(t), router: netnstest.New(t), nic: fmt.Sprintf("r%d", n)}
-	netnstest.Veth(t, w.node, w.nic, w.router, "eth0")
+	w := &world{node: netns.Host(t), router: netns.New(t), nic: fmt.Sprintf("r%d", n)}
+	netns.Veth(t, w.node, w.nic, w.router, "eth0")
 	// Routers of unnumbered sessions advertise prefixes; the node keeps to the
 	// addresses that the router knows.
 	w.node.Sysctl(t, "net/ipv6/conf/"+w.nic+"/autoconf", "0")
@@ -52,17 +52,17 @@ func (w *world) router6(n int) netip.Addr {
 
 func await(t *testing.T, what string, check func() bool) {
 	t.Helper()
-	routertest.Await(t, what, check)
+	router.Await(t, what, check)
 }
 
-func startFRR(t *testing.T, ns *netnstest.NS, config string) *routertest.FRR {
+func startFRR(t *testing.T, ns *netns.NS, config string) *router.FRR {
 	t.Helper()
-	return routertest.StartFRR(t, ns, config)
+	return router.StartFRR(t, ns, config)
 }
 
-func startBIRD(t *testing.T, ns *netnstest.NS, config string) *routertest.BIRD {
+func startBIRD(t *testing.T, ns *netns.NS, config string) *router.BIRD {
 	t.Helper()
-	return routertest.StartBIRD(t, ns, config)
+	return router.StartBIRD(t, ns, config)
 }
 
 // speak runs the drivers as the speaker does.
@@ -129,4 +129,4 @@ func route(prefix string) bgp.Route {
 	return bgp.Route{Prefix: netip.MustParsePrefix(prefix), Attributes: bgp.Attributes{LocalPref: 100}}
 }
 
-func wanted(sessions ...bgp.Session) bgp.Wanted { return bgp.Wanted{Sessions: sessions} }
+func wanted(sessions ...bgp.Session) bgp.Desired { return bgp.Desired{Sessions: sessions} }

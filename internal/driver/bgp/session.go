@@ -59,7 +59,7 @@ func (s *session) set(want bgp.Session) {
 	s.mu.Lock()
 	s.want = want
 	s.mu.Unlock()
-	s.wake.Poke()
+	s.wake.Notify()
 }
 
 // lose ends the connection, because BFD has lost the router.
@@ -127,9 +127,9 @@ func (s *session) failed(state bgp.State, end bgp.End) {
 		s.said = ""
 	}
 	switch {
-	case end.Lasting:
+	case end.Persistent:
 		s.said = text
-	case s.said != "" && end.Vague:
+	case s.said != "" && end.Uncertain:
 		text = s.said
 	case s.said != "" && text != "":
 		text = s.said + ". Since then: " + text
@@ -178,7 +178,7 @@ func (s *session) attempt(ctx context.Context, limit time.Duration) (bgp.Outcome
 	// other program, which would connect again, and so on.
 	if at := s.snapshot().Address; s.key.GracefulRestart && at.IsValid() && connected(localTo(ctx, s.key.Endpoint, at), netip.AddrPortFrom(at, s.key.Port)) {
 		s.failed(bgp.Active, bgp.End{Text: taken})
-		return bgp.Taken, time.Since(start)
+		return bgp.InUse, time.Since(start)
 	}
 	dialing, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -203,7 +203,7 @@ func (s *session) attempt(ctx context.Context, limit time.Duration) (bgp.Outcome
 		outcome = bgp.Refused
 		s.show(func(st *bgp.SessionState) { st.Closed++ })
 		if ctx.Err() == nil && connected(conn.local.Address, netip.AddrPortFrom(conn.local.Remote, s.key.Port)) {
-			outcome, end = bgp.Taken, bgp.End{Text: taken + ". Its answer: " + end.Text}
+			outcome, end = bgp.InUse, bgp.End{Text: taken + ". Its answer: " + end.Text}
 		}
 	}
 	s.failed(bgp.Active, end)

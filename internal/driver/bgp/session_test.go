@@ -48,13 +48,13 @@ func TestRouterOutranksGuess(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &session{log: slog.New(slog.DiscardHandler), poke: func() {}}
-		guess := bgp.End{Text: "no neighbor?", Vague: true}
+		guess := bgp.End{Text: "no neighbor?", Uncertain: true}
 		for _, step := range []struct {
 			up   bool
 			end  bgp.End
 			want string
 		}{
-			{true, bgp.End{Text: "too many prefixes", Lasting: true}, "too many prefixes"},
+			{true, bgp.End{Text: "too many prefixes", Persistent: true}, "too many prefixes"},
 			{false, guess, "too many prefixes"},
 			{false, bgp.End{Text: "no route"}, "too many prefixes. Since then: no route"},
 			{true, bgp.End{Text: "reset"}, "reset"},

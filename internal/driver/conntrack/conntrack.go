@@ -15,7 +15,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/wake"
+	"github.com/heraldlb/herald/internal/core/connreset"
 )
 
 // maxForgotten bounds the work and the memory of one sweep.
@@ -28,11 +28,11 @@ const (
 	seenReply, sourceNAT   = 1 << 1, 1 << 4
 )
 
-// Each calls a function with each connection, as the client sees it. If this node has translated the source of a connection, it calls
+// VisitConnections calls a function with each connection, as the client sees it. If this node has translated the source of a connection, it calls
 // it again as the other end sees it. It needs CAP_NET_ADMIN.
 //
 // The kernel remembers a connection for two minutes after its end. Each deletes those for which forget returns true.
-func Each(visit func(wake.Connection), forget func(wake.Connection) bool) error {
+func VisitConnections(visit func(connreset.Connection), forget func(connreset.Connection) bool) error {
 	return sweep(func(flow []byte) bool {
 		state, status := find(flow, nl.CTA_PROTOINFO, nl.CTA_PROTOINFO_TCP, nl.CTA_PROTOINFO_TCP_STATE), number(find(flow, nl.CTA_STATUS))
 		switch original := find(flow, nl.CTA_TUPLE_ORIG); {
@@ -48,9 +48,9 @@ func Each(visit func(wake.Connection), forget func(wake.Connection) bool) error 
 	})
 }
 
-// EndEgress deletes the flows other than TCP whose source this node translates to one of some addresses. Such a flow would keep
+// DeleteEgressFlows deletes the flows other than TCP whose source this node translates to one of some addresses. Such a flow would keep
 // the address for as long as it sends, also without the rule.
-func EndEgress(addresses []netip.Addr) error {
+func DeleteEgressFlows(addresses []netip.Addr) error {
 	return sweep(func(flow []byte) bool {
 		reply := find(flow, nl.CTA_TUPLE_REPLY)
 		return number(find(flow, nl.CTA_STATUS))&sourceNAT != 0 && number(find(reply, nl.CTA_TUPLE_PROTO, nl.CTA_PROTO_NUM)) != unix.IPPROTO_TCP &&
@@ -82,7 +82,7 @@ func request(kind, flags int, body []byte) *nl.NetlinkRequest {
 	return r
 }
 
-func tuple(b []byte) wake.Connection {
+func tuple(b []byte) connreset.Connection {
 	end := func(v4, v6, port uint16) netip.AddrPort {
 		ip, ok := netip.AddrFromSlice(find(b, nl.CTA_TUPLE_IP, v4))
 		if !ok {
@@ -90,7 +90,7 @@ func tuple(b []byte) wake.Connection {
 		}
 		return netip.AddrPortFrom(ip, uint16(number(find(b, nl.CTA_TUPLE_PROTO, port))))
 	}
-	return wake.Connection{
+	return connreset.Connection{
 		Client: end(nl.CTA_IP_V4_SRC, nl.CTA_IP_V6_SRC, nl.CTA_PROTO_SRC_PORT), Server: end(nl.CTA_IP_V4_DST, nl.CTA_IP_V6_DST, nl.CTA_PROTO_DST_PORT),
 	}
 }

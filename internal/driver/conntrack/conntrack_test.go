@@ -12,15 +12,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heraldlb/herald/internal/core/wake"
+	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/driver/conntrack"
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 func TestEach(t *testing.T) {
 	t.Parallel()
 	for _, host := range []string{"127.0.0.1", "::1"} {
-		ns := netnstest.New(t)
+		ns := netns.New(t)
 		ns.NFT(t, "table inet nat { chain out { type nat hook output priority -100; tcp dport 80 redirect to :8080; }; }")
 		var client, server net.Conn
 		ns.Do(t, func() error {
@@ -33,10 +33,10 @@ func TestEach(t *testing.T) {
 			}
 			return errors.Join(err, l.Close())
 		})
-		has := func(forget bool, open, ended []wake.Connection) error {
-			var got [2][]wake.Connection
+		has := func(forget bool, open, ended []connreset.Connection) error {
+			var got [2][]connreset.Connection
 			ns.Do(t, func() error {
-				return conntrack.Each(func(c wake.Connection) { got[0] = append(got[0], c) }, func(c wake.Connection) bool {
+				return conntrack.VisitConnections(func(c connreset.Connection) { got[0] = append(got[0], c) }, func(c connreset.Connection) bool {
 					got[1] = append(got[1], c)
 					return forget
 				})
@@ -46,11 +46,11 @@ func TestEach(t *testing.T) {
 			}
 			return nil
 		}
-		one := []wake.Connection{{Client: netip.MustParseAddrPort(client.LocalAddr().String()), Server: netip.AddrPortFrom(netip.MustParseAddr(host), 80)}}
+		one := []connreset.Connection{{Client: netip.MustParseAddrPort(client.LocalAddr().String()), Server: netip.AddrPortFrom(netip.MustParseAddr(host), 80)}}
 		if err := errors.Join(has(true, one, nil), client.Close(), server.Close()); err != nil {
 			t.Error(err)
 		}
-		netnstest.Eventually(t, func() error { return has(false, nil, one) })
+		netns.Eventually(t, func() error { return has(false, nil, one) })
 		if err := errors.Join(has(true, nil, one), has(false, nil, nil)); err != nil {
 			t.Error(err)
 		}
@@ -59,7 +59,7 @@ func TestEach(t *testing.T) {
 
 func TestEndEgress(t *testing.T) {
 	t.Parallel()
-	ns := netnstest.New(t)
+	ns := netns.New(t)
 	ns.NFT(t, "table ip nat { chain out { type nat hook postrouting priority 100; udp dport 5060 counter snat to 127.0.0.9; }; }")
 	ns.Do(t, func() error {
 		server, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", "127.0.0.1:5060")
@@ -68,7 +68,7 @@ func TestEndEgress(t *testing.T) {
 		}
 		defer func() { _ = server.Close() }()
 		for _, ended := range []string{"127.0.0.8", "127.0.0.9", "127.0.0.8"} {
-			err = errors.Join(err, conntrack.EndEgress([]netip.Addr{netip.MustParseAddr(ended)}))
+			err = errors.Join(err, conntrack.DeleteEgressFlows([]netip.Addr{netip.MustParseAddr(ended)}))
 			for range 2 {
 				_, failed := server.WriteTo([]byte{0}, server.LocalAddr())
 				err = errors.Join(err, failed)

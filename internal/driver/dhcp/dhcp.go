@@ -23,7 +23,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // A message is sent twice, with patience and then with twice as much. dnsmasq pings a new address for 3 s.
@@ -31,11 +31,11 @@ const patience = 2 * time.Second
 
 // Request asks for a lease.
 type Request struct {
-	Link, Hostname string
+	Interface, Hostname string
 	// Lease is what the client has. Its Address is not valid if it has nothing.
-	Lease lb.Lease
-	// Refuse says why an address cannot be used; empty: it can.
-	Refuse func(netip.Addr) string
+	Lease model.Lease
+	// RefusalReason says why an address cannot be used; empty: it can.
+	RefusalReason func(netip.Addr) string
 }
 
 // client talks for one lease.
@@ -48,7 +48,7 @@ type client struct {
 
 // Obtain renews a lease, or gets a new one. That takes 18 s at most. Only the server that has given an address can replace it.
 // An error says what to do.
-func Obtain(ctx context.Context, r Request) (lb.Lease, error) {
+func Obtain(ctx context.Context, r Request) (model.Lease, error) {
 	c, conn, err := open(r)
 	if err == nil {
 		c.Client, err = nclient4.NewWithConn(conn, c.mac, nclient4.WithTimeout(patience), nclient4.WithRetry(2))
@@ -70,7 +70,7 @@ func Obtain(ctx context.Context, r Request) (lb.Lease, error) {
 }
 
 // request takes a refusal only from the given server: other servers refuse all addresses that are not theirs.
-func (c *client) request(ctx context.Context, a, server netip.Addr, more ...dhcpv4.Modifier) (lb.Lease, error) {
+func (c *client) request(ctx context.Context, a, server netip.Addr, more ...dhcpv4.Modifier) (model.Lease, error) {
 	l, asked := c.Lease, time.Now().Truncate(time.Second) // as the API keeps it
 	ack, err := c.ask(ctx, dhcpv4.MessageTypeRequest, a, func(m *dhcpv4.DHCPv4) bool {
 		refusal := m.MessageType() == dhcpv4.MessageTypeNak && address(m.ServerIdentifier()) == server
@@ -94,7 +94,7 @@ func (c *client) accepts(kind dhcpv4.MessageType) nclient4.Matcher {
 		if m.MessageType() != kind || !a.IsGlobalUnicast() || !server.IsValid() || c.Lease.Address.IsValid() && a != c.Lease.Address && server != c.Lease.Server {
 			return false
 		}
-		why := c.Refuse(a)
+		why := c.RefusalReason(a)
 		if why != "" {
 			c.refused = fmt.Errorf("the DHCP server %s offers %s, but %s", server, a, why)
 		}
@@ -114,7 +114,7 @@ func (c *client) ask(ctx context.Context, kind dhcpv4.MessageType, a netip.Addr,
 	case err != nil && c.refused != nil:
 		return nil, c.refused
 	case errors.Is(err, nclient4.ErrNoResponse):
-		return nil, fmt.Errorf("no DHCP server answers on %s: see that one runs and has a free address, and that the switch lets the request pass", c.Link)
+		return nil, fmt.Errorf("no DHCP server answers on %s: see that one runs and has a free address, and that the switch lets the request pass", c.Interface)
 	}
 	return m, err
 }
@@ -126,8 +126,8 @@ func (c *client) message(kind dhcpv4.MessageType, more ...dhcpv4.Modifier) (*dhc
 }
 
 // Release gives a lease back. The server does not answer that.
-func Release(link string, l lb.Lease) error {
-	c, conn, err := open(Request{Link: link, Lease: l})
+func Release(link string, l model.Lease) error {
+	c, conn, err := open(Request{Interface: link, Lease: l})
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func Release(link string, l lb.Lease) error {
 // open uses a packet socket: the node's own DHCP client has the UDP port.
 func open(r Request) (*client, net.PacketConn, error) {
 	mac, bad := net.ParseMAC(r.Lease.MAC)
-	ifi, missing := net.InterfaceByName(r.Link)
+	ifi, missing := net.InterfaceByName(r.Interface)
 	filter, wrong := bpf.Assemble([]bpf.Instruction{ // UDP to the port of clients
 		bpf.LoadAbsolute{Off: 9, Size: 1}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.IPPROTO_UDP, SkipTrue: 4},
 		bpf.LoadMemShift{}, bpf.LoadIndirect{Off: 2, Size: 2}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: nclient4.ClientPort, SkipTrue: 1},
@@ -153,7 +153,7 @@ func open(r Request) (*client, net.PacketConn, error) {
 		raw, err = packet.Listen(ifi, packet.Datagram, unix.ETH_P_IP, &packet.Config{Filter: filter})
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("open a socket for DHCP on %s: %w", r.Link, err)
+		return nil, nil, fmt.Errorf("open a socket for DHCP on %s: %w", r.Interface, err)
 	}
 	return &client{Request: r, mac: mac}, nclient4.NewBroadcastUDPConn(raw, &net.UDPAddr{Port: nclient4.ClientPort}), nil
 }

@@ -18,27 +18,27 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/dhcpv4/nclient4"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/dhcp"
-	"github.com/heraldlb/herald/internal/netnstest"
-	"github.com/heraldlb/herald/internal/routertest"
+	"github.com/heraldlb/herald/internal/testing/netns"
+	"github.com/heraldlb/herald/internal/testing/router"
 )
 
 // lan has a node, and a server that gives out 192.168.2.50 and .51 for an hour, and lists its leases in a file.
 type lan struct {
-	node   *netnstest.NS
+	node   *netns.NS
 	leases string
 }
 
 func newLAN(t *testing.T, program string) lan {
 	t.Helper()
-	dir, server := t.TempDir(), netnstest.New(t)
-	l := lan{netnstest.New(t), filepath.Join(dir, "leases")}
-	netnstest.Veth(t, l.node, "eth0", server, "eth0")
+	dir, server := t.TempDir(), netns.New(t)
+	l := lan{netns.New(t), filepath.Join(dir, "leases")}
+	netns.Veth(t, l.node, "eth0", server, "eth0")
 	server.AddAddr(t, "eth0", netip.MustParsePrefix("192.168.2.1/24"))
-	switch path := routertest.Program(t, program); program {
+	switch path := router.Program(t, program); program {
 	case "dnsmasq":
-		routertest.Start(t, server, path, "--no-daemon", "--conf-file=/dev/null", "--port=0", "--no-ping", "--dhcp-range=192.168.2.50,192.168.2.51,1h", "--dhcp-leasefile="+l.leases)
+		router.Start(t, server, path, "--no-daemon", "--conf-file=/dev/null", "--port=0", "--no-ping", "--dhcp-range=192.168.2.50,192.168.2.51,1h", "--dhcp-leasefile="+l.leases)
 	case "kea-dhcp4":
 		config := `{"Dhcp4": {"interfaces-config": {"interfaces": ["eth0"], "service-sockets-max-retries": 1000, "service-sockets-retry-wait-time": 20},
 			"lease-database": {"type": "memfile", "lfc-interval": 0, "name": %q}, "valid-lifetime": 3600,
@@ -46,7 +46,7 @@ func newLAN(t *testing.T, program string) lan {
 		if err := os.WriteFile(dir+"/kea.json", fmt.Appendf(nil, config, l.leases), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		routertest.Start(t, server, "env", "KEA_PIDFILE_DIR="+dir, "KEA_LOCKFILE_DIR=none", "KEA_DHCP_DATA_DIR="+dir, path, "-c", dir+"/kea.json")
+		router.Start(t, server, "env", "KEA_PIDFILE_DIR="+dir, "KEA_LOCKFILE_DIR=none", "KEA_DHCP_DATA_DIR="+dir, path, "-c", dir+"/kea.json")
 	}
 	l.lists(t, "")
 	return l
@@ -54,7 +54,7 @@ func newLAN(t *testing.T, program string) lan {
 
 func (l lan) lists(t *testing.T, pattern string) {
 	t.Helper()
-	netnstest.Eventually(t, func() error {
+	netns.Eventually(t, func() error {
 		text, err := os.ReadFile(l.leases)
 		if !regexp.MustCompile(pattern).Match(text) {
 			return errors.Join(err, fmt.Errorf("the leases do not match %s:\n%s", pattern, text))
@@ -63,10 +63,10 @@ func (l lan) lists(t *testing.T, pattern string) {
 	})
 }
 
-func (l lan) obtain(t *testing.T, had lb.Lease, refusal string) (got lb.Lease, err error) {
+func (l lan) obtain(t *testing.T, had model.Lease, refusal string) (got model.Lease, err error) {
 	t.Helper()
 	l.node.Do(t, func() error {
-		got, err = dhcp.Obtain(t.Context(), dhcp.Request{Link: "eth0", Hostname: "web-shop", Lease: had, Refuse: func(netip.Addr) string { return refusal }})
+		got, err = dhcp.Obtain(t.Context(), dhcp.Request{Interface: "eth0", Hostname: "web-shop", Lease: had, RefusalReason: func(netip.Addr) string { return refusal }})
 		return nil
 	})
 	return got, err
@@ -78,9 +78,9 @@ func TestServers(t *testing.T) {
 		t.Run(program, func(t *testing.T) {
 			t.Parallel()
 			l := newLAN(t, program)
-			a, first := l.obtain(t, lb.Lease{MAC: "02:00:00:00:00:0a"}, "")
+			a, first := l.obtain(t, model.Lease{MAC: "02:00:00:00:00:0a"}, "")
 			l.lists(t, "02:00:00:00:00:0a.*web-shop")
-			b, second := l.obtain(t, lb.Lease{MAC: "02:00:00:00:00:0b"}, "")
+			b, second := l.obtain(t, model.Lease{MAC: "02:00:00:00:00:0b"}, "")
 			if err := errors.Join(first, second); err != nil || a.Address == b.Address || a.Until.Sub(a.Since).Hours() != 1 || a.Server.String() != "192.168.2.1" {
 				t.Fatalf("got %+v and %+v: %v", a, b, err)
 			}
@@ -91,7 +91,7 @@ func TestServers(t *testing.T) {
 			}
 
 			l.node.Do(t, func() error { return dhcp.Release("eth0", a) })
-			if c, err := l.obtain(t, lb.Lease{MAC: "02:00:00:00:00:0c"}, ""); err != nil || c.Address != a.Address {
+			if c, err := l.obtain(t, model.Lease{MAC: "02:00:00:00:00:0c"}, ""); err != nil || c.Address != a.Address {
 				t.Errorf("after the release, the next client gets %+v: %v", c, err)
 			}
 
@@ -109,11 +109,11 @@ func TestNoLease(t *testing.T) {
 	for program, want := range map[string]string{"dnsmasq": "the DHCP server 192.168.2.1 offers 192.168.2.5", "none": "no DHCP server answers on eth0"} {
 		t.Run(program, func(t *testing.T) {
 			t.Parallel()
-			l := lan{node: netnstest.New(t)}
-			if netnstest.Veth(t, l.node, "eth0", l.node, "peer"); program != "none" {
+			l := lan{node: netns.New(t)}
+			if netns.Veth(t, l.node, "eth0", l.node, "peer"); program != "none" {
 				l = newLAN(t, program)
 			}
-			if got, err := l.obtain(t, lb.Lease{MAC: "02:00:00:00:00:0a"}, "a node has it"); !strings.Contains(fmt.Sprint(err), want) || got.Address.IsValid() {
+			if got, err := l.obtain(t, model.Lease{MAC: "02:00:00:00:00:0a"}, "a node has it"); !strings.Contains(fmt.Sprint(err), want) || got.Address.IsValid() {
 				t.Errorf("got %+v and the error %v, want %q", got, err, want)
 			}
 		})
@@ -124,8 +124,8 @@ func TestNoLease(t *testing.T) {
 // Of two real servers, either may answer first.
 func refusing(t *testing.T, name string, willing bool) lan {
 	t.Helper()
-	l, server := lan{node: netnstest.New(t)}, netnstest.New(t)
-	netnstest.Veth(t, l.node, "eth0", server, "eth0")
+	l, server := lan{node: netns.New(t)}, netns.New(t)
+	netns.Veth(t, l.node, "eth0", server, "eth0")
 	var conn net.PacketConn
 	server.Do(t, func() (err error) {
 		conn, err = nclient4.NewRawUDPConn("eth0", nclient4.ServerPort)
@@ -159,7 +159,7 @@ func refusing(t *testing.T, name string, willing bool) lan {
 
 func TestRefusals(t *testing.T) {
 	t.Parallel()
-	had, err := refusing(t, "192.168.2.2", true).obtain(t, lb.Lease{MAC: "02:00:00:00:00:0a"}, "")
+	had, err := refusing(t, "192.168.2.2", true).obtain(t, model.Lease{MAC: "02:00:00:00:00:0a"}, "")
 	if err != nil {
 		t.Fatalf("another server refuses: %v", err)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/latest"
 )
 
@@ -34,8 +34,8 @@ type Driver struct {
 
 	// mu guards the rest. memberlist calls the driver with its own locks held, so it must not be called with this one held.
 	mu      sync.Mutex
-	peers   map[lb.NodeName]netip.AddrPort
-	members map[lb.NodeName]netip.AddrPort
+	peers   map[model.NodeName]netip.AddrPort
+	members map[model.NodeName]netip.AddrPort
 }
 
 // New opens the sockets, which Run closes. It refuses to do without a secret.
@@ -47,7 +47,7 @@ func New(cfg Config) (*Driver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start gossip on %s: %w", cfg.Bind, err)
 	}
-	return &Driver{cfg: cfg, transport: t, events: make(chan Event, backlog), renewed: latest.NewSignal(), members: map[lb.NodeName]netip.AddrPort{}}, nil
+	return &Driver{cfg: cfg, transport: t, events: make(chan Event, backlog), renewed: latest.NewSignal(), members: map[model.NodeName]netip.AddrPort{}}, nil
 }
 
 // Addr returns where the driver listens.
@@ -80,18 +80,18 @@ func (d *Driver) Run(ctx context.Context) error {
 }
 
 // SetPeers gives the other speakers and their addresses. The caller must not change the map afterwards.
-func (d *Driver) SetPeers(peers map[lb.NodeName]netip.AddrPort) {
+func (d *Driver) SetPeers(peers map[model.NodeName]netip.AddrPort) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.peers == nil || !maps.Equal(d.peers, peers) {
 		d.peers = peers
-		d.renewed.Poke()
+		d.renewed.Notify()
 	}
 }
 
 // Send sends a message to the speaker of a node at once, or not at all. The address of its Pod counts before that in memberlist,
 // which refuses a new address until it has found the old one dead.
-func (d *Driver) Send(to lb.NodeName, message []byte) {
+func (d *Driver) Send(to model.NodeName, message []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	addr := d.peers[to]
@@ -136,11 +136,11 @@ func (d *Driver) join(ctx context.Context, list *memberlist.Memberlist) {
 
 // strangers returns the peers that are no members at their addresses. If they are few among many, it mostly returns none: all
 // speakers have the same strangers, and a few tries are enough for each.
-func (d *Driver) strangers() map[lb.NodeName]netip.AddrPort {
+func (d *Driver) strangers() map[model.NodeName]netip.AddrPort {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	out := maps.Clone(d.peers)
-	maps.DeleteFunc(out, func(name lb.NodeName, addr netip.AddrPort) bool { return !addr.IsValid() || d.members[name] == addr })
+	maps.DeleteFunc(out, func(name model.NodeName, addr netip.AddrPort) bool { return !addr.IsValid() || d.members[name] == addr })
 	if rand.N(1+len(d.peers)) > joinSeekers*len(out) {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (d delegate) NotifyLeave(m *memberlist.Node) { d.note(m, false) }
 func (delegate) NotifyUpdate(*memberlist.Node) {}
 
 func (d *Driver) note(m *memberlist.Node, alive bool) {
-	name := lb.NodeName(m.Name)
+	name := model.NodeName(m.Name)
 	if name == d.cfg.NodeName {
 		return
 	}

@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 )
 
@@ -28,19 +28,19 @@ const waitLimit = 30 * time.Second
 // member is a running driver, and all that it told: "+b" when b came, "-b" when it went, and its messages.
 type member struct {
 	*gossip.Driver
-	name lb.NodeName
+	name model.NodeName
 	stop func()
 	told []string
 }
 
-func config(name lb.NodeName) gossip.Config {
+func config(name model.NodeName) gossip.Config {
 	return gossip.Config{
 		NodeName: name, Bind: netip.MustParseAddrPort("127.0.0.1:0"), Secret: []byte("secret of the group"),
-		Patience: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
+		GracePeriod: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
 	}
 }
 
-func run(t *testing.T, name lb.NodeName, options ...func(*gossip.Config)) *member {
+func run(t *testing.T, name model.NodeName, options ...func(*gossip.Config)) *member {
 	t.Helper()
 	cfg := config(name)
 	for _, o := range options {
@@ -65,7 +65,7 @@ func run(t *testing.T, name lb.NodeName, options ...func(*gossip.Config)) *membe
 }
 
 func (m *member) want(peers ...*member) {
-	all := map[lb.NodeName]netip.AddrPort{}
+	all := map[model.NodeName]netip.AddrPort{}
 	for _, p := range peers {
 		all[p.name] = p.Addr()
 	}
@@ -143,7 +143,7 @@ func TestPeerComesLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	a, addr := run(t, "a"), first.Addr().(*net.TCPAddr).AddrPort()
-	a.SetPeers(map[lb.NodeName]netip.AddrPort{"b": addr})
+	a.SetPeers(map[model.NodeName]netip.AddrPort{"b": addr})
 	conn, err := first.Accept()
 	if err != nil {
 		t.Fatal(err)
@@ -159,7 +159,7 @@ func TestSendAfterRefusal(t *testing.T) {
 	a, b := run(t, "a"), run(t, "b")
 	conn, closed := listen(t)
 	_ = conn.Close()
-	a.SetPeers(map[lb.NodeName]netip.AddrPort{"b": b.Addr(), "dead": closed})
+	a.SetPeers(map[model.NodeName]netip.AddrPort{"b": b.Addr(), "dead": closed})
 	a.Send("dead", []byte("lost"))
 	a.Send("b", []byte("claim"))
 	b.await(t, "claim")
@@ -174,7 +174,7 @@ func TestDSCP(t *testing.T) {
 	}
 	_ = raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_RECVTOS, 1) })
 	a := run(t, "a")
-	a.SetPeers(map[lb.NodeName]netip.AddrPort{"b": addr})
+	a.SetPeers(map[model.NodeName]netip.AddrPort{"b": addr})
 	a.Send("b", []byte("heartbeat"))
 	oob := make([]byte, 64)
 	_ = conn.SetDeadline(time.Now().Add(waitLimit))
@@ -231,7 +231,7 @@ func TestJoinBacksOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer dead.Close()
-	run(t, "a").SetPeers(map[lb.NodeName]netip.AddrPort{"b": dead.Addr().(*net.TCPAddr).AddrPort()})
+	run(t, "a").SetPeers(map[model.NodeName]netip.AddrPort{"b": dead.Addr().(*net.TCPAddr).AddrPort()})
 	_ = dead.SetDeadline(time.Now().Add(3 * time.Second))
 	tries := 0
 	for conn, err := dead.Accept(); err == nil; conn, err = dead.Accept() {

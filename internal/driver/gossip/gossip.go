@@ -14,7 +14,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // DefaultPort is the port of MetalLB's speakers, kept so that firewalls need no change.
@@ -23,20 +23,20 @@ const DefaultPort = 7946
 // Config is what a Driver is made with. All fields but Patience are required.
 type Config struct {
 	// NodeName is this member's name.
-	NodeName lb.NodeName
+	NodeName model.NodeName
 	// Bind is where to listen, with UDP and TCP. Port 0 is any free port.
 	Bind netip.AddrPort
 	// Secret encrypts the messages of memberlist, and seals the datagrams.
 	Secret []byte
-	// Patience is how much longer than usual a silent member counts as alive.
-	Patience time.Duration
-	Logger   *slog.Logger
+	// GracePeriod is how much longer than usual a silent member counts as alive.
+	GracePeriod time.Duration
+	Logger      *slog.Logger
 }
 
 // Event is a message from another speaker, or says that the speaker of a node has come or gone.
 type Event struct {
 	// Data is the message; the consumer may keep it. It is nil if the event is about Node.
 	Data  []byte
-	Node  lb.NodeName
+	Node  model.NodeName
 	Alive bool
 }

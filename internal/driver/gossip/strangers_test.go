@@ -12,16 +12,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // TestFewSeekers: of many speakers, only a few try to join one that is no member. Each call of strangers stands for one speaker.
 func TestFewSeekers(t *testing.T) {
 	t.Parallel()
 	const speakers, rounds = 200, 20
-	d := &Driver{peers: map[lb.NodeName]netip.AddrPort{}}
+	d := &Driver{peers: map[model.NodeName]netip.AddrPort{}}
 	for i := range speakers {
-		d.peers[lb.NodeName(strconv.Itoa(i))] = netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 7946)
+		d.peers[model.NodeName(strconv.Itoa(i))] = netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), 7946)
 	}
 	d.members = maps.Clone(d.peers)
 	delete(d.members, "7")

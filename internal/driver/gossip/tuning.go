@@ -39,7 +39,7 @@ func (d *Driver) config(peers int) *memberlist.Config {
 	// A failed probe costs a whole interval. Then a suspect has SuspicionMult x log10(nodes) intervals to refute that, and twice as
 	// long if nobody else suspects it. A node that finds itself slow probes up to four times more slowly.
 	c.ProbeInterval, c.ProbeTimeout, c.GossipInterval = unit/2, unit/4, unit/5
-	c.SuspicionMult = 3 + int((d.cfg.Patience+c.ProbeInterval-1)/c.ProbeInterval)
+	c.SuspicionMult = 3 + int((d.cfg.GracePeriod+c.ProbeInterval-1)/c.ProbeInterval)
 	c.SuspicionMaxTimeoutMult, c.AwarenessMaxMultiplier = 2, 4
 	c.PushPullInterval, c.TCPTimeout = 5*unit, 2*unit
 	c.DeadNodeReclaimTime = time.Millisecond // a node may come back with another address

@@ -66,7 +66,7 @@ func (d *Driver) Set(hosts []netip.Addr, ports []uint16) {
 			delete(d.health, port)
 		}
 	}
-	d.wake.Poke()
+	d.wake.Notify()
 }
 
 // Health returns the last answer at a port.
@@ -113,7 +113,7 @@ func (d *Driver) ask(ctx context.Context) (some bool) {
 		d.mu.Lock()
 		if slices.Contains(d.ports, port) {
 			d.health[port] = now
-			d.changed.Poke()
+			d.changed.Notify()
 		}
 		d.mu.Unlock()
 	}

@@ -33,10 +33,10 @@ type Proxy struct {
 func NewProxy(url string) *Proxy { return &Proxy{url, latest.NewSignal(), latest.New[bool]()} }
 
 // Check asks kube-proxy soon. It returns at once.
-func (p *Proxy) Check() { p.check.Poke() }
+func (p *Proxy) Check() { p.check.Notify() }
 
-// Sick receives true when kube-proxy stops working, and false when it works again. It has one reader.
-func (p *Proxy) Sick() <-chan bool { return p.sick }
+// Unhealthy receives true when kube-proxy stops working, and false when it works again. It has one reader.
+func (p *Proxy) Unhealthy() <-chan bool { return p.sick }
 
 // Run asks until ctx ends.
 func (p *Proxy) Run(ctx context.Context) error {

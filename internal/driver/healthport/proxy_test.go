@@ -38,7 +38,7 @@ func TestProxy(t *testing.T) {
 		}
 		p.Check()
 		select {
-		case sick := <-p.Sick():
+		case sick := <-p.Unhealthy():
 			if sick != (next != http.StatusOK) {
 				t.Fatalf("step %d: sick is %v", i, sick)
 			}
@@ -54,7 +54,7 @@ func TestNoProxy(t *testing.T) {
 	for range 3 { // each is taken after a request
 		p.check <- struct{}{}
 	}
-	if len(p.Sick()) > 0 {
+	if len(p.Unhealthy()) > 0 {
 		t.Error("a node without kube-proxy is sick")
 	}
 }
@@ -66,7 +66,7 @@ func TestNoConnection(t *testing.T) {
 	for range 3 {
 		p.check <- struct{}{}
 	}
-	if len(p.Sick()) > 0 {
+	if len(p.Unhealthy()) > 0 {
 		t.Error("a node without kube-proxy is sick")
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 )
 
-// Link is a network interface.
-type Link struct {
+// Interface is a network interface.
+type Interface struct {
 	Name  string
 	Index int
 	MAC   l2.MAC // zero if it has no Ethernet address
@@ -24,14 +24,14 @@ type Link struct {
 	Deprecated []netip.Prefix
 	// Gateway is the router of a default route on the link, of IPv4 if there is one; it is not valid if there is none.
 	Gateway netip.Addr
-	// Silent means that the link takes no part in ARP and NDP: it is a port of a bridge or a bond, or has the flag NOARP.
-	Silent bool
+	// NoARP means that the link takes no part in ARP and NDP: it is a port of a bridge or a bond, or has the flag NOARP.
+	NoARP bool
 	// Veth means that the link is one end of a veth pair, as those of Pods are.
 	Veth bool
 }
 
-// Strict reports whether a link drops the IPv4 packets whose replies would leave by another link (RFC 3704 section 2.2).
-func Strict(name string) bool {
+// StrictReversePath reports whether a link drops the IPv4 packets whose replies would leave by another link (RFC 3704 section 2.2).
+func StrictReversePath(name string) bool {
 	mode := func(link string) string {
 		text, _ := os.ReadFile("/proc/sys/net/ipv4/conf/" + link + "/rp_filter") // the link may be gone
 		return string(text)

@@ -36,16 +36,16 @@ type Watcher struct {
 	log      *slog.Logger
 	changed  latest.Signal
 	others   []latest.Signal
-	snapshot atomic.Pointer[[]Link]
+	snapshot atomic.Pointer[[]Interface]
 }
 
-// New returns a Watcher that does nothing until Run. It signals others whenever it signals Changed.
-func New(log *slog.Logger, others ...latest.Signal) *Watcher {
+// NewWatcher returns a Watcher that does nothing until Run. It signals others whenever it signals Changed.
+func NewWatcher(log *slog.Logger, others ...latest.Signal) *Watcher {
 	return &Watcher{log: log, changed: latest.NewSignal(), others: others}
 }
 
 // Snapshot returns the links, sorted by name; nil before the first listing. Callers must not change it.
-func (w *Watcher) Snapshot() []Link {
+func (w *Watcher) Snapshot() []Interface {
 	if s := w.snapshot.Load(); s != nil {
 		return *s
 	}
@@ -89,7 +89,7 @@ func (w *Watcher) watch(ctx context.Context) error {
 	for {
 		switch err := w.list(); {
 		case errors.Is(err, netlink.ErrDumpInterrupted):
-			poke.Poke() // something changed while the kernel was listing
+			poke.Notify() // something changed while the kernel was listing
 		case err != nil:
 			return err
 		}
@@ -115,7 +115,7 @@ func receive(subscription *nl.NetlinkSocket, poke latest.Signal) error {
 		if _, _, err := subscription.Receive(); err != nil && !errors.Is(err, unix.ENOBUFS) {
 			return fmt.Errorf("receive from netlink: %w", err)
 		}
-		poke.Poke()
+		poke.Notify()
 	}
 }
 
@@ -134,19 +134,19 @@ func (w *Watcher) list() error {
 		return nil
 	}
 	w.snapshot.Store(&links)
-	w.changed.Poke()
+	w.changed.Notify()
 	for _, s := range w.others {
-		s.Poke()
+		s.Notify()
 	}
 	return nil
 }
 
-func same(a, b Link) bool {
+func same(a, b Interface) bool {
 	return a.Name == b.Name && a.Index == b.Index && a.MAC == b.MAC && a.Up == b.Up && slices.Equal(a.Addrs, b.Addrs) &&
-		a.Gateway == b.Gateway && a.Silent == b.Silent && a.Veth == b.Veth && slices.Equal(a.Deprecated, b.Deprecated)
+		a.Gateway == b.Gateway && a.NoARP == b.NoARP && a.Veth == b.Veth && slices.Equal(a.Deprecated, b.Deprecated)
 }
 
-func convert(found []netlink.Link, addrs []netlink.Addr) []Link {
+func convert(found []netlink.Link, addrs []netlink.Addr) []Interface {
 	prefixes, deprecated := make(map[int][]netip.Prefix, len(found)), map[int][]netip.Prefix{}
 	for _, a := range addrs {
 		if a.IPNet == nil {
@@ -160,29 +160,29 @@ func convert(found []netlink.Link, addrs []netlink.Addr) []Link {
 			}
 		}
 	}
-	links := make([]Link, 0, len(found))
+	links := make([]Interface, 0, len(found))
 	for _, f := range found {
 		attrs := f.Attrs()
-		l := Link{Name: attrs.Name, Index: attrs.Index, Up: up(attrs), Addrs: prefixes[attrs.Index], Deprecated: deprecated[attrs.Index], Veth: f.Type() == "veth"}
+		l := Interface{Name: attrs.Name, Index: attrs.Index, Up: up(attrs), Addrs: prefixes[attrs.Index], Deprecated: deprecated[attrs.Index], Veth: f.Type() == "veth"}
 		_, inVRF := attrs.Slave.(*netlink.VrfSlave)
-		l.Silent = attrs.MasterIndex != 0 && !inVRF || attrs.RawFlags&unix.IFF_NOARP != 0
+		l.NoARP = attrs.MasterIndex != 0 && !inVRF || attrs.RawFlags&unix.IFF_NOARP != 0
 		if len(attrs.HardwareAddr) == len(l.MAC) {
 			l.MAC = l2.MAC(attrs.HardwareAddr)
 		}
 		slices.SortFunc(l.Addrs, comparePrefixes)
 		links = append(links, l)
 	}
-	slices.SortFunc(links, func(a, b Link) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(links, func(a, b Interface) int { return strings.Compare(a.Name, b.Name) })
 	return links
 }
 
 // addGateways asks the kernel for the way to an address of each family that no network has (RFC 5737, RFC 3849). To list all
 // routes would take long on a node with a full table. A change of the route is noticed with the next change of a link.
-func addGateways(links []Link) {
+func addGateways(links []Interface) {
 	for _, nowhere := range []string{"2001:db8:ffff:ffff::1", "192.0.2.255"} {
 		routes, _ := netlink.RouteGet(net.ParseIP(nowhere)) // it fails if there is no route
 		for _, r := range routes {
-			i := slices.IndexFunc(links, func(l Link) bool { return l.Index == r.LinkIndex })
+			i := slices.IndexFunc(links, func(l Interface) bool { return l.Index == r.LinkIndex })
 			if ip, ok := netip.AddrFromSlice(r.Gw); ok && i >= 0 {
 				links[i].Gateway = ip.Unmap()
 			}

@@ -20,11 +20,11 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 func TestMain(m *testing.M) {
-	if code, done := netnstest.Enter(); done {
+	if code, done := netns.Enter(); done {
 		os.Exit(code)
 	}
 	goleak.VerifyTestMain(m)
@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 
 func running(t *testing.T) *Watcher {
 	t.Helper()
-	w := New(slog.New(slog.DiscardHandler))
+	w := NewWatcher(slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- w.Run(ctx) }()
@@ -46,15 +46,15 @@ func running(t *testing.T) *Watcher {
 }
 
 // await waits, by Changed alone, until the link looks as wanted. A nil check waits until it is gone.
-func await(t *testing.T, w *Watcher, name string, check func(Link) bool) Link {
+func await(t *testing.T, w *Watcher, name string, check func(Interface) bool) Interface {
 	t.Helper()
-	deadline := time.After(netnstest.Patience)
+	deadline := time.After(netns.Timeout)
 	for {
 		links := w.Snapshot()
-		i := slices.IndexFunc(links, func(l Link) bool { return l.Name == name })
+		i := slices.IndexFunc(links, func(l Interface) bool { return l.Name == name })
 		switch {
 		case i < 0 && check == nil:
-			return Link{}
+			return Interface{}
 		case i >= 0 && check != nil && check(links[i]):
 			return links[i]
 		}
@@ -68,42 +68,42 @@ func await(t *testing.T, w *Watcher, name string, check func(Link) bool) Link {
 
 func TestWatch(t *testing.T) {
 	t.Parallel()
-	host, far := netnstest.Host(t), netnstest.New(t)
+	host, far := netns.Host(t), netns.New(t)
 	w := running(t)
-	await(t, w, "lo", func(l Link) bool { return l.Up })
-	netnstest.Veth(t, host, "watch0", far, "eth0")
+	await(t, w, "lo", func(l Interface) bool { return l.Up })
+	netns.Veth(t, host, "watch0", far, "eth0")
 
-	l := await(t, w, "watch0", func(l Link) bool { return l.Up })
+	l := await(t, w, "watch0", func(l Interface) bool { return l.Up })
 	if l.Index == 0 || !l.MAC.IsUnicast() {
 		t.Errorf("new link: %+v", l)
 	}
 	far.Down(t, "eth0")
-	await(t, w, "watch0", func(l Link) bool { return !l.Up })
+	await(t, w, "watch0", func(l Interface) bool { return !l.Up })
 	far.Up(t, "eth0")
-	await(t, w, "watch0", func(l Link) bool { return l.Up })
+	await(t, w, "watch0", func(l Interface) bool { return l.Up })
 	host.Down(t, "watch0")
-	await(t, w, "watch0", func(l Link) bool { return !l.Up })
+	await(t, w, "watch0", func(l Interface) bool { return !l.Up })
 	host.Up(t, "watch0")
 
 	mac := l2.MAC{2, 0, 0, 0, 0, 7}
 	host.SetMAC(t, "watch0", mac)
-	await(t, w, "watch0", func(l Link) bool { return l.MAC == mac && l.Up })
+	await(t, w, "watch0", func(l Interface) bool { return l.MAC == mac && l.Up })
 
 	v6, v4 := netip.MustParsePrefix("2001:db8::1/64"), netip.MustParsePrefix("192.0.2.1/24")
 	host.AddAddr(t, "watch0", v6)
 	host.AddAddr(t, "watch0", v4)
-	l = await(t, w, "watch0", func(l Link) bool { return slices.Contains(l.Addrs, v4) && slices.Contains(l.Addrs, v6) })
+	l = await(t, w, "watch0", func(l Interface) bool { return slices.Contains(l.Addrs, v4) && slices.Contains(l.Addrs, v6) })
 	if !slices.IsSortedFunc(l.Addrs, comparePrefixes) {
 		t.Errorf("addresses are not sorted: %v", l.Addrs)
 	}
 
 	host.Bridge(t, "watchbr0", "watch0")
 	t.Cleanup(func() { host.Delete(t, "watchbr0") })
-	await(t, w, "watchbr0", func(l Link) bool { return l.Up })
+	await(t, w, "watchbr0", func(l Interface) bool { return l.Up })
 
 	host.Delete(t, "watch0")
 	await(t, w, "watch0", nil)
-	byName := func(a, b Link) int { return strings.Compare(a.Name, b.Name) }
+	byName := func(a, b Interface) int { return strings.Compare(a.Name, b.Name) }
 	if links := w.Snapshot(); !slices.IsSortedFunc(links, byName) {
 		t.Errorf("links are not sorted: %+v", links)
 	}
@@ -111,10 +111,10 @@ func TestWatch(t *testing.T) {
 
 func TestLoopback(t *testing.T) {
 	t.Parallel()
-	netnstest.Host(t)
+	netns.Host(t)
 	w := running(t)
-	got := await(t, w, "lo", func(l Link) bool { return len(l.Addrs) == 2 })
-	want := Link{
+	got := await(t, w, "lo", func(l Interface) bool { return len(l.Addrs) == 2 })
+	want := Interface{
 		Name: "lo", Index: 1, Up: true,
 		Addrs: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/8"), netip.MustParsePrefix("::1/128")},
 	}
@@ -127,15 +127,15 @@ func TestLoopback(t *testing.T) {
 // TestManyChanges makes more changes than there are listings: the last one must be seen.
 func TestManyChanges(t *testing.T) {
 	t.Parallel()
-	host, far := netnstest.Host(t), netnstest.New(t)
+	host, far := netns.Host(t), netns.New(t)
 	w := running(t)
-	netnstest.Veth(t, host, "many0", far, "eth0")
+	netns.Veth(t, host, "many0", far, "eth0")
 	var last netip.Prefix
 	for i := range 200 {
 		last = netip.MustParsePrefix(fmt.Sprintf("198.51.100.%d/32", i+1))
 		host.AddAddr(t, "many0", last)
 	}
-	l := await(t, w, "many0", func(l Link) bool { return slices.Contains(l.Addrs, last) })
+	l := await(t, w, "many0", func(l Interface) bool { return slices.Contains(l.Addrs, last) })
 	v4 := slices.DeleteFunc(slices.Clone(l.Addrs), func(p netip.Prefix) bool { return p.Addr().Is6() })
 	if len(v4) != 200 {
 		t.Errorf("%d IPv4 addresses", len(v4))
@@ -144,14 +144,14 @@ func TestManyChanges(t *testing.T) {
 
 func TestBeforeRun(t *testing.T) {
 	t.Parallel()
-	if got := New(slog.New(slog.DiscardHandler)).Snapshot(); got != nil {
+	if got := NewWatcher(slog.New(slog.DiscardHandler)).Snapshot(); got != nil {
 		t.Errorf("snapshot before the first listing: %v", got)
 	}
 }
 
 func TestBridgePortAndGateway(t *testing.T) { //nolint:paralleltest // there is one default route
-	host, far := netnstest.Host(t), netnstest.New(t)
-	netnstest.Veth(t, host, "port0", far, "eth0")
+	host, far := netns.Host(t), netns.New(t)
+	netns.Veth(t, host, "port0", far, "eth0")
 	for _, line := range []string{
 		"link add bridge0 up type bridge", "link set port0 master bridge0", "address add 198.51.100.2/24 dev bridge0",
 		"route add default via 198.51.100.1",
@@ -161,14 +161,14 @@ func TestBridgePortAndGateway(t *testing.T) { //nolint:paralleltest // there is 
 		}
 	}
 	w := running(t)
-	await(t, w, "port0", func(l Link) bool { return l.Silent && l.Veth })
-	await(t, w, "bridge0", func(l Link) bool { return !l.Silent && !l.Veth && l.Gateway == netip.MustParseAddr("198.51.100.1") })
+	await(t, w, "port0", func(l Interface) bool { return l.NoARP && l.Veth })
+	await(t, w, "bridge0", func(l Interface) bool { return !l.NoARP && !l.Veth && l.Gateway == netip.MustParseAddr("198.51.100.1") })
 }
 
 func TestDefaultGateways(t *testing.T) { //nolint:paralleltest // the routes are those of the whole namespace
-	host, far := netnstest.Host(t), netnstest.New(t)
-	netnstest.Veth(t, host, "up1", far, "eth1")
-	netnstest.Veth(t, host, "up2", far, "eth2")
+	host, far := netns.Host(t), netns.New(t)
+	netns.Veth(t, host, "up1", far, "eth1")
+	netns.Veth(t, host, "up2", far, "eth2")
 	for _, line := range []string{
 		"address add 10.1.1.2/24 dev up1", "address add 10.1.2.2/24 dev up2",
 		"route add default metric 10 nexthop via 10.1.1.1 nexthop via 10.1.2.1",

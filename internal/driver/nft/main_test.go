@@ -8,11 +8,11 @@ import (
 	"os"
 	"testing"
 
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 func TestMain(m *testing.M) {
-	if code, done := netnstest.Enter(); done {
+	if code, done := netns.Enter(); done {
 		os.Exit(code)
 	}
 	os.Exit(m.Run())

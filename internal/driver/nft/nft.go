@@ -21,7 +21,7 @@ import (
 
 	"github.com/google/nftables"
 
-	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/latest"
 )
 
@@ -35,47 +35,47 @@ const (
 	needs = "5.4 with nft_nat, nft_ct and nft_reject_inet"
 )
 
-// Found is the result of a look at the table.
-type Found struct {
+// Report is the result of a look at the table.
+type Report struct {
 	// Clients have connections to the addresses through this node.
-	Clients []vip.Client
+	Clients []controlplane.Client
 	// Err says why the table is not as wanted.
 	Err error
 }
 
 // Driver keeps the table.
 type Driver struct {
-	set   latest.Value[[]vip.Translation]
-	found latest.Value[Found]
+	set   latest.Value[[]controlplane.Translation]
+	found latest.Value[Report]
 }
 
 // New returns a Driver that does nothing until Run, or an error if this process cannot have a table.
 func New() (*Driver, error) {
 	var c nftables.Conn
 	c.AddTable(table())
-	return &Driver{latest.New[[]vip.Translation](), latest.New[Found]()}, explain(c.Flush(), needs)
+	return &Driver{latest.New[[]controlplane.Translation](), latest.New[Report]()}, explain(c.Flush(), needs)
 }
 
 // Serves reports whether the table is that of a node that serves an address, and its lease lasts.
 func Serves(address netip.Addr) bool {
 	var c nftables.Conn
-	r := render([]vip.Translation{{From: address, To: address}})
+	r := render([]controlplane.Translation{{From: address, To: address}})
 	resets, _ := c.GetRules(r.table, &nftables.Chain{Name: resetOutName})
 	leases, _ := c.GetSetElements(r.addresses[0].lease)
 	return len(resets) > 0 && len(leases) > 0 && slices.Equal(leases[0].Key, address.AsSlice())
 }
 
 // Set gives the whole wanted state. It is idempotent and returns at once. Until the first call, the table stays as it is.
-func (d *Driver) Set(wanted []vip.Translation) { d.set.Put(wanted) }
+func (d *Driver) Set(wanted []controlplane.Translation) { d.set.Put(wanted) }
 
-// Found receives the result of each look.
-func (d *Driver) Found() <-chan Found { return d.found }
+// Reports receives the result of each look.
+func (d *Driver) Reports() <-chan Report { return d.found }
 
 // Run works until ctx ends.
 func (d *Driver) Run(ctx context.Context) error {
 	look := time.NewTicker(lookInterval)
 	defer look.Stop()
-	var wanted []vip.Translation
+	var wanted []controlplane.Translation
 	var written time.Time
 	for {
 		select {
@@ -91,7 +91,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		if wanted == nil {
 			continue
 		}
-		var found Found
+		var found Report
 		rules := render(wanted)
 		if time.Since(written) >= renewInterval || !rules.present() {
 			if found.Err = explain(rules.write(), needs); found.Err == nil {
@@ -114,14 +114,14 @@ func explain(err error, linux string) error {
 }
 
 // present reports whether the kernel has rules in the first chain, if it should.
-func (r *ruleset) present() bool {
+func (r *transaction) present() bool {
 	var c nftables.Conn
 	have, err := c.GetRules(r.table, r.chains[0])
 	return err == nil && (len(have) > 0 || len(r.rules) == 0)
 }
 
 // write replaces all rules and leases in one transaction. The clients stay.
-func (r *ruleset) write() error {
+func (r *transaction) write() error {
 	var c nftables.Conn
 	c.AddTable(r.table)
 	c.FlushTable(r.table)
@@ -136,7 +136,7 @@ func (r *ruleset) write() error {
 }
 
 // add adds the chains and the rules to a transaction.
-func (r *ruleset) add(c *nftables.Conn) {
+func (r *transaction) add(c *nftables.Conn) {
 	for _, chain := range r.chains {
 		c.AddChain(chain)
 	}
@@ -146,14 +146,14 @@ func (r *ruleset) add(c *nftables.Conn) {
 }
 
 // readClients returns what it can read.
-func (r *ruleset) readClients() (out []vip.Client) {
+func (r *transaction) readClients() (out []controlplane.Client) {
 	var c nftables.Conn
 	for _, a := range r.addresses {
 		elements, _ := c.GetSetElements(a.clients)
 		for _, e := range elements {
 			if n := int(a.size); len(e.Key) == n+2*word {
 				ip, _ := netip.AddrFromSlice(e.Key[:n])
-				out = append(out, vip.Client{From: netip.AddrPortFrom(ip, binary.BigEndian.Uint16(e.Key[n:])), Port: binary.BigEndian.Uint16(e.Key[n+word:])})
+				out = append(out, controlplane.Client{From: netip.AddrPortFrom(ip, binary.BigEndian.Uint16(e.Key[n:])), Port: binary.BigEndian.Uint16(e.Key[n+word:])})
 			}
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/vip"
 )
 
 const (
@@ -46,8 +46,8 @@ func table() *nftables.Table {
 	return &nftables.Table{Family: nftables.TableFamilyINet, Name: "herald"}
 }
 
-// ruleset is the whole table.
-type ruleset struct {
+// transaction is the whole table.
+type transaction struct {
 	table     *nftables.Table
 	addresses []address
 	chains    []*nftables.Chain
@@ -56,7 +56,7 @@ type ruleset struct {
 
 // address is a Translation, and what differs between the families.
 type address struct {
-	vip.Translation
+	controlplane.Translation
 	family                    byte
 	source, destination, size uint32 // of the addresses in the header of IP
 	lease, clients            *nftables.Set
@@ -66,8 +66,8 @@ type address struct {
 type part = []expr.Any
 
 // render makes the table. "nft list table inet herald" shows the result.
-func render(wanted []vip.Translation) *ruleset {
-	r := &ruleset{table: table()}
+func render(wanted []controlplane.Translation) *transaction {
+	r := &transaction{table: table()}
 	natIn := r.chain("translate-in", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, natPriority)
 	natOut := r.chain("translate-out", nftables.ChainTypeNAT, nftables.ChainHookOutput, natPriority)
 	noteIn := r.chain("note-in", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, beforeNAT)
@@ -80,16 +80,16 @@ func render(wanted []vip.Translation) *ruleset {
 		a := r.address(t)
 		to := a.match(a.destination)
 		if a.MAC != (l2.MAC{}) {
-			natIn(to, arrivesOn(a.Link), notSentTo(a.MAC), verdict(expr.VerdictAccept))
+			natIn(to, arrivesOn(a.Interface), notSentTo(a.MAC), verdict(expr.VerdictAccept))
 		}
-		if a.Local == vip.Elsewhere {
-			natIn(to, arrivesOn(a.Link), a.translate())
+		if a.Local == controlplane.ToOwner {
+			natIn(to, arrivesOn(a.Interface), a.translate())
 			noteOut(to, tcp(), hasBit(expr.CtKeySTATUS, statusDNAT), reset)
 		} else {
 			natIn(to, a.translate())
 			natOut(to, a.translate())
 		}
-		if a.Local == vip.Here { // what is still for the address belongs to a connection with the former owner
+		if a.Local == controlplane.ToSelf { // what is still for the address belongs to a connection with the former owner
 			resetForward(to, tcp(), reset)
 			resetOut(to, tcp(), reset)
 		}
@@ -110,7 +110,7 @@ func untrackTickle() part {
 }
 
 // chain adds a chain, and returns a function that adds a rule to it. Without a hook, only other rules lead to it.
-func (r *ruleset) chain(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority nftables.ChainPriority) func(...part) {
+func (r *transaction) chain(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority nftables.ChainPriority) func(...part) {
 	c := &nftables.Chain{Table: r.table, Name: name, Type: kind, Hooknum: hook, Priority: &priority}
 	r.chains = append(r.chains, c)
 	return func(parts ...part) {
@@ -119,7 +119,7 @@ func (r *ruleset) chain(name string, kind nftables.ChainType, hook *nftables.Cha
 }
 
 // address adds the sets of an address. There is one address of each family at most.
-func (r *ruleset) address(t vip.Translation) address {
+func (r *transaction) address(t controlplane.Translation) address {
 	a, kind, suffix := address{Translation: t, family: unix.NFPROTO_IPV4, source: 12, destination: 16, size: 4}, nftables.TypeIPAddr, "4"
 	if t.From.Is6() {
 		a, kind, suffix = address{Translation: t, family: unix.NFPROTO_IPV6, source: 8, destination: 24, size: 16}, nftables.TypeIP6Addr, "6"
@@ -128,7 +128,7 @@ func (r *ruleset) address(t vip.Translation) address {
 	a.lease = &nftables.Set{Table: r.table, ID: id + 1, Name: "lease" + suffix, KeyType: kind, HasTimeout: true}
 	a.clients = &nftables.Set{
 		Table: r.table, ID: id + 2, Name: "clients" + suffix, KeyType: nftables.MustConcatSetType(kind, nftables.TypeInetService, nftables.TypeInetService),
-		Dynamic: true, HasTimeout: true, Timeout: clientTime, Size: vip.MaxClients,
+		Dynamic: true, HasTimeout: true, Timeout: clientTime, Size: controlplane.MaxClients,
 	}
 	r.addresses = append(r.addresses, a)
 	return a

@@ -19,7 +19,7 @@ import (
 	"go4.org/netipx"
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/rules"
+	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
 const (
@@ -38,7 +38,7 @@ const (
 
 // family is the table of one family, while it is made.
 type family struct {
-	ruleset
+	transaction
 	is4                       bool
 	source, destination, hops uint32 // offsets in the header of IP
 	size                      uint32
@@ -55,8 +55,8 @@ type set struct {
 }
 
 func families() []*family {
-	of := func(f nftables.TableFamily) ruleset {
-		return ruleset{table: &nftables.Table{Family: f, Name: speakerTable}}
+	of := func(f nftables.TableFamily) transaction {
+		return transaction{table: &nftables.Table{Family: f, Name: speakerTable}}
 	}
 	return []*family{
 		{of(nftables.TableFamilyIPv4), true, 12, 16, 8, 4, nftables.TypeIPAddr, expr.RtNexthop4, expr.CtKeyDSTIP, unix.IPPROTO_ICMP, nil},
@@ -65,7 +65,7 @@ func families() []*family {
 }
 
 // Write replaces the tables of the speaker in one transaction, and returns how many there are. It needs Linux 5.8.
-func Write(w *rules.Wanted) (tables int, err error) {
+func Write(w *ruleset.Desired) (tables int, err error) {
 	c := &nftables.Conn{}
 	loose, _ := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_tcp_loose")
 	var errs []error
@@ -96,7 +96,7 @@ func Tables() (n int) {
 }
 
 // render makes the table. strict means that the kernel adopts no connection that it has not seen begin.
-func (f *family) render(w *rules.Wanted, strict bool) {
+func (f *family) render(w *ruleset.Desired, strict bool) {
 	f.relay(w, strict)
 	if last := f.ours(w.Last); len(last) > 0 {
 		end := f.chain("end", nftables.ChainTypeFilter, nftables.ChainHookForward, afterNAT)
@@ -106,7 +106,7 @@ func (f *family) render(w *rules.Wanted, strict bool) {
 		f.chain("wake", nftables.ChainTypeFilter, nftables.ChainHookOutput, beforeTracking)(f.address(f.source), in(f.leased("woken", woken)), untrackTickle())
 	}
 	var leaves part
-	if slices.ContainsFunc(w.Egress, func(e rules.Egress) bool { return e.Address.Is4() == f.is4 }) {
+	if slices.ContainsFunc(w.Egress, func(e ruleset.Egress) bool { return e.Address.Is4() == f.is4 }) {
 		leaves = slices.Concat(ct(expr.CtKeySTATUS), masked(native(statusDNAT), expr.CmpOpEq, native(0)), f.address(f.destination), notIn(f.networks(w.Inside)))
 		f.egress(w, leaves)
 	}
@@ -115,8 +115,8 @@ func (f *family) render(w *rules.Wanted, strict bool) {
 
 // relay finds the packets of connections that the kernel does not know. It leaves other invalid packets alone, such as those outside
 // of a window: the last node would reset their connection.
-func (f *family) relay(w *rules.Wanted, strict bool) {
-	foreign := func(r rules.Relay) bool { return r.To.Addr.Is4() != f.is4 }
+func (f *family) relay(w *ruleset.Desired, strict bool) {
+	foreign := func(r ruleset.Forward) bool { return r.To.Addr.Is4() != f.is4 }
 	relays, reset := slices.DeleteFunc(slices.Clone(w.Relays), foreign), f.ours(w.Reset)
 	if len(relays)+len(reset) == 0 {
 		return
@@ -149,13 +149,13 @@ func (f *family) relay(w *rules.Wanted, strict bool) {
 	}
 }
 
-func duplicate(r rules.Relay) part {
-	return slices.Concat(load(unix.NFT_REG_1, r.To.Addr.AsSlice()), load(unix.NFT_REG_2, native(uint32(r.To.Link))),
+func duplicate(r ruleset.Forward) part {
+	return slices.Concat(load(unix.NFT_REG_1, r.To.Addr.AsSlice()), load(unix.NFT_REG_2, native(uint32(r.To.Interface))),
 		part{&expr.Dup{RegAddr: unix.NFT_REG_1, RegDev: unix.NFT_REG_2, IsRegDevSet: true}})
 }
 
 // egress translates the connections that leave the cluster. What goes to another node is for a Pod there, whatever its address is.
-func (f *family) egress(w *rules.Wanted, leaves part) {
+func (f *family) egress(w *ruleset.Desired, leaves part) {
 	nat := f.chain("egress", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, beforeMasquerade)
 	nat(part{&expr.Rt{Key: f.nexthop, Register: unix.NFT_REG_1}}, in(f.leased("nodes", f.ours(w.Nodes))), verdict(expr.VerdictAccept))
 	for i, e := range w.Egress {
@@ -171,8 +171,8 @@ func (f *family) egress(w *rules.Wanted, leaves part) {
 }
 
 // gateways marks the packets that package policy routes. A reply is routed before it gets the address of its Service back.
-func (f *family) gateways(w *rules.Wanted, leaves part) {
-	if !slices.ContainsFunc(w.Gateways, func(g rules.Gateway) bool { return g.To.Addr.Is4() == f.is4 }) {
+func (f *family) gateways(w *ruleset.Desired, leaves part) {
+	if !slices.ContainsFunc(w.Gateways, func(g ruleset.Gateway) bool { return g.To.Addr.Is4() == f.is4 }) {
 		return
 	}
 	passing := f.chain("mark-in", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, afterNAT)
@@ -196,7 +196,7 @@ func (f *family) gateways(w *rules.Wanted, leaves part) {
 			unconfirmed := slices.Concat(ct(expr.CtKeySTATUS), masked(native(statusConfirmed), expr.CmpOpEq, native(0)))
 			passing(unconfirmed, f.address(f.source), in(f.leased(fmt.Sprint("callers", i), g.Pods)), leaves, mark(g.Mark))
 		}
-		routed(part{&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1}}, masked(native(rules.MarkMask), expr.CmpOpEq, native(g.Mark)), mark(0))
+		routed(part{&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1}}, masked(native(ruleset.MarkMask), expr.CmpOpEq, native(g.Mark)), mark(0))
 	}
 }
 
@@ -247,7 +247,7 @@ func notIn(s *nftables.Set) part {
 func mark(value uint32) part {
 	return part{
 		&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1},
-		&expr.Bitwise{SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Len: word, Mask: native(^uint32(rules.MarkMask)), Xor: native(value)},
+		&expr.Bitwise{SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Len: word, Mask: native(^uint32(ruleset.MarkMask)), Xor: native(value)},
 		&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1, SourceRegister: true},
 	}
 }

@@ -11,35 +11,34 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heraldlb/herald/internal/core/ownership"
-	"github.com/heraldlb/herald/internal/core/rules"
+	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/nft"
-	"github.com/heraldlb/herald/internal/netnstest"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 // everything has all kinds of rules, for so many addresses of each family.
-func everything(n int) *rules.Wanted {
-	w := &rules.Wanted{}
+func everything(n int) *ruleset.Desired {
+	w := &ruleset.Desired{}
 	for i, text := range []string{"10.0.0.0/8", "fd00::/8"} {
 		network := netip.MustParsePrefix(text)
 		all := []netip.Addr{network.Addr().Next()}
 		for len(all) < n {
 			all = append(all, all[len(all)-1].Next())
 		}
-		to := ownership.Hop{Link: 1, Addr: all[0]}
-		w.Relays = append(w.Relays, rules.Relay{To: to, Addresses: all})
-		w.Gateways = append(w.Gateways, rules.Gateway{To: to, Mark: rules.FirstMark + uint32(i), Addresses: all, Pods: all[:1]})
-		w.Egress = append(w.Egress, rules.Egress{Address: all[0], Pods: all[:1], Links: []int{1}})
+		to := ruleset.Hop{Interface: 1, Addr: all[0]}
+		w.Relays = append(w.Relays, ruleset.Forward{To: to, Addresses: all})
+		w.Gateways = append(w.Gateways, ruleset.Gateway{To: to, Mark: ruleset.FirstMark + uint32(i), Addresses: all, Pods: all[:1]})
+		w.Egress = append(w.Egress, ruleset.Egress{Address: all[0], Pods: all[:1], Links: []int{1}})
 		w.Woken, w.Nodes, w.Inside = append(w.Woken, all...), append(w.Nodes, all[0]), append(w.Inside, network)
 	}
 	w.Reset, w.Last, w.Strays = w.Woken, w.Woken, w.Relays
 	return w
 }
 
-func write(t *testing.T, ns *netnstest.NS, w *rules.Wanted, tables int) {
+func write(t *testing.T, ns *netns.NS, w *ruleset.Desired, tables int) {
 	t.Helper()
-	if users, _ := os.ReadFile("/proc/self/uid_map"); strings.HasSuffix(string(users), " 1\n") { // see netnstest.Enter
-		netnstest.Skip(t, "it needs root: in a user namespace, newer kernels refuse rules that change a packet")
+	if users, _ := os.ReadFile("/proc/self/uid_map"); strings.HasSuffix(string(users), " 1\n") { // see netns.Enter
+		netns.Skip(t, "it needs root: in a user namespace, newer kernels refuse rules that change a packet")
 	}
 	var written, found int
 	ns.Do(t, func() (err error) {
@@ -54,11 +53,11 @@ func write(t *testing.T, ns *netnstest.NS, w *rules.Wanted, tables int) {
 
 func TestOnlyOwnTables(t *testing.T) {
 	t.Parallel()
-	ns := netnstest.New(t)
+	ns := netns.New(t)
 	ns.NFT(t, "table ip other { chain in { type filter hook input priority 0; tcp dport 1 drop; }; }")
 	before := ns.NFT(t, "list ruleset")
 	write(t, ns, everything(10_000), 2)
-	write(t, ns, &rules.Wanted{}, 0)
+	write(t, ns, &ruleset.Desired{}, 0)
 	if after := ns.NFT(t, "list ruleset"); after != before {
 		t.Errorf("before:\n%s\nafter:\n%s", before, after)
 	}
@@ -67,7 +66,7 @@ func TestOnlyOwnTables(t *testing.T) {
 // TestRulesEnd: each rule that does anything to a packet needs an element of a set that runs out.
 func TestRulesEnd(t *testing.T) {
 	t.Parallel()
-	ns := netnstest.New(t)
+	ns := netns.New(t)
 	write(t, ns, everything(1), 2)
 	all := ns.NFT(t, "list ruleset")
 	acts := regexp.MustCompile(`.*\b(drop|dup|reject|snat|notrack|mark set .* \|)\b.*`).FindAllString(all, -1)

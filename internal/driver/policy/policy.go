@@ -19,7 +19,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/rules"
+	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
 const (
@@ -28,8 +28,8 @@ const (
 	tableBase = 0x48520000
 )
 
-// Apply adds what is missing, and removes its own rules that are not wanted. It needs CAP_NET_ADMIN.
-func Apply(gateways []rules.Gateway) error {
+// SetPolicyRoutes adds what is missing, and removes its own rules that are not wanted. It needs CAP_NET_ADMIN.
+func SetPolicyRoutes(gateways []ruleset.Gateway) error {
 	var errs []error
 	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
 		var missing []netlink.Rule
@@ -37,7 +37,7 @@ func Apply(gateways []rules.Gateway) error {
 			if g.To.Addr.Is4() != (family == unix.AF_INET) {
 				continue
 			}
-			route := netlink.Route{Table: tableBase + int(g.Mark), LinkIndex: g.To.Link, Gw: g.To.Addr.AsSlice(), Flags: unix.RTNH_F_ONLINK}
+			route := netlink.Route{Table: tableBase + int(g.Mark), LinkIndex: g.To.Interface, Gw: g.To.Addr.AsSlice(), Flags: unix.RTNH_F_ONLINK}
 			if err := netlink.RouteReplace(&route); err != nil {
 				errs = append(errs, fmt.Errorf("add a route to the gateway %s: %w", g.To.Addr, err))
 			}
@@ -61,7 +61,7 @@ func Apply(gateways []rules.Gateway) error {
 
 func rule(family int, mark uint32, priority, table int) netlink.Rule {
 	r := netlink.NewRule()
-	r.Family, r.Mark, r.Mask, r.Priority, r.Table = family, mark, new(uint32(rules.MarkMask)), priority, table
+	r.Family, r.Mark, r.Mask, r.Priority, r.Table = family, mark, new(uint32(ruleset.MarkMask)), priority, table
 	if table == unix.RT_TABLE_MAIN {
 		r.SuppressPrefixlen = 0
 	}
@@ -70,7 +70,7 @@ func rule(family int, mark uint32, priority, table int) netlink.Rule {
 
 func foreign(r netlink.Rule) bool {
 	placed := r.Priority == priority && r.Table == unix.RT_TABLE_MAIN || r.Priority == priority+1 && r.Table == tableBase+int(r.Mark)
-	return !placed || r.Mask == nil || *r.Mask != rules.MarkMask || r.Mark < rules.FirstMark || r.Mark >= rules.FirstMark+rules.MaxGateways
+	return !placed || r.Mask == nil || *r.Mask != ruleset.MarkMask || r.Mark < ruleset.FirstMark || r.Mark >= ruleset.FirstMark+ruleset.MaxGateways
 }
 
 func remove(r netlink.Rule) error {

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/latest"
 )
 
@@ -28,10 +28,10 @@ const (
 // Answer is what the server on a node has said. There is none for a server that is silent.
 type Answer struct {
 	Node   netip.Addr
-	Health vip.Health
+	Health controlplane.Health
 }
 
-// Prober asks each server every vip.ProbeInterval, or as often as it answers.
+// Prober asks each server every controlplane.ProbeInterval, or as often as it answers.
 type Prober struct {
 	port    uint16
 	set     latest.Value[[]netip.Addr]
@@ -80,10 +80,10 @@ func (p *Prober) follow(ctx context.Context, node netip.Addr) {
 	// The request has no secret in it, and there is no certificate to trust before there is a cluster.
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, TLSHandshakeTimeout: timeout} //nolint:gosec // see above
 	defer transport.CloseIdleConnections()
-	beat := time.NewTicker(vip.ProbeInterval)
+	beat := time.NewTicker(controlplane.ProbeInterval)
 	defer beat.Stop()
 	for ctx.Err() == nil {
-		if health := ask(ctx, transport, netip.AddrPortFrom(node, p.port)); health != vip.Silent {
+		if health := ask(ctx, transport, netip.AddrPortFrom(node, p.port)); health != controlplane.Silent {
 			select {
 			case p.answers <- Answer{node, health}:
 			case <-ctx.Done():
@@ -96,25 +96,25 @@ func (p *Prober) follow(ctx context.Context, node netip.Addr) {
 	}
 }
 
-func ask(ctx context.Context, transport http.RoundTripper, server netip.AddrPort) vip.Health {
+func ask(ctx context.Context, transport http.RoundTripper, server netip.AddrPort) controlplane.Health {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+server.String()+"/readyz", nil)
 	if err != nil {
-		return vip.Silent
+		return controlplane.Silent
 	}
 	request.Header.Set("User-Agent", "herald-vip")
 	answer, err := transport.RoundTrip(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return vip.NotListening
+		return controlplane.NotListening
 	}
 	if err != nil {
-		return vip.Silent
+		return controlplane.Silent
 	}
 	defer func() { _ = answer.Body.Close() }()
 	_, _ = io.CopyN(io.Discard, answer.Body, maxBody) // so that the connection is used again
 	if answer.StatusCode == http.StatusOK {
-		return vip.Ready
+		return controlplane.Ready
 	}
-	return vip.Answering
+	return controlplane.Answering
 }

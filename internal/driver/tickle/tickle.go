@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/heraldlb/herald/internal/core/wake"
+	"github.com/heraldlb/herald/internal/core/connreset"
 )
 
 const (
@@ -29,9 +29,9 @@ const (
 )
 
 // Send wakes clients, and never waits. Packets may get lost.
-func Send(connections []wake.Connection) error {
+func Send(connections []connreset.Connection) error {
 	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
-		some := slices.DeleteFunc(slices.Clone(connections), func(c wake.Connection) bool { return c.Client.Addr().Is4() != (family == unix.AF_INET) })
+		some := slices.DeleteFunc(slices.Clone(connections), func(c connreset.Connection) bool { return c.Client.Addr().Is4() != (family == unix.AF_INET) })
 		if len(some) == 0 {
 			continue
 		}
@@ -56,7 +56,7 @@ func socketAddress(a netip.Addr) unix.Sockaddr {
 }
 
 // packet returns the headers of IP and TCP. The kernel fills in the length and the checksum of IPv4.
-func packet(c wake.Connection) []byte {
+func packet(c connreset.Connection) []byte {
 	addresses := slices.Concat(c.Server.Addr().AsSlice(), c.Client.Addr().AsSlice())
 	tcp := make([]byte, tcpSize)
 	binary.BigEndian.PutUint16(tcp, c.Server.Port())

@@ -14,7 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -38,7 +38,7 @@ func entries(writes []status.Write) []Entry {
 	var out []Entry
 	for i := range writes {
 		w := &writes[i]
-		if !w.Moves {
+		if !w.ChangesIPs {
 			continue
 		}
 		out = append(out, Entry{
@@ -49,9 +49,9 @@ func entries(writes []status.Write) []Entry {
 	return out
 }
 
-// MayReach reports whether the write can still be carried out, given the
+// Targets reports whether the write can still be carried out, given the
 // Service as it is.
-func (e *Entry) MayReach(uid types.UID, version string) bool {
+func (e *Entry) Targets(uid types.UID, version string) bool {
 	return e.UID == uid && e.Version == version
 }
 
@@ -65,7 +65,7 @@ func (e *Entry) Key() types.NamespacedName {
 func merge(old, young []Entry) []Entry {
 	out := slices.Clone(old)
 	for _, e := range young {
-		same := func(o Entry) bool { return o.MayReach(e.UID, e.Version) && slices.Equal(o.Addresses, e.Addresses) }
+		same := func(o Entry) bool { return o.Targets(e.UID, e.Version) && slices.Equal(o.Addresses, e.Addresses) }
 		if i := slices.IndexFunc(out[:len(old)], same); i >= 0 {
 			out[i].again = true
 		} else {
@@ -77,7 +77,7 @@ func merge(old, young []Entry) []Entry {
 
 // Memo is a Service that is gone, and until when it is remembered.
 type Memo struct {
-	lb.Remembered
+	model.Remembered
 	Until time.Time
 }
 

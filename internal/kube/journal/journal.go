@@ -207,7 +207,7 @@ func (j *Journal) Open() []Entry { return slices.Clone(j.open) }
 // more: the Service has another version, because one was carried out, or is
 // gone. That needs no request.
 func (j *Journal) Close(uid types.UID, version string) {
-	j.open = slices.DeleteFunc(j.open, func(e Entry) bool { return e.MayReach(uid, version) })
+	j.open = slices.DeleteFunc(j.open, func(e Entry) bool { return e.Targets(uid, version) })
 }
 
 // Refused notes that a write of the last Commit will never be carried out. That says nothing about older ones to the same
@@ -215,7 +215,7 @@ func (j *Journal) Close(uid types.UID, version string) {
 func (j *Journal) Refused(w *status.Write) {
 	uid, version := w.Object.GetUID(), w.Object.GetResourceVersion()
 	j.open = slices.DeleteFunc(j.open, func(e Entry) bool {
-		return e.MayReach(uid, version) && slices.Equal(e.Addresses, w.Addresses) && !e.again
+		return e.Targets(uid, version) && slices.Equal(e.Addresses, w.Addresses) && !e.again
 	})
 }
 

@@ -22,7 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -138,8 +138,8 @@ func holder(t *testing.T, f *fakeServer, name string) *Journal {
 // gift is a write that gives addresses.
 func gift(name, version string, addrs ...string) status.Write {
 	w := status.Write{
-		Object: &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID("uid-" + name), ResourceVersion: version}},
-		Moves:  true,
+		Object:     &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID("uid-" + name), ResourceVersion: version}},
+		ChangesIPs: true,
 	}
 	for _, a := range addrs {
 		w.Addresses = append(w.Addresses, netip.MustParseAddr(a))
@@ -177,7 +177,7 @@ func TestCommitIsOneRequestAndOnlyForWhatMoves(t *testing.T) {
 	}
 	wantRequests(t, f, "get", "create")
 	still := gift("c", "3")
-	still.Moves = false
+	still.ChangesIPs = false
 	commit := func(writes ...status.Write) {
 		t.Helper()
 		if err := j.Commit(t.Context(), writes); err != nil {
@@ -326,7 +326,7 @@ func TestRemembered(t *testing.T) {
 	f := &fakeServer{}
 	j := holder(t, f, "one")
 	store := func(name string, addrs ...netip.Addr) error {
-		j.SetRemembered([]Memo{{lb.Remembered{Key: lb.ServiceKey{Namespace: "shop", Name: name}, Addresses: addrs}, time.Unix(1_800_000_000, 0).UTC()}})
+		j.SetRemembered([]Memo{{model.Remembered{Key: model.ServiceKey{Namespace: "shop", Name: name}, Addresses: addrs}, time.Unix(1_800_000_000, 0).UTC()}})
 		return j.Commit(t.Context(), nil)
 	}
 	if err := errors.Join(store("a"), j.Commit(t.Context(), nil)); err != nil {

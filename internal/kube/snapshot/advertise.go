@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -19,8 +19,8 @@ import (
 // If a pool does not exist, the status of the advertisement says so, but the
 // advertisement stays in use. Otherwise, deleting one pool would take the addresses
 // of other pools off the network, and those that Services still have from it.
-func (s *subject) scope(poolNames []string, poolSelectors, nodes, services []v1beta1.LabelSelector, pools []*v1beta1.IPAddressPool) lb.Scope {
-	return lb.Scope{
+func (s *subject) scope(poolNames []string, poolSelectors, nodes, services []v1beta1.LabelSelector, pools []*v1beta1.IPAddressPool) model.Scope {
+	return model.Scope{
 		AllPools:         len(poolNames) == 0 && len(poolSelectors) == 0,
 		Pools:            s.selectPools(poolSelectors, pools, poolNames),
 		NodeSelectors:    s.selectors("spec.nodeSelectors", nodes),
@@ -49,16 +49,16 @@ func (s *subject) selectPools(selectors []v1beta1.LabelSelector, pools []*v1beta
 	return sorted(out)
 }
 
-func (b *builder) l2Advertisements(objs []*v1beta1.L2Advertisement, pools []*v1beta1.IPAddressPool) []lb.L2Advertisement {
-	var out []lb.L2Advertisement
+func (b *builder) l2Advertisements(objs []*v1beta1.L2Advertisement, pools []*v1beta1.IPAddressPool) []model.L2Advertisement {
+	var out []model.L2Advertisement
 	for _, obj := range objs {
 		sub := b.subject(KindL2Advertisement, obj)
 		spec := &obj.Spec
-		a := lb.L2Advertisement{
+		a := model.L2Advertisement{
 			Name:       obj.Name,
 			Scope:      sub.scope(spec.IPAddressPools, spec.IPAddressPoolSelectors, spec.NodeSelectors, spec.ServiceSelectors, pools),
 			Interfaces: sorted(spec.Interfaces),
-			Gateways:   [...]netip.Addr{sub.gateway("spec.gateway", spec.Gateway, lb.IPv4), sub.gateway("spec.gatewayV6", spec.GatewayV6, lb.IPv6)},
+			Gateways:   [...]netip.Addr{sub.gateway("spec.gateway", spec.Gateway, model.IPv4), sub.gateway("spec.gatewayV6", spec.GatewayV6, model.IPv6)},
 		}
 		if len(a.Interfaces) == 0 {
 			a.Interfaces = nil
@@ -66,22 +66,22 @@ func (b *builder) l2Advertisements(objs []*v1beta1.L2Advertisement, pools []*v1b
 		for i := range spec.PreferredNodeSelectors {
 			p := &spec.PreferredNodeSelectors[i]
 			field := fmt.Sprintf("spec.preferredNodeSelectors[%d].preference", i)
-			a.Preferred = append(a.Preferred, lb.Preference{Weight: int(p.Weight), Selector: sub.selector(field, &p.Preference)})
+			a.Preferred = append(a.Preferred, model.Preference{Weight: int(p.Weight), Selector: sub.selector(field, &p.Preference)})
 		}
 		if !sub.bad {
 			out = append(out, a)
 		}
 	}
-	slices.SortFunc(out, func(a, b lb.L2Advertisement) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b model.L2Advertisement) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
-func (b *builder) bgpAdvertisements(objs []*v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases map[string]community, s *lb.Snapshot) []lb.BGPAdvertisement {
+func (b *builder) bgpAdvertisements(objs []*v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases map[string]community, s *model.Snapshot) []model.BGPAdvertisement {
 	peerNames := make([]string, len(s.Peers))
 	for i, p := range s.Peers {
 		peerNames[i] = p.Name
 	}
-	var out []lb.BGPAdvertisement
+	var out []model.BGPAdvertisement
 	for _, obj := range objs {
 		sub := b.subject(KindBGPAdvertisement, obj)
 		a, ok := sub.bgpAdvertisement(obj, pools, aliases, peerNames)
@@ -96,16 +96,16 @@ func (b *builder) bgpAdvertisements(objs []*v1beta1.BGPAdvertisement, pools []*v
 		}
 		out = append(out, a)
 	}
-	slices.SortFunc(out, func(a, b lb.BGPAdvertisement) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b model.BGPAdvertisement) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
 // defaultLocalPref is what a router assumes if the attribute is missing.
 const defaultLocalPref = 100
 
-func (s *subject) bgpAdvertisement(obj *v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases map[string]community, peers []string) (lb.BGPAdvertisement, bool) {
+func (s *subject) bgpAdvertisement(obj *v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases map[string]community, peers []string) (model.BGPAdvertisement, bool) {
 	spec := &obj.Spec
-	a := lb.BGPAdvertisement{
+	a := model.BGPAdvertisement{
 		Name:                obj.Name,
 		Scope:               s.scope(spec.IPAddressPools, spec.IPAddressPoolSelectors, spec.NodeSelectors, spec.ServiceSelectors, pools),
 		AggregationLength:   int(either(spec.AggregationLength, 32)),

@@ -10,7 +10,7 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -25,27 +25,27 @@ func labelledPools(t *testing.T) []*v1beta1.IPAddressPool {
 
 func TestL2Advertisement(t *testing.T) {
 	t.Parallel()
-	zoneA := []lb.Selector{{Requirements: []lb.Requirement{{Key: "zone", Op: lb.In, Values: []string{"a"}}}}}
+	zoneA := []model.Selector{{Requirements: []model.Requirement{{Key: "zone", Op: model.In, Values: []string{"a"}}}}}
 	tests := []struct {
 		name, spec string
-		want       []lb.L2Advertisement
+		want       []model.L2Advertisement
 		problems   []string
 	}{
-		{"empty: all pools, nodes, interfaces", `{}`, []lb.L2Advertisement{{Name: "x", Scope: lb.Scope{AllPools: true}}}, nil},
+		{"empty: all pools, nodes, interfaces", `{}`, []model.L2Advertisement{{Name: "x", Scope: model.Scope{AllPools: true}}}, nil},
 		{"pools by name and label", `{ipAddressPools: [db, db], ipAddressPoolSelectors: [{matchLabels: {app: web}}]}`,
-			[]lb.L2Advertisement{{Name: "x", Scope: lb.Scope{Pools: []string{"db", "web-1", "web-2"}}}}, nil},
+			[]model.L2Advertisement{{Name: "x", Scope: model.Scope{Pools: []string{"db", "web-1", "web-2"}}}}, nil},
 		{"a selector that matches no pool covers none", `{ipAddressPoolSelectors: [{matchLabels: {app: none}}]}`,
-			[]lb.L2Advertisement{{Name: "x"}}, nil},
+			[]model.L2Advertisement{{Name: "x"}}, nil},
 		{"an unknown pool: the others stay announced", `{ipAddressPools: [db, gone]}`,
-			[]lb.L2Advertisement{{Name: "x", Scope: lb.Scope{Pools: []string{"db", "gone"}}}},
+			[]model.L2Advertisement{{Name: "x", Scope: model.Scope{Pools: []string{"db", "gone"}}}},
 			[]string{`L2Advertisement x: UnknownReference: spec.ipAddressPools[1] "gone": no IPAddressPool has this name: create it, or use one of db, web-1, web-2`}},
 		{"an unknown pool does not mean all, but Services may still have addresses of it", `{ipAddressPools: [gone]}`,
-			[]lb.L2Advertisement{{Name: "x", Scope: lb.Scope{Pools: []string{"gone"}}}},
+			[]model.L2Advertisement{{Name: "x", Scope: model.Scope{Pools: []string{"gone"}}}},
 			[]string{`L2Advertisement x: UnknownReference: spec.ipAddressPools[0] "gone": no IPAddressPool has this name: create it, or use one of db, web-1, web-2`}},
 		{"selectors, interfaces, preferences", `{nodeSelectors: [{matchLabels: {zone: a}}], serviceSelectors: [{matchLabels: {zone: a}}], interfaces: [eth1, eth0], preferredNodeSelectors: [{weight: 5, preference: {matchLabels: {zone: a}}}]}`,
-			[]lb.L2Advertisement{{
-				Name: "x", Scope: lb.Scope{AllPools: true, NodeSelectors: zoneA, ServiceSelectors: zoneA},
-				Interfaces: []string{"eth0", "eth1"}, Preferred: []lb.Preference{{Weight: 5, Selector: zoneA[0]}},
+			[]model.L2Advertisement{{
+				Name: "x", Scope: model.Scope{AllPools: true, NodeSelectors: zoneA, ServiceSelectors: zoneA},
+				Interfaces: []string{"eth0", "eth1"}, Preferred: []model.Preference{{Weight: 5, Selector: zoneA[0]}},
 			}}, nil},
 		{"a bad selector", `{nodeSelectors: [{}, {matchExpressions: [{key: a, operator: Near}]}]}`, nil,
 			[]string{`L2Advertisement x: BadSelector: spec.nodeSelectors[1]: "Near" is not a valid label selector operator: correct the selector`}},
@@ -82,27 +82,27 @@ func bgpObjects(t *testing.T, ads ...*v1beta1.BGPAdvertisement) snapshot.Objects
 
 func TestBGPAdvertisement(t *testing.T) {
 	t.Parallel()
-	base := lb.BGPAdvertisement{Name: "x", Scope: lb.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128, LocalPref: 100}
-	with := func(f func(*lb.BGPAdvertisement)) []lb.BGPAdvertisement {
+	base := model.BGPAdvertisement{Name: "x", Scope: model.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128, LocalPref: 100}
+	with := func(f func(*model.BGPAdvertisement)) []model.BGPAdvertisement {
 		a := base
 		f(&a)
-		return []lb.BGPAdvertisement{a}
+		return []model.BGPAdvertisement{a}
 	}
 	tests := []struct {
 		name, spec string
-		want       []lb.BGPAdvertisement
+		want       []model.BGPAdvertisement
 		problems   []string
 	}{
-		{"defaults", `{}`, []lb.BGPAdvertisement{base}, nil},
+		{"defaults", `{}`, []model.BGPAdvertisement{base}, nil},
 		{"all fields", `{aggregationLength: 24, aggregationLengthV6: 64, localPref: 0, asPathPrepend: 3, med: 50, peers: [r2, r1], weighted: endpoints, communities: ["65535:1", blackhole, far, "large:1:2:3", "65535:1"]}`,
-			with(func(a *lb.BGPAdvertisement) {
+			with(func(a *model.BGPAdvertisement) {
 				a.AggregationLength, a.AggregationLengthV6, a.LocalPref, a.WeightByEndpoints = 24, 64, 0, true
 				a.Peers, a.Prepend, a.MED = []string{"r1", "r2"}, 3, 50
 				a.Communities = []uint32{65535<<16 | 1, 65535<<16 | 666}
-				a.LargeCommunities = []lb.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}, {Global: 64512, Local1: 1, Local2: 2}}
+				a.LargeCommunities = []model.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}, {Global: 64512, Local1: 1, Local2: 2}}
 			}), nil},
 		{"an unknown peer: the others stay", `{peers: [r1, gone]}`,
-			with(func(a *lb.BGPAdvertisement) { a.Peers = []string{"r1"} }),
+			with(func(a *model.BGPAdvertisement) { a.Peers = []string{"r1"} }),
 			[]string{`BGPAdvertisement x: UnknownReference: spec.peers[1] "gone": no valid BGPPeer has this name: create it, or use one of r1, r2`}},
 		{"only an unknown peer does not mean all", `{peers: [gone]}`, nil,
 			[]string{`BGPAdvertisement x: UnknownReference: spec.peers[0] "gone": no valid BGPPeer has this name: create it, or use one of r1, r2`}},

@@ -12,7 +12,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -54,15 +54,15 @@ func (p Problem) compare(o Problem) int {
 // Build makes a snapshot of the objects and says what is wrong with which,
 // sorted by kind, name and field. It never fails: an invalid pool is frozen,
 // any other invalid object is left out, and all others work.
-func Build(o Objects, opt Options) (lb.Snapshot, []Problem) {
+func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 	b := &builder{opt: opt}
 	pools := own(o.Pools, opt.Namespace)
-	var s lb.Snapshot
+	var s model.Snapshot
 	s.Nodes = b.nodes(o.Nodes)
 	s.Namespaces = namespaces(o.Namespaces, o.ResourceQuotas)
 	s.Services = b.services(o.Services, o.EndpointSlices, o.NodePods)
 	s.Pools = b.pools(pools)
-	if slices.ContainsFunc(s.Pools, func(p lb.Pool) bool { return p.DHCP != nil }) {
+	if slices.ContainsFunc(s.Pools, func(p model.Pool) bool { return p.DHCP != nil }) {
 		s.Cluster = clusterID(o.Namespaces)
 	}
 	s.Occupied = occupied(o, s.Pools)
@@ -79,7 +79,7 @@ func Build(o Objects, opt Options) (lb.Snapshot, []Problem) {
 }
 
 // Concerning leaves out the problems of peers and advertisements that do not select a node.
-func Concerning(node lb.NodeName, problems []Problem, o Objects) []Problem {
+func Concerning(node model.NodeName, problems []Problem, o Objects) []Problem {
 	i := slices.IndexFunc(o.Nodes, func(n *corev1.Node) bool { return n.Name == string(node) })
 	if i < 0 {
 		return problems
@@ -87,7 +87,7 @@ func Concerning(node lb.NodeName, problems []Problem, o Objects) []Problem {
 	others := map[[2]string]bool{}
 	note := func(kind string, obj Object, selectors []v1beta1.LabelSelector) {
 		sub := (&builder{}).subject(kind, obj)
-		scope := lb.Scope{NodeSelectors: sub.selectors("", selectors)}
+		scope := model.Scope{NodeSelectors: sub.selectors("", selectors)}
 		others[[2]string{kind, obj.GetName()}] = !sub.bad && !scope.SelectsNode(o.Nodes[i].Labels)
 	}
 	for _, x := range o.Peers {

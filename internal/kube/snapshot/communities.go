@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
@@ -19,7 +19,7 @@ import (
 type community struct {
 	large    bool
 	standard uint32
-	parts    lb.LargeCommunity
+	parts    model.LargeCommunity
 }
 
 // communities returns the aliases. If one alias of an object is wrong, the others
@@ -62,13 +62,13 @@ func parseCommunity(text string) (community, error) {
 		l1, err2 := strconv.ParseUint(parts[2], 10, 32)
 		l2, err3 := strconv.ParseUint(parts[3], 10, 32)
 		if err1 == nil && err2 == nil && err3 == nil {
-			return community{large: true, parts: lb.LargeCommunity{Global: uint32(g), Local1: uint32(l1), Local2: uint32(l2)}}, nil
+			return community{large: true, parts: model.LargeCommunity{Global: uint32(g), Local1: uint32(l1), Local2: uint32(l2)}}, nil
 		}
 	}
 	return community{}, errors.New("it is no community: write n:n with numbers up to 65535, or large:n:n:n with numbers up to 4294967295")
 }
 
-func (s *subject) resolveCommunities(a *lb.BGPAdvertisement, texts []string, aliases map[string]community) {
+func (s *subject) resolveCommunities(a *model.BGPAdvertisement, texts []string, aliases map[string]community) {
 	for i, text := range texts {
 		c, ok := aliases[text]
 		if !ok {
@@ -87,7 +87,7 @@ func (s *subject) resolveCommunities(a *lb.BGPAdvertisement, texts []string, ali
 	}
 	slices.Sort(a.Communities)
 	a.Communities = slices.Compact(a.Communities)
-	slices.SortFunc(a.LargeCommunities, func(x, y lb.LargeCommunity) int {
+	slices.SortFunc(a.LargeCommunities, func(x, y model.LargeCommunity) int {
 		return cmp.Or(cmp.Compare(x.Global, y.Global), cmp.Compare(x.Local1, y.Local1), cmp.Compare(x.Local2, y.Local2))
 	})
 	a.LargeCommunities = slices.Compact(a.LargeCommunities)

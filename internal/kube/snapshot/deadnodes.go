@@ -11,21 +11,21 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/deadnode"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // DeadNodes reads what the decision about the Pods of dead nodes is made from, without what the controller itself knows.
 func DeadNodes(objs Objects, o Options, now time.Time) deadnode.Snapshot {
-	s := deadnode.Snapshot{Now: now, Speakers: map[lb.NodeName]*announce.Speaker{}, Served: map[lb.ServiceKey]bool{}}
+	s := deadnode.Snapshot{Now: now, Speakers: map[model.NodeName]*announce.Speaker{}, Served: map[model.ServiceKey]bool{}}
 	said := Reports(Objects{ConfigurationStates: objs.ConfigurationStates, Nodes: objs.Nodes}).Speakers
 	for _, n := range objs.Nodes { // what a speaker has said may outlive its node
-		if speaker := said[lb.NodeName(n.Name)]; speaker != nil {
+		if speaker := said[model.NodeName(n.Name)]; speaker != nil {
 			s.Speakers[speaker.Node] = speaker
 		}
 	}
 	for _, svc := range objs.Services {
 		if o.Serves(svc) {
-			s.Served[lb.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = true
+			s.Served[model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = true
 		}
 	}
 	for _, slice := range objs.EndpointSlices {
@@ -35,7 +35,7 @@ func DeadNodes(objs Objects, o Options, now time.Time) deadnode.Snapshot {
 			if ready, _ := serves(e); key.Name == "" || e.NodeName == nil || !ready {
 				continue
 			}
-			out := deadnode.Endpoint{Service: key, Node: lb.NodeName(*e.NodeName)}
+			out := deadnode.Endpoint{Service: key, Node: model.NodeName(*e.NodeName)}
 			if e.TargetRef != nil {
 				out.Pod = deadnode.Pod{Namespace: slice.Namespace, Name: e.TargetRef.Name, UID: string(e.TargetRef.UID)}
 			}

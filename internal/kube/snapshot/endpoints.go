@@ -9,11 +9,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // slicesByService groups EndpointSlices by the Service that their label names.
-type slicesByService map[lb.ServiceKey][]*discoveryv1.EndpointSlice
+type slicesByService map[model.ServiceKey][]*discoveryv1.EndpointSlice
 
 func groupSlices(objs []*discoveryv1.EndpointSlice) slicesByService {
 	m := make(slicesByService, len(objs))
@@ -26,8 +26,8 @@ func groupSlices(objs []*discoveryv1.EndpointSlice) slicesByService {
 }
 
 // serviceOf returns the Service of an EndpointSlice. The name is empty if the slice has no Service.
-func serviceOf(s *discoveryv1.EndpointSlice) lb.ServiceKey {
-	return lb.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
+func serviceOf(s *discoveryv1.EndpointSlice) model.ServiceKey {
+	return model.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
 }
 
 // EndpointsMatter reports whether the change of an EndpointSlice can alter who announces a Service. A slice is nil before it is
@@ -35,7 +35,7 @@ func serviceOf(s *discoveryv1.EndpointSlice) lb.ServiceKey {
 //
 // Most slices of a cluster belong to no load balancer. And unless a Service has externalTrafficPolicy Local, it matters only
 // whether any endpoint serves.
-func EndpointsMatter(before, after *discoveryv1.EndpointSlice, service func(lb.ServiceKey) *corev1.Service) bool {
+func EndpointsMatter(before, after *discoveryv1.EndpointSlice, service func(model.ServiceKey) *corev1.Service) bool {
 	if before == nil || after == nil || serviceOf(before) != serviceOf(after) {
 		return slices.ContainsFunc([]*discoveryv1.EndpointSlice{before, after}, func(s *discoveryv1.EndpointSlice) bool {
 			return s != nil && balanced(service(serviceOf(s)))
@@ -61,7 +61,7 @@ func anyServes(s *discoveryv1.EndpointSlice) bool {
 }
 
 // serve reports whether an endpoint of a family serves a Service.
-func (m slicesByService) serve(key lb.ServiceKey, family lb.Family) bool {
+func (m slicesByService) serve(key model.ServiceKey, family model.Family) bool {
 	return slices.ContainsFunc(m[key], func(s *discoveryv1.EndpointSlice) bool {
 		return string(s.AddressType) == family.String() && anyServes(s)
 	})
@@ -69,7 +69,7 @@ func (m slicesByService) serve(key lb.ServiceKey, family lb.Family) bool {
 
 // endpoint is one backend of one family that serves.
 type endpoint struct {
-	node     lb.NodeName
+	node     model.NodeName
 	family   discoveryv1.AddressType
 	address  string
 	draining int // 1: it terminates
@@ -79,7 +79,7 @@ type endpoint struct {
 // ready ones serve; if there is none at all, those that still serve while they
 // terminate do. Otherwise these are draining. A Pod of a dual-stack Service is in a slice of each family and
 // counts once. Endpoints outside the cluster count for the node named "".
-func (m slicesByService) of(key lb.ServiceKey) []lb.NodeEndpoints {
+func (m slicesByService) of(key model.ServiceKey) []model.NodeEndpoints {
 	var eps []endpoint
 	for _, s := range m[key] {
 		for i := range s.Endpoints {
@@ -88,7 +88,7 @@ func (m slicesByService) of(key lb.ServiceKey) []lb.NodeEndpoints {
 			if (!ready && !draining) || len(e.Addresses) == 0 || s.AddressType == discoveryv1.AddressTypeFQDN {
 				continue // kube-proxy has no use for names either
 			}
-			one := endpoint{node: lb.NodeName(either(e.NodeName, "")), family: s.AddressType, address: e.Addresses[0]}
+			one := endpoint{node: model.NodeName(either(e.NodeName, "")), family: s.AddressType, address: e.Addresses[0]}
 			if !ready {
 				one.draining = 1
 			}
@@ -117,10 +117,10 @@ func serves(e *discoveryv1.Endpoint) (ready, draining bool) {
 
 // count adds up endpoints sorted by node and family: per node, the family that
 // has most.
-func count(eps []endpoint) []lb.NodeEndpoints {
-	var out []lb.NodeEndpoints
+func count(eps []endpoint) []model.NodeEndpoints {
+	var out []model.NodeEndpoints
 	for i := 0; i < len(eps); {
-		first, one := eps[i], lb.NodeEndpoints{Node: eps[i].node}
+		first, one := eps[i], model.NodeEndpoints{Node: eps[i].node}
 		for ; i < len(eps) && eps[i].node == first.node && eps[i].family == first.family; i++ {
 			one.Count += 1 - eps[i].draining
 			one.Draining += eps[i].draining

@@ -18,7 +18,7 @@ import (
 func speakerOn(node string, interfaces []string, networks ...string) *v1beta1.ConfigurationState {
 	return &v1beta1.ConfigurationState{
 		ObjectMeta: metav1.ObjectMeta{Name: node, Labels: map[string]string{api.LabelNodeName: node}},
-		Status:     v1beta1.ConfigurationStateStatus{Interfaces: interfaces, Networks: networks},
+		Status:     v1beta1.ConfigurationStateStatus{Interfaces: interfaces, Subnets: networks},
 	}
 }
 

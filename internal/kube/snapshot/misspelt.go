@@ -55,7 +55,7 @@ func nearest(name string) string {
 	case api.Prefix, api.PrefixLegacy:
 		prefix, read = api.Prefix, []string{api.AnnotationLoadBalancerIPs, api.AnnotationAddressPool, api.AnnotationAllowSharedIP}
 	case api.GroupHerald + "/":
-		read = []string{api.AnnotationWakeClients, api.AnnotationEgress, api.AnnotationWithoutEndpoints}
+		read = []string{api.AnnotationResetConnections, api.AnnotationEgress, api.AnnotationWithoutEndpoints}
 	}
 	if slices.Contains(read, prefix+short) {
 		return ""

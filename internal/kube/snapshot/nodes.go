@@ -10,13 +10,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
-func (b *builder) nodes(objs []*corev1.Node) []lb.Node {
-	out := make([]lb.Node, 0, len(objs))
+func (b *builder) nodes(objs []*corev1.Node) []model.Node {
+	out := make([]model.Node, 0, len(objs))
 	for _, obj := range objs {
-		n := lb.Node{Name: lb.NodeName(obj.Name), Labels: obj.Labels, Annotations: obj.Annotations}
+		n := model.Node{Name: model.NodeName(obj.Name), Labels: obj.Labels, Annotations: obj.Annotations}
 		// Only the label's presence counts, as for the service controller of
 		// a cloud.
 		if _, ok := obj.Labels[api.LabelExcludeNode]; ok && !b.opt.IgnoreExcludeLB {
@@ -37,16 +37,16 @@ func (b *builder) nodes(objs []*corev1.Node) []lb.Node {
 		}
 		for _, text := range obj.Spec.PodCIDRs {
 			if p, err := netip.ParsePrefix(text); err == nil {
-				n.PodNetworks = append(n.PodNetworks, p)
+				n.PodCIDRs = append(n.PodCIDRs, p)
 			}
 		}
 		out = append(out, n)
 	}
-	slices.SortFunc(out, func(a, b lb.Node) int { return strings.Compare(string(a.Name), string(b.Name)) })
+	slices.SortFunc(out, func(a, b model.Node) int { return strings.Compare(string(a.Name), string(b.Name)) })
 	return out
 }
 
-func namespaces(objs []*corev1.Namespace, quotas []*corev1.ResourceQuota) []lb.Namespace {
+func namespaces(objs []*corev1.Namespace, quotas []*corev1.ResourceQuota) []model.Namespace {
 	limits := make(map[string]*int64, len(quotas))
 	for _, q := range quotas {
 		for _, name := range []corev1.ResourceName{corev1.ResourceServicesLoadBalancers, corev1.ResourceServices, "count/services"} {
@@ -56,10 +56,10 @@ func namespaces(objs []*corev1.Namespace, quotas []*corev1.ResourceQuota) []lb.N
 			}
 		}
 	}
-	out := make([]lb.Namespace, 0, len(objs))
+	out := make([]model.Namespace, 0, len(objs))
 	for _, obj := range objs {
-		out = append(out, lb.Namespace{Name: obj.Name, Labels: obj.Labels, LoadBalancers: limits[obj.Name]})
+		out = append(out, model.Namespace{Name: obj.Name, Labels: obj.Labels, LoadBalancers: limits[obj.Name]})
 	}
-	slices.SortFunc(out, func(a, b lb.Namespace) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b model.Namespace) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }

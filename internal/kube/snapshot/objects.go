@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package snapshot turns Kubernetes objects into lb.Snapshot.
+// Package snapshot turns Kubernetes objects into model.Snapshot.
 //
 // It is the edge where strings become types that cannot be wrong. What cannot
 // be parsed, or contradicts another object, becomes a Problem of exactly one

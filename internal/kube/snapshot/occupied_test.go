@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -50,20 +50,20 @@ func TestOccupied(t *testing.T) {
 			s.Spec.Type, s.Spec.ClusterIPs = corev1.ServiceTypeClusterIP, []string{"192.0.2.18", "10.96.0.1"}
 		})},
 	})
-	kubelet := []lb.Port{{Protocol: "TCP", Number: 10250}, {Protocol: "TCP", Number: 7946}, {Protocol: "UDP", Number: 7946}}
-	api := []lb.Port{{Protocol: "TCP", Number: 2379}, {Protocol: "TCP", Number: 2380}, {Protocol: "TCP", Number: 6443}}
-	rangeOf := func(text string) lb.Range {
+	kubelet := []model.Port{{Protocol: "TCP", Number: 10250}, {Protocol: "TCP", Number: 7946}, {Protocol: "UDP", Number: 7946}}
+	api := []model.Port{{Protocol: "TCP", Number: 2379}, {Protocol: "TCP", Number: 2380}, {Protocol: "TCP", Number: 6443}}
+	rangeOf := func(text string) model.Range {
 		r, err := snapshot.ParseRange(text)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return r
 	}
-	want := []lb.Occupied{
-		{Range: rangeOf("192.0.2.1/32"), By: `the API server on node "cp"`, Kind: lb.APIAddress, Node: true, Ports: append(append([]lb.Port{}, kubelet...), api...)},
+	want := []model.Occupied{
+		{Range: rangeOf("192.0.2.1/32"), By: `the API server on node "cp"`, Kind: model.APIAddress, Node: true, Ports: append(append([]model.Port{}, kubelet...), api...)},
 		{Range: rangeOf("192.0.2.2/32"), By: `node "n1"`, Node: true, Ports: kubelet},
-		{Range: rangeOf("192.0.2.9/32"), By: "the API server", Kind: lb.APIAddress, Ports: api},
-		{Range: rangeOf("192.0.2.10/32"), By: "the control plane", Kind: lb.ControlPlaneAddress},
+		{Range: rangeOf("192.0.2.9/32"), By: "the API server", Kind: model.APIAddress, Ports: api},
+		{Range: rangeOf("192.0.2.10/32"), By: "the control plane", Kind: model.ControlPlaneAddress},
 		{Range: rangeOf("192.0.2.16-192.0.2.17"), By: "the network of the Pods"},
 		{Range: rangeOf("192.0.2.18/32"), By: "Service shop/a as its ClusterIP"},
 		{Range: rangeOf("192.0.2.19-192.0.2.20"), By: "the network of the Pods"},

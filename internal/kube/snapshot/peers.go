@@ -13,16 +13,16 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-func bfdProfiles(objs []*v1beta1.BFDProfile) []lb.BFDProfile {
+func bfdProfiles(objs []*v1beta1.BFDProfile) []model.BFDProfile {
 	ms := func(v *int32, def int32) time.Duration { return time.Duration(either(v, def)) * time.Millisecond }
-	var out []lb.BFDProfile
+	var out []model.BFDProfile
 	for _, obj := range objs {
 		spec := &obj.Spec
-		out = append(out, lb.BFDProfile{
+		out = append(out, model.BFDProfile{
 			Name:             obj.Name,
 			ReceiveInterval:  ms(spec.ReceiveInterval, 300),
 			TransmitInterval: ms(spec.TransmitInterval, 300),
@@ -31,12 +31,12 @@ func bfdProfiles(objs []*v1beta1.BFDProfile) []lb.BFDProfile {
 			MinimumTTL:       uint8(either(spec.MinimumTTL, 254)),
 		})
 	}
-	slices.SortFunc(out, func(a, b lb.BFDProfile) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b model.BFDProfile) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
-func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []lb.Peer {
-	var out []lb.Peer
+func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []model.Peer {
+	var out []model.Peer
 	for _, obj := range objs {
 		sub := b.subject(KindPeer, obj)
 		p := sub.peer(obj)
@@ -49,15 +49,15 @@ func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []lb.Peer {
 			out = append(out, p)
 		}
 	}
-	slices.SortFunc(out, func(a, b lb.Peer) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b model.Peer) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
 // peer relies on the rules of the CRD for most of what one object shows.
-func (s *subject) peer(obj *v1beta2.BGPPeer) lb.Peer {
+func (s *subject) peer(obj *v1beta2.BGPPeer) model.Peer {
 	spec := &obj.Spec
 	hold := either(spec.HoldTime, metav1.Duration{Duration: 90 * time.Second}).Duration
-	p := lb.Peer{
+	p := model.Peer{
 		Name:            obj.Name,
 		Created:         obj.CreationTimestamp.Time,
 		NodeSelectors:   s.selectors("spec.nodeSelectors", spec.NodeSelectors),
@@ -85,12 +85,12 @@ func (s *subject) peer(obj *v1beta2.BGPPeer) lb.Peer {
 		p.Gateways = s.gateways(g)
 	}
 	if n := spec.FromNode; n != nil {
-		p.FromNode = lb.FromNode{
+		p.FromNode = model.FromNode{
 			Address: s.nodeAddress("peerAddress", n.PeerAddress), SourceAddress: s.nodeAddress("sourceAddress", n.SourceAddress),
 			MyASN: nodeASN(n.MyASN), PeerASN: nodeASN(n.PeerASN),
 		}
 	}
-	router, source := lb.Like(p.Address, p.Gateways.Within, p.FromNode.Address.Within), lb.Like(p.SourceAddress, p.FromNode.SourceAddress.Within)
+	router, source := model.FamilyExample(p.Address, p.Gateways.Within, p.FromNode.Address.Within), model.FamilyExample(p.SourceAddress, p.FromNode.SourceAddress.Within)
 	if !router.IsValid() && p.Interface == "" { // a connection to nowhere reaches the node itself
 		s.fail(reason.BadField, "spec.peerAddress", spec.PeerAddress, "set peerAddress to an IP address, or set interface")
 	}
@@ -99,13 +99,13 @@ func (s *subject) peer(obj *v1beta2.BGPPeer) lb.Peer {
 		if !p.SourceAddress.IsValid() {
 			field = "spec.fromNode.sourceAddress"
 		}
-		s.fail(reason.BadField, field, spec.SourceAddress, "it is %s and the address of the router is %s: use one family", lb.FamilyOf(source), lb.FamilyOf(router))
+		s.fail(reason.BadField, field, spec.SourceAddress, "it is %s and the address of the router is %s: use one family", model.FamilyOf(source), model.FamilyOf(router))
 	}
 	return p
 }
 
-func (s *subject) gateways(spec *v1beta1.DefaultGateways) lb.Gateways {
-	g := lb.Gateways{Within: s.networks("spec.defaultGateways.within", spec.Within), Interfaces: spec.Interfaces}
+func (s *subject) gateways(spec *v1beta1.DefaultGateways) model.Gateways {
+	g := model.Gateways{Within: s.networks("spec.defaultGateways.within", spec.Within), Interfaces: spec.Interfaces}
 	// Each link has the same link-local network, also that of a Pod which sends router advertisements.
 	if len(g.Interfaces) == 0 && slices.ContainsFunc(g.Within, netip.MustParsePrefix("fe80::/10").Overlaps) {
 		s.fail(reason.BadField, "spec.defaultGateways.interfaces", "", "within allows link-local gateways, which any interface can have: name the uplinks")
@@ -113,18 +113,18 @@ func (s *subject) gateways(spec *v1beta1.DefaultGateways) lb.Gateways {
 	return g
 }
 
-func (s *subject) nodeAddress(field string, spec *v1beta1.AddressFromNode) lb.NodeValue {
+func (s *subject) nodeAddress(field string, spec *v1beta1.AddressFromNode) model.NodeValue {
 	if spec == nil {
-		return lb.NodeValue{}
+		return model.NodeValue{}
 	}
-	return lb.NodeValue{Key: spec.Key, Within: s.networks("spec.fromNode."+field+".within", spec.Within)}
+	return model.NodeValue{Key: spec.Key, Within: s.networks("spec.fromNode."+field+".within", spec.Within)}
 }
 
-func nodeASN(spec *v1beta1.ASNFromNode) lb.NodeValue {
+func nodeASN(spec *v1beta1.ASNFromNode) model.NodeValue {
 	if spec == nil {
-		return lb.NodeValue{}
+		return model.NodeValue{}
 	}
-	return lb.NodeValue{Key: spec.Key, Min: spec.Min, Max: spec.Max}
+	return model.NodeValue{Key: spec.Key, Min: spec.Min, Max: spec.Max}
 }
 
 func (s *subject) networks(field string, texts []string) (out []netip.Prefix) {

@@ -13,13 +13,13 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 func TestPeer(t *testing.T) {
 	t.Parallel()
-	base := lb.Peer{
+	base := model.Peer{
 		Name: "x", Created: peer(t, "x", "{}").CreationTimestamp.Time, MyASN: 64512, PeerASN: 64513, Address: netip.MustParseAddr("192.0.2.1"),
 		Port: 179, HoldTime: 90 * time.Second, KeepaliveTime: 30 * time.Second,
 	}
@@ -27,44 +27,44 @@ func TestPeer(t *testing.T) {
 	network := func(text string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(text)} }
 	tests := []struct {
 		name, spec string
-		want       func(*lb.Peer)
+		want       func(*model.Peer)
 		problem    string
 	}{
-		{name: "defaults", spec: least, want: func(*lb.Peer) {}},
+		{name: "defaults", spec: least, want: func(*model.Peer) {}},
 		{name: "all fields", spec: `myASN: 64512, dynamicASN: external, localASN: 64999, interface: eth1, sourceAddress: "2001:db8::2", peerPort: 1179,
 			holdTime: 9s, keepaliveTime: 2s, connectTime: 5s, routerID: 192.0.2.9, passwordSecret: {name: s}, bfdProfile: fast, enableGracefulRestart: true,
 			ebgpMultiHop: true, vrf: red, dualStackAddressFamily: true, nodeSelectors: [{matchLabels: {a: b}}]`,
-			want: func(p *lb.Peer) {
-				*p = lb.Peer{
+			want: func(p *model.Peer) {
+				*p = model.Peer{
 					Name: "x", MyASN: 64512, DynamicASN: "external", LocalASN: 64999, Interface: "eth1", SourceAddress: netip.MustParseAddr("2001:db8::2"),
 					Port: 1179, HoldTime: 9 * time.Second, KeepaliveTime: 2 * time.Second, ConnectTime: 5 * time.Second, RouterID: netip.MustParseAddr("192.0.2.9"),
 					PasswordSecret: "s", BFDProfile: "fast", GracefulRestart: true, EBGPMultiHop: true, VRF: "red", DualStack: true,
-					NodeSelectors: []lb.Selector{{Requirements: []lb.Requirement{{Key: "a", Op: lb.In, Values: []string{"b"}}}}},
+					NodeSelectors: []model.Selector{{Requirements: []model.Requirement{{Key: "a", Op: model.In, Values: []string{"b"}}}}},
 				}
 			}},
-		{name: "no keepalives", spec: least + `, holdTime: 0s`, want: func(p *lb.Peer) { p.HoldTime, p.KeepaliveTime = 0, 0 }},
-		{name: "keepalive follows hold", spec: least + `, holdTime: 9s`, want: func(p *lb.Peer) { p.HoldTime, p.KeepaliveTime = 9*time.Second, 3*time.Second }},
-		{name: "password", spec: least + `, password: secret`, want: func(p *lb.Peer) { p.Password = "secret" }},
+		{name: "no keepalives", spec: least + `, holdTime: 0s`, want: func(p *model.Peer) { p.HoldTime, p.KeepaliveTime = 0, 0 }},
+		{name: "keepalive follows hold", spec: least + `, holdTime: 9s`, want: func(p *model.Peer) { p.HoldTime, p.KeepaliveTime = 9*time.Second, 3*time.Second }},
+		{name: "password", spec: least + `, password: secret`, want: func(p *model.Peer) { p.Password = "secret" }},
 		{name: "no address", spec: `myASN: 1, peerASN: 2`, problem: `BadField: spec.peerAddress: set peerAddress to an IP address, or set interface`},
 		{name: "bad address", spec: `myASN: 1, peerASN: 2, peerAddress: router`, problem: `BadField: spec.peerAddress "router": set peerAddress to an IP address, or set interface`},
 		{name: "two families", spec: least + `, sourceAddress: "2001:db8::1"`, problem: `BadField: spec.sourceAddress "2001:db8::1": it is IPv6 and the address of the router is IPv4: use one family`},
-		{name: "default gateways", spec: `myASN: 64512, peerASN: 64513, defaultGateways: {within: ["fe80::/64"], interfaces: [eth1]}`, want: func(p *lb.Peer) {
-			p.Address, p.Gateways = netip.Addr{}, lb.Gateways{Within: network("fe80::/64"), Interfaces: []string{"eth1"}}
+		{name: "default gateways", spec: `myASN: 64512, peerASN: 64513, defaultGateways: {within: ["fe80::/64"], interfaces: [eth1]}`, want: func(p *model.Peer) {
+			p.Address, p.Gateways = netip.Addr{}, model.Gateways{Within: network("fe80::/64"), Interfaces: []string{"eth1"}}
 		}},
 		{name: "link-local gateways anywhere", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: ["::/0"]}`,
 			problem: `BadField: spec.defaultGateways.interfaces: within allows link-local gateways, which any interface can have: name the uplinks`},
 		{name: "bad network", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: [10.0.0.0/8, rack]}`,
 			problem: `BadField: spec.defaultGateways.within "rack": write a network such as 10.0.0.0/16`},
 		{name: "from the node", spec: `fromNode: {peerAddress: {key: a, within: [10.1.0.0/16]}, sourceAddress: {key: b, within: [10.2.0.0/16]},
-			myASN: {key: c, min: 1, max: 2}, peerASN: {key: d, min: 3, max: 4}}`, want: func(p *lb.Peer) {
-			p.Address, p.MyASN, p.PeerASN, p.FromNode = netip.Addr{}, 0, 0, lb.FromNode{
-				Address: lb.NodeValue{Key: "a", Within: network("10.1.0.0/16")}, SourceAddress: lb.NodeValue{Key: "b", Within: network("10.2.0.0/16")},
-				MyASN: lb.NodeValue{Key: "c", Min: 1, Max: 2}, PeerASN: lb.NodeValue{Key: "d", Min: 3, Max: 4},
+			myASN: {key: c, min: 1, max: 2}, peerASN: {key: d, min: 3, max: 4}}`, want: func(p *model.Peer) {
+			p.Address, p.MyASN, p.PeerASN, p.FromNode = netip.Addr{}, 0, 0, model.FromNode{
+				Address: model.NodeValue{Key: "a", Within: network("10.1.0.0/16")}, SourceAddress: model.NodeValue{Key: "b", Within: network("10.2.0.0/16")},
+				MyASN: model.NodeValue{Key: "c", Min: 1, Max: 2}, PeerASN: model.NodeValue{Key: "d", Min: 3, Max: 4},
 			}
 		}},
 		{name: "two families from the node", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: [10.0.0.0/8]}, fromNode: {sourceAddress: {key: a, within: ["2001:db8::/32"]}}`,
 			problem: `BadField: spec.fromNode.sourceAddress: it is IPv6 and the address of the router is IPv4: use one family`},
-		{name: "bfd", spec: least + `, bfdProfile: slow`, want: func(p *lb.Peer) { p.BFDProfile = "slow" },
+		{name: "bfd", spec: least + `, bfdProfile: slow`, want: func(p *model.Peer) { p.BFDProfile = "slow" },
 			problem: `UnknownReference: spec.bfdProfile "slow": no BFDProfile has this name: create it, or use one of fast. ` +
 				`Until then, BFD uses 10 x 300 ms`},
 		{name: "selector", spec: least + `, nodeSelectors: [{matchLabels: {"a b": c}}]`, problem: `BadSelector: spec.nodeSelectors[0]: key: Invalid value: "a b": name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]'): correct the selector`},
@@ -78,12 +78,12 @@ func TestPeer(t *testing.T) {
 			})
 			other := base
 			other.Name = "y"
-			want, problems := []lb.Peer{other}, []string{"BGPPeer x: " + tt.problem}
+			want, problems := []model.Peer{other}, []string{"BGPPeer x: " + tt.problem}
 			if tt.want != nil {
 				p := base
 				tt.want(&p)
 				p.Created = base.Created
-				want = []lb.Peer{p, other}
+				want = []model.Peer{p, other}
 			}
 			if tt.problem == "" {
 				problems = nil
@@ -115,7 +115,7 @@ func TestSessionsOfOnePeer(t *testing.T) {
 		{[]*v1alpha1.BGPSession{down, four, down}, []string{"tor"}},
 	} {
 		got := snapshot.Reports(snapshot.Objects{BGPSessions: tt.sessions}).Sessions["n1"]
-		if diff := cmp.Diff([][]string{{"tor"}, nil, tt.unsent}, [][]string{got.Up, got.Unsent[lb.IPv4], got.Unsent[lb.IPv6]}, cmpopts.EquateEmpty()); diff != "" {
+		if diff := cmp.Diff([][]string{{"tor"}, nil, tt.unsent}, [][]string{got.Up, got.Unsent[model.IPv4], got.Unsent[model.IPv6]}, cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("case %d (-want +got):\n%s", i, diff)
 		}
 	}
@@ -128,7 +128,7 @@ func TestBFDProfile(t *testing.T) {
 		bfd(t, "all", `{receiveInterval: 50, transmitInterval: 60, detectMultiplier: 5, echoInterval: 70, echoMode: true, passiveMode: true, minimumTtl: 200}`),
 	}})
 	const ms = time.Millisecond
-	want := []lb.BFDProfile{
+	want := []model.BFDProfile{
 		{Name: "all", ReceiveInterval: 50 * ms, TransmitInterval: 60 * ms, DetectMultiplier: 5, Passive: true, MinimumTTL: 200},
 		{Name: "default", ReceiveInterval: 300 * ms, TransmitInterval: 300 * ms, DetectMultiplier: 3, MinimumTTL: 254},
 	}

@@ -12,13 +12,13 @@ import (
 	"go4.org/netipx"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
 // pools turns the objects, oldest first, into pools by name.
-func (b *builder) pools(objs []*v1beta1.IPAddressPool) []lb.Pool {
-	out := make([]lb.Pool, 0, len(objs))
+func (b *builder) pools(objs []*v1beta1.IPAddressPool) []model.Pool {
+	out := make([]model.Pool, 0, len(objs))
 	var taken, leased []claim
 	for _, plain := range []bool{true, false} { // what the network decides must not freeze a pool
 		for _, obj := range objs {
@@ -32,13 +32,13 @@ func (b *builder) pools(objs []*v1beta1.IPAddressPool) []lb.Pool {
 			(&subject{b: b, kind: KindPool, name: p.Name}).cut(p, leased)
 		}
 	}
-	slices.SortFunc(out, func(a, b lb.Pool) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b model.Pool) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
-func (b *builder) pool(obj *v1beta1.IPAddressPool, taken, leased *[]claim) lb.Pool {
+func (b *builder) pool(obj *v1beta1.IPAddressPool, taken, leased *[]claim) model.Pool {
 	sub := b.subject(KindPool, obj)
-	p := lb.Pool{
+	p := model.Pool{
 		Name:          obj.Name,
 		AutoAssign:    either(obj.Spec.AutoAssign, true),
 		AvoidBuggyIPs: obj.Spec.AvoidBuggyIPs,
@@ -55,9 +55,9 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, taken, leased *[]claim) lb.Po
 	default:
 		p.Ranges = sub.ranges(obj.Spec.Addresses, taken)
 	}
-	slices.SortFunc(p.Ranges, func(a, b lb.Range) int { return a.From.Compare(b.From) })
+	slices.SortFunc(p.Ranges, func(a, b model.Range) int { return a.From.Compare(b.From) })
 	if a := obj.Spec.AllocateTo; a != nil {
-		p.Pin = &lb.Pin{
+		p.Pin = &model.Pin{
 			Priority:           a.Priority,
 			Namespaces:         sorted(a.Namespaces),
 			NamespaceSelectors: sub.selectors("spec.serviceAllocation.namespaceSelectors", a.NamespaceSelectors),
@@ -76,11 +76,11 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, taken, leased *[]claim) lb.Po
 // A pool with a wrong entry still claims its other ranges. Otherwise a mistake in one
 // pool could make a younger, overlapping pool valid. A pool that overlaps an older one
 // claims nothing.
-func (s *subject) ranges(addresses []string, taken *[]claim) []lb.Range {
+func (s *subject) ranges(addresses []string, taken *[]claim) []model.Range {
 	if len(addresses) == 0 {
 		s.fail(reason.BadAddress, "spec.addresses", "", "the list is empty: add a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20")
 	}
-	var out []lb.Range
+	var out []model.Range
 	overlaps := false
 	for i, text := range addresses {
 		field := fmt.Sprintf("spec.addresses[%d]", i)
@@ -112,26 +112,26 @@ func (s *subject) ranges(addresses []string, taken *[]claim) []lb.Range {
 // ParseRange reads an entry of spec.addresses: a CIDR, whose host bits do not
 // matter, or a first and a last address with a dash between them. The CRD says in
 // detail what is wrong with an entry.
-func ParseRange(text string) (lb.Range, error) {
+func ParseRange(text string) (model.Range, error) {
 	text = strings.Join(strings.Fields(text), "")
 	r, _ := netipx.ParseIPRange(text)
 	if p, err := netip.ParsePrefix(text); err == nil {
 		r = netipx.RangeOfPrefix(p)
 	}
 	if !r.IsValid() || r.From().Is4In6() || r.To().Is4In6() {
-		return lb.Range{}, errors.New("it is neither a CIDR nor a range: write a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20")
+		return model.Range{}, errors.New("it is neither a CIDR nor a range: write a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20")
 	}
-	return lb.Range{From: r.From(), To: r.To()}, nil
+	return model.Range{From: r.From(), To: r.To()}, nil
 }
 
 // claim is a range that a pool has.
 type claim struct {
-	lb.Range
+	model.Range
 	pool string
 }
 
 // compare returns 0 if the claim shares addresses with r.
-func (c claim) compare(r lb.Range) int {
+func (c claim) compare(r model.Range) int {
 	switch {
 	case c.To.Less(r.From):
 		return -1

@@ -9,12 +9,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 type snapshotResult struct {
-	lb.Snapshot
+	model.Snapshot
 	problems []snapshot.Problem
 }
 
@@ -56,7 +56,7 @@ func TestParseRange(t *testing.T) {
 }
 
 // short describes pools in one line each.
-func short(pools []lb.Pool) []string {
+func short(pools []model.Pool) []string {
 	var out []string
 	for _, p := range pools {
 		s := p.Name
@@ -191,12 +191,12 @@ serviceAllocation:
   namespaceSelectors: [{matchLabels: {team: blue, env: prod}}]
   serviceSelectors: [{matchExpressions: [{key: tier, operator: NotIn, values: [db]}]}, {}]
 `)
-	want := &lb.Pin{
+	want := &model.Pin{
 		Priority:   7,
 		Namespaces: []string{"a", "z"},
-		NamespaceSelectors: []lb.Selector{{Requirements: []lb.Requirement{
-			{Key: "env", Op: lb.In, Values: []string{"prod"}}, {Key: "team", Op: lb.In, Values: []string{"blue"}}}}},
-		ServiceSelectors: []lb.Selector{{Requirements: []lb.Requirement{{Key: "tier", Op: lb.NotIn, Values: []string{"db"}}}}, {}},
+		NamespaceSelectors: []model.Selector{{Requirements: []model.Requirement{
+			{Key: "env", Op: model.In, Values: []string{"prod"}}, {Key: "team", Op: model.In, Values: []string{"blue"}}}}},
+		ServiceSelectors: []model.Selector{{Requirements: []model.Requirement{{Key: "tier", Op: model.NotIn, Values: []string{"db"}}}}, {}},
 	}
 	if diff := cmp.Diff(want, build(snapshot.Objects{Pools: []*v1beta1.IPAddressPool{p}}).Pools[0].Pin); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -11,19 +11,19 @@ import (
 
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // quotas converts the quotas of a pool. A wrong selector makes the pool invalid.
-func (s *subject) quotas(in []v1beta1.NamespaceQuota) []lb.Quota {
-	var out []lb.Quota
+func (s *subject) quotas(in []v1beta1.NamespaceQuota) []model.Quota {
+	var out []model.Quota
 	for i := range in {
 		field := fmt.Sprintf("spec.quotas[%d].namespaceSelectors", i)
-		out = append(out, lb.Quota{
+		out = append(out, model.Quota{
 			Namespaces:         sorted(in[i].Namespaces),
 			NamespaceSelectors: s.selectors(field, in[i].NamespaceSelectors),
-			IPv4:               int64(either(in[i].IPv4, lb.NoLimit)),
-			IPv6:               int64(either(in[i].IPv6, lb.NoLimit)),
+			IPv4:               int64(either(in[i].IPv4, model.NoLimit)),
+			IPv6:               int64(either(in[i].IPv6, model.NoLimit)),
 		})
 	}
 	return out
@@ -32,20 +32,20 @@ func (s *subject) quotas(in []v1beta1.NamespaceQuota) []lb.Quota {
 // reservations converts the objects of all namespaces, oldest first. It reports no
 // problems: an IPReservation belongs to a user, and its own status says what is wrong
 // with it.
-func reservations(objs []*v1alpha1.IPReservation) []lb.Reservation {
-	var out []lb.Reservation
+func reservations(objs []*v1alpha1.IPReservation) []model.Reservation {
+	var out []model.Reservation
 	for _, obj := range objs {
 		if obj.DeletionTimestamp == nil {
 			out = append(out, reservation(obj))
 		}
 	}
-	slices.SortFunc(out, func(a, b lb.Reservation) int { return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key)) })
+	slices.SortFunc(out, func(a, b model.Reservation) int { return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key)) })
 	return out
 }
 
-func reservation(obj *v1alpha1.IPReservation) lb.Reservation {
-	r := lb.Reservation{
-		Key:      lb.ReservationKey{Namespace: obj.Namespace, Name: obj.Name},
+func reservation(obj *v1alpha1.IPReservation) model.Reservation {
+	r := model.Reservation{
+		Key:      model.ReservationKey{Namespace: obj.Namespace, Name: obj.Name},
 		Created:  obj.CreationTimestamp.Time,
 		Pool:     obj.Spec.Pool,
 		IPv4:     int(either(obj.Spec.IPv4, 0)),
@@ -70,13 +70,13 @@ func reservation(obj *v1alpha1.IPReservation) lb.Reservation {
 }
 
 // held reads what the controller has recorded. It ignores other content.
-func held(obj *v1alpha1.IPReservation) []lb.HeldAddress {
-	var out []lb.HeldAddress
+func held(obj *v1alpha1.IPReservation) []model.HeldAddress {
+	var out []model.HeldAddress
 	for _, h := range obj.Status.Addresses {
 		if a, err := netip.ParseAddr(h.Address); err == nil && a.Zone() == "" {
-			out = append(out, lb.HeldAddress{Address: a.Unmap(), Last: sorted(h.LastUsedBy)})
+			out = append(out, model.HeldAddress{Address: a.Unmap(), Last: sorted(h.LastUsedBy)})
 		}
 	}
-	slices.SortFunc(out, func(a, b lb.HeldAddress) int { return a.Address.Compare(b.Address) })
-	return slices.CompactFunc(out, func(a, b lb.HeldAddress) bool { return a.Address == b.Address })
+	slices.SortFunc(out, func(a, b model.HeldAddress) int { return a.Address.Compare(b.Address) })
+	return slices.CompactFunc(out, func(a, b model.HeldAddress) bool { return a.Address == b.Address })
 }

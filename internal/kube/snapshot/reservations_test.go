@@ -12,7 +12,7 @@ import (
 
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -40,17 +40,17 @@ func TestReservations(t *testing.T) {
 		gone,
 	}})
 	addr := netip.MustParseAddr
-	key := func(name string) lb.ReservationKey { return lb.ReservationKey{Namespace: "shop", Name: name} }
-	want := []lb.Reservation{
+	key := func(name string) model.ReservationKey { return model.ReservationKey{Namespace: "shop", Name: name} }
+	want := []model.Reservation{
 		{Key: key("named"), Created: time.Unix(60, 0), Addresses: []netip.Addr{addr("2001:db8::1"), addr("192.0.2.5")}, Services: []string{"api", "web"}},
 		{
-			Key: key("wrong"), Created: time.Unix(120, 0), Addresses: []netip.Addr{addr("192.0.2.6")}, ServiceSelectors: []lb.Selector{{}},
+			Key: key("wrong"), Created: time.Unix(120, 0), Addresses: []netip.Addr{addr("192.0.2.6")}, ServiceSelectors: []model.Selector{{}},
 			Invalid: `spec.serviceSelectors[0]: "Near" is not a valid label selector operator: correct the selector`,
 		},
 		{
 			Key: key("number"), Created: time.Unix(180, 0), Pool: "main", IPv4: 2,
-			ServiceSelectors: []lb.Selector{{Requirements: []lb.Requirement{{Key: "tier", Op: lb.In, Values: []string{"web"}}}}},
-			Held:             []lb.HeldAddress{{Address: addr("192.0.2.3")}, {Address: addr("192.0.2.9"), Last: []string{"a", "b"}}},
+			ServiceSelectors: []model.Selector{{Requirements: []model.Requirement{{Key: "tier", Op: model.In, Values: []string{"web"}}}}},
+			Held:             []model.HeldAddress{{Address: addr("192.0.2.3")}, {Address: addr("192.0.2.9"), Last: []string{"a", "b"}}},
 		},
 	}
 	if diff := cmp.Diff(want, got.Reservations, compareAddrs); diff != "" {
@@ -69,10 +69,10 @@ func TestQuotas(t *testing.T) {
 		},
 	}}
 	got := build(snapshot.Objects{Pools: []*v1beta1.IPAddressPool{pool}})
-	want := []lb.Quota{
-		{IPv4: 2, IPv6: lb.NoLimit},
+	want := []model.Quota{
+		{IPv4: 2, IPv6: model.NoLimit},
 		{Namespaces: []string{"bank", "shop"}, IPv4: 0, IPv6: 5},
-		{NamespaceSelectors: []lb.Selector{{Requirements: []lb.Requirement{{Key: "class", Op: lb.In, Values: []string{"gold"}}}}}, IPv4: lb.NoLimit, IPv6: 1},
+		{NamespaceSelectors: []model.Selector{{Requirements: []model.Requirement{{Key: "class", Op: model.In, Values: []string{"gold"}}}}}, IPv4: model.NoLimit, IPv6: 1},
 	}
 	if diff := cmp.Diff(want, got.Pools[0].Quotas); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

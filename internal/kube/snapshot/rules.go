@@ -13,12 +13,12 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
 // rules reads what a Service asks of the kernel; nil: nothing.
-func rules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, pods []*corev1.Pod) *lb.Rules {
+func rules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, pods []*corev1.Pod) *model.Rules {
 	var invalid string
 	asks := func(name string) bool {
 		value, given := obj.Annotations[name]
@@ -27,26 +27,26 @@ func rules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, pods []*
 		}
 		return value == "true"
 	}
-	wake, egress := asks(api.AnnotationWakeClients), asks(api.AnnotationEgress)
+	wake, egress := asks(api.AnnotationResetConnections), asks(api.AnnotationEgress)
 	if !wake && !egress && invalid == "" {
 		return nil
 	}
-	r := &lb.Rules{Wake: wake, Egress: egress, Invalid: invalid}
+	r := &model.Rules{ResetConnections: wake, Egress: egress, Invalid: invalid}
 	if egress {
-		r.Pods, r.Own = placements(endpoints), selectedBy(obj, pods)
+		r.Pods, r.LocalPodIPs = placements(endpoints), selectedBy(obj, pods)
 	}
 	return r
 }
 
-func placements(endpoints []*discoveryv1.EndpointSlice) (out []lb.Placement) {
+func placements(endpoints []*discoveryv1.EndpointSlice) (out []model.Placement) {
 	for _, s := range endpoints {
 		for _, e := range s.Endpoints {
 			if e.NodeName != nil && !either(e.Conditions.Terminating, false) {
-				out = append(out, lb.Placement{Pod: either(e.TargetRef, corev1.ObjectReference{}).Name, Node: lb.NodeName(*e.NodeName)})
+				out = append(out, model.Placement{Pod: either(e.TargetRef, corev1.ObjectReference{}).Name, Node: model.NodeName(*e.NodeName)})
 			}
 		}
 	}
-	slices.SortFunc(out, func(a, b lb.Placement) int { return cmp.Or(cmp.Compare(a.Pod, b.Pod), cmp.Compare(a.Node, b.Node)) })
+	slices.SortFunc(out, func(a, b model.Placement) int { return cmp.Or(cmp.Compare(a.Pod, b.Pod), cmp.Compare(a.Node, b.Node)) })
 	return slices.Compact(out)
 }
 
@@ -70,9 +70,9 @@ func selectedBy(obj *corev1.Service, pods []*corev1.Pod) (out []netip.Addr) {
 }
 
 // gateway reads the gateway of a family. An advertisement with a wrong one goes on announcing.
-func (s *subject) gateway(field, text string, family lb.Family) netip.Addr {
+func (s *subject) gateway(field, text string, family model.Family) netip.Addr {
 	ip, err := netip.ParseAddr(text)
-	if err == nil && lb.FamilyOf(ip) == family && !ip.Is4In6() && ip.Zone() == "" && (ip.IsGlobalUnicast() || ip.IsLinkLocalUnicast()) {
+	if err == nil && model.FamilyOf(ip) == family && !ip.Is4In6() && ip.Zone() == "" && (ip.IsGlobalUnicast() || ip.IsLinkLocalUnicast()) {
 		return ip
 	}
 	if text != "" {

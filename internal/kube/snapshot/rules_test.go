@@ -32,8 +32,8 @@ func TestEgressIsForOwnPods(t *testing.T) {
 - {metadata: {namespace: shop, labels: {app: mail}}, spec: {hostNetwork: true}, status: {podIPs: [{ip: 192.0.2.11}]}}`),
 	}
 	got := build(objs).Services
-	if !slices.Equal(got[0].Rules.Own, addrs("10.0.0.1", "fd00::1")) || got[1].Rules.Own != nil {
-		t.Errorf("the Pods are %v, and without a selector %v", got[0].Rules.Own, got[1].Rules.Own)
+	if !slices.Equal(got[0].Rules.LocalPodIPs, addrs("10.0.0.1", "fd00::1")) || got[1].Rules.LocalPodIPs != nil {
+		t.Errorf("the Pods are %v, and without a selector %v", got[0].Rules.LocalPodIPs, got[1].Rules.LocalPodIPs)
 	}
 }
 

@@ -8,31 +8,31 @@ import (
 	"slices"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
 // selectors parses a list of selectors; an empty list gives nil.
-func (s *subject) selectors(field string, in []v1beta1.LabelSelector) []lb.Selector {
-	var out []lb.Selector
+func (s *subject) selectors(field string, in []v1beta1.LabelSelector) []model.Selector {
+	var out []model.Selector
 	for i := range in {
 		out = append(out, s.selector(fmt.Sprintf("%s[%d]", field, i), &in[i]))
 	}
 	return out
 }
 
-func (s *subject) selector(field string, in *v1beta1.LabelSelector) lb.Selector {
+func (s *subject) selector(field string, in *v1beta1.LabelSelector) model.Selector {
 	if _, err := in.Selector(); err != nil {
 		s.fail(reason.BadSelector, field, "", "%v: correct the selector", err)
-		return lb.Selector{}
+		return model.Selector{}
 	}
-	var out lb.Selector
+	var out model.Selector
 	for _, k := range slices.Sorted(maps.Keys(in.MatchLabels)) {
-		out.Requirements = append(out.Requirements, lb.Requirement{Key: k, Op: lb.In, Values: []string{in.MatchLabels[k]}})
+		out.Requirements = append(out.Requirements, model.Requirement{Key: k, Op: model.In, Values: []string{in.MatchLabels[k]}})
 	}
 	for _, e := range in.MatchExpressions {
 		// The operators were checked above and have the same names.
-		out.Requirements = append(out.Requirements, lb.Requirement{Key: e.Key, Op: lb.Operator(e.Operator), Values: e.Values})
+		out.Requirements = append(out.Requirements, model.Requirement{Key: e.Key, Op: model.Operator(e.Operator), Values: e.Values})
 	}
 	return out
 }

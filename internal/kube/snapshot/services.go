@@ -22,13 +22,13 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // services returns the Services that Herald serves, oldest first.
-func (b *builder) services(objs []*corev1.Service, slicesOf []*discoveryv1.EndpointSlice, pods []*corev1.Pod) []lb.Service {
+func (b *builder) services(objs []*corev1.Service, slicesOf []*discoveryv1.EndpointSlice, pods []*corev1.Pod) []model.Service {
 	endpoints := groupSlices(slicesOf)
-	out := make([]lb.Service, 0, len(objs))
+	out := make([]model.Service, 0, len(objs))
 	for _, obj := range slices.SortedFunc(slices.Values(objs), older) {
 		if !b.opt.Serves(obj) {
 			continue
@@ -41,7 +41,7 @@ func (b *builder) services(objs []*corev1.Service, slicesOf []*discoveryv1.Endpo
 		counts := len(s.Endpoints) > 0 && !s.Everywhere
 		s.Portless = counts && namesPorts(obj) && !slices.ContainsFunc(endpoints[s.Key], hasPorts)
 		for _, ip := range s.Assigned {
-			family := lb.FamilyOf(ip)
+			family := model.FamilyOf(ip)
 			s.Unserved[family] = counts && !endpoints.serve(s.Key, family)
 		}
 		out = append(out, s)
@@ -61,26 +61,26 @@ func (o Options) Serves(s *corev1.Service) bool {
 	return class == o.LBClass
 }
 
-func service(obj *corev1.Service) lb.Service {
-	s := lb.Service{
-		Key:           lb.ServiceKey{Namespace: obj.Namespace, Name: obj.Name},
+func service(obj *corev1.Service) model.Service {
+	s := model.Service{
+		Key:           model.ServiceKey{Namespace: obj.Namespace, Name: obj.Name},
 		Created:       obj.CreationTimestamp.Time,
 		Labels:        obj.Labels,
 		Deleting:      obj.DeletionTimestamp != nil,
-		FamilyPolicy:  lb.SingleStack,
+		FamilyPolicy:  model.SingleStack,
 		Headless:      obj.Spec.ClusterIP == corev1.ClusterIPNone,
 		Everywhere:    obj.Annotations[api.AnnotationWithoutEndpoints] == "true",
 		Assigned:      Assigned(obj),
 		AssignedPools: AllocatedPools(obj),
 	}
 	if p := obj.Spec.IPFamilyPolicy; p != nil {
-		s.FamilyPolicy = lb.FamilyPolicy(*p)
+		s.FamilyPolicy = model.FamilyPolicy(*p)
 	}
 	if !s.Headless {
 		s.Families = families(obj)
 	}
 	for _, p := range obj.Spec.Ports {
-		s.Ports = append(s.Ports, lb.Port{Protocol: cmp.Or(string(p.Protocol), string(corev1.ProtocolTCP)), Number: uint16(p.Port)})
+		s.Ports = append(s.Ports, model.Port{Protocol: cmp.Or(string(p.Protocol), string(corev1.ProtocolTCP)), Number: uint16(p.Port)})
 	}
 	if obj.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal && !s.Everywhere {
 		s.Local = true
@@ -101,7 +101,7 @@ func service(obj *corev1.Service) lb.Service {
 			s.Owner = announce.LastOwner(c.Message)
 		}
 	}
-	s.ID, s.Tentative, s.Former = id(obj), Tentative(obj), Former(obj)
+	s.ID, s.Tentative, s.RestoredIPs = id(obj), Tentative(obj), Former(obj)
 	s.Move = move(obj)
 	return s
 }
@@ -125,15 +125,15 @@ func namesPorts(obj *corev1.Service) bool {
 
 // families returns the address families of the ClusterIPs, in their order. The API
 // server may not have filled in all three fields yet.
-func families(obj *corev1.Service) []lb.Family {
+func families(obj *corev1.Service) []model.Family {
 	ips := obj.Spec.ClusterIPs
 	if len(ips) == 0 && obj.Spec.ClusterIP != "" {
 		ips = []string{obj.Spec.ClusterIP}
 	}
-	var out []lb.Family
+	var out []model.Family
 	for _, ip := range ips {
-		if a, err := netip.ParseAddr(ip); err == nil && !slices.Contains(out, lb.FamilyOf(a.Unmap())) {
-			out = append(out, lb.FamilyOf(a.Unmap()))
+		if a, err := netip.ParseAddr(ip); err == nil && !slices.Contains(out, model.FamilyOf(a.Unmap())) {
+			out = append(out, model.FamilyOf(a.Unmap()))
 		}
 	}
 	return out
@@ -168,7 +168,7 @@ func Former(obj *corev1.Service) (out []netip.Addr) {
 	}
 	times := AssignedAt(obj)
 	for _, a := range slices.SortedFunc(maps.Keys(times), netip.Addr.Compare) {
-		if times[a].Before(obj.CreationTimestamp.Time) && (out == nil || lb.FamilyOf(out[len(out)-1]) != lb.FamilyOf(a)) {
+		if times[a].Before(obj.CreationTimestamp.Time) && (out == nil || model.FamilyOf(out[len(out)-1]) != model.FamilyOf(a)) {
 			out = append(out, a)
 		}
 	}
@@ -227,11 +227,11 @@ func list(text string) []string {
 
 // request reads the annotations and fields with which a user asks for addresses, and
 // the sharing key.
-func request(obj *corev1.Service) (lb.Request, string) {
+func request(obj *corev1.Service) (model.Request, string) {
 	ips, named := first(obj, api.AnnotationLoadBalancerIPs, api.AnnotationLoadBalancerIPsLegacy)
 	pool, poolBy := first(obj, api.AnnotationAddressPool, api.AnnotationAddressPoolLegacy)
 	sharing, sharingBy := SharingKey(obj)
-	r := lb.Request{Pool: pool}
+	r := model.Request{Pool: pool}
 	for _, name := range []string{poolBy, sharingBy, named} { // sorted
 		if strings.HasPrefix(name, api.PrefixLegacy) {
 			r.Deprecated = append(r.Deprecated, name)
@@ -239,7 +239,7 @@ func request(obj *corev1.Service) (lb.Request, string) {
 	}
 	one := obj.Spec.LoadBalancerIP
 	if others, name := first(obj, othersForAddresses()...); ips == "" && others != "" {
-		ips, named, r.OfOthers = others, name, true
+		ips, named, r.FromOtherLB = others, name, true
 		if slices.Contains(list(ips), one) { // kube-vip's cloud provider writes both
 			one = ""
 		}
@@ -258,7 +258,7 @@ func request(obj *corev1.Service) (lb.Request, string) {
 			r.Invalid = fmt.Sprintf("spec.loadBalancerIP %q %v", one, err)
 		}
 	}
-	if r.OfOthers { // with 0.0.0.0 or ::, kube-vip takes any address from DHCP
+	if r.FromOtherLB { // with 0.0.0.0 or ::, kube-vip takes any address from DHCP
 		r.Addresses = slices.DeleteFunc(r.Addresses, netip.Addr.IsUnspecified)
 	}
 	return r, sharing
@@ -280,8 +280,8 @@ func Reads(name string) bool {
 		slices.Contains(othersForAddresses(), name) || name == api.AnnotationCiliumSharingKey || name == api.AnnotationCiliumSharingKeyAlias
 }
 
-// AsksForAddress reports whether a Service asks for certain addresses.
-func AsksForAddress(obj *corev1.Service) bool {
+// RequestsIP reports whether a Service asks for certain addresses.
+func RequestsIP(obj *corev1.Service) bool {
 	r, _ := request(obj)
 	return len(r.Addresses) > 0 || r.Invalid != ""
 }
@@ -295,8 +295,8 @@ func requested(text string) ([]netip.Addr, error) {
 			return nil, fmt.Errorf("has %q in it, which is no IP address", part)
 		}
 		a = a.Unmap()
-		if slices.ContainsFunc(out, func(o netip.Addr) bool { return lb.FamilyOf(o) == lb.FamilyOf(a) }) {
-			return nil, fmt.Errorf("has more than one %s address in it: ask for at most one of each family", lb.FamilyOf(a))
+		if slices.ContainsFunc(out, func(o netip.Addr) bool { return model.FamilyOf(o) == model.FamilyOf(a) }) {
+			return nil, fmt.Errorf("has more than one %s address in it: ask for at most one of each family", model.FamilyOf(a))
 		}
 		out = append(out, a)
 	}

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -35,129 +35,129 @@ func TestService(t *testing.T) {
 	tests := []struct {
 		name   string
 		change func(*corev1.Service)
-		want   func(*lb.Service)
+		want   func(*model.Service)
 	}{
-		{"plain", func(*corev1.Service) {}, func(*lb.Service) {}},
+		{"plain", func(*corev1.Service) {}, func(*model.Service) {}},
 		{"dual stack, in the order of the ClusterIPs", func(s *corev1.Service) {
 			s.Spec.ClusterIPs = []string{"fd00::1", "10.96.0.1"}
 			s.Spec.IPFamilyPolicy = &dual
-		}, func(s *lb.Service) {
-			s.Families, s.FamilyPolicy = []lb.Family{lb.IPv6, lb.IPv4}, lb.PreferDualStack
+		}, func(s *model.Service) {
+			s.Families, s.FamilyPolicy = []model.Family{model.IPv6, model.IPv4}, model.PreferDualStack
 		}},
 		{"headless", func(s *corev1.Service) {
 			s.Spec.ClusterIP, s.Spec.ClusterIPs = "None", []string{"None"}
-		}, func(s *lb.Service) { s.Headless, s.Families = true, nil }},
+		}, func(s *model.Service) { s.Headless, s.Families = true, nil }},
 		{"ports", func(s *corev1.Service) {
 			s.Spec.Ports = []corev1.ServicePort{{Port: 53, Protocol: corev1.ProtocolUDP}, {Port: 443}}
-		}, func(s *lb.Service) {
-			s.Ports = []lb.Port{{Protocol: "UDP", Number: 53}, {Protocol: "TCP", Number: 443}}
+		}, func(s *model.Service) {
+			s.Ports = []model.Port{{Protocol: "UDP", Number: 53}, {Protocol: "TCP", Number: 443}}
 		}},
 		{"traffic policy Cluster: any backends may share", func(s *corev1.Service) {
 			s.Spec.Selector = map[string]string{"app": "web"}
-		}, func(*lb.Service) {}},
+		}, func(*model.Service) {}},
 		{"traffic policy Local: the selector, in one form", func(s *corev1.Service) {
 			s.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
 			s.Spec.Selector = map[string]string{"tier": "1", "app": "web", "b": "c"}
 			s.Spec.HealthCheckNodePort = 30001
-		}, func(s *lb.Service) { s.Local, s.BackendKey, s.HealthPort = true, "app=web,b=c,tier=1", 30001 }},
+		}, func(s *model.Service) { s.Local, s.BackendKey, s.HealthPort = true, "app=web,b=c,tier=1", 30001 }},
 		{"without endpoints: Local does not count", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"heraldlb.io/announce-without-endpoints": "true"}
 			s.Spec.ExternalTrafficPolicy, s.Spec.HealthCheckNodePort = corev1.ServiceExternalTrafficPolicyLocal, 30001
-		}, func(s *lb.Service) { s.Everywhere = true }},
-		{"without endpoints: only true counts", annotated("heraldlb.io/announce-without-endpoints", "yes"), func(*lb.Service) {}},
+		}, func(s *model.Service) { s.Everywhere = true }},
+		{"without endpoints: only true counts", annotated("heraldlb.io/announce-without-endpoints", "yes"), func(*model.Service) {}},
 		{"assigned: host names of others do not count", func(s *corev1.Service) {
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.2"}, {Hostname: "h"}, {IP: "2001:DB8::1"}, {IP: "192.0.2.2"}}
 			s.Annotations = map[string]string{"metallb.io/ip-allocated-from-pool": "a, b"}
-		}, func(s *lb.Service) {
+		}, func(s *model.Service) {
 			s.Foreign = true
 			s.Assigned, s.AssignedPools = addrs("192.0.2.2", "2001:db8::1"), []string{"a", "b"}
 		}},
 		{"assigned by an old release", annotated("metallb.universe.tf/ip-allocated-from-pool", "a"),
-			func(s *lb.Service) { s.AssignedPools = []string{"a"} }},
+			func(s *model.Service) { s.AssignedPools = []string{"a"} }},
 		{"addresses asked for", annotated("metallb.io/loadBalancerIPs", "192.0.2.5, 2001:db8::5"),
-			func(s *lb.Service) { s.Request.Addresses = addrs("192.0.2.5", "2001:db8::5") }},
+			func(s *model.Service) { s.Request.Addresses = addrs("192.0.2.5", "2001:db8::5") }},
 		{"spec.loadBalancerIP", func(s *corev1.Service) { s.Spec.LoadBalancerIP = "192.0.2.5" },
-			func(s *lb.Service) { s.Request.Addresses = addrs("192.0.2.5") }},
+			func(s *model.Service) { s.Request.Addresses = addrs("192.0.2.5") }},
 		{"pool and sharing key", annotated("metallb.io/address-pool", "p", "metallb.io/allow-shared-ip", "k"),
-			func(s *lb.Service) { s.Request.Pool, s.SharingKey = "p", "k" }},
+			func(s *model.Service) { s.Request.Pool, s.SharingKey = "p", "k" }},
 		{"a sharing key: the selector, and the terms that were written down", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"metallb.io/allow-shared-ip": "k"}
 			s.Spec.Selector = map[string]string{"app": "web"}
 			s.Status.Conditions = []metav1.Condition{{Type: "heraldlb.io/Shareable", Message: "terms"}, {Type: "heraldlb.io/Allocated", Message: "no terms"}}
-		}, func(s *lb.Service) { s.SharingKey, s.BackendKey, s.SharingTerms = "k", "app=web", "terms" }},
+		}, func(s *model.Service) { s.SharingKey, s.BackendKey, s.SharingTerms = "k", "app=web", "terms" }},
 		{"old names are honoured and named", annotated(
 			"metallb.universe.tf/address-pool", "p", "metallb.universe.tf/allow-shared-ip", "k", "metallb.universe.tf/loadBalancerIPs", "192.0.2.5"),
-			func(s *lb.Service) {
+			func(s *model.Service) {
 				s.Request.Addresses, s.Request.Pool, s.SharingKey = addrs("192.0.2.5"), "p", "k"
 				s.Request.Deprecated = []string{"metallb.universe.tf/address-pool", "metallb.universe.tf/allow-shared-ip", "metallb.universe.tf/loadBalancerIPs"}
 			}},
 		{"the new name wins", annotated("metallb.io/address-pool", "new", "metallb.universe.tf/address-pool", "old"),
-			func(s *lb.Service) { s.Request.Pool = "new" }},
-		{"an empty annotation is none", annotated("metallb.io/loadBalancerIPs", "", "metallb.io/address-pool", " "), func(*lb.Service) {}},
-		{"no address", annotated("metallb.io/loadBalancerIPs", "192.0.2.5,typo"), func(s *lb.Service) {
+			func(s *model.Service) { s.Request.Pool = "new" }},
+		{"an empty annotation is none", annotated("metallb.io/loadBalancerIPs", "", "metallb.io/address-pool", " "), func(*model.Service) {}},
+		{"no address", annotated("metallb.io/loadBalancerIPs", "192.0.2.5,typo"), func(s *model.Service) {
 			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,typo" has "typo" in it, which is no IP address`
 		}},
-		{"only commas", annotated("metallb.io/loadBalancerIPs", ", ,"), func(s *lb.Service) {
+		{"only commas", annotated("metallb.io/loadBalancerIPs", ", ,"), func(s *model.Service) {
 			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs ", ," names no address`
 		}},
-		{"two of a family", annotated("metallb.io/loadBalancerIPs", "192.0.2.5,192.0.2.6"), func(s *lb.Service) {
+		{"two of a family", annotated("metallb.io/loadBalancerIPs", "192.0.2.5,192.0.2.6"), func(s *model.Service) {
 			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,192.0.2.6" has more than one IPv4 address in it: ask for at most one of each family`
 		}},
 		{"annotation and field", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"metallb.io/loadBalancerIPs": "192.0.2.5"}
 			s.Spec.LoadBalancerIP = "192.0.2.5"
-		}, func(s *lb.Service) {
+		}, func(s *model.Service) {
 			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5" and spec.loadBalancerIP "192.0.2.5" are both set: remove one of the two`
 		}},
-		{"the name that was written", annotated("metallb.universe.tf/loadBalancerIPs", "typo"), func(s *lb.Service) {
+		{"the name that was written", annotated("metallb.universe.tf/loadBalancerIPs", "typo"), func(s *model.Service) {
 			s.Request.Invalid = `the annotation metallb.universe.tf/loadBalancerIPs "typo" has "typo" in it, which is no IP address`
 			s.Request.Deprecated = []string{"metallb.universe.tf/loadBalancerIPs"}
 		}},
 		{"as kube-vip's cloud provider writes it", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"kube-vip.io/loadbalancerIPs": "2001:db8::5,192.0.2.5"}
 			s.Spec.LoadBalancerIP = "2001:db8::5"
-		}, func(s *lb.Service) {
-			s.Request = lb.Request{Addresses: addrs("2001:db8::5", "192.0.2.5"), OfOthers: true}
+		}, func(s *model.Service) {
+			s.Request = model.Request{Addresses: addrs("2001:db8::5", "192.0.2.5"), FromOtherLB: true}
 		}},
 		{"kube-vip's DHCP is any address", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"kube-vip.io/loadbalancerIPs": "0.0.0.0,2001:db8::5"}
 			s.Spec.LoadBalancerIP = "0.0.0.0"
-		}, func(s *lb.Service) { s.Request = lb.Request{Addresses: addrs("2001:db8::5"), OfOthers: true} }},
+		}, func(s *model.Service) { s.Request = model.Request{Addresses: addrs("2001:db8::5"), FromOtherLB: true} }},
 		{"kube-vip's annotation against the field", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"kube-vip.io/loadbalancerIPs": "192.0.2.5"}
 			s.Spec.LoadBalancerIP = "192.0.2.6"
-		}, func(s *lb.Service) {
-			s.Request.OfOthers = true
+		}, func(s *model.Service) {
+			s.Request.FromOtherLB = true
 			s.Request.Invalid = `the annotation kube-vip.io/loadbalancerIPs "192.0.2.5" and spec.loadBalancerIP "192.0.2.6" are both set: remove one of the two`
 		}},
-		{"Cilium", annotated("lbipam.cilium.io/ips", "192.0.2.5", "lbipam.cilium.io/sharing-key", "k"), func(s *lb.Service) {
-			s.Request, s.SharingKey = lb.Request{Addresses: addrs("192.0.2.5"), OfOthers: true}, "k"
+		{"Cilium", annotated("lbipam.cilium.io/ips", "192.0.2.5", "lbipam.cilium.io/sharing-key", "k"), func(s *model.Service) {
+			s.Request, s.SharingKey = model.Request{Addresses: addrs("192.0.2.5"), FromOtherLB: true}, "k"
 		}},
-		{"Cilium's aliases", annotated("io.cilium/lb-ipam-ips", "192.0.2.5", "io.cilium/lb-ipam-sharing-key", "k"), func(s *lb.Service) {
-			s.Request, s.SharingKey = lb.Request{Addresses: addrs("192.0.2.5"), OfOthers: true}, "k"
+		{"Cilium's aliases", annotated("io.cilium/lb-ipam-ips", "192.0.2.5", "io.cilium/lb-ipam-sharing-key", "k"), func(s *model.Service) {
+			s.Request, s.SharingKey = model.Request{Addresses: addrs("192.0.2.5"), FromOtherLB: true}, "k"
 		}},
-		{"Cilium allows two of a family", annotated("lbipam.cilium.io/ips", "192.0.2.5,192.0.2.6"), func(s *lb.Service) {
-			s.Request.OfOthers = true
+		{"Cilium allows two of a family", annotated("lbipam.cilium.io/ips", "192.0.2.5,192.0.2.6"), func(s *model.Service) {
+			s.Request.FromOtherLB = true
 			s.Request.Invalid = `the annotation lbipam.cilium.io/ips "192.0.2.5,192.0.2.6" has more than one IPv4 address in it: ask for at most one of each family`
 		}},
 		{"MetalLB's annotations win", annotated(
 			"metallb.io/loadBalancerIPs", "192.0.2.5", "kube-vip.io/loadbalancerIPs", "192.0.2.6", "lbipam.cilium.io/ips", "typo",
 			"metallb.io/allow-shared-ip", "ours", "lbipam.cilium.io/sharing-key", "theirs"),
-			func(s *lb.Service) { s.Request.Addresses, s.SharingKey = addrs("192.0.2.5"), "ours" }},
-		{"a bad field", func(s *corev1.Service) { s.Spec.LoadBalancerIP = "fe80::1%eth0" }, func(s *lb.Service) {
+			func(s *model.Service) { s.Request.Addresses, s.SharingKey = addrs("192.0.2.5"), "ours" }},
+		{"a bad field", func(s *corev1.Service) { s.Spec.LoadBalancerIP = "fe80::1%eth0" }, func(s *model.Service) {
 			s.Request.Invalid = `spec.loadBalancerIP "fe80::1%eth0" has "fe80::1%eth0" in it, which is no IP address`
 		}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			want := lb.Service{
-				Key: lb.ServiceKey{Namespace: "shop", Name: "web"}, Families: []lb.Family{lb.IPv4},
-				FamilyPolicy: lb.SingleStack, Ports: []lb.Port{{Protocol: "TCP", Number: 80}},
+			want := model.Service{
+				Key: model.ServiceKey{Namespace: "shop", Name: "web"}, Families: []model.Family{model.IPv4},
+				FamilyPolicy: model.SingleStack, Ports: []model.Port{{Protocol: "TCP", Number: 80}},
 			}
 			tt.want(&want)
 			got := build(snapshot.Objects{Services: []*corev1.Service{svc("web", tt.change)}})
-			if diff := cmp.Diff([]lb.Service{want}, got.Services, compareAddrs); diff != "" {
+			if diff := cmp.Diff([]model.Service{want}, got.Services, compareAddrs); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
@@ -220,36 +220,36 @@ func TestEndpoints(t *testing.T) {
 	tests := []struct {
 		name   string
 		slices []*discoveryv1.EndpointSlice
-		want   []lb.NodeEndpoints
+		want   []model.NodeEndpoints
 	}{
 		{"none", nil, nil},
 		{"of another Service", []*discoveryv1.EndpointSlice{slice("other", v4, ep('r', "10.1.0.1", "n1"))}, nil},
 		{"ready ones, by node", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('r', "10.1.0.2", "n2"), ep('r', "10.1.0.1", "n1"), ep('n', "10.1.0.3", "n3")),
 			slice("web", v4, ep('r', "10.1.0.4", "n2")),
-		}, []lb.NodeEndpoints{{Node: "n1", Count: 1}, {Node: "n2", Count: 2}}},
+		}, []model.NodeEndpoints{{Node: "n1", Count: 1}, {Node: "n2", Count: 2}}},
 		{"terminating ones do not serve while one is ready", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('r', "10.1.0.1", "n1"), ep('t', "10.1.0.2", "n2"), ep('t', "10.1.0.3", "n1"), ep('d', "10.1.0.4", "n3")),
-		}, []lb.NodeEndpoints{{Node: "n1", Count: 1, Draining: 1}, {Node: "n2", Draining: 1}}},
+		}, []model.NodeEndpoints{{Node: "n1", Count: 1, Draining: 1}, {Node: "n2", Draining: 1}}},
 		{"what is ready in one slice is ready", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('t', "10.1.0.1", "n1")), slice("web", v4, ep('r', "10.1.0.1", "n1")),
-		}, []lb.NodeEndpoints{{Node: "n1", Count: 1}}},
+		}, []model.NodeEndpoints{{Node: "n1", Count: 1}}},
 		{"none ready: those that serve while they terminate", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('n', "10.1.0.1", "n1"), ep('t', "10.1.0.2", "n2"), ep('d', "10.1.0.3", "n3")),
-		}, []lb.NodeEndpoints{{Node: "n2", Count: 1}}},
+		}, []model.NodeEndpoints{{Node: "n2", Count: 1}}},
 		{"unknown conditions mean ready", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('?', "10.1.0.1", "n1")),
-		}, []lb.NodeEndpoints{{Node: "n1", Count: 1}}},
+		}, []model.NodeEndpoints{{Node: "n1", Count: 1}}},
 		{"a Pod of a dual-stack Service counts once", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('r', "10.1.0.1", "n1"), ep('r', "10.1.0.2", "n1")),
 			slice("web", v6, ep('r', "fd00::1", "n1")),
-		}, []lb.NodeEndpoints{{Node: "n1", Count: 2}}},
+		}, []model.NodeEndpoints{{Node: "n1", Count: 2}}},
 		{"an endpoint on its way between slices counts once", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('r', "10.1.0.1", "n1")), slice("web", v4, ep('r', "10.1.0.1", "n1")),
-		}, []lb.NodeEndpoints{{Node: "n1", Count: 1}}},
+		}, []model.NodeEndpoints{{Node: "n1", Count: 1}}},
 		{"outside the cluster", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('r', "203.0.113.1", "")),
-		}, []lb.NodeEndpoints{{Node: "", Count: 1}}},
+		}, []model.NodeEndpoints{{Node: "", Count: 1}}},
 		{"names are no endpoints", []*discoveryv1.EndpointSlice{
 			slice("web", discoveryv1.AddressTypeFQDN, ep('r', "host.example.com", "n1")),
 		}, nil},
@@ -269,7 +269,7 @@ func TestEndpointsOfOneFamily(t *testing.T) {
 	t.Parallel()
 	web := svc("web")
 	web.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}, {IP: "2001:db8::1"}}
-	for state, want := range map[byte][2]bool{'r': {}, 'n': {lb.IPv6: true}} {
+	for state, want := range map[byte][2]bool{'r': {}, 'n': {model.IPv6: true}} {
 		got := build(snapshot.Objects{Services: []*corev1.Service{web}, EndpointSlices: []*discoveryv1.EndpointSlice{
 			slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.1", "n1")),
 			slice("web", discoveryv1.AddressTypeIPv6, endpointOf(state, "fd00::1", "n1")),
@@ -302,7 +302,7 @@ func TestPortsOfSliceMatter(t *testing.T) {
 	before := slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.1", "n1"))
 	after := before.DeepCopy()
 	after.Ports = make([]discoveryv1.EndpointPort, 1)
-	if !snapshot.EndpointsMatter(before, after, func(lb.ServiceKey) *corev1.Service { return svc("web") }) {
+	if !snapshot.EndpointsMatter(before, after, func(model.ServiceKey) *corev1.Service { return svc("web") }) {
 		t.Error("a slice gets its first port, and no round begins")
 	}
 }
@@ -344,14 +344,14 @@ func TestNodesAndNamespaces(t *testing.T) {
 		Namespaces: []*corev1.Namespace{{ObjectMeta: metav1.ObjectMeta{Name: "z"}}, {ObjectMeta: metav1.ObjectMeta{Name: "y", Labels: map[string]string{"a": "b"}}}},
 	}
 	got := build(objs)
-	want := []lb.Node{
+	want := []model.Node{
 		{Name: "a", Labels: up.Labels, Excluded: true},
 		{Name: "b", Labels: down.Labels, NetworkUnavailable: true, Addresses: addrs("192.0.2.9")},
 	}
 	if diff := cmp.Diff(want, got.Nodes, compareAddrs); diff != "" {
 		t.Errorf("nodes (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]lb.Namespace{{Name: "y", Labels: map[string]string{"a": "b"}}, {Name: "z"}}, got.Namespaces); diff != "" {
+	if diff := cmp.Diff([]model.Namespace{{Name: "y", Labels: map[string]string{"a": "b"}}, {Name: "z"}}, got.Namespaces); diff != "" {
 		t.Errorf("namespaces (-want +got):\n%s", diff)
 	}
 	ignoring, _ := snapshot.Build(objs, snapshot.Options{Namespace: ns, IgnoreExcludeLB: true})

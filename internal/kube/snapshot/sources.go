@@ -14,9 +14,9 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/core/source"
 )
 
 // The defaults and limits of the CRD. That of another load balancer may be installed.
@@ -27,11 +27,11 @@ const (
 )
 
 // follow reads a pool that follows a prefix. It is frozen until it has one.
-func (s *subject) follow(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.PrefixSource, []lb.Range) {
+func (s *subject) follow(obj *v1beta1.IPAddressPool, taken *[]claim) (*model.PrefixSource, []model.Range) {
 	spec, have := obj.Spec.IPv6Prefix, either(obj.Status.IPv6Prefix, v1beta1.IPv6PrefixStatus{})
-	p := &lb.PrefixSource{Within: prefix(cmp.Or(spec.Within, globalUnicast)), KeepOld: either(spec.KeepOldFor, metav1.Duration{Duration: defaultKeepOld}).Duration}
-	p.Prefixes = lb.Prefixes{Current: prefix(have.Current), Old: prefix(have.Old), OldUntil: timeOf(have.OldUntil), Unused: prefixes(have.Unused)}
-	if !p.Within.Addr().Is6() || p.Within.Bits() > lb.PrefixBits {
+	p := &model.PrefixSource{Within: prefix(cmp.Or(spec.Within, globalUnicast)), KeepOld: either(spec.KeepOldFor, metav1.Duration{Duration: defaultKeepOld}).Duration}
+	p.Prefixes = model.Prefixes{Current: prefix(have.Current), Old: prefix(have.Old), OldUntil: timeOf(have.OldUntil), Unused: prefixes(have.Unused)}
+	if !p.Within.Addr().Is6() || p.Within.Bits() > model.PrefixBits {
 		s.fail(reason.BadAddress, "spec.ipv6Prefix.within", spec.Within, "write an IPv6 prefix of at most 64 bits, such as 2001:db8::/32")
 	}
 	r, err := ParseRange(spec.Suffixes)
@@ -44,8 +44,10 @@ func (s *subject) follow(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.Prefix
 		s.fail(reason.NoPrefix, "spec.ipv6Prefix", "", "most nodes must have an address with /64 in the same prefix within %s, and they do not yet", p.Within)
 		return p, nil
 	}
-	in := func(x netip.Prefix) lb.Range { return lb.Range{From: lb.InPrefix(x, r.From), To: lb.InPrefix(x, r.To)} }
-	out := []lb.Range{in(p.Current)}
+	in := func(x netip.Prefix) model.Range {
+		return model.Range{From: model.InPrefix(x, r.From), To: model.InPrefix(x, r.To)}
+	}
+	out := []model.Range{in(p.Current)}
 	if other := s.claim(out[0], taken); other != "" {
 		s.fail(reason.PoolOverlap, "spec.ipv6Prefix.suffixes", spec.Suffixes, "pool %q has some of %s: use other suffixes", other, out[0])
 	}
@@ -56,16 +58,16 @@ func (s *subject) follow(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.Prefix
 }
 
 // lease reads a pool that leases its addresses. It leaves out those that older pools have leased.
-func (s *subject) lease(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.DHCPSource, []lb.Range) {
+func (s *subject) lease(obj *v1beta1.IPAddressPool, taken *[]claim) (*model.DHCPSource, []model.Range) {
 	spec, have := obj.Spec.DHCP, either(obj.Status.DHCP, v1beta1.DHCPStatus{})
-	p := &lb.DHCPSource{Network: prefix(spec.Network), MaxLeases: min(int(cmp.Or(spec.MaxLeases, defaultLeases)), maxLeases), Client: lb.NodeName(have.Client)}
-	if spec.Network != "" && !p.Network.Addr().Is4() {
-		s.fail(reason.BadAddress, "spec.dhcp.network", spec.Network, "write an IPv4 network such as 192.168.2.0/24")
+	p := &model.DHCPSource{Subnet: prefix(spec.Subnet), MaxLeases: min(int(cmp.Or(spec.MaxLeases, defaultLeases)), maxLeases), Client: model.NodeName(have.Client)}
+	if spec.Subnet != "" && !p.Subnet.Addr().Is4() {
+		s.fail(reason.BadAddress, "spec.dhcp.network", spec.Subnet, "write an IPv4 network such as 192.168.2.0/24")
 	}
-	var out []lb.Range
+	var out []model.Range
 	for _, l := range have.Leases {
 		one := leaseOf(l)
-		if r := (lb.Range{From: one.Address, To: one.Address}); one.Address.Is4() && s.claim(r, taken) == "" {
+		if r := (model.Range{From: one.Address, To: one.Address}); one.Address.Is4() && s.claim(r, taken) == "" {
 			out = append(out, r)
 		}
 		p.Leases = append(p.Leases, one)
@@ -75,10 +77,10 @@ func (s *subject) lease(obj *v1beta1.IPAddressPool, taken *[]claim) (*lb.DHCPSou
 
 // cut takes the addresses that other pools have leased out of a pool. The lease was there first, because no pool accepts one in the
 // range of another. So its Service keeps the address.
-func (s *subject) cut(p *lb.Pool, leased []claim) {
-	var rest []lb.Range
+func (s *subject) cut(p *model.Pool, leased []claim) {
+	var rest []model.Range
 	for _, r := range p.Ranges {
-		var holes []lb.Range
+		var holes []model.Range
 		for _, l := range leased {
 			if r.Contains(l.From) {
 				holes = append(holes, l.Range)
@@ -86,7 +88,7 @@ func (s *subject) cut(p *lb.Pool, leased []claim) {
 			}
 		}
 		if rest = append(rest, r.Without(holes)...); holes != nil {
-			p.Cut = append(p.Cut, r)
+			p.LeasedElsewhere = append(p.LeasedElsewhere, r)
 		}
 	}
 	p.Ranges = rest
@@ -101,7 +103,7 @@ func clusterID(all []*corev1.Namespace) string {
 }
 
 // claim takes a range for the pool, or returns the pool that has a part of it.
-func (s *subject) claim(r lb.Range, taken *[]claim) string {
+func (s *subject) claim(r model.Range, taken *[]claim) string {
 	at, found := slices.BinarySearchFunc(*taken, r, claim.compare)
 	if found {
 		return (*taken)[at].pool
@@ -110,24 +112,24 @@ func (s *subject) claim(r lb.Range, taken *[]claim) string {
 	return ""
 }
 
-// Witnesses reads what the speakers say of the network, sorted by node. A speaker says nothing if Kubernetes has
+// SpeakerObservations reads what the speakers say of the network, sorted by node. A speaker says nothing if Kubernetes has
 // lost its node, or if only others report it. It is listed, so that the other one of two does not decide alone.
-func Witnesses(o Objects) (out []source.Witness) {
+func SpeakerObservations(o Objects) (out []dynamic.NodeReport) {
 	reports := Reports(Objects{ConfigurationStates: o.ConfigurationStates, Nodes: o.Nodes})
 	dead := reports.Dead()
 	for _, n := range o.Nodes {
-		node := lb.NodeName(n.Name)
-		if speaker := reports.Speakers[node]; speaker == nil && dead[node] || speaker != nil && speaker.Lost {
-			out = append(out, source.Witness{Node: node, Dead: true})
+		node := model.NodeName(n.Name)
+		if speaker := reports.Speakers[node]; speaker == nil && dead[node] || speaker != nil && speaker.KubeletLost {
+			out = append(out, dynamic.NodeReport{Node: node, Dead: true})
 		}
 	}
 	for _, s := range o.ConfigurationStates {
-		node := lb.NodeName(s.Labels[api.LabelNodeName])
-		if speaker := reports.Speakers[node]; speaker == nil || speaker.Lost {
+		node := model.NodeName(s.Labels[api.LabelNodeName])
+		if speaker := reports.Speakers[node]; speaker == nil || speaker.KubeletLost {
 			continue
 		}
-		w := source.Witness{
-			Node: node, Dead: dead[node], Networks: prefixes(s.Status.Networks), Preferred: prefixes(s.Status.PreferredPrefixes), Leases: map[string][]lb.Lease{},
+		w := dynamic.NodeReport{
+			Node: node, Dead: dead[node], Subnets: prefixes(s.Status.Subnets), Preferred: prefixes(s.Status.PreferredPrefixes), Leases: map[string][]model.Lease{},
 		}
 		for pool, leases := range s.Status.Leases { // into another map
 			for _, l := range leases {
@@ -136,16 +138,16 @@ func Witnesses(o Objects) (out []source.Witness) {
 		}
 		out = append(out, w)
 	}
-	slices.SortFunc(out, func(a, b source.Witness) int { return cmp.Compare(a.Node, b.Node) })
+	slices.SortFunc(out, func(a, b dynamic.NodeReport) int { return cmp.Compare(a.Node, b.Node) })
 	return out
 }
 
-func leaseOf(l v1beta1.Lease) lb.Lease {
+func leaseOf(l v1beta1.Lease) model.Lease {
 	namespace, name, _ := strings.Cut(l.Service, "/")
 	address, _ := netip.ParseAddr(l.Address) // it may be empty
 	server, _ := netip.ParseAddr(l.Server)
-	return lb.Lease{
-		Service: lb.ServiceKey{Namespace: namespace, Name: name}, MAC: l.MAC, Address: address, Server: server,
+	return model.Lease{
+		Service: model.ServiceKey{Namespace: namespace, Name: name}, MAC: l.MAC, Address: address, Server: server,
 		Since: timeOf(l.Since), Until: timeOf(l.Until), Problem: l.Problem,
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/core/source"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -85,7 +85,7 @@ func TestNodeBesideALease(t *testing.T) {
 	leasing.Status = spec[v1beta1.IPAddressPoolStatus](t, `dhcp: {leases: [{address: 192.0.2.2}]}`)
 	nodes := spec[[]*corev1.Node](t, `[{metadata: {name: n1}, status: {addresses: [{type: InternalIP, address: 192.0.2.1}]}}]`)
 	s, _ := snapshot.Build(snapshot.Objects{Nodes: nodes, Pools: []*v1beta1.IPAddressPool{leasing, plain}}, snapshot.Options{Namespace: ns})
-	if use := source.Plan(s).Pools[1]; len(use.Occupied) != 1 || use.IPv4.Total != 7 {
+	if use := dynamic.Plan(s).Pools[1]; len(use.Occupied) != 1 || use.IPv4.Total != 7 {
 		t.Errorf("the pool has %+v", use)
 	}
 }
@@ -99,11 +99,11 @@ func TestOneOfTwoNodes(t *testing.T) {
 		return s
 	}
 	nodes := spec[[]*corev1.Node](t, `[{metadata: {name: n1}}, {metadata: {name: n2}, status: {conditions: [{type: Ready, status: Unknown}]}}]`)
-	s := &lb.Snapshot{Pools: []lb.Pool{{Prefix: &lb.PrefixSource{Within: netip.MustParsePrefix("2000::/3")}}}}
+	s := &model.Snapshot{Pools: []model.Pool{{Prefix: &model.PrefixSource{Within: netip.MustParsePrefix("2000::/3")}}}}
 	for name, states := range map[string][]*v1beta1.ConfigurationState{
 		"no speaker": {state("n1", "")}, "lost": {state("n1", ""), state("n2", "")}, "no report": {state("n1", ", unreachable: [n2]")},
 	} {
-		pools, _ := source.Next(s, nil, snapshot.Witnesses(snapshot.Objects{Nodes: nodes, ConfigurationStates: states}), time.Time{})
+		pools, _ := dynamic.Next(s, nil, snapshot.SpeakerObservations(snapshot.Objects{Nodes: nodes, ConfigurationStates: states}), time.Time{})
 		if got := pools[0].Prefix.Current; got.IsValid() != (name == "no speaker") {
 			t.Errorf("%s: the pool has %v", name, got)
 		}

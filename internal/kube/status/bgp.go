@@ -17,7 +17,7 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // BFD is the state of the BFD session with a peer, and in words what keeps it
@@ -35,7 +35,7 @@ type Sessions struct {
 	States []bgp.SessionState
 	BFD    map[string]BFD // by peer
 	// Waiting are the Services whose routes are held back, sorted.
-	Waiting []lb.ServiceKey
+	Waiting []model.ServiceKey
 	// Rough means that the cluster is large: not all nodes may write because there is one more route.
 	Rough bool
 }
@@ -135,7 +135,7 @@ func (who Speaker) bgpSession(s *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession
 	}
 	for family, unsent := range s.Unsent {
 		if unsent {
-			out.Status.UnsentFamilies = append(out.Status.UnsentFamilies, lb.Family(family).String())
+			out.Status.UnsentFamilies = append(out.Status.UnsentFamilies, model.Family(family).String())
 		}
 	}
 	if s.Address.IsValid() {

@@ -22,7 +22,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -39,7 +39,7 @@ func upSince(t time.Time) bgp.SessionState {
 
 // settleBGP writes what is to be written into lists of objects, as the API server
 // would, and returns the writes.
-func settleBGP(t *testing.T, services *[]*v1beta1.ServiceBGPStatus, sessions *[]*v1alpha1.BGPSession, w bgp.Wanted, states []bgp.SessionState) []Write {
+func settleBGP(t *testing.T, services *[]*v1beta1.ServiceBGPStatus, sessions *[]*v1alpha1.BGPSession, w bgp.Desired, states []bgp.SessionState) []Write {
 	t.Helper()
 	writes := append(BGPStatuses(bgpSpeaker(), *services, w.Services),
 		BGPSessions(bgpSpeaker(), *sessions, Sessions{States: states, BFD: map[string]BFD{"tor": {State: "Up"}}})...)
@@ -104,9 +104,9 @@ func TestBGPReports(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 700, time.UTC)
 	var services []*v1beta1.ServiceBGPStatus
 	var sessions []*v1alpha1.BGPSession
-	web := bgp.ServicePeers{Service: lb.ServiceKey{Namespace: "d", Name: "web"}, Peers: []string{"tor"}}
-	alone := bgp.ServicePeers{Service: lb.ServiceKey{Namespace: "d", Name: "alone"}} // no router wants it
-	wanted := bgp.Wanted{Services: []bgp.ServicePeers{alone, web}}
+	web := bgp.ServicePeers{Service: model.ServiceKey{Namespace: "d", Name: "web"}, Peers: []string{"tor"}}
+	alone := bgp.ServicePeers{Service: model.ServiceKey{Namespace: "d", Name: "alone"}} // no router wants it
+	wanted := bgp.Desired{Services: []bgp.ServicePeers{alone, web}}
 	states := []bgp.SessionState{upSince(now)}
 
 	step := func(what string, want int) {
@@ -157,7 +157,7 @@ func TestBGPReports(t *testing.T) {
 	sessions[0].OwnerReferences[0].UID = "u1"
 	foreign := &v1alpha1.BGPSession{ObjectMeta: metav1.ObjectMeta{Name: "n2.tor", Labels: map[string]string{api.LabelNode: "n2"}}}
 	sessions = append(sessions, foreign)
-	wanted, states = bgp.Wanted{}, nil
+	wanted, states = bgp.Desired{}, nil
 	step("gone", 2)
 	if len(sessions) != 1 || sessions[0] != foreign || len(services) != 0 {
 		t.Errorf("left: %+v, %+v", sessions, services)
@@ -198,9 +198,9 @@ func TestBGPSessionTellsOfBFD(t *testing.T) {
 func TestUnsentFamilies(t *testing.T) {
 	t.Parallel()
 	s := upSince(time.Unix(0, 0))
-	s.Unsent[lb.IPv6] = true
+	s.Unsent[model.IPv6] = true
 	got := snapshot.Reports(snapshot.Objects{BGPSessions: []*v1alpha1.BGPSession{bgpSpeaker().bgpSession(&s, BFD{})}}).Sessions["n1"].Unsent
-	if len(got[lb.IPv4]) != 0 || !slices.Equal(got[lb.IPv6], []string{"tor"}) {
+	if len(got[model.IPv4]) != 0 || !slices.Equal(got[model.IPv6], []string{"tor"}) {
 		t.Errorf("the controller reads %v", got)
 	}
 }
@@ -228,7 +228,7 @@ func TestRemarks(t *testing.T) {
 
 func TestSessionNames(t *testing.T) {
 	t.Parallel()
-	who := Speaker{Node: lb.NodeName(strings.Repeat("n", 63) + "." + strings.Repeat("m", 60))}
+	who := Speaker{Node: model.NodeName(strings.Repeat("n", 63) + "." + strings.Repeat("m", 60))}
 	a, b := who.sessionName(strings.Repeat("p", 200)+"1"), who.sessionName(strings.Repeat("p", 200)+"2")
 	for _, name := range []string{a, b, who.sessionName("tor")} {
 		if errs := validation.IsDNS1123Subdomain(name); len(errs) > 0 {
@@ -246,7 +246,7 @@ func TestGatewayReports(t *testing.T) {
 	names := []string{"tor/fe80::1%eth1", "tor/fe80::1%eth2"}
 	var services []*v1beta1.ServiceBGPStatus
 	var sessions []*v1alpha1.BGPSession
-	settleBGP(t, &services, &sessions, bgp.Wanted{Services: []bgp.ServicePeers{{Service: lb.ServiceKey{Namespace: "d", Name: "a"}, Peers: names}}},
+	settleBGP(t, &services, &sessions, bgp.Desired{Services: []bgp.ServicePeers{{Service: model.ServiceKey{Namespace: "d", Name: "a"}, Peers: names}}},
 		[]bgp.SessionState{{Peer: names[0], State: bgp.Established}, {Peer: names[1], State: bgp.Active}})
 	if len(sessions) != 2 || sessions[0].Name == sessions[1].Name || !slices.Equal(services[0].Status.Peers, []string{"tor"}) {
 		t.Fatalf("sessions %v, and peers %v; want two with different names, and tor", sessions, services[0].Status.Peers)

@@ -222,8 +222,8 @@ func TestSharingTerms(t *testing.T) {
 		key  string
 		want string
 	}{
-		{"edge", string("True " + reason.SharingTerms + `: sharing key "edge", ports TCP/80`)},
-		{"other", string("True " + reason.SharingTerms + `: sharing key "other", ports TCP/80`)},
+		{"edge", string("True " + reason.SharingEnabled + `: sharing key "edge", ports TCP/80`)},
+		{"other", string("True " + reason.SharingEnabled + `: sharing key "other", ports TCP/80`)},
 		{"", ""},
 	} {
 		o.Services[0].Annotations[api.AnnotationAllowSharedIP] = step.key
@@ -523,7 +523,7 @@ func TestTakesFirst(t *testing.T) {
 	young := service("young", having("203.0.113.1")) // of no pool
 	young.CreationTimestamp = metav1.NewTime(time.Unix(2, 0))
 	writes := round(cluster(old, young), opt)
-	if len(writes) < 2 || writes[0].Object != snapshot.Object(young) || !writes[0].Otherwise.Takes || writes[1].Object != snapshot.Object(old) {
+	if len(writes) < 2 || writes[0].Object != snapshot.Object(young) || !writes[0].Fallback.Revokes || writes[1].Object != snapshot.Object(old) {
 		t.Errorf("%d writes, the first to %s", len(writes), writes[0].Object.GetName())
 	}
 }

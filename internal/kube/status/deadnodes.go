@@ -10,13 +10,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/internal/core/deadnode"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
 // PodReady returns the patch that marks a Pod not ready, because its node is dead, or ready again. It fails if this is
 // another Pod by now, or if somebody has changed it since it had the version. Without a version, any will do.
-func PodReady(pod deadnode.Pod, version string, ready bool, node lb.NodeName, now time.Time) []byte {
+func PodReady(pod deadnode.Pod, version string, ready bool, node model.NodeName, now time.Time) []byte {
 	// Others stay. A reason and message of nil are removed.
 	cond := map[string]any{
 		"type": corev1.PodReady, "status": corev1.ConditionTrue, "reason": nil, "message": nil, "lastTransitionTime": metav1.NewTime(now),

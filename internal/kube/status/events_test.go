@@ -15,7 +15,7 @@ import (
 func TestEventOfReason(t *testing.T) {
 	t.Parallel()
 	want := map[reason.Code]string{
-		reason.AddressAssigned: "", reason.AddressKept: "", reason.AddressFreeing: "", reason.ServiceDeleting: "", reason.OtherLoadBalancer: "",
+		reason.AddressAssigned: "", reason.AddressKept: "", reason.AddressReleasing: "", reason.ServiceDeleting: "", reason.OtherLoadBalancer: "",
 		reason.InvalidRequest: "LoadBalancerFailed", reason.FamilyMismatch: "LoadBalancerFailed", reason.HeadlessService: "LoadBalancerFailed",
 		reason.SecondFamilyMissing: "AdditionalAssignFailed", reason.LeasePending: "", reason.LeaseNotRenewed: "LeaseNotRenewed",
 	}

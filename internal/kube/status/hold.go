@@ -11,15 +11,15 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Underway is a write to a Service that nobody knows the outcome of: it may
+// InFlight is a write to a Service that nobody knows the outcome of: it may
 // have failed, or may still be carried out, as long as the Service is of the
 // version that it is bound to.
-type Underway struct {
+type InFlight struct {
 	UID       types.UID
 	Version   string
 	Addresses []netip.Addr // that the Service has after it
@@ -36,7 +36,7 @@ type Underway struct {
 //	            written: b has .1
 //
 // The same goes for an address that a request under way may give to somebody.
-func hold(all []change, open []Underway) {
+func hold(all []change, open []InFlight) {
 	if !slices.ContainsFunc(all, func(c change) bool { return len(c.Added) > 0 }) {
 		return
 	}
@@ -48,8 +48,8 @@ func hold(all []change, open []Underway) {
 
 // leaving returns, for each address that a Service has or may get although the
 // plan does not let it have it, those Services.
-func leaving(all []change, open []Underway) map[netip.Addr][]lb.ServiceKey {
-	out := map[netip.Addr][]lb.ServiceKey{}
+func leaving(all []change, open []InFlight) map[netip.Addr][]model.ServiceKey {
+	out := map[netip.Addr][]model.ServiceKey{}
 	note := func(d *ipam.Decision, addrs []netip.Addr) {
 		for _, a := range addrs {
 			if !slices.Contains(d.Addresses, a) && !slices.Contains(out[a], d.Key) {
@@ -72,11 +72,11 @@ func leaving(all []change, open []Underway) map[netip.Addr][]lb.ServiceKey {
 }
 
 // holdOne takes out of a decision what is busy.
-func holdOne(c *change, busy map[netip.Addr][]lb.ServiceKey) {
+func holdOne(c *change, busy map[netip.Addr][]model.ServiceKey) {
 	var back []netip.Addr
 	why := ""
 	for _, a := range c.Added {
-		others := slices.DeleteFunc(slices.Clone(busy[a]), func(k lb.ServiceKey) bool { return k == c.Key })
+		others := slices.DeleteFunc(slices.Clone(busy[a]), func(k model.ServiceKey) bool { return k == c.Key })
 		if len(others) == 0 {
 			continue
 		}
@@ -117,11 +117,11 @@ func keepBack(d *ipam.Decision, obj *corev1.Service, back []netip.Addr, why stri
 		d.SharingTerms = ""
 	}
 	d.Added = slices.DeleteFunc(slices.Clone(d.Added), func(a netip.Addr) bool { return slices.Contains(back, a) })
-	d.Reason = reason.New(reason.AddressFreeing, "%s", why)
+	d.Reason = reason.New(reason.AddressReleasing, "%s", why)
 }
 
-func called(k lb.ServiceKey) string {
-	if k == (lb.ServiceKey{}) {
+func called(k model.ServiceKey) string {
+	if k == (model.ServiceKey{}) {
 		return "a Service that cannot be read now"
 	}
 	return "Service " + k.String()

@@ -66,17 +66,17 @@ func allocation(o snapshot.Objects) []string {
 
 func TestHold(t *testing.T) {
 	t.Parallel()
-	open := func(name, version string, addrs ...string) []status.Underway {
-		u := status.Underway{UID: service(name).UID, Version: version}
+	open := func(name, version string, addrs ...string) []status.InFlight {
+		u := status.InFlight{UID: service(name).UID, Version: version}
 		for _, a := range addrs {
 			u.Addresses = append(u.Addresses, netip.MustParseAddr(a))
 		}
-		return []status.Underway{u}
+		return []status.InFlight{u}
 	}
 	tests := []struct {
 		name         string
 		in           []*corev1.Service
-		open         []status.Underway
+		open         []status.InFlight
 		first, later []string // after the first round, and after the second
 	}{
 		{
@@ -157,7 +157,7 @@ func TestHold(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			first := opt
-			first.Underway = tt.open
+			first.InFlight = tt.open
 			o := cluster(tt.in...)
 			writes := round(o, first)
 			for _, w := range writes {
@@ -193,9 +193,9 @@ func TestUnderwayForcesAWrite(t *testing.T) {
 		t.Fatalf("not settled: %s", w[0].Patch)
 	}
 	force := opt
-	force.Underway = []status.Underway{{UID: o.Services[0].UID, Version: o.Services[0].ResourceVersion}}
+	force.InFlight = []status.InFlight{{UID: o.Services[0].UID, Version: o.Services[0].ResourceVersion}}
 	writes := round(o, force)
-	if len(writes) != 1 || writes[0].Moves || len(writes[0].Events) > 0 || !strings.Contains(string(writes[0].Patch), `"resourceVersion":"5"`) {
+	if len(writes) != 1 || writes[0].ChangesIPs || len(writes[0].Events) > 0 || !strings.Contains(string(writes[0].Patch), `"resourceVersion":"5"`) {
 		t.Fatalf("writes %v, want one to the Service", writes)
 	}
 	o = apply(t, o, writes)

@@ -17,7 +17,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -28,10 +28,10 @@ type ControllerOptions struct {
 	Namespace string
 	// Now is the time that new conditions carry.
 	Now time.Time
-	// Underway are writes to Services whose outcome is not known.
-	Underway []Underway
-	// Pools have the prefixes and leases that the status of each pool should show (source.Next).
-	Pools []lb.Pool
+	// InFlight are writes to Services whose outcome is not known.
+	InFlight []InFlight
+	// Pools have the prefixes and leases that the status of each pool should show (dynamic.Next).
+	Pools []model.Pool
 }
 
 // Controller returns what the controller has to write so that the cluster
@@ -84,7 +84,7 @@ func configuration(o snapshot.Objects, usage []ipam.Usage, problems []snapshot.P
 		var have, want any = v1beta1.ConfigurationStatus{Conditions: obj.conditions}, v1beta1.ConfigurationStatus{Conditions: conditions}
 		if isPool {
 			next := pool.Status
-			if i := slices.IndexFunc(opt.Pools, func(p lb.Pool) bool { return p.Name == pool.Name }); i >= 0 {
+			if i := slices.IndexFunc(opt.Pools, func(p model.Pool) bool { return p.Name == pool.Name }); i >= 0 {
 				next = withSources(next, &opt.Pools[i])
 			}
 			differs = differs || len(differences(fields(pool.Status), fields(next))) > 0 // Services wait for it
@@ -141,7 +141,7 @@ func remarks(obj snapshot.Object) string {
 
 // leftOut says which addresses a pool does not give out, because others than Services use
 // them.
-func leftOut(list []lb.Occupied) string {
+func leftOut(list []model.Occupied) string {
 	const most = 10
 	if len(list) == 0 {
 		return ""
@@ -158,7 +158,7 @@ func leftOut(list []lb.Occupied) string {
 }
 
 // validity is what the condition Valid of an object says; of one without problems, too.
-func validity(obj object, problems []snapshot.Problem, occupied []lb.Occupied) reason.Reason {
+func validity(obj object, problems []snapshot.Problem, occupied []model.Occupied) reason.Reason {
 	if bad := wrong(problems); len(bad) > 0 {
 		return reason.Reason{Code: bad[0].Reason.Code, Text: sentences(bad)}
 	}

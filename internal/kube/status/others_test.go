@@ -62,11 +62,11 @@ func TestNoGapBetweenAddresses(t *testing.T) {
 	o := settled(t, service("a"))
 	o.Services[0].Annotations[api.AnnotationLoadBalancerIPs] = "192.0.2.2"
 	w := round(o, opt)[0]
-	if in := afterPatch(t, o.Services[0], w).Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "192.0.2.2" || !w.Moves {
+	if in := afterPatch(t, o.Services[0], w).Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "192.0.2.2" || !w.ChangesIPs {
 		t.Errorf("ingress: %+v", in)
 	}
-	if w.Otherwise == nil || !w.Otherwise.Takes || len(afterPatch(t, o.Services[0], *w.Otherwise).Status.LoadBalancer.Ingress) > 0 {
-		t.Errorf("otherwise: %+v", w.Otherwise)
+	if w.Fallback == nil || !w.Fallback.Revokes || len(afterPatch(t, o.Services[0], *w.Fallback).Status.LoadBalancer.Ingress) > 0 {
+		t.Errorf("otherwise: %+v", w.Fallback)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestMends(t *testing.T) {
 	} {
 		o := settled(t, service("a"))
 		change(o.Services[0])
-		if got := round(o, opt)[0].Mends; !strings.HasPrefix(got, want) || want == "" && got != "" {
+		if got := round(o, opt)[0].Drift; !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("mends %q, want %q", got, want)
 		}
 	}

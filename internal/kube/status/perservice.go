@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -19,7 +19,7 @@ import (
 // Service that it says something about. An object is never changed: one that is not right any more is replaced by
 // another. So the one request that creates it is all that it takes.
 func perService[T snapshot.Object](who Speaker, have, want []T, status func(T) any) []Write {
-	missing := make(map[lb.ServiceKey]T, len(want))
+	missing := make(map[model.ServiceKey]T, len(want))
 	for _, obj := range want {
 		missing[about(obj)] = obj
 	}
@@ -47,9 +47,9 @@ func perService[T snapshot.Object](who Speaker, have, want []T, status func(T) a
 }
 
 // about returns the Service that an object is about.
-func about(obj snapshot.Object) lb.ServiceKey {
+func about(obj snapshot.Object) model.ServiceKey {
 	set := obj.GetLabels()
-	return lb.ServiceKey{Namespace: set[api.LabelServiceNamespace], Name: set[api.LabelServiceName]}
+	return model.ServiceKey{Namespace: set[api.LabelServiceNamespace], Name: set[api.LabelServiceName]}
 }
 
 // metaOf is the metadata of a new object about a Service.

@@ -12,16 +12,16 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // reservations returns the writes that make reservations show what they hold.
 // A number of addresses stays the same addresses because they are recorded
 // there.
 func reservations(objs []*v1alpha1.IPReservation, plan []ipam.Holding, now time.Time) []Write {
-	byKey := make(map[lb.ReservationKey]*v1alpha1.IPReservation, len(objs))
+	byKey := make(map[model.ReservationKey]*v1alpha1.IPReservation, len(objs))
 	for _, o := range objs {
-		byKey[lb.ReservationKey{Namespace: o.Namespace, Name: o.Name}] = o
+		byKey[model.ReservationKey{Namespace: o.Namespace, Name: o.Name}] = o
 	}
 	var out []Write
 	for i := range plan {
@@ -38,7 +38,7 @@ func reservations(objs []*v1alpha1.IPReservation, plan []ipam.Holding, now time.
 
 func reservation(obj *v1alpha1.IPReservation, h *ipam.Holding, now time.Time) (Write, bool) {
 	have, want := obj.Status, v1alpha1.IPReservationStatus{
-		Held:        fmt.Sprintf("%d/%d", len(h.Addresses), h.Wanted),
+		Held:        fmt.Sprintf("%d/%d", len(h.Addresses), h.Desired),
 		AddressList: addressList(h.Addresses),
 	}
 	for i := range h.Addresses {

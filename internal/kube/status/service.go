@@ -19,7 +19,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/ipam"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -33,22 +33,22 @@ type change struct {
 // services returns the writes that carry out the plan. Those that take addresses away come first, then the
 // longest-waiting Service.
 func services(objs []*corev1.Service, plan []ipam.Decision, opt ControllerOptions) []Write {
-	byKey := make(map[lb.ServiceKey]*corev1.Service, len(objs))
+	byKey := make(map[model.ServiceKey]*corev1.Service, len(objs))
 	for _, obj := range objs {
-		byKey[lb.ServiceKey{Namespace: obj.Namespace, Name: obj.Name}] = obj
+		byKey[model.ServiceKey{Namespace: obj.Namespace, Name: obj.Name}] = obj
 	}
 	var all []change
 	for i := range plan {
-		if obj := byKey[plan[i].Key]; obj != nil && (len(opt.Underway) > 0 || !shows(obj, &plan[i])) {
+		if obj := byKey[plan[i].Key]; obj != nil && (len(opt.InFlight) > 0 || !shows(obj, &plan[i])) {
 			all = append(all, change{obj, &plan[i]})
 		}
 	}
-	hold(all, opt.Underway)
+	hold(all, opt.InFlight)
 	var first, out []Write
 	for _, c := range all {
-		force := slices.ContainsFunc(opt.Underway, func(u Underway) bool { return u.UID == c.obj.UID && u.Version == c.obj.ResourceVersion })
+		force := slices.ContainsFunc(opt.InFlight, func(u InFlight) bool { return u.UID == c.obj.UID && u.Version == c.obj.ResourceVersion })
 		switch w, ok := service(c.obj, c.Decision, opt.Now, force); {
-		case ok && (w.Takes || w.Otherwise != nil):
+		case ok && (w.Revokes || w.Fallback != nil):
 			first = append(first, w)
 		case ok:
 			out = append(out, w)
@@ -182,7 +182,7 @@ func copied(obj *corev1.Service) *corev1.Service {
 func service(obj *corev1.Service, d *ipam.Decision, now time.Time, force bool) (Write, bool) {
 	take, takes := takeAway(obj, d)
 	// Users may remove annotations. That must not let them keep an address for longer.
-	if take.Mends = overwritten(obj, !takes && len(d.Added) == 0); takes && len(d.Added) == 0 {
+	if take.Drift = overwritten(obj, !takes && len(d.Added) == 0); takes && len(d.Added) == 0 {
 		return take, true
 	}
 	next, have := copied(obj), snapshot.Assigned(obj)
@@ -199,7 +199,7 @@ func service(obj *corev1.Service, d *ipam.Decision, now time.Time, force bool) (
 	if d.SharingTerms == "" {
 		without(next, api.ConditionShareable)
 	} else {
-		say(&next.Status.Conditions, api.ConditionShareable, reason.Reason{Code: reason.SharingTerms, Text: d.SharingTerms}, obj, now)
+		say(&next.Status.Conditions, api.ConditionShareable, reason.Reason{Code: reason.SharingEnabled, Text: d.SharingTerms}, obj, now)
 	}
 	cond := meta.FindStatusCondition(next.Status.Conditions, api.ConditionAllocated)
 	w, ok := edit(obj, next)
@@ -208,13 +208,13 @@ func service(obj *corev1.Service, d *ipam.Decision, now time.Time, force bool) (
 		w, ok = edit(obj, next)
 	}
 	if ok {
-		w.Events, w.Mends = append(take.Events, serviceEvents(obj, d, news(obj.Status.Conditions, *cond))...), cmp.Or(take.Mends, Emptied(obj, d))
+		w.Events, w.Drift = append(take.Events, serviceEvents(obj, d, news(obj.Status.Conditions, *cond))...), cmp.Or(take.Drift, Emptied(obj, d))
 	}
 	if takes { // in one write if that works: DNS controllers would see a Service without an address
-		w.Otherwise = &take
+		w.Fallback = &take
 	}
 	if moves {
-		w.Moves, w.Addresses = true, d.Addresses
+		w.ChangesIPs, w.Addresses = true, d.Addresses
 	}
 	return w, ok
 }
@@ -242,7 +242,7 @@ func takeAway(obj *corev1.Service, d *ipam.Decision) (Write, bool) {
 		return Write{}, false
 	}
 	p := []operation{{"test", "/metadata/uid", obj.UID}, {"test", path, have}, {"replace", path, rest}}
-	return Write{Object: obj, Takes: true, Patch: encode(p), PatchType: types.JSONPatchType, Events: cleared(d)}, true
+	return Write{Object: obj, Revokes: true, Patch: encode(p), PatchType: types.JSONPatchType, Events: cleared(d)}, true
 }
 
 // message is what the condition heraldlb.io/Allocated says. It names misspelt
@@ -260,7 +260,7 @@ func message(obj *corev1.Service, d *ipam.Decision) string {
 
 // ExternalIPs returns a sentence without its full stop, if a Service seems to ask for addresses with spec.externalIPs, and has others.
 func ExternalIPs(obj *corev1.Service, has []netip.Addr) string {
-	if len(obj.Spec.ExternalIPs) == 0 || snapshot.AsksForAddress(obj) || slices.ContainsFunc(texts(has), func(a string) bool { return slices.Contains(obj.Spec.ExternalIPs, a) }) {
+	if len(obj.Spec.ExternalIPs) == 0 || snapshot.RequestsIP(obj) || slices.ContainsFunc(texts(has), func(a string) bool { return slices.Contains(obj.Spec.ExternalIPs, a) }) {
 		return ""
 	}
 	return "spec.externalIPs is no request, and Herald does not announce these addresses: to ask for one, use the annotation " + api.AnnotationLoadBalancerIPs
@@ -345,7 +345,7 @@ func serviceEvents(obj *corev1.Service, d *ipam.Decision, news bool) []Event {
 		out = append(out, Event{corev1.EventTypeWarning, event, bounded(fmt.Sprintf("%s %q: %s", what, d.Key, d.Reason.Text))})
 	}
 	switch d.Reason.Code {
-	case reason.AddressFreeing, reason.LeasePending, reason.ServiceDeleting: // nothing is wrong
+	case reason.AddressReleasing, reason.LeasePending, reason.ServiceDeleting: // nothing is wrong
 	case reason.InvalidRequest, reason.FamilyMismatch, reason.HeadlessService:
 		failed(api.EventLoadBalancerFailed, "Invalid request of")
 	case reason.LeaseNotRenewed:

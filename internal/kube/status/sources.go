@@ -9,11 +9,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // withSources puts the prefixes or the leases of a pool into its status.
-func withSources(status v1beta1.IPAddressPoolStatus, p *lb.Pool) v1beta1.IPAddressPoolStatus {
+func withSources(status v1beta1.IPAddressPoolStatus, p *model.Pool) v1beta1.IPAddressPoolStatus {
 	status.IPv6Prefix, status.DHCP = nil, nil
 	if x := p.Prefix; x != nil && x.Current.IsValid() {
 		status.IPv6Prefix = &v1beta1.IPv6PrefixStatus{Current: textOf(x.Current), Old: textOf(x.Old), OldUntil: timeOf(x.OldUntil), Unused: Prefixes(x.Unused)}
@@ -25,7 +25,7 @@ func withSources(status v1beta1.IPAddressPoolStatus, p *lb.Pool) v1beta1.IPAddre
 }
 
 // Leases returns leases as the API has them.
-func Leases(in []lb.Lease) (out []v1beta1.Lease) {
+func Leases(in []model.Lease) (out []v1beta1.Lease) {
 	for _, l := range in {
 		out = append(out, v1beta1.Lease{
 			Service: l.Service.String(), MAC: l.MAC, Address: textOf(l.Address), Server: textOf(l.Server),

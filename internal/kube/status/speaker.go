@@ -10,14 +10,14 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/lb"
-	"github.com/heraldlb/herald/internal/core/vip"
+	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // Speaker identifies the speaker that writes a report.
 type Speaker struct {
-	Node      lb.NodeName
+	Node      model.NodeName
 	Namespace string
 	// Owners is the speaker's Pod: what it says of itself and its sessions goes when it goes. Nil: no owner.
 	Owners []metav1.OwnerReference
@@ -37,12 +37,12 @@ func L2Statuses(who Speaker, have []*v1beta1.ServiceL2Status, reports []v1beta1.
 }
 
 // ControlPlane returns what a speaker reports of the address of the control plane; nil for nil.
-func ControlPlane(s *vip.Status) *v1beta1.ControlPlaneStatus {
+func ControlPlane(s *controlplane.Status) *v1beta1.ControlPlaneStatus {
 	if s == nil {
 		return nil
 	}
 	self := s.Nodes[0]
-	out := &v1beta1.ControlPlaneStatus{Serves: self.Serves, Problem: s.Problem()}
+	out := &v1beta1.ControlPlaneStatus{Serving: self.Serving, Problem: s.Problem()}
 	if self.Addr.IsValid() {
 		out.APIServer = self.Best.String()
 	}
@@ -50,8 +50,8 @@ func ControlPlane(s *vip.Status) *v1beta1.ControlPlaneStatus {
 		out.Addresses = append(out.Addresses, a.String())
 	}
 	for _, n := range s.Nodes {
-		if n.Unheard {
-			out.Unheard = append(out.Unheard, n.Name)
+		if n.Unreachable {
+			out.Unreachable = append(out.Unreachable, n.Name)
 		}
 	}
 	return out
@@ -71,10 +71,10 @@ func SpeakerState(who Speaker, have []*v1beta1.ConfigurationState, problems []sn
 	}
 	want := judge(api.ConditionConfigReconcilerValid, problems, nil)
 	want.Interfaces = append([]string{}, said.Interfaces...) // none is something else than not known
-	want.Networks = slices.Compact(slices.Sorted(slices.Values(said.Networks)))
-	want.Unreachable, want.StandingIn, want.Port = said.Unreachable, said.StandingIn, said.Port
+	want.Subnets = slices.Compact(slices.Sorted(slices.Values(said.Subnets)))
+	want.Unreachable, want.ProxyingFor, want.Port = said.Unreachable, said.ProxyingFor, said.Port
 	want.BGPStatusLimit, want.ControlPlane = said.BGPStatusLimit, said.ControlPlane
-	want.SideNetworks, want.StrictNetworks, want.Rules = said.SideNetworks, said.StrictNetworks, said.Rules
+	want.SecondarySubnets, want.StrictRPFSubnets, want.Rules = said.SecondarySubnets, said.StrictRPFSubnets, said.Rules
 	want.PreferredPrefixes, want.Leases = said.PreferredPrefixes, said.Leases
 	if !settled {
 		want.Unreachable = old.Status.Unreachable

@@ -19,7 +19,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -31,7 +31,7 @@ var (
 	owners  = []metav1.OwnerReference{{Kind: "Pod", Name: "p", UID: "pod-1"}}
 )
 
-func announcing(node lb.NodeName) reason.Reason {
+func announcing(node model.NodeName) reason.Reason {
 	return reason.New(reason.Announcing, "%s", announce.AnnouncingText(node, "layer2"))
 }
 
@@ -256,7 +256,7 @@ func TestSpeakerStateChanges(t *testing.T) {
 	if dead := (says{Unreachable: []string{"node2"}}); !change(says{}, dead).Urgent || change(dead, says{}).Urgent {
 		t.Error("only the news of a death are urgent")
 	}
-	w := change(says{ControlPlane: &v1beta1.ControlPlaneStatus{Serves: true, Problem: "old"}}, says{ControlPlane: &v1beta1.ControlPlaneStatus{}})
+	w := change(says{ControlPlane: &v1beta1.ControlPlaneStatus{Serving: true, Problem: "old"}}, says{ControlPlane: &v1beta1.ControlPlaneStatus{}})
 	if want := `"controlPlane":{"problem":null,"serves":null}`; !strings.Contains(string(w.Patch), want) {
 		t.Errorf("the patch %s leaves what is over, want %s", w.Patch, want)
 	}

@@ -44,22 +44,22 @@ type Write struct {
 	Complete func(made snapshot.Object) bool
 	// Events are sent when the write has succeeded.
 	Events []Event
-	// Takes means that the write only takes addresses from a Service. It comes first, and does
+	// Revokes means that the write only takes addresses from a Service. It comes first, and does
 	// not wait because other writes to the object have failed.
-	Takes bool
-	// Otherwise replaces the write after a write to the object has failed. Nil: the write waits.
-	Otherwise *Write
-	// Mends says what another program has done that the write undoes; empty: nothing. Such writes wait longer each time.
-	Mends string
+	Revokes bool
+	// Fallback replaces the write after a write to the object has failed. Nil: the write waits.
+	Fallback *Write
+	// Drift says what another program has done that the write undoes; empty: nothing. Such writes wait longer each time.
+	Drift string
 	// Urgent means that clients wait for the Patch. It is sent again if the answer is late.
 	Urgent bool
 	// Minor writes only bring counters up to date and may wait a moment.
 	Minor bool
-	// Moves means that the write changes the addresses of a Service; Addresses
+	// ChangesIPs means that the write changes the addresses of a Service; Addresses
 	// are all that it has afterwards. Such writes are recorded in the journal
 	// before they are sent.
-	Moves     bool
-	Addresses []netip.Addr
+	ChangesIPs bool
+	Addresses  []netip.Addr
 }
 
 // Event is a core/v1 event about the written object.

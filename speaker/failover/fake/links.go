@@ -13,24 +13,24 @@ import (
 // Links is a failover.Links with the links that a test sets.
 type Links struct {
 	mu      sync.Mutex // guards links
-	links   []links.Link
+	links   []links.Interface
 	changed chan struct{}
 }
 
 // NewLinks makes Links.
-func NewLinks(ls ...links.Link) *Links {
+func NewLinks(ls ...links.Interface) *Links {
 	l := &Links{changed: make(chan struct{}, 1)}
 	l.Set(ls...)
 	return l
 }
 
 // Ethernet is a link with one address.
-func Ethernet(name string, up bool, addr string) links.Link {
-	return links.Link{Name: name, Index: 2, MAC: l2.MAC{2, 0, 0, 0, 0, 1}, Up: up, Addrs: []netip.Prefix{netip.MustParsePrefix(addr)}}
+func Ethernet(name string, up bool, addr string) links.Interface {
+	return links.Interface{Name: name, Index: 2, MAC: l2.MAC{2, 0, 0, 0, 0, 1}, Up: up, Addrs: []netip.Prefix{netip.MustParsePrefix(addr)}}
 }
 
 // Set replaces all links.
-func (l *Links) Set(ls ...links.Link) {
+func (l *Links) Set(ls ...links.Interface) {
 	l.mu.Lock()
 	l.links = ls
 	l.mu.Unlock()
@@ -41,7 +41,7 @@ func (l *Links) Set(ls ...links.Link) {
 }
 
 // Snapshot implements failover.Links.
-func (l *Links) Snapshot() []links.Link {
+func (l *Links) Snapshot() []links.Interface {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.links

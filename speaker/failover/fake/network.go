@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 )
 
@@ -19,22 +19,22 @@ const delay = time.Millisecond
 // Network connects Members. Its memberlist knows at once who lives.
 type Network struct {
 	mu      sync.Mutex // guards members
-	members map[lb.NodeName]*Member
+	members map[model.NodeName]*Member
 }
 
 // Member is a failover.Gossip.
 type Member struct {
 	network *Network
-	node    lb.NodeName
+	node    model.NodeName
 	events  chan gossip.Event
 }
 
 // Join adds a member, in place of a former one with its name.
-func (n *Network) Join(node lb.NodeName) *Member {
+func (n *Network) Join(node model.NodeName) *Member {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.members == nil {
-		n.members = map[lb.NodeName]*Member{}
+		n.members = map[model.NodeName]*Member{}
 	}
 	m := &Member{n, node, make(chan gossip.Event, 10_000)}
 	delete(n.members, node)
@@ -47,7 +47,7 @@ func (n *Network) Join(node lb.NodeName) *Member {
 }
 
 // Cut removes a member.
-func (n *Network) Cut(node lb.NodeName) {
+func (n *Network) Cut(node model.NodeName) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.members, node)
@@ -64,7 +64,7 @@ func (m *Member) tell(e gossip.Event) {
 }
 
 // Send implements failover.Gossip.
-func (m *Member) Send(node lb.NodeName, message []byte) {
+func (m *Member) Send(node model.NodeName, message []byte) {
 	m.network.mu.Lock()
 	defer m.network.mu.Unlock()
 	if to := m.network.members[node]; to != nil && m.network.members[m.node] == m {
@@ -73,7 +73,7 @@ func (m *Member) Send(node lb.NodeName, message []byte) {
 }
 
 // SetPeers implements failover.Gossip. Members need no addresses.
-func (*Member) SetPeers(map[lb.NodeName]netip.AddrPort) {}
+func (*Member) SetPeers(map[model.NodeName]netip.AddrPort) {}
 
 // Events implements failover.Gossip.
 func (m *Member) Events() <-chan gossip.Event { return m.events }
@@ -84,5 +84,5 @@ type Proxy chan bool
 // Check implements failover.Proxy.
 func (Proxy) Check() {}
 
-// Sick implements failover.Proxy.
-func (p Proxy) Sick() <-chan bool { return p }
+// Unhealthy implements failover.Proxy.
+func (p Proxy) Unhealthy() <-chan bool { return p }

@@ -13,11 +13,11 @@ import (
 // Responder is a failover.Responder that announces at once what it is told to. No other machine answers it.
 type Responder struct {
 	mu     sync.Mutex // guards wanted
-	wanted l2.Wanted
+	wanted l2.Desired
 }
 
 // Set implements failover.Responder.
-func (r *Responder) Set(w l2.Wanted) {
+func (r *Responder) Set(w l2.Desired) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.wanted = w
@@ -27,12 +27,12 @@ func (r *Responder) Set(w l2.Wanted) {
 func (r *Responder) State() (s l2.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, a := range r.wanted.Addresses {
+	for _, a := range r.wanted.VIPs {
 		if len(s.Addresses) == 0 || s.Addresses[len(s.Addresses)-1].IP != a.IP {
-			s.Addresses = append(s.Addresses, l2.AddressState{IP: a.IP})
+			s.Addresses = append(s.Addresses, l2.VIPState{IP: a.IP})
 		}
 		last := &s.Addresses[len(s.Addresses)-1]
-		last.Interfaces = append(last.Interfaces, a.Link.Name)
+		last.Interfaces = append(last.Interfaces, a.Interface.Name)
 	}
 	return s
 }
@@ -50,8 +50,8 @@ func (r *Responder) Interfaces(ip netip.Addr) []string {
 // Lease implements failover.Responder.
 func (*Responder) Lease(time.Time) {}
 
-// Ask implements failover.Responder.
-func (*Responder) Ask(l2.Packet) {}
+// SendProbe implements failover.Responder.
+func (*Responder) SendProbe(l2.Packet) {}
 
-// Heard implements failover.Responder.
-func (*Responder) Heard() <-chan l2.Packet { return nil }
+// Received implements failover.Responder.
+func (*Responder) Received() <-chan l2.Packet { return nil }

@@ -20,7 +20,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Key identifies a session by its two ends. It is comparable.
@@ -51,7 +51,7 @@ func (k Key) String() string {
 // Settings of a session. All of them can change while it is up. Echo packets (RFC 5880 section 6.4) are not supported: the
 // peer is asked not to send any.
 type Settings struct {
-	lb.BFDProfile
+	model.BFDProfile
 	// AdminDown holds the session down, and lets the peer know that nothing is wrong.
 	AdminDown bool
 }

@@ -199,8 +199,8 @@ func (m *Machine) Next() (next time.Time) {
 	return next
 }
 
-// Take returns what is to be done. It is valid until the next call of another method.
-func (m *Machine) Take() Batch {
+// Ready returns what is to be done. It is valid until the next call of another method.
+func (m *Machine) Ready() Batch {
 	b := m.batch
 	m.batch.Send, m.batch.Events = m.batch.Send[:0], m.batch.Events[:0]
 	return b

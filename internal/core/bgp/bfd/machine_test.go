@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // fast are settings that differ from each other and from the defaults.
@@ -48,7 +48,7 @@ func TestStates(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%v hears %v", tt.local, tt.remote), func(t *testing.T) {
 			t.Parallel()
-			p := newPair(t, Settings{BFDProfile: lb.BFDProfile{Passive: true}}, Settings{})
+			p := newPair(t, Settings{BFDProfile: model.BFDProfile{Passive: true}}, Settings{})
 			p.cut = [2]bool{true, true}
 			reach[tt.local](p)
 			if s := p.status(1); s.State != tt.local {
@@ -138,7 +138,7 @@ func TestDropped(t *testing.T) {
 
 func TestPassive(t *testing.T) {
 	t.Parallel()
-	p := newPair(t, Settings{BFDProfile: lb.BFDProfile{Passive: true}}, Settings{BFDProfile: lb.BFDProfile{Passive: true}})
+	p := newPair(t, Settings{BFDProfile: model.BFDProfile{Passive: true}}, Settings{BFDProfile: model.BFDProfile{Passive: true}})
 	p.run(10 * time.Second)
 	if n := len(p.log[0]) + len(p.log[1]); n != 0 {
 		t.Errorf("two passive systems sent %d packets", n)
@@ -213,7 +213,7 @@ func TestSetIdempotent(t *testing.T) {
 	p.up()
 	want, next := p.status(0), p.m[0].Next()
 	p.set(0)
-	if b := p.m[0].Take(); len(b.Send)+len(b.Events) != 0 {
+	if b := p.m[0].Ready(); len(b.Send)+len(b.Events) != 0 {
 		t.Errorf("%+v", b)
 	}
 	if diff := cmp.Diff(want, p.status(0), cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {

@@ -132,7 +132,7 @@ func TestNoAllocation(t *testing.T) {
 		for i := range 2 {
 			pair.now = pair.m[i].Next()
 			pair.m[i].Tick(pair.now)
-			for _, o := range pair.m[i].Take().Send {
+			for _, o := range pair.m[i].Ready().Send {
 				buf = o.Packet.Append(buf[:0])
 				p, err := Parse(buf)
 				if err != nil {
@@ -143,7 +143,7 @@ func TestNoAllocation(t *testing.T) {
 				in.Source = in.Source.Next() // nobody we know
 				pair.m[1-i].Step(pair.now, &in)
 			}
-			if len(pair.m[1-i].Take().Events) > 0 {
+			if len(pair.m[1-i].Ready().Events) > 0 {
 				t.Fatal("unexpected event")
 			}
 		}
@@ -166,7 +166,7 @@ func BenchmarkStep(b *testing.B) {
 			}
 			for b.Loop() {
 				pair.m[1].Step(pair.now, &in)
-				pair.m[1].Take()
+				pair.m[1].Ready()
 			}
 		})
 	}

@@ -79,7 +79,7 @@ func (p *pair) flush() {
 	for busy := true; busy; {
 		busy = false
 		for i := range 2 {
-			b := p.m[i].Take()
+			b := p.m[i].Ready()
 			p.events[i] = append(p.events[i], b.Events...)
 			for _, o := range append([]Outgoing(nil), b.Send...) {
 				busy = true
@@ -154,7 +154,7 @@ func (p *pair) say(s State, change func(*Packet)) {
 
 // take returns what side 1 wants to be done.
 func (p *pair) take() Batch {
-	b := p.m[1].Take()
+	b := p.m[1].Ready()
 	return Batch{append([]Outgoing(nil), b.Send...), append([]Event(nil), b.Events...)}
 }
 

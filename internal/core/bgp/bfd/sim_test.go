@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // world is a few nodes, each with a session to each other, on lines that delay, lose and reorder packets.
@@ -89,7 +89,7 @@ func newWorld(t *testing.T, seed uint64, nodes int) *world {
 
 func (w *world) settings() Settings {
 	some := func() time.Duration { return time.Duration(50+50*w.rng.IntN(6)) * time.Millisecond }
-	return Settings{BFDProfile: lb.BFDProfile{TransmitInterval: some(), ReceiveInterval: some(), DetectMultiplier: uint8(3 + w.rng.IntN(3))}}
+	return Settings{BFDProfile: model.BFDProfile{TransmitInterval: some(), ReceiveInterval: some(), DetectMultiplier: uint8(3 + w.rng.IntN(3))}}
 }
 
 func (w *world) start(n *node) {
@@ -113,7 +113,7 @@ func (w *world) chance(p float64) bool { return w.rng.Float64() < p }
 
 // collect puts what a node has to say on the wire.
 func (w *world) collect(n *node) {
-	b := n.m.Take()
+	b := n.m.Ready()
 	for _, o := range b.Send {
 		to := int(o.Key.Peer.As4()[3])
 		w.obey(n, to, o.Packet)

@@ -7,20 +7,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/lb"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 const ms = time.Millisecond
 
 func fast() Settings {
-	return Settings{BFDProfile: lb.BFDProfile{TransmitInterval: 50 * ms, ReceiveInterval: 60 * ms, DetectMultiplier: 4}}
+	return Settings{BFDProfile: model.BFDProfile{TransmitInterval: 50 * ms, ReceiveInterval: 60 * ms, DetectMultiplier: 4}}
 }
 
 // TestIntervals: what both sides agree on (section 6.8.2 to 6.8.4).
 func TestIntervals(t *testing.T) {
 	t.Parallel()
-	a := Settings{BFDProfile: lb.BFDProfile{TransmitInterval: 20 * ms, ReceiveInterval: 500 * ms, DetectMultiplier: 3}}
-	b := Settings{BFDProfile: lb.BFDProfile{TransmitInterval: 100 * ms, ReceiveInterval: 50 * ms, DetectMultiplier: 5}}
+	a := Settings{BFDProfile: model.BFDProfile{TransmitInterval: 20 * ms, ReceiveInterval: 500 * ms, DetectMultiplier: 3}}
+	b := Settings{BFDProfile: model.BFDProfile{TransmitInterval: 100 * ms, ReceiveInterval: 50 * ms, DetectMultiplier: 5}}
 	p := newPair(t, a, b)
 	p.cut[0] = true
 	p.run(time.Millisecond)
@@ -45,7 +45,7 @@ func TestJitter(t *testing.T) {
 	for multiplier, most := range map[uint8]time.Duration{1: 90 * ms, 2: 100 * ms, 3: 100 * ms} {
 		t.Run(fmt.Sprint("multiplier ", multiplier), func(t *testing.T) {
 			t.Parallel()
-			p := newPair(t, Settings{BFDProfile: lb.BFDProfile{TransmitInterval: 100 * ms, DetectMultiplier: multiplier, ReceiveInterval: 10 * ms}}, Settings{BFDProfile: lb.BFDProfile{ReceiveInterval: 10 * ms}})
+			p := newPair(t, Settings{BFDProfile: model.BFDProfile{TransmitInterval: 100 * ms, DetectMultiplier: multiplier, ReceiveInterval: 10 * ms}}, Settings{BFDProfile: model.BFDProfile{ReceiveInterval: 10 * ms}})
 			p.up()
 			p.run(200 * time.Second)
 			shortest, longest := time.Hour, time.Duration(0)
@@ -184,7 +184,7 @@ func TestFinalUnasked(t *testing.T) {
 // TestPollAnswered: the answer goes out at once, whatever the state, and does not count as one of the regular packets.
 func TestPollAnswered(t *testing.T) {
 	t.Parallel()
-	p := newPair(t, Settings{BFDProfile: lb.BFDProfile{Passive: true}}, Settings{})
+	p := newPair(t, Settings{BFDProfile: model.BFDProfile{Passive: true}}, Settings{})
 	p.cut = [2]bool{true, true}
 	p.take()
 	for _, state := range []State{Up, Down, Init, Init} { // Down, Init, Up, Up after each
@@ -206,7 +206,7 @@ func TestPollAnswered(t *testing.T) {
 // TestUpAtOnce: when a session comes up, the peer may rely on the new pace from the first packet that offers it.
 func TestUpAtOnce(t *testing.T) {
 	t.Parallel()
-	p := newPair(t, Settings{BFDProfile: lb.BFDProfile{Passive: true}}, fast())
+	p := newPair(t, Settings{BFDProfile: model.BFDProfile{Passive: true}}, fast())
 	p.cut = [2]bool{true, true}
 	p.take()
 	p.say(Init, func(p *Packet) { p.Poll, p.RequiredMinRx = true, 10_000 })
@@ -232,7 +232,7 @@ func TestPeerWantsNone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := newPair(t, Settings{BFDProfile: lb.BFDProfile{Passive: true}}, Settings{BFDProfile: lb.BFDProfile{TransmitInterval: time.Second}})
+			p := newPair(t, Settings{BFDProfile: model.BFDProfile{Passive: true}}, Settings{BFDProfile: model.BFDProfile{TransmitInterval: time.Second}})
 			p.cut = [2]bool{true, true}
 			p.say(Init, change)
 			p.take()

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election_test
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+)
+
+// Two links of a node are in the network of an address. The nodes of package sim have no such links.
+func TestTwoLinksInOneNetwork(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		heard     []int // somebody has answered on the links with these indices
+		addresses bool  // the older link keeps its address
+		named     []string
+		want      []string
+	}{
+		"both work":                       {[]int{1, 2}, true, nil, []string{"old"}},
+		"only the newer one works":        {[]int{2}, true, nil, []string{"new"}},
+		"none is known to work":           {nil, true, nil, []string{"new", "old"}},
+		"the older one loses its address": {[]int{1, 2}, false, nil, []string{"new"}},
+		"an advertisement names both":     {[]int{1, 2}, true, []string{"new", "old"}, []string{"new", "old"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ip, own := netip.MustParseAddr("192.0.2.128"), []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24")}
+			m := election.New(election.Config{Self: "a", Addr: own[0].Addr(), Liveness: liveness.Config{Clock: 1}})
+			m.Tick(time.Unix(1_800_000_000, 0))
+			links := []election.Interface{
+				{Interface: replication.Interface{Name: "new", MAC: l2.MAC{2, 2}, Up: true, Addrs: own}, Index: 2},
+				{Interface: replication.Interface{Name: "old", MAC: l2.MAC{2, 1}, Up: true, Addrs: own}, Index: 1},
+			}
+			m.SetInterfaces(links)
+			if !tc.addresses {
+				links[1].Addrs = nil
+				m.SetInterfaces(links)
+			}
+			for _, index := range tc.heard {
+				m.ReceivePacket(l2.Packet{Kind: l2.ARPReply, Interface: index, Dst: l2.MAC{2, byte(index)}, SenderIP: netip.MustParseAddr("192.0.2.1"), SenderMAC: l2.MAC{2, 9}})
+			}
+			m.SetPlan(election.Plan{Nodes: []model.NodeName{"a"}, Groups: []announce.Group{{
+				Key: ip, Addresses: []netip.Addr{ip}, IDs: []uint64{1}, Owner: "a", Candidates: []announce.Candidate{{Node: "a", Interfaces: tc.named}},
+			}}})
+			var got []string
+			for _, a := range m.Ready().Responder.VIPs {
+				got = append(got, a.Interface.Name)
+			}
+			if !slices.Equal(got, tc.want) {
+				t.Errorf("answers on %v, want %v", got, tc.want)
+			}
+		})
+	}
+}

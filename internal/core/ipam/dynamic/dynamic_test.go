@@ -1,0 +1,572 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dynamic_test
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/ipam"
+	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+)
+
+var addr = netip.MustParseAddr
+
+// world is a controller with its cluster: it writes each plan back.
+type world struct {
+	*testing.T
+	model.Snapshot
+	nodes []dynamic.NodeReport
+	now   time.Time
+	plan  dynamic.Result
+	again time.Time
+	// events are the addresses that were added and cleared.
+	events []string
+}
+
+func newWorld(t *testing.T, pools ...model.Pool) *world {
+	t.Helper()
+	w := &world{T: t, Snapshot: model.Snapshot{Pools: pools}, now: time.Unix(1e9, 0)}
+	for i := range 3 {
+		w.nodes = append(w.nodes, dynamic.NodeReport{Node: model.NodeName(fmt.Sprint("n", i+1)), Subnets: prefixes("192.168.2.0/24")})
+	}
+	return w
+}
+
+func prefixes(texts ...string) (out []netip.Prefix) {
+	for _, text := range texts {
+		out = append(out, netip.MustParsePrefix(text))
+	}
+	return out
+}
+
+func key(name string) model.ServiceKey { return model.ServiceKey{Namespace: "ns", Name: name} }
+
+func (w *world) add(name string, families ...model.Family) *model.Service {
+	n := len(w.Services)
+	w.Services = append(w.Services, model.Service{
+		Key: key(name), Created: w.now.Add(time.Duration(n)), Families: families, FamilyPolicy: model.RequireDualStack,
+		Ports: []model.Port{{Protocol: "TCP", Number: uint16(n + 1)}},
+	})
+	return &w.Services[n]
+}
+
+// settle makes rounds until one changes nothing.
+func (w *world) settle() {
+	w.Helper()
+	state := func() (s string) {
+		for _, p := range w.Pools {
+			s += fmt.Sprint(p.Ranges, p.Prefix, p.DHCP)
+		}
+		return s + fmt.Sprint(w.Services)
+	}
+	for range 8 {
+		before := state()
+		if w.plan = dynamic.Plan(w.Snapshot); state() != before {
+			w.Fatal("Plan has changed its snapshot")
+		}
+		w.Pools, w.again = dynamic.Next(&w.Snapshot, &w.plan, w.nodes, w.now)
+		w.write()
+		if state() == before {
+			return
+		}
+	}
+	w.Fatal("it does not settle")
+}
+
+func (w *world) write() {
+	for i := range w.Services {
+		svc := &w.Services[i]
+		d := w.decision(svc.Key.Name)
+		svc.Assigned, svc.AssignedPools = d.Addresses, d.Pools
+		svc.Tentative = d.Addresses // no speaker announces them
+		for _, a := range d.Added {
+			w.events = append(w.events, "+"+a.String())
+		}
+		for _, c := range d.Cleared {
+			w.events = append(w.events, "-"+c.Address.String())
+		}
+	}
+	for i := range w.Pools {
+		p := &w.Pools[i]
+		if p.Prefix != nil {
+			p.Ranges, p.Frozen = nil, !p.Prefix.Current.IsValid()
+			for _, x := range slices.DeleteFunc([]netip.Prefix{p.Prefix.Current, p.Prefix.Old}, func(x netip.Prefix) bool { return !x.IsValid() }) {
+				p.Ranges = append(p.Ranges, model.Range{From: model.InPrefix(x, p.Prefix.Suffixes.From), To: model.InPrefix(x, p.Prefix.Suffixes.To)})
+			}
+		}
+		if p.DHCP != nil {
+			p.Ranges = nil
+			for _, l := range slices.DeleteFunc(slices.Clone(p.DHCP.Leases), func(l model.Lease) bool { return !l.Address.IsValid() }) {
+				p.Ranges = append(p.Ranges, model.Range{From: l.Address, To: l.Address})
+			}
+		}
+		slices.SortFunc(p.Ranges, func(a, b model.Range) int { return a.From.Compare(b.From) })
+	}
+}
+
+func (w *world) decision(name string) ipam.Decision {
+	return w.plan.Services[slices.IndexFunc(w.plan.Services, func(d ipam.Decision) bool { return d.Key.Name == name })]
+}
+
+// has settles, and compares the addresses of a Service, or its reason if it has none.
+func (w *world) has(name, want string) {
+	w.Helper()
+	w.settle()
+	d := w.decision(name)
+	if got := cmp.Or(strings.Trim(fmt.Sprint(d.Addresses), "[]"), string(d.Reason.Code)); got != want {
+		w.Fatalf("%s has %s (%s), want %s", name, got, d.Reason, want)
+	}
+	for _, a := range d.Addresses { // otherwise they would look like those of another program
+		if !slices.Contains(strings.Fields(d.Reason.Text), a.String()) {
+			w.Errorf("%q does not name %s", d.Reason.Text, a)
+		}
+	}
+}
+
+func (w *world) happened(want string) {
+	w.Helper()
+	if got := strings.Join(w.events, " "); got != want {
+		w.Errorf("events are %s, want %s", got, want)
+	}
+	w.events = nil
+}
+
+const one, two, three = "2001:db8:1::/64", "2001:db8:2::/64", "2001:db8:3::/64"
+
+func following() model.Pool {
+	return model.Pool{Name: "home", AutoAssign: true, Frozen: true, Prefix: &model.PrefixSource{
+		Suffixes: model.Range{From: addr("::1:1"), To: addr("::1:ff")}, Within: netip.MustParsePrefix("2000::/3"), KeepOld: time.Hour,
+	}}
+}
+
+// see gives the first nodes some networks, of which the first ones are preferred.
+func (w *world) see(nodes, preferred int, networks ...string) {
+	for i := range nodes {
+		w.nodes[i].Subnets, w.nodes[i].Preferred = prefixes(networks...), prefixes(networks[:preferred]...)
+	}
+}
+
+func TestServiceKeepsItsSuffix(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, following())
+	w.add("suffix", model.IPv6).Request.Addresses = []netip.Addr{addr("::1:7")}
+	w.add("whole", model.IPv6).Request.Addresses = []netip.Addr{addr("2001:db8:1::1:1")}
+	w.add("any", model.IPv6)
+	w.Reservations = []model.Reservation{{Key: key("kept"), Addresses: []netip.Addr{addr("::1:2")}, Services: []string{"later"}}}
+	w.has("any", string(reason.NoEligiblePool))
+	w.see(3, 2, one, "fd00::/64")
+	w.has("any", "2001:db8:1::1:3")
+	w.happened("+2001:db8:1::1:7 +2001:db8:1::1:1 +2001:db8:1::1:3")
+
+	w.see(3, 2, two, one) // the router prefers both
+	w.has("any", "2001:db8:2::1:3 2001:db8:1::1:3")
+	w.happened("+2001:db8:2::1:7 +2001:db8:2::1:1 +2001:db8:2::1:3")
+	w.add("later", model.IPv6)
+	w.has("later", "2001:db8:2::1:2")
+	if w.again != w.now.Add(time.Hour) {
+		t.Errorf("the next round is at %v", w.again)
+	}
+
+	w.now, w.events = w.again, nil
+	w.has("any", "2001:db8:2::1:3")
+	w.happened("-2001:db8:1::1:7 -2001:db8:1::1:1 -2001:db8:1::1:3")
+}
+
+func TestWhichPrefix(t *testing.T) {
+	t.Parallel()
+	const first, both = "2001:db8:1::1:1", "2001:db8:2::1:1 2001:db8:1::1:1"
+	for name, c := range map[string]struct {
+		change func(w *world)
+		want   string
+	}{
+		"one node has another":      {func(w *world) { w.see(1, 1, two) }, first},
+		"only one node has any":     {func(w *world) { w.see(3, 0); w.see(1, 1, two) }, first},
+		"one calls the others dead": {func(w *world) { w.see(1, 1, two); w.nodes[1].Dead, w.nodes[2].Dead = true, true }, first},
+		"no router confirms it":     {func(w *world) { w.see(3, 1, one, two) }, first},
+		"withdrawn, no successor":   {func(w *world) { w.see(3, 0, one) }, first},
+		"no speaker reports":        {func(w *world) { w.nodes = nil }, first},
+		"not within":                {func(w *world) { w.see(3, 1, "fd00::/64", one) }, first},
+		"most nodes":                {func(w *world) { w.see(2, 1, two, one) }, both},
+		"a cluster of one":          {func(w *world) { w.see(1, 1, two, one); w.nodes = w.nodes[:1] }, both},
+		"the old one is not valid":  {func(w *world) { w.see(3, 1, two) }, "2001:db8:2::1:1"},
+		"and back":                  {func(w *world) { w.see(3, 1, two, one); w.settle(); w.see(3, 1, one) }, first},
+		"twice":                     {func(w *world) { w.see(3, 2, two, one); w.settle(); w.see(3, 3, three, two, one) }, "2001:db8:3::1:1 " + first},
+		"twice, the first ends":     {func(w *world) { w.see(3, 2, two, one); w.settle(); w.see(3, 2, three, two, one) }, "2001:db8:3::1:1 2001:db8:2::1:1"},
+		"the status is lost":        {func(w *world) { w.Pools[0] = following() }, first},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, following())
+			w.add("a", model.IPv6)
+			w.see(3, 1, one)
+			w.has("a", first)
+			c.change(w)
+			w.has("a", c.want)
+		})
+	}
+}
+
+func leasing() model.Pool {
+	return model.Pool{Name: "dhcp", AutoAssign: true, DHCP: &model.DHCPSource{MaxLeases: 2}}
+}
+
+// answer lets a node report a lease for an hour, or a problem.
+func (w *world) answer(node int, name, address, problem string) {
+	leases := w.Pools[0].DHCP.Leases
+	l := leases[slices.IndexFunc(leases, func(l model.Lease) bool { return l.Service.Name == name })]
+	if l.Problem = problem; address != "" {
+		l.Address, l.Since, l.Until = addr(address), w.now, w.now.Add(time.Hour)
+	}
+	w.nodes[node].Leases = map[string][]model.Lease{"dhcp": {l}}
+}
+
+func (w *world) lists(want string) {
+	w.Helper()
+	got := string(w.Pools[0].DHCP.Client) + ":"
+	for _, l := range w.Pools[0].DHCP.Leases {
+		got += " " + l.Service.Name
+	}
+	if got != want {
+		w.Errorf("the pool lists %q, want %q", got, want)
+	}
+}
+
+func TestLifeOfALease(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, leasing())
+	w.now = w.now.Truncate(time.Hour) // the turn of n1
+	w.add("a", model.IPv4)
+	w.has("a", string(reason.LeasePending))
+	if use := w.plan.Pools[0]; use.IPv4.Assigned != 0 || use.IPv4.Total != 2 || use.Services != 0 {
+		t.Errorf("the pool counts %+v", use)
+	}
+	w.answer(0, "a", "", "no server")
+	w.has("a", string(reason.LeaseFailed))
+	w.answer(1, "a", "192.168.2.99", "") // it is not the client
+	w.has("a", string(reason.LeaseFailed))
+	w.nodes[1].Leases = nil
+	w.answer(0, "a", "192.168.2.50", "")
+	w.has("a", "192.168.2.50")
+	w.happened("+192.168.2.50")
+
+	w.nodes[0].Dead, w.nodes[1].Subnets = true, prefixes("10.0.0.0/24")
+	w.has("a", "192.168.2.50")
+	w.nodes[0].Dead = false
+	w.settle()
+	w.lists("n3: a")
+
+	w.now = w.now.Add(time.Minute)
+	w.answer(2, "a", "192.168.2.51", "")
+	w.has("a", "192.168.2.51")
+	w.happened("+192.168.2.51 -192.168.2.50")
+	ends := w.now.Add(time.Hour)
+	if w.again != ends.Add(-time.Hour/8) {
+		t.Errorf("the next round is at %v", w.again)
+	}
+	w.answer(2, "a", "", "no server")
+	if w.has("a", "192.168.2.51"); w.decision("a").Reason.Code != reason.LeaseNotRenewed || !strings.Contains(w.decision("a").Reason.Text, "is not renewed: no server") {
+		t.Errorf("it says %s", w.decision("a").Reason)
+	}
+
+	if s, next := dynamic.WithoutExpiredLeases(&w.Snapshot, w.now); len(s.Services[0].Assigned) != 1 || next != ends {
+		t.Errorf("a speaker sees %v until %v", s.Services[0].Assigned, next)
+	}
+	w.now = ends
+	if s, next := dynamic.WithoutExpiredLeases(&w.Snapshot, w.now); len(s.Services[0].Assigned) != 0 || !next.IsZero() {
+		t.Errorf("a speaker still sees %v", s.Services[0].Assigned)
+	}
+	w.has("a", string(reason.LeaseFailed))
+	w.happened("-192.168.2.51")
+	w.Services = nil
+	w.settle()
+	w.lists("n2:")
+}
+
+func TestLeasesFollowTheRulesOfPools(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, leasing(), model.Pool{Name: "six", AutoAssign: true, Ranges: []model.Range{{From: addr("fd00::1"), To: addr("fd00::9")}}})
+	w.add("a", model.IPv4).SharingKey = "k"
+	w.add("mate", model.IPv4).SharingKey = "k"
+	w.add("dual", model.IPv6, model.IPv4)
+	w.add("more", model.IPv4)
+	w.Reservations = []model.Reservation{{Key: key("r"), Pool: "dhcp", IPv4: 1}}
+	w.has("more", string(reason.PoolsExhausted))
+	w.has("dual", string(reason.LeasePending))
+	w.lists("n1: a dual")
+	w.now = w.now.Truncate(time.Hour) // the turn of n1
+	w.answer(0, "a", "", "no server")
+	w.has("mate", string(reason.LeaseFailed))
+	w.answer(0, "a", "192.168.2.50", "")
+	w.has("mate", "192.168.2.50")
+	w.answer(0, "dual", "192.168.2.51", "")
+	w.has("dual", "fd00::1 192.168.2.51")
+
+	w.Services = w.Services[1:]
+	w.has("mate", "192.168.2.50")
+	w.lists("n1: a dual")
+	w.Services = w.Services[1:]
+	w.has("more", string(reason.LeasePending)) // a lease of its own, with its own name
+	w.lists("n1: dual more")
+	w.nodes = nil
+	w.has("more", string(reason.LeaseFailed))
+	w.has("dual", "fd00::1 192.168.2.51")
+}
+
+func TestRefuse(t *testing.T) {
+	t.Parallel()
+	p := leasing()
+	p.DHCP.Subnet, p.DHCP.Leases = netip.MustParsePrefix("192.168.2.0/24"), []model.Lease{{MAC: "a", Address: addr("192.168.2.50")}, {MAC: "b", Address: addr("192.168.2.51")}}
+	s := &model.Snapshot{
+		Nodes: []model.Node{{Name: "n1", Addresses: []netip.Addr{addr("192.168.2.11")}}},
+		Pools: []model.Pool{p, {Name: "plain", Ranges: []model.Range{{From: addr("192.168.2.128"), To: addr("192.168.2.140")}}}},
+	}
+	for a, want := range map[string]string{
+		"192.168.2.11": "node n1", "192.168.2.130": "plain", "192.168.2.51": "tell clients apart", "10.0.0.1": "spec.dhcp.network", "192.168.2.50": "", "192.168.2.52": "",
+	} {
+		if got := dynamic.RefusalReason(s, &p, &p.DHCP.Leases[0], addr(a)); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: got %q, want %q", a, got, want)
+		}
+	}
+}
+
+func TestHostname(t *testing.T) {
+	t.Parallel()
+	if got := dynamic.Hostname(model.ServiceKey{Name: "web", Namespace: strings.Repeat("n", 62)}); got != strings.Repeat("n", 62) {
+		t.Errorf("got %q", got)
+	}
+}
+
+// leased returns a world in which Service a has 192.168.2.50, from node n1.
+func leased(t *testing.T) *world {
+	t.Helper()
+	w := newWorld(t, leasing())
+	w.add("a", model.IPv4)
+	w.settle()
+	w.answer(0, "a", "192.168.2.50", "")
+	w.has("a", "192.168.2.50")
+	w.events = nil
+	return w
+}
+
+func (w *world) says(name, want string) {
+	w.Helper()
+	if got := w.decision(name).Reason.Text; !strings.Contains(got, want) {
+		w.Errorf("%s says %q, want %q", name, got, want)
+	}
+}
+
+func TestOccupiedLease(t *testing.T) {
+	t.Parallel()
+	for by, kind := range map[string]model.OccupiedKind{"a printer": model.ForeignAddress, "the control plane": model.ControlPlaneAddress} {
+		t.Run(by, func(t *testing.T) {
+			t.Parallel()
+			w, a := leased(t), addr("192.168.2.50")
+			w.Occupied = []model.Occupied{{Range: model.Range{From: a, To: a}, By: by, Kind: kind}}
+			w.has("a", string(reason.LeaseFailed))
+			w.says("a", "belongs to "+by)
+			w.Occupied = nil
+			w.has("a", "192.168.2.50")
+			w.happened("-192.168.2.50 +192.168.2.50")
+		})
+	}
+}
+
+func TestWrongReports(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	w.Nodes = []model.Node{{Name: "n2", Addresses: []netip.Addr{addr("192.168.2.12")}}}
+	w.add("b", model.IPv4)
+	w.settle()
+	for a, why := range map[string]string{"192.168.2.12": "node n2", "192.168.2.50": "ns/a has it", "127.0.0.1": "no host", "0.0.0.1": "no host", "fd00::1": "no host"} {
+		w.answer(0, "b", a, "")
+		w.has("b", string(reason.LeaseFailed))
+		w.says("b", why)
+	}
+}
+
+func TestLeaseFromTheFuture(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	for _, ahead := range []time.Duration{5 * time.Second, 1e5 * time.Hour} {
+		w.answer(0, "a", "192.168.2.51", "")
+		w.nodes[0].Leases["dhcp"][0].Since = w.now.Add(ahead)
+		w.has("a", "192.168.2.51")
+		w.answer(0, "a", "192.168.2.52", "")
+		w.has("a", "192.168.2.52")
+	}
+}
+
+func TestNetworkChanges(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	w.see(3, 0, "10.0.0.0/24")
+	w.add("b", model.IPv4)
+	w.has("b", string(reason.LeasePending))
+	w.answer(0, "b", "10.0.0.50", "")
+	w.has("b", "10.0.0.50")
+	w.answer(0, "a", "", "no interface")
+	for range 3 { // no other node would do better
+		w.now = w.now.Add(time.Minute)
+		w.has("a", "192.168.2.50")
+		w.lists("n1: a b")
+	}
+	w.Pools[0].DHCP.Subnet, w.nodes[2].Subnets = prefixes("10.1.0.0/24")[0], prefixes("10.1.0.0/24")
+	w.settle()
+	w.lists("n3: a b")
+}
+
+func TestMistakeInTheNetwork(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	w.Pools[0].DHCP.Subnet = netip.MustParsePrefix("192.168.3.0/24")
+	for range 4 {
+		w.now = w.now.Add(30 * time.Minute)
+		w.answer(0, "a", "192.168.2.50", "")
+		w.has("a", "192.168.2.50")
+		w.lists("n1: a")
+	}
+	w.add("b", model.IPv4)
+	w.settle()
+	w.answer(0, "b", "192.168.2.51", "")
+	w.has("b", string(reason.LeaseFailed))
+	w.says("b", "not in spec.dhcp.network")
+}
+
+// A lease that is not renewed says so before it ends, also if no speaker reports a problem. Then the other nodes get their turns.
+func TestOverdueLease(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]func(w *world){
+		"the client is stuck":       func(*world) {},
+		"the client says nothing":   func(w *world) { w.nodes[0].Leases = nil },
+		"no node is in its network": func(w *world) { w.see(3, 0, "10.0.0.0/24") },
+		"the clock of the client is slow": func(w *world) {
+			w.now = w.now.Add(-2 * time.Hour)
+			w.answer(0, "a", "192.168.2.50", "")
+			w.now = w.now.Add(2 * time.Hour)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := leased(t)
+			fault(w)
+			w.settle()
+			w.now = w.again
+			if w.has("a", "192.168.2.50"); w.decision("a").Reason.Code != reason.LeaseNotRenewed {
+				t.Fatalf("it says %s", w.decision("a").Reason)
+			}
+			w.see(3, 0, "192.168.2.0/24")
+			for range w.nodes {
+				if w.settle(); w.Pools[0].DHCP.Client == "n2" {
+					w.answer(1, "a", "192.168.2.50", "")
+					w.settle()
+				}
+				w.now = w.now.Add(time.Minute)
+			}
+			if w.has("a", "192.168.2.50"); w.decision("a").Reason.Code != reason.AddressAssigned {
+				t.Errorf("it says %s", w.decision("a").Reason)
+			}
+			w.lists("n2: a")
+			w.happened("")
+		})
+	}
+}
+
+// The pool never takes over a lease that has ended, so only the report shows that the clock of the client is slow.
+func TestFirstLeaseWithASlowClock(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, leasing())
+	w.add("a", model.IPv4)
+	w.settle()
+	w.answer(0, "a", "192.168.2.50", "")
+	w.now = w.now.Add(2 * time.Hour)
+	w.has("a", string(reason.LeaseFailed))
+	w.says("a", "clocks")
+}
+
+// A Service whose request is wrong keeps its address and its reason. It is told all the same that its lease ends.
+func TestLeaseOfAWrongRequest(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	w.Services[0].Request.Pool, w.now = "gone", w.now.Truncate(time.Hour) // the turn of n1
+	w.answer(0, "a", "", "no server")
+	if w.has("a", "192.168.2.50"); w.decision("a").Reason.Code != reason.UnknownPool {
+		t.Errorf("it says %s", w.decision("a").Reason)
+	}
+	w.says("a", "is not renewed: no server")
+}
+
+func TestNodesTakeTurns(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, leasing())
+	w.add("a", model.IPv4)
+	w.settle()
+	client := func() int {
+		return slices.IndexFunc(w.nodes, func(n dynamic.NodeReport) bool { return n.Node == w.Pools[0].DHCP.Client })
+	}
+	for _, meanwhile := range []string{string(reason.LeaseFailed), "192.168.2.50"} { // a new lease, and a renewal
+		clients, reasons := map[int]bool{}, map[reason.Reason]bool{}
+		for range w.nodes {
+			w.answer(client(), "a", "", "no server")
+			w.has("a", meanwhile)
+			clients[client()], reasons[w.decision("a").Reason] = true, true
+			w.now = w.again
+		}
+		if len(clients) != len(w.nodes) || len(reasons) != 1 {
+			t.Fatalf("the nodes %v have asked, with the reasons %v", clients, reasons)
+		}
+		w.settle()
+		good := client()
+		w.answer(good, "a", "192.168.2.50", "")
+		w.has("a", "192.168.2.50")
+		w.now = w.now.Add(time.Minute)
+		if w.settle(); client() != good {
+			t.Error("a node that gets answers is replaced")
+		}
+	}
+}
+
+func TestLeasesAreLost(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	before := w.Pools[0].DHCP.Leases[0]
+	w.Pools[0] = leasing()
+	w.has("a", "192.168.2.50")
+	if w.happened(""); w.Pools[0].DHCP.Leases[0] != before {
+		t.Errorf("the pool lists %v", w.Pools[0].DHCP.Leases)
+	}
+
+	w.Pools[0], w.nodes[0].Leases = leasing(), nil // and no server confirms the address
+	w.has("a", "192.168.2.50")
+	w.happened("")
+	w.now = w.again
+	w.has("a", string(reason.LeasePending))
+}
+
+func TestAddressOfAnUnreadablePool(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, following(), model.Pool{Name: "static", Ranges: []model.Range{{From: addr("2001:db8:9::1:1"), To: addr("2001:db8:9::1:2")}}})
+	w.see(3, 1, one)
+	w.add("pool", model.IPv6).Request.Pool = "static"
+	w.add("address", model.IPv6).Request.Addresses = []netip.Addr{addr("2001:db8:9::1:2")}
+	w.settle()
+	w.Pools[1].Ranges, w.Pools[1].Frozen = nil, true
+	w.has("pool", "2001:db8:9::1:1")
+	w.has("address", "2001:db8:9::1:2")
+}
+
+func TestSuffixOfTheRequestedPool(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, following(), following())
+	w.Pools[1].Name, w.Pools[1].Prefix.Within = "local", netip.MustParsePrefix("fd00::/8")
+	w.see(3, 2, one, "fd00::/64")
+	w.add("a", model.IPv6).Request = model.Request{Pool: "local", Addresses: []netip.Addr{addr("::1:7")}}
+	w.has("a", "fd00::1:7")
+}

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ruleset_test
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+)
+
+var (
+	addr, prefix = netip.MustParseAddr, netip.MustParsePrefix
+	equal        = cmp.Options{cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}, netip.AddrPort{}), cmpopts.EquateEmpty()}
+
+	first, second, pod = addr("203.0.113.128"), addr("203.0.113.129"), addr("10.244.1.5")
+	links              = []ruleset.Interface{
+		{Name: "eth0", Index: 1, Addrs: []netip.Prefix{prefix("192.0.2.11/24"), prefix("fe80::1/64")}},
+		{Name: "pub0", Index: 2, Addrs: []netip.Prefix{prefix("203.0.113.11/24"), prefix("2001:db8::11/64"), prefix("fe80::2/64")}},
+		{Name: "bare0", Index: 3},
+	}
+)
+
+func list(all ...netip.Addr) []netip.Addr { return all }
+
+func TestAsk(t *testing.T) {
+	t.Parallel()
+	service := func(name string, local bool, assigned ...netip.Addr) model.Service {
+		return model.Service{
+			Key: model.ServiceKey{Name: name}, Local: local, BackendKey: "app", Assigned: assigned,
+			Rules: &model.Rules{Egress: true, ResetConnections: !local, LocalPodIPs: list(pod, addr("fd00::5"))},
+		}
+	}
+	s := &model.Snapshot{
+		Nodes: []model.Node{
+			{Name: "n1", Addresses: list(addr("192.0.2.11")), PodCIDRs: []netip.Prefix{prefix("10.244.1.0/24")}},
+			{Name: "n2", Addresses: list(addr("192.0.2.12")), PodCIDRs: []netip.Prefix{prefix("10.245.2.0/24")}},
+		},
+		Pools: []model.Pool{
+			{Name: "lan", Ranges: []model.Range{{From: addr("192.0.2.128"), To: addr("192.0.2.128")}}},
+			{Name: "public", Ranges: []model.Range{{From: first, To: second.Next()}}, AllowEgress: true},
+		},
+		L2Advertisements: []model.L2Advertisement{
+			{Name: "all", Scope: model.Scope{AllPools: true}},
+			{Name: "public", Scope: model.Scope{Pools: []string{"public"}}, Gateways: [2]netip.Addr{addr("203.0.113.1")}},
+		},
+		Services: []model.Service{
+			service("not-allowed", true, addr("192.0.2.128")), service("not-local", false, second.Next()), service("a", true, first), service("b", true, second),
+		},
+	}
+	plan, public := announce.Plan(s, "n1"), &s.L2Advertisements[1]
+	got := ruleset.NewInputs(s, &plan, []netip.Prefix{prefix("10.244.0.1/16")})
+	want := &ruleset.Inputs{
+		ResetConnections: map[netip.Addr]bool{second.Next(): true}, Egress: map[netip.Addr][]netip.Addr{first: {pod}, second: {pod}},
+		ReturnPaths: []ruleset.ReturnPath{{second.Next(), public}, {first, public}, {second, public}},
+		Nodes:       list(addr("192.0.2.11"), addr("192.0.2.12")),
+		Inside:      []netip.Prefix{prefix("10.244.0.0/16"), prefix("10.245.2.0/24"), prefix("192.0.2.11/32"), prefix("192.0.2.12/32")},
+	}
+	if diff := cmp.Diff(want, got, equal); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+	for ip, want := range map[string]bool{"10.0.0.1": false, "10.244.9.9": true, "10.245.3.0": false, "192.0.2.12": true, "192.0.2.13": false, "::1": false} {
+		if got.IsInside(addr(ip)) != want {
+			t.Errorf("%s is inside: want %v", ip, want)
+		}
+	}
+}
+
+func via(ip netip.Addr, gateway string, interfaces ...string) []ruleset.ReturnPath {
+	ad := &model.L2Advertisement{Name: "public", Interfaces: interfaces}
+	ad.Gateways[model.FamilyOf(ip)] = addr(gateway)
+	return []ruleset.ReturnPath{{ip, ad}}
+}
+
+func TestWant(t *testing.T) {
+	t.Parallel()
+	former, owned, six := ruleset.Hop{Interface: 2, Addr: addr("203.0.113.12")}, []ruleset.Role{{VIP: first, Owner: true, Interfaces: []int{2}}}, addr("2001:db8::80")
+	egress := map[netip.Addr][]netip.Addr{first: {pod}}
+	gateway := func(link int, to string, ip netip.Addr, pods ...netip.Addr) []ruleset.Gateway {
+		return []ruleset.Gateway{{To: ruleset.Hop{Interface: link, Addr: addr(to)}, Mark: ruleset.FirstMark, Addresses: list(ip), Pods: pods}}
+	}
+	for name, tc := range map[string]struct {
+		asked   ruleset.Inputs
+		parts   []ruleset.Role
+		want    ruleset.Desired
+		problem string
+	}{
+		"an owner has no rules": {parts: owned},
+		"one relay for each former owner": {
+			parts: []ruleset.Role{{VIP: first, Next: former}, {VIP: second, Next: former}},
+			want:  ruleset.Desired{Relays: []ruleset.Forward{{former, list(first, second)}}},
+		},
+		"a former owner also passes packets to the owner": {
+			parts: []ruleset.Role{{VIP: first, Head: former}},
+			want:  ruleset.Desired{Strays: []ruleset.Forward{{former, list(first)}}, Reset: list(first), Last: list(first)},
+		},
+		"only the last of a chain resets": {
+			asked: ruleset.Inputs{ResetConnections: map[netip.Addr]bool{first: true, second: true}}, parts: []ruleset.Role{{VIP: first, Next: former}, {VIP: second}},
+			want: ruleset.Desired{Relays: []ruleset.Forward{{former, list(first)}}, Woken: list(first, second), Reset: list(second), Last: list(second)},
+		},
+		"no egress with an address that is not announced": {asked: ruleset.Inputs{Egress: egress}, parts: []ruleset.Role{{VIP: first, Owner: true}}},
+		"egress through a gateway": {
+			asked: ruleset.Inputs{Egress: egress, ReturnPaths: via(first, "203.0.113.1")}, parts: owned,
+			want: ruleset.Desired{Egress: []ruleset.Egress{{first, list(pod), []int{2}}}, Gateways: gateway(2, "203.0.113.1", first, pod)},
+		},
+		"other nodes have the gateway, but not for their Pods": {
+			asked: ruleset.Inputs{Egress: egress, ReturnPaths: via(first, "203.0.113.1")}, want: ruleset.Desired{Gateways: gateway(2, "203.0.113.1", first)},
+		},
+		"a link-local gateway":      {asked: ruleset.Inputs{ReturnPaths: via(six, "fe80::9")}, want: ruleset.Desired{Gateways: gateway(2, "fe80::9", six)}},
+		"a link without an address": {asked: ruleset.Inputs{ReturnPaths: via(first, "198.51.100.1", "bare0")}, want: ruleset.Desired{Gateways: gateway(3, "198.51.100.1", first)}},
+		"a gateway on no link":      {asked: ruleset.Inputs{ReturnPaths: via(first, "198.51.100.1")}, parts: owned, problem: "no interface is in the network of the gateway 198.51.100.1"},
+		"concerns only the owner":   {asked: ruleset.Inputs{ReturnPaths: via(first, "198.51.100.1")}},
+	} {
+		got, problem := ruleset.Plan(&tc.asked, tc.parts, links)
+		if diff := cmp.Diff(tc.want, got, equal); diff != "" || (problem == "") != (tc.problem == "") || !strings.Contains(problem, tc.problem) {
+			t.Errorf("%s: problem %q (-want +got):\n%s", name, problem, diff)
+		}
+	}
+}
+
+func TestTooManyGateways(t *testing.T) {
+	t.Parallel()
+	var asked ruleset.Inputs
+	for ip := addr("203.0.113.1"); len(asked.ReturnPaths) <= ruleset.MaxGateways; ip = ip.Next() {
+		asked.ReturnPaths = append(asked.ReturnPaths, via(first, ip.String())...)
+	}
+	if got, problem := ruleset.Plan(&asked, []ruleset.Role{{VIP: first, Owner: true}}, links); len(got.Gateways) != ruleset.MaxGateways || problem == "" {
+		t.Errorf("%d gateways, and the problem %q", len(got.Gateways), problem)
+	}
+}
+
+// TestLastNodeResets: its kube-proxy drops the packets if the Service is Local, and the node has no Pod any more.
+func TestLastNodeResets(t *testing.T) {
+	t.Parallel()
+	w, _ := ruleset.Plan(&ruleset.Inputs{}, []ruleset.Role{{VIP: first, Owner: true}, {VIP: second}}, nil)
+	if len(w.Reset) != 1 || w.Reset[0] != second {
+		t.Errorf("it resets unknown connections to %v, want %s", w.Reset, second)
+	}
+}

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !linux
+
+package localapi
+
+import "net"
+
+// isRoot believes nobody: nodes run Linux.
+func isRoot(net.Conn) bool { return false }
