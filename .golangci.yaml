@@ -61,9 +61,9 @@ linters:
           deny:
             - {pkg: github.com/hashicorp/memberlist, desc: "only internal/driver/gossip: its timers decide how fast a dead node is noticed"}
         netlink:
-          files: ["!**/internal/driver/links/**", "!**/internal/driver/bgp/**", "!**/internal/driver/conntrack/**", "!**/internal/driver/policy/**", "!**/internal/testing/netns/**", "!**/e2etest/**"]
+          files: ["!**/internal/driver/netlink/**", "!**/internal/driver/bgp/**", "!**/internal/testing/netns/**", "!**/e2etest/**"]
           deny:
-            - {pkg: github.com/vishvananda/netlink, desc: "only the drivers links and policy, and bgp and conntrack for TCP connections: the rest sees links as values"}
+            - {pkg: github.com/vishvananda/netlink, desc: "only internal/driver/netlink, and bgp for TCP connections: the rest sees interfaces as values"}
         everywhere:
           deny:
             - {pkg: math/rand$, desc: "math/rand/v2"}

@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -99,7 +99,7 @@ func (r *reporter) look() (report.Node, bool) {
 	for pool, leases := range r.drivers.leases.Requested() { // into another map
 		n.State.Leases[pool] = status.Leases(leases)
 	}
-	n.State.SecondarySubnets, n.State.StrictRPFSubnets = report.SecondarySubnets(n.Links, n.State.Interfaces, links.StrictReversePath)
+	n.State.SecondarySubnets, n.State.StrictRPFSubnets = report.SecondarySubnets(n.Links, n.State.Interfaces, netlink.StrictReversePath)
 	// After the Status: an engine that has settled has given the responder its addresses.
 	if n.L2 = r.drivers.Responder.State(); len(n.L2.Conflicts) > 0 {
 		ok = r.engine.Query(func(m *election.Machine) { n.NodesByMAC = m.NodesByMAC() })

@@ -45,7 +45,7 @@ import (
 	"github.com/heraldlb/herald/internal/driver/dhcp"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthport"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/driver/solicit"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
@@ -183,7 +183,7 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 		return drivers{}, err
 	}
 	relinked, reruled, renumbered := latest.NewSignal(), latest.NewSignal(), latest.NewSignal()
-	network := links.NewWatcher(log.With(telemetry.KeyComponent, "links"), relinked, reruled, renumbered)
+	network := netlink.NewWatcher(log.With(telemetry.KeyComponent, "links"), relinked, reruled, renumbered)
 	answers := arpndp.New(o.L2, log.With(telemetry.KeyComponent, "l2"))
 	proxy := healthport.NewProxy(healthport.ProxyURL)
 	var gatewaysFile string
@@ -193,7 +193,7 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 	routers := routes.New(routes.Config{
 		Node: model.NodeName(o.NodeName), AnnounceDelay: o.BGPAnnounceDelay, DrainWait: o.BGPDrainWait, NoBFD: o.NoBFD,
 		Links: network.Snapshot, LinksChanged: relinked, Changed: wake.report.Notify, Logger: log,
-		Gateways: links.DefaultGateways, GatewaysFile: gatewaysFile,
+		Gateways: netlink.DefaultGateways, GatewaysFile: gatewaysFile,
 		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
 			var obj corev1.Secret
 			return &obj, client.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)

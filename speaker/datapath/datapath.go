@@ -23,10 +23,8 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
-	"github.com/heraldlb/herald/internal/driver/conntrack"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/driver/nft"
-	"github.com/heraldlb/herald/internal/driver/policy"
 	"github.com/heraldlb/herald/internal/driver/tickle"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -49,7 +47,7 @@ const (
 type Config struct {
 	Node model.NodeName
 	// Links returns the links of the node, and LinksChanged says when to ask again.
-	Links        func() []links.Interface
+	Links        func() []netlink.Interface
 	LinksChanged <-chan struct{}
 	// Send sends a datagram to another speaker.
 	Send func(to model.NodeName, data []byte)
@@ -213,7 +211,7 @@ func (l *loop) apply(anyway bool) {
 	before := l.wanted
 	l.wanted, l.unmet = ruleset.Plan(l.want, l.have.List, up)
 	if anyway || l.written.IsZero() || !reflect.DeepEqual(before, l.wanted) {
-		routing := policy.SetPolicyRoutes(l.wanted.Gateways)
+		routing := netlink.SetPolicyRoutes(l.wanted.Gateways)
 		l.tables, l.writeErr = nft.Write(&l.wanted)
 		l.writeErr, l.written = cmp.Or(l.writeErr, routing), time.Now()
 	}
@@ -245,9 +243,9 @@ func (l *loop) begin(counted chan<- count) {
 	go func() {
 		began := time.Now()
 		if len(ended) > 0 {
-			c.err = conntrack.DeleteEgressFlows(ended)
+			c.err = netlink.DeleteEgressFlows(ended)
 		}
-		c.err = cmp.Or(conntrack.VisitConnections(c.Add, c.HasLeft), c.err)
+		c.err = cmp.Or(netlink.VisitConnections(c.Add, c.HasLeft), c.err)
 		c.took = time.Since(began)
 		counted <- c
 	}()

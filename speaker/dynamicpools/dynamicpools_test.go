@@ -19,7 +19,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/dhcp"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/speaker/dynamicpools"
@@ -36,11 +36,11 @@ func TestPrefixes(t *testing.T) {
 	t.Parallel()
 	const one, two, forged = "2001:db8:1::/64", "2001:db8:2::/64", "2001:db8:bad::/64"
 	synctest.Test(t, func(t *testing.T) {
-		var link atomic.Pointer[links.Interface]
+		var link atomic.Pointer[netlink.Interface]
 		var router atomic.Pointer[[]netip.Prefix]
 		var asked atomic.Int32
 		p := &dynamicpools.Prefixes{
-			Interfaces: func() []links.Interface { return []links.Interface{*link.Load()} }, Trigger: latest.NewSignal(), Changed: func() {},
+			Interfaces: func() []netlink.Interface { return []netlink.Interface{*link.Load()} }, Trigger: latest.NewSignal(), Changed: func() {},
 			Solicit: func(ctx context.Context, _ string, heard func([]netip.Prefix)) error {
 				if asked.Add(1); router.Load() != nil {
 					heard(*router.Load())
@@ -50,7 +50,7 @@ func TestPrefixes(t *testing.T) {
 			},
 		}
 		has := func(deprecated int, all ...string) {
-			link.Store(&links.Interface{Name: "eth0", Up: true, Addrs: prefixes(all...), Deprecated: prefixes(all[:deprecated]...)})
+			link.Store(&netlink.Interface{Name: "eth0", Up: true, Addrs: prefixes(all...), Deprecated: prefixes(all[:deprecated]...)})
 			p.Trigger.Notify()
 		}
 		after := func(d time.Duration, want ...string) {
@@ -99,7 +99,7 @@ func TestPrefixes(t *testing.T) {
 		after(time.Second, two)
 
 		// After a link was down, or no pool has followed a prefix, it waits for all routers: a part of the prefixes would look like a change.
-		link.Store(&links.Interface{Name: "eth0"})
+		link.Store(&netlink.Interface{Name: "eth0"})
 		p.Trigger.Notify()
 		after(time.Hour)
 		has(0, two)
@@ -119,8 +119,8 @@ func TestLinkWithoutRouter(t *testing.T) {
 		routed := prefixes("2001:db8:1::/64")
 		p := &dynamicpools.Prefixes{
 			Trigger: latest.NewSignal(), Changed: func() {},
-			Interfaces: func() []links.Interface {
-				return []links.Interface{{Name: "eth0", Up: true, Addrs: routed}, {Name: "eth1", Up: true, Addrs: prefixes("2001:db8:bad::/64")}}
+			Interfaces: func() []netlink.Interface {
+				return []netlink.Interface{{Name: "eth0", Up: true, Addrs: routed}, {Name: "eth1", Up: true, Addrs: prefixes("2001:db8:bad::/64")}}
 			},
 			Solicit: func(ctx context.Context, link string, heard func([]netip.Prefix)) error {
 				if link == "eth0" {
@@ -145,8 +145,8 @@ func TestLeases(t *testing.T) {
 		var silent atomic.Bool
 		c := &dynamicpools.Leases{
 			Node: "n1", Trigger: latest.NewSignal(), Changed: func() {}, Logger: slog.New(slog.DiscardHandler),
-			Interfaces: func() []links.Interface {
-				return []links.Interface{
+			Interfaces: func() []netlink.Interface {
+				return []netlink.Interface{
 					{Name: "cni", Up: true, Addrs: prefixes("10.244.0.1/24")},
 					{Name: "eth0", Up: true, Addrs: prefixes("192.168.2.11/24"), Gateway: netip.MustParseAddr("192.168.2.1")},
 				}
@@ -221,8 +221,8 @@ func TestFailingRequests(t *testing.T) {
 			var asked []string
 			c := &dynamicpools.Leases{
 				Node: "n1", Trigger: latest.NewSignal(), Changed: func() {},
-				Interfaces: func() []links.Interface {
-					return []links.Interface{{Up: true, Addrs: prefixes("192.168.2.11/24"), Gateway: netip.MustParseAddr("192.168.2.1")}}
+				Interfaces: func() []netlink.Interface {
+					return []netlink.Interface{{Up: true, Addrs: prefixes("192.168.2.11/24"), Gateway: netip.MustParseAddr("192.168.2.1")}}
 				},
 				Obtain: func(_ context.Context, r dhcp.Request) (model.Lease, error) {
 					asked = append(asked, r.Lease.MAC)

@@ -19,7 +19,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/driver/dhcp"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -30,7 +30,7 @@ const retry = 10 * time.Second
 // Leases is the DHCP client of the pools that name this node. It asks for one lease at a time, whatever goes wrong.
 type Leases struct {
 	Node       model.NodeName
-	Interfaces func() []links.Interface
+	Interfaces func() []netlink.Interface
 	// Trigger starts a round of the loop that calls Sync.
 	Trigger latest.Signal
 	// Obtain and Release are those of package dhcp.
@@ -142,7 +142,7 @@ func (c *Leases) ask(ctx context.Context, s *model.Snapshot, l *lease) {
 }
 
 // link finds the interface to ask on. If neither the pool nor the lease names a network, it is that of the default route.
-func (c *Leases) link(l *lease) (links.Interface, bool) {
+func (c *Leases) link(l *lease) (netlink.Interface, bool) {
 	for _, one := range c.Interfaces() {
 		named := l.pool.DHCP.Subnet.IsValid() || l.Address.IsValid()
 		fits := slices.ContainsFunc(one.Addrs, func(n netip.Prefix) bool { return !n.IsSingleIP() && dynamic.ServerMayBeIn(l.pool.DHCP, l.Address, n) })
@@ -150,7 +150,7 @@ func (c *Leases) link(l *lease) (links.Interface, bool) {
 			return one, true
 		}
 	}
-	return links.Interface{}, false
+	return netlink.Interface{}, false
 }
 
 func (c *Leases) publish() {

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -36,7 +36,7 @@ const (
 // it again, after this node has asked. The word of the kernel counts only if no router has ever answered, on any link.
 type Prefixes struct {
 	// Interfaces returns the links of the node. Look is poked when they change.
-	Interfaces func() []links.Interface
+	Interfaces func() []netlink.Interface
 	Trigger    latest.Signal
 	// Solicit is solicit.Routers.
 	Solicit func(ctx context.Context, link string, heard func([]netip.Prefix)) error
@@ -137,7 +137,7 @@ func (p *Prefixes) keepOnly(questions []question) {
 			continue
 		}
 		v.preferred = nil
-		if p.wanted.Load() && slices.ContainsFunc(p.Interfaces(), func(l links.Interface) bool { return l.Name == link && l.Up }) {
+		if p.wanted.Load() && slices.ContainsFunc(p.Interfaces(), func(l netlink.Interface) bool { return l.Name == link && l.Up }) {
 			v.preferred = []netip.Prefix{} // it has lost its last prefix, and the next one is a change
 		}
 		p.verdicts[link] = v

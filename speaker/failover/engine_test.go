@@ -20,7 +20,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/speaker/failover/fake"
 )
 
@@ -185,24 +185,24 @@ func TestDrainLimit(t *testing.T) {
 
 func TestUsable(t *testing.T) {
 	t.Parallel()
-	link := func(name, addr string, edit func(*links.Interface)) links.Interface {
+	link := func(name, addr string, edit func(*netlink.Interface)) netlink.Interface {
 		l := fake.Ethernet(name, true, addr)
 		edit(&l)
 		return l
 	}
-	veth := func(l *links.Interface) { l.Veth = true }
+	veth := func(l *netlink.Interface) { l.Veth = true }
 	excluded, err := LoadExclusions("")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, l := range usable([]links.Interface{
-		link("bare", "fe80::1/64", func(l *links.Interface) { l.Addrs = nil }),
-		link("down", "192.0.2.1/24", func(l *links.Interface) { l.Up = false }),
-		link("port", "fe80::1/64", func(l *links.Interface) { l.NoARP = true }),
-		link("tunnel", "10.0.0.1/24", func(l *links.Interface) { l.MAC = l2.MAC{} }),
-		link("docker0", "172.17.0.1/16", func(*links.Interface) {}),
-		link("br-0123456789ab", "172.18.0.1/16", func(*links.Interface) {}),
+	for _, l := range usable([]netlink.Interface{
+		link("bare", "fe80::1/64", func(l *netlink.Interface) { l.Addrs = nil }),
+		link("down", "192.0.2.1/24", func(l *netlink.Interface) { l.Up = false }),
+		link("port", "fe80::1/64", func(l *netlink.Interface) { l.NoARP = true }),
+		link("tunnel", "10.0.0.1/24", func(l *netlink.Interface) { l.MAC = l2.MAC{} }),
+		link("docker0", "172.17.0.1/16", func(*netlink.Interface) {}),
+		link("br-0123456789ab", "172.18.0.1/16", func(*netlink.Interface) {}),
 		link("pod", "fe80::1/64", veth), link("named", "fe80::1/64", veth), link("card", "10.0.0.1/24", veth),
 	}, excluded, []string{"named", "port"}, nil, netip.MustParseAddr("10.0.0.1")) {
 		got = append(got, l.Name)
@@ -218,7 +218,7 @@ func TestManyAddresses(t *testing.T) {
 	l := fake.Ethernet("eth0", true, "10.0.0.1/24")
 	own, used := netip.MustParsePrefix("192.0.2.11/24"), netip.MustParsePrefix("198.51.100.11/24")
 	l.Addrs = append(l.Addrs, netip.MustParsePrefix("192.0.2.5/24"), used, own)
-	got := usable([]links.Interface{l}, Exclusions{}, nil, []replication.Interface{{Name: "eth0", Addrs: []netip.Prefix{used}}}, own.Addr())[0].Addrs
+	got := usable([]netlink.Interface{l}, Exclusions{}, nil, []replication.Interface{{Name: "eth0", Addrs: []netip.Prefix{used}}}, own.Addr())[0].Addrs
 	if len(got) != 3 || got[0] != own || got[1] != used {
 		t.Errorf("the order is %v", got)
 	}

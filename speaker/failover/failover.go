@@ -3,7 +3,7 @@
 // Package failover lets one node answer for each address, whatever happens to the others.
 //
 //	plan loop ---SetPlan-->  +--------+ <--Set, Ask, Heard--> ARP and NDP (driver/arpndp)
-//	driver/links --------->  | Engine | <--Send, Events-----> other speakers (driver/gossip)
+//	driver/netlink ------->  | Engine | <--Send, Events-----> other speakers (driver/gossip)
 //	kube-proxy ----------->  +--------+ ---Changed----------> report loop
 //
 // core/election decides; the Engine gives it the time and its inputs, and does its work. The API server takes no part: the
@@ -20,7 +20,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/gossip"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
 // Responder answers ARP and NDP (internal/driver/arpndp). None of its methods blocks.
@@ -46,10 +46,10 @@ type Gossip interface {
 	Events() <-chan gossip.Event
 }
 
-// Links knows the network interfaces (internal/driver/links).
+// Links knows the network interfaces (internal/driver/netlink).
 type Links interface {
 	// Snapshot returns the links sorted by name; nil before the first listing.
-	Snapshot() []links.Interface
+	Snapshot() []netlink.Interface
 	// Changed is signalled after a link or an address changed.
 	Changed() <-chan struct{}
 }

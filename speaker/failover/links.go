@@ -11,7 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
 // usable returns the links that can answer when they are up: those that speak ARP and NDP over Ethernet, and are not excluded. A veth
@@ -19,7 +19,7 @@ import (
 //
 // Of very many links, and of very many addresses, only the first ones count. So those come first that matter already, and a network
 // gets one address.
-func usable(all []links.Interface, excluded Exclusions, named []string, used []replication.Interface, speaker netip.Addr) []election.Interface {
+func usable(all []netlink.Interface, excluded Exclusions, named []string, used []replication.Interface, speaker netip.Addr) []election.Interface {
 	var out []election.Interface
 	ranks := map[string]int{}
 	for _, l := range all {

@@ -24,7 +24,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -39,7 +39,7 @@ type Node struct {
 	L2 l2.State
 	// NodesByMAC are the nodes of the cluster that have the MAC addresses of conflicts.
 	NodesByMAC map[l2.MAC]model.NodeName
-	Links      []links.Interface
+	Links      []netlink.Interface
 
 	// Routes is what it announces with BGP, and Sessions what became of it.
 	Routes   bgp.Desired
@@ -83,8 +83,8 @@ func Writes(who status.Speaker, objs snapshot.Objects, p Plan, n *Node, now time
 
 // SecondarySubnets returns the networks of those used links that lack the default route, sorted: replies to remote clients leave by
 // another link. It also returns those on which such clients are dropped.
-func SecondarySubnets(all []links.Interface, used []string, strict func(link string) bool) (side, dropping []string) {
-	if !slices.ContainsFunc(all, func(l links.Interface) bool { return l.Gateway.IsValid() }) {
+func SecondarySubnets(all []netlink.Interface, used []string, strict func(link string) bool) (side, dropping []string) {
+	if !slices.ContainsFunc(all, func(l netlink.Interface) bool { return l.Gateway.IsValid() }) {
 		return nil, nil
 	}
 	for _, l := range all {

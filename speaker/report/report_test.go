@@ -17,7 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/speaker/report"
@@ -55,7 +55,7 @@ func TestAnswers(t *testing.T) {
 	tests := []struct {
 		name  string
 		state l2.State
-		links []links.Interface
+		links []netlink.Interface
 		want  string // interfaces and reason; empty: no report
 		text  []string
 	}{
@@ -70,7 +70,7 @@ func TestAnswers(t *testing.T) {
 		{"a node of the cluster", l2.State{Addresses: contested, Conflicts: conflict(peer)}, nil, " AddressConflict",
 			[]string{`node "b" of this cluster, 02:00:00:00:00:02 (seen on eth0)`, "IPVS mode set strictARP: true"}},
 		{"on an interface of this node", l2.State{Addresses: announced, Conflicts: conflict(stranger)},
-			[]links.Interface{{Name: "kube-ipvs0", Addrs: []netip.Prefix{netip.PrefixFrom(ip, 32)}}}, "eth0 AddressConflict",
+			[]netlink.Interface{{Name: "kube-ipvs0", Addrs: []netip.Prefix{netip.PrefixFrom(ip, 32)}}}, "eth0 AddressConflict",
 			[]string{"configured on interface kube-ipvs0", "strictARP: true"}},
 	}
 	for _, tt := range tests {

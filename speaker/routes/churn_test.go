@@ -28,7 +28,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/testing/netns"
 	"github.com/heraldlb/herald/internal/testing/router"
@@ -62,7 +62,7 @@ func runSide(t *testing.T, o *objects) *side {
 			}
 			return nil, apierrors.NewNotFound(schema.GroupResource{Resource: "secrets"}, name)
 		},
-		Links: func() []links.Interface { return nil }, Changed: func() {},
+		Links: func() []netlink.Interface { return nil }, Changed: func() {},
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))

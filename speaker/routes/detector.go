@@ -17,7 +17,7 @@ import (
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -37,7 +37,7 @@ type bfdSessions interface {
 // 10.2).
 type detector struct {
 	sessions bfdSessions
-	links    func() []links.Interface
+	links    func() []netlink.Interface
 	lost     func(peer string)
 	changed  func()
 	log      *slog.Logger
@@ -63,7 +63,7 @@ const (
 	strictRefusal = 30 * time.Second
 )
 
-func newDetector(s bfdSessions, links func() []links.Interface, lost func(peer string), changed func(), log *slog.Logger) *detector {
+func newDetector(s bfdSessions, links func() []netlink.Interface, lost func(peer string), changed func(), log *slog.Logger) *detector {
 	return &detector{sessions: s, links: links, lost: lost, changed: changed, log: log, again: time.NewTimer(never), peers: map[bfd.Key][]string{}}
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -71,8 +71,8 @@ func TestDetector(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		detector := &fakeBFD{events: make(chan bfd.Event)}
 		var lost []string
-		network := func() []links.Interface {
-			return []links.Interface{{Name: "eth0", Up: true, Addrs: []netip.Prefix{netip.MustParsePrefix("192.0.2.101/24")}}}
+		network := func() []netlink.Interface {
+			return []netlink.Interface{{Name: "eth0", Up: true, Addrs: []netip.Prefix{netip.MustParsePrefix("192.0.2.101/24")}}}
 		}
 		b := newDetector(detector, network, func(p string) { lost = append(lost, p) }, func() {}, slog.New(slog.DiscardHandler))
 		profile := &model.BFDProfile{Name: "fast", ReceiveInterval: 100 * time.Millisecond, TransmitInterval: 100 * time.Millisecond, DetectMultiplier: 3}

@@ -35,7 +35,7 @@ import (
 	"github.com/heraldlb/herald/internal/driver/bfdnet"
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
 	"github.com/heraldlb/herald/internal/driver/healthport"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -87,7 +87,7 @@ type Config struct {
 	// ReadSecret reads a Secret of Herald's own namespace.
 	ReadSecret func(ctx context.Context, name string) (*corev1.Secret, error)
 	// Links returns the network interfaces of this node.
-	Links func() []links.Interface
+	Links func() []netlink.Interface
 	// LinksChanged is signalled when they change.
 	LinksChanged <-chan struct{}
 	// Gateways returns the default gateways of this node.
@@ -254,7 +254,7 @@ func (r *Routes) loop(ctx context.Context) {
 }
 
 // addressesOf returns the addresses of this node that could be next hops.
-func addressesOf(all []links.Interface) (out []netip.Prefix) {
+func addressesOf(all []netlink.Interface) (out []netip.Prefix) {
 	for _, l := range all {
 		out = append(out, l.Addrs...)
 	}

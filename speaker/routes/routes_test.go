@@ -24,7 +24,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
 // fakeSessions keeps what it was told, and when; all sessions are established.
@@ -122,7 +122,7 @@ func testConfig() Config {
 		ReadSecret: func(context.Context, string) (*corev1.Secret, error) {
 			return nil, errors.New("no Secret is read here")
 		},
-		Links: func() []links.Interface { return nil }, Changed: func() {}, Logger: slog.New(slog.DiscardHandler),
+		Links: func() []netlink.Interface { return nil }, Changed: func() {}, Logger: slog.New(slog.DiscardHandler),
 	}
 }
 
@@ -150,21 +150,21 @@ func bgpService(name, address string) model.Service {
 func TestReaddress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		card := func(name, address string) links.Interface {
-			return links.Interface{Name: name, Addrs: []netip.Prefix{netip.MustParsePrefix(address)}}
+		card := func(name, address string) netlink.Interface {
+			return netlink.Interface{Name: name, Addrs: []netip.Prefix{netip.MustParsePrefix(address)}}
 		}
-		changed, read := make(chan struct{}), make(chan []links.Interface)
+		changed, read := make(chan struct{}), make(chan []netlink.Interface)
 		held, cfg := &fakeSessions{}, testConfig()
-		cfg.LinksChanged, cfg.Links = changed, func() []links.Interface { return <-read }
+		cfg.LinksChanged, cfg.Links = changed, func() []netlink.Interface { return <-read }
 		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
 		go func() { _ = r.Run(t.Context()) }()
 		for _, step := range []struct {
-			links []links.Interface
+			links []netlink.Interface
 			want  int32
 		}{
-			{[]links.Interface{card("eth0", "2001:db8::1/64")}, 1},
-			{[]links.Interface{card("eth0", "2001:db8::1/64"), card("veth1", "fe80::1/64")}, 0},
-			{[]links.Interface{card("eth0", "2001:db8::2/64"), card("veth1", "fe80::1/64")}, 1},
+			{[]netlink.Interface{card("eth0", "2001:db8::1/64")}, 1},
+			{[]netlink.Interface{card("eth0", "2001:db8::1/64"), card("veth1", "fe80::1/64")}, 0},
+			{[]netlink.Interface{card("eth0", "2001:db8::2/64"), card("veth1", "fe80::1/64")}, 1},
 		} {
 			changed <- struct{}{}
 			read <- step.links
@@ -373,8 +373,8 @@ func TestBFDFollowsAddresses(t *testing.T) {
 		failures, cfg, changed := &fakeBFD{}, testConfig(), make(chan struct{})
 		var address atomic.Value
 		cfg.LinksChanged = changed
-		cfg.Links = func() []links.Interface {
-			return []links.Interface{{Addrs: []netip.Prefix{address.Load().(netip.Prefix)}}}
+		cfg.Links = func() []netlink.Interface {
+			return []netlink.Interface{{Addrs: []netip.Prefix{address.Load().(netip.Prefix)}}}
 		}
 		address.Store(netip.MustParsePrefix("203.0.113.1/24"))
 		r := assemble(cfg, &fakeSessions{}, failures, newFakePorts())

@@ -23,8 +23,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heraldlb/herald/internal/core/controlplane"
-	"github.com/heraldlb/herald/internal/driver/links"
 	"github.com/heraldlb/herald/internal/driver/localapi"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -43,7 +43,7 @@ type program struct {
 	cfg     controlplane.Config
 	name    string
 	log     *slog.Logger
-	network *links.Watcher
+	network *netlink.Watcher
 	held    latest.Value[[]controlplane.SpeakerSession]
 	status  atomic.Pointer[controlplane.Status]
 }
@@ -54,7 +54,7 @@ func Run(ctx context.Context, cfg controlplane.Config, log *slog.Logger) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	p := &program{cfg: cfg, log: log, network: links.NewWatcher(log.With(telemetry.KeyComponent, "links")), held: latest.New[[]controlplane.SpeakerSession]()}
+	p := &program{cfg: cfg, log: log, network: netlink.NewWatcher(log.With(telemetry.KeyComponent, "links")), held: latest.New[[]controlplane.SpeakerSession]()}
 	p.name, _ = os.Hostname() // only people read it
 	var g errgroup.Group
 	g.Go(func() error { return p.network.Run(ctx) })

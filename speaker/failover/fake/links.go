@@ -7,13 +7,13 @@ import (
 	"sync"
 
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/driver/links"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
 // Links is a failover.Links with the links that a test sets.
 type Links struct {
 	mu      sync.Mutex // guards links
-	links   []links.Interface
+	links   []netlink.Interface
 	changed chan struct{}
 }
 
@@ -25,8 +25,8 @@ func NewLinks(ls ...links.Interface) *Links {
 }
 
 // Ethernet is a link with one address.
-func Ethernet(name string, up bool, addr string) links.Interface {
-	return links.Interface{Name: name, Index: 2, MAC: l2.MAC{2, 0, 0, 0, 0, 1}, Up: up, Addrs: []netip.Prefix{netip.MustParsePrefix(addr)}}
+func Ethernet(name string, up bool, addr string) netlink.Interface {
+	return netlink.Interface{Name: name, Index: 2, MAC: l2.MAC{2, 0, 0, 0, 0, 1}, Up: up, Addrs: []netip.Prefix{netip.MustParsePrefix(addr)}}
 }
 
 // Set replaces all links.
@@ -41,7 +41,7 @@ func (l *Links) Set(ls ...links.Interface) {
 }
 
 // Snapshot implements failover.Links.
-func (l *Links) Snapshot() []links.Interface {
+func (l *Links) Snapshot() []netlink.Interface {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.links

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package links
+package netlink
 
 import (
 	"context"

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package conntrack_test
+package netlink_test
 
 import (
 	"errors"
@@ -13,11 +13,11 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/internal/core/connreset"
-	"github.com/heraldlb/herald/internal/driver/conntrack"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-func TestEach(t *testing.T) {
+func TestVisitConnections(t *testing.T) {
 	t.Parallel()
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		ns := netns.New(t)
@@ -36,7 +36,7 @@ func TestEach(t *testing.T) {
 		has := func(forget bool, open, ended []connreset.Connection) error {
 			var got [2][]connreset.Connection
 			ns.Do(t, func() error {
-				return conntrack.VisitConnections(func(c connreset.Connection) { got[0] = append(got[0], c) }, func(c connreset.Connection) bool {
+				return netlink.VisitConnections(func(c connreset.Connection) { got[0] = append(got[0], c) }, func(c connreset.Connection) bool {
 					got[1] = append(got[1], c)
 					return forget
 				})
@@ -57,7 +57,7 @@ func TestEach(t *testing.T) {
 	}
 }
 
-func TestEndEgress(t *testing.T) {
+func TestDeleteEgressFlows(t *testing.T) {
 	t.Parallel()
 	ns := netns.New(t)
 	ns.NFT(t, "table ip nat { chain out { type nat hook postrouting priority 100; udp dport 5060 counter snat to 127.0.0.9; }; }")
@@ -68,7 +68,7 @@ func TestEndEgress(t *testing.T) {
 		}
 		defer func() { _ = server.Close() }()
 		for _, ended := range []string{"127.0.0.8", "127.0.0.9", "127.0.0.8"} {
-			err = errors.Join(err, conntrack.DeleteEgressFlows([]netip.Addr{netip.MustParseAddr(ended)}))
+			err = errors.Join(err, netlink.DeleteEgressFlows([]netip.Addr{netip.MustParseAddr(ended)}))
 			for range 2 {
 				_, failed := server.WriteTo([]byte{0}, server.LocalAddr())
 				err = errors.Join(err, failed)

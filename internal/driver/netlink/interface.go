@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package netlink
+
+import (
+	"net/netip"
+	"os"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/l2"
+)
+
+// Interface is a network interface of this node.
+type Interface struct {
+	Name string
+	// Index is the kernel's ifindex.
+	Index int
+	// MAC is zero if the interface has no Ethernet address.
+	MAC l2.MAC
+	// Up means that the interface is administratively up and has carrier.
+	Up bool
+	// Addrs are the interface's IP addresses with their prefix lengths, sorted.
+	Addrs []netip.Prefix
+	// Deprecated are those of Addrs whose preferred lifetime is over (RFC 4862 section 5.5.4).
+	Deprecated []netip.Prefix
+	// Gateway is the next hop of a default route through the interface, preferably of IPv4. It is the zero Addr if
+	// there is no such route.
+	Gateway netip.Addr
+	// NoARP means that the interface takes no part in ARP and NDP: it is a port of a bridge or a bond, or has the
+	// flag IFF_NOARP.
+	NoARP bool
+	// Veth means that the interface is one end of a veth pair, as those of Pods are.
+	Veth bool
+}
+
+func equalInterfaces(a, b Interface) bool {
+	sameDevice := a.Name == b.Name && a.Index == b.Index && a.MAC == b.MAC
+	sameFlags := a.Up == b.Up && a.NoARP == b.NoARP && a.Veth == b.Veth
+	sameAddrs := slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Deprecated, b.Deprecated)
+	sameIPConfig := sameAddrs && a.Gateway == b.Gateway
+	return sameDevice && sameFlags && sameIPConfig
+}
+
+// StrictReversePath reports whether the named interface has strict reverse path filtering (rp_filter=1, RFC 3704
+// section 2.2). It then drops the IPv4 packets whose replies would leave through another interface.
+func StrictReversePath(name string) bool {
+	// The kernel applies the higher of the two settings.
+	return max(rpFilter("all"), rpFilter(name)) == "1\n"
+}
+
+// rpFilter returns the content of an interface's sysctl rp_filter, or "" if the interface is gone.
+func rpFilter(name string) string {
+	text, _ := os.ReadFile("/proc/sys/net/ipv4/conf/" + name + "/rp_filter")
+	return string(text)
+}

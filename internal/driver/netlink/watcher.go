@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package netlink
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	rtnl "github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/latest"
+)
+
+const (
+	// minListInterval is the shortest time between two listings while the kernel reports changes.
+	minListInterval = 50 * time.Millisecond
+	// retryDelay is the time until the subscription is opened again after an error.
+	retryDelay = time.Second
+)
+
+// Watcher tracks the interfaces of this node and their IP addresses. Its methods are safe for concurrent use.
+//
+// After any notification from the kernel it lists everything again, at most once per minListInterval. It ignores the
+// content of notifications, and the kernel reports when it has dropped some, so a lost one does no harm.
+type Watcher struct {
+	log     *slog.Logger
+	changed latest.Signal
+	// subscribers are notified together with changed.
+	subscribers []latest.Signal
+	snapshot    atomic.Pointer[[]Interface]
+}
+
+// NewWatcher returns a Watcher that does nothing until Run. It notifies the subscribers whenever it signals Changed.
+func NewWatcher(log *slog.Logger, subscribers ...latest.Signal) *Watcher {
+	return &Watcher{log: log, changed: latest.NewSignal(), subscribers: subscribers}
+}
+
+// Snapshot returns the interfaces sorted by name, or nil before the first listing. Callers must not change it.
+func (w *Watcher) Snapshot() []Interface {
+	if s := w.snapshot.Load(); s != nil {
+		return *s
+	}
+	return nil
+}
+
+// Changed receives a value when Snapshot has changed. Several changes may give one value. It has one reader.
+func (w *Watcher) Changed() <-chan struct{} { return w.changed }
+
+// Run watches until ctx ends, and always returns nil. It logs netlink errors and retries.
+func (w *Watcher) Run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		err := w.watch(ctx)
+		if err == nil {
+			break // ctx has ended
+		}
+		w.log.Warn("watching the network interfaces failed, will retry", "error", err, "after", retryDelay)
+		select {
+		case <-ctx.Done():
+		case <-time.After(retryDelay):
+		}
+	}
+	return nil
+}
+
+// watch keeps the snapshot current until netlink fails, or returns nil when ctx ends. It subscribes before it lists,
+// so that it misses no change.
+func (w *Watcher) watch(ctx context.Context) error {
+	groups := []uint{unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR}
+	subscription, err := nl.Subscribe(unix.NETLINK_ROUTE, groups...)
+	if err != nil {
+		return fmt.Errorf("subscribe to netlink: %w", err)
+	}
+	stale := latest.NewSignal()
+	failed := make(chan error, 1)
+	var receiver sync.WaitGroup
+	receiver.Go(func() { failed <- receive(subscription, stale) })
+	defer func() {
+		subscription.Close() // ends receive
+		receiver.Wait()
+	}()
+
+	for {
+		err := w.refresh()
+		switch {
+		case errors.Is(err, rtnl.ErrDumpInterrupted):
+			stale.Notify() // something changed while the kernel was listing
+		case err != nil:
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(minListInterval):
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case err := <-failed:
+			return err
+		case <-stale:
+		}
+	}
+}
+
+// receive signals stale after every notification, and when the kernel has dropped some (ENOBUFS). It returns when the
+// subscription fails or is closed.
+func receive(subscription *nl.NetlinkSocket, stale latest.Signal) error {
+	for {
+		_, _, err := subscription.Receive()
+		if err != nil && !errors.Is(err, unix.ENOBUFS) {
+			return fmt.Errorf("receive from netlink: %w", err)
+		}
+		stale.Notify()
+	}
+}
+
+// refresh lists the interfaces. If they differ from the snapshot, it replaces that and notifies the subscribers.
+func (w *Watcher) refresh() error {
+	links, err := rtnl.LinkList()
+	if err != nil {
+		return fmt.Errorf("list interfaces: %w", err)
+	}
+	addrs, err := rtnl.AddrList(nil, rtnl.FAMILY_ALL)
+	if err != nil {
+		return fmt.Errorf("list addresses: %w", err)
+	}
+	interfaces := toInterfaces(links, addrs)
+	addGateways(interfaces)
+	if old := w.snapshot.Load(); old != nil && slices.EqualFunc(*old, interfaces, equalInterfaces) {
+		return nil
+	}
+	w.snapshot.Store(&interfaces)
+	w.changed.Notify()
+	for _, s := range w.subscribers {
+		s.Notify()
+	}
+	return nil
+}
+
+// toInterfaces joins the kernel's lists of links and addresses. The result is sorted by name.
+func toInterfaces(links []rtnl.Link, addrs []rtnl.Addr) []Interface {
+	prefixes, deprecated := prefixesByIndex(addrs)
+	interfaces := make([]Interface, 0, len(links))
+	for _, link := range links {
+		attrs := link.Attrs()
+		iface := Interface{
+			Name:       attrs.Name,
+			Index:      attrs.Index,
+			Up:         isUp(attrs),
+			Addrs:      prefixes[attrs.Index],
+			Deprecated: deprecated[attrs.Index],
+			NoARP:      isPort(attrs) || attrs.RawFlags&unix.IFF_NOARP != 0,
+			Veth:       link.Type() == "veth",
+		}
+		if len(attrs.HardwareAddr) == len(iface.MAC) {
+			iface.MAC = l2.MAC(attrs.HardwareAddr)
+		}
+		slices.SortFunc(iface.Addrs, comparePrefixes)
+		interfaces = append(interfaces, iface)
+	}
+	slices.SortFunc(interfaces, func(a, b Interface) int { return strings.Compare(a.Name, b.Name) })
+	return interfaces
+}
+
+// prefixesByIndex groups addresses by ifindex: all of them, and the deprecated ones among them.
+func prefixesByIndex(addrs []rtnl.Addr) (all, deprecated map[int][]netip.Prefix) {
+	all = map[int][]netip.Prefix{}
+	deprecated = map[int][]netip.Prefix{}
+	for _, a := range addrs {
+		if a.IPNet == nil {
+			continue
+		}
+		ip, ok := netip.AddrFromSlice(a.IP)
+		if !ok {
+			continue
+		}
+		bits, _ := a.Mask.Size()
+		prefix := netip.PrefixFrom(ip.Unmap(), bits)
+		all[a.LinkIndex] = append(all[a.LinkIndex], prefix)
+		if a.Flags&unix.IFA_F_DEPRECATED != 0 {
+			deprecated[a.LinkIndex] = append(deprecated[a.LinkIndex], prefix)
+		}
+	}
+	return all, deprecated
+}
+
+// addGateways sets Interface.Gateway. For each family it looks up the route to a documentation address (RFC 5737,
+// RFC 3849), because listing all routes would take long on a node with a full table. A change of the route is only
+// noticed with the next change of an interface.
+func addGateways(interfaces []Interface) {
+	for _, unused := range []string{"2001:db8:ffff:ffff::1", "192.0.2.255"} {
+		routes, _ := rtnl.RouteGet(net.ParseIP(unused)) // it fails if there is no route
+		for _, r := range routes {
+			i := slices.IndexFunc(interfaces, func(iface Interface) bool { return iface.Index == r.LinkIndex })
+			if ip, ok := netip.AddrFromSlice(r.Gw); ok && i >= 0 {
+				interfaces[i].Gateway = ip.Unmap()
+			}
+		}
+	}
+}
+
+func comparePrefixes(a, b netip.Prefix) int {
+	return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
+}
+
+// isUp reports whether an interface can carry traffic. IFF_RUNNING is the operational state; "unknown" counts as up,
+// because many virtual devices report nothing else. IFF_LOWER_UP is the carrier.
+func isUp(attrs *rtnl.LinkAttrs) bool {
+	const all = unix.IFF_UP | unix.IFF_RUNNING | unix.IFF_LOWER_UP
+	return attrs.RawFlags&all == all
+}
+
+// isPort reports whether an interface is a port of a bridge or a bond. A member of a VRF has a master too, but is none.
+func isPort(attrs *rtnl.LinkAttrs) bool {
+	_, inVRF := attrs.Slave.(*rtnl.VrfSlave)
+	return attrs.MasterIndex != 0 && !inVRF
+}
