@@ -18,7 +18,7 @@ type Links struct {
 }
 
 // NewLinks makes Links.
-func NewLinks(ls ...links.Interface) *Links {
+func NewLinks(ls ...netlink.Interface) *Links {
 	l := &Links{changed: make(chan struct{}, 1)}
 	l.Set(ls...)
 	return l
@@ -30,7 +30,7 @@ func Ethernet(name string, up bool, addr string) netlink.Interface {
 }
 
 // Set replaces all links.
-func (l *Links) Set(ls ...links.Interface) {
+func (l *Links) Set(ls ...netlink.Interface) {
 	l.mu.Lock()
 	l.links = ls
 	l.mu.Unlock()
