@@ -54,7 +54,7 @@ func TestCheck(t *testing.T) {
 			[]string{"e2etest/lab imports"}},
 		{"second importer of memberlist", "speaker/x.go", `package speaker; import _ "github.com/hashicorp/memberlist"`,
 			[]string{"which only internal/driver/gossip may"}},
-		{"second importer of GoBGP", "internal/driver/bfdnet/x.go", `package bfdnet; import _ "github.com/osrg/gobgp/v3/api"`,
+		{"second importer of GoBGP", "internal/driver/bfd/x.go", `package bfd; import _ "github.com/osrg/gobgp/v3/api"`,
 			[]string{"which only internal/driver/bgp may"}},
 		{"second importer of netlink", "speaker/x.go", `package speaker; import _ "github.com/vishvananda/netlink"`,
 			[]string{"which only internal/driver/netlink and internal/driver/bgp and internal/testing/netns may"}},

@@ -22,7 +22,7 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// bfdSessions holds BFD sessions (internal/driver/bfdnet).
+// bfdSessions holds BFD sessions (internal/driver/bfd).
 type bfdSessions interface {
 	// Run works until ctx ends. It calls tell when a session comes up or goes down.
 	Run(ctx context.Context, tell func(bfd.Event)) error

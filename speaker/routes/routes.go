@@ -6,7 +6,7 @@
 //
 //	plan loop ------Set-----> +--------+
 //	passwords --changed-----> | Routes | --Set--> driver/bgp: sessions with routers
-//	driver/healthport ------> |        | --Set--> driver/bfdnet: is each router alive?
+//	driver/healthport ------> |        | --Set--> driver/bfd: is each router alive?
 //	                          +--------+
 //	                              | changed
 //	report loop <-----State-------+
@@ -32,7 +32,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/bgp/bfd"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/driver/bfdnet"
+	bfddriver "github.com/heraldlb/herald/internal/driver/bfd"
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
 	"github.com/heraldlb/herald/internal/driver/healthport"
 	"github.com/heraldlb/herald/internal/driver/netlink"
@@ -138,7 +138,7 @@ type State struct {
 func New(cfg Config) *Routes {
 	log := func(component string) *slog.Logger { return cfg.Logger.With(telemetry.KeyComponent, component) }
 	sessions := bgpdriver.New(log("bgp"))
-	return assemble(cfg, sessions, bfdnet.New(log("bfd")), healthport.New())
+	return assemble(cfg, sessions, bfddriver.New(log("bfd")), healthport.New())
 }
 
 func assemble(cfg Config, sessions bgpSessions, failures bfdSessions, ports healthPorts) *Routes {

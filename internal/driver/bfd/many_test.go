@@ -2,7 +2,7 @@
 
 //go:build linux
 
-package bfdnet
+package bfd
 
 import (
 	"bufio"

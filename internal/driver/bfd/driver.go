@@ -2,7 +2,7 @@
 
 //go:build linux
 
-// Package bfdnet holds BFD sessions with routers. core/bgp/bfd decides what to send.
+// Package bfd holds BFD sessions with routers. core/bgp/bfd decides what to send.
 //
 //	Set ──> Run: opens and closes sockets
 //	packet or timer ──> machine (core/bgp/bfd) ──> packets and events
@@ -14,7 +14,7 @@
 // the other sends.
 //
 // It needs no capability, except for sessions with a Device on kernels before 5.7: those need CAP_NET_RAW.
-package bfdnet
+package bfd
 
 import (
 	"context"
