@@ -254,8 +254,8 @@ bin/previous: tools/previous.sh
 .PHONY: FORCE
 FORCE:
 
-bin/lab: bin/standin
-bin/lab bin/demo bin/bench bin/standin: FORCE
+bin/lab: bin/podhelper
+bin/lab bin/demo bin/bench bin/podhelper: FORCE
 	@mkdir -p bin
 	cd e2etest && go build -o ../$@ ./cmd/$(@F)
 

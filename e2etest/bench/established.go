@@ -111,9 +111,9 @@ func (c *cluster) broken(name string, events ...event) func(context.Context) ([]
 
 func (c *cluster) brokenBy(ctx context.Context, e event) (n int, err error) {
 	c.rest(ctx, afterward)
-	var all []*probe.Held
+	var all []*probe.Connections
 	for _, ip := range c.addresses() {
-		h, err := probe.Hold(ctx, netip.AddrPortFrom(ip, 80), 1, heldEvery, func(fn func() error) error { return c.Do("client1", fn) })
+		h, err := probe.Connect(ctx, netip.AddrPortFrom(ip, 80), 1, heldEvery, func(fn func() error) error { return c.Do("client1", fn) })
 		if err != nil {
 			return 0, err
 		}
@@ -124,7 +124,7 @@ func (c *cluster) brokenBy(ctx context.Context, e event) (n int, err error) {
 		return 0, err
 	}
 	for _, h := range all {
-		n += 1 - h.Ask().Alive
+		n += 1 - h.Check().Alive
 	}
 	return n, nil
 }

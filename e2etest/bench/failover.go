@@ -310,7 +310,7 @@ func (f *failing) watch(ctx context.Context) (func() time.Duration, error) {
 	var w *checker.Watcher
 	err := f.Do("lan", func() (err error) {
 		w, err = checker.Listen(checker.Config{
-			Interface: "lan", Watch: func(a netip.Addr) bool { return mine[a] }, AskFrom: f.status.LAN[0].Addr().Next(),
+			Interface: "lan", Watch: func(a netip.Addr) bool { return mine[a] }, SourceIP: f.status.LAN[0].Addr().Next(),
 			Name: func(m wire.MAC) string { return f.names[m] },
 		})
 		return err

@@ -99,7 +99,7 @@ func (f *fleet) ask(addresses []netip.Addr, pause, after time.Duration) (census,
 	}
 	err := listen(time.Millisecond, false) // what has arrived before
 	for _, ip := range addresses {
-		err = errors.Join(err, f.socket.Ask(f.status.Clients[0].IPs[0], ip), listen(pause, true))
+		err = errors.Join(err, f.socket.Solicit(f.status.Clients[0].IPs[0], ip), listen(pause, true))
 	}
 	err = errors.Join(err, listen(after, true))
 	maps.DeleteFunc(out, func(ip netip.Addr, _ wire.MAC) bool { return several[ip] })
@@ -199,7 +199,7 @@ func (f *fleet) answered(ctx context.Context, dark []netip.Addr) error {
 			ask = []netip.Addr{a.Addr}
 		}
 		for _, ip := range ask {
-			if err := f.socket.Ask(f.status.Clients[0].IPs[0], ip); err != nil {
+			if err := f.socket.Solicit(f.status.Clients[0].IPs[0], ip); err != nil {
 				return err
 			}
 		}

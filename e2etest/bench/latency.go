@@ -45,7 +45,7 @@ func (c *cluster) latency(ctx context.Context) ([]Result, error) {
 	var writes, addressed []float64
 	for _, t := range times {
 		writes = append(writes, milliseconds(t.Answered.Sub(t.Begun)))
-		addressed = append(addressed, milliseconds(max(0, t.Addressed.Sub(t.Answered))))
+		addressed = append(addressed, milliseconds(max(0, t.Allocated.Sub(t.Answered))))
 	}
 	p99, api := probe.Percentile(addressed, 99), probe.Percentile(writes, 99)
 	c.say("creation p50 %.1f ms, p99 %.1f ms, max %.1f ms; then to the address p50 %.1f ms, p99 %.1f ms, max %.1f ms",

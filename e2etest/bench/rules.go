@@ -48,11 +48,11 @@ func kernelRules(ctx context.Context, c *cluster) ([]Result, error) {
 }
 
 // holdAt moves the address to a node, and opens connections.
-func (r *relayed) holdAt(ctx context.Context, node string, n int, every time.Duration) (*probe.Held, error) {
+func (r *relayed) holdAt(ctx context.Context, node string, n int, every time.Duration) (*probe.Connections, error) {
 	if err := await(ctx, func(ctx context.Context) error { return r.move(ctx, node) }); err != nil {
 		return nil, err
 	}
-	return probe.Hold(ctx, netip.AddrPortFrom(r.address, 80), n, every, func(fn func() error) error { return r.Do("client1", fn) })
+	return probe.Connect(ctx, netip.AddrPortFrom(r.address, 80), n, every, func(fn func() error) error { return r.Do("client1", fn) })
 }
 
 func (r *relayed) move(ctx context.Context, to string) error {
@@ -62,7 +62,7 @@ func (r *relayed) move(ctx context.Context, to string) error {
 
 // broken opens connections on two nodes, and moves the address forth and back among all three.
 func (r *relayed) broken(ctx context.Context) ([]Result, error) {
-	var all []*probe.Held
+	var all []*probe.Connections
 	for i, node := range []string{"node2", "node2", "node3", "node3"} {
 		h, err := r.holdAt(ctx, node, movedConnections/4, time.Duration(i%2)*heldEvery)
 		if err != nil {
@@ -78,7 +78,7 @@ func (r *relayed) broken(ctx context.Context) ([]Result, error) {
 	}
 	broken := movedConnections
 	for _, h := range all {
-		broken -= h.Ask().Alive
+		broken -= h.Check().Alive
 	}
 	return []Result{{"l2_move_broken_connections", float64(broken), "connections"}}, nil
 }
@@ -96,7 +96,7 @@ func (r *relayed) throughput(ctx context.Context) ([]Result, error) {
 		return nil, err
 	}
 	defer direct.Close()
-	upload := func(h *probe.Held, flags string) float64 {
+	upload := func(h *probe.Connections, flags string) float64 {
 		_, before := r.Exec(ctx, "node3", "nft", "add table ip herald-speaker {"+flags+"}")
 		rate, failed := h.Upload(uploadSize)
 		err = errors.Join(err, before, failed)

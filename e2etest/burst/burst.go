@@ -91,8 +91,8 @@ func Table(services []Service) string {
 	return b.String()
 }
 
-// Addressed returns how many of them have an address.
-func Addressed(services []Service) (n int) {
+// Allocated returns how many of them have an address.
+func Allocated(services []Service) (n int) {
 	for _, s := range services {
 		if len(s.IPs) > 0 {
 			n++

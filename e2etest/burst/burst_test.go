@@ -43,7 +43,7 @@ func TestRun(t *testing.T) {
 		t.Fatalf("%d Services, error %v; want 40", len(all), err)
 	}
 	for i, c := range all {
-		if c.Name != name("load", i) || c.Addr.String() != ip(i) || c.Answered.Before(c.Begun) || c.Addressed.Before(c.Begun) {
+		if c.Name != name("load", i) || c.Addr.String() != ip(i) || c.Answered.Before(c.Begun) || c.Allocated.Before(c.Begun) {
 			t.Errorf("Service %d: %+v", i, c)
 		}
 	}
@@ -61,8 +61,8 @@ func TestTook(t *testing.T) {
 	t.Parallel()
 	at := func(s int64) time.Time { return time.Unix(s, 0) }
 	begun, created, addressed := Took([]Created{
-		{Begun: at(11), Answered: at(12), Addressed: at(17)},
-		{Begun: at(10), Answered: at(13), Addressed: at(14)},
+		{Begun: at(11), Answered: at(12), Allocated: at(17)},
+		{Begun: at(10), Answered: at(13), Allocated: at(14)},
 	})
 	if !begun.Equal(at(10)) || created != 3*time.Second || addressed != 7*time.Second {
 		t.Errorf("begun %v, created after %v, addressed after %v; want %v, 3s, 7s", begun, created, addressed, at(10))

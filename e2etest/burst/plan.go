@@ -37,7 +37,7 @@ type Plan struct {
 type Created struct {
 	Name                       string
 	Addr                       netip.Addr
-	Begun, Answered, Addressed time.Time
+	Begun, Answered, Allocated time.Time
 }
 
 // Run creates the Services, and returns them in the order of their names when each has an address of its own.
@@ -93,7 +93,7 @@ func (p Plan) create(ctx context.Context, kube kubernetes.Interface, all []Creat
 	return nil
 }
 
-// addressed returns a condition that fills in Addr and Addressed. The condition is true when all Services have an address.
+// addressed returns a condition that fills in Addr and Allocated. The condition is true when all Services have an address.
 func (p Plan) addressed(all []Created) watchtools.ConditionFunc {
 	waiting := map[string]*Created{}
 	for i := range all {
@@ -110,7 +110,7 @@ func (p Plan) addressed(all []Created) watchtools.ConditionFunc {
 			err = fmt.Errorf("%s and %s both have %s", other, s.Name, addr)
 		}
 		holders[addr] = s.Name
-		waiting[s.Name].Addr, waiting[s.Name].Addressed = addr, time.Now()
+		waiting[s.Name].Addr, waiting[s.Name].Allocated = addr, time.Now()
 		delete(waiting, s.Name)
 		return len(waiting) == 0, err
 	}
@@ -120,7 +120,7 @@ func (p Plan) addressed(all []Created) watchtools.ConditionFunc {
 func Took(all []Created) (begun time.Time, created, addressed time.Duration) {
 	begun = slices.MinFunc(all, func(a, b Created) int { return a.Begun.Compare(b.Begun) }).Begun
 	for _, c := range all {
-		created, addressed = max(created, c.Answered.Sub(begun)), max(addressed, c.Addressed.Sub(begun))
+		created, addressed = max(created, c.Answered.Sub(begun)), max(addressed, c.Allocated.Sub(begun))
 	}
 	return begun, created, addressed
 }

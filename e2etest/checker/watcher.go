@@ -36,8 +36,8 @@ type Config struct {
 	Interface string
 	// Watch says for which addresses there must be one owner; for all others nothing is kept.
 	Watch func(netip.Addr) bool
-	// AskFrom is an unused address of the IPv4 network to ask from.
-	AskFrom netip.Addr
+	// SourceIP is an unused address of the IPv4 network to ask from.
+	SourceIP netip.Addr
 	// Name translates a MAC into a machine's name; may be nil.
 	Name func(wire.MAC) string
 }
@@ -123,12 +123,12 @@ func (w *Watcher) ask(ctx context.Context) error {
 }
 
 func (w *Watcher) send(addr netip.Addr) {
-	from := w.cfg.AskFrom
+	from := w.cfg.SourceIP
 	if addr.Is6() {
 		from = wire.LinkLocal(w.sock.MAC())
 	}
 	// A frame that cannot be sent is a question not asked: nothing is concluded from a missing answer.
-	_ = w.sock.Ask(from, addr)
+	_ = w.sock.Solicit(from, addr)
 }
 
 // Overlaps returns all overlaps seen so far, and an error if not everything could be kept.
@@ -147,8 +147,8 @@ func (w *Watcher) snapshot() ([]Claim, error) {
 	return w.claims[:len(w.claims):len(w.claims)], nil
 }
 
-// Heard returns how many claims were heard: a watcher that heard none proves nothing.
-func (w *Watcher) Heard() int {
+// Received returns how many claims were heard: a watcher that heard none proves nothing.
+func (w *Watcher) Received() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.claims)

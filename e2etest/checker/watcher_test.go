@@ -73,7 +73,7 @@ func TestWatcherNoticesTwoOwners(t *testing.T) {
 		w, err := Listen(Config{
 			Interface: "lan",
 			Watch:     func(a netip.Addr) bool { return a == addr },
-			AskFrom:   netip.MustParseAddr("192.168.2.9"),
+			SourceIP:  netip.MustParseAddr("192.168.2.9"),
 		})
 		if err != nil {
 			t.Errorf("listen: %v", err)
@@ -85,7 +85,7 @@ func TestWatcherNoticesTwoOwners(t *testing.T) {
 
 		w.send(netip.MustParseAddr("192.168.2.11")) // not watched, must not be kept
 		w.send(addr)
-		eventually(t, "the first answer", func() bool { return w.Heard() > 3 })
+		eventually(t, "the first answer", func() bool { return w.Received() > 3 })
 		if os, err := w.Overlaps(); len(os) != 0 || err != nil {
 			t.Errorf("with one owner: overlaps %v, error %v", describe(os), err)
 		}

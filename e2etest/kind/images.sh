@@ -31,10 +31,10 @@ for name in "${names[@]:1}"; do
 done
 
 # The first process of each Pod, and the web server of the examples.
-standin=$(mktemp -d)
-cp "$bin/standin" "$standin"
-image pause "$standin" 'ENTRYPOINT ["/standin", "pause"]'
-image nginx:1.29 "$standin" 'ENTRYPOINT ["/standin", "echo"]'
+podhelper=$(mktemp -d)
+cp "$bin/podhelper" "$podhelper"
+image pause "$podhelper" 'ENTRYPOINT ["/podhelper", "pause"]'
+image nginx:1.29 "$podhelper" 'ENTRYPOINT ["/podhelper", "echo"]'
 
 # A node of kind, a router, and a client with tools: all have the same packages.
 node=$(mktemp -d)
@@ -57,6 +57,6 @@ docker build --quiet --tag frrouting/frr:v8.4.1 - >/dev/null <<-EOF
 	ENTRYPOINT ["sh", "-c", "chown -R frr:frr /etc/frr && /usr/lib/frr/frrinit.sh start && exec sleep infinity"]
 EOF
 
-rm -r "$kube" "$standin" "$node" # they are in memory
+rm -r "$kube" "$podhelper" "$node" # they are in memory
 export KIND_IMAGE=kind-node
 exec "$@"

@@ -43,8 +43,8 @@ type Lab struct {
 // ErrNotRunning says that there is no lab of that name.
 var ErrNotRunning = errors.New("not running")
 
-// ErrSpoiled says that Reset could not undo what was done to a lab. Only a new lab helps.
-var ErrSpoiled = errors.New("spoiled")
+// ErrDirty says that Reset could not undo what was done to a lab. Only a new lab helps.
+var ErrDirty = errors.New("dirty")
 
 // Attach finds a running lab by name; "" means the default name, and also the default directory.
 func Attach(ctx context.Context, dir, name string) (*Lab, error) {
@@ -248,7 +248,7 @@ func (l *Lab) call(ctx context.Context, method, path string, body io.Reader) ([]
 		return nil, fmt.Errorf("lab %s: %w", l.name, err)
 	}
 	if resp.StatusCode == http.StatusGone {
-		return nil, fmt.Errorf("lab %s is %w: %s", l.name, ErrSpoiled, bytes.TrimSpace(data))
+		return nil, fmt.Errorf("lab %s is %w: %s", l.name, ErrDirty, bytes.TrimSpace(data))
 	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("lab %s: %s", l.name, strings.TrimSpace(string(data)))
@@ -285,9 +285,9 @@ func (l *Lab) Act(ctx context.Context, action Action, target string) error {
 
 // Reset makes the lab what Up would make of these options, in a fraction of the time. It repairs nodes and cables, deletes all that
 // runs in the cluster, and checks that each machine is as it was at the start. Then it connects new clients and routers, and installs
-// the chart again, unless Options.KeepHerald is set.
+// the chart again.
 //
-// The options must describe the same Cluster as before. The error is ErrSpoiled if the lab does not come to rest.
+// The options must describe the same Cluster as before. The error is ErrDirty if the lab does not come to rest.
 func (l *Lab) Reset(ctx context.Context, o Options) error {
 	if err := o.prepare(); err != nil {
 		return err

@@ -30,9 +30,9 @@ type Options struct {
 	Kubernetes string
 	// NoCNIInterface leaves out mesh_host. As the interface of a CNI, it is on each node, is always up, and has an address.
 	NoCNIInterface bool
-	// SecondNetwork gives each node, and each client on the LAN, the card pub0. Its addresses are in SecondRange4 and SecondRange6,
+	// SecondSubnet gives each node, and each client on the LAN, the card pub0. Its addresses are in SecondRange4 and SecondRange6,
 	// and end as those on the LAN. The switch has the bridge "pub" for it, with the ports NODE-pub0.
-	SecondNetwork bool
+	SecondSubnet bool
 	// ProxyMode is kube-proxy's: nftables (default) or iptables.
 	ProxyMode string
 	// Families is ipv4 (default), ipv6 or dual.
@@ -75,8 +75,6 @@ type Options struct {
 	// archive of images. The defaults are heraldlb/controller and heraldlb/speaker, built to bin/.
 	Images map[string]string
 
-	// KeepHerald makes Reset leave Herald running as it is, whatever the options say about its chart. Up ignores it.
-	KeepHerald bool
 	// Keep leaves the lab running when this process ends: Detach is called for it once it is up.
 	Keep bool
 	// Progress receives one line per step, for people to read; may be nil.
@@ -176,10 +174,10 @@ func (o Options) Ranges(v4, v6 string) []netip.Prefix {
 
 // Cluster is the part of the options that is fixed when a lab starts. Labs with an equal Cluster can replace each other: see Reset.
 type Cluster struct {
-	Nodes                                                           int
-	Kubernetes, ProxyMode, Families, MonitorGrace                   string
-	Subnet, Subnet6                                                 netip.Prefix
-	ControlPlaneNode, NoCNIInterface, SecondNetwork, Audit, Kubeadm bool
+	Nodes                                                          int
+	Kubernetes, ProxyMode, Families, MonitorGrace                  string
+	Subnet, Subnet6                                                netip.Prefix
+	ControlPlaneNode, NoCNIInterface, SecondSubnet, Audit, Kubeadm bool
 }
 
 // Cluster returns the part of the options that Reset cannot change.
@@ -187,7 +185,7 @@ func (o Options) Cluster() Cluster {
 	o = o.WithDefaults()
 	return Cluster{
 		o.Nodes, o.Kubernetes, o.ProxyMode, o.Families, o.MonitorGrace, o.Subnet, o.Subnet6,
-		o.ControlPlaneNode, o.NoCNIInterface, o.SecondNetwork, o.Audit, o.Kubeadm,
+		o.ControlPlaneNode, o.NoCNIInterface, o.SecondSubnet, o.Audit, o.Kubeadm,
 	}
 }
 
@@ -242,7 +240,7 @@ func (o Options) overlaps() []error {
 	check("Services", ServiceRange4, ServiceRange6)
 	check("Pods", PodRange4, PodRange6)
 	check("hosts behind routers", BehindRange4, BehindRange6)
-	if o.SecondNetwork {
+	if o.SecondSubnet {
 		check("second network", SecondRange4, SecondRange6)
 	}
 	return errs

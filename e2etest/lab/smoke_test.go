@@ -49,7 +49,7 @@ spec: {type: NodePort, clusterIP: 10.96.10.10, selector: {app: web}, ports: [{po
 // TestLab shows that a lab is a cluster, that all of it can be broken and repaired, and that nothing is left of it in the end.
 func TestLab(t *testing.T) {
 	t.Parallel()
-	o := lab.Options{Name: "test-lab", Nodes: 2, Families: "dual", SecondNetwork: true, NoInstall: true}
+	o := lab.Options{Name: "test-lab", Nodes: 2, Families: "dual", SecondSubnet: true, NoInstall: true}
 	l := up(t, o)
 	for _, step := range []struct {
 		name string
@@ -171,7 +171,7 @@ func breakNodes(t *testing.T, l *lab.Lab, _ lab.Options) {
 		t.Run(string(s.action), func(t *testing.T) { take(t, l, s) })
 	}
 	eventually(t, func() (bool, string) { // its Pod runs again
-		out, err := l.Exec(t.Context(), "node2", "pgrep", "-f", "^/standin echo")
+		out, err := l.Exec(t.Context(), "node2", "pgrep", "-f", "^/podhelper echo")
 		return err == nil, string(out)
 	})
 }
@@ -192,7 +192,7 @@ func reset(t *testing.T, l *lab.Lab, o lab.Options) {
 // spoil: Reset notices what it cannot undo.
 func spoil(t *testing.T, l *lab.Lab, o lab.Options) {
 	run(t, l, "lan", "ip link add other type bridge")
-	if err := l.Reset(t.Context(), o); !errors.Is(err, lab.ErrSpoiled) || !strings.Contains(err.Error(), "other") {
+	if err := l.Reset(t.Context(), o); !errors.Is(err, lab.ErrDirty) || !strings.Contains(err.Error(), "other") {
 		t.Errorf("Reset: %v, want that the lab is spoiled by the bridge other", err)
 	}
 }

@@ -319,9 +319,9 @@ func buildProgram(ctx context.Context, root string) (string, error) {
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
 		return "", fmt.Errorf("bin: %w", err)
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", filepath.Dir(program)+"/", "./cmd/lab", "./cmd/standin")
+	cmd := exec.CommandContext(ctx, "go", "build", "-o", filepath.Dir(program)+"/", "./cmd/lab", "./cmd/podhelper")
 	cmd.Dir = filepath.Join(root, "e2etest")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // standin runs in images without any libraries
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // podhelper runs in images without any libraries
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	out, err := cmd.CombinedOutput()
 	if err == nil {

@@ -96,7 +96,7 @@ func (a *Answers) hear(said wire.Answer, at time.Time) (ask bool) {
 
 func (a *Answers) ask(target netip.Addr) {
 	// A frame that cannot be sent is a question not asked; it is asked again.
-	_ = a.sock.Ask(a.from, target)
+	_ = a.sock.Solicit(a.from, target)
 }
 
 // askAll goes through the addresses again and again, the pending ones more often.
@@ -215,7 +215,7 @@ func Flood(ctx context.Context, ifname string, from netip.Addr, targets []netip.
 	for ctx.Err() == nil {
 		due := int(time.Since(begun).Seconds() * float64(perSecond))
 		for ; sent < due; sent++ {
-			if err := sock.Ask(from, targets[sent%len(targets)]); err != nil {
+			if err := sock.Solicit(from, targets[sent%len(targets)]); err != nil {
 				return sent, err
 			}
 		}

@@ -38,7 +38,7 @@ func Resolve(ifname string, from netip.Addr, targets []netip.Addr, pause time.Du
 
 func ask(sock *wire.Socket, from, target netip.Addr) (time.Duration, error) {
 	start := time.Now()
-	if err := sock.Ask(from, target); err != nil {
+	if err := sock.Solicit(from, target); err != nil {
 		return 0, err
 	}
 	for {

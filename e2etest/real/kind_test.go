@@ -64,8 +64,8 @@ func TestDockerEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			before := readHost(t)
 			cmd := docker(t, "sh", "-c", `
-				tar -C bin -c standin | docker import - standin >/dev/null
-				docker run --privileged --detach --publish 80 standin /standin pause
+				tar -C bin -c podhelper | docker import - podhelper >/dev/null
+				docker run --privileged --detach --publish 80 podhelper /podhelper pause
 				sleep infinity`)
 			out, err := cmd.StdoutPipe()
 			if err != nil {

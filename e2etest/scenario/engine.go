@@ -55,14 +55,14 @@ type Result struct {
 	Notes []string
 }
 
-// Play runs a scenario in the lab of a slot.
-func (o Options) Play(ctx context.Context, slot *Slot, sc Scenario) Result {
+// Run runs one scenario in the lab of its batch.
+func (o Options) Run(ctx context.Context, shared *SharedLab, sc Scenario) Result {
 	return unlessVoid(sc.Name, func(run int) (Result, time.Duration) {
 		dir := filepath.Join(o.Artefacts, sc.Name)
 		if run > 1 { // keep what the void run has left
 			dir += fmt.Sprint("-run", run)
 		}
-		return o.playOnce(ctx, slot, sc, dir)
+		return o.runOnce(ctx, shared, sc, dir)
 	})
 }
 
@@ -79,14 +79,14 @@ func unlessVoid(name string, play func(run int) (Result, time.Duration)) Result 
 	}
 }
 
-// playOnce also returns the longest stall of the machine, if the scenario is strict.
-func (o Options) playOnce(ctx context.Context, slot *Slot, sc Scenario, dir string) (Result, time.Duration) {
+// runOnce also returns the longest stall of the machine, if the scenario is strict.
+func (o Options) runOnce(ctx context.Context, shared *SharedLab, sc Scenario, dir string) (Result, time.Duration) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := &session{
-		name: sc.Name, values: sc.ChartValues, opts: o, slot: slot, ctx: ctx, dir: dir, begun: time.Now(),
+		name: sc.Name, opts: o, shared: shared, ctx: ctx, dir: dir, begun: time.Now(),
 		timer: time.AfterFunc(limit, func() { cancel(fmt.Errorf("the scenario took longer than %v", limit)) }),
-		held:  map[string]*probe.Held{}, measured: map[string]*probe.Session{},
+		held:  map[string]*probe.Connections{}, measured: map[string]*probe.Session{},
 	}
 	cmds := map[string]func(*testscript.TestScript, bool, []string){}
 	for name := range commands() {
@@ -203,7 +203,7 @@ func Commands(w io.Writer) {
 func commands() map[string]command {
 	all := map[string]command{}
 	for _, group := range []map[string]command{
-		labCommands(), kubeCommands(), queryCommands(), waitCommands(), hostCommands(), measureCommands(), heldCommands(),
+		labCommands(), kubeCommands(), queryCommands(), waitCommands(), hostCommands(), measureCommands(), connectionCommands(),
 		serviceCommands(), eventCommands(), versionCommands(), pageCommands(),
 	} {
 		maps.Copy(all, group)

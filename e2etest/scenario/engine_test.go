@@ -28,24 +28,24 @@ func TestParseLab(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		args string
-		want wish
+		want labSpec
 		err  string
 	}{
-		"defaults": {"", wish{}, ""},
+		"defaults": {"", labSpec{}, ""},
 		"everything": {
-			"strict after=move nodes=2 clients=3 proxy=iptables families=dual networks=2 namespace=lb grace=10s set=x=y",
-			wish{lab.Options{Nodes: 2, Clients: 3, ProxyMode: "iptables", Families: "dual", SecondNetwork: true, Namespace: "lb",
-				MonitorGrace: "10s", ChartValues: []string{"x=y"}}, true, false, "move"}, ""},
+			"strict nodes=2 clients=3 proxy=iptables families=dual subnets=2 namespace=lb grace=10s set=x=y",
+			labSpec{Options: lab.Options{Nodes: 2, Clients: 3, ProxyMode: "iptables", Families: "dual", SecondSubnet: true, Namespace: "lb",
+				MonitorGrace: "10s", ChartValues: []string{"x=y"}}, strict: true}, ""},
 		"cables": {"behind=client1=tor behind=far=tor link=node1=tor",
-			wish{Options: lab.Options{Behind: map[string]string{"client1": "tor", "far": "tor"}, Links: []lab.Link{{Node: "node1", Router: "tor"}}}}, ""},
-		"release before":  {"install=previous", wish{Options: lab.Options{Chart: previousRelease}}, ""},
-		"half a cable":    {"link=node1", wish{}, `want NODE=ROUTER`},
-		"behind nothing":  {"behind=client1=", wish{}, `want HOST=ROUTER`},
-		"not a number":    {"nodes=many", wish{}, `"nodes=many"`},
-		"unknown option":  {"color=red", wish{}, "no such option"},
-		"no value":        {"nodes", wish{}, "want KEY=VALUE"},
-		"not a time":      {"grace=10", wish{}, "missing unit"},
-		"another release": {"install=maybe", wish{}, "want previous"},
+			labSpec{Options: lab.Options{Behind: map[string]string{"client1": "tor", "far": "tor"}, Links: []lab.Link{{Node: "node1", Router: "tor"}}}}, ""},
+		"release before":  {"install=previous", labSpec{Options: lab.Options{Chart: previousRelease}}, ""},
+		"half a cable":    {"link=node1", labSpec{}, `want NODE=ROUTER`},
+		"behind nothing":  {"behind=client1=", labSpec{}, `want HOST=ROUTER`},
+		"not a number":    {"nodes=many", labSpec{}, `"nodes=many"`},
+		"unknown option":  {"color=red", labSpec{}, "no such option"},
+		"no value":        {"nodes", labSpec{}, "want KEY=VALUE"},
+		"not a time":      {"grace=10", labSpec{}, "missing unit"},
+		"another release": {"install=maybe", labSpec{}, "want previous"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -59,7 +59,7 @@ func TestParseLab(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(wish{}), cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })); diff != "" {
+			if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(labSpec{}), cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })); diff != "" {
 				t.Errorf("options (-want +got):\n%s", diff)
 			}
 		})
@@ -131,7 +131,7 @@ func (f fakeOverlaps) Overlaps() ([]checker.Overlap, error) {
 	return []checker.Overlap{{From: time.Unix(0, 0), To: time.Unix(0, 0).Add(f.d)}}, nil
 }
 func (f fakeOverlaps) Explain(o checker.Overlap) string { return fmt.Sprint(o.Duration()) }
-func (f fakeOverlaps) Heard() int                       { return f.heard }
+func (f fakeOverlaps) Received() int                    { return f.heard }
 
 func TestJudge(t *testing.T) {
 	t.Parallel()
@@ -215,20 +215,21 @@ func TestVoid(t *testing.T) {
 func TestEach(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var all []Chain
+		var all []Scenario
 		for i := range 20 {
-			all = append(all, Chain{{Name: fmt.Sprint(i), wish: wish{Options: lab.Options{Nodes: 2 + i%2}, strict: i%7 == 0, long: i%5 == 0}}})
+			spec := labSpec{Options: lab.Options{Nodes: 2 + i%4}, strict: i%7 == 0}
+			all = append(all, Scenario{Name: fmt.Sprint(i), spec: spec})
 		}
 		var mu sync.Mutex
 		played, running, most := map[string]int{}, 0, 0
-		Each(all, 3, func(_ *Slot, sc Scenario) {
+		Each(all, 3, func(_ *SharedLab, sc Scenario) {
 			mu.Lock()
 			played[sc.Name]++
 			running++
 			mu.Unlock()
 			time.Sleep(time.Second / 2)
 			mu.Lock()
-			if most = max(most, running); sc.strict && running > 1 {
+			if most = max(most, running); sc.spec.strict && running > 1 {
 				t.Errorf("strict scenario %s runs beside %d others", sc.Name, running-1)
 			}
 			mu.Unlock()
@@ -243,66 +244,32 @@ func TestEach(t *testing.T) {
 	})
 }
 
-// TestQueue: a slot keeps its kind of lab as long as a scenario wants it, and each kind gets a slot before one gets two.
-func TestQueue(t *testing.T) {
+// TestBatches: scenarios share a lab only if they ask for the same cluster, and only up to maxBatchSize of them.
+func TestBatches(t *testing.T) {
 	t.Parallel()
-	q := &queue{served: map[lab.Cluster]int{}}
-	for i, nodes := range []int{4, 2, 3, 2, 3, 3, 3, 3} {
-		q.waiting = append(q.waiting, Chain{{Name: fmt.Sprint(i), wish: wish{Options: lab.Options{Nodes: nodes}}}})
+	var all []Scenario
+	add := func(name string, o lab.Options) { all = append(all, Scenario{Name: name, spec: labSpec{Options: o}}) }
+	add("x", lab.Options{Nodes: 2})
+	add("previous", lab.Options{Nodes: 2, Chart: previousRelease})
+	for i := range maxBatchSize + 1 {
+		add(fmt.Sprint(i), lab.Options{Nodes: 3})
 	}
-	three, two, four := q.next(nil), q.next(nil), q.next(nil)
-	twoAgain, afterFour := q.next(two), q.next(four)
-	if diff := cmp.Diff([]int{3, 2, 4, 2, 3}, []int{three[0].Nodes, two[0].Nodes, four[0].Nodes, twoAgain[0].Nodes, afterFour[0].Nodes}); diff != "" {
-		t.Errorf("nodes of the scenarios (-want +got):\n%s", diff)
+	add("y", lab.Options{Nodes: 2, ChartValues: []string{"a=b"}})
+
+	var got []string
+	for _, batch := range batches(all) {
+		var names []string
+		for _, sc := range batch {
+			names = append(names, sc.Name)
+		}
+		got = append(got, strings.Join(names, " "))
 	}
-	if c := q.next(twoAgain); c == nil || c[0].Nodes != 3 {
-		t.Errorf("a free slot gets %v, want one of the three scenarios that wait for two labs", c)
-	}
-	if c := q.next(Chain{{wish: wish{Options: lab.Options{Nodes: 5}}}}); c != nil {
-		t.Errorf("a lab is started for %v, although two scenarios wait for three labs", c)
+	if diff := cmp.Diff([]string{"0 1 2 3 4 5 6 7", "x y", "previous", "8"}, got); diff != "" {
+		t.Errorf("batches (-want +got):\n%s", diff)
 	}
 }
 
-// TestLink: no scenario is lost because of what it says after "after=".
-func TestLink(t *testing.T) {
-	t.Parallel()
-	for lines, want := range map[string]string{
-		"a after=c set=x=1, b, c set=y=2, d after=a": strings.ReplaceAll("b[] | c* a* d* | ", "*", "[controller.rememberAddresses=0s x=1 y=2]"),
-		"a set=x=1, b after=a set=x=2":               "b: set=x=2: its chain has x=1",
-		"a, b after=typo":                            "b: after=typo: want the last scenario of a chain",
-		"a, b after=a, c after=a":                    "c: after=a: want the last scenario of a chain",
-		"a after=b, b after=a":                       "a: after=b: want the last scenario of a chain",
-		"a, b after=a nodes=2":                       "b: the others of its chain have another kind of lab",
-		"a, b after=a strict":                        "b: the others of its chain have another kind of lab",
-	} {
-		var all []Scenario
-		for line := range strings.SplitSeq(lines, ",") {
-			words := strings.Fields(line)
-			w, err := parseLab(words[1:])
-			if err != nil {
-				t.Fatal(err)
-			}
-			all = append(all, Scenario{Name: words[0], File: words[0], wish: w})
-		}
-		chains, err := link(all)
-		var got strings.Builder
-		if err != nil {
-			got.WriteString(err.Error())
-			chains = nil
-		}
-		for _, c := range chains {
-			for _, sc := range c {
-				fmt.Fprint(&got, sc.Name, sc.ChartValues, " ")
-			}
-			got.WriteString("| ")
-		}
-		if got.String() != want {
-			t.Errorf("%s:\n got %s\nwant %s", lines, &got, want)
-		}
-	}
-}
-
-// TestFewLabs: each further kind of lab costs make test half a minute, and each strict scenario all of its time.
+// TestFewLabs: each further kind of lab costs make test-e2e half a minute, and each strict scenario all of its time.
 func TestFewLabs(t *testing.T) {
 	t.Parallel()
 	all, err := Load("../scenarios")
@@ -310,9 +277,9 @@ func TestFewLabs(t *testing.T) {
 		t.Fatal(err)
 	}
 	kinds := map[lab.Cluster][]string{}
-	for _, sc := range slices.Concat(all...) {
-		if sc.shares() {
-			kinds[sc.Cluster()] = append(kinds[sc.Cluster()], sc.Name)
+	for _, sc := range all {
+		if sc.spec.shareable() {
+			kinds[sc.spec.Cluster()] = append(kinds[sc.spec.Cluster()], sc.Name)
 		}
 	}
 	if len(kinds) > 6 {

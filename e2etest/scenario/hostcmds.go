@@ -29,7 +29,7 @@ func hostCommands() map[string]command {
 				return s.exec(ctx, args[0], args[1:]...)
 			},
 		},
-		"answers": {
+		"expect-backends": {
 			usage: "[-from WHERE] N URL",
 			help:  "Ask again and again, from client1, until N different Pods have answered, and print how often each did. Fails after 100 requests and 3 seconds.",
 			run:   answers,

@@ -22,17 +22,20 @@ import (
 func labCommands() map[string]command {
 	return map[string]command{
 		"lab": {
-			usage: "[strict] [long] [kubeadm] [after=SCENARIO] [nodes=N] [clients=N] [proxy=nftables|iptables] [families=ipv4|ipv6|dual] [networks=2] [namespace=NS] [grace=10s] " +
-				"[set=KEY=VALUE] [router=NAME=frr|bird:FILE] [behind=HOST=ROUTER] [link=NODE=ROUTER] [install=previous] [manifests=FILE] [image=NAME=PROGRAM]",
-			help: "Get a lab, with Herald newly installed from its chart. Scenarios share a lab if nodes, proxy, families, networks and grace are equal.\n" +
-				"    after runs the scenario right after that one, and keeps its Herald if it has passed. Such a chain shares its chart values.\n" +
-				"    strict keeps Herald's usual time for a fail-over, and runs the scenario alone. long: it waits for a minute or more,\n" +
-				"    so it starts early. set is Helm's --set; grace is after how\n" +
-				"    long a silent node counts as lost; install=previous installs the release before (make bin/previous).\n" +
-				"    behind takes a client or a router off the LAN: it reaches it through that router only (10.99.N.2, where N would be the end of\n" +
-				"    its address on the LAN). link is a cable of its own with link-local addresses only; at both ends the interface has the name\n" +
-				"    of the other end. manifests are installed instead of the chart, and image says which program is packed into an image.\n" +
-				"    kubeadm makes all nodes a control plane, whose address 192.168.2.9 Herald serves.",
+			usage: "[strict] [kubeadm] [nodes=N] [clients=N] [proxy=nftables|iptables] [families=ipv4|ipv6|dual] " +
+				"[subnets=2] [namespace=NS] [grace=10s] [set=KEY=VALUE] [router=NAME=frr|bird:FILE] " +
+				"[behind=HOST=ROUTER] [link=NODE=ROUTER] [install=previous] [manifests=FILE] [image=NAME=BINARY]",
+			help: "Get an empty lab, with Herald newly installed from its chart. Scenarios take turns in one lab " +
+				"if nodes, proxy, families, subnets and grace are equal.\n" +
+				"strict keeps Herald's default failover time, and runs the scenario alone.\n" +
+				"kubeadm makes all nodes a control plane, whose VIP 192.168.2.9 Herald serves.\n" +
+				"grace is --node-monitor-grace-period of kube-controller-manager. set is Helm's --set.\n" +
+				"behind takes a client or a router off the LAN, which it then reaches only through that router. " +
+				"Its IP is 10.99.N.2, where N would be the last byte of its IP on the LAN.\n" +
+				"link adds a point-to-point link with link-local addresses only. At each end, the interface has " +
+				"the name of the other end.\n" +
+				"install=previous installs the previous release (make bin/previous). manifests are installed " +
+				"instead of the chart. image packs a binary into the image of that name.",
 			early: true,
 			run:   startLab,
 		},
@@ -53,18 +56,18 @@ func labCommands() map[string]command {
 				return "", s.lab.Act(ctx, action, node)
 			},
 		},
-		"two-owners": {
+		"split-brain": {
 			usage: "limit TIME REASON... | expect REASON...",
 			help: "A scenario fails when two machines answer for one address for longer than 2 s, or 100 ms if it is strict. limit allows longer,\n" +
 				"    expect demands that the checker sees two owners; both want the reason in words.",
 			run: setOverlap,
 		},
-		"owners": {
+		"owner-history": {
 			usage: "ADDRESS",
 			help:  "Print the machines that were heard to answer for the address so far, in their order: node1 node2 node1 means two moves.",
 			run:   owners,
 		},
-		"heard": {
+		"claimants": {
 			usage: "",
 			help:  "Print how many addresses each machine was heard to claim so far, by answer or announcement: node1 (02:...) 3.",
 			run: func(_ context.Context, s *session, _ []string) (string, error) {
@@ -81,31 +84,27 @@ func labCommands() map[string]command {
 	}
 }
 
-// wish is what the command lab asks for.
-type wish struct {
+// labSpec holds the arguments of the command lab.
+type labSpec struct {
 	lab.Options
-	strict, long bool
-	after        string // the scenario whose Herald this one keeps
+	// strict keeps Herald's default failover time. Such a scenario runs alone.
+	strict bool
 }
 
-// shares reports whether other scenarios may use the same lab: only Herald's chart can be removed without a trace.
-func (w wish) shares() bool { return w.Chart == "" && len(w.Manifests) == 0 && !w.Kubeadm }
+// shareable reports whether other scenarios may use the same lab. Only Herald's chart can be removed without a trace.
+func (w labSpec) shareable() bool { return w.Chart == "" && len(w.Manifests) == 0 && !w.Kubeadm }
 
 // parseLab reads the arguments of the command lab.
-func parseLab(args []string) (w wish, err error) {
+func parseLab(args []string) (w labSpec, err error) {
 	for _, arg := range args {
 		k, v, _ := strings.Cut(arg, "=")
 		switch {
 		case arg == "strict":
 			w.strict = true
-		case arg == "long":
-			w.long = true
 		case arg == "kubeadm":
 			w.Kubeadm = true
 		case v == "":
 			err = errors.New("want KEY=VALUE")
-		case k == "after":
-			w.after = v
 		default:
 			err = w.set(k, v)
 		}
@@ -116,7 +115,7 @@ func parseLab(args []string) (w wish, err error) {
 	return w, nil
 }
 
-func (w *wish) set(key, v string) (err error) {
+func (w *labSpec) set(key, v string) (err error) {
 	switch key {
 	case "nodes":
 		w.Nodes, err = strconv.Atoi(v)
@@ -126,8 +125,8 @@ func (w *wish) set(key, v string) (err error) {
 		w.ProxyMode = v
 	case "families":
 		w.Families = v
-	case "networks":
-		w.SecondNetwork = v == "2"
+	case "subnets":
+		w.SecondSubnet = v == "2"
 	case "namespace":
 		w.Namespace = v
 	case "grace":
@@ -182,7 +181,7 @@ func startLab(ctx context.Context, s *session, args []string) (string, error) {
 	if w.Chart == previousRelease {
 		installPrevious(&w.Options, s.opts.Root) // it has no such values
 	} else {
-		w.ChartValues = slices.Concat(times, s.values) // of two values, Helm takes the last
+		w.ChartValues = slices.Concat(times, w.ChartValues) // of two values, Helm takes the last
 	}
 	return "", s.enter(ctx, w)
 }

@@ -18,7 +18,7 @@ var (
 	breakFlag     = flag.Bool("break", false, "stop at the end of every scenario until the operator goes on")
 	breakFailure  = flag.Bool("break-on-failure", false, "stop when a scenario fails until the operator goes on")
 	all           = flag.Bool("all", false, "also run the scenarios of make test-all, such as the migrations")
-	slots         = flag.Int("slots", 7, "how many labs run at the same time")
+	maxLabs       = flag.Int("labs", 6, "how many labs run at the same time")
 	printCommands = flag.Bool("commands", false, "print the commands of the scenarios, and run none (go test shows what is printed only with -v)")
 )
 
@@ -41,11 +41,11 @@ func TestScenarios(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	play := func(slot *Slot, sc Scenario) {
+	run := func(shared *SharedLab, sc Scenario) {
 		t.Run(sc.Name, func(t *testing.T) {
 			o := o
 			o.Trace = t.Output()
-			result := o.Play(t.Context(), slot, sc)
+			result := o.Run(t.Context(), shared, sc)
 			for _, note := range result.Notes {
 				t.Log(note)
 			}
@@ -58,15 +58,7 @@ func TestScenarios(t *testing.T) {
 			}
 		})
 	}
-	var work []Chain
-	for _, c := range scenarios {
-		if len(c) == 1 && c[0].OnlyAll && !*all { // Each would plan labs for it
-			play(&Slot{}, c[0])
-		} else {
-			work = append(work, c)
-		}
-	}
-	Each(work, *slots, play)
+	Each(scenarios, *maxLabs, run)
 }
 
 func TestCommands(t *testing.T) {

@@ -37,7 +37,7 @@ func serviceCommands() map[string]command {
 				return "", nil
 			},
 		},
-		"settled": {
+		"wait-no-writes": {
 			usage: "TIME",
 			help: "Wait until nothing was written for that long: no request has changed an object, except what a cluster without Herald writes too\n" +
 				"    (leases, nodes, Pods, endpoints, tokens). Fails if that has not happened a minute later.",
@@ -70,7 +70,7 @@ func waitAddressed(ctx context.Context, s *session, n int) error {
 		if err != nil {
 			return err
 		}
-		if have := burst.Addressed(list); have < n {
+		if have := burst.Allocated(list); have < n {
 			return fmt.Errorf("%d of %d Services have an address, want %d", have, len(list), n)
 		}
 		return nil

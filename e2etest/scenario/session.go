@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -36,10 +35,9 @@ const patientOverlap = 2 * time.Second
 
 // session is the state of one scenario. It belongs to the scenario's goroutine.
 type session struct {
-	name   string   // also that of its namespace
-	values []string // of the chart, for all of its chain
+	name   string // also that of its namespace
 	opts   Options
-	slot   *Slot
+	shared *SharedLab
 	ctx    context.Context
 	timer  *time.Timer // cancels ctx
 	dir    string
@@ -63,11 +61,11 @@ type session struct {
 
 	connections atomic.Uint32 // how many sourcePort has served; the keeper calls it, too
 
-	measured map[string]*probe.Session // by where the connections come from
-	changed  time.Time                 // by the last command node
-	plugs    []plug                    // in their order
-	held     map[string]*probe.Held    // by name
-	page     *browser.Page             // may be nil
+	measured map[string]*probe.Session     // by where the connections come from
+	changed  time.Time                     // by the last command node
+	plugs    []plug                        // in their order
+	held     map[string]*probe.Connections // by name
+	page     *browser.Page                 // may be nil
 
 	// limit is the longest overlap of two owners that is allowed; expected means that there must be one.
 	limit    time.Duration
@@ -89,9 +87,9 @@ func (s *session) note(format string, args ...any) {
 }
 
 // enter gets a lab, makes the namespace of the scenario in it, and begins to watch its LAN.
-func (s *session) enter(ctx context.Context, w wish) (err error) {
+func (s *session) enter(ctx context.Context, w labSpec) (err error) {
 	w.Root, w.Progress = s.opts.Root, s.opts.Trace
-	if s.lab, err = s.slot.take(ctx, w, s); err != nil {
+	if s.lab, err = s.shared.acquire(ctx, w, s); err != nil {
 		return err
 	}
 	if s.status, err = s.lab.Status(ctx); err != nil {
@@ -109,12 +107,6 @@ func (s *session) enter(ctx context.Context, w wish) (err error) {
 	if _, err := s.kubectl(ctx, "config", "set-context", "--current", "--namespace="+s.name); err != nil {
 		return err
 	}
-	if len(s.slot.passed) > 0 { // the speakers may not have noticed yet that the lab is repaired
-		_, err := retry(ctx, s, []string{"-not", ".", "get", "-n", s.status.Namespace, "configurationstates", "{.items[*].status.unreachable}"})
-		if err != nil {
-			return fmt.Errorf("the speakers still miss each other after %s: %w", w.after, err)
-		}
-	}
 	if w.strict { // only now: a stall while the lab starts excuses nothing
 		s.stalls = stall.Watch(s.ctx, func(format string, args ...any) { fmt.Fprintf(s.opts.Trace, format+"\n", args...) })
 	}
@@ -127,9 +119,9 @@ func (s *session) watch() error {
 	cfg := checker.Config{
 		Interface: "lan",
 		// Addresses of machines are not Herald's business, nor are link-local ones.
-		Watch:   func(a netip.Addr) bool { return !s.machines.own[a] && !a.IsLinkLocalUnicast() },
-		AskFrom: s.status.Others[1].IPs[0].Next(), // the lab gives .1 to the gateway, and nothing to .2
-		Name:    s.machines.name,
+		Watch:    func(a netip.Addr) bool { return !s.machines.own[a] && !a.IsLinkLocalUnicast() },
+		SourceIP: s.status.Others[1].IPs[0].Next(), // the lab gives .1 to the gateway, and nothing to .2
+		Name:     s.machines.name,
 	}
 	err := s.lab.Do("lan", func() (err error) {
 		s.watcher, err = checker.Listen(cfg)
@@ -230,9 +222,6 @@ func (s *session) finish() {
 		}
 	}
 	if !s.result.Failed {
-		if s.lab != nil {
-			s.slot.passed = append(s.slot.passed, s.name)
-		}
 		_ = os.RemoveAll(s.dir)
 		return
 	}
@@ -241,8 +230,7 @@ func (s *session) finish() {
 		defer cancel()
 		s.collect(ctx)
 	}
-	again := "make test-scenarios RUN='" + strings.Join(append(s.slot.passed, s.name), "|") + "'"
-	s.slot.passed = nil
+	again := "make test-e2e RUN=" + s.name
 	if s.opts.All {
 		again += " ALL=1"
 	}
@@ -253,7 +241,7 @@ func (s *session) finish() {
 type overlaps interface {
 	Overlaps() ([]checker.Overlap, error)
 	Explain(checker.Overlap) string
-	Heard() int
+	Received() int
 }
 
 func (s *session) judge(w overlaps) error {
@@ -271,16 +259,16 @@ func (s *session) judge(w overlaps) error {
 	}
 	longest, _ := checker.Longest(os)
 	fmt.Fprintf(s.opts.Trace, "%7.1fs %s: the two-owners checker heard %d answers; longest overlap %v\n",
-		time.Since(s.begun).Seconds(), s.name, w.Heard(), longest.Duration().Round(time.Millisecond))
+		time.Since(s.begun).Seconds(), s.name, w.Received(), longest.Duration().Round(time.Millisecond))
 	if longest.Duration() > 0 {
 		fmt.Fprint(s.opts.Trace, w.Explain(longest))
 	}
 	switch {
-	case s.announced && w.Heard() == 0:
+	case s.announced && w.Received() == 0:
 		return errors.New("the two-owners checker has heard nobody, though an address was announced: its verdict means nothing")
 	case s.expected && longest.Duration() <= checker.Limit:
 		return fmt.Errorf("two owners were expected (%s), but the checker, which heard %d answers, saw none for longer than %v",
-			s.why, w.Heard(), checker.Limit)
+			s.why, w.Received(), checker.Limit)
 	case !s.expected && longest.Duration() > s.limit:
 		return fmt.Errorf("two owners of one address for longer than %v:\n%s", s.limit, w.Explain(longest))
 	}

@@ -158,8 +158,8 @@ func timestamp(oob []byte) time.Time {
 	return time.Now()
 }
 
-// Ask sends a Request for target. from is the address to ask from.
-func (s *Socket) Ask(from, target netip.Addr) error {
+// Solicit sends a Request for target. from is the address to ask from.
+func (s *Socket) Solicit(from, target netip.Addr) error {
 	_, err := s.file.Write(Request(s.mac, from, target))
 	return err
 }

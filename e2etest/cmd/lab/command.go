@@ -253,7 +253,7 @@ func logsCommand(attach attachFunc) *cobra.Command {
 
 func nodeCommand(attach attachFunc) *cobra.Command {
 	cmd := group("node", "Break and repair nodes")
-	cmd.Long = "Breaks and repairs nodes. With --second-network, NODE-pub0 names the second card of a node: lab node cut node1-pub0"
+	cmd.Long = "Breaks and repairs nodes. With --second-subnet, NODE-pub0 names the second card of a node: lab node cut node1-pub0"
 	for _, a := range []struct {
 		action  lab.Action
 		short   string

@@ -29,7 +29,7 @@ With --foreground it stays, and Ctrl-C ends the lab. If something does not start
 
   lab up --nodes 5 --proxy-mode iptables
   lab up --families dual --set speaker.logLevel=debug
-  lab up --second-network                                a second card: pub0
+  lab up --second-subnet                                a second card: pub0
   lab up --no-install                                    only a cluster
   lab up --manifests other.yaml --image example/speaker=bin/other-speaker
   lab up --router tor1=bird:tor1.conf --router tor2=frr:tor2.conf
@@ -58,7 +58,7 @@ Clients and routers can be behind a router instead (--behind client1=tor1), and 
 	f.String("runtime", "containerd", "")
 	_ = f.MarkDeprecated("runtime", "all nodes run the kubelet and containerd")
 	f.StringVar(&o.Kubernetes, "kubernetes", "", "directory with etcd, kubectl and the programs of Kubernetes (default bin/kubernetes)")
-	f.BoolVar(&o.SecondNetwork, "second-network", false, "give nodes and clients a second card, pub0, in "+lab.SecondRange4+" and "+lab.SecondRange6)
+	f.BoolVar(&o.SecondSubnet, "second-subnet", false, "give nodes and clients a second card, pub0, in "+lab.SecondRange4+" and "+lab.SecondRange6)
 	f.BoolVar(&o.NoCNIInterface, "no-cni-interface", false, "leave out mesh_host, the interface that stands for that of a CNI")
 	f.StringVar(&o.ProxyMode, "proxy-mode", "nftables", "kube-proxy's mode: nftables or iptables")
 	f.StringVar(&o.Families, "families", "ipv4", "address families: ipv4, ipv6 or dual")

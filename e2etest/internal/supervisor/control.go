@@ -44,7 +44,6 @@ func (s *Supervisor) listen(ctx context.Context, stop context.CancelCauseFunc) e
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), startTimeout)
 		defer cancel()
-		s.kept = o.KeepHerald
 		if err := s.empty(ctx); err != nil {
 			http.Error(w, err.Error(), http.StatusGone)
 		} else if err := s.refurnish(ctx, o); err != nil {

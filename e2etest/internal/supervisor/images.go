@@ -46,8 +46,8 @@ func (s *Supervisor) serveImages() error {
 		return err
 	}
 	s.registry, s.images = r, map[string]string{}
-	standin := filepath.Join(s.opts.Root, "bin", "standin")
-	if err := errors.Join(r.AddProgram("lab/pause", standin, "pause"), r.AddProgram("", standin, "echo")); err != nil {
+	podhelper := filepath.Join(s.opts.Root, "bin", "podhelper")
+	if err := errors.Join(r.AddProgram("lab/pause", podhelper, "pause"), r.AddProgram("", podhelper, "echo")); err != nil {
 		return err
 	}
 	var l net.Listener

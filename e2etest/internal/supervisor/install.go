@@ -36,7 +36,7 @@ func (s *Supervisor) install(ctx context.Context) error {
 		return fmt.Errorf("namespace %s: %w", s.opts.Namespace, err)
 	}
 	switch {
-	case s.opts.NoInstall || s.kept:
+	case s.opts.NoInstall:
 		return nil
 	case len(s.opts.Manifests) > 0:
 		for _, path := range s.opts.Manifests {

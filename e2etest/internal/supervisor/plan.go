@@ -59,7 +59,7 @@ func newPlan(o lab.Options) plan {
 	for i, r := range o.Routers {
 		p.routers = append(p.routers, p.placed(r.Name, firstRouter+i, o.Behind))
 	}
-	if o.SecondNetwork { // for nodes and clients only
+	if o.SecondSubnet { // for nodes and clients only
 		p.second = o.Ranges(lab.SecondRange4, lab.SecondRange6)
 	}
 	for i := range o.Nodes {

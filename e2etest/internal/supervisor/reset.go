@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -70,9 +69,6 @@ func (s *Supervisor) repair(ctx context.Context) error {
 }
 
 func (s *Supervisor) uninstall(ctx context.Context) error {
-	if s.kept {
-		return nil
-	}
 	return s.tool(ctx, "helm", s.program("helm"), "uninstall", release, "--namespace="+s.opts.Namespace, "--no-hooks", "--ignore-not-found")
 }
 
@@ -92,9 +88,9 @@ func (s *Supervisor) clear(ctx context.Context) error {
 	err = until(ctx, 500*time.Millisecond, nil, func() (bool, error) {
 		left = nil
 		// A Pod may have begun to end with its whole grace period. This process sees only those of its lab.
-		_ = exec.CommandContext(ctx, "pkill", "-f", "^/standin linger").Run() // it fails if there is none
+		_ = exec.CommandContext(ctx, "pkill", "-f", "^/podhelper linger").Run() // it fails if there is none
 		for kind := range kinds {
-			found, err := s.deleteAll(ctx, kind.Resource, client.Resource(kind))
+			found, err := deleteAll(ctx, client.Resource(kind))
 			if err != nil {
 				return false, fmt.Errorf("%s: %w", kind.Resource, err)
 			}
@@ -114,17 +110,13 @@ func (s *Supervisor) clear(ctx context.Context) error {
 }
 
 // deleteAll deletes the objects of one kind that an empty cluster does not have, and returns how many it has found.
-// A Herald that is kept must take back its reports about Services and routers by itself.
-func (s *Supervisor) deleteAll(ctx context.Context, resource string, kind metadata.Getter) (found int, err error) {
+func deleteAll(ctx context.Context, kind metadata.Getter) (found int, err error) {
 	list, err := kind.List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return 0, err
 	}
-	if s.kept && slices.Contains([]string{"servicel2statuses", "servicebgpstatuses", "bgpsessions"}, resource) {
-		return len(list.Items), nil
-	}
 	for _, o := range list.Items {
-		if s.stays(resource, &o) {
+		if isBuiltIn(&o) {
 			continue
 		}
 		if found++; o.DeletionGracePeriodSeconds != nil && *o.DeletionGracePeriodSeconds <= 1 {
@@ -138,12 +130,12 @@ func (s *Supervisor) deleteAll(ctx context.Context, resource string, kind metada
 	return found, nil
 }
 
-// stays reports whether an object is part of an empty cluster, or of a Herald that is kept.
-func (s *Supervisor) stays(resource string, o metav1.Object) bool {
-	if s.kept && o.GetNamespace() == s.opts.Namespace && (strings.Contains(o.GetName(), release) || resource == "configurationstates") {
+// isBuiltIn reports whether an object is part of an empty cluster.
+func isBuiltIn(o metav1.Object) bool {
+	if strings.HasPrefix(o.GetNamespace(), "kube-") {
 		return true
 	}
-	return strings.HasPrefix(o.GetNamespace(), "kube-") || slices.Contains([]string{"kubernetes", "kube-root-ca.crt", "default"}, o.GetName())
+	return slices.Contains([]string{"kubernetes", "kube-root-ca.crt", "default"}, o.GetName())
 }
 
 // forgetRules removes the tables that a speaker with NET_ADMIN leaves behind.
@@ -158,9 +150,6 @@ func (s *Supervisor) disconnect(ctx context.Context) error {
 	s.daemons = nil
 	errs := []error{removeOthers(s.plan), os.RemoveAll(lab.RouterDir), os.RemoveAll(frrDir)}
 	forget := forgetRules + "conntrack -F"
-	if s.kept { // its connections to the API server depend on conntrack
-		forget = "for f in ipv4 ipv6; do conntrack -D -f $f -p tcp --dport 80 >/dev/null || true; done" // it fails if there are none
-	}
 	forget += "; ip route flush root " + lab.BehindRange4 + "; ip -6 route flush root " + lab.BehindRange6 + "; ip neighbour flush all"
 	for _, n := range s.plan.nodes {
 		errs = append(errs, s.runIn(ctx, "reset", n.name, "sh", "-ec", forget))
@@ -182,11 +171,8 @@ ip -o address show scope global | awk '{print $2, $4}'; ip route; ip -6 route sh
 nft list tables | grep -Ev 'kube-proxy| ip6? (filter|nat|mangle)$'
 sysctl net.ipv4.conf.all net.ipv6.conf.all net.netfilter.nf_conntrack_tcp_loose`
 	nodeState = networkState + `
-awk '$2 !~ /^.(run.containerd|run.netns|var.lib.kubelet.pods.)/ {print $2, $4}' /proc/mounts; pgrep -lx 'speaker|controller|standin' 2>/dev/null`
+awk '$2 !~ /^.(run.containerd|run.netns|var.lib.kubelet.pods.)/ {print $2, $4}' /proc/mounts; pgrep -lx 'speaker|controller|podhelper' 2>/dev/null`
 )
-
-// ofHerald matches the lines of a state that a running Herald adds: the cables of its Pods, its tables, and its processes.
-var ofHerald = regexp.MustCompile(`(?m)^.*(\bveth[0-9a-f]{8}\b.*|speaker|controller|standin)\n`)
 
 // state describes a machine. The description of a node also has its mounts, and the processes of its Pods.
 func (s *Supervisor) state(ctx context.Context, place string) string {
@@ -196,9 +182,6 @@ func (s *Supervisor) state(ctx context.Context, place string) string {
 			"sh", "-c", nodeState)
 	}
 	out, _ := cmd.CombinedOutput() // errors are part of the description
-	if s.kept {
-		out = ofHerald.ReplaceAll(out, nil)
-	}
 	return strings.Join(slices.Sorted(strings.Lines(string(out))), "")
 }
 
@@ -211,11 +194,11 @@ func (s *Supervisor) noteRest(ctx context.Context) error {
 	return nil
 }
 
-// checkRest fails unless each machine is as noteRest has found it. A node that is not gets a reboot first, unless Herald runs on it.
+// checkRest fails unless each machine is as noteRest has found it. A node that is not gets a reboot first.
 func (s *Supervisor) checkRest(ctx context.Context) error {
 	for _, place := range slices.Sorted(maps.Keys(s.atRest)) {
 		err := s.awaitRest(ctx, place)
-		if n := s.nodes[place]; err != nil && n != nil && !s.kept {
+		if n := s.nodes[place]; err != nil && n != nil {
 			s.log.Info("reboot", "why", err)
 			if err = errors.Join(s.reboot(ctx, n, n.host), s.waitNodes(ctx)); err == nil {
 				err = s.awaitRest(ctx, place)

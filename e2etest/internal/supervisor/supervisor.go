@@ -55,7 +55,6 @@ type Supervisor struct {
 	daemons  []*component      // of the routers
 	crds     string            // listCRDs, after the last installation
 	atRest   map[string]string // by place: its state at the start
-	kept     bool              // Herald runs on through this reset
 
 	mu      sync.Mutex       // guards the following
 	nodes   map[string]*node // by name
@@ -260,7 +259,7 @@ func (s *Supervisor) publish() error {
 		}
 	}
 	link(s.opts.Kubernetes, append(lab.Programs(), "kubeadm")...)
-	link(filepath.Join(s.opts.Root, "bin"), "helm", "heraldctl", "standin")
+	link(filepath.Join(s.opts.Root, "bin"), "helm", "heraldctl", "podhelper")
 	link(filepath.Join(s.opts.Root, "bin", "routers", "bin"), "bird", "birdc", "zebra", "bgpd", "bfdd", "vtysh", "radvd", "dnsmasq", "kea-dhcp4")
 	return errors.Join(errs...)
 }

@@ -22,15 +22,15 @@ import (
 // askPatience is how long an answer on an established connection may take: longer than a client's first retransmissions.
 const askPatience = 10 * time.Second
 
-// Held are established connections to one address: idle, or busy with a request every so often.
-type Held struct {
+// Connections are established connections to one address: idle, or busy with a request every so often.
+type Connections struct {
 	conns  []*heldConn
 	cancel context.CancelFunc
 	busy   sync.WaitGroup
 }
 
 // Health says how many of them still work. Lost are those that somebody has reset or closed, silent those on which no answer came.
-type Health struct{ Alive, Lost, Silent int }
+type Health struct{ Alive, Lost, TimedOut int }
 
 // heldConn is one of them.
 type heldConn struct {
@@ -41,11 +41,11 @@ type heldConn struct {
 	err error      // why it is over
 }
 
-// Hold opens n connections and asks once on each. With every they are asked again and again, else they stay idle. do runs a function
+// Connect opens n connections and asks once on each. With every they are asked again and again, else they stay idle. do runs a function
 // on a thread of the network namespace to be in.
-func Hold(ctx context.Context, target netip.AddrPort, n int, every time.Duration, do func(func() error) error) (*Held, error) {
+func Connect(ctx context.Context, target netip.AddrPort, n int, every time.Duration, do func(func() error) error) (*Connections, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	h := &Held{cancel: cancel}
+	h := &Connections{cancel: cancel}
 	err := do(func() error {
 		for range n {
 			// No keep-alive: an idle connection is one on which nothing is sent.
@@ -59,7 +59,7 @@ func Hold(ctx context.Context, target netip.AddrPort, n int, every time.Duration
 		return nil
 	})
 	if err == nil {
-		if got := h.Ask(); got.Alive != n {
+		if got := h.Check(); got.Alive != n {
 			err = fmt.Errorf("hold connections: of %d only %d work from the beginning", n, got.Alive)
 		}
 	}
@@ -87,8 +87,8 @@ func (c *heldConn) keepBusy(ctx context.Context, every time.Duration) {
 	}
 }
 
-// Ask makes a request on each of the connections that have not failed yet, and says how all of them are.
-func (h *Held) Ask() Health {
+// Check makes a request on each of the connections that have not failed yet, and says how all of them are.
+func (h *Connections) Check() Health {
 	errs := make([]error, len(h.conns))
 	var asking sync.WaitGroup
 	for i, c := range h.conns {
@@ -101,7 +101,7 @@ func (h *Held) Ask() Health {
 		case err == nil:
 			out.Alive++
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			out.Silent++
+			out.TimedOut++
 		default:
 			out.Lost++
 		}
@@ -140,7 +140,7 @@ func (c *heldConn) request(head string, size int) error {
 }
 
 // Sleep only reads from idle connections, and returns when all of them have been reset.
-func (h *Held) Sleep() error {
+func (h *Connections) Sleep() error {
 	limit := time.Now().Add(askPatience)
 	for _, c := range h.conns {
 		_ = c.conn.SetDeadline(limit) // the read says if it is closed
@@ -152,14 +152,14 @@ func (h *Held) Sleep() error {
 }
 
 // Upload sends zeros on the first connection, and returns how many bytes a second arrive.
-func (h *Held) Upload(size int) (float64, error) {
+func (h *Connections) Upload(size int) (float64, error) {
 	c, began := h.conns[0], time.Now()
 	err := c.request(fmt.Sprintf("POST / HTTP/1.1\r\nHost: held\r\nContent-Length: %d\r\n\r\n", size), size)
 	return float64(size) / time.Since(began).Seconds(), err
 }
 
 // Close ends them.
-func (h *Held) Close() {
+func (h *Connections) Close() {
 	h.cancel()
 	for _, c := range h.conns {
 		_ = c.conn.Close()

@@ -23,12 +23,12 @@ func measureCommands() map[string]command {
 			help:  "From now on, open a new connection to that address, or to the next of them, every TIME (5ms), from client1, and wait for the first ones to be accepted.",
 			run:   measure,
 		},
-		"answered": {
+		"wait-accepted": {
 			usage: "[-for TIME] [N]",
 			help:  "Wait until N (20) further connections of measure are accepted. Fails after TIME (1m).",
 			run:   answered,
 		},
-		"steady": {
+		"wait-stable": {
 			usage: "[-max TIME] [N]",
 			help:  "Wait until N (200) connections of measure in a row are accepted, and print how long after the last command node the first of them was begun. Fails if that is longer than -max (1m).",
 			run:   steady,

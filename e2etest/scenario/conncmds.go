@@ -16,26 +16,26 @@ import (
 	"github.com/heraldlb/herald/e2etest/probe"
 )
 
-func heldCommands() map[string]command {
+func connectionCommands() map[string]command {
 	return map[string]command{
-		"breaks": {
+		"allow-disconnect": {
 			usage: "REASON [ADDRESS...]",
 			help: "In every scenario, client1 holds a connection to each announced address, and the scenario fails if one breaks while its Pod\n" +
 				"    lives. breaks closes the connections to these addresses, or to all, until holds. So do heraldctl l2 move and balance while they run.",
 			run: breaks,
 		},
-		"holds": {
+		"expect-connected": {
 			usage: "ADDRESS...",
 			help:  "End breaks, wait for an answer on the connections to these addresses, and fail if any connection has broken so far.",
 			run:   holds,
 		},
-		"hold": {
+		"open-connections": {
 			usage: "[-from WHERE] [-every TIME] NAME N ADDRESS:PORT",
 			help: "Open N connections to that address, from client1, and keep them: idle, or with -every busy with a request every TIME each.\n" +
 				"    NAME is for held. They end with the scenario, or with another hold of the same NAME.",
 			run: hold,
 		},
-		"held": {
+		"check-connections": {
 			usage: "NAME",
 			help:  "Ask once more on each of these connections, and print how many are alive, lost (reset or closed) and silent (no answer in 10s).",
 			run:   held,
@@ -67,7 +67,7 @@ func hold(_ context.Context, s *session, args []string) (string, error) {
 		delete(s.held, rest[0])
 	}
 	from := cmp.Or(f["from"], "client1")
-	h, err := probe.Hold(s.ctx, target, n, every, func(fn func() error) error { return s.lab.Do(from, fn) })
+	h, err := probe.Connect(s.ctx, target, n, every, func(fn func() error) error { return s.lab.Do(from, fn) })
 	if err != nil {
 		return "", err
 	}
@@ -79,8 +79,8 @@ func held(_ context.Context, s *session, args []string) (string, error) {
 	if len(args) != 1 || s.held[args[0]] == nil {
 		return "", fmt.Errorf("want the NAME of connections that are held, got %q", args)
 	}
-	got := s.held[args[0]].Ask()
-	out := fmt.Sprintf("%d alive, %d lost, %d silent\n", got.Alive, got.Lost, got.Silent)
+	got := s.held[args[0]].Check()
+	out := fmt.Sprintf("%d alive, %d lost, %d silent\n", got.Alive, got.Lost, got.TimedOut)
 	fmt.Fprintf(s.opts.Trace, "        %s: %s", args[0], out)
 	return out, nil
 }

@@ -20,7 +20,7 @@ func TestHeld(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Add(1) }))
 	defer server.Close()
 	target := netip.MustParseAddrPort(server.Listener.Addr().String())
-	idle, err := Hold(t.Context(), target, 3, 0, here)
+	idle, err := Connect(t.Context(), target, 3, 0, here)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestHeld(t *testing.T) {
 	if got := asked.Load(); got != 3 {
 		t.Errorf("idle connections have been asked %d times", got)
 	}
-	busy, err := Hold(t.Context(), target, 2, time.Millisecond, here)
+	busy, err := Connect(t.Context(), target, 2, time.Millisecond, here)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,12 +38,12 @@ func TestHeld(t *testing.T) {
 			t.Fatalf("busy connections have been asked only %d times", asked.Load())
 		}
 	}
-	if got, want := idle.Ask(), (Health{Alive: 3}); got != want {
+	if got, want := idle.Check(), (Health{Alive: 3}); got != want {
 		t.Errorf("idle: %+v, want %+v", got, want)
 	}
 	server.CloseClientConnections()
-	for name, h := range map[string]*Held{"idle": idle, "busy": busy} {
-		if got, want := h.Ask(), (Health{Lost: len(h.conns)}); got != want {
+	for name, h := range map[string]*Connections{"idle": idle, "busy": busy} {
+		if got, want := h.Check(), (Health{Lost: len(h.conns)}); got != want {
 			t.Errorf("%s, after the server has closed them: %+v, want %+v", name, got, want)
 		}
 	}
@@ -56,7 +56,7 @@ func TestHeldSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	h, err := Hold(t.Context(), l.Addr().(*net.TCPAddr).AddrPort(), 1, 0, here)
+	h, err := Connect(t.Context(), l.Addr().(*net.TCPAddr).AddrPort(), 1, 0, here)
 	if err == nil {
 		h.Close()
 		t.Fatal("connections that nobody answers count as held")

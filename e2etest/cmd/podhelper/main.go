@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command standin is in the images that the lab has made itself. "standin pause" does nothing: containerd starts it first in
-// each Pod, and it keeps the Pod's namespaces. "standin echo" is the server that stands for every image that the lab does not
-// know. "standin linger" is a preStop hook that lasts until the lab is reset, or the grace period ends. A hook that sleeps cannot be cut short.
+// Command podhelper is in the images that the lab has made itself. "podhelper pause" does nothing: containerd starts it first in
+// each Pod, and it keeps the Pod's namespaces. "podhelper echo" is the server that stands for every image that the lab does not
+// know. "podhelper linger" is a preStop hook that lasts until the lab is reset, or the grace period ends. A hook that sleeps cannot be cut short.
 package main
 
 import (
