@@ -14,18 +14,18 @@ MODULES := . e2etest e2etest/kube e2etest/metallb tools tools/golangci-lint tool
 # What make deps installs; the programs the lab and the tests call.
 DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-arping iputils-ping ndisc6 nftables procps tcpdump
 # The race detector needs a C compiler. (A variable of a target holds for its prerequisites, here deps.)
-test test-all: DEBIAN_PACKAGES += gcc libc6-dev
+test-race test-all: DEBIAN_PACKAGES += gcc libc6-dev
 # Chromium looks at the page of heraldctl ui.
 test-all bench: DEBIAN_PACKAGES += chromium
 # It makes the images of a kind cluster, and that of FRR for the migrations.
-test-all test-real example-alone $(if $(ALL),test-scenarios): DEBIAN_PACKAGES += mmdebstrap
+test-all test-real example-alone $(if $(ALL),test-e2e): DEBIAN_PACKAGES += mmdebstrap
 
 # Which Kubernetes the lab and the tests use: a directory with its programs, a version such as 1.31.4 (needs micromamba), or "source".
 # Empty: ready-made programs if micromamba is installed, and "source" otherwise.
 KUBERNETES ?=
 test-all: KUBERNETES = source
 
-# Why this machine cannot run a lab; empty if it can. make test then runs the rest.
+# Why this machine cannot run a lab; empty if it can. The other tests then use what is installed.
 LINUX := $(filter Linux,$(shell uname -s))
 NO_LAB := $(if $(LINUX),$(if $(filter 0,$(shell id -u)),$(if $(shell command -v apt-get),,the packages of Debian),root),Linux)
 
@@ -54,7 +54,7 @@ demo: root deps bin/demo lab-programs ## 4m | 30s | a cluster, a Service, a clie
 	bin/demo $(DEMO_ARGS)
 
 .PHONY: vip-demo
-vip-demo: root deps bin/demo kubeadm-programs ## 6m | 2m | kubeadm makes a control plane of three nodes through Herald's address; its owner loses its power (root)
+vip-demo: root deps bin/demo kubeadm-programs ## 6m | 2m | kubeadm makes a control plane of three nodes through Herald's VIP; its owner loses power (root)
 	bin/demo -vip $(DEMO_ARGS)
 
 .PHONY: kind-demo
@@ -74,17 +74,21 @@ example-alone: root deps kind-programs
 	bin/lab isolate e2etest/kind/docker.sh e2etest/kind/images.sh examples/$(EXAMPLE)/demo.sh
 
 .PHONY: test
-test: $(if $(NO_LAB),,deps lab-programs bin/prometheus) api-programs ## 35m | 16m | what CI runs: all that this machine can run of levels 1 to 6
-	@NO_LAB='$(NO_LAB)' tools/test.sh unit+drivers race api+lab scenarios
+test: driver-programs api-programs ## 15m | 4m | levels 1 to 5: unit, driver, API and chart tests; needs no lab
+	@tools/test.sh unit+drivers api
+
+.PHONY: test-e2e
+test-e2e: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous kubeadm-programs) ## 25m | 20m | level 6: the lab's own tests and the scenarios (root); RUN=NAME picks scenarios, ALL=1 adds those of test-all
+	@tools/test.sh $(if $(RUN),,lab) scenarios
 
 .PHONY: test-all
-test-all: root deps lab-programs bin/prometheus api-programs real-programs ## 60m | 25m | the same on Kubernetes from source, and kind, containerlab, migrations, upgrade, release, browser (root)
+test-all: root deps lab-programs api-programs real-programs ## 70m | 35m | all levels and the race detector, on Kubernetes from source; adds kind, containerlab, migrations, upgrade, release, browser (root)
 	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios page images real
 
-##@ Programs
+##@ Build
 
 .PHONY: build
-build: ## 2m | 5s | the programs of cmd/ into bin/
+build: ## 2m | 5s | the binaries of cmd/ into bin/
 	@mkdir -p bin
 	go build -ldflags "-s -w -X main.version=$(VERSION)" -o bin/ ./cmd/...
 	@# kubectl finds its plugins by these names: kubectl herald.
@@ -101,27 +105,23 @@ RELEASE_DIR ?= bin/release
 release: bin/images-tool bin/helm ## 8m | 1m | VERSION=v0.1.0 REGISTRY=...: pushes images and chart, and writes all other files of a release into bin/release
 	tools/release.sh "$(VERSION)" "$(REGISTRY)" "$(RELEASE_DIR)"
 
-##@ Tests, fast to slow (docs/testing.md says what each level is)
+##@ Single levels of tests, fast to slow (docs/testing.md says what each level is)
 
 .PHONY: test-unit
-test-unit: bin/gotestsum ## 4m | 1m | levels 1 to 3: planners, machines, loops
+test-unit: bin/gotestsum ## 4m | 1m | levels 1 to 3: planners, state machines, reconcile loops
 	@tools/test.sh unit
 
 .PHONY: test-drivers
-test-drivers: bin/gotestsum $(if $(NO_LAB),,bin/routers) ## 2m | 30s | level 4: ARP, NDP, netlink, gossip, BGP, BFD in network namespaces
+test-drivers: driver-programs ## 2m | 30s | level 4: ARP, NDP, netlink, gossip, BGP, BFD in network namespaces
 	@tools/test.sh drivers
 
 .PHONY: test-race
-test-race: bin/gotestsum $(if $(NO_LAB),,bin/routers) ## 6m | 2m | levels 1 to 4 with the race detector
+test-race: driver-programs ## 6m | 2m | levels 1 to 4 with the race detector
 	@tools/test.sh race
 
 .PHONY: test-api
-test-api: api-programs $(if $(NO_LAB),,bin/prometheus) ## 5m | 1m | level 5: the controller and the CRDs against a real kube-apiserver, and the chart
+test-api: api-programs ## 5m | 1m | level 5: the controller and the CRDs against a real kube-apiserver, and the chart
 	@tools/test.sh api
-
-.PHONY: test-scenarios
-test-scenarios: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous kubeadm-programs) ## 14m | 10m | level 6: scenarios in the lab (root); RUN=NAME picks some, ALL=1 adds those of test-all
-	@tools/test.sh scenarios
 
 .PHONY: test-images
 test-images: bin/gotestsum ## 5m | 30s | level 7: images are built, pushed to a registry on loopback, pulled and run (root)
@@ -155,7 +155,7 @@ lab-shell: bin/lab ## | 1s | a shell inside, with kubectl and heraldctl
 lab-down: bin/lab ## | 2s | stop it; nothing is left behind
 	bin/lab down $(LAB_ARGS)
 
-##@ The house
+##@ Generated files, linters, housekeeping
 
 .PHONY: generate
 generate: bin/helm ## 4m | 20s | deep copies, CRDs, docs/{api,reasons,metrics}.md, config/manifests
@@ -168,10 +168,12 @@ verify: bin/helm ## 5m | 1m | generated files and go.mod up to date, gofmt, char
 
 .PHONY: lint
 # Not e2etest/kube: its one file of 60 lines would make the linter load all of Kubernetes.
-lint: bin/golangci-lint ## 6m | 1m | golangci-lint and go vet over the modules with code of our own
+lint: bin/golangci-lint ## 6m | 1m | golangci-lint, go vet and internal/stylecheck over the modules with code of our own
 	@rc=0; for m in . e2etest; do \
 		echo "lint $$m"; (cd $$m && $(CURDIR)/bin/golangci-lint run -c $(CURDIR)/.golangci.yaml ./...) || rc=1; \
-	done; exit $$rc
+	done; \
+	echo "stylecheck"; go run ./internal/stylecheck ./... || rc=1; \
+	exit $$rc
 
 .PHONY: site
 site: ## 2m | 10s | the documentation as a web site with search, in bin/site (needs npm)
@@ -196,9 +198,13 @@ lab-programs: bin/kubernetes bin/helm bin/containerd bin/routers bin/lab build
 kubeadm-programs: lab-programs
 	@[[ $$(readlink bin/kubernetes/kubeadm) != ../kubeadm ]] || $(MAKE) bin/kubeadm
 
+# The driver tests call ip and nft, and peer with FRR and BIRD. Where make cannot install these, such tests are skipped.
+.PHONY: driver-programs
+driver-programs: $(if $(NO_LAB),,deps bin/routers) bin/gotestsum
+
 # Other systems have no kube-apiserver. The tests that need it are skipped there.
 .PHONY: api-programs
-api-programs: $(if $(LINUX),bin/kubernetes) bin/helm bin/gotestsum build
+api-programs: $(if $(NO_LAB),,deps bin/prometheus) $(if $(LINUX),bin/kubernetes) bin/helm bin/gotestsum build
 
 .PHONY: real-programs
 real-programs: kind-programs bin/containerlab bin/previous
@@ -217,7 +223,7 @@ bin/routers: tools/routers.sh tools/unpack.sh
 	tools/routers.sh $@
 	@touch $@
 
-# make bench compares the address of the control plane with it. It gets the libraries that a small Debian lacks.
+# make bench compares the control-plane VIP with it. It gets the libraries that a small Debian lacks.
 bin/keepalived: tools/unpack.sh
 	@mkdir -p bin
 	tools/unpack.sh $@ keepalived libnl-3-200 libnl-genl-3-200 libsnmp40 libsensors5 libwrap0 libpci3 libnsl2 libnftnl11 libmnl0 libglib2.0-0

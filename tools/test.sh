@@ -2,7 +2,6 @@
 # Runs levels of tests one after the other, all of them even if one fails, and ends with one summary of all.
 # usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios page images real (docs/testing.md)
 #   A+B           two levels at the same time: one of them mostly waits
-#   NO_LAB=WHAT   this machine lacks WHAT for a lab: leave out the levels that need one
 #   ALL=1         also the scenarios of make test-all
 #   RUN=REGEXP    only the scenarios with these names
 set -euo pipefail
@@ -23,7 +22,7 @@ run() {
 	shift 2
 	case $name in scenarios | real) format=testname ;; esac
 	(cd "$dir" && "$gotestsum" --format "$format" --format-hide-empty-pkg --hide-summary skipped --jsonfile "$logs/$name.json" -- \
-		-count 1 -vet off -timeout 45m "$@")
+		-count 1 -vet off -timeout 60m "$@")
 }
 
 # leave LEVEL WHY notes a level that cannot run here. In CI that is a failure.
@@ -40,13 +39,12 @@ coarse_timers() {
 
 # These need network namespaces. So do the tests of the speaker with real routers and rules.
 drivers='/internal/driver/\|/internal/testing/netns\|/speaker/routes\|/speaker/vip'
-# These simulate whole clusters in one goroutine, where no race can be. The tests of speaker/... run the same machines with real goroutines.
+# These simulate whole clusters in one goroutine, where no race can be. The tests of speaker/... run the same state machines with real goroutines.
 simulations='/internal/testing/sim$\|/internal/core/controlplane$'
 
 # shellcheck disable=SC2046 # one word per package
 level() {
 	case $1 in
-	scenarios) [[ ! ${NO_LAB-} ]] || { leave "$1" "$NO_LAB"; return; } ;;
 	race) command -v "$(go env CC)" >/dev/null || { leave "$1" "a C compiler"; return; } ;;
 	esac
 	case $1 in
@@ -75,7 +73,13 @@ level() {
 }
 
 trap 'kill 0' INT # jobs in the background ignore Ctrl-C
-rm -f "$logs"/*.json "$logs/left-out"
+# The results of other levels stay: CI calls this script several times.
+results=()
+for l in ${*//+/ }; do
+	results+=("$logs/$l.json")
+	: >"$logs/$l.json"
+done
+rm -f "$logs/left-out"
 failed=
 times=
 for step in "$@"; do
@@ -94,9 +98,9 @@ done
 
 echo "== summary"
 # The JSON of all levels once more through gotestsum: what was skipped, what has failed, and the totals, in one place.
-"$gotestsum" --format none --raw-command -- cat "$logs"/*.json || true
+"$gotestsum" --format none --raw-command -- cat "${results[@]}" || true
 cat "$logs/left-out" 2>/dev/null || true
-if [[ -e $logs/scenarios.json ]]; then
+if [[ $* == *scenarios* ]]; then
 	grep -o '\(VOID RUN\|REPLACED LAB\): [^\]*' "$logs/scenarios.json" | sort || true
 	echo "void runs: $(grep -c 'VOID RUN: ' "$logs/scenarios.json" || true)"
 fi

@@ -1,4 +1,4 @@
-# Runs .ci/run, which anybody can run on a Debian machine, too.
+# Runs .ci/run: make test, lint, verify, test-race and test-e2e. Anybody can run it on a Debian machine, too.
 name: test
 on:
   push: {branches: [main]}
@@ -8,7 +8,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 90
     container:
       image: golang:1.26-bookworm
       # The lab makes network namespaces, mounts and cgroups.
@@ -16,6 +16,6 @@ jobs:
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
-          fetch-depth: 0 # the release before is built, too
+          fetch-depth: 0 # the previous release is built from the history
       - run: git config --global --add safe.directory "$PWD"
       - run: .ci/run
