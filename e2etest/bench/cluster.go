@@ -250,7 +250,7 @@ func (c *cluster) failedConnections(ctx context.Context, name string, to netip.A
 		return nil, err
 	}
 	tried, _, _ := s.Counts()
-	c.say("%s: %d connections, of which %d failed; %d more were accepted and reset at once", name, tried, s.Failed(), s.Cut())
+	c.say("%s: %d connections, of which %d failed; %d more were accepted and reset at once", name, tried, s.Failed(), s.ResetAfterHandshake())
 	return []Result{{name, float64(s.Failed()), "connections"}}, nil
 }
 
@@ -274,7 +274,7 @@ func (c *cluster) written(ctx context.Context, work func() error) (float64, stri
 		return 0, "", err
 	}
 	after, err := probe.Writes(ctx, c.kube)
-	n, what := probe.NewWrites(before, after)
+	n, what := probe.WritesBetween(before, after)
 	return n, strings.Join(what, ", "), err
 }
 

@@ -82,14 +82,14 @@ func (c *cluster) die(ctx context.Context, address netip.Addr) (took time.Durati
 	defer func() { _ = s.Stop() }()
 	limited, cancel := context.WithTimeout(ctx, deathLimit)
 	defer cancel()
-	if _, err := s.WaitSteady(limited, time.Now(), inARow); err != nil {
+	if _, err := s.WaitStable(limited, time.Now(), inARow); err != nil {
 		return 0, "", fmt.Errorf("before the cut: %w", err)
 	}
 	begun := time.Now()
 	if err := c.Act(ctx, lab.Cut, "node1"); err != nil {
 		return 0, "", err
 	}
-	since, err := s.WaitSteady(limited, begun, inARow)
+	since, err := s.WaitStable(limited, begun, inARow)
 	return since.Sub(begun), s.Line(begun, 100*time.Millisecond), errors.Join(err, c.Act(ctx, lab.Plug, "node1"))
 }
 

@@ -185,7 +185,7 @@ func (f *failing) gathered(ctx context.Context) (node string, mac wire.MAC, err 
 		if _, err := f.answers.Wait(ctx, readyLimit); err != nil {
 			return err
 		}
-		mac = f.answers.Who(f.targets[0])
+		mac = f.answers.Owner(f.targets[0])
 		if node = f.names[mac]; node == "" || f.answers.By()[mac] != len(f.targets) {
 			return fmt.Errorf("no single node answers for all addresses: %v", f.answers.By())
 		}

@@ -123,7 +123,7 @@ func (r *relayed) wake(ctx context.Context) ([]Result, error) {
 			return nil, err
 		}
 		begun := time.Now()
-		err = errors.Join(r.Act(ctx, lab.Cut, "node3"), h.Sleep())
+		err = errors.Join(r.Act(ctx, lab.Cut, "node3"), h.WaitReset())
 		all = append(all, milliseconds(time.Since(begun)))
 		h.Close()
 		if err := errors.Join(err, r.Act(ctx, lab.Reboot, "node3")); err != nil {

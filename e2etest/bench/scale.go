@@ -140,7 +140,7 @@ func (c *cluster) allocateMany(ctx context.Context) ([]Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, what := probe.NewWrites(before, after)
+	_, what := probe.WritesBetween(before, after)
 	c.say("writes: %s", strings.Join(what, ", "))
 	writes := 0.0
 	for _, kind := range []string{"PATCH services", "PATCH services/status", "PUT services", "PUT services/status"} {

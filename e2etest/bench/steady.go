@@ -53,7 +53,7 @@ func (f *failing) handOvers(ctx context.Context) ([]Result, error) {
 			if err != nil {
 				return err
 			}
-			err = step.do(ctx, f.names[f.answers.Who(f.targets[0])])
+			err = step.do(ctx, f.names[f.answers.Owner(f.targets[0])])
 			f.rest(ctx, afterward)
 			longest := overlaps()
 			if err != nil {
@@ -74,7 +74,7 @@ func (f *failing) moved(ctx context.Context, from wire.MAC) error {
 }
 
 func (f *failing) exclude(ctx context.Context, owner string) error {
-	from := f.answers.Who(f.targets[0])
+	from := f.answers.Owner(f.targets[0])
 	if err := f.kubectl(ctx, "label node "+owner+" "+excluded+"="); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (f *failing) exclude(ctx context.Context, owner string) error {
 }
 
 func (f *failing) terminate(ctx context.Context, owner string) error {
-	from := f.answers.Who(f.targets[0])
+	from := f.answers.Owner(f.targets[0])
 	if err := f.kubectl(ctx, "cordon "+owner); err != nil { // only then does a speaker that stops hand over
 		return err
 	}
@@ -104,7 +104,7 @@ func (f *failing) move(ctx context.Context, owner string) error {
 		return err
 	}
 	return wait.Within(ctx, moveLimit, 200*time.Millisecond, func(context.Context) error {
-		if now := f.names[f.answers.Who(f.targets[0])]; now != to {
+		if now := f.names[f.answers.Owner(f.targets[0])]; now != to {
 			return fmt.Errorf("%s is still at %s", f.targets[0], now)
 		}
 		return nil
@@ -117,7 +117,7 @@ func (f *failing) mostOwned() string {
 	count := map[string]int{}
 	best := ""
 	for _, a := range f.targets {
-		node := f.names[f.answers.Who(a)]
+		node := f.names[f.answers.Owner(a)]
 		if count[node]++; count[node] > count[best] {
 			best = node
 		}
@@ -132,8 +132,8 @@ func (f *failing) quietly(ctx context.Context, work func(process) (float64, erro
 	if err != nil {
 		return 0, err
 	}
-	f.answers.Quiet(true)
-	defer f.answers.Quiet(false)
+	f.answers.Pause(true)
+	defer f.answers.Pause(false)
 	if err := wait.Sleep(ctx, time.Second); err != nil {
 		return 0, err
 	}

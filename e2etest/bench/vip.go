@@ -186,7 +186,7 @@ func (p *controlPlane) death(ctx context.Context) error {
 			return err
 		}
 	}
-	if _, err := s.WaitSteady(ctx, time.Now().Add(told), inARow); err != nil {
+	if _, err := s.WaitStable(ctx, time.Now().Add(told), inARow); err != nil {
 		return err
 	}
 	begun := time.Now()
@@ -199,7 +199,7 @@ func (p *controlPlane) death(ctx context.Context) error {
 		answered[who] = at
 		g.Go(func() (err error) { *at, err = p.api(address).Answered(ctx); return err })
 	}
-	steady, failed := s.WaitSteady(ctx, begun, inARow)
+	steady, failed := s.WaitStable(ctx, begun, inARow)
 	if err := errors.Join(err, failed, g.Wait()); err != nil {
 		return err
 	}
@@ -225,12 +225,12 @@ func (p *controlPlane) allLeaders(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = s.Stop() }()
-	if _, err := s.WaitSteady(ctx, time.Now().Add(told), inARow); err != nil {
+	if _, err := s.WaitStable(ctx, time.Now().Add(told), inARow); err != nil {
 		return err
 	}
 	begun := time.Now()
 	err = p.Act(ctx, lab.Cut, p.owner.Name)
-	steady, failed := s.WaitSteady(ctx, begun, inARow)
+	steady, failed := s.WaitStable(ctx, begun, inARow)
 	if err := errors.Join(err, failed); err != nil {
 		return err
 	}

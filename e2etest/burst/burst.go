@@ -36,12 +36,14 @@ func LoadBalancer(name, selector string) *corev1.Service {
 // nodePorts is what the default range of node ports, 30000 to 32767, is enough for.
 const nodePorts = 2000
 
-// Create creates Services of type LoadBalancer named PREFIX-0000 and so on. It does not wait for their addresses. See Plan.
+// Create creates Services of type LoadBalancer named PREFIX-0000 and so on. It does not wait for their addresses. See
+// Plan.
 func Create(ctx context.Context, kube kubernetes.Interface, namespace, prefix, selector string, n int) error {
 	return Plan{Namespace: namespace, Prefix: prefix, Selector: selector, N: n}.create(ctx, kube, make([]Created, n))
 }
 
-// Each calls do for each number below n, with as many calls at a time as there are Clients. It stops at the first error.
+// Each calls do for each number below n, with as many calls at a time as there are Clients. It stops at the first
+// error.
 func Each(ctx context.Context, n int, do func(context.Context, int) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(Clients)

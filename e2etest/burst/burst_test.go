@@ -19,7 +19,8 @@ import (
 
 // allocating returns a cluster whose watch shows each new Service with the address that ip gives to its number.
 func allocating(ip func(n int) string) *fake.Clientset {
-	kube, events := fake.NewClientset(), watch.NewFakeWithChanSize(100, false)
+	kube := fake.NewClientset()
+	events := watch.NewFakeWithChanSize(100, false)
 	kube.PrependWatchReactor("services", kubetesting.DefaultWatchReactor(events, nil))
 	kube.PrependReactor("list", "services", func(kubetesting.Action) (bool, runtime.Object, error) {
 		return true, &corev1.ServiceList{ListMeta: metav1.ListMeta{ResourceVersion: "1"}}, nil
@@ -38,12 +39,18 @@ func allocating(ip func(n int) string) *fake.Clientset {
 func TestRun(t *testing.T) {
 	t.Parallel()
 	ip := func(n int) string { return fmt.Sprintf("192.0.2.%d", n) }
-	all, err := Plan{N: 40, Namespace: "default", Prefix: "load", Every: time.Millisecond}.Run(t.Context(), allocating(ip))
+	all, err := Plan{
+		N:         40,
+		Namespace: "default",
+		Prefix:    "load",
+		Every:     time.Millisecond,
+	}.Run(t.Context(), allocating(ip))
 	if err != nil || len(all) != 40 {
 		t.Fatalf("%d Services, error %v; want 40", len(all), err)
 	}
 	for i, c := range all {
-		if c.Name != name("load", i) || c.Addr.String() != ip(i) || c.Answered.Before(c.Begun) || c.Allocated.Before(c.Begun) {
+		outOfOrder := c.Answered.Before(c.Begun) || c.Allocated.Before(c.Begun)
+		if c.Name != name("load", i) || c.Addr.String() != ip(i) || outOfOrder {
 			t.Errorf("Service %d: %+v", i, c)
 		}
 	}
@@ -51,7 +58,11 @@ func TestRun(t *testing.T) {
 
 func TestRunWantsDistinctAddresses(t *testing.T) {
 	t.Parallel()
-	_, err := Plan{N: 2, Namespace: "default", Prefix: "load"}.Run(t.Context(), allocating(func(int) string { return "192.0.2.1" }))
+	_, err := Plan{
+		N:         2,
+		Namespace: "default",
+		Prefix:    "load",
+	}.Run(t.Context(), allocating(func(int) string { return "192.0.2.1" }))
 	if err == nil || !strings.Contains(err.Error(), "both have 192.0.2.1") {
 		t.Errorf("error %v does not name the address", err)
 	}
@@ -60,11 +71,11 @@ func TestRunWantsDistinctAddresses(t *testing.T) {
 func TestTook(t *testing.T) {
 	t.Parallel()
 	at := func(s int64) time.Time { return time.Unix(s, 0) }
-	begun, created, addressed := Took([]Created{
+	begun, created, allocated := Took([]Created{
 		{Begun: at(11), Answered: at(12), Allocated: at(17)},
 		{Begun: at(10), Answered: at(13), Allocated: at(14)},
 	})
-	if !begun.Equal(at(10)) || created != 3*time.Second || addressed != 7*time.Second {
-		t.Errorf("begun %v, created after %v, addressed after %v; want %v, 3s, 7s", begun, created, addressed, at(10))
+	if !begun.Equal(at(10)) || created != 3*time.Second || allocated != 7*time.Second {
+		t.Errorf("begun %v, created after %v, allocated after %v; want %v, 3s, 7s", begun, created, allocated, at(10))
 	}
 }

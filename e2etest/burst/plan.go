@@ -27,16 +27,19 @@ type Plan struct {
 	Namespace, Prefix string
 	// Selector makes them select the Pods labelled app=SELECTOR. Without it, they have no endpoints.
 	Selector string
-	// Every is the time between two creations, however long each takes. If it is zero, all Clients create as fast as they can.
+	// Every is the time between two creations, however long each takes. If it is zero, all Clients create as fast as
+	// they can.
 	Every time.Duration
 	// Also is called after the creation of each Service, and counts as a part of it. It may be nil.
 	Also func(ctx context.Context, name string) error
 }
 
-// Created is a new Service, and the moments in its life: its creation was sent, and answered, and a watch showed its address.
+// Created is a new Service, with the times of its creation.
 type Created struct {
-	Name                       string
-	Addr                       netip.Addr
+	Name string
+	// Addr is its first LoadBalancer IP.
+	Addr netip.Addr
+	// Begun is when the create request was sent, Answered when it returned, and Allocated when a watch showed the IP.
 	Begun, Answered, Allocated time.Time
 }
 
@@ -52,7 +55,8 @@ func (p Plan) Run(ctx context.Context, kube kubernetes.Interface) ([]Created, er
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.create(ctx, kube, all) })
 	g.Go(func() error {
-		_, err := watchtools.Until(ctx, list.ResourceVersion, &cache.ListWatch{WatchFuncWithContext: services.Watch}, p.addressed(all))
+		_, err := watchtools.Until(ctx, list.ResourceVersion, &cache.ListWatch{WatchFuncWithContext: services.Watch},
+			p.allocated(all))
 		if err != nil {
 			return fmt.Errorf("wait for the addresses of %d Services: %w", p.N, err)
 		}
@@ -78,7 +82,8 @@ func (p Plan) create(ctx context.Context, kube kubernetes.Interface, all []Creat
 			svc := LoadBalancer(name(p.Prefix, i), p.Selector)
 			// Services that come one by one are measured beside thousands of others, which may have all node ports.
 			svc.Spec.AllocateLoadBalancerNodePorts = new(p.N <= nodePorts && p.Every == 0)
-			all[i].Name, all[i].Begun = svc.Name, time.Now()
+			all[i].Name = svc.Name
+			all[i].Begun = time.Now()
 			_, err := kube.CoreV1().Services(p.Namespace).Create(ctx, svc, metav1.CreateOptions{})
 			if err == nil && p.Also != nil {
 				err = p.Also(ctx, svc.Name)
@@ -93,8 +98,9 @@ func (p Plan) create(ctx context.Context, kube kubernetes.Interface, all []Creat
 	return nil
 }
 
-// addressed returns a condition that fills in Addr and Allocated. The condition is true when all Services have an address.
-func (p Plan) addressed(all []Created) watchtools.ConditionFunc {
+// allocated returns a condition that fills in Addr and Allocated. The condition is true when all Services have an
+// address.
+func (p Plan) allocated(all []Created) watchtools.ConditionFunc {
 	waiting := map[string]*Created{}
 	for i := range all {
 		waiting[name(p.Prefix, i)] = &all[i]
@@ -110,17 +116,20 @@ func (p Plan) addressed(all []Created) watchtools.ConditionFunc {
 			err = fmt.Errorf("%s and %s both have %s", other, s.Name, addr)
 		}
 		holders[addr] = s.Name
-		waiting[s.Name].Addr, waiting[s.Name].Allocated = addr, time.Now()
+		waiting[s.Name].Addr = addr
+		waiting[s.Name].Allocated = time.Now()
 		delete(waiting, s.Name)
 		return len(waiting) == 0, err
 	}
 }
 
-// Took returns when the first request was sent, and the times from then until the last Service was created, and had an address.
-func Took(all []Created) (begun time.Time, created, addressed time.Duration) {
+// Took returns when the first request was sent, and the times from then until the last Service was created, and had an
+// address.
+func Took(all []Created) (begun time.Time, created, allocated time.Duration) {
 	begun = slices.MinFunc(all, func(a, b Created) int { return a.Begun.Compare(b.Begun) }).Begun
 	for _, c := range all {
-		created, addressed = max(created, c.Answered.Sub(begun)), max(addressed, c.Allocated.Sub(begun))
+		created = max(created, c.Answered.Sub(begun))
+		allocated = max(allocated, c.Allocated.Sub(begun))
 	}
-	return begun, created, addressed
+	return begun, created, allocated
 }

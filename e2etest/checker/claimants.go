@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/wire"
 )
 
-// Claimants writes one line for each machine that claimed addresses: its name and how many. name translates a MAC.
+// Claimants writes one line for each host that claimed addresses: its name and how many. name translates a MAC.
 func Claimants(claims []Claim, name func(wire.MAC) string) string {
 	addrs := map[wire.MAC]map[netip.Addr]bool{}
 	for _, c := range claims {
@@ -31,23 +31,24 @@ func Claimants(claims []Claim, name func(wire.MAC) string) string {
 	return strings.Join(lines, "")
 }
 
-// Claimants returns the machines that claimed addresses so far, see the function of the same name.
+// Claimants returns the hosts that claimed addresses so far, see the function of the same name.
 func (w *Watcher) Claimants() (string, error) {
 	claims, err := w.snapshot()
 	return Claimants(claims, w.cfg.Name), err
 }
 
-// Owners returns the machines that have answered for an address, in the order in which they began. So it has one more than there were moves.
-func Owners(claims []Claim, addr netip.Addr, silence time.Duration) []wire.MAC {
+// Owners returns the hosts that have answered for an address, in the order in which they began. So it has one more than
+// there were moves.
+func Owners(claims []Claim, addr netip.Addr, deadInterval time.Duration) []wire.MAC {
 	var owners []wire.MAC
-	for _, p := range periods(group(claims)[addr], silence) {
+	for _, p := range periods(group(claims)[addr], deadInterval) {
 		owners = append(owners, p.mac)
 	}
 	return slices.Compact(owners)
 }
 
-// Owners returns the machines that have answered for an address so far, see the function of the same name.
+// Owners returns the hosts that have answered for an address so far, see the function of the same name.
 func (w *Watcher) Owners(addr netip.Addr) ([]wire.MAC, error) {
 	claims, err := w.snapshot()
-	return Owners(claims, addr, silence), err
+	return Owners(claims, addr, deadInterval), err
 }

@@ -15,43 +15,43 @@ import (
 	"github.com/heraldlb/herald/e2etest/wire"
 )
 
-// Claim is one frame in which a machine said that it has an address.
+// Claim is one frame in which a host claimed an IP: an ARP or NDP reply, or an announcement.
 type Claim struct {
 	At time.Time
 	wire.Answer
 }
 
-// Overlap is a time in which two machines answered for one address.
+// Overlap is a time in which two hosts answered for one address.
 type Overlap struct {
 	Addr         netip.Addr
 	Older, Newer wire.MAC
-	// From is when the newer one began, To when the older one was heard last.
+	// From is when the newer one began, To when the older one was last seen.
 	From, To time.Time
-	// Why says in words what was seen.
+	// Why describes what was seen.
 	Why string
 }
 
 // Duration returns how long it lasted.
 func (o Overlap) Duration() time.Duration { return o.To.Sub(o.From) }
 
-// period is a time in which one machine answered without a pause.
+// period is a time in which one host answered without a pause.
 type period struct {
 	mac         wire.MAC
 	first, last time.Time
 	answers     int
-	// announcements are the times of those claims nobody asked for.
+	// announcements are the times of the unsolicited claims.
 	announcements []time.Time
-	// unasked means that the period began with an announcement.
-	unasked bool
+	// unsolicited means that the period began with an announcement.
+	unsolicited bool
 }
 
-// Find returns the overlaps of all addresses, sorted by address and time. A machine that was not heard for longer than
-// silence has stopped; it must be clearly longer than the time between two requests for the address.
-func Find(claims []Claim, silence time.Duration) []Overlap {
+// Find returns the overlaps of all addresses, sorted by address and time. A host that has sent no claim for longer than
+// deadInterval has stopped; it must be clearly longer than the time between two requests for the address.
+func Find(claims []Claim, deadInterval time.Duration) []Overlap {
 	byAddr := group(claims)
 	var out []Overlap
 	for _, addr := range slices.SortedFunc(maps.Keys(byAddr), netip.Addr.Compare) {
-		ps := periods(byAddr[addr], silence)
+		ps := periods(byAddr[addr], deadInterval)
 		for i, p := range ps {
 			for _, q := range ps[i+1:] {
 				if p.mac == q.mac || q.first.After(p.last) {
@@ -74,22 +74,23 @@ func Longest(os []Overlap) (longest Overlap, ok bool) {
 	return slices.MaxFunc(os, func(a, b Overlap) int { return cmp.Compare(a.Duration(), b.Duration()) }), true
 }
 
-// overlap compares two periods of different machines of which q began while p lasted.
+// overlap compares two periods of different hosts of which q began while p lasted.
 func overlap(p, q period, qOwnedBefore bool) Overlap {
 	switch {
 	case !q.last.Before(p.last):
 		return Overlap{Older: p.mac, Newer: q.mac, From: q.first, To: p.last,
 			Why: "the older owner went on answering after the newer one had begun"}
-	case q.unasked:
-		// Whoever heard it now sends to q, until p corrects them.
+	case q.unsolicited:
+		// Whoever received it now sends to q, until p corrects them.
 		return Overlap{Older: p.mac, Newer: q.mac, From: q.first, To: corrected(p, q.last),
-			Why: "another machine announced the address while its owner went on answering; counted until the owner announced it again"}
+			Why: "another host announced the address while its owner went on answering; counted until the owner " +
+				"announced it again"}
 	case qOwnedBefore:
 		return Overlap{Older: q.mac, Newer: p.mac, From: p.first, To: q.last,
-			Why: "a former owner answered again long after the present one had begun"}
+			Why: "a previous owner answered again long after the present one had begun"}
 	default:
 		return Overlap{Older: p.mac, Newer: q.mac, From: q.first, To: q.last,
-			Why: "another machine answered for the address while its owner went on answering"}
+			Why: "another host answered for the address while its owner went on answering"}
 	}
 }
 
@@ -120,19 +121,21 @@ func group(claims []Claim) map[netip.Addr][]Claim {
 
 // periods returns the periods of one address, sorted by their beginning. The claims are sorted by time.
 //
-// A machine that announces the address anew, after another one was heard and it was not, had stopped too: an address may go away and
-// come back faster than silence. The proof is a request that only another one answered, or a third of silence, which is two requests.
-func periods(claims []Claim, silence time.Duration) []period {
+// A host that announces the address anew, after another one has answered and it has not, had stopped too: an address
+// may go away and come back faster than deadInterval. The proof is a request that only another one answered, or a third
+// of deadInterval, which is two requests.
+func periods(claims []Claim, deadInterval time.Duration) []period {
 	var ps []period
 	current := map[wire.MAC]int{}
 	for at, c := range claims {
 		i, ok := current[c.MAC]
-		again := ok && c.Announcement && claims[at-1].MAC != c.MAC &&
-			(c.At.Sub(ps[i].last) > silence/3 || missedRequest(claims[:at], ps[i].last.Add(silence/12)))
-		if !ok || again || c.At.Sub(ps[i].last) > silence {
+		reannounced := ok && c.Announcement && claims[at-1].MAC != c.MAC
+		again := reannounced &&
+			(c.At.Sub(ps[i].last) > deadInterval/3 || missedRequest(claims[:at], ps[i].last.Add(deadInterval/12)))
+		if !ok || again || c.At.Sub(ps[i].last) > deadInterval {
 			i = len(ps)
 			current[c.MAC] = i
-			ps = append(ps, period{mac: c.MAC, first: c.At, unasked: c.Announcement})
+			ps = append(ps, period{mac: c.MAC, first: c.At, unsolicited: c.Announcement})
 		}
 		ps[i].last = c.At
 		if c.Announcement {
@@ -144,8 +147,8 @@ func periods(claims []Claim, silence time.Duration) []period {
 	return ps
 }
 
-// missedRequest reports whether a request was answered after t. Answers to one request come within half the time between two requests,
-// so t is that much after the last claim of the machine in question.
+// missedRequest reports whether a request was answered after t. Answers to one request come within half the time
+// between two requests, so t is that much after the last claim of the host in question.
 func missedRequest(claims []Claim, t time.Time) bool {
 	for _, c := range slices.Backward(claims) {
 		if !c.At.After(t) {
@@ -158,10 +161,16 @@ func missedRequest(claims []Claim, t time.Time) bool {
 	return false
 }
 
-// Timeline tells in words who answered for the address and when, in seconds since start. name translates a MAC.
-func Timeline(claims []Claim, addr netip.Addr, silence time.Duration, start time.Time, name func(wire.MAC) string) []string {
+// Timeline describes who answered for the address and when, in seconds since start. name translates a MAC.
+func Timeline(
+	claims []Claim,
+	addr netip.Addr,
+	deadInterval time.Duration,
+	start time.Time,
+	name func(wire.MAC) string,
+) []string {
 	var lines []string
-	for _, p := range periods(group(claims)[addr], silence) {
+	for _, p := range periods(group(claims)[addr], deadInterval) {
 		lines = append(lines, fmt.Sprintf("%+9.3fs to %+9.3fs  %s answered %d times and announced it %d times",
 			p.first.Sub(start).Seconds(), p.last.Sub(start).Seconds(), name(p.mac), p.answers, len(p.announcements)))
 	}

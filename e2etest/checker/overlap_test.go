@@ -64,20 +64,22 @@ func TestFind(t *testing.T) {
 	}{
 		{"one owner", "A! 0, A 50-5000, A! 1000", nil},
 		{"the owner dies, another takes over", "A 0-2000, B! 2500, B 2550-5000", nil},
-		{"a clean hand-over", "A 0-2000, B! 2010, B 2050-5000", nil},
+		{"a clean handover", "A 0-2000, B! 2010, B 2050-5000", nil},
 		{"there and back", "A 0-2000, B! 2010, B 2050-5000, A! 5100, A 5150-9000", nil},
 		{"there and back at once", "A 0-2000, B! 2010, B 2050-2350, A! 2400, A 2450-9000", nil},
 		{"there and back between three requests", "A 0-2000, B! 2020, B 2100, A! 2182, A 2200-9000", nil},
-		{"there and back, and both answer the request between", "A 0-9000, B! 2020, B 2101, A! 2182", []string{"A then B, 2020-2182"}},
-		{"there and back, without stopping", "A 0-9000, B! 2010, B 2050-2350, A! 2400", []string{"A then B, 2010-2400"}},
-		{"a hand-over with a short overlap", "A 0-2000, B! 1960, B 1980-5000", []string{"A then B, 1960-2000"}},
+		{"there and back, and both answer the request " +
+			"between", "A 0-9000, B! 2020, B 2101, A! 2182", []string{"A then B, 2020-2182"}},
+		{"there and back, without stopping", "A 0-9000, B! 2010, B 2050-2350, A! 2400",
+			[]string{"A then B, 2010-2400"}},
+		{"a handover with a short overlap", "A 0-2000, B! 1960, B 1980-5000", []string{"A then B, 1960-2000"}},
 		{"the older owner does not stop", "A 0-3000, B! 2000, B 2050-5000", []string{"A then B, 2000-3000"}},
 		{"it never stops", "A 0-5000, B! 2000, B 2050-5050", []string{"A then B, 2000-5000"}},
-		{"a former owner answers once more", "A 0-2000, B! 2050, B 2100-9000, A 6000",
+		{"a previous owner answers once more", "A 0-2000, B! 2050, B 2100-9000, A 6000",
 			[]string{"A then B, 2050-6000"}},
-		{"a former owner's left-over announcement, corrected", "A 0-2000, B! 2050, B 2100-9000, A! 3000, B! 3020",
+		{"a previous owner's left-over announcement, corrected", "A 0-2000, B! 2050, B 2100-9000, A! 3000, B! 3020",
 			[]string{"B then A, 3000-3020"}},
-		{"a former owner's left-over announcement, never corrected", "A 0-2000, B! 2050, B 2100-9000, A! 3000",
+		{"a previous owner's left-over announcement, never corrected", "A 0-2000, B! 2050, B 2100-9000, A! 3000",
 			[]string{"B then A, 3000-9000"}},
 		{"a stranger answers for a while", "A 0-9000, C 3000-4000", []string{"A then C, 3000-4000"}},
 		{"three at once", "A 0-5000, B 1000-5050, C 2000-5100",
@@ -85,7 +87,7 @@ func TestFind(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			got := describe(Find(history(t, tc.history), silence))
+			got := describe(Find(history(t, tc.history), deadInterval))
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("overlaps of %q (-want +got):\n%s", tc.history, diff)
 			}
@@ -101,7 +103,7 @@ func TestFindKeepsAddressesApart(t *testing.T) {
 			claims[i].Addr = claims[i].Addr.Next()
 		}
 	}
-	if got := Find(claims, silence); len(got) != 0 {
+	if got := Find(claims, deadInterval); len(got) != 0 {
 		t.Errorf("two owners of two addresses are no overlap, got %v", describe(got))
 	}
 }
@@ -111,7 +113,7 @@ func TestLongest(t *testing.T) {
 	if _, ok := Longest(nil); ok {
 		t.Error("no overlap has no longest")
 	}
-	o, ok := Longest(Find(history(t, "A 0-5000, B 1000-5050, C 2000-5100"), silence))
+	o, ok := Longest(Find(history(t, "A 0-5000, B 1000-5050, C 2000-5100"), deadInterval))
 	if !ok || o.Duration() != 4*time.Second {
 		t.Errorf("longest is %v, want 4s", o.Duration())
 	}
@@ -119,7 +121,7 @@ func TestLongest(t *testing.T) {
 
 func TestTimeline(t *testing.T) {
 	t.Parallel()
-	got := Timeline(history(t, "A 0-2000, B! 2010, B 2050-5000"), addr, silence, epoch, macName)
+	got := Timeline(history(t, "A 0-2000, B! 2010, B 2050-5000"), addr, deadInterval, epoch, macName)
 	want := []string{
 		"   +0.000s to    +2.000s  A answered 21 times and announced it 0 times",
 		"   +2.010s to    +4.950s  B answered 30 times and announced it 1 times",
@@ -140,19 +142,22 @@ func TestClaimants(t *testing.T) {
 
 func TestOwners(t *testing.T) {
 	t.Parallel()
-	addr, a, b := netip.MustParseAddr("192.0.2.1"), wire.MAC{2, 0, 0, 0, 0, 0xa}, wire.MAC{2, 0, 0, 0, 0, 0xb}
+	addr := netip.MustParseAddr("192.0.2.1")
+	a := wire.MAC{2, 0, 0, 0, 0, 0xa}
+	b := wire.MAC{2, 0, 0, 0, 0, 0xb}
 	var claims []Claim
 	for _, c := range []struct {
 		ms  int64
 		mac wire.MAC
 	}{
 		{0, a}, {100, a}, {900, a}, // a pause is no move
-		{950, b}, {960, a}, {1050, b}, {1500, b}, // nor is the last answer of the old owner during a hand-over
+		{950, b}, {960, a}, {1050, b}, {1500, b}, // nor is the last answer of the old owner during a handover
 		{2000, a},
 	} {
 		claims = append(claims, Claim{At: time.UnixMilli(c.ms), Answer: wire.Answer{Addr: addr, MAC: c.mac}})
 	}
-	if got, want := Owners(claims, addr, silence), []wire.MAC{a, b, a}; !slices.Equal(got, want) {
+	want := []wire.MAC{a, b, a}
+	if got := Owners(claims, addr, deadInterval); !slices.Equal(got, want) {
 		t.Errorf("owners %v, want %v", got, want)
 	}
 }

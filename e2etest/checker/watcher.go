@@ -21,12 +21,15 @@ import (
 const Limit = 100 * time.Millisecond
 
 const (
-	// Every tick asks for a few addresses in turn, so that each of them is asked for every askEvery at most.
-	tick      = 25 * time.Millisecond
-	asksATick = 4
-	askEvery  = 100 * time.Millisecond
-	maxAsked  = asksATick * int(askEvery/tick)
-	silence   = 6 * askEvery
+	// Each tick sends requests for a few VIPs in turn, so that each of them is probed once per probeInterval at most.
+	tick          = 25 * time.Millisecond
+	probesPerTick = 4
+	probeInterval = 100 * time.Millisecond
+	// maxProbed is how many VIPs are probed. Of further ones, only the answers to other hosts are seen.
+	maxProbed = probesPerTick * int(probeInterval/tick)
+	// deadInterval is the time without a claim after which a host counts as having given a VIP up.
+	deadInterval = 6 * probeInterval
+	// maxClaims bounds the memory of a Watcher.
 	maxClaims = 500_000
 )
 
@@ -36,9 +39,9 @@ type Config struct {
 	Interface string
 	// Watch says for which addresses there must be one owner; for all others nothing is kept.
 	Watch func(netip.Addr) bool
-	// SourceIP is an unused address of the IPv4 network to ask from.
+	// SourceIP is the sender of the ARP requests: an unused IPv4 address of the subnet.
 	SourceIP netip.Addr
-	// Name translates a MAC into a machine's name; may be nil.
+	// Name translates a MAC into a host's name; may be nil.
 	Name func(wire.MAC) string
 }
 
@@ -50,8 +53,8 @@ type Watcher struct {
 
 	mu     sync.Mutex // guards what follows
 	claims []Claim
-	lost   int
-	asked  []netip.Addr
+	lost   int // claims beyond maxClaims
+	probed []netip.Addr
 	known  map[netip.Addr]bool
 }
 
@@ -67,10 +70,10 @@ func Listen(cfg Config) (*Watcher, error) {
 	return &Watcher{cfg: cfg, sock: sock, start: time.Now(), known: map[netip.Addr]bool{}}, nil
 }
 
-// Run listens and asks until ctx ends.
+// Run listens and probes until ctx ends.
 func (w *Watcher) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return w.ask(ctx) })
+	g.Go(func() error { return w.probe(ctx) })
 	g.Go(func() error {
 		return w.sock.Listen(ctx, func(a wire.Answer, at time.Time) {
 			if w.cfg.Watch(a.Addr) {
@@ -91,13 +94,13 @@ func (w *Watcher) record(c Claim) {
 	w.claims = append(w.claims, c)
 	if !w.known[c.Addr] {
 		w.known[c.Addr] = true
-		if len(w.asked) < maxAsked {
-			w.asked = append(w.asked, c.Addr)
+		if len(w.probed) < maxProbed {
+			w.probed = append(w.probed, c.Addr)
 		}
 	}
 }
 
-func (w *Watcher) ask(ctx context.Context) error {
+func (w *Watcher) probe(ctx context.Context) error {
 	t := time.NewTicker(tick)
 	defer t.Stop()
 	last := map[netip.Addr]time.Time{}
@@ -108,12 +111,12 @@ func (w *Watcher) ask(ctx context.Context) error {
 		case <-t.C:
 		}
 		w.mu.Lock()
-		addrs := w.asked
+		addrs := w.probed
 		w.mu.Unlock()
-		for range min(asksATick, len(addrs)) {
+		for range min(probesPerTick, len(addrs)) {
 			addr := addrs[next%len(addrs)]
 			next++
-			if time.Since(last[addr]) < askEvery-tick/2 {
+			if time.Since(last[addr]) < probeInterval-tick/2 {
 				continue
 			}
 			last[addr] = time.Now()
@@ -127,14 +130,14 @@ func (w *Watcher) send(addr netip.Addr) {
 	if addr.Is6() {
 		from = wire.LinkLocal(w.sock.MAC())
 	}
-	// A frame that cannot be sent is a question not asked: nothing is concluded from a missing answer.
+	// A frame that cannot be sent does no harm: nothing is concluded from a missing reply.
 	_ = w.sock.Solicit(from, addr)
 }
 
 // Overlaps returns all overlaps seen so far, and an error if not everything could be kept.
 func (w *Watcher) Overlaps() ([]Overlap, error) {
 	claims, err := w.snapshot()
-	return Find(claims, silence), err
+	return Find(claims, deadInterval), err
 }
 
 func (w *Watcher) snapshot() ([]Claim, error) {
@@ -147,20 +150,20 @@ func (w *Watcher) snapshot() ([]Claim, error) {
 	return w.claims[:len(w.claims):len(w.claims)], nil
 }
 
-// Received returns how many claims were heard: a watcher that heard none proves nothing.
+// Received returns how many claims have arrived. A watcher that has received none proves nothing.
 func (w *Watcher) Received() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.claims)
 }
 
-// Explain tells an overlap in words, with the timeline of the address.
+// Explain describes an overlap, with the timeline of the address.
 func (w *Watcher) Explain(o Overlap) string {
 	claims, _ := w.snapshot()
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s and %s both answered for %v: %s\n", o.Addr, w.cfg.Name(o.Older), w.cfg.Name(o.Newer),
 		o.Duration().Round(time.Millisecond), o.Why)
-	for _, line := range Timeline(claims, o.Addr, silence, w.start, w.cfg.Name) {
+	for _, line := range Timeline(claims, o.Addr, deadInterval, w.start, w.cfg.Name) {
 		fmt.Fprintf(&b, "  %s\n", line)
 	}
 	return b.String()

@@ -52,8 +52,8 @@ func ip(t *testing.T, commands string) {
 	}
 }
 
-// Two cards of one kernel stand for two machines: both are plugged into the bridge, and the kernel answers on both
-// for an address it has, each time with the MAC of that card.
+// Two NICs of one kernel stand for two hosts: both are plugged into the bridge, and the kernel answers on both
+// for an address it has, each time with the MAC of that NIC.
 func TestWatcherNoticesTwoOwners(t *testing.T) {
 	t.Parallel()
 	inNamespace(t, func() {

@@ -199,7 +199,7 @@ func (d *demo) cut(ctx context.Context) error {
 	}
 	d.say("the cable is cut")
 	// At first, kube-proxy still sends some connections to a Pod of the dead node.
-	steady, err := s.WaitSteady(ctx, cutAt, 200)
+	steady, err := s.WaitStable(ctx, cutAt, 200)
 	if err != nil {
 		return fmt.Errorf("after the cut: %w", err)
 	}

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command kube is all of Kubernetes in one program: the lab starts it once per component and names the component as the
-// first argument. One binary instead of seven keeps the build short, since the components share almost all of their code.
+// first argument. One binary instead of seven keeps the build short, since the components share almost all of their
+// code.
 //
 // It is a module of its own so that the lab, which everybody compiles all the time, never has to load the
 // dependencies of k8s.io/kubernetes.
@@ -29,7 +30,8 @@ import (
 	kubelet "k8s.io/kubernetes/cmd/kubelet/app"
 )
 
-const usage = "usage: kube etcd|kube-apiserver|kube-controller-manager|kube-scheduler|kube-proxy|kubelet|kubectl [flags]"
+const usage = "usage: kube etcd|kube-apiserver|kube-controller-manager|kube-scheduler|kube-proxy|kubelet|kubectl " +
+	"[flags]"
 
 func main() {
 	os.Exit(run(os.Args))
@@ -43,7 +45,8 @@ func run(args []string) int {
 			fmt.Fprintln(os.Stderr, usage)
 			return 2
 		}
-		name, args = args[1], args[1:]
+		name = args[1]
+		args = args[1:]
 		os.Args = args // the components read os.Args themselves
 	}
 	switch name {

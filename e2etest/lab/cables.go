@@ -11,20 +11,23 @@ import (
 	"strings"
 )
 
-// checkCables finds what Behind and Links say wrongly.
+// checkCables validates Behind and Links.
 func (o Options) checkCables() []error {
 	var errs []error
-	clients, nodes, routers := numbered("client", o.Clients), numbered("node", o.Nodes), map[string]bool{}
+	clients := numbered("client", o.Clients)
+	nodes := numbered("node", o.Nodes)
+	routers := map[string]bool{}
 	for _, r := range o.Routers {
 		routers[r.Name] = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Behind)) {
 		switch {
 		case !clients[name] && !routers[name]:
-			errs = append(errs, fmt.Errorf("behind %s=%s: %[1]s is neither a client nor a router", name, o.Behind[name]))
+			errs = append(errs,
+				fmt.Errorf("behind %s=%s: %[1]s is neither a client nor a router", name, o.Behind[name]))
 		case !routers[o.Behind[name]]:
 			errs = append(errs, fmt.Errorf("behind %s=%s: %[2]s is no router", name, o.Behind[name]))
-		case o.entrance(name) == "":
+		case o.lanRouter(name) == "":
 			errs = append(errs, fmt.Errorf("behind %s=%s: no way from there to the LAN", name, o.Behind[name]))
 		}
 	}
@@ -41,8 +44,8 @@ func (o Options) checkCables() []error {
 	return errs
 }
 
-// entrance is the router on the LAN that a host is behind; empty if there is none.
-func (o Options) entrance(name string) string {
+// lanRouter is the router on the LAN that a host is behind; empty if there is none.
+func (o Options) lanRouter(name string) string {
 	for range len(o.Behind) + 1 {
 		next, behind := o.Behind[name]
 		if !behind {
@@ -50,7 +53,7 @@ func (o Options) entrance(name string) string {
 		}
 		name = next
 	}
-	return "" // a circle
+	return "" // a cycle
 }
 
 func numbered(name string, n int) map[string]bool {

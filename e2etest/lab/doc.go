@@ -2,7 +2,7 @@
 
 //go:build linux
 
-// Package lab runs a real Kubernetes cluster in network namespaces of one Linux machine, as root. Its nodes run the
+// Package lab runs a real Kubernetes cluster in network namespaces of one Linux host, as root. Its nodes run the
 // kubelet, containerd and kube-proxy.
 //
 //	supervisor: PID 1 of its own PID, mount and network namespaces
@@ -16,7 +16,8 @@
 //
 // Everything lives below the supervisor. When it ends, in whatever way, the kernel ends all of it: no process, no
 // interface, no mount and no address of a lab can be left behind, and two labs may use the same addresses side by side.
-// Only the state directory (logs, control socket) is visible outside; the next lab removes it if its supervisor is gone.
+// Only the state directory (logs, control socket) is visible outside; the next lab removes it if its supervisor is
+// gone.
 //
 //	l, err := lab.Up(ctx, lab.Options{Progress: os.Stderr})
 //	if err != nil { ... }

@@ -52,7 +52,9 @@ func (l *Lab) Kubectl(ctx context.Context, stdin io.Reader, args ...string) (std
 		return nil, nil, err
 	}
 	var out, errs bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, &out, &errs
+	cmd.Stdin = stdin
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	if err := cmd.Run(); err != nil {
 		err = fmt.Errorf("kubectl %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(errs.Bytes()))
 		return out.Bytes(), errs.Bytes(), err
@@ -68,15 +70,17 @@ func (l *Lab) Exec(ctx context.Context, where string, argv ...string) ([]byte, e
 		return nil, err
 	}
 	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	if err := cmd.Run(); err != nil {
-		return out.Bytes(), fmt.Errorf("%s: %s: %w: %s", where, strings.Join(argv, " "), err, bytes.TrimSpace(errs.Bytes()))
+		return out.Bytes(), fmt.Errorf("%s: %s: %w: %s", where, strings.Join(argv, " "), err,
+			bytes.TrimSpace(errs.Bytes()))
 	}
 	return out.Bytes(), nil
 }
 
 // Command prepares a command inside the lab: at node1, client1, router1, cp, or lan (where the bridge is, named "lan",
-// with one port per machine, named like it). It runs in that machine's network, process and mount namespaces, with
+// with one port per host, named like it). It runs in that host's network, process and mount namespaces, with
 // kubectl and helm in its PATH and KUBECONFIG set. The caller sets Stdin, Stdout, Stderr and runs it. Cancelling ctx
 // kills the command and its children.
 func (l *Lab) Command(ctx context.Context, where string, argv ...string) (*exec.Cmd, error) {
@@ -121,7 +125,8 @@ func (l *Lab) enter(ctx context.Context, where string) ([]string, error) {
 	return append(argv, "--"), nil
 }
 
-// ProcDir returns the path of the lab's /proc, valid in this process. It has the processes of all nodes and Pods, and no others.
+// ProcDir returns the path of the lab's /proc, valid in this process. It has the processes of all nodes and Pods, and
+// no others.
 func (l *Lab) ProcDir() string { return fmt.Sprintf("/proc/%d/root/proc", l.pid) }
 
 // NetnsPath returns the file of the network namespace of that place, valid in this process.
@@ -136,7 +141,8 @@ func (l *Lab) NetnsPath(where string) (string, error) {
 		names[i] = e.Name()
 	}
 	if !slices.Contains(names, where) {
-		return "", fmt.Errorf("lab %s: no place %q (or it is powered off); there are: %s", l.name, where, strings.Join(names, ", "))
+		return "", fmt.Errorf("lab %s: no place %q (or it is powered off); there are: %s", l.name, where,
+			strings.Join(names, ", "))
 	}
 	return filepath.Join(dir, where), nil
 }

@@ -136,7 +136,8 @@ const downTimeout = 10 * time.Second
 
 // Down ends the lab and removes its state directory. It is no error if the lab is gone already.
 func (l *Lab) Down(ctx context.Context) error {
-	machine, group := l.machinePID(), cgroups(l.dir)
+	machine := l.machinePID()
+	group := cgroups(l.dir)
 	// A supervisor that does not answer is ended anyway.
 	_, _ = l.call(ctx, http.MethodPost, "/v1/down", nil)
 	if machine != 0 {
@@ -259,35 +260,45 @@ func (l *Lab) call(ctx context.Context, method, path string, body io.Reader) ([]
 // An Action breaks or repairs a node.
 type Action string
 
-// What can be done to a node. The first four also work for its second card, NODE-pub0. Block and Unblock also work for the Switch.
+// What can be done to a node. The first four also work for its second NIC, NODE-pub0. Block and Unblock also work for
+// the Switch.
 const (
-	Cut     Action = "cut"     // pull the cable: the link loses its carrier
-	Plug    Action = "plug"    // undo Cut and Block
-	Block   Action = "block"   // the port of the switch forwards nothing, and the link stays up
-	Unblock Action = "unblock" // undo Block
-	Freeze  Action = "freeze"  // stop every process; the kernel still forwards, and answers ARP for the node's own address
-	Thaw    Action = "thaw"    // undo Freeze
-	Kill    Action = "kill"    // cut the power: processes and network are gone at once
-	Reboot  Action = "reboot"  // cut the power, if it is on, and start again with the same name and addresses
-	// Renumber is Reboot, but the node comes back with another MAC address, and with IP addresses that are 40 higher than those it
-	// had first: node1 has .51. The lab may have 40 nodes at most.
+	// Cut pulls the cable: the link loses its carrier.
+	Cut Action = "cut"
+	// Plug undoes Cut and Block.
+	Plug Action = "plug"
+	// Block makes the port of the switch drop all frames, while the link stays up.
+	Block Action = "block"
+	// Unblock undoes Block.
+	Unblock Action = "unblock"
+	// Freeze pauses every process. The kernel still forwards, and answers ARP for the node's own IP.
+	Freeze Action = "freeze"
+	// Thaw undoes Freeze.
+	Thaw Action = "thaw"
+	// Kill cuts the power: processes and network are gone at once.
+	Kill Action = "kill"
+	// Reboot cuts the power, if it is on, and starts the node again with the same name and addresses.
+	Reboot Action = "reboot"
+	// Renumber is Reboot, but the node comes back with another MAC address, and with IP addresses that are 40 higher
+	// than those it had first: node1 has .51. The lab may have 40 nodes at most.
 	Renumber Action = "renumber"
 )
 
 // Switch is the target of Act that stands for all ports of the switch.
 const Switch = "switch"
 
-// Act does something to a node, to its second card, or to the Switch.
+// Act does something to a node, to its second NIC, or to the Switch.
 func (l *Lab) Act(ctx context.Context, action Action, target string) error {
 	_, err := l.call(ctx, http.MethodPost, "/v1/nodes/"+target+"/"+string(action), nil)
 	return err
 }
 
-// Reset makes the lab what Up would make of these options, in a fraction of the time. It repairs nodes and cables, deletes all that
-// runs in the cluster, and checks that each machine is as it was at the start. Then it connects new clients and routers, and installs
-// the chart again.
+// Reset makes the lab what Up would make of these options, in a fraction of the time. It repairs nodes and cables,
+// deletes all that runs in the cluster, and checks that each host is as it was at the start. Then it connects new
+// clients and routers, and installs the chart again.
 //
-// The options must describe the same Cluster as before. The error is ErrDirty if the lab does not come to rest.
+// The options must describe the same Cluster as before. The error is ErrDirty if the lab does not return to its initial
+// state.
 func (l *Lab) Reset(ctx context.Context, o Options) error {
 	if err := o.prepare(); err != nil {
 		return err

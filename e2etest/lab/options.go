@@ -17,28 +17,31 @@ import (
 // Options say what lab is wanted. The zero value is a lab with three nodes, one client, IPv4 and nftables, with Herald
 // installed from this repository's chart. What is really running is a Status, a type of its own.
 type Options struct {
-	// Name tells labs on one machine apart; default "lab".
+	// Name tells labs on one host apart; default "lab".
 	Name string
 	// Nodes is the number of nodes, named node1, node2, ...; default 3.
 	Nodes int
 	// ControlPlaneNode gives node1 the label and the taint of a control-plane node.
 	ControlPlaneNode bool
-	// Kubeadm makes all nodes a control plane, with the real kubeadm. Herald serves its address, which is .9 on the LAN. Such a lab
-	// cannot be reset.
+	// Kubeadm makes all nodes a control plane, with the real kubeadm. Herald serves its VIP, which is .9 on the LAN.
+	// Such a lab cannot be reset.
 	Kubeadm bool
-	// Kubernetes is the directory with etcd, kubectl, the kubelet and the other programs of Kubernetes; default bin/kubernetes.
+	// Kubernetes is the directory with etcd, kubectl, the kubelet and the other programs of Kubernetes; default
+	// bin/kubernetes.
 	Kubernetes string
-	// NoCNIInterface leaves out mesh_host. As the interface of a CNI, it is on each node, is always up, and has an address.
+	// NoCNIInterface leaves out mesh_host. As the interface of a CNI, it is on each node, is always up, and has an
+	// address.
 	NoCNIInterface bool
-	// SecondSubnet gives each node, and each client on the LAN, the card pub0. Its addresses are in SecondRange4 and SecondRange6,
-	// and end as those on the LAN. The switch has the bridge "pub" for it, with the ports NODE-pub0.
+	// SecondSubnet gives each node, and each client on the LAN, the NIC pub0. Its addresses are in SecondRange4 and
+	// SecondRange6, and end as those on the LAN. The switch has the bridge "pub" for it, with the ports NODE-pub0.
 	SecondSubnet bool
 	// ProxyMode is kube-proxy's: nftables (default) or iptables.
 	ProxyMode string
 	// Families is ipv4 (default), ipv6 or dual.
 	Families string
 	// Subnet and Subnet6 are the LAN of control plane, nodes, clients and routers; default 192.168.2.0/24 and
-	// fd00:2::/64. Addresses: gateway .1, control plane .10, nodes .11 and up, clients .101 and up, routers .200 and up.
+	// fd00:2::/64. Addresses: gateway .1, control plane .10, nodes .11 and up, clients .101 and up, routers .200 and
+	// up.
 	Subnet, Subnet6 netip.Prefix
 	// Clients is the number of hosts on the LAN that are not part of the cluster, named client1, client2, ...;
 	// default 1. NoClients asks for none.
@@ -46,17 +49,18 @@ type Options struct {
 	NoClients bool
 	// Routers are further hosts on the LAN that run a routing daemon.
 	Routers []Router
-	// Behind takes clients and routers off the LAN: a name here is connected to the router whose name is its value, and to
-	// nothing else. Such a host's network is 10.99.N.0/24 and fd00:99:0:N::/64, where N is what would be the last part of its
-	// address on the LAN (in hexadecimal for IPv6): the host has .2, the router .1, on an interface with the host's name. All
-	// routers and nodes know the way there.
+	// Behind takes clients and routers off the LAN: a name here is connected to the router whose name is its value, and
+	// to nothing else. Such a host's subnet is 10.99.N.0/24 and fd00:99:0:N::/64, where N is what would be the last
+	// part of its address on the LAN (in hexadecimal for IPv6): the host has .2, the router .1, on an interface with
+	// the host's name. All routers and nodes have routes to it.
 	Behind map[string]string
-	// Links are further cables, each from a node to a router, with nothing but link-local addresses on them. At both ends
-	// the interface has the name of the other end.
+	// Links are point-to-point links, each from a node to a router, with nothing but link-local addresses on them. At
+	// both ends the interface has the name of the other end.
 	Links []Link
 	// MonitorGrace is kube-controller-manager's --node-monitor-grace-period, for example "10s"; empty is its default.
 	MonitorGrace string
-	// Audit makes the API server write each request of the ServiceAccounts of Namespace, with its time, to audit.log among the logs.
+	// Audit makes the API server write each request of the ServiceAccounts of Namespace, with its time, to audit.log
+	// among the logs.
 	Audit bool
 
 	// NoInstall leaves the cluster without any load balancer.
@@ -71,8 +75,8 @@ type Options struct {
 	ChartFiles []string
 	// Manifests, if set, are applied instead of the chart: files, or directories with or without kustomization.yaml.
 	Manifests []string
-	// Images says which program is packed into the image of a name. Registry host and tag do not matter. A path may also be a .tar
-	// archive of images. The defaults are heraldlb/controller and heraldlb/speaker, built to bin/.
+	// Images says which program is packed into the image of a name. Registry host and tag do not matter. A path may
+	// also be a .tar archive of images. The defaults are heraldlb/controller and heraldlb/speaker, built to bin/.
 	Images map[string]string
 
 	// Keep leaves the lab running when this process ends: Detach is called for it once it is up.
@@ -98,7 +102,7 @@ type Router struct {
 	Config string
 }
 
-// Link is a cable of its own between a node and a router.
+// Link is a point-to-point link between a node and a router.
 type Link struct{ Node, Router string }
 
 const (
@@ -110,7 +114,7 @@ const (
 	maxRouters = 50
 )
 
-// The ranges of Pods, Services, hosts that are behind routers, and the second network, which the LAN must not overlap.
+// The ranges of Pods, Services, hosts that are behind routers, and the second subnet, which the LAN must not overlap.
 const (
 	PodRange4     = "10.244.0.0/16"
 	PodRange6     = "fd00:244::/48"
@@ -150,7 +154,8 @@ func (o Options) WithDefaults() Options {
 	if !o.Subnet6.IsValid() {
 		o.Subnet6 = netip.MustParsePrefix("fd00:2::/64")
 	}
-	o.Subnet, o.Subnet6 = o.Subnet.Masked(), o.Subnet6.Masked()
+	o.Subnet = o.Subnet.Masked()
+	o.Subnet6 = o.Subnet6.Masked()
 	routers := make([]Router, len(o.Routers))
 	for i, r := range o.Routers {
 		set(&r.Name, fmt.Sprintf("router%d", i+1))
@@ -172,7 +177,8 @@ func (o Options) Ranges(v4, v6 string) []netip.Prefix {
 	return out
 }
 
-// Cluster is the part of the options that is fixed when a lab starts. Labs with an equal Cluster can replace each other: see Reset.
+// Cluster is the part of the options that is fixed when a lab starts. Labs with an equal Cluster can replace each
+// other: see Reset.
 type Cluster struct {
 	Nodes                                                          int
 	Kubernetes, ProxyMode, Families, MonitorGrace                  string
@@ -184,8 +190,18 @@ type Cluster struct {
 func (o Options) Cluster() Cluster {
 	o = o.WithDefaults()
 	return Cluster{
-		o.Nodes, o.Kubernetes, o.ProxyMode, o.Families, o.MonitorGrace, o.Subnet, o.Subnet6,
-		o.ControlPlaneNode, o.NoCNIInterface, o.SecondSubnet, o.Audit, o.Kubeadm,
+		Nodes:            o.Nodes,
+		Kubernetes:       o.Kubernetes,
+		ProxyMode:        o.ProxyMode,
+		Families:         o.Families,
+		MonitorGrace:     o.MonitorGrace,
+		Subnet:           o.Subnet,
+		Subnet6:          o.Subnet6,
+		ControlPlaneNode: o.ControlPlaneNode,
+		NoCNIInterface:   o.NoCNIInterface,
+		SecondSubnet:     o.SecondSubnet,
+		Audit:            o.Audit,
+		Kubeadm:          o.Kubeadm,
 	}
 }
 
@@ -200,12 +216,16 @@ func (o Options) validate() error {
 	check(namePattern.MatchString(o.Name), "name %q: want up to 32 lower-case letters, digits and dashes", o.Name)
 	check(o.Nodes >= 1 && o.Nodes <= maxNodes, "nodes %d: want 1 to %d", o.Nodes, maxNodes)
 	check(o.Clients >= 0 && o.Clients <= maxClients, "clients %d: want 0 to %d", o.Clients, maxClients)
-	check(o.ProxyMode == "nftables" || o.ProxyMode == "iptables", "proxy mode %q: want nftables or iptables", o.ProxyMode)
+	check(o.ProxyMode == "nftables" || o.ProxyMode == "iptables", "proxy mode %q: want nftables or iptables",
+		o.ProxyMode)
 	check(o.Families == "ipv4" || o.Families == "ipv6" || o.Families == "dual",
 		"families %q: want ipv4, ipv6 or dual", o.Families)
 	check(o.Subnet.Addr().Is4() && o.Subnet.Bits() <= 24, "subnet %s: want an IPv4 prefix of /24 or shorter", o.Subnet)
-	check(o.Subnet6.Addr().Is6() && o.Subnet6.Bits() <= 64, "subnet %s: want an IPv6 prefix of /64 or shorter", o.Subnet6)
-	check(!o.Kubeadm || !o.Audit && o.MonitorGrace == "", "kubeadm: its control plane has neither an audit log nor another grace period")
+	check(o.Subnet6.Addr().Is6() && o.Subnet6.Bits() <= 64, "subnet %s: want an IPv6 prefix of /64 or shorter",
+		o.Subnet6)
+	tunesControlPlane := o.Audit || o.MonitorGrace != ""
+	check(!o.Kubeadm || !tunesControlPlane,
+		"kubeadm: its control plane has neither an audit log nor another grace period")
 	errs = append(errs, o.overlaps()...)
 	for name, path := range o.Images {
 		check(name != "" && path != "", "image %q=%q: want NAME=PATH", name, path)
@@ -250,8 +270,11 @@ func (o Options) overlaps() []error {
 func ParseRouter(arg string) (Router, error) {
 	name, rest, _ := strings.Cut(arg, "=")
 	daemon, path, ok := strings.Cut(rest, ":")
-	if !ok || name == "" || path == "" || daemon != "bird" && daemon != "frr" {
-		return Router{}, fmt.Errorf("router %q: want NAME=bird:CONFIGFILE or NAME=frr:CONFIGFILE, for example tor1=bird:tor1.conf", arg)
+	knownDaemon := daemon == "bird" || daemon == "frr"
+	complete := ok && name != "" && path != ""
+	if !complete || !knownDaemon {
+		return Router{}, fmt.Errorf("router %q: want NAME=bird:CONFIGFILE or NAME=frr:CONFIGFILE, for example "+
+			"tor1=bird:tor1.conf", arg)
 	}
 	config, err := os.ReadFile(path)
 	if err != nil {

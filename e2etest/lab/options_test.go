@@ -38,14 +38,23 @@ func TestOptionsValidate(t *testing.T) {
 		{"an overlap in a family that is not used", Options{Subnet6: netip.MustParsePrefix("fd00:96::/64")}, ""},
 		{"two routers of one name", Options{Routers: []Router{{Name: "a", Daemon: "frr"}, {Name: "a", Daemon: "bird"}}},
 			"router a: another place has this name"},
-		{"a router named like a node", Options{Routers: []Router{{Name: "node1", Daemon: "frr"}}}, "router node1: another"},
-		{"behind routers", Options{Routers: frrs("a", "b"), Behind: map[string]string{"client1": "b", "b": "a"}, Links: []Link{{"node3", "b"}}}, ""},
-		{"a node behind a router", Options{Routers: frrs("a"), Behind: map[string]string{"node1": "a"}}, "node1 is neither a client nor a router"},
-		{"behind a client", Options{Routers: frrs("a"), Behind: map[string]string{"a": "client1"}}, "client1 is no router"},
-		{"a circle", Options{Routers: frrs("a", "b"), Behind: map[string]string{"a": "b", "b": "a"}}, "no way from there to the LAN"},
-		{"a link with a client", Options{Routers: frrs("a"), Links: []Link{{"client1", "a"}}}, "link client1=a: want a node and a router"},
-		{"two links", Options{Routers: frrs("a"), Links: []Link{{"node1", "a"}, {"node1", "a"}}}, "link node1=a: there is one already"},
-		{"a LAN where hosts behind routers are", Options{Subnet: netip.MustParsePrefix("10.99.1.0/24")}, "the range of the hosts behind routers"},
+		{"a router named like a node", Options{Routers: []Router{{Name: "node1", Daemon: "frr"}}},
+			"router node1: another"},
+		{"behind routers", Options{Routers: frrs("a", "b"), Behind: map[string]string{"client1": "b", "b": "a"},
+			Links: []Link{{Node: "node3", Router: "b"}}}, ""},
+		{"a node behind a router", Options{Routers: frrs("a"), Behind: map[string]string{"node1": "a"}},
+			"node1 is neither a client nor a router"},
+		{"behind a client", Options{Routers: frrs("a"), Behind: map[string]string{"a": "client1"}},
+			"client1 is no router"},
+		{"a circle", Options{Routers: frrs("a", "b"), Behind: map[string]string{"a": "b", "b": "a"}},
+			"no way from there to the LAN"},
+		{"a link with a client", Options{Routers: frrs("a"), Links: []Link{{Node: "client1", Router: "a"}}},
+			"link client1=a: want a node and a router"},
+		{"two links", Options{Routers: frrs("a"),
+			Links: []Link{{Node: "node1", Router: "a"}, {Node: "node1", Router: "a"}}},
+			"link node1=a: there is one already"},
+		{"a LAN where hosts behind routers are", Options{Subnet: netip.MustParsePrefix("10.99.1.0/24")},
+			"the range of the hosts behind routers"},
 		{"an unknown daemon", Options{Routers: []Router{{Daemon: "quagga"}}}, `router router1: daemon "quagga"`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -168,7 +177,8 @@ func TestParseRouter(t *testing.T) {
 	if diff := cmp.Diff(Router{Name: "tor1", Daemon: "bird", Config: "protocol device {}\n"}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	for _, arg := range []string{"", "tor1", "bird:" + file, "=bird:" + file, "tor1=quagga:" + file, "tor1=frr:", "tor1=frr:/nowhere"} {
+	for _, arg := range []string{"", "tor1", "bird:" + file, "=bird:" + file, "tor1=quagga:" + file, "tor1=frr:",
+		"tor1=frr:/nowhere"} {
 		if r, err := ParseRouter(arg); err == nil {
 			t.Errorf("%q was read as %+v", arg, r)
 		}

@@ -32,7 +32,8 @@ func routers(t *testing.T, l *lab.Lab, o lab.Options) {
 		t.Fatal(err)
 	}
 	eventually(t, func() (bool, string) {
-		cmd := exec.CommandContext(ctx, "../../bin/lab", "--name", l.Name(), "exec", "router1", // as in the help of the program
+		// As in the help of the program.
+		cmd := exec.CommandContext(ctx, "../../bin/lab", "--name", l.Name(), "exec", "router1",
 			"birdc", "-s", lab.RouterDir+"/router1/bird.ctl", "show", "protocols")
 		cmd.Env = append(cmd.Environ(), "HERALD_LAB_DIR="+filepath.Dir(filepath.Dir(l.Kubeconfig())))
 		bird, err := cmd.CombinedOutput()
@@ -47,11 +48,16 @@ func routers(t *testing.T, l *lab.Lab, o lab.Options) {
 	})
 }
 
-// cables: a client behind a router that is behind another, and a cable between a node and a router, which a reboot lays anew.
+// cables: a client behind a router that is behind another, and a cable between a node and a router, which a reboot lays
+// anew.
 func cables(t *testing.T, l *lab.Lab, o lab.Options) {
 	ctx := t.Context()
-	o.Routers = []lab.Router{{Name: "tor", Daemon: "bird", Config: "protocol device {}\n"}, {Name: "far", Daemon: "bird", Config: "protocol device {}\n"}}
-	o.Behind, o.Links = map[string]string{"far": "tor", "client1": "far"}, []lab.Link{{Node: "node1", Router: "tor"}}
+	o.Routers = []lab.Router{
+		{Name: "tor", Daemon: "bird", Config: "protocol device {}\n"},
+		{Name: "far", Daemon: "bird", Config: "protocol device {}\n"},
+	}
+	o.Behind = map[string]string{"far": "tor", "client1": "far"}
+	o.Links = []lab.Link{{Node: "node1", Router: "tor"}}
 	if err := l.Reset(ctx, o); err != nil {
 		t.Fatal(err)
 	}

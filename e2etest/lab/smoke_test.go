@@ -46,7 +46,8 @@ metadata: {name: web}
 spec: {type: NodePort, clusterIP: 10.96.10.10, selector: {app: web}, ports: [{port: 80, targetPort: 8080, nodePort: 30080}]}
 `
 
-// TestLab shows that a lab is a cluster, that all of it can be broken and repaired, and that nothing is left of it in the end.
+// TestLab shows that a lab is a cluster, that all of it can be broken and repaired, and that nothing is left of it in
+// the end.
 func TestLab(t *testing.T) {
 	t.Parallel()
 	o := lab.Options{Name: "test-lab", Nodes: 2, Families: "dual", SecondSubnet: true, NoInstall: true}
@@ -81,7 +82,9 @@ func runPods(t *testing.T, l *lab.Lab, _ lab.Options) {
 	run(t, l, "cp", "kubectl delete pod "+pods[0])
 	eventually(t, func() (bool, string) {
 		after := podNames(t, l)
-		return len(after) == 2 && !slices.Contains(after, pods[0]), fmt.Sprintf("Pods after the deletion of %s: %v, want 2 without it", pods[0], after)
+		return len(after) == 2 &&
+				!slices.Contains(after, pods[0]),
+			fmt.Sprintf("Pods after the deletion of %s: %v, want 2 without it", pods[0], after)
 	})
 	run(t, l, "cp", "kubectl wait --for=condition=Ready pods --all --timeout=60s")
 	if log, err := l.Logs("default", pods[0], ""); err != nil || !strings.Contains(string(log), "HTTP on") {
@@ -89,7 +92,8 @@ func runPods(t *testing.T, l *lab.Lab, _ lab.Options) {
 	}
 }
 
-// sideBySide starts a second lab with the same addresses. Neither knows of the other, and one can end while the other goes on.
+// sideBySide starts a second lab with the same addresses. Neither knows of the other, and one can end while the other
+// goes on.
 func sideBySide(t *testing.T, left *lab.Lab, _ lab.Options) {
 	right := up(t, lab.Options{Name: "test-right", Nodes: 1, NoInstall: true})
 	run(t, right, "cp", "kubectl label node node1 side=right")
@@ -154,10 +158,12 @@ func take(t *testing.T, l *lab.Lab, s step) {
 }
 
 func breakNetworks(t *testing.T, l *lab.Lab, _ lab.Options) {
-	run(t, l, "node2", "ping -c1 -w10 192.168.2.1 && ping -c1 -w10 fd00:2::1 && ip -o address show up dev mesh_host | grep 10.244.2.1/32")
+	run(t, l, "node2", "ping -c1 -w10 192.168.2.1 && ping -c1 -w10 fd00:2::1 && ip -o address show up dev "+
+		"mesh_host | grep "+"10.244.2.1/32")
 	for _, s := range []step{
 		{lab.Cut, "node2", "?+"}, {lab.Plug, "node2", "++"}, {lab.Block, "node2", "-+"}, {lab.Unblock, "node2", "++"},
-		{lab.Cut, "node2-pub0", "+?"}, {lab.Plug, "node2-pub0", "++"}, {lab.Block, "node2-pub0", "+-"}, {lab.Unblock, "node2-pub0", "++"},
+		{lab.Cut, "node2-pub0", "+?"}, {lab.Plug, "node2-pub0", "++"}, {lab.Block, "node2-pub0", "+-"},
+		{lab.Unblock, "node2-pub0", "++"},
 		{lab.Block, lab.Switch, "--"}, {lab.Unblock, lab.Switch, "++"},
 	} {
 		t.Run(string(s.action)+" "+s.target, func(t *testing.T) { take(t, l, s) })
@@ -186,7 +192,8 @@ func reset(t *testing.T, l *lab.Lab, o lab.Options) {
 	}
 	run(t, l, "client1", "ping -c1 -w10 192.168.2.12 && ! ip route | grep 198.51")
 	run(t, l, "node1", "! ip address | grep 192.168.2.77")
-	run(t, l, "cp", "! { nft list tables; kubectl get nodes --show-labels; kubectl get deployments,pods,services; } | grep 'left\\|used\\|Disabled\\|web'")
+	run(t, l, "cp", "! { nft list tables; kubectl get nodes --show-labels; kubectl get deployments,pods,services; "+
+		"} | grep "+"'left\\|used\\|Disabled\\|web'")
 }
 
 // spoil: Reset notices what it cannot undo.
@@ -212,7 +219,8 @@ func frozen(t *testing.T, l *lab.Lab) {
 	t.Helper()
 	eventually(t, func() (bool, string) { // a process stops when it runs next
 		out := run(t, l, "lan", "ps -eo stat,args | grep '[n]ode2'")
-		return strings.Count(out, "\n") >= 3 && !regexp.MustCompile(`(?m)^[^T]`).MatchString(strings.TrimSpace(out)), out
+		return strings.Count(out, "\n") >= 3 &&
+			!regexp.MustCompile(`(?m)^[^T]`).MatchString(strings.TrimSpace(out)), out
 	})
 }
 
@@ -317,7 +325,7 @@ func podNames(t *testing.T, l *lab.Lab) []string {
 	return names
 }
 
-// machines lists the processes on this machine that belong to a lab of that name.
+// hosts lists the processes on this host that belong to a lab of that name.
 func machines(t *testing.T, name string) string {
 	t.Helper()
 	out, err := exec.Command("ps", "-eo", "pid,args").Output()

@@ -31,7 +31,15 @@ const (
 
 // Programs are what a lab needs of Kubernetes: the files in Options.Kubernetes.
 func Programs() []string {
-	return []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl"}
+	return []string{
+		"etcd",
+		"kube-apiserver",
+		"kube-controller-manager",
+		"kube-scheduler",
+		"kube-proxy",
+		"kubelet",
+		"kubectl",
+	}
 }
 
 // RouterDir is where, inside the lab, each router has a directory: its configuration, and BIRD's control socket.
@@ -96,14 +104,15 @@ func makeCgroups(dir string) (string, error) {
 	return group, os.WriteFile(filepath.Join(dir, cgroupFile), []byte(group), 0o600)
 }
 
-// cgroups returns the directory that makeCgroups has made, or "". The lab itself removes it, unless its first process is killed.
+// cgroups returns the directory that makeCgroups has made, or "". The lab itself removes it, unless its first process
+// is killed.
 func cgroups(dir string) string {
 	group, _ := os.ReadFile(filepath.Join(dir, cgroupFile)) // a lab that has not started has none
 	return string(group)
 }
 
-// lockParent lets one start or end of a lab at a time change the directory of all labs, until the file is closed. The lock is on the
-// parent, because the directory itself comes and goes.
+// lockParent lets one start or end of a lab at a time change the directory of all labs, until the file is closed. The
+// lock is on the parent, because the directory itself comes and goes.
 func lockParent(stateDir string) (*os.File, error) {
 	_ = os.MkdirAll(filepath.Dir(stateDir), 0o755) // Open says what is wrong
 	parent, err := os.Open(filepath.Dir(stateDir))
@@ -131,12 +140,15 @@ func claim(o Options) (dir string, lock *os.File, err error) {
 	for _, e := range entries {
 		old := filepath.Join(o.StateDir, e.Name())
 		if e.IsDir() && !alive(old) {
-			_, _ = cgroup.Remove(cgroups(old)), os.RemoveAll(old) // it may be ending just now, and then does this itself
+			// These may fail: a lab that is ending just now does the same.
+			_ = cgroup.Remove(cgroups(old))
+			_ = os.RemoveAll(old)
 		}
 	}
 	dir = filepath.Join(o.StateDir, o.Name)
 	if _, statErr := os.Stat(dir); statErr == nil {
-		err = errors.Join(err, fmt.Errorf("lab %q is running already: end it with 'lab down -n %s', or start another with 'lab up -n NAME'",
+		err = errors.Join(err, fmt.Errorf(
+			"lab %q is running already: end it with 'lab down -n %s', or start another with 'lab up -n NAME'",
 			o.Name, o.Name))
 	}
 	if err != nil {

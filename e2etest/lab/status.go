@@ -38,17 +38,17 @@ const (
 	CableBlocked Cable = "blocked" // the carrier stays, but no frame passes
 )
 
-// Power is the state of a node as a machine.
+// Power is the state of a node as a host.
 type Power string
 
-// The states of a machine.
+// The states of a host.
 const (
 	PowerOn     Power = "on"
 	PowerFrozen Power = "frozen" // every process is stopped, the kernel still answers
 	PowerOff    Power = "off"    // nothing is left of it but its entry in the cluster
 )
 
-// HostStatus describes one machine on the LAN.
+// HostStatus describes one host on the LAN.
 type HostStatus struct {
 	Name string
 	// IPs are the addresses on the LAN, one per family, IPv4 first.

@@ -28,8 +28,8 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/cgroup"
 )
 
-// Up starts a lab and waits until the cluster, and what Options install into it, is ready. The lab ends with Down, or when
-// this process ends, unless Options.Keep or Detach say otherwise. An error names the component and its log, and
+// Up starts a lab and waits until the cluster, and what Options install into it, is ready. The lab ends with Down, or
+// when this process ends, unless Options.Keep or Detach say otherwise. An error names the component and its log, and
 // leaves nothing running; the logs stay until the next lab starts.
 func Up(ctx context.Context, o Options) (*Lab, error) {
 	if err := o.prepare(); err != nil {
@@ -56,7 +56,7 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	return l, nil
 }
 
-// Check says what keeps this machine from starting such a lab.
+// Check says what keeps this host from starting such a lab.
 func Check(o Options) error {
 	if err := o.prepare(); err != nil {
 		return err
@@ -120,7 +120,9 @@ func (l *Lab) launch(ctx context.Context, o Options, program string, lock *os.Fi
 	if err != nil {
 		return fmt.Errorf("supervisor: %w", err)
 	}
-	l.cmd, l.stdin, l.ended = cmd, stdin, make(chan struct{})
+	l.cmd = cmd
+	l.stdin = stdin
+	l.ended = make(chan struct{})
 	go func() {
 		_ = cmd.Wait()
 		close(l.ended)
@@ -166,7 +168,8 @@ func (l *Lab) follow(ctx context.Context, reports *os.File, progress io.Writer) 
 	}
 	log := filepath.Join(l.LogDir(), "supervisor.log")
 	text, _ := os.ReadFile(log)
-	return fmt.Errorf("start lab %s: the supervisor ended without a word: %s\nlog: %s", l.name, bytes.TrimSpace(text), log)
+	return fmt.Errorf("start lab %s: the supervisor ended without a report: %s\nlog: %s", l.name,
+		bytes.TrimSpace(text), log)
 }
 
 // complete finds the source tree and makes every path absolute: the supervisor runs elsewhere.
@@ -284,9 +287,11 @@ func checkTools(o Options) error {
 		"arping": "iputils-arping", "ndisc6": "ndisc6", "tcpdump": "tcpdump", "ping": "iputils-ping",
 	}
 	if o.ProxyMode == "iptables" {
-		want["iptables"], want["ip6tables"] = "iptables", "iptables"
+		want["iptables"] = "iptables"
+		want["ip6tables"] = "iptables"
 	}
-	missing, packages := []string{}, map[string]bool{}
+	missing := []string{}
+	packages := map[string]bool{}
 	for _, tool := range slices.Sorted(maps.Keys(want)) {
 		if _, err := exec.LookPath(tool); err != nil {
 			missing = append(missing, tool)

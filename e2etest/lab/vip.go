@@ -20,8 +20,8 @@ type VIPNode struct {
 	Worst  string
 }
 
-// VIP returns the node that serves the address of a control plane that kubeadm has made, and the other nodes. It returns an error
-// unless the API servers of all nodes have been ready for some seconds.
+// VIP returns the node that serves the VIP of a control plane that kubeadm has made, and the other nodes. It returns an
+// error unless the API servers of all nodes have been ready for some seconds.
 func (l *Lab) VIP(ctx context.Context) (owner VIPNode, others []VIPNode, err error) {
 	out, err := l.Exec(ctx, "node1", "heraldctl", "vip", "status", "-o", "json")
 	var status struct{ Nodes []VIPNode }
@@ -37,7 +37,7 @@ func (l *Lab) VIP(ctx context.Context) (owner VIPNode, others []VIPNode, err err
 		}
 	}
 	if err == nil && (owner.Name == "" || 1+len(others) != len(st.Nodes)) {
-		err = fmt.Errorf("the control plane is not whole: %+v", status.Nodes)
+		err = fmt.Errorf("the control plane is not fully ready: %+v", status.Nodes)
 	}
 	return owner, others, err
 }

@@ -19,15 +19,16 @@ import (
 )
 
 const (
-	// askTick and askPeriod: each address that is asked for at all is asked for once in a period, a few of them every tick.
-	askTick   = 10 * time.Millisecond
-	askPeriod = 250 * time.Millisecond
-	// lookPeriod is the same for addresses that are answered: only to notice when another machine does.
-	lookPeriod = 2 * time.Second
+	// probeTick is the time between two small batches of ARP requests.
+	probeTick = 10 * time.Millisecond
+	// pendingPeriod is the time between two requests for an IP whose reply is awaited.
+	pendingPeriod = 250 * time.Millisecond
+	// refreshPeriod is the same for an IP that has an owner. These requests only detect a move.
+	refreshPeriod = 2 * time.Second
 )
 
-// Answers asks for many addresses with raw ARP requests from one host, and keeps who answers for each of them. An announcement
-// alone is no answer: it makes Answers ask at once, so that the time of the answer is exact although it does not ask often.
+// Answers sends raw ARP requests for many IPs from one host, and records which MAC replies for each. A gratuitous ARP
+// is no reply: it triggers a request at once, so that the time of the reply is exact although requests are rare.
 type Answers struct {
 	sock *wire.Socket
 	from netip.Addr
@@ -36,17 +37,19 @@ type Answers struct {
 	targets []netip.Addr
 	state   map[netip.Addr]*answered
 	moves   int
-	quiet   bool
+	paused  bool
 }
 
+// answered is what is known of the owner of one IP.
 type answered struct {
-	by      wire.MAC
-	at      time.Time // of the latest answer
-	pending bool
-	not     wire.MAC // whose answers do not count while pending
+	by      wire.MAC  // sender of the latest reply
+	at      time.Time // of the latest reply
+	pending bool      // a reply is awaited
+	ignored wire.MAC  // its replies do not count while pending
 }
 
-// NewAnswers opens the socket in the network namespace of the calling thread; from is the address to ask from. Run must be called.
+// NewAnswers opens the socket in the network namespace of the calling thread; from is the sender IP of the requests.
+// Run must be called.
 func NewAnswers(ifname string, from netip.Addr, targets []netip.Addr) (*Answers, error) {
 	sock, err := wire.Open(ifname, false)
 	if err != nil {
@@ -59,51 +62,54 @@ func NewAnswers(ifname string, from netip.Addr, targets []netip.Addr) (*Answers,
 	return a, nil
 }
 
-// Run asks and listens until ctx ends.
+// Run probes and listens until ctx ends.
 func (a *Answers) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return a.askAll(ctx) })
+	g.Go(func() error { return a.probeAll(ctx) })
 	g.Go(func() error {
-		return a.sock.Listen(ctx, func(said wire.Answer, at time.Time) {
-			if a.hear(said, at) {
-				a.ask(said.Addr)
+		return a.sock.Listen(ctx, func(claim wire.Answer, at time.Time) {
+			if a.record(claim, at) {
+				a.solicit(claim.Addr)
 			}
 		})
 	})
 	return g.Wait()
 }
 
-// hear notes an answer, and says whether to ask for the address now.
-func (a *Answers) hear(said wire.Answer, at time.Time) (ask bool) {
+// record notes a reply, and reports whether to send a request for the IP at once.
+func (a *Answers) record(claim wire.Answer, at time.Time) (probeNow bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := a.state[said.Addr]
+	s := a.state[claim.Addr]
 	if s == nil {
 		return false
 	}
-	if said.Announcement {
-		return said.MAC != s.by || s.pending && said.MAC != s.not
+	if claim.Announcement {
+		return claim.MAC != s.by || (s.pending && claim.MAC != s.ignored)
 	}
-	if s.pending && said.MAC == s.not {
+	if s.pending && claim.MAC == s.ignored {
 		return false
 	}
-	if s.by != said.MAC && s.by != (wire.MAC{}) {
+	if s.by != claim.MAC && s.by != (wire.MAC{}) {
 		a.moves++
 	}
-	s.by, s.at, s.pending = said.MAC, at, false
+	s.by = claim.MAC
+	s.at = at
+	s.pending = false
 	return false
 }
 
-func (a *Answers) ask(target netip.Addr) {
-	// A frame that cannot be sent is a question not asked; it is asked again.
+func (a *Answers) solicit(target netip.Addr) {
+	// A frame that cannot be sent is sent again in the next period.
 	_ = a.sock.Solicit(a.from, target)
 }
 
-// askAll goes through the addresses again and again, the pending ones more often.
-func (a *Answers) askAll(ctx context.Context) error {
-	t := time.NewTicker(askTick)
+// probeAll goes through the addresses again and again, the pending ones more often.
+func (a *Answers) probeAll(ctx context.Context) error {
+	t := time.NewTicker(probeTick)
 	defer t.Stop()
-	next, slow := 0, 0
+	next := 0
+	slow := 0
 	for {
 		select {
 		case <-ctx.Done():
@@ -111,26 +117,26 @@ func (a *Answers) askAll(ctx context.Context) error {
 		case <-t.C:
 		}
 		var now []netip.Addr
-		now, next = a.some(next, perTick(len(a.targets), askPeriod), true)
-		var look []netip.Addr
-		look, slow = a.some(slow, perTick(len(a.targets), lookPeriod), false)
-		for _, target := range append(now, look...) {
-			a.ask(target)
+		now, next = a.nextTargets(next, perTick(len(a.targets), pendingPeriod), true)
+		var refresh []netip.Addr
+		refresh, slow = a.nextTargets(slow, perTick(len(a.targets), refreshPeriod), false)
+		for _, target := range append(now, refresh...) {
+			a.solicit(target)
 		}
 	}
 }
 
 // perTick is how many of n to ask for every tick, so that all have their turn in a period.
 func perTick(n int, period time.Duration) int {
-	ticks := int(period / askTick)
+	ticks := int(period / probeTick)
 	return (n + ticks - 1) / ticks
 }
 
-// some returns those of the next n addresses that are pending, or that are not.
-func (a *Answers) some(next, n int, pending bool) ([]netip.Addr, int) {
+// nextTargets returns those of the next n addresses that are pending, or that are not.
+func (a *Answers) nextTargets(next, n int, pending bool) ([]netip.Addr, int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.quiet {
+	if a.paused {
 		return nil, next
 	}
 	var out []netip.Addr
@@ -143,15 +149,15 @@ func (a *Answers) some(next, n int, pending bool) ([]netip.Addr, int) {
 	return out, next % len(a.targets)
 }
 
-// Quiet stops the asking, or starts it again.
-func (a *Answers) Quiet(quiet bool) {
+// Pause stops the periodic requests, or resumes them.
+func (a *Answers) Pause(paused bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.quiet = quiet
+	a.paused = paused
 }
 
-// Who returns which machine answered for the address when it was asked last.
-func (a *Answers) Who(addr netip.Addr) wire.MAC {
+// Owner returns which host answered for the address when it was asked last.
+func (a *Answers) Owner(addr netip.Addr) wire.MAC {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if s := a.state[addr]; s != nil {
@@ -160,12 +166,13 @@ func (a *Answers) Who(addr netip.Addr) wire.MAC {
 	return wire.MAC{}
 }
 
-// Except begins to wait for answers to all addresses from any machine but this one.
+// Except begins to wait for answers to all addresses from any host but this one.
 func (a *Answers) Except(not wire.MAC) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, s := range a.state {
-		s.pending, s.not = true, not
+		s.pending = true
+		s.ignored = not
 	}
 }
 
@@ -185,7 +192,7 @@ func (a *Answers) Wait(ctx context.Context, limit time.Duration) (last time.Time
 	return last, err
 }
 
-// By returns how many addresses each machine answered for when it was asked last.
+// By returns how many addresses each host answered for when it was asked last.
 func (a *Answers) By() map[wire.MAC]int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -196,16 +203,22 @@ func (a *Answers) By() map[wire.MAC]int {
 	return out
 }
 
-// Moves returns how often another machine answered for an address than before.
+// Moves returns how often another host answered for an address than before.
 func (a *Answers) Moves() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.moves
 }
 
-// Flood asks for the targets in turn at that rate until ctx ends, and returns how many requests it sent. It must be called on a
-// thread of the network namespace to ask from.
-func Flood(ctx context.Context, ifname string, from netip.Addr, targets []netip.Addr, perSecond int) (sent int, err error) {
+// Flood asks for the targets in turn at that rate until ctx ends, and returns how many requests it sent. It must be
+// called on a thread of the network namespace to ask from.
+func Flood(
+	ctx context.Context,
+	ifname string,
+	from netip.Addr,
+	targets []netip.Addr,
+	perSecond int,
+) (sent int, err error) {
 	sock, err := wire.Open(ifname, false)
 	if err != nil {
 		return 0, err

@@ -17,12 +17,14 @@ import (
 // What is heard decides whether an address still waits, whether to ask again, and what counts as a move.
 func TestAnswersHear(t *testing.T) {
 	t.Parallel()
-	x, old, other := netip.MustParseAddr("10.0.0.1"), wire.MAC{1}, wire.MAC{2}
+	x := netip.MustParseAddr("10.0.0.1")
+	old := wire.MAC{1}
+	other := wire.MAC{2}
 	a := &Answers{targets: []netip.Addr{x}, state: map[netip.Addr]*answered{x: {pending: true}}}
 	now := time.Unix(1000, 0)
 	hear := func(mac wire.MAC, announcement bool) (ask, pending bool) {
 		now = now.Add(time.Second)
-		ask = a.hear(wire.Answer{Addr: x, MAC: mac, Announcement: announcement}, now)
+		ask = a.record(wire.Answer{Addr: x, MAC: mac, Announcement: announcement}, now)
 		return ask, a.state[x].pending
 	}
 	for _, step := range []struct {
@@ -47,10 +49,11 @@ func TestAnswersHear(t *testing.T) {
 		}
 		ask, pending := hear(step.mac, step.announcement)
 		if ask != step.ask || pending != step.pending || a.Moves() != step.moves {
-			t.Errorf("%s: ask %v, pending %v, %d moves; want %v, %v, %d", step.name, ask, pending, a.Moves(), step.ask, step.pending, step.moves)
+			t.Errorf("%s: ask %v, pending %v, %d moves; want %v, %v, %d", step.name, ask, pending, a.Moves(),
+				step.ask, step.pending, step.moves)
 		}
 	}
-	if a.hear(wire.Answer{Addr: x.Next(), MAC: old, Announcement: true}, now) {
+	if a.record(wire.Answer{Addr: x.Next(), MAC: old, Announcement: true}, now) {
 		t.Error("asks for an address that is not its own")
 	}
 	if diff := cmp.Diff(map[wire.MAC]int{old: 1}, a.By()); diff != "" {
@@ -65,11 +68,11 @@ func TestAnswersSome(t *testing.T) {
 	for i, target := range targets {
 		a.state[target] = &answered{pending: i%2 == 0}
 	}
-	got, next := a.some(3, 3, true)
+	got, next := a.nextTargets(3, 3, true)
 	if diff := cmp.Diff([]string{"10.0.0.254"}, texts(got)); diff != "" || next != 2 {
 		t.Errorf("next %d, want 2; pending (-want +got):\n%s", next, diff)
 	}
-	got, _ = a.some(0, 4, false)
+	got, _ = a.nextTargets(0, 4, false)
 	if diff := cmp.Diff([]string{"10.0.0.255", "10.0.1.1"}, texts(got)); diff != "" {
 		t.Errorf("answered (-want +got):\n%s", diff)
 	}
@@ -85,7 +88,7 @@ func texts(addrs []netip.Addr) (out []string) {
 func TestPerTick(t *testing.T) {
 	t.Parallel()
 	for n, want := range map[int]int{1: 1, 25: 1, 26: 2, 1000: 40} {
-		if got := perTick(n, askPeriod); got != want {
+		if got := perTick(n, pendingPeriod); got != want {
 			t.Errorf("of %d every tick %d, want %d", n, got, want)
 		}
 	}

@@ -22,8 +22,9 @@ var (
 )
 
 // Writes reads the API server's metrics, and returns how many requests have changed objects so far, by "VERB
-// group/resource/subresource". It leaves out what the cluster itself keeps writing (heartbeats, the state of nodes and Pods,
-// tokens, endpoints), so what is left in a settled cluster comes from the load balancer, whichever user it runs as.
+// group/resource/subresource". It leaves out what the cluster itself keeps writing (heartbeats, the state of nodes and
+// Pods, tokens, endpoints), so what is left in a converged cluster comes from the load balancer, whichever user it runs
+// as.
 func Writes(ctx context.Context, kube kubernetes.Interface) (map[string]float64, error) {
 	text, err := kube.CoreV1().RESTClient().Get().AbsPath("/metrics").DoRaw(ctx)
 	if err != nil {
@@ -54,7 +55,7 @@ func parseWrites(metrics string) (map[string]float64, error) {
 		if sub := labels["subresource"]; sub != "" {
 			what += "/" + sub
 		}
-		if ofTheCluster(what) {
+		if writtenByKubernetes(what) {
 			continue
 		}
 		n, err := strconv.ParseFloat(m[2], 64)
@@ -66,7 +67,7 @@ func parseWrites(metrics string) (map[string]float64, error) {
 	return out, nil
 }
 
-func ofTheCluster(what string) bool {
+func writtenByKubernetes(what string) bool {
 	for _, prefix := range []string{
 		"coordination.k8s.io/", "flowcontrol.apiserver.k8s.io/", "apiregistration.k8s.io/", "apiextensions.k8s.io/",
 		"authentication.k8s.io/", "authorization.k8s.io/", "discovery.k8s.io/", "networking.k8s.io/",
@@ -79,8 +80,8 @@ func ofTheCluster(what string) bool {
 	return false
 }
 
-// NewWrites returns what was added between two counts, in words, and how many that are.
-func NewWrites(before, after map[string]float64) (total float64, what []string) {
+// WritesBetween returns how many writes lie between two results of Writes, and a description of each kind.
+func WritesBetween(before, after map[string]float64) (total float64, what []string) {
 	for _, k := range slices.Sorted(maps.Keys(after)) {
 		if d := after[k] - before[k]; d > 0 {
 			total += d

@@ -31,8 +31,9 @@ func TestWrites(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("writes (-want +got):\n%s", diff)
 	}
-	n, what := NewWrites(map[string]float64{"PUT services/status": 6}, got)
-	if diff := cmp.Diff([]string{"2 x POST metallb.io/servicel2statuses", "2 x PUT services/status"}, what); n != 4 || diff != "" {
+	n, what := WritesBetween(map[string]float64{"PUT services/status": 6}, got)
+	if diff := cmp.Diff([]string{"2 x POST metallb.io/servicel2statuses", "2 x PUT services/status"}, what); n != 4 ||
+		diff != "" {
 		t.Errorf("%g new writes, want 4 (-want +got):\n%s", n, diff)
 	}
 }

@@ -5,6 +5,7 @@
 package probe
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -14,13 +15,17 @@ import (
 
 func TestRequests(t *testing.T) {
 	t.Parallel()
-	const log = `{"auditID":"1","requestURI":"/api/v1/services","verb":"list","user":{"username":"early"},"requestReceivedTimestamp":"2026-01-01T00:00:00.900000Z"}
-{"auditID":"2","stage":"ResponseStarted","requestURI":"/api/v1/services?watch=true","verb":"watch","user":{"username":"s"},"requestReceivedTimestamp":"2026-01-01T00:00:01.500000Z"}
-{"auditID":"2","stage":"ResponseComplete","requestURI":"/api/v1/services?watch=true","verb":"watch","user":{"username":"s"},"requestReceivedTimestamp":"2026-01-01T00:00:01.500000Z"}
-{"auditID":"3","requestURI":"/apis/coordination.k8s.io/v1/namespaces/x/leases/herald-controller","verb":"update","user":{"username":"c"},"requestReceivedTimestamp":"2026-01-01T00:00:01.600000Z"}
-{"auditID":"4","requestURI":"/api/v1/namespaces/default/events","verb":"create","user":{"username":"s"},"requestReceivedTimestamp":"2026-01-01T00:00:02.000000Z"}
-{"auditID":"5","requestURI":"/api/v1/namespaces/default/events","verb":"create","user":{"username":"late"},"requestReceivedTimestamp":"2026-01-01T00:00:02.000001Z"}
-`
+	line := func(id, stage, verb, uri, user, second string) string {
+		return fmt.Sprintf(`{"auditID":%q,"stage":%q,"requestURI":%q,"verb":%q,"user":{"username":%q},`+
+			`"requestReceivedTimestamp":"2026-01-01T00:00:%sZ"}`+"\n", id, stage, uri, verb, user, second)
+	}
+	const lease = "/apis/coordination.k8s.io/v1/namespaces/x/leases/herald-controller"
+	log := line("1", "", "list", "/api/v1/services", "early", "00.900000") +
+		line("2", "ResponseStarted", "watch", "/api/v1/services?watch=true", "s", "01.500000") +
+		line("2", "ResponseComplete", "watch", "/api/v1/services?watch=true", "s", "01.500000") +
+		line("3", "", "update", lease, "c", "01.600000") +
+		line("4", "", "create", "/api/v1/namespaces/default/events", "s", "02.000000") +
+		line("5", "", "create", "/api/v1/namespaces/default/events", "late", "02.000001")
 	begin := time.Date(2026, 1, 1, 0, 0, 1, 0, time.UTC)
 	got, err := Requests(strings.NewReader(log), begin, begin.Add(time.Second))
 	if err != nil {

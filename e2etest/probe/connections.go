@@ -19,21 +19,22 @@ import (
 	"time"
 )
 
-// askPatience is how long an answer on an established connection may take: longer than a client's first retransmissions.
-const askPatience = 10 * time.Second
+// responseTimeout is how long an answer on an established connection may take: longer than a client's first
+// retransmissions.
+const responseTimeout = 10 * time.Second
 
 // Connections are established connections to one address: idle, or busy with a request every so often.
 type Connections struct {
-	conns  []*heldConn
+	conns  []*connection
 	cancel context.CancelFunc
 	busy   sync.WaitGroup
 }
 
-// Health says how many of them still work. Lost are those that somebody has reset or closed, silent those on which no answer came.
+// Health counts connections by their state. Lost ones were reset or closed. On those that TimedOut, no response came.
 type Health struct{ Alive, Lost, TimedOut int }
 
-// heldConn is one of them.
-type heldConn struct {
+// connection is one of the Connections.
+type connection struct {
 	conn   net.Conn
 	reader *bufio.Reader
 
@@ -41,26 +42,32 @@ type heldConn struct {
 	err error      // why it is over
 }
 
-// Connect opens n connections and asks once on each. With every they are asked again and again, else they stay idle. do runs a function
-// on a thread of the network namespace to be in.
-func Connect(ctx context.Context, target netip.AddrPort, n int, every time.Duration, do func(func() error) error) (*Connections, error) {
+// Connect opens n connections and sends one request on each. If every is positive, it repeats the requests at that
+// interval; otherwise the connections stay idle. do runs a function in the network namespace to connect from.
+func Connect(
+	ctx context.Context,
+	target netip.AddrPort,
+	n int,
+	every time.Duration,
+	do func(func() error) error,
+) (*Connections, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	h := &Connections{cancel: cancel}
 	err := do(func() error {
 		for range n {
 			// No keep-alive: an idle connection is one on which nothing is sent.
-			d := net.Dialer{Timeout: askPatience, KeepAlive: -1}
+			d := net.Dialer{Timeout: responseTimeout, KeepAlive: -1}
 			conn, err := d.DialContext(ctx, "tcp", target.String())
 			if err != nil {
-				return fmt.Errorf("hold connections: %w", err)
+				return fmt.Errorf("open connections: %w", err)
 			}
-			h.conns = append(h.conns, &heldConn{conn: conn, reader: bufio.NewReader(conn)})
+			h.conns = append(h.conns, &connection{conn: conn, reader: bufio.NewReader(conn)})
 		}
 		return nil
 	})
 	if err == nil {
 		if got := h.Check(); got.Alive != n {
-			err = fmt.Errorf("hold connections: of %d only %d work from the beginning", n, got.Alive)
+			err = fmt.Errorf("open connections: of %d only %d work from the beginning", n, got.Alive)
 		}
 	}
 	if err != nil {
@@ -75,14 +82,14 @@ func Connect(ctx context.Context, target netip.AddrPort, n int, every time.Durat
 	return h, nil
 }
 
-func (c *heldConn) keepBusy(ctx context.Context, every time.Duration) {
-	beat := time.NewTicker(every)
-	defer beat.Stop()
-	for c.ask() == nil {
+func (c *connection) keepBusy(ctx context.Context, every time.Duration) {
+	ticker := time.NewTicker(every)
+	defer ticker.Stop()
+	for c.check() == nil {
 		select {
 		case <-ctx.Done():
 			return
-		case <-beat.C:
+		case <-ticker.C:
 		}
 	}
 }
@@ -90,11 +97,11 @@ func (c *heldConn) keepBusy(ctx context.Context, every time.Duration) {
 // Check makes a request on each of the connections that have not failed yet, and says how all of them are.
 func (h *Connections) Check() Health {
 	errs := make([]error, len(h.conns))
-	var asking sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, c := range h.conns {
-		asking.Go(func() { errs[i] = c.ask() })
+		requests.Go(func() { errs[i] = c.check() })
 	}
-	asking.Wait()
+	requests.Wait()
 	var out Health
 	for _, err := range errs {
 		switch {
@@ -109,8 +116,8 @@ func (h *Connections) Check() Health {
 	return out
 }
 
-// ask makes one request and reads the answer. What has failed once stays so: a client would have given it up.
-func (c *heldConn) ask() error {
+// check makes one request and reads the answer. What has failed once stays so: a client would have given it up.
+func (c *connection) check() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err == nil {
@@ -120,8 +127,8 @@ func (c *heldConn) ask() error {
 }
 
 // request sends a head and so many zeros, and reads the answer.
-func (c *heldConn) request(head string, size int) error {
-	if err := c.conn.SetDeadline(time.Now().Add(askPatience)); err != nil {
+func (c *connection) request(head string, size int) error {
+	if err := c.conn.SetDeadline(time.Now().Add(responseTimeout)); err != nil {
 		return err
 	}
 	_, err := io.WriteString(c.conn, head)
@@ -139,13 +146,13 @@ func (c *heldConn) request(head string, size int) error {
 	return errors.Join(err, answer.Body.Close())
 }
 
-// Sleep only reads from idle connections, and returns when all of them have been reset.
-func (h *Connections) Sleep() error {
-	limit := time.Now().Add(askPatience)
+// WaitReset only reads from idle connections, and returns when all of them have been reset.
+func (h *Connections) WaitReset() error {
+	limit := time.Now().Add(responseTimeout)
 	for _, c := range h.conns {
 		_ = c.conn.SetDeadline(limit) // the read says if it is closed
 		if _, err := c.reader.ReadByte(); !errors.Is(err, syscall.ECONNRESET) {
-			return fmt.Errorf("the client %s was not woken: %w", c.conn.LocalAddr(), err)
+			return fmt.Errorf("the client %s was not reset: %w", c.conn.LocalAddr(), err)
 		}
 	}
 	return nil
@@ -153,12 +160,13 @@ func (h *Connections) Sleep() error {
 
 // Upload sends zeros on the first connection, and returns how many bytes a second arrive.
 func (h *Connections) Upload(size int) (float64, error) {
-	c, began := h.conns[0], time.Now()
+	c := h.conns[0]
+	began := time.Now()
 	err := c.request(fmt.Sprintf("POST / HTTP/1.1\r\nHost: held\r\nContent-Length: %d\r\n\r\n", size), size)
 	return float64(size) / time.Since(began).Seconds(), err
 }
 
-// Close ends them.
+// Close closes all connections.
 func (h *Connections) Close() {
 	h.cancel()
 	for _, c := range h.conns {

@@ -38,12 +38,14 @@ func TestHeld(t *testing.T) {
 			t.Fatalf("busy connections have been asked only %d times", asked.Load())
 		}
 	}
-	if got, want := idle.Check(), (Health{Alive: 3}); got != want {
+	want := Health{Alive: 3}
+	if got := idle.Check(); got != want {
 		t.Errorf("idle: %+v, want %+v", got, want)
 	}
 	server.CloseClientConnections()
 	for name, h := range map[string]*Connections{"idle": idle, "busy": busy} {
-		if got, want := h.Check(), (Health{Lost: len(h.conns)}); got != want {
+		want := Health{Lost: len(h.conns)}
+		if got := h.Check(); got != want {
 			t.Errorf("%s, after the server has closed them: %+v, want %+v", name, got, want)
 		}
 	}

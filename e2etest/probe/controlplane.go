@@ -35,10 +35,12 @@ const (
 // API is a client of the API servers at one address.
 type API struct{ config *rest.Config }
 
-// NewAPI returns one with the credentials of a config. do runs a function on a thread of the network namespace to connect from.
+// NewAPI returns one with the credentials of a config. do runs a function on a thread of the network namespace to
+// connect from.
 func NewAPI(config *rest.Config, server netip.Addr, do func(func() error) error) API {
 	c := rest.CopyConfig(config)
-	c.Host, c.ServerName = "https://"+netip.AddrPortFrom(server, 6443).String(), "kubernetes"
+	c.Host = "https://" + netip.AddrPortFrom(server, 6443).String()
+	c.ServerName = "kubernetes"
 	c.Dial = func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
 		err = do(func() (err error) {
 			conn, err = (&net.Dialer{KeepAlive: 30 * time.Second}).DialContext(ctx, network, addr) // as client-go dials
@@ -46,7 +48,7 @@ func NewAPI(config *rest.Config, server netip.Addr, do func(func() error) error)
 		})
 		return conn, err
 	}
-	return API{c}
+	return API{config: c}
 }
 
 // Answered makes requests, each on a new connection, and returns when the first one is answered.
@@ -55,9 +57,12 @@ func (a API) Answered(ctx context.Context) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	client := http.Client{Timeout: requestTimeout, Transport: &http.Transport{DialContext: a.config.Dial, TLSClientConfig: secure, DisableKeepAlives: true}}
-	var asking sync.WaitGroup
-	defer asking.Wait()
+	client := http.Client{
+		Timeout:   requestTimeout,
+		Transport: &http.Transport{DialContext: a.config.Dial, TLSClientConfig: secure, DisableKeepAlives: true},
+	}
+	var requests sync.WaitGroup
+	defer requests.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, a.config.Host+"/version", nil)
@@ -66,7 +71,7 @@ func (a API) Answered(ctx context.Context) (time.Time, error) {
 	}
 	answered := make(chan time.Time)
 	for {
-		asking.Go(func() {
+		requests.Go(func() {
 			if answer, err := client.Do(request); err == nil && answer.Body.Close() == nil {
 				select {
 				case answered <- time.Now():
@@ -87,40 +92,50 @@ func (a API) Answered(ctx context.Context) (time.Time, error) {
 // Flood lets some clients list a large kind, again and again, until ctx ends. It fails if none gets an answer.
 func (a API) Flood(ctx context.Context, clients int) error {
 	client := kubernetes.NewForConfigOrDie(a.config).Discovery().RESTClient()
-	var asking sync.WaitGroup
+	var requests sync.WaitGroup
 	var answered atomic.Bool
+	const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 	for range clients {
-		asking.Go(func() {
+		requests.Go(func() {
 			for ctx.Err() == nil {
-				if _, err := client.Get().AbsPath("/apis/apiextensions.k8s.io/v1/customresourcedefinitions").DoRaw(ctx); err == nil {
+				if _, err := client.Get().AbsPath(path).DoRaw(ctx); err == nil {
 					answered.Store(true)
 				}
 			}
 		})
 	}
-	if asking.Wait(); !answered.Load() {
+	requests.Wait()
+	if !answered.Load() {
 		return fmt.Errorf("%s has answered no request", a.config.Host)
 	}
 	return nil
 }
 
-// Watch lets an informer of client-go follow a ConfigMap, which another client changes again and again, until ctx ends. It returns
-// when events arrive. The result waits for the event of a change that was begun after a moment, and returns when that arrived.
-func (a API) Watch(ctx context.Context, writer API) (resumed func(context.Context, time.Time) (time.Time, error), err error) {
+// Watch lets an informer of client-go follow a ConfigMap, which another client changes again and again, until ctx ends.
+// It returns when events arrive. The result waits for the event of a change that was begun after a moment, and returns
+// when that arrived.
+func (a API) Watch(
+	ctx context.Context,
+	writer API,
+) (resumed func(context.Context, time.Time) (time.Time, error), err error) {
 	const name, layout = "watched", time.RFC3339Nano
 	changes := kubernetes.NewForConfigOrDie(writer.config).CoreV1().ConfigMaps("default")
 	go func() {
 		for wait.Sleep(ctx, writeEvery) == nil {
 			soon, cancel := context.WithTimeout(ctx, 4*writeEvery) // etcd loses a write while it has no leader
-			change := corev1apply.ConfigMap(name, "default").WithData(map[string]string{"at": time.Now().Format(layout)})
+			change := corev1apply.ConfigMap(name, "default").
+				WithData(map[string]string{"at": time.Now().Format(layout)})
 			_, _ = changes.Apply(soon, change, metav1.ApplyOptions{FieldManager: "probe"})
 			cancel()
 		}
 	}()
 	var events sync.Map // when each change arrived, by when it was begun
-	informer := cache.NewSharedInformer(cache.NewFilteredListWatchFromClient(kubernetes.NewForConfigOrDie(a.config).CoreV1().RESTClient(), "configmaps", "default",
-		func(o *metav1.ListOptions) { o.FieldSelector = "metadata.name=" + name }), &corev1.ConfigMap{}, 0)
-	_, _ = informer.AddEventHandler(cache.ResourceEventHandlerFuncs{UpdateFunc: func(_, obj any) { // it fails only after the informer has stopped
+	client := kubernetes.NewForConfigOrDie(a.config).CoreV1().RESTClient()
+	byName := func(o *metav1.ListOptions) { o.FieldSelector = "metadata.name=" + name }
+	source := cache.NewFilteredListWatchFromClient(client, "configmaps", "default", byName)
+	informer := cache.NewSharedInformer(source, &corev1.ConfigMap{}, 0)
+	// AddEventHandler fails only after the informer has stopped.
+	_, _ = informer.AddEventHandler(cache.ResourceEventHandlerFuncs{UpdateFunc: func(_, obj any) {
 		begun, _ := time.Parse(layout, obj.(*corev1.ConfigMap).Data["at"])
 		events.LoadOrStore(begun, time.Now())
 	}})
@@ -129,7 +144,9 @@ func (a API) Watch(ctx context.Context, writer API) (resumed func(context.Contex
 		for first.IsZero() && err == nil {
 			err = wait.Sleep(ctx, writeEvery)
 			for begun, arrived := range events.Range {
-				if at := arrived.(time.Time); begun.(time.Time).After(after) && (first.IsZero() || at.Before(first)) {
+				at := arrived.(time.Time)
+				earliest := first.IsZero() || at.Before(first)
+				if earliest && begun.(time.Time).After(after) {
 					first = at
 				}
 			}

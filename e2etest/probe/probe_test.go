@@ -118,7 +118,7 @@ func TestTCPCut(t *testing.T) {
 	s := Start(t.Context(), NewTCP(l.Addr().(*net.TCPAddr).AddrPort(), time.Millisecond, here))
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	for s.Cut() < 3 {
+	for s.ResetAfterHandshake() < 3 {
 		if err := s.WaitAnswers(ctx, 1); err != nil {
 			t.Fatal(err)
 		}
@@ -141,7 +141,8 @@ func TestTCPSourcePorts(t *testing.T) { // not parallel: other probers would wan
 	if err := l.(*net.TCPListener).SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
-	seen, byKernel := map[int]bool{}, 0
+	seen := map[int]bool{}
+	byKernel := 0
 	for range 2 {
 		s := Start(t.Context(), NewTCP(l.Addr().(*net.TCPAddr).AddrPort(), time.Millisecond, here))
 		for range 200 {
@@ -154,7 +155,8 @@ func TestTCPSourcePorts(t *testing.T) { // not parallel: other probers would wan
 			if seen[port] {
 				t.Errorf("port %d was used twice", port)
 			}
-			if seen[port] = true; port >= 32768 {
+			seen[port] = true
+			if port >= 32768 {
 				byKernel++
 			}
 		}

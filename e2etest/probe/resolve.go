@@ -15,9 +15,9 @@ import (
 // answerTimeout is how long Resolve waits for one answer.
 const answerTimeout = time.Second
 
-// Resolve asks for one address after the other, and returns how long each answer took. Asking for different machines in
-// turn lets whatever disturbs this one disturb them alike. It must be called on a thread of the network namespace to
-// ask from; from is the address to ask from.
+// Resolve sends an ARP or NDP request for one target after the other, and returns how long each reply took. If the
+// targets are on different hosts, noise on this host affects all of them alike. It must be called on a thread of the
+// network namespace to send from; from is the sender IP.
 func Resolve(ifname string, from netip.Addr, targets []netip.Addr, pause time.Duration) ([]time.Duration, error) {
 	sock, err := wire.Open(ifname, false)
 	if err != nil {
@@ -26,7 +26,7 @@ func Resolve(ifname string, from netip.Addr, targets []netip.Addr, pause time.Du
 	defer sock.Close()
 	took := make([]time.Duration, 0, len(targets))
 	for _, t := range targets {
-		d, err := ask(sock, from, t)
+		d, err := resolveOne(sock, from, t)
 		if err != nil {
 			return nil, err
 		}
@@ -36,7 +36,7 @@ func Resolve(ifname string, from netip.Addr, targets []netip.Addr, pause time.Du
 	return took, nil
 }
 
-func ask(sock *wire.Socket, from, target netip.Addr) (time.Duration, error) {
+func resolveOne(sock *wire.Socket, from, target netip.Addr) (time.Duration, error) {
 	start := time.Now()
 	if err := sock.Solicit(from, target); err != nil {
 		return 0, err
@@ -46,7 +46,7 @@ func ask(sock *wire.Socket, from, target netip.Addr) (time.Duration, error) {
 		if err != nil {
 			return 0, fmt.Errorf("nobody answered for %s within %v: %w", target, answerTimeout, err)
 		}
-		// An announcement is no answer to this question.
+		// An announcement is no reply to this request.
 		if a.Addr == target && !a.Announcement {
 			return at.Sub(start), nil
 		}

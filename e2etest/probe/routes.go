@@ -19,7 +19,8 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
-// Routes is what a router's kernel forwards by, as "ip -o monitor route" tells it, with the times of the changes.
+// Routes follows the host routes in a router's kernel, from the output of "ip -o monitor route", with the time of each
+// change.
 type Routes struct {
 	mu    sync.Mutex // guards what follows
 	known map[netip.Addr]routeChange
@@ -66,19 +67,27 @@ func (r *Routes) read(from io.Reader) {
 			rest = ""
 		}
 		r.mu.Lock()
-		r.known[address] = routeChange{rest, now}
+		r.known[address] = routeChange{route: rest, at: now}
 		r.mu.Unlock()
 	}
 }
 
-// Await waits until ok accepts the route to the address, and returns when it changed to that. A route that is not there is empty.
-func (r *Routes) Await(ctx context.Context, limit time.Duration, address netip.Addr, ok func(route string) bool) (time.Time, error) {
+// Await waits until ok accepts the route to the address, and returns when it changed to that. A route that is not there
+// is empty.
+func (r *Routes) Await(
+	ctx context.Context,
+	limit time.Duration,
+	address netip.Addr,
+	ok func(route string) bool,
+) (time.Time, error) {
 	var change routeChange
 	var ended error
 	err := wait.Within(ctx, limit, 2*time.Millisecond, func(context.Context) error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if change, ended = r.known[address], r.err; ended == nil && !ok(change.route) {
+		change = r.known[address]
+		ended = r.err
+		if ended == nil && !ok(change.route) {
 			return fmt.Errorf("the route to %s is %q and did not change as wanted", address, change.route)
 		}
 		return nil

@@ -38,14 +38,17 @@ exec cat`
 		t.Errorf("at %v, error %v", at, err)
 	}
 	gone := func(route string) bool { return route == "" }
-	if at, err := r.Await(t.Context(), 5*time.Second, netip.MustParseAddr("198.18.0.2"), gone); err != nil || at.Before(begun) {
+	if at, err := r.Await(t.Context(), 5*time.Second, netip.MustParseAddr("198.18.0.2"), gone); err != nil ||
+		at.Before(begun) {
 		t.Errorf("at %v, error %v", at, err)
 	}
 	if _, err := r.Await(t.Context(), 20*time.Millisecond, netip.MustParseAddr("198.18.0.1"), gone); err == nil {
 		t.Error("a route that is there was taken for gone")
 	}
 	_ = hold.Close()
-	if _, err := r.Await(t.Context(), 5*time.Second, netip.MustParseAddr("198.18.0.9"), func(string) bool { return false }); err == nil || !strings.Contains(err.Error(), "ended") {
+	never := func(string) bool { return false }
+	_, err = r.Await(t.Context(), 5*time.Second, netip.MustParseAddr("198.18.0.9"), never)
+	if err == nil || !strings.Contains(err.Error(), "ended") {
 		t.Errorf("error %v, want the end of the watch", err)
 	}
 }

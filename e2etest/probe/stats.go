@@ -22,15 +22,15 @@ func LongestGap(answers []time.Time) Gap {
 	slices.SortFunc(answers, time.Time.Compare)
 	var longest Gap
 	for i := 1; i < len(answers); i++ {
-		if g := (Gap{answers[i-1], answers[i]}); g.Duration() > longest.Duration() {
+		if g := (Gap{From: answers[i-1], To: answers[i]}); g.Duration() > longest.Duration() {
 			longest = g
 		}
 	}
 	return longest
 }
 
-// Percentile returns the smallest value that at least p percent of the values do not exceed (nearest rank), and the zero
-// value if there are none. It does not change values.
+// Percentile returns the smallest value that at least p percent of the values do not exceed (nearest rank), and the
+// zero value if there are none. It does not change values.
 func Percentile[T cmp.Ordered](values []T, p float64) T {
 	var zero T
 	if len(values) == 0 {

@@ -20,27 +20,27 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
-// TCP opens a new connection to one address, or to several in turn, again and again, each independent of the others, and keeps when it
-// was accepted. A Service's address accepts nothing by itself: who accepts is a Pod behind it.
+// TCP opens a new connection to one address, or to several in turn, again and again, each independent of the others,
+// and keeps when it was accepted. A Service's address accepts nothing by itself: who accepts is a Pod behind it.
 type TCP struct {
 	targets []netip.AddrPort
 	every   time.Duration
 	timeout time.Duration
 	do      func(func() error) error
 
-	mu      sync.Mutex  // guards what follows
-	answers []time.Time // when connections were accepted, in order
-	tried   int
-	reset   int
-	failed  int
-	cut     int
-	good    []time.Time // when the accepted connections were begun
-	bad     []time.Time // when those that failed were
-	lastBad time.Time
+	mu                  sync.Mutex  // guards what follows
+	answers             []time.Time // when connections were accepted, in order
+	tried               int
+	refused             int
+	failed              int // refused, or timed out
+	resetAfterHandshake int
+	good                []time.Time // when the accepted connections were begun
+	bad                 []time.Time // when the failed connections were begun
+	lastBad             time.Time
 }
 
-// connectTimeout is how long a connection may take. It is short of the first retransmission of a SYN (1 s), so that an answer
-// always belongs to a packet that was sent just before.
+// connectTimeout is how long a connection may take. It is short of the first retransmission of a SYN (1 s), so that an
+// answer always belongs to a packet that was sent just before.
 const connectTimeout = 500 * time.Millisecond
 
 // NewTCP returns a prober that opens a connection every so often. do runs a function on a thread of the
@@ -53,7 +53,7 @@ func NewTCP(target netip.AddrPort, every time.Duration, do func(func() error) er
 func (p *TCP) Counts() (tried, accepted, refused int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.tried, len(p.answers), p.reset
+	return p.tried, len(p.answers), p.refused
 }
 
 // Run probes until ctx ends. It occupies one thread, and waits for all its connections at once with epoll: while nobody
@@ -72,7 +72,8 @@ func (p *TCP) Run(ctx context.Context) error {
 			}
 		}()
 		events := make([]unix.EpollEvent, 64)
-		for next := time.Now().Add(p.every); ctx.Err() == nil; { // the previous prober may have used the port of this interval
+		// The previous prober may have used the port of this interval.
+		for next := time.Now().Add(p.every); ctx.Err() == nil; {
 			now := time.Now()
 			if !now.Before(next) {
 				next = later(next.Add(p.every), now)
@@ -86,13 +87,14 @@ func (p *TCP) Run(ctx context.Context) error {
 				return os.NewSyscallError("epoll_wait", err)
 			}
 			p.finish(ep, open, events[:max(n, 0)], time.Now())
-			p.expire(ep, open, now) // not the present time: if this thread has stood still since EpollWait, it has missed answers
+			// Not the present time: if this thread was paused since EpollWait, it has missed answers.
+			p.expire(ep, open, now)
 		}
 		return nil
 	})
 }
 
-// later keeps the beat, but does not try to catch up after a pause.
+// later returns the later of two times.
 func later(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return b
@@ -102,9 +104,9 @@ func later(a, b time.Time) time.Time {
 
 // sourcePort returns the source port for a point in time. Each interval has the next port.
 //
-// The kernel would reuse ports within seconds. But a node keeps an unanswered connection in conntrack for two minutes, and
-// sends new connections from that port to the same Pod, even if the Pod is gone. With an interval of 5 ms, a port is used
-// again after 158 s, also by a later prober. Other programs get higher ports (ip_local_port_range).
+// The kernel would reuse ports within seconds. But a node keeps an unanswered connection in conntrack for two minutes,
+// and sends new connections from that port to the same Pod, even if the Pod is gone. With an interval of 5 ms, a port
+// is used again after 158 s, also by a later prober. Other programs get higher ports (ip_local_port_range).
 func sourcePort(at time.Time, every time.Duration) uint16 {
 	const first, end = 1024, 32768
 	return uint16(first + at.UnixNano()/int64(every)%(end-first))
@@ -116,7 +118,8 @@ func (p *TCP) begin(ep int, open map[int]time.Time, now time.Time, port uint16) 
 	var from unix.Sockaddr = &unix.SockaddrInet6{Port: int(port)}
 	var to unix.Sockaddr = &unix.SockaddrInet6{Port: int(target.Port()), Addr: target.Addr().As16()}
 	if target.Addr().Is4() {
-		family, from = unix.AF_INET, &unix.SockaddrInet4{Port: int(port)}
+		family = unix.AF_INET
+		from = &unix.SockaddrInet4{Port: int(port)}
 		to = &unix.SockaddrInet4{Port: int(target.Port()), Addr: target.Addr().As4()}
 	}
 	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
@@ -157,8 +160,8 @@ func (p *TCP) failedAt(begun time.Time) {
 	p.lastBad = later(begun, p.lastBad)
 }
 
-// Line draws the connections that were begun since a moment: a character for each step of time, '.' if all were accepted and 'x' if one
-// failed.
+// Line draws the connections that were begun since a moment: a character for each step of time, '.' if all were
+// accepted and 'x' if one failed.
 func (p *TCP) Line(since time.Time, step time.Duration) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,9 +183,9 @@ func (p *TCP) Line(since time.Time, step time.Duration) string {
 	return string(line)
 }
 
-// Steady reports whether the last n connections after a moment, or more, were all accepted, and when the first of them was begun.
-// Connections of the last half second do not count: some of them may still fail.
-func (p *TCP) Steady(after time.Time, n int) (since time.Time, ok bool) {
+// Stable reports whether the last n connections after a moment, or more, were all accepted, and when the first of them
+// was begun. Connections of the last half second do not count: some of them may still fail.
+func (p *TCP) Stable(after time.Time, n int) (since time.Time, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known := time.Now().Add(-p.timeout)
@@ -190,7 +193,8 @@ func (p *TCP) Steady(after time.Time, n int) (since time.Time, ok bool) {
 	row := 0
 	for _, begun := range p.good {
 		if begun.After(after) && begun.Before(known) {
-			if row++; row == 1 || begun.Before(since) {
+			row++
+			if row == 1 || begun.Before(since) {
 				since = begun
 			}
 		}
@@ -198,19 +202,21 @@ func (p *TCP) Steady(after time.Time, n int) (since time.Time, ok bool) {
 	return since, row >= n
 }
 
-// Failed returns how many connections were refused, or not accepted in time. Those still open when Run ended do not count.
+// Failed returns how many connections were refused, or not accepted in time. Those still open when Run ended do not
+// count.
 func (p *TCP) Failed() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.failed
 }
 
-// Cut returns how many of the accepted connections were reset before the prober looked: they fell into the move of an address. The
-// first packet after the handshake went to a node that does not know the connection, a tenth of a millisecond after it was accepted.
-func (p *TCP) Cut() int {
+// ResetAfterHandshake returns how many of the accepted connections were reset before the prober looked: they fell into
+// the move of an address. The first packet after the handshake went to a node that does not know the connection, a
+// tenth of a millisecond after it was accepted.
+func (p *TCP) ResetAfterHandshake() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.cut
+	return p.resetAfterHandshake
 }
 
 func (p *TCP) finish(ep int, open map[int]time.Time, events []unix.EpollEvent, now time.Time) {
@@ -224,12 +230,13 @@ func (p *TCP) finish(ep int, open map[int]time.Time, events []unix.EpollEvent, n
 			p.answers = append(p.answers, now)
 			p.good = append(p.good, open[fd])
 		case err == nil && code == int(unix.ECONNRESET):
-			// Until a connection is accepted a reset means ECONNREFUSED. With the prober a moment earlier, this is the case above.
+			// Until a connection is accepted a reset means ECONNREFUSED. With the prober a moment earlier, this is the
+			// case above.
 			p.answers = append(p.answers, now)
 			p.good = append(p.good, open[fd])
-			p.cut++
+			p.resetAfterHandshake++
 		case code == int(unix.ECONNREFUSED):
-			p.reset++
+			p.refused++
 			p.failedAt(open[fd])
 		default:
 			p.failedAt(open[fd])
@@ -238,8 +245,8 @@ func (p *TCP) finish(ep int, open map[int]time.Time, events []unix.EpollEvent, n
 	}
 }
 
-// forget closes a connection. It takes it out of epoll itself: a process that was forked just now, and has not executed its program
-// yet, has the socket open too, and the events would go on.
+// forget closes a connection. It takes it out of epoll itself: a process that was forked just now, and has not executed
+// its program yet, has the socket open too, and the events would go on.
 func forget(ep int, open map[int]time.Time, fd int) {
 	delete(open, fd)
 	_ = unix.EpollCtl(ep, unix.EPOLL_CTL_DEL, fd, nil)
@@ -284,10 +291,11 @@ func (s *Session) WaitAnswers(ctx context.Context, n int) error {
 	})
 }
 
-// WaitSteady waits until n connections in a row are accepted that were begun after a moment, and returns when the first of them was.
-func (s *Session) WaitSteady(ctx context.Context, after time.Time, n int) (since time.Time, err error) {
+// WaitStable waits until n connections in a row are accepted that were begun after a moment, and returns when the first
+// of them was.
+func (s *Session) WaitStable(ctx context.Context, after time.Time, n int) (since time.Time, err error) {
 	err = s.until(ctx, 50*time.Millisecond, func() (ok bool) {
-		since, ok = s.Steady(after, n)
+		since, ok = s.Stable(after, n)
 		return ok
 	})
 	if err != nil {
@@ -300,7 +308,8 @@ func (s *Session) until(ctx context.Context, pause time.Duration, ok func() bool
 	for !ok() {
 		if err := cmp.Or(context.Cause(s.ctx), wait.Sleep(ctx, pause)); err != nil {
 			tried, accepted, refused := s.Counts()
-			return fmt.Errorf("%v: of %d connections %d were accepted and %d refused: %w", s.targets, tried, accepted, refused, err)
+			return fmt.Errorf("%v: of %d connections %d were accepted and %d refused: %w", s.targets, tried, accepted,
+				refused, err)
 		}
 	}
 	return nil

@@ -22,11 +22,11 @@ const keptKinds = "nodes,services,endpointslices,pods,deployments,replicasets,da
 	"ipaddresspools,l2advertisements,bgpadvertisements,bgppeers,bfdprofiles,communities,servicel2statuses," +
 	"servicebgpstatuses,configurationstates,bgpsessions,ipreservations"
 
-// collect keeps what tells why the scenario failed. What cannot be had is written down instead.
+// collect saves the objects, events, plans and logs of a failed scenario. For what it cannot get, it saves the error.
 func (s *session) collect(ctx context.Context) {
 	keep := func(name string, data []byte, err error) {
 		if err != nil {
-			data = append(data, []byte(fmt.Sprintf("\ncould not be had: %v\n", err))...)
+			data = append(data, []byte(fmt.Sprintf("\ncould not be collected: %v\n", err))...)
 		}
 		path := filepath.Join(s.dir, name)
 		if os.MkdirAll(filepath.Dir(path), 0o755) == nil {
@@ -46,7 +46,7 @@ func (s *session) collect(ctx context.Context) {
 			for _, o := range os {
 				b.WriteString(s.watcher.Explain(o))
 			}
-			keep("two-owners.txt", []byte(b.String()), err)
+			keep("split-brain.txt", []byte(b.String()), err)
 		}
 	}
 	if s.kube != nil {
@@ -57,7 +57,8 @@ func (s *session) collect(ctx context.Context) {
 	}
 }
 
-// collectPlans asks every Pod of Herald for its last plan, from its own network: Herald answers nobody else.
+// collectPlans fetches the last plan of every Pod of Herald. It connects from the Pod's own network namespace:
+// /debug/plan refuses other clients.
 func (s *session) collectPlans(ctx context.Context, keep func(string, []byte, error)) {
 	pods, err := s.kube.CoreV1().Pods(s.status.Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -65,11 +66,18 @@ func (s *session) collectPlans(ctx context.Context, keep func(string, []byte, er
 		return
 	}
 	for _, pod := range pods.Items {
-		ask := []string{"curl", "-sS", "-f", "-m", "5", "http://" + net.JoinHostPort(pod.Status.PodIP, metricsPort) + "/debug/plan"}
-		if !pod.Spec.HostNetwork {
-			ask = append([]string{"sh", "-c", `nsenter --net --target=$(pidof -s controller) "$@"`, "sh"}, ask...)
+		curl := []string{
+			"curl",
+			"-sS",
+			"-f",
+			"-m",
+			"5",
+			"http://" + net.JoinHostPort(pod.Status.PodIP, metricsPort) + "/debug/plan",
 		}
-		out, err := s.lab.Exec(ctx, pod.Spec.NodeName, ask...)
+		if !pod.Spec.HostNetwork {
+			curl = append([]string{"sh", "-c", `nsenter --net --target=$(pidof -s controller) "$@"`, "sh"}, curl...)
+		}
+		out, err := s.lab.Exec(ctx, pod.Spec.NodeName, curl...)
 		keep(filepath.Join("plans", pod.Name+".json"), out, err)
 	}
 }

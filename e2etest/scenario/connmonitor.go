@@ -28,12 +28,12 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
-// keeperPause is the time between two requests on a connection of the keeper.
-const keeperPause = 300 * time.Millisecond
+// monitorInterval is the time between two requests on a monitored connection.
+const monitorInterval = 300 * time.Millisecond
 
-// keeper holds a connection from client1 to each announced address of the scenario's Services, and notes those that break although
-// their Pod and their Service are still there.
-type keeper struct {
+// connMonitor holds a connection from client1 to each announced VIP of the scenario's Services. It records those that
+// break while their Pod and their Service still exist.
+type connMonitor struct {
 	kube      kubernetes.Interface
 	namespace string
 	dial      func(ctx context.Context, to netip.AddrPort) (net.Conn, error)
@@ -41,18 +41,28 @@ type keeper struct {
 	running   sync.WaitGroup
 
 	mu     sync.Mutex // guards what follows
-	conns  map[netip.Addr]*kept
-	spared []netip.Addr // are not held; the zero address stands for all
+	conns  map[netip.Addr]*monitoredConn
+	exempt exemption
 	broken []error
 }
 
-// kept is the connection to one address.
-type kept struct {
-	cancel context.CancelFunc
-	asked  time.Time // when the last request was sent that was answered
+// exemption lists the VIPs whose connections may break, and are therefore not monitored.
+type exemption struct {
+	all  bool
+	vips []netip.Addr
 }
 
-func (s *session) startKeeper() {
+func (e exemption) covers(vip netip.Addr) bool { return e.all || slices.Contains(e.vips, vip) }
+
+// monitoredConn is the connection to one VIP.
+type monitoredConn struct {
+	cancel context.CancelFunc
+	// lastSuccess is when the latest request that got a response was sent.
+	lastSuccess time.Time
+}
+
+// startMonitor starts the connMonitor of the scenario.
+func (s *session) startMonitor() {
 	dial := func(ctx context.Context, to netip.AddrPort) (conn net.Conn, err error) {
 		d := net.Dialer{Timeout: 2 * time.Second, LocalAddr: &net.TCPAddr{Port: s.sourcePort()}}
 		err = s.lab.Do("client1", func() (err error) {
@@ -62,151 +72,160 @@ func (s *session) startKeeper() {
 		return conn, err
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
-	k := &keeper{kube: s.kube, namespace: s.name, dial: dial, cancel: cancel, conns: map[netip.Addr]*kept{}}
-	services := cache.NewSharedInformer(cache.NewListWatchFromClient(s.kube.CoreV1().RESTClient(), "services", s.name, fields.Everything()), &corev1.Service{}, 0)
-	k.running.Go(func() { services.RunWithContext(ctx) })
-	k.running.Go(func() {
-		for wait.Sleep(ctx, keeperPause) == nil {
-			k.follow(ctx, services.GetStore().List())
+	m := &connMonitor{
+		kube:      s.kube,
+		namespace: s.name,
+		dial:      dial,
+		cancel:    cancel,
+		conns:     map[netip.Addr]*monitoredConn{},
+	}
+	source := cache.NewListWatchFromClient(s.kube.CoreV1().RESTClient(), "services", s.name, fields.Everything())
+	services := cache.NewSharedInformer(source, &corev1.Service{}, 0)
+	m.running.Go(func() { services.RunWithContext(ctx) })
+	m.running.Go(func() {
+		for wait.Sleep(ctx, monitorInterval) == nil {
+			m.reconcile(ctx, services.GetStore().List())
 		}
 	})
-	s.keeper = k
+	s.monitor = m
 }
 
-// follow begins to hold the addresses that are announced, and ends that for those that no Service has any more.
-func (k *keeper) follow(ctx context.Context, services []any) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+// reconcile connects to the VIPs that are announced, and disconnects from those that no Service has any more.
+func (m *connMonitor) reconcile(ctx context.Context, services []any) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	present := map[netip.Addr]bool{}
 	for _, obj := range services {
 		svc := obj.(*corev1.Service)
-		port := slices.IndexFunc(svc.Spec.Ports, func(p corev1.ServicePort) bool { return p.Protocol == corev1.ProtocolTCP })
-		for _, in := range svc.Status.LoadBalancer.Ingress {
-			ip, err := netip.ParseAddr(in.IP)
-			present[ip] = true
-			if err != nil || port < 0 || k.conns[ip] != nil || slices.Contains(k.spared, ip) || slices.Contains(k.spared, netip.Addr{}) ||
-				!meta.IsStatusConditionTrue(svc.Status.Conditions, "heraldlb.io/Announced") {
+		port, hasTCP := firstTCPPort(svc)
+		reachable := hasTCP && meta.IsStatusConditionTrue(svc.Status.Conditions, "heraldlb.io/Announced")
+		for _, ingress := range svc.Status.LoadBalancer.Ingress {
+			vip, err := netip.ParseAddr(ingress.IP)
+			if err != nil {
+				continue
+			}
+			present[vip] = true
+			if !reachable || m.conns[vip] != nil || m.exempt.covers(vip) {
 				continue
 			}
 			ctx, cancel := context.WithCancel(ctx)
-			c := &kept{cancel: cancel}
-			k.conns[ip] = c
-			k.running.Go(func() { k.keep(ctx, c, netip.AddrPortFrom(ip, uint16(svc.Spec.Ports[port].Port))) })
+			c := &monitoredConn{cancel: cancel}
+			m.conns[vip] = c
+			m.running.Go(func() { m.stayConnected(ctx, c, netip.AddrPortFrom(vip, port)) })
 		}
 	}
-	k.drop(func(ip netip.Addr) bool { return !present[ip] })
+	m.drop(func(vip netip.Addr) bool { return !present[vip] })
 }
 
-// drop closes connections. The caller holds mu.
-func (k *keeper) drop(which func(netip.Addr) bool) {
-	for ip, c := range k.conns {
-		if which(ip) {
+func firstTCPPort(svc *corev1.Service) (uint16, bool) {
+	for _, p := range svc.Spec.Ports {
+		if p.Protocol == corev1.ProtocolTCP {
+			return uint16(p.Port), true
+		}
+	}
+	return 0, false
+}
+
+// drop closes the connections to the VIPs that which selects. The caller holds mu.
+func (m *connMonitor) drop(which func(netip.Addr) bool) {
+	for vip, c := range m.conns {
+		if which(vip) {
 			c.cancel()
-			delete(k.conns, ip)
+			delete(m.conns, vip)
 		}
 	}
 }
 
-// keep connects again and again until ctx ends.
-func (k *keeper) keep(ctx context.Context, c *kept, to netip.AddrPort) {
+// stayConnected connects again and again until ctx ends, and records each connection that breaks.
+func (m *connMonitor) stayConnected(ctx context.Context, c *monitoredConn, to netip.AddrPort) {
 	for ; ctx.Err() == nil; _ = wait.Sleep(ctx, time.Second) {
-		name, err := k.talk(ctx, c, to)
-		if name == "" || ctx.Err() != nil {
+		pod, err := m.useConnection(ctx, c, to)
+		if pod == "" || ctx.Err() != nil {
 			continue
 		}
-		at := time.Now()
-		pod, gone := k.kube.CoreV1().Pods(k.namespace).Get(ctx, name, metav1.GetOptions{})
-		if apierrors.IsNotFound(gone) || gone == nil && pod.DeletionTimestamp != nil || ctx.Err() != nil {
+		at := time.Now().Format("15:04:05.000")
+		if m.podDeleted(ctx, pod) || ctx.Err() != nil {
 			continue
 		}
-		k.mu.Lock()
-		k.broken = append(k.broken, fmt.Errorf("the connection to %v broke at %s, and no command breaks allows that: %w", to, at.Format("15:04:05.000"), err))
-		k.mu.Unlock()
+		err = fmt.Errorf("the connection to %v broke at %s, and no allow-disconnect covers it: %w", to, at, err)
+		m.mu.Lock()
+		m.broken = append(m.broken, err)
+		m.mu.Unlock()
 	}
 }
 
-// talk uses one connection until it ends, and returns the Pod that has answered on it, if any. Silence does not end it.
-func (k *keeper) talk(ctx context.Context, c *kept, to netip.AddrPort) (pod string, err error) {
-	conn, err := k.dial(ctx, to)
+// podDeleted reports whether the Pod is known to be gone or terminating.
+func (m *connMonitor) podDeleted(ctx context.Context, name string) bool {
+	pod, err := m.kube.CoreV1().Pods(m.namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return apierrors.IsNotFound(err)
+	}
+	return pod.DeletionTimestamp != nil
+}
+
+// useConnection sends requests on one connection until it ends, and returns the Pod that has responded, if any. There
+// is no timeout: a connection that hangs has not ended.
+func (m *connMonitor) useConnection(ctx context.Context, c *monitoredConn, to netip.AddrPort) (pod string, err error) {
+	conn, err := m.dial(ctx, to)
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	for in := bufio.NewReader(conn); err == nil; err = wait.Sleep(ctx, keeperPause) {
-		asked := time.Now()
-		_, _ = io.WriteString(conn, "GET / HTTP/1.1\r\nHost: held\r\n\r\n") // an error comes up again below
-		answer, err := http.ReadResponse(in, nil)
+	in := bufio.NewReader(conn)
+	for {
+		sent := time.Now()
+		_, _ = io.WriteString(conn, "GET / HTTP/1.1\r\nHost: held\r\n\r\n") // the read reports an error, too
+		response, err := http.ReadResponse(in, nil)
 		if err != nil {
 			return pod, err
 		}
-		body, _ := io.ReadAll(answer.Body)
-		if m := podLine.FindSubmatch(body); answer.Body.Close() == nil && m != nil {
-			pod = string(m[1])
+		body, _ := io.ReadAll(response.Body)
+		match := podLine.FindSubmatch(body)
+		if err := response.Body.Close(); err == nil && match != nil {
+			pod = string(match[1])
 		}
-		k.mu.Lock()
-		c.asked = asked
-		k.mu.Unlock()
-	}
-	return pod, err
-}
-
-// spare replaces the addresses that are not held, and returns the former ones.
-func (k *keeper) spare(addrs ...netip.Addr) []netip.Addr {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	addrs, k.spared = k.spared, addrs
-	k.drop(func(ip netip.Addr) bool {
-		return slices.Contains(k.spared, ip) || slices.Contains(k.spared, netip.Addr{})
-	})
-	return addrs
-}
-
-// stop closes all connections, and says which have broken.
-func (k *keeper) stop() error {
-	k.cancel()
-	k.running.Wait()
-	return errors.Join(k.broken...)
-}
-
-func parseAddrs(args []string) (addrs []netip.Addr, err error) {
-	for _, arg := range args {
-		ip, bad := netip.ParseAddr(arg)
-		addrs, err = append(addrs, ip), errors.Join(err, bad)
-	}
-	return addrs, err
-}
-
-func breaks(_ context.Context, s *session, args []string) (string, error) {
-	if len(args) == 0 {
-		return "", errors.New("want a reason")
-	}
-	addrs, err := parseAddrs(args[1:])
-	if len(addrs) == 0 {
-		addrs = []netip.Addr{{}}
-	}
-	s.keeper.spare(addrs...)
-	return "", err
-}
-
-func holds(ctx context.Context, s *session, args []string) (string, error) {
-	addrs, err := parseAddrs(args)
-	if err != nil || len(addrs) == 0 {
-		return "", errors.Join(err, errors.New("want addresses"))
-	}
-	k, begun := s.keeper, time.Now()
-	k.spare()
-	err = poll(ctx, defaultWait, func() error {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		for _, ip := range addrs {
-			if c := k.conns[ip]; c == nil || c.asked.Before(begun) {
-				return fmt.Errorf("no answer on a connection to %v", ip)
-			}
+		m.mu.Lock()
+		c.lastSuccess = sent
+		m.mu.Unlock()
+		if err := wait.Sleep(ctx, monitorInterval); err != nil {
+			return pod, err
 		}
-		return nil
-	})
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return "", errors.Join(append(k.broken, err)...)
+	}
+}
+
+// setExemption replaces the exemption, closes the connections that the new one covers, and returns the previous one.
+func (m *connMonitor) setExemption(e exemption) exemption {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	previous := m.exempt
+	m.exempt = e
+	m.drop(e.covers)
+	return previous
+}
+
+// respondedSince returns an error unless each of the VIPs has responded to a request that was sent after t.
+func (m *connMonitor) respondedSince(t time.Time, vips []netip.Addr) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, vip := range vips {
+		if c := m.conns[vip]; c == nil || c.lastSuccess.Before(t) {
+			return fmt.Errorf("no response on a connection to %v", vip)
+		}
+	}
+	return nil
+}
+
+// brokenSoFar returns an error for the connections that have broken, or nil.
+func (m *connMonitor) brokenSoFar() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return errors.Join(m.broken...)
+}
+
+// stop closes all connections, and returns an error for those that broke before.
+func (m *connMonitor) stop() error {
+	m.cancel()
+	m.running.Wait()
+	return m.brokenSoFar()
 }

@@ -39,25 +39,28 @@ type Options struct {
 }
 
 const (
-	// limit is the longest time that one scenario may take.
-	limit = 10 * time.Minute
-	// finishLimit is for collecting what a failed scenario leaves.
-	finishLimit = time.Minute
-	// maxVoid is how many runs of a scenario may be void. On a machine that stalls more often, it fails.
+	// scenarioTimeout is the longest time that one scenario may take.
+	scenarioTimeout = 10 * time.Minute
+	// collectTimeout limits the collection of the artefacts of a failed scenario.
+	collectTimeout = time.Minute
+	// maxVoid is how many runs of a scenario may be void. On a host that stalls more often, it fails.
 	maxVoid = 2
+	// helpWidth is the column at which the manual of the commands is wrapped.
+	helpWidth = 116
 )
 
-// Result is what became of a scenario.
+// Result is the outcome of a scenario.
 type Result struct {
 	Failed, Skipped bool
-	// Log is the script with its output. Notes are lines for the summary of all tests: void runs, replaced labs.
-	Log   string
+	// Log is the script with its output.
+	Log string
+	// Notes are lines for the summary of all tests: void runs, and labs that had to be replaced.
 	Notes []string
 }
 
 // Run runs one scenario in the lab of its batch.
 func (o Options) Run(ctx context.Context, shared *SharedLab, sc Scenario) Result {
-	return unlessVoid(sc.Name, func(run int) (Result, time.Duration) {
+	return repeatIfVoid(sc.Name, func(run int) (Result, time.Duration) {
 		dir := filepath.Join(o.Artefacts, sc.Name)
 		if run > 1 { // keep what the void run has left
 			dir += fmt.Sprint("-run", run)
@@ -66,27 +69,38 @@ func (o Options) Run(ctx context.Context, shared *SharedLab, sc Scenario) Result
 	})
 }
 
-// unlessVoid returns the result of play. A run that has failed while the machine stood still is void, and is repeated. Nothing else is.
-func unlessVoid(name string, play func(run int) (Result, time.Duration)) Result {
-	var void []string
+// repeatIfVoid returns the result of run, which also reports the longest CPU stall that it has measured. A run that
+// failed while a CPU stalled is void, and is repeated up to maxVoid times. No other failure is.
+func repeatIfVoid(name string, run func(attempt int) (Result, time.Duration)) Result {
+	var notes []string // one for each void run
 	for {
-		result, stood := play(len(void) + 1)
-		if !result.Failed || stood < stall.Harmful || len(void) == maxVoid {
-			result.Notes = append(void, result.Notes...)
+		result, longestStall := run(len(notes) + 1)
+		void := result.Failed && longestStall >= stall.Harmful
+		if !void || len(notes) == maxVoid {
+			result.Notes = append(notes, result.Notes...)
 			return result
 		}
-		void = append(void, fmt.Sprintf("VOID RUN: %s: it failed, and a processor stood still for %v\n%s", name, stood.Round(time.Millisecond), result.Log))
+		notes = append(notes, fmt.Sprintf("VOID RUN: %s: it failed, and a CPU stalled for %v\n%s",
+			name, longestStall.Round(time.Millisecond), result.Log))
 	}
 }
 
-// runOnce also returns the longest stall of the machine, if the scenario is strict.
+// runOnce runs a scenario and keeps its artefacts in dir if it fails. It also returns the longest CPU stall during the
+// run, which is measured only for strict scenarios.
 func (o Options) runOnce(ctx context.Context, shared *SharedLab, sc Scenario, dir string) (Result, time.Duration) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	timedOut := fmt.Errorf("the scenario took longer than %v", scenarioTimeout)
 	s := &session{
-		name: sc.Name, opts: o, shared: shared, ctx: ctx, dir: dir, begun: time.Now(),
-		timer: time.AfterFunc(limit, func() { cancel(fmt.Errorf("the scenario took longer than %v", limit)) }),
-		held:  map[string]*probe.Connections{}, measured: map[string]*probe.Session{},
+		name:     sc.Name,
+		opts:     o,
+		shared:   shared,
+		ctx:      ctx,
+		timer:    time.AfterFunc(scenarioTimeout, func() { cancel(timedOut) }),
+		dir:      dir,
+		begun:    time.Now(),
+		opened:   map[string]*probe.Connections{},
+		measured: map[string]*probe.Session{},
 	}
 	cmds := map[string]func(*testscript.TestScript, bool, []string){}
 	for name := range commands() {
@@ -99,13 +113,22 @@ func (o Options) runOnce(ctx context.Context, shared *SharedLab, sc Scenario, di
 		return errors.Join(os.RemoveAll(s.dir), os.MkdirAll(s.dir, 0o755))
 	}
 	s.result.Run("", func(t testscript.T) {
-		testscript.RunT(t, testscript.Params{Files: []string{sc.File}, Cmds: cmds, Condition: o.condition, Setup: setup, RequireUniqueNames: true})
+		testscript.RunT(
+			t,
+			testscript.Params{
+				Files:              []string{sc.File},
+				Cmds:               cmds,
+				Condition:          o.condition,
+				Setup:              setup,
+				RequireUniqueNames: true,
+			},
+		)
 	})
-	return s.result.Result, s.stood
+	return s.result.Result, s.longestStall
 }
 
-// condition is for lines that begin with [all], or with [previous]: whether there is a release to upgrade from. A clone without history
-// has none, and nothing that could be installed changes that, so this is no error in CI either.
+// condition evaluates the prefixes [all] and [previous] of a line. The latter is true if there is a release to upgrade
+// from. A clone without history has none, and no installation can change that, so this is no error in CI either.
 func (o Options) condition(name string) (bool, error) {
 	switch name {
 	case "all":
@@ -124,13 +147,23 @@ type recorder struct{ Result }
 func (r *recorder) Log(args ...any) { r.Result.Log += fmt.Sprintln(args...) }
 
 // Skip ends the script.
-func (r *recorder) Skip(args ...any) { r.Log(args...); r.Skipped = true; runtime.Goexit() }
+func (r *recorder) Skip(args ...any) {
+	r.Log(args...)
+	r.Skipped = true
+	runtime.Goexit()
+}
 
 // Fatal is Log and FailNow.
-func (r *recorder) Fatal(args ...any) { r.Log(args...); r.FailNow() }
+func (r *recorder) Fatal(args ...any) {
+	r.Log(args...)
+	r.FailNow()
+}
 
 // FailNow ends the script.
-func (r *recorder) FailNow() { r.Failed = true; runtime.Goexit() }
+func (r *recorder) FailNow() {
+	r.Failed = true
+	runtime.Goexit()
+}
 
 // Parallel does nothing: Each decides what runs side by side.
 func (*recorder) Parallel() {}
@@ -145,14 +178,16 @@ func (r *recorder) Run(_ string, f func(testscript.T)) {
 	wg.Wait()
 }
 
-// command is one word of the language. Its output is what the commands stdout and retry -match look at.
+// command is one command of the scenario language.
 type command struct {
-	usage string
-	help  string
-	early bool // it needs no lab
-	run   func(ctx context.Context, s *session, args []string) (string, error)
+	usage     string // the arguments
+	help      string // paragraphs for the manual, separated by newlines
+	beforeLab bool   // it may run before the command lab
+	// run returns the output that stdout and retry -match look at.
+	run func(ctx context.Context, s *session, args []string) (string, error)
 }
 
+// adapt turns the named command into a command of testscript that traces its call.
 func (s *session) adapt(name string) func(*testscript.TestScript, bool, []string) {
 	return func(ts *testscript.TestScript, neg bool, args []string) {
 		s.script = ts
@@ -160,7 +195,8 @@ func (s *session) adapt(name string) func(*testscript.TestScript, bool, []string
 		if neg {
 			bang = "! "
 		}
-		fmt.Fprintf(s.opts.Trace, "%7.1fs %s: %s%s %s\n", time.Since(s.begun).Seconds(), s.name, bang, name, strings.Join(args, " "))
+		fmt.Fprintf(s.opts.Trace, "%7.1fs %s: %s%s %s\n", time.Since(s.begun).Seconds(), s.name, bang, name,
+			strings.Join(args, " "))
 		out, err := s.dispatch(s.ctx, append([]string{name}, args...))
 		fmt.Fprint(ts.Stdout(), out)
 		if err != nil {
@@ -184,7 +220,7 @@ func (s *session) dispatch(ctx context.Context, argv []string) (string, error) {
 	if !ok {
 		return "", fmt.Errorf("%q is no command of the scenarios that can be run here", argv[0])
 	}
-	if s.lab == nil && !c.early {
+	if s.lab == nil && !c.beforeLab {
 		return "", errors.New("there is no lab yet: begin the scenario with the command lab")
 	}
 	return c.run(ctx, s, argv[1:])
@@ -195,15 +231,33 @@ func Commands(w io.Writer) {
 	cmds := commands()
 	for _, name := range slices.Sorted(maps.Keys(cmds)) {
 		c := cmds[name]
-		fmt.Fprintf(w, "%s %s\n    %s\n", name, c.usage, c.help)
+		fmt.Fprintf(w, "%s %s\n", name, c.usage)
+		for paragraph := range strings.Lines(c.help) {
+			writeWrapped(w, paragraph)
+		}
 	}
 }
 
-// commands returns all of them.
+// writeWrapped writes a paragraph, indented, in lines of up to helpWidth columns.
+func writeWrapped(w io.Writer, paragraph string) {
+	const indent = "   "
+	line := indent
+	for word := range strings.FieldsSeq(paragraph) {
+		if len(line)+len(word) >= helpWidth {
+			fmt.Fprintln(w, line)
+			line = indent
+		}
+		line += " " + word
+	}
+	fmt.Fprintln(w, line)
+}
+
+// commands returns all commands by name.
 func commands() map[string]command {
 	all := map[string]command{}
 	for _, group := range []map[string]command{
-		labCommands(), kubeCommands(), queryCommands(), waitCommands(), hostCommands(), measureCommands(), connectionCommands(),
+		labCommands(), kubeCommands(), queryCommands(), waitCommands(), hostCommands(), measureCommands(),
+		connectionCommands(),
 		serviceCommands(), eventCommands(), versionCommands(), pageCommands(),
 	} {
 		maps.Copy(all, group)

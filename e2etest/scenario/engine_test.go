@@ -34,10 +34,12 @@ func TestParseLab(t *testing.T) {
 		"defaults": {"", labSpec{}, ""},
 		"everything": {
 			"strict nodes=2 clients=3 proxy=iptables families=dual subnets=2 namespace=lb grace=10s set=x=y",
-			labSpec{Options: lab.Options{Nodes: 2, Clients: 3, ProxyMode: "iptables", Families: "dual", SecondSubnet: true, Namespace: "lb",
+			labSpec{Options: lab.Options{Nodes: 2, Clients: 3, ProxyMode: "iptables", Families: "dual",
+				SecondSubnet: true, Namespace: "lb",
 				MonitorGrace: "10s", ChartValues: []string{"x=y"}}, strict: true}, ""},
 		"cables": {"behind=client1=tor behind=far=tor link=node1=tor",
-			labSpec{Options: lab.Options{Behind: map[string]string{"client1": "tor", "far": "tor"}, Links: []lab.Link{{Node: "node1", Router: "tor"}}}}, ""},
+			labSpec{Options: lab.Options{Behind: map[string]string{"client1": "tor", "far": "tor"},
+				Links: []lab.Link{{Node: "node1", Router: "tor"}}}}, ""},
 		"release before":  {"install=previous", labSpec{Options: lab.Options{Chart: previousRelease}}, ""},
 		"half a cable":    {"link=node1", labSpec{}, `want NODE=ROUTER`},
 		"behind nothing":  {"behind=client1=", labSpec{}, `want HOST=ROUTER`},
@@ -59,14 +61,15 @@ func TestParseLab(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(labSpec{}), cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })); diff != "" {
+			samePrefix := cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })
+			if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(labSpec{}), samePrefix); diff != "" {
 				t.Errorf("options (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-func TestTrial(t *testing.T) {
+func TestExpectation(t *testing.T) {
 	t.Parallel()
 	boom := errors.New("boom")
 	for name, tc := range map[string]struct {
@@ -87,7 +90,7 @@ func TestTrial(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			tr, err := parseTrial(tc.args, time.Second)
+			tr, err := parseExpectation(tc.args, time.Second)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -96,8 +99,9 @@ func TestTrial(t *testing.T) {
 			}
 		})
 	}
-	for _, bad := range [][]string{{}, {"!"}, {"-for", "soon", "kubectl"}, {"-match", "(", "kubectl"}, {"-maybe", "x", "kubectl"}, {"-for"}} {
-		if _, err := parseTrial(bad, time.Second); err == nil {
+	for _, bad := range [][]string{{}, {"!"}, {"-for", "soon", "kubectl"}, {"-match", "(", "kubectl"},
+		{"-maybe", "x", "kubectl"}, {"-for"}} {
+		if _, err := parseExpectation(bad, time.Second); err == nil {
 			t.Errorf("%q is accepted", bad)
 		}
 	}
@@ -107,7 +111,8 @@ func TestPoll(t *testing.T) {
 	t.Parallel()
 	tries := 0
 	if err := poll(t.Context(), time.Minute, func() error {
-		if tries++; tries < 3 {
+		tries++
+		if tries < 3 {
 			return errors.New("not yet")
 		}
 		return nil
@@ -123,17 +128,17 @@ func TestPoll(t *testing.T) {
 }
 
 type fakeOverlaps struct {
-	d     time.Duration
-	heard int
+	d        time.Duration
+	received int
 }
 
 func (f fakeOverlaps) Overlaps() ([]checker.Overlap, error) {
 	return []checker.Overlap{{From: time.Unix(0, 0), To: time.Unix(0, 0).Add(f.d)}}, nil
 }
 func (f fakeOverlaps) Explain(o checker.Overlap) string { return fmt.Sprint(o.Duration()) }
-func (f fakeOverlaps) Received() int                    { return f.heard }
+func (f fakeOverlaps) Received() int                    { return f.received }
 
-func TestJudge(t *testing.T) {
+func TestSplitBrain(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		saw, limit time.Duration
@@ -145,34 +150,37 @@ func TestJudge(t *testing.T) {
 		{101 * time.Millisecond, checker.Limit, false, false},
 		{101 * time.Millisecond, time.Second, false, true},
 		{5 * time.Second, checker.Limit, true, true},
-		{time.Second, patientOverlap, true, true},
+		{time.Second, relaxedOverlap, true, true},
 		{50 * time.Millisecond, checker.Limit, true, false},
 	} {
-		s := &session{opts: Options{Trace: io.Discard}, limit: tc.limit, expected: tc.expected, announced: true}
-		if err := s.judge(fakeOverlaps{tc.saw, 1}); (err == nil) != tc.ok {
-			t.Errorf("overlap %v, limit %v, expected %v: %v, want success %v", tc.saw, tc.limit, tc.expected, err, tc.ok)
+		policy := splitBrainPolicy{limit: tc.limit, expected: tc.expected}
+		s := &session{opts: Options{Trace: io.Discard}, splitBrain: policy, announced: true}
+		if err := s.checkSplitBrain(fakeOverlaps{tc.saw, 1}); (err == nil) != tc.ok {
+			t.Errorf("overlap %v, limit %v, expected %v: %v, want success %v", tc.saw, tc.limit, tc.expected, err,
+				tc.ok)
 		}
 	}
-	s := &session{opts: Options{Trace: io.Discard}, limit: checker.Limit, announced: true}
-	if err := s.judge(fakeOverlaps{0, 0}); err == nil {
-		t.Error("a checker that heard nobody proves nothing")
+	s := &session{opts: Options{Trace: io.Discard}, splitBrain: splitBrainPolicy{limit: checker.Limit}, announced: true}
+	if err := s.checkSplitBrain(fakeOverlaps{0, 0}); err == nil {
+		t.Error("a checker that received nothing proves nothing")
 	}
 }
 
-// TestJudgeAfterCut: a former owner that was cut off has the limit to yield, from when it is back.
-func TestJudgeAfterCut(t *testing.T) {
+// TestSplitBrainAfterCut: an isolated previous owner has the limit to yield, from when it is back.
+func TestSplitBrainAfterCut(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		back plug
+		back reconnect
 		ok   bool
 	}{
-		{plug{"former", time.Unix(29, 0)}, true},
-		{plug{"former", time.Unix(20, 0)}, false},
-		{plug{"another", time.Unix(29, 0)}, false},
+		{reconnect{node: "former", at: time.Unix(29, 0)}, true},
+		{reconnect{node: "former", at: time.Unix(20, 0)}, false},
+		{reconnect{node: "another", at: time.Unix(29, 0)}, false},
 	} {
-		s := &session{opts: Options{Trace: io.Discard}, limit: patientOverlap, plugs: []plug{tc.back}}
-		s.machines.names = map[string]string{checker.Overlap{}.Older.String(): "former"}
-		if err := s.judge(fakeOverlaps{30 * time.Second, 1}); (err == nil) != tc.ok {
+		policy := splitBrainPolicy{limit: relaxedOverlap}
+		s := &session{opts: Options{Trace: io.Discard}, splitBrain: policy, reconnects: []reconnect{tc.back}}
+		s.hosts.names = map[string]string{checker.Overlap{}.Older.String(): "former"}
+		if err := s.checkSplitBrain(fakeOverlaps{30 * time.Second, 1}); (err == nil) != tc.ok {
 			t.Errorf("an overlap from 0 to 30 s, and %v: %v, want success %v", tc.back, err, tc.ok)
 		}
 	}
@@ -182,8 +190,8 @@ func TestJudgeAfterCut(t *testing.T) {
 func TestVoid(t *testing.T) {
 	t.Parallel()
 	type run struct {
-		failed bool
-		stood  time.Duration
+		failed  bool
+		stalled time.Duration
 	}
 	const long, short = 600 * time.Millisecond, 99 * time.Millisecond
 	for name, tc := range map[string]struct {
@@ -200,18 +208,19 @@ func TestVoid(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := 0
-			got := unlessVoid("cut", func(int) (Result, time.Duration) {
+			got := repeatIfVoid("cut", func(int) (Result, time.Duration) {
 				n++
-				return Result{Failed: tc.runs[n-1].failed}, tc.runs[n-1].stood
+				return Result{Failed: tc.runs[n-1].failed}, tc.runs[n-1].stalled
 			})
 			if n != len(tc.runs) || got.Failed != tc.failed || len(got.Notes) != n-1 {
-				t.Errorf("%d runs with the result %+v; want %d, a note for each but the last, and failed %v", n, got, len(tc.runs), tc.failed)
+				t.Errorf("%d runs with the result %+v; want %d, a note for each but the last, and failed %v", n, got,
+					len(tc.runs), tc.failed)
 			}
 		})
 	}
 }
 
-// TestEach: each scenario is played once, and a strict one has the machine to itself.
+// TestEach: each scenario runs once, and a strict one has the host to itself.
 func TestEach(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -221,15 +230,18 @@ func TestEach(t *testing.T) {
 			all = append(all, Scenario{Name: fmt.Sprint(i), spec: spec})
 		}
 		var mu sync.Mutex
-		played, running, most := map[string]int{}, 0, 0
+		ran := map[string]int{}
+		running := 0
+		most := 0
 		Each(all, 3, func(_ *SharedLab, sc Scenario) {
 			mu.Lock()
-			played[sc.Name]++
+			ran[sc.Name]++
 			running++
 			mu.Unlock()
 			time.Sleep(time.Second / 2)
 			mu.Lock()
-			if most = max(most, running); sc.spec.strict && running > 1 {
+			most = max(most, running)
+			if sc.spec.strict && running > 1 {
 				t.Errorf("strict scenario %s runs beside %d others", sc.Name, running-1)
 			}
 			mu.Unlock()
@@ -238,8 +250,8 @@ func TestEach(t *testing.T) {
 			running--
 			mu.Unlock()
 		})
-		if len(played) != len(all) || slices.Max(slices.Collect(maps.Values(played))) != 1 || most != 3 {
-			t.Errorf("played %v, at most %d at once; want each of %d once, 3 at once", played, most, len(all))
+		if len(ran) != len(all) || slices.Max(slices.Collect(maps.Values(ran))) != 1 || most != 3 {
+			t.Errorf("ran %v, at most %d at once; want each of %d once, 3 at once", ran, most, len(all))
 		}
 	})
 }
@@ -283,6 +295,7 @@ func TestFewLabs(t *testing.T) {
 		}
 	}
 	if len(kinds) > 6 {
-		t.Errorf("the scenarios ask for %d kinds of labs; use one of the six usual ones: %v", len(kinds), slices.Collect(maps.Values(kinds)))
+		t.Errorf("the scenarios ask for %d kinds of labs; use one of the six usual ones: %v", len(kinds),
+			slices.Collect(maps.Values(kinds)))
 	}
 }

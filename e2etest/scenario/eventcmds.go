@@ -19,8 +19,9 @@ func eventCommands() map[string]command {
 	return map[string]command{
 		"events": {
 			usage: "[SERVICE]",
-			help: "Print Herald's events about the Service, or about all objects, with how often each was reported, repetitions included:\n" +
-				"    1 nodeAssigned default/my-lb announcing from node \"node1\" with protocol \"layer2\".",
+			help: "Print Herald's events about the Service, or about all objects, with how often each was " +
+				"reported, repetitions included: 1 nodeAssigned default/my-lb announcing from node \"node1\" with " +
+				"protocol \"layer2\".",
 			run: events,
 		},
 	}
@@ -41,13 +42,15 @@ func events(ctx context.Context, s *session, args []string) (string, error) {
 	return reported(list.Items), nil
 }
 
-// reported sums up how often each fact was reported: an event that is repeated may be a new object, or count higher in the old one.
+// reported sums up how often each fact was reported: an event that is repeated may be a new object, or count higher in
+// the old one.
 func reported(list []corev1.Event) string {
 	count := map[string]int32{}
 	for i := range list {
 		e := &list[i]
 		if strings.HasPrefix(e.Source.Component, "metallb-") {
-			count[fmt.Sprintf("%s %s/%s %s", e.Reason, e.InvolvedObject.Namespace, e.InvolvedObject.Name, e.Message)] += max(1, e.Count)
+			fact := fmt.Sprintf("%s %s/%s %s", e.Reason, e.InvolvedObject.Namespace, e.InvolvedObject.Name, e.Message)
+			count[fact] += max(1, e.Count)
 		}
 	}
 	var b strings.Builder

@@ -18,7 +18,8 @@ import (
 func words(line string) []string {
 	var out []string
 	var word strings.Builder
-	quoted, begun := false, false
+	quoted := false
+	begun := false
 	for _, r := range line {
 		switch {
 		case r == '\'':
@@ -82,7 +83,8 @@ func checkLine(argv []string, a *txtar.Archive) string {
 	if len(argv) == 0 {
 		return ""
 	}
-	name, args := argv[0], argv[1:]
+	name := argv[0]
+	args := argv[1:]
 	if slices.Contains([]string{"stdout", "stderr", "env", "cmp", "grep", "exec", "cp", "skip"}, name) || name == "!" {
 		return ""
 	}
@@ -91,11 +93,11 @@ func checkLine(argv []string, a *txtar.Archive) string {
 	}
 	switch name {
 	case "retry", "always":
-		trial, err := parseTrial(args, time.Second)
+		expected, err := parseExpectation(args, time.Second)
 		if err != nil {
 			return err.Error()
 		}
-		return checkLine(trial.argv, a)
+		return checkLine(expected.argv, a)
 	case "lab":
 		if _, err := parseLab(args); err != nil {
 			return err.Error()

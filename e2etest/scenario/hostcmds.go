@@ -21,7 +21,8 @@ func hostCommands() map[string]command {
 	cmds := map[string]command{
 		"on": {
 			usage: "WHERE COMMAND...",
-			help:  "Run a command on a node, a client, cp (the control plane) or lan (the bridge). client1, client2 and node1 to node3 are short for it.",
+			help: "Run a command on a node, a client, cp (the control plane) or lan (the bridge). client1, " +
+				"client2 and node1 to node3 are short for it.",
 			run: func(ctx context.Context, s *session, args []string) (string, error) {
 				if len(args) < 2 {
 					return "", fmt.Errorf("want a place and a command, got %q", args)
@@ -31,8 +32,9 @@ func hostCommands() map[string]command {
 		},
 		"expect-backends": {
 			usage: "[-from WHERE] N URL",
-			help:  "Ask again and again, from client1, until N different Pods have answered, and print how often each did. Fails after 100 requests and 3 seconds.",
-			run:   answers,
+			help: "Send requests from client1 until N different Pods have responded, and print how often each " +
+				"did. Fails after 100 requests and 3 seconds.",
+			run: expectBackends,
 		},
 	}
 	for _, where := range []string{"client1", "client2", "node1", "node2", "node3"} {
@@ -50,7 +52,8 @@ func hostCommands() map[string]command {
 func (s *session) exec(ctx context.Context, where string, argv ...string) (string, error) {
 	if len(argv) > 0 && argv[0] == "curl" {
 		// Quiet, but not about failures; and never for longer than a scenario can wait.
-		argv = slices.Concat([]string{"curl", "-sS", "-f", "--max-time", "3", "--local-port", fmt.Sprint(s.sourcePort(), "-", lastPort)}, argv[1:])
+		argv = slices.Concat([]string{"curl", "-sS", "-f", "--max-time", "3", "--local-port",
+			fmt.Sprint(s.sourcePort(), "-", lastPort)}, argv[1:])
 	}
 	out, err := s.lab.Exec(ctx, where, argv...)
 	return string(out), err
@@ -59,13 +62,14 @@ func (s *session) exec(ctx context.Context, where string, argv ...string) (strin
 // These ports are above those that the kernel gives to connections (ip_local_port_range).
 const firstPort, lastPort = 61000, 65535
 
-// sourcePort returns the port for the next connection that may stay unanswered. The kernel would give its port to another connection
-// within seconds, which a node's conntrack then sends to the same Pod, even if the Pod is gone.
+// sourcePort returns the port for the next connection that may stay unanswered. The kernel would give its port to
+// another connection within seconds, which a node's conntrack then sends to the same Pod, even if the Pod is gone.
 func (s *session) sourcePort() int {
-	return firstPort + int(s.connections.Add(1)%(lastPort-firstPort))
+	return firstPort + int(s.portsUsed.Add(1)%(lastPort-firstPort))
 }
 
-// It asks that many times and for that long: kube-proxy takes up to a second until it knows all Pods that are ready.
+// expect-backends gives up only after both maxRequests and proxyLag: kube-proxy takes up to a second to learn of all
+// Pods that are ready.
 const (
 	maxRequests = 100
 	proxyLag    = 3 * time.Second
@@ -74,8 +78,8 @@ const (
 // podLine is how the lab's echo server names itself.
 var podLine = regexp.MustCompile(`(?m)^pod=(.+)$`)
 
-func answers(ctx context.Context, s *session, args []string) (string, error) {
-	f, rest, err := flags(args, "from")
+func expectBackends(ctx context.Context, s *session, args []string) (string, error) {
+	f, rest, err := parseFlags(args, "from")
 	if err != nil || len(rest) != 2 {
 		return "", errors.Join(err, fmt.Errorf("want N URL, got %q", rest))
 	}
@@ -84,8 +88,9 @@ func answers(ctx context.Context, s *session, args []string) (string, error) {
 		return "", fmt.Errorf("%q Pods: want a number from 1", rest[0])
 	}
 	seen := map[string]int{}
-	begun, asked := time.Now(), 0
-	for ; asked < maxRequests || time.Since(begun) < proxyLag; asked++ {
+	begun := time.Now()
+	requests := 0
+	for ; requests < maxRequests || time.Since(begun) < proxyLag; requests++ {
 		out, err := s.exec(ctx, cmp.Or(f["from"], "client1"), "curl", rest[1])
 		if err != nil {
 			return "", err
@@ -99,7 +104,7 @@ func answers(ctx context.Context, s *session, args []string) (string, error) {
 			return counts(seen), nil
 		}
 	}
-	return counts(seen), fmt.Errorf("%d requests, but only these Pods answered:\n%s", asked, counts(seen))
+	return counts(seen), fmt.Errorf("%d requests, but only these Pods answered:\n%s", requests, counts(seen))
 }
 
 func counts(seen map[string]int) string {

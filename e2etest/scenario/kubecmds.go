@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,8 +33,10 @@ func kubeCommands() map[string]command {
 			usage: "ARGS...",
 			help:  "Run heraldctl as administrator; heraldctl check on client1.",
 			run: func(ctx context.Context, s *session, args []string) (string, error) {
+				// To move a VIP breaks its connections.
 				if len(args) > 1 && (args[1] == "move" || args[1] == "balance") {
-					defer s.keeper.spare(s.keeper.spare(netip.Addr{})...)
+					previous := s.monitor.setExemption(exemption{all: true})
+					defer s.monitor.setExemption(previous)
 				}
 				where := "cp"
 				if len(args) > 0 && args[0] == "check" {
@@ -51,8 +52,9 @@ func kubeCommands() map[string]command {
 		},
 		"owner": {
 			usage: "[-not NODE] [-n NAMESPACE] SERVICE",
-			help:  "Wait until exactly one node (another than NODE) says that it announces the Service, and put its name into $owner.",
-			run:   owner,
+			help: "Wait until exactly one node (another than NODE) reports that it announces the Service, and put " +
+				"its name into $owner.",
+			run: owner,
 		},
 		"leader": {
 			usage: "[-not POD]",
@@ -112,8 +114,8 @@ func (s *session) file(name string) (string, error) {
 	return "", fmt.Errorf("%s is neither in the archive nor in config/samples or config/crd", name)
 }
 
-// flags takes "-name value" pairs off the front of args, for the names that are allowed.
-func flags(args []string, allowed ...string) (values map[string]string, rest []string, err error) {
+// parseFlags takes "-name value" pairs off the front of args. It fails for a name that is not allowed.
+func parseFlags(args []string, allowed ...string) (values map[string]string, rest []string, err error) {
 	values = map[string]string{}
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
 		name := strings.TrimPrefix(args[0], "-")
@@ -123,7 +125,8 @@ func flags(args []string, allowed ...string) (values map[string]string, rest []s
 		if len(args) < 2 {
 			return nil, nil, fmt.Errorf("flag -%s wants a value", name)
 		}
-		values[name], args = args[1], args[2:]
+		values[name] = args[1]
+		args = args[2:]
 	}
 	return values, args, nil
 }
@@ -133,7 +136,7 @@ func resource(group, version, name string) schema.GroupVersionResource {
 }
 
 func owner(ctx context.Context, s *session, args []string) (string, error) {
-	f, rest, err := flags(args, "not", "n")
+	f, rest, err := parseFlags(args, "not", "n")
 	if err != nil || len(rest) != 1 {
 		return "", errors.Join(err, fmt.Errorf("want one Service, got %q", rest))
 	}
@@ -166,7 +169,8 @@ func announcing(ctx context.Context, s *session, selector string) ([]string, err
 	var nodes []string
 	for _, item := range list.Items {
 		n, _, _ := unstructured.NestedString(item.Object, "status", "node")
-		if on, _, _ := unstructured.NestedSlice(item.Object, "status", "interfaces"); len(on) > 0 { // else it says why it does not
+		// Without any, it reports why not.
+		if on, _, _ := unstructured.NestedSlice(item.Object, "status", "interfaces"); len(on) > 0 {
 			nodes = append(nodes, n)
 		}
 	}
@@ -174,7 +178,7 @@ func announcing(ctx context.Context, s *session, selector string) ([]string, err
 }
 
 func leader(ctx context.Context, s *session, args []string) (string, error) {
-	f, rest, err := flags(args, "not")
+	f, rest, err := parseFlags(args, "not")
 	if err != nil || len(rest) != 0 {
 		return "", errors.Join(err, fmt.Errorf("unexpected %q", rest))
 	}
@@ -193,7 +197,8 @@ func leader(ctx context.Context, s *session, args []string) (string, error) {
 				}
 			}
 		}
-		return fmt.Errorf("none of %d leases in %s is held by another than %q", len(leases.Items), s.status.Namespace, f["not"])
+		return fmt.Errorf("none of %d leases in %s is held by another "+
+			"than %q", len(leases.Items), s.status.Namespace, f["not"])
 	})
 	s.script.Setenv("leader", pod)
 	return pod + "\n", err
@@ -230,7 +235,9 @@ func speakerReady(ctx context.Context, s *session, nodes []string) (string, erro
 }
 
 func (s *session) speakerOn(ctx context.Context, node string) (*corev1.Pod, error) {
-	pods, err := s.kube.CoreV1().Pods(s.status.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
+	pods, err := s.kube.CoreV1().
+		Pods(s.status.Namespace).
+		List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
 	if err != nil {
 		return nil, err
 	}

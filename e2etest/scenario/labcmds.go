@@ -36,40 +36,44 @@ func labCommands() map[string]command {
 				"the name of the other end.\n" +
 				"install=previous installs the previous release (make bin/previous). manifests are installed " +
 				"instead of the chart. image packs a binary into the image of that name.",
-			early: true,
-			run:   startLab,
+			beforeLab: true,
+			run:       startLab,
 		},
 		"node": {
 			usage: "cut|plug|block|unblock|freeze|thaw|kill|reboot|renumber NODE",
-			help: "cut: the cable is pulled, plug: put back. block: nothing passes, though the link stays up. freeze: all processes stand\n" +
-				"    still, thaw: go on. kill: power cut, reboot: power cut and start. renumber: reboot, with another\n" +
-				"    MAC address and an IP address that is 40 higher: node1 has .51. NODE-pub0 is a second card; block switch blocks all ports.",
+			help: "cut pulls the cable, and plug puts it back. block drops all frames while the link stays up. " +
+				"freeze pauses all processes, and thaw resumes them. kill cuts the power, and reboot also starts " +
+				"the node again. renumber is reboot with another MAC, and an IP that is 40 higher: node1 gets " +
+				".51.\nNODE-pub0 is the second NIC of a node. block switch blocks all ports.",
 			run: func(ctx context.Context, s *session, args []string) (string, error) {
 				if len(args) != 2 {
 					return "", fmt.Errorf("want a verb and a node, got %q", args)
 				}
-				action, node := lab.Action(args[0]), args[1]
-				s.changed = time.Now()
+				action := lab.Action(args[0])
+				node := args[1]
+				s.lastFault = time.Now()
 				if action == lab.Plug || action == lab.Unblock {
-					s.plugs = append(s.plugs, plug{node, s.changed})
+					s.reconnects = append(s.reconnects, reconnect{node: node, at: s.lastFault})
 				}
 				return "", s.lab.Act(ctx, action, node)
 			},
 		},
 		"split-brain": {
 			usage: "limit TIME REASON... | expect REASON...",
-			help: "A scenario fails when two machines answer for one address for longer than 2 s, or 100 ms if it is strict. limit allows longer,\n" +
-				"    expect demands that the checker sees two owners; both want the reason in words.",
-			run: setOverlap,
+			help: "A scenario fails when two hosts answer for one VIP for longer than 2 s, or 100 ms if it is " +
+				"strict. limit allows a longer time, and expect demands that the checker sees two owners. Both " +
+				"need a reason.",
+			run: setSplitBrainPolicy,
 		},
 		"owner-history": {
-			usage: "ADDRESS",
-			help:  "Print the machines that were heard to answer for the address so far, in their order: node1 node2 node1 means two moves.",
-			run:   owners,
+			usage: "VIP",
+			help: "Print the hosts that have answered ARP or NDP for the VIP so far, in order: node1 node2 node1 " +
+				"means two moves.",
+			run: ownerHistory,
 		},
 		"claimants": {
 			usage: "",
-			help:  "Print how many addresses each machine was heard to claim so far, by answer or announcement: node1 (02:...) 3.",
+			help:  "Print how many IPs each host has claimed so far, by reply or announcement: node1 (02:...) 3.",
 			run: func(_ context.Context, s *session, _ []string) (string, error) {
 				return s.watcher.Claimants()
 			},
@@ -115,6 +119,7 @@ func parseLab(args []string) (w labSpec, err error) {
 	return w, nil
 }
 
+// set applies one KEY=VALUE argument.
 func (w *labSpec) set(key, v string) (err error) {
 	switch key {
 	case "nodes":
@@ -145,7 +150,8 @@ func (w *labSpec) set(key, v string) (err error) {
 	case "image":
 		err = w.ParseImage(v)
 	case "install":
-		if w.Chart = v; v != previousRelease { // startLab finds the chart
+		w.Chart = v
+		if v != previousRelease { // startLab finds the chart
 			err = fmt.Errorf("want %s", previousRelease)
 		}
 	default:
@@ -158,7 +164,9 @@ func (w *labSpec) set(key, v string) (err error) {
 func addRouter(o *lab.Options, text string) error {
 	name, rest, _ := strings.Cut(text, "=")
 	daemon, file, ok := strings.Cut(rest, ":")
-	if !ok || name == "" || file == "" || daemon != "frr" && daemon != "bird" {
+	knownDaemon := daemon == "frr" || daemon == "bird"
+	complete := ok && name != "" && file != ""
+	if !complete || !knownDaemon {
 		return fmt.Errorf("want NAME=frr:FILE or NAME=bird:FILE")
 	}
 	o.Routers = append(o.Routers, lab.Router{Name: name, Daemon: daemon, Config: file})
@@ -173,20 +181,21 @@ func startLab(ctx context.Context, s *session, args []string) (string, error) {
 	for i, r := range w.Routers {
 		w.Routers[i].Config = s.script.ReadFile(r.Config)
 	}
-	s.limit = checker.Limit
-	var times []string
+	s.splitBrain.limit = checker.Limit
+	var relaxed []string
 	if !w.strict {
-		s.limit, times = patientOverlap, []string{"speaker.failoverAfter=3s"}
+		s.splitBrain.limit = relaxedOverlap
+		relaxed = []string{"speaker.failoverAfter=3s"}
 	}
 	if w.Chart == previousRelease {
-		installPrevious(&w.Options, s.opts.Root) // it has no such values
+		installPrevious(&w.Options, s.opts.Root) // its chart does not know these values
 	} else {
-		w.ChartValues = slices.Concat(times, w.ChartValues) // of two values, Helm takes the last
+		w.ChartValues = slices.Concat(relaxed, w.ChartValues) // of two values, Helm takes the last
 	}
 	return "", s.enter(ctx, w)
 }
 
-func owners(_ context.Context, s *session, args []string) (string, error) {
+func ownerHistory(_ context.Context, s *session, args []string) (string, error) {
 	addr, err := netip.ParseAddr(strings.Join(args, " "))
 	if err != nil {
 		return "", err
@@ -194,21 +203,23 @@ func owners(_ context.Context, s *session, args []string) (string, error) {
 	macs, err := s.watcher.Owners(addr)
 	names := make([]string, len(macs))
 	for i, mac := range macs {
-		names[i] = cmp.Or(s.machines.names[mac.String()], mac.String())
+		names[i] = cmp.Or(s.hosts.names[mac.String()], mac.String())
 	}
 	return strings.Join(names, " ") + "\n", err
 }
 
-func setOverlap(_ context.Context, s *session, args []string) (string, error) {
+func setSplitBrainPolicy(_ context.Context, s *session, args []string) (string, error) {
 	switch {
 	case len(args) >= 3 && args[0] == "limit":
 		d, err := time.ParseDuration(args[1])
 		if err != nil {
 			return "", fmt.Errorf("limit: %w", err)
 		}
-		s.limit, s.why = d, strings.Join(args[2:], " ")
+		s.splitBrain.limit = d
+		s.splitBrain.why = strings.Join(args[2:], " ")
 	case len(args) >= 2 && args[0] == "expect":
-		s.expected, s.why = true, strings.Join(args[1:], " ")
+		s.splitBrain.expected = true
+		s.splitBrain.why = strings.Join(args[1:], " ")
 	default:
 		return "", fmt.Errorf("want: limit TIME REASON... or expect REASON..., got %q", args)
 	}

@@ -19,30 +19,34 @@ import (
 func measureCommands() map[string]command {
 	return map[string]command{
 		"measure": {
-			usage: "[-from WHERE] [-every TIME] ADDRESS:PORT...",
-			help:  "From now on, open a new connection to that address, or to the next of them, every TIME (5ms), from client1, and wait for the first ones to be accepted.",
-			run:   measure,
+			usage: "[-from WHERE] [-every TIME] IP:PORT...",
+			help: "From now on, open a new connection from client1 each TIME (5ms), to the targets in turn. Wait " +
+				"for the first ones to be accepted.",
+			run: measure,
 		},
 		"wait-accepted": {
 			usage: "[-for TIME] [N]",
 			help:  "Wait until N (20) further connections of measure are accepted. Fails after TIME (1m).",
-			run:   answered,
+			run:   waitAccepted,
 		},
 		"wait-stable": {
 			usage: "[-max TIME] [N]",
-			help:  "Wait until N (200) connections of measure in a row are accepted, and print how long after the last command node the first of them was begun. Fails if that is longer than -max (1m).",
-			run:   steady,
+			help: "Wait until N (200) connections of measure in a row are accepted, and print how long after the " +
+				"last command node the first of them began. Fails if that is longer than -max (1m).",
+			run: waitStable,
 		},
 		"gap": {
 			usage: "[-from WHERE] [-max TIME] [-failed N]",
-			help:  "End measure of client1, or of WHERE, and print the longest time between two accepted connections, also as $gap. Fails if it is longer than -max, or if more than N connections were refused or not accepted within half a second.",
-			run:   gap,
+			help: "End measure of client1, or of WHERE, and print the longest time between two accepted " +
+				"connections, also as $gap. Fails if it is longer than -max, or if more than N connections were " +
+				"refused or not accepted within half a second.",
+			run: gap,
 		},
 	}
 }
 
-// measuring is where connections come from, unless the scenario says it.
-const measuring = "client1"
+// defaultClient is the host that measure connects from, unless the scenario names another.
+const defaultClient = "client1"
 
 const (
 	measureEvery = 5 * time.Millisecond
@@ -50,11 +54,11 @@ const (
 )
 
 func measure(ctx context.Context, s *session, args []string) (string, error) {
-	f, rest, err := flags(args, "from", "every")
+	f, rest, err := parseFlags(args, "from", "every")
 	if err != nil || len(rest) == 0 {
-		return "", errors.Join(err, fmt.Errorf("want ADDRESS:PORT, got %q", rest))
+		return "", errors.Join(err, fmt.Errorf("want IP:PORT, got %q", rest))
 	}
-	from := cmp.Or(f["from"], measuring)
+	from := cmp.Or(f["from"], defaultClient)
 	if s.measured[from] != nil {
 		return "", errors.New("measure is running already: end it with gap")
 	}
@@ -72,7 +76,8 @@ func measure(ctx context.Context, s *session, args []string) (string, error) {
 			return "", fmt.Errorf("-every %q: want a time", v)
 		}
 	}
-	s.measured[from] = probe.Start(s.ctx, probe.NewTCP(targets[0], every, func(fn func() error) error { return s.lab.Do(from, fn) }, targets[1:]...))
+	inClient := func(fn func() error) error { return s.lab.Do(from, fn) }
+	s.measured[from] = probe.Start(s.ctx, probe.NewTCP(targets[0], every, inClient, targets[1:]...))
 	return "", s.waitAnswers(ctx, from, defaultWait, firstAnswers)
 }
 
@@ -82,15 +87,16 @@ func (s *session) waitAnswers(ctx context.Context, from string, limit time.Durat
 	return s.measured[from].WaitAnswers(ctx, n)
 }
 
-func answered(ctx context.Context, s *session, args []string) (string, error) {
-	f, rest, err := flags(args, "for")
+func waitAccepted(ctx context.Context, s *session, args []string) (string, error) {
+	f, rest, err := parseFlags(args, "for")
 	if err != nil {
 		return "", err
 	}
-	if s.measured[measuring] == nil {
+	if s.measured[defaultClient] == nil {
 		return "", errors.New("measure is not running")
 	}
-	limit, n := defaultWait, firstAnswers
+	limit := defaultWait
+	n := firstAnswers
 	if v, ok := f["for"]; ok {
 		if limit, err = time.ParseDuration(v); err != nil {
 			return "", fmt.Errorf("-for: %w", err)
@@ -101,18 +107,19 @@ func answered(ctx context.Context, s *session, args []string) (string, error) {
 			return "", fmt.Errorf("number of answers: %w", err)
 		}
 	}
-	return "", s.waitAnswers(ctx, measuring, limit, n)
+	return "", s.waitAnswers(ctx, defaultClient, limit, n)
 }
 
-func steady(ctx context.Context, s *session, args []string) (string, error) {
-	f, rest, err := flags(args, "max")
+func waitStable(ctx context.Context, s *session, args []string) (string, error) {
+	f, rest, err := parseFlags(args, "max")
 	if err != nil {
 		return "", err
 	}
-	if s.measured[measuring] == nil || s.changed.IsZero() {
+	if s.measured[defaultClient] == nil || s.lastFault.IsZero() {
 		return "", errors.New("want measure and node before")
 	}
-	limit, n := defaultWait, 200
+	limit := defaultWait
+	n := 200
 	if v, ok := f["max"]; ok {
 		if limit, err = time.ParseDuration(v); err != nil {
 			return "", fmt.Errorf("-max: %w", err)
@@ -125,11 +132,11 @@ func steady(ctx context.Context, s *session, args []string) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit+defaultWait)
 	defer cancel()
-	since, err := s.measured[measuring].WaitSteady(ctx, s.changed, n)
+	since, err := s.measured[defaultClient].WaitStable(ctx, s.lastFault, n)
 	if err != nil {
 		return "", err
 	}
-	took := since.Sub(s.changed).Round(time.Millisecond)
+	took := since.Sub(s.lastFault).Round(time.Millisecond)
 	out := fmt.Sprintf("all connections are accepted since %v after the change\n", took)
 	fmt.Fprintf(s.opts.Trace, "        %s", out)
 	if took > limit {
@@ -138,16 +145,16 @@ func steady(ctx context.Context, s *session, args []string) (string, error) {
 	return out, nil
 }
 
-// cuts is how many connections moves may cut during a measurement. One at most for each move can be in its handshake, which takes a tenth of a
-// millisecond: with one connection every 5 ms that is one in fifty moves.
-const cuts = 3
+// maxHandshakeResets is how many connections the moves of a VIP may reset during a measurement. Each move can hit at
+// most one handshake, which takes a tenth of a millisecond: with one connection every 5 ms, one move in fifty does.
+const maxHandshakeResets = 3
 
 func gap(_ context.Context, s *session, args []string) (string, error) {
-	f, rest, err := flags(args, "from", "max", "failed")
+	f, rest, err := parseFlags(args, "from", "max", "failed")
 	if err != nil || len(rest) != 0 {
 		return "", errors.Join(err, fmt.Errorf("unexpected %q", rest))
 	}
-	from := cmp.Or(f["from"], measuring)
+	from := cmp.Or(f["from"], defaultClient)
 	m := s.measured[from]
 	if m == nil {
 		return "", errors.New("measure is not running")
@@ -159,8 +166,9 @@ func gap(_ context.Context, s *session, args []string) (string, error) {
 	tried, accepted, refused := m.Counts()
 	longest := m.Longest().Duration().Round(time.Millisecond)
 	s.script.Setenv("gap", longest.String())
-	out := fmt.Sprintf("longest gap %v; of %d connections %d were accepted and %d refused; %d failed\n", longest, tried, accepted, refused, m.Failed())
-	if cut := m.Cut(); cut > 0 {
+	out := fmt.Sprintf("longest gap %v; of %d connections %d were accepted and %d refused; %d "+
+		"failed\n", longest, tried, accepted, refused, m.Failed())
+	if cut := m.ResetAfterHandshake(); cut > 0 {
 		out += fmt.Sprintf("%d of those accepted fell into a move, and were reset right after the handshake\n", cut)
 	}
 	fmt.Fprintf(s.opts.Trace, "        %s", out)
@@ -181,8 +189,9 @@ func gap(_ context.Context, s *session, args []string) (string, error) {
 		if m.Failed() > limit {
 			return out, fmt.Errorf("%s, want at most %d failed", out, limit)
 		}
-		if m.Cut() > limit+cuts {
-			return out, fmt.Errorf("%s, want at most %d reset: a move can meet one handshake", out, limit+cuts)
+		if m.ResetAfterHandshake() > limit+maxHandshakeResets {
+			return out, fmt.Errorf("%s, want at most %d reset: a move can meet one "+
+				"handshake", out, limit+maxHandshakeResets)
 		}
 	}
 	return out, nil

@@ -22,8 +22,9 @@ func pageCommands() map[string]command {
 		},
 		"page": {
 			usage: "[FILE.png]",
-			help:  "Print the text of the page that browse has opened, and take a screenshot. With HERALD_SHOTS, it goes into that directory.",
-			run:   page,
+			help: "Print the text of the page that browse has opened, and take a screenshot. With HERALD_SHOTS, " +
+				"it goes into that directory.",
+			run: page,
 		},
 	}
 }

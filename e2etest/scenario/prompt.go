@@ -21,7 +21,7 @@ func (s *session) prompt(why string) error {
 	}
 	defer tty.Close()
 	s.timer.Stop()
-	defer s.timer.Reset(limit)
+	defer s.timer.Reset(scenarioTimeout)
 	fmt.Fprintf(tty, "\n--- %s stops here: %s (%.0f s after its start)\n", s.name, why, time.Since(s.begun).Seconds())
 	cmd := filepath.Join(s.opts.Root, "bin", "lab") + " --name " + s.lab.Name()
 	fmt.Fprintf(tty, "  %s shell [PLACE]\n  %s kubectl get services -A\n  %s status\n", cmd, cmd, cmd)

@@ -22,8 +22,8 @@ import (
 	"k8s.io/client-go/util/jsonpath"
 )
 
-// queryCommands ask without starting a program. Scenarios wait by asking again and again: with kubectl and vtysh, that took a
-// quarter of the processor time.
+// queryCommands ask without starting a program. Scenarios wait by asking again and again: with kubectl and vtysh, that
+// took a quarter of the CPU time.
 func queryCommands() map[string]command {
 	return map[string]command{
 		"get": {
@@ -38,14 +38,15 @@ func queryCommands() map[string]command {
 		},
 		"show": {
 			usage: "ROUTER bgp|bfd ARGS...",
-			help:  "Print what the command show of FRR prints on that router. JSON comes without spaces and in one line.",
-			run:   show,
+			help: "Print what the command show of FRR prints on that router. JSON comes without spaces and in " +
+				"one line.",
+			run: show,
 		},
 	}
 }
 
 func get(ctx context.Context, s *session, args []string) (string, error) {
-	f, rest, err := flags(args, "n", "l", "fields")
+	f, rest, err := parseFlags(args, "n", "l", "fields")
 	if err != nil || len(rest) < 2 || len(rest) > 3 {
 		return "", errors.Join(err, fmt.Errorf("want KIND [NAME] JSONPATH, got %q", rest))
 	}
@@ -79,7 +80,8 @@ func get(ctx context.Context, s *session, args []string) (string, error) {
 func (s *session) kind(name string) (kind schema.GroupVersionResource, namespaced bool, err error) {
 	for range 2 { // the scenario may have added a CRD
 		for _, list := range s.kinds {
-			i := slices.IndexFunc(list.APIResources, func(r metav1.APIResource) bool { return r.Name == name || r.SingularName == name })
+			i := slices.IndexFunc(list.APIResources,
+				func(r metav1.APIResource) bool { return r.Name == name || r.SingularName == name })
 			if i >= 0 {
 				version, err := schema.ParseGroupVersion(list.GroupVersion)
 				return version.WithResource(list.APIResources[i].Name), list.APIResources[i].Namespaced, err
@@ -91,7 +93,7 @@ func (s *session) kind(name string) (kind schema.GroupVersionResource, namespace
 }
 
 func condition(ctx context.Context, s *session, args []string) (string, error) {
-	f, rest, err := flags(args, "n")
+	f, rest, err := parseFlags(args, "n")
 	if err != nil || len(rest) != 3 {
 		return "", errors.Join(err, fmt.Errorf("want KIND NAME TYPE, got %q", rest))
 	}
@@ -124,7 +126,8 @@ func show(ctx context.Context, s *session, args []string) (string, error) {
 		if err := cmp.Or(sent, err, ended); err != nil {
 			return "", err
 		}
-		if out = strings.TrimSuffix(out, "\x00"); end[2] > 1 { // 1 is a warning, such as "not in table"
+		out = strings.TrimSuffix(out, "\x00")
+		if end[2] > 1 { // 1 is a warning, such as "not in table"
 			return "", fmt.Errorf("%s: %s", line, out)
 		}
 		_, _ = in.Discard(len(end))

@@ -19,7 +19,8 @@ var (
 	breakFailure  = flag.Bool("break-on-failure", false, "stop when a scenario fails until the operator goes on")
 	all           = flag.Bool("all", false, "also run the scenarios of make test-all, such as the migrations")
 	maxLabs       = flag.Int("labs", 6, "how many labs run at the same time")
-	printCommands = flag.Bool("commands", false, "print the commands of the scenarios, and run none (go test shows what is printed only with -v)")
+	printCommands = flag.Bool("commands", false,
+		"print the commands of the scenarios, and run none (go test shows what is printed only with -v)")
 )
 
 func TestScenarios(t *testing.T) {
@@ -27,7 +28,8 @@ func TestScenarios(t *testing.T) {
 		t.Skip("only the commands were asked for")
 	}
 	need.Lab(t)
-	t.Setenv("GOMAXPROCS", "1") // for the hundred programs of the labs: threads that look for work cost a tenth of the time
+	// For the hundred programs of the labs: threads that look for work cost a tenth of the time.
+	t.Setenv("GOMAXPROCS", "1")
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

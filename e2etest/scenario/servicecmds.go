@@ -23,8 +23,9 @@ func serviceCommands() map[string]command {
 	return map[string]command{
 		"services": {
 			usage: "create N | wait N | list FILE",
-			help:  "create: create N Services of type LoadBalancer. wait: until at least N Services have an address (60s). list: write all to a file.",
-			run:   services,
+			help: "create: create N Services of type LoadBalancer. wait: until at least N Services have an IP " +
+				"(60s). list: write all to a file.",
+			run: services,
 		},
 		"save": {
 			usage: "NAME",
@@ -39,9 +40,10 @@ func serviceCommands() map[string]command {
 		},
 		"wait-no-writes": {
 			usage: "TIME",
-			help: "Wait until nothing was written for that long: no request has changed an object, except what a cluster without Herald writes too\n" +
-				"    (leases, nodes, Pods, endpoints, tokens). Fails if that has not happened a minute later.",
-			run: settled,
+			help: "Wait until no request has changed an object for that long, except what a cluster without " +
+				"Herald writes too (Leases, nodes, Pods, endpoints, tokens). Fails if that has not happened a " +
+				"minute later.",
+			run: waitNoWrites,
 		},
 	}
 }
@@ -61,26 +63,26 @@ func services(ctx context.Context, s *session, args []string) (string, error) {
 	case args[0] == "create":
 		return "", burst.Create(ctx, s.kube, s.name, "burst", "server", n)
 	}
-	return "", waitAddressed(ctx, s, n)
+	return "", waitAllocated(ctx, s, n)
 }
 
-func waitAddressed(ctx context.Context, s *session, n int) error {
+func waitAllocated(ctx context.Context, s *session, n int) error {
 	return poll(ctx, time.Minute, func() error {
 		list, _, err := burst.List(ctx, s.kube)
 		if err != nil {
 			return err
 		}
 		if have := burst.Allocated(list); have < n {
-			return fmt.Errorf("%d of %d Services have an address, want %d", have, len(list), n)
+			return fmt.Errorf("%d of %d Services have an IP, want %d", have, len(list), n)
 		}
 		return nil
 	})
 }
 
-// settleLimit is how long a cluster may take to come to rest.
-const settleLimit = time.Minute
+// convergeTimeout is how long a cluster may take to converge.
+const convergeTimeout = time.Minute
 
-func settled(ctx context.Context, s *session, args []string) (string, error) {
+func waitNoWrites(ctx context.Context, s *session, args []string) (string, error) {
 	quiet, err := time.ParseDuration(strings.Join(args, " "))
 	if err != nil {
 		return "", err
@@ -89,8 +91,9 @@ func settled(ctx context.Context, s *session, args []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	since, what := time.Now(), []string(nil)
-	return "", poll(ctx, settleLimit+quiet, func() error {
+	since := time.Now() // of the latest write
+	var what []string
+	return "", poll(ctx, convergeTimeout+quiet, func() error {
 		if err := wait.Sleep(ctx, quiet/3); err != nil { // not more often: the metrics are megabytes
 			return err
 		}
@@ -99,8 +102,10 @@ func settled(ctx context.Context, s *session, args []string) (string, error) {
 		if err != nil {
 			return err
 		}
-		if n, written := probe.NewWrites(last, now); n > 0 {
-			last, since, what = now, time.Now(), written
+		if n, written := probe.WritesBetween(last, now); n > 0 {
+			last = now
+			since = time.Now()
+			what = written
 		}
 		if asked.Sub(since) < quiet {
 			return fmt.Errorf("still writing: %s", strings.Join(what, ", "))

@@ -29,54 +29,60 @@ import (
 	"github.com/heraldlb/herald/e2etest/wire"
 )
 
-// patientOverlap is for how long two machines may answer for one address, unless the scenario is strict. A busy node is slow to hear
-// that its successor answers.
-const patientOverlap = 2 * time.Second
+// relaxedOverlap is for how long two hosts may answer for one VIP, unless the scenario is strict. A busy node is slow
+// to learn that another one has taken over.
+const relaxedOverlap = 2 * time.Second
 
-// session is the state of one scenario. It belongs to the scenario's goroutine.
+// session is the state of one run of a scenario. It belongs to the scenario's goroutine.
 type session struct {
-	name   string // also that of its namespace
+	name   string // of the scenario, and of its namespace
 	opts   Options
 	shared *SharedLab
 	ctx    context.Context
-	timer  *time.Timer // cancels ctx
-	dir    string
+	timer  *time.Timer // cancels ctx after scenarioTimeout
+	dir    string      // for the artefacts
 	begun  time.Time
 	script *testscript.TestScript
 	result recorder
-	// stalls ends the watch for stalls of the machine; it is nil unless the scenario is strict. stood is the longest one.
-	stalls func() (time.Duration, error)
-	stood  time.Duration
 
-	// The command lab sets these. stop ends the watcher and the capture, and returns the watcher's error.
-	lab      *lab.Lab
-	status   lab.Status
-	machines machines
-	kube     kubernetes.Interface
-	dynamic  dynamic.Interface
-	kinds    []*metav1.APIResourceList // as far as known
-	watcher  *checker.Watcher
-	stop     func() error
-	keeper   *keeper
+	// stopStallWatch ends the measurement of CPU stalls, and returns the longest one. It is nil unless the scenario
+	// is strict.
+	stopStallWatch func() (time.Duration, error)
+	longestStall   time.Duration
 
-	connections atomic.Uint32 // how many sourcePort has served; the keeper calls it, too
+	// The command lab sets these.
+	lab         *lab.Lab
+	status      lab.Status
+	hosts       labHosts
+	kube        kubernetes.Interface
+	dynamic     dynamic.Interface
+	kinds       []*metav1.APIResourceList // cache of the API server's discovery
+	watcher     *checker.Watcher
+	stopWatcher func() error // also ends the capture; returns the watcher's error
+	monitor     *connMonitor
 
-	measured map[string]*probe.Session     // by where the connections come from
-	changed  time.Time                     // by the last command node
-	plugs    []plug                        // in their order
-	held     map[string]*probe.Connections // by name
-	page     *browser.Page                 // may be nil
+	portsUsed atomic.Uint32 // calls of sourcePort; the monitor calls it, too
 
-	// limit is the longest overlap of two owners that is allowed; expected means that there must be one.
-	limit    time.Duration
-	expected bool
-	why      string
-	// announced means that somebody announced an address: then the checker must have heard it.
+	measured   map[string]*probe.Session     // running measurements, by the host that they connect from
+	lastFault  time.Time                     // when the command node ran last
+	reconnects []reconnect                   // in order of time
+	opened     map[string]*probe.Connections // of open-connections, by name
+	page       *browser.Page                 // nil until the command browse
+
+	splitBrain splitBrainPolicy
+	// announced is true once the command owner has seen an owner. Then the checker must have received answers.
 	announced bool
 }
 
-// plug is the moment when a node was connected again.
-type plug struct {
+// splitBrainPolicy says what the checker may or must see of two owners of one VIP.
+type splitBrainPolicy struct {
+	limit    time.Duration // the longest overlap that is allowed, unless one is expected
+	expected bool          // the scenario fails without an overlap
+	why      string        // the scenario's reason, for the error message
+}
+
+// reconnect records when a node was plugged in or unblocked.
+type reconnect struct {
 	node string
 	at   time.Time
 }
@@ -88,7 +94,8 @@ func (s *session) note(format string, args ...any) {
 
 // enter gets a lab, makes the namespace of the scenario in it, and begins to watch its LAN.
 func (s *session) enter(ctx context.Context, w labSpec) (err error) {
-	w.Root, w.Progress = s.opts.Root, s.opts.Trace
+	w.Root = s.opts.Root
+	w.Progress = s.opts.Trace
 	if s.lab, err = s.shared.acquire(ctx, w, s); err != nil {
 		return err
 	}
@@ -99,8 +106,11 @@ func (s *session) enter(ctx context.Context, w labSpec) (err error) {
 	if err != nil {
 		return err
 	}
-	s.machines, s.kube, s.dynamic = machinesOf(s.status), kubernetes.NewForConfigOrDie(cfg), dynamic.NewForConfigOrDie(cfg)
-	_, err = s.kube.CoreV1().Namespaces().Apply(ctx, corev1apply.Namespace(s.name), metav1.ApplyOptions{FieldManager: "scenario"})
+	s.hosts = hostsOf(s.status)
+	s.kube = kubernetes.NewForConfigOrDie(cfg)
+	s.dynamic = dynamic.NewForConfigOrDie(cfg)
+	namespace := corev1apply.Namespace(s.name)
+	_, err = s.kube.CoreV1().Namespaces().Apply(ctx, namespace, metav1.ApplyOptions{FieldManager: "scenario"})
 	if err != nil {
 		return err
 	}
@@ -108,33 +118,35 @@ func (s *session) enter(ctx context.Context, w labSpec) (err error) {
 		return err
 	}
 	if w.strict { // only now: a stall while the lab starts excuses nothing
-		s.stalls = stall.Watch(s.ctx, func(format string, args ...any) { fmt.Fprintf(s.opts.Trace, format+"\n", args...) })
+		s.stopStallWatch = stall.Watch(s.ctx, func(format string, args ...any) {
+			fmt.Fprintf(s.opts.Trace, format+"\n", args...)
+		})
 	}
-	s.startKeeper()
+	s.startMonitor()
 	return s.watch()
 }
 
-// watch starts the two-owners checker and the capture.
+// watch starts the split-brain checker and the capture.
 func (s *session) watch() error {
 	cfg := checker.Config{
 		Interface: "lan",
-		// Addresses of machines are not Herald's business, nor are link-local ones.
-		Watch:    func(a netip.Addr) bool { return !s.machines.own[a] && !a.IsLinkLocalUnicast() },
+		// The hosts' own IPs are not Herald's business, nor are link-local ones.
+		Watch:    func(a netip.Addr) bool { return !s.hosts.own[a] && !a.IsLinkLocalUnicast() },
 		SourceIP: s.status.Others[1].IPs[0].Next(), // the lab gives .1 to the gateway, and nothing to .2
-		Name:     s.machines.name,
+		Name:     s.hosts.name,
 	}
 	err := s.lab.Do("lan", func() (err error) {
 		s.watcher, err = checker.Listen(cfg)
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("two-owners checker: %w", err)
+		return fmt.Errorf("split-brain checker: %w", err)
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- s.watcher.Run(ctx) }()
 	captured, err := s.capture(ctx)
-	s.stop = func() error {
+	s.stopWatcher = func() error {
 		cancel()
 		captured()
 		return <-ended
@@ -155,14 +167,14 @@ func (s *session) capture(ctx context.Context) (wait func(), err error) {
 	return func() { _ = cmd.Wait() }, nil // ended by ctx
 }
 
-// machines are the addresses and MACs that belong to the lab itself.
-type machines struct {
-	own   map[netip.Addr]bool
-	names map[string]string
+// labHosts holds the IPs and MACs that belong to the hosts of the lab.
+type labHosts struct {
+	own   map[netip.Addr]bool // their IPs
+	names map[string]string   // host names by MAC
 }
 
-func machinesOf(st lab.Status) machines {
-	m := machines{own: map[netip.Addr]bool{}, names: map[string]string{}}
+func hostsOf(st lab.Status) labHosts {
+	m := labHosts{own: map[netip.Addr]bool{}, names: map[string]string{}}
 	add := func(h lab.HostStatus) {
 		for _, ip := range h.IPs {
 			m.own[ip] = true
@@ -178,45 +190,24 @@ func machinesOf(st lab.Status) machines {
 	return m
 }
 
-// name keeps the MAC beside the name: it is what packet captures show.
-func (m machines) name(mac wire.MAC) string {
+// name returns the name of the host with this MAC, and the MAC itself, which is what packet captures show.
+func (m labHosts) name(mac wire.MAC) string {
 	if n := m.names[mac.String()]; n != "" {
 		return n + " (" + mac.String() + ")"
 	}
 	return mac.String()
 }
 
-// finish ends the scenario: the checker's verdict, the break prompt, and artefacts if it has failed. The lab stays as it is.
+// finish ends the scenario: it stops what runs in the background, waits at a breakpoint if asked to, and keeps the
+// artefacts if the scenario has failed. It leaves the lab as it is.
 func (s *session) finish() {
 	s.timer.Stop()
-	if s.stalls != nil {
-		var err error
-		if s.stood, err = s.stalls(); err != nil {
-			s.result.Log("stalls of the machine were not measured:", err)
-		}
+	if err := s.stopBackground(); err != nil {
+		s.result.Log(err)
+		s.result.Failed = true
 	}
-	if s.keeper != nil {
-		if err := s.keeper.stop(); err != nil {
-			s.result.Log(err)
-			s.result.Failed = true
-		}
-	}
-	for _, m := range s.measured {
-		_ = m.Stop()
-	}
-	for _, h := range s.held {
-		h.Close()
-	}
-	if s.page != nil {
-		s.page.Close()
-	}
-	if s.watcher != nil {
-		if err := errors.Join(s.stop(), s.judge(s.watcher)); err != nil {
-			s.result.Log(err)
-			s.result.Failed = true
-		}
-	}
-	if s.lab != nil && (s.opts.Break || s.result.Failed && s.opts.BreakOnFailure) {
+	breakNow := s.opts.Break || (s.result.Failed && s.opts.BreakOnFailure)
+	if s.lab != nil && breakNow {
 		if err := s.prompt("end of the scenario"); err != nil {
 			s.result.Log(err)
 		}
@@ -226,7 +217,7 @@ func (s *session) finish() {
 		return
 	}
 	if s.lab != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), finishLimit)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), collectTimeout)
 		defer cancel()
 		s.collect(ctx)
 	}
@@ -237,40 +228,72 @@ func (s *session) finish() {
 	s.result.Log(fmt.Sprintf("kept: %s (captures, logs, plans, objects)\nrun it again: %s", s.dir, again))
 }
 
-// overlaps is what judge needs of a checker.
-type overlaps interface {
+// stopBackground stops all probes and checks. The error holds what the connection monitor and the split-brain checker
+// have found.
+func (s *session) stopBackground() error {
+	var errs []error
+	if s.stopStallWatch != nil {
+		longest, err := s.stopStallWatch()
+		s.longestStall = longest
+		if err != nil {
+			s.result.Log("CPU stalls were not measured:", err)
+		}
+	}
+	if s.monitor != nil {
+		errs = append(errs, s.monitor.stop())
+	}
+	for _, measurement := range s.measured {
+		_ = measurement.Stop()
+	}
+	for _, conns := range s.opened {
+		conns.Close()
+	}
+	if s.page != nil {
+		s.page.Close()
+	}
+	if s.watcher != nil {
+		errs = append(errs, s.stopWatcher(), s.checkSplitBrain(s.watcher))
+	}
+	return errors.Join(errs...)
+}
+
+// overlapSource is what checkSplitBrain needs of a checker.Watcher.
+type overlapSource interface {
 	Overlaps() ([]checker.Overlap, error)
 	Explain(checker.Overlap) string
 	Received() int
 }
 
-func (s *session) judge(w overlaps) error {
-	os, err := w.Overlaps()
+// checkSplitBrain returns an error unless the overlaps of two owners are as the scenario's policy wants them.
+func (s *session) checkSplitBrain(w overlapSource) error {
+	overlaps, err := w.Overlaps()
 	if err != nil {
-		return fmt.Errorf("two-owners checker: %w", err)
+		return fmt.Errorf("split-brain checker: %w", err)
 	}
-	// A former owner that was cut off has been answering nobody. Its answers count from when it is back.
-	for _, p := range s.plugs {
-		for i, o := range os {
-			if s.machines.names[o.Older.String()] == p.node && p.at.After(o.From) && p.at.Before(o.To) {
-				os[i].From = p.at
+	// An isolated previous owner reaches no client. Its answers count only from when it is connected again.
+	for _, back := range s.reconnects {
+		for i, o := range overlaps {
+			duringOverlap := back.at.After(o.From) && back.at.Before(o.To)
+			if duringOverlap && s.hosts.names[o.Older.String()] == back.node {
+				overlaps[i].From = back.at
 			}
 		}
 	}
-	longest, _ := checker.Longest(os)
-	fmt.Fprintf(s.opts.Trace, "%7.1fs %s: the two-owners checker heard %d answers; longest overlap %v\n",
+	longest, _ := checker.Longest(overlaps)
+	fmt.Fprintf(s.opts.Trace, "%7.1fs %s: the split-brain checker received %d answers; longest overlap %v\n",
 		time.Since(s.begun).Seconds(), s.name, w.Received(), longest.Duration().Round(time.Millisecond))
 	if longest.Duration() > 0 {
 		fmt.Fprint(s.opts.Trace, w.Explain(longest))
 	}
+	policy := s.splitBrain
 	switch {
 	case s.announced && w.Received() == 0:
-		return errors.New("the two-owners checker has heard nobody, though an address was announced: its verdict means nothing")
-	case s.expected && longest.Duration() <= checker.Limit:
-		return fmt.Errorf("two owners were expected (%s), but the checker, which heard %d answers, saw none for longer than %v",
-			s.why, w.Received(), checker.Limit)
-	case !s.expected && longest.Duration() > s.limit:
-		return fmt.Errorf("two owners of one address for longer than %v:\n%s", s.limit, w.Explain(longest))
+		return errors.New("a VIP was announced, but the split-brain checker received nothing: it proves nothing")
+	case policy.expected && longest.Duration() <= checker.Limit:
+		return fmt.Errorf("two owners were expected (%s), but %d answers show none for longer than %v",
+			policy.why, w.Received(), checker.Limit)
+	case !policy.expected && longest.Duration() > policy.limit:
+		return fmt.Errorf("two owners of one VIP for longer than %v:\n%s", policy.limit, w.Explain(longest))
 	}
 	return nil
 }

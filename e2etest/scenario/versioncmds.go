@@ -22,25 +22,26 @@ func versionCommands() map[string]command {
 	return map[string]command{
 		"other-version": {
 			usage: "",
-			help: "Build a speaker that speaks another version of the messages between speakers: neither understands what the other one says\n" +
-				"    about addresses. $other_speaker is the program.",
-			early: true,
-			run:   otherVersion,
+			help: "Build a speaker that speaks another version of the messages between speakers: neither " +
+				"understands what the other one says about addresses. $other_speaker is the program.",
+			beforeLab: true,
+			run:       otherVersion,
 		},
 		"metallb": {
 			usage: "[frr-k8s]",
-			help: "Build the real MetalLB. $metallb is the directory of its source, with its manifests, and $metallb_bin that of the programs\n" +
-				"    controller and speaker, and of frr-k8s.tar, the images of frr-k8s, if they are asked for. The time that it takes does not count.",
-			early: true,
-			run:   buildMetalLB,
+			help: "Build the real MetalLB. $metallb is the directory of its source, with its manifests, and " +
+				"$metallb_bin that of the programs controller and speaker, and of frr-k8s.tar, the images of " +
+				"frr-k8s, if they are asked for. The time that it takes does not count.",
+			beforeLab: true,
+			run:       buildMetalLB,
 		},
 	}
 }
 
-// previousRelease is what installs the release before, and the condition that there is one.
+// previousRelease is what installs the previous release, and the condition that there is one.
 const previousRelease = "previous"
 
-// previousDir is where tools/previous.sh puts the programs and the chart of the release before.
+// previousDir is where tools/previous.sh puts the programs and the chart of the previous release.
 func previousDir(root string) string { return filepath.Join(root, "bin", "previous") }
 
 func installPrevious(o *lab.Options, root string) {
@@ -75,7 +76,8 @@ func buildOtherVersion(ctx context.Context, root, program string) error {
 	if !wireVersion.Match(text) {
 		return fmt.Errorf("%s names no wireVersion", source)
 	}
-	changed, overlay := program+".source", program+".json"
+	changed := program + ".source"
+	overlay := program + ".json"
 	replace, err := json.Marshal(map[string]map[string]string{"Replace": {source: changed}})
 	if err != nil {
 		return err
@@ -86,8 +88,10 @@ func buildOtherVersion(ctx context.Context, root, program string) error {
 	if err := os.WriteFile(overlay, replace, 0o600); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-overlay="+overlay, "-o", program, "./cmd/speaker")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
+	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-overlay="+overlay, "-o", program,
+		"./cmd/speaker")
+	cmd.Dir = root
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build another speaker: %w: %s", err, out)
 	}
@@ -97,7 +101,7 @@ func buildOtherVersion(ctx context.Context, root, program string) error {
 // buildMetalLB takes some minutes the first time. No other scenario should wait for it, so make does not build it.
 func buildMetalLB(ctx context.Context, s *session, args []string) (string, error) {
 	s.timer.Stop()
-	defer s.timer.Reset(limit)
+	defer s.timer.Reset(scenarioTimeout)
 	const module = "go.universe.tf/metallb"
 	bin := filepath.Join(s.opts.Root, "bin", "metallb")
 	run := func(program string, args ...string) (string, error) {
@@ -114,7 +118,8 @@ func buildMetalLB(ctx context.Context, s *session, args []string) (string, error
 		return "", err
 	}
 	// The lock is for scenarios that run at the same time: one builds, and none packs a program that is half written.
-	if _, err := run("flock", bin, "go", "build", "-ldflags=-s -w", "-o", bin+"/", module+"/controller", module+"/speaker"); err != nil {
+	_, err := run("flock", bin, "go", "build", "-ldflags=-s -w", "-o", bin+"/", module+"/controller", module+"/speaker")
+	if err != nil {
 		return "", err
 	}
 	if slices.Equal(args, []string{"frr-k8s"}) {

@@ -17,8 +17,8 @@ import (
 
 const defaultWait = time.Minute
 
-// pause waits between two tries, of which the first one began at that time. The pauses grow, because a try such as kubectl keeps a
-// processor busy that other labs need.
+// pause waits between two tries, of which the first one began at that time. The pauses grow, because a try such as
+// kubectl keeps a processor busy that other labs need.
 func pause(ctx context.Context, begun time.Time) error {
 	return wait.Sleep(ctx, min(200*time.Millisecond+time.Since(begun)/10, time.Second))
 }
@@ -27,8 +27,8 @@ func waitCommands() map[string]command {
 	return map[string]command{
 		"retry": {
 			usage: "[-for TIME] [-match REGEXP] [-not REGEXP] [!] COMMAND...",
-			help: "Run a command again and again, until it succeeds (with !: until it fails), its output matches -match and does not\n" +
-				"    match -not. After TIME (1m) it fails, and shows the last try.",
+			help: "Run a command again and again, until it succeeds (with !: until it fails), its output matches " +
+				"-match and does not match -not. After TIME (1m) it fails, and shows the last try.",
 			run: retry,
 		},
 		"always": {
@@ -54,17 +54,17 @@ func poll(ctx context.Context, limit time.Duration, try func() error) error {
 	}
 }
 
-// trial is what retry and always run, and what they want to see.
-type trial struct {
+// expectation is the command that retry or always runs, and the result that it must have.
+type expectation struct {
 	limit      time.Duration
 	match, not *regexp.Regexp
 	neg        bool
 	argv       []string
 }
 
-func parseTrial(args []string, limit time.Duration) (trial, error) {
-	t := trial{limit: limit}
-	f, rest, err := flags(args, "for", "match", "not")
+func parseExpectation(args []string, limit time.Duration) (expectation, error) {
+	t := expectation{limit: limit}
+	f, rest, err := parseFlags(args, "for", "match", "not")
 	if err != nil {
 		return t, err
 	}
@@ -81,7 +81,8 @@ func parseTrial(args []string, limit time.Duration) (trial, error) {
 		}
 	}
 	if len(rest) > 0 && rest[0] == "!" {
-		t.neg, rest = true, rest[1:]
+		t.neg = true
+		rest = rest[1:]
 	}
 	if len(rest) == 0 {
 		return t, errors.New("want a command")
@@ -93,11 +94,12 @@ func parseTrial(args []string, limit time.Duration) (trial, error) {
 // errOutput says that a command has run, but has not printed what it should.
 var errOutput = errors.New("wrong output")
 
-// check says what is not as wanted.
-func (t trial) check(out string, err error) error {
+// check returns an error unless the output and the error of the command are as expected.
+func (t expectation) check(out string, err error) error {
 	if err != nil && t.neg {
 		// A command that must fail says in its error what the operator would see.
-		out, err = out+err.Error(), nil
+		out = out + err.Error()
+		err = nil
 	} else if t.neg {
 		return fmt.Errorf("%s succeeded: %s", t.argv[0], strings.TrimSpace(out))
 	}
@@ -113,7 +115,7 @@ func (t trial) check(out string, err error) error {
 }
 
 func retry(ctx context.Context, s *session, args []string) (string, error) {
-	t, err := parseTrial(args, defaultWait)
+	t, err := parseExpectation(args, defaultWait)
 	if err != nil {
 		return "", err
 	}
@@ -126,7 +128,7 @@ func retry(ctx context.Context, s *session, args []string) (string, error) {
 }
 
 func always(ctx context.Context, s *session, args []string) (string, error) {
-	t, err := parseTrial(args, 5*time.Second)
+	t, err := parseExpectation(args, 5*time.Second)
 	if err != nil {
 		return "", err
 	}

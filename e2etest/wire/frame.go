@@ -73,18 +73,23 @@ func Decode(frame []byte) (Answer, bool) {
 }
 
 func decodeARP(p []byte) (Answer, bool) {
-	if len(p) < arpLen || binary.BigEndian.Uint16(p) != 1 || binary.BigEndian.Uint16(p[2:]) != 0x0800 ||
-		p[4] != 6 || p[5] != 4 {
+	const ethernetAndIPv4 = "\x00\x01\x08\x00\x06\x04" // hardware and protocol type, and their address lengths
+	if len(p) < arpLen || string(p[:len(ethernetAndIPv4)]) != ethernetAndIPv4 {
 		return Answer{}, false
 	}
-	sender, target := netip.AddrFrom4([4]byte(p[14:18])), netip.AddrFrom4([4]byte(p[24:28]))
+	sender := netip.AddrFrom4([4]byte(p[14:18]))
+	target := netip.AddrFrom4([4]byte(p[24:28]))
 	a := Answer{Addr: sender, MAC: MAC(p[8:14]), Announcement: sender == target}
 	isReply := binary.BigEndian.Uint16(p[6:]) == arpReply
 	return a, !sender.IsUnspecified() && (isReply || a.Announcement)
 }
 
 func decodeAdvertisement(from MAC, p []byte) (Answer, bool) {
-	if len(p) < ip6Len+ndpFixedLen || p[6] != protoICMPv6 || p[7] != 255 || p[ip6Len] != ndpAdvertise {
+	if len(p) < ip6Len+ndpFixedLen {
+		return Answer{}, false
+	}
+	isAdvertisement := p[6] == protoICMPv6 && p[ip6Len] == ndpAdvertise
+	if hopLimit := p[7]; !isAdvertisement || hopLimit != 255 {
 		return Answer{}, false
 	}
 	na := p[ip6Len:]
@@ -109,7 +114,7 @@ func decodeAdvertisement(from MAC, p []byte) (Answer, bool) {
 	return a, true
 }
 
-// Request returns the frame with which a machine asks who has an address: an ARP request, or a neighbour solicitation.
+// Request returns the frame with which a host asks who has an address: an ARP request, or a neighbour solicitation.
 // from and fromMAC are the asker's own. The asker must use an address of the target's family.
 func Request(fromMAC MAC, from, target netip.Addr) []byte {
 	if target.Is4() {

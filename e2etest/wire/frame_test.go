@@ -40,31 +40,41 @@ func TestDecode(t *testing.T) {
 		want  Answer
 		ok    bool
 	}{
-		"ARP reply":              {eth + arp + "0002 02000000000a c0a80280 02000000000b c0a80265", Answer{vip4, macA, false}, true},
-		"gratuitous ARP request": {eth + arp + "0001 02000000000a c0a80280 000000000000 c0a80280", Answer{vip4, macA, true}, true},
-		"gratuitous ARP reply":   {eth + arp + "0002 02000000000a c0a80280 ffffffffffff c0a80280", Answer{vip4, macA, true}, true},
-		"ARP request":            {eth + arp + "0001 02000000000a c0a80265 000000000000 c0a80280", Answer{}, false},
-		"ARP probe":              {eth + arp + "0001 02000000000a 00000000 000000000000 c0a80280", Answer{}, false},
-		"short ARP":              {eth + arp + "0002 02000000000a", Answer{}, false},
+		"ARP reply": {
+			eth + arp + "0002 02000000000a c0a80280 02000000000b c0a80265", Answer{Addr: vip4, MAC: macA}, true},
+		"gratuitous ARP request": {
+			eth + arp + "0001 02000000000a c0a80280 000000000000 c0a80280",
+			Answer{Addr: vip4, MAC: macA, Announcement: true}, true},
+		"gratuitous ARP reply": {
+			eth + arp + "0002 02000000000a c0a80280 ffffffffffff c0a80280",
+			Answer{Addr: vip4, MAC: macA, Announcement: true}, true},
+		"ARP request": {eth + arp + "0001 02000000000a c0a80265 000000000000 c0a80280", Answer{}, false},
+		"ARP probe":   {eth + arp + "0001 02000000000a 00000000 000000000000 c0a80280", Answer{}, false},
+		"short ARP":   {eth + arp + "0002 02000000000a", Answer{}, false},
 		"solicited advertisement with the MAC in the option": {
-			eth + v6 + "88 00 0000 60000000 " + addr + "02 01 02000000000b", Answer{vip6, macB, false}, true},
+			eth + v6 + "88 00 0000 60000000 " + addr + "02 01 02000000000b", Answer{Addr: vip6, MAC: macB}, true},
 		"unsolicited advertisement": {
-			eth + v6 + "88 00 0000 20000000 " + addr + "02 01 02000000000a", Answer{vip6, macA, true}, true},
+			eth + v6 + "88 00 0000 20000000 " + addr + "02 01 02000000000a",
+			Answer{Addr: vip6, MAC: macA, Announcement: true}, true},
 		"advertisement without option": {
-			eth + strings.Replace(v6, "0020 3a", "0018 3a", 1) + "88 00 0000 60000000 " + addr, Answer{vip6, macA, false}, true},
+			eth + strings.Replace(v6, "0020 3a", "0018 3a", 1) + "88 00 0000 60000000 " + addr,
+			Answer{Addr: vip6, MAC: macA}, true},
 		"padding is no option": {
 			eth + strings.Replace(v6, "0020 3a", "0018 3a", 1) + "88 00 0000 60000000 " + addr + "0000000000000000",
-			Answer{vip6, macA, false}, true},
-		"option of length 0":    {eth + v6 + "88 00 0000 60000000 " + addr + "02 00 02000000000a", Answer{}, false},
-		"solicitation":          {eth + v6 + "87 00 0000 00000000 " + addr + "01 01 02000000000a", Answer{}, false},
-		"hop limit not 255":     {eth + strings.Replace(v6, "3a ff", "3a 40", 1) + "88 00 0000 60000000 " + addr + "02 01 02000000000b", Answer{}, false},
+			Answer{Addr: vip6, MAC: macA}, true},
+		"option of length 0": {eth + v6 + "88 00 0000 60000000 " + addr + "02 00 02000000000a", Answer{}, false},
+		"solicitation":       {eth + v6 + "87 00 0000 00000000 " + addr + "01 01 02000000000a", Answer{}, false},
+		"hop limit not 255": {
+			eth + strings.Replace(v6, "3a ff", "3a 40", 1) + "88 00 0000 60000000 " + addr + "02 01 02000000000b",
+			Answer{}, false},
 		"other Ethernet type":   {eth + "0800 4500", Answer{}, false},
 		"shorter than Ethernet": {"0200", Answer{}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			got, ok := Decode(frame(t, tc.frame))
-			if got = want(got, ok); ok != tc.ok || got != tc.want {
+			got = want(got, ok)
+			if ok != tc.ok || got != tc.want {
 				t.Errorf("got %+v, %v; want %+v, %v", got, ok, tc.want, tc.ok)
 			}
 		})
@@ -92,7 +102,8 @@ func TestRequestIPv4(t *testing.T) {
 func TestRequestIPv6Checksum(t *testing.T) {
 	t.Parallel()
 	f := Request(macA, LinkLocal(macA), vip6)
-	from, to := netip.AddrFrom16([16]byte(f[22:38])), netip.AddrFrom16([16]byte(f[38:54]))
+	from := netip.AddrFrom16([16]byte(f[22:38]))
+	to := netip.AddrFrom16([16]byte(f[38:54]))
 	if to.String() != "ff02::1:ff00:128" {
 		t.Errorf("sent to %s, want the solicited-node group ff02::1:ff00:128", to)
 	}

@@ -20,7 +20,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Socket asks who has an address, and hears the answers, on one interface. One goroutine at a time may call Next or Listen.
+// Socket sends ARP and NDP requests, and receives replies and announcements, on one interface. One goroutine at a time
+// may call Next or Listen.
 type Socket struct {
 	file       *os.File
 	conn       syscall.RawConn
@@ -73,7 +74,8 @@ func setUp(fd, index int, promiscuous bool) error {
 			return os.NewSyscallError("setsockopt PACKET_ADD_MEMBERSHIP", err)
 		}
 	}
-	return os.NewSyscallError("bind", unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: htons(unix.ETH_P_ALL), Ifindex: index}))
+	return os.NewSyscallError("bind",
+		unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: htons(unix.ETH_P_ALL), Ifindex: index}))
 }
 
 // attachFilter lets the kernel drop everything but ARP and ICMPv6: the bridge also carries the whole cluster's traffic.
@@ -102,8 +104,8 @@ func attachFilter(fd int) error {
 // MAC returns the interface's own address.
 func (s *Socket) MAC() MAC { return s.mac }
 
-// Next waits for the next frame that says where an address is, and returns the time at which the kernel got it. Frames that this
-// socket sent are not seen. At the deadline, unless that is zero, the error is os.ErrDeadlineExceeded.
+// Next waits for the next frame that says where an address is, and returns the time at which the kernel got it. Frames
+// that this socket sent are not seen. At the deadline, unless that is zero, the error is os.ErrDeadlineExceeded.
 func (s *Socket) Next(deadline time.Time) (Answer, time.Time, error) {
 	if err := s.file.SetReadDeadline(deadline); err != nil {
 		return Answer{}, time.Time{}, err
@@ -128,8 +130,8 @@ func (s *Socket) Next(deadline time.Time) (Answer, time.Time, error) {
 	}
 }
 
-// Listen passes each result of Next to hear until ctx ends. Then it closes the socket.
-func (s *Socket) Listen(ctx context.Context, hear func(Answer, time.Time)) error {
+// Listen passes each result of Next to handle until ctx ends. Then it closes the socket.
+func (s *Socket) Listen(ctx context.Context, handle func(Answer, time.Time)) error {
 	context.AfterFunc(ctx, s.Close)
 	for {
 		a, at, err := s.Next(time.Time{})
@@ -139,7 +141,7 @@ func (s *Socket) Listen(ctx context.Context, hear func(Answer, time.Time)) error
 			}
 			return err
 		}
-		hear(a, at)
+		handle(a, at)
 	}
 }
 
@@ -158,7 +160,7 @@ func timestamp(oob []byte) time.Time {
 	return time.Now()
 }
 
-// Solicit sends a Request for target. from is the address to ask from.
+// Solicit sends a Request for target. from is the sender IP.
 func (s *Socket) Solicit(from, target netip.Addr) error {
 	_, err := s.file.Write(Request(s.mac, from, target))
 	return err

@@ -76,8 +76,10 @@ func command() *cobra.Command {
 	f.IntVar(&o.Many, "many", 10_000, "Services to measure the scale with; the names of the values go on saying 10k")
 	f.IntVar(&o.Cuts, "cuts", 20, "how often the cable is cut; speakers are frozen and killed half as often")
 	f.DurationVar(&o.Load, "load", 10*time.Minute, "how long all cores are kept busy to see whether an address moves")
-	f.StringArrayVar(&o.Manifests, "manifests", nil, "install this file or directory instead of Herald's chart; may be repeated")
-	f.StringArrayVar(&images, "image", nil, "NAME=PATH: a program to pack into the image of that name, or a .tar file with images; may be repeated")
+	f.StringArrayVar(&o.Manifests, "manifests", nil,
+		"install this file or directory instead of Herald's chart; may be repeated")
+	f.StringArrayVar(&images, "image", nil,
+		"NAME=PATH: a program to pack into the image of that name, or a .tar file with images; may be repeated")
 	f.StringVar(&o.Namespace, "namespace", "metallb-system", "where the pools and the load balancer live")
 	f.String("runtime", "containerd", "")
 	_ = f.MarkDeprecated("runtime", "all nodes run the kubelet and containerd")

@@ -43,8 +43,10 @@ func run(root string, keep, vip bool) int {
 		fmt.Fprintln(os.Stderr, "\ndemo: interrupted; the lab is gone")
 		return 130
 	case err != nil:
-		fmt.Fprintf(os.Stderr, "\ndemo: %v\n\nWhat to do: `make deps build lab-programs` builds and installs what it needs. To look around in the same lab,\n"+
-			"run `bin/lab up`, `bin/lab shell` and `bin/lab logs`, or `bin/demo -keep`, which leaves its lab running.\n", err)
+		fmt.Fprintf(os.Stderr, "\ndemo: %v\n\n", err)
+		fmt.Fprint(os.Stderr, "What to do: `make deps build lab-programs` builds and installs what it needs.\n"+
+			"To look around in the same lab, run `bin/lab up`, `bin/lab shell` and `bin/lab logs`,\n"+
+			"or `bin/demo -keep`, which leaves its lab running.\n")
 		return 1
 	}
 	return 0

@@ -19,9 +19,9 @@ import (
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-const longHelp = `A lab is a real Kubernetes cluster on this machine: etcd, API server, controller manager, scheduler, kubelet,
-containerd and kube-proxy, with nodes, clients and routers as network namespaces on a bridge. Herald is installed in it
-from its own Helm chart. It needs root, changes nothing outside, and leaves nothing behind.
+const longHelp = `A lab is a real Kubernetes cluster on this host: etcd, API server, controller manager, scheduler,
+kubelet, containerd and kube-proxy, with nodes, clients and routers as network namespaces on a bridge. Herald is
+installed in it from its own Helm chart. It needs root, changes nothing outside, and leaves nothing behind.
 
   lab up                              start one, three nodes and a client, and keep it running
   lab kubectl get nodes               ask it
@@ -44,8 +44,9 @@ func newCommand() *cobra.Command {
 	}
 	root.PersistentFlags().StringVarP(&name, "name", "n", "", "name of the lab (default \"lab\")")
 	attach := func(ctx context.Context) (*lab.Lab, error) { return lab.Attach(ctx, "", name) }
-	root.AddCommand(upCommand(&name), downCommand(&name), statusCommand(attach), kubectlCommand(&name), shellCommand(attach),
-		execCommand(attach), logsCommand(attach), nodeCommand(attach), switchCommand(attach), isolateCommand())
+	root.AddCommand(upCommand(&name), downCommand(&name), statusCommand(attach), kubectlCommand(&name),
+		shellCommand(attach), execCommand(attach), logsCommand(attach), nodeCommand(attach), switchCommand(attach),
+		isolateCommand())
 	return root
 }
 
@@ -92,7 +93,7 @@ func downCommand(name *string) *cobra.Command {
 func statusCommand(attach attachFunc) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show a lab's machines, addresses and what is broken",
+		Short: "Show a lab's hosts, addresses and what is broken",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := attach(cmd.Context())
@@ -115,7 +116,8 @@ func printStatus(cmd *cobra.Command, l *lab.Lab, st lab.Status) {
 	if st.Ready {
 		state = "ready"
 	}
-	fmt.Fprintf(out, "lab %s: %s, Kubernetes %s, kube-proxy %s, %s\n", st.Name, state, st.Kubernetes, st.ProxyMode, st.APIServer)
+	fmt.Fprintf(out, "lab %s: %s, Kubernetes %s, kube-proxy %s, %s\n", st.Name, state, st.Kubernetes, st.ProxyMode,
+		st.APIServer)
 	fmt.Fprintf(out, "logs: %s\n\n", l.LogDir())
 	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(w, "NAME\tADDRESS\tMAC\tPOWER\tCABLE\tPODS")
@@ -138,14 +140,16 @@ func list[T fmt.Stringer](items []T) string {
 
 func kubectlCommand(name *string) *cobra.Command {
 	return &cobra.Command{
-		Use:                "kubectl ARGS...",
-		Short:              "Run kubectl as the cluster's administrator",
-		Long:               "Runs kubectl as the cluster's administrator. For a lab with a name of its own: lab --name NAME kubectl ...",
+		Use:   "kubectl ARGS...",
+		Short: "Run kubectl as the cluster's administrator",
+		Long: "Runs kubectl as the cluster's administrator. For a lab with a name of its own: lab " +
+			"--name NAME kubectl ...",
 		DisableFlagParsing: true, // all flags are kubectl's
 		RunE: func(cmd *cobra.Command, args []string) error {
 			// With flag parsing off, --name in front of "kubectl" arrives here.
-			for len(args) > 1 && (args[0] == "--name" || args[0] == "-n") && *name == "" && beforeKubectl(args[0]) {
-				*name, args = args[1], args[2:]
+			for *name == "" && startsWithLabName(args) {
+				*name = args[1]
+				args = args[2:]
 			}
 			l, err := lab.Attach(cmd.Context(), "", *name)
 			if err != nil {
@@ -154,6 +158,14 @@ func kubectlCommand(name *string) *cobra.Command {
 			return become(cmd.Context(), l, "cp", append([]string{"kubectl"}, args...))
 		},
 	}
+}
+
+// startsWithLabName reports whether args begin with --name or -n and its value, and that flag is ours, not kubectl's.
+func startsWithLabName(args []string) bool {
+	if len(args) < 2 {
+		return false
+	}
+	return (args[0] == "--name" || args[0] == "-n") && beforeKubectl(args[0])
 }
 
 // beforeKubectl says whether the flag stood before the word kubectl on our command line.
@@ -214,7 +226,8 @@ func become(ctx context.Context, l *lab.Lab, where string, argv []string) error 
 	if err != nil {
 		return err
 	}
-	if err := syscall.Exec(cmd.Path, cmd.Args, cmd.Environ()); err != nil { // in cmd.Env, the PATH of the user would win
+	// In cmd.Env, the PATH of the user would win.
+	if err := syscall.Exec(cmd.Path, cmd.Args, cmd.Environ()); err != nil {
 		return fmt.Errorf("run %s: %w", cmd.Path, err)
 	}
 	return nil
@@ -253,7 +266,8 @@ func logsCommand(attach attachFunc) *cobra.Command {
 
 func nodeCommand(attach attachFunc) *cobra.Command {
 	cmd := group("node", "Break and repair nodes")
-	cmd.Long = "Breaks and repairs nodes. With --second-subnet, NODE-pub0 names the second card of a node: lab node cut node1-pub0"
+	cmd.Long = "Breaks and repairs nodes. With --second-subnet, NODE-pub0 names the second NIC of a node: lab node " +
+		"cut node1-pub0"
 	for _, a := range []struct {
 		action  lab.Action
 		short   string
@@ -279,7 +293,8 @@ func nodeCommand(attach attachFunc) *cobra.Command {
 
 func switchCommand(attach attachFunc) *cobra.Command {
 	cmd := group("switch", "Break and repair the switch")
-	for action, short := range map[lab.Action]string{lab.Block: "Forward nothing, while all links stay up", lab.Unblock: "Undo block"} {
+	actions := map[lab.Action]string{lab.Block: "Forward nothing, while all links stay up", lab.Unblock: "Undo block"}
+	for action, short := range actions {
 		cmd.AddCommand(&cobra.Command{
 			Use: string(action), Short: short, Args: cobra.NoArgs,
 			RunE: func(cmd *cobra.Command, _ []string) error { return act(cmd, attach, action, lab.Switch) },
@@ -288,14 +303,16 @@ func switchCommand(attach attachFunc) *cobra.Command {
 	return cmd
 }
 
-// group returns a command that fails without one of its subcommands. Cobra would print the help, and call that a success.
+// group returns a command that fails without one of its subcommands. Cobra would print the help, and call that a
+// success.
 func group(name, short string) *cobra.Command {
 	return &cobra.Command{Use: name, Short: short, RunE: func(cmd *cobra.Command, args []string) error {
 		var names []string
 		for _, c := range cmd.Commands() {
 			names = append(names, c.Use)
 		}
-		return fmt.Errorf("what to do with the %s: want one of %s; got %q", name, strings.Join(names, ", "), strings.Join(args, " "))
+		return fmt.Errorf("what to do with the %s: want one of %s; got %q", name, strings.Join(names, ", "),
+			strings.Join(args, " "))
 	}}
 }
 

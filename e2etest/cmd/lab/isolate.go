@@ -40,15 +40,17 @@ func isolate(ctx context.Context, args []string) error {
 	}
 	cmd := boot.Command(self, "isolated", nil, group, args[0], args[1:]...)
 	cmd.SysProcAttr.Cloneflags |= unix.CLONE_NEWNET
-	// If this process is killed, the kernel tells the machine to end. It means the thread, so the thread must stay.
+	// If this process is killed, the kernel tells the host to end. It means the thread, so the thread must stay.
 	runtime.LockOSThread()
 	cmd.SysProcAttr.Pdeathsig = unix.SIGTERM
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	if err = cmd.Start(); err == nil {
 		stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(unix.SIGTERM) })
 		defer stop()
 		err = cmd.Wait()
 	}
-	// The machine has removed its cgroup, unless it could not start.
+	// The host has removed its cgroup, unless it could not start.
 	return errors.Join(err, cgroup.Remove(group))
 }

@@ -2,7 +2,7 @@
 
 //go:build linux
 
-// Command lab runs a real Kubernetes cluster in network namespaces of this machine, with Herald
+// Command lab runs a real Kubernetes cluster in network namespaces of this host, with Herald
 // installed in it. See 'lab help'.
 //
 // The same program is also everything inside a lab: its first argument then names the role.

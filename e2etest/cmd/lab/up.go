@@ -24,26 +24,28 @@ func upCommand(name *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Start a lab and install Herald into it",
-		Long: `Starts a lab, waits until the cluster and Herald are ready, and returns; the lab keeps running until 'lab down'.
-With --foreground it stays, and Ctrl-C ends the lab. If something does not start, the end of its log is shown.
+		Long: `Starts a lab, waits until the cluster and Herald are ready, and returns. The lab keeps running until
+'lab down'. With --foreground the command stays, and Ctrl-C ends the lab. If something does not start, the end of its
+log is shown.
 
   lab up --nodes 5 --proxy-mode iptables
   lab up --families dual --set speaker.logLevel=debug
-  lab up --second-subnet                                a second card: pub0
+  lab up --second-subnet                                 a second NIC: pub0
   lab up --no-install                                    only a cluster
   lab up --manifests other.yaml --image example/speaker=bin/other-speaker
   lab up --router tor1=bird:tor1.conf --router tor2=frr:tor2.conf
 
-Routers are further hosts on the network, with the addresses .200, .201, ... and a daemon that runs the given file:
+Routers are further hosts on the LAN, with the addresses .200, .201, ... and a daemon that runs the given file:
 
   lab exec tor1 birdc -s /run/lab/routers/tor1/bird.ctl show protocols
   lab exec tor2 vtysh -N tor2 -c 'show bgp summary'
 
-Clients and routers can be behind a router instead (--behind client1=tor1), and nodes can have a cable of their own to a router
+Clients and routers can be behind a router instead (--behind client1=tor1), and nodes can have a point-to-point link to a router
 (--link node1=tor1: interface tor1 on node1, interface node1 on tor1).`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.Name, o.Progress = *name, cmd.ErrOrStderr()
+			o.Name = *name
+			o.Progress = cmd.ErrOrStderr()
 			if err := parseOptions(&o, subnet, subnet6, lists); err != nil {
 				return err
 			}
@@ -52,29 +54,38 @@ Clients and routers can be behind a router instead (--behind client1=tor1), and 
 	}
 	f := cmd.Flags()
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
-	f.IntVar(&o.Clients, "clients", 1, "number of clients on the network")
-	f.BoolVar(&o.Kubeadm, "kubeadm", false, "make all nodes a control plane with kubeadm; Herald serves its address, .9")
-	f.BoolVar(&o.ControlPlaneNode, "control-plane-node", false, "give node1 the label and taint of a control-plane node")
+	f.IntVar(&o.Clients, "clients", 1, "number of clients on the LAN")
+	f.BoolVar(&o.Kubeadm, "kubeadm", false, "make all nodes a control plane with kubeadm; Herald serves its VIP, .9")
+	f.BoolVar(&o.ControlPlaneNode, "control-plane-node", false,
+		"give node1 the label and taint of a control-plane node")
 	f.String("runtime", "containerd", "")
 	_ = f.MarkDeprecated("runtime", "all nodes run the kubelet and containerd")
-	f.StringVar(&o.Kubernetes, "kubernetes", "", "directory with etcd, kubectl and the programs of Kubernetes (default bin/kubernetes)")
-	f.BoolVar(&o.SecondSubnet, "second-subnet", false, "give nodes and clients a second card, pub0, in "+lab.SecondRange4+" and "+lab.SecondRange6)
-	f.BoolVar(&o.NoCNIInterface, "no-cni-interface", false, "leave out mesh_host, the interface that stands for that of a CNI")
+	f.StringVar(&o.Kubernetes, "kubernetes", "",
+		"directory with etcd, kubectl and the programs of Kubernetes (default bin/kubernetes)")
+	f.BoolVar(&o.SecondSubnet, "second-subnet", false,
+		"give nodes and clients a second card, pub0, in "+lab.SecondRange4+" and "+lab.SecondRange6)
+	f.BoolVar(&o.NoCNIInterface, "no-cni-interface", false,
+		"leave out mesh_host, the interface that stands for that of a CNI")
 	f.StringVar(&o.ProxyMode, "proxy-mode", "nftables", "kube-proxy's mode: nftables or iptables")
 	f.StringVar(&o.Families, "families", "ipv4", "address families: ipv4, ipv6 or dual")
-	f.StringVar(&subnet, "subnet", "192.168.2.0/24", "IPv4 network of nodes and clients")
-	f.StringVar(&subnet6, "subnet6", "fd00:2::/64", "IPv6 network of nodes and clients")
-	f.StringArrayVar(&lists.routers, "router", nil, "NAME=bird:FILE or NAME=frr:FILE: a router, and its configuration (repeatable)")
-	f.StringArrayVar(&lists.behind, "behind", nil, "HOST=ROUTER: a client or router that is not on the LAN but behind a router (repeatable)")
-	f.StringArrayVar(&lists.links, "link", nil, "NODE=ROUTER: a cable of its own between the two, without addresses (repeatable)")
-	f.StringVar(&o.MonitorGrace, "node-monitor-grace", "", "how long a silent node counts as ready (default: Kubernetes' own)")
+	f.StringVar(&subnet, "subnet", "192.168.2.0/24", "IPv4 subnet of nodes and clients")
+	f.StringVar(&subnet6, "subnet6", "fd00:2::/64", "IPv6 subnet of nodes and clients")
+	f.StringArrayVar(&lists.routers, "router", nil,
+		"NAME=bird:FILE or NAME=frr:FILE: a router, and its configuration (repeatable)")
+	f.StringArrayVar(&lists.behind, "behind", nil,
+		"HOST=ROUTER: a client or router that is not on the LAN but behind a router (repeatable)")
+	f.StringArrayVar(&lists.links, "link", nil,
+		"NODE=ROUTER: a cable of its own between the two, without addresses (repeatable)")
+	f.StringVar(&o.MonitorGrace, "node-monitor-grace", "",
+		"how long a silent node counts as ready (default: Kubernetes' own)")
 	f.BoolVar(&o.NoInstall, "no-install", false, "install no load balancer")
 	f.StringVar(&o.Namespace, "namespace", "metallb-system", "namespace to install into")
 	f.StringVar(&o.Chart, "chart", "", "Helm chart to install (default charts/herald)")
 	f.StringArrayVar(&o.ChartValues, "set", nil, "chart value, KEY=VALUE, as for helm (repeatable)")
 	f.StringArrayVar(&o.ChartFiles, "values", nil, "file of chart values, as for helm (repeatable)")
 	f.StringArrayVar(&o.Manifests, "manifests", nil, "apply this file or directory instead of the chart (repeatable)")
-	f.StringArrayVar(&lists.images, "image", nil, "NAME=PATH: a program to pack into the image of that name, or a .tar file with images (repeatable)")
+	f.StringArrayVar(&lists.images, "image", nil,
+		"NAME=PATH: a program to pack into the image of that name, or a .tar file with images (repeatable)")
 	f.BoolVar(&foreground, "foreground", false, "stay, and end the lab with Ctrl-C")
 	return cmd
 }

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command podhelper is in the images that the lab has made itself. "podhelper pause" does nothing: containerd starts it first in
-// each Pod, and it keeps the Pod's namespaces. "podhelper echo" is the server that stands for every image that the lab does not
-// know. "podhelper linger" is a preStop hook that lasts until the lab is reset, or the grace period ends. A hook that sleeps cannot be cut short.
+// Command podhelper is the binary in the images that the lab builds itself. Its argument selects a role:
+//
+//   - pause does nothing. containerd starts it first in each Pod, where it holds the Pod's namespaces.
+//   - echo is the server that replaces every image that the lab does not know.
+//   - linger is a preStop hook that lasts until the lab is reset, or the grace period ends. Unlike a sleep hook, it can
+//     be cut short.
 package main
 
 import (

@@ -2,9 +2,9 @@
 
 //go:build linux
 
-// Package boot is the first process of a machine of the lab: of the lab itself and of each node. It is PID 1 of its PID
-// namespace, so everything in the machine dies with it. It prepares the mounts, starts the one program that matters,
-// and buries orphans, which Go programs that start children themselves cannot do without disturbing os/exec.
+// Package boot is the first process of a host of the lab: of the lab itself and of each node. It is PID 1 of its PID
+// namespace, so everything in the host dies with it. It prepares the mounts, starts the one program that matters,
+// and reaps orphans, which Go programs that start children themselves cannot do without disturbing os/exec.
 package boot
 
 import (
@@ -28,15 +28,15 @@ const Role = "machine"
 // Self is the program of the process that starts it, also if somebody has built a newer one meanwhile.
 const Self = "/proc/self/exe"
 
-// CgroupDir is where the machine sees the directory of Command's cgroup.
+// CgroupDir is where the host sees the directory of Command's cgroup.
 const CgroupDir = "/run/cgroup"
 
-// LockFD is the descriptor of a lock that the machine's program inherits, if the command's ExtraFiles say so.
+// LockFD is the descriptor of a lock that the host's program inherits, if the command's ExtraFiles say so.
 const LockFD = 3
 
-// Command prepares a machine: self is the lab program, hostname the machine's name, keep the directories below /run
+// Command prepares a host: self is the lab program, hostname the host's name, keep the directories below /run
 // that stay visible in it, program and args what runs in it. If group is not empty it is the directory of a cgroup: the
-// machine may make others below it, and removes it in the end. The machine inherits the network namespace of the thread that
+// host may make others below it, and removes it in the end. The host inherits the network namespace of the thread that
 // starts the command.
 func Command(self, hostname string, keep []string, group, program string, args ...string) *exec.Cmd {
 	argv := []string{Role, hostname}
@@ -49,12 +49,12 @@ func Command(self, hostname string, keep []string, group, program string, args .
 	cmd := exec.Command(self, append(append(argv, "--", program), args...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNS | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC,
-		Setsid:     true, // a Ctrl-C meant for whoever started it must not stop half of the machine
+		Setsid:     true, // a Ctrl-C meant for whoever started it must not stop half of the host
 	}
 	return cmd
 }
 
-// Main runs the machine and returns its exit code. The arguments are those that Command makes.
+// Main runs the host and returns its exit code. The arguments are those that Command makes.
 func Main(args []string) int {
 	code, err := run(args)
 	if err != nil {
@@ -68,7 +68,8 @@ func run(args []string) (int, error) {
 	if os.Getpid() != 1 || len(args) < 3 {
 		return 0, errors.New("this is started by the lab only, as the first process of a PID namespace")
 	}
-	hostname, args := args[0], args[1:]
+	hostname := args[0]
+	args = args[1:]
 	var keep []string
 	group := ""
 	for len(args) > 0 && args[0] != "--" {
@@ -108,7 +109,7 @@ func reach(dir string) (string, error) {
 	return fmt.Sprintf("/proc/self/fd/%d/%s", parent, filepath.Base(dir)), err
 }
 
-// endAll ends all other processes of the machine. The kernel does that, too, but only after this one has ended.
+// endAll ends all other processes of the host. The kernel does that, too, but only after this one has ended.
 func endAll() error {
 	if err := unix.Kill(-1, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("end all processes: %w", err)
@@ -120,7 +121,7 @@ func endAll() error {
 	}
 }
 
-// mounts gives the machine a /proc, a /sys and a /run of its own. Nothing that is mounted here reaches the host.
+// mounts gives the host a /proc, a /sys and a /run of its own. Nothing that is mounted here reaches the host.
 func mounts(keep []string) error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
@@ -129,7 +130,8 @@ func mounts(keep []string) error {
 		return fmt.Errorf("mount /proc: %w", err)
 	}
 	// /sys/class/net shows the network namespace of whoever mounted it.
-	if err := unix.Mount("sysfs", "/sys", "sysfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC|unix.MS_RDONLY, ""); err != nil {
+	const sysFlags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC | unix.MS_RDONLY
+	if err := unix.Mount("sysfs", "/sys", "sysfs", sysFlags, ""); err != nil {
 		return fmt.Errorf("mount /sys: %w", err)
 	}
 	return Cover("/run", keep)
@@ -198,8 +200,8 @@ func supervise(argv []string) (int, error) {
 	}
 }
 
-// files are the program's first descriptors: ours, and if there is one, the lock file at 3 (see Command's caller), which
-// lives as long as any process that holds it. Only the program may: the machine's other processes must not keep it.
+// files are the program's first descriptors: ours, and if there is one, the lock file at 3 (see Command's caller),
+// which lives as long as any process that holds it. Only the program may: the host's other processes must not keep it.
 func files() []*os.File {
 	list := []*os.File{os.Stdin, os.Stdout, os.Stderr}
 	if _, err := unix.FcntlInt(LockFD, unix.F_GETFD, 0); err == nil {

@@ -2,9 +2,9 @@
 
 //go:build linux
 
-// Package cgroup makes and removes the cgroups of a lab's nodes. All of them are below one directory, which is below the
-// cgroup of whoever starts the lab. There they have no controllers: nothing is limited, and nothing of the machine's own
-// cgroups changes.
+// Package cgroup makes and removes the cgroups of a lab's nodes. All of them are below one directory, which is below
+// the cgroup of whoever starts the lab. There they have no controllers: nothing is limited, and nothing of the host's
+// own cgroups changes.
 package cgroup
 
 import (
@@ -43,10 +43,12 @@ func Make(prefix string) (string, error) {
 // directory finds the process's own cgroup of version 2. The arguments are the texts of /proc/self/mountinfo and
 // /proc/self/cgroup.
 func directory(mountinfo, cgroups string) (string, error) {
-	own, found := "", false
+	own := ""
+	found := false
 	for line := range strings.Lines(cgroups) {
 		if path, ok := strings.CutPrefix(strings.TrimSpace(line), "0::"); ok {
-			own, found = path, true
+			own = path
+			found = true
 		}
 	}
 	if !found {

@@ -15,11 +15,14 @@ func TestDirectory(t *testing.T) {
 	for _, test := range []struct{ name, mounts, cgroups, want string }{
 		{"only version 2", v2, "0::/user.slice/session-1.scope\n", "/sys/fs/cgroup/user.slice/session-1.scope"},
 		{
-			"both versions", v1 + "32 25 0:28 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw\n", "4:memory:/a\n0::/\n",
+			"both versions", v1 + "32 25 0:28 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw\n",
+			"4:memory:/a\n0::/\n",
 			"/sys/fs/cgroup/unified",
 		},
-		{"a part is mounted", "31 25 0:27 /docker/7 /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n", "0::/docker/7/a\n", "/sys/fs/cgroup/a"},
-		{"another part is mounted", "31 25 0:27 /docker/7 /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n", "0::/docker/8\n", ""},
+		{"a part is mounted", "31 25 0:27 /docker/7 /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
+			"0::/docker/7/a\n", "/sys/fs/cgroup/a"},
+		{"another part is mounted", "31 25 0:27 /docker/7 /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
+			"0::/docker/8\n", ""},
 		{"only version 1", v1, "4:memory:/a\n", ""},
 		{"not mounted", v1, "4:memory:/a\n0::/\n", ""},
 	} {

@@ -28,8 +28,8 @@ type pod struct {
 	}
 }
 
-// findPod asks the kubelet for the Pod of this process. In the lab, a kubelet answers everybody, and has the first address of the
-// network of its Pods.
+// findPod asks the kubelet for the Pod of this process. In the lab, a kubelet answers everybody, and has the first
+// address of the network of its Pods.
 func findPod(ctx context.Context, name string) (pod, error) {
 	route, err := net.Dial("udp", net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), "443")) // this sends nothing
 	if err != nil {
@@ -38,12 +38,16 @@ func findPod(ctx context.Context, name string) (pod, error) {
 	defer route.Close()
 	node := slices.Clone(route.LocalAddr().(*net.UDPAddr).IP)
 	node[len(node)-1] = 1
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+net.JoinHostPort(node.String(), "10250")+"/pods", nil)
+	url := "https://" + net.JoinHostPort(node.String(), "10250") + "/pods"
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return pod{}, err
 	}
-	trusting := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the certificate names another address of the node
-	client := http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true}}
+	trusting := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the certificate names another IP of the node
+	client := http.Client{
+		Timeout:   30 * time.Second,
+		Transport: &http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true},
+	}
 	resp, err := client.Do(req)
 	if err != nil {
 		return pod{}, err

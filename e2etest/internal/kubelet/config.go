@@ -44,14 +44,16 @@ func writeFiles(cfg Config) error {
 	return errors.Join(append(errs, os.WriteFile(runtime, fmt.Appendf(nil, crun, cfg.Containerd), 0o700))...)
 }
 
-// crun starts a container in a fraction of the time of runc. It gets no cgroup of its own: that needs a limit that not everybody may raise.
+// crun starts a container in a fraction of the time of runc. It gets no cgroup of its own: that needs a limit that not
+// everybody may raise.
 const crun = `#!/bin/sh
 LD_LIBRARY_PATH=$(echo '%[1]s'/usr/lib/*-linux-*) exec '%[1]s/usr/bin/crun' --cgroup-manager=disabled "$@"
 `
 
 // containerd returns the configuration of containerd 1.6, whose programs are below dir.
 //
-// The cgroups of the lab have no controllers. With disable_cgroup containerd sets no limits. Nor may everybody lower an OOM score.
+// The cgroups of the lab have no controllers. With disable_cgroup containerd sets no limits. Nor may everybody lower an
+// OOM score.
 func containerd(dir string) string {
 	const cri = `plugins."io.containerd.grpc.v1.cri"`
 	return fmt.Sprintf(`version = 2
@@ -75,7 +77,7 @@ func containerd(dir string) string {
 `, cri, dir, plugins, registries, runtime)
 }
 
-// networkConfig gives each Pod a cable to its node. The nodes know the way to each other's Pods.
+// networkConfig gives each Pod a cable to its node. The nodes have routes to each other's Pods.
 func networkConfig(pods []netip.Prefix) ([]byte, error) {
 	type object = map[string]any
 	var ranges [][]object
@@ -110,11 +112,14 @@ func configuration(cfg Config) ([]byte, error) {
 		// No such server runs. Without an address, the kubelet writes an event for each Pod every minute.
 		"clusterDNS": []string{"10.96.0.10"},
 		// Whoever reaches the port is in the lab.
-		"authentication": map[string]any{"anonymous": map[string]any{"enabled": true}, "webhook": map[string]any{"enabled": false}},
-		"authorization":  map[string]any{"mode": "AlwaysAllow"},
+		"authentication": map[string]any{
+			"anonymous": map[string]any{"enabled": true},
+			"webhook":   map[string]any{"enabled": false},
+		},
+		"authorization": map[string]any{"mode": "AlwaysAllow"},
 		// The cgroups have no controllers.
 		"cgroupDriver": "cgroupfs", "cgroupsPerQOS": false, "enforceNodeAllocatable": []string{},
-		// The machine belongs to others, too: do not judge its memory and disks, and do not change its kernel.
+		// The host belongs to others, too: do not judge its memory and disks, and do not change its kernel.
 		"failSwapOn": false, "protectKernelDefaults": true, "oomScoreAdj": 0, "makeIPTablesUtilChains": false,
 		"imageGCHighThresholdPercent": 100, "imageGCLowThresholdPercent": 99,
 		"evictionHard": map[string]string{

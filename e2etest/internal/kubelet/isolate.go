@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/boot"
 )
 
-// kernelSettings are what the kubelet sets for the whole machine unless it reads that they are so.
+// kernelSettings are what the kubelet sets for the whole host unless it reads that they are so.
 func kernelSettings() map[string]string {
 	return map[string]string{
 		"vm/overcommit_memory": "1", "vm/panic_on_oom": "0", "kernel/panic": "10", "kernel/panic_on_oops": "1",
@@ -49,8 +49,10 @@ func isolate(state, sources, disk string) error {
 	if err := os.Symlink("/run", "/var/run"); err != nil {
 		return err
 	}
-	// The supervisor has started this process in a cgroup and a cgroup namespace of its own: nothing else can be seen here.
-	if err := unix.Mount("cgroup2", "/sys/fs/cgroup", "cgroup2", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
+	// The supervisor has started this process in a cgroup and a cgroup namespace of its own: nothing else can be seen
+	// here.
+	const cgroupFlags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
+	if err := unix.Mount("cgroup2", "/sys/fs/cgroup", "cgroup2", cgroupFlags, ""); err != nil {
 		return fmt.Errorf("mount cgroups: %w", err)
 	}
 	return hideKernelSettings()
@@ -67,20 +69,22 @@ func mountDisk(disk string) error {
 	}
 	for _, dir := range []string{"/etc/kubernetes", "/etc/herald", "/var/lib/etcd", "/var/lib/kubelet"} {
 		kept := filepath.Join(disk, filepath.Base(dir))
-		errs = append(errs, os.MkdirAll(kept, 0o755), os.MkdirAll(dir, 0o755), unix.Mount(kept, dir, "", unix.MS_BIND, ""))
+		errs = append(errs, os.MkdirAll(kept, 0o755), os.MkdirAll(dir, 0o755),
+			unix.Mount(kept, dir, "", unix.MS_BIND, ""))
 	}
 	return errors.Join(errs...)
 }
 
-// mountVolumes gives the volumes of Pods a disk of their own, which a test can fill. The directory above must be a shared mount.
-// Otherwise the kubelet makes it one, and that hides the disk.
+// mountVolumes gives the volumes of Pods a disk of their own, which a test can fill. The directory above must be a
+// shared mount. Otherwise the kubelet makes it one, and that hides the disk.
 func mountVolumes() error {
 	const root, volumes = "/var/lib/kubelet", "/var/lib/kubelet/pods"
 	return errors.Join(os.MkdirAll(volumes, 0o755), unix.Mount(root, root, "", unix.MS_BIND, ""),
 		unix.Mount("", root, "", unix.MS_SHARED, ""), boot.Cover(volumes, nil))
 }
 
-// hideKernelSettings makes all parameters but those of the network read-only, and shows the kubelet what it wants to see.
+// hideKernelSettings makes all parameters but those of the network read-only, and shows the kubelet what it wants to
+// see.
 func hideKernelSettings() error {
 	const dir = "/proc/sys"
 	entries, err := os.ReadDir(dir)

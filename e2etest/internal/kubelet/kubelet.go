@@ -4,7 +4,7 @@
 
 // Package kubelet runs a node of the lab as real nodes are: with containerd, the kubelet and kube-proxy.
 //
-// These programs expect a machine of their own. Here they get one that they cannot leave: see isolate.
+// These programs expect a host of their own. Here they get one that they cannot leave: see isolate.
 package kubelet
 
 import (
@@ -53,7 +53,8 @@ func start(ctx context.Context, log *slog.Logger, args []string) error {
 	files := []string{"--config=" + kubeletConfig, "--kubeconfig=" + kubeconfig}
 	if cfg.Disk != "" {
 		files = []string{"--config=/var/lib/kubelet/config.yaml", "--config-dir=" + filepath.Dir(kubeletConfig),
-			"--kubeconfig=/etc/kubernetes/kubelet.conf", "--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf"}
+			"--kubeconfig=/etc/kubernetes/kubelet.conf",
+			"--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf"}
 	}
 	if err := writeFiles(cfg); err != nil {
 		return err
@@ -66,14 +67,17 @@ func start(ctx context.Context, log *slog.Logger, args []string) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return cfg.runProxy(ctx, log, run) })
 	group.Go(func() error {
-		return cfg.keep(ctx, log, "containerd", filepath.Join(cfg.Containerd, "usr/bin/containerd"), "--config="+containerdConfig)
+		return cfg.keepRunning(ctx, log, "containerd", filepath.Join(cfg.Containerd, "usr/bin/containerd"),
+			"--config="+containerdConfig)
 	})
 	group.Go(func() error {
 		if err := await(ctx, socket); err != nil {
 			return err
 		}
-		return cfg.keep(ctx, log, "kubelet",
-			append([]string{filepath.Join(cfg.Programs, "kubelet"), "--hostname-override=" + cfg.Node, "--node-ip=" + join(cfg.IPs)}, files...)...)
+		argv := []string{
+			filepath.Join(cfg.Programs, "kubelet"), "--hostname-override=" + cfg.Node, "--node-ip=" + join(cfg.IPs),
+		}
+		return cfg.keepRunning(ctx, log, "kubelet", append(argv, files...)...)
 	})
 	return group.Wait()
 }

@@ -39,10 +39,11 @@ type Config struct {
 	ProxyMode   string
 	ProxyToken  string
 	ClusterCIDR string
-	// LogDir takes the logs of the node's programs, and PodLogDir those of its Pods. Both are below StateDir, the only directory
-	// of the machine that the node may write to.
+	// LogDir takes the logs of the node's programs, and PodLogDir those of its Pods. Both are below StateDir, the only
+	// directory of the host that the node may write to.
 	StateDir, LogDir, PodLogDir string
-	// Containerd is the directory with containerd, crun and the CNI plugins, and Registry the URL of the lab's registry.
+	// Containerd is the directory with containerd, crun and the CNI plugins, and Registry the URL of the lab's
+	// registry.
 	Containerd, Registry string
 	// Disk is a directory below StateDir for what outlives a reboot. With it, the kubelet waits for kubeadm.
 	Disk string
@@ -85,23 +86,26 @@ func (c Config) runProxy(ctx context.Context, log *slog.Logger, dir string) erro
 	for _, ip := range c.IPs {
 		own = append(own, netip.PrefixFrom(ip, ip.BitLen()).String())
 	}
-	// Connection tracking limits belong to the whole machine: leave them alone.
-	return c.keep(ctx, log, "kube-proxy", filepath.Join(c.Programs, "kube-proxy"), "--kubeconfig="+path, "--proxy-mode="+c.ProxyMode,
-		"--hostname-override="+c.Node, "--cluster-cidr="+c.ClusterCIDR, "--nodeport-addresses="+strings.Join(own, ","),
-		"--conntrack-max-per-core=0", "--conntrack-tcp-timeout-established=0", "--conntrack-tcp-timeout-close-wait=0")
+	// Connection tracking limits belong to the whole host: leave them alone.
+	return c.keepRunning(ctx, log, "kube-proxy", filepath.Join(c.Programs, "kube-proxy"), "--kubeconfig="+path,
+		"--proxy-mode="+c.ProxyMode, "--hostname-override="+c.Node, "--cluster-cidr="+c.ClusterCIDR,
+		"--nodeport-addresses="+strings.Join(own, ","), "--conntrack-max-per-core=0",
+		"--conntrack-tcp-timeout-established=0", "--conntrack-tcp-timeout-close-wait=0")
 }
 
-// keep runs a program, and starts it again a second after it has ended. Its output goes to NAME-NODE.log.
-func (c Config) keep(ctx context.Context, log *slog.Logger, name string, argv ...string) error {
-	output, err := os.OpenFile(filepath.Join(c.LogDir, name+"-"+c.Node+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+// keepRunning runs a program, and starts it again a second after it has ended. Its output goes to NAME-NODE.log.
+func (c Config) keepRunning(ctx context.Context, log *slog.Logger, name string, argv ...string) error {
+	output, err := os.OpenFile(filepath.Join(c.LogDir, name+"-"+c.Node+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND,
+		0o644)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	defer output.Close()
 	for ctx.Err() == nil {
 		cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-		cmd.Stdout, cmd.Stderr = output, output
-		cmd.Env = append(os.Environ(), "GOGC=400") // a lab is short of processor time, not of memory
+		cmd.Stdout = output
+		cmd.Stderr = output
+		cmd.Env = append(os.Environ(), "GOGC=400") // a lab is short of CPU time, not of memory
 		log.Error("program ended", "program", name, "err", cmd.Run())
 		select {
 		case <-ctx.Done():

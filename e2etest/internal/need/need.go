@@ -2,7 +2,8 @@
 
 //go:build linux
 
-// Package need skips a test that this machine cannot run, and says why. In continuous integration (CI=true), the test fails instead.
+// Package need skips a test that this host cannot run, and says why. In continuous integration (CI=true), the test
+// fails instead.
 package need
 
 import (

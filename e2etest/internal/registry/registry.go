@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package registry is the lab's image registry. Nodes with containerd pull from it whatever the name of the image says: it
-// has the images that it was given, and one that stands for all others.
+// Package registry is the lab's image registry. Nodes with containerd pull from it whatever the name of the image says:
+// it has the images that it was given, and one that stands for all others.
 //
 // It speaks the part of the OCI distribution specification that a pull needs.
 package registry
@@ -39,8 +39,9 @@ const (
 type Registry struct {
 	dir string // its files are named by their digests
 
-	mu        sync.Mutex        // guards manifests
-	manifests map[string]string // digests by the image's name without host and tag; "" stands for images that are not there
+	mu sync.Mutex // guards manifests
+	// manifests holds digests by the image's name without host and tag; "" stands for images that are not there.
+	manifests map[string]string
 }
 
 // New makes an empty registry that keeps its files in dir.
@@ -61,8 +62,8 @@ type manifest struct {
 	Layers        []descriptor `json:"layers"`
 }
 
-// AddProgram adds an image that holds one program, which runs with args, and the libraries that it needs. The name "" is that of
-// all images that are not there.
+// AddProgram adds an image that holds one program, which runs with args, and the libraries that it needs. The name ""
+// is that of all images that are not there.
 func (r *Registry) AddProgram(name, program string, args ...string) error {
 	layer, err := pack(program)
 	if err != nil {
@@ -74,7 +75,10 @@ func (r *Registry) AddProgram(name, program string, args ...string) error {
 	}
 	config, err := json.Marshal(map[string]any{
 		"os": "linux", "architecture": runtime.GOARCH,
-		"config": map[string]any{"Entrypoint": append([]string{"/" + filepath.Base(program)}, args...), "Env": []string{"PATH=/"}},
+		"config": map[string]any{
+			"Entrypoint": append([]string{"/" + filepath.Base(program)}, args...),
+			"Env":        []string{"PATH=/"},
+		},
 		"rootfs": map[string]any{"type": "layers", "diff_ids": []string{packed.Digest}},
 	})
 	if err != nil {
@@ -83,7 +87,7 @@ func (r *Registry) AddProgram(name, program string, args ...string) error {
 	return r.add(name, config, []descriptor{packed})
 }
 
-// pack returns a layer with the program in its top directory, and its libraries where they are on this machine.
+// pack returns a layer with the program in its top directory, and its libraries where they are on this host.
 func pack(program string) ([]byte, error) {
 	files := map[string]string{filepath.Base(program): program}
 	libraries, _ := exec.Command("ldd", program).Output() // it fails for a static program
@@ -116,25 +120,35 @@ func pack(program string) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// AddArchive adds the images of a file as "make images" and "docker save" write it.
-func (r *Registry) AddArchive(file string) error {
+// readArchive returns the contents of the files in a tar archive, by name.
+func readArchive(file string) (map[string][]byte, error) {
 	f, err := os.Open(file)
 	if err != nil {
-		return fmt.Errorf("images: %w", err)
+		return nil, err
 	}
 	defer f.Close()
 	files := map[string][]byte{}
-	for t := tar.NewReader(f); ; {
-		h, err := t.Next()
+	archive := tar.NewReader(f)
+	for {
+		header, err := archive.Next()
 		if errors.Is(err, io.EOF) {
-			break
+			return files, nil
 		}
 		if err != nil {
-			return fmt.Errorf("images in %s: %w", file, err)
+			return nil, err
 		}
-		if files[h.Name], err = io.ReadAll(t); err != nil {
-			return fmt.Errorf("images in %s: %w", file, err)
+		files[header.Name], err = io.ReadAll(archive)
+		if err != nil {
+			return nil, err
 		}
+	}
+}
+
+// AddArchive adds the images of a file as "make images" and "docker save" write it.
+func (r *Registry) AddArchive(file string) error {
+	files, err := readArchive(file)
+	if err != nil {
+		return fmt.Errorf("images in %s: %w", file, err)
 	}
 	var images []struct {
 		Config   string

@@ -2,8 +2,8 @@
 
 //go:build linux
 
-// Package stall measures whether the machine's processors run. On a virtual machine one of them may stand still for a while, with all
-// that waits for it, and nothing in this machine is to blame or can help.
+// Package stall detects CPU stalls. In a virtual machine, the hypervisor may pause a CPU for a while, with all that
+// waits for it, and nothing in the guest can prevent that.
 package stall
 
 import (
@@ -18,12 +18,13 @@ import (
 
 const every = 5 * time.Millisecond
 
-// Harmful is how long a processor must stand still to make a node look dead.
+// Harmful is how long a CPU must stall to make a node look dead.
 const Harmful = 100 * time.Millisecond
 
-// Watch starts a thread for each processor that goes before all others, wakes up every 5 ms, and looks how late it is. Other processes
-// do not delay it. Each harmful stall is told to say. The function returned ends the watch, and returns the longest stall. It needs root.
-func Watch(ctx context.Context, say func(format string, args ...any)) func() (time.Duration, error) {
+// Watch starts a real-time thread on each CPU, which wakes up every 5 ms and measures how late it is. Other processes
+// cannot delay it. Each harmful stall is reported to logf. The returned function ends the watch, and returns the
+// longest stall. Watch needs root.
+func Watch(ctx context.Context, logf func(format string, args ...any)) func() (time.Duration, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var (
 		wg      sync.WaitGroup
@@ -39,9 +40,9 @@ func Watch(ctx context.Context, say func(format string, args ...any)) func() (ti
 		}
 		wg.Go(func() {
 			runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
-			if err := goBeforeOthers(cpu); err != nil {
+			if err := pinRealtime(cpu); err != nil {
 				mu.Lock()
-				failed = fmt.Errorf("watch processor %d: %w", cpu, err)
+				failed = fmt.Errorf("watch CPU %d: %w", cpu, err)
 				mu.Unlock()
 				return
 			}
@@ -55,7 +56,8 @@ func Watch(ctx context.Context, say func(format string, args ...any)) func() (ti
 				longest = max(longest, late)
 				mu.Unlock()
 				if late >= Harmful {
-					say("%s: processor %d stood still for %v", time.Now().UTC().Format(time.TimeOnly), cpu, late.Round(time.Millisecond))
+					logf("%s: CPU %d stalled for %v", time.Now().UTC().Format(time.TimeOnly), cpu,
+						late.Round(time.Millisecond))
 				}
 			}
 		})
@@ -67,14 +69,19 @@ func Watch(ctx context.Context, say func(format string, args ...any)) func() (ti
 	}
 }
 
-// goBeforeOthers gives the calling thread to one processor, and a priority above all normal ones.
-func goBeforeOthers(cpu int) error {
+// pinRealtime pins the calling thread to one CPU, with a priority above all normal threads.
+func pinRealtime(cpu int) error {
 	var set unix.CPUSet
 	set.Set(cpu)
 	if err := unix.SchedSetaffinity(0, &set); err != nil {
 		return fmt.Errorf("sched_setaffinity: %w", err)
 	}
-	attr := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}
+	attr := unix.SchedAttr{
+		Size:     unix.SizeofSchedAttr,
+		Policy:   unix.SCHED_FIFO,
+		Priority: 1,
+		Flags:    unix.SCHED_FLAG_RESET_ON_FORK,
+	}
 	if err := unix.SchedSetAttr(0, &attr, 0); err != nil {
 		return fmt.Errorf("sched_setattr: %w", err)
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/wire"
 )
 
-// buildOthers makes clients and routers, and tells them the ways to each other.
-func buildOthers(p plan) error {
-	for _, h := range p.outward() {
+// buildExternalHosts makes clients and routers, and adds their routes to each other.
+func buildExternalHosts(p plan) error {
+	for _, h := range p.topologicalOrder() {
 		build := buildHost
 		if h.behind != "" {
 			build = func(h host) error { return buildBehind(h, p) }
@@ -30,13 +30,15 @@ func buildOthers(p plan) error {
 	return nil
 }
 
-// buildBehind makes a machine whose only cable leads to a router.
+// buildBehind makes a host whose only cable leads to a router.
 func buildBehind(h host, p plan) error {
 	if err := wire.Create(h.name); err != nil {
 		return err
 	}
-	ns, router := wire.Path(h.name), wire.Path(h.behind)
-	if err := connect(wire.Cable{Near: router, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}, "", h.ips); err != nil {
+	ns := wire.Path(h.name)
+	router := wire.Path(h.behind)
+	cable := wire.Cable{Near: router, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}
+	if err := connect(cable, "", h.ips); err != nil {
 		return err
 	}
 	var gateways []netip.Addr
@@ -56,9 +58,9 @@ func buildBehind(h host, p plan) error {
 	return defaultRoutes(ns, gateways)
 }
 
-// routesBehind tells a node or router the ways to the hosts that are behind other routers than itself.
+// routesBehind gives a node or router the routes to the hosts that are behind other routers than itself.
 func routesBehind(at host, p plan) error {
-	for _, h := range p.outward() {
+	for _, h := range p.topologicalOrder() {
 		path := p.path(h)
 		next, ok := nextHop(at, path)
 		if !ok {
@@ -73,8 +75,8 @@ func routesBehind(at host, p plan) error {
 	return nil
 }
 
-// nextHop returns the router to which at sends what is for a host at the end of a path; none is needed for hosts on the LAN, hosts
-// that are behind at itself, and if at is behind something: it has a default route.
+// nextHop returns the router to which at sends what is for a host at the end of a path; none is needed for hosts on the
+// LAN, hosts that are behind at itself, and if at is behind something: it has a default route.
 func nextHop(at host, path []host) (host, bool) {
 	for i, r := range path {
 		if r.name == at.name {
@@ -90,7 +92,7 @@ func nextHop(at host, path []host) (host, bool) {
 	return path[0], true
 }
 
-// joinRouters tells a node the ways to the hosts behind routers, and lays the cables that it has to routers.
+// joinRouters gives a node the routes to the hosts behind routers, and creates its links to routers.
 func joinRouters(node host, p plan) error {
 	errs := []error{routesBehind(node, p)}
 	for _, router := range node.links {
@@ -101,21 +103,22 @@ func joinRouters(node host, p plan) error {
 	return errors.Join(errs...)
 }
 
-// removeOthers undoes buildOthers. The kernel would remove the cables of a namespace, too, but only after a while.
-func removeOthers(p plan) error {
+// removeExternalHosts undoes buildExternalHosts. The kernel would remove the cables of a namespace, too, but only after
+// a while.
+func removeExternalHosts(p plan) error {
 	var errs []error
 	for _, n := range p.nodes {
 		for _, router := range n.links {
 			errs = append(errs, wire.Remove(wire.Path(router), n.name))
 		}
 	}
-	for _, h := range p.outward() {
+	for _, h := range p.topologicalOrder() {
 		errs = append(errs, unplug(h), wire.Delete(h.name))
 	}
 	return errors.Join(errs...)
 }
 
-// unplug removes the ports that a machine has at the switch.
+// unplug removes the ports that a host has at the switch.
 func unplug(h host) error {
-	return errors.Join(wire.Remove(wire.Here, h.name), wire.Remove(wire.Here, h.name+"-"+secondCard))
+	return errors.Join(wire.Remove(wire.Here, h.name), wire.Remove(wire.Here, h.name+"-"+secondNIC))
 }

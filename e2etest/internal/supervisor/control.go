@@ -39,14 +39,15 @@ func (s *Supervisor) listen(ctx context.Context, stop context.CancelCauseFunc) e
 	mux.HandleFunc("POST /v1/reset", func(w http.ResponseWriter, r *http.Request) {
 		var o lab.Options
 		if err := json.NewDecoder(r.Body).Decode(&o); err != nil || o.Cluster() != s.opts.Cluster() || o.Kubeadm {
-			http.Error(w, fmt.Sprintf("it is %+v, and cannot become %+v", s.opts.Cluster(), o.Cluster()), http.StatusBadRequest)
+			http.Error(w, fmt.Sprintf("it is %+v, and cannot become %+v", s.opts.Cluster(), o.Cluster()),
+				http.StatusBadRequest)
 			return
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), startTimeout)
 		defer cancel()
-		if err := s.empty(ctx); err != nil {
+		if err := s.tearDown(ctx); err != nil {
 			http.Error(w, err.Error(), http.StatusGone)
-		} else if err := s.refurnish(ctx, o); err != nil {
+		} else if err := s.repopulate(ctx, o); err != nil {
 			http.Error(w, err.Error(), http.StatusConflict)
 		}
 	})
@@ -94,7 +95,8 @@ func (s *Supervisor) status() lab.Status {
 	for _, h := range s.plan.nodes {
 		out := lab.NodeStatus{HostStatus: hostStatus(h), Pods: h.pods, Power: lab.PowerOff, Cable: lab.CableCut}
 		if n, ok := s.nodes[h.name]; ok {
-			out.Power, out.Cable = n.power, n.cable
+			out.Power = n.power
+			out.Cable = n.cable
 			if n.machine != nil && !n.machine.ended() {
 				out.InnerPID = n.machine.cmd.Process.Pid
 			}

@@ -59,7 +59,12 @@ func makeCredentials(dir string, p plan, now time.Time) (*credentials, error) {
 	}
 	ips := append(addrs(p.cp.ips), netip.MustParseAddr("127.0.0.1"), netip.IPv6Loopback())
 	ips = append(ips, p.kubernetesService()...)
-	names := []string{"kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local"}
+	names := []string{
+		"kubernetes",
+		"kubernetes.default",
+		"kubernetes.default.svc",
+		"kubernetes.default.svc.cluster.local",
+	}
 	cert, key, err := authority.Serving("kube-apiserver", names, ips, now)
 	if err != nil {
 		return nil, err
@@ -113,8 +118,9 @@ func (s *Supervisor) restConfig() *rest.Config {
 
 // startControlPlane starts etcd and the API server, waits for them, then starts the others.
 func (s *Supervisor) startControlPlane(ctx context.Context) error {
-	s.say("starting etcd and kube-apiserver")
-	ns, creds := wire.Path(s.plan.cp.name), s.creds
+	s.progress("starting etcd and kube-apiserver")
+	ns := wire.Path(s.plan.cp.name)
+	creds := s.creds
 	etcd, err := s.startComponent("etcd", ns, s.program("etcd"), "--data-dir="+filepath.Join(s.private, "etcd"),
 		"--unsafe-no-fsync", "--logger=zap", "--log-level=warn", "--listen-client-urls=http://127.0.0.1:2379",
 		"--advertise-client-urls=http://127.0.0.1:2379", "--listen-peer-urls=http://127.0.0.1:2380",
@@ -145,9 +151,11 @@ func (s *Supervisor) startControlPlane(ctx context.Context) error {
 	}
 	manager := []string{
 		s.program("kube-controller-manager"), "--kubeconfig=" + creds.kubeconfig("kube-controller-manager"),
-		"--service-account-private-key-file=" + creds.file("service-account.key"), "--root-ca-file=" + creds.file("ca.crt"),
+		"--service-account-private-key-file=" + creds.file("service-account.key"),
+		"--root-ca-file=" + creds.file("ca.crt"),
 		"--use-service-account-credentials", "--leader-elect=false", "--bind-address=127.0.0.1",
-		"--allocate-node-cidrs=false", "--cluster-cidr=" + join(s.plan.pods), "--kube-api-qps=500", "--kube-api-burst=500",
+		"--allocate-node-cidrs=false", "--cluster-cidr=" + join(s.plan.pods), "--kube-api-qps=500",
+		"--kube-api-burst=500",
 		"--cert-dir=" + filepath.Join(s.private, "kcm"),
 	}
 	if s.opts.MonitorGrace != "" {

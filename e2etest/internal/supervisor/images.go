@@ -45,14 +45,17 @@ func (s *Supervisor) serveImages() error {
 	if err != nil {
 		return err
 	}
-	s.registry, s.images = r, map[string]string{}
+	s.registry = r
+	s.images = map[string]string{}
 	podhelper := filepath.Join(s.opts.Root, "bin", "podhelper")
-	if err := errors.Join(r.AddProgram("lab/pause", podhelper, "pause"), r.AddProgram("", podhelper, "echo")); err != nil {
+	err = errors.Join(r.AddProgram("lab/pause", podhelper, "pause"), r.AddProgram("", podhelper, "echo"))
+	if err != nil {
 		return err
 	}
 	var l net.Listener
 	err = wire.Do(wire.Path(s.plan.cp.name), func() (err error) {
-		l, err = (&net.ListenConfig{}).Listen(context.Background(), "tcp", s.registryAddr()) //nolint:forbidigo // it ends with the lab
+		ctx := context.Background() //nolint:forbidigo // the listener ends with the lab
+		l, err = (&net.ListenConfig{}).Listen(ctx, "tcp", s.registryAddr())
 		return err
 	})
 	if err != nil {

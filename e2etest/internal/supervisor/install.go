@@ -50,7 +50,7 @@ func (s *Supervisor) install(ctx context.Context) error {
 }
 
 func (s *Supervisor) helm(ctx context.Context) error {
-	s.say("installing %s into namespace %s", s.opts.Chart, s.opts.Namespace)
+	s.progress("installing %s into namespace %s", s.opts.Chart, s.opts.Namespace)
 	args := []string{
 		"install", release, s.opts.Chart, "--namespace=" + s.opts.Namespace,
 		"--take-ownership", // of the CRDs, which stay when a reset uninstalls the chart
@@ -72,7 +72,11 @@ func (s *Supervisor) helm(ctx context.Context) error {
 
 // listCRDs returns a text that changes when somebody deletes or replaces a CRD; it is empty if they cannot be read.
 func (s *Supervisor) listCRDs(ctx context.Context) (text string) {
-	crds := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+	crds := schema.GroupVersionResource{
+		Group:    "apiextensions.k8s.io",
+		Version:  "v1",
+		Resource: "customresourcedefinitions",
+	}
 	list, err := metadata.NewForConfigOrDie(s.restConfig()).Resource(crds).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return ""
@@ -86,7 +90,7 @@ func (s *Supervisor) listCRDs(ctx context.Context) (text string) {
 // apply repeats a failed attempt: objects of a kind whose definition comes from the same manifests are refused until
 // the API server serves that kind.
 func (s *Supervisor) apply(ctx context.Context, path string) error {
-	s.say("applying %s", path)
+	s.progress("applying %s", path)
 	source := "--filename=" + path
 	if _, err := os.Stat(filepath.Join(path, "kustomization.yaml")); err == nil {
 		source = "--kustomize=" + path
@@ -142,7 +146,7 @@ func (s *Supervisor) waitInstalled(ctx context.Context) error {
 	if s.opts.NoInstall {
 		return nil
 	}
-	s.say("waiting for the Pods in %s", s.opts.Namespace)
+	s.progress("waiting for the Pods in %s", s.opts.Namespace)
 	err := until(ctx, 500*time.Millisecond, nil, func() (bool, error) {
 		deployments, err1 := s.client.AppsV1().Deployments(s.opts.Namespace).List(ctx, metav1.ListOptions{})
 		sets, err2 := s.client.AppsV1().DaemonSets(s.opts.Namespace).List(ctx, metav1.ListOptions{})
@@ -176,7 +180,8 @@ func rolledOut(deployments []appsv1.Deployment, sets []appsv1.DaemonSet) bool {
 	}
 	for _, d := range sets {
 		st := d.Status
-		if st.ObservedGeneration < d.Generation || st.DesiredNumberScheduled == 0 || st.NumberReady < st.DesiredNumberScheduled {
+		if st.ObservedGeneration < d.Generation || st.DesiredNumberScheduled == 0 ||
+			st.NumberReady < st.DesiredNumberScheduled {
 			return false
 		}
 	}

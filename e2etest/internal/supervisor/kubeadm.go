@@ -17,8 +17,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// kubeadmConfig is for init and join. The lab's authority and tokens let its usual clients in. The kubelet has the lab's settings
-// anyway, and kube-proxy is no Pod here.
+// kubeadmConfig is for init and join. The lab's authority and tokens let its usual clients in. The kubelet has the
+// lab's settings anyway, and kube-proxy is no Pod here.
 const kubeadmConfig = `apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: $version
@@ -71,20 +71,23 @@ func (s *Supervisor) kubeadm(ctx context.Context) (err error) {
 	if err := errors.Join(err, s.addImages()); err != nil {
 		return err
 	}
-	manifest := s.program("heraldctl") + " vip manifest --address " + join(s.plan.vip()) + " > /etc/kubernetes/manifests/herald-vip.yaml"
+	manifest := fmt.Sprintf("%s vip manifest --address %s > /etc/kubernetes/manifests/herald-vip.yaml",
+		s.program("heraldctl"), join(s.plan.vip()))
+	firstKey := os.DirFS(filepath.Join(s.disk("node1"), "herald"))
 	for i, n := range s.plan.nodes {
 		command := "kubeadm join"
 		if i == 0 {
 			command = "kubeadm init --upload-certs"
-		} else if err := os.CopyFS(filepath.Join(s.disk(n.name), "herald"), os.DirFS(filepath.Join(s.disk("node1"), "herald"))); err != nil {
+		} else if err := os.CopyFS(filepath.Join(s.disk(n.name), "herald"), firstKey); err != nil {
 			return fmt.Errorf("copy the key: %w", err)
 		}
 		if err := s.kubeadmFiles(ctx, n); err != nil {
 			return err
 		}
-		s.say("%s: heraldctl vip manifest, and %s through %s", n.name, command, s.plan.apiServer())
-		err := s.runIn(ctx, "kubeadm-"+n.name, n.name, "nsenter", "--mount", "--pid", "--uts", fmt.Sprint("--target=", s.nodes[n.name].machine.cmd.Process.Pid),
-			"sh", "-ec", manifest+"; "+s.program("")+"/"+command+" --config /etc/kubernetes/kubeadm.yaml")
+		s.progress("%s: heraldctl vip manifest, and %s through %s", n.name, command, s.plan.apiServer())
+		err := s.runIn(ctx, "kubeadm-"+n.name, n.name, "nsenter", "--mount", "--pid", "--uts",
+			fmt.Sprint("--target=", s.nodes[n.name].machine.cmd.Process.Pid), "sh", "-ec",
+			manifest+"; "+s.program("")+"/"+command+" --config /etc/kubernetes/kubeadm.yaml")
 		if err != nil {
 			return err
 		}
@@ -101,9 +104,15 @@ func (s *Supervisor) kubeadmFiles(ctx context.Context, n host) error {
 		return fmt.Errorf("ask kubeadm and etcd for their versions: %w", err)
 	}
 	secret := s.creds.identities["admin"].token // 32 hexadecimal digits
-	config := strings.NewReplacer("$version", string(bytes.TrimSpace(version)), "$etcd", string(bytes.Fields(etcd)[2])+"-0",
-		"$endpoint", s.plan.apiServer(), "$services", join(s.plan.services), "$node", n.ips[0].Addr().String(),
-		"$token", "herald."+secret[:16], "$key", `"`+secret+secret+`"`).Replace(kubeadmConfig)
+	config := strings.NewReplacer(
+		"$version", string(bytes.TrimSpace(version)),
+		"$etcd", string(bytes.Fields(etcd)[2])+"-0",
+		"$endpoint", s.plan.apiServer(),
+		"$services", join(s.plan.services),
+		"$node", n.ips[0].Addr().String(),
+		"$token", "herald."+secret[:16],
+		"$key", `"`+secret+secret+`"`,
+	).Replace(kubeadmConfig)
 	var errs []error
 	for name, data := range map[string][]byte{
 		"kubeadm.yaml": []byte(config), "patches/etcd.yaml": []byte(etcdPatch), "manifests/.keep": nil,

@@ -19,14 +19,15 @@ import (
 const (
 	// lanName is the name of the first bridge, and that of the namespace of the switch.
 	lanName = "lan"
-	// The second network has a bridge of its own. The port for a machine's card is called MACHINE-pub0.
-	secondName = "pub"
-	secondCard = "pub0"
+	// The second subnet has a bridge of its own. The port for a host's NIC is called MACHINE-pub0.
+	secondBridge = "pub"
+	secondNIC    = "pub0"
 	// cniInterface is on no list of interfaces that Herald ignores.
 	cniInterface = "mesh_host"
 )
 
-// buildLAN makes the switch. It lives in the supervisor's own namespace, which gets a name so that commands can be run there.
+// buildLAN makes the switch. It lives in the supervisor's own namespace, which gets a name so that commands can be run
+// there.
 func buildLAN() error {
 	if err := os.MkdirAll(wire.Dir, 0o755); err != nil {
 		return err
@@ -41,32 +42,34 @@ func buildLAN() error {
 	if err := wire.Up(wire.Here, "lo"); err != nil {
 		return err
 	}
-	// The switch itself is no host: without addresses it sends nothing of its own. The bridge module, if the machine
+	// The switch itself is no host: without addresses it sends nothing of its own. The bridge module, if the host
 	// has loaded its packet filter, must not filter either.
 	err := wire.Sysctl(wire.Here, "-ipv6.conf.all.disable_ipv6=1", "-ipv6.conf.default.disable_ipv6=1",
 		"-bridge.bridge-nf-call-iptables=0", "-bridge.bridge-nf-call-ip6tables=0", "-bridge.bridge-nf-call-arptables=0")
 	if err != nil {
 		return err
 	}
-	return errors.Join(wire.Bridge(wire.Here, lanName), wire.Bridge(wire.Here, secondName))
+	return errors.Join(wire.Bridge(wire.Here, lanName), wire.Bridge(wire.Here, secondBridge))
 }
 
-// buildHost makes a machine on the LAN with eth0, and its card in the second network.
+// buildHost makes a host on the LAN with eth0, and its NIC in the second subnet.
 func buildHost(h host) error {
 	if err := wire.Create(h.name); err != nil {
 		return err
 	}
 	ns := wire.Path(h.name)
-	err := connect(wire.Cable{Near: wire.Here, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}, lanName, h.ips)
+	err := connect(wire.Cable{Near: wire.Here, NearName: h.name, Far: ns, FarName: "eth0", FarMAC: h.mac}, lanName,
+		h.ips)
 	if err != nil || len(h.second) == 0 {
 		return err
 	}
 	mac := slices.Concat([]byte{0x02, 'P', 'U', 'B'}, h.mac[4:])
-	card := wire.Cable{Near: wire.Here, NearName: h.name + "-" + secondCard, Far: ns, FarName: secondCard, FarMAC: mac}
-	return connect(card, secondName, h.second)
+	nic := wire.Cable{Near: wire.Here, NearName: h.name + "-" + secondNIC, Far: ns, FarName: secondNIC, FarMAC: mac}
+	return connect(nic, secondBridge, h.second)
 }
 
-// connect lays a cable, and sets it up. Its far end gets the addresses. Its near end becomes a port of the bridge, if one is named.
+// connect creates a veth pair, and sets it up. Its far end gets the addresses. Its near end becomes a port of the
+// bridge, if one is named.
 func connect(c wire.Cable, bridge string, ips []netip.Prefix) error {
 	if err := c.Connect(); err != nil {
 		return err
@@ -78,7 +81,7 @@ func connect(c wire.Cable, bridge string, ips []netip.Prefix) error {
 	return errors.Join(append(errs, wire.Up(c.Near, c.NearName), wire.Up(c.Far, c.FarName))...)
 }
 
-// buildGateway makes the default gateway of the nodes. It is a router without another network.
+// buildGateway makes the default gateway of the nodes. It is a router without another subnet.
 func buildGateway(h host) error {
 	if err := buildHost(h); err != nil {
 		return err
@@ -96,7 +99,7 @@ func addCNIInterface(h host) error {
 	return connect(wire.Cable{Near: ns, NearName: "mesh_net", Far: ns, FarName: cniInterface}, "", ips)
 }
 
-// buildNode makes a node's machine: it forwards, and knows the way to the Pods of all others.
+// buildNode makes a node's host: it forwards, and has routes to the Pods of all others.
 func buildNode(h host, p plan) error {
 	if err := buildHost(h); err != nil {
 		return err
@@ -140,14 +143,15 @@ func defaultRoutes(ns string, gateways []netip.Addr) error {
 	return nil
 }
 
-// buildControlPlane makes the control plane's machine. It knows the way to Pods and Services of the nodes, as it would
+// buildControlPlane makes the control plane's host. It has routes to Pods and Services of the nodes, as it would
 // on a node: the API server calls webhooks and aggregated APIs.
 func buildControlPlane(p plan) error {
 	if err := buildHost(p.cp); err != nil {
 		return err
 	}
 	// FRR sends router advertisements. Nodes ignore them anyway, because they forward.
-	// They also ignore redirects. A node sends one for a Pod that is gone, and the next Pod with that address would be cut off for minutes.
+	// They also ignore redirects. A node sends one for a Pod that is gone, and the next Pod with that address would be
+	// cut off for minutes.
 	err := wire.Sysctl(wire.Path(p.cp.name), "-ipv6.conf.eth0.accept_ra=0",
 		"ipv4.conf.all.accept_redirects=0", "ipv4.conf.eth0.accept_redirects=0", "-ipv6.conf.eth0.accept_redirects=0")
 	if err != nil {

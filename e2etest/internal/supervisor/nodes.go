@@ -31,7 +31,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-// node is one machine of the cluster. Its fields are guarded by Supervisor.mu.
+// node is one host of the cluster. Its fields are guarded by Supervisor.mu.
 type node struct {
 	host    host
 	machine *component // nil when the power is off
@@ -39,7 +39,7 @@ type node struct {
 	cable   lab.Cable
 }
 
-// powerOn makes a node's machine and starts its programs.
+// powerOn makes a node's host and starts its programs.
 func (s *Supervisor) powerOn(ctx context.Context, h host) error {
 	if err := buildNode(h, s.plan); err != nil {
 		return fmt.Errorf("%s: %w", h.name, err)
@@ -69,7 +69,7 @@ func (s *Supervisor) powerOn(ctx context.Context, h host) error {
 	if err != nil {
 		return err
 	}
-	// Until then, a command on the node would see the files of this machine.
+	// Until then, a command on the node would see the files of this host.
 	if err := awaitFile(ctx, fmt.Sprintf("/proc/%d/root%s", cmd.Process.Pid, kubelet.Started), machine); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (s *Supervisor) powerOn(ctx context.Context, h host) error {
 	return nil
 }
 
-// ownCgroup lets a machine begin in a new cgroup, the only one that it can see. The directory must stay open until then.
+// ownCgroup lets a host begin in a new cgroup, the only one that it can see. The directory must stay open until then.
 func ownCgroup(cmd *exec.Cmd, name string) (*os.File, error) {
 	dir, err := os.MkdirTemp(boot.CgroupDir, name+"-") // a new one after each reboot
 	if err != nil {
@@ -89,7 +89,8 @@ func ownCgroup(cmd *exec.Cmd, name string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd.SysProcAttr.UseCgroupFD, cmd.SysProcAttr.CgroupFD = true, int(group.Fd())
+	cmd.SysProcAttr.UseCgroupFD = true
+	cmd.SysProcAttr.CgroupFD = int(group.Fd())
 	cmd.SysProcAttr.Unshareflags = unix.CLONE_NEWCGROUP
 	return group, nil
 }
@@ -100,12 +101,25 @@ func (s *Supervisor) nodeConfig(h host) (kubelet.Config, error) {
 		return kubelet.Config{}, err
 	}
 	c := kubelet.Config{
-		ServingCert: cert, ServingKey: key,
-		Node: h.name, IPs: addrs(h.ips), PodCIDRs: h.pods,
-		APIServer: "https://" + s.plan.apiServer(), CA: s.creds.authority.PEM, Token: s.creds.identities[h.name].token,
-		Programs: s.program(""), ProxyMode: s.opts.ProxyMode, ClusterCIDR: join(s.plan.pods),
-		ProxyToken: s.creds.identities["kube-proxy"].token, Root: s.opts.Root, StateDir: s.dir, LogDir: s.logs, PodLogDir: filepath.Join(s.dir, "nodes", h.name),
-		Containerd: filepath.Join(s.opts.Root, "bin", "containerd"), Registry: "http://" + s.registryAddr(), Disk: s.disk(h.name),
+		ServingCert: cert,
+		ServingKey:  key,
+		Node:        h.name,
+		IPs:         addrs(h.ips),
+		PodCIDRs:    h.pods,
+		APIServer:   "https://" + s.plan.apiServer(),
+		CA:          s.creds.authority.PEM,
+		Token:       s.creds.identities[h.name].token,
+		Programs:    s.program(""),
+		ProxyMode:   s.opts.ProxyMode,
+		ProxyToken:  s.creds.identities["kube-proxy"].token,
+		ClusterCIDR: join(s.plan.pods),
+		Root:        s.opts.Root,
+		StateDir:    s.dir,
+		LogDir:      s.logs,
+		PodLogDir:   filepath.Join(s.dir, "nodes", h.name),
+		Containerd:  filepath.Join(s.opts.Root, "bin", "containerd"),
+		Registry:    "http://" + s.registryAddr(),
+		Disk:        s.disk(h.name),
 	}
 	if s.opts.ControlPlaneNode && h.name == s.plan.nodes[0].name {
 		c.Taints = []corev1.Taint{{Key: "node-role.kubernetes.io/control-plane", Effect: corev1.TaintEffectNoSchedule}}
@@ -128,7 +142,7 @@ func (s *Supervisor) act(ctx context.Context, action lab.Action, target string) 
 	if target == lab.Switch {
 		return s.blockSwitch(ctx, action)
 	}
-	name, second := strings.CutSuffix(target, "-"+secondCard)
+	name, second := strings.CutSuffix(target, "-"+secondNIC)
 	s.mu.Lock()
 	n, ok := s.nodes[name]
 	off := ok && n.power == lab.PowerOff
@@ -137,7 +151,7 @@ func (s *Supervisor) act(ctx context.Context, action lab.Action, target string) 
 	case !ok:
 		return fmt.Errorf("no node %q; there are: %s", name, strings.Join(s.nodeNames(), ", "))
 	case second:
-		_, err := setPort(target, secondName, action)
+		_, err := setPort(target, secondBridge, action)
 		return err
 	case action == lab.Reboot:
 		return s.reboot(ctx, n, n.host)
@@ -183,7 +197,8 @@ func (s *Supervisor) blockSwitch(ctx context.Context, action lab.Action) error {
 		return fmt.Errorf("%q is nothing that can be done to the switch", action)
 	}
 	return s.runIn(ctx, "switch", lanName, "nft",
-		"add table bridge lab; add chain bridge lab forward { type filter hook forward priority 0; policy "+policy+"; }")
+		"add table bridge lab; add chain bridge lab forward { type filter hook forward priority 0; "+
+			"policy "+policy+"; }")
 }
 
 // reboot cuts the power of a node, if it is on, and starts the node with the addresses of h.
@@ -202,7 +217,7 @@ func (s *Supervisor) reboot(ctx context.Context, n *node, h host) error {
 	return joinRouters(h, s.plan)
 }
 
-// reroute notes the new addresses of a node, and tells the other machines of the cluster the new way to its Pods.
+// reroute notes the new addresses of a node, and gives the other hosts of the cluster the new route to its Pods.
 func (s *Supervisor) reroute(h host) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -235,7 +250,9 @@ func (s *Supervisor) powerOff(n *node) error {
 	<-n.machine.done
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n.power, n.cable, n.machine = lab.PowerOff, lab.CableCut, nil
+	n.power = lab.PowerOff
+	n.cable = lab.CableCut
+	n.machine = nil
 	return wire.Delete(n.host.name)
 }
 
@@ -325,7 +342,7 @@ func (s *Supervisor) waitNodes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.say("%d nodes are Ready", len(s.plan.nodes))
+	s.progress("%d nodes are Ready", len(s.plan.nodes))
 	return nil
 }
 
@@ -337,12 +354,16 @@ func (s *Supervisor) explainNodes(waiting string) error {
 	return errors.New(text)
 }
 
-// describeNodes gives each Node its range of Pod addresses and its labels, and undoes what a user has changed in it.
-func (s *Supervisor) describeNodes(ctx context.Context) error {
+// configureNodes gives each Node its range of Pod addresses and its labels, and undoes what a user has changed in it.
+func (s *Supervisor) configureNodes(ctx context.Context) error {
 	for i, h := range s.plan.nodes {
-		labels := map[string]string{corev1.LabelHostname: h.name, corev1.LabelOSStable: "linux", corev1.LabelArchStable: runtime.GOARCH}
+		labels := map[string]string{
+			corev1.LabelHostname:   h.name,
+			corev1.LabelOSStable:   "linux",
+			corev1.LabelArchStable: runtime.GOARCH,
+		}
 		labels["example.com/rack"] = "a" // one that a test can take away: the kubelet puts the others back
-		if s.opts.ControlPlaneNode && i == 0 || s.opts.Kubeadm {
+		if (s.opts.ControlPlaneNode && i == 0) || s.opts.Kubeadm {
 			labels["node-role.kubernetes.io/control-plane"] = "" // a node must not give itself this one
 		}
 		labels["$patch"] = "replace"
@@ -353,7 +374,9 @@ func (s *Supervisor) describeNodes(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if _, err = s.client.CoreV1().Nodes().Patch(ctx, h.name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}); err != nil {
+		_, err = s.client.CoreV1().Nodes().Patch(ctx, h.name, types.StrategicMergePatchType, patch,
+			metav1.PatchOptions{})
+		if err != nil {
 			return fmt.Errorf("describe %s: %w", h.name, err)
 		}
 	}
@@ -377,7 +400,12 @@ func proxyReady(ctx context.Context, h host) bool {
 		Timeout:   time.Second,
 		Transport: &http.Transport{DialContext: wire.Dialer(wire.Path(h.name)), DisableKeepAlives: true},
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+netip.AddrPortFrom(h.ips[0].Addr(), 10256).String()+"/healthz", nil)
+	req, err := http.NewRequestWithContext(
+		ctx,
+		http.MethodGet,
+		"http://"+netip.AddrPortFrom(h.ips[0].Addr(), 10256).String()+"/healthz",
+		nil,
+	)
 	if err != nil {
 		return false
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-// The last part of a machine's address on the LAN. Between the last node and the first client lies room for the
+// The last part of a host's address on the LAN. Between the last node and the first client lies room for the
 // pools of the examples.
 const (
 	gatewayHost = 1
@@ -25,19 +25,19 @@ const (
 	firstClient = 101
 	firstRouter = 200
 	renumberBy  = 40 // how much higher the address of a node is after renumber
-	behindHost  = 2  // and its router 1, on the network between the two
+	behindHost  = 2  // and its router 1, on the subnet between the two
 )
 
-// host is one machine.
+// host is one host.
 type host struct {
 	name   string
-	ips    []netip.Prefix // on the LAN, or on the network behind its router; with the length
+	ips    []netip.Prefix // on the LAN, or on the subnet behind its router; with the length
 	mac    net.HardwareAddr
-	second []netip.Prefix // on the second network, if there is one
+	second []netip.Prefix // on the second subnet, if there is one
 	cni    bool           // nodes only: it has the interface of a CNI
 	pods   []netip.Prefix // nodes only
 	behind string         // the router that it is behind; empty: it is on the LAN
-	links  []string       // nodes only: the routers with a cable of its own
+	links  []string       // nodes only: the routers with a point-to-point link
 }
 
 // plan is everything that follows from the options alone. In each list of families IPv4 comes first.
@@ -55,7 +55,8 @@ func newPlan(o lab.Options) plan {
 		lan: o.Ranges(o.Subnet.String(), o.Subnet6.String()), kubeadm: o.Kubeadm,
 		pods: o.Ranges(lab.PodRange4, lab.PodRange6), services: o.Ranges(lab.ServiceRange4, lab.ServiceRange6),
 	}
-	p.cp, p.gateway = p.host("cp", cpHost), p.host("gateway", gatewayHost)
+	p.cp = p.host("cp", cpHost)
+	p.gateway = p.host("gateway", gatewayHost)
 	for i, r := range o.Routers {
 		p.routers = append(p.routers, p.placed(r.Name, firstRouter+i, o.Behind))
 	}
@@ -96,7 +97,9 @@ func (p plan) host(name string, n int) host {
 func (p plan) renumbered(n host) host {
 	i := slices.IndexFunc(p.nodes, func(h host) bool { return h.name == n.name })
 	h := p.host(n.name, firstNode+i+renumberBy)
-	h.pods, h.links, h.cni = n.pods, n.links, n.cni
+	h.pods = n.pods
+	h.links = n.links
+	h.cni = n.cni
 	return h
 }
 
@@ -124,8 +127,8 @@ func (p plan) router(name string) host {
 	return p.routers[i]
 }
 
-// outward lists clients and routers, each after the router that it is behind.
-func (p plan) outward() []host {
+// topologicalOrder lists clients and routers, each after the router that it is behind.
+func (p plan) topologicalOrder() []host {
 	var out []host
 	for depth := 0; len(out) < len(p.clients)+len(p.routers); depth++ {
 		for _, h := range slices.Concat(p.clients, p.routers) {

@@ -19,11 +19,13 @@ func TestPlan(t *testing.T) {
 	t.Parallel()
 	p := newPlan(lab.Options{Families: "dual", Nodes: 2, Routers: []lab.Router{{Name: "tor"}}}.WithDefaults())
 	got := map[string]string{
-		"lan": join(p.lan), "services": join(p.services), "kubernetes": join(p.kubernetesService()), "gateways": join(addrs(p.gateway.ips)),
-		"api": p.apiServer(), "cp": join(p.cp.ips), "node1": join(p.nodes[0].ips), "node2": join(p.nodes[1].ips),
+		"lan": join(p.lan), "services": join(p.services), "kubernetes": join(p.kubernetesService()),
+		"gateways": join(addrs(p.gateway.ips)),
+		"api":      p.apiServer(), "cp": join(p.cp.ips), "node1": join(p.nodes[0].ips), "node2": join(p.nodes[1].ips),
 		"pods1": join(p.nodes[0].pods), "pods2": join(p.nodes[1].pods), "mac2": p.nodes[1].mac.String(),
 		"client1": join(p.clients[0].ips), "tor": join(p.routers[0].ips),
-		"renumbered": p.renumbered(p.nodes[1]).mac.String() + " " + join(p.renumbered(p.nodes[1]).ips) + " " + join(p.renumbered(p.nodes[1]).pods),
+		"renumbered": p.renumbered(p.nodes[1]).mac.String() + " " + join(p.renumbered(p.nodes[1]).ips) + " " +
+			join(p.renumbered(p.nodes[1]).pods),
 	}
 	want := map[string]string{
 		"lan": "192.168.2.0/24,fd00:2::/64", "services": "10.96.0.0/16,fd00:96::/112",
@@ -31,7 +33,8 @@ func TestPlan(t *testing.T) {
 		"api": "192.168.2.10:6443", "cp": "192.168.2.10/24,fd00:2::a/64",
 		"node1": "192.168.2.11/24,fd00:2::b/64", "node2": "192.168.2.12/24,fd00:2::c/64",
 		"pods1": "10.244.1.0/24,fd00:244:0:1::/64", "pods2": "10.244.2.0/24,fd00:244:0:2::/64",
-		"mac2": "02:4c:41:42:00:0c", "client1": "192.168.2.101/24,fd00:2::65/64", "tor": "192.168.2.200/24,fd00:2::c8/64",
+		"mac2": "02:4c:41:42:00:0c", "client1": "192.168.2.101/24,fd00:2::65/64",
+		"tor":        "192.168.2.200/24,fd00:2::c8/64",
 		"renumbered": "02:4c:41:42:00:34 192.168.2.52/24,fd00:2::34/64 10.244.2.0/24,fd00:244:0:2::/64",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -43,7 +46,8 @@ func TestPlan(t *testing.T) {
 func TestPlanKeepsOutOfThePool(t *testing.T) {
 	t.Parallel()
 	p := newPlan(lab.Options{Nodes: 80, Clients: 20, Routers: make([]lab.Router, 10)}.WithDefaults())
-	pool, seen := netip.MustParsePrefix("192.168.2.128/28"), map[netip.Addr]string{}
+	pool := netip.MustParsePrefix("192.168.2.128/28")
+	seen := map[netip.Addr]string{}
 	for _, group := range [][]host{{p.cp}, p.nodes, p.clients, p.routers} {
 		for _, h := range group {
 			ip := h.ips[0].Addr()
@@ -63,14 +67,15 @@ func TestPlanBehind(t *testing.T) {
 		Behind: map[string]string{"client1": "far", "far": "tor"}, Links: []lab.Link{{Node: "node2", Router: "tor"}},
 	}.WithDefaults())
 	got := map[string]string{
-		"client1": join(p.clients[0].ips), "client2": join(p.clients[1].ips), "far": join(p.routers[0].ips), "tor": join(p.routers[1].ips),
+		"client1": join(p.clients[0].ips), "client2": join(p.clients[1].ips), "far": join(p.routers[0].ips),
+		"tor":   join(p.routers[1].ips),
 		"links": strings.Join(slices.Concat(p.nodes[0].links, []string{"|"}, p.nodes[1].links), ""),
 	}
-	for _, h := range p.outward() {
+	for _, h := range p.topologicalOrder() {
 		got["order"] += h.name + " "
 	}
 	for _, at := range slices.Concat(p.nodes[:1], p.routers) {
-		for _, to := range p.outward() {
+		for _, to := range p.topologicalOrder() {
 			if next, ok := nextHop(at, p.path(to)); ok {
 				got["from "+at.name] += to.name + " by " + next.name + " "
 			}
@@ -81,7 +86,8 @@ func TestPlanBehind(t *testing.T) {
 		"far": "10.99.200.2/24,fd00:99:0:c8::2/64", "tor": "192.168.2.201/24,fd00:2::c9/64", "links": "|tor",
 		"order": "client2 tor other far client1 ",
 		// The way to a network behind a router that is on the way is that router's own.
-		"from node1": "far by tor client1 by tor ", "from other": "far by tor client1 by tor ", "from tor": "client1 by far ",
+		"from node1": "far by tor client1 by tor ", "from other": "far by tor client1 by tor ",
+		"from tor": "client1 by far ",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

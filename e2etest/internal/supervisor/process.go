@@ -31,7 +31,7 @@ type component struct {
 func (s *Supervisor) startComponent(name, netns string, argv ...string) (*component, error) {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	// The API server above all is short of processor time when it starts, never of memory.
+	// The API server above all is short of CPU time when it starts, never of memory.
 	cmd.Env = append(os.Environ(), "GOGC=300")
 	return s.startCommand(name, netns, cmd)
 }
@@ -43,7 +43,8 @@ func (s *Supervisor) startCommand(name, netns string, cmd *exec.Cmd) (*component
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	defer log.Close()
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	if err := wire.Do(netns, cmd.Start); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

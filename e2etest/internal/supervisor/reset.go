@@ -26,34 +26,40 @@ import (
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-// empty takes the lab back to where it was before furnish. It is the first half of lab.Lab.Reset.
-func (s *Supervisor) empty(ctx context.Context) error {
-	s.say("reset")
-	for _, step := range []func(context.Context) error{s.repair, s.waitNodes, s.uninstall, s.clear, s.disconnect, s.checkRest} {
+// tearDown takes the lab back to where it was before populate. It is the first half of lab.Lab.Reset.
+func (s *Supervisor) tearDown(ctx context.Context) error {
+	s.progress("reset")
+	steps := []func(context.Context) error{s.repair, s.waitNodes, s.uninstall, s.clear, s.disconnect, s.checkBaseline}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
-	_ = os.RemoveAll(filepath.Join(s.logs, lab.PodLogsDir)) // keepPodLogs may add an old log meanwhile, which does no harm
+	// keepPodLogs may add an old log meanwhile, which does no harm.
+	_ = os.RemoveAll(filepath.Join(s.logs, lab.PodLogsDir))
 	return nil
 }
 
-// refurnish is the second half.
-func (s *Supervisor) refurnish(ctx context.Context, o lab.Options) error {
-	s.say("the lab is at rest")
+// repopulate is the second half of lab.Lab.Reset: it applies the new options to an empty lab.
+func (s *Supervisor) repopulate(ctx context.Context, o lab.Options) error {
+	s.progress("the lab is in its initial state")
 	o.Name = s.opts.Name
 	s.mu.Lock()
-	s.opts, s.plan = o, newPlan(o)
+	s.opts = o
+	s.plan = newPlan(o)
 	for _, h := range s.plan.nodes {
 		s.nodes[h.name].host = h
 	}
 	s.mu.Unlock()
-	return s.furnish(ctx)
+	return s.populate(ctx)
 }
 
 // repair undoes what act has done, and removes the firewalls of the switch and the control plane.
 func (s *Supervisor) repair(ctx context.Context) error {
-	errs := []error{s.runIn(ctx, "reset", lanName, "nft", "flush ruleset"), s.tool(ctx, "reset", "nft", "flush ruleset")}
+	errs := []error{
+		s.runIn(ctx, "reset", lanName, "nft", "flush ruleset"),
+		s.tool(ctx, "reset", "nft", "flush ruleset"),
+	}
 	for _, h := range newPlan(s.opts).nodes {
 		n := s.nodes[h.name]
 		if n.power == lab.PowerOff || !slices.Equal(n.host.ips, h.ips) {
@@ -62,14 +68,15 @@ func (s *Supervisor) repair(ctx context.Context) error {
 		}
 		errs = append(errs, s.act(ctx, lab.Thaw, h.name), s.act(ctx, lab.Plug, h.name))
 		if len(h.second) > 0 {
-			errs = append(errs, s.act(ctx, lab.Plug, h.name+"-"+secondCard))
+			errs = append(errs, s.act(ctx, lab.Plug, h.name+"-"+secondNIC))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 func (s *Supervisor) uninstall(ctx context.Context) error {
-	return s.tool(ctx, "helm", s.program("helm"), "uninstall", release, "--namespace="+s.opts.Namespace, "--no-hooks", "--ignore-not-found")
+	return s.tool(ctx, "helm", s.program("helm"), "uninstall", release, "--namespace="+s.opts.Namespace, "--no-hooks",
+		"--ignore-not-found")
 }
 
 // clear deletes all that is in namespaces, and waits until the Pods have ended. The namespaces themselves
@@ -79,7 +86,8 @@ func (s *Supervisor) clear(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("clear: %w", err)
 	}
-	kinds, err := discovery.GroupVersionResources(discovery.FilteredBy(discovery.SupportsAllVerbs{Verbs: []string{"list", "delete"}}, served))
+	deletable := discovery.SupportsAllVerbs{Verbs: []string{"list", "delete"}}
+	kinds, err := discovery.GroupVersionResources(discovery.FilteredBy(deletable, served))
 	if err != nil {
 		return fmt.Errorf("clear: %w", err)
 	}
@@ -119,7 +127,8 @@ func deleteAll(ctx context.Context, kind metadata.Getter) (found int, err error)
 		if isBuiltIn(&o) {
 			continue
 		}
-		if found++; o.DeletionGracePeriodSeconds != nil && *o.DeletionGracePeriodSeconds <= 1 {
+		found++
+		if o.DeletionGracePeriodSeconds != nil && *o.DeletionGracePeriodSeconds <= 1 {
 			continue
 		}
 		err := kind.Namespace(o.Namespace).Delete(ctx, o.Name, *metav1.NewDeleteOptions(1))
@@ -138,8 +147,9 @@ func isBuiltIn(o metav1.Object) bool {
 	return slices.Contains([]string{"kubernetes", "kube-root-ca.crt", "default"}, o.GetName())
 }
 
-// forgetRules removes the tables that a speaker with NET_ADMIN leaves behind.
-const forgetRules = "for f in ip ip6; do nft add table $f herald-speaker; nft delete table $f herald-speaker; done; "
+// deleteSpeakerTables removes the tables that a speaker with NET_ADMIN leaves behind.
+const deleteSpeakerTables = "for f in ip ip6; do nft add table $f herald-speaker; nft delete table $f " +
+	"herald-speaker; done; "
 
 // disconnect removes clients and routers, and all that the nodes have learnt of them.
 func (s *Supervisor) disconnect(ctx context.Context) error {
@@ -148,23 +158,26 @@ func (s *Supervisor) disconnect(ctx context.Context) error {
 		<-c.done
 	}
 	s.daemons = nil
-	errs := []error{removeOthers(s.plan), os.RemoveAll(lab.RouterDir), os.RemoveAll(frrDir)}
-	forget := forgetRules + "conntrack -F"
-	forget += "; ip route flush root " + lab.BehindRange4 + "; ip -6 route flush root " + lab.BehindRange6 + "; ip neighbour flush all"
+	errs := []error{removeExternalHosts(s.plan), os.RemoveAll(lab.RouterDir), os.RemoveAll(frrDir)}
+	forget := deleteSpeakerTables + "conntrack -F"
+	forget += "; ip route flush root " + lab.BehindRange4 + "; ip -6 route flush root " + lab.BehindRange6 +
+		"; ip neighbour flush all"
 	for _, n := range s.plan.nodes {
 		errs = append(errs, s.runIn(ctx, "reset", n.name, "sh", "-ec", forget))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.plan.clients, s.plan.routers = nil, nil
+	s.plan.clients = nil
+	s.plan.routers = nil
 	for i, h := range s.plan.nodes {
-		s.plan.nodes[i].links, s.nodes[h.name].host.links = nil, nil
+		s.plan.nodes[i].links = nil
+		s.nodes[h.name].host.links = nil
 	}
 	return errors.Join(errs...)
 }
 
-// What a test may have changed in a machine, as shell commands. Link-local addresses of veth pairs are random. kube-proxy makes its
-// tables, and containerd and the kubelet remove the mounts of a Pod, in their own time.
+// What a test may have changed in a host, as shell commands. Link-local addresses of veth pairs are random. kube-proxy
+// makes its tables, and containerd and the kubelet remove the mounts of a Pod, in their own time.
 const (
 	networkState = `ip -brief link | awk '{sub(/@.*/, "", $1); print $1, $2}'
 ip -o address show scope global | awk '{print $2, $4}'; ip route; ip -6 route show type unicast | grep -v ^fe80
@@ -174,34 +187,34 @@ sysctl net.ipv4.conf.all net.ipv6.conf.all net.netfilter.nf_conntrack_tcp_loose`
 awk '$2 !~ /^.(run.containerd|run.netns|var.lib.kubelet.pods.)/ {print $2, $4}' /proc/mounts; pgrep -lx 'speaker|controller|podhelper' 2>/dev/null`
 )
 
-// state describes a machine. The description of a node also has its mounts, and the processes of its Pods.
+// state describes a host. The description of a node also has its mounts, and the processes of its Pods.
 func (s *Supervisor) state(ctx context.Context, place string) string {
 	cmd := exec.CommandContext(ctx, "nsenter", "--net="+wire.Path(place), "sh", "-c", networkState)
 	if n := s.nodes[place]; n != nil {
-		cmd = exec.CommandContext(ctx, "nsenter", "--net", "--mount", "--pid", fmt.Sprint("--target=", n.machine.cmd.Process.Pid),
-			"sh", "-c", nodeState)
+		cmd = exec.CommandContext(ctx, "nsenter", "--net", "--mount", "--pid",
+			fmt.Sprint("--target=", n.machine.cmd.Process.Pid), "sh", "-c", nodeState)
 	}
 	out, _ := cmd.CombinedOutput() // errors are part of the description
 	return strings.Join(slices.Sorted(strings.Lines(string(out))), "")
 }
 
-// noteRest notes the state of all machines, before anything runs on them.
-func (s *Supervisor) noteRest(ctx context.Context) error {
-	s.atRest = map[string]string{}
+// recordBaseline notes the state of all hosts, before anything runs on them.
+func (s *Supervisor) recordBaseline(ctx context.Context) error {
+	s.baseline = map[string]string{}
 	for _, place := range append(s.nodeNames(), lanName, s.plan.cp.name, s.plan.gateway.name) {
-		s.atRest[place] = s.state(ctx, place)
+		s.baseline[place] = s.state(ctx, place)
 	}
 	return nil
 }
 
-// checkRest fails unless each machine is as noteRest has found it. A node that is not gets a reboot first.
-func (s *Supervisor) checkRest(ctx context.Context) error {
-	for _, place := range slices.Sorted(maps.Keys(s.atRest)) {
-		err := s.awaitRest(ctx, place)
+// checkBaseline fails unless each host is as recordBaseline has found it. A node that is not gets a reboot first.
+func (s *Supervisor) checkBaseline(ctx context.Context) error {
+	for _, place := range slices.Sorted(maps.Keys(s.baseline)) {
+		err := s.awaitBaseline(ctx, place)
 		if n := s.nodes[place]; err != nil && n != nil {
 			s.log.Info("reboot", "why", err)
 			if err = errors.Join(s.reboot(ctx, n, n.host), s.waitNodes(ctx)); err == nil {
-				err = s.awaitRest(ctx, place)
+				err = s.awaitBaseline(ctx, place)
 			}
 		}
 		if err != nil {
@@ -211,17 +224,17 @@ func (s *Supervisor) checkRest(ctx context.Context) error {
 	return nil
 }
 
-// awaitRest leaves a machine the time to clean up after a Pod that was deleted by force.
-func (s *Supervisor) awaitRest(ctx context.Context, place string) error {
+// awaitBaseline leaves a host the time to clean up after a Pod that was deleted by force.
+func (s *Supervisor) awaitBaseline(ctx context.Context, place string) error {
 	soon, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	var diff string
 	err := until(soon, 250*time.Millisecond, nil, func() (bool, error) {
-		diff = cmp.Diff(s.atRest[place], s.state(ctx, place))
+		diff = cmp.Diff(s.baseline[place], s.state(ctx, place))
 		return diff == "", nil
 	})
 	if err != nil {
-		return fmt.Errorf("%s is not at rest (-start +now):\n%s", place, diff)
+		return fmt.Errorf("%s differs from its initial state (-start +now):\n%s", place, diff)
 	}
 	return nil
 }

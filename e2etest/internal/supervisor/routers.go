@@ -55,7 +55,9 @@ const frrDir = "/run/frr"
 func (s *Supervisor) startFRR(ctx context.Context, name, _, config string) error {
 	for _, daemon := range []string{"zebra", "bfdd", "bgpd"} {
 		socket := filepath.Join(frrDir, name, daemon+".vty")
-		if err := s.startDaemon(ctx, name, socket, daemon, "-N", name, "-f", "/dev/null", "-A", "127.0.0.1", "--log", "stdout"); err != nil {
+		err := s.startDaemon(ctx, name, socket, daemon, "-N", name, "-f", "/dev/null", "-A", "127.0.0.1", "--log",
+			"stdout")
+		if err != nil {
 			return err
 		}
 	}

@@ -6,7 +6,7 @@
 // nodes, installs what was asked for, and then obeys its control socket until it is told to end or until
 // whoever started it is gone.
 //
-// It runs as the only program of a "machine" (package boot) in namespaces of its own, so ending it ends the lab.
+// It runs as the only program of a "host" (package boot) in namespaces of its own, so ending it ends the lab.
 package supervisor
 
 import (
@@ -35,7 +35,7 @@ import (
 // Role is the hidden first argument that makes the lab program a Main.
 const Role = "serve"
 
-// startTimeout bounds everything up to "ready": a cluster takes seconds, a first pull of nothing takes none.
+// startTimeout bounds everything up to "ready". A cluster usually takes seconds.
 const startTimeout = 3 * time.Minute
 
 // Supervisor is one running lab.
@@ -54,7 +54,7 @@ type Supervisor struct {
 	images   map[string]string // what the registry has of Options.Images
 	daemons  []*component      // of the routers
 	crds     string            // listCRDs, after the last installation
-	atRest   map[string]string // by place: its state at the start
+	baseline map[string]string // by place: its state at the start
 
 	mu      sync.Mutex       // guards the following
 	nodes   map[string]*node // by name
@@ -155,7 +155,8 @@ func (s *Supervisor) start(ctx context.Context, stop context.CancelCauseFunc) er
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	s.say("building the network: %d nodes, %d clients, %s", len(s.plan.nodes), len(s.plan.clients), join(s.plan.lan))
+	s.progress("building the network: %d nodes, %d clients, %s", len(s.plan.nodes), len(s.plan.clients),
+		join(s.plan.lan))
 	if err := s.prepare(); err != nil {
 		return err
 	}
@@ -171,7 +172,7 @@ func (s *Supervisor) start(ctx context.Context, stop context.CancelCauseFunc) er
 		steps = []func(context.Context) error{s.startNodes, s.kubeadm}
 	}
 	// In this order: otherwise both controllers may land on the node that is ready first.
-	for _, step := range append(steps, s.waitNodes, s.noteRest, s.furnish) {
+	for _, step := range append(steps, s.waitNodes, s.recordBaseline, s.populate) {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -181,14 +182,15 @@ func (s *Supervisor) start(ctx context.Context, stop context.CancelCauseFunc) er
 		return fmt.Errorf("version of kube-apiserver: %w", err)
 	}
 	s.mu.Lock()
-	s.ready, s.version = true, version.GitVersion
+	s.ready = true
+	s.version = version.GitVersion
 	s.mu.Unlock()
 	s.log.Info("ready")
 	return s.report.Encode(lab.Report{Ready: true})
 }
 
 func (s *Supervisor) startNodes(ctx context.Context) error {
-	s.say("starting %d nodes (kube-proxy in %s mode)", len(s.plan.nodes), s.opts.ProxyMode)
+	s.progress("starting %d nodes (kube-proxy in %s mode)", len(s.plan.nodes), s.opts.ProxyMode)
 	for _, n := range s.plan.nodes {
 		if err := s.powerOn(ctx, n); err != nil {
 			return err
@@ -197,15 +199,15 @@ func (s *Supervisor) startNodes(ctx context.Context) error {
 	return nil
 }
 
-// furnish adds to an empty cluster what the options ask for: clients, routers, images, and the load balancer.
-func (s *Supervisor) furnish(ctx context.Context) error {
-	if err := errors.Join(s.describeNodes(ctx), s.addImages()); err != nil {
+// populate adds to an empty cluster what the options ask for: clients, routers, images, and the load balancer.
+func (s *Supervisor) populate(ctx context.Context) error {
+	if err := errors.Join(s.configureNodes(ctx), s.addImages()); err != nil {
 		return err
 	}
 	if err := s.install(ctx); err != nil {
 		return err
 	}
-	if err := buildOthers(s.plan); err != nil {
+	if err := buildExternalHosts(s.plan); err != nil {
 		return fmt.Errorf("network: %w", err)
 	}
 	for _, n := range s.plan.nodes {
@@ -260,14 +262,16 @@ func (s *Supervisor) publish() error {
 	}
 	link(s.opts.Kubernetes, append(lab.Programs(), "kubeadm")...)
 	link(filepath.Join(s.opts.Root, "bin"), "helm", "heraldctl", "podhelper")
-	link(filepath.Join(s.opts.Root, "bin", "routers", "bin"), "bird", "birdc", "zebra", "bgpd", "bfdd", "vtysh", "radvd", "dnsmasq", "kea-dhcp4")
+	link(filepath.Join(s.opts.Root, "bin", "routers", "bin"), "bird", "birdc", "zebra", "bgpd", "bfdd", "vtysh",
+		"radvd", "dnsmasq", "kea-dhcp4")
 	return errors.Join(errs...)
 }
 
 // program returns the path of a program that publish has made a link for.
 func (s *Supervisor) program(name string) string { return filepath.Join(s.dir, lab.BinDir, name) }
 
-// keepPodLogs gives each log of a container a second name among the lab's logs. The kubelet deletes the first one with the Pod.
+// keepPodLogs gives each log of a container a second name among the lab's logs. The kubelet deletes the first one with
+// the Pod.
 func (s *Supervisor) keepPodLogs(ctx context.Context) {
 	_ = until(ctx, 250*time.Millisecond, nil, func() (bool, error) {
 		files, _ := filepath.Glob(filepath.Join(s.dir, "nodes", "*", "*", "*", "*.log")) // NODE/POD/CONTAINER/RUN.log
@@ -281,8 +285,8 @@ func (s *Supervisor) keepPodLogs(ctx context.Context) {
 	})
 }
 
-// say reports progress to whoever started the lab.
-func (s *Supervisor) say(format string, args ...any) {
+// progress reports progress to whoever started the lab.
+func (s *Supervisor) progress(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	s.log.Info("progress", "step", text)
 	if !s.ready { // afterwards nobody reads, and to write would end this process

@@ -19,7 +19,8 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Until calls try, with a pause between the calls, until it succeeds. When ctx ends, the error holds that of the last call.
+// Until calls try, with a pause between the calls, until it succeeds. When ctx ends, the error holds that of the last
+// call.
 func Until(ctx context.Context, pause time.Duration, try func() error) error {
 	for {
 		err := try()

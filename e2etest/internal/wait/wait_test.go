@@ -16,7 +16,8 @@ func TestWithin(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			tries := 0
 			err := Within(t.Context(), 2500*time.Millisecond, time.Second, func(context.Context) error {
-				if tries++; tries < needed {
+				tries++
+				if tries < needed {
 					return fmt.Errorf("try %d", tries)
 				}
 				return nil

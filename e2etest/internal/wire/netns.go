@@ -20,8 +20,8 @@ import (
 // Dir is where named namespaces are mounted, the place where ip(8) looks for them too.
 const Dir = "/run/netns"
 
-// Here stands for the namespace that this process was started in. Only Do and what uses it know that: as a file, it is the
-// namespace of the first thread, which Do may have taken elsewhere.
+// Here stands for the namespace that this process was started in. Only Do and what uses it know that: as a file, it is
+// the namespace of the first thread, which Do may have taken elsewhere.
 const Here = "/proc/self/ns/net"
 
 var here, errHere = netns.Get() //nolint:gochecknoglobals // nobody can find it any more once Do has been called
@@ -66,7 +66,8 @@ func Do(path string, fn func() error) error {
 		return fmt.Errorf("network namespace of this thread: %w", err)
 	}
 	defer orig.Close()
-	target, err := here, errHere
+	target := here
+	err = errHere
 	if path != Here {
 		target, err = netns.GetFromPath(path)
 	}

@@ -22,13 +22,14 @@ func TestSteady(t *testing.T) {
 		}
 	}
 	p.good = append(p.good, time.Now()) // whether those before it fail is not known yet
-	if since, ok := p.Steady(cut, 50); !ok || since.Sub(cut) != 400*time.Millisecond {
+	if since, ok := p.Stable(cut, 50); !ok || since.Sub(cut) != 400*time.Millisecond {
 		t.Errorf("steady %t since %v after the cut, want 400 ms", ok, since.Sub(cut))
 	}
-	if _, ok := p.Steady(cut, 51); ok {
+	if _, ok := p.Stable(cut, 51); ok {
 		t.Error("a connection of the last half second counts")
 	}
-	if got, want := p.Line(cut.Add(-100*time.Millisecond), 100*time.Millisecond)[:10], "...xx....."; got != want {
+	want := "...xx....."
+	if got := p.Line(cut.Add(-100*time.Millisecond), 100*time.Millisecond)[:10]; got != want {
 		t.Errorf("drawn as %s, want %s", got, want)
 	}
 }
