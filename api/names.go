@@ -25,8 +25,7 @@ const (
 
 // Annotations read from a Service.
 const (
-	// AnnotationLoadBalancerIPs is a comma separated list of wanted addresses,
-	// at most one per family.
+	// AnnotationLoadBalancerIPs is a comma-separated list of requested IPs, at most one per family.
 	AnnotationLoadBalancerIPs       = Prefix + "loadBalancerIPs"
 	AnnotationLoadBalancerIPsLegacy = PrefixLegacy + "loadBalancerIPs"
 
@@ -39,26 +38,27 @@ const (
 	AnnotationAllowSharedIP       = Prefix + "allow-shared-ip"
 	AnnotationAllowSharedIPLegacy = PrefixLegacy + "allow-shared-ip"
 
-	// AnnotationL2MoveTo asks the speakers to move the Service's addresses to a
-	// node: "NODE TIME", with the time as in RFC 3339. They move the addresses
-	// once, and only if TIME is at most a minute ago. While the annotation is
-	// there, preferences and balancing do not move the addresses away again.
+	// AnnotationL2MoveTo requests a handover of the Service's VIPs to a node: "NODE TIME", with an RFC 3339 time. The
+	// speakers move the VIPs once, and only if TIME is at most a minute ago. While the annotation is present,
+	// preferences and balancing do not move the VIPs away again.
 	AnnotationL2MoveTo = GroupHerald + "/l2-move-to"
 
-	// AnnotationResetConnections, if "true", resets the connections of the Service at once
-	// when their node dies. AnnotationEgress, if "true", lets its Pods call out with its
-	// addresses. Both need speakers with NET_ADMIN.
-	AnnotationResetConnections = GroupHerald + "/wake-clients"
-	AnnotationEgress           = GroupHerald + "/egress"
+	// AnnotationResetConnections, if "true", resets the stale client connections of the Service (tickle ACK) as soon
+	// as their node dies. It needs speakers with NET_ADMIN.
+	AnnotationResetConnections = GroupHerald + "/reset-connections"
 
-	// AnnotationWithoutEndpoints, if "true", says that every node serves the Service, whatever its endpoints and its
-	// externalTrafficPolicy say.
+	// AnnotationEgress, if "true", makes the Pods of the Service use its LoadBalancer IPs as their source IPs (SNAT).
+	// It needs speakers with NET_ADMIN.
+	AnnotationEgress = GroupHerald + "/egress"
+
+	// AnnotationWithoutEndpoints, if "true", declares that every node serves the Service, regardless of its endpoints
+	// and its externalTrafficPolicy.
 	AnnotationWithoutEndpoints = GroupHerald + "/announce-without-endpoints"
 )
 
 // Annotations of other load balancers that are read from a Service. MetalLB's annotation for the same purpose wins.
 const (
-	// These are lists of wanted addresses. Cilium writes the alias on the Service of a Gateway.
+	// These are lists of requested IPs. Cilium writes the alias on the Service of a Gateway.
 	AnnotationKubeVIPIPs     = "kube-vip.io/loadbalancerIPs"
 	AnnotationCiliumIPs      = "lbipam.cilium.io/ips"
 	AnnotationCiliumIPsAlias = "io.cilium/lb-ipam-ips"
@@ -169,7 +169,7 @@ const (
 	EventLeaseNotRenewed        = "LeaseNotRenewed"
 	EventDeprecatedAnnotation   = "deprecatedAnnotation"
 	EventMisspeltAnnotation     = "misspeltAnnotation"
-	// EventOverwritten is sent, as a warning, about a Service on which another program keeps undoing what Herald writes.
+	// EventOverwritten is a warning about a Service on which another controller keeps reverting Herald's changes.
 	EventOverwritten = "Overwritten"
 	// EventInvalid is sent, as a warning, about a configuration object that
 	// became invalid.

@@ -192,7 +192,7 @@ func wouldBeReady(pod *corev1.Pod) bool {
 	return len(wants) == 0
 }
 
-// tell sends an event about a node when the reason changes. Any replica sends NodeDead and NodeBack. Only
+// tell sends an event about a node when the reason changes. Any replica sends NodeDead and NodeRecovered. Only
 // the leader sends the other reasons.
 func (d *deadNodes) tell(node *corev1.Node, why reason.Reason) {
 	name := model.NodeName(node.Name)

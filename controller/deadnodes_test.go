@@ -136,12 +136,12 @@ func TestDeadNode(t *testing.T) {
 			{"the API server is away", func() { m.dies("c"); m.refuses = errors.New("connection refused") }, nil},
 			{"a node is dead", func() { m.refuses = nil }, []string{"web-c False NodeDead", "c Warning NodeDead"}},
 			{"once is enough", func() {}, nil},
-			{"it is back", m.lives, []string{"web-c True", "c Normal NodeBack"}},
+			{"it is back", m.lives, []string{"web-c True", "c Normal NodeRecovered"}},
 			{"it dies again, and somebody else changes the Pod", func() { m.dies("c") }, []string{"web-c False NodeDead", "c Warning NodeDead"}},
-			{"so it is the kubelet that says whether the Pod is ready", func() { time.Sleep(time.Hour); m.version = "99"; m.lives() }, []string{"c Normal NodeBack"}},
+			{"so it is the kubelet that says whether the Pod is ready", func() { time.Sleep(time.Hour); m.version = "99"; m.lives() }, []string{"c Normal NodeRecovered"}},
 			{"it dies with a Pod that was not ready, of a Service with publishNotReadyAddresses", func() { m.broken = true; m.dies("c") },
 				[]string{"web-c False NodeDead", "c Warning NodeDead"}},
-			{"so nobody says that this Pod is ready", func() { time.Sleep(time.Hour); m.lives() }, []string{"c Normal NodeBack"}},
+			{"so nobody says that this Pod is ready", func() { time.Sleep(time.Hour); m.lives() }, []string{"c Normal NodeRecovered"}},
 		}
 		for _, s := range steps {
 			s.do()

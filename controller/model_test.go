@@ -63,7 +63,7 @@ func TestModel(t *testing.T) {
 type occurrences map[string]int
 
 // mustOccur lists what a history has to lead to now and then, or what is said
-// about it is empty. AddressFreeing never stays.
+// about it is empty. AddressReleasing never stays.
 func mustOccur() []string {
 	out := []string{"came back", "came back although others were lower", "needed by another", "reserved and in use", "settled at the limit of a quota"}
 	for _, i := range reason.All() {

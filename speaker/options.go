@@ -116,11 +116,11 @@ func (o *Options) Validate() error {
 	require(o.L2SpreadAfter >= minSpread,
 		"--l2-spread-after %v is less than %v (chart: speaker.spreadAfter; take a longer time, or leave it out)", o.L2SpreadAfter, minSpread)
 	require(o.L2.Probe >= 0 && o.L2.Probe <= maxProbe, "--l2-probe %v is not between 0 (off) and %v", o.L2.Probe, maxProbe)
-	require(o.L2.MaxProbeBackoff >= 0, "--l2-probe-again %v is negative", o.L2.MaxProbeBackoff)
+	require(o.L2.MaxProbeBackoff >= 0, "--l2-probe-max-backoff %v is negative", o.L2.MaxProbeBackoff)
 	require(o.L2.Refresh == 0 || o.L2.Refresh >= minRefresh, "--l2-refresh %v is neither 0 (off) nor at least %v", o.L2.Refresh, minRefresh)
-	require(o.L2ProxyTimeout >= 0, "--l2-stand-in-limit %v is negative (chart: speaker.l2StandInLimit)", o.L2ProxyTimeout)
+	require(o.L2ProxyTimeout >= 0, "--l2-proxy-timeout %v is negative (chart: speaker.l2ProxyTimeout)", o.L2ProxyTimeout)
 	require(o.L2DrainLimit >= 0, "--l2-drain-limit %v is negative (chart: speaker.l2DrainLimit)", o.L2DrainLimit)
-	require(o.ConnectionDrainTimeout >= 0, "--relay-limit %v is negative (chart: speaker.relayLimit)", o.ConnectionDrainTimeout)
+	require(o.ConnectionDrainTimeout >= 0, "--connection-drain-timeout %v is negative (chart: speaker.connectionDrainTimeout)", o.ConnectionDrainTimeout)
 	require(o.L2.Rate == 0 || o.L2.Rate >= minRate, "--l2-announce-rate %d is neither 0 (no limit) nor at least %d (chart: speaker.l2AnnounceRate)", o.L2.Rate, minRate)
 	if _, err := labels.Parse(o.GossipLabels); err != nil {
 		errs = append(errs, fmt.Errorf("--ml-labels %q: %w", o.GossipLabels, err))

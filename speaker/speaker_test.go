@@ -73,7 +73,7 @@ func TestOptionsValidate(t *testing.T) {
 	t.Parallel()
 	err := (&Options{GossipBindPort: 70000, GossipLabels: "a in (", L2: l2.Config{Probe: time.Minute, MaxProbeBackoff: -1, Refresh: time.Second}}).Validate()
 	for _, want := range []string{"--namespace", "--node-name", "--ml-bindaddr", "--ml-bindport 70000", "--ml-secret-key-path", "--ml-labels",
-		"--l2-probe 1m0s", "--l2-probe-again -1ns", "--l2-refresh 1s",
+		"--l2-probe 1m0s", "--l2-probe-max-backoff -1ns", "--l2-refresh 1s",
 		"--failover-after 0s is not between 250ms and 10s", "--l2-spread-after 0s is less than 1s"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error does not name %s: %v", want, err)

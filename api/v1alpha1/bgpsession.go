@@ -54,7 +54,7 @@ type BGPSessionStatus struct {
 	// +optional
 	Gateway string `json:"gateway,omitempty"`
 
-	// peerAddress is the address of the router, as found.
+	// peerAddress is the configured or discovered address of the router.
 	// +optional
 	PeerAddress string `json:"peerAddress,omitempty"`
 
@@ -76,16 +76,16 @@ type BGPSessionStatus struct {
 	// +optional
 	PrefixesSent int32 `json:"prefixesSent"`
 
-	// unsentFamilies are those of IPv4 and IPv6 that the session is to carry, and
-	// cannot: the router does not take them, or the node has no next hop for them.
+	// unsentFamilies lists the address families that the session should carry but cannot: the
+	// router did not negotiate them, or the node has no next hop for them.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=2
 	// +kubebuilder:validation:items:Enum=IPv4;IPv6
 	UnsentFamilies []string `json:"unsentFamilies,omitempty"`
 
-	// waiting are the Services whose routes the node holds back until kube-proxy
-	// serves them, as namespace/name, sorted.
+	// waiting lists the Services whose routes the node delays until kube-proxy has programmed them,
+	// as namespace/name, sorted.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000

@@ -14,7 +14,7 @@ import (
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=ipres
-// +kubebuilder:printcolumn:name="Held",type=string,JSONPath=`.status.held`,description="held/wanted"
+// +kubebuilder:printcolumn:name="Held",type=string,JSONPath=`.status.held`,description="reserved/requested"
 // +kubebuilder:printcolumn:name="In Use",type=integer,JSONPath=`.status.inUse`
 // +kubebuilder:printcolumn:name="Addresses",type=string,JSONPath=`.status.addressList`
 // +kubebuilder:printcolumn:name="Valid",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].status`
@@ -91,7 +91,7 @@ type IPReservationSpec struct {
 	ServiceSelectors []v1beta1.LabelSelector `json:"serviceSelectors,omitempty"`
 }
 
-// ReservedState says what a reserved address is doing.
+// ReservedState is the state of a reserved IP.
 // +kubebuilder:validation:Enum=Free;InUse;Waiting
 type ReservedState string
 
@@ -108,7 +108,7 @@ const (
 
 // IPReservationStatus says what the reservation holds.
 type IPReservationStatus struct {
-	// held is "reserved/wanted", the number of addresses.
+	// held is the number of IPs as "reserved/requested".
 	// +optional
 	Held string `json:"held,omitempty"`
 
@@ -116,7 +116,7 @@ type IPReservationStatus struct {
 	// +optional
 	InUse int32 `json:"inUse"`
 
-	// addressList shows the first addresses.
+	// addressList is an abbreviated list of the reserved IPs, for kubectl get.
 	// +optional
 	AddressList string `json:"addressList,omitempty"`
 
@@ -137,7 +137,7 @@ type IPReservationStatus struct {
 
 // ReservedAddress is an address that a reservation holds.
 type ReservedAddress struct {
-	// address is the address.
+	// address is the reserved IP.
 	// +required
 	// +kubebuilder:validation:MaxLength=45
 	Address string `json:"address"`

@@ -121,8 +121,8 @@ type BGPPeerSpec struct {
 	// +kubebuilder:validation:Maximum=16384
 	PeerPort uint16 `json:"peerPort,omitempty"`
 
-	// holdTime is the time after which the session ends if the router is
-	// silent: 0s (never) or at least 3s, in whole seconds. The default is 90s.
+	// holdTime is the time after which the session is closed if no message arrives from the router:
+	// 0s (never) or at least 3s, in whole seconds. The default is 90s.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
@@ -209,8 +209,8 @@ type BGPPeerSpec struct {
 // DefaultGateways says which gateways of the default routes in the main table
 // of a node are routers to connect to.
 type DefaultGateways struct {
-	// within are the networks in which a gateway must be, all of one family,
-	// such as 10.0.0.0/16. Link-local gateways are within fe80::/64.
+	// within lists the CIDRs that a gateway must be in, all of one family, such as 10.0.0.0/16.
+	// Link-local gateways are within fe80::/64.
 	// +required
 	Within Networks `json:"within"`
 
@@ -224,7 +224,7 @@ type DefaultGateways struct {
 	Interfaces []string `json:"interfaces,omitempty"`
 }
 
-// Networks are prefixes of one family.
+// Networks is a list of CIDRs of one IP family.
 // +listType=atomic
 // +kubebuilder:validation:MinItems=1
 // +kubebuilder:validation:MaxItems=64
@@ -233,8 +233,8 @@ type DefaultGateways struct {
 // +kubebuilder:validation:XValidation:rule="self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))",message="within has IPv4 and IPv6 networks: use one family, and dualStackAddressFamily or a second BGPPeer for the other one"
 type Networks []string
 
-// PeerFromNode names the labels or annotations of a node that stand for fields
-// of the BGPPeer. A kubelet can label its own node, so each value has limits.
+// PeerFromNode names the labels or annotations of a node that provide values for fields of the
+// BGPPeer. A kubelet can label its own node, so each value is restricted to a range.
 type PeerFromNode struct {
 	// peerAddress is the address of the router.
 	// +optional
@@ -262,7 +262,7 @@ type AddressFromNode struct {
 	// +kubebuilder:validation:MaxLength=317
 	Key string `json:"key"`
 
-	// within are the networks in which the address must be, all of one family.
+	// within lists the CIDRs that the address must be in, all of one family.
 	// +required
 	Within Networks `json:"within"`
 }

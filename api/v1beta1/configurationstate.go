@@ -4,9 +4,9 @@ package v1beta1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// ConfigurationState says whether one program (the controller, or the speaker
-// of a node) could use the whole configuration. The labels
-// metallb.io/component-type and metallb.io/node-name say which program.
+// ConfigurationState reports whether one component (the controller, or the speaker of a node) could
+// apply the whole configuration. The labels metallb.io/component-type and metallb.io/node-name
+// identify the component.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -20,16 +20,16 @@ type ConfigurationState struct {
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// status is what the program says.
+	// status is the state that the component reports.
 	// +optional
 	Status ConfigurationStateStatus `json:"status,omitempty"`
 }
 
-// ConfigurationResult is the judgement over the whole configuration.
+// ConfigurationResult is the result of validating the whole configuration.
 // +kubebuilder:validation:Enum=Valid;Invalid;Unknown
 type ConfigurationResult string
 
-// The judgements.
+// Values of ConfigurationResult.
 const (
 	// ConfigurationValid: every object is used.
 	ConfigurationValid ConfigurationResult = "Valid"
@@ -39,7 +39,8 @@ const (
 	ConfigurationUnknown ConfigurationResult = "Unknown"
 )
 
-// ConfigurationStateStatus is the judgement and its reasons.
+// ConfigurationStateStatus is the validation result of a component and, for a speaker, the state of
+// its node.
 type ConfigurationStateStatus struct {
 	// result is Valid, Invalid (some object is not used) or Unknown.
 	// +optional
@@ -56,110 +57,109 @@ type ConfigurationStateStatus struct {
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 
-	// unreachable are the nodes whose speakers this speaker does not hear, sorted.
-	// They are dead, or packets to the memberlist port (--ml-bindport, TCP and UDP)
-	// do not get through. In a large cluster, each speaker looks after 16 nodes.
+	// unreachable lists the nodes from whose speakers this speaker receives no heartbeats, sorted.
+	// They are down, or the memberlist port (--ml-bindport, TCP and UDP) is blocked. In a large
+	// cluster, each speaker monitors 16 nodes.
 	// +optional
 	// +listType=atomic
 	Unreachable []string `json:"unreachable,omitempty"`
 
-	// standingIn are the nodes whose speakers are away, and for whose addresses this
-	// speaker answers with the MAC address of that node, sorted.
+	// proxyingFor lists the nodes for which this speaker does proxy ARP/NDP, sorted. Their speakers
+	// are unavailable, so this one answers for their VIPs with their MAC addresses.
 	// +optional
 	// +listType=atomic
-	ProxyingFor []string `json:"standingIn,omitempty"`
+	ProxyingFor []string `json:"proxyingFor,omitempty"`
 
 	// port is the memberlist port of this speaker.
 	// +optional
 	Port int32 `json:"port,omitempty"`
 
-	// bgpStatusLimit is set if this speaker writes no ServiceBGPStatus objects:
-	// nodes times Services with BGP are more than this limit.
+	// bgpStatusLimit is set if this speaker writes no ServiceBGPStatus objects, because the number
+	// of nodes times the number of BGP Services exceeds this limit.
 	// +optional
 	BGPStatusLimit *int32 `json:"bgpStatusLimit,omitempty"`
 
-	// interfaces are the network interfaces on which this speaker can answer,
-	// sorted. An empty list means none; no list means that it is not known.
+	// interfaces lists the network interfaces on which this speaker can answer ARP and NDP, sorted.
+	// An empty list means none; an absent list means unknown.
 	// +optional
 	// +listType=atomic
 	Interfaces []string `json:"interfaces,omitzero"`
 
-	// networks are the networks of these interfaces, sorted.
+	// subnets lists the subnets of these interfaces in CIDR notation, sorted.
 	// +optional
 	// +listType=atomic
-	Subnets []string `json:"networks,omitempty"`
+	Subnets []string `json:"subnets,omitempty"`
 
-	// sideNetworks are those of networks whose interface does not have the default
-	// route, while another one does.
+	// secondarySubnets lists the subnets whose interface does not have the default route, while
+	// another interface does. Replies to remote clients are routed asymmetrically there.
 	// +optional
 	// +listType=atomic
-	SecondarySubnets []string `json:"sideNetworks,omitempty"`
+	SecondarySubnets []string `json:"secondarySubnets,omitempty"`
 
-	// strictNetworks are those of sideNetworks whose interface has rp_filter=1, and so
-	// drops requests that come through a router.
+	// strictRPFSubnets lists the secondarySubnets whose interface has strict reverse path filtering
+	// (rp_filter=1), and so drops requests that arrive through a router.
 	// +optional
 	// +listType=atomic
-	StrictRPFSubnets []string `json:"strictNetworks,omitempty"`
+	StrictRPFSubnets []string `json:"strictRPFSubnets,omitempty"`
 
-	// preferredPrefixes are the IPv6 prefixes among networks that routers prefer,
-	// sorted. They are only reported while a pool follows a prefix.
+	// preferredPrefixes lists the IPv6 prefixes among subnets whose preferred lifetime has not
+	// expired, sorted. It is only reported while a pool has spec.ipv6Prefix.
 	// +optional
 	// +listType=atomic
 	PreferredPrefixes []string `json:"preferredPrefixes,omitempty"`
 
-	// leases are those that this speaker has asked a DHCP server for, by the name
-	// of their pool.
+	// leases holds the DHCP leases that this speaker has requested, by pool name.
 	// +optional
 	Leases map[string][]Lease `json:"leases,omitempty"`
 
-	// rules is set if this speaker may set rules in the kernel (speaker.netAdmin).
+	// rules is set if this speaker may program nftables and routing rules (speaker.netAdmin).
 	// +optional
 	Rules *RulesStatus `json:"rules,omitempty"`
 
-	// controlPlane is set if this node takes part in serving the address of the control plane.
+	// controlPlane is set if this node is a candidate for the control-plane VIP.
 	// +optional
 	ControlPlane *ControlPlaneStatus `json:"controlPlane,omitempty"`
 }
 
-// RulesStatus is what the rules of one node do.
+// RulesStatus is the state of the nftables and routing rules of one node.
 type RulesStatus struct {
-	// connections is the number of TCP connections that this node still serves for
-	// addresses that have left it. It may be ten seconds old.
+	// connections is the number of TCP connections that this node still drains for VIPs that have
+	// moved to another node. It may be ten seconds old.
 	// +optional
 	Connections int32 `json:"connections"`
 
-	// idle means that this node has no address, and no such connections.
+	// idle means that this node owns no VIP and drains no connections.
 	// +optional
 	Idle bool `json:"idle,omitempty"`
 
-	// problem says which rules do not work, and how to mend that.
+	// problem says which rules do not work, and how to fix that.
 	// +optional
 	Problem string `json:"problem,omitempty"`
 }
 
-// ControlPlaneStatus is what one node does for the address of the control plane.
+// ControlPlaneStatus is the state of the control-plane VIP on one node.
 type ControlPlaneStatus struct {
-	// addresses are those of the control plane. No pool gives them out.
+	// addresses lists the control-plane VIPs. No pool allocates them.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=2
 	Addresses []string `json:"addresses"`
 
-	// serves means that this node answers ARP and NDP for the addresses, or wants
-	// routers to send it their clients.
+	// serving means that this node answers ARP and NDP for the VIPs, or advertises them with BGP.
 	// +optional
-	Serving bool `json:"serves,omitempty"`
+	Serving bool `json:"serving,omitempty"`
 
-	// apiServer is how the API server of this node answers /readyz: Ready, Answering
-	// (with anything but 200), Silent or NotListening.
+	// apiServer is the result of probing /readyz on the API server of this node: Ready, Answering
+	// (any status but 200), Silent (timeout) or NotListening.
 	// +optional
 	APIServer string `json:"apiServer,omitempty"`
 
-	// unheard are the host names of the other nodes that this one no longer hears.
+	// unreachable lists the host names of the other control-plane nodes from which this one no
+	// longer receives heartbeats.
 	// +optional
 	// +listType=atomic
-	Unreachable []string `json:"unheard,omitempty"`
+	Unreachable []string `json:"unreachable,omitempty"`
 
-	// problem says what is wrong on this node, and how to mend it.
+	// problem says what is wrong on this node, and how to fix it.
 	// +optional
 	Problem string `json:"problem,omitempty"`
 }

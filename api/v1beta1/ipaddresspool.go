@@ -55,18 +55,17 @@ type IPAddressPoolSpec struct {
 	// +kubebuilder:validation:XValidation:rule="@addressOverlap",messageExpression="@addressOverlapMessage"
 	Addresses []string `json:"addresses,omitempty"`
 
-	// ipv6Prefix makes the pool follow an IPv6 prefix that changes, in place of
-	// addresses. A Service keeps its suffix.
+	// ipv6Prefix makes the pool track a dynamic IPv6 prefix, instead of using addresses. A Service
+	// keeps its suffix when the prefix changes.
 	// +optional
 	IPv6Prefix *IPv6Prefix `json:"ipv6Prefix,omitempty"`
 
-	// dhcp makes the pool lease an IPv4 address for each Service from the DHCP
-	// server of the network, in place of addresses.
+	// dhcp makes the pool lease an IPv4 address for each Service from a DHCP server, instead of
+	// using addresses.
 	// +optional
 	DHCP *DHCP `json:"dhcp,omitempty"`
 
-	// autoAssign allows Services to get an address of this pool without asking
-	// for the pool.
+	// autoAssign allows Services to get an IP from this pool without requesting the pool.
 	// +optional
 	// +kubebuilder:default=true
 	AutoAssign *bool `json:"autoAssign,omitempty"`
@@ -102,13 +101,13 @@ type IPAddressPoolSpec struct {
 	// +kubebuilder:default=Cluster
 	Sharing Sharing `json:"sharing,omitempty"`
 
-	// allowEgress lets the Pods of a Service call out with its address of this
-	// pool, if the Service has the annotation heraldlb.io/egress: "true".
+	// allowEgress lets the Pods of a Service use its LoadBalancer IP from this pool as their source
+	// IP (SNAT), if the Service has the annotation heraldlb.io/egress: "true".
 	// +optional
 	AllowEgress bool `json:"allowEgress,omitempty"`
 }
 
-// Sharing is who can share an address.
+// Sharing is the scope within which Services can share an IP.
 //
 // +kubebuilder:validation:Enum=Cluster;Namespace
 type Sharing string
@@ -152,8 +151,8 @@ type NamespaceQuota struct {
 // namespaces (if any is named or selected) and selected by one of the service
 // selectors (if there are any).
 type ServiceAllocation struct {
-	// priority orders the pools that fit a Service: the lowest number is
-	// tried first. 0 means last.
+	// priority orders the pools that are eligible for a Service: the lowest number is tried first.
+	// 0 means last.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Priority int `json:"priority,omitempty"`
@@ -204,7 +203,8 @@ type IPAddressPoolStatus struct {
 	// +optional
 	ReservedIPv4 int64 `json:"reservedIPv4,omitempty"`
 
-	// reservedIPv6 is the same for IPv6.
+	// reservedIPv6 is the number of unused IPv6 addresses that are reserved by IPReservations. They
+	// do not count as available.
 	// +optional
 	ReservedIPv6 int64 `json:"reservedIPv6,omitempty"`
 
@@ -218,7 +218,7 @@ type IPAddressPoolStatus struct {
 	// +optional
 	UsedIPv6 string `json:"usedIPv6,omitempty"`
 
-	// ipv6Prefix says which prefix the pool follows.
+	// ipv6Prefix shows the prefix that the pool currently uses.
 	// +optional
 	IPv6Prefix *IPv6PrefixStatus `json:"ipv6Prefix,omitempty"`
 
@@ -226,9 +226,8 @@ type IPAddressPoolStatus struct {
 	// +optional
 	DHCP *DHCPStatus `json:"dhcp,omitempty"`
 
-	// conflicts are addresses that another machine on the network uses. The pool
-	// does not give them out for some time. A Service that asks for such an
-	// address gets it nevertheless.
+	// conflicts lists IPs that another host on the L2 segment uses. The pool does not allocate them
+	// for some time, except to a Service that requests one explicitly.
 	// +optional
 	// +listType=map
 	// +listMapKey=address
@@ -243,18 +242,18 @@ type IPAddressPoolStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// AddressConflict is an address that another machine on the network uses.
+// AddressConflict is an IP that another host on the L2 segment uses.
 type AddressConflict struct {
-	// address is the address.
+	// address is the conflicting IP.
 	// +required
 	// +kubebuilder:validation:MaxLength=45
 	Address string `json:"address"`
 
-	// machine is the MAC address of the other machine.
+	// mac is the MAC address of the other host.
 	// +optional
-	MAC string `json:"machine,omitempty"`
+	MAC string `json:"mac,omitempty"`
 
-	// until is the time from which the pool may give the address out again.
+	// until is the time from which the pool may allocate the IP again.
 	// +optional
 	Until *metav1.Time `json:"until,omitempty"`
 }

@@ -55,24 +55,24 @@ type L2AdvertisementSpec struct {
 	// +kubebuilder:validation:MaxItems=128
 	NodeSelectors []LabelSelector `json:"nodeSelectors,omitempty"`
 
-	// interfaces are the network interfaces to answer on. A node needs at least
-	// one of these interfaces, and the interface must be up. If empty, a node
-	// answers on the interfaces whose network contains the address, or on all
-	// interfaces if there is no such network.
+	// interfaces are the network interfaces to answer on. A node needs at least one of these
+	// interfaces, and the interface must be up. If empty, a node answers on the interfaces whose
+	// subnet contains the IP, or on all interfaces if there is no such subnet.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000
 	// +kubebuilder:validation:items:MaxLength=253
 	Interfaces []string `json:"interfaces,omitempty"`
 
-	// gateway is the router that gets the replies for IPv4 addresses, in place of
-	// the default route of the node. Name it if the addresses are in a second
-	// network. It needs speaker.netAdmin in the values of the chart.
+	// gateway is the next hop for replies from IPv4 LoadBalancer IPs, instead of the default route
+	// of the node (policy routing). Set it if the IPs are in a secondary subnet. It needs the chart
+	// value speaker.netAdmin.
 	// +optional
 	// +kubebuilder:validation:Format=ipv4
 	Gateway string `json:"gateway,omitempty"`
 
-	// gatewayV6 is the same for IPv6 addresses. It may be link-local.
+	// gatewayV6 is the next hop for replies from IPv6 LoadBalancer IPs; see gateway. It may be
+	// link-local.
 	// +optional
 	// +kubebuilder:validation:Format=ipv6
 	GatewayV6 string `json:"gatewayV6,omitempty"`
@@ -92,7 +92,7 @@ type L2AdvertisementSpec struct {
 	PreferredNodeSelectors []PreferredNodeSelector `json:"preferredNodeSelectors,omitempty"`
 }
 
-// PreferredNodeSelector prefers some nodes.
+// PreferredNodeSelector gives a weight to the nodes that it selects.
 type PreferredNodeSelector struct {
 	// weight is the weight of the nodes that preference selects.
 	// +required

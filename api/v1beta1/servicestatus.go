@@ -32,9 +32,9 @@ type ServiceL2Status struct {
 // EmptySpec is the spec of a kind that has only a status.
 type EmptySpec struct{}
 
-// ServiceL2StatusStatus says who answers for which Service.
+// ServiceL2StatusStatus names a Service and the node that announces it with ARP and NDP.
 type ServiceL2StatusStatus struct {
-	// node is the node that answers.
+	// node is the node that answers ARP and NDP for the Service.
 	// +optional
 	Node string `json:"node,omitempty"`
 
@@ -60,8 +60,8 @@ type ServiceL2StatusStatus struct {
 	// +optional
 	Message string `json:"message,omitempty"`
 
-	// conflicts are the addresses of the Service that the node does not announce
-	// because another machine uses them.
+	// conflicts lists the IPs of the Service that the node does not announce because another host
+	// uses them.
 	// +optional
 	// +listType=map
 	// +listMapKey=address
@@ -113,7 +113,7 @@ type ServiceBGPStatus struct {
 	Status ServiceBGPStatusStatus `json:"status,omitempty"`
 }
 
-// ServiceBGPStatusStatus says who announces which Service to whom.
+// ServiceBGPStatusStatus names a Service, a node that advertises it, and the BGP peers.
 type ServiceBGPStatusStatus struct {
 	// node is the node that announces.
 	// +optional

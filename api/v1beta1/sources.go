@@ -13,7 +13,7 @@ type IPv6Prefix struct {
 	// +kubebuilder:validation:XValidation:rule="self.startsWith('::')",message="suffixes are the last 64 bits of addresses: write a range such as ::1:1-::1:ff"
 	Suffixes string `json:"suffixes"`
 
-	// within has all prefixes that count. Set it to the network of your provider
+	// within is the range that a prefix must be in to be used. Set it to the allocation of your ISP
 	// if the nodes have several prefixes.
 	// +optional
 	// +kubebuilder:default="2000::/3"
@@ -31,17 +31,17 @@ type IPv6Prefix struct {
 	KeepOldFor *metav1.Duration `json:"keepOldFor,omitempty"`
 }
 
-// IPv6PrefixStatus says which prefixes a pool knows.
+// IPv6PrefixStatus shows the current and the previous IPv6 prefix of a pool.
 type IPv6PrefixStatus struct {
 	// current is the prefix in which all Services have an address.
 	// +optional
 	Current string `json:"current,omitempty"`
 
-	// old is the one before it, while Services keep their addresses in it.
+	// old is the previous prefix, as long as Services keep their IPs in it.
 	// +optional
 	Old string `json:"old,omitempty"`
 
-	// oldUntil is when they lose these at the latest.
+	// oldUntil is the latest time at which Services lose their IPs in the previous prefix.
 	// +optional
 	OldUntil *metav1.Time `json:"oldUntil,omitempty"`
 
@@ -53,15 +53,15 @@ type IPv6PrefixStatus struct {
 
 // DHCP says where a pool leases IPv4 addresses.
 type DHCP struct {
-	// network is where the server is, such as 192.168.2.0/24. Without it, Herald
-	// asks on the interface of the default route.
+	// subnet is the subnet of the DHCP server, such as 192.168.2.0/24. If it is empty, Herald sends
+	// its requests on the interface of the default route.
 	// +optional
 	// +kubebuilder:validation:MaxLength=18
 	// +kubebuilder:validation:XValidation:rule="isCIDR(self) && cidr(self).ip().family() == 4",message="write an IPv4 network such as 192.168.2.0/24"
-	Subnet string `json:"network,omitempty"`
+	Subnet string `json:"subnet,omitempty"`
 
-	// maxLeases is the most addresses that the pool takes from the server, so that
-	// some are left for other machines.
+	// maxLeases is the maximum number of leases that the pool requests, so that addresses are left
+	// for other hosts.
 	// +optional
 	// +kubebuilder:default=32
 	// +kubebuilder:validation:Minimum=1
@@ -71,24 +71,24 @@ type DHCP struct {
 
 // DHCPStatus lists the leases of a pool.
 type DHCPStatus struct {
-	// client is the node whose speaker talks to the server.
+	// client is the node whose speaker is the DHCP client.
 	// +optional
 	Client string `json:"client,omitempty"`
 
-	// leases are those that Services use or wait for.
+	// leases lists the leases that Services use or wait for.
 	// +optional
 	// +listType=atomic
 	Leases []Lease `json:"leases,omitempty"`
 }
 
-// Lease is what a DHCP server has given to a Service, or is asked for.
+// Lease is the DHCP lease of one Service, granted or pending.
 type Lease struct {
 	// service is the namespace and the name of the Service.
 	// +required
 	Service string `json:"service"`
 
-	// mac is the made-up MAC address by which the server knows the Service. Use
-	// it for a fixed lease.
+	// mac is the generated MAC address that identifies the Service to the server. Use it for a
+	// static lease.
 	// +required
 	MAC string `json:"mac"`
 
@@ -96,15 +96,15 @@ type Lease struct {
 	// +optional
 	Address string `json:"address,omitempty"`
 
-	// server is the address of the server that has given it.
+	// server is the IP of the DHCP server that granted the lease.
 	// +optional
 	Server string `json:"server,omitempty"`
 
-	// since is when the server was last asked for it with success.
+	// since is the time of the last successful request or renewal.
 	// +optional
 	Since *metav1.Time `json:"since,omitempty"`
 
-	// until is when the lease ends.
+	// until is the time at which the lease expires.
 	// +optional
 	Until *metav1.Time `json:"until,omitempty"`
 

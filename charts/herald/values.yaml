@@ -11,10 +11,10 @@ imagePullSecrets: []
 # -- Serve only Services with this spec.loadBalancerClass. Empty: only Services without a class.
 loadBalancerClass: ""
 
-# -- Make the pool "default" of these addresses, and announce it with ARP and NDP: a range such as 192.168.2.130-192.168.2.140, a
-# CIDR, or a list of these: --set 'addresses={192.168.2.128/28,fd00::/120}'.
+# -- Create the pool "default" with these addresses, and announce it with ARP and NDP: a range such as
+# 192.168.2.130-192.168.2.140, a CIDR, or a list of these: --set 'addresses={192.168.2.128/28,fd00::/120}'.
 addresses: []
-# -- Make the pool "dhcp", which leases its addresses from the DHCP server of the nodes' network, and announce it with ARP.
+# -- Create the pool "dhcp", which leases its IPs from the DHCP server on the nodes' subnet, and announce it with ARP.
 dhcp: false
 
 rbac:
@@ -24,8 +24,8 @@ rbac:
   # addresses for its Services. Quotas of a pool limit the number.
   aggregate: true
 
-# -- Warn who creates a pool, an advertisement or a peer in a namespace that Herald does not read. "refuse" refuses these
-# objects, as MetalLB's webhook does.
+# -- Return an admission warning when a pool, an advertisement or a peer is created in a namespace that Herald does not
+# read. "refuse" rejects these objects, as MetalLB's webhook does.
 warnings: true
 
 # -- The namespaces of other installations of Herald or MetalLB, which have another loadBalancerClass. Objects there get no warning.
@@ -45,8 +45,8 @@ prometheus:
   scrapeAnnotations: false
   # -- Port of /metrics in the Pods. The speakers use it on all addresses of the node.
   metricsPort: 9120
-  # -- Serve metrics with HTTPS, and only to users who may get the path /metrics. The programs ask the API server about the token
-  # of each client (docs/security.md).
+  # -- Serve metrics with HTTPS, and only to users who may get the path /metrics. Each client's token is authenticated
+  # and authorised by the API server (docs/security.md).
   secure: false
   # -- With secure: the ServiceAccount of your Prometheus, and its namespace. The chart lets it get /metrics.
   serviceAccount: ""
@@ -54,7 +54,7 @@ prometheus:
   # -- Let this ServiceAccount find the Pods in Herald's namespace, if a monitor is enabled.
   rbacPrometheus: true
   podMonitor:
-    # -- Create a PodMonitor for each program. This needs the CRDs of the Prometheus Operator.
+    # -- Create a PodMonitor for each component. This needs the CRDs of the Prometheus Operator.
     enabled: false
     # -- Labels by which your Prometheus selects PodMonitors.
     additionalLabels: {}
@@ -66,7 +66,8 @@ prometheus:
     metricRelabelings: []
     relabelings: []
   serviceMonitor:
-    # -- Create a ServiceMonitor for each program, instead of a PodMonitor. This needs the CRDs of the Prometheus Operator.
+    # -- Create a ServiceMonitor for each component, instead of a PodMonitor. This needs the CRDs of the Prometheus
+    # Operator.
     enabled: false
     controller:
       # -- Labels by which your Prometheus selects ServiceMonitors.
@@ -93,27 +94,27 @@ prometheus:
     # -- Labels by which your Prometheus selects rules.
     additionalLabels: {}
     annotations: {}
-    # -- A Service has no address, or no node announces it.
+    # -- A Service has no LoadBalancer IP, or no node announces it.
     serviceUnreachable:
       enabled: true
       labels:
         severity: critical
-    # -- Something is wrong with the address of the control plane, or no other node could serve it.
+    # -- The control-plane VIP has a problem, or no backup node.
     controlPlane:
       enabled: true
       labels:
         severity: warning
-    # -- Several nodes answer for one address.
-    twoOwners:
+    # -- Several nodes answer ARP or NDP for one VIP (split brain).
+    multipleOwners:
       enabled: true
       labels:
         severity: critical
-    # -- A speaker hears no other speaker.
-    speakerAlone:
+    # -- A speaker reaches no other speaker.
+    speakerIsolated:
       enabled: true
       labels:
         severity: warning
-    # -- Nodes take over addresses more often than perHour, and more than three times as often as the day before.
+    # -- VIPs fail over more often than perHour, and more than three times as often as the day before.
     frequentFailovers:
       enabled: true
       perHour: 10
@@ -155,7 +156,7 @@ prometheus:
       enabled: true
       labels:
         severity: critical
-    # -- More rules, as Prometheus takes them.
+    # -- Additional alerting rules, in Prometheus' format.
     extraAlerts: []
   grafanaDashboard:
     # -- Create a ConfigMap with a dashboard for Grafana.
@@ -177,20 +178,21 @@ networkpolicies:
   apiPort: 6443
 
 tls:
-  # -- With prometheus.secure: Secrets of type kubernetes.io/tls with the certificates of the metrics ports. Empty: the programs sign
-  # certificates themselves.
+  # -- With prometheus.secure: Secrets of type kubernetes.io/tls with the certificates of the metrics ports. Empty: use
+  # self-signed certificates.
   controllerMetricsTLSSecret: ""
   speakerMetricsTLSSecret: ""
 
-# The controller assigns addresses to Services. One replica is the leader, the others stand by.
+# The controller allocates LoadBalancer IPs to Services. One replica is the leader, the others are on standby.
 controller:
   replicas: 2
   # -- all, debug, info, warn, error or none.
   logLevel: info
-  # -- How long a deleted Service gets the same addresses when you create it again, unless others need them. 0s turns this off.
+  # -- How long a deleted Service gets the same IPs when you create it again, unless others need them. 0s turns this
+  # off.
   rememberAddresses: 10m
-  # -- How long pools do not give out an address that another machine on the network uses. Its Service gets another address,
-  # unless it asks for this one. 0s turns this off: the Service keeps the address, but no node announces it.
+  # -- How long pools do not allocate an IP that another host on the L2 segment uses. Its Service gets another IP,
+  # unless it requests this one. 0s turns this off: the Service keeps the IP, but no node announces it.
   avoidConflicts: 10m
   # -- When a node dies, mark its Pods behind load balancer Services not ready at once, so that new connections go to other Pods
   # (docs/failover.md). The controller may then patch the status of Pods, and a ValidatingAdmissionPolicy limits it to the condition
@@ -257,10 +259,10 @@ controller:
     enabled: false
     failureThreshold: 30
     periodSeconds: 5
-  # -- Containers that run beside this one.
+  # -- Sidecar containers.
   extraContainers: []
 
-# The speaker runs on every node and announces addresses with ARP, NDP and BGP.
+# The speaker runs on every node and announces LoadBalancer IPs with ARP, NDP and BGP.
 speaker:
   # -- all, debug, info, warn, error or none.
   logLevel: info
@@ -288,28 +290,34 @@ speaker:
     mlBindAddrOverride: ""
     # -- Directory where the key for these messages is mounted.
     mlSecretKeyPath: /etc/ml_secret_key
-  # -- How long a node may be silent before its addresses move, from 250ms to 10s. A move breaks the connections of an address, so take
-  # 1s to 3s for virtual machines that pause, or for slow bonds. Empty: 250ms.
+  # -- Dead interval: how long a node may miss heartbeats before its VIPs fail over, from 250ms to 10s. A failover
+  # breaks established connections, so use 1s to 3s for VMs that pause, or for slow bonds. Empty: 250ms.
   failoverAfter: ""
-  # -- At a cold start, time from the start of the last speaker until the late nodes get their addresses, at least 1s. Empty: 5s.
+  # -- At a cold start, delay from the start of the last speaker until VIPs are spread to the nodes that started late,
+  # at least 1s. Empty: 5s.
   spreadAfter: ""
-  # -- How long to ask whether another machine uses a new address, before the first announcement ("0s": do not ask). Empty: 1.2s.
+  # -- Duration of address conflict detection (RFC 5227, DAD) before the first announcement of a new VIP ("0s": off).
+  # Empty: 1.2s.
   l2Probe: ""
-  # -- Longest time until the speaker asks again for an address that is in use. Empty: 30s.
-  l2ProbeAgain: ""
-  # -- Time between two announcements of an address ("0s": no repetition). Empty: 60s.
+  # -- Maximum backoff between probes for a VIP that another host uses. Empty: 30s.
+  l2ProbeMaxBackoff: ""
+  # -- Interval of periodic gratuitous ARP and unsolicited neighbour advertisements ("0s": off). Empty: 60s.
   l2Refresh: ""
-  # -- How long addresses stay with a node that works while its speaker is away. Another node answers ARP and NDP for it. Empty: 2m.
-  l2StandInLimit: ""
-  # -- How long an address with externalTrafficPolicy Local stays with a node whose Pods terminate and still serve. Empty: 30s.
+  # -- How long a healthy node keeps its VIPs while its speaker is down. Meanwhile a backup does proxy ARP/NDP for it.
+  # Empty: 2m.
+  l2ProxyTimeout: ""
+  # -- How long a VIP with externalTrafficPolicy Local stays on a node whose Pods are terminating but still serving.
+  # Empty: 30s.
   l2DrainLimit: ""
-  # -- Give the speaker NET_ADMIN, and let it list Pods. Connections then outlive a move, and gateways, egress and waking clients work.
+  # -- Give the speaker NET_ADMIN, and let it list Pods. This enables connection draining, policy routing (gateway),
+  # egress IPs and the reset of stale connections.
   netAdmin: false
-  # -- With netAdmin, how long a node still serves the connections of an address that has left it ("0s": not at all). Empty: 1h.
-  relayLimit: ""
-  # -- With netAdmin, the networks of the Pods, if the CNI does not use the podCIDRs of the Nodes. Egress leaves traffic to them alone.
+  # -- With netAdmin, how long the previous owner of a VIP keeps serving established connections ("0s": off). Empty: 1h.
+  connectionDrainTimeout: ""
+  # -- With netAdmin, the Pod CIDRs, if the CNI does not use the podCIDRs of the Nodes. Egress SNAT does not apply to
+  # traffic to them.
   clusterNetworks: []
-  # -- How many announcements and probes a node may send in a second, at least 50 (0: no limit). Null: 500.
+  # -- Rate limit for announcements and probes, in packets per second and node, at least 50 (0: no limit). Null: 500.
   l2AnnounceRate: null
   # -- How long a new BGP route waits for kube-proxy ("0s": it does not wait). With externalTrafficPolicy Local, it also waits for the
   # health check node port. Empty: 25ms.
@@ -317,13 +325,13 @@ speaker:
   # -- How long the speaker waits before it withdraws its routes when it stops, so that routers can prefer other nodes
   # (GRACEFUL_SHUTDOWN). Empty: 2s.
   bgpDrainWait: ""
-  # -- Speakers write a ServiceBGPStatus for each node and Service only while there are at most so many (0: never). Herald itself
-  # does not need them. Null: 2000.
+  # -- Speakers write a ServiceBGPStatus for each node and Service only while their number is at most this limit (0:
+  # never). Herald itself does not need them. Null: 2000.
   bgpStatusLimit: null
-  # -- Do not use BFD, even if a BGPPeer asks for it. Only one program on a node can use it.
+  # -- Do not use BFD, even if a BGPPeer configures it. Only one process on a node can bind the BFD ports.
   noBFD: false
-  # -- If a speaker restarts while the API server does not answer, how long it uses the plan that it has saved on the node ("0s":
-  # not at all). Empty: 24h.
+  # -- If a speaker restarts while the API server is unreachable, how long it uses the plan that it has saved on the
+  # node ("0s": not at all). Empty: 24h.
   savedPlanMaxAge: ""
   excludeInterfaces:
     # -- Do not announce on interfaces of container networks.
@@ -364,9 +372,9 @@ speaker:
     kubernetes.io/os: linux
   # -- Added to the tolerations for control-plane nodes.
   tolerations: []
-  # -- With this class, other Pods cannot push the speaker from its node, and it stops last when the node shuts down.
+  # -- With this class, the speaker is not preempted or evicted, and it stops last when the node shuts down.
   priorityClassName: system-node-critical
-  # -- RuntimeClass of the Pods. It must allow the network of the node, and raw sockets.
+  # -- RuntimeClass of the Pods. It must allow hostNetwork and raw sockets.
   runtimeClassName: ""
   affinity: {}
   podAnnotations: {}
@@ -391,5 +399,5 @@ speaker:
     enabled: false
     failureThreshold: 30
     periodSeconds: 5
-  # -- Containers that run beside this one.
+  # -- Sidecar containers.
   extraContainers: []

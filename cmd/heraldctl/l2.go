@@ -175,7 +175,7 @@ func balanceCommand(s *source) *cobra.Command {
 }
 
 const drainLong = `Moves all addresses of a node to other nodes. With speaker.netAdmin, the node goes on serving the connections that it has.
-With --wait, the command returns when these have ended, or when speaker.relayLimit has: then you can switch the node off.
+With --wait, the command returns when these have ended, or when speaker.connectionDrainTimeout has: then you can switch the node off.
 
 New addresses may go to the node again. The label node.kubernetes.io/exclude-from-external-load-balancers prevents that.
 The command does not change what the node announces with BGP, and it does not move Pods.`

@@ -85,7 +85,7 @@ func vipManifestCommand() *cobra.Command {
 	f.AddFlagSet(passed)
 	f.StringVar(&m.Kind, "kind", "pod", "pod (kubeadm, Talos, Cluster API), daemonset (k3s, RKE2) or systemd (k0s)")
 	f.StringVar(&m.Image, "image", speakerImage, "image of the speaker, for a pod or a daemonset")
-	f.StringVar(&m.Program, "program", "/usr/local/bin/herald-speaker", "path of the speaker, for systemd")
+	f.StringVar(&m.Program, "binary", "/usr/local/bin/herald-speaker", "path of the speaker, for systemd")
 	f.BoolVar(&keep, "no-key", false, "make no key: this machine is no node")
 	return cmd
 }

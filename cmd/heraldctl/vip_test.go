@@ -65,7 +65,7 @@ func TestVIPManifestRefuses(t *testing.T) {
 		"--address 192.0.2.9/24":                "without a prefix length",
 		"192.0.2.9":                             "give the address as --address",
 		"--address 192.0.2.9 --port 6443":       "--api-port",
-		"--address 192.0.2.9 --program speaker": "no whole path",
+		"--address 192.0.2.9 --binary speaker":  "no whole path",
 		"--address 192.0.2.9 --kind job":        "use pod, daemonset or systemd",
 		"--address 192.0.2.9 --key-file my.key": "whole paths",
 	} {

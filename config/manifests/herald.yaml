@@ -85,7 +85,7 @@ rules:
     resources: [services]
     verbs: [get, list, watch]
   - apiGroups: [discovery.k8s.io]
-    # Why nobody announces a Service, and where the API server is, whose address no pool gives out.
+    # To explain why a Service is not announced, and to keep the API server's IP out of the pools.
     resources: [endpointslices]
     verbs: [list, watch]
   - apiGroups: [""]
@@ -275,7 +275,7 @@ rules:
     resourceNames: [herald-speaker-passwords]
     verbs: [get, patch]
   - apiGroups: [""]
-    # What the leader is about to give, so that no two of them ever give the same address twice; and what Services had that
+    # The allocation journal, so that two leaders never allocate the same IP twice; and the IPs of Services that
     # were deleted a moment ago.
     resources: [configmaps]
     verbs: [create]
@@ -300,7 +300,7 @@ rules:
     resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
     verbs: [list, watch]
   - apiGroups: [metallb.io]
-    # What the speaker reports of itself. The controller says on Services what it means.
+    # The speaker's own status objects. The controller derives the conditions of Services from them.
     resources: [servicel2statuses, servicebgpstatuses, configurationstates]
     verbs: [list, watch, create, delete]
   - apiGroups: [heraldlb.io]
@@ -417,7 +417,7 @@ spec:
         checksum/excludel2: 5d60d48bfb8f72479d55a34e464c701734a7cbea2a6776c8476402d6affd1bd5
     spec:
       serviceAccountName: herald-speaker
-      # ARP and NDP are spoken on the node's own interfaces.
+      # ARP and NDP need the node's own interfaces.
       hostNetwork: true
       # The node's resolver: announcing must not depend on the cluster's DNS.
       dnsPolicy: Default

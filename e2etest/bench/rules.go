@@ -36,7 +36,7 @@ func kernelRules(ctx context.Context, c *cluster) ([]Result, error) {
 		return nil, err
 	}
 	address, err := c.web(ctx)
-	if err := errors.Join(err, c.kubectl(ctx, "annotate service web-0000 heraldlb.io/wake-clients=true")); err != nil {
+	if err := errors.Join(err, c.kubectl(ctx, "annotate service web-0000 heraldlb.io/reset-connections=true")); err != nil {
 		return nil, err
 	}
 	r := &relayed{c, address}

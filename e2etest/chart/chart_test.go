@@ -168,7 +168,7 @@ func TestReferences(t *testing.T) {
 // The programs know every flag the chart passes.
 func TestFlagsAreKnown(t *testing.T) {
 	t.Parallel()
-	controller, speaker := pods(t, render(t, "--set", "loadBalancerClass=a.b/c,speaker.ignoreExcludeLB=true,speaker.failoverAfter=3s,speaker.spreadAfter=5s,speaker.l2Probe=1s,speaker.l2ProbeAgain=1m,speaker.l2Refresh=0s,speaker.l2AnnounceRate=0,speaker.l2DrainLimit=3s,speaker.l2StandInLimit=10m,speaker.bgpAnnounceDelay=1s,speaker.bgpDrainWait=0s,speaker.noBFD=true,prometheus.secure=true,tls.controllerMetricsTLSSecret=a,tls.speakerMetricsTLSSecret=b,speaker.savedPlanMaxAge=1h,speaker.netAdmin=true,speaker.relayLimit=1m,speaker.clusterNetworks={10.0.0.0/8}"))
+	controller, speaker := pods(t, render(t, "--set", "loadBalancerClass=a.b/c,speaker.ignoreExcludeLB=true,speaker.failoverAfter=3s,speaker.spreadAfter=5s,speaker.l2Probe=1s,speaker.l2ProbeMaxBackoff=1m,speaker.l2Refresh=0s,speaker.l2AnnounceRate=0,speaker.l2DrainLimit=3s,speaker.l2ProxyTimeout=10m,speaker.bgpAnnounceDelay=1s,speaker.bgpDrainWait=0s,speaker.noBFD=true,prometheus.secure=true,tls.controllerMetricsTLSSecret=a,tls.speakerMetricsTLSSecret=b,speaker.savedPlanMaxAge=1h,speaker.netAdmin=true,speaker.connectionDrainTimeout=1m,speaker.clusterNetworks={10.0.0.0/8}"))
 	for name, pod := range map[string]corev1.PodSpec{"controller": controller, "speaker": speaker} {
 		help, more, err := command(t, program(t, name, "build"), "--help")
 		if err != nil {

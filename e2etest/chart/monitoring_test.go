@@ -101,7 +101,7 @@ func TestAlertValues(t *testing.T) {
 	t.Parallel()
 	var off []string
 	for _, name := range []string{
-		"serviceUnreachable", "controlPlane", "twoOwners", "speakerAlone", "frequentFailovers", "objectInvalid", "staleConfig", "configNotLoaded", "addressPoolUsage", "bgpSessionDown",
+		"serviceUnreachable", "controlPlane", "multipleOwners", "speakerIsolated", "frequentFailovers", "objectInvalid", "staleConfig", "configNotLoaded", "addressPoolUsage", "bgpSessionDown",
 	} {
 		off = append(off, "prometheus.prometheusRule."+name+".enabled=false")
 	}

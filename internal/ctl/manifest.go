@@ -132,7 +132,7 @@ func (m *Manifest) Render() (string, error) {
 		return "", fmt.Errorf("--kind %q is unknown: use pod, daemonset or systemd", m.Kind)
 	}
 	if !filepath.IsAbs(m.Program) {
-		return "", fmt.Errorf("--program %q is no whole path, such as /usr/local/bin/herald-speaker", m.Program)
+		return "", fmt.Errorf("--binary %q is no whole path, such as /usr/local/bin/herald-speaker", m.Program)
 	}
 	for _, dir := range m.Directories() {
 		if !filepath.IsAbs(dir) || dir == "/" {

@@ -31,7 +31,7 @@ Each annotation of ` + "`metallb.io/`" + ` also works with MetalLB's old prefix,
 | annotations ` + "`kube-vip.io/loadbalancerIPs`, `lbipam.cilium.io/ips`, `lbipam.cilium.io/sharing-key`" + ` | addresses and sharing key, if MetalLB's annotation is not there ([migration-from-others.md](migration-from-others.md#annotations)) |
 | annotation ` + "`heraldlb.io/l2-move-to`" + ` | ` + "`NODE TIME`" + `: the node that should answer now. ` + "`heraldctl l2 move`" + ` writes it |
 | annotation ` + "`heraldlb.io/announce-without-endpoints`" + ` | "true": nodes announce it whatever its endpoints say ([platforms.md](platforms.md#services-without-endpoints)) |
-| annotation ` + "`heraldlb.io/wake-clients`" + ` | "true": when its node dies, its connections are reset at once ([connections.md](connections.md#wake-clients)) |
+| annotation ` + "`heraldlb.io/reset-connections`" + ` | "true": when its node dies, its connections are reset at once ([connections.md](connections.md#reset-connections)) |
 | annotation ` + "`heraldlb.io/egress`" + ` | "true": its Pods call out with its addresses ([connections.md](connections.md#egress)) |
 | annotation ` + "`metallb.io/ip-allocated-from-pool`" + ` | written by Herald: the pool of the addresses |
 | annotation ` + "`heraldlb.io/assigned-at`" + ` | written by Herald: since when the Service has each address |

@@ -24,12 +24,12 @@ func TestSpeakers(t *testing.T) {
 		}}
 	}})
 	const want = `
-# HELP herald_speaker_deaf_interfaces Interfaces that have a carrier, and on which no other node and no gateway answers any more.
-# TYPE herald_speaker_deaf_interfaces gauge
-herald_speaker_deaf_interfaces 1
-# HELP herald_speaker_cut_off_bool 1 if this speaker hears no other speaker: its node may be cut off, or all others are dead.
-# TYPE herald_speaker_cut_off_bool gauge
-herald_speaker_cut_off_bool 1
+# HELP herald_speaker_isolated_interfaces Interfaces that have a carrier, and on which no other node and no gateway answers any more.
+# TYPE herald_speaker_isolated_interfaces gauge
+herald_speaker_isolated_interfaces 1
+# HELP herald_speaker_isolated_bool 1 if this speaker hears no other speaker: its node may be cut off, or all others are dead.
+# TYPE herald_speaker_isolated_bool gauge
+herald_speaker_isolated_bool 1
 # HELP herald_speakers_alive Other speakers that are alive.
 # TYPE herald_speakers_alive gauge
 herald_speakers_alive 1
@@ -38,7 +38,7 @@ herald_speakers_alive 1
 herald_speakers_known 2
 `
 	err := testutil.GatherAndCompare(m.Registry, strings.NewReader(want),
-		"herald_speaker_deaf_interfaces", "herald_speaker_cut_off_bool", "herald_speakers_alive", "herald_speakers_known")
+		"herald_speaker_isolated_interfaces", "herald_speaker_isolated_bool", "herald_speakers_alive", "herald_speakers_known")
 	if err != nil {
 		t.Error(err)
 	}
@@ -67,7 +67,7 @@ func TestControlPlane(t *testing.T) {
 		Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.9")},
 		Nodes:     []controlplane.Node{{Serving: true, Best: controlplane.Ready}, {Best: controlplane.Answering}, {Best: controlplane.Ready, Unreachable: true}, {Best: controlplane.Silent}},
 	}
-	if got, want := strings.Join(values(), " "), "api_server_health=3 problem_bool=0 serves_bool=1 successors=1"; got != want {
+	if got, want := strings.Join(values(), " "), "api_server_health=3 backups=1 problem_bool=0 serving_bool=1"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

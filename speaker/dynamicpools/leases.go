@@ -123,7 +123,7 @@ func (c *Leases) ask(ctx context.Context, s *model.Snapshot, l *lease) {
 		l.Lease = model.Lease{Service: l.Service, MAC: l.MAC}
 	}
 	link, ok := c.link(l)
-	err := errors.New("the node that asks has no interface in the network of the server: set or correct spec.dhcp.network")
+	err := errors.New("the node that asks has no interface in the network of the server: set or correct spec.dhcp.subnet")
 	if ok {
 		l.link = link.Name
 		l.Lease, err = c.Obtain(ctx, dhcp.Request{Interface: link.Name, Hostname: dynamic.Hostname(l.Service), Lease: l.Lease, RefusalReason: func(a netip.Addr) string {

@@ -200,10 +200,10 @@ func (e *Engine) do(r election.Ready) {
 	}
 	if len(r.Takeovers) > 0 {
 		t := r.Takeovers[0]
-		e.cfg.Logger.Info("taking over addresses from another node", "count", len(r.Takeovers), "first", t.Key, "from", t.From, "why", t.Cause, "askingFirst", t.Probing)
+		e.cfg.Logger.Info("taking over addresses from another node", "count", len(r.Takeovers), "first", t.Key, "from", t.From, "why", t.Cause, "probingFirst", t.Probing)
 	}
 	if s := e.machine.Status(); r.Changed {
-		e.cfg.Logger.Info("speakers or links have changed", "unreachable", s.Unreachable, "standingIn", s.ProxyingFor, "linksDown", s.DownInterfaces)
+		e.cfg.Logger.Info("speakers or links have changed", "unreachable", s.Unreachable, "proxyingFor", s.ProxyingFor, "interfacesDown", s.DownInterfaces)
 		e.cfg.Changed()
 	}
 	if r.Alarm {

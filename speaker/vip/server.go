@@ -197,7 +197,7 @@ func (s *server) publish(next controlplane.Status) {
 	before := cmp.Or(s.status.Swap(&next), &controlplane.Status{Nodes: []controlplane.Node{{}}})
 	for _, n := range next.Nodes {
 		if !slices.ContainsFunc(before.Nodes, func(old controlplane.Node) bool { old.Worst = n.Worst; return old == n }) {
-			s.log.Info("a node has changed", telemetry.KeyNode, n.Name, telemetry.KeyAddress, n.Addr, "serves", n.Serving, "apiServer", n.Best, "heard", !n.Unreachable)
+			s.log.Info("a node has changed", telemetry.KeyNode, n.Name, telemetry.KeyAddress, n.Addr, "serving", n.Serving, "apiServer", n.Best, "reachable", !n.Unreachable)
 		}
 	}
 	if problem := next.Nodes[0].Problem; problem != "" && problem != before.Nodes[0].Problem {

@@ -1,4 +1,4 @@
-{{/* Names, labels and the parts both programs share. */}}
+{{/* Names, labels and the parts both components share. */}}
 
 {{- define "herald.name" -}}
 {{- default .Chart.Name .Values.nameOverride | trunc 48 | trimSuffix "-" }}
@@ -158,7 +158,7 @@ limit of the container, with MB in place of MiB: the 5 % between them are for wh
   value: $(MEMORY_LIMIT_MIB)000000
 {{- end }}
 
-{{/* policies is empty if no ValidatingAdmissionPolicies limit the tokens. They cannot tell two programs with one account apart. */}}
+{{/* policies is empty if no ValidatingAdmissionPolicies limit the tokens. They cannot tell two components with one account apart. */}}
 {{- define "herald.policies" -}}
 {{- $apart := ne (include "herald.controllerServiceAccount" .) (include "herald.speakerServiceAccount" .) }}
 {{- if and .Values.rbac.create $apart (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}true{{ end }}

@@ -6,7 +6,7 @@ carry the marks of the release, so the next upgrade adopts them. Like all pools,
 {{- with .Values.addresses }}
 {{- $ranges := kindIs "string" . | ternary (list .) . }}
 {{- range $ranges }}
-{{- /* The API server knows more mistakes, but tells of them only when all else is installed. */}}
+{{- /* The API server validates more, but only after everything else is installed. */}}
 {{- if not (regexMatch `^(IP/\d+|IP-IP)$` (regexReplaceAll `[[:xdigit:]]*:[[:xdigit:]:.]*|(\d+\.){3}\d+` (nospace .) "IP")) }}
 {{- fail (printf "addresses has %q: want a range such as 192.168.2.130-192.168.2.140, or a CIDR such as 192.168.2.128/28" .) }}
 {{- end }}

@@ -21,7 +21,7 @@ spec:
       rules:
         {{- if $r.serviceUnreachable.enabled }}
         - alert: HeraldServiceUnreachable
-          # A Service without Pods is a matter of its owner. A route waits a moment for kube-proxy.
+          # A Service without Pods is not a fault of Herald. A route waits a moment for kube-proxy.
           expr: max by (service, reason) (herald_service_unreachable{reason!~"NoEndpoints|ProxyNotReady"}) == 1
           for: 1m
           {{- include "herald.alertLabels" $r.serviceUnreachable | nindent 10 }}
@@ -35,34 +35,34 @@ spec:
           for: 1m
           {{- include "herald.alertLabels" $r.controlPlane | nindent 10 }}
           annotations:
-            summary: '{{`The node of {{ $labels.pod }} has a problem with the address {{ $labels.ip }} of the control plane`}}'
+            summary: '{{`The node of {{ $labels.pod }} has a problem with the VIP {{ $labels.ip }} of the control plane`}}'
             description: 'To see which: heraldctl status'
-        - alert: HeraldControlPlaneAlone
-          # A control plane that never had a second node is left alone.
-          expr: herald_vip_serves_bool == 1 and herald_vip_successors == 0 and on (ip) max by (ip) (max_over_time(herald_vip_successors[1d])) > 0
+        - alert: HeraldControlPlaneNoBackup
+          # A single-node control plane does not fire this alert.
+          expr: herald_vip_serving_bool == 1 and herald_vip_backups == 0 and on (ip) max by (ip) (max_over_time(herald_vip_backups[1d])) > 0
           for: 5m
           {{- include "herald.alertLabels" $r.controlPlane | nindent 10 }}
           annotations:
-            summary: '{{`No other node could serve the address {{ $labels.ip }} of the control plane`}}'
+            summary: '{{`There is no backup node for the VIP {{ $labels.ip }} of the control plane`}}'
             description: 'To see why, run this on a node of the control plane: heraldctl vip status'
         {{- end }}
-        {{- if $r.twoOwners.enabled }}
-        - alert: HeraldTwoOwners
+        {{- if $r.multipleOwners.enabled }}
+        - alert: HeraldMultipleOwners
           expr: count by (ip) (count by (ip, node) (metallb_speaker_announced{protocol="layer2"})) > 1
           for: 1m
-          {{- include "herald.alertLabels" $r.twoOwners | nindent 10 }}
+          {{- include "herald.alertLabels" $r.multipleOwners | nindent 10 }}
           annotations:
-            summary: '{{`{{ $value }} nodes answer for the address {{ $labels.ip }}`}}'
-            description: 'Some connections fail. The speakers of these nodes do not hear each other. See whether a firewall blocks port {{ .Values.speaker.memberlist.mlBindPort }} (TCP and UDP) between the nodes.'
+            summary: '{{`{{ $value }} nodes answer for the VIP {{ $labels.ip }}`}}'
+            description: 'Some connections fail. The speakers of these nodes cannot reach each other. See whether a firewall blocks port {{ .Values.speaker.memberlist.mlBindPort }} (TCP and UDP) between the nodes.'
         {{- end }}
-        {{- if $r.speakerAlone.enabled }}
-        - alert: HeraldSpeakerAlone
-          expr: herald_speaker_cut_off_bool == 1
+        {{- if $r.speakerIsolated.enabled }}
+        - alert: HeraldSpeakerIsolated
+          expr: herald_speaker_isolated_bool == 1
           for: 1m
-          {{- include "herald.alertLabels" $r.speakerAlone | nindent 10 }}
+          {{- include "herald.alertLabels" $r.speakerIsolated | nindent 10 }}
           annotations:
-            summary: '{{`The speaker {{ $labels.pod }} hears no other speaker`}}'
-            description: 'No other node takes over its addresses, or several nodes answer for them. See whether the other speakers run, and whether a firewall blocks port {{ .Values.speaker.memberlist.mlBindPort }} (TCP and UDP).'
+            summary: '{{`The speaker {{ $labels.pod }} reaches no other speaker`}}'
+            description: 'No other node can take over its VIPs, or several nodes answer for them. See whether the other speakers run, and whether a firewall blocks port {{ .Values.speaker.memberlist.mlBindPort }} (TCP and UDP).'
         {{- end }}
         {{- if $r.frequentFailovers.enabled }}
         - alert: HeraldFrequentFailovers
@@ -72,8 +72,8 @@ spec:
             and sum(increase(herald_l2_takeovers_total[1h])) > 3 * (sum(increase(herald_l2_takeovers_total[1d] offset 1h)) / 24 or vector(0))
           {{- include "herald.alertLabels" $r.frequentFailovers | nindent 10 }}
           annotations:
-            summary: '{{`Nodes took over addresses {{ printf "%.0f" $value }} times in the last hour`}}'
-            description: 'Each time, established connections of these addresses may break. See whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
+            summary: '{{`VIPs failed over {{ printf "%.0f" $value }} times in the last hour`}}'
+            description: 'Each time, established connections to these VIPs may break. See whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
         {{- end }}
         {{- if $r.objectInvalid.enabled }}
         - alert: HeraldObjectInvalid
@@ -95,7 +95,7 @@ spec:
         {{- end }}
         {{- if $r.configNotLoaded.enabled }}
         - alert: MetalLBConfigNotLoaded
-          # Controllers that stand by load nothing. One that leads knows the pools, so the alert is about speakers.
+          # Standby controllers load no configuration, so this alert covers only speakers.
           expr: metallb_k8s_client_config_loaded_bool{container="speaker"} == 0
           for: 1m
           {{- include "herald.alertLabels" $r.configNotLoaded | nindent 10 }}

@@ -3,7 +3,7 @@
 {{- range $component := list "controller" "speaker" }}
 {{- $own := get $m $component }}
 ---
-# Has no address of its own: Prometheus finds the Pods through it.
+# Headless: Prometheus finds the Pods through it.
 apiVersion: v1
 kind: Service
 metadata:
@@ -14,7 +14,7 @@ metadata:
     app.kubernetes.io/component: {{ $component }}
 spec:
   clusterIP: None
-  # A program that is not ready has metrics, too.
+  # A Pod that is not ready has metrics, too.
   publishNotReadyAddresses: true
   selector:
     {{- include "herald.selectorLabels" $ | nindent 4 }}

@@ -42,57 +42,57 @@ tests:
         values: '1x10'
     alert_rule_test:
       - eval_time: 3m
-        alertname: HeraldTwoOwners
+        alertname: HeraldMultipleOwners
         exp_alerts:
           - exp_labels: {severity: critical, ip: 192.0.2.1}
             exp_annotations:
-              summary: '2 nodes answer for the address 192.0.2.1'
-              description: 'Some connections fail. The speakers of these nodes do not hear each other. See whether a firewall blocks port 7946 (TCP and UDP) between the nodes.'
+              summary: '2 nodes answer for the VIP 192.0.2.1'
+              description: 'Some connections fail. The speakers of these nodes cannot reach each other. See whether a firewall blocks port 7946 (TCP and UDP) between the nodes.'
   - name: the control plane has lost its other nodes, and another one never had any
     interval: 1m
     input_series:
-      - series: 'herald_vip_serves_bool{ip="192.0.2.9",pod="speaker-1"}'
+      - series: 'herald_vip_serving_bool{ip="192.0.2.9",pod="speaker-1"}'
         values: '1x10'
-      - series: 'herald_vip_successors{ip="192.0.2.9",pod="speaker-1"}'
+      - series: 'herald_vip_backups{ip="192.0.2.9",pod="speaker-1"}'
         values: '2 2 0x8'
       - series: 'herald_vip_problem_bool{ip="192.0.2.9",pod="speaker-1"}'
         values: '0x10'
       - series: 'herald_vip_problem_bool{ip="192.0.2.9",pod="speaker-2"}'
         values: '1x10'
-      - series: 'herald_vip_serves_bool{ip="192.0.2.8",pod="speaker-3"}'
+      - series: 'herald_vip_serving_bool{ip="192.0.2.8",pod="speaker-3"}'
         values: '1x10'
-      - series: 'herald_vip_successors{ip="192.0.2.8",pod="speaker-3"}'
+      - series: 'herald_vip_backups{ip="192.0.2.8",pod="speaker-3"}'
         values: '0x10'
     alert_rule_test:
       - eval_time: 8m
-        alertname: HeraldControlPlaneAlone
+        alertname: HeraldControlPlaneNoBackup
         exp_alerts:
           - exp_labels: {severity: warning, ip: 192.0.2.9, pod: speaker-1}
             exp_annotations:
-              summary: 'No other node could serve the address 192.0.2.9 of the control plane'
+              summary: 'There is no backup node for the VIP 192.0.2.9 of the control plane'
               description: 'To see why, run this on a node of the control plane: heraldctl vip status'
       - eval_time: 2m
         alertname: HeraldControlPlaneProblem
         exp_alerts:
           - exp_labels: {severity: warning, ip: 192.0.2.9, pod: speaker-2}
             exp_annotations:
-              summary: 'The node of speaker-2 has a problem with the address 192.0.2.9 of the control plane'
+              summary: 'The node of speaker-2 has a problem with the VIP 192.0.2.9 of the control plane'
               description: 'To see which: heraldctl status'
   - name: a speaker hears no other
     interval: 1m
     input_series:
-      - series: 'herald_speaker_cut_off_bool{namespace="lb",pod="speaker-1",container="speaker"}'
+      - series: 'herald_speaker_isolated_bool{namespace="lb",pod="speaker-1",container="speaker"}'
         values: '1x10'
-      - series: 'herald_speaker_cut_off_bool{pod="speaker-2"}'
+      - series: 'herald_speaker_isolated_bool{pod="speaker-2"}'
         values: '0x10'
     alert_rule_test:
       - eval_time: 2m
-        alertname: HeraldSpeakerAlone
+        alertname: HeraldSpeakerIsolated
         exp_alerts:
           - exp_labels: {severity: warning, namespace: lb, pod: speaker-1, container: speaker}
             exp_annotations:
-              summary: 'The speaker speaker-1 hears no other speaker'
-              description: 'No other node takes over its addresses, or several nodes answer for them. See whether the other speakers run, and whether a firewall blocks port 7946 (TCP and UDP).'
+              summary: 'The speaker speaker-1 reaches no other speaker'
+              description: 'No other node can take over its VIPs, or several nodes answer for them. See whether the other speakers run, and whether a firewall blocks port 7946 (TCP and UDP).'
   - name: a node flaps after a quiet day
     interval: 1m
     input_series:
@@ -108,8 +108,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: 'Nodes took over addresses 60 times in the last hour'
-              description: 'Each time, established connections of these addresses may break. See whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
+              summary: 'VIPs failed over 60 times in the last hour'
+              description: 'Each time, established connections to these VIPs may break. See whether nodes restart, pause or lose their network. For short pauses, raise speaker.failoverAfter.'
   - name: addresses move as often as every day
     interval: 1m
     input_series:

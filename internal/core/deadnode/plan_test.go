@@ -162,12 +162,12 @@ func TestPlan(t *testing.T) {
 		{"the kubelet says that the Pod is ready", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", cutOff: "x", past: marked(time.Second, 0, pod("web", "x"))}, ""},
 		{"a Service got another Pod meanwhile", cluster{speakers: "a:x b:x x", endpoints: "web=a shop=a,x", cutOff: "x", past: marked(time.Second, 0, pod("web", "x"))}, "x NodeDead shop-x"},
 
-		{"the node is back", cluster{speakers: "a b x", endpoints: "web=a", past: marked(time.Second, 0, pod("web", "x"))}, "x NodeBack restore"},
+		{"the node is back", cluster{speakers: "a b x", endpoints: "web=a", past: marked(time.Second, 0, pod("web", "x"))}, "x NodeRecovered restore"},
 		{"one speaker hears it", cluster{speakers: "a:x b x", endpoints: "web=a", past: marked(time.Second, 0, pod("web", "x"))}, ""},
 		{"speakers have started anew and know nothing", cluster{speakers: "a b x", endpoints: "web=a", cutOff: "x", past: marked(time.Second, 0, pod("web", "x"))}, ""},
-		{"the kubelet has not reported yet", cluster{speakers: "a b x!", endpoints: "web=a", past: marked(time.Minute, 0, pod("web", "x"))}, "x NodeBack leave to the kubelet"},
+		{"the kubelet has not reported yet", cluster{speakers: "a b x!", endpoints: "web=a", past: marked(time.Minute, 0, pod("web", "x"))}, "x NodeRecovered leave to the kubelet"},
 		{"a flapping cable: dead again", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", cutOff: "x", past: marked(2*time.Second, time.Second)}, "x NodeDead web-x"},
-		{"a flapping cable: back again", cluster{speakers: "a b x", endpoints: "web=a", past: marked(time.Second, 9*time.Second, pod("web", "x"))}, "x NodeBack leave to the kubelet"},
+		{"a flapping cable: back again", cluster{speakers: "a b x", endpoints: "web=a", past: marked(time.Second, 9*time.Second, pod("web", "x"))}, "x NodeRecovered leave to the kubelet"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package reason is the closed list of answers to "why?".
+// Package reason is the closed list of reason codes that Herald reports.
 //
 // Every planner decision carries one Reason. Its Code is the reason of a
 // Kubernetes condition, stable enough to alert on; its Text is the sentence
@@ -13,7 +13,7 @@ import "fmt"
 // Code names a reason. It is CamelCase, as Kubernetes wants of a condition.
 type Code string
 
-// Reason is one decision in words.
+// Reason explains one decision: a stable code for programs and alerts, and a text for people.
 type Reason struct {
 	Code Code
 	Text string
@@ -28,7 +28,7 @@ func New(code Code, format string, args ...any) Reason {
 	return Reason{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
-// Good reports whether the reason states that all is well.
+// Good reports whether the reason belongs to a condition with status True.
 func (r Reason) Good() bool {
 	info, ok := Lookup(r.Code)
 	return ok && info.Good
@@ -42,17 +42,17 @@ func (r Reason) String() string {
 	return string(r.Code) + ": " + r.Text
 }
 
-// Subject says what a reason is about.
+// Subject is the condition, event or report in which a reason appears.
 type Subject string
 
-// The subjects, which are also the conditions and reports that show them.
+// The subjects. Their values are the headings of docs/reasons.md.
 const (
 	Allocated Subject = "Service condition heraldlb.io/Allocated"
 	Tentative Subject = "Service condition heraldlb.io/Tentative"
 	Shareable Subject = "Service condition heraldlb.io/Shareable"
 	Announced Subject = "Service condition heraldlb.io/Announced"
 	Rules     Subject = "Service condition heraldlb.io/Rules"
-	Node      Subject = "one node's part in announcing a Service"
+	Node      Subject = "whether one node announces a Service"
 	DeadNode  Subject = "event about a dead node"
 	Object    Subject = "condition Valid of a configuration object"
 )

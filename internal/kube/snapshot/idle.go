@@ -86,7 +86,7 @@ func (x *speakers) mayHave(nodes []model.NodeName, names []string) bool {
 // is in its network. That may be meant: a router may have a route to a node. It also notes a DHCP server that no node can ask.
 func (x *speakers) reachable(b *builder, s *model.Snapshot, p *model.Pool) {
 	if p.DHCP != nil && p.DHCP.Subnet.IsValid() && len(x.networks) > 0 && !slices.ContainsFunc(x.networks, p.DHCP.Subnet.Overlaps) {
-		(&subject{b: b, kind: KindPool, name: p.Name}).note(reason.OutsideNodeSubnets, "spec.dhcp.network", p.DHCP.Subnet.String(),
+		(&subject{b: b, kind: KindPool, name: p.Name}).note(reason.OutsideNodeSubnets, "spec.dhcp.subnet", p.DHCP.Subnet.String(),
 			"no node has an interface in this network, so the pool gets no new leases")
 	}
 	if p.Frozen || p.Prefix != nil || p.DHCP != nil || len(x.networks) == 0 ||

@@ -34,8 +34,8 @@ func TestIdle(t *testing.T) {
 			pool(t, "lan", 1, "addresses: [192.0.2.0/28, '2001:db8::10-2001:db8::20']"),
 			pool(t, "far", 2, "addresses: [192.0.2.32/28, 198.51.100.0/28]"),
 			pool(t, "routed", 3, "addresses: [203.0.113.0/28]"),
-			pool(t, "leases", 4, "dhcp: {network: 192.0.2.0/24}"),
-			pool(t, "typo", 5, "dhcp: {network: 192.0.3.0/24}"),
+			pool(t, "leases", 4, "dhcp: {subnet: 192.0.2.0/24}"),
+			pool(t, "typo", 5, "dhcp: {subnet: 192.0.3.0/24}"),
 		},
 		L2Advertisements: []*v1beta1.L2Advertisement{
 			l2(t, "all", "{}"),
@@ -47,8 +47,8 @@ func TestIdle(t *testing.T) {
 	}
 	want := []string{
 		"BGPAdvertisement no-node: NoNodeSelected: spec.nodeSelectors: they select no node: correct them, or label a node",
-		`IPAddressPool far: OutsideNetworks: spec.addresses "198.51.100.0-198.51.100.15": no node has an interface in this network, so only clients with a route to a node reach these addresses`,
-		`IPAddressPool typo: OutsideNetworks: spec.dhcp.network "192.0.3.0/24": no node has an interface in this network, so the pool gets no new leases`,
+		`IPAddressPool far: OutsideNodeSubnets: spec.addresses "198.51.100.0-198.51.100.15": no node has an interface in this network, so only clients with a route to a node reach these addresses`,
+		`IPAddressPool typo: OutsideNodeSubnets: spec.dhcp.subnet "192.0.3.0/24": no node has an interface in this network, so the pool gets no new leases`,
 		`L2Advertisement no-interface: NoInterfaceFound: spec.interfaces "lan1": no selected node has one of these interfaces up: correct the names, or leave them out to use all interfaces`,
 		"L2Advertisement no-node: NoNodeSelected: spec.nodeSelectors: they select no node: correct them, or label a node",
 	}

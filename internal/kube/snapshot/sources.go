@@ -62,7 +62,7 @@ func (s *subject) lease(obj *v1beta1.IPAddressPool, taken *[]claim) (*model.DHCP
 	spec, have := obj.Spec.DHCP, either(obj.Status.DHCP, v1beta1.DHCPStatus{})
 	p := &model.DHCPSource{Subnet: prefix(spec.Subnet), MaxLeases: min(int(cmp.Or(spec.MaxLeases, defaultLeases)), maxLeases), Client: model.NodeName(have.Client)}
 	if spec.Subnet != "" && !p.Subnet.Addr().Is4() {
-		s.fail(reason.BadAddress, "spec.dhcp.network", spec.Subnet, "write an IPv4 network such as 192.168.2.0/24")
+		s.fail(reason.BadAddress, "spec.dhcp.subnet", spec.Subnet, "write an IPv4 network such as 192.168.2.0/24")
 	}
 	var out []model.Range
 	for _, l := range have.Leases {

@@ -33,7 +33,7 @@ func TestSources(t *testing.T) {
 		"long suffixes":    {`ipv6Prefix: {suffixes: "::1-::1:0:0:0:0"}`, `{}`, "[]", reason.BadAddress},
 		"within IPv4":      {`ipv6Prefix: {suffixes: "::1-::9", within: 10.0.0.0/8}`, `ipv6Prefix: {current: "2001:2::/64"}`, "[2001:2::1-2001:2::9]", reason.BadAddress},
 		"leases":           {`dhcp: {}`, `dhcp: {leases: [{address: 192.0.2.99}, {}, {address: 192.0.2.50}]}`, "[192.0.2.50 192.0.2.99]", ""},
-		"DHCP in IPv6":     {`dhcp: {network: "fd00::/64"}`, `{}`, "[]", reason.BadAddress},
+		"DHCP in IPv6":     {`dhcp: {subnet: "fd00::/64"}`, `{}`, "[]", reason.BadAddress},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -94,7 +94,7 @@ func TestNodeBesideALease(t *testing.T) {
 func TestOneOfTwoNodes(t *testing.T) {
 	t.Parallel()
 	state := func(node, more string) *v1beta1.ConfigurationState {
-		s := &v1beta1.ConfigurationState{Status: spec[v1beta1.ConfigurationStateStatus](t, `{networks: ["2001:2::/64"], preferredPrefixes: ["2001:2::/64"]`+more+`}`)}
+		s := &v1beta1.ConfigurationState{Status: spec[v1beta1.ConfigurationStateStatus](t, `{subnets: ["2001:2::/64"], preferredPrefixes: ["2001:2::/64"]`+more+`}`)}
 		s.Labels = map[string]string{api.LabelNodeName: node}
 		return s
 	}

@@ -31,7 +31,7 @@ type InFlight struct {
 // fails. So it is given only when a reading shows that it has been taken.
 //
 //	reading 1   a has .1, b waits      plan: a loses .1, b gets .1
-//	            written: a has nothing. b: AddressFreeing
+//	            written: a has nothing. b: AddressReleasing
 //	reading 2   a has nothing          plan: b gets .1
 //	            written: b has .1
 //

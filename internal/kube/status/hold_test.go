@@ -96,7 +96,7 @@ func TestHold(t *testing.T) {
 			in:   []*corev1.Service{service("a", having("192.0.2.0"), asking("192.0.2.3")), service("b", dual(corev1.IPFamilyPolicyPreferDualStack))},
 			first: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
-				`b [2001:db8::] main False AddressFreeing: 192.0.2.0 is being taken from Service shop/a, and follows; has 2001:db8::`,
+				`b [2001:db8::] main False AddressReleasing: 192.0.2.0 is being taken from Service shop/a, and follows; has 2001:db8::`,
 			},
 			later: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
@@ -108,7 +108,7 @@ func TestHold(t *testing.T) {
 			in:   []*corev1.Service{service("a", having("192.0.2.0"), asking("192.0.2.3")), service("b", dual(corev1.IPFamilyPolicyRequireDualStack))},
 			first: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
-				`b []  False AddressFreeing: 192.0.2.0 is being taken from Service shop/a, and follows`,
+				`b []  False AddressReleasing: 192.0.2.0 is being taken from Service shop/a, and follows`,
 			},
 			later: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
@@ -121,7 +121,7 @@ func TestHold(t *testing.T) {
 			open: open("a", "5", "192.0.2.0"),
 			first: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
-				`b []  False AddressFreeing: 192.0.2.0 is being taken from Service shop/a, and follows`,
+				`b []  False AddressReleasing: 192.0.2.0 is being taken from Service shop/a, and follows`,
 			},
 			later: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
@@ -141,7 +141,7 @@ func TestHold(t *testing.T) {
 			name:  "a request to a Service that is not seen",
 			in:    []*corev1.Service{service("b")},
 			open:  open("a", "4", "192.0.2.0"),
-			first: []string{`b []  False AddressFreeing: 192.0.2.0 is being taken from a Service that cannot be read now, and follows`},
+			first: []string{`b []  False AddressReleasing: 192.0.2.0 is being taken from a Service that cannot be read now, and follows`},
 			later: []string{`b [192.0.2.0] main True AddressAssigned: 192.0.2.0 from pool "main"`},
 		},
 		{

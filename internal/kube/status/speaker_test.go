@@ -257,7 +257,7 @@ func TestSpeakerStateChanges(t *testing.T) {
 		t.Error("only the news of a death are urgent")
 	}
 	w := change(says{ControlPlane: &v1beta1.ControlPlaneStatus{Serving: true, Problem: "old"}}, says{ControlPlane: &v1beta1.ControlPlaneStatus{}})
-	if want := `"controlPlane":{"problem":null,"serves":null}`; !strings.Contains(string(w.Patch), want) {
+	if want := `"controlPlane":{"problem":null,"serving":null}`; !strings.Contains(string(w.Patch), want) {
 		t.Errorf("the patch %s leaves what is over, want %s", w.Patch, want)
 	}
 }

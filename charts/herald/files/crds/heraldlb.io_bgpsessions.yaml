@@ -98,7 +98,8 @@ spec:
                 description: peer is the name of the BGPPeer object.
                 type: string
               peerAddress:
-                description: peerAddress is the address of the router, as found.
+                description: peerAddress is the configured or discovered address of
+                  the router.
                 type: string
               prefixesSent:
                 description: |-
@@ -123,8 +124,8 @@ spec:
                 type: string
               unsentFamilies:
                 description: |-
-                  unsentFamilies are those of IPv4 and IPv6 that the session is to carry, and
-                  cannot: the router does not take them, or the node has no next hop for them.
+                  unsentFamilies lists the address families that the session should carry but cannot: the
+                  router did not negotiate them, or the node has no next hop for them.
                 items:
                   enum:
                   - IPv4
@@ -135,8 +136,8 @@ spec:
                 x-kubernetes-list-type: atomic
               waiting:
                 description: |-
-                  waiting are the Services whose routes the node holds back until kube-proxy
-                  serves them, as namespace/name, sorted.
+                  waiting lists the Services whose routes the node delays until kube-proxy has programmed them,
+                  as namespace/name, sorted.
                 items:
                   type: string
                 maxItems: 1000

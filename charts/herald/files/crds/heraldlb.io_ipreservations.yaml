@@ -19,7 +19,7 @@ spec:
   scope: Namespaced
   versions:
   - additionalPrinterColumns:
-    - description: held/wanted
+    - description: reserved/requested
       jsonPath: .status.held
       name: Held
       type: string
@@ -213,7 +213,8 @@ spec:
             description: status is the observed state.
             properties:
               addressList:
-                description: addressList shows the first addresses.
+                description: addressList is an abbreviated list of the reserved IPs,
+                  for kubectl get.
                 type: string
               addresses:
                 description: |-
@@ -223,7 +224,7 @@ spec:
                   description: ReservedAddress is an address that a reservation holds.
                   properties:
                     address:
-                      description: address is the address.
+                      description: address is the reserved IP.
                       maxLength: 45
                       type: string
                     lastUsedBy:
@@ -325,7 +326,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               held:
-                description: held is "reserved/wanted", the number of addresses.
+                description: held is the number of IPs as "reserved/requested".
                 type: string
               inUse:
                 description: inUse is the number of addresses that Services use.

@@ -107,8 +107,8 @@ spec:
                     x-kubernetes-list-type: atomic
                   within:
                     description: |-
-                      within are the networks in which a gateway must be, all of one family,
-                      such as 10.0.0.0/16. Link-local gateways are within fe80::/64.
+                      within lists the CIDRs that a gateway must be in, all of one family, such as 10.0.0.0/16.
+                      Link-local gateways are within fe80::/64.
                     items:
                       maxLength: 64
                       type: string
@@ -242,8 +242,8 @@ spec:
                         minLength: 1
                         type: string
                       within:
-                        description: within are the networks in which the address
-                          must be, all of one family.
+                        description: within lists the CIDRs that the address must
+                          be in, all of one family.
                         items:
                           maxLength: 64
                           type: string
@@ -275,8 +275,8 @@ spec:
                         minLength: 1
                         type: string
                       within:
-                        description: within are the networks in which the address
-                          must be, all of one family.
+                        description: within lists the CIDRs that the address must
+                          be in, all of one family.
                         items:
                           maxLength: 64
                           type: string
@@ -300,8 +300,8 @@ spec:
                 type: object
               holdTime:
                 description: |-
-                  holdTime is the time after which the session ends if the router is
-                  silent: 0s (never) or at least 3s, in whole seconds. The default is 90s.
+                  holdTime is the time after which the session is closed if no message arrives from the router:
+                  0s (never) or at least 3s, in whole seconds. The default is 90s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -722,8 +722,8 @@ spec:
                     x-kubernetes-list-type: atomic
                   within:
                     description: |-
-                      within are the networks in which a gateway must be, all of one family,
-                      such as 10.0.0.0/16. Link-local gateways are within fe80::/64.
+                      within lists the CIDRs that a gateway must be in, all of one family, such as 10.0.0.0/16.
+                      Link-local gateways are within fe80::/64.
                     items:
                       maxLength: 64
                       type: string
@@ -857,8 +857,8 @@ spec:
                         minLength: 1
                         type: string
                       within:
-                        description: within are the networks in which the address
-                          must be, all of one family.
+                        description: within lists the CIDRs that the address must
+                          be in, all of one family.
                         items:
                           maxLength: 64
                           type: string
@@ -890,8 +890,8 @@ spec:
                         minLength: 1
                         type: string
                       within:
-                        description: within are the networks in which the address
-                          must be, all of one family.
+                        description: within lists the CIDRs that the address must
+                          be in, all of one family.
                         items:
                           maxLength: 64
                           type: string
@@ -915,8 +915,8 @@ spec:
                 type: object
               holdTime:
                 description: |-
-                  holdTime is the time after which the session ends if the router is
-                  silent: 0s (never) or at least 3s, in whole seconds. The default is 90s.
+                  holdTime is the time after which the session is closed if no message arrives from the router:
+                  0s (never) or at least 3s, in whole seconds. The default is 90s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:

@@ -33,9 +33,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          ConfigurationState says whether one program (the controller, or the speaker
-          of a node) could use the whole configuration. The labels
-          metallb.io/component-type and metallb.io/node-name say which program.
+          ConfigurationState reports whether one component (the controller, or the speaker of a node) could
+          apply the whole configuration. The labels metallb.io/component-type and metallb.io/node-name
+          identify the component.
         properties:
           apiVersion:
             description: |-
@@ -55,12 +55,12 @@ spec:
           metadata:
             type: object
           status:
-            description: status is what the program says.
+            description: status is the state that the component reports.
             properties:
               bgpStatusLimit:
                 description: |-
-                  bgpStatusLimit is set if this speaker writes no ServiceBGPStatus objects:
-                  nodes times Services with BGP are more than this limit.
+                  bgpStatusLimit is set if this speaker writes no ServiceBGPStatus objects, because the number
+                  of nodes times the number of BGP Services exceeds this limit.
                 format: int32
                 type: integer
               conditions:
@@ -126,12 +126,12 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               controlPlane:
-                description: controlPlane is set if this node takes part in serving
-                  the address of the control plane.
+                description: controlPlane is set if this node is a candidate for the
+                  control-plane VIP.
                 properties:
                   addresses:
-                    description: addresses are those of the control plane. No pool
-                      gives them out.
+                    description: addresses lists the control-plane VIPs. No pool allocates
+                      them.
                     items:
                       type: string
                     maxItems: 2
@@ -139,21 +139,21 @@ spec:
                     x-kubernetes-list-type: atomic
                   apiServer:
                     description: |-
-                      apiServer is how the API server of this node answers /readyz: Ready, Answering
-                      (with anything but 200), Silent or NotListening.
+                      apiServer is the result of probing /readyz on the API server of this node: Ready, Answering
+                      (any status but 200), Silent (timeout) or NotListening.
                     type: string
                   problem:
                     description: problem says what is wrong on this node, and how
-                      to mend it.
+                      to fix it.
                     type: string
-                  serves:
-                    description: |-
-                      serves means that this node answers ARP and NDP for the addresses, or wants
-                      routers to send it their clients.
+                  serving:
+                    description: serving means that this node answers ARP and NDP
+                      for the VIPs, or advertises them with BGP.
                     type: boolean
-                  unheard:
-                    description: unheard are the host names of the other nodes that
-                      this one no longer hears.
+                  unreachable:
+                    description: |-
+                      unreachable lists the host names of the other control-plane nodes from which this one no
+                      longer receives heartbeats.
                     items:
                       type: string
                     type: array
@@ -167,8 +167,8 @@ spec:
                 type: string
               interfaces:
                 description: |-
-                  interfaces are the network interfaces on which this speaker can answer,
-                  sorted. An empty list means none; no list means that it is not known.
+                  interfaces lists the network interfaces on which this speaker can answer ARP and NDP, sorted.
+                  An empty list means none; an absent list means unknown.
                 items:
                   type: string
                 type: array
@@ -176,8 +176,8 @@ spec:
               leases:
                 additionalProperties:
                   items:
-                    description: Lease is what a DHCP server has given to a Service,
-                      or is asked for.
+                    description: Lease is the DHCP lease of one Service, granted or
+                      pending.
                     properties:
                       address:
                         description: address is the leased address; empty while there
@@ -185,27 +185,27 @@ spec:
                         type: string
                       mac:
                         description: |-
-                          mac is the made-up MAC address by which the server knows the Service. Use
-                          it for a fixed lease.
+                          mac is the generated MAC address that identifies the Service to the server. Use it for a
+                          static lease.
                         type: string
                       problem:
                         description: problem says why the last request has failed.
                         type: string
                       server:
-                        description: server is the address of the server that has
-                          given it.
+                        description: server is the IP of the DHCP server that granted
+                          the lease.
                         type: string
                       service:
                         description: service is the namespace and the name of the
                           Service.
                         type: string
                       since:
-                        description: since is when the server was last asked for it
-                          with success.
+                        description: since is the time of the last successful request
+                          or renewal.
                         format: date-time
                         type: string
                       until:
-                        description: until is when the lease ends.
+                        description: until is the time at which the lease expires.
                         format: date-time
                         type: string
                     required:
@@ -213,24 +213,25 @@ spec:
                     - service
                     type: object
                   type: array
-                description: |-
-                  leases are those that this speaker has asked a DHCP server for, by the name
-                  of their pool.
+                description: leases holds the DHCP leases that this speaker has requested,
+                  by pool name.
                 type: object
-              networks:
-                description: networks are the networks of these interfaces, sorted.
-                items:
-                  type: string
-                type: array
-                x-kubernetes-list-type: atomic
               port:
                 description: port is the memberlist port of this speaker.
                 format: int32
                 type: integer
               preferredPrefixes:
                 description: |-
-                  preferredPrefixes are the IPv6 prefixes among networks that routers prefer,
-                  sorted. They are only reported while a pool follows a prefix.
+                  preferredPrefixes lists the IPv6 prefixes among subnets whose preferred lifetime has not
+                  expired, sorted. It is only reported while a pool has spec.ipv6Prefix.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
+              proxyingFor:
+                description: |-
+                  proxyingFor lists the nodes for which this speaker does proxy ARP/NDP, sorted. Their speakers
+                  are unavailable, so this one answers for their VIPs with their MAC addresses.
                 items:
                   type: string
                 type: array
@@ -244,53 +245,52 @@ spec:
                 - Unknown
                 type: string
               rules:
-                description: rules is set if this speaker may set rules in the kernel
-                  (speaker.netAdmin).
+                description: rules is set if this speaker may program nftables and
+                  routing rules (speaker.netAdmin).
                 properties:
                   connections:
                     description: |-
-                      connections is the number of TCP connections that this node still serves for
-                      addresses that have left it. It may be ten seconds old.
+                      connections is the number of TCP connections that this node still drains for VIPs that have
+                      moved to another node. It may be ten seconds old.
                     format: int32
                     type: integer
                   idle:
-                    description: idle means that this node has no address, and no
-                      such connections.
+                    description: idle means that this node owns no VIP and drains
+                      no connections.
                     type: boolean
                   problem:
                     description: problem says which rules do not work, and how to
-                      mend that.
+                      fix that.
                     type: string
                 type: object
-              sideNetworks:
+              secondarySubnets:
                 description: |-
-                  sideNetworks are those of networks whose interface does not have the default
-                  route, while another one does.
+                  secondarySubnets lists the subnets whose interface does not have the default route, while
+                  another interface does. Replies to remote clients are routed asymmetrically there.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
-              standingIn:
+              strictRPFSubnets:
                 description: |-
-                  standingIn are the nodes whose speakers are away, and for whose addresses this
-                  speaker answers with the MAC address of that node, sorted.
+                  strictRPFSubnets lists the secondarySubnets whose interface has strict reverse path filtering
+                  (rp_filter=1), and so drops requests that arrive through a router.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
-              strictNetworks:
-                description: |-
-                  strictNetworks are those of sideNetworks whose interface has rp_filter=1, and so
-                  drops requests that come through a router.
+              subnets:
+                description: subnets lists the subnets of these interfaces in CIDR
+                  notation, sorted.
                 items:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
               unreachable:
                 description: |-
-                  unreachable are the nodes whose speakers this speaker does not hear, sorted.
-                  They are dead, or packets to the memberlist port (--ml-bindport, TCP and UDP)
-                  do not get through. In a large cluster, each speaker looks after 16 nodes.
+                  unreachable lists the nodes from whose speakers this speaker receives no heartbeats, sorted.
+                  They are down, or the memberlist port (--ml-bindport, TCP and UDP) is blocked. In a large
+                  cluster, each speaker monitors 16 nodes.
                 items:
                   type: string
                 type: array

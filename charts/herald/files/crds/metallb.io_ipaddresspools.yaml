@@ -110,14 +110,13 @@ spec:
                   rule: 'size(self) > 150 || !self.all(a, (a.contains(''-'') ? size(a.split(''-'', 3)) == 2 && a.split(''-'', 3).all(p, isIP(p.trim())) : isCIDR(a.trim()))) || [[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,55,56,57,58,59,60,61,62,63,64,65,66,67,68,69,70,71,72,73,74,75,76,77,78,79,80,81,82,83,84,85,86,87,88,89,90,91,92,93,94,95,96,97,98,99,100,101,102,103,104,105,106,107,108,109,110,111,112,113,114,115,116,117,118,119,120,121,122,123,124,125,126,127,128,129,130,131,132,133,134,135,136,137,138,139,140,141,142,143,144,145,146,147,148,149].filter(i, i < size(self)).map(i, self[i].contains(''-'') ? [string(ip(self[i].split(''-'', 2)[0].trim().contains('':'') ? self[i].split(''-'', 2)[0].trim() : ''64:ff9b::'' + self[i].split(''-'', 2)[0].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''-'', 2)[0].trim().contains('':'') ? 6u : 4u])[0] : [(self[i].contains('':'') ? 128 : 32) - cidr(self[i].trim()).prefixLength()].map(b, [string(ip(self[i].split(''/'', 2)[0].trim().contains('':'') ? self[i].split(''/'', 2)[0].trim() : ''64:ff9b::'' + self[i].split(''/'', 2)[0].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''/'', 2)[0].trim().contains('':'') ? 6u : 4u]).map(n, [b <= 64 ? n[0] : (b == 128 ? 0u : n[0] - n[0] % ([1u, 65536u, 4294967296u, 281474976710656u][(b - 64) / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][(b - 64) % 16])), b >= 64 ? 0u : n[1] - n[1] % ([1u, 65536u, 4294967296u, 281474976710656u][b / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][b % 16]), n[2]])[0])[0])].map(s, [[0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,55,56,57,58,59,60,61,62,63,64,65,66,67,68,69,70,71,72,73,74,75,76,77,78,79,80,81,82,83,84,85,86,87,88,89,90,91,92,93,94,95,96,97,98,99,100,101,102,103,104,105,106,107,108,109,110,111,112,113,114,115,116,117,118,119,120,121,122,123,124,125,126,127,128,129,130,131,132,133,134,135,136,137,138,139,140,141,142,143,144,145,146,147,148,149].filter(i, i < size(self)).map(i, self[i].contains(''-'') ? [string(ip(self[i].split(''-'', 2)[1].trim().contains('':'') ? self[i].split(''-'', 2)[1].trim() : ''64:ff9b::'' + self[i].split(''-'', 2)[1].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''-'', 2)[1].trim().contains('':'') ? 6u : 4u])[0] : [(self[i].contains('':'') ? 128 : 32) - cidr(self[i].trim()).prefixLength()].map(b, [string(ip(self[i].split(''/'', 2)[0].trim().contains('':'') ? self[i].split(''/'', 2)[0].trim() : ''64:ff9b::'' + self[i].split(''/'', 2)[0].trim()))].map(t, (t.startsWith(''::'') ? ''0'' : '''') + t + (t.endsWith(''::'') ? ''0'' : '''')).map(t, t.replace(''::'', '':'' + ''0:0:0:0:0:0:0:''.substring(0, 2 * (8 - size(t) + size(t.replace('':'', '''')))))).map(t, t.split('':'', 8).map(h, (''000'' + h).substring(size(h) - 1)).map(h, uint(''0123456789abcdef''.indexOf(h.substring(0, 1)) * 4096 + ''0123456789abcdef''.indexOf(h.substring(1, 2)) * 256 + ''0123456789abcdef''.indexOf(h.substring(2, 3)) * 16 + ''0123456789abcdef''.indexOf(h.substring(3, 4))))).map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], self[i].split(''/'', 2)[0].trim().contains('':'') ? 6u : 4u]).map(n, [b <= 64 ? n[0] : (b == 128 ? 18446744073709551615u : n[0] - n[0] % ([1u, 65536u, 4294967296u, 281474976710656u][(b - 64) / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][(b - 64) % 16]) + ([1u, 65536u, 4294967296u, 281474976710656u][(b - 64) / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][(b - 64) % 16] - 1u)), b >= 64 ? 18446744073709551615u : n[1] - n[1] % ([1u, 65536u, 4294967296u, 281474976710656u][b / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][b % 16]) + ([1u, 65536u, 4294967296u, 281474976710656u][b / 16] * [1u, 2u, 4u, 8u, 16u, 32u, 64u, 128u, 256u, 512u, 1024u, 2048u, 4096u, 8192u, 16384u, 32768u][b % 16] - 1u), n[2]])[0])[0])].map(e, [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32,33,34,35,36,37,38,39,40,41,42,43,44,45,46,47,48,49,50,51,52,53,54,55,56,57,58,59,60,61,62,63,64,65,66,67,68,69,70,71,72,73,74,75,76,77,78,79,80,81,82,83,84,85,86,87,88,89,90,91,92,93,94,95,96,97,98,99,100,101,102,103,104,105,106,107,108,109,110,111,112,113,114,115,116,117,118,119,120,121,122,123,124,125,126,127,128,129,130,131,132,133,134,135,136,137,138,139,140,141,142,143,144,145,146,147,148,149].all(i, i >= size(s) || [s[i]].all(f, [e[i]].all(l, !(f[0] < l[0] || (f[0] == l[0] && f[1] <= l[1])) || s.exists_one(y, y[2] == f[2] && (f[0] < y[0] || (f[0] == y[0] && f[1] <= y[1])) && (y[0] < l[0] || (y[0] == l[0] && y[1] <= l[1])))))))[0])[0]'
               allowEgress:
                 description: |-
-                  allowEgress lets the Pods of a Service call out with its address of this
-                  pool, if the Service has the annotation heraldlb.io/egress: "true".
+                  allowEgress lets the Pods of a Service use its LoadBalancer IP from this pool as their source
+                  IP (SNAT), if the Service has the annotation heraldlb.io/egress: "true".
                 type: boolean
               autoAssign:
                 default: true
-                description: |-
-                  autoAssign allows Services to get an address of this pool without asking
-                  for the pool.
+                description: autoAssign allows Services to get an IP from this pool
+                  without requesting the pool.
                 type: boolean
               avoidBuggyIPs:
                 default: false
@@ -127,22 +126,22 @@ spec:
                 type: boolean
               dhcp:
                 description: |-
-                  dhcp makes the pool lease an IPv4 address for each Service from the DHCP
-                  server of the network, in place of addresses.
+                  dhcp makes the pool lease an IPv4 address for each Service from a DHCP server, instead of
+                  using addresses.
                 properties:
                   maxLeases:
                     default: 32
                     description: |-
-                      maxLeases is the most addresses that the pool takes from the server, so that
-                      some are left for other machines.
+                      maxLeases is the maximum number of leases that the pool requests, so that addresses are left
+                      for other hosts.
                     format: int32
                     maximum: 250
                     minimum: 1
                     type: integer
-                  network:
+                  subnet:
                     description: |-
-                      network is where the server is, such as 192.168.2.0/24. Without it, Herald
-                      asks on the interface of the default route.
+                      subnet is the subnet of the DHCP server, such as 192.168.2.0/24. If it is empty, Herald sends
+                      its requests on the interface of the default route.
                     maxLength: 18
                     type: string
                     x-kubernetes-validations:
@@ -151,8 +150,8 @@ spec:
                 type: object
               ipv6Prefix:
                 description: |-
-                  ipv6Prefix makes the pool follow an IPv6 prefix that changes, in place of
-                  addresses. A Service keeps its suffix.
+                  ipv6Prefix makes the pool track a dynamic IPv6 prefix, instead of using addresses. A Service
+                  keeps its suffix when the prefix changes.
                 properties:
                   keepOldFor:
                     default: 2h
@@ -177,7 +176,7 @@ spec:
                   within:
                     default: 2000::/3
                     description: |-
-                      within has all prefixes that count. Set it to the network of your provider
+                      within is the range that a prefix must be in to be used. Set it to the allocation of your ISP
                       if the nodes have several prefixes.
                     maxLength: 45
                     type: string
@@ -401,8 +400,8 @@ spec:
                     x-kubernetes-list-type: atomic
                   priority:
                     description: |-
-                      priority orders the pools that fit a Service: the lowest number is
-                      tried first. 0 means last.
+                      priority orders the pools that are eligible for a Service: the lowest number is tried first.
+                      0 means last.
                     minimum: 0
                     type: integer
                   serviceSelectors:
@@ -584,23 +583,22 @@ spec:
                 x-kubernetes-list-type: map
               conflicts:
                 description: |-
-                  conflicts are addresses that another machine on the network uses. The pool
-                  does not give them out for some time. A Service that asks for such an
-                  address gets it nevertheless.
+                  conflicts lists IPs that another host on the L2 segment uses. The pool does not allocate them
+                  for some time, except to a Service that requests one explicitly.
                 items:
-                  description: AddressConflict is an address that another machine
-                    on the network uses.
+                  description: AddressConflict is an IP that another host on the L2
+                    segment uses.
                   properties:
                     address:
-                      description: address is the address.
+                      description: address is the conflicting IP.
                       maxLength: 45
                       type: string
-                    machine:
-                      description: machine is the MAC address of the other machine.
+                    mac:
+                      description: mac is the MAC address of the other host.
                       type: string
                     until:
-                      description: until is the time from which the pool may give
-                        the address out again.
+                      description: until is the time from which the pool may allocate
+                        the IP again.
                       format: date-time
                       type: string
                   required:
@@ -614,13 +612,14 @@ spec:
                 description: dhcp lists the leases of the pool.
                 properties:
                   client:
-                    description: client is the node whose speaker talks to the server.
+                    description: client is the node whose speaker is the DHCP client.
                     type: string
                   leases:
-                    description: leases are those that Services use or wait for.
+                    description: leases lists the leases that Services use or wait
+                      for.
                     items:
-                      description: Lease is what a DHCP server has given to a Service,
-                        or is asked for.
+                      description: Lease is the DHCP lease of one Service, granted
+                        or pending.
                       properties:
                         address:
                           description: address is the leased address; empty while
@@ -628,27 +627,27 @@ spec:
                           type: string
                         mac:
                           description: |-
-                            mac is the made-up MAC address by which the server knows the Service. Use
-                            it for a fixed lease.
+                            mac is the generated MAC address that identifies the Service to the server. Use it for a
+                            static lease.
                           type: string
                         problem:
                           description: problem says why the last request has failed.
                           type: string
                         server:
-                          description: server is the address of the server that has
-                            given it.
+                          description: server is the IP of the DHCP server that granted
+                            the lease.
                           type: string
                         service:
                           description: service is the namespace and the name of the
                             Service.
                           type: string
                         since:
-                          description: since is when the server was last asked for
-                            it with success.
+                          description: since is the time of the last successful request
+                            or renewal.
                           format: date-time
                           type: string
                         until:
-                          description: until is when the lease ends.
+                          description: until is the time at which the lease expires.
                           format: date-time
                           type: string
                       required:
@@ -659,18 +658,19 @@ spec:
                     x-kubernetes-list-type: atomic
                 type: object
               ipv6Prefix:
-                description: ipv6Prefix says which prefix the pool follows.
+                description: ipv6Prefix shows the prefix that the pool currently uses.
                 properties:
                   current:
                     description: current is the prefix in which all Services have
                       an address.
                     type: string
                   old:
-                    description: old is the one before it, while Services keep their
-                      addresses in it.
+                    description: old is the previous prefix, as long as Services keep
+                      their IPs in it.
                     type: string
                   oldUntil:
-                    description: oldUntil is when they lose these at the latest.
+                    description: oldUntil is the latest time at which Services lose
+                      their IPs in the previous prefix.
                     format: date-time
                     type: string
                   unused:
@@ -687,7 +687,9 @@ spec:
                 format: int64
                 type: integer
               reservedIPv6:
-                description: reservedIPv6 is the same for IPv6.
+                description: |-
+                  reservedIPv6 is the number of unused IPv6 addresses that are reserved by IPReservations. They
+                  do not count as available.
                 format: int64
                 type: integer
               usedIPv4:

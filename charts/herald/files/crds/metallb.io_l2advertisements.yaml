@@ -68,21 +68,22 @@ spec:
             properties:
               gateway:
                 description: |-
-                  gateway is the router that gets the replies for IPv4 addresses, in place of
-                  the default route of the node. Name it if the addresses are in a second
-                  network. It needs speaker.netAdmin in the values of the chart.
+                  gateway is the next hop for replies from IPv4 LoadBalancer IPs, instead of the default route
+                  of the node (policy routing). Set it if the IPs are in a secondary subnet. It needs the chart
+                  value speaker.netAdmin.
                 format: ipv4
                 type: string
               gatewayV6:
-                description: gatewayV6 is the same for IPv6 addresses. It may be link-local.
+                description: |-
+                  gatewayV6 is the next hop for replies from IPv6 LoadBalancer IPs; see gateway. It may be
+                  link-local.
                 format: ipv6
                 type: string
               interfaces:
                 description: |-
-                  interfaces are the network interfaces to answer on. A node needs at least
-                  one of these interfaces, and the interface must be up. If empty, a node
-                  answers on the interfaces whose network contains the address, or on all
-                  interfaces if there is no such network.
+                  interfaces are the network interfaces to answer on. A node needs at least one of these
+                  interfaces, and the interface must be up. If empty, a node answers on the interfaces whose
+                  subnet contains the IP, or on all interfaces if there is no such subnet.
                 items:
                   maxLength: 253
                   type: string
@@ -253,7 +254,8 @@ spec:
                   preferredNodeSelectors select the nodes that should answer if possible.
                   The node with the highest sum of weights answers.
                 items:
-                  description: PreferredNodeSelector prefers some nodes.
+                  description: PreferredNodeSelector gives a weight to the nodes that
+                    it selects.
                   properties:
                     preference:
                       description: preference selects nodes by their labels.

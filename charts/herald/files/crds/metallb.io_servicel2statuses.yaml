@@ -63,22 +63,22 @@ spec:
             properties:
               conflicts:
                 description: |-
-                  conflicts are the addresses of the Service that the node does not announce
-                  because another machine uses them.
+                  conflicts lists the IPs of the Service that the node does not announce because another host
+                  uses them.
                 items:
-                  description: AddressConflict is an address that another machine
-                    on the network uses.
+                  description: AddressConflict is an IP that another host on the L2
+                    segment uses.
                   properties:
                     address:
-                      description: address is the address.
+                      description: address is the conflicting IP.
                       maxLength: 45
                       type: string
-                    machine:
-                      description: machine is the MAC address of the other machine.
+                    mac:
+                      description: mac is the MAC address of the other host.
                       type: string
                     until:
-                      description: until is the time from which the pool may give
-                        the address out again.
+                      description: until is the time from which the pool may allocate
+                        the IP again.
                       format: date-time
                       type: string
                   required:
@@ -105,7 +105,7 @@ spec:
                 description: message explains reason.
                 type: string
               node:
-                description: node is the node that answers.
+                description: node is the node that answers ARP and NDP for the Service.
                 type: string
               reason:
                 description: reason is AddressConflict, or empty if all is well.

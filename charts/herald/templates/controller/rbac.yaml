@@ -13,7 +13,7 @@ rules:
     resources: [services]
     verbs: [get, list, watch]
   - apiGroups: [discovery.k8s.io]
-    # Why nobody announces a Service, and where the API server is, whose address no pool gives out.
+    # To explain why a Service is not announced, and to keep the API server's IP out of the pools.
     resources: [endpointslices]
     verbs: [list, watch]
   - apiGroups: [""]
@@ -125,7 +125,7 @@ rules:
     resourceNames: [{{ include "herald.fullname" . }}-speaker-passwords]
     verbs: [get, patch]
   - apiGroups: [""]
-    # What the leader is about to give, so that no two of them ever give the same address twice; and what Services had that
+    # The allocation journal, so that two leaders never allocate the same IP twice; and the IPs of Services that
     # were deleted a moment ago.
     resources: [configmaps]
     verbs: [create]

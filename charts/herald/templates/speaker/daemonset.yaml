@@ -30,7 +30,7 @@ spec:
         {{- end }}
     spec:
       serviceAccountName: {{ include "herald.speakerServiceAccount" . }}
-      # ARP and NDP are spoken on the node's own interfaces.
+      # ARP and NDP need the node's own interfaces.
       hostNetwork: true
       # The node's resolver: announcing must not depend on the cluster's DNS.
       dnsPolicy: Default
@@ -93,22 +93,22 @@ spec:
             {{- with $s.l2Probe }}
             - --l2-probe={{ . }}
             {{- end }}
-            {{- with $s.l2ProbeAgain }}
-            - --l2-probe-again={{ . }}
+            {{- with $s.l2ProbeMaxBackoff }}
+            - --l2-probe-max-backoff={{ . }}
             {{- end }}
             {{- with $s.l2Refresh }}
             - --l2-refresh={{ . }}
             {{- end }}
-            {{- with $s.l2StandInLimit }}
-            - --l2-stand-in-limit={{ . }}
+            {{- with $s.l2ProxyTimeout }}
+            - --l2-proxy-timeout={{ . }}
             {{- end }}
             {{- with $s.l2DrainLimit }}
             - --l2-drain-limit={{ . }}
             {{- end }}
             {{- if $s.netAdmin }}
             - --net-admin
-            {{- with $s.relayLimit }}
-            - --relay-limit={{ . }}
+            {{- with $s.connectionDrainTimeout }}
+            - --connection-drain-timeout={{ . }}
             {{- end }}
             {{- range $s.clusterNetworks }}
             - --cluster-network={{ . }}

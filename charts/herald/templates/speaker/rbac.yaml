@@ -59,7 +59,7 @@ rules:
     resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
     verbs: [list, watch]
   - apiGroups: [metallb.io]
-    # What the speaker reports of itself. The controller says on Services what it means.
+    # The speaker's own status objects. The controller derives the conditions of Services from them.
     resources: [servicel2statuses, servicebgpstatuses, configurationstates]
     verbs: [list, watch, create, delete]
   - apiGroups: [heraldlb.io]

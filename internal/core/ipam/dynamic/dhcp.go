@@ -101,7 +101,7 @@ func (x *lender) settle(r *Result, d *ipam.Decision, svc *model.Service) {
 	}
 	switch l := find(p.DHCP.Leases, func(l model.Lease) bool { return l.Service == x.given[a] }); {
 	case p.DHCP.Client == "" && l.MAC != "":
-		d.Reason = reason.New(reason.LeaseFailed, "no speaker can ask for pool %q: none runs, or no node is in spec.dhcp.network", p.Name)
+		d.Reason = reason.New(reason.LeaseFailed, "no speaker can ask for pool %q: none runs, or no node is in spec.dhcp.subnet", p.Name)
 	case l.Problem != "":
 		d.Reason = reason.New(reason.LeaseFailed, "pool %q gets no lease: %s", p.Name, l.Problem)
 	case x.occupant(l.Address) != "":
@@ -263,7 +263,7 @@ func RefusalReason(s *model.Snapshot, pool *model.Pool, l *model.Lease, a netip.
 	case twin.MAC != "":
 		return fmt.Sprintf("Service %s has it: the server must tell clients apart by their identifier", twin.Service)
 	case pool.DHCP.Subnet.IsValid() && !pool.DHCP.Subnet.Contains(a) && a != l.Address:
-		return "it is not in spec.dhcp.network"
+		return "it is not in spec.dhcp.subnet"
 	}
 	return ""
 }

@@ -329,7 +329,7 @@ func TestRefuse(t *testing.T) {
 		Pools: []model.Pool{p, {Name: "plain", Ranges: []model.Range{{From: addr("192.168.2.128"), To: addr("192.168.2.140")}}}},
 	}
 	for a, want := range map[string]string{
-		"192.168.2.11": "node n1", "192.168.2.130": "plain", "192.168.2.51": "tell clients apart", "10.0.0.1": "spec.dhcp.network", "192.168.2.50": "", "192.168.2.52": "",
+		"192.168.2.11": "node n1", "192.168.2.130": "plain", "192.168.2.51": "tell clients apart", "10.0.0.1": "spec.dhcp.subnet", "192.168.2.50": "", "192.168.2.52": "",
 	} {
 		if got := dynamic.RefusalReason(s, &p, &p.DHCP.Leases[0], addr(a)); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%s: got %q, want %q", a, got, want)
@@ -437,7 +437,7 @@ func TestMistakeInTheNetwork(t *testing.T) {
 	w.settle()
 	w.answer(0, "b", "192.168.2.51", "")
 	w.has("b", string(reason.LeaseFailed))
-	w.says("b", "not in spec.dhcp.network")
+	w.says("b", "not in spec.dhcp.subnet")
 }
 
 // A lease that is not renewed says so before it ends, also if no speaker reports a problem. Then the other nodes get their turns.
