@@ -46,7 +46,6 @@ import (
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthport"
 	"github.com/heraldlb/herald/internal/driver/netlink"
-	"github.com/heraldlb/herald/internal/driver/solicit"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -203,7 +202,7 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 		Drivers: failover.Drivers{Responder: answers, Gossip: others, Links: network, Proxy: proxy},
 		router:  routers, controlPlane: &atomic.Pointer[corevip.Status]{},
 	}
-	d.prefixes = &dynamicpools.Prefixes{Interfaces: network.Snapshot, Trigger: renumbered, Solicit: solicit.Routers, Changed: wake.report.Notify, Logger: log}
+	d.prefixes = &dynamicpools.Prefixes{Interfaces: network.Snapshot, Trigger: renumbered, Solicit: arpndp.SolicitRouters, Changed: wake.report.Notify, Logger: log}
 	d.leases = &dynamicpools.Leases{
 		Node: model.NodeName(o.NodeName), Interfaces: network.Snapshot, Trigger: latest.NewSignal(), Obtain: dhcp.Obtain, Release: dhcp.Release,
 		Changed: wake.report.Notify, Logger: log,

@@ -38,7 +38,7 @@ type Prefixes struct {
 	// Interfaces returns the links of the node. Look is poked when they change.
 	Interfaces func() []netlink.Interface
 	Trigger    latest.Signal
-	// Solicit is solicit.Routers.
+	// Solicit is arpndp.SolicitRouters.
 	Solicit func(ctx context.Context, link string, heard func([]netip.Prefix)) error
 	// Changed is called when Preferred may have changed. It must not block.
 	Changed func()
