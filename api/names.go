@@ -126,9 +126,11 @@ const (
 	ConditionValid = "Valid"
 	// ConditionAllocated is set on a Service by the controller.
 	ConditionAllocated = GroupHerald + "/Allocated"
-	// ConditionShareable is set by the controller on a Service that may share its
-	// addresses. Its message says under which terms the Service has them. Users cannot
-	// change it, so it shows who has changed something.
+	// ConditionState is the controller's own record of a Service. Its message is a versioned JSON document, and the
+	// only message that Herald reads back. The format is internal: see docs/decisions/0019-state-record.md.
+	ConditionState = GroupHerald + "/State"
+	// ConditionShareable is set by the controller on a Service with a sharing key. Its message shows the key and the
+	// ports with which the Service got its IPs.
 	ConditionShareable = GroupHerald + "/Shareable"
 	// ConditionTentative is on a Service from when it gets an address until the address is announced. Its message lists such
 	// addresses. Only they are exchanged when another machine has them.

@@ -116,15 +116,18 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 	for i := range snap.Services {
 		key := snap.Services[i].Key
 		svc := services[key]
-		why, after := outcomes.Outcome(key, status.Said(svc))
-		if announce.Announces(why.Text) && status.Renumbered(svc) {
-			after = announce.Debounce
+		record := snapshot.RecordOf(svc)
+		outcome := outcomes.Outcome(key, record.LastAnnouncer())
+		delay := outcome.Delay
+		if outcome.Announcer.Active() && status.Renumbered(record) {
+			delay = announce.Debounce
 		}
-		if w, ok := status.Announced(svc, why, now, taken[key]...); ok && (after == 0 || s.lasted(subject{service: key}, why.Code, after)) {
+		w, needed := status.Announced(svc, record, outcome, now, taken[key]...)
+		if needed && (delay == 0 || s.lasted(subject{service: key}, outcome.Reason.Code, delay)) {
 			writes = append(writes, w)
 			continue // a second write would name an old version of the Service
 		}
-		why = plan.Rules(&snap.Services[i], reports.Speakers)
+		why := plan.Rules(&snap.Services[i], reports.Speakers)
 		if w, ok := status.Rules(svc, why, now); ok && s.lasted(subject{service: key, rules: true}, why.Code, announce.Debounce) {
 			writes = append(writes, w)
 		}

@@ -3,7 +3,6 @@
 package controller
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
@@ -83,12 +83,9 @@ func (s *stage) after(d time.Duration) []string {
 			s.objs.L2Statuses = slices.DeleteFunc(slices.Clone(s.objs.L2Statuses), func(x *v1beta1.ServiceL2Status) bool { return x.Name == w.Object.GetName() })
 			continue
 		}
-		next := w.Object.DeepCopyObject().(*corev1.Service)
-		if err := json.Unmarshal(w.Patch, next); err != nil {
-			s.t.Fatal(err)
-		}
+		next := patchedService(s.t, w)
 		s.objs.Services = []*corev1.Service{next}
-		c := next.Status.Conditions[0]
+		c := meta.FindStatusCondition(next.Status.Conditions, api.ConditionAnnounced)
 		out = append(out, fmt.Sprintf("%s %s: %s", c.Status, c.Reason, c.Message))
 		for _, e := range w.Events {
 			out = append(out, e.Reason)

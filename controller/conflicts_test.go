@@ -34,7 +34,9 @@ func TestConflicts(t *testing.T) {
 	main.Spec.Addresses = []string{"192.0.2.0/24"}
 	web := service("web", "main")
 	web.Status.LoadBalancer.Ingress[0].IP = "192.0.2.0"
-	web.Status.Conditions = append(web.Status.Conditions, metav1.Condition{Type: api.ConditionTentative, Message: "192.0.2.0"})
+	web.Status.Conditions = append(web.Status.Conditions, metav1.Condition{
+		Type: api.ConditionState, Message: `{"version":1,"ips":["192.0.2.0"],"tentative":["192.0.2.0"]}`,
+	})
 	web.Spec.ClusterIPs = []string{"10.96.0.9"}
 	objs := snapshot.Objects{Pools: []*v1beta1.IPAddressPool{main}}
 	objs.Services = append(objs.Services, web)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // The oracle: the contract said again, dumbly, about intents. It answers
@@ -240,9 +241,9 @@ func (o *oracle) mayTake(s svc, a netip.Addr) bool {
 // takesPort reports whether s now uses a port that another Service has had on a. That one has changed at the same time.
 func (o *oracle) takesPort(s svc, a netip.Addr) bool {
 	return slices.ContainsFunc(o.ages, func(t svc) bool {
-		had := model.PortsOfTerms(find(t, api.ConditionShareable).Message)
+		had := snapshot.RecordOf(t.obj).Sharing.Ports
 		return t.uid() != s.uid() && changed(t) && slices.Contains(assigned(t), a) && slices.ContainsFunc(s.in.ports, func(p model.Port) bool {
-			return slices.Contains(t.in.ports, p) && slices.Contains(had, p)
+			return slices.Contains(t.in.ports, p) && slices.Contains(had, snapshot.RecordedPort(p))
 		})
 	})
 }

@@ -55,6 +55,12 @@ func settled(n int) snapshot.Objects {
 	for _, d := range ipam.Plan(snap).Services {
 		byKey[d.Key].Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated, Status: metav1.ConditionTrue,
 			Reason: string(d.Reason.Code), Message: d.Reason.Text}}
+		record, _ := snapshot.Record{
+			IPs:       d.Addresses,
+			Confirmed: true,
+			Announcer: snapshot.RecordedAnnouncer{Protocol: "layer2", Node: "node1", LastOwner: "node1"},
+		}.Condition()
+		byKey[d.Key].Status.Conditions = append(byKey[d.Key].Status.Conditions, record)
 	}
 	return o
 }

@@ -27,7 +27,7 @@ func TestUninstall(t *testing.T) {
 		}}
 		svc.Spec.Type, svc.Spec.LoadBalancerClass = corev1.ServiceTypeLoadBalancer, class
 		svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
-		for _, kind := range []string{api.ConditionAllocated, "example.com/Other", api.ConditionAnnounced, api.ConditionShareable} {
+		for _, kind := range []string{api.ConditionAllocated, "example.com/Other", api.ConditionAnnounced, api.ConditionShareable, api.ConditionState} {
 			svc.Status.Conditions = append(svc.Status.Conditions, metav1.Condition{Type: kind, Status: metav1.ConditionTrue})
 		}
 		return svc
@@ -58,7 +58,7 @@ func TestUninstall(t *testing.T) {
 			t.Errorf("%s has lost its address or its pool: %+v", svc.Name, svc)
 		}
 	}
-	if diff := cmp.Diff(map[string]int{"web": 1, "api": 1, "other": 4}, got); diff != "" {
+	if diff := cmp.Diff(map[string]int{"web": 1, "api": 1, "other": 5}, got); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)
 	}
 }

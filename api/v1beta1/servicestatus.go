@@ -60,6 +60,12 @@ type ServiceL2StatusStatus struct {
 	// +optional
 	Message string `json:"message,omitempty"`
 
+	// conflictingNodes are the other nodes of the cluster that answer for the IP
+	// that message is about.
+	// +optional
+	// +listType=atomic
+	ConflictingNodes []string `json:"conflictingNodes,omitempty"`
+
 	// conflicts lists the IPs of the Service that the node does not announce because another host
 	// uses them.
 	// +optional

@@ -1475,6 +1475,11 @@ func (in *ServiceL2StatusStatus) DeepCopyInto(out *ServiceL2StatusStatus) {
 		*out = make([]InterfaceInfo, len(*in))
 		copy(*out, *in)
 	}
+	if in.ConflictingNodes != nil {
+		in, out := &in.ConflictingNodes, &out.ConflictingNodes
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Conflicts != nil {
 		in, out := &in.Conflicts, &out.Conflicts
 		*out = make([]AddressConflict, len(*in))

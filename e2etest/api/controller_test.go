@@ -135,7 +135,11 @@ func (c *controllers) assigns(t *testing.T) {
 	for _, cond := range s.Status.Conditions {
 		found = append(found, fmt.Sprintf("%s %s %s %s", cond.Type, cond.Status, cond.Reason, cond.Message))
 	}
-	want := []string{`heraldlb.io/Allocated True AddressAssigned 192.0.2.0 from pool "main"`, "heraldlb.io/Tentative True NeverAnnounced 192.0.2.0"}
+	want := []string{
+		`heraldlb.io/Allocated True AddressAssigned 192.0.2.0 from pool "main"`,
+		"heraldlb.io/Tentative True NeverAnnounced 192.0.2.0",
+		`heraldlb.io/State True Recorded {"version":1,"ips":["192.0.2.0"],"confirmed":true,"tentative":["192.0.2.0"]}`,
+	}
 	if diff := cmp.Diff(want, found); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)
 	}

@@ -243,7 +243,7 @@ func (c *tenants) unharmed(t *testing.T, name, address string, seen <-chan watch
 
 // forges: who has changed its Service is known from a condition. It is worth something only if mallory cannot write it.
 func (c *tenants) forges(t *testing.T) {
-	terms := []metav1.Condition{{Type: "heraldlb.io/Shareable", Status: metav1.ConditionTrue, Reason: "SharingEnabled", Message: "forged", LastTransitionTime: metav1.Now()}}
+	terms := []metav1.Condition{{Type: "heraldlb.io/State", Status: metav1.ConditionTrue, Reason: "Recorded", Message: "forged", LastTransitionTime: metav1.Now()}}
 	s := &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: "forger", Annotations: map[string]string{sharingKey: "k"}},
 		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 80}}},
@@ -257,7 +257,7 @@ func (c *tenants) forges(t *testing.T) {
 	if len(made.Status.Conditions)+len(made.Status.LoadBalancer.Ingress) > 0 {
 		t.Errorf("a new Service can have a status: %+v", made.Status)
 	}
-	patch := []byte(`{"status":{"conditions":[{"type":"heraldlb.io/Shareable","status":"True","reason":"SharingEnabled","message":"forged","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`)
+	patch := []byte(`{"status":{"conditions":[{"type":"heraldlb.io/State","status":"True","reason":"Recorded","message":"forged","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`)
 	if _, err := c.mallory.CoreV1().Services("bank").Patch(t.Context(), "forger", types.MergePatchType, patch, metav1.PatchOptions{}, "status"); !apierrors.IsForbidden(err) {
 		t.Errorf("mallory may write the status: %v", err)
 	}

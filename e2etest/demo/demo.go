@@ -127,7 +127,7 @@ func (d *demo) inspect(ctx context.Context) error {
 	}
 	// kubectl describe does not print the conditions of a Service.
 	return d.kubectl(ctx, "get", "service", service, "-o",
-		`jsonpath={range .status.conditions[*]}{.type}={.status} {.reason}: {.message}{"\n"}{end}`)
+		`jsonpath={range .status.conditions[?(@.type!="heraldlb.io/State")]}{.type}={.status} {.reason}: {.message}{"\n"}{end}`)
 }
 
 // podPattern finds who answered.

@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
@@ -197,9 +196,10 @@ func (s *story) headline(a announced) {
 	default:
 		s.verdict = fmt.Sprintf("Service %s has %s, but no node announces it: %s.", s.key, has, a.code)
 	}
-	if c := condition(s.obj, api.ConditionAnnounced); a.code == reason.Announcing && c != nil && c.Status == metav1.ConditionFalse && announce.Announces(c.Message) {
-		_, dark, _ := strings.Cut(c.Message, "; ") // its other address
-		a.why = append(a.why, dark)
+	c := condition(s.obj, api.ConditionAnnounced)
+	partly := c != nil && c.Status == metav1.ConditionFalse && snapshot.RecordOf(s.obj).LastAnnouncer().Active()
+	if a.code == reason.Announcing && partly {
+		a.why = append(a.why, c.Message) // it says which IP clients do not reach
 		s.fixFor(reason.Code(c.Reason))
 	}
 	s.why = append(s.why, a.why...)

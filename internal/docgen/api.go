@@ -35,7 +35,7 @@ Each annotation of ` + "`metallb.io/`" + ` also works with MetalLB's old prefix,
 | annotation ` + "`heraldlb.io/egress`" + ` | "true": its Pods call out with its addresses ([connections.md](connections.md#egress)) |
 | annotation ` + "`metallb.io/ip-allocated-from-pool`" + ` | written by Herald: the pool of the addresses |
 | annotation ` + "`heraldlb.io/assigned-at`" + ` | written by Herald: since when the Service has each address |
-| conditions ` + "`heraldlb.io/Allocated`, `Shareable`, `Tentative`, `Announced`, `Rules`" + ` | written by Herald: [reasons.md](reasons.md) |
+| conditions ` + "`heraldlb.io/Allocated`, `Shareable`, `Tentative`, `Announced`, `Rules`, `State`" + ` | written by Herald: [reasons.md](reasons.md) |
 `
 
 // kinds lists all fields of the CustomResourceDefinitions in dir.

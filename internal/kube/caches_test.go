@@ -219,9 +219,12 @@ func TestCachesReports(t *testing.T) {
 		}
 
 		// Of what the controller says on a Service, only the last owner concerns a speaker.
-		announced := func(text string) func(*corev1.Service) {
+		announced := func(announcement string) func(*corev1.Service) {
 			return func(s *corev1.Service) {
-				s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAnnounced, Message: text}}
+				s.Status.Conditions = []metav1.Condition{
+					{Type: api.ConditionAnnounced, Message: announcement},
+					{Type: api.ConditionState, Message: `{"version":1,"announcer":` + announcement + `}`},
+				}
 			}
 		}
 		svc := &corev1.Service{ObjectMeta: meta}
@@ -236,10 +239,10 @@ func TestCachesReports(t *testing.T) {
 			{"a condition", func(s *corev1.Service) {
 				s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated, Message: "n1"}}
 			}, 0, 0},
-			{"nodes with BGP", announced(`announcing from nodes "n1", "n2" with protocol "bgp"`), 0, 0},
-			{"an owner", announced(`announcing from node "n1" with protocol "layer2"`), 1, 0},
-			{"the owner is silent", announced(`nobody answers for 192.0.2.1; node "n1" answered last`), 0, 0},
-			{"another owner", announced(`announcing from node "n2" with protocol "layer2"`), 1, 0},
+			{"nodes with BGP", announced(`{"protocol":"bgp","node":"n1"}`), 0, 0},
+			{"an owner", announced(`{"protocol":"layer2","node":"n1","lastOwner":"n1"}`), 1, 0},
+			{"the owner is silent", announced(`{"lastOwner":"n1"}`), 0, 0},
+			{"another owner", announced(`{"protocol":"layer2","node":"n2","lastOwner":"n2"}`), 1, 0},
 			{"an address", func(s *corev1.Service) {
 				s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
 			}, 1, 0},

@@ -9,14 +9,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/announce"
-	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/kube/status"
 )
 
 // The functions of this file run on every object on its way into a cache.
@@ -61,18 +59,16 @@ func stripService(s *corev1.Service, conditions ...string) {
 
 // stripControllerService is stripService with all conditions of Herald.
 func stripControllerService(s *corev1.Service) {
-	stripService(s, api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced, api.ConditionRules)
+	stripService(s, status.ServiceConditions()...)
 }
 
-// stripSpeakerService is stripService for a speaker. Of the condition Announced it keeps only the last owner: with BGP, the rest changes
-// on all Services whenever a node comes or goes.
+// stripSpeakerService is stripService for a speaker. Of the conditions it keeps only the part of the state record
+// that speakers use.
 func stripSpeakerService(s *corev1.Service) {
-	var owner model.NodeName
-	if c := meta.FindStatusCondition(s.Status.Conditions, api.ConditionAnnounced); c != nil {
-		owner = announce.LastOwner(c.Message)
-	}
-	if stripService(s, api.ConditionShareable, api.ConditionTentative); owner != "" {
-		s.Status.Conditions = append(s.Status.Conditions, metav1.Condition{Type: api.ConditionAnnounced, Message: announce.LastText(owner)})
+	record := snapshot.RecordOf(s).ForSpeaker()
+	stripService(s)
+	if c, stored := record.Condition(); stored {
+		s.Status.Conditions = []metav1.Condition{c}
 	}
 }
 

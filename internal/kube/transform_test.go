@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // noisy is the metadata that real objects have.
@@ -200,10 +200,13 @@ func TestStripQuota(t *testing.T) {
 func TestStripKeepsOwner(t *testing.T) {
 	t.Parallel()
 	svc := &corev1.Service{}
-	svc.Status.Conditions = []metav1.Condition{{Type: api.ConditionAnnounced, Message: `announcing from node "n1" with protocol "layer2"`}}
+	svc.Status.Conditions = []metav1.Condition{
+		{Type: api.ConditionAnnounced},
+		{Type: api.ConditionState, Message: `{"version":1,"announcer":{"protocol":"layer2","lastOwner":"n1"}}`},
+	}
 	stripSpeakerService(svc)
 	stripSpeakerService(svc)
-	if c := svc.Status.Conditions; len(c) != 1 || announce.LastOwner(c[0].Message) != "n1" {
+	if c := svc.Status.Conditions; len(c) != 1 || snapshot.RecordOf(svc).Announcer.LastOwner != "n1" {
 		t.Errorf("got %v, want n1 as the last owner", c)
 	}
 }

@@ -185,6 +185,12 @@ func (n *Node) answer(r *v1beta1.ServiceL2StatusStatus, self model.NodeName, s *
 	}
 	text, ours := n.conflict(self, s, others)
 	r.Reason, r.Message = string(reason.AddressConflict), text
+	r.ConflictingNodes = nil
+	for _, c := range others {
+		if node, ok := n.NodesByMAC[c.MAC]; ok {
+			r.ConflictingNodes = append(r.ConflictingNodes, string(node))
+		}
+	}
 	if len(s.Interfaces) == 0 && !ours && !n.ColdStart {
 		r.Conflicts = append(r.Conflicts, v1beta1.AddressConflict{Address: s.IP.String(), MAC: others[0].MAC.String()})
 	}

@@ -86,6 +86,9 @@ func TestAnswers(t *testing.T) {
 					}
 					got = strings.TrimRight(got+" "+s.Status.Reason, " ")
 					text = s.Status.Message
+					if named := strings.Join(s.Status.ConflictingNodes, ","); (named == "b") != (tt.name == "a node of the cluster") {
+						t.Errorf("conflicting nodes: %q", named)
+					}
 					// Only then another address would help.
 					if foreign := tt.name == "somebody else's"; foreign != (len(s.Status.Conflicts) == 1) {
 						t.Errorf("conflicts: %v", s.Status.Conflicts)

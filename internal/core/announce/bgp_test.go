@@ -56,7 +56,7 @@ func TestChangedSharer(t *testing.T) {
 	service := func(name, terms string, labels map[string]string) model.Service {
 		return model.Service{
 			Key: model.ServiceKey{Namespace: "shop", Name: name}, Assigned: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
-			SharingKey: "k", SharingTerms: terms, Labels: labels, Endpoints: []model.NodeEndpoints{{Node: "n1", Count: 1}},
+			SharingKey: "k", SharingTerms: model.SharingTerms{Digest: terms}, Labels: labels, Endpoints: []model.NodeEndpoints{{Node: "n1", Count: 1}},
 		}
 	}
 	selects := func(name, value string) model.BGPAdvertisement {

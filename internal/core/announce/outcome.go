@@ -21,39 +21,64 @@ func AnnouncingText(node model.NodeName, protocol string) string {
 // NodeText names a node that a speaker has found with one of its addresses.
 func NodeText(node model.NodeName) string { return fmt.Sprintf("node %q of this cluster", node) }
 
-// announcer returns the node that a text of Outcome names as the one that announces with a protocol, or the empty name.
-func announcer(text, protocol string) model.NodeName {
-	_, rest, _ := strings.Cut(text, `"`)
-	name, _, _ := strings.Cut(rest, `"`)
-	if !strings.HasPrefix(text, "announcing from node ") || !strings.HasPrefix(rest[len(name):], `" with protocol "`+protocol+`"`) {
+// Announcer is who announces a Service. The controller records it in the status of the Service, and it is the only
+// part of an Outcome that later decisions depend on. The zero value means that nobody does, or ever did.
+type Announcer struct {
+	// Protocol is ProtocolL2 or ProtocolBGP while a node announces at least one IP of the Service, else empty.
+	Protocol string
+	// Node is the node that announces. With BGP it is one of possibly many. It is empty if no node does, or if
+	// several answer ARP and NDP at once.
+	Node model.NodeName
+	// LastOwner is the node that answers ARP and NDP, or else the last one that did: clients still send to that node.
+	// When all speakers start at once, they know nothing else about the owner.
+	LastOwner model.NodeName
+}
+
+// Active reports whether a node announces at least one IP of the Service.
+func (a Announcer) Active() bool { return a.Protocol != "" }
+
+// nodeFor returns the node that announces with the protocol, or the empty name.
+func (a Announcer) nodeFor(protocol string) model.NodeName {
+	if a.Protocol != protocol {
 		return ""
 	}
-	return model.NodeName(name)
+	return a.Node
 }
 
-// Announces reports whether the text of an Outcome names a node that announces the Service, or some of its addresses.
-func Announces(text string) bool { return strings.HasPrefix(text, "announcing from node") }
+// Outcome is the announcement state of one Service.
+type Outcome struct {
+	Announcer Announcer
+	// Reason explains it to people. It is bad unless clients reach all IPs of the Service.
+	Reason reason.Reason
+	// Delay is how long the outcome must stay the same before it is certain. What a speaker has reported is certain
+	// at once. What follows from missing reports, or from two that contradict each other, may pass in a moment.
+	Delay time.Duration
+}
 
-// lastText follows the node that has answered last, in the text of an Outcome that names no other owner.
-const lastText = `" answered last`
-
-// withLast makes a text name the node that has answered last, if there is one. When all speakers start at once, they know nothing else.
-func withLast(why reason.Reason, last model.NodeName) reason.Reason {
+// withLastOwner returns the outcome with the node that has answered last, if there is one.
+func (o Outcome) withLastOwner(last model.NodeName) Outcome {
 	if last != "" {
-		why.Text += "; " + LastText(last)
+		o.Announcer.LastOwner = last
+		o.Reason.Text += "; " + lastOwnerText(last)
 	}
-	return why
+	return o
 }
 
-// LastText is the shortest text that has this node as its LastOwner.
-func LastText(last model.NodeName) string { return `node "` + string(last) + lastText }
+func lastOwnerText(last model.NodeName) string { return fmt.Sprintf("node %q answered last", last) }
 
-// LastOwner is the node that answers with ARP and NDP, or else the node that answered before nobody did. Clients still send to that node.
-func LastOwner(text string) model.NodeName {
-	if before, _, found := strings.Cut(text, lastText); found {
-		return model.NodeName(before[strings.LastIndex(before, `"`)+1:])
+// partial returns the outcome with the reason why clients do not reach one of the IPs.
+func (o Outcome) partial(why reason.Reason) Outcome {
+	o.Reason = reason.New(why.Code, "%s; %s", o.Reason.Text, why.Text)
+	o.Delay = Debounce
+	return o
+}
+
+// announcedBy returns the outcome of a Service that one node announces.
+func announcedBy(node model.NodeName, protocol string) Outcome {
+	return Outcome{
+		Announcer: Announcer{Protocol: protocol, Node: node},
+		Reason:    reason.New(reason.Announcing, "%s", AnnouncingText(node, protocol)),
 	}
-	return announcer(text, ProtocolL2)
 }
 
 const (
@@ -78,60 +103,71 @@ func (r *Result) Outcomes(all *Reports) *Outcomes {
 	return &Outcomes{r, all, r.Paths(all), all.Proxies()}
 }
 
-// Outcome says who announces a Service, or why nobody does, and how long that must stay so before it is certain. What a speaker
-// has said is certain at once. What follows from silence, or from two speakers that contradict each other, may pass in a moment.
-//
-// said is the text of the last Outcome.
-func (r *Outcomes) Outcome(key model.ServiceKey, said string) (why reason.Reason, after time.Duration) {
-	all := r.all
-	owners, last := all.current(key), LastOwner(said)
-	// First, because each of several nodes that answer may report the others as a conflict.
-	switch answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Suppressed }); {
-	case len(answering) > 1:
-		why = several(answering, all)
-		if dark := r.dark(key, true); dark.Code != "" {
-			why = reason.New(dark.Code, "%s; %s", why.Text, dark.Text)
-		}
-		return why, Debounce
-	case len(answering) == 1:
-		owners, last = answering, answering[0].Node // the others have found this node on the network
-	case r.standIns[announcer(said, ProtocolL2)] != "" && r.Verdict(ProtocolL2, key).Code == "":
-		owners = []Report{{Node: last}} // the node still has the address
+// Outcome returns who announces a Service, or why nobody does. previous is the Announcer that was recorded last.
+func (r *Outcomes) Outcome(key model.ServiceKey, previous Announcer) Outcome {
+	owners := r.all.current(key)
+	last := previous.LastOwner
+	answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Suppressed })
+	switch {
+	case len(answering) > 1: // first, because each of them may report the others as a conflict
+		return r.answeredBySeveral(key, answering)
+	case len(answering) == 1: // the others have found this node on the network
+		owners = answering
+		last = answering[0].Node
+	case r.standIns[previous.nodeFor(ProtocolL2)] != "" && r.Verdict(ProtocolL2, key).Code == "":
+		owners = []Report{{Node: last}} // the node still has the VIP
 	}
 	for _, o := range owners {
-		if o.Suppressed && !strings.Contains(o.Problem.Text, NodeText(last)) {
-			last = "" // it is not known to have the address
+		if o.Suppressed && !slices.Contains(o.ConflictingNodes, last) {
+			last = "" // it is not known to have the VIP
 		}
 		if o.Problem.Code != "" {
-			return withLast(o.Problem, last), 0
+			return Outcome{Reason: o.Problem}.withLastOwner(last)
 		}
 	}
 	if len(owners) > 0 {
-		if why := r.unserved(key, owners[0].Node); why.Code != "" {
-			return withLast(why, last), Debounce // the address may be on its way to another node
-		}
-		text := AnnouncingText(owners[0].Node, ProtocolL2)
-		if dark := r.dark(key, true); dark.Code != "" {
-			return reason.New(dark.Code, "%s; %s", text, dark.Text), Debounce
-		}
-		if other := all.PartitionedPeer(owners[0].Node); other != "" {
-			return reason.New(reason.Announcing, "%s; but its speaker and that of node %q do not hear each other: %s", text, other, all.OpenPortHint(other)), Debounce
-		}
-		return reason.New(reason.Announcing, "%s", text), 0
+		return r.answeredByOne(key, owners[0].Node, last)
 	}
 	if !r.CoveredByBGP(key) {
-		return r.nobodyAnswers(key, last), Debounce
+		return r.nobodyAnswers(key, last)
 	}
-	why, after = r.routed(key, announcer(said, ProtocolBGP))
+	out := r.routed(key, previous.nodeFor(ProtocolBGP))
 	if g, l2 := r.Group(key); l2 && len(g.Candidates) > 0 {
-		why = withLast(why, last)
+		return out.withLastOwner(last)
 	}
-	return why, after
+	return out
 }
 
-// routed is the Outcome of a Service that no node answers for. Any number of nodes may announce it with BGP, and one is named: the
-// one that was named last, as long as that is true.
-func (r *Outcomes) routed(key model.ServiceKey, last model.NodeName) (why reason.Reason, after time.Duration) {
+// answeredBySeveral is the Outcome of a Service for which more than one node answers ARP and NDP.
+func (r *Outcomes) answeredBySeveral(key model.ServiceKey, owners []Report) Outcome {
+	out := Outcome{Announcer: Announcer{Protocol: ProtocolL2}, Reason: several(owners, r.all), Delay: Debounce}
+	if dark := r.dark(key, true); dark.Code != "" {
+		return out.partial(dark)
+	}
+	return out
+}
+
+// answeredByOne is the Outcome of a Service whose owner answers ARP and NDP, and reports no problem.
+func (r *Outcomes) answeredByOne(key model.ServiceKey, owner, last model.NodeName) Outcome {
+	if why := r.unserved(key, owner); why.Code != "" {
+		return Outcome{Reason: why, Delay: Debounce}.withLastOwner(last) // the VIP may be on its way to another node
+	}
+	out := announcedBy(owner, ProtocolL2)
+	out.Announcer.LastOwner = owner
+	if dark := r.dark(key, true); dark.Code != "" {
+		return out.partial(dark)
+	}
+	if other := r.all.PartitionedPeer(owner); other != "" {
+		out.Reason = reason.New(reason.Announcing, "%s; but its speaker and that of node %q do not hear each other: %s",
+			out.Reason.Text, other, r.all.OpenPortHint(other))
+		out.Delay = Debounce
+	}
+	return out
+}
+
+// routed is the Outcome of a Service that no node answers for. Any number of nodes may announce it with BGP, and one
+// is named: the one that was named last, as long as that is true.
+func (r *Outcomes) routed(key model.ServiceKey, last model.NodeName) Outcome {
 	paths := r.paths[key]
 	one := PathOf(paths, last)
 	for i := 0; i < len(paths) && (one == nil || !one.Announces()); i++ {
@@ -140,20 +176,21 @@ func (r *Outcomes) routed(key model.ServiceKey, last model.NodeName) (why reason
 		}
 	}
 	if one == nil || !one.Announces() {
-		return r.nobodyRoutes(key), Debounce
+		return Outcome{Reason: r.nobodyRoutes(key), Delay: Debounce}
 	}
-	text := AnnouncingText(one.Node, ProtocolBGP)
+	out := announcedBy(one.Node, ProtocolBGP)
 	if dark := r.dark(key, false); dark.Code != "" {
-		return reason.New(dark.Code, "%s; %s", text, dark.Text), Debounce
+		return out.partial(dark)
 	}
-	switch g, l2 := r.Group(key); {
+	g, l2 := r.Group(key)
+	switch {
 	case last != "":
 	case l2 && len(g.Candidates) > 0: // its owner may be about to report
-		after = Debounce
+		out.Delay = Debounce
 	default:
-		after = objection
+		out.Delay = objection
 	}
-	return reason.New(reason.Announcing, "%s", text), after
+	return out
 }
 
 // heard reports whether a node has a speaker that is likely to know the newest Services.
@@ -216,7 +253,7 @@ func (r *Outcomes) dark(key model.ServiceKey, answered bool) reason.Reason {
 		case carries >= 0:
 			return reason.New(reason.NoSession, "but not %s: no session that carries it is up; see BGPSession objects", ip)
 		case covered:
-			return reason.New(r.nobodyAnswers(key, "").Code, "but not %s: no node answers for it", ip)
+			return reason.New(r.nobodyAnswers(key, "").Reason.Code, "but not %s: no node answers for it", ip)
 		case len(r.bgpAdsFor(ip, nil)) > 0 && len(paths) == 0:
 			return reason.New(reason.NoCandidate, "but not %s: no node that may announce it has a BGPPeer", ip)
 		case len(r.bgpAdsFor(ip, nil)) > 0:
@@ -229,10 +266,10 @@ func (r *Outcomes) dark(key model.ServiceKey, answered bool) reason.Reason {
 }
 
 // nobodyAnswers says why no node answers for a Service.
-func (r *Outcomes) nobodyAnswers(key model.ServiceKey, last model.NodeName) reason.Reason {
+func (r *Outcomes) nobodyAnswers(key model.ServiceKey, last model.NodeName) Outcome {
 	group, ok := r.Group(key)
 	if why := r.Verdict(ProtocolL2, key); why.Code != "" || !ok {
-		return why
+		return Outcome{Reason: why, Delay: Debounce}
 	}
 	code := reason.NoSpeaker
 	var texts []string
@@ -243,10 +280,11 @@ func (r *Outcomes) nobodyAnswers(key model.ServiceKey, last model.NodeName) reas
 		texts = append(texts, group.IdleReason(c.Node, r.all.Speakers[c.Node]).Text)
 	}
 	nodes := perNode(texts, len(group.Candidates))
+	why := reason.New(code, "nobody answers for %s yet; %s", list(group.Addresses), nodes)
 	if last != "" {
-		return reason.New(code, "nobody answers for %s; %s; %s", list(group.Addresses), LastText(last), nodes)
+		why = reason.New(code, "nobody answers for %s; %s; %s", list(group.Addresses), lastOwnerText(last), nodes)
 	}
-	return reason.New(code, "nobody answers for %s yet; %s", list(group.Addresses), nodes)
+	return Outcome{Announcer: Announcer{LastOwner: last}, Reason: why, Delay: Debounce}
 }
 
 // IdleReason says why a candidate does not answer while nobody does. A nil speaker is one

@@ -85,6 +85,42 @@ func byBGP(s *model.Snapshot) {
 	s.Peers = []model.Peer{{Name: "tor", Address: netip.MustParseAddr("192.0.2.254")}}
 }
 
+// none is the Announcer of a Service that was never announced.
+var none announce.Announcer
+
+func answeredBy(node model.NodeName) announce.Announcer {
+	return announce.Announcer{Protocol: announce.ProtocolL2, Node: node, LastOwner: node}
+}
+
+func routedBy(node model.NodeName) announce.Announcer {
+	return announce.Announcer{Protocol: announce.ProtocolBGP, Node: node}
+}
+
+// checkTextAgrees checks that people read the same in the text of an Outcome as the controller records.
+func checkTextAgrees(t *testing.T, out announce.Outcome) {
+	t.Helper()
+	var want announce.Announcer
+	text := out.Reason.Text
+	if strings.HasPrefix(text, "announcing from nodes") {
+		want.Protocol = announce.ProtocolL2
+	}
+	for _, node := range []model.NodeName{"a", "b"} {
+		for _, a := range []announce.Announcer{answeredBy(node), routedBy(node)} {
+			if strings.HasPrefix(text, announce.AnnouncingText(node, a.Protocol)) {
+				want = a
+			}
+		}
+	}
+	for _, node := range []model.NodeName{"a", "b"} {
+		if strings.Contains(text, fmt.Sprintf("node %q answered last", node)) {
+			want.LastOwner = node
+		}
+	}
+	if out.Announcer != want {
+		t.Errorf("%q is recorded as %+v, want %+v", text, out.Announcer, want)
+	}
+}
+
 func TestOutcome(t *testing.T) {
 	t.Parallel()
 	l2 := func(node string, second int64) announce.Report {
@@ -96,6 +132,7 @@ func TestOutcome(t *testing.T) {
 	silent.Suppressed = true
 	found := silent
 	found.Problem.Text = announce.NodeText("b")
+	found.ConflictingNodes = []model.NodeName{"b"}
 	connected, split, isolated := speakers("a:", "b:"), speakers("a: b", "b: a"), speakers("a: b c", "b: a c", "c: a b")
 	large := speakers("a: c", "b: d", "c: a", "d: b")
 	for i := range announce.ReportedPeers {
@@ -109,81 +146,84 @@ func TestOutcome(t *testing.T) {
 		change   func(*model.Snapshot)
 		speakers map[model.NodeName]*announce.Speaker
 		reports  []announce.Report
-		said     string
+		previous announce.Announcer
 		want     string
 		sure     bool
 	}{
-		{"one node answers", nil, connected, []announce.Report{l2("a", 1)}, "", `Announcing: announcing from node "a" with protocol "layer2"`, true},
-		{"it moved, and the old owner has not said so yet", nil, connected, []announce.Report{l2("a", 2), l2("b", 1)}, "",
+		{"one node answers", nil, connected, []announce.Report{l2("a", 1)}, none, `Announcing: announcing from node "a" with protocol "layer2"`, true},
+		{"it moved, and the old owner has not said so yet", nil, connected, []announce.Report{l2("a", 2), l2("b", 1)}, none,
 			`Announcing: announcing from node "a" with protocol "layer2"`, true},
-		{"it moved in the same second", nil, connected, []announce.Report{l2("a", 1), l2("b", 1)}, "", `Announcing: announcing from nodes "a" and "b"`, false},
+		{"it moved in the same second", nil, connected, []announce.Report{l2("a", 1), l2("b", 1)}, none, `Announcing: announcing from nodes "a" and "b"`, false},
 		{"another Service shares the address, and has other Pods", func(s *model.Snapshot) {
 			s.Services[0].Local = true
 			s.Services = append(s.Services, s.Services[0])
 			s.Services[1].Key.Namespace = "red"
 			s.Services[1].Endpoints = []model.NodeEndpoints{{Node: "b", Count: 1}}
-		}, connected, []announce.Report{l2("b", 1)}, "",
+		}, connected, []announce.Report{l2("b", 1)}, none,
 			`NoEndpoints: node "b" answers for 192.0.2.1, but has no serving endpoint of this Service, which externalTrafficPolicy Local asks for; with Local, Services that share an address need the same Pods`, false},
 		{"the last endpoint of the owner terminates", func(s *model.Snapshot) {
 			s.Services[0].Local = true
 			s.Services[0].Endpoints = []model.NodeEndpoints{{Node: "a", Draining: 1}, {Node: "b", Count: 1}}
-		}, connected, []announce.Report{l2("a", 1)}, "", `Announcing: announcing from node "a" with protocol "layer2"`, true},
-		{"a partition", nil, split, []announce.Report{l2("a", 1), l2("b", 9)}, "", `Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
-		{"a partition of a large cluster, in which they do not speak of each other", nil, large, []announce.Report{l2("a", 1), l2("b", 9)}, "",
+		}, connected, []announce.Report{l2("a", 1)}, none, `Announcing: announcing from node "a" with protocol "layer2"`, true},
+		{"a partition", nil, split, []announce.Report{l2("a", 1), l2("b", 9)}, none, `Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
+		{"a partition of a large cluster, in which they do not speak of each other", nil, large, []announce.Report{l2("a", 1), l2("b", 9)}, none,
 			`Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
-		{"nobody hears anybody", nil, isolated, []announce.Report{l2("a", 1), l2("b", 9), l2("c", 9)}, "",
+		{"nobody hears anybody", nil, isolated, []announce.Report{l2("a", 1), l2("b", 9), l2("c", 9)}, none,
 			`Announcing: announcing from nodes "a" and "b" and "c" with protocol "layer2": their speakers do not hear each other`, false},
-		{"and each takes the other for a stranger", nil, split, []announce.Report{trouble, l2("b", 9)}, "",
+		{"and each takes the other for a stranger", nil, split, []announce.Report{trouble, l2("b", 9)}, none,
 			`Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
-		{"a partition, and one of them cannot answer", nil, split, []announce.Report{silent, l2("b", 9)}, "",
+		{"a partition, and one of them cannot answer", nil, split, []announce.Report{silent, l2("b", 9)}, none,
 			`Announcing: announcing from node "b" with protocol "layer2"; but its speaker and that of node "a" do not hear each other: open the`, false},
 		{"another node stands in", nil, map[model.NodeName]*announce.Speaker{"b": {Node: "b", Proxying: []model.NodeName{"a"}}}, nil,
-			`announcing from node "a" with protocol "layer2"`, `Announcing: announcing from node "a" with protocol "layer2"`, true},
-		{"the report of a node was replaced", nil, connected, []announce.Report{trouble, l2("a", 2)}, "", `Announcing: announcing from node "a" with protocol "layer2"`, true},
-		{"the owner has a problem", nil, connected, []announce.Report{trouble}, "", `AddressConflict: somebody else has it`, true},
-		{"an heir has found the owner, whose speaker restarts", nil, connected, []announce.Report{found}, `announcing from node "b" with protocol "layer2"`,
+			answeredBy("a"), `Announcing: announcing from node "a" with protocol "layer2"`, true},
+		{"the report of a node was replaced", nil, connected, []announce.Report{trouble, l2("a", 2)}, none, `Announcing: announcing from node "a" with protocol "layer2"`, true},
+		{"the owner has a problem", nil, connected, []announce.Report{trouble}, none, `AddressConflict: somebody else has it`, true},
+		{"an heir has found the owner, whose speaker restarts", nil, connected, []announce.Report{found}, answeredBy("b"),
 			`AddressConflict: node "b" of this cluster; node "b" answered last`, true},
 		{"a stand-in hides no conflict", nil, map[model.NodeName]*announce.Speaker{"a": {Node: "a", Proxying: []model.NodeName{"b"}}}, []announce.Report{found},
-			`somebody has it; node "b" answered last`, `AddressConflict: `, true},
-		{"a misspelt targetPort", func(s *model.Snapshot) { s.Services[0].Portless = true }, connected, []announce.Report{l2("a", 1)}, "",
+			announce.Announcer{LastOwner: "b"}, `AddressConflict: `, true},
+		{"a misspelt targetPort", func(s *model.Snapshot) { s.Services[0].Portless = true }, connected, []announce.Report{l2("a", 1)}, none,
 			`NoEndpoints: announcing from node "a" with protocol "layer2"; but no connection gets through: the Pods have none of the ports`, false},
 		{"one address of two is covered", func(s *model.Snapshot) {
 			s.L2Advertisements[0].Scope = model.Scope{Pools: []string{"p"}}
 			s.Services[0].Assigned = append(s.Services[0].Assigned, netip.MustParseAddr("2001:db8::1"))
 		},
-			connected, []announce.Report{l2("a", 1)}, "",
+			connected, []announce.Report{l2("a", 1)}, none,
 			`NoAdvertisement: announcing from node "a" with protocol "layer2"; but not 2001:db8::1: no advertisement covers it`, false},
 		{"and two nodes answer for it", func(s *model.Snapshot) {
 			s.L2Advertisements[0].Scope = model.Scope{Pools: []string{"p"}}
 			s.Services[0].Assigned = append(s.Services[0].Assigned, netip.MustParseAddr("2001:db8::1"))
-		}, split, []announce.Report{l2("a", 1), l2("b", 9)}, "", `NoAdvertisement: announcing from nodes "a" and "b"`, false},
-		{"nobody answers yet", nil, connected, nil, "",
+		}, split, []announce.Report{l2("a", 1), l2("b", 9)}, none, `NoAdvertisement: announcing from nodes "a" and "b"`, false},
+		{"nobody answers yet", nil, connected, nil, none,
 			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" may answer for 192.0.2.1, which nobody does yet; node "b" may`, false},
-		{"the owner has stopped", nil, nil, nil, `announcing from node "b" with protocol "layer2"`,
+		{"the owner has stopped", nil, nil, nil, answeredBy("b"),
 			`NoSpeaker: nobody answers for 192.0.2.1; node "b" answered last; no speaker on node "a" is heard`, false},
-		{"and that is remembered", nil, connected, nil, `nobody answers for 192.0.2.1; node "b" answered last; no speaker on node "a" is heard`,
+		{"and that is remembered", nil, connected, nil, announce.Announcer{LastOwner: "b"},
 			`NoCandidate: nobody answers for 192.0.2.1; node "b" answered last; node "a" may`, false},
-		{"no speaker runs", nil, nil, nil, "",
+		{"no speaker runs", nil, nil, nil, none,
 			`NoSpeaker: nobody answers for 192.0.2.1 yet; no speaker on node "a" is heard; no speaker on node "b" is heard`, false},
-		{"no interface", func(s *model.Snapshot) { s.L2Advertisements[0].Interfaces = []string{"eth1", "eth2"} }, noInterfaces, nil, "",
+		{"no interface", func(s *model.Snapshot) { s.L2Advertisements[0].Interfaces = []string{"eth1", "eth2"} }, noInterfaces, nil, none,
 			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" has none of the interfaces eth1, eth2 up; node "b" has none of`, false},
-		{"no interface at all", func(s *model.Snapshot) { s.Nodes = s.Nodes[:1] }, noInterfaces, nil, "",
+		{"no interface at all", func(s *model.Snapshot) { s.Nodes = s.Nodes[:1] }, noInterfaces, nil, none,
 			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" has no usable interface`, false},
-		{"no endpoints", func(s *model.Snapshot) { s.Services[0].Endpoints = nil }, connected, nil, "", `NoEndpoints: `, false},
-		{"no advertisement", func(s *model.Snapshot) { s.L2Advertisements = nil }, connected, nil, "", `NoAdvertisement: no L2Advertisement or BGPAdvertisement`, false},
-		{"no address", func(s *model.Snapshot) { s.Services[0].Assigned = nil }, connected, nil, "", `NoAddress: `, false},
+		{"no endpoints", func(s *model.Snapshot) { s.Services[0].Endpoints = nil }, connected, nil, none, `NoEndpoints: `, false},
+		{"no advertisement", func(s *model.Snapshot) { s.L2Advertisements = nil }, connected, nil, none, `NoAdvertisement: no L2Advertisement or BGPAdvertisement`, false},
+		{"no address", func(s *model.Snapshot) { s.Services[0].Assigned = nil }, connected, nil, none, `NoAddress: `, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			r, key := outcomes(tt.change)
-			got, after := r.Outcomes(&announce.Reports{Speakers: tt.speakers, Services: map[model.ServiceKey][]announce.Report{key: tt.reports}}).Outcome(key, tt.said)
-			if sure := after == 0; !strings.HasPrefix(got.String(), tt.want) || sure != tt.sure {
+			all := &announce.Reports{Speakers: tt.speakers, Services: map[model.ServiceKey][]announce.Report{key: tt.reports}}
+			out := r.Outcomes(all).Outcome(key, tt.previous)
+			checkTextAgrees(t, out)
+			got := out.Reason
+			if sure := out.Delay == 0; !strings.HasPrefix(got.String(), tt.want) || sure != tt.sure {
 				t.Errorf("got  %s, sure %t\nwant %s, sure %t", got, sure, tt.want, tt.sure)
 			}
 			if one := strings.HasSuffix(tt.want, `"layer2"`) && tt.sure; one && got.String() != tt.want {
 				t.Errorf("more than %q: %q", tt.want, got)
 			}
-			if len(tt.reports) == 1 && !tt.reports[0].Suppressed && announce.LastOwner(got.Text) != tt.reports[0].Node {
+			if len(tt.reports) == 1 && !tt.reports[0].Suppressed && out.Announcer.LastOwner != tt.reports[0].Node {
 				t.Errorf("%q does not name the owner", got)
 			}
 		})
@@ -196,8 +236,8 @@ func TestStrangerEndsLastOwner(t *testing.T) {
 	r, key := outcomes(nil)
 	heir := announce.Report{Node: "a", Suppressed: true, Problem: reason.New(reason.AddressConflict, "somebody else has it")}
 	all := &announce.Reports{Speakers: speakers("a:"), Services: map[model.ServiceKey][]announce.Report{key: {heir}}}
-	if got, _ := r.Outcomes(all).Outcome(key, announce.AnnouncingText("b", announce.ProtocolL2)); got != heir.Problem {
-		t.Errorf("got %s", got)
+	if got := r.Outcomes(all).Outcome(key, answeredBy("b")); got != (announce.Outcome{Reason: heir.Problem}) {
+		t.Errorf("got %+v", got)
 	}
 }
 
@@ -217,54 +257,55 @@ func TestOutcomeBGP(t *testing.T) {
 		s.Peers = append(s.Peers, model.Peer{Name: "tor6", Address: six.Next()})
 	}
 	for _, tt := range []struct {
-		name       string
-		change     func(*model.Snapshot)
-		a, b       announce.Sessions
-		said, want string
-		after      time.Duration
+		name     string
+		change   func(*model.Snapshot)
+		a, b     announce.Sessions
+		previous announce.Announcer
+		want     string
+		after    time.Duration
 	}{
-		{"routers have it from both", nil, up, up, "", "Announcing: " + fromA, 2 * time.Second},
-		{"and it said b before", nil, up, up, fromB + "; but not x", "Announcing: " + fromB, 0},
-		{"b has lost its session", nil, up, announce.Sessions{}, fromB, "Announcing: " + fromA, 0},
-		{"a waits for kube-proxy", nil, waits, up, fromA, "Announcing: " + fromB, 0},
+		{"routers have it from both", nil, up, up, none, "Announcing: " + fromA, 2 * time.Second},
+		{"and it said b before", nil, up, up, routedBy("b"), "Announcing: " + fromB, 0},
+		{"b has lost its session", nil, up, announce.Sessions{}, routedBy("b"), "Announcing: " + fromA, 0},
+		{"a waits for kube-proxy", nil, waits, up, routedBy("a"), "Announcing: " + fromB, 0},
 		{"only b has a Pod", func(s *model.Snapshot) {
 			s.Services[0].Local, s.Services[0].Endpoints = true, []model.NodeEndpoints{{Node: "b", Count: 1}}
-		}, up, up, fromA, "Announcing: " + fromB, 0},
+		}, up, up, routedBy("a"), "Announcing: " + fromB, 0},
 		{"a node is about to answer, too", func(s *model.Snapshot) {
 			s.L2Advertisements = []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}}
 		},
-			up, up, "", "Announcing: " + fromA, announce.Debounce},
+			up, up, none, "Announcing: " + fromA, announce.Debounce},
 		{"and one has answered before", func(s *model.Snapshot) {
 			s.L2Advertisements = []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}}
 		},
-			up, up, `announcing from node "b" with protocol "layer2"`, "Announcing: " + fromA + `; node "b" answered last`, announce.Debounce},
+			up, up, answeredBy("b"), "Announcing: " + fromA + `; node "b" answered last`, announce.Debounce},
 		{"not all addresses", func(s *model.Snapshot) {
 			s.Services[0].Assigned, s.Services[0].AssignedPools = append(s.Services[0].Assigned, six), []string{"p"}
-		}, up, up, fromA, "NoSession: " + fromA + "; but not 2001:db8::1: no session with a router carries that family", announce.Debounce},
-		{"the router of one family is down", bothFamilies, up, up, fromA,
+		}, up, up, routedBy("a"), "NoSession: " + fromA + "; but not 2001:db8::1: no session with a router carries that family", announce.Debounce},
+		{"the router of one family is down", bothFamilies, up, up, routedBy("a"),
 			"NoSession: " + fromA + "; but not 2001:db8::1: no session that carries it is up", announce.Debounce},
-		{"the router does not take the family", nil, unsent, unsent, fromA,
+		{"the router does not take the family", nil, unsent, unsent, routedBy("a"),
 			`NoSession: node "a" has a session, but cannot send routes of this family on it`, announce.Debounce},
-		{"it does not take one of the two", bothFamilies, announce.Sessions{Up: []string{"tor", "tor6"}, Unsent: unsent.Unsent}, unsent, fromA,
+		{"it does not take one of the two", bothFamilies, announce.Sessions{Up: []string{"tor", "tor6"}, Unsent: unsent.Unsent}, unsent, routedBy("a"),
 			"NoSession: " + fromA + "; but not 192.0.2.1: no session that carries it is up", announce.Debounce},
-		{"the Pods have one family", func(s *model.Snapshot) { bothFamilies(s); s.Services[0].Unserved[model.IPv6] = true }, up, announce.Sessions{Up: []string{"tor6"}}, fromA,
+		{"the Pods have one family", func(s *model.Snapshot) { bothFamilies(s); s.Services[0].Unserved[model.IPv6] = true }, up, announce.Sessions{Up: []string{"tor6"}}, routedBy("a"),
 			"NoEndpoints: " + fromA + "; but not 2001:db8::1: no serving endpoint has an address of that family", announce.Debounce},
-		{"the node of one family waits for kube-proxy", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}, Waiting: waits.Waiting}, fromA,
+		{"the node of one family waits for kube-proxy", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}, Waiting: waits.Waiting}, routedBy("a"),
 			"ProxyNotReady: " + fromA + "; but not 2001:db8::1: its routes wait for kube-proxy", announce.Debounce},
-		{"each family has another node", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}}, fromA, "Announcing: " + fromA, 0},
-		{"no address", func(s *model.Snapshot) { s.Peers[0].Address = six }, up, up, "",
+		{"each family has another node", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}}, routedBy("a"), "Announcing: " + fromA, 0},
+		{"no address", func(s *model.Snapshot) { s.Peers[0].Address = six }, up, up, none,
 			`NoSession: node "a" has no session that carries the family of 192.0.2.1`, announce.Debounce},
-		{"no session", nil, announce.Sessions{}, announce.Sessions{}, fromA,
+		{"no session", nil, announce.Sessions{}, announce.Sessions{}, routedBy("a"),
 			`NoSession: node "a" may announce the Service with BGP, but has no session with tor`, announce.Debounce},
 		{"only a router that the Service is not for has a session", func(s *model.Snapshot) {
 			s.Peers = append(s.Peers, model.Peer{Name: "upper", Address: s.Peers[0].Address})
 			s.BGPAdvertisements[0].Peers = []string{"upper"}
-		}, up, up, "", `NoSession: node "a" may announce the Service with BGP, but has no session with upper`, announce.Debounce},
-		{"kube-proxy is late", func(s *model.Snapshot) { s.Services[0].HealthPort = 30000 }, announce.Sessions{}, waits, "",
+		}, up, up, none, `NoSession: node "a" may announce the Service with BGP, but has no session with upper`, announce.Debounce},
+		{"kube-proxy is late", func(s *model.Snapshot) { s.Services[0].HealthPort = 30000 }, announce.Sessions{}, waits, none,
 			`ProxyNotReady: node "a" may announce the Service with BGP, but has no session with tor; see BGPSession objects; ` +
 				`node "b" does not announce the Service yet: kube-proxy there does not say at port 30000 that it serves it`, announce.Debounce},
-		{"no peer", func(s *model.Snapshot) { s.Peers = nil }, up, up, "", "NoCandidate: ", announce.Debounce},
-		{"no endpoints", func(s *model.Snapshot) { s.Services[0].Endpoints = nil }, up, up, fromA, "NoEndpoints: ", announce.Debounce},
+		{"no peer", func(s *model.Snapshot) { s.Peers = nil }, up, up, none, "NoCandidate: ", announce.Debounce},
+		{"no endpoints", func(s *model.Snapshot) { s.Services[0].Endpoints = nil }, up, up, routedBy("a"), "NoEndpoints: ", announce.Debounce},
 	} {
 		r, key := outcomes(func(s *model.Snapshot) {
 			if byBGP(s); tt.change != nil {
@@ -272,14 +313,16 @@ func TestOutcomeBGP(t *testing.T) {
 			}
 		})
 		all := &announce.Reports{Speakers: speakers("a:", "b:"), Sessions: map[model.NodeName]announce.Sessions{"a": tt.a, "b": tt.b}}
-		if got, after := r.Outcomes(all).Outcome(key, tt.said); !strings.HasPrefix(got.String(), tt.want) || after != tt.after {
-			t.Errorf("%s:\ngot  %s, after %v\nwant %s, after %v", tt.name, got, after, tt.want, tt.after)
+		out := r.Outcomes(all).Outcome(key, tt.previous)
+		checkTextAgrees(t, out)
+		if !strings.HasPrefix(out.Reason.String(), tt.want) || out.Delay != tt.after {
+			t.Errorf("%s:\ngot  %s, after %v\nwant %s, after %v", tt.name, out.Reason, out.Delay, tt.want, tt.after)
 		}
 	}
 	r, key := outcomes(byBGP)
 	cutOff := r.Outcomes(&announce.Reports{Speakers: speakers("a!:"), Sessions: map[model.NodeName]announce.Sessions{"a": up}})
-	for said, want := range map[string]reason.Code{"": reason.NoSpeaker, fromA: reason.Announcing} {
-		if got, _ := cutOff.Outcome(key, said); got.Code != want {
+	for said, want := range map[announce.Announcer]reason.Code{{}: reason.NoSpeaker, routedBy("a"): reason.Announcing} {
+		if got := cutOff.Outcome(key, said).Reason; got.Code != want {
 			t.Errorf("the only node with a session does not reach the API server, and the Service said %q: %s, want %s", said, got, want)
 		}
 	}
@@ -298,7 +341,7 @@ func TestOutcomesOfManyNodes(t *testing.T) { //nolint:paralleltest // AllocsPerR
 		if n := testing.AllocsPerRun(1, func() {
 			o := r.Outcomes(&announce.Reports{})
 			for i := range s.Services {
-				o.Outcome(s.Services[i].Key, "")
+				o.Outcome(s.Services[i].Key, none)
 			}
 		}); n > 200*float64(len(s.Services)) {
 			t.Errorf("%s: %v allocations for %d Services", name, n, len(s.Services))
@@ -337,7 +380,7 @@ func TestManyIdleNodes(t *testing.T) {
 			s.Nodes = append(s.Nodes, model.Node{Name: model.NodeName(fmt.Sprint("n", i))})
 		}
 	})
-	if got, _ := r.Outcomes(&announce.Reports{}).Outcome(key, ""); !strings.HasSuffix(got.Text, `"n4" is heard; and 2 more nodes`) {
+	if got := r.Outcomes(&announce.Reports{}).Outcome(key, none).Reason; !strings.HasSuffix(got.Text, `"n4" is heard; and 2 more nodes`) {
 		t.Error(got)
 	}
 }

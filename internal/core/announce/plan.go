@@ -66,7 +66,7 @@ func (r *Result) findSharers() {
 		}
 		for _, i := range list {
 			svc := &services[i]
-			r.services[i].changed = svc.SharingTerms != "" && svc.SharingTerms != r.snapshot.SharingTerms(svc)
+			r.services[i].changed = svc.SharingTerms.ChangedTo(r.snapshot.SharingTerms(svc))
 		}
 		r.users[ip] = r.unchangedFirst(list)
 	}

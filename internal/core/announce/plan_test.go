@@ -161,7 +161,7 @@ func parseService(t *testing.T, name string, words []string) model.Service {
 		case k == "everywhere":
 			svc.Everywhere = true
 		case k == "changed": // since it got its address
-			svc.SharingKey, svc.SharingTerms = "k", "other terms"
+			svc.SharingKey, svc.SharingTerms = "k", model.SharingTerms{Digest: "other terms"}
 		case k == "move":
 			node, at, _ := strings.Cut(v, "@")
 			when, err := time.Parse(time.RFC3339, at)

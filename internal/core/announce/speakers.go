@@ -56,6 +56,8 @@ type Report struct {
 	Problem reason.Reason
 	// Suppressed is set when the node does not answer because of the Problem.
 	Suppressed bool
+	// ConflictingNodes are the other nodes of the cluster that answer for the VIP that the Problem is about.
+	ConflictingNodes []model.NodeName
 }
 
 // Reports is what all speakers say.

@@ -66,7 +66,7 @@ func (d *dumb) mayJoin(s *dumbService, a netip.Addr, fresh bool) bool {
 func (d *dumb) wasOther(s *dumbService, a netip.Addr) bool {
 	return slices.ContainsFunc(d.svcs, func(o *dumbService) bool {
 		return o != s && o.changed && slices.Contains(o.Assigned, a) && slices.ContainsFunc(s.Ports, func(p model.Port) bool {
-			had := strings.Contains(strings.ReplaceAll(o.SharingTerms, ",", " ")+" ", " "+p.Protocol+"/"+strconv.Itoa(int(p.Number))+" ")
+			had := strings.Contains(strings.ReplaceAll(o.SharingTerms.Description, ",", " ")+" ", " "+p.Protocol+"/"+strconv.Itoa(int(p.Number))+" ")
 			return had && slices.Contains(o.Ports, p)
 		})
 	})

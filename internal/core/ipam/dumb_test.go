@@ -56,7 +56,7 @@ func dumbPlan(snap model.Snapshot) *dumb {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
 	for _, s := range d.svcs {
-		s.changed = s.SharingTerms != "" && s.SharingTerms != dumbTerms(s.Service)
+		s.changed = s.SharingTerms.Description != "" && s.SharingTerms.Description != dumbTerms(s.Service)
 	}
 	d.turn = slices.Clone(d.svcs)
 	slices.SortStableFunc(d.turn, func(a, b *dumbService) int {

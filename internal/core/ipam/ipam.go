@@ -115,9 +115,9 @@ type Decision struct {
 	// of each address, in their order, or one name when it is the same for
 	// all. Empty: no annotation.
 	Pools []string
-	// SharingTerms are the terms under which the Service may share its addresses: the
-	// condition heraldlb.io/Shareable. Empty: no such condition.
-	SharingTerms string
+	// SharingTerms are the terms under which the Service may share its addresses. They are
+	// recorded in its status. Zero: it shares nothing.
+	SharingTerms model.SharingTerms
 	// Reason is the condition heraldlb.io/Allocated: True if it is Good. It
 	// may be bad while Addresses is not empty: the Service then keeps what it
 	// has, and something that it asks for cannot be done.

@@ -146,7 +146,7 @@ func (p *planner) notePorts() {
 		if !w.changed {
 			continue
 		}
-		for _, port := range model.PortsOfTerms(w.svc.SharingTerms) {
+		for _, port := range w.svc.SharingTerms.Ports {
 			if !slices.Contains(w.svc.Ports, port) {
 				continue
 			}

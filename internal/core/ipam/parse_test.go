@@ -210,7 +210,7 @@ func serviceOption(svc *model.Service, key, value string) (err error) {
 	case "pods":
 		svc.BackendKey = value
 	case "terms":
-		svc.SharingTerms = value
+		svc.SharingTerms = model.SharingTerms{Digest: value, Description: value}
 	case "labels":
 		svc.Labels = parseLabels(value)
 	case "announced":

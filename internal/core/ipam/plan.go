@@ -80,7 +80,7 @@ type work struct {
 
 	// terms are the terms of sharing as they are now, and changed says that others
 	// were written down when the Service got its addresses.
-	terms   string
+	terms   model.SharingTerms
 	changed bool
 	group   *group // nil: it has nothing that can be shared
 
@@ -138,7 +138,7 @@ func newPlanner(s model.Snapshot) *planner {
 			}
 		}
 		w.terms = s.SharingTerms(w.svc)
-		w.changed = w.svc.SharingTerms != "" && w.svc.SharingTerms != w.terms
+		w.changed = w.svc.SharingTerms.ChangedTo(w.terms)
 	}
 	return p
 }

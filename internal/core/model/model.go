@@ -239,8 +239,8 @@ type Service struct {
 	// SharingKey is the value of allow-shared-ip, or of Cilium's annotation; empty: the address is not shared.
 	SharingKey string
 	// SharingTerms are the terms under which the Service got, or kept, its addresses:
-	// what Snapshot.SharingTerms said then. Empty: nobody wrote them down.
-	SharingTerms string
+	// what Snapshot.SharingTerms returned then. Zero: none were recorded.
+	SharingTerms SharingTerms `json:",omitzero"`
 
 	Request Request
 	// Move requests that another node answers for the addresses; zero: there is no valid request.

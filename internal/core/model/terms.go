@@ -3,80 +3,127 @@
 package model
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 )
 
-// longestTerms is how long the terms of a Service may be, in bytes, before the rest of
-// them is a checksum.
-const longestTerms = 1000
+const (
+	// maxSharingPorts bounds SharingTerms.Ports, which is stored in the status of the Service.
+	maxSharingPorts = 150
+	// maxSharingDescription bounds SharingTerms.Description, in bytes.
+	maxSharingDescription = 1000
+)
 
-// SharingTerms returns what other Services that share an address with svc rely on; empty: svc shares none.
-// The controller writes the terms on the Service, where users cannot change them. So the controller knows
-// which Service has changed. That Service loses the address if it no longer fits. Advertisements for all
-// Services are left out: no Service can leave these.
-func (s *Snapshot) SharingTerms(svc *Service) string {
+// SharingTerms are the properties of a Service on which other Services with the same IP rely: its sharing key,
+// traffic policy, Pod selector and ports, and the advertisements that select it. The controller records them when it
+// assigns the IP, so it can later tell which Service has changed. That Service loses the IP if it no longer fits.
+//
+// The zero value means that the Service shares nothing, or that nothing was recorded.
+type SharingTerms struct {
+	// Digest is a hash of all the properties. Terms are compared by it alone.
+	Digest string
+	// Ports are the first maxSharingPorts ports of the Service, sorted by protocol and number.
+	Ports []Port `json:",omitempty"`
+	// Description lists the properties for people. It is not recorded, so terms that were read back have none.
+	Description string `json:"-"`
+}
+
+// ChangedTo reports whether the terms t were recorded, and the current terms differ from them.
+func (t SharingTerms) ChangedTo(current SharingTerms) bool {
+	return t.Digest != "" && t.Digest != current.Digest
+}
+
+// SharingTerms returns the current sharing terms of svc, or the zero value if it has no sharing key.
+func (s *Snapshot) SharingTerms(svc *Service) SharingTerms {
 	if svc.SharingKey == "" {
-		return ""
+		return SharingTerms{}
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "sharing key %q", svc.SharingKey)
-	if svc.Local {
-		b.WriteString(", externalTrafficPolicy Local")
-	}
-	if svc.BackendKey != "" {
-		b.WriteString(", selector " + svc.BackendKey)
-	}
-	var list []string
-	for _, p := range svc.Ports {
-		list = append(list, fmt.Sprintf("%s/%d", p.Protocol, p.Number))
-	}
-	slices.Sort(list)
-	b.WriteString(", ports " + strings.Join(list, " "))
-	list = nil
+	p := sharingProperties{key: svc.SharingKey, local: svc.Local, selector: svc.BackendKey}
+	p.ports = slices.SortedFunc(slices.Values(svc.Ports), func(a, b Port) int {
+		return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Number, b.Number))
+	})
 	for i := range s.L2Advertisements {
-		if ad := &s.L2Advertisements[i]; ad.chooses(svc) {
-			list = append(list, "L2Advertisement "+ad.Name)
+		if ad := &s.L2Advertisements[i]; ad.singlesOut(svc) {
+			p.l2Advertisements = append(p.l2Advertisements, ad.Name)
 		}
 	}
 	for i := range s.BGPAdvertisements {
-		if ad := &s.BGPAdvertisements[i]; ad.chooses(svc) {
-			list = append(list, "BGPAdvertisement "+ad.Name)
+		if ad := &s.BGPAdvertisements[i]; ad.singlesOut(svc) {
+			p.bgpAdvertisements = append(p.bgpAdvertisements, ad.Name)
 		}
 	}
-	slices.Sort(list)
-	for _, name := range list {
-		b.WriteString(", selected by " + name)
+	slices.Sort(p.l2Advertisements)
+	slices.Sort(p.bgpAdvertisements)
+	return SharingTerms{
+		Digest:      p.digest(),
+		Ports:       p.ports[:min(len(p.ports), maxSharingPorts)],
+		Description: p.describe(),
 	}
-	text := b.String()
-	if len(text) > longestTerms { // what is cut off must count all the same
-		return fmt.Sprintf("%s... (sha256 %x)", strings.ToValidUTF8(text[:longestTerms], ""), sha256.Sum256([]byte(text)))
-	}
-	return text
 }
 
-// chooses reports whether the advertisement is for some Services, and svc is one of them.
-func (s *Scope) chooses(svc *Service) bool {
+// singlesOut reports whether the advertisement has Service selectors, and they select svc. An advertisement for all
+// Services is not part of the sharing terms, because no Service can leave it.
+func (s *Scope) singlesOut(svc *Service) bool {
 	return len(s.ServiceSelectors) > 0 && s.SelectsService(svc.Labels)
 }
 
-// PortsOfTerms returns the ports that SharingTerms has named.
-func PortsOfTerms(terms string) []Port {
-	const before = ", ports "
-	at := strings.LastIndex(terms, before) // a sharing key may contain it, what follows cannot
-	if at < 0 {
-		return nil
+// sharingProperties are the inputs of SharingTerms. All lists are sorted.
+type sharingProperties struct {
+	key               string
+	local             bool
+	selector          string
+	ports             []Port
+	l2Advertisements  []string
+	bgpAdvertisements []string
+}
+
+// digest returns 128 bits of a SHA-256 hash of the properties, in hexadecimal.
+//
+// Digests are stored in clusters. If the hashed bytes changed, every sharing Service would look edited after an
+// upgrade, so such a change needs a new version of the state record (docs/decisions/0019-state-record.md).
+func (p *sharingProperties) digest() string {
+	data := fmt.Appendf(nil, "key=%x\nlocal=%t\nselector=%x\n", p.key, p.local, p.selector)
+	for _, port := range p.ports {
+		data = fmt.Appendf(data, "port=%s/%d\n", port.Protocol, port.Number)
 	}
-	text, _, _ := strings.Cut(terms[at+len(before):], ",")
-	var out []Port
-	for _, word := range strings.Fields(text) {
-		protocol, number, _ := strings.Cut(word, "/")
-		if n, err := strconv.ParseUint(number, 10, 16); err == nil {
-			out = append(out, Port{protocol, uint16(n)})
-		}
+	for _, name := range p.l2Advertisements {
+		data = fmt.Appendf(data, "l2=%s\n", name)
 	}
-	return out
+	for _, name := range p.bgpAdvertisements {
+		data = fmt.Appendf(data, "bgp=%s\n", name)
+	}
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:16])
+}
+
+// describe lists the properties for people.
+func (p *sharingProperties) describe() string {
+	parts := []string{fmt.Sprintf("sharing key %q", p.key)}
+	if p.local {
+		parts = append(parts, "externalTrafficPolicy Local")
+	}
+	if p.selector != "" {
+		parts = append(parts, "selector "+p.selector)
+	}
+	ports := make([]string, len(p.ports))
+	for i, port := range p.ports {
+		ports[i] = fmt.Sprintf("%s/%d", port.Protocol, port.Number)
+	}
+	slices.Sort(ports)
+	parts = append(parts, "ports "+strings.Join(ports, " "))
+	for _, name := range p.bgpAdvertisements {
+		parts = append(parts, "selected by BGPAdvertisement "+name)
+	}
+	for _, name := range p.l2Advertisements {
+		parts = append(parts, "selected by L2Advertisement "+name)
+	}
+	text := strings.Join(parts, ", ")
+	if len(text) > maxSharingDescription {
+		return strings.ToValidUTF8(text[:maxSharingDescription], "") + "..."
+	}
+	return text
 }

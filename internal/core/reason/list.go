@@ -36,6 +36,9 @@ const (
 // NeverAnnounced is the reason of the Service condition heraldlb.io/Tentative.
 const NeverAnnounced Code = "NeverAnnounced"
 
+// Recorded is the reason of the Service condition heraldlb.io/State.
+const Recorded Code = "Recorded"
+
 // Reasons of the Service condition heraldlb.io/Shareable.
 const (
 	SharingEnabled Code = "SharingEnabled"
@@ -275,6 +278,11 @@ func allocationReasons() []Info {
 			Code: SharingEnabled, Subject: Shareable, Good: true,
 			Meaning: "The Service has a sharing key. The message shows the key and ports with which it got its IP. " +
 				"If you make it incompatible with the other Services on this IP, this Service gets another IP.",
+		},
+		{
+			Code: Recorded, Subject: State, Good: true,
+			Meaning: "The message is Herald's own record of the Service, in JSON. Its format is internal: " +
+				"read the other conditions instead.",
 		},
 	}
 }

@@ -50,6 +50,7 @@ const (
 	Allocated Subject = "Service condition heraldlb.io/Allocated"
 	Tentative Subject = "Service condition heraldlb.io/Tentative"
 	Shareable Subject = "Service condition heraldlb.io/Shareable"
+	State     Subject = "Service condition heraldlb.io/State"
 	Announced Subject = "Service condition heraldlb.io/Announced"
 	Rules     Subject = "Service condition heraldlb.io/Rules"
 	Node      Subject = "whether one node announces a Service"

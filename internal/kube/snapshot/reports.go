@@ -49,6 +49,9 @@ func Reports(objs Objects) announce.Reports {
 	}
 	for _, s := range objs.L2Statuses {
 		r := announce.Report{Node: model.NodeName(s.Status.Node), At: s.CreationTimestamp.Time, Suppressed: len(s.Status.Interfaces) == 0}
+		for _, node := range s.Status.ConflictingNodes {
+			r.ConflictingNodes = append(r.ConflictingNodes, model.NodeName(node))
+		}
 		if _, known := reason.Lookup(reason.Code(s.Status.Reason)); known {
 			r.Problem = reason.Reason{Code: reason.Code(s.Status.Reason), Text: s.Status.Message}
 		}

@@ -15,25 +15,23 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // services returns the Services that Herald serves, oldest first.
 func (b *builder) services(objs []*corev1.Service, slicesOf []*discoveryv1.EndpointSlice, pods []*corev1.Pod) []model.Service {
 	endpoints := groupSlices(slicesOf)
+	records := recordDecoder{}
 	out := make([]model.Service, 0, len(objs))
 	for _, obj := range slices.SortedFunc(slices.Values(objs), older) {
 		if !b.opt.Serves(obj) {
 			continue
 		}
-		s := service(obj)
+		s := service(obj, records.recordOf(obj))
 		if s.Deleting && len(s.Assigned) == 0 {
 			continue // a Service that is being deleted counts while it has an address
 		}
@@ -61,7 +59,7 @@ func (o Options) Serves(s *corev1.Service) bool {
 	return class == o.LBClass
 }
 
-func service(obj *corev1.Service) model.Service {
+func service(obj *corev1.Service, record Record) model.Service {
 	s := model.Service{
 		Key:           model.ServiceKey{Namespace: obj.Namespace, Name: obj.Name},
 		Created:       obj.CreationTimestamp.Time,
@@ -90,32 +88,11 @@ func service(obj *corev1.Service) model.Service {
 	if s.Local || s.SharingKey != "" {
 		s.BackendKey = labels.Set(obj.Spec.Selector).String() // sorted by key
 	}
-	s.Foreign = len(s.Assigned) > 0
-	for _, c := range obj.Status.Conditions {
-		switch c.Type {
-		case api.ConditionAllocated:
-			s.Foreign = slices.ContainsFunc(s.Assigned, func(a netip.Addr) bool { return c.Status != metav1.ConditionTrue || !Names(&c, a) })
-		case api.ConditionShareable:
-			s.SharingTerms = c.Message
-		case api.ConditionAnnounced:
-			s.Owner = announce.LastOwner(c.Message)
-		}
-	}
-	s.ID, s.Tentative, s.RestoredIPs = id(obj), Tentative(obj), Former(obj)
+	record.applyTo(&s)
+	s.ID = id(obj)
+	s.RestoredIPs = Former(obj)
 	s.Move = move(obj)
 	return s
-}
-
-// Names reports whether the message of a condition has an address as one of its words.
-func Names(c *metav1.Condition, a netip.Addr) bool {
-	var buffer [64]byte
-	want := a.AppendTo(buffer[:0])
-	for word := range strings.FieldsSeq(c.Message) {
-		if word == string(want) {
-			return true
-		}
-	}
-	return false
 }
 
 // namesPorts reports whether each targetPort of a Service is a name.
@@ -149,15 +126,6 @@ func Assigned(obj *corev1.Service) []netip.Addr {
 		}
 	}
 	return out
-}
-
-// Tentative returns the assigned addresses that were never announced.
-func Tentative(obj *corev1.Service) []netip.Addr {
-	c := meta.FindStatusCondition(obj.Status.Conditions, api.ConditionTentative)
-	if c == nil {
-		return nil
-	}
-	return slices.DeleteFunc(Assigned(obj), func(a netip.Addr) bool { return !slices.Contains(list(c.Message), a.String()) })
 }
 
 // Former returns the addresses that a Service had before it was restored, one of each family at most. A backup keeps the annotations

@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
@@ -83,8 +82,18 @@ func TestService(t *testing.T) {
 		{"a sharing key: the selector, and the terms that were written down", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"metallb.io/allow-shared-ip": "k"}
 			s.Spec.Selector = map[string]string{"app": "web"}
-			s.Status.Conditions = []metav1.Condition{{Type: "heraldlb.io/Shareable", Message: "terms"}, {Type: "heraldlb.io/Allocated", Message: "no terms"}}
-		}, func(s *model.Service) { s.SharingKey, s.BackendKey, s.SharingTerms = "k", "app=web", "terms" }},
+			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
+			s.Status.Conditions = []metav1.Condition{
+				{Type: "heraldlb.io/Shareable", Message: "no terms"},
+				{Type: "heraldlb.io/State", Message: `{"version":1,"ips":["192.0.2.1"],"sharing":{"digest":"terms"}}`},
+			}
+		}, func(s *model.Service) {
+			s.SharingKey = "k"
+			s.BackendKey = "app=web"
+			s.SharingTerms.Digest = "terms"
+			s.Assigned = addrs("192.0.2.1")
+			s.Foreign = true
+		}},
 		{"old names are honoured and named", annotated(
 			"metallb.universe.tf/address-pool", "p", "metallb.universe.tf/allow-shared-ip", "k", "metallb.universe.tf/loadBalancerIPs", "192.0.2.5"),
 			func(s *model.Service) {
@@ -304,29 +313,6 @@ func TestPortsOfSliceMatter(t *testing.T) {
 	after.Ports = make([]discoveryv1.EndpointPort, 1)
 	if !snapshot.EndpointsMatter(before, after, func(model.ServiceKey) *corev1.Service { return svc("web") }) {
 		t.Error("a slice gets its first port, and no round begins")
-	}
-}
-
-func TestForeignAddress(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct {
-		status  metav1.ConditionStatus
-		message string
-		want    bool
-	}{
-		{metav1.ConditionTrue, `192.0.2.1 from pool "p"`, false},
-		{metav1.ConditionTrue, `192.0.2.10 from pool "p"`, true},
-		{metav1.ConditionFalse, `192.0.2.1 is in use`, true},
-		{"", "", true},
-	} {
-		web := svc("web")
-		web.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
-		if tt.status != "" {
-			web.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated, Status: tt.status, Message: tt.message}}
-		}
-		if got := build(snapshot.Objects{Services: []*corev1.Service{web}}).Services[0].Foreign; got != tt.want {
-			t.Errorf("%s, %s: foreign is %t", tt.status, tt.message, got)
-		}
 	}
 }
 

@@ -17,17 +17,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Said returns the message of the condition heraldlb.io/Announced; empty if a
-// Service has none.
-func Said(svc *corev1.Service) string {
-	if c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAnnounced); c != nil {
-		return c.Message
-	}
-	return ""
-}
-
-// Unreachable returns the reason why clients do not reach a Service: it has no address, or
-// no node announces it. Empty: they do, or nothing is known yet.
+// Unreachable returns the reason code why clients cannot reach a Service: it has no IP, or no node announces it. The
+// result is empty if they can, or if nothing is known yet.
 func Unreachable(svc *corev1.Service) string {
 	kind := api.ConditionAnnounced
 	if len(svc.Status.LoadBalancer.Ingress) == 0 {
@@ -39,70 +30,102 @@ func Unreachable(svc *corev1.Service) string {
 	return ""
 }
 
-// Renumbered reports whether a Service is announced, and has got a new address since. The reports of speakers name no
-// addresses, so for a moment they are about the old one.
-func Renumbered(svc *corev1.Service) bool {
-	return announce.Announces(Said(svc)) && meta.IsStatusConditionTrue(svc.Status.Conditions, api.ConditionTentative)
+// Renumbered reports whether a Service with this Record was announced, and has got a new IP since. The reports of
+// speakers name no IPs, so for a moment they are still about the old one.
+func Renumbered(r snapshot.Record) bool {
+	return r.LastAnnouncer().Active() && len(r.Tentative) > 0
 }
 
-// Announced returns the write that makes the condition heraldlb.io/Announced of a
-// Service say who announces it, or why nobody does. If its owner announces only some of its addresses, taken are the others.
-func Announced(svc *corev1.Service, why reason.Reason, now time.Time, taken ...netip.Addr) (Write, bool) {
-	have := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAnnounced)
-	if svc.DeletionTimestamp != nil || have == nil && why.Code == reason.NoAddress {
-		return Write{}, false // the condition heraldlb.io/Allocated says that there is no address
-	}
-	next := copied(svc)
-	if c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated); c != nil && c.Reason == string(reason.OtherLoadBalancer) {
-		without(next, api.ConditionAnnounced) // Herald does not know it
-		return edit(svc, next)
-	}
-	say(&next.Status.Conditions, api.ConditionAnnounced, why, svc, now)
-	if why.Good() || announce.Announces(why.Text) {
-		without(next, api.ConditionTentative)
-	} else if len(taken) > 0 && slices.Contains(snapshot.Assigned(svc), taken[0]) { // or else the report is about former addresses
-		setTentative(next, svc, taken, now)
-	}
-	w, ok := edit(svc, next)
-	if !ok {
+// Announced returns the write that makes the condition heraldlb.io/Announced and the Record of a Service show an
+// outcome, and whether a write is needed. record is the current Record of svc. If the owner announces only some of
+// the IPs, inUse are the others, which other hosts use.
+func Announced(
+	svc *corev1.Service, record snapshot.Record, outcome announce.Outcome, now time.Time, inUse ...netip.Addr,
+) (Write, bool) {
+	if svc.DeletionTimestamp != nil {
 		return Write{}, false
 	}
-	if news(svc.Status.Conditions, *meta.FindStatusCondition(next.Status.Conditions, api.ConditionAnnounced)) {
-		w.Events = announcementEvents(have, why)
+	before := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAnnounced)
+	if before == nil && outcome.Reason.Code == reason.NoAddress {
+		return Write{}, false // the condition heraldlb.io/Allocated says that there is no IP
 	}
-	return w, true
+	next := editableCopy(svc)
+	if servedByOtherLB(svc) { // Herald does not know whether the IP is announced
+		removeConditions(next, api.ConditionAnnounced)
+		recordAnnouncer(next, record, announce.Announcer{}, record.Tentative, now)
+		return servicePatch(svc, next)
+	}
+	setReason(&next.Status.Conditions, api.ConditionAnnounced, outcome.Reason, svc, now)
+	recordAnnouncer(next, record, outcome.Announcer, stillTentative(svc, record, outcome, inUse), now)
+	w, needed := servicePatch(svc, next)
+	if needed && conditionChanged(svc.Status.Conditions, next.Status.Conditions, api.ConditionAnnounced) {
+		w.Events = announcementEvents(before, outcome.Reason)
+	}
+	return w, needed
 }
 
-// Rules returns the write for the condition heraldlb.io/Rules of a Service. The zero Reason removes it.
-func Rules(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
-	if svc.DeletionTimestamp != nil || why.Code == "" && meta.FindStatusCondition(svc.Status.Conditions, api.ConditionRules) == nil {
-		return Write{}, false
-	}
-	next := copied(svc)
-	if why.Code == "" {
-		without(next, api.ConditionRules)
-		return edit(svc, next)
-	}
-	say(&next.Status.Conditions, api.ConditionRules, why, svc, now)
-	w, ok := edit(svc, next)
-	if !why.Good() && news(svc.Status.Conditions, *meta.FindStatusCondition(next.Status.Conditions, api.ConditionRules)) {
-		w.Events = []Event{{corev1.EventTypeWarning, string(why.Code), why.Text}}
-	}
-	return w, ok
+func servedByOtherLB(svc *corev1.Service) bool {
+	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
+	return c != nil && c.Reason == string(reason.OtherLoadBalancer)
 }
 
-// announcementEvents tell of a new owner once, and of a failure once per
-// cause. That endpoints are not ready yet, or the address is not there yet, is
-// part of every Service's beginning and no failure; losing them later is one.
-func announcementEvents(before *metav1.Condition, why reason.Reason) []Event {
-	if why.Good() {
-		return []Event{{corev1.EventTypeNormal, api.EventNodeAssigned, why.Text}}
-	}
-	announced := before != nil && before.Status == metav1.ConditionTrue
-	sameCause := before != nil && before.Reason == string(why.Code)
-	ordinary := why.Code == reason.NoEndpoints || why.Code == reason.NoAddress
-	if sameCause || (ordinary && !announced) {
+// stillTentative returns the IPs of a Service that remain tentative after an outcome.
+func stillTentative(svc *corev1.Service, r snapshot.Record, outcome announce.Outcome, inUse []netip.Addr) []netip.Addr {
+	if outcome.Announcer.Active() {
 		return nil
 	}
-	return []Event{{corev1.EventTypeWarning, api.EventAnnounceFailed, why.Text}}
+	if len(inUse) > 0 && slices.Contains(snapshot.Assigned(svc), inUse[0]) { // else the report is about previous IPs
+		return r.TentativeOf(inUse)
+	}
+	return r.Tentative
+}
+
+// recordAnnouncer changes the announcement and the tentative IPs in the Record r of svc. If both are as before, it
+// leaves the stored Record alone.
+func recordAnnouncer(
+	svc *corev1.Service, r snapshot.Record, a announce.Announcer, tentative []netip.Addr, now time.Time,
+) {
+	if a == r.LastAnnouncer() && slices.Equal(tentative, r.Tentative) {
+		return
+	}
+	r.Announcer = snapshot.RecordedAnnouncer(a)
+	r.Tentative = tentative
+	setRecord(svc, r, now)
+}
+
+// announcementEvents reports a new owner once, and a failure once per cause. Every new Service briefly has no IP and
+// no ready endpoints, so these two count as failures only after it was announced.
+func announcementEvents(before *metav1.Condition, why reason.Reason) []Event {
+	if why.Good() {
+		return []Event{normal(api.EventNodeAssigned, why.Text)}
+	}
+	wasAnnounced := before != nil && before.Status == metav1.ConditionTrue
+	sameCause := before != nil && before.Reason == string(why.Code)
+	usualAtStart := why.Code == reason.NoEndpoints || why.Code == reason.NoAddress
+	if sameCause || (usualAtStart && !wasAnnounced) {
+		return nil
+	}
+	return []Event{warning(api.EventAnnounceFailed, why.Text)}
+}
+
+// Rules returns the write for the condition heraldlb.io/Rules of a Service, and whether it is needed. The zero Reason
+// removes the condition.
+func Rules(svc *corev1.Service, why reason.Reason, now time.Time) (Write, bool) {
+	if svc.DeletionTimestamp != nil {
+		return Write{}, false
+	}
+	if why.Code == "" && meta.FindStatusCondition(svc.Status.Conditions, api.ConditionRules) == nil {
+		return Write{}, false
+	}
+	next := editableCopy(svc)
+	if why.Code == "" {
+		removeConditions(next, api.ConditionRules)
+		return servicePatch(svc, next)
+	}
+	setReason(&next.Status.Conditions, api.ConditionRules, why, svc, now)
+	w, needed := servicePatch(svc, next)
+	if !why.Good() && conditionChanged(svc.Status.Conditions, next.Status.Conditions, api.ConditionRules) {
+		w.Events = []Event{warning(string(why.Code), why.Text)}
+	}
+	return w, needed
 }

@@ -3,23 +3,44 @@
 package status_test
 
 import (
+	"net/netip"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// A node may answer although the condition is False. Its report is then as much about the old address as otherwise.
+// answeredByA is the Announcer of a Service whose owner is node a.
+var answeredByA = announce.Announcer{Protocol: announce.ProtocolL2, Node: "a", LastOwner: "a"}
+
+// writeOutcome calls status.Announced with the Record that the Service has.
+func writeOutcome(svc *corev1.Service, out announce.Outcome, at time.Time, inUse ...netip.Addr) (status.Write, bool) {
+	return status.Announced(svc, snapshot.RecordOf(svc), out, at, inUse...)
+}
+
+// tentative returns the IPs of a Service that were never announced.
+func tentative(svc *corev1.Service) []netip.Addr {
+	return snapshot.RecordOf(svc).TentativeOf(snapshot.Assigned(svc))
+}
+
+// A node may answer although the condition is False. Its report is then as much about the old IP as otherwise.
 func TestRenumberedWhileFalse(t *testing.T) {
 	t.Parallel()
-	svc := &corev1.Service{Status: corev1.ServiceStatus{Conditions: []metav1.Condition{
-		{Type: api.ConditionAnnounced, Status: metav1.ConditionFalse, Message: `announcing from node "a" with protocol "layer2"; but no connection gets through`},
-		{Type: api.ConditionTentative, Status: metav1.ConditionTrue},
-	}}}
-	if !status.Renumbered(svc) {
-		t.Error("the new address is taken for announced")
+	o := settled(t, service("a"))
+	noConnection := announce.Outcome{Announcer: answeredByA, Reason: reason.New(reason.NoEndpoints, "text")}
+	w, _ := writeOutcome(o.Services[0], noConnection, opt.Now)
+	o = apply(t, o, []status.Write{w})
+	if status.Renumbered(snapshot.RecordOf(o.Services[0])) {
+		t.Error("the Service counts as renumbered, but still has its first IP")
+	}
+	asking("192.0.2.2")(o.Services[0])
+	o = apply(t, o, round(o, opt))
+	if !status.Renumbered(snapshot.RecordOf(o.Services[0])) {
+		t.Error("the new IP counts as announced")
 	}
 }

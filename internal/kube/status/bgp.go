@@ -69,7 +69,7 @@ func uncarried(p *bgp.ServicePeers) string {
 	if len(p.Uncarried) == 0 {
 		return ""
 	}
-	return "not " + strings.Join(texts(p.Uncarried), ", ") + ": no session with a router carries that family"
+	return "not " + strings.Join(ipStrings(p.Uncarried), ", ") + ": no session with a router carries that family"
 }
 
 // BGPSessions returns the writes that keep exactly one object for each wanted session.
@@ -95,10 +95,10 @@ func BGPSessions(who Speaker, have []*v1alpha1.BGPSession, now Sessions) []Write
 			want.Status.PrefixesSent = obj.Status.PrefixesSent
 		}
 		if !exists {
-			w, _ := update(want, v1alpha1.BGPSessionStatus{}, want.Status)
+			w, _ := statusPatch(want, v1alpha1.BGPSessionStatus{}, want.Status)
 			w.Create = true
 			out = append(out, w)
-		} else if w, ok := update(obj, obj.Status, want.Status); ok {
+		} else if w, ok := statusPatch(obj, obj.Status, want.Status); ok {
 			out = append(out, w)
 		}
 	}
@@ -123,15 +123,15 @@ func (who Speaker) bgpSession(s *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession
 		},
 		Status: v1alpha1.BGPSessionStatus{
 			Node: string(who.Node), Peer: peer, Gateway: gateway, State: v1alpha1.SessionState(s.State), Since: &since,
-			LastError: bounded(s.LastError), PrefixesSent: int32(s.Prefixes), BFDState: bfd.State,
+			LastError: truncate(s.LastError), PrefixesSent: int32(s.Prefixes), BFDState: bfd.State,
 		},
 	}
 	// A current problem of the session is more useful than the reason why it was last down.
 	switch {
 	case s.Notice != "":
-		out.Status.LastError = bounded(s.Notice)
+		out.Status.LastError = truncate(s.Notice)
 	case bfd.Problem != "" && s.State == bgp.Established:
-		out.Status.LastError = bounded(NoBFD + bfd.Problem)
+		out.Status.LastError = truncate(NoBFD + bfd.Problem)
 	}
 	for family, unsent := range s.Unsent {
 		if unsent {

@@ -19,6 +19,7 @@ import (
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -196,7 +197,9 @@ func TestServicePatch(t *testing.T) {
 	want := `{"metadata":{"resourceVersion":"5","uid":"uid-a","annotations":{` +
 		`"heraldlb.io/assigned-at":"192.0.2.0=2026-01-31T12:00:00Z","metallb.io/ip-allocated-from-pool":"main"}},` +
 		`"status":{"conditions":[{"type":"heraldlb.io/Allocated","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z","reason":"AddressAssigned","message":"192.0.2.0 from pool \"main\""},` +
-		`{"type":"heraldlb.io/Tentative","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z","reason":"NeverAnnounced","message":"192.0.2.0"}],` +
+		`{"type":"heraldlb.io/Tentative","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z","reason":"NeverAnnounced","message":"192.0.2.0"},` +
+		`{"type":"heraldlb.io/State","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z","reason":"Recorded",` +
+		`"message":"{\"version\":1,\"ips\":[\"192.0.2.0\"],\"confirmed\":true,\"tentative\":[\"192.0.2.0\"]}"}],` +
 		`"loadBalancer":{"ingress":[{"ip":"192.0.2.0"}]}}}`
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -268,7 +271,7 @@ func TestOthersArePreserved(t *testing.T) {
 	for _, c := range got.Status.Conditions {
 		found[c.Type] = c.Status
 	}
-	conditions := map[string]metav1.ConditionStatus{api.ConditionAllocated: "True", api.ConditionTentative: "True", api.ConditionAnnounced: "True", "other": "False"}
+	conditions := map[string]metav1.ConditionStatus{api.ConditionAllocated: "True", api.ConditionTentative: "True", api.ConditionAnnounced: "True", api.ConditionState: "True", "other": "False"}
 	if diff := cmp.Diff(conditions, found); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)
 	}
@@ -361,17 +364,21 @@ func TestTentative(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"))
 	o = apply(t, o, round(o, opt))
-	if c := o.Services[0].Status.Conditions[1]; c.Reason != string(reason.NeverAnnounced) || len(snapshot.Tentative(o.Services[0])) != 1 {
+	if c := o.Services[0].Status.Conditions[1]; c.Reason != string(reason.NeverAnnounced) || len(tentative(o.Services[0])) != 1 {
 		t.Errorf("condition: %+v", c)
 	}
 	for _, step := range []struct {
 		code      reason.Code
 		tentative int
 	}{{reason.AddressConflict, 1}, {reason.Announcing, 0}, {reason.AddressConflict, 0}} {
-		w, _ := status.Announced(o.Services[0], reason.New(step.code, "text"), later.Now)
+		outcome := announce.Outcome{Reason: reason.New(step.code, "text")}
+		if step.code == reason.Announcing {
+			outcome.Announcer = answeredByA
+		}
+		w, _ := writeOutcome(o.Services[0], outcome, later.Now)
 		o = apply(t, o, []status.Write{w})
 		o = apply(t, o, round(o, later))
-		if got := snapshot.Tentative(o.Services[0]); len(got) != step.tentative {
+		if got := tentative(o.Services[0]); len(got) != step.tentative {
 			t.Errorf("after %s: %v are tentative", step.code, got)
 		}
 	}
@@ -494,7 +501,7 @@ func TestRelease(t *testing.T) {
 	svc := service("a", func(s *corev1.Service) {
 		s.Spec.Type = corev1.ServiceTypeClusterIP
 		s.Annotations = map[string]string{"mine": "1", api.AnnotationAllocatedFromPool: "main"}
-		s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated}, {Type: "other"}, {Type: api.ConditionAnnounced}}
+		s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated}, {Type: "other"}, {Type: api.ConditionAnnounced}, {Type: api.ConditionState}}
 	})
 	release := func(s *corev1.Service) []status.Write {
 		all := status.Controller(snapshot.Objects{Services: []*corev1.Service{s}}, ipam.Result{}, nil, status.ControllerOptions{})

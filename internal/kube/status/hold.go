@@ -16,113 +16,118 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// InFlight is a write to a Service that nobody knows the outcome of: it may
-// have failed, or may still be carried out, as long as the Service is of the
-// version that it is bound to.
+// InFlight is a write to a Service whose outcome is unknown. It may have failed, or the API server may still apply it
+// for as long as the Service has the resource version that the write names.
 type InFlight struct {
 	UID       types.UID
-	Version   string
-	Addresses []netip.Addr // that the Service has after it
+	Version   string       // the resource version
+	Addresses []netip.Addr // the IPs that the Service has if the write is applied
 }
 
-// hold holds back what cannot be given yet. The requests of a plan are carried
-// out in any order, so an address that is taken from one Service and given to
-// another would be on both for a moment, or for long if the first request
-// fails. So it is given only when a reading shows that it has been taken.
+// hold removes from the decisions the IPs that cannot be assigned yet. The writes of a plan are applied in any order,
+// so an IP that moves from one Service to another would be on both for a moment, or for long if the first write
+// fails. So it is assigned only when a snapshot shows that it has been revoked.
 //
-//	reading 1   a has .1, b waits      plan: a loses .1, b gets .1
-//	            written: a has nothing. b: AddressReleasing
-//	reading 2   a has nothing          plan: b gets .1
-//	            written: b has .1
+//	snapshot 1   a has .1, b waits      plan: a loses .1, b gets .1
+//	             written: a has nothing. b: AddressReleasing
+//	snapshot 2   a has nothing          plan: b gets .1
+//	             written: b has .1
 //
-// The same goes for an address that a request under way may give to somebody.
-func hold(all []change, open []InFlight) {
-	if !slices.ContainsFunc(all, func(c change) bool { return len(c.Added) > 0 }) {
+// The same goes for an IP that a write in flight may assign to another Service.
+func hold(changes []change, inFlight []InFlight) {
+	if !slices.ContainsFunc(changes, func(c change) bool { return len(c.Added) > 0 }) {
 		return
 	}
-	busy := leaving(all, open)
-	for i := range all {
-		holdOne(&all[i], busy)
+	busy := findBusyIPs(changes, inFlight)
+	for i := range changes {
+		busy.holdBack(&changes[i])
 	}
 }
 
-// leaving returns, for each address that a Service has or may get although the
-// plan does not let it have it, those Services.
-func leaving(all []change, open []InFlight) map[netip.Addr][]model.ServiceKey {
-	out := map[netip.Addr][]model.ServiceKey{}
-	note := func(d *ipam.Decision, addrs []netip.Addr) {
-		for _, a := range addrs {
-			if !slices.Contains(d.Addresses, a) && !slices.Contains(out[a], d.Key) {
-				out[a] = append(out[a], d.Key)
-			}
+// busyIPs maps an IP to the Services that have it, or may still get it, although the plan does not give it to them.
+// The zero key stands for a Service that is not in the snapshot.
+type busyIPs map[netip.Addr][]model.ServiceKey
+
+func findBusyIPs(changes []change, inFlight []InFlight) busyIPs {
+	busy := busyIPs{}
+	for _, c := range changes {
+		busy.add(c.Decision, snapshot.Assigned(c.svc))
+	}
+	for _, f := range inFlight {
+		i := slices.IndexFunc(changes, func(c change) bool { return c.svc.UID == f.UID })
+		if i < 0 { // The Service is not in the snapshot, so nothing is known about it.
+			busy.add(&ipam.Decision{}, f.Addresses)
+		} else if f.Version == changes[i].svc.ResourceVersion {
+			busy.add(changes[i].Decision, f.Addresses)
 		}
 	}
-	for _, c := range all {
-		note(c.Decision, snapshot.Assigned(c.obj))
-	}
-	for _, u := range open {
-		i := slices.IndexFunc(all, func(c change) bool { return c.obj.UID == u.UID })
-		if i < 0 { // It is not in the reading, so nothing is known about it.
-			note(&ipam.Decision{}, u.Addresses)
-		} else if u.Version == all[i].obj.ResourceVersion {
-			note(all[i].Decision, u.Addresses)
-		}
-	}
-	return out
+	return busy
 }
 
-// holdOne takes out of a decision what is busy.
-func holdOne(c *change, busy map[netip.Addr][]model.ServiceKey) {
-	var back []netip.Addr
+// add records those of the IPs of a Service that its decision does not give it.
+func (busy busyIPs) add(d *ipam.Decision, ips []netip.Addr) {
+	for _, ip := range ips {
+		if !slices.Contains(d.Addresses, ip) && !slices.Contains(busy[ip], d.Key) {
+			busy[ip] = append(busy[ip], d.Key)
+		}
+	}
+}
+
+// holdBack replaces the decision of c by one that adds no IP that is busy with another Service.
+func (busy busyIPs) holdBack(c *change) {
+	var held []netip.Addr
 	why := ""
-	for _, a := range c.Added {
-		others := slices.DeleteFunc(slices.Clone(busy[a]), func(k model.ServiceKey) bool { return k == c.Key })
-		if len(others) == 0 {
+	for _, ip := range c.Added {
+		other := slices.IndexFunc(busy[ip], func(key model.ServiceKey) bool { return key != c.Key })
+		if other < 0 {
 			continue
 		}
 		if why == "" {
-			why = fmt.Sprintf("%s is being taken from %s, and follows", a, called(others[0]))
+			why = fmt.Sprintf("%s is being taken from %s, and follows", ip, describeService(busy[ip][other]))
 		}
-		back = append(back, a)
+		held = append(held, ip)
 	}
-	if len(back) > 0 {
+	if len(held) > 0 {
 		d := *c.Decision
-		keepBack(&d, c.obj, back, why)
+		withhold(&d, c.svc, held, why)
 		c.Decision = &d
 	}
 }
 
-// keepBack makes a decision do without some of what it adds, for now.
-func keepBack(d *ipam.Decision, obj *corev1.Service, back []netip.Addr, why string) {
-	if p := obj.Spec.IPFamilyPolicy; p != nil && *p == corev1.IPFamilyPolicyRequireDualStack {
-		back = d.Added // both or nothing
+// withhold removes some of the IPs that a decision adds, and gives it the reason AddressReleasing with the text why.
+func withhold(d *ipam.Decision, svc *corev1.Service, held []netip.Addr, why string) {
+	if p := svc.Spec.IPFamilyPolicy; p != nil && *p == corev1.IPFamilyPolicyRequireDualStack {
+		held = d.Added // both or nothing
 	}
+	onePoolPerIP := len(d.Pools) == len(d.Addresses)
 	var pools []string
-	var addrs []netip.Addr
-	for i, a := range d.Addresses {
-		if slices.Contains(back, a) {
+	var remaining []netip.Addr
+	for i, ip := range d.Addresses {
+		if slices.Contains(held, ip) {
 			continue
 		}
-		addrs = append(addrs, a)
-		why += "; has " + a.String()
-		if len(d.Pools) == len(d.Addresses) && !slices.Contains(pools, d.Pools[i]) {
+		remaining = append(remaining, ip)
+		why += "; has " + ip.String()
+		if onePoolPerIP && !slices.Contains(pools, d.Pools[i]) {
 			pools = append(pools, d.Pools[i])
 		}
 	}
-	if len(d.Pools) != len(d.Addresses) && len(addrs) > 0 {
+	if !onePoolPerIP && len(remaining) > 0 {
 		pools = d.Pools
 	}
-	d.Addresses, d.Pools = addrs, pools
-	if len(addrs) == 0 {
-		d.SharingTerms = ""
+	d.Addresses = remaining
+	d.Pools = pools
+	if len(remaining) == 0 {
+		d.SharingTerms = model.SharingTerms{}
 	}
-	d.Added = slices.DeleteFunc(slices.Clone(d.Added), func(a netip.Addr) bool { return slices.Contains(back, a) })
+	d.Added = slices.DeleteFunc(slices.Clone(d.Added), func(ip netip.Addr) bool { return slices.Contains(held, ip) })
 	d.Reason = reason.New(reason.AddressReleasing, "%s", why)
 }
 
-func called(k model.ServiceKey) string {
-	if k == (model.ServiceKey{}) {
+// describeService names a Service of busyIPs in a message.
+func describeService(key model.ServiceKey) string {
+	if key == (model.ServiceKey{}) {
 		return "a Service that cannot be read now"
 	}
-	return "Service " + k.String()
+	return "Service " + key.String()
 }

@@ -38,7 +38,7 @@ type ControllerOptions struct {
 // shows the plan and the problems: Services first, then reservations, then
 // configuration objects, then its ConfigurationState.
 func Controller(o snapshot.Objects, plan ipam.Result, problems []snapshot.Problem, opt ControllerOptions) []Write {
-	out := services(o.Services, plan.Services, opt)
+	out := serviceWrites(o.Services, plan.Services, opt)
 	for _, s := range o.Services {
 		if w, ok := release(s); ok {
 			out = append(out, w)
@@ -80,17 +80,17 @@ func configuration(o snapshot.Objects, usage []ipam.Usage, problems []snapshot.P
 			use = byPool[pool.Name]
 		}
 		conditions := slices.Clone(obj.conditions)
-		differs := say(&conditions, api.ConditionValid, validity(obj, byObject[[2]string{obj.kind, obj.GetName()}], use.Occupied), obj, opt.Now)
+		differs := setReason(&conditions, api.ConditionValid, validity(obj, byObject[[2]string{obj.kind, obj.GetName()}], use.Occupied), obj, opt.Now)
 		var have, want any = v1beta1.ConfigurationStatus{Conditions: obj.conditions}, v1beta1.ConfigurationStatus{Conditions: conditions}
 		if isPool {
 			next := pool.Status
 			if i := slices.IndexFunc(opt.Pools, func(p model.Pool) bool { return p.Name == pool.Name }); i >= 0 {
 				next = withSources(next, &opt.Pools[i])
 			}
-			differs = differs || len(differences(fields(pool.Status), fields(next))) > 0 // Services wait for it
+			differs = differs || len(mergePatch(jsonFields(pool.Status), jsonFields(next))) > 0 // Services wait for it
 			have, want = pool.Status, poolStatus(next, use, conditions)
 		}
-		if w, ok := update(obj.Object, have, want); ok {
+		if w, ok := statusPatch(obj.Object, have, want); ok {
 			w.Minor, w.Events = !differs, invalid(obj.conditions, conditions)
 			out = append(out, w)
 		}
@@ -173,7 +173,7 @@ func validity(obj object, problems []snapshot.Problem, occupied []model.Occupied
 // invalid returns the event of an object that has become invalid, or is so for another reason than before.
 func invalid(before, now []metav1.Condition) []Event {
 	cond := meta.FindStatusCondition(now, api.ConditionValid)
-	if cond.Status == metav1.ConditionTrue || !news(before, *cond) {
+	if cond.Status == metav1.ConditionTrue || !conditionChanged(before, now, api.ConditionValid) {
 		return nil
 	}
 	return []Event{{corev1.EventTypeWarning, api.EventInvalid, cond.Message}}
@@ -189,14 +189,14 @@ func sentences(problems []snapshot.Problem) string {
 	for i, p := range problems {
 		parts[i] = p.Reason.Text
 	}
-	return bounded(strings.Join(parts, "; "))
+	return truncate(strings.Join(parts, "; "))
 }
 
 // PoolConflicts returns the write that lists the addresses of a pool that other machines use, and whether it is needed.
 func PoolConflicts(obj *v1beta1.IPAddressPool, list []v1beta1.AddressConflict) (Write, bool) {
 	want := obj.Status
 	want.Conflicts = list
-	return update(obj, obj.Status, want)
+	return statusPatch(obj, obj.Status, want)
 }
 
 func poolStatus(status v1beta1.IPAddressPoolStatus, use ipam.Usage, conditions []metav1.Condition) v1beta1.IPAddressPoolStatus {
@@ -248,14 +248,14 @@ func judge(kind string, problems []snapshot.Problem, unknown error) v1beta1.Conf
 	problems = wrong(problems)
 	switch {
 	case unknown != nil:
-		out.Result, out.ErrorSummary = v1beta1.ConfigurationUnknown, bounded(unknown.Error())
+		out.Result, out.ErrorSummary = v1beta1.ConfigurationUnknown, truncate(unknown.Error())
 		cond.Status, cond.Reason = metav1.ConditionUnknown, api.ReasonUnknownError
 	case len(problems) > 0:
 		lines := make([]string, len(problems))
 		for i, p := range problems {
 			lines[i] = fmt.Sprintf("%s %s: %s", p.Kind, p.Name, p.Reason.Text)
 		}
-		out.Result, out.ErrorSummary = v1beta1.ConfigurationInvalid, bounded(strings.Join(lines, "\n"))
+		out.Result, out.ErrorSummary = v1beta1.ConfigurationInvalid, truncate(strings.Join(lines, "\n"))
 		cond.Status, cond.Reason = metav1.ConditionFalse, api.ReasonConfigurationError
 	}
 	cond.Message = out.ErrorSummary
@@ -267,8 +267,8 @@ func judge(kind string, problems []snapshot.Problem, unknown error) v1beta1.Conf
 func state(obj *v1beta1.ConfigurationState, create bool, want v1beta1.ConfigurationStateStatus, now time.Time) (Write, bool) {
 	cond := want.Conditions[0]
 	want.Conditions = slices.Clone(obj.Status.Conditions)
-	set(&want.Conditions, cond, now)
-	w, ok := update(obj, obj.Status, want)
+	setCondition(&want.Conditions, cond, now)
+	w, ok := statusPatch(obj, obj.Status, want)
 	w.Create = create
 	return w, ok
 }

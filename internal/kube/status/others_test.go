@@ -12,9 +12,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
-	"github.com/heraldlb/herald/internal/kube/status"
 )
 
 func settled(t *testing.T, services ...*corev1.Service) snapshot.Objects {
@@ -130,8 +130,9 @@ func TestMends(t *testing.T) {
 func TestHalfAnnounced(t *testing.T) {
 	t.Parallel()
 	svc := settled(t, service("a")).Services[0]
-	w, _ := status.Announced(svc, reason.New(reason.NoSession, `announcing from node "a" with protocol "layer2"; but not 2001:db8::1`), time.Now())
-	if next := afterPatch(t, svc, w); !meta.IsStatusConditionFalse(next.Status.Conditions, api.ConditionAnnounced) || snapshot.Tentative(next) != nil {
+	half := announce.Outcome{Announcer: answeredByA, Reason: reason.New(reason.NoSession, "text")}
+	w, _ := writeOutcome(svc, half, time.Now())
+	if next := afterPatch(t, svc, w); !meta.IsStatusConditionFalse(next.Status.Conditions, api.ConditionAnnounced) || tentative(next) != nil {
 		t.Errorf("conditions: %+v", next.Status.Conditions)
 	}
 }
@@ -140,7 +141,7 @@ func TestHalfAnnounced(t *testing.T) {
 func TestNotAnnouncedForOthers(t *testing.T) {
 	t.Parallel()
 	svc := &corev1.Service{Status: corev1.ServiceStatus{Conditions: []metav1.Condition{{Type: api.ConditionAllocated, Reason: string(reason.OtherLoadBalancer)}}}}
-	if w, ok := status.Announced(svc, reason.New(reason.NoAdvertisement, "text"), time.Now()); ok {
+	if w, ok := writeOutcome(svc, announce.Outcome{Reason: reason.New(reason.NoAdvertisement, "text")}, time.Now()); ok {
 		t.Errorf("writes %v", w)
 	}
 }

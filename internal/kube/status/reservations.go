@@ -49,8 +49,8 @@ func reservation(obj *v1alpha1.IPReservation, h *ipam.Holding, now time.Time) (W
 		want.Addresses = append(want.Addresses, a)
 	}
 	want.Conditions = slices.Clone(have.Conditions)
-	say(&want.Conditions, api.ConditionValid, h.Reason, obj, now)
-	w, ok := update(obj, have, want)
+	setReason(&want.Conditions, api.ConditionValid, h.Reason, obj, now)
+	w, ok := statusPatch(obj, have, want)
 	w.Events = invalid(have.Conditions, want.Conditions)
 	return w, ok
 }

@@ -5,9 +5,7 @@ package status
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/netip"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -24,288 +22,236 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// change is a Service and what the plan wants of it.
+// change is a Service together with the allocator's decision about it.
 type change struct {
-	obj *corev1.Service
+	svc *corev1.Service
 	*ipam.Decision
 }
 
-// services returns the writes that carry out the plan. Those that take addresses away come first, then the
-// longest-waiting Service.
-func services(objs []*corev1.Service, plan []ipam.Decision, opt ControllerOptions) []Write {
-	byKey := make(map[model.ServiceKey]*corev1.Service, len(objs))
-	for _, obj := range objs {
-		byKey[model.ServiceKey{Namespace: obj.Namespace, Name: obj.Name}] = obj
-	}
-	var all []change
-	for i := range plan {
-		if obj := byKey[plan[i].Key]; obj != nil && (len(opt.InFlight) > 0 || !shows(obj, &plan[i])) {
-			all = append(all, change{obj, &plan[i]})
+// serviceWrites returns the writes that carry out the plan. Those that revoke IPs come first, then the others, oldest
+// Service first.
+func serviceWrites(services []*corev1.Service, plan []ipam.Decision, opt ControllerOptions) []Write {
+	changes := pendingChanges(services, plan, len(opt.InFlight) > 0)
+	hold(changes, opt.InFlight)
+	var revoking, others []Write
+	for _, c := range changes {
+		force := slices.ContainsFunc(opt.InFlight, func(f InFlight) bool {
+			return f.UID == c.svc.UID && f.Version == c.svc.ResourceVersion
+		})
+		w, needed := serviceWrite(c.svc, c.Decision, opt.Now, force)
+		if !needed {
+			continue
+		}
+		if w.Revokes || w.Fallback != nil {
+			revoking = append(revoking, w)
+		} else {
+			others = append(others, w)
 		}
 	}
-	hold(all, opt.InFlight)
-	var first, out []Write
-	for _, c := range all {
-		force := slices.ContainsFunc(opt.InFlight, func(u InFlight) bool { return u.UID == c.obj.UID && u.Version == c.obj.ResourceVersion })
-		switch w, ok := service(c.obj, c.Decision, opt.Now, force); {
-		case ok && (w.Revokes || w.Fallback != nil):
-			first = append(first, w)
-		case ok:
-			out = append(out, w)
-		}
-	}
-	slices.SortStableFunc(out, func(a, b Write) int {
+	slices.SortStableFunc(others, func(a, b Write) int {
 		return a.Object.GetCreationTimestamp().Compare(b.Object.GetCreationTimestamp().Time)
 	})
-	return append(first, out...)
+	return append(revoking, others...)
 }
 
-// shows reports whether a Service shows the decision already. That is so for almost all of them in every round: to make
-// a changed copy of each for edit would take half as long as the plan itself.
-func shows(obj *corev1.Service, d *ipam.Decision) bool {
-	c := meta.FindStatusCondition(obj.Status.Conditions, api.ConditionAllocated)
-	terms := ""
-	if t := meta.FindStatusCondition(obj.Status.Conditions, api.ConditionShareable); t != nil {
-		terms = t.Message
+// pendingChanges pairs decisions with their Services. Unless all is set, it leaves out those that are up to date.
+func pendingChanges(services []*corev1.Service, plan []ipam.Decision, all bool) []change {
+	byKey := make(map[model.ServiceKey]*corev1.Service, len(services))
+	for _, svc := range services {
+		byKey[model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
 	}
-	return c != nil && c.Reason == string(d.Reason.Code) && c.Message == message(obj, d) && c.ObservedGeneration == obj.Generation &&
-		terms == d.SharingTerms && obj.Annotations[api.AnnotationAllocatedFromPool] == strings.Join(d.Pools, ",") &&
-		slices.Equal(snapshot.Assigned(obj), d.Addresses) && !proxied(obj, d)
-}
-
-// proxied reports whether another load balancer has left ipMode Proxy on an address of Herald's. kube-proxy makes no rules for such an address.
-func proxied(obj *corev1.Service, d *ipam.Decision) bool {
-	return len(d.Pools) > 0 && slices.ContainsFunc(obj.Status.LoadBalancer.Ingress, isProxy)
-}
-
-func isProxy(in corev1.LoadBalancerIngress) bool {
-	return in.IPMode != nil && *in.IPMode == corev1.LoadBalancerIPModeProxy
-}
-
-// Overwritten says what another program has changed on a Service, of what Herald had written; empty: nothing.
-func Overwritten(obj *corev1.Service) string {
-	return overwritten(obj, true)
-}
-
-func overwritten(obj *corev1.Service, annotations bool) string {
-	c, have := meta.FindStatusCondition(obj.Status.Conditions, api.ConditionAllocated), snapshot.Assigned(obj)
-	if c == nil || c.Reason != string(reason.AddressAssigned) && c.Reason != string(reason.LeaseNotRenewed) {
-		return ""
-	}
-	if ingress := obj.Status.LoadBalancer.Ingress; len(have) == 0 && len(ingress) > 0 || slices.ContainsFunc(ingress, isProxy) {
-		return "another load balancer writes into its status: give one of the two a loadBalancerClass"
-	}
-	if i := slices.IndexFunc(have, func(a netip.Addr) bool { return !snapshot.Names(c, a) }); i >= 0 {
-		return fmt.Sprintf("another load balancer writes the address %s into its status: give one of the two a loadBalancerClass", have[i])
-	}
-	if annotations && len(have) > 0 && obj.Annotations[api.AnnotationAllocatedFromPool] == "" {
-		return "another program removes the annotation " + api.AnnotationAllocatedFromPool + ": let that program keep annotations that it does not know"
-	}
-	return ""
-}
-
-// Emptied is for a Service that gets an address again which it has lost, or has lost its conditions. Once, that may be a backup
-// that was restored; only the Writer sees that it happens again and again.
-func Emptied(obj *corev1.Service, d *ipam.Decision) string {
-	had := snapshot.AssignedAt(obj)
-	again := slices.ContainsFunc(d.Addresses, func(a netip.Addr) bool { _, ok := had[a]; return ok })
-	if again && (len(obj.Status.LoadBalancer.Ingress) == 0 || meta.FindStatusCondition(obj.Status.Conditions, api.ConditionAllocated) == nil) {
-		return "another program empties its status: if that is a load balancer, give one of the two a loadBalancerClass"
-	}
-	return ""
-}
-
-// patch is the part of an object that one request changes. A nil value in a
-// map removes the key.
-type patch struct {
-	Metadata patchMeta      `json:"metadata"`
-	Status   map[string]any `json:"status,omitempty"`
-}
-
-type patchMeta struct {
-	ResourceVersion string         `json:"resourceVersion,omitempty"`
-	UID             string         `json:"uid,omitempty"`
-	Annotations     map[string]any `json:"annotations,omitempty"`
-}
-
-// edit returns the write that turns a Service into next, and whether that takes one. Of the conditions it only names
-// those that differ: others write some, too, which no reading has.
-func edit(obj, next *corev1.Service) (Write, bool) {
-	annotations, status := map[string]any{}, map[string]any{}
-	for name := range obj.Annotations {
-		if _, stays := next.Annotations[name]; !stays {
-			annotations[name] = nil
+	var changes []change
+	for i := range plan {
+		d := &plan[i]
+		svc := byKey[d.Key]
+		if svc != nil && (all || !upToDate(svc, d)) {
+			changes = append(changes, change{svc: svc, Decision: d})
 		}
 	}
-	for name, value := range next.Annotations {
-		if obj.Annotations[name] != value {
-			annotations[name] = value
-		}
-	}
-	if !reflect.DeepEqual(obj.Status.LoadBalancer, next.Status.LoadBalancer) {
-		status["loadBalancer"] = next.Status.LoadBalancer
-	}
-	var conditions []any
-	for _, c := range next.Status.Conditions {
-		if old := meta.FindStatusCondition(obj.Status.Conditions, c.Type); old == nil || *old != c {
-			conditions = append(conditions, c)
-		}
-	}
-	for _, c := range obj.Status.Conditions {
-		if meta.FindStatusCondition(next.Status.Conditions, c.Type) == nil {
-			conditions = append(conditions, map[string]string{"$patch": "delete", "type": c.Type})
-		}
-	}
-	if len(conditions) > 0 {
-		status["conditions"] = conditions
-	}
-	if len(annotations)+len(status) == 0 {
-		return Write{}, false
-	}
-	// The UID keeps the patch from meeting a new Service of the same name.
-	p := patch{Metadata: patchMeta{ResourceVersion: obj.ResourceVersion, UID: string(obj.UID), Annotations: annotations}, Status: status}
-	return Write{Object: obj, PatchType: types.StrategicMergePatchType, Patch: encode(p)}, true
+	return changes
 }
 
-// copied returns a Service whose annotations and conditions may be changed.
-func copied(obj *corev1.Service) *corev1.Service {
-	next := *obj
-	next.Annotations = map[string]string{}
-	maps.Copy(next.Annotations, obj.Annotations)
-	next.Status.Conditions = slices.Clone(obj.Status.Conditions)
-	return &next
+// upToDate reports whether a Service already shows the decision. That is true for almost all Services in every
+// reconcile, and to compute an empty patch for each would take half as long as the plan itself.
+func upToDate(svc *corev1.Service, d *ipam.Decision) bool {
+	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
+	if c == nil || c.ObservedGeneration != svc.Generation {
+		return false
+	}
+	sameReason := c.Reason == string(d.Reason.Code) && c.Message == allocatedMessage(svc, d)
+	samePools := svc.Annotations[api.AnnotationAllocatedFromPool] == strings.Join(d.Pools, ",")
+	sameIngress := slices.Equal(snapshot.Assigned(svc), d.Addresses) && !needsVIPMode(svc, d)
+	if !sameReason || !samePools || !sameIngress {
+		return false
+	}
+	return showsSharing(svc, d.SharingTerms) && recordsDecision(svc, d)
 }
 
-// service returns the write that a Service needs. With force there is always
-// one: another write to this version is under way, and every new version keeps
-// that from being carried out later.
-func service(obj *corev1.Service, d *ipam.Decision, now time.Time, force bool) (Write, bool) {
-	take, takes := takeAway(obj, d)
-	// Users may remove annotations. That must not let them keep an address for longer.
-	if take.Drift = overwritten(obj, !takes && len(d.Added) == 0); takes && len(d.Added) == 0 {
-		return take, true
-	}
-	next, have := copied(obj), snapshot.Assigned(obj)
-	setPools(next.Annotations, d.Pools)
-	setAssignedAt(next, obj, d.Addresses, now)
-	moves := !slices.Equal(have, d.Addresses)
-	if moves || proxied(obj, d) {
-		next.Status.LoadBalancer.Ingress = ingress(obj.Status.LoadBalancer.Ingress, d.Addresses)
-	}
-	say(&next.Status.Conditions, api.ConditionAllocated, reason.Reason{Code: d.Reason.Code, Text: message(obj, d)}, obj, now)
-	if moves || len(have) == 0 {
-		setTentative(next, obj, d.Addresses, now)
-	}
-	if d.SharingTerms == "" {
-		without(next, api.ConditionShareable)
+// serviceWrite returns the write that makes a Service show the decision, and whether it is needed. With force it is
+// always needed: another write to this resource version is in flight, and a new version keeps it from being applied
+// later.
+func serviceWrite(svc *corev1.Service, d *ipam.Decision, now time.Time, force bool) (Write, bool) {
+	revocation, revokes := revoke(svc, d)
+	if revokes || len(d.Added) > 0 {
+		// Users may remove annotations. That must not slow down a change of their IPs.
+		revocation.Drift = ingressDrift(svc)
 	} else {
-		say(&next.Status.Conditions, api.ConditionShareable, reason.Reason{Code: reason.SharingEnabled, Text: d.SharingTerms}, obj, now)
+		revocation.Drift = Overwritten(svc)
 	}
-	cond := meta.FindStatusCondition(next.Status.Conditions, api.ConditionAllocated)
-	w, ok := edit(obj, next)
-	if !ok && force {
-		cond.LastTransitionTime = metav1.NewTime(cond.LastTransitionTime.Add(time.Second))
-		w, ok = edit(obj, next)
+	if revokes && len(d.Added) == 0 {
+		return revocation, true
 	}
-	if ok {
-		w.Events, w.Drift = append(take.Events, serviceEvents(obj, d, news(obj.Status.Conditions, *cond))...), cmp.Or(take.Drift, Emptied(obj, d))
+
+	next := withDecision(svc, d, now)
+	w, needed := servicePatch(svc, next)
+	if !needed && force {
+		c := meta.FindStatusCondition(next.Status.Conditions, api.ConditionAllocated)
+		c.LastTransitionTime = metav1.NewTime(c.LastTransitionTime.Add(time.Second))
+		w, needed = servicePatch(svc, next)
 	}
-	if takes { // in one write if that works: DNS controllers would see a Service without an address
-		w.Fallback = &take
+	if needed {
+		newReason := conditionChanged(svc.Status.Conditions, next.Status.Conditions, api.ConditionAllocated)
+		w.Events = slices.Concat(revocation.Events, serviceEvents(svc, d, newReason))
+		w.Drift = cmp.Or(revocation.Drift, Emptied(svc, d))
 	}
-	if moves {
-		w.ChangesIPs, w.Addresses = true, d.Addresses
+	if revokes {
+		// Try to replace the IP in one write first, so that DNS controllers never see a Service without an IP.
+		w.Fallback = &revocation
 	}
-	return w, ok
+	if !slices.Equal(snapshot.Assigned(svc), d.Addresses) {
+		w.ChangesIPs = true
+		w.Addresses = d.Addresses
+	}
+	return w, needed
 }
 
-// operation is a part of a JSON patch (RFC 6902).
+// withDecision returns a copy of a Service whose annotations, ingress list and conditions show the decision.
+func withDecision(svc *corev1.Service, d *ipam.Decision, now time.Time) *corev1.Service {
+	next := editableCopy(svc)
+	setPools(next.Annotations, d.Pools)
+	setAssignedAt(next, svc, d.Addresses, now)
+	if !slices.Equal(snapshot.Assigned(svc), d.Addresses) || needsVIPMode(svc, d) {
+		next.Status.LoadBalancer.Ingress = ingress(svc.Status.LoadBalancer.Ingress, d.Addresses)
+	}
+	why := reason.Reason{Code: d.Reason.Code, Text: allocatedMessage(svc, d)}
+	setReason(&next.Status.Conditions, api.ConditionAllocated, why, svc, now)
+	setRecord(next, allocationRecord(svc, d), now)
+	showSharing(next, d.SharingTerms, now)
+	return next
+}
+
+// showSharing makes the condition heraldlb.io/Shareable describe the terms. Terms that the allocator has only passed
+// through from the Record have no description, and then the condition stays as it is.
+func showSharing(svc *corev1.Service, terms model.SharingTerms, now time.Time) {
+	switch {
+	case terms.Digest == "":
+		removeConditions(svc, api.ConditionShareable)
+	case terms.Description != "":
+		why := reason.Reason{Code: reason.SharingEnabled, Text: terms.Description}
+		setReason(&svc.Status.Conditions, api.ConditionShareable, why, svc, now)
+	}
+}
+
+// showsSharing reports whether the condition heraldlb.io/Shareable already has the message that showSharing gives it.
+func showsSharing(svc *corev1.Service, terms model.SharingTerms) bool {
+	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionShareable)
+	if terms.Digest == "" {
+		return c == nil
+	}
+	return terms.Description == "" || (c != nil && c.Message == terms.Description)
+}
+
+// operation is one step of a JSON patch (RFC 6902).
 type operation struct {
 	Operation string `json:"op"`
 	Path      string `json:"path"`
 	Value     any    `json:"value"`
 }
 
-// takeAway returns the write that takes from a Service what it may not have any more,
-// if there is anything. All else waits for the next plan. The owner of the Service
-// cannot keep this write from succeeding: neither by changing the Service again and
-// again, because it is not bound to a version, nor by making the object as large as
-// the API server allows.
-func takeAway(obj *corev1.Service, d *ipam.Decision) (Write, bool) {
+// revoke returns the write that only removes the IPs that a Service may no longer have, and whether there are any.
+// Everything else waits for the next plan. The owner of the Service cannot keep this write from succeeding: not by
+// changing the Service again and again, because it has no resource version, and not by making the object as large as
+// the API server allows, because it adds nothing.
+func revoke(svc *corev1.Service, d *ipam.Decision) (Write, bool) {
 	const path = "/status/loadBalancer/ingress"
-	have := obj.Status.LoadBalancer.Ingress
-	rest := slices.DeleteFunc(slices.Clone(have), func(in corev1.LoadBalancerIngress) bool {
-		a, err := netip.ParseAddr(in.IP)
-		return err == nil && !slices.Contains(d.Addresses, a.Unmap())
+	current := svc.Status.LoadBalancer.Ingress
+	remaining := slices.DeleteFunc(slices.Clone(current), func(in corev1.LoadBalancerIngress) bool {
+		ip, err := netip.ParseAddr(in.IP)
+		return err == nil && !slices.Contains(d.Addresses, ip.Unmap())
 	})
-	if len(rest) == len(have) {
+	if len(remaining) == len(current) {
 		return Write{}, false
 	}
-	p := []operation{{"test", "/metadata/uid", obj.UID}, {"test", path, have}, {"replace", path, rest}}
-	return Write{Object: obj, Revokes: true, Patch: encode(p), PatchType: types.JSONPatchType, Events: cleared(d)}, true
+	operations := []operation{
+		{Operation: "test", Path: "/metadata/uid", Value: svc.UID},
+		{Operation: "test", Path: path, Value: current},
+		{Operation: "replace", Path: path, Value: remaining},
+	}
+	return Write{
+		Object:    svc,
+		Revokes:   true,
+		Patch:     encode(operations),
+		PatchType: types.JSONPatchType,
+		Events:    clearedEvents(d),
+	}, true
 }
 
-// message is what the condition heraldlb.io/Allocated says. It names misspelt
-// annotations and the like, too: so it changes when the user adds one, and an event follows.
-func message(obj *corev1.Service, d *ipam.Decision) string {
+// allocatedMessage is the message of the condition heraldlb.io/Allocated. It includes hints such as misspelt
+// annotations, so that it changes when the user adds one, and an event follows.
+func allocatedMessage(svc *corev1.Service, d *ipam.Decision) string {
 	text := d.Reason.Text
-	for _, m := range snapshot.MisspeltAnnotations(obj.Annotations) {
+	for _, m := range snapshot.MisspeltAnnotations(svc.Annotations) {
 		text += ". " + m.String()
 	}
-	if hint := ExternalIPs(obj, d.Addresses); hint != "" {
+	if hint := ExternalIPs(svc, d.Addresses); hint != "" {
 		text += ". " + hint
 	}
-	return bounded(text)
+	return truncate(text)
 }
 
-// ExternalIPs returns a sentence without its full stop, if a Service seems to ask for addresses with spec.externalIPs, and has others.
-func ExternalIPs(obj *corev1.Service, has []netip.Addr) string {
-	if len(obj.Spec.ExternalIPs) == 0 || snapshot.RequestsIP(obj) || slices.ContainsFunc(texts(has), func(a string) bool { return slices.Contains(obj.Spec.ExternalIPs, a) }) {
+// ExternalIPs returns a hint, without a full stop, for a Service that seems to request IPs with spec.externalIPs and
+// is assigned none of them. Otherwise the result is empty.
+func ExternalIPs(svc *corev1.Service, assigned []netip.Addr) string {
+	if len(svc.Spec.ExternalIPs) == 0 || snapshot.RequestsIP(svc) {
 		return ""
 	}
-	return "spec.externalIPs is no request, and Herald does not announce these addresses: to ask for one, use the annotation " + api.AnnotationLoadBalancerIPs
-}
-
-// setTentative lists in a condition which of the wanted addresses were never announced for a Service.
-func setTentative(next, obj *corev1.Service, want []netip.Addr, now time.Time) {
-	var tentative []string
-	for _, a := range want {
-		if !slices.Contains(snapshot.Assigned(obj), a) || slices.Contains(snapshot.Tentative(obj), a) {
-			tentative = append(tentative, a.String())
+	for _, ip := range assigned {
+		if slices.Contains(svc.Spec.ExternalIPs, ip.String()) {
+			return ""
 		}
 	}
-	if without(next, api.ConditionTentative); tentative != nil {
-		say(&next.Status.Conditions, api.ConditionTentative, reason.New(reason.NeverAnnounced, "%s", strings.Join(tentative, ", ")), obj, now)
-	}
+	return "spec.externalIPs is no request, and Herald does not announce these addresses: " +
+		"to ask for one, use the annotation " + api.AnnotationLoadBalancerIPs
 }
 
-// setPools makes the annotation name the pools. The old name goes away with the first change.
+// setPools makes the annotation ip-allocated-from-pool name the pools. The first change also removes the annotation
+// with MetalLB's legacy prefix.
 func setPools(annotations map[string]string, pools []string) {
-	want := strings.Join(pools, ",")
-	if want != "" && annotations[api.AnnotationAllocatedFromPool] == want {
+	desired := strings.Join(pools, ",")
+	if desired != "" && annotations[api.AnnotationAllocatedFromPool] == desired {
 		return
 	}
 	delete(annotations, api.AnnotationAllocatedFromPool)
 	delete(annotations, api.AnnotationAllocatedFromPoolLegacy)
-	if want != "" {
-		annotations[api.AnnotationAllocatedFromPool] = want
+	if desired != "" {
+		annotations[api.AnnotationAllocatedFromPool] = desired
 	}
 }
 
-// setAssignedAt makes the annotation name the time of each address that is new. It keeps what it says of the others, and what a
-// restored Service had, while that waits.
-func setAssignedAt(next, obj *corev1.Service, want []netip.Addr, now time.Time) {
-	if len(want) == 0 && snapshot.Former(obj) != nil {
+// setAssignedAt makes the annotation assigned-at of next give the time of each IP that is new for svc. The times of
+// the other IPs stay. So does the whole annotation while a restored Service waits for the IPs that it names.
+func setAssignedAt(next, svc *corev1.Service, desired []netip.Addr, now time.Time) {
+	if len(desired) == 0 && snapshot.Former(svc) != nil {
 		return
 	}
-	times := snapshot.AssignedAt(obj)
+	times := snapshot.AssignedAt(svc)
 	var parts []string
-	for _, a := range want {
-		if !slices.Contains(snapshot.Assigned(obj), a) {
-			times[a] = now
+	for _, ip := range desired {
+		if !slices.Contains(snapshot.Assigned(svc), ip) {
+			times[ip] = now
 		}
-		if at, known := times[a]; known {
-			parts = append(parts, a.String()+"="+at.UTC().Format(time.RFC3339))
+		if at, known := times[ip]; known {
+			parts = append(parts, ip.String()+"="+at.UTC().Format(time.RFC3339))
 		}
 	}
 	delete(next.Annotations, api.AnnotationAssignedAt)
@@ -314,109 +260,107 @@ func setAssignedAt(next, obj *corev1.Service, want []netip.Addr, now time.Time) 
 	}
 }
 
-// ingress returns the wanted list. An address that stays keeps what others have written of it, except ipMode Proxy.
-func ingress(have []corev1.LoadBalancerIngress, want []netip.Addr) []corev1.LoadBalancerIngress {
-	out := make([]corev1.LoadBalancerIngress, len(want))
-	for i, a := range want {
-		out[i].IP = a.String()
-		for _, h := range have {
-			if b, err := netip.ParseAddr(h.IP); err == nil && b.Unmap() == a {
-				out[i] = h
+// ingress returns status.loadBalancer.ingress for the desired IPs. An IP that stays keeps the fields that others have
+// set on it, except ipMode Proxy.
+func ingress(current []corev1.LoadBalancerIngress, desired []netip.Addr) []corev1.LoadBalancerIngress {
+	out := make([]corev1.LoadBalancerIngress, len(desired))
+	for i, ip := range desired {
+		out[i].IP = ip.String()
+		for _, entry := range current {
+			if parsed, err := netip.ParseAddr(entry.IP); err == nil && parsed.Unmap() == ip {
+				out[i] = entry
 			}
 		}
-		if isProxy(out[i]) {
+		if hasProxyMode(out[i]) {
 			out[i].IPMode = nil
 		}
 	}
 	return out
 }
 
-// serviceEvents returns the events of one change; news says that the condition
-// says something else than before.
-func serviceEvents(obj *corev1.Service, d *ipam.Decision, news bool) []Event {
+// serviceEvents returns the events of one decision. newReason is true if it changes the reason or the message of the
+// condition heraldlb.io/Allocated: only then are problems reported.
+func serviceEvents(svc *corev1.Service, d *ipam.Decision, newReason bool) []Event {
 	var out []Event
 	if len(d.Added) > 0 {
-		out = append(out, Event{corev1.EventTypeNormal, api.EventIPAllocated, fmt.Sprintf("Assigned IP %q", texts(d.Addresses))})
+		out = append(out, normal(api.EventIPAllocated, fmt.Sprintf("Assigned IP %q", ipStrings(d.Addresses))))
 	}
-	if !news {
+	if !newReason {
 		return out
 	}
-	failed := func(event, what string) {
-		out = append(out, Event{corev1.EventTypeWarning, event, bounded(fmt.Sprintf("%s %q: %s", what, d.Key, d.Reason.Text))})
-	}
-	switch d.Reason.Code {
-	case reason.AddressReleasing, reason.LeasePending, reason.ServiceDeleting: // nothing is wrong
-	case reason.InvalidRequest, reason.FamilyMismatch, reason.HeadlessService:
-		failed(api.EventLoadBalancerFailed, "Invalid request of")
-	case reason.LeaseNotRenewed:
-		failed(api.EventLeaseNotRenewed, "Failed to renew the lease of")
-	case reason.SecondFamilyMissing:
-		failed(api.EventAdditionalAssignFailed, "Failed to allocate an additional IP for")
-	default:
-		if !d.Reason.Good() {
-			failed(api.EventAllocationFailed, "Failed to allocate IP for")
-		}
+	if event, prefix := failureEvent(d.Reason); event != "" {
+		out = append(out, warning(event, truncate(fmt.Sprintf("%s %q: %s", prefix, d.Key, d.Reason.Text))))
 	}
 	for _, name := range d.Deprecated {
 		replacement := api.Prefix + strings.TrimPrefix(name, api.PrefixLegacy)
-		out = append(out, Event{corev1.EventTypeWarning, api.EventDeprecatedAnnotation, fmt.Sprintf("The annotation %s is deprecated: use %s", name, replacement)})
+		text := fmt.Sprintf("The annotation %s is deprecated: use %s", name, replacement)
+		out = append(out, warning(api.EventDeprecatedAnnotation, text))
 	}
-	for _, m := range snapshot.MisspeltAnnotations(obj.Annotations) {
-		out = append(out, Event{corev1.EventTypeWarning, api.EventMisspeltAnnotation, bounded(m.String())})
+	for _, m := range snapshot.MisspeltAnnotations(svc.Annotations) {
+		out = append(out, warning(api.EventMisspeltAnnotation, truncate(m.String())))
 	}
 	return out
 }
 
-// cleared returns the event of addresses that are taken away.
-func cleared(d *ipam.Decision) []Event {
+// failureEvent returns the reason of the warning event for an allocation result, and the first words of its message.
+// Both are empty if nothing is wrong.
+func failureEvent(why reason.Reason) (event, prefix string) {
+	switch why.Code {
+	case reason.AddressReleasing, reason.LeasePending, reason.ServiceDeleting:
+		return "", ""
+	case reason.InvalidRequest, reason.FamilyMismatch, reason.HeadlessService:
+		return api.EventLoadBalancerFailed, "Invalid request of"
+	case reason.LeaseNotRenewed:
+		return api.EventLeaseNotRenewed, "Failed to renew the lease of"
+	case reason.SecondFamilyMissing:
+		return api.EventAdditionalAssignFailed, "Failed to allocate an additional IP for"
+	default:
+		if why.Good() {
+			return "", ""
+		}
+		return api.EventAllocationFailed, "Failed to allocate IP for"
+	}
+}
+
+// clearedEvents returns the event about the IPs that a decision revokes, if there are any.
+func clearedEvents(d *ipam.Decision) []Event {
 	if len(d.Cleared) == 0 {
 		return nil
 	}
-	why := make([]string, len(d.Cleared))
+	parts := make([]string, len(d.Cleared))
 	for i, c := range d.Cleared {
-		why[i] = fmt.Sprintf("%s (%s)", c.Address, c.Why)
+		parts[i] = fmt.Sprintf("%s (%s)", c.Address, c.Why)
 	}
-	return []Event{{corev1.EventTypeNormal, api.EventClearAssignment, "Cleared " + strings.Join(why, ", ")}}
+	return []Event{normal(api.EventClearAssignment, "Cleared "+strings.Join(parts, ", "))}
 }
 
-func texts(in []netip.Addr) []string {
-	out := make([]string, len(in))
-	for i, a := range in {
-		out[i] = a.String()
+func ipStrings(ips []netip.Addr) []string {
+	out := make([]string, len(ips))
+	for i, ip := range ips {
+		out[i] = ip.String()
 	}
 	return out
 }
 
-// release returns the write that removes everything of Herald's from a Service
-// that is no longer of type LoadBalancer. (The API server itself clears
-// status.loadBalancer.)
-func release(obj *corev1.Service) (Write, bool) {
-	if obj.Spec.Type == corev1.ServiceTypeLoadBalancer || len(obj.Annotations)+len(obj.Status.Conditions) == 0 {
-		return Write{}, false // as most Services of a cluster, in every round
+// release returns the write that removes Herald's annotations and conditions from a Service that is no longer of type
+// LoadBalancer, and whether it is needed. The API server itself clears status.loadBalancer.
+func release(svc *corev1.Service) (Write, bool) {
+	if svc.Spec.Type == corev1.ServiceTypeLoadBalancer || len(svc.Annotations)+len(svc.Status.Conditions) == 0 {
+		return Write{}, false // true for most Services of a cluster, in every reconcile
 	}
-	next := copied(obj)
-	without(next, ours()...)
+	next := editableCopy(svc)
+	removeConditions(next, ServiceConditions()...)
 	setPools(next.Annotations, nil)
 	delete(next.Annotations, api.AnnotationAssignedAt)
-	return edit(obj, next)
+	return servicePatch(svc, next)
 }
 
-// Uninstalled returns the write that removes the conditions of Herald from a Service. Its address and the annotation
-// with its pool stay: MetalLB, or Herald when it is installed again, goes on with them.
-func Uninstalled(obj *corev1.Service) (Write, bool) {
-	anyVersion := *obj
+// Uninstalled returns the write that removes Herald's conditions from a Service, and whether it is needed. Its IP and
+// the annotation with its pool stay, so that MetalLB, or a new installation of Herald, can go on with them.
+func Uninstalled(svc *corev1.Service) (Write, bool) {
+	anyVersion := *svc
 	anyVersion.ResourceVersion = ""
-	next := copied(obj)
-	without(next, ours()...)
-	return edit(&anyVersion, next)
-}
-
-// ours are the types of the conditions that Herald writes on Services.
-func ours() []string {
-	return []string{api.ConditionAllocated, api.ConditionShareable, api.ConditionTentative, api.ConditionAnnounced, api.ConditionRules}
-}
-
-// without removes conditions.
-func without(svc *corev1.Service, types ...string) {
-	svc.Status.Conditions = slices.DeleteFunc(svc.Status.Conditions, func(c metav1.Condition) bool { return slices.Contains(types, c.Type) })
+	next := editableCopy(svc)
+	removeConditions(next, ServiceConditions()...)
+	return servicePatch(&anyVersion, next)
 }

@@ -30,7 +30,7 @@ type Speaker struct {
 func L2Statuses(who Speaker, have []*v1beta1.ServiceL2Status, reports []v1beta1.ServiceL2StatusStatus) []Write {
 	want := make([]*v1beta1.ServiceL2Status, len(reports))
 	for i, r := range reports {
-		r.Node, r.Message = string(who.Node), bounded(r.Message)
+		r.Node, r.Message = string(who.Node), truncate(r.Message)
 		want[i] = &v1beta1.ServiceL2Status{ObjectMeta: who.metaOf(api.GenerateNameL2Status, r.ServiceNamespace, r.ServiceName), Status: r}
 	}
 	return perService(who, have, want, func(s *v1beta1.ServiceL2Status) any { return s.Status })

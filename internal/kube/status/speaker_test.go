@@ -52,16 +52,20 @@ func announced(st metav1.ConditionStatus, r reason.Reason) metav1.Condition {
 // One of two addresses is announced, and another machine has the other one.
 func TestAnnouncedInPart(t *testing.T) {
 	t.Parallel()
-	svc := web(metav1.Condition{Type: api.ConditionTentative, Status: "True", Reason: string(reason.NeverAnnounced), Message: "192.0.2.1, 2001:db8::1"})
+	svc := web(metav1.Condition{Type: api.ConditionTentative, Status: "True", Reason: string(reason.NeverAnnounced), Message: "192.0.2.1, 2001:db8::1"},
+		metav1.Condition{Type: api.ConditionState, Message: `{"version":1,"tentative":["192.0.2.1","2001:db8::1"]}`})
 	svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}, {IP: "2001:db8::1"}}
 	for taken, want := range map[string]string{"2001:db8::1": "2001:db8::1", "2001:db8::9": ""} {
-		w, _ := status.Announced(svc, reason.New(reason.AddressConflict, "text"), now.Time, netip.MustParseAddr(taken))
+		w, _ := writeOutcome(svc, announce.Outcome{Reason: reason.New(reason.AddressConflict, "text")}, now.Time, netip.MustParseAddr(taken))
 		got := ""
 		if c := meta.FindStatusCondition(patched(t, w), api.ConditionTentative); c != nil && c.Message != svc.Status.Conditions[0].Message {
 			got = c.Message
 		}
 		if got != want {
 			t.Errorf("%s is taken: the tentative addresses become %q, want %q", taken, got, want)
+		}
+		if recorded := tentative(afterPatch(t, svc, w)); (len(recorded) == 1) != (want != "") {
+			t.Errorf("%s is taken: the record has the tentative IPs %v", taken, recorded)
 		}
 	}
 }
@@ -93,7 +97,7 @@ func TestAnnounced(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			svc := web(tt.have...)
-			w, ok := status.Announced(svc, tt.why, now.Time)
+			w, ok := writeOutcome(svc, announce.Outcome{Reason: tt.why}, now.Time)
 			if ok != (tt.want != "") {
 				t.Fatalf("write %t: %+v", ok, w)
 			}

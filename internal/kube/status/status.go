@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package status turns plans and problems into what the cluster should show:
-// conditions, events, and the status of objects.
+// Package status turns plans and problems into what the cluster should show: conditions, events, and the status of
+// objects.
 //
-// It is pure. It compares what is wanted with the objects as they were read,
-// and returns only differences, as patches: in a settled cluster there are
-// none. A patch touches nothing that somebody else writes.
+// It is pure. It compares the desired state with the objects as they were read, and returns only the differences, as
+// patches: in a converged cluster there are none. A patch touches nothing that somebody else writes.
 package status
 
 import (
@@ -16,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -24,42 +24,40 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Write is one request that makes an object show what it should.
+// Write is one API request that brings an object to its desired state. kube.Writer sends it.
 type Write struct {
-	// Object is the object as it was read. It is shared and must not be
-	// changed.
+	// Object is the object as it was read. It is shared with the cache and must not be changed.
 	Object snapshot.Object
-	// Create means that the object does not exist and is made first, as it is
-	// here. Delete means that it goes; there is no patch then.
-	Create, Delete bool
-	// Patch goes to the status subresource. It carries the resource version
-	// of Object (unless Create or Takes is set), so that a decision made on an
-	// old reading fails instead of undoing something newer.
+	// Create means that Object does not exist yet, and is created before the Patch is sent.
+	Create bool
+	// Delete means that Object is deleted. There is no Patch then.
+	Delete bool
+	// Patch goes to the status subresource. Unless Create or Revokes is set, it carries the resource version of
+	// Object, so that a decision made on a stale snapshot fails instead of undoing a newer change.
 	Patch     []byte
 	PatchType types.PatchType
-	// Complete reports whether an object that was created shows its status already,
-	// so that there is no need of the Patch: kinds without a status subresource are
-	// created whole, unless the definition of another load balancer is installed,
-	// which has one. Nil: the Patch is always needed.
-	Complete func(made snapshot.Object) bool
-	// Events are sent when the write has succeeded.
+	// Complete reports whether a newly created object already has its status, so that the Patch can be skipped. That
+	// is so for kinds without a status subresource, unless MetalLB's CRD, which has one, is installed. If Complete is
+	// nil, the Patch is always sent.
+	Complete func(created snapshot.Object) bool
+	// Events are sent after the write has succeeded.
 	Events []Event
-	// Revokes means that the write only takes addresses from a Service. It comes first, and does
-	// not wait because other writes to the object have failed.
+	// Revokes means that the write only removes IPs from a Service. It is sent first, and does not back off when
+	// other writes to the object have failed.
 	Revokes bool
-	// Fallback replaces the write after a write to the object has failed. Nil: the write waits.
+	// Fallback is sent instead of this write while earlier writes to the object fail. If it is nil, the write waits.
 	Fallback *Write
-	// Drift says what another program has done that the write undoes; empty: nothing. Such writes wait longer each time.
+	// Drift describes the change by another controller that this write reverts, or is empty. Repeated writes with
+	// Drift back off exponentially.
 	Drift string
-	// Urgent means that clients wait for the Patch. It is sent again if the answer is late.
+	// Urgent means that client traffic waits for the Patch. It is sent again if the response is late.
 	Urgent bool
-	// Minor writes only bring counters up to date and may wait a moment.
+	// Minor means that the write only updates counters, and may be delayed for a moment.
 	Minor bool
-	// ChangesIPs means that the write changes the addresses of a Service; Addresses
-	// are all that it has afterwards. Such writes are recorded in the journal
-	// before they are sent.
+	// ChangesIPs means that the write changes the IPs of a Service. It is recorded in the journal before it is sent.
 	ChangesIPs bool
-	Addresses  []netip.Addr
+	// Addresses are all IPs that the Service has after a write with ChangesIPs.
+	Addresses []netip.Addr
 }
 
 // Event is a core/v1 event about the written object.
@@ -69,35 +67,48 @@ type Event struct {
 	Message string
 }
 
-// update returns the write that gives an object of Herald's own kinds another status, and whether it has not got this one
-// already.
-func update(obj snapshot.Object, have, want any) (Write, bool) {
-	after := fields(want)
-	changes := differences(fields(have), after)
+func normal(why, message string) Event {
+	return Event{Type: corev1.EventTypeNormal, Reason: why, Message: message}
+}
+
+func warning(why, message string) Event {
+	return Event{Type: corev1.EventTypeWarning, Reason: why, Message: message}
+}
+
+// statusPatch returns the write that changes the status of one of Herald's custom resources from current to desired,
+// and whether the two differ.
+func statusPatch(obj snapshot.Object, current, desired any) (Write, bool) {
+	after := jsonFields(desired)
+	changes := mergePatch(jsonFields(current), after)
 	if len(changes) == 0 {
 		return Write{}, false
 	}
-	if reflect.ValueOf(have).IsZero() { // It was never written: kubectl shows zeros only if they are there.
+	if reflect.ValueOf(current).IsZero() { // The first write includes zeros, or kubectl would show empty columns.
 		for name, value := range after {
 			changes[name] = value
 		}
 	}
-	p := patch{Metadata: patchMeta{ResourceVersion: obj.GetResourceVersion(), UID: string(obj.GetUID())}, Status: changes}
+	p := patch{
+		Metadata: patchMeta{ResourceVersion: obj.GetResourceVersion(), UID: string(obj.GetUID())},
+		Status:   changes,
+	}
 	return Write{Object: obj, PatchType: types.MergePatchType, Patch: encode(p)}, true
 }
 
-// differences returns a merge patch (RFC 7386). It must name all that goes, also inside of a field.
-func differences(before, after map[string]json.RawMessage) map[string]any {
+// mergePatch returns the JSON merge patch (RFC 7386) between two objects. It recurses into nested objects, because
+// the patch must name each field that is removed from them.
+func mergePatch(before, after map[string]json.RawMessage) map[string]any {
 	changes := map[string]any{}
 	for name := range before {
 		changes[name] = nil // removes it
 	}
 	for name, value := range after {
-		switch old := before[name]; {
+		old := before[name]
+		switch {
 		case bytes.Equal(old, value):
 			delete(changes, name)
-		case len(old) > 0 && old[0] == '{' && value[0] == '{':
-			changes[name] = differences(fields(old), fields(value))
+		case isJSONObject(old) && isJSONObject(value):
+			changes[name] = mergePatch(jsonFields(old), jsonFields(value))
 		default:
 			changes[name] = value
 		}
@@ -105,7 +116,10 @@ func differences(before, after map[string]json.RawMessage) map[string]any {
 	return changes
 }
 
-func fields(status any) map[string]json.RawMessage {
+func isJSONObject(value json.RawMessage) bool { return len(value) > 0 && value[0] == '{' }
+
+// jsonFields returns the encoded fields of a value that encodes to a JSON object.
+func jsonFields(status any) map[string]json.RawMessage {
 	var out map[string]json.RawMessage
 	if err := json.Unmarshal(encode(status), &out); err != nil {
 		panic("status: not an object: " + err.Error())
@@ -113,34 +127,39 @@ func fields(status any) map[string]json.RawMessage {
 	return out
 }
 
-// set puts a condition into a list, and reports whether that makes a difference. Its time changes only when its status
-// does.
-func set(list *[]metav1.Condition, c metav1.Condition, now time.Time) bool {
-	c.Message = bounded(c.Message)
+// setCondition puts a condition into a list, and reports whether the list has changed. The transition time changes
+// only when the status of the condition does.
+func setCondition(list *[]metav1.Condition, c metav1.Condition, now time.Time) bool {
+	c.Message = truncate(c.Message)
 	c.LastTransitionTime = metav1.NewTime(now.Truncate(time.Second))
 	return meta.SetStatusCondition(list, c)
 }
 
-// news reports whether a condition says something else than before, which is worth an event.
-func news(before []metav1.Condition, now metav1.Condition) bool {
-	old := meta.FindStatusCondition(before, now.Type)
-	return old == nil || old.Reason != now.Reason || old.Message != now.Message
-}
-
-// say is set for a condition that says a reason about an object.
-func say(list *[]metav1.Condition, kind string, why reason.Reason, about metav1.Object, now time.Time) bool {
+// setReason is setCondition for a condition of obj that shows a reason. It is True if the reason is good.
+func setReason(list *[]metav1.Condition, kind string, why reason.Reason, obj metav1.Object, now time.Time) bool {
 	c := metav1.Condition{
-		Type: kind, Status: metav1.ConditionFalse, Reason: string(why.Code), Message: why.Text, ObservedGeneration: about.GetGeneration(),
+		Type:               kind,
+		Status:             metav1.ConditionFalse,
+		Reason:             string(why.Code),
+		Message:            why.Text,
+		ObservedGeneration: obj.GetGeneration(),
 	}
 	if why.Good() {
 		c.Status = metav1.ConditionTrue
 	}
-	return set(list, c, now)
+	return setCondition(list, c, now)
 }
 
-// bounded keeps a message within what the API accepts (32768 bytes) and a
-// person reads.
-func bounded(s string) string {
+// conditionChanged reports whether the condition of the given type, which must be in after, is new or has another
+// reason or message than before. That is worth an event.
+func conditionChanged(before, after []metav1.Condition, kind string) bool {
+	old := meta.FindStatusCondition(before, kind)
+	current := meta.FindStatusCondition(after, kind)
+	return old == nil || old.Reason != current.Reason || old.Message != current.Message
+}
+
+// truncate cuts a message to a length that a person still reads, well within the API's limit of 32768 bytes.
+func truncate(s string) string {
 	const limit = 4096
 	if len(s) <= limit {
 		return s
@@ -148,7 +167,7 @@ func bounded(s string) string {
 	return strings.ToValidUTF8(s[:limit], "") + "..."
 }
 
-// encode is json.Marshal for values that always can be marshalled.
+// encode is json.Marshal for values that can always be marshalled.
 func encode(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {

@@ -61,6 +61,14 @@ spec:
           status:
             description: status is the observed state.
             properties:
+              conflictingNodes:
+                description: |-
+                  conflictingNodes are the other nodes of the cluster that answer for the IP
+                  that message is about.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
               conflicts:
                 description: |-
                   conflicts lists the IPs of the Service that the node does not announce because another host

@@ -97,7 +97,7 @@ func (x *lender) settle(r *Result, d *ipam.Decision, svc *model.Service) {
 	r.Pools[i].Services--
 	d.Addresses, d.Pools = slices.Delete(d.Addresses, at, at+1), slices.DeleteFunc(d.Pools, func(name string) bool { return name == p.Name })
 	if len(d.Addresses) == 0 || svc.FamilyPolicy == model.RequireDualStack && slices.Contains(d.Added, d.Addresses[0]) {
-		d.Addresses, d.Pools, d.SharingTerms = nil, nil, ""
+		d.Addresses, d.Pools, d.SharingTerms = nil, nil, model.SharingTerms{}
 	}
 	switch l := find(p.DHCP.Leases, func(l model.Lease) bool { return l.Service == x.given[a] }); {
 	case p.DHCP.Client == "" && l.MAC != "":
