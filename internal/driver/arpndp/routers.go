@@ -12,7 +12,7 @@ import (
 	"net/netip"
 
 	"github.com/mdlayher/ndp"
-	"golang.org/x/net/ipv6"
+	netipv6 "golang.org/x/net/ipv6"
 )
 
 // SolicitRouters sends one Router Solicitation on the named interface (RFC 4861 section 6.3.7). Until ctx
@@ -52,16 +52,16 @@ func solicitRouters(ctx context.Context, iface string, advertised func([]netip.P
 // sendRouterSolicitation prepares conn for the answers, and sends the solicitation to all routers.
 func sendRouterSolicitation(conn *ndp.Conn, mac net.HardwareAddr) error {
 	const ethernetMACLength = 6
-	var filter ipv6.ICMPFilter
+	var filter netipv6.ICMPFilter
 	filter.SetAll(true)
-	filter.Accept(ipv6.ICMPTypeRouterAdvertisement)
+	filter.Accept(netipv6.ICMPTypeRouterAdvertisement)
 	message := &ndp.RouterSolicitation{}
 	if len(mac) == ethernetMACLength { // with this option, a router can answer by unicast, and at once
 		message.Options = []ndp.Option{&ndp.LinkLayerAddress{Direction: ndp.Source, Addr: mac}}
 	}
 	return errors.Join(
 		conn.SetICMPFilter(&filter),
-		conn.SetControlMessage(ipv6.FlagHopLimit, true),
+		conn.SetControlMessage(netipv6.FlagHopLimit, true),
 		conn.WriteTo(message, nil, netip.IPv6LinkLocalAllRouters()),
 	)
 }
