@@ -11,7 +11,7 @@ BEGIN { FS = "## *"; print "make TARGET" }
 	printf "\n%s\n", substr($0, 5)
 	if (!header++) printf "  %-15s %5s %5s\n", "", "first", "again"
 }
-/^[a-z-]+:.*## / {
+/^[a-z0-9-]+:.*## / {
 	split($2, f, / *\| */); name = $1; sub(/:.*/, "", name)
 	printf "  %-15s %5s %5s  %-13s %s\n", name, f[1], f[2], bar(f[1]), f[3]
 }

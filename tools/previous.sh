@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 previous=42cbff181b6be9bfcb473a8bcd5334684751fdff
 
 if ! git cat-file -e "$previous^{commit}" 2>/dev/null; then
-	echo "no upgrade is tested: this clone lacks the release before, $previous. To get it: git fetch --unshallow --tags" >&2
+	echo "no upgrade is tested: this clone lacks the previous release, $previous. To get it: git fetch --unshallow --tags" >&2
 	exit
 fi
 source=$(mktemp -d)

@@ -143,15 +143,15 @@ func take(t *testing.T, l *lab.Lab, s step) {
 	if err := l.Act(t.Context(), s.action, s.target); err != nil {
 		t.Fatal(err)
 	}
-	for i, card := range []struct{ name, address string }{{"eth0", "192.168.2.12"}, {"pub0", "203.0.113.12"}} {
+	for i, nic := range []struct{ name, address string }{{"eth0", "192.168.2.12"}, {"pub0", "203.0.113.12"}} {
 		// Without what it knows of MAC addresses, the client's kernel asks at once, and gives up soon.
-		ping := "ip neighbour flush all; ping -c1 -w10 " + card.address
+		ping := "ip neighbour flush all; ping -c1 -w10 " + nic.address
 		if s.state[i] != '+' {
-			ping = "! ping -c1 -W0.3 " + card.address
+			ping = "! ping -c1 -W0.3 " + nic.address
 		}
 		if s.action != lab.Kill {
 			carrier := map[bool]string{true: "0", false: "1"}[s.state[i] == '?']
-			run(t, l, "node2", "grep -x "+carrier+" /sys/class/net/"+card.name+"/carrier")
+			run(t, l, "node2", "grep -x "+carrier+" /sys/class/net/"+nic.name+"/carrier")
 		}
 		run(t, l, "client1", ping)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/wire"
 )
 
-// What is heard decides whether an address still waits, whether to ask again, and what counts as a move.
+// What is received decides whether an address still waits, whether to ask again, and what counts as a move.
 func TestAnswersHear(t *testing.T) {
 	t.Parallel()
 	x := netip.MustParseAddr("10.0.0.1")
@@ -22,7 +22,7 @@ func TestAnswersHear(t *testing.T) {
 	other := wire.MAC{2}
 	a := &Answers{targets: []netip.Addr{x}, state: map[netip.Addr]*answered{x: {pending: true}}}
 	now := time.Unix(1000, 0)
-	hear := func(mac wire.MAC, announcement bool) (ask, pending bool) {
+	receive := func(mac wire.MAC, announcement bool) (ask, pending bool) {
 		now = now.Add(time.Second)
 		ask = a.record(wire.Answer{Addr: x, MAC: mac, Announcement: announcement}, now)
 		return ask, a.state[x].pending
@@ -47,7 +47,7 @@ func TestAnswersHear(t *testing.T) {
 		if step.except {
 			a.Except(old)
 		}
-		ask, pending := hear(step.mac, step.announcement)
+		ask, pending := receive(step.mac, step.announcement)
 		if ask != step.ask || pending != step.pending || a.Moves() != step.moves {
 			t.Errorf("%s: ask %v, pending %v, %d moves; want %v, %v, %d", step.name, ask, pending, a.Moves(),
 				step.ask, step.pending, step.moves)

@@ -66,14 +66,8 @@ func (s *session) collectPlans(ctx context.Context, keep func(string, []byte, er
 		return
 	}
 	for _, pod := range pods.Items {
-		curl := []string{
-			"curl",
-			"-sS",
-			"-f",
-			"-m",
-			"5",
-			"http://" + net.JoinHostPort(pod.Status.PodIP, metricsPort) + "/debug/plan",
-		}
+		url := "http://" + net.JoinHostPort(pod.Status.PodIP, metricsPort) + "/debug/plan"
+		curl := []string{"curl", "-sS", "-f", "-m", "5", url}
 		if !pod.Spec.HostNetwork {
 			curl = append([]string{"sh", "-c", `nsenter --net --target=$(pidof -s controller) "$@"`, "sh"}, curl...)
 		}

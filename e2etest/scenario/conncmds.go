@@ -40,7 +40,7 @@ func connectionCommands() map[string]command {
 		"check-connections": {
 			usage: "NAME",
 			help: "Send one more request on each of these connections, and print how many are alive, lost (reset " +
-				"or closed) and silent (no response in 10s).",
+				"or closed) and timed out (no response in 10s).",
 			run: checkConnections,
 		},
 	}
@@ -118,7 +118,7 @@ func checkConnections(_ context.Context, s *session, args []string) (string, err
 		return "", fmt.Errorf("want the NAME of open-connections, got %q", args)
 	}
 	got := s.opened[args[0]].Check()
-	out := fmt.Sprintf("%d alive, %d lost, %d silent\n", got.Alive, got.Lost, got.TimedOut)
+	out := fmt.Sprintf("%d alive, %d lost, %d timed out\n", got.Alive, got.Lost, got.TimedOut)
 	fmt.Fprintf(s.opts.Trace, "        %s: %s", args[0], out)
 	return out, nil
 }

@@ -40,14 +40,14 @@ func TestParseLab(t *testing.T) {
 		"cables": {"behind=client1=tor behind=far=tor link=node1=tor",
 			labSpec{Options: lab.Options{Behind: map[string]string{"client1": "tor", "far": "tor"},
 				Links: []lab.Link{{Node: "node1", Router: "tor"}}}}, ""},
-		"release before":  {"install=previous", labSpec{Options: lab.Options{Chart: previousRelease}}, ""},
-		"half a cable":    {"link=node1", labSpec{}, `want NODE=ROUTER`},
-		"behind nothing":  {"behind=client1=", labSpec{}, `want HOST=ROUTER`},
-		"not a number":    {"nodes=many", labSpec{}, `"nodes=many"`},
-		"unknown option":  {"color=red", labSpec{}, "no such option"},
-		"no value":        {"nodes", labSpec{}, "want KEY=VALUE"},
-		"not a time":      {"grace=10", labSpec{}, "missing unit"},
-		"another release": {"install=maybe", labSpec{}, "want previous"},
+		"previous release": {"install=previous", labSpec{Options: lab.Options{Chart: previousRelease}}, ""},
+		"half a cable":     {"link=node1", labSpec{}, `want NODE=ROUTER`},
+		"behind nothing":   {"behind=client1=", labSpec{}, `want HOST=ROUTER`},
+		"not a number":     {"nodes=many", labSpec{}, `"nodes=many"`},
+		"unknown option":   {"color=red", labSpec{}, "no such option"},
+		"no value":         {"nodes", labSpec{}, "want KEY=VALUE"},
+		"not a time":       {"grace=10", labSpec{}, "missing unit"},
+		"another release":  {"install=maybe", labSpec{}, "want previous"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -173,13 +173,13 @@ func TestSplitBrainAfterCut(t *testing.T) {
 		back reconnect
 		ok   bool
 	}{
-		{reconnect{node: "former", at: time.Unix(29, 0)}, true},
-		{reconnect{node: "former", at: time.Unix(20, 0)}, false},
+		{reconnect{node: "previous", at: time.Unix(29, 0)}, true},
+		{reconnect{node: "previous", at: time.Unix(20, 0)}, false},
 		{reconnect{node: "another", at: time.Unix(29, 0)}, false},
 	} {
 		policy := splitBrainPolicy{limit: relaxedOverlap}
 		s := &session{opts: Options{Trace: io.Discard}, splitBrain: policy, reconnects: []reconnect{tc.back}}
-		s.hosts.names = map[string]string{checker.Overlap{}.Older.String(): "former"}
+		s.hosts.names = map[string]string{checker.Overlap{}.Older.String(): "previous"}
 		if err := s.checkSplitBrain(fakeOverlaps{30 * time.Second, 1}); (err == nil) != tc.ok {
 			t.Errorf("an overlap from 0 to 30 s, and %v: %v, want success %v", tc.back, err, tc.ok)
 		}

@@ -197,8 +197,8 @@ func leader(ctx context.Context, s *session, args []string) (string, error) {
 				}
 			}
 		}
-		return fmt.Errorf("none of %d leases in %s is held by another "+
-			"than %q", len(leases.Items), s.status.Namespace, f["not"])
+		return fmt.Errorf("none of %d leases in %s is held by another than %q",
+			len(leases.Items), s.status.Namespace, f["not"])
 	})
 	s.script.Setenv("leader", pod)
 	return pod + "\n", err
@@ -235,9 +235,8 @@ func speakerReady(ctx context.Context, s *session, nodes []string) (string, erro
 }
 
 func (s *session) speakerOn(ctx context.Context, node string) (*corev1.Pod, error) {
-	pods, err := s.kube.CoreV1().
-		Pods(s.status.Namespace).
-		List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
+	onNode := metav1.ListOptions{FieldSelector: "spec.nodeName=" + node}
+	pods, err := s.kube.CoreV1().Pods(s.status.Namespace).List(ctx, onNode)
 	if err != nil {
 		return nil, err
 	}

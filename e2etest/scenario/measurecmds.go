@@ -166,8 +166,8 @@ func gap(_ context.Context, s *session, args []string) (string, error) {
 	tried, accepted, refused := m.Counts()
 	longest := m.Longest().Duration().Round(time.Millisecond)
 	s.script.Setenv("gap", longest.String())
-	out := fmt.Sprintf("longest gap %v; of %d connections %d were accepted and %d refused; %d "+
-		"failed\n", longest, tried, accepted, refused, m.Failed())
+	out := fmt.Sprintf("longest gap %v; of %d connections %d were accepted and %d refused; %d failed\n",
+		longest, tried, accepted, refused, m.Failed())
 	if cut := m.ResetAfterHandshake(); cut > 0 {
 		out += fmt.Sprintf("%d of those accepted fell into a move, and were reset right after the handshake\n", cut)
 	}
@@ -190,8 +190,8 @@ func gap(_ context.Context, s *session, args []string) (string, error) {
 			return out, fmt.Errorf("%s, want at most %d failed", out, limit)
 		}
 		if m.ResetAfterHandshake() > limit+maxHandshakeResets {
-			return out, fmt.Errorf("%s, want at most %d reset: a move can meet one "+
-				"handshake", out, limit+maxHandshakeResets)
+			return out, fmt.Errorf("%s, want at most %d reset: a move can meet one handshake",
+				out, limit+maxHandshakeResets)
 		}
 	}
 	return out, nil

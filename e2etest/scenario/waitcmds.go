@@ -15,6 +15,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/internal/wait"
 )
 
+// defaultWait is how long a command waits, unless the scenario says otherwise.
 const defaultWait = time.Minute
 
 // pause waits between two tries, of which the first one began at that time. The pauses grow, because a try such as
@@ -56,12 +57,13 @@ func poll(ctx context.Context, limit time.Duration, try func() error) error {
 
 // expectation is the command that retry or always runs, and the result that it must have.
 type expectation struct {
-	limit      time.Duration
-	match, not *regexp.Regexp
-	neg        bool
+	limit      time.Duration  // -for
+	match, not *regexp.Regexp // what the output must and must not match; may be nil
+	mustFail   bool
 	argv       []string
 }
 
+// parseExpectation reads the arguments of retry or always. limit is the default of -for.
 func parseExpectation(args []string, limit time.Duration) (expectation, error) {
 	t := expectation{limit: limit}
 	f, rest, err := parseFlags(args, "for", "match", "not")
@@ -81,7 +83,7 @@ func parseExpectation(args []string, limit time.Duration) (expectation, error) {
 		}
 	}
 	if len(rest) > 0 && rest[0] == "!" {
-		t.neg = true
+		t.mustFail = true
 		rest = rest[1:]
 	}
 	if len(rest) == 0 {
@@ -96,11 +98,11 @@ var errOutput = errors.New("wrong output")
 
 // check returns an error unless the output and the error of the command are as expected.
 func (t expectation) check(out string, err error) error {
-	if err != nil && t.neg {
+	if err != nil && t.mustFail {
 		// A command that must fail says in its error what the operator would see.
-		out = out + err.Error()
+		out += err.Error()
 		err = nil
-	} else if t.neg {
+	} else if t.mustFail {
 		return fmt.Errorf("%s succeeded: %s", t.argv[0], strings.TrimSpace(out))
 	}
 	switch {

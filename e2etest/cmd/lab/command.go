@@ -142,8 +142,8 @@ func kubectlCommand(name *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "kubectl ARGS...",
 		Short: "Run kubectl as the cluster's administrator",
-		Long: "Runs kubectl as the cluster's administrator. For a lab with a name of its own: lab " +
-			"--name NAME kubectl ...",
+		Long: "Runs kubectl as the cluster's administrator.\n" +
+			"For a lab with another name: lab --name NAME kubectl ...",
 		DisableFlagParsing: true, // all flags are kubectl's
 		RunE: func(cmd *cobra.Command, args []string) error {
 			// With flag parsing off, --name in front of "kubectl" arrives here.
@@ -266,8 +266,8 @@ func logsCommand(attach attachFunc) *cobra.Command {
 
 func nodeCommand(attach attachFunc) *cobra.Command {
 	cmd := group("node", "Break and repair nodes")
-	cmd.Long = "Breaks and repairs nodes. With --second-subnet, NODE-pub0 names the second NIC of a node: lab node " +
-		"cut node1-pub0"
+	cmd.Long = "Breaks and repairs nodes.\n" +
+		"With --second-subnet, NODE-pub0 names the second NIC of a node: lab node cut node1-pub0"
 	for _, a := range []struct {
 		action  lab.Action
 		short   string

@@ -40,8 +40,8 @@ Routers are further hosts on the LAN, with the addresses .200, .201, ... and a d
   lab exec tor1 birdc -s /run/lab/routers/tor1/bird.ctl show protocols
   lab exec tor2 vtysh -N tor2 -c 'show bgp summary'
 
-Clients and routers can be behind a router instead (--behind client1=tor1), and nodes can have a point-to-point link to a router
-(--link node1=tor1: interface tor1 on node1, interface node1 on tor1).`,
+Clients and routers can be behind a router instead (--behind client1=tor1), and nodes can have a point-to-point link
+to a router (--link node1=tor1: interface tor1 on node1, interface node1 on tor1).`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.Name = *name
@@ -63,7 +63,7 @@ Clients and routers can be behind a router instead (--behind client1=tor1), and 
 	f.StringVar(&o.Kubernetes, "kubernetes", "",
 		"directory with etcd, kubectl and the programs of Kubernetes (default bin/kubernetes)")
 	f.BoolVar(&o.SecondSubnet, "second-subnet", false,
-		"give nodes and clients a second card, pub0, in "+lab.SecondRange4+" and "+lab.SecondRange6)
+		"give nodes and clients a second NIC, pub0, in "+lab.SecondRange4+" and "+lab.SecondRange6)
 	f.BoolVar(&o.NoCNIInterface, "no-cni-interface", false,
 		"leave out mesh_host, the interface that stands for that of a CNI")
 	f.StringVar(&o.ProxyMode, "proxy-mode", "nftables", "kube-proxy's mode: nftables or iptables")
@@ -75,9 +75,9 @@ Clients and routers can be behind a router instead (--behind client1=tor1), and 
 	f.StringArrayVar(&lists.behind, "behind", nil,
 		"HOST=ROUTER: a client or router that is not on the LAN but behind a router (repeatable)")
 	f.StringArrayVar(&lists.links, "link", nil,
-		"NODE=ROUTER: a cable of its own between the two, without addresses (repeatable)")
+		"NODE=ROUTER: a point-to-point link between the two, without addresses (repeatable)")
 	f.StringVar(&o.MonitorGrace, "node-monitor-grace", "",
-		"how long a silent node counts as ready (default: Kubernetes' own)")
+		"how long a node without heartbeats counts as ready (default: Kubernetes' own)")
 	f.BoolVar(&o.NoInstall, "no-install", false, "install no load balancer")
 	f.StringVar(&o.Namespace, "namespace", "metallb-system", "namespace to install into")
 	f.StringVar(&o.Chart, "chart", "", "Helm chart to install (default charts/herald)")

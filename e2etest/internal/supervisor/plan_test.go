@@ -85,7 +85,7 @@ func TestPlanBehind(t *testing.T) {
 		"client1": "10.99.101.2/24,fd00:99:0:65::2/64", "client2": "192.168.2.102/24,fd00:2::66/64",
 		"far": "10.99.200.2/24,fd00:99:0:c8::2/64", "tor": "192.168.2.201/24,fd00:2::c9/64", "links": "|tor",
 		"order": "client2 tor other far client1 ",
-		// The way to a network behind a router that is on the way is that router's own.
+		// The route to a subnet behind a router on the path is that router's own.
 		"from node1": "far by tor client1 by tor ", "from other": "far by tor client1 by tor ",
 		"from tor": "client1 by far ",
 	}
