@@ -44,7 +44,7 @@ import (
 	"github.com/heraldlb/herald/internal/driver/arpndp"
 	"github.com/heraldlb/herald/internal/driver/dhcp"
 	"github.com/heraldlb/herald/internal/driver/gossip"
-	"github.com/heraldlb/herald/internal/driver/healthport"
+	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
@@ -184,7 +184,7 @@ func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) 
 	relinked, reruled, renumbered := latest.NewSignal(), latest.NewSignal(), latest.NewSignal()
 	network := netlink.NewWatcher(log.With(telemetry.KeyComponent, "links"), relinked, reruled, renumbered)
 	answers := arpndp.New(o.L2, log.With(telemetry.KeyComponent, "l2"))
-	proxy := healthport.NewProxy(healthport.ProxyURL)
+	proxy := healthcheck.NewKubeProxy(healthcheck.KubeProxyURL)
 	var gatewaysFile string
 	if o.SavedPlan != "" {
 		gatewaysFile = o.SavedPlan + ".gateways"

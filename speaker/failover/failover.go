@@ -54,7 +54,7 @@ type Links interface {
 	Changed() <-chan struct{}
 }
 
-// Proxy knows whether kube-proxy works (internal/driver/healthport).
+// Proxy knows whether kube-proxy works (internal/driver/healthcheck).
 type Proxy interface {
 	// Check makes it look soon.
 	Check()

@@ -6,7 +6,7 @@
 //
 //	plan loop ------Set-----> +--------+
 //	passwords --changed-----> | Routes | --Set--> driver/bgp: sessions with routers
-//	driver/healthport ------> |        | --Set--> driver/bfd: is each router alive?
+//	driver/healthcheck -----> |        | --Set--> driver/bfd: is each router alive?
 //	                          +--------+
 //	                              | changed
 //	report loop <-----State-------+
@@ -34,7 +34,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	bfddriver "github.com/heraldlb/herald/internal/driver/bfd"
 	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
-	"github.com/heraldlb/herald/internal/driver/healthport"
+	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/latest"
@@ -57,7 +57,7 @@ type bgpSessions interface {
 	Changed() <-chan struct{}
 }
 
-// healthPorts asks kube-proxy which Services it serves (internal/driver/healthport).
+// healthPorts asks kube-proxy which Services it serves (internal/driver/healthcheck).
 type healthPorts interface {
 	// Run works until ctx ends.
 	Run(ctx context.Context) error
@@ -138,7 +138,7 @@ type State struct {
 func New(cfg Config) *Routes {
 	log := func(component string) *slog.Logger { return cfg.Logger.With(telemetry.KeyComponent, component) }
 	sessions := bgpdriver.New(log("bgp"))
-	return assemble(cfg, sessions, bfddriver.New(log("bfd")), healthport.New())
+	return assemble(cfg, sessions, bfddriver.New(log("bfd")), healthcheck.NewNodePorts())
 }
 
 func assemble(cfg Config, sessions bgpSessions, failures bfdSessions, ports healthPorts) *Routes {

@@ -23,9 +23,9 @@ import (
 	"github.com/heraldlb/herald/internal/driver/arpndp"
 	"github.com/heraldlb/herald/internal/driver/bgp"
 	"github.com/heraldlb/herald/internal/driver/gossip"
+	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/localapi"
 	"github.com/heraldlb/herald/internal/driver/nft"
-	"github.com/heraldlb/herald/internal/driver/readyz"
 	"github.com/heraldlb/herald/internal/driver/tickle"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -48,7 +48,7 @@ type server struct {
 	machine *controlplane.Machine
 	changed latest.Signal
 
-	prober   *readyz.Prober
+	prober   *healthcheck.APIServers
 	rules    *nft.Driver
 	beacons  *gossip.HelloSocket
 	sessions *bgp.Driver
@@ -66,7 +66,7 @@ func (p *program) serve(ctx context.Context) error {
 	if other, err := localapi.Query(ctx, nil); err == nil && !slices.Equal(other.Addresses, p.cfg.Sorted()) {
 		return fmt.Errorf("another speaker vip on this node serves %v, and a node has rules for one: stop that one, or this one", other.Addresses)
 	}
-	s := &server{program: p, changed: latest.NewSignal(), prober: readyz.New(p.cfg.APIPort), sessions: bgp.New(p.log.With(telemetry.KeyComponent, "bgp"))}
+	s := &server{program: p, changed: latest.NewSignal(), prober: healthcheck.NewAPIServers(p.cfg.APIPort), sessions: bgp.New(p.log.With(telemetry.KeyComponent, "bgp"))}
 	if s.place, err = p.cfg.Locate(p.links()); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (s *server) loop(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case a := <-s.prober.Answers():
+		case a := <-s.prober.Results():
 			s.machine.Probed(time.Now(), a.Node, a.Health)
 		case heard := <-s.beacons.Received():
 			if b := new(controlplane.Hello); json.Unmarshal(heard.Data, b) == nil {

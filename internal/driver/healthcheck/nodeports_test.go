@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package healthport
+package healthcheck
 
 import (
 	"context"
@@ -43,16 +43,16 @@ func newProxy(t *testing.T, status int) *proxy {
 	return p
 }
 
-// patient returns a driver that does not give up a request on a busy machine.
-func patient() *Driver {
-	d := New()
+// withLongTimeout returns a NodePorts that does not give up a request on a busy host.
+func withLongTimeout() *NodePorts {
+	d := NewNodePorts()
 	d.client.Timeout = time.Minute
 	return d
 }
 
-func running(t *testing.T) *Driver {
+func running(t *testing.T) *NodePorts {
 	t.Helper()
-	d := patient()
+	d := withLongTimeout()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- d.Run(ctx) }()
@@ -66,7 +66,7 @@ func running(t *testing.T) *Driver {
 }
 
 // await waits, by Changed alone, until a port is as wanted.
-func await(t *testing.T, d *Driver, port uint16, want bgp.Health) {
+func await(t *testing.T, d *NodePorts, port uint16, want bgp.Health) {
 	t.Helper()
 	deadline := time.After(10 * time.Second)
 	for d.Health(port) != want {
@@ -81,10 +81,11 @@ func await(t *testing.T, d *Driver, port uint16, want bgp.Health) {
 // hosts: nobody listens at the first.
 var hosts = []netip.Addr{netip.IPv6Loopback(), netip.MustParseAddr("127.0.0.1")}
 
-func TestDriver(t *testing.T) {
+func TestNodePorts(t *testing.T) {
 	t.Parallel()
 	d := running(t)
-	p, other := newProxy(t, http.StatusServiceUnavailable), newProxy(t, http.StatusOK)
+	p := newProxy(t, http.StatusServiceUnavailable)
+	other := newProxy(t, http.StatusOK)
 	d.Set(hosts, []uint16{p.port, other.port})
 	await(t, d, other.port, bgp.HealthServing)
 	await(t, d, p.port, bgp.HealthNotServing)
@@ -110,8 +111,8 @@ func TestDriver(t *testing.T) {
 	}
 }
 
-// TestSilent: nobody listens, then somebody does.
-func TestSilent(t *testing.T) {
+// TestClosedPort: without a listener, the health is unknown.
+func TestClosedPort(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -119,7 +120,7 @@ func TestSilent(t *testing.T) {
 	}
 	port := netip.MustParseAddrPort(l.Addr().String()).Port()
 	l.Close()
-	if got := patient().askOne(t.Context(), hosts, port); got != bgp.HealthUnknown {
+	if got := withLongTimeout().check(t.Context(), hosts, port); got != bgp.HealthUnknown {
 		t.Errorf("nobody listens: health %d, want unknown", got)
 	}
 }
@@ -128,7 +129,7 @@ func TestSilent(t *testing.T) {
 func TestRedirect(t *testing.T) {
 	t.Parallel()
 	p := newProxy(t, http.StatusFound)
-	if got := patient().askOne(t.Context(), hosts, p.port); got != bgp.HealthNotServing {
+	if got := withLongTimeout().check(t.Context(), hosts, p.port); got != bgp.HealthNotServing {
 		t.Errorf("redirect: health %d, want not serving", got)
 	}
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package healthport
+package healthcheck
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-func watchProxy(t *testing.T, url string) *Proxy {
-	p := NewProxy(url)
+func runKubeProxy(t *testing.T, url string) *KubeProxy {
+	p := NewKubeProxy(url)
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = p.Run(ctx) })
@@ -21,7 +21,7 @@ func watchProxy(t *testing.T, url string) *Proxy {
 	return p
 }
 
-func TestProxy(t *testing.T) {
+func TestKubeProxy(t *testing.T) {
 	t.Parallel()
 	var status atomic.Int32 // 0: it hangs
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -31,16 +31,17 @@ func TestProxy(t *testing.T) {
 		}
 		w.WriteHeader(int(status.Load()))
 	}))
-	p := watchProxy(t, server.URL)
+	p := runKubeProxy(t, server.URL)
 	for i, next := range []int32{0, http.StatusOK, http.StatusServiceUnavailable, http.StatusOK, -1} {
-		if status.Store(next); next < 0 {
+		status.Store(next)
+		if next < 0 {
 			server.Close()
 		}
 		p.Check()
 		select {
-		case sick := <-p.Unhealthy():
-			if sick != (next != http.StatusOK) {
-				t.Fatalf("step %d: sick is %v", i, sick)
+		case unhealthy := <-p.Unhealthy():
+			if unhealthy != (next != http.StatusOK) {
+				t.Fatalf("step %d: unhealthy is %v", i, unhealthy)
 			}
 		case <-time.After(time.Minute):
 			t.Fatalf("step %d: no change", i)
@@ -48,25 +49,25 @@ func TestProxy(t *testing.T) {
 	}
 }
 
-func TestNoProxy(t *testing.T) {
+func TestNoKubeProxy(t *testing.T) {
 	t.Parallel()
-	p := watchProxy(t, "http://127.0.0.1:1/healthz")
+	p := runKubeProxy(t, "http://127.0.0.1:1/healthz")
 	for range 3 { // each is taken after a request
 		p.check <- struct{}{}
 	}
 	if len(p.Unhealthy()) > 0 {
-		t.Error("a node without kube-proxy is sick")
+		t.Error("a node without kube-proxy is unhealthy")
 	}
 }
 
 // A request that fails before it has a connection, as on a busy node, does not prove that the cluster has kube-proxy.
 func TestNoConnection(t *testing.T) {
 	t.Parallel()
-	p := watchProxy(t, "http://127.0.0.1:99999/healthz")
+	p := runKubeProxy(t, "http://127.0.0.1:99999/healthz")
 	for range 3 {
 		p.check <- struct{}{}
 	}
 	if len(p.Unhealthy()) > 0 {
-		t.Error("a node without kube-proxy is sick")
+		t.Error("a node without kube-proxy is unhealthy")
 	}
 }

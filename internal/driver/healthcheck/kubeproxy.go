@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package healthcheck
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+	"time"
+
+	"github.com/heraldlb/herald/internal/latest"
+)
+
+// KubeProxyURL is the default health endpoint of kube-proxy. It tells whether kube-proxy keeps its rules up to date.
+const KubeProxyURL = "http://127.0.0.1:10256/healthz"
+
+const (
+	// kubeProxyInterval is the usual pause between two requests. Check shortens it to kubeProxyMinInterval.
+	kubeProxyInterval    = 2 * time.Second
+	kubeProxyMinInterval = 200 * time.Millisecond
+	// kubeProxyTimeout limits one request. It is shorter than the conflict probing of a new VIP, so the result is
+	// there before the VIP is announced.
+	kubeProxyTimeout = 800 * time.Millisecond
+)
+
+// KubeProxy finds out whether kube-proxy works on this node. If nothing has ever listened at the endpoint, the
+// cluster has no kube-proxy, and that counts as healthy.
+type KubeProxy struct {
+	url       string
+	check     latest.Signal
+	unhealthy latest.Value[bool]
+}
+
+// NewKubeProxy returns a KubeProxy for a health endpoint. It does nothing until Run.
+func NewKubeProxy(url string) *KubeProxy {
+	return &KubeProxy{url: url, check: latest.NewSignal(), unhealthy: latest.New[bool]()}
+}
+
+// Check brings the next request forward. It does not block.
+func (p *KubeProxy) Check() { p.check.Notify() }
+
+// Unhealthy receives true when kube-proxy stops working, and false when it works again. It has one reader.
+func (p *KubeProxy) Unhealthy() <-chan bool { return p.unhealthy }
+
+// Run polls until ctx ends. It returns an error only if the URL is not valid.
+func (p *KubeProxy) Run(ctx context.Context) error {
+	client := &http.Client{Timeout: kubeProxyTimeout, Transport: &http.Transport{}} // no HTTP proxy
+	defer client.CloseIdleConnections()
+
+	// Only a connection proves that kube-proxy exists: on a busy node, a request may time out before it is refused.
+	var exists atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { exists.Store(true) }}
+	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), http.MethodHead, p.url, nil)
+	if err != nil {
+		return err
+	}
+	wasUnhealthy := false
+	for ctx.Err() == nil {
+		failed := fails(client, req)
+		unhealthy := failed && exists.Load()
+		if unhealthy != wasUnhealthy && ctx.Err() == nil {
+			wasUnhealthy = unhealthy
+			p.unhealthy.Put(unhealthy)
+		}
+		p.wait(ctx)
+	}
+	return nil
+}
+
+// fails sends a request, and reports whether there is no response, or one with the status 503.
+func fails(client *http.Client, req *http.Request) bool {
+	resp, err := client.Do(req)
+	if err != nil {
+		return true
+	}
+	_ = resp.Body.Close() // only the status matters
+	return resp.StatusCode == http.StatusServiceUnavailable
+}
+
+// wait returns when the next request is due, or ctx has ended.
+func (p *KubeProxy) wait(ctx context.Context) {
+	earliest := time.Now().Add(kubeProxyMinInterval)
+	select {
+	case <-ctx.Done():
+	case <-time.After(kubeProxyInterval):
+	case <-p.check:
+		time.Sleep(time.Until(earliest))
+	}
+}

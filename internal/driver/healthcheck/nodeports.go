@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package healthcheck
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/latest"
+)
+
+const (
+	// nodePortInterval is the pause between two requests to a port that does not serve yet.
+	nodePortInterval = 20 * time.Millisecond
+	// nodePortTimeout limits one request.
+	nodePortTimeout = 500 * time.Millisecond
+)
+
+// NodePorts polls the health check node ports of this node. Its methods are safe for concurrent use.
+//
+// A Service with externalTrafficPolicy Local has such a port. kube-proxy answers there with 200 if the node has
+// endpoints of the Service, and with 503 if it has none. It answers 200 only after it has written its rules, so the
+// node is ready for traffic then. NodePorts polls a port until the answer is 200, and then leaves it alone.
+type NodePorts struct {
+	client       *http.Client
+	portsChanged latest.Signal // wakes Run
+	changed      latest.Signal // see Changed
+
+	mu     sync.Mutex // guards the rest
+	hosts  []netip.Addr
+	ports  []uint16
+	health map[uint16]bgp.Health // the last result for each port
+}
+
+// NewNodePorts returns a NodePorts that does nothing until Run.
+func NewNodePorts() *NodePorts {
+	return &NodePorts{
+		client: &http.Client{
+			Timeout: nodePortTimeout,
+			// Each port gets only a few requests. This transport uses no HTTP proxy.
+			Transport: &http.Transport{DisableKeepAlives: true},
+			// A redirect would lead to another node.
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+		portsChanged: latest.NewSignal(),
+		changed:      latest.NewSignal(),
+		health:       map[uint16]bgp.Health{},
+	}
+}
+
+// Set gives the IPs of this node, in the order in which to try them, and the ports to poll. It forgets the results of
+// all other ports, and does not block.
+func (n *NodePorts) Set(hosts []netip.Addr, ports []uint16) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.hosts = hosts
+	n.ports = ports
+	for port := range n.health {
+		if !slices.Contains(ports, port) {
+			delete(n.health, port)
+		}
+	}
+	n.portsChanged.Notify()
+}
+
+// Health returns the last result for a port, or bgp.HealthUnknown if there is none.
+func (n *NodePorts) Health(port uint16) bgp.Health {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.health[port]
+}
+
+// Changed receives a value when Health has changed for a port. It has one reader.
+func (n *NodePorts) Changed() <-chan struct{} { return n.changed }
+
+// Run polls until ctx ends. It always returns nil.
+func (n *NodePorts) Run(ctx context.Context) error {
+	for {
+		var again <-chan time.Time
+		if n.checkPending(ctx) {
+			again = time.After(nodePortInterval)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-n.portsChanged:
+		case <-again:
+		}
+	}
+}
+
+// checkPending checks each port that does not serve yet, once. It reports whether such ports remain.
+func (n *NodePorts) checkPending(ctx context.Context) (pending bool) {
+	n.mu.Lock()
+	hosts := n.hosts
+	ports := n.ports
+	n.mu.Unlock()
+	for _, port := range ports {
+		before := n.Health(port)
+		if before == bgp.HealthServing {
+			continue
+		}
+		health := n.check(ctx, hosts, port)
+		if health != bgp.HealthServing {
+			pending = true
+		}
+		if health != before {
+			n.record(port, health)
+		}
+	}
+	return pending
+}
+
+// record stores a new result, unless Set has removed the port meanwhile.
+func (n *NodePorts) record(port uint16, health bgp.Health) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if slices.Contains(n.ports, port) {
+		n.health[port] = health
+		n.changed.Notify()
+	}
+}
+
+// check tries a port at each IP of the node, and returns the first answer. kube-proxy may listen on some of the IPs
+// only (--nodeport-addresses).
+func (n *NodePorts) check(ctx context.Context, hosts []netip.Addr, port uint16) bgp.Health {
+	for _, host := range hosts {
+		url := "http://" + net.JoinHostPort(host.String(), strconv.Itoa(int(port))) + "/healthz"
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+		if err != nil {
+			continue
+		}
+		resp, err := n.client.Do(req)
+		if err != nil {
+			continue
+		}
+		_ = resp.Body.Close() // only the status matters
+		if resp.StatusCode == http.StatusOK {
+			return bgp.HealthServing
+		}
+		return bgp.HealthNotServing
+	}
+	return bgp.HealthUnknown
+}
