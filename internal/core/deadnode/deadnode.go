@@ -1,29 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package deadnode decides which Pods of a dead node are marked not ready, so that kube-proxy stops sending connections
-// to them. Kubernetes does the same about 50 seconds later.
+// Package deadnode decides which Pods of a dead node are marked not ready, so that kube-proxy stops sending
+// connections to them. Kubernetes does the same about 50 seconds later.
 //
 // A wrong decision takes capacity away from a Service, so a node counts as dead only if all of this is true:
 //
-//   - Four speakers, or all if there are fewer, say that they do not hear the speaker of the node. Nobody waits for the others.
-//   - The controller cannot reach the node either. If only the speaker is missing, it can.
-//   - The controller reaches at least two of the nodes whose speakers say so. If not, it is probably the controller that
-//     is cut off.
+//   - Four speakers, or all if there are fewer, report the node's speaker as unreachable. Nobody waits for the others.
+//   - The controller's own probe of the node fails. If only the speaker is down, the probe succeeds.
+//   - The controller reaches at least two of the nodes that report it. Otherwise it is probably the controller that
+//     is isolated.
 //
 // And even then:
 //
 //   - A Service keeps its last ready Pods.
-//   - If more than a third of the nodes are dead, or were within a minute, nothing happens: that is no dead node, but a
-//     broken network. It may come back node by node, so the last ones get some time, too.
-//   - The kubelet has the last word. Each Pod is marked once for each death of its node. If the Pod is ready again after
-//     that, the kubelet lives.
+//   - If more than a third of the nodes are dead, or were within a minute, nothing happens. Such a mass failure points
+//     to a broken network. It may recover node by node, so the last nodes get a grace period too.
+//   - The kubelet has the last word. Each Pod is marked once for each failure of its node. If the Pod is ready again
+//     after that, the kubelet is alive.
 //
-// The package is pure: Plan first says which nodes the controller must try to reach (Ask), and decides when it is called
-// again with the answers.
+// The package is pure. Plan first returns the nodes that the controller must probe (Result.Probe), and decides when it
+// is called again with the results (Snapshot.Reached).
 package deadnode
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/announce"
@@ -32,87 +34,101 @@ import (
 )
 
 const (
-	// enough is how many nodes must say that a node is dead, and be reached by the controller.
-	enough = 2
-	// mostAsked bounds how many of them the controller tries to reach.
-	mostAsked = 5
-	// mostMarked bounds the Pods of one namespace and node in one plan. A node has fewer, but whoever may write EndpointSlices
-	// can make up any number. The next plans have the rest.
-	mostMarked = 256
-	// Window is for how long a death counts after the node is back: for the limit of a third of the nodes, and because
-	// a node that dies again and again is left to the kubelet.
+	// minReporters is how many speakers must report a node as unreachable, unless there are fewer. It is the number
+	// of speakers that exchange heartbeats with each node (package liveness).
+	minReporters = 4
+	// minConfirmations is how many of those reporters the controller must reach. It is also the number of reports
+	// against a speaker from which on its own reports are ignored.
+	minConfirmations = 2
+	// maxProbedReporters bounds how many reporters of one node the controller probes.
+	maxProbedReporters = 5
+	// maxPodsPerNamespace bounds the Pods of one namespace and node in one plan. A real node has fewer, but whoever
+	// may write EndpointSlices can make up any number. The next plans have the rest.
+	maxPodsPerNamespace = 256
+	// Window is how long a failure still counts after the node has recovered: towards the limit of a third of the
+	// nodes, and to leave a flapping node to the kubelet.
 	Window = time.Minute
-	// healTime is how long a node is spared after it was one of too many dead ones.
-	healTime = 10 * time.Second
+	// massFailureGrace is how long a node's Pods are left alone after the node was part of a mass failure.
+	massFailureGrace = 10 * time.Second
 )
 
-// Pod names one Pod, and no later one of the same name.
+// Pod identifies one Pod. The UID tells it from a later Pod of the same name.
 type Pod struct {
 	Namespace, Name, UID string
+}
+
+func comparePods(a, b Pod) int {
+	return cmp.Or(
+		strings.Compare(a.Namespace, b.Namespace),
+		strings.Compare(a.Name, b.Name),
+		strings.Compare(a.UID, b.UID),
+	)
 }
 
 // Endpoint is a ready endpoint of a Service.
 type Endpoint struct {
 	Service model.ServiceKey
 	Node    model.NodeName
-	Pod     Pod // the zero Pod: the endpoint is something else
+	// Pod is zero if the endpoint is not a Pod.
+	Pod Pod
 }
 
-// Snapshot is all that a plan is made from.
+// Snapshot is the input of Plan.
 type Snapshot struct {
 	Now time.Time
-	// Speakers is what the speakers of all nodes say.
+	// Speakers holds the last report of each node's speaker.
 	Speakers map[model.NodeName]*announce.Speaker
-	// Endpoints of all Services that are ready, in any order.
+	// Endpoints are the ready endpoints of all Services, in any order.
 	Endpoints []Endpoint
 	// Served are the Services whose Pods may be marked.
 	Served map[model.ServiceKey]bool
-	// Reached says whether a node answered when the controller tried to reach it just now. A node that it did not try is
-	// not in it.
+	// Reached holds the result of the controller's latest probe of a node. Nodes that were not probed have no entry.
 	Reached map[model.NodeName]bool
-	// History is what this controller has done.
+	// History is what this controller has done so far.
 	History History
 }
 
-// Result is what is to be done.
+// Result is the output of Plan.
 type Result struct {
-	// Probe are the nodes that the controller must try to reach. While there are any, nothing else is decided.
+	// Probe are the nodes that the controller must probe. While there are any, Changes is empty.
 	Probe []model.NodeName
-	// Changes are the dead nodes with ready Pods, by name, then the nodes that live again.
+	// Changes lists the dead nodes with ready Pods, by name, and then the nodes that have recovered.
 	Changes []Change
-	// Recheck is set while time alone can lead to another result.
+	// Recheck means that the result can change without a new event, so the caller must plan again soon.
 	Recheck bool
 }
 
-// Change is what happens to the Pods of a node.
+// Change is what happens to the Pods of one node.
 type Change struct {
 	Node model.NodeName
-	// Alive is set if the node lives again. Its marked Pods become ready, if they are in Pods. If not, it is for the kubelet
-	// to say whether they are.
+	// Alive means that the node has recovered, and that Pods become ready again. Marked Pods that are not listed are
+	// left to the kubelet.
 	Alive bool
-	// Pods to mark, sorted. If there are none of a dead node, Why says what speaks against it.
+	// Pods are the Pods to patch, sorted.
 	Pods []Pod
-	Why  reason.Reason
+	// Why explains the change. For a dead node without Pods to patch, it says why they stay ready.
+	Why reason.Reason
 	// MassFailure means that more than a third of the nodes are dead.
 	MassFailure bool
 }
 
-// PodIndex names one Pod of a Result: Changes[Change].Pods[Pod].
+// PodIndex locates one Pod in a Result: Changes[Change].Pods[Pod].
 type PodIndex struct{ Change, Pod int }
 
-// WriteOrder returns all Pods of the changes in the order in which to write them. Namespaces take turns, so none waits for the many Pods
-// of another one.
+// WriteOrder returns all Pods of the changes in the order in which to patch them. That is round-robin by namespace, so
+// that no namespace waits for the many Pods of another one.
 func (r *Result) WriteOrder() []PodIndex {
-	var rounds [][]PodIndex
-	had := map[string]int{}
-	for i, c := range r.Changes {
-		for j, pod := range c.Pods {
-			n := had[pod.Namespace]
-			if had[pod.Namespace]++; n == len(rounds) {
-				rounds = append(rounds, nil)
+	var passes [][]PodIndex // passes[n] has the n-th Pod of each namespace
+	seen := map[string]int{}
+	for i, change := range r.Changes {
+		for j, pod := range change.Pods {
+			n := seen[pod.Namespace]
+			seen[pod.Namespace]++
+			if n == len(passes) {
+				passes = append(passes, nil)
 			}
-			rounds[n] = append(rounds[n], PodIndex{i, j})
+			passes[n] = append(passes[n], PodIndex{Change: i, Pod: j})
 		}
 	}
-	return slices.Concat(rounds...)
+	return slices.Concat(passes...)
 }

@@ -9,37 +9,40 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// History is what one controller has done. It is lost when the controller restarts: then the kubelet restores the Pods.
+// History records which Pods one controller has marked and restored, by node. It is lost when the controller restarts;
+// the kubelet then restores the Pods.
 type History map[model.NodeName]NodeHistory
 
-// NodeHistory is what was done about one node.
+// NodeHistory is the part of a History that concerns one node. A zero time means never.
 type NodeHistory struct {
-	// Marked are the Pods that were marked since the node died, with their versions after that. One without a version
-	// cannot be restored: it was deleted, or somebody else has changed it.
+	// Marked maps the Pods that were marked not ready since the node failed to their resource versions after that. A
+	// Pod with an empty version cannot be restored: it was deleted, or somebody else has changed it.
 	Marked map[Pod]string
-	// LastMarked is when Pods of the node were marked last, and Restored when they were restored last.
-	LastMarked, LastRestored time.Time
-	// LastMassFailure is when it was last one of too many dead nodes.
+	// LastMarked is when Pods of the node were last marked not ready.
+	LastMarked time.Time
+	// LastRestored is when Pods of the node were last made ready again.
+	LastRestored time.Time
+	// LastMassFailure is when the node was last dead during a mass failure; see Change.MassFailure.
 	LastMassFailure time.Time
 }
 
-// Record records a Change: the versions that the Pods have after it.
+// Record notes that a Change was applied. versions holds the resource version of each Pod that was patched.
 func (h History) Record(c Change, versions map[Pod]string, now time.Time) {
-	past := h[c.Node]
+	node := h[c.Node]
 	switch {
 	case c.Alive:
-		past.Marked = nil
+		node.Marked = nil
 		if len(c.Pods) > 0 {
-			past.LastRestored = now
+			node.LastRestored = now
 		}
 	case c.MassFailure:
-		past.LastMassFailure = now
+		node.LastMassFailure = now
 	case len(versions) > 0:
-		if past.Marked == nil {
-			past.Marked = map[Pod]string{}
+		if node.Marked == nil {
+			node.Marked = map[Pod]string{}
 		}
-		maps.Copy(past.Marked, versions)
-		past.LastMarked = now
+		maps.Copy(node.Marked, versions)
+		node.LastMarked = now
 	}
-	h[c.Node] = past
+	h[c.Node] = node
 }

@@ -3,204 +3,265 @@
 package deadnode
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// planner is a Snapshot with what follows from it.
+// Plan returns the nodes to probe or, once s.Reached has all the results that it needs, the Pods to patch.
+func Plan(s *Snapshot) Result {
+	p := newPlanner(s)
+	markable := p.markablePodsByNode()
+	recovering := p.recoveringNodes()
+	result := Result{
+		Probe:   p.missingProbes(len(markable) > 0, recovering),
+		Recheck: len(markable) > 0 || len(recovering) > 0,
+	}
+	if len(result.Probe) > 0 {
+		return result
+	}
+	for _, node := range slices.Sorted(maps.Keys(markable)) {
+		if !p.Reached[node] {
+			result.Changes = append(result.Changes, p.planMarking(node, markable[node]))
+		}
+	}
+	for _, node := range recovering {
+		if p.Reached[node] {
+			result.Changes = append(result.Changes, p.planRecovery(node))
+		}
+	}
+	return result
+}
+
+// planner is a Snapshot with the indexes that Plan needs.
 type planner struct {
 	*Snapshot
-	// silent are the nodes whose speakers are dead (announce.Reports.Dead).
-	silent map[model.NodeName]bool
-	// living are the other nodes with speakers, by name, and witnesses that only one speaker misses: a stolen token must not
-	// silence them.
-	living []model.NodeName
-	// missed lists for each node the living nodes whose speakers do not hear its speaker, by name.
-	missed map[model.NodeName][]model.NodeName
-	// on has the endpoints on each silent node.
-	on map[model.NodeName][]Endpoint
-	// last are the Pods without which a Service would have no ready endpoint on a living node.
-	last map[Pod]bool
+	// suspects are the nodes whose speakers count as dead (announce.Reports.Dead).
+	suspects map[model.NodeName]bool
+	// trusted are the nodes whose speakers' reports count, by name; see indexReports.
+	trusted []model.NodeName
+	// reporters lists for each node the trusted nodes that report it as unreachable, by name.
+	reporters map[model.NodeName][]model.NodeName
+	// endpointsOn holds the endpoints on each suspect.
+	endpointsOn map[model.NodeName][]Endpoint
+	// lastReady are the Pods of Services that have no ready endpoint on a live node.
+	lastReady map[Pod]bool
 }
 
 func newPlanner(s *Snapshot) *planner {
+	reports := announce.Reports{Speakers: s.Speakers}
 	p := &planner{
-		Snapshot: s, silent: (&announce.Reports{Speakers: s.Speakers}).Dead(),
-		missed: map[model.NodeName][]model.NodeName{}, on: map[model.NodeName][]Endpoint{}, last: map[Pod]bool{},
+		Snapshot:    s,
+		suspects:    reports.Dead(),
+		reporters:   map[model.NodeName][]model.NodeName{},
+		endpointsOn: map[model.NodeName][]Endpoint{},
+		lastReady:   map[Pod]bool{},
 	}
-	accusers := map[model.NodeName]int{}
-	for _, speaker := range s.Speakers { // sums, whatever the order
-		for _, other := range speaker.Unreachable {
-			accusers[other]++
-		}
-	}
-	for _, node := range slices.Sorted(maps.Keys(s.Speakers)) {
-		if p.silent[node] && (accusers[node] >= enough || len(s.Speakers[node].Unreachable) == 0) {
-			continue
-		}
-		p.living = append(p.living, node)
-		for _, other := range s.Speakers[node].Unreachable {
-			p.missed[other] = append(p.missed[other], node)
-		}
-	}
-	safe := map[model.ServiceKey]bool{}
-	for _, e := range s.Endpoints {
-		if e.Node != "" && (!p.silent[e.Node] || p.Reached[e.Node]) {
-			safe[e.Service] = true
-		}
-	}
-	for _, e := range s.Endpoints {
-		if !safe[e.Service] {
-			p.last[e.Pod] = true
-		}
-		if p.silent[e.Node] {
-			p.on[e.Node] = append(p.on[e.Node], e)
-		}
-	}
+	p.indexReports()
+	p.indexEndpoints()
 	return p
 }
 
-// Plan decides what to do now.
-func Plan(s *Snapshot) Result {
-	p := newPlanner(s)
-	ready := map[model.NodeName][]Pod{}
-	for node := range p.silent { // into another map
-		if pods := p.pods(node); len(pods) > 0 && len(p.missed[node]) >= min(watchers, len(p.living)) {
-			ready[node] = pods
+// indexReports fills in trusted and reporters. A suspect stays trusted if it has something to report and only one
+// speaker reports it as unreachable: one stolen token must not be enough to silence the other speakers.
+func (p *planner) indexReports() {
+	reportsAgainst := map[model.NodeName]int{}
+	for _, speaker := range p.Speakers { // sums do not depend on the order
+		for _, peer := range speaker.Unreachable {
+			reportsAgainst[peer]++
 		}
 	}
-	var back []model.NodeName // nodes with marked Pods that all speakers hear again
-	for _, node := range p.living {
-		if len(p.History[node].Marked) > 0 && len(p.missed[node]) == 0 {
-			back = append(back, node)
+	for _, node := range slices.Sorted(maps.Keys(p.Speakers)) {
+		unreachable := p.Speakers[node].Unreachable
+		mayBeFramed := reportsAgainst[node] < minConfirmations && len(unreachable) > 0
+		if p.suspects[node] && !mayBeFramed {
+			continue
+		}
+		p.trusted = append(p.trusted, node)
+		for _, peer := range unreachable {
+			p.reporters[peer] = append(p.reporters[peer], node)
 		}
 	}
-	r := Result{Probe: p.ask(len(ready) > 0, back), Recheck: len(ready)+len(back) > 0}
-	if len(r.Probe) > 0 {
-		return r
-	}
-	for _, node := range slices.Sorted(maps.Keys(ready)) {
-		if !p.Reached[node] {
-			r.Changes = append(r.Changes, p.judge(node, ready[node]))
-		}
-	}
-	for _, node := range back {
-		if p.Reached[node] {
-			r.Changes = append(r.Changes, p.returned(node))
-		}
-	}
-	return r
 }
 
-// pods returns the ready Pods of a node that stand behind served Services and were not marked since it died, sorted.
-func (p *planner) pods(node model.NodeName) []Pod {
-	var out []Pod
-	for _, e := range p.on[node] {
-		if _, marked := p.History[node].Marked[e.Pod]; e.Pod != (Pod{}) && p.Served[e.Service] && !marked {
-			out = append(out, e.Pod)
+// indexEndpoints fills in endpointsOn and lastReady.
+func (p *planner) indexEndpoints() {
+	hasLiveEndpoint := map[model.ServiceKey]bool{}
+	for _, e := range p.Endpoints {
+		alive := !p.suspects[e.Node] || p.Reached[e.Node]
+		if e.Node != "" && alive {
+			hasLiveEndpoint[e.Service] = true
 		}
 	}
-	slices.SortFunc(out, Pod.compare)
-	return slices.Compact(out)
-}
-
-func (a Pod) compare(b Pod) int {
-	return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name), strings.Compare(a.UID, b.UID))
-}
-
-// watchers is how many speakers must miss a node, unless there are fewer. So many exchange heartbeats with it (package election).
-const watchers = 4
-
-// ask lists the nodes that the controller must try to reach before it can decide: those that are back, and if a node may
-// be dead, all of these and the witnesses.
-func (p *planner) ask(dead bool, back []model.NodeName) []model.NodeName {
-	want := slices.Clone(back)
-	if dead {
-		for node := range p.silent { // sorted below
-			want = append(append(want, node), p.witnesses(node)...)
+	for _, e := range p.Endpoints {
+		if !hasLiveEndpoint[e.Service] {
+			p.lastReady[e.Pod] = true
+		}
+		if p.suspects[e.Node] {
+			p.endpointsOn[e.Node] = append(p.endpointsOn[e.Node], e)
 		}
 	}
-	slices.Sort(want)
-	return slices.DeleteFunc(slices.Compact(want), func(n model.NodeName) bool {
-		_, known := p.Reached[n]
-		return known
+}
+
+// markablePodsByNode returns the suspects that have enough reporters and Pods to mark, with those Pods.
+func (p *planner) markablePodsByNode() map[model.NodeName][]Pod {
+	needed := min(minReporters, len(p.trusted))
+	out := map[model.NodeName][]Pod{}
+	for node := range p.suspects {
+		if pods := p.markablePods(node); len(pods) > 0 && len(p.reporters[node]) >= needed {
+			out[node] = pods
+		}
+	}
+	return out
+}
+
+// markablePods returns a node's ready Pods that back a served Service and were not marked since it failed, sorted.
+func (p *planner) markablePods(node model.NodeName) []Pod {
+	var pods []Pod
+	for _, e := range p.endpointsOn[node] {
+		_, marked := p.History[node].Marked[e.Pod]
+		isPod := e.Pod != Pod{}
+		if isPod && p.Served[e.Service] && !marked {
+			pods = append(pods, e.Pod)
+		}
+	}
+	slices.SortFunc(pods, comparePods)
+	return slices.Compact(pods)
+}
+
+// recoveringNodes returns the nodes with marked Pods that no speaker reports as unreachable any more, by name.
+func (p *planner) recoveringNodes() []model.NodeName {
+	var nodes []model.NodeName
+	for _, node := range p.trusted {
+		if len(p.History[node].Marked) > 0 && len(p.reporters[node]) == 0 {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// missingProbes returns the nodes that the controller has yet to probe, sorted. It needs the recovering nodes and, if
+// Pods may be marked, all suspects and their reporters.
+func (p *planner) missingProbes(mayMark bool, recovering []model.NodeName) []model.NodeName {
+	nodes := slices.Clone(recovering)
+	if mayMark {
+		for node := range p.suspects { // sorted below
+			nodes = append(nodes, node)
+			nodes = append(nodes, p.reportersToProbe(node)...)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.DeleteFunc(slices.Compact(nodes), func(node model.NodeName) bool {
+		_, probed := p.Reached[node]
+		return probed
 	})
 }
 
-// witnesses are the nodes that must be reached for a verdict.
-func (p *planner) witnesses(node model.NodeName) []model.NodeName {
-	all := p.missed[node]
-	return slices.Clone(all[:min(mostAsked, len(all))])
+// reportersToProbe returns the reporters of a node that the controller probes, to rule out that it is isolated itself.
+// The caller may change the result.
+func (p *planner) reportersToProbe(node model.NodeName) []model.NodeName {
+	all := p.reporters[node]
+	return slices.Clone(all[:min(maxProbedReporters, len(all))])
 }
 
-// judge decides about the ready Pods of a dead node.
-func (p *planner) judge(node model.NodeName, pods []Pod) Change {
-	v := Change{Node: node}
-	heard := slices.DeleteFunc(p.witnesses(node), func(n model.NodeName) bool { return !p.Reached[n] })
-	if dead := p.dead(); 3*len(dead) > len(p.Speakers) {
-		v.Why = reason.New(reason.TooManyDeadNodes, "Pods of the dead node stay ready: %d of %d nodes are dead, or were a moment ago: %v; "+
-			"with more than a third, it may be the network", len(dead), len(p.Speakers), dead)
-		v.MassFailure = true
-		return v
+// planMarking decides which of the ready Pods of a dead node are marked.
+func (p *planner) planMarking(node model.NodeName, ready []Pod) Change {
+	if dead := p.recentlyDead(); 3*len(dead) > len(p.Speakers) {
+		why := reason.New(reason.TooManyDeadNodes,
+			"Pods of the dead node stay ready: %d of %d nodes are dead, or were a moment ago: %v; "+
+				"with more than a third, it may be the network",
+			len(dead), len(p.Speakers), dead)
+		return Change{Node: node, Why: why, MassFailure: true}
 	}
-	if p.Now.Sub(p.History[node].LastMassFailure) < healTime {
-		v.Why = reason.New(reason.TooManyDeadNodes, "Pods of the dead node stay ready: other nodes are just coming back, and it may follow")
-		return v
+	if why := p.reasonToWait(node); why.Code != "" {
+		return Change{Node: node, Why: why}
 	}
-	if len(heard) < enough {
-		v.Why = reason.New(reason.DeadNodeUnconfirmed, "Pods of the dead node stay ready: the controller must reach %d of the nodes whose speakers "+
-			"do not hear it, and reaches %d: %v", enough, len(heard), heard)
-		return v
+	pods := slices.DeleteFunc(slices.Clone(ready), func(pod Pod) bool { return p.lastReady[pod] })
+	kept := len(ready) - len(pods)
+	if len(pods) == 0 {
+		why := reason.New(reason.LastReadyPods, "%d Pods of the dead node stay ready: a Service has no others", kept)
+		return Change{Node: node, Why: why}
 	}
-	v.Pods = slices.DeleteFunc(slices.Clone(pods), func(pod Pod) bool { return p.last[pod] })
-	if len(v.Pods) == 0 {
-		v.Why = reason.New(reason.LastReadyPods, "%d Pods of the dead node stay ready: a Service has no others", len(pods))
-		return v
-	}
-	kept, had := len(pods)-len(v.Pods), map[string]int{}
-	v.Pods = slices.DeleteFunc(v.Pods, func(pod Pod) bool { had[pod.Namespace]++; return had[pod.Namespace] > mostMarked })
-	v.Why = reason.New(reason.NodeDead, "Pods marked not ready, so that Services send no connections there: %d. No speaker hears the node, "+
-		"and the controller cannot reach it", len(v.Pods))
+	pods = limitPerNamespace(pods)
+	why := reason.New(reason.NodeDead,
+		"Pods marked not ready, so that Services send no connections there: %d. "+
+			"No speaker reaches the node, and the controller cannot reach it",
+		len(pods))
 	if kept > 0 {
-		v.Why.Text += fmt.Sprintf(". %d Pods stay ready: a Service has no others", kept)
+		why.Text += fmt.Sprintf(". %d Pods stay ready: a Service has no others", kept)
 	}
-	return v
+	return Change{Node: node, Pods: pods, Why: why}
 }
 
-// returned decides about the marked Pods of a node that lives again. If it dies again and again, or if Kubernetes has given
-// it up, it is left to the kubelet.
-func (p *planner) returned(node model.NodeName) Change {
-	past := p.History[node]
-	c := Change{Node: node, Alive: true, Why: reason.New(reason.NodeRecovered, "The node lives again. Its Pods are ready again, or the kubelet will say whether they are")}
-	for pod, version := range past.Marked { // sorted below
-		if version != "" && !p.Speakers[node].KubeletLost && p.Now.Sub(past.LastRestored) >= Window {
-			c.Pods = append(c.Pods, pod)
+// reasonToWait says why the failure of a node is not certain yet. It returns the zero Reason if it is.
+func (p *planner) reasonToWait(node model.NodeName) reason.Reason {
+	if p.Now.Sub(p.History[node].LastMassFailure) < massFailureGrace {
+		return reason.New(reason.TooManyDeadNodes,
+			"Pods of the dead node stay ready: other nodes are just coming back, and it may follow")
+	}
+	confirmed := slices.DeleteFunc(p.reportersToProbe(node), func(n model.NodeName) bool { return !p.Reached[n] })
+	if len(confirmed) < minConfirmations {
+		return reason.New(reason.DeadNodeUnconfirmed,
+			"Pods of the dead node stay ready: the controller must reach %d of the nodes whose speakers "+
+				"report it as unreachable, and reaches %d: %v",
+			minConfirmations, len(confirmed), confirmed)
+	}
+	return reason.Reason{}
+}
+
+// limitPerNamespace returns the first maxPodsPerNamespace Pods of each namespace.
+func limitPerNamespace(pods []Pod) []Pod {
+	var limited []Pod
+	count := map[string]int{}
+	for _, pod := range pods {
+		count[pod.Namespace]++
+		if count[pod.Namespace] <= maxPodsPerNamespace {
+			limited = append(limited, pod)
 		}
 	}
-	slices.SortFunc(c.Pods, Pod.compare)
-	return c
+	return limited
 }
 
-// dead lists the nodes that are dead, or were within the Window, sorted.
-func (p *planner) dead() []model.NodeName {
-	var out []model.NodeName
-	for node := range p.silent { // sorted below
+// planRecovery decides which marked Pods of a recovered node become ready again. If the node is flapping, or if
+// Kubernetes has lost contact with its kubelet, all of them are left to the kubelet.
+func (p *planner) planRecovery(node model.NodeName) Change {
+	change := Change{
+		Node:  node,
+		Alive: true,
+		Why: reason.New(reason.NodeRecovered,
+			"The node has recovered. Its Pods are ready again, or the kubelet will say whether they are"),
+	}
+	history := p.History[node]
+	flapping := p.Now.Sub(history.LastRestored) < Window
+	if flapping || p.Speakers[node].KubeletLost {
+		return change
+	}
+	for pod, version := range history.Marked { // sorted below
+		if version != "" {
+			change.Pods = append(change.Pods, pod)
+		}
+	}
+	slices.SortFunc(change.Pods, comparePods)
+	return change
+}
+
+// recentlyDead lists the nodes that are dead, or whose Pods were marked within the Window, sorted.
+func (p *planner) recentlyDead() []model.NodeName {
+	var nodes []model.NodeName
+	for node := range p.suspects { // sorted below
 		if !p.Reached[node] {
-			out = append(out, node)
+			nodes = append(nodes, node)
 		}
 	}
-	for node, past := range p.History {
-		if p.Speakers[node] != nil && p.Now.Sub(past.LastMarked) < Window {
-			out = append(out, node)
+	for node, history := range p.History {
+		if p.Speakers[node] != nil && p.Now.Sub(history.LastMarked) < Window {
+			nodes = append(nodes, node)
 		}
 	}
-	slices.Sort(out)
-	return slices.Compact(out)
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }

@@ -19,17 +19,23 @@ var now = time.Unix(1_800_000_000, 0)
 
 // cluster is a snapshot in words.
 type cluster struct {
-	// speakers: what each says, such as "a:x b:x x" (a and b do not hear x). "x!" is a node that Kubernetes has lost.
+	// speakers: what each says, such as "a:x b:x x" (a and b cannot reach x). "x!" is a node that Kubernetes has lost.
 	speakers string
-	// endpoints: the nodes with a ready Pod of each Service, such as "web=a,x". Services in capitals have no load balancer.
+	// endpoints: the nodes with a ready Pod of each Service, such as "web=a,x". Services in capitals have no load
+	// balancer.
 	endpoints string
-	// cutOff are the nodes that the controller cannot reach.
-	cutOff string
-	past   deadnode.History
+	// unreachable are the nodes that the controller cannot reach.
+	unreachable string
+	history     deadnode.History
 }
 
 func (c cluster) snapshot() *deadnode.Snapshot {
-	s := &deadnode.Snapshot{Now: now, Speakers: map[model.NodeName]*announce.Speaker{}, Served: map[model.ServiceKey]bool{}, History: c.past}
+	s := &deadnode.Snapshot{
+		Now:      now,
+		Speakers: map[model.NodeName]*announce.Speaker{},
+		Served:   map[model.ServiceKey]bool{},
+		History:  c.history,
+	}
 	for _, word := range strings.Fields(c.speakers) {
 		name, says, _ := strings.Cut(word, ":")
 		node, lost := strings.CutSuffix(name, "!")
@@ -44,7 +50,10 @@ func (c cluster) snapshot() *deadnode.Snapshot {
 		key := model.ServiceKey{Namespace: "default", Name: name}
 		s.Served[key] = strings.ToLower(name) == name
 		for _, n := range strings.Split(nodes, ",") {
-			s.Endpoints = append(s.Endpoints, deadnode.Endpoint{Service: key, Node: model.NodeName(n), Pod: pod(strings.ToLower(name), n)})
+			s.Endpoints = append(
+				s.Endpoints,
+				deadnode.Endpoint{Service: key, Node: model.NodeName(n), Pod: pod(strings.ToLower(name), n)},
+			)
 		}
 	}
 	return s
@@ -54,7 +63,7 @@ func pod(service, node string) deadnode.Pod {
 	return deadnode.Pod{Namespace: "default", Name: service + "-" + node, UID: service + node}
 }
 
-// plan answers what Plan asks for, and returns the result in words.
+// plan runs the probes that Plan asks for, and returns the result in words.
 func (c cluster) plan(t *testing.T) string {
 	t.Helper()
 	s := c.snapshot()
@@ -65,9 +74,10 @@ func (c cluster) plan(t *testing.T) string {
 		}
 		s.Reached = map[model.NodeName]bool{}
 		for _, n := range r.Probe {
-			s.Reached[n] = !strings.Contains(c.cutOff, string(n))
+			s.Reached[n] = !strings.Contains(c.unreachable, string(n))
 		}
-		if r = deadnode.Plan(s); len(r.Probe) > 0 {
+		r = deadnode.Plan(s)
+		if len(r.Probe) > 0 {
 			t.Errorf("asks again for %v", r.Probe)
 		}
 	}
@@ -89,7 +99,7 @@ func (c cluster) plan(t *testing.T) string {
 	return strings.Join(out, "; ")
 }
 
-// marked is the past of node x whose Pod of the Service web was marked, and restored, that long ago.
+// marked is the history of node x whose Pod of the Service web was marked, and restored, that long ago.
 func marked(last, restored time.Duration, pods ...deadnode.Pod) deadnode.History {
 	p := deadnode.NodeHistory{Marked: map[deadnode.Pod]string{}, LastMarked: now.Add(-last)}
 	if restored > 0 {
@@ -101,16 +111,24 @@ func marked(last, restored time.Duration, pods ...deadnode.Pod) deadnode.History
 	return deadnode.History{"x": p}
 }
 
-// crowded is the past of node x, which was dead together with half of all nodes that long ago, and alone a moment ago.
-func crowded(ago time.Duration) deadnode.History {
+// afterMassFailure is the history of node x, which was dead together with half of all nodes that long ago, and alone a
+// moment ago.
+func afterMassFailure(ago time.Duration) deadnode.History {
 	h := deadnode.History{}
 	note := func(c cluster, at time.Time) {
 		s := c.snapshot()
-		s.Now, s.History, s.Reached = at, h, map[model.NodeName]bool{"a": true, "b": true, "x": false, "y": !strings.Contains(c.cutOff, "y")}
+		s.Now = at
+		s.History = h
+		s.Reached = map[model.NodeName]bool{
+			"a": true,
+			"b": true,
+			"x": false,
+			"y": !strings.Contains(c.unreachable, "y"),
+		}
 		h.Record(deadnode.Plan(s).Changes[0], nil, at)
 	}
-	note(cluster{speakers: "a:x,y b:x,y x y", endpoints: "web=a,x", cutOff: "xy"}, now.Add(-ago))
-	note(cluster{speakers: "a:x b:x y:x x", endpoints: "web=a,x", cutOff: "x"}, now.Add(-time.Millisecond))
+	note(cluster{speakers: "a:x,y b:x,y x y", endpoints: "web=a,x", unreachable: "xy"}, now.Add(-ago))
+	note(cluster{speakers: "a:x b:x y:x x", endpoints: "web=a,x", unreachable: "x"}, now.Add(-time.Millisecond))
 	return h
 }
 
@@ -122,52 +140,241 @@ func TestPlan(t *testing.T) {
 		want string
 	}{
 		{"nothing is wrong", cluster{speakers: "a b x", endpoints: "web=a,x"}, ""},
-		{"a node dies", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", cutOff: "x"}, "x NodeDead web-x"},
-		{"a node without Pods dies", cluster{speakers: "a:x b:x x", endpoints: "web=a,b", cutOff: "x"}, ""},
-		{"its Pods have no load balancer", cluster{speakers: "a:x b:x x", endpoints: "WEB=a,x", cutOff: "x"}, ""},
+		{"a node dies", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", unreachable: "x"}, "x NodeDead web-x"},
+		{"a node without Pods dies", cluster{speakers: "a:x b:x x", endpoints: "web=a,b", unreachable: "x"}, ""},
+		{"its Pods have no load balancer", cluster{speakers: "a:x b:x x", endpoints: "WEB=a,x", unreachable: "x"}, ""},
 
 		{"only the speaker is stopped, or restarts", cluster{speakers: "a:x b:x x", endpoints: "web=a,x"}, ""},
-		{"only the kubelet is stopped", cluster{speakers: "a b x!", endpoints: "web=a,x", cutOff: "x"}, ""},
-		{"one speaker still hears the node", cluster{speakers: "a:x b:x c x", endpoints: "web=a,x", cutOff: "x"}, ""},
-		{"one speaker has not said anything yet", cluster{speakers: "a:x b x", endpoints: "web=a,x", cutOff: "x"}, ""},
-		{"only the API server hears the node: it lives", cluster{speakers: "a:x b:x x:a,b", endpoints: "web=a,x", cutOff: "x"}, ""},
-		{"that is how a flapping cable looks, too: nothing if the controller reaches the node", cluster{speakers: "a:x b:x x:a,b", endpoints: "web=a,x"}, ""},
-		{"the node died with an old report", cluster{speakers: "a:x b:x x:b", endpoints: "web=a,x", cutOff: "x"}, "x NodeDead web-x"},
-		{"a speaker that cannot reach the API server says what is no longer true", cluster{speakers: "a:x b c x", endpoints: "web=a,x", cutOff: "x"}, ""},
-		{"one speaker says that all others are dead", cluster{speakers: "a:b,c,x b:x c:x x", endpoints: "web=b,x", cutOff: "x"}, "x NodeDead web-x"},
-		{"one of five denies a death", cluster{speakers: "a:b,c,d,e b:x c:x d:x e:x x", endpoints: "web=b,x", cutOff: "x"}, "x NodeDead web-x"},
+		{"only the kubelet is stopped", cluster{speakers: "a b x!", endpoints: "web=a,x", unreachable: "x"}, ""},
+		{
+			"one speaker still reaches the node",
+			cluster{speakers: "a:x b:x c x", endpoints: "web=a,x", unreachable: "x"},
+			"",
+		},
+		{
+			"one speaker has not said anything yet",
+			cluster{speakers: "a:x b x", endpoints: "web=a,x", unreachable: "x"},
+			"",
+		},
+		{
+			"only the API server reaches the node: it lives",
+			cluster{speakers: "a:x b:x x:a,b", endpoints: "web=a,x", unreachable: "x"},
+			"",
+		},
+		{
+			"that is how a flapping cable looks, too: nothing if the controller reaches the node",
+			cluster{speakers: "a:x b:x x:a,b", endpoints: "web=a,x"},
+			"",
+		},
+		{
+			"the node died with an old report",
+			cluster{speakers: "a:x b:x x:b", endpoints: "web=a,x", unreachable: "x"},
+			"x NodeDead web-x",
+		},
+		{
+			"a speaker that cannot reach the API server says what is no longer true",
+			cluster{speakers: "a:x b c x", endpoints: "web=a,x", unreachable: "x"},
+			"",
+		},
+		{
+			"one speaker says that all others are dead",
+			cluster{speakers: "a:b,c,x b:x c:x x", endpoints: "web=b,x", unreachable: "x"},
+			"x NodeDead web-x",
+		},
+		{
+			"one of five denies a death",
+			cluster{speakers: "a:b,c,d,e b:x c:x d:x e:x x", endpoints: "web=b,x", unreachable: "x"},
+			"x NodeDead web-x",
+		},
 
-		{"the controller is cut off", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", cutOff: "abx"}, "x DeadNodeUnconfirmed"},
-		{"the controller reaches only its own node", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", cutOff: "bx"}, "x DeadNodeUnconfirmed"},
-		{"two nodes: nobody can confirm it", cluster{speakers: "a:x x", endpoints: "web=a,x", cutOff: "x"}, "x TooManyDeadNodes"},
-		{"two of three nodes", cluster{speakers: "a:x,y x y", endpoints: "web=a,x", cutOff: "xy"}, "x TooManyDeadNodes"},
-		{"a third of the nodes", cluster{speakers: "a:x,y b:x,y c:x,y d:x,y x y", endpoints: "web=a,x,y", cutOff: "xy"}, "x NodeDead web-x; y NodeDead web-y"},
-		{"more than a third", cluster{speakers: "a:x,y b:x,y c:x,y x y", endpoints: "web=a,x,y", cutOff: "xy"}, "x TooManyDeadNodes; y TooManyDeadNodes"},
-		{"a network in two halves, of which one has the API server", cluster{speakers: "a:x,y,z b:x,y,z c:x,y,z x y z", endpoints: "web=a,x", cutOff: "xyz"}, "x TooManyDeadNodes"},
-		{"both halves reach the API server", cluster{speakers: "a:x,y,z b:x,y,z c:x,y,z x:a,b,c y:a,b,c z:a,b,c", endpoints: "web=a,x", cutOff: "xyz"}, ""},
-		{"nobody hears anybody", cluster{speakers: "a:b,x b:a,x x:a,b", endpoints: "web=a,x"}, ""},
-		{"speakers that are stopped do not count as dead nodes", cluster{speakers: "a:x,y b:x,y x y", endpoints: "web=a,x", cutOff: "x"}, "x NodeDead web-x"},
-		{"another node died a moment ago", cluster{speakers: "a:y b:y x:y y", endpoints: "web=a,y", cutOff: "y", past: marked(time.Second, time.Second)}, "y TooManyDeadNodes"},
-		{"another node died a minute ago", cluster{speakers: "a:y b:y x:y y", endpoints: "web=a,y", cutOff: "y", past: marked(time.Minute, time.Minute)}, "y NodeDead web-y"},
-		{"the network comes back node by node", cluster{speakers: "a:x b:x y:x x", endpoints: "web=a,x", cutOff: "x", past: crowded(time.Second)}, "x TooManyDeadNodes"},
-		{"one node does not come back with it", cluster{speakers: "a:x b:x y:x x", endpoints: "web=a,x", cutOff: "x", past: crowded(10 * time.Second)}, "x NodeDead web-x"},
+		{
+			"the controller is isolated",
+			cluster{speakers: "a:x b:x x", endpoints: "web=a,x", unreachable: "abx"},
+			"x DeadNodeUnconfirmed",
+		},
+		{
+			"the controller reaches only its own node",
+			cluster{speakers: "a:x b:x x", endpoints: "web=a,x", unreachable: "bx"},
+			"x DeadNodeUnconfirmed",
+		},
+		{
+			"two nodes: nobody can confirm it",
+			cluster{speakers: "a:x x", endpoints: "web=a,x", unreachable: "x"},
+			"x TooManyDeadNodes",
+		},
+		{
+			"two of three nodes",
+			cluster{speakers: "a:x,y x y", endpoints: "web=a,x", unreachable: "xy"},
+			"x TooManyDeadNodes",
+		},
+		{
+			"a third of the nodes",
+			cluster{speakers: "a:x,y b:x,y c:x,y d:x,y x y", endpoints: "web=a,x,y", unreachable: "xy"},
+			"x NodeDead web-x; y NodeDead web-y",
+		},
+		{
+			"more than a third",
+			cluster{speakers: "a:x,y b:x,y c:x,y x y", endpoints: "web=a,x,y", unreachable: "xy"},
+			"x TooManyDeadNodes; y TooManyDeadNodes",
+		},
+		{
+			"a network in two halves, of which one has the API server",
+			cluster{speakers: "a:x,y,z b:x,y,z c:x,y,z x y z", endpoints: "web=a,x", unreachable: "xyz"},
+			"x TooManyDeadNodes",
+		},
+		{
+			"both halves reach the API server",
+			cluster{
+				speakers:    "a:x,y,z b:x,y,z c:x,y,z x:a,b,c y:a,b,c z:a,b,c",
+				endpoints:   "web=a,x",
+				unreachable: "xyz",
+			},
+			"",
+		},
+		{"nobody reaches anybody", cluster{speakers: "a:b,x b:a,x x:a,b", endpoints: "web=a,x"}, ""},
+		{
+			"speakers that are stopped do not count as dead nodes",
+			cluster{speakers: "a:x,y b:x,y x y", endpoints: "web=a,x", unreachable: "x"},
+			"x NodeDead web-x",
+		},
+		{
+			"another node died a moment ago",
+			cluster{
+				speakers:    "a:y b:y x:y y",
+				endpoints:   "web=a,y",
+				unreachable: "y",
+				history:     marked(time.Second, time.Second),
+			},
+			"y TooManyDeadNodes",
+		},
+		{
+			"another node died a minute ago",
+			cluster{
+				speakers:    "a:y b:y x:y y",
+				endpoints:   "web=a,y",
+				unreachable: "y",
+				history:     marked(time.Minute, time.Minute),
+			},
+			"y NodeDead web-y",
+		},
+		{
+			"the network comes back node by node",
+			cluster{
+				speakers:    "a:x b:x y:x x",
+				endpoints:   "web=a,x",
+				unreachable: "x",
+				history:     afterMassFailure(time.Second),
+			},
+			"x TooManyDeadNodes",
+		},
+		{
+			"one node does not come back with it",
+			cluster{
+				speakers:    "a:x b:x y:x x",
+				endpoints:   "web=a,x",
+				unreachable: "x",
+				history:     afterMassFailure(10 * time.Second),
+			},
+			"x NodeDead web-x",
+		},
 
-		{"the last ready Pod", cluster{speakers: "a:x b:x x", endpoints: "web=x", cutOff: "x"}, "x LastReadyPods"},
-		{"the others are on dead nodes", cluster{speakers: "a:x,y b:x,y c:x,y d:x,y x y", endpoints: "web=x,y", cutOff: "xy"}, "x LastReadyPods; y LastReadyPods"},
-		{"the others are on a node whose speaker is stopped", cluster{speakers: "a:x,y b:x,y x y", endpoints: "web=x,y", cutOff: "x"}, "x NodeDead web-x"},
-		{"another Service would lose its last Pod", cluster{speakers: "a:x b:x x", endpoints: "web=a,x WEB=x", cutOff: "x"}, "x LastReadyPods"},
-		{"the last Pod of one Service, and not of another", cluster{speakers: "a:x b:x x", endpoints: "shop=a,x web=x", cutOff: "x"}, "x NodeDead shop-x"},
+		{"the last ready Pod", cluster{speakers: "a:x b:x x", endpoints: "web=x", unreachable: "x"}, "x LastReadyPods"},
+		{
+			"the others are on dead nodes",
+			cluster{speakers: "a:x,y b:x,y c:x,y d:x,y x y", endpoints: "web=x,y", unreachable: "xy"},
+			"x LastReadyPods; y LastReadyPods",
+		},
+		{
+			"the others are on a node whose speaker is stopped",
+			cluster{speakers: "a:x,y b:x,y x y", endpoints: "web=x,y", unreachable: "x"},
+			"x NodeDead web-x",
+		},
+		{
+			"another Service would lose its last Pod",
+			cluster{speakers: "a:x b:x x", endpoints: "web=a,x WEB=x", unreachable: "x"},
+			"x LastReadyPods",
+		},
+		{
+			"the last Pod of one Service, and not of another",
+			cluster{speakers: "a:x b:x x", endpoints: "shop=a,x web=x", unreachable: "x"},
+			"x NodeDead shop-x",
+		},
 
-		{"it is done", cluster{speakers: "a:x b:x x", endpoints: "web=a", cutOff: "x", past: marked(time.Second, 0, pod("web", "x"))}, ""},
-		{"the kubelet says that the Pod is ready", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", cutOff: "x", past: marked(time.Second, 0, pod("web", "x"))}, ""},
-		{"a Service got another Pod meanwhile", cluster{speakers: "a:x b:x x", endpoints: "web=a shop=a,x", cutOff: "x", past: marked(time.Second, 0, pod("web", "x"))}, "x NodeDead shop-x"},
+		{
+			"it is done",
+			cluster{
+				speakers:    "a:x b:x x",
+				endpoints:   "web=a",
+				unreachable: "x",
+				history:     marked(time.Second, 0, pod("web", "x")),
+			},
+			"",
+		},
+		{
+			"the kubelet says that the Pod is ready",
+			cluster{
+				speakers:    "a:x b:x x",
+				endpoints:   "web=a,x",
+				unreachable: "x",
+				history:     marked(time.Second, 0, pod("web", "x")),
+			},
+			"",
+		},
+		{
+			"a Service got another Pod meanwhile",
+			cluster{
+				speakers:    "a:x b:x x",
+				endpoints:   "web=a shop=a,x",
+				unreachable: "x",
+				history:     marked(time.Second, 0, pod("web", "x")),
+			},
+			"x NodeDead shop-x",
+		},
 
-		{"the node is back", cluster{speakers: "a b x", endpoints: "web=a", past: marked(time.Second, 0, pod("web", "x"))}, "x NodeRecovered restore"},
-		{"one speaker hears it", cluster{speakers: "a:x b x", endpoints: "web=a", past: marked(time.Second, 0, pod("web", "x"))}, ""},
-		{"speakers have started anew and know nothing", cluster{speakers: "a b x", endpoints: "web=a", cutOff: "x", past: marked(time.Second, 0, pod("web", "x"))}, ""},
-		{"the kubelet has not reported yet", cluster{speakers: "a b x!", endpoints: "web=a", past: marked(time.Minute, 0, pod("web", "x"))}, "x NodeRecovered leave to the kubelet"},
-		{"a flapping cable: dead again", cluster{speakers: "a:x b:x x", endpoints: "web=a,x", cutOff: "x", past: marked(2*time.Second, time.Second)}, "x NodeDead web-x"},
-		{"a flapping cable: back again", cluster{speakers: "a b x", endpoints: "web=a", past: marked(time.Second, 9*time.Second, pod("web", "x"))}, "x NodeRecovered leave to the kubelet"},
+		{
+			"the node is back",
+			cluster{speakers: "a b x", endpoints: "web=a", history: marked(time.Second, 0, pod("web", "x"))},
+			"x NodeRecovered restore",
+		},
+		{
+			"one speaker reaches it",
+			cluster{speakers: "a:x b x", endpoints: "web=a", history: marked(time.Second, 0, pod("web", "x"))},
+			"",
+		},
+		{
+			"speakers have started anew and know nothing",
+			cluster{
+				speakers:    "a b x",
+				endpoints:   "web=a",
+				unreachable: "x",
+				history:     marked(time.Second, 0, pod("web", "x")),
+			},
+			"",
+		},
+		{
+			"the kubelet has not reported yet",
+			cluster{speakers: "a b x!", endpoints: "web=a", history: marked(time.Minute, 0, pod("web", "x"))},
+			"x NodeRecovered leave to the kubelet",
+		},
+		{
+			"a flapping cable: dead again",
+			cluster{
+				speakers:    "a:x b:x x",
+				endpoints:   "web=a,x",
+				unreachable: "x",
+				history:     marked(2*time.Second, time.Second),
+			},
+			"x NodeDead web-x",
+		},
+		{
+			"a flapping cable: back again",
+			cluster{
+				speakers:  "a b x",
+				endpoints: "web=a",
+				history:   marked(time.Second, 9*time.Second, pod("web", "x")),
+			},
+			"x NodeRecovered leave to the kubelet",
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -185,22 +392,30 @@ func TestMadeUpPods(t *testing.T) {
 	s := cluster{speakers: "a:x,y b:x,y c:x,y d:x,y x y", endpoints: "web=a,x,y"}.snapshot()
 	s.Reached = map[model.NodeName]bool{"a": true, "b": true, "c": true, "d": true, "x": false, "y": false}
 	evil := model.ServiceKey{Namespace: "a-first", Name: "evil"}
-	s.Served[evil], s.Endpoints = true, append(s.Endpoints, deadnode.Endpoint{Service: evil, Node: "a"})
+	s.Served[evil] = true
+	s.Endpoints = append(s.Endpoints, deadnode.Endpoint{Service: evil, Node: "a"})
 	for i := range 10_000 {
-		s.Endpoints = append(s.Endpoints, deadnode.Endpoint{Service: evil, Node: "x", Pod: deadnode.Pod{Namespace: evil.Namespace, Name: strconv.Itoa(i)}})
+		s.Endpoints = append(
+			s.Endpoints,
+			deadnode.Endpoint{
+				Service: evil,
+				Node:    "x",
+				Pod:     deadnode.Pod{Namespace: evil.Namespace, Name: strconv.Itoa(i)},
+			},
+		)
 	}
 	r := deadnode.Plan(s)
-	turns := r.WriteOrder()
+	order := r.WriteOrder()
 	var honest []int
-	for i, turn := range turns {
-		if r.Changes[turn.Change].Pods[turn.Pod].Namespace == "default" {
+	for i, index := range order {
+		if r.Changes[index.Change].Pods[index.Pod].Namespace == "default" {
 			honest = append(honest, i)
 		}
 	}
 	if diff := cmp.Diff([]int{1, 3}, honest); diff != "" {
-		t.Errorf("the turns of the other namespace (-want +got):\n%s", diff)
+		t.Errorf("the positions of the other namespace (-want +got):\n%s", diff)
 	}
-	if len(turns) > 300 || !r.Recheck {
-		t.Errorf("%d Pods in one round, so the next death would wait; another round follows: %t", len(turns), r.Recheck)
+	if len(order) > 300 || !r.Recheck {
+		t.Errorf("%d Pods in one plan, so the next death would wait; another plan follows: %t", len(order), r.Recheck)
 	}
 }

@@ -22,7 +22,7 @@ type world struct {
 	nodes    []model.NodeName
 	dead     map[model.NodeName]bool // no packet from or to it
 	stopped  map[model.NodeName]bool // only its speaker
-	cutOff   bool                    // the controller reaches its own node and the API server
+	isolated bool                    // the controller reaches its own node and the API server
 	services [][]model.NodeName      // where their Pods are
 	unready  map[deadnode.Pod]bool
 	reports  map[model.NodeName]*announce.Speaker
@@ -33,9 +33,15 @@ type world struct {
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{
-		t: t, rand: rand.New(rand.NewPCG(seed, 0)), now: now, dead: map[model.NodeName]bool{}, stopped: map[model.NodeName]bool{},
-		unready: map[deadnode.Pod]bool{}, reports: map[model.NodeName]*announce.Speaker{}, history: deadnode.History{},
-		since: map[model.NodeName]time.Time{},
+		t:       t,
+		rand:    rand.New(rand.NewPCG(seed, 0)),
+		now:     now,
+		dead:    map[model.NodeName]bool{},
+		stopped: map[model.NodeName]bool{},
+		unready: map[deadnode.Pod]bool{},
+		reports: map[model.NodeName]*announce.Speaker{},
+		history: deadnode.History{},
+		since:   map[model.NodeName]time.Time{},
 	}
 	for i := range 2 + w.rand.IntN(8) {
 		w.nodes = append(w.nodes, model.NodeName(fmt.Sprint("n", i)))
@@ -78,7 +84,7 @@ func (w *world) happen() {
 	case 2:
 		w.stopped[node] = !w.stopped[node]
 	case 3:
-		w.cutOff = !w.cutOff
+		w.isolated = !w.isolated
 	case 4: // the kubelets of living nodes report their Pods
 		for pod := range w.unready {
 			if !w.dead[model.NodeName(pod.Name)] {
@@ -88,7 +94,8 @@ func (w *world) happen() {
 	}
 	late := w.rand.IntN(4) == 0
 	for _, n := range w.nodes {
-		if !w.dead[n] && !w.stopped[n] && !(late && w.rand.IntN(2) == 0) {
+		running := !w.dead[n] && !w.stopped[n]
+		if running && !(late && w.rand.IntN(2) == 0) {
 			w.report(n)
 		}
 	}
@@ -112,14 +119,14 @@ func podOf(key model.ServiceKey, node model.NodeName) deadnode.Pod {
 	return deadnode.Pod{Namespace: key.Name, Name: string(node)}
 }
 
-// act is a round of the controller.
+// act is one reconcile of the controller.
 func (w *world) act() {
 	s := w.snapshot()
 	r := deadnode.Plan(s)
 	if len(r.Probe) > 0 {
 		s.Reached = map[model.NodeName]bool{}
 		for _, n := range r.Probe {
-			s.Reached[n] = n == w.nodes[0] || !w.dead[n] && !w.cutOff
+			s.Reached[n] = n == w.nodes[0] || (!w.dead[n] && !w.isolated)
 		}
 		r = deadnode.Plan(s)
 	}
@@ -134,7 +141,8 @@ func (w *world) act() {
 				continue
 			}
 			w.marks++
-			w.unready[pod], versions[pod] = true, "1"
+			w.unready[pod] = true
+			versions[pod] = "1"
 			w.since[c.Node] = w.now
 		}
 		w.history.Record(c, versions, w.now)
@@ -157,7 +165,8 @@ func (w *world) check(r deadnode.Result) {
 		return
 	}
 	for i, on := range w.services {
-		if len(on) > 0 && !slices.ContainsFunc(on, func(n model.NodeName) bool { return !w.unready[podOf(model.ServiceKey{Name: fmt.Sprint(i)}, n)] }) {
+		isReady := func(n model.NodeName) bool { return !w.unready[podOf(model.ServiceKey{Name: fmt.Sprint(i)}, n)] }
+		if len(on) > 0 && !slices.ContainsFunc(on, isReady) {
 			w.t.Errorf("Service %d has no ready Pod left: they are on %v", i, on)
 		}
 	}
@@ -177,7 +186,8 @@ func TestRandom(t *testing.T) {
 			w.happen()
 			w.act()
 		}
-		if marks += w.marks; t.Failed() {
+		marks += w.marks
+		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
 	}
