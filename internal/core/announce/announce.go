@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package announce decides which nodes may announce which addresses.
+// Package announce decides which nodes may announce which VIPs.
 //
-// It is a planner: a snapshot goes in, a plan comes out. Things that change too
-// fast for the API server are not here: which nodes are alive, which interfaces are
-// up, and which node owns an address. core/election combines them with the plan.
+// It is a planner: a snapshot goes in, a plan comes out. What changes too fast for the API server is not here: which
+// nodes are alive, which interfaces are up, and which node owns a VIP. core/election combines those with the plan.
 //
-//	model.Snapshot --announce.Plan--> Group: key, addresses, candidates --> core/election
-//	                          \--> Verdict(protocol, service), Explain(protocol, service, node)
+//	model.Snapshot --announce.Plan--> Group: key, VIPs, candidates --> core/election
+//	                             \--> Verdict(protocol, service), Explain(protocol, service, node)
 //
 // Announcements with BGP need no owner. This part of the plan is for one node only:
 //
-//	model.Snapshot --announce.Plan--> Announcement: address, advertisement --> core/bgp
+//	model.Snapshot --announce.Plan--> Announcement: VIP, advertisement --> core/bgp
 package announce
 
 import (
@@ -22,89 +21,111 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Result is a plan.
+// Result is the output of Plan.
 type Result struct {
-	// Self is the node that the plan is for. The part for ARP and NDP is the same
-	// for every node, because each must know which nodes can take over.
+	// Self is the node that the plan is for. Only BGP depends on it. Groups is the same on every node, because each
+	// must know which nodes can take over.
 	Self model.NodeName
 
-	// Groups are the addresses to announce with ARP and NDP, sorted by Key. A group
-	// may have no candidate.
+	// Groups are the VIPs to announce with ARP and NDP, sorted by Key. A group may have no candidate.
 	Groups []Group
 
-	// BGP are the routes that Self announces, in the order of the snapshot's
-	// Services.
+	// BGP are the routes that Self announces, in the order of the snapshot's Services.
 	BGP []Announcement
 
-	snapshot  *model.Snapshot
-	services  []serviceView // parallel to snapshot.Services
+	snapshot *model.Snapshot
+	// services is parallel to snapshot.Services. Throughout this package, an int that stands for a Service is an index
+	// in both.
+	services []serviceView
+	// byKey finds the index of a Service.
 	byKey     map[model.ServiceKey]int
 	selection *selection
-	// users lists the Services of each address. The first one decides how the address is
-	// announced.
+	// users lists the Services that have each IP. The first one decides how the IP is announced.
 	users map[netip.Addr][]int
 }
 
-// Group is a set of addresses with one owner. All addresses of a Service are in one
-// group, so that all traffic of the Service arrives at one node.
+// Group returns the group of a Service. It reports false if no L2Advertisement covers any of the Service's IPs.
+func (r *Result) Group(key model.ServiceKey) (*Group, bool) {
+	i, ok := r.byKey[key]
+	if !ok || r.services[i].group == noGroup {
+		return nil, false
+	}
+	return &r.Groups[r.services[i].group], true
+}
+
+// service returns a Service that is known to be in the snapshot.
+func (r *Result) service(key model.ServiceKey) *model.Service {
+	return &r.snapshot.Services[r.byKey[key]]
+}
+
+// Group is a set of VIPs with one owner. All VIPs of a Service are in one group, so that all its traffic arrives at
+// one node.
 type Group struct {
-	// Key is the address that most Services of the group have; of several, the first
-	// one of the oldest Service.
+	// Key identifies the group. It is the IP that most of its Services have; in a tie, the first one of the oldest
+	// Service.
 	Key netip.Addr
-	// Addresses are the addresses that an L2Advertisement covers, sorted.
+	// Addresses are the group's VIPs: those IPs of its Services that an L2Advertisement covers, sorted.
 	Addresses []netip.Addr
-	// Services are the Services that use the addresses, oldest first.
+	// Services are the Services that use the VIPs, oldest first.
 	Services []model.ServiceKey
-	// IDs are the IDs of these Services, in the same order.
+	// IDs holds model.Service.ID of each of these Services, in the same order.
 	IDs []uint64
-	// Tentative are the addresses that were never announced for one of the Services.
+	// Tentative are the VIPs that were never announced for any of the Services.
 	Tentative []netip.Addr
-	// Owner is the node that the Services name as their owner; empty: they name none. It counts if the speakers know
-	// nothing better, as when all of them have restarted.
+	// Owner is the last owner according to the Services' status, or empty. It counts only if the speakers know nothing
+	// better, as after all of them have restarted.
 	Owner model.NodeName
-	// Candidates are the nodes that may own the group, sorted by name. Groups may
-	// share this slice: do not change it.
+	// Candidates are the nodes that may own the group, sorted by name. Groups may share this slice: do not change it.
 	Candidates []Candidate
-	// Local is set if only nodes with endpoints are candidates
-	// (externalTrafficPolicy Local).
+	// Local means that only nodes with endpoints are candidates (externalTrafficPolicy Local).
 	Local bool
-	// Draining are nodes whose endpoints all terminate, but still serve, while other
-	// nodes have ready ones. They are no candidates. Sorted by name.
+	// Draining are the nodes whose endpoints are all terminating but still serving, while other nodes have ready ones.
+	// They are not candidates. Sorted by name.
 	Draining []Candidate
-	// Covers is parallel to Addresses: the nodes that may answer for each address,
-	// and on which interfaces. It is nil if that is the same for all addresses. An
-	// owner must be able to answer for all of them.
+	// Covers is parallel to Addresses: the nodes that may answer for each VIP, and on which interfaces. It is nil if
+	// that is the same for all VIPs. An owner must be able to answer for all of them.
 	Covers [][]Candidate
-	// Move is the last request to move the group to a certain node; zero: none, or not
-	// from all namespaces that have Services in the group.
+	// Move is the latest request to move the group to a certain node. It is zero if there is none, or if not all
+	// namespaces with Services in the group ask for the same node.
 	Move model.Move
-	// ResetConnections means that a Service asks to wake its clients when the owner dies.
+	// ResetConnections means that a Service asks for its clients' stale connections to be reset when the owner fails.
 	ResetConnections bool `json:",omitempty"`
+}
+
+// Has reports whether ip is one of the group's VIPs.
+func (g *Group) Has(ip netip.Addr) bool {
+	_, ok := slices.BinarySearchFunc(g.Addresses, ip, netip.Addr.Compare)
+	return ok
+}
+
+// Candidate finds a node among the group's candidates.
+func (g *Group) Candidate(node model.NodeName) (Candidate, bool) {
+	return findCandidate(g.Candidates, node)
+}
+
+// CandidateFor finds a node among those that may answer for Addresses[i]. The result has the Interfaces for that VIP.
+func (g *Group) CandidateFor(i int, node model.NodeName) (Candidate, bool) {
+	if g.Covers == nil {
+		return g.Candidate(node)
+	}
+	return findCandidate(g.Covers[i], node)
 }
 
 // Candidate is a node that may own a group, according to the API server.
 type Candidate struct {
 	Node model.NodeName
-	// Score is the sum of the weights of the preferredNodeSelectors that match the
-	// node. The highest score is preferred.
+	// Score is the sum of the weights of the preferredNodeSelectors that match the node. The highest is preferred.
 	Score int
-	// Interfaces that may answer, sorted; nil means every usable one.
+	// Interfaces are the names of the interfaces that may answer, sorted. Nil means every usable one.
 	Interfaces []string
 }
 
-// Candidate finds a node among the group's candidates.
-func (g *Group) Candidate(node model.NodeName) (Candidate, bool) { return find(g.Candidates, node) }
-
-// CandidateFor finds a node among those that may answer for the i-th address. Its
-// Interfaces are those for this address.
-func (g *Group) CandidateFor(i int, node model.NodeName) (Candidate, bool) {
-	if g.Covers == nil {
-		return g.Candidate(node)
-	}
-	return find(g.Covers[i], node)
+func equalCandidates(a, b Candidate) bool {
+	return a.Node == b.Node && a.Score == b.Score && slices.Equal(a.Interfaces, b.Interfaces)
 }
 
-func find(sorted []Candidate, node model.NodeName) (Candidate, bool) {
+// findCandidate looks up a node in a list that is sorted by name.
+func findCandidate(sorted []Candidate, node model.NodeName) (Candidate, bool) {
 	i, ok := slices.BinarySearchFunc(sorted, node, func(c Candidate, n model.NodeName) int {
 		return cmp.Compare(c.Node, n)
 	})
@@ -114,45 +135,43 @@ func find(sorted []Candidate, node model.NodeName) (Candidate, bool) {
 	return sorted[i], true
 }
 
-// GroupComparer compares the groups of two plans. It compares a list of candidates that many groups share only once.
-type GroupComparer struct{ same map[[2]*Candidate]bool }
-
-// Differ reports whether two groups differ in anything that bears on their owner.
-func (d *GroupComparer) Differ(a, b *Group) bool {
-	return a.Key != b.Key || a.Owner != b.Owner || a.Move != b.Move || a.ResetConnections != b.ResetConnections || !slices.Equal(a.Addresses, b.Addresses) || !slices.Equal(a.IDs, b.IDs) ||
-		!slices.Equal(a.Tentative, b.Tentative) || !d.equal(a.Candidates, b.Candidates) || !slices.EqualFunc(a.Covers, b.Covers, d.equal)
+// GroupComparer compares the groups of two plans. Thousands of groups may share one list of candidates, so it compares
+// each pair of lists only once. The zero value is ready to use.
+type GroupComparer struct {
+	// equalLists caches the result for a pair of lists, which it identifies by their first elements.
+	equalLists map[[2]*Candidate]bool
 }
 
-func (d *GroupComparer) equal(a, b []Candidate) bool {
-	if len(a) != len(b) || len(a) == 0 {
-		return len(a) == len(b)
-	}
-	lists := [2]*Candidate{&a[0], &b[0]}
-	same, known := d.same[lists]
-	if !known {
-		if d.same == nil {
-			d.same = map[[2]*Candidate]bool{}
-		}
-		same = slices.EqualFunc(a, b, func(x, y Candidate) bool {
-			return x.Node == y.Node && x.Score == y.Score && slices.Equal(x.Interfaces, y.Interfaces)
-		})
-		d.same[lists] = same
-	}
-	return same
+// Differ reports whether two groups differ in anything that matters to the election of their owner.
+func (c *GroupComparer) Differ(a, b *Group) bool {
+	same := a.Key == b.Key &&
+		a.Owner == b.Owner &&
+		a.Move == b.Move &&
+		a.ResetConnections == b.ResetConnections &&
+		slices.Equal(a.Addresses, b.Addresses) &&
+		slices.Equal(a.IDs, b.IDs) &&
+		slices.Equal(a.Tentative, b.Tentative) &&
+		c.equal(a.Candidates, b.Candidates) &&
+		slices.EqualFunc(a.Covers, b.Covers, c.equal)
+	return !same
 }
 
-// Has reports whether the group answers for an address.
-func (g *Group) Has(ip netip.Addr) bool {
-	_, ok := slices.BinarySearchFunc(g.Addresses, ip, netip.Addr.Compare)
-	return ok
-}
-
-// Group finds the group of a Service. A Service has no group if no advertisement
-// covers one of its addresses.
-func (r *Result) Group(key model.ServiceKey) (*Group, bool) {
-	i, ok := r.byKey[key]
-	if !ok || r.services[i].group < 0 {
-		return nil, false
+// equal compares two lists of candidates, or returns the cached result.
+func (c *GroupComparer) equal(a, b []Candidate) bool {
+	if len(a) != len(b) {
+		return false
 	}
-	return &r.Groups[r.services[i].group], true
+	if len(a) == 0 {
+		return true
+	}
+	pair := [2]*Candidate{&a[0], &b[0]}
+	if equal, cached := c.equalLists[pair]; cached {
+		return equal
+	}
+	if c.equalLists == nil {
+		c.equalLists = map[[2]*Candidate]bool{}
+	}
+	equal := slices.EqualFunc(a, b, equalCandidates)
+	c.equalLists[pair] = equal
+	return equal
 }

@@ -11,90 +11,110 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Announcement is an address that Self announces with BGP because of one
-// advertisement. An address that several advertisements or Services name has
-// several.
+// Announcement is a VIP that Result.Self announces with BGP, for one Service and one advertisement. A VIP that several
+// advertisements cover, or that several Services share, has several.
 type Announcement struct {
 	Service model.ServiceKey
 	Address netip.Addr
 	// Advertisement is an index in the snapshot's BGPAdvertisements.
 	Advertisement int
-	// Endpoints of the Service that serve on Self; 0 unless its
-	// externalTrafficPolicy is Local, because only then it depends on them
-	// what the node can do.
+	// Endpoints is the number of the Service's serving endpoints on the node. It is 0 unless externalTrafficPolicy is
+	// Local, because only then the node's capacity depends on them.
 	Endpoints int
-	// HealthPort is where kube-proxy says whether it serves these Endpoints; 0:
-	// nowhere.
+	// HealthPort is the Service's healthCheckNodePort, where kube-proxy reports whether it serves these endpoints. It
+	// is 0 if the Service has none.
 	HealthPort uint16
 }
 
-// planBGP fills in r.BGP. Other than with ARP, any number of nodes may announce
-// an address, so that no node depends on another.
+// planBGP fills in r.BGP. Unlike with ARP, any number of nodes may announce a VIP, so no node depends on another.
 func (r *Result) planBGP() {
 	if len(r.snapshot.BGPAdvertisements) == 0 {
 		return
 	}
-	node, _ := r.usable(r.Self)
+	node, _ := r.eligibleNode(r.Self)
 	if node == nil {
 		return
 	}
 	for i := range r.snapshot.Services {
-		svc := &r.snapshot.Services[i]
-		if !servesOn(svc, node.Name) {
-			continue
-		}
-		count := 0
-		if svc.Local {
-			count = endpointsOn(svc, node.Name)
-		}
-		for _, ip := range svc.Assigned {
-			if !r.sharersServe(ip, node.Name) {
-				continue
-			}
-			for _, a := range r.bgpAdsFor(ip, node) {
-				if r.BGP == nil {
-					r.BGP = make([]Announcement, 0, len(r.snapshot.Services))
-				}
-				r.BGP = append(r.BGP, Announcement{Service: svc.Key, Address: ip, Advertisement: a, Endpoints: count, HealthPort: svc.HealthPort})
-			}
+		if svc := &r.snapshot.Services[i]; servesOn(svc, node.Name) {
+			r.addAnnouncements(svc, node)
 		}
 	}
 }
 
-// sharersServe reports whether the node can serve all Services that share an address.
-// Routers send the traffic of all to the same nodes.
+// addAnnouncements appends to r.BGP what a node announces for a Service that it can serve.
+func (r *Result) addAnnouncements(svc *model.Service, node *model.Node) {
+	endpoints := 0
+	if svc.Local {
+		endpoints = endpointsOn(svc, node.Name)
+	}
+	for _, ip := range svc.Assigned {
+		if !r.sharersServe(ip, node.Name) {
+			continue
+		}
+		for _, ad := range r.bgpAdsFor(ip, node) {
+			if r.BGP == nil {
+				r.BGP = make([]Announcement, 0, len(r.snapshot.Services))
+			}
+			r.BGP = append(r.BGP, Announcement{
+				Service:       svc.Key,
+				Address:       ip,
+				Advertisement: ad,
+				Endpoints:     endpoints,
+				HealthPort:    svc.HealthPort,
+			})
+		}
+	}
+}
+
+// sharersServe reports whether the node can serve all Services that share an IP. Routers send the traffic of all of
+// them to the same nodes.
 func (r *Result) sharersServe(ip netip.Addr, node model.NodeName) bool {
-	svc, _ := r.decidesWhere(r.users[ip])
+	svc, _ := r.placingService(r.users[ip])
 	return svc == nil || servesOn(svc, node)
 }
 
-// bgpAdsFor lists the advertisements that cover an address, and select the node; a nil
-// node stands for any. The first of the Services that have the address decides for all.
+// bgpAdsFor returns the indexes of the BGPAdvertisements that cover an IP and select the node. A nil node stands for
+// any. The first of the Services that have the IP decides for all.
 func (r *Result) bgpAdsFor(ip netip.Addr, node *model.Node) []int {
 	svc := &r.snapshot.Services[r.users[ip][0]]
-	var out []int
 	pools := r.selection.poolsOf(ip, svc)
-	for a := range r.snapshot.BGPAdvertisements {
-		ad := &r.snapshot.BGPAdvertisements[a]
+	var ads []int
+	for i := range r.snapshot.BGPAdvertisements {
+		ad := &r.snapshot.BGPAdvertisements[i]
 		if covers(&ad.Scope, svc, pools) && (node == nil || ad.SelectsNode(node.Labels)) {
-			out = append(out, a)
+			ads = append(ads, i)
 		}
 	}
-	return out
+	return ads
 }
 
-// usable finds a node that may announce addresses, or says why it may not.
-func (r *Result) usable(name model.NodeName) (*model.Node, reason.Reason) {
-	at, ok := slices.BinarySearchFunc(r.snapshot.Nodes, name, func(n model.Node, want model.NodeName) int { return cmp.Compare(n.Name, want) })
-	switch {
-	case !ok:
-		return nil, reason.New(reason.NodeNotSelected, "node %q does not exist", name)
-	case r.snapshot.Nodes[at].NetworkUnavailable:
-		return nil, reason.New(reason.NodeNetworkUnavailable, "node %q: its condition NetworkUnavailable is True", name)
-	case r.snapshot.Nodes[at].Excluded:
-		return nil, reason.New(reason.NodeExcluded, "node %q has the label node.kubernetes.io/exclude-from-external-load-balancers", name)
+// bgpAdsOf is bgpAdsFor for all IPs of a Service. The result may have duplicates.
+func (r *Result) bgpAdsOf(svc *model.Service, node *model.Node) []int {
+	var ads []int
+	for _, ip := range svc.Assigned {
+		ads = append(ads, r.bgpAdsFor(ip, node)...)
 	}
-	return &r.snapshot.Nodes[at], reason.Reason{}
+	return ads
+}
+
+// eligibleNode returns the named node if it may announce VIPs at all, and otherwise nil and the reason.
+func (r *Result) eligibleNode(name model.NodeName) (*model.Node, reason.Reason) {
+	i, ok := slices.BinarySearchFunc(r.snapshot.Nodes, name, func(n model.Node, want model.NodeName) int {
+		return cmp.Compare(n.Name, want)
+	})
+	if !ok {
+		return nil, reason.New(reason.NodeNotSelected, "node %q does not exist", name)
+	}
+	node := &r.snapshot.Nodes[i]
+	switch {
+	case node.NetworkUnavailable:
+		return nil, reason.New(reason.NodeNetworkUnavailable, "node %q: its condition NetworkUnavailable is True", name)
+	case node.Excluded:
+		return nil, reason.New(reason.NodeExcluded,
+			"node %q has the label node.kubernetes.io/exclude-from-external-load-balancers", name)
+	}
+	return node, reason.Reason{}
 }
 
 // servesOn reports whether traffic for the Service may be sent to the node.
@@ -105,6 +125,7 @@ func servesOn(svc *model.Service, node model.NodeName) bool {
 	return serves(svc)
 }
 
+// endpointsOn returns the number of the Service's serving endpoints on a node.
 func endpointsOn(svc *model.Service, node model.NodeName) int {
 	for _, e := range svc.Endpoints {
 		if e.Node == node {
@@ -114,42 +135,29 @@ func endpointsOn(svc *model.Service, node model.NodeName) int {
 	return 0
 }
 
-// CoveredByBGP reports whether a BGPAdvertisement covers an address of the
-// Service, whichever nodes it selects.
+// CoveredByBGP reports whether a BGPAdvertisement covers an IP of the Service, whichever nodes it selects.
 func (r *Result) CoveredByBGP(key model.ServiceKey) bool {
 	i, ok := r.byKey[key]
 	if !ok || len(r.snapshot.BGPAdvertisements) == 0 {
 		return false
 	}
-	svc := &r.snapshot.Services[i]
-	return len(r.bgpAdsOf(svc, nil)) > 0
+	return len(r.bgpAdsOf(&r.snapshot.Services[i], nil)) > 0
 }
 
-// bgpAdsOf returns the advertisements that cover any address of a Service, and select the
-// node.
-func (r *Result) bgpAdsOf(svc *model.Service, node *model.Node) []int {
-	var ads []int
-	for _, ip := range svc.Assigned {
-		ads = append(ads, r.bgpAdsFor(ip, node)...)
-	}
-	return ads
-}
-
-// hasPeer reports whether the node has a session that one of the
-// advertisements is for.
+// hasPeer reports whether the node has a BGPPeer that one of the advertisements is sent to.
 func (r *Result) hasPeer(ads []int, node *model.Node) bool {
-	for p := range r.snapshot.Peers {
-		if peer := &r.snapshot.Peers[p]; peer.Selects(node) && r.isFor(ads, peer) {
+	for i := range r.snapshot.Peers {
+		if peer := &r.snapshot.Peers[i]; peer.Selects(node) && r.advertisedTo(ads, peer) {
 			return true
 		}
 	}
 	return false
 }
 
-// isFor reports whether one of the advertisements is for a peer.
-func (r *Result) isFor(ads []int, peer *model.Peer) bool {
-	return slices.ContainsFunc(ads, func(a int) bool {
-		to := r.snapshot.BGPAdvertisements[a].Peers
-		return len(to) == 0 || slices.Contains(to, peer.Name)
+// advertisedTo reports whether one of the advertisements is sent to a peer.
+func (r *Result) advertisedTo(ads []int, peer *model.Peer) bool {
+	return slices.ContainsFunc(ads, func(ad int) bool {
+		peers := r.snapshot.BGPAdvertisements[ad].Peers
+		return len(peers) == 0 || slices.Contains(peers, peer.Name)
 	})
 }

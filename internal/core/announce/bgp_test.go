@@ -21,7 +21,10 @@ func TestExplainBGP(t *testing.T) {
 		Nodes: []model.Node{{Name: "n1"}, {Name: "n2"}},
 		Pools: []model.Pool{parsePool("p", []string{"192.0.2.0-192.0.2.9"})},
 		Services: []model.Service{{
-			Key: model.ServiceKey{Namespace: "shop", Name: "web"}, Assigned: []netip.Addr{netip.MustParseAddr("192.0.2.1")}, Local: true,
+			Key: model.ServiceKey{
+				Namespace: "shop",
+				Name:      "web",
+			}, Assigned: []netip.Addr{netip.MustParseAddr("192.0.2.1")}, Local: true,
 		}},
 	}
 	web := &s.Services[0]
@@ -36,7 +39,10 @@ func TestExplainBGP(t *testing.T) {
 		{func() { s.Peers = []model.Peer{{Name: "tor"}} }, reason.NoEndpoints},
 		{func() { web.Endpoints = []model.NodeEndpoints{{Node: "n2", Count: 1}} }, reason.NodeNoEndpoint},
 		{func() { web.Endpoints = []model.NodeEndpoints{{Node: "n1", Count: 1}} }, ""},
-		{func() { web.Endpoints, web.Local = nil, false }, reason.NoEndpoints},
+		{func() {
+			web.Endpoints = nil
+			web.Local = false
+		}, reason.NoEndpoints},
 		{func() { web.Everywhere = true }, ""},
 		{func() { s.Nodes[0].Excluded = true }, reason.NodeExcluded},
 		{func() { s.Nodes[0].NetworkUnavailable = true }, reason.NodeNetworkUnavailable},
@@ -55,13 +61,23 @@ func TestChangedSharer(t *testing.T) {
 	t.Parallel()
 	service := func(name, terms string, labels map[string]string) model.Service {
 		return model.Service{
-			Key: model.ServiceKey{Namespace: "shop", Name: name}, Assigned: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
-			SharingKey: "k", SharingTerms: model.SharingTerms{Digest: terms}, Labels: labels, Endpoints: []model.NodeEndpoints{{Node: "n1", Count: 1}},
+			Key: model.ServiceKey{
+				Namespace: "shop",
+				Name:      name,
+			},
+			Assigned:     []netip.Addr{netip.MustParseAddr("192.0.2.1")},
+			SharingKey:   "k",
+			SharingTerms: model.SharingTerms{Digest: terms},
+			Labels:       labels,
+			Endpoints:    []model.NodeEndpoints{{Node: "n1", Count: 1}},
 		}
 	}
 	selects := func(name, value string) model.BGPAdvertisement {
 		only := model.Selector{Requirements: []model.Requirement{{Key: "app", Op: model.In, Values: []string{value}}}}
-		return model.BGPAdvertisement{Name: name, Scope: model.Scope{AllPools: true, ServiceSelectors: []model.Selector{only}}}
+		return model.BGPAdvertisement{
+			Name:  name,
+			Scope: model.Scope{AllPools: true, ServiceSelectors: []model.Selector{only}},
+		}
 	}
 	for name, tt := range map[string]struct {
 		label string // of the Service that has changed
@@ -75,9 +91,12 @@ func TestChangedSharer(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := model.Snapshot{
-				Nodes:             []model.Node{{Name: "n1"}},
-				Pools:             []model.Pool{parsePool("p", []string{"192.0.2.0-192.0.2.9"})},
-				Services:          []model.Service{service("web", "", map[string]string{"app": "web"}), service("changed", "other terms", map[string]string{"app": tt.label})},
+				Nodes: []model.Node{{Name: "n1"}},
+				Pools: []model.Pool{parsePool("p", []string{"192.0.2.0-192.0.2.9"})},
+				Services: []model.Service{
+					service("web", "", map[string]string{"app": "web"}),
+					service("changed", "other terms", map[string]string{"app": tt.label}),
+				},
 				BGPAdvertisements: []model.BGPAdvertisement{selects("for-other", "other"), selects("for-web", "web")},
 			}
 			if tt.idle {

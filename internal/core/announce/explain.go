@@ -12,43 +12,46 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// maxListed bounds how many nodes, Services or pools one sentence names.
+// maxListed bounds how many nodes, Services or pools one message names.
 const maxListed = 5
 
-// Verdict says why no node can announce a Service with a protocol, according to the API
+// Verdict says why no node can announce a Service with a protocol (ProtocolL2 or ProtocolBGP), according to the API
 // server. The zero Reason means that some node can.
 func (r *Result) Verdict(protocol string, key model.ServiceKey) reason.Reason {
+	// With L2, the group's candidates already tell whether any node is eligible.
 	return r.verdict(protocol, key, protocol == ProtocolL2)
 }
 
-// verdict asks only a few nodes if it is known that the others would say no, too.
-func (r *Result) verdict(protocol string, key model.ServiceKey, known bool) reason.Reason {
+// verdict implements Verdict. With firstNodesOnly it examines only the nodes that the message has room for. That is
+// for callers who know that the other nodes are not eligible either.
+func (r *Result) verdict(protocol string, key model.ServiceKey, firstNodesOnly bool) reason.Reason {
 	i, ok := r.byKey[key]
 	if !ok {
 		return reason.Reason{}
 	}
 	svc := &r.snapshot.Services[i]
-	group, l2 := r.Group(key)
+	group, hasGroup := r.Group(key)
 	switch {
 	case len(svc.Assigned) == 0:
 		return reason.New(reason.NoAddress, "no address has been assigned yet")
-	case protocol == ProtocolL2 && !l2:
+	case protocol == ProtocolL2 && !hasGroup:
 		return r.notCovered("L2Advertisement or BGPAdvertisement", svc)
 	case protocol == ProtocolBGP && !r.CoveredByBGP(key):
 		return r.notCovered("BGPAdvertisement", svc)
 	case !serves(svc):
-		return reason.New(reason.NoEndpoints, "no endpoint of this Service is serving")
+		return noEndpoints()
 	case protocol == ProtocolL2 && len(group.Candidates) > 0:
 		return reason.Reason{}
 	case len(r.snapshot.Nodes) == 0:
 		return reason.New(reason.NoCandidate, "there are no nodes")
 	}
+	nodes := r.snapshot.Nodes
+	if firstNodesOnly {
+		nodes = firstListed(nodes)
+	}
 	var texts []string
-	for n := range r.snapshot.Nodes {
-		if n == maxListed && known {
-			break
-		}
-		why := r.Explain(protocol, key, r.snapshot.Nodes[n].Name)
+	for n := range nodes {
+		why := r.Explain(protocol, key, nodes[n].Name)
 		if why.Code == "" {
 			return reason.Reason{}
 		}
@@ -56,68 +59,101 @@ func (r *Result) verdict(protocol string, key model.ServiceKey, known bool) reas
 			texts = append(texts, why.Text)
 		}
 	}
-	return reason.New(reason.NoCandidate, "no node may announce %s: %s", list(svc.Assigned), perNode(texts, len(r.snapshot.Nodes)))
+	details := perNode(texts, len(r.snapshot.Nodes))
+	return reason.New(reason.NoCandidate, "no node may announce %s: %s", list(svc.Assigned), details)
 }
 
-// notCovered explains a Service none of whose addresses is covered.
-func (r *Result) notCovered(by string, svc *model.Service) reason.Reason {
+func noEndpoints() reason.Reason {
+	return reason.New(reason.NoEndpoints, "no endpoint of this Service is serving")
+}
+
+// notCovered explains that no advertisement of the named kinds covers any IP of a Service.
+func (r *Result) notCovered(kinds string, svc *model.Service) reason.Reason {
 	var texts []string
 	for _, ip := range svc.Assigned {
+		text := fmt.Sprintf("no %s covers %s, which is in no known pool", kinds, ip)
 		if pools := r.selection.poolsOf(ip, svc); len(pools) > 0 {
-			texts = append(texts, fmt.Sprintf("no %s covers both this Service and pool %s, which %s is from", by, list(pools), ip))
-		} else {
-			texts = append(texts, fmt.Sprintf("no %s covers %s, which is in no known pool", by, ip))
+			text = fmt.Sprintf("no %s covers both this Service and pool %s, which %s is from", kinds, list(pools), ip)
 		}
+		texts = append(texts, text)
 	}
 	return reason.New(reason.NoAdvertisement, "%s", strings.Join(texts, "; "))
 }
 
-// Explain says why a node cannot announce a Service with a protocol. The zero Reason means
+// Explain says why a node cannot announce a Service with a protocol (ProtocolL2 or ProtocolBGP). The zero Reason means
 // that it can, as far as the API server knows.
 func (r *Result) Explain(protocol string, key model.ServiceKey, name model.NodeName) reason.Reason {
 	i, ok := r.byKey[key]
 	if !ok {
 		return reason.Reason{}
 	}
-	svc := &r.snapshot.Services[i]
-	node, why := r.usable(name)
+	node, why := r.eligibleNode(name)
 	if node == nil {
 		return why
 	}
-	by, selected, served := "an L2Advertisement", false, false
 	if protocol == ProtocolBGP {
-		ads := r.bgpAdsOf(svc, node)
-		if len(ads) > 0 && !r.hasPeer(ads, node) {
-			return reason.New(reason.NodeNoPeer, "node %q is selected by no valid BGPPeer that the Service is announced to", name)
-		}
-		by, selected = "a BGPAdvertisement", len(ads) > 0
-		served = servesOn(svc, name) && slices.ContainsFunc(svc.Assigned, func(ip netip.Addr) bool { return r.sharersServe(ip, name) })
-	} else if g := r.services[i].group; g >= 0 {
-		_, selected = find(r.services[i].selected, name)
-		_, served = r.Groups[g].Candidate(name)
+		return r.explainBGP(&r.snapshot.Services[i], node)
 	}
-	switch {
-	case !selected:
-		return reason.New(reason.NodeNotSelected, "node %q is not selected by %s of the Service", name, by)
-	case served:
-		return reason.Reason{}
-	case !serves(svc):
-		return reason.New(reason.NoEndpoints, "no endpoint of this Service is serving")
-	}
-	return reason.New(reason.NodeNoEndpoint, "node %q has no serving endpoint, which externalTrafficPolicy Local asks for", name)
+	return r.explainL2(i, name)
 }
 
-// perNode joins sentences about nodes, maxListed at most, and says how many nodes
-// there are besides.
+// explainL2 says why an eligible node is not a candidate for the i-th Service, or returns the zero Reason.
+func (r *Result) explainL2(i int, node model.NodeName) reason.Reason {
+	view := &r.services[i]
+	if _, selected := findCandidate(view.selected, node); !selected || view.group == noGroup {
+		return notSelected(node, "an L2Advertisement")
+	}
+	if _, isCandidate := r.Groups[view.group].Candidate(node); !isCandidate {
+		return notServed(&r.snapshot.Services[i], node)
+	}
+	return reason.Reason{}
+}
+
+// explainBGP says why an eligible node does not announce a Service with BGP, or returns the zero Reason.
+func (r *Result) explainBGP(svc *model.Service, node *model.Node) reason.Reason {
+	ads := r.bgpAdsOf(svc, node)
+	if len(ads) == 0 {
+		return notSelected(node.Name, "a BGPAdvertisement")
+	}
+	if !r.hasPeer(ads, node) {
+		return reason.New(reason.NodeNoPeer,
+			"node %q is selected by no valid BGPPeer that the Service is announced to", node.Name)
+	}
+	sharersServed := func(ip netip.Addr) bool { return r.sharersServe(ip, node.Name) }
+	if !servesOn(svc, node.Name) || !slices.ContainsFunc(svc.Assigned, sharersServed) {
+		return notServed(svc, node.Name)
+	}
+	return reason.Reason{}
+}
+
+func notSelected(node model.NodeName, advertisement string) reason.Reason {
+	return reason.New(reason.NodeNotSelected, "node %q is not selected by %s of the Service", node, advertisement)
+}
+
+// notServed explains that a selected node lacks the endpoints to announce a Service.
+func notServed(svc *model.Service, node model.NodeName) reason.Reason {
+	if !serves(svc) {
+		return noEndpoints()
+	}
+	return reason.New(reason.NodeNoEndpoint,
+		"node %q has no serving endpoint, which externalTrafficPolicy Local asks for", node)
+}
+
+// firstListed returns as many items as a message names.
+func firstListed[T any](items []T) []T {
+	return slices.Clip(items[:min(len(items), maxListed)])
+}
+
+// perNode joins up to maxListed sentences, each about one node, and adds how many of all nodes are left out.
 func perNode(texts []string, nodes int) string {
-	texts = slices.Clip(texts[:min(len(texts), maxListed)])
+	texts = firstListed(texts)
 	if more := nodes - len(texts); more > 0 {
 		texts = append(texts, fmt.Sprintf("and %d more nodes", more))
 	}
 	return strings.Join(texts, "; ")
 }
 
-// list writes up to maxListed items with commas.
+// list joins up to maxListed items with commas, and adds how many are left out.
 func list[T any](items []T) string {
 	var b strings.Builder
 	for i, item := range items {

@@ -4,140 +4,179 @@ package announce
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Sessions is what the speaker of a node says of its routers. It names no Service that it announces: a thousand nodes would
-// all write that for each new Service. It announces what the plan says, but for the exceptions.
+// Sessions is what a node's speaker reports about its BGP sessions. It does not list the Services that the node
+// announces, because a thousand nodes would all write that for each new Service. The node announces what the plan
+// says, with the exceptions that are listed here.
 type Sessions struct {
-	// Up are the BGPPeers that it has an established session with.
+	// Up are the BGPPeers with which the node has an established session.
 	Up []string
-	// Unsent are for each model.Family those of Up that it cannot send the family to.
+	// Unsent lists for each model.Family those of Up to which the node cannot send routes of that family.
 	Unsent [2][]string
-	// Waiting are the Services whose routes it holds back until kube-proxy serves them.
+	// Waiting are the Services whose routes the node holds back until kube-proxy serves them.
 	Waiting []model.ServiceKey
 }
 
-// Path is the way of the routes of a Service from one node to its routers.
+// Path describes how one node advertises the routes of one Service to its routers.
 type Path struct {
 	Node model.NodeName
-	// Peers are the BGPPeers that are to get a route, and Up those of them with an established session that can carry one.
-	Peers, Up []string
-	// Carried says for each model.Family whether one of Peers is to get an address of it, and Reached whether one of Up is.
-	Carried, Reached [2]bool
-	// Waiting means that the node holds the routes back.
+	// Peers are the BGPPeers that should get a route, sorted.
+	Peers []string
+	// Up are those of Peers with an established session that can carry a route, sorted.
+	Up []string
+	// Carried says for each model.Family whether one of Peers should get a route of that family.
+	Carried [2]bool
+	// Reached says for each model.Family whether a session that carries that family is up.
+	Reached [2]bool
+	// Waiting means that the node holds the routes back until kube-proxy serves the Service.
 	Waiting bool
 }
 
 // Announces reports whether a router has a route from the node.
 func (p *Path) Announces() bool { return len(p.Up) > 0 && !p.Waiting }
 
-// Paths returns for each Service the nodes that may announce it with BGP, by name, with what their speakers say. Services that
-// are announced alike share a list, so the work grows with nodes plus Services. Callers must not change the lists.
-func (r *Result) Paths(all *Reports) map[model.ServiceKey][]Path {
+// addPeer adds a peer that should get a route of a family.
+func (p *Path) addPeer(name string, family model.Family, sessions Sessions) {
+	p.Peers = append(p.Peers, name)
+	p.Carried[family] = true
+	if slices.Contains(sessions.Up, name) && !slices.Contains(sessions.Unsent[family], name) {
+		p.Up = append(p.Up, name)
+		p.Reached[family] = true
+	}
+}
+
+// PathOf finds the path of a node in one of the lists that Paths returns. It returns nil if there is none.
+func PathOf(paths []Path, node model.NodeName) *Path {
+	i, ok := slices.BinarySearchFunc(paths, node, func(p Path, n model.NodeName) int { return cmp.Compare(p.Node, n) })
+	if !ok {
+		return nil
+	}
+	return &paths[i]
+}
+
+// Paths returns for each Service the nodes that may announce it with BGP, by name, with the state of their sessions.
+// Services that are announced alike share a list, so the work grows with nodes plus Services. Callers must not change
+// the lists.
+func (r *Result) Paths(reports *Reports) map[model.ServiceKey][]Path {
 	out := map[model.ServiceKey][]Path{}
 	if len(r.snapshot.BGPAdvertisements) == 0 {
 		return out
 	}
-	waiting := map[model.ServiceKey][]model.NodeName{}
-	for node, s := range all.Sessions { // the order does not reach the result
-		for _, key := range s.Waiting {
-			waiting[key] = append(waiting[key], node)
+	waitingNodes := map[model.ServiceKey][]model.NodeName{}
+	for node, sessions := range reports.Sessions { // the order does not reach the result
+		for _, key := range sessions.Waiting {
+			waitingNodes[key] = append(waitingNodes[key], node)
 		}
 	}
-	alike := map[string][]Path{}
+	cache := map[string][]Path{}
 	for i := range r.snapshot.Services {
 		svc := &r.snapshot.Services[i]
-		kind := r.kindOf(svc)
-		paths, known := alike[kind]
-		if !known {
-			paths = r.pathsOf(svc, all)
+		cacheKey := r.pathsCacheKey(svc)
+		paths, cached := cache[cacheKey]
+		if !cached {
+			paths = r.pathsOf(svc, reports)
 		}
-		if kind != "" {
-			alike[kind] = paths
+		if cacheKey != "" {
+			cache[cacheKey] = paths
 		}
-		if len(waiting[svc.Key]) > 0 {
-			paths = slices.Clone(paths)
-		}
-		for _, node := range waiting[svc.Key] {
-			if p := PathOf(paths, node); p != nil {
-				p.Waiting = true
-			}
-		}
-		out[svc.Key] = paths
+		out[svc.Key] = withWaiting(paths, waitingNodes[svc.Key])
 	}
 	return out
 }
 
-// PathOf finds the path from a node in a list of Paths. It returns nil if there is none.
-func PathOf(paths []Path, node model.NodeName) *Path {
-	if i, ok := slices.BinarySearchFunc(paths, node, func(p Path, n model.NodeName) int { return cmp.Compare(p.Node, n) }); ok {
-		return &paths[i]
+// withWaiting returns paths with Waiting set for the given nodes. It does not change its argument.
+func withWaiting(paths []Path, nodes []model.NodeName) []Path {
+	if len(nodes) == 0 {
+		return paths
 	}
-	return nil
+	paths = slices.Clone(paths)
+	for _, node := range nodes {
+		if p := PathOf(paths, node); p != nil {
+			p.Waiting = true
+		}
+	}
+	return paths
 }
 
-// kindOf returns a text that is equal for Services with equal paths. It is empty if the paths depend on the endpoints.
-func (r *Result) kindOf(svc *model.Service) (kind string) {
+// pathsCacheKey returns a key that Services share only if their paths are equal. It is empty if the paths depend on
+// the Service's endpoints, and so cannot be shared.
+func (r *Result) pathsCacheKey(svc *model.Service) string {
+	if svc.Local || !serves(svc) {
+		return ""
+	}
+	var key []byte
 	for _, ip := range svc.Assigned {
-		if decides, _ := r.decidesWhere(r.users[ip]); decides != nil || svc.Local || !serves(svc) {
+		if placing, _ := r.placingService(r.users[ip]); placing != nil {
 			return ""
 		}
-		kind += fmt.Sprint(ip.Is4(), r.bgpAdsFor(ip, nil))
+		key = append(key, byte(model.FamilyOf(ip)))
+		key = appendIndexes(key, r.bgpAdsFor(ip, nil))
 	}
-	return kind
+	return string(key)
 }
 
-func (r *Result) pathsOf(svc *model.Service, all *Reports) (out []Path) {
-	add := func(name model.NodeName) {
-		if node, _ := r.usable(name); node != nil && servesOn(svc, name) {
-			if p, ok := r.path(svc.Assigned, node, all.Sessions[name]); ok {
-				out = append(out, p)
-			}
+// pathsOf returns the paths of one Service, by node.
+func (r *Result) pathsOf(svc *model.Service, reports *Reports) []Path {
+	if len(svc.Assigned) == 0 || !serves(svc) {
+		return nil
+	}
+	var paths []Path
+	for _, name := range r.possibleNodes(svc) {
+		node, _ := r.eligibleNode(name)
+		if node == nil || !servesOn(svc, name) {
+			continue
+		}
+		if path, ok := r.path(svc.Assigned, node, reports.Sessions[name]); ok {
+			paths = append(paths, path)
 		}
 	}
-	switch {
-	case len(svc.Assigned) == 0 || !serves(svc):
-	case svc.Local:
+	return paths
+}
+
+// possibleNodes returns the nodes with endpoints of a Service if its externalTrafficPolicy is Local, and otherwise all
+// nodes. They are sorted by name.
+func (r *Result) possibleNodes(svc *model.Service) []model.NodeName {
+	var names []model.NodeName
+	if svc.Local {
 		for _, e := range svc.Endpoints {
-			add(e.Node)
+			names = append(names, e.Node)
 		}
-	default:
-		for i := range r.snapshot.Nodes {
-			add(r.snapshot.Nodes[i].Name)
-		}
+		return names
 	}
-	return out
+	for i := range r.snapshot.Nodes {
+		names = append(names, r.snapshot.Nodes[i].Name)
+	}
+	return names
 }
 
-// path reports false unless the node has a peer that an advertisement of the addresses is for.
-func (r *Result) path(addresses []netip.Addr, node *model.Node, s Sessions) (p Path, ok bool) {
-	p.Node = node.Name
-	for _, ip := range addresses {
+// path returns the path of a Service's IPs from one node. It reports false if the node has no peer that an
+// advertisement of these IPs is sent to. A peer counts for that even if it does not carry the IP's family.
+func (r *Result) path(ips []netip.Addr, node *model.Node, sessions Sessions) (Path, bool) {
+	path := Path{Node: node.Name}
+	hasPeer := false
+	for _, ip := range ips {
 		if !r.sharersServe(ip, node.Name) {
 			continue
 		}
-		ads, family := r.bgpAdsFor(ip, node), model.FamilyOf(ip)
+		ads := r.bgpAdsFor(ip, node)
+		family := model.FamilyOf(ip)
 		for i := range r.snapshot.Peers {
 			peer := &r.snapshot.Peers[i]
-			if !r.isFor(ads, peer) || !peer.Selects(node) {
+			if !r.advertisedTo(ads, peer) || !peer.Selects(node) {
 				continue
 			}
-			if ok = true; !peer.Carries(family) {
-				continue
-			}
-			p.Peers, p.Carried[family] = append(p.Peers, peer.Name), true
-			if slices.Contains(s.Up, peer.Name) && !slices.Contains(s.Unsent[family], peer.Name) {
-				p.Up, p.Reached[family] = append(p.Up, peer.Name), true
+			hasPeer = true
+			if peer.Carries(family) {
+				path.addPeer(peer.Name, family, sessions)
 			}
 		}
 	}
-	slices.Sort(p.Peers)
-	slices.Sort(p.Up)
-	p.Peers, p.Up = slices.Compact(p.Peers), slices.Compact(p.Up)
-	return p, ok
+	path.Peers = sortedSet(path.Peers)
+	path.Up = sortedSet(path.Up)
+	return path, hasPeer
 }

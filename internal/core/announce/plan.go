@@ -10,18 +10,24 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
+// noGroup is the serviceView.group of a Service that is not announced with ARP and NDP.
+const noGroup = -1
+
 // serviceView is the plan for one Service.
 type serviceView struct {
-	group    int         // in Result.Groups, or -1
-	sets     []string    // the set of advertisements of each assigned address; see selection
-	selected []Candidate // nodes that the advertisements of its group select
-	// changed: it shares an address, and has changed something that the others rely on.
-	// The controller is about to find out whether it still fits them.
+	// group is an index in Result.Groups, or noGroup.
+	group int
+	// sets holds, for each assigned IP, the L2Advertisements that cover it.
+	sets []adSet
+	// selected are the nodes that the advertisements of the Service's group select, with or without endpoints.
+	selected []Candidate
+	// changed means that the Service shares an IP and, since it got the IP, has changed something that the other
+	// Services rely on. The controller has yet to decide whether it may keep the IP.
 	changed bool
 }
 
-// Plan decides which nodes may announce which addresses. The result refers to s,
-// so s must not change.
+// Plan decides which nodes may announce which VIPs. self is the node whose BGP announcements are planned, and may be
+// empty. The result refers to s, so s must not change.
 func Plan(s *model.Snapshot, self model.NodeName) Result {
 	r := Result{
 		Self:      self,
@@ -33,7 +39,7 @@ func Plan(s *model.Snapshot, self model.NodeName) Result {
 	for i := range s.Services {
 		svc := &s.Services[i]
 		r.byKey[svc.Key] = i
-		r.services[i] = serviceView{group: -1, sets: r.selection.setsOf(svc)}
+		r.services[i] = serviceView{group: noGroup, sets: r.selection.setsOf(svc)}
 	}
 	r.findSharers()
 	r.Groups = make([]Group, 0, len(s.Services))
@@ -50,8 +56,7 @@ func Plan(s *model.Snapshot, self model.NodeName) Result {
 	return r
 }
 
-// findSharers lists the Services of each address, and finds those that have changed what
-// others that share it rely on.
+// findSharers fills in r.users and serviceView.changed.
 func (r *Result) findSharers() {
 	services := r.snapshot.Services
 	r.users = make(map[netip.Addr][]int, len(services))
@@ -60,57 +65,114 @@ func (r *Result) findSharers() {
 			r.users[ip] = append(r.users[ip], i)
 		}
 	}
-	for ip, list := range r.users { // each by itself
-		if len(list) == 1 {
+	for ip, sharers := range r.users { // the entries are independent, so the order does not matter
+		if len(sharers) == 1 {
 			continue
 		}
-		for _, i := range list {
+		for _, i := range sharers {
 			svc := &services[i]
 			r.services[i].changed = svc.SharingTerms.ChangedTo(r.snapshot.SharingTerms(svc))
 		}
-		r.users[ip] = r.unchangedFirst(list)
+		r.users[ip] = r.unchangedFirst(sharers)
 	}
 }
 
-// components groups Services that are connected by common addresses. It returns
-// their indexes, the oldest first. Services without an address are left out.
+// components returns the sets of Services that are connected through shared IPs, each with the oldest Service first.
+// Services without an IP are left out.
 func (r *Result) components() [][]int {
-	var out [][]int
-	found := make([]bool, len(r.services))
-	looked := make(map[netip.Addr]bool, len(r.users))
+	search := componentSearch{
+		plan:            r,
+		visitedServices: make([]bool, len(r.services)),
+		visitedIPs:      make(map[netip.Addr]bool, len(r.users)),
+	}
+	var components [][]int
 	for i := range r.services {
-		if found[i] || len(r.snapshot.Services[i].Assigned) == 0 {
-			continue
+		if !search.visitedServices[i] && len(r.snapshot.Services[i].Assigned) > 0 {
+			components = append(components, search.from(i))
 		}
-		found[i] = true
-		members := []int{i}
-		for n := 0; n < len(members); n++ { // it grows
-			for _, ip := range r.snapshot.Services[members[n]].Assigned {
-				if looked[ip] {
-					continue
-				}
-				looked[ip] = true
-				for _, other := range r.users[ip] {
-					if !found[other] {
-						found[other] = true
-						members = append(members, other)
-					}
+	}
+	return components
+}
+
+// componentSearch is a breadth-first search in the graph of Services and their IPs.
+type componentSearch struct {
+	plan            *Result
+	visitedServices []bool
+	visitedIPs      map[netip.Addr]bool
+}
+
+// from returns all Services that are connected to the given one, including itself, oldest first.
+func (s *componentSearch) from(start int) []int {
+	s.visitedServices[start] = true
+	members := []int{start}
+	for next := 0; next < len(members); next++ { // members is also the queue
+		for _, ip := range s.plan.snapshot.Services[members[next]].Assigned {
+			if s.visitedIPs[ip] {
+				continue
+			}
+			s.visitedIPs[ip] = true
+			for _, sharer := range s.plan.users[ip] {
+				if !s.visitedServices[sharer] {
+					s.visitedServices[sharer] = true
+					members = append(members, sharer)
 				}
 			}
 		}
-		slices.Sort(members)
-		out = append(out, members)
 	}
-	return out
+	slices.Sort(members)
+	return members
 }
 
-// keyOf returns the address that most Services of a component have; of several, the
-// first one of the oldest Service. The node that answers for it answers for the others,
-// too. So a Service that joins with an address of its own brings that one to the node of
-// the others, and does not move theirs.
-func (r *Result) keyOf(members []int) netip.Addr {
-	best := r.snapshot.Services[members[0]].Assigned[0]
+// addGroup appends the group of one component to r.Groups, if an L2Advertisement covers one of its IPs.
+func (r *Result) addGroup(component []int) {
+	covered := r.coveredIPs(component)
+	if len(covered) == 0 {
+		return
+	}
+	g := Group{Key: r.groupKey(component), Covers: r.nodesPerVIP(covered)}
+	for _, c := range covered {
+		g.Addresses = append(g.Addresses, c.ip)
+		if r.isTentative(c.ip) {
+			g.Tentative = append(g.Tentative, c.ip)
+		}
+	}
+
+	services := r.snapshot.Services
+	members := slices.DeleteFunc(component, func(i int) bool {
+		return !slices.ContainsFunc(services[i].Assigned, g.Has)
+	})
+	selected := r.selectedNodes(covered)
+	g.Services = make([]model.ServiceKey, 0, len(members))
 	for _, i := range members {
+		g.Services = append(g.Services, services[i].Key)
+		g.IDs = append(g.IDs, services[i].ID)
+		g.Owner = cmp.Or(g.Owner, services[i].Owner)
+		r.services[i].selected = selected
+	}
+	g.Move = r.requestedMove(g.Services)
+
+	placing, served := r.placingService(r.unchangedFirst(members))
+	switch {
+	case placing != nil:
+		g.Local = true
+		g.Candidates, g.Draining = splitByEndpoints(selected, placing.Endpoints)
+	case served:
+		g.Candidates = selected
+	}
+	for _, i := range members {
+		if services[i].Rules != nil {
+			r.applyRules(&g, &services[i], selected)
+		}
+	}
+	r.Groups = append(r.Groups, g)
+}
+
+// groupKey returns the IP that most Services of a component have; in a tie, the first one of the oldest Service. The
+// owner of that IP owns the others too. So a Service that joins with an IP of its own brings that IP to the node of
+// the other Services, and does not move theirs.
+func (r *Result) groupKey(component []int) netip.Addr {
+	best := r.snapshot.Services[component[0]].Assigned[0]
+	for _, i := range component {
 		for _, ip := range r.snapshot.Services[i].Assigned {
 			if len(r.users[ip]) > len(r.users[best]) {
 				best = ip
@@ -120,159 +182,148 @@ func (r *Result) keyOf(members []int) netip.Addr {
 	return best
 }
 
-// addGroup adds the group of one component, if an advertisement covers one of its
-// addresses. Services that have changed do not limit the nodes of the others.
-func (r *Result) addGroup(members []int) {
-	services := r.snapshot.Services
-	g := Group{Key: r.keyOf(members)}
-	covered := r.coveredAddresses(members)
-	if len(covered) == 0 {
-		return
-	}
-	var sets, changed []string
-	alike := true
-	for _, c := range covered {
-		g.Addresses = append(g.Addresses, c.ip)
-		if r.services[c.by].changed {
-			changed = append(changed, c.set)
-		} else {
-			sets = append(sets, c.set)
-		}
-		alike = alike && c.set == covered[0].set
-	}
-	if len(sets) == 0 {
-		sets = changed
-	}
-	if !alike {
-		for _, c := range covered {
-			g.Covers = append(g.Covers, r.selection.nodes[c.set])
+// isTentative reports whether an IP was never announced for any of the Services that have it.
+func (r *Result) isTentative(ip netip.Addr) bool {
+	for _, i := range r.users[ip] {
+		if !slices.Contains(r.snapshot.Services[i].Tentative, ip) {
+			return false
 		}
 	}
-	members = slices.DeleteFunc(members, func(i int) bool { return !slices.ContainsFunc(services[i].Assigned, g.Has) })
-	selected := r.selection.candidates(sets)
-	g.Services = make([]model.ServiceKey, 0, len(members))
-	for _, i := range members {
-		g.Services = append(g.Services, services[i].Key)
-		g.IDs, g.Owner = append(g.IDs, services[i].ID), cmp.Or(g.Owner, services[i].Owner)
-		r.services[i].selected = selected
-	}
-	for _, ip := range g.Addresses {
-		if !slices.ContainsFunc(r.users[ip], func(i int) bool { return !slices.Contains(services[i].Tentative, ip) }) {
-			g.Tentative = append(g.Tentative, ip)
-		}
-	}
-	g.Move = r.move(g.Services)
-	if svc, served := r.decidesWhere(r.unchangedFirst(members)); svc != nil {
-		g.Local = true
-		g.Candidates, g.Draining = local(selected, svc.Endpoints)
-	} else if served {
-		g.Candidates = selected
-	}
-	for _, i := range members {
-		if services[i].Rules != nil {
-			r.follow(&g, &services[i], selected)
-		}
-	}
-	r.Groups = append(r.Groups, g)
+	return true
 }
 
-// move returns the last request to move the addresses of these Services. Services of
-// another namespace are moved only if that asks for the same node.
-func (r *Result) move(services []model.ServiceKey) model.Move {
-	if len(services) == 1 {
-		return r.snapshot.Services[r.byKey[services[0]]].Move
-	}
-	var newest model.Move
-	byNamespace := map[string]model.Move{}
-	for _, key := range services {
-		svc := &r.snapshot.Services[r.byKey[key]]
-		if last, seen := byNamespace[key.Namespace]; !seen || svc.Move.At.After(last.At) {
-			byNamespace[key.Namespace] = svc.Move
-		}
-		if svc.Move.At.After(newest.At) {
-			newest = svc.Move
-		}
-	}
-	for _, m := range byNamespace {
-		if m.To != newest.To {
-			return model.Move{}
-		}
-	}
-	return newest
-}
-
-// unchangedFirst sorts Services that share an address: those that have changed something
-// come last, the oldest first.
-func (r *Result) unchangedFirst(members []int) []int {
-	if len(members) == 1 {
-		return members
-	}
-	var out, changed []int
-	for _, i := range members {
-		if r.services[i].changed {
-			changed = append(changed, i)
-		} else {
-			out = append(out, i)
-		}
-	}
-	return append(out, changed...)
-}
-
-// coverage is an address, the set of advertisements that cover it, and the Service that
-// they cover it for.
+// coverage is an IP with the L2Advertisements that cover it.
 type coverage struct {
 	ip  netip.Addr
-	set string
-	by  int
+	set adSet
+	// service is the Service whose labels and pools were matched against the advertisements.
+	service int
 }
 
-// coveredAddresses returns the addresses of a component that an advertisement covers, sorted. The first of
-// the Services that share an address decides for all: core/ipam lets Services share an address only if they
-// are announced in the same way.
-func (r *Result) coveredAddresses(members []int) []coverage {
-	var out []coverage
+// coveredIPs returns the IPs of a component that an L2Advertisement covers, sorted. The first of the Services that
+// share an IP decides for all: core/ipam lets Services share an IP only if they are announced in the same way.
+func (r *Result) coveredIPs(component []int) []coverage {
+	var covered []coverage
 	seen := make(map[netip.Addr]bool, 2)
-	for _, i := range r.unchangedFirst(members) {
+	for _, i := range r.unchangedFirst(component) {
 		for n, ip := range r.snapshot.Services[i].Assigned {
 			if set := r.services[i].sets[n]; !seen[ip] && set != uncovered {
-				out = append(out, coverage{ip, set, i})
+				covered = append(covered, coverage{ip: ip, set: set, service: i})
 			}
 			seen[ip] = true
 		}
 	}
-	slices.SortFunc(out, func(a, b coverage) int { return a.ip.Compare(b.ip) })
-	return out
+	slices.SortFunc(covered, func(a, b coverage) int { return a.ip.Compare(b.ip) })
+	return covered
 }
 
-// decidesWhere finds the Service with externalTrafficPolicy Local whose endpoints say which
-// nodes can serve those that share an address: all of them have the same Pods then
-// (core/ipam). nil: any node can, if one of the Services is served at all.
-func (r *Result) decidesWhere(sharers []int) (svc *model.Service, served bool) {
-	for _, i := range sharers { // unchanged first
-		switch svc := &r.snapshot.Services[i]; {
-		case !serves(svc):
-		case served && r.services[i].changed:
-			return nil, true
-		case svc.Local:
-			return svc, true
-		default:
-			served = true
+// selectedNodes returns the nodes that are selected for all VIPs of a group. Changed Services do not restrict the
+// nodes of unchanged ones.
+func (r *Result) selectedNodes(covered []coverage) []Candidate {
+	var ofUnchanged, ofChanged []adSet
+	for _, c := range covered {
+		if r.services[c.service].changed {
+			ofChanged = append(ofChanged, c.set)
+		} else {
+			ofUnchanged = append(ofUnchanged, c.set)
 		}
+	}
+	if len(ofUnchanged) == 0 {
+		return r.selection.selectedByAll(ofChanged)
+	}
+	return r.selection.selectedByAll(ofUnchanged)
+}
+
+// nodesPerVIP returns Group.Covers: the selected nodes of each VIP, or nil if the same advertisements cover them all.
+func (r *Result) nodesPerVIP(covered []coverage) [][]Candidate {
+	if !slices.ContainsFunc(covered, func(c coverage) bool { return c.set != covered[0].set }) {
+		return nil
+	}
+	nodes := make([][]Candidate, len(covered))
+	for i, c := range covered {
+		nodes[i] = r.selection.nodes[c.set]
+	}
+	return nodes
+}
+
+// requestedMove returns the latest request to move the VIPs of these Services. One namespace cannot move the Services
+// of another, so the result is zero unless the latest request of each namespace names the same node.
+func (r *Result) requestedMove(services []model.ServiceKey) model.Move {
+	if len(services) == 1 {
+		return r.service(services[0]).Move
+	}
+	var latest model.Move
+	byNamespace := map[string]model.Move{}
+	for _, key := range services {
+		move := r.service(key).Move
+		if other, seen := byNamespace[key.Namespace]; !seen || move.At.After(other.At) {
+			byNamespace[key.Namespace] = move
+		}
+		if move.At.After(latest.At) {
+			latest = move
+		}
+	}
+	for _, move := range byNamespace {
+		if move.To != latest.To {
+			return model.Move{}
+		}
+	}
+	return latest
+}
+
+// unchangedFirst returns the Services with the changed ones last (see serviceView.changed), and otherwise in the same
+// order.
+func (r *Result) unchangedFirst(services []int) []int {
+	if len(services) == 1 {
+		return services
+	}
+	var unchanged, changed []int
+	for _, i := range services {
+		if r.services[i].changed {
+			changed = append(changed, i)
+		} else {
+			unchanged = append(unchanged, i)
+		}
+	}
+	return append(unchanged, changed...)
+}
+
+// placingService returns the Service with externalTrafficPolicy Local whose endpoints determine which nodes can serve
+// a shared IP. One is enough, because core/ipam lets such Services share an IP only if they have the same Pods. It
+// returns nil if any node will do. served reports whether any of the Services is served at all.
+//
+// sharers must be in the order of unchangedFirst.
+func (r *Result) placingService(sharers []int) (placing *model.Service, served bool) {
+	for _, i := range sharers {
+		svc := &r.snapshot.Services[i]
+		if !serves(svc) {
+			continue
+		}
+		if served && r.services[i].changed {
+			return nil, true // a changed Service must not restrict the others
+		}
+		if svc.Local {
+			return svc, true
+		}
+		served = true
 	}
 	return nil, served
 }
 
-// serves reports whether any endpoint of the Service serves, or the Service needs none.
+// serves reports whether the Service has a serving endpoint, or needs none.
 func serves(svc *model.Service) bool {
 	return svc.Everywhere || slices.ContainsFunc(svc.Endpoints, func(e model.NodeEndpoints) bool { return e.Count > 0 })
 }
 
-// local returns the candidates with a serving endpoint, and those with draining
-// endpoints only. All lists are sorted by node.
-func local(candidates []Candidate, endpoints []model.NodeEndpoints) (serving, draining []Candidate) {
+// splitByEndpoints returns the candidates with a serving endpoint, and those with draining endpoints only. All lists
+// are sorted by node.
+func splitByEndpoints(candidates []Candidate, endpoints []model.NodeEndpoints) (serving, draining []Candidate) {
 	for _, e := range endpoints {
-		switch c, ok := find(candidates, e.Node); {
-		case !ok:
+		c, ok := findCandidate(candidates, e.Node)
+		if !ok {
+			continue
+		}
+		switch {
 		case e.Count > 0:
 			serving = append(serving, c)
 		case e.Draining > 0:

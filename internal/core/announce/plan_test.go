@@ -62,7 +62,8 @@ func TestPlan(t *testing.T) {
 //	node n1 zone=a                             labels; also: excluded unavailable
 //	pool p 192.0.2.0-192.0.2.9,2001:db8::-2001:db8::9   also: frozen
 //	l2 ad pools=p,q nodes=zone:a services=app:web interfaces=eth0 prefer=50*zone:a
-//	service ns/name 192.0.2.1,2001:db8::1 app=web   also: local everywhere deleting eps=n1*2,n2,n3~ from=p (~ is draining) move=n1@TIME
+//	service ns/name 192.0.2.1,2001:db8::1 app=web
+//	    also: local everywhere deleting eps=n1*2,n2,n3~ from=p (~ is draining) move=n1@TIME
 func parse(t *testing.T, text string) *model.Snapshot {
 	t.Helper()
 	s := &model.Snapshot{}
@@ -71,7 +72,9 @@ func parse(t *testing.T, text string) *model.Snapshot {
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 			continue
 		}
-		switch kind, name, rest := words[0], words[1], words[2:]; kind {
+		name := words[1]
+		rest := words[2:]
+		switch kind := words[0]; kind {
 		case "node":
 			s.Nodes = append(s.Nodes, parseNode(name, rest))
 		case "pool":
@@ -123,7 +126,8 @@ func parseL2(t *testing.T, name string, words []string) model.L2Advertisement {
 	for _, w := range words {
 		switch k, v, _ := strings.Cut(w, "="); k {
 		case "pools":
-			ad.AllPools, ad.Pools = false, strings.Split(v, ",")
+			ad.AllPools = false
+			ad.Pools = strings.Split(v, ",")
 		case "nodes":
 			ad.NodeSelectors = append(ad.NodeSelectors, parseSelector(v))
 		case "services":
@@ -161,7 +165,8 @@ func parseService(t *testing.T, name string, words []string) model.Service {
 		case k == "everywhere":
 			svc.Everywhere = true
 		case k == "changed": // since it got its address
-			svc.SharingKey, svc.SharingTerms = "k", model.SharingTerms{Digest: "other terms"}
+			svc.SharingKey = "k"
+			svc.SharingTerms = model.SharingTerms{Digest: "other terms"}
 		case k == "move":
 			node, at, _ := strings.Cut(v, "@")
 			when, err := time.Parse(time.RFC3339, at)
@@ -172,25 +177,7 @@ func parseService(t *testing.T, name string, words []string) model.Service {
 		case k == "from":
 			svc.AssignedPools = strings.Split(v, ",")
 		case k == "eps":
-			for e := range strings.SplitSeq(v, ",") {
-				if node, draining := strings.CutSuffix(e, "~"); draining {
-					if last := len(svc.Endpoints) - 1; last >= 0 && string(svc.Endpoints[last].Node) == node {
-						svc.Endpoints[last].Draining = 1
-						continue
-					}
-					svc.Endpoints = append(svc.Endpoints, model.NodeEndpoints{Node: model.NodeName(node), Draining: 1})
-					continue
-				}
-				node, count, many := strings.Cut(e, "*")
-				n := 1
-				if many {
-					var err error
-					if n, err = strconv.Atoi(count); err != nil {
-						t.Fatal(err)
-					}
-				}
-				svc.Endpoints = append(svc.Endpoints, model.NodeEndpoints{Node: model.NodeName(node), Count: n})
-			}
+			svc.Endpoints = appendEndpoints(t, svc.Endpoints, v)
 		case hasValue:
 			svc.Labels[k] = v
 		default:
@@ -202,34 +189,36 @@ func parseService(t *testing.T, name string, words []string) model.Service {
 	return svc
 }
 
+// appendEndpoints parses a list such as "n1*2,n2,n3~", where ~ is a draining endpoint.
+func appendEndpoints(t *testing.T, endpoints []model.NodeEndpoints, list string) []model.NodeEndpoints {
+	t.Helper()
+	for e := range strings.SplitSeq(list, ",") {
+		if node, draining := strings.CutSuffix(e, "~"); draining {
+			if last := len(endpoints) - 1; last >= 0 && string(endpoints[last].Node) == node {
+				endpoints[last].Draining = 1
+				continue
+			}
+			endpoints = append(endpoints, model.NodeEndpoints{Node: model.NodeName(node), Draining: 1})
+			continue
+		}
+		node, count, many := strings.Cut(e, "*")
+		if !many {
+			count = "1"
+		}
+		n, err := strconv.Atoi(count)
+		if err != nil {
+			t.Fatal(err)
+		}
+		endpoints = append(endpoints, model.NodeEndpoints{Node: model.NodeName(node), Count: n})
+	}
+	return endpoints
+}
+
 // render writes a plan as text: the groups, then every reason why not.
 func render(s *model.Snapshot, r *announce.Result) string {
 	var b strings.Builder
-	for _, g := range r.Groups {
-		fmt.Fprintf(&b, "group %v: answer for %v, used by %v\n", g.Key, g.Addresses, g.Services)
-		for _, c := range g.Candidates {
-			fmt.Fprintf(&b, "    %s", c.Node)
-			if c.Score != 0 {
-				fmt.Fprintf(&b, " score %d", c.Score)
-			}
-			if c.Interfaces != nil {
-				fmt.Fprintf(&b, " on %v", c.Interfaces)
-			}
-			b.WriteString("\n")
-		}
-		for _, c := range g.Draining {
-			fmt.Fprintf(&b, "    draining: %s\n", c.Node)
-		}
-		if m := g.Move; m.To != "" {
-			fmt.Fprintf(&b, "    to be moved to %s, asked for at %s\n", m.To, m.At.Format(time.RFC3339))
-		}
-		for i, nodes := range g.Covers {
-			fmt.Fprintf(&b, "  %v only by", g.Addresses[i])
-			for _, c := range nodes {
-				fmt.Fprintf(&b, " %s%v", c.Node, c.Interfaces)
-			}
-			b.WriteString("\n")
-		}
+	for i := range r.Groups {
+		renderGroup(&b, &r.Groups[i])
 	}
 	for _, svc := range s.Services {
 		if v := r.Verdict(announce.ProtocolL2, svc.Key); v.Code != "" {
@@ -245,4 +234,31 @@ func render(s *model.Snapshot, r *announce.Result) string {
 		}
 	}
 	return b.String()
+}
+
+func renderGroup(b *strings.Builder, g *announce.Group) {
+	fmt.Fprintf(b, "group %v: answer for %v, used by %v\n", g.Key, g.Addresses, g.Services)
+	for _, c := range g.Candidates {
+		fmt.Fprintf(b, "    %s", c.Node)
+		if c.Score != 0 {
+			fmt.Fprintf(b, " score %d", c.Score)
+		}
+		if c.Interfaces != nil {
+			fmt.Fprintf(b, " on %v", c.Interfaces)
+		}
+		b.WriteString("\n")
+	}
+	for _, c := range g.Draining {
+		fmt.Fprintf(b, "    draining: %s\n", c.Node)
+	}
+	if m := g.Move; m.To != "" {
+		fmt.Fprintf(b, "    to be moved to %s, asked for at %s\n", m.To, m.At.Format(time.RFC3339))
+	}
+	for i, nodes := range g.Covers {
+		fmt.Fprintf(b, "  %v only by", g.Addresses[i])
+		for _, c := range nodes {
+			fmt.Fprintf(b, " %s%v", c.Node, c.Interfaces)
+		}
+		b.WriteString("\n")
+	}
 }

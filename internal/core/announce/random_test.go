@@ -93,15 +93,18 @@ func dumbPlan(s *model.Snapshot) map[netip.Addr]string {
 	return out
 }
 
-// dumbServes reports whether the node serves the oldest Service with policy Local that has endpoints, or, without such, whether any does.
+// dumbServes reports whether the node serves the oldest Service with policy Local that has endpoints, or, without such,
+// whether any does.
 func dumbServes(s *model.Snapshot, node *model.Node, group []*model.Service) bool {
 	anywhere := false
 	for i := range s.Services { // the oldest first
 		svc := &s.Services[i]
-		if !slices.Contains(group, svc) || !slices.ContainsFunc(svc.Assigned, func(ip netip.Addr) bool { return covered(s, ip) }) {
+		if !slices.Contains(group, svc) ||
+			!slices.ContainsFunc(svc.Assigned, func(ip netip.Addr) bool { return covered(s, ip) }) {
 			continue
 		}
-		total, here := 0, 0
+		total := 0
+		here := 0
 		for _, e := range svc.Endpoints {
 			total += e.Count
 			if e.Node == node.Name {
@@ -124,10 +127,13 @@ func closure(s *model.Snapshot, ip netip.Addr) []*model.Service {
 		grown = false
 		for i := range s.Services {
 			svc := &s.Services[i]
-			if slices.Contains(group, svc) || !slices.ContainsFunc(svc.Assigned, func(a netip.Addr) bool { return slices.Contains(ips, a) }) {
+			if slices.Contains(group, svc) ||
+				!slices.ContainsFunc(svc.Assigned, func(a netip.Addr) bool { return slices.Contains(ips, a) }) {
 				continue
 			}
-			group, ips, grown = append(group, svc), append(ips, svc.Assigned...), true
+			group = append(group, svc)
+			ips = append(ips, svc.Assigned...)
+			grown = true
 		}
 	}
 	return group
@@ -157,37 +163,48 @@ func oldest(s *model.Snapshot, ip netip.Addr) *model.Service {
 
 func covered(s *model.Snapshot, ip netip.Addr) bool { return len(dumbAds(s, oldest(s, ip), ip)) > 0 }
 
-func dumbCandidate(s *model.Snapshot, node *model.Node, group []*model.Service) string {
-	if node.NetworkUnavailable || node.Excluded || !dumbServes(s, node, group) {
-		return ""
-	}
-	best, all := 0, false
-	var interfaces []string
+// dumbSelecting returns the advertisements that select the node, for all covered IPs of a group. It reports false if
+// none selects it for one of the IPs.
+func dumbSelecting(s *model.Snapshot, node *model.Node, group []*model.Service) ([]*model.L2Advertisement, bool) {
+	var all []*model.L2Advertisement
 	for _, svc := range group {
 		for _, ip := range svc.Assigned {
 			if !covered(s, ip) {
 				continue
 			}
-			selected := false
-			for _, ad := range dumbAds(s, oldest(s, ip), ip) {
-				if !ad.SelectsNode(node.Labels) {
-					continue
-				}
-				selected = true
-				score := 0
-				for _, p := range ad.Preferred {
-					if p.Selector.Matches(node.Labels) {
-						score += p.Weight
-					}
-				}
-				best = max(best, score)
-				all = all || ad.Interfaces == nil
-				interfaces = append(interfaces, ad.Interfaces...)
+			ads := slices.DeleteFunc(dumbAds(s, oldest(s, ip), ip), func(ad *model.L2Advertisement) bool {
+				return !ad.SelectsNode(node.Labels)
+			})
+			if len(ads) == 0 {
+				return nil, false
 			}
-			if !selected {
-				return ""
+			all = append(all, ads...)
+		}
+	}
+	return all, true
+}
+
+func dumbCandidate(s *model.Snapshot, node *model.Node, group []*model.Service) string {
+	if node.NetworkUnavailable || node.Excluded || !dumbServes(s, node, group) {
+		return ""
+	}
+	ads, selected := dumbSelecting(s, node, group)
+	if !selected {
+		return ""
+	}
+	best := 0
+	all := false
+	var interfaces []string
+	for _, ad := range ads {
+		score := 0
+		for _, p := range ad.Preferred {
+			if p.Selector.Matches(node.Labels) {
+				score += p.Weight
 			}
 		}
+		best = max(best, score)
+		all = all || ad.Interfaces == nil
+		interfaces = append(interfaces, ad.Interfaces...)
 	}
 	slices.Sort(interfaces)
 	interfaces = slices.Compact(interfaces)
@@ -202,66 +219,99 @@ func dumbCandidate(s *model.Snapshot, node *model.Node, group []*model.Service) 
 func randomCluster(rng *rand.Rand) *model.Snapshot {
 	s := &model.Snapshot{}
 	chance := func(n int) bool { return rng.IntN(n) == 0 }
-	label := func() string { return string(rune('a' + rng.IntN(2))) }
 	selectors := func() []model.Selector {
 		if chance(2) {
 			return nil
 		}
-		return []model.Selector{parseSelector("k:" + label())}
+		return []model.Selector{parseSelector("k:" + randomLabel(rng))}
 	}
 	for i := range 1 + rng.IntN(4) {
 		s.Nodes = append(s.Nodes, model.Node{
-			Name: model.NodeName(fmt.Sprint("n", i)), Labels: map[string]string{"k": label()},
+			Name: model.NodeName(fmt.Sprint("n", i)), Labels: map[string]string{"k": randomLabel(rng)},
 			Excluded: chance(8), NetworkUnavailable: chance(8),
 		})
 	}
 	for i, name := range []string{"p0", "p1"} {
 		from := netip.AddrFrom4([4]byte{192, 0, 2, byte(8 * i)})
-		s.Pools = append(s.Pools, model.Pool{Name: name, Ranges: []model.Range{{From: from, To: netip.AddrFrom4([4]byte{192, 0, 2, byte(8*i + 7)})}}})
+		s.Pools = append(
+			s.Pools,
+			model.Pool{
+				Name:   name,
+				Ranges: []model.Range{{From: from, To: netip.AddrFrom4([4]byte{192, 0, 2, byte(8*i + 7)})}},
+			},
+		)
 	}
 	for i := range rng.IntN(4) {
-		ad := model.L2Advertisement{Name: fmt.Sprint("ad", i), Scope: model.Scope{AllPools: true, NodeSelectors: selectors(), ServiceSelectors: selectors()}}
+		ad := model.L2Advertisement{
+			Name:  fmt.Sprint("ad", i),
+			Scope: model.Scope{AllPools: true, NodeSelectors: selectors(), ServiceSelectors: selectors()},
+		}
 		if chance(2) {
-			ad.AllPools, ad.Pools = false, []string{fmt.Sprint("p", rng.IntN(2))}
+			ad.AllPools = false
+			ad.Pools = []string{fmt.Sprint("p", rng.IntN(2))}
 		}
 		if chance(2) {
 			ad.Interfaces = strings.Split([]string{"eth0", "eth0,eth1", "eth1"}[rng.IntN(3)], ",")
 		}
 		if chance(2) {
-			ad.Preferred = []model.Preference{{Weight: 1 + rng.IntN(9), Selector: parseSelector("k:" + label())}}
+			ad.Preferred = []model.Preference{
+				{Weight: 1 + rng.IntN(9), Selector: parseSelector("k:" + randomLabel(rng))},
+			}
 		}
 		s.L2Advertisements = append(s.L2Advertisements, ad)
 	}
 	for i := range rng.IntN(6) {
-		svc := model.Service{
-			Key:    model.ServiceKey{Namespace: "ns", Name: fmt.Sprint("s", i)},
-			Labels: map[string]string{"k": label()}, Local: chance(2),
-		}
-		for range rng.IntN(3) {
-			ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(5 + rng.IntN(6))})
-			if !slices.Contains(svc.Assigned, ip) {
-				svc.Assigned = append(svc.Assigned, ip)
-			}
-		}
-		for _, n := range s.Nodes {
-			if chance(2) {
-				svc.Endpoints = append(svc.Endpoints, model.NodeEndpoints{Node: n.Name, Count: rng.IntN(3)})
-			}
-		}
-		svc.Everywhere = !svc.Local && chance(4)
+		svc := randomService(rng, fmt.Sprint("s", i), s.Nodes)
 		s.Services = append(s.Services, svc)
 	}
 	return s
 }
 
+func randomLabel(rng *rand.Rand) string { return string(rune('a' + rng.IntN(2))) }
+
+func randomService(rng *rand.Rand, name string, nodes []model.Node) model.Service {
+	chance := func(n int) bool { return rng.IntN(n) == 0 }
+	svc := model.Service{
+		Key:    model.ServiceKey{Namespace: "ns", Name: name},
+		Labels: map[string]string{"k": randomLabel(rng)}, Local: chance(2),
+	}
+	for range rng.IntN(3) {
+		ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(5 + rng.IntN(6))})
+		if !slices.Contains(svc.Assigned, ip) {
+			svc.Assigned = append(svc.Assigned, ip)
+		}
+	}
+	for _, n := range nodes {
+		if chance(2) {
+			svc.Endpoints = append(svc.Endpoints, model.NodeEndpoints{Node: n.Name, Count: rng.IntN(3)})
+		}
+	}
+	svc.Everywhere = !svc.Local && chance(4)
+	return svc
+}
+
 // benchCluster has n Services of all sorts on a number of nodes.
 func benchCluster(services, nodes int) *model.Snapshot {
 	s := &model.Snapshot{
-		Pools:            []model.Pool{{Name: "p", Ranges: []model.Range{{From: netip.MustParseAddr("10.0.0.0"), To: netip.MustParseAddr("10.0.255.255")}}}},
-		L2Advertisements: []model.L2Advertisement{{Name: "all", Scope: model.Scope{AllPools: true}}, {Name: "web", Scope: model.Scope{AllPools: true, ServiceSelectors: []model.Selector{parseSelector("app:web")}}}},
+		Pools: []model.Pool{
+			{
+				Name:   "p",
+				Ranges: []model.Range{{From: netip.MustParseAddr("10.0.0.0"), To: netip.MustParseAddr("10.0.255.255")}},
+			},
+		},
+		L2Advertisements: []model.L2Advertisement{
+			{Name: "all", Scope: model.Scope{AllPools: true}},
+			{
+				Name:  "web",
+				Scope: model.Scope{AllPools: true, ServiceSelectors: []model.Selector{parseSelector("app:web")}},
+			},
+		},
 	}
 	for i := range nodes {
-		s.Nodes = append(s.Nodes, model.Node{Name: model.NodeName(fmt.Sprintf("node-%03d", i)), Labels: map[string]string{"zone": "a"}})
+		s.Nodes = append(
+			s.Nodes,
+			model.Node{Name: model.NodeName(fmt.Sprintf("node-%03d", i)), Labels: map[string]string{"zone": "a"}},
+		)
 	}
 	for i := range services {
 		svc := model.Service{
@@ -295,15 +345,19 @@ func BenchmarkPlan10k(b *testing.B) {
 	}
 }
 
-// BenchmarkUnusual: 10,000 Services with the addresses of 1,000 pools, and 10,000 that share one address. Neither may cost much
-// more than BenchmarkPlan10k.
+// BenchmarkUnusual: 10,000 Services with the addresses of 1,000 pools, and 10,000 that share one address. Neither may
+// cost much more than BenchmarkPlan10k.
 func BenchmarkUnusual(b *testing.B) {
-	pools, sharers := benchCluster(10_000, 10), benchCluster(10_000, 10)
+	pools := benchCluster(10_000, 10)
+	sharers := benchCluster(10_000, 10)
 	pools.Pools = nil
 	for i := range 1000 {
 		from := netip.AddrFrom4([4]byte{10, 0, byte(i * 10 >> 8), byte(i * 10)})
 		to := netip.AddrFrom4([4]byte{10, 0, byte((i*10 + 9) >> 8), byte(i*10 + 9)})
-		pools.Pools = append(pools.Pools, model.Pool{Name: fmt.Sprintf("p-%03d", i), Ranges: []model.Range{{From: from, To: to}}})
+		pools.Pools = append(
+			pools.Pools,
+			model.Pool{Name: fmt.Sprintf("p-%03d", i), Ranges: []model.Range{{From: from, To: to}}},
+		)
 	}
 	for i := range pools.Services {
 		pools.Services[i].AssignedPools = []string{fmt.Sprintf("p-%03d", i/10)}

@@ -12,74 +12,110 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// ReturnPath returns the first advertisement that names a gateway for an address of a Service on a node; nil: none does.
+// ReturnPath returns the first L2Advertisement that names a gateway for the replies from a Service's IP on a node, or
+// nil if none does. The Service must be in the snapshot.
 func (r *Result) ReturnPath(key model.ServiceKey, ip netip.Addr, node *model.Node) *model.L2Advertisement {
 	for i := range r.snapshot.L2Advertisements {
 		ad := &r.snapshot.L2Advertisements[i]
 		if !ad.Gateways[model.FamilyOf(ip)].IsValid() || !ad.SelectsNode(node.Labels) {
 			continue
 		}
-		if svc := &r.snapshot.Services[r.byKey[key]]; covers(&ad.Scope, svc, r.selection.poolsOf(ip, svc)) {
+		if svc := r.service(key); covers(&ad.Scope, svc, r.selection.poolsOf(ip, svc)) {
 			return ad
 		}
 	}
 	return nil
 }
 
-// follow gives a group what its Services ask of the kernel. With egress, a Pod needs the address before it is ready: it may have to
-// call out to become so.
-func (r *Result) follow(g *Group, svc *model.Service, selected []Candidate) {
-	if g.ResetConnections = g.ResetConnections || svc.Rules.ResetConnections; len(g.Candidates) > 0 || !r.snapshot.HasEgress(svc) {
+// applyRules adjusts a group to the Rules of one of its Services, which must not be nil.
+//
+// With egress, a Pod may need outbound connections from the VIP to become ready. So while the group has no candidates,
+// the selected nodes that run one of the Service's Pods become candidates.
+func (r *Result) applyRules(g *Group, svc *model.Service, selected []Candidate) {
+	if svc.Rules.ResetConnections {
+		g.ResetConnections = true
+	}
+	if len(g.Candidates) > 0 || !r.snapshot.HasEgress(svc) {
 		return
 	}
-	g.Local, g.Candidates = true, slices.DeleteFunc(slices.Clone(selected), func(c Candidate) bool {
+	g.Local = true
+	g.Candidates = slices.DeleteFunc(slices.Clone(selected), func(c Candidate) bool {
 		return !slices.ContainsFunc(svc.Rules.Pods, func(p model.Placement) bool { return p.Node == c.Node })
 	})
 }
 
-// Rules says what becomes of that which a Service asks of the kernel. It is the zero Reason if the Service asks for nothing, or has no
-// address.
+// Rules says whether the features that a Service requests from the node's kernel, egress and connection reset, are in
+// effect, or why not. It returns the zero Reason if the Service requests neither, or has no IP.
 func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker) reason.Reason {
 	if svc.Rules == nil || len(svc.Assigned) == 0 {
 		return reason.Reason{}
 	}
-	g, covered := r.Group(svc.Key)
+	group, hasGroup := r.Group(svc.Key)
 	switch {
 	case svc.Rules.Invalid != "":
 		return reason.New(reason.RulesRefused, "%s", svc.Rules.Invalid)
-	case !covered:
-		return reason.New(reason.RulesRefused, "egress and waking clients need an L2Advertisement: with BGP, no single node has the address")
+	case !hasGroup:
+		return reason.New(reason.RulesRefused,
+			"egress and waking clients need an L2Advertisement: with BGP, no single node has the address")
 	case svc.Rules.Egress && !r.snapshot.HasEgress(svc):
-		return reason.New(reason.RulesRefused, "the Pods cannot call out with the address: %s", r.snapshot.EgressRefusal(svc))
+		return reason.New(reason.RulesRefused,
+			"the Pods cannot call out with the address: %s", r.snapshot.EgressRefusal(svc))
 	}
 	owner := svc.Owner
-	if _, may := g.Candidate(owner); !may && len(g.Candidates) > 0 { // no node announces a Service whose Pods are not ready
-		owner = g.Candidates[0].Node
+	if _, isCandidate := group.Candidate(owner); !isCandidate && len(group.Candidates) > 0 {
+		// A Service whose Pods are not ready is not announced, so its status names no current owner.
+		owner = group.Candidates[0].Node
 	}
-	if s := speakers[owner]; s != nil && !s.NetAdmin {
-		return reason.New(reason.NeedsNetAdmin, "the speaker of node %q may not set rules: set speaker.netAdmin: true in the values of the chart", owner)
-	} else if s != nil && s.RulesProblem != "" {
-		return reason.New(reason.RulesFailed, "node %q: %s", owner, s.RulesProblem)
+	if why := rulesFailure(owner, speakers[owner]); why.Code != "" {
+		return why
 	}
-	return granted(svc, owner)
+	if why := podsOffOwner(svc, owner); why.Code != "" {
+		return why
+	}
+	return rulesApplied(svc)
 }
 
-func granted(svc *model.Service, owner model.NodeName) reason.Reason {
-	var elsewhere, does []string
+// rulesFailure says why the owner's speaker cannot set rules. It returns the zero Reason if it can, or is nil.
+func rulesFailure(owner model.NodeName, speaker *Speaker) reason.Reason {
+	switch {
+	case speaker == nil:
+		return reason.Reason{}
+	case !speaker.NetAdmin:
+		return reason.New(reason.NeedsNetAdmin,
+			"the speaker of node %q may not set rules: set speaker.netAdmin: true in the values of the chart", owner)
+	case speaker.RulesProblem != "":
+		return reason.New(reason.RulesFailed, "node %q: %s", owner, speaker.RulesProblem)
+	}
+	return reason.Reason{}
+}
+
+// podsOffOwner names the Pods for which egress does not work, because they run on another node than the owner. It
+// returns the zero Reason if there are none.
+func podsOffOwner(svc *model.Service, owner model.NodeName) reason.Reason {
+	var pods []string
 	for _, p := range svc.Rules.Pods {
-		if p.Node != owner { // only the controller knows its name
-			elsewhere = append(elsewhere, fmt.Sprintf("%s on node %q", strings.TrimSpace("Pod "+p.Pod), p.Node))
+		if p.Node == owner {
+			continue
 		}
+		name := strings.TrimSpace("Pod " + p.Pod) // only the controller knows the names of Pods
+		pods = append(pods, fmt.Sprintf("%s on node %q", name, p.Node))
 	}
-	if len(elsewhere) > 0 {
-		return reason.New(reason.PodNotOnOwner, "only the Pods on the node that has %s call out with it. On other nodes: %d, such as the %s",
-			list(svc.Assigned), len(elsewhere), strings.Join(elsewhere[:min(len(elsewhere), maxListed)], ", "))
+	if len(pods) == 0 {
+		return reason.Reason{}
 	}
+	return reason.New(reason.PodNotOnOwner,
+		"only the Pods on the node that has %s call out with it. On other nodes: %d, such as the %s",
+		list(svc.Assigned), len(pods), strings.Join(firstListed(pods), ", "))
+}
+
+// rulesApplied describes the features that are in effect for a Service.
+func rulesApplied(svc *model.Service) reason.Reason {
+	var effects []string
 	if svc.Rules.Egress {
-		does = append(does, "the Pods call out with "+list(svc.Assigned))
+		effects = append(effects, "the Pods call out with "+list(svc.Assigned))
 	}
 	if svc.Rules.ResetConnections {
-		does = append(does, "clients are woken when the node dies")
+		effects = append(effects, "clients are woken when the node dies")
 	}
-	return reason.New(reason.RulesApplied, "%s", strings.Join(does, "; "))
+	return reason.New(reason.RulesApplied, "%s", strings.Join(effects, "; "))
 }

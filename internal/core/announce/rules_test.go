@@ -13,7 +13,8 @@ import (
 
 func TestRules(t *testing.T) {
 	t.Parallel()
-	able, here := announce.Speaker{NetAdmin: true}, model.Placement{Pod: "a", Node: "n2"}
+	able := announce.Speaker{NetAdmin: true}
+	here := model.Placement{Pod: "a", Node: "n2"}
 	for name, tc := range map[string]struct {
 		service, pool string
 		rules         model.Rules
@@ -21,21 +22,64 @@ func TestRules(t *testing.T) {
 		want          reason.Code
 		text          string
 	}{
-		"a Pod that is not ready": {"local", "", model.Rules{Egress: true, Pods: []model.Placement{here}}, able, reason.RulesApplied, "call out with 192.0.2.1"},
-		"two nodes": {
-			"local eps=n2", "", model.Rules{Egress: true, Pods: []model.Placement{here, {Pod: "b", Node: "n1"}}}, able, reason.PodNotOnOwner, `Pod b on node "n1"`,
+		"a Pod that is not ready": {
+			"local",
+			"",
+			model.Rules{Egress: true, Pods: []model.Placement{here}},
+			able,
+			reason.RulesApplied,
+			"call out with 192.0.2.1",
 		},
-		"no Local":      {"eps=n2", "", model.Rules{Egress: true}, able, reason.RulesRefused, "externalTrafficPolicy"},
-		"everywhere":    {"everywhere eps=n2", "", model.Rules{Egress: true}, able, reason.RulesRefused, "announce-without-endpoints"},
-		"another pool":  {"local eps=n2", "closed", model.Rules{Egress: true}, able, reason.RulesRefused, "allowEgress"},
-		"no NET_ADMIN":  {"local eps=n2", "", model.Rules{ResetConnections: true}, announce.Speaker{}, reason.NeedsNetAdmin, "speaker.netAdmin"},
-		"an old kernel": {"local eps=n2", "", model.Rules{ResetConnections: true}, announce.Speaker{NetAdmin: true, RulesProblem: "5.8"}, reason.RulesFailed, `"n2": 5.8`},
+		"two nodes": {
+			"local eps=n2",
+			"",
+			model.Rules{Egress: true, Pods: []model.Placement{here, {Pod: "b", Node: "n1"}}},
+			able,
+			reason.PodNotOnOwner,
+			`Pod b on node "n1"`,
+		},
+		"no Local": {"eps=n2", "", model.Rules{Egress: true}, able, reason.RulesRefused, "externalTrafficPolicy"},
+		"everywhere": {
+			"everywhere eps=n2",
+			"",
+			model.Rules{Egress: true},
+			able,
+			reason.RulesRefused,
+			"announce-without-endpoints",
+		},
+		"another pool": {
+			"local eps=n2",
+			"closed",
+			model.Rules{Egress: true},
+			able,
+			reason.RulesRefused,
+			"allowEgress",
+		},
+		"no NET_ADMIN": {
+			"local eps=n2",
+			"",
+			model.Rules{ResetConnections: true},
+			announce.Speaker{},
+			reason.NeedsNetAdmin,
+			"speaker.netAdmin",
+		},
+		"an old kernel": {
+			"local eps=n2",
+			"",
+			model.Rules{ResetConnections: true},
+			announce.Speaker{NetAdmin: true, RulesProblem: "5.8"},
+			reason.RulesFailed,
+			`"n2": 5.8`,
+		},
 	} {
 		s := parse(t, "node n1\nnode n2\npool p 192.0.2.0-192.0.2.9\nl2 all\nservice shop/mail 192.0.2.1 "+tc.service)
 		svc := &s.Services[0]
-		svc.Rules, svc.BackendKey, s.Pools[0].AllowEgress = &tc.rules, "app", tc.pool != "closed"
+		svc.Rules = &tc.rules
+		svc.BackendKey = "app"
+		s.Pools[0].AllowEgress = tc.pool != "closed"
 		plan := announce.Plan(s, "n1")
-		if got := plan.Rules(svc, map[model.NodeName]*announce.Speaker{"n2": &tc.speaker}); got.Code != tc.want || !strings.Contains(got.Text, tc.text) {
+		if got := plan.Rules(svc, map[model.NodeName]*announce.Speaker{"n2": &tc.speaker}); got.Code != tc.want ||
+			!strings.Contains(got.Text, tc.text) {
 			t.Errorf("%s: got %v, want %s with %q", name, got, tc.want, tc.text)
 		}
 	}

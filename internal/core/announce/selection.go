@@ -3,165 +3,199 @@
 package announce
 
 import (
-	"fmt"
+	"cmp"
+	"encoding/binary"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// uncovered stands for the empty set of advertisements.
-const uncovered = ""
+// adSet identifies a set of L2Advertisements. It is the encoded list of their indexes in the snapshot, so that it can
+// be a map key; see appendIndexes.
+type adSet string
 
-// selection finds the L2Advertisements that cover an address of a Service, and the
-// nodes that they select. Ten thousand Services usually have only a few different
-// sets of advertisements, so there is one list of nodes for each set.
+// uncovered is the empty set of advertisements.
+const uncovered adSet = ""
+
+// appendIndexes appends a list of indexes to a map key. It begins with the length, so that a key made of several lists
+// is unambiguous too.
+func appendIndexes(key []byte, indexes []int) []byte {
+	key = binary.AppendUvarint(key, uint64(len(indexes)))
+	for _, i := range indexes {
+		key = binary.AppendUvarint(key, uint64(i))
+	}
+	return key
+}
+
+// selection finds the L2Advertisements that cover an IP of a Service, and the nodes that they select. Ten thousand
+// Services usually have only a few different sets of advertisements, so it keeps one list of nodes for each set.
 type selection struct {
 	snapshot *model.Snapshot
-	pools    map[string]*model.Pool
-	nodes    map[string][]Candidate // by set of advertisements, or by several sets
+	// pools are the snapshot's pools by name.
+	pools map[string]*model.Pool
+	// nodes caches the nodes that a set selects. Under the concatenation of several sets, it has the nodes that all of
+	// them select.
+	nodes map[adSet][]Candidate
 }
 
-func newSelection(s *model.Snapshot) *selection {
-	x := &selection{snapshot: s, pools: map[string]*model.Pool{}, nodes: map[string][]Candidate{}}
-	for i := range s.Pools {
-		x.pools[s.Pools[i].Name] = &s.Pools[i]
+func newSelection(snapshot *model.Snapshot) *selection {
+	s := &selection{snapshot: snapshot, pools: map[string]*model.Pool{}, nodes: map[adSet][]Candidate{}}
+	for i := range snapshot.Pools {
+		s.pools[snapshot.Pools[i].Name] = &snapshot.Pools[i]
 	}
-	return x
+	return s
 }
 
-// setsOf returns, for each assigned address of svc, the set that covers it.
-func (x *selection) setsOf(svc *model.Service) []string {
-	out := make([]string, 0, len(svc.Assigned))
+// setsOf returns, for each assigned IP of svc, the set of advertisements that cover it.
+func (s *selection) setsOf(svc *model.Service) []adSet {
+	sets := make([]adSet, 0, len(svc.Assigned))
 	for _, ip := range svc.Assigned {
-		out = append(out, x.setFor(svc, x.poolsOf(ip, svc)))
+		sets = append(sets, s.setFor(svc, s.poolsOf(ip, svc)))
 	}
-	return out
+	return sets
 }
 
-// setFor returns the set of advertisements that cover the Service and one of the pools.
-func (x *selection) setFor(svc *model.Service, pools []string) string {
+// setFor returns the set of advertisements that cover the Service and one of the pools. It makes sure that s.nodes has
+// an entry for the set.
+func (s *selection) setFor(svc *model.Service, pools []string) adSet {
 	var ads []int
-	for i := range x.snapshot.L2Advertisements {
-		if covers(&x.snapshot.L2Advertisements[i].Scope, svc, pools) {
+	for i := range s.snapshot.L2Advertisements {
+		if covers(&s.snapshot.L2Advertisements[i].Scope, svc, pools) {
 			ads = append(ads, i)
 		}
 	}
 	if len(ads) == 0 {
 		return uncovered
 	}
-	set := fmt.Sprint(ads)
-	if _, known := x.nodes[set]; !known {
-		x.nodes[set] = x.selected(ads)
+	set := adSet(appendIndexes(nil, ads))
+	if _, cached := s.nodes[set]; !cached {
+		s.nodes[set] = s.selectedByAny(ads)
 	}
 	return set
 }
 
-// covers reports whether an advertisement covers the Service and one of the pools. An
-// address without a pool is not Herald's: another load balancer has given it.
+// covers reports whether an advertisement covers the Service and one of the pools. An IP without a pool is never
+// covered: another load balancer has assigned it.
 func covers(ad *model.Scope, svc *model.Service, pools []string) bool {
-	return len(pools) > 0 && (ad.AllPools || slices.ContainsFunc(pools, ad.SelectsPool)) && ad.SelectsService(svc.Labels)
+	if len(pools) == 0 {
+		return false
+	}
+	coversPool := ad.AllPools || slices.ContainsFunc(pools, ad.SelectsPool)
+	return coversPool && ad.SelectsService(svc.Labels)
 }
 
-// selected returns the nodes that at least one of the advertisements selects.
-func (x *selection) selected(ads []int) []Candidate {
-	var out []Candidate
-	for i := range x.snapshot.Nodes {
-		node := &x.snapshot.Nodes[i]
+// selectedByAny returns the eligible nodes that at least one of the advertisements selects.
+func (s *selection) selectedByAny(ads []int) []Candidate {
+	var candidates []Candidate
+	for i := range s.snapshot.Nodes {
+		node := &s.snapshot.Nodes[i]
 		if node.NetworkUnavailable || node.Excluded {
 			continue
 		}
-		if c, ok := x.candidate(ads, node); ok {
-			out = append(out, c)
+		if c, ok := s.candidate(ads, node); ok {
+			candidates = append(candidates, c)
 		}
 	}
-	return out
+	return candidates
 }
 
-// candidate returns a node as the advertisements of a set see it, with the best
-// score and all interfaces. It reports false if none of them selects the node.
-func (x *selection) candidate(ads []int, node *model.Node) (Candidate, bool) {
-	c := Candidate{Node: node.Name}
-	found := false
-	for _, a := range ads {
-		ad := &x.snapshot.L2Advertisements[a]
+// candidate returns a node with the best score and all the interfaces that the advertisements give it. It reports
+// false if none of them selects the node.
+func (s *selection) candidate(ads []int, node *model.Node) (Candidate, bool) {
+	var merged Candidate
+	selected := false
+	for _, i := range ads {
+		ad := &s.snapshot.L2Advertisements[i]
 		if !ad.SelectsNode(node.Labels) {
 			continue
 		}
-		score := 0
-		for _, p := range ad.Preferred {
-			if p.Selector.Matches(node.Labels) {
-				score += p.Weight
-			}
+		c := Candidate{Node: node.Name, Score: score(ad, node), Interfaces: ad.Interfaces}
+		if selected {
+			c = mergeCandidates(merged, c)
 		}
-		if !found {
-			c.Score, c.Interfaces = score, ad.Interfaces
-			found = true
-			continue
-		}
-		c.Score = max(c.Score, score)
-		c.Interfaces = union(c.Interfaces, ad.Interfaces)
+		merged = c
+		selected = true
 	}
-	return c, found
+	return merged, selected
 }
 
-// union merges two sorted lists of interfaces, where nil means all.
-func union(a, b []string) []string {
-	if a == nil || b == nil {
-		return nil
-	}
-	out := slices.Concat(a, b)
-	slices.Sort(out)
-	return slices.Compact(out)
-}
-
-// candidates returns the nodes that all of the sets select. A group has several
-// sets if its addresses come from several pools, or if different advertisements
-// select its Services.
-func (x *selection) candidates(sets []string) []Candidate {
-	slices.Sort(sets)
-	sets = slices.Compact(sets)
-	key := strings.Join(sets, "")
-	list, known := x.nodes[key]
-	if !known {
-		list = x.nodes[sets[0]]
-		for _, s := range sets[1:] {
-			list = intersect(list, x.nodes[s])
+// score sums the weights of an advertisement's preferredNodeSelectors that match a node.
+func score(ad *model.L2Advertisement, node *model.Node) int {
+	sum := 0
+	for _, p := range ad.Preferred {
+		if p.Selector.Matches(node.Labels) {
+			sum += p.Weight
 		}
-		x.nodes[key] = list
 	}
-	return list
+	return sum
 }
 
+// mergeCandidates combines two entries for the same node: the better score, and the interfaces of both.
+func mergeCandidates(a, b Candidate) Candidate {
+	merged := Candidate{Node: a.Node, Score: max(a.Score, b.Score)}
+	if a.Interfaces != nil && b.Interfaces != nil { // nil means all
+		merged.Interfaces = sortedSet(slices.Concat(a.Interfaces, b.Interfaces))
+	}
+	return merged
+}
+
+// sortedSet sorts items in place and removes duplicates.
+func sortedSet[T cmp.Ordered](items []T) []T {
+	slices.Sort(items)
+	return slices.Compact(items)
+}
+
+// selectedByAll returns the nodes that each of the sets selects; there must be at least one set. A group has several
+// if its VIPs come from several pools, or if different advertisements select its Services.
+func (s *selection) selectedByAll(sets []adSet) []Candidate {
+	sets = sortedSet(sets)
+	var key adSet
+	for _, set := range sets {
+		key += set
+	}
+	if candidates, cached := s.nodes[key]; cached {
+		return candidates
+	}
+	candidates := s.nodes[sets[0]]
+	for _, set := range sets[1:] {
+		candidates = intersect(candidates, s.nodes[set])
+	}
+	s.nodes[key] = candidates
+	return candidates
+}
+
+// intersect returns the nodes that are in both sorted lists.
 func intersect(a, b []Candidate) []Candidate {
-	var out []Candidate
-	for _, ca := range a {
-		if cb, ok := find(b, ca.Node); ok {
-			out = append(out, Candidate{Node: ca.Node, Score: max(ca.Score, cb.Score), Interfaces: union(ca.Interfaces, cb.Interfaces)})
+	var both []Candidate
+	for _, inA := range a {
+		if inB, ok := findCandidate(b, inA.Node); ok {
+			both = append(both, mergeCandidates(inA, inB))
 		}
 	}
-	return out
+	return both
 }
 
-// poolsOf returns the pool of an address. An address from a pool that is frozen now still
-// belongs to that pool, even if another pool contains it. If no pool contains the
-// address, it belongs to the pools that the Service names.
-func (x *selection) poolsOf(ip netip.Addr, svc *model.Service) []string {
+// poolsOf returns the name of the pool of a Service's IP. An IP from a pool that is frozen now still belongs to that
+// pool, even if another pool contains it. If no pool contains the IP, it belongs to the pools that the Service names.
+func (s *selection) poolsOf(ip netip.Addr, svc *model.Service) []string {
 	for _, name := range svc.AssignedPools {
-		if p := x.pools[name]; p != nil && p.Contains(ip) {
+		if pool := s.pools[name]; pool != nil && pool.Contains(ip) {
 			return []string{name}
 		}
 	}
-	pools := svc.AssignedPools
-	for i := range x.snapshot.Pools {
-		switch p := &x.snapshot.Pools[i]; {
-		case !p.Contains(ip):
-		case !p.Frozen:
-			return []string{p.Name}
-		case len(pools) == 0:
-			pools = []string{p.Name}
+	fallback := svc.AssignedPools
+	for i := range s.snapshot.Pools {
+		pool := &s.snapshot.Pools[i]
+		if !pool.Contains(ip) {
+			continue
+		}
+		if !pool.Frozen {
+			return []string{pool.Name}
+		}
+		if len(fallback) == 0 {
+			fallback = []string{pool.Name}
 		}
 	}
-	return pools
+	return fallback
 }

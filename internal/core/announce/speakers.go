@@ -19,99 +19,119 @@ const (
 	ProtocolBGP = "bgp"
 )
 
-// ReportedPeers is of how many other speakers one says whether it hears them. So many write to the API server when a node dies, not all.
-// Two speakers speak of each other, or neither does.
+// ReportedPeers is the number of peers whose reachability a speaker reports in its status. So when a node fails, only
+// that many speakers write to the API server. The relation is symmetric: two speakers report on each other, or neither
+// does.
 const ReportedPeers = 16
 
-// Speaker is what the speaker of a node says of itself.
+// Speaker is the status that a node's speaker reports about itself.
 type Speaker struct {
 	Node model.NodeName
-	// Unreachable are the nodes whose speakers it does not hear, sorted.
+	// Unreachable are the nodes whose speakers it cannot reach, sorted. See ReportedPeers.
 	Unreachable []model.NodeName
-	// Proxying are the nodes that it stands in for.
+	// Proxying are the nodes for which it does proxy ARP and NDP, because their own speakers are down.
 	Proxying []model.NodeName
-	// Port is where it listens for other speakers; 0: it does not say.
+	// Port is where it listens for other speakers, or 0 if it does not report that.
 	Port int
-	// Interfaces on which it can answer; nil: it does not say.
+	// Interfaces are the interfaces on which it can answer, or nil if it does not report them.
 	Interfaces []string
-	// KubeletLost is set when Kubernetes does not hear the node's kubelet either.
+	// KubeletLost means that Kubernetes has lost contact with the node's kubelet.
 	KubeletLost bool
-	// NetAdmin means that it sets rules in the kernel. RulesProblem says which of them do not work.
-	NetAdmin     bool
+	// NetAdmin means that it has CAP_NET_ADMIN, and sets rules in the kernel.
+	NetAdmin bool
+	// RulesProblem says which of those rules do not work. It is empty if all do.
 	RulesProblem string
 }
 
-func (s *Speaker) hears(node model.NodeName) bool {
-	_, missed := slices.BinarySearch(s.Unreachable, node)
-	return !missed
+// reaches reports whether the speaker does not list a node as unreachable.
+func (s *Speaker) reaches(node model.NodeName) bool {
+	_, unreachable := slices.BinarySearch(s.Unreachable, node)
+	return !unreachable
 }
 
-// Report is what the speaker of a node says of one Service that it answers for with ARP and NDP.
+// Report is what a node's speaker reports about one Service that it owns, and so should answer ARP and NDP for.
 type Report struct {
 	Node model.NodeName
-	// At is when the speaker began to say it.
+	// At is when the speaker first made the report.
 	At time.Time
-	// Problem is why the node does not announce the Service although it should, or
-	// what is wrong although it does. The zero Reason: nothing.
+	// Problem is why the node does not announce the Service although it should, or what is wrong although it does. It
+	// is the zero Reason if all is well.
 	Problem reason.Reason
-	// Suppressed is set when the node does not answer because of the Problem.
+	// Suppressed means that the node does not answer, because of the Problem.
 	Suppressed bool
 	// ConflictingNodes are the other nodes of the cluster that answer for the VIP that the Problem is about.
 	ConflictingNodes []model.NodeName
 }
 
-// Reports is what all speakers say.
+// Reports holds the reports of all speakers.
 type Reports struct {
 	Speakers map[model.NodeName]*Speaker
-	Services map[model.ServiceKey][]Report // each list by node, then by time
+	// Services holds the L2 reports on each Service, sorted by node and then by time.
+	Services map[model.ServiceKey][]Report
+	// Sessions holds the BGP report of each node.
 	Sessions map[model.NodeName]Sessions
 }
 
-// Dead is the one rule by which the controller and heraldctl tell the dead. It returns the nodes whose speakers have stopped,
-// although what they reported is still there. The speaker of a node is dead if another speaker does not hear it,
-// and it does not say the same of that one. Two speakers that live but do not hear
-// each other both say so: then both may announce the same address, and the
-// reports of both are true.
+// Dead returns the nodes whose speakers have stopped, although their reports are still there. The controller and
+// heraldctl both use this rule.
 //
-// That tells nothing if both speakers stopped, one after the other, and only one of
-// them is back: then the one is dead whose kubelet Kubernetes does not hear. And the last words of such a
-// node do not count against one that Kubernetes hears.
+// A speaker is dead if another speaker reports it as unreachable, and it does not report the same of that one. Two
+// live speakers that cannot reach each other both say so. Both may then announce the same VIP, and both reports are
+// true.
+//
+// That proves nothing if both speakers stopped, one after the other, and only one is back. So if Kubernetes has lost
+// the kubelet of exactly one of the two nodes, only that node can be the dead one, whatever its last report says.
 func (r *Reports) Dead() map[model.NodeName]bool {
 	dead := map[model.NodeName]bool{}
-	for _, s := range r.Speakers { // a set, whatever the order
-		for _, name := range s.Unreachable {
-			if other := r.Speakers[name]; other == nil || other.hears(s.Node) && (other.KubeletLost || !s.KubeletLost) || other.KubeletLost && !s.KubeletLost {
-				dead[name] = true
+	for _, reporter := range r.Speakers { // a set does not depend on the order
+		for _, node := range reporter.Unreachable {
+			if isDead(r.Speakers[node], reporter) {
+				dead[node] = true
 			}
 		}
 	}
 	return dead
 }
 
-// Proxies returns for each node that another one stands in for the first of these, by name.
-func (r *Reports) Proxies() map[model.NodeName]model.NodeName {
-	out := map[model.NodeName]model.NodeName{}
-	for name, s := range r.Speakers { // the least of all, whatever the order
-		for _, node := range s.Proxying {
-			out[node] = min(cmp.Or(out[node], name), name)
-		}
+// isDead applies the rule of Dead to a suspect that the reporter lists as unreachable. The suspect is nil if it has no
+// status.
+func isDead(suspect, reporter *Speaker) bool {
+	if suspect == nil {
+		return true
 	}
-	return out
+	if suspect.KubeletLost != reporter.KubeletLost {
+		return suspect.KubeletLost
+	}
+	return suspect.reaches(reporter.Node)
 }
 
-// PartitionedPeer returns a node whose speaker and that of this one both live and do not hear each other, or the empty name.
+// Proxies maps each node for which others do proxy ARP and NDP to the first of those others, by name.
+func (r *Reports) Proxies() map[model.NodeName]model.NodeName {
+	proxies := map[model.NodeName]model.NodeName{}
+	for proxy, speaker := range r.Speakers { // the minimum does not depend on the order
+		for _, node := range speaker.Proxying {
+			proxies[node] = min(cmp.Or(proxies[node], proxy), proxy)
+		}
+	}
+	return proxies
+}
+
+// PartitionedPeer returns a peer of the node such that both speakers are alive but cannot reach each other. It returns
+// the empty name if there is none.
 func (r *Reports) PartitionedPeer(node model.NodeName) model.NodeName {
-	if s := r.Speakers[node]; s != nil && !s.KubeletLost {
-		for _, name := range s.Unreachable {
-			if other := r.Speakers[name]; other != nil && !other.KubeletLost && !other.hears(node) {
-				return name
-			}
+	speaker := r.Speakers[node]
+	if speaker == nil || speaker.KubeletLost {
+		return ""
+	}
+	for _, name := range speaker.Unreachable {
+		if peer := r.Speakers[name]; peer != nil && !peer.KubeletLost && !peer.reaches(node) {
+			return name
 		}
 	}
 	return ""
 }
 
-// OpenPortHint says what to do if a speaker lives and is not heard.
+// OpenPortHint tells the user what to check when a node's speaker is alive but unreachable.
 func (r *Reports) OpenPortHint(node model.NodeName) string {
 	port := "the memberlist port"
 	if s := r.Speakers[node]; s != nil && s.Port != 0 {
@@ -120,41 +140,51 @@ func (r *Reports) OpenPortHint(node model.NodeName) string {
 	return "open " + port + " (TCP and UDP) between the nodes; if it is open, see that both speakers have the same key"
 }
 
-// Forget removes what the speakers of these nodes have said. It also removes the reports of nodes without a Speaker: reports outlive
-// the Pod of a speaker, so that the next Pod need not write them again.
+// Forget removes all reports of the given nodes. It also removes the reports of nodes without a Speaker. Those exist
+// because reports outlive a speaker's Pod, so that the next Pod need not write them again.
 func (r *Reports) Forget(nodes map[model.NodeName]bool) {
 	for name := range nodes {
 		delete(r.Speakers, name)
 	}
 	maps.DeleteFunc(r.Sessions, func(node model.NodeName, _ Sessions) bool { return r.Speakers[node] == nil })
-	for key, list := range r.Services {
-		r.Services[key] = slices.DeleteFunc(list, func(x Report) bool { return r.Speakers[x.Node] == nil })
+	for key, reports := range r.Services {
+		r.Services[key] = slices.DeleteFunc(reports, func(report Report) bool { return r.Speakers[report.Node] == nil })
 	}
 }
 
-// current returns the reports on one Service that count: the last one of each node.
-// Of nodes that hear each other only one answers for an address: the one that has said
-// so last.
+// current returns the reports on a Service that are not outdated. Only the latest one of each node counts. And among
+// nodes that reach each other only one owns a VIP, so there only the latest report counts too.
 func (r *Reports) current(key model.ServiceKey) []Report {
-	var out []Report
+	var latest []Report
 	for _, report := range r.Services[key] {
-		if last := len(out) - 1; last >= 0 && out[last].Node == report.Node {
-			out = out[:last]
+		if last := len(latest) - 1; last >= 0 && latest[last].Node == report.Node {
+			latest = latest[:last]
 		}
-		out = append(out, report)
+		latest = append(latest, report)
 	}
-	if len(out) < 2 {
-		return out
+	if len(latest) < 2 {
+		return latest
 	}
-	all := slices.Clone(out)
-	return slices.DeleteFunc(out, func(a Report) bool {
-		return slices.ContainsFunc(all, func(b Report) bool { return b.At.After(a.At) && r.connected(a.Node, b.Node) })
+	return slices.DeleteFunc(slices.Clone(latest), func(report Report) bool {
+		return slices.ContainsFunc(latest, func(other Report) bool {
+			return other.At.After(report.At) && r.connected(report.Node, other.Node)
+		})
 	})
 }
 
-// connected reports whether the speakers of two nodes hear each other. In a large cluster they may not speak of each other.
-// Then they may be apart if both miss somebody.
-func (r *Reports) connected(a, b model.NodeName) bool {
-	x, y := r.Speakers[a], r.Speakers[b]
-	return x != nil && y != nil && x.hears(b) && y.hears(a) && (len(r.Speakers) <= 1+ReportedPeers || len(x.Unreachable) == 0 || len(y.Unreachable) == 0)
+// connected reports whether the speakers of two nodes are known to reach each other.
+func (r *Reports) connected(nodeA, nodeB model.NodeName) bool {
+	a := r.Speakers[nodeA]
+	b := r.Speakers[nodeB]
+	if a == nil || b == nil {
+		return false
+	}
+	if !a.reaches(nodeB) || !b.reaches(nodeA) {
+		return false
+	}
+	if len(r.Speakers) <= 1+ReportedPeers {
+		return true
+	}
+	// In a large cluster the two may not report on each other. If both miss some peer, they may be partitioned.
+	return len(a.Unreachable) == 0 || len(b.Unreachable) == 0
 }
