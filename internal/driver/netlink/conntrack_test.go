@@ -21,7 +21,10 @@ func TestVisitConnections(t *testing.T) {
 	t.Parallel()
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		ns := netns.New(t)
-		ns.NFT(t, "table inet nat { chain out { type nat hook output priority -100; tcp dport 80 redirect to :8080; }; }")
+		ns.NFT(
+			t,
+			"table inet nat { chain out { type nat hook output priority -100; tcp dport 80 redirect to :8080; }; }",
+		)
 		var client, server net.Conn
 		ns.Do(t, func() error {
 			l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(host, "8080"))
@@ -36,17 +39,25 @@ func TestVisitConnections(t *testing.T) {
 		has := func(forget bool, open, ended []connreset.Connection) error {
 			var got [2][]connreset.Connection
 			ns.Do(t, func() error {
-				return netlink.VisitConnections(func(c connreset.Connection) { got[0] = append(got[0], c) }, func(c connreset.Connection) bool {
-					got[1] = append(got[1], c)
-					return forget
-				})
+				return netlink.VisitConnections(
+					func(c connreset.Connection) { got[0] = append(got[0], c) },
+					func(c connreset.Connection) bool {
+						got[1] = append(got[1], c)
+						return forget
+					},
+				)
 			})
 			if fmt.Sprint(got[0], got[1]) != fmt.Sprint(open, ended) {
 				return fmt.Errorf("open and ended are %v, want %v and %v", got, open, ended)
 			}
 			return nil
 		}
-		one := []connreset.Connection{{Client: netip.MustParseAddrPort(client.LocalAddr().String()), Server: netip.AddrPortFrom(netip.MustParseAddr(host), 80)}}
+		one := []connreset.Connection{
+			{
+				Client: netip.MustParseAddrPort(client.LocalAddr().String()),
+				Server: netip.AddrPortFrom(netip.MustParseAddr(host), 80),
+			},
+		}
 		if err := errors.Join(has(true, one, nil), client.Close(), server.Close()); err != nil {
 			t.Error(err)
 		}
@@ -60,7 +71,11 @@ func TestVisitConnections(t *testing.T) {
 func TestDeleteEgressFlows(t *testing.T) {
 	t.Parallel()
 	ns := netns.New(t)
-	ns.NFT(t, "table ip nat { chain out { type nat hook postrouting priority 100; udp dport 5060 counter snat to 127.0.0.9; }; }")
+	ns.NFT(
+		t,
+		"table ip nat { chain out { type nat hook postrouting priority 100; "+
+			"udp dport 5060 counter snat to 127.0.0.9; }; }",
+	)
 	ns.Do(t, func() error {
 		server, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", "127.0.0.1:5060")
 		if err != nil {
@@ -76,7 +91,8 @@ func TestDeleteEgressFlows(t *testing.T) {
 		}
 		return err
 	})
-	if rules := ns.NFT(t, "list table ip nat"); !strings.Contains(rules, "packets 2 ") { // only the first packet of a flow comes there
+	// only the first packet of a flow comes there
+	if rules := ns.NFT(t, "list table ip nat"); !strings.Contains(rules, "packets 2 ") {
 		t.Errorf("want two flows:\n%s", rules)
 	}
 }

@@ -18,13 +18,17 @@ import (
 
 func TestSetPolicyRoutes(t *testing.T) {
 	t.Parallel()
-	addr, prefix, ns := netip.MustParseAddr, netip.MustParsePrefix, netns.New(t)
+	addr := netip.MustParseAddr
+	prefix := netip.MustParsePrefix
+	ns := netns.New(t)
 	netns.Veth(t, ns, "eth0", netns.New(t), "eth0")
 	ns.AddAddr(t, "eth0", prefix("192.0.2.11/24"))
 	ns.AddRoute(t, "eth0", prefix("0.0.0.0/0"), addr("192.0.2.1"))
 	ns.AddRoute(t, "eth0", prefix("10.0.0.0/8"), addr("192.0.2.10"))
 	foreign := rtnl.NewRule()
-	foreign.Priority, foreign.Mark, foreign.Table = 32001, ruleset.FirstMark+5, 7
+	foreign.Priority = 32001
+	foreign.Mark = ruleset.FirstMark + 5
+	foreign.Table = 7
 	if err := ns.Handle.RuleAdd(foreign); err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +45,11 @@ func TestSetPolicyRoutes(t *testing.T) {
 			to   string
 			mark uint32
 			want string
-		}{{"198.51.100.7", 0xa0200 | ruleset.FirstMark, gateway}, {"198.51.100.7", 0, "192.0.2.1"}, {"10.0.0.1", ruleset.FirstMark, "192.0.2.10"}} {
+		}{
+			{"198.51.100.7", 0xa0200 | ruleset.FirstMark, gateway},
+			{"198.51.100.7", 0, "192.0.2.1"},
+			{"10.0.0.1", ruleset.FirstMark, "192.0.2.10"},
+		} {
 			got, err := ns.Handle.RouteGetWithOptions(addr(tc.to).AsSlice(), &rtnl.RouteGetOptions{Mark: tc.mark})
 			if err != nil || got[0].Gw.String() != tc.want {
 				t.Errorf("%+v: got %v, %v", tc, got, err)

@@ -45,37 +45,38 @@ func running(t *testing.T) *Watcher {
 	return w
 }
 
-// await waits, by Changed alone, until the link looks as wanted. A nil check waits until it is gone.
+// await waits, by Changed alone, until the interface passes the check. A nil check waits until it is gone.
 func await(t *testing.T, w *Watcher, name string, check func(Interface) bool) Interface {
 	t.Helper()
 	deadline := time.After(netns.Timeout)
 	for {
-		links := w.Snapshot()
-		i := slices.IndexFunc(links, func(l Interface) bool { return l.Name == name })
+		interfaces := w.Snapshot()
+		i := slices.IndexFunc(interfaces, func(l Interface) bool { return l.Name == name })
 		switch {
 		case i < 0 && check == nil:
 			return Interface{}
-		case i >= 0 && check != nil && check(links[i]):
-			return links[i]
+		case i >= 0 && check != nil && check(interfaces[i]):
+			return interfaces[i]
 		}
 		select {
 		case <-w.Changed():
 		case <-deadline:
-			t.Fatalf("%s did not become as wanted: %+v", name, links)
+			t.Fatalf("%s did not become as wanted: %+v", name, interfaces)
 		}
 	}
 }
 
 func TestWatch(t *testing.T) {
 	t.Parallel()
-	host, far := netns.Host(t), netns.New(t)
+	host := netns.Host(t)
+	far := netns.New(t)
 	w := running(t)
 	await(t, w, "lo", func(l Interface) bool { return l.Up })
 	netns.Veth(t, host, "watch0", far, "eth0")
 
 	l := await(t, w, "watch0", func(l Interface) bool { return l.Up })
 	if l.Index == 0 || !l.MAC.IsUnicast() {
-		t.Errorf("new link: %+v", l)
+		t.Errorf("new interface: %+v", l)
 	}
 	far.Down(t, "eth0")
 	await(t, w, "watch0", func(l Interface) bool { return !l.Up })
@@ -89,10 +90,16 @@ func TestWatch(t *testing.T) {
 	host.SetMAC(t, "watch0", mac)
 	await(t, w, "watch0", func(l Interface) bool { return l.MAC == mac && l.Up })
 
-	v6, v4 := netip.MustParsePrefix("2001:db8::1/64"), netip.MustParsePrefix("192.0.2.1/24")
+	v6 := netip.MustParsePrefix("2001:db8::1/64")
+	v4 := netip.MustParsePrefix("192.0.2.1/24")
 	host.AddAddr(t, "watch0", v6)
 	host.AddAddr(t, "watch0", v4)
-	l = await(t, w, "watch0", func(l Interface) bool { return slices.Contains(l.Addrs, v4) && slices.Contains(l.Addrs, v6) })
+	l = await(
+		t,
+		w,
+		"watch0",
+		func(l Interface) bool { return slices.Contains(l.Addrs, v4) && slices.Contains(l.Addrs, v6) },
+	)
 	if !slices.IsSortedFunc(l.Addrs, comparePrefixes) {
 		t.Errorf("addresses are not sorted: %v", l.Addrs)
 	}
@@ -104,8 +111,8 @@ func TestWatch(t *testing.T) {
 	host.Delete(t, "watch0")
 	await(t, w, "watch0", nil)
 	byName := func(a, b Interface) int { return strings.Compare(a.Name, b.Name) }
-	if links := w.Snapshot(); !slices.IsSortedFunc(links, byName) {
-		t.Errorf("links are not sorted: %+v", links)
+	if interfaces := w.Snapshot(); !slices.IsSortedFunc(interfaces, byName) {
+		t.Errorf("interfaces are not sorted: %+v", interfaces)
 	}
 }
 
@@ -127,7 +134,8 @@ func TestLoopback(t *testing.T) {
 // TestManyChanges makes more changes than there are listings: the last one must be seen.
 func TestManyChanges(t *testing.T) {
 	t.Parallel()
-	host, far := netns.Host(t), netns.New(t)
+	host := netns.Host(t)
+	far := netns.New(t)
 	w := running(t)
 	netns.Veth(t, host, "many0", far, "eth0")
 	var last netip.Prefix
@@ -150,7 +158,8 @@ func TestBeforeRun(t *testing.T) {
 }
 
 func TestBridgePortAndGateway(t *testing.T) { //nolint:paralleltest // there is one default route
-	host, far := netns.Host(t), netns.New(t)
+	host := netns.Host(t)
+	far := netns.New(t)
 	netns.Veth(t, host, "port0", far, "eth0")
 	for _, line := range []string{
 		"link add bridge0 up type bridge", "link set port0 master bridge0", "address add 198.51.100.2/24 dev bridge0",
@@ -162,22 +171,31 @@ func TestBridgePortAndGateway(t *testing.T) { //nolint:paralleltest // there is 
 	}
 	w := running(t)
 	await(t, w, "port0", func(l Interface) bool { return l.NoARP && l.Veth })
-	await(t, w, "bridge0", func(l Interface) bool { return !l.NoARP && !l.Veth && l.Gateway == netip.MustParseAddr("198.51.100.1") })
+	await(
+		t,
+		w,
+		"bridge0",
+		func(l Interface) bool { return !l.NoARP && !l.Veth && l.Gateway == netip.MustParseAddr("198.51.100.1") },
+	)
 }
 
 func TestDefaultGateways(t *testing.T) { //nolint:paralleltest // the routes are those of the whole namespace
-	host, far := netns.Host(t), netns.New(t)
+	host := netns.Host(t)
+	far := netns.New(t)
 	netns.Veth(t, host, "up1", far, "eth1")
 	netns.Veth(t, host, "up2", far, "eth2")
 	for _, line := range []string{
-		"address add 10.1.1.2/24 dev up1", "address add 10.1.2.2/24 dev up2",
+		"address add 10.1.1.2/24 dev up1",
+		"address add 10.1.2.2/24 dev up2",
 		"route add default metric 10 nexthop via 10.1.1.1 nexthop via 10.1.2.1",
 		"route add default metric 20 via 10.1.1.3",
 		"-4 route add default metric 30 via inet6 fe80::4 dev up2",
 		"-4 route add default metric 40 nexthop via inet6 fe80::5 dev up1 nexthop via inet6 fe80::5 dev up2",
 		"-6 route add default metric 10 nexthop via fe80::1 dev up1 nexthop via fe80::1 dev up2",
 		// These do not count.
-		"route add default metric 50 dev up1", "route add default table 200 via 10.1.1.9", "route add 0.0.0.0/1 via 10.1.1.9",
+		"route add default metric 50 dev up1",
+		"route add default table 200 via 10.1.1.9",
+		"route add 0.0.0.0/1 via 10.1.1.9",
 	} {
 		if out, err := exec.CommandContext(t.Context(), "ip", strings.Fields(line)...).CombinedOutput(); err != nil {
 			t.Fatalf("ip %s: %v: %s", line, err, out)
@@ -193,7 +211,16 @@ func TestDefaultGateways(t *testing.T) { //nolint:paralleltest // the routes are
 			got = append(got, g.String())
 		}
 	}
-	want := []string{"10.1.1.1%up1", "10.1.2.1%up2", "10.1.1.3%up1", "fe80::4%up2", "fe80::5%up1", "fe80::5%up2", "fe80::1%up1", "fe80::1%up2"}
+	want := []string{
+		"10.1.1.1%up1",
+		"10.1.2.1%up2",
+		"10.1.1.3%up1",
+		"fe80::4%up2",
+		"fe80::5%up1",
+		"fe80::5%up2",
+		"fe80::1%up1",
+		"fe80::1%up2",
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
