@@ -125,7 +125,8 @@ func (c *Cluster) showWritten(ctx context.Context, reports bool) (late []*source
 
 // listPresent asks the API server, in pages, for metadata only.
 func (c *Cluster) listPresent(ctx context.Context, k Kind) (present, error) {
-	kind := c.client.metadata.Resource(k.gvk.GroupVersion().WithResource(resourceOf(k.gvk))).Namespace(k.namespace(c.namespace))
+	kind := c.client.metadata.Resource(k.gvk.GroupVersion().WithResource(resourceOf(k.gvk))).
+		Namespace(k.namespace(c.namespace))
 	var now present
 	opts := metav1.ListOptions{Limit: catchUpPage}
 	k.restrict(&opts)
@@ -137,8 +138,10 @@ func (c *Cluster) listPresent(ctx context.Context, k Kind) (present, error) {
 		for i := range page.Items {
 			now.newest = max(now.newest, versionOf(page.Items[i].ResourceVersion))
 		}
-		now.version, now.count = versionOf(page.ResourceVersion), now.count+len(page.Items)
-		if opts.Continue = page.Continue; opts.Continue == "" {
+		now.version = versionOf(page.ResourceVersion)
+		now.count += len(page.Items)
+		opts.Continue = page.Continue
+		if opts.Continue == "" {
 			return now, nil
 		}
 	}

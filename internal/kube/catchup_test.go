@@ -19,7 +19,9 @@ import (
 )
 
 func pooled(name, version string) *v1beta1.IPAddressPool {
-	return &v1beta1.IPAddressPool{ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name), ResourceVersion: version}}
+	return &v1beta1.IPAddressPool{
+		ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name), ResourceVersion: version},
+	}
 }
 
 func cached(objs ...*v1beta1.IPAddressPool) *source {
@@ -63,7 +65,8 @@ func TestReached(t *testing.T) {
 func TestCatchUpWaits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		pools, spaces := cached(pooled("a", "7")), cached()
+		pools := cached(pooled("a", "7"))
+		spaces := cached()
 		c := &Cluster{sources: []*source{pools, spaces}}
 		list := func(_ context.Context, _ Kind) (present, error) {
 			return present{version: 100, newest: 8, count: 1}, nil
@@ -115,7 +118,8 @@ func TestReadShowsWhatWasWritten(t *testing.T) {
 		time.AfterFunc(time.Second, func() { _ = pools.store.Add(pooled("a", "8")) })
 		time.AfterFunc(2*time.Second, func() { _ = pools.store.Add(pooled("a", "9")) })
 		began := time.Now()
-		if late := c.showWritten(t.Context(), false); late != nil || time.Since(began).Round(time.Second) != 2*time.Second {
+		if late := c.showWritten(t.Context(), false); late != nil ||
+			time.Since(began).Round(time.Second) != 2*time.Second {
 			t.Errorf("%d caches are late after %v, want none after 2s", len(late), time.Since(began))
 		}
 
@@ -124,7 +128,11 @@ func TestReadShowsWhatWasWritten(t *testing.T) {
 		list := func(context.Context, Kind) (present, error) { return present{version: 9}, nil }
 		late := c.showWritten(t.Context(), false)
 		if !slices.Equal(late, []*source{pools}) {
-			t.Errorf("%d caches lack a version that does not exist, want only that of its kind: the API server has to list these", len(late))
+			t.Errorf(
+				"%d caches lack a version that does not exist, want only that of its kind: "+
+					"the API server has to list these",
+				len(late),
+			)
 		}
 		if err := catchUp(t.Context(), late, list); err != nil || c.showWritten(t.Context(), false) != nil {
 			t.Errorf("after a look at the API server, it still waits: %v", err)

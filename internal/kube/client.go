@@ -33,7 +33,8 @@ type Client struct {
 	HTTP   *http.Client
 	Scheme *runtime.Scheme
 
-	// anonymous is Config without credentials, and without a dialer: with one, clients would not share their connection.
+	// anonymous is Config without credentials, and without a dialer: with one, clients would not share their
+	// connection.
 	anonymous *rest.Config
 	codecs    serializer.CodecFactory
 	// metadata reads names and versions of any kind.
@@ -55,7 +56,12 @@ func NewClient(cfg *rest.Config) (*Client, error) {
 		return nil, fmt.Errorf("make the client for metadata: %w", err)
 	}
 	return &Client{
-		Config: cfg, HTTP: httpClient, Scheme: scheme, anonymous: rest.AnonymousClientConfig(cfg), codecs: serializer.NewCodecFactory(scheme), metadata: names,
+		Config:    cfg,
+		HTTP:      httpClient,
+		Scheme:    scheme,
+		anonymous: rest.AnonymousClientConfig(cfg),
+		codecs:    serializer.NewCodecFactory(scheme),
+		metadata:  names,
 	}, nil
 }
 
@@ -87,13 +93,18 @@ func (c *Client) list(ctx context.Context, k Kind) (items []any, err error) {
 	}
 	page := func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 		list, err := lw.ListWithContextFunc(ctx, o)
-		if l, ok := list.(metav1.ListInterface); ok && err == nil && k.Report && o.Continue == "" && l.GetContinue() != "" {
-			// Reports are a moment old anyway, and the API server has thousands of them much sooner from its cache than from etcd.
-			// It may then send all of them in one page.
+		if err != nil {
+			return list, err
+		}
+		l, ok := list.(metav1.ListInterface)
+		firstOfMany := ok && o.Continue == "" && l.GetContinue() != ""
+		if k.Report && firstOfMany {
+			// Reports are a moment old anyway, and the API server has thousands of them much sooner from its cache than
+			// from etcd. It may then send all of them in one page.
 			o.ResourceVersion = "0"
 			return lw.ListWithContextFunc(ctx, o)
 		}
-		return list, err
+		return list, nil
 	}
 	err = pager.New(page).EachListItemWithAlloc(ctx, metav1.ListOptions{}, func(obj runtime.Object) error {
 		k.strip(obj)
@@ -119,7 +130,9 @@ func (c *Client) Update(ctx context.Context, obj snapshot.Object) error {
 
 // Patch applies a JSON merge patch to obj, and replaces obj with the result.
 func (c *Client) Patch(ctx context.Context, obj snapshot.Object, patch []byte) error {
-	return c.do(ctx, http.MethodPatch, obj, func(r *rest.Request) { r.SetHeader("Content-Type", string(types.MergePatchType)).Body(patch) })
+	return c.do(ctx, http.MethodPatch, obj, func(r *rest.Request) {
+		r.SetHeader("Content-Type", string(types.MergePatchType)).Body(patch)
+	})
 }
 
 // PatchStatus patches the status of obj and replaces obj with the result.

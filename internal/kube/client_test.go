@@ -34,7 +34,10 @@ type wire struct {
 func (w *wire) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	accept, _, _ := strings.Cut(r.Header.Get("Accept"), ",")
-	w.requests = append(w.requests, fmt.Sprintf("%s %s type %q accept %q", r.Method, r.URL, r.Header.Get("Content-Type"), accept))
+	w.requests = append(
+		w.requests,
+		fmt.Sprintf("%s %s type %q accept %q", r.Method, r.URL, r.Header.Get("Content-Type"), accept),
+	)
 	w.bodies = append(w.bodies, string(body))
 	rw.Header().Set("Content-Type", "application/json")
 	rw.WriteHeader(w.status)
@@ -69,12 +72,23 @@ const (
 )
 
 func testStatus() *v1beta1.ServiceL2Status {
-	return &v1beta1.ServiceL2Status{ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "l2-a", UID: "u1", Labels: map[string]string{"old": "label"}}}
+	return &v1beta1.ServiceL2Status{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "herald",
+			Name:      "l2-a",
+			UID:       "u1",
+			Labels:    map[string]string{"old": "label"},
+		},
+	}
 }
 
 func TestClientGet(t *testing.T) {
 	t.Parallel()
-	c, w := testClient(t, http.StatusOK, `{"kind":"Pod","apiVersion":"v1","metadata":{"namespace":"herald","name":"p","uid":"u7"}}`)
+	c, w := testClient(
+		t,
+		http.StatusOK,
+		`{"kind":"Pod","apiVersion":"v1","metadata":{"namespace":"herald","name":"p","uid":"u7"}}`,
+	)
 	pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"old": "label"}}}
 	if err := c.Get(t.Context(), types.NamespacedName{Namespace: "herald", Name: "p"}, &pod); err != nil {
 		t.Fatal(err)
@@ -87,31 +101,59 @@ func TestClientGet(t *testing.T) {
 
 func TestClientCreate(t *testing.T) {
 	t.Parallel()
-	c, w := testClient(t, http.StatusCreated, `{"kind":"ServiceL2Status","apiVersion":"metallb.io/v1beta1","metadata":{"namespace":"herald","name":"l2-b","resourceVersion":"5"}}`)
+	c, w := testClient(
+		t,
+		http.StatusCreated,
+		`{"kind":"ServiceL2Status","apiVersion":"metallb.io/v1beta1","metadata":{"namespace":"herald",`+
+			`"name":"l2-b","resourceVersion":"5"}}`,
+	)
 	obj := testStatus()
-	obj.Name, obj.GenerateName, obj.UID = "", "l2-", ""
+	obj.Name = ""
+	obj.GenerateName = "l2-"
+	obj.UID = ""
 	if err := c.Create(t.Context(), obj); err != nil {
 		t.Fatal(err)
 	}
-	wantRequest(t, w, "POST /apis/metallb.io/v1beta1/namespaces/herald/servicel2statuses"+fmt.Sprintf(typed, jsonType, jsonType))
-	for _, part := range []string{`"kind":"ServiceL2Status"`, `"apiVersion":"metallb.io/v1beta1"`, `"generateName":"l2-"`} {
+	wantRequest(
+		t,
+		w,
+		"POST /apis/metallb.io/v1beta1/namespaces/herald/servicel2statuses"+fmt.Sprintf(typed, jsonType, jsonType),
+	)
+	for _, part := range []string{
+		`"kind":"ServiceL2Status"`,
+		`"apiVersion":"metallb.io/v1beta1"`,
+		`"generateName":"l2-"`,
+	} {
 		if !strings.Contains(w.bodies[0], part) {
 			t.Errorf("body without %s: %s", part, w.bodies[0])
 		}
 	}
-	if diff := cmp.Diff(metav1.ObjectMeta{Namespace: "herald", Name: "l2-b", ResourceVersion: "5"}, obj.ObjectMeta); diff != "" {
+	wantMeta := metav1.ObjectMeta{Namespace: "herald", Name: "l2-b", ResourceVersion: "5"}
+	if diff := cmp.Diff(wantMeta, obj.ObjectMeta); diff != "" {
 		t.Errorf("the object is not what the server said (-want +got):\n%s", diff)
 	}
 }
 
 func TestClientPatchStatus(t *testing.T) {
 	t.Parallel()
-	c, w := testClient(t, http.StatusOK, `{"kind":"ServiceL2Status","apiVersion":"metallb.io/v1beta1","metadata":{"name":"l2-a","resourceVersion":"6"}}`)
+	c, w := testClient(
+		t,
+		http.StatusOK,
+		`{"kind":"ServiceL2Status","apiVersion":"metallb.io/v1beta1","metadata":{"name":"l2-a","resourceVersion":"6"}}`,
+	)
 	obj := testStatus()
 	if err := c.PatchStatus(t.Context(), obj, types.MergePatchType, []byte(`{"status":{}}`)); err != nil {
 		t.Fatal(err)
 	}
-	wantRequest(t, w, "PATCH /apis/metallb.io/v1beta1/namespaces/herald/servicel2statuses/l2-a/status"+fmt.Sprintf(typed, mergeType, jsonType))
+	wantRequest(
+		t,
+		w,
+		"PATCH /apis/metallb.io/v1beta1/namespaces/herald/servicel2statuses/l2-a/status"+fmt.Sprintf(
+			typed,
+			mergeType,
+			jsonType,
+		),
+	)
 	if w.bodies[0] != `{"status":{}}` || obj.ResourceVersion != "6" {
 		t.Errorf("body %s, version %s afterwards", w.bodies[0], obj.ResourceVersion)
 	}
@@ -123,7 +165,15 @@ func TestClientDeletesNoOther(t *testing.T) {
 	if err := c.Delete(t.Context(), testStatus()); err != nil {
 		t.Fatal(err)
 	}
-	wantRequest(t, w, "DELETE /apis/metallb.io/v1beta1/namespaces/herald/servicel2statuses/l2-a"+fmt.Sprintf(typed, jsonType, jsonType))
+	wantRequest(
+		t,
+		w,
+		"DELETE /apis/metallb.io/v1beta1/namespaces/herald/servicel2statuses/l2-a"+fmt.Sprintf(
+			typed,
+			jsonType,
+			jsonType,
+		),
+	)
 	if !strings.Contains(w.bodies[0], `"preconditions":{"uid":"u1"}`) {
 		t.Errorf("body does not name the UID: %s", w.bodies[0])
 	}
@@ -131,7 +181,11 @@ func TestClientDeletesNoOther(t *testing.T) {
 
 func TestClientErrorLeavesTheObject(t *testing.T) {
 	t.Parallel()
-	c, _ := testClient(t, http.StatusConflict, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Conflict","code":409}`)
+	c, _ := testClient(
+		t,
+		http.StatusConflict,
+		`{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Conflict","code":409}`,
+	)
 	obj := testStatus()
 	if err := c.PatchStatus(t.Context(), obj, types.MergePatchType, []byte(`{}`)); !apierrors.IsConflict(err) {
 		t.Errorf("error %v, want a conflict", err)
@@ -153,8 +207,23 @@ func TestClientKnowsItsKindsOnly(t *testing.T) {
 func TestResourceNames(t *testing.T) {
 	t.Parallel()
 	want := []string{
-		"bfdprofiles", "bgpadvertisements", "bgppeers", "bgpsessions", "communities", "configurationstates", "endpointslices", "ipaddresspools", "ipreservations",
-		"l2advertisements", "namespaces", "nodes", "pods", "resourcequotas", "servicebgpstatuses", "servicel2statuses", "services",
+		"bfdprofiles",
+		"bgpadvertisements",
+		"bgppeers",
+		"bgpsessions",
+		"communities",
+		"configurationstates",
+		"endpointslices",
+		"ipaddresspools",
+		"ipreservations",
+		"l2advertisements",
+		"namespaces",
+		"nodes",
+		"pods",
+		"resourcequotas",
+		"servicebgpstatuses",
+		"servicel2statuses",
+		"services",
 	}
 	var got []string
 	for _, k := range append(ControllerKinds(), SpeakerKinds("n1", labels.Everything())...) {
@@ -168,8 +237,16 @@ func TestResourceNames(t *testing.T) {
 
 func TestClientUpdate(t *testing.T) {
 	t.Parallel()
-	c, w := testClient(t, http.StatusOK, `{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"j","namespace":"herald","resourceVersion":"8"},"data":{"a":"b"}}`)
-	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "j", ResourceVersion: "7"}, Data: map[string]string{"old": "entry"}}
+	c, w := testClient(
+		t,
+		http.StatusOK,
+		`{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"j","namespace":"herald","resourceVersion":"8"},`+
+			`"data":{"a":"b"}}`,
+	)
+	m := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "j", ResourceVersion: "7"},
+		Data:       map[string]string{"old": "entry"},
+	}
 	if err := c.Update(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}
@@ -181,8 +258,12 @@ func TestClientUpdate(t *testing.T) {
 
 func TestListPresent(t *testing.T) {
 	t.Parallel()
-	c, w := testClient(t, http.StatusOK, `{"kind":"PartialObjectMetadataList","apiVersion":"meta.k8s.io/v1","metadata":{"resourceVersion":"8"},
-"items":[{"metadata":{"name":"a","uid":"u1","resourceVersion":"3"}},{"metadata":{"name":"b","uid":"u2","resourceVersion":"7"}}]}`)
+	c, w := testClient(
+		t,
+		http.StatusOK,
+		`{"kind":"PartialObjectMetadataList","apiVersion":"meta.k8s.io/v1","metadata":{"resourceVersion":"8"},
+"items":[{"metadata":{"name":"a","uid":"u1","resourceVersion":"3"}},{"metadata":{"name":"b","uid":"u2","resourceVersion":"7"}}]}`,
+	)
 	cluster := &Cluster{namespace: "herald", client: c}
 	kinds := ControllerKinds()
 	for _, k := range kinds {
@@ -207,7 +288,8 @@ func TestListPresent(t *testing.T) {
 	}
 }
 
-// TestLongListOfReports: only reports may come from the cache of the API server, and only if they do not fit into a page.
+// TestLongListOfReports: only reports may come from the cache of the API server, and only if they do not fit into a
+// page.
 func TestLongListOfReports(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -224,7 +306,12 @@ func TestLongListOfReports(t *testing.T) {
 			queries <- r.URL.RawQuery
 			w.Header().Set("Content-Type", "application/json")
 			more := map[bool]string{true: "more"}[len(queries) < tt.pages]
-			fmt.Fprintf(w, `{"apiVersion": "metallb.io/v1beta1", "kind": "%sList", "metadata": {"continue": %q}, "items": [{}]}`, tt.kind.gvk.Kind, more)
+			fmt.Fprintf(
+				w,
+				`{"apiVersion": "metallb.io/v1beta1", "kind": "%sList", "metadata": {"continue": %q}, "items": [{}]}`,
+				tt.kind.gvk.Kind,
+				more,
+			)
 		}))
 		c, err := NewClient(&rest.Config{Host: server.URL})
 		if err == nil {
@@ -232,8 +319,18 @@ func TestLongListOfReports(t *testing.T) {
 		}
 		server.Close()
 		close(queries)
-		if first, second := <-queries, <-queries; err != nil || first != "limit=500" || second != tt.second {
-			t.Errorf("%s in %d pages: asked for %q and %q, want %q second; %v", tt.kind, tt.pages, first, second, tt.second, err)
+		first := <-queries
+		second := <-queries
+		if err != nil || first != "limit=500" || second != tt.second {
+			t.Errorf(
+				"%s in %d pages: asked for %q and %q, want %q second; %v",
+				tt.kind,
+				tt.pages,
+				first,
+				second,
+				tt.second,
+				err,
+			)
 		}
 	}
 }

@@ -25,7 +25,7 @@ type Options struct {
 	// UserAgent identifies the program in the API server's logs. Required.
 	UserAgent string
 	// Changed is called when an object of this kind changed in a way that matters.
-	// It must not block. Usually it pokes a Loop. Required.
+	// It must not block. Usually it notifies a Loop. Required.
 	Changed func(Kind)
 	// Logger is required.
 	Logger *slog.Logger
@@ -34,13 +34,16 @@ type Options struct {
 // New prepares everything; nothing runs before RunCaches.
 func New(o Options) (*Cluster, error) {
 	cfg := rest.CopyConfig(o.Config)
-	cfg.QPS, cfg.Burst = -1, -1
+	cfg.QPS = -1
+	cfg.Burst = -1
 	cfg.UserAgent = o.UserAgent
 	var connections dialer
 	var unconnected func(Kind) bool
 	batchedCfg := rest.CopyConfig(cfg)
 	if cfg.Dial == nil && cfg.Transport == nil {
-		cfg.Dial, batchedCfg.Dial, unconnected = connections.dial, connections.dialBatched, connections.unconnected
+		cfg.Dial = connections.dial
+		batchedCfg.Dial = connections.dialBatched
+		unconnected = connections.unconnected
 	}
 	client, err := NewClient(cfg)
 	if err != nil {
@@ -61,7 +64,10 @@ func New(o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.namespace, c.client, c.definitions, c.unconnected = o.Namespace, client, client.definition, unconnected
+	c.namespace = o.Namespace
+	c.client = client
+	c.definitions = client.definition
+	c.unconnected = unconnected
 	return c, nil
 }
 

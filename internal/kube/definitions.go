@@ -26,7 +26,7 @@ const ReinstallGrace = time.Minute
 //
 //	definition                            a missing object
 //	is being deleted, or gone             is not deleted: an error says so
-//	was installed less than Settle ago    may come back
+//	was installed within ReinstallGrace   may come back
 //	was installed before                  was deleted
 type Definitions func(ctx context.Context, name string) (*metav1.PartialObjectMetadata, error)
 
@@ -38,20 +38,28 @@ func (read Definitions) Missing(ctx context.Context, definition string) (time.Du
 	case apierrors.IsNotFound(err):
 		return 0, fmt.Errorf("the CustomResourceDefinition %s is gone: nothing is changed until it is back", definition)
 	case err != nil:
-		return 0, fmt.Errorf("read the CustomResourceDefinition %s to find out why objects are missing: %w", definition, err)
+		return 0, fmt.Errorf("read the CustomResourceDefinition %s to find out why objects are missing: %w",
+			definition, err)
 	case crd.DeletionTimestamp != nil:
-		return 0, fmt.Errorf("the CustomResourceDefinition %s is being deleted: nothing is changed until it is back", definition)
+		return 0, fmt.Errorf("the CustomResourceDefinition %s is being deleted: nothing is changed until it is back",
+			definition)
 	}
 	return max(0, ReinstallGrace-time.Since(crd.CreationTimestamp.Time)), nil
 }
 
-// MayComeBack judges one missing object by the result of Missing. An object that is younger than its definition was deleted.
+// MayComeBack judges one missing object by the result of Missing. An object that is younger than its definition was
+// deleted.
 func MayComeBack(created time.Time, back time.Duration, now time.Time) bool {
-	return back > 0 && created.Before(now.Add(back-ReinstallGrace).Add(-time.Second/2)) // the API server counts in seconds
+	// The half second allows for the API server, which counts in whole seconds.
+	return back > 0 && created.Before(now.Add(back-ReinstallGrace).Add(-time.Second/2))
 }
 
 // definition reads the metadata of a CustomResourceDefinition.
 func (c *Client) definition(ctx context.Context, name string) (*metav1.PartialObjectMetadata, error) {
-	kind := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+	kind := schema.GroupVersionResource{
+		Group:    "apiextensions.k8s.io",
+		Version:  "v1",
+		Resource: "customresourcedefinitions",
+	}
 	return c.metadata.Resource(kind).Get(ctx, name, metav1.GetOptions{})
 }

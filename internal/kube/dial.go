@@ -12,15 +12,16 @@ import (
 	"time"
 )
 
-// silenceLimit is how long the machine of an API server may leave a packet unanswered. Its kernel answers, so it does not
-// matter how busy the API server is.
+// silenceLimit is how long the machine of an API server may leave a packet unanswered. Its kernel answers, so it does
+// not matter how busy the API server is.
 const silenceLimit = 1500 * time.Millisecond
 
-// batchTime is the longest time by which a batchedConn delays an event. kube-proxy takes up to a second for the same event.
+// batchTime is the longest time by which a batchedConn delays an event. kube-proxy takes up to a second for the same
+// event.
 const batchTime = 40 * time.Millisecond
 
-// dialer makes connections that end within 2 s when the machine at the other end dies. client-go needs 45 s to notice that. Until
-// then a controller would not hear that this very node is dead.
+// dialer makes connections that end within 2 s when the machine at the other end dies. client-go needs 45 s to notice
+// that. Until then a controller would not hear that this very node is dead.
 type dialer struct {
 	silenced atomic.Pointer[time.Time] // when a connection ended for that reason last
 	// plain and batched count the open connections of dial and dialBatched.
@@ -53,7 +54,8 @@ func (d *dialer) connect(ctx context.Context, network, address string, open *ato
 	return &watchedConn{Conn: conn, dialer: d, open: open}, nil
 }
 
-// unconnected reports whether the watch of a kind has no connection. client-go hides from informers that an API server is silent.
+// unconnected reports whether the watch of a kind has no connection. client-go hides from informers that an API server
+// is silent.
 func (d *dialer) unconnected(k Kind) bool {
 	if k.busy {
 		return d.batched.Load() == 0
@@ -96,8 +98,8 @@ func (c *watchedConn) note(n int, err error) (int, error) {
 	return n, err
 }
 
-// batchedConn lets data gather in the kernel for batchTime after each read, because to wake up for an event costs more than to
-// decode it. Data that come after a quiet time are read at once. Only one goroutine at a time may read.
+// batchedConn lets data gather in the kernel for batchTime after each read, because to wake up for an event costs more
+// than to decode it. Data that come after a quiet time are read at once. Only one goroutine at a time may read.
 type batchedConn struct {
 	net.Conn
 	emptied time.Time // when a read last got all that was there

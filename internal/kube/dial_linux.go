@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitSilence applies silenceLimit to requests and to the opening of the connection. Keep-alives cover idle connections only.
+// limitSilence applies silenceLimit to requests and to the opening of the connection. Keep-alives cover idle
+// connections only.
 func limitSilence(_, _ string, conn syscall.RawConn) error {
 	var refused error
 	err := conn.Control(func(fd uintptr) {

@@ -73,6 +73,9 @@ func connected(t *testing.T, d *dialer) (client net.Conn, server *net.TCPConn) {
 	if server, err = l.AcceptTCP(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _, _ = client.Close(), server.Close() })
+	t.Cleanup(func() {
+		_ = client.Close()
+		_ = server.Close()
+	})
 	return client, server
 }

@@ -23,7 +23,8 @@ func TestBatchedConn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		client, server := net.Pipe()
-		conn, buffer := &batchedConn{Conn: client}, make([]byte, 4)
+		conn := &batchedConn{Conn: client}
+		buffer := make([]byte, 4)
 		for _, step := range []struct {
 			name, data  string
 			quiet, want time.Duration
@@ -38,7 +39,15 @@ func TestBatchedConn(t *testing.T) {
 			begun := time.Now()
 			n, err := conn.Read(buffer)
 			if took := time.Since(begun); err != nil || string(buffer[:n]) != step.data || took != step.want {
-				t.Errorf("%s: read %q, %v after %v; want %q after %v", step.name, buffer[:n], err, took, step.data, step.want)
+				t.Errorf(
+					"%s: read %q, %v after %v; want %q after %v",
+					step.name,
+					buffer[:n],
+					err,
+					took,
+					step.data,
+					step.want,
+				)
 			}
 		}
 	})
@@ -59,7 +68,11 @@ func TestEndpointsHaveTheirOwnConnection(t *testing.T) {
 	kinds := SpeakerKinds("node1", labels.Everything())
 	c, err := New(Options{
 		Config:    &rest.Config{Host: server.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}},
-		Namespace: "herald", Kinds: kinds, UserAgent: "test", Changed: func(Kind) {}, Logger: slog.New(slog.DiscardHandler),
+		Namespace: "herald",
+		Kinds:     kinds,
+		UserAgent: "test",
+		Changed:   func(Kind) {},
+		Logger:    slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +112,13 @@ func TestUnconnected(t *testing.T) {
 		}
 		before := d.unconnected(k)
 		if err := conn.Close(); err != nil || before || !d.unconnected(k) {
-			t.Errorf("busy: %v; unconnected before Close: %v, afterwards: %v; %v", k.busy, before, d.unconnected(k), err)
+			t.Errorf(
+				"busy: %v; unconnected before Close: %v, afterwards: %v; %v",
+				k.busy,
+				before,
+				d.unconnected(k),
+				err,
+			)
 		}
 	}
 }

@@ -77,15 +77,25 @@ func leader(t *testing.T, api *fakeAPI, m *fakeMap) *writerFixture {
 	return f
 }
 
-// gift gives an address to a Service.
-func gift(name string) status.Write {
+// assignment returns a write that gives an IP to a Service.
+func assignment(name string) status.Write {
 	return status.Write{
-		Object: &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID("uid-" + name), ResourceVersion: "1"}},
-		Patch:  []byte("{}"), PatchType: types.StrategicMergePatchType, ChangesIPs: true, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
+		Object: &corev1.Service{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace:       "shop",
+				Name:            name,
+				UID:             types.UID("uid-" + name),
+				ResourceVersion: "1",
+			},
+		},
+		Patch:      []byte("{}"),
+		PatchType:  types.StrategicMergePatchType,
+		ChangesIPs: true,
+		Addresses:  []netip.Addr{netip.MustParseAddr("192.0.2.1")},
 	}
 }
 
-func underway(w *Writer) []string {
+func inFlight(w *Writer) []string {
 	var out []string
 	for _, u := range w.InFlight() {
 		out = append(out, fmt.Sprintf("%s@%s %v", u.UID, u.Version, u.Addresses))
@@ -93,11 +103,11 @@ func underway(w *Writer) []string {
 	return out
 }
 
-func TestWriterRecordsWhatMoves(t *testing.T) {
+func TestWriterRecordsIPChanges(t *testing.T) {
 	t.Parallel()
 	m := &fakeMap{}
 	f := leader(t, &fakeAPI{}, m)
-	out := f.Apply(t.Context(), []status.Write{gift("a"), write("pool"), gift("b")})
+	out := f.Apply(t.Context(), []status.Write{assignment("a"), write("pool"), assignment("b")})
 	if out.Err != nil || out.Written != 3 || m.requests != 1 {
 		t.Errorf("%+v, and %d writes of the journal, want 3 writes after one of the journal", out, m.requests)
 	}
@@ -108,12 +118,13 @@ func TestWriterRecordsWhatMoves(t *testing.T) {
 	if m.requests != 1 {
 		t.Error("a write of the journal for nothing")
 	}
-	if got := underway(f.Writer); got != nil {
-		t.Errorf("under way after all have been answered: %v", got)
+	if got := inFlight(f.Writer); got != nil {
+		t.Errorf("in flight after all have been answered: %v", got)
 	}
 	f.journal.SetRemembered([]journal.Memo{{}})
-	if f.Apply(t.Context(), nil); len(journal.Memos(m.have)) != 1 {
-		t.Errorf("after a round that moves nothing, the journal remembers %q", m.have.Data["remembered"])
+	f.Apply(t.Context(), nil)
+	if len(journal.Memos(m.have)) != 1 {
+		t.Errorf("after an Apply that changes no IP, the journal remembers %q", m.have.Data["remembered"])
 	}
 }
 
@@ -122,10 +133,11 @@ func TestWriterWithoutAJournalGivesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &fakeMap{}
 		f := leader(t, &fakeAPI{}, m)
-		all := []status.Write{gift("a"), write("pool")}
+		all := []status.Write{assignment("a"), write("pool")}
 		m.err = errors.New("timeout")
 		out := f.Apply(t.Context(), all)
-		if diff := cmp.Diff([]string{"pool"}, f.api.take()); diff != "" || out.Err == nil || out.RequeueAfter != retryFirst {
+		if diff := cmp.Diff([]string{"pool"}, f.api.take()); diff != "" || out.Err == nil ||
+			out.RequeueAfter != retryFirst {
 			t.Errorf("outcome %+v, requests (-want +got):\n%s", out, diff)
 		}
 		f.Apply(t.Context(), all)
@@ -151,7 +163,8 @@ func TestWriterWithoutAJournalGivesNothing(t *testing.T) {
 	})
 }
 
-// TestWriterCannotRemember: without writes that move, the journal only remembers. If it cannot, nobody has to hurry, and the log says so.
+// TestWriterCannotRemember: without writes that change IPs, the journal only remembers. If it cannot, nobody has to
+// hurry, and the log says so.
 func TestWriterCannotRemember(t *testing.T) {
 	t.Parallel()
 	m := &fakeMap{}
@@ -161,12 +174,13 @@ func TestWriterCannotRemember(t *testing.T) {
 	f.journal.SetRemembered([]journal.Memo{{}})
 	m.err = errors.New("quota exceeded")
 	out := f.Apply(t.Context(), []status.Write{write("pool")})
-	if out.Written != 1 || out.Err == nil || out.RequeueAfter != awayMax || !strings.Contains(log.String(), "quota exceeded") {
+	reported := out.Err != nil && strings.Contains(log.String(), "quota exceeded")
+	if out.Written != 1 || out.RequeueAfter != unavailableMax || !reported {
 		t.Errorf("outcome %+v, log %q", out, log.String())
 	}
 }
 
-func TestSettle(t *testing.T) {
+func TestResolveInFlight(t *testing.T) {
 	t.Parallel()
 	status500 := apierrors.NewInternalError(errors.New("etcd: timeout"))
 	invalid := apierrors.NewInvalid(schema.GroupKind{Kind: "Service"}, "a", nil)
@@ -175,7 +189,7 @@ func TestSettle(t *testing.T) {
 		answer error
 		open   bool   // after the answer
 		live   string // version; empty: gone
-		after  bool   // after Settle
+		after  bool   // after ResolveInFlight
 		seen   bool   // the next Read waits for the live object
 	}{
 		{name: "answered", live: "2"},
@@ -192,14 +206,14 @@ func TestSettle(t *testing.T) {
 			t.Parallel()
 			f := leader(t, &fakeAPI{}, &fakeMap{})
 			f.api.setFail("a", tt.answer)
-			f.Apply(t.Context(), []status.Write{gift("a")})
+			f.Apply(t.Context(), []status.Write{assignment("a")})
 			if got := len(f.InFlight()) > 0; got != tt.open {
-				t.Fatalf("under way: %v, want %v", underway(f.Writer), tt.open)
+				t.Fatalf("in flight: %v, want %v", inFlight(f.Writer), tt.open)
 			}
 			f.written = nil
 			f.api.setFail("get", errors.New("no connection"))
 			if err := f.ResolveInFlight(t.Context()); (err != nil) != tt.open {
-				t.Errorf("settle without a connection: %v", err)
+				t.Errorf("resolve without a connection: %v", err)
 			}
 			f.api.setFail("get", nil)
 			f.api.live = tt.live
@@ -207,7 +221,7 @@ func TestSettle(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := len(f.InFlight()) > 0; got != tt.after {
-				t.Errorf("under way after settling: %v, want %v", underway(f.Writer), tt.after)
+				t.Errorf("in flight after resolving: %v, want %v", inFlight(f.Writer), tt.after)
 			}
 			if got := len(f.written) > 0; got != tt.seen {
 				t.Errorf("noted %v, want %v", f.written, tt.seen)
@@ -216,24 +230,25 @@ func TestSettle(t *testing.T) {
 	}
 }
 
-// TestRefusedAfterALostAnswer: nobody knows what becomes of the first write, and the second one to the same version of the
-// Service is refused, which says nothing about the first.
+// TestRefusedAfterALostAnswer: nobody knows what becomes of the first write, and the second one to the same version of
+// the Service is refused, which says nothing about the first.
 func TestRefusedAfterALostAnswer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := leader(t, &fakeAPI{}, &fakeMap{})
 		f.api.setFail("a", context.DeadlineExceeded)
-		f.Apply(t.Context(), []status.Write{gift("a")})
-		second := gift("a")
+		f.Apply(t.Context(), []status.Write{assignment("a")})
+		second := assignment("a")
 		second.Addresses = []netip.Addr{netip.MustParseAddr("192.0.2.2")}
 		f.api.setFail("a", apierrors.NewInvalid(schema.GroupKind{Kind: "Service"}, "a", nil))
 		time.Sleep(retryMax)
 		f.api.take()
-		if f.Apply(t.Context(), []status.Write{second}); len(f.api.take()) != 1 {
+		f.Apply(t.Context(), []status.Write{second})
+		if len(f.api.take()) != 1 {
 			t.Fatal("the second write was not sent")
 		}
-		if diff := cmp.Diff([]string{"uid-a@1 [192.0.2.1]"}, underway(f.Writer)); diff != "" {
-			t.Errorf("under way (-want +got):\n%s", diff)
+		if diff := cmp.Diff([]string{"uid-a@1 [192.0.2.1]"}, inFlight(f.Writer)); diff != "" {
+			t.Errorf("in flight (-want +got):\n%s", diff)
 		}
 	})
 }

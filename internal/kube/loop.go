@@ -42,7 +42,7 @@ type LoopOptions struct {
 	// Debounce is how long to wait after an event before the call that it leads
 	// to, so that what follows closely is part of it. 0: not at all.
 	Debounce time.Duration
-	// Signal lets others poke the loop before it exists. Nil: it gets its own.
+	// Signal lets others notify the loop before it exists. Nil: it gets its own.
 	Signal latest.Signal
 	// Logger gets one line when an error appears, changes, or is gone.
 	Logger *slog.Logger
@@ -52,7 +52,7 @@ type LoopOptions struct {
 // when that has settled), then at most once per Interval, so that a burst of
 // events becomes a few calls. An event during a call leads to one more call.
 type Loop struct {
-	latest.Signal // Poke says that something changed
+	latest.Signal // Notify says that something changed
 	opts          LoopOptions
 
 	failures int

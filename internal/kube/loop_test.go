@@ -54,12 +54,19 @@ const ms = time.Millisecond
 func TestLoopSettles(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		got := run(t, &recorder{}, kube.LoopOptions{Interval: 40 * ms, Debounce: 500 * ms}, 3*time.Second, func(l *kube.Loop) {
-			for _, after := range []time.Duration{1000 * ms, 100 * ms, 399 * ms, 501 * ms} { // at 1000, 1100, 1499 and 2000
-				time.Sleep(after)
-				l.Notify()
-			}
-		})
+		got := run(
+			t,
+			&recorder{},
+			kube.LoopOptions{Interval: 40 * ms, Debounce: 500 * ms},
+			3*time.Second,
+			func(l *kube.Loop) {
+				// at 1000, 1100, 1499 and 2000
+				for _, after := range []time.Duration{1000 * ms, 100 * ms, 399 * ms, 501 * ms} {
+					time.Sleep(after)
+					l.Notify()
+				}
+			},
+		)
 		want := []time.Duration{0, 1500 * ms, 2500 * ms}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("calls (-want +got):\n%s", diff)
@@ -91,7 +98,8 @@ func TestLoopRests(t *testing.T) {
 		takes time.Duration
 		want  []time.Duration
 	}{
-		{5 * ms, []time.Duration{0, 1000 * ms, 1040 * ms, 1080 * ms, 1120 * ms, 1160 * ms, 1200 * ms, 1400 * ms}}, // the interval is longer
+		// the interval is longer
+		{5 * ms, []time.Duration{0, 1000 * ms, 1040 * ms, 1080 * ms, 1120 * ms, 1160 * ms, 1200 * ms, 1400 * ms}},
 		{20 * ms, []time.Duration{0, 1000 * ms, 1080 * ms, 1160 * ms, 1240 * ms, 1400 * ms}},
 		{300 * ms, []time.Duration{0, 1000 * ms, 1800 * ms}}, // at most 500 ms
 	} {
@@ -156,7 +164,18 @@ func TestLoopBacksOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		got := run(t, &recorder{err: errors.New("no")}, kube.LoopOptions{}, 125*time.Second, func(*kube.Loop) {})
-		want := []time.Duration{200 * ms, 400 * ms, 800 * ms, 1600 * ms, 3200 * ms, 6400 * ms, 12800 * ms, 25600 * ms, 30 * time.Second, 30 * time.Second}
+		want := []time.Duration{
+			200 * ms,
+			400 * ms,
+			800 * ms,
+			1600 * ms,
+			3200 * ms,
+			6400 * ms,
+			12800 * ms,
+			25600 * ms,
+			30 * time.Second,
+			30 * time.Second,
+		}
 		if len(got) != len(want)+1 {
 			t.Fatalf("%d calls, want %d: %v", len(got), len(want)+1, got)
 		}
@@ -193,8 +212,8 @@ func TestLoopLooksOftenWhileCachesAreNotSynced(t *testing.T) {
 	})
 }
 
-// TestLoopServesSingleEvents: events that come one by one, 20 a second, wait for nothing but a call that is being made; in between, some
-// calls ask for another one, for counters.
+// TestLoopServesSingleEvents: events that come one by one, 20 a second, wait for nothing but a call that is being made;
+// in between, some calls ask for another one, for counters.
 func TestLoopServesSingleEvents(t *testing.T) {
 	t.Parallel()
 	waits := func(interval time.Duration) (longest time.Duration) {
@@ -210,7 +229,8 @@ func TestLoopServesSingleEvents(t *testing.T) {
 				asked = nil
 				mu.Unlock()
 				time.Sleep(15 * ms)
-				if calls++; calls%20 == 0 {
+				calls++
+				if calls%20 == 0 {
 					return 45 * ms, nil
 				}
 				return 0, nil
@@ -234,7 +254,9 @@ func TestLoopServesSingleEvents(t *testing.T) {
 		})
 		return longest
 	}
-	if short, long := waits(20*ms), waits(40*ms); short > 15*ms || long <= 15*ms {
+	short := waits(20 * ms)
+	long := waits(40 * ms)
+	if short > 15*ms || long <= 15*ms {
 		t.Errorf("the longest wait is %v, with an interval of 40ms %v; want at most 15ms, and more", short, long)
 	}
 }

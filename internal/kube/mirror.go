@@ -17,11 +17,13 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// askAgain is how long an answer that no watch keeps up to date is good for, and how long a Mirror waits for a single object.
+// askAgain is how long an answer that no watch keeps up to date is good for, and how long a Mirror waits for a single
+// object.
 const askAgain = 10 * time.Second
 
-// Mirror reads like a Client, but watches each kind that it has read once. So reading the cluster again after each change costs
-// the API server nothing. Unlike a Cluster, it does with the kinds that its user may read. It may be used concurrently.
+// Mirror reads like a Client, but watches each kind that it has read once. So reading the cluster again after each
+// change costs the API server nothing. Unlike a Cluster, it does with the kinds that its user may read. It may be used
+// concurrently.
 type Mirror struct {
 	client  *Client
 	ctx     context.Context // the watches end with it
@@ -40,7 +42,8 @@ type answer struct {
 
 // NewMirror returns a mirror that watches until ctx ends.
 func NewMirror(ctx context.Context, c *Client) *Mirror {
-	return &Mirror{client: c, ctx: klog.NewContext(ctx, klog.Logger{}), changed: latest.NewSignal()} // informers would log on the terminal
+	// Without the empty logger, informers would log on the terminal.
+	return &Mirror{client: c, ctx: klog.NewContext(ctx, klog.Logger{}), changed: latest.NewSignal()}
 }
 
 // Changed is signalled after something has changed.
@@ -52,7 +55,8 @@ func (m *Mirror) List(ctx context.Context, k Kind, o *snapshot.Objects) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.watched != nil && a.watched.synced(true) == nil {
-		a.items, a.until = nil, time.Time{}
+		a.items = nil
+		a.until = time.Time{}
 		k.put(o, a.watched.sources[0].store.List())
 		return nil
 	}
@@ -61,8 +65,10 @@ func (m *Mirror) List(ctx context.Context, k Kind, o *snapshot.Objects) error {
 		a.until = time.Now().Add(askAgain)
 	}
 	if a.err == nil && a.watched == nil {
-		k.definition, k.idle = "", nil // it shows what is there
-		a.watched, a.err = newCaches([]Kind{k}, m.client.watch(""), never, slog.New(slog.DiscardHandler), func(Kind) { m.changed.Notify() })
+		k.definition = ""
+		k.idle = nil // it shows what is there
+		changed := func(Kind) { m.changed.Notify() }
+		a.watched, a.err = newCaches([]Kind{k}, m.client.watch(""), never, slog.New(slog.DiscardHandler), changed)
 		if a.err == nil {
 			go func(c *Cluster) { _ = c.RunCaches(m.ctx) }(a.watched) // it returns no error
 		}
@@ -81,7 +87,8 @@ func (m *Mirror) Get(ctx context.Context, name types.NamespacedName, obj snapsho
 		defer cancel()
 		fresh := blank(obj)
 		a.err = m.client.Get(ctx, name, fresh)
-		a.items, a.until = []any{fresh}, time.Now().Add(askAgain)
+		a.items = []any{fresh}
+		a.until = time.Now().Add(askAgain)
 	}
 	reflect.ValueOf(obj).Elem().Set(reflect.ValueOf(a.items[0]).Elem())
 	return a.err

@@ -53,8 +53,8 @@ func (p *permitted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// check returns the status for a client with this token. It asks the API server in the name of the client: so this program
-// needs no right to look into tokens.
+// check returns the status for a client with this token. It asks the API server in the name of the client: so this
+// program needs no right to look into tokens.
 func (p *permitted) check(ctx context.Context, token, path string) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, permitTimeout)
 	defer cancel()

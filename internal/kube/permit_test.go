@@ -53,11 +53,13 @@ func (s *reviews) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case user == "Bearer guessed":
 		w.WriteHeader(http.StatusUnauthorized)
-	case r.URL.Path != "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews" || json.NewDecoder(r.Body).Decode(&may) != nil:
+	case r.URL.Path != "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews" ||
+		json.NewDecoder(r.Body).Decode(&may) != nil:
 		w.WriteHeader(http.StatusBadRequest)
 	default:
 		what := may.Spec.NonResourceAttributes
-		may.Status.Allowed = user == "Bearer prometheus" && *what == authorizationv1.NonResourceAttributes{Path: "/metrics", Verb: "get"}
+		may.Status.Allowed = user == "Bearer prometheus" &&
+			*what == authorizationv1.NonResourceAttributes{Path: "/metrics", Verb: "get"}
 		_ = json.NewEncoder(w).Encode(&may)
 	}
 }
@@ -77,11 +79,14 @@ func TestPermitted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		h := c.Permitted(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "secret") }))
+		h := c.Permitted(
+			http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "secret") }),
+		)
 		check := func(why, path, authorization string, status int, questions int32) {
 			t.Helper()
 			server.asked.Store(0)
-			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
+			w := httptest.NewRecorder()
+			r := httptest.NewRequest("GET", path, nil)
 			r.Header.Set("Authorization", authorization)
 			h.ServeHTTP(w, r)
 			if w.Code != status || (w.Body.String() == "secret") != (status == 200) {

@@ -29,6 +29,24 @@ type crdState struct {
 	err     error
 }
 
+// metadata returns the API server's response to a request for the definition.
+func (s *crdState) metadata() (*metav1.PartialObjectMetadata, error) {
+	crd := &metav1.PartialObjectMetadata{}
+	crd.CreationTimestamp = metav1.NewTime(time.Now().Add(-s.age))
+	if s.deleted {
+		crd.DeletionTimestamp = &metav1.Time{Time: time.Now()}
+	}
+	return crd, s.err
+}
+
+// tombstoneStep is a period during which the definition is in one state.
+type tombstoneStep struct {
+	state *crdState
+	wait  time.Duration
+	again bool // the object is created again
+	have  int  // objects in a snapshot afterwards
+}
+
 func TestTombstones(t *testing.T) {
 	t.Parallel()
 	var (
@@ -38,74 +56,92 @@ func TestTombstones(t *testing.T) {
 		young    = &crdState{age: time.Second}
 		away     = &crdState{err: errors.New("no connection")}
 	)
-	type step struct {
-		state *crdState
-		wait  time.Duration
-		again bool // the object is made again
-		have  int
-	}
 	tests := []struct {
 		name  string
 		fresh bool // the object has just been made
-		steps []step
+		steps []tombstoneStep
 	}{
-		{"a user deletes it", false, []step{{state: old, have: 0}}},
-		{"a user deletes it soon after the installation", true, []step{{state: young, have: 0}}},
-		{"the definition goes and does not come back", false, []step{{state: deleting, have: 1}, {state: gone, wait: time.Hour, have: 1}}},
-		{"the definition comes back, the object does not", false, []step{{state: gone, have: 1}, {state: young, wait: 30 * time.Second, have: 1}, {state: old, wait: time.Minute, have: 0}}},
-		{"both come back", false, []step{{state: gone, have: 1}, {state: young, wait: 5 * time.Second, again: true, have: 1}, {state: old, wait: time.Hour, have: 1}}},
-		{"no answer for a while", false, []step{{state: away, wait: time.Minute, have: 1}, {state: old, wait: time.Minute, have: 0}}},
+		{"a user deletes it", false, []tombstoneStep{{state: old, have: 0}}},
+		{"a user deletes it soon after the installation", true, []tombstoneStep{{state: young, have: 0}}},
+		{
+			"the definition goes and does not come back",
+			false,
+			[]tombstoneStep{{state: deleting, have: 1}, {state: gone, wait: time.Hour, have: 1}},
+		},
+		{
+			"the definition comes back, the object does not",
+			false,
+			[]tombstoneStep{
+				{state: gone, have: 1},
+				{state: young, wait: 30 * time.Second, have: 1},
+				{state: old, wait: time.Minute, have: 0},
+			},
+		},
+		{
+			"both come back",
+			false,
+			[]tombstoneStep{
+				{state: gone, have: 1},
+				{state: young, wait: 5 * time.Second, again: true, have: 1},
+				{state: old, wait: time.Hour, have: 1},
+			},
+		},
+		{
+			"no answer for a while",
+			false,
+			[]tombstoneStep{{state: away, wait: time.Minute, have: 1}, {state: old, wait: time.Minute, have: 0}},
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				settle := func() { time.Sleep(time.Second); synctest.Wait() }
-				var state atomic.Pointer[crdState]
-				all := &v1beta1.L2Advertisement{ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "all"}}
-				if tt.fresh {
-					all.CreationTimestamp = metav1.NewTime(time.Now())
-				}
-				f := startWith(t, SpeakerKinds("node1", labels.Nothing()), func(s *server) { s.sources[l2Kind].Add(all.DeepCopy()) },
-					func(c *Cluster) {
-						c.definitions = func(_ context.Context, name string) (*metav1.PartialObjectMetadata, error) {
-							if name != "l2advertisements.metallb.io" {
-								t.Errorf("asks for %s", name)
-							}
-							s := state.Load()
-							crd := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(time.Now().Add(-s.age))}}
-							if s.deleted {
-								crd.DeletionTimestamp = &metav1.Time{Time: time.Now()}
-							}
-							return crd, s.err
-						}
-					})
-				settle()
-				state.Store(tt.steps[0].state)
-				f.server.sources[l2Kind].Delete(all.DeepCopy())
-				for i, s := range tt.steps {
-					state.Store(s.state)
-					if s.again {
-						f.server.sources[l2Kind].Add(all.DeepCopy())
-					}
-					time.Sleep(s.wait + time.Millisecond)
-					synctest.Wait()
-					o, err := f.reading(false)
-					if err != nil {
-						t.Fatal(err)
-					}
-					if got := len(o.L2Advertisements); got != s.have {
-						t.Errorf("after step %d: %d advertisements, want %d", i, got, s.have)
-					}
-				}
-			})
+			synctest.Test(t, func(t *testing.T) { deleteAndCheck(t, tt.fresh, tt.steps) })
 		})
+	}
+}
+
+// deleteAndCheck deletes an L2Advertisement, and checks after each step whether snapshots still have it.
+func deleteAndCheck(t *testing.T, fresh bool, steps []tombstoneStep) {
+	t.Helper()
+	var state atomic.Pointer[crdState]
+	all := &v1beta1.L2Advertisement{ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "all"}}
+	if fresh {
+		all.CreationTimestamp = metav1.NewTime(time.Now())
+	}
+	definitions := func(_ context.Context, name string) (*metav1.PartialObjectMetadata, error) {
+		if name != "l2advertisements.metallb.io" {
+			t.Errorf("asks for %s", name)
+		}
+		return state.Load().metadata()
+	}
+	f := startWith(t, SpeakerKinds("node1", labels.Nothing()),
+		func(s *server) { s.sources[l2Kind].Add(all.DeepCopy()) },
+		func(c *Cluster) { c.definitions = definitions })
+	time.Sleep(time.Second)
+	synctest.Wait()
+	state.Store(steps[0].state)
+	f.server.sources[l2Kind].Delete(all.DeepCopy())
+	for i, s := range steps {
+		state.Store(s.state)
+		if s.again {
+			f.server.sources[l2Kind].Add(all.DeepCopy())
+		}
+		time.Sleep(s.wait + time.Millisecond)
+		synctest.Wait()
+		o, err := f.reading(false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := len(o.L2Advertisements); got != s.have {
+			t.Errorf("after step %d: %d advertisements, want %d", i, got, s.have)
+		}
 	}
 }
 
 func TestReadDefinition(t *testing.T) {
 	t.Parallel()
-	c, w := testClient(t, http.StatusOK, `{"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/v1","metadata":{"name":"x","creationTimestamp":"2026-01-01T00:00:00Z"}}`)
+	c, w := testClient(t, http.StatusOK, `{"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/v1",`+
+		`"metadata":{"name":"x","creationTimestamp":"2026-01-01T00:00:00Z"}}`)
 	got, err := c.definition(t.Context(), "x")
 	if err != nil {
 		t.Fatal(err)
@@ -113,5 +149,6 @@ func TestReadDefinition(t *testing.T) {
 	if diff := cmp.Diff(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), got.CreationTimestamp.UTC()); diff != "" {
 		t.Errorf("created (-want +got):\n%s", diff)
 	}
-	wantRequest(t, w, `GET /apis/apiextensions.k8s.io/v1/customresourcedefinitions/x type "" accept "application/vnd.kubernetes.protobuf;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"`)
+	wantRequest(t, w, `GET /apis/apiextensions.k8s.io/v1/customresourcedefinitions/x type "" `+
+		`accept "application/vnd.kubernetes.protobuf;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"`)
 }

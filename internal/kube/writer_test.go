@@ -114,7 +114,9 @@ func testWriter(api *fakeAPI) *writerFixture {
 
 func write(name string) status.Write {
 	return status.Write{
-		Object:    &v1beta1.IPAddressPool{ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: name, ResourceVersion: "1"}},
+		Object: &v1beta1.IPAddressPool{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: name, ResourceVersion: "1"},
+		},
 		Patch:     []byte("{}"),
 		PatchType: types.MergePatchType,
 		Events:    []status.Event{{Type: "Normal", Reason: "Done", Message: name}},
@@ -133,17 +135,18 @@ func TestWriterWritesInParallelAndBounded(t *testing.T) {
 		}
 		started := time.Now()
 		out := f.Apply(t.Context(), all)
-		if out.Written != batch || out.RequeueAfter == 0 || out.Err != nil {
-			t.Errorf("outcome %+v, want %d written and more to do", out, batch)
+		if out.Written != maxBatch || out.RequeueAfter == 0 || out.Err != nil {
+			t.Errorf("outcome %+v, want %d written and more to do", out, maxBatch)
 		}
-		if f.api.most != writers {
-			t.Errorf("%d requests at once, want %d", f.api.most, writers)
+		if f.api.most != leaderConcurrency {
+			t.Errorf("%d requests at once, want %d", f.api.most, leaderConcurrency)
 		}
-		if got, want := time.Since(started), batch/writers*10*time.Millisecond; got != want {
+		want := maxBatch / leaderConcurrency * 10 * time.Millisecond
+		if got := time.Since(started); got != want {
 			t.Errorf("took %v, want %v", got, want)
 		}
-		if n := len(f.events.Events); n != batch {
-			t.Errorf("%d events, want %d", n, batch)
+		if n := len(f.events.Events); n != maxBatch {
+			t.Errorf("%d events, want %d", n, maxBatch)
 		}
 	})
 }
@@ -171,7 +174,7 @@ func TestWriterConflictIsNoFailure(t *testing.T) {
 		f.api.setFail("", nil)
 		time.Sleep(out.RequeueAfter)
 		if out := f.Apply(t.Context(), []status.Write{write("a")}); out.Written != 1 || out.RequeueAfter != 0 {
-			t.Errorf("next round: %+v, want one written and nothing left", out)
+			t.Errorf("next Apply: %+v, want one written and nothing left", out)
 		}
 	})
 }
@@ -183,8 +186,9 @@ func TestWriterFailureDelaysOnlyThatObject(t *testing.T) {
 		f.api.setFail("a", errors.New("refused"))
 		all := []status.Write{write("a"), write("b")}
 		out := f.Apply(t.Context(), all)
-		if out.Failed != 1 || out.Written != 1 || out.Err == nil || out.RequeueAfter != retryFirst {
-			t.Errorf("first round: %+v", out)
+		oneFailed := out.Failed == 1 && out.Err != nil
+		if !oneFailed || out.Written != 1 || out.RequeueAfter != retryFirst {
+			t.Errorf("first Apply: %+v", out)
 		}
 		f.api.take()
 		time.Sleep(retryFirst / 2)
@@ -203,7 +207,7 @@ func TestWriterFailureDelaysOnlyThatObject(t *testing.T) {
 	})
 }
 
-// TestWriterComesBackSoon: after the API server was away for an hour, nobody waits minutes for a report.
+// TestWriterComesBackSoon: after the API server was unavailable for an hour, nobody waits minutes for a report.
 func TestWriterComesBackSoon(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -251,8 +255,8 @@ func TestWriterCompletesRequestsAtShutdown(t *testing.T) {
 			all = append(all, write(fmt.Sprint(i)))
 		}
 		out := f.Apply(ctx, all)
-		if out.Failed != 0 || out.Written < writers || out.Written > writers+1 {
-			t.Errorf("outcome %+v, want the requests under way completed and no others begun", out)
+		if out.Failed != 0 || out.Written < leaderConcurrency || out.Written > leaderConcurrency+1 {
+			t.Errorf("outcome %+v, want the requests in flight completed and no others begun", out)
 		}
 	})
 }
@@ -283,12 +287,18 @@ func TestWriterCreatesComplete(t *testing.T) {
 		failed   int
 	}{
 		{"no status subresource", func(snapshot.Object) bool { return true }, []string{"create state"}, 0},
-		{"with a status subresource", func(o snapshot.Object) bool { return o.GetResourceVersion() == "9" }, []string{"create state", "state"}, 0},
+		{
+			"with a status subresource",
+			func(o snapshot.Object) bool { return o.GetResourceVersion() == "9" },
+			[]string{"create state", "state"},
+			0,
+		},
 		{"fields are dropped", func(snapshot.Object) bool { return false }, []string{"create state", "state"}, 1},
 	} {
 		f := testWriter(&fakeAPI{})
 		w := write("state")
-		w.Create, w.Complete = true, tt.complete
+		w.Create = true
+		w.Complete = tt.complete
 		out := f.Apply(t.Context(), []status.Write{w})
 		if diff := cmp.Diff(tt.want, f.api.take()); diff != "" || out.Failed != tt.failed {
 			t.Errorf("%s: %d failed, requests (-want +got):\n%s", tt.name, out.Failed, diff)
@@ -310,78 +320,94 @@ func TestWriterDeletes(t *testing.T) {
 	})
 }
 
-// To take an address away does not wait because another write to the object has failed.
-func TestWriterTakesWithoutWaiting(t *testing.T) {
+// Revoking an IP does not wait because another write to the object has failed.
+func TestWriterRevokesWithoutWaiting(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := testWriter(&fakeAPI{fail: map[string]error{"a": errors.New("it is full")}})
 		f.Apply(t.Context(), []status.Write{write("a")})
 		f.api.take()
 		f.api.setFail("a", nil)
-		takes := write("a")
-		takes.Revokes = true
+		revoke := write("a")
+		revoke.Revokes = true
 		f.Apply(t.Context(), []status.Write{write("a")})
 		if calls := f.api.take(); len(calls) > 0 {
 			t.Fatalf("%v: it does not wait, so this test proves nothing", calls)
 		}
-		if out := f.Apply(t.Context(), []status.Write{takes}); out.Written != 1 {
+		if out := f.Apply(t.Context(), []status.Write{revoke}); out.Written != 1 {
 			t.Errorf("outcome %+v, want one written", out)
 		}
 	})
 }
 
-// The owner of a Service cannot keep an address by letting the write fail that replaces it.
-func TestWriterTriesOtherwise(t *testing.T) {
+// The owner of a Service cannot keep an IP by letting the write fail that replaces it.
+func TestWriterTriesFallback(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := testWriter(&fakeAPI{fail: map[string]error{"a": errors.New("it is full")}})
-		replaces, takes := write("a"), write("b")
-		replaces.Fallback, takes.Revokes = &takes, true
+		replaces := write("a")
+		revoke := write("b")
+		replaces.Fallback = &revoke
+		revoke.Revokes = true
 		out := f.Apply(t.Context(), []status.Write{replaces})
 		time.Sleep(out.RequeueAfter)
-		if next := f.Apply(t.Context(), []status.Write{replaces}); out.Written != 0 || out.RequeueAfter > conflictFirst || next.Written != 1 {
+		next := f.Apply(t.Context(), []status.Write{replaces})
+		if out.Written != 0 || out.RequeueAfter > conflictFirst || next.Written != 1 {
 			t.Errorf("outcomes %+v and %+v", out, next)
 		}
 	})
 }
 
 // Somebody else writes the object now and then, or all the time.
-func TestWriterTriesAgainBeforeOtherwise(t *testing.T) {
+func TestWriterTriesAgainBeforeFallback(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := testWriter(&fakeAPI{fail: map[string]error{"a": apierrors.NewConflict(schema.GroupResource{}, "a", errors.New("it has changed"))}})
-		replaces, takes := write("a"), write("b")
-		replaces.Fallback, takes.Revokes = &takes, true
-		start, conflicts := time.Now(), 0
+		f := testWriter(
+			&fakeAPI{
+				fail: map[string]error{
+					"a": apierrors.NewConflict(schema.GroupResource{}, "a", errors.New("it has changed")),
+				},
+			},
+		)
+		replaces := write("a")
+		revoke := write("b")
+		replaces.Fallback = &revoke
+		revoke.Revokes = true
+		start := time.Now()
+		conflicts := 0
 		for out := (Outcome{}); out.Written == 0 && time.Since(start) < time.Minute; conflicts += out.Conflicts {
 			time.Sleep(out.RequeueAfter)
 			out = f.Apply(t.Context(), []status.Write{replaces})
 		}
 		if took := time.Since(start); conflicts != 3 || took > time.Second {
-			t.Errorf("the address was taken away after %d conflicts and %v, want 3, and a second at most", conflicts, took)
+			t.Errorf("the IP was revoked after %d conflicts and %v, want 3, and a second at most", conflicts, took)
 		}
 	})
 }
 
-// Another program undoes each write at once.
+// Another controller reverts each write at once.
 func TestWriterBacksOffFromRival(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, mends := testWriter(&fakeAPI{}), write("a")
-		mends.Drift, mends.Events = "it is undone", nil
+		f := testWriter(&fakeAPI{})
+		revert := write("a")
+		revert.Drift = "it is undone"
+		revert.Events = nil
 		written := 0
 		for range 3000 { // five minutes
-			written += f.Apply(t.Context(), []status.Write{mends}).Written
+			written += f.Apply(t.Context(), []status.Write{revert}).Written
 			time.Sleep(100 * time.Millisecond)
 		}
-		if written < 10 || written > 20 || len(f.events.Events) != 1 || <-f.events.Events != "Warning Overwritten Again and again, it is undone" {
+		warnedOnce := len(f.events.Events) == 1 &&
+			<-f.events.Events == "Warning Overwritten Again and again, it is undone"
+		if written < 10 || written > 20 || !warnedOnce {
 			t.Errorf("%d writes, %d events", written, len(f.events.Events))
 		}
 		if out := f.Apply(t.Context(), []status.Write{write("a")}); out.Written != 1 {
 			t.Errorf("another write to the object waits: %+v", out)
 		}
-		mends.Object.SetUID("restored")
-		if out := f.Apply(t.Context(), []status.Write{mends}); out.Written != 1 {
+		revert.Object.SetUID("restored")
+		if out := f.Apply(t.Context(), []status.Write{revert}); out.Written != 1 {
 			t.Errorf("a new object of the same name waits: %+v", out)
 		}
 	})
@@ -404,7 +430,8 @@ func TestUrgentWrite(t *testing.T) {
 	t.Parallel()
 	for urgent, want := range map[bool]time.Duration{true: 2 * urgentTimeout, false: writeTimeout} {
 		synctest.Test(t, func(t *testing.T) {
-			w, began := testWriter(nil), time.Now()
+			w := testWriter(nil)
+			began := time.Now()
 			w.client = &electing{until: began.Add(1200 * time.Millisecond)}
 			out := w.Apply(t.Context(), []status.Write{{Object: &v1beta1.ConfigurationState{}, Urgent: urgent}})
 			if took := time.Since(began); took != want || (out.Written == 1) != urgent {

@@ -18,70 +18,84 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// Entry is one write that changes the addresses of a Service.
+// Entry records one write that changes the LoadBalancer IPs of a Service.
 type Entry struct {
 	Namespace string    `json:"namespace"`
 	Name      string    `json:"name"`
 	UID       types.UID `json:"uid"`
-	// Version is the resource version that the write was decided on and is
-	// bound to. An object of another version cannot be reached by it.
+	// Version is the resource version on which the write was decided. It is the write's precondition, so the write
+	// cannot take effect on any other version.
 	Version string `json:"version"`
-	// Addresses are all that the Service has after it.
+	// Addresses are all IPs that the Service has after the write.
 	Addresses []netip.Addr `json:"addresses"`
 
-	// again: an older write that wants the same of the same version may be under way, too.
-	again bool
+	// repeated means that the entry also stands for an earlier, identical write that may still be in flight.
+	repeated bool
 }
 
-// entries returns the entries of those writes that need one.
-func entries(writes []status.Write) []Entry {
-	var out []Entry
+// entriesOf returns an entry for each write that changes IPs.
+func entriesOf(writes []status.Write) []Entry {
+	var entries []Entry
 	for i := range writes {
-		w := &writes[i]
-		if !w.ChangesIPs {
-			continue
+		if writes[i].ChangesIPs {
+			entries = append(entries, entryOf(&writes[i]))
 		}
-		out = append(out, Entry{
-			Namespace: w.Object.GetNamespace(), Name: w.Object.GetName(), UID: w.Object.GetUID(), Version: w.Object.GetResourceVersion(),
-			Addresses: w.Addresses,
-		})
 	}
-	return out
+	return entries
 }
 
-// Targets reports whether the write can still be carried out, given the
-// Service as it is.
+func entryOf(w *status.Write) Entry {
+	return Entry{
+		Namespace: w.Object.GetNamespace(),
+		Name:      w.Object.GetName(),
+		UID:       w.Object.GetUID(),
+		Version:   w.Object.GetResourceVersion(),
+		Addresses: w.Addresses,
+	}
+}
+
+// Targets reports whether the write can take effect on a Service with this UID and resource version.
 func (e *Entry) Targets(uid types.UID, version string) bool {
 	return e.UID == uid && e.Version == version
 }
 
-// Key is the name of the Service.
+// sameWrite reports whether two entries give the same IPs to the same version of a Service.
+func (e *Entry) sameWrite(other Entry) bool {
+	return e.Targets(other.UID, other.Version) && slices.Equal(e.Addresses, other.Addresses)
+}
+
+// Key returns the namespace and name of the Service.
 func (e *Entry) Key() types.NamespacedName {
 	return types.NamespacedName{Namespace: e.Namespace, Name: e.Name}
 }
 
-// merge returns the older entries and the younger ones. Two that want the same of the same
-// version are one.
-func merge(old, young []Entry) []Entry {
-	out := slices.Clone(old)
-	for _, e := range young {
-		same := func(o Entry) bool { return o.Targets(e.UID, e.Version) && slices.Equal(o.Addresses, e.Addresses) }
-		if i := slices.IndexFunc(out[:len(old)], same); i >= 0 {
-			out[i].again = true
+// merge returns the old entries followed by the added ones. An added entry that is the same write as an old one is
+// not listed again, but marks that one as repeated.
+func merge(old, added []Entry) []Entry {
+	merged := slices.Clone(old)
+	for _, e := range added {
+		if i := slices.IndexFunc(old, e.sameWrite); i >= 0 {
+			merged[i].repeated = true
 		} else {
-			out = append(out, e)
+			merged = append(merged, e)
 		}
 	}
-	return out
+	return merged
 }
 
-// Memo is a Service that is gone, and until when it is remembered.
+// Memo records the IPs of a deleted Service, so that it gets them back if it is created again before Until.
 type Memo struct {
 	model.Remembered
 	Until time.Time
 }
 
-// encode writes each of them to a line, as JSON.
+// Memos returns the memos in the journal's ConfigMap. It skips those that cannot be decoded.
+func Memos(obj *corev1.ConfigMap) []Memo {
+	memos, _ := decode[Memo](obj.Data[keyRemembered])
+	return memos
+}
+
+// encode writes a list as JSON Lines.
 func encode[T Entry | Memo](list []T) string {
 	var b strings.Builder
 	for i := range list {
@@ -92,24 +106,17 @@ func encode[T Entry | Memo](list []T) string {
 	return b.String()
 }
 
-// decode reads what encode has written. It returns what can be read, and an
-// error if that is not all.
+// decode is the inverse of encode. It returns the lines that it can decode, and an error if there are others.
 func decode[T Entry | Memo](text string) ([]T, error) {
-	var out []T
+	var list []T
 	var errs []error
 	for line := range strings.Lines(text) {
-		var x T
-		if err := json.Unmarshal([]byte(line), &x); err != nil {
+		var item T
+		if err := json.Unmarshal([]byte(line), &item); err != nil {
 			errs = append(errs, fmt.Errorf("%q: %w", line, err))
 			continue
 		}
-		out = append(out, x)
+		list = append(list, item)
 	}
-	return out, errors.Join(errs...)
-}
-
-// Memos returns what the ConfigMap remembers, as far as it can be read.
-func Memos(obj *corev1.ConfigMap) []Memo {
-	list, _ := decode[Memo](obj.Data[keyRemembered])
-	return list
+	return list, errors.Join(errs...)
 }

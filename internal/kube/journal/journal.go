@@ -1,31 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package journal keeps two controllers that both believe that they lead from
-// giving one address to two Services, and a new leader from not knowing what
-// the old one was about to do.
+// Package journal is a write-ahead log for IP allocations. It keeps two controllers that both believe that they are
+// the leader from giving one IP to two Services. It also tells a new leader what the previous one was about to do.
 //
-// Each write of the controller carries the resource version of its Service, so
-// a decision made on an old reading fails. But that protects one Service: an
-// old leader that was paused and wakes up may give an address to a Service that
-// nobody has touched since, although its successor has given the same address
-// to another one. No version covers both.
+// Each write of the controller carries the resource version of its Service, so a decision made on a stale snapshot
+// fails. But that protects only one Service. A previous leader that was paused and resumes may give an IP to a Service
+// that nobody has touched since, although the new leader has given the same IP to another one. No resource version
+// covers both.
 //
-// So there is one object that every change of addresses has to pass, a
-// ConfigMap (Name) in Herald's namespace:
+// So every change of IPs has to pass through one object, a ConfigMap (Name) in Herald's namespace:
 //
-//	leader     Commit: "I am going to make these writes", compare-and-set;
-//	           then the writes themselves, each bound to its version
-//	successor  Take: "I am the holder now", compare-and-set. What the old
-//	           leader has recorded is Open: it may happen yet, to a Service that
-//	           still has the version. Plans count with it, and the first one
-//	           writes to each such Service: then it cannot happen any more
-//	old leader its next Commit conflicts: ErrLost, and it ends
+//	leader           Commit records the intended writes, with compare-and-swap. Only then it sends them, each
+//	                 bound to a resource version.
+//	new leader       Take makes it the holder, with compare-and-swap. What the previous leader has recorded is
+//	                 Open: it may still take effect on a Service that has the recorded version. Plans allow for
+//	                 that. The first plan writes to each such Service, after which it cannot happen any more.
+//	previous leader  Its next Commit conflicts and returns ErrLost, and it exits.
 //
-// One request for each round that changes addresses is all that it costs. A
-// settled cluster writes nothing.
+// This costs one request for each reconcile that changes IPs. A converged cluster writes nothing.
 //
-// The ConfigMap also holds what the leader wants to remember from one term to the
-// next; see SetRemembered.
+// The ConfigMap also carries the IPs of recently deleted Services from one leader to the next; see SetRemembered.
 package journal
 
 import (
@@ -45,63 +39,63 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// Name is the name of the ConfigMap.
+// Name is the name of the journal's ConfigMap.
 const Name = "herald-allocations"
 
-// What the ConfigMap holds.
+// The keys of the ConfigMap's data.
 const (
-	keyHolder     = "holder"
-	keyWrites     = "writes"
-	keyRemembered = "remembered"
+	keyHolder     = "holder"     // identifies the process that may commit
+	keyWrites     = "writes"     // one Entry per line
+	keyRemembered = "remembered" // one Memo per line
 )
 
-// attempts is how often a request is repeated after a conflict that does not
-// come from another leader.
-const attempts = 5
+// description explains the ConfigMap to a user who comes across it.
+const description = "Herald's controller records pending address changes here, for the next leader. Do not edit."
 
-// ErrLost says that this replica does not lead any more, or that somebody has
-// deleted the journal. It has to begin anew.
-var ErrLost = errors.New("the journal of allocations is in other hands: this replica does not lead any more")
+// maxAttempts bounds the attempts to write the ConfigMap, after conflicts that no other leader has caused.
+const maxAttempts = 5
 
-// Client is the part of kube.Client that a Journal needs. Each method replaces
-// obj with what the server says of it.
+// ErrLost means that another replica has taken the journal, or that somebody has deleted it. The process must restart.
+var ErrLost = errors.New("the allocation journal has another holder: this replica is no longer the leader")
+
+// Client is the part of kube.Client that a Journal needs. Get, Create and Update replace obj with the API server's
+// response.
 type Client interface {
 	Get(ctx context.Context, name types.NamespacedName, obj snapshot.Object) error
 	Create(ctx context.Context, obj snapshot.Object) error
-	// Update fails with a conflict if the object is no longer of the version
-	// that obj has.
+	// Update fails with a conflict if the stored object no longer has the resource version of obj.
 	Update(ctx context.Context, obj snapshot.Object) error
-	// Delete deletes obj, and no other of the same name.
+	// Delete deletes the object only if it still has the UID of obj.
 	Delete(ctx context.Context, obj snapshot.Object) error
 }
 
-// Journal is a leader's hold of the journal, for one goroutine.
+// Journal is one replica's handle on the journal. It is not safe for concurrent use.
 type Journal struct {
 	client Client
-	id     types.NamespacedName
+	name   types.NamespacedName // of the ConfigMap
 	holder string
 	log    *slog.Logger
 
-	// object is the ConfigMap as it is if nobody else has written; nil if that
-	// is not known.
-	object *corev1.ConfigMap
-	taken  bool
-	// open are the writes that have not been answered for certain.
+	// cached is the ConfigMap as this replica last read or wrote it, or nil if it must be read again.
+	cached *corev1.ConfigMap
+	// taken means that this replica is the holder, as far as it knows.
+	taken bool
+	// open are the writes whose outcome is not known.
 	open []Entry
 
 	remembered []Memo
-	news       bool // remembered is not stored yet
+	// rememberedDirty means that remembered has changed since it was last stored.
+	rememberedDirty bool
 }
 
-// New returns a journal that is not held yet. The holder names this start of
-// this replica, and no other.
+// New returns a Journal that is not taken yet. holder must be unique to this process.
 func New(c Client, namespace, holder string, log *slog.Logger) *Journal {
-	return &Journal{client: c, id: types.NamespacedName{Namespace: namespace, Name: Name}, holder: holder, log: log}
+	return &Journal{client: c, name: types.NamespacedName{Namespace: namespace, Name: Name}, holder: holder, log: log}
 }
 
-// Take makes this replica the holder. From then on no other one can commit.
-// Open returns what the previous holder may have under way, Remembered what it
-// remembered. After an error it may be called again.
+// Take makes this replica the holder, so that no other one can commit. Open then returns the writes that the previous
+// holder may have in flight, and Remembered its memos. After an error Take may be called again; after success it does
+// nothing.
 func (j *Journal) Take(ctx context.Context) error {
 	if j.taken {
 		return nil
@@ -113,130 +107,146 @@ func (j *Journal) Take(ctx context.Context) error {
 	return nil
 }
 
-// Commit records the writes that change addresses, and what is to be remembered;
-// the others need no record. When it returns nil they may be sent, and are Open. If
-// there is nothing new, nothing is requested. After any error none of them may be sent; ErrLost is
-// final.
-func (j *Journal) Commit(ctx context.Context, writes []status.Write) error {
-	next := entries(writes)
-	switch {
-	case len(next) == 0 && !j.news:
-		return nil
-	case !j.taken:
-		return ErrLost
-	}
-	return j.store(ctx, next)
-}
-
-// store writes the ConfigMap in the name of this holder, with these entries in addition. Whatever else a user has put into
-// it goes: it would be written with each commit.
-func (j *Journal) store(ctx context.Context, next []Entry) error {
-	for range attempts {
-		if err := j.look(ctx); err != nil {
-			return err
-		}
-		open := merge(j.open, next)
-		obj := j.object.DeepCopy()
-		obj.BinaryData, obj.Data = nil, map[string]string{keyHolder: j.holder, keyWrites: encode(open), keyRemembered: encode(j.remembered)}
-		err := j.put(ctx, obj)
-		if err == nil {
-			j.object, j.open, j.news = obj, open, false
-			return nil
-		}
-		j.object = nil // another leader or a user was quicker, or the answer was lost
-		if !apierrors.IsConflict(err) && !apierrors.IsAlreadyExists(err) && !apierrors.IsNotFound(err) {
-			return fmt.Errorf("write to ConfigMap %s: %w", j.id, err)
-		}
-	}
-	return fmt.Errorf("write to ConfigMap %s: it changes all the time", j.id)
-}
-
-// look reads the ConfigMap if it is not known. A holder makes sure that it still is the
-// holder; a new one goes on with what is there.
-func (j *Journal) look(ctx context.Context) error {
-	if j.object != nil {
-		return nil
-	}
-	have := &corev1.ConfigMap{}
-	err := j.client.Get(ctx, j.id, have)
-	if err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("read ConfigMap %s: %w", j.id, err)
-	}
-	if j.taken && (err != nil || have.Data[keyHolder] != j.holder) {
-		j.taken = false
-		return ErrLost
-	}
-	if err != nil {
-		have = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: j.id.Namespace, Name: j.id.Name, Annotations: map[string]string{
-			"kubernetes.io/description": "Herald's controller records pending address changes here, for the next leader. Do not edit.",
-		}}}
-	}
-	if !j.taken {
-		j.read(have)
-	}
-	j.object = have
-	return nil
-}
-
-// read goes on with what the previous holder has left, as far as it can be read.
-func (j *Journal) read(have *corev1.ConfigMap) {
-	open, err := decode[Entry](have.Data[keyWrites])
-	memos, err2 := decode[Memo](have.Data[keyRemembered])
-	if err := errors.Join(err, err2); err != nil {
-		j.log.Warn("cannot read all of the journal; going on with what can be read", "configMap", j.id.String(), "error", err)
-	}
-	j.remembered = memos
-	j.open = slices.DeleteFunc(open, func(e Entry) bool {
-		// A request for it would fail for ever, and nothing is planned before it succeeds.
-		wrong := append(validation.IsDNS1123Label(e.Namespace), validation.IsDNS1123Label(e.Name)...)
-		if len(wrong) > 0 {
-			j.log.Warn("going on without an entry of the journal: no Service can have this name", "service", e.Key().String(), "error", wrong[0])
-		}
-		return len(wrong) > 0
-	})
-}
-
 // Taken reports whether this replica is the holder, as far as it knows.
 func (j *Journal) Taken() bool { return j.taken }
 
-// Open returns the writes that may be under way: those of the last Commits,
-// and those that the previous holder has left, but for those that are Closed.
+// Commit records those of the writes that change IPs, and the memos of SetRemembered. It makes no request if there is
+// nothing to record.
+//
+// If it returns nil, these writes may be sent, and are Open. After any error none of them may be sent. ErrLost is
+// final.
+func (j *Journal) Commit(ctx context.Context, writes []status.Write) error {
+	added := entriesOf(writes)
+	if len(added) == 0 && !j.rememberedDirty {
+		return nil
+	}
+	if !j.taken {
+		return ErrLost
+	}
+	return j.store(ctx, added)
+}
+
+// Open returns the writes that may be in flight: those that this or a previous holder has committed, and that neither
+// Close nor Refused has removed.
 func (j *Journal) Open() []Entry { return slices.Clone(j.open) }
 
-// Close notes that no write to this version of a Service is under way any
-// more: the Service has another version, because one was carried out, or is
-// gone. That needs no request.
+// Close notes that no write to this version of a Service can take effect any more, because the Service has another
+// version or is gone. It makes no request.
 func (j *Journal) Close(uid types.UID, version string) {
 	j.open = slices.DeleteFunc(j.open, func(e Entry) bool { return e.Targets(uid, version) })
 }
 
-// Refused notes that a write of the last Commit will never be carried out. That says nothing about older ones to the same
-// version of the Service: those stay open. It needs no request.
+// Refused notes that a write of the last Commit will never take effect. That says nothing about earlier writes to the
+// same version of the Service, so those stay open. It makes no request.
 func (j *Journal) Refused(w *status.Write) {
-	uid, version := w.Object.GetUID(), w.Object.GetResourceVersion()
-	j.open = slices.DeleteFunc(j.open, func(e Entry) bool {
-		return e.Targets(uid, version) && slices.Equal(e.Addresses, w.Addresses) && !e.again
-	})
+	refused := entryOf(w)
+	j.open = slices.DeleteFunc(j.open, func(e Entry) bool { return e.sameWrite(refused) && !e.repeated })
 }
 
-// Remembered returns what SetRemembered was given last, by this leader or by
-// one before it.
+// Remembered returns what SetRemembered was last given, by this leader or by a previous one.
 func (j *Journal) Remembered() []Memo { return j.remembered }
 
-// SetRemembered says what the next leaders shall find. It makes no request: the next
-// Commit does.
-func (j *Journal) SetRemembered(list []Memo) { j.remembered, j.news = list, true }
+// SetRemembered replaces the memos that later leaders find. It makes no request: the next Commit stores them.
+func (j *Journal) SetRemembered(memos []Memo) {
+	j.remembered = memos
+	j.rememberedDirty = true
+}
 
-// put creates or updates the ConfigMap. The API server refuses every change of an immutable one, and also to make it
-// mutable again, so a copy replaces it.
+// store writes the ConfigMap with this replica as the holder, and with the added entries besides the open ones. It
+// drops any other data that a user has put there, because each commit would have to write them again.
+func (j *Journal) store(ctx context.Context, added []Entry) error {
+	for range maxAttempts {
+		if err := j.fetch(ctx); err != nil {
+			return err
+		}
+		open := merge(j.open, added)
+		obj := j.cached.DeepCopy()
+		obj.BinaryData = nil
+		obj.Data = map[string]string{keyHolder: j.holder, keyWrites: encode(open), keyRemembered: encode(j.remembered)}
+		err := j.put(ctx, obj)
+		if err == nil {
+			j.cached = obj
+			j.open = open
+			j.rememberedDirty = false
+			return nil
+		}
+		j.cached = nil // another leader or a user was quicker, or the response was lost
+		lostRace := apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err)
+		if !lostRace {
+			return fmt.Errorf("write to ConfigMap %s: %w", j.name, err)
+		}
+	}
+	return fmt.Errorf("write to ConfigMap %s: it changes all the time", j.name)
+}
+
+// fetch reads the ConfigMap unless it is cached. For the holder, it returns ErrLost if the ConfigMap is gone or names
+// another one. For any other replica, it loads what the previous holder has left.
+func (j *Journal) fetch(ctx context.Context) error {
+	if j.cached != nil {
+		return nil
+	}
+	obj := &corev1.ConfigMap{}
+	err := j.client.Get(ctx, j.name, obj)
+	missing := apierrors.IsNotFound(err)
+	if err != nil && !missing {
+		return fmt.Errorf("read ConfigMap %s: %w", j.name, err)
+	}
+	if j.taken && (missing || obj.Data[keyHolder] != j.holder) {
+		j.taken = false
+		return ErrLost
+	}
+	if missing {
+		obj = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+			Namespace:   j.name.Namespace,
+			Name:        j.name.Name,
+			Annotations: map[string]string{"kubernetes.io/description": description},
+		}}
+	}
+	if !j.taken {
+		j.load(obj)
+	}
+	j.cached = obj
+	return nil
+}
+
+// load adopts the entries and memos that the previous holder has left. It logs and skips those that are invalid.
+func (j *Journal) load(obj *corev1.ConfigMap) {
+	entries, entriesErr := decode[Entry](obj.Data[keyWrites])
+	memos, memosErr := decode[Memo](obj.Data[keyRemembered])
+	if err := errors.Join(entriesErr, memosErr); err != nil {
+		j.log.Warn("cannot read all of the journal; going on with what can be read",
+			"configMap", j.name.String(), "error", err)
+	}
+	j.remembered = memos
+	j.open = nil
+	for _, e := range entries {
+		problems := slices.Concat(validation.IsDNS1123Label(e.Namespace), validation.IsDNS1123Label(e.Name))
+		if len(problems) > 0 {
+			// A request for this Service would fail for ever, and nothing is planned before it succeeds.
+			j.log.Warn("going on without an entry of the journal: no Service can have this name",
+				"service", e.Key().String(), "error", problems[0])
+			continue
+		}
+		j.open = append(j.open, e)
+	}
+}
+
+// put creates or updates the ConfigMap. The API server refuses every change of an immutable ConfigMap, including
+// making it mutable again, so put replaces such a one with a copy.
 func (j *Journal) put(ctx context.Context, obj *corev1.ConfigMap) error {
 	if obj.Immutable != nil && *obj.Immutable {
-		j.log.Warn("the journal is immutable, so no address could be given; replacing it with a mutable copy", "configMap", j.id.String())
+		j.log.Warn("the journal is immutable, so no address could be given; replacing it with a mutable copy",
+			"configMap", j.name.String())
 		if err := j.client.Delete(ctx, obj); err != nil {
 			return err
 		}
 		obj.Immutable = nil
-		obj.ObjectMeta = metav1.ObjectMeta{Namespace: obj.Namespace, Name: obj.Name, Labels: obj.Labels, Annotations: obj.Annotations}
+		obj.ObjectMeta = metav1.ObjectMeta{
+			Namespace:   obj.Namespace,
+			Name:        obj.Name,
+			Labels:      obj.Labels,
+			Annotations: obj.Annotations,
+		}
 	}
 	if obj.ResourceVersion == "" {
 		return j.client.Create(ctx, obj)

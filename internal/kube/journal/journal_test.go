@@ -135,10 +135,17 @@ func holder(t *testing.T, f *fakeServer, name string) *Journal {
 	return j
 }
 
-// gift is a write that gives addresses.
-func gift(name, version string, addrs ...string) status.Write {
+// assignment returns a write that gives IPs to a Service.
+func assignment(name, version string, addrs ...string) status.Write {
 	w := status.Write{
-		Object:     &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID("uid-" + name), ResourceVersion: version}},
+		Object: &corev1.Service{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace:       "shop",
+				Name:            name,
+				UID:             types.UID("uid-" + name),
+				ResourceVersion: version,
+			},
+		},
 		ChangesIPs: true,
 	}
 	for _, a := range addrs {
@@ -162,11 +169,11 @@ func wantRequests(t *testing.T, f *fakeServer, want ...string) {
 	}
 }
 
-func TestCommitIsOneRequestAndOnlyForWhatMoves(t *testing.T) {
+func TestCommitIsOneRequestAndOnlyForIPChanges(t *testing.T) {
 	t.Parallel()
 	f := &fakeServer{}
 	j := New(f, "herald", "one", discard())
-	if err := j.Commit(t.Context(), []status.Write{gift("a", "1")}); !errors.Is(err, ErrLost) {
+	if err := j.Commit(t.Context(), []status.Write{assignment("a", "1")}); !errors.Is(err, ErrLost) {
 		t.Errorf("commit before it is taken: %v, want ErrLost", err)
 	}
 	if err := j.Commit(t.Context(), nil); err != nil {
@@ -176,7 +183,7 @@ func TestCommitIsOneRequestAndOnlyForWhatMoves(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantRequests(t, f, "get", "create")
-	still := gift("c", "3")
+	still := assignment("c", "3")
 	still.ChangesIPs = false
 	commit := func(writes ...status.Write) {
 		t.Helper()
@@ -187,7 +194,7 @@ func TestCommitIsOneRequestAndOnlyForWhatMoves(t *testing.T) {
 	commit(still)
 	commit()
 	wantRequests(t, f)
-	commit(gift("a", "1", "192.0.2.1", "2001:db8::1"), still, gift("b", "2"))
+	commit(assignment("a", "1", "192.0.2.1", "2001:db8::1"), still, assignment("b", "2"))
 	wantRequests(t, f, "update")
 	want := []string{
 		`shop/a@1 [192.0.2.1 2001:db8::1]`,
@@ -198,8 +205,8 @@ func TestCommitIsOneRequestAndOnlyForWhatMoves(t *testing.T) {
 	}
 	j.Close("uid-a", "1")
 	j.Close("uid-b", "other")
-	commit(gift("b", "2")) // once more: the younger one replaces it
-	commit(gift("b", "2", "192.0.2.7"))
+	commit(assignment("b", "2")) // once more: the younger one replaces it
+	commit(assignment("b", "2", "192.0.2.7"))
 	want = []string{
 		`shop/b@2 []`,
 		`shop/b@2 [192.0.2.7]`,
@@ -214,10 +221,11 @@ func TestCommitIsOneRequestAndOnlyForWhatMoves(t *testing.T) {
 	}
 }
 
-// TestRefused: one write to a Service is refused, and an older one to the same version is still on its way.
+// TestRefused: one write to a Service is refused, and an older one to the same version is still in flight.
 func TestRefused(t *testing.T) {
 	t.Parallel()
-	older, younger := gift("b", "2", "192.0.2.7"), gift("b", "2", "192.0.2.8")
+	older := assignment("b", "2", "192.0.2.7")
+	younger := assignment("b", "2", "192.0.2.8")
 	for _, tc := range []struct {
 		name    string
 		younger status.Write
@@ -225,7 +233,7 @@ func TestRefused(t *testing.T) {
 	}{
 		{"it wants another address", younger, []string{`shop/b@2 [192.0.2.7]`}},
 		{"it wants the same", older, []string{`shop/b@2 [192.0.2.7]`}},
-		{"it is for another version", gift("b", "3", "192.0.2.7"), []string{`shop/b@2 [192.0.2.7]`}},
+		{"it is for another version", assignment("b", "3", "192.0.2.7"), []string{`shop/b@2 [192.0.2.7]`}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -234,10 +242,10 @@ func TestRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 			j := holder(t, f, "new")
-			if err := j.Commit(t.Context(), []status.Write{tc.younger, gift("c", "1")}); err != nil {
+			if err := j.Commit(t.Context(), []status.Write{tc.younger, assignment("c", "1")}); err != nil {
 				t.Fatal(err)
 			}
-			other := gift("c", "1")
+			other := assignment("c", "1")
 			j.Refused(&other)
 			j.Refused(&tc.younger)
 			if diff := cmp.Diff(tc.left, open(j)); diff != "" {
@@ -256,17 +264,17 @@ func TestTakeOver(t *testing.T) {
 	f := &fakeServer{}
 	old := holder(t, f, "old")
 	next := holder(t, f, "next")
-	if err := old.Commit(t.Context(), []status.Write{gift("a", "1")}); !errors.Is(err, ErrLost) {
+	if err := old.Commit(t.Context(), []status.Write{assignment("a", "1")}); !errors.Is(err, ErrLost) {
 		t.Errorf("the old leader commits: %v, want ErrLost", err)
 	}
 	wantRequests(t, f, "update", "get")
-	if err := old.Commit(t.Context(), []status.Write{gift("a", "1")}); !errors.Is(err, ErrLost) || old.Taken() {
+	if err := old.Commit(t.Context(), []status.Write{assignment("a", "1")}); !errors.Is(err, ErrLost) || old.Taken() {
 		t.Errorf("it may go on: %v, want ErrLost", err)
 	}
 	// The old leader is quicker than the one that takes over.
 	third := New(f, "herald", "third", discard())
 	f.before = func() {
-		if err := next.Commit(t.Context(), []status.Write{gift("b", "1")}); err != nil {
+		if err := next.Commit(t.Context(), []status.Write{assignment("b", "1")}); err != nil {
 			t.Error(err)
 		}
 	}
@@ -277,7 +285,7 @@ func TestTakeOver(t *testing.T) {
 		t.Errorf("taken over (-want +got):\n%s", diff)
 	}
 	f.have = nil
-	if err := third.Commit(t.Context(), []status.Write{gift("a", "1")}); !errors.Is(err, ErrLost) {
+	if err := third.Commit(t.Context(), []status.Write{assignment("a", "1")}); !errors.Is(err, ErrLost) {
 		t.Errorf("the journal was deleted: %v, want ErrLost", err)
 	}
 }
@@ -287,15 +295,16 @@ func TestCommitAfterALostAnswer(t *testing.T) {
 	for _, lose := range []bool{false, true} {
 		f := &fakeServer{}
 		j := holder(t, f, "one")
-		f.fail, f.lose = errors.New("timeout"), lose
-		if err := j.Commit(t.Context(), []status.Write{gift("a", "1")}); err == nil {
+		f.fail = errors.New("timeout")
+		f.lose = lose
+		if err := j.Commit(t.Context(), []status.Write{assignment("a", "1")}); err == nil {
 			t.Error("no error")
 		}
 		if got := open(j); got != nil {
 			t.Errorf("open although nothing may be sent: %v", got)
 		}
 		f.take()
-		if err := j.Commit(t.Context(), []status.Write{gift("b", "1")}); err != nil {
+		if err := j.Commit(t.Context(), []status.Write{assignment("b", "1")}); err != nil {
 			t.Error(err)
 		}
 		wantRequests(t, f, "get", "update")
@@ -312,7 +321,7 @@ func TestUsersMayTouchTheObject(t *testing.T) {
 	touched := f.have.DeepCopy()
 	touched.Labels = map[string]string{"mine": "yes"}
 	f.store(touched)
-	if err := j.Commit(t.Context(), []status.Write{gift("a", "1")}); err != nil {
+	if err := j.Commit(t.Context(), []status.Write{assignment("a", "1")}); err != nil {
 		t.Fatal(err)
 	}
 	wantRequests(t, f, "update", "get", "update")
@@ -326,7 +335,10 @@ func TestRemembered(t *testing.T) {
 	f := &fakeServer{}
 	j := holder(t, f, "one")
 	store := func(name string, addrs ...netip.Addr) error {
-		j.SetRemembered([]Memo{{model.Remembered{Key: model.ServiceKey{Namespace: "shop", Name: name}, Addresses: addrs}, time.Unix(1_800_000_000, 0).UTC()}})
+		j.SetRemembered([]Memo{{
+			Remembered: model.Remembered{Key: model.ServiceKey{Namespace: "shop", Name: name}, Addresses: addrs},
+			Until:      time.Unix(1_800_000_000, 0).UTC(),
+		}})
 		return j.Commit(t.Context(), nil)
 	}
 	if err := errors.Join(store("a"), j.Commit(t.Context(), nil)); err != nil {
@@ -334,7 +346,8 @@ func TestRemembered(t *testing.T) {
 	}
 	wantRequests(t, f, "update")
 	f.fail = errors.New("timeout")
-	four, six := netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr("2001:db8::2")
+	four := netip.MustParseAddr("192.0.2.2")
+	six := netip.MustParseAddr("2001:db8::2")
 	if err := store("b", four, six); err == nil {
 		t.Error("no error")
 	}
@@ -342,7 +355,8 @@ func TestRemembered(t *testing.T) {
 		t.Error(err)
 	}
 	next := holder(t, f, "two")
-	if diff := cmp.Diff(j.Remembered(), next.Remembered(), cmpopts.EquateComparable(netip.Addr{})); diff != "" || len(next.Remembered()) != 1 {
+	if diff := cmp.Diff(j.Remembered(), next.Remembered(), cmpopts.EquateComparable(netip.Addr{})); diff != "" ||
+		len(next.Remembered()) != 1 {
 		t.Errorf("the next leader remembers (-want +got):\n%s", diff)
 	}
 	if err := store("of the old"); !errors.Is(err, ErrLost) || j.Taken() {
@@ -361,7 +375,7 @@ func TestImmutable(t *testing.T) {
 	}
 	one := holder(t, f, "one")
 	immutable()
-	if err := one.Commit(t.Context(), []status.Write{gift("a", "1")}); err != nil {
+	if err := one.Commit(t.Context(), []status.Write{assignment("a", "1")}); err != nil {
 		t.Fatal(err)
 	}
 	wantRequests(t, f, "update", "get", "delete", "create")
@@ -373,7 +387,7 @@ func TestImmutable(t *testing.T) {
 	if f.have.Immutable != nil || f.have.Labels["mine"] != "yes" {
 		t.Errorf("the copy has immutable %v, labels %v", f.have.Immutable, f.have.Labels)
 	}
-	if err := one.Commit(t.Context(), []status.Write{gift("a", "1")}); !errors.Is(err, ErrLost) {
+	if err := one.Commit(t.Context(), []status.Write{assignment("a", "1")}); !errors.Is(err, ErrLost) {
 		t.Errorf("the old leader commits: %v, want ErrLost", err)
 	}
 }
@@ -382,7 +396,7 @@ func TestUnreadableEntries(t *testing.T) {
 	t.Parallel()
 	f := &fakeServer{}
 	j := holder(t, f, "one")
-	if err := j.Commit(t.Context(), []status.Write{gift("a", "1")}); err != nil {
+	if err := j.Commit(t.Context(), []status.Write{assignment("a", "1")}); err != nil {
 		t.Fatal(err)
 	}
 	f.have.Data["other"] = "of nobody"

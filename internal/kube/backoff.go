@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"reflect"
+	"strings"
+	"syscall"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/telemetry"
+)
+
+// The Writer backs off for each object separately, so that one bad object delays no other.
+const (
+	// minorInterval is the shortest time between two writes of an object that only update counters.
+	minorInterval = time.Second
+
+	// retryFirst and retryMax bound the backoff after the API server has refused a write.
+	retryFirst = time.Second
+	retryMax   = 5 * time.Minute
+	// unavailableMax replaces retryMax after a network error, that is if the API server did not respond.
+	unavailableMax = 30 * time.Second
+	// unreachableMax replaces retryMax if the API server's host was unreachable. Such attempts cost it nothing.
+	unreachableMax = 2 * time.Second
+
+	// conflictFirst and conflictMax bound the backoff after a conflict, which the next watch event usually resolves.
+	conflictFirst = 20 * time.Millisecond
+	conflictMax   = 5 * time.Second
+	// conflictsBeforeFallback is how many conflicts in a row a write may meet before its Fallback replaces it.
+	conflictsBeforeFallback = 2
+
+	// The Writer reverts another controller's changes to an object at once, up to driftBurst times. Then it backs off
+	// from retryFirst up to driftMax, until the other controller has left the object alone for twice driftMax.
+	driftBurst = 3
+	driftMax   = 30 * time.Second
+)
+
+// objectID identifies the target of a write, for backing off.
+type objectID struct {
+	kind, namespace, name string
+	// revokes is status.Write.Revokes. Such writes have their own backoff, so failures of others do not delay them.
+	revokes bool
+}
+
+// idOf returns the target of a write. Objects whose name is yet to be generated are told apart by their labels.
+func idOf(write *status.Write) objectID {
+	obj := write.Object
+	name := obj.GetName()
+	if name == "" {
+		name = obj.GetGenerateName() + fmt.Sprint(obj.GetLabels())
+	}
+	return objectID{
+		kind:      reflect.TypeOf(obj).Elem().Name(),
+		namespace: obj.GetNamespace(),
+		name:      name,
+		revokes:   write.Revokes,
+	}
+}
+
+// String returns "namespace/name", or only the name if the object has no namespace.
+func (id objectID) String() string {
+	return strings.TrimPrefix(id.namespace+"/"+id.name, "/")
+}
+
+// instance tells an object from one that was created again with the same name.
+type instance struct {
+	objectID
+	uid types.UID
+}
+
+// backoff says when an object may be written again.
+type backoff struct {
+	until time.Time
+	// failures counts the failed writes in a row. If it is 0, until applies only to status.Write.Minor.
+	failures int
+	// refused means that the last failure was not a conflict.
+	refused bool
+}
+
+// needsFallback reports whether a write should be replaced by its Fallback, if it has one.
+func (b backoff) needsFallback() bool {
+	return b.refused || b.failures > conflictsBeforeFallback
+}
+
+// driftBackoff says when another controller's change to an object may be reverted again.
+type driftBackoff struct {
+	until time.Time
+	// reverts counts how often the Writer has reverted such a change.
+	reverts int
+}
+
+// exponential returns first, doubled n times, but at most limit.
+func exponential(first time.Duration, n int, limit time.Duration) time.Duration {
+	const maxDoublings = 20 // keeps the shift from overflowing
+	return min(first<<min(n, maxDoublings), limit)
+}
+
+// isConflict reports whether a write failed because somebody else was quicker. The cache will show their change.
+func isConflict(err error) bool {
+	return apierrors.IsConflict(err) || apierrors.IsNotFound(err) || apierrors.IsAlreadyExists(err)
+}
+
+// retryDelay returns how long an object waits after a write has failed with err, given its earlier failures in a row.
+func retryDelay(err error, failures int) time.Duration {
+	isNetworkError := errors.As(err, new(net.Error))
+	switch {
+	case isConflict(err):
+		return exponential(conflictFirst, failures, conflictMax)
+	case isNetworkError && errors.Is(err, syscall.ETIMEDOUT):
+		return exponential(retryFirst, failures, unreachableMax)
+	case isNetworkError:
+		return exponential(retryFirst, failures, unavailableMax)
+	}
+	return exponential(retryFirst, failures, retryMax)
+}
+
+// due returns the writes that may be sent now, and the shortest wait of the others, or 0 if there are none. It
+// replaces a write that keeps failing by its Fallback.
+func (w *Writer) due(writes []status.Write, now time.Time) (due []status.Write, next time.Duration) {
+	desired := make(map[objectID]bool, len(writes))
+	for i := range writes {
+		write := &writes[i]
+		id := idOf(write)
+		desired[id] = true
+		if write.Fallback != nil && w.backoffs[id].needsFallback() {
+			write = write.Fallback
+			id = idOf(write)
+			desired[id] = true
+		}
+		if wait := w.remainingWait(id, write, now); wait > 0 {
+			next = Sooner(next, wait)
+		} else {
+			due = append(due, *write)
+		}
+	}
+	maps.DeleteFunc(w.drifts, func(_ instance, d driftBackoff) bool { return now.Sub(d.until) > 2*driftMax })
+	maps.DeleteFunc(w.backoffs, func(id objectID, b backoff) bool { return !desired[id] && !now.Before(b.until) })
+	return due, next
+}
+
+// remainingWait returns how long a write has yet to wait. It may be sent now if the result is not positive.
+func (w *Writer) remainingWait(id objectID, write *status.Write, now time.Time) time.Duration {
+	b := w.backoffs[id]
+	applies := b.failures > 0 || write.Minor
+	if applies && now.Before(b.until) {
+		return b.until.Sub(now)
+	}
+	if write.Drift == "" {
+		return 0
+	}
+	return w.drifts[instance{objectID: id, uid: write.Object.GetUID()}].until.Sub(now)
+}
+
+// noteSuccess resets the backoff of a write's object.
+func (w *Writer) noteSuccess(id objectID, write *status.Write, now time.Time) {
+	delete(w.backoffs, id)
+	if write.Minor {
+		w.backoffs[id] = backoff{until: now.Add(minorInterval)}
+	}
+	if write.Drift != "" {
+		w.noteRevert(id, write, now)
+	}
+}
+
+// noteFailure makes a write's object back off. It returns how long it is until the write, or its Fallback, should be
+// tried again.
+func (w *Writer) noteFailure(id objectID, write *status.Write, err error, now time.Time) time.Duration {
+	failures := w.backoffs[id].failures
+	delay := retryDelay(err, failures)
+	w.backoffs[id] = backoff{until: now.Add(delay), failures: failures + 1, refused: !isConflict(err)}
+	if write.Fallback != nil {
+		return min(delay, conflictFirst)
+	}
+	return delay
+}
+
+// noteRevert counts a write that has reverted another controller's change. When that has happened driftBurst times, it
+// warns once and begins to back off.
+func (w *Writer) noteRevert(id objectID, write *status.Write, now time.Time) {
+	key := instance{objectID: id, uid: write.Object.GetUID()}
+	drift := driftBackoff{until: now, reverts: w.drifts[key].reverts + 1}
+	if drift.reverts >= driftBurst {
+		drift.until = now.Add(exponential(retryFirst, drift.reverts-driftBurst, driftMax))
+	}
+	w.drifts[key] = drift
+	if drift.reverts == driftBurst {
+		w.log.Warn("another controller reverts what Herald writes; backing off",
+			telemetry.KeyKind, id.kind, telemetry.KeyObject, id.String(), telemetry.KeyError, write.Drift)
+		w.events.Event(write.Object, corev1.EventTypeWarning, api.EventOverwritten, "Again and again, "+write.Drift)
+	}
+}
