@@ -78,10 +78,6 @@ const (
 	// ADDRESS=TIME, separated by commas. An address that it had before Herald
 	// came is left out.
 	AnnotationAssignedAt = GroupHerald + "/assigned-at"
-
-	// AnnotationUnreadable exists only in the memory of Herald's programs, and in dumps. It says what could not be decoded of an
-	// object: "status: " or "spec: ", and the error.
-	AnnotationUnreadable = GroupHerald + "/unreadable"
 )
 
 // Labels of the objects Herald writes.

@@ -2,7 +2,11 @@
 
 package v1alpha1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/heraldlb/herald/api"
+)
 
 // BGPSession shows the BGP session between a node and a router. The node writes
 // it.
@@ -22,6 +26,8 @@ type BGPSession struct {
 	// metadata is the standard metadata of an object.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
+	// DecodeErrors is set by Herald's client. It is not part of the API.
+	api.DecodeErrors `json:"-"`
 
 	// status is the observed state.
 	// +optional

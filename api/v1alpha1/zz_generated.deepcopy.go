@@ -15,6 +15,7 @@ func (in *BGPSession) DeepCopyInto(out *BGPSession) {
 	*out = *in
 	out.TypeMeta = in.TypeMeta
 	in.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
+	out.DecodeErrors = in.DecodeErrors
 	in.Status.DeepCopyInto(&out.Status)
 }
 
@@ -102,6 +103,7 @@ func (in *IPReservation) DeepCopyInto(out *IPReservation) {
 	*out = *in
 	out.TypeMeta = in.TypeMeta
 	in.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
+	out.DecodeErrors = in.DecodeErrors
 	in.Spec.DeepCopyInto(&out.Spec)
 	in.Status.DeepCopyInto(&out.Status)
 }

@@ -2,7 +2,11 @@
 
 package v1beta1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/heraldlb/herald/api"
+)
 
 // BFDProfile is a set of BFD settings (RFC 5880) that BGPPeer objects name.
 //
@@ -20,6 +24,8 @@ type BFDProfile struct {
 	// metadata is the standard metadata of an object.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
+	// DecodeErrors is set by Herald's client. It is not part of the API.
+	api.DecodeErrors `json:"-"`
 
 	// spec is the desired state.
 	// +optional

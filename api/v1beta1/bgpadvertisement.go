@@ -2,7 +2,11 @@
 
 package v1beta1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/heraldlb/herald/api"
+)
 
 // BGPAdvertisement announces the addresses of pools with BGP.
 //
@@ -20,6 +24,8 @@ type BGPAdvertisement struct {
 	// metadata is the standard metadata of an object.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
+	// DecodeErrors is set by Herald's client. It is not part of the API.
+	api.DecodeErrors `json:"-"`
 
 	// spec is the desired state.
 	// +optional

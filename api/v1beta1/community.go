@@ -2,7 +2,11 @@
 
 package v1beta1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/heraldlb/herald/api"
+)
 
 // Community gives names to BGP communities, for use in BGPAdvertisement
 // objects.
@@ -18,6 +22,8 @@ type Community struct {
 	// metadata is the standard metadata of an object.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
+	// DecodeErrors is set by Herald's client. It is not part of the API.
+	api.DecodeErrors `json:"-"`
 
 	// spec is the desired state.
 	// +optional

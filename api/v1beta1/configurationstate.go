@@ -2,7 +2,11 @@
 
 package v1beta1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/heraldlb/herald/api"
+)
 
 // ConfigurationState reports whether one component (the controller, or the speaker of a node) could
 // apply the whole configuration. The labels metallb.io/component-type and metallb.io/node-name
@@ -19,6 +23,8 @@ type ConfigurationState struct {
 	// metadata is the standard metadata of an object.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
+	// DecodeErrors is set by Herald's client. It is not part of the API.
+	api.DecodeErrors `json:"-"`
 
 	// status is the state that the component reports.
 	// +optional

@@ -68,6 +68,7 @@ func (in *BFDProfile) DeepCopyInto(out *BFDProfile) {
 	*out = *in
 	out.TypeMeta = in.TypeMeta
 	in.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
+	out.DecodeErrors = in.DecodeErrors
 	in.Spec.DeepCopyInto(&out.Spec)
 	in.Status.DeepCopyInto(&out.Status)
 }
@@ -177,6 +178,7 @@ func (in *BGPAdvertisement) DeepCopyInto(out *BGPAdvertisement) {
 	*out = *in
 	out.TypeMeta = in.TypeMeta
 	in.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
+	out.DecodeErrors = in.DecodeErrors
 	in.Spec.DeepCopyInto(&out.Spec)
 	in.Status.DeepCopyInto(&out.Status)
 }
@@ -409,6 +411,7 @@ func (in *Community) DeepCopyInto(out *Community) {
 	*out = *in
 	out.TypeMeta = in.TypeMeta
 	in.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
+	out.DecodeErrors = in.DecodeErrors
 	in.Spec.DeepCopyInto(&out.Spec)
 	in.Status.DeepCopyInto(&out.Status)
 }
@@ -503,6 +506,7 @@ func (in *ConfigurationState) DeepCopyInto(out *ConfigurationState) {
 	*out = *in
 	out.TypeMeta = in.TypeMeta
 	in.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
+	out.DecodeErrors = in.DecodeErrors
 	in.Status.DeepCopyInto(&out.Status)
 }
 
@@ -775,6 +779,7 @@ func (in *IPAddressPool) DeepCopyInto(out *IPAddressPool) {
 	*out = *in
 	out.TypeMeta = in.TypeMeta
 	in.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
+	out.DecodeErrors = in.DecodeErrors
 	in.Spec.DeepCopyInto(&out.Spec)
 	in.Status.DeepCopyInto(&out.Status)
 }
@@ -979,6 +984,7 @@ func (in *L2Advertisement) DeepCopyInto(out *L2Advertisement) {
 	*out = *in
 	out.TypeMeta = in.TypeMeta
 	in.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
+	out.DecodeErrors = in.DecodeErrors
 	in.Spec.DeepCopyInto(&out.Spec)
 	in.Status.DeepCopyInto(&out.Status)
 }
@@ -1334,6 +1340,7 @@ func (in *ServiceBGPStatus) DeepCopyInto(out *ServiceBGPStatus) {
 	*out = *in
 	out.TypeMeta = in.TypeMeta
 	in.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
+	out.DecodeErrors = in.DecodeErrors
 	out.Spec = in.Spec
 	in.Status.DeepCopyInto(&out.Status)
 }
@@ -1413,6 +1420,7 @@ func (in *ServiceL2Status) DeepCopyInto(out *ServiceL2Status) {
 	*out = *in
 	out.TypeMeta = in.TypeMeta
 	in.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
+	out.DecodeErrors = in.DecodeErrors
 	out.Spec = in.Spec
 	in.Status.DeepCopyInto(&out.Status)
 }

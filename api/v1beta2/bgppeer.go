@@ -5,6 +5,7 @@ package v1beta2
 import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 )
 
@@ -29,6 +30,8 @@ type BGPPeer struct {
 	// metadata is the standard metadata of an object.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
+	// DecodeErrors is set by Herald's client. It is not part of the API.
+	api.DecodeErrors `json:"-"`
 
 	// spec is the desired state.
 	// +required

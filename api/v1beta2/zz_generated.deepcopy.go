@@ -13,6 +13,7 @@ func (in *BGPPeer) DeepCopyInto(out *BGPPeer) {
 	*out = *in
 	out.TypeMeta = in.TypeMeta
 	in.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
+	out.DecodeErrors = in.DecodeErrors
 	in.Spec.DeepCopyInto(&out.Spec)
 	in.Status.DeepCopyInto(&out.Status)
 }

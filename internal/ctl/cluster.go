@@ -63,6 +63,8 @@ type Cluster struct {
 	// States are what speakers and the controller say of themselves.
 	States       []*v1beta1.ConfigurationState `json:"configurationStates,omitempty"`
 	Reservations []*v1alpha1.IPReservation     `json:"ipReservations,omitempty"`
+	// DecodeErrors say which of these objects lack their spec or status, by "Kind namespace/name".
+	DecodeErrors map[string]api.DecodeErrors `json:"decodeErrors,omitempty"`
 
 	// Remembered are Services that are gone, and what they get if they come
 	// back, by namespace and name.

@@ -45,5 +45,6 @@ func Load(r io.Reader) (*Cluster, error) {
 	if c.Format != Format {
 		return nil, fmt.Errorf("the dump has format %q, and this heraldctl reads %q: make it with heraldctl dump of the same version", c.Format, Format)
 	}
+	c.restoreDecodeErrors()
 	return c, nil
 }

@@ -72,6 +72,7 @@ func Read(ctx context.Context, from Source, opt ReadOptions) (*Cluster, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
+	c.collectDecodeErrors()
 	if opt.LBClass != nil {
 		c.LBClass = *opt.LBClass
 	}

@@ -43,6 +43,7 @@ func TestUnreadable(t *testing.T) {
 ---
 {apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: odd, namespace: metallb-system}, spec: {addresses: 7}, status: {assignedIPv4: 1}}
 `, []string{"status"})
+	c = reload(t, c, "yaml")
 	s := ctl.NewView(c).Status()
 	if len(c.Sessions) != 2 || c.Sessions[1].Status.Node != "node1" || c.Pools[0].Status.AssignedIPv4 != 1 {
 		t.Errorf("sessions: %v\npools: %v", c.Sessions, c.Pools)

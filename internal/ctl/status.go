@@ -215,7 +215,8 @@ func (s *Status) objects(v *View) {
 
 func unreadable[T snapshot.Object](s *Status, kind string, objs []T) {
 	for _, obj := range objs {
-		if why := obj.GetAnnotations()[api.AnnotationUnreadable]; why != "" {
+		errs := api.DecodeErrorsOf(obj)
+		for _, why := range errs.Descriptions() {
 			s.warning(kind+" "+obj.GetNamespace()+"/"+obj.GetName(), "", "Herald cannot read its %s", why)
 		}
 	}

@@ -104,9 +104,10 @@ func (c *Cluster) handler(s *source) cache.ResourceEventHandler {
 		if s.kind.idle != nil && s.kind.idle(c, before, after) || before != nil && after != nil && sameButVersion(before, after) {
 			return
 		}
-		if obj, ok := after.(snapshot.Object); ok && obj.GetAnnotations()[api.AnnotationUnreadable] != "" {
+		errs := api.DecodeErrorsOf(after)
+		for _, why := range errs.Descriptions() {
 			c.log.Warn("cannot decode a part of an object, and goes on without that part", telemetry.KeyKind, s.kind.String(),
-				telemetry.KeyObject, nameOf(obj).String(), telemetry.KeyError, obj.GetAnnotations()[api.AnnotationUnreadable])
+				telemetry.KeyObject, nameOf(after.(snapshot.Object)).String(), telemetry.KeyError, why)
 		}
 		c.changed(s.kind)
 	}

@@ -249,10 +249,7 @@ func configurationState() Kind {
 func configKind[T any, P pointer[T]](kind string, list func(*snapshot.Objects) *[]P) Kind {
 	k := kindOf(v1beta1.GroupVersion.WithKind(kind), func(obj P) {
 		obj.SetManagedFields(nil)
-		why := obj.GetAnnotations()[api.AnnotationUnreadable]
-		if obj.SetAnnotations(nil); why != "" {
-			obj.SetAnnotations(map[string]string{api.AnnotationUnreadable: why})
-		}
+		obj.SetAnnotations(nil)
 	}, list)
 	k.own = true
 	return k

@@ -4,9 +4,10 @@ package kube
 
 import (
 	"encoding/json"
+	"fmt"
 	"reflect"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
@@ -14,9 +15,10 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// lenient decodes custom resources that the API server accepts and Go does not, such as one with the time 2026-12-25t10:00:00z.
-// Otherwise one such object would keep an informer from reading all others of its kind. The object loses its status or its
-// spec, and gets the annotation api.AnnotationUnreadable. It is not left out: a missing pool would take addresses away.
+// lenient decodes custom resources that the API server accepts and Go does not, such as one with the time
+// 2026-12-25t10:00:00z. Otherwise one such object would keep an informer from reading all others of its kind. The
+// object loses its status or its spec, and its api.DecodeErrors say why. It is not left out, because a missing pool
+// would take IPs away.
 type lenient struct{ runtime.NegotiatedSerializer }
 
 // DecoderToVersion implements runtime.NegotiatedSerializer.
@@ -27,39 +29,62 @@ func (l lenient) DecoderToVersion(d runtime.Decoder, to runtime.GroupVersioner) 
 type lenientDecoder struct{ strict runtime.Decoder }
 
 // Decode implements runtime.Decoder.
-func (d lenientDecoder) Decode(data []byte, defaults *schema.GroupVersionKind, into runtime.Object) (runtime.Object, *schema.GroupVersionKind, error) {
+func (d lenientDecoder) Decode(
+	data []byte, defaults *schema.GroupVersionKind, into runtime.Object,
+) (runtime.Object, *schema.GroupVersionKind, error) {
 	obj, kind, err := d.strict.Decode(data, defaults, into)
-	var u unstructured.Unstructured
-	if err == nil || utiljson.Unmarshal(data, &u.Object) != nil {
+	var document map[string]any
+	if err == nil || utiljson.Unmarshal(data, &document) != nil {
 		return obj, kind, err
 	}
-	items, isList := u.Object["items"].([]any)
+	items, isList := document["items"].([]any)
 	if !isList {
-		items = []any{u.Object}
+		items = []any{document}
 	}
-	for _, item := range items {
+	errs := make([]api.DecodeErrors, len(items))
+	for i, item := range items {
 		if fields, ok := item.(map[string]any); ok {
-			d.mend(&unstructured.Unstructured{Object: fields})
+			errs[i].SpecError = d.dropIfUndecodable(fields, "spec")
+			errs[i].StatusError = d.dropIfUndecodable(fields, "status")
 		}
 	}
 	if into != nil {
 		reflect.ValueOf(into).Elem().SetZero() // it is half filled
 	}
-	return d.strict.Decode(text(&u), defaults, into)
+	obj, kind, err = d.strict.Decode(encodeDocument(document), defaults, into)
+	if err != nil {
+		return obj, kind, err
+	}
+	return obj, kind, attachDecodeErrors(obj, errs)
 }
 
-// mend removes from an object what cannot be decoded.
-func (d lenientDecoder) mend(u *unstructured.Unstructured) {
-	for _, part := range []string{"status", "spec"} {
-		alone := &unstructured.Unstructured{Object: map[string]any{"apiVersion": u.GetAPIVersion(), "kind": u.GetKind(), part: u.Object[part]}}
-		if _, _, err := d.strict.Decode(text(alone), nil, nil); err != nil {
-			delete(u.Object, part)
-			u.SetAnnotations(map[string]string{api.AnnotationUnreadable: part + ": " + err.Error()})
+// dropIfUndecodable removes the spec or the status from an object if it cannot be decoded, and returns the error.
+func (d lenientDecoder) dropIfUndecodable(object map[string]any, part string) string {
+	alone := map[string]any{"apiVersion": object["apiVersion"], "kind": object["kind"], part: object[part]}
+	if _, _, err := d.strict.Decode(encodeDocument(alone), nil, nil); err != nil {
+		delete(object, part)
+		return err.Error()
+	}
+	return ""
+}
+
+// attachDecodeErrors sets errs[i] on the i-th item of a list, or errs[0] on a single object.
+func attachDecodeErrors(obj runtime.Object, errs []api.DecodeErrors) error {
+	items := []runtime.Object{obj}
+	if meta.IsListType(obj) {
+		var err error
+		items, err = meta.ExtractList(obj) // pointers into the list
+		if err != nil {
+			return fmt.Errorf("list the decoded items: %w", err)
 		}
 	}
+	for i := range min(len(items), len(errs)) {
+		api.SetDecodeErrorsOf(items[i], errs[i])
+	}
+	return nil
 }
 
-func text(u *unstructured.Unstructured) []byte {
-	data, _ := json.Marshal(u.Object) // it was JSON
+func encodeDocument(document map[string]any) []byte {
+	data, _ := json.Marshal(document) // it was decoded from JSON
 	return data
 }

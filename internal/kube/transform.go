@@ -38,10 +38,7 @@ func stripMeta(m *metav1.ObjectMeta) {
 func stripService(s *corev1.Service, conditions ...string) {
 	annotations := s.Annotations
 	stripMeta(&s.ObjectMeta)
-	maps.DeleteFunc(annotations, func(k, _ string) bool {
-		return k == api.AnnotationUnreadable || // a tenant has made it up: Services are always decoded
-			!snapshot.Reads(k)
-	})
+	maps.DeleteFunc(annotations, func(k, _ string) bool { return !snapshot.Reads(k) })
 	if len(annotations) > 0 {
 		s.Annotations = annotations
 	}

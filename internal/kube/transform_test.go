@@ -58,7 +58,6 @@ func TestStripService(t *testing.T) {
 			"kubectl.kubernetes.io/last-applied-configuration": "{}",
 			api.AnnotationAddressPool:                          "p",
 			api.AnnotationAllowSharedIPLegacy:                  "k",
-			api.AnnotationUnreadable:                           "made up",
 		}),
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.0.0.1", ClusterIPs: []string{"10.0.0.1"},

@@ -118,7 +118,7 @@ type subject struct {
 
 func (b *builder) subject(kind string, obj Object) *subject {
 	s := &subject{b: b, kind: kind, name: obj.GetName()}
-	if why, lost := strings.CutPrefix(obj.GetAnnotations()[api.AnnotationUnreadable], "spec: "); lost {
+	if why := api.DecodeErrorsOf(obj).SpecError; why != "" {
 		s.fail(reason.BadField, "spec", "", "it cannot be read: %s", why)
 	}
 	return s

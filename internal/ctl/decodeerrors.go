@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// collectDecodeErrors fills c.DecodeErrors from the objects, whose own field is not part of their JSON.
+func (c *Cluster) collectDecodeErrors() {
+	for name, obj := range c.customResources() {
+		errs := api.DecodeErrorsOf(obj)
+		if errs == (api.DecodeErrors{}) {
+			continue
+		}
+		if c.DecodeErrors == nil {
+			c.DecodeErrors = map[string]api.DecodeErrors{}
+		}
+		c.DecodeErrors[name] = errs
+	}
+}
+
+// restoreDecodeErrors gives the objects of a loaded dump their errors from c.DecodeErrors.
+func (c *Cluster) restoreDecodeErrors() {
+	for name, obj := range c.customResources() {
+		api.SetDecodeErrorsOf(obj, c.DecodeErrors[name])
+	}
+}
+
+// customResources returns all custom resources by "Kind namespace/name".
+func (c *Cluster) customResources() map[string]snapshot.Object {
+	all := map[string]snapshot.Object{}
+	addResources(all, snapshot.KindPool, c.Pools)
+	addResources(all, snapshot.KindL2Advertisement, c.L2Advertisements)
+	addResources(all, snapshot.KindBGPAdvertisement, c.BGPAdvertisements)
+	addResources(all, snapshot.KindPeer, c.Peers)
+	addResources(all, snapshot.KindBFDProfile, c.BFDProfiles)
+	addResources(all, snapshot.KindCommunity, c.Communities)
+	addResources(all, "ServiceL2Status", c.L2Statuses)
+	addResources(all, "BGPSession", c.Sessions)
+	addResources(all, "ConfigurationState", c.States)
+	addResources(all, "IPReservation", c.Reservations)
+	return all
+}
+
+func addResources[T snapshot.Object](all map[string]snapshot.Object, kind string, objs []T) {
+	for _, obj := range objs {
+		all[kind+" "+obj.GetNamespace()+"/"+obj.GetName()] = obj
+	}
+}
