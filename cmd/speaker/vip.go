@@ -15,14 +15,14 @@ import (
 	"github.com/heraldlb/herald/speaker/vip"
 )
 
-const vipLong = `Serves the address of the control plane. It runs on each node of the control plane, and needs no cluster and no
+const vipLong = `Serves the control-plane VIP. It runs on each control-plane node, and needs no cluster and no
 credentials. "heraldctl vip manifest" writes a static Pod, a DaemonSet or a systemd unit that runs it.
 
 It needs the network namespace of the node, and the capabilities NET_RAW and NET_ADMIN.`
 
 func vipCommand() *cobra.Command {
 	var c corevip.Config
-	cmd := &cobra.Command{Use: "vip", Short: "Serve the address of the control plane", Long: vipLong}
+	cmd := &cobra.Command{Use: "vip", Short: "Serve the control-plane VIP", Long: vipLong}
 	cmd.Flags().AddFlagSet(program.VIPFlags(&c))
 	return program.Logging(cmd, func(ctx context.Context, log *slog.Logger) error { return vip.Run(ctx, c, log) })
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package latest passes the newest value from one goroutine to another. Nobody waits: a value that has not been read yet is
-// replaced by the next one.
+// Package latest passes the newest value from one goroutine to another. The sender never blocks: a value that has not
+// been received yet is replaced by the next one.
 package latest
 
 // Value holds the newest value until somebody receives it.
@@ -21,16 +21,16 @@ func (v Value[T]) Put(value T) {
 	}
 }
 
-// Signal says that something has changed since it was received last.
+// Signal is a coalescing notification: it is readable if Notify was called since the last receive.
 type Signal chan struct{}
 
-// NewSignal returns a Signal that says nothing yet.
+// NewSignal returns a Signal without a pending notification.
 func NewSignal() Signal { return make(Signal, 1) }
 
-// Notify never blocks, and any goroutine may call it.
+// Notify makes the Signal readable. It never blocks, and any goroutine may call it.
 func (s Signal) Notify() {
 	select {
 	case s <- struct{}{}:
-	default: // it says so already
+	default: // a notification is already pending
 	}
 }

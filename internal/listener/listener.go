@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package listener limits how many connections strangers can keep open.
+// Package listener limits how many connections untrusted clients can keep open.
 //
-// Each port of Herald is open to everybody who reaches the node. If a port has too many connections, the client with the most of them
-// loses its oldest one. But if none has more than a quarter, one goes first that has asked nothing that got an answer. So a client that
-// opens thousands of connections only harms itself: probes of the kubelet, Prometheus and other speakers are always accepted at once.
-// golang.org/x/net/netutil.LimitListener would let them wait until the attacker closes a connection.
+// Each port of Herald is open to everybody who reaches the node. Above the limit, the client with the most
+// connections loses its oldest one. But if no client has more than a quarter of the limit, a connection that has not
+// completed a request is evicted first. So a client that opens thousands of connections only harms itself: kubelet
+// probes, Prometheus and other speakers are always accepted at once. golang.org/x/net/netutil.LimitListener would
+// make them wait until the attacker closes a connection.
 package listener
 
 import (
@@ -31,8 +32,8 @@ type conn struct {
 	net.Conn
 	client netip.Prefix
 	from   *limited
-	// asked is set with the first byte of the client, and answered when the server writes after that.
-	asked, answered atomic.Bool
+	// requested is set at the first byte from the client, and responded when the server writes after that.
+	requested, responded atomic.Bool
 }
 
 // Accept implements net.Listener.
@@ -42,7 +43,8 @@ func (l *limited) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	c := &conn{Conn: accepted, client: clientOf(accepted.RemoteAddr()), from: l}
-	if excess := l.add(c); excess != nil {
+	excess := l.add(c)
+	if excess != nil {
 		_ = excess.Close()
 	}
 	return c, nil
@@ -60,7 +62,7 @@ func (l *limited) Close() error {
 	return err
 }
 
-// add returns the connection that has to go, if there is one.
+// add tracks a new connection. It returns the connection to evict, or nil if the limit is not exceeded.
 func (l *limited) add(c *conn) *conn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -78,8 +80,11 @@ func (l *limited) add(c *conn) *conn {
 			excess = o
 		}
 	}
-	older := l.open[:len(l.open)*3/4] // the newest ones have had no time to ask
-	if i := slices.IndexFunc(older, func(o *conn) bool { return !o.answered.Load() }); i >= 0 && count[excess.client] <= l.limit/4 {
+	if count[excess.client] > l.limit/4 {
+		return excess
+	}
+	older := l.open[:len(l.open)*3/4] // the newest ones have had no time to send a request
+	if i := slices.IndexFunc(older, func(o *conn) bool { return !o.responded.Load() }); i >= 0 {
 		return older[i]
 	}
 	return excess
@@ -89,14 +94,14 @@ func (l *limited) add(c *conn) *conn {
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
-		c.asked.Store(true)
+		c.requested.Store(true)
 	}
 	return n, err
 }
 
 // Write implements net.Conn.
 func (c *conn) Write(b []byte) (int, error) {
-	c.answered.Store(c.asked.Load())
+	c.responded.Store(c.requested.Load())
 	return c.Conn.Write(b)
 }
 
@@ -110,8 +115,8 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// clientOf returns the client that a connection counts for. A machine has a whole /64 of IPv6 addresses
-// (RFC 4291 section 2.5.4).
+// clientOf returns the client that a connection counts for. One host may have a whole /64 of IPv6 addresses (RFC 4291
+// section 2.5.4).
 func clientOf(addr net.Addr) netip.Prefix {
 	from, err := netip.ParseAddrPort(addr.String())
 	if err != nil {

@@ -172,8 +172,10 @@ func TestWhoGoes(t *testing.T) {
 		first client
 		other func(i byte) client
 	}{
-		"many hosts send one byte each":           {client{0, true, true}, func(i byte) client { return client{i, true, false} }},
-		"one host asks faster than a real client": {client{0, false, false}, func(byte) client { return client{1, true, true} }},
+		"many hosts send one byte each": {client{0, true, true},
+			func(i byte) client { return client{i, true, false} }},
+		"one host asks faster than a real client": {client{0, false, false},
+			func(byte) client { return client{1, true, true} }},
 	} {
 		l := &limited{limit: 16}
 		for i := range byte(17) {
@@ -182,8 +184,8 @@ func TestWhoGoes(t *testing.T) {
 				who = tt.other(i)
 			}
 			c := &conn{client: netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, who.host}), 32)}
-			c.asked.Store(who.asked)
-			c.answered.Store(who.answered)
+			c.requested.Store(who.asked)
+			c.responded.Store(who.answered)
 			if excess := l.add(c); i == 16 && excess != l.open[1] {
 				t.Errorf("%s: connection %d goes, want 1", name, slices.Index(l.open, excess))
 			}

@@ -13,16 +13,14 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// PlanView is what /debug/plan shows: the last snapshot and what was made of
-// it.
+// PlanView is what /debug/plan shows: the last snapshot and the plan computed from it.
 type PlanView struct {
 	At       time.Time
 	Snapshot *model.Snapshot
 	Plan     any
-	// Problems are those of configuration objects.
+	// Problems are the validation errors of configuration objects.
 	Problems any `json:",omitempty"`
-	// State is whatever else explains what the program does, such as who owns
-	// which address.
+	// State is any further state that explains the behaviour of the component, such as the owner of each VIP.
 	State any `json:",omitempty"`
 }
 
@@ -32,8 +30,8 @@ type PlanPage struct {
 	last atomic.Pointer[func() PlanView]
 }
 
-// Set replaces the view. The function is called when somebody looks, from
-// another goroutine; what it returns must not change afterwards.
+// Set replaces the view. The function is called for each request, from another goroutine; what it returns must not
+// change afterwards.
 func (p *PlanPage) Set(view func() PlanView) { p.last.Store(&view) }
 
 // ServeHTTP implements http.Handler.
@@ -57,8 +55,8 @@ func (p *PlanPage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(append(b, '\n'))
 }
 
-// fromThisHost reports whether the client is on this host: it comes from the
-// loopback address, or from the very address that it called.
+// fromThisHost reports whether the client is on this host: its source address is a loopback address, or equals the
+// destination address.
 func fromThisHost(r *http.Request) bool {
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {

@@ -7,9 +7,9 @@ import (
 	"net/http"
 )
 
-// Health returns the handler of the health port. /healthz answers as long as
-// the program runs. /readyz answers 500 while ready returns an error, and says it
-// in its body: nothing secret may be in it. Each request calls ready, from a goroutine of its own.
+// Health returns the handler of the health port. /healthz succeeds as long as the process runs. /readyz returns 500
+// while ready returns an error, with the error in the body: it must contain no secrets. Each request calls ready from
+// its own goroutine.
 func Health(ready func() error) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") })

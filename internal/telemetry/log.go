@@ -10,14 +10,14 @@ import (
 )
 
 // Keys of log attributes: the whole list, so that a search for one key finds
-// every line about that thing, in both programs.
+// every line about that thing, in both components.
 const (
-	KeyComponent = "component" // part of the program
+	KeyComponent = "component" // subsystem of the binary, such as bgp
 	KeyNode      = "node"
 	KeyAddress   = "ip"
 	KeyPeer      = "peer"
 	KeyKind      = "kind"   // of a Kubernetes object
-	KeyObject    = "object" // namespace/name of it
+	KeyObject    = "object" // namespace/name of a Kubernetes object
 	KeyReason    = "reason" // a code of docs/reasons.md
 	KeyError     = "error"
 	KeyCount     = "count"
@@ -29,8 +29,13 @@ const (
 // debug, info, warn, error, none.
 func ParseLevel(s string) (slog.Level, error) {
 	level, known := map[string]slog.Level{
-		"all": slog.LevelDebug, "debug": slog.LevelDebug, "info": slog.LevelInfo, "": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError,
-		"none": slog.Level(100), // above every level in use
+		"all":   slog.LevelDebug,
+		"debug": slog.LevelDebug,
+		"info":  slog.LevelInfo,
+		"":      slog.LevelInfo,
+		"warn":  slog.LevelWarn,
+		"error": slog.LevelError,
+		"none":  slog.Level(100), // above every level in use
 	}[strings.ToLower(s)]
 	if !known {
 		return 0, fmt.Errorf("log level %q is not one of all, debug, info, warn, error, none", s)

@@ -18,22 +18,38 @@ import (
 // a peer, with its own value, and is gone when the peer is.
 func TestAllBGPMetrics(t *testing.T) {
 	t.Parallel()
-	states := []bgp.SessionState{{Peer: "tor", Router: "192.0.2.254:179", VRF: "red", State: bgp.Established, Prefixes: 2,
-		Sent:     bgp.MessageCounts{bgp.TypeUpdate: 3, bgp.TypeOpen: 4, bgp.TypeNotification: 6, bgp.TypeKeepalive: 7, bgp.TypeRouteRefresh: 9},
-		Received: bgp.MessageCounts{bgp.TypeUpdate: 98, bgp.TypeOpen: 5, bgp.TypeKeepalive: 8},
-	}, {Peer: "tor-again", Router: "192.0.2.254:179", VRF: "red", State: bgp.Active}} // two peers for one router
+	states := []bgp.SessionState{
+		{Peer: "tor", Router: "192.0.2.254:179", VRF: "red", State: bgp.Established, Prefixes: 2,
+			Sent: bgp.MessageCounts{
+				bgp.TypeUpdate:       3,
+				bgp.TypeOpen:         4,
+				bgp.TypeNotification: 6,
+				bgp.TypeKeepalive:    7,
+				bgp.TypeRouteRefresh: 9,
+			},
+			Received: bgp.MessageCounts{bgp.TypeUpdate: 98, bgp.TypeOpen: 5, bgp.TypeKeepalive: 8},
+		},
+		{Peer: "tor-again", Router: "192.0.2.254:179", VRF: "red", State: bgp.Active},
+	} // two peers for one router
 	sessions := []bfd.Status{{
-		Key: bfd.Key{Peer: netip.MustParseAddr("192.0.2.254"), Device: "red"}, State: bfd.Up, Counters: bfd.Counters{Received: 12, Sent: 13, Ups: 14, Downs: 15},
+		Key: bfd.Key{
+			Peer:   netip.MustParseAddr("192.0.2.254"),
+			Device: "red",
+		}, State: bfd.Up, Counters: bfd.Counters{Received: 12, Sent: 13, Ups: 14, Downs: 15},
 	}}
 	m := telemetry.NewSpeakerMetrics(telemetry.Sources{
 		BGP: func() []bgp.SessionState { return states }, BFD: func() []bfd.Status { return sessions },
 	})
 	want := map[string]float64{
-		"metallb_bgp_session_up": 1, "metallb_bgp_announced_prefixes_total": 2, "metallb_bgp_updates_total": 3, "metallb_bgp_opens_sent": 4,
-		"metallb_bgp_opens_received": 5, "metallb_bgp_notifications_sent": 6, "metallb_bgp_keepalives_sent": 7, "metallb_bgp_keepalives_received": 8,
-		"metallb_bgp_route_refresh_sent": 9, "metallb_bgp_total_sent": 29, "metallb_bgp_total_received": 111, "metallb_bgp_updates_total_received": 98,
-		"metallb_bfd_session_up": 1, "metallb_bfd_control_packet_input": 12, "metallb_bfd_control_packet_output": 13,
-		"metallb_bfd_session_up_events": 14, "metallb_bfd_session_down_events": 15,
+		"metallb_bgp_session_up": 1, "metallb_bgp_announced_prefixes_total": 2, "metallb_bgp_updates_total": 3,
+		"metallb_bgp_opens_sent":     4,
+		"metallb_bgp_opens_received": 5, "metallb_bgp_notifications_sent": 6, "metallb_bgp_keepalives_sent": 7,
+		"metallb_bgp_keepalives_received": 8,
+		"metallb_bgp_route_refresh_sent":  9, "metallb_bgp_total_sent": 29, "metallb_bgp_total_received": 111,
+		"metallb_bgp_updates_total_received": 98,
+		"metallb_bfd_session_up":             1, "metallb_bfd_control_packet_input": 12,
+		"metallb_bfd_control_packet_output": 13,
+		"metallb_bfd_session_up_events":     14, "metallb_bfd_session_down_events": 15,
 	}
 	got := map[string]float64{}
 	served := func() {
@@ -49,8 +65,13 @@ func TestAllBGPMetrics(t *testing.T) {
 			}
 			for _, x := range f.GetMetric() {
 				got[f.GetName()] = x.GetCounter().GetValue() + x.GetGauge().GetValue()
-				peer := map[bool]string{true: "192.0.2.254:179", false: "192.0.2.254"}[strings.HasPrefix(f.GetName(), "metallb_bgp_")]
-				if l := x.GetLabel(); len(l) != 2 || l[0].GetName() != "peer" || l[0].GetValue() != peer || l[1].GetName() != "vrf" || l[1].GetValue() != "red" {
+				peer := map[bool]string{true: "192.0.2.254:179",
+					false: "192.0.2.254"}[strings.HasPrefix(f.GetName(), "metallb_bgp_")]
+				l := x.GetLabel()
+				hasLabel := func(i int, name, value string) bool {
+					return l[i].GetName() == name && l[i].GetValue() == value
+				}
+				if len(l) != 2 || !hasLabel(0, "peer", peer) || !hasLabel(1, "vrf", "red") {
 					t.Errorf("%s has the labels %v", f.GetName(), l)
 				}
 			}
@@ -60,7 +81,8 @@ func TestAllBGPMetrics(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	states, sessions = nil, nil
+	states = nil
+	sessions = nil
 	served()
 	if len(got) > 0 {
 		t.Errorf("of a peer that is gone there is still %v", got)
@@ -71,7 +93,9 @@ func TestAllBGPMetrics(t *testing.T) {
 func TestBFDOfInterface(t *testing.T) {
 	t.Parallel()
 	sessions := []bfd.Status{{Key: bfd.Key{Peer: netip.MustParseAddr("fe80::1%eth1"), Device: "eth1"}}}
-	families, err := telemetry.NewSpeakerMetrics(telemetry.Sources{BFD: func() []bfd.Status { return sessions }}).Registry.Gather()
+	families, err := telemetry.NewSpeakerMetrics(
+		telemetry.Sources{BFD: func() []bfd.Status { return sessions }},
+	).Registry.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Definition is what a metric is, without its values. docs/metrics.md lists
-// the definitions of both programs.
+// Definition describes a metric, without its values. docs/metrics.md lists the definitions of both components.
 type Definition struct {
 	Name, Type, Help string
 	Labels           []string
@@ -28,32 +27,30 @@ func (m *Metrics) add(c prometheus.Collector, definitions ...Definition) {
 	m.Definitions = append(m.Definitions, definitions...)
 }
 
-// counter makes a metric of something that happens. So do gauge and histogram.
+// counter registers a counter that the caller updates directly, unlike the metrics of a group.
 func (m *Metrics) counter(name, help string, labels ...string) *prometheus.CounterVec {
 	c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
-	m.add(c, Definition{name, counter, help, labels})
+	m.add(c, Definition{Name: name, Type: counter, Help: help, Labels: labels})
 	return c
 }
 
 func (m *Metrics) gauge(name, help string, labels ...string) *prometheus.GaugeVec {
 	g := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, labels)
-	m.add(g, Definition{name, gauge, help, labels})
+	m.add(g, Definition{Name: name, Type: gauge, Help: help, Labels: labels})
 	return g
 }
 
 func (m *Metrics) histogram(name, help string, buckets []float64, labels ...string) *prometheus.HistogramVec {
 	h := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}, labels)
-	m.add(h, Definition{name, histogram, help, labels})
+	m.add(h, Definition{Name: name, Type: histogram, Help: help, Labels: labels})
 	return h
 }
 
-// group is some metrics of one kind of thing, such as BGP sessions. Their
-// values are read from the state of the things when Prometheus asks, so a
-// thing that is gone has no series. Without a state there are no series.
+// group is a prometheus.Collector for the metrics of one kind of item, such as BGP sessions. The values are read from
+// state at each scrape, so an item that is gone has no series. With a nil state there are no series.
 type group[T any] struct {
 	state func() []T
-	// labels are the names of the labels that all metrics of the group have,
-	// and values their values for one thing.
+	// labels are the label names that all metrics of the group have, and values returns their values for one item.
 	labels  []string
 	values  func(*T) []string
 	metrics []metric[T]
@@ -68,7 +65,7 @@ type metric[T any] struct {
 func addGroup[T any](m *Metrics, g *group[T]) {
 	var definitions []Definition
 	for _, x := range g.metrics {
-		definitions = append(definitions, Definition{x.name, x.kind, x.help, g.labels})
+		definitions = append(definitions, Definition{Name: x.name, Type: x.kind, Help: x.help, Labels: g.labels})
 		g.descs = append(g.descs, prometheus.NewDesc(x.name, x.help, g.labels, nil))
 	}
 	m.add(g, definitions...)
@@ -81,17 +78,16 @@ func (g *group[T]) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector. Of two things with the same labels,
-// such as two BGPPeers for one router, only the first has series: Prometheus
-// would refuse both.
+// Collect implements prometheus.Collector. Of two items with the same labels, such as two BGPPeers for one router,
+// only the first has series: duplicates would fail the whole scrape.
 func (g *group[T]) Collect(ch chan<- prometheus.Metric) {
 	if g.state == nil {
 		return
 	}
-	things := g.state()
-	seen := make(map[string]bool, len(things))
-	for i := range things {
-		values := g.values(&things[i])
+	items := g.state()
+	seen := make(map[string]bool, len(items))
+	for i := range items {
+		values := g.values(&items[i])
 		key := strings.Join(values, "\x00")
 		if seen[key] {
 			continue
@@ -102,21 +98,21 @@ func (g *group[T]) Collect(ch chan<- prometheus.Metric) {
 			if m.kind == counter {
 				kind = prometheus.CounterValue
 			}
-			ch <- prometheus.MustNewConstMetric(g.descs[j], kind, m.value(&things[i]), values...)
+			ch <- prometheus.MustNewConstMetric(g.descs[j], kind, m.value(&items[i]), values...)
 		}
 	}
 }
 
-// Latest is the state of a group that somebody sets whenever it changes. The
+// Latest holds the items of a group that its producer replaces at each change. It is safe for concurrent use. The
 // zero value is empty.
-type Latest[T any] struct{ things atomic.Pointer[[]T] }
+type Latest[T any] struct{ items atomic.Pointer[[]T] }
 
 // Set replaces the whole state. The slice must not change afterwards.
-func (l *Latest[T]) Set(things []T) { l.things.Store(&things) }
+func (l *Latest[T]) Set(items []T) { l.items.Store(&items) }
 
 // Get returns the state.
 func (l *Latest[T]) Get() []T {
-	if p := l.things.Load(); p != nil {
+	if p := l.items.Load(); p != nil {
 		return *p
 	}
 	return nil

@@ -27,10 +27,10 @@ const (
 	maxHeader      = 16 << 10
 	headerTimeout  = 5 * time.Second
 	requestTimeout = 10 * time.Second
-	// answerTimeout: a profile takes 30 seconds unless told otherwise.
-	answerTimeout = time.Minute
-	idleTimeout   = 2 * time.Minute
-	// pageTimeout is how long it may take to make a page.
+	// responseTimeout must exceed the 30 seconds that a CPU profile takes by default.
+	responseTimeout = time.Minute
+	idleTimeout     = 2 * time.Minute
+	// pageTimeout limits the time to render a page, including the wait for other requests.
 	pageTimeout = 20 * time.Second
 )
 
@@ -42,23 +42,24 @@ func Pages(r *prometheus.Registry, plan *PlanPage) http.Handler {
 	return oneAtATime(mux)
 }
 
-// oneAtATime makes one page after the other, however many clients ask: with 10,000 Services, the values behind a page
-// take much more memory than its text. TimeoutHandler keeps the text, so that nobody waits for a client that reads slowly.
-// Clients take turns, so that nobody waits for all the requests of another.
+// oneAtATime serialises the rendering of pages: with 10,000 Services, the values behind a page take much more memory
+// than its text. TimeoutHandler buffers the text, so that a slow reader blocks no other client. Each client has at
+// most one request in the queue, so that one client cannot starve the others.
 func oneAtATime(h http.Handler) http.Handler {
-	making := make(chan struct{}, 1) // full while a page is made
-	var last sync.Map                // by client: a channel that is closed when its last request is done
+	rendering := make(chan struct{}, 1) // semaphore: full while a page is rendered
+	var last sync.Map                   // by client: a channel that is closed when its last request is done
 	return http.TimeoutHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		client, _, _ := net.SplitHostPort(r.RemoteAddr) // the server has put it together
+		client, _, _ := net.SplitHostPort(r.RemoteAddr) // net/http always sets a valid host:port
 		done := make(chan struct{})
 		defer close(done)
 		defer last.CompareAndDelete(client, done)
-		if before, ok := last.Swap(client, done); ok {
+		before, queued := last.Swap(client, done)
+		if queued {
 			<-before.(chan struct{})
 		}
-		making <- struct{}{}
-		defer func() { <-making }()
-		if r.Context().Err() == nil { // the client has not gone meanwhile
+		rendering <- struct{}{}
+		defer func() { <-rendering }()
+		if r.Context().Err() == nil { // the client is still connected
 			h.ServeHTTP(w, r)
 		}
 	}), pageTimeout, "busy: try again\n")
@@ -105,9 +106,14 @@ func Serve(ctx context.Context, address string, secure *tls.Config, h http.Handl
 
 func serve(ctx context.Context, l net.Listener, secure *tls.Config, h http.Handler) error {
 	srv := &http.Server{
-		Handler: h, MaxHeaderBytes: maxHeader, TLSConfig: secure,
+		Handler:           h,
+		MaxHeaderBytes:    maxHeader,
+		TLSConfig:         secure,
 		Protocols:         new(http.Protocols), // a connection of HTTP/2 could carry any number of requests
-		ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, WriteTimeout: answerTimeout, IdleTimeout: idleTimeout,
+		ReadHeaderTimeout: headerTimeout,
+		ReadTimeout:       requestTimeout,
+		WriteTimeout:      responseTimeout,
+		IdleTimeout:       idleTimeout,
 	}
 	stopped := context.AfterFunc(ctx, func() { _ = srv.Close() })
 	defer stopped()

@@ -108,7 +108,8 @@ func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
 			if got := fetch(t, "127.0.0.2", "http://"+health+"/healthz", headerTimeout*2/3); got != "ok" {
 				t.Errorf("/healthz says %q", got)
 			}
-			if got := strings.Count(fetch(t, "127.0.0.2", "http://"+metrics+"/metrics", pageTimeout), "\nannounced{"); got != series {
+			page := fetch(t, "127.0.0.2", "http://"+metrics+"/metrics", pageTimeout)
+			if got := strings.Count(page, "\nannounced{"); got != series {
 				t.Errorf("/metrics has %d series, want %d", got, series)
 			}
 			if more := heapMB() - before; more > most {
@@ -152,7 +153,10 @@ func TestCertificate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = errors.Join(os.WriteFile(filepath.Join(dir, "tls.crt"), crt, 0o600), os.WriteFile(filepath.Join(dir, "tls.key"), key, 0o600))
+		err = errors.Join(
+			os.WriteFile(filepath.Join(dir, "tls.crt"), crt, 0o600),
+			os.WriteFile(filepath.Join(dir, "tls.key"), key, 0o600),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -170,7 +174,11 @@ func TestCertificate(t *testing.T) {
 		}
 		address := serveTest(t, config, Health(func() error { return nil }))
 		want := replace()
-		conn, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2", "http/1.1"}})
+		conn, err := tls.Dial(
+			"tcp",
+			address,
+			&tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2", "http/1.1"}},
+		)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

@@ -24,21 +24,27 @@ func TestSpeakers(t *testing.T) {
 		}}
 	}})
 	const want = `
-# HELP herald_speaker_isolated_interfaces Interfaces that have a carrier, and on which no other node and no gateway answers any more.
+# HELP herald_speaker_isolated_interfaces Interfaces that have a carrier, but on which no other node and no gateway is reachable.
 # TYPE herald_speaker_isolated_interfaces gauge
 herald_speaker_isolated_interfaces 1
-# HELP herald_speaker_isolated_bool 1 if this speaker hears no other speaker: its node may be cut off, or all others are dead.
+# HELP herald_speaker_isolated_bool 1 if this speaker reaches no other speaker: its node is isolated, or all others are down.
 # TYPE herald_speaker_isolated_bool gauge
 herald_speaker_isolated_bool 1
 # HELP herald_speakers_alive Other speakers that are alive.
 # TYPE herald_speakers_alive gauge
 herald_speakers_alive 1
-# HELP herald_speakers_known Other speakers that are alive, or that disappeared and that this one still looks for.
+# HELP herald_speakers_known Other speakers that are alive, or that are down and still monitored.
 # TYPE herald_speakers_known gauge
 herald_speakers_known 2
 `
-	err := testutil.GatherAndCompare(m.Registry, strings.NewReader(want),
-		"herald_speaker_isolated_interfaces", "herald_speaker_isolated_bool", "herald_speakers_alive", "herald_speakers_known")
+	err := testutil.GatherAndCompare(
+		m.Registry,
+		strings.NewReader(want),
+		"herald_speaker_isolated_interfaces",
+		"herald_speaker_isolated_bool",
+		"herald_speakers_alive",
+		"herald_speakers_known",
+	)
 	if err != nil {
 		t.Error(err)
 	}
@@ -65,9 +71,15 @@ func TestControlPlane(t *testing.T) {
 	}
 	status = &controlplane.Status{
 		Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.9")},
-		Nodes:     []controlplane.Node{{Serving: true, Best: controlplane.Ready}, {Best: controlplane.Answering}, {Best: controlplane.Ready, Unreachable: true}, {Best: controlplane.Silent}},
+		Nodes: []controlplane.Node{
+			{Serving: true, Best: controlplane.Ready},
+			{Best: controlplane.Answering},
+			{Best: controlplane.Ready, Unreachable: true},
+			{Best: controlplane.Silent},
+		},
 	}
-	if got, want := strings.Join(values(), " "), "api_server_health=3 backups=1 problem_bool=0 serving_bool=1"; got != want {
+	const want = "api_server_health=3 backups=1 problem_bool=0 serving_bool=1"
+	if got := strings.Join(values(), " "); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -25,7 +25,8 @@ import (
 
 func get(t *testing.T, m *telemetry.Metrics, p *telemetry.PlanPage, path string) (int, string) {
 	t.Helper()
-	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
+	w := httptest.NewRecorder()
+	r := httptest.NewRequest("GET", path, nil)
 	r.RemoteAddr = "127.0.0.1:1"
 	telemetry.Pages(m.Registry, p).ServeHTTP(w, r)
 	return w.Code, w.Body.String()
@@ -33,14 +34,16 @@ func get(t *testing.T, m *telemetry.Metrics, p *telemetry.PlanPage, path string)
 
 func TestPlanPageForTheHostOnly(t *testing.T) {
 	t.Parallel()
-	m, p := telemetry.NewControllerMetrics(nil), &telemetry.PlanPage{}
+	m := telemetry.NewControllerMetrics(nil)
+	p := &telemetry.PlanPage{}
 	p.Set(func() telemetry.PlanView { return telemetry.PlanView{Plan: "the plan"} })
 	local := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 9), Port: 9120}
 	for from, want := range map[string]int{
 		"127.0.0.1:1": 200, "[::1]:1": 200, "[::ffff:127.0.0.1]:1": 200, "192.0.2.9:1": 200,
 		"192.0.2.1:1": 403, "[fe80::1%eth0]:1": 403, "nonsense": 403,
 	} {
-		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/debug/plan", nil)
+		w := httptest.NewRecorder()
+		r := httptest.NewRequest("GET", "/debug/plan", nil)
 		r.RemoteAddr = from
 		r = r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, local))
 		telemetry.Pages(m.Registry, p).ServeHTTP(w, r)
@@ -54,7 +57,11 @@ func TestPoolsGoAway(t *testing.T) {
 	t.Parallel()
 	m := telemetry.NewControllerMetrics(nil)
 	m.Pools.Set([]ipam.Usage{{Name: "b"}, {Name: "a"}})
-	m.Pools.Set([]ipam.Usage{{Name: "b", IPv4: ipam.Count{Total: 9, Assigned: 2}, IPv6: ipam.Count{Total: 7, Assigned: 1}, Services: 4}})
+	m.Pools.Set(
+		[]ipam.Usage{
+			{Name: "b", IPv4: ipam.Count{Total: 9, Assigned: 2}, IPv6: ipam.Count{Total: 7, Assigned: 1}, Services: 4},
+		},
+	)
 	_, body := get(t, m, &telemetry.PlanPage{}, "/metrics")
 	var got []string
 	for line := range strings.Lines(body) {
@@ -120,18 +127,22 @@ func TestRound(t *testing.T) {
 		}
 	}
 	behind = true // without an API server there is no event, and so no round
-	if _, body = get(t, m, &telemetry.PlanPage{}, "/metrics"); !strings.Contains(body, "metallb_k8s_client_config_stale_bool 1\n") {
+	_, body = get(t, m, &telemetry.PlanPage{}, "/metrics")
+	if !strings.Contains(body, "metallb_k8s_client_config_stale_bool 1\n") {
 		t.Error("the configuration is not stale, although the program cannot read the cluster")
 	}
 }
 
 func TestPlanPage(t *testing.T) {
 	t.Parallel()
-	m, p := telemetry.NewControllerMetrics(nil), &telemetry.PlanPage{}
+	m := telemetry.NewControllerMetrics(nil)
+	p := &telemetry.PlanPage{}
 	if code, _ := get(t, m, p, "/debug/plan"); code != 503 {
 		t.Errorf("without a plan: status %d, want 503", code)
 	}
-	snap := &model.Snapshot{Peers: []model.Peer{{Name: "r1", Password: "opensesame", Address: netip.MustParseAddr("192.0.2.1")}}}
+	snap := &model.Snapshot{
+		Peers: []model.Peer{{Name: "r1", Password: "opensesame", Address: netip.MustParseAddr("192.0.2.1")}},
+	}
 	p.Set(func() telemetry.PlanView { return telemetry.PlanView{Snapshot: snap, Plan: []string{"x"}} })
 	code, body := get(t, m, p, "/debug/plan")
 	if code != 200 || !json.Valid([]byte(body)) || !strings.Contains(body, `"192.0.2.1"`) {
@@ -147,7 +158,8 @@ func TestPlanPage(t *testing.T) {
 
 func TestParseLevel(t *testing.T) {
 	t.Parallel()
-	for in, want := range map[string]string{"all": "d i w e", "debug": "d i w e", "info": "i w e", "": "i w e", "Warn": "w e", "error": "e", "none": ""} {
+	for in, want := range map[string]string{"all": "d i w e", "debug": "d i w e", "info": "i w e", "": "i w e",
+		"Warn": "w e", "error": "e", "none": ""} {
 		level, err := telemetry.ParseLevel(in)
 		if err != nil {
 			t.Errorf("ParseLevel(%q): %v", in, err)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package program is what Herald's programs have in common.
+// Package program holds the command-line code that Herald's binaries share: signals, exit codes, logging and flags.
 package program
 
 import (
@@ -22,17 +22,18 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// Exit is an error that only sets the exit code: the command has said already what is wrong.
+// Exit is an error that only sets the exit code: the command has already printed what is wrong.
 type Exit int
 
 // Error implements error.
 func (e Exit) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// Run runs a command until it ends, or is told to by SIGTERM or Ctrl-C, and returns the exit code of the process.
+// Run executes a command, cancels its context at SIGTERM or Ctrl-C, and returns the exit code of the process.
 func Run(ctx context.Context, cmd *cobra.Command) (code int) {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
-	cmd.SilenceUsage, cmd.SilenceErrors = true, true
+	cmd.SilenceUsage = true
+	cmd.SilenceErrors = true
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		var exit Exit
 		if errors.As(err, &exit) {
@@ -44,8 +45,8 @@ func Run(ctx context.Context, cmd *cobra.Command) (code int) {
 	return 0
 }
 
-// Daemon makes cmd, of which Use, Short, Long and Version are set, a program that runs in a cluster: with a log, and a way to the
-// API server. Its other flags are added by the caller.
+// Daemon sets up cmd as an in-cluster component: it calls run with a logger and the configuration of the API client.
+// The caller sets Use, Short, Long and Version, and adds further flags.
 func Daemon(cmd *cobra.Command, run func(context.Context, *rest.Config, *slog.Logger) error) *cobra.Command {
 	var kubeconfig string
 	Logging(cmd, func(ctx context.Context, log *slog.Logger) error {
@@ -57,11 +58,12 @@ func Daemon(cmd *cobra.Command, run func(context.Context, *rest.Config, *slog.Lo
 	})
 	cmd.CompletionOptions.DisableDefaultCmd = true
 	cmd.AddCommand(Version(cmd.Version))
-	cmd.Flags().StringVar(&kubeconfig, "kubeconfig", os.Getenv("KUBECONFIG"), "kubeconfig file; only needed outside a Pod [KUBECONFIG]")
+	cmd.Flags().StringVar(&kubeconfig, "kubeconfig", os.Getenv("KUBECONFIG"),
+		"kubeconfig file; only needed outside a Pod [KUBECONFIG]")
 	return cmd
 }
 
-// Logging makes cmd a command without arguments that writes a log.
+// Logging sets up cmd as a command without arguments that has the flag --log-level, and calls run with the logger.
 func Logging(cmd *cobra.Command, run func(context.Context, *slog.Logger) error) *cobra.Command {
 	logLevel := cmd.Flags().String("log-level", "info", "all, debug, info, warn, error or none")
 	cmd.Args = cobra.NoArgs
@@ -71,8 +73,9 @@ func Logging(cmd *cobra.Command, run func(context.Context, *slog.Logger) error) 
 			return fmt.Errorf("--log-level: %w", err)
 		}
 		log := telemetry.NewLogger(os.Stdout, level)
-		// Kubernetes' libraries keep their logger in a global variable. What they say below level info would drown the rest.
-		klog.SetSlogLogger(telemetry.NewLogger(os.Stdout, max(level, slog.LevelInfo)).With(telemetry.KeyComponent, "client-go"))
+		// Kubernetes' libraries keep their logger in a global variable. Their debug output would drown Herald's.
+		libraryLog := telemetry.NewLogger(os.Stdout, max(level, slog.LevelInfo))
+		klog.SetSlogLogger(libraryLog.With(telemetry.KeyComponent, "client-go"))
 		log.Info("starting", telemetry.KeyVersion, cmd.Root().Version)
 		return run(cmd.Context(), log)
 	}
@@ -92,14 +95,21 @@ func Version(version string) *cobra.Command {
 	}
 }
 
-// ServeFlags adds the flags that say which Services the program serves, and on which ports it answers itself.
+// ServeFlags adds the flags that select the Services to serve, and the ports for metrics, health and profiles.
 func ServeFlags(cmd *cobra.Command, which *snapshot.Options, o *kube.Ports) {
 	f := cmd.Flags()
-	f.StringVar(&which.Namespace, "namespace", os.Getenv("METALLB_NAMESPACE"), "namespace of Herald and of its configuration objects [METALLB_NAMESPACE]")
-	f.StringVar(&which.LBClass, "lb-class", "", "serve only Services with this spec.loadBalancerClass (default: only Services without one)")
-	f.Uint16Var(&o.Metrics, "port", 9120, "port of /metrics and /debug/plan; 0 turns it off")
-	f.BoolVar(&o.Secure, "metrics-secure", false, "serve them with HTTPS, and only to users whom the API server permits to get these paths")
-	f.StringVar(&o.CertPath, "metrics-cert-path", "", "directory with tls.crt and tls.key for --metrics-secure (default: a self-signed certificate)")
-	f.Uint16Var(&o.Health, "health-probe-port", 17472, "port of /healthz and /readyz; 0 turns it off")
-	f.StringVar(&o.Profiles, "pprof-bind-address", "", "address of net/http/pprof, for example 127.0.0.1:6060 (default: off)")
+	f.StringVar(&which.Namespace, "namespace", os.Getenv("METALLB_NAMESPACE"),
+		"namespace of Herald and of its configuration objects [METALLB_NAMESPACE]")
+	f.StringVar(&which.LBClass, "lb-class", "",
+		"serve only Services with this spec.loadBalancerClass (default: only Services without one)")
+	f.Uint16Var(&o.Metrics, "port", 9120,
+		"port of /metrics and /debug/plan; 0 turns it off")
+	f.BoolVar(&o.Secure, "metrics-secure", false,
+		"serve them with HTTPS, and only to users whom the API server permits to get these paths")
+	f.StringVar(&o.CertPath, "metrics-cert-path", "",
+		"directory with tls.crt and tls.key for --metrics-secure (default: a self-signed certificate)")
+	f.Uint16Var(&o.Health, "health-probe-port", 17472,
+		"port of /healthz and /readyz; 0 turns it off")
+	f.StringVar(&o.Profiles, "pprof-bind-address", "",
+		"address of net/http/pprof, for example 127.0.0.1:6060 (default: off)")
 }

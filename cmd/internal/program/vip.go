@@ -16,18 +16,30 @@ import (
 // VIPFlags returns the flags of "speaker vip". "heraldctl vip manifest" has them, too.
 func VIPFlags(c *controlplane.Config) *pflag.FlagSet {
 	f := pflag.NewFlagSet("vip", pflag.ContinueOnError)
-	f.Var(addresses{&c.Addresses}, "address", "address of the control plane; one of IPv4, one of IPv6, or both")
-	f.StringVar(&c.Interface, "interface", "", "interface to the clients (default: the one in the network of the address, or of the router)")
-	f.Var(addresses{&c.Peers}, "peer", "own addresses of the nodes, if a broadcast does not reach them all")
-	f.Uint16Var(&c.APIPort, "api-port", controlplane.DefaultAPIPort, "port at which the API server of each node is asked for /readyz")
-	f.Uint16Var(&c.Port, "port", controlplane.DefaultPort, "port for messages between the nodes (TCP and UDP); they use the next one (UDP), too")
-	f.StringVar(&c.KeyFile, "key-file", controlplane.DefaultKeyFile, "file with the key for messages between the nodes, the same on all of them")
-	f.DurationVar(&c.FailoverAfter, "failover-after", liveness.DefaultDeadInterval, "how long a node may be silent before the address moves; from 250ms to 10s")
-	f.Var(addresses{&c.Routers}, "bgp-router", "routers that get the address with BGP (default: a node answers ARP and NDP)")
-	f.Uint32Var(&c.MyASN, "bgp-my-asn", 0, "AS number of the nodes")
-	f.Uint32Var(&c.PeerASN, "bgp-peer-asn", 0, "AS number of the routers")
-	f.DurationVar(&c.HoldTime, "bgp-hold-time", controlplane.DefaultHoldTime, "how long a router keeps the route of a node that has died")
-	f.StringVar(&c.PasswordFile, "bgp-password-file", "", "file with the password of the sessions (default: none)")
+	f.Var(addresses{list: &c.Addresses}, "address",
+		"control-plane VIP; one IPv4 address, one IPv6 address, or both")
+	f.StringVar(&c.Interface, "interface", "",
+		"interface towards the clients (default: the one on the subnet of the VIP, or of the router)")
+	f.Var(addresses{list: &c.Peers}, "peer",
+		"IPs of the control-plane nodes, if a broadcast does not reach them all")
+	f.Uint16Var(&c.APIPort, "api-port", controlplane.DefaultAPIPort,
+		"port on which /readyz of the API server of each node is probed")
+	f.Uint16Var(&c.Port, "port", controlplane.DefaultPort,
+		"port for messages between the nodes (TCP and UDP); they use the next one (UDP), too")
+	f.StringVar(&c.KeyFile, "key-file", controlplane.DefaultKeyFile,
+		"file with the key for messages between the nodes, the same on all of them")
+	f.DurationVar(&c.FailoverAfter, "failover-after", liveness.DefaultDeadInterval,
+		"dead interval: how long a node may miss heartbeats before the VIP fails over; from 250ms to 10s")
+	f.Var(addresses{list: &c.Routers}, "bgp-router",
+		"routers to which the VIP is advertised with BGP (default: a node answers ARP and NDP)")
+	f.Uint32Var(&c.MyASN, "bgp-my-asn", 0,
+		"AS number of the nodes")
+	f.Uint32Var(&c.PeerASN, "bgp-peer-asn", 0,
+		"AS number of the routers")
+	f.DurationVar(&c.HoldTime, "bgp-hold-time", controlplane.DefaultHoldTime,
+		"how long a router keeps the route of a node that has died")
+	f.StringVar(&c.PasswordFile, "bgp-password-file", "",
+		"file with the password of the sessions (default: none)")
 	return f
 }
 
