@@ -74,7 +74,11 @@ func TestEveryVersionHasStatusAndColumns(t *testing.T) {
 	t.Parallel()
 	for name, crd := range definitions(t) {
 		if c := crd.Spec.Conversion; c == nil || c.Strategy != apiextensions.NoneConverter {
-			t.Errorf("%s: conversion is %+v: a webhook of another implementation would stay when the definition is updated", name, c)
+			t.Errorf(
+				"%s: conversion is %+v: a webhook of another implementation would stay when the definition is updated",
+				name,
+				c,
+			)
 		}
 		if crd.Spec.Scope != apiextensions.NamespaceScoped {
 			t.Errorf("%s: scope is %s", name, crd.Spec.Scope)
@@ -203,12 +207,15 @@ func undocumented(d ast.Decl) []string {
 			return []string{d.Name.Name}
 		}
 	case *ast.GenDecl:
+		if d.Doc != nil {
+			return nil
+		}
 		var out []string
 		for _, s := range d.Specs {
-			if t, ok := s.(*ast.TypeSpec); ok && t.Name.IsExported() && d.Doc == nil && t.Doc == nil {
+			if t, ok := s.(*ast.TypeSpec); ok && t.Name.IsExported() && t.Doc == nil {
 				out = append(out, t.Name.Name)
 			}
-			if v, ok := s.(*ast.ValueSpec); ok && v.Names[0].IsExported() && d.Doc == nil && v.Doc == nil {
+			if v, ok := s.(*ast.ValueSpec); ok && v.Names[0].IsExported() && v.Doc == nil {
 				out = append(out, v.Names[0].Name)
 			}
 		}

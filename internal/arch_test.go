@@ -38,7 +38,8 @@ func houseRules() rules {
 	}
 }
 
-// layers say for every directory which directories of this repository its packages may import. The longest match counts.
+// layers say for every directory which directories of this repository its packages may import. The longest match
+// counts.
 //
 //	cmd -> controller | speaker -> internal/kube, internal/driver/*, internal/telemetry -> internal/core/*
 func layers() []layer {
@@ -47,33 +48,93 @@ func layers() []layer {
 			why: "the API is what others import: it must not pull in the programs"},
 		{dir: "cmd", may: []string{"api", "controller", "speaker", "internal", "cmd/internal"},
 			why: "main packages only turn flags into options"},
-		{dir: "controller", may: []string{"api", "controller", "internal/core", "internal/kube", "internal/latest", "internal/telemetry"},
-			why: "the cluster program and the node program share code through internal/ only, and the cluster program has no network of its own"},
-		{dir: "speaker", may: []string{"api", "speaker", "internal/core", "internal/kube", "internal/telemetry", "internal/driver", "internal/latest"},
-			why: "the cluster program and the node program share code through internal/ only"},
+		{
+			dir: "controller",
+			may: []string{
+				"api",
+				"controller",
+				"internal/core",
+				"internal/kube",
+				"internal/latest",
+				"internal/telemetry",
+			},
+			why: "the controller and the speaker share code through internal/ only, " +
+				"and the controller has no network of its own",
+		},
+		{
+			dir: "speaker",
+			may: []string{
+				"api",
+				"speaker",
+				"internal/core",
+				"internal/kube",
+				"internal/telemetry",
+				"internal/driver",
+				"internal/latest",
+			},
+			why: "the controller and the speaker share code through internal/ only",
+		},
 		{dir: "internal/core", may: []string{"internal/core"}, stdOnly: true,
-			why: "core decides: a decision that needs nothing but its arguments can be tested a million times a second"},
-		{dir: "internal/driver", may: []string{"internal/core", "internal/latest", "internal/listener"}, not: []string{"k8s.io/", "sigs.k8s.io/"},
-			why: "a driver does one job with one technology; what combines drivers, or knows of Kubernetes, is the speaker"},
-		{dir: "internal/kube", may: []string{"api", "internal/core", "internal/kube", "internal/latest", "internal/telemetry"},
-			why: "reading and writing objects is one thing, what is done on the network is another"},
-		{dir: "internal/kube/snapshot", may: []string{"api", "internal/core", "internal/kube/snapshot"}, not: []string{"k8s.io/client-go/"},
-			why: "snapshot is pure: objects in, snapshot out"},
-		{dir: "internal/kube/status", may: []string{"api", "internal/core", "internal/kube/snapshot", "internal/kube/status"}, not: []string{"k8s.io/client-go/"},
-			why: "status is pure: plan and problems in, wanted statuses out"},
+			why: "core decides: a decision that needs nothing but its arguments can be tested a million " +
+				"times a second"},
+		{
+			dir: "internal/driver",
+			may: []string{"internal/core", "internal/latest", "internal/listener"},
+			not: []string{"k8s.io/", "sigs.k8s.io/"},
+			why: "a driver does one job with one technology; what combines drivers, or knows of Kubernetes, " +
+				"is the speaker",
+		},
+		{
+			dir: "internal/kube",
+			may: []string{"api", "internal/core", "internal/kube", "internal/latest", "internal/telemetry"},
+			why: "reading and writing objects is one thing, what is done on the network is another",
+		},
+		{
+			dir: "internal/kube/snapshot",
+			may: []string{"api", "internal/core", "internal/kube/snapshot"},
+			not: []string{"k8s.io/client-go/"},
+			why: "snapshot is pure: objects in, snapshot out",
+		},
+		{
+			dir: "internal/kube/status",
+			may: []string{"api", "internal/core", "internal/kube/snapshot", "internal/kube/status"},
+			not: []string{"k8s.io/client-go/"},
+			why: "status is pure: plan and problems in, wanted statuses out",
+		},
 		{dir: "internal/ctl", may: []string{"api", "internal/core", "internal/kube", "internal/ctl"},
-			why: "heraldctl reads the cluster as the programs do, and tells what their planners say; it runs nowhere near them"},
+			why: "heraldctl reads the cluster as the components do, and shows what their planners decide; " +
+				"it runs nowhere near them"},
 		{dir: "internal/ctl/ui", may: []string{"internal/core", "internal/ctl"},
 			why: "the page draws what ctl says, and decides nothing"},
 		{dir: "internal/telemetry", may: []string{"internal/core", "internal/listener", "internal/telemetry"},
 			why: "metrics and logs are given to constructors; they know none of their users"},
-		{dir: "internal/latest", stdOnly: true, why: "drivers pass on values of every kind with it: it knows none of them"},
-		{dir: "internal/listener", stdOnly: true, why: "every port of both programs is behind it: it knows none of them"},
+		{
+			dir:     "internal/latest",
+			stdOnly: true,
+			why:     "drivers pass on values of every kind with it: it knows none of them",
+		},
+		{
+			dir:     "internal/listener",
+			stdOnly: true,
+			why:     "every port of both components is behind it: it knows none of them",
+		},
 		{dir: "internal/testing/netns", why: "helpers of tests need nothing of what is tested"},
-		{dir: "internal/testing/router", may: []string{"internal/testing/netns"}, why: "routers in namespaces know nothing of what is tested against them"},
-		{dir: "internal/testing/sim", may: []string{"internal/core", "internal/driver/gossip"}, why: "the simulation runs the real state machines, and counts real datagrams"},
+		{
+			dir: "internal/testing/router",
+			may: []string{"internal/testing/netns"},
+			why: "routers in namespaces know nothing of what is tested against them",
+		},
+		{
+			dir: "internal/testing/sim",
+			may: []string{"internal/core", "internal/driver/gossip"},
+			why: "the simulation runs the real state machines, and counts real datagrams",
+		},
 		{dir: "internal/stylecheck", stdOnly: true, why: "it only parses files"},
-		{dir: "internal/docgen", may: []string{"internal/core", "internal/telemetry"}, why: "it prints the lists of reasons and metrics"},
+		{
+			dir: "internal/docgen",
+			may: []string{"internal/core", "internal/telemetry"},
+			why: "it prints the lists of reasons and metrics",
+		},
 		{dir: "internal", why: "this test reads files and imports nothing"},
 		{dir: "tools/images"},
 		{dir: "e2etest", may: []string{"e2etest"},
@@ -91,24 +152,52 @@ const allOfKubernetes = "it brings all of Kubernetes' API along, code and memory
 func libraries() []library {
 	return []library{
 		{"github.com/osrg/gobgp", []string{"internal/driver/bgp"},
-			"GoBGP is the protocol engine behind one package; it can be crashed by a peer and has to be kept on a leash there"},
+			"GoBGP is the protocol engine behind one package; it can be crashed by a peer and has to be kept on " +
+				"a leash there"},
 		{"github.com/hashicorp/memberlist", []string{"internal/driver/gossip"},
 			"its settings decide how fast a dead node is noticed; they live in one place"},
-		{"github.com/vishvananda/netlink", []string{"internal/driver/netlink", "internal/driver/bgp", "internal/testing/netns"},
-			"the rest of the program sees interfaces as values, and so can be tested without a kernel; BGP looks for TCP connections of others"},
+		{
+			"github.com/vishvananda/netlink",
+			[]string{"internal/driver/netlink", "internal/driver/bgp", "internal/testing/netns"},
+			"the rest of the code sees interfaces as values, and so can be tested without a kernel; " +
+				"BGP looks for TCP connections of others",
+		},
 		{"github.com/google/nftables", []string{"internal/driver/nft"}, "one driver writes all of Herald's tables"},
 		{"github.com/vishvananda/netns", []string{"internal/testing/netns"},
 			"network namespaces are for tests: the product works in the one it is started in"},
-		{"github.com/mdlayher/arp", []string{"internal/driver/arpndp", "internal/driver/netcheck"}, "packets are decided on in core/l2 and sent by rawl2; heraldctl check asks as a client"},
-		{"github.com/mdlayher/ethernet", []string{"internal/driver/arpndp"}, "packets are decided on in core/l2 and sent by rawl2"},
-		{"github.com/mdlayher/packet", []string{"internal/driver/arpndp", "internal/driver/dhcp"}, "packets are decided on in core/l2 and sent by rawl2; DHCP cannot have its port"},
-		{"github.com/insomniacslk/dhcp", []string{"internal/driver/dhcp"}, "the rest of the program sees leases as values"},
-		{"github.com/mdlayher/ndp", []string{"internal/driver/arpndp", "internal/driver/bgp", "internal/driver/netcheck"},
-			"packets are decided on in core/l2 and sent by rawl2; unnumbered BGP sends router advertisements"},
+		{
+			"github.com/mdlayher/arp",
+			[]string{"internal/driver/arpndp", "internal/driver/netcheck"},
+			"packets are decided on in core/l2 and sent by arpndp; heraldctl check asks as a client",
+		},
+		{
+			"github.com/mdlayher/ethernet",
+			[]string{"internal/driver/arpndp"},
+			"packets are decided on in core/l2 and sent by arpndp",
+		},
+		{
+			"github.com/mdlayher/packet",
+			[]string{"internal/driver/arpndp", "internal/driver/dhcp"},
+			"packets are decided on in core/l2 and sent by arpndp; DHCP cannot have its port",
+		},
+		{
+			"github.com/insomniacslk/dhcp",
+			[]string{"internal/driver/dhcp"},
+			"the rest of the code sees leases as values",
+		},
+		{
+			"github.com/mdlayher/ndp",
+			[]string{
+				"internal/driver/arpndp",
+				"internal/driver/bgp",
+				"internal/driver/netcheck",
+			},
+			"packets are decided on in core/l2 and sent by arpndp; unnumbered BGP sends router advertisements",
+		},
 		{"sigs.k8s.io/controller-runtime", []string{"controller"}, allOfKubernetes},
 		{"k8s.io/client-go/kubernetes", []string{"controller"}, allOfKubernetes},
 		{"k8s.io/client-go/informers", []string{"controller"}, allOfKubernetes},
 		{"k8s.io/client-go/tools/leaderelection", []string{"controller"}, allOfKubernetes},
-		{"github.com/spf13/cobra", []string{"cmd"}, "only programs have a command line"},
+		{"github.com/spf13/cobra", []string{"cmd"}, "only binaries have a command line"},
 	}
 }

@@ -72,7 +72,8 @@ func load(tree fs.FS) ([]source, error) {
 		}
 		if d.IsDir() {
 			hidden := strings.HasPrefix(d.Name(), ".") && p != "."
-			if hidden || p == "bin" || d.Name() == "testdata" || d.Name() == "vendor" {
+			notSource := p == "bin" || d.Name() == "testdata" || d.Name() == "vendor"
+			if hidden || notSource {
 				return fs.SkipDir
 			}
 			return nil
@@ -138,37 +139,51 @@ func (r rules) checkImports(f source) []finding {
 	for _, spec := range f.ast.Imports {
 		imported := importPath(spec)
 		add := func(what, why string) {
-			found = append(found, finding{f.at(spec), fmt.Sprintf("%s imports %s%s", f.dir, imported, what), why})
+			what = fmt.Sprintf("%s imports %s%s", f.dir, imported, what)
+			found = append(found, finding{pos: f.at(spec), what: what, why: why})
 		}
-		if dir, inside := strings.CutPrefix(imported, product+"/"); inside {
-			if dir != f.dir && !within(dir, l.may) && !(f.test && (dir == "internal/testing/netns" || dir == "internal/testing/router")) {
-				add("", l.why)
-			}
-			continue
-		}
-		for _, lib := range r.libraries {
-			if hasPath(imported, lib.path) && !hasPath(f.dir, "e2etest") && !within(f.dir, lib.importers) {
-				add(", which only "+strings.Join(lib.importers, " and ")+" may", lib.why)
-			}
-		}
-		if slices.ContainsFunc(l.not, func(p string) bool { return strings.HasPrefix(imported, p) }) {
+		dir, inside := strings.CutPrefix(imported, product+"/")
+		if !inside {
+			r.checkOutsideImport(f, l, imported, add)
+		} else if !l.allows(f, dir) {
 			add("", l.why)
-		}
-		if l.stdOnly && !standard(imported) && !(f.test && forTests(imported)) {
-			add(": only the standard library is allowed there", l.why)
-		}
-		if !f.test && within(f.dir, r.pure) && impure(imported) {
-			add(", which does I/O, locks, logs or waits", "pure code takes everything as an argument")
 		}
 	}
 	return found
+}
+
+// allows reports whether a file of this layer may import a directory of this repository.
+func (l layer) allows(f source, dir string) bool {
+	if f.test && (dir == "internal/testing/netns" || dir == "internal/testing/router") {
+		return true
+	}
+	return dir == f.dir || within(dir, l.may)
+}
+
+// checkOutsideImport calls add for each rule that forbids the import of a package of another module.
+func (r rules) checkOutsideImport(f source, l layer, imported string, add func(what, why string)) {
+	for _, lib := range r.libraries {
+		if hasPath(imported, lib.path) && !hasPath(f.dir, "e2etest") && !within(f.dir, lib.importers) {
+			add(", which only "+strings.Join(lib.importers, " and ")+" may", lib.why)
+		}
+	}
+	if slices.ContainsFunc(l.not, func(p string) bool { return strings.HasPrefix(imported, p) }) {
+		add("", l.why)
+	}
+	testLibrary := f.test && forTests(imported)
+	if l.stdOnly && !standard(imported) && !testLibrary {
+		add(": only the standard library is allowed there", l.why)
+	}
+	if !f.test && within(f.dir, r.pure) && impure(imported) {
+		add(", which does I/O, locks, logs or waits", "pure code takes everything as an argument")
+	}
 }
 
 // checkCode looks for what no import shows.
 func (r rules) checkCode(f source) []finding {
 	var found []finding
 	pure := !f.test && within(f.dir, r.pure)
-	program := f.ast.Name.Name == "main"
+	library := f.ast.Name.Name != "main" && !f.test
 	ast.Inspect(f.ast, func(n ast.Node) bool {
 		add := func(what, why string) { found = append(found, finding{f.at(n), what, why}) }
 		switch n := n.(type) {
@@ -182,12 +197,13 @@ func (r rules) checkCode(f source) []finding {
 			}
 		case *ast.SelectorExpr:
 			name := f.qualified(n)
+			rootContext := name == "context.Background" || name == "context.TODO"
 			switch {
 			case pure && slices.Contains(clock(), name):
 				add(name+" in "+f.dir, "the time is an argument, so that tests decide what time it is")
-			case !program && !f.test && slices.Contains(endings(), name):
+			case library && slices.Contains(endings(), name):
 				add(name+" outside package main", "a library returns its errors; only main ends the program")
-			case !program && !f.test && !hasPath(f.dir, "e2etest") && (name == "context.Background" || name == "context.TODO"):
+			case library && !hasPath(f.dir, "e2etest") && rootContext:
 				add(name+" outside package main", "what may block takes a context, so that a shutdown reaches it")
 			}
 		}
@@ -205,7 +221,8 @@ func endings() []string {
 	return []string{"os.Exit", "log.Fatal", "log.Fatalf", "log.Fatalln", "syscall.Exit"}
 }
 
-// packageComments finds packages none of whose files says what they are for. The external tests of a package belong to it.
+// packageComments finds packages none of whose files says what they are for. The external tests of a package belong to
+// it.
 func packageComments(files []source) []finding {
 	documented := map[string]bool{}
 	first := map[string]string{}
@@ -252,7 +269,8 @@ func oversized(files []source) []string {
 			case *ast.FuncDecl:
 				lines := f.fset.Position(n.End()).Line - f.fset.Position(n.Pos()).Line + 1
 				if lines > 60 && !f.test {
-					items = append(items, item{lines, fmt.Sprintf("%s: func %s has %d lines (60)", f.at(n), n.Name.Name, lines)})
+					items = append(items,
+						item{lines, fmt.Sprintf("%s: func %s has %d lines (60)", f.at(n), n.Name.Name, lines)})
 				}
 			case *ast.InterfaceType:
 				if k := n.Methods.NumFields(); k > 5 {
@@ -262,7 +280,10 @@ func oversized(files []source) []string {
 			return true
 		})
 	}
-	slices.SortFunc(items, func(a, b item) int { return cmp.Or(-cmp.Compare(a.size, b.size), cmp.Compare(a.text, b.text)) })
+	slices.SortFunc(
+		items,
+		func(a, b item) int { return cmp.Or(-cmp.Compare(a.size, b.size), cmp.Compare(a.text, b.text)) },
+	)
 	texts := make([]string, 0, len(items))
 	for _, i := range items {
 		texts = append(texts, i.text)
@@ -271,10 +292,12 @@ func oversized(files []source) []string {
 }
 
 func (r rules) layerOf(dir string) (layer, bool) {
-	best, found := layer{}, false
+	best := layer{}
+	found := false
 	for _, l := range r.layers {
 		if hasPath(dir, l.dir) && len(l.dir) > len(best.dir) {
-			best, found = l, true
+			best = l
+			found = true
 		}
 	}
 	return best, found
@@ -324,5 +347,8 @@ func impure(p string) bool {
 	if p == "net/netip" {
 		return false
 	}
-	return within(p, []string{"context", "io/fs", "io/ioutil", "log", "math/rand", "net", "os", "sync", "syscall", "unsafe"})
+	return within(
+		p,
+		[]string{"context", "io/fs", "io/ioutil", "log", "math/rand", "net", "os", "sync", "syscall", "unsafe"},
+	)
 }

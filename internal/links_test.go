@@ -18,26 +18,12 @@ var (
 	notInSlug = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// TestLinks finds links in Markdown files to files and headings that do not exist, and pages of docs that nobody finds because
-// their folder's README does not list them.
+// TestLinks finds links in Markdown files to files and headings that do not exist, and pages of docs that nobody finds
+// because their folder's README does not list them.
 func TestLinks(t *testing.T) {
 	t.Parallel()
-	pages := map[string]string{}
 	tree := os.DirFS("..")
-	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
-		if d != nil && d.IsDir() && (d.Name() == "node_modules" || d.Name() == ".git" || name == "bin") {
-			return fs.SkipDir
-		}
-		if err != nil || path.Ext(name) != ".md" {
-			return err
-		}
-		text, err := fs.ReadFile(tree, name)
-		pages[name] = string(text)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	pages := markdownPages(t, tree)
 	linked := map[string]bool{}
 	for name, text := range pages {
 		for _, m := range link.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1) {
@@ -63,6 +49,29 @@ func TestLinks(t *testing.T) {
 			t.Errorf("%s does not list %s", index, name)
 		}
 	}
+}
+
+// markdownPages returns the text of all Markdown files, by path.
+func markdownPages(t *testing.T, tree fs.FS) map[string]string {
+	t.Helper()
+	pages := map[string]string{}
+	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
+		if d != nil && d.IsDir() {
+			if d.Name() == "node_modules" || d.Name() == ".git" || name == "bin" {
+				return fs.SkipDir
+			}
+		}
+		if err != nil || path.Ext(name) != ".md" {
+			return err
+		}
+		text, err := fs.ReadFile(tree, name)
+		pages[name] = string(text)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pages
 }
 
 // hasHeading computes anchors as GitHub does.

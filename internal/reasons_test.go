@@ -16,61 +16,76 @@ import (
 	"unicode"
 )
 
-// TestReasonsAreProduced walks the list of reasons. Each has to be named by a
-// package that gives it, and expected by a test or a text case of such a package:
-// what nobody expects may never be said. (The cases of core/ipam check the same
-// for reasons that a plan has really given.) It opens the files itself, as
-// TestArchitecture does.
+// TestReasonsAreProduced checks that each reason is used by a package, and expected by a test or a test data file of
+// such a package: a reason that no test expects may never be reported. (The cases of core/ipam check the same for the
+// reasons that plans really return.) It opens the files itself, as TestArchitecture does.
 func TestReasonsAreProduced(t *testing.T) {
 	t.Parallel()
 	root := os.DirFS("..")
-	codes := reasonCodes(t, root)
-	given, expected := map[string]map[string]bool{}, map[string]map[string]bool{} // code, package
+	uses := reasonUses{
+		codes:    reasonCodes(t, root),
+		given:    map[string]map[string]bool{},
+		expected: map[string]map[string]bool{},
+	}
 	err := fs.WalkDir(root, ".", func(file string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		dir := path.Dir(file)
-		pkg := strings.TrimSuffix(dir, "/testdata")
-		gives := func(top string) bool { return dir == top || strings.HasPrefix(dir, top+"/") }
-		if !slices.ContainsFunc([]string{"internal/core", "internal/kube", "internal/ctl", "speaker"}, gives) || dir == "internal/core/reason" {
-			return nil
-		}
-		test := strings.HasSuffix(file, "_test.go") || dir != pkg
-		if !test && path.Ext(file) != ".go" {
-			return nil
-		}
-		data, err := fs.ReadFile(root, file)
-		if err != nil {
-			return err
-		}
-		text := string(data)
-		for name, value := range codes {
-			switch {
-			case strings.Contains(text, "reason."+name):
-				note(map[bool]map[string]map[string]bool{true: expected, false: given}[test], name, pkg)
-			case test && contains(text, value):
-				note(expected, name, pkg)
-			}
-		}
-		return nil
+		return uses.scan(root, file)
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name := range codes {
-		if len(given[name]) == 0 {
+	for name := range uses.codes {
+		if len(uses.given[name]) == 0 {
 			t.Errorf("nobody gives the reason %s: remove it from the list", name)
 			continue
 		}
 		ok := false
-		for pkg := range given[name] {
-			ok = ok || expected[name][pkg]
+		for pkg := range uses.given[name] {
+			ok = ok || uses.expected[name][pkg]
 		}
 		if !ok {
-			t.Errorf("no test of %v expects the reason %s", given[name], name)
+			t.Errorf("no test of %v expects the reason %s", uses.given[name], name)
 		}
 	}
+}
+
+// reasonUses records which packages mention which reasons.
+type reasonUses struct {
+	// codes are the values of the reasons, by the names of their constants.
+	codes map[string]string
+	// given are the packages whose code mentions a constant, and expected those whose tests do.
+	given, expected map[string]map[string]bool
+}
+
+// scan records the reasons that one file mentions.
+func (u reasonUses) scan(root fs.FS, file string) error {
+	dir := path.Dir(file)
+	producers := []string{"internal/core", "internal/kube", "internal/ctl", "speaker"}
+	if !within(dir, producers) || dir == "internal/core/reason" {
+		return nil
+	}
+	pkg := strings.TrimSuffix(dir, "/testdata")
+	test := strings.HasSuffix(file, "_test.go") || dir != pkg
+	if !test && path.Ext(file) != ".go" {
+		return nil
+	}
+	data, err := fs.ReadFile(root, file)
+	if err != nil {
+		return err
+	}
+	text := string(data)
+	for name, value := range u.codes {
+		named := strings.Contains(text, "reason."+name)
+		switch {
+		case test && (named || contains(text, value)):
+			note(u.expected, name, pkg)
+		case named:
+			note(u.given, name, pkg)
+		}
+	}
+	return nil
 }
 
 func note(where map[string]map[string]bool, name, pkg string) {

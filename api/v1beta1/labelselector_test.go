@@ -24,17 +24,20 @@ func TestSelector(t *testing.T) {
 	}{
 		"nil selects nothing":      {selector: nil},
 		"empty selects everything": {selector: &v1beta1.LabelSelector{}, matches: true},
-		"labels":                   {selector: &v1beta1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}, matches: true},
-		"another label":            {selector: &v1beta1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}},
+		"labels": {selector: &v1beta1.LabelSelector{MatchLabels: map[string]string{"app": "web"}},
+			matches: true},
+		"another label": {selector: &v1beta1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}},
 		"both must hold": {selector: &v1beta1.LabelSelector{
 			MatchLabels:      map[string]string{"app": "web"},
 			MatchExpressions: requirements{{Key: "zone", Operator: metav1.LabelSelectorOpNotIn, Values: []string{"a"}}},
 		}},
 		"in": {selector: &v1beta1.LabelSelector{
-			MatchExpressions: requirements{{Key: "zone", Operator: metav1.LabelSelectorOpIn, Values: []string{"b", "a"}}},
+			MatchExpressions: requirements{{Key: "zone", Operator: metav1.LabelSelectorOpIn,
+				Values: []string{"b", "a"}}},
 		}, matches: true},
 		"exists": {selector: &v1beta1.LabelSelector{
-			MatchExpressions: requirements{{Key: "zone", Operator: metav1.LabelSelectorOpExists}, {Key: "x", Operator: metav1.LabelSelectorOpDoesNotExist}},
+			MatchExpressions: requirements{{Key: "zone", Operator: metav1.LabelSelectorOpExists},
+				{Key: "x", Operator: metav1.LabelSelectorOpDoesNotExist}},
 		}, matches: true},
 		"in without values": {selector: &v1beta1.LabelSelector{
 			MatchExpressions: requirements{{Key: "zone", Operator: metav1.LabelSelectorOpIn}},
@@ -42,7 +45,8 @@ func TestSelector(t *testing.T) {
 		"an unknown operator": {selector: &v1beta1.LabelSelector{
 			MatchExpressions: requirements{{Key: "zone", Operator: "Gt", Values: []string{"1"}}},
 		}, wrong: true},
-		"a value no label can have": {selector: &v1beta1.LabelSelector{MatchLabels: map[string]string{"app": "a b"}}, wrong: true},
+		"a value no label can have": {selector: &v1beta1.LabelSelector{MatchLabels: map[string]string{"app": "a b"}},
+			wrong: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -43,15 +43,16 @@ func newImage(path, program, arch, version string, c commit) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+	const passwd = "root:x:0:0:root:/:/sbin/nologin\nnonroot:x:%d:%d:nonroot:/:/sbin/nologin\n"
 	base, err := layer(c.at,
-		file{"etc/passwd", 0o644, fmt.Appendf(nil, "root:x:0:0:root:/:/sbin/nologin\nnonroot:x:%d:%d:nonroot:/:/sbin/nologin\n", nonroot, nonroot)},
-		file{"etc/group", 0o644, fmt.Appendf(nil, "root:x:0:\nnonroot:x:%d:\n", nonroot)},
-		file{certificates[1:], 0o644, roots()},
+		file{name: "etc/passwd", mode: 0o644, data: fmt.Appendf(nil, passwd, nonroot, nonroot)},
+		file{name: "etc/group", mode: 0o644, data: fmt.Appendf(nil, "root:x:0:\nnonroot:x:%d:\n", nonroot)},
+		file{name: certificates[1:], mode: 0o644, data: roots()},
 	)
 	if err != nil {
 		return nil, err
 	}
-	own, err := layer(c.at, file{program, 0o755, binary})
+	own, err := layer(c.at, file{name: program, mode: 0o755, data: binary})
 	if err != nil {
 		return nil, err
 	}
@@ -63,8 +64,11 @@ func newImage(path, program, arch, version string, c commit) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+	description := "Herald, a load balancer for Kubernetes on your own machines: the " + program
 	cfg := have.DeepCopy()
-	cfg.OS, cfg.Architecture, cfg.Created = "linux", arch, v1.Time{Time: c.at}
+	cfg.OS = "linux"
+	cfg.Architecture = arch
+	cfg.Created = v1.Time{Time: c.at}
 	cfg.Config = v1.Config{
 		Entrypoint: []string{"/" + program},
 		User:       fmt.Sprintf("%d:%d", nonroot, nonroot),
@@ -72,7 +76,7 @@ func newImage(path, program, arch, version string, c commit) (v1.Image, error) {
 		Env:        []string{"PATH=/", "SSL_CERT_FILE=" + certificates},
 		Labels: map[string]string{
 			"org.opencontainers.image.title":       "herald-" + program,
-			"org.opencontainers.image.description": "Herald, a load balancer for Kubernetes on your own machines: the " + program,
+			"org.opencontainers.image.description": description,
 			"org.opencontainers.image.source":      "https://github.com/heraldlb/herald",
 			"org.opencontainers.image.licenses":    "Apache-2.0",
 			"org.opencontainers.image.version":     version,
@@ -96,7 +100,16 @@ func layer(at time.Time, files ...file) (v1.Layer, error) {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
 	for _, f := range files {
-		err := w.WriteHeader(&tar.Header{Name: f.name, Mode: f.mode, Size: int64(len(f.data)), ModTime: at, Typeflag: tar.TypeReg, Format: tar.FormatPAX})
+		err := w.WriteHeader(
+			&tar.Header{
+				Name:     f.name,
+				Mode:     f.mode,
+				Size:     int64(len(f.data)),
+				ModTime:  at,
+				Typeflag: tar.TypeReg,
+				Format:   tar.FormatPAX,
+			},
+		)
 		if err != nil {
 			return nil, err
 		}
@@ -169,7 +182,8 @@ func push(ctx context.Context, to string, archs []string, images []v1.Image, mod
 	if err != nil {
 		return err
 	}
-	attached := mutate.Subject(list, v1.Descriptor{MediaType: types.OCIImageIndex, Digest: digest, Size: size}).(v1.Image)
+	attached := mutate.Subject(list,
+		v1.Descriptor{MediaType: types.OCIImageIndex, Digest: digest, Size: size}).(v1.Image)
 	digest, err = attached.Digest()
 	if err != nil {
 		return err

@@ -2,10 +2,11 @@
 
 // Command images builds the container images of Herald without a foreign base image:
 // root certificates, a passwd file and one static program are all that is in them. The same
-// commit gives the same bytes on every machine.
+// commit gives the same bytes on every host.
 //
 //	images --version v1.2.3                          writes bin/images-amd64.tar and bin/images-arm64.tar
-//	images --version v1.2.3 --registry HOST/PATH     pushes HOST/PATH/controller:v1.2.3 and .../speaker:v1.2.3, for both architectures
+//	images --version v1.2.3 --registry HOST/PATH     pushes HOST/PATH/controller:v1.2.3 and .../speaker:v1.2.3,
+//	                                                 for both architectures
 //
 // Beside them it writes bin/PROGRAM.spdx.json, the list of all modules in a program (SPDX 2.3),
 // and attaches it to pushed images.
@@ -51,7 +52,8 @@ func main() {
 	archs := flag.String("arch", "amd64,arm64", "architectures, with commas between them")
 	flag.StringVar(&o.version, "version", "dev", "the version that the programs report")
 	flag.StringVar(&o.tag, "tag", "", "the tag of the images; default: the version")
-	flag.StringVar(&o.registry, "registry", "", "push to this registry and path, such as registry.example.com/herald, instead of writing archives")
+	flag.StringVar(&o.registry, "registry", "",
+		"push to this registry and path, such as registry.example.com/herald, instead of writing archives")
 	flag.StringVar(&o.modules, "modules", "", "build nothing: print the list of modules of this program")
 	flag.Parse()
 	o.archs = strings.Split(*archs, ",")
@@ -74,33 +76,23 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	if o.modules != "" {
-		list, err := moduleList(o.modules, filepath.Base(o.modules), o.version, c)
-		if err != nil {
-			return err
-		}
-		_, err = os.Stdout.Write(list)
+	if o.modules == "" {
+		return buildAll(ctx, o, c)
+	}
+	list, err := moduleList(o.modules, filepath.Base(o.modules), o.version, c)
+	if err != nil {
 		return err
 	}
+	_, err = os.Stdout.Write(list)
+	return err
+}
+
+// buildAll builds the images of all programs, and pushes them or writes them to archives.
+func buildAll(ctx context.Context, o options, c commit) error {
 	archives := map[string]map[name.Reference]v1.Image{} // by architecture
 	for _, program := range programs {
-		var images []v1.Image
-		for _, arch := range o.archs {
-			file := filepath.Join(o.out, "images", program+"-"+arch)
-			if err := compile(ctx, o, program, arch, file); err != nil {
-				return err
-			}
-			img, err := newImage(file, program, arch, o.version, c)
-			if err != nil {
-				return fmt.Errorf("make the image of %s for %s: %w", program, arch, err)
-			}
-			images = append(images, img)
-		}
-		modules, err := moduleList(filepath.Join(o.out, "images", program+"-"+o.archs[0]), program, o.version, c)
+		images, modules, err := buildImages(ctx, o, program, c)
 		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(filepath.Join(o.out, program+".spdx.json"), modules, 0o644); err != nil {
 			return err
 		}
 		if o.registry != "" {
@@ -120,6 +112,35 @@ func run(ctx context.Context, o options) error {
 			archives[arch][ref] = images[i]
 		}
 	}
+	return writeArchives(o, archives)
+}
+
+// buildImages builds the images of one program, in the order of o.archs. It also writes and returns its module list.
+func buildImages(ctx context.Context, o options, program string, c commit) ([]v1.Image, []byte, error) {
+	var images []v1.Image
+	for _, arch := range o.archs {
+		file := filepath.Join(o.out, "images", program+"-"+arch)
+		if err := compile(ctx, o, program, arch, file); err != nil {
+			return nil, nil, err
+		}
+		img, err := newImage(file, program, arch, o.version, c)
+		if err != nil {
+			return nil, nil, fmt.Errorf("make the image of %s for %s: %w", program, arch, err)
+		}
+		images = append(images, img)
+	}
+	modules, err := moduleList(filepath.Join(o.out, "images", program+"-"+o.archs[0]), program, o.version, c)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := os.WriteFile(filepath.Join(o.out, program+".spdx.json"), modules, 0o644); err != nil {
+		return nil, nil, err
+	}
+	return images, modules, nil
+}
+
+// writeArchives writes one tar file for each architecture that has images.
+func writeArchives(o options, archives map[string]map[name.Reference]v1.Image) error {
 	for _, arch := range o.archs {
 		if len(archives[arch]) == 0 {
 			continue
@@ -146,7 +167,7 @@ func readCommit(ctx context.Context, dir string) (commit, error) {
 	if err != nil || !ok || numErr != nil {
 		return commit{}, errors.Join(fmt.Errorf("read the last commit in %s: git log printed %q", dir, out), err)
 	}
-	return commit{hash, time.Unix(at, 0).UTC()}, nil
+	return commit{hash: hash, at: time.Unix(at, 0).UTC()}, nil
 }
 
 func compile(ctx context.Context, o options, program, arch, file string) error {
@@ -155,9 +176,13 @@ func compile(ctx context.Context, o options, program, arch, file string) error {
 		return err
 	}
 	// Without -buildvcs=false an uncommitted file anywhere would change the bytes.
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -buildid= -X main.version="+o.version, "-o", file, "./cmd/"+program)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = o.source, os.Stderr, os.Stderr
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch, "GOFLAGS=", "GOAMD64=v1", "GOARM64=v8.0", "GOWORK=off")
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false",
+		"-ldflags", "-s -w -buildid= -X main.version="+o.version, "-o", file, "./cmd/"+program)
+	cmd.Dir = o.source
+	cmd.Stdout = os.Stderr
+	cmd.Stderr = os.Stderr
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch, "GOFLAGS=",
+		"GOAMD64=v1", "GOARM64=v8.0", "GOWORK=off")
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("build %s for %s: %w", program, arch, err)
 	}

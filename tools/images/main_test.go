@@ -30,7 +30,14 @@ func TestImages(t *testing.T) {
 	server := httptest.NewServer(registry.New(registry.WithReferrersSupport(true)))
 	t.Cleanup(server.Close)
 	host := strings.TrimPrefix(server.URL, "http://")
-	o := options{source: "../..", archs: []string{"amd64", "arm64"}, out: t.TempDir(), version: "v0.0.0-test", tag: "test", registry: host + "/herald"}
+	o := options{
+		source:   "../..",
+		archs:    []string{"amd64", "arm64"},
+		out:      t.TempDir(),
+		version:  "v0.0.0-test",
+		tag:      "test",
+		registry: host + "/herald",
+	}
 	if err := run(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +88,8 @@ func check(t *testing.T, o options, program string) v1.Hash {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if cfg.Architecture != arch || cfg.Config.User != "65532:65532" || cfg.Config.Labels["org.opencontainers.image.version"] != o.version {
+		if cfg.Architecture != arch || cfg.Config.User != "65532:65532" ||
+			cfg.Config.Labels["org.opencontainers.image.version"] != o.version {
 			t.Errorf("%s for %s: it is for %s, with %+v", program, arch, cfg.Architecture, cfg.Config)
 		}
 		if arch == "amd64" {
@@ -135,10 +143,12 @@ func runs(t *testing.T, img v1.Image, program string) {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), program, "--help")
-	cmd.Path, cmd.Dir, cmd.Err = program, "/", nil
+	cmd.Path = program
+	cmd.Dir = "/"
+	cmd.Err = nil
 	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: dir, Credential: &syscall.Credential{Uid: nonroot, Gid: nonroot}}
 	out, err := cmd.CombinedOutput()
-	if err != nil || !bytes.Contains(out, []byte("--node-name")) && !bytes.Contains(out, []byte("--namespace")) {
+	if err != nil || (!bytes.Contains(out, []byte("--node-name")) && !bytes.Contains(out, []byte("--namespace"))) {
 		t.Errorf("%s --help: %v\n%s", program, err, out)
 	}
 }

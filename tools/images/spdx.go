@@ -59,26 +59,31 @@ func moduleList(path, program, version string, c commit) ([]byte, error) {
 	doc := document{
 		SPDXID: "SPDXRef-DOCUMENT", Version: "SPDX-2.3", DataLicense: "CC0-1.0", Name: "herald-" + program,
 		Namespace: fmt.Sprintf("https://github.com/heraldlb/herald/spdx/%s/%s", program, c.hash),
-		Creation:  creation{c.at.Format(time.RFC3339), []string{"Organization: Herald"}},
+		Creation:  creation{Created: c.at.Format(time.RFC3339), Creators: []string{"Organization: Herald"}},
 	}
 	add := func(id, module, version string) {
 		doc.Packages = append(doc.Packages, spdxPackage{
 			SPDXID: id, Name: module, Version: version, DownloadLocation: "NOASSERTION",
-			References: []external{{"PACKAGE-MANAGER", "purl", "pkg:golang/" + module + "@" + version}},
+			References: []external{{
+				Category: "PACKAGE-MANAGER", Type: "purl", Locator: "pkg:golang/" + module + "@" + version,
+			}},
 		})
 	}
 	const self = "SPDXRef-Herald"
 	add(self, info.Main.Path, version)
-	doc.Relationships = []relationship{{doc.SPDXID, "DESCRIBES", self}}
+	doc.Relationships = []relationship{{Element: doc.SPDXID, Type: "DESCRIBES", Related: self}}
 	add("SPDXRef-Go", "stdlib", strings.TrimPrefix(info.GoVersion, "go"))
-	doc.Relationships = append(doc.Relationships, relationship{self, "DEPENDS_ON", "SPDXRef-Go"})
+	doc.Relationships = append(
+		doc.Relationships,
+		relationship{Element: self, Type: "DEPENDS_ON", Related: "SPDXRef-Go"},
+	)
 	for i, m := range info.Deps {
 		if m.Replace != nil {
 			m = m.Replace
 		}
 		id := fmt.Sprintf("SPDXRef-Module-%d", i+1)
 		add(id, m.Path, m.Version)
-		doc.Relationships = append(doc.Relationships, relationship{self, "DEPENDS_ON", id})
+		doc.Relationships = append(doc.Relationships, relationship{Element: self, Type: "DEPENDS_ON", Related: id})
 	}
 	return json.MarshalIndent(doc, "", "  ")
 }

@@ -22,7 +22,7 @@ const overlapLimit = 150
 //	2001:db8::1  ->  2001:db8::1     ->  0x20010db800000000, 0x0000000000000001, 6
 //
 // Numbers, not text that sorts the same way: the API server estimates what a
-// rule can cost at most, and it knows no bound for the length of made-up text.
+// rule can cost at most, and it knows no bound for the length of computed text.
 func addressRules() map[string]string {
 	return map[string]string{
 		"addressSyntax": valid("self"),
@@ -37,21 +37,24 @@ func addressRules() map[string]string {
 
 		"addressOrder": fmt.Sprintf("!self.contains('-') || !%s || %s.all(f, %s.all(l, %s))",
 			valid("self"), number(part("self", 0)), number(part("self", 1)), lessOrEqual("f", "l")),
-		"addressOrderMessage": fmt.Sprintf(`'addresses: "' + self + '" ends before it starts: write it as ' + %s + '-' + %s`,
+		"addressOrderMessage": fmt.Sprintf(
+			`'addresses: "' + self + '" ends before it starts: write it as ' + %s + '-' + %s`,
 			part("self", 1), part("self", 0)),
 
 		"addressOverlap": fmt.Sprintf("size(self) > %d || !self.all(a, %s) || ", overlapLimit, valid("a")) +
 			bounds(fmt.Sprintf("%s.all(i, i >= size(s) || %s)", indexes(), alone("i"))),
 		"addressOverlapMessage": bounds(fmt.Sprintf("[%s.filter(i, i < size(s) && !%s)[0]]", indexes(), alone("i")) +
 			`.map(i, 'addresses: "' + self[i] + '" overlaps with "' + ` +
-			fmt.Sprintf("self[%s.filter(j, j < size(s) && j != i && s[j][2] == s[i][2] && %s && %s)[0]]", indexes(), lessOrEqual("s[i]", "s[j]"), lessOrEqual("s[j]", "e[i]")) +
+			fmt.Sprintf("self[%s.filter(j, j < size(s) && j != i && s[j][2] == s[i][2] && %s && %s)[0]]",
+				indexes(), lessOrEqual("s[i]", "s[j]"), lessOrEqual("s[j]", "e[i]")) +
 			` + '": remove one of them, or change them so that no address is in both')[0]`),
 	}
 }
 
-// valid says whether a is a prefix, or a range of two addresses.
+// valid returns a CEL expression: whether a is a prefix, or a range of two addresses.
 func valid(a string) string {
-	return strings.ReplaceAll("(A.contains('-') ? size(A.split('-', 3)) == 2 && A.split('-', 3).all(p, isIP(p.trim())) : isCIDR(A.trim()))", "A", a)
+	const isRange = "size(A.split('-', 3)) == 2 && A.split('-', 3).all(p, isIP(p.trim()))"
+	return strings.ReplaceAll("(A.contains('-') ? "+isRange+" : isCIDR(A.trim()))", "A", a)
 }
 
 // part is the first (0) or last (1) address of the range a.
@@ -71,7 +74,9 @@ func number(x string) string {
 		".map(t, t.replace('::', ':' + '0:0:0:0:0:0:0:'.substring(0, 2 * (8 - size(t) + size(t.replace(':', ''))))))" +
 		".map(t, t.split(':', 8).map(h, ('000' + h).substring(size(h) - 1)).map(h, uint(" +
 		digit(0) + " * 4096 + " + digit(1) + " * 256 + " + digit(2) + " * 16 + " + digit(3) + ")))" +
-		".map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], ((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], " + x + ".contains(':') ? 6u : 4u])"
+		".map(g, [((g[0] * 65536u + g[1]) * 65536u + g[2]) * 65536u + g[3], " +
+		"((g[4] * 65536u + g[5]) * 65536u + g[6]) * 65536u + g[7], " +
+		x + ".contains(':') ? 6u : 4u])"
 }
 
 // digit is the value of the n-th digit of h.
@@ -84,15 +89,18 @@ func digit(n int) string {
 // A prefix with b host bits starts where those bits are 0, and ends 2^b - 1
 // later. Computed with numbers: masked() gives text of unknown length.
 func first(a string) string {
-	return a + ".contains('-') ? " + number(part(a, 0)) + "[0] : " + hostBits(a) + ".map(b, " + number(base(a)) + ".map(n, [" +
+	return a + ".contains('-') ? " + number(part(a, 0)) + "[0] : " +
+		hostBits(a) + ".map(b, " + number(base(a)) + ".map(n, [" +
 		"b <= 64 ? n[0] : (b == 128 ? 0u : n[0] - n[0] % (" + power("(b - 64)") + ")), " +
 		"b >= 64 ? 0u : n[1] - n[1] % (" + power("b") + "), n[2]])[0])[0]"
 }
 
 func last(a string) string {
 	const all = "18446744073709551615u"
-	return a + ".contains('-') ? " + number(part(a, 1)) + "[0] : " + hostBits(a) + ".map(b, " + number(base(a)) + ".map(n, [" +
-		"b <= 64 ? n[0] : (b == 128 ? " + all + " : n[0] - n[0] % (" + power("(b - 64)") + ") + (" + power("(b - 64)") + " - 1u)), " +
+	return a + ".contains('-') ? " + number(part(a, 1)) + "[0] : " +
+		hostBits(a) + ".map(b, " + number(base(a)) + ".map(n, [" +
+		"b <= 64 ? n[0] : (b == 128 ? " + all + " : " +
+		"n[0] - n[0] % (" + power("(b - 64)") + ") + (" + power("(b - 64)") + " - 1u)), " +
 		"b >= 64 ? " + all + " : n[1] - n[1] % (" + power("b") + ") + (" + power("b") + " - 1u), n[2]])[0])[0]"
 }
 
@@ -126,11 +134,12 @@ func bounds(expr string) string {
 	return "[" + each + first("self[i]") + ")].map(s, [" + each + last("self[i]") + ")].map(e, " + expr + ")[0])[0]"
 }
 
-// alone says whether range i contains the start of no range but itself. Of two
+// alone returns a CEL expression: whether range i contains the start of no other range. Of two
 // ranges that overlap, one contains the start of the other. A range that ends
 // before it starts is not this rule's business.
 func alone(i string) string {
-	return fmt.Sprintf("[s[%[1]s]].all(f, [e[%[1]s]].all(l, !%[4]s || s.exists_one(y, y[2] == f[2] && %[2]s && %[3]s)))",
+	return fmt.Sprintf(
+		"[s[%[1]s]].all(f, [e[%[1]s]].all(l, !%[4]s || s.exists_one(y, y[2] == f[2] && %[2]s && %[3]s)))",
 		i, lessOrEqual("f", "y"), lessOrEqual("y", "l"), lessOrEqual("f", "l"))
 }
 

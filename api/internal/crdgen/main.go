@@ -34,7 +34,8 @@ func run(dir string) error {
 		return fmt.Errorf("no CustomResourceDefinition in %s", dir)
 	}
 	var kustomization strings.Builder
-	kustomization.WriteString("# Written by go generate ./api/...\napiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\nresources:\n")
+	kustomization.WriteString("# Written by go generate ./api/...\n" +
+		"apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\nresources:\n")
 	for _, path := range paths { // Glob sorts
 		b, err := os.ReadFile(path)
 		if err != nil {
@@ -71,10 +72,9 @@ func expand(text string) (string, error) {
 		}
 		lines[i] = head + "'" + strings.ReplaceAll(rule, "'", "''") + "'"
 	}
-	// Said although it is the default: a definition that another implementation
-	// has left may name a webhook. That would stay when an update does not
-	// mention it, and then no object could be read any more. Now the API server
-	// refuses the update until somebody removes the webhook.
+	// The strategy None is the default, but is set explicitly: a CRD left by MetalLB may name a conversion webhook.
+	// An update that omits the field would keep it, and no object could be read any more. With the field, the API
+	// server rejects the update until the webhook is removed.
 	const spec = "\nspec:\n"
 	text = strings.Join(lines, "\n")
 	if strings.Count(text, spec) != 1 {
