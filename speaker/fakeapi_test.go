@@ -98,7 +98,8 @@ func idIn(resource string, obj fakeObject) string {
 // store gives an object a new version and tells the watches. The caller holds mu.
 func (a *fakeAPI) store(resource string, obj fakeObject) {
 	a.version++
-	id, kind := idIn(resource, obj), "ADDED"
+	id := idIn(resource, obj)
+	kind := "ADDED"
 	if before, ok := a.objects[id]; ok {
 		kind = "MODIFIED"
 		metaOf(obj)["uid"] = metaOf(before)["uid"]
@@ -109,7 +110,8 @@ func (a *fakeAPI) store(resource string, obj fakeObject) {
 		}
 	}
 	metaOf(obj)["resourceVersion"] = strconv.Itoa(a.version)
-	obj["kind"], obj["apiVersion"] = fakeKinds[resource][0], fakeKinds[resource][1]
+	obj["kind"] = fakeKinds[resource][0]
+	obj["apiVersion"] = fakeKinds[resource][1]
 	a.objects[id] = obj
 	a.note(fakeChange{a.version, resource, kind, obj})
 }
@@ -193,7 +195,8 @@ func fakeQuery(r *http.Request) query {
 	parts = parts[n:]
 	var q query
 	if parts[0] == "namespaces" && len(parts) > 2 {
-		q.namespace, parts = parts[1], parts[2:]
+		q.namespace = parts[1]
+		parts = parts[2:]
 	}
 	q.resource = parts[0]
 	if len(parts) > 1 {
@@ -215,8 +218,10 @@ func (q *query) selects(resource string, obj fakeObject) bool {
 			set[k] = v.(string)
 		}
 	}
-	return resource == q.resource && (q.namespace == "" || text(m, "namespace") == q.namespace) &&
-		(q.fieldName == "" || text(m, "name") == q.fieldName) && q.labels.Matches(set)
+	inNamespace := q.namespace == "" || text(m, "namespace") == q.namespace
+	hasName := q.fieldName == "" || text(m, "name") == q.fieldName
+	fieldsMatch := inNamespace && hasName
+	return resource == q.resource && fieldsMatch && q.labels.Matches(set)
 }
 
 func (a *fakeAPI) list(q query) fakeObject {
@@ -224,7 +229,12 @@ func (a *fakeAPI) list(q query) fakeObject {
 	defer a.mu.Unlock()
 	items, version := a.selected(q)
 	kind := fakeKinds[q.resource]
-	return fakeObject{"kind": kind[0] + "List", "apiVersion": kind[1], "metadata": fakeObject{"resourceVersion": strconv.Itoa(version)}, "items": items}
+	return fakeObject{
+		"kind":       kind[0] + "List",
+		"apiVersion": kind[1],
+		"metadata":   fakeObject{"resourceVersion": strconv.Itoa(version)},
+		"items":      items,
+	}
 }
 
 // selected returns the objects of a query, and the version. The caller holds mu.
@@ -246,7 +256,10 @@ func (a *fakeAPI) serve(method string, q query, body []byte, who string) (int, f
 	id := q.resource + "/" + q.namespace + "/" + q.name
 	obj, exists := a.objects[id]
 	if method != http.MethodGet {
-		a.writes = append(a.writes, fmt.Sprintf("%s %s %s %s %s", time.Now().Format("15:04:05.000"), who, method, id, body))
+		a.writes = append(
+			a.writes,
+			fmt.Sprintf("%s %s %s %s %s", time.Now().Format("15:04:05.000"), who, method, id, body),
+		)
 	}
 	switch {
 	case method == http.MethodPost:
@@ -322,13 +335,22 @@ func mergeConditions(have, patch any) any {
 }
 
 func failure(code int, reason string) fakeObject {
-	return fakeObject{"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": reason, "code": code, "message": "for a test: " + reason}
+	return fakeObject{
+		"kind":       "Status",
+		"apiVersion": "v1",
+		"status":     "Failure",
+		"reason":     reason,
+		"code":       code,
+		"message":    "for a test: " + reason,
+	}
 }
 
 func respond(r *http.Request, code int, obj fakeObject) *http.Response {
 	b, _ := json.Marshal(obj)
 	return &http.Response{
 		StatusCode: code, Status: http.StatusText(code), Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-		Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(bytes.NewReader(b)), ContentLength: int64(len(b)), Request: r,
+		Header: http.Header{
+			"Content-Type": {"application/json"},
+		}, Body: io.NopCloser(bytes.NewReader(b)), ContentLength: int64(len(b)), Request: r,
 	}
 }

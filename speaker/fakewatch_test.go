@@ -44,30 +44,21 @@ func (w *fakeWatch) run(r *http.Request) error {
 	a := w.client.api
 	at, _ := strconv.Atoi(r.URL.Query().Get("resourceVersion"))
 	if r.URL.Query().Get("sendInitialEvents") == "true" {
-		a.mu.Lock()
-		items, version := a.selected(w.q)
-		a.mu.Unlock()
-		for _, obj := range items {
-			if err := w.send("ADDED", obj); err != nil {
-				return err
-			}
-		}
-		at = version
-		if err := w.send("BOOKMARK", fakeObject{
-			"kind": fakeKinds[w.q.resource][0], "apiVersion": fakeKinds[w.q.resource][1],
-			"metadata": fakeObject{"resourceVersion": strconv.Itoa(version), "annotations": fakeObject{"k8s.io/initial-events-end": "true"}},
-		}); err != nil {
+		version, err := w.sendInitialEvents()
+		if err != nil {
 			return err
 		}
+		at = version
 	} else if at == 0 {
 		return w.send("ERROR", failure(http.StatusGone, "Expired"))
 	}
 	for {
 		a.mu.Lock()
 		i, _ := slices.BinarySearchFunc(a.log, at+1, func(c fakeChange, v int) int { return c.version - v })
-		news, changed := slices.Clone(a.log[i:]), a.changed
+		updates := slices.Clone(a.log[i:])
+		changed := a.changed
 		a.mu.Unlock()
-		if len(news) == 0 {
+		if len(updates) == 0 {
 			select {
 			case <-w.done:
 				return nil
@@ -78,15 +69,44 @@ func (w *fakeWatch) run(r *http.Request) error {
 		if w.client.isDead() {
 			return nil
 		}
-		for _, c := range news {
-			at = c.version
-			if w.q.selects(c.resource, c.object) {
-				if err := w.send(c.kind, c.object); err != nil {
-					return err
-				}
-			}
+		if err := w.sendChanges(updates); err != nil {
+			return err
+		}
+		at = updates[len(updates)-1].version
+	}
+}
+
+// sendInitialEvents sends the current objects and the bookmark that ends them. It returns their resource version.
+func (w *fakeWatch) sendInitialEvents() (int, error) {
+	a := w.client.api
+	a.mu.Lock()
+	items, version := a.selected(w.q)
+	a.mu.Unlock()
+	for _, obj := range items {
+		if err := w.send("ADDED", obj); err != nil {
+			return 0, err
 		}
 	}
+	return version, w.send("BOOKMARK", fakeObject{
+		"kind": fakeKinds[w.q.resource][0], "apiVersion": fakeKinds[w.q.resource][1],
+		"metadata": fakeObject{
+			"resourceVersion": strconv.Itoa(version),
+			"annotations":     fakeObject{"k8s.io/initial-events-end": "true"},
+		},
+	})
+}
+
+// sendChanges sends the changes that the query selects.
+func (w *fakeWatch) sendChanges(changes []fakeChange) error {
+	for _, c := range changes {
+		if !w.q.selects(c.resource, c.object) {
+			continue
+		}
+		if err := w.send(c.kind, c.object); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (w *fakeWatch) send(kind string, obj fakeObject) error {

@@ -42,7 +42,8 @@ func linkedPackages(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
-	text, lines := f.Section(".text"), f.Section(".gopclntab")
+	text := f.Section(".text")
+	lines := f.Section(".gopclntab")
 	if text == nil || lines == nil {
 		t.Fatal("the executable has no .text or no .gopclntab")
 	}

@@ -26,7 +26,7 @@ type Options struct {
 	// NodeName is the node this speaker runs on. Required.
 	NodeName string
 	// PodName is the Pod this speaker runs in. It or its DaemonSet owns the status
-	// objects, so that they go with them. Empty, or not among the Pods that
+	// objects, so that they are garbage collected. Empty, or not among the Pods that
 	// GossipLabels selects: they have no owner.
 	PodName string
 
@@ -44,49 +44,54 @@ type Options struct {
 	// "secretkey" encrypts gossip. Required.
 	GossipSecretPath string
 
-	// FailoverAfter is how long a node may be silent before its addresses move. Required: at least liveness.DefaultDeadInterval.
+	// FailoverAfter is the dead interval: how long a node may miss heartbeats before its VIPs fail over. Required: from
+	// liveness.DefaultDeadInterval to liveness.MaxDeadInterval.
 	FailoverAfter time.Duration
 
-	// L2 are the times of ARP and NDP. Take l2.DefaultConfig and change what should differ.
+	// L2 holds the timers and the rate limit of ARP and NDP. Start from l2.DefaultConfig.
 	L2 l2.Config
-
-	// L2SpreadAfter and L2ProxyTimeout are SpreadDelay and StandInLimit of election.Config. The first one is required.
-	L2SpreadAfter, L2ProxyTimeout time.Duration
-	// L2DrainLimit is warmup.Warmup.Drain.
+	// L2SpreadAfter is the delay, at a cold start, from the start of the last speaker until VIPs are spread to the
+	// nodes that started late. Required: at least a second.
+	L2SpreadAfter time.Duration
+	// L2ProxyTimeout is how long a backup does proxy ARP/NDP for a healthy owner whose speaker is down, before it takes
+	// over.
+	L2ProxyTimeout time.Duration
+	// L2DrainLimit is how long a VIP with externalTrafficPolicy Local stays on a node whose Pods are terminating but
+	// still serving.
 	L2DrainLimit time.Duration
 
-	// NetAdmin means that the speaker has that capability, and sets rules in the kernel. Only then do the next two fields count.
+	// NetAdmin means that the speaker has the capability NET_ADMIN, and programs nftables and routing rules. Without
+	// it, ConnectionDrainTimeout and ClusterNetworks are ignored.
 	NetAdmin bool
-	// ConnectionDrainTimeout is that of election.Config.
+	// ConnectionDrainTimeout is how long the previous owner of a VIP keeps serving established connections; 0: off.
 	ConnectionDrainTimeout time.Duration
-	// ClusterNetworks are inside the cluster, besides the addresses and podCIDRs of the Nodes.
+	// ClusterNetworks are destinations that egress SNAT does not apply to, besides the IPs and podCIDRs of the Nodes.
 	ClusterNetworks []netip.Prefix
 
-	// BGPAnnounceDelay is how long a route is held back after its endpoint was
-	// seen, so that kube-proxy can serve it. BGPDrainWait is how long routers
-	// get to prefer other nodes before the routes of a speaker that ends are
-	// withdrawn.
-	BGPAnnounceDelay, BGPDrainWait time.Duration
-
-	// BGPStatusLimit is that of report.Node.
+	// BGPAnnounceDelay is how long a route is delayed after its endpoint was seen, so that kube-proxy can program it.
+	BGPAnnounceDelay time.Duration
+	// BGPDrainWait is how long routers get to prefer other nodes before a stopping speaker withdraws its routes.
+	BGPDrainWait time.Duration
+	// BGPStatusLimit is the largest product of nodes and BGP Services for which ServiceBGPStatus objects are written.
 	BGPStatusLimit int32
-
-	// NoBFD leaves the UDP ports of BFD to another program on the node.
+	// NoBFD leaves the UDP ports of BFD to another process on the node.
 	NoBFD bool
 
-	// SavedPlan is the file in which the speaker saves what its plan is made from, for a restart while the API server does not
-	// answer. Empty: it saves nothing. SavedPlanMaxAge is how long such a plan counts after a speaker had a connection.
-	SavedPlan       string
+	// SavedPlan is the file in which the speaker saves the input of its plan, for a restart while the API server is
+	// unreachable. Empty: it saves nothing.
+	SavedPlan string
+	// SavedPlanMaxAge is how long a saved plan is valid after the last contact with the API server; 0: not at all.
 	SavedPlanMaxAge time.Duration
 
-	// ExclusionsFile lists interfaces that never answer; see loadExclusions.
+	// ExclusionsFile lists interfaces on which nothing is announced; see failover.LoadExclusions.
 	ExclusionsFile string
 }
 
+// Limits of the options.
 const (
-	maxProbe   = 10 * time.Second // RFC 5227 takes 5 to 7
+	maxProbe   = 10 * time.Second // RFC 5227 takes 5 to 7 seconds
 	minRefresh = 5 * time.Second
-	minRate    = 50
+	minRate    = 50 // packets per second
 	minSpread  = time.Second
 
 	maxAnnounceDelay = time.Minute
@@ -96,54 +101,97 @@ const (
 // secretKeyName is the key inside the memberlist Secret, as MetalLB names it.
 const secretKeyName = "secretkey"
 
-// Validate names every setting that cannot work.
+// Validate returns one joined error for all invalid options, or nil.
 func (o *Options) Validate() error {
-	var errs []error
-	require := func(ok bool, format string, args ...any) {
-		if !ok {
-			errs = append(errs, fmt.Errorf(format, args...))
-		}
-	}
-	require(o.Namespace != "", "--namespace is required (in a Pod: set METALLB_NAMESPACE by the downward API)")
-	require(o.NodeName != "", "--node-name is required (in a Pod: set METALLB_NODE_NAME by the downward API)")
-	bind, err := netip.ParseAddr(o.GossipBindAddr)
-	require(err == nil && !bind.IsUnspecified(), "--ml-bindaddr %q is not an IP address of this node (in a Pod: set METALLB_ML_BIND_ADDR to status.podIP)", o.GossipBindAddr)
-	require(o.GossipBindPort > 0 && o.GossipBindPort < 65536, "--ml-bindport %d is not a port number", o.GossipBindPort)
-	require(o.GossipSecretPath != "", "--ml-secret-key-path is required: speakers only believe who has the key (mount the memberlist Secret there)")
-	require(o.FailoverAfter >= liveness.DefaultDeadInterval && o.FailoverAfter <= liveness.MaxDeadInterval,
-		"--failover-after %v is not between %v and %v (chart: speaker.failoverAfter; take 1s to 3s if nodes pause, or leave it out)",
-		o.FailoverAfter, liveness.DefaultDeadInterval, liveness.MaxDeadInterval)
-	require(o.L2SpreadAfter >= minSpread,
-		"--l2-spread-after %v is less than %v (chart: speaker.spreadAfter; take a longer time, or leave it out)", o.L2SpreadAfter, minSpread)
-	require(o.L2.Probe >= 0 && o.L2.Probe <= maxProbe, "--l2-probe %v is not between 0 (off) and %v", o.L2.Probe, maxProbe)
-	require(o.L2.MaxProbeBackoff >= 0, "--l2-probe-max-backoff %v is negative", o.L2.MaxProbeBackoff)
-	require(o.L2.Refresh == 0 || o.L2.Refresh >= minRefresh, "--l2-refresh %v is neither 0 (off) nor at least %v", o.L2.Refresh, minRefresh)
-	require(o.L2ProxyTimeout >= 0, "--l2-proxy-timeout %v is negative (chart: speaker.l2ProxyTimeout)", o.L2ProxyTimeout)
-	require(o.L2DrainLimit >= 0, "--l2-drain-limit %v is negative (chart: speaker.l2DrainLimit)", o.L2DrainLimit)
-	require(o.ConnectionDrainTimeout >= 0, "--connection-drain-timeout %v is negative (chart: speaker.connectionDrainTimeout)", o.ConnectionDrainTimeout)
-	require(o.L2.Rate == 0 || o.L2.Rate >= minRate, "--l2-announce-rate %d is neither 0 (no limit) nor at least %d (chart: speaker.l2AnnounceRate)", o.L2.Rate, minRate)
-	if _, err := labels.Parse(o.GossipLabels); err != nil {
-		errs = append(errs, fmt.Errorf("--ml-labels %q: %w", o.GossipLabels, err))
-	}
-	require(o.BGPDrainWait >= 0 && o.BGPDrainWait <= maxDrainWait, "--bgp-drain-wait %s: want 0 to %s, which is within the grace period of the Pod", o.BGPDrainWait, maxDrainWait)
-	require(o.BGPAnnounceDelay >= 0 && o.BGPAnnounceDelay <= maxAnnounceDelay, "--bgp-announce-delay %v is not between 0 and %v", o.BGPAnnounceDelay, maxAnnounceDelay)
-	require(o.BGPStatusLimit >= 0, "--bgp-status-limit %d is negative (chart: speaker.bgpStatusLimit)", o.BGPStatusLimit)
-	require(o.SavedPlanMaxAge >= 0, "--saved-plan-max-age %v is negative", o.SavedPlanMaxAge)
-	return errors.Join(errs...)
+	var v validation
+	v.require(o.Namespace != "", "--namespace is required (in a Pod: set METALLB_NAMESPACE by the downward API)")
+	v.require(o.NodeName != "", "--node-name is required (in a Pod: set METALLB_NODE_NAME by the downward API)")
+	o.validateGossip(&v)
+	o.validateL2(&v)
+	o.validateBGP(&v)
+	v.require(o.SavedPlanMaxAge >= 0, "--saved-plan-max-age %v is negative", o.SavedPlanMaxAge)
+	return errors.Join(v.errs...)
 }
 
-// bind returns where the speaker listens for the others. Validate has checked it.
+// validation collects the errors of Validate.
+type validation struct{ errs []error }
+
+// require records an error unless ok is true.
+func (v *validation) require(ok bool, format string, args ...any) {
+	if !ok {
+		v.errs = append(v.errs, fmt.Errorf(format, args...))
+	}
+}
+
+func (o *Options) validateGossip(v *validation) {
+	bind, err := netip.ParseAddr(o.GossipBindAddr)
+	v.require(err == nil && !bind.IsUnspecified(),
+		"--ml-bindaddr %q is not an IP address of this node (in a Pod: set METALLB_ML_BIND_ADDR to status.podIP)",
+		o.GossipBindAddr)
+	v.require(o.GossipBindPort > 0 && o.GossipBindPort < 65536,
+		"--ml-bindport %d is not a port number", o.GossipBindPort)
+	v.require(o.GossipSecretPath != "",
+		"--ml-secret-key-path is required: speakers authenticate each other (mount the memberlist Secret there)")
+	if _, err := labels.Parse(o.GossipLabels); err != nil {
+		v.errs = append(v.errs, fmt.Errorf("--ml-labels %q: %w", o.GossipLabels, err))
+	}
+	v.require(o.FailoverAfter >= liveness.DefaultDeadInterval && o.FailoverAfter <= liveness.MaxDeadInterval,
+		"--failover-after %v is not between %v and %v "+
+			"(chart: speaker.failoverAfter; take 1s to 3s if nodes pause, or leave it out)",
+		o.FailoverAfter, liveness.DefaultDeadInterval, liveness.MaxDeadInterval)
+}
+
+func (o *Options) validateL2(v *validation) {
+	v.require(o.L2SpreadAfter >= minSpread,
+		"--l2-spread-after %v is less than %v (chart: speaker.spreadAfter; take a longer time, or leave it out)",
+		o.L2SpreadAfter, minSpread)
+	v.require(o.L2.Probe >= 0 && o.L2.Probe <= maxProbe,
+		"--l2-probe %v is not between 0 (off) and %v", o.L2.Probe, maxProbe)
+	v.require(o.L2.MaxProbeBackoff >= 0,
+		"--l2-probe-max-backoff %v is negative", o.L2.MaxProbeBackoff)
+	v.require(o.L2.Refresh == 0 || o.L2.Refresh >= minRefresh,
+		"--l2-refresh %v is neither 0 (off) nor at least %v", o.L2.Refresh, minRefresh)
+	v.require(o.L2ProxyTimeout >= 0,
+		"--l2-proxy-timeout %v is negative (chart: speaker.l2ProxyTimeout)", o.L2ProxyTimeout)
+	v.require(o.L2DrainLimit >= 0,
+		"--l2-drain-limit %v is negative (chart: speaker.l2DrainLimit)", o.L2DrainLimit)
+	v.require(o.ConnectionDrainTimeout >= 0,
+		"--connection-drain-timeout %v is negative (chart: speaker.connectionDrainTimeout)", o.ConnectionDrainTimeout)
+	v.require(o.L2.Rate == 0 || o.L2.Rate >= minRate,
+		"--l2-announce-rate %d is neither 0 (no limit) nor at least %d (chart: speaker.l2AnnounceRate)",
+		o.L2.Rate, minRate)
+}
+
+func (o *Options) validateBGP(v *validation) {
+	v.require(o.BGPDrainWait >= 0 && o.BGPDrainWait <= maxDrainWait,
+		"--bgp-drain-wait %s: want 0 to %s, which is within the grace period of the Pod", o.BGPDrainWait, maxDrainWait)
+	v.require(o.BGPAnnounceDelay >= 0 && o.BGPAnnounceDelay <= maxAnnounceDelay,
+		"--bgp-announce-delay %v is not between 0 and %v", o.BGPAnnounceDelay, maxAnnounceDelay)
+	v.require(o.BGPStatusLimit >= 0,
+		"--bgp-status-limit %d is negative (chart: speaker.bgpStatusLimit)", o.BGPStatusLimit)
+}
+
+// gatewaysFile returns where the default gateways are saved, next to the saved plan; empty if nothing is saved.
+func (o *Options) gatewaysFile() string {
+	if o.SavedPlan == "" {
+		return ""
+	}
+	return o.SavedPlan + ".gateways"
+}
+
+// bind returns the gossip address of this speaker. The options must be valid.
 func (o *Options) bind() netip.AddrPort {
 	ip, _ := netip.ParseAddr(o.GossipBindAddr)
 	return netip.AddrPortFrom(ip, uint16(o.GossipBindPort))
 }
 
-// gossipKey reads the key of the gossip. The error never holds the key.
+// gossipKey reads the key that authenticates gossip. The error never contains the key.
 func (o *Options) gossipKey() ([]byte, error) {
 	path := filepath.Join(o.GossipSecretPath, secretKeyName)
 	key, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("read the gossip key: %w (the controller creates the Secret; is it mounted at --ml-secret-key-path?)", err)
+		return nil, fmt.Errorf("read the gossip key: %w "+
+			"(the controller creates the Secret; is it mounted at --ml-secret-key-path?)", err)
 	}
 	if len(key) == 0 {
 		return nil, fmt.Errorf("the gossip key in %s is empty: delete the Secret, the controller makes a new one", path)

@@ -16,9 +16,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// findPeers returns the other nodes that have a speaker Pod, with the address of the speaker; it is not valid until the Pod
-// has one. A Pod that is being deleted counts, because the next one usually follows. While an upgrade changes the port,
-// speakers listen on different ones, and their Pods say on which. Others use port.
+// findPeers returns the other nodes that have a speaker Pod, with the gossip address of that Pod; it is the zero
+// value until the Pod has an IP. A terminating Pod counts, because its replacement usually follows. The port comes
+// from the Pod's spec, because an upgrade may change it; port is the default.
 func findPeers(pods []*corev1.Pod, self model.NodeName, port int) map[model.NodeName]netip.AddrPort {
 	peers := map[model.NodeName]netip.AddrPort{}
 	for _, pod := range pods {
@@ -27,7 +27,9 @@ func findPeers(pods []*corev1.Pod, self model.NodeName, port int) map[model.Node
 			continue
 		}
 		addr := peers[node]
-		if ip, err := netip.ParseAddr(pod.Status.PodIP); err == nil && (!addr.IsValid() || pod.DeletionTimestamp == nil) {
+		ip, err := netip.ParseAddr(pod.Status.PodIP)
+		preferred := !addr.IsValid() || pod.DeletionTimestamp == nil
+		if err == nil && preferred {
 			addr = netip.AddrPortFrom(ip, gossipPort(pod, port))
 		}
 		peers[node] = addr
@@ -35,26 +37,34 @@ func findPeers(pods []*corev1.Pod, self model.NodeName, port int) map[model.Node
 	return peers
 }
 
-// going reports whether a speaker that stops now is unlikely to come back: its node is cordoned, shuts down (the kubelet then
-// says that it is not ready), is deleted, or no longer has the labels that the speaker's Pod asks for.
-func going(objs snapshot.Objects, self model.NodeName) bool {
+// isLeaving reports whether a speaker that stops now is unlikely to come back: its node is deleted, is cordoned, shuts
+// down, or no longer matches the nodeSelector of the speaker's Pod.
+func isLeaving(objs snapshot.Objects, self model.NodeName) bool {
 	i := slices.IndexFunc(objs.Nodes, func(n *corev1.Node) bool { return n.Name == string(self) })
 	if i < 0 {
 		return true
 	}
 	node := objs.Nodes[i]
-	return node.Spec.Unschedulable || node.DeletionTimestamp != nil ||
-		slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionFalse
-		}) ||
-		slices.ContainsFunc(objs.SpeakerPods, func(p *corev1.Pod) bool {
-			return p.Spec.NodeName == node.Name && !labels.SelectorFromSet(p.Spec.NodeSelector).Matches(labels.Set(node.Labels))
-		})
+	if node.Spec.Unschedulable || node.DeletionTimestamp != nil {
+		return true
+	}
+	// During a graceful node shutdown, the kubelet sets Ready to False.
+	shuttingDown := slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionFalse
+	})
+	deselected := slices.ContainsFunc(objs.SpeakerPods, func(p *corev1.Pod) bool {
+		if p.Spec.NodeName != node.Name {
+			return false
+		}
+		return !labels.SelectorFromSet(p.Spec.NodeSelector).Matches(labels.Set(node.Labels))
+	})
+	return shuttingDown || deselected
 }
 
 // portName is what the chart calls the UDP port for messages between speakers.
 const portName = "memberlist-udp"
 
+// gossipPort returns the container port named portName, or fallback if the Pod has none.
 func gossipPort(pod *corev1.Pod, fallback int) uint16 {
 	for _, c := range pod.Spec.Containers {
 		for _, p := range c.Ports {
@@ -66,8 +76,8 @@ func gossipPort(pod *corev1.Pod, fallback int) uint16 {
 	return uint16(fallback)
 }
 
-// owners returns references to this speaker's own Pod and to its DaemonSet, so that its reports are collected with them. Without
-// a DaemonSet both are the Pod. Nil: the reports have no owner.
+// owners returns owner references to this speaker's Pod and to its DaemonSet, so that its status objects are garbage
+// collected with them. Without a DaemonSet both refer to the Pod. Both are nil if the Pod is unknown.
 func owners(pods []*corev1.Pod, name string) (pod, set []metav1.OwnerReference) {
 	i := slices.IndexFunc(pods, func(p *corev1.Pod) bool { return p.Name == name })
 	if i < 0 {

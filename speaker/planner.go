@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
-	corerules "github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -24,7 +24,7 @@ import (
 	"github.com/heraldlb/herald/speaker/failover"
 )
 
-// planner is the plan loop and the save loop.
+// planner implements the plan loop and the save loop.
 type planner struct {
 	opts     Options
 	log      *slog.Logger
@@ -35,68 +35,81 @@ type planner struct {
 	prefixes *dynamicpools.Prefixes
 	leases   *dynamicpools.Leases
 	metrics  *telemetry.Metrics
-	wake     signals
+	notify   signals
 
+	// planned is the newest plan, for the other loops to read. It holds nil until the first plan.
 	planned atomic.Pointer[planned]
-	looked  bool                  // the plan loop has looked for a saved plan
-	saved   weak.Pointer[planned] // what the save loop has written last
+	// triedSaved is set once the plan loop has tried to load the saved plan.
+	triedSaved bool
+	// saved is the plan that the save loop wrote last. It is weak, so that an outdated plan can be collected.
+	saved weak.Pointer[planned]
 }
 
-// planned is the last plan of the plan loop.
+// planned is a plan together with its input. It does not change once it is published.
 type planned struct {
 	at       time.Time
-	reading  reading
+	input    planInput
 	problems []snapshot.Problem
 	plan     announce.Result
-	// ends is when the next lease ends; zero: never.
-	ends time.Time
+	// nextExpiry is when the next DHCP lease expires; zero if there is none.
+	nextExpiry time.Time
 }
 
-// sync is one round of the plan loop: read, snapshot, plan, hand over.
-func (s *planner) sync(ctx context.Context) (time.Duration, error) {
+// reconcile is one iteration of the plan loop: it reads the caches, plans, and passes the plan on. It returns the time
+// until the next DHCP lease expires, or 0.
+func (s *planner) reconcile(ctx context.Context) (time.Duration, error) {
 	start := time.Now()
 	objs, err := s.cluster.Read(ctx)
 	if err == nil {
-		s.decide(objs)
-		s.wake.report.Notify()
-		s.wake.save.Notify()
+		s.planFromCluster(objs)
+		s.notify.report.Notify()
+		s.notify.save.Notify()
 	} else {
 		s.useSaved()
 	}
 	s.metrics.Client.ObserveReconcile(time.Since(start), err)
 	p := s.planned.Load()
-	if p == nil || p.ends.IsZero() {
+	if p == nil || p.nextExpiry.IsZero() {
 		return 0, err
 	}
-	if !time.Now().Before(p.ends) { // also without a reading
-		s.follow(p.reading, p.problems)
+	if !time.Now().Before(p.nextExpiry) { // leases also expire while the API server is unreachable
+		s.planAndApply(p.input, p.problems)
 	}
-	return max(p.ends.Sub(start), time.Nanosecond), err
+	return max(p.nextExpiry.Sub(start), time.Nanosecond), err
 }
 
-// decide follows a new reading of the cluster.
-func (s *planner) decide(objs snapshot.Objects) {
+// planFromCluster builds a snapshot from the cached objects, and applies the plan for it.
+func (s *planner) planFromCluster(objs snapshot.Objects) {
 	self := model.NodeName(s.opts.NodeName)
 	snap, problems := snapshot.Build(objs, s.opts.Options)
 	s.prefixes.Set(&snap)
 	s.leases.Set(&snap)
-	s.follow(reading{Node: self, Peers: findPeers(objs.SpeakerPods, self, s.opts.GossipBindPort), Going: going(objs, self), Snapshot: &snap},
-		snapshot.Concerning(self, problems, objs))
+	input := planInput{
+		Node:     self,
+		Peers:    findPeers(objs.SpeakerPods, self, s.opts.GossipBindPort),
+		Leaving:  isLeaving(objs, self),
+		Snapshot: &snap,
+	}
+	s.planAndApply(input, snapshot.Concerning(self, problems, objs))
 }
 
-// follow makes a plan and hands it over.
-func (s *planner) follow(r reading, problems []snapshot.Problem) {
+// planAndApply computes a plan, publishes it, and passes it to the datapath, the failover engine and BGP.
+func (s *planner) planAndApply(input planInput, problems []snapshot.Problem) {
 	p := &planned{at: time.Now(), problems: problems}
-	r.Snapshot, p.ends = dynamic.WithoutExpiredLeases(r.Snapshot, p.at)
-	p.reading, p.plan = r, announce.Plan(r.Snapshot, r.Node)
-	nodes := make([]model.NodeName, len(r.Snapshot.Nodes))
+	input.Snapshot, p.nextExpiry = dynamic.WithoutExpiredLeases(input.Snapshot, p.at)
+	p.input = input
+	p.plan = announce.Plan(input.Snapshot, input.Node)
+	nodes := make([]model.NodeName, len(input.Snapshot.Nodes))
 	for i := range nodes {
-		nodes[i] = r.Snapshot.Nodes[i].Name
+		nodes[i] = input.Snapshot.Nodes[i].Name
 	}
 	if s.rules != nil {
-		s.rules.SetInputs(corerules.NewInputs(r.Snapshot, &p.plan, s.opts.ClusterNetworks))
+		s.rules.SetInputs(ruleset.NewInputs(input.Snapshot, &p.plan, s.opts.ClusterNetworks))
 	}
-	s.engine.SetPlan(failover.Plan{Plan: election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: r.Peers}, Leaving: r.Going})
+	s.engine.SetPlan(failover.Plan{
+		Plan:    election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: input.Peers},
+		Leaving: input.Leaving,
+	})
 	s.planned.Store(p)
-	s.router.Set(r.Snapshot, p.plan.BGP)
+	s.router.Set(input.Snapshot, p.plan.BGP)
 }

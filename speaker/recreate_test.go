@@ -16,15 +16,18 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestRecreate: the only Pod of a Service with externalTrafficPolicy Local is told to end before there is a new one (strategy
-// Recreate). kube-proxy goes on forwarding to it as long as it serves (KEP-1669), so the address stays on its node; then nobody
-// answers, until the new Pod is ready.
+// TestRecreate: the only Pod of a Service with externalTrafficPolicy Local is told to end before there is a new one
+// (strategy Recreate). kube-proxy goes on forwarding to it as long as it serves (KEP-1669), so the address stays on its
+// node; then nobody answers, until the new Pod is ready.
 func TestRecreate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "n1", "n2", "n3")
 		defer w.stopAll()
-		w.api.edit("services/default/web", func(o fakeObject) { o["spec"].(fakeObject)["externalTrafficPolicy"] = "Local" })
+		w.api.edit(
+			"services/default/web",
+			func(o fakeObject) { o["spec"].(fakeObject)["externalTrafficPolicy"] = "Local" },
+		)
 		w.advertise(true, false)
 		w.startAll()
 		for _, step := range []struct {
@@ -41,11 +44,19 @@ func TestRecreate(t *testing.T) {
 			{"it is", "n2", true, true, false, time.Second, 10 * time.Second, []model.NodeName{"n2"}},
 		} {
 			w.api.put("endpointslices", &discoveryv1.EndpointSlice{
-				ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: "web-1", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
+				ObjectMeta: metav1.ObjectMeta{
+					Namespace: "default",
+					Name:      "web-1",
+					Labels:    map[string]string{discoveryv1.LabelServiceName: "web"},
+				},
 				AddressType: discoveryv1.AddressTypeIPv4,
 				Endpoints: []discoveryv1.Endpoint{{
 					Addresses: []string{"10.1.0.1"}, NodeName: &step.node,
-					Conditions: discoveryv1.EndpointConditions{Ready: &step.ready, Serving: &step.serving, Terminating: &step.ends},
+					Conditions: discoveryv1.EndpointConditions{
+						Ready:       &step.ready,
+						Serving:     &step.serving,
+						Terminating: &step.ends,
+					},
 				}},
 			})
 			time.Sleep(step.begins) // what follows holds until the next step

@@ -15,6 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -23,14 +24,15 @@ import (
 	"github.com/heraldlb/herald/speaker/report"
 )
 
-// A speaker writes its ConfigurationState stateBurst times at once, and then once in stateCost seconds. On overloaded machines,
-// speakers miss each other all the time, and writing that would take the processor that they lack.
+// Writes of the ConfigurationState are rate limited: a burst of stateBurst, and then one in stateCost seconds. On
+// overloaded hosts, speakers miss each other's heartbeats all the time, and reporting each change would add to the
+// load.
 const (
 	stateBurst = 10
 	stateCost  = 5
 )
 
-// reporter is the report loop and the alarm loop.
+// reporter implements the report loop and the alarm loop, which differ only in their debounce time.
 type reporter struct {
 	opts    Options
 	cluster *kube.Cluster
@@ -39,72 +41,92 @@ type reporter struct {
 	drivers drivers
 	metrics *telemetry.Metrics
 
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards writer and budget, and so serialises the two loops
 	writer *kube.Writer
-	budget pace.TokenBucket // in seconds: see stateCost
+	budget pace.TokenBucket // for the ConfigurationState; one token is a second, see stateCost
 }
 
-// sync is one round of either loop.
-func (r *reporter) sync(ctx context.Context) (time.Duration, error) {
+// reconcile is one iteration of either loop: it brings the status objects of this node up to date.
+func (r *reporter) reconcile(ctx context.Context) (time.Duration, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p := r.planned.Load()
 	if p == nil {
-		return 0, nil // the plan loop pokes once there is something to say
+		return 0, nil // the plan loop notifies this one after its first plan
 	}
 	objs, err := r.cluster.ReadAll(ctx)
 	if err != nil {
 		return 0, err
 	}
-	node, ok := r.look()
+	node, ok := r.observe()
 	if !ok {
 		return 0, ctx.Err()
 	}
-	who := status.Speaker{Node: model.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
-	who.Owners, who.Set = owners(objs.SpeakerPods, r.opts.PodName)
-	writes, announced := report.Writes(who, objs, report.Plan{Snapshot: p.reading.Snapshot, Problems: p.problems, Plan: &p.plan}, &node, time.Now())
+	self := status.Speaker{Node: model.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
+	self.Owners, self.Set = owners(objs.SpeakerPods, r.opts.PodName)
+	plan := report.Plan{Snapshot: p.input.Snapshot, Problems: p.problems, Plan: &p.plan}
+	writes, announced := report.Writes(self, objs, plan, &node, time.Now())
 	r.metrics.Announced.Set(announced)
-	var again time.Duration
-	writes = slices.DeleteFunc(writes, func(w status.Write) bool {
-		if _, own := w.Object.(*v1beta1.ConfigurationState); !own || r.budget.Take(time.Now(), stateCost) {
-			return false
-		}
-		again = time.Second
-		return true
-	})
-	return kube.Sooner(again, r.writer.Apply(ctx, writes).RequeueAfter), nil // what failed is logged, and comes up again
+	writes, retryAfter := r.rateLimit(writes)
+	outcome := r.writer.Apply(ctx, writes) // it logs failed writes, and asks for a retry
+	return kube.Sooner(retryAfter, outcome.RequeueAfter), nil
 }
 
-// look returns what this node does now. It reports false if the engine has ended. What changes meanwhile leads to another report.
-func (r *reporter) look() (report.Node, bool) {
-	n := report.Node{Links: r.drivers.Links.Snapshot(), BGPStatusLimit: r.opts.BGPStatusLimit}
-	n.State.Port, n.State.ControlPlane = int32(r.opts.GossipBindPort), status.ControlPlane(r.drivers.controlPlane.Load())
+// rateLimit drops the write of the ConfigurationState if its budget is used up. It then also returns when to retry.
+func (r *reporter) rateLimit(writes []status.Write) (allowed []status.Write, retryAfter time.Duration) {
+	allowed = slices.DeleteFunc(writes, func(w status.Write) bool {
+		_, isState := w.Object.(*v1beta1.ConfigurationState)
+		return isState && !r.budget.Take(time.Now(), stateCost)
+	})
+	if len(allowed) < len(writes) {
+		return allowed, time.Second
+	}
+	return allowed, 0
+}
+
+// observe collects the current state of the engine and the drivers. It returns false if the engine has stopped. The
+// parts are read one after the other; a change in between triggers another report.
+func (r *reporter) observe() (report.Node, bool) {
+	n := report.Node{Interfaces: r.drivers.Links.Snapshot(), BGPStatusLimit: r.opts.BGPStatusLimit}
+	n.State.Port = int32(r.opts.GossipBindPort)
+	n.State.ControlPlane = status.ControlPlane(r.drivers.controlPlane.Load())
 	ok := r.engine.Query(func(m *election.Machine) {
 		n.Status = m.Status()
-		for _, l := range m.Interfaces() {
-			if !l.Up {
-				continue
-			}
-			n.State.Interfaces = append(n.State.Interfaces, l.Name)
-			for _, a := range l.Addrs {
-				if !a.IsSingleIP() && !a.Addr().IsLinkLocalUnicast() {
-					n.State.Subnets = append(n.State.Subnets, a.Masked().String())
-				}
-			}
-		}
+		n.State.Interfaces, n.State.Subnets = interfacesUp(m.Interfaces())
 	})
-	slices.Sort(n.State.Interfaces)
-	n.State.Rules, n.State.PreferredPrefixes = r.drivers.rules.Status(), status.Prefixes(r.drivers.prefixes.Preferred())
+	n.State.Rules = r.drivers.rules.Status()
+	n.State.PreferredPrefixes = status.Prefixes(r.drivers.prefixes.Preferred())
 	n.State.Leases = map[string][]v1beta1.Lease{}
-	for pool, leases := range r.drivers.leases.Requested() { // into another map
+	for pool, leases := range r.drivers.leases.Requested() { // order is irrelevant: it fills another map
 		n.State.Leases[pool] = status.Leases(leases)
 	}
-	n.State.SecondarySubnets, n.State.StrictRPFSubnets = report.SecondarySubnets(n.Links, n.State.Interfaces, netlink.StrictReversePath)
-	// After the Status: an engine that has settled has given the responder its addresses.
-	if n.L2 = r.drivers.Responder.State(); len(n.L2.Conflicts) > 0 {
+	n.State.SecondarySubnets, n.State.StrictRPFSubnets = report.SecondarySubnets(
+		n.Interfaces, n.State.Interfaces, netlink.StrictReversePath)
+	// Read this after n.Status: an engine that reports Synced has already passed its VIPs to the responder.
+	n.L2 = r.drivers.Responder.State()
+	if len(n.L2.Conflicts) > 0 {
 		ok = r.engine.Query(func(m *election.Machine) { n.NodesByMAC = m.NodesByMAC() })
 	}
-	routed := r.drivers.router.State()
-	n.Routes, n.Sessions = routed.Desired, status.Sessions{States: routed.Sessions, BFD: routed.BFD, Waiting: routed.Waiting}
+	bgpState := r.drivers.router.State()
+	n.Routes = bgpState.Desired
+	n.Sessions = status.Sessions{States: bgpState.Sessions, BFD: bgpState.BFD, Waiting: bgpState.Waiting}
 	return n, ok
+}
+
+// interfacesUp returns the sorted names of the interfaces that are up, and their subnets without host and link-local
+// addresses.
+func interfacesUp(interfaces []replication.Interface) (names, subnets []string) {
+	for _, iface := range interfaces {
+		if !iface.Up {
+			continue
+		}
+		names = append(names, iface.Name)
+		for _, a := range iface.Addrs {
+			if !a.IsSingleIP() && !a.Addr().IsLinkLocalUnicast() {
+				subnets = append(subnets, a.Masked().String())
+			}
+		}
+	}
+	slices.Sort(names)
+	return names, subnets
 }

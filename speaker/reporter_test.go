@@ -64,7 +64,10 @@ func TestInvalidForOneNode(t *testing.T) {
 		defer w.stopAll()
 		w.api.edit("nodes//n1", func(o fakeObject) { metaOf(o)["labels"] = fakeObject{"rack": "a"} })
 		peer := &v1beta2.BGPPeer{ObjectMeta: metav1.ObjectMeta{Namespace: worldNamespace, Name: "rack"}}
-		peer.Spec.MyASN, peer.Spec.PeerASN, peer.Spec.PeerAddress, peer.Spec.BFDProfile = 64512, 64600, "192.0.2.253", "missing"
+		peer.Spec.MyASN = 64512
+		peer.Spec.PeerASN = 64600
+		peer.Spec.PeerAddress = "192.0.2.253"
+		peer.Spec.BFDProfile = "missing"
 		peer.Spec.NodeSelectors = []v1beta1.LabelSelector{{MatchLabels: map[string]string{"rack": "a"}}}
 		w.api.put("bgppeers", peer)
 		w.start("n1")
@@ -93,7 +96,8 @@ func TestRolloutKeepsReports(t *testing.T) {
 		w.start("n1")
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if writes := w.written(); strings.Contains(writes, "statuses/") || strings.Count(writes, "POST configurationstates") != 1 {
+		if writes := w.written(); strings.Contains(writes, "statuses/") ||
+			strings.Count(writes, "POST configurationstates") != 1 {
 			t.Errorf("written:\n%s", writes)
 		}
 		w.settle("after the rollout")
@@ -124,9 +128,18 @@ func TestLargeCluster(t *testing.T) {
 			}
 			time.Sleep(10 * time.Second)
 			synctest.Wait()
-			objects := slices.DeleteFunc(w.reported(), func(line string) bool { return !strings.Contains(line, "announces it") })
+			objects := slices.DeleteFunc(
+				w.reported(),
+				func(line string) bool { return !strings.Contains(line, "announces it") },
+			)
 			if writes := w.written(); len(objects) != step.objects || (writes == "") != step.silent {
-				t.Errorf("%d Services: %d ServiceBGPStatus objects, want %d; written:\n%s", services, len(objects), step.objects, writes)
+				t.Errorf(
+					"%d Services: %d ServiceBGPStatus objects, want %d; written:\n%s",
+					services,
+					len(objects),
+					step.objects,
+					writes,
+				)
 			}
 		}
 	})
@@ -135,13 +148,25 @@ func TestLargeCluster(t *testing.T) {
 func (w *world) addService(i int) {
 	name := fmt.Sprint("s", i)
 	w.api.put("services", &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Annotations: map[string]string{"metallb.io/ip-allocated-from-pool": "pool"}},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer},
-		Status:     corev1.ServiceStatus{LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: fmt.Sprint("192.0.2.", 1+i)}}}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:   "default",
+			Name:        name,
+			Annotations: map[string]string{"metallb.io/ip-allocated-from-pool": "pool"},
+		},
+		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer},
+		Status: corev1.ServiceStatus{
+			LoadBalancer: corev1.LoadBalancerStatus{
+				Ingress: []corev1.LoadBalancerIngress{{IP: fmt.Sprint("192.0.2.", 1+i)}},
+			},
+		},
 	})
 	w.api.put("endpointslices", &discoveryv1.EndpointSlice{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: name}},
-		Endpoints:  []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default",
+			Name:      name,
+			Labels:    map[string]string{discoveryv1.LabelServiceName: name},
+		},
+		Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}}},
 	})
 }
 

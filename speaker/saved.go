@@ -24,36 +24,39 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// A speaker saves what it has read of the cluster in a file. If it restarts while the API server does not answer, it makes its
-// first plan from this file.
+// A speaker saves the input of its plan in a file. If it restarts while the API server is unreachable, it computes
+// its first plan from this file.
 const (
-	saveInterval = 5 * time.Second // at least, between two writes
-	// touchInterval is how often the file gets a new modification time, which says until when it was true.
+	saveInterval = 5 * time.Second // minimum time between two writes
+	// touchInterval is how often the modification time of an unchanged file is updated. That time is when the content
+	// was last known to be current.
 	touchInterval = time.Minute
 )
 
-// reading is all that a plan is made from.
-type reading struct {
-	// Node is this speaker's own.
+// planInput is everything that a plan is computed from. Its exported fields are the format of the saved file.
+type planInput struct {
+	// Node is the node of this speaker.
 	Node model.NodeName
 	// Peers are the other speakers: see findPeers.
 	Peers map[model.NodeName]netip.AddrPort
-	// Going means that this node is about to leave: see going.
-	Going    bool `json:"-"`
+	// Leaving means that this node is about to leave the cluster: see isLeaving.
+	Leaving  bool `json:"-"`
 	Snapshot *model.Snapshot
-	// Saved is when this was true. Only a saved reading has it.
+	// Saved is when the input was last known to be current. It is zero unless the input was loaded from the file.
 	Saved time.Time `json:"-"`
 }
 
-// encode writes a reading without passwords. BGPPeers with a password in spec.password are left out, because the speaker must
-// not connect to them without it. Those with a Secret stay: their sessions wait until the API server returns the Secret.
+// encode returns the input as gzipped JSON, without passwords. BGPPeers with spec.password are left out, because the
+// speaker must not connect to them without it. Those with a Secret stay: their sessions wait until the API server
+// returns the Secret.
 //
-// The Services follow the rest one by one, because package json holds all the text of a value in memory.
-func (r reading) encode() ([]byte, error) {
+// The Services follow as separate JSON values, because package json buffers each value in memory.
+func (r planInput) encode() ([]byte, error) {
 	s := *r.Snapshot
 	s.Peers = slices.DeleteFunc(slices.Clone(s.Peers), func(p model.Peer) bool { return p.Password != "" })
 	services := s.Services
-	r.Snapshot, s.Services = &s, nil
+	s.Services = nil
+	r.Snapshot = &s
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b) // small, and with a checksum
 	out := json.NewEncoder(z)
@@ -65,98 +68,125 @@ func (r reading) encode() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// decodeReading reads what encode has written for this node.
-func decodeReading(file io.Reader, node model.NodeName) (reading, error) {
+// decodeInput reads what encode has written. It fails if the file is corrupt or belongs to another node.
+func decodeInput(file io.Reader, node model.NodeName) (planInput, error) {
 	z, err := gzip.NewReader(file)
 	if err != nil {
-		return reading{}, err
+		return planInput{}, err
 	}
-	var r reading
+	var r planInput
 	in := json.NewDecoder(z)
 	if err := in.Decode(&r); err != nil {
-		return reading{}, err
+		return planInput{}, err
 	}
 	if r.Node != node || r.Snapshot == nil {
-		return reading{}, fmt.Errorf("it is of node %q", r.Node)
+		return planInput{}, fmt.Errorf("it is of node %q", r.Node)
 	}
 	for { // to the end, where the checksum is
 		var s model.Service
-		if err := in.Decode(&s); errors.Is(err, io.EOF) {
+		err := in.Decode(&s)
+		if errors.Is(err, io.EOF) {
 			return r, nil
-		} else if err != nil {
-			return reading{}, err
+		}
+		if err != nil {
+			return planInput{}, err
 		}
 		r.Snapshot.Services = append(r.Snapshot.Services, s)
 	}
 }
 
-// save is one round of the loop that writes the file.
+// save is one iteration of the save loop. It writes the file if the plan has changed, and touches it otherwise.
 func (s *planner) save(context.Context) (time.Duration, error) {
 	p := s.planned.Load()
-	if p == nil || !p.reading.Saved.IsZero() {
+	if p == nil || !p.input.Saved.IsZero() {
 		return touchInterval, nil
 	}
 	now := time.Now()
 	if weak.Make(p) == s.saved && os.Chtimes(s.opts.SavedPlan, now, now) == nil {
 		return touchInterval, nil
 	}
-	data, err := p.reading.encode()
-	fresh := s.opts.SavedPlan + ".new"
-	if err == nil {
-		err = cmp.Or(os.WriteFile(fresh, data, 0o600), os.Chtimes(fresh, now, now))
-	}
-	if err == nil {
-		err = os.Rename(fresh, s.opts.SavedPlan)
-	}
-	if err != nil {
+	if err := writeInput(s.opts.SavedPlan, p.input, now); err != nil {
 		return 0, fmt.Errorf("save the plan: %w", err)
 	}
 	s.saved = weak.Make(p)
 	return touchInterval, nil
 }
 
-// useSaved is for rounds without a reading of the cluster: until there is one, the speaker uses the file, as long as it is not
-// too old.
-func (s *planner) useSaved() {
-	switch p := s.planned.Load(); {
-	case p == nil && !s.looked:
-		s.looked = true
-		r, err := s.readSaved()
-		if errors.Is(err, fs.ErrNotExist) {
-			return
-		}
-		if err != nil {
-			s.log.Warn("cannot use the saved plan; waiting for the API server", telemetry.KeyError, err)
-			return
-		}
-		s.log.Info("using the saved plan until the API server answers", "savedAt", r.Saved, "services", len(r.Snapshot.Services))
-		s.follow(r, nil)
-	case p != nil && !p.reading.Saved.IsZero() && time.Since(p.reading.Saved) > s.opts.SavedPlanMaxAge:
-		s.log.Warn("the saved plan is too old: announcing nothing until the API server answers", "flag", "--saved-plan-max-age")
-		r := p.reading
-		r.Snapshot, r.Saved = &model.Snapshot{}, time.Now()
-		s.follow(r, nil)
+// writeInput atomically replaces the file at path, and sets its modification time to now.
+func writeInput(path string, input planInput, now time.Time) error {
+	data, err := input.encode()
+	if err != nil {
+		return err
 	}
+	temp := path + ".new"
+	if err := os.WriteFile(temp, data, 0o600); err != nil {
+		return err
+	}
+	if err := os.Chtimes(temp, now, now); err != nil {
+		return err
+	}
+	return os.Rename(temp, path)
 }
 
-// readSaved reads the file, unless it is too old.
-func (s *planner) readSaved() (reading, error) {
+// useSaved is called while the cluster cannot be read. If there is no plan yet, it applies the saved one. It withdraws
+// a saved plan that has become too old.
+func (s *planner) useSaved() {
+	p := s.planned.Load()
+	if p == nil {
+		s.loadSavedOnce()
+		return
+	}
+	fromFile := !p.input.Saved.IsZero()
+	if !fromFile || time.Since(p.input.Saved) <= s.opts.SavedPlanMaxAge {
+		return
+	}
+	s.log.Warn("the saved plan is too old: announcing nothing until the API server answers",
+		"flag", "--saved-plan-max-age")
+	empty := p.input
+	empty.Snapshot = &model.Snapshot{}
+	empty.Saved = time.Now()
+	s.planAndApply(empty, nil)
+}
+
+// loadSavedOnce applies the saved plan, if there is a usable one. Only the first call reads the file.
+func (s *planner) loadSavedOnce() {
+	if s.triedSaved {
+		return
+	}
+	s.triedSaved = true
+	input, err := s.readSaved()
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	if err != nil {
+		s.log.Warn("cannot use the saved plan; waiting for the API server", telemetry.KeyError, err)
+		return
+	}
+	s.log.Info("using the saved plan until the API server answers",
+		"savedAt", input.Saved, "services", len(input.Snapshot.Services))
+	s.planAndApply(input, nil)
+}
+
+// readSaved reads the file. It fails if the file is too old, and with fs.ErrNotExist if there is none or saved plans
+// are turned off.
+func (s *planner) readSaved() (planInput, error) {
 	if s.opts.SavedPlan == "" || s.opts.SavedPlanMaxAge == 0 {
-		return reading{}, fs.ErrNotExist
+		return planInput{}, fs.ErrNotExist
 	}
 	f, err := os.Open(s.opts.SavedPlan)
 	if err != nil {
-		return reading{}, err
+		return planInput{}, err
 	}
 	defer func() { _ = f.Close() }()
-	r, err := decodeReading(f, model.NodeName(s.opts.NodeName))
-	info, unknown := f.Stat()
-	if err := cmp.Or(err, unknown); err != nil {
-		return reading{}, fmt.Errorf("read %s: %w", s.opts.SavedPlan, err)
+	r, err := decodeInput(f, model.NodeName(s.opts.NodeName))
+	info, statErr := f.Stat()
+	if err := cmp.Or(err, statErr); err != nil {
+		return planInput{}, fmt.Errorf("read %s: %w", s.opts.SavedPlan, err)
 	}
 	r.Saved = info.ModTime()
 	if age := time.Since(r.Saved); age > s.opts.SavedPlanMaxAge {
-		return reading{}, fmt.Errorf("%s is %s old, and --saved-plan-max-age is %s", s.opts.SavedPlan, age.Round(time.Second), s.opts.SavedPlanMaxAge)
+		return planInput{}, fmt.Errorf("%s is %s old, and --saved-plan-max-age is %s",
+			s.opts.SavedPlan, age.Round(time.Second), s.opts.SavedPlanMaxAge)
 	}
 	return r, nil
 }

@@ -22,8 +22,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestRestartWithoutAPIServer: the API server is gone, and all speakers restart. They go on with what they have saved, for an hour
-// at most, and with what the API server says once it is back.
+// TestRestartWithoutAPIServer: the API server is gone, and all speakers restart. They go on with what they have saved,
+// for an hour at most, and with what the API server says once it is back.
 func TestRestartWithoutAPIServer(t *testing.T) {
 	t.Parallel()
 	disk := t.TempDir()
@@ -56,7 +56,14 @@ func TestRestartWithoutAPIServer(t *testing.T) {
 				announced += len(n.routers.State().Desired.Services)
 			}
 			if got := w.answering(); len(got) != answering || announced != routes {
-				t.Errorf("%s: %v answer, and %d nodes announce a route; want %d and %d", what, got, announced, answering, routes)
+				t.Errorf(
+					"%s: %v answer, and %d nodes announce a route; want %d and %d",
+					what,
+					got,
+					announced,
+					answering,
+					routes,
+				)
 			}
 		}
 		w.api.down.Store(true)
@@ -85,8 +92,10 @@ func TestRestartWithoutAPIServer(t *testing.T) {
 // TestUnchangedPlan: the file stays young without being written again, and comes back if it is deleted.
 func TestUnchangedPlan(t *testing.T) {
 	t.Parallel()
-	s := &planner{opts: Options{NodeName: "n1", SavedPlan: filepath.Join(t.TempDir(), "plan"), SavedPlanMaxAge: time.Hour}}
-	s.planned.Store(&planned{reading: savedReading()})
+	s := &planner{
+		opts: Options{NodeName: "n1", SavedPlan: filepath.Join(t.TempDir(), "plan"), SavedPlanMaxAge: time.Hour},
+	}
+	s.planned.Store(&planned{input: savedInput()})
 	synctest.Test(t, func(t *testing.T) {
 		saveLater := func() os.FileInfo {
 			time.Sleep(2 * time.Hour)
@@ -108,22 +117,34 @@ func TestUnchangedPlan(t *testing.T) {
 	})
 }
 
-func savedReading() reading {
-	return reading{
+func savedInput() planInput {
+	return planInput{
 		Node: "n1", Peers: map[model.NodeName]netip.AddrPort{"n2": netip.MustParseAddrPort("192.0.2.2:7946"), "n3": {}},
 		Snapshot: &model.Snapshot{
-			Services: []model.Service{{Key: model.ServiceKey{Namespace: "d", Name: "web"}, Created: time.Unix(1, 0).UTC(), Assigned: []netip.Addr{vip}}},
+			Services: []model.Service{
+				{
+					Key:      model.ServiceKey{Namespace: "d", Name: "web"},
+					Created:  time.Unix(1, 0).UTC(),
+					Assigned: []netip.Addr{vip},
+				},
+			},
 			L2Advertisements: []model.L2Advertisement{{Name: "some", Scope: model.Scope{
-				AllPools: true, NodeSelectors: []model.Selector{{Requirements: []model.Requirement{{Key: "a", Op: model.In, Values: []string{"b"}}}}}, ServiceSelectors: []model.Selector{},
+				AllPools: true,
+				NodeSelectors: []model.Selector{{Requirements: []model.Requirement{{Key: "a", Op: model.In,
+					Values: []string{"b"}}}}}, ServiceSelectors: []model.Selector{},
 			}}},
-			Peers: []model.Peer{{Name: "open"}, {Name: "password", Password: "hunter2"}, {Name: "secret", PasswordSecret: "tor"}},
+			Peers: []model.Peer{
+				{Name: "open"},
+				{Name: "password", Password: "hunter2"},
+				{Name: "secret", PasswordSecret: "tor"},
+			},
 		},
 	}
 }
 
 func TestSavedReading(t *testing.T) {
 	t.Parallel()
-	want := savedReading()
+	want := savedInput()
 	data, err := want.encode()
 	if err != nil {
 		t.Fatal(err)
@@ -131,7 +152,7 @@ func TestSavedReading(t *testing.T) {
 	if len(want.Snapshot.Peers) != 3 {
 		t.Error("encode changes the snapshot")
 	}
-	got, err := decodeReading(bytes.NewReader(data), "n1")
+	got, err := decodeInput(bytes.NewReader(data), "n1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,9 +166,10 @@ func TestSavedReading(t *testing.T) {
 		data []byte
 		node model.NodeName
 	}{
-		"empty": {nil, "n1"}, "cut off": {data[:len(data)-9], "n1"}, "damaged": {damaged, "n1"}, "foreign": {[]byte("{}"), "n1"}, "of another node": {data, "n2"},
+		"empty": {nil, "n1"}, "cut off": {data[:len(data)-9], "n1"}, "damaged": {damaged, "n1"},
+		"foreign": {[]byte("{}"), "n1"}, "of another node": {data, "n2"},
 	} {
-		if _, err := decodeReading(bytes.NewReader(tt.data), tt.node); err == nil {
+		if _, err := decodeInput(bytes.NewReader(tt.data), tt.node); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}

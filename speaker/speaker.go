@@ -2,10 +2,10 @@
 
 //go:build linux
 
-// Package speaker is the program of each node: it makes the network send the
-// traffic of external addresses to the right nodes.
+// Package speaker is the per-node component of Herald. It announces LoadBalancer IPs with ARP, NDP and BGP. This
+// package wires the parts together; its subpackages do the work.
 //
-//	           caches                        gossip     links
+//	           caches                        gossip     netlink
 //	             |                              \       /
 //	plan loop: read -> snapshot -> announce.Plan -> engine -> ARP, NDP
 //	                      |                           |
@@ -13,9 +13,8 @@
 //	report loop: ServiceL2Status, BGPSession, ...  <--+
 //	alarm loop: the same, sooner: a node is dead   <--+
 //
-// These loops talk to the API server. The engine does not: when a node dies,
-// gossip, ownership and the answering socket are all it takes to move an
-// address, in memory.
+// These loops depend on the API server. The failover engine does not: when a node dies, gossip, the election and the
+// ARP/NDP responder move its VIPs from state in memory.
 package speaker
 
 import (
@@ -35,7 +34,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	corevip "github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
@@ -57,58 +56,66 @@ import (
 )
 
 const (
-	// reportInterval is the shortest time between two reports. A burst of a thousand Services becomes a few reports, and leaves
-	// the API server free for address assignment.
+	// reportInterval is the minimum time between two status reports. A burst of a thousand Services becomes a few
+	// reports, and leaves the API server free for IP allocation.
 	reportInterval = 500 * time.Millisecond
-	// reportSettle is how long a report waits after the first change that it tells of. By then a fail-over is over, and what a
-	// burst of Services changes twice is written once.
-	reportSettle = time.Second
-	// alarmSettle is how long a report waits after a node has died. The controller takes the Pods of that node out of service.
-	alarmSettle = 250 * time.Millisecond
-	// planRest lets plans take a quarter of a core, as long as one takes less than 170 ms. It matters with thousands of Services.
+	// reportDebounce is how long a report waits after the first change. By then a failover is complete, and an object
+	// that a burst of Services changes twice is written once.
+	reportDebounce = time.Second
+	// alarmDebounce replaces reportDebounce after a node has died, because the controller waits for this report to
+	// mark the Pods of that node not ready.
+	alarmDebounce = 250 * time.Millisecond
+	// planRest is the pause after a plan, as a multiple of its duration. It limits planning to a quarter of a core, as
+	// long as one plan takes less than 170 ms. It matters with thousands of Services.
 	planRest = 3
 )
 
-// task works until its context ends. When it returns an error, the program ends.
+// task runs until its context ends. If it returns an error, the speaker exits.
 type task func(context.Context) error
 
-// router announces Services to routers (speaker/routes).
+// router advertises Services with BGP. speaker/routes implements it.
 type router interface {
-	// Run works until ctx ends, then takes leave of the routers.
+	// Run works until ctx ends, then drains and closes the sessions.
 	Run(ctx context.Context) error
-	// Set gives the newest plan; it returns at once.
+	// Set replaces the announcements of Services. It does not block.
 	Set(*model.Snapshot, []announce.Announcement)
-	// SetControlPlane gives the routes to the API server of this node; it returns at once.
+	// SetControlPlane replaces the routes for the control-plane VIP. It does not block.
 	SetControlPlane(bgp.ControlPlane)
-	// State returns what is wanted now, and what became of it.
+	// State returns the desired routes and the state of the sessions.
 	State() routes.State
 }
 
-// signals start the rounds of the loops. They exist before all parts, so each part is whole when it is made.
+// signals trigger a reconcile of each loop. They are created first, so that every part can get them in its
+// constructor.
 type signals struct{ plan, report, alarm, save latest.Signal }
 
 func newSignals() signals {
-	return signals{latest.NewSignal(), latest.NewSignal(), latest.NewSignal(), latest.NewSignal()}
+	return signals{
+		plan:   latest.NewSignal(),
+		report: latest.NewSignal(),
+		alarm:  latest.NewSignal(),
+		save:   latest.NewSignal(),
+	}
 }
 
-// drivers are the parts that touch the network.
+// drivers are the parts that touch the network. Tests replace them with fakes.
 type drivers struct {
 	failover.Drivers
 	router router
-	// rules is nil without NET_ADMIN.
+	// rules programs nftables and policy routing. It is nil without NET_ADMIN.
 	rules *datapath.Reconciler
-	// prefixes and leases ask the network for the pools whose addresses it decides.
+	// prefixes discovers IPv6 prefixes, and leases obtains DHCP leases, for dynamic pools.
 	prefixes *dynamicpools.Prefixes
 	leases   *dynamicpools.Leases
-	// controlPlane is what "speaker vip" on this node says; it holds nil on other nodes.
-	controlPlane *atomic.Pointer[corevip.Status]
-	// tasks must run until the engine has ended.
+	// controlPlane is the last status of "speaker vip" on this node. It holds nil if that does not run here.
+	controlPlane *atomic.Pointer[controlplane.Status]
+	// tasks are the goroutines of the drivers. They must run until the engine has stopped.
 	tasks []task
 	// sources has the states of BGP and BFD, for the metrics.
 	sources telemetry.Sources
 }
 
-// speaker is all parts.
+// speaker holds the parts of a running speaker.
 type speaker struct {
 	opts     Options
 	cluster  *kube.Cluster
@@ -119,21 +126,22 @@ type speaker struct {
 	loops    []*kube.Loop
 }
 
-// Run works until ctx ends. If the node is going, it then hands its addresses over to the other speakers.
+// Run runs a speaker until ctx ends. If the node is leaving the cluster, it then hands its VIPs over to the other
+// speakers. It returns an error if the options are invalid, or if a driver or a port fails.
 func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) error {
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	wake := newSignals()
-	cluster, err := watch(cfg, o, wake, log)
+	notify := newSignals()
+	cluster, err := watch(cfg, o, notify, log)
 	if err != nil {
 		return err
 	}
-	d, err := newDrivers(o, cluster.Client(), wake, log)
+	d, err := newDrivers(o, cluster.Client(), notify, log)
 	if err != nil {
 		return err
 	}
-	s, err := newSpeaker(o, cluster, d, wake, log)
+	s, err := newSpeaker(o, cluster, d, notify, log)
 	if err != nil {
 		return err
 	}
@@ -143,8 +151,8 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	return g.Wait()
 }
 
-// watch makes the caches.
-func watch(cfg *rest.Config, o Options, wake signals, log *slog.Logger) (*kube.Cluster, error) {
+// watch creates the caches of the Kubernetes objects. A change in them triggers the plan loop or the report loop.
+func watch(cfg *rest.Config, o Options, notify signals, log *slog.Logger) (*kube.Cluster, error) {
 	speakers, err := labels.Parse(o.GossipLabels)
 	if err != nil {
 		return nil, fmt.Errorf("--ml-labels: %w", err)
@@ -159,68 +167,104 @@ func watch(cfg *rest.Config, o Options, wake signals, log *slog.Logger) (*kube.C
 	return kube.New(kube.Options{
 		Config: cfg, Namespace: o.Namespace, Kinds: kinds, UserAgent: "herald-speaker", Logger: log,
 		Changed: func(k kube.Kind) {
-			// A speaker reports on thousands of Services when it starts, and what it has written leads to no other plan.
+			// A speaker writes thousands of status objects when it starts, and none of them changes the plan.
 			if k.Report {
-				wake.report.Notify()
+				notify.report.Notify()
 			} else {
-				wake.plan.Notify()
+				notify.plan.Notify()
 			}
 		},
 	})
 }
 
-func newDrivers(o Options, client *kube.Client, wake signals, log *slog.Logger) (drivers, error) {
+// withComponent returns a logger whose lines name the subsystem.
+func withComponent(log *slog.Logger, component string) *slog.Logger {
+	return log.With(telemetry.KeyComponent, component)
+}
+
+// newDrivers creates the real drivers. It starts none of their tasks.
+func newDrivers(o Options, client *kube.Client, notify signals, log *slog.Logger) (drivers, error) {
 	key, err := o.gossipKey()
 	if err != nil {
 		return drivers{}, err
 	}
-	others, err := gossip.New(gossip.Config{
-		NodeName: model.NodeName(o.NodeName), Bind: o.bind(), Secret: key, GracePeriod: o.FailoverAfter - liveness.DefaultDeadInterval,
-		Logger: log.With(telemetry.KeyComponent, "gossip"),
+	self := model.NodeName(o.NodeName)
+	transport, err := gossip.New(gossip.Config{
+		NodeName:    self,
+		Bind:        o.bind(),
+		Secret:      key,
+		GracePeriod: o.FailoverAfter - liveness.DefaultDeadInterval,
+		Logger:      withComponent(log, "gossip"),
 	})
 	if err != nil {
 		return drivers{}, err
 	}
-	relinked, reruled, renumbered := latest.NewSignal(), latest.NewSignal(), latest.NewSignal()
-	network := netlink.NewWatcher(log.With(telemetry.KeyComponent, "links"), relinked, reruled, renumbered)
-	answers := arpndp.New(o.L2, log.With(telemetry.KeyComponent, "l2"))
+	// A Signal has one receiver, so each subscriber to interface changes has its own.
+	notifyRoutes := latest.NewSignal()
+	notifyDatapath := latest.NewSignal()
+	notifyPrefixes := latest.NewSignal()
+	watcher := netlink.NewWatcher(withComponent(log, "links"), notifyRoutes, notifyDatapath, notifyPrefixes)
+	responder := arpndp.New(o.L2, withComponent(log, "l2"))
 	proxy := healthcheck.NewKubeProxy(healthcheck.KubeProxyURL)
-	var gatewaysFile string
-	if o.SavedPlan != "" {
-		gatewaysFile = o.SavedPlan + ".gateways"
-	}
 	routers := routes.New(routes.Config{
-		Node: model.NodeName(o.NodeName), AnnounceDelay: o.BGPAnnounceDelay, DrainWait: o.BGPDrainWait, NoBFD: o.NoBFD,
-		Links: network.Snapshot, LinksChanged: relinked, Changed: wake.report.Notify, Logger: log,
-		Gateways: netlink.DefaultGateways, GatewaysFile: gatewaysFile,
+		Node:          self,
+		AnnounceDelay: o.BGPAnnounceDelay,
+		DrainWait:     o.BGPDrainWait,
+		NoBFD:         o.NoBFD,
+		Links:         watcher.Snapshot,
+		LinksChanged:  notifyRoutes,
+		Changed:       notify.report.Notify,
+		Logger:        log,
+		Gateways:      netlink.DefaultGateways,
+		GatewaysFile:  o.gatewaysFile(),
 		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
 			var obj corev1.Secret
 			return &obj, client.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)
 		},
 	})
 	d := drivers{
-		Drivers: failover.Drivers{Responder: answers, Gossip: others, Links: network, Proxy: proxy},
-		router:  routers, controlPlane: &atomic.Pointer[corevip.Status]{},
+		Drivers:      failover.Drivers{Responder: responder, Gossip: transport, Links: watcher, Proxy: proxy},
+		router:       routers,
+		controlPlane: &atomic.Pointer[controlplane.Status]{},
 	}
-	d.prefixes = &dynamicpools.Prefixes{Interfaces: network.Snapshot, Trigger: renumbered, Solicit: arpndp.SolicitRouters, Changed: wake.report.Notify, Logger: log}
+	d.prefixes = &dynamicpools.Prefixes{
+		Interfaces: watcher.Snapshot,
+		Trigger:    notifyPrefixes,
+		Solicit:    arpndp.SolicitRouters,
+		Changed:    notify.report.Notify,
+		Logger:     log,
+	}
 	d.leases = &dynamicpools.Leases{
-		Node: model.NodeName(o.NodeName), Interfaces: network.Snapshot, Trigger: latest.NewSignal(), Obtain: dhcp.Obtain, Release: dhcp.Release,
-		Changed: wake.report.Notify, Logger: log,
+		Node:       self,
+		Interfaces: watcher.Snapshot,
+		Trigger:    latest.NewSignal(),
+		Obtain:     dhcp.Obtain,
+		Release:    dhcp.Release,
+		Changed:    notify.report.Notify,
+		Logger:     log,
 	}
-	leasing := kube.NewLoop(kube.LoopOptions{Signal: d.leases.Trigger, Sync: d.leases.Sync})
-	d.tasks = []task{others.Run, network.Run, answers.Run, proxy.Run, d.prefixes.Run, leasing.Run, forward(answers.Changed(), wake.report)}
+	leaseLoop := kube.NewLoop(kube.LoopOptions{Signal: d.leases.Trigger, Sync: d.leases.Sync})
+	d.tasks = []task{
+		transport.Run, watcher.Run, responder.Run, proxy.Run, d.prefixes.Run, leaseLoop.Run,
+		forward(responder.Changed(), notify.report),
+	}
 	if o.NetAdmin {
 		d.rules = datapath.New(datapath.Config{
-			Node: model.NodeName(o.NodeName), Links: network.Snapshot, LinksChanged: reruled, Send: others.Send, Changed: wake.report.Notify,
-			Logger: log.With(telemetry.KeyComponent, "rules"),
+			Node:         self,
+			Links:        watcher.Snapshot,
+			LinksChanged: notifyDatapath,
+			Send:         transport.Send,
+			Changed:      notify.report.Notify,
+			Logger:       withComponent(log, "rules"),
 		})
-		d.Rules, d.tasks = d.rules, append(d.tasks, d.rules.Run)
+		d.Rules = d.rules
+		d.tasks = append(d.tasks, d.rules.Run)
 	}
 	d.sources = telemetry.Sources{BGP: routers.Sessions, BFD: routers.BFDSessions, ControlPlane: d.controlPlane.Load}
 	return d, nil
 }
 
-// forward returns a task that passes a signal on.
+// forward returns a task that notifies to for each receive on from.
 func forward(from <-chan struct{}, to latest.Signal) task {
 	return func(ctx context.Context) error {
 		for {
@@ -234,66 +278,142 @@ func forward(from <-chan struct{}, to latest.Signal) task {
 	}
 }
 
-// newSpeaker creates the engine, the metrics and the loops.
-func newSpeaker(o Options, cluster *kube.Cluster, d drivers, wake signals, log *slog.Logger) (*speaker, error) {
+// newSpeaker creates the engine, the metrics and the loops on top of the drivers.
+func newSpeaker(o Options, cluster *kube.Cluster, d drivers, notify signals, log *slog.Logger) (*speaker, error) {
+	if !o.NetAdmin {
+		o.ConnectionDrainTimeout = 0
+	}
+	engine, err := newEngine(o, d.Drivers, notify, log)
+	if err != nil {
+		return nil, err
+	}
+	metrics := newMetrics(cluster, d, engine)
+	p := &planner{
+		opts:     o,
+		log:      log,
+		cluster:  cluster,
+		engine:   engine,
+		router:   d.router,
+		rules:    d.rules,
+		prefixes: d.prefixes,
+		leases:   d.leases,
+		metrics:  metrics,
+		notify:   notify,
+	}
+	r := &reporter{
+		opts:    o,
+		cluster: cluster,
+		writer:  cluster.NewWriter(nil, metrics.Client, withComponent(log, "report"), nil),
+		planned: &p.planned,
+		engine:  engine,
+		drivers: d,
+		metrics: metrics,
+		budget:  pace.TokenBucket{Rate: 1, Size: stateBurst * stateCost},
+	}
+	return &speaker{
+		opts:     o,
+		cluster:  cluster,
+		drivers:  d,
+		engine:   engine,
+		planner:  p,
+		reporter: r,
+		loops:    newLoops(p, r, notify, log),
+	}, nil
+}
+
+// newEngine creates the failover engine. It fails if the file with excluded interfaces cannot be loaded.
+func newEngine(o Options, d failover.Drivers, notify signals, log *slog.Logger) (*failover.Engine, error) {
 	excluded, err := failover.LoadExclusions(o.ExclusionsFile)
 	if err != nil {
 		return nil, err
 	}
-	of := func(component string) *slog.Logger { return log.With(telemetry.KeyComponent, component) }
-	if !o.NetAdmin {
-		o.ConnectionDrainTimeout = 0
-	}
-	engine := failover.New(failover.Config{
-		Drivers: d.Drivers, Drain: o.L2DrainLimit, Excluded: excluded, Changed: wake.report.Notify, Alarm: wake.alarm.Notify, Logger: of("failover"),
+	return failover.New(failover.Config{
+		Drivers:  d,
+		Drain:    o.L2DrainLimit,
+		Excluded: excluded,
+		Changed:  notify.report.Notify,
+		Alarm:    notify.alarm.Notify,
+		Logger:   withComponent(log, "failover"),
 		Ownership: election.Config{
-			Self: model.NodeName(o.NodeName), Addr: o.bind().Addr(), ProxyTimeout: o.L2ProxyTimeout, SpreadDelay: o.L2SpreadAfter,
-			Rules: o.NetAdmin, DrainTimeout: o.ConnectionDrainTimeout,
-			Liveness: liveness.Config{DeadInterval: o.FailoverAfter, Clock: 1 + rand.Uint64()>>2},
+			Self:         model.NodeName(o.NodeName),
+			Addr:         o.bind().Addr(),
+			ProxyTimeout: o.L2ProxyTimeout,
+			SpreadDelay:  o.L2SpreadAfter,
+			Rules:        o.NetAdmin,
+			DrainTimeout: o.ConnectionDrainTimeout,
+			Liveness:     liveness.Config{DeadInterval: o.FailoverAfter, Clock: 1 + rand.Uint64()>>2},
 		},
-	})
-	d.sources.L2 = func() []l2.VIPState { return d.Responder.State().Addresses }
-	d.sources.Takeovers = func() []uint64 { return []uint64{engine.Takeovers()} }
-	d.sources.LongestStep = func() []time.Duration { return []time.Duration{engine.LongestStep()} }
-	d.sources.Speakers = func() (one []liveness.View) {
-		engine.Query(func(m *election.Machine) { one = append(one, m.Liveness()) })
-		return one
-	}
-	d.sources.Stale = cluster.Behind
-	metrics := telemetry.NewSpeakerMetrics(d.sources)
-	p := &planner{opts: o, log: log, cluster: cluster, engine: engine, router: d.router, rules: d.rules, prefixes: d.prefixes, leases: d.leases, metrics: metrics, wake: wake}
-	r := &reporter{
-		opts: o, cluster: cluster, writer: cluster.NewWriter(nil, metrics.Client, of("report"), nil),
-		planned: &p.planned, engine: engine, drivers: d, metrics: metrics, budget: pace.TokenBucket{Rate: 1, Size: stateBurst * stateCost},
-	}
-	loops := []*kube.Loop{
-		kube.NewLoop(kube.LoopOptions{Signal: wake.plan, Sync: p.sync, Rest: planRest, Logger: of("plan")}),
-		kube.NewLoop(kube.LoopOptions{Signal: wake.report, Sync: r.sync, Interval: reportInterval, Debounce: reportSettle, Logger: of("report")}),
-		kube.NewLoop(kube.LoopOptions{Signal: wake.alarm, Sync: r.sync, Debounce: alarmSettle, Logger: of("alarm")}),
-	}
-	if o.SavedPlan != "" {
-		loops = append(loops, kube.NewLoop(kube.LoopOptions{Signal: wake.save, Sync: p.save, Interval: saveInterval, Rest: planRest, Logger: of("save")}))
-	}
-	return &speaker{o, cluster, d, engine, p, r, loops}, nil
+	}), nil
 }
 
-// followControlPlane shares the BGP sessions with "speaker vip" on this node, and notes what that says.
+// newMetrics creates the metrics, which read the state of the drivers and of the engine at each scrape.
+func newMetrics(cluster *kube.Cluster, d drivers, engine *failover.Engine) *telemetry.Metrics {
+	sources := d.sources
+	sources.L2 = func() []l2.VIPState { return d.Responder.State().Addresses }
+	sources.Takeovers = func() []uint64 { return []uint64{engine.Takeovers()} }
+	sources.LongestStep = func() []time.Duration { return []time.Duration{engine.LongestStep()} }
+	sources.Speakers = func() (views []liveness.View) {
+		engine.Query(func(m *election.Machine) { views = append(views, m.Liveness()) })
+		return views
+	}
+	sources.Stale = cluster.Behind
+	return telemetry.NewSpeakerMetrics(sources)
+}
+
+// newLoops creates the reconcile loops that the package comment shows.
+func newLoops(p *planner, r *reporter, notify signals, log *slog.Logger) []*kube.Loop {
+	loops := []*kube.Loop{
+		kube.NewLoop(kube.LoopOptions{
+			Signal: notify.plan,
+			Sync:   p.reconcile,
+			Rest:   planRest,
+			Logger: withComponent(log, "plan"),
+		}),
+		kube.NewLoop(kube.LoopOptions{
+			Signal:   notify.report,
+			Sync:     r.reconcile,
+			Interval: reportInterval,
+			Debounce: reportDebounce,
+			Logger:   withComponent(log, "report"),
+		}),
+		kube.NewLoop(kube.LoopOptions{
+			Signal:   notify.alarm,
+			Sync:     r.reconcile,
+			Debounce: alarmDebounce,
+			Logger:   withComponent(log, "alarm"),
+		}),
+	}
+	if p.opts.SavedPlan == "" {
+		return loops
+	}
+	return append(loops, kube.NewLoop(kube.LoopOptions{
+		Signal:   notify.save,
+		Sync:     p.save,
+		Interval: saveInterval,
+		Rest:     planRest,
+		Logger:   withComponent(log, "save"),
+	}))
+}
+
+// followControlPlane shares the BGP sessions with "speaker vip" on this node, and records the status that it returns.
 func (s *speaker) followControlPlane(ctx context.Context) error {
-	held := func() []corevip.SpeakerSession {
+	sessions := func() []controlplane.SpeakerSession {
 		state := s.drivers.router.State()
-		if s.planner.planned.Load() == nil || ctx.Err() != nil { // sessions that are down for a restart are still wanted
+		if s.planner.planned.Load() == nil || ctx.Err() != nil {
+			// While the speaker starts or stops, its sessions are down although they are still desired.
 			return nil
 		}
-		return corevip.SpeakerSessions(state.Desired, state.Sessions)
+		return controlplane.SpeakerSessions(state.Desired, state.Sessions)
 	}
-	return vipnode.Follow(ctx, held, func(status *corevip.Status) {
+	return vipnode.Follow(ctx, sessions, func(status *controlplane.Status) {
 		s.drivers.controlPlane.Store(status)
 		s.drivers.router.SetControlPlane(status.Routes())
-		s.planner.wake.report.Notify()
+		s.planner.notify.report.Notify()
 	})
 }
 
-// run starts everything. The drivers and the ports outlive the rest by the moment that the engine needs to hand over.
+// run starts all parts and waits for them. The drivers and the ports stop last, because the engine needs them for the
+// handover at shutdown.
 func (s *speaker) run(ctx context.Context) error {
 	driverCtx, stopDrivers := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopDrivers()
@@ -318,14 +438,15 @@ func (s *speaker) run(ctx context.Context) error {
 	return g.Wait()
 }
 
+// ready implements /readyz: the speaker has a plan, and has synced with the other speakers.
 func (s *speaker) ready() error {
 	if s.planner.planned.Load() == nil {
 		return errors.New("there is no plan yet")
 	}
-	settled := false
-	s.engine.Query(func(m *election.Machine) { settled = m.Status().Synced })
-	if !settled {
-		return errors.New("the other speakers have not been heard yet")
+	synced := false
+	s.engine.Query(func(m *election.Machine) { synced = m.Status().Synced })
+	if !synced {
+		return errors.New("not synced with the other speakers yet")
 	}
 	return nil
 }
@@ -340,6 +461,9 @@ func (s *speaker) view() telemetry.PlanView {
 	if s.drivers.rules != nil {
 		state["rules"] = s.drivers.rules.View()
 	}
-	s.engine.Query(func(m *election.Machine) { state["claims"], state["speakers"] = m.Claims(), m.Liveness() })
-	return telemetry.PlanView{At: p.at, Snapshot: p.reading.Snapshot, Plan: p.plan, Problems: p.problems, State: state}
+	s.engine.Query(func(m *election.Machine) {
+		state["claims"] = m.Claims()
+		state["speakers"] = m.Liveness()
+	})
+	return telemetry.PlanView{At: p.at, Snapshot: p.input.Snapshot, Plan: p.plan, Problems: p.problems, State: state}
 }

@@ -25,7 +25,10 @@ import (
 func TestFindPeers(t *testing.T) {
 	t.Parallel()
 	pod := func(node, ip string, change ...func(*corev1.Pod)) *corev1.Pod {
-		p := &corev1.Pod{Spec: corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{PodIP: ip, Phase: corev1.PodRunning}}
+		p := &corev1.Pod{
+			Spec:   corev1.PodSpec{NodeName: node},
+			Status: corev1.PodStatus{PodIP: ip, Phase: corev1.PodRunning},
+		}
 		for _, c := range change {
 			c(p)
 		}
@@ -33,7 +36,15 @@ func TestFindPeers(t *testing.T) {
 	}
 	got := findPeers([]*corev1.Pod{
 		pod("node3", "192.0.2.3", func(p *corev1.Pod) {
-			p.Spec.Containers = []corev1.Container{{}, {Ports: []corev1.ContainerPort{{Name: "health", ContainerPort: 1}, {Name: "memberlist-udp", ContainerPort: 7956}}}}
+			p.Spec.Containers = []corev1.Container{
+				{},
+				{
+					Ports: []corev1.ContainerPort{
+						{Name: "health", ContainerPort: 1},
+						{Name: "memberlist-udp", ContainerPort: 7956},
+					},
+				},
+			}
 		}),
 		pod("node1", "192.0.2.1"),
 		pod("node2", ""), // starting
@@ -43,13 +54,18 @@ func TestFindPeers(t *testing.T) {
 		pod("self", "192.0.2.9"),
 	}, "self", 7946)
 	at := netip.MustParseAddrPort
-	want := map[model.NodeName]netip.AddrPort{"node1": at("192.0.2.1:7946"), "node2": {}, "node3": at("192.0.2.3:7956"), "node5": at("192.0.2.5:7946")}
+	want := map[model.NodeName]netip.AddrPort{
+		"node1": at("192.0.2.1:7946"),
+		"node2": {},
+		"node3": at("192.0.2.3:7956"),
+		"node5": at("192.0.2.5:7946"),
+	}
 	if diff := cmp.Diff(want, got, cmpopts.EquateComparable(netip.AddrPort{})); diff != "" {
 		t.Errorf("addresses (-want +got):\n%s", diff)
 	}
 }
 
-func TestGoing(t *testing.T) {
+func TestIsLeaving(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]func(*corev1.Node){
 		"":                   func(*corev1.Node) {},
@@ -62,25 +78,39 @@ func TestGoing(t *testing.T) {
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "self", Labels: labels}}
 		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 		edit(node)
-		objs := snapshot.Objects{Nodes: []*corev1.Node{node}, SpeakerPods: []*corev1.Pod{{Spec: corev1.PodSpec{NodeName: "self", NodeSelector: labels}}}}
-		if got := going(objs, "self"); got != (name != "") {
-			t.Errorf("%q: going is %v", name, got)
+		objs := snapshot.Objects{
+			Nodes:       []*corev1.Node{node},
+			SpeakerPods: []*corev1.Pod{{Spec: corev1.PodSpec{NodeName: "self", NodeSelector: labels}}},
+		}
+		if got := isLeaving(objs, "self"); got != (name != "") {
+			t.Errorf("%q: isLeaving is %v", name, got)
 		}
 	}
 }
 
 func TestOptionsValidate(t *testing.T) {
 	t.Parallel()
-	err := (&Options{GossipBindPort: 70000, GossipLabels: "a in (", L2: l2.Config{Probe: time.Minute, MaxProbeBackoff: -1, Refresh: time.Second}}).Validate()
-	for _, want := range []string{"--namespace", "--node-name", "--ml-bindaddr", "--ml-bindport 70000", "--ml-secret-key-path", "--ml-labels",
+	err := (&Options{GossipBindPort: 70000, GossipLabels: "a in (",
+		L2: l2.Config{Probe: time.Minute, MaxProbeBackoff: -1, Refresh: time.Second}}).Validate()
+	for _, want := range []string{"--namespace", "--node-name", "--ml-bindaddr", "--ml-bindport 70000",
+		"--ml-secret-key-path", "--ml-labels",
 		"--l2-probe 1m0s", "--l2-probe-max-backoff -1ns", "--l2-refresh 1s",
 		"--failover-after 0s is not between 250ms and 10s", "--l2-spread-after 0s is less than 1s"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error does not name %s: %v", want, err)
 		}
 	}
-	good := Options{Options: snapshot.Options{Namespace: "n"}, NodeName: "a", GossipBindAddr: "192.0.2.1", GossipBindPort: 7946, GossipSecretPath: "/x", GossipLabels: "app=herald",
-		FailoverAfter: 3 * time.Second, L2SpreadAfter: time.Second, L2: l2.Config{Probe: 300 * time.Millisecond, Refresh: time.Minute}}
+	good := Options{
+		Options:          snapshot.Options{Namespace: "n"},
+		NodeName:         "a",
+		GossipBindAddr:   "192.0.2.1",
+		GossipBindPort:   7946,
+		GossipSecretPath: "/x",
+		GossipLabels:     "app=herald",
+		FailoverAfter:    3 * time.Second,
+		L2SpreadAfter:    time.Second,
+		L2:               l2.Config{Probe: 300 * time.Millisecond, Refresh: time.Minute},
+	}
 	if err := good.Validate(); err != nil {
 		t.Error(err)
 	}

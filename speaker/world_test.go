@@ -34,7 +34,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
-	corevip "github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/speaker/dynamicpools"
@@ -104,7 +104,8 @@ func (f *worldRoutes) State() routes.State {
 	for _, s := range f.wanted.Sessions {
 		state := bgp.SessionState{Peer: s.Peer, State: bgp.Active, Since: f.since}
 		if f.up {
-			state.State, state.Prefixes = bgp.Established, len(s.Routes)
+			state.State = bgp.Established
+			state.Prefixes = len(s.Routes)
 		}
 		out.Sessions = append(out.Sessions, state)
 	}
@@ -113,7 +114,8 @@ func (f *worldRoutes) State() routes.State {
 
 func (f *worldRoutes) set(up bool) {
 	f.mu.Lock()
-	f.up, f.since = up, time.Now()
+	f.up = up
+	f.since = time.Now()
 	f.mu.Unlock()
 	f.changed()
 }
@@ -131,18 +133,36 @@ func newWorld(t *testing.T, names ...model.NodeName) *world {
 	own := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: worldNamespace, Name: name} }
 	for _, name := range []string{"l2advertisements", "bgpadvertisements"} { // asked for when an object is gone
 		w.api.put("customresourcedefinitions", &metav1.PartialObjectMetadata{
-			ObjectMeta: metav1.ObjectMeta{Name: name + "." + api.GroupMetalLB, CreationTimestamp: metav1.NewTime(time.Now().Add(-time.Hour))},
+			ObjectMeta: metav1.ObjectMeta{
+				Name:              name + "." + api.GroupMetalLB,
+				CreationTimestamp: metav1.NewTime(time.Now().Add(-time.Hour)),
+			},
 		})
 	}
 	w.api.put("namespaces", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default"}})
-	w.api.put("ipaddresspools", &v1beta1.IPAddressPool{ObjectMeta: own("pool"), Spec: v1beta1.IPAddressPoolSpec{Addresses: []string{"192.0.2.0/29"}}})
+	w.api.put(
+		"ipaddresspools",
+		&v1beta1.IPAddressPool{
+			ObjectMeta: own("pool"),
+			Spec:       v1beta1.IPAddressPoolSpec{Addresses: []string{"192.0.2.0/29"}},
+		},
+	)
 	peer := &v1beta2.BGPPeer{ObjectMeta: own("tor")}
-	peer.Spec.MyASN, peer.Spec.PeerASN, peer.Spec.PeerAddress = 64512, 64600, "192.0.2.254"
+	peer.Spec.MyASN = 64512
+	peer.Spec.PeerASN = 64600
+	peer.Spec.PeerAddress = "192.0.2.254"
 	w.api.put("bgppeers", peer)
 	w.api.put("services", &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.0.0.1", ClusterIPs: []string{"10.0.0.1"}, Ports: []corev1.ServicePort{{Port: 80}}},
-		Status:     corev1.ServiceStatus{LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: vip.String()}}}},
+		Spec: corev1.ServiceSpec{
+			Type:       corev1.ServiceTypeLoadBalancer,
+			ClusterIP:  "10.0.0.1",
+			ClusterIPs: []string{"10.0.0.1"},
+			Ports:      []corev1.ServicePort{{Port: 80}},
+		},
+		Status: corev1.ServiceStatus{
+			LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: vip.String()}}},
+		},
 	})
 	for _, n := range names {
 		address := w.address(n)
@@ -150,7 +170,8 @@ func newWorld(t *testing.T, names ...model.NodeName) *world {
 			Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}},
 		}})
 		w.newPod(n)
-		w.up[n], w.link[n] = true, true
+		w.up[n] = true
+		w.link[n] = true
 	}
 	w.setEndpoints(names...)
 	return w
@@ -162,7 +183,8 @@ func (w *world) newPod(node model.NodeName) {
 	w.api.mu.Lock()
 	w.api.drop("pods/" + worldNamespace + "/" + name)
 	for id, obj := range w.api.objects {
-		if owners, _ := metaOf(obj)["ownerReferences"].([]any); len(owners) > 0 && text(owners[0].(fakeObject), "name") == name {
+		if owners, _ := metaOf(obj)["ownerReferences"].([]any); len(owners) > 0 &&
+			text(owners[0].(fakeObject), "name") == name {
 			w.api.drop(id)
 		}
 	}
@@ -170,9 +192,13 @@ func (w *world) newPod(node model.NodeName) {
 	w.api.put("pods", &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: worldNamespace, Name: name, Labels: map[string]string{"app": "speaker"},
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "speaker", UID: "set", Controller: new(true)}},
+			OwnerReferences: []metav1.OwnerReference{
+				{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "speaker", UID: "set", Controller: new(true)},
+			},
 		},
-		Spec: corev1.PodSpec{NodeName: string(node)}, Status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: w.address(node)},
+		Spec: corev1.PodSpec{
+			NodeName: string(node),
+		}, Status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: w.address(node)},
 	})
 }
 
@@ -183,18 +209,26 @@ func (w *world) address(node model.NodeName) string {
 func (w *world) setEndpoints(nodes ...model.NodeName) {
 	w.endpoints = nodes
 	s := &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: "web-1", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default",
+			Name:      "web-1",
+			Labels:    map[string]string{discoveryv1.LabelServiceName: "web"},
+		},
 		AddressType: discoveryv1.AddressTypeIPv4,
 	}
 	for i, n := range nodes {
-		s.Endpoints = append(s.Endpoints, discoveryv1.Endpoint{Addresses: []string{fmt.Sprintf("10.1.0.%d", i+1)}, NodeName: new(string(n))})
+		s.Endpoints = append(
+			s.Endpoints,
+			discoveryv1.Endpoint{Addresses: []string{fmt.Sprintf("10.1.0.%d", i+1)}, NodeName: new(string(n))},
+		)
 	}
 	w.api.put("endpointslices", s)
 }
 
 // advertise sets which protocols the Service is announced with.
 func (w *world) advertise(l2, bgp bool) {
-	w.l2, w.bgp = l2, bgp
+	w.l2 = l2
+	w.bgp = bgp
 	meta := metav1.ObjectMeta{Namespace: worldNamespace, Name: "all"}
 	set := func(resource string, on bool, obj runtime.Object) {
 		id := resource + "/" + worldNamespace + "/all"
@@ -221,26 +255,48 @@ func (w *world) start(name model.NodeName) {
 		links:   fake.NewLinks(fake.Ethernet("eth0", w.link[name], w.address(name)+"/24")),
 	}
 	o := Options{
-		Options: snapshot.Options{Namespace: worldNamespace}, NodeName: string(name), PodName: "speaker-" + string(name), GossipLabels: "app=speaker",
-		GossipBindAddr: w.address(name), GossipBindPort: 7946, L2ProxyTimeout: time.Minute, BGPStatusLimit: w.statusLimit,
+		Options: snapshot.Options{
+			Namespace: worldNamespace,
+		}, NodeName: string(name), PodName: "speaker-" + string(name), GossipLabels: "app=speaker",
+		GossipBindAddr: w.address(
+			name,
+		), GossipBindPort: 7946, L2ProxyTimeout: time.Minute, BGPStatusLimit: w.statusLimit,
 	}
 	if w.disk != "" {
-		o.SavedPlan, o.SavedPlanMaxAge = filepath.Join(w.disk, string(name)), time.Hour
+		o.SavedPlan = filepath.Join(w.disk, string(name))
+		o.SavedPlanMaxAge = time.Hour
 	}
-	wake, log := newSignals(), slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	cluster, err := watch(&rest.Config{Host: "http://api", Transport: n.client, ContentConfig: rest.ContentConfig{ContentType: runtime.ContentTypeJSON}}, o, wake, log)
+	notify := newSignals()
+	log := slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	cluster, err := watch(
+		&rest.Config{
+			Host:          "http://api",
+			Transport:     n.client,
+			ContentConfig: rest.ContentConfig{ContentType: runtime.ContentTypeJSON},
+		},
+		o,
+		notify,
+		log,
+	)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	n.routers = &worldRoutes{node: name, changed: wake.report.Notify, up: w.up[name], since: time.Now()}
+	n.routers = &worldRoutes{node: name, changed: notify.report.Notify, up: w.up[name], since: time.Now()}
 	d := failover.Drivers{Gossip: w.network.Join(name), Links: n.links, Responder: n.answers, Proxy: fake.Proxy(nil)}
-	s, err := newSpeaker(o, cluster, drivers{Drivers: d, router: n.routers, controlPlane: &atomic.Pointer[corevip.Status]{},
-		prefixes: &dynamicpools.Prefixes{}, leases: &dynamicpools.Leases{}}, wake, log)
+	s, err := newSpeaker(
+		o,
+		cluster,
+		drivers{Drivers: d, router: n.routers, controlPlane: &atomic.Pointer[controlplane.Status]{},
+			prefixes: &dynamicpools.Prefixes{}, leases: &dynamicpools.Leases{}},
+		notify,
+		log,
+	)
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(w.t.Context())
-	n.speaker, n.stop = s, stop
+	n.speaker = s
+	n.stop = stop
 	go func() { n.done <- s.run(ctx) }()
 	w.alive[name] = n
 }
@@ -374,27 +430,32 @@ func (w *world) reported() []string {
 				w.t.Fatal(err)
 			}
 		}
-		node, text := "", ""
+		node := ""
+		text := ""
 		switch resource {
 		case "servicel2statuses":
 			var o v1beta1.ServiceL2Status
 			read(&o)
-			node, text = o.Status.Node, " "+stdcmp.Or(o.Status.Reason, "answers on")
+			node = o.Status.Node
+			text = " " + stdcmp.Or(o.Status.Reason, "answers on")
 			for _, i := range o.Status.Interfaces {
 				text += " " + i.Name
 			}
 		case "servicebgpstatuses":
 			var o v1beta1.ServiceBGPStatus
 			read(&o)
-			node, text = o.Status.Node, " announces it to "+strings.Join(o.Status.Peers, ",")
+			node = o.Status.Node
+			text = " announces it to " + strings.Join(o.Status.Peers, ",")
 		case "bgpsessions":
 			var o v1alpha1.BGPSession
 			read(&o)
-			node, text = o.Status.Node, ": session "+string(o.Status.State)
+			node = o.Status.Node
+			text = ": session " + string(o.Status.State)
 		case "configurationstates":
 			var o v1beta1.ConfigurationState
 			read(&o)
-			node, text = o.Labels[api.LabelNodeName], fmt.Sprintf(": unreachable %v, interfaces %v", o.Status.Unreachable, o.Status.Interfaces)
+			node = o.Labels[api.LabelNodeName]
+			text = fmt.Sprintf(": unreachable %v, interfaces %v", o.Status.Unreachable, o.Status.Interfaces)
 		}
 		if w.alive[model.NodeName(node)] != nil {
 			out = append(out, node+text)

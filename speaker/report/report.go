@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package report says what the speaker of one node does, in objects that belong to
-// this node: a ServiceL2Status or ServiceBGPStatus for each Service that it announces,
-// a BGPSession for each router, and one ConfigurationState. It writes nothing about
-// other nodes, and nothing on Services: what all these reports mean together is the
-// controller's to say (internal/core/announce, Outcome).
+// Package report computes the status objects of one node: a ServiceL2Status or ServiceBGPStatus for each Service that
+// it announces, a BGPSession for each router, and one ConfigurationState. It writes no object of another node, and no
+// Service: the controller derives the conditions of Services from the reports of all nodes (internal/core/announce).
 //
-// It is pure: what the node does goes in, writes come out.
+// It is pure: the state of the node goes in, and the necessary API writes come out.
 package report
 
 import (
@@ -30,142 +28,168 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// Node is what a node does at one moment.
+// Node is the state of a speaker at one moment.
 type Node struct {
-	// State are its interfaces, their networks, and its port.
+	// State holds the fields of the ConfigurationState that come from the drivers, such as interfaces and subnets.
+	// Writes adds the others.
 	State v1beta1.ConfigurationStateStatus
+	// Status is the state of the election.
 	election.Status
-	// L2 is what it answers for with ARP and NDP, and what it noticed.
+	// L2 holds the VIPs for which the node answers ARP and NDP, and the address conflicts that it has detected.
 	L2 l2.State
-	// NodesByMAC are the nodes of the cluster that have the MAC addresses of conflicts.
+	// NodesByMAC maps MAC addresses to the nodes of the cluster. It is only needed if L2 has conflicts.
 	NodesByMAC map[l2.MAC]model.NodeName
-	Links      []netlink.Interface
+	// Interfaces are all network interfaces of the node.
+	Interfaces []netlink.Interface
 
-	// Routes is what it announces with BGP, and Sessions what became of it.
-	Routes   bgp.Desired
+	// Routes is what the node should advertise with BGP.
+	Routes bgp.Desired
+	// Sessions is the state of its BGP and BFD sessions.
 	Sessions status.Sessions
-	// BGPStatusLimit is the largest product of nodes and Services with BGP for which it writes ServiceBGPStatus objects.
+	// BGPStatusLimit is the largest product of nodes and BGP Services for which ServiceBGPStatus objects are written.
 	BGPStatusLimit int32
 }
 
-// Plan is the plan that the report refers to.
+// Plan is the plan that a report refers to, with the snapshot and the configuration errors behind it.
 type Plan struct {
 	Snapshot *model.Snapshot
 	Problems []snapshot.Problem
 	Plan     *announce.Result
 }
 
-// Writes returns what has to be written for the objects of a node to say what it does,
-// and the series of metallb_speaker_announced. What it says of itself comes first: that
-// another node is dead must be known when it reports that node's addresses.
-func Writes(who status.Speaker, objs snapshot.Objects, p Plan, n *Node, now time.Time) ([]status.Write, []telemetry.Announcement) {
-	var out []status.Write
-	says := n.State
-	says.Unreachable = started(n.Unreachable, objs.SpeakerPods)
+// Writes returns the API writes that bring the status objects of a node up to date, and the series of
+// metallb_speaker_announced. The ConfigurationState comes first: the controller must know that another node is dead
+// before it sees this node report that node's VIPs.
+func Writes(
+	self status.Speaker, objs snapshot.Objects, p Plan, n *Node, now time.Time,
+) ([]status.Write, []telemetry.Announcement) {
+	state := n.State
+	state.Unreachable = withRunningSpeaker(n.Unreachable, objs.SpeakerPods)
 	for _, node := range n.ProxyingFor {
-		says.ProxyingFor = append(says.ProxyingFor, string(node))
+		state.ProxyingFor = append(state.ProxyingFor, string(node))
 	}
-	sessions, routes := n.Sessions, n.Routes.Services
-	if sessions.Rough = tooMany(p, objs.ConfigurationStates, n.BGPStatusLimit); sessions.Rough {
-		says.BGPStatusLimit, routes = &n.BGPStatusLimit, nil
+	overLimit := exceedsBGPStatusLimit(p, objs.ConfigurationStates, n.BGPStatusLimit)
+	sessions := n.Sessions
+	sessions.Rough = overLimit
+	routes := n.Routes.Services
+	if overLimit {
+		state.BGPStatusLimit = &n.BGPStatusLimit
+		routes = nil
 	}
-	if w, ok := status.SpeakerState(who, objs.ConfigurationStates, p.Problems, says, n.Synced, now); ok {
+
+	var out []status.Write
+	if w, ok := status.SpeakerState(self, objs.ConfigurationStates, p.Problems, state, n.Synced, now); ok {
 		out = append(out, w)
 	}
-	out = append(out, status.BGPSessions(who, objs.BGPSessions, sessions)...)
-	answered, series := answers(who.Node, p, n)
-	if n.Synced { // until then, what the last speaker of the node has written is the best guess
-		out = append(out, status.L2Statuses(who, objs.L2Statuses, answered)...)
-		out = append(out, status.BGPStatuses(who, objs.BGPStatuses, routes)...)
+	out = append(out, status.BGPSessions(self, objs.BGPSessions, sessions)...)
+	l2Statuses, series := l2Reports(self.Node, p, n)
+	if n.Synced { // until then, the objects of the previous speaker on this node are the best guess
+		out = append(out, status.L2Statuses(self, objs.L2Statuses, l2Statuses)...)
+		out = append(out, status.BGPStatuses(self, objs.BGPStatuses, routes)...)
 	}
-	return out, append(series, routed(who.Node, n)...)
+	return out, append(series, bgpSeries(self.Node, n)...)
 }
 
-// SecondarySubnets returns the networks of those used links that lack the default route, sorted: replies to remote clients leave by
-// another link. It also returns those on which such clients are dropped.
-func SecondarySubnets(all []netlink.Interface, used []string, strict func(link string) bool) (side, dropping []string) {
-	if !slices.ContainsFunc(all, func(l netlink.Interface) bool { return l.Gateway.IsValid() }) {
+// SecondarySubnets returns the subnets of the interfaces named in used that lack the default route: replies to remote
+// clients leave through another interface. strictRPF are the IPv4 subnets among them whose interface drops such
+// clients, according to isStrict. Both are sorted, and empty if the node has no default route.
+func SecondarySubnets(
+	all []netlink.Interface, used []string, isStrict func(name string) bool,
+) (secondary, strictRPF []string) {
+	if !slices.ContainsFunc(all, func(iface netlink.Interface) bool { return iface.Gateway.IsValid() }) {
 		return nil, nil
 	}
-	for _, l := range all {
-		for _, a := range l.Addrs {
-			if l.Gateway.IsValid() || a.IsSingleIP() || !a.Addr().IsGlobalUnicast() || !slices.Contains(used, l.Name) {
+	for _, iface := range all {
+		if iface.Gateway.IsValid() || !slices.Contains(used, iface.Name) {
+			continue
+		}
+		for _, a := range iface.Addrs {
+			if a.IsSingleIP() || !a.Addr().IsGlobalUnicast() {
 				continue
 			}
-			if side = append(side, a.Masked().String()); a.Addr().Is4() && strict(l.Name) {
-				dropping = append(dropping, a.Masked().String())
+			subnet := a.Masked().String()
+			secondary = append(secondary, subnet)
+			if a.Addr().Is4() && isStrict(iface.Name) {
+				strictRPF = append(strictRPF, subnet)
 			}
 		}
 	}
-	slices.Sort(side)
-	slices.Sort(dropping)
-	return slices.Compact(side), slices.Compact(dropping)
+	slices.Sort(secondary)
+	slices.Sort(strictRPF)
+	return slices.Compact(secondary), slices.Compact(strictRPF)
 }
 
-// tooMany reports whether there would be more ServiceBGPStatus objects than the limit. If the speaker has said so before, they
-// must be a fifth below it: a Service that comes and goes must not make all of them come and go.
-func tooMany(p Plan, said []*v1beta1.ConfigurationState, limit int32) bool {
+// exceedsBGPStatusLimit reports whether there would be more ServiceBGPStatus objects than the limit. It has hysteresis:
+// once the speaker has reported the limit, the count must fall a fifth below it. Otherwise one Service that comes and
+// goes would create and delete all the objects.
+func exceedsBGPStatusLimit(p Plan, reported []*v1beta1.ConfigurationState, limit int32) bool {
 	objects := 0
 	for i := range p.Snapshot.Services {
 		if p.Plan.CoveredByBGP(p.Snapshot.Services[i].Key) {
 			objects += len(p.Snapshot.Nodes)
 		}
 	}
-	if slices.ContainsFunc(said, func(s *v1beta1.ConfigurationState) bool {
+	exceededBefore := slices.ContainsFunc(reported, func(s *v1beta1.ConfigurationState) bool {
 		return s.Status.BGPStatusLimit != nil && *s.Status.BGPStatusLimit == limit
-	}) {
+	})
+	if exceededBefore {
 		limit -= limit / 5
 	}
 	return objects > int(limit)
 }
 
-// started leaves out the nodes whose speaker Pods do not run yet: while speakers are
-// replaced one by one, there is always one, and nobody needs to read about it.
-func started(nodes []model.NodeName, pods []*corev1.Pod) []string {
-	runs := make(map[string]bool, len(pods))
+// withRunningSpeaker returns the nodes that have a running speaker Pod. During a rolling update one speaker is always
+// down, and that is not worth a report.
+func withRunningSpeaker(nodes []model.NodeName, pods []*corev1.Pod) []string {
+	running := make(map[string]bool, len(pods))
 	for _, p := range pods {
-		runs[p.Spec.NodeName] = runs[p.Spec.NodeName] || p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil
+		if p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil {
+			running[p.Spec.NodeName] = true
+		}
 	}
 	var out []string
 	for _, n := range nodes {
-		if runs[string(n)] {
+		if running[string(n)] {
 			out = append(out, string(n))
 		}
 	}
 	return out
 }
 
-// answers returns a report for each Service whose addresses the node answers for, or
-// would if nobody else had them, and a series for each address that it answers for.
-// While it is still being found out whether somebody else has an address there is
-// nothing to report.
-func answers(self model.NodeName, p Plan, n *Node) (reports []v1beta1.ServiceL2StatusStatus, series []telemetry.Announcement) {
+// l2Reports returns a status for each Service whose VIPs the node announces, or would announce but for an address
+// conflict, and a series for each VIP that it announces. A VIP whose conflict detection is still running has neither.
+func l2Reports(self model.NodeName, p Plan, n *Node) ([]v1beta1.ServiceL2StatusStatus, []telemetry.Announcement) {
 	states := make(map[netip.Addr]*l2.VIPState, len(n.L2.Addresses))
 	for i := range n.L2.Addresses {
 		states[n.L2.Addresses[i].IP] = &n.L2.Addresses[i]
 	}
-	reports, series = slices.Grow(reports, len(states)), slices.Grow(series, len(states)+len(n.Routes.Services))
 	conflicts := map[netip.Addr][]l2.Conflict{}
 	for _, c := range n.L2.Conflicts {
 		conflicts[c.Address] = append(conflicts[c.Address], c)
 	}
+	var reports []v1beta1.ServiceL2StatusStatus
+	reports = slices.Grow(reports, len(states))
+	var series []telemetry.Announcement
+	series = slices.Grow(series, len(states)+len(n.Routes.Services)) // Writes appends those of BGP
+
 	for i := range p.Snapshot.Services {
 		svc := &p.Snapshot.Services[i]
-		before := series
+		seriesBefore := len(series)
 		r := v1beta1.ServiceL2StatusStatus{ServiceName: svc.Key.Name, ServiceNamespace: svc.Key.Namespace}
 		for _, ip := range svc.Assigned {
 			s := states[ip]
 			if s == nil {
 				continue
 			}
-			n.answer(&r, self, s, conflicts[ip])
+			n.addVIP(&r, self, s, conflicts[ip])
 			if len(s.Interfaces) > 0 {
-				series = append(series, row(self, svc.Key, announce.ProtocolL2, ip))
+				series = append(series, announcement(self, svc.Key, announce.ProtocolL2, ip))
 			}
 		}
-		// An address may be answered for only on behalf of others that share it.
-		if len(r.Interfaces) == 0 && r.Reason == "" || p.Plan.Verdict(announce.ProtocolL2, svc.Key).Code != "" {
-			series = before
+		nothingToReport := len(r.Interfaces) == 0 && r.Reason == ""
+		// With a verdict against it, the node announces the VIP only for other Services that share it.
+		if nothingToReport || p.Plan.Verdict(announce.ProtocolL2, svc.Key).Code != "" {
+			series = series[:seriesBefore]
 			continue
 		}
 		slices.SortFunc(r.Interfaces, func(a, b v1beta1.InterfaceInfo) int { return strings.Compare(a.Name, b.Name) })
@@ -175,45 +199,52 @@ func answers(self model.NodeName, p Plan, n *Node) (reports []v1beta1.ServiceL2S
 	return reports, series
 }
 
-// answer adds to a report what becomes of one address, which others may have, too.
-func (n *Node) answer(r *v1beta1.ServiceL2StatusStatus, self model.NodeName, s *l2.VIPState, others []l2.Conflict) {
+// addVIP adds the interfaces and the address conflicts of one VIP to the status of its Service.
+func (n *Node) addVIP(r *v1beta1.ServiceL2StatusStatus, self model.NodeName, s *l2.VIPState, conflicts []l2.Conflict) {
 	for _, name := range s.Interfaces {
 		r.Interfaces = append(r.Interfaces, v1beta1.InterfaceInfo{Name: name})
 	}
-	if len(others) == 0 {
+	if len(conflicts) == 0 {
 		return
 	}
-	text, ours := n.conflict(self, s, others)
-	r.Reason, r.Message = string(reason.AddressConflict), text
+	message, inCluster := n.describeConflict(self, s, conflicts)
+	r.Reason = string(reason.AddressConflict)
+	r.Message = message
 	r.ConflictingNodes = nil
-	for _, c := range others {
+	for _, c := range conflicts {
 		if node, ok := n.NodesByMAC[c.MAC]; ok {
 			r.ConflictingNodes = append(r.ConflictingNodes, string(node))
 		}
 	}
-	if len(s.Interfaces) == 0 && !ours && !n.ColdStart {
-		r.Conflicts = append(r.Conflicts, v1beta1.AddressConflict{Address: s.IP.String(), MAC: others[0].MAC.String()})
+	// An entry in Conflicts can make the controller allocate another IP. That does not help if the other host is a
+	// node, and during a cold start the MAC addresses of some nodes are still unknown.
+	announced := len(s.Interfaces) > 0
+	if !announced && !inCluster && !n.ColdStart {
+		conflict := v1beta1.AddressConflict{Address: s.IP.String(), MAC: conflicts[0].MAC.String()}
+		r.Conflicts = append(r.Conflicts, conflict)
 	}
 }
 
-// routed returns a series for each address that the node announces to a router.
-func routed(self model.NodeName, n *Node) []telemetry.Announcement {
-	rows := make([]telemetry.Announcement, 0, len(n.Routes.Services))
-	up := map[string]bool{}
+// bgpSeries returns a series for each IP that the node advertises on at least one established session.
+func bgpSeries(self model.NodeName, n *Node) []telemetry.Announcement {
+	series := make([]telemetry.Announcement, 0, len(n.Routes.Services))
+	established := map[string]bool{}
 	for _, s := range n.Sessions.States {
-		up[s.Peer] = s.State == bgp.Established
+		established[s.Peer] = s.State == bgp.Established
 	}
 	for i := range n.Routes.Services {
-		if sp := &n.Routes.Services[i]; slices.ContainsFunc(sp.Peers, func(peer string) bool { return up[peer] }) {
-			for _, ip := range sp.Addresses {
-				rows = append(rows, row(self, sp.Service, announce.ProtocolBGP, ip))
-			}
+		svc := &n.Routes.Services[i]
+		if !slices.ContainsFunc(svc.Peers, func(peer string) bool { return established[peer] }) {
+			continue
+		}
+		for _, ip := range svc.Addresses {
+			series = append(series, announcement(self, svc.Service, announce.ProtocolBGP, ip))
 		}
 	}
-	return rows
+	return series
 }
 
-// row is a series of metallb_speaker_announced.
-func row(self model.NodeName, key model.ServiceKey, protocol string, ip netip.Addr) telemetry.Announcement {
+// announcement returns a series of metallb_speaker_announced.
+func announcement(self model.NodeName, key model.ServiceKey, protocol string, ip netip.Addr) telemetry.Announcement {
 	return telemetry.Announcement{Service: key.String(), Protocol: protocol, Node: string(self), IP: ip.String()}
 }

@@ -31,7 +31,9 @@ func planOf(endpoints ...model.NodeName) report.Plan {
 		Nodes:            []model.Node{{Name: "a"}},
 		Pools:            []model.Pool{{Name: "p", Ranges: []model.Range{{From: ip, To: ip}}}},
 		L2Advertisements: []model.L2Advertisement{{Name: "l2", Scope: model.Scope{AllPools: true}}},
-		Services:         []model.Service{{Key: model.ServiceKey{Namespace: "default", Name: "my-lb"}, Assigned: []netip.Addr{ip}}},
+		Services: []model.Service{
+			{Key: model.ServiceKey{Namespace: "default", Name: "my-lb"}, Assigned: []netip.Addr{ip}},
+		},
 	}
 	for _, n := range endpoints {
 		s.Services[0].Endpoints = append(s.Services[0].Endpoints, model.NodeEndpoints{Node: n, Count: 1})
@@ -40,17 +42,21 @@ func planOf(endpoints ...model.NodeName) report.Plan {
 	return report.Plan{Snapshot: s, Plan: &plan}
 }
 
-// TestAnswers: what a node says of a Service, depending on what became of its address on the network.
+// TestAnswers: the status that a node reports for a Service, for each state of its VIP.
 func TestAnswers(t *testing.T) {
 	t.Parallel()
 	var (
-		stranger = l2.MAC{2, 0, 0, 0, 0, 9}
-		peer     = l2.MAC{2, 0, 0, 0, 0, 2}
+		otherHost = l2.MAC{2, 0, 0, 0, 0, 9}
+		peer      = l2.MAC{2, 0, 0, 0, 0, 2}
 	)
 	announced := []l2.VIPState{{IP: ip, Interfaces: []string{"eth0"}}}
 	contested := []l2.VIPState{{IP: ip, Contested: true}}
 	conflict := func(mac l2.MAC) []l2.Conflict {
-		return []l2.Conflict{{Address: netip.MustParseAddr("192.0.2.0")}, {Address: ip, Interface: "eth0", MAC: mac}, {Address: netip.MustParseAddr("192.0.2.2")}}
+		return []l2.Conflict{
+			{Address: netip.MustParseAddr("192.0.2.0")},
+			{Address: ip, Interface: "eth0", MAC: mac},
+			{Address: netip.MustParseAddr("192.0.2.2")},
+		}
 	}
 	tests := []struct {
 		name  string
@@ -63,38 +69,35 @@ func TestAnswers(t *testing.T) {
 		{"not started yet", l2.State{}, nil, "", nil},
 		{"being probed", l2.State{Addresses: []l2.VIPState{{IP: ip}}}, nil, "", nil},
 		{"lost to a peer for a moment", l2.State{Addresses: contested}, nil, "", nil},
-		{"somebody else's", l2.State{Addresses: contested, Conflicts: conflict(stranger)}, nil, " AddressConflict",
-			[]string{`node "a" does not announce 192.0.2.1`, "02:00:00:00:00:09 (seen on eth0)", "find the machine"}},
-		{"somebody else answers too", l2.State{Addresses: announced, Conflicts: conflict(stranger)}, nil, "eth0 AddressConflict",
-			[]string{`node "a" announces 192.0.2.1, but`, "02:00:00:00:00:09"}},
+		{"somebody else's", l2.State{Addresses: contested, Conflicts: conflict(otherHost)}, nil, " AddressConflict",
+			[]string{`node "a" does not announce 192.0.2.1`, "02:00:00:00:00:09 (seen on eth0)", "find the host"}},
+		{
+			"somebody else answers too",
+			l2.State{Addresses: announced, Conflicts: conflict(otherHost)},
+			nil,
+			"eth0 AddressConflict",
+			[]string{`node "a" announces 192.0.2.1, but`, "02:00:00:00:00:09"},
+		},
 		{"a node of the cluster", l2.State{Addresses: contested, Conflicts: conflict(peer)}, nil, " AddressConflict",
 			[]string{`node "b" of this cluster, 02:00:00:00:00:02 (seen on eth0)`, "IPVS mode set strictARP: true"}},
-		{"on an interface of this node", l2.State{Addresses: announced, Conflicts: conflict(stranger)},
-			[]netlink.Interface{{Name: "kube-ipvs0", Addrs: []netip.Prefix{netip.PrefixFrom(ip, 32)}}}, "eth0 AddressConflict",
+		{"on an interface of this node", l2.State{Addresses: announced, Conflicts: conflict(otherHost)},
+			[]netlink.Interface{
+				{Name: "kube-ipvs0", Addrs: []netip.Prefix{netip.PrefixFrom(ip, 32)}},
+			}, "eth0 AddressConflict",
 			[]string{"configured on interface kube-ipvs0", "strictARP: true"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := &report.Node{Status: election.Status{Synced: true}, L2: tt.state, Links: tt.links, NodesByMAC: map[l2.MAC]model.NodeName{peer: "b"}}
-			writes, series := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf("a"), n, time.Now())
-			got, text := "", ""
-			for _, w := range writes {
-				if s, ok := w.Object.(*v1beta1.ServiceL2Status); ok {
-					for _, i := range s.Status.Interfaces {
-						got += i.Name
-					}
-					got = strings.TrimRight(got+" "+s.Status.Reason, " ")
-					text = s.Status.Message
-					if named := strings.Join(s.Status.ConflictingNodes, ","); (named == "b") != (tt.name == "a node of the cluster") {
-						t.Errorf("conflicting nodes: %q", named)
-					}
-					// Only then another address would help.
-					if foreign := tt.name == "somebody else's"; foreign != (len(s.Status.Conflicts) == 1) {
-						t.Errorf("conflicts: %v", s.Status.Conflicts)
-					}
-				}
+			n := &report.Node{
+				Status:     election.Status{Synced: true},
+				L2:         tt.state,
+				Interfaces: tt.links,
+				NodesByMAC: map[l2.MAC]model.NodeName{peer: "b"},
 			}
+			writes, series := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf("a"), n, time.Now())
+			// Another IP helps only against a host outside the cluster.
+			got, text := summariseL2Status(t, writes, tt.name == "somebody else's", tt.name == "a node of the cluster")
 			if got != tt.want {
 				t.Errorf("reported %q, want %q", got, tt.want)
 			}
@@ -110,10 +113,14 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// TestOnBehalfOfOthers: a Service without endpoints is not announced, though its address is answered for because of another one.
+// TestOnBehalfOfOthers: a Service without endpoints is not announced, though its address is answered for because of
+// another one.
 func TestOnBehalfOfOthers(t *testing.T) {
 	t.Parallel()
-	n := &report.Node{Status: election.Status{Synced: true}, L2: l2.State{Addresses: []l2.VIPState{{IP: ip, Interfaces: []string{"eth0"}}}}}
+	n := &report.Node{
+		Status: election.Status{Synced: true},
+		L2:     l2.State{Addresses: []l2.VIPState{{IP: ip, Interfaces: []string{"eth0"}}}},
+	}
 	writes, _ := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf(), n, time.Now())
 	if len(writes) != 1 { // its ConfigurationState
 		t.Errorf("writes: %+v", writes)
@@ -146,4 +153,29 @@ func TestUnreachable(t *testing.T) {
 			t.Errorf("interfaces (-want +got):\n%s", diff)
 		}
 	}
+}
+
+// summariseL2Status returns the interfaces and the reason of the ServiceL2Status among writes, and its message. It
+// fails the test unless the status lists a conflict exactly if wantConflict is set, and names node b exactly if
+// wantNode is.
+func summariseL2Status(t *testing.T, writes []status.Write, wantConflict, wantNode bool) (summary, message string) {
+	t.Helper()
+	for _, w := range writes {
+		s, ok := w.Object.(*v1beta1.ServiceL2Status)
+		if !ok {
+			continue
+		}
+		for _, i := range s.Status.Interfaces {
+			summary += i.Name
+		}
+		summary = strings.TrimRight(summary+" "+s.Status.Reason, " ")
+		message = s.Status.Message
+		if named := strings.Join(s.Status.ConflictingNodes, ","); (named == "b") != wantNode {
+			t.Errorf("conflicting nodes: %q", named)
+		}
+		if wantConflict != (len(s.Status.Conflicts) == 1) {
+			t.Errorf("conflicts: %v", s.Status.Conflicts)
+		}
+	}
+	return summary, message
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
-	corevip "github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -42,12 +42,16 @@ func crowd(n int, byBGP bool) snapshot.Objects {
 		Nodes: []*corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "node1"}, Status: corev1.NodeStatus{
 			Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.60.0.11"}},
 		}}},
-		Pools: []*v1beta1.IPAddressPool{{ObjectMeta: own, Spec: v1beta1.IPAddressPoolSpec{Addresses: []string{"10.100.0.0/16"}}}},
+		Pools: []*v1beta1.IPAddressPool{
+			{ObjectMeta: own, Spec: v1beta1.IPAddressPoolSpec{Addresses: []string{"10.100.0.0/16"}}},
+		},
 	}
 	if byBGP {
 		o.BGPAdvertisements = []*v1beta1.BGPAdvertisement{{ObjectMeta: own}}
 		peer := &v1beta2.BGPPeer{ObjectMeta: own}
-		peer.Spec.MyASN, peer.Spec.PeerASN, peer.Spec.PeerAddress = 64512, 64600, "10.60.0.200"
+		peer.Spec.MyASN = 64512
+		peer.Spec.PeerASN = 64600
+		peer.Spec.PeerAddress = "10.60.0.200"
 		o.Peers = []*v1beta2.BGPPeer{peer}
 	} else {
 		o.L2Advertisements = []*v1beta1.L2Advertisement{{ObjectMeta: own}}
@@ -63,14 +67,23 @@ func crowd(n int, byBGP bool) snapshot.Objects {
 			Spec: corev1.ServiceSpec{
 				Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.96.0.1", ClusterIPs: []string{"10.96.0.1"},
 				Selector: map[string]string{"app": "server"}, IPFamilies: []corev1.IPFamily{corev1.IPv4Protocol},
-				IPFamilyPolicy: new(corev1.IPFamilyPolicySingleStack), Ports: []corev1.ServicePort{{Protocol: corev1.ProtocolTCP, Port: 80}},
+				IPFamilyPolicy: new(
+					corev1.IPFamilyPolicySingleStack,
+				), Ports: []corev1.ServicePort{{Protocol: corev1.ProtocolTCP, Port: 80}},
 			},
 			Status: corev1.ServiceStatus{
-				LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: fmt.Sprintf("10.100.%d.%d", i/256, i%256)}}},
+				LoadBalancer: corev1.LoadBalancerStatus{
+					Ingress: []corev1.LoadBalancerIngress{{IP: fmt.Sprintf("10.100.%d.%d", i/256, i%256)}},
+				},
 			},
 		})
 		o.EndpointSlices = append(o.EndpointSlices, &discoveryv1.EndpointSlice{
-			ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: name + "-x", UID: types.UID("e" + fmt.Sprint(i)), Labels: map[string]string{discoveryv1.LabelServiceName: name}},
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: "default",
+				Name:      name + "-x",
+				UID:       types.UID("e" + fmt.Sprint(i)),
+				Labels:    map[string]string{discoveryv1.LabelServiceName: name},
+			},
 			AddressType: discoveryv1.AddressTypeIPv4,
 			Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}, NodeName: new("node1")}},
 		})
@@ -87,8 +100,9 @@ type stage struct {
 func newStage(b *testing.B, n int, byBGP bool) *stage {
 	b.Helper()
 	o := Options{Options: snapshot.Options{Namespace: worldNamespace}, NodeName: "node1", BGPStatusLimit: 2000}
-	wake, log := newSignals(), slog.New(slog.DiscardHandler)
-	cluster, err := watch(&rest.Config{Host: "http://api"}, o, wake, log)
+	notify := newSignals()
+	log := slog.New(slog.DiscardHandler)
+	cluster, err := watch(&rest.Config{Host: "http://api"}, o, notify, log)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -97,9 +111,14 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 			Responder: &fake.Responder{}, Gossip: (&fake.Network{}).Join("node1"), Proxy: fake.Proxy(nil),
 			Links: fake.NewLinks(fake.Ethernet("eth0", true, "10.60.0.11/16")),
 		},
-		router: &worldRoutes{node: "node1", changed: func() {}, up: true, since: time.Now()}, controlPlane: &atomic.Pointer[corevip.Status]{},
+		router: &worldRoutes{
+			node:    "node1",
+			changed: func() {},
+			up:      true,
+			since:   time.Now(),
+		}, controlPlane: &atomic.Pointer[controlplane.Status]{},
 		prefixes: &dynamicpools.Prefixes{}, leases: &dynamicpools.Leases{},
-	}, wake, log)
+	}, notify, log)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -113,7 +132,7 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 		}
 	})
 	t := &stage{speaker: s, objs: crowd(n, byBGP)}
-	t.planner.decide(t.objs)
+	t.planner.planFromCluster(t.objs)
 	return t
 }
 
@@ -142,8 +161,8 @@ func eachCrowd(b *testing.B, run func(b *testing.B, t *stage)) {
 	}
 }
 
-// BenchmarkPlanRound is what a round decides when one of many Services has changed, until the engine has taken the plan:
-// everything but reading the caches and the drivers.
+// BenchmarkPlanRound is what a round decides when one of many Services has changed, until the engine has taken the
+// plan: everything but reading the caches and the drivers.
 func BenchmarkPlanRound(b *testing.B) {
 	eachCrowd(b, func(b *testing.B, t *stage) {
 		t.settled()
@@ -152,7 +171,7 @@ func BenchmarkPlanRound(b *testing.B) {
 		for b.Loop() {
 			i++
 			t.touch(i % len(t.objs.Services))
-			t.planner.decide(t.objs)
+			t.planner.planFromCluster(t.objs)
 			t.settled()
 		}
 	})
@@ -178,12 +197,18 @@ func BenchmarkReportRound(b *testing.B) {
 // report makes a report, and carries out its writes.
 func (t *stage) report() int {
 	now := time.Now().Add(time.Minute)
-	node, ok := t.reporter.look()
+	node, ok := t.reporter.observe()
 	if !ok {
 		panic("the engine has ended")
 	}
 	p := t.planner.planned.Load()
-	writes, _ := report.Writes(status.Speaker{Node: "node1", Namespace: worldNamespace}, t.objs, report.Plan{Snapshot: p.reading.Snapshot, Plan: &p.plan}, &node, now)
+	writes, _ := report.Writes(
+		status.Speaker{Node: "node1", Namespace: worldNamespace},
+		t.objs,
+		report.Plan{Snapshot: p.input.Snapshot, Plan: &p.plan},
+		&node,
+		now,
+	)
 	for _, w := range writes {
 		switch o := w.Object.(type) {
 		case *v1beta1.ServiceL2Status:
