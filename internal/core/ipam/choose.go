@@ -3,228 +3,278 @@
 package ipam
 
 import (
-	"net/netip"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-func (w *work) bothOrNothing() bool {
-	return len(w.want) == 2 && w.svc.FamilyPolicy == model.RequireDualStack
-}
+// finder returns the best allocation of one kind that svc can get in a family, in addition to what
+// it has. It returns the zero allocation if there is none. It allocates nothing.
+type finder func(p *planner, svc *service, f model.Family) allocation
 
-// source finds the best address of a family that w can have beside what it has; zero: none.
-type source func(p *planner, w *work, f model.Family) held
-
-// sources returns where w may get an address of some families from, the best one first. What it asks for comes before all else.
-func (w *work) sources(families ...model.Family) []source {
-	if slices.ContainsFunc(families, w.asks) {
-		return []source{(*planner).asked}
+// finders returns the ways to find an allocation for svc, the preferred one first.
+// A request for a specific IP in one of the families rules out all other ways.
+func (svc *service) finders(families ...model.Family) []finder {
+	if slices.ContainsFunc(families, svc.requestsIP) {
+		return []finder{(*planner).findRequested}
 	}
-	return []source{(*planner).reserved, (*planner).remembered, (*planner).shared, (*planner).free}
+	return []finder{(*planner).findReserved, (*planner).findPrevious, (*planner).findShared, (*planner).findFree}
 }
 
-// choose gives w the addresses that it lacks. If it lacks both, the second one must go with
-// the first. With RequireDualStack a Service without any gets both or none; one that
-// already has an address keeps it while it waits for the other.
-func (p *planner) choose(w *work) {
-	missing := w.missing()
-	if len(missing) == 0 || w.ask.refused() || w.left || w.svc.Deleting {
+// choose is the second pass for one Service: it allocates the IPs that svc lacks.
+//
+// If svc lacks both families, the two IPs must be compatible. With RequireDualStack, a Service
+// without any IP gets both or none. One that has an IP keeps it while it waits for the other.
+func (p *planner) choose(svc *service) {
+	missing := svc.missing()
+	getsNothingNew := svc.request.refused() || svc.untouched || svc.spec.Deleting
+	if len(missing) == 0 || getsNothingNew {
 		return
 	}
-	var single held
-	for _, find := range w.sources(missing...) {
+	first, second := p.findBest(svc, missing)
+	switch {
+	case second.valid():
+		p.give(svc, first)
+		p.give(svc, second)
+	case !first.valid():
+	case len(missing) == 1 || !svc.bothOrNothing():
+		p.give(svc, first)
+	}
+}
+
+// findBest returns the best allocation for each missing family. If two families are missing and
+// there is no compatible pair, it returns only the best single allocation.
+func (p *planner) findBest(svc *service, missing []model.Family) (first, second allocation) {
+	var single allocation
+	for _, find := range svc.finders(missing...) {
 		for _, f := range missing {
-			one := find(p, w, f)
-			if !one.addr.IsValid() {
+			found := find(p, svc, f)
+			if !found.valid() {
 				continue
 			}
 			if len(missing) == 1 {
-				p.give(w, one)
-				return
+				return found, allocation{}
 			}
-			if other := p.beside(w, one); other.addr.IsValid() {
-				p.give(w, one)
-				p.give(w, other)
-				return
+			if partner := p.findPartner(svc, found); partner.valid() {
+				return found, partner
 			}
-			if !single.addr.IsValid() {
-				single = one
+			if !single.valid() {
+				single = found
 			}
 		}
 	}
-	if single.addr.IsValid() && !w.bothOrNothing() {
-		p.give(w, single)
-	}
+	return single, allocation{}
 }
 
-func (p *planner) give(w *work, h held) {
-	w.have[model.FamilyOf(h.addr)] = h
-	p.ledger.take(w, h.addr, h.home)
+// give records that svc has an allocation.
+func (p *planner) give(svc *service, a allocation) {
+	svc.has[a.family()] = a
+	p.ledger.take(svc, a.resource, a.pool)
 }
 
-// beside finds an address of the other family for w, as if it had this one.
-func (p *planner) beside(w *work, one held) held {
-	f, before := model.FamilyOf(one.addr), w.group
-	w.have[f] = one
-	if s := p.ledger.slots[one.addr]; s != nil {
-		w.group = s.group
+// findPartner finds an allocation in the other family, as if svc had a already.
+func (p *planner) findPartner(svc *service, a allocation) allocation {
+	f := a.family()
+	previousGroup := svc.group
+	defer func() {
+		svc.has[f] = allocation{}
+		svc.group = previousGroup
+	}()
+	svc.has[f] = a
+	if s := p.ledger.slotOf(a.resource); s != nil {
+		svc.group = s.group
 	}
-	defer func() { w.have[f], w.group = held{}, before }()
-	for _, find := range w.sources(1 - f) {
-		if other := find(p, w, 1-f); other.addr.IsValid() {
-			return other
+	other := otherFamily(f)
+	for _, find := range svc.finders(other) {
+		if partner := find(p, svc, other); partner.valid() {
+			return partner
 		}
 	}
-	return held{}
+	return allocation{}
 }
 
-// asked finds the very address that w asks for.
-func (p *planner) asked(w *work, f model.Family) held {
-	a := w.ask.addrs[f]
-	if h := p.ledger.holds[a]; !a.IsValid() || h != nil && !h.by.isFor(w) || !p.mayHave(w, a) {
-		return held{}
+// findRequested finds the specific IP that svc requests.
+func (p *planner) findRequested(svc *service, f model.Family) allocation {
+	ip := svc.request.ips[f]
+	if !ip.IsValid() || p.ledger.reservedForOthers(ip, svc) || !p.available(svc, resource{ip: ip}) {
+		return allocation{}
 	}
-	return held{a, p.pools.poolOf(a), true}
+	return newAllocation(ip, p.pools.poolOf(ip))
 }
 
-// reserved finds an address that a reservation keeps for w: best the one that
-// w had last.
-func (p *planner) reserved(w *work, f model.Family) held {
-	var best held
-	bestRank := 0
-	for _, r := range slices.Concat(w.named, w.ns.selecting) {
-		if !r.isFor(w) {
+// findReserved finds the best IP that a reservation holds for svc. Of equally good ones, it takes the lowest.
+func (p *planner) findReserved(svc *service, f model.Family) allocation {
+	var best allocation
+	var bestRank holdRank
+	for _, r := range slices.Concat(svc.namedBy, svc.ns.selecting) {
+		if !r.admits(svc) {
 			continue
 		}
 		for _, h := range r.holds {
-			x := h.home
-			if model.FamilyOf(h.addr) != f || x == nil || x.leavesOut(h.addr) || !x.serves(w) ||
-				(w.ask.pool != nil && w.ask.pool != x) || !p.mayHave(w, h.addr) {
+			if model.FamilyOf(h.ip) != f || !p.holdAvailable(svc, h) {
 				continue
 			}
-			rank := p.rank(w, h)
-			if !best.addr.IsValid() || rank < bestRank || (rank == bestRank && h.addr.Less(best.addr)) {
-				best, bestRank = held{h.addr, x, true}, rank
+			rank := p.rankHold(svc, h)
+			better := rank < bestRank || (rank == bestRank && h.ip.Less(best.ip))
+			if better || !best.valid() {
+				best = newAllocation(h.ip, h.pool)
+				bestRank = rank
 			}
 		}
 	}
 	return best
 }
 
-// rank says how well a reserved address suits w.
-func (p *planner) rank(w *work, h *hold) int {
+// holdAvailable reports whether svc can get an IP of a reservation that admits it.
+func (p *planner) holdAvailable(svc *service, h *hold) bool {
+	if h.pool == nil || h.pool.excludes(h.ip) || !h.pool.eligible(svc) {
+		return false
+	}
+	requestsOtherPool := svc.request.pool != nil && svc.request.pool != h.pool
+	return !requestsOtherPool && p.available(svc, resource{ip: h.ip})
+}
+
+// holdRank says how good a reserved IP is for a Service. Lower is better.
+type holdRank int
+
+const (
+	lastUsedBySelf  holdRank = iota // according to the reservation's status
+	previousIP                      // see planner.previousIPs
+	shareable                       // Services with the same sharing key have it
+	neverUsed                       // no Service of the reservation has had it
+	lastUsedByOther                 // that Service may come back for it
+)
+
+func (p *planner) rankHold(svc *service, h *hold) holdRank {
 	switch {
-	case slices.Contains(h.last, w.svc.Key.Name):
-		return 0
-	case slices.Contains(p.memory[w.svc.Key], h.addr):
-		return 1
-	case p.ledger.slots[h.addr] != nil: // w has the same sharing key
-		return 2
-	case len(h.last) == 0:
-		return 3
+	case slices.Contains(h.lastUsers, svc.spec.Key.Name):
+		return lastUsedBySelf
+	case slices.Contains(p.previousIPs[svc.spec.Key], h.ip):
+		return previousIP
+	case p.ledger.slots[h.ip] != nil:
+		return shareable
+	case len(h.lastUsers) == 0:
+		return neverUsed
 	}
-	return 4
+	return lastUsedByOther
 }
 
-// remembered finds an address that w had before it was deleted.
-func (p *planner) remembered(w *work, f model.Family) held {
-	for _, a := range p.memory[w.svc.Key] {
-		if x := p.pools.poolOf(a); model.FamilyOf(a) == f && p.ledger.holds[a] == nil && w.mayUse(x) && p.mayHave(w, a) {
-			return held{a, x, true}
+// findPrevious finds an IP that svc had before it was deleted, or restored from a backup.
+func (p *planner) findPrevious(svc *service, f model.Family) allocation {
+	for _, ip := range p.previousIPs[svc.spec.Key] {
+		if model.FamilyOf(ip) != f || p.ledger.holds[ip] != nil {
+			continue
+		}
+		if from := p.pools.poolOf(ip); svc.mayUse(from) && p.available(svc, resource{ip: ip}) {
+			return newAllocation(ip, from)
 		}
 	}
-	return held{}
+	return allocation{}
 }
 
-// shared finds an address of others with the same sharing key, best one beside which there is
-// one of the other family, if w needs both. These may keep it although the pool does not give
-// it out any more.
-func (p *planner) shared(w *work, f model.Family) held {
-	var first held
-	both := len(w.missing()) == 2
-	for _, s := range p.ledger.sharers(w, f) {
-		if model.FamilyOf(s.addr) != f || p.ledger.holds[s.addr] != nil || !p.mayHave(w, s.addr) ||
-			!w.mayUse(s.home) || s.home.leavesOut(s.addr) {
+// findShared finds an IP or pending lease of other Services with the same sharing key. If svc lacks
+// both families, it prefers one that has a partner in the other family.
+func (p *planner) findShared(svc *service, f model.Family) allocation {
+	var first allocation
+	needsPartner := len(svc.missing()) == 2
+	for _, s := range p.ledger.shareable(svc, f) {
+		if s.family() != f || !p.mayJoin(svc, s) {
 			continue
 		}
-		one := held{s.addr, s.home, true}
-		if !both || p.beside(w, one).addr.IsValid() {
-			return one
-		}
-		if !first.addr.IsValid() {
-			first = one
-		}
-	}
-	return first
-}
-
-// free finds the lowest free address: best in the pool of the other address of w, or in one
-// that has a free address of both families.
-func (p *planner) free(w *work, f model.Family) held {
-	var first held
-	other := &w.have[1-f]
-	for _, x := range p.pools.order {
-		if !w.mayUse(x) {
-			continue
-		}
-		a, ok := p.ledger.lowest(w, x, f)
-		if !ok {
-			continue
-		}
-		found := held{a, x, true}
-		if len(w.want) == 1 || other.home == x {
+		found := allocation{resource: s.resource, pool: s.pool, added: true}
+		if !needsPartner || p.findPartner(svc, found).valid() {
 			return found
 		}
-		if _, both := p.ledger.lowest(w, x, 1-f); both && !other.addr.IsValid() {
-			return found
-		}
-		if !first.addr.IsValid() {
+		if !first.valid() {
 			first = found
 		}
 	}
 	return first
 }
 
-// lowest returns the lowest address of the family that is free for w in x. If there is none, it returns an
-// address that is remembered for a deleted Service. Reservations offer their addresses themselves.
-func (l *ledger) lowest(w *work, x *pool, f model.Family) (netip.Addr, bool) {
-	if x.spent(w.ns, f) || !w.fits(x, f) {
-		return netip.Addr{}, false
-	}
-	s := &x.space[f]
-	if a, ok := s.lowest(&s.fresh, l.claimed); ok {
-		return a, true
-	}
-	return s.lowest(&s.spare, l.taken)
-}
-
-// mayHave reports whether w can have a now, which is in a pool that is for it: it is free, or
-// the Services that have it can share it with w.
-func (p *planner) mayHave(w *work, a netip.Addr) bool {
-	x := p.pools.poolOf(a)
-	if s := p.ledger.slots[a]; s != nil && s.refuses(w, true).code != "" || s == nil && !w.fits(x, model.FamilyOf(a)) {
+// mayJoin reports whether svc may join a slot that it has not requested. The slot's users may have
+// kept an IP that the pool does not allocate any more.
+func (p *planner) mayJoin(svc *service, s *slot) bool {
+	if !p.available(svc, s.resource) || !svc.mayUse(s.pool) {
 		return false
 	}
-	return x.allows(w.ns, a)
+	return s.lease != nil || (p.ledger.holds[s.ip] == nil && !s.pool.excludes(s.ip))
 }
 
-// candidates returns the pools that w may get an address from, in the order of
-// choice.
-func (p *planner) candidates(w *work) []*pool {
+// findFree finds the lowest free IP, or a new lease, in the most preferred pool. For a dual-stack
+// Service it prefers the pool of its other IP, or else a pool that has room in both families.
+func (p *planner) findFree(svc *service, f model.Family) allocation {
+	var first allocation
+	other := &svc.has[otherFamily(f)]
+	for _, pl := range p.pools.preferred {
+		if !svc.mayUse(pl) {
+			continue
+		}
+		free := p.ledger.nextFree(svc, pl, f)
+		if !free.valid() {
+			continue
+		}
+		found := allocation{resource: free, pool: pl, added: true}
+		if len(svc.families) == 1 || other.pool == pl {
+			return found
+		}
+		if !other.valid() && p.ledger.nextFree(svc, pl, otherFamily(f)).valid() {
+			return found
+		}
+		if !first.valid() {
+			first = found
+		}
+	}
+	return first
+}
+
+// nextFree returns what the pool would allocate to svc next, or the zero resource. In order of preference:
+// a new lease, the lowest unclaimed IP, the lowest IP that is to be allocated last. It never returns a
+// reserved IP.
+func (l *ledger) nextFree(svc *service, p *pool, f model.Family) resource {
+	if p.quotaExhausted(svc.ns, f) || !svc.groupAllows(p, f) {
+		return resource{}
+	}
+	if lease := p.freeLease(f); lease != nil {
+		return resource{lease: lease}
+	}
+	s := &p.space[f]
+	if ip, ok := s.lowest(&s.fresh, l.claimed); ok {
+		return resource{ip: ip}
+	}
+	ip, _ := s.lowest(&s.spare, l.taken)
+	return resource{ip: ip}
+}
+
+// available reports whether svc can get r now: r is free or can be shared with svc, and the
+// quota allows it. The caller checks that the pool is eligible.
+func (p *planner) available(svc *service, r resource) bool {
+	from := p.pools.poolOf(r.ip)
+	if r.lease != nil {
+		from = r.lease.pool
+	}
+	if s := p.ledger.slotOf(r); s != nil {
+		return !s.conflict(svc, joining).exists() && from.quotaAllows(svc.ns, r)
+	}
+	return svc.groupAllows(from, r.family()) && from.quotaAllows(svc.ns, r)
+}
+
+// candidates returns the pools that svc may get an IP from, the preferred one first.
+func (p *planner) candidates(svc *service) []*pool {
 	var out []*pool
-	for _, x := range p.pools.order {
-		if w.mayUse(x) {
-			out = append(out, x)
+	for _, pl := range p.pools.preferred {
+		if svc.mayUse(pl) {
+			out = append(out, pl)
 		}
 	}
 	return out
 }
 
-// mayUse reports whether the pool is one of the candidates.
-func (w *work) mayUse(x *pool) bool {
-	if w.ask.pool != nil {
-		return w.ask.pool == x
+// mayUse reports whether the pool is a candidate for svc: the one that it requests, or else
+// any eligible pool with autoAssign.
+func (svc *service) mayUse(p *pool) bool {
+	if svc.request.pool != nil {
+		return svc.request.pool == p
 	}
-	return x.AutoAssign && !x.Frozen && x.serves(w)
+	return p.AutoAssign && !p.Frozen && p.eligible(svc)
 }

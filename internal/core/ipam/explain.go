@@ -4,7 +4,6 @@ package ipam
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -13,166 +12,239 @@ import (
 )
 
 const (
-	// maxText bounds every sentence. Conditions may have 32 KiB and events 1 KiB;
+	// maxText limits the length of a message, in bytes. Conditions may have 32 KiB and events 1 KiB;
 	// nobody reads more than this.
 	maxText = 1000
-	// mostNamed bounds the pools that one sentence names.
-	mostNamed = 8
+	// maxNamed limits the number of pools or IPs that one message considers.
+	maxNamed = 8
 )
 
-// bound cuts a text that is too long.
-func bound(text string) string {
+// truncate cuts a message that is longer than maxText.
+func truncate(text string) string {
 	if len(text) <= maxText {
 		return text
 	}
 	return strings.ToValidUTF8(text[:maxText], "") + "..."
 }
 
-// because is reason.New for a text that is ready.
+// because returns a reason with a message of limited length.
 func because(code reason.Code, text string) reason.Reason {
-	return reason.Reason{Code: code, Text: bound(text)}
+	return reason.Reason{Code: code, Text: truncate(text)}
 }
 
-// reason puts the outcome into words. It is called when all addresses have
-// been given, so that it says the same when nothing changes until next time.
-func (p *planner) reason(w *work) reason.Reason {
-	missing := w.missing()
+// becausef is because with a format.
+func becausef(code reason.Code, format string, args ...any) reason.Reason {
+	return because(code, fmt.Sprintf(format, args...))
+}
+
+// reason returns the condition Allocated of svc. It is called after all IPs are allocated,
+// so that the next plan gives the same message if nothing changes.
+func (p *planner) reason(svc *service) reason.Reason {
+	missing := svc.missing()
+	fromFrozenPool := func(f model.Family) bool { return svc.has[f].pool.frozen() }
 	switch {
-	case w.left && len(p.pools.all) > 0:
-		return because(reason.OtherLoadBalancer, "another load balancer has given "+list(w.svc.Assigned)+", and no pool is for the Service")
-	case w.left && len(w.svc.Assigned) > 0:
-		return because(reason.AddressKept, "keeps "+list(w.svc.Assigned)+": there is no IPAddressPool to check against")
-	case w.svc.Deleting && len(missing) > 0:
-		return because(reason.ServiceDeleting, "the Service is being deleted, so it gets no address"+w.keeps())
-	case len(w.want) == 0:
+	case svc.untouched && len(p.pools.all) > 0:
+		return becausef(reason.OtherLoadBalancer,
+			"another load balancer has given %s, and no pool is for the Service", list(svc.spec.Assigned))
+	case svc.untouched && len(svc.spec.Assigned) > 0:
+		return becausef(reason.AddressKept,
+			"keeps %s: there is no IPAddressPool to check against", list(svc.spec.Assigned))
+	case svc.spec.Deleting && len(missing) > 0:
+		return because(reason.ServiceDeleting, "the Service is being deleted, so it gets no address"+svc.keepsSuffix())
+	case len(svc.families) == 0:
 		return because(reason.HeadlessService, headless)
-	case w.ask.refused() && !w.content():
-		return because(w.ask.bad.Code, w.ask.bad.Text+w.keeps())
-	case w.left:
-		return because(reason.NoPools, "there is no IPAddressPool in Herald's own namespace; those of other namespaces do not count")
-	case len(missing) == 0 && slices.ContainsFunc(w.want, func(f model.Family) bool { return w.have[f].home.keepsOnly() }):
-		return because(reason.AddressKept, w.describe())
-	case len(missing) == 0:
-		return because(reason.AddressAssigned, w.describe())
+	case svc.request.refused() && !svc.satisfied():
+		return because(svc.request.refusal.Code, svc.request.refusal.Text+svc.keepsSuffix())
+	case svc.untouched:
+		return because(reason.NoPools,
+			"there is no IPAddressPool in Herald's own namespace; those of other namespaces do not count")
+	case len(missing) > 0:
+		return p.reasonForMissing(svc, missing)
+	case slices.ContainsFunc(svc.families, fromFrozenPool):
+		return because(reason.AddressKept, svc.describe())
 	}
-	code, why := p.shortage(w, missing)
-	if len(missing) < len(w.want) && !w.bothOrNothing() && (len(w.svc.Request.Addresses) > 1 || !slices.ContainsFunc(missing, w.asks)) {
-		return because(reason.SecondFamilyMissing, w.describe()+"; "+why)
-	}
-	return because(code, why+w.keeps())
+	return because(reason.AddressAssigned, svc.describe())
 }
 
-// content reports whether w has all that it asks for, although nobody could be
-// given that now: its pool is frozen.
-func (w *work) content() bool {
-	req := &w.svc.Request
-	for _, f := range w.want {
-		h := &w.have[f]
-		if !h.addr.IsValid() || slices.ContainsFunc(req.Addresses, func(a netip.Addr) bool { return model.FamilyOf(a) == f && a != h.addr }) ||
-			(req.Pool != "" && (h.home == nil || h.home.Name != req.Pool)) {
+// reasonForMissing returns the reason of a Service whose request is valid, but which lacks an IP.
+func (p *planner) reasonForMissing(svc *service, missing []model.Family) reason.Reason {
+	var code reason.Code
+	var why string
+	requested := slices.ContainsFunc(missing, svc.requestsIP)
+	if requested {
+		code, why = p.explainRequestedIPs(svc, missing)
+	} else {
+		code, why = p.explainPools(svc, missing)
+		code, why = p.explainSharing(svc, missing, code, why)
+	}
+	oneIsEnough := len(missing) < len(svc.families) && !svc.bothOrNothing()
+	lacksOnlyRequestedIP := requested && len(svc.spec.Request.Addresses) <= 1
+	if oneIsEnough && !lacksOnlyRequestedIP {
+		return because(reason.SecondFamilyMissing, svc.describe()+"; "+why)
+	}
+	return because(code, why+svc.keepsSuffix())
+}
+
+// satisfied reports whether svc already has all that its refused request asks for. That happens
+// when the pool is frozen.
+func (svc *service) satisfied() bool {
+	for _, f := range svc.families {
+		if !svc.has[f].meets(&svc.spec.Request) {
 			return false
 		}
 	}
-	return w.ask.bad.Code != reason.InvalidRequest && w.ask.bad.Code != reason.FamilyMismatch
+	code := svc.request.refusal.Code
+	return code != reason.InvalidRequest && code != reason.FamilyMismatch
 }
 
-// describe lists what w has.
-func (w *work) describe() string {
+// meets reports whether a is what a request asks for in its family.
+func (a *allocation) meets(req *model.Request) bool {
+	if !a.valid() {
+		return false
+	}
+	for _, ip := range req.Addresses {
+		if model.FamilyOf(ip) == a.family() && ip != a.ip {
+			return false
+		}
+	}
+	return req.Pool == "" || (a.pool != nil && a.pool.Name == req.Pool)
+}
+
+// describe lists the IPs of svc and their pools.
+func (svc *service) describe() string {
 	var parts []string
-	for _, f := range w.want {
-		h := &w.have[f]
+	for _, f := range svc.families {
+		a := &svc.has[f]
 		switch {
-		case !h.addr.IsValid():
-		case h.home == nil:
-			parts = append(parts, h.addr.String()+" from a pool that cannot be read now")
-		case h.home.Frozen:
-			parts = append(parts, fmt.Sprintf("%s from pool %q, which is invalid now", h.addr, h.home.Name))
+		case !a.ip.IsValid():
+		case a.pool == nil:
+			parts = append(parts, a.ip.String()+" from a pool that cannot be read now")
+		case a.pool.Frozen:
+			parts = append(parts, fmt.Sprintf("%s from pool %q, which is invalid now", a.ip, a.pool.Name))
 		default:
-			parts = append(parts, fmt.Sprintf("%s from pool %q", h.addr, h.home.Name))
+			parts = append(parts, fmt.Sprintf("%s from pool %q", a.ip, a.pool.Name))
 		}
 	}
 	return strings.Join(parts, " and ")
 }
 
-// keeps is the end of a sentence of bad news.
-func (w *work) keeps() string {
-	if text := w.describe(); text != "" {
+// keepsSuffix returns the end of a failure message, which lists the IPs that svc keeps, if any.
+func (svc *service) keepsSuffix() string {
+	if text := svc.describe(); text != "" {
 		return "; keeps " + text
 	}
 	return ""
 }
 
-// shortage says why w lacks addresses that it could have been given.
-func (p *planner) shortage(w *work, missing []model.Family) (reason.Code, string) {
-	if !slices.ContainsFunc(missing, w.asks) {
-		return p.unshared(w, missing)
-	}
-	for _, f := range slices.DeleteFunc(slices.Clone(missing), func(f model.Family) bool { return !w.asks(f) }) {
-		a := w.ask.addrs[f]
-		if h := p.ledger.holds[a]; h != nil && !h.by.isFor(w) {
-			return reason.AddressReserved, fmt.Sprintf("%s is reserved by IPReservation %s for other Services", a, h.by.Key)
+// explainRequestedIPs says why svc has to wait for the specific IPs that it requests.
+func (p *planner) explainRequestedIPs(svc *service, missing []model.Family) (reason.Code, string) {
+	for _, f := range missing {
+		if !svc.requestsIP(f) {
+			continue
 		}
-		if s := p.ledger.slots[a]; s != nil {
-			if r := s.refuses(w, true); r.code != "" {
-				return r.code, fmt.Sprintf("%s belongs to Service %s, which %s", a, r.by.svc.Key, r.why)
+		ip := svc.request.ips[f]
+		if p.ledger.reservedForOthers(ip, svc) {
+			return reason.AddressReserved,
+				fmt.Sprintf("%s is reserved by IPReservation %s for other Services", ip, p.ledger.holds[ip].by.Key)
+		}
+		if s := p.ledger.slots[ip]; s != nil {
+			if c := s.conflict(svc, joining); c.exists() {
+				return c.code, s.describeConflict(c)
 			}
 		}
-		if x := p.pools.poolOf(a); !x.allows(w.ns, a) {
-			return reason.QuotaExceeded, fmt.Sprintf("%s cannot be given: %s", a, x.overQuota(w.ns, f))
+		if from := p.pools.poolOf(ip); !from.quotaAllows(svc.ns, resource{ip: ip}) {
+			return reason.QuotaExceeded, fmt.Sprintf("%s cannot be given: %s", ip, from.whyOverQuota(svc.ns, f))
 		}
 	}
-	return reason.SharingRefused, fmt.Sprintf("%s are not announced together: ask for two addresses that the same Services share, or for free ones", list(w.svc.Request.Addresses))
+	return reason.SharingRefused, fmt.Sprintf(
+		"%s are not announced together: ask for two addresses that the same Services share, or for free ones",
+		list(svc.spec.Request.Addresses))
 }
 
-// unshared is explain. If the pools are full and w wants to share, it first says why that is not possible.
-func (p *planner) unshared(w *work, missing []model.Family) (reason.Code, string) {
-	code, text := p.explain(w, missing)
-	notFull := func(f model.Family) bool {
-		return !slices.ContainsFunc(p.candidates(w), func(x *pool) bool { return x.space[f].total > 0 && x.space[f].full() })
+func (s *slot) describeConflict(c conflict) string {
+	return fmt.Sprintf("%s belongs to Service %s, which %s", s.resource, c.with.spec.Key, c.why)
+}
+
+// explainSharing extends the result of explainPools. If the pools are full and svc has a sharing
+// key, it adds why svc cannot share an IP either.
+func (p *planner) explainSharing(
+	svc *service, missing []model.Family, code reason.Code, why string,
+) (reason.Code, string) {
+	if svc.spec.SharingKey == "" || !p.poolsFull(svc, missing, code) {
+		return code, why
 	}
-	if w.svc.SharingKey == "" || code != reason.PoolsExhausted && (code != reason.DualStackUnavailable || slices.ContainsFunc(missing, notFull)) {
-		return code, text
-	}
-	mates := false
+	keyInUse := false
 	for _, f := range missing {
-		all := p.ledger.shared[sharing{w.svc.SharingKey, f}]
-		for i := 0; all != nil && i < min(len(all.slots), mostNamed); i++ {
-			s := all.slots[i]
-			if mates = true; s.home == nil || !w.mayUse(s.home) {
+		shared := p.ledger.shared[sharingKey{key: svc.spec.SharingKey, family: f}]
+		if shared == nil {
+			continue
+		}
+		keyInUse = true
+		for _, s := range shared.slots[:min(len(shared.slots), maxNamed)] {
+			if s.pool == nil || !svc.mayUse(s.pool) {
 				continue
 			}
-			if r := s.refuses(w, true); r.code == reason.SharingRefused {
-				return r.code, fmt.Sprintf("%s belongs to Service %s, which %s; %s", s.addr, r.by.svc.Key, r.why, text)
+			if c := s.conflict(svc, joining); c.code == reason.SharingRefused {
+				return c.code, s.describeConflict(c) + "; " + why
 			}
 		}
 	}
-	if !mates {
-		text += fmt.Sprintf("; no Service with an address has the sharing key %q", w.svc.SharingKey)
+	if !keyInUse {
+		why += fmt.Sprintf("; no Service with an address has the sharing key %q", svc.spec.SharingKey)
 	}
-	return code, text
+	return code, why
 }
 
-// explain names each pool and says why it was of no use: first the candidates
-// in the order of choice, then the others by name.
-func (p *planner) explain(w *work, missing []model.Family) (reason.Code, string) {
-	tried := p.candidates(w)
-	fits, quota := false, false
-	var texts []string
-	for _, x := range tried {
-		for _, f := range missing {
-			fits = fits || x.space[f].total > 0
-			quota = quota || !x.space[f].full() && x.spent(w.ns, f)
-		}
-		if len(texts) < mostNamed {
-			texts = append(texts, x.shortOf(w.ns, missing...))
+// poolsFull reports whether svc lacks its IPs because pools are full. code is from explainPools.
+func (p *planner) poolsFull(svc *service, missing []model.Family, code reason.Code) bool {
+	if code != reason.DualStackUnavailable {
+		return code == reason.PoolsExhausted
+	}
+	candidates := p.candidates(svc)
+	for _, f := range missing {
+		full := func(pl *pool) bool { return pl.space[f].total > 0 && pl.space[f].full() }
+		if !slices.ContainsFunc(candidates, full) {
+			return false
 		}
 	}
-	total := len(tried)
-	if w.ask.pool == nil {
+	return true
+}
+
+// explainPools says why no pool has an IP for svc.
+func (p *planner) explainPools(svc *service, missing []model.Family) (reason.Code, string) {
+	candidates := p.candidates(svc)
+	why := p.describePools(svc, missing, candidates)
+	var hasFamily, overQuota bool
+	for _, pl := range candidates {
+		for _, f := range missing {
+			hasFamily = hasFamily || pl.space[f].total > 0
+			overQuota = overQuota || (!pl.space[f].full() && pl.quotaExhausted(svc.ns, f))
+		}
+	}
+	switch {
+	case len(candidates) == 0 || (!hasFamily && !svc.bothOrNothing()):
+		return reason.NoEligiblePool, why
+	case overQuota:
+		return reason.QuotaExceeded, why
+	case svc.bothOrNothing():
+		return reason.DualStackUnavailable, why
+	}
+	return reason.PoolsExhausted, why
+}
+
+// describePools says for up to maxNamed pools why they have no IP for svc: first the candidates
+// in the order of preference, then, unless svc requests a pool, the others by name.
+func (p *planner) describePools(svc *service, missing []model.Family, candidates []*pool) string {
+	var texts []string
+	for _, pl := range candidates[:min(len(candidates), maxNamed)] {
+		texts = append(texts, pl.whyShort(svc.ns, missing...))
+	}
+	total := len(candidates)
+	if svc.request.pool == nil {
 		total = len(p.pools.all)
-		for _, x := range p.pools.all {
-			if len(texts) < mostNamed && !w.mayUse(x) {
-				texts = append(texts, x.passedOver(w).Text)
+		for _, pl := range p.pools.all {
+			if len(texts) < maxNamed && !svc.mayUse(pl) {
+				texts = append(texts, pl.whyNoCandidate(svc))
 			}
 		}
 	}
@@ -180,33 +252,26 @@ func (p *planner) explain(w *work, missing []model.Family) (reason.Code, string)
 	if total > len(texts) {
 		text += fmt.Sprintf("; and %d more", total-len(texts))
 	}
-	switch {
-	case len(tried) == 0 || (!fits && !w.bothOrNothing()):
-		return reason.NoEligiblePool, text
-	case quota:
-		return reason.QuotaExceeded, text
-	case w.bothOrNothing():
-		return reason.DualStackUnavailable, text
-	}
-	return reason.PoolsExhausted, text
+	return text
 }
 
-// shortOf says that the pool has no address of these families to give to the namespace.
-func (p *pool) shortOf(ns *namespace, fs ...model.Family) string {
+// whyShort says why the pool has no IP of these families for the namespace.
+func (p *pool) whyShort(ns *namespace, families ...model.Family) string {
 	var parts []string
-	for _, f := range fs {
+	for _, f := range families {
 		s := &p.space[f]
 		switch {
-		case s.total == 0 && s.occupied != "":
-			parts = append(parts, fmt.Sprintf("no %s addresses to give out, because %s", f, s.occupied))
+		case s.total == 0 && s.firstOccupied != "":
+			parts = append(parts, fmt.Sprintf("no %s addresses to give out, because %s", f, s.firstOccupied))
 		case s.total == 0:
 			parts = append(parts, fmt.Sprintf("no %s addresses", f))
-		case s.full() && s.held > 0:
-			parts = append(parts, fmt.Sprintf("no free %s address (%d of %d used, %d reserved)", f, s.used, s.total, s.held))
+		case s.full() && s.reserved > 0:
+			parts = append(parts,
+				fmt.Sprintf("no free %s address (%d of %d used, %d reserved)", f, s.used, s.total, s.reserved))
 		case s.full():
 			parts = append(parts, fmt.Sprintf("no free %s address (%d of %d used)", f, s.used, s.total))
-		case p.spent(ns, f):
-			return p.overQuota(ns, f)
+		case p.quotaExhausted(ns, f):
+			return p.whyOverQuota(ns, f)
 		}
 	}
 	if len(parts) == 0 {
@@ -215,35 +280,43 @@ func (p *pool) shortOf(ns *namespace, fs ...model.Family) string {
 	return fmt.Sprintf("pool %q has %s", p.Name, strings.Join(parts, " and "))
 }
 
-// passedOver says why the pool gives w nothing by itself, whatever is free.
-func (p *pool) passedOver(w *work) reason.Reason {
-	busy := p.busy(w, netip.Addr{})
+// whyIneligible says why svc cannot use the pool even on request, however many IPs are free.
+// It returns the zero Reason if svc can.
+func (p *pool) whyIneligible(svc *service) reason.Reason {
 	switch {
 	case p.Frozen:
-		return because(reason.PoolInvalid, fmt.Sprintf("pool %q is invalid: its condition Valid says why", p.Name))
-	case !p.admits(w.ns, w.svc.Labels):
-		return because(reason.PoolNotAllowed, p.notFor(w.ns))
-	case busy != "":
-		return because(reason.AddressOccupied, busy)
+		return becausef(reason.PoolInvalid, "pool %q is invalid: its condition Valid says why", p.Name)
+	case !p.admits(svc):
+		return because(reason.PoolNotAllowed, p.whyNotAdmitted(svc.ns))
 	}
-	return because("", fmt.Sprintf("pool %q is given only on request (autoAssign: false)", p.Name))
+	if why := p.whyAnyNodePortTaken(svc); why != "" {
+		return because(reason.AddressOccupied, why)
+	}
+	return reason.Reason{}
 }
 
-// notFor says why the pool, which is pinned, does not admit a Service of the
-// namespace.
-func (p *pool) notFor(ns *namespace) string {
+// whyNoCandidate says why the pool is not a candidate for svc, which requests no pool.
+func (p *pool) whyNoCandidate(svc *service) string {
+	if why := p.whyIneligible(svc); why.Code != "" {
+		return why.Text
+	}
+	return fmt.Sprintf("pool %q is given only on request (autoAssign: false)", p.Name)
+}
+
+// whyNotAdmitted says which part of the pool's serviceAllocation rejects a Service of the namespace.
+func (p *pool) whyNotAdmitted(ns *namespace) string {
 	what := "the labels of the Service"
-	if !p.isFor(ns) {
+	if !p.admitsNamespace(ns) {
 		what = "namespace " + ns.Name
 	}
 	return fmt.Sprintf("pool %q does not select %s (serviceAllocation)", p.Name, what)
 }
 
-// list joins things in a sentence.
-func list[T fmt.Stringer](things []T) string {
-	parts := make([]string, 0, len(things))
-	for _, t := range things {
-		parts = append(parts, t.String())
+// list joins items with "and", for a message.
+func list[T fmt.Stringer](items []T) string {
+	parts := make([]string, 0, len(items))
+	for _, item := range items {
+		parts = append(parts, item.String())
 	}
 	return strings.Join(parts, " and ")
 }

@@ -2,90 +2,89 @@
 
 package ipam
 
-import (
-	"github.com/heraldlb/herald/internal/core/model"
-)
+import "github.com/heraldlb/herald/internal/core/model"
 
-// group is Services that share addresses, with all their addresses: what one node
-// answers for (announce.Group). A Service may join a group only if that does not
-// change which nodes can answer for it. It never joins two.
+// group is a set of Services that share IPs, with all their IPs. One node announces all of
+// them (announce.Group). A Service may join a group only if that does not change which nodes
+// are eligible to announce it. A Service never joins two groups.
+//
+// Groups form a union-find structure: only the fields of a root are up to date.
 type group struct {
-	into     *group // the group that this one has become a part of
+	parent   *group // the group that this one was merged into; nil for a root
 	slots    []*slot
-	services []*work
+	services []*service
 
-	// local: a Service has externalTrafficPolicy Local, so only nodes with Pods of
-	// it can answer.
+	// local says that a Service has externalTrafficPolicy Local, so that only nodes with its Pods are eligible.
 	local bool
-	mixed bool // not all Services have the same Pods
+	// mixed says that the Services do not all have the same Pods.
+	mixed bool
 }
 
+// root returns the group that g is now a part of.
 func (g *group) root() *group {
-	for g.into != nil {
-		g = g.into
+	for g.parent != nil {
+		g = g.parent
 	}
 	return g
 }
 
-// add adds a Service, with the group that it is in already. It returns the group
-// that has both then.
-func (g *group) add(w *work) *group {
-	o := &group{services: []*work{w}, local: w.svc.Local}
-	if w.group != nil {
-		o = w.group.root()
+// add merges svc, and the group that it is in already, into the root g. It returns g.
+func (g *group) add(svc *service) *group {
+	other := &group{services: []*service{svc}, local: svc.spec.Local}
+	if svc.group != nil {
+		other = svc.group.root()
 	}
-	if o == g {
+	if other == g {
 		return g
 	}
-	o.into = g
-	g.mixed = g.mixed || o.mixed || !g.samePodsAs(o.services[0])
-	g.local = g.local || o.local
-	g.slots = append(g.slots, o.slots...)
-	g.services = append(g.services, o.services...)
+	other.parent = g
+	g.mixed = g.mixed || other.mixed || !g.samePodsAs(other.services[0])
+	g.local = g.local || other.local
+	g.slots = append(g.slots, other.slots...)
+	g.services = append(g.services, other.services...)
 	return g
 }
 
-// samePods reports whether w may be in the group as far as its Pods matter. Only a
-// selector says for certain which these are.
-func (g *group) samePods(w *work) bool {
-	return !(g.local || w.svc.Local) || g.isOnly(w) || (!g.mixed && g.samePodsAs(w))
-}
-
-// samePodsAs compares w with the first Service of the group.
-func (g *group) samePodsAs(w *work) bool {
-	if len(g.services) == 0 || g.services[0] == w {
+// podsCompatible reports whether the Pods of svc allow it to be in the group. If any member has
+// externalTrafficPolicy Local, all need the same Pods.
+func (g *group) podsCompatible(svc *service) bool {
+	anyLocal := g.local || svc.spec.Local
+	if !anyLocal || g.hasOnly(svc) {
 		return true
 	}
-	a, b := g.services[0], w
-	return a.ns == b.ns && a.svc.BackendKey != "" && a.svc.BackendKey == b.svc.BackendKey
+	return !g.mixed && g.samePodsAs(svc)
 }
 
-// isOnly reports whether the group has no Service but w.
-func (g *group) isOnly(w *work) bool { return len(g.services) == 1 && g.services[0] == w }
-
-// tied reports whether w cannot have a slot of others beside its other address. If w
-// has that one already, some node answers for it: when w joins the others, they would
-// have to go there, or w to their node. One that w keeps has been with them before.
-func (w *work) tied(s *slot, joins bool) bool {
-	other := &w.have[1-model.FamilyOf(s.addr)]
-	switch {
-	case !other.addr.IsValid():
-		return false
-	case w.group == nil || (!joins && w.group.root().isOnly(w)):
-		return !w.alike(other.home, s.home)
+// samePodsAs reports whether svc has the same Pods as the group's first Service. Only equal
+// selectors in one namespace prove that.
+func (g *group) samePodsAs(svc *service) bool {
+	if len(g.services) == 0 || g.services[0] == svc {
+		return true
 	}
-	return w.group.root() != s.group.root()
+	first := g.services[0]
+	return first.ns == svc.ns && first.spec.BackendKey != "" && first.spec.BackendKey == svc.spec.BackendKey
 }
 
-// fits reports whether w can have a free address of the pool: this must not change
-// how those are announced that share the other address of w.
-func (w *work) fits(x *pool, f model.Family) bool {
-	return w.group == nil || w.group.root().isOnly(w) || w.alike(x, w.have[1-f].home)
+// hasOnly reports whether svc is the group's only Service.
+func (g *group) hasOnly(svc *service) bool { return len(g.services) == 1 && g.services[0] == svc }
+
+// boundElsewhere reports whether the IP that svc has in the other family keeps it from sharing s.
+//
+// Some node announces that IP already. If svc joined the users of s, either their VIP or its own
+// would have to move. A Service that stays in s has been on their node before.
+func (svc *service) boundElsewhere(s *slot, m membership) bool {
+	other := &svc.has[otherFamily(s.family())]
+	switch {
+	case !other.valid():
+		return false
+	case svc.group == nil || (m == staying && svc.group.root().hasOnly(svc)):
+		return !svc.announcedLike(other.pool, s.pool)
+	}
+	return svc.group.root() != s.group.root()
 }
 
-// alike reports whether w is announced from the same nodes with an address of pool
-// x as with one of pool y, or not at all.
-func (w *work) alike(x, y *pool) bool {
-	way := x.way(w)
-	return x == y || way == "" || way == y.way(w)
+// groupAllows reports whether svc can have an unshared IP of the pool in family f. That must not
+// change how the Services are announced that share its IP of the other family.
+func (svc *service) groupAllows(p *pool, f model.Family) bool {
+	return svc.group == nil || svc.group.root().hasOnly(svc) || svc.announcedLike(p, svc.has[otherFamily(f)].pool)
 }

@@ -1,44 +1,53 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ipam decides which Service has which address.
+// Package ipam decides which Service has which LoadBalancer IP.
 //
 // Plan is a pure function from a snapshot of the cluster to one Decision per
-// Service. It works in two passes over the Services, each from the oldest to
-// the youngest:
+// Service. It makes two passes over the Services, each from the oldest to the
+// youngest:
 //
-//	keep:   which assigned addresses does the configuration still allow?
-//	choose: who lacks an address, and what is the lowest one that fits?
+//	keep:   which assigned IPs does the configuration still allow?
+//	choose: which Service lacks an IP, and what is the lowest eligible one?
 //
-// Between the two, reservations get what they hold (reserve.go).
+// Between the two passes, IPReservations get their IPs (reserve.go).
 //
-// Everything that is taken away is taken away in the first pass, so that a
-// freed address can go to the Service that has waited longest, and so that a
-// second Plan on the result of the first one changes nothing.
+// Only the first pass takes IPs away. So a freed IP can go to the Service that
+// has waited longest, and a second Plan on the result of the first one changes
+// nothing.
 //
-// # What stays
+// No pool is ever iterated: the cost depends on the IPs in use, and a /64 costs
+// no more than a /28.
 //
-// An assigned address stays as long as the configuration allows it: a pool
-// contains it and is for this Service, the Service still has the family, it can
-// share the address with all others who had it first, and it asks for nothing
-// else. Where the cluster cannot be read properly (no pool at all, a
-// frozen pool, a namespace that is not there yet) it stays too.
+// # When a Service keeps its IP
 //
-// A request (for an address or a pool) that the configuration cannot meet
-// whoever else waits (not understood, unknown or invalid pool, pool not for
-// this Service, address in no pool, wrong family) changes nothing on a living
-// Service: it keeps what it has and the reason says what is wrong with the
-// request. A request that can be met in principle moves the Service at once:
-// it gives up what it no longer asks for, even if it then has to wait. So two
-// Services can swap their addresses.
+// A Service keeps an IP as long as the configuration allows it: a pool contains
+// the IP and admits the Service, the Service still has that IP family, it can
+// share the IP with all Services that had it first, and it requests nothing
+// else. It also keeps the IP while the cluster cannot be read properly: there is
+// no pool at all, the pool is frozen, or the namespace is not in the cache yet.
+//
+// Some requests for an IP or a pool cannot be met, whatever other Services do:
+// the request is malformed, the pool is unknown, invalid or does not admit the
+// Service, the IP is in no pool or of the wrong family. The Service then keeps
+// what it has, and its reason says what is wrong with the request.
+//
+// A request that can be met in principle takes effect at once: the Service gives
+// up what it no longer requests, even if it then has to wait. So two Services can
+// swap their IPs.
 //
 // # Sharing
 //
-// Services with the same sharing key can share an address. A Service that joins must not clash with the
-// ports of the others, or change which nodes announce them (group.go). If a Service changes while it shares
-// an address, it must still fit the others, even if it is the oldest (keep.go).
+// Services with the same sharing key can share an IP. A Service that joins must
+// not use a port of the others, or change which nodes announce them (group.go).
+// A Service that is edited while it shares an IP must still be compatible with
+// the others, even if it is the oldest (keep.go).
 //
-// No pool is ever iterated: the cost depends on the addresses in use, and a
-// /64 costs no more than a /28.
+// # DHCP pools
+//
+// The ranges of a DHCP pool are the IPs that it has leased. While it has fewer
+// than MaxLeases, it gives a Service a pending lease instead of an IP: the right
+// to request one from the DHCP server (resource.go). Priorities, quotas and
+// sharing apply to a pending lease as they do to an IP.
 package ipam
 
 import (
@@ -48,55 +57,54 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Result is a plan: what every Service should have, and what that leaves in
-// the pools.
+// Result is the outcome of Plan: the desired state of all Services, pools and IPReservations.
 type Result struct {
-	Services []Decision // by key
-	Pools    []Usage    // by name, one for each pool of the snapshot
-	// Reservations says what each reservation holds, by key.
-	Reservations []Holding
+	Services     []Decision // sorted by key
+	Pools        []Usage    // sorted by name, one for each pool of the snapshot
+	Reservations []Holding  // sorted by key
 }
 
-// Holding is what a reservation holds and who uses it. What it holds is to be
-// recorded in its status, and comes back with the next snapshot: so a number of
-// addresses of a pool stays the same addresses.
+// Holding lists the IPs that an IPReservation holds, and who uses them. The caller records
+// it in the reservation's status, and it comes back with the next snapshot. That is how a
+// reservation for a number of IPs keeps the same IPs.
 type Holding struct {
 	Key       model.ReservationKey
-	Addresses []Held // by address
-	Desired   int
-	// Reason is the condition Valid: True if it is Good.
+	Addresses []Held // sorted by IP
+	// Desired is the number of IPs that the reservation's spec asks for.
+	Desired int
+	// Reason is the condition Valid, which is True if the reason is Good.
 	Reason reason.Reason
 }
 
-// Held is a reserved address.
+// Held is a reserved IP.
 type Held struct {
 	Address netip.Addr
-	Pool    string // empty: no pool that can be used now has it
+	Pool    string // empty if no valid pool contains the IP
 	State   HoldState
-	// UsedBy are the Services that have the address.
-	UsedBy []model.ServiceKey // by key
-	// Last are the names of the Services of the reservation that use it, or
-	// did so last; one of them gets it back first.
+	// UsedBy are the Services that have the IP, sorted by key.
+	UsedBy []model.ServiceKey
+	// Last names the reservation's Services that use the IP, or were the last to use it.
+	// They get it back before other Services of the reservation.
 	Last []string
 }
 
-// HoldState says what a reserved address is doing.
+// HoldState says whether a reserved IP is in use, and by whom.
 type HoldState string
 
-// The states of a reserved address.
+// The states of a reserved IP.
 const (
-	Free    HoldState = ""        // ready for a Service of the reservation
-	InUse   HoldState = "InUse"   // a Service of the reservation has it
+	Free    HoldState = ""        // available to the reservation's Services
+	InUse   HoldState = "InUse"   // one of the reservation's Services has it
 	Waiting HoldState = "Waiting" // another Service has it, and may keep it
 )
 
-// Decision is what one Service should have, and why.
+// Decision is the desired allocation of one Service, and the reason for it.
 //
-// The writer compares it with the Service as it is and writes only what
-// differs. Events follow from it, each once per change:
+// The status writer compares it with the Service and writes only what differs.
+// It emits these events, each once per change:
 //
 //	IPAllocated             Added is not empty. (The next snapshot has the
-//	                        addresses in Assigned, so Added is empty then.)
+//	                        IPs in Assigned, so Added is empty then.)
 //	ClearAssignment         Cleared is not empty; likewise.
 //	AllocationFailed,       Reason.Code says which, Reason.Text is the message;
 //	LoadBalancerFailed,     when Reason.Code or Reason.Text differs from
@@ -104,56 +112,67 @@ const (
 //	deprecatedAnnotation    Deprecated is not empty, and Reason.Code or
 //	                        Reason.Text differs in the same way.
 //
-// All of them after the write has succeeded: after a conflict there is a new
+// It emits them only after the write has succeeded: a conflict leads to a new
 // snapshot and a new plan.
 type Decision struct {
 	Key model.ServiceKey
-	// Addresses is what status.loadBalancer.ingress should hold, in the order
-	// of the Service's families.
+	// Addresses is the desired status.loadBalancer.ingress, in the order of the
+	// Service's IP families.
 	Addresses []netip.Addr
-	// Pools is what the annotation ip-allocated-from-pool should name: the pool
-	// of each address, in their order, or one name when it is the same for
-	// all. Empty: no annotation.
+	// Pools is the desired annotation ip-allocated-from-pool: the pool of each IP,
+	// in the same order, or one name if all have the same pool. Empty means no annotation.
 	Pools []string
-	// SharingTerms are the terms under which the Service may share its addresses. They are
-	// recorded in its status. Zero: it shares nothing.
+	// PendingLease is set if the Service's IPv4 address has yet to be leased from a DHCP server.
+	PendingLease *PendingLease `json:",omitempty"`
+	// SharingTerms are the sharing key, ports and other properties with which the Service has its IPs.
+	// They are recorded in its status. The zero value means that it shares nothing.
 	SharingTerms model.SharingTerms
-	// Reason is the condition heraldlb.io/Allocated: True if it is Good. It
-	// may be bad while Addresses is not empty: the Service then keeps what it
-	// has, and something that it asks for cannot be done.
+	// Reason is the condition heraldlb.io/Allocated, which is True if the reason is Good.
+	// It may be bad while Addresses is not empty: the Service then keeps what it has,
+	// and one of its requests cannot be met.
 	Reason reason.Reason
 
-	// Added are those of Addresses that the Service did not have before.
+	// Added are the IPs in Addresses that the Service did not have before.
 	Added []netip.Addr
-	// Cleared are the addresses that it had and has no longer.
+	// Cleared are the IPs that the Service loses.
 	Cleared []Cleared
-	// Deprecated names annotations with the old prefix that were honoured.
+	// Deprecated names the annotations with the old prefix that were honoured.
 	Deprecated []string
 }
 
-// Cleared is an address that was taken away from a Service.
-type Cleared struct {
-	Address netip.Addr
-	Why     string // one clause, e.g. `no pool contains it`
+// PendingLease is a DHCP lease that a Service may request, but does not have yet.
+type PendingLease struct {
+	// Pool is the name of the DHCP pool.
+	Pool string
+	// Holder is the Service in whose name the lease is requested. Services that will
+	// share the IP all name the oldest of them.
+	Holder model.ServiceKey
 }
 
-// Usage counts the addresses of one pool. Numbers that do not fit into an
-// int64 are math.MaxInt64. A frozen pool may have more addresses assigned than
-// it has in all, as far as its ranges can be read.
+// Cleared is an IP that was taken away from a Service.
+type Cleared struct {
+	Address netip.Addr
+	Why     string // one clause for the event, e.g. `no pool contains it`
+}
+
+// Usage counts the IPs of one pool. Numbers that do not fit into an int64 are
+// math.MaxInt64. A frozen pool may have more IPs assigned than it has in total,
+// because some of its ranges may be unreadable.
 type Usage struct {
 	Name     string
-	Services int // Services that have an address from the pool
+	Services int // Services that have an IP from the pool
 	IPv4     Count
 	IPv6     Count
-	// Occupied are the addresses of the pool that it does not give out, because others
-	// than Services use them.
+	// Occupied are the ranges that the pool does not allocate, because something
+	// other than a Service uses them.
 	Occupied []model.Occupied
 }
 
-// Count is the usage of one pool by one family.
+// Count is the usage of one pool in one IP family. A pending lease is neither
+// Assigned nor Available.
 type Count struct {
-	Total     int64 // addresses that the pool may hand out, used or not
-	Assigned  int64 // addresses in use; one that is shared counts once
-	Reserved  int64 // addresses that nobody has and that reservations hold
-	Available int64 // addresses that are free for anybody; 0 for a frozen pool
+	Total     int64 // IPs that the pool may allocate, used or not
+	Assigned  int64 // IPs in use; a shared one counts once
+	Reserved  int64 // unused IPs that reservations hold
+	Available int64 // IPs that are free for any Service; 0 for a frozen pool
 }

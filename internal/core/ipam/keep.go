@@ -10,161 +10,229 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
+// headless is why a headless Service has no LoadBalancer IP.
 const headless = "the Service has no ClusterIP"
 
-// keep goes through what w has been assigned before and takes away what the
-// configuration does not allow. Of two Services that cannot share an address, the
-// one that was here first keeps it: one that has not changed its terms of sharing,
-// one that has it from Herald, or else the older one.
-func (p *planner) keep(w *work) {
-	for i, a := range w.svc.Assigned {
-		if slices.Contains(w.svc.Assigned[:i], a) {
+// precedence decides which of two Services keeps an IP that they cannot share. Lower values
+// win. Between equal values, the older Service wins.
+type precedence int
+
+const (
+	unedited        precedence = iota
+	uneditedForeign            // another controller may have written its IPs
+	edited                     // see service.edited
+	editedForeign
+)
+
+func (svc *service) precedence() precedence {
+	switch {
+	case svc.edited && svc.spec.Foreign:
+		return editedForeign
+	case svc.edited:
+		return edited
+	case svc.spec.Foreign:
+		return uneditedForeign
+	}
+	return unedited
+}
+
+// keepAll is the first pass: it decides which of their assigned IPs the Services keep.
+func (p *planner) keepAll() {
+	for i := range p.services {
+		if svc := &p.services[i]; svc.edited {
+			p.notePreviousPorts(svc)
+		}
+	}
+	for turn := unedited; turn <= editedForeign; turn++ {
+		for i := range p.services {
+			if svc := &p.services[i]; !svc.untouched && svc.precedence() == turn {
+				p.keep(svc)
+			}
+		}
+	}
+	// Untouched Services come last, so that no Service loses an IP to them.
+	for i := range p.services {
+		if svc := &p.services[i]; svc.untouched {
+			for _, ip := range svc.spec.Assigned {
+				p.ledger.take(svc, resource{ip: ip}, nil)
+			}
+		}
+	}
+}
+
+// keep lets svc keep each assigned IP that the configuration allows, and clears the others.
+func (p *planner) keep(svc *service) {
+	for i, ip := range svc.spec.Assigned {
+		if slices.Contains(svc.spec.Assigned[:i], ip) {
 			continue // listed twice
 		}
-		f := model.FamilyOf(a)
-		home, why := p.home(w, i)
+		from, why := p.poolOfAssigned(svc, i)
 		if why == "" {
-			why = w.whyUnwanted(a, home)
-		}
-		if why == "" && w.changed {
-			why = p.whyPortTaken(w, a)
-		}
-		if s := p.ledger.slots[a]; why == "" && s != nil {
-			why = s.whyEvicted(w)
-		} else if why == "" && w.changed && !w.fits(home, f) {
-			why = fmt.Sprintf("the terms of sharing have changed, and %s, which it shares, is announced differently", w.have[1-f].addr)
+			why = p.whyCleared(svc, ip, from)
 		}
 		if why != "" {
-			w.cleared = append(w.cleared, Cleared{Address: a, Why: bound(why)})
+			svc.cleared = append(svc.cleared, Cleared{Address: ip, Why: truncate(why)})
 			continue
 		}
-		w.have[f] = held{addr: a, home: home}
-		p.ledger.take(w, a, home)
+		p.give(svc, allocation{resource: resource{ip: ip}, pool: from})
 	}
 }
 
-// whyEvicted says why w loses an address that other Services have kept already; empty: w keeps it.
-// Services that have not changed go on sharing, however they came to do so.
-func (s *slot) whyEvicted(w *work) string {
-	r := s.clashes(w)
-	if r.code == "" && w.changed {
-		r = s.refuses(w, false)
+// whyCleared says why svc loses an IP that its pool would let it keep. It returns "" if svc keeps it.
+func (p *planner) whyCleared(svc *service, ip netip.Addr, from *pool) string {
+	if why := svc.whyUndesired(ip, from); why != "" {
+		return why
 	}
-	switch {
-	case r.code == "":
-		return ""
-	case r.by.age < w.age:
-		return fmt.Sprintf("the older Service %s, which has it too, %s", r.by.svc.Key, r.why)
-	case w.svc.Foreign && !w.changed:
-		return fmt.Sprintf("Herald has given it to Service %s, which %s", r.by.svc.Key, r.why)
+	if why := p.whyPortTaken(svc, ip); why != "" {
+		return why
 	}
-	return fmt.Sprintf("the terms of sharing have changed, and Service %s, which has it too, %s", r.by.svc.Key, r.why)
-}
-
-// home finds the pool that the i-th assigned address belongs to; nil: a frozen one, unknown
-// which. Or it says why there is none. An address stays in the frozen pool that it was given
-// from, unless the Service asks for another pool that contains it. Else pools that
-// can be used come first; then frozen ones again, from which nothing is taken:
-// the one that the annotation names (its ranges may be unreadable), one that
-// contains the address, or, if the annotation is not there, any.
-func (p *planner) home(w *work, i int) (home *pool, why string) {
-	a := w.svc.Assigned[i]
-	in, lost := p.pools.poolOf(a), "no pool contains it"
-	if in != nil {
-		lost = in.takesBack(w, a)
+	if s := p.ledger.slots[ip]; s != nil {
+		return s.whyEvicted(svc)
 	}
-	var from *pool
-	for _, name := range w.annotated(i) {
-		if x := p.pools.byName[name]; x != nil && x.Frozen && (from == nil || x.Contains(a) && !from.Contains(a)) {
-			from = x
-		}
-	}
-	switch {
-	case lost == "" && in == w.ask.pool:
-		return in, "" // it has what it asks for
-	case from != nil && from.Contains(a):
-		// Not even a pool that has grown over the frozen one takes it: the
-		// mistake may be in either of them.
-		return from, ""
-	case lost == "" && in.keeps(w.ns, w.svc.Labels):
-		return in, ""
-	case from == nil:
-		from = p.pools.frozenAt(a)
-	}
-	switch {
-	case from != nil, len(w.svc.AssignedPools) == 0 && slices.ContainsFunc(p.pools.all, (*pool).keepsOnly):
-		return from, ""
-	case lost == "":
-		return nil, in.notFor(w.ns)
-	}
-	return nil, lost
-}
-
-// annotated returns the pools that the i-th address came from, according to
-// the annotation: one name for each address, or names for all of them.
-func (w *work) annotated(i int) []string {
-	pools := w.svc.AssignedPools
-	if len(pools) == len(w.svc.Assigned) {
-		return pools[i : i+1]
-	}
-	return pools
-}
-
-// whyUnwanted says why the Service itself does not want an address any longer.
-func (w *work) whyUnwanted(a netip.Addr, home *pool) string {
-	f := model.FamilyOf(a)
-	switch {
-	case len(w.want) == 0:
-		return headless
-	case !slices.Contains(w.want, f):
-		return fmt.Sprintf("the Service has no %s family", f)
-	case w.have[f].addr.IsValid():
-		return fmt.Sprintf("the Service has the %s address %s already", f, w.have[f].addr)
-	case w.ask.refused():
-		return ""
-	case w.ask.addrs[f].IsValid() && w.ask.addrs[f] != a:
-		return fmt.Sprintf("the Service asks for %s", w.ask.addrs[f])
-	case w.ask.pool != nil && w.ask.pool != home:
-		return fmt.Sprintf("the Service asks for pool %q", w.ask.pool.Name)
+	if f := model.FamilyOf(ip); svc.edited && !svc.groupAllows(from, f) {
+		return fmt.Sprintf("the terms of sharing have changed, and %s, which it shares, is announced differently",
+			svc.has[otherFamily(f)].resource)
 	}
 	return ""
 }
 
-// use is a port of an address.
-type use struct {
-	addr netip.Addr
+// whyEvicted says why svc loses an IP that other Services have kept already. It returns "" if svc
+// keeps it. A Service that was not edited needs only the same sharing key and distinct ports.
+func (s *slot) whyEvicted(svc *service) string {
+	c := s.keyOrPortConflict(svc)
+	if !c.exists() && svc.edited {
+		c = s.conflict(svc, staying)
+	}
+	switch {
+	case !c.exists():
+		return ""
+	case c.with.age < svc.age:
+		return fmt.Sprintf("the older Service %s, which has it too, %s", c.with.spec.Key, c.why)
+	case svc.spec.Foreign && !svc.edited:
+		return fmt.Sprintf("Herald has given it to Service %s, which %s", c.with.spec.Key, c.why)
+	}
+	return fmt.Sprintf("the terms of sharing have changed, and Service %s, which has it too, %s",
+		c.with.spec.Key, c.why)
+}
+
+// poolOfAssigned returns the pool of the i-th assigned IP of svc. If no pool lets svc keep the IP,
+// why says so. A nil pool with an empty why means a frozen pool that cannot be identified.
+//
+// The first rule that applies decides:
+//
+//  1. the pool that svc requests, if it contains the IP;
+//  2. the frozen pool that the annotation names, if it contains the IP;
+//  3. a valid pool that contains the IP and admits svc;
+//  4. the frozen pool that the annotation names (its ranges may be unreadable);
+//  5. a frozen pool that contains the IP;
+//  6. without the annotation: any frozen pool.
+func (p *planner) poolOfAssigned(svc *service, i int) (_ *pool, why string) {
+	ip := svc.spec.Assigned[i]
+	valid := p.pools.poolOf(ip)
+	revoked := "no pool contains it"
+	if valid != nil {
+		revoked = valid.whyRevoked(svc, ip)
+	}
+	annotated := p.annotatedFrozenPool(svc, i)
+	switch {
+	case revoked == "" && valid == svc.request.pool:
+		return valid, ""
+	case annotated != nil && annotated.Contains(ip):
+		// Not even a pool that has grown over the frozen one takes the IP: the
+		// mistake may be in either of them.
+		return annotated, ""
+	case revoked == "" && valid.stillAdmits(svc):
+		return valid, ""
+	case annotated != nil:
+		return annotated, ""
+	}
+	frozen := p.pools.frozenPoolOf(ip)
+	switch {
+	case frozen != nil:
+		return frozen, ""
+	case len(svc.spec.AssignedPools) == 0 && slices.ContainsFunc(p.pools.all, (*pool).frozen):
+		return nil, ""
+	case revoked == "":
+		return nil, valid.whyNotAdmitted(svc.ns)
+	}
+	return nil, revoked
+}
+
+// annotatedFrozenPool returns the frozen pool that the annotation ip-allocated-from-pool names for
+// the i-th assigned IP, or nil. Of several, it prefers one that contains the IP.
+func (p *planner) annotatedFrozenPool(svc *service, i int) *pool {
+	names := svc.spec.AssignedPools
+	if len(names) == len(svc.spec.Assigned) { // one name for each IP; otherwise any name may be meant
+		names = names[i : i+1]
+	}
+	var first *pool
+	for _, name := range names {
+		pl := p.pools.byName[name]
+		if pl == nil || !pl.Frozen {
+			continue
+		}
+		if pl.Contains(svc.spec.Assigned[i]) {
+			return pl
+		}
+		if first == nil {
+			first = pl
+		}
+	}
+	return first
+}
+
+// whyUndesired says why the Service's own spec rules out an assigned IP. It returns "" if it does not.
+func (svc *service) whyUndesired(ip netip.Addr, from *pool) string {
+	f := model.FamilyOf(ip)
+	switch {
+	case len(svc.families) == 0:
+		return headless
+	case !slices.Contains(svc.families, f):
+		return fmt.Sprintf("the Service has no %s family", f)
+	case svc.has[f].valid():
+		return fmt.Sprintf("the Service has the %s address %s already", f, svc.has[f].ip)
+	case svc.request.refused():
+		return ""
+	case svc.requestsIP(f) && svc.request.ips[f] != ip:
+		return fmt.Sprintf("the Service asks for %s", svc.request.ips[f])
+	case svc.request.pool != nil && svc.request.pool != from:
+		return fmt.Sprintf("the Service asks for pool %q", svc.request.pool.Name)
+	}
+	return ""
+}
+
+// ipPort is a port on an IP.
+type ipPort struct {
+	ip   netip.Addr
 	port model.Port
 }
 
-// notePorts notes which ports Services with changed terms had on an address before, and
-// still use. If two of them have changed at the same time, neither takes a port from the
-// other.
-func (p *planner) notePorts() {
-	p.formerPorts = map[use]*work{}
-	for i := range p.work {
-		w := &p.work[i]
-		if !w.changed {
+// notePreviousPorts records the ports that an edited Service had before the edit, and still has.
+// So if two Services on one IP are edited at the same time, neither takes a port from the other.
+func (p *planner) notePreviousPorts(svc *service) {
+	for _, port := range svc.spec.SharingTerms.Ports {
+		if !slices.Contains(svc.spec.Ports, port) {
 			continue
 		}
-		for _, port := range w.svc.SharingTerms.Ports {
-			if !slices.Contains(w.svc.Ports, port) {
-				continue
-			}
-			for _, a := range w.svc.Assigned {
-				if u := (use{a, port}); p.formerPorts[u] == nil {
-					p.formerPorts[u] = w
-				}
+		for _, ip := range svc.spec.Assigned {
+			if key := (ipPort{ip: ip, port: port}); p.previousPorts[key] == nil {
+				p.previousPorts[key] = svc
 			}
 		}
 	}
 }
 
-// whyPortTaken says why w cannot keep an address on which another Service had one of its
-// ports before.
-func (p *planner) whyPortTaken(w *work, a netip.Addr) string {
-	for _, port := range w.svc.Ports {
-		if by := p.formerPorts[use{a, port}]; by != nil && by != w {
-			return fmt.Sprintf("the terms of sharing have changed, and Service %s, which has it too, used %s/%d on it before", by.svc.Key, port.Protocol, port.Number)
+// whyPortTaken says which other edited Service had a port of svc on ip first, if svc was edited too.
+// It returns "" if there is none.
+func (p *planner) whyPortTaken(svc *service, ip netip.Addr) string {
+	if !svc.edited {
+		return ""
+	}
+	for _, port := range svc.spec.Ports {
+		if other := p.previousPorts[ipPort{ip: ip, port: port}]; other != nil && other != svc {
+			return fmt.Sprintf(
+				"the terms of sharing have changed, and Service %s, which has it too, used %s/%d on it before",
+				other.spec.Key, port.Protocol, port.Number)
 		}
 	}
 	return ""

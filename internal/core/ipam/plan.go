@@ -11,173 +11,179 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Plan decides for every Service in the snapshot. It never fails, it depends
-// on nothing but s, and it does not change s.
+// Plan decides the allocation of every Service in the snapshot. It never fails, it depends
+// on nothing but s, and it does not modify s.
 func Plan(s model.Snapshot) Result {
 	p := plan(s, nil)
-	if last := p.lastResort(); len(last) > 0 {
-		s.Occupied = slices.DeleteFunc(slices.Clone(s.Occupied), func(o model.Occupied) bool { return last[o.From] })
-		p = plan(s, last)
+	if lastResort := p.lastResort(); len(lastResort) > 0 {
+		isLastResort := func(o model.Occupied) bool { return lastResort[o.From] }
+		s.Occupied = slices.DeleteFunc(slices.Clone(s.Occupied), isLastResort)
+		p = plan(s, lastResort)
 	}
 	return p.result()
 }
 
-// plan gives the addresses in last only to Services for which it has no others.
-func plan(s model.Snapshot, last map[netip.Addr]bool) *planner {
+// plan runs both passes. A Service gets an IP in lastResort only if its pool has no other.
+func plan(s model.Snapshot, lastResort map[netip.Addr]bool) *planner {
 	p := newPlanner(s)
-	maps.Copy(p.ledger.last, last)
-	p.remember(s.Remembered)
-	p.notePorts()
-	// Changed Services come last. Of the others, those come first whose addresses no other program can have written.
-	for _, turn := range [][2]bool{{false, false}, {false, true}, {true, false}, {true, true}} {
-		for i := range p.work {
-			if w := &p.work[i]; turn == [2]bool{w.changed, w.svc.Foreign} && !w.left {
-				p.keep(w)
-			}
-		}
-	}
-	for i := range p.work { // last, so that nobody loses an address to them
-		if w := &p.work[i]; w.left {
-			for _, a := range w.svc.Assigned {
-				p.ledger.take(w, a, nil)
-			}
-		}
-	}
+	maps.Copy(p.ledger.lastChoice, lastResort)
+	p.rememberDeleted(s.Remembered)
+	p.rememberRestored()
+	p.keepAll()
 	p.reserve(s.Reservations)
-	for i := range p.work {
-		p.choose(&p.work[i])
+	for i := range p.services {
+		p.choose(&p.services[i])
 	}
 	return p
 }
 
-func (p *planner) result() Result {
-	holdings, services := p.holdings(), p.decisions()
-	return Result{Services: services, Pools: p.usage(), Reservations: holdings}
-}
-
-// planner is the state of one call of Plan.
+// planner is the state of one run of plan.
 type planner struct {
-	pools      *poolIndex
-	ledger     *ledger
-	namespaces map[string]*namespace
-	work       []work // by age, oldest first
+	pools        *poolIndex
+	ledger       *ledger
+	namespaces   map[string]*namespace
+	services     []service      // oldest first
+	reservations []*reservation // oldest first
 
-	reservations []*reservation                    // by age, oldest first
-	memory       map[model.ServiceKey][]netip.Addr // what Services had that are gone
-	formerPorts  map[use]*work                     // see notePorts
+	// previousIPs are the IPs that a Service had before it was deleted, or restored from a backup.
+	previousIPs map[model.ServiceKey][]netip.Addr
+	// previousPorts has the edited Service that used a port before its edit, and still does.
+	previousPorts map[ipPort]*service
 }
 
-// work is one Service on its way through a plan.
-type work struct {
-	svc  *model.Service
-	age  int // position in planner.work
-	ns   *namespace
-	want []model.Family // in the order of the Service
-	ask  ask
-	have [2]held
-	// named are the reservations that list it by name, and have no selectors.
-	named []*reservation
+// service is a Service of the snapshot, with what the planner has decided for it so far.
+type service struct {
+	spec     *model.Service
+	age      int // position in planner.services: lower is older
+	ns       *namespace
+	families []model.Family // those that it needs an IP of, in the order of the Service
+	request  request
+	has      [2]allocation // indexed by family
+	// namedBy are the reservations without selectors that list the Service by name.
+	namedBy []*reservation
 
-	// terms are the terms of sharing as they are now, and changed says that others
-	// were written down when the Service got its addresses.
-	terms   model.SharingTerms
-	changed bool
-	group   *group // nil: it has nothing that can be shared
+	// terms are the Service's current sharing key, ports and the like.
+	terms model.SharingTerms
+	// edited says that terms differ from those recorded when the Service got its IPs.
+	edited bool
+	// group is nil until the Service has an IP with a sharing key.
+	group *group
 
-	// left: it stays as it is. Its address is of another load balancer, or there is no
-	// pool: then the CRDs are more likely being reinstalled, or the cache is not what it
-	// seems, than that no Service should have an address.
-	left    bool
-	cleared []Cleared
+	// untouched says that the plan leaves the Service as it is. Either its IPs are from another
+	// load balancer, or there is no pool. The latter more likely means that the CRDs are being
+	// reinstalled, or that the cache is wrong, than that no Service should have an IP.
+	untouched bool
+	cleared   []Cleared
 }
 
-// held is an address that a Service keeps or gets.
-type held struct {
-	addr  netip.Addr // zero: none of this family
-	home  *pool      // nil: a frozen pool, unknown which
-	added bool
+// allocation is a resource that a Service keeps or gets. The zero value means none.
+type allocation struct {
+	resource
+	pool  *pool // nil means a frozen pool that cannot be identified
+	added bool  // allocated in this plan, as opposed to kept
+}
+
+// newAllocation returns the allocation of an IP that a Service does not have yet.
+func newAllocation(ip netip.Addr, from *pool) allocation {
+	return allocation{resource: resource{ip: ip}, pool: from, added: true}
 }
 
 func newPlanner(s model.Snapshot) *planner {
 	pools := indexPools(s.Pools, s.Occupied)
+	pools.addAdvertisements(&s)
 	p := &planner{
-		pools: pools,
-		ledger: &ledger{
-			pools: pools, slots: make(map[netip.Addr]*slot, len(s.Services)), shared: map[sharing]*shared{},
-			holds: map[netip.Addr]*hold{}, had: map[netip.Addr][]model.ServiceKey{}, last: map[netip.Addr]bool{},
-		},
-		memory:     map[model.ServiceKey][]netip.Addr{},
-		namespaces: make(map[string]*namespace, len(s.Namespaces)),
-		work:       make([]work, len(s.Services)),
+		pools:         pools,
+		ledger:        newLedger(pools, len(s.Services)),
+		namespaces:    make(map[string]*namespace, len(s.Namespaces)),
+		services:      make([]service, len(s.Services)),
+		previousIPs:   map[model.ServiceKey][]netip.Addr{},
+		previousPorts: map[ipPort]*service{},
 	}
 	for _, ns := range s.Namespaces {
 		p.namespaces[ns.Name] = &namespace{Namespace: ns, known: true}
 	}
 	for i := range s.Services {
-		p.work[i].svc = &s.Services[i]
+		p.services[i].spec = &s.Services[i]
 	}
-	byAge := func(a, b work) int {
-		return cmp.Or(a.svc.Created.Compare(b.svc.Created), a.svc.Key.Compare(b.svc.Key))
+	byAge := func(a, b service) int {
+		return cmp.Or(a.spec.Created.Compare(b.spec.Created), a.spec.Key.Compare(b.spec.Key))
 	}
-	if !slices.IsSortedFunc(p.work, byAge) {
-		slices.SortStableFunc(p.work, byAge)
+	if !slices.IsSortedFunc(p.services, byAge) {
+		slices.SortStableFunc(p.services, byAge)
 	}
-	p.advertisements(&s)
-	for i := range p.work {
-		w := &p.work[i]
-		w.age = i
-		w.ns = p.namespaceOf(w.svc.Key.Namespace)
-		if len(s.Reservations) > 0 {
-			w.ns.work = append(w.ns.work, w)
-		}
-		w.want = wanted(w.svc)
-		w.ask = p.pools.check(w)
-		if w.left = len(s.Pools) == 0 || p.ofOthers(w); w.left {
-			for _, a := range w.svc.Assigned {
-				w.have[model.FamilyOf(a)].addr = a
-			}
-		}
-		w.terms = s.SharingTerms(w.svc)
-		w.changed = w.svc.SharingTerms.ChangedTo(w.terms)
+	for i := range p.services {
+		p.services[i].age = i
+		p.prepare(&p.services[i], &s)
 	}
 	return p
 }
 
-// ofOthers reports whether another load balancer has given w its addresses: no pool is
-// for w, w asks Herald for nothing, and nothing says that Herald gave them.
-func (p *planner) ofOthers(w *work) bool {
-	svc := w.svc
-	asks := !svc.Request.FromOtherLB && (len(svc.Request.Addresses) > 0 || svc.Request.Invalid != "")
-	if len(svc.Assigned) == 0 || len(svc.AssignedPools) > 0 || asks || svc.Request.Pool != "" {
+// prepare fills in what follows from the snapshot alone, before anything is allocated.
+func (p *planner) prepare(svc *service, s *model.Snapshot) {
+	svc.ns = p.namespaceOf(svc.spec.Key.Namespace)
+	if len(s.Reservations) > 0 {
+		svc.ns.services = append(svc.ns.services, svc)
+	}
+	svc.families = desiredFamilies(svc.spec)
+	svc.request = p.pools.checkRequest(svc)
+	svc.untouched = len(s.Pools) == 0 || p.servedByOtherLB(svc)
+	if svc.untouched {
+		for _, ip := range svc.spec.Assigned {
+			svc.has[model.FamilyOf(ip)].ip = ip
+		}
+	}
+	svc.terms = s.SharingTerms(svc.spec)
+	svc.edited = svc.spec.SharingTerms.ChangedTo(svc.terms)
+}
+
+// servedByOtherLB reports whether the IPs of svc are from another load balancer: no pool is
+// eligible for svc, svc requests nothing from Herald, and nothing says that Herald allocated them.
+func (p *planner) servedByOtherLB(svc *service) bool {
+	spec := svc.spec
+	if len(spec.Assigned) == 0 || len(spec.AssignedPools) > 0 {
 		return false
 	}
-	return len(p.candidates(w)) == 0 &&
-		!slices.ContainsFunc(p.pools.all, func(x *pool) bool { return x.Frozen && len(x.Ranges) > 0 }) && // it may be for w
-		!slices.ContainsFunc(svc.Assigned, func(a netip.Addr) bool { return p.pools.poolOf(a) != nil })
+	requestsIPs := len(spec.Request.Addresses) > 0 || spec.Request.Invalid != ""
+	if spec.Request.Pool != "" || (requestsIPs && !spec.Request.FromOtherLB) {
+		return false
+	}
+	// A frozen pool may turn out to be eligible, once it is valid again.
+	mayBeEligible := func(pl *pool) bool { return pl.Frozen && !pl.empty() }
+	inPool := func(ip netip.Addr) bool { return p.pools.poolOf(ip) != nil }
+	return len(p.candidates(svc)) == 0 &&
+		!slices.ContainsFunc(p.pools.all, mayBeEligible) &&
+		!slices.ContainsFunc(spec.Assigned, inPool)
 }
 
-// remember notes what Services had that are gone, or were restored. The latter is the word of a user, so it keeps nothing from reservations.
-func (p *planner) remember(list []model.Remembered) {
-	for _, r := range list {
+// rememberDeleted records the IPs of deleted Services, which they get back if they are created again.
+func (p *planner) rememberDeleted(deleted []model.Remembered) {
+	for _, r := range deleted {
 		ns := p.namespaceOf(r.Key.Namespace)
-		ns.remembered = append(ns.remembered, r)
-		for _, a := range r.Addresses {
-			if x := p.pools.poolOf(a); x != nil && !x.leavesOut(a) {
-				p.memory[r.Key] = append(p.memory[r.Key], a)
-				p.ledger.had[a] = append(p.ledger.had[a], r.Key)
-			}
-		}
-	}
-	for i := range p.work {
-		svc := p.work[i].svc
-		for _, a := range svc.RestoredIPs {
-			if x := p.pools.poolOf(a); x != nil && !x.leavesOut(a) {
-				p.memory[svc.Key], p.ledger.last[a] = append(p.memory[svc.Key], a), true
+		ns.deleted = append(ns.deleted, r)
+		for _, ip := range r.Addresses {
+			if p.pools.allocatable(ip) {
+				p.previousIPs[r.Key] = append(p.previousIPs[r.Key], ip)
+				p.ledger.deletedUsers[ip] = append(p.ledger.deletedUsers[ip], r.Key)
 			}
 		}
 	}
 }
 
+// rememberRestored records the IPs that Services had before they were restored from a backup.
+// Any user can claim that, so unlike the IPs of deleted Services, other namespaces may reserve these.
+func (p *planner) rememberRestored() {
+	for i := range p.services {
+		spec := p.services[i].spec
+		for _, ip := range spec.RestoredIPs {
+			if p.pools.allocatable(ip) {
+				p.previousIPs[spec.Key] = append(p.previousIPs[spec.Key], ip)
+				p.ledger.lastChoice[ip] = true
+			}
+		}
+	}
+}
+
+// namespaceOf returns the named namespace. It creates one that is not in the snapshot.
 func (p *planner) namespaceOf(name string) *namespace {
 	ns := p.namespaces[name]
 	if ns == nil {
@@ -187,89 +193,29 @@ func (p *planner) namespaceOf(name string) *namespace {
 	return ns
 }
 
-// wanted returns the families that the Service should have addresses of.
-func wanted(svc *model.Service) []model.Family {
+// desiredFamilies returns the IP families in which the Service should have an IP.
+func desiredFamilies(spec *model.Service) []model.Family {
 	switch {
-	case svc.Headless:
+	case spec.Headless:
 		return nil
-	case svc.FamilyPolicy == model.SingleStack && len(svc.Families) > 1:
-		return svc.Families[:1]
+	case spec.FamilyPolicy == model.SingleStack && len(spec.Families) > 1:
+		return spec.Families[:1]
 	}
-	return svc.Families
+	return spec.Families
 }
 
-// missing returns the wanted families that w has no address of.
-func (w *work) missing() []model.Family {
+// missing returns the desired families in which svc has no allocation yet.
+func (svc *service) missing() []model.Family {
 	var out []model.Family
-	for _, f := range w.want {
-		if !w.have[f].addr.IsValid() {
+	for _, f := range svc.families {
+		if !svc.has[f].valid() {
 			out = append(out, f)
 		}
 	}
 	return out
 }
 
-func (p *planner) decisions() []Decision {
-	for _, all := range p.ledger.shared { // a reason must not depend on the order in which addresses were given
-		slices.SortFunc(all.slots, func(a, b *slot) int { return a.addr.Compare(b.addr) })
-	}
-	out := make([]Decision, 0, len(p.work))
-	for i := range p.work {
-		out = append(out, p.decision(&p.work[i]))
-	}
-	slices.SortFunc(out, func(a, b Decision) int { return a.Key.Compare(b.Key) })
-	return out
-}
-
-func (p *planner) decision(w *work) Decision {
-	d := Decision{Key: w.svc.Key, Cleared: w.cleared, Deprecated: w.svc.Request.Deprecated, Reason: p.reason(w)}
-	if w.left {
-		d.Addresses, d.Pools, d.SharingTerms = slices.Clone(w.svc.Assigned), slices.Clone(w.svc.AssignedPools), w.svc.SharingTerms
-		return d
-	}
-	unknown := false
-	for _, f := range w.want {
-		h := &w.have[f]
-		if !h.addr.IsValid() {
-			continue
-		}
-		d.Addresses = append(d.Addresses, h.addr)
-		if h.added && slices.Contains(w.svc.Assigned, h.addr) { // it lost the address to a Service that then let go of it
-			d.Cleared = slices.DeleteFunc(d.Cleared, func(c Cleared) bool { return c.Address == h.addr })
-		} else if h.added {
-			d.Added = append(d.Added, h.addr)
-		}
-		switch {
-		case h.home == nil:
-			unknown = true
-		case !slices.Contains(d.Pools, h.home.Name):
-			h.home.services++
-			d.Pools = append(d.Pools, h.home.Name)
-		}
-	}
-	if unknown {
-		// Whatever the annotation says, it is better than a guess.
-		d.Pools = slices.Clone(w.svc.AssignedPools)
-	}
-	if len(d.Addresses) > 0 {
-		d.SharingTerms = w.terms
-	}
-	return d
-}
-
-func (p *planner) usage() []Usage {
-	out := make([]Usage, 0, len(p.pools.all))
-	for _, x := range p.pools.all {
-		out = append(out, Usage{Name: x.Name, Services: x.services, IPv4: x.count(model.IPv4), IPv6: x.count(model.IPv6), Occupied: x.occupied})
-	}
-	return out
-}
-
-func (p *pool) count(f model.Family) Count {
-	c := Count{Total: p.space[f].total, Assigned: p.assigned[f]}
-	if !p.Frozen {
-		c.Reserved = p.space[f].held
-		c.Available = c.Total - p.space[f].used - p.space[f].held
-	}
-	return c
+// bothOrNothing reports whether svc requires dual stack, so that one new IP alone is of no use.
+func (svc *service) bothOrNothing() bool {
+	return len(svc.families) == 2 && svc.spec.FamilyPolicy == model.RequireDualStack
 }

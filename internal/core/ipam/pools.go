@@ -14,57 +14,67 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// pool is a pool of the snapshot with what is known about its use.
+// pool is a pool of the snapshot, with its usage in the current plan. Arrays are indexed by family.
 type pool struct {
 	*model.Pool
 	space [2]space
 
-	assigned [2]int64 // addresses given from this pool
-	// allowances of namespaces, as far as somebody has asked; nil: no limit.
+	assigned [2]int64 // number of IPs that Services have from this pool
+	services int      // number of Services that have an IP from this pool
+	// allowances caches the quota of each namespace that was looked up. A nil entry means no limit.
 	allowances [2]map[*namespace]*allowance
-	services   int
 
-	occupied []model.Occupied // what is not given out, by From
-	listed   []model.Occupied // nodes' own addresses that are given out
+	// newLeases are the leases that a DHCP pool may still request. Services wait for the
+	// first pendingLeases of them.
+	newLeases     []newLease
+	pendingLeases int
 
-	ads []advertisement // sorted by way; only if a Service shares addresses
+	occupied []model.Occupied // ranges that the pool does not allocate, sorted by From
+	nodeIPs  []model.Occupied // IPs of nodes that the pool lists one by one, and so does allocate
+
+	// ads are the advertisements that select the pool, sorted by class. Empty if no Service has a sharing key.
+	ads []advertisement
 }
 
-// keepsOnly reports whether nothing new is given from the pool; nil is a frozen pool, unknown
-// which.
-func (p *pool) keepsOnly() bool { return p == nil || p.Frozen }
+// empty reports whether the pool has neither an IP nor room for a lease.
+func (p *pool) empty() bool { return len(p.Ranges) == 0 && len(p.newLeases) == 0 }
 
-// admits reports whether the pool is for a Service with these labels.
-func (p *pool) admits(ns *namespace, labels map[string]string) bool {
-	return p.Pin == nil || p.Pin.Allows(ns.Namespace, labels)
+// frozen reports whether the pool allocates nothing new. A nil pool stands for a frozen
+// pool that cannot be identified.
+func (p *pool) frozen() bool { return p == nil || p.Frozen }
+
+// admits reports whether the pool's serviceAllocation selects svc.
+func (p *pool) admits(svc *service) bool {
+	return p.Pin == nil || p.Pin.Allows(svc.ns.Namespace, svc.spec.Labels)
 }
 
-// isFor reports whether the pool is for some Services of the namespace.
-func (p *pool) isFor(ns *namespace) bool {
+// admitsNamespace reports whether the pool's serviceAllocation selects the namespace.
+func (p *pool) admitsNamespace(ns *namespace) bool {
 	return p.Pin == nil || p.Pin.AllowsNamespace(ns.Namespace)
 }
 
-// keeps is admits for a Service that already has an address of the pool. A
-// namespace that the cache does not know yet may have any labels: nothing is
-// taken away because of that.
-func (p *pool) keeps(ns *namespace, labels map[string]string) bool {
-	if p.admits(ns, labels) {
+// stillAdmits is admits for a Service that already has an IP of the pool. A namespace that is
+// not in the cache yet may have any labels, so namespace selectors take nothing away from it.
+func (p *pool) stillAdmits(svc *service) bool {
+	if p.admits(svc) {
 		return true
 	}
-	return !ns.known && len(p.Pin.NamespaceSelectors) > 0 &&
-		(len(p.Pin.ServiceSelectors) == 0 || model.MatchesAny(p.Pin.ServiceSelectors, labels))
+	mayMatchNamespace := !svc.ns.known && len(p.Pin.NamespaceSelectors) > 0
+	matchesService := len(p.Pin.ServiceSelectors) == 0 || model.MatchesAny(p.Pin.ServiceSelectors, svc.spec.Labels)
+	return mayMatchNamespace && matchesService
 }
 
-// poolIndex finds pools by name, by address and in the order of choice.
+// poolIndex finds pools by name, by IP, and in the order of preference.
 type poolIndex struct {
-	all    []*pool // by name
+	all    []*pool // sorted by name
 	byName map[string]*pool
-	ranges []poolRange // of the valid pools, sorted; they do not overlap
-	// order are the pools in the order of choice: pinned ones by priority, then
-	// those for everybody; by name.
-	order []*pool
+	ranges []poolRange // of the pools that are not frozen; sorted and disjoint
+	// preferred has the pools in the order in which they are tried: those with serviceAllocation
+	// by priority, then the unrestricted ones. Names break ties.
+	preferred []*pool
 }
 
+// poolRange is a range and the pool that it belongs to.
 type poolRange struct {
 	model.Range
 	pool *pool
@@ -73,34 +83,44 @@ type poolRange struct {
 func indexPools(pools []model.Pool, occupied []model.Occupied) *poolIndex {
 	x := &poolIndex{byName: make(map[string]*pool, len(pools))}
 	for i := range pools {
-		p := &pool{Pool: &pools[i]}
-		holes := p.leaveOut(occupied)
-		for _, r := range p.Ranges {
-			s := &p.space[model.FamilyOf(r.From)]
-			s.skipBuggy = p.AvoidBuggyIPs
-			for _, r := range r.Without(holes) {
-				s.ranges = append(s.ranges, r)
-				s.total = saturatingAdd(s.total, size(r, p.AvoidBuggyIPs))
-			}
-			if !p.Frozen {
-				x.ranges = append(x.ranges, poolRange{r, p})
-			}
-		}
+		p := newPool(&pools[i], occupied)
 		x.all = append(x.all, p)
+		if p.Frozen {
+			continue
+		}
+		for _, r := range p.Ranges {
+			x.ranges = append(x.ranges, poolRange{Range: r, pool: p})
+		}
 	}
 	slices.SortFunc(x.ranges, func(a, b poolRange) int { return a.From.Compare(b.From) })
 	slices.SortStableFunc(x.all, func(a, b *pool) int { return strings.Compare(a.Name, b.Name) })
 	for _, p := range x.all {
 		x.byName[p.Name] = p
 	}
-	x.order = slices.Clone(x.all)
-	slices.SortStableFunc(x.order, func(a, b *pool) int { return cmp.Compare(rank(a), rank(b)) })
+	x.preferred = slices.Clone(x.all)
+	slices.SortStableFunc(x.preferred, func(a, b *pool) int { return cmp.Compare(a.rank(), b.rank()) })
 	return x
 }
 
-// rank is the priority. 0 is the last one, and only pools for everybody come
-// after it.
-func rank(p *pool) int {
+// newPool computes what a pool can allocate: its ranges without the occupied ones, and its new leases.
+func newPool(spec *model.Pool, occupied []model.Occupied) *pool {
+	p := &pool{Pool: spec}
+	holes := p.noteOccupied(occupied)
+	for _, r := range p.Ranges {
+		s := &p.space[model.FamilyOf(r.From)]
+		s.skipBuggy = p.AvoidBuggyIPs
+		for _, rest := range r.Without(holes) {
+			s.ranges = append(s.ranges, rest)
+			s.total = saturatingAdd(s.total, size(rest, p.AvoidBuggyIPs))
+		}
+	}
+	p.addNewLeases()
+	return p
+}
+
+// rank orders pools by preference, lowest first. Priority 0 comes after all other
+// priorities, and pools without serviceAllocation come last.
+func (p *pool) rank() int {
 	switch {
 	case p.Pin == nil:
 		return math.MaxInt
@@ -110,48 +130,55 @@ func rank(p *pool) int {
 	return p.Pin.Priority
 }
 
-// poolOf returns the valid pool in whose ranges a lies. It may be one that
-// leaves a out as buggy.
-func (x *poolIndex) poolOf(a netip.Addr) *pool {
-	i, found := slices.BinarySearchFunc(x.ranges, a, func(r poolRange, a netip.Addr) int { return r.From.Compare(a) })
+// poolOf returns the pool whose ranges contain ip, or nil. It ignores frozen pools.
+// The pool may still exclude ip as buggy or occupied.
+func (x *poolIndex) poolOf(ip netip.Addr) *pool {
+	byFrom := func(r poolRange, ip netip.Addr) int { return r.From.Compare(ip) }
+	i, found := slices.BinarySearchFunc(x.ranges, ip, byFrom)
 	if !found {
 		i--
 	}
-	if i >= 0 && x.ranges[i].Contains(a) {
+	if i >= 0 && x.ranges[i].Contains(ip) {
 		return x.ranges[i].pool
 	}
 	return nil
 }
 
-// frozenAt returns a frozen pool with a in its ranges, as far as they are known.
-func (x *poolIndex) frozenAt(a netip.Addr) *pool {
+// allocatable reports whether some pool allocates ip automatically.
+func (x *poolIndex) allocatable(ip netip.Addr) bool {
+	p := x.poolOf(ip)
+	return p != nil && !p.excludes(ip)
+}
+
+// frozenPoolOf returns a frozen pool whose readable ranges contain ip, or nil.
+func (x *poolIndex) frozenPoolOf(ip netip.Addr) *pool {
 	for _, p := range x.all {
-		if p.Frozen && p.Contains(a) {
+		if p.Frozen && p.Contains(ip) {
 			return p
 		}
 	}
 	return nil
 }
 
-// namespace is a namespace with what is in it.
-type namespace struct {
-	model.Namespace
-	known bool // it is in the snapshot
-
-	work         []*work            // by age; only if there are reservations
-	remembered   []model.Remembered // those that are gone, by key
-	byName       map[string]*work   // the Services of work; nil until a reservation names a Service
-	reservations int64              // how many count or hold something
-	selecting    []*reservation     // those of them that have selectors, or are for all Services
-	reserved     [2]int64           // addresses that reservations hold
-}
-
-// listed names the pools there are, for a message: a few of them.
-func (x *poolIndex) listed() string {
-	const most = 8
+// names lists the first few pools for a message.
+func (x *poolIndex) names() string {
 	names := slices.Sorted(maps.Keys(x.byName))
-	if more := len(names) - most; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), more)
+	if more := len(names) - maxNamed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), more)
 	}
 	return cmp.Or(strings.Join(names, ", "), "none")
+}
+
+// namespace is a namespace with its Services and reservations.
+type namespace struct {
+	model.Namespace
+	known bool // the snapshot has the Namespace object, and so its labels
+
+	services []*service          // oldest first; filled only if the cluster has reservations
+	byName   map[string]*service // index of services; nil until a reservation names a Service
+	deleted  []model.Remembered  // recently deleted Services, sorted by key
+
+	reservations int64          // number of reservations that are within the limit, or hold an IP
+	selecting    []*reservation // those of them that have selectors, or admit all Services
+	reserved     [2]int64       // number of reserved IPs, indexed by family
 }

@@ -4,21 +4,20 @@ package ipam
 
 import (
 	"fmt"
-	"net/netip"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// allowance is what one namespace may hold of one pool and family, and what it
-// holds: used by its Services, reserved for them, or both.
+// allowance is the quota of one namespace in one pool and family.
 type allowance struct {
 	limit int64
-	has   map[netip.Addr]struct{}
+	// charged is what counts against the limit: what the namespace's Services use, or its reservations hold.
+	charged map[resource]struct{}
 }
 
-func (a *allowance) spent() bool { return int64(len(a.has)) >= a.limit }
+func (a *allowance) exhausted() bool { return int64(len(a.charged)) >= a.limit }
 
-// allowance returns the allowance of a namespace, nil if it has no limit.
+// allowance returns the quota of a namespace, or nil if it has no limit.
 func (p *pool) allowance(ns *namespace, f model.Family) *allowance {
 	if len(p.Quotas) == 0 {
 		return nil
@@ -28,51 +27,50 @@ func (p *pool) allowance(ns *namespace, f model.Family) *allowance {
 	}
 	a, ok := p.allowances[f][ns]
 	if !ok {
-		n := p.Limit(ns.Namespace, f)
-		if !ns.known { // its labels may matter
-			n = 0
+		limit := p.Limit(ns.Namespace, f)
+		if !ns.known { // the limit may depend on its labels
+			limit = 0
 		}
-		if n != model.NoLimit {
-			a = &allowance{limit: n, has: map[netip.Addr]struct{}{}}
+		if limit != model.NoLimit {
+			a = &allowance{limit: limit, charged: map[resource]struct{}{}}
 		}
 		p.allowances[f][ns] = a
 	}
 	return a
 }
 
-// allows reports whether the namespace may hold the address of the pool: it
-// does already, or its quota has room.
-func (p *pool) allows(ns *namespace, a netip.Addr) bool {
-	q := p.allowance(ns, model.FamilyOf(a))
-	if q == nil {
+// quotaAllows reports whether the namespace may have r: it has r already, or its quota has room.
+func (p *pool) quotaAllows(ns *namespace, r resource) bool {
+	a := p.allowance(ns, r.family())
+	if a == nil {
 		return true
 	}
-	_, has := q.has[a]
-	return has || !q.spent()
+	_, charged := a.charged[r]
+	return charged || !a.exhausted()
 }
 
-// spent reports whether the quota of the namespace has no room for another
-// address.
-func (p *pool) spent(ns *namespace, f model.Family) bool {
-	q := p.allowance(ns, f)
-	return q != nil && q.spent()
+// quotaExhausted reports whether the namespace's quota has no room for another IP of the family.
+func (p *pool) quotaExhausted(ns *namespace, f model.Family) bool {
+	a := p.allowance(ns, f)
+	return a != nil && a.exhausted()
 }
 
-// charge notes that the namespace holds an address of the pool.
-func (p *pool) charge(ns *namespace, a netip.Addr) {
+// chargeQuota counts r against the namespace's quota. The pool may be nil.
+func (p *pool) chargeQuota(ns *namespace, r resource) {
 	if p == nil {
 		return
 	}
-	if q := p.allowance(ns, model.FamilyOf(a)); q != nil {
-		q.has[a] = struct{}{}
+	if a := p.allowance(ns, r.family()); a != nil {
+		a.charged[r] = struct{}{}
 	}
 }
 
-// overQuota says that the namespace has used up its quota.
-func (p *pool) overQuota(ns *namespace, f model.Family) string {
-	q := p.allowance(ns, f)
+// whyOverQuota returns the message for a namespace whose quota is exhausted.
+func (p *pool) whyOverQuota(ns *namespace, f model.Family) string {
 	if !ns.known {
 		return fmt.Sprintf("pool %q has quotas, and namespace %s is not known yet", p.Name, ns.Name)
 	}
-	return fmt.Sprintf("pool %q has a quota of %d for the %s addresses of namespace %s, which holds %d", p.Name, q.limit, f, ns.Name, len(q.has))
+	a := p.allowance(ns, f)
+	return fmt.Sprintf("pool %q has a quota of %d for the %s addresses of namespace %s, which holds %d",
+		p.Name, a.limit, f, ns.Name, len(a.charged))
 }

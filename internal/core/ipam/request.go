@@ -3,7 +3,6 @@
 package ipam
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -11,90 +10,112 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// ask is what a Service asks for, checked against the configuration.
-type ask struct {
-	addrs [2]netip.Addr // zero: any
-	pool  *pool         // nil: any that fits
-	// bad says that the configuration cannot meet the request, regardless of other Services. The Service then
-	// gets no new address, and loses none because of the request.
-	bad reason.Reason
+// request is what a Service requests, checked against the configuration.
+type request struct {
+	ips  [2]netip.Addr // indexed by family; the zero Addr means any IP
+	pool *pool         // nil means any eligible pool
+	// refusal is set if the configuration cannot meet the request, whatever other Services do.
+	// The Service then gets no new IP, and loses none because of the request.
+	refusal reason.Reason
 }
 
-func (a *ask) refused() bool { return a.bad.Code != "" }
+func (r *request) refused() bool { return r.refusal.Code != "" }
 
-// check sorts requests that may have to wait from those that cannot be met.
-func (x *poolIndex) check(w *work) ask {
-	req := &w.svc.Request
-	a := ask{pool: x.byName[req.Pool]}
-	switch {
-	case req.Invalid != "":
-		a.pool, a.bad = nil, because(reason.InvalidRequest, req.Invalid)
-	case req.Pool == "":
-		a.pool = nil
-	case a.pool == nil:
-		a.bad = because(reason.UnknownPool, fmt.Sprintf("there is no pool %q; there are: %s", req.Pool, x.listed()))
-	default:
-		if a.bad = a.pool.askedFor(w); a.refused() {
-			a.pool = nil
+// requestsIP reports whether svc requests a specific IP of the family.
+func (svc *service) requestsIP(f model.Family) bool { return svc.request.ips[f].IsValid() }
+
+// checkRequest returns the request of svc. It refuses one that can never be met, but not one that has to wait.
+func (x *poolIndex) checkRequest(svc *service) request {
+	spec := &svc.spec.Request
+	if spec.Invalid != "" {
+		return request{refusal: because(reason.InvalidRequest, spec.Invalid)}
+	}
+	var req request
+	if spec.Pool != "" {
+		req.pool = x.byName[spec.Pool]
+		if req.pool == nil {
+			return request{refusal: x.noSuchPool(reason.UnknownPool, spec.Pool)}
+		}
+		if refusal := req.pool.checkPoolRequest(svc); refusal.Code != "" {
+			return request{refusal: refusal}
 		}
 	}
-	if a.refused() || len(req.Addresses) == 0 || len(w.want) == 0 {
-		return a
+	if len(spec.Addresses) == 0 || len(svc.families) == 0 {
+		return req
 	}
-	for _, one := range req.Addresses {
-		a.addrs[model.FamilyOf(one)] = one
+	for _, ip := range spec.Addresses {
+		req.ips[model.FamilyOf(ip)] = ip
 	}
-	// With PreferDualStack it is enough to ask for one address. The other one is then chosen as usual.
-	asked := slices.DeleteFunc(slices.Clone(w.want), func(f model.Family) bool { return !a.addrs[f].IsValid() })
-	if len(asked) != len(req.Addresses) || len(asked) < len(w.want) && w.bothOrNothing() {
-		a.bad = because(reason.FamilyMismatch, fmt.Sprintf("asks for %s, but the families of the Service are %s", list(req.Addresses), list(w.want)))
-	}
-	for i := 0; i < len(asked) && !a.refused(); i++ {
-		a.bad = x.askedAddress(w, a.addrs[asked[i]], a.pool)
-	}
-	return a
+	req.refusal = x.checkRequestedIPs(svc, &req)
+	return req
 }
 
-// asks reports whether w asks for a certain address of a family.
-func (w *work) asks(f model.Family) bool { return w.ask.addrs[f].IsValid() }
+// noSuchPool says that a Service or reservation names a pool that does not exist.
+func (x *poolIndex) noSuchPool(code reason.Code, name string) reason.Reason {
+	return becausef(code, "there is no pool %q; there are: %s", name, x.names())
+}
 
-// askedFor says why w, which asks for the pool, could never get an address of it.
-func (p *pool) askedFor(w *work) reason.Reason {
-	if bad := p.passedOver(w); bad.Code != "" || len(w.svc.Request.Addresses) > 0 {
-		return bad
+// checkPoolRequest says why svc, which requests the pool, can never get an IP from it.
+// It returns the zero Reason if svc can.
+func (p *pool) checkPoolRequest(svc *service) reason.Reason {
+	if refusal := p.whyIneligible(svc); refusal.Code != "" || len(svc.spec.Request.Addresses) > 0 {
+		return refusal
 	}
 	var lacking []model.Family
-	for _, f := range w.want {
+	for _, f := range svc.families {
 		if p.space[f].total == 0 {
 			lacking = append(lacking, f)
 		}
 	}
 	switch {
-	case len(lacking) > 0 && w.bothOrNothing():
-		return because(reason.DualStackUnavailable, p.shortOf(w.ns, lacking...))
-	case len(lacking) > 0 && len(lacking) == len(w.want):
-		return because(reason.NoEligiblePool, p.shortOf(w.ns, lacking...))
+	case len(lacking) > 0 && svc.bothOrNothing():
+		return because(reason.DualStackUnavailable, p.whyShort(svc.ns, lacking...))
+	case len(lacking) > 0 && len(lacking) == len(svc.families):
+		return because(reason.NoEligiblePool, p.whyShort(svc.ns, lacking...))
 	}
 	return reason.Reason{}
 }
 
-// askedAddress says why w could never get a, from the pool only if that is not nil.
-func (x *poolIndex) askedAddress(w *work, a netip.Addr, only *pool) reason.Reason {
-	p := x.poolOf(a)
-	switch frozen := x.frozenAt(a); {
-	case only != nil && p != only:
-		return because(reason.AddressNotInPool, fmt.Sprintf("%s is not in pool %q", a, only.Name))
+// checkRequestedIPs says why svc can never get the IPs in req. It returns the zero Reason if svc can.
+func (x *poolIndex) checkRequestedIPs(svc *service, req *request) reason.Reason {
+	ips := svc.spec.Request.Addresses
+	notRequested := func(f model.Family) bool { return !req.ips[f].IsValid() }
+	families := slices.DeleteFunc(slices.Clone(svc.families), notRequested)
+	// With PreferDualStack it is enough to request one IP. The other one is then chosen as usual.
+	tooFew := len(families) < len(svc.families) && svc.bothOrNothing()
+	if tooFew || len(families) != len(ips) {
+		return becausef(reason.FamilyMismatch,
+			"asks for %s, but the families of the Service are %s", list(ips), list(svc.families))
+	}
+	for _, f := range families {
+		if refusal := x.checkRequestedIP(svc, req.ips[f], req.pool); refusal.Code != "" {
+			return refusal
+		}
+	}
+	return reason.Reason{}
+}
+
+// checkRequestedIP says why svc can never get ip. It returns the zero Reason if svc can.
+// If requested is not nil, ip must be in that pool.
+func (x *poolIndex) checkRequestedIP(svc *service, ip netip.Addr, requested *pool) reason.Reason {
+	p := x.poolOf(ip)
+	frozen := x.frozenPoolOf(ip)
+	switch {
+	case requested != nil && p != requested:
+		return becausef(reason.AddressNotInPool, "%s is not in pool %q", ip, requested.Name)
 	case p == nil && frozen != nil:
-		return because(reason.PoolInvalid, fmt.Sprintf("%s is in pool %q, which is invalid: its condition Valid says why", a, frozen.Name))
+		return becausef(reason.PoolInvalid,
+			"%s is in pool %q, which is invalid: its condition Valid says why", ip, frozen.Name)
 	case p == nil:
-		return because(reason.AddressNotInPool, fmt.Sprintf("%s is in no pool (kubectl get ipaddresspools -A shows their addresses)", a))
-	case p.refuses(a) && p.occupant(a) != nil:
-		return because(reason.AddressOccupied, p.skips(a))
-	case p.refuses(a):
-		return because(reason.AddressNotInPool, p.skips(a))
-	case !p.serves(w):
-		bad := p.passedOver(w)
-		return because(bad.Code, fmt.Sprintf("%s cannot be given: %s", a, bad.Text))
+		return becausef(reason.AddressNotInPool,
+			"%s is in no pool (kubectl get ipaddresspools -A shows their addresses)", ip)
+	case p.withholds(ip) && p.occupant(ip) != nil:
+		return because(reason.AddressOccupied, p.whyExcluded(ip))
+	case p.withholds(ip):
+		return because(reason.AddressNotInPool, p.whyExcluded(ip))
+	case !p.eligible(svc):
+		refusal := p.whyIneligible(svc)
+		return becausef(refusal.Code, "%s cannot be given: %s", ip, refusal.Text)
 	}
 	return reason.Reason{}
 }

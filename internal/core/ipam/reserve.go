@@ -12,58 +12,52 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// hold is an address that a reservation keeps for its Services.
+// hold is an IP that a reservation holds for its Services.
 type hold struct {
-	by   *reservation
-	addr netip.Addr
-	home *pool // nil: in no pool that can be used now
-	last []string
+	by        *reservation
+	ip        netip.Addr
+	pool      *pool    // nil if no valid pool contains the IP
+	lastUsers []string // see Held.Last
 }
 
-// reservation is a reservation on its way through a plan.
+// reservation is an IPReservation of the snapshot, with the IPs that it holds so far.
 type reservation struct {
 	*model.Reservation
-	ns     *namespace
-	pool   *pool  // of which it wants a number of addresses; nil: there is none
-	number [2]int // of each family
-	holds  []*hold
-	count  [2]int // of holds
-	// extra: the namespace has so many older reservations that this one gets
-	// nothing new. So the time of a plan does not grow with the product of
-	// reservations and Services.
-	extra bool
+	ns      *namespace
+	pool    *pool  // the pool from which it reserves a number of IPs; nil if it names none that exists
+	desired [2]int // that number, indexed by family
+	holds   []*hold
+	count   [2]int // of holds, indexed by family
+	// overLimit says that the namespace has so many older reservations that this one gets
+	// nothing new. So the time of a plan does not grow with the product of reservations and Services.
+	overLimit bool
 }
 
-// isFor reports whether the reservation is for w.
-func (r *reservation) isFor(w *work) bool {
-	return r.Key.Namespace == w.svc.Key.Namespace && r.Admits(w.svc.Key.Name, w.svc.Labels)
+// admits reports whether svc may use the reservation's IPs.
+func (r *reservation) admits(svc *service) bool {
+	return r.Key.Namespace == svc.spec.Key.Namespace && r.Admits(svc.spec.Key.Name, svc.spec.Labels)
 }
 
-// reserve gives reservations what they want, before any Service gets something
-// new. Recorded addresses come first, so that a reservation keeps what it holds;
-// then older reservations come before younger ones.
-func (p *planner) reserve(list []model.Reservation) {
-	for i := range list {
-		r := &list[i]
+// reserve gives the reservations their IPs, before any Service gets a new one. The IPs in their
+// status come first, so that a reservation keeps what it holds. Then older reservations come
+// before younger ones.
+func (p *planner) reserve(specs []model.Reservation) {
+	for i := range specs {
+		spec := &specs[i]
 		p.reservations = append(p.reservations, &reservation{
-			Reservation: r, ns: p.namespaceOf(r.Key.Namespace),
-			pool: p.pools.byName[r.Pool], number: [2]int{model.IPv4: r.IPv4, model.IPv6: r.IPv6},
+			Reservation: spec,
+			ns:          p.namespaceOf(spec.Key.Namespace),
+			pool:        p.pools.byName[spec.Pool],
+			desired:     [2]int{model.IPv4: spec.IPv4, model.IPv6: spec.IPv6},
 		})
 	}
 	slices.SortStableFunc(p.reservations, func(a, b *reservation) int {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
 	for _, r := range p.reservations {
-		r.extra = r.ns.reservations >= r.ns.mayReserve()
-		byUse := func(a, b model.HeldAddress) int { return cmp.Compare(p.idle(r, a), p.idle(r, b)) }
-		recorded := slices.Clone(r.Held)
-		slices.SortStableFunc(recorded, byUse)
-		for _, h := range recorded {
-			if p.ledger.holds[h.Address] == nil && p.stillHeld(r, h.Address) {
-				p.hold(r, h.Address, h.Last...)
-			}
-		}
-		if !r.extra || len(r.holds) > 0 {
+		r.overLimit = r.ns.reservations >= r.ns.reservationLimit()
+		p.keepHolds(r)
+		if !r.overLimit || len(r.holds) > 0 {
 			r.ns.register(r)
 		}
 	}
@@ -72,7 +66,20 @@ func (p *planner) reserve(list []model.Reservation) {
 	}
 }
 
-// register lets the Services of the namespace find a reservation. A Service then need not read the names in all of them.
+// keepHolds holds again those IPs in the reservation's status that the configuration still allows.
+func (p *planner) keepHolds(r *reservation) {
+	recorded := slices.Clone(r.Held)
+	slices.SortStableFunc(recorded, func(a, b model.HeldAddress) int {
+		return cmp.Compare(p.idleness(r, a), p.idleness(r, b))
+	})
+	for _, h := range recorded {
+		if p.ledger.holds[h.Address] == nil && p.mayKeepHold(r, h.Address) {
+			p.hold(r, h.Address, h.Last...)
+		}
+	}
+}
+
+// register indexes a reservation, so that a Service need not search all reservations for its name.
 func (ns *namespace) register(r *reservation) {
 	ns.reservations++
 	if len(r.Services) == 0 || len(r.ServiceSelectors) > 0 {
@@ -80,23 +87,23 @@ func (ns *namespace) register(r *reservation) {
 		return
 	}
 	if ns.byName == nil {
-		ns.byName = make(map[string]*work, len(ns.work))
-		for _, w := range ns.work {
-			ns.byName[w.svc.Key.Name] = w
+		ns.byName = make(map[string]*service, len(ns.services))
+		for _, svc := range ns.services {
+			ns.byName[svc.spec.Key.Name] = svc
 		}
 	}
 	for _, name := range r.Services {
-		if w := ns.byName[name]; w != nil {
-			w.named = append(w.named, r)
+		if svc := ns.byName[name]; svc != nil {
+			svc.namedBy = append(svc.namedBy, r)
 		}
 	}
 }
 
-// idle sorts recorded addresses: if the number was lowered, those that Services of the reservation have are the last to
-// go, then those that such Services had.
-func (p *planner) idle(r *reservation, h model.HeldAddress) int {
+// idleness ranks a reserved IP: 0 if a Service of the reservation has it, 1 if one had it, else 2.
+// If the reservation's number is lowered, the IPs with the highest rank are released first.
+func (p *planner) idleness(r *reservation, h model.HeldAddress) int {
 	switch {
-	case slices.ContainsFunc(p.ledger.users(h.Address), r.isFor):
+	case slices.ContainsFunc(p.ledger.users(h.Address), r.admits):
 		return 0
 	case len(h.Last) > 0:
 		return 1
@@ -104,137 +111,162 @@ func (p *planner) idle(r *reservation, h model.HeldAddress) int {
 	return 2
 }
 
-// stillHeld reports whether the configuration still allows what is recorded.
-func (p *planner) stillHeld(r *reservation, a netip.Addr) bool {
-	x, f := p.pools.poolOf(a), model.FamilyOf(a)
+// mayKeepHold reports whether the configuration still allows an IP in the reservation's status.
+func (p *planner) mayKeepHold(r *reservation, ip netip.Addr) bool {
+	from := p.pools.poolOf(ip)
+	f := model.FamilyOf(ip)
+	inOtherNamespace := func(user *service) bool { return user.ns != r.ns }
 	switch {
-	case !a.IsValid() || r.ns.mayReserve() == 0 || slices.ContainsFunc(p.ledger.users(a), func(w *work) bool { return w.ns != r.ns }):
+	case !ip.IsValid() || r.ns.reservationLimit() == 0:
+		return false
+	case slices.ContainsFunc(p.ledger.users(ip), inOtherNamespace):
 		return false
 	case r.Invalid != "":
 		return true
 	case len(r.Addresses) > 0:
-		return slices.Contains(r.Addresses, a) && (x == nil || r.mayUse(x, a))
-	case r.count[f] >= r.number[f]:
+		return slices.Contains(r.Addresses, ip) && (from == nil || r.mayUse(from, ip))
+	case r.count[f] >= r.desired[f]:
 		return false
 	}
-	return r.pool.keepsOnly() || x == r.pool && r.mayUse(x, a)
+	return r.pool.frozen() || (from == r.pool && r.mayUse(from, ip))
 }
 
-// mayUse reports whether the pool has the address for the namespace. A
-// namespace that the cache does not know yet may have any labels.
-func (r *reservation) mayUse(x *pool, a netip.Addr) bool {
-	return !x.refuses(a) && (x.isFor(r.ns) || !r.ns.known)
+// mayUse reports whether the pool offers ip to the reservation's namespace. A namespace that is
+// not in the cache yet may have any labels.
+func (r *reservation) mayUse(from *pool, ip netip.Addr) bool {
+	return !from.withholds(ip) && (from.admitsNamespace(r.ns) || !r.ns.known)
 }
 
-func (p *planner) hold(r *reservation, a netip.Addr, last ...string) {
-	h := &hold{by: r, addr: a, home: p.pools.poolOf(a), last: last}
+// hold records that the reservation holds ip.
+func (p *planner) hold(r *reservation, ip netip.Addr, lastUsers ...string) {
+	f := model.FamilyOf(ip)
+	h := &hold{by: r, ip: ip, pool: p.pools.poolOf(ip), lastUsers: lastUsers}
 	r.holds = append(r.holds, h)
-	r.count[model.FamilyOf(a)]++
-	r.ns.reserved[model.FamilyOf(a)]++
-	p.ledger.holds[a] = h
-	if h.home != nil && !h.home.leavesOut(a) && p.ledger.slots[a] == nil {
-		h.home.space[model.FamilyOf(a)].held++
+	r.count[f]++
+	r.ns.reserved[f]++
+	p.ledger.holds[ip] = h
+	if h.pool != nil && !h.pool.excludes(ip) && p.ledger.slots[ip] == nil {
+		h.pool.space[f].reserved++
 	}
-	h.home.charge(r.ns, a)
+	h.pool.chargeQuota(r.ns, resource{ip: ip})
 }
 
-// fill holds what the reservation wants and may have: the addresses that it names, or a
-// number of addresses of a pool. Of these, those that Services of the reservation have come
-// first, then those that such Services had before they were deleted, then the lowest free
-// ones. When all Services have got something, it is called once more for those that have.
+// fill reserves what the reservation still lacks: the IPs that it names, or a number of IPs of a pool.
+// It runs before the second pass, and again after it, to pick up the IPs that Services got then.
 func (p *planner) fill(r *reservation) {
-	if r.Invalid != "" || r.extra {
+	if r.Invalid != "" || r.overLimit {
 		return
 	}
-	for _, a := range r.Addresses {
-		p.add(r, a)
+	for _, ip := range r.Addresses {
+		p.tryHold(r, ip)
 	}
-	if r.pool.keepsOnly() || !r.pool.isFor(r.ns) || !r.short(model.IPv4) && !r.short(model.IPv6) {
+	needsMore := r.needsMore(model.IPv4) || r.needsMore(model.IPv6)
+	if !needsMore || r.pool.frozen() || !r.pool.admitsNamespace(r.ns) {
 		return
 	}
-	for _, w := range r.ns.work {
-		if (w.have[model.IPv4].addr.IsValid() || w.have[model.IPv6].addr.IsValid()) && r.isFor(w) {
-			p.addOfPool(r, w.have[model.IPv4].addr)
-			p.addOfPool(r, w.have[model.IPv6].addr)
+	p.holdUsedIPs(r)
+	p.holdIPsOfDeleted(r)
+	p.holdFreeIPs(r)
+}
+
+// holdUsedIPs reserves IPs that the reservation's Services have.
+func (p *planner) holdUsedIPs(r *reservation) {
+	for _, svc := range r.ns.services {
+		ip4 := svc.has[model.IPv4].ip
+		ip6 := svc.has[model.IPv6].ip
+		if (ip4.IsValid() || ip6.IsValid()) && r.admits(svc) {
+			p.tryHoldFromPool(r, ip4)
+			p.tryHoldFromPool(r, ip6)
 		}
 	}
-	for _, gone := range r.ns.remembered { // known by name only
-		for _, a := range gone.Addresses {
-			if r.Admits(gone.Key.Name, nil) && p.ledger.slots[a] == nil {
-				p.addOfPool(r, a, gone.Key.Name)
+}
+
+// holdIPsOfDeleted reserves unused IPs of the reservation's deleted Services. Their labels are not known.
+func (p *planner) holdIPsOfDeleted(r *reservation) {
+	for _, deleted := range r.ns.deleted {
+		for _, ip := range deleted.Addresses {
+			if r.Admits(deleted.Key.Name, nil) && p.ledger.slots[ip] == nil {
+				p.tryHoldFromPool(r, ip, deleted.Key.Name)
 			}
 		}
 	}
+}
+
+// holdFreeIPs reserves the lowest free IPs of the reservation's pool.
+func (p *planner) holdFreeIPs(r *reservation) {
 	for f := range r.pool.space {
 		s := &r.pool.space[f]
 		for {
-			if a, ok := s.lowest(&s.fresh, p.ledger.claimed); !ok || !p.addOfPool(r, a) {
+			ip, ok := s.lowest(&s.fresh, p.ledger.claimed)
+			if !ok || !p.tryHoldFromPool(r, ip) {
 				break
 			}
 		}
 	}
 }
 
-// short reports whether the reservation wants another address of its pool, and its namespace
-// may reserve one.
-func (r *reservation) short(f model.Family) bool {
-	return r.count[f] < r.number[f] && !r.ns.reservedAll(f)
+// needsMore reports whether the reservation lacks an IP of its pool, and its namespace may reserve one.
+func (r *reservation) needsMore(f model.Family) bool {
+	return r.count[f] < r.desired[f] && !r.ns.atReservationLimit(f)
 }
 
-// addOfPool holds an address if the reservation wants one more of its pool, and may have
-// this one.
-func (p *planner) addOfPool(r *reservation, a netip.Addr, last ...string) bool {
-	return r.short(model.FamilyOf(a)) && p.pools.poolOf(a) == r.pool && p.add(r, a, last...)
+// tryHoldFromPool is tryHold for a reservation of a number of IPs: it must lack one, and ip must be in its pool.
+func (p *planner) tryHoldFromPool(r *reservation, ip netip.Addr, lastUsers ...string) bool {
+	return r.needsMore(model.FamilyOf(ip)) && p.pools.poolOf(ip) == r.pool && p.tryHold(r, ip, lastUsers...)
 }
 
-// add holds an address if the reservation may have it.
-func (p *planner) add(r *reservation, a netip.Addr, last ...string) bool {
-	if p.ledger.holds[a] != nil || p.refuses(r, a).Code != "" {
+// tryHold reserves ip if the reservation may have it, and reports whether it did.
+func (p *planner) tryHold(r *reservation, ip netip.Addr, lastUsers ...string) bool {
+	if p.ledger.holds[ip] != nil || p.whyNotReservable(r, ip).Code != "" {
 		return false
 	}
-	p.hold(r, a, last...)
+	p.hold(r, ip, lastUsers...)
 	return true
 }
 
-// refuses says why the reservation cannot hold an address; zero: it can, or does.
-func (p *planner) refuses(r *reservation, a netip.Addr) reason.Reason {
-	no := func(code reason.Code, format string, args ...any) reason.Reason {
-		return because(code, fmt.Sprintf(format, args...))
+// whyNotReservable says why the reservation cannot hold ip. It returns the zero Reason if it can, or does.
+func (p *planner) whyNotReservable(r *reservation, ip netip.Addr) reason.Reason {
+	notReserved := func(code reason.Code, why string) reason.Reason {
+		return becausef(code, "%s is not reserved: %s", ip, why)
 	}
-	x, other, user := p.pools.poolOf(a), p.ledger.holds[a], p.foreignUser(r.ns, a)
+	f := model.FamilyOf(ip)
+	from := p.pools.poolOf(ip)
+	held := p.ledger.holds[ip]
+	user := p.userInOtherNamespace(r.ns, ip)
 	switch {
-	case x == nil && p.pools.frozenAt(a) != nil:
-		return no(reason.AddressOutsidePool, "%s is in pool %q, which is invalid", a, p.pools.frozenAt(a).Name)
-	case x == nil:
-		return no(reason.AddressOutsidePool, "%s is in no pool", a)
-	case other != nil && other.by == r:
+	case from == nil && p.pools.frozenPoolOf(ip) != nil:
+		return becausef(reason.AddressOutsidePool,
+			"%s is in pool %q, which is invalid", ip, p.pools.frozenPoolOf(ip).Name)
+	case from == nil:
+		return becausef(reason.AddressOutsidePool, "%s is in no pool", ip)
+	case held != nil && held.by == r:
 		return reason.Reason{}
-	case x.leavesOut(a):
-		return no(reason.AddressOutsidePool, "%s", x.skips(a))
-	case !r.mayUse(x, a):
-		return no(reason.AddressOutsidePool, "%s is not reserved: %s", a, x.notFor(r.ns))
+	case from.excludes(ip):
+		return because(reason.AddressOutsidePool, from.whyExcluded(ip))
+	case !r.mayUse(from, ip):
+		return notReserved(reason.AddressOutsidePool, from.whyNotAdmitted(r.ns))
 	case user != "":
-		return no(reason.UsedByOther, "%s is not reserved: Service %s has it, or had it a moment ago", a, user)
-	case !x.allows(r.ns, a):
-		return no(reason.ReservationQuota, "%s is not reserved: %s", a, x.overQuota(r.ns, model.FamilyOf(a)))
-	case r.ns.reservedAll(model.FamilyOf(a)):
-		return no(reason.ReservationQuota, "%s is not reserved: %s", a, r.ns.reserveLimit())
-	case other != nil:
-		return no(reason.ReservedByOther, "%s is reserved by %s", a, other.by.Key)
+		return notReserved(reason.UsedByOther, fmt.Sprintf("Service %s has it, or had it a moment ago", user))
+	case !from.quotaAllows(r.ns, resource{ip: ip}):
+		return notReserved(reason.ReservationQuota, from.whyOverQuota(r.ns, f))
+	case r.ns.atReservationLimit(f):
+		return notReserved(reason.ReservationQuota, r.ns.describeReservationLimit())
+	case held != nil:
+		return becausef(reason.ReservedByOther, "%s is reserved by %s", ip, held.by.Key)
 	}
 	return reason.Reason{}
 }
 
-// foreignUser names a Service of another namespace that has the address, or had it
-// and may come back. A namespace reserves nothing that another one uses.
-func (p *planner) foreignUser(ns *namespace, a netip.Addr) string {
+// userInOtherNamespace names a Service outside ns that has ip, or had it and was deleted recently.
+// It returns "" if there is none. A namespace cannot reserve an IP that another one uses.
+func (p *planner) userInOtherNamespace(ns *namespace, ip netip.Addr) string {
 	var names []string
-	for _, w := range p.ledger.users(a) {
-		if w.ns != ns {
-			names = append(names, w.svc.Key.String())
+	for _, user := range p.ledger.users(ip) {
+		if user.ns != ns {
+			names = append(names, user.spec.Key.String())
 		}
 	}
-	for _, key := range p.ledger.had[a] {
+	for _, key := range p.ledger.deletedUsers[ip] {
 		if key.Namespace != ns.Name {
 			names = append(names, key.String())
 		}
@@ -245,128 +277,29 @@ func (p *planner) foreignUser(ns *namespace, a netip.Addr) string {
 	return slices.Min(names)
 }
 
-// holdings says at the end of a plan what reservations hold, and who uses it.
-func (p *planner) holdings() []Holding {
-	for _, r := range p.reservations {
-		p.fill(r)
-	}
-	var out []Holding
-	for _, r := range p.reservations {
-		out = append(out, p.holding(r))
-	}
-	slices.SortFunc(out, func(a, b Holding) int { return a.Key.Compare(b.Key) })
-	return out
-}
+// defaultReservationLimit applies to a namespace whose load balancers no ResourceQuota limits.
+const defaultReservationLimit = 16
 
-func (p *planner) holding(r *reservation) Holding {
-	out := Holding{Key: r.Key, Desired: cmp.Or(len(r.Addresses), r.IPv4+r.IPv6)}
-	slices.SortFunc(r.holds, func(a, b *hold) int { return a.addr.Compare(b.addr) })
-	why := p.lacks(r, out.Desired)
-	complete := len(why) == 0
-	out.Addresses = slices.Grow(out.Addresses, len(r.holds))
-	for _, h := range r.holds {
-		held := p.held(h)
-		if complete && held.State == Waiting {
-			why = append(why, because(reason.ReservationPending, fmt.Sprintf("%s is still used by Service %s", h.addr, held.UsedBy[0])))
-		}
-		out.Addresses = append(out.Addresses, held)
-	}
-	code, text := reason.ObjectValid, fmt.Sprintf("holds %d of %d", len(r.holds), out.Desired)
-	for _, w := range why {
-		code, text = why[0].Code, text+"; "+w.Text
-	}
-	out.Reason = because(code, text)
-	return out
-}
-
-// lacks says why the reservation holds less than it wants.
-func (p *planner) lacks(r *reservation, wanted int) (why []reason.Reason) {
-	no := func(code reason.Code, format string, args ...any) {
-		why = append(why, because(code, fmt.Sprintf(format, args...)))
-	}
-	x := r.pool
-	switch {
-	case r.Invalid != "":
-		no(reason.BadField, "%s", r.Invalid)
-	case r.extra && len(r.holds) < wanted:
-		no(reason.ReservationQuota, "%s, and as many older IPReservations", r.ns.reserveLimit())
-	case r.extra:
-	case len(r.Addresses) > 0:
-		for _, a := range r.Addresses {
-			if bad := p.refuses(r, a); bad.Code != "" {
-				why = append(why, bad)
-			}
-		}
-	case x == nil:
-		no(reason.UnknownReference, "there is no pool %q; there are: %s", r.Pool, p.pools.listed())
-	case x.Frozen:
-		no(reason.AddressOutsidePool, "pool %q is invalid: its condition Valid says why", r.Pool)
-	case !x.isFor(r.ns):
-		no(reason.AddressOutsidePool, "%s", x.notFor(r.ns))
-	default:
-		for _, f := range []model.Family{model.IPv4, model.IPv6} {
-			switch {
-			case r.count[f] >= r.number[f]:
-			case x.spent(r.ns, f):
-				no(reason.ReservationQuota, "%s", x.overQuota(r.ns, f))
-			case r.ns.reservedAll(f):
-				no(reason.ReservationQuota, "%s", r.ns.reserveLimit())
-			case !x.space[f].full():
-				no(reason.ReservationShort, "the free %s addresses of pool %q are kept for Services that were deleted a moment ago", f, x.Name)
-			default:
-				no(reason.ReservationShort, "%s", x.shortOf(r.ns, f))
-			}
-		}
-	}
-	return why
-}
-
-// held says what a reserved address is doing.
-func (p *planner) held(h *hold) Held {
-	out := Held{Address: h.addr, Last: slices.Clone(h.last)}
-	if h.home != nil {
-		out.Pool = h.home.Name
-	}
-	var mine []string
-	for _, w := range p.ledger.users(h.addr) {
-		out.UsedBy = append(out.UsedBy, w.svc.Key)
-		if h.by.isFor(w) {
-			mine = append(mine, w.svc.Key.Name)
-		}
-	}
-	slices.SortFunc(out.UsedBy, model.ServiceKey.Compare)
-	slices.Sort(mine)
-	switch {
-	case len(mine) > 0:
-		out.State, out.Last = InUse, mine
-	case len(out.UsedBy) > 0:
-		out.State = Waiting
-	}
-	return out
-}
-
-// mostReserved is how many addresses of each family a namespace may reserve if no
-// ResourceQuota limits its load balancers.
-const mostReserved = 16
-
-// mayReserve is how many addresses of each family the namespace may reserve: as
-// many as it may have load balancers. It is also how many of its reservations
-// count, because each of them wants an address.
-func (ns *namespace) mayReserve() int64 {
+// reservationLimit returns how many IPs of each family the namespace may reserve: as many as it may
+// have load balancers. It also limits the number of reservations, because each needs at least one IP.
+func (ns *namespace) reservationLimit() int64 {
 	if ns.LoadBalancers != nil {
 		return *ns.LoadBalancers
 	}
-	return mostReserved
+	return defaultReservationLimit
 }
 
-// reservedAll reports whether the namespace has reserved all that it may.
-func (ns *namespace) reservedAll(f model.Family) bool { return ns.reserved[f] >= ns.mayReserve() }
+// atReservationLimit reports whether the namespace may reserve no more IPs of the family.
+func (ns *namespace) atReservationLimit(f model.Family) bool {
+	return ns.reserved[f] >= ns.reservationLimit()
+}
 
-// reserveLimit says how many addresses the namespace may reserve, and why.
-func (ns *namespace) reserveLimit() string {
-	why := "the default; services.loadbalancers in a ResourceQuota changes it"
+// describeReservationLimit says how many IPs the namespace may reserve, and where that limit comes from.
+func (ns *namespace) describeReservationLimit() string {
+	origin := "the default; services.loadbalancers in a ResourceQuota changes it"
 	if ns.LoadBalancers != nil {
-		why = "the load balancers that its ResourceQuota allows"
+		origin = "the load balancers that its ResourceQuota allows"
 	}
-	return fmt.Sprintf("namespace %s has a limit of %d for reserved addresses of each family (%s)", ns.Name, ns.mayReserve(), why)
+	return fmt.Sprintf("namespace %s has a limit of %d for reserved addresses of each family (%s)",
+		ns.Name, ns.reservationLimit(), origin)
 }

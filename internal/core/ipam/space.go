@@ -10,75 +10,83 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// space is the addresses of one pool in one family. A cursor finds the
-// lowest free address: during one plan, addresses are taken but never given
-// back once the first one has been chosen, so the cursor only moves up, and
-// passes each address in use once.
+// space is the IPs of one pool in one family.
+//
+// A cursor finds the lowest free IP. Once the second pass has begun, IPs are taken but
+// never released. So a cursor only moves up, and passes each IP in use once.
 type space struct {
-	ranges    []model.Range // sorted, disjoint
-	skipBuggy bool          // leave out addresses that end in .0 or .255
-	total     int64         // saturating
-	used      int64         // addresses of this space that somebody has
-	held      int64         // others that a reservation holds
-	occupied  string        // says whose the first range is that is left out as occupied
+	ranges    []model.Range // sorted and disjoint
+	skipBuggy bool          // skip IPs that end in .0 or .255
+	total     int64         // number of IPs and new leases; saturates at math.MaxInt64
+	used      int64         // how many of these Services have
+	reserved  int64         // how many of the unused ones reservations hold
+	// firstOccupied is a clause for messages that names the first occupied range and its user.
+	firstOccupied string
 
-	fresh cursor // to addresses that nobody comes back for
-	spare cursor // to those that are remembered for Services that are gone, too
+	fresh cursor // skips IPs that are taken, or are to be allocated last (ledger.claimed)
+	spare cursor // skips only IPs that are taken
 }
 
+// cursor is a position in a space. No IP below it is free.
 type cursor struct {
-	at   int        // the range that next lies in
-	next netip.Addr // the lowest address that may be free; zero: From of the range
+	index int        // of the range that contains next
+	next  netip.Addr // the lowest IP that may be free; the zero Addr means the start of the range
 }
 
-// full reports whether no address is free for anybody.
-func (s *space) full() bool { return s.used+s.held >= s.total }
+// full reports whether every IP is used or reserved.
+func (s *space) full() bool { return s.used+s.reserved >= s.total }
 
-// lowest returns the lowest address for which taken is false.
+// lowest advances c to the lowest IP for which taken is false, and returns that IP.
 func (s *space) lowest(c *cursor, taken func(netip.Addr) bool) (netip.Addr, bool) {
 	if s.full() {
 		return netip.Addr{}, false
 	}
-	for ; c.at < len(s.ranges); c.at, c.next = c.at+1, (netip.Addr{}) {
-		r := s.ranges[c.at]
+	for c.index < len(s.ranges) {
+		r := s.ranges[c.index]
 		if !c.next.IsValid() {
 			c.next = r.From
 		}
-		for ; c.next.IsValid() && c.next.Compare(r.To) <= 0; c.next = c.next.Next() {
-			if !(s.skipBuggy && buggy(c.next)) && !taken(c.next) {
+		for c.next.IsValid() && c.next.Compare(r.To) <= 0 {
+			skipped := s.skipBuggy && buggy(c.next)
+			if !skipped && !taken(c.next) {
 				return c.next, true
 			}
+			c.next = c.next.Next()
 		}
+		*c = cursor{index: c.index + 1}
 	}
 	return netip.Addr{}, false
 }
 
-// buggy reports whether some old equipment mistakes a for the address of a
-// network or a broadcast address, as if every network were a /24.
-func buggy(a netip.Addr) bool {
-	if !a.Is4() {
+// buggy reports whether ip ends in .0 or .255. Some old equipment mistakes such an IP
+// for a network or broadcast address, as if every subnet were a /24.
+func buggy(ip netip.Addr) bool {
+	if !ip.Is4() {
 		return false
 	}
-	last := a.As4()[3]
+	last := ip.As4()[3]
 	return last == 0 || last == 255
 }
 
-// size counts the addresses of r, without buggy ones if skipBuggy.
+// size counts the IPs in r, without the buggy ones if skipBuggy is set. It saturates at math.MaxInt64.
 func size(r model.Range, skipBuggy bool) int64 {
-	from, to := new(big.Int).SetBytes(r.From.AsSlice()), new(big.Int).SetBytes(r.To.AsSlice())
-	n := new(big.Int).Sub(to.Add(to, big.NewInt(1)), from)
+	from := new(big.Int).SetBytes(r.From.AsSlice())
+	end := new(big.Int).SetBytes(r.To.AsSlice())
+	end.Add(end, big.NewInt(1))
+	n := new(big.Int).Sub(end, from)
 	switch {
 	case !n.IsInt64():
 		return math.MaxInt64
 	case skipBuggy && r.From.Is4():
-		return n.Int64() - buggyBelow(to.Int64()) + buggyBelow(from.Int64())
+		return n.Int64() - buggyBelow(end.Int64()) + buggyBelow(from.Int64())
 	}
 	return n.Int64()
 }
 
-// buggyBelow counts the buggy IPv4 addresses lower than n.
+// buggyBelow counts the buggy IPv4 addresses whose numeric value is less than n.
 func buggyBelow(n int64) int64 { return (n+255)/256 + n/256 }
 
+// saturatingAdd adds two numbers that are not negative. The result is at most math.MaxInt64.
 func saturatingAdd(a, b int64) int64 {
 	if a > math.MaxInt64-b {
 		return math.MaxInt64

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package dynamic lets the network decide the addresses of a pool: by an IPv6 prefix that changes, or by DHCP.
+// Package dynamic plans the pools whose IPs come from the network: from an IPv6 prefix that
+// can change, or from a DHCP server.
 //
-//	speakers --Witness--> Next --> status of the pool --> Snapshot --> Plan --> ipam.Plan
+//	speakers --NodeReport--> Next --> status of the pool --> Snapshot --> Plan --> ipam.Plan
 //
-// Only the controller writes the status of a pool, and all programs go by that status. So a fail-over waits for no router.
-// ipam.Plan sees plain pools: Plan rewrites the snapshot before it, and the decisions after it.
+// Only the controller writes the status of a pool, and all components take the pool's ranges
+// from that status. So a failover never waits for a router or a DHCP server.
+//
+// Plan wraps ipam.Plan. Before the call, it moves IPs into the current prefix and assigns
+// granted leases. After the call, it adds what only matters for these pools to the decisions.
 package dynamic
 
 import (
@@ -18,85 +22,122 @@ import (
 	"github.com/heraldlb/herald/internal/core/pace"
 )
 
-// Result is the plan for all pools.
+// Result is the plan for pools of all kinds.
 type Result struct {
 	ipam.Result
-	// Waiting are the Services that need a new lease, for each pool.
+	// Waiting lists, by pool name, the Services in whose name a new lease is to be requested, oldest first.
 	Waiting map[string][]model.ServiceKey
 }
 
-// InUse reports whether the network decides the addresses of any pool.
+// InUse reports whether any pool follows an IPv6 prefix or uses DHCP.
 func InUse(s *model.Snapshot) bool {
 	return slices.ContainsFunc(s.Pools, func(p model.Pool) bool { return p.Prefix != nil || p.DHCP != nil })
 }
 
-// Plan is ipam.Plan for pools of all kinds. It does not change s.
+// Plan is ipam.Plan for pools of all kinds. It does not modify s.
 func Plan(s model.Snapshot) Result {
 	if !InUse(&s) {
 		return Result{Result: ipam.Plan(s)}
 	}
-	plain := s
-	plain.Pools, plain.Services, plain.Reservations = slices.Clone(s.Pools), slices.Clone(s.Services), slices.Clone(s.Reservations)
-	prefixes := renumber(&plain, s.Pools)
-	leases := lend(&plain)
-	r := Result{ipam.Plan(plain), map[string][]model.ServiceKey{}}
-	for i := range s.Services { // the oldest first: it gets the lease of Services that share one
+	prepared := s
+	prepared.Pools = slices.Clone(s.Pools)
+	prepared.Services = slices.Clone(s.Services)
+	prepared.Reservations = slices.Clone(s.Reservations)
+	prefixes := renumbering{pools: s.Pools}
+	prefixes.apply(&prepared)
+	prepareLeases(&prepared)
+
+	r := Result{Result: ipam.Plan(prepared), Waiting: map[string][]model.ServiceKey{}}
+	for i := range s.Services {
 		svc := &s.Services[i]
-		at, _ := slices.BinarySearchFunc(r.Services, svc.Key, func(d ipam.Decision, k model.ServiceKey) int { return d.Key.Compare(k) })
-		d := &r.Services[at]
-		leases.settle(&r, d, svc)
-		prefixes.keepOld(d, svc)
-		restate(d, svc.Assigned, func(a netip.Addr) netip.Addr { return prefixes.current(a, svc) })
+		d := r.decisionOf(svc.Key)
+		if lease := d.PendingLease; lease != nil && lease.Holder == svc.Key {
+			r.Waiting[lease.Pool] = append(r.Waiting[lease.Pool], svc.Key)
+		}
+		explainLease(&prepared, d)
+		prefixes.keepOldIPs(d, svc)
+		restateChanges(d, svc, prefixes)
 	}
 	return r
 }
 
-// restate says what a decision adds to the addresses that the Service really has, and what it takes from them.
-func restate(d *ipam.Decision, has []netip.Addr, planned func(netip.Addr) netip.Addr) {
-	d.Added = slices.DeleteFunc(slices.Clone(d.Addresses), func(a netip.Addr) bool { return slices.Contains(has, a) })
-	reasons := d.Cleared
+// decisionOf returns the decision for a Service of the planned snapshot.
+func (r *Result) decisionOf(key model.ServiceKey) *ipam.Decision {
+	byKey := func(d ipam.Decision, key model.ServiceKey) int { return d.Key.Compare(key) }
+	i, _ := slices.BinarySearchFunc(r.Services, key, byKey)
+	return &r.Services[i]
+}
+
+// restateChanges computes d.Added and d.Cleared anew, against the IPs that the Service really has.
+// ipam.Plan has computed them against the prepared snapshot.
+func restateChanges(d *ipam.Decision, svc *model.Service, prefixes renumbering) {
+	assigned := func(ip netip.Addr) bool { return slices.Contains(svc.Assigned, ip) }
+	d.Added = without(d.Addresses, assigned)
+	planned := d.Cleared
 	d.Cleared = nil
-	for _, a := range has {
-		if slices.Contains(d.Addresses, a) {
+	for _, ip := range svc.Assigned {
+		if slices.Contains(d.Addresses, ip) {
 			continue
 		}
 		why := "its prefix is no longer in use"
-		if i := slices.IndexFunc(reasons, func(c ipam.Cleared) bool { return c.Address == planned(a) }); i >= 0 {
-			why = reasons[i].Why
+		renumbered := prefixes.current(ip, svc)
+		if c, ok := find(planned, func(c ipam.Cleared) bool { return c.Address == renumbered }); ok {
+			why = c.Why
 		}
-		d.Cleared = append(d.Cleared, ipam.Cleared{Address: a, Why: why})
+		d.Cleared = append(d.Cleared, ipam.Cleared{Address: ip, Why: why})
 	}
 }
 
-// NodeReport is what the speaker of one node says of the network.
+// NodeReport is what the speaker of one node reports about its subnets and leases.
 type NodeReport struct {
 	Node model.NodeName
-	// Dead means that other speakers do not hear it. Only the choice of a DHCP client may depend on that: one speaker can say it.
+	// Dead means that other speakers cannot reach this one. A single speaker can claim that, so only
+	// the choice of the DHCP client may depend on it.
 	Dead bool
-	// Subnets are those of its interfaces. Preferred are the IPv6 prefixes among them that routers stand by.
-	Subnets, Preferred []netip.Prefix
-	// Leases are those that it has asked for, for each pool.
+	// Subnets are those of the node's interfaces.
+	Subnets []netip.Prefix
+	// Preferred are the IPv6 prefixes in Subnets that routers advertise as preferred.
+	Preferred []netip.Prefix
+	// Leases are those that the speaker has requested, by pool name.
 	Leases map[string][]model.Lease
 }
 
-// Next returns the pools with the prefixes and leases that they have from now on, and when that changes by itself; zero: never.
-// The witnesses are sorted by node.
-func Next(s *model.Snapshot, r *Result, witnesses []NodeReport, now time.Time) (pools []model.Pool, again time.Time) {
+// Next returns the pools of s with their desired prefixes and leases, which belong in their status.
+// r is the Plan of s, and reports are sorted by node.
+//
+// again is when the result changes without new input, or the zero time if it never does.
+func Next(s *model.Snapshot, r *Result, reports []NodeReport, now time.Time) (pools []model.Pool, again time.Time) {
 	pools = slices.Clone(s.Pools)
 	for i := range pools {
 		p := &pools[i]
 		if p.Prefix != nil {
-			p.Prefix = nextPrefix(*p.Prefix, witnesses, now)
+			p.Prefix = nextPrefix(*p.Prefix, reports, now)
 			again = pace.Earlier(again, p.Prefix.OldUntil)
 		}
 		if p.DHCP != nil {
-			var until time.Time
-			p.DHCP, until = nextLeases(s, p, r, witnesses, now)
-			again = pace.Earlier(again, until)
-			for _, l := range p.DHCP.Leases {
-				again = pace.Earlier(again, l.Until)
-			}
+			var deadline time.Time
+			p.DHCP, deadline = nextLeases(s, p, r, reports, now)
+			again = pace.Earlier(again, deadline)
 		}
 	}
 	return pools, again
+}
+
+// find returns the first element of list that matches, or the zero value and false.
+func find[T any](list []T, matches func(T) bool) (T, bool) {
+	if i := slices.IndexFunc(list, matches); i >= 0 {
+		return list[i], true
+	}
+	var zero T
+	return zero, false
+}
+
+// without returns a copy of list without the elements that match.
+func without[T any](list []T, matches func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), matches)
+}
+
+// filter returns a copy of list with only the elements that match.
+func filter[T any](list []T, matches func(T) bool) []T {
+	return without(list, func(element T) bool { return !matches(element) })
 }

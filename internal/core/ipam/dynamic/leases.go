@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dynamic
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
+)
+
+// recoveryGracePeriod is how long a Service keeps an IP whose lease is missing from the pool's status,
+// unless the DHCP server confirms the IP.
+const recoveryGracePeriod = 5 * time.Minute
+
+// nextLeases returns the desired DHCP status of a pool: the node that acts as the client, and the
+// leases that Services use or wait for, updated from the client's report.
+//
+// It also returns the next deadline, or the zero time: the client's turn ends, a renewal becomes
+// overdue, or a lease expires.
+func nextLeases(
+	s *model.Snapshot, p *model.Pool, r *Result, reports []NodeReport, now time.Time,
+) (*model.DHCPSource, time.Time) {
+	next := *p.DHCP
+	next.Leases = desiredLeases(s, p, r, now)
+	client, deadline := chooseClient(&next, reports, now)
+	next.Client = client.Node
+	nextPool := &model.Pool{Name: p.Name, DHCP: &next}
+	for i := range next.Leases {
+		lease := &next.Leases[i]
+		reported, _ := find(client.Leases[p.Name], func(l model.Lease) bool { return l.MAC == lease.MAC })
+		applyReport(s, nextPool, lease, reported, now)
+
+		// applyReport ignores the leases of a client with a slow clock, because they look expired.
+		// They still show that the renewal is overdue.
+		newest := cmp.Or(reported, *lease)
+		if lease.Problem == "" && !newest.Since.IsZero() {
+			if overdue := rebindingTime(newest); now.Before(overdue) {
+				deadline = pace.Earlier(deadline, overdue)
+			} else {
+				lease.Problem = "no speaker has got an answer in time: see that the DHCP server and a speaker " +
+					"run in its network, and that the clocks of the nodes are right"
+			}
+		}
+		if !lease.Valid(now) {
+			*lease = model.Lease{Service: lease.Service, MAC: lease.MAC, Problem: lease.Problem}
+		}
+		deadline = pace.Earlier(deadline, lease.Until)
+	}
+	return &next, deadline
+}
+
+// desiredLeases returns the leases that Services use or wait for according to r, sorted by Service.
+func desiredLeases(s *model.Snapshot, p *model.Pool, r *Result, now time.Time) []model.Lease {
+	used := map[netip.Addr]bool{}
+	for i := range r.Services {
+		for _, ip := range r.Services[i].Addresses {
+			used[ip] = true
+		}
+	}
+	waiting := r.Waiting[p.Name]
+	leases := filter(p.DHCP.Leases, func(l model.Lease) bool {
+		return slices.Contains(waiting, l.Service) || (used[l.Address] && p.Contains(l.Address))
+	})
+	leases = append(leases, recoverLeases(s, p, now.Add(recoveryGracePeriod))...)
+	for _, key := range waiting {
+		if !slices.ContainsFunc(leases, func(l model.Lease) bool { return l.Service == key }) {
+			leases = append(leases, model.Lease{Service: key, MAC: clientMAC(s.Cluster, p.Name, key)})
+		}
+	}
+	slices.SortFunc(leases, func(a, b model.Lease) int { return a.Service.Compare(b.Service) })
+	return leases
+}
+
+// applyReport updates a lease of the pool from what the client has reported for it. reported is the
+// zero Lease if the client has reported nothing.
+func applyReport(s *model.Snapshot, p *model.Pool, lease *model.Lease, reported model.Lease, now time.Time) {
+	if reported.MAC != "" {
+		lease.Problem = reported.Problem
+	}
+	// A start in the future comes from a wrong clock, and does not prove that the known lease is newer.
+	newer := reported.Since.After(lease.Since) || lease.Since.After(now)
+	if !reported.Valid(now) || !newer {
+		return
+	}
+	if why := RefusalReason(s, p, lease, reported.Address); why != "" {
+		lease.Problem = fmt.Sprintf("a speaker reports %s, but %s", reported.Address, why)
+		return
+	}
+	lease.Address = reported.Address
+	lease.Server = reported.Server
+	lease.Since = reported.Since
+	lease.Until = reported.Until
+}
+
+// rebindingTime returns when the renewal of a lease is overdue: at 7/8 of its duration
+// (T2 in RFC 2131 section 4.4.5).
+func rebindingTime(l model.Lease) time.Time { return l.Until.Add(-l.Until.Sub(l.Since) / 8) }
+
+// recoverLeases rebuilds the leases of a pool that has lost its status, because it was deleted and
+// created again. It takes the IPs from the Services, and lets the leases last until the given time.
+func recoverLeases(s *model.Snapshot, p *model.Pool, until time.Time) []model.Lease {
+	if p.DHCP.Client != "" || len(p.DHCP.Leases) > 0 {
+		return nil
+	}
+	var out []model.Lease
+	for i := range s.Services {
+		svc := &s.Services[i]
+		if !slices.Contains(svc.AssignedPools, p.Name) {
+			continue
+		}
+		ip, _ := find(svc.Assigned, netip.Addr.Is4)
+		lease := model.Lease{Service: svc.Key, MAC: clientMAC(s.Cluster, p.Name, svc.Key), Address: ip, Until: until}
+		shared := slices.ContainsFunc(out, func(l model.Lease) bool { return l.Address == ip })
+		if !shared && RefusalReason(s, p, &lease, ip) == "" {
+			out = append(out, lease)
+		}
+	}
+	return out
+}
+
+// clientMAC derives the MAC address by which the DHCP server knows a Service. It is never that of a node:
+// some servers would mix up the two leases despite their client identifiers, and the node would lose its IP.
+func clientMAC(cluster, pool string, key model.ServiceKey) string {
+	sum := sha256.Sum256([]byte(cluster + "/" + pool + "/" + key.String()))
+	// 02 marks a locally administered unicast address (IEEE 802c).
+	return fmt.Sprintf("02:%02x:%02x:%02x:%02x:%02x", sum[0], sum[1], sum[2], sum[3], sum[4])
+}
+
+// Hostname returns the host name that a Service sends to the DHCP server: one DNS label
+// (RFC 1123 section 2.1). It includes the namespace, so a tenant cannot take a name such as "wpad".
+func Hostname(key model.ServiceKey) string {
+	const maxLabelLength = 63
+	name := key.Name + "-" + key.Namespace
+	return strings.TrimLeft(name[max(0, len(name)-maxLabelLength):], "-")
+}
+
+// RefusalReason says why a DHCP pool cannot accept the IP that a server offers for a lease.
+// It returns "" if the pool can.
+func RefusalReason(s *model.Snapshot, pool *model.Pool, lease *model.Lease, ip netip.Addr) string {
+	if !ip.Is4() || !ip.IsGlobalUnicast() || ip.As4()[0] == 0 { // 0.0.0.0/8 is "this network" (RFC 1122)
+		return "no host of an IPv4 network can have it"
+	}
+	if node, ok := find(s.Nodes, func(n model.Node) bool { return slices.Contains(n.Addresses, ip) }); ok {
+		return fmt.Sprintf("it is the address of node %s: take it out of the range of the server", node.Name)
+	}
+	if other, ok := find(s.Pools, func(p model.Pool) bool { return p.Name != pool.Name && p.Contains(ip) }); ok {
+		return fmt.Sprintf("it is in pool %q: take it out of the range of the server", other.Name)
+	}
+	sameIP := func(l model.Lease) bool { return l.Address == ip && l.MAC != lease.MAC }
+	if other, ok := find(pool.DHCP.Leases, sameIP); ok && other.MAC != "" {
+		return fmt.Sprintf("Service %s has it: the server must tell clients apart by their identifier", other.Service)
+	}
+	if subnet := pool.DHCP.Subnet; subnet.IsValid() && !subnet.Contains(ip) && ip != lease.Address {
+		return "it is not in spec.dhcp.subnet"
+	}
+	return ""
+}
+
+// WithoutExpiredLeases returns s without the Services' IPs whose leases have expired. It does not modify s.
+// So a speaker stops announcing these IPs even while the controller or the API server is unavailable.
+//
+// next is when the next lease expires, or the zero time if there is none.
+func WithoutExpiredLeases(s *model.Snapshot, now time.Time) (_ *model.Snapshot, next time.Time) {
+	expired := map[netip.Addr]bool{}
+	for i := range s.Pools {
+		p := &s.Pools[i]
+		if p.DHCP == nil {
+			continue
+		}
+		for _, l := range p.DHCP.Leases {
+			if l.Valid(now) {
+				next = pace.Earlier(next, l.Until)
+			} else if p.Contains(l.Address) {
+				expired[l.Address] = true
+			}
+		}
+	}
+	if len(expired) == 0 {
+		return s, next
+	}
+	out := *s
+	out.Services = slices.Clone(s.Services)
+	for i := range out.Services {
+		svc := &out.Services[i]
+		svc.Assigned = without(svc.Assigned, func(ip netip.Addr) bool { return expired[ip] })
+	}
+	return &out, next
+}

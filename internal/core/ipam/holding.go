@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ipam
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+)
+
+// holdings tops up the reservations after the second pass, and returns their desired status.
+func (p *planner) holdings() []Holding {
+	for _, r := range p.reservations {
+		p.fill(r)
+	}
+	var out []Holding
+	for _, r := range p.reservations {
+		out = append(out, p.holding(r))
+	}
+	slices.SortFunc(out, func(a, b Holding) int { return a.Key.Compare(b.Key) })
+	return out
+}
+
+// holding returns the desired status of one reservation. Its reason has the code of the first
+// problem, and the messages of all.
+func (p *planner) holding(r *reservation) Holding {
+	out := Holding{Key: r.Key, Desired: cmp.Or(len(r.Addresses), r.IPv4+r.IPv6)}
+	slices.SortFunc(r.holds, func(a, b *hold) int { return a.ip.Compare(b.ip) })
+	problems := p.whyIncomplete(r, out.Desired)
+	complete := len(problems) == 0
+	out.Addresses = slices.Grow(out.Addresses, len(r.holds))
+	for _, h := range r.holds {
+		held := p.held(h)
+		if complete && held.State == Waiting {
+			problems = append(problems,
+				becausef(reason.ReservationPending, "%s is still used by Service %s", h.ip, held.UsedBy[0]))
+		}
+		out.Addresses = append(out.Addresses, held)
+	}
+	code := reason.ObjectValid
+	if len(problems) > 0 {
+		code = problems[0].Code
+	}
+	text := fmt.Sprintf("holds %d of %d", len(r.holds), out.Desired)
+	for _, problem := range problems {
+		text += "; " + problem.Text
+	}
+	out.Reason = because(code, text)
+	return out
+}
+
+// whyIncomplete says why the reservation holds fewer IPs than desired. It returns nil if nothing is wrong.
+func (p *planner) whyIncomplete(r *reservation, desired int) []reason.Reason {
+	var problems []reason.Reason
+	add := func(problem reason.Reason) {
+		if problem.Code != "" {
+			problems = append(problems, problem)
+		}
+	}
+	switch {
+	case r.Invalid != "":
+		add(because(reason.BadField, r.Invalid))
+	case r.overLimit && len(r.holds) < desired:
+		add(becausef(reason.ReservationQuota, "%s, and as many older IPReservations", r.ns.describeReservationLimit()))
+	case r.overLimit:
+	case len(r.Addresses) > 0:
+		for _, ip := range r.Addresses {
+			add(p.whyNotReservable(r, ip))
+		}
+	case r.pool == nil:
+		add(p.pools.noSuchPool(reason.UnknownReference, r.Pool))
+	case r.pool.Frozen:
+		add(becausef(reason.AddressOutsidePool, "pool %q is invalid: its condition Valid says why", r.Pool))
+	case !r.pool.admitsNamespace(r.ns):
+		add(because(reason.AddressOutsidePool, r.pool.whyNotAdmitted(r.ns)))
+	default:
+		add(r.whyShort(model.IPv4))
+		add(r.whyShort(model.IPv6))
+	}
+	return problems
+}
+
+// whyShort says why the reservation got too few IPs of a family from its valid pool.
+// It returns the zero Reason if it has enough.
+func (r *reservation) whyShort(f model.Family) reason.Reason {
+	switch {
+	case r.count[f] >= r.desired[f]:
+		return reason.Reason{}
+	case r.pool.quotaExhausted(r.ns, f):
+		return because(reason.ReservationQuota, r.pool.whyOverQuota(r.ns, f))
+	case r.ns.atReservationLimit(f):
+		return because(reason.ReservationQuota, r.ns.describeReservationLimit())
+	case !r.pool.space[f].full():
+		return becausef(reason.ReservationShort,
+			"the free %s addresses of pool %q are kept for Services that were deleted a moment ago", f, r.pool.Name)
+	}
+	return because(reason.ReservationShort, r.pool.whyShort(r.ns, f))
+}
+
+// held returns the state and the users of a reserved IP.
+func (p *planner) held(h *hold) Held {
+	out := Held{Address: h.ip, Last: slices.Clone(h.lastUsers)}
+	if h.pool != nil {
+		out.Pool = h.pool.Name
+	}
+	var admitted []string
+	for _, user := range p.ledger.users(h.ip) {
+		out.UsedBy = append(out.UsedBy, user.spec.Key)
+		if h.by.admits(user) {
+			admitted = append(admitted, user.spec.Key.Name)
+		}
+	}
+	slices.SortFunc(out.UsedBy, model.ServiceKey.Compare)
+	slices.Sort(admitted)
+	switch {
+	case len(admitted) > 0:
+		out.State = InUse
+		out.Last = admitted
+	case len(out.UsedBy) > 0:
+		out.State = Waiting
+	}
+	return out
+}

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ipam
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// ledger records which Services and reservations have which IPs.
+type ledger struct {
+	pools *poolIndex
+	slots map[netip.Addr]*slot // the IPs in use; a pending lease has its slot in newLease
+	// shared indexes the slots that have a sharing key.
+	shared map[sharingKey]*sharedSlots
+
+	holds map[netip.Addr]*hold // the reserved IPs
+	// deletedUsers are the recently deleted Services that had an IP, and may be created again.
+	deletedUsers map[netip.Addr][]model.ServiceKey
+	// lastChoice has more IPs to allocate last: see model.Service.RestoredIPs and planner.lastResort.
+	lastChoice map[netip.Addr]bool
+}
+
+// slot is an IP or a pending lease, with the Services that have it.
+type slot struct {
+	resource
+	pool   *pool                   // nil means a frozen pool that cannot be identified
+	key    string                  // the sharing key of the users
+	users  []*service              // in the order in which they kept or got it
+	oldest *service                // the oldest of the users
+	ports  map[model.Port]*service // the user of each port; nil if key is empty
+	group  *group                  // nil if key is empty
+}
+
+func compareSlots(a, b *slot) int { return a.compare(b.resource) }
+
+// sharingKey is a Service's sharing key in one family.
+type sharingKey struct {
+	key    string
+	family model.Family
+}
+
+// sharedSlots are the slots with the same sharingKey.
+type sharedSlots struct {
+	slots []*slot // in the order of allocation
+	// firstFree has, for each port, the number of leading slots on which that port is in use.
+	// A port is never released during a plan. So ten thousand Services with the same key and
+	// port need not scan each other's slots again and again.
+	firstFree map[model.Port]int
+}
+
+// newLedger returns an empty ledger with room for a number of Services.
+func newLedger(pools *poolIndex, services int) *ledger {
+	return &ledger{
+		pools:        pools,
+		slots:        make(map[netip.Addr]*slot, services),
+		shared:       map[sharingKey]*sharedSlots{},
+		holds:        map[netip.Addr]*hold{},
+		deletedUsers: map[netip.Addr][]model.ServiceKey{},
+		lastChoice:   map[netip.Addr]bool{},
+	}
+}
+
+// slotOf returns the slot of r, or nil if no Service has r.
+func (l *ledger) slotOf(r resource) *slot {
+	if r.lease != nil {
+		return r.lease.slot
+	}
+	return l.slots[r.ip]
+}
+
+// taken reports whether a Service has ip, or a reservation holds it.
+func (l *ledger) taken(ip netip.Addr) bool { return l.slots[ip] != nil || l.holds[ip] != nil }
+
+// claimed reports whether ip is taken, or is to be allocated last.
+func (l *ledger) claimed(ip netip.Addr) bool {
+	return l.taken(ip) || l.deletedUsers[ip] != nil || l.lastChoice[ip]
+}
+
+// reservedForOthers reports whether ip is held by a reservation that does not admit svc.
+func (l *ledger) reservedForOthers(ip netip.Addr, svc *service) bool {
+	h := l.holds[ip]
+	return h != nil && !h.by.admits(svc)
+}
+
+// users returns the Services that have ip.
+func (l *ledger) users(ip netip.Addr) []*service {
+	if s := l.slots[ip]; s != nil {
+		return s.users
+	}
+	return nil
+}
+
+// take records that svc has r from a pool, which may be nil. The caller has checked that
+// r is free, or that svc may share it.
+func (l *ledger) take(svc *service, r resource, from *pool) {
+	s := l.slotOf(r)
+	if s == nil {
+		s = l.newSlot(svc, r, from)
+	}
+	if s.pool == nil && from != nil { // the pool was not known for the first user
+		s.pool = from
+		from.assigned[r.family()]++
+	}
+	from.chargeQuota(svc.ns, r)
+	s.users = append(s.users, svc)
+	if svc.age < s.oldest.age {
+		s.oldest = svc
+	}
+	if s.key == "" {
+		return
+	}
+	for _, port := range svc.spec.Ports {
+		s.ports[port] = svc
+	}
+	svc.group = s.group.root().add(svc)
+}
+
+// newSlot creates the slot for the first user of r, and counts r as used.
+func (l *ledger) newSlot(svc *service, r resource, from *pool) *slot {
+	s := &slot{resource: r, pool: from, key: svc.spec.SharingKey, oldest: svc}
+	if r.lease != nil {
+		r.lease.slot = s
+		from.pendingLeases++
+		from.space[r.family()].used++
+	} else {
+		l.slots[r.ip] = s
+		l.countUsed(r.ip, from)
+	}
+	if s.key != "" {
+		s.ports = make(map[model.Port]*service, len(svc.spec.Ports))
+		s.group = &group{slots: []*slot{s}}
+		l.indexShared(s)
+	}
+	return s
+}
+
+// countUsed updates the counters for an IP that gets its first user. The pool that the IP was
+// allocated from may be frozen or nil, and so differ from the valid pool that contains the IP.
+func (l *ledger) countUsed(ip netip.Addr, from *pool) {
+	f := model.FamilyOf(ip)
+	if from != nil {
+		from.assigned[f]++
+	}
+	p := l.pools.poolOf(ip)
+	switch {
+	case p == nil:
+	case p.occupant(ip) != nil:
+		p.space[f].total++ // the total did not include it
+		p.space[f].used++
+	case !p.excludes(ip):
+		p.space[f].used++
+		if l.holds[ip] != nil {
+			p.space[f].reserved--
+		}
+	}
+}
+
+// indexShared lets other Services with the same sharing key find the slot.
+func (l *ledger) indexShared(s *slot) {
+	key := sharingKey{key: s.key, family: s.family()}
+	shared := l.shared[key]
+	if shared == nil {
+		shared = &sharedSlots{firstFree: map[model.Port]int{}}
+		l.shared[key] = shared
+	}
+	shared.slots = append(shared.slots, s)
+}
+
+// shareable returns the slots that svc may be able to join in a family. If svc is in a group
+// already, these are the slots of that group, of both families.
+func (l *ledger) shareable(svc *service, f model.Family) []*slot {
+	shared := l.shared[sharingKey{key: svc.spec.SharingKey, family: f}]
+	switch {
+	case shared == nil:
+		return nil
+	case svc.group != nil:
+		return slices.SortedFunc(slices.Values(svc.group.root().slots), compareSlots)
+	}
+	first := 0
+	for _, port := range svc.spec.Ports {
+		n := shared.firstFree[port]
+		for n < len(shared.slots) && shared.slots[n].ports[port] != nil {
+			n++
+		}
+		shared.firstFree[port] = n
+		first = max(first, n)
+	}
+	return shared.slots[first:]
+}

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+)
+
+// CompareAnnouncement orders advertisements by how they announce an IP. It returns 0 if they differ
+// only in their names, and in the pools and Services that they select.
+//
+// Services may share an IP only if it is announced identically for all of them, so every other
+// field must be compared here.
+func (a *L2Advertisement) CompareAnnouncement(b *L2Advertisement) int {
+	return cmp.Or(
+		slices.CompareFunc(a.NodeSelectors, b.NodeSelectors, compareSelectors),
+		slices.Compare(a.Interfaces, b.Interfaces),
+		slices.CompareFunc(a.Preferred, b.Preferred, comparePreferences),
+		slices.CompareFunc(a.Gateways[:], b.Gateways[:], netip.Addr.Compare),
+	)
+}
+
+// CompareAnnouncement is L2Advertisement.CompareAnnouncement for BGP.
+func (a *BGPAdvertisement) CompareAnnouncement(b *BGPAdvertisement) int {
+	return cmp.Or(
+		slices.CompareFunc(a.NodeSelectors, b.NodeSelectors, compareSelectors),
+		cmp.Compare(a.AggregationLength, b.AggregationLength),
+		cmp.Compare(a.AggregationLengthV6, b.AggregationLengthV6),
+		cmp.Compare(a.LocalPref, b.LocalPref),
+		cmp.Compare(a.Prepend, b.Prepend),
+		cmp.Compare(a.MED, b.MED),
+		slices.Compare(a.Communities, b.Communities),
+		slices.CompareFunc(a.LargeCommunities, b.LargeCommunities, compareLargeCommunities),
+		slices.Compare(a.Peers, b.Peers),
+		compareBools(a.WeightByEndpoints, b.WeightByEndpoints),
+	)
+}
+
+func compareSelectors(a, b Selector) int {
+	return slices.CompareFunc(a.Requirements, b.Requirements, compareRequirements)
+}
+
+func compareRequirements(a, b Requirement) int {
+	return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Op, b.Op), slices.Compare(a.Values, b.Values))
+}
+
+func comparePreferences(a, b Preference) int {
+	return cmp.Or(cmp.Compare(a.Weight, b.Weight), compareSelectors(a.Selector, b.Selector))
+}
+
+func compareLargeCommunities(a, b LargeCommunity) int {
+	return cmp.Or(cmp.Compare(a.Global, b.Global), cmp.Compare(a.Local1, b.Local1), cmp.Compare(a.Local2, b.Local2))
+}
+
+// compareBools orders false before true.
+func compareBools(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}
