@@ -7,25 +7,23 @@ import (
 	"time"
 )
 
-// Step takes a received packet. It returns the answer to send, if there is one. It may make Next earlier.
+// Step handles a received packet. It returns the reply to send, if there is one. It may make Next earlier.
 func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
-	ip, mac := in.Claim()
-	if t := m.targets[targetKey{ip, in.Interface}]; t != nil {
-		m.checkClaim(now, t, mac, &in)
+	claimedIP, senderMAC := in.Claim()
+	if t := m.target(claimedIP, in.Interface); t != nil {
+		m.handleClaim(now, t, senderMAC, &in)
 	}
 	if in.Kind != ARPRequest && in.Kind != Solicitation {
 		return Packet{}, false
 	}
-	t := m.targets[targetKey{in.TargetIP, in.Interface}]
+	t := m.target(in.TargetIP, in.Interface)
 	if t == nil {
 		return Packet{}, false
 	}
-	switch probe := in.SenderIP.IsUnspecified(); {
-	case t.stage == announcing, t.stage == standing && !probe: // a probe asks whether a speaker answers by itself
-	case probe:
-		m.otherProbe(now, t, mac)
-		fallthrough
-	default:
+	if !t.repliesTo(&in) {
+		if in.isAddressProbe() {
+			m.handleRivalProbe(now, t, senderMAC)
+		}
 		return Packet{}, false
 	}
 	if in.Kind == ARPRequest {
@@ -34,17 +32,32 @@ func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
 	return t.answerSolicitation(&in)
 }
 
+// repliesTo reports whether the state of the target allows a reply to a request. A proxy ignores address probes: their
+// sender wants to know whether the owner's speaker itself answers.
+func (t *target) repliesTo(in *Packet) bool {
+	if t.state == proxying {
+		return !in.isAddressProbe()
+	}
+	return t.state == announcing
+}
+
+// answerARP returns the reply to an ARP request (RFC 826), unless the request is gratuitous or for another host.
 func (t *target) answerARP(in *Packet) (Packet, bool) {
-	if in.Dst != broadcastMAC() && in.Dst != t.Interface.MAC || in.gratuitous() {
+	forThisNode := in.Dst == broadcastMAC() || in.Dst == t.Interface.MAC
+	if !forThisNode || in.isGratuitous() {
 		return Packet{}, false
 	}
 	t.requests++
 	t.responses++
 	return Packet{
-		Kind: ARPReply, Interface: t.Interface.Index,
-		Src: t.Interface.MAC, Dst: in.SenderMAC,
-		SenderMAC: cmp.Or(t.ProxyFor, t.Interface.MAC), SenderIP: t.IP,
-		TargetMAC: in.SenderMAC, TargetIP: in.SenderIP,
+		Kind:      ARPReply,
+		Interface: t.Interface.Index,
+		Src:       t.Interface.MAC,
+		Dst:       in.SenderMAC,
+		SenderMAC: cmp.Or(t.ProxyFor, t.Interface.MAC),
+		SenderIP:  t.IP,
+		TargetMAC: in.SenderMAC,
+		TargetIP:  in.SenderIP,
 	}, true
 }
 
@@ -57,17 +70,15 @@ func (t *target) answerSolicitation(in *Packet) (Packet, bool) {
 	t.requests++
 	t.responses++
 	out := t.advertisement()
-	if in.SenderIP.IsUnspecified() {
+	if in.isAddressProbe() {
 		return out, true
 	}
-	if t.ProxyFor != (MAC{}) { // RFC 4861 section 7.2.8
-		out.SenderMAC, out.Override = t.ProxyFor, false
+	if t.isProxy() { // RFC 4861 section 7.2.8
+		out.SenderMAC = t.ProxyFor
+		out.Override = false
 	}
 	out.Solicited = true
 	out.DestIP = in.SenderIP
-	out.Dst = in.SenderMAC
-	if out.Dst == (MAC{}) {
-		out.Dst = in.Src
-	}
+	out.Dst = cmp.Or(in.SenderMAC, in.Src)
 	return out, true
 }

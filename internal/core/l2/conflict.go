@@ -7,152 +7,189 @@ import (
 	"time"
 )
 
-// otherClaim is the claim of another station on the address of a target. Only one station is remembered at a time: the
-// conflict is the same.
+// rivalClaim is another host's claim on the VIP of a target. Only one host is remembered at a time, because a second
+// one would not change the conflict.
 //
-// Two nodes of the cluster may claim one address for a moment, while it moves between them or after a network partition
-// ends. So a claim on an announced address is a conflict only if it is heard again later. The machine asks the other
-// station, because that station may have no reason to send anything by itself:
+// Two nodes of the cluster may claim one VIP for a moment, while it moves between them or after a network partition
+// heals. So a claim on an announced VIP is a conflict only if it is seen again later. The Machine sends conflict checks
+// for that, because the other host may have no reason to send anything by itself:
 //
-//	heard ── ask every Recheck ──> heard again after Confirm: a conflict ── ask every 5 Recheck ──> no answer: forget it
-//	                          └──> no answer: forget it
+//	seen ── check every Recheck ─┬─> seen again after Confirm: a conflict ── check every 5 Recheck ─┐
+//	                             └─> no reply: the claim expires <──────────────────────────────────┘
 //
-// While an address is probed, the claim of a station outside the cluster is a conflict at once. It stays one until a
-// later probe gets no answer.
-type otherClaim struct {
-	mac         MAC // zero: there is no claim
-	first, last time.Time
-	ask         time.Time // when to ask the other station next, while announcing
-	confirmed   bool
-	probes      bool // the station only probes, too
+// While a VIP is probed, a claim from outside the cluster is a conflict at once. It stays one until a later probe gets
+// no reply.
+type rivalClaim struct {
+	mac                 MAC // of the other host; zero if there is no claim
+	firstSeen, lastSeen time.Time
+	nextCheck           time.Time // when the next conflict check is due, while the VIP is announced
+	confirmed           bool      // the claim is reported as a conflict
+	onlyProbing         bool      // the other host has only probed for the VIP, and does not use it yet
 }
 
+// exists reports whether a host claims the VIP.
+func (c *rivalClaim) exists() bool { return !c.mac.isZero() }
+
 const (
-	// A conflict lasts until somebody repairs it, so it is enough to ask less often.
+	// confirmedFactor stretches the check interval of a confirmed conflict, which lasts until somebody fixes it.
 	confirmedFactor = 5
-	// unanswered is how many requests without an answer mean that the other station is gone. One or two may get lost.
-	unanswered = 3
+	// maxUnanswered is the number of unanswered checks after which a claim expires. One or two may get lost.
+	maxUnanswered = 3
 )
 
-// interval is the time between two requests to the other station.
-func (m *Machine) interval(s *otherClaim) time.Duration {
-	if s.confirmed {
+// checkInterval returns the time between two conflict checks for a claim.
+func (m *Machine) checkInterval(c *rivalClaim) time.Duration {
+	if c.confirmed {
 		return confirmedFactor * m.cfg.Recheck
 	}
 	return m.cfg.Recheck
 }
 
-// end returns when to forget the claim, unless it is heard again.
-func (m *Machine) end(s *otherClaim) time.Time { return s.last.Add(unanswered * m.interval(s)) }
-
-// foreign reports whether a MAC belongs to another station, and whether that station is a node of the cluster.
-func (m *Machine) foreign(mac MAC) (foreign, peer bool) {
-	if !mac.IsUnicast() || slices.Contains(m.own, mac) {
-		return false, false
-	}
-	return true, slices.Contains(m.peers, mac)
+// expiry returns when a claim expires, unless it is seen again.
+func (m *Machine) expiry(c *rivalClaim) time.Time {
+	return c.lastSeen.Add(maxUnanswered * m.checkInterval(c))
 }
 
-// checkClaim handles a packet in which the station with this MAC claims the address of a target.
-func (m *Machine) checkClaim(now time.Time, t *target, mac MAC, in *Packet) {
-	foreign, peer := m.foreign(mac)
-	if t.ProxyFor != (MAC{}) {
-		if peer && mac != t.ProxyFor {
-			t.stage = relieved
+// isRemote reports whether a MAC belongs to another host, inside or outside the cluster.
+func (m *Machine) isRemote(mac MAC) bool {
+	return mac.IsUnicast() && !slices.Contains(m.localMACs, mac)
+}
+
+// isPeer reports whether a MAC belongs to another node of the cluster.
+func (m *Machine) isPeer(mac MAC) bool {
+	return m.isRemote(mac) && slices.Contains(m.peerMACs, mac)
+}
+
+// handleClaim handles a packet in which the host with this MAC claims the VIP of a target.
+func (m *Machine) handleClaim(now time.Time, t *target, mac MAC, in *Packet) {
+	if !m.isRemote(mac) {
+		return
+	}
+	fromPeer := m.isPeer(mac)
+	if t.isProxy() {
+		if fromPeer && mac != t.ProxyFor {
+			t.state = proxyEnded
 		}
 		return
 	}
-	if !foreign || t.stage != announcing && !peer && t.Probe == ProbeNodes {
+	if t.state != announcing && !t.blocksProbing(in, fromPeer) {
 		return
 	}
-	if t.stage != announcing && peer && !in.answers() {
-		// Another node takes over this address, and gossip will say so soon. Only an answer to a probe counts: it may come
-		// from a kernel that has the address.
-		return
-	}
-	if t.other.probes {
+	if t.rival.onlyProbing {
 		m.dropClaim(t)
 	}
-	m.note(now, t, mac, peer)
+	m.recordClaim(now, t, mac, fromPeer)
 	switch {
-	case t.stage == probing:
+	case t.state == probing:
 		m.backOff(now, t)
-	case t.stage == announcing && !peer:
+	case t.state == announcing && !fromPeer:
 		m.defend(now, t)
 	}
 }
 
-// otherProbe handles a probe of another station for an address that this node is probing, too. RFC 5227 section 2.1.1 and
-// RFC 4862 section 5.4.3 let both stations give up. Here the lower MAC address goes on: so speakers that do not hear each
-// other still choose one owner. Any other station gives up when it hears the probes of this node.
-func (m *Machine) otherProbe(now time.Time, t *target, mac MAC) {
-	if foreign, peer := m.foreign(mac); foreign && t.stage == probing && (peer || t.Probe == ProbeAll) && slices.Compare(mac[:], t.Interface.MAC[:]) < 0 {
-		first := t.other.mac == MAC{}
-		m.note(now, t, mac, peer)
-		t.other.probes = t.other.probes || first
-		m.backOff(now, t)
+// blocksProbing reports whether a claim counts against a VIP that is not announced yet.
+func (t *target) blocksProbing(in *Packet, fromPeer bool) bool {
+	if fromPeer {
+		// An announcement means that another node is taking over the VIP, which gossip will report soon. Only a reply
+		// to a probe counts: it may come from a kernel that has the VIP on an interface.
+		return in.isReply()
 	}
+	return t.Probe != ProbeNodes
 }
 
-// note records a claim.
-func (m *Machine) note(now time.Time, t *target, mac MAC, peer bool) {
-	s := &t.other
-	if s.mac == (MAC{}) {
-		*s = otherClaim{mac: mac, first: now, ask: now.Add(m.cfg.Recheck)}
+// handleRivalProbe handles another host's probe for a VIP that this node is probing, too. RFC 5227 section 2.1.1 and
+// RFC 4862 section 5.4.3 let both hosts give up. Here the lower MAC continues, so speakers that cannot gossip with each
+// other still choose one owner. Any other host gives up when it receives the probes of this node.
+func (m *Machine) handleRivalProbe(now time.Time, t *target, mac MAC) {
+	if t.state != probing || !m.isRemote(mac) {
+		return
+	}
+	fromPeer := m.isPeer(mac)
+	if !fromPeer && t.Probe != ProbeAll {
+		return
+	}
+	rivalWins := slices.Compare(mac[:], t.Interface.MAC[:]) < 0
+	if !rivalWins {
+		return
+	}
+	isFirstClaim := !t.rival.exists()
+	m.recordClaim(now, t, mac, fromPeer)
+	if isFirstClaim {
+		t.rival.onlyProbing = true
+	}
+	m.backOff(now, t)
+}
+
+// recordClaim records that the host with this MAC claims the VIP of a target, and confirms the conflict when it is due.
+// It ignores the claim if another host's is recorded already.
+func (m *Machine) recordClaim(now time.Time, t *target, mac MAC, fromPeer bool) {
+	c := &t.rival
+	if !c.exists() {
+		*c = rivalClaim{mac: mac, firstSeen: now, nextCheck: now.Add(m.cfg.Recheck)}
 		m.revision++
 		if m.cfg.Recheck > 0 {
-			m.wakeBy(s.ask)
+			m.wakeBy(c.nextCheck)
 		}
 	}
-	if s.mac != mac {
+	if c.mac != mac {
 		return
 	}
-	s.last = now
-	if !s.confirmed && (now.Sub(s.first) >= m.cfg.Confirm || t.stage != announcing && !peer) {
-		s.confirmed = true
+	c.lastSeen = now
+	if c.confirmed {
+		return
+	}
+	persists := now.Sub(c.firstSeen) >= m.cfg.Confirm
+	usedOutsideCluster := t.state != announcing && !fromPeer
+	if persists || usedOutsideCluster {
+		c.confirmed = true
 		m.revision++
 	}
 }
 
-// dropClaim forgets the claim on the address of a target.
+// dropClaim forgets the claim on the VIP of a target, if there is one.
 func (m *Machine) dropClaim(t *target) {
-	if t.other.mac != (MAC{}) {
-		t.other = otherClaim{}
+	if t.rival.exists() {
+		t.rival = rivalClaim{}
 		m.revision++
 	}
 }
 
-// defend announces the address of a target at once, so that clients that believed the other station come back. It does so
-// at most once per Config.Defend: two stations that both defend would fill the network otherwise. It does not defend
-// against nodes of the cluster, because the address may be moving to them.
+// defend announces the VIP of a target at once, so that clients that followed the other host come back. It does so at
+// most once per Config.Defend: two hosts that both defend would flood the segment otherwise. It is not called for nodes
+// of the cluster, because the VIP may be moving to them.
 func (m *Machine) defend(now time.Time, t *target) {
-	if m.cfg.Defend <= 0 || !t.defended.IsZero() && now.Sub(t.defended) < m.cfg.Defend {
+	defendedRecently := !t.defendedAt.IsZero() && now.Sub(t.defendedAt) < m.cfg.Defend
+	if m.cfg.Defend <= 0 || defendedRecently {
 		return
 	}
-	t.defended = now
-	t.extra, t.reply = true, false
+	t.defendedAt = now
+	t.defending = true
+	t.replyDue = false
 	t.due = now
 	m.wakeBy(t.due)
 }
 
-// recheck appends a request if one is due for the claim on the address of a target, or forgets a claim that has ended.
-// While the address is probed, requests are sent anyway.
+// recheck appends a conflict check if one is due for the claim on the VIP of a target, and drops a claim that has
+// expired. It does nothing while the VIP is probed, because the probes serve the same purpose.
 func (m *Machine) recheck(now time.Time, t *target, out []Packet) []Packet {
-	s := &t.other
-	if s.mac == (MAC{}) || t.stage != announcing || m.cfg.Recheck <= 0 {
+	c := &t.rival
+	if !c.exists() || t.state != announcing || m.cfg.Recheck <= 0 {
 		return out
 	}
-	if !now.Before(m.end(s)) {
+	if !now.Before(m.expiry(c)) {
 		m.dropClaim(t)
 		return out
 	}
-	if !now.Before(s.ask) {
-		if s.ask = now.Add(refill); m.affords(repeatShare) {
-			s.ask, m.spent = now.Add(m.interval(s)), m.spent+1
-			out = append(out, t.question())
+	if !now.Before(c.nextCheck) {
+		if m.budget.allows(repeatShare) {
+			m.budget.spend(1, repeatShare)
+			c.nextCheck = now.Add(m.checkInterval(c))
+			out = append(out, t.conflictCheck())
+		} else {
+			c.nextCheck = now.Add(budgetRetry)
 		}
 	}
-	m.wakeBy(s.ask)
-	m.wakeBy(m.end(s))
+	m.wakeBy(c.nextCheck)
+	m.wakeBy(m.expiry(c))
 	return out
 }

@@ -14,10 +14,16 @@ import (
 
 func TestConflicts(t *testing.T) {
 	t.Parallel()
-	foreign := func(p *Packet) { p.Src, p.SenderMAC = otherMAC, otherMAC }
+	foreign := func(p *Packet) {
+		p.Src = otherMAC
+		p.SenderMAC = otherMAC
+	}
 	advertised := with(solicitation(ip6), func(p *Packet) {
 		foreign(p)
-		p.Kind, p.Dst, p.DestIP, p.Override = Advertisement, groupMAC(allNodes), allNodes, true
+		p.Kind = Advertisement
+		p.Dst = groupMAC(allNodes)
+		p.DestIP = allNodes
+		p.Override = true
 	})
 	tests := []struct {
 		name string
@@ -25,26 +31,41 @@ func TestConflicts(t *testing.T) {
 		want []Conflict
 	}{
 		{"gratuitous arp", with(arpRequest(ip4), func(p *Packet) { foreign(p); p.SenderIP = ip4 }),
-			[]Conflict{{ip4, "eth0", otherMAC, start}}},
-		{"arp request of a station with the address", with(arpRequest(client4), func(p *Packet) { foreign(p); p.SenderIP = ip4 }),
-			[]Conflict{{ip4, "eth0", otherMAC, start}}},
-		{"answer to our question", with(arpRequest(netip.IPv4Unspecified()), func(p *Packet) {
+			[]Conflict{conflictOn(ip4)}},
+		{
+			"arp request of a host with the address",
+			with(arpRequest(client4), func(p *Packet) { foreign(p); p.SenderIP = ip4 }),
+			[]Conflict{conflictOn(ip4)},
+		},
+		{"answer to our probe", with(arpRequest(netip.IPv4Unspecified()), func(p *Packet) {
 			foreign(p)
-			p.Kind, p.Dst, p.TargetMAC, p.SenderIP = ARPReply, ourMAC, ourMAC, ip4
-		}), []Conflict{{ip4, "eth0", otherMAC, start}}},
-		{"the same from another of our links", with(arpRequest(ip4), func(p *Packet) { p.SenderMAC, p.SenderIP = secondMAC, ip4 }), nil},
+			p.Kind = ARPReply
+			p.Dst = ourMAC
+			p.TargetMAC = ourMAC
+			p.SenderIP = ip4
+		}), []Conflict{conflictOn(ip4)}},
+		{"the same from another of our interfaces", with(arpRequest(ip4), func(p *Packet) {
+			p.SenderMAC = secondMAC
+			p.SenderIP = ip4
+		}), nil},
 		{"probe", with(arpRequest(ip4), func(p *Packet) { foreign(p); p.SenderIP = netip.IPv4Unspecified() }), nil},
 		{"ordinary request", arpRequest(ip4), nil},
 		{"claim of another address", with(arpRequest(client4), func(p *Packet) { p.SenderIP = client4 }), nil},
-		{"claim on a link without the address", with(arpRequest(ip4), func(p *Packet) { foreign(p); p.SenderIP, p.Interface = ip4, 3 }), nil},
-		{"advertisement", advertised, []Conflict{{ip6, "eth0", otherMAC, start}}},
+		{"claim on an interface without the address", with(arpRequest(ip4), func(p *Packet) {
+			foreign(p)
+			p.SenderIP = ip4
+			p.Interface = 3
+		}), nil},
+		{"advertisement", advertised, []Conflict{conflictOn(ip6)}},
 		{"advertisement without option", with(advertised, func(p *Packet) { p.SenderMAC = MAC{} }),
-			[]Conflict{{ip6, "eth0", otherMAC, start}}},
+			[]Conflict{conflictOn(ip6)}},
 		{"our own advertisement", with(advertised, func(p *Packet) { p.SenderMAC = ourMAC }), nil},
 		{"solicitation from the address", with(solicitation(client6), func(p *Packet) { foreign(p); p.SenderIP = ip6 }),
-			[]Conflict{{ip6, "eth0", otherMAC, start}}},
+			[]Conflict{conflictOn(ip6)}},
 		{"duplicate address detection", with(solicitation(ip6), func(p *Packet) {
-			p.Src, p.SenderIP, p.SenderMAC = otherMAC, netip.IPv6Unspecified(), MAC{}
+			p.Src = otherMAC
+			p.SenderIP = netip.IPv6Unspecified()
+			p.SenderMAC = MAC{}
 		}), nil},
 	}
 	for _, tt := range tests {
@@ -58,9 +79,9 @@ func TestConflicts(t *testing.T) {
 			if diff := cmp.Diff(tt.want, got, cmpAddr(), emptyIsNil()); diff != "" {
 				t.Errorf("conflicts (-want +got):\n%s", diff)
 			}
-			// It appears, and is a conflict: Config{} believes at once.
-			if news := m.Revision() - before; news != uint64(2*len(tt.want)) {
-				t.Errorf("revision moved by %d", news)
+			// It appears, and is a conflict: Config{} confirms it at once.
+			if moved := m.Revision() - before; moved != uint64(2*len(tt.want)) {
+				t.Errorf("revision moved by %d", moved)
 			}
 		})
 	}
@@ -72,11 +93,14 @@ func emptyIsNil() cmp.Option {
 
 // claim is somebody else's gratuitous ARP for ip4.
 func claim() Packet {
-	return with(arpRequest(ip4), func(p *Packet) { p.SenderMAC, p.SenderIP = otherMAC, ip4 })
+	return with(arpRequest(ip4), func(p *Packet) {
+		p.SenderMAC = otherMAC
+		p.SenderIP = ip4
+	})
 }
 
-// questions runs the machine from one time to another and returns when it asked who has ip4.
-func questions(m *Machine, from, to time.Duration) []time.Duration {
+// conflictChecks runs the state machine from one time to another, and returns when it sent conflict checks for ip4.
+func conflictChecks(m *Machine, from, to time.Duration) []time.Duration {
 	var out []time.Duration
 	for at := from; at <= to; at += 100 * time.Millisecond {
 		for _, p := range m.Tick(start.Add(at), nil) {
@@ -88,22 +112,22 @@ func questions(m *Machine, from, to time.Duration) []time.Duration {
 	return out
 }
 
-func TestConflictMustBeHeardAgain(t *testing.T) {
+func TestConflictMustBeSeenAgain(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
 	cfg := Config{Confirm: 2 * s, Recheck: s}
 
-	// Heard once, while an address moved: asked twice, and forgotten without a word.
+	// Seen once, while a VIP moved: checked twice, and then dropped without being reported.
 	m := owning(cfg)
 	m.Step(start, claim())
-	if diff := cmp.Diff([]time.Duration{1 * s, 2 * s}, questions(m, 0, 10*s)); diff != "" {
-		t.Errorf("questions after a passing claim (-want +got):\n%s", diff)
+	if diff := cmp.Diff([]time.Duration{1 * s, 2 * s}, conflictChecks(m, 0, 10*s)); diff != "" {
+		t.Errorf("conflict checks after a passing claim (-want +got):\n%s", diff)
 	}
-	if s := m.targets[targetKey{ip4, eth0.Index}].other; s != (otherClaim{}) {
+	if s := m.target(ip4, eth0.Index).rival; s != (rivalClaim{}) {
 		t.Errorf("still known: %+v", s)
 	}
 
-	// Heard again within Confirm: no conflict yet. After it: one.
+	// Seen again within Confirm: no conflict yet. After it: one.
 	m = owning(cfg)
 	m.Step(start, claim())
 	m.Step(start.Add(1900*time.Millisecond), claim())
@@ -125,11 +149,11 @@ func TestConflictEnds(t *testing.T) {
 	if got := m.Next(); !got.Equal(start.Add(s)) {
 		t.Errorf("asks first after %v", got.Sub(start))
 	}
-	if diff := cmp.Diff([]time.Duration{1 * s, 6 * s, 11 * s}, questions(m, 0, 14*s)); diff != "" {
-		t.Errorf("questions (-want +got):\n%s", diff)
+	if diff := cmp.Diff([]time.Duration{1 * s, 6 * s, 11 * s}, conflictChecks(m, 0, 14*s)); diff != "" {
+		t.Errorf("conflict checks (-want +got):\n%s", diff)
 	}
 	m.Step(start.Add(14*s), claim())
-	questions(m, 14*s, 28*s)
+	conflictChecks(m, 14*s, 28*s)
 	if got := m.State().Conflicts; len(got) != 1 || !got[0].LastSeen.Equal(start.Add(14*s)) {
 		t.Errorf("conflicts before the end: %+v", got)
 	}
@@ -141,24 +165,27 @@ func TestConflictEnds(t *testing.T) {
 
 	m = owning(Config{Recheck: s})
 	m.Step(start, claim())
-	m.Set(start, wanted(on(ip6, eth0)))
+	m.Set(start, desired(on(ip6, eth0)))
 	if got := m.State().Conflicts; len(got) != 0 {
 		t.Errorf("conflicts of an address that went: %+v", got)
 	}
 }
 
-// TestDefence: a stranger's claim is answered by an announcement, once in a while, whoever heard it; the schedule
-// goes on as if nothing had been. A node of the cluster may be about to get the address, and is not fought.
+// TestDefence: a claim from outside the cluster is answered by an announcement, at most once per Config.Defend, and the
+// schedule is not affected. There is no defence against a node of the cluster, which may be about to get the VIP.
 func TestDefence(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
 	cfg := Config{Defend: 10 * s, Check: time.Hour, Repeats: []time.Duration{0, 20 * s}}
 	m := New(cfg)
-	w := wanted(on(ip4, eth0), on(ip6, eth0))
+	w := desired(on(ip4, eth0), on(ip6, eth0))
 	m.Set(start, w)
 	sent(m, start)
 	advertised := with(solicitation(ip6), func(p *Packet) {
-		p.SenderMAC, p.Kind, p.Dst, p.DestIP = otherMAC, Advertisement, groupMAC(allNodes), allNodes
+		p.SenderMAC = otherMAC
+		p.Kind = Advertisement
+		p.Dst = groupMAC(allNodes)
+		p.DestIP = allNodes
 	})
 	var got []string
 	for _, at := range []time.Duration{1 * s, 2 * s, 10 * s, 12 * s} {
@@ -188,4 +215,9 @@ func TestDefence(t *testing.T) {
 	if got := m.State(); len(got.Conflicts) != 2 || got.Addresses[0].GratuitousSent != 8 {
 		t.Errorf("state: %+v", got)
 	}
+}
+
+// conflictOn returns the conflict with otherMAC for a VIP on eth0, last seen at start.
+func conflictOn(ip netip.Addr) Conflict {
+	return Conflict{Address: ip, Interface: "eth0", MAC: otherMAC, LastSeen: start}
 }

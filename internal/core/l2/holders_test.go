@@ -9,14 +9,15 @@ import (
 	"time"
 )
 
-// holder is a stranger who has an address now and then, and answers all questions for it.
+// holder is a host outside the cluster that has an IP now and then, and then answers all requests for it.
 type holder struct {
 	has   bool
 	until time.Time
 }
 
-// TestHolders plays random histories: strangers get and lose addresses, links change, addresses are given and taken. What
-// a stranger has when it is probed is neither announced nor answered for until he gives it up, and then it is, in time.
+// TestHolders plays random histories: other hosts get and lose IPs, the interface flaps, VIPs are added and removed. A
+// VIP that another host has when it is probed is neither announced nor answered for until that host gives it up. Then
+// it is, in time.
 func TestHolders(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
@@ -35,41 +36,47 @@ type history struct {
 	m       *Machine
 	now     time.Time
 	cfg     Config
-	wanted  Desired
+	desired Desired
 	holders map[netip.Addr]*holder
-	free    map[netip.Addr]time.Time // since when nobody has it and the link is as it is
+	free    map[netip.Addr]time.Time // since when nobody has it and the interface is as it is
 }
 
 const heldAddresses = 8
 
 func newHistory(t *testing.T, seed uint64, rng *rand.Rand) *history {
 	cfg := prober()
-	cfg.Recheck, cfg.MaxProbeBackoff, cfg.Defend = time.Second, 4*time.Second, 10*time.Second
+	cfg.Recheck = time.Second
+	cfg.MaxProbeBackoff = 4 * time.Second
+	cfg.Defend = 10 * time.Second
 	h := &history{
 		t: t, seed: seed, rng: rng, cfg: cfg, m: New(cfg), now: start,
 		holders: map[netip.Addr]*holder{}, free: map[netip.Addr]time.Time{},
 	}
 	for i := range heldAddresses {
 		ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)})
-		h.wanted.VIPs = append(h.wanted.VIPs, fresh(ip))
+		h.desired.VIPs = append(h.desired.VIPs, fresh(ip))
 		h.holders[ip] = &holder{has: rng.IntN(2) == 0, until: start}
 		h.free[ip] = start
 	}
-	h.m.Set(start, h.wanted)
+	h.m.Set(start, h.desired)
 	return h
 }
 
 // step is ten milliseconds.
 func (h *history) step() {
 	h.now = h.now.Add(10 * ms)
-	for _, a := range h.wanted.VIPs {
+	for _, a := range h.desired.VIPs {
 		if who := h.holders[a.IP]; !h.now.Before(who.until) {
-			// He comes only to what is not announced; what happens else is the matter of conflicts.
+			// The host takes only an IP that is not announced. The tests of conflicts cover the other case.
 			who.has = !who.has && h.phase(a.IP) != phaseAnnouncing
 			who.until = h.now.Add(time.Duration(h.rng.IntN(12_000)) * ms)
 			h.free[a.IP] = h.now
-			if who.has { // and says so, because we may have asked for the last time already
-				h.m.Step(h.now, with(arpRequest(a.IP), func(p *Packet) { p.Src, p.SenderMAC, p.SenderIP = otherMAC, otherMAC, a.IP }))
+			if who.has { // it announces the IP, because the last probe may have been sent already
+				h.m.Step(h.now, with(arpRequest(a.IP), func(p *Packet) {
+					p.Src = otherMAC
+					p.SenderMAC = otherMAC
+					p.SenderIP = a.IP
+				}))
 			}
 		}
 	}
@@ -81,14 +88,14 @@ func (h *history) step() {
 			h.sent(&p)
 		}
 	}
-	for _, a := range h.wanted.VIPs {
+	for _, a := range h.desired.VIPs {
 		h.check(a.IP)
 	}
 }
 
-// change makes the link go down and up, or an address be taken away and given again.
+// change makes the interface go down and up, or removes a VIP and adds it again.
 func (h *history) change() {
-	w := h.wanted
+	w := h.desired
 	if h.rng.IntN(2) == 0 {
 		w.VIPs = nil
 		for ip := range h.free {
@@ -97,23 +104,23 @@ func (h *history) change() {
 	} else {
 		gone := h.rng.IntN(heldAddresses)
 		w.VIPs = append(append([]VIP(nil), w.VIPs[:gone]...), w.VIPs[gone+1:]...)
-		h.free[h.wanted.VIPs[gone].IP] = h.now
+		h.free[h.desired.VIPs[gone].IP] = h.now
 	}
 	h.m.Set(h.now, w)
-	h.m.Set(h.now, h.wanted)
+	h.m.Set(h.now, h.desired)
 }
 
-// sent lets the stranger answer.
+// sent lets the other host reply to a packet, if it has the IP.
 func (h *history) sent(p *Packet) {
 	if !h.holders[p.TargetIP].has {
 		return
 	}
-	if p.gratuitous() {
+	if p.isGratuitous() {
 		h.t.Fatalf("seed %d: announced %v, which somebody else has, after %v", h.seed, p.TargetIP, h.now.Sub(start))
 	}
 	h.m.Step(h.now, Packet{
-		Kind: ARPReply, Interface: p.Interface, Src: otherMAC, Dst: p.SenderMAC, SenderMAC: otherMAC, SenderIP: p.TargetIP,
-		TargetMAC: p.SenderMAC, TargetIP: p.SenderIP,
+		Kind: ARPReply, Interface: p.Interface, Src: otherMAC, Dst: p.SenderMAC, SenderMAC: otherMAC,
+		SenderIP: p.TargetIP, TargetMAC: p.SenderMAC, TargetIP: p.SenderIP,
 	})
 }
 
@@ -122,8 +129,10 @@ func (h *history) check(ip netip.Addr) {
 	if answered && h.holders[ip].has {
 		h.t.Fatalf("seed %d: answers for %v, which somebody else has, after %v", h.seed, ip, h.now.Sub(start))
 	}
-	if limit := h.cfg.MaxProbeBackoff + h.cfg.Probe + 50*ms; !answered && !h.holders[ip].has && h.now.Sub(h.free[ip]) > limit {
-		h.t.Fatalf("seed %d: does not answer for %v, which is free since %v, after %v", h.seed, ip, h.now.Sub(h.free[ip]), h.now.Sub(start))
+	limit := h.cfg.MaxProbeBackoff + h.cfg.Probe + 50*ms
+	if !answered && !h.holders[ip].has && h.now.Sub(h.free[ip]) > limit {
+		h.t.Fatalf("seed %d: does not answer for %v, which is free since %v, after %v",
+			h.seed, ip, h.now.Sub(h.free[ip]), h.now.Sub(start))
 	}
 }
 

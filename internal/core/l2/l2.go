@@ -1,28 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package l2 decides what a node sends on a link for the addresses that it owns. It answers ARP requests (RFC 826, RFC
-// 5227) and IPv6 neighbour solicitations (RFC 4861), announces addresses, and notices other stations that claim them.
+// Package l2 decides which ARP and NDP packets a node sends for the VIPs that it owns. It answers ARP requests (RFC
+// 826, RFC 5227) and IPv6 neighbour solicitations (RFC 4861), announces VIPs, and detects address conflicts.
 //
-// It is a machine: packets and the time go in, packets come out. It has no socket, clock, goroutine or lock. The driver
-// rawl2 has all of these. A packet costs two map look-ups, whatever the number of addresses.
+// It is a state machine: packets and the time go in, packets come out. It has no socket, clock, goroutine or lock;
+// driver/arpndp has all of these. A packet costs two map lookups, whatever the number of VIPs.
 //
-// An address on one interface has one of these phases. The node answers for it only while it is announcing:
+// A VIP on one interface is in one of these states. The node answers with its own MAC only while it is announcing:
 //
-//	wanted ────────────────────────────────> announcing ──┐ the link has a new MAC, or the node must say it again: the
-//	 │  no node of the cluster had it before       ^  ^   │ burst of announcements starts again; another station
-//	 └──────────────> probing ─── no answer ───────┘  └───┘ claims it: announced at once, at most every Config.Defend
+//	desired ───────────────────────────────> announcing ──┐ the interface has a new MAC, or VIP.Generation changes:
+//	 │  VIP.Probe is set                           ^  ^   │ the burst of announcements restarts; another host claims
+//	 └──────────────> probing ─── no reply ────────┘  └───┘ it: announced at once, at most every Config.Defend
 //	                   │   ^
-//	  another station  │   │ after a while, which gets longer each time, up to Config.MaxProbeBackoff
-//	  has or wants it  v   │
+//	 another host has  │   │ after an exponential backoff, up to Config.MaxProbeBackoff
+//	 or probes it      v   │
 //	                 contested
 //
-// Probing follows RFC 5227 section 2.1.1 for IPv4 and RFC 4862 section 5.4 for IPv6, but takes less time: a Service waits,
-// and a controller gives out the addresses, so conflicts are rare. Defending follows RFC 5227 section 2.4 (c): a node
-// never gives up the address of a Service because another station uses it, too.
+//	desired with VIP.ProxyFor ──> proxying ─── a third node claims the VIP ───> proxyEnded
 //
-// A kernel that has the address on one of its interfaces, as with kube-proxy in IPVS mode, sends nothing unless it is
-// asked. So the machine also sends requests some time after a take-over, and at each slow refresh. State.Conflicts lists
-// the stations that answered.
+// Probing (duplicate address detection) follows RFC 5227 section 2.1.1 for IPv4 and RFC 4862 section 5.4 for IPv6, but
+// takes less time: a Service is waiting, and a controller allocates the IPs, so conflicts are rare. Defending follows
+// RFC 5227 section 2.4 (c): a node never gives up a VIP because another host uses it, too.
+//
+// A kernel that has the VIP on one of its interfaces, as with kube-proxy in IPVS mode, sends nothing unless it gets a
+// request. So the state machine also sends a conflict check some time after a takeover, and with each periodic refresh.
+// State.Conflicts lists the hosts that replied.
 package l2
 
 import (
@@ -34,7 +36,7 @@ import (
 // MAC is an Ethernet address. The zero value means "none".
 type MAC [6]byte
 
-// String writes the address the usual way: 02:00:5e:10:00:01.
+// String formats the address as 02:00:5e:10:00:01.
 func (m MAC) String() string {
 	return fmt.Sprintf("%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4], m[5])
 }
@@ -42,114 +44,120 @@ func (m MAC) String() string {
 // MarshalText makes the address readable in JSON.
 func (m MAC) MarshalText() ([]byte, error) { return []byte(m.String()), nil }
 
-// IsUnicast reports whether the address can belong to one station.
-func (m MAC) IsUnicast() bool { return m != MAC{} && m[0]&1 == 0 }
+// IsUnicast reports whether the address is neither zero nor a multicast or broadcast address.
+func (m MAC) IsUnicast() bool { return !m.isZero() && m[0]&1 == 0 }
+
+func (m MAC) isZero() bool { return m == MAC{} }
 
 // Interface is a network interface of this node.
 type Interface struct {
 	Name  string
-	Index int
+	Index int // the kernel's interface index
 	MAC   MAC
 }
 
-// ProbeMode says whether to look for another station with an address before announcing it.
+// ProbeMode selects whether duplicate address detection runs before a VIP is announced, and whose replies count.
 type ProbeMode uint8
 
-// The kinds of probes.
+// The probe modes, from the least to the most cautious.
 const (
 	NoProbe    ProbeMode = iota // announce at once
-	ProbeNodes                  // leave the address to a node of the cluster that answers for it
-	ProbeAll                    // leave it to any station
+	ProbeNodes                  // do not announce while another node of the cluster replies for the VIP
+	ProbeAll                    // do not announce while any host replies for it
 )
 
-// VIP is an address that this node answers for on one link.
+// VIP is an IP that this node answers for on one interface.
 type VIP struct {
 	IP        netip.Addr
 	Interface Interface
-	// Probe says whose answer keeps the node from announcing the address. It has no effect on an address that is announced already.
+	// Probe selects whose reply keeps the node from announcing the VIP. A change from NoProbe makes the node probe a
+	// VIP that it announces already; other changes have no effect on such a VIP.
 	Probe ProbeMode
-	// PreviouslyAnnounced means that a node of the cluster has announced the address before. So it is probed even if Config.Probe is 0.
+	// PreviouslyAnnounced means that a node of the cluster has announced the VIP before. Such a VIP is probed even if
+	// Config.Probe is 0.
 	PreviouslyAnnounced bool
-	// ProxyFor is the MAC address of another node, whose speaker is away. If it is set, this node only answers requests, with
-	// that MAC address. It stops when it hears that a third station has the address.
+	// ProxyFor is the MAC of an owner whose speaker is down. If it is set, this node announces nothing, and answers
+	// requests with that MAC (proxy ARP/NDP). It stops when a third node claims the VIP.
 	ProxyFor MAC
-	// Generation restarts the announcements of an address when it differs from that of the last Set.
+	// Generation restarts the announcements or probes of the VIP when it differs from that of the previous Set.
 	Generation uint64
-	// AnswerOnly answers for the address, but does not announce it: another node is about to take it over, and the network must
-	// believe the one that it heard last. An address that is no longer silent is announced as if taken over anew.
+	// AnswerOnly suppresses the announcements of the VIP, but not the replies. It is set during a handover, because
+	// clients follow the last announcement that they receive. Clearing it restarts the announcements.
 	AnswerOnly bool
 }
 
-// Desired is the whole wanted state.
+// Desired is the whole desired state of a Machine.
 type Desired struct {
-	// VIPs are without duplicates. Those with the same IP follow each other. State keeps this order.
+	// VIPs has no duplicates, and entries with the same IP are adjacent. State keeps this order.
 	VIPs []VIP
-	// LocalMACs are the MACs of all links of this node, also of those on which nothing is announced. Two of them may be on one
-	// network and hear each other, so a claim from them is no conflict.
+	// LocalMACs are the MACs of all interfaces of this node, including those without a VIP. Two interfaces on one L2
+	// segment receive each other's packets, which is no conflict.
 	LocalMACs []MAC
-	// PeerMACs are the MACs of the other nodes of the cluster. They may claim an address of this node while it moves.
+	// PeerMACs are the MACs of the other nodes of the cluster. They may claim a VIP of this node while it moves.
 	PeerMACs []MAC
-	// ProbeInterfaces are the links on which this node asks other machines for their own addresses (Ask), so it must get the replies.
-	// If Listen is set, it must also get all requests there.
+	// ProbeInterfaces are the indices of the interfaces on which this node sends liveness probes (see NewRequest). The
+	// driver must receive replies there, even if they have no VIP.
 	ProbeInterfaces []int
-	ReceiveAll      bool
+	// ReceiveAll makes the driver receive and report all ARP and NDP packets on the interfaces in use, not only replies
+	// and packets about VIPs.
+	ReceiveAll bool
 }
 
-// State is the current state.
+// State is the observed state of a Machine.
 type State struct {
-	Addresses []VIPState // in the order of Wanted, without those that the node stands in for
-	Conflicts []Conflict // in the order of Wanted
+	Addresses []VIPState // in the order of Desired.VIPs, without those that the node only proxies
+	Conflicts []Conflict // in the order of Desired.VIPs
 }
 
-// VIPState is the state of one wanted address.
+// VIPState is the observed state of one VIP, summed over its interfaces.
 type VIPState struct {
 	IP               netip.Addr
-	Interfaces       []string // where the node answers for it. None: it is probed, or Contested
-	Contested        bool     // another station has it on at least one interface
+	Interfaces       []string // where the node answers for it; empty while it is probed or Contested
+	Contested        bool     // probing found another host with the VIP on at least one interface
 	RequestsReceived uint64
 	ResponsesSent    uint64
 	GratuitousSent   uint64
 }
 
-// Conflict is another station that claims an address of this node.
+// Conflict describes another host that claims a VIP of this node.
 type Conflict struct {
-	Address   netip.Addr
-	Interface string // on which it was seen
-	MAC       MAC    // of the other station
+	Address   netip.Addr // the VIP
+	Interface string     // where the claim was received
+	MAC       MAC        // of the other host
 	LastSeen  time.Time
 }
 
-// Config sets the times of a Machine. Take DefaultConfig and change what should differ.
+// Config holds the timers and the rate limit of a Machine. Start from DefaultConfig.
 type Config struct {
-	// Repeats are the times of the announcements, counted from the take-over, ascending. The first is normally 0. Empty:
-	// no announcements.
+	// Repeats are the times of the announcements after a takeover (the burst), in ascending order. The first is
+	// normally 0. If it is empty, there is no burst.
 	Repeats []time.Duration
-	// Check is the time after a take-over from which on the repeats also ask whether another station has the address. It
-	// gives the previous owner time to stop.
+	// Check is the time after a takeover from which each repeat is followed by a conflict check. The delay gives the
+	// previous owner time to stop.
 	Check time.Duration
-	// Refresh is the interval of the slow refresh of each address. 0: off.
+	// Refresh is the interval at which each VIP is announced after the burst. 0 disables it.
 	Refresh time.Duration
-	// Confirm: a claim of another station is a conflict if it is heard again this long after the first time. 0: it is a
-	// conflict at once.
+	// Confirm is how long another host must keep claiming a VIP until that is a conflict. With 0, it is one at once.
 	Confirm time.Duration
-	// Probe is how long an address is probed before it is announced, if VIP.Probe is set. 0: only a Known address is probed, for
-	// the usual time, and only the answers of nodes count.
+	// Probe is how long a VIP is probed before it is announced, if VIP.Probe is set. With 0, only a PreviouslyAnnounced
+	// VIP is probed, for the default time, and only replies from nodes of the cluster count.
 	Probe time.Duration
-	// MaxProbeBackoff is the longest time until a contested address is probed again. The first time is a second at most, and it
-	// doubles each time. 0: a second.
+	// MaxProbeBackoff is the longest time until a contested VIP is probed again. The backoff starts at a second at
+	// most, and doubles each time. 0 means a second.
 	MaxProbeBackoff time.Duration
-	// Defend is the shortest time between two announcements that defend an address. 0: it is not defended.
+	// Defend is the shortest time between two announcements that defend a VIP (RFC 5227 section 2.4). 0 disables them.
 	Defend time.Duration
-	// Recheck is the time between two requests to a station that claims an address. For a conflict it is five times as
-	// long. A claim is forgotten after three requests without an answer. 0: no requests, and claims are kept as long as
-	// the address is wanted.
+	// Recheck is the interval of the conflict checks while another host claims a VIP, and a fifth of that interval once
+	// the conflict is confirmed. A claim expires after three checks without a reply. With 0, no such checks are sent,
+	// and a claim lasts as long as the VIP is desired.
 	Recheck time.Duration
-	// Rate is how many announcements and probes the node may send in a second, on all links together. It may save up for two
-	// seconds. Probes and first announcements can use all of that, repeats half of it, and refreshes a tenth. 0: no limit.
+	// Rate limits announcements and probes, in packets per second on all interfaces together. Its token bucket holds
+	// two seconds' worth. Probes and first announcements can use all of it, repeats half, and refreshes a tenth. 0
+	// means no limit.
 	Rate int
 }
 
-// DefaultConfig returns the times that suit ordinary networks.
+// DefaultConfig returns timers for ordinary networks.
 func DefaultConfig() Config {
 	const ms = time.Millisecond
 	return Config{
@@ -163,6 +171,6 @@ func DefaultConfig() Config {
 		MaxProbeBackoff: 30 * time.Second,
 		Defend:          10 * time.Second, // DEFEND_INTERVAL of RFC 5227
 
-		Rate: 500, // 1,000 addresses move at once
+		Rate: 500, // 1,000 VIPs move at once
 	}
 }

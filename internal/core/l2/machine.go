@@ -8,95 +8,80 @@ import (
 	"time"
 )
 
-// Machine holds the decisions. It is not safe for concurrent use.
+// Machine is the ARP and NDP state machine of a node. It is not safe for concurrent use.
 type Machine struct {
-	cfg   Config
-	own   []MAC // as given last
-	peers []MAC // as given last
+	cfg       Config
+	localMACs []MAC // from the last Set
+	peerMACs  []MAC // from the last Set
 
-	targets map[targetKey]*target
-	order   []*target // targets in the order of Wanted
-	links   []int     // indices of their links
-	turn    int       // index in order at which Tick continues
-	pass    uint64    // number of the last Set; targets with an older one are gone
+	targets    map[targetKey]*target
+	order      []*target // the targets, in the order of Desired.VIPs
+	interfaces []int     // indices of the targets' interfaces
+	cursor     int       // index in order at which Tick continues
+	setCount   uint64    // number of calls of Set
 
-	probesAt time.Time // when the last group of probes begins
-	probes   int       // in that group
+	probeBatchAt   time.Time // when the newest batch of VIPs starts probing
+	probeBatchSize int       // number of VIPs in that batch
 
-	spent   float64   // packets that count against Config.Rate
-	spentAt time.Time // when spent was that high
+	budget budget
 
-	refreshes float64   // the same for refreshes alone: see mayRefresh
-	refreshAt time.Time // when they get their next share
-
-	next     time.Time // when something is due, or earlier; zero: never
-	revision uint64
+	next     time.Time // no later than the next time that something is due; zero if nothing is
+	revision uint64    // see Revision
 }
 
-// stage is the phase of a target. The zero value is the one that answers.
-type stage uint8
+// targetState is the state of a VIP on one interface. The package comment has the diagram.
+type targetState uint8
 
 const (
-	announcing stage = iota
-	probing          // probes are sent
-	taken            // another station has it
-	standing         // the node stands in
-	relieved         // the node stood in, and has heard of a new owner
+	announcing targetState = iota // the node answers for the VIP and announces it
+	probing                       // duplicate address detection is running
+	contested                     // another host has the VIP; probing restarts after a backoff
+	proxying                      // the node answers with the MAC of the owner, whose speaker is down
+	proxyEnded                    // the node was proxying, and has seen a new owner
 )
 
-// target is one address on one link.
+// target is one VIP on one interface.
 type target struct {
-	VIP // as given last
-	plan
-	pass  uint64
-	stage stage
-	lost  int // how often in a row probing found another station
-	other otherClaim
-	// defended is when the address was last announced because of a claim.
-	defended time.Time
+	VIP // from the last Set
+	schedule
 
-	requests, responses, gratuitous uint64
+	state        targetState
+	lastSet      uint64     // Machine.setCount of the last Set that contained the target
+	failedProbes int        // how many times in a row probing has found another host
+	rival        rivalClaim // another host's claim on the VIP, if any
+	defendedAt   time.Time  // when the VIP was last announced because of such a claim
+
+	requests, responses, gratuitous uint64 // packet counters for VIPState
 }
 
+// targetKey identifies a target by its IP and the index of its interface.
 type targetKey struct {
 	ip    netip.Addr
 	index int
 }
 
-// New returns a machine that owns nothing.
+// New returns a Machine without VIPs.
 func New(cfg Config) *Machine {
-	return &Machine{cfg: cfg, targets: map[targetKey]*target{}}
+	return &Machine{cfg: cfg, targets: map[targetKey]*target{}, budget: budget{rate: cfg.Rate}}
 }
 
-// Set takes the whole wanted state. It starts to announce or probe addresses that are new on a link, or whose link has
-// another MAC. When it returns, the machine no longer answers for addresses that are not wanted. The caller may change w
-// afterwards. Set is idempotent. It reports whether an address came to a link, or went.
-func (m *Machine) Set(now time.Time, w Desired) (changed bool) {
-	m.own = append(m.own[:0], w.LocalMACs...)
-	m.peers = append(m.peers[:0], w.PeerMACs...)
-	m.pass++
-	m.order, m.links = m.order[:0], m.links[:0]
-	for _, want := range w.VIPs {
-		if m.cfg.Probe == 0 && want.PreviouslyAnnounced {
-			want.Probe = min(want.Probe, ProbeNodes)
-		}
-		key := targetKey{want.IP, want.Interface.Index}
-		t := m.targets[key]
-		if t == nil || t.Interface != want.Interface || t.ProxyFor != want.ProxyFor || t.Probe != want.Probe && (t.stage != announcing || t.Probe == NoProbe) {
+// Set takes the whole desired state. It starts to announce or probe VIPs that are new on an interface, or whose
+// interface has a new MAC. When it returns, the Machine no longer answers for VIPs that are not desired. Set is
+// idempotent, and keeps no reference to desired. It reports whether a VIP was added, replaced or removed on an
+// interface.
+func (m *Machine) Set(now time.Time, desired Desired) (changed bool) {
+	m.localMACs = append(m.localMACs[:0], desired.LocalMACs...)
+	m.peerMACs = append(m.peerMACs[:0], desired.PeerMACs...)
+	m.setCount++
+	m.order = m.order[:0]
+	m.interfaces = m.interfaces[:0]
+	for _, vip := range desired.VIPs {
+		if m.setVIP(now, vip) {
 			changed = true
-			t = m.begin(now, want)
-			m.targets[key] = t
-		} else if t.Generation != want.Generation || t.AnswerOnly && !want.AnswerOnly {
-			m.again(now, t)
-		}
-		t.VIP, t.pass = want, m.pass
-		m.order = append(m.order, t)
-		if !slices.Contains(m.links, key.index) {
-			m.links = append(m.links, key.index)
 		}
 	}
 	for key, t := range m.targets { // in any order
-		if t.pass != m.pass {
+		if t.lastSet != m.setCount {
 			changed = true
 			delete(m.targets, key)
 		}
@@ -104,62 +89,113 @@ func (m *Machine) Set(now time.Time, w Desired) (changed bool) {
 	return changed
 }
 
-// begin starts to announce or probe an address.
-func (m *Machine) begin(now time.Time, want VIP) *target {
-	t := &target{VIP: want}
+// setVIP creates or updates the target for a VIP, and appends it to m.order. It reports whether the target is new.
+func (m *Machine) setVIP(now time.Time, vip VIP) (created bool) {
+	if m.cfg.Probe == 0 && vip.PreviouslyAnnounced {
+		vip.Probe = min(vip.Probe, ProbeNodes)
+	}
+	key := targetKey{ip: vip.IP, index: vip.Interface.Index}
+	t := m.targets[key]
+	created = t == nil || t.mustBeReplaced(vip)
 	switch {
-	case want.ProxyFor != MAC{}:
-		t.stage = standing
-	case want.Probe != NoProbe && (m.cfg.Probe > 0 || want.PreviouslyAnnounced):
-		m.probe(now, t)
+	case created:
+		t = m.newTarget(now, vip)
+		m.targets[key] = t
+	case t.Generation != vip.Generation, t.AnswerOnly && !vip.AnswerOnly:
+		m.restart(now, t)
+	}
+	t.VIP = vip
+	t.lastSet = m.setCount
+	m.order = append(m.order, t)
+	if !slices.Contains(m.interfaces, key.index) {
+		m.interfaces = append(m.interfaces, key.index)
+	}
+	return created
+}
+
+// mustBeReplaced reports whether the desired VIP differs so much that the target has to start from scratch.
+func (t *target) mustBeReplaced(vip VIP) bool {
+	if t.Interface != vip.Interface || t.ProxyFor != vip.ProxyFor {
+		return true
+	}
+	passedProbing := t.state == announcing && t.Probe != NoProbe
+	return t.Probe != vip.Probe && !passedProbing
+}
+
+// isProxy reports whether the target exists to answer for another node, even if that has ended.
+func (t *target) isProxy() bool { return !t.ProxyFor.isZero() }
+
+// target returns the target for an IP on the interface with this index, or nil.
+func (m *Machine) target(ip netip.Addr, index int) *target {
+	return m.targets[targetKey{ip: ip, index: index}]
+}
+
+// newTarget returns a target in its initial state: proxying, probing or announcing.
+func (m *Machine) newTarget(now time.Time, vip VIP) *target {
+	t := &target{VIP: vip}
+	probingEnabled := m.cfg.Probe > 0 || vip.PreviouslyAnnounced
+	switch {
+	case t.isProxy():
+		t.state = proxying
+	case vip.Probe != NoProbe && probingEnabled:
+		m.startProbing(now, t)
 	default:
-		m.start(now, t)
+		m.startBurst(now, t)
 	}
 	return t
 }
 
-// again restarts the announcements or the probes of a target. It changes nothing if another station has the address.
-func (m *Machine) again(now time.Time, t *target) {
-	switch t.stage {
+// restart restarts the announcements or the probes of a target. It has no effect in the other states.
+func (m *Machine) restart(now time.Time, t *target) {
+	switch t.state {
 	case announcing:
-		m.start(now, t)
+		m.startBurst(now, t)
 	case probing:
-		m.probe(now, t)
-	case taken, standing, relieved:
+		m.startProbing(now, t)
+	case contested, proxying, proxyEnded:
 	}
 }
 
-// State returns the current state.
+// State returns the observed state of all VIPs, and the confirmed conflicts.
 func (m *Machine) State() State {
 	s := State{Addresses: make([]VIPState, 0, len(m.order)), Conflicts: []Conflict{}}
-	var a *VIPState
+	var vip *VIPState
 	for _, t := range m.order {
-		if t.ProxyFor != (MAC{}) {
+		if t.isProxy() {
 			continue
 		}
-		if a == nil || a.IP != t.IP {
+		if vip == nil || vip.IP != t.IP {
 			s.Addresses = append(s.Addresses, VIPState{IP: t.IP})
-			a = &s.Addresses[len(s.Addresses)-1]
+			vip = &s.Addresses[len(s.Addresses)-1]
 		}
-		if t.stage == announcing {
-			a.Interfaces = append(a.Interfaces, t.Interface.Name)
+		if t.state == announcing {
+			vip.Interfaces = append(vip.Interfaces, t.Interface.Name)
 		}
-		a.Contested = a.Contested || t.lost > 0
-		a.RequestsReceived += t.requests
-		a.ResponsesSent += t.responses
-		a.GratuitousSent += t.gratuitous
-		if t.other.confirmed {
-			s.Conflicts = append(s.Conflicts, Conflict{Address: t.IP, Interface: t.Interface.Name, MAC: t.other.mac, LastSeen: t.other.last})
+		vip.Contested = vip.Contested || t.failedProbes > 0
+		vip.RequestsReceived += t.requests
+		vip.ResponsesSent += t.responses
+		vip.GratuitousSent += t.gratuitous
+		if t.rival.confirmed {
+			s.Conflicts = append(s.Conflicts, Conflict{
+				Address:   t.IP,
+				Interface: t.Interface.Name,
+				MAC:       t.rival.mac,
+				LastSeen:  t.rival.lastSeen,
+			})
 		}
 	}
 	return s
 }
 
-// Revision changes when a claim of another station appears, becomes a conflict, or ends, and when probing ends.
+// Revision returns a counter that changes when another host's claim appears, becomes a conflict, or expires, and when
+// probing ends. Callers use it to notice that State has changed in more than its counters.
 func (m *Machine) Revision() uint64 { return m.revision }
 
-// ShouldSend reports whether a packet of Tick must still be sent: Set may have changed that.
+// ShouldSend reports whether a packet that Tick returned must still be sent. A Set since then may have removed its VIP.
 func (m *Machine) ShouldSend(p *Packet) bool {
-	t := m.targets[targetKey{p.TargetIP, p.Interface}]
-	return t != nil && t.ProxyFor == MAC{} && !(t.AnswerOnly && p.gratuitous())
+	t := m.target(p.TargetIP, p.Interface)
+	if t == nil || t.isProxy() {
+		return false
+	}
+	return !t.AnswerOnly || !p.isGratuitous()
 }

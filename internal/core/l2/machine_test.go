@@ -32,14 +32,14 @@ var (
 
 func on(ip netip.Addr, l Interface) VIP { return VIP{IP: ip, Interface: l} }
 
-func wanted(addresses ...VIP) Desired {
+func desired(addresses ...VIP) Desired {
 	return Desired{LocalMACs: []MAC{ourMAC, secondMAC}, VIPs: addresses}
 }
 
-// owning returns a machine that announces ip4 and ip6 on eth0 only, with eth1 present.
+// owning returns a state machine that announces ip4 and ip6 on eth0 only, with eth1 present.
 func owning(cfg Config) *Machine {
 	m := New(cfg)
-	m.Set(start, wanted(on(ip4, eth0), on(ip6, eth0)))
+	m.Set(start, desired(on(ip4, eth0), on(ip6, eth0)))
 	return m
 }
 
@@ -76,7 +76,7 @@ func TestAnswers(t *testing.T) {
 	tests := []struct {
 		name string
 		in   Packet
-		want Packet // zero: silence
+		want Packet // zero: no reply
 	}{
 		{"arp broadcast", arpRequest(ip4), arp},
 		{"arp to our mac", with(arpRequest(ip4), func(p *Packet) { p.Dst = ourMAC }), arp},
@@ -86,18 +86,31 @@ func TestAnswers(t *testing.T) {
 		{"arp gratuitous request", with(arpRequest(ip4), func(p *Packet) { p.SenderIP = ip4 }), Packet{}},
 		{"arp reply", with(arpRequest(ip4), func(p *Packet) { p.Kind = ARPReply }), Packet{}},
 		{"arp for somebody else", arpRequest(client4), Packet{}},
-		{"arp on another link", with(arpRequest(ip4), func(p *Packet) { p.Interface = 3 }), Packet{}},
+		{"arp on another interface", with(arpRequest(ip4), func(p *Packet) { p.Interface = 3 }), Packet{}},
 		{"ndp to the group", solicitation(ip6), ndp},
-		{"ndp to our mac", with(solicitation(ip6), func(p *Packet) { p.Dst, p.DestIP = ourMAC, ip6 }), ndp},
-		{"ndp to another mac", with(solicitation(ip6), func(p *Packet) { p.Dst, p.DestIP = otherMAC, ip6 }), Packet{}},
+		{"ndp to our mac", with(solicitation(ip6), func(p *Packet) {
+			p.Dst = ourMAC
+			p.DestIP = ip6
+		}), ndp},
+		{"ndp to another mac", with(solicitation(ip6), func(p *Packet) {
+			p.Dst = otherMAC
+			p.DestIP = ip6
+		}), Packet{}},
 		{"ndp without source option", with(solicitation(ip6), func(p *Packet) { p.SenderMAC = MAC{} }), ndp},
 		{"ndp answer goes to the option", with(solicitation(ip6), func(p *Packet) { p.Src = otherMAC }), ndp},
 		{"ndp duplicate address detection",
-			with(solicitation(ip6), func(p *Packet) { p.SenderIP, p.SenderMAC = netip.IPv6Unspecified(), MAC{} }),
-			with(ndp, func(p *Packet) { p.DestIP, p.Dst, p.Solicited = allNodes, MAC{0x33, 0x33, 0, 0, 0, 1}, false })},
+			with(solicitation(ip6), func(p *Packet) {
+				p.SenderIP = netip.IPv6Unspecified()
+				p.SenderMAC = MAC{}
+			}),
+			with(ndp, func(p *Packet) {
+				p.DestIP = allNodes
+				p.Dst = MAC{0x33, 0x33, 0, 0, 0, 1}
+				p.Solicited = false
+			})},
 		{"ndp advertisement", with(solicitation(ip6), func(p *Packet) { p.Kind = Advertisement }), Packet{}},
 		{"ndp for somebody else", solicitation(netip.MustParseAddr("2001:db8::9")), Packet{}},
-		{"ndp on another link", with(solicitation(ip6), func(p *Packet) { p.Interface = 3 }), Packet{}},
+		{"ndp on another interface", with(solicitation(ip6), func(p *Packet) { p.Interface = 3 }), Packet{}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -125,8 +138,8 @@ func cmpAddr() cmp.Option {
 	return cmp.Comparer(func(a, b netip.Addr) bool { return a == b })
 }
 
-// TestSetAgainstModel compares random sequences of Set with the obvious rule: an address is answered exactly on the links
-// that are wanted for it, with their MACs.
+// TestSetAgainstModel compares random sequences of Set with the obvious rule: a VIP is answered on exactly the
+// interfaces that are desired for it, with their MACs.
 func TestSetAgainstModel(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
@@ -134,51 +147,70 @@ func TestSetAgainstModel(t *testing.T) {
 	m := New(DefaultConfig())
 	now := start
 	for round := range 2000 {
-		var w Desired
-		var links []Interface
-		for _, index := range rng.Perm(6)[:rng.IntN(4)] {
-			links = append(links, Interface{fmt.Sprint("eth", rng.IntN(3)), 1 + index, MAC{2, byte(rng.IntN(2)), 0, 0, 0, byte(rng.IntN(2))}})
-		}
-		for i := range 6 {
-			ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
-			for _, l := range links {
-				if rng.IntN(3) > 0 {
-					w.VIPs = append(w.VIPs, on(ip, l))
-				}
-			}
-		}
+		where := fmt.Sprintf("seed %d round %d", seed, round)
+		w := randomDesired(rng)
 		now = now.Add(time.Duration(rng.IntN(3000)) * time.Millisecond)
 		before := reaches(m)
 		if changed := m.Set(now, w); changed == maps.Equal(before, reaches(m)) {
-			t.Fatalf("seed %d round %d: Set reported changed = %v", seed, round, changed)
+			t.Fatalf("%s: Set reported changed = %v", where, changed)
 		}
-		for i := range 6 {
-			for index := 1; index <= 6; index++ {
-				ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
-				got, _ := m.Step(now, with(arpRequest(ip), func(p *Packet) { p.Interface = index }))
-				want := model(w, ip, index)
-				if current := m.ShouldSend(&Packet{TargetIP: ip, Interface: index}); current != (want != MAC{}) {
-					t.Fatalf("seed %d round %d: a packet about %v on link %d is current: %v", seed, round, ip, index, current)
-				}
-				if got.SenderMAC != want {
-					t.Fatalf("seed %d round %d: %v on link %d answered with %v, want %v\n%+v", seed, round, ip, index, got.SenderMAC, want, w)
-				}
-			}
-		}
+		checkReplies(t, where, m, now, w)
 		for _, p := range m.Tick(now, nil) {
 			if model(w, p.claimed(), p.Interface) != p.SenderMAC {
-				t.Fatalf("seed %d round %d: sent %+v, wanted %+v", seed, round, p, w)
+				t.Fatalf("%s: sent %+v, desired %+v", where, p, w)
 			}
 		}
-		if again := m.Next(); !again.IsZero() {
+		if next := m.Next(); !next.IsZero() {
 			m.Set(now, w)
-			if m.Next() != again {
-				t.Fatalf("seed %d round %d: the same Set again moved the schedule", seed, round)
+			if m.Next() != next {
+				t.Fatalf("%s: the same Set again moved the schedule", where)
 			}
 		}
 	}
 }
 
+// randomDesired places each of six VIPs on some of up to three interfaces, whose indices are from 1 to 6.
+func randomDesired(rng *rand.Rand) Desired {
+	var interfaces []Interface
+	for _, index := range rng.Perm(6)[:rng.IntN(4)] {
+		interfaces = append(interfaces, Interface{
+			Name:  fmt.Sprint("eth", rng.IntN(3)),
+			Index: 1 + index,
+			MAC:   MAC{2, byte(rng.IntN(2)), 0, 0, 0, byte(rng.IntN(2))},
+		})
+	}
+	var w Desired
+	for i := range 6 {
+		ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
+		for _, iface := range interfaces {
+			if rng.IntN(3) > 0 {
+				w.VIPs = append(w.VIPs, on(ip, iface))
+			}
+		}
+	}
+	return w
+}
+
+// checkReplies requests each VIP of randomDesired on each interface, and compares the replies with the model.
+func checkReplies(t *testing.T, where string, m *Machine, now time.Time, w Desired) {
+	t.Helper()
+	for i := range 6 {
+		for index := 1; index <= 6; index++ {
+			ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
+			got, _ := m.Step(now, with(arpRequest(ip), func(p *Packet) { p.Interface = index }))
+			want := model(w, ip, index)
+			if send := m.ShouldSend(&Packet{TargetIP: ip, Interface: index}); send != (want != MAC{}) {
+				t.Fatalf("%s: ShouldSend for %v on interface %d = %v", where, ip, index, send)
+			}
+			if got.SenderMAC != want {
+				t.Fatalf("%s: %v on interface %d answered with %v, want %v\n%+v",
+					where, ip, index, got.SenderMAC, want, w)
+			}
+		}
+	}
+}
+
+// reaches returns the interface of each target.
 func reaches(m *Machine) map[targetKey]Interface {
 	set := map[targetKey]Interface{}
 	for key, t := range m.targets {
@@ -202,7 +234,7 @@ func model(w Desired, ip netip.Addr, index int) MAC {
 func TestState(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
-	m.Set(start, wanted(on(ip6, eth0), on(ip6, eth1), on(ip4, eth1)))
+	m.Set(start, desired(on(ip6, eth0), on(ip6, eth1), on(ip4, eth1)))
 	m.Step(start, solicitation(ip6))
 	m.Step(start, with(solicitation(ip6), func(p *Packet) { p.Interface = eth1.Index }))
 	want := State{
@@ -215,7 +247,7 @@ func TestState(t *testing.T) {
 	if diff := cmp.Diff(want, m.State(), cmpAddr()); diff != "" {
 		t.Errorf("state (-want +got):\n%s", diff)
 	}
-	m.Set(start, wanted())
+	m.Set(start, desired())
 	if diff := cmp.Diff(State{Addresses: []VIPState{}, Conflicts: []Conflict{}}, m.State()); diff != "" {
 		t.Errorf("state without addresses (-want +got):\n%s", diff)
 	}
@@ -225,10 +257,11 @@ func TestState(t *testing.T) {
 func TestSetKeepsNothing(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
-	w := wanted(on(ip4, eth0))
+	w := desired(on(ip4, eth0))
 	m.Set(start, w)
-	w.LocalMACs[0], w.VIPs[0].Interface.MAC = otherMAC, otherMAC
-	m.Set(start, wanted(on(ip4, eth0)))
+	w.LocalMACs[0] = otherMAC
+	w.VIPs[0].Interface.MAC = otherMAC
+	m.Set(start, desired(on(ip4, eth0)))
 	if got, _ := m.Step(start, arpRequest(ip4)); got.SenderMAC != ourMAC {
 		t.Errorf("answer from %v", got.SenderMAC)
 	}
@@ -240,8 +273,8 @@ func TestSetKeepsNothing(t *testing.T) {
 	}
 }
 
-func manyAddresses(n int) Desired {
-	w := wanted()
+func manyVIPs(n int) Desired {
+	w := desired()
 	for i := range n {
 		w.VIPs = append(w.VIPs, on(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), eth0))
 		w.VIPs = append(w.VIPs, on(netip.MustParseAddr(fmt.Sprintf("2001:db8::%x", i+1)), eth0))
@@ -251,11 +284,12 @@ func manyAddresses(n int) Desired {
 
 func BenchmarkStep(b *testing.B) {
 	for _, n := range []int{10, 10_000} {
-		w := manyAddresses(n / 2)
+		w := manyVIPs(n / 2)
 		m := New(DefaultConfig())
 		m.Set(start, w)
 		for _, in := range []Packet{arpRequest(w.VIPs[0].IP), solicitation(w.VIPs[n-1].IP)} {
-			b.Run(fmt.Sprintf("%s/addresses=%d", map[Kind]string{ARPRequest: "arp", Solicitation: "ndp"}[in.Kind], n), func(b *testing.B) {
+			protocol := map[Kind]string{ARPRequest: "arp", Solicitation: "ndp"}[in.Kind]
+			b.Run(fmt.Sprintf("%s/addresses=%d", protocol, n), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
 					if _, ok := m.Step(start, in); !ok {
@@ -268,7 +302,7 @@ func BenchmarkStep(b *testing.B) {
 }
 
 func TestNoAllocationPerReply(t *testing.T) { //nolint:paralleltest // AllocsPerRun counts those of all goroutines
-	w := manyAddresses(500)
+	w := manyVIPs(500)
 	m := New(DefaultConfig())
 	m.Set(start, w)
 	for _, in := range []Packet{arpRequest(w.VIPs[0].IP), solicitation(w.VIPs[1].IP), arpRequest(client4)} {
@@ -280,7 +314,7 @@ func TestNoAllocationPerReply(t *testing.T) { //nolint:paralleltest // AllocsPer
 }
 
 func BenchmarkSetUnchanged10k(b *testing.B) {
-	w := manyAddresses(5000)
+	w := manyVIPs(5000)
 	m := New(DefaultConfig())
 	m.Set(start, w)
 	b.ReportAllocs()
@@ -291,7 +325,7 @@ func BenchmarkSetUnchanged10k(b *testing.B) {
 
 func BenchmarkState10k(b *testing.B) {
 	m := New(DefaultConfig())
-	m.Set(start, manyAddresses(5000))
+	m.Set(start, manyVIPs(5000))
 	b.ReportAllocs()
 	for b.Loop() {
 		m.State()

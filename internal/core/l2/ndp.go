@@ -4,19 +4,20 @@ package l2
 
 import "net/netip"
 
-// SolicitedNode returns the group in which questions for an IPv6 address are asked (RFC 4291 section 2.7.1).
+// SolicitedNode returns the solicited-node multicast group of an IPv6 address (RFC 4291 section 2.7.1), to which
+// neighbour solicitations for it are sent.
 func SolicitedNode(ip netip.Addr) netip.Addr {
 	a := ip.As16()
 	return netip.AddrFrom16([16]byte{0: 0xff, 1: 0x02, 11: 0x01, 12: 0xff, 13: a[13], 14: a[14], 15: a[15]})
 }
 
-// groupMAC returns the Ethernet address of an IPv6 group (RFC 2464 section 7).
+// groupMAC returns the Ethernet address of an IPv6 multicast group (RFC 2464 section 7).
 func groupMAC(group netip.Addr) MAC {
 	a := group.As16()
 	return MAC{0x33, 0x33, a[12], a[13], a[14], a[15]}
 }
 
-// linkLocal returns the link-local address that is made from a MAC (RFC 2464 section 5).
+// linkLocal returns the link-local address that is derived from a MAC (RFC 2464 section 5).
 func linkLocal(m MAC) netip.Addr {
 	return netip.AddrFrom16([16]byte{
 		0: 0xfe, 1: 0x80,

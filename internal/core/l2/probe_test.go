@@ -17,12 +17,18 @@ const ms = time.Millisecond
 
 // prober probes for 300 ms and announces once.
 func prober() Config {
-	return Config{Probe: 300 * ms, MaxProbeBackoff: 30 * time.Second, Repeats: []time.Duration{0}, Check: time.Hour, Confirm: 2 * time.Second}
+	return Config{
+		Probe:           300 * ms,
+		MaxProbeBackoff: 30 * time.Second,
+		Repeats:         []time.Duration{0},
+		Check:           time.Hour,
+		Confirm:         2 * time.Second,
+	}
 }
 
 func fresh(ip netip.Addr) VIP { return VIP{IP: ip, Interface: eth0, Probe: ProbeAll} }
 
-// phase is that of an address on one link.
+// phase is that of an address on one interface.
 type phase string
 
 const (
@@ -41,15 +47,15 @@ func phaseOf(a VIPState) phase {
 	return phaseProbing
 }
 
-// probed returns a machine that has just been given addresses nobody had before.
+// probed returns a state machine that has just been given addresses nobody had before.
 func probed(cfg Config, ips ...netip.Addr) *Machine {
 	m := New(cfg)
-	m.Set(start, probeWanted(ips...))
+	m.Set(start, probeDesired(ips...))
 	return m
 }
 
-func probeWanted(ips ...netip.Addr) Desired {
-	w := wanted()
+func probeDesired(ips ...netip.Addr) Desired {
+	w := desired()
 	for _, ip := range ips {
 		w.VIPs = append(w.VIPs, fresh(ip))
 	}
@@ -84,33 +90,52 @@ func TestProbe(t *testing.T) {
 		"300ms reply 192.0.2.1 at 02:00:00:00:00:01",
 	}
 	if diff := cmp.Diff(want, sent(m, start.Add(time.Hour))); diff != "" {
-		t.Errorf("sent after silence (-want +got):\n%s", diff)
+		t.Errorf("sent after probing (-want +got):\n%s", diff)
 	}
-	if s := m.State(); phaseOf(s.Addresses[0]) != phaseAnnouncing || phaseOf(s.Addresses[1]) != phaseAnnouncing || m.Revision() == before {
-		t.Errorf("state after silence: %+v", s)
+	s := m.State()
+	bothAnnounced := phaseOf(s.Addresses[0]) == phaseAnnouncing && phaseOf(s.Addresses[1]) == phaseAnnouncing
+	if !bothAnnounced || m.Revision() == before {
+		t.Errorf("state after probing: %+v", s)
 	}
 	if _, ok := m.Step(start, arpRequest(ip4)); !ok {
-		t.Error("not answered after silence")
+		t.Error("not answered after probing")
 	}
 }
 
-// TestProbeHears: what one station may say while we probe.
-func TestProbeHears(t *testing.T) {
+// TestProbeReceives covers each packet that another host may send while a VIP is probed.
+func TestProbeReceives(t *testing.T) {
 	t.Parallel()
 	from := func(mac MAC) func(Packet) Packet {
-		return func(p Packet) Packet { p.Src, p.SenderMAC = mac, mac; return p }
+		return func(p Packet) Packet {
+			p.Src = mac
+			p.SenderMAC = mac
+			return p
+		}
 	}
-	stranger, peer, own := from(otherMAC), from(clientMAC), from(secondMAC)
+	outsider := from(otherMAC)
+	peer := from(clientMAC)
+	own := from(secondMAC)
 	reply := with(arpRequest(netip.IPv4Unspecified()), func(p *Packet) {
-		p.Kind, p.Dst, p.TargetMAC, p.SenderIP = ARPReply, ourMAC, ourMAC, ip4
+		p.Kind = ARPReply
+		p.Dst = ourMAC
+		p.TargetMAC = ourMAC
+		p.SenderIP = ip4
 	})
 	gratuitous := with(arpRequest(ip4), func(p *Packet) { p.SenderIP = ip4 })
 	gratuitousReply := with(gratuitous, func(p *Packet) { p.Kind = ARPReply })
 	arpProbe := with(arpRequest(ip4), func(p *Packet) { p.SenderIP = netip.IPv4Unspecified() })
-	advertised := with(solicitation(ip6), func(p *Packet) { p.Kind, p.Dst, p.DestIP = Advertisement, groupMAC(allNodes), allNodes })
+	advertised := with(solicitation(ip6), func(p *Packet) {
+		p.Kind = Advertisement
+		p.Dst = groupMAC(allNodes)
+		p.DestIP = allNodes
+	})
 	lowMAC := MAC{0, 0, 0, 0, 0, 1}
 	detect := func(mac MAC) Packet {
-		return with(solicitation(ip6), func(p *Packet) { p.Src, p.SenderMAC, p.SenderIP = mac, MAC{}, netip.IPv6Unspecified() })
+		return with(solicitation(ip6), func(p *Packet) {
+			p.Src = mac
+			p.SenderMAC = MAC{}
+			p.SenderIP = netip.IPv6Unspecified()
+		})
 	}
 	tests := []struct {
 		name     string
@@ -118,22 +143,40 @@ func TestProbeHears(t *testing.T) {
 		phase    phase
 		reported bool
 	}{
-		{"a stranger answers", stranger(reply), phaseContested, true},
-		{"a stranger announces", stranger(gratuitous), phaseContested, true},
-		{"a stranger with a higher MAC address probes too", stranger(arpProbe), phaseProbing, false},
-		{"a stranger with a lower MAC address probes too", with(arpProbe, func(p *Packet) { p.Src, p.SenderMAC = lowMAC, lowMAC }), phaseContested, true},
-		{"a stranger asks from the address", stranger(with(arpRequest(client4), func(p *Packet) { p.SenderIP = ip4 })), phaseContested, true},
-		{"a stranger asks for the address", stranger(arpRequest(ip4)), phaseProbing, false},
-		{"a stranger answers for another address", stranger(with(reply, func(p *Packet) { p.SenderIP = client4 })), phaseProbing, false},
-		{"a peer answers", peer(reply), phaseContested, false}, // its kernel, or it has not heard yet who owns it
+		{"an outsider answers", outsider(reply), phaseContested, true},
+		{"an outsider announces", outsider(gratuitous), phaseContested, true},
+		{"an outsider with a higher MAC address probes too", outsider(arpProbe), phaseProbing, false},
+		{"an outsider with a lower MAC address probes too", with(arpProbe, func(p *Packet) {
+			p.Src = lowMAC
+			p.SenderMAC = lowMAC
+		}), phaseContested, true},
+		{
+			"an outsider asks from the address",
+			outsider(with(arpRequest(client4), func(p *Packet) { p.SenderIP = ip4 })),
+			phaseContested,
+			true,
+		},
+		{"an outsider asks for the address", outsider(arpRequest(ip4)), phaseProbing, false},
+		{
+			"an outsider answers for another address",
+			outsider(with(reply, func(p *Packet) { p.SenderIP = client4 })),
+			phaseProbing,
+			false,
+		},
+		{"a peer answers", peer(reply), phaseContested, false}, // from its kernel, or it does not know the owner yet
 		{"a peer announces", peer(gratuitous), phaseProbing, false},
 		{"a peer announces by reply", peer(gratuitousReply), phaseProbing, false},
 		{"a peer probes too", peer(arpProbe), phaseProbing, false},
-		{"our other link probes", own(arpProbe), phaseProbing, false},
-		{"ndp: a stranger answers", stranger(advertised), phaseContested, true},
-		{"ndp: a stranger probes too", detect(lowMAC), phaseContested, true},
-		{"ndp: a stranger asks from the address", stranger(with(solicitation(client6), func(p *Packet) { p.SenderIP = ip6 })), phaseContested, true},
-		{"ndp: a stranger asks for the address", stranger(solicitation(ip6)), phaseProbing, false},
+		{"our other interface probes", own(arpProbe), phaseProbing, false},
+		{"ndp: an outsider answers", outsider(advertised), phaseContested, true},
+		{"ndp: an outsider probes too", detect(lowMAC), phaseContested, true},
+		{
+			"ndp: an outsider asks from the address",
+			outsider(with(solicitation(client6), func(p *Packet) { p.SenderIP = ip6 })),
+			phaseContested,
+			true,
+		},
+		{"ndp: an outsider asks for the address", outsider(solicitation(ip6)), phaseProbing, false},
 		{"ndp: a peer answers", peer(advertised), phaseContested, false},
 		{"ndp: a peer probes too", detect(clientMAC), phaseProbing, false},
 	}
@@ -144,7 +187,7 @@ func TestProbeHears(t *testing.T) {
 			if tt.in.Kind == Solicitation || tt.in.Kind == Advertisement {
 				ip = ip6
 			}
-			w := probeWanted(ip)
+			w := probeDesired(ip)
 			w.PeerMACs = []MAC{clientMAC}
 			m := New(prober())
 			m.Set(start, w)
@@ -154,18 +197,19 @@ func TestProbeHears(t *testing.T) {
 			}
 			s := m.State()
 			if phaseOf(s.Addresses[0]) != tt.phase || (len(s.Conflicts) > 0) != tt.reported {
-				t.Errorf("phase %s, conflicts %v; want %s, reported %v", phaseOf(s.Addresses[0]), s.Conflicts, tt.phase, tt.reported)
+				t.Errorf("phase %s, conflicts %v; want %s, reported %v",
+					phaseOf(s.Addresses[0]), s.Conflicts, tt.phase, tt.reported)
 			}
 		})
 	}
 }
 
-// occupied answers every question for ip4 as a station that has it, and returns when runs of questions began.
+// occupied answers every probe for ip4 as a host that has it, and returns when runs of probes began.
 func occupied(m *Machine, from, to time.Duration, mac MAC) (runs []time.Duration) {
 	for now := m.Next(); !now.IsZero() && !now.After(start.Add(to)); now = m.Next() {
 		for _, p := range m.Tick(now, nil) {
 			at := now.Sub(start)
-			if p.gratuitous() {
+			if p.isGratuitous() {
 				panic(fmt.Sprintf("l2: announced at %v", at))
 			}
 			if len(runs) == 0 || at-runs[len(runs)-1] > 500*ms {
@@ -180,7 +224,7 @@ func occupied(m *Machine, from, to time.Duration, mac MAC) (runs []time.Duration
 	return runs
 }
 
-// TestContested: somebody has the address; it is asked again and again, but less and less often, and announced once it
+// TestContested: another host has the VIP. It is probed again and again, but less and less often, and announced once it
 // is free. Meanwhile the state is always the same.
 func TestContested(t *testing.T) {
 	t.Parallel()
@@ -201,7 +245,8 @@ func TestContested(t *testing.T) {
 		t.Error("the user was told of something although nothing changed")
 	}
 	s := m.State()
-	if phaseOf(s.Addresses[0]) != phaseContested || len(s.Conflicts) != 1 || s.Conflicts[0].MAC != otherMAC || start.Add(last).After(s.Conflicts[0].LastSeen) {
+	reported := len(s.Conflicts) == 1 && s.Conflicts[0].MAC == otherMAC
+	if phaseOf(s.Addresses[0]) != phaseContested || !reported || start.Add(last).After(s.Conflicts[0].LastSeen) {
 		t.Errorf("state: %+v", s)
 	}
 	free := m.Next()
@@ -209,7 +254,8 @@ func TestContested(t *testing.T) {
 	if len(got) != 3 || phaseOf(m.State().Addresses[0]) != phaseContested || len(m.State().Conflicts) != 1 {
 		t.Errorf("probing again: %v, %+v", got, m.State())
 	}
-	if got := sent(m, free.Add(time.Second)); len(got) != 2 || phaseOf(m.State().Addresses[0]) != phaseAnnouncing || len(m.State().Conflicts) != 0 {
+	got = sent(m, free.Add(time.Second))
+	if len(got) != 2 || phaseOf(m.State().Addresses[0]) != phaseAnnouncing || len(m.State().Conflicts) != 0 {
 		t.Errorf("announced once it is free: %v, %+v", got, m.State())
 	}
 }
@@ -217,7 +263,7 @@ func TestContested(t *testing.T) {
 // TestContestedByPeer: a node of the cluster that answers may be about to stop. Only if it goes on it is reported.
 func TestContestedByPeer(t *testing.T) {
 	t.Parallel()
-	w := probeWanted(ip4)
+	w := probeDesired(ip4)
 	w.PeerMACs = []MAC{otherMAC}
 	m := New(prober())
 	m.Set(start, w)
@@ -237,7 +283,7 @@ func TestProbeOnlyWhenFresh(t *testing.T) {
 	moved := eth0
 	moved.MAC = MAC{2, 0, 0, 0, 0, 7}
 	on := func(l Interface, probe bool) Desired {
-		return wanted(VIP{IP: ip4, Interface: l, Probe: map[bool]ProbeMode{true: ProbeAll}[probe]})
+		return desired(VIP{IP: ip4, Interface: l, Probe: map[bool]ProbeMode{true: ProbeAll}[probe]})
 	}
 	again := on(eth0, true)
 	again.VIPs[0].Generation = 1
@@ -252,8 +298,8 @@ func TestProbeOnlyWhenFresh(t *testing.T) {
 		{"new MAC while contested", false, []Desired{on(moved, true)}, true},
 		{"down and up", true, []Desired{{}, on(eth0, false)}, false},
 		{"down and up while contested", false, []Desired{{}, on(eth0, true)}, true},
-		{"another round", true, []Desired{again}, false},
-		{"another round while contested", false, []Desired{again}, true},
+		{"another generation", true, []Desired{again}, false},
+		{"another generation while contested", false, []Desired{again}, true},
 		{"not fresh any more", true, []Desired{on(eth0, false)}, false},
 		{"not fresh any more while contested", false, []Desired{on(eth0, false)}, false},
 		{"given back and taken again", true, []Desired{{}, on(eth0, true)}, true},
@@ -291,14 +337,17 @@ func TestProbeOff(t *testing.T) {
 	}
 }
 
-// TestProbeKnown: with probes off, an address that a node had before is probed. A router that answers for everything does not hold it up.
-func TestProbeKnown(t *testing.T) {
+// TestProbePreviouslyAnnounced: with probes off, an address that a node had before is probed. A router that answers for
+// everything does not hold it up.
+func TestProbePreviouslyAnnounced(t *testing.T) {
 	t.Parallel()
 	cfg := prober()
 	cfg.Probe = 0
-	w := manyAddresses(1)
-	w.VIPs[0].Probe, w.VIPs[0].PreviouslyAnnounced = ProbeAll, true
-	m, ip := New(cfg), w.VIPs[0].IP
+	w := manyVIPs(1)
+	w.VIPs[0].Probe = ProbeAll
+	w.VIPs[0].PreviouslyAnnounced = true
+	m := New(cfg)
+	ip := w.VIPs[0].IP
 	m.Set(start, w)
 	if len(m.State().Addresses[0].Interfaces) > 0 {
 		t.Fatal("answered without a probe")
@@ -306,24 +355,27 @@ func TestProbeKnown(t *testing.T) {
 	router := MAC{2, 0, 0, 0, 0, 0x99}
 	for now := start; now.Before(start.Add(2 * time.Second)); now = now.Add(100 * time.Millisecond) {
 		m.Tick(now, nil)
-		m.Step(now, Packet{Kind: ARPReply, Interface: w.VIPs[0].Interface.Index, Src: router, SenderMAC: router, SenderIP: ip})
+		m.Step(
+			now,
+			Packet{Kind: ARPReply, Interface: w.VIPs[0].Interface.Index, Src: router, SenderMAC: router, SenderIP: ip},
+		)
 	}
 	if len(m.State().Addresses[0].Interfaces) == 0 {
 		t.Error("the address was left to the router")
 	}
 }
 
-// TestProbeMany: the questions for many addresses are spread, so that the answers fit into the buffer of a socket.
+// TestProbeMany: the probes for many addresses are spread, so that the answers fit into the buffer of a socket.
 func TestProbeMany(t *testing.T) {
 	t.Parallel()
-	w := manyAddresses(500)
+	w := manyVIPs(500)
 	for i := range w.VIPs {
 		w.VIPs[i].Probe = ProbeAll
 	}
 	m := New(prober())
 	m.Set(start, w)
 	var last time.Time
-	recent := map[time.Duration]int{} // questions by hundredths of a second
+	recent := map[time.Duration]int{} // probes by hundredths of a second
 	for now := m.Next(); !now.IsZero(); now = m.Next() {
 		for _, p := range m.Tick(now, nil) {
 			if p.SenderIP.IsUnspecified() {
@@ -333,19 +385,19 @@ func TestProbeMany(t *testing.T) {
 		}
 	}
 	for at, n := range recent {
-		if n > 3*probeGroup {
-			t.Errorf("%d questions from %v on", n, at)
+		if n > 3*probeBatchLimit {
+			t.Errorf("%d probes from %v on", n, at)
 		}
 	}
 	if took := last.Sub(start); took > 400*ms {
-		t.Errorf("the last question after %v", took)
+		t.Errorf("the last probe after %v", took)
 	}
 	if s := m.State(); phaseOf(s.Addresses[999]) != phaseAnnouncing || len(recent) == 0 {
 		t.Errorf("state of the last: %+v", s.Addresses[999])
 	}
 }
 
-// TestProbeAfterPause: a process that stood still gives the others time to answer nevertheless.
+// TestProbeAfterPause: a process that was paused gives the others time to answer nevertheless.
 func TestProbeAfterPause(t *testing.T) {
 	t.Parallel()
 	m := probed(prober(), ip4)
@@ -359,8 +411,7 @@ func TestProbeAfterPause(t *testing.T) {
 	}
 }
 
-// TestRivals: two stations that want one address and are no peers meet again and again until one of them gets it. Each
-// of them hears the other after a delay.
+// TestRivals: two hosts that are not peers probe for one VIP, until exactly one of them announces it.
 func TestRivals(t *testing.T) {
 	t.Parallel()
 	rounds := uint64(200)
@@ -369,45 +420,65 @@ func TestRivals(t *testing.T) {
 	}
 	for seed := range rounds {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		delay := time.Duration(rng.IntN(5)) * ms
-		ms := [2]*Machine{New(prober()), New(prober())}
-		for i, mac := range []MAC{ourMAC, otherMAC} {
-			l := Interface{Name: "eth0", Index: 2, MAC: mac}
-			ms[i].Set(start, Desired{VIPs: []VIP{{IP: ip4, Interface: l, Probe: ProbeAll}}, LocalMACs: []MAC{mac}})
-		}
-		announcing := func() (n int) {
-			for _, m := range ms {
-				if phaseOf(m.State().Addresses[0]) == phaseAnnouncing {
-					n++
-				}
-			}
-			return n
-		}
-		type flight struct {
-			at time.Time
-			to int
-			p  Packet
-		}
-		var air []flight
+		r := newRivals(time.Duration(rng.IntN(5)) * ms)
 		now := start
-		for ; now.Before(start.Add(20*time.Second)) && announcing() == 0; now = now.Add(time.Millisecond) {
-			for i, m := range ms {
-				for _, p := range m.Tick(now, nil) {
-					air = append(air, flight{now.Add(delay), 1 - i, p})
-				}
-			}
-			air = slices.DeleteFunc(air, func(f flight) bool {
-				if f.at.After(now) {
-					return false
-				}
-				if answer, ok := ms[f.to].Step(now, f.p); ok {
-					ms[1-f.to].Step(now, answer)
-				}
-				return true
-			})
+		for ; now.Before(start.Add(20*time.Second)) && r.announcing() == 0; now = now.Add(time.Millisecond) {
+			r.step(now)
 		}
-		if announcing() != 1 {
-			t.Fatalf("seed %d: %d announce after %v", seed, announcing(), now.Sub(start))
+		if r.announcing() != 1 {
+			t.Fatalf("seed %d: %d announce after %v", seed, r.announcing(), now.Sub(start))
 		}
 	}
+}
+
+// rivals are two state machines with the same VIP. Each receives the packets of the other after a delay.
+type rivals struct {
+	machines [2]*Machine
+	delay    time.Duration
+	inFlight []flight
+}
+
+// flight is a packet that arrives at the state machine with the index to.
+type flight struct {
+	at     time.Time
+	to     int
+	packet Packet
+}
+
+func newRivals(delay time.Duration) *rivals {
+	r := &rivals{delay: delay}
+	for i, mac := range []MAC{ourMAC, otherMAC} {
+		vip := VIP{IP: ip4, Interface: Interface{Name: "eth0", Index: 2, MAC: mac}, Probe: ProbeAll}
+		r.machines[i] = New(prober())
+		r.machines[i].Set(start, Desired{VIPs: []VIP{vip}, LocalMACs: []MAC{mac}})
+	}
+	return r
+}
+
+// announcing returns how many of the two announce the VIP.
+func (r *rivals) announcing() (n int) {
+	for _, m := range r.machines {
+		if phaseOf(m.State().Addresses[0]) == phaseAnnouncing {
+			n++
+		}
+	}
+	return n
+}
+
+// step sends the packets that are due, and delivers those that arrive. Replies arrive at once.
+func (r *rivals) step(now time.Time) {
+	for i, m := range r.machines {
+		for _, p := range m.Tick(now, nil) {
+			r.inFlight = append(r.inFlight, flight{at: now.Add(r.delay), to: 1 - i, packet: p})
+		}
+	}
+	r.inFlight = slices.DeleteFunc(r.inFlight, func(f flight) bool {
+		if f.at.After(now) {
+			return false
+		}
+		if reply, ok := r.machines[f.to].Step(now, f.packet); ok {
+			r.machines[1-f.to].Step(now, reply)
+		}
+		return true
+	})
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// sent runs the machine's timers until end and writes one line per packet.
+// sent runs the state machine's timers until end and writes one line per packet.
 func sent(m *Machine, end time.Time) []string {
 	var lines []string
 	for now := m.Next(); !now.IsZero() && !now.After(end); now = m.Next() {
@@ -24,6 +24,7 @@ func sent(m *Machine, end time.Time) []string {
 }
 
 func describe(p Packet) string {
+	unsolicited := !p.Solicited && p.DestIP == allNodes
 	switch {
 	case p.Kind == ARPRequest && p.SenderIP.IsUnspecified():
 		return fmt.Sprintf("probe %v from %v", p.TargetIP, p.SenderMAC)
@@ -31,10 +32,11 @@ func describe(p Packet) string {
 		return fmt.Sprintf("detect %v", p.TargetIP)
 	case p.Kind == Solicitation:
 		return fmt.Sprintf("ask %v by %v from %v", p.TargetIP, p.SenderIP, p.SenderMAC)
-	case p.Kind == Advertisement && p.Override && !p.Solicited && p.DestIP == allNodes:
+	case p.Kind == Advertisement && p.Override && unsolicited:
 		return fmt.Sprintf("advertise %v at %v", p.TargetIP, p.SenderMAC)
-	case p.gratuitous() && p.Dst == broadcastMAC() && p.Src == p.SenderMAC:
-		return fmt.Sprintf("%s %v at %v", map[Kind]string{ARPRequest: "request", ARPReply: "reply"}[p.Kind], p.TargetIP, p.SenderMAC)
+	case p.isGratuitous() && p.Dst == broadcastMAC() && p.Src == p.SenderMAC:
+		form := map[Kind]string{ARPRequest: "request", ARPReply: "reply"}[p.Kind]
+		return fmt.Sprintf("%s %v at %v", form, p.TargetIP, p.SenderMAC)
 	}
 	return fmt.Sprintf("%+v", p)
 }
@@ -42,7 +44,7 @@ func describe(p Packet) string {
 func TestBurstIPv4(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
-	m.Set(start, wanted(on(ip4, eth0)))
+	m.Set(start, desired(on(ip4, eth0)))
 	want := []string{
 		"0s request 192.0.2.1 at 02:00:00:00:00:01", "0s reply 192.0.2.1 at 02:00:00:00:00:01",
 		"200ms request 192.0.2.1 at 02:00:00:00:00:01", "200ms reply 192.0.2.1 at 02:00:00:00:00:01",
@@ -68,7 +70,7 @@ func TestBurstIPv6(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.Refresh = 0
 	m := New(cfg)
-	m.Set(start, wanted(on(ip6, eth0)))
+	m.Set(start, desired(on(ip6, eth0)))
 	want := []string{
 		"0s advertise 2001:db8::1:2:3 at 02:00:00:00:00:01",
 		"200ms advertise 2001:db8::1:2:3 at 02:00:00:00:00:01",
@@ -88,8 +90,10 @@ func TestBurstIPv6(t *testing.T) {
 
 func TestBurstAgain(t *testing.T) {
 	t.Parallel()
-	moved, renewed := eth0, eth0
-	moved.MAC, renewed.Index = secondMAC, 9
+	moved := eth0
+	renewed := eth0
+	moved.MAC = secondMAC
+	renewed.Index = 9
 	tests := []struct {
 		name   string
 		change func(m *Machine, now time.Time, set func(...Interface))
@@ -97,7 +101,7 @@ func TestBurstAgain(t *testing.T) {
 	}{
 		{"nothing changed", func(_ *Machine, _ time.Time, set func(...Interface)) { set(eth0) }, nil},
 		{"link down", func(_ *Machine, _ time.Time, set func(...Interface)) { set() }, nil},
-		{"another link came", func(_ *Machine, _ time.Time, set func(...Interface)) { set(eth0, eth1) },
+		{"another interface came", func(_ *Machine, _ time.Time, set func(...Interface)) { set(eth0, eth1) },
 			[]string{"10s request 192.0.2.1 at 02:00:00:00:00:02", "10s reply 192.0.2.1 at 02:00:00:00:00:02"}},
 		{"link up again", func(_ *Machine, _ time.Time, set func(...Interface)) { set(); set(eth0) },
 			[]string{"10s request 192.0.2.1 at 02:00:00:00:00:01", "10s reply 192.0.2.1 at 02:00:00:00:00:01"}},
@@ -114,7 +118,7 @@ func TestBurstAgain(t *testing.T) {
 			m := New(cfg)
 			now := start
 			set := func(links ...Interface) {
-				w := wanted()
+				w := desired()
 				for _, l := range links {
 					w.VIPs = append(w.VIPs, on(ip4, l))
 				}
@@ -137,12 +141,13 @@ func TestRefreshSpread(t *testing.T) {
 	const addresses = 600
 	cfg := DefaultConfig()
 	m := New(cfg)
-	m.Set(start, manyAddresses(addresses/2))
+	m.Set(start, manyVIPs(addresses/2))
 	begin := start.Add(time.Minute)
 	for now := m.Next(); now.Before(begin); now = m.Next() {
 		m.Tick(now, nil)
 	}
-	times, probes := map[netip.Addr][]time.Duration{}, 0
+	times := map[netip.Addr][]time.Duration{}
+	probes := 0
 	perSecond := make([]int, 60)
 	for now := m.Next(); now.Before(begin.Add(cfg.Refresh)); now = m.Next() {
 		for _, p := range m.Tick(now, nil) {
@@ -173,9 +178,10 @@ func TestOverdue(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.Refresh = 0
 	m := New(cfg)
-	m.Set(start, wanted(on(ip6, eth0)))
+	m.Set(start, desired(on(ip6, eth0)))
 	m.Tick(start, nil)
-	if got := m.Tick(start.Add(4*time.Second), nil); len(got) != 2 || got[0].Kind != Advertisement || got[1].Kind != Solicitation {
+	got := m.Tick(start.Add(4*time.Second), nil)
+	if len(got) != 2 || got[0].Kind != Advertisement || got[1].Kind != Solicitation {
 		t.Errorf("sent after the pause: %+v", got)
 	}
 	if got := m.Next(); !got.Equal(start.Add(5 * time.Second)) {
@@ -183,17 +189,17 @@ func TestOverdue(t *testing.T) {
 	}
 }
 
-// TestTickInParts: a take-over of many addresses is served in parts. Each address gets its first packet before any
+// TestTickInParts: a takeover of many addresses is served in parts. Each address gets its first packet before any
 // gets a second one, even if sending takes so long that repeats become due.
 func TestTickInParts(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
-	w := manyAddresses(500)
+	w := manyVIPs(500)
 	m.Set(start, w)
 	var got []netip.Addr
 	for now := start; len(got) < len(w.VIPs); now = now.Add(50 * time.Millisecond) {
 		part := m.Tick(now, nil)
-		if len(part) == 0 || len(part) > 2*batch {
+		if len(part) == 0 || len(part) > 2*tickBatch {
 			t.Fatalf("%d packets in one part", len(part))
 		}
 		for _, p := range part {
@@ -213,7 +219,7 @@ func TestTickInParts(t *testing.T) {
 func TestDefendInBurst(t *testing.T) {
 	t.Parallel()
 	m := New(DefaultConfig())
-	m.Set(start, manyAddresses(batch))
+	m.Set(start, manyVIPs(tickBatch))
 	first := m.Tick(start, nil)[0]
 	m.defend(start, m.order[0])
 	later := m.Tick(start, m.Tick(start, nil))
@@ -226,7 +232,7 @@ func TestDefendInBurst(t *testing.T) {
 func TestNothingToDo(t *testing.T) {
 	t.Parallel()
 	m := New(Config{})
-	m.Set(start, wanted(on(ip4, eth0)))
+	m.Set(start, desired(on(ip4, eth0)))
 	if got := m.Next(); !got.IsZero() {
 		t.Errorf("without repeats and refresh there is work at %v", got)
 	}
@@ -235,32 +241,36 @@ func TestNothingToDo(t *testing.T) {
 	}
 }
 
-// TestSilent: an address that is offered to another node is answered for and not announced, not even by what was due
-// just before; when it stays here it is announced as if taken over anew.
-func TestSilent(t *testing.T) {
+// setAnswerOnly gives a state machine ip4 and ip6 on eth0, with or without VIP.AnswerOnly.
+func setAnswerOnly(m *Machine, now time.Time, answerOnly bool) {
+	w := desired()
+	for _, ip := range []netip.Addr{ip4, ip6} {
+		w.VIPs = append(w.VIPs, VIP{IP: ip, Interface: eth0, AnswerOnly: answerOnly})
+	}
+	m.Set(now, w)
+}
+
+// countAnnouncements returns how many of the packets are announcements.
+func countAnnouncements(packets []Packet) (n int) {
+	for i := range packets {
+		if packets[i].isGratuitous() {
+			n++
+		}
+	}
+	return n
+}
+
+// TestAnswerOnly: a VIP that is offered to another node is answered for but not announced, not even by packets that
+// were due just before. If it stays on this node, its burst restarts.
+func TestAnswerOnly(t *testing.T) {
 	t.Parallel()
-	set := func(m *Machine, now time.Time, silent bool) {
-		w := wanted()
-		for _, ip := range []netip.Addr{ip4, ip6} {
-			w.VIPs = append(w.VIPs, VIP{IP: ip, Interface: eth0, AnswerOnly: silent})
-		}
-		m.Set(now, w)
-	}
-	claims := func(ps []Packet) (n int) {
-		for i := range ps {
-			if ps[i].gratuitous() {
-				n++
-			}
-		}
-		return n
-	}
 	m := New(DefaultConfig())
-	set(m, start, false)
+	setAnswerOnly(m, start, false)
 	due := m.Tick(start, nil)
-	if n := claims(due); n != 3 {
+	if n := countAnnouncements(due); n != 3 {
 		t.Fatalf("%d announcements at first, want 2 of IPv4 and one of IPv6: %+v", n, due)
 	}
-	set(m, start, true)
+	setAnswerOnly(m, start, true)
 	for i := range due {
 		if m.ShouldSend(&due[i]) {
 			t.Errorf("still to be sent: %+v", due[i])
@@ -268,7 +278,7 @@ func TestSilent(t *testing.T) {
 	}
 	now := start
 	for ; now.Before(start.Add(3 * time.Minute)); now = m.Next() {
-		if ps := m.Tick(now, nil); claims(ps) > 0 {
+		if ps := m.Tick(now, nil); countAnnouncements(ps) > 0 {
 			t.Fatalf("after %v it announces %+v", now.Sub(start), ps)
 		}
 	}
@@ -277,11 +287,11 @@ func TestSilent(t *testing.T) {
 			t.Errorf("no answer about %v", q.TargetIP)
 		}
 	}
-	set(m, now, false)
+	setAnswerOnly(m, now, false)
 	for _, at := range DefaultConfig().Repeats {
 		ps := m.Tick(now.Add(at), nil)
-		if n := claims(ps); n != 3 {
-			t.Errorf("%v after it is not silent any more there are %d announcements, want 3", at, n)
+		if n := countAnnouncements(ps); n != 3 {
+			t.Errorf("%v after the end of AnswerOnly there are %d announcements, want 3", at, n)
 		}
 		for i := range ps {
 			if !m.ShouldSend(&ps[i]) {
