@@ -18,8 +18,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 )
 
-// answering returns a driver without sockets that owns n addresses of each family, and the questions for the last ones.
-func answering(n int) (d *Driver, questions [][]byte) {
+// answering returns a driver without sockets that owns n addresses of each family, and the requests for the last ones.
+func answering(n int) (d *Driver, requests [][]byte) {
 	d = New(silent(), slog.New(slog.DiscardHandler))
 	l := l2.Interface{Name: "eth0", Index: 7, MAC: l2.MAC{2, 0, 0, 0, 0, 1}}
 	var ips []netip.Addr
@@ -28,7 +28,8 @@ func answering(n int) (d *Driver, questions [][]byte) {
 	}
 	d.Set(own(l, ips...))
 	d.Lease(time.Now().Add(time.Hour))
-	last4, last6 := scattered4(n-1), scattered6(n-1)
+	last4 := scattered4(n - 1)
+	last6 := scattered6(n - 1)
 	ndp := ndpFrame(last6, far6.Addr())
 	copy(ndp, l.MAC[:])
 	return d, [][]byte{arpFrame(last4, far4.Addr()), ndp}
@@ -38,16 +39,16 @@ func answering(n int) (d *Driver, questions [][]byte) {
 func scattered4(i int) netip.Addr { return ipv4(0x0a00_0000 + 2*uint32(i)) }
 func scattered6(i int) netip.Addr { return ipv6(0x0a00_0000 + 2*uint32(i)) }
 
-// TestAnswerCost: an answer costs the same whether this node has ten addresses or 20,000. Of many runs the fastest counts,
-// which a busy machine does not change.
+// TestAnswerCost: an answer costs the same whether this node has ten addresses or 20,000. Of many runs the fastest
+// counts, which a busy host does not change.
 func TestAnswerCost(t *testing.T) { //nolint:paralleltest // it measures time
 	cost := func(n int) time.Duration {
-		d, questions := answering(n)
+		d, requests := answering(n)
 		best := time.Duration(math.MaxInt64)
 		for range 200 {
 			begun := time.Now()
 			for range 100 {
-				for _, q := range questions {
+				for _, q := range requests {
 					d.answer(7, q)
 				}
 			}
@@ -55,7 +56,8 @@ func TestAnswerCost(t *testing.T) { //nolint:paralleltest // it measures time
 		}
 		return best
 	}
-	few, many := cost(10), cost(10_000)
+	few := cost(10)
+	many := cost(10_000)
 	t.Logf("with 20 addresses %v, with 20,000 %v", few, many)
 	if many > 4*few {
 		t.Errorf("an answer takes %v with 20 addresses, %v with 20,000", few, many)
@@ -71,9 +73,11 @@ func TestFilterCost(t *testing.T) {
 			values = append(values, lastBits(scattered4(i)))
 		}
 		spans := spansOf(values)
-		for protocol, program := range map[int][]bpf.Instruction{unix.ETH_P_ARP: filterARP(spans), unix.ETH_P_IPV6: filterNDP(spans)} {
+		programs := map[int][]bpf.Instruction{unix.ETH_P_ARP: filterARP(spans), unix.ETH_P_IPV6: filterNDP(spans)}
+		for protocol, program := range programs {
 			worst := 0
-			for _, at := range []uint32{0, spans[0].low, spans[len(spans)/2].low, spans[len(spans)-1].high, math.MaxUint32} {
+			values := []uint32{0, spans[0].low, spans[len(spans)/2].low, spans[len(spans)-1].high, math.MaxUint32}
+			for _, at := range values {
 				worst = max(worst, steps(t, program, at))
 			}
 			// Eight to come to the address, then twice a load and two for each span, and the verdict.
@@ -84,8 +88,8 @@ func TestFilterCost(t *testing.T) {
 	}
 }
 
-// steps counts the instructions on the longest way through the program for one value in place of both addresses. It follows
-// the jumps; all checks of the packet's kind before are taken to succeed.
+// steps counts the instructions on the longest path through the program for one value in place of both addresses. It
+// follows the jumps; all checks of the packet's kind before are taken to succeed.
 func steps(t *testing.T, program []bpf.Instruction, value uint32) int {
 	t.Helper()
 	count := 0
@@ -101,7 +105,8 @@ func steps(t *testing.T, program []bpf.Instruction, value uint32) int {
 			return count
 		case bpf.JumpIf:
 			holds := map[bpf.JumpTest]bool{
-				bpf.JumpLessThan: value < ins.Val, bpf.JumpGreaterThan: value > ins.Val, bpf.JumpGreaterOrEqual: value >= ins.Val,
+				bpf.JumpLessThan: value < ins.Val, bpf.JumpGreaterThan: value > ins.Val,
+				bpf.JumpGreaterOrEqual: value >= ins.Val,
 			}[ins.Cond]
 			if holds {
 				at += int(ins.SkipTrue)

@@ -27,7 +27,7 @@ func TestOnlyNetRaw(t *testing.T) {
 		answerUntilStdinEnds(t, name)
 		return
 	}
-	_, far := cable(t, "caps0")
+	_, far := vethPair(t, "caps0")
 	cmd := exec.Command("/proc/self/exe", "-test.run=^TestOnlyNetRaw$")
 	cmd.Env = append(os.Environ(), envCapsLink+"=caps0")
 	stdin, err := cmd.StdinPipe()
@@ -35,7 +35,8 @@ func TestOnlyNetRaw(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	if err := startWithOnlyNetRaw(cmd); err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 // TestConflict: the far kernel has the address too and says so only when asked, as with IPVS.
 func TestConflict(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "conflict0")
+	_, far := vethPair(t, "conflict0")
 	far.AddAddr(t, "lo", netip.PrefixFrom(vip4, 32)) // ARP answers for addresses of any interface
 	far.AddAddr(t, "eth0", netip.PrefixFrom(vip6, 64))
 	cfg := l2.DefaultConfig()
@@ -33,7 +33,7 @@ func TestConflict(t *testing.T) {
 	s := awaitState(t, d, func(s l2.State) bool { return len(s.Conflicts) == 2 })
 	mac := l2.MAC(far.Link(t, "eth0").Attrs().HardwareAddr)
 	for i, ip := range []netip.Addr{vip4, vip6} {
-		if c := s.Conflicts[i]; c.Address != ip || c.Interface != "conflict0" || c.MAC != mac || time.Since(c.LastSeen) > time.Minute {
+		if c := s.Conflicts[i]; !isConflict(c, ip, "conflict0", mac) || time.Since(c.LastSeen) > time.Minute {
 			t.Errorf("conflict: %+v", c)
 		}
 	}
@@ -43,18 +43,20 @@ func TestConflict(t *testing.T) {
 // anybody to us, nor an answer; what nobody has is announced. Once the far kernel gives the others up, they are too.
 func TestProbe(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "probe0")
+	_, far := vethPair(t, "probe0")
 	far.AddAddr(t, "lo", netip.PrefixFrom(vip4, 32))
 	far.AddAddr(t, "eth0", netip.PrefixFrom(vip6, 64))
-	free4, free6 := vip4.Next(), vip6.Next()
+	free4 := vip4.Next()
+	free6 := vip6.Next()
 	cfg := l2.DefaultConfig()
 	cfg.MaxProbeBackoff = time.Second
-	d, l := running(t, cfg), link(t, "probe0")
-	wanted := own(l, vip4, free4, vip6, free6)
-	for i := range wanted.VIPs {
-		wanted.VIPs[i].Probe = l2.ProbeAll
+	d := running(t, cfg)
+	l := link(t, "probe0")
+	desired := own(l, vip4, free4, vip6, free6)
+	for i := range desired.VIPs {
+		desired.VIPs[i].Probe = l2.ProbeAll
 	}
-	d.Set(wanted)
+	d.Set(desired)
 	s := awaitState(t, d, func(s l2.State) bool {
 		return len(s.Addresses[1].Interfaces) > 0 && len(s.Addresses[3].Interfaces) > 0
 	})
@@ -63,7 +65,7 @@ func TestProbe(t *testing.T) {
 		if !a.Contested || len(a.Interfaces) > 0 || a.GratuitousSent+a.ResponsesSent > 0 {
 			t.Errorf("address that the far end has: %+v", a)
 		}
-		if len(s.Conflicts) != 2 || s.Conflicts[i].Address != a.IP || s.Conflicts[i].MAC != mac || s.Conflicts[i].Interface != "probe0" {
+		if len(s.Conflicts) != 2 || !isConflict(s.Conflicts[i], a.IP, "probe0", mac) {
 			t.Errorf("conflicts: %+v", s.Conflicts)
 		}
 	}
@@ -86,23 +88,26 @@ func TestProbe(t *testing.T) {
 	}
 }
 
-// TestProbeMany: somebody has all of a thousand addresses, and all his answers are heard.
+// TestProbeMany: somebody has all of a thousand addresses, and all its replies are received.
 func TestProbeMany(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "probes0")
+	_, far := vethPair(t, "probes0")
 	far.AddLocal(t, "lo", netip.MustParsePrefix("198.51.0.0/16"))
 	d := running(t, l2.DefaultConfig())
 	ips := make([]netip.Addr, 1000)
 	for i := range ips {
 		ips[i] = netip.AddrFrom4([4]byte{198, 51, byte(i / 250), byte(i%250 + 1)})
 	}
-	wanted := own(link(t, "probes0"), ips...)
-	for i := range wanted.VIPs {
-		wanted.VIPs[i].Probe = l2.ProbeAll
+	desired := own(link(t, "probes0"), ips...)
+	for i := range desired.VIPs {
+		desired.VIPs[i].Probe = l2.ProbeAll
 	}
-	d.Set(wanted)
+	d.Set(desired)
 	awaitState(t, d, func(s l2.State) bool {
-		return !slices.ContainsFunc(s.Addresses, func(a l2.VIPState) bool { return len(a.Interfaces) == 0 && !a.Contested })
+		return !slices.ContainsFunc(
+			s.Addresses,
+			func(a l2.VIPState) bool { return len(a.Interfaces) == 0 && !a.Contested },
+		)
 	})
 	s := d.State()
 	for _, a := range s.Addresses {
@@ -118,13 +123,13 @@ func TestProbeMany(t *testing.T) {
 // TestProbeDAD: a host that configures the address at the same moment keeps us from it, or we it. Never have both it.
 func TestProbeDAD(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "rival0")
+	_, far := vethPair(t, "rival0")
 	cfg := l2.DefaultConfig()
 	cfg.MaxProbeBackoff = time.Second
 	d := running(t, cfg)
-	wanted := own(link(t, "rival0"), vip6)
-	wanted.VIPs[0].Probe = l2.ProbeAll
-	d.Set(wanted)
+	desired := own(link(t, "rival0"), vip6)
+	desired.VIPs[0].Probe = l2.ProbeAll
+	d.Set(desired)
 	far.AddAddrDAD(t, "eth0", netip.PrefixFrom(vip6, 64))
 	netns.Eventually(t, func() error {
 		ours := len(d.State().Addresses[0].Interfaces) > 0
@@ -139,36 +144,53 @@ func TestProbeDAD(t *testing.T) {
 // TestDefend: somebody announces an address of ours to all. Those who believe him come back at once.
 func TestDefend(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "defend0")
+	_, far := vethPair(t, "defend0")
 	cfg := silent()
 	cfg.Defend = time.Hour
-	d, l := running(t, cfg), link(t, "defend0")
+	d := running(t, cfg)
+	l := link(t, "defend0")
 	d.Set(own(l, vip4, vip6))
-	w4, w6 := newWire(t, far, arp), newWire(t, far, ip6)
+	w4 := newWire(t, far, arp)
+	w6 := newWire(t, far, ip6)
 	w4.ready(t, vip4)
 	w6.ready(t, vip6)
 	claim := w4.request(vip4)
-	claim.SenderIP, claim.SenderMAC = vip4, otherMAC
+	claim.SenderIP = vip4
+	claim.SenderMAC = otherMAC
 	w4.send(t, claim)
 	for _, kind := range []l2.Kind{l2.ARPRequest, l2.ARPReply} {
-		if p := w4.unasked(t, kind); p.SenderIP != vip4 || p.TargetIP != vip4 || p.SenderMAC != l.MAC || p.Dst != broadcast() {
+		p := w4.unasked(t, kind)
+		gratuitous := p.SenderIP == vip4 && p.TargetIP == vip4
+		if !gratuitous || p.SenderMAC != l.MAC || p.Dst != broadcast() {
 			t.Errorf("defended by %+v", p)
 		}
 	}
 	all := netip.IPv6LinkLocalAllNodes()
 	advertised := w6.solicitation(vip6)
-	advertised.Kind, advertised.SenderIP, advertised.SenderMAC, advertised.Override = l2.Advertisement, vip6, otherMAC, true
-	advertised.Dst, advertised.DestIP = l2.MAC{0x33, 0x33, 0, 0, 0, 1}, all
+	advertised.Kind = l2.Advertisement
+	advertised.SenderIP = vip6
+	advertised.SenderMAC = otherMAC
+	advertised.Override = true
+	advertised.Dst = l2.MAC{0x33, 0x33, 0, 0, 0, 1}
+	advertised.DestIP = all
 	w6.send(t, advertised)
-	if p := w6.unasked(t, l2.Advertisement); p.TargetIP != vip6 || p.SenderMAC != l.MAC || p.DestIP != all || !p.Override {
+	p := w6.unasked(t, l2.Advertisement)
+	overridesAll := p.DestIP == all && p.Override
+	if p.TargetIP != vip6 || p.SenderMAC != l.MAC || !overridesAll {
 		t.Errorf("defended by %+v", p)
 	}
 }
 
-// TestTwoOfOurLinks on one network hear each other's announcements and questions. That is no conflict.
-func TestTwoOfOurLinks(t *testing.T) {
+// isConflict reports whether a conflict is about this VIP, interface and MAC.
+func isConflict(c l2.Conflict, ip netip.Addr, iface string, mac l2.MAC) bool {
+	return c.Address == ip && c.Interface == iface && c.MAC == mac
+}
+
+// TestTwoOfOurInterfaces on one L2 segment receive each other's announcements and requests. That is no conflict.
+func TestTwoOfOurInterfaces(t *testing.T) {
 	t.Parallel()
-	host, far := netns.Host(t), netns.New(t)
+	host := netns.Host(t)
+	far := netns.New(t)
 	netns.Veth(t, host, "two0", far, "a")
 	netns.Veth(t, host, "two1", far, "b")
 	netns.Veth(t, far, "c", far, "eth0")
@@ -176,13 +198,18 @@ func TestTwoOfOurLinks(t *testing.T) {
 	cfg := l2.DefaultConfig()
 	cfg.Check = 0
 	d := running(t, cfg)
-	l0, l1 := link(t, "two0"), link(t, "two1")
+	l0 := link(t, "two0")
+	l1 := link(t, "two1")
 	d.Set(l2.Desired{
 		LocalMACs: []l2.MAC{l0.MAC, l1.MAC},
 		VIPs:      []l2.VIP{{IP: vip4, Interface: l0}, {IP: vip4, Interface: l1}},
 	})
 	// Each link asks the network and the other one answers.
-	s := awaitState(t, d, func(s l2.State) bool { return s.Addresses[0].ResponsesSent >= 2 && s.Addresses[0].GratuitousSent >= 8 })
+	s := awaitState(
+		t,
+		d,
+		func(s l2.State) bool { return s.Addresses[0].ResponsesSent >= 2 && s.Addresses[0].GratuitousSent >= 8 },
+	)
 	if len(s.Conflicts) > 0 {
 		t.Errorf("conflicts: %+v", s.Conflicts)
 	}

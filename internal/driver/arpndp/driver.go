@@ -2,17 +2,17 @@
 
 //go:build linux
 
-// Package arpndp answers ARP and NDP for the addresses of this node, and announces them. core/l2 decides what to send.
+// Package arpndp answers ARP and NDP for the VIPs of this node, and announces them. core/l2 decides what to send.
 //
-//	Set ──> machine (core/l2) <── one goroutine for ARP, one for NDP: read, decide, write
+//	Set ──> state machine (core/l2) <── one goroutine for ARP, one for NDP: read, decide, write
 //	           │
-//	           └──> Run: sends announcements, joins the solicited-node groups of IPv6 addresses
+//	           └──> Run: sends announcements, joins the solicited-node groups of IPv6 VIPs
 //
-// Both protocols receive with one packet socket for all interfaces, and send with one for each. An ICMPv6 socket would miss
-// unicast probes (RFC 4861 section 7.3.3): their destination is an address that this node's kernel does not have.
+// Each protocol receives with one packet socket for all interfaces, and sends with one socket per interface. An ICMPv6
+// socket would miss unicast probes (RFC 4861 section 7.3.3), because the kernel does not have their destination IP.
 //
-// One thread handles a request from start to end: poll, read, decide under a mutex, write. The kernel wakes it up directly,
-// without the network poller of the Go runtime.
+// One thread handles a request from start to end: poll, read, decide under a mutex, write. The kernel wakes it up
+// directly, without the network poller of the Go runtime.
 //
 // It needs CAP_NET_RAW only.
 package arpndp
@@ -32,92 +32,106 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// backlog is how many packets may wait for the reader of Heard. More are dropped.
+// backlog is how many packets may wait for the reader of Received. Further packets are dropped.
 const backlog = 256
 
-// Driver answers and announces. Its methods are safe for concurrent use.
+// Driver answers ARP and NDP requests, and sends announcements. Its methods are safe for concurrent use.
 type Driver struct {
-	log     *slog.Logger
-	wake    latest.Signal // to Run: something has changed
-	changed latest.Signal // to the user
-	heard   chan l2.Packet
+	log      *slog.Logger
+	wake     latest.Signal  // wakes up Run
+	changed  latest.Signal  // see Changed
+	received chan l2.Packet // see Received
 
-	mu       sync.Mutex // guards all below
-	machine  *l2.Machine
-	arp, ndp *socket    // nil before Run
-	wanted   l2.Desired // as given last
-	moved    bool       // wanted has other addresses or links since Run looked
-	failed   error      // of the packet filters
-	revision uint64     // of the machine, when changed was signalled last
-	alarm    time.Time  // when Run continues by itself
-	lease    time.Time  // zero: no limit
+	mu             sync.Mutex // guards all below
+	machine        *l2.Machine
+	arp, ndp       *socket    // nil unless Run is running
+	desired        l2.Desired // from the last Set that changed VIPs or interfaces
+	desiredChanged bool       // Run has not updated its sockets and multicast groups for desired yet
+	filterErr      error      // from attaching a packet filter; it ends Run
+	revision       uint64     // of the state machine, when changed was last signalled
+	nextWakeup     time.Time  // when the timer of Run fires
+	lease          time.Time  // see Lease; zero means no limit
 }
 
-// New returns a Driver that does nothing until Run. cfg sets the times of announcements.
+// New returns a Driver that does nothing until Run. cfg sets the timers of announcements and probes.
 func New(cfg l2.Config, log *slog.Logger) *Driver {
-	return &Driver{log: log, wake: latest.NewSignal(), changed: latest.NewSignal(), heard: make(chan l2.Packet, backlog), machine: l2.New(cfg)}
+	return &Driver{
+		log:      log,
+		wake:     latest.NewSignal(),
+		changed:  latest.NewSignal(),
+		received: make(chan l2.Packet, backlog),
+		machine:  l2.New(cfg),
+	}
 }
 
-// Set takes the whole wanted state. It is idempotent, and may be called before Run. When it returns, the driver answers for
-// the addresses that w contains, unless it must look first whether another station has them, and for no others. It announces
-// new ones soon. w must not change afterwards.
-func (d *Driver) Set(w l2.Desired) {
+// Set takes the whole desired state. It is idempotent, and may be called before Run. When it returns, the driver
+// answers for exactly the desired VIPs, except those that it must probe first. It announces new VIPs soon after. The
+// caller must not modify desired afterwards.
+func (d *Driver) Set(desired l2.Desired) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.machine.Set(time.Now(), w) || w.ReceiveAll != d.wanted.ReceiveAll || !slices.Equal(w.ProbeInterfaces, d.wanted.ProbeInterfaces) {
-		d.wanted, d.moved = w, true
-		d.filter()
+	vipsChanged := d.machine.Set(time.Now(), desired)
+	probingChanged := desired.ReceiveAll != d.desired.ReceiveAll ||
+		!slices.Equal(desired.ProbeInterfaces, d.desired.ProbeInterfaces)
+	if vipsChanged || probingChanged {
+		d.desired = desired
+		d.desiredChanged = true
+		d.updateFilters()
 		d.wake.Notify()
 	}
-	d.signal()
+	d.notify()
 }
 
-// filter makes the kernel pass what is about the wanted addresses. The caller holds mu.
-func (d *Driver) filter() {
+// updateFilters makes the kernel pass the packets that are about the desired VIPs. The caller holds mu.
+func (d *Driver) updateFilters() {
 	if d.arp == nil {
-		return // Run does it
+		return // Run will call it
 	}
 	var v4, v6 []uint32
-	for _, a := range d.wanted.VIPs {
-		if a.IP.Is4() {
-			v4 = append(v4, lastBits(a.IP))
+	for _, vip := range d.desired.VIPs {
+		if vip.IP.Is4() {
+			v4 = append(v4, lastBits(vip.IP))
 		} else {
-			v6 = append(v6, lastBits(a.IP))
+			v6 = append(v6, lastBits(vip.IP))
 		}
 	}
-	links, spans4, spans6 := linksOf(d.wanted), spansOf(v4), spansOf(v6)
-	if d.wanted.ReceiveAll {
-		spans4 = []span{{0, math.MaxUint32}}
+	spans4 := spansOf(v4)
+	spans6 := spansOf(v6)
+	if d.desired.ReceiveAll {
+		spans4 = []span{{low: 0, high: math.MaxUint32}}
 		spans6 = spans4
 	}
-	d.failed = errors.Join(d.failed, d.arp.pass(links, spans4), d.ndp.pass(links, spans6))
+	interfaces := interfacesOf(d.desired)
+	d.filterErr = errors.Join(d.filterErr, d.arp.setFilter(interfaces, spans4), d.ndp.setFilter(interfaces, spans6))
 }
 
-// linksOf returns the indices of the links that are in use, sorted.
-func linksOf(w l2.Desired) []int {
-	links := slices.Clone(w.ProbeInterfaces)
-	for _, a := range w.VIPs {
-		if !slices.Contains(links, a.Interface.Index) {
-			links = append(links, a.Interface.Index)
+// interfacesOf returns the sorted indices of the interfaces that have a VIP or send liveness probes.
+func interfacesOf(desired l2.Desired) []int {
+	indices := slices.Clone(desired.ProbeInterfaces)
+	for _, vip := range desired.VIPs {
+		if !slices.Contains(indices, vip.Interface.Index) {
+			indices = append(indices, vip.Interface.Index)
 		}
 	}
-	slices.Sort(links)
-	return links
+	slices.Sort(indices)
+	return indices
 }
 
-// SendProbe sends a request at once, or not at all, also without a lease. The link must be among l2.Desired.ProbeInterfaces.
+// SendProbe sends a liveness probe (see l2.NewRequest) at once, or drops it. It needs no lease. The interface must be
+// among l2.Desired.ProbeInterfaces.
 func (d *Driver) SendProbe(p l2.Packet) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if to := d.socketFor(&p); to != nil {
-		_ = to.write(p.Interface, frameOf(&p)) // a question without an answer is repeated
+	if sock := d.socketFor(&p); sock != nil {
+		_ = sock.write(p.Interface, frameOf(&p)) // the caller repeats a probe that gets no reply
 	}
 }
 
-// Received receives the replies that are sent to this node, and while l2.Desired.ReceiveAll is set, all other packets. It has one reader.
-func (d *Driver) Received() <-chan l2.Packet { return d.heard }
+// Received delivers the unicast replies to this node and, while l2.Desired.ReceiveAll is set, all other packets. The
+// channel must have only one reader.
+func (d *Driver) Received() <-chan l2.Packet { return d.received }
 
-// socketFor returns nil before Run. The caller holds mu.
+// socketFor returns the socket for the protocol of a packet, or nil unless Run is running. The caller holds mu.
 func (d *Driver) socketFor(p *l2.Packet) *socket {
 	if p.TargetIP.Is6() {
 		return d.ndp
@@ -125,11 +139,11 @@ func (d *Driver) socketFor(p *l2.Packet) *socket {
 	return d.arp
 }
 
-// Lease allows the driver to answer and announce until the given time. Call it again to renew the lease. Without any call
-// there is no limit.
+// Lease allows the driver to answer and announce until the given time. Call it again to renew the lease. Before the
+// first call there is no limit.
 //
-// After a pause of the process another node may own its addresses. Packets that waited in the sockets would get an answer
-// before anybody can call Set.
+// After a pause of the process, another node may own its VIPs. Without a lease, the requests that were queued in the
+// sockets would be answered before anybody can call Set.
 func (d *Driver) Lease(until time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -139,23 +153,27 @@ func (d *Driver) Lease(until time.Time) {
 	d.lease = until
 }
 
-// leased compares wall clock times, too: the monotonic clock stops while a virtual machine is suspended.
+// leased reports whether a lease is still valid. It compares the wall clock, too, because the monotonic clock stops
+// while a virtual machine is suspended.
 func leased(now, until time.Time) bool {
-	return until.IsZero() || now.Before(until) && now.Round(0).Before(until.Round(0))
+	if until.IsZero() {
+		return true
+	}
+	return now.Before(until) && now.Round(0).Before(until.Round(0))
 }
 
-// State returns the current state.
+// State returns the observed state of all VIPs, and the conflicts.
 func (d *Driver) State() l2.State {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.machine.State()
 }
 
-// Changed receives a value when a conflict appears or ends, and when probing of an address ends. Several changes may
-// give one value. It has one reader.
+// Changed is signalled when a conflict appears or ends, and when the probing of a VIP ends. Several changes may be
+// merged into one signal. The channel must have only one reader.
 func (d *Driver) Changed() <-chan struct{} { return d.changed }
 
-// Run answers and announces until ctx ends. It returns an error if it may not open its sockets.
+// Run answers and announces until ctx ends. It returns an error if it cannot open its sockets or attach their filters.
 func (d *Driver) Run(ctx context.Context) error {
 	arp, err := openSocket(unix.ETH_P_ARP)
 	if err != nil {
@@ -166,8 +184,10 @@ func (d *Driver) Run(ctx context.Context) error {
 		return errors.Join(err, unix.Close(arp.fd))
 	}
 	d.mu.Lock()
-	d.arp, d.ndp, d.moved = arp, ndp, true
-	d.filter()
+	d.arp = arp
+	d.ndp = ndp
+	d.desiredChanged = true
+	d.updateFilters()
 	d.mu.Unlock()
 	go arp.serve(d.answer)
 	go ndp.serve(d.answer)
@@ -175,22 +195,27 @@ func (d *Driver) Run(ctx context.Context) error {
 	return d.loop(ctx)
 }
 
+// close closes both sockets. It does not hold mu meanwhile, because their goroutines need it to end.
 func (d *Driver) close() {
 	d.mu.Lock()
-	arp, ndp := d.arp, d.ndp
-	d.arp, d.ndp = nil, nil
+	arp := d.arp
+	ndp := d.ndp
+	d.arp = nil
+	d.ndp = nil
 	d.mu.Unlock()
 	arp.close()
 	ndp.close()
 }
 
-// loop announces, and joins groups.
+// loop sends announcements when they are due, and keeps the sending sockets and multicast groups up to date.
 func (d *Driver) loop(ctx context.Context) error {
-	grouped := latest.New[[]l2.VIP]()
+	// Joining thousands of groups takes longer than announcements may wait, so it has its own goroutine.
+	groupVIPs := latest.New[[]l2.VIP]()
 	var joining sync.WaitGroup
-	joining.Go(func() { keepGroups(grouped, d.log) }) // to join thousands takes longer than announcements may wait
+	joining.Go(func() { syncGroups(groupVIPs, d.log) })
 	defer joining.Wait()
-	defer close(grouped)
+	defer close(groupVIPs)
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -201,24 +226,30 @@ func (d *Driver) loop(ctx context.Context) error {
 		case <-timer.C:
 		}
 		d.announce()
-		d.mu.Lock()
-		wanted, moved, failed := d.wanted, d.moved, d.failed
-		d.moved = false
-		d.mu.Unlock()
-		if failed != nil {
-			return failed
+		desired, changed, err := d.takeDesired()
+		if err != nil {
+			return err
 		}
-		if moved {
-			links := linksOf(wanted)
-			d.arp.keep(links)
-			d.ndp.keep(links)
-			grouped.Put(wanted.VIPs)
+		if changed {
+			interfaces := interfacesOf(desired)
+			d.arp.closeSendersExcept(interfaces)
+			d.ndp.closeSendersExcept(interfaces)
+			groupVIPs.Put(desired.VIPs)
 		}
-		timer.Reset(d.pause())
+		timer.Reset(d.scheduleWakeup())
 	}
 }
 
-// announce sends everything that is due, unless there is no lease.
+// takeDesired returns the desired state, whether it has changed since the last call, and any error of the filters.
+func (d *Driver) takeDesired() (desired l2.Desired, changed bool, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	changed = d.desiredChanged
+	d.desiredChanged = false
+	return d.desired, changed, d.filterErr
+}
+
+// announce sends everything that is due, unless the lease has expired.
 func (d *Driver) announce() {
 	var packets []l2.Packet
 	for {
@@ -230,7 +261,7 @@ func (d *Driver) announce() {
 		}
 		packets = d.machine.Tick(now, packets[:0])
 		next := d.machine.Next()
-		d.signal()
+		d.notify()
 		d.mu.Unlock()
 		for i := range packets {
 			d.send(&packets[i])
@@ -241,61 +272,62 @@ func (d *Driver) announce() {
 	}
 }
 
-// send sends one announcement. It does not retry: the next repeat follows soon.
+// send sends one packet that Tick returned. It ignores errors, because the next repeat follows soon.
 func (d *Driver) send(p *l2.Packet) {
 	d.mu.Lock()
-	// Set may have removed the address after Tick. An announcement would take the traffic from the new owner.
-	current, to := d.machine.ShouldSend(p), d.socketFor(p)
+	// Set may have removed the VIP since Tick. An announcement would take the traffic from the new owner.
+	shouldSend := d.machine.ShouldSend(p)
+	sock := d.socketFor(p)
 	d.mu.Unlock()
-	if current {
-		to.send(p.Interface, frameOf(p))
+	if shouldSend {
+		sock.send(p.Interface, frameOf(p))
 	}
 }
 
-// pause returns the time until Run has something to do.
-func (d *Driver) pause() time.Duration {
+// scheduleWakeup sets nextWakeup, and returns the time until then.
+func (d *Driver) scheduleWakeup() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.alarm = d.machine.Next()
-	if d.alarm.IsZero() || !leased(time.Now(), d.lease) {
-		d.alarm = time.Now().Add(time.Hour)
+	d.nextWakeup = d.machine.Next()
+	if d.nextWakeup.IsZero() || !leased(time.Now(), d.lease) {
+		d.nextWakeup = time.Now().Add(time.Hour)
 	}
-	return max(0, time.Until(d.alarm))
+	return max(0, time.Until(d.nextWakeup))
 }
 
-// answer handles one packet. It returns the answer, or nothing.
-func (d *Driver) answer(index int, in []byte) []byte {
-	p, err := parseFrame(in)
+// answer handles a frame from the interface with this index. It returns the frame of the reply, or nil.
+func (d *Driver) answer(index int, frame []byte) []byte {
+	p, err := parseFrame(frame)
 	if err != nil {
-		return nil // not for this node
+		return nil // invalid packets are dropped silently
 	}
 	p.Interface = index
 	now := time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if p.IsUnicastReply() || d.wanted.ReceiveAll {
+	if p.IsUnicastReply() || d.desired.ReceiveAll {
 		select {
-		case d.heard <- p:
+		case d.received <- p:
 		default:
 		}
 	}
 	reply, ok := d.machine.Step(now, p)
-	d.signal()
+	d.notify()
 	if !ok || !leased(now, d.lease) {
 		return nil
 	}
 	return frameOf(&reply)
 }
 
-// signal notifies the reader of Changed if the machine's state changed, and Run if work is due earlier than it expects. The
-// caller holds mu.
-func (d *Driver) signal() {
-	if r := d.machine.Revision(); r != d.revision {
-		d.revision = r
+// notify signals Changed if the state machine has a new revision, and wakes up Run if work is due before its timer
+// fires. The caller holds mu.
+func (d *Driver) notify() {
+	if revision := d.machine.Revision(); revision != d.revision {
+		d.revision = revision
 		d.changed.Notify()
 	}
-	if next := d.machine.Next(); !next.IsZero() && next.Before(d.alarm) {
-		d.alarm = next
+	if next := d.machine.Next(); !next.IsZero() && next.Before(d.nextWakeup) {
+		d.nextWakeup = next
 		d.wake.Notify()
 	}
 }

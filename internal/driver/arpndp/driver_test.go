@@ -17,8 +17,9 @@ import (
 
 func TestKernelResolves(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "resolve0")
-	d, l := running(t, silent()), link(t, "resolve0")
+	_, far := vethPair(t, "resolve0")
+	d := running(t, silent())
+	l := link(t, "resolve0")
 	d.Set(own(l, vip4, vip6))
 	for _, ip := range []netip.Addr{vip4, vip6} {
 		ask(t, far, ip)
@@ -29,7 +30,8 @@ func TestKernelResolves(t *testing.T) {
 		t.Errorf("state: %+v", s)
 	}
 	for _, a := range s.Addresses {
-		if a.RequestsReceived == 0 || a.RequestsReceived != a.ResponsesSent || a.GratuitousSent != 0 || len(a.Interfaces) == 0 {
+		allAnswered := a.RequestsReceived > 0 && a.RequestsReceived == a.ResponsesSent
+		if !allAnswered || a.GratuitousSent != 0 || len(a.Interfaces) == 0 {
 			t.Errorf("state of an address: %+v", a)
 		}
 	}
@@ -38,8 +40,9 @@ func TestKernelResolves(t *testing.T) {
 // TestTakeOver: the far kernel has the address at another MAC; announcements alone turn it to us.
 func TestTakeOver(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "takeover0")
-	d, l := running(t, l2.DefaultConfig()), link(t, "takeover0")
+	_, far := vethPair(t, "takeover0")
+	d := running(t, l2.DefaultConfig())
+	l := link(t, "takeover0")
 	for _, ip := range []netip.Addr{vip4, vip6} {
 		far.SetNeighbor(t, "eth0", ip, otherMAC)
 	}
@@ -59,8 +62,9 @@ func TestTakeOver(t *testing.T) {
 // TestSetBeforeRun: what was set first is announced when Run starts.
 func TestSetBeforeRun(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "before0")
-	w, l := newWire(t, far, arp), link(t, "before0")
+	_, far := vethPair(t, "before0")
+	w := newWire(t, far, arp)
+	l := link(t, "before0")
 	d := New(l2.DefaultConfig(), slog.New(slog.DiscardHandler))
 	d.Set(own(l, vip4))
 	run(t, d)
@@ -72,7 +76,7 @@ func TestSetBeforeRun(t *testing.T) {
 // TestKernelDAD: a host that tries to take our address finds out that it is taken.
 func TestKernelDAD(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "dad0")
+	_, far := vethPair(t, "dad0")
 	d := running(t, silent())
 	d.Set(own(link(t, "dad0"), vip6))
 	newWire(t, far, ip6).ready(t, vip6)
@@ -88,20 +92,22 @@ func TestKernelDAD(t *testing.T) {
 // TestInterfaceChanges: whatever happens to the interface, the far kernel ends up with its present MAC.
 func TestInterfaceChanges(t *testing.T) {
 	t.Parallel()
-	host, far := cable(t, "change0")
+	host, far := vethPair(t, "change0")
 	d := running(t, l2.DefaultConfig())
 	check := func(what string) {
 		t.Helper()
 		l := link(t, "change0")
 		d.Set(own(l, vip4, vip6))
-		w4, w6 := newWire(t, far, arp), newWire(t, far, ip6)
+		w4 := newWire(t, far, arp)
+		w6 := newWire(t, far, ip6)
 		w4.ready(t, vip4)
 		w6.ready(t, vip6)
 		for _, ip := range []netip.Addr{vip4, vip6} {
 			ask(t, far, ip)
 			awaitNeighbor(t, far, ip, l.MAC)
 		}
-		// A packet socket hears the group in any case; a switch with MLD snooping does not bring it to who has not joined.
+		// A packet socket receives the group in any case; a switch with MLD snooping does not bring it to who has not
+		// joined.
 		netns.Eventually(t, func() error {
 			if !joined(t, "change0", l2.SolicitedNode(vip6)) {
 				return fmt.Errorf("%s: not in the group of %v", what, vip6)
@@ -132,14 +138,16 @@ func TestInterfaceChanges(t *testing.T) {
 // TestRelease: what is taken away is answered no more when Set returns, and the rest still is.
 func TestRelease(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "release0")
-	d, l := running(t, silent()), link(t, "release0")
+	_, far := vethPair(t, "release0")
+	d := running(t, silent())
+	l := link(t, "release0")
 	second := vip4.Next()
 	d.Set(own(l, vip4, second))
 	w := newWire(t, far, arp)
 	w.ready(t, vip4, second)
 	d.Set(own(l, second))
-	gone, kept := w.request(vip4), w.request(second)
+	gone := w.request(vip4)
+	kept := w.request(second)
 	gone.SenderIP = netip.MustParseAddr("192.0.2.222")
 	kept.SenderIP = gone.SenderIP
 	w.send(t, gone)
@@ -147,7 +155,7 @@ func TestRelease(t *testing.T) {
 	for {
 		p, _ := w.receive(t, l2.ARPReply)
 		if p.TargetIP != gone.SenderIP {
-			continue // to an earlier question
+			continue // to an earlier request
 		}
 		if p.SenderIP != second {
 			t.Errorf("answered after Set: %+v", p)
@@ -159,15 +167,16 @@ func TestRelease(t *testing.T) {
 // TestBridge: of a bridge the master answers, as the link of the host that it is.
 func TestBridge(t *testing.T) {
 	t.Parallel()
-	host, far := cable(t, "port0")
+	host, far := vethPair(t, "port0")
 	host.Bridge(t, "master0", "port0")
 	t.Cleanup(func() { host.Delete(t, "master0") })
-	d, l := running(t, l2.DefaultConfig()), link(t, "master0")
-	wanted := own(l, vip4, vip6)
-	for i := range wanted.VIPs {
-		wanted.VIPs[i].Probe = l2.ProbeAll
+	d := running(t, l2.DefaultConfig())
+	l := link(t, "master0")
+	desired := own(l, vip4, vip6)
+	for i := range desired.VIPs {
+		desired.VIPs[i].Probe = l2.ProbeAll
 	}
-	d.Set(wanted)
+	d.Set(desired)
 	awaitState(t, d, func(s l2.State) bool {
 		return len(s.Addresses[0].Interfaces) > 0 && len(s.Addresses[1].Interfaces) > 0
 	})

@@ -15,126 +15,158 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A busy network is full of requests for other stations, and each packet that reaches this process costs a wake-up. So the
-// kernel drops packets that are not about our addresses. A classic BPF program compares the target address and the sender's
-// address with spans that contain our addresses. Spans may contain other addresses, too; core/l2 ignores those. For IPv6
-// the program compares the last 32 bits, in which neighbours differ.
+// A busy L2 segment is full of requests for other hosts, and each packet that reaches this process costs a wakeup. So
+// the kernel drops packets that are not about our VIPs. A classic BPF program compares the target IP and the sender's
+// IP with spans that contain our VIPs. Spans may contain other IPs, too; core/l2 ignores those. For IPv6 the program
+// compares only the last 32 bits, in which neighbours usually differ.
 //
 // Replacing the program of a socket is atomic and needs no capability.
 
-// maxSpans limits how many instructions run for each packet. The addresses of a node usually come from one or two pools.
-const maxSpans = 4
+const (
+	// maxSpans limits how many instructions run for each packet. The VIPs of a node usually come from one or two pools.
+	maxSpans = 4
+	// maxInterfaces is how many interfaces a program can test for: a conditional jump skips at most 255 instructions.
+	maxInterfaces = 255
+	// wholeFrame is enough bytes for any ARP or NDP frame. A program returns it to pass a packet.
+	wholeFrame = 2048
+)
 
-// span is a range of addresses, by their last 32 bits.
+// Offsets in an Ethernet frame, in bytes.
+const (
+	offsetARPOperation = 20
+	offsetARPSenderIP  = 28
+	offsetARPTargetIP  = 38
+
+	offsetIPv6NextHeader = 20 // followed by the hop limit
+	offsetIPv6SourceTail = 34 // the last 32 bits of the source address
+	offsetICMPv6Type     = 54
+	offsetNDPTargetTail  = 74 // the last 32 bits of the target address
+)
+
+// Message types of RFC 826 and RFC 4861.
+const (
+	arpOperationReply = 2
+	icmpSolicitation  = 135
+	icmpAdvertisement = 136
+)
+
+// span is an inclusive range of IPs, by their last 32 bits.
 type span struct{ low, high uint32 }
 
+// lastBits returns the last 32 bits of an IP.
 func lastBits(ip netip.Addr) uint32 {
 	b := ip.As16()
 	return binary.BigEndian.Uint32(b[12:])
 }
 
-// spansOf returns at most maxSpans spans that contain all values, without the widest gaps between them. It sorts values.
+// spansOf returns at most maxSpans spans that contain all values, split at the widest gaps. It sorts values in place.
 func spansOf(values []uint32) []span {
 	slices.Sort(values)
-	var gaps []int // indices of the values after them
+	var cuts []int // a cut at i separates values[i-1] from values[i]
 	for i := 1; i < len(values); i++ {
-		gaps = append(gaps, i)
+		cuts = append(cuts, i)
 	}
-	slices.SortStableFunc(gaps, func(a, b int) int { return cmp.Compare(values[b]-values[b-1], values[a]-values[a-1]) })
-	gaps = append(gaps[:min(len(gaps), maxSpans-1)], len(values))
-	slices.Sort(gaps)
+	gap := func(cut int) uint32 { return values[cut] - values[cut-1] }
+	slices.SortStableFunc(cuts, func(a, b int) int { return cmp.Compare(gap(b), gap(a)) })
+	cuts = cuts[:min(len(cuts), maxSpans-1)]
+	cuts = append(cuts, len(values))
+	slices.Sort(cuts)
+
 	var spans []span
-	low := 0
-	for _, end := range gaps {
-		if end > low {
-			spans = append(spans, span{values[low], values[end-1]})
+	start := 0
+	for _, end := range cuts {
+		if end > start {
+			spans = append(spans, span{low: values[start], high: values[end-1]})
 		}
-		low = end
+		start = end
 	}
 	return spans
 }
 
-const wholeFrame = 2048
-
-// assemble returns the program for a socket.
-func assemble(protocol int, links []int, spans []span) ([]bpf.RawInstruction, error) {
-	program := slices.Concat(onlyICMP(), passReplies(54, 1, 136), filterNDP(spans)) // 136: an advertisement
+// assemble returns the BPF program for the socket of a protocol (an EtherType). Of the packets from the given
+// interfaces, it passes unicast replies to this host, and those about an IP in the spans.
+func assemble(protocol int, interfaces []int, spans []span) ([]bpf.RawInstruction, error) {
+	program := onlyInterfaces(interfaces)
 	if protocol == unix.ETH_P_ARP {
-		program = slices.Concat(passReplies(20, 2, 2), filterARP(spans)) // 2: a reply
+		program = slices.Concat(program, passReplies(offsetARPOperation, 2, arpOperationReply), filterARP(spans))
+	} else {
+		replies := passReplies(offsetICMPv6Type, 1, icmpAdvertisement)
+		program = slices.Concat(program, onlyICMP(), replies, filterNDP(spans))
 	}
-	filter, err := bpf.Assemble(append(fromLinks(links), program...))
+	filter, err := bpf.Assemble(program)
 	if err != nil {
 		return nil, fmt.Errorf("assemble the packet filter: %w", err)
 	}
 	return filter, nil
 }
 
-// maxLinks is how far a jump reaches.
-const maxLinks = 255
-
-// fromLinks returns instructions that drop packets from other links. Those of Pods are among them, and a Pod that sends many
-// packets must not fill the buffer of the socket.
-func fromLinks(links []int) []bpf.Instruction {
-	if len(links) > maxLinks {
-		return nil // core/l2 ignores them, too
+// onlyInterfaces returns instructions that drop packets from all other interfaces. Those of Pods are among them, and a
+// Pod that sends many packets must not fill the buffer of the socket.
+func onlyInterfaces(indices []int) []bpf.Instruction {
+	if len(indices) > maxInterfaces {
+		return nil // core/l2 ignores packets from other interfaces, too
 	}
 	program := []bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtInterfaceIndex}}
-	for i, link := range links {
-		program = append(program, bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(link), SkipTrue: uint8(len(links) - i)})
+	for i, index := range indices {
+		pastDrop := uint8(len(indices) - i)
+		program = append(program, bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(index), SkipTrue: pastDrop})
 	}
 	return append(program, bpf.RetConstant{Val: 0})
 }
 
-// onlyICMP returns instructions that drop all IPv6 packets but those that may be of neighbour discovery. The socket receives all
-// IPv6 packets for this host, so this cheap check comes first.
+// onlyICMP returns instructions that drop all IPv6 packets but ICMPv6 with the hop limit of NDP. The socket receives
+// all IPv6 packets for this host, so this cheap check comes first.
 func onlyICMP() []bpf.Instruction {
 	return []bpf.Instruction{
-		bpf.LoadAbsolute{Off: 20, Size: 2}, // next header and hop limit
+		bpf.LoadAbsolute{Off: offsetIPv6NextHeader, Size: 2},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.IPPROTO_ICMPV6<<8 | hopLimit, SkipTrue: 1},
 		bpf.RetConstant{Val: 0},
 	}
 }
 
-// passReplies returns instructions that pass a packet to this station that has a value at an offset. Otherwise the program
-// continues after them.
-func passReplies(offset uint32, size int, value uint32) []bpf.Instruction {
+// passReplies returns instructions that pass a unicast packet to this host whose type field, of size bytes at offset,
+// is replyType. Otherwise the program continues after them.
+func passReplies(offset uint32, size int, replyType uint32) []bpf.Instruction {
 	return []bpf.Instruction{
 		bpf.LoadAbsolute{Off: offset, Size: size},
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: value, SkipTrue: 3},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: replyType, SkipTrue: 3},
 		bpf.LoadExtension{Num: bpf.ExtType},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.PACKET_HOST, SkipTrue: 1},
 		bpf.RetConstant{Val: wholeFrame},
 	}
 }
 
-// filterARP passes ARP packets about addresses in the spans, unless they are sent to another station.
+// filterARP returns instructions that pass ARP packets about IPs in the spans, unless they are sent to another host.
 func filterARP(spans []span) []bpf.Instruction {
 	return append([]bpf.Instruction{
 		bpf.LoadExtension{Num: bpf.ExtType},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.PACKET_OTHERHOST, SkipTrue: 1},
 		bpf.RetConstant{Val: 0},
-	}, passAbout(38, 28, spans)...)
+	}, passAbout(offsetARPTargetIP, offsetARPSenderIP, spans)...)
 }
 
-// filterNDP passes neighbour solicitations and advertisements about addresses in the spans, unless they are sent to another
-// station. It follows onlyICMP.
+// filterNDP returns instructions that pass neighbour solicitations and advertisements about IPs in the spans, unless
+// they are sent to another host. They must follow onlyICMP.
 func filterNDP(spans []span) []bpf.Instruction {
 	return append([]bpf.Instruction{
-		bpf.LoadAbsolute{Off: 54, Size: 1}, // ICMPv6 type
-		bpf.JumpIf{Cond: bpf.JumpLessThan, Val: 135, SkipTrue: 3},
-		bpf.JumpIf{Cond: bpf.JumpGreaterThan, Val: 136, SkipTrue: 2},
+		bpf.LoadAbsolute{Off: offsetICMPv6Type, Size: 1},
+		bpf.JumpIf{Cond: bpf.JumpLessThan, Val: icmpSolicitation, SkipTrue: 3},
+		bpf.JumpIf{Cond: bpf.JumpGreaterThan, Val: icmpAdvertisement, SkipTrue: 2},
 		bpf.LoadExtension{Num: bpf.ExtType},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.PACKET_OTHERHOST, SkipTrue: 1},
 		bpf.RetConstant{Val: 0},
-	}, passAbout(74, 34, spans)...)
+	}, passAbout(offsetNDPTargetTail, offsetIPv6SourceTail, spans)...)
 }
 
-// passAbout returns instructions that pass the packet if the four bytes at one of the offsets, of the target or the sender,
-// are in one of the spans, and drop it otherwise.
-func passAbout(target, sender uint32, spans []span) []bpf.Instruction {
-	within := passWithin(spans)
-	return slices.Concat([]bpf.Instruction{bpf.LoadAbsolute{Off: target, Size: 4}}, within,
-		[]bpf.Instruction{bpf.LoadAbsolute{Off: sender, Size: 4}}, within, []bpf.Instruction{bpf.RetConstant{Val: 0}})
+// passAbout returns instructions that pass the packet if the four bytes at either offset are in one of the spans, and
+// drop it otherwise.
+func passAbout(targetOffset, senderOffset uint32, spans []span) []bpf.Instruction {
+	var program []bpf.Instruction
+	for _, offset := range []uint32{targetOffset, senderOffset} {
+		program = append(program, bpf.LoadAbsolute{Off: offset, Size: 4})
+		program = append(program, passWithin(spans)...)
+	}
+	return append(program, bpf.RetConstant{Val: 0})
 }
 
 // passWithin returns instructions that pass the packet if the last loaded value is in one of the spans. Otherwise the

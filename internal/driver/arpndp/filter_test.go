@@ -46,8 +46,8 @@ func TestSpans(t *testing.T) {
 	}
 }
 
-// machine loads a program, without what the interpreter does not know: the kind of receiver, which it takes to be us.
-func machine(t *testing.T, program []bpf.Instruction) *bpf.VM {
+// newVM loads a program, without what the interpreter does not know: the kind of receiver, which it takes to be us.
+func newVM(t *testing.T, program []bpf.Instruction) *bpf.VM {
 	t.Helper()
 	for i, ins := range program {
 		if ins == (bpf.LoadExtension{Num: bpf.ExtType}) {
@@ -70,7 +70,7 @@ func passes(t *testing.T, vm *bpf.VM, frame []byte) bool {
 	return n > 0
 }
 
-// TestFilterAgainstSpans runs the program for random spans, many and few, with questions from and for random addresses,
+// TestFilterAgainstSpans runs the program for random spans, many and few, with requests from and for random addresses,
 // and compares with a look into the list.
 func TestFilterAgainstSpans(t *testing.T) {
 	t.Parallel()
@@ -93,7 +93,8 @@ func TestFilterAgainstSpans(t *testing.T) {
 				t.Fatalf("seed %d: %d is in none of %v", seed, v, spans)
 			}
 		}
-		arp, ndp := machine(t, filterARP(spans)), machine(t, filterNDP(spans))
+		arp := newVM(t, filterARP(spans))
+		ndp := newVM(t, filterNDP(spans))
 		for range 100 {
 			target := rng.Uint32N(600) + rng.Uint32N(2)*(math.MaxUint32-600)
 			sender := rng.Uint32N(600) + rng.Uint32N(2)*(math.MaxUint32-600)
@@ -113,15 +114,35 @@ func ipv4(v uint32) netip.Addr {
 }
 
 func ipv6(v uint32) netip.Addr {
-	return netip.AddrFrom16([16]byte{0: 0x20, 1: 1, 12: byte(v >> 24), 13: byte(v >> 16), 14: byte(v >> 8), 15: byte(v)})
+	return netip.AddrFrom16(
+		[16]byte{0: 0x20, 1: 1, 12: byte(v >> 24), 13: byte(v >> 16), 14: byte(v >> 8), 15: byte(v)},
+	)
 }
 
 func arpFrame(target, sender netip.Addr) []byte {
-	return frameOf(&l2.Packet{Kind: l2.ARPRequest, Dst: broadcast(), Src: otherMAC, SenderMAC: otherMAC, SenderIP: sender, TargetIP: target})
+	return frameOf(
+		&l2.Packet{
+			Kind:      l2.ARPRequest,
+			Dst:       broadcast(),
+			Src:       otherMAC,
+			SenderMAC: otherMAC,
+			SenderIP:  sender,
+			TargetIP:  target,
+		},
+	)
 }
 
 func ndpFrame(target, sender netip.Addr) []byte {
-	return frameOf(&l2.Packet{Kind: l2.Solicitation, Src: otherMAC, SenderMAC: otherMAC, SenderIP: sender, TargetIP: target, DestIP: target})
+	return frameOf(
+		&l2.Packet{
+			Kind:      l2.Solicitation,
+			Src:       otherMAC,
+			SenderMAC: otherMAC,
+			SenderIP:  sender,
+			TargetIP:  target,
+			DestIP:    target,
+		},
+	)
 }
 
 // TestFilterRejects: of what concerns our addresses, only ARP and neighbour discovery passes.
@@ -129,7 +150,8 @@ func TestFilterRejects(t *testing.T) {
 	t.Parallel()
 	edit := func(b []byte, at int, values ...byte) []byte { copy(b[at:], values); return b }
 	all := []span{{0, math.MaxUint32}}
-	arp, ndp := func() []byte { return arpFrame(vip4, far4.Addr()) }, func() []byte { return ndpFrame(vip6, far6.Addr()) }
+	arp := func() []byte { return arpFrame(vip4, far4.Addr()) }
+	ndp := func() []byte { return ndpFrame(vip6, far6.Addr()) }
 	tests := []struct {
 		name    string
 		program []bpf.Instruction
@@ -151,7 +173,7 @@ func TestFilterRejects(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			if got := passes(t, machine(t, tt.program), tt.frame); got != tt.want {
+			if got := passes(t, newVM(t, tt.program), tt.frame); got != tt.want {
 				t.Errorf("passes: %v", got)
 			}
 		})
@@ -161,8 +183,9 @@ func TestFilterRejects(t *testing.T) {
 // TestFilterFollows: what passes follows the addresses, without a moment in which one that stays is not answered.
 func TestFilterFollows(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "follow0")
-	d, l := running(t, silent()), link(t, "follow0")
+	_, far := vethPair(t, "follow0")
+	d := running(t, silent())
+	l := link(t, "follow0")
 	var ips []netip.Addr
 	for i := range 400 { // more gaps than spans
 		ips = append(ips, netip.AddrFrom4([4]byte{198, 51, byte(i / 10), byte(i % 10 * (i%3 + 1))}))
@@ -175,16 +198,16 @@ func TestFilterFollows(t *testing.T) {
 	for n := 1; n <= len(ips); n += 37 {
 		d.Set(own(l, ips[:n]...))
 		w.send(t, w.request(ips[0]))
-		w.await(t, l2.ARPReply, ips[0]) // to one question
+		w.await(t, l2.ARPReply, ips[0]) // to one request
 		w.ready(t, ips[n-1])
 	}
 }
 
-// TestFilterInKernel: what is not about our addresses, or comes from another link, does not wake up the process, of either
-// protocol; what is does, also when only the sender's address is ours.
+// TestFilterInKernel: what is not about our addresses, or comes from another link, does not wake up the process, of
+// either protocol; what is does, also when only the sender's address is ours.
 func TestFilterInKernel(t *testing.T) {
 	t.Parallel()
-	host, far := cable(t, "inkernel0")
+	host, far := vethPair(t, "inkernel0")
 	pod := netns.New(t)
 	connect(t, host, "inkernel1", pod)
 	l := link(t, "inkernel0")
@@ -204,7 +227,7 @@ func TestFilterInKernel(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := p.pass([]int{l.Index}, spansOf([]uint32{lastBits(tt.own)})); err != nil {
+		if err := p.setFilter([]int{l.Index}, spansOf([]uint32{lastBits(tt.own)})); err != nil {
 			t.Fatal(err)
 		}
 		seen := make(chan l2.Packet, 100)
@@ -223,7 +246,7 @@ func TestFilterInKernel(t *testing.T) {
 		w.write(t, tt.frame(tt.own, tt.not))
 		for _, want := range []netip.Addr{tt.not, tt.own} {
 			if got := <-seen; got.TargetIP != want {
-				t.Errorf("protocol %#x: a question for %v passed, want %v", tt.protocol, got.TargetIP, want)
+				t.Errorf("protocol %#x: a request for %v passed, want %v", tt.protocol, got.TargetIP, want)
 			}
 		}
 		p.close()

@@ -5,6 +5,7 @@
 package arpndp
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"net"
@@ -20,78 +21,145 @@ import (
 )
 
 const (
-	ipv6Header = 40
-	hopLimit   = 255 // RFC 4861 section 7.1: anything else came through a router
+	ipv6Header = 40  // length in bytes
+	icmpHeader = 4   // length in bytes: type, code and checksum
+	hopLimit   = 255 // RFC 4861 section 7.1: a packet with any other hop limit came through a router
 )
 
 var errFrame = errors.New("no valid packet of ARP for IPv4 over Ethernet, or of IPv6 neighbour discovery")
 
-// parseFrame reads an Ethernet frame. It checks what RFC 826 and RFC 4861 section 7.1 tell a receiver to check.
+// parseFrame decodes an Ethernet frame. It makes the checks that RFC 826 and RFC 4861 section 7.1 require of receivers.
 func parseFrame(b []byte) (l2.Packet, error) {
 	var f ethernet.Frame
 	if err := f.UnmarshalBinary(b); err != nil || f.VLAN != nil {
 		return l2.Packet{}, errFrame
 	}
 	p := l2.Packet{Src: l2.MAC(f.Source), Dst: l2.MAC(f.Destination)}
-	if f.EtherType == ethernet.EtherTypeARP && parseARP(&p, f.Payload) || f.EtherType == ethernet.EtherTypeIPv6 && parseIPv6(&p, f.Payload) {
-		return p, nil
+	valid := false
+	switch f.EtherType {
+	case ethernet.EtherTypeARP:
+		valid = parseARP(&p, f.Payload)
+	case ethernet.EtherTypeIPv6:
+		valid = parseIPv6(&p, f.Payload)
 	}
-	return l2.Packet{}, errFrame
+	if !valid {
+		return l2.Packet{}, errFrame
+	}
+	return p, nil
 }
 
+// parseARP decodes an ARP packet into p, and reports whether it is valid.
 func parseARP(p *l2.Packet, b []byte) bool {
-	var a mdarp.Packet
-	const forEthernet = "\x00\x01\x08\x00\x06\x04" // the types and lengths of the addresses
-	if len(b) < len(forEthernet) || string(b[:len(forEthernet)]) != forEthernet || a.UnmarshalBinary(b) != nil {
+	const ipv4OverEthernet = "\x00\x01\x08\x00\x06\x04" // the types and lengths of the addresses
+	if !bytes.HasPrefix(b, []byte(ipv4OverEthernet)) {
 		return false
 	}
-	if p.Kind = l2.ARPRequest; a.Operation != mdarp.OperationRequest {
-		p.Kind = l2.ARPReply
+	var a mdarp.Packet
+	if err := a.UnmarshalBinary(b); err != nil {
+		return false
 	}
-	p.SenderMAC, p.SenderIP, p.TargetMAC, p.TargetIP = l2.MAC(a.SenderHardwareAddr), a.SenderIP, l2.MAC(a.TargetHardwareAddr), a.TargetIP
-	return (a.Operation == mdarp.OperationRequest || a.Operation == mdarp.OperationReply) && p.SenderMAC.IsUnicast()
+	switch a.Operation {
+	case mdarp.OperationRequest:
+		p.Kind = l2.ARPRequest
+	case mdarp.OperationReply:
+		p.Kind = l2.ARPReply
+	default:
+		return false
+	}
+	p.SenderMAC = l2.MAC(a.SenderHardwareAddr)
+	p.SenderIP = a.SenderIP
+	p.TargetMAC = l2.MAC(a.TargetHardwareAddr)
+	p.TargetIP = a.TargetIP
+	return p.SenderMAC.IsUnicast()
 }
 
-// parseIPv6 follows no extension headers: RFC 6980 forbids fragments, and nothing else stands before a solicitation.
+// parseIPv6 decodes a neighbour solicitation or advertisement into p, and reports whether it is valid.
 func parseIPv6(p *l2.Packet, b []byte) bool {
-	if len(b) < ipv6Header+4 || b[0]>>4 != 6 || b[6] != unix.IPPROTO_ICMPV6 || b[7] != hopLimit {
+	icmp, ok := ndpPayload(b)
+	if !ok {
 		return false
 	}
-	end := ipv6Header + int(binary.BigEndian.Uint16(b[4:])) // short frames are padded
-	if end > len(b) || b[ipv6Header+1] != 0 || checksum(b[8:end]) != 0 {
-		return false
-	}
-	p.SenderIP, p.DestIP = netip.AddrFrom16([16]byte(b[8:24])), netip.AddrFrom16([16]byte(b[24:40]))
-	message, _ := ndp.ParseMessage(b[ipv6Header:end]) // nil after an error
+	p.SenderIP = netip.AddrFrom16([16]byte(b[8:24]))
+	p.DestIP = netip.AddrFrom16([16]byte(b[24:40]))
+	message, _ := ndp.ParseMessage(icmp) // nil after an error
 	valid := false
 	switch m := message.(type) {
 	case *ndp.NeighborSolicitation:
-		p.Kind, p.TargetIP = l2.Solicitation, m.TargetAddress
-		// A question of duplicate address detection goes to the group, and carries no address of the asker.
-		valid = parseOptions(p, m.Options, ndp.Source) &&
-			(!p.SenderIP.IsUnspecified() || p.DestIP == l2.SolicitedNode(p.TargetIP) && p.SenderMAC == l2.MAC{})
+		valid = parseSolicitation(p, m)
 	case *ndp.NeighborAdvertisement:
-		p.Kind, p.TargetIP, p.Solicited, p.Override = l2.Advertisement, m.TargetAddress, m.Solicited, m.Override
-		valid = parseOptions(p, m.Options, ndp.Target) && !(p.Solicited && p.DestIP.IsMulticast())
+		valid = parseAdvertisement(p, m)
 	}
-	return valid && !p.SenderIP.IsMulticast() && !p.TargetIP.IsMulticast() && !p.SenderIP.Is4In6() && !p.TargetIP.Is4In6()
+	return valid && validInNDP(p.SenderIP) && validInNDP(p.TargetIP)
 }
 
-func parseOptions(p *l2.Packet, options []ndp.Option, wanted ndp.Direction) bool {
-	for _, o := range options {
-		if o, ok := o.(*ndp.LinkLayerAddress); ok && o.Direction == wanted {
-			if p.SenderMAC = l2.MAC(o.Addr); !p.SenderMAC.IsUnicast() {
-				return false
-			}
+// ndpPayload returns the ICMPv6 message in an IPv6 packet, if its hop limit, code and checksum are valid for NDP. It
+// follows no extension headers: RFC 6980 forbids fragments, and no other header precedes a solicitation.
+func ndpPayload(b []byte) (icmp []byte, ok bool) {
+	if len(b) < ipv6Header+icmpHeader {
+		return nil, false
+	}
+	version := b[0] >> 4
+	nextHeader := b[6]
+	if version != 6 || nextHeader != unix.IPPROTO_ICMPV6 || b[7] != hopLimit {
+		return nil, false
+	}
+	end := ipv6Header + int(binary.BigEndian.Uint16(b[4:])) // short frames are padded
+	code := b[ipv6Header+1]
+	if end > len(b) || code != 0 || checksum(b[8:end]) != 0 {
+		return nil, false
+	}
+	return b[ipv6Header:end], true
+}
+
+// validInNDP reports whether an IP can be the source or the target of an NDP packet.
+func validInNDP(ip netip.Addr) bool { return !ip.IsMulticast() && !ip.Is4In6() }
+
+// parseSolicitation copies a solicitation into p, and reports whether it is valid (RFC 4861 section 7.1.1).
+func parseSolicitation(p *l2.Packet, m *ndp.NeighborSolicitation) bool {
+	p.Kind = l2.Solicitation
+	p.TargetIP = m.TargetAddress
+	if !parseOptions(p, m.Options, ndp.Source) {
+		return false
+	}
+	if p.SenderIP.IsUnspecified() {
+		// Duplicate address detection goes to the solicited-node group, and has no link-layer address option.
+		return p.DestIP == l2.SolicitedNode(p.TargetIP) && p.SenderMAC == l2.MAC{}
+	}
+	return true
+}
+
+// parseAdvertisement copies an advertisement into p, and reports whether it is valid (RFC 4861 section 7.1.2).
+func parseAdvertisement(p *l2.Packet, m *ndp.NeighborAdvertisement) bool {
+	p.Kind = l2.Advertisement
+	p.TargetIP = m.TargetAddress
+	p.Solicited = m.Solicited
+	p.Override = m.Override
+	if p.Solicited && p.DestIP.IsMulticast() {
+		return false
+	}
+	return parseOptions(p, m.Options, ndp.Target)
+}
+
+// parseOptions sets p.SenderMAC from the link-layer address option of this direction, if there is one. It reports false
+// if the option has no unicast MAC.
+func parseOptions(p *l2.Packet, options []ndp.Option, direction ndp.Direction) bool {
+	for _, option := range options {
+		address, ok := option.(*ndp.LinkLayerAddress)
+		if !ok || address.Direction != direction {
+			continue
+		}
+		p.SenderMAC = l2.MAC(address.Addr)
+		if !p.SenderMAC.IsUnicast() {
+			return false
 		}
 	}
 	return true
 }
 
-// checksum returns the ICMPv6 checksum (RFC 4443 section 2.3) of a packet from its two addresses on. It is 0 if the packet has the right
-// one. The library makes checksums, but checks none.
+// checksum returns the ICMPv6 checksum (RFC 4443 section 2.3) of an IPv6 packet, given from its source address on. It
+// is 0 for a packet with a correct checksum. The ndp library computes checksums, but verifies none.
 func checksum(b []byte) uint16 {
-	sum := uint32(len(b)-2*net.IPv6len) + unix.IPPROTO_ICMPV6
+	sum := uint32(len(b)-2*net.IPv6len) + unix.IPPROTO_ICMPV6 // the rest of the pseudo-header
 	for i, x := range b {
 		sum += uint32(x) << (8 - i%2*8)
 	}
@@ -99,23 +167,32 @@ func checksum(b []byte) uint16 {
 	return ^uint16(sum + sum>>16)
 }
 
-// frameOf writes a packet as an Ethernet frame. It panics if an address is not of the family of the packet's kind.
+// frameOf encodes a packet as an Ethernet frame. It panics if an IP is not of the family of the packet's kind.
 func frameOf(p *l2.Packet) []byte {
-	kind, write := ethernet.EtherTypeARP, writeARP
-	if p.Kind == l2.Solicitation || p.Kind == l2.Advertisement {
-		kind, write = ethernet.EtherTypeIPv6, writeIPv6
-	}
-	payload, err := write(p)
-	if err == nil {
-		payload, err = (&ethernet.Frame{Destination: p.Dst[:], Source: p.Src[:], EtherType: kind, Payload: payload}).MarshalBinary()
-	}
+	frame, err := marshalFrame(p)
 	if err != nil {
-		panic("rawl2: write a packet: " + err.Error())
+		panic("arpndp: write a packet: " + err.Error())
 	}
-	return payload
+	return frame
 }
 
-func writeARP(p *l2.Packet) ([]byte, error) {
+func marshalFrame(p *l2.Packet) ([]byte, error) {
+	frame := ethernet.Frame{Destination: p.Dst[:], Source: p.Src[:]}
+	var err error
+	if p.Kind == l2.Solicitation || p.Kind == l2.Advertisement {
+		frame.EtherType = ethernet.EtherTypeIPv6
+		frame.Payload, err = marshalIPv6(p)
+	} else {
+		frame.EtherType = ethernet.EtherTypeARP
+		frame.Payload, err = marshalARP(p)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return frame.MarshalBinary()
+}
+
+func marshalARP(p *l2.Packet) ([]byte, error) {
 	operation := mdarp.OperationRequest
 	if p.Kind == l2.ARPReply {
 		operation = mdarp.OperationReply
@@ -127,17 +204,33 @@ func writeARP(p *l2.Packet) ([]byte, error) {
 	return a.MarshalBinary()
 }
 
-func writeIPv6(p *l2.Packet) ([]byte, error) {
-	option := func(direction ndp.Direction) []ndp.Option {
-		if p.SenderMAC == (l2.MAC{}) {
-			return nil
-		}
-		return []ndp.Option{&ndp.LinkLayerAddress{Direction: direction, Addr: p.SenderMAC[:]}}
+// marshalIPv6 encodes a neighbour solicitation or advertisement with its IPv6 header.
+func marshalIPv6(p *l2.Packet) ([]byte, error) {
+	icmp, err := ndp.MarshalMessageChecksum(ndpMessage(p), p.SenderIP, p.DestIP)
+	if err != nil {
+		return nil, err
 	}
-	var m ndp.Message = &ndp.NeighborSolicitation{TargetAddress: p.TargetIP, Options: option(ndp.Source)}
+	header := []byte{6 << 4, 0, 0, 0, 0, byte(len(icmp)), unix.IPPROTO_ICMPV6, hopLimit}
+	return slices.Concat(header, p.SenderIP.AsSlice(), p.DestIP.AsSlice(), icmp), nil
+}
+
+// ndpMessage converts a solicitation or advertisement to the type of the ndp library.
+func ndpMessage(p *l2.Packet) ndp.Message {
 	if p.Kind == l2.Advertisement {
-		m = &ndp.NeighborAdvertisement{Solicited: p.Solicited, Override: p.Override, TargetAddress: p.TargetIP, Options: option(ndp.Target)}
+		return &ndp.NeighborAdvertisement{
+			Solicited:     p.Solicited,
+			Override:      p.Override,
+			TargetAddress: p.TargetIP,
+			Options:       senderMACOption(p, ndp.Target),
+		}
 	}
-	b, err := ndp.MarshalMessageChecksum(m, p.SenderIP, p.DestIP)
-	return slices.Concat([]byte{6 << 4, 0, 0, 0, 0, byte(len(b)), unix.IPPROTO_ICMPV6, hopLimit}, p.SenderIP.AsSlice(), p.DestIP.AsSlice(), b), err
+	return &ndp.NeighborSolicitation{TargetAddress: p.TargetIP, Options: senderMACOption(p, ndp.Source)}
+}
+
+// senderMACOption returns the link-layer address option for p.SenderMAC, or no option if that is zero.
+func senderMACOption(p *l2.Packet, direction ndp.Direction) []ndp.Option {
+	if p.SenderMAC == (l2.MAC{}) {
+		return nil
+	}
+	return []ndp.Option{&ndp.LinkLayerAddress{Direction: direction, Addr: p.SenderMAC[:]}}
 }

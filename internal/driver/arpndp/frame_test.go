@@ -26,7 +26,15 @@ var (
 
 func owning(probe l2.ProbeMode) *l2.Machine {
 	m := l2.New(l2.DefaultConfig())
-	m.Set(sampleTime, l2.Desired{VIPs: []l2.VIP{{IP: sample4, Interface: sampleLink, Probe: probe}, {IP: sample6, Interface: sampleLink, Probe: probe}}})
+	m.Set(
+		sampleTime,
+		l2.Desired{
+			VIPs: []l2.VIP{
+				{IP: sample4, Interface: sampleLink, Probe: probe},
+				{IP: sample6, Interface: sampleLink, Probe: probe},
+			},
+		},
+	)
 	return m
 }
 
@@ -50,7 +58,10 @@ func samples() []l2.Packet {
 	out = append(out, m.Tick(sampleTime.Add(time.Second), nil)...)
 	for _, in := range []l2.Packet{
 		arpRequest(sample4), solicitation(sample6),
-		with(solicitation(sample6), func(p *l2.Packet) { p.SenderIP, p.SenderMAC = netip.IPv6Unspecified(), l2.MAC{} }),
+		with(solicitation(sample6), func(p *l2.Packet) {
+			p.SenderIP = netip.IPv6Unspecified()
+			p.SenderMAC = l2.MAC{}
+		}),
 	} {
 		answer, _ := m.Step(sampleTime, in)
 		out = append(out, in, answer)
@@ -106,7 +117,8 @@ func TestFrameBytes(t *testing.T) {
 
 func TestParseFrameRejects(t *testing.T) {
 	t.Parallel()
-	arp, ndp := arpRequest(sample4), solicitation(sample6)
+	arp := arpRequest(sample4)
+	ndp := solicitation(sample6)
 	dad := with(ndp, func(p *l2.Packet) { p.SenderIP = netip.IPv6Unspecified() }) // with the option, against the rule
 	edit := func(p l2.Packet, offset int, values ...byte) []byte {
 		b := frameOf(&p)
@@ -114,9 +126,11 @@ func TestParseFrameRejects(t *testing.T) {
 		return b
 	}
 	fixed := func(b []byte) []byte { // with a correct checksum
-		b[56], b[57] = 0, 0
+		b[56] = 0
+		b[57] = 0
 		sum := checksum(b[22:])
-		b[56], b[57] = byte(sum>>8), byte(sum)
+		b[56] = byte(sum >> 8)
+		b[57] = byte(sum)
 		return b
 	}
 	tests := []struct {
@@ -146,9 +160,14 @@ func TestParseFrameRejects(t *testing.T) {
 		{"option with a group", fixed(edit(ndp, 80, 3))},
 		{"icmp too short", edit(ndp, 18, 0, 20)},
 		{"duplicate detection with source option", edit(dad, 0)},
-		{"duplicate detection outside the group", fixed(edit(with(dad, func(p *l2.Packet) { p.SenderMAC, p.DestIP = l2.MAC{}, netip.IPv6LinkLocalAllNodes() }), 0))},
+		{"duplicate detection outside the group", fixed(edit(with(dad, func(p *l2.Packet) {
+			p.SenderMAC = l2.MAC{}
+			p.DestIP = netip.IPv6LinkLocalAllNodes()
+		}), 0))},
 		{"solicited to all", edit(with(ndp, func(p *l2.Packet) {
-			p.Kind, p.Solicited, p.DestIP = l2.Advertisement, true, netip.IPv6LinkLocalAllNodes()
+			p.Kind = l2.Advertisement
+			p.Solicited = true
+			p.DestIP = netip.IPv6LinkLocalAllNodes()
 		}), 0)},
 	}
 	for _, tt := range tests {
@@ -167,7 +186,12 @@ func FuzzParseFrame(f *testing.F) {
 	for _, p := range samples() {
 		f.Add(frameOf(&p))
 	}
-	mapped := l2.NewRequest(sampleLink, netip.MustParseAddr("::ffff:192.0.2.1"), netip.MustParseAddr("2001:db8::1"), l2.MAC{})
+	mapped := l2.NewRequest(
+		sampleLink,
+		netip.MustParseAddr("::ffff:192.0.2.1"),
+		netip.MustParseAddr("2001:db8::1"),
+		l2.MAC{},
+	)
 	f.Add(frameOf(&mapped))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, frame []byte) {
@@ -180,8 +204,8 @@ func FuzzParseFrame(f *testing.F) {
 			t.Fatalf("round trip of %+v: %+v, %v", p, again, err)
 		}
 		ip, mac := p.Claim()
-		question := l2.NewRequest(sampleLink, netip.Addr{}, ip, mac) // whoever is heard may be asked
-		frameOf(&question)
+		request := l2.NewRequest(sampleLink, netip.Addr{}, ip, mac) // any sender may get a liveness probe
+		frameOf(&request)
 		p.Interface = sampleLink.Index
 		probing := owning(l2.ProbeAll)
 		if answer, ok := probing.Step(sampleTime, p); ok {
@@ -193,7 +217,8 @@ func FuzzParseFrame(f *testing.F) {
 			return
 		}
 		got, err := parseFrame(frameOf(&answer))
-		if err != nil || got.Src != sampleLink.MAC || got.SenderMAC != sampleLink.MAC || got.SenderIP != p.TargetIP {
+		fromOurMAC := got.Src == sampleLink.MAC && got.SenderMAC == sampleLink.MAC
+		if err != nil || !fromOurMAC || got.SenderIP != p.TargetIP {
 			t.Fatalf("answer to %+v: %+v, %v", p, got, err)
 		}
 	})

@@ -5,7 +5,6 @@
 package arpndp
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -20,92 +19,107 @@ const (
 	// groupsPerSocket is below what the kernel allows one socket (net.core.optmem_max; 365 groups on older kernels).
 	// A socket for each group would use up the file descriptors of the process.
 	groupsPerSocket = 128
-	// A join that has failed is repeated after joinAgain. The pause doubles up to joinAgainMax, because IPv6 may be off for good.
-	joinAgain    = time.Second
-	joinAgainMax = 30 * time.Second
+	// A failed join is retried after joinRetry. The delay doubles up to joinRetryMax, because IPv6 may be disabled for
+	// good.
+	joinRetry    = time.Second
+	joinRetryMax = 30 * time.Second
 )
 
-// groups are the solicited-node groups of IPv6 addresses that this node is in, so that switches with MLD snooping and the
-// network card forward requests to it. Addresses with the same last 24 bits share a group.
+// groups holds this node's memberships in the solicited-node groups of its IPv6 VIPs, so that the NIC and switches with
+// MLD snooping forward solicitations to it. VIPs with the same last 24 bits share a group.
 type groups struct {
-	joined  map[group]int // the socket that holds the membership
-	sockets map[int]int   // how many memberships each socket holds
+	joined  map[group]int // the file descriptor of the socket that holds each membership
+	sockets map[int]int   // the number of memberships of each file descriptor
 }
 
-// group is a multicast group on a link.
+// group is a multicast group on the interface with this index.
 type group struct {
 	index int
 	ip    netip.Addr
 }
 
-// keepGroups keeps this node in the groups of the newest addresses. It leaves all groups when the channel is closed.
-func keepGroups(news <-chan []l2.VIP, log *slog.Logger) {
+// syncGroups keeps this node in the groups of the VIPs that it has last received. When the channel is closed, it leaves
+// all groups and returns.
+func syncGroups(updates <-chan []l2.VIP, log *slog.Logger) {
 	g := groups{joined: map[group]int{}, sockets: map[int]int{}}
-	var addresses []l2.VIP
-	var again <-chan time.Time // nil unless a join has failed
-	for open, pause := true, joinAgain; open; {
+	var vips []l2.VIP
+	var retry <-chan time.Time // nil unless a join has failed
+	delay := joinRetry
+	for open := true; open; {
 		select {
-		case addresses, open = <-news:
-		case <-again:
+		case vips, open = <-updates:
+		case <-retry:
 		}
-		err := g.set(addresses)
+		err := g.set(vips)
 		if err == nil {
-			again, pause = nil, joinAgain
+			retry = nil
+			delay = joinRetry
 			continue
 		}
-		if again == nil {
+		if retry == nil {
 			log.Warn("cannot join IPv6 multicast groups: is IPv6 enabled on the interfaces?", "error", err)
 		}
-		again, pause = time.After(pause), min(2*pause, joinAgainMax)
+		retry = time.After(delay)
+		delay = min(2*delay, joinRetryMax)
 	}
 }
 
-// set joins the groups of all addresses, and leaves the others. It returns the last error of a join.
-func (g *groups) set(addresses []l2.VIP) (failed error) {
-	wanted := map[group]bool{}
-	for _, a := range addresses {
-		if a.IP.Is4() {
+// set joins the groups of the VIPs, and leaves all others. It returns the error of the last join that failed.
+func (g *groups) set(vips []l2.VIP) error {
+	var lastErr error
+	desired := map[group]bool{}
+	for _, vip := range vips {
+		if vip.IP.Is4() {
 			continue
 		}
-		one := group{a.Interface.Index, l2.SolicitedNode(a.IP)}
-		wanted[one] = true
-		if _, joined := g.joined[one]; !joined {
-			failed = cmp.Or(g.join(one), failed)
+		grp := group{index: vip.Interface.Index, ip: l2.SolicitedNode(vip.IP)}
+		desired[grp] = true
+		if err := g.join(grp); err != nil {
+			lastErr = err
 		}
 	}
-	for one, fd := range g.joined {
-		if !wanted[one] {
-			_ = one.option(fd, unix.IPV6_LEAVE_GROUP) // it fails only for a socket that is no member
-			delete(g.joined, one)
-			g.sockets[fd]--
-		}
-	}
-	for fd, held := range g.sockets {
-		if held == 0 {
-			_ = unix.Close(fd)
-			delete(g.sockets, fd)
-		}
-	}
-	return failed
+	g.leaveAllExcept(desired)
+	return lastErr
 }
 
-func (g *groups) join(one group) error {
+// join joins a group, unless this node is a member already.
+func (g *groups) join(grp group) error {
+	if _, joined := g.joined[grp]; joined {
+		return nil
+	}
 	fd, err := g.socket()
 	if err != nil {
 		return fmt.Errorf("open a socket: %w", err)
 	}
-	if err := one.option(fd, unix.IPV6_JOIN_GROUP); err != nil {
+	if err := grp.setMembership(fd, unix.IPV6_JOIN_GROUP); err != nil {
 		return fmt.Errorf("join a group: %w", err)
 	}
-	g.joined[one] = fd
+	g.joined[grp] = fd
 	g.sockets[fd]++
 	return nil
 }
 
-// socket returns a socket that has room for a membership. It is not bound, so it receives nothing.
+// leaveAllExcept leaves the groups that are not desired, and closes the sockets that have no membership left.
+func (g *groups) leaveAllExcept(desired map[group]bool) {
+	for grp, fd := range g.joined {
+		if !desired[grp] {
+			_ = grp.setMembership(fd, unix.IPV6_LEAVE_GROUP) // it fails only for a socket that is no member
+			delete(g.joined, grp)
+			g.sockets[fd]--
+		}
+	}
+	for fd, memberships := range g.sockets {
+		if memberships == 0 {
+			_ = unix.Close(fd)
+			delete(g.sockets, fd)
+		}
+	}
+}
+
+// socket returns a socket that has room for another membership. It is not bound, so it receives nothing.
 func (g *groups) socket() (int, error) {
-	for fd, held := range g.sockets {
-		if held < groupsPerSocket {
+	for fd, memberships := range g.sockets {
+		if memberships < groupsPerSocket {
 			return fd, nil
 		}
 	}
@@ -116,7 +130,8 @@ func (g *groups) socket() (int, error) {
 	return fd, err
 }
 
-// option makes a socket join or leave the group.
-func (g group) option(fd, name int) error {
-	return unix.SetsockoptIPv6Mreq(fd, unix.IPPROTO_IPV6, name, &unix.IPv6Mreq{Multiaddr: g.ip.As16(), Interface: uint32(g.index)})
+// setMembership makes a socket join or leave the group. option is IPV6_JOIN_GROUP or IPV6_LEAVE_GROUP.
+func (g group) setMembership(fd, option int) error {
+	request := unix.IPv6Mreq{Multiaddr: g.ip.As16(), Interface: uint32(g.index)}
+	return unix.SetsockoptIPv6Mreq(fd, unix.IPPROTO_IPV6, option, &request)
 }

@@ -24,13 +24,15 @@ import (
 // TestManyIPv6 joins more groups than one socket may, and more than the process may have sockets. It answers for all of
 // them, and leaves them.
 func TestManyIPv6(t *testing.T) { //nolint:paralleltest // it lowers limits of the process and of its namespace
-	host, far := cable(t, "many0")
-	// The kernel joins the group of the link-local address. With one of 256 random MAC addresses, groupsOn would count that, too.
+	host, far := vethPair(t, "many0")
+	// The kernel joins the group of the link-local address. With one of 256 random MAC addresses, groupsOn would count
+	// that, too.
 	host.Down(t, "many0")
 	host.SetMAC(t, "many0", [6]byte{2, 0, 0, 0, 0, 1})
 	host.Up(t, "many0")
 	lowerLimits(t)
-	d, l := running(t, silent()), link(t, "many0")
+	d := running(t, silent())
+	l := link(t, "many0")
 	var ips []netip.Addr
 	for i := range 3000 { // the cost for the kernel grows with the square
 		ips = append(ips, netip.MustParseAddr(fmt.Sprintf("2001:db8::aa:%x", i)))
@@ -59,7 +61,7 @@ func TestManyIPv6(t *testing.T) { //nolint:paralleltest // it lowers limits of t
 	awaitGroups(t, 0)
 }
 
-// lowerLimits sets the limits of a small machine until the end of the test.
+// lowerLimits sets the limits of a small host until the end of the test.
 func lowerLimits(t *testing.T) {
 	t.Helper()
 	var files unix.Rlimit
@@ -109,7 +111,7 @@ func failingJoin(t *testing.T, host *netns.NS, name string) (d *Driver, goOn fun
 // TestJoinAgain: the driver repeats a join that has failed, although the addresses stay the same.
 func TestJoinAgain(t *testing.T) {
 	t.Parallel()
-	host, _ := cable(t, "again0")
+	host, _ := vethPair(t, "again0")
 	_, goOn := failingJoin(t, host, "again0")
 	if err := host.Handle.LinkSetMTU(host.Link(t, "again0"), 1500); err != nil {
 		t.Fatal(err)
@@ -126,7 +128,7 @@ func TestJoinAgain(t *testing.T) {
 // TestAnnouncedWhileJoining: an address is announced, although the node is not done with the groups of others.
 func TestAnnouncedWhileJoining(t *testing.T) {
 	t.Parallel()
-	host, far := cable(t, "joins0")
+	host, far := vethPair(t, "joins0")
 	w := newWire(t, far, arp)
 	d, _ := failingJoin(t, host, "joins0")
 	d.Set(own(link(t, "joins0"), vip4, vip6))

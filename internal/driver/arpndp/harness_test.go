@@ -40,10 +40,11 @@ var (
 	otherMAC = l2.MAC{2, 0, 0, 0, 0, 0xf}
 )
 
-// cable connects an interface of this host with eth0 of a new namespace that has far4 and far6.
-func cable(tb testing.TB, name string) (host, far *netns.NS) {
+// vethPair connects an interface of this host with eth0 of a new namespace that has far4 and far6.
+func vethPair(tb testing.TB, name string) (host, far *netns.NS) {
 	tb.Helper()
-	host, far = netns.Host(tb), netns.New(tb)
+	host = netns.Host(tb)
+	far = netns.New(tb)
 	connect(tb, host, name, far)
 	return host, far
 }
@@ -65,7 +66,7 @@ func link(tb testing.TB, name string) l2.Interface {
 	return l2.Interface{Name: name, Index: ifi.Index, MAC: l2.MAC(ifi.HardwareAddr)}
 }
 
-// own is the wanted state with some addresses on one link.
+// own is the desired state with some addresses on one interface.
 func own(link l2.Interface, ips ...netip.Addr) l2.Desired {
 	w := l2.Desired{LocalMACs: []l2.MAC{link.MAC}}
 	for _, ip := range ips {
@@ -98,12 +99,13 @@ func run(tb testing.TB, d *Driver) {
 	})
 }
 
-// awaitState waits until the state is as wanted.
+// awaitState waits until the state is as expected.
 func awaitState(t *testing.T, d *Driver, check func(l2.State) bool) l2.State {
 	t.Helper()
 	var s l2.State
 	netns.Eventually(t, func() error {
-		if s = d.State(); !check(s) {
+		s = d.State()
+		if !check(s) {
 			return fmt.Errorf("state is %+v", s)
 		}
 		return nil
@@ -162,7 +164,7 @@ func newWire(tb testing.TB, far *netns.NS, protocol int) *wire {
 		// A host that joins thousands of groups reports them all at once.
 		closed := raw.Control(func(fd uintptr) {
 			err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, readBuffer)
-			if errors.Is(err, unix.EPERM) { // without root, as much as the machine allows
+			if errors.Is(err, unix.EPERM) { // without root, as much as the host allows
 				err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF, readBuffer)
 			}
 		})
@@ -230,28 +232,19 @@ func (w *wire) solicitation(ip netip.Addr) l2.Packet {
 }
 
 // ready waits until the driver answers on the wire, and drops what else came so far. It may ask more than once, so it
-// ends with a question from another address: no answer to an earlier one follows that answer.
+// ends with a request from another address: no answer to an earlier one follows that answer.
 func (w *wire) ready(tb testing.TB, ips ...netip.Addr) {
 	tb.Helper()
 	for _, ip := range ips {
-		q, kind := w.request(ip), l2.ARPReply
+		q := w.request(ip)
+		kind := l2.ARPReply
 		if ip.Is6() {
-			q, kind = w.solicitation(ip), l2.Advertisement
+			q = w.solicitation(ip)
+			kind = l2.Advertisement
 		}
 		netns.Eventually(tb, func() error {
 			w.send(tb, q)
-			if err := w.conn.SetReadDeadline(time.Now().Add(20 * time.Millisecond)); err != nil {
-				return err
-			}
-			for {
-				n, _, err := w.conn.ReadFrom(w.buf)
-				if err != nil {
-					return fmt.Errorf("no answer for %v: %w", ip, err)
-				}
-				if p, err := parseFrame(w.buf[:n]); err == nil && p.Kind == kind && p.SenderIP == ip && p.Dst == w.mac {
-					return nil
-				}
-			}
+			return w.pollReply(kind, ip)
 		})
 		q.SenderIP = q.SenderIP.Next()
 		w.send(tb, q)
@@ -259,6 +252,26 @@ func (w *wire) ready(tb testing.TB, ips ...netip.Addr) {
 			if p, _ := w.receive(tb, kind); p.TargetIP == q.SenderIP || p.DestIP == q.SenderIP {
 				break
 			}
+		}
+	}
+}
+
+// pollReply returns an error unless a unicast reply of this kind for ip arrives within 20 ms.
+func (w *wire) pollReply(kind l2.Kind, ip netip.Addr) error {
+	if err := w.conn.SetReadDeadline(time.Now().Add(20 * time.Millisecond)); err != nil {
+		return err
+	}
+	for {
+		n, _, err := w.conn.ReadFrom(w.buf)
+		if err != nil {
+			return fmt.Errorf("no answer for %v: %w", ip, err)
+		}
+		p, err := parseFrame(w.buf[:n])
+		if err != nil {
+			continue
+		}
+		if p.Kind == kind && p.SenderIP == ip && p.Dst == w.mac {
+			return nil
 		}
 	}
 }

@@ -30,8 +30,9 @@ func TestLease(t *testing.T) {
 	if answers() {
 		t.Error("it answers after the end of the lease")
 	}
-	if d.announce(); d.pause() < time.Minute {
-		t.Errorf("without a lease it is busy: %v", d.pause())
+	d.announce()
+	if d.scheduleWakeup() < time.Minute {
+		t.Errorf("without a lease it is busy: %v", d.scheduleWakeup())
 	}
 	d.Lease(time.Now().Add(time.Hour))
 	if !answers() {

@@ -16,57 +16,80 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readBuffer has room for about 5,000 requests. The default has room for fewer than 300.
-const readBuffer = 4 << 20
+const (
+	// readBuffer, in bytes, has room for about 5,000 requests. The default has room for fewer than 300.
+	readBuffer = 4 << 20
+	// readBatch limits how many packets serve reads before it checks whether it must stop.
+	readBatch = 64
+	// sendTimeout is how long a full send buffer may delay the announcements on other interfaces.
+	sendTimeout = 20 * time.Millisecond
+	// priorityInteractive (TC_PRIO_INTERACTIVE) lets packets overtake a full queue of the NIC. It needs no capability.
+	priorityInteractive = 6
+)
 
-// socket receives and sends the packets of one protocol on all links.
+// socket receives and sends the packets of one protocol on all interfaces.
 type socket struct {
-	fd       int
-	protocol int
-	links    []int         // from which the kernel passes packets
-	spans    []span        // about which it passes them
-	stop     int           // eventfd that ends serve
-	done     chan struct{} // closed when serve has ended
+	fd         int           // the packet socket that receives
+	protocol   int           // EtherType
+	interfaces []int         // of the attached filter
+	spans      []span        // of the attached filter
+	stop       int           // eventfd that ends serve
+	done       chan struct{} // closed when serve has ended
 
 	mu sync.Mutex // guards senders
-	// senders are sockets that only send, by link. A link that takes packets and does not send them, because its switch has
-	// paused it, fills the buffer of its own.
+	// senders holds a send-only socket per interface index. So an interface that queues packets without sending them,
+	// for example because of Ethernet flow control, fills only its own send buffer.
 	senders map[int]int
 }
 
-// openSocket does not use package net: each packet would then wake up the thread of Go's network poller before the thread
-// that answers. The socket passes nothing yet.
+// answerFunc handles a frame from the interface with this index. It returns the frame of the reply, or nil.
+type answerFunc func(index int, frame []byte) []byte
+
+// openSocket opens the socket for a protocol, with a filter that passes nothing. It does not use package net: each
+// packet would then wake up the thread of Go's network poller before the thread that answers.
 func openSocket(protocol int) (*socket, error) {
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0) // 0: nothing arrives yet
+	fd, err := newPacketSocket()
 	if err != nil {
 		return nil, fmt.Errorf("open a packet socket (the speaker needs the capability NET_RAW): %w", err)
 	}
 	s := &socket{fd: fd, done: make(chan struct{}), protocol: protocol, senders: map[int]int{}}
-	if err = s.pass(nil, []span{}); err == nil {
-		// After a take-over all clients ask at once. A smaller buffer than this is no error.
-		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, readBuffer)
-		err = unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: networkOrder(protocol)})
-	}
-	if err == nil {
-		s.stop, err = unix.Eventfd(0, unix.EFD_CLOEXEC)
-	}
-	if err != nil {
+	if err := s.prepare(); err != nil {
 		return nil, errors.Join(fmt.Errorf("prepare a packet socket: %w", err), unix.Close(fd))
 	}
 	return s, nil
 }
 
-// networkOrder returns the protocol number in network byte order, as packet(7) wants it.
+// newPacketSocket returns a non-blocking packet socket. It receives nothing until it is bound to a protocol.
+func newPacketSocket() (int, error) {
+	return unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+}
+
+// prepare attaches the initial filter, binds the socket to its protocol, and creates the eventfd.
+func (s *socket) prepare() error {
+	if err := s.setFilter(nil, []span{}); err != nil {
+		return err
+	}
+	// After a takeover, all clients send requests at once. Getting a smaller buffer is no error.
+	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, readBuffer)
+	if err := unix.Bind(s.fd, &unix.SockaddrLinklayer{Protocol: networkOrder(s.protocol)}); err != nil {
+		return err
+	}
+	var err error
+	s.stop, err = unix.Eventfd(0, unix.EFD_CLOEXEC)
+	return err
+}
+
+// networkOrder returns the protocol number in network byte order, as packet(7) requires.
 func networkOrder(protocol int) uint16 {
 	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, uint16(protocol)))
 }
 
-// pass makes the kernel pass only replies, and packets about addresses in the spans, that come from one of the links.
-func (s *socket) pass(links []int, spans []span) error {
-	if s.spans != nil && slices.Equal(s.spans, spans) && slices.Equal(s.links, links) {
+// setFilter makes the kernel pass only packets from these interfaces that are replies, or about an IP in the spans.
+func (s *socket) setFilter(interfaces []int, spans []span) error {
+	if s.spans != nil && slices.Equal(s.spans, spans) && slices.Equal(s.interfaces, interfaces) {
 		return nil
 	}
-	program, err := assemble(s.protocol, links, spans)
+	program, err := assemble(s.protocol, interfaces, spans)
 	if err != nil {
 		return err
 	}
@@ -74,90 +97,97 @@ func (s *socket) pass(links []int, spans []span) error {
 	for i, in := range program {
 		raw[i] = unix.SockFilter{Code: in.Op, Jt: in.Jt, Jf: in.Jf, K: in.K}
 	}
-	s.links, s.spans = links, spans
-	err = unix.SetsockoptSockFprog(s.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(raw)), Filter: &raw[0]})
+	s.interfaces = interfaces
+	s.spans = spans
+	filter := unix.SockFprog{Len: uint16(len(raw)), Filter: &raw[0]}
+	err = unix.SetsockoptSockFprog(s.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &filter)
 	return os.NewSyscallError("attach a packet filter", err)
 }
 
-// round limits how many packets are read before stop is checked.
-const round = 64
-
-// serve answers packets until close. answer gets the index of the link.
-func (s *socket) serve(answer func(link int, in []byte) []byte) {
+// serve answers packets until close is called.
+func (s *socket) serve(answer answerFunc) {
 	defer close(s.done)
-	in := make([]byte, wholeFrame)
+	buf := make([]byte, wholeFrame)
 	fds := []unix.PollFd{{Fd: int32(s.fd), Events: unix.POLLIN}, {Fd: int32(s.stop), Events: unix.POLLIN}}
-	for fds[1].Revents == 0 {
-		_, _ = unix.Poll(fds, -1) // it fails only if a signal comes
-		for range round {
-			n, from, err := unix.Recvfrom(s.fd, in, 0)
-			if err != nil {
-				break // there is no more
-			}
-			link, ok := from.(*unix.SockaddrLinklayer)
-			if !ok {
-				continue
-			}
-			if reply := answer(link.Ifindex, in[:n]); len(reply) > 0 {
-				_ = s.write(link.Ifindex, reply) // a client without an answer asks again
-			}
+	stop := &fds[1]
+	for stop.Revents == 0 {
+		_, _ = unix.Poll(fds, -1) // it fails only if a signal interrupts it
+		s.serveBatch(buf, answer)
+	}
+}
+
+// serveBatch answers up to readBatch queued packets. It reads them into buf.
+func (s *socket) serveBatch(buf []byte, answer answerFunc) {
+	for range readBatch {
+		n, from, err := unix.Recvfrom(s.fd, buf, 0)
+		if err != nil {
+			return // the queue is empty
+		}
+		source, ok := from.(*unix.SockaddrLinklayer)
+		if !ok {
+			continue
+		}
+		if reply := answer(source.Ifindex, buf[:n]); len(reply) > 0 {
+			_ = s.write(source.Ifindex, reply) // a client that gets no reply repeats its request
 		}
 	}
 }
 
-func (s *socket) write(link int, frame []byte) error {
+// write sends a frame on the interface with this index, without blocking.
+func (s *socket) write(index int, frame []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	fd, ok := s.senders[link]
+	fd, ok := s.senders[index]
 	if !ok {
 		var err error
-		if fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0); err != nil {
+		fd, err = newPacketSocket()
+		if err != nil {
 			return err
 		}
-		const interactive = 6 // passes a full queue of the card, and needs no capability
-		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PRIORITY, interactive)
-		s.senders[link] = fd
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PRIORITY, priorityInteractive)
+		s.senders[index] = fd
 	}
-	return unix.Sendto(fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: link, Protocol: networkOrder(s.protocol)})
+	return unix.Sendto(fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: index, Protocol: networkOrder(s.protocol)})
 }
 
-// keep closes the senders of all links but these.
-func (s *socket) keep(links []int) {
-	var gone []int
+// closeSendersExcept closes the sending sockets of all interfaces but these.
+func (s *socket) closeSendersExcept(interfaces []int) {
+	var unused []int
 	s.mu.Lock()
-	for link, fd := range s.senders {
-		if !slices.Contains(links, link) {
-			gone = append(gone, fd)
-			delete(s.senders, link)
+	for index, fd := range s.senders {
+		if !slices.Contains(interfaces, index) {
+			unused = append(unused, fd)
+			delete(s.senders, index)
 		}
 	}
 	s.mu.Unlock()
-	for _, fd := range gone {
-		_ = unix.Close(fd) // takes the kernel some milliseconds
+	for _, fd := range unused {
+		_ = unix.Close(fd) // outside the lock, because it takes the kernel some milliseconds
 	}
 }
 
-// sendTimeout is how long a full send buffer may delay the announcements on other links.
-const sendTimeout = 20 * time.Millisecond
-
-// send writes one frame. The goroutine that calls it also calls keep.
-func (s *socket) send(link int, frame []byte) {
-	if err := s.write(link, frame); errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.ENOBUFS) {
-		s.mu.Lock()
-		fds := []unix.PollFd{{Fd: int32(s.senders[link]), Events: unix.POLLOUT}}
-		s.mu.Unlock()
-		_, _ = unix.Poll(fds, int(sendTimeout.Milliseconds()))
-		_ = s.write(link, frame)
+// send is like write, but if the send buffer is full, it waits up to sendTimeout and tries once more. It must not run
+// concurrently with closeSendersExcept.
+func (s *socket) send(index int, frame []byte) {
+	err := s.write(index, frame)
+	bufferFull := errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.ENOBUFS)
+	if !bufferFull {
+		return
 	}
+	s.mu.Lock()
+	fds := []unix.PollFd{{Fd: int32(s.senders[index]), Events: unix.POLLOUT}}
+	s.mu.Unlock()
+	_, _ = unix.Poll(fds, int(sendTimeout.Milliseconds()))
+	_ = s.write(index, frame)
 }
 
-// close ends serve, which must be running, and closes the socket.
+// close ends serve, which must be running, and closes all file descriptors.
 func (s *socket) close() {
 	if _, err := unix.Write(s.stop, []byte{1, 0, 0, 0, 0, 0, 0, 0}); err != nil {
-		panic("rawl2: stop a socket: " + err.Error()) // an open eventfd accepts a 1
+		panic("arpndp: stop a socket: " + err.Error()) // cannot happen with an open eventfd
 	}
 	<-s.done
-	s.keep(nil)
+	s.closeSendersExcept(nil)
 	_ = unix.Close(s.fd)
 	_ = unix.Close(s.stop)
 }

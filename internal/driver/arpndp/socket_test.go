@@ -20,8 +20,8 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// polled lists the file descriptors that an epoll of this process watches, as that of the Go runtime does for those that
-// package net has opened.
+// polled lists the file descriptors that an epoll of this process watches, as that of the Go runtime does for those
+// that package net has opened.
 func polled(tb testing.TB) (fds []int) {
 	tb.Helper()
 	links, err := filepath.Glob("/proc/self/fd/*")
@@ -46,7 +46,7 @@ func polled(tb testing.TB) (fds []int) {
 	return fds
 }
 
-// TestPortUnpolled: a question wakes up the thread that answers it, and not that of Go's network poller as well.
+// TestPortUnpolled: a request wakes up the thread that answers it, and not that of Go's network poller as well.
 func TestPortUnpolled(t *testing.T) {
 	t.Parallel()
 	netns.Host(t) // a packet socket needs a capability
@@ -81,9 +81,10 @@ func TestPortUnpolled(t *testing.T) {
 // TestStuckLink: while one link takes packets and does not send them, others go on.
 func TestStuckLink(t *testing.T) {
 	t.Parallel()
-	host, _ := cable(t, "stuck0")
+	host, _ := vethPair(t, "stuck0")
 	connect(t, host, "stuck1", netns.New(t))
-	well, stuck := link(t, "stuck0"), link(t, "stuck1")
+	well := link(t, "stuck0")
+	stuck := link(t, "stuck1")
 	host.Throttle(t, "stuck1")
 	p, err := openSocket(arp)
 	if err != nil {
@@ -91,7 +92,16 @@ func TestStuckLink(t *testing.T) {
 	}
 	go p.serve(func(int, []byte) []byte { return nil })
 	defer p.close()
-	frame := frameOf(&l2.Packet{Kind: l2.ARPRequest, Src: well.MAC, Dst: otherMAC, SenderMAC: well.MAC, SenderIP: vip4, TargetIP: far4.Addr()})
+	frame := frameOf(
+		&l2.Packet{
+			Kind:      l2.ARPRequest,
+			Src:       well.MAC,
+			Dst:       otherMAC,
+			SenderMAC: well.MAC,
+			SenderIP:  vip4,
+			TargetIP:  far4.Addr(),
+		},
+	)
 	for err == nil {
 		err = p.write(stuck.Index, frame)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// await receives packets until the answer to a question about an address is among them.
+// await receives packets until the answer to a request about an address is among them.
 func (w *wire) await(t *testing.T, kind l2.Kind, ip netip.Addr) {
 	t.Helper()
 	for {
@@ -24,18 +24,20 @@ func (w *wire) await(t *testing.T, kind l2.Kind, ip netip.Addr) {
 	}
 }
 
-// TestSetAnswers: when Set returns, the very next question gets an answer: the filter lets it through.
+// TestSetAnswers: when Set returns, the very next request gets an answer: the filter lets it through.
 func TestSetAnswers(t *testing.T) {
 	t.Parallel()
-	_, far := cable(t, "started0")
-	w4, w6 := newWire(t, far, arp), newWire(t, far, ip6)
+	_, far := vethPair(t, "started0")
+	w4 := newWire(t, far, arp)
+	w6 := newWire(t, far, ip6)
 	netns.Eventually(t, func() error { // the kernel drops what is sent before
 		if ifi, err := net.InterfaceByName("started0"); err != nil || ifi.Flags&net.FlagRunning == 0 {
 			return fmt.Errorf("the link does not run yet (error: %w)", err)
 		}
 		return nil
 	})
-	d, l := running(t, l2.DefaultConfig()), link(t, "started0")
+	d := running(t, l2.DefaultConfig())
+	l := link(t, "started0")
 	d.Set(own(l, vip4))
 	w4.ready(t, vip4) // the sockets are open
 	var ips []netip.Addr

@@ -21,12 +21,14 @@ import (
 // others.
 func TestAnswersOnTheWire(t *testing.T) {
 	t.Parallel()
-	// wires returns the near end of a cable and both protocols at its far end.
+	// wires returns the near end of a veth pair and both protocols at its far end.
 	wires := func(t *testing.T, name string) (l l2.Interface, a, n *wire) {
 		t.Helper()
-		_, far := cable(t, name)
+		_, far := vethPair(t, name)
 		d := running(t, silent())
-		l, a, n = link(t, name), newWire(t, far, arp), newWire(t, far, ip6)
+		l = link(t, name)
+		a = newWire(t, far, arp)
+		n = newWire(t, far, ip6)
 		d.Set(own(l, vip4, vip6))
 		a.ready(t, vip4)
 		n.ready(t, vip6)
@@ -54,7 +56,9 @@ func TestAnswersOnTheWire(t *testing.T) {
 		t.Parallel()
 		l, _, n := wires(t, "wire2")
 		q := n.solicitation(vip6)
-		q.Dst, q.DestIP, q.SenderMAC = l.MAC, vip6, l2.MAC{}
+		q.Dst = l.MAC
+		q.DestIP = vip6
+		q.SenderMAC = l2.MAC{}
 		n.send(t, q)
 		p, frame := n.receive(t, l2.Advertisement)
 		checkNDP(t, p, frame, l.MAC, n.mac, far6.Addr(), true)
@@ -72,7 +76,8 @@ func TestAnswersOnTheWire(t *testing.T) {
 		t.Parallel()
 		l, _, n := wires(t, "wire3")
 		q := n.solicitation(vip6)
-		q.SenderIP, q.SenderMAC = netip.IPv6Unspecified(), l2.MAC{}
+		q.SenderIP = netip.IPv6Unspecified()
+		q.SenderMAC = l2.MAC{}
 		n.send(t, q)
 		p, frame := n.receive(t, l2.Advertisement)
 		checkNDP(t, p, frame, l.MAC, l2.MAC{0x33, 0x33, 0, 0, 0, 1}, netip.IPv6LinkLocalAllNodes(), false)
@@ -80,7 +85,7 @@ func TestAnswersOnTheWire(t *testing.T) {
 	t.Run("not ours", func(t *testing.T) {
 		t.Parallel()
 		_, a, n := wires(t, "wire4")
-		// The answer to a later question comes first, so the earlier ones get none.
+		// The answer to a later request comes first, so the earlier ones get none.
 		other := a.request(vip4.Next())
 		toOther := a.request(vip4)
 		toOther.Dst = otherMAC
@@ -132,10 +137,12 @@ func checkNDP(t *testing.T, p l2.Packet, frame []byte, ours, to l2.MAC, toIP net
 		Solicited: solicited, Override: true, TargetAddress: vip6,
 		Options: []ndp.Option{&ndp.LinkLayerAddress{Direction: ndp.Target, Addr: ours[:]}},
 	}
-	if diff := cmp.Diff(ndp.Message(want), got, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
+	sameAddr := cmp.Comparer(func(a, b netip.Addr) bool { return a == b })
+	if diff := cmp.Diff(ndp.Message(want), got, sameAddr); diff != "" {
 		t.Errorf("advertisement (-want +got):\n%s", diff)
 	}
-	if p.Src != ours || p.Dst != to || p.SenderIP != vip6 || p.DestIP != toIP {
+	macsMatch := p.Src == ours && p.Dst == to
+	if !macsMatch || p.SenderIP != vip6 || p.DestIP != toIP {
 		t.Errorf("frame: %+v", p)
 	}
 }
