@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bfd notices within a fraction of a second that a router, or the way to it, is gone (RFC 5880, asynchronous
-// mode; RFC 5881 for neighbours, RFC 5883 for routers further away).
+// Package bfd implements Bidirectional Forwarding Detection, which notices within a fraction of a second that a router,
+// or the path to it, has failed (RFC 5880, asynchronous mode; RFC 5881, single hop; RFC 5883, multihop).
 //
-//	Set(wanted sessions) ─┐
-//	Step(time, packet)   ─┼─> Machine ─> Take: packets to send, events      one session per router:
-//	Tick(time)           ─┘      └─────> Next: when Tick wants to be called    rules of RFC 5880 section 6.8
+//	Set(desired sessions) ─┐
+//	Step(time, packet)    ─┼─> Machine ─> Ready: packets to send, events      one session per router:
+//	Tick(time)            ─┘      └─────> Next: when Tick is due              rules of RFC 5880 section 6.8
 //
-// Both sides send packets at a pace that they agree on. Each packet says in which state its sender is and whom it
-// hears, so both know when packets flow in both directions: then the session is Up. When nothing has come for the
-// detection time (the peer's multiplier times the agreed interval), it is Down, and whoever relies on it hears of that.
+// Both sides send control packets at negotiated intervals. Each packet has its sender's state and the discriminator
+// that it has received, so both know when packets flow in both directions: then the session is Up. When nothing has
+// arrived for the detection time (the peer's multiplier times the negotiated interval), it is Down, and an Event
+// reports that.
 //
-// The machine reads no clock and owns no socket. It has sessions only with routers that were Set: a packet from anybody
-// else costs a look into a map and changes nothing.
+// The state machine reads no clock and owns no socket. It has sessions only with the routers that were Set, and drops
+// packets from anybody else.
+//
+// Section numbers in this package refer to RFC 5880, unless they name another RFC.
 package bfd
 
 import (
@@ -25,18 +28,19 @@ import (
 
 // Key identifies a session by its two ends. It is comparable.
 type Key struct {
-	// Peer is the router. It has a zone if it is link-local.
+	// Peer is the address of the router. It has a zone if it is link-local.
 	Peer netip.Addr
-	// Source is the local address; invalid: the kernel's choice.
+	// Source is the local address. If it is invalid, the kernel chooses.
 	Source netip.Addr
-	// Device is the VRF device or interface that packets must use; empty: any. For a link-local peer it is the zone.
+	// Device is the VRF device or interface that packets must use, or empty for any. For a link-local peer it is the
+	// zone.
 	Device string
-	// Multihop: the router is not a neighbour (RFC 5883).
+	// Multihop selects RFC 5883 instead of RFC 5881.
 	Multihop bool
 }
 
-// String names the session for logs. The source is last: of two sessions with a router, the one without it comes first in
-// the order of these names.
+// String names the session for logs. The source comes last, so of two sessions with one router, the one without a
+// source sorts first.
 func (k Key) String() string {
 	s := k.Peer.String()
 	if k.Device != "" {
@@ -48,43 +52,43 @@ func (k Key) String() string {
 	return s
 }
 
-// Settings of a session. All of them can change while it is up. Echo packets (RFC 5880 section 6.4) are not supported: the
-// peer is asked not to send any.
+// Settings are the parameters of a session. All of them can change while it is up. The echo function (section 6.4) is
+// not supported: the peer is asked not to send echo packets.
 type Settings struct {
 	model.BFDProfile
-	// AdminDown holds the session down, and lets the peer know that nothing is wrong.
+	// AdminDown holds the session in the state AdminDown, which tells the peer that the path has not failed.
 	AdminDown bool
 }
 
-// Session is a wanted session.
+// Session is a desired session.
 type Session struct {
 	Key Key
 	Settings
 }
 
-// Kind is what an event says.
+// Kind is the type of an Event.
 type Kind uint8
 
-// Kinds of events.
+// The kinds of events.
 const (
-	// CameUp: packets flow in both directions.
+	// CameUp means that packets flow in both directions.
 	CameUp Kind = iota + 1
-	// Failed: what relies on the way to this peer should stop doing so at once.
+	// Failed means that the path to the peer has failed. Clients of the session should stop using it at once.
 	Failed
-	// Released: the session is down because somebody, the peer or we, was told to hold it down. Nothing is wrong with the
-	// way: what relies on it should go on (RFC 5882 section 4.2).
+	// Released means that either side has taken the session down administratively. The path has not failed, so clients
+	// of the session should continue (RFC 5882 section 4.2).
 	Released
 )
 
-// Event is a change of a session that matters to others.
+// Event reports that a session has entered or left the state Up.
 type Event struct {
 	Key  Key
 	Kind Kind
-	// Diagnostic is why we are down, Remote what the peer said last.
+	// Diagnostic is the local reason for the change, and Remote the diagnostic in the peer's last packet.
 	Diagnostic, Remote Diagnostic
 }
 
-// String says it in words.
+// String describes the event for users.
 func (e Event) String() string {
 	switch e.Kind {
 	case CameUp:
@@ -99,54 +103,55 @@ func (e Event) String() string {
 	case e.Diagnostic == DetectionExpired:
 		return "no BFD packet came from the router for the detection time"
 	case e.Remote == DetectionExpired:
-		return "router hears no BFD packets of this node"
+		return "router receives no BFD packets from this node"
 	}
 	return fmt.Sprintf("router says that its BFD session is down (diagnostic %d)", e.Remote)
 }
 
-// Outgoing is a packet to send.
+// Outgoing is a packet to send for the session with this Key.
 type Outgoing struct {
 	Key    Key
 	Packet Packet
-	// Source is the local address; invalid: the kernel's choice.
+	// Source is the local address. If it is invalid, the kernel chooses.
 	Source netip.Addr
 }
 
-// Batch is what is to be done. First send, then tell.
+// Batch is the output of a Machine. Send the packets first, then report the events.
 type Batch struct {
 	Send   []Outgoing
 	Events []Event
 }
 
-// Arrival is a received packet and how it came.
+// Arrival is a received packet with what the socket knows about it.
 type Arrival struct {
-	// Source has the zone of the interface that the packet came in by if it is link-local.
+	// Source and Destination are from the IP header. A link-local Source has the receiving interface as its zone.
 	Source, Destination netip.Addr
-	// Device is that of the socket; empty for one that listens everywhere.
-	Device   string
+	// Device is the device that the socket is bound to, or empty.
+	Device string
+	// Multihop means that the packet arrived at the port of RFC 5883.
 	Multihop bool
 	TTL      uint8
 	Packet   Packet
 }
 
-// Counters of a session since it was wanted first.
+// Counters count the packets and state changes of a session since it was created.
 type Counters struct {
 	Received, Sent uint64
 	Ups, Downs     uint64
 }
 
-// Status is the present state of a session.
+// Status is the observed state of a session.
 type Status struct {
 	Key        Key
 	State      State
-	Diagnostic Diagnostic // why it was last down
-	Remote     State      // what the peer said last
-	// TransmitInterval is the present one, before jitter.
+	Diagnostic Diagnostic // the reason for the last change of State
+	Remote     State      // the state in the peer's last packet
+	// TransmitInterval is the negotiated interval, before jitter.
 	TransmitInterval time.Duration
-	// DetectionTime is how long the peer may be silent; 0: it was never heard.
+	// DetectionTime is how long the peer may send nothing. It is 0 while no packets are received from the peer.
 	DetectionTime time.Duration
-	// Problem says in words what was wrong with the last packet from the peer, or why the driver cannot send or
-	// receive any now; empty: nothing.
+	// Problem tells users why the last packet from the peer was dropped, or why the driver cannot send or receive. It
+	// is empty if nothing is wrong.
 	Problem string
 	Counters
 }

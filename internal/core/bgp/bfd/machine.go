@@ -6,76 +6,94 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/heraldlb/herald/internal/core/pace"
 )
 
-// Machine holds the sessions. It is not safe for concurrent use. The times that it is given must not go back.
+// Machine is the state machine of all BFD sessions of a node. It is not safe for concurrent use. The times that it is
+// given must never go backwards.
 type Machine struct {
 	random func() uint64
-	now    time.Time // as given last
+	now    time.Time // from the last call that had a time
 
-	sessions []*session // by key
-	last     uint32     // discriminator
-	batch    Batch
+	sessions          []*session // sorted by Key.String
+	lastDiscriminator uint32     // the one that was allocated last
+	batch             Batch      // see Ready
 }
 
-// New returns a machine without sessions. The random numbers decide about discriminators and jitter: two machines should
-// not have the same.
+// New returns a Machine without sessions. random is the source of discriminators and jitter, and should differ between
+// Machines.
 func New(random func() uint64) *Machine {
-	return &Machine{random: random, last: uint32(random())}
+	return &Machine{random: random, lastDiscriminator: uint32(random())}
 }
 
-// Set takes all wanted sessions. Those that are new begin, those no longer wanted say goodbye and are gone, the others
-// change in place: new intervals are agreed on without a break. Each key may occur once. Repeating a Set changes nothing.
-func (m *Machine) Set(now time.Time, wanted []Session) {
+// Set takes all desired sessions; each key may occur once. New sessions start. Those no longer desired send AdminDown
+// and are removed. The others change in place, and negotiate new intervals without going down. Set is idempotent.
+func (m *Machine) Set(now time.Time, desired []Session) {
 	m.now = now
 	for _, s := range m.sessions {
-		if !slices.ContainsFunc(wanted, func(w Session) bool { return w.Key == s.key }) {
-			// The router learns that the silence to come means nothing (section 6.8.16).
-			want := s.want
-			want.AdminDown = true
-			m.change(s, want)
+		if !slices.ContainsFunc(desired, func(d Session) bool { return d.Key == s.key }) {
+			// AdminDown tells the router that the end of the packets is no failure (section 6.8.16).
+			settings := s.settings
+			settings.AdminDown = true
+			m.configure(s, settings)
 		}
 	}
-	before := m.sessions
-	m.sessions = make([]*session, len(wanted))
-	for i := range wanted {
-		at := slices.IndexFunc(before, func(s *session) bool { return s.key == wanted[i].Key })
-		if at >= 0 {
-			m.sessions[i] = before[at]
-		} else {
-			m.last = max(m.last+1, 1)
-			m.sessions[i] = &session{key: wanted[i].Key, source: wanted[i].Key.Source, local: m.last, state: Down, remote: unheard()}
+	previous := m.sessions
+	m.sessions = make([]*session, len(desired))
+	for i := range desired {
+		s := m.findOrCreate(previous, desired[i].Key)
+		if desired[i].Settings != s.settings {
+			m.configure(s, desired[i].Settings)
 		}
-		if want := wanted[i].Settings; want != m.sessions[i].want {
-			m.change(m.sessions[i], want)
-		}
+		m.sessions[i] = s
 	}
-	slices.SortStableFunc(m.sessions, func(a, b *session) int { return strings.Compare(a.key.String(), b.key.String()) })
+	slices.SortStableFunc(m.sessions, func(a, b *session) int {
+		return strings.Compare(a.key.String(), b.key.String())
+	})
 }
 
-func (m *Machine) change(s *session, want Settings) {
-	s.want = want
-	held := want.AdminDown && s.state != AdminDown
+// findOrCreate returns the session with this key among sessions, or else a new one in the state Down.
+func (m *Machine) findOrCreate(sessions []*session, key Key) *session {
+	if i := slices.IndexFunc(sessions, func(s *session) bool { return s.key == key }); i >= 0 {
+		return sessions[i]
+	}
+	m.lastDiscriminator = max(m.lastDiscriminator+1, 1) // 0 is not a valid discriminator
+	return &session{
+		key:           key,
+		source:        key.Source,
+		discriminator: m.lastDiscriminator,
+		state:         Down,
+		remote:        initialRemote(),
+	}
+}
+
+// configure applies new settings to a session, and informs the peer at once if they concern it.
+func (m *Machine) configure(s *session, settings Settings) {
+	s.settings = settings
+	disabled := settings.AdminDown && s.state != AdminDown
 	switch {
-	case held:
+	case disabled:
 		m.enter(s, AdminDown, AdministrativelyDown)
-	case !want.AdminDown && s.state == AdminDown:
+	case !settings.AdminDown && s.state == AdminDown:
 		m.enter(s, Down, NoDiagnostic)
 	}
-	if s.negotiate() || held && !s.silent() {
+	pollStarted := s.negotiate()
+	if pollStarted || (disabled && !s.awaitsPeer()) {
 		m.transmit(s, false)
 	}
 }
 
-// Step takes a packet that Parse has accepted. A packet that comes while Tick is late counts as if it had come in time:
-// that nobody listened for a while says nothing about the peer.
+// Step handles a packet that Parse has accepted. A packet that arrives while Tick is overdue counts as in time: a pause
+// of this process says nothing about the peer.
 func (m *Machine) Step(now time.Time, in *Arrival) {
 	m.now = now
 	s := m.find(in)
 	if s == nil {
 		return
 	}
-	if s.lastDrop = s.check(in); s.lastDrop != "" {
+	s.dropReason = s.checkTTL(in)
+	if s.dropReason != "" {
 		return
 	}
 	s.counters.Received++
@@ -83,55 +101,65 @@ func (m *Machine) Step(now time.Time, in *Arrival) {
 	m.receive(s, &in.Packet)
 }
 
-// find returns the session that a packet belongs to, or nil (section 6.3). A discriminator alone is not enough: somebody
-// else could have seen it.
+// find returns the session that a packet belongs to, or nil (section 6.3). The addresses must match even if the
+// discriminator does, because a third party could have seen that.
 func (m *Machine) find(in *Arrival) *session {
+	discriminator := in.Packet.YourDiscriminator
 	for _, s := range slices.Backward(m.sessions) { // those with a Source first
-		if local := in.Packet.YourDiscriminator; s.fits(in) && (local == 0 || local == s.local) {
+		if s.key.matches(in) && (discriminator == 0 || discriminator == s.discriminator) {
 			return s
 		}
 	}
 	return nil
 }
 
-func (s *session) fits(in *Arrival) bool {
-	return s.key.Peer == in.Source && s.key.Multihop == in.Multihop && s.key.Device == in.Device &&
-		(!s.key.Source.IsValid() || s.key.Source.WithZone("") == in.Destination.WithZone(""))
+// matches reports whether a packet has the addresses, device and port of the session with this key.
+func (k Key) matches(in *Arrival) bool {
+	if k.Peer != in.Source || k.Multihop != in.Multihop || k.Device != in.Device {
+		return false
+	}
+	return !k.Source.IsValid() || k.Source.WithZone("") == in.Destination.WithZone("")
 }
 
-// receive is section 6.8.6 from the point where the session is known.
+// receive implements section 6.8.6 from the point where the session is known.
 func (m *Machine) receive(s *session, p *Packet) {
-	s.remote, s.heardAt = *p, m.now
-	tell := p.Final && s.answered()
-	if next := follow(s.state, p.State); next != s.state {
+	s.remote = *p
+	s.receivedAt = m.now
+	transmitNow := false
+	if p.Final {
+		transmitNow = s.finishPoll()
+	}
+	if next := nextState(s.state, p.State); next != s.state {
 		diagnostic := NoDiagnostic
 		if next == Down {
 			diagnostic = NeighborDown
 		}
 		m.enter(s, next, diagnostic)
 		s.negotiate()
-		tell = true
+		transmitNow = true
 	}
 	switch {
-	case tell: // the answer to a question carries the news, too
+	case transmitNow: // the same packet answers a Poll
 		m.transmit(s, p.Poll)
 	case p.Poll && s.state != AdminDown:
 		m.send(s, true)
 	}
 }
 
-// enter changes the state and says so.
+// enter changes the state of a session. It adds an Event if the session enters or leaves Up.
 func (m *Machine) enter(s *session, state State, diagnostic Diagnostic) {
-	before := s.state
-	s.state, s.diagnostic = state, diagnostic
+	previous := s.state
+	s.state = state
+	s.diagnostic = diagnostic
 	event := Event{Key: s.key, Diagnostic: diagnostic, Remote: s.remote.Diagnostic}
+	disabledByPeer := diagnostic == NeighborDown && s.remote.State == AdminDown
 	switch {
 	case state == Up:
 		event.Kind = CameUp
 		s.counters.Ups++
-	case before != Up:
+	case previous != Up:
 		return
-	case state == AdminDown || diagnostic == NeighborDown && s.remote.State == AdminDown:
+	case state == AdminDown || disabledByPeer:
 		event.Kind = Released
 		s.counters.Downs++
 	default:
@@ -141,24 +169,26 @@ func (m *Machine) enter(s *session, state State, diagnostic Diagnostic) {
 	m.batch.Events = append(m.batch.Events, event)
 }
 
-// send sends a packet that does not count as one of the regular ones.
+// send queues a packet, with the Final bit if final is set. It does not restart the transmit timer.
 func (m *Machine) send(s *session, final bool) {
 	s.counters.Sent++
-	m.batch.Send = append(m.batch.Send, Outgoing{s.key, s.packet(final), s.source})
+	m.batch.Send = append(m.batch.Send, Outgoing{Key: s.key, Packet: s.packet(final), Source: s.source})
 }
 
-// transmit sends a packet in its turn, or one that takes the place of the next in turn. The next one follows up to 25 % sooner
-// than the interval says, and at least 10 % sooner if the peer is not to miss a single packet (section 6.8.7).
+// transmit is like send, but also restarts the transmit timer. Jitter shortens the interval by up to 25 %, and by at
+// least 10 % if the peer must not miss a single packet (section 6.8.7).
 func (m *Machine) transmit(s *session, final bool) {
 	m.send(s, final)
-	least, most := uint64(0), uint64(250)
-	if s.want.DetectMultiplier == 1 {
-		least = 100
+	const maxJitter = 250 // thousandths
+	var minJitter uint64
+	if s.settings.DetectMultiplier == 1 {
+		minJitter = 100
 	}
-	s.sentAt, s.jitter = m.now, least+m.random()%(most-least+1)
+	s.sentAt = m.now
+	s.jitter = minJitter + m.random()%(maxJitter-minJitter+1)
 }
 
-// Tick does what is due.
+// Tick handles the detection and transmit timers that have expired.
 func (m *Machine) Tick(now time.Time) {
 	m.now = now
 	for _, s := range m.sessions {
@@ -171,27 +201,26 @@ func (m *Machine) Tick(now time.Time) {
 	}
 }
 
-// expire handles a peer that was silent for the detection time (section 6.8.4).
+// expire handles a session whose peer has sent nothing for the detection time (section 6.8.4).
 func (m *Machine) expire(s *session) {
-	was := s.state
-	if was == Init || was == Up {
+	previous := s.state
+	if previous == Init || previous == Up {
 		m.enter(s, Down, DetectionExpired)
 	}
-	s.remote, s.source = unheard(), s.key.Source
+	s.remote = initialRemote()
+	s.source = s.key.Source
 	s.negotiate()
-	if was == Up && !s.silent() {
+	if previous == Up && !s.awaitsPeer() {
 		m.transmit(s, false)
 	}
 }
 
-// Next returns when Tick wants to be called; the zero time: not before something else happens.
-func (m *Machine) Next() (next time.Time) {
+// Next returns when Tick is due, or the zero time if no timer is running.
+func (m *Machine) Next() time.Time {
+	var next time.Time
 	for _, s := range m.sessions {
-		for _, at := range []time.Time{s.sendAt(), s.expiresAt()} {
-			if !at.IsZero() && (next.IsZero() || at.Before(next)) {
-				next = at
-			}
-		}
+		next = pace.Earlier(next, s.sendAt())
+		next = pace.Earlier(next, s.expiresAt())
 	}
 	if due(next, m.now) {
 		return m.now
@@ -199,14 +228,15 @@ func (m *Machine) Next() (next time.Time) {
 	return next
 }
 
-// Ready returns what is to be done. It is valid until the next call of another method.
+// Ready returns the packets and events since its last call. The result is valid until the next call of another method.
 func (m *Machine) Ready() Batch {
 	b := m.batch
-	m.batch.Send, m.batch.Events = m.batch.Send[:0], m.batch.Events[:0]
+	m.batch.Send = m.batch.Send[:0]
+	m.batch.Events = m.batch.Events[:0]
 	return b
 }
 
-// State returns all sessions in the order of their keys.
+// State returns all sessions, sorted by Key.String.
 func (m *Machine) State() []Status {
 	list := make([]Status, 0, len(m.sessions))
 	for _, s := range m.sessions {

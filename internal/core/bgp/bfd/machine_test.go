@@ -46,7 +46,7 @@ func TestStates(t *testing.T) {
 		{Up, Init, Up, NoDiagnostic, 0},
 		{Up, Up, Up, NoDiagnostic, 0},
 	} {
-		t.Run(fmt.Sprintf("%v hears %v", tt.local, tt.remote), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%v receives %v", tt.local, tt.remote), func(t *testing.T) {
 			t.Parallel()
 			p := newPair(t, Settings{BFDProfile: model.BFDProfile{Passive: true}}, Settings{})
 			p.cut = [2]bool{true, true}
@@ -56,7 +56,8 @@ func TestStates(t *testing.T) {
 			}
 			p.take()
 			p.say(tt.remote, nil)
-			b, s := p.take(), p.status(1)
+			b := p.take()
+			s := p.status(1)
 			if s.State != tt.want || s.Diagnostic != tt.diagnostic || s.Remote != tt.remote {
 				t.Errorf("is %v, %v, remote %v; want %v, %v", s.State, s.Diagnostic, s.Remote, tt.want, tt.diagnostic)
 			}
@@ -64,17 +65,23 @@ func TestStates(t *testing.T) {
 			if tt.event != 0 {
 				want = []Event{{Key: p.key[1], Kind: tt.event, Diagnostic: tt.diagnostic}}
 			}
-			if diff := cmp.Diff(want, b.Events, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
+			sameAddr := cmp.Comparer(func(a, b netip.Addr) bool { return a == b })
+			if diff := cmp.Diff(want, b.Events, sameAddr); diff != "" {
 				t.Errorf("events (-want +got):\n%s", diff)
 			}
-			// Section 6.8.7: the peer hears of a change at once, and only then.
-			if changed := tt.want != tt.local; changed != (len(b.Send) == 1) {
-				t.Errorf("packets: %+v", b.Send)
-			}
-			if len(b.Send) == 1 && b.Send[0].Packet.State != tt.want {
-				t.Errorf("packet: %+v", b.Send[0].Packet)
-			}
+			checkChangeIsSent(t, b.Send, tt.local, tt.want)
 		})
+	}
+}
+
+// checkChangeIsSent checks that a packet is sent at once if the state has changed, and only then (section 6.8.7).
+func checkChangeIsSent(t *testing.T, sent []Outgoing, before, after State) {
+	t.Helper()
+	if changed := after != before; changed != (len(sent) == 1) {
+		t.Errorf("packets: %+v", sent)
+	}
+	if len(sent) == 1 && sent[0].Packet.State != after {
+		t.Errorf("packet: %+v", sent[0].Packet)
 	}
 }
 
@@ -90,14 +97,20 @@ func TestDropped(t *testing.T) {
 	}{
 		{name: "right", change: func(*pair, *Arrival) {}},
 		{name: "without discriminator, Down", change: func(_ *pair, in *Arrival) {
-			in.Packet.YourDiscriminator, in.Packet.State = 0, Down
+			in.Packet.YourDiscriminator = 0
+			in.Packet.State = Down
 		}},
-		{name: "wrong discriminator", unknown: true, change: func(_ *pair, in *Arrival) { in.Packet.YourDiscriminator++ }},
+		{
+			name: "wrong discriminator", unknown: true,
+			change: func(_ *pair, in *Arrival) { in.Packet.YourDiscriminator++ },
+		},
 		{name: "from elsewhere with the right discriminator", unknown: true, change: func(_ *pair, in *Arrival) {
 			in.Source = in.Source.Next()
 		}},
 		{name: "from elsewhere without discriminator", unknown: true, change: func(_ *pair, in *Arrival) {
-			in.Source, in.Packet.YourDiscriminator, in.Packet.State = in.Source.Next().Next(), 0, Down
+			in.Source = in.Source.Next().Next()
+			in.Packet.YourDiscriminator = 0
+			in.Packet.State = Down
 		}},
 		{name: "TTL of a hop", change: func(_ *pair, in *Arrival) { in.TTL = 254 },
 			drop: "packet with TTL 254, a neighbour sends 255: is there a hop in between?"},
@@ -129,7 +142,8 @@ func TestDropped(t *testing.T) {
 				t.Errorf("%d packets taken", taken)
 			}
 			good := p.arrival(0, p.last[0])
-			if p.m[1].Step(p.now, &good); p.status(1).Problem != "" {
+			p.m[1].Step(p.now, &good)
+			if p.status(1).Problem != "" {
 				t.Errorf("after a good packet: %q", p.status(1).Problem)
 			}
 		})
@@ -138,7 +152,11 @@ func TestDropped(t *testing.T) {
 
 func TestPassive(t *testing.T) {
 	t.Parallel()
-	p := newPair(t, Settings{BFDProfile: model.BFDProfile{Passive: true}}, Settings{BFDProfile: model.BFDProfile{Passive: true}})
+	p := newPair(
+		t,
+		Settings{BFDProfile: model.BFDProfile{Passive: true}},
+		Settings{BFDProfile: model.BFDProfile{Passive: true}},
+	)
 	p.run(10 * time.Second)
 	if n := len(p.log[0]) + len(p.log[1]); n != 0 {
 		t.Errorf("two passive systems sent %d packets", n)
@@ -182,7 +200,7 @@ func TestAdminDown(t *testing.T) {
 	p.up()
 }
 
-// TestRemoved: whoever is not wanted any more says goodbye, and leaves nothing.
+// TestRemoved: a session that is no longer desired sends AdminDown, and leaves nothing.
 func TestRemoved(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, fast(), fast())
@@ -211,7 +229,8 @@ func TestSetIdempotent(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, fast(), fast())
 	p.up()
-	want, next := p.status(0), p.m[0].Next()
+	want := p.status(0)
+	next := p.m[0].Next()
 	p.set(0)
 	if b := p.m[0].Ready(); len(b.Send)+len(b.Events) != 0 {
 		t.Errorf("%+v", b)
@@ -239,7 +258,13 @@ func TestTwoOfOnePeer(t *testing.T) {
 		for i, to := range []byte{1, 2, 3, 3} {
 			m.Step(time.Unix(1, 0), &Arrival{
 				Source: router, Destination: addr(to), Device: device, TTL: 255,
-				Packet: Packet{State: Down, Multiplier: 3, MyDiscriminator: uint32(i + 1), DesiredMinTx: 1e6, RequiredMinRx: 1e6},
+				Packet: Packet{
+					State:           Down,
+					Multiplier:      3,
+					MyDiscriminator: uint32(i + 1),
+					DesiredMinTx:    1e6,
+					RequiredMinRx:   1e6,
+				},
 			})
 		}
 		list := m.State()

@@ -53,7 +53,7 @@ type Packet struct {
 	DesiredMinTx, RequiredMinRx, RequiredMinEchoRx uint32
 }
 
-// Size is that of a packet. Those with authentication are longer, and not supported.
+// Size is the length of a packet in bytes. Packets with authentication are longer, and not supported.
 const Size = 24
 
 const (
@@ -67,9 +67,10 @@ const (
 
 var errMalformed = errors.New("not a BFD packet")
 
-// Parse decodes the payload of a UDP packet. It allocates nothing.
+// Parse decodes the payload of a UDP packet. It returns an error if the packet fails one of those checks of RFC 5880
+// section 6.8.6 that need no session. It allocates nothing.
 func Parse(b []byte) (Packet, error) {
-	if len(b) < Size {
+	if !validHeader(b) {
 		return Packet{}, errMalformed
 	}
 	p := Packet{
@@ -85,16 +86,31 @@ func Parse(b []byte) (Packet, error) {
 		RequiredMinRx:     binary.BigEndian.Uint32(b[16:]),
 		RequiredMinEchoRx: binary.BigEndian.Uint32(b[20:]),
 	}
-	length := int(b[3])
-	// The checks of RFC 5880 section 6.8.6 that need no session.
-	if b[0]>>5 != version || length < Size || length > len(b) || p.Multiplier == 0 || b[1]&(flagAuth|flagMultipoint) != 0 ||
-		p.MyDiscriminator == 0 || p.YourDiscriminator == 0 && p.State != Down && p.State != AdminDown {
+	if !p.validFields() {
 		return Packet{}, errMalformed
 	}
 	return p, nil
 }
 
-// Append encodes a packet. There is never an authentication section.
+// validHeader reports whether a packet has the right version and length, and no unsupported flag.
+func validHeader(b []byte) bool {
+	if len(b) < Size || b[0]>>5 != version {
+		return false
+	}
+	length := int(b[3])
+	unsupportedFlags := b[1] & (flagAuth | flagMultipoint)
+	return Size <= length && length <= len(b) && unsupportedFlags == 0
+}
+
+// validFields reports whether a packet has a multiplier, and the discriminators that its state requires.
+func (p *Packet) validFields() bool {
+	if p.Multiplier == 0 || p.MyDiscriminator == 0 {
+		return false
+	}
+	return p.YourDiscriminator != 0 || p.State == Down || p.State == AdminDown
+}
+
+// Append appends the encoded packet to b. It has no authentication section.
 func (p *Packet) Append(b []byte) []byte {
 	flags := byte(p.State) << 6
 	if p.Poll {
@@ -111,8 +127,8 @@ func (p *Packet) Append(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, p.RequiredMinEchoRx)
 }
 
-// The wire counts microseconds in 32 bits: an hour and 11 minutes at most.
-
+// micros converts an interval to the wire format: microseconds in 32 bits, so an hour and 11 minutes at most.
 func micros(d time.Duration) uint32 { return uint32(d / time.Microsecond) }
 
+// duration is the reverse of micros.
 func duration(us uint32) time.Duration { return time.Duration(us) * time.Microsecond }

@@ -80,8 +80,10 @@ func TestParseRefuses(t *testing.T) {
 		"your discriminator 0, Init":  {func(b []byte) []byte { clear(b[8:12]); b[1] = 0x80; return b }, errMalformed},
 		"your discriminator 0, Down":  {func(b []byte) []byte { clear(b[8:12]); b[1] = 0x40; return b }, nil},
 		"your discriminator 0, Admin": {func(b []byte) []byte { clear(b[8:12]); b[1] = 0; return b }, nil},
-		"auth":                        {func(b []byte) []byte { b[1] |= 4; b[3] = 26; return append(b, 1, 2) }, errMalformed},
-		"padding behind it":           {func(b []byte) []byte { return append(b, 0, 0, 0) }, nil},
+		"auth": {
+			func(b []byte) []byte { b[1] |= 4; b[3] = 26; return append(b, 1, 2) }, errMalformed,
+		},
+		"padding behind it": {func(b []byte) []byte { return append(b, 0, 0, 0) }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -102,7 +104,8 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		// What was accepted obeys the checks, seen from the bytes, and comes back the same.
-		if b[0]>>5 != 1 || b[2] == 0 || b[1]&1 != 0 || int(b[3]) > len(b) || binary.BigEndian.Uint32(b[4:]) == 0 {
+		badHeader := b[0]>>5 != 1 || b[1]&1 != 0 || int(b[3]) > len(b)
+		if badHeader || b[2] == 0 || binary.BigEndian.Uint32(b[4:]) == 0 {
 			t.Errorf("accepted % x", b)
 		}
 		again := p.Append(nil)
@@ -112,7 +115,7 @@ func FuzzParse(f *testing.F) {
 		if !bytes.Equal(again, want) {
 			t.Errorf("came back as % x, was % x", again, want)
 		}
-		// And the machine takes it, whoever it is from.
+		// And the state machine takes it, whoever it is from.
 		pair := newPair(t, Settings{}, Settings{})
 		pair.up()
 		in := pair.arrival(0, p)
@@ -162,7 +165,8 @@ func BenchmarkStep(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			in := pair.arrival(0, p)
 			if unknown {
-				in.Source, in.Packet.YourDiscriminator = in.Source.Next(), 0
+				in.Source = in.Source.Next()
+				in.Packet.YourDiscriminator = 0
 			}
 			for b.Loop() {
 				pair.m[1].Step(pair.now, &in)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// pair is two machines with one session between them, on a perfect line.
+// pair is two state machines with one session between them, on a perfect line.
 type pair struct {
 	t    testing.TB
 	now  time.Time
@@ -43,7 +43,8 @@ func numbers(seed uint64) func() uint64 { return rand.New(rand.NewPCG(seed, 0)).
 func newPairOf(tb testing.TB, multihop bool, a, b Settings) *pair {
 	tb.Helper()
 	p := &pair{
-		t: tb, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), m: [2]*Machine{New(numbers(1)), New(numbers(2))}, want: [2]Settings{a, b},
+		t: tb, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), m: [2]*Machine{New(numbers(1)), New(numbers(2))},
+		want: [2]Settings{a, b},
 		addr: [2]netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")},
 	}
 	for i := range 2 {
@@ -67,7 +68,13 @@ func (p *pair) change(i int, change func(*Settings)) {
 
 // arrival is a packet from one side as the other receives it.
 func (p *pair) arrival(from int, packet Packet) Arrival {
-	a := Arrival{Source: p.addr[from], Destination: p.addr[1-from], TTL: 255, Packet: packet, Multihop: p.key[from].Multihop}
+	a := Arrival{
+		Source:      p.addr[from],
+		Destination: p.addr[1-from],
+		TTL:         255,
+		Packet:      packet,
+		Multihop:    p.key[from].Multihop,
+	}
 	if a.Multihop {
 		a.TTL = 254
 	}
@@ -137,7 +144,7 @@ func (p *pair) status(i int) Status {
 	return list[0]
 }
 
-func (p *pair) discriminator(i int) uint32 { return p.m[i].sessions[0].local }
+func (p *pair) discriminator(i int) uint32 { return p.m[i].sessions[0].discriminator }
 
 // say delivers to side 1 a packet that side 0 could send in a state.
 func (p *pair) say(s State, change func(*Packet)) {
@@ -160,7 +167,9 @@ func (p *pair) take() Batch {
 
 // full returns settings with the defaults of a BFDProfile for what is left out.
 func (s Settings) full() Settings {
-	s.TransmitInterval, s.ReceiveInterval = cmp.Or(s.TransmitInterval, 300*ms), cmp.Or(s.ReceiveInterval, 300*ms)
-	s.DetectMultiplier, s.MinimumTTL = cmp.Or(s.DetectMultiplier, 3), cmp.Or(s.MinimumTTL, 254)
+	s.TransmitInterval = cmp.Or(s.TransmitInterval, 300*ms)
+	s.ReceiveInterval = cmp.Or(s.ReceiveInterval, 300*ms)
+	s.DetectMultiplier = cmp.Or(s.DetectMultiplier, 3)
+	s.MinimumTTL = cmp.Or(s.MinimumTTL, 254)
 	return s
 }

@@ -8,112 +8,126 @@ import (
 	"time"
 )
 
-// slowest pace of a session that is not Up: it must not send more often (RFC 5880 section 6.8.3).
-const slow = time.Second
+// slowInterval is the shortest transmit interval of a session that is not Up (section 6.8.3).
+const slowInterval = time.Second
 
-// pace is a pair of intervals: bfd.DesiredMinTxInterval and bfd.RequiredMinRxInterval.
-type pace struct{ tx, rx time.Duration }
+// intervals are bfd.DesiredMinTxInterval and bfd.RequiredMinRxInterval of section 6.8.1.
+type intervals struct{ tx, rx time.Duration }
 
-// session holds the variables of RFC 5880 section 6.8.1.
+// session holds the state variables of section 6.8.1.
 type session struct {
-	key  Key
-	want Settings
+	key      Key
+	settings Settings
 
-	state             State
-	diagnostic        Diagnostic
-	local             uint32 // discriminator
-	lastDrop          string // what was wrong with the last packet from the peer
-	counters          Counters
-	advertised, inUse pace
-	poll              bool // the peer is asked whether it knows the advertised intervals
+	state         State
+	diagnostic    Diagnostic
+	discriminator uint32 // the local one
+	dropReason    string // why the last packet from the peer was dropped; empty if it was not
+	counters      Counters
 
-	// remote is the last packet of the peer, which came at heardAt. Without a discriminator: none came for the detection time.
-	remote          Packet
-	heardAt, sentAt time.Time
-	source          netip.Addr // where the peer sends to: it knows this node by this address, whatever others come
-	jitter          uint64     // thousandths of the interval by which the next packet is early
+	advertised intervals // sent to the peer
+	inUse      intervals // used by the timers; they differ from advertised only during a Poll Sequence
+	polling    bool      // a Poll Sequence (section 6.5) is in progress
+
+	remote     Packet    // the peer's last packet, or initialRemote if none has arrived within the detection time
+	receivedAt time.Time // when remote arrived
+	sentAt     time.Time // when the transmit timer was restarted
+	jitter     uint64    // thousandths of the interval by which the next packet is early
+	// source is the address that the peer sends to. Packets to the peer must come from it, even if the kernel would now
+	// choose another one.
+	source netip.Addr
 }
 
-// unheard stands for the packet of a peer that has sent none: it may want packets as often as possible.
-func unheard() Packet { return Packet{State: Down, RequiredMinRx: 1} }
+// initialRemote returns the values that section 6.8.1 assumes for a peer that has sent nothing.
+func initialRemote() Packet { return Packet{State: Down, RequiredMinRx: 1} }
 
-// target is the pace to advertise in the present state.
-func (s *session) target() pace {
-	p := pace{s.want.TransmitInterval, s.want.ReceiveInterval}
+// peerKnown reports whether a packet from the peer has arrived within the detection time.
+func (s *session) peerKnown() bool { return s.remote.MyDiscriminator != 0 }
+
+// desiredIntervals returns the intervals to advertise in the present state.
+func (s *session) desiredIntervals() intervals {
+	desired := intervals{tx: s.settings.TransmitInterval, rx: s.settings.ReceiveInterval}
 	if s.state != Up {
-		p.tx = max(p.tx, slow)
+		desired.tx = max(desired.tx, slowInterval)
 	}
-	return p
+	return desired
 }
 
-// negotiate advertises the wanted pace (section 6.8.3). It reports whether the peer should be told at once.
+// negotiate advertises the desired intervals (section 6.8.3). It reports whether it has started a Poll Sequence, whose
+// first packet should be sent at once.
 //
-// Only a session that is Up polls. Before that there is no interval that must wait until the peer knows of it.
+// Only a session that is Up polls. In other states, no interval has to wait until the peer knows of it.
 func (s *session) negotiate() bool {
-	t := s.target()
+	desired := s.desiredIntervals()
 	switch {
 	case s.state != Up:
-		s.advertised, s.inUse, s.poll = t, t, false
+		s.advertised = desired
+		s.inUse = desired
+		s.polling = false
 		return false
-	case s.poll || s.advertised == t:
-		return false // one question at a time
+	case s.polling || s.advertised == desired:
+		return false // only one Poll Sequence at a time
 	}
-	s.advertised = t
-	// Until the peer has answered it may expect our packets as often as before, and send its own as seldom as before.
-	s.inUse = pace{tx: min(s.inUse.tx, t.tx), rx: max(s.inUse.rx, t.rx)}
-	s.poll = true
+	s.advertised = desired
+	// Until the peer has answered, it may still use the old intervals, so take the safer value of each.
+	s.inUse = intervals{tx: min(s.inUse.tx, desired.tx), rx: max(s.inUse.rx, desired.rx)}
+	s.polling = true
 	return true
 }
 
-// answered handles the Final bit: the peer knows the advertised intervals. It reports whether there is another question.
-func (s *session) answered() bool {
-	if !s.poll {
+// finishPoll handles the Final bit, with which the peer confirms the advertised intervals. It reports whether it has
+// started another Poll Sequence, because the settings have changed meanwhile.
+func (s *session) finishPoll() bool {
+	if !s.polling {
 		return false
 	}
-	s.poll, s.inUse = false, s.advertised
+	s.polling = false
+	s.inUse = s.advertised
 	return s.negotiate()
 }
 
-// interval is the time between packets before jitter (section 6.8.7); 0: none must be sent.
-func (s *session) interval() time.Duration {
-	if s.silent() || s.remote.RequiredMinRx == 0 {
+// transmitInterval returns the time between packets before jitter (section 6.8.7), or 0 if none must be sent.
+func (s *session) transmitInterval() time.Duration {
+	if s.awaitsPeer() || s.remote.RequiredMinRx == 0 {
 		return 0
 	}
 	return max(s.inUse.tx, duration(s.remote.RequiredMinRx))
 }
 
-// silent: a passive system does not speak first.
-func (s *session) silent() bool { return s.want.Passive && s.remote.MyDiscriminator == 0 }
+// awaitsPeer reports whether the session is passive, and must not send until the peer has (section 6.1).
+func (s *session) awaitsPeer() bool { return s.settings.Passive && !s.peerKnown() }
 
-// detection is how long the peer may be silent (section 6.8.4); 0: it is.
-func (s *session) detection() time.Duration {
-	if s.remote.MyDiscriminator == 0 {
+// detectionTime returns how long the peer may send nothing (section 6.8.4), or 0 if the peer is not known.
+func (s *session) detectionTime() time.Duration {
+	if !s.peerKnown() {
 		return 0
 	}
 	return time.Duration(s.remote.Multiplier) * max(s.inUse.rx, duration(s.remote.DesiredMinTx))
 }
 
-// sendAt is when the next packet is due; the zero time: never.
+// sendAt returns when the next periodic packet is due, or the zero time if none is.
 func (s *session) sendAt() time.Time {
-	if s.interval() == 0 {
+	interval := s.transmitInterval()
+	if interval == 0 {
 		return time.Time{}
 	}
-	return s.sentAt.Add(s.interval() - s.interval()*time.Duration(s.jitter)/1000)
+	return s.sentAt.Add(interval - interval*time.Duration(s.jitter)/1000)
 }
 
-// expiresAt is when the peer has been silent for too long; the zero time: never.
+// expiresAt returns when the detection time ends, or the zero time if it is not running.
 func (s *session) expiresAt() time.Time {
-	if s.detection() == 0 {
+	detection := s.detectionTime()
+	if detection == 0 {
 		return time.Time{}
 	}
-	return s.heardAt.Add(s.detection())
+	return s.receivedAt.Add(detection)
 }
 
-// due reports whether a time has come.
+// due reports whether a deadline has been reached. The zero time never is.
 func due(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
 
-// follow returns the state that a session comes to when its peer says it is in a state (section 6.8.6).
-func follow(local, remote State) State {
+// nextState returns the state that a session enters when it receives a packet with the remote state (section 6.8.6).
+func nextState(local, remote State) State {
 	next := [...][4]State{
 		//         AdminDown, Down, Init, Up
 		AdminDown: {AdminDown, AdminDown, AdminDown, AdminDown},
@@ -124,22 +138,28 @@ func follow(local, remote State) State {
 	return next[local][remote]
 }
 
-// packet is what to tell the peer.
+// packet returns the control packet to send now (section 6.8.7), with the Final bit if final is set.
 func (s *session) packet(final bool) Packet {
-	// RequiredMinEchoRx stays 0: the node's own forwarding would have to return the peer's echo packets (RFC 5881 section
-	// 4), and a firewall or a sysctl in its way would take the session down.
+	// RequiredMinEchoRx stays 0: the node's own forwarding would have to return the peer's echo packets (RFC 5881
+	// section 4), and a firewall or a sysctl that prevents this would take the session down.
 	return Packet{
-		State: s.state, Diagnostic: s.diagnostic, Final: final, Poll: s.poll && !final, Multiplier: s.want.DetectMultiplier,
-		MyDiscriminator: s.local, YourDiscriminator: s.remote.MyDiscriminator,
-		DesiredMinTx: micros(s.advertised.tx), RequiredMinRx: micros(s.advertised.rx),
+		State:             s.state,
+		Diagnostic:        s.diagnostic,
+		Poll:              s.polling && !final,
+		Final:             final,
+		Multiplier:        s.settings.DetectMultiplier,
+		MyDiscriminator:   s.discriminator,
+		YourDiscriminator: s.remote.MyDiscriminator,
+		DesiredMinTx:      micros(s.advertised.tx),
+		RequiredMinRx:     micros(s.advertised.rx),
 	}
 }
 
-// check says what is wrong with a packet for this session; empty: nothing.
-func (s *session) check(in *Arrival) string {
+// checkTTL returns why the TTL of a packet is too low for this session, or "".
+func (s *session) checkTTL(in *Arrival) string {
 	switch {
-	case s.key.Multihop && in.TTL < s.want.MinimumTTL:
-		return fmt.Sprintf("packet with TTL %d, at least %d (minimumTtl) is wanted", in.TTL, s.want.MinimumTTL)
+	case s.key.Multihop && in.TTL < s.settings.MinimumTTL:
+		return fmt.Sprintf("packet with TTL %d, at least %d (minimumTtl) is wanted", in.TTL, s.settings.MinimumTTL)
 	case !s.key.Multihop && in.TTL < 255: // RFC 5881 section 5
 		return fmt.Sprintf("packet with TTL %d, a neighbour sends 255: is there a hop in between?", in.TTL)
 	}
@@ -148,7 +168,13 @@ func (s *session) check(in *Arrival) string {
 
 func (s *session) status() Status {
 	return Status{
-		Key: s.key, State: s.state, Diagnostic: s.diagnostic, Remote: s.remote.State,
-		TransmitInterval: s.interval(), DetectionTime: s.detection(), Problem: s.lastDrop, Counters: s.counters,
+		Key:              s.key,
+		State:            s.state,
+		Diagnostic:       s.diagnostic,
+		Remote:           s.remote.State,
+		TransmitInterval: s.transmitInterval(),
+		DetectionTime:    s.detectionTime(),
+		Problem:          s.dropReason,
+		Counters:         s.counters,
 	}
 }

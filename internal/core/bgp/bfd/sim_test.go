@@ -25,25 +25,25 @@ type world struct {
 
 	maxDelay time.Duration
 	inOrder  bool // packets do not overtake each other
-	arrives  map[way]time.Duration
+	arrives  map[direction]time.Duration
 	loss     float64
-	// maxLost bounds the packets lost in a row on one way; -1: no bound.
+	// maxLost bounds the packets lost in a row in one direction; -1: no bound.
 	maxLost int
-	cut     map[way]bool
-	lost    map[way]int
-	// lop[way] is since when only the first of the two is Up.
-	lop      map[way]time.Duration
+	cut     map[direction]bool
+	lost    map[direction]int
+	// lop[direction] is since when only the first of the two is Up.
+	lop      map[direction]time.Duration
 	limit    time.Duration // longest time that may last
-	heard    map[way]time.Duration
+	received map[direction]time.Duration
 	failures []string // that were reported, with their time
-	ever     map[way]bool
+	ever     map[direction]bool
 }
 
-type way struct{ from, to int }
+type direction struct{ from, to int }
 
 type message struct {
 	at time.Duration
-	way
+	direction
 	packet Packet
 }
 
@@ -73,8 +73,9 @@ func (w *world) clock() time.Time { return time.Unix(1_000_000, 0).Add(w.now) }
 func newWorld(t *testing.T, seed uint64, nodes int) *world {
 	t.Helper()
 	w := &world{
-		t: t, rng: rand.New(rand.NewPCG(seed, 5880)), maxLost: -1, cut: map[way]bool{}, lost: map[way]int{}, arrives: map[way]time.Duration{},
-		lop: map[way]time.Duration{}, heard: map[way]time.Duration{}, ever: map[way]bool{},
+		t: t, rng: rand.New(rand.NewPCG(seed, 5880)), maxLost: -1, cut: map[direction]bool{}, lost: map[direction]int{},
+		arrives: map[direction]time.Duration{},
+		lop:     map[direction]time.Duration{}, received: map[direction]time.Duration{}, ever: map[direction]bool{},
 	}
 	for i := range nodes {
 		n := &node{index: i, want: make([]Settings, nodes), last: map[int]sent{}}
@@ -89,11 +90,19 @@ func newWorld(t *testing.T, seed uint64, nodes int) *world {
 
 func (w *world) settings() Settings {
 	some := func() time.Duration { return time.Duration(50+50*w.rng.IntN(6)) * time.Millisecond }
-	return Settings{BFDProfile: model.BFDProfile{TransmitInterval: some(), ReceiveInterval: some(), DetectMultiplier: uint8(3 + w.rng.IntN(3))}}
+	return Settings{
+		BFDProfile: model.BFDProfile{
+			TransmitInterval: some(),
+			ReceiveInterval:  some(),
+			DetectMultiplier: uint8(3 + w.rng.IntN(3)),
+		},
+	}
 }
 
 func (w *world) start(n *node) {
-	n.m, n.down, n.waiting = New(w.rng.Uint64), false, nil
+	n.m = New(w.rng.Uint64)
+	n.down = false
+	n.waiting = nil
 	clear(n.last)
 	w.set(n)
 }
@@ -117,8 +126,9 @@ func (w *world) collect(n *node) {
 	for _, o := range b.Send {
 		to := int(o.Key.Peer.As4()[3])
 		w.obey(n, to, o.Packet)
-		v := way{n.index, to}
-		if w.cut[v] || w.chance(w.loss) && (w.maxLost < 0 || w.lost[v] < w.maxLost) {
+		v := direction{n.index, to}
+		mayLose := w.maxLost < 0 || w.lost[v] < w.maxLost
+		if w.cut[v] || (w.chance(w.loss) && mayLose) {
 			w.lost[v]++
 			continue
 		}
@@ -134,7 +144,7 @@ func (w *world) collect(n *node) {
 		w.wire = slices.Insert(w.wire, i, msg)
 	}
 	for _, e := range b.Events {
-		v := way{n.index, int(e.Key.Peer.As4()[3])}
+		v := direction{n.index, int(e.Key.Peer.As4()[3])}
 		if e.Kind == CameUp {
 			w.ever[v] = true
 		} else {
@@ -153,12 +163,14 @@ func (w *world) obey(n *node, to int, p Packet) {
 	last, again := n.last[to]
 	n.last[to] = sent{w.now, p}
 	gap := w.now - last.at
+	periodicDown := func(p Packet) bool { return p.State == Down && !p.Final }
+	downTwice := again && periodicDown(p) && periodicDown(last.packet)
 	switch {
 	case p.Poll && p.Final:
 		w.t.Fatalf("%v: both bits: %+v", w.now, p)
 	case p.State != Up && p.DesiredMinTx < 1_000_000:
 		w.t.Fatalf("%v: fast while not Up: %+v", w.now, p)
-	case again && !p.Final && !last.packet.Final && p.State == Down && last.packet.State == Down && gap < 750*time.Millisecond:
+	case downTwice && gap < 750*time.Millisecond:
 		w.t.Fatalf("%v: %d says Down twice within %v", w.now, n.index, gap)
 	}
 }
@@ -235,24 +247,27 @@ func (w *world) step(n *node, msg message) {
 	if err != nil {
 		w.t.Fatalf("%v: %+v: %v", w.now, msg.packet, err)
 	}
-	w.heard[way{msg.to, msg.from}] = w.now
+	w.received[direction{msg.to, msg.from}] = w.now
 	n.m.Step(w.clock(), &Arrival{Source: address(msg.from), Destination: address(msg.to), TTL: 255, Packet: p})
 	w.collect(n)
 }
 
-func (w *world) isUp(v way) bool {
+func (w *world) isUp(v direction) bool {
 	n := w.nodes[v.from]
 	if n.down {
 		return false
 	}
-	return slices.ContainsFunc(n.m.sessions, func(s *session) bool { return s.key.Peer == address(v.to) && s.state == Up })
+	return slices.ContainsFunc(
+		n.m.sessions,
+		func(s *session) bool { return s.key.Peer == address(v.to) && s.state == Up },
+	)
 }
 
-func (w *world) ways(do func(v way)) {
+func (w *world) eachDirection(do func(v direction)) {
 	for i := range w.nodes {
 		for j := range w.nodes {
 			if i != j {
-				do(way{i, j})
+				do(direction{i, j})
 			}
 		}
 	}
@@ -260,29 +275,29 @@ func (w *world) ways(do func(v way)) {
 
 // watch checks what must hold at any time.
 func (w *world) watch() {
-	w.ways(func(v way) {
+	w.eachDirection(func(v direction) {
 		n := w.nodes[v.from]
 		if n.stopped > w.now {
 			delete(w.lop, v)
 			return
 		}
 		up := w.isUp(v)
-		if !up || w.isUp(way{v.to, v.from}) {
+		if !up || w.isUp(direction{v.to, v.from}) {
 			delete(w.lop, v)
 		} else if since, known := w.lop[v]; !known {
 			w.lop[v] = w.now
 		} else if w.limit > 0 && w.now-since > w.limit {
 			w.t.Fatalf("%v: only %d of %v is Up since %v", w.now, v.from, v, since)
 		}
-		if silence := w.now - max(w.heard[v], n.stopped); up && w.limit > 0 && silence > w.limit {
-			w.t.Fatalf("%v: %d is Up with %d, which it has not heard for %v", w.now, v.from, v.to, silence)
+		if silence := w.now - max(w.received[v], n.stopped); up && w.limit > 0 && silence > w.limit {
+			w.t.Fatalf("%v: %d is Up with %d, which it has received nothing from for %v", w.now, v.from, v.to, silence)
 		}
 	})
 }
 
 func (w *world) allUp(by string) {
 	w.t.Helper()
-	w.ways(func(v way) {
+	w.eachDirection(func(v direction) {
 		if !w.isUp(v) {
 			w.t.Fatalf("%v: %d is not Up with %d %s\n%s", w.now, v.from, v.to, by, strings.Join(w.failures, "\n"))
 		}
@@ -304,8 +319,8 @@ func seeds(t *testing.T, n uint64, run func(t *testing.T, seed uint64)) {
 }
 
 // TestSimCalm: as long as fewer packets in a row are lost than the multiplier bridges, nothing ever goes down, whatever
-// else happens. Two kinds of worlds, because the protocol does not stand all of it at once: its packets have no numbers,
-// so an old one that comes last undoes a change until the next one comes, and that must not be lost, too.
+// else happens. Two kinds of worlds, because the protocol does not stand all of it at once: its packets have no
+// numbers, so an old one that comes last undoes a change until the next one comes, and that must not be lost, too.
 func TestSimCalm(t *testing.T) {
 	t.Parallel()
 	seeds(t, 120, func(t *testing.T, seed uint64) {
@@ -313,7 +328,8 @@ func TestSimCalm(t *testing.T) {
 		overtaking := seed/2%2 == 1
 		w.maxDelay = 20 * time.Millisecond // less than half of the shortest interval
 		w.inOrder = !overtaking
-		w.loss, w.maxLost = 0.3, 1 // of 3 and more
+		w.loss = 0.3
+		w.maxLost = 1 // of 3 and more
 		// Each of up to three packets of the handshake may be lost, and then comes a second later.
 		w.run(8*time.Second, time.Second, func() {})
 		w.allUp("after 8 s")
@@ -351,17 +367,7 @@ func TestSimStorm(t *testing.T) {
 		for range 3 {
 			w.loss = w.rng.Float64() * 0.6
 			w.run(time.Minute, 500*time.Millisecond, w.fault)
-			clear(w.cut)
-			w.loss = 0
-			for _, n := range w.nodes {
-				if n.down {
-					w.start(n)
-				}
-				for j := range n.want {
-					n.want[j].AdminDown, n.want[j].Passive = false, false
-				}
-				w.set(n)
-			}
+			w.endFaults()
 			// At worst one side has to notice first that the other has gone, and then waits for a slow packet.
 			quiet := detection + 2*time.Second
 			w.run(quiet, time.Second, func() {})
@@ -374,7 +380,7 @@ func TestSimStorm(t *testing.T) {
 				}
 			}
 		}
-		w.ways(func(v way) {
+		w.eachDirection(func(v direction) {
 			if !w.ever[v] {
 				t.Errorf("%v never came up", v)
 			}
@@ -382,27 +388,46 @@ func TestSimStorm(t *testing.T) {
 	})
 }
 
+// endFaults repairs all paths, starts all nodes, and makes all sessions active.
+func (w *world) endFaults() {
+	clear(w.cut)
+	w.loss = 0
+	for _, n := range w.nodes {
+		if n.down {
+			w.start(n)
+		}
+		for j := range n.want {
+			n.want[j].AdminDown = false
+			n.want[j].Passive = false
+		}
+		w.set(n)
+	}
+}
+
 func (w *world) fault() {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	j := w.rng.IntN(len(w.nodes))
 	switch w.rng.IntN(8) {
 	case 0:
-		w.cut[way{n.index, j}] = true
+		w.cut[direction{n.index, j}] = true
 	case 1:
-		w.cut[way{n.index, j}], w.cut[way{j, n.index}] = true, true
+		w.cut[direction{n.index, j}] = true
+		w.cut[direction{j, n.index}] = true
 	case 2:
 		clear(w.cut)
 	case 3: // without goodbye
 		w.start(n)
 	case 4:
-		if n.down = !n.down; !n.down {
+		n.down = !n.down
+		if !n.down {
 			w.start(n)
 		}
 	case 5:
 		n.stopped = w.now + time.Duration(w.rng.IntN(3000))*time.Millisecond
 	case 6:
 		n.want[j] = w.settings()
-		n.want[j].AdminDown, n.want[j].Passive = w.chance(0.2), w.chance(0.2)
+		n.want[j].AdminDown = w.chance(0.2)
+		n.want[j].Passive = w.chance(0.2)
 		if !n.down {
 			w.set(n)
 		}

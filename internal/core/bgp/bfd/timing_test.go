@@ -13,19 +13,26 @@ import (
 const ms = time.Millisecond
 
 func fast() Settings {
-	return Settings{BFDProfile: model.BFDProfile{TransmitInterval: 50 * ms, ReceiveInterval: 60 * ms, DetectMultiplier: 4}}
+	return Settings{
+		BFDProfile: model.BFDProfile{TransmitInterval: 50 * ms, ReceiveInterval: 60 * ms, DetectMultiplier: 4},
+	}
 }
 
 // TestIntervals: what both sides agree on (section 6.8.2 to 6.8.4).
 func TestIntervals(t *testing.T) {
 	t.Parallel()
-	a := Settings{BFDProfile: model.BFDProfile{TransmitInterval: 20 * ms, ReceiveInterval: 500 * ms, DetectMultiplier: 3}}
-	b := Settings{BFDProfile: model.BFDProfile{TransmitInterval: 100 * ms, ReceiveInterval: 50 * ms, DetectMultiplier: 5}}
+	a := Settings{
+		BFDProfile: model.BFDProfile{TransmitInterval: 20 * ms, ReceiveInterval: 500 * ms, DetectMultiplier: 3},
+	}
+	b := Settings{
+		BFDProfile: model.BFDProfile{TransmitInterval: 100 * ms, ReceiveInterval: 50 * ms, DetectMultiplier: 5},
+	}
 	p := newPair(t, a, b)
 	p.cut[0] = true
 	p.run(time.Millisecond)
 	if s := p.status(0); s.TransmitInterval != time.Second || p.last[0].DesiredMinTx != 1_000_000 {
-		t.Errorf("before it is up, packets go every %v, %d us are offered; want 1 s", s.TransmitInterval, p.last[0].DesiredMinTx)
+		t.Errorf("before it is up, packets go every %v, %d us are offered; want 1 s",
+			s.TransmitInterval, p.last[0].DesiredMinTx)
 	}
 	p.cut[0] = false
 	p.up()
@@ -45,13 +52,25 @@ func TestJitter(t *testing.T) {
 	for multiplier, most := range map[uint8]time.Duration{1: 90 * ms, 2: 100 * ms, 3: 100 * ms} {
 		t.Run(fmt.Sprint("multiplier ", multiplier), func(t *testing.T) {
 			t.Parallel()
-			p := newPair(t, Settings{BFDProfile: model.BFDProfile{TransmitInterval: 100 * ms, DetectMultiplier: multiplier, ReceiveInterval: 10 * ms}}, Settings{BFDProfile: model.BFDProfile{ReceiveInterval: 10 * ms}})
+			p := newPair(
+				t,
+				Settings{
+					BFDProfile: model.BFDProfile{
+						TransmitInterval: 100 * ms,
+						DetectMultiplier: multiplier,
+						ReceiveInterval:  10 * ms,
+					},
+				},
+				Settings{BFDProfile: model.BFDProfile{ReceiveInterval: 10 * ms}},
+			)
 			p.up()
 			p.run(200 * time.Second)
-			shortest, longest := time.Hour, time.Duration(0)
+			shortest := time.Hour
+			longest := time.Duration(0)
 			for i := range len(p.log[0]) - 1 {
 				gap := p.log[0][i+1].at.Sub(p.log[0][i].at)
-				shortest, longest = min(shortest, gap), max(longest, gap)
+				shortest = min(shortest, gap)
+				longest = max(longest, gap)
 			}
 			if shortest < 75*ms || longest > most {
 				t.Errorf("gaps are %v to %v, want %v to %v", shortest, longest, 75*ms, most)
@@ -101,7 +120,8 @@ func TestDetection(t *testing.T) {
 	if s.State != Down || s.Diagnostic != DetectionExpired {
 		t.Errorf("status %+v", s)
 	}
-	if e := p.events[1]; len(e) != 1 || e[0].Kind != Failed || e[0].String() != "no BFD packet came from the router for the detection time" {
+	if e := p.events[1]; len(e) != 1 || e[0].Kind != Failed ||
+		e[0].String() != "no BFD packet came from the router for the detection time" {
 		t.Errorf("events %+v", p.events[1])
 	}
 	// Side 0 is told at once, without a discriminator that may be wrong by now.
@@ -111,7 +131,7 @@ func TestDetection(t *testing.T) {
 	if s := p.status(0); s.State != Init && s.State != Down {
 		t.Errorf("side 0 is %v", s.State)
 	}
-	if len(p.events[0]) != 1 || p.events[0][0].String() != "router hears no BFD packets of this node" {
+	if len(p.events[0]) != 1 || p.events[0][0].String() != "router receives no BFD packets from this node" {
 		t.Errorf("events of side 0: %v", p.events[0])
 	}
 	p.cut[0] = false
@@ -124,7 +144,10 @@ func TestPoll(t *testing.T) {
 	p := newPair(t, fast(), fast())
 	p.up()
 	p.cut[1] = true // so that no answer comes
-	p.change(0, func(s *Settings) { s.TransmitInterval, s.ReceiveInterval = 200*ms, 20*ms })
+	p.change(0, func(s *Settings) {
+		s.TransmitInterval = 200 * ms
+		s.ReceiveInterval = 20 * ms
+	})
 	if got := p.last[0]; !got.Poll || got.DesiredMinTx != 200_000 || got.RequiredMinRx != 20_000 {
 		t.Fatalf("not asked at once: %+v", got)
 	}
@@ -138,15 +161,28 @@ func TestPoll(t *testing.T) {
 	// A second change waits for the answer to the first.
 	p.change(0, func(s *Settings) { s.TransmitInterval = 150 * ms })
 	if got := p.last[0]; got.DesiredMinTx != 200_000 {
-		t.Errorf("two questions at a time: %+v", got)
+		t.Errorf("two Poll Sequences at a time: %+v", got)
 	}
 	p.cut[1] = false
 	p.log = [2][]sentPacket{}
 	p.run(300 * ms)
-	if s := p.status(0); s.TransmitInterval != 150*ms || s.DetectionTime != 4*50*ms || s.State != Up || s.Downs != 0 {
+	s := p.status(0)
+	stayedUp := s.State == Up && s.Downs == 0
+	if s.TransmitInterval != 150*ms || s.DetectionTime != 4*50*ms || !stayedUp {
 		t.Errorf("after the answers: %+v", s)
 	}
-	var polls, finals int
+	polls, finals := countPolls(t, p)
+	if polls == 0 || polls != finals {
+		t.Errorf("%d Polls, %d Finals", polls, finals)
+	}
+	if got := p.last[0]; got.Poll || got.DesiredMinTx != 150_000 {
+		t.Errorf("packet afterwards: %+v", got)
+	}
+}
+
+// countPolls counts the Poll bits of side 0 and the Final bits of side 1. It fails the test if a packet has both.
+func countPolls(t *testing.T, p *pair) (polls, finals int) {
+	t.Helper()
 	for i := range p.log {
 		for _, o := range p.log[i] {
 			if o.Poll && o.Final {
@@ -160,12 +196,7 @@ func TestPoll(t *testing.T) {
 			}
 		}
 	}
-	if polls == 0 || polls != finals {
-		t.Errorf("%d questions, %d answers", polls, finals)
-	}
-	if got := p.last[0]; got.Poll || got.DesiredMinTx != 150_000 {
-		t.Errorf("packet afterwards: %+v", got)
-	}
+	return polls, finals
 }
 
 // TestFinalUnasked: an answer to nothing changes nothing.
@@ -175,8 +206,15 @@ func TestFinalUnasked(t *testing.T) {
 	p.up()
 	p.cut = [2]bool{true, true}
 	before := p.status(1)
-	p.say(Up, func(p *Packet) { p.Final, p.DesiredMinTx, p.RequiredMinRx, p.Multiplier = true, 50_000, 60_000, 4 })
-	if b, s := p.take(), p.status(1); len(b.Send)+len(b.Events) != 0 || s.TransmitInterval != before.TransmitInterval || s.State != Up {
+	p.say(Up, func(p *Packet) {
+		p.Final = true
+		p.DesiredMinTx = 50_000
+		p.RequiredMinRx = 60_000
+		p.Multiplier = 4
+	})
+	b := p.take()
+	s := p.status(1)
+	if len(b.Send)+len(b.Events) != 0 || s.TransmitInterval != before.TransmitInterval || s.State != Up {
 		t.Errorf("%+v, %+v", b, s)
 	}
 }
@@ -209,7 +247,10 @@ func TestUpAtOnce(t *testing.T) {
 	p := newPair(t, Settings{BFDProfile: model.BFDProfile{Passive: true}}, fast())
 	p.cut = [2]bool{true, true}
 	p.take()
-	p.say(Init, func(p *Packet) { p.Poll, p.RequiredMinRx = true, 10_000 })
+	p.say(Init, func(p *Packet) {
+		p.Poll = true
+		p.RequiredMinRx = 10_000
+	})
 	b := p.take()
 	if len(b.Send) != 1 || b.Send[0].Packet.DesiredMinTx != 50_000 {
 		t.Fatalf("sent %+v", b.Send)
@@ -232,7 +273,11 @@ func TestPeerWantsNone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := newPair(t, Settings{BFDProfile: model.BFDProfile{Passive: true}}, Settings{BFDProfile: model.BFDProfile{TransmitInterval: time.Second}})
+			p := newPair(
+				t,
+				Settings{BFDProfile: model.BFDProfile{Passive: true}},
+				Settings{BFDProfile: model.BFDProfile{TransmitInterval: time.Second}},
+			)
 			p.cut = [2]bool{true, true}
 			p.say(Init, change)
 			p.take()
