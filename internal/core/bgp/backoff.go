@@ -7,88 +7,87 @@ import (
 	"time"
 )
 
-// Times of a Backoff.
+// DefaultConnect is the longest time between two connection attempts, unless the BGPPeer sets connectTime.
+const DefaultConnect = 30 * time.Second
+
+// Timers of a Backoff.
 const (
-	// The wait after a failure grows from backoffFirst to DefaultConnect.
-	backoffFirst   = 500 * time.Millisecond
-	DefaultConnect = 30 * time.Second
-	// reconnectEvery is the time between two attempts to reach a router that was
-	// up before. So the session is back within a second after the router is.
-	reconnectEvery = 850 * time.Millisecond
-	// takenEvery is the time between two attempts while another program has the
-	// session. So the session is here within a second after that program ends.
-	takenEvery = 500 * time.Millisecond
-	// takenLimit is how often that is tried: for an hour. If the other program stays, as
-	// Calico does, routers need not refuse a connection twice a second for ever.
-	takenLimit = int(time.Hour / takenEvery)
-	// firstLimit is the longest time for an attempt to reach a router for the
-	// first time.
-	firstLimit = 5 * time.Second
+	// initialBackoff is the wait after the first failure. It doubles with each further one.
+	initialBackoff = 500 * time.Millisecond
+	// reconnectInterval is the time between two attempts to reach a router that was up before. So the session is back
+	// within a second after the router is.
+	reconnectInterval = 850 * time.Millisecond
+	// inUseInterval is the time between two attempts while another BGP speaker on this node has the session. So Herald
+	// takes over within a second after that speaker ends.
+	inUseInterval = 500 * time.Millisecond
+	// inUseAttempts limits those attempts to an hour. If the other speaker stays, as Calico does, routers need not
+	// refuse a connection twice a second for ever.
+	inUseAttempts = int(time.Hour / inUseInterval)
+	// firstDialTimeout limits an attempt to reach a router that has never been up.
+	firstDialTimeout = 5 * time.Second
 	// minWait is the shortest wait after any failure.
 	minWait = 50 * time.Millisecond
-	// stable is how long a session must have been up to count as a success.
-	stable = 10 * time.Second
+	// stableAfter is how long a session must have been up to reset the backoff.
+	stableAfter = 10 * time.Second
 )
 
-// Outcome is how an attempt to hold a session ended.
+// Outcome is how a connection attempt ended.
 type Outcome uint8
 
-// The outcomes.
+// The outcomes of a connection attempt.
 const (
-	// Unreachable: there was no connection.
+	// Unreachable means that there was no TCP connection.
 	Unreachable Outcome = iota
-	// Refused: there was a connection, but no session.
+	// Refused means that there was a TCP connection, but the session was not established.
 	Refused
-	// Lost: there was a session.
+	// Lost means that the session was established, and has ended.
 	Lost
-	// InUse: like Refused, but another program on this node has a session with the
-	// router, such as the load balancer that Herald replaces. A router accepts one
-	// session for each address.
+	// InUse is like Refused, but another BGP speaker on this node has a session with the router, such as the load
+	// balancer that Herald replaces. A router accepts one session for each address.
 	InUse
 )
 
-// Backoff says when to try again. The zero value is ready to use: the first
+// Backoff computes the delays between the connection attempts of a session. The zero value is ready to use: the first
 // attempt is due at once.
 type Backoff struct {
-	// Limit is the longest wait; 0: DefaultConnect.
+	// Limit is the longest wait. 0 means DefaultConnect.
 	Limit time.Duration
 
-	wasUp    bool
-	failures int
-	taken    int // attempts since the last session
+	wasUp    bool // the session has been established before
+	failures int  // the exponent of the backoff
+	inUse    int  // attempts with the outcome InUse since the session was last up
 }
 
-// Attempt returns how long the next attempt to connect may take.
+// Attempt returns the timeout for the next attempt to connect.
 func (b *Backoff) Attempt() time.Duration {
 	if b.wasUp {
-		return reconnectEvery
+		return reconnectInterval
 	}
-	return firstLimit
+	return firstDialTimeout
 }
 
-// Wait returns how long to wait after an attempt with this outcome. took is how
-// long the attempt took, or how long the session was up. random is a number from 0
-// to 1.
+// Wait records the outcome of an attempt, and returns how long to wait before the next one. took is how long the
+// attempt took or, for Lost, how long the session was up. random is a number from 0 to 1, for jitter.
 //
-// If the router accepts the connection and then refuses the session, each wait is
-// longer than the last: to ask more often would not help.
+// If the router accepts the connection and then refuses the session, each wait is longer than the last: trying more
+// often would not help.
 func (b *Backoff) Wait(o Outcome, took time.Duration, random float64) time.Duration {
-	if o == Lost {
-		b.taken = 0
-	}
 	switch {
-	case o == Lost && took >= stable:
-		b.wasUp, b.failures = true, 0
-		return minWait
 	case o == Lost:
 		b.wasUp = true
+		b.inUse = 0
+		if took >= stableAfter {
+			b.failures = 0
+			return minWait
+		}
 	case o == Unreachable && b.wasUp:
-		return max(reconnectEvery-took, minWait)
-	case o == InUse && b.taken < takenLimit:
-		b.taken, b.failures = b.taken+1, 0
-		return takenEvery
+		return max(reconnectInterval-took, minWait)
+	case o == InUse && b.inUse < inUseAttempts:
+		b.inUse++
+		b.failures = 0
+		return inUseInterval
 	}
-	wait := min(backoffFirst<<min(b.failures, 20), cmp.Or(b.Limit, DefaultConnect))
+	wait := min(initialBackoff<<min(b.failures, 20), cmp.Or(b.Limit, DefaultConnect))
 	b.failures++
 	// Up to a quarter less, as in RFC 4271, section 10.
 	return time.Duration(float64(wait) * (1 - random/4))

@@ -1,21 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bgp decides what a node says to its routers.
+// Package bgp decides what a node advertises to its routers.
 //
-//	announce.Result --Plan--> Wanted: one Session per router, each with its Routes
+//	announce.Result --Plan--> Desired: one Session per router, each with its Routes
 //	                            |
 //	                            v
-//	Message in, time --> Machine (one connection) --> messages out, or the end and why
+//	Message in, time --> Machine (one connection) --> messages out, or the end of the connection and its reason
 //
-// Before Plan, Resolver makes plain peers of those that leave something to the node.
+// Before Plan, Resolver fills in the parts of BGPPeers that depend on the node, and ProxyGate holds back announcements
+// that kube-proxy cannot serve yet.
 //
-// Plan is a planner. Machine is the state machine of RFC 4271, section 8, cut
-// down to what a node needs that only speaks: the connection exists already
-// (the transport dials it), routes that the peer sends are not looked at, and
-// the difference between the routes that are wanted and those that the peer
-// has is sent whenever there is one.
+// Machine is the state machine of RFC 4271, section 8, reduced to what a speaker needs that only advertises: the driver
+// has made the TCP connection already, and routes from the peer are ignored. Whenever the desired routes differ from
+// those that the peer has, the difference is sent.
 //
-// Bytes are not made here: driver/bgp turns messages into bytes and back.
+// Messages are encoded and decoded in driver/bgp.
 package bgp
 
 import (
@@ -28,83 +27,81 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Desired is everything that a node wants of BGP.
+// Desired is the whole desired BGP state of a node.
 type Desired struct {
-	Sessions []Session // by Peer
-	// Services are those that routes are announced for, by Service.
+	Sessions []Session // sorted by Peer
+	// Services are the Services that the node has announcements for, sorted.
 	Services []ServicePeers
 }
 
 // ServicePeers says which routers get routes for a Service.
 type ServicePeers struct {
-	Service   model.ServiceKey
-	Addresses []netip.Addr // sorted; each has a route on some session
-	// Uncarried are addresses of a family that no session carries, sorted.
+	Service model.ServiceKey
+	// Addresses are the Service's IPs that have a route on some session, sorted.
+	Addresses []netip.Addr
+	// Uncarried are its IPs that have none, for example because no session carries their family, sorted.
 	Uncarried []netip.Addr
-	Peers     []string // sorted; may be empty: no router wants them
+	// Peers are the names of the sessions with these routes, sorted. There may be none.
+	Peers []string
 }
 
-// Session is one wanted session with a router, with all that the node's own
-// state decides already filled in.
+// Session is a desired session with a router, with everything filled in that depends on the node.
 type Session struct {
 	// Peer is the name of the BGPPeer object. For a default gateway, it is a SessionName.
 	Peer string
-	// Key cannot change while a session is up: another key is another session.
+	// Key holds the settings that cannot change while the session is up.
 	Key Key
-	// Timers count from the next connection on, except Keepalive and Connect,
-	// which count at once.
+	// Timers can change without a reset. A new Hold applies to the next connection, the others at once.
 	Timers Timers
-	// BFD is nil without BFD. MultiHop is set when the router may be several
-	// hops away although it is of another AS.
-	BFD      *model.BFDProfile
+	// BFD is the BFD profile, or nil if the session does not use BFD.
+	BFD *model.BFDProfile
+	// MultiHop means that an eBGP router may be several hops away.
 	MultiHop bool
-	// Problem says, when not empty, why there must be no connection (a Secret
-	// is missing, for example).
+	// Problem, if not empty, says why the node must not connect (a missing Secret, for example).
 	Problem string
-	// Notice says, when not empty, what is wrong although there is a connection: the peer names something that is gone.
+	// Notice, if not empty, is a warning that does not prevent the connection (a missing BFDProfile, for example).
 	Notice string
-	// NextHop4 and NextHop6 are addresses of the node, for routes of a family
-	// that the session's own interface has no address of. May be invalid.
+	// NextHop4 and NextHop6 are addresses of the Node. They are the next hops for a family of which the session's
+	// interface has no address. Either may be invalid.
 	NextHop4, NextHop6 netip.Addr
-	// Routes to announce, by Prefix.
+	// Routes are the routes to advertise, sorted by Prefix.
 	Routes []Route
 }
 
-// Key is what a session is made of. It is comparable.
+// Key holds the settings of a session whose change needs a new connection. It is comparable.
 type Key struct {
 	Endpoint
 	// LocalAS is the AS number that the peer sees.
 	LocalAS uint32
-	// PeerAS is what the peer must be; 0: see Dynamic.
+	// PeerAS is the AS number that the peer must have. If it is 0, Dynamic applies.
 	PeerAS uint32
-	// Dynamic, if PeerAS is 0, is "internal" (the peer must have LocalAS) or
-	// "external" (it must not).
-	Dynamic  string
+	// Dynamic is "internal" (the peer must have LocalAS) or "external" (it must not).
+	Dynamic string
+	// RouterID is the BGP Identifier of this node.
 	RouterID netip.Addr
-	// V4 and V6 are the families of routes to announce.
+	// V4 and V6 select the families of routes to advertise.
 	V4, V6 bool
-	// GracefulRestart asks the router to keep the routes while the speaker
-	// restarts (RFC 4724).
+	// GracefulRestart asks the router to keep the routes while the speaker restarts (RFC 4724).
 	GracefulRestart bool
 }
 
-// Endpoint is how a router is reached. It is comparable.
+// Endpoint says how to make the TCP connection to a router. It is comparable.
 type Endpoint struct {
-	// Address of the router; it has a zone if it is link-local. Invalid: the
-	// router is found behind Interface.
-	Address   netip.Addr
+	// Address is that of the router, with a zone if it is link-local. It is invalid for an unnumbered session.
+	Address netip.Addr
+	// Interface is where the router of an unnumbered session is discovered.
 	Interface string
 	Port      uint16
-	// Source is the local address; invalid: the kernel's choice.
+	// Source is the local address. If it is invalid, the kernel chooses.
 	Source netip.Addr
-	// Device is the VRF device to bind to; empty: none.
+	// Device is the VRF device to bind to, or empty.
 	Device string
-	// Password of TCP-MD5 (RFC 2385); empty: none.
+	// Password is the key for TCP-MD5 (RFC 2385), or empty.
 	Password Password
 }
 
-// Name tells routers apart: address and port, or the interface. It is the label peer of the metrics, so an IPv6 address has no
-// brackets, as with MetalLB.
+// Name identifies the router by address and port, or by the interface if it is unnumbered. It is the label "peer" of
+// the metrics, so an IPv6 address has no brackets, as with MetalLB.
 func (e Endpoint) Name() string {
 	if !e.Address.IsValid() {
 		return e.Interface
@@ -112,7 +109,7 @@ func (e Endpoint) Name() string {
 	return fmt.Sprintf("%s:%d", e.Address, e.Port)
 }
 
-// Password is a text that is never shown.
+// Password is a string that is redacted when it is formatted or marshalled.
 type Password string
 
 const hidden = "(not shown)"
@@ -131,32 +128,30 @@ func (p Password) GoString() string { return p.String() }
 // MarshalText implements encoding.TextMarshaler, for JSON.
 func (p Password) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// Timers of a session.
+// Timers are the timers of a session (RFC 4271, section 10).
 type Timers struct {
-	Hold      time.Duration // proposed; 0: none
-	Keepalive time.Duration
-	Connect   time.Duration // longest time between two attempts; 0: the default
+	Hold      time.Duration // the hold time to propose; 0 disables the hold timer
+	Keepalive time.Duration // the keepalive interval; a third of the negotiated hold time if that is less, or if 0
+	Connect   time.Duration // the longest time between two connection attempts; 0 means DefaultConnect
 }
 
-// Route is one prefix and what is said about it. The lists are sorted and must
-// not be changed.
+// Route is a prefix with its path attributes.
 type Route struct {
 	Prefix netip.Prefix
 	Attributes
 }
 
-// Attributes are what routes may have in common.
+// Attributes are the path attributes of a route (RFC 4271, section 5). The lists are sorted and must not be modified.
 type Attributes struct {
-	LocalPref   uint32 // shown to peers of the same AS only
-	Prepend     uint8  // how often the AS number is repeated, for peers of another AS
-	MED         uint32 // 0: none
-	Communities []uint32
-	Large       []model.LargeCommunity
-	// Bandwidth in bytes per second, for the link bandwidth community; 0: none.
-	Bandwidth float32
+	LocalPref   uint32                 // sent to iBGP peers only
+	Prepend     uint8                  // extra copies of the local AS in the AS path, for eBGP peers
+	MED         uint32                 // not sent if 0
+	Communities []uint32               // RFC 1997
+	Large       []model.LargeCommunity // RFC 8092
+	Bandwidth   float32                // in bytes per second, for the link bandwidth community; not sent if 0
 }
 
-// Equal reports whether two routes say the same.
+// Equal reports whether all attributes are equal.
 func (a Attributes) Equal(b Attributes) bool { return a.compare(b) == 0 }
 
 func (a Attributes) compare(b Attributes) int {
@@ -176,17 +171,17 @@ func compareLarge(a, b model.LargeCommunity) int {
 
 // Well-known numbers.
 const (
-	// GracefulShutdown is the community of RFC 8326.
+	// GracefulShutdown is the community GRACEFUL_SHUTDOWN of RFC 8326.
 	GracefulShutdown uint32 = 65535 << 16
-	// TransAS stands for AS numbers that do not fit into two bytes (RFC 6793).
+	// TransAS is AS_TRANS of RFC 6793. It stands for AS numbers that do not fit into two bytes.
 	TransAS = 23456
 )
 
 // State is a state of RFC 4271, section 8.2.2.
 type State string
 
-// The states. Connect is the time of dialling, Active that between two
-// attempts; Idle means that there must be no connection.
+// The states of a session. Connect lasts for the first connection attempt, and Active from a failure until the next
+// connection. Idle means that the node does not try to connect.
 const (
 	Idle        State = "Idle"
 	Connect     State = "Connect"
@@ -196,27 +191,28 @@ const (
 	Established State = "Established"
 )
 
-// SessionState is what became of a wanted session.
+// SessionState is the observed state of a session.
 type SessionState struct {
+	// Peer is Session.Peer.
 	Peer  string
 	State State
+	// Since is when the session last became Idle or Established, or began to connect.
 	Since time.Time
-	// Address of the router as found, with its zone.
+	// Address is the configured or discovered address of the router, with its zone.
 	Address netip.Addr
 	VRF     string
-	// Router is the name of the endpoint.
+	// Router is Endpoint.Name.
 	Router string
-	// LastError says in words why the session was last closed or cannot be
-	// opened; empty: it never failed.
+	// LastError tells users why the session was last closed or cannot be opened. It is empty if it has never failed.
 	LastError string
-	// Notice says, of an established session, what does not work on it.
+	// Notice is a warning about an established session, or empty.
 	Notice string
-	// Unsent says for each model.Family whether an established session is to carry it, and cannot.
+	// Unsent reports for each model.Family whether the established session is configured for it, but cannot send it.
 	Unsent [2]bool
-	// Prefixes that the router has been sent and not been asked to forget.
+	// Prefixes is the number of prefixes that are advertised to the router.
 	Prefixes int
-	// Closed is how many connections have ended without a session, since the session was last up.
+	// Closed is the number of connections that have ended before Established, since the session was last up.
 	Closed int
-	// Sent and Received count messages since the session was first wanted.
+	// Sent and Received count the messages of all connections of the session.
 	Sent, Received MessageCounts
 }

@@ -121,7 +121,10 @@ func TestProxyGateReplaced(t *testing.T) {
 
 func announcements(names string) (out []announce.Announcement) {
 	for _, name := range strings.Fields(names) {
-		a := announce.Announcement{Service: model.ServiceKey{Namespace: "ns", Name: name}, Address: netip.MustParseAddr("192.0.2.1")}
+		a := announce.Announcement{
+			Service: model.ServiceKey{Namespace: "ns", Name: name},
+			Address: netip.MustParseAddr("192.0.2.1"),
+		}
 		if name == "local" {
 			a.HealthPort = 30000
 		}
@@ -138,7 +141,8 @@ func say(as []announce.Announcement) string {
 	return strings.Join(names, " ")
 }
 
-// TestProxyGateWaiting: all nodes hold a new route back for the Delay. They must not all report that, unless it is long.
+// TestProxyGateWaiting: all nodes hold a new route back for the Delay. They must not all report that, unless it is
+// long.
 func TestProxyGateWaiting(t *testing.T) {
 	t.Parallel()
 	for delay, want := range map[time.Duration]string{25 * time.Millisecond: "local", 5 * time.Second: "local web"} {

@@ -7,110 +7,119 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
 )
 
-// Times of a Machine.
+// Timers of a Machine.
 const (
-	// openWait is how long the router may take to send OPEN, and its first
-	// KEEPALIVE. RFC 4271 suggests minutes, but users should learn sooner that a
-	// router accepts connections and sends nothing.
+	// openWait is how long the router may take to send OPEN, and then its first KEEPALIVE. RFC 4271 suggests minutes,
+	// but users should learn sooner that a router accepts connections and sends nothing.
 	openWait = 20 * time.Second
-	// minHold is the shortest hold time (RFC 4271, section 4.2).
+	// minHold is the shortest valid hold time other than 0 (RFC 4271, section 4.2).
 	minHold = 3 * time.Second
 )
 
-// Config is what a Machine is made from.
+// Config is the desired session and the addresses of the connection that a Machine runs on.
 type Config struct {
 	Session
 	Local Local
 }
 
-// Machine is the state machine of one connection with a router. It starts by
-// sending OPEN. After any call, Ready returns what to do.
+// Machine is the state machine of one connection with a router (RFC 4271, section 8). It starts by sending OPEN. After
+// any call, Ready returns what to do.
 type Machine struct {
 	cfg   Config
 	state State
-	peer  Open
+	peer  Open // the router's OPEN, once it has been accepted
 
-	hold            time.Duration // negotiated; 0: none
-	heardAt, sentAt time.Time     // the last message of the router, and our last KEEPALIVE
-	queue           []Message     // to send before routes
-	end             *End
+	hold            time.Duration // the negotiated hold time; 0 disables the hold timer and KEEPALIVEs
+	receivedAt      time.Time     // when the hold timer was last restarted
+	keepaliveSentAt time.Time
+	queue           []Message // to send before any changed routes
+	end             *End      // nil while the connection lasts
 
 	table table
 }
 
-// End is the end of a connection.
+// End describes why a connection ends, and how to close it.
 type End struct {
-	// Send is the last message to the router; nil: none.
+	// Send is the NOTIFICATION to send before closing, or nil.
 	Send *Notification
-	// Text is the reason in words; empty: the speaker wanted it.
+	// Text is the reason for users. It is empty if the speaker closed the session on purpose.
 	Text string
-	// Persistent means that the router has named a cause that stays until somebody acts. Vague means that Text is only a guess.
-	Persistent, Uncertain bool
+	// Persistent means that the router has named a cause that stays until an operator acts.
+	Persistent bool
+	// Uncertain means that the cause in Text is only a guess.
+	Uncertain bool
 }
 
-// Error implements error, so that an End can be the cause of the end of a context.
+// Error implements error, so that an End can be the cause of a cancelled context.
 func (e End) Error() string { return e.Text }
 
-// Ready is what to do now.
+// Ready is the output of a Machine.
 type Ready struct {
+	// Send are the messages to send, in order.
 	Send []Message
-	// End, when not nil: send its notification, close, and drop the machine.
+	// End, if not nil, tells the caller to send its notification, close the connection, and drop the Machine.
 	End *End
 }
 
-// NewMachine returns the machine of a connection that has just been made.
+// NewMachine returns the state machine for a new TCP connection. It is in OpenSent, with the OPEN waiting in Ready.
 func NewMachine(cfg Config, now time.Time) *Machine {
-	m := &Machine{cfg: cfg, state: OpenSent, heardAt: now}
-	m.queue = append(m.queue, Open{
-		AS: cfg.Key.LocalAS, Hold: cfg.Timers.Hold, RouterID: cfg.Key.RouterID, V4: cfg.Key.V4, V6: cfg.Key.V6,
-		ExtendedNextHop: cfg.Key.V4 && cfg.Local.Address.Is6(), GracefulRestart: cfg.Key.GracefulRestart,
-	})
-	return m
+	open := Open{
+		AS:              cfg.Key.LocalAS,
+		Hold:            cfg.Timers.Hold,
+		RouterID:        cfg.Key.RouterID,
+		V4:              cfg.Key.V4,
+		V6:              cfg.Key.V6,
+		ExtendedNextHop: cfg.Key.V4 && cfg.Local.Address.Is6(),
+		GracefulRestart: cfg.Key.GracefulRestart,
+	}
+	return &Machine{cfg: cfg, state: OpenSent, receivedAt: now, queue: []Message{open}}
 }
 
-// State returns OpenSent, OpenConfirm or Established, or Idle after the end.
+// State returns OpenSent, OpenConfirm or Established, or Idle after the connection has ended.
 func (m *Machine) State() State { return m.state }
 
-// Internal reports whether the router is of the same AS. It is valid after the
-// router's OPEN.
+// Internal reports whether the session is iBGP. It is valid after the router's OPEN.
 func (m *Machine) Internal() bool { return m.peer.AS == m.cfg.Key.LocalAS }
 
-// FourByteAS reports whether AS numbers have four bytes on this session.
+// FourByteAS reports whether AS numbers have four bytes on this session (RFC 6793).
 func (m *Machine) FourByteAS() bool { return m.peer.FourByteAS }
 
-// Prefixes returns how many prefixes of this node the router has.
+// Prefixes returns the number of prefixes that are advertised to the router.
 func (m *Machine) Prefixes() int { return m.table.count() }
 
-// Notice describes a problem of an established session; empty: there is none.
+// Notice says why some desired routes of an established session cannot be sent. It is empty if all can.
 func (m *Machine) Notice() string { return m.table.notice() }
 
-// Unsent says for each model.Family whether the session is to carry it, and cannot.
+// Unsent reports for each model.Family whether the session is configured for it, but cannot send its routes.
 func (m *Machine) Unsent() (out [2]bool) {
-	for _, x := range m.table.hops {
-		out[x.family] = x.problem != ""
+	for _, hop := range m.table.hops {
+		out[hop.family] = !hop.usable()
 	}
 	return out
 }
 
-// Set gives the wanted routes. They are sent when the session is established.
-// After that, only changes are sent.
-func (m *Machine) Set(routes []Route) { m.table.wanted, m.table.dirty = routes, true }
+// Set takes all desired routes, sorted by prefix. They are sent when the session is established. After that, only
+// changes are sent.
+func (m *Machine) Set(routes []Route) { m.table.set(routes) }
 
-// SetLocal tells that the addresses of this node have changed. Routes whose next hop changes are sent again.
+// SetLocal updates the addresses of the connection's interface and of the Node. Routes whose next hop changes are sent
+// again.
 func (m *Machine) SetLocal(local Local, node4, node6 netip.Addr) {
-	if m.cfg.Local, m.cfg.NextHop4, m.cfg.NextHop6 = local, node4, node6; m.state == Established {
+	m.cfg.Local = local
+	m.cfg.NextHop4 = node4
+	m.cfg.NextHop6 = node6
+	if m.state == Established {
 		m.queue = append(m.queue, m.table.setHops(m.hops())...)
 	}
 }
 
-// SetTimers changes those timers that can change during a session.
+// SetTimers updates the timers. A new keepalive interval applies at once; a negotiated hold time does not change.
 func (m *Machine) SetTimers(t Timers) { m.cfg.Timers = t }
 
-// Close ends the session with a notification, or without one. Only the first call counts.
+// Close ends the session. n may be nil, and text is the reason for users. Only the first call has an effect.
 func (m *Machine) Close(n *Notification, text string) {
 	if m.end == nil {
 		m.state = Idle
@@ -118,79 +127,87 @@ func (m *Machine) Close(n *Notification, text string) {
 	}
 }
 
-// ResetHoldTimer says that the router is not silent.
-func (m *Machine) ResetHoldTimer(now time.Time) { m.heardAt = now }
+// ResetHoldTimer restarts the hold timer. Call it if messages have arrived that cannot be passed to Receive yet.
+func (m *Machine) ResetHoldTimer(now time.Time) { m.receivedAt = now }
 
-// Receive takes a message of the router.
+// Receive handles a message from the router.
 func (m *Machine) Receive(msg Message, now time.Time) {
 	if m.end != nil {
 		return
 	}
 	switch t := msg.Type(); {
 	case t == TypeNotification:
-		m.state, m.end = Idle, endOf(msg.(Notification), m.cfg.Key.LocalAS)
+		m.state = Idle
+		m.end = endOf(msg.(Notification), m.cfg.Key.LocalAS)
 	case t == TypeOpen && m.state == OpenSent:
-		m.open(msg.(Open), now)
+		m.receiveOpen(msg.(Open), now)
 	case t == TypeKeepalive && m.state == OpenConfirm:
-		m.state, m.heardAt = Established, now
+		m.state = Established
+		m.receivedAt = now
 		m.table.open(m.hops())
 	case t != TypeOpen && m.state == Established:
-		m.heardAt = now
+		m.receivedAt = now
 		if r, ok := msg.(Refresh); ok {
 			m.queue = append(m.queue, m.table.refresh(r.Family)...)
 		}
 	default:
 		// RFC 6608: the subcode is the state.
-		sub := map[State]uint8{OpenSent: 1, OpenConfirm: 2, Established: 3}[m.state]
-		m.Close(&Notification{Code: codeFSM, Subcode: sub}, fmt.Sprintf("router sent %s, which does not belong there (state %s)", t, m.state))
+		subcode := map[State]uint8{OpenSent: 1, OpenConfirm: 2, Established: 3}[m.state]
+		text := fmt.Sprintf("router sent %s, which does not belong there (state %s)", t, m.state)
+		m.Close(&Notification{Code: codeFSM, Subcode: subcode}, text)
 	}
 }
 
-// Tick passes the time. Call it at the time of Next, or at any other time.
+// Tick handles the timers that have expired. Call it at the time of Next; further calls do no harm.
 func (m *Machine) Tick(now time.Time) {
-	due := func(at time.Time) bool { return m.end == nil && !at.IsZero() && !now.Before(at) }
-	if due(m.HoldDeadline()) {
+	expired := func(at time.Time) bool { return m.end == nil && !at.IsZero() && !now.Before(at) }
+	if expired(m.HoldDeadline()) {
 		text := fmt.Sprintf("router sent nothing for the hold time of %s", m.hold)
 		if m.state != Established {
-			text = fmt.Sprintf("router accepted the connection and then was silent for %s (state %s)", openWait, m.state)
+			text = fmt.Sprintf("router accepted the connection and then was silent for %s (state %s)",
+				openWait, m.state)
 		}
 		m.Close(&Notification{Code: codeHold}, text)
 	}
-	if due(m.sendAt()) {
-		m.queue = append(m.queue, Keepalive{})
-		m.sentAt = now
+	if expired(m.keepaliveDeadline()) {
+		m.sendKeepalive(now)
 	}
 }
 
 // Next returns when Tick is due, or the zero time.
-func (m *Machine) Next() time.Time { return pace.Earlier(m.HoldDeadline(), m.sendAt()) }
+func (m *Machine) Next() time.Time { return pace.Earlier(m.HoldDeadline(), m.keepaliveDeadline()) }
 
-// HoldDeadline is when the router has been silent for too long, or the zero time.
+// HoldDeadline returns when the hold timer expires, or the zero time if it is disabled.
 func (m *Machine) HoldDeadline() time.Time {
 	switch {
 	case m.state != Established:
-		return m.heardAt.Add(openWait)
+		return m.receivedAt.Add(openWait)
 	case m.hold == 0:
 		return time.Time{}
 	}
-	return m.heardAt.Add(m.hold)
+	return m.receivedAt.Add(m.hold)
 }
 
-// sendAt is when the next KEEPALIVE is due, or the zero time: as configured, but at least three times in the hold time.
-func (m *Machine) sendAt() time.Time {
+// keepaliveDeadline returns when the next KEEPALIVE is due, or the zero time. The interval is the configured one, but
+// at most a third of the hold time.
+func (m *Machine) keepaliveDeadline() time.Time {
 	if m.hold == 0 {
 		return time.Time{}
 	}
 	interval := m.hold / 3
-	if k := m.cfg.Timers.Keepalive; k > 0 {
-		interval = min(interval, k)
+	if configured := m.cfg.Timers.Keepalive; configured > 0 {
+		interval = min(interval, configured)
 	}
-	return m.sentAt.Add(interval)
+	return m.keepaliveSentAt.Add(interval)
 }
 
-// Ready returns what to do, once. Call it when everything that it returned before
-// has been sent. Then no messages pile up for a router that does not read, and
-// routes that change often are sent only once.
+func (m *Machine) sendKeepalive(now time.Time) {
+	m.queue = append(m.queue, Keepalive{})
+	m.keepaliveSentAt = now
+}
+
+// Ready returns what to do, and returns each message only once. Call it when everything that it returned before has
+// been sent. Then no messages pile up for a router that does not read, and a route that changes often is sent once.
 func (m *Machine) Ready() Ready {
 	if m.end != nil {
 		return Ready{End: m.end}
@@ -203,44 +220,67 @@ func (m *Machine) Ready() Ready {
 	return r
 }
 
-// open handles the OPEN of the router.
-func (m *Machine) open(o Open, now time.Time) {
-	if n, text := m.judge(o); n != nil {
+// receiveOpen moves from OpenSent to OpenConfirm, or closes the connection if the router's OPEN is not acceptable.
+func (m *Machine) receiveOpen(o Open, now time.Time) {
+	if n, text := checkOpen(o, &m.cfg.Key); n != nil {
 		m.Close(n, text)
 		return
 	}
-	m.peer, m.hold = o, min(m.cfg.Timers.Hold, o.Hold)
+	m.peer = o
+	m.hold = min(m.cfg.Timers.Hold, o.Hold)
 	m.state = OpenConfirm
-	m.queue = append(m.queue, Keepalive{})
-	m.heardAt, m.sentAt = now, now
+	m.receivedAt = now
+	m.sendKeepalive(now)
 }
 
-func (m *Machine) judge(o Open) (*Notification, string) {
-	key := &m.cfg.Key
-	refuse := func(sub uint8, format string, args ...any) (*Notification, string) {
-		return &Notification{Code: codeOpen, Subcode: sub}, fmt.Sprintf(format, args...)
+// checkOpen validates the router's OPEN (RFC 4271, section 6.2). If it is not acceptable, it returns the NOTIFICATION
+// to send and the reason for users.
+func checkOpen(o Open, key *Key) (*Notification, string) {
+	if o.Version != 4 {
+		n := &Notification{Code: codeOpen, Subcode: subVersion, Data: []byte{0, 4}}
+		return n, fmt.Sprintf("router speaks BGP version %d, not 4", o.Version)
 	}
+	if problem := checkPeerAS(o.AS, key); problem != "" {
+		return openError(subPeerAS), problem
+	}
+	bothV4 := key.V4 && o.V4
+	bothV6 := key.V6 && o.V6
 	switch {
-	case o.Version != 4:
-		return &Notification{Code: codeOpen, Subcode: subVersion, Data: []byte{0, 4}}, fmt.Sprintf("router speaks BGP version %d, not 4", o.Version)
-	case key.PeerAS != 0 && o.AS != key.PeerAS:
-		return refuse(subPeerAS, "router says it is AS %d, but peerASN of the BGPPeer is %d: correct one of the two", o.AS, key.PeerAS)
-	case key.PeerAS == 0 && key.Dynamic == "internal" && o.AS != key.LocalAS:
-		return refuse(subPeerAS, "router says it is AS %d, but dynamicASN internal wants our own, %d: set dynamicASN to external, or correct the router", o.AS, key.LocalAS)
-	case key.PeerAS == 0 && key.Dynamic == "external" && o.AS == key.LocalAS:
-		return refuse(subPeerAS, "router says it is AS %d, which is our own, but dynamicASN is external: set it to internal, or correct the router", o.AS)
 	case o.RouterID.IsUnspecified() || !o.RouterID.Is4():
-		return refuse(subRouterID, "router has no router ID")
+		return openError(subRouterID), "router has no router ID"
 	case o.RouterID == key.RouterID && o.AS == key.LocalAS:
-		return refuse(subRouterID, "router has the same router ID as this node, %s: correct the router, or give this node a BGPPeer of its own with another routerID", o.RouterID)
+		return openError(subRouterID), fmt.Sprintf("router has the same router ID as this node, %s: "+
+			"correct the router, or give this node a BGPPeer of its own with another routerID", o.RouterID)
 	case o.Hold != 0 && o.Hold < minHold:
-		return refuse(subHoldTime, "router wants a hold time of %s; 3 s is the shortest there is", o.Hold)
-	case !(key.V4 && o.V4) && !(key.V6 && o.V6):
-		return refuse(subCapability, "router speaks %s on this session, and we want %s: activate the address family for this neighbor, or set dualStackAddressFamily", families(o.V4, o.V6), families(key.V4, key.V6))
+		return openError(subHoldTime), fmt.Sprintf("router wants a hold time of %s; 3 s is the shortest there is",
+			o.Hold)
+	case !bothV4 && !bothV6:
+		return openError(subCapability), fmt.Sprintf("router speaks %s on this session, and we want %s: "+
+			"activate the address family for this neighbor, or set dualStackAddressFamily",
+			families(o.V4, o.V6), families(key.V4, key.V6))
 	}
 	return nil, ""
 }
 
+func openError(subcode uint8) *Notification { return &Notification{Code: codeOpen, Subcode: subcode} }
+
+// checkPeerAS returns why the router's AS number is not the configured one, or "".
+func checkPeerAS(as uint32, key *Key) string {
+	switch {
+	case key.PeerAS != 0 && as != key.PeerAS:
+		return fmt.Sprintf("router says it is AS %d, but peerASN of the BGPPeer is %d: correct one of the two",
+			as, key.PeerAS)
+	case key.PeerAS == 0 && key.Dynamic == "internal" && as != key.LocalAS:
+		return fmt.Sprintf("router says it is AS %d, but dynamicASN internal wants our own, %d: "+
+			"set dynamicASN to external, or correct the router", as, key.LocalAS)
+	case key.PeerAS == 0 && key.Dynamic == "external" && as == key.LocalAS:
+		return fmt.Sprintf("router says it is AS %d, which is our own, but dynamicASN is external: "+
+			"set it to internal, or correct the router", as)
+	}
+	return ""
+}
+
+// families names a set of address families, for messages.
 func families(v4, v6 bool) string {
 	switch {
 	case v4 && v6:
@@ -251,44 +291,4 @@ func families(v4, v6 bool) string {
 		return "only IPv6"
 	}
 	return "neither IPv4 nor IPv6"
-}
-
-// hops returns the next hop for each family, or why its routes cannot be sent. It is the address of the session. For the other
-// family, and if that address floats, it is an address of the interface, or else of the node.
-func (m *Machine) hops() []familyHop {
-	local, session := m.cfg.Local, m.cfg.Local.Address.WithZone("")
-	if session.IsLoopback() { // the router is on this host, and other routers need an address of the node
-		session, local.Interface4, local.Interface6 = netip.Addr{}, netip.Addr{}, netip.Addr{}
-	}
-	if local.Floating {
-		session = firstOf([]netip.Addr{local.Interface4, local.Interface6, session}, model.FamilyOf(session))
-	}
-	four := familyHop{family: model.IPv4, nextHop: firstOf([]netip.Addr{session, local.Interface4, m.cfg.NextHop4, local.Address}, model.IPv4)}
-	six := familyHop{family: model.IPv6, nextHop: firstOf([]netip.Addr{session, local.Interface6, m.cfg.NextHop6}, model.IPv6)}
-	if session.Is6() && session.IsLinkLocalUnicast() && local.Interface6.IsValid() {
-		six.nextHop, six.linkLocal = local.Interface6, session // RFC 2545, section 3: the router is on the same link
-	}
-	if session.Is6() && m.peer.ExtendedNextHop {
-		four.nextHop, four.linkLocal = six.nextHop, six.linkLocal // RFC 8950
-	}
-	switch {
-	case !m.peer.V4:
-		four.problem = "router does not take IPv4 routes on this session"
-	case !four.nextHop.IsValid():
-		four.problem = "router does not take IPv4 routes with an IPv6 next hop (RFC 8950), and this node has no IPv4 address"
-	}
-	switch {
-	case !m.peer.V6:
-		six.problem = "router does not take IPv6 routes on this session"
-	case !six.nextHop.IsValid():
-		six.problem = "this node has no IPv6 address that could be the next hop of IPv6 routes"
-	}
-	var out []familyHop
-	if m.cfg.Key.V4 {
-		out = append(out, four)
-	}
-	if m.cfg.Key.V6 {
-		out = append(out, six)
-	}
-	return out
 }

@@ -40,10 +40,18 @@ func config() bgp.Config {
 }
 
 func peerOpen() bgp.Open {
-	return bgp.Open{Version: 4, AS: 64600, Hold: 30 * time.Second, RouterID: addr("192.0.2.254"), V4: true, V6: true, FourByteAS: true}
+	return bgp.Open{
+		Version:    4,
+		AS:         64600,
+		Hold:       30 * time.Second,
+		RouterID:   addr("192.0.2.254"),
+		V4:         true,
+		V6:         true,
+		FourByteAS: true,
+	}
 }
 
-// up returns a machine that is established, with its first messages taken.
+// up returns a state machine that is established, with its first messages taken.
 func up(t *testing.T, cfg bgp.Config, o bgp.Open, routes ...bgp.Route) (*bgp.Machine, []bgp.Message) {
 	t.Helper()
 	m := bgp.NewMachine(cfg, begin)
@@ -109,7 +117,7 @@ func TestMachineTimers(t *testing.T) {
 	}
 	m.Tick(begin.Add(55 * time.Second))
 	end := m.Ready().End
-	if end == nil || end.Send == nil || end.Send.Code != 4 || !strings.Contains(end.Text, "hold time of 30s") {
+	if !sendsCode(end, 4) || !strings.Contains(end.Text, "hold time of 30s") {
 		t.Errorf("end %+v, want NOTIFICATION 4", end)
 	}
 }
@@ -118,7 +126,8 @@ func TestMachineChangesTimersInPlace(t *testing.T) {
 	t.Parallel()
 	m, _ := up(t, config(), peerOpen())
 	m.SetTimers(bgp.Timers{Hold: 90 * time.Second, Keepalive: 2 * time.Second})
-	if got, want := m.Next(), begin.Add(2*time.Second); !got.Equal(want) {
+	want := begin.Add(2 * time.Second)
+	if got := m.Next(); !got.Equal(want) {
 		t.Errorf("next KEEPALIVE at %v, want %v", got, want)
 	}
 	if m.State() != bgp.Established {
@@ -150,24 +159,46 @@ func TestMachineRefuses(t *testing.T) {
 		text    string
 	}{
 		{"version", func(_ *bgp.Config, o *bgp.Open) { o.Version = 3 }, 1, "version 3"},
-		{"AS", func(_ *bgp.Config, o *bgp.Open) { o.AS = 64601 }, 2, "router says it is AS 64601, but peerASN of the BGPPeer is 64600"},
-		{"internal", func(c *bgp.Config, _ *bgp.Open) { c.Key.PeerAS, c.Key.Dynamic = 0, "internal" }, 2, "dynamicASN internal"},
-		{"external", func(c *bgp.Config, o *bgp.Open) { c.Key.PeerAS, c.Key.Dynamic, o.AS = 0, "external", 64512 }, 2, "dynamicASN is external"},
+		{
+			"AS",
+			func(_ *bgp.Config, o *bgp.Open) { o.AS = 64601 },
+			2,
+			"router says it is AS 64601, but peerASN of the BGPPeer is 64600",
+		},
+		{"internal", func(c *bgp.Config, _ *bgp.Open) {
+			c.Key.PeerAS = 0
+			c.Key.Dynamic = "internal"
+		}, 2, "dynamicASN internal"},
+		{"external", func(c *bgp.Config, o *bgp.Open) {
+			c.Key.PeerAS = 0
+			c.Key.Dynamic = "external"
+			o.AS = 64512
+		}, 2, "dynamicASN is external"},
 		{"no router ID", func(_ *bgp.Config, o *bgp.Open) { o.RouterID = addr("0.0.0.0") }, 3, "no router ID"},
-		{"our router ID", func(c *bgp.Config, o *bgp.Open) { c.Key.LocalAS = 64600; o.RouterID = addr("192.0.2.1") }, 3, "same router ID"},
+		{
+			"our router ID",
+			func(c *bgp.Config, o *bgp.Open) { c.Key.LocalAS = 64600; o.RouterID = addr("192.0.2.1") },
+			3,
+			"same router ID",
+		},
 		{"hold time", func(_ *bgp.Config, o *bgp.Open) { o.Hold = 2 * time.Second }, 6, "hold time of 2s"},
-		{"family", func(c *bgp.Config, o *bgp.Open) { c.Key.V4, c.Key.V6, o.V6 = false, true, false }, 7, "router speaks only IPv4 on this session, and we want only IPv6"},
+		{"family", func(c *bgp.Config, o *bgp.Open) {
+			c.Key.V4 = false
+			c.Key.V6 = true
+			o.V6 = false
+		}, 7, "router speaks only IPv4 on this session, and we want only IPv6"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			cfg, o := config(), peerOpen()
+			cfg := config()
+			o := peerOpen()
 			tt.change(&cfg, &o)
 			m := bgp.NewMachine(cfg, begin)
 			m.Ready()
 			m.Receive(o, begin)
 			end := m.Ready().End
-			if end == nil || end.Send == nil || end.Send.Code != 2 || end.Send.Subcode != tt.subcode || !strings.Contains(end.Text, tt.text) {
+			if !sendsCode(end, 2) || end.Send.Subcode != tt.subcode || !strings.Contains(end.Text, tt.text) {
 				t.Errorf("end %+v, want NOTIFICATION 2/%d and %q", end, tt.subcode, tt.text)
 			}
 		})
@@ -177,20 +208,6 @@ func TestMachineRefuses(t *testing.T) {
 // TestMachineStates is about messages that do not belong where they come.
 func TestMachineStates(t *testing.T) {
 	t.Parallel()
-	inState := func(t *testing.T, s bgp.State) *bgp.Machine {
-		t.Helper()
-		m := bgp.NewMachine(config(), begin)
-		if s != bgp.OpenSent {
-			m.Receive(peerOpen(), begin)
-		}
-		if s == bgp.Established {
-			m.Receive(bgp.Keepalive{}, begin)
-		}
-		if m.State() != s {
-			t.Fatalf("state %s", m.State())
-		}
-		return m
-	}
 	tests := []struct {
 		state   bgp.State
 		message bgp.Message
@@ -213,10 +230,15 @@ func TestMachineStates(t *testing.T) {
 		switch {
 		case tt.subcode == 0 && end != nil:
 			t.Errorf("%T in %s: %+v", tt.message, tt.state, end)
-		case tt.subcode != 0 && (end == nil || end.Send == nil || end.Send.Code != 5 || end.Send.Subcode != tt.subcode):
+		case tt.subcode != 0 && (!sendsCode(end, 5) || end.Send.Subcode != tt.subcode):
 			t.Errorf("%T in %s: %+v, want NOTIFICATION 5/%d", tt.message, tt.state, end, tt.subcode)
 		}
 	}
+}
+
+// TestMachineEnds: in each state, a NOTIFICATION and an expired hold timer end the connection.
+func TestMachineEnds(t *testing.T) {
+	t.Parallel()
 	for _, s := range []bgp.State{bgp.OpenSent, bgp.OpenConfirm, bgp.Established} {
 		m := inState(t, s)
 		m.Receive(bgp.Notification{Code: 6, Subcode: 4}, begin)
@@ -228,10 +250,50 @@ func TestMachineStates(t *testing.T) {
 		for range 10 { // KEEPALIVEs come before the end
 			m.Tick(m.Next())
 		}
-		if end := m.Ready().End; end == nil || end.Send == nil || end.Send.Code != 4 {
-			t.Errorf("silence in %s: %+v, want NOTIFICATION 4", s, end)
+		if end := m.Ready().End; !sendsCode(end, 4) {
+			t.Errorf("hold timer in %s: %+v, want NOTIFICATION 4", s, end)
 		}
 	}
+}
+
+// inState returns a state machine that has reached OpenSent, OpenConfirm or Established.
+func inState(t *testing.T, s bgp.State) *bgp.Machine {
+	t.Helper()
+	m := bgp.NewMachine(config(), begin)
+	if s != bgp.OpenSent {
+		m.Receive(peerOpen(), begin)
+	}
+	if s == bgp.Established {
+		m.Receive(bgp.Keepalive{}, begin)
+	}
+	if m.State() != s {
+		t.Fatalf("state %s", m.State())
+	}
+	return m
+}
+
+// sendsCode reports whether a connection ends with a NOTIFICATION of this error code.
+func sendsCode(end *bgp.End, code uint8) bool {
+	return end != nil && end.Send != nil && end.Send.Code == code
+}
+
+// nextHopsIn returns the next hops that the messages announce. Those that they do not have are empty.
+func nextHopsIn(messages []bgp.Message) (v4, v6, linkLocal string) {
+	for _, msg := range messages {
+		update, ok := msg.(bgp.Update)
+		if !ok || !update.NextHop.IsValid() {
+			continue
+		}
+		if update.Family == model.IPv4 {
+			v4 = update.NextHop.String()
+			continue
+		}
+		v6 = update.NextHop.String()
+		if update.LinkLocal.IsValid() {
+			linkLocal = update.LinkLocal.String()
+		}
+	}
+	return v4, v6, linkLocal
 }
 
 // TestRefresh: the family is repeated, and what was gone meanwhile is withdrawn
@@ -239,8 +301,11 @@ func TestMachineStates(t *testing.T) {
 func TestRefresh(t *testing.T) {
 	t.Parallel()
 	cfg := config()
-	cfg.Key.V6, cfg.Local.Interface6 = true, addr("2001:db8::1")
-	a, b, c := bgp.Route{Prefix: pfx("198.51.100.1/32")}, bgp.Route{Prefix: pfx("198.51.100.2/32")}, bgp.Route{Prefix: pfx("2001:db8:ff::1/128")}
+	cfg.Key.V6 = true
+	cfg.Local.Interface6 = addr("2001:db8::1")
+	a := bgp.Route{Prefix: pfx("198.51.100.1/32")}
+	b := bgp.Route{Prefix: pfx("198.51.100.2/32")}
+	c := bgp.Route{Prefix: pfx("2001:db8:ff::1/128")}
 	m, _ := up(t, cfg, peerOpen(), a, b, c)
 	m.Set([]bgp.Route{b, c})
 	m.Receive(bgp.Refresh{Family: model.IPv4}, begin)
@@ -260,7 +325,8 @@ func TestRefresh(t *testing.T) {
 // TestNextHops is about routes of each family over sessions of each family.
 func TestNextHops(t *testing.T) {
 	t.Parallel()
-	v4, v6 := pfx("198.51.100.1/32"), pfx("2001:db8:ff::1/128")
+	v4 := pfx("198.51.100.1/32")
+	v6 := pfx("2001:db8:ff::1/128")
 	local4 := bgp.Local{Address: addr("192.0.2.1")}
 	local6 := bgp.Local{Address: addr("2001:db8::1")}
 	linkLocal := bgp.Local{Address: addr("fe80::1%eth0")}
@@ -275,52 +341,108 @@ func TestNextHops(t *testing.T) {
 		wantLL   string
 		notice   string
 	}{
-		{"IPv4 session, IPv6 on the interface", with(local4, func(l *bgp.Local) { l.Interface6 = addr("2001:db8::1") }), false, false, "192.0.2.1", "2001:db8::1", "", ""},
+		{
+			"IPv4 session, IPv6 on the interface",
+			with(local4, func(l *bgp.Local) { l.Interface6 = addr("2001:db8::1") }),
+			false,
+			false,
+			"192.0.2.1",
+			"2001:db8::1",
+			"",
+			"",
+		},
 		{"IPv4 session, the node's IPv6", local4, false, false, "192.0.2.1", "2001:db8::99", "", ""},
 		{"IPv6 session, RFC 8950", local6, true, false, "2001:db8::1", "2001:db8::1", "", ""},
-		{"IPv6 session, IPv4 on the interface", with(local6, func(l *bgp.Local) { l.Interface4 = addr("192.0.2.1") }), false, false, "192.0.2.1", "2001:db8::1", "", ""},
+		{
+			"IPv6 session, IPv4 on the interface",
+			with(local6, func(l *bgp.Local) { l.Interface4 = addr("192.0.2.1") }),
+			false,
+			false,
+			"192.0.2.1",
+			"2001:db8::1",
+			"",
+			"",
+		},
 		{"IPv6 session, the node's IPv4", local6, false, false, "192.0.2.99", "2001:db8::1", "", ""},
 		{"link-local", linkLocal, true, false, "fe80::1", "fe80::1", "", ""},
-		{"link-local and global", with(linkLocal, func(l *bgp.Local) { l.Interface6 = addr("2001:db8::1") }), true, false, "2001:db8::1", "2001:db8::1", "fe80::1", ""},
-		{"router on the same host", bgp.Local{Address: addr("127.0.0.1")}, false, false, "192.0.2.99", "2001:db8::99", "", ""},
-		{"router on the same host, other addresses on lo", bgp.Local{Address: addr("127.0.0.1"), Interface4: addr("192.0.2.50"), Interface6: addr("2001:db8::50")},
-			false, false, "192.0.2.99", "2001:db8::99", "", ""},
-		{"router on the same host, IPv6", bgp.Local{Address: addr("::1")}, true, false, "192.0.2.99", "2001:db8::99", "", ""},
-		{"router without IPv6", local4, false, true, "192.0.2.1", "", "", "router does not take IPv6 routes on this session"},
+		{
+			"link-local and global",
+			with(linkLocal, func(l *bgp.Local) { l.Interface6 = addr("2001:db8::1") }),
+			true,
+			false,
+			"2001:db8::1",
+			"2001:db8::1",
+			"fe80::1",
+			"",
+		},
+		{
+			"router on the same host",
+			bgp.Local{Address: addr("127.0.0.1")},
+			false,
+			false,
+			"192.0.2.99",
+			"2001:db8::99",
+			"",
+			"",
+		},
+		{
+			"router on the same host, other addresses on lo",
+			bgp.Local{Address: addr("127.0.0.1"), Interface4: addr("192.0.2.50"), Interface6: addr("2001:db8::50")},
+			false,
+			false,
+			"192.0.2.99",
+			"2001:db8::99",
+			"",
+			"",
+		},
+		{
+			"router on the same host, IPv6",
+			bgp.Local{Address: addr("::1")},
+			true,
+			false,
+			"192.0.2.99",
+			"2001:db8::99",
+			"",
+			"",
+		},
+		{
+			"router without IPv6",
+			local4,
+			false,
+			true,
+			"192.0.2.1",
+			"",
+			"",
+			"router does not take IPv6 routes on this session",
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			cfg, o := config(), peerOpen()
-			cfg.Local, cfg.Key.V6 = tt.local, true
-			cfg.NextHop4, cfg.NextHop6 = addr("192.0.2.99"), addr("2001:db8::99")
-			o.ExtendedNextHop, o.V6 = tt.extended, !tt.only4
+			cfg := config()
+			o := peerOpen()
+			cfg.Local = tt.local
+			cfg.Key.V6 = true
+			cfg.NextHop4 = addr("192.0.2.99")
+			cfg.NextHop6 = addr("2001:db8::99")
+			o.ExtendedNextHop = tt.extended
+			o.V6 = !tt.only4
 			m, sent := up(t, cfg, o, bgp.Route{Prefix: v4}, bgp.Route{Prefix: v6})
-			var got4, got6, gotLL string
-			for _, msg := range sent {
-				a, ok := msg.(bgp.Update)
-				if !ok || !a.NextHop.IsValid() {
-					continue
-				}
-				if a.Family == model.IPv4 {
-					got4 = a.NextHop.String()
-				} else {
-					got6 = a.NextHop.String()
-					if a.LinkLocal.IsValid() {
-						gotLL = a.LinkLocal.String()
-					}
-				}
-			}
-			if got4 != tt.want4 || got6 != tt.want6 || gotLL != tt.wantLL || m.Notice() != tt.notice {
-				t.Errorf("next hops %q, %q, %q, notice %q; want %q, %q, %q, %q", got4, got6, gotLL, m.Notice(), tt.want4, tt.want6, tt.wantLL, tt.notice)
+			got4, got6, gotLL := nextHopsIn(sent)
+			hopsMatch := got4 == tt.want4 && got6 == tt.want6 && gotLL == tt.wantLL
+			if !hopsMatch || m.Notice() != tt.notice {
+				t.Errorf("next hops %q, %q, %q, notice %q; want %q, %q, %q, %q",
+					got4, got6, gotLL, m.Notice(), tt.want4, tt.want6, tt.wantLL, tt.notice)
 			}
 			if got := m.Unsent(); got != [2]bool{model.IPv6: tt.only4} {
 				t.Errorf("unsent families: %v", got)
 			}
 		})
 	}
-	cfg, o := config(), peerOpen()
-	cfg.Local, cfg.Key.V6 = local6, true
+	cfg := config()
+	o := peerOpen()
+	cfg.Local = local6
+	cfg.Key.V6 = true
 	m, _ := up(t, cfg, o, bgp.Route{Prefix: v4})
 	if !strings.Contains(m.Notice(), "RFC 8950") || m.Prefixes() != 0 {
 		t.Errorf("without any IPv4 next hop: %d prefixes, notice %q", m.Prefixes(), m.Notice())

@@ -5,55 +5,15 @@ package bgp
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Local is this end of a connection.
-type Local struct {
-	// Address of this end, and of the router, with their zones.
-	Address, Remote netip.Addr
-	// Interface4 and Interface6 are addresses of the interface of Address: see NextHop. May be invalid.
-	Interface4, Interface6 netip.Addr
-	// Floating: nobody has asked for Address, and it may go to another node: see Floats.
-	Floating bool
-}
-
-// IsFloating reports whether an address of an interface is a single one within a network of that interface. Of two IPv6 addresses in
-// one network, Linux connects from the newer one.
-func IsFloating(addresses []netip.Prefix, a netip.Addr) bool {
-	return slices.Contains(addresses, netip.PrefixFrom(a, a.BitLen())) &&
-		slices.ContainsFunc(addresses, func(p netip.Prefix) bool { return !p.IsSingleIP() && p.Contains(a) })
-}
-
-// NextHop chooses the address of a family on an interface that the node is likely to keep. The addresses are sorted by age, the oldest
-// first, and node is that of the Node; it may be invalid. A single address (/32, /128) may float from node to node, as those of keepalived do.
-func NextHop(addresses []netip.Prefix, f model.Family, node netip.Addr) (best netip.Addr) {
-	bestRank := 0
-	for _, p := range addresses {
-		rank := 0
-		switch ip := p.Addr(); {
-		case model.FamilyOf(ip) != f || !ip.IsGlobalUnicast():
-		case ip == node:
-			rank = 3
-		case !p.IsSingleIP():
-			rank = 2
-		case !node.IsValid():
-			rank = 1
-		}
-		if rank > bestRank {
-			best, bestRank = p.Addr(), rank
-		}
-	}
-	return best
-}
-
-// MessageType is the type of a message (RFC 4271, section 4.1; RFC 2918).
+// MessageType is the type of a BGP message (RFC 4271, section 4.1; RFC 2918).
 type MessageType uint8
 
-// The types.
+// The message types.
 const (
 	TypeOpen         MessageType = 1
 	TypeUpdate       MessageType = 2
@@ -64,19 +24,25 @@ const (
 
 // String names the type as the RFCs do.
 func (t MessageType) String() string {
-	names := [...]string{
-		TypeOpen: "OPEN", TypeUpdate: "UPDATE", TypeNotification: "NOTIFICATION", TypeKeepalive: "KEEPALIVE", TypeRouteRefresh: "ROUTE-REFRESH",
-	}
-	if int(t) < len(names) && t != 0 {
-		return names[t]
+	switch t {
+	case TypeOpen:
+		return "OPEN"
+	case TypeUpdate:
+		return "UPDATE"
+	case TypeNotification:
+		return "NOTIFICATION"
+	case TypeKeepalive:
+		return "KEEPALIVE"
+	case TypeRouteRefresh:
+		return "ROUTE-REFRESH"
 	}
 	return fmt.Sprintf("message of type %d", uint8(t))
 }
 
-// MessageCounts count messages by type.
+// MessageCounts counts messages. The index is the MessageType.
 type MessageCounts [TypeRouteRefresh + 1]uint64
 
-// Total returns the number of all messages.
+// Total returns the number of messages of all types.
 func (c *MessageCounts) Total() (sum uint64) {
 	for _, n := range c {
 		sum += n
@@ -84,46 +50,44 @@ func (c *MessageCounts) Total() (sum uint64) {
 	return sum
 }
 
-// Message is what a Machine gets (Open, Notification, Keepalive, Update,
-// Refresh) or wants to be sent.
+// Message is a decoded BGP message: Open, Notification, Keepalive, Update or Refresh.
 type Message interface{ Type() MessageType }
 
-// Open is an OPEN message, sent or received.
+// Open is an OPEN message (RFC 4271, section 4.2) with its capabilities.
 type Open struct {
-	Version  uint8 // of those received
+	Version  uint8 // set only in received messages
 	AS       uint32
 	Hold     time.Duration
 	RouterID netip.Addr
-	// V4 and V6 are the families of the multiprotocol capability (RFC 4760).
-	// A peer without the capability speaks IPv4.
+	// V4 and V6 are the families of the multiprotocol capability (RFC 4760). Without the capability, only V4 is set.
 	V4, V6 bool
-	// FourByteAS (RFC 6793) counts for those received. Those sent always have it.
+	// FourByteAS is the capability of RFC 6793. It is set only in received messages; this node always sends it.
 	FourByteAS bool
-	// ExtendedNextHop: IPv4 routes may have IPv6 next hops (RFC 8950).
+	// ExtendedNextHop means that IPv4 routes may have IPv6 next hops (RFC 8950).
 	ExtendedNextHop bool
-	// GracefulRestart (RFC 4724) counts for those sent.
+	// GracefulRestart is the capability of RFC 4724. It is set only in messages to send.
 	GracefulRestart bool
 }
 
-// Keepalive is a KEEPALIVE message.
+// Keepalive is a KEEPALIVE message (RFC 4271, section 4.4).
 type Keepalive struct{}
 
-// Update is an UPDATE message. Nobody looks at the routes of routers, so those received are empty.
+// Update is an UPDATE message (RFC 4271, section 4.3). Received ones are empty, because Herald installs no routes.
 //
-// One that is sent announces prefixes, or withdraws them if it has no next hop. Without prefixes, it says that all routes of
-// the family have been sent (End-of-RIB, RFC 4724). The driver needs several messages for many prefixes.
+// An Update to send announces its prefixes, or withdraws them if it has no next hop. Without prefixes it is the
+// End-of-RIB marker of its family (RFC 4724). The driver splits an Update that is too large for one message.
 type Update struct {
 	Family   model.Family
 	Prefixes []netip.Prefix
 	Attributes
-	// NextHop of the routes, and LinkLocal besides it (RFC 2545), or invalid.
+	// NextHop is the next hop of the routes. LinkLocal is an additional link-local next hop (RFC 2545), or invalid.
 	NextHop, LinkLocal netip.Addr
 }
 
-// Refresh is a ROUTE-REFRESH message.
+// Refresh is a ROUTE-REFRESH message (RFC 2918).
 type Refresh struct{ Family model.Family }
 
-// Notification is a NOTIFICATION message.
+// Notification is a NOTIFICATION message (RFC 4271, section 4.5).
 type Notification struct {
 	Code, Subcode uint8
 	Data          []byte
@@ -143,43 +107,3 @@ func (Refresh) Type() MessageType { return TypeRouteRefresh }
 
 // Type implements Message.
 func (Notification) Type() MessageType { return TypeNotification }
-
-// Codes of NOTIFICATION messages (RFC 4271, section 4.5; RFC 4486; RFC 6608).
-const (
-	codeOpen      = 2
-	codeHold      = 4
-	codeFSM       = 5
-	codeCease     = 6
-	subVersion    = 1
-	subPeerAS     = 2
-	subRouterID   = 3
-	subHoldTime   = 6
-	subCapability = 7
-
-	subMaxPrefixes   = 1
-	subShutdown      = 2
-	subDeconfigured  = 3
-	subReset         = 4
-	subRejected      = 5
-	subConfigChanged = 6
-	subBFDDown       = 10 // RFC 9384
-)
-
-// Shutdown is the NOTIFICATION of a speaker that ends or whose peer was
-// removed, with a sentence for the router's operator (RFC 9003).
-func Shutdown(text string) *Notification {
-	const limit = 255 // RFC 9003, section 2
-	if len(text) > limit {
-		text = text[:limit]
-	}
-	return &Notification{codeCease, subShutdown, append([]byte{byte(len(text))}, text...)}
-}
-
-// Deconfigured is the NOTIFICATION for a peer that is no longer wanted.
-func Deconfigured() *Notification { return &Notification{Code: codeCease, Subcode: subDeconfigured} }
-
-// Reconfigured is the NOTIFICATION for a peer whose key changed.
-func Reconfigured() *Notification { return &Notification{Code: codeCease, Subcode: subConfigChanged} }
-
-// BFDDown is the NOTIFICATION for a peer that BFD has lost (RFC 9384).
-func BFDDown() *Notification { return &Notification{Code: codeCease, Subcode: subBFDDown} }

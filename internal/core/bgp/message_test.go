@@ -31,7 +31,8 @@ func TestNextHopIsKept(t *testing.T) {
 
 func TestLastingCauses(t *testing.T) {
 	t.Parallel()
-	for subcode, want := range map[uint8]bool{subMaxPrefixes: true, subShutdown: true, subReset: false, subRejected: false} {
+	persistent := map[uint8]bool{subMaxPrefixes: true, subShutdown: true, subReset: false, subRejected: false}
+	for subcode, want := range persistent {
 		if end := endOf(Notification{Code: codeCease, Subcode: subcode}, 1); end.Persistent != want {
 			t.Errorf("%+v", end)
 		}

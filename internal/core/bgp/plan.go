@@ -3,7 +3,6 @@
 package bgp
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -15,99 +14,130 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// bytesPerEndpoint is the bandwidth that one endpoint stands for: 1 Mbit/s, in
-// the unit of the link bandwidth community. Only proportions matter, and
-// routers show it as a round number.
+// bytesPerEndpoint is the bandwidth that one endpoint stands for: 1 Mbit/s, in the unit of the link bandwidth
+// community. Only proportions matter, and routers show it as a round number.
 const bytesPerEndpoint = 125_000
 
-// One UPDATE has to hold all communities of a route, beside room for prefixes.
+// Limits for the standard and the large communities of a route. One UPDATE must hold them all, and some prefixes.
 const (
 	maxCommunities = 250
 	maxLarge       = 200
 )
 
-// Inputs is what a plan needs beside the cluster.
+// Inputs is what Plan needs besides the snapshot of the cluster.
 type Inputs struct {
-	// Secret returns the password in a Secret, or why there is none. With both, the password is the last one that the Secret
-	// had.
+	// Secret returns the password in the Secret of that name, or an error for users. If it returns both, the password
+	// is the last one that the Secret had.
 	Secret func(name string) (Password, error)
-	// NoBFD turns BFD off.
+	// NoBFD disables BFD for all peers.
 	NoBFD bool
-	// Draining asks routers to prefer other nodes (RFC 8326), unless they keep the routes while the speaker restarts (RFC 4724).
+	// Draining asks routers to prefer other nodes (graceful shutdown, RFC 8326). It does not apply to sessions with
+	// graceful restart (RFC 4724).
 	Draining bool
-	// ControlPlane is announced beside the Services.
+	// ControlPlane is announced in addition to the Services.
 	ControlPlane ControlPlane
 }
 
-// ControlPlane has the addresses of the API server on this node, and the routers that get them.
+// ControlPlane holds the control-plane VIPs that this node serves, and the addresses of the routers that get them.
 type ControlPlane struct{ Addresses, Routers []netip.Addr }
 
-// Plan says what node self wants of BGP: a session for each peer that selects
-// it, with the routes that announcements (announce.Result.BGP) amount to.
+// Plan returns the desired BGP state of node self: a session for each peer that selects it, with the routes for the
+// announcements (announce.Result.BGP). It is empty if the snapshot does not have the node.
 func Plan(s *model.Snapshot, self model.NodeName, announcements []announce.Announcement, in Inputs) Desired {
-	i, ok := slices.BinarySearchFunc(s.Nodes, self, func(n model.Node, want model.NodeName) int { return cmp.Compare(n.Name, want) })
-	if !ok {
+	node := findNode(s, self)
+	if node == nil {
 		return Desired{}
 	}
-	p := planner{s: s, node: &s.Nodes[i], announcements: announcements, in: in}
-	var w Desired
+	p := planner{snapshot: s, node: node, announcements: announcements, in: in}
+	var desired Desired
 	for i := range s.Peers {
-		if peer := &s.Peers[i]; peer.Selects(p.node) {
-			w.Sessions = append(w.Sessions, p.session(peer))
+		if peer := &s.Peers[i]; peer.Selects(node) {
+			desired.Sessions = append(desired.Sessions, p.session(peer))
 		}
 	}
-	w.Services = p.services(w.Sessions)
-	return w
+	desired.Services = p.services(desired.Sessions)
+	return desired
 }
 
+// planner holds the arguments of one Plan.
 type planner struct {
-	s             *model.Snapshot
+	snapshot      *model.Snapshot
 	node          *model.Node
 	announcements []announce.Announcement
 	in            Inputs
 }
 
+// session returns the desired session with a peer.
 func (p *planner) session(peer *model.Peer) Session {
-	out := Session{Peer: peer.Name, Key: p.key(peer), MultiHop: peer.EBGPMultiHop, Timers: Timers{Hold: peer.HoldTime, Keepalive: peer.KeepaliveTime, Connect: peer.ConnectTime}}
-	out.Key.Password, out.Problem, out.Notice = Password(peer.Password), peer.Problem, peer.Notice
+	out := Session{
+		Peer:     peer.Name,
+		Key:      p.key(peer),
+		Timers:   Timers{Hold: peer.HoldTime, Keepalive: peer.KeepaliveTime, Connect: peer.ConnectTime},
+		MultiHop: peer.EBGPMultiHop,
+		Problem:  peer.Problem,
+		Notice:   peer.Notice,
+		NextHop4: firstOf(p.node.Addresses, model.IPv4),
+		NextHop6: firstOf(p.node.Addresses, model.IPv6),
+	}
 	if peer.PasswordSecret != "" {
-		password, err := p.in.Secret(peer.PasswordSecret)
-		switch {
-		case err != nil && password == "":
-			out.Problem = err.Error()
-		case err != nil:
-			out.Notice = err.Error() + "; the session goes on with the last password"
-		}
-		out.Key.Password = password
+		p.useSecret(&out, peer.PasswordSecret)
 	}
 	if peer.BFDProfile != "" && !p.in.NoBFD {
 		p.useBFD(&out, peer.BFDProfile)
 	}
-	out.NextHop4 = firstOf(p.node.Addresses, model.IPv4)
-	out.NextHop6 = firstOf(p.node.Addresses, model.IPv6)
 	out.Routes = p.routesFor(&out)
 	return out
 }
 
-// useBFD gives a session the profile of that name. If the profile is missing, BFD uses values that suit
-// most routers. Deleting a profile must not end the session: the user may be about to create it again.
+// useSecret gives a session the password from the Secret of that name, or a Problem if there has never been one.
+func (p *planner) useSecret(out *Session, name string) {
+	password, err := p.in.Secret(name)
+	switch {
+	case err != nil && password == "":
+		out.Problem = err.Error()
+	case err != nil:
+		out.Notice = err.Error() + "; the session goes on with the last password"
+	}
+	out.Key.Password = password
+}
+
+// useBFD gives a session the BFD profile of that name. If the profile is missing, BFD uses values that work with most
+// routers. Deleting a profile must not end the session: the user may be about to create it again.
 func (p *planner) useBFD(out *Session, profile string) {
-	i := slices.IndexFunc(p.s.BFDProfiles, func(b model.BFDProfile) bool { return b.Name == profile })
+	i := slices.IndexFunc(p.snapshot.BFDProfiles, func(b model.BFDProfile) bool { return b.Name == profile })
 	if i >= 0 {
-		out.BFD = &p.s.BFDProfiles[i]
+		out.BFD = &p.snapshot.BFDProfiles[i]
 		return
 	}
 	const interval = 300 * time.Millisecond
-	out.BFD = &model.BFDProfile{Name: profile, ReceiveInterval: interval, TransmitInterval: interval, DetectMultiplier: 10, MinimumTTL: 1}
+	out.BFD = &model.BFDProfile{
+		Name:             profile,
+		ReceiveInterval:  interval,
+		TransmitInterval: interval,
+		DetectMultiplier: 10,
+		MinimumTTL:       1,
+	}
 	out.Notice = fmt.Sprintf("the BFDProfile %q does not exist: create it; until then, BFD uses 10 x 300 ms", profile)
 }
 
+// key returns the Key of the session with a peer, without a password from a Secret.
 func (p *planner) key(peer *model.Peer) Key {
 	k := Key{
-		Endpoint: Endpoint{Address: peer.Address, Interface: peer.Interface, Port: peer.Port, Source: peer.SourceAddress, Device: peer.VRF},
-		LocalAS:  peer.MyASN, PeerAS: peer.PeerASN, Dynamic: peer.DynamicASN,
-		RouterID: peer.RouterID, GracefulRestart: peer.GracefulRestart,
-		V4: peer.Carries(model.IPv4), V6: peer.Carries(model.IPv6),
+		Endpoint: Endpoint{
+			Address:   peer.Address,
+			Interface: peer.Interface,
+			Port:      peer.Port,
+			Source:    peer.SourceAddress,
+			Device:    peer.VRF,
+			Password:  Password(peer.Password),
+		},
+		LocalAS:         peer.MyASN,
+		PeerAS:          peer.PeerASN,
+		Dynamic:         peer.DynamicASN,
+		RouterID:        peer.RouterID,
+		V4:              peer.Carries(model.IPv4),
+		V6:              peer.Carries(model.IPv6),
+		GracefulRestart: peer.GracefulRestart,
 	}
 	if peer.LocalASN != 0 {
 		k.LocalAS = peer.LocalASN
@@ -118,8 +148,8 @@ func (p *planner) key(peer *model.Peer) Key {
 	return k
 }
 
-// routerID is the node's first IPv4 address, or four bytes that stay the same
-// as long as the node has its name (RFC 6286: it need not be an address).
+// routerID returns the default router ID: the node's first IPv4 address, or else a hash of its name (RFC 6286: it need
+// not be an address).
 func (p *planner) routerID() netip.Addr {
 	if a := firstOf(p.node.Addresses, model.IPv4); a.IsValid() {
 		return a
@@ -129,6 +159,7 @@ func (p *planner) routerID() netip.Addr {
 	return netip.AddrFrom4([4]byte(sum[:4]))
 }
 
+// firstOf returns the first valid address of a family, or the invalid address.
 func firstOf(list []netip.Addr, f model.Family) netip.Addr {
 	for _, a := range list {
 		if a.IsValid() && model.FamilyOf(a) == f {
@@ -138,61 +169,89 @@ func firstOf(list []netip.Addr, f model.Family) netip.Addr {
 	return netip.Addr{}
 }
 
-// takes reports whether a router gets a route for an announcement.
-func (p *planner) takes(s *Session, a announce.Announcement) bool {
-	peers := p.s.BGPAdvertisements[a.Advertisement].Peers
-	return (len(peers) == 0 || slices.Contains(peers, s.Peer)) && s.Key.carries(a.Address)
+// advertisement returns the BGPAdvertisement that an announcement comes from.
+func (p *planner) advertisement(a announce.Announcement) *model.BGPAdvertisement {
+	return &p.snapshot.BGPAdvertisements[a.Advertisement]
 }
 
-func (k *Key) carries(a netip.Addr) bool { return a.Is4() && k.V4 || a.Is6() && k.V6 }
+// advertises reports whether a session gets a route for an announcement.
+func (p *planner) advertises(s *Session, a announce.Announcement) bool {
+	peers := p.advertisement(a).Peers
+	selected := len(peers) == 0 || slices.Contains(peers, s.Peer)
+	return selected && s.Key.carries(a.Address)
+}
 
-// routesFor returns the routes of a session.
+// carries reports whether the session is configured for the family of an IP.
+func (k *Key) carries(ip netip.Addr) bool {
+	if ip.Is4() {
+		return k.V4
+	}
+	return ip.Is6() && k.V6
+}
+
+// routesFor returns the routes of a session, sorted by prefix.
 func (p *planner) routesFor(s *Session) []Route {
 	sources := make(map[netip.Prefix][]announce.Announcement, len(p.announcements))
 	for _, a := range p.announcements {
-		if p.takes(s, a) {
-			prefix := aggregate(a.Address, &p.s.BGPAdvertisements[a.Advertisement])
+		if p.advertises(s, a) {
+			prefix := aggregate(a.Address, p.advertisement(a))
 			sources[prefix] = append(sources[prefix], a)
 		}
 	}
-	for _, a := range p.in.ControlPlane.Addresses {
-		if prefix := netip.PrefixFrom(a, a.BitLen()); sources[prefix] == nil && s.Key.carries(a) && slices.Contains(p.in.ControlPlane.Routers, s.Key.Address) {
-			sources[prefix] = nil
+	for _, prefix := range p.controlPlanePrefixes(s) {
+		if _, ok := sources[prefix]; !ok {
+			sources[prefix] = nil // no advertisement, so default attributes
 		}
 	}
-	list := make([]Route, 0, len(sources))
+	draining := p.in.Draining && !s.Key.GracefulRestart
+	routes := make([]Route, 0, len(sources))
 	for _, prefix := range slices.SortedFunc(maps.Keys(sources), netip.Prefix.Compare) {
-		list = append(list, Route{Prefix: prefix, Attributes: p.attributes(sources[prefix], p.in.Draining && !s.Key.GracefulRestart)})
+		routes = append(routes, Route{Prefix: prefix, Attributes: p.attributes(sources[prefix], draining)})
 	}
-	return list
+	return routes
 }
 
-// aggregate returns the prefix that an advertisement announces for an address.
-func aggregate(a netip.Addr, ad *model.BGPAdvertisement) netip.Prefix {
+// controlPlanePrefixes returns the host routes to the control-plane VIPs that a session gets.
+func (p *planner) controlPlanePrefixes(s *Session) []netip.Prefix {
+	if !slices.Contains(p.in.ControlPlane.Routers, s.Key.Address) {
+		return nil
+	}
+	var prefixes []netip.Prefix
+	for _, vip := range p.in.ControlPlane.Addresses {
+		if s.Key.carries(vip) {
+			prefixes = append(prefixes, netip.PrefixFrom(vip, vip.BitLen()))
+		}
+	}
+	return prefixes
+}
+
+// aggregate returns the prefix that an advertisement announces for an IP.
+func aggregate(ip netip.Addr, ad *model.BGPAdvertisement) netip.Prefix {
 	bits := ad.AggregationLengthV6
-	if a.Is4() {
+	if ip.Is4() {
 		bits = ad.AggregationLength
 	}
-	return netip.PrefixFrom(a, bits).Masked()
+	return netip.PrefixFrom(ip, bits).Masked()
 }
 
-// attributes returns what all advertisements together say about a prefix.
+// attributes merges the path attributes of all announcements for one prefix.
 func (p *planner) attributes(sources []announce.Announcement, draining bool) Attributes {
 	var out Attributes
-	seen := map[int]bool{} // advertisements
+	merged := map[int]bool{} // by index of the advertisement
 	endpoints := map[netip.Addr]int{}
 	for _, a := range sources {
-		ad := &p.s.BGPAdvertisements[a.Advertisement]
-		if !seen[a.Advertisement] {
-			seen[a.Advertisement] = true
-			// Those for all Services cannot differ here: see snapshot.conflicts.
+		ad := p.advertisement(a)
+		if !merged[a.Advertisement] {
+			merged[a.Advertisement] = true
+			// Advertisements that select all Services cannot differ here: package snapshot rejects that as a conflict.
 			out.LocalPref = max(out.LocalPref, ad.LocalPref)
-			out.Prepend, out.MED = max(out.Prepend, ad.Prepend), max(out.MED, ad.MED)
+			out.Prepend = max(out.Prepend, ad.Prepend)
+			out.MED = max(out.MED, ad.MED)
 			out.Communities = append(out.Communities, ad.Communities...)
 			out.Large = append(out.Large, ad.LargeCommunities...)
 		}
 		if ad.WeightByEndpoints && a.Endpoints > endpoints[a.Address] {
-			// Services that share an address have the same endpoints.
+			// Services that share an IP have the same endpoints, so count each IP only once.
 			out.Bandwidth += float32(a.Endpoints-endpoints[a.Address]) * bytesPerEndpoint
 			endpoints[a.Address] = a.Endpoints
 		}
@@ -210,39 +269,50 @@ func (p *planner) attributes(sources []announce.Announcement, draining bool) Att
 	return out
 }
 
-// sorted sorts addresses in place, and drops those that are there already.
-func sorted(list []netip.Addr) []netip.Addr {
-	slices.SortFunc(list, netip.Addr.Compare)
-	return slices.Compact(list)
-}
-
-// services says which peers get routes for which Service.
+// services returns which of the sessions get routes for which Service, sorted by Service.
 func (p *planner) services(sessions []Session) []ServicePeers {
 	out := slices.Grow([]ServicePeers(nil), len(p.announcements))
-	for _, a := range p.announcements { // those of a Service are neighbours
+	for _, a := range p.announcements { // those of one Service are adjacent
 		if len(out) == 0 || out[len(out)-1].Service != a.Service {
 			out = append(out, ServicePeers{Service: a.Service})
 		}
-		sp, carried := &out[len(out)-1], false
-		for i := range sessions {
-			if p.takes(&sessions[i], a) {
-				sp.Peers, carried = append(sp.Peers, sessions[i].Peer), true
-			}
-		}
-		if carried {
-			sp.Addresses = append(sp.Addresses, a.Address)
-		} else {
-			sp.Uncarried = append(sp.Uncarried, a.Address)
-		}
+		p.addAnnouncement(&out[len(out)-1], a, sessions)
 	}
 	for i := range out {
-		sp := &out[i]
-		sp.Addresses, sp.Uncarried = sorted(sp.Addresses), sorted(sp.Uncarried)
-		// Another advertisement may have a session for it.
-		sp.Uncarried = slices.DeleteFunc(sp.Uncarried, func(a netip.Addr) bool { return slices.Contains(sp.Addresses, a) })
-		slices.Sort(sp.Peers)
-		sp.Peers = slices.Compact(sp.Peers)
+		out[i].normalize()
 	}
 	slices.SortFunc(out, func(a, b ServicePeers) int { return a.Service.Compare(b.Service) })
 	return out
+}
+
+// addAnnouncement adds the IP of an announcement to its Service, with the sessions that get a route for it.
+func (p *planner) addAnnouncement(sp *ServicePeers, a announce.Announcement, sessions []Session) {
+	carried := false
+	for i := range sessions {
+		if p.advertises(&sessions[i], a) {
+			sp.Peers = append(sp.Peers, sessions[i].Peer)
+			carried = true
+		}
+	}
+	if carried {
+		sp.Addresses = append(sp.Addresses, a.Address)
+	} else {
+		sp.Uncarried = append(sp.Uncarried, a.Address)
+	}
+}
+
+// normalize sorts the lists and removes duplicates. An IP is not Uncarried if any advertisement has a session for it.
+func (sp *ServicePeers) normalize() {
+	sp.Addresses = sortedUnique(sp.Addresses)
+	sp.Uncarried = slices.DeleteFunc(sortedUnique(sp.Uncarried), func(ip netip.Addr) bool {
+		return slices.Contains(sp.Addresses, ip)
+	})
+	slices.Sort(sp.Peers)
+	sp.Peers = slices.Compact(sp.Peers)
+}
+
+// sortedUnique sorts IPs in place, and removes duplicates.
+func sortedUnique(list []netip.Addr) []netip.Addr {
+	slices.SortFunc(list, netip.Addr.Compare)
+	return slices.Compact(list)
 }

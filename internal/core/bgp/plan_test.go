@@ -25,10 +25,22 @@ const self = model.NodeName("n1")
 func cluster() model.Snapshot {
 	return model.Snapshot{
 		Nodes: []model.Node{
-			{Name: "n1", Labels: map[string]string{"rack": "a"}, Addresses: []netip.Addr{addr("2001:db8::1"), addr("192.0.2.1")}},
+			{
+				Name:      "n1",
+				Labels:    map[string]string{"rack": "a"},
+				Addresses: []netip.Addr{addr("2001:db8::1"), addr("192.0.2.1")},
+			},
 			{Name: "n2", Labels: map[string]string{"rack": "b"}},
 		},
-		Pools:             []model.Pool{{Name: "p", Ranges: []model.Range{{From: addr("198.51.100.0"), To: addr("198.51.100.255")}, {From: addr("2001:db8:ff::"), To: addr("2001:db8:ff::ffff")}}}},
+		Pools: []model.Pool{
+			{
+				Name: "p",
+				Ranges: []model.Range{
+					{From: addr("198.51.100.0"), To: addr("198.51.100.255")},
+					{From: addr("2001:db8:ff::"), To: addr("2001:db8:ff::ffff")},
+				},
+			},
+		},
 		BGPAdvertisements: []model.BGPAdvertisement{advertisement("all")},
 		Peers:             []model.Peer{peer("tor")},
 		Services:          []model.Service{service("a", "198.51.100.1")},
@@ -36,15 +48,32 @@ func cluster() model.Snapshot {
 }
 
 func advertisement(name string) model.BGPAdvertisement {
-	return model.BGPAdvertisement{Name: name, Scope: model.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128, LocalPref: 100}
+	return model.BGPAdvertisement{
+		Name:                name,
+		Scope:               model.Scope{AllPools: true},
+		AggregationLength:   32,
+		AggregationLengthV6: 128,
+		LocalPref:           100,
+	}
 }
 
 func peer(name string) model.Peer {
-	return model.Peer{Name: name, MyASN: 64512, PeerASN: 64600, Address: addr("192.0.2.254"), Port: 179, HoldTime: 90 * time.Second}
+	return model.Peer{
+		Name:     name,
+		MyASN:    64512,
+		PeerASN:  64600,
+		Address:  addr("192.0.2.254"),
+		Port:     179,
+		HoldTime: 90 * time.Second,
+	}
 }
 
 func service(name string, addresses ...string) model.Service {
-	s := model.Service{Key: model.ServiceKey{Namespace: "d", Name: name}, Labels: map[string]string{"name": name}, AssignedPools: []string{"p"}}
+	s := model.Service{
+		Key:           model.ServiceKey{Namespace: "d", Name: name},
+		Labels:        map[string]string{"name": name},
+		AssignedPools: []string{"p"},
+	}
 	for _, a := range addresses {
 		s.Assigned = append(s.Assigned, addr(a))
 	}
@@ -92,20 +121,53 @@ func TestPlanRoutes(t *testing.T) {
 	}{
 		{"plain", func(*model.Snapshot) {}, []string{"tor 198.51.100.1/32 pref=100"}},
 		{"peer of another node", func(s *model.Snapshot) { s.Peers[0].NodeSelectors = rack("b") }, nil},
-		{"advertisement for another node", func(s *model.Snapshot) { s.BGPAdvertisements[0].NodeSelectors = rack("b") }, nil},
+		{
+			"advertisement for another node",
+			func(s *model.Snapshot) { s.BGPAdvertisements[0].NodeSelectors = rack("b") },
+			nil,
+		},
 		{"advertisement for another pool", func(s *model.Snapshot) {
-			s.BGPAdvertisements[0].AllPools, s.BGPAdvertisements[0].Pools = false, []string{"q"}
+			s.BGPAdvertisements[0].AllPools = false
+			s.BGPAdvertisements[0].Pools = []string{"q"}
 		}, nil},
-		{"advertisement for another peer", func(s *model.Snapshot) { s.BGPAdvertisements[0].Peers = []string{"x"} }, nil},
-		{"advertisement for another Service", func(s *model.Snapshot) { s.BGPAdvertisements[0].ServiceSelectors = named("b") }, nil},
+		{
+			"advertisement for another peer",
+			func(s *model.Snapshot) { s.BGPAdvertisements[0].Peers = []string{"x"} },
+			nil,
+		},
+		{
+			"advertisement for another Service",
+			func(s *model.Snapshot) { s.BGPAdvertisements[0].ServiceSelectors = named("b") },
+			nil,
+		},
 		{"node not available", func(s *model.Snapshot) { s.Nodes[0].NetworkUnavailable = true }, nil},
 		{"node excluded", func(s *model.Snapshot) { s.Nodes[0].Excluded = true }, nil},
 		{"no endpoints", func(s *model.Snapshot) { s.Services[0].Endpoints = nil }, nil},
-		{"Cluster, endpoints elsewhere", func(s *model.Snapshot) { s.Services[0].Endpoints[0].Node = "n2" }, []string{"tor 198.51.100.1/32 pref=100"}},
-		{"Local, endpoints elsewhere", func(s *model.Snapshot) { s.Services[0].Local = true; s.Services[0].Endpoints[0].Node = "n2" }, nil},
-		{"Local, endpoints here", func(s *model.Snapshot) { s.Services[0].Local = true }, []string{"tor 198.51.100.1/32 pref=100"}},
-		{"weighted", func(s *model.Snapshot) { s.Services[0].Local = true; s.BGPAdvertisements[0].WeightByEndpoints = true }, []string{"tor 198.51.100.1/32 pref=100 bw=250000"}},
-		{"weighted, but Cluster", func(s *model.Snapshot) { s.BGPAdvertisements[0].WeightByEndpoints = true }, []string{"tor 198.51.100.1/32 pref=100"}},
+		{
+			"Cluster, endpoints elsewhere",
+			func(s *model.Snapshot) { s.Services[0].Endpoints[0].Node = "n2" },
+			[]string{"tor 198.51.100.1/32 pref=100"},
+		},
+		{
+			"Local, endpoints elsewhere",
+			func(s *model.Snapshot) { s.Services[0].Local = true; s.Services[0].Endpoints[0].Node = "n2" },
+			nil,
+		},
+		{
+			"Local, endpoints here",
+			func(s *model.Snapshot) { s.Services[0].Local = true },
+			[]string{"tor 198.51.100.1/32 pref=100"},
+		},
+		{
+			"weighted",
+			func(s *model.Snapshot) { s.Services[0].Local = true; s.BGPAdvertisements[0].WeightByEndpoints = true },
+			[]string{"tor 198.51.100.1/32 pref=100 bw=250000"},
+		},
+		{
+			"weighted, but Cluster",
+			func(s *model.Snapshot) { s.BGPAdvertisements[0].WeightByEndpoints = true },
+			[]string{"tor 198.51.100.1/32 pref=100"},
+		},
 		{"only the family of the session", func(s *model.Snapshot) {
 			s.Services[0].Assigned = append(s.Services[0].Assigned, addr("2001:db8:ff::1"))
 		}, []string{"tor 198.51.100.1/32 pref=100"}},
@@ -123,33 +185,44 @@ func TestPlanRoutes(t *testing.T) {
 		}, []string{"tor 198.51.100.0/28 pref=100"}},
 		{"aggregate and single addresses", func(s *model.Snapshot) {
 			more := advertisement("more")
-			more.AggregationLength, more.LocalPref = 24, 50
+			more.AggregationLength = 24
+			more.LocalPref = 50
 			s.BGPAdvertisements = append(s.BGPAdvertisements, more)
 		}, []string{"tor 198.51.100.0/24 pref=50", "tor 198.51.100.1/32 pref=100"}},
 		{"communities of two advertisements are united", func(s *model.Snapshot) {
 			more := advertisement("more")
-			more.Communities, more.LargeCommunities = []uint32{1<<16 | 2, 65535<<16 | 65281}, []model.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}}
+			more.Communities = []uint32{1<<16 | 2, 65535<<16 | 65281}
+			more.LargeCommunities = []model.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}}
 			s.BGPAdvertisements[0].Communities = []uint32{1<<16 | 1, 1<<16 | 2}
 			s.BGPAdvertisements = append(s.BGPAdvertisements, more)
 		}, []string{"tor 198.51.100.1/32 pref=100 1:1 1:2 65535:65281 1:2:3"}},
 		{"the highest prepend and MED count", func(s *model.Snapshot) {
 			more := advertisement("more")
-			more.Prepend, more.MED = 3, 10
-			s.BGPAdvertisements[0].Prepend, s.BGPAdvertisements[0].MED = 1, 50
+			more.Prepend = 3
+			more.MED = 10
+			s.BGPAdvertisements[0].Prepend = 1
+			s.BGPAdvertisements[0].MED = 50
 			s.BGPAdvertisements = append(s.BGPAdvertisements, more)
 		}, []string{"tor 198.51.100.1/32 pref=100 prepend=3 med=50"}},
 		{"prepend and MED of another site", func(s *model.Snapshot) {
 			standby := advertisement("standby")
-			standby.Prepend, standby.MED, standby.NodeSelectors = 3, 10, rack("b")
+			standby.Prepend = 3
+			standby.MED = 10
+			standby.NodeSelectors = rack("b")
 			s.BGPAdvertisements = append(s.BGPAdvertisements, standby)
 		}, []string{"tor 198.51.100.1/32 pref=100"}},
 		{"peers filter", func(s *model.Snapshot) {
 			s.Peers = append(s.Peers, peer("tor2"))
 			more := advertisement("more")
-			more.Communities, more.Peers = []uint32{1<<16 | 1}, []string{"tor2"}
+			more.Communities = []uint32{1<<16 | 1}
+			more.Peers = []string{"tor2"}
 			s.BGPAdvertisements = append(s.BGPAdvertisements, more)
 		}, []string{"tor 198.51.100.1/32 pref=100", "tor2 198.51.100.1/32 pref=100 1:1"}},
-		{"shared address", func(s *model.Snapshot) { s.Services = append(s.Services, service("b", "198.51.100.1")) }, []string{"tor 198.51.100.1/32 pref=100"}},
+		{
+			"shared address",
+			func(s *model.Snapshot) { s.Services = append(s.Services, service("b", "198.51.100.1")) },
+			[]string{"tor 198.51.100.1/32 pref=100"},
+		},
 		{"shared address, only the older one selected", func(s *model.Snapshot) {
 			s.Services = append(s.Services, service("b", "198.51.100.1"))
 			s.BGPAdvertisements[0].ServiceSelectors = named("a")
@@ -190,34 +263,52 @@ func TestPlanSessions(t *testing.T) {
 	t.Parallel()
 	s := cluster()
 	p := peer("full")
-	p.LocalASN, p.PasswordSecret, p.BFDProfile, p.Interface, p.Address = 65000, "tor-password", "fast", "eth1", netip.Addr{}
-	p.RouterID, p.GracefulRestart = addr("9.9.9.9"), true
-	p.Port, p.SourceAddress, p.VRF = 1179, addr("192.0.2.7"), "red"
+	p.LocalASN = 65000
+	p.PasswordSecret = "tor-password"
+	p.BFDProfile = "fast"
+	p.Interface = "eth1"
+	p.Address = netip.Addr{}
+	p.RouterID = addr("9.9.9.9")
+	p.GracefulRestart = true
+	p.Port = 1179
+	p.SourceAddress = addr("192.0.2.7")
+	p.VRF = "red"
 	s.Peers = append([]model.Peer{p}, s.Peers...)
 	s.BFDProfiles = []model.BFDProfile{{Name: "fast", DetectMultiplier: 3}}
 	w := plan(&s)
 	if len(w.Sessions) != 2 {
 		t.Fatalf("%d sessions, want 2", len(w.Sessions))
 	}
-	full, plain := w.Sessions[0], w.Sessions[1]
+	full := w.Sessions[0]
+	plain := w.Sessions[1]
 	want := bgp.Key{
 		Endpoint: bgp.Endpoint{Interface: "eth1", Port: 1179, Source: addr("192.0.2.7"), Device: "red"},
 		LocalAS:  65000, PeerAS: 64600, RouterID: addr("9.9.9.9"), V4: true, V6: true, GracefulRestart: true,
 	}
-	if full.Key != want || full.Problem != "no Secret" || full.BFD == nil || full.BFD.DetectMultiplier != 3 {
+	hasProfile := full.BFD != nil && full.BFD.DetectMultiplier == 3
+	if full.Key != want || full.Problem != "no Secret" || !hasProfile {
 		t.Errorf("session %+v, want the key %+v", full, want)
 	}
-	if plain.Key.RouterID != addr("192.0.2.1") || plain.NextHop4 != addr("192.0.2.1") || plain.NextHop6 != addr("2001:db8::1") || !plain.Key.V4 || plain.Key.V6 {
+	nodeNextHops := plain.NextHop4 == addr("192.0.2.1") && plain.NextHop6 == addr("2001:db8::1")
+	onlyIPv4 := plain.Key.V4 && !plain.Key.V6
+	if plain.Key.RouterID != addr("192.0.2.1") || !nodeNextHops || !onlyIPv4 {
 		t.Errorf("session %+v", plain)
 	}
 	s.Nodes[0].Addresses = s.Nodes[0].Addresses[:1]
-	if id := plan(&s).Sessions[1].Key.RouterID; !id.Is4() || id.IsUnspecified() || id != plan(&s).Sessions[1].Key.RouterID {
+	if id := plan(&s).Sessions[1].Key.RouterID; !id.Is4() || id.IsUnspecified() ||
+		id != plan(&s).Sessions[1].Key.RouterID {
 		t.Errorf("router ID of a node without IPv4: %s", id)
 	}
 	if got := bgp.Plan(&s, "unknown", nil, bgp.Inputs{Secret: noSecret}); len(got.Sessions) != 0 {
 		t.Errorf("an unknown node wants %+v", got)
 	}
-	wantServices := []bgp.ServicePeers{{Service: model.ServiceKey{Namespace: "d", Name: "a"}, Addresses: []netip.Addr{addr("198.51.100.1")}, Peers: []string{"full", "tor"}}}
+	wantServices := []bgp.ServicePeers{
+		{
+			Service:   model.ServiceKey{Namespace: "d", Name: "a"},
+			Addresses: []netip.Addr{addr("198.51.100.1")},
+			Peers:     []string{"full", "tor"},
+		},
+	}
 	if diff := cmp.Diff(wantServices, w.Services, compare); diff != "" {
 		t.Errorf("services (-want +got):\n%s", diff)
 	}
@@ -227,20 +318,24 @@ func TestPlanSessions(t *testing.T) {
 func TestPlanGone(t *testing.T) {
 	t.Parallel()
 	s := cluster()
-	s.Peers[0].BFDProfile, s.Peers[0].PasswordSecret = "fast", "tor-password"
+	s.Peers[0].BFDProfile = "fast"
+	s.Peers[0].PasswordSecret = "tor-password"
 	s.BFDProfiles = []model.BFDProfile{{Name: "fast", DetectMultiplier: 7}}
 	in := bgp.Inputs{Secret: func(string) (bgp.Password, error) { return "x", nil }}
 	first := bgp.Plan(&s, self, nil, in)
 
 	s.BFDProfiles = nil
 	got := bgp.Plan(&s, self, nil, in).Sessions[0]
-	if got.Key != first.Sessions[0].Key || got.BFD == nil || got.BFD.DetectMultiplier != 10 || got.Problem != "" ||
+	sessionStays := got.Key == first.Sessions[0].Key && got.Problem == ""
+	hasFallback := got.BFD != nil && got.BFD.DetectMultiplier == 10
+	if !sessionStays || !hasFallback ||
 		got.Notice != `the BFDProfile "fast" does not exist: create it; until then, BFD uses 10 x 300 ms` {
 		t.Errorf("after the BFDProfile has gone: %+v", got)
 	}
 	s.Peers[0].BFDProfile = ""
 	in.Secret = func(string) (bgp.Password, error) { return "x", errors.New("gone") }
-	if got := bgp.Plan(&s, self, nil, in).Sessions[0]; got.Key.Password != "x" || got.Problem != "" || got.Notice != "gone; the session goes on with the last password" {
+	if got := bgp.Plan(&s, self, nil, in).Sessions[0]; got.Key.Password != "x" || got.Problem != "" ||
+		got.Notice != "gone; the session goes on with the last password" {
 		t.Errorf("after the Secret has gone: %+v", got)
 	}
 }
@@ -250,11 +345,13 @@ func TestDraining(t *testing.T) {
 	s := cluster()
 	s.BGPAdvertisements[0].Communities = []uint32{7}
 	keeps := s.Peers[0]
-	keeps.Name, keeps.GracefulRestart = "uplink", true
+	keeps.Name = "uplink"
+	keeps.GracefulRestart = true
 	s.Peers = append(s.Peers, keeps)
 	r := announce.Plan(&s, self)
 	got := lines(bgp.Plan(&s, self, r.BGP, bgp.Inputs{Secret: noSecret, Draining: true}))
-	if diff := cmp.Diff([]string{"tor 198.51.100.1/32 pref=0 0:7 65535:0", "uplink 198.51.100.1/32 pref=100 0:7"}, got); diff != "" {
+	want := []string{"tor 198.51.100.1/32 pref=0 0:7 65535:0", "uplink 198.51.100.1/32 pref=100 0:7"}
+	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff([]uint32{7}, s.BGPAdvertisements[0].Communities); diff != "" {
@@ -269,7 +366,8 @@ func TestPasswordIsNotShown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range []string{fmt.Sprint(s), fmt.Sprintf("%+v %#v %s %q", s, s, s.Key.Password, s.Key.Password), string(b)} {
+	formatted := fmt.Sprintf("%+v %#v %s %q", s, s, s.Key.Password, s.Key.Password)
+	for _, text := range []string{fmt.Sprint(s), formatted, string(b)} {
 		if strings.Contains(text, "hunter2") {
 			t.Errorf("the password is in %s", text)
 		}
@@ -315,7 +413,9 @@ func TestPlanRandom(t *testing.T) {
 
 func randomCluster(r *rand.Rand) model.Snapshot {
 	s := cluster()
-	s.Peers, s.BGPAdvertisements, s.Services = nil, nil, nil
+	s.Peers = nil
+	s.BGPAdvertisements = nil
+	s.Services = nil
 	for i := range r.IntN(4) {
 		p := peer(fmt.Sprintf("p%d", i))
 		p.DualStack = r.IntN(2) == 0
@@ -406,31 +506,13 @@ func dumbRoute(s *model.Snapshot, peer string, prefix netip.Prefix) (bgp.Route, 
 		if prefix.Addr().Is6() {
 			bits = a.AggregationLengthV6
 		}
-		if bits != prefix.Bits() || len(a.Peers) > 0 && !slices.Contains(a.Peers, peer) {
+		if bits != prefix.Bits() || (len(a.Peers) > 0 && !slices.Contains(a.Peers, peer)) {
 			continue
 		}
-		for j := range s.Services {
-			v := &s.Services[j]
-			here, anywhere := 0, 0
-			for _, e := range v.Endpoints {
-				anywhere += e.Count
-				if e.Node == self {
-					here = e.Count
-				}
-			}
-			if anywhere == 0 || v.Local && here == 0 {
-				continue
-			}
-			for _, ip := range v.Assigned {
-				if !prefix.Contains(ip) || !covers(s, a, oldest(s, ip)) || onlyElsewhere(s, ip) {
-					continue
-				}
-				found = true
-				communities[a.Communities[0]] = true
-				if v.Local && a.WeightByEndpoints {
-					weights[ip] = max(weights[ip], here)
-				}
-			}
+		for _, source := range dumbSources(s, a, prefix) {
+			found = true
+			communities[a.Communities[0]] = true
+			weights[source.ip] = max(weights[source.ip], source.weight)
 		}
 	}
 	r := bgp.Route{Prefix: prefix, Attributes: bgp.Attributes{LocalPref: 100}}
@@ -445,7 +527,47 @@ func dumbRoute(s *model.Snapshot, peer string, prefix netip.Prefix) (bgp.Route, 
 	return r, found
 }
 
-// onlyElsewhere reports whether the oldest Service with policy Local that has the address, and endpoints, has none here.
+// dumbSource is an IP of a Service that causes a route, with the number of endpoints that count for its weight.
+type dumbSource struct {
+	ip     netip.Addr
+	weight int
+}
+
+// dumbSources returns the IPs within a prefix that an advertisement announces from this node.
+func dumbSources(s *model.Snapshot, a *model.BGPAdvertisement, prefix netip.Prefix) []dumbSource {
+	var sources []dumbSource
+	for i := range s.Services {
+		v := &s.Services[i]
+		here, anywhere := countEndpoints(v)
+		if anywhere == 0 || (v.Local && here == 0) {
+			continue
+		}
+		weight := 0
+		if v.Local && a.WeightByEndpoints {
+			weight = here
+		}
+		for _, ip := range v.Assigned {
+			if prefix.Contains(ip) && covers(s, a, oldest(s, ip)) && !onlyElsewhere(s, ip) {
+				sources = append(sources, dumbSource{ip: ip, weight: weight})
+			}
+		}
+	}
+	return sources
+}
+
+// countEndpoints returns the number of endpoints of a Service on this node, and on all nodes.
+func countEndpoints(v *model.Service) (here, anywhere int) {
+	for _, e := range v.Endpoints {
+		anywhere += e.Count
+		if e.Node == self {
+			here = e.Count
+		}
+	}
+	return here, anywhere
+}
+
+// onlyElsewhere reports whether the oldest Service with policy Local that has the address, and endpoints, has none
+// here.
 func onlyElsewhere(s *model.Snapshot, ip netip.Addr) bool {
 	for _, v := range s.Services {
 		if v.Local && len(v.Endpoints) > 0 && slices.Contains(v.Assigned, ip) {
@@ -481,11 +603,13 @@ func TestUncarried(t *testing.T) {
 		}
 		if tt.limited {
 			ads := []model.BGPAdvertisement{advertisement("four"), advertisement("six")}
-			ads[0].Peers, ads[1].Peers = []string{"tor"}, []string{"six"}
+			ads[0].Peers = []string{"tor"}
+			ads[1].Peers = []string{"six"}
 			s.BGPAdvertisements = ads
 		}
 		w := plan(&s)
-		if diff := cmp.Diff(fmt.Sprint(tt.addresses, tt.uncarried), fmt.Sprint(w.Services[0].Addresses, w.Services[0].Uncarried)); diff != "" {
+		got := fmt.Sprint(w.Services[0].Addresses, w.Services[0].Uncarried)
+		if diff := cmp.Diff(fmt.Sprint(tt.addresses, tt.uncarried), got); diff != "" {
 			t.Errorf("%+v (-want +got):\n%s", tt, diff)
 		}
 	}

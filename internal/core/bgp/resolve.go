@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// maxGateways limits the sessions of a node for one BGPPeer. Forged router advertisements can add any number of default routes.
+// maxGateways limits the sessions of a node for one BGPPeer. Forged router advertisements can add any number of default
+// routes.
 const maxGateways = 8
 
 // Gateway is the next hop of a default route.
@@ -25,15 +25,36 @@ type Gateway struct {
 // String returns ADDRESS%INTERFACE.
 func (g Gateway) String() string { return g.Address.String() + "%" + g.Interface }
 
-// router returns the address to connect to.
+// parseGateway is the reverse of Gateway.String. The Address is invalid if it cannot be parsed.
+func parseGateway(text string) Gateway {
+	address, iface, _ := strings.Cut(text, "%")
+	ip, _ := netip.ParseAddr(address)
+	return Gateway{Address: ip, Interface: iface}
+}
+
+// router returns the address to connect to, with a zone if it is an IPv6 link-local address.
 func (g Gateway) router() netip.Addr {
 	if g.Address.IsLinkLocalUnicast() {
-		return g.Address.WithZone(g.Interface) // IPv4 has no zones
+		return g.Address.WithZone(g.Interface) // no effect on IPv4
 	}
 	return g.Address
 }
 
-// SessionName is the name of the session of a BGPPeer with a default gateway. Without a gateway, it is the name of the BGPPeer.
+// sameRouter reports whether a session with either gateway would connect to the same address.
+func (g Gateway) sameRouter(other Gateway) bool { return g.router() == other.router() }
+
+// replacedIn reports whether the route through g is gone, and another default route has its interface or its router.
+func (g Gateway) replacedIn(routes []Gateway) bool {
+	if slices.Contains(routes, g) {
+		return false
+	}
+	return slices.ContainsFunc(routes, func(other Gateway) bool {
+		return other.Interface == g.Interface || other.sameRouter(g)
+	})
+}
+
+// SessionName returns the name of a BGPPeer's session with a default gateway, PEER/GATEWAY. If gateway is empty, it
+// returns the name of the BGPPeer.
 func SessionName(peer, gateway string) string { return strings.TrimSuffix(peer+"/"+gateway, "/") }
 
 // SplitName is the reverse of SessionName.
@@ -42,166 +63,194 @@ func SplitName(session string) (peer, gateway string) {
 	return peer, gateway
 }
 
-// Resolver fills in what BGPPeers leave to a node: its default gateways, and values of its labels and annotations. It remembers
-// both, so that no session ends because a route or a label is gone, or is wrong. The limits of the BGPPeer also apply to its memory.
+// Resolver fills in the parts of BGPPeers that depend on the node: its default gateways (spec.defaultGateways), and
+// values from its labels and annotations (spec.fromNode). It remembers both, so that no session ends because a route or
+// a label is missing or wrong. Remembered values must also be within the limits that the BGPPeer sets.
 type Resolver struct {
+	// Node is the node to resolve for.
 	Node model.NodeName
-	// Known are the names of the sessions with default gateways. The caller may set those of an earlier Resolver.
+	// Known are the names of the sessions with default gateways, as of the last Resolve. The caller may initialise it
+	// from an earlier Resolver.
 	Known []string
 
-	good map[[2]string]string // the last good value, by BGPPeer and field
+	lastValid map[nodeField]string // the last valid value of each field of spec.fromNode
 }
 
-// Resolve returns a snapshot in which the peers of the node are plain ones. It calls routes only if a peer needs the default gateways.
-// The states say what has become of the last result.
+// Resolve returns a copy of the snapshot with only the peers that select the node, each with a concrete address and AS
+// numbers. A BGPPeer with spec.defaultGateways becomes one peer per gateway.
+//
+// routes returns the node's default routes, and is called only if a peer needs them. states are the sessions that came
+// of the previous result.
 func (r *Resolver) Resolve(s *model.Snapshot, routes func() []Gateway, states []SessionState) *model.Snapshot {
-	at, ok := slices.BinarySearchFunc(s.Nodes, r.Node, func(n model.Node, want model.NodeName) int { return cmp.Compare(n.Name, want) })
-	if !ok {
+	node := findNode(s, r.Node)
+	if node == nil {
 		return s
 	}
-	out, known, good := *s, []string{}, map[[2]string]string{}
-	out.Peers, out.BGPAdvertisements = nil, slices.Clone(s.BGPAdvertisements)
-	var fresh []model.Peer // sessions with gateways that are not known yet
+	values := nodeValues{node: node, previous: r.lastValid, used: map[nodeField]string{}}
+	result := resolution{advertisements: slices.Clone(s.BGPAdvertisements), known: []string{}}
 	for i := range s.Peers {
-		if !s.Peers[i].Selects(&s.Nodes[at]) {
+		if !s.Peers[i].Selects(node) {
 			continue
 		}
-		peer := r.fill(s.Peers[i], &s.Nodes[at], good)
+		peer := values.fill(s.Peers[i])
 		if len(peer.Gateways.Within) == 0 {
-			out.Peers = append(out.Peers, peer)
+			result.peers = append(result.peers, peer)
 			continue
 		}
-		gateways := r.gateways(&peer, routes(), states)
-		for _, g := range gateways {
-			one := peer
-			one.Name, one.Address = SessionName(peer.Name, g.String()), g.router()
-			if !slices.Contains(routes(), g) {
-				one.Notice = fmt.Sprintf("the default route through %s is gone; the session goes on", g)
-			}
-			if slices.Contains(r.Known, one.Name) {
-				out.Peers, known = append(out.Peers, one), append(known, one.Name)
-			} else {
-				fresh = append(fresh, one)
-			}
-			include(out.BGPAdvertisements, peer.Name, one.Name)
-		}
-		if len(gateways) == 0 { // a session that says what is wrong
-			peer.Problem = fmt.Sprintf("this node has no default gateway that spec.defaultGateways allows, it has %v: correct within or interfaces, or add a default route",
-				routes()[:min(len(routes()), maxGateways)])
-			out.Peers = append(out.Peers, peer)
-		}
+		r.expand(&result, peer, routes(), states)
 	}
-	slices.SortStableFunc(fresh, func(a, b model.Peer) int { return a.Created.Compare(b.Created) }) // a new Pod knows none
-	for _, one := range fresh {
-		if other := rival(out.Peers, &one); other != "" {
-			one.Problem = fmt.Sprintf("BGPPeer %q has the session of this node with %s: delete that one when you are ready", other, one.Address)
-		} else {
-			known = append(known, one.Name)
-		}
-		out.Peers = append(out.Peers, one)
-	}
-	slices.SortFunc(out.Peers, func(a, b model.Peer) int { return strings.Compare(a.Name, b.Name) })
-	r.Known, r.good = known, good
+	result.admitCandidates()
+	slices.SortFunc(result.peers, func(a, b model.Peer) int { return strings.Compare(a.Name, b.Name) })
+
+	r.Known = result.known
+	r.lastValid = values.used
+	out := *s
+	out.Peers = result.peers
+	out.BGPAdvertisements = result.advertisements
 	return &out
 }
 
-// rival returns the name of another BGPPeer with the router of a session, if there is one. A router takes only one of the two.
-// For a peer without a source address, the kernel may choose that of the other one.
-func rival(peers []model.Peer, session *model.Peer) string {
+// findNode returns the node of that name in a snapshot, or nil.
+func findNode(s *model.Snapshot, name model.NodeName) *model.Node {
+	i, found := slices.BinarySearchFunc(s.Nodes, name, func(n model.Node, name model.NodeName) int {
+		return cmp.Compare(n.Name, name)
+	})
+	if !found {
+		return nil
+	}
+	return &s.Nodes[i]
+}
+
+// resolution collects the result of one Resolve.
+type resolution struct {
+	peers          []model.Peer
+	advertisements []model.BGPAdvertisement
+	known          []string     // becomes Resolver.Known
+	candidates     []model.Peer // sessions with gateways that are not in Resolver.Known yet
+}
+
+// expand adds one peer to the result for each gateway of a BGPPeer with spec.defaultGateways. If there is no gateway,
+// it adds a single peer whose Problem says so.
+func (r *Resolver) expand(result *resolution, peer model.Peer, routes []Gateway, states []SessionState) {
+	gateways := r.gateways(&peer, routes, states)
+	if len(gateways) == 0 {
+		peer.Problem = fmt.Sprintf("this node has no default gateway that spec.defaultGateways allows, it has %v: "+
+			"correct within or interfaces, or add a default route", routes[:min(len(routes), maxGateways)])
+		result.peers = append(result.peers, peer)
+		return
+	}
+	for _, g := range gateways {
+		session := peer
+		session.Name = SessionName(peer.Name, g.String())
+		session.Address = g.router()
+		if !slices.Contains(routes, g) {
+			session.Notice = fmt.Sprintf("the default route through %s is gone; the session goes on", g)
+		}
+		if slices.Contains(r.Known, session.Name) {
+			result.peers = append(result.peers, session)
+			result.known = append(result.known, session.Name)
+		} else {
+			result.candidates = append(result.candidates, session)
+		}
+		result.addToAdvertisements(peer.Name, session.Name)
+	}
+}
+
+// admitCandidates adds the sessions with new gateways to the peers. A session whose router is in use already gets a
+// Problem, so it never displaces an existing one. The oldest BGPPeer goes first, because in a new Pod all are new.
+func (res *resolution) admitCandidates() {
+	slices.SortStableFunc(res.candidates, func(a, b model.Peer) int { return a.Created.Compare(b.Created) })
+	for _, session := range res.candidates {
+		if other := conflictingPeer(res.peers, &session); other != "" {
+			session.Problem = fmt.Sprintf(
+				"BGPPeer %q has the session of this node with %s: delete that one when you are ready",
+				other, session.Address)
+		} else {
+			res.known = append(res.known, session.Name)
+		}
+		res.peers = append(res.peers, session)
+	}
+}
+
+// addToAdvertisements adds a session to the advertisements that name its BGPPeer.
+func (res *resolution) addToAdvertisements(peer, session string) {
+	for i := range res.advertisements {
+		ad := &res.advertisements[i]
+		if slices.Contains(ad.Peers, peer) {
+			ad.Peers = append(slices.Clone(ad.Peers), session)
+		}
+	}
+}
+
+// conflictingPeer returns the name of a BGPPeer that would make the same connection as a session, or "". A router
+// accepts only one of the two.
+func conflictingPeer(peers []model.Peer, session *model.Peer) string {
 	for i := range peers {
-		p := &peers[i]
-		twoSources := p.SourceAddress.IsValid() && session.SourceAddress.IsValid() && p.SourceAddress != session.SourceAddress
-		same := p.Address == session.Address || p.Interface != "" && p.Interface == session.Address.Zone()
-		if same && p.Port == session.Port && p.VRF == session.VRF && !twoSources {
-			name, _ := SplitName(p.Name)
+		if sameRouter(&peers[i], session) && !distinctSources(&peers[i], session) {
+			name, _ := SplitName(peers[i].Name)
 			return name
 		}
 	}
 	return ""
 }
 
-// include adds a session to the advertisements that name its BGPPeer.
-func include(ads []model.BGPAdvertisement, peer, session string) {
-	for i := range ads {
-		if slices.Contains(ads[i].Peers, peer) {
-			ads[i].Peers = append(slices.Clone(ads[i].Peers), session)
-		}
+// sameRouter reports whether a peer connects to the router of a session with a gateway.
+func sameRouter(peer, session *model.Peer) bool {
+	if peer.Port != session.Port || peer.VRF != session.VRF {
+		return false
 	}
+	unnumberedOnSameLink := peer.Interface != "" && peer.Interface == session.Address.Zone()
+	return peer.Address == session.Address || unnumberedOnSameLink
 }
 
-// gateways returns those that a peer has sessions with. The known ones come first, so a new route never displaces a session.
+// distinctSources reports whether two peers are certain to connect from different addresses. For a peer without a
+// source address, the kernel may choose that of the other one.
+func distinctSources(a, b *model.Peer) bool {
+	return a.SourceAddress.IsValid() && b.SourceAddress.IsValid() && a.SourceAddress != b.SourceAddress
+}
+
+// gateways returns the gateways that a peer has sessions with. The known ones come first, so a new route never
+// displaces a session.
 //
-// A gateway is forgotten when all of this is true: its route is gone, its session is down, and another route has taken its place.
-// Until then, the session of a broken uplink shows that it is broken.
-func (r *Resolver) gateways(peer *model.Peer, routes []Gateway, states []SessionState) (out []Gateway) {
-	forbidden := func(g Gateway) bool {
-		return !within(peer.Gateways.Within, g.Address) || len(peer.Gateways.Interfaces) > 0 && !slices.Contains(peer.Gateways.Interfaces, g.Interface)
-	}
-	routes = slices.DeleteFunc(slices.Clone(routes), forbidden)
+// A gateway is forgotten when all of this is true: its route is gone, its session is down, and another route has taken
+// its place. Until then, the session of a broken uplink shows that it is broken.
+func (r *Resolver) gateways(peer *model.Peer, routes []Gateway, states []SessionState) []Gateway {
+	routes = slices.DeleteFunc(slices.Clone(routes), func(g Gateway) bool { return !allowsGateway(peer, g) })
+	var out []Gateway
 	for _, session := range r.Known {
 		name, gateway := SplitName(session)
-		address, link, _ := strings.Cut(gateway, "%")
-		ip, _ := netip.ParseAddr(address) // an invalid one is forbidden
-		g := Gateway{ip, link}
-		down := slices.ContainsFunc(states, func(s SessionState) bool { return s.Peer == session && s.State == Active })
-		replaced := !slices.Contains(routes, g) && slices.ContainsFunc(routes, func(o Gateway) bool { return o.Interface == link || o.router() == g.router() })
-		if name == peer.Name && !forbidden(g) && !(down && replaced) {
-			out = append(out, g)
+		g := parseGateway(gateway)
+		if name != peer.Name || !allowsGateway(peer, g) {
+			continue
 		}
+		if isDown(states, session) && g.replacedIn(routes) {
+			continue
+		}
+		out = append(out, g)
 	}
 	for _, g := range routes {
-		if len(out) < maxGateways && !slices.ContainsFunc(out, func(o Gateway) bool { return o.router() == g.router() }) {
+		if len(out) < maxGateways && !slices.ContainsFunc(out, g.sameRouter) {
 			out = append(out, g)
 		}
 	}
 	return out
 }
 
-// fill returns the peer with the values that the node gives. It notes in good those that it has used.
-func (r *Resolver) fill(peer model.Peer, node *model.Node, good map[[2]string]string) model.Peer {
-	take := func(field string, v model.NodeValue, limits string, use func(string) bool) {
-		text, key := cmp.Or(node.Annotations[v.Key], node.Labels[v.Key]), [2]string{peer.Name, field}
-		wrong := fmt.Sprintf("%s of this node is %.64q, but spec.fromNode.%s allows only %s: correct one of the two", v.Key, text, field, limits)
-		if text == "" {
-			wrong = fmt.Sprintf("this node has no label %s for spec.fromNode.%s: set it (an annotation must begin with heraldlb.io/)", v.Key, field)
-		}
-		switch {
-		case use(text):
-			good[key] = text
-		case use(r.good[key]):
-			good[key], peer.Notice = r.good[key], wrong+"; the session goes on with "+r.good[key]
-		default:
-			peer.Problem = cmp.Or(peer.Problem, wrong)
-		}
+// allowsGateway reports whether spec.defaultGateways of a peer allows a gateway. It allows none without an address.
+func allowsGateway(peer *model.Peer, g Gateway) bool {
+	interfaces := peer.Gateways.Interfaces
+	if len(interfaces) > 0 && !slices.Contains(interfaces, g.Interface) {
+		return false
 	}
-	address := func(field string, v model.NodeValue, to *netip.Addr) {
-		if v.Key != "" {
-			take(field, v, fmt.Sprint("addresses in ", v.Within), func(text string) bool {
-				a, _ := netip.ParseAddr(text)
-				return within(v.Within, a) && set(to, a)
-			})
-		}
-	}
-	number := func(field string, v model.NodeValue, to *uint32) {
-		if v.Key != "" {
-			take(field, v, fmt.Sprintf("%d to %d", v.Min, v.Max), func(text string) bool {
-				n, err := strconv.ParseUint(text, 10, 32)
-				return err == nil && v.Min <= uint32(n) && uint32(n) <= v.Max && set(to, uint32(n))
-			})
-		}
-	}
-	address("peerAddress", peer.FromNode.Address, &peer.Address)
-	address("sourceAddress", peer.FromNode.SourceAddress, &peer.SourceAddress)
-	number("myASN", peer.FromNode.MyASN, &peer.MyASN)
-	number("peerASN", peer.FromNode.PeerASN, &peer.PeerASN)
-	return peer
+	return within(peer.Gateways.Within, g.Address)
 }
 
-func set[T any](to *T, value T) bool {
-	*to = value
-	return true
+// isDown reports whether the session of that name has failed, and waits for its next attempt.
+func isDown(states []SessionState, session string) bool {
+	return slices.ContainsFunc(states, func(s SessionState) bool { return s.Peer == session && s.State == Active })
 }
 
-func within(networks []netip.Prefix, a netip.Addr) bool {
-	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
+// within reports whether one of the subnets contains an address.
+func within(subnets []netip.Prefix, a netip.Addr) bool {
+	return slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Contains(a) })
 }

@@ -18,7 +18,8 @@ import (
 
 func networks(text string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(text)} }
 
-// resolved plans with default routes such as "10.0.1.1%eth1 10.0.2.1%eth2". The sessions with the gateways in down have failed.
+// resolved plans with default routes such as "10.0.1.1%eth1 10.0.2.1%eth2". The sessions with the gateways in down have
+// failed.
 func resolved(r *bgp.Resolver, s *model.Snapshot, routes, down string) bgp.Desired {
 	var gateways []bgp.Gateway
 	for text := range strings.FieldsSeq(routes) {
@@ -29,7 +30,12 @@ func resolved(r *bgp.Resolver, s *model.Snapshot, routes, down string) bgp.Desir
 	for text := range strings.FieldsSeq(down) {
 		states = append(states, bgp.SessionState{Peer: "tor/" + text, State: bgp.Active})
 	}
-	return bgp.Plan(r.Resolve(s, func() []bgp.Gateway { return gateways }, states), self, announce.Plan(s, self).BGP, bgp.Inputs{})
+	return bgp.Plan(
+		r.Resolve(s, func() []bgp.Gateway { return gateways }, states),
+		self,
+		announce.Plan(s, self).BGP,
+		bgp.Inputs{},
+	)
 }
 
 func TestGateways(t *testing.T) {
@@ -41,22 +47,28 @@ func TestGateways(t *testing.T) {
 	}
 	type step struct{ routes, down, want string }
 	for name, steps := range map[string][]step{
-		"one session for each uplink":            {{a + " " + b, "", a + " " + b}},
-		"two routers on one uplink":              {{a + " " + c, "", a + " " + c}},
-		"one router in two routes":               {{a + " " + a + " 10.0.1.1%eth2", "", a}},
-		"other networks and interfaces":          {{"172.18.0.1%eth1 10.0.3.1%cni0 fe80::1%eth1 " + b, "", b}},
-		"the routes disappear":                   {{a + " " + b, "", a + " " + b}, {"", "", a + " " + b}},
-		"a broken uplink stays in sight":         {{a + " " + b, "", a + " " + b}, {b, a, a + " " + b}},
-		"another route displaces no session":     {{a, "", a}, {c, "", a + " " + c}},
-		"a router is replaced":                   {{a, "", a}, {c, a, c}},
-		"a router is down, and has its route":    {{a + " " + c, "", a + " " + c}, {a + " " + c, a, a + " " + c}},
-		"a router moves to another interface":    {{a, "", a}, {"10.0.1.1%eth2", "", a}, {"10.0.1.1%eth2", a, "10.0.1.1%eth2"}},
-		"a flood is limited, and displaces none": {{b, "", b}, {strings.Join(flood, " "), b, strings.Join(flood[:7], " ") + " " + b}},
+		"one session for each uplink":         {{a + " " + b, "", a + " " + b}},
+		"two routers on one uplink":           {{a + " " + c, "", a + " " + c}},
+		"one router in two routes":            {{a + " " + a + " 10.0.1.1%eth2", "", a}},
+		"other networks and interfaces":       {{"172.18.0.1%eth1 10.0.3.1%cni0 fe80::1%eth1 " + b, "", b}},
+		"the routes disappear":                {{a + " " + b, "", a + " " + b}, {"", "", a + " " + b}},
+		"a broken uplink stays in sight":      {{a + " " + b, "", a + " " + b}, {b, a, a + " " + b}},
+		"another route displaces no session":  {{a, "", a}, {c, "", a + " " + c}},
+		"a router is replaced":                {{a, "", a}, {c, a, c}},
+		"a router is down, and has its route": {{a + " " + c, "", a + " " + c}, {a + " " + c, a, a + " " + c}},
+		"a router moves to another interface": {
+			{a, "", a}, {"10.0.1.1%eth2", "", a}, {"10.0.1.1%eth2", a, "10.0.1.1%eth2"},
+		},
+		"a flood is limited, and displaces none": {
+			{b, "", b}, {strings.Join(flood, " "), b, strings.Join(flood[:7], " ") + " " + b},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s, r := cluster(), bgp.Resolver{Node: self}
-			s.Peers[0].Address, s.Peers[0].Gateways = netip.Addr{}, model.Gateways{Within: networks("10.0.0.0/16"), Interfaces: []string{"eth1", "eth2"}}
+			s := cluster()
+			r := bgp.Resolver{Node: self}
+			s.Peers[0].Address = netip.Addr{}
+			s.Peers[0].Gateways = model.Gateways{Within: networks("10.0.0.0/16"), Interfaces: []string{"eth1", "eth2"}}
 			s.BGPAdvertisements[0].Peers = []string{"tor"}
 			for i, step := range steps {
 				var want []string
@@ -78,24 +90,37 @@ func TestGateways(t *testing.T) {
 func TestKnownGateways(t *testing.T) {
 	t.Parallel()
 	s := cluster()
-	s.Peers[0].Address, s.Peers[0].Gateways = netip.Addr{}, model.Gateways{Within: networks("fe80::/64"), Interfaces: []string{"eth1", "eth2"}}
-	r := bgp.Resolver{Node: self, Known: []string{"tor/fe80::1%eth1", "tor/fe80::1%cni0", "other/fe80::2%eth1", "tor/nonsense"}}
+	s.Peers[0].Address = netip.Addr{}
+	s.Peers[0].Gateways = model.Gateways{Within: networks("fe80::/64"), Interfaces: []string{"eth1", "eth2"}}
+	r := bgp.Resolver{
+		Node:  self,
+		Known: []string{"tor/fe80::1%eth1", "tor/fe80::1%cni0", "other/fe80::2%eth1", "tor/nonsense"},
+	}
 	expect := func(routes string, want ...string) {
 		t.Helper()
 		var got []string
 		for _, x := range resolved(&r, &s, routes, "").Sessions {
-			got = append(got, fmt.Sprintf("%s %s v4=%t v6=%t: %s", x.Peer, x.Key.Address, x.Key.V4, x.Key.V6, x.Problem+x.Notice))
+			got = append(
+				got,
+				fmt.Sprintf("%s %s v4=%t v6=%t: %s", x.Peer, x.Key.Address, x.Key.V4, x.Key.V6, x.Problem+x.Notice),
+			)
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	}
-	expect("fe80::1%eth2",
-		"tor/fe80::1%eth1 fe80::1%eth1 v4=false v6=true: the default route through fe80::1%eth1 is gone; the session goes on",
-		"tor/fe80::1%eth2 fe80::1%eth2 v4=false v6=true: ")
+	expect(
+		"fe80::1%eth2",
+		"tor/fe80::1%eth1 fe80::1%eth1 v4=false v6=true: the default route through fe80::1%eth1 is gone; "+
+			"the session goes on",
+		"tor/fe80::1%eth2 fe80::1%eth2 v4=false v6=true: ",
+	)
 	s.Peers[0].Gateways.Interfaces = []string{"eth3"}
-	expect("fe80::1%eth2", "tor invalid IP v4=false v6=true: this node has no default gateway that spec.defaultGateways allows, "+
-		"it has [fe80::1%eth2]: correct within or interfaces, or add a default route")
+	expect(
+		"fe80::1%eth2",
+		"tor invalid IP v4=false v6=true: this node has no default gateway that spec.defaultGateways allows, "+
+			"it has [fe80::1%eth2]: correct within or interfaces, or add a default route",
+	)
 	s.Peers[0].NodeSelectors = rack("b")
 	expect("fe80::1%eth3")
 }
@@ -103,45 +128,68 @@ func TestKnownGateways(t *testing.T) {
 // The way from a BGPPeer for each rack to one for all racks, and back: the session that runs goes on.
 func TestGatewayOfAnotherPeer(t *testing.T) {
 	t.Parallel()
-	s, r := cluster(), bgp.Resolver{Node: self}
-	one, all := s.Peers[0], s.Peers[0]
-	all.Name, all.Address, all.Gateways = "all", netip.Addr{}, model.Gateways{Within: networks("0.0.0.0/0")}
+	s := cluster()
+	r := bgp.Resolver{Node: self}
+	one := s.Peers[0]
+	all := s.Peers[0]
+	all.Name = "all"
+	all.Address = netip.Addr{}
+	all.Gateways = model.Gateways{Within: networks("0.0.0.0/0")}
 	for i, peers := range [][]model.Peer{{all, one}, {all, one}, {all}, {all, one}} {
 		s.Peers = peers
 		sessions := resolved(&r, &s, one.Address.String()+"%eth0", "").Sessions
-		if waits := strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`); waits != (i < 2) || waits && sessions[1].Problem != "" {
+		if waits := strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`); waits != (i < 2) ||
+			(waits && sessions[1].Problem != "") {
 			t.Errorf("step %d: %+v", i, sessions)
 		}
 	}
 }
 
-// However the older BGPPeer finds the router, the node does not connect twice from what may be one address. Nor does a new speaker.
+// However the older BGPPeer finds the router, the node does not connect twice from what may be one address. Nor does a
+// new speaker.
 func TestRivalsOfAGateway(t *testing.T) {
 	t.Parallel()
 	const router = "10.0.1.1"
 	anywhere := model.Gateways{Within: append(networks("0.0.0.0/0"), networks("fe80::/10")...)}
-	own, other := netip.MustParseAddr("10.0.1.2"), netip.MustParseAddr("10.0.1.3")
+	own := netip.MustParseAddr("10.0.1.2")
+	other := netip.MustParseAddr("10.0.1.3")
 	for name, c := range map[string]struct {
 		gateway string
 		older   model.Peer
 		source  netip.Addr
 		waits   bool
 	}{
-		"one source address":   {router, model.Peer{Address: netip.MustParseAddr(router), SourceAddress: own}, netip.Addr{}, true},
-		"two source addresses": {router, model.Peer{Address: netip.MustParseAddr(router), SourceAddress: own}, other, false},
-		"another port":         {router, model.Peer{Address: netip.MustParseAddr(router), Port: 1}, netip.Addr{}, false},
-		"default gateways":     {router, model.Peer{Gateways: anywhere}, netip.Addr{}, true},
-		"a label":              {router, model.Peer{FromNode: model.FromNode{Address: model.NodeValue{Key: "router", Within: anywhere.Within}}}, netip.Addr{}, true},
-		"an interface":         {"fe80::1", model.Peer{Interface: "eth0"}, netip.Addr{}, true},
+		"one source address": {
+			router, model.Peer{Address: netip.MustParseAddr(router), SourceAddress: own}, netip.Addr{}, true,
+		},
+		"two source addresses": {
+			router, model.Peer{Address: netip.MustParseAddr(router), SourceAddress: own}, other, false,
+		},
+		"another port": {
+			router, model.Peer{Address: netip.MustParseAddr(router), Port: 1}, netip.Addr{}, false,
+		},
+		"default gateways": {router, model.Peer{Gateways: anywhere}, netip.Addr{}, true},
+		"a label": {
+			router,
+			model.Peer{FromNode: model.FromNode{Address: model.NodeValue{Key: "router", Within: anywhere.Within}}},
+			netip.Addr{}, true,
+		},
+		"an interface": {"fe80::1", model.Peer{Interface: "eth0"}, netip.Addr{}, true},
 	} {
-		s, running := cluster(), &bgp.Resolver{Node: self}
-		c.older.Name, s.Nodes[0].Labels = "tor", map[string]string{"router": router}
+		s := cluster()
+		running := &bgp.Resolver{Node: self}
+		c.older.Name = "tor"
+		s.Nodes[0].Labels = map[string]string{"router": router}
 		s.Peers = []model.Peer{c.older}
 		resolved(running, &s, c.gateway+"%eth0", "")
-		s.Peers = []model.Peer{{Name: "all", Created: time.Unix(1, 0), Gateways: anywhere, SourceAddress: c.source}, c.older}
+		s.Peers = []model.Peer{
+			{Name: "all", Created: time.Unix(1, 0), Gateways: anywhere, SourceAddress: c.source},
+			c.older,
+		}
 		for _, r := range []*bgp.Resolver{running, {Node: self}} {
 			sessions := resolved(r, &s, c.gateway+"%eth0", "").Sessions
-			if strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`) != c.waits || sessions[1].Problem != "" {
+			if strings.Contains(sessions[0].Problem, `BGPPeer "tor" has the session`) != c.waits ||
+				sessions[1].Problem != "" {
 				t.Errorf("%s: %+v", name, sessions)
 			}
 		}
@@ -150,17 +198,30 @@ func TestRivalsOfAGateway(t *testing.T) {
 
 func TestFromNode(t *testing.T) {
 	t.Parallel()
-	s, r := cluster(), bgp.Resolver{Node: self}
+	s := cluster()
+	r := bgp.Resolver{Node: self}
 	from := &s.Peers[0].FromNode
-	s.Peers[0].Address, *from = netip.Addr{}, model.FromNode{
-		Address: model.NodeValue{Key: "router", Within: networks("10.0.0.0/16")}, SourceAddress: model.NodeValue{Key: "heraldlb.io/source", Within: networks("10.1.0.0/16")},
-		MyASN: model.NodeValue{Key: "as", Min: 65000, Max: 65099}, PeerASN: model.NodeValue{Key: "router-as", Min: 64600, Max: 64699},
+	s.Peers[0].Address = netip.Addr{}
+	*from = model.FromNode{
+		Address:       model.NodeValue{Key: "router", Within: networks("10.0.0.0/16")},
+		SourceAddress: model.NodeValue{Key: "heraldlb.io/source", Within: networks("10.1.0.0/16")},
+		MyASN:         model.NodeValue{Key: "as", Min: 65000, Max: 65099},
+		PeerASN:       model.NodeValue{Key: "router-as", Min: 64600, Max: 64699},
 	}
-	labels := map[string]string{"router": "10.0.1.1", "heraldlb.io/source": "10.1.0.9", "as": "65000", "router-as": "64699"}
-	s.Nodes[0].Labels, s.Nodes[0].Annotations = labels, map[string]string{"heraldlb.io/source": "10.1.0.2"}
+	labels := map[string]string{
+		"router":             "10.0.1.1",
+		"heraldlb.io/source": "10.1.0.9",
+		"as":                 "65000",
+		"router-as":          "64699",
+	}
+	s.Nodes[0].Labels = labels
+	s.Nodes[0].Annotations = map[string]string{"heraldlb.io/source": "10.1.0.2"}
 	const first, second = "10.0.1.1 from 10.1.0.2, AS 65000 to 64699: ", "10.0.2.1 from 10.1.0.2, AS 65000 to 64699: "
 	badAS := func(text string) string {
-		return fmt.Sprintf("as of this node is %q, but spec.fromNode.myASN allows only 65000 to 65099: correct one of the two; the session goes on with 65000", text)
+		return fmt.Sprintf(
+			"as of this node is %q, but spec.fromNode.myASN allows only 65000 to 65099: correct one of the two; "+
+				"the session goes on with 65000",
+			text)
 	}
 	for i, step := range []struct {
 		change func()
@@ -168,21 +229,32 @@ func TestFromNode(t *testing.T) {
 	}{
 		{func() {}, first},
 		{func() { from.MyASN.Key = "typo" }, first +
-			"this node has no label typo for spec.fromNode.myASN: set it (an annotation must begin with heraldlb.io/); the session goes on with 65000"},
-		{func() { from.MyASN.Key, labels["as"] = "as", "64999" }, first + badAS("64999")},
+			"this node has no label typo for spec.fromNode.myASN: " +
+			"set it (an annotation must begin with heraldlb.io/); the session goes on with 65000"},
+		{func() {
+			from.MyASN.Key = "as"
+			labels["as"] = "64999"
+		}, first + badAS("64999")},
 		{func() { labels["as"] = "65100" }, first + badAS("65100")},
 		{func() { labels["as"] = "4295032296" }, first + badAS("4295032296")}, // 65000 + 2^32
-		{func() { labels["as"], labels["router"] = "65000", "10.0.2.1" }, second},
+		{func() {
+			labels["as"] = "65000"
+			labels["router"] = "10.0.2.1"
+		}, second},
 		{func() { labels["router"] = "192.0.2.66" }, second +
-			`router of this node is "192.0.2.66", but spec.fromNode.peerAddress allows only addresses in [10.0.0.0/16]: correct one of the two; the session goes on with 10.0.2.1`},
+			`router of this node is "192.0.2.66", but spec.fromNode.peerAddress allows only addresses in ` +
+			`[10.0.0.0/16]: correct one of the two; the session goes on with 10.0.2.1`},
 		{func() { delete(labels, "router") }, second +
-			"this node has no label router for spec.fromNode.peerAddress: set it (an annotation must begin with heraldlb.io/); the session goes on with 10.0.2.1"},
+			"this node has no label router for spec.fromNode.peerAddress: " +
+			"set it (an annotation must begin with heraldlb.io/); the session goes on with 10.0.2.1"},
 		{func() { from.Address.Within = networks("10.0.1.0/24") },
-			"no connection: this node has no label router for spec.fromNode.peerAddress: set it (an annotation must begin with heraldlb.io/)"},
+			"no connection: this node has no label router for spec.fromNode.peerAddress: " +
+				"set it (an annotation must begin with heraldlb.io/)"},
 	} {
 		step.change()
 		x := resolved(&r, &s, "", "").Sessions[0]
-		got := fmt.Sprintf("%s from %s, AS %d to %d: %s", x.Key.Address, x.Key.Source, x.Key.LocalAS, x.Key.PeerAS, x.Notice)
+		got := fmt.Sprintf("%s from %s, AS %d to %d: %s",
+			x.Key.Address, x.Key.Source, x.Key.LocalAS, x.Key.PeerAS, x.Notice)
 		if x.Problem != "" {
 			got = "no connection: " + x.Problem
 		}

@@ -11,113 +11,138 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// table compares the wanted routes with those that the router has. Both are sorted by prefix, so those of IPv4 come first.
+// table is the Adj-RIB-Out of a session (RFC 4271, section 3.2). It turns the difference between the desired routes and
+// those that were sent into UPDATE messages.
 type table struct {
-	wanted, sent []Route
-	hops         []familyHop // none until routes may be sent
-	dirty        bool        // wanted may differ from sent
-	fresh        bool        // nothing has been sent yet
+	desired, sent []Route     // sorted by prefix, so IPv4 comes first
+	hops          []familyHop // one per family of the session; empty until it is established
+	dirty         bool        // desired may differ from sent
+	endOfRIBDue   bool        // the initial routes have not been sent yet
 }
 
-// familyHop is the next hop for the routes of a family.
+// familyHop is the next hop for the routes of an address family.
 type familyHop struct {
 	family             model.Family
-	nextHop, linkLocal netip.Addr
-	// problem says why routes of the family cannot be sent; empty: they can.
-	problem string
+	nextHop, linkLocal netip.Addr // as in Update
+	problem            string     // why routes of the family cannot be sent; empty if they can
 }
 
-// open is called when routes may be sent.
-func (t *table) open(hops []familyHop) { t.hops, t.dirty, t.fresh = hops, true, true }
+// usable reports whether routes of the family can be sent.
+func (h *familyHop) usable() bool { return h.problem == "" }
 
-// setHops replaces the next hops, and returns the messages that tell the router.
+// set replaces the desired routes.
+func (t *table) set(routes []Route) {
+	t.desired = routes
+	t.dirty = true
+}
+
+// open allows routes to be sent. Call it when the session is established.
+func (t *table) open(hops []familyHop) {
+	t.hops = hops
+	t.dirty = true
+	t.endOfRIBDue = true
+}
+
+// setHops replaces the next hops. It returns messages that announce the routes of a family whose next hop has changed,
+// and withdraw those of a family that has lost it.
 func (t *table) setHops(hops []familyHop) (out []Message) {
-	for i, x := range hops {
-		switch old := t.hops[i]; {
-		case x == old:
-		case x.problem == "":
-			out = append(out, x.announcements(x.of(t.sent))...)
-		case old.problem == "":
-			if gone, _ := diff(x.of(t.sent), nil); len(gone) > 0 {
-				out = append(out, Update{Family: x.family, Prefixes: gone})
-			}
+	for i, hop := range hops {
+		previous := t.hops[i]
+		switch {
+		case hop == previous:
+		case hop.usable():
+			out = append(out, hop.announcements(hop.filter(t.sent))...)
+		case previous.usable():
+			withdrawn, _ := diff(hop.filter(t.sent), nil)
+			out = append(out, hop.withdrawal(withdrawn)...)
 		}
 	}
 	t.hops = hops
 	return out
 }
 
-// of returns those routes that are of the family.
-func (x *familyHop) of(routes []Route) []Route {
-	six := sort.Search(len(routes), func(i int) bool { return routes[i].Prefix.Addr().Is6() })
-	if x.family == model.IPv4 {
-		return routes[:six]
+// filter returns the routes of the family, out of routes that are sorted by prefix.
+func (h *familyHop) filter(routes []Route) []Route {
+	firstIPv6 := sort.Search(len(routes), func(i int) bool { return routes[i].Prefix.Addr().Is6() })
+	if h.family == model.IPv4 {
+		return routes[:firstIPv6]
 	}
-	return routes[six:]
+	return routes[firstIPv6:]
 }
 
-// count returns how many prefixes the router has.
+// count returns the number of prefixes that are advertised to the router.
 func (t *table) count() (n int) {
-	for _, x := range t.hops {
-		if x.problem == "" {
-			n += len(x.of(t.sent))
+	for _, hop := range t.hops {
+		if hop.usable() {
+			n += len(hop.filter(t.sent))
 		}
 	}
 	return n
 }
 
-// notice says which wanted routes cannot be sent, and why.
+// notice says which desired routes cannot be sent, and why. It is empty if all can.
 func (t *table) notice() string {
 	var texts []string
-	for _, x := range t.hops {
-		if x.problem != "" && len(x.of(t.wanted)) > 0 {
-			texts = append(texts, x.problem)
+	for _, hop := range t.hops {
+		if !hop.usable() && len(hop.filter(t.desired)) > 0 {
+			texts = append(texts, hop.problem)
 		}
 	}
 	return strings.Join(texts, "; ")
 }
 
-// refresh returns messages that repeat what the router has of a family.
+// refresh returns the response to a ROUTE-REFRESH: all advertised routes of the family, and End-of-RIB.
 func (t *table) refresh(f model.Family) []Message {
-	for _, x := range t.hops {
-		if x.family == f && x.problem == "" {
-			return append(x.announcements(x.of(t.sent)), Update{Family: f})
+	for _, hop := range t.hops {
+		if hop.family == f && hop.usable() {
+			return append(hop.announcements(hop.filter(t.sent)), hop.endOfRIB())
 		}
 	}
 	return nil
 }
 
-// changes returns messages that bring the router's routes to the wanted ones, and
-// records them as sent: for each family withdrawals, announcements, and End-of-RIB after
-// the first ones.
+// changes returns the messages that bring the router to the desired routes, and records those as sent. Each family has
+// its withdrawals, then its announcements, and the first time End-of-RIB.
 func (t *table) changes() []Message {
 	if len(t.hops) == 0 || !t.dirty {
 		return nil
 	}
 	var out []Message
-	for _, x := range t.hops {
-		if x.problem != "" {
+	for _, hop := range t.hops {
+		if !hop.usable() {
 			continue
 		}
-		gone, news := diff(x.of(t.sent), x.of(t.wanted))
-		if len(gone) > 0 {
-			out = append(out, Update{Family: x.family, Prefixes: gone})
-		}
-		out = append(out, x.announcements(news)...)
-		if t.fresh {
-			out = append(out, Update{Family: x.family})
+		withdrawn, updated := diff(hop.filter(t.sent), hop.filter(t.desired))
+		out = append(out, hop.withdrawal(withdrawn)...)
+		out = append(out, hop.announcements(updated)...)
+		if t.endOfRIBDue {
+			out = append(out, hop.endOfRIB())
 		}
 	}
-	t.sent, t.dirty, t.fresh = t.wanted, false, false
+	t.sent = t.desired
+	t.dirty = false
+	t.endOfRIBDue = false
 	return out
 }
 
-// announcements returns a message for each group of routes with the same attributes.
-func (x *familyHop) announcements(routes []Route) []Message {
-	routes = slices.SortedStableFunc(slices.Values(routes), func(a, b Route) int { return a.Attributes.compare(b.Attributes) })
+// endOfRIB returns the End-of-RIB marker of the family (RFC 4724, section 2).
+func (h *familyHop) endOfRIB() Message { return Update{Family: h.family} }
+
+// withdrawal returns the message that withdraws the prefixes, or no message if there are none.
+func (h *familyHop) withdrawal(prefixes []netip.Prefix) []Message {
+	if len(prefixes) == 0 {
+		return nil
+	}
+	return []Message{Update{Family: h.family, Prefixes: prefixes}}
+}
+
+// announcements returns one message for each group of routes with the same attributes.
+func (h *familyHop) announcements(routes []Route) []Message {
+	byAttributes := func(a, b Route) int { return a.Attributes.compare(b.Attributes) }
+	routes = slices.SortedStableFunc(slices.Values(routes), byAttributes)
 	var out []Message
 	for i := 0; i < len(routes); {
-		u := Update{Attributes: routes[i].Attributes, Family: x.family, NextHop: x.nextHop, LinkLocal: x.linkLocal}
+		u := Update{Attributes: routes[i].Attributes, Family: h.family, NextHop: h.nextHop, LinkLocal: h.linkLocal}
 		for ; i < len(routes) && routes[i].Equal(u.Attributes); i++ {
 			u.Prefixes = append(u.Prefixes, routes[i].Prefix)
 		}
@@ -126,26 +151,26 @@ func (x *familyHop) announcements(routes []Route) []Message {
 	return out
 }
 
-// diff compares two lists of routes, both sorted by prefix. It returns the
-// prefixes that are gone, and the routes that are new or changed.
-func diff(before, after []Route) (gone []netip.Prefix, news []Route) {
+// diff compares two lists of routes, both sorted by prefix. It returns the prefixes that are gone, and the routes that
+// are new or changed.
+func diff(before, after []Route) (withdrawn []netip.Prefix, updated []Route) {
 	i := 0
 	for _, r := range after {
 		for i < len(before) && before[i].Prefix.Compare(r.Prefix) < 0 {
-			gone = append(gone, before[i].Prefix)
+			withdrawn = append(withdrawn, before[i].Prefix)
 			i++
 		}
 		if i < len(before) && before[i].Prefix == r.Prefix {
 			if !before[i].Equal(r.Attributes) {
-				news = append(news, r)
+				updated = append(updated, r)
 			}
 			i++
 			continue
 		}
-		news = append(news, r)
+		updated = append(updated, r)
 	}
 	for ; i < len(before); i++ {
-		gone = append(gone, before[i].Prefix)
+		withdrawn = append(withdrawn, before[i].Prefix)
 	}
-	return gone, news
+	return withdrawn, updated
 }

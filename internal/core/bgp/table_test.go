@@ -39,7 +39,7 @@ func text(a bgp.Attributes) string {
 	return fmt.Sprint(a.LocalPref, a.Communities, a.Large, a.Bandwidth)
 }
 
-// TestRandomTables: after each change the router has exactly what is wanted,
+// TestRandomTables: after each change the router has exactly what is desired,
 // and was told nothing that it knew already.
 func TestRandomTables(t *testing.T) {
 	t.Parallel()
@@ -51,7 +51,8 @@ func TestRandomTables(t *testing.T) {
 		seed := rand.Uint64()
 		r := rand.New(rand.NewPCG(seed, 0))
 		cfg := config()
-		cfg.Key.V6, cfg.Local.Interface6 = true, addr("2001:db8::1")
+		cfg.Key.V6 = true
+		cfg.Local.Interface6 = addr("2001:db8::1")
 		router := peerTable{}
 		m, sent := up(t, cfg, peerOpen())
 		router.take(sent)
@@ -133,23 +134,49 @@ func TestBackoff(t *testing.T) {
 		steps []step
 	}{
 		{"never up: longer and longer, up to the limit", []step{
-			{bgp.Unreachable, 0, 500 * ms}, {bgp.Unreachable, 0, 1000 * ms}, {bgp.Unreachable, 0, 2000 * ms}, {bgp.Unreachable, 0, 4000 * ms},
+			{bgp.Unreachable, 0, 500 * ms},
+			{bgp.Unreachable, 0, 1000 * ms},
+			{bgp.Unreachable, 0, 2000 * ms},
+			{bgp.Unreachable, 0, 4000 * ms},
 			{bgp.Unreachable, 0, 5000 * ms}, {bgp.Unreachable, 0, 5000 * ms},
 		}},
 		{"up before: once a second or more often, for ever", []step{
-			{bgp.Lost, time.Hour, 50 * ms}, {bgp.Unreachable, 0, 850 * ms}, {bgp.Unreachable, 850 * ms, 50 * ms}, {bgp.Unreachable, 0, 850 * ms},
+			{bgp.Lost, time.Hour, 50 * ms},
+			{bgp.Unreachable, 0, 850 * ms},
+			{bgp.Unreachable, 850 * ms, 50 * ms},
+			{bgp.Unreachable, 0, 850 * ms},
 		}},
 		{"a bad OPEN is not forgiven for a connection", []step{
-			{bgp.Refused, 0, 500 * ms}, {bgp.Refused, 0, 1000 * ms}, {bgp.Unreachable, 0, 2000 * ms}, {bgp.Refused, 0, 4000 * ms}, {bgp.Refused, 0, 5000 * ms},
+			{bgp.Refused, 0, 500 * ms},
+			{bgp.Refused, 0, 1000 * ms},
+			{bgp.Unreachable, 0, 2000 * ms},
+			{bgp.Refused, 0, 4000 * ms},
+			{bgp.Refused, 0, 5000 * ms},
 		}},
 		{"another program has the session: twice a second, and earlier failures are forgotten", []step{
-			{bgp.Refused, 0, 500 * ms}, {bgp.Refused, 0, 1000 * ms}, {bgp.InUse, 0, 500 * ms}, {bgp.InUse, 0, 500 * ms}, {bgp.Refused, 0, 500 * ms},
+			{bgp.Refused, 0, 500 * ms},
+			{bgp.Refused, 0, 1000 * ms},
+			{bgp.InUse, 0, 500 * ms},
+			{bgp.InUse, 0, 500 * ms},
+			{bgp.Refused, 0, 500 * ms},
 		}},
-		{"another program has the session for more than an hour: longer and longer", append(slices.Repeat([]step{{bgp.InUse, 0, 500 * ms}}, 7200),
-			step{bgp.InUse, 0, 500 * ms}, step{bgp.InUse, 0, 1000 * ms}, step{bgp.Lost, time.Minute, 50 * ms}, step{bgp.InUse, 0, 500 * ms},
-			step{bgp.InUse, 0, 500 * ms})},
+		{
+			"another program has the session for more than an hour: longer and longer",
+			append(
+				slices.Repeat([]step{{bgp.InUse, 0, 500 * ms}}, 7200),
+				step{bgp.InUse, 0, 500 * ms},
+				step{bgp.InUse, 0, 1000 * ms},
+				step{bgp.Lost, time.Minute, 50 * ms},
+				step{bgp.InUse, 0, 500 * ms},
+				step{bgp.InUse, 0, 500 * ms},
+			),
+		},
 		{"a session that does not last is one more failure", []step{
-			{bgp.Lost, time.Second, 500 * ms}, {bgp.Lost, time.Second, 1000 * ms}, {bgp.Refused, 0, 2000 * ms}, {bgp.Lost, time.Minute, 50 * ms}, {bgp.Lost, time.Second, 500 * ms},
+			{bgp.Lost, time.Second, 500 * ms},
+			{bgp.Lost, time.Second, 1000 * ms},
+			{bgp.Refused, 0, 2000 * ms},
+			{bgp.Lost, time.Minute, 50 * ms},
+			{bgp.Lost, time.Second, 500 * ms},
 		}},
 	}
 	for _, tt := range tests {
@@ -164,7 +191,8 @@ func TestBackoff(t *testing.T) {
 		})
 	}
 	b := bgp.Backoff{Limit: 5 * time.Second}
-	if got, want := b.Wait(bgp.Refused, 0, 1), 375*ms; got != want {
+	const want = 375 * ms
+	if got := b.Wait(bgp.Refused, 0, 1); got != want {
 		t.Errorf("with jitter %v, want %v", got, want)
 	}
 }
