@@ -14,18 +14,18 @@ import (
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestBird(t *testing.T) {
-	_, far := cable(t, "bird0")
+	_, far := vethPair(t, "bird0")
 	d := running(t)
 	v4 := bfd.Key{Peer: far4.Addr()}
 	v6 := bfd.Key{Peer: far6.Addr()}
 	hops := bfd.Key{Peer: far4.Addr(), Source: host4.Addr(), Multihop: true}
 	all := []bfd.Key{v4, v6, hops}
-	var wanted []bfd.Session
+	var desired []bfd.Session
 	for _, key := range all {
-		wanted = append(wanted, bfd.Session{Key: key, Settings: settings(50 * ms)})
+		desired = append(desired, bfd.Session{Key: key, Settings: settings(50 * ms)})
 	}
-	wanted[2].Settings = settings(60 * ms)
-	d.Set(wanted)
+	desired[2].Settings = settings(60 * ms)
+	d.Set(desired)
 	b := newBird(t, far, `
 protocol bfd {
 	interface "eth0" { interval 50 ms; multiplier 40; };
@@ -45,27 +45,32 @@ protocol bfd {
 	if want := "packet with TTL 64, at least 254 (minimumTtl) is wanted"; s.Problem != want {
 		t.Errorf("last drop %q, want %q", s.Problem, want)
 	}
-	wanted[2].MinimumTTL = 60
-	d.Set(wanted)
+	desired[2].MinimumTTL = 60
+	d.Set(desired)
 	for _, key := range all {
 		d.awaitState(t, key, bfd.Up)
 	}
 	b.awaitPeer(host4.Addr(), "Up")
 	b.awaitPeer(host6.Addr(), "Up")
 	for i, key := range all {
-		steady(t, d, key, wanted[i].TransmitInterval)
+		steady(t, d, key, desired[i].TransmitInterval)
 	}
 	if e := d.seen(); len(e) != len(all) {
 		t.Errorf("flapped: %v", e)
 	}
 
-	down := wanted[0]
+	down := desired[0]
 	down.AdminDown = true
-	d.Set([]bfd.Session{down, wanted[1], wanted[2]})
+	d.Set([]bfd.Session{down, desired[1], desired[2]})
 	b.awaitPeer(host4.Addr(), "Down")
-	d.Set(wanted)
+	d.Set(desired)
 	// A router that is just up still sends each second (RFC 5880, section 6.8.3).
-	d.await(t, v4, "up with quick packets", func(s bfd.Status) bool { return s.State == bfd.Up && s.DetectionTime == multiplier*50*ms })
+	d.await(
+		t,
+		v4,
+		"up with quick packets",
+		func(s bfd.Status) bool { return s.State == bfd.Up && s.DetectionTime == multiplier*50*ms },
+	)
 
 	detects(t, d, b.Stop, all...)
 }

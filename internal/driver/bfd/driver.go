@@ -2,16 +2,16 @@
 
 //go:build linux
 
-// Package bfd holds BFD sessions with routers. core/bgp/bfd decides what to send.
+// Package bfd runs BFD sessions with routers over UDP. core/bgp/bfd decides what to send.
 //
 //	Set ──> Run: opens and closes sockets
-//	packet or timer ──> machine (core/bgp/bfd) ──> packets and events
+//	packet or timer ──> state machine (core/bgp/bfd) ──> packets and events
 //
-// When the timer fires, the Driver reads the packets that have arrived before it looks at the time. So after a pause of the
-// process, it does not take a router for dead whose packets wait to be read.
+// When the timer fires, the Driver reads the queued packets before it checks the detection time. So after a pause of
+// the process, it does not declare a router dead whose packets are waiting to be read.
 //
-// All sessions of an address family and a device share two sockets. One receives at UDP port 3784 (RFC 5881) or 4784 (RFC 5883),
-// the other sends.
+// All sessions of an address family and a device share two sockets. One receives at UDP port 3784 (RFC 5881) or 4784
+// (RFC 5883), the other sends.
 //
 // It needs no capability, except for sessions with a Device on kernels before 5.7: those need CAP_NET_RAW.
 package bfd
@@ -33,39 +33,49 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// retry is the time until a socket that could not be opened is tried again.
-const retry = 500 * time.Millisecond
+const (
+	// reopenInterval is how often Run opens the sockets that are missing because of an error.
+	reopenInterval = 500 * time.Millisecond
+	// drainLimit is how many packets tick reads from a socket at most, so a flood does not stop sessions from sending.
+	drainLimit = 1024
+)
 
-// Driver holds the sessions. Its methods are safe for concurrent use.
+// Driver runs the desired BFD sessions. Its methods are safe for concurrent use.
 type Driver struct {
 	log     *slog.Logger
-	wake    latest.Signal // Run must look at the sockets
-	readers sync.WaitGroup
+	wake    latest.Signal  // tells Run that desired has changed
+	readers sync.WaitGroup // the goroutines that read and close sockets
 
 	mu       sync.Mutex // guards all below
 	machine  *bfd.Machine
-	wanted   []bfd.Session
-	tell     func(bfd.Event)
-	timer    *time.Timer // calls tick
+	desired  []bfd.Session
+	onEvent  func(bfd.Event) // see Run
+	timer    *time.Timer     // calls tick
 	ports    map[portKey]*port
-	problems map[bfd.Key]error // why packets cannot be sent or received
+	problems map[bfd.Key]error // why a session cannot send or receive
 }
 
 // New returns a Driver that does nothing until Run.
 func New(log *slog.Logger) *Driver {
-	return &Driver{log: log, wake: latest.NewSignal(), machine: bfd.New(rand.Uint64), ports: map[portKey]*port{}, problems: map[bfd.Key]error{}}
+	return &Driver{
+		log:      log,
+		wake:     latest.NewSignal(),
+		machine:  bfd.New(rand.Uint64),
+		ports:    map[portKey]*port{},
+		problems: map[bfd.Key]error{},
+	}
 }
 
-// Set takes all wanted sessions. It is idempotent, may be called before Run, and does not block. Sessions that are no longer
-// wanted tell the router so.
-func (d *Driver) Set(wanted []bfd.Session) {
+// Set takes all desired sessions. It is idempotent, may be called before Run, and does not block. Sessions that are no
+// longer desired send AdminDown to their router.
+func (d *Driver) Set(desired []bfd.Session) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.wanted = wanted
+	d.desired = desired
 	d.wake.Notify()
 }
 
-// State returns the state of all sessions, in the order of their keys.
+// State returns the state of all sessions, sorted by key.
 func (d *Driver) State() []bfd.Status {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -78,17 +88,19 @@ func (d *Driver) State() []bfd.Status {
 	return out
 }
 
-// Run holds the sessions until ctx ends. Then it tells all routers that the sessions end on purpose, so that they keep the
-// routes while the speaker restarts. It calls tell for each session that comes up or goes down. tell must not block, and
-// must not call the Driver. Call Run once.
-func (d *Driver) Run(ctx context.Context, tell func(bfd.Event)) error {
+// Run runs the sessions until ctx ends. Then it sends AdminDown to all routers, so that they keep the routes while the
+// speaker restarts. Call it once.
+//
+// It calls onEvent for each session that comes up or goes down. onEvent must not block, and must not call the Driver.
+func (d *Driver) Run(ctx context.Context, onEvent func(bfd.Event)) error {
 	d.mu.Lock()
-	d.tell, d.timer = tell, time.AfterFunc(time.Hour, d.tick)
+	d.onEvent = onEvent
+	d.timer = time.AfterFunc(time.Hour, d.tick)
 	d.mu.Unlock()
 	for {
-		var again <-chan time.Time
-		if d.apply(ctx) {
-			again = time.After(retry)
+		var reopen <-chan time.Time
+		if hasSessions := d.apply(ctx); hasSessions {
+			reopen = time.After(reopenInterval)
 		}
 		select {
 		case <-ctx.Done():
@@ -98,45 +110,48 @@ func (d *Driver) Run(ctx context.Context, tell func(bfd.Event)) error {
 			d.readers.Wait()
 			return nil
 		case <-d.wake:
-		case <-again:
+		case <-reopen:
 		}
 	}
 }
 
-// apply opens the sockets that are missing, tells the machine what is wanted, and closes the sockets that are not needed.
-// It reports whether there are sessions, whose sockets may fail.
-func (d *Driver) apply(ctx context.Context) bool {
+// apply opens the sockets that are missing, passes the desired sessions to the state machine, and closes the sockets
+// that are not needed. It reports whether there are any sessions.
+func (d *Driver) apply(ctx context.Context) (hasSessions bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	keys, ports := map[bfd.Key]bool{}, map[portKey]bool{}
-	for i := range d.wanted {
-		key := d.wanted[i].Key
-		keys[key], ports[portOf(key)] = true, true
+	desiredKeys := map[bfd.Key]bool{}
+	neededPorts := map[portKey]bool{}
+	for i := range d.desired {
+		key := d.desired[i].Key
+		desiredKeys[key] = true
+		neededPorts[portOf(key)] = true
 		if err := d.open(ctx, portOf(key)); err != nil {
 			d.report(key, err)
 		}
 	}
-	d.machine.Set(time.Now(), d.wanted)
+	d.machine.Set(time.Now(), d.desired)
 	d.flush()
-	maps.DeleteFunc(d.problems, func(key bfd.Key, _ error) bool { return !keys[key] })
+	maps.DeleteFunc(d.problems, func(key bfd.Key, _ error) bool { return !desiredKeys[key] })
 	for key := range d.ports {
-		if !ports[key] {
+		if !neededPorts[key] {
 			d.close(key)
 		}
 	}
-	return len(keys) > 0
+	return len(desiredKeys) > 0
 }
 
-// open opens the sockets of a port, unless they are open. Those of several devices share their number.
+// open opens the sockets of a port, unless they are open. Ports of different devices share their UDP port number. The
+// caller holds mu.
 func (d *Driver) open(ctx context.Context, key portKey) error {
 	if d.ports[key] != nil {
 		return nil
 	}
 	shared := false
-	for k, p := range d.ports {
-		if k.number == key.number && k.v6 == key.v6 {
+	for otherKey, other := range d.ports {
+		if otherKey.number == key.number && otherKey.v6 == key.v6 {
 			shared = true
-			if err := p.share(); err != nil {
+			if err := other.share(); err != nil {
 				return err
 			}
 		}
@@ -150,18 +165,18 @@ func (d *Driver) open(ctx context.Context, key portKey) error {
 	return nil
 }
 
-// close closes the sockets of a port. That waits for read, which needs the mutex.
+// close closes the sockets of a port in the background: closing waits for read, which needs mu. The caller holds mu.
 func (d *Driver) close(key portKey) {
 	d.readers.Go(d.ports[key].close)
 	delete(d.ports, key)
 }
 
-// read passes packets to the machine until the port is closed.
+// read passes the packets of a port to the state machine until the port is closed.
 func (d *Driver) read(p *port) {
 	_ = p.raw.Read(func(fd uintptr) bool {
 		for {
 			d.mu.Lock()
-			more := d.take(p, fd)
+			more := d.readOne(p, fd)
 			d.flush()
 			d.mu.Unlock()
 			if !more {
@@ -171,8 +186,8 @@ func (d *Driver) read(p *port) {
 	})
 }
 
-// take passes one packet to the machine. It reports false if there is none.
-func (d *Driver) take(p *port, fd uintptr) bool {
+// readOne passes one queued packet to the state machine. It reports false if there is none. The caller holds mu.
+func (d *Driver) readOne(p *port, fd uintptr) bool {
 	in, err := receive(int(fd))
 	if err != nil {
 		return false
@@ -180,47 +195,52 @@ func (d *Driver) take(p *port, fd uintptr) bool {
 	if in.Packet.Multiplier == 0 {
 		return true // not BFD
 	}
-	in.Device, in.Multihop = p.key.device, p.key.number == portMultihop
+	in.Device = p.key.device
+	in.Multihop = p.key.number == portMultihop
 	if in.Source.IsLinkLocalUnicast() {
 		in.Source = in.Source.WithZone(p.key.device)
-	} else if p.key.link {
-		in.Device = "" // the kernel gives this port all packets of its interface
+	} else if p.key.linkLocal {
+		in.Device = "" // this port gets all packets of its interface, also those of sessions without a device
 	}
 	d.machine.Step(time.Now(), &in)
 	return true
 }
 
-// most limits how many packets tick reads, so that a flood does not stop the sessions from sending.
-const most = 1024
-
-// tick passes the time to the machine.
+// tick reads the queued packets, and then lets the state machine handle its timers.
 func (d *Driver) tick() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, p := range d.ports {
-		_ = p.raw.Control(func(fd uintptr) {
-			for n := 0; n < most && d.take(p, fd); n++ {
-			}
-		})
+		_ = p.raw.Control(func(fd uintptr) { d.drain(p, fd) })
 	}
 	d.machine.Tick(time.Now())
 	d.flush()
 }
 
-// flush carries out what the machine wants. The caller holds the mutex.
+// drain passes up to drainLimit queued packets of a port to the state machine. The caller holds mu.
+func (d *Driver) drain(p *port, fd uintptr) {
+	for range drainLimit {
+		if !d.readOne(p, fd) {
+			return
+		}
+	}
+}
+
+// flush sends the packets of the state machine, reports its events, and sets the timer. The caller holds mu.
 func (d *Driver) flush() {
 	b := d.machine.Ready()
 	for i := range b.Send {
 		d.send(&b.Send[i])
 	}
 	for _, e := range b.Events {
-		d.tell(e)
+		d.onEvent(e)
 	}
 	if next := d.machine.Next(); !next.IsZero() {
 		d.timer.Reset(time.Until(next))
 	}
 }
 
+// send sends a packet, and records whether its session can send. The caller holds mu.
 func (d *Driver) send(o *bfd.Outgoing) {
 	key := portOf(o.Key)
 	p := d.ports[key]
@@ -240,9 +260,9 @@ func (d *Driver) send(o *bfd.Outgoing) {
 	}
 }
 
-// report records why packets cannot be sent or received.
+// report records why a session cannot send or receive, and logs the error if it is new. The caller holds mu.
 func (d *Driver) report(key bfd.Key, err error) {
-	if before := d.problems[key]; before == nil || before.Error() != err.Error() {
+	if previous := d.problems[key]; previous == nil || previous.Error() != err.Error() {
 		d.log.Warn("BFD does not work", "peer", key.String(), "error", err)
 	}
 	d.problems[key] = err

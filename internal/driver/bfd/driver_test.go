@@ -53,7 +53,7 @@ func (w *wire) send(to netip.Addr, port, ttl int, payload []byte) {
 	if to.Is6() {
 		hops = option{unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, ttl}
 	}
-	if err := control("", hops)("", "", w.l.raw); err != nil {
+	if err := configure(w.l.raw, "", hops); err != nil {
 		w.t.Fatal(err)
 	}
 	if _, err := w.l.in.WriteToUDPAddrPort(payload, netip.AddrPortFrom(to, uint16(port))); err != nil {
@@ -62,7 +62,13 @@ func (w *wire) send(to netip.Addr, port, ttl int, payload []byte) {
 }
 
 func down() *bfd.Packet {
-	return &bfd.Packet{State: bfd.Down, Multiplier: multiplier, MyDiscriminator: 7, DesiredMinTx: 1e6, RequiredMinRx: 1e6}
+	return &bfd.Packet{
+		State:           bfd.Down,
+		Multiplier:      multiplier,
+		MyDiscriminator: 7,
+		DesiredMinTx:    1e6,
+		RequiredMinRx:   1e6,
+	}
 }
 
 // TestPackets looks at what goes out: RFC 5881 sections 4 and 5.
@@ -80,7 +86,7 @@ func TestPackets(t *testing.T) {
 		{"multihop", "wirem", bfd.Key{Peer: far4.Addr(), Multihop: true}, host4.Addr(), 4784},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			_, far := cable(t, tt.link)
+			_, far := vethPair(t, tt.link)
 			w := newWire(t, far, far4.Addr(), tt.port)
 			if tt.key.Peer.Is6() {
 				w = newWire(t, far, far6.Addr(), tt.port)
@@ -89,29 +95,42 @@ func TestPackets(t *testing.T) {
 			d.Set([]bfd.Session{{Key: tt.key, Settings: settings(50 * ms)}})
 			in := w.next()
 			first := in.Packet
-			if first.State != bfd.Down || first.DesiredMinTx != 1_000_000 || first.RequiredMinRx != 50_000 || first.Multiplier != multiplier {
-				t.Errorf("packet %+v", first)
-			}
-			if in.TTL != 255 || in.Source != tt.from {
-				t.Errorf("from %v with TTL %d, want %v with 255", in.Source, in.TTL, tt.from)
-			}
+			checkFirstPacket(t, in, tt.from)
 
 			// Answered, it comes up.
 			answer := down()
-			answer.State, answer.YourDiscriminator, answer.RequiredMinRx = bfd.Init, first.MyDiscriminator, 50_000
+			answer.State = bfd.Init
+			answer.YourDiscriminator = first.MyDiscriminator
+			answer.RequiredMinRx = 50_000
 			w.send(tt.from, tt.port, 255, answer.Append(nil))
 			d.awaitState(t, tt.key, bfd.Up)
 			p := w.next().Packet
 			for p.State == bfd.Down { // sent before the answer came
 				p = w.next().Packet
 			}
-			if p.State != bfd.Up || !p.Poll || p.YourDiscriminator != 7 || p.DesiredMinTx != 50_000 {
+			pollsForFastInterval := p.Poll && p.DesiredMinTx == 50_000
+			if p.State != bfd.Up || p.YourDiscriminator != 7 || !pollsForFastInterval {
 				t.Errorf("packet %+v", p)
 			}
-			if one, two := w.sourcePort(), w.sourcePort(); one < 49152 || two != one {
+			one := w.sourcePort()
+			two := w.sourcePort()
+			if one < 49152 || two != one {
 				t.Errorf("source ports %d and %d", one, two)
 			}
 		})
+	}
+}
+
+// checkFirstPacket checks the first packet of a session with settings(50 * ms), which must come from the given address.
+func checkFirstPacket(t *testing.T, in bfd.Arrival, from netip.Addr) {
+	t.Helper()
+	p := in.Packet
+	slowStart := p.DesiredMinTx == 1_000_000 && p.RequiredMinRx == 50_000
+	if p.State != bfd.Down || !slowStart || p.Multiplier != multiplier {
+		t.Errorf("packet %+v", p)
+	}
+	if in.TTL != 255 || in.Source != from {
+		t.Errorf("from %v with TTL %d, want %v with 255", in.Source, in.TTL, from)
 	}
 }
 
@@ -128,10 +147,11 @@ func (w *wire) sourcePort() uint16 {
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestDrops(t *testing.T) {
-	_, far := cable(t, "drop0")
+	_, far := vethPair(t, "drop0")
 	w := newWire(t, far, far4.Addr(), 3784)
 	d := running(t)
-	key, other := bfd.Key{Peer: far4.Addr()}, bfd.Key{Peer: netip.MustParseAddr("192.0.2.3")}
+	key := bfd.Key{Peer: far4.Addr()}
+	other := bfd.Key{Peer: netip.MustParseAddr("192.0.2.3")}
 	d.Set([]bfd.Session{{Key: key, Settings: settings(50 * ms)}, {Key: other, Settings: settings(50 * ms)}})
 	w.next() // the sockets are open
 
@@ -154,7 +174,7 @@ func TestDrops(t *testing.T) {
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestProblems(t *testing.T) {
-	host, far := cable(t, "prob0")
+	host, far := vethPair(t, "prob0")
 	other, err := openPort(t.Context(), portKey{number: 3784}, false)
 	if err != nil {
 		t.Fatal(err)
@@ -177,11 +197,11 @@ func TestProblems(t *testing.T) {
 		"no interface":    {Peer: netip.MustParseAddr("fe80::9%prob1"), Device: "prob1"},
 		"no device":       {Peer: far6.Addr(), Device: "prob1"},
 	}
-	var wanted []bfd.Session
+	var desired []bfd.Session
 	for _, key := range keys {
-		wanted = append(wanted, bfd.Session{Key: key, Settings: settings(50 * ms)})
+		desired = append(desired, bfd.Session{Key: key, Settings: settings(50 * ms)})
 	}
-	d.Set(wanted)
+	d.Set(desired)
 	failing(keys["another program"], "does another BFD program run on this node?")
 	failing(keys["no route"], "network is unreachable")
 	failing(keys["no address"], "network is unreachable")
@@ -215,7 +235,7 @@ func TestInterfaceRemade(t *testing.T) {
 	key := bfd.Key{Peer: farL.Addr().WithZone("again0"), Device: "again0"}
 	d.Set([]bfd.Session{{Key: key, Settings: settings(50 * ms)}})
 	for range 2 {
-		_, far := cable(t, "again0")
+		_, far := vethPair(t, "again0")
 		w := newWire(t, far, farL.Addr(), 3784)
 		w.next()
 		host.Delete(t, "again0")
@@ -223,12 +243,12 @@ func TestInterfaceRemade(t *testing.T) {
 	}
 }
 
-// TestBesideLinkLocal: a router with a link-local address, whose session has sockets for its interface, takes nothing away from
-// another session over the same interface.
+// TestBesideLinkLocal: a router with a link-local address, whose session has sockets for its interface, takes nothing
+// away from another session over the same interface.
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestBesideLinkLocal(t *testing.T) {
-	_, far := cable(t, "both0")
+	_, far := vethPair(t, "both0")
 	w := newWire(t, far, far6.Addr(), 3784)
 	d := running(t)
 	key := bfd.Key{Peer: far6.Addr()}
@@ -242,7 +262,8 @@ func TestBesideLinkLocal(t *testing.T) {
 		seen[in.Source] = in.Packet
 	}
 	answer := down()
-	answer.State, answer.YourDiscriminator = bfd.Init, seen[host6.Addr()].MyDiscriminator
+	answer.State = bfd.Init
+	answer.YourDiscriminator = seen[host6.Addr()].MyDiscriminator
 	w.send(host6.Addr(), 3784, 255, answer.Append(nil))
 	d.awaitState(t, key, bfd.Up)
 }
@@ -251,7 +272,7 @@ func TestBesideLinkLocal(t *testing.T) {
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestOneFails(t *testing.T) {
-	cable(t, "one0")
+	vethPair(t, "one0")
 	d := running(t)
 	good := bfd.Key{Peer: far4.Addr(), Device: "one0"}
 	bad := bfd.Key{Peer: far4.Addr(), Device: "one0", Source: netip.MustParseAddr("192.0.2.77")}
@@ -270,18 +291,20 @@ func TestOneFails(t *testing.T) {
 	}
 }
 
-// TestAddressAdded: the kernel prefers an address that is more like that of the router. A session that is up keeps the address that
-// the router knows.
+// TestAddressAdded: the kernel prefers an address that is more like that of the router. A session that is up keeps the
+// address that the router knows.
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestAddressAdded(t *testing.T) {
-	host, far := cable(t, "add0")
+	host, far := vethPair(t, "add0")
 	w := newWire(t, far, far6.Addr(), 3784)
 	d := running(t)
 	key := bfd.Key{Peer: far6.Addr()}
 	d.Set([]bfd.Session{{Key: key, Settings: settings(50 * ms)}})
 	answer := down()
-	answer.State, answer.YourDiscriminator, answer.RequiredMinRx = bfd.Init, w.next().Packet.MyDiscriminator, 50_000
+	answer.State = bfd.Init
+	answer.YourDiscriminator = w.next().Packet.MyDiscriminator
+	answer.RequiredMinRx = 50_000
 	w.send(host6.Addr(), 3784, 255, answer.Append(nil))
 	d.awaitState(t, key, bfd.Up)
 	host.AddAddr(t, "add0", netip.MustParsePrefix("2001:db8::3/128"))

@@ -30,7 +30,14 @@ bfd
 }
 
 func settings(interval time.Duration) bfd.Settings {
-	return bfd.Settings{BFDProfile: model.BFDProfile{TransmitInterval: interval, ReceiveInterval: interval, DetectMultiplier: multiplier, MinimumTTL: 254}}
+	return bfd.Settings{
+		BFDProfile: model.BFDProfile{
+			TransmitInterval: interval,
+			ReceiveInterval:  interval,
+			DetectMultiplier: multiplier,
+			MinimumTTL:       254,
+		},
+	}
 }
 
 //nolint:paralleltest // the ports belong to one driver at a time
@@ -41,17 +48,24 @@ func TestFRRSingleHop(t *testing.T) {
 	}{
 		{"IPv4", "frr4", "192.0.2.1 local-address 192.0.2.2", bfd.Key{Peer: far4.Addr()}},
 		{"IPv6", "frr6", "2001:db8::1 local-address 2001:db8::2", bfd.Key{Peer: far6.Addr(), Source: host6.Addr()}},
-		{"link-local", "frrl", "fe80::1 local-address fe80::2 interface eth0", bfd.Key{Peer: farL.Addr().WithZone("frrl"), Device: "frrl"}},
+		{
+			"link-local", "frrl", "fe80::1 local-address fe80::2 interface eth0",
+			bfd.Key{Peer: farL.Addr().WithZone("frrl"), Device: "frrl"},
+		},
 		{"device", "frrd", "192.0.2.1 interface eth0", bfd.Key{Peer: far4.Addr(), Device: "frrd"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			_, far := cable(t, tt.link)
+			_, far := vethPair(t, tt.link)
 			d := running(t)
 			d.Set([]bfd.Session{{Key: tt.key, Settings: settings(50 * ms)}})
 			r := newFRR(t, far, frrConfig(tt.peer, ""))
 			d.awaitState(t, tt.key, bfd.Up)
 			local := netip.MustParsePrefix(hostAddress(tt.key)).Addr()
-			r.awaitPeer(local, "up at 50 ms", func(p frrPeer) bool { return p.Status == "up" && p.Tx == 50 && p.Rx == 50 })
+			r.awaitPeer(
+				local,
+				"up at 50 ms",
+				func(p frrPeer) bool { return p.Status == "up" && p.Tx == 50 && p.Rx == 50 },
+			)
 			s := d.await(t, tt.key, "at 50 ms", func(s bfd.Status) bool {
 				return s.TransmitInterval == 50*ms && s.DetectionTime == multiplier*50*ms
 			})
@@ -67,7 +81,7 @@ func TestFRRSingleHop(t *testing.T) {
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestFRRKilled(t *testing.T) {
-	_, far := cable(t, "frrk")
+	_, far := vethPair(t, "frrk")
 	d := running(t)
 	key := bfd.Key{Peer: far4.Addr()}
 	d.Set([]bfd.Session{{Key: key, Settings: settings(50 * ms)}})
@@ -97,12 +111,16 @@ func steady(t *testing.T, d *watched, key bfd.Key, interval time.Duration) {
 	d.await(t, key, "up with quick packets", func(s bfd.Status) bool {
 		return s.State == bfd.Up && s.TransmitInterval == interval && s.DetectionTime == multiplier*interval
 	})
-	begun, before, events := time.Now(), d.awaitState(t, key, bfd.Up), len(d.seen())
+	begun := time.Now()
+	before := d.awaitState(t, key, bfd.Up)
+	events := len(d.seen())
 	const packets = 10
 	after := d.await(t, key, "sending and receiving", func(s bfd.Status) bool {
 		return s.Sent >= before.Sent+packets && s.Received >= before.Received+packets
 	})
-	sent, received, took := after.Sent-before.Sent, after.Received-before.Received, time.Since(begun)
+	sent := after.Sent - before.Sent
+	received := after.Received - before.Received
+	took := time.Since(begun)
 	if most := uint64(took*4/3/interval) + 4; sent > most || received > 5*sent {
 		t.Errorf("sent %d packets in %v and received %d, want about as many and at most %d", sent, took, received, most)
 	}
@@ -115,7 +133,9 @@ func steady(t *testing.T, d *watched, key bfd.Key, interval time.Duration) {
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestFRRMultihop(t *testing.T) {
-	host, mid, far := netns.Host(t), netns.New(t), netns.New(t)
+	host := netns.Host(t)
+	mid := netns.New(t)
+	far := netns.New(t)
 	netns.Veth(t, host, "frrm", mid, "left")
 	netns.Veth(t, mid, "right", far, "eth0")
 	for _, a := range []struct {
@@ -152,16 +172,21 @@ func TestFRRMultihop(t *testing.T) {
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestFRRAdminDown(t *testing.T) {
-	_, far := cable(t, "frra")
+	_, far := vethPair(t, "frra")
 	d := running(t)
 	key := bfd.Key{Peer: far4.Addr()}
-	wanted := bfd.Session{Key: key, Settings: settings(50 * ms)}
-	d.Set([]bfd.Session{wanted})
+	desired := bfd.Session{Key: key, Settings: settings(50 * ms)}
+	d.Set([]bfd.Session{desired})
 	r := newFRR(t, far, frrConfig("192.0.2.1", ""))
 	d.awaitState(t, key, bfd.Up)
 
 	r.Configure("bfd\n peer 192.0.2.1\n  shutdown\n")
-	d.await(t, key, "held down by FRR", func(s bfd.Status) bool { return s.State == bfd.Down && s.Remote == bfd.AdminDown })
+	d.await(
+		t,
+		key,
+		"held down by FRR",
+		func(s bfd.Status) bool { return s.State == bfd.Down && s.Remote == bfd.AdminDown },
+	)
 	d.awaitEvents(t, 1, bfd.Released)
 	if e := d.seen(); len(e) != 2 {
 		t.Errorf("events %v", e)
@@ -169,22 +194,22 @@ func TestFRRAdminDown(t *testing.T) {
 	r.Configure("bfd\n peer 192.0.2.1\n  no shutdown\n")
 	d.awaitState(t, key, bfd.Up)
 
-	down := wanted
+	down := desired
 	down.AdminDown = true
 	d.Set([]bfd.Session{down})
 	r.awaitPeer(host4.Addr(), "down", func(p frrPeer) bool {
 		return p.Status == "down" && p.Remote == "administratively down"
 	})
-	d.Set([]bfd.Session{wanted})
+	d.Set([]bfd.Session{desired})
 	d.awaitState(t, key, bfd.Up)
 	r.awaitPeer(host4.Addr(), "up", func(p frrPeer) bool { return p.Status == "up" })
 
-	// A session that is not wanted any more, and a driver that ends, say goodbye.
+	// A session that is no longer desired, and a driver that ends, say goodbye.
 	d.Set(nil)
 	r.awaitPeer(host4.Addr(), "down", func(p frrPeer) bool {
 		return p.Status == "down" && p.Remote == "administratively down"
 	})
-	d.Set([]bfd.Session{wanted})
+	d.Set([]bfd.Session{desired})
 	r.awaitPeer(host4.Addr(), "up", func(p frrPeer) bool { return p.Status == "up" })
 	d.stop()
 	r.awaitPeer(host4.Addr(), "down", func(p frrPeer) bool {
@@ -196,14 +221,27 @@ func TestFRRAdminDown(t *testing.T) {
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestFRRIntervals(t *testing.T) {
-	_, far := cable(t, "frri")
+	_, far := vethPair(t, "frri")
 	d := running(t)
 	key := bfd.Key{Peer: far4.Addr()}
 	d.Set([]bfd.Session{{Key: key, Settings: settings(50 * ms)}})
 	r := newFRR(t, far, frrConfig("192.0.2.1", ""))
 	d.awaitState(t, key, bfd.Up)
 	for _, interval := range []time.Duration{200 * ms, 60 * ms, time.Second, 50 * ms} {
-		d.Set([]bfd.Session{{Key: key, Settings: bfd.Settings{BFDProfile: model.BFDProfile{TransmitInterval: interval, ReceiveInterval: interval, DetectMultiplier: multiplier + 1}}}})
+		d.Set(
+			[]bfd.Session{
+				{
+					Key: key,
+					Settings: bfd.Settings{
+						BFDProfile: model.BFDProfile{
+							TransmitInterval: interval,
+							ReceiveInterval:  interval,
+							DetectMultiplier: multiplier + 1,
+						},
+					},
+				},
+			},
+		)
 		d.await(t, key, interval.String(), func(s bfd.Status) bool {
 			return s.TransmitInterval == interval && s.DetectionTime == multiplier*interval
 		})
@@ -224,13 +262,17 @@ func TestFRRIntervals(t *testing.T) {
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestFRREcho(t *testing.T) {
-	_, far := cable(t, "frre")
+	_, far := vethPair(t, "frre")
 	d := running(t)
 	key := bfd.Key{Peer: far4.Addr()}
 	d.Set([]bfd.Session{{Key: key, Settings: settings(50 * ms)}})
 	r := newFRR(t, far, frrConfig("192.0.2.1", "echo-mode"))
 	d.awaitState(t, key, bfd.Up)
-	r.awaitPeer(host4.Addr(), "without echo", func(p frrPeer) bool { return p.Status == "up" && p.Tx == 50 && p.Echo == 0 })
+	r.awaitPeer(
+		host4.Addr(),
+		"without echo",
+		func(p frrPeer) bool { return p.Status == "up" && p.Tx == 50 && p.Echo == 0 },
+	)
 	steady(t, d, key, 50*ms)
 	text := r.Show("show bfd peer 192.0.2.1 counters")
 	if !strings.Contains(text, "Echo packet output: 0 packets") {

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 
 const (
 	ms = time.Millisecond
-	// multiplier lets a session at 50 ms outlive a machine that stands still. Exact times are tested in core/bgp/bfd.
+	// multiplier lets a session at 50 ms outlive a host that is paused. Exact times are tested in core/bgp/bfd.
 	multiplier = 40
 )
 
@@ -48,10 +48,11 @@ var (
 	farL  = netip.MustParsePrefix("fe80::2/64")
 )
 
-// cable connects an interface of this host with eth0 of a new namespace. Both have all addresses above.
-func cable(tb testing.TB, name string) (host, far *netns.NS) {
+// vethPair connects an interface of this host with eth0 of a new namespace. Both have all addresses above.
+func vethPair(tb testing.TB, name string) (host, far *netns.NS) {
 	tb.Helper()
-	host, far = netns.Host(tb), netns.New(tb)
+	host = netns.Host(tb)
+	far = netns.New(tb)
 	netns.Veth(tb, host, name, far, "eth0")
 	for _, p := range []netip.Prefix{host4, host6, hostL} {
 		host.AddAddr(tb, name, p)
@@ -104,7 +105,7 @@ func (d *watched) seen() []timedEvent {
 	return append([]timedEvent(nil), d.events...)
 }
 
-// awaitEvents returns the events of a kind once there are n or more: a state can be read before the news of it come.
+// awaitEvents returns the events of a kind once there are n or more: a state can be read before its event arrives.
 func (d *watched) awaitEvents(tb testing.TB, n int, kind bfd.Kind) []timedEvent {
 	tb.Helper()
 	var events []timedEvent
@@ -119,7 +120,7 @@ func (d *watched) awaitEvents(tb testing.TB, n int, kind bfd.Kind) []timedEvent 
 	return events
 }
 
-// await waits until the session with a router is as wanted.
+// await waits until the session with a router is as expected.
 func (d *watched) await(tb testing.TB, key bfd.Key, want string, check func(bfd.Status) bool) bfd.Status {
 	tb.Helper()
 	var last bfd.Status
@@ -225,7 +226,12 @@ func detects(t *testing.T, d *watched, stop func(), keys ...bfd.Key) {
 	detection := map[bfd.Key]time.Duration{}
 	for _, key := range keys { // each gets a packet after that time
 		received := d.awaitState(t, key, bfd.Up).Received
-		detection[key] = d.await(t, key, "receiving", func(s bfd.Status) bool { return s.Received > received }).DetectionTime
+		detection[key] = d.await(
+			t,
+			key,
+			"receiving",
+			func(s bfd.Status) bool { return s.Received > received },
+		).DetectionTime
 	}
 	stop()
 	failed := d.awaitEvents(t, len(keys), bfd.Failed)

@@ -51,7 +51,7 @@ func (m manySpec) address(far bool, i int) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, 5, third, byte(i)})
 }
 
-func (m manySpec) wanted() []bfd.Session {
+func (m manySpec) desired() []bfd.Session {
 	var list []bfd.Session
 	for i := range m.Sessions {
 		list = append(list, bfd.Session{
@@ -77,9 +77,12 @@ func (m manySpec) run(ctx context.Context, in io.Reader, out io.Writer) error {
 			}
 		})
 	}()
-	d.Set(m.wanted())
-	first, last := m.await(d, 1), m.await(d, m.Packets)
-	last.Sent, last.Received, last.CPU = last.Sent-first.Sent, last.Received-first.Received, last.CPU-first.CPU
+	d.Set(m.desired())
+	first := m.await(d, 1)
+	last := m.await(d, m.Packets)
+	last.Sent = last.Sent - first.Sent
+	last.Received = last.Received - first.Received
+	last.CPU = last.CPU - first.CPU
 	if _, err := fmt.Fprintln(out, "measured"); err != nil {
 		return err
 	}
@@ -88,7 +91,8 @@ func (m manySpec) run(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 	cancel()
 	err := <-done
-	last.Failed, last.Failures = len(list), list[:min(3, len(list))]
+	last.Failed = len(list)
+	last.Failures = list[:min(3, len(list))]
 	if err == nil {
 		err = json.NewEncoder(out).Encode(last)
 	}
@@ -98,7 +102,7 @@ func (m manySpec) run(ctx context.Context, in io.Reader, out io.Writer) error {
 // await returns the result when all sessions are up and have received so many packets, or when it is too late.
 func (m manySpec) await(d *Driver, packets uint64) manyResult {
 	for end := time.Now().Add(netns.Timeout); ; time.Sleep(50 * ms) {
-		if r := result(d, packets); r.Up == m.Sessions && r.Behind == 0 || time.Now().After(end) {
+		if r := result(d, packets); (r.Up == m.Sessions && r.Behind == 0) || time.Now().After(end) {
 			return r
 		}
 	}
@@ -162,19 +166,14 @@ func (e *end) line(t *testing.T) string {
 
 // TestMany holds 300 sessions between two processes for longer than their detection time. None goes down.
 //
-//nolint:paralleltest // it keeps the machine busy
+//nolint:paralleltest // it keeps the host busy
 func TestMany(t *testing.T) {
 	if text := os.Getenv(envMany); text != "" {
-		var spec manySpec
-		if err := json.Unmarshal([]byte(text), &spec); err != nil {
-			t.Fatal(err)
-		}
-		if err := spec.run(t.Context(), os.Stdin, os.Stdout); err != nil {
-			t.Fatal(err)
-		}
+		runEnd(t, text)
 		return
 	}
-	left, right := netns.New(t), netns.New(t)
+	left := netns.New(t)
+	right := netns.New(t)
 	netns.Veth(t, left, "eth0", right, "eth0")
 	spec := manySpec{Sessions: 300, Interval: 100 * ms, Packets: multiplier + 10}
 	if text := os.Getenv("HERALD_TEST_BFD_SPEC"); text != "" { // for measurements by hand
@@ -201,16 +200,35 @@ func TestMany(t *testing.T) {
 		}
 	}
 	for i, e := range ends {
-		var r manyResult
-		if err := json.Unmarshal([]byte(e.line(t)), &r); err != nil {
-			t.Fatal(err)
-		}
-		t.Logf("end %d: %+v; %v of processor time per packet", i, r, r.CPU/time.Duration(1+r.Sent+r.Received))
-		if r.Up != spec.Sessions || r.Failed != 0 {
-			t.Errorf("end %d: %d of %d sessions are up, failures: %d, first %v", i, r.Up, spec.Sessions, r.Failed, r.Failures)
-		}
-		if r.Behind > 0 {
-			t.Errorf("end %d: %d sessions have received fewer than %d packets", i, r.Behind, spec.Packets)
-		}
+		checkEnd(t, i, e, spec)
+	}
+}
+
+// runEnd is the child process of TestMany. text is its manySpec in JSON.
+func runEnd(t *testing.T, text string) {
+	t.Helper()
+	var spec manySpec
+	if err := json.Unmarshal([]byte(text), &spec); err != nil {
+		t.Fatal(err)
+	}
+	if err := spec.run(t.Context(), os.Stdin, os.Stdout); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// checkEnd reads the result of the end with number i, and checks that all its sessions have stayed up.
+func checkEnd(t *testing.T, i int, e *end, spec manySpec) {
+	t.Helper()
+	var r manyResult
+	if err := json.Unmarshal([]byte(e.line(t)), &r); err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("end %d: %+v; %v of processor time per packet", i, r, r.CPU/time.Duration(1+r.Sent+r.Received))
+	if r.Up != spec.Sessions || r.Failed != 0 {
+		t.Errorf("end %d: %d of %d sessions are up, failures: %d, first %v",
+			i, r.Up, spec.Sessions, r.Failed, r.Failures)
+	}
+	if r.Behind > 0 {
+		t.Errorf("end %d: %d sessions have received fewer than %d packets", i, r.Behind, spec.Packets)
 	}
 }
