@@ -53,7 +53,7 @@ func TestKeepalivesDoNotWaitForPlans(t *testing.T) { //nolint:paralleltest // it
 	s := sessionAt("tor", at)
 	s.Timers.Keepalive = time.Second
 	d := speak(t)
-	d.Set(wanted(s))
+	d.Set(desired(s))
 	awaitState(t, d, "tor", established)
 	var planners sync.WaitGroup
 	t.Cleanup(planners.Wait)
@@ -65,7 +65,7 @@ func TestKeepalivesDoNotWaitForPlans(t *testing.T) { //nolint:paralleltest // it
 		})
 	}
 	s.Routes = routes
-	d.Set(wanted(s))
+	d.Set(desired(s))
 	awaitState(t, d, "tor", func(s bgp.SessionState) bool { return s.Prefixes == 10_000 })
 	before := keepalives.Load()
 	await(t, "three KEEPALIVEs", func() bool { return keepalives.Load() >= before+3 })
@@ -78,16 +78,37 @@ func TestKeepalivesDoNotWaitForPlans(t *testing.T) { //nolint:paralleltest // it
 // manyServices is a cluster with that many Services, all announced by n1.
 func manyServices(n int) *model.Snapshot {
 	s := &model.Snapshot{
-		Nodes:             []model.Node{{Name: "n1"}},
-		Pools:             []model.Pool{{Name: "p", Ranges: []model.Range{{From: netip.MustParseAddr("198.18.0.0"), To: netip.MustParseAddr("198.18.255.255")}}}},
-		BGPAdvertisements: []model.BGPAdvertisement{{Name: "all", Scope: model.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128, Communities: []uint32{1, 2}}},
-		Peers:             []model.Peer{{Name: "tor", MyASN: 64512, PeerASN: 64600, Address: netip.MustParseAddr("127.0.0.1"), Port: 179}},
+		Nodes: []model.Node{{Name: "n1"}},
+		Pools: []model.Pool{
+			{
+				Name: "p",
+				Ranges: []model.Range{
+					{From: netip.MustParseAddr("198.18.0.0"), To: netip.MustParseAddr("198.18.255.255")},
+				},
+			},
+		},
+		BGPAdvertisements: []model.BGPAdvertisement{
+			{
+				Name:                "all",
+				Scope:               model.Scope{AllPools: true},
+				AggregationLength:   32,
+				AggregationLengthV6: 128,
+				Communities:         []uint32{1, 2},
+			},
+		},
+		Peers: []model.Peer{
+			{Name: "tor", MyASN: 64512, PeerASN: 64600, Address: netip.MustParseAddr("127.0.0.1"), Port: 179},
+		},
 	}
 	for i := range n {
 		s.Services = append(s.Services, model.Service{
-			Key:      model.ServiceKey{Namespace: "d", Name: "s" + netip.AddrFrom4([4]byte{0, 0, byte(i >> 8), byte(i)}).String()},
-			Assigned: []netip.Addr{netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)})}, AssignedPools: []string{"p"},
-			Endpoints: []model.NodeEndpoints{{Node: "n1", Count: 1}},
+			Key: model.ServiceKey{
+				Namespace: "d",
+				Name:      "s" + netip.AddrFrom4([4]byte{0, 0, byte(i >> 8), byte(i)}).String(),
+			},
+			Assigned:      []netip.Addr{netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)})},
+			AssignedPools: []string{"p"},
+			Endpoints:     []model.NodeEndpoints{{Node: "n1", Count: 1}},
 		})
 	}
 	return s

@@ -22,12 +22,13 @@ import (
 // restartSeconds is how long a router keeps the routes of a speaker that restarts (RFC 4724).
 const restartSeconds = 120
 
-// decode reads a message of a router, except UPDATE. If the library panics, only
-// this session ends.
+// decode decodes the body of any message but UPDATE. It turns a panic of the library into an error, so that only this
+// session ends.
 func decode(t bgp.MessageType, body []byte) (msg bgp.Message, err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			msg, err = nil, fmt.Errorf("router sent %s that cannot be read", t)
+			msg = nil
+			err = fmt.Errorf("router sent %s that cannot be read", t)
 		}
 	}()
 	if t == bgp.TypeKeepalive {
@@ -52,30 +53,22 @@ func decode(t bgp.MessageType, body []byte) (msg bgp.Message, err error) {
 	return nil, errors.New("router sent a message of an unknown type")
 }
 
+// openFrom converts a received OPEN with its capabilities (RFC 5492). It ignores those that it does not know.
 func openFrom(body *packet.BGPOpen) bgp.Open {
 	o := bgp.Open{Version: body.Version, AS: uint32(body.MyAS), Hold: time.Duration(body.HoldTime) * time.Second}
 	o.RouterID, _ = netip.AddrFromSlice(body.ID)
 	multiprotocol := false
-	for _, p := range body.OptParams {
-		param, ok := p.(*packet.OptionParameterCapability)
-		if !ok {
-			continue
-		}
-		for _, c := range param.Capability {
-			switch c := c.(type) {
-			case *packet.CapMultiProtocol:
-				multiprotocol = true
-				o.V4 = o.V4 || c.CapValue == packet.RF_IPv4_UC
-				o.V6 = o.V6 || c.CapValue == packet.RF_IPv6_UC
-			case *packet.CapFourOctetASNumber:
-				o.FourByteAS, o.AS = true, c.CapValue
-			case *packet.CapExtendedNexthop:
-				for _, t := range c.Tuples {
-					if t.NLRIAFI == packet.AFI_IP && t.NLRISAFI == packet.SAFI_UNICAST && t.NexthopAFI == packet.AFI_IP6 {
-						o.ExtendedNextHop = true
-					}
-				}
-			}
+	for _, capability := range capabilitiesOf(body) {
+		switch c := capability.(type) {
+		case *packet.CapMultiProtocol:
+			multiprotocol = true
+			o.V4 = o.V4 || c.CapValue == packet.RF_IPv4_UC
+			o.V6 = o.V6 || c.CapValue == packet.RF_IPv6_UC
+		case *packet.CapFourOctetASNumber:
+			o.FourByteAS = true
+			o.AS = c.CapValue
+		case *packet.CapExtendedNexthop:
+			o.ExtendedNextHop = o.ExtendedNextHop || slices.ContainsFunc(c.Tuples, isIPv4OverIPv6)
 		}
 	}
 	if !multiprotocol {
@@ -84,20 +77,35 @@ func openFrom(body *packet.BGPOpen) bgp.Open {
 	return o
 }
 
-// encoder turns messages into bytes. internal and fourByteAS are known after the
-// router's OPEN.
-type encoder struct {
-	localAS    uint32
-	internal   bool
-	fourByteAS bool
+// capabilitiesOf returns the capabilities in all optional parameters of an OPEN.
+func capabilitiesOf(body *packet.BGPOpen) []packet.ParameterCapabilityInterface {
+	var capabilities []packet.ParameterCapabilityInterface
+	for _, p := range body.OptParams {
+		if param, ok := p.(*packet.OptionParameterCapability); ok {
+			capabilities = append(capabilities, param.Capability...)
+		}
+	}
+	return capabilities
 }
 
-// encode appends the bytes of a message. It returns the number of BGP messages:
-// a large announcement needs several.
+// isIPv4OverIPv6 reports whether a tuple allows IPv4 unicast routes with an IPv6 next hop (RFC 8950).
+func isIPv4OverIPv6(t *packet.CapExtendedNexthopTuple) bool {
+	return t.NLRIAFI == packet.AFI_IP && t.NLRISAFI == packet.SAFI_UNICAST && t.NexthopAFI == packet.AFI_IP6
+}
+
+// encoder encodes the messages of one session. internal and fourByteAS are known after the router's OPEN.
+type encoder struct {
+	localAS    uint32
+	internal   bool // the session is iBGP
+	fourByteAS bool // the router supports RFC 6793
+}
+
+// encode appends the encoded message to buf. It also returns the number of messages on the wire, because a large Update
+// needs several.
 func (e *encoder) encode(buf []byte, m bgp.Message) ([]byte, int, error) {
 	switch m := m.(type) {
 	case bgp.Open:
-		return appendMessages(buf, openBytes(m))
+		return appendMessages(buf, openMessage(m))
 	case bgp.Keepalive:
 		return appendMessages(buf, packet.NewBGPKeepAliveMessage())
 	case bgp.Notification:
@@ -119,18 +127,21 @@ func appendMessages(buf []byte, messages ...*packet.BGPMessage) ([]byte, int, er
 	return buf, len(messages), nil
 }
 
-func openBytes(o bgp.Open) *packet.BGPMessage {
+// openMessage returns the OPEN to send, with its capabilities.
+func openMessage(o bgp.Open) *packet.BGPMessage {
+	var families []packet.RouteFamily
+	if o.V4 {
+		families = append(families, packet.RF_IPv4_UC)
+	}
+	if o.V6 {
+		families = append(families, packet.RF_IPv6_UC)
+	}
 	var caps []packet.ParameterCapabilityInterface
 	var restart []*packet.CapGracefulRestartTuple
-	for _, f := range []struct {
-		on     bool
-		family packet.RouteFamily
-	}{{o.V4, packet.RF_IPv4_UC}, {o.V6, packet.RF_IPv6_UC}} {
-		if f.on {
-			caps = append(caps, packet.NewCapMultiProtocol(f.family))
-			// The kernel forwards traffic also while the speaker restarts.
-			restart = append(restart, packet.NewCapGracefulRestartTuple(f.family, true))
-		}
+	for _, family := range families {
+		caps = append(caps, packet.NewCapMultiProtocol(family))
+		// The Forwarding State bit is set, because the kernel forwards traffic while the speaker restarts.
+		restart = append(restart, packet.NewCapGracefulRestartTuple(family, true))
 	}
 	caps = append(caps, packet.NewCapRouteRefresh(), packet.NewCapFourOctetASNumber(o.AS))
 	if o.ExtendedNextHop {
@@ -139,13 +150,14 @@ func openBytes(o bgp.Open) *packet.BGPMessage {
 		}))
 	}
 	if o.GracefulRestart {
-		// "Restarting" tells the router not to wait for routes of this node, which never has any for it.
+		// The Restart State bit tells the router not to wait for this node's End-of-RIB (RFC 4724, section 3).
 		caps = append(caps, packet.NewCapGracefulRestart(true, false, restartSeconds, restart))
 	}
 	return packet.NewBGPOpenMessage(twoBytes(o.AS), uint16(o.Hold/time.Second), o.RouterID.String(),
 		[]packet.OptionParameterInterface{packet.NewOptionParameterCapability(caps)})
 }
 
+// twoBytes returns an AS number for a field of two bytes, which is AS_TRANS if it does not fit (RFC 6793).
 func twoBytes(as uint32) uint16 {
 	if as > math.MaxUint16 {
 		return bgp.TransAS
@@ -160,24 +172,23 @@ func routeFamily(f model.Family) packet.RouteFamily {
 	return packet.RF_IPv6_UC
 }
 
-// chunks splits prefixes into parts of at most size bytes.
+// chunks splits prefixes into parts whose encoding has at most size bytes.
 func chunks(prefixes []netip.Prefix, size int) [][]netip.Prefix {
 	var out [][]netip.Prefix
-	start, used := 0, 0
+	var start, used int
 	for i, p := range prefixes {
 		n := 1 + (p.Bits()+7)/8
 		if used+n > size {
 			out = append(out, prefixes[start:i])
-			start, used = i, 0
+			start = i
+			used = 0
 		}
 		used += n
 	}
 	return append(out, prefixes[start:])
 }
 
-// updates returns the messages for an Update. IPv4 routes with an IPv4 next hop are
-// encoded as in RFC 4271, all others in MP_REACH_NLRI and MP_UNREACH_NLRI, which must be
-// the first attribute (RFC 7606, section 5.1).
+// updates returns the messages for an Update, as many as its prefixes need.
 func (e *encoder) updates(u bgp.Update) []*packet.BGPMessage {
 	if len(u.Prefixes) == 0 {
 		return []*packet.BGPMessage{packet.NewEndOfRib(routeFamily(u.Family))}
@@ -186,33 +197,43 @@ func (e *encoder) updates(u bgp.Update) []*packet.BGPMessage {
 	if u.NextHop.IsValid() {
 		attrs = e.attributes(u)
 	}
-	const reach = 4 + 3 + 1 + 32 + 1 // MP_REACH_NLRI: header, family, next hops and their length, reserved
-	const lengths = 4                // of prefixes and attributes
-	room := packet.BGP_MAX_MESSAGE_LENGTH - packet.BGP_HEADER_LENGTH - lengths - reach
+	const (
+		reachOverhead = 4 + 3 + 1 + 32 + 1 // MP_REACH_NLRI: header, family, next hops and their length, reserved
+		lengthFields  = 4                  // of the withdrawn routes and of the attributes
+	)
+	room := packet.BGP_MAX_MESSAGE_LENGTH - packet.BGP_HEADER_LENGTH - lengthFields - reachOverhead
 	for _, attr := range attrs {
 		room -= attr.Len()
 	}
 	var out []*packet.BGPMessage
 	for _, part := range chunks(u.Prefixes, room) {
-		switch {
-		case u.Family == model.IPv4 && !u.NextHop.IsValid():
-			out = append(out, packet.NewBGPUpdateMessage(prefixes4(part), nil, nil))
-		case u.Family == model.IPv4 && u.NextHop.Is4():
-			out = append(out, packet.NewBGPUpdateMessage(nil, attrs, prefixes4(part)))
-		case !u.NextHop.IsValid():
-			out = append(out, packet.NewBGPUpdateMessage(nil, []packet.PathAttributeInterface{packet.NewPathAttributeMpUnreachNLRI(prefixes(u.Family, part))}, nil))
-		default:
-			mp := packet.NewPathAttributeMpReachNLRI(u.NextHop.String(), prefixes(u.Family, part))
-			if u.LinkLocal.IsValid() {
-				mp.LinkLocalNexthop = u.LinkLocal.AsSlice()
-			}
-			out = append(out, packet.NewBGPUpdateMessage(nil, append([]packet.PathAttributeInterface{mp}, attrs...), nil))
-		}
+		out = append(out, updateMessage(u, attrs, part))
 	}
 	return out
 }
 
-// attributes returns all attributes but MP_REACH_NLRI, by type.
+// updateMessage returns one UPDATE for part of the prefixes of u. IPv4 withdrawals and IPv4 routes with an IPv4 next
+// hop are encoded as in RFC 4271. All others go into MP_REACH_NLRI or MP_UNREACH_NLRI (RFC 4760), which must be the
+// first attribute (RFC 7606, section 5.1).
+func updateMessage(u bgp.Update, attrs []packet.PathAttributeInterface, part []netip.Prefix) *packet.BGPMessage {
+	withdraw := !u.NextHop.IsValid()
+	switch {
+	case u.Family == model.IPv4 && withdraw:
+		return packet.NewBGPUpdateMessage(prefixes4(part), nil, nil)
+	case u.Family == model.IPv4 && u.NextHop.Is4():
+		return packet.NewBGPUpdateMessage(nil, attrs, prefixes4(part))
+	case withdraw:
+		unreach := packet.NewPathAttributeMpUnreachNLRI(prefixes(u.Family, part))
+		return packet.NewBGPUpdateMessage(nil, []packet.PathAttributeInterface{unreach}, nil)
+	}
+	reach := packet.NewPathAttributeMpReachNLRI(u.NextHop.String(), prefixes(u.Family, part))
+	if u.LinkLocal.IsValid() {
+		reach.LinkLocalNexthop = u.LinkLocal.AsSlice()
+	}
+	return packet.NewBGPUpdateMessage(nil, append([]packet.PathAttributeInterface{reach}, attrs...), nil)
+}
+
+// attributes returns all path attributes but MP_REACH_NLRI, sorted by their type codes.
 func (e *encoder) attributes(a bgp.Update) []packet.PathAttributeInterface {
 	length := 1 + int(a.Prepend) // of the AS path
 	attrs := []packet.PathAttributeInterface{
@@ -232,7 +253,8 @@ func (e *encoder) attributes(a bgp.Update) []packet.PathAttributeInterface {
 		attrs = append(attrs, packet.NewPathAttributeCommunities(a.Communities))
 	}
 	if a.Bandwidth > 0 {
-		attrs = append(attrs, packet.NewPathAttributeExtendedCommunities([]packet.ExtendedCommunityInterface{e.bandwidth(a.Bandwidth)}))
+		communities := []packet.ExtendedCommunityInterface{e.bandwidth(a.Bandwidth)}
+		attrs = append(attrs, packet.NewPathAttributeExtendedCommunities(communities))
 	}
 	if !e.internal && !e.fourByteAS && e.localAS > math.MaxUint16 {
 		attrs = append(attrs, packet.NewPathAttributeAs4Path([]*packet.As4PathParam{e.path4(length)}))
@@ -247,6 +269,7 @@ func (e *encoder) attributes(a bgp.Update) []packet.PathAttributeInterface {
 	return attrs
 }
 
+// path returns the AS_PATH: the local AS repeated length times, or nothing for iBGP.
 func (e *encoder) path(length int) []packet.AsPathParamInterface {
 	switch {
 	case e.internal:
@@ -254,15 +277,17 @@ func (e *encoder) path(length int) []packet.AsPathParamInterface {
 	case e.fourByteAS:
 		return []packet.AsPathParamInterface{e.path4(length)}
 	}
-	return []packet.AsPathParamInterface{packet.NewAsPathParam(packet.BGP_ASPATH_ATTR_TYPE_SEQ, slices.Repeat([]uint16{twoBytes(e.localAS)}, length))}
+	sequence := slices.Repeat([]uint16{twoBytes(e.localAS)}, length)
+	return []packet.AsPathParamInterface{packet.NewAsPathParam(packet.BGP_ASPATH_ATTR_TYPE_SEQ, sequence)}
 }
 
+// path4 returns an AS_SEQUENCE of four-byte AS numbers: the local AS repeated length times.
 func (e *encoder) path4(length int) *packet.As4PathParam {
 	return packet.NewAs4PathParam(packet.BGP_ASPATH_ATTR_TYPE_SEQ, slices.Repeat([]uint32{e.localAS}, length))
 }
 
-// bandwidth returns the link bandwidth community. Over an external session it
-// must be the transitive type, or some routers ignore it.
+// bandwidth returns the link bandwidth community. On an eBGP session it must be of the transitive type, or some
+// routers ignore it.
 func (e *encoder) bandwidth(bytesPerSecond float32) packet.ExtendedCommunityInterface {
 	if e.internal {
 		return packet.NewLinkBandwidthExtended(twoBytes(e.localAS), bytesPerSecond)
@@ -274,6 +299,7 @@ func (e *encoder) bandwidth(bytesPerSecond float32) packet.ExtendedCommunityInte
 	return packet.NewUnknownExtended(packet.EC_TYPE_TRANSITIVE_TWO_OCTET_AS_SPECIFIC, value)
 }
 
+// prefixes4 converts IPv4 prefixes for the NLRI and withdrawn routes fields of RFC 4271.
 func prefixes4(list []netip.Prefix) []*packet.IPAddrPrefix {
 	out := make([]*packet.IPAddrPrefix, len(list))
 	for i, p := range list {
@@ -282,6 +308,7 @@ func prefixes4(list []netip.Prefix) []*packet.IPAddrPrefix {
 	return out
 }
 
+// prefixes converts prefixes of a family for MP_REACH_NLRI and MP_UNREACH_NLRI.
 func prefixes(f model.Family, list []netip.Prefix) []packet.AddrPrefixInterface {
 	out := make([]packet.AddrPrefixInterface, len(list))
 	for i, p := range list {

@@ -24,7 +24,8 @@ func cut(t *testing.T, b []byte) [][]byte {
 	var out [][]byte
 	for len(b) > 0 {
 		n := int(binary.BigEndian.Uint16(b[16:]))
-		if n < 19 || n > 4096 || n > len(b) || !bytes.Equal(b[:16], bytes.Repeat([]byte{0xff}, 16)) {
+		validLength := n >= 19 && n <= 4096 && n <= len(b)
+		if !validLength || !bytes.Equal(b[:16], bytes.Repeat([]byte{0xff}, 16)) {
 			t.Fatalf("a message of %d bytes, %d are left", n, len(b))
 		}
 		out = append(out, b[:n])
@@ -49,9 +50,18 @@ func encoded(t *testing.T, e *encoder, m bgp.Message) [][]byte {
 func TestOpenThereAndBack(t *testing.T) {
 	t.Parallel()
 	for _, o := range []bgp.Open{
-		{Version: 4, AS: 64512, Hold: 90 * time.Second, RouterID: netip.MustParseAddr("192.0.2.1"), V4: true, FourByteAS: true},
-		{Version: 4, AS: 4200000001, Hold: 3 * time.Second, RouterID: netip.MustParseAddr("192.0.2.1"), V6: true, FourByteAS: true},
-		{Version: 4, AS: 1, RouterID: netip.MustParseAddr("1.2.3.4"), V4: true, V6: true, FourByteAS: true, ExtendedNextHop: true},
+		{
+			Version: 4, AS: 64512, Hold: 90 * time.Second, RouterID: netip.MustParseAddr("192.0.2.1"), V4: true,
+			FourByteAS: true,
+		},
+		{
+			Version: 4, AS: 4200000001, Hold: 3 * time.Second, RouterID: netip.MustParseAddr("192.0.2.1"), V6: true,
+			FourByteAS: true,
+		},
+		{
+			Version: 4, AS: 1, RouterID: netip.MustParseAddr("1.2.3.4"), V4: true, V6: true, FourByteAS: true,
+			ExtendedNextHop: true,
+		},
 	} {
 		b := encoded(t, &encoder{}, o)[0]
 		got, err := decode(bgp.TypeOpen, b[19:])
@@ -77,9 +87,20 @@ func TestOldRouter(t *testing.T) {
 // TestUpdates reads what is sent with the library, as a router would.
 func TestUpdates(t *testing.T) {
 	t.Parallel()
-	v4, v6 := []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}, []netip.Prefix{netip.MustParsePrefix("2001:db8:ff::/64")}
-	attributes := bgp.Attributes{LocalPref: 200, Communities: []uint32{1, bgp.GracefulShutdown}, Large: []model.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}}, Bandwidth: 125000}
-	standby := bgp.Update{Attributes: bgp.Attributes{Prepend: 2, MED: 50}, Family: model.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4}
+	v4 := []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}
+	v6 := []netip.Prefix{netip.MustParsePrefix("2001:db8:ff::/64")}
+	attributes := bgp.Attributes{
+		LocalPref:   200,
+		Communities: []uint32{1, bgp.GracefulShutdown},
+		Large:       []model.LargeCommunity{{Global: 1, Local1: 2, Local2: 3}},
+		Bandwidth:   125000,
+	}
+	standby := bgp.Update{
+		Attributes: bgp.Attributes{Prepend: 2, MED: 50},
+		Family:     model.IPv4,
+		NextHop:    netip.MustParseAddr("192.0.2.1"),
+		Prefixes:   v4,
+	}
 	tests := []struct {
 		name    string
 		encoder encoder
@@ -87,15 +108,24 @@ func TestUpdates(t *testing.T) {
 		want    string
 	}{
 		{
-			"external", encoder{localAS: 4200000001, fourByteAS: true}, bgp.Update{Attributes: attributes, Family: model.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4},
-			"[198.51.100.1/32] {Origin: i} {AsPath: 4200000001} {Nexthop: 192.0.2.1} {Communities: 0:1, planned-shut} {Extcomms: [23456:125000]} {LargeCommunity: [ 1:2:3]}",
+			"external", encoder{localAS: 4200000001, fourByteAS: true},
+			bgp.Update{
+				Attributes: attributes, Family: model.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4,
+			},
+			"[198.51.100.1/32] {Origin: i} {AsPath: 4200000001} {Nexthop: 192.0.2.1} {Communities: " +
+				"0:1, planned-shut} {Extcomms: [23456:125000]} {LargeCommunity: [ 1:2:3]}",
 		},
 		{
-			"internal", encoder{localAS: 64512, internal: true, fourByteAS: true}, bgp.Update{Attributes: attributes, Family: model.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4},
-			"[198.51.100.1/32] {Origin: i} {AsPath: } {Nexthop: 192.0.2.1} {LocalPref: 200} {Communities: 0:1, planned-shut} {Extcomms: [64512:125000]} {LargeCommunity: [ 1:2:3]}",
+			"internal", encoder{localAS: 64512, internal: true, fourByteAS: true},
+			bgp.Update{
+				Attributes: attributes, Family: model.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4,
+			},
+			"[198.51.100.1/32] {Origin: i} {AsPath: } {Nexthop: 192.0.2.1} {LocalPref: 200} {Communities: " +
+				"0:1, planned-shut} {Extcomms: [64512:125000]} {LargeCommunity: [ 1:2:3]}",
 		},
 		{
-			"router with two-byte AS", encoder{localAS: 4200000001}, bgp.Update{Family: model.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4},
+			"router with two-byte AS", encoder{localAS: 4200000001},
+			bgp.Update{Family: model.IPv4, NextHop: netip.MustParseAddr("192.0.2.1"), Prefixes: v4},
 			"[198.51.100.1/32] {Origin: i} {AsPath: 23456} {Nexthop: 192.0.2.1} 4200000001",
 		},
 		{
@@ -108,14 +138,20 @@ func TestUpdates(t *testing.T) {
 		},
 		{
 			"prepend and MED, router with two-byte AS", encoder{localAS: 4200000001}, standby,
-			"[198.51.100.1/32] {Origin: i} {AsPath: 23456 23456 23456} {Nexthop: 192.0.2.1} {Med: 50} 4200000001 4200000001 4200000001",
+			"[198.51.100.1/32] {Origin: i} {AsPath: 23456 23456 23456} {Nexthop: 192.0.2.1} {Med: 50} " +
+				"4200000001 4200000001 4200000001",
 		},
 		{
-			"IPv6", encoder{localAS: 64512, fourByteAS: true}, bgp.Update{Family: model.IPv6, NextHop: netip.MustParseAddr("2001:db8::1"), Prefixes: v6},
+			"IPv6", encoder{localAS: 64512, fourByteAS: true},
+			bgp.Update{Family: model.IPv6, NextHop: netip.MustParseAddr("2001:db8::1"), Prefixes: v6},
 			"[] {MpReach(ipv6-unicast): {Nexthop: 2001:db8::1, NLRIs: [2001:db8:ff::/64]}} {Origin: i} {AsPath: 64512}",
 		},
 		{
-			"IPv4 over IPv6", encoder{localAS: 64512, fourByteAS: true}, bgp.Update{Family: model.IPv4, NextHop: netip.MustParseAddr("2001:db8::1"), LinkLocal: netip.MustParseAddr("fe80::1"), Prefixes: v4},
+			"IPv4 over IPv6", encoder{localAS: 64512, fourByteAS: true},
+			bgp.Update{
+				Family: model.IPv4, NextHop: netip.MustParseAddr("2001:db8::1"),
+				LinkLocal: netip.MustParseAddr("fe80::1"), Prefixes: v4,
+			},
 			"[] {MpReach(ipv4-unicast): {Nexthop: 2001:db8::1, NLRIs: [198.51.100.1/32]}} {Origin: i} {AsPath: 64512}",
 		},
 	}
@@ -168,24 +204,33 @@ func TestManyPrefixes(t *testing.T) {
 		many := make([]uint32, 250)
 		large := make([]model.LargeCommunity, 200)
 		for _, m := range []bgp.Message{
-			bgp.Update{Family: f, NextHop: next, Prefixes: prefixes, Attributes: bgp.Attributes{Communities: many, Large: large, Prepend: 32, MED: 1}},
+			bgp.Update{
+				Family: f, NextHop: next, Prefixes: prefixes,
+				Attributes: bgp.Attributes{Communities: many, Large: large, Prepend: 32, MED: 1},
+			},
 			bgp.Update{Family: f, Prefixes: prefixes},
 		} {
-			got := map[string]bool{}
-			for _, b := range encoded(t, &e, m) {
-				parsed, err := packet.ParseBGPMessage(b)
-				if err != nil {
-					t.Fatal(err)
-				}
-				for _, p := range prefixesIn(parsed.Body.(*packet.BGPUpdate)) {
-					got[p] = true
-				}
-			}
-			if diff := cmp.Diff(want, got); diff != "" {
+			if diff := cmp.Diff(want, decodedPrefixes(t, &e, m)); diff != "" {
 				t.Errorf("%s, %T (-want +got):\n%s", f, m, diff)
 			}
 		}
 	}
+}
+
+// decodedPrefixes encodes an Update, and returns the set of prefixes that GoBGP finds in the messages.
+func decodedPrefixes(t *testing.T, e *encoder, m bgp.Message) map[string]bool {
+	t.Helper()
+	got := map[string]bool{}
+	for _, b := range encoded(t, e, m) {
+		parsed, err := packet.ParseBGPMessage(b)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range prefixesIn(parsed.Body.(*packet.BGPUpdate)) {
+			got[p] = true
+		}
+	}
+	return got
 }
 
 func prefixesIn(u *packet.BGPUpdate) (out []string) {
@@ -207,9 +252,20 @@ func prefixesIn(u *packet.BGPUpdate) (out []string) {
 	return out
 }
 
-// FuzzDecode: no message can end the program.
+// FuzzDecode: no message can crash the process.
 func FuzzDecode(f *testing.F) {
-	b, _, err := (&encoder{}).encode(nil, bgp.Open{AS: 4200000001, RouterID: netip.MustParseAddr("1.2.3.4"), V4: true, V6: true, FourByteAS: true, ExtendedNextHop: true, GracefulRestart: true})
+	b, _, err := (&encoder{}).encode(
+		nil,
+		bgp.Open{
+			AS:              4200000001,
+			RouterID:        netip.MustParseAddr("1.2.3.4"),
+			V4:              true,
+			V6:              true,
+			FourByteAS:      true,
+			ExtendedNextHop: true,
+			GracefulRestart: true,
+		},
+	)
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -16,76 +16,90 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
+const (
+	// chunkSize is how many bytes are written at once. The write timeout is for each chunk, so a router may take long
+	// to read a large table as long as it makes progress.
+	chunkSize = 64 << 10
+	// closeTimeout is how long writing may continue after the end of the session.
+	closeTimeout = 500 * time.Millisecond
+)
+
 // conn is a TCP connection with a router.
 type conn struct {
-	tcp    *net.TCPConn
-	reader *reader
-	local  bgp.Local // this end
-	// addresses are those of the interface of this end, the oldest first.
-	addresses []netip.Prefix
-	finder    *finder // nil unless the session is unnumbered
+	tcp       *net.TCPConn
+	reader    *reader
+	local     bgp.Local        // only Address and Remote are set; see localFor
+	addresses []netip.Prefix   // of the interface that has the local address, the oldest first
+	discovery *routerDiscovery // nil unless the session is unnumbered
 }
 
-func newConn(tcp *net.TCPConn, f *finder) *conn {
-	c := &conn{tcp: tcp, reader: newReader(tcp), local: bgp.Local{Address: endOf(tcp.LocalAddr()), Remote: endOf(tcp.RemoteAddr())}, finder: f}
+func newConn(tcp *net.TCPConn, discovery *routerDiscovery) *conn {
+	c := &conn{
+		tcp:       tcp,
+		reader:    newReader(tcp),
+		local:     bgp.Local{Address: ipOf(tcp.LocalAddr()), Remote: ipOf(tcp.RemoteAddr())},
+		discovery: discovery,
+	}
 	c.findAddresses()
 	return c
 }
 
-func endOf(a net.Addr) netip.Addr { return a.(*net.TCPAddr).AddrPort().Addr().Unmap() }
+// ipOf returns the IP of a TCP address.
+func ipOf(a net.Addr) netip.Addr { return a.(*net.TCPAddr).AddrPort().Addr().Unmap() }
 
-// findAddresses reads the addresses of this end's interface.
+// findAddresses updates c.addresses. They stay as they are if no interface has the local address.
 func (c *conn) findAddresses() {
 	interfaces, _ := net.Interfaces()
 	zone := c.local.Address.Zone()
+	isLocal := func(p netip.Prefix) bool { return p.Addr() == c.local.Address.WithZone("") }
 	for i := range interfaces {
-		list, _ := interfaces[i].Addrs() // none, if the interface has just been removed
-		var four, six []netip.Prefix
-		for _, a := range list {
-			if p, _ := netip.ParsePrefix(a.String()); p.Addr().Is4() {
-				four = append(four, p)
-			} else {
-				six = slices.Insert(six, 0, p) // Linux lists the newest first
-			}
+		if zone != "" && zone != interfaces[i].Name {
+			continue
 		}
-		all := append(four, six...)
-		if slices.ContainsFunc(all, func(p netip.Prefix) bool { return p.Addr() == c.local.Address.WithZone("") }) && (zone == "" || zone == interfaces[i].Name) {
-			c.addresses = all
+		if addresses := addressesByAge(&interfaces[i]); slices.ContainsFunc(addresses, isLocal) {
+			c.addresses = addresses
 			return
 		}
 	}
 }
 
-// end returns this end of the connection, with its next hops.
-func (c *conn) end(want *bgp.Session) bgp.Local {
+// addressesByAge returns the IPv4 and then the IPv6 addresses of an interface, the oldest of each first.
+func addressesByAge(iface *net.Interface) []netip.Prefix {
+	list, _ := iface.Addrs() // none, if the interface has just been removed
+	var v4, v6 []netip.Prefix
+	for _, a := range list {
+		if p, _ := netip.ParsePrefix(a.String()); p.Addr().Is4() {
+			v4 = append(v4, p)
+		} else {
+			v6 = append(v6, p)
+		}
+	}
+	slices.Reverse(v6) // Linux lists the newest first
+	return append(v4, v6...)
+}
+
+// localFor returns the addresses of the connection, with the candidates for the next hops of a session.
+func (c *conn) localFor(desired *bgp.Session) bgp.Local {
 	local := c.local
-	local.Interface4, local.Interface6 = bgp.NextHop(c.addresses, model.IPv4, want.NextHop4), bgp.NextHop(c.addresses, model.IPv6, want.NextHop6)
-	local.Floating = !want.Key.Source.IsValid() && bgp.IsFloating(c.addresses, local.Address)
+	local.Interface4 = bgp.NextHop(c.addresses, model.IPv4, desired.NextHop4)
+	local.Interface6 = bgp.NextHop(c.addresses, model.IPv6, desired.NextHop6)
+	local.Floating = !desired.Key.Source.IsValid() && bgp.IsFloating(c.addresses, local.Address)
 	return local
 }
 
-const (
-	// chunk is how much is written at once. The time limit is for each chunk, so
-	// a router that takes long to read a large table is not given up.
-	chunk = 64 << 10
-	// goodbyeLimit is how long writing may go on after the end of the session.
-	goodbyeLimit = 500 * time.Millisecond
-)
-
-// write sends bytes. It fails when the router does not read them within the
-// limit, or soon after ctx ends.
-func (c *conn) write(ctx context.Context, b []byte, limit time.Duration) error {
-	within := func(d time.Duration) { _ = c.tcp.SetWriteDeadline(time.Now().Add(d)) } // an error comes up again in Write
-	for part := range slices.Chunk(b, chunk) {
-		within(limit)
-		stop := context.AfterFunc(ctx, func() { within(goodbyeLimit) })
-		_, err := c.tcp.Write(part)
+// write sends b. It fails if the router does not read a chunk within timeout, or closeTimeout after ctx has ended. In
+// the second case it returns the cause of ctx.
+func (c *conn) write(ctx context.Context, b []byte, timeout time.Duration) error {
+	for chunk := range slices.Chunk(b, chunkSize) {
+		c.setWriteTimeout(timeout)
+		stop := context.AfterFunc(ctx, func() { c.setWriteTimeout(closeTimeout) })
+		_, err := c.tcp.Write(chunk)
 		stop()
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return context.Cause(ctx)
-		case timeout(err):
-			return fmt.Errorf("it has not read anything for %s", limit)
+		case isTimeout(err):
+			return fmt.Errorf("it has not read anything for %s", timeout)
 		case err != nil:
 			return err
 		}
@@ -93,8 +107,12 @@ func (c *conn) write(ctx context.Context, b []byte, limit time.Duration) error {
 	return nil
 }
 
-// close ends the connection; reading and writing then fail.
+func (c *conn) setWriteTimeout(d time.Duration) {
+	_ = c.tcp.SetWriteDeadline(time.Now().Add(d)) // if this fails, so does the write
+}
+
+// close closes the connection, which makes pending reads and writes fail.
 func (c *conn) close() error {
-	c.finder.close()
+	c.discovery.close()
 	return c.tcp.Close()
 }

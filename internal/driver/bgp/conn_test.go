@@ -38,21 +38,59 @@ func TestDialErrors(t *testing.T) {
 	netns.Veth(t, host, "err0", far, "eth0")
 	host.AddAddr(t, "err0", netip.MustParsePrefix("192.0.2.1/24"))
 	host.Do(t, func() error {
-		return netlink.RouteReplace(&netlink.Route{Dst: netlink.NewIPNet(net.ParseIP("198.18.0.1")), Type: unix.RTN_UNREACHABLE})
+		return netlink.RouteReplace(
+			&netlink.Route{Dst: netlink.NewIPNet(net.ParseIP("198.18.0.1")), Type: unix.RTN_UNREACHABLE},
+		)
 	})
 	tests := []struct {
 		name     string
 		endpoint bgp.Endpoint
 		want     string
 	}{
-		{"refused", bgp.Endpoint{Address: netip.MustParseAddr("127.0.0.1"), Port: 1}, "127.0.0.1 refuses connections on port 1"},
+		{
+			"refused",
+			bgp.Endpoint{Address: netip.MustParseAddr("127.0.0.1"), Port: 1},
+			"127.0.0.1 refuses connections on port 1",
+		},
 		{"no route", bgp.Endpoint{Address: netip.MustParseAddr("203.0.113.1"), Port: 179}, "no route to 203.0.113.1"},
-		{"unreachable", bgp.Endpoint{Address: netip.MustParseAddr("198.18.0.1"), Port: 179}, "198.18.0.1 cannot be reached: the router is down"},
-		{"silent", bgp.Endpoint{Address: netip.MustParseAddr("192.0.2.9"), Port: 179}, "connection to 192.0.2.9 port 179 times out"},
-		{"silent, with a password", bgp.Endpoint{Address: netip.MustParseAddr("192.0.2.9"), Port: 179, Password: "x"}, "MD5 mismatch suspected"},
-		{"source address", bgp.Endpoint{Address: netip.MustParseAddr("192.0.2.9"), Port: 179, Source: netip.MustParseAddr("192.0.2.77")}, "this node does not have the sourceAddress 192.0.2.77"},
-		{"device", bgp.Endpoint{Address: netip.MustParseAddr("192.0.2.9"), Port: 179, Device: "nosuch"}, "bind to the device nosuch"},
-		{"long password", bgp.Endpoint{Address: netip.MustParseAddr("192.0.2.9"), Port: 179, Password: bgp.Password(strings.Repeat("x", 81))}, "longer than 80 characters"},
+		{
+			"unreachable",
+			bgp.Endpoint{Address: netip.MustParseAddr("198.18.0.1"), Port: 179},
+			"198.18.0.1 cannot be reached: the router is down",
+		},
+		{
+			"silent",
+			bgp.Endpoint{Address: netip.MustParseAddr("192.0.2.9"), Port: 179},
+			"connection to 192.0.2.9 port 179 times out",
+		},
+		{
+			"silent, with a password",
+			bgp.Endpoint{Address: netip.MustParseAddr("192.0.2.9"), Port: 179, Password: "x"},
+			"MD5 mismatch suspected",
+		},
+		{
+			"source address",
+			bgp.Endpoint{
+				Address: netip.MustParseAddr("192.0.2.9"),
+				Port:    179,
+				Source:  netip.MustParseAddr("192.0.2.77"),
+			},
+			"this node does not have the sourceAddress 192.0.2.77",
+		},
+		{
+			"device",
+			bgp.Endpoint{Address: netip.MustParseAddr("192.0.2.9"), Port: 179, Device: "nosuch"},
+			"bind to the device nosuch",
+		},
+		{
+			"long password",
+			bgp.Endpoint{
+				Address:  netip.MustParseAddr("192.0.2.9"),
+				Port:     179,
+				Password: bgp.Password(strings.Repeat("x", 81)),
+			},
+			"longer than 80 characters",
+		},
 		{"interface", bgp.Endpoint{Interface: "nosuch", Port: 179}, "this node has no interface nosuch"},
 		{"nobody behind the interface", bgp.Endpoint{Interface: "err0", Port: 179}, "err0"},
 	}
@@ -80,7 +118,8 @@ func TestDialErrors(t *testing.T) {
 // what Local says.
 func TestDial(t *testing.T) {
 	t.Parallel()
-	host, far := netns.Host(t), netns.New(t)
+	host := netns.Host(t)
+	far := netns.New(t)
 	netns.Veth(t, host, "dial0", far, "eth0")
 	host.AddAddr(t, "dial0", netip.MustParsePrefix("10.77.0.1/24"))
 	host.AddAddr(t, "dial0", netip.MustParsePrefix("2001:db8:77::1/64"))
@@ -93,7 +132,10 @@ func TestDial(t *testing.T) {
 	defer func() { _ = l.Close() }()
 	ctx, cancel := context.WithTimeout(t.Context(), netns.Timeout)
 	defer cancel()
-	c, err := dial(ctx, bgp.Endpoint{Address: netip.MustParseAddr("10.77.0.254"), Port: l.Addr().(*net.TCPAddr).AddrPort().Port()})
+	c, err := dial(
+		ctx,
+		bgp.Endpoint{Address: netip.MustParseAddr("10.77.0.254"), Port: l.Addr().(*net.TCPAddr).AddrPort().Port()},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,8 +144,8 @@ func TestDial(t *testing.T) {
 		Address: netip.MustParseAddr("10.77.0.1"), Remote: netip.MustParseAddr("10.77.0.254"),
 		Interface4: netip.MustParseAddr("10.77.0.1"), Interface6: netip.MustParseAddr("2001:db8:77::1"),
 	}
-	if c.end(&bgp.Session{}) != want {
-		t.Errorf("local %+v, want %+v", c.end(&bgp.Session{}), want)
+	if c.localFor(&bgp.Session{}) != want {
+		t.Errorf("local %+v, want %+v", c.localFor(&bgp.Session{}), want)
 	}
 	other, err := l.Accept()
 	if err != nil {

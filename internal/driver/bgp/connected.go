@@ -8,7 +8,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"slices"
 	"syscall"
 
 	"github.com/vishvananda/netlink"
@@ -17,34 +16,43 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
-// connected reports whether any program in this network namespace has an established TCP connection from this local address to
-// that address and port: a router tells its neighbors apart by their addresses. If the kernel does not say, nobody has.
+// connected reports whether any process in this network namespace has an established TCP connection from local to
+// remote. The local port does not matter, because a router tells its neighbors apart by their addresses. It reports
+// false if the kernel does not list its sockets.
 func connected(local netip.Addr, remote netip.AddrPort) bool {
-	var link uint32 // each uplink may have the same link-local addresses
-	if zone, err := net.InterfaceByName(remote.Addr().Zone()); err == nil {
-		link = uint32(zone.Index)
+	var index uint32 // of the interface, because each uplink may have the same link-local addresses; 0 means any
+	if iface, err := net.InterfaceByName(remote.Addr().Zone()); err == nil {
+		index = uint32(iface.Index)
 	}
-	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} { // sockets of IPv6 can speak IPv4, too
+	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} { // IPv6 sockets can carry IPv4, too
 		sockets, _ := netlink.SocketDiagTCP(family)
-		if slices.ContainsFunc(sockets, func(s *netlink.Socket) bool {
-			return s.State == netlink.TCP_ESTABLISHED && s.ID.Source.Equal(local.AsSlice()) &&
-				s.ID.Destination.Equal(remote.Addr().AsSlice()) && s.ID.DestinationPort == remote.Port() && (link == 0 || s.ID.Interface == link)
-		}) {
-			return true
+		for _, s := range sockets {
+			onInterface := index == 0 || s.ID.Interface == index
+			if s.State == netlink.TCP_ESTABLISHED && onInterface && hasEnds(s, local, remote) {
+				return true
+			}
 		}
 	}
 	return false
 }
 
-// localTo returns the local address that a connection to a router would have; invalid: there is no way to it. It sends nothing.
-func localTo(ctx context.Context, e bgp.Endpoint, router netip.Addr) netip.Addr {
+// hasEnds reports whether a socket has this local address, and this remote address and port.
+func hasEnds(s *netlink.Socket, local netip.Addr, remote netip.AddrPort) bool {
+	return s.ID.Source.Equal(local.AsSlice()) &&
+		s.ID.Destination.Equal(remote.Addr().AsSlice()) &&
+		s.ID.DestinationPort == remote.Port()
+}
+
+// sourceFor returns the local address that a connection to a router would have. It is invalid if there is no route. It
+// sends no packet.
+func sourceFor(ctx context.Context, e bgp.Endpoint, router netip.Addr) netip.Addr {
 	if e.Source.IsValid() {
 		return e.Source
 	}
 	d := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
 		return raw.Control(func(fd uintptr) {
 			if e.Device != "" {
-				_ = unix.BindToDevice(int(fd), e.Device) // dial says what is wrong with it
+				_ = unix.BindToDevice(int(fd), e.Device) // dial will report the same error
 			}
 		})
 	}}

@@ -17,8 +17,8 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// TestAnotherProgramHasTheSession: a router accepts one session for each address, and another program on this node has it. The
-// speaker says so, tries again and again without backing off, and has the session when that program ends.
+// TestAnotherProgramHasTheSession: a router accepts one session for each address, and another program on this node has
+// it. The speaker says so, tries again and again without backing off, and has the session when that program ends.
 func TestAnotherProgramHasTheSession(t *testing.T) {
 	t.Parallel()
 	netns.Host(t)
@@ -39,25 +39,13 @@ func TestAnotherProgramHasTheSession(t *testing.T) {
 			}
 			var refused atomic.Int64
 			var free atomic.Bool
-			go func() {
-				for {
-					c, err := router.Accept()
-					if err != nil {
-						return
-					}
-					if !free.Load() {
-						refused.Add(1)
-						_ = c.Close()
-						continue
-					}
-					go func() { _ = shake(c, 90); _, _ = io.Copy(io.Discard, c) }()
-				}
-			}()
+			go refuseUntilFree(router, &free, &refused)
 			t.Cleanup(func() { _ = router.Close(); _ = atRouter.Close() })
 			d := speak(t)
 			s := sessionAt("tor", router.Addr().(*net.TCPAddr).AddrPort())
-			s.Key.V4, s.Key.V6 = true, false // as the router does
-			d.Set(wanted(s))
+			s.Key.V4 = true
+			s.Key.V6 = false // as the router does
+			d.Set(desired(s))
 			awaitState(t, d, "tor", func(s bgp.SessionState) bool {
 				return strings.Contains(s.LastError, "router has a session with this node already")
 			})
@@ -70,8 +58,27 @@ func TestAnotherProgramHasTheSession(t *testing.T) {
 	}
 }
 
-// TestAnotherAddressHasASession: with graceful restart, too, another session of this node with the router does no harm if it has
-// another local address.
+// refuseUntilFree plays a router that closes and counts all connections until free is set, and then accepts sessions.
+func refuseUntilFree(listener net.Listener, free *atomic.Bool, refused *atomic.Int64) {
+	for {
+		c, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		if !free.Load() {
+			refused.Add(1)
+			_ = c.Close()
+			continue
+		}
+		go func() {
+			_ = shake(c, 90)
+			_, _ = io.Copy(io.Discard, c)
+		}()
+	}
+}
+
+// TestAnotherAddressHasASession: with graceful restart, too, another session of this node with the router does no harm
+// if it has another local address.
 func TestAnotherAddressHasASession(t *testing.T) {
 	t.Parallel()
 	netns.Host(t)
@@ -90,19 +97,24 @@ func TestAnotherAddressHasASession(t *testing.T) {
 		}
 	}()
 	d := speak(t)
-	near, far := sessionAt("a", router.Addr().(*net.TCPAddr).AddrPort()), sessionAt("b", router.Addr().(*net.TCPAddr).AddrPort())
-	near.Key.GracefulRestart, far.Key.GracefulRestart = true, true
+	near := sessionAt("a", router.Addr().(*net.TCPAddr).AddrPort())
+	far := sessionAt("b", router.Addr().(*net.TCPAddr).AddrPort())
+	near.Key.GracefulRestart = true
+	far.Key.GracefulRestart = true
 	far.Key.Source = netip.MustParseAddr("127.0.0.2")
-	d.Set(wanted(far))
+	d.Set(desired(far))
 	awaitState(t, d, "b", established)
-	d.Set(wanted(near, far))
+	d.Set(desired(near, far))
 	awaitState(t, d, "a", established)
 }
 
-// TestAnotherUplinkHasASession: two uplinks may have the same link-local addresses at both ends, for example VLANs of one card.
+// TestAnotherUplinkHasASession: two uplinks may have the same link-local addresses at both ends, for example VLANs of
+// one NIC.
 func TestAnotherUplinkHasASession(t *testing.T) {
 	t.Parallel()
-	host, far, d := netns.Host(t), netns.New(t), speak(t)
+	host := netns.Host(t)
+	far := netns.New(t)
+	d := speak(t)
 	var router net.Listener
 	far.Do(t, func() (err error) {
 		router, err = net.Listen("tcp6", "[::]:179")
@@ -115,7 +127,7 @@ func TestAnotherUplinkHasASession(t *testing.T) {
 			if err != nil {
 				return
 			}
-			context.AfterFunc(t.Context(), func() { _ = c.Close() }) // the cable may go before the speaker closes
+			context.AfterFunc(t.Context(), func() { _ = c.Close() }) // the veth pair may go before the speaker closes
 			go func() { _ = shake(c, 90); _, _ = io.Copy(io.Discard, c) }()
 		}
 	}()
@@ -125,8 +137,10 @@ func TestAnotherUplinkHasASession(t *testing.T) {
 		host.AddAddr(t, uplink, netip.MustParsePrefix("fe80::2/64"))
 		far.AddAddr(t, uplink, netip.MustParsePrefix("fe80::1/64"))
 		s := sessionAt(uplink, netip.MustParseAddrPort("[fe80::1%"+uplink+"]:179"))
-		s.Key.GracefulRestart, s.Key.V4, s.Key.V6 = true, true, false // as the router does
-		all.Sessions = append(all.Sessions, wanted(s).Sessions...)
+		s.Key.GracefulRestart = true
+		s.Key.V4 = true
+		s.Key.V6 = false // as the router does
+		all.Sessions = append(all.Sessions, desired(s).Sessions...)
 		d.Set(all)
 		awaitState(t, d, uplink, established)
 	}
@@ -146,7 +160,7 @@ func TestClosed(t *testing.T) {
 		}
 	})
 	d := speak(t)
-	d.Set(wanted(sessionAt("a", at)))
+	d.Set(desired(sessionAt("a", at)))
 	awaitState(t, d, "a", func(s bgp.SessionState) bool { return s.Closed >= 2 })
 	close(willing)
 	if s := awaitState(t, d, "a", established); s.Closed != 0 {
@@ -158,7 +172,7 @@ func TestClosed(t *testing.T) {
 func TestOpenIsNotClosed(t *testing.T) {
 	t.Parallel()
 	d := speak(t)
-	d.Set(wanted(sessionAt("a", listen(t, func(c *net.TCPConn) { _, _ = io.Copy(io.Discard, c) }))))
+	d.Set(desired(sessionAt("a", listen(t, func(c *net.TCPConn) { _, _ = io.Copy(io.Discard, c) }))))
 	if s := awaitState(t, d, "a", func(s bgp.SessionState) bool { return s.State == bgp.OpenSent }); s.Closed != 0 {
 		t.Errorf("%d closed, though the first connection is open", s.Closed)
 	}

@@ -18,29 +18,31 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
-// dial connects to a router. It returns at the latest when ctx is done. Users
-// see its errors: they say what is wrong and name the router.
+// dial connects to a router, which it discovers first if the session is unnumbered. It returns at the latest when ctx
+// ends. Its errors are for users: they say what is wrong and name the router.
 func dial(ctx context.Context, e bgp.Endpoint) (*conn, error) {
 	address := e.Address
-	var f *finder
+	var discovery *routerDiscovery
 	if !address.IsValid() {
 		var err error
-		if f, err = find(ctx, e.Interface); err != nil {
+		discovery, err = discoverRouter(ctx, e.Interface)
+		if err != nil {
 			return nil, err
 		}
-		address = f.router
+		address = discovery.router
 	}
 	tcp, err := dialTCP(ctx, e, address)
 	if err != nil {
-		f.close()
+		discovery.close()
 		return nil, describe(err, e, address)
 	}
-	return newConn(tcp, f), nil
+	return newConn(tcp, discovery), nil
 }
 
+// dialTCP connects to the router at address, with the port, source, device and password of e.
 func dialTCP(ctx context.Context, e bgp.Endpoint, address netip.Addr) (*net.TCPConn, error) {
-	d := net.Dialer{KeepAlive: -1} // BGP has its own
-	d.SetMultipathTCP(false)       // TCP-MD5 does not go with it
+	d := net.Dialer{KeepAlive: -1} // BGP has its own keepalives
+	d.SetMultipathTCP(false)       // TCP-MD5 does not work with it
 	if e.Source.IsValid() {
 		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(zoned(e.Source, address.Zone()), 0))
 	}
@@ -68,30 +70,43 @@ func zoned(a netip.Addr, zone string) netip.Addr {
 
 // configure sets the options of the socket before it connects.
 //
-// The highest hop limit reaches routers over several hops, and satisfies routers that
-// accept only direct neighbours (GTSM, RFC 5082). The hop limit of received packets is
-// not checked: routers send 1 by default. Like routers do, it marks packets as network
-// control (CS6).
+// The highest TTL reaches routers over several hops, and satisfies routers that accept only direct neighbours (GTSM,
+// RFC 5082). The TTL of received packets is not checked, because routers send 1 by default. As routers do, it marks
+// packets as network control (CS6).
 func configure(fd int, e bgp.Endpoint, address netip.Addr) error {
-	const most, cs6 = 255, 0xc0
-	level, hops, class := unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, unix.IPV6_TCLASS
-	if address.Is4() {
-		level, hops, class = unix.IPPROTO_IP, unix.IP_TTL, unix.IP_TOS
+	if err := setIPOptions(fd, address); err != nil {
+		return err
 	}
-	err := errors.Join(unix.SetsockoptInt(fd, level, hops, most), unix.SetsockoptInt(fd, level, class, cs6))
-	if err == nil && e.Device != "" {
-		if err = unix.BindToDevice(fd, e.Device); err != nil {
-			err = fmt.Errorf("bind to the device %s: %w", e.Device, err)
+	if e.Device != "" {
+		if err := unix.BindToDevice(fd, e.Device); err != nil {
+			return fmt.Errorf("bind to the device %s: %w", e.Device, err)
 		}
 	}
-	if err == nil && e.Password != "" {
-		if err = setMD5(fd, address, string(e.Password)); err != nil {
-			err = fmt.Errorf("set the password of TCP-MD5: %w", err)
+	if e.Password != "" {
+		if err := setMD5(fd, address, string(e.Password)); err != nil {
+			return fmt.Errorf("set the password of TCP-MD5: %w", err)
 		}
 	}
-	return err
+	return nil
 }
 
+// setIPOptions sets the TTL and the traffic class for the family of address.
+func setIPOptions(fd int, address netip.Addr) error {
+	const (
+		maxTTL = 255
+		cs6    = 0xc0
+	)
+	if address.Is4() {
+		return errors.Join(
+			unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TTL, maxTTL),
+			unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TOS, cs6))
+	}
+	return errors.Join(
+		unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, maxTTL),
+		unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_TCLASS, cs6))
+}
+
+// setMD5 sets the TCP-MD5 key (RFC 2385) for segments to and from address.
 func setMD5(fd int, address netip.Addr, password string) error {
 	if len(password) > unix.TCP_MD5SIG_MAXKEYLEN {
 		return fmt.Errorf("it is longer than %d characters", unix.TCP_MD5SIG_MAXKEYLEN)
@@ -106,36 +121,38 @@ func setMD5(fd int, address netip.Addr, password string) error {
 	} else {
 		sig.Addr.Family = unix.AF_INET6
 		a := address.As16()
-		// struct sockaddr_in6: port, flow, then address. The kernel ignores the
-		// zone.
+		// struct sockaddr_in6: port, flow, then address. The kernel ignores the zone.
 		copy(sig.Addr.Data[6:], a[:])
 	}
 	return unix.SetsockoptTCPMD5Sig(fd, unix.IPPROTO_TCP, unix.TCP_MD5SIG, &sig)
 }
 
-// describe explains why there is no connection.
+// describe turns an error of dialTCP into one that tells users what to check.
 func describe(err error, e bgp.Endpoint, address netip.Addr) error {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%s refuses connections on port %d: does BGP run there, and is this node allowed to connect?", address, e.Port)
+		return fmt.Errorf("%s refuses connections on port %d: "+
+			"does BGP run there, and is this node allowed to connect?", address, e.Port)
 	case errors.Is(err, syscall.EADDRNOTAVAIL) && e.Source.IsValid():
 		return fmt.Errorf("this node does not have the sourceAddress %s", e.Source)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return fmt.Errorf("this node has no address from which to reach %s", address)
 	case errors.Is(err, syscall.EHOSTUNREACH):
-		return fmt.Errorf("%s cannot be reached: the router is down, its address is wrong, or a firewall rejects port %d", address, e.Port)
+		return fmt.Errorf("%s cannot be reached: "+
+			"the router is down, its address is wrong, or a firewall rejects port %d", address, e.Port)
 	case errors.Is(err, syscall.ENETUNREACH):
 		return fmt.Errorf("no route to %s", address)
-	case timeout(err):
-		if e.Password != "" {
-			return fmt.Errorf("MD5 mismatch suspected: connection to %s port %d times out; the router may also be down, or a firewall in the way", address, e.Port)
-		}
-		return fmt.Errorf("connection to %s port %d times out: the router is down, a firewall is in the way, or it wants a password", address, e.Port)
+	case isTimeout(err) && e.Password != "":
+		return fmt.Errorf("MD5 mismatch suspected: connection to %s port %d times out; "+
+			"the router may also be down, or a firewall in the way", address, e.Port)
+	case isTimeout(err):
+		return fmt.Errorf("connection to %s port %d times out: "+
+			"the router is down, a firewall is in the way, or it wants a password", address, e.Port)
 	}
 	return fmt.Errorf("connect to %s port %d: %w", address, e.Port, err)
 }
 
-func timeout(err error) bool {
+func isTimeout(err error) bool {
 	var n net.Error
 	return errors.As(err, &n) && n.Timeout()
 }

@@ -2,20 +2,18 @@
 
 //go:build linux
 
-// Package bgp holds BGP sessions with routers.
+// Package bgp runs BGP sessions with routers over TCP.
 //
-//	Set(wanted) --> one session per peer --+-- dial, wait, dial again (bgp.Backoff)
-//	                                       +-- connection: reader, bgp.Machine
+//	Set(desired) --> one session per peer --+-- dial, wait, dial again (bgp.Backoff)
+//	                                        +-- peering (one connection): reader, bgp.Machine
 //
-// The state machine in core/bgp decides what is sent. This package connects,
-// and turns messages into bytes and back. It uses GoBGP for the bytes, and is
-// the only package that imports it. It does not use GoBGP's server, which costs
-// every node 9 MB of memory (docs/decisions/0007).
+// The state machine in core/bgp decides what is sent. This package connects, and encodes and decodes messages. It uses
+// GoBGP's codec, and is the only package that imports GoBGP. It does not use GoBGP's server, which costs every node
+// 9 MB of memory (docs/decisions/0007).
 //
 // The node always dials. It listens on no port.
 //
-// Each session has its own goroutines, connection and memory. A router that
-// misbehaves affects only its own session.
+// Each session has its own goroutines, connection and memory. A router that misbehaves affects only its own session.
 package bgp
 
 import (
@@ -29,52 +27,54 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// Driver holds the wanted sessions.
+// Driver runs the desired BGP sessions. Its methods are safe for concurrent use.
 type Driver struct {
 	log     *slog.Logger
-	set     latest.Value[bgp.Desired]
-	changed latest.Signal
+	desired latest.Value[bgp.Desired] // from Set to Run
+	changed latest.Signal             // see Changed
 
-	mu       sync.Mutex // guards sessions
-	sessions map[string]*session
+	mu       sync.Mutex          // guards sessions
+	sessions map[string]*session // by bgp.Session.Peer
 
-	running sync.WaitGroup
+	running sync.WaitGroup // the goroutines of the sessions
 }
 
 // New returns a Driver that does nothing until Run.
 func New(log *slog.Logger) *Driver {
 	return &Driver{
-		log: log, set: latest.New[bgp.Desired](), changed: latest.NewSignal(),
+		log:      log,
+		desired:  latest.New[bgp.Desired](),
+		changed:  latest.NewSignal(),
 		sessions: map[string]*session{},
 	}
 }
 
-// Set gives the whole wanted state. It is idempotent and returns at once.
-func (d *Driver) Set(w bgp.Desired) { d.set.Put(w) }
+// Set takes the whole desired state. It is idempotent and does not block.
+func (d *Driver) Set(desired bgp.Desired) { d.desired.Put(desired) }
 
-// BFDDown ends the session with a router that BFD has lost.
+// BFDDown closes the connection with a peer whose BFD session has failed. The session then tries to reconnect.
 func (d *Driver) BFDDown(peer string) {
 	d.mu.Lock()
 	s := d.sessions[peer]
 	d.mu.Unlock()
 	if s != nil {
-		s.lose()
+		s.bfdDown()
 	}
 }
 
-// AddressesChanged tells that the addresses of this node have changed, so next hops may.
+// AddressesChanged makes all sessions read the addresses of their interfaces again, and update their next hops.
 func (d *Driver) AddressesChanged() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, s := range d.sessions {
-		s.readdressed.Notify()
+		s.addressesChanged.Notify()
 	}
 }
 
-// Changed is signalled when the state of a session changed.
+// Changed is signalled when the state of a session has changed in more than its message counters.
 func (d *Driver) Changed() <-chan struct{} { return d.changed }
 
-// State returns the sessions, by peer.
+// State returns the state of all sessions, sorted by peer.
 func (d *Driver) State() []bgp.SessionState {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -85,40 +85,44 @@ func (d *Driver) State() []bgp.SessionState {
 	return out
 }
 
-// Run holds the sessions until ctx ends. Then it closes them. Routers get a
-// NOTIFICATION, except those that use graceful restart: without one, they keep
-// the routes while the speaker restarts (RFC 4724).
+// Run runs the sessions until ctx ends, and then closes them.
 func (d *Driver) Run(ctx context.Context) error {
 	defer d.running.Wait()
 	for {
 		select {
 		case <-ctx.Done():
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			for _, s := range d.sessions {
-				end := bgp.End{}
-				if !s.key.GracefulRestart {
-					end.Send = bgp.Shutdown("the speaker of this node ends")
-				}
-				s.stop(end)
-			}
+			d.stopAll()
 			return nil
-		case w := <-d.set:
-			d.apply(ctx, w)
+		case desired := <-d.desired:
+			d.apply(ctx, desired)
 		}
 	}
 }
 
-// apply starts, changes and ends sessions.
-func (d *Driver) apply(ctx context.Context, w bgp.Desired) {
+// stopAll stops all sessions. Routers get a NOTIFICATION, unless the session uses graceful restart: without one, they
+// keep the routes while the speaker restarts (RFC 4724).
+func (d *Driver) stopAll() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	wanted := make(map[string]bool, len(w.Sessions))
-	for i := range w.Sessions {
-		want := &w.Sessions[i]
-		wanted[want.Peer] = true
+	for _, s := range d.sessions {
+		end := bgp.End{}
+		if !s.key.GracefulRestart {
+			end.Send = bgp.Shutdown("the speaker of this node ends")
+		}
+		s.stop(end)
+	}
+}
+
+// apply starts, updates, replaces and stops sessions to match the desired state.
+func (d *Driver) apply(ctx context.Context, desired bgp.Desired) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	peers := make(map[string]bool, len(desired.Sessions))
+	for i := range desired.Sessions {
+		want := &desired.Sessions[i]
+		peers[want.Peer] = true
 		s := d.sessions[want.Peer]
-		if s != nil && !s.fits(want) {
+		if s != nil && !s.canUpdate(want) {
 			s.stop(bgp.End{Send: bgp.Reconfigured()})
 			s = nil
 		}
@@ -128,7 +132,7 @@ func (d *Driver) apply(ctx context.Context, w bgp.Desired) {
 		s.set(*want)
 	}
 	for name, s := range d.sessions {
-		if !wanted[name] {
+		if !peers[name] {
 			s.stop(bgp.End{Send: bgp.Deconfigured()})
 			delete(d.sessions, name)
 			d.changed.Notify()
@@ -136,16 +140,16 @@ func (d *Driver) apply(ctx context.Context, w bgp.Desired) {
 	}
 }
 
-// start starts a session. If it replaces another one, it waits until that has
-// closed its connection: routers allow one connection per address.
-func (d *Driver) start(ctx context.Context, want *bgp.Session) *session {
-	before := d.sessions[want.Peer]
-	s := newSession(want, d.log, d.changed.Notify)
+// start starts a session. If that replaces another one, it first waits until the other has closed its connection:
+// routers allow one connection per address. The caller holds mu.
+func (d *Driver) start(ctx context.Context, desired *bgp.Session) *session {
+	previous := d.sessions[desired.Peer]
+	s := newSession(desired, d.log, d.changed.Notify)
 	ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
-	d.sessions[want.Peer] = s
+	d.sessions[desired.Peer] = s
 	d.running.Go(func() {
-		if before != nil {
-			<-before.done
+		if previous != nil {
+			<-previous.done
 		}
 		s.run(ctx)
 	})

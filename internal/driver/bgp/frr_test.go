@@ -32,25 +32,29 @@ router bgp 64600
 	s.Routes[0].Communities = []uint32{64512<<16 | 7, bgp.GracefulShutdown}
 	s.Routes[0].Large = []model.LargeCommunity{{Global: 64512, Local1: 1, Local2: 2}}
 	s.Routes[0].Bandwidth = 125000
-	d.Set(wanted(s))
+	d.Set(desired(s))
 	awaitState(t, d, "tor", established)
 	await(t, "route in FRR", func() bool {
 		return strings.Contains(f.Show("show bgp ipv4 unicast 198.51.100.1/32"), "best") &&
 			strings.Contains(f.Show("show bgp ipv6 unicast 2001:db8:ff::1/128"), "best")
 	})
 	text := f.Show("show bgp ipv4 unicast 198.51.100.1/32")
-	for _, want := range []string{"10.0.1.1 from 10.0.1.1", "64512:7", "graceful-shutdown", "64512:1:2", "LB:64512:125000"} {
+	attributes := []string{"10.0.1.1 from 10.0.1.1", "64512:7", "graceful-shutdown", "64512:1:2", "LB:64512:125000"}
+	for _, want := range attributes {
 		if !strings.Contains(text, want) {
 			t.Errorf("FRR does not show %q:\n%s", want, text)
 		}
 	}
-	if text := f.Show("show bgp ipv6 unicast 2001:db8:ff::1/128"); !strings.Contains(text, "2001:db8:1::1 from 10.0.1.1") {
+	if text := f.Show("show bgp ipv6 unicast 2001:db8:ff::1/128"); !strings.Contains(
+		text,
+		"2001:db8:1::1 from 10.0.1.1",
+	) {
 		t.Errorf("FRR shows another next hop than 2001:db8:1::1:\n%s", text)
 	}
 
 	since := stateOf(d, "tor").Since
 	s.Routes = []bgp.Route{route("198.51.100.2/32")}
-	d.Set(wanted(s))
+	d.Set(desired(s))
 	await(t, "change in FRR", func() bool {
 		return strings.Contains(f.Show("show bgp ipv4 unicast 198.51.100.2/32"), "best") &&
 			!strings.Contains(f.Show("show bgp ipv4 unicast 198.51.100.1/32"), "best") &&
@@ -62,8 +66,11 @@ router bgp 64600
 	f.Show("clear bgp 10.0.1.1 soft in")
 	awaitState(t, d, "tor", func(s bgp.SessionState) bool { return s.Received[bgp.TypeRouteRefresh] > 0 })
 	stop()
-	await(t, "FRR hears why", func() bool {
-		return strings.Contains(f.Show("show bgp neighbors 10.0.1.1"), "Notification received (Cease/Administrative Shutdown)")
+	await(t, "FRR receives the reason", func() bool {
+		return strings.Contains(
+			f.Show("show bgp neighbors 10.0.1.1"),
+			"Notification received (Cease/Administrative Shutdown)",
+		)
 	})
 }
 
@@ -72,9 +79,21 @@ func TestGoodbye(t *testing.T) {
 	t.Parallel()
 	const n = 60
 	w := newWorld(t, n)
-	b := startBIRD(t, w.router, numbered(birdGlobal+"protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 64512; ipv4 { import all; export none; }; }\n", n))
+	b := startBIRD(
+		t,
+		w.router,
+		numbered(
+			birdGlobal+`
+protocol bgp node {
+  local as 64600; neighbor 10.0.%[1]d.1 as 64512;
+  ipv4 { import all; export none; };
+}
+`,
+			n,
+		),
+	)
 	d, stop := speakUntil(t)
-	d.Set(wanted(session(w.router4(n), route(prefix4))))
+	d.Set(desired(session(w.router4(n), route(prefix4))))
 	awaitState(t, d, "tor", established)
 	stop()
 	var text string

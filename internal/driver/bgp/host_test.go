@@ -30,17 +30,28 @@ func TestSameHost(t *testing.T) {
   neighbor 127.0.0.2 activate
 `)
 	b := startBIRD(t, host, strings.Replace(birdGlobal, "10.9.9.1", "10.9.9.2", 1)+
-		"protocol bgp node { local 127.0.0.1 port 1790 as 64513; neighbor 127.0.0.3 as 64513; multihop; passive; ipv4 { import all; export none; }; }\n")
+		`protocol bgp node {
+  local 127.0.0.1 port 1790 as 64513; neighbor 127.0.0.3 as 64513; multihop; passive;
+  ipv4 { import all; export none; };
+}
+`)
 
-	outer, inner := session(netip.MustParseAddr("127.0.0.1"), route(prefix4)), session(netip.MustParseAddr("127.0.0.1"), route(prefix4))
-	outer.Peer, outer.Key.Port, outer.Key.Source = "frr", 1791, netip.MustParseAddr("127.0.0.2")
-	inner.Peer, inner.Key.Port, inner.Key.Source = "bird", 1790, netip.MustParseAddr("127.0.0.3")
-	inner.Key.LocalAS, inner.Key.PeerAS, inner.Key.Dynamic = 64513, 0, "internal"
+	outer := session(netip.MustParseAddr("127.0.0.1"), route(prefix4))
+	inner := session(netip.MustParseAddr("127.0.0.1"), route(prefix4))
+	outer.Peer = "frr"
+	outer.Key.Port = 1791
+	outer.Key.Source = netip.MustParseAddr("127.0.0.2")
+	inner.Peer = "bird"
+	inner.Key.Port = 1790
+	inner.Key.Source = netip.MustParseAddr("127.0.0.3")
+	inner.Key.LocalAS = 64513
+	inner.Key.PeerAS = 0
+	inner.Key.Dynamic = "internal"
 	inner.Key.RouterID = netip.MustParseAddr("10.9.9.8")
 	outer.NextHop4 = netip.MustParseAddr("192.0.2.99")
 	inner.NextHop4 = outer.NextHop4
 	d := speak(t)
-	d.Set(wanted(outer, inner))
+	d.Set(desired(outer, inner))
 	awaitState(t, d, "frr", established)
 	awaitState(t, d, "bird", established)
 	for name, want := range map[string]struct {
@@ -55,11 +66,18 @@ func TestSameHost(t *testing.T) {
 		},
 		"BIRD": {
 			func() string { return b.Show("show", "route", "all") + b.Show("show", "protocols", "all", "node") },
-			[]string{"BGP.as_path: \n", "BGP.next_hop: 192.0.2.99", "Neighbor AS:      64513", "Neighbor ID:      10.9.9.8", "internal"},
+			[]string{
+				"BGP.as_path: \n", "BGP.next_hop: 192.0.2.99",
+				"Neighbor AS:      64513", "Neighbor ID:      10.9.9.8", "internal",
+			},
 		},
 	} {
 		var text string
-		await(t, name+" has the route", func() bool { text = want.view(); return strings.Contains(text, "198.51.100.1") })
+		await(
+			t,
+			name+" has the route",
+			func() bool { text = want.view(); return strings.Contains(text, "198.51.100.1") },
+		)
 		for _, s := range want.seen {
 			if !strings.Contains(text, s) {
 				t.Errorf("%s does not show %q:\n%s", name, s, text)
@@ -72,7 +90,7 @@ func TestSameHost(t *testing.T) {
 	// One of them changes, and the other does not notice.
 	since := stateOf(d, "frr").Since
 	inner.Key.RouterID = netip.MustParseAddr("10.9.9.7")
-	d.Set(wanted(outer, inner))
+	d.Set(desired(outer, inner))
 	await(t, "BIRD sees the other router ID", func() bool {
 		return strings.Contains(b.Show("show", "protocols", "all", "node"), "Neighbor ID:      10.9.9.7")
 	})

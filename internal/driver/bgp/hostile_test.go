@@ -99,7 +99,8 @@ func skip(c net.Conn, types ...byte) error {
 
 func sessionAt(name string, at netip.AddrPort, routes ...bgp.Route) bgp.Session {
 	s := session(at.Addr(), routes...)
-	s.Peer, s.Key.Port = name, at.Port()
+	s.Peer = name
+	s.Key.Port = at.Port()
 	return s
 }
 
@@ -113,10 +114,15 @@ type hostile struct {
 func hostiles() []hostile {
 	return []hostile{
 		{"closes at once", func(*net.TCPConn) {}, "closed it at once"},
-		{"says nothing that is BGP", func(c *net.TCPConn) { _, _ = c.Write(bytes.Repeat([]byte("hello"), 100)); _ = skip(c, 3) }, "not BGP"},
+		{
+			"says nothing that is BGP",
+			func(c *net.TCPConn) { _, _ = c.Write(bytes.Repeat([]byte("hello"), 100)); _ = skip(c, 3) },
+			"not BGP",
+		},
 		{"too long a message", func(c *net.TCPConn) {
 			b := message(2, nil)
-			b[16], b[17] = 0xff, 0xff
+			b[16] = 0xff
+			b[17] = 0xff
 			_, _ = c.Write(b)
 			_ = skip(c, 3)
 		}, "65535 bytes"},
@@ -127,7 +133,11 @@ func hostiles() []hostile {
 			_, _ = c.Write(b)
 			_ = skip(c, 3)
 		}, "OPEN that cannot be read"},
-		{"an unknown type", func(c *net.TCPConn) { _, _ = c.Write(open(90)); _, _ = c.Write(message(77, nil)); _ = skip(c, 3) }, "type 77"},
+		{
+			"an unknown type",
+			func(c *net.TCPConn) { _, _ = c.Write(open(90)); _, _ = c.Write(message(77, nil)); _ = skip(c, 3) },
+			"type 77",
+		},
 		{"a short hold time", func(c *net.TCPConn) { _, _ = c.Write(open(1)); _ = skip(c, 3) }, "hold time of 1s"},
 		{"routes before KEEPALIVE", func(c *net.TCPConn) {
 			_, _ = c.Write(open(90))
@@ -152,7 +162,11 @@ func hostiles() []hostile {
 			_ = shake(c, 90)
 			_, _ = c.Write(message(3, append([]byte{6, 2, 11}, "maintenance"...)))
 		}, `shut the session down and says: "maintenance"`},
-		{"says our AS is wrong", func(c *net.TCPConn) { _, _ = c.Write(message(3, []byte{2, 2, 0xfc, 0x01})) }, "router says our AS 64512 is wrong, it expects 64513"},
+		{
+			"says our AS is wrong",
+			func(c *net.TCPConn) { _, _ = c.Write(message(3, []byte{2, 2, 0xfc, 0x01})) },
+			"router says our AS 64512 is wrong, it expects 64513",
+		},
 		{"random UPDATEs", func(c *net.TCPConn) {
 			_ = shake(c, 90)
 			r := rand.New(rand.NewPCG(1, 2))
@@ -178,13 +192,25 @@ func TestHostileRouters(t *testing.T) {
 			good := listen(t, func(c *net.TCPConn) { _ = shake(c, 90); _, _ = io.Copy(io.Discard, c) })
 			bad := listen(t, tt.serve)
 			d := speak(t)
-			d.Set(wanted(sessionAt("bad", bad, route("198.51.100.1/32")), sessionAt("good", good, route("198.51.100.1/32"))))
+			d.Set(
+				desired(
+					sessionAt("bad", bad, route("198.51.100.1/32")),
+					sessionAt("good", good, route("198.51.100.1/32")),
+				),
+			)
 			awaitState(t, d, "good", established)
 			awaitState(t, d, "bad", func(s bgp.SessionState) bool {
-				return tt.want != "" && strings.Contains(s.LastError, tt.want) || tt.want == "" && established(s)
+				if tt.want == "" {
+					return established(s)
+				}
+				return strings.Contains(s.LastError, tt.want)
 			})
 			if tt.want == "" {
-				await(t, "UPDATEs are received and dropped", func() bool { return stateOf(d, "bad").Received[bgp.TypeUpdate] > 0 })
+				await(
+					t,
+					"UPDATEs are received and dropped",
+					func() bool { return stateOf(d, "bad").Received[bgp.TypeUpdate] > 0 },
+				)
 				time.Sleep(50 * time.Millisecond)
 				if s := stateOf(d, "bad"); !established(s) {
 					t.Errorf("the session is %+v, want it to stay", s)
@@ -204,10 +230,15 @@ func TestHostileTogether(t *testing.T) { //nolint:paralleltest // measures the m
 	good := listen(t, func(c *net.TCPConn) { _ = shake(c, 90); _, _ = io.Copy(io.Discard, c) })
 	list := []bgp.Session{sessionAt("good", good, route("198.51.100.1/32"))}
 	var attempts [64]atomic.Int64
-	bad := append(hostiles(),
+	bad := append(
+		hostiles(),
 		hostile{"a million routes", millionRoutes, ""},
 		hostile{"never says anything", func(c *net.TCPConn) { _, _ = io.Copy(io.Discard, c) }, ""},
-		hostile{"OPEN and then nothing", func(c *net.TCPConn) { _, _ = c.Write(open(90)); _, _ = io.Copy(io.Discard, c) }, ""},
+		hostile{
+			"OPEN and then nothing",
+			func(c *net.TCPConn) { _, _ = c.Write(open(90)); _, _ = io.Copy(io.Discard, c) },
+			"",
+		},
 		hostile{"does not read", func(c *net.TCPConn) { _ = shake(c, 90); <-t.Context().Done() }, ""},
 	)
 	for i, h := range bad {
@@ -215,13 +246,15 @@ func TestHostileTogether(t *testing.T) { //nolint:paralleltest // measures the m
 		list = append(list, sessionAt(fmt.Sprintf("%02d", i), at, route("198.51.100.1/32")))
 	}
 	slices.SortFunc(list, func(a, b bgp.Session) int { return strings.Compare(a.Peer, b.Peer) })
-	before, begun := heap(), time.Now()
+	before := heap()
+	begun := time.Now()
 	d := speak(t)
-	d.Set(wanted(list...))
+	d.Set(desired(list...))
 	awaitState(t, d, "good", established)
 	// By the fourth attempt, more than two and a half seconds have passed.
 	await(t, "four attempts with the first router, and all routes of a full table", func() bool {
-		return attempts[0].Load() >= 4 && stateOf(d, fmt.Sprintf("%02d", len(hostiles()))).Received[bgp.TypeUpdate] >= 1000
+		return attempts[0].Load() >= 4 &&
+			stateOf(d, fmt.Sprintf("%02d", len(hostiles()))).Received[bgp.TypeUpdate] >= 1000
 	})
 	if grown := int64(heap()) - int64(before); grown > 10<<20 {
 		t.Errorf("the heap grew by %d bytes", grown)
@@ -233,7 +266,8 @@ func TestHostileTogether(t *testing.T) { //nolint:paralleltest // measures the m
 	}
 	for i, h := range bad {
 		// At once, then after 0.5, 1, 2 s and so on, less a quarter.
-		n, took := attempts[i].Load(), time.Since(begun)
+		n := attempts[i].Load()
+		took := time.Since(begun)
 		if most := 1 + int64(math.Log2(1+took.Seconds()/0.375)); n < 1 || n > most {
 			t.Errorf("%s: %d connections in %v, want 1 to %d", h.name, n, took, most)
 		}
@@ -260,7 +294,7 @@ func TestMillionRoutes(t *testing.T) { //nolint:paralleltest // measures the mem
 	at := listen(t, millionRoutes)
 	before := heap()
 	d := speak(t)
-	d.Set(wanted(sessionAt("bad", at)))
+	d.Set(desired(sessionAt("bad", at)))
 	awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.Received[bgp.TypeUpdate] >= 1000 })
 	if grown := int64(heap()) - int64(before); grown > 2<<20 {
 		t.Errorf("the heap grew by %d bytes", grown)
@@ -304,9 +338,10 @@ func TestTooManyRoutes(t *testing.T) {
 		_, _ = c.Write(message(3, []byte{6, 1}))
 	})
 	d := speak(t)
-	d.Set(wanted(sessionAt("bad", at, manyRoutes(t)...)))
+	d.Set(desired(sessionAt("bad", at, manyRoutes(t)...)))
 	awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError != "" })
-	if got, want := stateOf(d, "bad").LastError, "router closed the session: we announce more prefixes than it allows"; got != want {
+	const want = "router closed the session: we announce more prefixes than it allows"
+	if got := stateOf(d, "bad").LastError; got != want {
 		t.Errorf("last error %q, want %q", got, want)
 	}
 }
@@ -319,7 +354,7 @@ func TestSilentRouter(t *testing.T) {
 		t.Parallel()
 		at := listen(t, func(c *net.TCPConn) { _ = shake(c, 3); _, _ = io.Copy(io.Discard, c) })
 		d := speak(t)
-		d.Set(wanted(sessionAt("bad", at)))
+		d.Set(desired(sessionAt("bad", at)))
 		awaitState(t, d, "bad", established)
 		awaitState(t, d, "bad", func(s bgp.SessionState) bool {
 			return strings.Contains(s.LastError, "router sent nothing for the hold time of 3s")
@@ -333,9 +368,10 @@ func TestSilentRouter(t *testing.T) {
 			<-t.Context().Done()
 		})
 		d := speak(t)
-		d.Set(wanted(sessionAt("bad", at, manyRoutes(t)...)))
+		d.Set(desired(sessionAt("bad", at, manyRoutes(t)...)))
 		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError != "" })
-		if got, want := stateOf(d, "bad").LastError, "router sent nothing for the hold time of 3s"; got != want {
+		const want = "router sent nothing for the hold time of 3s"
+		if got := stateOf(d, "bad").LastError; got != want {
 			t.Errorf("last error %q, want %q", got, want)
 		}
 	})
@@ -355,7 +391,7 @@ func TestSilentRouter(t *testing.T) {
 		s := sessionAt("bad", at)
 		s.Timers.Hold = 3 * time.Second
 		s.Routes = manyRoutes(t)
-		d.Set(wanted(s))
+		d.Set(desired(s))
 		awaitState(t, d, "bad", established)
 		return d
 	}
@@ -368,7 +404,8 @@ func TestSilentRouter(t *testing.T) {
 	t.Run("does not read when BFD loses it", func(t *testing.T) {
 		t.Parallel()
 		d := notReading(t)
-		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.Sent[bgp.TypeUpdate] >= 600 }) // it is writing them
+		// it is writing them
+		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.Sent[bgp.TypeUpdate] >= 600 })
 		lost := time.Now()
 		d.BFDDown("bad")
 		awaitState(t, d, "bad", func(s bgp.SessionState) bool { return s.LastError == "BFD has lost the router" })

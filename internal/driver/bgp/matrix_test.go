@@ -27,26 +27,51 @@ type variant struct {
 }
 
 const (
-	prefix4, prefix6 = "198.51.100.1/32", "2001:db8:ff::1/128"
-	frrGlobal        = "router bgp 64600\n bgp router-id 10.9.9.1\n no bgp ebgp-requires-policy\n no bgp default ipv4-unicast\n"
-	birdGlobal       = "router id 10.9.9.1;\nprotocol device {}\nprotocol direct { ipv4; ipv6; }\n"
+	prefix4   = "198.51.100.1/32"
+	prefix6   = "2001:db8:ff::1/128"
+	frrGlobal = `router bgp 64600
+ bgp router-id 10.9.9.1
+ no bgp ebgp-requires-policy
+ no bgp default ipv4-unicast
+`
+	birdGlobal = "router id 10.9.9.1;\nprotocol device {}\nprotocol direct { ipv4; ipv6; }\n"
 )
 
 func variants() []variant {
 	return []variant{
 		{
 			name: "external IPv4", n: 10,
-			frr:  frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64512\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n",
-			bird: birdGlobal + "protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 64512; ipv4 { import all; export none; }; }\n",
+			frr: frrGlobal + `
+				neighbor 10.0.%[1]d.1 remote-as 64512
+				address-family ipv4 unicast
+				 neighbor 10.0.%[1]d.1 activate
+			`,
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor 10.0.%[1]d.1 as 64512;
+				  ipv4 { import all; export none; };
+				}
+			`,
 			seen: []string{"198.51.100.1"},
 		},
 		{
 			name: "external IPv6", n: 12,
 			session: func(s *bgp.Session, w *world, n int) {
-				s.Key.Address, s.Key.V4, s.Key.V6 = w.router6(n), false, true
+				s.Key.Address = w.router6(n)
+				s.Key.V4 = false
+				s.Key.V6 = true
 			},
-			frr:  frrGlobal + " neighbor 2001:db8:%[1]d::1 remote-as 64512\n address-family ipv6 unicast\n  neighbor 2001:db8:%[1]d::1 activate\n",
-			bird: birdGlobal + "protocol bgp node { local as 64600; neighbor 2001:db8:%[1]d::1 as 64512; ipv6 { import all; export none; }; }\n",
+			frr: frrGlobal + `
+				neighbor 2001:db8:%[1]d::1 remote-as 64512
+				address-family ipv6 unicast
+				 neighbor 2001:db8:%[1]d::1 activate
+			`,
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor 2001:db8:%[1]d::1 as 64512;
+				  ipv6 { import all; export none; };
+				}
+			`,
 			seen: []string{"2001:db8:ff::1"},
 		},
 		{
@@ -57,97 +82,229 @@ func variants() []variant {
 					s.Routes[i].LocalPref = 321
 				}
 			},
-			frr:  frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64600\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n",
-			bird: birdGlobal + "protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 64600; ipv4 { import all; export none; }; }\n",
+			frr: frrGlobal + `
+				neighbor 10.0.%[1]d.1 remote-as 64600
+				address-family ipv4 unicast
+				 neighbor 10.0.%[1]d.1 activate
+			`,
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor 10.0.%[1]d.1 as 64600;
+				  ipv4 { import all; export none; };
+				}
+			`,
 			seen: []string{"198.51.100.1", "321"},
 		},
 		{
 			name: "TCP-MD5", n: 16,
 			session: func(s *bgp.Session, _ *world, _ int) { s.Key.Password = "secretword" },
-			frr:     frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64512\n neighbor 10.0.%[1]d.1 password secretword\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n",
-			bird:    birdGlobal + "protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 64512; password \"secretword\"; ipv4 { import all; export none; }; }\n",
-			seen:    []string{"198.51.100.1"},
+			frr: frrGlobal + `
+				neighbor 10.0.%[1]d.1 remote-as 64512
+				neighbor 10.0.%[1]d.1 password secretword
+				address-family ipv4 unicast
+				 neighbor 10.0.%[1]d.1 activate
+			`,
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor 10.0.%[1]d.1 as 64512; password "secretword";
+				  ipv4 { import all; export none; };
+				}
+			`,
+			seen: []string{"198.51.100.1"},
 		},
 		{
 			name: "TCP-MD5 over IPv6", n: 18,
 			session: func(s *bgp.Session, w *world, n int) {
-				s.Key.Address, s.Key.V4, s.Key.V6, s.Key.Password = w.router6(n), false, true, "secretword"
+				s.Key.Address = w.router6(n)
+				s.Key.V4 = false
+				s.Key.V6 = true
+				s.Key.Password = "secretword"
 			},
-			frr:  frrGlobal + " neighbor 2001:db8:%[1]d::1 remote-as 64512\n neighbor 2001:db8:%[1]d::1 password secretword\n address-family ipv6 unicast\n  neighbor 2001:db8:%[1]d::1 activate\n",
-			bird: birdGlobal + "protocol bgp node { local as 64600; neighbor 2001:db8:%[1]d::1 as 64512; password \"secretword\"; ipv6 { import all; export none; }; }\n",
+			frr: frrGlobal + `
+				neighbor 2001:db8:%[1]d::1 remote-as 64512
+				neighbor 2001:db8:%[1]d::1 password secretword
+				address-family ipv6 unicast
+				 neighbor 2001:db8:%[1]d::1 activate
+			`,
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor 2001:db8:%[1]d::1 as 64512; password "secretword";
+				  ipv6 { import all; export none; };
+				}
+			`,
 			seen: []string{"2001:db8:ff::1"},
 		},
 		{
 			name: "GTSM", n: 20,
-			frr:  frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64512\n neighbor 10.0.%[1]d.1 ttl-security hops 1\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n",
-			bird: birdGlobal + "protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 64512; ttl security on; ipv4 { import all; export none; }; }\n",
+			frr: frrGlobal + `
+				neighbor 10.0.%[1]d.1 remote-as 64512
+				neighbor 10.0.%[1]d.1 ttl-security hops 1
+				address-family ipv4 unicast
+				 neighbor 10.0.%[1]d.1 activate
+			`,
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor 10.0.%[1]d.1 as 64512; ttl security on;
+				  ipv4 { import all; export none; };
+				}
+			`,
 			seen: []string{"198.51.100.1"},
 		},
 		{
 			name: "both families on one session", n: 22,
 			session: func(s *bgp.Session, _ *world, _ int) { s.Key.V6 = true },
-			frr:     frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64512\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n address-family ipv6 unicast\n  neighbor 10.0.%[1]d.1 activate\n",
-			bird:    birdGlobal + "protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 64512; ipv4 { import all; export none; }; ipv6 { import all; export none; }; }\n",
-			seen:    []string{"198.51.100.1", "2001:db8:ff::1", "2001:db8:22::1"},
+			frr: frrGlobal + `
+				neighbor 10.0.%[1]d.1 remote-as 64512
+				address-family ipv4 unicast
+				 neighbor 10.0.%[1]d.1 activate
+				address-family ipv6 unicast
+				 neighbor 10.0.%[1]d.1 activate
+			`,
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor 10.0.%[1]d.1 as 64512;
+				  ipv4 { import all; export none; };
+				  ipv6 { import all; export none; };
+				}
+			`,
+			seen: []string{"198.51.100.1", "2001:db8:ff::1", "2001:db8:22::1"},
 		},
 		{
 			name: "IPv4 routes over IPv6, RFC 8950", n: 24,
-			session: func(s *bgp.Session, w *world, n int) { s.Key.Address, s.Key.V4, s.Key.V6 = w.router6(n), true, true },
-			frr:     frrGlobal + " neighbor 2001:db8:%[1]d::1 remote-as 64512\n neighbor 2001:db8:%[1]d::1 capability extended-nexthop\n address-family ipv4 unicast\n  neighbor 2001:db8:%[1]d::1 activate\n address-family ipv6 unicast\n  neighbor 2001:db8:%[1]d::1 activate\n",
-			bird:    birdGlobal + "protocol bgp node { local as 64600; neighbor 2001:db8:%[1]d::1 as 64512; ipv4 { import all; export none; extended next hop on; }; ipv6 { import all; export none; }; }\n",
-			seen:    []string{"198.51.100.1", "2001:db8:24::1", "2001:db8:ff::1"},
+			session: func(s *bgp.Session, w *world, n int) {
+				s.Key.Address = w.router6(n)
+				s.Key.V4 = true
+				s.Key.V6 = true
+			},
+			frr: frrGlobal + `
+				neighbor 2001:db8:%[1]d::1 remote-as 64512
+				neighbor 2001:db8:%[1]d::1 capability extended-nexthop
+				address-family ipv4 unicast
+				 neighbor 2001:db8:%[1]d::1 activate
+				address-family ipv6 unicast
+				 neighbor 2001:db8:%[1]d::1 activate
+			`,
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor 2001:db8:%[1]d::1 as 64512;
+				  ipv4 { import all; export none; extended next hop on; };
+				  ipv6 { import all; export none; };
+				}
+			`,
+			seen: []string{"198.51.100.1", "2001:db8:24::1", "2001:db8:ff::1"},
 		},
 		{
 			name: "IPv4 routes over IPv6, with an IPv4 next hop", n: 26,
-			session: func(s *bgp.Session, w *world, n int) { s.Key.Address, s.Key.V4, s.Key.V6 = w.router6(n), true, true },
-			frr:     frrGlobal + " neighbor 2001:db8:%[1]d::1 remote-as 64512\n address-family ipv4 unicast\n  neighbor 2001:db8:%[1]d::1 activate\n address-family ipv6 unicast\n  neighbor 2001:db8:%[1]d::1 activate\n",
-			seen:    []string{"198.51.100.1", "10.0.26.1", "2001:db8:ff::1"},
+			session: func(s *bgp.Session, w *world, n int) {
+				s.Key.Address = w.router6(n)
+				s.Key.V4 = true
+				s.Key.V6 = true
+			},
+			frr: frrGlobal + `
+				neighbor 2001:db8:%[1]d::1 remote-as 64512
+				address-family ipv4 unicast
+				 neighbor 2001:db8:%[1]d::1 activate
+				address-family ipv6 unicast
+				 neighbor 2001:db8:%[1]d::1 activate
+			`,
+			seen: []string{"198.51.100.1", "10.0.26.1", "2001:db8:ff::1"},
 		},
 		{
 			name: "unnumbered", n: 28,
 			session: func(s *bgp.Session, w *world, _ int) {
-				s.Key.Address, s.Key.Interface, s.Key.V4, s.Key.V6 = netip.Addr{}, w.nic, true, true
+				s.Key.Address = netip.Addr{}
+				s.Key.Interface = w.nic
+				s.Key.V4 = true
+				s.Key.V6 = true
 			},
-			frr:  frrGlobal + " neighbor eth0 interface remote-as external\n address-family ipv4 unicast\n  neighbor eth0 activate\n address-family ipv6 unicast\n  neighbor eth0 activate\n",
+			frr: frrGlobal + `
+				neighbor eth0 interface remote-as external
+				address-family ipv4 unicast
+				 neighbor eth0 activate
+				address-family ipv6 unicast
+				 neighbor eth0 activate
+			`,
 			seen: []string{"198.51.100.1", "fe80::", "2001:db8:ff::1"},
 		},
 		{
 			name: "link-local address with MD5", n: 30,
 			session: func(s *bgp.Session, w *world, _ int) {
 				s.Key.Address = netip.MustParseAddr("fe80::254").WithZone(w.nic)
-				s.Key.V4, s.Key.V6, s.Key.Password = false, true, "secretword"
+				s.Key.V4 = false
+				s.Key.V6 = true
+				s.Key.Password = "secretword"
 			},
-			bird: birdGlobal + "protocol bgp node { local as 64600; neighbor fe80::1%eth0 as 64512; password \"secretword\"; ipv6 { import all; export none; }; }\n",
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor fe80::1%eth0 as 64512; password "secretword";
+				  ipv6 { import all; export none; };
+				}
+			`,
 			seen: []string{"2001:db8:ff::1"},
 		},
 		{
 			name: "four-byte AS", n: 32,
 			session: func(s *bgp.Session, _ *world, _ int) { s.Key.LocalAS = 4200000001 },
-			frr:     frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 4200000001\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n",
-			bird:    birdGlobal + "protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 4200000001; ipv4 { import all; export none; }; }\n",
-			seen:    []string{"198.51.100.1", "4200000001"},
+			frr: frrGlobal + `
+				neighbor 10.0.%[1]d.1 remote-as 4200000001
+				address-family ipv4 unicast
+				 neighbor 10.0.%[1]d.1 activate
+			`,
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor 10.0.%[1]d.1 as 4200000001;
+				  ipv4 { import all; export none; };
+				}
+			`,
+			seen: []string{"198.51.100.1", "4200000001"},
 		},
 		{
 			name: "dynamic AS, no hold time", n: 36,
 			session: func(s *bgp.Session, _ *world, _ int) {
-				s.Key.PeerAS, s.Key.Dynamic, s.Timers.Hold = 0, "external", 0
+				s.Key.PeerAS = 0
+				s.Key.Dynamic = "external"
+				s.Timers.Hold = 0
 			},
-			frr:  frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64512\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n",
-			bird: birdGlobal + "protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 64512; ipv4 { import all; export none; }; }\n",
+			frr: frrGlobal + `
+				neighbor 10.0.%[1]d.1 remote-as 64512
+				address-family ipv4 unicast
+				 neighbor 10.0.%[1]d.1 activate
+			`,
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor 10.0.%[1]d.1 as 64512;
+				  ipv4 { import all; export none; };
+				}
+			`,
 			seen: []string{"198.51.100.1"},
 		},
 		{
 			name: "source address", n: 38,
-			session: func(s *bgp.Session, _ *world, n int) { s.Key.Source = netip.AddrFrom4([4]byte{10, 0, byte(n), 7}) },
-			frr:     frrGlobal + " neighbor 10.0.%[1]d.7 remote-as 64512\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.7 activate\n",
-			bird:    birdGlobal + "protocol bgp node { local as 64600; neighbor 10.0.%[1]d.7 as 64512; ipv4 { import all; export none; }; }\n",
-			seen:    []string{"198.51.100.1", "10.0.38.7"},
+			session: func(s *bgp.Session, _ *world, n int) {
+				s.Key.Source = netip.AddrFrom4([4]byte{10, 0, byte(n), 7})
+			},
+			frr: frrGlobal + `
+				neighbor 10.0.%[1]d.7 remote-as 64512
+				address-family ipv4 unicast
+				 neighbor 10.0.%[1]d.7 activate
+			`,
+			bird: birdGlobal + `
+				protocol bgp node {
+				  local as 64600; neighbor 10.0.%[1]d.7 as 64512;
+				  ipv4 { import all; export none; };
+				}
+			`,
+			seen: []string{"198.51.100.1", "10.0.38.7"},
 		},
 		{
 			name: "bound to a device", n: 40, // as to a VRF device, which this kernel may not have
 			session: func(s *bgp.Session, w *world, _ int) { s.Key.Device = w.nic },
-			frr:     frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64512\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n",
-			seen:    []string{"198.51.100.1"},
+			frr: frrGlobal + `
+				neighbor 10.0.%[1]d.1 remote-as 64512
+				address-family ipv4 unicast
+				 neighbor 10.0.%[1]d.1 activate
+			`,
+			seen: []string{"198.51.100.1"},
 		},
 	}
 }
@@ -205,7 +362,7 @@ func (v variant) run(t *testing.T, n int, router func(*world, string) func() str
 		v.session(&s, w, n)
 	}
 	d := speak(t)
-	d.Set(wanted(s))
+	d.Set(desired(s))
 	awaitState(t, d, "tor", established)
 	var text string
 	defer func() {

@@ -14,14 +14,14 @@ import (
 	"github.com/heraldlb/herald/internal/core/bgp"
 )
 
-// Lengths of RFC 4271, section 4.1.
+// Lengths in bytes (RFC 4271, section 4.1).
 const (
 	markerLength = 16
 	headerLength = 19
 	maxLength    = 4096
 )
 
-// Codes of a message header error (RFC 4271, section 6.1).
+// The code and the subcodes of a message header error (RFC 4271, section 6.1).
 const (
 	headerError = 1
 	badMarker   = 1
@@ -39,13 +39,21 @@ type reader struct {
 
 func newReader(r io.Reader) *reader { return &reader{r: bufio.NewReaderSize(r, maxLength)} }
 
-// malformed is the error for a router that sends something else than BGP.
+// malformed returns the error for an invalid message: a bgp.End with a message header error of this subcode.
 func malformed(subcode uint8, format string, args ...any) error {
 	return bgp.End{Send: &bgp.Notification{Code: headerError, Subcode: subcode}, Text: fmt.Sprintf(format, args...)}
 }
 
-// next returns the next message. The error is a bgp.End if it cannot be understood, and io.EOF or io.ErrUnexpectedEOF at the end
-// of the stream.
+// validLength reports whether a message of this type can have this length, which includes the header.
+func validLength(t bgp.MessageType, length int) bool {
+	if t == bgp.TypeKeepalive {
+		return length == headerLength
+	}
+	return headerLength <= length && length <= maxLength
+}
+
+// next returns the next message. The error is a bgp.End if the message is invalid, and io.EOF or io.ErrUnexpectedEOF at
+// the end of the stream.
 func (r *reader) next() (bgp.Message, error) {
 	if _, err := io.ReadFull(r.r, r.header[:]); err != nil {
 		return nil, err
@@ -55,7 +63,7 @@ func (r *reader) next() (bgp.Message, error) {
 	}
 	length := int(binary.BigEndian.Uint16(r.header[markerLength:]))
 	t := bgp.MessageType(r.header[headerLength-1])
-	if length < headerLength || length > maxLength || t == bgp.TypeKeepalive && length != headerLength {
+	if !validLength(t, length) {
 		return nil, malformed(badLength, "router sent %s of %d bytes", t, length)
 	}
 	if t == bgp.TypeUpdate {

@@ -75,10 +75,11 @@ func TestReaderRefuses(t *testing.T) {
 			msg, err := newReader(bytes.NewReader(tt.data)).next()
 			var bad bgp.End
 			errors.As(err, &bad)
+			notified := bad.Send != nil && bad.Send.Code == 1 && bad.Send.Subcode == tt.subcode
 			switch {
 			case tt.subcode == 0 && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, io.EOF):
 				t.Errorf("message %v, error %v; want the end", msg, err)
-			case tt.subcode != 0 && (bad.Send == nil || bad.Send.Code != 1 || bad.Send.Subcode != tt.subcode):
+			case tt.subcode != 0 && !notified:
 				t.Errorf("message %v, error %v; want NOTIFICATION 1/%d", msg, err, tt.subcode)
 			}
 		})

@@ -22,7 +22,12 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-const frrPlain = frrGlobal + " neighbor 10.0.%[1]d.1 remote-as 64512\n neighbor 10.0.%[1]d.1 passive\n address-family ipv4 unicast\n  neighbor 10.0.%[1]d.1 activate\n"
+const frrPlain = frrGlobal + `
+ neighbor 10.0.%[1]d.1 remote-as 64512
+ neighbor 10.0.%[1]d.1 passive
+ address-family ipv4 unicast
+  neighbor 10.0.%[1]d.1 activate
+`
 
 // TestRouterReboots: the speaker does not back off from a router that was up
 // before. It tries again and again, and has the session when the router is back.
@@ -36,10 +41,18 @@ func TestRouterReboots(t *testing.T) {
 			t.Parallel()
 			n := 50 + i
 			w := newWorld(t, n)
-			config := numbered(birdGlobal+"protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 64512; ipv4 { import all; export none; }; }\n", n)
+			config := numbered(
+				birdGlobal+`
+protocol bgp node {
+  local as 64600; neighbor 10.0.%[1]d.1 as 64512;
+  ipv4 { import all; export none; };
+}
+`,
+				n,
+			)
 			b := startBIRD(t, w.router, config)
 			d := speak(t)
-			d.Set(wanted(session(w.router4(n), route(prefix4))))
+			d.Set(desired(session(w.router4(n), route(prefix4))))
 			awaitState(t, d, "tor", established)
 			b.Stop()
 			awaitState(t, d, "tor", func(s bgp.SessionState) bool { return s.State != bgp.Established })
@@ -97,24 +110,33 @@ func dials(t *testing.T, ns *netns.NS, router netip.Addr) func() int {
 // them.
 func TestSpeakerRestarts(t *testing.T) {
 	t.Parallel()
-	for i, router := range []string{"FRR", "BIRD"} {
-		t.Run(router, func(t *testing.T) {
+	for i, daemon := range []string{"FRR", "BIRD"} {
+		t.Run(daemon, func(t *testing.T) {
 			t.Parallel()
 			n := 52 + i
 			w := newWorld(t, n)
 			var view func() string
-			if router == "FRR" {
-				f := startFRR(t, w.router, numbered(strings.Replace(frrPlain, " neighbor", " bgp graceful-restart\n neighbor", 1), n))
+			if daemon == "FRR" {
+				f := startFRR(
+					t,
+					w.router,
+					numbered(strings.Replace(frrPlain, " neighbor", " bgp graceful-restart\n neighbor", 1), n),
+				)
 				view = func() string { return f.Show("show bgp ipv4 unicast") }
 			} else {
-				b := startBIRD(t, w.router, numbered(birdGlobal+"protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 64512; graceful restart on; ipv4 { import all; export none; }; }\n", n))
+				b := startBIRD(t, w.router, numbered(birdGlobal+`
+protocol bgp node {
+  local as 64600; neighbor 10.0.%[1]d.1 as 64512; graceful restart on;
+  ipv4 { import all; export none; };
+}
+`, n))
 				view = func() string { return b.Show("show", "route", "all", "protocol", "node") }
 			}
 			has := func(p string) bool { return strings.Contains(view(), p) }
 			s := session(w.router4(n), route("198.51.100.1/32"), route("198.51.100.2/32"))
 			s.Key.GracefulRestart = true
 			first, stop := speakUntil(t)
-			first.Set(wanted(s))
+			first.Set(desired(s))
 			awaitState(t, first, "tor", established)
 			await(t, "routes at the router", func() bool { return has("198.51.100.2") })
 			time.Sleep(100 * time.Millisecond) // End-of-RIB has arrived
@@ -127,7 +149,7 @@ func TestSpeakerRestarts(t *testing.T) {
 			}
 			s.Routes = s.Routes[:1] // one is gone meanwhile
 			second := speak(t)
-			second.Set(wanted(s))
+			second.Set(desired(s))
 			awaitState(t, second, "tor", established)
 			await(t, "the router drops the route that is gone", func() bool {
 				text := view()
@@ -148,11 +170,27 @@ func TestNoResets(t *testing.T) {
 	w := newWorld(t, n)
 	f := startFRR(t, w.router, numbered(frrPlain, n))
 	wb := newWorld(t, n+1)
-	b := startBIRD(t, wb.router, numbered(birdGlobal+"protocol bgp node { local as 64600; neighbor 10.0.%[1]d.1 as 64512; ipv4 { import all; export none; }; }\n", n+1))
+	b := startBIRD(
+		t,
+		wb.router,
+		numbered(
+			birdGlobal+`
+protocol bgp node {
+  local as 64600; neighbor 10.0.%[1]d.1 as 64512;
+  ipv4 { import all; export none; };
+}
+`,
+			n+1,
+		),
+	)
 	d := speak(t)
-	one, two, three := session(w.router4(n)), session(wb.router4(n+1)), session(netip.MustParseAddr("127.0.0.77"))
-	one.Peer, two.Peer, three.Peer = "frr", "bird", "other"
-	d.Set(wanted(two, one, three))
+	one := session(w.router4(n))
+	two := session(wb.router4(n + 1))
+	three := session(netip.MustParseAddr("127.0.0.77"))
+	one.Peer = "frr"
+	two.Peer = "bird"
+	three.Peer = "other"
+	d.Set(desired(two, one, three))
 	awaitState(t, d, "frr", established)
 	awaitState(t, d, "bird", established)
 
@@ -162,7 +200,11 @@ func TestNoResets(t *testing.T) {
 	for range events {
 		for _, s := range []*bgp.Session{&one, &two} {
 			at := netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 51, 100, byte(r.IntN(40))}), 32)
-			i, have := slices.BinarySearchFunc(s.Routes, at, func(x bgp.Route, p netip.Prefix) int { return x.Prefix.Addr().Compare(p.Addr()) })
+			i, have := slices.BinarySearchFunc(
+				s.Routes,
+				at,
+				func(x bgp.Route, p netip.Prefix) int { return x.Prefix.Addr().Compare(p.Addr()) },
+			)
 			s.Routes = slices.Clone(s.Routes)
 			switch {
 			case !have:
@@ -184,16 +226,16 @@ func TestNoResets(t *testing.T) {
 		if r.IntN(5) > 0 {
 			list = append(list, three)
 		}
-		d.Set(wanted(list...))
+		d.Set(desired(list...))
 		if r.IntN(20) == 0 {
 			time.Sleep(time.Millisecond)
 		}
 	}
 	want := len(one.Routes)
-	await(t, "FRR has what is wanted", func() bool {
+	await(t, "FRR has what is desired", func() bool {
 		return strings.Contains(f.Show("show bgp ipv4 unicast"), fmt.Sprintf("Displayed  %d routes", want))
 	})
-	await(t, "BIRD has what is wanted", func() bool {
+	await(t, "BIRD has what is desired", func() bool {
 		return strings.Contains(b.Show("show", "route", "count"), fmt.Sprintf("%d of ", len(two.Routes))) ||
 			strings.Count(b.Show("show", "route", "protocol", "node"), "unicast") == len(two.Routes)
 	})
@@ -207,7 +249,7 @@ func TestNoResets(t *testing.T) {
 	}
 
 	one.Key.RouterID = netip.MustParseAddr("10.9.9.77") // its own key
-	d.Set(wanted(two, one))
+	d.Set(desired(two, one))
 	await(t, "the session is made anew", func() bool {
 		return strings.Contains(f.Show("show bgp neighbors 10.0.56.1"), "remote router ID 10.9.9.77")
 	})

@@ -18,7 +18,7 @@ import (
 	"github.com/heraldlb/herald/internal/testing/router"
 )
 
-// world is a node and a router with a cable between them: the node is in the
+// world is a node and a router with a veth pair between them: the node is in the
 // namespace of the test binary, the router in another.
 type world struct {
 	node, router *netns.NS
@@ -129,4 +129,4 @@ func route(prefix string) bgp.Route {
 	return bgp.Route{Prefix: netip.MustParsePrefix(prefix), Attributes: bgp.Attributes{LocalPref: 100}}
 }
 
-func wanted(sessions ...bgp.Session) bgp.Desired { return bgp.Desired{Sessions: sessions} }
+func desired(sessions ...bgp.Session) bgp.Desired { return bgp.Desired{Sessions: sessions} }

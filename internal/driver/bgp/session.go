@@ -16,137 +16,175 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// session connects to one router, again and again, and holds each connection as
-// long as it lasts.
-type session struct {
-	key         bgp.Key
-	problem     string
-	poke        func()
-	log         *slog.Logger
-	stop        context.CancelCauseFunc // ends the session for good; the cause is a bgp.End
-	done        chan struct{}
-	failedAt    time.Time     // when LastError was set; only run uses it
-	said        string        // what the router has named as the cause, since the session was up last; only run uses it
-	wake        latest.Signal // want changed
-	readdressed latest.Signal // the addresses of the node changed
+// minErrorAge is how long a LastError stays before another one replaces it. While a router is down, errors may
+// alternate with each attempt.
+const minErrorAge = 10 * time.Second
 
-	mu     sync.Mutex // guards the rest
-	want   bgp.Session
-	hangUp context.CancelCauseFunc // ends the connection; nil: there has been none
-	state  bgp.SessionState
+// inUseText is the LastError for the outcome bgp.InUse.
+const inUseText = "router has a session with this node already: " +
+	"another program here speaks BGP with it, or another BGPPeer has the same address"
+
+// session connects to one router, and reconnects whenever the connection ends.
+type session struct {
+	key              bgp.Key
+	problem          string // see bgp.Session.Problem
+	onChange         func() // called when state has changed in more than its message counters
+	log              *slog.Logger
+	stop             context.CancelCauseFunc // ends the session for good; the cause is a bgp.End
+	done             chan struct{}           // closed when run has returned
+	wake             latest.Signal           // desired has changed
+	addressesChanged latest.Signal           // the addresses of the node have changed
+
+	// Only the goroutine of run uses these.
+	lastErrorAt     time.Time // when state.LastError was set
+	persistentCause string    // the last bgp.End.Text with Persistent since the session was up
+
+	mu         sync.Mutex // guards all below
+	desired    bgp.Session
+	disconnect context.CancelCauseFunc // ends the current connection; nil before the first
+	state      bgp.SessionState
 }
 
-func newSession(want *bgp.Session, log *slog.Logger, poke func()) *session {
+func newSession(desired *bgp.Session, log *slog.Logger, onChange func()) *session {
 	return &session{
-		key: want.Key, problem: want.Problem, poke: poke,
-		log:  log.With("peer", want.Peer),
-		done: make(chan struct{}), wake: latest.NewSignal(), readdressed: latest.NewSignal(),
-		want: *want,
+		key:              desired.Key,
+		problem:          desired.Problem,
+		onChange:         onChange,
+		log:              log.With("peer", desired.Peer),
+		done:             make(chan struct{}),
+		wake:             latest.NewSignal(),
+		addressesChanged: latest.NewSignal(),
+		desired:          *desired,
 		state: bgp.SessionState{
-			Peer: want.Peer, State: bgp.Idle, Since: time.Now(), Address: want.Key.Address, VRF: want.Key.Device,
-			Router: want.Key.Name(), LastError: want.Problem,
+			Peer:      desired.Peer,
+			State:     bgp.Idle,
+			Since:     time.Now(),
+			Address:   desired.Key.Address,
+			VRF:       desired.Key.Device,
+			Router:    desired.Key.Name(),
+			LastError: desired.Problem,
 		},
 	}
 }
 
-// fits reports whether the session can change to what is wanted without a new
-// connection.
-func (s *session) fits(want *bgp.Session) bool {
-	return s.key == want.Key && s.problem == want.Problem
+// canUpdate reports whether the session can take the desired settings without a new connection.
+func (s *session) canUpdate(desired *bgp.Session) bool {
+	return s.key == desired.Key && s.problem == desired.Problem
 }
 
-func (s *session) set(want bgp.Session) {
+// set updates the routes, timers and next hops of the session.
+func (s *session) set(desired bgp.Session) {
 	s.mu.Lock()
-	s.want = want
+	s.desired = desired
 	s.mu.Unlock()
 	s.wake.Notify()
 }
 
-// lose ends the connection, because BFD has lost the router.
-func (s *session) lose() {
+// bfdDown closes the current connection, because the BFD session with the router has failed.
+func (s *session) bfdDown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.hangUp != nil {
-		s.hangUp(bgp.End{Send: bgp.BFDDown(), Text: "BFD has lost the router"})
+	if s.disconnect != nil {
+		s.disconnect(bgp.End{Send: bgp.BFDDown(), Text: "BFD has lost the router"})
 	}
 }
 
-func (s *session) wanted() bgp.Session {
+// getDesired returns what was set last.
+func (s *session) getDesired() bgp.Session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.want
+	return s.desired
 }
 
-// count counts n messages of the type of m.
-func (s *session) count(c *bgp.MessageCounts, m bgp.Message, n int) {
+// count adds n messages of the type of m to counts, which is a field of s.state.
+func (s *session) count(counts *bgp.MessageCounts, m bgp.Message, n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c[m.Type()] += uint64(n)
+	counts[m.Type()] += uint64(n)
 }
 
+// snapshot returns a copy of the session's state.
 func (s *session) snapshot() bgp.SessionState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state
 }
 
-// show changes the state that others see.
-func (s *session) show(fn func(*bgp.SessionState)) {
+// updateState calls update on the session's state while it holds mu. It maintains Since and Closed, and calls onChange.
+func (s *session) updateState(update func(*bgp.SessionState)) {
 	s.mu.Lock()
 	before := s.state
-	fn(&s.state)
+	update(&s.state)
 	if s.state.State == bgp.Established {
 		s.state.Closed = 0
 	}
-	if s.state.State != before.State && !(connecting(before.State) && connecting(s.state.State)) {
+	stillConnecting := connecting(before.State) && connecting(s.state.State)
+	if s.state.State != before.State && !stillConnecting {
 		s.state.Since = time.Now()
 	}
 	after := s.state
 	s.mu.Unlock()
+
 	if after.State == bgp.Established && before.State != bgp.Established {
 		s.log.Info("BGP session is up", "ip", after.Address)
 	}
-	after.Sent, after.Received = before.Sent, before.Received
+	// The message counters do not count as a change.
+	after.Sent = before.Sent
+	after.Received = before.Received
 	if after != before {
-		s.poke()
+		s.onChange()
 	}
 }
 
-// connecting reports whether a session with this state tries to come up. Since
-// says when that began, not when the last attempt was.
+// connecting reports whether a session in this state is trying to come up.
 func connecting(state bgp.State) bool {
 	return state != bgp.Idle && state != bgp.Established
 }
 
-// failed shows an error, and logs it if it is new. While a router is down, errors
-// may alternate, so each stays for a while. What the router has said outranks a guess.
+// failed records that a connection or an attempt to connect has ended, and logs the error if it is new.
 func (s *session) failed(state bgp.State, end bgp.End) {
-	const while = 10 * time.Second
-	news, text, now := false, end.Text, time.Now()
-	if s.snapshot().State == bgp.Established {
-		s.said = ""
+	now := time.Now()
+	wasUp := s.snapshot().State == bgp.Established
+	if wasUp {
+		s.persistentCause = ""
 	}
-	switch {
-	case end.Persistent:
-		s.said = text
-	case s.said != "" && end.Uncertain:
-		text = s.said
-	case s.said != "" && text != "":
-		text = s.said + ". Since then: " + text
+	if end.Persistent {
+		s.persistentCause = end.Text
 	}
-	s.show(func(st *bgp.SessionState) {
-		wasUp := st.State == bgp.Established
-		st.State, st.Prefixes, st.Notice, st.Unsent = state, 0, "", [2]bool{}
-		if text != "" && st.LastError != text && (wasUp || st.LastError == "" || now.Sub(s.failedAt) >= while) {
-			st.LastError, s.failedAt, news = text, now, true
+	text := errorText(end, s.persistentCause)
+	isNew := false
+	s.updateState(func(st *bgp.SessionState) {
+		st.State = state
+		st.Prefixes = 0
+		st.Notice = ""
+		st.Unsent = [2]bool{}
+		replaceable := wasUp || st.LastError == "" || now.Sub(s.lastErrorAt) >= minErrorAge
+		isNew = text != "" && text != st.LastError && replaceable
+		if isNew {
+			st.LastError = text
 		}
 	})
-	if news {
+	if isNew {
+		s.lastErrorAt = now
 		s.log.Warn("BGP session is down", "error", text)
 	}
 }
 
-// run works until the session is stopped.
+// errorText returns the LastError for the end of a connection. A persistent cause that the router has named earlier
+// replaces a guess, and precedes any other error.
+func errorText(end bgp.End, persistentCause string) string {
+	switch {
+	case end.Persistent || persistentCause == "":
+		return end.Text
+	case end.Uncertain:
+		return persistentCause
+	case end.Text != "":
+		return persistentCause + ". Since then: " + end.Text
+	}
+	return ""
+}
+
+// run connects and reconnects until the session is stopped.
 func (s *session) run(ctx context.Context) {
 	defer close(s.done)
 	if s.problem != "" {
@@ -156,56 +194,82 @@ func (s *session) run(ctx context.Context) {
 	}
 	var backoff bgp.Backoff
 	for ctx.Err() == nil {
-		backoff.Limit = s.wanted().Timers.Connect
+		backoff.Limit = s.getDesired().Timers.Connect
 		outcome, took := s.attempt(ctx, backoff.Attempt())
-		_ = pause(ctx, backoff.Wait(outcome, took, rand.Float64()))
+		_ = sleep(ctx, backoff.Wait(outcome, took, rand.Float64()))
 	}
 }
 
-// taken says why a router does not accept the session.
-const taken = "router has a session with this node already: another program here speaks BGP with it, or another BGPPeer has the same address"
-
-// attempt makes one connection and holds it as long as it lasts. It returns how
-// long the session was up, or how long the attempt took if it failed.
-func (s *session) attempt(ctx context.Context, limit time.Duration) (bgp.Outcome, time.Duration) {
+// attempt makes one connection, and returns when that has ended. It returns how long the session was up or, if it did
+// not come up, how long the attempt took.
+func (s *session) attempt(ctx context.Context, dialTimeout time.Duration) (bgp.Outcome, time.Duration) {
 	start := time.Now()
-	s.show(func(st *bgp.SessionState) {
+	s.updateState(func(st *bgp.SessionState) {
 		if st.State == bgp.Idle {
-			st.State = bgp.Connect // later attempts do not change what is shown
+			st.State = bgp.Connect // later attempts stay in Active
 		}
 	})
-	// With graceful restart, a new connection means that the node has restarted. So the router would drop the session of the
-	// other program, which would connect again, and so on.
-	if at := s.snapshot().Address; s.key.GracefulRestart && at.IsValid() && connected(localTo(ctx, s.key.Endpoint, at), netip.AddrPortFrom(at, s.key.Port)) {
-		s.failed(bgp.Active, bgp.End{Text: taken})
+	// With graceful restart, a new connection means that the node has restarted. So the router would drop the session
+	// of another speaker on this node, which would connect again, and so on.
+	if s.key.GracefulRestart && s.routerInUse(ctx) {
+		s.failed(bgp.Active, bgp.End{Text: inUseText})
 		return bgp.InUse, time.Since(start)
 	}
-	dialing, cancel := context.WithTimeout(ctx, limit)
+	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := dial(dialing, s.key.Endpoint)
+	conn, err := dial(dialCtx, s.key.Endpoint)
 	if err != nil {
 		if ctx.Err() == nil {
 			s.failed(bgp.Active, bgp.End{Text: err.Error()})
 		}
 		return bgp.Unreachable, time.Since(start)
 	}
-	s.show(func(st *bgp.SessionState) { st.State, st.Address = bgp.OpenSent, conn.local.Remote })
-	linked, hangUp := context.WithCancelCause(ctx)
-	defer hangUp(nil)
-	s.mu.Lock()
-	s.hangUp = hangUp
-	s.mu.Unlock()
-	end := newLink(s, conn).run(linked)
-	outcome := bgp.Lost
+
+	end := s.serve(ctx, conn)
 	if last := s.snapshot(); last.State == bgp.Established {
-		start = last.Since
-	} else {
-		outcome = bgp.Refused
-		s.show(func(st *bgp.SessionState) { st.Closed++ })
-		if ctx.Err() == nil && connected(conn.local.Address, netip.AddrPortFrom(conn.local.Remote, s.key.Port)) {
-			outcome, end = bgp.InUse, bgp.End{Text: taken + ". Its answer: " + end.Text}
-		}
+		s.failed(bgp.Active, end)
+		return bgp.Lost, time.Since(last.Since)
+	}
+	s.updateState(func(st *bgp.SessionState) { st.Closed++ })
+	outcome := bgp.Refused
+	if ctx.Err() == nil && connected(conn.local.Address, netip.AddrPortFrom(conn.local.Remote, s.key.Port)) {
+		outcome = bgp.InUse
+		end = bgp.End{Text: inUseText + ". Its answer: " + end.Text}
 	}
 	s.failed(bgp.Active, end)
 	return outcome, time.Since(start)
+}
+
+// routerInUse reports whether another process has a connection with the router, from the address that this session
+// would use. It reports false if the router's address is not known yet.
+func (s *session) routerInUse(ctx context.Context) bool {
+	router := s.snapshot().Address
+	if !router.IsValid() {
+		return false
+	}
+	return connected(sourceFor(ctx, s.key.Endpoint, router), netip.AddrPortFrom(router, s.key.Port))
+}
+
+// serve speaks BGP on a new connection until that ends.
+func (s *session) serve(ctx context.Context, conn *conn) bgp.End {
+	s.updateState(func(st *bgp.SessionState) {
+		st.State = bgp.OpenSent
+		st.Address = conn.local.Remote
+	})
+	ctx, disconnect := context.WithCancelCause(ctx)
+	defer disconnect(nil)
+	s.mu.Lock()
+	s.disconnect = disconnect
+	s.mu.Unlock()
+	return newPeering(s, conn).run(ctx)
+}
+
+// sleep waits for d. It returns an error if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

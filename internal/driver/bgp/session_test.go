@@ -19,14 +19,18 @@ func TestSince(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
-		s := &session{log: slog.New(slog.DiscardHandler), poke: func() {}, state: bgp.SessionState{State: bgp.Idle, Since: begun}}
+		s := &session{
+			log:      slog.New(slog.DiscardHandler),
+			onChange: func() {},
+			state:    bgp.SessionState{State: bgp.Idle, Since: begun},
+		}
 		step := func(state bgp.State, want time.Duration) {
 			t.Helper()
 			time.Sleep(time.Minute)
 			if state == bgp.Active {
 				s.failed(state, bgp.End{Text: "refused"})
 			} else {
-				s.show(func(st *bgp.SessionState) { st.State = state })
+				s.updateState(func(st *bgp.SessionState) { st.State = state })
 			}
 			if got := s.snapshot().Since.Sub(begun); got != want {
 				t.Errorf("%s after %v: since %v, want %v", state, time.Since(begun), got, want)
@@ -47,7 +51,7 @@ func TestSince(t *testing.T) {
 func TestRouterOutranksGuess(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &session{log: slog.New(slog.DiscardHandler), poke: func() {}}
+		s := &session{log: slog.New(slog.DiscardHandler), onChange: func() {}}
 		guess := bgp.End{Text: "no neighbor?", Uncertain: true}
 		for _, step := range []struct {
 			up   bool
@@ -60,10 +64,12 @@ func TestRouterOutranksGuess(t *testing.T) {
 			{true, bgp.End{Text: "reset"}, "reset"},
 			{false, guess, "no neighbor?"},
 		} {
-			if time.Sleep(time.Minute); step.up {
-				s.show(func(st *bgp.SessionState) { st.State = bgp.Established })
+			time.Sleep(time.Minute)
+			if step.up {
+				s.updateState(func(st *bgp.SessionState) { st.State = bgp.Established })
 			}
-			if s.failed(bgp.Active, step.end); s.snapshot().LastError != step.want {
+			s.failed(bgp.Active, step.end)
+			if s.snapshot().LastError != step.want {
 				t.Errorf("after %q: %q, want %q", step.end.Text, s.snapshot().LastError, step.want)
 			}
 		}

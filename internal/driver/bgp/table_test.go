@@ -27,7 +27,10 @@ func TestTenThousandRoutes(t *testing.T) { //nolint:paralleltest // measures the
 		t.Run(tt.name, func(t *testing.T) {
 			s := session(w.router4(n))
 			for i := range 10_000 {
-				r := bgp.Route{Prefix: netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)}), 32), Attributes: bgp.Attributes{LocalPref: 100}}
+				r := bgp.Route{
+					Prefix:     netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)}), 32),
+					Attributes: bgp.Attributes{LocalPref: 100},
+				}
 				if tt.communities {
 					r.Communities = []uint32{uint32(i)}
 				}
@@ -36,16 +39,18 @@ func TestTenThousandRoutes(t *testing.T) { //nolint:paralleltest // measures the
 			before := heap()
 			d, stop := speakUntil(t)
 			begun := time.Now()
-			d.Set(wanted(s))
+			d.Set(desired(s))
 			await(t, "10,000 routes at FRR", func() bool {
 				return strings.Contains(count(), "RIB entries 19") || strings.Contains(count(), " 10000 ")
 			})
-			t.Logf("10,000 routes after %v, heap grown by %d kB", time.Since(begun).Round(time.Millisecond), (heap()-before)/1024)
+			t.Logf("10,000 routes after %v, heap grown by %d kB",
+				time.Since(begun).Round(time.Millisecond), (heap()-before)/1024)
 			begun = time.Now()
 			s.Routes = s.Routes[:1]
-			d.Set(wanted(s))
+			d.Set(desired(s))
 			await(t, "one route at FRR", func() bool {
-				return !strings.Contains(count(), " 10000 ") && strings.Contains(f.Show("show bgp ipv4 unicast"), "Displayed  1 routes")
+				return !strings.Contains(count(), " 10000 ") &&
+					strings.Contains(f.Show("show bgp ipv4 unicast"), "Displayed  1 routes")
 			})
 			t.Logf("withdrawn after %v", time.Since(begun).Round(time.Millisecond))
 			stop()
