@@ -16,11 +16,12 @@ import (
 	"github.com/heraldlb/herald/internal/testing/router"
 )
 
-// TestRoutersBeside: FRR on this node has the session with the router, as MetalLB's frr-k8s has it. The speaker does it no harm,
-// and has the session after FRR ends. Graceful restart and BFD must not get in the way: with the first, a router
-// prefers the newer connection, and the second closes the speaker's session when FRR's BFD is missed.
+// TestRoutersBeside: FRR on this node has the session with the router, as MetalLB's frr-k8s has it. The speaker does it
+// no harm, and has the session after FRR ends. Graceful restart and BFD must not get in the way: with the first, a
+// router prefers the newer connection, and the second closes the speaker's session when FRR's BFD is missed.
 func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces have the names of another test's
-	node, far := netns.Host(t), netns.New(t)
+	node := netns.Host(t)
+	far := netns.New(t)
 	netns.Veth(t, node, "beside0", far, "eth0")
 	node.AddAddr(t, "beside0", netip.MustParsePrefix("10.0.96.1/24"))
 	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.0.96.254/24"))
@@ -58,8 +59,12 @@ func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces h
 	o := newObjects(netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), 1))
 	clear(o.peers)
 	o.peers["frr"] = churnPeer("frr", "10.0.96.254", 179)
-	o.peers["frr"].Spec.EnableGracefulRestart, o.peers["frr"].Spec.BFDProfile = true, "default"
-	o.profiles["default"] = &v1beta1.BFDProfile{ObjectMeta: churnMeta("default"), Spec: v1beta1.BFDProfileSpec{DetectMultiplier: of(int32(6))}}
+	o.peers["frr"].Spec.EnableGracefulRestart = true
+	o.peers["frr"].Spec.BFDProfile = "default"
+	o.profiles["default"] = &v1beta1.BFDProfile{
+		ObjectMeta: churnMeta("default"),
+		Spec:       v1beta1.BFDProfileSpec{DetectMultiplier: of(int32(6))},
+	}
 	s := runSide(t, o)
 	s.plan()
 	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {

@@ -51,17 +51,26 @@ func churnMeta(name string) metav1.ObjectMeta {
 
 func newObjects(other netip.AddrPort) *objects {
 	o := &objects{
-		services: map[string]*corev1.Service{}, slices: map[string]*discoveryv1.EndpointSlice{}, nodes: map[string]*corev1.Node{},
-		ads: map[string]*v1beta1.BGPAdvertisement{}, peers: map[string]*v1beta2.BGPPeer{}, profiles: map[string]*v1beta1.BFDProfile{},
+		services: map[string]*corev1.Service{}, slices: map[string]*discoveryv1.EndpointSlice{},
+		nodes: map[string]*corev1.Node{},
+		ads:   map[string]*v1beta1.BGPAdvertisement{}, peers: map[string]*v1beta2.BGPPeer{},
+		profiles:    map[string]*v1beta1.BFDProfile{},
 		communities: map[string]*v1beta1.Community{}, secrets: map[string]*corev1.Secret{}, other: other,
 	}
 	for _, name := range []string{"n1", "n2", "n3"} {
-		o.nodes[name] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"kubernetes.io/hostname": name}}}
-		o.nodes[name].Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.0.90." + name[1:]}}
+		o.nodes[name] = &corev1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"kubernetes.io/hostname": name}},
+		}
+		o.nodes[name].Status.Addresses = []corev1.NodeAddress{
+			{Type: corev1.NodeInternalIP, Address: "10.0.90." + name[1:]},
+		}
 	}
 	o.ads["all"] = &v1beta1.BGPAdvertisement{ObjectMeta: churnMeta("all")}
 	for i, name := range []string{"live-frr", "live-bird", "idle"} {
-		o.profiles[name] = &v1beta1.BFDProfile{ObjectMeta: churnMeta(name), Spec: v1beta1.BFDProfileSpec{DetectMultiplier: of(int32(10 + i))}}
+		o.profiles[name] = &v1beta1.BFDProfile{
+			ObjectMeta: churnMeta(name),
+			Spec:       v1beta1.BFDProfileSpec{DetectMultiplier: of(int32(10 + i))},
+		}
 	}
 	o.peers["frr"] = churnPeer("frr", "10.0.90.254", 179)
 	o.peers["bird"] = churnPeer("bird", "10.0.91.254", 179)
@@ -78,7 +87,16 @@ func newObjects(other netip.AddrPort) *objects {
 }
 
 func churnPeer(name, address string, port uint16) *v1beta2.BGPPeer {
-	return &v1beta2.BGPPeer{ObjectMeta: churnMeta(name), Spec: v1beta1.BGPPeerSpec{MyASN: 64512, PeerASN: 64600, PeerAddress: address, PeerPort: port, RouterID: "10.9.9.9"}}
+	return &v1beta2.BGPPeer{
+		ObjectMeta: churnMeta(name),
+		Spec: v1beta1.BGPPeerSpec{
+			MyASN:       64512,
+			PeerASN:     64600,
+			PeerAddress: address,
+			PeerPort:    port,
+			RouterID:    "10.9.9.9",
+		},
+	}
 }
 
 func of[T any](v T) *T { return &v }
@@ -86,8 +104,12 @@ func of[T any](v T) *T { return &v }
 // read is what the caches would return.
 func (o *objects) read() snapshot.Objects {
 	return snapshot.Objects{
-		Services: slices.Collect(maps.Values(o.services)), EndpointSlices: slices.Collect(maps.Values(o.slices)), Nodes: slices.Collect(maps.Values(o.nodes)),
-		Pools:             []*v1beta1.IPAddressPool{{ObjectMeta: churnMeta("load"), Spec: v1beta1.IPAddressPoolSpec{Addresses: []string{"198.51.100.0/24"}}}},
+		Services:       slices.Collect(maps.Values(o.services)),
+		EndpointSlices: slices.Collect(maps.Values(o.slices)),
+		Nodes:          slices.Collect(maps.Values(o.nodes)),
+		Pools: []*v1beta1.IPAddressPool{
+			{ObjectMeta: churnMeta("load"), Spec: v1beta1.IPAddressPoolSpec{Addresses: []string{"198.51.100.0/24"}}},
+		},
 		BGPAdvertisements: slices.Collect(maps.Values(o.ads)), Peers: slices.Collect(maps.Values(o.peers)),
 		BFDProfiles: slices.Collect(maps.Values(o.profiles)), Communities: slices.Collect(maps.Values(o.communities)),
 	}
@@ -103,19 +125,29 @@ func (o *objects) setSecret(name, password string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.secrets[name] = &corev1.Secret{
-		ObjectMeta: churnMeta(name), Type: corev1.SecretTypeBasicAuth, Data: map[string][]byte{corev1.BasicAuthPasswordKey: []byte(password)},
+		ObjectMeta: churnMeta(name),
+		Type:       corev1.SecretTypeBasicAuth,
+		Data:       map[string][]byte{corev1.BasicAuthPasswordKey: []byte(password)},
 	}
 }
 
 func (o *objects) createService(i int) string {
 	name := fmt.Sprintf("s%d", i)
 	o.services[name] = &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, Annotations: map[string]string{api.AnnotationAllocatedFromPool: "load"}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:   "shop",
+			Name:        name,
+			Annotations: map[string]string{api.AnnotationAllocatedFromPool: "load"},
+		},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.96.0.1", ClusterIPs: []string{"10.96.0.1"},
 			Ports: []corev1.ServicePort{{Protocol: corev1.ProtocolTCP, Port: 80}},
 		},
-		Status: corev1.ServiceStatus{LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: fmt.Sprintf("198.51.100.%d", 1+i)}}}},
+		Status: corev1.ServiceStatus{
+			LoadBalancer: corev1.LoadBalancerStatus{
+				Ingress: []corev1.LoadBalancerIngress{{IP: fmt.Sprintf("198.51.100.%d", 1+i)}},
+			},
+		},
 	}
 	o.slices[name] = churnSlice(name, true, "n1")
 	return "create Service " + name
@@ -123,12 +155,18 @@ func (o *objects) createService(i int) string {
 
 func churnSlice(service string, ready bool, nodes ...string) *discoveryv1.EndpointSlice {
 	out := &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: service + "-x", Labels: map[string]string{discoveryv1.LabelServiceName: service}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "shop",
+			Name:      service + "-x",
+			Labels:    map[string]string{discoveryv1.LabelServiceName: service},
+		},
 		AddressType: discoveryv1.AddressTypeIPv4,
 	}
 	for i, n := range nodes {
 		out.Endpoints = append(out.Endpoints, discoveryv1.Endpoint{
-			Addresses: []string{fmt.Sprintf("10.244.0.%d", 1+i)}, NodeName: &n, Conditions: discoveryv1.EndpointConditions{Ready: &ready, Serving: &ready},
+			Addresses:  []string{fmt.Sprintf("10.244.0.%d", 1+i)},
+			NodeName:   &n,
+			Conditions: discoveryv1.EndpointConditions{Ready: &ready, Serving: &ready},
 		})
 	}
 	return out
@@ -141,7 +179,15 @@ func (o *objects) event(r *rand.Rand) string {
 		weight int
 		change func(*rand.Rand) string
 	}{
-		{20, o.service}, {30, o.endpoints}, {15, o.node}, {15, o.advertisement}, {5, o.community}, {8, o.livePeer}, {10, o.otherPeer}, {5, o.profile}, {5, o.secretEvent},
+		{20, o.service},
+		{30, o.endpoints},
+		{15, o.node},
+		{15, o.advertisement},
+		{5, o.community},
+		{8, o.livePeer},
+		{10, o.otherPeer},
+		{5, o.profile},
+		{5, o.secretEvent},
 	}
 	total := 0
 	for _, e := range events {
@@ -149,7 +195,8 @@ func (o *objects) event(r *rand.Rand) string {
 	}
 	n := r.IntN(total)
 	for _, e := range events {
-		if n -= e.weight; n < 0 {
+		n -= e.weight
+		if n < 0 {
 			return e.change(r)
 		}
 	}
@@ -169,11 +216,15 @@ func (o *objects) service(r *rand.Rand) string {
 		delete(o.slices, name)
 		return "delete Service " + name
 	case 1:
-		s.Spec.ExternalTrafficPolicy = []corev1.ServiceExternalTrafficPolicy{corev1.ServiceExternalTrafficPolicyLocal, corev1.ServiceExternalTrafficPolicyCluster}[r.IntN(2)]
+		s.Spec.ExternalTrafficPolicy = []corev1.ServiceExternalTrafficPolicy{
+			corev1.ServiceExternalTrafficPolicyLocal, corev1.ServiceExternalTrafficPolicyCluster,
+		}[r.IntN(2)]
 	case 2:
 		s.Labels = map[string]string{"tier": fmt.Sprint(r.IntN(3))}
 	case 3:
-		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: fmt.Sprintf("198.51.100.%d", 100+r.IntN(100))}}
+		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{
+			{IP: fmt.Sprintf("198.51.100.%d", 100+r.IntN(100))},
+		}
 	case 4:
 		s.Status.LoadBalancer.Ingress = nil
 	}
@@ -208,7 +259,9 @@ func (o *objects) node(r *rand.Rand) string {
 	case 3:
 		n.Spec.Unschedulable = !n.Spec.Unschedulable
 	case 4:
-		n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionFalse}}
+		n.Status.Conditions = []corev1.NodeCondition{
+			{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionFalse},
+		}
 		if r.IntN(4) == 0 {
 			n.Status.Conditions[0].Status = corev1.ConditionTrue
 		}
@@ -226,7 +279,12 @@ func (o *objects) advertisement(r *rand.Rand) string {
 	ad := &v1beta1.BGPAdvertisement{ObjectMeta: churnMeta(name)}
 	spec := &ad.Spec
 	for range r.IntN(4) {
-		spec.Communities = append(spec.Communities, []string{fmt.Sprintf("64512:%d", r.IntN(9)), fmt.Sprintf("large:64512:1:%d", r.IntN(9)), "gold", "nonsense:"}[r.IntN(4)])
+		spec.Communities = append(
+			spec.Communities,
+			[]string{
+				fmt.Sprintf("64512:%d", r.IntN(9)), fmt.Sprintf("large:64512:1:%d", r.IntN(9)), "gold", "nonsense:",
+			}[r.IntN(4)],
+		)
 	}
 	if r.IntN(3) == 0 {
 		spec.AggregationLength = of(int32(24 + r.IntN(9)))
@@ -257,7 +315,10 @@ func (o *objects) community(r *rand.Rand) string {
 		return "community " + name + " is deleted"
 	}
 	value := []string{fmt.Sprintf("64512:%d", r.IntN(99)), "no-export", "65535:65281", ""}[r.IntN(4)]
-	o.communities[name] = &v1beta1.Community{ObjectMeta: churnMeta(name), Spec: v1beta1.CommunitySpec{Communities: []v1beta1.CommunityAlias{{Name: "gold", Value: value}}}}
+	o.communities[name] = &v1beta1.Community{
+		ObjectMeta: churnMeta(name),
+		Spec:       v1beta1.CommunitySpec{Communities: []v1beta1.CommunityAlias{{Name: "gold", Value: value}}},
+	}
 	return "community gold is " + value
 }
 
@@ -270,7 +331,8 @@ func (o *objects) livePeer(r *rand.Rand) string {
 	case 0:
 		spec.ConnectTime = &metav1.Duration{Duration: time.Duration(1+r.IntN(60)) * time.Second}
 	case 1:
-		spec.HoldTime, spec.KeepaliveTime = &metav1.Duration{Duration: time.Duration(9+r.IntN(300)) * time.Second}, nil
+		spec.HoldTime = &metav1.Duration{Duration: time.Duration(9+r.IntN(300)) * time.Second}
+		spec.KeepaliveTime = nil
 	case 2:
 		hold := 90 * time.Second
 		if spec.HoldTime != nil {
@@ -282,11 +344,14 @@ func (o *objects) livePeer(r *rand.Rand) string {
 	case 4:
 		spec.NodeSelectors = nil
 		if r.IntN(2) == 0 {
-			spec.NodeSelectors = []v1beta1.LabelSelector{{MatchLabels: map[string]string{"kubernetes.io/hostname": "n1"}}}
+			spec.NodeSelectors = []v1beta1.LabelSelector{
+				{MatchLabels: map[string]string{"kubernetes.io/hostname": "n1"}},
+			}
 		}
 	}
 	o.peers[name] = p
-	return fmt.Sprintf("peer %s has hold %v, keepalive %v, connect %v", name, spec.HoldTime, spec.KeepaliveTime, spec.ConnectTime)
+	return fmt.Sprintf("peer %s has hold %v, keepalive %v, connect %v",
+		name, spec.HoldTime, spec.KeepaliveTime, spec.ConnectTime)
 }
 
 // otherPeer changes peers in any way at all.
@@ -331,7 +396,8 @@ func (o *objects) profile(r *rand.Rand) string {
 		return "BFD profile " + name + " is deleted"
 	}
 	p := &v1beta1.BFDProfile{ObjectMeta: churnMeta(name)}
-	p.Spec.TransmitInterval, p.Spec.ReceiveInterval = of(int32(200+r.IntN(300))), of(int32(200+r.IntN(300)))
+	p.Spec.TransmitInterval = of(int32(200 + r.IntN(300)))
+	p.Spec.ReceiveInterval = of(int32(200 + r.IntN(300)))
 	p.Spec.DetectMultiplier = of(int32(10 + r.IntN(10)))
 	p.Spec.EchoMode = of(r.IntN(2) == 0)
 	if name == "idle" {
@@ -357,11 +423,12 @@ func (o *objects) secretEvent(r *rand.Rand) string {
 	return "secret " + name + " is created anew, or rotated"
 }
 
-// settle makes the node announce most Services, so that there is something to
+// announceMost makes the node announce most Services, so that there is something to
 // compare in the end.
-func (o *objects) settle() {
+func (o *objects) announceMost() {
 	n := o.nodes["n1"].DeepCopy()
-	n.Labels, n.Status.Conditions = map[string]string{"kubernetes.io/hostname": "n1"}, nil
+	n.Labels = map[string]string{"kubernetes.io/hostname": "n1"}
+	n.Status.Conditions = nil
 	o.nodes["n1"] = n
 	o.ads = map[string]*v1beta1.BGPAdvertisement{"all": {ObjectMeta: churnMeta("all")}}
 	for i := range churnServices {

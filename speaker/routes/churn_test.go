@@ -198,9 +198,9 @@ func prefixesIn(text string) []string {
 
 // TestRoutersChurn: whatever happens to Services, endpoints, labels of nodes and the
 // configuration of others, the sessions with FRR and BIRD stay, and in the end
-// both have what is wanted. Objects go in, as a user writes them, and packets
+// both have what is desired. Objects go in, as a user writes them, and packets
 // come out.
-func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the machine busy, others measure time
+func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the host busy, others measure time
 	f, b, other := churnRouters(t)
 	o := newObjects(other.at)
 	s := runSide(t, o)
@@ -236,7 +236,8 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the mach
 		}
 		for peer, was := range before {
 			if is := s.state(peer); is.State != bgp.Established || is.Sent[bgp.TypeOpen] != was.Sent[bgp.TypeOpen] {
-				t.Fatalf("event %d: the session with %s is %+v, the last events were:\n%s", n, peer, is, strings.Join(last, "\n"))
+				t.Fatalf("event %d: the session with %s is %+v, the last events were:\n%s",
+					n, peer, is, strings.Join(last, "\n"))
 			}
 		}
 	}
@@ -245,7 +246,7 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the mach
 	if updates < uint64(*churn)/50 {
 		t.Errorf("%d events made %d UPDATEs: the routers notice too little", *churn, updates)
 	}
-	o.settle()
+	o.announceMost()
 	s.plan()
 	s.checkRouters(t, f, b, before)
 	if n := other.accepted.Load() - others; n < int64(*churn)/200 {
@@ -253,13 +254,14 @@ func TestRoutersChurn(t *testing.T) { //nolint:paralleltest // it keeps the mach
 	}
 }
 
-// checkRouters: the routers have what is wanted, and lost no session.
+// checkRouters: the routers have what is desired, and lost no session.
 func (s *side) checkRouters(t *testing.T, f *router.FRR, b *router.BIRD, before map[string]bgp.SessionState) {
 	t.Helper()
 	s.checkRoutes(t, "frr", func() string { return f.Show("show bgp ipv4 unicast") })
 	s.checkRoutes(t, "bird", func() string { return b.Show("show", "route", "protocol", "node") })
 	for peer, was := range before {
-		if is := s.state(peer); is.State != bgp.Established || is.Sent[bgp.TypeOpen] != was.Sent[bgp.TypeOpen] || is.LastError != was.LastError {
+		if is := s.state(peer); is.State != bgp.Established || is.Sent[bgp.TypeOpen] != was.Sent[bgp.TypeOpen] ||
+			is.LastError != was.LastError {
 			t.Errorf("session with %s: %+v, it was %+v", peer, is, was)
 		}
 	}
@@ -285,7 +287,8 @@ func (s *side) checkRoutes(t *testing.T, peer string, view func() string) {
 			}
 		}
 		slices.Sort(want)
-		if got = prefixesIn(view()); len(want) > 5 && slices.Equal(want, got) {
+		got = prefixesIn(view())
+		if len(want) > 5 && slices.Equal(want, got) {
 			return
 		}
 		if time.Now().After(deadline) {

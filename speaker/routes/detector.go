@@ -22,56 +22,68 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// bfdSessions holds BFD sessions (internal/driver/bfd).
+// bfdSessions runs BFD sessions (internal/driver/bfd).
 type bfdSessions interface {
-	// Run works until ctx ends. It calls tell when a session comes up or goes down.
-	Run(ctx context.Context, tell func(bfd.Event)) error
-	// Set gives the whole wanted state; it is idempotent and returns at once.
+	// Run runs the sessions until ctx ends. It calls onEvent when a session comes up or goes down.
+	Run(ctx context.Context, onEvent func(bfd.Event)) error
+	// Set takes all desired sessions. It is idempotent and does not block.
 	Set([]bfd.Session)
-	// State returns the sessions.
+	// State returns the state of all sessions.
 	State() []bfd.Status
 }
 
-// detector finds routers that fail, with BFD: one session for each router whose
-// BGPPeer asks for it. When BFD fails, the BGP session ends (RFC 5882, section
-// 10.2).
+// detector detects router failures with BFD. It keeps one BFD session for each router whose BGPPeer has a BFD profile,
+// and closes the BGP session when that fails (RFC 5882, section 10.2).
 type detector struct {
-	sessions bfdSessions
-	links    func() []netlink.Interface
-	lost     func(peer string)
-	changed  func()
-	log      *slog.Logger
-	again    *time.Timer      // fires when set is to be called, though nothing has changed
-	started  map[bfd.Key]bool // the sessions that are not held down; only set uses it
+	sessions   bfdSessions
+	interfaces func() []netlink.Interface
+	onFailure  func(peer string) // closes the BGP session with a peer
+	onChange   func()            // called after each BFD event
+	log        *slog.Logger
+	startTimer *time.Timer      // fires when a BFD session is due to start; the owner must then call set
+	started    map[bfd.Key]bool // the sessions that are not held in AdminDown; only set uses it
 
-	mu    sync.Mutex // guards peers
-	peers map[bfd.Key][]string
+	mu    sync.Mutex           // guards peers
+	peers map[bfd.Key][]string // the names of the BGP sessions that depend on each BFD session
 }
 
-// afterBGP is how long BGP is up before BFD starts.
+// bfdStartDelay is how long BGP is established before BFD starts.
 //
-// FRR replaces its BFD session some milliseconds after BGP has come up, because
-// only then it knows its own address. If the first BFD session is up by then, it goes
-// down, and ends the BGP session. Nothing tells a neighbour that this is over.
-const afterBGP = time.Second
+// FRR replaces its BFD session some milliseconds after BGP has come up, because only then does it know its own address.
+// If the first BFD session is up by then, it goes down, and ends the BGP session. A neighbour gets no sign that the
+// replacement is done.
+const bfdStartDelay = time.Second
 
-// A router may accept no BGP session without BFD. It is taken for one of these
-// when it has closed strictCloses connections in a row, or refused all of them for
-// strictRefusal.
+// A router in BFD strict mode accepts no BGP session without BFD. That mode is assumed when the router has closed
+// strictCloses connections in a row, or when the session has not come up for strictRefusal.
 const (
 	strictCloses  = 3
 	strictRefusal = 30 * time.Second
 )
 
-func newDetector(s bfdSessions, links func() []netlink.Interface, lost func(peer string), changed func(), log *slog.Logger) *detector {
-	return &detector{sessions: s, links: links, lost: lost, changed: changed, log: log, again: time.NewTimer(never), peers: map[bfd.Key][]string{}}
-}
-
+// never is a delay that does not end.
 const never = time.Duration(math.MaxInt64)
 
-// startsIn returns how long BFD is still held down, if the BGP session stays as it is.
-// BFD starts after BGP, unless the router seems to want it first. What has started goes on
-// while BGP is up.
+func newDetector(
+	sessions bfdSessions,
+	interfaces func() []netlink.Interface,
+	onFailure func(peer string),
+	onChange func(),
+	log *slog.Logger,
+) *detector {
+	return &detector{
+		sessions:   sessions,
+		interfaces: interfaces,
+		onFailure:  onFailure,
+		onChange:   onChange,
+		log:        log,
+		startTimer: time.NewTimer(never),
+		peers:      map[bfd.Key][]string{},
+	}
+}
+
+// startsIn returns how long BFD is still held in AdminDown, if the BGP session stays in its state. BFD starts after
+// BGP, unless the router seems to be in strict mode. Once started, it keeps running while BGP is established.
 func startsIn(s *bgp.SessionState, started bool) time.Duration {
 	switch {
 	case s.State == bgp.Established && started, s.Closed >= strictCloses:
@@ -79,106 +91,123 @@ func startsIn(s *bgp.SessionState, started bool) time.Duration {
 	case s.Since.IsZero():
 		return never
 	case s.State == bgp.Established:
-		return afterBGP - time.Since(s.Since)
+		return bfdStartDelay - time.Since(s.Since)
 	}
 	return strictRefusal - time.Since(s.Since)
 }
 
-// set gives the wanted sessions. Sessions that have not started (see startsIn) are held down, and
-// tell the router so. The states have the addresses of routers that are found
-// behind an interface.
-func (d *detector) set(w bgp.Desired, states []bgp.SessionState) {
-	held := make(map[string]bgp.SessionState, len(states))
+// set derives the BFD sessions from the desired BGP sessions and their states, and passes them to the driver. Sessions
+// that have not started (see startsIn) are in AdminDown.
+func (d *detector) set(desired bgp.Desired, states []bgp.SessionState) {
+	stateOf := make(map[string]bgp.SessionState, len(states))
 	for i := range states {
-		held[states[i].Peer] = states[i]
+		stateOf[states[i].Peer] = states[i]
 	}
-	peers, started, again := map[bfd.Key][]string{}, map[bfd.Key]bool{}, never
-	var wanted []bfd.Session
-	for i := range w.Sessions {
-		s := &w.Sessions[i]
-		if s.BFD == nil || s.Problem != "" {
+	var sessions []bfd.Session
+	peers := map[bfd.Key][]string{}
+	started := map[bfd.Key]bool{}
+	nextStart := never
+	for i := range desired.Sessions {
+		s := &desired.Sessions[i]
+		state := stateOf[s.Peer]
+		key, ok := d.keyFor(s, &state)
+		if !ok {
 			continue
 		}
-		state := held[s.Peer]
-		address := s.Key.Address
-		if !address.IsValid() {
-			address = state.Address
+		if len(peers[key]) == 0 { // of several BGP sessions that share a BFD session, the first gives the profile
+			sessions = append(sessions, bfd.Session{Key: key, Settings: bfd.Settings{BFDProfile: *s.BFD}})
 		}
-		if !address.IsValid() {
-			continue // not found yet
-		}
-		key := bfd.Key{Peer: address, Source: s.Key.Source, Device: cmp.Or(address.Zone(), s.Key.Device), Multihop: d.multihop(s, address)}
-		at := slices.IndexFunc(wanted, func(o bfd.Session) bool { return o.Key == key })
-		if at < 0 {
-			at = len(wanted)
-			wanted = append(wanted, bfd.Session{Key: key, Settings: bfd.Settings{BFDProfile: *s.BFD}})
-		}
+		peers[key] = append(peers[key], s.Peer)
 		if wait := startsIn(&state, d.started[key]); wait > 0 {
-			again = min(again, wait)
+			nextStart = min(nextStart, wait)
 		} else {
 			started[key] = true
 		}
-		wanted[at].AdminDown = !started[key]
-		peers[key] = append(peers[key], s.Peer)
+	}
+	for i := range sessions {
+		sessions[i].AdminDown = !started[sessions[i].Key]
 	}
 	d.started = started
-	d.again.Reset(again)
+	d.startTimer.Reset(nextStart)
 	d.mu.Lock()
 	d.peers = peers
 	d.mu.Unlock()
-	d.sessions.Set(wanted)
+	d.sessions.Set(sessions)
 }
 
-// multihop reports whether the router will use BFD for several hops. It decides
-// as routers do: if it is configured, or if the router is of the same AS and not on
-// a network of this node.
-func (d *detector) multihop(s *bgp.Session, address netip.Addr) bool {
+// keyFor returns the key of the BFD session for a BGP session. It reports false if that uses no BFD, must not connect,
+// or is unnumbered and has not discovered its router yet.
+func (d *detector) keyFor(s *bgp.Session, state *bgp.SessionState) (bfd.Key, bool) {
+	router := cmp.Or(s.Key.Address, state.Address)
+	if s.BFD == nil || s.Problem != "" || !router.IsValid() {
+		return bfd.Key{}, false
+	}
+	return bfd.Key{
+		Peer:     router,
+		Source:   s.Key.Source,
+		Device:   cmp.Or(router.Zone(), s.Key.Device),
+		Multihop: d.multihop(s, router),
+	}, true
+}
+
+// multihop reports whether the router will use multihop BFD (RFC 5883). It decides as routers do: if eBGP multihop is
+// configured, or if the session is iBGP and the router is on no subnet of this node.
+func (d *detector) multihop(s *bgp.Session, router netip.Addr) bool {
 	if s.MultiHop {
 		return true
 	}
-	if s.Key.PeerAS != s.Key.LocalAS && s.Key.Dynamic != "internal" || address.IsLinkLocalUnicast() {
+	internal := s.Key.PeerAS == s.Key.LocalAS || s.Key.Dynamic == "internal"
+	if !internal || router.IsLinkLocalUnicast() {
 		return false
 	}
-	for _, l := range d.links() {
-		if slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return p.Masked().Contains(address.WithZone("")) }) {
+	containsRouter := func(p netip.Prefix) bool { return p.Masked().Contains(router.WithZone("")) }
+	for _, iface := range d.interfaces() {
+		if slices.ContainsFunc(iface.Addrs, containsRouter) {
 			return false
 		}
 	}
 	return true
 }
 
-// handle acts on an event of BFD.
+// handle logs a BFD event and, for a failure, closes the BGP sessions that depend on that BFD session.
 func (d *detector) handle(e bfd.Event) {
 	d.mu.Lock()
 	peers := d.peers[e.Key]
 	d.mu.Unlock()
-	d.log.Info("BFD session changed", telemetry.KeyAddress, e.Key.Peer, telemetry.KeyPeer, peers, telemetry.KeyReason, e.String())
+	d.log.Info("BFD session changed",
+		telemetry.KeyAddress, e.Key.Peer, telemetry.KeyPeer, peers, telemetry.KeyReason, e.String())
 	if e.Kind == bfd.Failed {
-		for _, p := range peers {
-			d.lost(p)
+		for _, peer := range peers {
+			d.onFailure(peer)
 		}
 	}
-	d.changed()
+	d.onChange()
 }
 
-// state returns the state of BFD with each peer, as BGPSession shows it.
+// state returns the BFD status for each BGP session that uses BFD, by the name of that session.
 func (d *detector) state() map[string]status.BFD {
-	out := map[string]status.BFD{}
-	sessions := d.sessions.State() // handle is called while the driver is locked
+	sessions := d.sessions.State() // before taking mu, because the driver holds its own lock while it calls handle
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	out := map[string]status.BFD{}
 	for i := range sessions {
-		s := &sessions[i]
-		one := status.BFD{State: v1alpha1.BFDState(s.State.String())} // both are the names of RFC 5880
-		if s.State != bfd.Up {
-			one.Problem = s.Problem
-			if one.Problem == "" && s.DetectionTime == 0 && s.State != bfd.AdminDown { // a router need not answer before BFD starts
-				one.Problem = "no BFD packets come from the router: is BFD enabled there?"
-			}
+		for _, peer := range d.peers[sessions[i].Key] {
+			out[peer] = bfdStatus(&sessions[i])
 		}
-		for _, p := range d.peers[s.Key] {
-			out[p] = one
-		}
+	}
+	return out
+}
+
+// bfdStatus converts the state of a BFD session to what a BGPSession object shows.
+func bfdStatus(s *bfd.Status) status.BFD {
+	out := status.BFD{State: v1alpha1.BFDState(s.State.String())} // both use the names of RFC 5880
+	if s.State == bfd.Up {
+		return out
+	}
+	out.Problem = s.Problem
+	expectsPackets := s.State != bfd.AdminDown // a router need not send any before BFD starts
+	if out.Problem == "" && expectsPackets && s.DetectionTime == 0 {
+		out.Problem = "no BFD packets come from the router: is BFD enabled there?"
 	}
 	return out
 }

@@ -20,11 +20,18 @@ import (
 // is noticed by BFD and healed, and BFD that the router's operator shuts down
 // takes nothing along.
 func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have the names of another test's
-	node, far := netns.Host(t), netns.New(t)
+	node := netns.Host(t)
+	far := netns.New(t)
 	netns.Veth(t, node, "bfd0", far, "eth0")
 	node.AddAddr(t, "bfd0", netip.MustParsePrefix("10.0.95.1/24"))
 	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.0.95.254/24"))
-	const config = "router bgp 64600\n bgp router-id 10.9.9.1\n no bgp ebgp-requires-policy\n neighbor 10.0.95.1 remote-as 64512\n neighbor 10.0.95.1 passive\n neighbor 10.0.95.1 bfd 20 100 100\n"
+	const config = `router bgp 64600
+ bgp router-id 10.9.9.1
+ no bgp ebgp-requires-policy
+ neighbor 10.0.95.1 remote-as 64512
+ neighbor 10.0.95.1 passive
+ neighbor 10.0.95.1 bfd 20 100 100
+`
 	f := router.StartFRR(t, far, config, "bfdd")
 	o := newObjects(netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), 1))
 	clear(o.peers)
@@ -44,7 +51,10 @@ func TestRoutersBFD(t *testing.T) { //nolint:paralleltest // its interfaces have
 		s.awaitUp(t, "frr")
 		bfdUp(what)
 		time.Sleep(time.Second) // FRR would have dropped the session by now
-		if text := f.Show("show bgp neighbors 10.0.95.1"); !strings.Contains(text, "Connections established 1; dropped 0") {
+		if text := f.Show("show bgp neighbors 10.0.95.1"); !strings.Contains(
+			text,
+			"Connections established 1; dropped 0",
+		) {
 			t.Errorf("%s: FRR lost the first session:\n%s", what, text)
 		}
 	}

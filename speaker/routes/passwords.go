@@ -21,32 +21,32 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// The speaker reads Secrets by name, again and again. To watch them, it would
-// need the right to list all Secrets of the namespace.
+// The speaker polls Secrets by name. To watch them, it would need permission to list all Secrets of the namespace.
 const (
-	secretsEvery = 30 * time.Second
-	secretsRetry = 3 * time.Second // while one is missing or wrong
+	secretPollInterval  = 30 * time.Second
+	secretRetryInterval = 3 * time.Second // while a Secret is missing or invalid
+	secretReadTimeout   = 10 * time.Second
 )
 
-// passwords reads the passwords of BGP peers from Secrets.
+// passwords polls the Secrets that hold the passwords of BGP peers.
 type passwords struct {
 	// read returns a Secret of Herald's own namespace.
 	read  func(ctx context.Context, name string) (*corev1.Secret, error)
-	names latest.Value[[]string] // the Secrets that are needed
-	found latest.Value[secrets]  // what they said last, whenever that changed
+	names latest.Value[[]string] // input: the names of the Secrets to poll
+	found latest.Value[secrets]  // output: their contents, whenever those have changed
 }
 
-// secrets are by name.
+// secrets holds what was read from Secrets, by their names.
 type secrets map[string]secret
 
-// secret is a password, or the reason why there is none. With both, the password is the last one that the
-// Secret had. Deleting a Secret must not end the session: the user may be about to create it again.
+// secret is a password, or the reason why there is none. With both, the password is the last one that the Secret had.
+// Deleting a Secret must not end the session: the user may be about to create it again.
 type secret struct {
 	password bgp.Password
 	problem  string
 }
 
-// secretsOf lists the Secrets that peers name.
+// secretsOf returns the sorted names of the Secrets that the peers refer to.
 func secretsOf(s *model.Snapshot) []string {
 	var out []string
 	for i := range s.Peers {
@@ -60,62 +60,75 @@ func secretsOf(s *model.Snapshot) []string {
 
 // get returns the password that was read last from a Secret, and an error if the Secret has none now.
 func (s secrets) get(name string) (bgp.Password, error) {
-	k, ok := s[name]
+	entry, ok := s[name]
 	switch {
 	case !ok:
 		return "", fmt.Errorf("the Secret %q with the password has not been read yet", name)
-	case k.problem != "":
-		return k.password, errors.New(k.problem)
+	case entry.problem != "":
+		return entry.password, errors.New(entry.problem)
 	}
-	return k.password, nil
+	return entry.password, nil
 }
 
-// run reads each Secret now and then, until ctx ends.
-func (s *passwords) run(ctx context.Context) error {
+// pollInterval returns the time until these Secrets must be read again.
+func (s secrets) pollInterval() time.Duration {
+	if len(s) == 0 {
+		return time.Hour
+	}
+	for _, entry := range s {
+		if entry.problem != "" {
+			return secretRetryInterval
+		}
+	}
+	return secretPollInterval
+}
+
+// run polls the Secrets until ctx ends. A new list of names is read at once.
+func (p *passwords) run(ctx context.Context) error {
 	var names []string
-	var known secrets
+	var previous secrets
 	for {
-		found, again := secrets{}, time.Hour
+		current := secrets{}
 		for _, name := range names {
-			found[name] = s.readOne(ctx, name, known[name])
-			again = min(again, secretsEvery)
-			if found[name].problem != "" {
-				again = secretsRetry
-			}
+			current[name] = p.readOne(ctx, name, previous[name])
 		}
-		if !maps.Equal(found, known) {
-			s.found.Put(found)
+		if !maps.Equal(current, previous) {
+			p.found.Put(current)
 		}
-		known = found
+		previous = current
 		select {
 		case <-ctx.Done():
 			return nil
-		case names = <-s.names:
-		case <-time.After(again):
+		case names = <-p.names:
+		case <-time.After(current.pollInterval()):
 		}
 	}
 }
 
-// readOne reads a Secret. If the API server does not answer, or refuses because it
-// is starting or the Role is being replaced, what it read before counts.
-func (s *passwords) readOne(ctx context.Context, name string, before secret) secret {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+// readOne reads a Secret. If the API server does not answer, or refuses because it is starting or the Role is being
+// replaced, a previous result with a password stays.
+func (p *passwords) readOne(ctx context.Context, name string, previous secret) secret {
+	ctx, cancel := context.WithTimeout(ctx, secretReadTimeout)
 	defer cancel()
-	obj, err := s.read(ctx, name)
+	obj, err := p.read(ctx, name)
 	var problem string
 	switch {
 	case apierrors.IsNotFound(err):
-		problem = fmt.Sprintf("the Secret %q with the password does not exist: create it in Herald's namespace, of type %s", name, corev1.SecretTypeBasicAuth)
-	case err != nil && before.password != "":
-		return before
+		problem = fmt.Sprintf(
+			"the Secret %q with the password does not exist: create it in Herald's namespace, of type %s",
+			name, corev1.SecretTypeBasicAuth)
+	case err != nil && previous.password != "":
+		return previous
 	case err != nil:
-		problem = fmt.Sprintf("the Secret %q with the password cannot be read now (%s)", name, cmp.Or(apierrors.ReasonForError(err), "no answer"))
+		reason := cmp.Or(apierrors.ReasonForError(err), "no answer")
+		problem = fmt.Sprintf("the Secret %q with the password cannot be read now (%s)", name, reason)
 	case obj.Type != corev1.SecretTypeBasicAuth:
-		problem = fmt.Sprintf("the Secret %q is of type %s: it must be of type %s", name, obj.Type, corev1.SecretTypeBasicAuth)
+		problem = fmt.Sprintf("the Secret %q is of type %s: it must be of type %s",
+			name, obj.Type, corev1.SecretTypeBasicAuth)
 	case len(obj.Data[corev1.BasicAuthPasswordKey]) == 0:
 		problem = fmt.Sprintf("the Secret %q has no key %s, or it is empty", name, corev1.BasicAuthPasswordKey)
 	default:
 		return secret{password: bgp.Password(obj.Data[corev1.BasicAuthPasswordKey])}
 	}
-	return secret{before.password, problem}
+	return secret{password: previous.password, problem: problem}
 }

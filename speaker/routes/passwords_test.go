@@ -43,7 +43,11 @@ func (f *fakeStore) read(_ context.Context, name string) (*corev1.Secret, error)
 func (f *fakeStore) put(kind corev1.SecretType, key, value string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.secret = &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "tor"}, Type: kind, Data: map[string][]byte{key: []byte(value)}}
+	f.secret = &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Name: "tor"},
+		Type:       kind,
+		Data:       map[string][]byte{key: []byte(value)},
+	}
 }
 
 func (f *fakeStore) fail(err error) {
@@ -82,10 +86,11 @@ func TestPasswords(t *testing.T) {
 			default:
 			}
 			got, err := known.get("tor")
+			hasProblem := err != nil && strings.Contains(err.Error(), problem)
 			switch {
 			case problem == "" && (err != nil || got != password):
 				t.Errorf("password differs, or error %v", err)
-			case problem != "" && (err == nil || !strings.Contains(err.Error(), problem) || got != password):
+			case problem != "" && (!hasProblem || got != password):
 				t.Errorf("error %v, want %q; password as expected: %t", err, problem, got == password)
 			}
 		}
@@ -98,15 +103,15 @@ func TestPasswords(t *testing.T) {
 		s.names.Put([]string{"tor"})
 		expect(time.Second, "", "cannot be read now (Forbidden)")
 		store.fail(nil)
-		expect(secretsRetry, "", "does not exist")
+		expect(secretRetryInterval, "", "does not exist")
 		store.put(corev1.SecretTypeOpaque, "password", "x")
-		expect(secretsRetry, "", "must be of type kubernetes.io/basic-auth")
+		expect(secretRetryInterval, "", "must be of type kubernetes.io/basic-auth")
 		store.put(corev1.SecretTypeBasicAuth, "passphrase", "x")
-		expect(secretsRetry, "", "has no key password")
+		expect(secretRetryInterval, "", "has no key password")
 		store.put(corev1.SecretTypeBasicAuth, "password", "one")
-		expect(secretsRetry, "one", "")
+		expect(secretRetryInterval, "one", "")
 		store.put(corev1.SecretTypeBasicAuth, "password", "two") // rotated
-		expect(secretsEvery, "two", "")
+		expect(secretPollInterval, "two", "")
 		store.fail(errors.New("connection refused"))
 		expect(time.Minute, "two", "") // what was read stands
 		store.fail(forbidden)
@@ -118,7 +123,7 @@ func TestPasswords(t *testing.T) {
 		expect(time.Minute, "two", "does not exist")
 		store.fail(nil)
 		store.put(corev1.SecretTypeBasicAuth, "password", "")
-		expect(secretsEvery, "two", "has no key password")
+		expect(secretPollInterval, "two", "has no key password")
 		store.remove()
 		s.names.Put(nil)
 		reads := store.count()

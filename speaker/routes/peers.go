@@ -15,23 +15,24 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// peers gives bgp.Resolver the default gateways of this node, and keeps its memory of them in a file. So a speaker that restarts
-// while a default route is gone connects to the same routers.
+// peers runs a bgp.Resolver with the default gateways of this node, and saves its known gateways in a file. So a
+// speaker that restarts while a default route is gone connects to the same routers.
 type peers struct {
 	cfg      Config
 	resolver bgp.Resolver
-	gateways func() []bgp.Gateway // asks the kernel at most once between two looks
-	plain    *model.Snapshot      // the last result
+	gateways func() []bgp.Gateway // reads the default routes on its first call, and caches them until refresh
+	resolved *model.Snapshot      // the result of the last resolve
 }
 
 func newPeers(cfg Config) *peers {
-	saved, _ := os.ReadFile(cfg.GatewaysFile) // the first speaker finds none
+	saved, _ := os.ReadFile(cfg.GatewaysFile) // it does not exist at the first start
 	p := &peers{cfg: cfg, resolver: bgp.Resolver{Node: cfg.Node, Known: strings.Fields(string(saved))}}
-	p.gateways = sync.OnceValue(p.read)
+	p.gateways = sync.OnceValue(p.readGateways)
 	return p
 }
 
-func (p *peers) read() []bgp.Gateway {
+// readGateways returns the next hops of the node's default routes. It logs an error instead of returning it.
+func (p *peers) readGateways() []bgp.Gateway {
 	list, err := p.cfg.Gateways()
 	if err != nil {
 		p.cfg.Logger.Warn("cannot read the default routes; the known gateways stay", telemetry.KeyError, err)
@@ -39,10 +40,10 @@ func (p *peers) read() []bgp.Gateway {
 	return list
 }
 
-// resolve sets plain.
+// resolve sets p.resolved from a snapshot, and saves the known gateways if they have changed.
 func (p *peers) resolve(s *model.Snapshot, states []bgp.SessionState) {
 	before := p.resolver.Known
-	p.plain = p.resolver.Resolve(s, p.gateways, states)
+	p.resolved = p.resolver.Resolve(s, p.gateways, states)
 	if p.cfg.GatewaysFile == "" || slices.Equal(before, p.resolver.Known) {
 		return
 	}
@@ -51,10 +52,12 @@ func (p *peers) resolve(s *model.Snapshot, states []bgp.SessionState) {
 	}
 }
 
-// look resolves the last snapshot again, with the default routes as they are now. It reports whether the result is another one.
-func (p *peers) look(s *model.Snapshot, states []bgp.SessionState) bool {
-	before := p.plain.Peers
-	p.gateways = sync.OnceValue(p.read)
+// refresh resolves the last snapshot again, with the current default routes. It reports whether the peers have changed.
+func (p *peers) refresh(s *model.Snapshot, states []bgp.SessionState) bool {
+	before := p.resolved.Peers
+	p.gateways = sync.OnceValue(p.readGateways)
 	p.resolve(s, states)
-	return !slices.EqualFunc(before, p.plain.Peers, func(a, b model.Peer) bool { return a.Name == b.Name && a.Problem == b.Problem && a.Notice == b.Notice })
+	return !slices.EqualFunc(before, p.resolved.Peers, func(a, b model.Peer) bool {
+		return a.Name == b.Name && a.Problem == b.Problem && a.Notice == b.Notice
+	})
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// TestGateways: a new default route is found without an event, and the next speaker knows it although it is gone. Routes that stay
-// as they are lead to no plan, and only a BGPPeer with defaultGateways makes the kernel list them.
+// TestGateways: a new default route is found without an event, and the next speaker knows it although it is gone.
+// Routes that stay as they are lead to no plan, and only a BGPPeer with defaultGateways makes the kernel list them.
 func TestGateways(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig()
@@ -30,7 +30,8 @@ func TestGateways(t *testing.T) {
 		var present atomic.Bool
 		var lists atomic.Int32
 		cfg.Gateways = func() ([]bgp.Gateway, error) {
-			if lists.Add(1); !present.Load() {
+			lists.Add(1)
+			if !present.Load() {
 				return nil, nil
 			}
 			return []bgp.Gateway{{Address: netip.MustParseAddr("10.0.1.1"), Interface: "eth1"}}, nil
@@ -44,7 +45,7 @@ func TestGateways(t *testing.T) {
 			r.Set(s, nil)
 			synctest.Wait()
 			present.Store(later)
-			time.Sleep(3*bfdEvery + time.Second)
+			time.Sleep(3*pollInterval + time.Second)
 			cancel()
 			synctest.Wait()
 			if diff := cmp.Diff(want, held.sets); diff != "" {
@@ -56,7 +57,9 @@ func TestGateways(t *testing.T) {
 		}
 		speak(bgpSnapshot(), false, 0, "0s keeps plain")
 		s := bgpSnapshot()
-		s.Peers = []model.Peer{{Name: "tor", Gateways: model.Gateways{Within: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/16")}}}}
+		s.Peers = []model.Peer{
+			{Name: "tor", Gateways: model.Gateways{Within: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/16")}}},
+		}
 		speak(s, true, 4, "0s tor", "5s tor/10.0.1.1%eth1")
 		present.Store(false)
 		speak(s, false, 4, "0s tor/10.0.1.1%eth1")

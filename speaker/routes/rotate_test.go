@@ -21,11 +21,22 @@ import (
 // peer's reason, and without the Secret nobody tries without a password, not
 // even with a router that would not mind.
 func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers have the names of another test's
-	node, far := netns.Host(t), netns.New(t)
+	node := netns.Host(t)
+	far := netns.New(t)
 	netns.Veth(t, node, "pass0", far, "eth0")
 	node.AddAddr(t, "pass0", netip.MustParsePrefix("10.0.94.1/24"))
 	far.AddAddr(t, "eth0", netip.MustParsePrefix("10.0.94.254/24"))
-	f := router.StartFRR(t, far, "router bgp 64600\n bgp router-id 10.9.9.1\n no bgp ebgp-requires-policy\n neighbor 10.0.94.1 remote-as 64512\n neighbor 10.0.94.1 passive\n neighbor 10.0.94.1 password first\n")
+	f := router.StartFRR(
+		t,
+		far,
+		`router bgp 64600
+ bgp router-id 10.9.9.1
+ no bgp ebgp-requires-policy
+ neighbor 10.0.94.1 remote-as 64512
+ neighbor 10.0.94.1 passive
+ neighbor 10.0.94.1 password first
+`,
+	)
 	easy := newEasyRouter(t)
 
 	o := newObjects(easy.at)
@@ -69,6 +80,7 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
 		})
 	})
 	if st := s.state("frr"); st.State != bgp.Established || st.Sent[bgp.TypeOpen] != opens {
-		t.Errorf("the session is %s after %d OPENs, want it to go on as before, after %d", st.State, st.Sent[bgp.TypeOpen], opens)
+		t.Errorf("the session is %s after %d OPENs, want it to go on as before, after %d",
+			st.State, st.Sent[bgp.TypeOpen], opens)
 	}
 }

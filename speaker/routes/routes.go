@@ -2,7 +2,7 @@
 
 //go:build linux
 
-// Package routes announces the addresses of Services to routers with BGP.
+// Package routes announces LoadBalancer IPs to routers with BGP.
 //
 //	plan loop ------Set-----> +--------+
 //	passwords --changed-----> | Routes | --Set--> driver/bgp: sessions with routers
@@ -11,17 +11,14 @@
 //	                              | changed
 //	report loop <-----State-------+
 //
-// A new route waits until kube-proxy on this node is ready (core/bgp.ProxyGate).
-// Routes has a goroutine of its own, so it never waits for ARP, NDP or the API
-// server, and these never wait for it.
+// A new route waits until kube-proxy on this node is ready (core/bgp.ProxyGate). Routes has a goroutine of its own, so
+// it never waits for ARP, NDP or the API server, and these never wait for it.
 package routes
 
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -41,93 +38,94 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// bgpSessions holds BGP sessions (internal/driver/bgp).
+// bgpSessions runs BGP sessions (internal/driver/bgp).
 type bgpSessions interface {
-	// Run works until ctx ends.
+	// Run runs the sessions until ctx ends.
 	Run(ctx context.Context) error
-	// Set gives the whole wanted state; it is idempotent and returns at once.
+	// Set takes the whole desired state. It is idempotent and does not block.
 	Set(bgp.Desired)
-	// State returns the sessions, by peer.
+	// State returns the state of all sessions, sorted by peer.
 	State() []bgp.SessionState
-	// AddressesChanged tells that the addresses of this node have changed.
+	// AddressesChanged makes the sessions update their next hops after a change of the node's addresses.
 	AddressesChanged()
-	// BFDDown ends the session with a peer that BFD has lost.
+	// BFDDown closes the connection with a peer whose BFD session has failed.
 	BFDDown(peer string)
-	// Changed is signalled when the state of a session changed.
+	// Changed is signalled when the state of a session has changed.
 	Changed() <-chan struct{}
 }
 
-// healthPorts asks kube-proxy which Services it serves (internal/driver/healthcheck).
+// healthPorts polls kube-proxy's health check node ports (internal/driver/healthcheck).
 type healthPorts interface {
-	// Run works until ctx ends.
+	// Run polls until ctx ends.
 	Run(ctx context.Context) error
-	// Set gives the node's addresses and the ports to ask; it returns at once.
+	// Set takes the node's addresses and the ports to poll. It does not block.
 	Set(hosts []netip.Addr, ports []uint16)
 	// Health returns the last answer at a port.
 	Health(port uint16) bgp.Health
-	// Changed is signalled when an answer changed.
+	// Changed is signalled when an answer has changed.
 	Changed() <-chan struct{}
 }
 
-// bfdEvery is the time between two looks for something that keeps BFD down, and for new default
-// gateways. No event tells of these.
-const bfdEvery = 5 * time.Second
-
-// Config is the configuration of Routes. All fields but the two durations,
-// NoBFD and GatewaysFile are required.
+// Config is the configuration of Routes. All fields but the two durations, NoBFD and GatewaysFile are required.
 type Config struct {
 	// Node is the node this speaker runs on.
 	Node model.NodeName
-	// AnnounceDelay is how long a new route is held back after its endpoint was
-	// seen. DrainWait is how long routers get to prefer other nodes before a
-	// speaker that ends withdraws its routes.
-	AnnounceDelay, DrainWait time.Duration
-	// NoBFD turns BFD off, for all routers.
+	// AnnounceDelay is how long a new route is held back after its endpoint was seen.
+	AnnounceDelay time.Duration
+	// DrainWait is how long routers get to prefer other nodes before a speaker that shuts down withdraws its routes.
+	DrainWait time.Duration
+	// NoBFD disables BFD for all routers.
 	NoBFD bool
 	// ReadSecret reads a Secret of Herald's own namespace.
 	ReadSecret func(ctx context.Context, name string) (*corev1.Secret, error)
 	// Links returns the network interfaces of this node.
 	Links func() []netlink.Interface
-	// LinksChanged is signalled when they change.
+	// LinksChanged is signalled when the result of Links has changed.
 	LinksChanged <-chan struct{}
 	// Gateways returns the default gateways of this node.
 	Gateways func() ([]bgp.Gateway, error)
-	// GatewaysFile keeps the gateways in use for the next speaker.
+	// GatewaysFile is the path of the file that keeps the gateways in use across a restart of the speaker.
 	GatewaysFile string
-	// Changed is called when State changed. It must not block.
+	// Changed is called when State may have changed. It must not block.
 	Changed func()
 	Logger  *slog.Logger
 }
 
-// Routes turns plans into sessions with routers, and routes on them.
+// Routes turns the speaker's plans into BGP and BFD sessions, and into routes on them.
 type Routes struct {
-	cfg       Config
-	sessions  bgpSessions
-	ports     healthPorts
-	detector  *detector
-	passwords *passwords
-	peers     *peers // only loop uses it
-	gate      bgp.ProxyGate
-	plans     latest.Value[plan]
-	beside    latest.Value[bgp.ControlPlane]
-	// Only loop uses these.
-	secrets      secrets
-	controlPlane bgp.ControlPlane
+	cfg           Config
+	sessions      bgpSessions
+	ports         healthPorts
+	detector      *detector
+	passwords     *passwords
+	plans         latest.Value[plan]             // from Set to loop
+	controlPlanes latest.Value[bgp.ControlPlane] // from SetControlPlane to loop
 
-	mu      sync.Mutex // guards the rest
-	wanted  bgp.Desired
+	// Only the goroutine of loop uses these.
+	peers        *peers
+	gate         bgp.ProxyGate
+	plan         plan                  // the newest plan; its snapshot is nil before the first
+	secretNames  []string              // the Secrets that passwords polls
+	secrets      secrets               // their newest contents
+	controlPlane bgp.ControlPlane      // the newest control-plane routes
+	addresses    []netip.Prefix        // the node's addresses when they last changed
+	polledBFD    map[string]status.BFD // the BFD status at the last poll
+
+	mu      sync.Mutex // guards all below; only loop writes them
+	desired bgp.Desired
 	waiting []model.ServiceKey
 }
 
+// plan holds the arguments of Set.
 type plan struct {
 	snapshot      *model.Snapshot
 	announcements []announce.Announcement
 }
 
-// State is what this node wants of its routers, and what became of it.
+// State is the desired and the observed BGP state of this node.
 type State struct {
 	Desired  bgp.Desired
-	Sessions []bgp.SessionState // by peer
+	Sessions []bgp.SessionState // sorted by peer
 	// BFD is the state of BFD with each peer that uses it.
 	BFD map[string]status.BFD
 	// Waiting are the Services whose routes wait for kube-proxy, sorted.
@@ -136,17 +134,24 @@ type State struct {
 
 // New returns Routes that do nothing until Run.
 func New(cfg Config) *Routes {
-	log := func(component string) *slog.Logger { return cfg.Logger.With(telemetry.KeyComponent, component) }
-	sessions := bgpdriver.New(log("bgp"))
-	return assemble(cfg, sessions, bfddriver.New(log("bfd")), healthcheck.NewNodePorts())
+	sessions := bgpdriver.New(cfg.Logger.With(telemetry.KeyComponent, "bgp"))
+	bfdDriver := bfddriver.New(cfg.Logger.With(telemetry.KeyComponent, "bfd"))
+	return assemble(cfg, sessions, bfdDriver, healthcheck.NewNodePorts())
 }
 
-func assemble(cfg Config, sessions bgpSessions, failures bfdSessions, ports healthPorts) *Routes {
+// assemble returns Routes that use the given drivers.
+func assemble(cfg Config, sessions bgpSessions, bfdDriver bfdSessions, ports healthPorts) *Routes {
+	bfdLog := cfg.Logger.With(telemetry.KeyComponent, "bfd")
 	return &Routes{
-		cfg: cfg, sessions: sessions, ports: ports, passwords: &passwords{cfg.ReadSecret, latest.New[[]string](), latest.New[secrets]()},
-		peers:    newPeers(cfg),
-		detector: newDetector(failures, cfg.Links, sessions.BFDDown, cfg.Changed, cfg.Logger.With(telemetry.KeyComponent, "bfd")),
-		gate:     bgp.ProxyGate{Delay: cfg.AnnounceDelay, Health: ports.Health}, plans: latest.New[plan](), beside: latest.New[bgp.ControlPlane](),
+		cfg:           cfg,
+		sessions:      sessions,
+		ports:         ports,
+		detector:      newDetector(bfdDriver, cfg.Links, sessions.BFDDown, cfg.Changed, bfdLog),
+		passwords:     &passwords{read: cfg.ReadSecret, names: latest.New[[]string](), found: latest.New[secrets]()},
+		plans:         latest.New[plan](),
+		controlPlanes: latest.New[bgp.ControlPlane](),
+		peers:         newPeers(cfg),
+		gate:          bgp.ProxyGate{Delay: cfg.AnnounceDelay, Health: ports.Health},
 	}
 }
 
@@ -156,22 +161,22 @@ func (r *Routes) Sessions() []bgp.SessionState { return r.sessions.State() }
 // BFDSessions returns the state of all BFD sessions, for the metrics.
 func (r *Routes) BFDSessions() []bfd.Status { return r.detector.sessions.State() }
 
-// Set gives the newest plan. It returns at once.
+// Set takes the newest snapshot, and this node's BGP announcements for it. It does not block.
 func (r *Routes) Set(s *model.Snapshot, announcements []announce.Announcement) {
-	r.plans.Put(plan{s, announcements})
+	r.plans.Put(plan{snapshot: s, announcements: announcements})
 }
 
-// SetControlPlane gives the routes to the API server of this node. It returns at once.
-func (r *Routes) SetControlPlane(c bgp.ControlPlane) { r.beside.Put(c) }
+// SetControlPlane takes the control-plane VIPs to announce, and their routers. It does not block.
+func (r *Routes) SetControlPlane(c bgp.ControlPlane) { r.controlPlanes.Put(c) }
 
-// State returns what is wanted now, and what became of it.
+// State returns the current desired and observed state.
 func (r *Routes) State() State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return State{Desired: r.wanted, Sessions: r.sessions.State(), BFD: r.detector.state(), Waiting: r.waiting}
+	return State{Desired: r.desired, Sessions: r.sessions.State(), BFD: r.detector.state(), Waiting: r.waiting}
 }
 
-// Run works until ctx ends. Then it closes the sessions; see leave.
+// Run announces routes until ctx ends. Then it drains the node for up to Config.DrainWait, and closes the sessions.
 func (r *Routes) Run(ctx context.Context) error {
 	driverCtx, stopDrivers := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopDrivers()
@@ -183,121 +188,8 @@ func (r *Routes) Run(ctx context.Context) error {
 	g.Go(func() error {
 		defer stopDrivers()
 		r.loop(ctx)
+		r.drain()
 		return nil
 	})
 	return g.Wait()
-}
-
-func (r *Routes) loop(ctx context.Context) {
-	var p plan
-	var names []string // of Secrets
-	var addresses []netip.Prefix
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
-	look := time.NewTicker(bfdEvery)
-	defer look.Stop()
-	var bfd map[string]status.BFD
-	for {
-		select {
-		case <-ctx.Done():
-			if p.snapshot != nil {
-				r.leave(p)
-			}
-			return
-		case p = <-r.plans:
-			if now := secretsOf(p.snapshot); !slices.Equal(now, names) {
-				names = now
-				r.passwords.names.Put(names)
-			}
-		case r.secrets = <-r.passwords.found:
-		case c := <-r.beside:
-			if slices.Equal(c.Addresses, r.controlPlane.Addresses) && slices.Equal(c.Routers, r.controlPlane.Routers) {
-				continue
-			}
-			r.controlPlane = c
-		case <-r.cfg.LinksChanged:
-			if now := addressesOf(r.cfg.Links()); !slices.Equal(now, addresses) { // and not for each Pod
-				addresses = now
-				r.sessions.AddressesChanged()
-				r.detect() // the router may now be more than a hop away, or no longer
-			}
-			continue
-		case <-r.ports.Changed():
-		case <-timer.C:
-		case <-r.sessions.Changed():
-			r.detect()
-			continue
-		case <-r.detector.again.C:
-			r.detect()
-			continue
-		case <-look.C:
-			if now := r.detector.state(); !maps.Equal(now, bfd) {
-				bfd = now
-				r.cfg.Changed()
-			}
-			if p.snapshot == nil || !r.peers.look(p.snapshot, r.sessions.State()) {
-				continue
-			}
-		}
-		if p.snapshot == nil {
-			continue
-		}
-		due, again := r.gate.Step(p.announcements, time.Now())
-		r.ports.Set(r.hosts(p.snapshot), r.gate.Ports())
-		r.peers.resolve(p.snapshot, r.sessions.State())
-		r.apply(bgp.Plan(r.peers.plain, r.cfg.Node, due, bgp.Inputs{Secret: r.secrets.get, NoBFD: r.cfg.NoBFD, ControlPlane: r.controlPlane}))
-		if again == 0 {
-			again = time.Hour
-		}
-		timer.Reset(again)
-	}
-}
-
-// addressesOf returns the addresses of this node that could be next hops.
-func addressesOf(all []netlink.Interface) (out []netip.Prefix) {
-	for _, l := range all {
-		out = append(out, l.Addrs...)
-	}
-	return slices.DeleteFunc(out, func(p netip.Prefix) bool { return !p.Addr().IsGlobalUnicast() })
-}
-
-// hosts returns the addresses at which kube-proxy of this node may listen. With --nodeport-addresses=127.0.0.0/8, it is the last one.
-func (r *Routes) hosts(s *model.Snapshot) []netip.Addr {
-	var out []netip.Addr
-	for i := range s.Nodes {
-		if s.Nodes[i].Name == r.cfg.Node {
-			out = append(out, s.Nodes[i].Addresses...)
-		}
-	}
-	return append(out, netip.AddrFrom4([4]byte{127, 0, 0, 1}))
-}
-
-func (r *Routes) apply(w bgp.Desired) {
-	r.mu.Lock()
-	r.wanted, r.waiting = w, r.gate.Waiting()
-	r.mu.Unlock()
-	r.sessions.Set(w)
-	r.detect()
-}
-
-// detect makes BFD follow the BGP sessions.
-func (r *Routes) detect() {
-	r.detector.set(r.wanted, r.sessions.State())
-	r.cfg.Changed()
-}
-
-// leave asks routers to prefer other nodes (RFC 8326), and gives them time to do so
-// before the sessions close. So no connection breaks.
-//
-// Routers that keep the routes while the speaker restarts (RFC 4724) are left
-// alone.
-func (r *Routes) leave(p plan) {
-	due, _ := r.gate.Step(p.announcements, time.Now())
-	draining := bgp.Plan(r.peers.plain, r.cfg.Node, due, bgp.Inputs{Secret: r.secrets.get, Draining: true, ControlPlane: r.controlPlane})
-	if !slices.ContainsFunc(draining.Sessions, func(s bgp.Session) bool { return !s.Key.GracefulRestart && len(s.Routes) > 0 }) {
-		return
-	}
-	r.cfg.Logger.Info("asking routers to prefer other nodes", telemetry.KeyDuration, r.cfg.DrainWait)
-	r.sessions.Set(draining)
-	time.Sleep(r.cfg.DrainWait)
 }

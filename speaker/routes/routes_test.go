@@ -29,9 +29,9 @@ import (
 
 // fakeSessions keeps what it was told, and when; all sessions are established.
 type fakeSessions struct {
-	begun       time.Time
-	changed     chan struct{}
-	readdressed atomic.Int32
+	begun          time.Time
+	changed        chan struct{}
+	addressChanges atomic.Int32
 
 	mu   sync.Mutex // guards the rest
 	sets []string
@@ -67,7 +67,7 @@ func (f *fakeSessions) Run(ctx context.Context) error {
 	return nil
 }
 
-func (f *fakeSessions) AddressesChanged()        { f.readdressed.Add(1) }
+func (f *fakeSessions) AddressesChanged()        { f.addressChanges.Add(1) }
 func (f *fakeSessions) BFDDown(string)           {}
 func (f *fakeSessions) Changed() <-chan struct{} { return f.changed }
 
@@ -128,21 +128,39 @@ func testConfig() Config {
 
 func bgpSnapshot() *model.Snapshot {
 	peer := func(name string, restart bool) model.Peer {
-		return model.Peer{Name: name, MyASN: 64512, PeerASN: 64600, Address: netip.MustParseAddr("192.0.2.254"), Port: 179, GracefulRestart: restart}
+		return model.Peer{
+			Name:            name,
+			MyASN:           64512,
+			PeerASN:         64600,
+			Address:         netip.MustParseAddr("192.0.2.254"),
+			Port:            179,
+			GracefulRestart: restart,
+		}
 	}
 	return &model.Snapshot{
-		Nodes:             []model.Node{{Name: "n1"}, {Name: "n2"}},
-		Pools:             []model.Pool{{Name: "p", Ranges: []model.Range{{From: netip.MustParseAddr("198.51.100.0"), To: netip.MustParseAddr("198.51.100.255")}}}},
-		BGPAdvertisements: []model.BGPAdvertisement{{Name: "all", Scope: model.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128}},
-		Peers:             []model.Peer{peer("keeps", true), peer("plain", false)},
-		Services:          []model.Service{bgpService("a", "198.51.100.1")},
+		Nodes: []model.Node{{Name: "n1"}, {Name: "n2"}},
+		Pools: []model.Pool{
+			{
+				Name: "p",
+				Ranges: []model.Range{
+					{From: netip.MustParseAddr("198.51.100.0"), To: netip.MustParseAddr("198.51.100.255")},
+				},
+			},
+		},
+		BGPAdvertisements: []model.BGPAdvertisement{
+			{Name: "all", Scope: model.Scope{AllPools: true}, AggregationLength: 32, AggregationLengthV6: 128},
+		},
+		Peers:    []model.Peer{peer("keeps", true), peer("plain", false)},
+		Services: []model.Service{bgpService("a", "198.51.100.1")},
 	}
 }
 
 func bgpService(name, address string) model.Service {
 	return model.Service{
-		Key: model.ServiceKey{Namespace: "d", Name: name}, Assigned: []netip.Addr{netip.MustParseAddr(address)}, AssignedPools: []string{"p"},
-		Endpoints: []model.NodeEndpoints{{Node: "n1", Count: 1}},
+		Key:           model.ServiceKey{Namespace: "d", Name: name},
+		Assigned:      []netip.Addr{netip.MustParseAddr(address)},
+		AssignedPools: []string{"p"},
+		Endpoints:     []model.NodeEndpoints{{Node: "n1", Count: 1}},
 	}
 }
 
@@ -150,26 +168,29 @@ func bgpService(name, address string) model.Service {
 func TestReaddress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		card := func(name, address string) netlink.Interface {
+		nic := func(name, address string) netlink.Interface {
 			return netlink.Interface{Name: name, Addrs: []netip.Prefix{netip.MustParsePrefix(address)}}
 		}
-		changed, read := make(chan struct{}), make(chan []netlink.Interface)
-		held, cfg := &fakeSessions{}, testConfig()
-		cfg.LinksChanged, cfg.Links = changed, func() []netlink.Interface { return <-read }
+		changed := make(chan struct{})
+		read := make(chan []netlink.Interface)
+		held := &fakeSessions{}
+		cfg := testConfig()
+		cfg.LinksChanged = changed
+		cfg.Links = func() []netlink.Interface { return <-read }
 		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
 		go func() { _ = r.Run(t.Context()) }()
 		for _, step := range []struct {
 			links []netlink.Interface
 			want  int32
 		}{
-			{[]netlink.Interface{card("eth0", "2001:db8::1/64")}, 1},
-			{[]netlink.Interface{card("eth0", "2001:db8::1/64"), card("veth1", "fe80::1/64")}, 0},
-			{[]netlink.Interface{card("eth0", "2001:db8::2/64"), card("veth1", "fe80::1/64")}, 1},
+			{[]netlink.Interface{nic("eth0", "2001:db8::1/64")}, 1},
+			{[]netlink.Interface{nic("eth0", "2001:db8::1/64"), nic("veth1", "fe80::1/64")}, 0},
+			{[]netlink.Interface{nic("eth0", "2001:db8::2/64"), nic("veth1", "fe80::1/64")}, 1},
 		} {
 			changed <- struct{}{}
 			read <- step.links
 			synctest.Wait()
-			if got := held.readdressed.Swap(0); got != step.want {
+			if got := held.addressChanges.Swap(0); got != step.want {
 				t.Errorf("with %v, the sessions were told %d times, want %d", step.links, got, step.want)
 			}
 		}
@@ -181,7 +202,8 @@ func TestReaddress(t *testing.T) {
 func TestRouter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		held, ports := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}, newFakePorts()
+		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
+		ports := newFakePorts()
 		r := assemble(testConfig(), held, &fakeBFD{events: make(chan bfd.Event)}, ports)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
@@ -198,12 +220,13 @@ func TestRouter(t *testing.T) {
 		time.Sleep(400 * time.Millisecond)
 		last := bgpSnapshot()
 		local := bgpService("c", "198.51.100.3")
-		local.Local, local.HealthPort = true, 30000
+		local.Local = true
+		local.HealthPort = 30000
 		last.Services = append(more.Services, local)
 		plan(last)
 		time.Sleep(100 * time.Millisecond)
 		ports.answer(30000, bgp.HealthNotServing)
-		time.Sleep(4 * time.Second) // longer than for silence
+		time.Sleep(4 * time.Second) // longer than without an answer
 		ports.answer(30000, bgp.HealthServing)
 		time.Sleep(500 * time.Millisecond)
 		cancel()
@@ -212,7 +235,8 @@ func TestRouter(t *testing.T) {
 		}
 		const (
 			two   = " keeps 198.51.100.1/32[] 198.51.100.2/32[] plain 198.51.100.1/32[] 198.51.100.2/32[]"
-			three = " keeps 198.51.100.1/32[] 198.51.100.2/32[] 198.51.100.3/32[] plain 198.51.100.1/32[] 198.51.100.2/32[] 198.51.100.3/32[]"
+			three = " keeps 198.51.100.1/32[] 198.51.100.2/32[] 198.51.100.3/32[] plain " +
+				"198.51.100.1/32[] 198.51.100.2/32[] 198.51.100.3/32[]"
 		)
 		want := []string{
 			"0s keeps 198.51.100.1/32[] plain 198.51.100.1/32[]",
@@ -220,10 +244,11 @@ func TestRouter(t *testing.T) {
 			"150ms" + two,
 			"500ms" + two, "600ms" + two, // kube-proxy says no
 			"4.6s" + three,
-			"5.1s keeps 198.51.100.1/32[] 198.51.100.2/32[] 198.51.100.3/32[] plain 198.51.100.1/32[4294901760] 198.51.100.2/32[4294901760] 198.51.100.3/32[4294901760]",
+			"5.1s keeps 198.51.100.1/32[] 198.51.100.2/32[] 198.51.100.3/32[] plain " +
+				"198.51.100.1/32[4294901760] 198.51.100.2/32[4294901760] 198.51.100.3/32[4294901760]",
 		}
 		if diff := cmp.Diff(want, held.sets); diff != "" {
-			t.Errorf("wanted, over time (-want +got):\n%s", diff)
+			t.Errorf("desired, over time (-want +got):\n%s", diff)
 		}
 	})
 }
@@ -234,8 +259,11 @@ func TestHosts(t *testing.T) {
 	s := bgpSnapshot()
 	s.Nodes[0].Addresses = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
 	s.Nodes[1].Addresses = []netip.Addr{netip.MustParseAddr("192.0.2.2")}
-	got := assemble(testConfig(), &fakeSessions{}, &fakeBFD{}, newFakePorts()).hosts(s)
-	if want := []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("127.0.0.1")}; !slices.Equal(got, want) {
+	got := assemble(testConfig(), &fakeSessions{}, &fakeBFD{}, newFakePorts()).healthCheckHosts(s)
+	if want := []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("127.0.0.1")}; !slices.Equal(
+		got,
+		want,
+	) {
 		t.Errorf("hosts %v, want %v", got, want)
 	}
 }
@@ -265,10 +293,12 @@ func TestNoBFD(t *testing.T) {
 	t.Parallel()
 	for _, off := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			cfg, failures := testConfig(), &fakeBFD{}
+			cfg := testConfig()
+			failures := &fakeBFD{}
 			cfg.NoBFD = off
 			s := bgpSnapshot()
-			s.Peers[0].BFDProfile, s.BFDProfiles = "fast", []model.BFDProfile{{Name: "fast"}}
+			s.Peers[0].BFDProfile = "fast"
+			s.BFDProfiles = []model.BFDProfile{{Name: "fast"}}
 			r := assemble(cfg, &fakeSessions{changed: make(chan struct{})}, failures, newFakePorts())
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
@@ -290,8 +320,10 @@ func TestNoBFD(t *testing.T) {
 func TestBFDProblem(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		held, failures := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}, &fakeBFD{events: make(chan bfd.Event)}
-		cfg, changes := testConfig(), new(atomic.Int64)
+		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
+		failures := &fakeBFD{events: make(chan bfd.Event)}
+		cfg := testConfig()
+		changes := new(atomic.Int64)
 		cfg.Changed = func() { changes.Add(1) }
 		r := assemble(cfg, held, failures, newFakePorts())
 		key := bfd.Key{Peer: netip.MustParseAddr("192.0.2.254")}
@@ -299,13 +331,13 @@ func TestBFDProblem(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- r.Run(ctx) }()
-		time.Sleep(2 * bfdEvery)
+		time.Sleep(2 * pollInterval)
 		synctest.Wait()
 		if changes.Load() != 0 {
 			t.Errorf("%d changes, though nothing happened", changes.Load())
 		}
 		failures.show([]bfd.Status{{Key: key, State: bfd.Down, Problem: "packet with TTL 254"}})
-		time.Sleep(2 * bfdEvery)
+		time.Sleep(2 * pollInterval)
 		synctest.Wait()
 		if changes.Load() != 1 {
 			t.Errorf("told %d times, want once", changes.Load())
@@ -328,8 +360,8 @@ func (f *refused) State() []bgp.SessionState {
 	return out
 }
 
-// TestBFDStarts: BFD starts a while after BGP, or before it if the router refuses all connections for long. Nothing else happens
-// that would tell the speaker.
+// TestBFDStarts: BFD starts a while after BGP, or before it if the router refuses all connections for long. Nothing
+// else happens that would tell the speaker.
 func TestBFDStarts(t *testing.T) {
 	t.Parallel()
 	for after, sessions := range map[time.Duration]func() bgpSessions{
@@ -337,7 +369,9 @@ func TestBFDStarts(t *testing.T) {
 		strictRefusal: func() bgpSessions { return &refused{fakeSessions{begun: time.Now()}} },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			failures, cfg, toldAt := &fakeBFD{events: make(chan bfd.Event)}, testConfig(), new(atomic.Int64)
+			failures := &fakeBFD{events: make(chan bfd.Event)}
+			cfg := testConfig()
+			toldAt := new(atomic.Int64)
 			begun := time.Now()
 			cfg.Changed = func() { toldAt.Store(int64(time.Since(begun))) }
 			r := assemble(cfg, sessions(), failures, newFakePorts())
@@ -345,7 +379,8 @@ func TestBFDStarts(t *testing.T) {
 			done := make(chan error, 1)
 			go func() { done <- r.Run(ctx) }()
 			s := bgpSnapshot()
-			s.Peers[0].BFDProfile, s.BFDProfiles = "fast", []model.BFDProfile{{Name: "fast"}}
+			s.Peers[0].BFDProfile = "fast"
+			s.BFDProfiles = []model.BFDProfile{{Name: "fast"}}
 			r.Set(s, nil)
 			time.Sleep(after - time.Millisecond)
 			for _, held := range []bool{true, false} {
@@ -370,7 +405,9 @@ func TestBFDStarts(t *testing.T) {
 func TestBFDFollowsAddresses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		failures, cfg, changed := &fakeBFD{}, testConfig(), make(chan struct{})
+		failures := &fakeBFD{}
+		cfg := testConfig()
+		changed := make(chan struct{})
 		var address atomic.Value
 		cfg.LinksChanged = changed
 		cfg.Links = func() []netlink.Interface {
@@ -380,7 +417,9 @@ func TestBFDFollowsAddresses(t *testing.T) {
 		r := assemble(cfg, &fakeSessions{}, failures, newFakePorts())
 		go func() { _ = r.Run(t.Context()) }()
 		s := bgpSnapshot()
-		s.Peers[0].PeerASN, s.Peers[0].BFDProfile, s.BFDProfiles = s.Peers[0].MyASN, "fast", []model.BFDProfile{{Name: "fast"}}
+		s.Peers[0].PeerASN = s.Peers[0].MyASN
+		s.Peers[0].BFDProfile = "fast"
+		s.BFDProfiles = []model.BFDProfile{{Name: "fast"}}
 		r.Set(s, nil)
 		for _, multihop := range []bool{true, false} {
 			synctest.Wait()

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package routes
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+	"github.com/heraldlb/herald/internal/telemetry"
+)
+
+// pollInterval is how often loop checks for what causes no event: problems that keep BFD down, and changed default
+// gateways.
+const pollInterval = 5 * time.Second
+
+// loop handles events until ctx ends. Each event that may change the desired state causes a full reconcile.
+func (r *Routes) loop(ctx context.Context) {
+	gateTimer := time.NewTimer(time.Hour) // fires when a route that waits for kube-proxy is due
+	defer gateTimer.Stop()
+	poll := time.NewTicker(pollInterval)
+	defer poll.Stop()
+	for {
+		dirty := false
+		select {
+		case <-ctx.Done():
+			return
+		case p := <-r.plans:
+			r.setPlan(p)
+			dirty = true
+		case r.secrets = <-r.passwords.found:
+			dirty = true
+		case c := <-r.controlPlanes:
+			dirty = r.updateControlPlane(c)
+		case <-r.ports.Changed():
+			dirty = true
+		case <-gateTimer.C:
+			dirty = true
+		case <-r.cfg.LinksChanged:
+			r.updateAddresses()
+		case <-r.sessions.Changed():
+			r.syncBFD()
+		case <-r.detector.startTimer.C:
+			r.syncBFD()
+		case <-poll.C:
+			r.pollBFD()
+			dirty = r.pollGateways()
+		}
+		if dirty && r.plan.snapshot != nil {
+			nextDue := r.reconcile()
+			gateTimer.Reset(cmp.Or(nextDue, time.Hour))
+		}
+	}
+}
+
+// setPlan stores a new plan, and has the Secrets polled that it refers to.
+func (r *Routes) setPlan(p plan) {
+	r.plan = p
+	if names := secretsOf(p.snapshot); !slices.Equal(names, r.secretNames) {
+		r.secretNames = names
+		r.passwords.names.Put(names)
+	}
+}
+
+// updateControlPlane stores the control-plane routes, and reports whether they have changed.
+func (r *Routes) updateControlPlane(c bgp.ControlPlane) bool {
+	if slices.Equal(c.Addresses, r.controlPlane.Addresses) && slices.Equal(c.Routers, r.controlPlane.Routers) {
+		return false
+	}
+	r.controlPlane = c
+	return true
+}
+
+// updateAddresses updates the next hops and the BFD sessions if the node's addresses have changed. Most changes of
+// interfaces, such as those for each new Pod, leave them as they are.
+func (r *Routes) updateAddresses() {
+	addresses := addressesOf(r.cfg.Links())
+	if slices.Equal(addresses, r.addresses) {
+		return
+	}
+	r.addresses = addresses
+	r.sessions.AddressesChanged()
+	r.syncBFD() // a router may have changed between single-hop and multihop
+}
+
+// addressesOf returns the addresses of these interfaces that could be next hops.
+func addressesOf(interfaces []netlink.Interface) []netip.Prefix {
+	var out []netip.Prefix
+	for _, iface := range interfaces {
+		out = append(out, iface.Addrs...)
+	}
+	return slices.DeleteFunc(out, func(p netip.Prefix) bool { return !p.Addr().IsGlobalUnicast() })
+}
+
+// pollBFD calls Config.Changed if the BFD status differs from that at the last poll.
+func (r *Routes) pollBFD() {
+	if current := r.detector.state(); !maps.Equal(current, r.polledBFD) {
+		r.polledBFD = current
+		r.cfg.Changed()
+	}
+}
+
+// pollGateways reads the default routes again, and reports whether that changes the peers.
+func (r *Routes) pollGateways() bool {
+	if r.plan.snapshot == nil {
+		return false
+	}
+	return r.peers.refresh(r.plan.snapshot, r.sessions.State())
+}
+
+// reconcile computes the desired state from the newest plan, and passes it to the drivers. It returns the time until
+// the next route that waits for kube-proxy is due, or 0 if none waits.
+func (r *Routes) reconcile() time.Duration {
+	due, nextDue := r.gate.Step(r.plan.announcements, time.Now())
+	r.ports.Set(r.healthCheckHosts(r.plan.snapshot), r.gate.Ports())
+	r.peers.resolve(r.plan.snapshot, r.sessions.State())
+	inputs := bgp.Inputs{Secret: r.secrets.get, NoBFD: r.cfg.NoBFD, ControlPlane: r.controlPlane}
+	desired := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
+
+	r.mu.Lock()
+	r.desired = desired
+	r.waiting = r.gate.Waiting()
+	r.mu.Unlock()
+	r.sessions.Set(desired)
+	r.syncBFD()
+	return nextDue
+}
+
+// healthCheckHosts returns the addresses at which kube-proxy on this node may listen: those of the Node, and 127.0.0.1
+// for --nodeport-addresses=127.0.0.0/8.
+func (r *Routes) healthCheckHosts(s *model.Snapshot) []netip.Addr {
+	var out []netip.Addr
+	for i := range s.Nodes {
+		if s.Nodes[i].Name == r.cfg.Node {
+			out = append(out, s.Nodes[i].Addresses...)
+		}
+	}
+	return append(out, netip.AddrFrom4([4]byte{127, 0, 0, 1}))
+}
+
+// syncBFD updates the BFD sessions from the BGP sessions, and calls Config.Changed.
+func (r *Routes) syncBFD() {
+	r.detector.set(r.desired, r.sessions.State())
+	r.cfg.Changed()
+}
+
+// drain asks routers to prefer other nodes (graceful shutdown, RFC 8326), and gives them time to do so before the
+// sessions close. So no connection breaks.
+//
+// Sessions with graceful restart (RFC 4724) are not drained: their routers keep the routes while the speaker restarts.
+func (r *Routes) drain() {
+	if r.plan.snapshot == nil {
+		return
+	}
+	due, _ := r.gate.Step(r.plan.announcements, time.Now())
+	inputs := bgp.Inputs{Secret: r.secrets.get, Draining: true, ControlPlane: r.controlPlane}
+	draining := bgp.Plan(r.peers.resolved, r.cfg.Node, due, inputs)
+	needsDrain := func(s bgp.Session) bool { return !s.Key.GracefulRestart && len(s.Routes) > 0 }
+	if !slices.ContainsFunc(draining.Sessions, needsDrain) {
+		return
+	}
+	r.cfg.Logger.Info("asking routers to prefer other nodes", telemetry.KeyDuration, r.cfg.DrainWait)
+	r.sessions.Set(draining)
+	time.Sleep(r.cfg.DrainWait)
+}
