@@ -2,12 +2,12 @@
 
 //go:build linux
 
-// Package netns lets tests use real network interfaces without touching those of the machine.
+// Package netns lets tests use real network interfaces without touching those of the host.
 //
 // A network namespace belongs to a thread, and Go moves goroutines between threads. So the whole test binary moves:
-// Enter, called first in TestMain, runs the binary once more in a fresh network namespace. The code under test may
-// start as many goroutines as it likes and finds itself there (Host). The other end of a cable is a second namespace
-// (New), used through netlink handles and short calls on a thread of its own (NS.Do).
+// Enter, called first in TestMain, runs the binary again in a new network namespace (Host). All goroutines of the code
+// under test are in it. The other end of a veth pair is in a second namespace (New), which tests use through netlink
+// handles and short calls on a dedicated thread (NS.Do).
 //
 //	func TestMain(m *testing.M) {
 //		if code, done := netns.Enter(); done {
@@ -78,13 +78,15 @@ func mayConfigure() error {
 	return nil
 }
 
+// impossible records why there is no namespace, so that the tests that need one are skipped.
 func impossible(err error) {
 	if err := os.Setenv(envReason, err.Error()); err != nil {
 		panic("testing/netns: " + err.Error())
 	}
 }
 
-// rerun returns an error if the second run could not be started.
+// rerun runs this test binary again with attr, and returns its exit code. It returns an error if it cannot start it.
+// outside identifies the current network namespace.
 func rerun(outside string, attr *syscall.SysProcAttr) (code int, err error) {
 	// Pdeathsig is sent when the starting thread ends, not the process.
 	runtime.LockOSThread()
@@ -107,7 +109,8 @@ func rerun(outside string, attr *syscall.SysProcAttr) (code int, err error) {
 		}
 	}()
 	err = cmd.Wait()
-	if exited := (*exec.ExitError)(nil); err == nil || errors.As(err, &exited) && exited.Exited() {
+	var exited *exec.ExitError
+	if err == nil || (errors.As(err, &exited) && exited.Exited()) {
 		return cmd.ProcessState.ExitCode(), nil
 	}
 	fmt.Fprintln(os.Stderr, "testing/netns: second run:", err)

@@ -23,7 +23,7 @@ import (
 
 // NS is a network namespace.
 type NS struct {
-	// Handle changes and reads the namespace from anywhere.
+	// Handle is a netlink handle in the namespace. Any goroutine can use it.
 	Handle *netlink.Handle
 
 	ns netns.NsHandle
@@ -33,8 +33,8 @@ type NS struct {
 func Host(tb testing.TB) *NS {
 	tb.Helper()
 	require(tb)
-	// Get asks for the number of its thread, and then opens that thread's file. Without a thread of its own, the
-	// first one may have ended meanwhile, or entered another namespace.
+	// Get reads the ID of its thread, and then opens that thread's file in /proc. Unless the goroutine is locked to the
+	// thread, that thread may have ended meanwhile, or entered another namespace.
 	var ns netns.NsHandle
 	err := onOwnThread(func() (err error) {
 		ns, err = netns.Get()
@@ -61,6 +61,7 @@ func New(tb testing.TB) *NS {
 	return open(tb, ns)
 }
 
+// open returns an NS for a handle, with lo up and duplicate address detection off. It closes the handle at cleanup.
 func open(tb testing.TB, ns netns.NsHandle) *NS {
 	tb.Helper()
 	handle, err := netlink.NewHandleAt(ns)
@@ -115,7 +116,7 @@ func (n *NS) Sysctl(tb testing.TB, path, value string) {
 	n.Do(tb, func() error { return os.WriteFile("/proc/sys/"+path, []byte(value), 0) })
 }
 
-// NFT runs a command of nft(8), and returns what it prints. It skips the test if the program is missing.
+// NFT runs a command of nft(8), and returns what it prints. It skips the test if nft is not installed.
 func (n *NS) NFT(tb testing.TB, command string) string {
 	tb.Helper()
 	if _, err := exec.LookPath("nft"); err != nil {
@@ -188,8 +189,11 @@ func (n *NS) AddLocal(tb testing.TB, name string, prefix netip.Prefix) {
 	tb.Helper()
 	ip := prefix.Addr()
 	route := &netlink.Route{
-		LinkIndex: n.Link(tb, name).Attrs().Index, Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_LOCAL, Scope: unix.RT_SCOPE_HOST,
-		Dst: &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(prefix.Bits(), ip.BitLen())},
+		LinkIndex: n.Link(tb, name).Attrs().Index,
+		Table:     unix.RT_TABLE_LOCAL,
+		Type:      unix.RTN_LOCAL,
+		Scope:     unix.RT_SCOPE_HOST,
+		Dst:       &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(prefix.Bits(), ip.BitLen())},
 	}
 	if err := n.Handle.RouteAdd(route); err != nil {
 		tb.Fatalf("make %v local: %v", prefix, err)
@@ -217,7 +221,7 @@ func (n *NS) addAddr(tb testing.TB, name string, prefix netip.Prefix, flags int)
 	}
 }
 
-// DelAddr takes an address from an interface.
+// DelAddr removes an address from an interface.
 func (n *NS) DelAddr(tb testing.TB, name string, prefix netip.Prefix) {
 	tb.Helper()
 	ip := prefix.Addr()
@@ -227,7 +231,7 @@ func (n *NS) DelAddr(tb testing.TB, name string, prefix netip.Prefix) {
 	}
 }
 
-// AddRoute lets packets to a network take an interface and a gateway.
+// AddRoute adds a route to a subnet through an interface and a gateway.
 func (n *NS) AddRoute(tb testing.TB, name string, to netip.Prefix, gateway netip.Addr) {
 	tb.Helper()
 	route := &netlink.Route{
@@ -246,7 +250,9 @@ func (n *NS) HasRoute(tb testing.TB, to netip.Prefix) bool {
 	if err != nil {
 		tb.Fatalf("list routes: %v", err)
 	}
-	return slices.ContainsFunc(routes, func(r netlink.Route) bool { return r.Dst != nil && r.Dst.String() == to.String() })
+	return slices.ContainsFunc(routes, func(r netlink.Route) bool {
+		return r.Dst != nil && r.Dst.String() == to.String()
+	})
 }
 
 // DADFailed reports whether duplicate address detection found another owner of an address of an interface.
@@ -297,7 +303,7 @@ func (n *NS) Neighbor(tb testing.TB, name string, ip netip.Addr) net.HardwareAdd
 	return nil
 }
 
-// SetNeighbor makes the kernel of the namespace believe, as if it had learned it, that an address has this MAC.
+// SetNeighbor adds an entry in the state REACHABLE to the neighbour cache of the namespace.
 func (n *NS) SetNeighbor(tb testing.TB, name string, ip netip.Addr, mac [6]byte) {
 	tb.Helper()
 	err := n.Handle.NeighSet(&netlink.Neigh{
@@ -308,8 +314,8 @@ func (n *NS) SetNeighbor(tb testing.TB, name string, ip netip.Addr, mac [6]byte)
 	}
 }
 
-// Veth connects two namespaces, or one with itself, with a cable whose ends are up. The ends get unicast MACs made by
-// the kernel.
+// Veth connects two namespaces, or one with itself, with a veth pair whose ends are up. The kernel chooses their
+// MACs.
 func Veth(tb testing.TB, a *NS, nameA string, b *NS, nameB string) {
 	tb.Helper()
 	attrs := netlink.NewLinkAttrs()
@@ -334,15 +340,21 @@ func Veth(tb testing.TB, a *NS, nameA string, b *NS, nameB string) {
 	b.Up(tb, nameB)
 }
 
-// Throttle makes an interface take packets and send hardly any: a small one takes more than three seconds.
+// Throttle makes an interface queue packets and send hardly any: a small one takes more than three seconds.
 func (n *NS) Throttle(tb testing.TB, name string) {
 	tb.Helper()
 	slow := &netlink.Tbf{
-		QdiscAttrs: netlink.QdiscAttrs{LinkIndex: n.Link(tb, name).Attrs().Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT},
-		Rate:       18, Buffer: 67e6, Limit: 1 << 20,
+		QdiscAttrs: netlink.QdiscAttrs{
+			LinkIndex: n.Link(tb, name).Attrs().Index,
+			Handle:    netlink.MakeHandle(1, 0),
+			Parent:    netlink.HANDLE_ROOT,
+		},
+		Rate:   18,
+		Buffer: 67e6,
+		Limit:  1 << 20,
 	}
 	if err := n.Handle.QdiscAdd(slow); err != nil {
-		tb.Fatalf("clog %s: %v", name, err)
+		tb.Fatalf("throttle %s: %v", name, err)
 	}
 }
 
@@ -363,11 +375,10 @@ func (n *NS) Bridge(tb testing.TB, name string, ports ...string) {
 	n.Up(tb, name)
 }
 
-// Timeout is how long a test waits for something that must happen. It is long, because a busy machine is no fault.
+// Timeout is how long a test waits for something that must happen. It is long, because a busy host must not fail it.
 const Timeout = 30 * time.Second
 
-// Eventually waits until check returns nil, because kernels take their time. After Patience the test fails with the
-// last error.
+// Eventually polls until check returns nil. After Timeout, the test fails with the last error.
 func Eventually(tb testing.TB, check func() error) {
 	tb.Helper()
 	deadline := time.Now().Add(Timeout)

@@ -27,7 +27,8 @@ func TestMain(m *testing.M) {
 // TestPing sends one datagram from the host namespace to another, and nothing of it is seen outside.
 func TestPing(t *testing.T) {
 	t.Parallel()
-	host, far := Host(t), New(t)
+	host := Host(t)
+	far := New(t)
 	Veth(t, host, "ping0", far, "eth0")
 	for _, family := range []struct{ name, host, far string }{
 		{"IPv4", "192.0.2.1/24", "192.0.2.2/24"},

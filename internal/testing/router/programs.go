@@ -14,11 +14,11 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// Program returns the path of a program that routers run. It skips the test if the program is missing or cannot start.
+// Program returns the path of a binary of FRR or BIRD. It skips the test if that is missing or cannot start.
 func Program(tb testing.TB, name string) string {
 	tb.Helper()
 	if path, ok := findUnpacked(name); ok {
-		// FRR from there needs a mount namespace, which not every machine allows.
+		// FRR from there needs a mount namespace, which not every host allows.
 		if name == "vtysh" {
 			if out, err := exec.CommandContext(tb.Context(), path, "--help").CombinedOutput(); err != nil {
 				netns.Skip(tb, fmt.Sprintf("%s cannot start: %v: %s", path, err, out))
@@ -35,7 +35,7 @@ func Program(tb testing.TB, name string) string {
 	return ""
 }
 
-// findUnpacked looks for a program in bin/routers of the repository. A test runs in the directory of its package.
+// findUnpacked looks for a binary in bin/routers of the repository. A test runs in the directory of its package.
 func findUnpacked(name string) (path string, ok bool) {
 	dir, err := os.Getwd()
 	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {

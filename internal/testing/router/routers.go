@@ -2,9 +2,8 @@
 
 //go:build linux
 
-// Package router runs real routers, FRR and BIRD, in network namespaces of
-// tests. It takes them from bin/routers (tools/routers.sh), or else from the
-// machine. A test whose router cannot run is skipped, or fails on CI.
+// Package router runs real routers, FRR and BIRD, in the network namespaces of tests. It takes them from bin/routers
+// (tools/routers.sh), or else from the host. A test whose router cannot run is skipped, or fails on CI.
 package router
 
 import (
@@ -24,12 +23,14 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// Start runs a program in a namespace until the end of the test.
+// Start runs a command in a namespace until stop is called, or the test ends. It logs the output if the test has
+// failed.
 func Start(tb testing.TB, ns *netns.NS, name string, args ...string) (stop func()) {
 	tb.Helper()
 	var out bytes.Buffer
 	cmd := exec.CommandContext(context.WithoutCancel(tb.Context()), name, args...)
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	ns.Do(tb, cmd.Start)
 	ended := false
 	stop = func() {
@@ -47,7 +48,7 @@ func Start(tb testing.TB, ns *netns.NS, name string, args ...string) (stop func(
 	return stop
 }
 
-// Await checks until it is so. After netns.Timeout the test fails.
+// Await polls until check reports true. After netns.Timeout the test fails.
 func Await(tb testing.TB, what string, check func() bool) {
 	tb.Helper()
 	deadline := time.Now().Add(netns.Timeout)
@@ -59,7 +60,7 @@ func Await(tb testing.TB, what string, check func() bool) {
 	}
 }
 
-// awaitSocket waits until a program accepts connections. The file alone exists a moment earlier.
+// awaitSocket waits until a Unix socket accepts connections. The file alone exists a moment earlier.
 func awaitSocket(tb testing.TB, path string) {
 	tb.Helper()
 	Await(tb, "a router listens on "+path, func() bool {
@@ -114,13 +115,13 @@ func newFRR(tb testing.TB, ns *netns.NS) *FRR {
 	f := &FRR{tb: tb, ns: ns, vtysh: Program(tb, "vtysh"), dir: socketDir(tb), bgpd: func() {}}
 	if _, unpacked := findUnpacked("vtysh"); !unpacked {
 		if err := giveToFRR(f.dir); err != nil {
-			netns.Skip(tb, "the FRR of this machine needs root: "+err.Error())
+			netns.Skip(tb, "the FRR of this host needs root: "+err.Error())
 		}
 	}
 	return f
 }
 
-// CheckFRR says what is wrong with a file of FRR's configuration.
+// CheckFRR returns an error if a file is not a valid FRR configuration.
 func CheckFRR(tb testing.TB, file string) error {
 	tb.Helper()
 	out, err := exec.CommandContext(tb.Context(), Program(tb, "vtysh"), "-C", "-f", file).CombinedOutput()
@@ -141,10 +142,13 @@ func giveToFRR(dir string) error {
 	return errors.Join(err1, err2, os.Chown(dir, uid, gid))
 }
 
+// daemon starts a daemon of FRR without a configuration, waits for its vty socket, and returns a function that kills
+// it.
 func (f *FRR) daemon(name string, args ...string) func() {
 	f.tb.Helper()
 	in := func(file string) string { return filepath.Join(f.dir, file) }
-	args = append(args, "--vty_socket", f.dir, "-z", in("zserv"), "-i", in(name+".pid"), "-f", "/dev/null", "-P", "0", "--log", "stdout")
+	args = append(args, "--vty_socket", f.dir, "-z", in("zserv"), "-i", in(name+".pid"))
+	args = append(args, "-f", "/dev/null", "-P", "0", "--log", "stdout")
 	if name == "bfdd" {
 		args = append(args, "--bfdctl", in("bfdd.sock"))
 	}
@@ -183,7 +187,7 @@ func (f *FRR) Configure(lines string) {
 	}
 }
 
-// Show returns what vtysh says.
+// Show returns the output of a vtysh command.
 func (f *FRR) Show(command string) string {
 	f.tb.Helper()
 	out, err := exec.CommandContext(f.tb.Context(), f.vtysh, "--vty_socket", f.dir, "-c", command).CombinedOutput()
@@ -211,10 +215,11 @@ func StartBIRD(tb testing.TB, ns *netns.NS, config string) *BIRD {
 	return b
 }
 
-// Start starts it again after Stop.
+// Start starts BIRD again after Stop.
 func (b *BIRD) Start() {
 	b.tb.Helper()
-	path, socket := filepath.Join(b.dir, "bird.conf"), filepath.Join(b.dir, "bird.ctl")
+	path := filepath.Join(b.dir, "bird.conf")
+	socket := filepath.Join(b.dir, "bird.ctl")
 	if err := os.WriteFile(path, []byte(b.config), 0o600); err != nil {
 		b.tb.Fatal(err)
 	}
@@ -223,13 +228,14 @@ func (b *BIRD) Start() {
 	awaitSocket(b.tb, socket)
 }
 
-// Stop kills it.
+// Stop kills BIRD.
 func (b *BIRD) Stop() { b.stop() }
 
-// Show returns what birdc says.
+// Show returns the output of a birdc command.
 func (b *BIRD) Show(args ...string) string {
 	b.tb.Helper()
-	out, err := exec.CommandContext(b.tb.Context(), b.birdc, append([]string{"-s", filepath.Join(b.dir, "bird.ctl")}, args...)...).CombinedOutput()
+	args = append([]string{"-s", filepath.Join(b.dir, "bird.ctl")}, args...)
+	out, err := exec.CommandContext(b.tb.Context(), b.birdc, args...).CombinedOutput()
 	if err != nil {
 		b.tb.Logf("birdc: %v", err)
 	}
