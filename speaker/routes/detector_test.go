@@ -22,7 +22,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// fakeBFD keeps what it was told.
+// fakeBFD records its calls.
 type fakeBFD struct {
 	events chan bfd.Event
 

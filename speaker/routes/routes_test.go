@@ -27,7 +27,7 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
-// fakeSessions keeps what it was told, and when; all sessions are established.
+// fakeSessions records its calls, and when; all sessions are established.
 type fakeSessions struct {
 	begun          time.Time
 	changed        chan struct{}
@@ -316,7 +316,7 @@ func TestNoBFD(t *testing.T) {
 	}
 }
 
-// TestBFDProblem: what keeps BFD down is told, though no event comes.
+// TestBFDProblem: what keeps BFD down is reported, though no event comes.
 func TestBFDProblem(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -401,7 +401,7 @@ func TestBFDStarts(t *testing.T) {
 	}
 }
 
-// TestBFDFollowsAddresses: a router of the same AS is one hop away as soon as the node has an address in its network.
+// TestBFDFollowsAddresses: a router of the same AS is one hop away as soon as the node has an address in its subnet.
 func TestBFDFollowsAddresses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -125,7 +125,7 @@ func TestKnownGateways(t *testing.T) {
 	expect("fe80::1%eth3")
 }
 
-// The way from a BGPPeer for each rack to one for all racks, and back: the session that runs goes on.
+// A migration from a BGPPeer for each rack to one for all racks, and back: the session that runs goes on.
 func TestGatewayOfAnotherPeer(t *testing.T) {
 	t.Parallel()
 	s := cluster()

@@ -17,7 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// peerTable is a router: it believes what it is told.
+// peerTable is a router: it applies the updates that it gets.
 type peerTable map[netip.Prefix]string
 
 func (p peerTable) take(messages []bgp.Message) (updates int) {
@@ -40,7 +40,7 @@ func text(a bgp.Attributes) string {
 }
 
 // TestRandomTables: after each change the router has exactly what is desired,
-// and was told nothing that it knew already.
+// and got no redundant update.
 func TestRandomTables(t *testing.T) {
 	t.Parallel()
 	rounds := 200

@@ -287,7 +287,7 @@ func TestProbeOnlyWhenFresh(t *testing.T) {
 	}
 	again := on(eth0, true)
 	again.VIPs[0].Generation = 1
-	// The user says Probe until the address was announced.
+	// The caller sets Probe until the VIP has been announced.
 	tests := []struct {
 		name    string
 		checked bool

@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// TestConflict: the far kernel has the address too and says so only when asked, as with IPVS.
+// TestConflict: the far kernel has the address too and shows that only in replies, as with IPVS.
 func TestConflict(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "conflict0")
@@ -39,8 +39,9 @@ func TestConflict(t *testing.T) {
 	}
 }
 
-// TestProbe: the far kernel has one address of each family and says so only when asked. Not a packet is sent that turns
-// anybody to us, nor an answer; what nobody has is announced. Once the far kernel gives the others up, they are too.
+// TestProbe: the far kernel has one address of each family and shows that only in replies. Not a packet is sent that
+// turns anybody to us, nor an answer; what nobody has is announced. Once the far kernel gives the others up, they are
+// too.
 func TestProbe(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "probe0")
@@ -141,7 +142,7 @@ func TestProbeDAD(t *testing.T) {
 	})
 }
 
-// TestDefend: somebody announces an address of ours to all. Those who believe him come back at once.
+// TestDefend: somebody announces an address of ours to all. Clients that followed it come back at once.
 func TestDefend(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "defend0")
@@ -204,7 +205,7 @@ func TestTwoOfOurInterfaces(t *testing.T) {
 		LocalMACs: []l2.MAC{l0.MAC, l1.MAC},
 		VIPs:      []l2.VIP{{IP: vip4, Interface: l0}, {IP: vip4, Interface: l1}},
 	})
-	// Each link asks the network and the other one answers.
+	// Each interface sends requests, and the other one answers.
 	s := awaitState(
 		t,
 		d,

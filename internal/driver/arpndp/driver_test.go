@@ -164,7 +164,7 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-// TestBridge: of a bridge the master answers, as the link of the host that it is.
+// TestBridge: of a bridge the master answers, because it is the interface of the host.
 func TestBridge(t *testing.T) {
 	t.Parallel()
 	host, far := vethPair(t, "port0")

@@ -203,8 +203,8 @@ func TestFilterFollows(t *testing.T) {
 	}
 }
 
-// TestFilterInKernel: what is not about our addresses, or comes from another link, does not wake up the process, of
-// either protocol; what is does, also when only the sender's address is ours.
+// TestFilterInKernel: what is not about our addresses, or comes from another interface, does not wake up the process,
+// of either protocol; what is does, also when only the sender's address is ours.
 func TestFilterInKernel(t *testing.T) {
 	t.Parallel()
 	host, far := vethPair(t, "inkernel0")

@@ -180,8 +180,8 @@ func TestParseFrameRejects(t *testing.T) {
 	}
 }
 
-// FuzzParseFrame: no frame makes the decoder or the machine panic, what is understood survives a round trip, and an
-// answer is always a valid packet to the asker from our MAC.
+// FuzzParseFrame: no frame makes the decoder or the state machine panic, what is understood survives a round trip, and
+// an answer is always a valid packet to the asker from our MAC.
 func FuzzParseFrame(f *testing.F) {
 	for _, p := range samples() {
 		f.Add(frameOf(&p))

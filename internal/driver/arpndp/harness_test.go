@@ -75,7 +75,7 @@ func own(link l2.Interface, ips ...netip.Addr) l2.Desired {
 	return w
 }
 
-// silent answers and announces nothing by itself.
+// silent returns a configuration with which the driver only answers, and announces nothing.
 func silent() l2.Config { return l2.Config{} }
 
 // running returns a driver that runs until the end of the test.

@@ -12,7 +12,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 )
 
-// TestLease answers as long as somebody says so.
+// TestLease answers only while the lease is renewed.
 func TestLease(t *testing.T) {
 	t.Parallel()
 	d := New(silent(), slog.New(slog.DiscardHandler))

@@ -78,8 +78,8 @@ func TestPortUnpolled(t *testing.T) {
 	}
 }
 
-// TestStuckLink: while one link takes packets and does not send them, others go on.
-func TestStuckLink(t *testing.T) {
+// TestStuckInterface: while one interface queues packets and does not send them, others go on.
+func TestStuckInterface(t *testing.T) {
 	t.Parallel()
 	host, _ := vethPair(t, "stuck0")
 	connect(t, host, "stuck1", netns.New(t))

@@ -170,7 +170,7 @@ func TestDrops(t *testing.T) {
 	}
 }
 
-// TestProblems: what keeps packets from being sent or received is told, and over when it is over.
+// TestProblems: what keeps packets from being sent or received is reported until it ends.
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestProblems(t *testing.T) {
@@ -226,7 +226,7 @@ func TestProblems(t *testing.T) {
 	})
 }
 
-// TestInterfaceRemade: a link-local session survives that its interface is made anew under the same name.
+// TestInterfaceRemade: a link-local session survives that its interface is recreated under the same name.
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestInterfaceRemade(t *testing.T) {

@@ -77,7 +77,7 @@ func TestFRRSingleHop(t *testing.T) {
 	}
 }
 
-// TestFRRKilled: a router that says nothing any more is noticed.
+// TestFRRKilled: a router that stops sending is noticed.
 //
 //nolint:paralleltest // the ports belong to one driver at a time
 func TestFRRKilled(t *testing.T) {
@@ -204,7 +204,7 @@ func TestFRRAdminDown(t *testing.T) {
 	d.awaitState(t, key, bfd.Up)
 	r.awaitPeer(host4.Addr(), "up", func(p frrPeer) bool { return p.Status == "up" })
 
-	// A session that is no longer desired, and a driver that ends, say goodbye.
+	// A session that is no longer desired, and a driver that ends, send AdminDown.
 	d.Set(nil)
 	r.awaitPeer(host4.Addr(), "down", func(p frrPeer) bool {
 		return p.Status == "down" && p.Remote == "administratively down"

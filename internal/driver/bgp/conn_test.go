@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// TestDialErrors says in words what is wrong.
+// TestDialErrors checks the messages for users.
 func TestDialErrors(t *testing.T) {
 	t.Parallel()
 	host := netns.Host(t)

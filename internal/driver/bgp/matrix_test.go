@@ -339,7 +339,7 @@ func TestMatrix(t *testing.T) {
 	}
 }
 
-// numbered puts the number of the network into a configuration.
+// numbered puts the number of the subnet into a configuration.
 func numbered(config string, n int) string {
 	return strings.ReplaceAll(config, "%[1]d", strconv.Itoa(n))
 }

@@ -26,7 +26,7 @@ type world struct {
 }
 
 // worlds of tests that run at the same time share the node's namespace, so
-// they differ in the number n of their network.
+// they differ in the number n of their subnet.
 func newWorld(t *testing.T, n int) *world {
 	t.Helper()
 	w := &world{node: netns.Host(t), router: netns.New(t), nic: fmt.Sprintf("r%d", n)}

@@ -47,7 +47,7 @@ func TestSince(t *testing.T) {
 	})
 }
 
-// TestRouterOutranksGuess: a router says why it ends a session, and then closes each connection without a word.
+// TestRouterOutranksGuess: a router says why it ends a session, and then closes each connection without a NOTIFICATION.
 func TestRouterOutranksGuess(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -81,7 +81,7 @@ func (p *pair) arrival(from int, packet Packet) Arrival {
 	return a
 }
 
-// flush delivers until nobody has anything to say.
+// flush delivers until no packets are left.
 func (p *pair) flush() {
 	for busy := true; busy; {
 		busy = false

@@ -120,7 +120,7 @@ func (w *world) set(n *node) {
 
 func (w *world) chance(p float64) bool { return w.rng.Float64() < p }
 
-// collect puts what a node has to say on the wire.
+// collect puts the packets of a node on the wire.
 func (w *world) collect(n *node) {
 	b := n.m.Ready()
 	for _, o := range b.Send {
