@@ -225,6 +225,9 @@ func play(seed uint64) (wrong string, met limit) {
 		h.Run(election.DefaultSpreadDelay)
 	}
 	h.atRest()
+	if *fingerprintFile != "" {
+		recordFingerprint(fmt.Sprint("history ", seed), h.Cluster)
+	}
 	for i, m := range h.Moves {
 		if h.failed(m.From, m) {
 			continue

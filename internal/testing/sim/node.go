@@ -273,6 +273,9 @@ func (c *Cluster) input(n *node, do func(*speaker)) {
 	} else {
 		r = c.timedStep(s, now, do)
 	}
+	if c.cfg.Fingerprint {
+		c.fingerprint.step(c.now, n.name, s.owners, &r)
+	}
 	if s.lease, s.next = s.owners.Lease(), s.owners.Next(); r.Responder != nil {
 		s.wire.Set(now, *r.Responder)
 		s.listen = r.Responder.ReceiveAll

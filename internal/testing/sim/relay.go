@@ -17,6 +17,9 @@ const applyTime = 30 * time.Millisecond
 
 // apply gives the kernel of a node its rules, as speaker/datapath does. They outlive the speaker.
 func (c *Cluster) apply(n *node, s *speaker, parts *ruleset.Roles) {
+	if c.cfg.Fingerprint {
+		c.fingerprint.roles(parts)
+	}
 	s.applying = max(s.applying, c.now) + time.Microsecond + c.upTo(applyTime)
 	c.After(s.applying-c.now, func() {
 		if n.speaker == s && !c.RulesHang {

@@ -40,8 +40,10 @@ func newWorld(cfg sim.Config, fail func(string, ...any)) *world {
 	if cfg.ProxyTimeout == 0 {
 		cfg.ProxyTimeout = election.DefaultProxyTimeout
 	}
+	cfg.Fingerprint = cfg.Fingerprint || *fingerprintFile != ""
 	w := &world{Cluster: sim.New(cfg), fail: fail}
 	groups := []announce.Group{w.Group(sim.LAN, 128), w.Group(sim.Second, 128), w.Group(sim.Far, 128), w.Group(sim.LAN, 129), w.Group(sim.LAN, 130)}
+	groups[0].ResetConnections = cfg.DrainTimeout > 0
 	w.ip, w.second, w.far = groups[0].Key, groups[1].Key, groups[2].Key
 	w.SetGroups(groups...)
 	return w
@@ -139,6 +141,7 @@ func rule(t *testing.T, cfg sim.Config, sizes []int, story func(w *world, owner 
 				losers := story(w, w.Owner(w.ip))
 				w.Run(5 * time.Second)
 				w.atRest()
+				recordFingerprint(t.Name(), w.Cluster)
 				if !slices.Contains(losers, anyMoves) {
 					w.movedOnly(losers...)
 				}

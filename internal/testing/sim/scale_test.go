@@ -4,6 +4,7 @@ package sim_test
 
 import (
 	"flag"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -43,7 +44,8 @@ func newFleet(t *testing.T, nodes, addresses int) *fleet {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: one goroutine runs all nodes, so the race detector only makes it slow")
 	}
-	f := &fleet{Cluster: sim.New(sim.Config{Seed: 1, Nodes: nodes, Large: true, ProxyTimeout: election.DefaultProxyTimeout}), t: t, sent: map[model.NodeName]int{}}
+	f := &fleet{Cluster: sim.New(sim.Config{Seed: 1, Nodes: nodes, Large: true, Fingerprint: *fingerprintFile != "", ProxyTimeout: election.DefaultProxyTimeout}), t: t, sent: map[model.NodeName]int{}}
+	t.Cleanup(func() { recordFingerprint(fmt.Sprintf("%s with %d nodes", t.Name(), nodes), f.Cluster) })
 	f.nodes = f.Nodes()
 	f.Sent = func(from model.NodeName, datagrams int) { f.sent[from] += datagrams }
 	f.Step = func(step func()) {

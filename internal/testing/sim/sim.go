@@ -46,6 +46,8 @@ type Config struct {
 	DeadInterval, ProxyTimeout, DrainTimeout time.Duration
 	// NoProbe sets l2.Config.Probe to 0.
 	NoProbe bool
+	// Fingerprint enables Cluster.Fingerprint.
+	Fingerprint bool
 	// Trace is told what happens; it may be nil.
 	Trace func(string)
 }
@@ -67,6 +69,8 @@ type Cluster struct {
 	rng    random
 	now    time.Duration
 	events pace.TimerHeap[func()]
+
+	fingerprint fingerprint
 
 	nodes    []*node
 	byName   map[model.NodeName]*node
