@@ -116,7 +116,7 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 	for i := range snap.Services {
 		key := snap.Services[i].Key
 		svc := services[key]
-		record := snapshot.RecordOf(svc)
+		record := objs.Records.Of(svc)
 		outcome := outcomes.Outcome(key, record.LastAnnouncer())
 		delay := outcome.Delay
 		if outcome.Announcer.Active() && status.Renumbered(record) {

@@ -23,6 +23,7 @@ import (
 // settled is a cluster of n Services that have all they want.
 func settled(n int) snapshot.Objects {
 	o := snapshot.Objects{
+		Records:    &snapshot.RecordCache{},
 		Namespaces: []*corev1.Namespace{{ObjectMeta: metav1.ObjectMeta{Name: "default"}}},
 		Pools: []*v1beta1.IPAddressPool{{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "metallb-system", Name: "load"},

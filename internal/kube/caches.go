@@ -63,6 +63,8 @@ type Cluster struct {
 	// definitions tells why objects are missing, and expiry asks it.
 	definitions Definitions
 	expiry      *Loop
+	// records outlives each snapshot, so that the state record of a Service is decoded once.
+	records snapshot.RecordCache
 }
 
 // source is one kind and its informer.
@@ -190,7 +192,7 @@ func (c *Cluster) reading(reports bool) (snapshot.Objects, error) {
 	if err := c.synced(reports); err != nil {
 		return snapshot.Objects{}, err
 	}
-	var o snapshot.Objects
+	o := snapshot.Objects{Records: &c.records}
 	for _, s := range c.needed(reports) {
 		s.kind.put(&o, s.tombstones.apply(s.store.List()))
 	}

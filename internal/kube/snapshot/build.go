@@ -55,7 +55,7 @@ func (p Problem) compare(o Problem) int {
 // sorted by kind, name and field. It never fails: an invalid pool is frozen,
 // any other invalid object is left out, and all others work.
 func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
-	b := &builder{opt: opt}
+	b := &builder{opt: opt, records: o.Records}
 	pools := own(o.Pools, opt.Namespace)
 	var s model.Snapshot
 	s.Nodes = b.nodes(o.Nodes)
@@ -105,6 +105,7 @@ func Concerning(node model.NodeName, problems []Problem, o Objects) []Problem {
 // builder collects the problems of one Build.
 type builder struct {
 	opt      Options
+	records  *RecordCache
 	problems []Problem
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/netip"
 	"slices"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -166,18 +167,40 @@ func (r RecordedSharing) terms() model.SharingTerms {
 	return out
 }
 
-// recordDecoder is RecordOf for a list of Services. It remembers the Records without IPs: those are what a speaker
-// caches of most Services, and they differ only in the owner, so each is decoded once.
-type recordDecoder map[string]Record
+// RecordCache remembers decoded Records by their text. Without it, decoding would take almost half of a reconcile.
+// The zero value is ready for concurrent use, and a nil cache decodes every time.
+type RecordCache struct {
+	mu     sync.Mutex // guards byText
+	byText map[string]Record
+}
 
-func (d recordDecoder) recordOf(svc *corev1.Service) Record {
+// Of returns the same as RecordOf. The slices in the result are shared, and must not be changed.
+func (c *RecordCache) Of(svc *corev1.Service) Record {
 	text := recordText(svc)
-	if r, known := d[text]; known {
-		return r
+	if c == nil || text == "" {
+		return decodeRecord(text)
 	}
-	r := decodeRecord(text)
-	if len(r.IPs) == 0 {
-		d[text] = r
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r, known := c.byText[text]
+	if !known {
+		r = decodeRecord(text)
+		if c.byText == nil {
+			c.byText = map[string]Record{}
+		}
+		c.byText[text] = r
 	}
 	return r
+}
+
+// trim empties the cache if most of its entries are stale, given how many Services there are.
+func (c *RecordCache) trim(services int) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.byText) > 2*services {
+		c.byText = nil
+	}
 }

@@ -25,13 +25,13 @@ import (
 // services returns the Services that Herald serves, oldest first.
 func (b *builder) services(objs []*corev1.Service, slicesOf []*discoveryv1.EndpointSlice, pods []*corev1.Pod) []model.Service {
 	endpoints := groupSlices(slicesOf)
-	records := recordDecoder{}
+	b.records.trim(len(objs))
 	out := make([]model.Service, 0, len(objs))
 	for _, obj := range slices.SortedFunc(slices.Values(objs), older) {
 		if !b.opt.Serves(obj) {
 			continue
 		}
-		s := service(obj, records.recordOf(obj))
+		s := service(obj, b.records.Of(obj))
 		if s.Deleting && len(s.Assigned) == 0 {
 			continue // a Service that is being deleted counts while it has an address
 		}

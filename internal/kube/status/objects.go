@@ -38,7 +38,7 @@ type ControllerOptions struct {
 // shows the plan and the problems: Services first, then reservations, then
 // configuration objects, then its ConfigurationState.
 func Controller(o snapshot.Objects, plan ipam.Result, problems []snapshot.Problem, opt ControllerOptions) []Write {
-	out := serviceWrites(o.Services, plan.Services, opt)
+	out := serviceWrites(o, plan.Services, opt)
 	for _, s := range o.Services {
 		if w, ok := release(s); ok {
 			out = append(out, w)

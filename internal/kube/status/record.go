@@ -42,8 +42,7 @@ func confirms(d *ipam.Decision) bool {
 }
 
 // recordsDecision reports whether the Record of a Service agrees with the decision.
-func recordsDecision(svc *corev1.Service, d *ipam.Decision) bool {
-	r := snapshot.RecordOf(svc)
+func recordsDecision(r snapshot.Record, d *ipam.Decision) bool {
 	return slices.Equal(r.IPs, d.Addresses) && r.Confirmed == confirms(d) && r.Sharing.Digest == d.SharingTerms.Digest
 }
 

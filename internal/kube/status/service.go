@@ -30,8 +30,8 @@ type change struct {
 
 // serviceWrites returns the writes that carry out the plan. Those that revoke IPs come first, then the others, oldest
 // Service first.
-func serviceWrites(services []*corev1.Service, plan []ipam.Decision, opt ControllerOptions) []Write {
-	changes := pendingChanges(services, plan, len(opt.InFlight) > 0)
+func serviceWrites(o snapshot.Objects, plan []ipam.Decision, opt ControllerOptions) []Write {
+	changes := pendingChanges(o, plan, len(opt.InFlight) > 0)
 	hold(changes, opt.InFlight)
 	var revoking, others []Write
 	for _, c := range changes {
@@ -55,16 +55,16 @@ func serviceWrites(services []*corev1.Service, plan []ipam.Decision, opt Control
 }
 
 // pendingChanges pairs decisions with their Services. Unless all is set, it leaves out those that are up to date.
-func pendingChanges(services []*corev1.Service, plan []ipam.Decision, all bool) []change {
-	byKey := make(map[model.ServiceKey]*corev1.Service, len(services))
-	for _, svc := range services {
+func pendingChanges(o snapshot.Objects, plan []ipam.Decision, all bool) []change {
+	byKey := make(map[model.ServiceKey]*corev1.Service, len(o.Services))
+	for _, svc := range o.Services {
 		byKey[model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
 	}
 	var changes []change
 	for i := range plan {
 		d := &plan[i]
 		svc := byKey[d.Key]
-		if svc != nil && (all || !upToDate(svc, d)) {
+		if svc != nil && (all || !upToDate(svc, o.Records.Of(svc), d)) {
 			changes = append(changes, change{svc: svc, Decision: d})
 		}
 	}
@@ -73,7 +73,7 @@ func pendingChanges(services []*corev1.Service, plan []ipam.Decision, all bool) 
 
 // upToDate reports whether a Service already shows the decision. That is true for almost all Services in every
 // reconcile, and to compute an empty patch for each would take half as long as the plan itself.
-func upToDate(svc *corev1.Service, d *ipam.Decision) bool {
+func upToDate(svc *corev1.Service, record snapshot.Record, d *ipam.Decision) bool {
 	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated)
 	if c == nil || c.ObservedGeneration != svc.Generation {
 		return false
@@ -84,7 +84,7 @@ func upToDate(svc *corev1.Service, d *ipam.Decision) bool {
 	if !sameReason || !samePools || !sameIngress {
 		return false
 	}
-	return showsSharing(svc, d.SharingTerms) && recordsDecision(svc, d)
+	return showsSharing(svc, d.SharingTerms) && recordsDecision(record, d)
 }
 
 // serviceWrite returns the write that makes a Service show the decision, and whether it is needed. With force it is
