@@ -7,28 +7,29 @@ import (
 	"time"
 )
 
-// Scope is what the two kinds of advertisement have in common: which addresses
-// and Services they cover, and from which nodes.
+// Scope is what the two kinds of advertisement have in common: which pools
+// and Services they select, and which nodes announce them.
 type Scope struct {
 	// AllPools is set when the object names no pool at all; otherwise Pools
 	// lists the pools that it names or selects, sorted.
 	AllPools bool
 	Pools    []string
-	// NodeSelectors: any of them; nil means every node.
+	// NodeSelectors select a node if any of them matches. Nil means every node.
 	NodeSelectors []Selector
-	// ServiceSelectors: any of them; nil means every Service.
+	// ServiceSelectors select a Service if any of them matches. Nil means every Service.
 	ServiceSelectors []Selector
 }
 
-// L2Advertisement announces addresses by ARP and NDP.
+// L2Advertisement announces VIPs by ARP and NDP. Add a new field to CompareAnnouncement too.
 type L2Advertisement struct {
 	Name string
 	Scope
-	// Interfaces that answer; nil means every usable one. Sorted.
+	// Interfaces names the interfaces that answer, sorted. Nil means every usable one.
 	Interfaces []string
 	// Preferred gives nodes a score; the highest sum wins the election.
 	Preferred []Preference
-	// Gateways get the replies, for each Family; not valid: the routes of the node decide.
+	// Gateways are the next hops for replies from the VIPs (policy routing), indexed by Family.
+	// The zero Addr means that the node's routing table decides.
 	Gateways [2]netip.Addr `json:",omitzero"`
 }
 
@@ -38,18 +39,18 @@ type Preference struct {
 	Selector Selector
 }
 
-// BGPAdvertisement announces addresses as routes.
+// BGPAdvertisement announces VIPs as BGP routes. Add a new field to CompareAnnouncement too.
 type BGPAdvertisement struct {
 	Name string
 	Scope
 	AggregationLength   int // IPv4 prefix length
 	AggregationLengthV6 int // IPv6 prefix length
 	LocalPref           uint32
-	Prepend             uint8            `json:",omitzero"` // how often the AS number is repeated
-	MED                 uint32           `json:",omitzero"` // 0: none
+	Prepend             uint8            `json:",omitzero"` // extra copies of the local AS number in AS_PATH
+	MED                 uint32           `json:",omitzero"` // MULTI_EXIT_DISC; 0 means that none is sent
 	Communities         []uint32         // RFC 1997, sorted
 	LargeCommunities    []LargeCommunity // RFC 8092, sorted
-	Peers               []string         // nil means all; sorted
+	Peers               []string         // names of BGPPeers, sorted; nil means all
 	// WeightByEndpoints adds a link-bandwidth community in proportion to the
 	// node's serving endpoints.
 	WeightByEndpoints bool
@@ -60,61 +61,65 @@ type LargeCommunity struct {
 	Global, Local1, Local2 uint32
 }
 
-// Peer is a router that nodes hold BGP sessions with.
+// Peer is a BGPPeer: a router that nodes hold BGP sessions with.
 type Peer struct {
 	Name          string
 	Created       time.Time
-	NodeSelectors []Selector // any of them; nil means every node
+	NodeSelectors []Selector // select a node if any of them matches; nil means every node
 
 	MyASN uint32
 	// PeerASN is 0 when DynamicASN is set.
 	PeerASN uint32
 	// DynamicASN is "", "internal" or "external".
 	DynamicASN string
-	// LocalASN, when not 0, is shown to this peer instead of MyASN.
+	// LocalASN, when not 0, is sent to this peer instead of MyASN.
 	LocalASN uint32
 
 	// Exactly one of Address, Interface, Gateways and FromNode.Address is set.
 	Address   netip.Addr
 	Interface string
 
-	// Gateways and FromNode leave fields to each node. bgp.Resolver fills these in.
+	// Gateways and FromNode say how each node finds its own values for addresses and AS numbers.
+	// bgp.Resolver fills these values in.
 	Gateways Gateways `json:",omitzero"`
 	FromNode FromNode `json:",omitzero"`
-	// Problem says why bgp.Resolver could not do that. Notice says what it has taken from its memory.
-	Problem, Notice string `json:",omitempty"`
+	// Problem, if not empty, says why bgp.Resolver could not fill them in.
+	Problem string `json:",omitempty"`
+	// Notice, if not empty, says which values bgp.Resolver has kept from an earlier resolution.
+	Notice string `json:",omitempty"`
 
-	SourceAddress netip.Addr // zero: the kernel's choice
+	SourceAddress netip.Addr // the zero Addr lets the kernel choose
 	Port          uint16
-	RouterID      netip.Addr // zero: derived from the node
+	RouterID      netip.Addr // the zero Addr means that it is derived from the node
 	HoldTime      time.Duration
 	KeepaliveTime time.Duration
-	ConnectTime   time.Duration // 0: the default
-	// Password is given in the clear, PasswordSecret by the name of a Secret. /debug/plan must not show it.
+	ConnectTime   time.Duration // 0 means the default
+	// Password is the TCP MD5 password (RFC 2385) in clear text, which /debug/plan must not show.
+	// PasswordSecret names a Secret that holds it instead.
 	Password       string `json:"-"`
 	PasswordSecret string
 
-	BFDProfile      string // "": no BFD
+	BFDProfile      string // empty means no BFD
 	GracefulRestart bool
 	EBGPMultiHop    bool
 	VRF             string
 	DualStack       bool
 }
 
-// Gateways says which default gateways of a node are routers.
+// Gateways selects the default gateways of a node that it peers with.
 type Gateways struct {
-	Within     []netip.Prefix // of one family; nil: none is
-	Interfaces []string       // nil means all
+	Within     []netip.Prefix // must contain the gateway; all of one family; nil selects no gateway
+	Interfaces []string       // the gateway must be on one of them; nil means any
 }
 
-// FromNode has the fields of a Peer that labels or annotations of a node can give.
+// FromNode says which fields of a Peer are read from the labels or annotations of each node.
 type FromNode struct{ Address, SourceAddress, MyASN, PeerASN NodeValue }
 
-// NodeValue is an address or an AS number in a label or an annotation of a node.
+// NodeValue is an IP or an AS number in a label or an annotation of a node.
 type NodeValue struct {
-	Key      string         // "": the field is not taken from the node
-	Within   []netip.Prefix // the limits of an address, of one family
-	Min, Max uint32         // the limits of an AS number
+	Key      string         // of the label or annotation; empty if the field is not read from the node
+	Within   []netip.Prefix // the allowed IPs, all of one family
+	Min, Max uint32         // the allowed AS numbers
 }
 
 // Selects reports whether a node holds a session with the peer.
@@ -122,13 +127,18 @@ func (p *Peer) Selects(n *Node) bool {
 	return len(p.NodeSelectors) == 0 || MatchesAny(p.NodeSelectors, n.Labels)
 }
 
-// Carries reports whether sessions with the peer carry routes of a family. An interface says nothing about the family.
+// Carries reports whether sessions with the peer carry routes of a family.
+// Unnumbered sessions, which name only an interface, carry both.
 func (p *Peer) Carries(f Family) bool {
-	like := FamilyExample(p.Address, p.Gateways.Within, p.FromNode.Address.Within)
-	return p.DualStack || p.Interface != "" || like.IsValid() && FamilyOf(like) == f
+	if p.DualStack || p.Interface != "" {
+		return true
+	}
+	example := FamilyExample(p.Address, p.Gateways.Within, p.FromNode.Address.Within)
+	return example.IsValid() && FamilyOf(example) == f
 }
 
-// FamilyExample returns an address of the family that an address has, or will have if it must be within one of the lists.
+// FamilyExample returns an IP of the same family as a field that may be resolved only later, on each node.
+// That is an IP of the first list in within that is not empty, or else a, which may be the zero Addr.
 func FamilyExample(a netip.Addr, within ...[]netip.Prefix) netip.Addr {
 	for _, list := range within {
 		if len(list) > 0 {
@@ -138,7 +148,7 @@ func FamilyExample(a netip.Addr, within ...[]netip.Prefix) netip.Addr {
 	return a
 }
 
-// BFDProfile is the timing of BFD sessions (RFC 5880).
+// BFDProfile holds the parameters of BFD sessions (RFC 5880).
 type BFDProfile struct {
 	Name             string
 	ReceiveInterval  time.Duration

@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package model is the vocabulary of Herald: what a cluster looks like to the
-// planners.
+// Package model describes a cluster as Herald's planners see it.
 //
-// A Snapshot is everything one plan is made from. It is built at the edge (by
-// internal/kube/snapshot) out of Kubernetes objects, with every string parsed
-// into a type that cannot be wrong. Planners read it and never change it.
+// A Snapshot is the complete input of one plan. Package internal/kube/snapshot
+// builds it from Kubernetes objects, and parses and validates every string on
+// the way. Planners read it and never modify it.
 //
-//	Kubernetes objects --snapshot.Build--> model.Snapshot --ipam.Plan-----> assignments
-//	                                                  \-announce.Plan-> what a node announces
+//	Kubernetes objects --snapshot.Build--> Snapshot --ipam.Plan------> each Service's IPs
+//	                                                \-announce.Plan--> what a node announces
 //
 // All slices are sorted as their comments say, so that the same cluster always
-// gives the same bytes.
+// gives the same plan.
 package model
 
 import (
@@ -38,9 +37,10 @@ func (k ServiceKey) Compare(o ServiceKey) int {
 	return cmp.Or(strings.Compare(k.Namespace, o.Namespace), strings.Compare(k.Name, o.Name))
 }
 
-// Snapshot is the state of a cluster at one moment, as far as Herald cares.
+// Snapshot is the part of a cluster's state that Herald uses, at one moment.
 type Snapshot struct {
-	// Cluster tells this cluster from others on the same network. It is empty unless a pool uses DHCP.
+	// Cluster distinguishes this cluster from others that use the same DHCP server. It is empty
+	// unless a pool uses DHCP.
 	Cluster string `json:",omitempty"`
 
 	Pools             []Pool             // by name
@@ -48,7 +48,7 @@ type Snapshot struct {
 	Services          []Service          // by creation time, then key: older first
 	Reservations      []Reservation      // by creation time, then key: older first
 	Remembered        []Remembered       // by key
-	Occupied          []Occupied         // by From, disjoint; only what is in a pool
+	Occupied          []Occupied         // by From, disjoint; only ranges that overlap a pool
 	Nodes             []Node             // by name
 	L2Advertisements  []L2Advertisement  // by name; only valid ones
 	BGPAdvertisements []BGPAdvertisement // by name; only valid ones
@@ -56,22 +56,22 @@ type Snapshot struct {
 	BFDProfiles       []BFDProfile       // by name; only valid ones
 }
 
-// Namespace carries the labels that pool restrictions select by.
+// Namespace is a Kubernetes Namespace. Pools and quotas select it by its name or labels.
 type Namespace struct {
 	Name   string
 	Labels map[string]string
 	// LoadBalancers is how many Services of type LoadBalancer the ResourceQuotas
-	// of the namespace allow; nil: any number.
+	// of the namespace allow. Nil means no limit.
 	LoadBalancers *int64
 }
 
-// Node is a machine that may announce addresses.
+// Node is a Kubernetes Node, which may announce VIPs.
 type Node struct {
 	Name   NodeName
 	Labels map[string]string
 	// Annotations are those that begin with heraldlb.io/.
 	Annotations map[string]string `json:",omitempty"`
-	// NetworkUnavailable is the Node condition of that name being True.
+	// NetworkUnavailable means that the Node condition of that name is True.
 	NetworkUnavailable bool
 	// Excluded means the node carries the label
 	// node.kubernetes.io/exclude-from-external-load-balancers and Herald was
@@ -79,33 +79,33 @@ type Node struct {
 	Excluded bool
 	// Addresses are the node's InternalIPs, in the order of its status.
 	Addresses []netip.Addr
-	// PodCIDRs are its spec.podCIDRs.
+	// PodCIDRs is the node's spec.podCIDRs.
 	PodCIDRs []netip.Prefix `json:",omitempty"`
 }
 
-// Pool is a set of addresses that Services may get.
+// Pool is an IPAddressPool: a set of LoadBalancer IPs to allocate to Services.
 type Pool struct {
 	Name          string
 	Ranges        []Range // sorted by From, disjoint
 	AutoAssign    bool
 	AvoidBuggyIPs bool
-	// Pin restricts the pool to some Services; nil is a generic pool.
+	// Pin restricts the pool to some Services. Nil means that it admits all.
 	Pin *Pin
-	// Quotas limit what a namespace may hold of the pool.
+	// Quotas limit how many IPs of the pool a namespace may have.
 	Quotas []Quota
-	// NamespaceSharing means that only Services of the same namespace may come to
-	// share an address of the pool.
+	// NamespaceSharing means that a Service may start to share an IP of the pool only
+	// with Services of its own namespace.
 	NamespaceSharing bool
-	// AllowEgress lets Pods call out with the addresses.
+	// AllowEgress lets Pods use the pool's IPs as their source IP (SNAT).
 	AllowEgress bool `json:",omitempty"`
-	// With Prefix or DHCP, the network decides the Ranges (package dynamic).
+	// If Prefix or DHCP is set, Ranges follow from the IPv6 prefixes or the leases (package ipam/dynamic).
 	Prefix *PrefixSource `json:",omitempty"`
 	DHCP   *DHCPSource   `json:",omitempty"`
-	// LeasedElsewhere are the ranges of the object in which other pools have leases. Ranges has only the rest of them.
+	// LeasedElsewhere are the entries of spec.addresses that contain an IP which a DHCP pool has leased.
+	// Ranges has these entries without the leased IPs.
 	LeasedElsewhere []Range `json:",omitempty"`
-	// Frozen means the object is invalid as it stands now. What was assigned
-	// from it stays assigned, and nothing new is handed out. Ranges may be
-	// empty then.
+	// Frozen means that the object is invalid, or being deleted. Services keep the IPs that they
+	// have from it, but it allocates no new ones. Ranges may be incomplete or empty then.
 	Frozen bool
 }
 
@@ -119,20 +119,20 @@ func (p *Pool) Contains(a netip.Addr) bool {
 	return false
 }
 
-// Pin is a pool's serviceAllocation: who may get addresses from it without
-// asking, and how early the pool is tried.
+// Pin is a pool's spec.serviceAllocation: which Services may get IPs from the pool,
+// and how early it is tried.
 type Pin struct {
-	// Priority: lower first; 0 means last.
+	// Priority orders the pools: lower values are tried first, but 0 is tried last.
 	Priority int
 	// Namespaces and NamespaceSelectors form a union; both nil means every
 	// namespace. A Pin whose selectors match nothing matches no Service.
 	Namespaces         []string
 	NamespaceSelectors []Selector
-	// ServiceSelectors: any of them; nil means every Service.
+	// ServiceSelectors admit a Service if any of them matches. Nil means every Service.
 	ServiceSelectors []Selector
 }
 
-// Range is an inclusive range of addresses of one family.
+// Range is an inclusive range of IPs of one family.
 type Range struct {
 	From netip.Addr
 	To   netip.Addr
@@ -143,7 +143,7 @@ func (r Range) Contains(a netip.Addr) bool {
 	return a.BitLen() == r.From.BitLen() && r.From.Compare(a) <= 0 && a.Compare(r.To) <= 0
 }
 
-// Without returns what is left of the range beside some holes, which are sorted and disjoint.
+// Without returns the parts of the range that are in none of the holes. These must be sorted and disjoint.
 func (r Range) Without(holes []Range) (out []Range) {
 	for _, h := range holes {
 		if !r.Contains(h.From) && !h.Contains(r.From) {
@@ -160,7 +160,7 @@ func (r Range) Without(holes []Range) (out []Range) {
 	return append(out, r)
 }
 
-// String returns the address, or the first and the last one.
+// String returns "from-to", or just the IP if the range has only one.
 func (r Range) String() string {
 	if r.From == r.To {
 		return r.From.String()
@@ -171,7 +171,7 @@ func (r Range) String() string {
 // Family is an IP family.
 type Family uint8
 
-// The two families. They index what exists once per family.
+// The two families. They are the indexes of arrays with one element per family.
 const (
 	IPv4 Family = iota
 	IPv6
@@ -209,15 +209,15 @@ type Port struct {
 	Number   uint16
 }
 
-// Service is a Service of type LoadBalancer that is Herald's to serve.
+// Service is a Service of type LoadBalancer that Herald is responsible for.
 type Service struct {
 	Key ServiceKey
-	// ID is a hash of the UID. It tells the Service from a former one with the same name.
+	// ID is a hash of the UID. It distinguishes the Service from a deleted one with the same name.
 	ID      uint64
 	Created time.Time
 	Labels  map[string]string
 	// Deleting means that the object has a deletionTimestamp, and waits for a
-	// finalizer. Until it is gone it is like any other, but gets no new address.
+	// finalizer. Until it is gone it is treated like any other, but gets no new IP.
 	Deleting bool
 
 	Families     []Family // of its ClusterIPs, in their order; empty when headless
@@ -225,64 +225,68 @@ type Service struct {
 	Headless     bool
 	Ports        []Port
 
-	// Everywhere says that every node serves the Service, whatever its Endpoints are.
+	// Everywhere means that every node may announce the Service, even without endpoints
+	// (annotation announce-without-endpoints).
 	Everywhere bool `json:",omitempty"`
-	// Local is externalTrafficPolicy: Local, unless Everywhere.
+	// Local means externalTrafficPolicy: Local. It is false if Everywhere is set.
 	Local bool
-	// HealthPort is where kube-proxy of each node says whether it serves the
-	// Service there (spec.healthCheckNodePort); 0 unless Local.
+	// HealthPort is spec.healthCheckNodePort, where kube-proxy reports whether its node
+	// serves the Service. It is 0 unless Local is set.
 	HealthPort uint16
-	// BackendKey is a canonical form of the Pod selector; empty without a selector,
-	// and for Services that neither are Local nor have a SharingKey. Two Services of
-	// one namespace have the same Pods if it is the same, and not empty.
+	// BackendKey is a canonical form of the Pod selector. Two Services in one namespace have
+	// the same Pods if their keys are equal and not empty. It is empty without a selector, and
+	// for Services that are not Local and have no SharingKey.
 	BackendKey string
-	// SharingKey is the value of allow-shared-ip, or of Cilium's annotation; empty: the address is not shared.
+	// SharingKey is the value of the annotation allow-shared-ip, or of Cilium's equivalent.
+	// Empty means that the Service does not share its IPs.
 	SharingKey string
-	// SharingTerms are the terms under which the Service got, or kept, its addresses:
-	// what Snapshot.SharingTerms returned then. Zero: none were recorded.
+	// SharingTerms is what Snapshot.SharingTerms returned when the Service last got or kept
+	// its IPs. The zero value means that nothing was recorded.
 	SharingTerms SharingTerms `json:",omitzero"`
 
 	Request Request
-	// Move requests that another node answers for the addresses; zero: there is no valid request.
+	// Move requests a handover of the VIPs to another node. It is zero without a valid request.
 	Move Move
-	// Rules is nil unless it asks for any.
+	// Rules is nil unless an annotation requests egress or connection resets.
 	Rules *Rules `json:",omitempty"`
 
-	// Assigned are the addresses in status.loadBalancer.ingress, in their order.
+	// Assigned are the IPs in status.loadBalancer.ingress, in that order.
 	Assigned []netip.Addr
-	// Foreign says that Herald has not confirmed all of Assigned for the Service: another program may have written some.
+	// Foreign means that Herald has not recorded all of Assigned as its own allocation: another
+	// controller may have written some.
 	Foreign bool
-	// AssignedPools are the pools of the annotation ip-allocated-from-pool.
+	// AssignedPools are the pools in the annotation ip-allocated-from-pool.
 	AssignedPools []string
-	// RestoredIPs are the addresses that the Service had before it was restored from a backup, as long as it has none.
+	// RestoredIPs are the IPs that the Service had before it was restored from a backup. They are
+	// set only while Assigned is empty.
 	RestoredIPs []netip.Addr
-	// Tentative are those of Assigned that were never announced for the Service. Only such an address is exchanged
-	// when another machine has it.
+	// Tentative are the IPs in Assigned that were never announced for the Service. Only such an IP
+	// is replaced when another host turns out to use it.
 	Tentative []netip.Addr
-	// Owner is the node that answers for the addresses with ARP or NDP, as the Service says; empty: it names none.
+	// Owner is the node that answers ARP and NDP for the VIPs according to the Service's status.
+	// It is empty if the status names none.
 	Owner NodeName
 
-	// Endpoints counts serving endpoints per node, by node name. An endpoint
-	// serves if it is ready, or, when none of the Service is ready, if it
-	// still serves while terminating (as kube-proxy does).
+	// Endpoints counts the serving endpoints on each node, sorted by node. As in kube-proxy, these
+	// are the ready endpoints or, if the Service has none, the terminating ones that still serve.
 	Endpoints []NodeEndpoints
-	// Unserved says for each Family whether the Service has an address of it, while all serving endpoints are of the other one.
+	// Unserved is set for a Family if the Service has an IP of that family, but all its serving
+	// endpoints are of the other one.
 	Unserved [2]bool
-	// Portless says that endpoints serve, but none of them has a port that the Service names.
+	// Portless means that there are serving endpoints, but none has a port that the Service names.
 	Portless bool
 }
 
-// Request is what the user asked for on the Service itself.
+// Request holds the IPs and the pool that a Service requests in its annotations or spec.
 type Request struct {
-	// Addresses were asked for by annotation or spec.loadBalancerIP; at most
-	// one per family.
+	// Addresses are the IPs in an annotation or spec.loadBalancerIP, at most one per family.
 	Addresses []netip.Addr
-	// FromOtherLB says that Addresses and Invalid come from an annotation of another load balancer, which may still serve the Service.
+	// FromOtherLB means that Addresses and Invalid come from an annotation of another load balancer,
+	// which may still serve the Service.
 	FromOtherLB bool `json:",omitempty"`
-	// Pool was asked for by annotation.
+	// Pool is the name of the requested pool, or empty.
 	Pool string
-	// Invalid says, when not empty, why the request cannot be understood. The
-	// Service then gets nothing new.
+	// Invalid, if not empty, says why the request is malformed. The Service then gets no new IP.
 	Invalid string
 	// Deprecated names annotations with the old prefix that were honoured.
 	Deprecated []string
@@ -292,7 +296,7 @@ type Request struct {
 type NodeEndpoints struct {
 	Node  NodeName
 	Count int
-	// Draining endpoints terminate while others of the Service are ready, so
-	// they do not count; they still serve.
+	// Draining is the number of terminating endpoints that still serve, but are not in Count
+	// because the Service has ready ones.
 	Draining int
 }

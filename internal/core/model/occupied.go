@@ -2,32 +2,32 @@
 
 package model
 
-// Occupied is a range of addresses that are in use although no Service has them. Pools
-// do not give them out.
+// Occupied is a range of IPs that something other than a Service uses. Pools do not allocate them.
 type Occupied struct {
 	Range
-	// By says who uses them, e.g. `node "n1"`.
+	// By names the user for messages, e.g. `node "n1"`.
 	By   string
 	Kind OccupiedKind
-	// Node means that it is a node's own address. A pool that lists just this address
-	// gives it out: a cluster of one node may have no other.
+	// Node means that this is a node's own IP. A pool that lists exactly this IP does
+	// allocate it, because a single-node cluster may have no other.
 	Node bool
-	// Ports are those on which the node serves the cluster.
+	// Ports are those on which the node serves the cluster. A Service on the node's IP cannot use them.
 	Ports []Port
 }
 
-// OccupiedKind says what happens to a Service that has such an address already.
+// OccupiedKind says what uses an occupied IP, and so what happens to a Service that has the IP already.
 type OccupiedKind uint8
 
 const (
 	// ClusterAddress is in use by the cluster. The Service keeps it.
 	ClusterAddress OccupiedKind = iota
-	// APIAddress is where the API server is. The Service loses it, because nodes would
-	// not reach the API server.
+	// APIAddress is an IP of the API server. The Service loses it, because otherwise the nodes
+	// could not reach the API server.
 	APIAddress
-	// ForeignAddress is in use by a machine outside the cluster. The Service loses it only
-	// if the address is tentative, the Service does not ask for it, and there is another one.
+	// ForeignAddress is in use by a host outside the cluster. The Service loses it only if the IP
+	// is tentative, the Service does not request it, and another IP is available.
 	ForeignAddress
-	// ControlPlaneAddress is that of the control plane, as speakers say. On their word, the Service loses it only if it is tentative.
+	// ControlPlaneAddress is the control-plane VIP. Only the speakers' reports say so, and so the
+	// Service loses it only if the IP is tentative.
 	ControlPlaneAddress
 )

@@ -11,62 +11,73 @@ import (
 // NoLimit in a Quota means that it does not limit the family.
 const NoLimit = -1
 
-// Quota limits how many addresses of a pool a namespace may hold. It limits
+// Quota limits how many IPs of a pool a namespace may use or reserve. It limits
 // each namespace on its own, not all of them together.
 type Quota struct {
 	// Namespaces and NamespaceSelectors form a union; both nil means every
-	// namespace. A Quota whose selectors match nothing limits nobody.
+	// namespace. A Quota whose selectors match nothing limits no namespace.
 	Namespaces         []string
 	NamespaceSelectors []Selector
-	// IPv4 and IPv6 are the most addresses of each family, or NoLimit.
+	// IPv4 and IPv6 are the maximum number of IPs of each family, or NoLimit.
 	IPv4, IPv6 int64
 }
 
-// Limit returns how many addresses of the family the namespace may hold of the
-// pool, or NoLimit. The most specific quota that limits the family decides: one
-// that names the namespace, else one that selects it by labels, else one for
-// all. Of equally specific ones, the lowest.
+// Limit returns how many IPs of the family the namespace may have from the pool, or NoLimit.
+//
+// The most specific quota that limits the family decides: one that names the namespace, else one
+// that selects it by labels, else one for all namespaces. Of equally specific ones, the lowest wins.
 func (p *Pool) Limit(ns Namespace, f Family) int64 {
-	best, limit := 0, int64(NoLimit)
+	best := notSelected
+	limit := int64(NoLimit)
 	for i := range p.Quotas {
 		q := &p.Quotas[i]
 		n := q.IPv4
 		if f == IPv6 {
 			n = q.IPv6
 		}
-		s := q.specific(ns)
-		switch {
-		case n < 0 || s == 0 || s < best:
-		case s > best || n < limit:
-			best, limit = s, n
+		s := q.specificity(ns)
+		if n < 0 || s == notSelected {
+			continue
+		}
+		if s > best || (s == best && n < limit) {
+			best = s
+			limit = n
 		}
 	}
 	return limit
 }
 
-// specific is 0 for a quota that is not for the namespace, else more for a more
-// specific one.
-func (q *Quota) specific(ns Namespace) int {
+// specificity says how a quota selects a namespace. Higher values are more specific.
+type specificity int
+
+const (
+	notSelected specificity = iota
+	selectedAsAny
+	selectedByLabels
+	selectedByName
+)
+
+func (q *Quota) specificity(ns Namespace) specificity {
 	switch {
 	case slices.Contains(q.Namespaces, ns.Name):
-		return 3
+		return selectedByName
 	case MatchesAny(q.NamespaceSelectors, ns.Labels):
-		return 2
+		return selectedByLabels
 	case len(q.Namespaces) == 0 && len(q.NamespaceSelectors) == 0:
-		return 1
+		return selectedAsAny
 	}
-	return 0
+	return notSelected
 }
 
 // ReservationKey names an IPReservation.
 type ReservationKey = ServiceKey
 
-// Reservation keeps addresses for Services of its namespace.
+// Reservation is an IPReservation: it holds IPs for Services of its namespace.
 type Reservation struct {
 	Key     ReservationKey
 	Created time.Time
 
-	// Either Addresses, or a number of addresses of Pool for each family.
+	// It reserves either the IPs in Addresses, or a number of IPs of each family from Pool.
 	Addresses  []netip.Addr // in the order of the object, each once
 	Pool       string
 	IPv4, IPv6 int
@@ -76,23 +87,21 @@ type Reservation struct {
 	Services         []string
 	ServiceSelectors []Selector
 
-	// Held are the addresses that the reservation had after the last plan, by
-	// address.
+	// Held are the IPs that the reservation holds according to its status, sorted.
 	Held []HeldAddress
-	// Invalid says, when not empty, why the object cannot be understood. It
-	// then keeps what it holds, and gets nothing new.
+	// Invalid, if not empty, says why the object is malformed. The reservation then keeps
+	// the IPs that it holds, and gets no new ones.
 	Invalid string
 }
 
-// HeldAddress is an address of a reservation.
+// HeldAddress is an IP that a reservation holds.
 type HeldAddress struct {
 	Address netip.Addr
-	// Last names the Services that use the address, or the last ones that did;
-	// sorted.
+	// Last names the Services that use the IP, or were the last to use it, sorted.
 	Last []string
 }
 
-// Admits reports whether the reservation is for a Service of its namespace.
+// Admits reports whether a Service of the reservation's namespace may use the reserved IPs.
 func (r *Reservation) Admits(name string, labels map[string]string) bool {
 	if len(r.Services) == 0 && len(r.ServiceSelectors) == 0 {
 		return true
@@ -100,8 +109,8 @@ func (r *Reservation) Admits(name string, labels map[string]string) bool {
 	return slices.Contains(r.Services, name) || MatchesAny(r.ServiceSelectors, labels)
 }
 
-// Remembered is a Service that is gone and what it had. If it comes back, it
-// gets the same again, as long as nobody else needed it.
+// Remembered is a recently deleted Service and its IPs. If it is created again, it gets
+// them back, unless another Service has needed them meanwhile.
 type Remembered struct {
 	Key       ServiceKey
 	Addresses []netip.Addr

@@ -10,7 +10,9 @@ import (
 
 func TestLimit(t *testing.T) {
 	t.Parallel()
-	gold := []model.Selector{{Requirements: []model.Requirement{{Key: "class", Op: model.In, Values: []string{"gold"}}}}}
+	gold := []model.Selector{
+		{Requirements: []model.Requirement{{Key: "class", Op: model.In, Values: []string{"gold"}}}},
+	}
 	pool := model.Pool{Quotas: []model.Quota{
 		{IPv4: 9, IPv6: model.NoLimit},
 		{IPv4: 8, IPv6: model.NoLimit},
@@ -31,8 +33,11 @@ func TestLimit(t *testing.T) {
 		{"jail", "gold", 0, 0},
 	} {
 		ns := model.Namespace{Name: tt.namespace, Labels: map[string]string{"class": tt.class}}
-		if v4, v6 := pool.Limit(ns, model.IPv4), pool.Limit(ns, model.IPv6); v4 != tt.v4 || v6 != tt.v6 {
-			t.Errorf("namespace %s of class %q: %d and %d, want %d and %d", tt.namespace, tt.class, v4, v6, tt.v4, tt.v6)
+		v4 := pool.Limit(ns, model.IPv4)
+		v6 := pool.Limit(ns, model.IPv6)
+		if v4 != tt.v4 || v6 != tt.v6 {
+			t.Errorf("namespace %s of class %q: %d and %d, want %d and %d", tt.namespace, tt.class, v4, v6, tt.v4,
+				tt.v6)
 		}
 	}
 }

@@ -8,16 +8,19 @@ import (
 	"slices"
 )
 
-// Rules is what the annotations of a Service ask of the kernels of the nodes.
+// Rules are the features of a Service that need packet filter rules on the nodes. Annotations request them.
 type Rules struct {
-	// ResetConnections asks to wake its clients when its node dies. Egress asks that its Pods call out with its addresses.
-	ResetConnections, Egress bool
-	// Invalid says, when not empty, which annotation cannot be understood.
+	// ResetConnections requests that stale client connections are reset after a failover.
+	ResetConnections bool
+	// Egress requests that the Service's Pods use its LoadBalancer IPs as their source IP (SNAT).
+	Egress bool
+	// Invalid, if not empty, says which annotation is malformed.
 	Invalid string
-	// With Egress, Pods are its endpoints that do not terminate, ready or not, by name. Only the controller knows the names.
+	// Pods are the endpoints that are not terminating, ready or not, sorted by name. They are set only
+	// with Egress, and only the controller knows their names.
 	Pods []Placement
-	// LocalPodIPs are the addresses of the Pods on a speaker's own node that its selector selects, sorted. A tenant may be able to make up
-	// endpoints, but not these.
+	// LocalPodIPs are the IPs of the Pods on the speaker's own node that match the Service's selector,
+	// sorted. A tenant may be able to forge endpoints, but not these.
 	LocalPodIPs []netip.Addr
 }
 
@@ -27,12 +30,13 @@ type Placement struct {
 	Node NodeName
 }
 
-// HasEgress reports whether a Service asks for egress, and may have it.
+// HasEgress reports whether a Service requests egress, and is allowed to use it.
 func (s *Snapshot) HasEgress(svc *Service) bool {
 	return svc.Rules != nil && svc.Rules.Egress && s.EgressRefusal(svc) == ""
 }
 
-// EgressRefusal says why the Pods of a Service may not call out with its addresses, and what to do; empty: they may.
+// EgressRefusal says why a Service's Pods may not use its LoadBalancer IPs as their source IP, and
+// how to fix that. It returns "" if they may.
 func (s *Snapshot) EgressRefusal(svc *Service) string {
 	switch {
 	case svc.Everywhere:

@@ -22,7 +22,7 @@ type Requirement struct {
 	Values []string
 }
 
-// Selector is a Kubernetes label selector, already checked. All requirements
+// Selector is a Kubernetes label selector, already validated. All requirements
 // must hold; without any it matches everything.
 type Selector struct {
 	Requirements []Requirement
@@ -76,8 +76,7 @@ func (s *Scope) SelectsPool(name string) bool {
 	return s.AllPools || slices.Contains(s.Pools, name)
 }
 
-// Allows reports whether the pin admits a Service with these labels, in a
-// namespace with those.
+// Allows reports whether the pin admits a Service with these labels in the namespace.
 func (p *Pin) Allows(namespace Namespace, serviceLabels map[string]string) bool {
 	return p.AllowsNamespace(namespace) &&
 		(len(p.ServiceSelectors) == 0 || MatchesAny(p.ServiceSelectors, serviceLabels))

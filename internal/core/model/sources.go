@@ -10,53 +10,63 @@ import (
 // PrefixBits is the length of the IPv6 prefixes that pools follow: that of SLAAC (RFC 4291 section 2.5.1).
 const PrefixBits = 64
 
-// PrefixSource makes a pool follow the IPv6 prefix of the nodes.
+// PrefixSource makes a pool follow the IPv6 prefix of the nodes (spec.ipv6Prefix).
 type PrefixSource struct {
-	// Suffixes is a range in ::/64.
+	// Suffixes is the range of the last 64 bits of the pool's IPs, as IPs in ::/64.
 	Suffixes Range
-	// Within has all prefixes that count.
+	// Within limits the prefixes that the pool follows to those that it contains.
 	Within netip.Prefix
-	// KeepOld limits how long Services keep the addresses of the old prefix.
+	// KeepOld limits how long Services keep their IPs in the old prefix after a change.
 	KeepOld time.Duration
 	Prefixes
 }
 
-// Prefixes are those that a pool knows. Each one may be missing.
+// Prefixes are the IPv6 prefixes in the status of a pool. Each field may be zero.
 type Prefixes struct {
-	Current, Old netip.Prefix
-	OldUntil     time.Time
-	// Unused are others that the nodes have, sorted. Only a prefix that the pool does not know replaces one that still works.
+	// Current is the prefix from which the pool allocates IPs.
+	Current netip.Prefix
+	// Old is the previous prefix. Services keep their IPs in it until OldUntil.
+	Old      netip.Prefix
+	OldUntil time.Time
+	// Unused are the other prefixes that the nodes have, sorted. A current prefix that is still
+	// preferred is replaced only by a new one, and never by one of these.
 	Unused []netip.Prefix
 }
 
-// InPrefix returns the address of a prefix that has the same suffix as a.
+// InPrefix returns the IP that has the first 64 bits of p and the last 64 bits of a.
 func InPrefix(p netip.Prefix, a netip.Addr) netip.Addr {
-	out, suffix := p.Addr().As16(), a.As16()
+	out := p.Addr().As16()
+	suffix := a.As16()
 	copy(out[PrefixBits/8:], suffix[PrefixBits/8:])
 	return netip.AddrFrom16(out)
 }
 
-// DHCPSource makes a pool lease its addresses.
+// DHCPSource makes a pool lease its IPs from a DHCP server (spec.dhcp and status.dhcp).
 type DHCPSource struct {
-	// Subnet is where the server is; not valid: on the interface of the default route.
-	Subnet    netip.Prefix
+	// Subnet is where the server is. The zero Prefix means the interface of the default route.
+	Subnet netip.Prefix
+	// MaxLeases limits the number of leases, granted or pending.
 	MaxLeases int
-	// Client is the node that talks to the server.
+	// Client is the node that sends the requests, or empty if no node can.
 	Client NodeName
-	Leases []Lease // by Service
+	Leases []Lease // sorted by Service
 }
 
-// Lease is what a DHCP server has given to a Service, or is asked for.
+// Lease is a DHCP lease for a Service, granted or pending (RFC 2131).
 type Lease struct {
+	// Service is the Service in whose name the lease is requested. Others may share its IP.
 	Service ServiceKey
-	// MAC is what the server knows the Service by.
+	// MAC is the made-up MAC address by which the server knows the Service.
 	MAC string
-	// Address is not valid while there is no lease. Then Server and the times are zero, too.
-	Address, Server netip.Addr
-	Since, Until    time.Time
-	// Problem says why the last request has failed.
+	// Address is the leased IP. While the lease is pending, it and the next three fields are zero.
+	Address netip.Addr
+	// Server is the IP of the DHCP server that granted the lease.
+	Server netip.Addr
+	// Since is when the lease was last granted or renewed, and Until is when it expires.
+	Since, Until time.Time
+	// Problem, if not empty, says why the last request failed.
 	Problem string
 }
 
-// Valid reports whether the address may be used.
+// Valid reports whether the lease is granted and has not expired.
 func (l *Lease) Valid(now time.Time) bool { return l.Address.IsValid() && now.Before(l.Until) }

@@ -23,7 +23,8 @@ func TestSharingTermsDigestIsStable(t *testing.T) {
 	}
 	dns := model.Port{Protocol: "UDP", Number: 53}
 	web := model.Port{Protocol: "TCP", Number: 80}
-	got := s.SharingTerms(&model.Service{SharingKey: "k", Local: true, BackendKey: "a=b", Ports: []model.Port{dns, web}})
+	got := s.SharingTerms(
+		&model.Service{SharingKey: "k", Local: true, BackendKey: "a=b", Ports: []model.Port{dns, web}})
 
 	sum := sha256.Sum256([]byte("key=6b\nlocal=true\nselector=613d62\nport=TCP/80\nport=UDP/53\nl2=some\nbgp=tor\n"))
 	want := model.SharingTerms{
