@@ -40,30 +40,42 @@ func TestPrefixes(t *testing.T) {
 		var router atomic.Pointer[[]netip.Prefix]
 		var asked atomic.Int32
 		p := &dynamicpools.Prefixes{
-			Interfaces: func() []netlink.Interface { return []netlink.Interface{*link.Load()} }, Trigger: latest.NewSignal(), Changed: func() {},
-			Solicit: func(ctx context.Context, _ string, heard func([]netip.Prefix)) error {
-				if asked.Add(1); router.Load() != nil {
-					heard(*router.Load())
+			Interfaces: func() []netlink.Interface { return []netlink.Interface{*link.Load()} },
+			Trigger:    latest.NewSignal(),
+			Changed:    func() {},
+			Solicit: func(ctx context.Context, _ string, advertised func([]netip.Prefix)) error {
+				asked.Add(1)
+				if router.Load() != nil {
+					advertised(*router.Load())
 				}
 				<-ctx.Done()
 				return nil
 			},
 		}
 		has := func(deprecated int, all ...string) {
-			link.Store(&netlink.Interface{Name: "eth0", Up: true, Addrs: prefixes(all...), Deprecated: prefixes(all[:deprecated]...)})
+			link.Store(
+				&netlink.Interface{
+					Name:       "eth0",
+					Up:         true,
+					Addrs:      prefixes(all...),
+					Deprecated: prefixes(all[:deprecated]...),
+				},
+			)
 			p.Trigger.Notify()
 		}
 		after := func(d time.Duration, want ...string) {
 			t.Helper()
 			time.Sleep(d)
-			if synctest.Wait(); !slices.Equal(p.Preferred(), prefixes(want...)) {
+			synctest.Wait()
+			if !slices.Equal(p.Preferred(), prefixes(want...)) {
 				t.Errorf("got %v, want %v", p.Preferred(), want)
 			}
 		}
 		has(1, two, one)
 		go func() { _ = p.Run(t.Context()) }()
-		if after(time.Hour); asked.Load() > 0 {
-			t.Error("it asks although no pool follows a prefix")
+		after(time.Hour)
+		if asked.Load() > 0 {
+			t.Error("it solicits although no pool follows a prefix")
 		}
 		p.Set(&model.Snapshot{Pools: []model.Pool{{Prefix: &model.PrefixSource{}}}})
 		after(6*time.Second, one) // no router answers
@@ -86,10 +98,10 @@ func TestPrefixes(t *testing.T) {
 			after(10*time.Millisecond, two)
 		}
 		if asked.Load() > 11 {
-			t.Errorf("%d questions in 10 s", asked.Load())
+			t.Errorf("%d solicitations in 10 s", asked.Load())
 		}
 
-		has(0, one) // no router takes the prefix back, but the link has lost it
+		has(0, one) // no router takes the prefix back, but the interface has lost it
 		after(2 * time.Second)
 
 		has(0) // the old prefix ends before the new one comes
@@ -98,7 +110,8 @@ func TestPrefixes(t *testing.T) {
 		has(0, two)
 		after(time.Second, two)
 
-		// After a link was down, or no pool has followed a prefix, it waits for all routers: a part of the prefixes would look like a change.
+		// After an interface was down, or no pool has followed a prefix, it waits for all routers: a part of the
+		// prefixes would look like a change.
 		link.Store(&netlink.Interface{Name: "eth0"})
 		p.Trigger.Notify()
 		after(time.Hour)
@@ -113,18 +126,21 @@ func TestPrefixes(t *testing.T) {
 	})
 }
 
-func TestLinkWithoutRouter(t *testing.T) {
+func TestInterfaceWithoutRouter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		routed := prefixes("2001:db8:1::/64")
 		p := &dynamicpools.Prefixes{
 			Trigger: latest.NewSignal(), Changed: func() {},
 			Interfaces: func() []netlink.Interface {
-				return []netlink.Interface{{Name: "eth0", Up: true, Addrs: routed}, {Name: "eth1", Up: true, Addrs: prefixes("2001:db8:bad::/64")}}
+				return []netlink.Interface{
+					{Name: "eth0", Up: true, Addrs: routed},
+					{Name: "eth1", Up: true, Addrs: prefixes("2001:db8:bad::/64")},
+				}
 			},
-			Solicit: func(ctx context.Context, link string, heard func([]netip.Prefix)) error {
+			Solicit: func(ctx context.Context, link string, advertised func([]netip.Prefix)) error {
 				if link == "eth0" {
-					heard(routed)
+					advertised(routed)
 				}
 				<-ctx.Done()
 				return nil
@@ -132,7 +148,8 @@ func TestLinkWithoutRouter(t *testing.T) {
 		}
 		p.Set(&model.Snapshot{Pools: []model.Pool{{Prefix: &model.PrefixSource{}}}})
 		go func() { _ = p.Run(t.Context()) }()
-		if time.Sleep(10 * time.Second); !slices.Equal(p.Preferred(), routed) {
+		time.Sleep(10 * time.Second)
+		if !slices.Equal(p.Preferred(), routed) {
 			t.Errorf("got %v, want %v", p.Preferred(), routed)
 		}
 	})
@@ -141,21 +158,32 @@ func TestLinkWithoutRouter(t *testing.T) {
 func TestLeases(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		leased, log := netip.MustParseAddr("192.168.2.50"), make(chan string, 1000)
+		leased := netip.MustParseAddr("192.168.2.50")
+		log := make(chan string, 1000)
 		var silent atomic.Bool
 		c := &dynamicpools.Leases{
 			Node: "n1", Trigger: latest.NewSignal(), Changed: func() {}, Logger: slog.New(slog.DiscardHandler),
 			Interfaces: func() []netlink.Interface {
 				return []netlink.Interface{
 					{Name: "cni", Up: true, Addrs: prefixes("10.244.0.1/24")},
-					{Name: "eth0", Up: true, Addrs: prefixes("192.168.2.11/24"), Gateway: netip.MustParseAddr("192.168.2.1")},
+					{
+						Name:    "eth0",
+						Up:      true,
+						Addrs:   prefixes("192.168.2.11/24"),
+						Gateway: netip.MustParseAddr("192.168.2.1"),
+					},
 				}
 			},
 			Obtain: func(_ context.Context, r dhcp.Request) (model.Lease, error) {
-				if log <- r.Hostname + "@" + r.Interface; silent.Load() || r.RefusalReason(leased) != "" || r.RefusalReason(netip.MustParseAddr("10.0.0.1")) == "" {
+				log <- r.Hostname + "@" + r.Interface
+				if silent.Load() || r.RefusalReason(leased) != "" ||
+					r.RefusalReason(netip.MustParseAddr("10.0.0.1")) == "" {
 					return r.Lease, errors.New("no answer")
 				}
-				r.Lease.Address, r.Lease.Since, r.Lease.Until, r.Lease.Problem = leased, time.Now(), time.Now().Add(time.Hour), ""
+				r.Lease.Address = leased
+				r.Lease.Since = time.Now()
+				r.Lease.Until = time.Now().Add(time.Hour)
+				r.Lease.Problem = ""
 				return r.Lease, nil
 			},
 			Release: func(_ string, l model.Lease) error { log <- "release " + l.Address.String(); return nil },
@@ -174,7 +202,13 @@ func TestLeases(t *testing.T) {
 		}
 		list := func(client model.NodeName) {
 			web := model.Lease{Service: model.ServiceKey{Namespace: "ns", Name: "web"}, MAC: "m"}
-			c.Set(&model.Snapshot{Pools: []model.Pool{{Name: "p", DHCP: &model.DHCPSource{Client: client, Leases: []model.Lease{web}}}}})
+			c.Set(
+				&model.Snapshot{
+					Pools: []model.Pool{
+						{Name: "p", DHCP: &model.DHCPSource{Client: client, Leases: []model.Lease{web}}},
+					},
+				},
+			)
 		}
 		const ask = "web-ns@eth0"
 		list("n2")
@@ -190,7 +224,8 @@ func TestLeases(t *testing.T) {
 		after(time.Minute, ask)
 
 		list("n2") // that releases nothing
-		if after(time.Minute); len(c.Requested()) > 0 {
+		after(time.Minute)
+		if len(c.Requested()) > 0 {
 			t.Errorf("it still reports %v", c.Requested())
 		}
 		list("n1")
@@ -208,7 +243,8 @@ func TestFailingRequests(t *testing.T) {
 	for _, renewals := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			running := model.Lease{Address: netip.MustParseAddr("192.168.2.50"), Until: time.Now().Add(time.Hour)}
-			good, failing := running, model.Lease{}
+			good := running
+			failing := model.Lease{}
 			if renewals {
 				good, failing = failing, good
 			}
@@ -222,7 +258,9 @@ func TestFailingRequests(t *testing.T) {
 			c := &dynamicpools.Leases{
 				Node: "n1", Trigger: latest.NewSignal(), Changed: func() {},
 				Interfaces: func() []netlink.Interface {
-					return []netlink.Interface{{Up: true, Addrs: prefixes("192.168.2.11/24"), Gateway: netip.MustParseAddr("192.168.2.1")}}
+					return []netlink.Interface{
+						{Up: true, Addrs: prefixes("192.168.2.11/24"), Gateway: netip.MustParseAddr("192.168.2.1")},
+					}
 				},
 				Obtain: func(_ context.Context, r dhcp.Request) (model.Lease, error) {
 					asked = append(asked, r.Lease.MAC)

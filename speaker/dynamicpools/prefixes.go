@@ -2,16 +2,15 @@
 
 //go:build linux
 
-// Package dynamicpools asks the network for the pools whose addresses it decides: routers for their prefixes, and DHCP servers for leases.
-// The speaker reports the answers, and the controller decides (core/ipam/dynamic).
+// Package dynamicpools is the speaker's part of the pools whose IPs come from the network. It solicits
+// IPv6 prefixes from routers, and requests leases from DHCP servers. The speaker reports the results,
+// and the controller decides (core/ipam/dynamic).
 package dynamicpools
 
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"net/netip"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,169 +23,235 @@ import (
 )
 
 const (
-	// A router answers within answerTime (RFC 4861 section 6.2.6).
-	answerTime = 4 * time.Second
-	// The routers are asked again when the addresses of the node change, but after askPause at the earliest; and after askAgain.
-	askPause, askAgain = time.Second, time.Minute
+	// answerTimeout is how long routers have to answer a solicitation (RFC 4861 section 6.2.6).
+	answerTimeout = 4 * time.Second
+	// minSolicitInterval limits how often changes of the node's addresses cause solicitations.
+	minSolicitInterval = time.Second
+	// maxSolicitInterval is the time between solicitations while the addresses do not change.
+	maxSolicitInterval = time.Minute
 )
 
-// Prefixes finds out which IPv6 prefixes of the node its routers prefer.
+// Prefixes finds out which of the node's IPv6 prefixes its routers prefer. All exported fields are required.
 //
-// The kernel believes any advertisement, and one that is forged reaches all nodes. So a new prefix counts only when a router names
-// it again, after this node has asked. The word of the kernel counts only if no router has ever answered, on any link.
+// The kernel believes any Router Advertisement, and a forged one reaches all nodes. So a new prefix counts
+// only when a router advertises it again after a solicitation from this node. The kernel's view counts
+// only if no router has ever answered, on any interface.
 type Prefixes struct {
-	// Interfaces returns the links of the node. Look is poked when they change.
+	// Interfaces returns the node's current interfaces.
 	Interfaces func() []netlink.Interface
-	Trigger    latest.Signal
-	// Solicit is arpndp.SolicitRouters.
-	Solicit func(ctx context.Context, link string, heard func([]netip.Prefix)) error
-	// Changed is called when Preferred may have changed. It must not block.
+	// Trigger must be notified when the interfaces change.
+	Trigger latest.Signal
+	// Solicit is arpndp.SolicitRouters, except in tests.
+	Solicit func(ctx context.Context, iface string, advertised func([]netip.Prefix)) error
+	// Changed is called when the result of Preferred may have changed. It must not block.
 	Changed func()
 	Logger  *slog.Logger
 
-	wanted atomic.Bool
+	enabled atomic.Bool // some pool follows a prefix
 
-	mu       sync.Mutex // guards the rest
-	verdicts map[string]verdict
+	mu     sync.Mutex             // guards states
+	states map[string]prefixState // by interface name
 }
 
-// verdict is what is known of one link.
-type verdict struct {
-	preferred []netip.Prefix // nil: there is no verdict yet
-	answered  bool           // ever
+// prefixState is what the solicitations on one interface have shown.
+type prefixState struct {
+	// known says that a solicitation has run to its end, so that preferred is complete.
+	known     bool
+	preferred []netip.Prefix
+	// hasRouter says that a router has answered on the interface at some time.
+	hasRouter bool
 }
 
-// question is what the kernel says of one link.
-type question struct {
-	link           string
-	all, preferred []netip.Prefix
+// kernelPrefixes are the global /64 prefixes that the kernel has on one interface.
+type kernelPrefixes struct {
+	iface     string
+	all       []netip.Prefix
+	preferred []netip.Prefix // those that are not deprecated
 }
 
-// Set gives the newest snapshot. Nobody is asked unless a pool follows a prefix.
+func (k kernelPrefixes) equal(o kernelPrefixes) bool {
+	return k.iface == o.iface && slices.Equal(k.all, o.all) && slices.Equal(k.preferred, o.preferred)
+}
+
+// Set passes in the newest snapshot. Routers are solicited only while a pool follows a prefix.
 func (p *Prefixes) Set(s *model.Snapshot) {
-	wanted := slices.ContainsFunc(s.Pools, func(x model.Pool) bool { return x.Prefix != nil })
-	if p.wanted.Swap(wanted) != wanted {
+	enabled := slices.ContainsFunc(s.Pools, func(pool model.Pool) bool { return pool.Prefix != nil })
+	wasEnabled := p.enabled.Swap(enabled)
+	if enabled != wasEnabled {
 		p.Trigger.Notify()
 	}
 }
 
-// Preferred returns the prefixes, sorted.
-func (p *Prefixes) Preferred() (out []netip.Prefix) {
+// Preferred returns the preferred prefixes of all interfaces, sorted.
+func (p *Prefixes) Preferred() []netip.Prefix {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	routed := slices.ContainsFunc(slices.Collect(maps.Values(p.verdicts)), func(v verdict) bool { return v.answered })
-	for _, v := range p.verdicts { // sorted below
-		if v.answered || !routed {
-			out = append(out, v.preferred...)
+	anyRouter := false
+	for _, state := range p.states {
+		anyRouter = anyRouter || state.hasRouter
+	}
+	var out []netip.Prefix
+	for _, state := range p.states { // sorted below
+		if state.hasRouter || !anyRouter {
+			out = append(out, state.preferred...)
 		}
 	}
-	slices.SortFunc(out, netip.Prefix.Compare)
-	return slices.Compact(out)
+	return sortedSet(out)
 }
 
-// Run works until ctx ends.
+// Run solicits routers until ctx ends. It always returns nil.
 func (p *Prefixes) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		questions := p.questions()
-		p.keepOnly(questions)
-		round, stop := context.WithTimeout(ctx, askAgain)
-		var asking sync.WaitGroup
-		for _, q := range questions {
-			asking.Go(func() { p.ask(round, q) })
-		}
-		select {
-		case <-round.Done():
-		case <-time.After(askPause):
-		}
-		for round.Err() == nil && reflect.DeepEqual(questions, p.questions()) {
-			select {
-			case <-round.Done():
-			case <-p.Trigger:
-			}
-		}
-		stop()
-		asking.Wait()
+		p.runCycle(ctx)
 	}
 	return nil
 }
 
-func (p *Prefixes) questions() (out []question) {
-	for _, l := range p.Interfaces() {
-		q := question{link: l.Name}
-		for _, a := range l.Addrs {
-			if !a.Addr().IsGlobalUnicast() || a.Bits() != model.PrefixBits {
-				continue
-			}
-			if q.all = append(q.all, a.Masked()); !slices.Contains(l.Deprecated, a) {
-				q.preferred = append(q.preferred, a.Masked())
-			}
+// runCycle solicits the routers on all interfaces once. It returns when the next solicitation is due.
+func (p *Prefixes) runCycle(ctx context.Context) {
+	targets := p.targets()
+	p.forgetOthers(targets)
+	cycle, cancel := context.WithTimeout(ctx, maxSolicitInterval)
+	var inFlight sync.WaitGroup
+	for _, target := range targets {
+		inFlight.Go(func() { p.solicit(cycle, target) })
+	}
+	select {
+	case <-cycle.Done():
+	case <-time.After(minSolicitInterval):
+	}
+	for cycle.Err() == nil && slices.EqualFunc(targets, p.targets(), kernelPrefixes.equal) {
+		select {
+		case <-cycle.Done():
+		case <-p.Trigger:
 		}
-		if p.wanted.Load() && l.Up && !l.NoARP && len(q.all) > 0 {
-			out = append(out, q)
+	}
+	cancel()
+	inFlight.Wait()
+}
+
+// targets returns the interfaces to solicit routers on: the usable ones that have a global /64 prefix.
+func (p *Prefixes) targets() []kernelPrefixes {
+	if !p.enabled.Load() {
+		return nil
+	}
+	var out []kernelPrefixes
+	for _, iface := range p.Interfaces() {
+		if k := kernelPrefixesOf(iface); iface.Up && !iface.NoARP && len(k.all) > 0 {
+			out = append(out, k)
 		}
 	}
 	return out
 }
 
-// keepOnly forgets the prefixes of other links. It remembers which links have a router.
-func (p *Prefixes) keepOnly(questions []question) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for link, v := range p.verdicts { // each by itself
-		if slices.ContainsFunc(questions, func(q question) bool { return q.link == link }) || v.preferred == nil {
+func kernelPrefixesOf(iface netlink.Interface) kernelPrefixes {
+	k := kernelPrefixes{iface: iface.Name}
+	for _, addr := range iface.Addrs {
+		if !addr.Addr().IsGlobalUnicast() || addr.Bits() != model.PrefixBits {
 			continue
 		}
-		v.preferred = nil
-		if p.wanted.Load() && slices.ContainsFunc(p.Interfaces(), func(l netlink.Interface) bool { return l.Name == link && l.Up }) {
-			v.preferred = []netip.Prefix{} // it has lost its last prefix, and the next one is a change
+		k.all = append(k.all, addr.Masked())
+		if !slices.Contains(iface.Deprecated, addr) {
+			k.preferred = append(k.preferred, addr.Masked())
 		}
-		p.verdicts[link] = v
-		p.Changed()
 	}
+	return k
 }
 
-// ask adds a prefix as soon as a router names it, but removes one only when all routers have had time to answer. The first verdict
-// waits for that, too: a part of the prefixes would look like a change.
-func (p *Prefixes) ask(round context.Context, q question) {
-	window, stop := context.WithTimeout(round, answerTime)
-	defer stop()
-	p.update(q.link, func(v *verdict) { // a prefix that the link has lost needs no answer
-		v.preferred = slices.DeleteFunc(slices.Clone(v.preferred), func(x netip.Prefix) bool { return !slices.Contains(q.all, x) })
-	})
-	var now verdict
-	err := p.Solicit(window, q.link, func(heard []netip.Prefix) {
-		named := slices.DeleteFunc(slices.Clone(q.all), func(x netip.Prefix) bool { return !slices.Contains(heard, x) && !slices.Contains(now.preferred, x) })
-		now = verdict{named, true}
-		p.update(q.link, func(v *verdict) {
-			if v.answered = true; v.preferred != nil {
-				v.preferred = slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(v.preferred, named)), netip.Prefix.Compare))
-			}
-		})
-	})
-	if err != nil {
-		p.Logger.Warn("the IPv6 prefixes of a link are not known", telemetry.KeyError, err)
-	}
-	p.update(q.link, func(v *verdict) {
-		switch {
-		case err != nil || round.Err() != nil:
-		case now.answered:
-			*v = now
-		case !v.answered:
-			v.preferred = q.preferred
-		}
-	})
-}
-
-func (p *Prefixes) update(link string, change func(*verdict)) {
+// forgetOthers forgets the prefixes of the interfaces that are not in targets, but not whether they have a router.
+func (p *Prefixes) forgetOthers(targets []kernelPrefixes) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.verdicts == nil {
-		p.verdicts = map[string]verdict{}
-	}
-	v := p.verdicts[link]
-	before := v
-	change(&v)
-	if p.verdicts[link] = v; before.answered != v.answered || !slices.Equal(before.preferred, v.preferred) {
+	for name, state := range p.states { // the order does not matter
+		isTarget := slices.ContainsFunc(targets, func(k kernelPrefixes) bool { return k.iface == name })
+		if isTarget || !state.known {
+			continue
+		}
+		state.preferred = nil
+		// An interface that is still up has only lost its last prefix, and the next one is a real change.
+		state.known = p.enabled.Load() && p.isUp(name)
+		p.states[name] = state
 		p.Changed()
 	}
+}
+
+func (p *Prefixes) isUp(name string) bool {
+	return slices.ContainsFunc(p.Interfaces(), func(i netlink.Interface) bool { return i.Name == name && i.Up })
+}
+
+// solicit sends one solicitation on an interface, and updates its state from the answers.
+//
+// It adds a prefix as soon as a router advertises it, but removes one only when all routers have had
+// time to answer. The first result waits for that too, because a partial one would look like a change.
+func (p *Prefixes) solicit(cycle context.Context, target kernelPrefixes) {
+	window, cancel := context.WithTimeout(cycle, answerTimeout)
+	defer cancel()
+	p.update(target.iface, func(state *prefixState) { // a prefix that the interface has lost needs no answer
+		state.preferred = intersect(state.preferred, target.all)
+	})
+	var confirmed []netip.Prefix
+	answered := false
+	err := p.Solicit(window, target.iface, func(advertised []netip.Prefix) {
+		answered = true
+		confirmed = intersect(target.all, slices.Concat(confirmed, advertised))
+		p.update(target.iface, func(state *prefixState) { state.addConfirmed(confirmed) })
+	})
+	if err != nil {
+		p.Logger.Warn("the IPv6 prefixes of an interface are not known", telemetry.KeyError, err)
+		return
+	}
+	if cycle.Err() != nil { // the routers have not had their full time
+		return
+	}
+	p.update(target.iface, func(state *prefixState) {
+		switch {
+		case answered:
+			state.setPreferred(confirmed)
+		case !state.hasRouter:
+			state.setPreferred(target.preferred)
+			// Without a router and without a preferred prefix, the interface has shown nothing yet.
+			state.known = len(target.preferred) > 0
+		}
+	})
+}
+
+// addConfirmed records an answer of a router, while other routers may still answer.
+func (s *prefixState) addConfirmed(prefixes []netip.Prefix) {
+	s.hasRouter = true
+	if s.known {
+		s.preferred = sortedSet(slices.Concat(s.preferred, prefixes))
+		s.known = len(s.preferred) > 0 // with no prefix so far, wait for all routers as at the start
+	}
+}
+
+// setPreferred records the final result of a solicitation.
+func (s *prefixState) setPreferred(prefixes []netip.Prefix) {
+	s.known = true
+	s.preferred = prefixes
+}
+
+// update applies change to the state of an interface, and calls Changed if that can affect Preferred.
+func (p *Prefixes) update(iface string, change func(*prefixState)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.states == nil {
+		p.states = map[string]prefixState{}
+	}
+	before := p.states[iface]
+	after := before
+	change(&after)
+	p.states[iface] = after
+	if before.hasRouter != after.hasRouter || !slices.Equal(before.preferred, after.preferred) {
+		p.Changed()
+	}
+}
+
+// intersect returns the elements of a that are also in b, in a new slice.
+func intersect(a, b []netip.Prefix) []netip.Prefix {
+	return slices.DeleteFunc(slices.Clone(a), func(prefix netip.Prefix) bool { return !slices.Contains(b, prefix) })
+}
+
+// sortedSet returns a sorted copy of prefixes without duplicates.
+func sortedSet(prefixes []netip.Prefix) []netip.Prefix {
+	return slices.Compact(slices.SortedFunc(slices.Values(prefixes), netip.Prefix.Compare))
 }

@@ -2,10 +2,11 @@
 
 //go:build linux
 
-// Package dhcp leases IPv4 addresses in the name of others (RFC 2131). It needs CAP_NET_RAW.
+// Package dhcp leases IPv4 addresses on behalf of Services (RFC 2131). It needs CAP_NET_RAW.
 //
-// A leased address is on no interface, and the MAC address in the requests is made up. So all messages are broadcasts, and a lease
-// is renewed as by a client that has restarted (section 4.3.2, INIT-REBOOT). Any node can do that.
+// A leased IP is on no interface, and the MAC address in the requests is made up. So all messages
+// are broadcasts, and a lease is renewed as by a client that has restarted (INIT-REBOOT, section 4.3.2).
+// Any node can do that.
 package dhcp
 
 import (
@@ -26,139 +27,212 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// A message is sent twice, with patience and then with twice as much. dnsmasq pings a new address for 3 s.
-const patience = 2 * time.Second
+const (
+	// firstTimeout is how long the client waits for a reply to the first attempt. Each further attempt
+	// waits twice as long. The total must exceed the 3 s for which dnsmasq pings a new IP.
+	firstTimeout = 2 * time.Second
+	// attempts is how often the client sends a message that gets no reply.
+	attempts = 2
+)
 
-// Request asks for a lease.
+// Request describes a lease to obtain or renew.
 type Request struct {
-	Interface, Hostname string
-	// Lease is what the client has. Its Address is not valid if it has nothing.
+	// Interface is the name of the interface to send on.
+	Interface string
+	// Hostname is sent in the Host Name option (RFC 2132 section 3.14).
+	Hostname string
+	// Lease is the lease to renew. For a new lease, its Address is the zero Addr.
 	Lease model.Lease
-	// RefusalReason says why an address cannot be used; empty: it can.
+	// RefusalReason says why an offered IP cannot be used. It returns "" to accept the IP.
 	RefusalReason func(netip.Addr) string
 }
 
-// client talks for one lease.
+// client runs the exchanges for one Request.
 type client struct {
-	*nclient4.Client
 	Request
-	mac     net.HardwareAddr
-	refused error // the last offer that was of no use, or the last refusal of a server
+	mac       net.HardwareAddr
+	transport *nclient4.Client
+	// refused describes the last unusable offer or DHCPNAK. It explains a later timeout.
+	refused error
 }
 
-// Obtain renews a lease, or gets a new one. That takes 18 s at most. Only the server that has given an address can replace it.
-// An error says what to do.
+// Obtain renews a lease, or gets a new one. It takes at most 18 s. A lease moves to another IP only if
+// the server that granted it offers that IP.
+//
+// On failure, it returns r.Lease unchanged, and an error that tells the user what to check.
 func Obtain(ctx context.Context, r Request) (model.Lease, error) {
-	c, conn, err := open(r)
-	if err == nil {
-		c.Client, err = nclient4.NewWithConn(conn, c.mac, nclient4.WithTimeout(patience), nclient4.WithRetry(2))
-	}
+	conn, mac, err := open(r.Interface, r.Lease.MAC)
 	if err != nil {
 		return r.Lease, err
 	}
-	defer func() { _ = c.Close() }()
+	transport, err := nclient4.NewWithConn(conn, mac, nclient4.WithTimeout(firstTimeout), nclient4.WithRetry(attempts))
+	if err != nil {
+		return r.Lease, err
+	}
+	defer func() { _ = transport.Close() }()
+	c := &client{Request: r, mac: mac, transport: transport}
+
 	if r.Lease.Address.IsValid() {
-		if l, err := c.request(ctx, r.Lease.Address, r.Lease.Server); err == nil {
-			return l, nil
+		if renewed, err := c.request(ctx, r.Lease.Address, r.Lease.Server); err == nil {
+			return renewed, nil
 		}
 	}
-	offer, err := c.ask(ctx, dhcpv4.MessageTypeDiscover, r.Lease.Address, c.accepts(dhcpv4.MessageTypeOffer))
+	isOffer := func(m *dhcpv4.DHCPv4) bool { return c.accepts(m, dhcpv4.MessageTypeOffer) }
+	offer, err := c.exchange(ctx, dhcpv4.MessageTypeDiscover, r.Lease.Address, isOffer)
 	if err != nil {
 		return r.Lease, err
 	}
-	return c.request(ctx, address(offer.YourIPAddr), address(offer.ServerIdentifier()), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(offer.ServerIdentifier())))
+	server := offer.ServerIdentifier()
+	selectServer := dhcpv4.WithOption(dhcpv4.OptServerIdentifier(server))
+	return c.request(ctx, toAddr(offer.YourIPAddr), toAddr(server), selectServer)
 }
 
-// request takes a refusal only from the given server: other servers refuse all addresses that are not theirs.
-func (c *client) request(ctx context.Context, a, server netip.Addr, more ...dhcpv4.Modifier) (model.Lease, error) {
-	l, asked := c.Lease, time.Now().Truncate(time.Second) // as the API keeps it
-	ack, err := c.ask(ctx, dhcpv4.MessageTypeRequest, a, func(m *dhcpv4.DHCPv4) bool {
-		refusal := m.MessageType() == dhcpv4.MessageTypeNak && address(m.ServerIdentifier()) == server
-		return refusal || address(m.YourIPAddr) == a && c.accepts(dhcpv4.MessageTypeAck)(m)
-	}, more...)
-	switch {
-	case err != nil:
-		return l, err
-	case ack.MessageType() == dhcpv4.MessageTypeNak || ack.IPAddressLeaseTime(0) == 0:
-		c.refused = fmt.Errorf("the DHCP server %s refuses %s: look into its log", ack.ServerIdentifier(), a)
-		return l, c.refused
-	}
-	l.Address, l.Server, l.Since, l.Until, l.Problem = a, address(ack.ServerIdentifier()), asked, asked.Add(ack.IPAddressLeaseTime(0)), ""
-	return l, nil
-}
-
-// accepts waits for a usable address, so that one wrong server does not hide a good one.
-func (c *client) accepts(kind dhcpv4.MessageType) nclient4.Matcher {
-	return func(m *dhcpv4.DHCPv4) bool {
-		a, server := address(m.YourIPAddr), address(m.ServerIdentifier())
-		if m.MessageType() != kind || !a.IsGlobalUnicast() || !server.IsValid() || c.Lease.Address.IsValid() && a != c.Lease.Address && server != c.Lease.Server {
-			return false
+// request sends a DHCPREQUEST for ip, and returns the granted lease. It accepts a DHCPNAK only from
+// the given server, because other servers refuse all IPs that are not theirs.
+func (c *client) request(ctx context.Context, ip, server netip.Addr, options ...dhcpv4.Modifier) (model.Lease, error) {
+	isReply := func(m *dhcpv4.DHCPv4) bool {
+		if m.MessageType() == dhcpv4.MessageTypeNak {
+			return toAddr(m.ServerIdentifier()) == server
 		}
-		why := c.RefusalReason(a)
-		if why != "" {
-			c.refused = fmt.Errorf("the DHCP server %s offers %s, but %s", server, a, why)
-		}
-		return why == ""
+		return toAddr(m.YourIPAddr) == ip && c.accepts(m, dhcpv4.MessageTypeAck)
 	}
+	sent := time.Now().Truncate(time.Second) // the Kubernetes API stores whole seconds
+	reply, err := c.exchange(ctx, dhcpv4.MessageTypeRequest, ip, isReply, options...)
+	if err != nil {
+		return c.Lease, err
+	}
+	duration := reply.IPAddressLeaseTime(0)
+	if reply.MessageType() == dhcpv4.MessageTypeNak || duration == 0 {
+		c.refused = fmt.Errorf("the DHCP server %s refuses %s: look into its log", reply.ServerIdentifier(), ip)
+		return c.Lease, c.refused
+	}
+	return model.Lease{
+		Service: c.Lease.Service,
+		MAC:     c.Lease.MAC,
+		Address: ip,
+		Server:  toAddr(reply.ServerIdentifier()),
+		Since:   sent,
+		Until:   sent.Add(duration),
+	}, nil
 }
 
-func (c *client) ask(ctx context.Context, kind dhcpv4.MessageType, a netip.Addr, match nclient4.Matcher, more ...dhcpv4.Modifier) (*dhcpv4.DHCPv4, error) {
-	if more = append(more, dhcpv4.WithOption(dhcpv4.OptHostName(c.Hostname))); a.IsValid() {
-		more = append(more, dhcpv4.WithOption(dhcpv4.OptRequestedIPAddress(a.AsSlice())))
+// accepts reports whether m has the given type and a usable IP. The client keeps waiting after any
+// other message, so that a misconfigured server does not hide a good one.
+func (c *client) accepts(m *dhcpv4.DHCPv4, kind dhcpv4.MessageType) bool {
+	ip := toAddr(m.YourIPAddr)
+	server := toAddr(m.ServerIdentifier())
+	if m.MessageType() != kind || !ip.IsGlobalUnicast() || !server.IsValid() {
+		return false
 	}
-	m, err := c.message(kind, more...)
-	if err == nil {
-		m, err = c.SendAndRead(ctx, nclient4.DefaultServers, m, match)
+	replacesIP := c.Lease.Address.IsValid() && ip != c.Lease.Address
+	if replacesIP && server != c.Lease.Server {
+		return false
 	}
+	if why := c.RefusalReason(ip); why != "" {
+		c.refused = fmt.Errorf("the DHCP server %s offers %s, but %s", server, ip, why)
+		return false
+	}
+	return true
+}
+
+// exchange broadcasts a message, and returns the first reply that matches. The message asks for
+// the requested IP, unless that is the zero Addr.
+func (c *client) exchange(
+	ctx context.Context,
+	kind dhcpv4.MessageType,
+	requested netip.Addr,
+	matches nclient4.Matcher,
+	options ...dhcpv4.Modifier,
+) (*dhcpv4.DHCPv4, error) {
+	options = append(options, dhcpv4.WithOption(dhcpv4.OptHostName(c.Hostname)))
+	if requested.IsValid() {
+		options = append(options, dhcpv4.WithOption(dhcpv4.OptRequestedIPAddress(requested.AsSlice())))
+	}
+	message, err := newMessage(kind, c.mac, options...)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := c.transport.SendAndRead(ctx, nclient4.DefaultServers, message, matches)
 	switch {
 	case err != nil && c.refused != nil:
 		return nil, c.refused
 	case errors.Is(err, nclient4.ErrNoResponse):
-		return nil, fmt.Errorf("no DHCP server answers on %s: see that one runs and has a free address, and that the switch lets the request pass", c.Interface)
+		return nil, fmt.Errorf("no DHCP server answers on %s: "+
+			"see that one runs and has a free address, and that the switch lets the request pass", c.Interface)
 	}
-	return m, err
+	return reply, err
 }
 
-func (c *client) message(kind dhcpv4.MessageType, more ...dhcpv4.Modifier) (*dhcpv4.DHCPv4, error) {
-	identifier := slices.Concat([]byte{unix.ARPHRD_ETHER}, c.mac) // RFC 2132 section 9.14
-	return dhcpv4.New(append(more, dhcpv4.WithMessageType(kind), dhcpv4.WithHwAddr(c.mac), dhcpv4.WithBroadcast(true),
-		dhcpv4.WithOption(dhcpv4.OptClientIdentifier(identifier)))...)
+// newMessage returns a message from the client with the given MAC address that asks for a broadcast reply.
+func newMessage(kind dhcpv4.MessageType, mac net.HardwareAddr, options ...dhcpv4.Modifier) (*dhcpv4.DHCPv4, error) {
+	identifier := slices.Concat([]byte{unix.ARPHRD_ETHER}, mac) // RFC 2132 section 9.14
+	options = append(options,
+		dhcpv4.WithMessageType(kind),
+		dhcpv4.WithHwAddr(mac),
+		dhcpv4.WithBroadcast(true),
+		dhcpv4.WithOption(dhcpv4.OptClientIdentifier(identifier)),
+	)
+	return dhcpv4.New(options...)
 }
 
-// Release gives a lease back. The server does not answer that.
-func Release(link string, l model.Lease) error {
-	c, conn, err := open(Request{Interface: link, Lease: l})
+// Release sends a DHCPRELEASE for a lease on the named interface (RFC 2131 section 4.4.6). Servers do not
+// acknowledge it, so a nil error means only that it was sent.
+func Release(iface string, lease model.Lease) error {
+	conn, mac, err := open(iface, lease.MAC)
 	if err != nil {
 		return err
 	}
-	m, err := c.message(dhcpv4.MessageTypeRelease, dhcpv4.WithClientIP(l.Address.AsSlice()), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(l.Server.AsSlice())))
+	message, err := newMessage(dhcpv4.MessageTypeRelease, mac,
+		dhcpv4.WithClientIP(lease.Address.AsSlice()),
+		dhcpv4.WithOption(dhcpv4.OptServerIdentifier(lease.Server.AsSlice())),
+	)
 	if err == nil {
-		_, err = conn.WriteTo(m.ToBytes(), nclient4.DefaultServers)
+		_, err = conn.WriteTo(message.ToBytes(), nclient4.DefaultServers)
 	}
 	return errors.Join(err, conn.Close())
 }
 
-// open uses a packet socket: the node's own DHCP client has the UDP port.
-func open(r Request) (*client, net.PacketConn, error) {
-	mac, bad := net.ParseMAC(r.Lease.MAC)
-	ifi, missing := net.InterfaceByName(r.Interface)
-	filter, wrong := bpf.Assemble([]bpf.Instruction{ // UDP to the port of clients
-		bpf.LoadAbsolute{Off: 9, Size: 1}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.IPPROTO_UDP, SkipTrue: 4},
-		bpf.LoadMemShift{}, bpf.LoadIndirect{Off: 2, Size: 2}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: nclient4.ClientPort, SkipTrue: 1},
-		bpf.RetConstant{Val: nclient4.MaxMessageSize}, bpf.RetConstant{},
-	})
-	var raw *packet.Conn
-	err := errors.Join(bad, missing, wrong)
+// open parses the client's MAC address, and opens a socket on the named interface.
+func open(iface, macText string) (net.PacketConn, net.HardwareAddr, error) {
+	mac, err := net.ParseMAC(macText)
+	var conn net.PacketConn
 	if err == nil {
-		raw, err = packet.Listen(ifi, packet.Datagram, unix.ETH_P_IP, &packet.Config{Filter: filter})
+		conn, err = listen(iface)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("open a socket for DHCP on %s: %w", r.Interface, err)
+		return nil, nil, fmt.Errorf("open a socket for DHCP on %s: %w", iface, err)
 	}
-	return &client{Request: r, mac: mac}, nclient4.NewBroadcastUDPConn(raw, &net.UDPAddr{Port: nclient4.ClientPort}), nil
+	return conn, mac, nil
 }
 
-func address(ip net.IP) netip.Addr {
-	a, _ := netip.AddrFromSlice(ip.To4())
-	return a
+// listen opens a packet socket that receives UDP datagrams for the DHCP client port. A UDP socket
+// would not work, because the node's own DHCP client has that port.
+func listen(iface string) (net.PacketConn, error) {
+	ifi, err := net.InterfaceByName(iface)
+	if err != nil {
+		return nil, err
+	}
+	filter, err := bpf.Assemble([]bpf.Instruction{
+		bpf.LoadAbsolute{Off: 9, Size: 1}, // IPv4 protocol
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.IPPROTO_UDP, SkipTrue: 4},
+		bpf.LoadMemShift{},                // length of the IPv4 header
+		bpf.LoadIndirect{Off: 2, Size: 2}, // UDP destination port
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: nclient4.ClientPort, SkipTrue: 1},
+		bpf.RetConstant{Val: nclient4.MaxMessageSize}, // accept
+		bpf.RetConstant{}, // drop
+	})
+	if err != nil {
+		return nil, err
+	}
+	raw, err := packet.Listen(ifi, packet.Datagram, unix.ETH_P_IP, &packet.Config{Filter: filter})
+	if err != nil {
+		return nil, err
+	}
+	return nclient4.NewBroadcastUDPConn(raw, &net.UDPAddr{Port: nclient4.ClientPort}), nil
+}
+
+// toAddr converts an IPv4 address. It returns the zero Addr for anything else.
+func toAddr(ip net.IP) netip.Addr {
+	addr, _ := netip.AddrFromSlice(ip.To4())
+	return addr
 }

@@ -32,21 +32,25 @@ type lan struct {
 
 func newLAN(t *testing.T, program string) lan {
 	t.Helper()
-	dir, server := t.TempDir(), netns.New(t)
+	dir := t.TempDir()
+	server := netns.New(t)
 	l := lan{netns.New(t), filepath.Join(dir, "leases")}
 	netns.Veth(t, l.node, "eth0", server, "eth0")
 	server.AddAddr(t, "eth0", netip.MustParsePrefix("192.168.2.1/24"))
 	switch path := router.Program(t, program); program {
 	case "dnsmasq":
-		router.Start(t, server, path, "--no-daemon", "--conf-file=/dev/null", "--port=0", "--no-ping", "--dhcp-range=192.168.2.50,192.168.2.51,1h", "--dhcp-leasefile="+l.leases)
+		router.Start(t, server, path, "--no-daemon", "--conf-file=/dev/null", "--port=0", "--no-ping",
+			"--dhcp-range=192.168.2.50,192.168.2.51,1h", "--dhcp-leasefile="+l.leases)
 	case "kea-dhcp4":
-		config := `{"Dhcp4": {"interfaces-config": {"interfaces": ["eth0"], "service-sockets-max-retries": 1000, "service-sockets-retry-wait-time": 20},
+		config := `{"Dhcp4": {"interfaces-config": {"interfaces": ["eth0"],
+				"service-sockets-max-retries": 1000, "service-sockets-retry-wait-time": 20},
 			"lease-database": {"type": "memfile", "lfc-interval": 0, "name": %q}, "valid-lifetime": 3600,
 			"subnet4": [{"id": 1, "subnet": "192.168.2.0/24", "pools": [{"pool": "192.168.2.50-192.168.2.51"}]}]}}`
 		if err := os.WriteFile(dir+"/kea.json", fmt.Appendf(nil, config, l.leases), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		router.Start(t, server, "env", "KEA_PIDFILE_DIR="+dir, "KEA_LOCKFILE_DIR=none", "KEA_DHCP_DATA_DIR="+dir, path, "-c", dir+"/kea.json")
+		router.Start(t, server, "env", "KEA_PIDFILE_DIR="+dir, "KEA_LOCKFILE_DIR=none", "KEA_DHCP_DATA_DIR="+dir, path,
+			"-c", dir+"/kea.json")
 	}
 	l.lists(t, "")
 	return l
@@ -66,7 +70,15 @@ func (l lan) lists(t *testing.T, pattern string) {
 func (l lan) obtain(t *testing.T, had model.Lease, refusal string) (got model.Lease, err error) {
 	t.Helper()
 	l.node.Do(t, func() error {
-		got, err = dhcp.Obtain(t.Context(), dhcp.Request{Interface: "eth0", Hostname: "web-shop", Lease: had, RefusalReason: func(netip.Addr) string { return refusal }})
+		got, err = dhcp.Obtain(
+			t.Context(),
+			dhcp.Request{
+				Interface:     "eth0",
+				Hostname:      "web-shop",
+				Lease:         had,
+				RefusalReason: func(netip.Addr) string { return refusal },
+			},
+		)
 		return nil
 	})
 	return got, err
@@ -81,7 +93,9 @@ func TestServers(t *testing.T) {
 			a, first := l.obtain(t, model.Lease{MAC: "02:00:00:00:00:0a"}, "")
 			l.lists(t, "02:00:00:00:00:0a.*web-shop")
 			b, second := l.obtain(t, model.Lease{MAC: "02:00:00:00:00:0b"}, "")
-			if err := errors.Join(first, second); err != nil || a.Address == b.Address || a.Until.Sub(a.Since).Hours() != 1 || a.Server.String() != "192.168.2.1" {
+			err := errors.Join(first, second)
+			asConfigured := a.Until.Sub(a.Since).Hours() == 1 && a.Server.String() == "192.168.2.1"
+			if err != nil || a.Address == b.Address || !asConfigured {
 				t.Fatalf("got %+v and %+v: %v", a, b, err)
 			}
 
@@ -106,25 +120,31 @@ func TestServers(t *testing.T) {
 
 func TestNoLease(t *testing.T) {
 	t.Parallel()
-	for program, want := range map[string]string{"dnsmasq": "the DHCP server 192.168.2.1 offers 192.168.2.5", "none": "no DHCP server answers on eth0"} {
+	for program, want := range map[string]string{
+		"dnsmasq": "the DHCP server 192.168.2.1 offers 192.168.2.5",
+		"none":    "no DHCP server answers on eth0",
+	} {
 		t.Run(program, func(t *testing.T) {
 			t.Parallel()
 			l := lan{node: netns.New(t)}
-			if netns.Veth(t, l.node, "eth0", l.node, "peer"); program != "none" {
+			netns.Veth(t, l.node, "eth0", l.node, "peer")
+			if program != "none" {
 				l = newLAN(t, program)
 			}
-			if got, err := l.obtain(t, model.Lease{MAC: "02:00:00:00:00:0a"}, "a node has it"); !strings.Contains(fmt.Sprint(err), want) || got.Address.IsValid() {
+			got, err := l.obtain(t, model.Lease{MAC: "02:00:00:00:00:0a"}, "a node has it")
+			if !strings.Contains(fmt.Sprint(err), want) || got.Address.IsValid() {
 				t.Errorf("got %+v and the error %v, want %q", got, err, want)
 			}
 		})
 	}
 }
 
-// refusing is a server that refuses each request in the name of one address. If it is willing, it then grants it as 192.168.2.1.
-// Of two real servers, either may answer first.
+// refusing is a server that refuses each request in the name of one address. If it is willing, it then grants it as
+// 192.168.2.1. Of two real servers, either may answer first.
 func refusing(t *testing.T, name string, willing bool) lan {
 	t.Helper()
-	l, server := lan{node: netns.New(t)}, netns.New(t)
+	l := lan{node: netns.New(t)}
+	server := netns.New(t)
 	netns.Veth(t, l.node, "eth0", server, "eth0")
 	var conn net.PacketConn
 	server.Do(t, func() (err error) {
@@ -140,8 +160,9 @@ func refusing(t *testing.T, name string, willing bool) lan {
 				return
 			}
 			send := func(kind dhcpv4.MessageType, from string) {
-				reply, _ := dhcpv4.NewReplyFromRequest(m, dhcpv4.WithMessageType(kind), dhcpv4.WithYourIP(net.ParseIP("192.168.2.50")),
-					dhcpv4.WithLeaseTime(3600), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(net.ParseIP(from))))
+				reply, _ := dhcpv4.NewReplyFromRequest(m, dhcpv4.WithMessageType(kind),
+					dhcpv4.WithYourIP(net.ParseIP("192.168.2.50")), dhcpv4.WithLeaseTime(3600),
+					dhcpv4.WithOption(dhcpv4.OptServerIdentifier(net.ParseIP(from))))
 				_, _ = conn.WriteTo(reply.ToBytes(), &net.UDPAddr{IP: net.IPv4bcast, Port: nclient4.ClientPort})
 			}
 			grant := dhcpv4.MessageTypeOffer
