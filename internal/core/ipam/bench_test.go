@@ -95,13 +95,18 @@ func BenchmarkSettled10k(b *testing.B) {
 func BenchmarkHard10k(b *testing.B) {
 	const n = tenThousand
 	dual := mixed(func(_ int, svc *model.Service) {
-		svc.Families, svc.FamilyPolicy = []model.Family{model.IPv4, model.IPv6}, model.PreferDualStack
+		svc.Families = []model.Family{model.IPv4, model.IPv6}
+		svc.FamilyPolicy = model.PreferDualStack
 	})
 	b.Run("dual", func(b *testing.B) { plan(b, dual, 2*n) })
 
-	full := model.Snapshot{Pools: pinnedPools(100), Namespaces: namespaces(), Services: services(n, func(i int, svc *model.Service) {
-		svc.Key.Namespace = "ns-00"
-	})}
+	full := model.Snapshot{
+		Pools:      pinnedPools(100),
+		Namespaces: namespaces(),
+		Services: services(n, func(i int, svc *model.Service) {
+			svc.Key.Namespace = "ns-00"
+		}),
+	}
 	b.Run("waiting", func(b *testing.B) { plan(b, full, 256) })
 
 	var many []model.Pool
@@ -121,7 +126,8 @@ func BenchmarkHard10k(b *testing.B) {
 		plan(b, model.Snapshot{Pools: many, Namespaces: namespaces(), Services: sharers}, 2000)
 	})
 	oneAddress := services(n, func(i int, svc *model.Service) {
-		svc.SharingKey, svc.Ports = "k", []model.Port{{Protocol: "TCP", Number: uint16(i + 1)}}
+		svc.SharingKey = "k"
+		svc.Ports = []model.Port{{Protocol: "TCP", Number: uint16(i + 1)}}
 	})
 	b.Run("sharers-one-address", func(b *testing.B) {
 		plan(b, model.Snapshot{Pools: genericPool("10.2.0.0/16"), Namespaces: namespaces(), Services: oneAddress}, n)
@@ -163,12 +169,19 @@ func BenchmarkReserve10k(b *testing.B) {
 	remembered := mixed(nil)
 	for i := range tenThousand {
 		a := netip.AddrFrom4([4]byte{10, 2, byte(i >> 8), byte(i)})
-		remembered.Remembered = append(remembered.Remembered, model.Remembered{Key: model.ServiceKey{Namespace: "gone", Name: fmt.Sprintf("svc-%05d", i)}, Addresses: []netip.Addr{a}})
+		remembered.Remembered = append(
+			remembered.Remembered,
+			model.Remembered{
+				Key:       model.ServiceKey{Namespace: "gone", Name: fmt.Sprintf("svc-%05d", i)},
+				Addresses: []netip.Addr{a},
+			},
+		)
 	}
 	b.Run("10000-remembered", func(b *testing.B) { plan(b, remembered, tenThousand) })
 }
 
 // BenchmarkFill65k fills a /16 from nothing.
 func BenchmarkFill65k(b *testing.B) {
-	plan(b, model.Snapshot{Pools: genericPool("10.2.0.0/16"), Namespaces: namespaces(), Services: services(1<<16, nil)}, 1<<16)
+	plan(b, model.Snapshot{Pools: genericPool("10.2.0.0/16"), Namespaces: namespaces(), Services: services(1<<16, nil)},
+		1<<16)
 }

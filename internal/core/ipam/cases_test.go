@@ -51,9 +51,16 @@ func TestCases(t *testing.T) {
 		return // not all cases have run
 	}
 	for _, i := range reason.All() {
-		others := []reason.Code{reason.AddressReleasing, reason.LeasePending, reason.LeaseFailed, reason.LeaseNotRenewed} // of the writer, and of package dynamic
+		// of the writer, and of package dynamic
+		others := []reason.Code{
+			reason.AddressReleasing,
+			reason.LeasePending,
+			reason.LeaseFailed,
+			reason.LeaseNotRenewed,
+		}
 		ours := i.Subject == reason.Allocated && !slices.Contains(others, i.Code)
-		if ours = ours || slices.Contains(ofReservations(), i.Code); ours && !seen.seen[i.Code] {
+		ours = ours || slices.Contains(ofReservations(), i.Code)
+		if ours && !seen.seen[i.Code] {
 			t.Errorf("no case has the reason %s", i.Code)
 		}
 	}
@@ -109,7 +116,7 @@ func runCase(t *testing.T, file string, seen *codes) {
 		} else if diff := cmp.Diff(string(archive.Files[i+1].Data), got); diff != "" {
 			t.Errorf("section %d (-want +got):\n%s", i+1, diff)
 		}
-		checkSettled(t, ipam.Plan, snap, result)
+		checkConverged(t, ipam.Plan, snap, result)
 		c.assign(result)
 	}
 	if *update {
@@ -119,12 +126,13 @@ func runCase(t *testing.T, file string, seen *codes) {
 	}
 }
 
-// checkSettled fails unless a second plan changes nothing and says the same.
-func checkSettled(t *testing.T, plan func(model.Snapshot) ipam.Result, snap model.Snapshot, first ipam.Result) {
+// checkConverged fails unless a second plan changes nothing and says the same.
+func checkConverged(t *testing.T, plan func(model.Snapshot) ipam.Result, snap model.Snapshot, first ipam.Result) {
 	t.Helper()
 	want := ipam.Result{Pools: first.Pools, Reservations: first.Reservations}
 	for _, d := range first.Services {
-		d.Added, d.Cleared = nil, nil
+		d.Added = nil
+		d.Cleared = nil
 		want.Services = append(want.Services, d)
 	}
 	got := plan(after(snap, first))
@@ -138,11 +146,17 @@ func after(snap model.Snapshot, r ipam.Result) model.Snapshot {
 	snap.Services = slices.Clone(snap.Services)
 	for i := range snap.Services {
 		svc := &snap.Services[i]
-		j, ok := slices.BinarySearchFunc(r.Services, svc.Key, func(d ipam.Decision, k model.ServiceKey) int { return d.Key.Compare(k) })
+		j, ok := slices.BinarySearchFunc(
+			r.Services,
+			svc.Key,
+			func(d ipam.Decision, k model.ServiceKey) int { return d.Key.Compare(k) },
+		)
 		if !ok {
 			panic("no decision for " + svc.Key.String())
 		}
-		svc.Assigned, svc.AssignedPools, svc.SharingTerms = r.Services[j].Addresses, r.Services[j].Pools, r.Services[j].SharingTerms
+		svc.Assigned = r.Services[j].Addresses
+		svc.AssignedPools = r.Services[j].Pools
+		svc.SharingTerms = r.Services[j].SharingTerms
 		if svc.Tentative == nil || len(svc.Tentative) > 0 {
 			svc.Tentative = svc.Assigned
 		}
@@ -178,7 +192,8 @@ func format(r ipam.Result) string {
 	}
 	formatReservations(&b, r)
 	for _, u := range r.Pools {
-		fmt.Fprintf(&b, "pool %s: %d Services%s%s\n", u.Name, u.Services, countText("IPv4", u.IPv4), countText("IPv6", u.IPv6))
+		fmt.Fprintf(&b, "pool %s: %d Services%s%s\n", u.Name, u.Services, countText("IPv4", u.IPv4),
+			countText("IPv6", u.IPv6))
 	}
 	return b.String()
 }
@@ -188,7 +203,8 @@ func countText(family string, c ipam.Count) string {
 		return ""
 	}
 	if c.Reserved > 0 {
-		return fmt.Sprintf(", %s %d of %d used, %d reserved, %d free", family, c.Assigned, c.Total, c.Reserved, c.Available)
+		return fmt.Sprintf(", %s %d of %d used, %d reserved, %d free", family, c.Assigned, c.Total, c.Reserved,
+			c.Available)
 	}
 	return fmt.Sprintf(", %s %d of %d used, %d free", family, c.Assigned, c.Total, c.Available)
 }

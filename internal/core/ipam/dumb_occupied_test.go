@@ -61,8 +61,9 @@ func (d *dumb) loses(p *model.Pool, s *dumbService, a netip.Addr) bool {
 	if found && o.Kind == model.ForeignAddress {
 		return !slices.Contains(s.Request.Addresses, a)
 	}
-	return found && o.Kind == model.APIAddress || slices.ContainsFunc(d.snap.Occupied, func(o model.Occupied) bool {
-		return o.Contains(a) && o.Node && slices.Contains(p.Ranges, o.Range) && common(o.Ports, s.Ports)
+	return (found && o.Kind == model.APIAddress) || slices.ContainsFunc(d.snap.Occupied, func(o model.Occupied) bool {
+		listedNode := o.Node && slices.Contains(p.Ranges, o.Range)
+		return o.Contains(a) && listedNode && common(o.Ports, s.Ports)
 	})
 }
 
@@ -70,11 +71,14 @@ func (d *dumb) loses(p *model.Pool, s *dumbService, a netip.Addr) bool {
 func (d *dumb) ofOthers(s *dumbService) bool {
 	for i := range d.snap.Pools {
 		p := &d.snap.Pools[i]
-		if p.Frozen && len(p.Ranges) > 0 || p.AutoAssign && d.serves(p, s) || slices.ContainsFunc(s.Assigned, p.Contains) {
+		mayServe := p.Frozen && len(p.Ranges) > 0
+		serves := p.AutoAssign && d.serves(p, s)
+		if mayServe || serves || slices.ContainsFunc(s.Assigned, p.Contains) {
 			return false
 		}
 	}
-	asks := s.Request.Pool != "" || !s.Request.FromOtherLB && (s.Request.Invalid != "" || len(s.Request.Addresses) > 0)
+	asks := s.Request.Pool != "" ||
+		(!s.Request.FromOtherLB && (s.Request.Invalid != "" || len(s.Request.Addresses) > 0))
 	return len(s.Assigned) > 0 && len(s.AssignedPools) == 0 && !asks
 }
 
@@ -97,5 +101,6 @@ func (w *world) editOccupied() {
 		must(w.cluster.edit("free " + a + "/32"))
 		return
 	}
-	must(w.cluster.edit("occupied " + a + "/32 it" + w.maybe(1, "", "api", "api node ports=80,82", "node ports=81", "foreign", "foreign")))
+	options := w.maybe(1, "", "api", "api node ports=80,82", "node ports=81", "foreign", "foreign")
+	must(w.cluster.edit("occupied " + a + "/32 it" + options))
 }

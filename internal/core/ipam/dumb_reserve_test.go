@@ -58,7 +58,8 @@ func (d *dumb) holder(a netip.Addr) *dumbReservation {
 // reserve is what happens between keeping and giving.
 func (d *dumb) reserve() {
 	for i := range d.snap.Reservations {
-		d.reservations = append(d.reservations, &dumbReservation{Reservation: &d.snap.Reservations[i], holds: map[netip.Addr][]string{}})
+		d.reservations = append(d.reservations,
+			&dumbReservation{Reservation: &d.snap.Reservations[i], holds: map[netip.Addr][]string{}})
 	}
 	slices.SortFunc(d.reservations, func(a, b *dumbReservation) int {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
@@ -92,20 +93,28 @@ func (d *dumb) recorded(r *dumbReservation) {
 		if d.holder(h.Address) != nil || d.limit(r) == 0 || slices.ContainsFunc(d.having(h.Address), foreign) {
 			continue
 		}
-		in := d.container(h.Address)
-		fits := in != nil && d.grants(h.Address) == in && d.open(r, in)
-		switch named := d.pool(r.Pool); {
-		case r.Invalid != "":
-			r.holds[h.Address] = h.Last
-		case len(r.Addresses) > 0:
-			if slices.Contains(r.Addresses, h.Address) && (in == nil || fits) {
-				r.holds[h.Address] = h.Last
-			}
-		case !r.lacks(model.FamilyOf(h.Address)):
-		case named == nil || named.Frozen || (fits && in == named):
+		if d.stillHolds(r, h.Address) {
 			r.holds[h.Address] = h.Last
 		}
 	}
+}
+
+// stillHolds reports whether the spec of the reservation allows a recorded IP.
+func (d *dumb) stillHolds(r *dumbReservation, a netip.Addr) bool {
+	in := d.container(a)
+	valid := in != nil && d.grants(a) == in && d.open(r, in)
+	named := d.pool(r.Pool)
+	switch {
+	case r.Invalid != "":
+		return true
+	case len(r.Addresses) > 0:
+		return slices.Contains(r.Addresses, a) && (in == nil || valid)
+	case !r.lacks(model.FamilyOf(a)):
+		return false
+	case named == nil || named.Frozen:
+		return true
+	}
+	return valid && in == named
 }
 
 // container is the valid pool with a in its ranges.
@@ -123,23 +132,32 @@ func (d *dumb) fill(r *dumbReservation) {
 	if r.Invalid != "" || d.tooMany(r) {
 		return
 	}
-	hold := func(a netip.Addr, last ...string) bool {
-		p := d.home(a)
-		if p == nil || !(d.open(r, p) && d.holder(a) == nil && d.quotaAllows(r.Key.Namespace, p, a) && d.mayReserve(r, a)) {
-			return false
-		}
-		r.holds[a] = last
-		return true
-	}
 	for _, a := range r.Addresses {
-		hold(a)
+		d.hold(r, a)
 	}
-	p := d.pool(r.Pool)
-	if len(r.Addresses) > 0 || p == nil || p.Frozen {
-		return
+	if p := d.pool(r.Pool); len(r.Addresses) == 0 && p != nil && !p.Frozen {
+		d.fillFromPool(r, p)
 	}
+}
+
+// hold reserves an IP if the reservation may have it.
+func (d *dumb) hold(r *dumbReservation, a netip.Addr, last ...string) bool {
+	p := d.home(a)
+	if p == nil || !d.open(r, p) || d.holder(a) != nil {
+		return false
+	}
+	if !d.quotaAllows(r.Key.Namespace, p, a) || !d.mayReserve(r, a) {
+		return false
+	}
+	r.holds[a] = last
+	return true
+}
+
+// fillFromPool reserves the number of IPs that the reservation requests from p.
+func (d *dumb) fillFromPool(r *dumbReservation, p *model.Pool) {
 	more := func(a netip.Addr, last ...string) bool {
-		return a.IsValid() && r.lacks(model.FamilyOf(a)) && d.home(a) == p && hold(a, last...)
+		needed := a.IsValid() && r.lacks(model.FamilyOf(a))
+		return needed && d.home(a) == p && d.hold(r, a, last...)
 	}
 	for _, s := range d.svcs {
 		if r.admits(s) {
@@ -232,7 +250,10 @@ func (d *dumb) had(a netip.Addr) bool {
 }
 
 func (d *dumb) isRemembered(a netip.Addr) bool {
-	return slices.ContainsFunc(d.snap.Remembered, func(m model.Remembered) bool { return slices.Contains(m.Addresses, a) })
+	return slices.ContainsFunc(
+		d.snap.Remembered,
+		func(m model.Remembered) bool { return slices.Contains(m.Addresses, a) },
+	)
 }
 
 func (d *dumb) lowestFree(p *model.Pool, f model.Family) netip.Addr {
@@ -266,7 +287,8 @@ func (d *dumb) quotaAllows(ns string, p *model.Pool, a netip.Addr) bool {
 	} {
 		for _, q := range p.Quotas {
 			n := map[bool]int64{true: q.IPv4, false: q.IPv6}[a.Is4()]
-			if n >= 0 && specific(q) && (limit < 0 || n < limit) {
+			lower := limit < 0 || n < limit
+			if n >= 0 && specific(q) && lower {
 				limit = n
 			}
 		}
@@ -296,9 +318,12 @@ func (d *dumb) holdings(ns string, p *model.Pool, f model.Family) map[netip.Addr
 	return out
 }
 
-// suitable: s may have addresses of the pool that are meant for it.
-func (d *dumb) suitable(s *dumbService, p *model.Pool) bool {
-	return p != nil && d.serves(p, s) && (s.Request.Pool == "" || s.Request.Pool == p.Name)
+// eligible: s may have addresses of the pool that are meant for it.
+func (d *dumb) eligible(s *dumbService, p *model.Pool) bool {
+	if p == nil || !d.serves(p, s) {
+		return false
+	}
+	return s.Request.Pool == "" || s.Request.Pool == p.Name
 }
 
 // mine is what s had before it was deleted.
@@ -317,7 +342,8 @@ func (d *dumb) reserved(s *dumbService, f model.Family) dumbAddress {
 	bestRank := 9
 	for _, r := range d.reservations {
 		for _, a := range r.sorted() {
-			if !r.admits(s) || model.FamilyOf(a) != f || !d.suitable(s, d.home(a)) || !d.mayJoin(s, a, true) {
+			offered := r.admits(s) && model.FamilyOf(a) == f
+			if !offered || !d.eligible(s, d.home(a)) || !d.mayJoin(s, a, true) {
 				continue
 			}
 			rank := 4
@@ -332,7 +358,8 @@ func (d *dumb) reserved(s *dumbService, f model.Family) dumbAddress {
 				rank = 3
 			}
 			if rank < bestRank || (rank == bestRank && a.Less(best)) {
-				best, bestRank = a, rank
+				best = a
+				bestRank = rank
 			}
 		}
 	}
@@ -346,8 +373,11 @@ func (d *dumb) reserved(s *dumbService, f model.Family) dumbAddress {
 func (d *dumb) remembered(s *dumbService, f model.Family) dumbAddress {
 	for _, a := range d.mine(s) {
 		p := d.home(a)
-		if model.FamilyOf(a) == f && d.suitable(s, p) && (p.AutoAssign || s.Request.Pool != "") && d.holder(a) == nil &&
-			d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, p, a) {
+		if model.FamilyOf(a) != f || !d.eligible(s, p) {
+			continue
+		}
+		offered := (p.AutoAssign || s.Request.Pool != "") && d.holder(a) == nil
+		if offered && d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, p, a) {
 			return dumbAddress{a, p.Name, false}
 		}
 	}

@@ -43,7 +43,7 @@ func (d *dumb) note(list ...netip.Addr) {
 }
 
 // mayJoin: a is free, or all who have it share it with s. Who is new to it, or has
-// changed, must also suit all who are connected with them by common addresses.
+// changed, must also be compatible with all who are connected with them by common addresses.
 func (d *dumb) mayJoin(s *dumbService, a netip.Addr, fresh bool) bool {
 	found := false
 	for _, o := range d.svcs {
@@ -55,18 +55,25 @@ func (d *dumb) mayJoin(s *dumbService, a netip.Addr, fresh bool) bool {
 		if !compatible(s, o) || (fresh && h.frozen) {
 			return false
 		}
-		if p := d.container(a); fresh && p != nil && p.NamespaceSharing && s.Key.Namespace != o.Key.Namespace {
+		p := d.container(a)
+		oneNamespaceOnly := p != nil && p.NamespaceSharing
+		if fresh && oneNamespaceOnly && s.Key.Namespace != o.Key.Namespace {
 			return false
 		}
 	}
-	return !found || (!fresh && !s.changed) || d.suits(s, a, fresh)
+	staysUnchanged := !fresh && !s.changed
+	return !found || staysUnchanged || d.podsCompatible(s, a, fresh)
 }
 
 // wasOther: another Service that has changed, too, had a port of s on a before.
 func (d *dumb) wasOther(s *dumbService, a netip.Addr) bool {
 	return slices.ContainsFunc(d.svcs, func(o *dumbService) bool {
-		return o != s && o.changed && slices.Contains(o.Assigned, a) && slices.ContainsFunc(s.Ports, func(p model.Port) bool {
-			had := strings.Contains(strings.ReplaceAll(o.SharingTerms.Description, ",", " ")+" ", " "+p.Protocol+"/"+strconv.Itoa(int(p.Number))+" ")
+		if o == s || !o.changed || !slices.Contains(o.Assigned, a) {
+			return false
+		}
+		recorded := strings.ReplaceAll(o.SharingTerms.Description, ",", " ") + " "
+		return slices.ContainsFunc(s.Ports, func(p model.Port) bool {
+			had := strings.Contains(recorded, " "+p.Protocol+"/"+strconv.Itoa(int(p.Number))+" ")
 			return had && slices.Contains(o.Ports, p)
 		})
 	})
@@ -77,16 +84,17 @@ func compatible(s, o *dumbService) bool {
 		!slices.ContainsFunc(s.Ports, func(p model.Port) bool { return slices.Contains(o.Ports, p) })
 }
 
-// suits: s has the same Pods as all who are connected with a, if one of them is Local,
+// podsCompatible: s has the same Pods as all who are connected with a, if one of them is Local,
 // and its other address does not connect these with others.
-func (d *dumb) suits(s *dumbService, a netip.Addr, fresh bool) bool {
+func (d *dumb) podsCompatible(s *dumbService, a netip.Addr, fresh bool) bool {
 	there := d.connected(s, a)
 	local := s.Local
 	for _, o := range there {
 		local = local || o.Local
 	}
 	for _, o := range there {
-		if local && (s.BackendKey == "" || s.BackendKey != o.BackendKey || s.Key.Namespace != o.Key.Namespace) {
+		samePods := s.BackendKey != "" && s.BackendKey == o.BackendKey && s.Key.Namespace == o.Key.Namespace
+		if local && !samePods {
 			return false
 		}
 	}
@@ -116,10 +124,13 @@ func (d *dumb) connected(s *dumbService, a netip.Addr) []*dumbService {
 			for _, h := range o.has {
 				has = append(has, h.addr)
 			}
-			if o == s || slices.Contains(out, o) || !slices.ContainsFunc(has, func(b netip.Addr) bool { return slices.Contains(addrs, b) }) {
+			if o == s || slices.Contains(out, o) ||
+				!slices.ContainsFunc(has, func(b netip.Addr) bool { return slices.Contains(addrs, b) }) {
 				continue
 			}
-			out, addrs, grown = append(out, o), append(addrs, has...), true
+			out = append(out, o)
+			addrs = append(addrs, has...)
+			grown = true
 		}
 	}
 	return out
@@ -131,8 +142,13 @@ func (d *dumb) join(s *dumbService, f model.Family) dumbAddress {
 	var sharers []netip.Addr
 	for _, a := range d.given {
 		p := d.home(a)
-		if s.SharingKey != "" && model.FamilyOf(a) == f && d.had(a) && p != nil && slices.Contains(d.choice(s), p) &&
-			d.holder(a) == nil && d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, p, a) {
+		if s.SharingKey == "" || model.FamilyOf(a) != f || !d.had(a) {
+			continue
+		}
+		if p == nil || !slices.Contains(d.choice(s), p) {
+			continue
+		}
+		if d.holder(a) == nil && d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, p, a) {
 			sharers = append(sharers, a)
 		}
 	}

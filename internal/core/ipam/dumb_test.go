@@ -30,7 +30,7 @@ type dumbService struct {
 	has      map[model.Family]dumbAddress
 	cleared  []netip.Addr
 	code     reason.Code
-	changed  bool        // the terms of sharing are not those that were written down
+	changed  bool        // its sharing terms differ from the recorded ones
 	expects  dumbAddress // of the other family, while it is chosen
 	others   bool        // another load balancer serves it
 }
@@ -103,7 +103,8 @@ func addresses(p *model.Pool, f model.Family) []netip.Addr {
 	for _, r := range p.Ranges {
 		for a := r.From; a.IsValid() && a.Compare(r.To) <= 0; a = a.Next() {
 			ends := a.AsSlice()[len(a.AsSlice())-1]
-			if model.FamilyOf(a) == f && !(p.AvoidBuggyIPs && a.Is4() && (ends == 0 || ends == 255)) {
+			buggy := a.Is4() && (ends == 0 || ends == 255)
+			if model.FamilyOf(a) == f && !(p.AvoidBuggyIPs && buggy) {
 				out = append(out, a)
 			}
 		}
@@ -173,7 +174,8 @@ func (d *dumb) hopeless(s *dumbService) reason.Code {
 
 func (d *dumb) hopelessAddress(s *dumbService, asked *model.Pool) reason.Code {
 	families := slices.DeleteFunc(slices.Clone(s.families), func(f model.Family) bool { return !s.asks(f).IsValid() })
-	if len(families) != len(s.Request.Addresses) || len(families) != len(s.families) && s.FamilyPolicy != model.PreferDualStack {
+	if len(families) != len(s.Request.Addresses) ||
+		(len(families) != len(s.families) && s.FamilyPolicy != model.PreferDualStack) {
 		return reason.FamilyMismatch
 	}
 	for _, f := range families {
@@ -218,7 +220,8 @@ func (d *dumb) keep(s *dumbService) {
 			ok = ok && (!s.asks(f).IsValid() || s.asks(f) == a)
 			ok = ok && (s.Request.Pool == "" || s.Request.Pool == h.pool)
 		}
-		if ok && d.mayJoin(s, a, false) && !(s.changed && d.wasOther(s, a)) {
+		tookPort := s.changed && d.wasOther(s, a)
+		if ok && d.mayJoin(s, a, false) && !tookPort {
 			s.has[f] = h
 			d.note(a)
 		} else {
@@ -229,8 +232,10 @@ func (d *dumb) keep(s *dumbService) {
 
 func (d *dumb) origin(s *dumbService, i int) dumbAddress {
 	a := s.Assigned[i]
-	if p := d.container(a); p != nil && slices.Contains(addresses(p, model.FamilyOf(a)), a) && d.admits(p, s) && !d.loses(p, s, a) {
-		return dumbAddress{a, p.Name, false}
+	if p := d.container(a); p != nil && slices.Contains(addresses(p, model.FamilyOf(a)), a) {
+		if d.admits(p, s) && !d.loses(p, s, a) {
+			return dumbAddress{a, p.Name, false}
+		}
 	}
 	names := s.AssignedPools
 	if len(names) == len(s.Assigned) {
@@ -347,7 +352,10 @@ func (d *dumb) offers(s *dumbService, families ...model.Family) (out []dumbAddre
 func (d *dumb) asked(s *dumbService, f model.Family) dumbAddress {
 	a := s.asks(f)
 	r := d.holder(a)
-	if a.IsValid() && d.mayJoin(s, a, true) && (r == nil || r.admits(s)) && d.quotaAllows(s.Key.Namespace, d.grants(a), a) {
+	if !a.IsValid() || (r != nil && !r.admits(s)) {
+		return dumbAddress{}
+	}
+	if d.mayJoin(s, a, true) && d.quotaAllows(s.Key.Namespace, d.grants(a), a) {
 		return dumbAddress{a, d.grants(a).Name, false}
 	}
 	return dumbAddress{}
@@ -361,7 +369,10 @@ func (d *dumb) free(s *dumbService, f model.Family) (first dumbAddress) {
 		if !o.addr.IsValid() {
 			continue
 		}
-		if len(s.families) == 1 || other.pool == p.Name || !other.addr.IsValid() && d.lowest(s, p, 1-f).IsValid() {
+		if len(s.families) == 1 || other.pool == p.Name {
+			return o
+		}
+		if !other.addr.IsValid() && d.lowest(s, p, 1-f).IsValid() {
 			return o
 		}
 		first = cmp.Or(first, o)
@@ -383,9 +394,10 @@ func (d *dumb) code(s *dumbService) reason.Code {
 	if why := d.hopeless(s); why != "" {
 		// It may still be content: what it asked for is what it has.
 		for _, h := range s.has {
-			if s.Request.Invalid != "" || why == reason.FamilyMismatch ||
-				(s.Request.Pool != "" && s.Request.Pool != h.pool) ||
-				(s.asks(model.FamilyOf(h.addr)).IsValid() && !slices.Contains(s.Request.Addresses, h.addr)) {
+			malformed := s.Request.Invalid != "" || why == reason.FamilyMismatch
+			otherPool := s.Request.Pool != "" && s.Request.Pool != h.pool
+			otherIP := s.asks(model.FamilyOf(h.addr)).IsValid() && !slices.Contains(s.Request.Addresses, h.addr)
+			if malformed || otherPool || otherIP {
 				return ""
 			}
 		}

@@ -22,12 +22,14 @@ import (
 // Nobody else may lose an address by that, or come to be announced from other nodes.
 func TestOthersUnharmed(t *testing.T) {
 	t.Parallel()
-	first, n := uint64(time.Now().UnixNano()), 4**clusters
+	first := uint64(time.Now().UnixNano())
+	n := 4 * *clusters
 	if testing.Short() {
 		n = 1 + n/25
 	}
 	if *seed != 0 {
-		first, n = *seed, 1
+		first = *seed
+		n = 1
 	}
 	for i := range n {
 		h := newHarm(first + uint64(i))
@@ -39,7 +41,8 @@ func TestOthersUnharmed(t *testing.T) {
 			h.assign(plan)
 			h.check(t, changed, before, h.now())
 			if t.Failed() {
-				t.Fatalf("repeat with: go test -run TestOthersUnharmed -seed %d\n%s\n%s", first+uint64(i), strings.Join(h.done, "\n"), format(plan))
+				t.Fatalf("repeat with: go test -run TestOthersUnharmed -seed %d\n%s\n%s", first+uint64(i),
+					strings.Join(h.done, "\n"), format(plan))
 			}
 		}
 	}
@@ -58,7 +61,10 @@ func newHarm(seed uint64) *harm {
 	h.do("pool six 2001:db8::/125")
 	h.do("pool both 10.0.1.0/30 2001:db8:1::/126")
 	for i := range 1 + h.IntN(4) {
-		h.do(fmt.Sprintf("advertise ad%d", i) + h.some("with=tier=a", "with=tier=b") + h.some("nodes=side=l", "nodes=side=r") + h.some("pools=four", "pools=six,both"))
+		services := h.some("with=tier=a", "with=tier=b")
+		nodes := h.some("nodes=side=l", "nodes=side=r")
+		pools := h.some("pools=four", "pools=six,both")
+		h.do(fmt.Sprintf("advertise ad%d", i) + services + nodes + pools)
 	}
 	return h
 }
@@ -84,9 +90,12 @@ func (h *harm) attack() model.ServiceKey {
 		h.do("delete service " + key.String())
 		return key
 	}
-	line := "service " + key.String() + " key=" + []string{"k", "k", "k", "l", ""}[h.IntN(5)] + fmt.Sprintf(" ports=%d", 80+h.IntN(6)) +
-		h.some("labels=tier=a", "labels=tier=b") + h.some("pods=x", "pods=y", "local=x", "local=y", "local=") +
-		h.some("families=6", "families=4,6 policy=prefer", "families=6,4 policy=prefer", "families=4,6 policy=require")
+	line := "service " + key.String() + " key=" + []string{"k", "k", "k", "l", ""}[h.IntN(5)]
+	line += fmt.Sprintf(" ports=%d", 80+h.IntN(6))
+	line += h.some("labels=tier=a", "labels=tier=b")
+	line += h.some("pods=x", "pods=y", "local=x", "local=y", "local=")
+	line += h.some("families=6",
+		"families=4,6 policy=prefer", "families=6,4 policy=prefer", "families=4,6 policy=require")
 	if i >= 0 && (h.services[i].Deleting || h.IntN(8) == 0) {
 		line += " deleting"
 	}
@@ -96,7 +105,8 @@ func (h *harm) attack() model.ServiceKey {
 		}
 	}
 	h.do(line)
-	if i = slices.IndexFunc(h.services, func(s model.Service) bool { return s.Key == key }); h.IntN(3) == 0 {
+	i = slices.IndexFunc(h.services, func(s model.Service) bool { return s.Key == key })
+	if h.IntN(3) == 0 {
 		h.services[i].Move = model.Move{To: "n1", At: time.Unix(int64(len(h.done)), 0)}
 	}
 	return key
@@ -120,7 +130,8 @@ func (m *moment) service(key model.ServiceKey) *model.Service {
 func (h *harm) now() moment {
 	s := h.snapshot()
 	for i, side := range []string{"l", "l", "r", "r"} {
-		s.Nodes = append(s.Nodes, model.Node{Name: model.NodeName(fmt.Sprint("n", i)), Labels: map[string]string{"side": side}})
+		s.Nodes = append(s.Nodes,
+			model.Node{Name: model.NodeName(fmt.Sprint("n", i)), Labels: map[string]string{"side": side}})
 	}
 	for i := range s.Services {
 		svc := &s.Services[i]
@@ -149,40 +160,65 @@ func (h *harm) check(t *testing.T, changed model.ServiceKey, before, after momen
 			t.Errorf("%s was announced, and is not any more", svc.Key)
 			continue
 		}
-		for _, a := range svc.Assigned {
-			if was.Has(a) && (!is.Has(a) || !slices.Contains(after.service(svc.Key).Assigned, a)) {
-				t.Errorf("%s had %s, which was announced", svc.Key, a)
-			}
+		other := unchangedService{Service: svc, before: &before, after: &after, was: was, is: is}
+		other.check(t)
+	}
+}
+
+// unchangedService is an announced Service, before and after another Service has changed.
+type unchangedService struct {
+	*model.Service
+	before, after *moment
+	was, is       *announce.Group
+}
+
+func (s unchangedService) check(t *testing.T) {
+	t.Helper()
+	assigned := s.after.service(s.Key).Assigned
+	for _, a := range s.Assigned {
+		if s.was.Has(a) && (!s.is.Has(a) || !slices.Contains(assigned, a)) {
+			t.Errorf("%s had %s, which was announced", s.Key, a)
 		}
-		if len(after.service(svc.Key).Assigned) > len(svc.Assigned) {
-			continue // it has waited for an address of the other family, which may be announced otherwise
+	}
+	if len(assigned) > len(s.Assigned) {
+		return // it has waited for an IP of the other family, which may be announced differently
+	}
+	for _, other := range s.before.plan.Groups { // core/election: the owner of the key owns the group
+		if other.Key != s.was.Key && other.Has(s.is.Key) {
+			t.Errorf("%s goes to the node that answered for %s only", s.Key, s.is.Key)
 		}
-		for _, other := range before.plan.Groups { // core/election: who answers for the key answers for the group
-			if other.Key != was.Key && other.Has(is.Key) {
-				t.Errorf("%s goes to the node that answered for %s only", svc.Key, is.Key)
-			}
+	}
+	lostLocal := s.was.Local && !s.is.Local && s.samePods(s.before, s.was)
+	gainedLocal := s.is.Local && !s.was.Local && s.samePods(s.after, s.is)
+	if lostLocal || gainedLocal {
+		return // with the same Pods, some may have externalTrafficPolicy Local
+	}
+	s.checkCandidates(t)
+	requestsMove := func(key model.ServiceKey) bool {
+		return key.Namespace == s.Key.Namespace && s.after.service(key).Move.To == s.is.Move.To
+	}
+	if s.is.Move.To != "" && !slices.ContainsFunc(s.is.Services, requestsMove) {
+		t.Errorf("%s is moved to %s by another namespace", s.Key, s.is.Move.To)
+	}
+}
+
+// samePods reports whether all Services of the group have the same Pods as s.
+func (s unchangedService) samePods(at *moment, g *announce.Group) bool {
+	return !slices.ContainsFunc(g.Services, func(key model.ServiceKey) bool {
+		return key.Namespace != s.Key.Namespace || at.service(key).BackendKey != s.BackendKey
+	})
+}
+
+// checkCandidates fails unless the nodes that could announce s still can, in the same way.
+func (s unchangedService) checkCandidates(t *testing.T) {
+	t.Helper()
+	for _, c := range s.was.Candidates {
+		hasPods := slices.ContainsFunc(s.Endpoints, func(e model.NodeEndpoints) bool { return e.Node == c.Node })
+		if s.Local && !hasPods {
+			continue // the node answered for others only
 		}
-		samePods := func(of *moment, g *announce.Group) bool {
-			return !slices.ContainsFunc(g.Services, func(key model.ServiceKey) bool {
-				o := of.service(key)
-				return key.Namespace != svc.Key.Namespace || o.BackendKey != svc.BackendKey
-			})
-		}
-		if was.Local && !is.Local && samePods(&before, was) || is.Local && !was.Local && samePods(&after, is) {
-			continue // with the same Pods, some may have externalTrafficPolicy Local
-		}
-		for _, c := range was.Candidates {
-			if svc.Local && !slices.ContainsFunc(svc.Endpoints, func(e model.NodeEndpoints) bool { return e.Node == c.Node }) {
-				continue // the node answered for others only
-			}
-			if got, _ := is.Candidate(c.Node); !cmp.Equal(c, got) {
-				t.Errorf("%s is not announced from node %s as it was: %+v, %+v", svc.Key, c.Node, c, got)
-			}
-		}
-		if is.Move.To != "" && !slices.ContainsFunc(is.Services, func(key model.ServiceKey) bool {
-			return key.Namespace == svc.Key.Namespace && after.service(key).Move.To == is.Move.To
-		}) {
-			t.Errorf("%s is moved to %s by another namespace", svc.Key, is.Move.To)
+		if got, _ := s.is.Candidate(c.Node); !cmp.Equal(c, got) {
+			t.Errorf("%s is not announced from node %s as it was: %+v, %+v", s.Key, c.Node, c, got)
 		}
 	}
 }

@@ -29,7 +29,8 @@ func parseQuota(text string) (q model.Quota, err error) {
 		q.Namespaces = strings.Split(who, ",")
 	}
 	for i, n := range []*int64{&q.IPv4, &q.IPv6} {
-		if *n = model.NoLimit; parts[i+1] != "-" && err == nil {
+		*n = model.NoLimit
+		if parts[i+1] != "-" && err == nil {
 			*n, err = strconv.ParseInt(parts[i+1], 10, 64)
 		}
 	}
@@ -40,10 +41,14 @@ func parseQuota(text string) (q model.Quota, err error) {
 func (c *cluster) reservation(name string, options []string) error {
 	namespace, rest, _ := strings.Cut(name, "/")
 	c.clock++
-	r := model.Reservation{Key: model.ReservationKey{Namespace: namespace, Name: rest}, Created: time.Unix(int64(c.clock), 0)}
+	r := model.Reservation{
+		Key:     model.ReservationKey{Namespace: namespace, Name: rest},
+		Created: time.Unix(int64(c.clock), 0),
+	}
 	i := slices.IndexFunc(c.reservations, func(o model.Reservation) bool { return o.Key == r.Key })
 	if i >= 0 {
-		r.Created, r.Held = c.reservations[i].Created, c.reservations[i].Held
+		r.Created = c.reservations[i].Created
+		r.Held = c.reservations[i].Held
 	}
 	for _, o := range options {
 		key, value, _ := strings.Cut(o, "=")
@@ -85,7 +90,8 @@ func (c *cluster) remember(name, addresses string) error {
 	namespace, rest, _ := strings.Cut(name, "/")
 	addrs, err := parseAddrs(addresses)
 	c.forget(name)
-	c.remembered = append(c.remembered, model.Remembered{Key: model.ServiceKey{Namespace: namespace, Name: rest}, Addresses: addrs})
+	c.remembered = append(c.remembered,
+		model.Remembered{Key: model.ServiceKey{Namespace: namespace, Name: rest}, Addresses: addrs})
 	return err
 }
 
@@ -95,7 +101,8 @@ func (c *cluster) forget(name string) {
 
 // addReservations completes a snapshot.
 func (c *cluster) addReservations(s *model.Snapshot) {
-	s.Reservations, s.Remembered = slices.Clone(c.reservations), slices.Clone(c.remembered)
+	s.Reservations = slices.Clone(c.reservations)
+	s.Remembered = slices.Clone(c.remembered)
 	slices.SortFunc(s.Reservations, func(a, b model.Reservation) int {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})

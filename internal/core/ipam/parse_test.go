@@ -91,7 +91,10 @@ func (c *cluster) line(words []string) error {
 			}
 			ns.LoadBalancers = &n
 		}
-		c.namespaces = append(slices.DeleteFunc(c.namespaces, func(o model.Namespace) bool { return o.Name == ns.Name }), ns)
+		c.namespaces = append(
+			slices.DeleteFunc(c.namespaces, func(o model.Namespace) bool { return o.Name == ns.Name }),
+			ns,
+		)
 		c.absent = slices.DeleteFunc(c.absent, func(n string) bool { return n == ns.Name })
 		return nil
 	case "no":
@@ -121,7 +124,8 @@ func (c *cluster) advertise(name string, options []string) error {
 	for _, o := range options {
 		switch key, value, _ := strings.Cut(o, "="); key {
 		case "pools":
-			ad.AllPools, ad.Pools = false, strings.Split(value, ",")
+			ad.AllPools = false
+			ad.Pools = strings.Split(value, ",")
 		case "with":
 			ad.ServiceSelectors = append(ad.ServiceSelectors, parseSelector(value))
 		case "nodes":
@@ -132,14 +136,20 @@ func (c *cluster) advertise(name string, options []string) error {
 			return fmt.Errorf("unknown option %q", o)
 		}
 	}
-	c.advertisements = append(slices.DeleteFunc(c.advertisements, func(o model.L2Advertisement) bool { return o.Name == name }), ad)
+	c.advertisements = append(
+		slices.DeleteFunc(c.advertisements, func(o model.L2Advertisement) bool { return o.Name == name }),
+		ad,
+	)
 	return nil
 }
 
 func (c *cluster) remove(words []string) error {
 	switch {
 	case words[0] == "advertisement":
-		c.advertisements = slices.DeleteFunc(c.advertisements, func(o model.L2Advertisement) bool { return o.Name == words[1] })
+		c.advertisements = slices.DeleteFunc(
+			c.advertisements,
+			func(o model.L2Advertisement) bool { return o.Name == words[1] },
+		)
 	case words[0] == "pools":
 		c.pools = nil
 	case words[0] == "pool":
@@ -147,7 +157,10 @@ func (c *cluster) remove(words []string) error {
 	case words[0] == "service":
 		c.services = slices.DeleteFunc(c.services, func(s model.Service) bool { return s.Key.String() == words[1] })
 	case words[0] == "reservation":
-		c.reservations = slices.DeleteFunc(c.reservations, func(r model.Reservation) bool { return r.Key.String() == words[1] })
+		c.reservations = slices.DeleteFunc(
+			c.reservations,
+			func(r model.Reservation) bool { return r.Key.String() == words[1] },
+		)
 	default:
 		return fmt.Errorf("cannot delete %q", words[0])
 	}
@@ -170,7 +183,10 @@ func (c *cluster) service(name string, options []string) error {
 	i := slices.IndexFunc(c.services, func(s model.Service) bool { return s.Key == svc.Key })
 	if i >= 0 {
 		old := c.services[i]
-		svc.Created, svc.Assigned, svc.AssignedPools, svc.SharingTerms = old.Created, old.Assigned, old.AssignedPools, old.SharingTerms
+		svc.Created = old.Created
+		svc.Assigned = old.Assigned
+		svc.AssignedPools = old.AssignedPools
+		svc.SharingTerms = old.SharingTerms
 	}
 	for _, o := range options {
 		key, value, _ := strings.Cut(o, "=")
@@ -206,7 +222,8 @@ func serviceOption(svc *model.Service, key, value string) (err error) {
 	case "key":
 		svc.SharingKey = value
 	case "local":
-		svc.Local, svc.BackendKey = true, value
+		svc.Local = true
+		svc.BackendKey = value
 	case "pods":
 		svc.BackendKey = value
 	case "terms":
@@ -218,7 +235,8 @@ func serviceOption(svc *model.Service, key, value string) (err error) {
 	case "deleting":
 		svc.Deleting = true
 	case "headless":
-		svc.Headless, svc.Families = true, nil
+		svc.Headless = true
+		svc.Families = nil
 	case "ask":
 		svc.Request.Addresses, err = parseAddrs(value)
 	case "ofothers":
@@ -284,7 +302,8 @@ func parsePorts(value string) ([]model.Port, error) {
 	for p := range strings.SplitSeq(value, ",") {
 		protocol, number, ok := strings.Cut(p, "/")
 		if !ok {
-			protocol, number = "tcp", p
+			protocol = "tcp"
+			number = p
 		}
 		n, err := strconv.ParseUint(number, 10, 16)
 		if err != nil {
@@ -373,9 +392,11 @@ func parseSelector(value string) model.Selector {
 		k, v, ok := strings.Cut(l, "=")
 		switch {
 		case ok && strings.HasSuffix(k, "!"):
-			s.Requirements = append(s.Requirements, model.Requirement{Key: strings.TrimSuffix(k, "!"), Op: model.NotIn, Values: strings.Split(v, "|")})
+			s.Requirements = append(s.Requirements,
+				model.Requirement{Key: strings.TrimSuffix(k, "!"), Op: model.NotIn, Values: strings.Split(v, "|")})
 		case ok:
-			s.Requirements = append(s.Requirements, model.Requirement{Key: k, Op: model.In, Values: strings.Split(v, "|")})
+			s.Requirements = append(s.Requirements,
+				model.Requirement{Key: k, Op: model.In, Values: strings.Split(v, "|")})
 		case strings.HasPrefix(k, "!"):
 			s.Requirements = append(s.Requirements, model.Requirement{Key: k[1:], Op: model.DoesNotExist})
 		default:
@@ -407,7 +428,11 @@ func parseRange(text string) (r model.Range, err error) {
 
 // snapshot is the cluster as a planner sees it.
 func (c *cluster) snapshot() model.Snapshot {
-	s := model.Snapshot{Pools: slices.Clone(c.pools), Services: slices.Clone(c.services), L2Advertisements: slices.Clone(c.advertisements)}
+	s := model.Snapshot{
+		Pools:            slices.Clone(c.pools),
+		Services:         slices.Clone(c.services),
+		L2Advertisements: slices.Clone(c.advertisements),
+	}
 	slices.SortFunc(s.Pools, func(a, b model.Pool) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Services, func(a, b model.Service) int {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
@@ -435,12 +460,16 @@ func (c *cluster) snapshot() model.Snapshot {
 	}
 	slices.SortFunc(s.Namespaces, func(a, b model.Namespace) int { return strings.Compare(a.Name, b.Name) })
 	c.addReservations(&s)
-	s.Occupied = slices.SortedFunc(slices.Values(c.occupied), func(a, b model.Occupied) int { return a.From.Compare(b.From) })
+	s.Occupied = slices.SortedFunc(
+		slices.Values(c.occupied),
+		func(a, b model.Occupied) int { return a.From.Compare(b.From) },
+	)
 	return s
 }
 
 // assign writes a plan into the cluster.
 func (c *cluster) assign(r ipam.Result) {
 	s := after(model.Snapshot{Services: c.services, Reservations: c.reservations}, r)
-	c.services, c.reservations = s.Services, s.Reservations
+	c.services = s.Services
+	c.reservations = s.Reservations
 }

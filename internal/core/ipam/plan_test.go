@@ -14,10 +14,11 @@ import (
 )
 
 // TestNonsense gives Plan what no careful caller would: it must neither panic
-// nor hand out anything from it, and still settle.
+// nor hand out anything from it, and still converge.
 func TestNonsense(t *testing.T) {
 	t.Parallel()
-	four, six := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
+	four := netip.MustParseAddr("192.0.2.1")
+	six := netip.MustParseAddr("2001:db8::1")
 	long := strings.Repeat("ä", 100_000)
 	base := model.Service{Families: []model.Family{model.IPv4, model.IPv4, 0}}
 	odd := []func(*model.Service){
@@ -31,7 +32,10 @@ func TestNonsense(t *testing.T) {
 		func(s *model.Service) { s.Request.Addresses = []netip.Addr{four, four, six} },
 		func(s *model.Service) { s.Request.Pool = long },
 		func(s *model.Service) { s.Request.Invalid = long },
-		func(s *model.Service) { s.SharingKey, s.Assigned = long, []netip.Addr{four} },
+		func(s *model.Service) {
+			s.SharingKey = long
+			s.Assigned = []netip.Addr{four}
+		},
 		func(s *model.Service) { s.AssignedPools = []string{"", long, "empty"} },
 	}
 	snap := model.Snapshot{Pools: []model.Pool{
@@ -49,18 +53,29 @@ func TestNonsense(t *testing.T) {
 	odder := []model.Reservation{
 		{},
 		{Pool: "empty", IPv4: -1, IPv6: 1 << 30},
-		{Pool: long, IPv4: 3, Held: []model.HeldAddress{{}, {Address: four}, {Address: four}, {Address: six, Last: []string{long}}}},
-		{Addresses: []netip.Addr{{}, four, four, netip.MustParseAddr("fe80::1%eth0")}, Held: []model.HeldAddress{{Address: netip.MustParseAddr("::ffff:192.0.2.1")}}},
+		{
+			Pool: long,
+			IPv4: 3,
+			Held: []model.HeldAddress{{}, {Address: four}, {Address: four}, {Address: six, Last: []string{long}}},
+		},
+		{
+			Addresses: []netip.Addr{{}, four, four, netip.MustParseAddr("fe80::1%eth0")},
+			Held:      []model.HeldAddress{{Address: netip.MustParseAddr("::ffff:192.0.2.1")}},
+		},
 		{Invalid: long, Held: []model.HeldAddress{{}, {Address: six}}},
 	}
 	for i, res := range odder {
 		res.Key.Name = string(rune('a' + i))
 		snap.Reservations = append(snap.Reservations, res)
 	}
-	snap.Remembered = []model.Remembered{{}, {Addresses: []netip.Addr{{}, four, four, six}}, {Key: model.ServiceKey{Name: "a"}, Addresses: []netip.Addr{four}}}
+	snap.Remembered = []model.Remembered{
+		{},
+		{Addresses: []netip.Addr{{}, four, four, six}},
+		{Key: model.ServiceKey{Name: "a"}, Addresses: []netip.Addr{four}},
+	}
 	snap.Pools[0].Quotas = []model.Quota{{}, {IPv4: -9, IPv6: 1 << 62}}
 	r := ipam.Plan(snap)
-	checkSettled(t, ipam.Plan, snap, r)
+	checkConverged(t, ipam.Plan, snap, r)
 	for _, h := range r.Reservations {
 		if n := len(h.Reason.Text); n == 0 || n > 1010 {
 			t.Errorf("%s: reason with a text of %d bytes", h.Key, n)

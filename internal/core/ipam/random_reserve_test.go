@@ -19,8 +19,10 @@ import (
 // what Services have got with what is reserved.
 func checkReservations(t *testing.T, d *dumb, r ipam.Result) {
 	t.Helper()
-	want, got := map[string][]netip.Addr{}, map[string][]netip.Addr{}
-	wantLast, gotLast := map[string][]string{}, map[string][]string{}
+	want := map[string][]netip.Addr{}
+	got := map[string][]netip.Addr{}
+	wantLast := map[string][]string{}
+	gotLast := map[string][]string{}
 	for _, x := range d.reservations {
 		want[x.Key.String()] = x.sorted()
 		for _, a := range x.sorted() {
@@ -36,7 +38,9 @@ func checkReservations(t *testing.T, d *dumb, r ipam.Result) {
 			got[h.Key.String()] = nil
 		}
 		short := h.Reason.Code == reason.ReservationShort || h.Reason.Code == reason.ReservationQuota
-		if complete := len(h.Addresses) >= h.Desired; (complete && short) || (!complete && h.Reason.Good()) {
+		complete := len(h.Addresses) >= h.Desired
+		wronglyGood := !complete && h.Reason.Good()
+		if (complete && short) || wronglyGood {
 			t.Errorf("reservation %s has %d of %d: %s", h.Key, len(h.Addresses), h.Desired, h.Reason)
 		}
 	}
@@ -46,8 +50,15 @@ func checkReservations(t *testing.T, d *dumb, r ipam.Result) {
 	if diff := cmp.Diff(wantLast, gotLast, exact...); diff != "" {
 		t.Errorf("last users differ from the dumb plan (-want +got):\n%s", diff)
 	}
+	checkAdded(t, d, r)
+}
+
+// checkAdded fails if a Service gets an IP that is reserved for others, or exceeds its quota.
+func checkAdded(t *testing.T, d *dumb, r ipam.Result) {
+	t.Helper()
 	for _, dec := range r.Services {
-		svc := d.snap.Services[slices.IndexFunc(d.snap.Services, func(s model.Service) bool { return s.Key == dec.Key })]
+		i := slices.IndexFunc(d.snap.Services, func(s model.Service) bool { return s.Key == dec.Key })
+		svc := d.snap.Services[i]
 		for _, a := range dec.Added {
 			if h := d.holder(a); h != nil && !h.admits(&dumbService{Service: &svc}) {
 				t.Errorf("%s was given %s, which is reserved by %s", dec.Key, a, h.Key)
@@ -63,13 +74,15 @@ func checkReservations(t *testing.T, d *dumb, r ipam.Result) {
 // however it was given.
 func checkQuota(t *testing.T, d *dumb, dec ipam.Decision, p *model.Pool, a netip.Addr) {
 	t.Helper()
-	if r := d.holder(a); r != nil && slices.ContainsFunc(r.Held, func(h model.HeldAddress) bool { return h.Address == a }) {
+	if r := d.holder(a); r != nil &&
+		slices.ContainsFunc(r.Held, func(h model.HeldAddress) bool { return h.Address == a }) {
 		return // counted when it was reserved; the quota may have shrunk since
 	}
 	limit := p.Limit(d.namespace(dec.Key.Namespace), model.FamilyOf(a))
 	before := 0 // what the namespace kept, which no quota takes away
 	for _, s := range d.svcs {
-		if s.Key.Namespace == dec.Key.Namespace && s.has[model.FamilyOf(a)].pool == p.Name && slices.Contains(s.Assigned, s.has[model.FamilyOf(a)].addr) {
+		if s.Key.Namespace == dec.Key.Namespace && s.has[model.FamilyOf(a)].pool == p.Name &&
+			slices.Contains(s.Assigned, s.has[model.FamilyOf(a)].addr) {
 			before++
 		}
 	}

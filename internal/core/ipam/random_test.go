@@ -28,14 +28,17 @@ var (
 // the dumb implementation and with what must always hold.
 func TestRandom(t *testing.T) {
 	t.Parallel()
-	first, n := uint64(time.Now().UnixNano()), *clusters
+	first := uint64(time.Now().UnixNano())
+	n := *clusters
 	if testing.Short() {
 		n = 1 + n/25
 	}
 	if *seed != 0 {
-		first, n = *seed, 1
+		first = *seed
+		n = 1
 	}
-	seeds := []uint64{1798319757568458200, 1798320051276103750, 1798320120990477366, 1798320121334231541} // these have found faults
+	// these have found faults
+	seeds := []uint64{1798319757568458200, 1798320051276103750, 1798320120990477366, 1798320121334231541}
 	for i := range n {
 		seeds = append(seeds, first+uint64(i))
 	}
@@ -57,7 +60,7 @@ func TestRandom(t *testing.T) {
 func check(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	checkDumb(t, snap, r)
-	checkSettled(t, ipam.FirstPlan, snap, r)
+	checkConverged(t, ipam.FirstPlan, snap, r)
 	checkLastResort(t, snap)
 	checkShuffled(t, w, snap, r)
 	checkAddresses(t, snap, r)
@@ -88,6 +91,31 @@ type outcome struct {
 	Code      reason.Code
 }
 
+func (s *dumbService) outcome() outcome {
+	o := outcome{Key: s.Key.String(), Cleared: s.cleared, Code: s.code}
+	unknown := false
+	for _, f := range s.families {
+		h := s.has[f]
+		if !h.addr.IsValid() {
+			continue
+		}
+		o.Addresses = append(o.Addresses, h.addr)
+		o.Cleared = slices.DeleteFunc(o.Cleared, func(a netip.Addr) bool { return a == h.addr })
+		unknown = unknown || h.pool == ""
+		if !slices.Contains(o.Pools, h.pool) {
+			o.Pools = append(o.Pools, h.pool)
+		}
+	}
+	if unknown {
+		o.Pools = s.AssignedPools
+	}
+	if s.others {
+		o.Addresses = s.Assigned
+		o.Pools = s.AssignedPools
+	}
+	return o
+}
+
 func checkDumb(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	if len(snap.Pools) == 0 {
@@ -97,31 +125,11 @@ func checkDumb(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	dumb := dumbPlan(snap)
 	checkReservations(t, dumb, r)
 	for _, s := range dumb.svcs {
-		o := outcome{Key: s.Key.String(), Cleared: s.cleared, Code: s.code}
-		unknown := false
-		for _, f := range s.families {
-			h := s.has[f]
-			if !h.addr.IsValid() {
-				continue
-			}
-			o.Addresses = append(o.Addresses, h.addr)
-			o.Cleared = slices.DeleteFunc(o.Cleared, func(a netip.Addr) bool { return a == h.addr })
-			unknown = unknown || h.pool == ""
-			if !slices.Contains(o.Pools, h.pool) {
-				o.Pools = append(o.Pools, h.pool)
-			}
-		}
-		if unknown {
-			o.Pools = s.AssignedPools
-		}
-		if s.others {
-			o.Addresses, o.Pools = s.Assigned, s.AssignedPools
-		}
-		want[o.Key] = o
+		want[s.Key.String()] = s.outcome()
 	}
 	for _, d := range r.Services {
 		got := outcome{Key: d.Key.String(), Addresses: d.Addresses, Pools: d.Pools}
-		if c := d.Reason.Code; c == reason.ServiceDeleting || d.Reason.Good() && c != reason.SecondFamilyMissing {
+		if c := d.Reason.Code; c == reason.ServiceDeleting || (d.Reason.Good() && c != reason.SecondFamilyMissing) {
 			got.Code = d.Reason.Code
 		}
 		for _, c := range d.Cleared {
@@ -136,13 +144,18 @@ func checkDumb(t *testing.T, snap model.Snapshot, r ipam.Result) {
 // checkShuffled: the order of the snapshot does not matter.
 func checkShuffled(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
-	snap.Pools, snap.Services, snap.Namespaces = slices.Clone(snap.Pools), slices.Clone(snap.Services), slices.Clone(snap.Namespaces)
+	snap.Pools = slices.Clone(snap.Pools)
+	snap.Services = slices.Clone(snap.Services)
+	snap.Namespaces = slices.Clone(snap.Namespaces)
 	snap.Reservations = slices.Clone(snap.Reservations)
 	w.Shuffle(len(snap.Reservations), func(i, j int) {
 		snap.Reservations[i], snap.Reservations[j] = snap.Reservations[j], snap.Reservations[i]
 	})
 	w.Shuffle(len(snap.Pools), func(i, j int) { snap.Pools[i], snap.Pools[j] = snap.Pools[j], snap.Pools[i] })
-	w.Shuffle(len(snap.Services), func(i, j int) { snap.Services[i], snap.Services[j] = snap.Services[j], snap.Services[i] })
+	w.Shuffle(
+		len(snap.Services),
+		func(i, j int) { snap.Services[i], snap.Services[j] = snap.Services[j], snap.Services[i] },
+	)
 	w.Shuffle(len(snap.Namespaces), func(i, j int) {
 		snap.Namespaces[i], snap.Namespaces[j] = snap.Namespaces[j], snap.Namespaces[i]
 	})
@@ -160,38 +173,13 @@ func checkAddresses(t *testing.T, snap model.Snapshot, r ipam.Result) {
 		dec := r.Services[i]
 		if dec.Reason.Code == reason.OtherLoadBalancer {
 			if !slices.Equal(svc.Assigned, dec.Addresses) || len(dec.Added)+len(dec.Cleared) > 0 {
-				t.Errorf("%s is of another load balancer, but changes from %v to %v", svc.Key, svc.Assigned, dec.Addresses)
+				t.Errorf("%s is of another load balancer, but changes from %v to %v", svc.Key, svc.Assigned,
+					dec.Addresses)
 			}
 			continue
 		}
-		for _, a := range dec.Added {
-			p := d.home(a)
-			if slices.Contains(svc.Request.Addresses, a) {
-				p = d.grants(a)
-			}
-			if p == nil || !d.serves(p, &dumbService{Service: &svc}) {
-				t.Errorf("%s was given %s, which it may not have", svc.Key, a)
-			}
-		}
-		var families []model.Family
-		had, lost := map[netip.Addr]bool{}, map[netip.Addr]bool{} // an address may be listed twice
-		for _, a := range svc.Assigned {
-			had[a], lost[a] = true, true
-		}
-		for _, a := range dec.Addresses {
-			families = append(families, model.FamilyOf(a))
-			if had[a] == slices.Contains(dec.Added, a) {
-				t.Errorf("%s: had %s: %v, Added %v", svc.Key, a, had[a], dec.Added)
-			}
-			delete(lost, a)
-		}
-		want := slices.DeleteFunc(slices.Clone(svc.Families), func(f model.Family) bool { return !slices.Contains(families, f) })
-		if len(snap.Pools) > 0 && !slices.Equal(families, want) {
-			t.Errorf("%s: families %v have addresses of %v", svc.Key, svc.Families, families)
-		}
-		if len(lost) != len(dec.Cleared) {
-			t.Errorf("%s: lost %v, Cleared %v", svc.Key, lost, dec.Cleared)
-		}
+		checkEligible(t, d, svc, dec)
+		checkChanges(t, snap, svc, dec)
 		if dec.Reason.Text == "" || len(dec.Reason.Text) > 1010 {
 			t.Errorf("%s: reason with a text of %d bytes", svc.Key, len(dec.Reason.Text))
 		}
@@ -200,6 +188,49 @@ func checkAddresses(t *testing.T, snap model.Snapshot, r ipam.Result) {
 		if p := d.pool(u.Name); !p.Frozen && u.IPv4.Total != d.total(p, r) {
 			t.Errorf("pool %s has %d addresses, not %d", u.Name, d.total(p, r), u.IPv4.Total)
 		}
+	}
+}
+
+// checkEligible fails if a Service gets an IP from a pool that is not eligible for it.
+func checkEligible(t *testing.T, d *dumb, svc model.Service, dec ipam.Decision) {
+	t.Helper()
+	for _, a := range dec.Added {
+		p := d.home(a)
+		if slices.Contains(svc.Request.Addresses, a) {
+			p = d.grants(a)
+		}
+		if p == nil || !d.serves(p, &dumbService{Service: &svc}) {
+			t.Errorf("%s was given %s, which it may not have", svc.Key, a)
+		}
+	}
+}
+
+// checkChanges fails unless the decision has one IP per family, and lists exactly what is added and cleared.
+func checkChanges(t *testing.T, snap model.Snapshot, svc model.Service, dec ipam.Decision) {
+	t.Helper()
+	var families []model.Family
+	had := map[netip.Addr]bool{}
+	lost := map[netip.Addr]bool{} // an address may be listed twice
+	for _, a := range svc.Assigned {
+		had[a] = true
+		lost[a] = true
+	}
+	for _, a := range dec.Addresses {
+		families = append(families, model.FamilyOf(a))
+		if had[a] == slices.Contains(dec.Added, a) {
+			t.Errorf("%s: had %s: %v, Added %v", svc.Key, a, had[a], dec.Added)
+		}
+		delete(lost, a)
+	}
+	want := slices.DeleteFunc(
+		slices.Clone(svc.Families),
+		func(f model.Family) bool { return !slices.Contains(families, f) },
+	)
+	if len(snap.Pools) > 0 && !slices.Equal(families, want) {
+		t.Errorf("%s: families %v have addresses of %v", svc.Key, svc.Families, families)
+	}
+	if len(lost) != len(dec.Cleared) {
+		t.Errorf("%s: lost %v, Cleared %v", svc.Key, lost, dec.Cleared)
 	}
 }
 
@@ -224,9 +255,13 @@ func checkShared(t *testing.T, snap model.Snapshot, r ipam.Result) {
 		for _, a := range r.Services[i].Addresses {
 			for _, o := range holders[a] {
 				common := slices.ContainsFunc(svc.Ports, func(p model.Port) bool { return slices.Contains(o.Ports, p) })
-				samePods := svc.Key.Namespace == o.Key.Namespace && svc.BackendKey != "" && svc.BackendKey == o.BackendKey
-				otherPods := (slices.Contains(added[svc.Key], a) || slices.Contains(added[o.Key], a)) && (svc.Local || o.Local) && !samePods
-				if svc.SharingKey == "" || svc.SharingKey != o.SharingKey || otherPods || common {
+				samePods := svc.Key.Namespace == o.Key.Namespace && svc.BackendKey != "" &&
+					svc.BackendKey == o.BackendKey
+				otherPods := (slices.Contains(added[svc.Key], a) || slices.Contains(added[o.Key], a)) &&
+					(svc.Local || o.Local) &&
+					!samePods
+				sameKey := svc.SharingKey != "" && svc.SharingKey == o.SharingKey
+				if !sameKey || otherPods || common {
 					t.Errorf("%s and %s both have %s", o.Key, svc.Key, a)
 				}
 			}
@@ -247,20 +282,28 @@ func checkOldestFirst(t *testing.T, snap model.Snapshot, r ipam.Result) {
 	services := byKey(snap.Services)
 	for i, old := range services {
 		ask := old.Request
-		if old.Deleting || len(r.Services[i].Addresses) > 0 || len(old.Families) != 1 || ask.Invalid != "" || ask.Pool != "" || len(ask.Addresses) > 0 {
+		waits := !old.Deleting && len(r.Services[i].Addresses) == 0 && len(old.Families) == 1
+		requests := ask.Invalid != "" || ask.Pool != "" || len(ask.Addresses) > 0
+		if !waits || requests {
 			continue
 		}
-		for _, p := range d.choice(&dumbService{Service: &old}) {
-			for j, young := range services {
-				older := young.Created.Before(old.Created) || (young.Created.Equal(old.Created) && j < i)
-				if older || young.SharingKey != "" {
-					continue
-				}
-				for _, a := range r.Services[j].Added {
-					if slices.Contains(d.addresses(p, old.Families[0]), a) && d.holder(a) == nil && d.quotaAllows(old.Key.Namespace, p, noneOf(old.Families[0])) {
-						t.Errorf("%s waits, and the younger %s was given %s of pool %s", old.Key, young.Key, a, p.Name)
-					}
-				}
+		for j, young := range services {
+			older := young.Created.Before(old.Created) || (young.Created.Equal(old.Created) && j < i)
+			if !older && young.SharingKey == "" {
+				checkNotPassedOver(t, d, old, r.Services[j])
+			}
+		}
+	}
+}
+
+// checkNotPassedOver fails if a younger Service gets an IP that the waiting one could have had.
+func checkNotPassedOver(t *testing.T, d *dumb, old model.Service, young ipam.Decision) {
+	t.Helper()
+	for _, p := range d.choice(&dumbService{Service: &old}) {
+		for _, a := range young.Added {
+			unreserved := slices.Contains(d.addresses(p, old.Families[0]), a) && d.holder(a) == nil
+			if unreserved && d.quotaAllows(old.Key.Namespace, p, noneOf(old.Families[0])) {
+				t.Errorf("%s waits, and the younger %s was given %s of pool %s", old.Key, young.Key, a, p.Name)
 			}
 		}
 	}
@@ -280,7 +323,8 @@ func checkUnrelated(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) 
 		p.AutoAssign = !p.AutoAssign
 		q := &snap.Pools[w.IntN(len(snap.Pools))]
 		q.Frozen = true
-		snap.Pools = append(snap.Pools, model.Pool{Name: "a-first", AutoAssign: true, Ranges: []model.Range{mustRange("203.0.113.0/24")}})
+		snap.Pools = append(snap.Pools,
+			model.Pool{Name: "a-first", AutoAssign: true, Ranges: []model.Range{mustRange("203.0.113.0/24")}})
 	}
 	gone := w.IntN(len(snap.Services) + 1)
 	snap.Services = slices.Clone(snap.Services)
@@ -313,7 +357,8 @@ type world struct {
 
 func newWorld(seed uint64) *world {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, seed))}
-	must(w.cluster.edit("namespace n0 class=gold" + w.maybe(4, "loadbalancers=0", "loadbalancers=1", "loadbalancers=2") + "\nnamespace n1 class=iron\nnamespace n2"))
+	limit := w.maybe(4, "loadbalancers=0", "loadbalancers=1", "loadbalancers=2")
+	must(w.cluster.edit("namespace n0 class=gold" + limit + "\nnamespace n1 class=iron\nnamespace n2"))
 	for range 3 {
 		w.editPool()
 	}
@@ -364,7 +409,8 @@ func (w *world) editPool() {
 	n := w.IntN(5)
 	var b strings.Builder
 	fmt.Fprintf(&b, "pool p%d", n)
-	four, six := w.IntN(4) > 0, w.IntN(2) > 0
+	four := w.IntN(4) > 0
+	six := w.IntN(2) > 0
 	if four {
 		fmt.Fprintf(&b, " 10.0.%d.%d-10.0.%d.%d", n, w.IntN(3), n, 2+w.IntN(4))
 		b.WriteString(w.maybe(4, fmt.Sprintf("10.0.%d.8/31", n), fmt.Sprintf("10.0.%d.254/31", n)))
@@ -386,7 +432,15 @@ func (w *world) editPool() {
 func (w *world) editService() {
 	var b strings.Builder
 	fmt.Fprintf(&b, "service n%d/s%d", w.IntN(3), w.IntN(6))
-	b.WriteString(w.maybe(2, "families=6", "families=4,6 policy=prefer", "families=6,4 policy=require", "families=4,6 policy=require"))
+	b.WriteString(
+		w.maybe(
+			2,
+			"families=6",
+			"families=4,6 policy=prefer",
+			"families=6,4 policy=require",
+			"families=4,6 policy=require",
+		),
+	)
 	b.WriteString(w.maybe(2, "key=k", "key=k", "key=l"))
 	b.WriteString(w.maybe(2, "ports=81", "ports=82", "ports=80,udp/80", "ports=81,83"))
 	b.WriteString(w.maybe(3, "local=x", "local=y", "local=", "pods=x"))

@@ -26,7 +26,11 @@ func crowded(n int, oneNamespace bool, edit func(i int, r *model.Reservation)) m
 		if i == 0 || !oneNamespace {
 			s.Namespaces = append(s.Namespaces, model.Namespace{Name: namespace(i)})
 		}
-		r := model.Reservation{Key: model.ReservationKey{Namespace: namespace(i), Name: fmt.Sprintf("r-%04d", i)}, Pool: "zz-generic", IPv4: 256}
+		r := model.Reservation{
+			Key:  model.ReservationKey{Namespace: namespace(i), Name: fmt.Sprintf("r-%04d", i)},
+			Pool: "zz-generic",
+			IPv4: 256,
+		}
 		edit(i, &r)
 		s.Reservations = append(s.Reservations, r)
 	}
@@ -41,7 +45,8 @@ func crowds(n int) map[string]model.Snapshot {
 		others[i] = fmt.Sprintf("svc-x%04d", i)
 	}
 	allowed := crowded(n, true, func(i int, r *model.Reservation) {
-		r.IPv4, r.Services = 1, []string{fmt.Sprintf("svc-%05d", i)}
+		r.IPv4 = 1
+		r.Services = []string{fmt.Sprintf("svc-%05d", i)}
 	})
 	many := int64(n)
 	allowed.Namespaces[0].LoadBalancers = &many
@@ -89,7 +94,9 @@ func TestCostOfReservations(t *testing.T) { //nolint:paralleltest // it measures
 func TestNamesAndSelectors(t *testing.T) {
 	t.Parallel()
 	plan := ipam.Plan(crowded(1, true, func(_ int, r *model.Reservation) {
-		r.IPv4, r.Services, r.ServiceSelectors = 1, []string{"another"}, []model.Selector{{}}
+		r.IPv4 = 1
+		r.Services = []string{"another"}
+		r.ServiceSelectors = []model.Selector{{}}
 	}))
 	if got := plan.Reservations[0].Addresses[0]; got.State != ipam.InUse {
 		t.Errorf("the selected Service does not use the reserved address: %+v", got)

@@ -35,7 +35,8 @@ func newWorld(t *testing.T, pools ...model.Pool) *world {
 	t.Helper()
 	w := &world{T: t, Snapshot: model.Snapshot{Pools: pools}, now: time.Unix(1e9, 0)}
 	for i := range 3 {
-		w.nodes = append(w.nodes, dynamic.NodeReport{Node: model.NodeName(fmt.Sprint("n", i+1)), Subnets: prefixes("192.168.2.0/24")})
+		w.nodes = append(w.nodes,
+			dynamic.NodeReport{Node: model.NodeName(fmt.Sprint("n", i+1)), Subnets: prefixes("192.168.2.0/24")})
 	}
 	return w
 }
@@ -58,8 +59,8 @@ func (w *world) add(name string, families ...model.Family) *model.Service {
 	return &w.Services[n]
 }
 
-// settle makes rounds until one changes nothing.
-func (w *world) settle() {
+// converge reconciles until nothing changes.
+func (w *world) converge() {
 	w.Helper()
 	state := func() (s string) {
 		for _, p := range w.Pools {
@@ -69,7 +70,8 @@ func (w *world) settle() {
 	}
 	for range 8 {
 		before := state()
-		if w.plan = dynamic.Plan(w.Snapshot); state() != before {
+		w.plan = dynamic.Plan(w.Snapshot)
+		if state() != before {
 			w.Fatal("Plan has changed its snapshot")
 		}
 		w.Pools, w.again = dynamic.Next(&w.Snapshot, &w.plan, w.nodes, w.now)
@@ -78,14 +80,15 @@ func (w *world) settle() {
 			return
 		}
 	}
-	w.Fatal("it does not settle")
+	w.Fatal("it does not converge")
 }
 
 func (w *world) write() {
 	for i := range w.Services {
 		svc := &w.Services[i]
 		d := w.decision(svc.Key.Name)
-		svc.Assigned, svc.AssignedPools = d.Addresses, d.Pools
+		svc.Assigned = d.Addresses
+		svc.AssignedPools = d.Pools
 		svc.Tentative = d.Addresses // no speaker announces them
 		for _, a := range d.Added {
 			w.events = append(w.events, "+"+a.String())
@@ -97,29 +100,45 @@ func (w *world) write() {
 	for i := range w.Pools {
 		p := &w.Pools[i]
 		if p.Prefix != nil {
-			p.Ranges, p.Frozen = nil, !p.Prefix.Current.IsValid()
-			for _, x := range slices.DeleteFunc([]netip.Prefix{p.Prefix.Current, p.Prefix.Old}, func(x netip.Prefix) bool { return !x.IsValid() }) {
-				p.Ranges = append(p.Ranges, model.Range{From: model.InPrefix(x, p.Prefix.Suffixes.From), To: model.InPrefix(x, p.Prefix.Suffixes.To)})
-			}
+			p.Ranges = prefixRanges(p.Prefix)
+			p.Frozen = !p.Prefix.Current.IsValid()
 		}
 		if p.DHCP != nil {
-			p.Ranges = nil
-			for _, l := range slices.DeleteFunc(slices.Clone(p.DHCP.Leases), func(l model.Lease) bool { return !l.Address.IsValid() }) {
-				p.Ranges = append(p.Ranges, model.Range{From: l.Address, To: l.Address})
-			}
+			p.Ranges = leasedRanges(p.DHCP)
 		}
 		slices.SortFunc(p.Ranges, func(a, b model.Range) int { return a.From.Compare(b.From) })
 	}
+}
+
+// prefixRanges returns the ranges that a snapshot has for a pool that follows a prefix.
+func prefixRanges(source *model.PrefixSource) (out []model.Range) {
+	for _, prefix := range []netip.Prefix{source.Current, source.Old} {
+		if prefix.IsValid() {
+			from := model.InPrefix(prefix, source.Suffixes.From)
+			out = append(out, model.Range{From: from, To: model.InPrefix(prefix, source.Suffixes.To)})
+		}
+	}
+	return out
+}
+
+// leasedRanges returns the ranges that a snapshot has for a DHCP pool.
+func leasedRanges(source *model.DHCPSource) (out []model.Range) {
+	for _, l := range source.Leases {
+		if l.Address.IsValid() {
+			out = append(out, model.Range{From: l.Address, To: l.Address})
+		}
+	}
+	return out
 }
 
 func (w *world) decision(name string) ipam.Decision {
 	return w.plan.Services[slices.IndexFunc(w.plan.Services, func(d ipam.Decision) bool { return d.Key.Name == name })]
 }
 
-// has settles, and compares the addresses of a Service, or its reason if it has none.
+// has converges, and compares the addresses of a Service, or its reason if it has none.
 func (w *world) has(name, want string) {
 	w.Helper()
-	w.settle()
+	w.converge()
 	d := w.decision(name)
 	if got := cmp.Or(strings.Trim(fmt.Sprint(d.Addresses), "[]"), string(d.Reason.Code)); got != want {
 		w.Fatalf("%s has %s (%s), want %s", name, got, d.Reason, want)
@@ -143,14 +162,18 @@ const one, two, three = "2001:db8:1::/64", "2001:db8:2::/64", "2001:db8:3::/64"
 
 func following() model.Pool {
 	return model.Pool{Name: "home", AutoAssign: true, Frozen: true, Prefix: &model.PrefixSource{
-		Suffixes: model.Range{From: addr("::1:1"), To: addr("::1:ff")}, Within: netip.MustParsePrefix("2000::/3"), KeepOld: time.Hour,
+		Suffixes: model.Range{
+			From: addr("::1:1"),
+			To:   addr("::1:ff"),
+		}, Within: netip.MustParsePrefix("2000::/3"), KeepOld: time.Hour,
 	}}
 }
 
-// see gives the first nodes some networks, of which the first ones are preferred.
-func (w *world) see(nodes, preferred int, networks ...string) {
+// see gives the first nodes some subnets, of which the first ones are preferred.
+func (w *world) see(nodes, preferred int, subnets ...string) {
 	for i := range nodes {
-		w.nodes[i].Subnets, w.nodes[i].Preferred = prefixes(networks...), prefixes(networks[:preferred]...)
+		w.nodes[i].Subnets = prefixes(subnets...)
+		w.nodes[i].Preferred = prefixes(subnets[:preferred]...)
 	}
 }
 
@@ -160,7 +183,9 @@ func TestServiceKeepsItsSuffix(t *testing.T) {
 	w.add("suffix", model.IPv6).Request.Addresses = []netip.Addr{addr("::1:7")}
 	w.add("whole", model.IPv6).Request.Addresses = []netip.Addr{addr("2001:db8:1::1:1")}
 	w.add("any", model.IPv6)
-	w.Reservations = []model.Reservation{{Key: key("kept"), Addresses: []netip.Addr{addr("::1:2")}, Services: []string{"later"}}}
+	w.Reservations = []model.Reservation{
+		{Key: key("kept"), Addresses: []netip.Addr{addr("::1:2")}, Services: []string{"later"}},
+	}
 	w.has("any", string(reason.NoEligiblePool))
 	w.see(3, 2, one, "fd00::/64")
 	w.has("any", "2001:db8:1::1:3")
@@ -172,10 +197,11 @@ func TestServiceKeepsItsSuffix(t *testing.T) {
 	w.add("later", model.IPv6)
 	w.has("later", "2001:db8:2::1:2")
 	if w.again != w.now.Add(time.Hour) {
-		t.Errorf("the next round is at %v", w.again)
+		t.Errorf("the next reconcile is at %v", w.again)
 	}
 
-	w.now, w.events = w.again, nil
+	w.now = w.again
+	w.events = nil
 	w.has("any", "2001:db8:2::1:3")
 	w.happened("-2001:db8:1::1:7 -2001:db8:1::1:1 -2001:db8:1::1:3")
 }
@@ -187,20 +213,32 @@ func TestWhichPrefix(t *testing.T) {
 		change func(w *world)
 		want   string
 	}{
-		"one node has another":      {func(w *world) { w.see(1, 1, two) }, first},
-		"only one node has any":     {func(w *world) { w.see(3, 0); w.see(1, 1, two) }, first},
-		"one calls the others dead": {func(w *world) { w.see(1, 1, two); w.nodes[1].Dead, w.nodes[2].Dead = true, true }, first},
+		"one node has another":  {func(w *world) { w.see(1, 1, two) }, first},
+		"only one node has any": {func(w *world) { w.see(3, 0); w.see(1, 1, two) }, first},
+		"one calls the others dead": {func(w *world) {
+			w.see(1, 1, two)
+			w.nodes[1].Dead = true
+			w.nodes[2].Dead = true
+		}, first},
 		"no router confirms it":     {func(w *world) { w.see(3, 1, one, two) }, first},
-		"withdrawn, no successor":   {func(w *world) { w.see(3, 0, one) }, first},
+		"withdrawn, no replacement": {func(w *world) { w.see(3, 0, one) }, first},
 		"no speaker reports":        {func(w *world) { w.nodes = nil }, first},
 		"not within":                {func(w *world) { w.see(3, 1, "fd00::/64", one) }, first},
 		"most nodes":                {func(w *world) { w.see(2, 1, two, one) }, both},
 		"a cluster of one":          {func(w *world) { w.see(1, 1, two, one); w.nodes = w.nodes[:1] }, both},
 		"the old one is not valid":  {func(w *world) { w.see(3, 1, two) }, "2001:db8:2::1:1"},
-		"and back":                  {func(w *world) { w.see(3, 1, two, one); w.settle(); w.see(3, 1, one) }, first},
-		"twice":                     {func(w *world) { w.see(3, 2, two, one); w.settle(); w.see(3, 3, three, two, one) }, "2001:db8:3::1:1 " + first},
-		"twice, the first ends":     {func(w *world) { w.see(3, 2, two, one); w.settle(); w.see(3, 2, three, two, one) }, "2001:db8:3::1:1 2001:db8:2::1:1"},
-		"the status is lost":        {func(w *world) { w.Pools[0] = following() }, first},
+		"and back":                  {func(w *world) { w.see(3, 1, two, one); w.converge(); w.see(3, 1, one) }, first},
+		"twice": {func(w *world) {
+			w.see(3, 2, two, one)
+			w.converge()
+			w.see(3, 3, three, two, one)
+		}, "2001:db8:3::1:1 " + first},
+		"twice, the first ends": {func(w *world) {
+			w.see(3, 2, two, one)
+			w.converge()
+			w.see(3, 2, three, two, one)
+		}, "2001:db8:3::1:1 2001:db8:2::1:1"},
+		"the status is lost": {func(w *world) { w.Pools[0] = following() }, first},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -222,8 +260,11 @@ func leasing() model.Pool {
 func (w *world) answer(node int, name, address, problem string) {
 	leases := w.Pools[0].DHCP.Leases
 	l := leases[slices.IndexFunc(leases, func(l model.Lease) bool { return l.Service.Name == name })]
-	if l.Problem = problem; address != "" {
-		l.Address, l.Since, l.Until = addr(address), w.now, w.now.Add(time.Hour)
+	l.Problem = problem
+	if address != "" {
+		l.Address = addr(address)
+		l.Since = w.now
+		l.Until = w.now.Add(time.Hour)
 	}
 	w.nodes[node].Leases = map[string][]model.Lease{"dhcp": {l}}
 }
@@ -257,10 +298,11 @@ func TestLifeOfALease(t *testing.T) {
 	w.has("a", "192.168.2.50")
 	w.happened("+192.168.2.50")
 
-	w.nodes[0].Dead, w.nodes[1].Subnets = true, prefixes("10.0.0.0/24")
+	w.nodes[0].Dead = true
+	w.nodes[1].Subnets = prefixes("10.0.0.0/24")
 	w.has("a", "192.168.2.50")
 	w.nodes[0].Dead = false
-	w.settle()
+	w.converge()
 	w.lists("n3: a")
 
 	w.now = w.now.Add(time.Minute)
@@ -269,10 +311,12 @@ func TestLifeOfALease(t *testing.T) {
 	w.happened("+192.168.2.51 -192.168.2.50")
 	ends := w.now.Add(time.Hour)
 	if w.again != ends.Add(-time.Hour/8) {
-		t.Errorf("the next round is at %v", w.again)
+		t.Errorf("the next reconcile is at %v", w.again)
 	}
 	w.answer(2, "a", "", "no server")
-	if w.has("a", "192.168.2.51"); w.decision("a").Reason.Code != reason.LeaseNotRenewed || !strings.Contains(w.decision("a").Reason.Text, "is not renewed: no server") {
+	w.has("a", "192.168.2.51")
+	if w.decision("a").Reason.Code != reason.LeaseNotRenewed ||
+		!strings.Contains(w.decision("a").Reason.Text, "is not renewed: no server") {
 		t.Errorf("it says %s", w.decision("a").Reason)
 	}
 
@@ -286,13 +330,14 @@ func TestLifeOfALease(t *testing.T) {
 	w.has("a", string(reason.LeaseFailed))
 	w.happened("-192.168.2.51")
 	w.Services = nil
-	w.settle()
+	w.converge()
 	w.lists("n2:")
 }
 
 func TestLeasesFollowTheRulesOfPools(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, leasing(), model.Pool{Name: "six", AutoAssign: true, Ranges: []model.Range{{From: addr("fd00::1"), To: addr("fd00::9")}}})
+	w := newWorld(t, leasing(),
+		model.Pool{Name: "six", AutoAssign: true, Ranges: []model.Range{{From: addr("fd00::1"), To: addr("fd00::9")}}})
 	w.add("a", model.IPv4).SharingKey = "k"
 	w.add("mate", model.IPv4).SharingKey = "k"
 	w.add("dual", model.IPv6, model.IPv4)
@@ -320,18 +365,52 @@ func TestLeasesFollowTheRulesOfPools(t *testing.T) {
 	w.has("dual", "fd00::1 192.168.2.51")
 }
 
-func TestRefuse(t *testing.T) {
+// A pending lease has no IP, so no Service can request it and no message can name one.
+func TestPendingLease(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, leasing())
+	w.Pools[0].DHCP.MaxLeases = 1
+	w.add("a", model.IPv4).SharingKey = "k"
+	w.add("joins", model.IPv4).SharingKey = "k"
+	w.add("clashes", model.IPv4).SharingKey = "k"
+	w.Services[2].Ports = w.Services[0].Ports
+	w.add("requests", model.IPv4).Request.Addresses = []netip.Addr{addr("0.0.0.1")}
+
+	want := ipam.PendingLease{Pool: "dhcp", Holder: key("a")}
+	for _, name := range []string{"a", "joins"} {
+		w.has(name, string(reason.LeasePending))
+		if got := w.decision(name).PendingLease; got == nil || *got != want {
+			t.Errorf("%s waits for %v, want %v", name, got, want)
+		}
+	}
+	w.has("clashes", string(reason.SharingRefused))
+	w.says("clashes", `a pending lease of pool "dhcp" belongs to Service ns/a`)
+	w.has("requests", string(reason.AddressNotInPool))
+	w.lists("n1: a")
+}
+
+func TestRefusalReason(t *testing.T) {
 	t.Parallel()
 	p := leasing()
-	p.DHCP.Subnet, p.DHCP.Leases = netip.MustParsePrefix("192.168.2.0/24"), []model.Lease{{MAC: "a", Address: addr("192.168.2.50")}, {MAC: "b", Address: addr("192.168.2.51")}}
+	p.DHCP.Subnet = netip.MustParsePrefix("192.168.2.0/24")
+	p.DHCP.Leases = []model.Lease{{MAC: "a", Address: addr("192.168.2.50")}, {MAC: "b", Address: addr("192.168.2.51")}}
 	s := &model.Snapshot{
 		Nodes: []model.Node{{Name: "n1", Addresses: []netip.Addr{addr("192.168.2.11")}}},
-		Pools: []model.Pool{p, {Name: "plain", Ranges: []model.Range{{From: addr("192.168.2.128"), To: addr("192.168.2.140")}}}},
+		Pools: []model.Pool{
+			p,
+			{Name: "plain", Ranges: []model.Range{{From: addr("192.168.2.128"), To: addr("192.168.2.140")}}},
+		},
 	}
 	for a, want := range map[string]string{
-		"192.168.2.11": "node n1", "192.168.2.130": "plain", "192.168.2.51": "tell clients apart", "10.0.0.1": "spec.dhcp.subnet", "192.168.2.50": "", "192.168.2.52": "",
+		"192.168.2.11":  "node n1",
+		"192.168.2.130": "plain",
+		"192.168.2.51":  "tell clients apart",
+		"10.0.0.1":      "spec.dhcp.subnet",
+		"192.168.2.50":  "",
+		"192.168.2.52":  "",
 	} {
-		if got := dynamic.RefusalReason(s, &p, &p.DHCP.Leases[0], addr(a)); !strings.Contains(got, want) || (got == "") != (want == "") {
+		if got := dynamic.RefusalReason(s, &p, &p.DHCP.Leases[0], addr(a)); !strings.Contains(got, want) ||
+			(got == "") != (want == "") {
 			t.Errorf("%s: got %q, want %q", a, got, want)
 		}
 	}
@@ -339,7 +418,8 @@ func TestRefuse(t *testing.T) {
 
 func TestHostname(t *testing.T) {
 	t.Parallel()
-	if got := dynamic.Hostname(model.ServiceKey{Name: "web", Namespace: strings.Repeat("n", 62)}); got != strings.Repeat("n", 62) {
+	namespace := strings.Repeat("n", 62)
+	if got := dynamic.Hostname(model.ServiceKey{Name: "web", Namespace: namespace}); got != namespace {
 		t.Errorf("got %q", got)
 	}
 }
@@ -349,7 +429,7 @@ func leased(t *testing.T) *world {
 	t.Helper()
 	w := newWorld(t, leasing())
 	w.add("a", model.IPv4)
-	w.settle()
+	w.converge()
 	w.answer(0, "a", "192.168.2.50", "")
 	w.has("a", "192.168.2.50")
 	w.events = nil
@@ -365,10 +445,14 @@ func (w *world) says(name, want string) {
 
 func TestOccupiedLease(t *testing.T) {
 	t.Parallel()
-	for by, kind := range map[string]model.OccupiedKind{"a printer": model.ForeignAddress, "the control plane": model.ControlPlaneAddress} {
+	for by, kind := range map[string]model.OccupiedKind{
+		"a printer":         model.ForeignAddress,
+		"the control plane": model.ControlPlaneAddress,
+	} {
 		t.Run(by, func(t *testing.T) {
 			t.Parallel()
-			w, a := leased(t), addr("192.168.2.50")
+			w := leased(t)
+			a := addr("192.168.2.50")
 			w.Occupied = []model.Occupied{{Range: model.Range{From: a, To: a}, By: by, Kind: kind}}
 			w.has("a", string(reason.LeaseFailed))
 			w.says("a", "belongs to "+by)
@@ -384,8 +468,14 @@ func TestWrongReports(t *testing.T) {
 	w := leased(t)
 	w.Nodes = []model.Node{{Name: "n2", Addresses: []netip.Addr{addr("192.168.2.12")}}}
 	w.add("b", model.IPv4)
-	w.settle()
-	for a, why := range map[string]string{"192.168.2.12": "node n2", "192.168.2.50": "ns/a has it", "127.0.0.1": "no host", "0.0.0.1": "no host", "fd00::1": "no host"} {
+	w.converge()
+	for a, why := range map[string]string{
+		"192.168.2.12": "node n2",
+		"192.168.2.50": "ns/a has it",
+		"127.0.0.1":    "no host",
+		"0.0.0.1":      "no host",
+		"fd00::1":      "no host",
+	} {
 		w.answer(0, "b", a, "")
 		w.has("b", string(reason.LeaseFailed))
 		w.says("b", why)
@@ -404,7 +494,7 @@ func TestLeaseFromTheFuture(t *testing.T) {
 	}
 }
 
-func TestNetworkChanges(t *testing.T) {
+func TestSubnetChanges(t *testing.T) {
 	t.Parallel()
 	w := leased(t)
 	w.see(3, 0, "10.0.0.0/24")
@@ -418,12 +508,13 @@ func TestNetworkChanges(t *testing.T) {
 		w.has("a", "192.168.2.50")
 		w.lists("n1: a b")
 	}
-	w.Pools[0].DHCP.Subnet, w.nodes[2].Subnets = prefixes("10.1.0.0/24")[0], prefixes("10.1.0.0/24")
-	w.settle()
+	w.Pools[0].DHCP.Subnet = prefixes("10.1.0.0/24")[0]
+	w.nodes[2].Subnets = prefixes("10.1.0.0/24")
+	w.converge()
 	w.lists("n3: a b")
 }
 
-func TestMistakeInTheNetwork(t *testing.T) {
+func TestWrongSubnet(t *testing.T) {
 	t.Parallel()
 	w := leased(t)
 	w.Pools[0].DHCP.Subnet = netip.MustParsePrefix("192.168.3.0/24")
@@ -434,19 +525,20 @@ func TestMistakeInTheNetwork(t *testing.T) {
 		w.lists("n1: a")
 	}
 	w.add("b", model.IPv4)
-	w.settle()
+	w.converge()
 	w.answer(0, "b", "192.168.2.51", "")
 	w.has("b", string(reason.LeaseFailed))
 	w.says("b", "not in spec.dhcp.subnet")
 }
 
-// A lease that is not renewed says so before it ends, also if no speaker reports a problem. Then the other nodes get their turns.
+// A lease that is not renewed says so before it ends, also if no speaker reports a problem. Then the other nodes get
+// their turns.
 func TestOverdueLease(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(w *world){
-		"the client is stuck":       func(*world) {},
-		"the client says nothing":   func(w *world) { w.nodes[0].Leases = nil },
-		"no node is in its network": func(w *world) { w.see(3, 0, "10.0.0.0/24") },
+		"the client is stuck":      func(*world) {},
+		"the client says nothing":  func(w *world) { w.nodes[0].Leases = nil },
+		"no node is in its subnet": func(w *world) { w.see(3, 0, "10.0.0.0/24") },
 		"the clock of the client is slow": func(w *world) {
 			w.now = w.now.Add(-2 * time.Hour)
 			w.answer(0, "a", "192.168.2.50", "")
@@ -457,20 +549,23 @@ func TestOverdueLease(t *testing.T) {
 			t.Parallel()
 			w := leased(t)
 			fault(w)
-			w.settle()
+			w.converge()
 			w.now = w.again
-			if w.has("a", "192.168.2.50"); w.decision("a").Reason.Code != reason.LeaseNotRenewed {
+			w.has("a", "192.168.2.50")
+			if w.decision("a").Reason.Code != reason.LeaseNotRenewed {
 				t.Fatalf("it says %s", w.decision("a").Reason)
 			}
 			w.see(3, 0, "192.168.2.0/24")
 			for range w.nodes {
-				if w.settle(); w.Pools[0].DHCP.Client == "n2" {
+				w.converge()
+				if w.Pools[0].DHCP.Client == "n2" {
 					w.answer(1, "a", "192.168.2.50", "")
-					w.settle()
+					w.converge()
 				}
 				w.now = w.now.Add(time.Minute)
 			}
-			if w.has("a", "192.168.2.50"); w.decision("a").Reason.Code != reason.AddressAssigned {
+			w.has("a", "192.168.2.50")
+			if w.decision("a").Reason.Code != reason.AddressAssigned {
 				t.Errorf("it says %s", w.decision("a").Reason)
 			}
 			w.lists("n2: a")
@@ -484,20 +579,22 @@ func TestFirstLeaseWithASlowClock(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, leasing())
 	w.add("a", model.IPv4)
-	w.settle()
+	w.converge()
 	w.answer(0, "a", "192.168.2.50", "")
 	w.now = w.now.Add(2 * time.Hour)
 	w.has("a", string(reason.LeaseFailed))
 	w.says("a", "clocks")
 }
 
-// A Service whose request is wrong keeps its address and its reason. It is told all the same that its lease ends.
+// A Service whose request is wrong keeps its address and its reason. It is still warned that its lease expires.
 func TestLeaseOfAWrongRequest(t *testing.T) {
 	t.Parallel()
 	w := leased(t)
-	w.Services[0].Request.Pool, w.now = "gone", w.now.Truncate(time.Hour) // the turn of n1
+	w.Services[0].Request.Pool = "gone"
+	w.now = w.now.Truncate(time.Hour) // the turn of n1
 	w.answer(0, "a", "", "no server")
-	if w.has("a", "192.168.2.50"); w.decision("a").Reason.Code != reason.UnknownPool {
+	w.has("a", "192.168.2.50")
+	if w.decision("a").Reason.Code != reason.UnknownPool {
 		t.Errorf("it says %s", w.decision("a").Reason)
 	}
 	w.says("a", "is not renewed: no server")
@@ -507,27 +604,30 @@ func TestNodesTakeTurns(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, leasing())
 	w.add("a", model.IPv4)
-	w.settle()
+	w.converge()
 	client := func() int {
 		return slices.IndexFunc(w.nodes, func(n dynamic.NodeReport) bool { return n.Node == w.Pools[0].DHCP.Client })
 	}
 	for _, meanwhile := range []string{string(reason.LeaseFailed), "192.168.2.50"} { // a new lease, and a renewal
-		clients, reasons := map[int]bool{}, map[reason.Reason]bool{}
+		clients := map[int]bool{}
+		reasons := map[reason.Reason]bool{}
 		for range w.nodes {
 			w.answer(client(), "a", "", "no server")
 			w.has("a", meanwhile)
-			clients[client()], reasons[w.decision("a").Reason] = true, true
+			clients[client()] = true
+			reasons[w.decision("a").Reason] = true
 			w.now = w.again
 		}
 		if len(clients) != len(w.nodes) || len(reasons) != 1 {
 			t.Fatalf("the nodes %v have asked, with the reasons %v", clients, reasons)
 		}
-		w.settle()
+		w.converge()
 		good := client()
 		w.answer(good, "a", "192.168.2.50", "")
 		w.has("a", "192.168.2.50")
 		w.now = w.now.Add(time.Minute)
-		if w.settle(); client() != good {
+		w.converge()
+		if client() != good {
 			t.Error("a node that gets answers is replaced")
 		}
 	}
@@ -539,11 +639,13 @@ func TestLeasesAreLost(t *testing.T) {
 	before := w.Pools[0].DHCP.Leases[0]
 	w.Pools[0] = leasing()
 	w.has("a", "192.168.2.50")
-	if w.happened(""); w.Pools[0].DHCP.Leases[0] != before {
+	w.happened("")
+	if w.Pools[0].DHCP.Leases[0] != before {
 		t.Errorf("the pool lists %v", w.Pools[0].DHCP.Leases)
 	}
 
-	w.Pools[0], w.nodes[0].Leases = leasing(), nil // and no server confirms the address
+	w.Pools[0] = leasing()
+	w.nodes[0].Leases = nil // and no server confirms the address
 	w.has("a", "192.168.2.50")
 	w.happened("")
 	w.now = w.again
@@ -552,12 +654,14 @@ func TestLeasesAreLost(t *testing.T) {
 
 func TestAddressOfAnUnreadablePool(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, following(), model.Pool{Name: "static", Ranges: []model.Range{{From: addr("2001:db8:9::1:1"), To: addr("2001:db8:9::1:2")}}})
+	w := newWorld(t, following(),
+		model.Pool{Name: "static", Ranges: []model.Range{{From: addr("2001:db8:9::1:1"), To: addr("2001:db8:9::1:2")}}})
 	w.see(3, 1, one)
 	w.add("pool", model.IPv6).Request.Pool = "static"
 	w.add("address", model.IPv6).Request.Addresses = []netip.Addr{addr("2001:db8:9::1:2")}
-	w.settle()
-	w.Pools[1].Ranges, w.Pools[1].Frozen = nil, true
+	w.converge()
+	w.Pools[1].Ranges = nil
+	w.Pools[1].Frozen = true
 	w.has("pool", "2001:db8:9::1:1")
 	w.has("address", "2001:db8:9::1:2")
 }
@@ -565,7 +669,8 @@ func TestAddressOfAnUnreadablePool(t *testing.T) {
 func TestSuffixOfTheRequestedPool(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, following(), following())
-	w.Pools[1].Name, w.Pools[1].Prefix.Within = "local", netip.MustParsePrefix("fd00::/8")
+	w.Pools[1].Name = "local"
+	w.Pools[1].Prefix.Within = netip.MustParsePrefix("fd00::/8")
 	w.see(3, 2, one, "fd00::/64")
 	w.add("a", model.IPv6).Request = model.Request{Pool: "local", Addresses: []netip.Addr{addr("::1:7")}}
 	w.has("a", "fd00::1:7")

@@ -45,7 +45,7 @@ func nextLeases(
 				deadline = pace.Earlier(deadline, overdue)
 			} else {
 				lease.Problem = "no speaker has got an answer in time: see that the DHCP server and a speaker " +
-					"run in its network, and that the clocks of the nodes are right"
+					"run in its subnet, and that the clocks of the nodes are right"
 			}
 		}
 		if !lease.Valid(now) {
