@@ -22,8 +22,9 @@ import (
 
 var (
 	chaosFor     = flag.Duration("chaos", 35*time.Second, "how long TestControllerChaos makes trouble, at least")
-	chaosProgram = flag.String("chaos-controller", "", "the program that TestControllerChaos runs (default: bin/controller)")
-	chaosSeed    = flag.Uint64("chaos-seed", uint64(time.Now().UnixNano()), "what TestControllerChaos does")
+	chaosProgram = flag.String("chaos-controller", "",
+		"the program that TestControllerChaos runs (default: bin/controller)")
+	chaosSeed = flag.Uint64("chaos-seed", uint64(time.Now().UnixNano()), "what TestControllerChaos does")
 )
 
 // chaos is a cluster in which users, and two controllers, have a hard time.
@@ -38,7 +39,7 @@ type chaos struct {
 
 // TestControllerChaos runs two controllers against a real API server while
 // users change things, controllers are killed at any moment, leaders are
-// paused, replaced, and woken up again, and requests and answers are lost or
+// paused, replaced, and resumed, and requests and answers are lost or
 // late. Somebody else watches all Services in the order in which they change.
 func TestControllerChaos(t *testing.T) {
 	t.Parallel()
@@ -59,12 +60,13 @@ func TestControllerChaos(t *testing.T) {
 		c.replicas[i] = c.start(t)
 	}
 	c.replicas[0].ready(t)
-	// A slow machine needs longer until enough has happened.
+	// A slow host needs longer until enough has happened.
 	enough := func() bool { return c.counts["kill"] > 0 && c.counts["pause"] > 0 && c.watcher.changes() >= 20 }
-	for end := time.Now().Add(*chaosFor); !c.watcher.failed(); time.Sleep(time.Duration(c.IntN(60)) * time.Millisecond) {
+	sleep := func() { time.Sleep(time.Duration(c.IntN(60)) * time.Millisecond) }
+	for end := time.Now().Add(*chaosFor); !c.watcher.failed(); sleep() {
 		if over := time.Since(end); over > 0 && enough() {
 			break
-		} else if over > patience {
+		} else if over > waitTimeout {
 			t.Fatalf("too little has happened: %v, %d changes of addresses", c.counts, c.watcher.changes())
 		}
 		c.trouble(t)
@@ -87,7 +89,7 @@ func TestControllerChaos(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return c.watcher.settled(list.Items)
+		return c.watcher.converged(list.Items)
 	})
 	for _, problem := range c.watcher.problems() {
 		t.Error(problem)
@@ -104,7 +106,15 @@ type chaosPool struct {
 
 func chaosPools() []chaosPool {
 	return []chaosPool{
-		{name: "main", variants: []string{"192.0.2.0-192.0.2.9", "192.0.2.0-192.0.2.13", "192.0.2.4-192.0.2.13", "192.0.2.0-192.0.2.11"}},
+		{
+			name: "main",
+			variants: []string{
+				"192.0.2.0-192.0.2.9",
+				"192.0.2.0-192.0.2.13",
+				"192.0.2.4-192.0.2.13",
+				"192.0.2.0-192.0.2.11",
+			},
+		},
 		{name: "pinned", only: "blue", variants: []string{"198.51.100.0-198.51.100.3", "198.51.100.2-198.51.100.5"}},
 	}
 }
@@ -112,7 +122,9 @@ func chaosPools() []chaosPool {
 func (c *chaos) patchPool(t *testing.T, name, patch string) {
 	t.Helper()
 	eventually(t, "edit pool "+name, func(ctx context.Context) error {
-		_, err := c.objects.Resource(pools).Namespace(herald).Patch(ctx, name, types.MergePatchType, []byte(patch), metav1.PatchOptions{})
+		_, err := c.objects.Resource(pools).
+			Namespace(herald).
+			Patch(ctx, name, types.MergePatchType, []byte(patch), metav1.PatchOptions{})
 		return err
 	})
 }
@@ -143,7 +155,8 @@ func (c *chaos) trouble(t *testing.T) {
 	switch x := c.IntN(80); {
 	case x == 0:
 		c.counts["kill"]++
-		if r.kill(); r.err == nil {
+		r.kill()
+		if r.err == nil {
 			t.Error("a killed controller ended well")
 		}
 		c.asleep[i] = time.Time{}
@@ -176,21 +189,28 @@ func (c *chaos) user(t *testing.T) {
 		err = services.Delete(t.Context(), name, metav1.DeleteOptions{})
 	case x < 11:
 		ask := []string{"null", `"192.0.2.5"`, `"192.0.2.12"`, `"198.51.100.2"`}[c.IntN(4)]
-		_, err = services.Patch(t.Context(), name, types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"annotations":{"metallb.io/loadBalancerIPs":%s}}}`, ask), metav1.PatchOptions{})
+		_, err = services.Patch(t.Context(), name, types.MergePatchType,
+			fmt.Appendf(nil, `{"metadata":{"annotations":{"metallb.io/loadBalancerIPs":%s}}}`, ask),
+			metav1.PatchOptions{})
 	case x < 13:
 		kind := []string{"ClusterIP", "LoadBalancer"}[c.IntN(2)]
-		_, err = services.Patch(t.Context(), name, types.MergePatchType, fmt.Appendf(nil, `{"spec":{"type":%q}}`, kind), metav1.PatchOptions{})
+		_, err = services.Patch(t.Context(), name, types.MergePatchType, fmt.Appendf(nil, `{"spec":{"type":%q}}`, kind),
+			metav1.PatchOptions{})
 	default:
 		s := &corev1.Service{
 			ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{}},
-			Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: int32(8000 + c.IntN(4))}}},
+			Spec: corev1.ServiceSpec{
+				Type:  corev1.ServiceTypeLoadBalancer,
+				Ports: []corev1.ServicePort{{Port: int32(8000 + c.IntN(4))}},
+			},
 		}
 		if c.IntN(3) == 0 {
 			s.Annotations["metallb.io/allow-shared-ip"] = "together"
 		}
 		_, err = services.Create(t.Context(), s, metav1.CreateOptions{})
 	}
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsAlreadyExists(err) && !strings.Contains(err.Error(), "is invalid") {
+	lostRace := apierrors.IsNotFound(err) || apierrors.IsAlreadyExists(err)
+	if err != nil && !lostRace && !strings.Contains(err.Error(), "is invalid") {
 		t.Fatal(err)
 	}
 }

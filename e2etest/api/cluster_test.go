@@ -110,8 +110,8 @@ func ownCluster(t *testing.T) *controllers {
 // needHerald skips the test before it starts a server in vain.
 func needHerald(t *testing.T) {
 	t.Helper()
-	program(t, "controller", "build")
-	program(t, "helm", "bin/helm")
+	binaryPath(t, "controller", "build")
+	binaryPath(t, "helm", "bin/helm")
 }
 
 // namespaces are those that tests may use.
@@ -121,7 +121,7 @@ func namespaces() []string { return []string{herald, "default", "shop", "bank", 
 func clusterOn(t *testing.T, s *server, values ...string) *controllers {
 	t.Helper()
 	c := &controllers{
-		server: s, config: s.config, program: program(t, "controller", "build"),
+		server: s, config: s.config, program: binaryPath(t, "controller", "build"),
 		kube: kubernetes.NewForConfigOrDie(s.config), objects: dynamic.NewForConfigOrDie(s.config),
 	}
 	for _, name := range namespaces() {
@@ -129,7 +129,7 @@ func clusterOn(t *testing.T, s *server, values ...string) *controllers {
 	}
 	args := []string{"template", "herald", root + "/charts/herald", "--namespace", herald, "--no-hooks",
 		"--set", strings.Join(append([]string{"crds.enabled=false"}, values...), ",")}
-	text, err := c.run(t, program(t, "helm", "bin/helm"), args...)
+	text, err := c.run(t, binaryPath(t, "helm", "bin/helm"), args...)
 	c.must(t, err)
 	for _, u := range documents(t, text) {
 		switch u.GetKind() {
@@ -172,15 +172,18 @@ func (c *controllers) wipe(ctx context.Context) error {
 			return err
 		}
 		for _, u := range list.Items {
-			ns, name := u.GetNamespace(), u.GetName()
-			ofKubernetes := (ns != "" && !slices.Contains(namespaces(), ns)) || (u.GetKind() == "Service" && name == "kubernetes")
+			ns := u.GetNamespace()
+			name := u.GetName()
+			ofKubernetes := (ns != "" && !slices.Contains(namespaces(), ns)) ||
+				(u.GetKind() == "Service" && name == "kubernetes")
 			if ofKubernetes || u.GetLabels()["helm.sh/chart"] != "" {
 				continue
 			}
 			objects := c.objects.Resource(gvr).Namespace(ns)
 			errs = append(errs, objects.Delete(ctx, name, metav1.DeleteOptions{}))
 			if len(u.GetFinalizers()) > 0 {
-				_, err := objects.Patch(ctx, name, types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
+				_, err := objects.Patch(ctx, name, types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`),
+					metav1.PatchOptions{})
 				errs = append(errs, err)
 			}
 		}
@@ -227,7 +230,9 @@ func (c *controllers) applyObject(t *testing.T, u *unstructured.Unstructured) {
 // tokenOf returns a token of a ServiceAccount in Herald's namespace.
 func (c *controllers) tokenOf(t *testing.T, account string) string {
 	t.Helper()
-	r, err := c.kube.CoreV1().ServiceAccounts(herald).CreateToken(t.Context(), account, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
+	r, err := c.kube.CoreV1().
+		ServiceAccounts(herald).
+		CreateToken(t.Context(), account, &authenticationv1.TokenRequest{}, metav1.CreateOptions{})
 	c.must(t, err)
 	return r.Status.Token
 }
@@ -243,10 +248,15 @@ func (c *controllers) as(t *testing.T, account string) kubernetes.Interface {
 // kubeconfig returns the path of a file for a user with this token.
 func (c *controllers) kubeconfig(t *testing.T, token string) string {
 	t.Helper()
-	return writeFile(t, t.TempDir(), "kubeconfig", fmt.Sprintf(`{"apiVersion":"v1","kind":"Config","current-context":"x",
+	return writeFile(
+		t,
+		t.TempDir(),
+		"kubeconfig",
+		fmt.Sprintf(`{"apiVersion":"v1","kind":"Config","current-context":"x",
 "contexts":[{"name":"x","context":{"cluster":"x","user":"x"}}],
 "clusters":[{"name":"x","cluster":{"server":%q,"insecure-skip-tls-verify":true}}],
-"users":[{"name":"x","user":{"token":%q}}]}`, c.config.Host, token))
+"users":[{"name":"x","user":{"token":%q}}]}`, c.config.Host, token),
+	)
 }
 
 // run runs a program as administrator, and returns its standard output. The error contains its standard error.

@@ -25,44 +25,53 @@ func (s suite) columns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const valid = `conditions: [{type: Valid, status: "True", reason: Valid, message: used, lastTransitionTime: "2026-01-02T03:04:05Z"}]`
-	const invalid = `conditions: [{type: Valid, status: "False", reason: Overlap, message: in words, lastTransitionTime: "2026-01-02T03:04:05Z"}]`
+	const valid = `conditions: [{type: Valid, status: "True", reason: Valid, message: used, lastTransitionTime: ` +
+		`"2026-01-02T03:04:05Z"}]`
+	const invalid = `conditions: [{type: Valid, status: "False", reason: Overlap, message: in words, ` +
+		`lastTransitionTime: "2026-01-02T03:04:05Z"}]`
 	for _, c := range []struct {
 		manifest, status string
 		header, row      string
 	}{
 		{
-			`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: p}, spec: {addresses: [192.0.2.0/28, "2001:db8::/124"]}}`,
+			`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: p}, spec: {addresses: ` +
+				`[192.0.2.0/28, "2001:db8::/124"]}}`,
 			`{usedIPv4: 3/16, usedIPv6: 1/16, reservedIPv4: 2, ` + valid + `}`,
-			"Name, Auto Assign, Avoid Buggy IPs, Addresses, Used IPv4, Used IPv6, Valid, Reason | Message, Prefix, DHCP Client, Reserved IPv4, Reserved IPv6",
+			"Name, Auto Assign, Avoid Buggy IPs, Addresses, Used IPv4, Used IPv6, Valid, Reason | Message, Prefix, " +
+				"DHCP Client, Reserved IPv4, Reserved IPv6",
 			`p, true, false, ["192.0.2.0/28","2001:db8::/124"], 3/16, 1/16, True, Valid | used, <nil>, <nil>, 2, <nil>`,
 		},
 		{
-			`{apiVersion: heraldlb.io/v1alpha1, kind: IPReservation, metadata: {name: webs}, spec: {pool: main, ipv4: 2, services: [web]}}`,
+			`{apiVersion: heraldlb.io/v1alpha1, kind: IPReservation, metadata: {name: webs}, spec: {pool: main, ` +
+				`ipv4: 2, services: [web]}}`,
 			`{held: 2/2, inUse: 1, addressList: 192.0.2.1 192.0.2.2, ` + valid + `}`,
 			"Name, Held, In Use, Addresses, Valid, Reason, Age | Pool, Message",
 			"webs, 2/2, 1, 192.0.2.1 192.0.2.2, True, Valid, * | main, used",
 		},
 		{
-			`{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: l}, spec: {ipAddressPools: [a], interfaces: [eth0], ipAddressPoolSelectors: [{matchLabels: {a: b}}]}}`,
+			`{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: l}, spec: {ipAddressPools: ` +
+				`[a], interfaces: [eth0], ipAddressPoolSelectors: [{matchLabels: {a: b}}]}}`,
 			`{` + invalid + `}`,
 			"Name, IPAddressPools, IPAddressPool Selectors, Interfaces, Valid, Reason | Node Selectors, Message",
 			`l, ["a"], [{"matchLabels":{"a":"b"}}], ["eth0"], False, Overlap | <nil>, in words`,
 		},
 		{
-			`{apiVersion: metallb.io/v1beta1, kind: BGPAdvertisement, metadata: {name: b}, spec: {peers: [x], nodeSelectors: [{}]}}`,
+			`{apiVersion: metallb.io/v1beta1, kind: BGPAdvertisement, metadata: {name: b}, spec: {peers: [x], ` +
+				`nodeSelectors: [{}]}}`,
 			`{` + valid + `}`,
 			"Name, IPAddressPools, IPAddressPool Selectors, Peers, Valid, Reason | Node Selectors, Message",
 			`b, <nil>, <nil>, ["x"], True, Valid | [{}], used`,
 		},
 		{
-			`{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: r}, spec: {myASN: 64512, peerASN: 4200000000, peerAddress: 192.0.2.1, bfdProfile: fast, ebgpMultiHop: true}}`,
+			`{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: r}, spec: {myASN: 64512, peerASN: ` +
+				`4200000000, peerAddress: 192.0.2.1, bfdProfile: fast, ebgpMultiHop: true}}`,
 			`{` + valid + `}`,
 			"Name, Address, ASN, BFD Profile, Multi Hops, Valid, Reason | Message",
 			"r, 192.0.2.1, 4200000000, fast, true, True, Valid | used",
 		},
 		{
-			`{apiVersion: metallb.io/v1beta1, kind: BGPPeer, metadata: {name: r1}, spec: {myASN: 64512, peerASN: 64513, peerAddress: 192.0.2.1}}`,
+			`{apiVersion: metallb.io/v1beta1, kind: BGPPeer, metadata: {name: r1}, spec: {myASN: 64512, peerASN: ` +
+				`64513, peerAddress: 192.0.2.1}}`,
 			`{` + valid + `}`,
 			"Name, Address, ASN, BFD Profile, Multi Hops, Valid, Reason | Message",
 			"r1, 192.0.2.1, 64513, <nil>, <nil>, True, Valid | used",
@@ -74,7 +83,8 @@ func (s suite) columns(t *testing.T) {
 			"f, true, 300, 300, 3, True, Valid | used",
 		},
 		{
-			`{apiVersion: metallb.io/v1beta1, kind: Community, metadata: {name: c}, spec: {communities: [{name: one, value: "1:1"}]}}`,
+			`{apiVersion: metallb.io/v1beta1, kind: Community, metadata: {name: c}, spec: {communities: [{name: ` +
+				`one, value: "1:1"}]}}`,
 			`{` + invalid + `}`,
 			"Name, Communities, Valid, Reason | Message",
 			"c, one, False, Overlap | in words",
@@ -105,7 +115,8 @@ func (s suite) columns(t *testing.T) {
 		},
 		{
 			`{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: n1-r}}`,
-			`{node: n1, peer: r, peerAddress: 192.0.2.1, state: Established, since: "2026-01-02T03:04:05Z", prefixesSent: 12, bfdState: Up, lastError: in words}`,
+			`{node: n1, peer: r, peerAddress: 192.0.2.1, state: Established, since: "2026-01-02T03:04:05Z", ` +
+				`prefixesSent: 12, bfdState: Up, lastError: in words}`,
 			"Name, Node, Peer, State, Since, Prefixes, BFD | Address, Last Error",
 			"n1-r, n1, r, Established, *, 12, Up | 192.0.2.1, in words",
 		},
@@ -118,8 +129,11 @@ func (s suite) columns(t *testing.T) {
 				t.Fatal(err)
 			}
 			gvr := resourceOf(u)
-			body, err := plain.Get().AbsPath("/apis", gvr.Group, gvr.Version, "namespaces", "default", gvr.Resource, u.GetName()).
-				SetHeader("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io").Do(t.Context()).Raw()
+			body, err := plain.Get().
+				AbsPath("/apis", gvr.Group, gvr.Version, "namespaces", "default", gvr.Resource, u.GetName()).
+				SetHeader("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io").
+				Do(t.Context()).
+				Raw()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -153,13 +167,15 @@ func printed(t *testing.T, table metav1.Table, want string) (header, row string)
 		case i == 0:
 			sep = ""
 		case c.Priority > 0 && !wide:
-			sep, wide = " | ", true
+			sep = " | "
+			wide = true
 		}
 		cell := fmt.Sprint(table.Rows[0].Cells[i])
 		if number, ok := table.Rows[0].Cells[i].(float64); ok {
 			cell = fmt.Sprintf("%.0f", number)
 		}
-		if cell != "" && cell != "<nil>" && i < len(wanted) && strings.TrimSpace(wanted[i]) == "*" {
+		filled := cell != "" && cell != "<nil>"
+		if filled && i < len(wanted) && strings.TrimSpace(wanted[i]) == "*" {
 			cell = "*"
 		}
 		h.WriteString(sep + c.Name)

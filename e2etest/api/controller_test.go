@@ -41,7 +41,7 @@ func TestController(t *testing.T) {
 	}{
 		{"a Service gets an address in one request", c.assigns},
 		{"a changed type gives the address to the one that waits", c.changesType},
-		{"nothing is written in a settled cluster", func(t *testing.T) { c.rest(t, "default", "two") }},
+		{"nothing is written in a converged cluster", func(t *testing.T) { c.rest(t, "default", "two") }},
 		{"the next replica leads at once after a stop", func(t *testing.T) { c.hands(t, first) }},
 		{"a broken journal is repaired", c.journalBreaks},
 		{"pools that go with their definition keep their Services", c.definitionGoes},
@@ -80,7 +80,16 @@ func get(ctx context.Context, port int, path string) (string, error) {
 
 func (c *controllers) pool(t *testing.T, name, addresses string) {
 	t.Helper()
-	u := object(t, fmt.Sprintf(`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: %s, namespace: %s}, spec: {addresses: [%s]}}`, name, herald, addresses))
+	u := object(
+		t,
+		fmt.Sprintf(
+			`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: %s, namespace: %s}, spec: `+
+				`{addresses: [%s]}}`,
+			name,
+			herald,
+			addresses,
+		),
+	)
 	u.SetNamespace(herald)
 	eventually(t, "make pool "+name, func(ctx context.Context) error {
 		_, err := c.objects.Resource(pools).Namespace(herald).Create(ctx, u, metav1.CreateOptions{})
@@ -144,11 +153,15 @@ func (c *controllers) assigns(t *testing.T) {
 		t.Errorf("conditions (-want +got):\n%s", diff)
 	}
 	eventually(t, "the event IPAllocated", func(ctx context.Context) error {
-		l, err := c.kube.CoreV1().Events("default").List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.name=one,source=metallb-controller"}) // Kubernetes has events of its own
+		// Kubernetes has events of its own
+		l, err := c.kube.CoreV1().
+			Events("default").
+			List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.name=one,source=metallb-controller"})
 		if err != nil {
 			return err
 		}
-		if len(l.Items) != 1 || l.Items[0].Reason != "IPAllocated" || l.Items[0].Message != `Assigned IP ["192.0.2.0"]` {
+		if len(l.Items) != 1 || l.Items[0].Reason != "IPAllocated" ||
+			l.Items[0].Message != `Assigned IP ["192.0.2.0"]` {
 			return fmt.Errorf("events are %v", l.Items)
 		}
 		return nil
@@ -166,7 +179,8 @@ func (c *controllers) changesType(t *testing.T) {
 			c.has(t, name, fmt.Sprintf("192.0.2.%d", i+1))
 		}
 	}
-	if _, err := c.kube.CoreV1().Services("default").Patch(t.Context(), "one", types.MergePatchType, []byte(`{"spec":{"type":"ClusterIP"}}`), metav1.PatchOptions{}); err != nil {
+	if _, err := c.kube.CoreV1().Services("default").Patch(t.Context(), "one", types.MergePatchType,
+		[]byte(`{"spec":{"type":"ClusterIP"}}`), metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	c.has(t, "waiting", "192.0.2.0")
@@ -175,8 +189,11 @@ func (c *controllers) changesType(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if diff := cmp.Diff(map[string]string{"mine": "kept"}, s.Annotations); diff != "" || len(s.Status.Conditions) > 0 || address0(s) != "" {
-			return fmt.Errorf("address %q, annotations %v, conditions %v", address0(s), s.Annotations, s.Status.Conditions)
+		if diff := cmp.Diff(map[string]string{"mine": "kept"}, s.Annotations); diff != "" ||
+			len(s.Status.Conditions) > 0 ||
+			address0(s) != "" {
+			return fmt.Errorf("address %q, annotations %v, conditions %v", address0(s), s.Annotations,
+				s.Status.Conditions)
 		}
 		return nil
 	})
@@ -221,9 +238,11 @@ func (c *controllers) hands(t *testing.T, first *replica) {
 
 // journalBreaks: somebody writes nonsense into the journal and makes it immutable, and the next leader finds it so.
 func (c *controllers) journalBreaks(t *testing.T) {
-	broken := `{"data":{"writes":"{\"namespace\":\"default\",\"name\":\"a/b\",\"uid\":\"u\",\"version\":\"1\",\"addresses\":[\"192.0.2.1\"]}\n"},"immutable":true}`
+	broken := `{"data":{"writes":"{\"namespace\":\"default\",\"name\":\"a/b\",\"uid\":\"u\",\"version\":\"1\",` +
+		`\"addresses\":[\"192.0.2.1\"]}\n"},"immutable":true}`
 	maps := c.kube.CoreV1().ConfigMaps(herald)
-	if _, err := maps.Patch(t.Context(), "herald-allocations", types.MergePatchType, []byte(broken), metav1.PatchOptions{}); err != nil {
+	if _, err := maps.Patch(t.Context(), "herald-allocations", types.MergePatchType, []byte(broken),
+		metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	c.loseLease(t)
@@ -250,7 +269,8 @@ func (c *controllers) definitionGoes(t *testing.T) {
 		}
 		return err
 	})
-	if err := c.objects.Resource(crdResource).Delete(t.Context(), "ipaddresspools.metallb.io", metav1.DeleteOptions{}); err != nil {
+	if err := c.objects.Resource(crdResource).Delete(t.Context(), "ipaddresspools.metallb.io",
+		metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the definition is gone", func(ctx context.Context) error {
@@ -263,7 +283,8 @@ func (c *controllers) definitionGoes(t *testing.T) {
 	install(t, c.objects, "test", readCRDs(t))
 	c.pool(t, "other", "198.51.100.0/24")
 	c.prints(t, pools, herald, "other", validCondition, "^True ") // the controller works again
-	for name, address := range map[string]string{"three": "192.0.2.2", "four": "192.0.2.3", "waiting": "192.0.2.0", "five": "192.0.2.1"} {
+	for name, address := range map[string]string{"three": "192.0.2.2", "four": "192.0.2.3", "waiting": "192.0.2.0",
+		"five": "192.0.2.1"} {
 		s, err := c.kube.CoreV1().Services("default").Get(t.Context(), name, metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)

@@ -18,7 +18,8 @@ import (
 func (s suite) examples(t *testing.T) {
 	files, err := filepath.Glob(root + "/examples/*/*.y*ml")
 	samples, err2 := filepath.Glob(root + "/config/samples/*.yaml")
-	if err != nil || err2 != nil || len(files) == 0 || len(samples) == 0 {
+	found := len(files) > 0 && len(samples) > 0
+	if err != nil || err2 != nil || !found {
 		t.Fatalf("no examples: %v, %v", err, err2)
 	}
 	kinds := map[string]bool{}
@@ -39,7 +40,8 @@ func (s suite) examples(t *testing.T) {
 			s.example(t, file, u)
 		}
 	}
-	for _, kind := range []string{"IPAddressPool", "L2Advertisement", "BGPAdvertisement", "BGPPeer", "BFDProfile", "Service", "Deployment"} {
+	for _, kind := range []string{"IPAddressPool", "L2Advertisement", "BGPAdvertisement", "BGPPeer", "BFDProfile",
+		"Service", "Deployment"} {
 		if !kinds[kind] {
 			t.Errorf("no example has a %s: are the files read at all?", kind)
 		}
@@ -50,7 +52,8 @@ func (s suite) example(t *testing.T, file string, u *unstructured.Unstructured) 
 	t.Helper()
 	ours := strings.HasSuffix(u.GroupVersionKind().Group, "metallb.io")
 	if want := "metallb-system"; ours && u.GetNamespace() != want {
-		t.Errorf("%s: %s %s is in namespace %q, where Herald does not look; want %s", file, u.GetKind(), u.GetName(), u.GetNamespace(), want)
+		t.Errorf("%s: %s %s is in namespace %q, where Herald does not look; want %s", file, u.GetKind(), u.GetName(),
+			u.GetNamespace(), want)
 	}
 	u.SetNamespace("default") // the only one that this server has
 	_, err := s.client.Resource(resourceOf(u)).Namespace("default").Create(t.Context(), u,

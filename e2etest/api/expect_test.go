@@ -26,14 +26,19 @@ import (
 var (
 	services       = corev1.SchemeGroupVersion.WithResource("services")
 	endpointSlices = schema.GroupVersionResource{Group: "discovery.k8s.io", Version: "v1", Resource: "endpointslices"}
-	roleBindings   = schema.GroupVersionResource{Group: "rbac.authorization.k8s.io", Version: "v1", Resource: "rolebindings"}
-	bgpPeers       = schema.GroupVersionResource{Group: "metallb.io", Version: "v1beta2", Resource: "bgppeers"}
+	roleBindings   = schema.GroupVersionResource{
+		Group:    "rbac.authorization.k8s.io",
+		Version:  "v1",
+		Resource: "rolebindings",
+	}
+	bgpPeers = schema.GroupVersionResource{Group: "metallb.io", Version: "v1beta2", Resource: "bgppeers"}
 )
 
 // Paths for prints.
 const (
 	validCondition     = `{range .status.conditions[?(@.type=="Valid")]}{.status} {.reason} {.message}{end}`
-	allocatedCondition = `{range .status.conditions[?(@.type=="heraldlb.io/Allocated")]}{.status} {.reason} {.message}{end}`
+	allocatedCondition = `{range .status.conditions[?(@.type=="heraldlb.io/Allocated")]}{.status} {.reason} ` +
+		`{.message}{end}`
 )
 
 // matches reports an error unless text matches all patterns. ^ and $ match at each line.
@@ -68,7 +73,9 @@ func (c *controllers) prints(t *testing.T, gvr schema.GroupVersionResource, ns, 
 func (c *controllers) event(t *testing.T, ns, name, pattern string) {
 	t.Helper()
 	eventually(t, "an event of "+name, func(ctx context.Context) error {
-		list, err := c.kube.CoreV1().Events(ns).List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.name=" + name})
+		list, err := c.kube.CoreV1().
+			Events(ns).
+			List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.name=" + name})
 		if err != nil {
 			return err
 		}
@@ -86,7 +93,7 @@ func (c *controllers) says(t *testing.T, command string, patterns ...string) {
 	name, args, _ := strings.Cut(command, " ")
 	path := kubeProgram(t, "kubectl")
 	if name != "kubectl" {
-		path = program(t, name, "build")
+		path = binaryPath(t, name, "build")
 	}
 	eventually(t, command, func(context.Context) error {
 		out, err := c.run(t, path, strings.Fields(args)...)
@@ -97,9 +104,16 @@ func (c *controllers) says(t *testing.T, command string, patterns ...string) {
 	})
 }
 
-func (c *controllers) patch(t *testing.T, gvr schema.GroupVersionResource, ns, name, patch string, subresource ...string) {
+func (c *controllers) patch(
+	t *testing.T,
+	gvr schema.GroupVersionResource,
+	ns, name, patch string,
+	subresource ...string,
+) {
 	t.Helper()
-	_, err := c.objects.Resource(gvr).Namespace(ns).Patch(t.Context(), name, types.MergePatchType, []byte(patch), metav1.PatchOptions{}, subresource...)
+	_, err := c.objects.Resource(gvr).
+		Namespace(ns).
+		Patch(t.Context(), name, types.MergePatchType, []byte(patch), metav1.PatchOptions{}, subresource...)
 	c.must(t, err)
 }
 
@@ -111,24 +125,33 @@ func (c *controllers) drop(t *testing.T, gvr schema.GroupVersionResource, ns, na
 // changePool patches a pool, and waits until the controller has seen the change.
 func (c *controllers) changePool(t *testing.T, name, patch string) {
 	t.Helper()
-	u, err := c.objects.Resource(pools).Namespace(herald).Patch(t.Context(), name, types.MergePatchType, []byte(patch), metav1.PatchOptions{})
+	u, err := c.objects.Resource(pools).
+		Namespace(herald).
+		Patch(t.Context(), name, types.MergePatchType, []byte(patch), metav1.PatchOptions{})
 	c.must(t, err)
-	c.prints(t, pools, herald, name, `{.status.conditions[?(@.type=="Valid")].observedGeneration}`, fmt.Sprintf("^%d$", u.GetGeneration()))
+	c.prints(t, pools, herald, name, `{.status.conditions[?(@.type=="Valid")].observedGeneration}`,
+		fmt.Sprintf("^%d$", u.GetGeneration()))
 }
 
 // markers numbers the Services of caughtUp.
 var markers atomic.Int32
 
 // caughtUp returns when the controller has acted on all changes of Services so far. Use it in place of a sleep, before
-// you assert that something has not happened. The controller sees Services in order, and ends one round before it
-// begins the next. So the round that answers a first new Service knows all changes, and has ended when a second new
+// you assert that something has not happened. The controller sees Services in order, and ends one reconcile before it
+// begins the next. So the reconcile that answers a first new Service knows all changes, and has ended when a second new
 // Service has an answer. The two Services get no address.
 func (c *controllers) caughtUp(t *testing.T) {
 	t.Helper()
 	for range 2 {
 		name := fmt.Sprint("marker-", markers.Add(1))
-		c.apply(t, fmt.Sprintf(`{apiVersion: v1, kind: Service, metadata: {name: %s, annotations: {metallb.io/address-pool: none}},
-spec: {type: LoadBalancer, allocateLoadBalancerNodePorts: false, ports: [{port: 80}]}}`, name))
+		c.apply(
+			t,
+			fmt.Sprintf(
+				`{apiVersion: v1, kind: Service, metadata: {name: %s, annotations: {metallb.io/address-pool: none}},
+spec: {type: LoadBalancer, allocateLoadBalancerNodePorts: false, ports: [{port: 80}]}}`,
+				name,
+			),
+		)
 		c.prints(t, services, "default", name, allocatedCondition, "^False ")
 		c.drop(t, services, "default", name)
 	}
@@ -164,8 +187,8 @@ func (s *server) requests(t *testing.T) []string {
 	return out
 }
 
-// rest waits until controllers write nothing for a while, although a new label of a Service wakes their loops. A late
-// write only makes it wait longer. A controller that writes again and again fails the test.
+// rest waits until controllers write nothing for a while, although a new label of a Service triggers their loops. A
+// late write only makes it wait longer. A controller that writes again and again fails the test.
 func (c *controllers) rest(t *testing.T, ns, service string) {
 	t.Helper()
 	const quiet = 6 * time.Second // longer than the controller delays any write
@@ -175,7 +198,8 @@ func (c *controllers) rest(t *testing.T, ns, service string) {
 		all := c.server.requests(t)
 		if len(all) != seen {
 			c.patch(t, services, ns, service, fmt.Sprintf(`{"metadata":{"labels":{"wake":"%d"}}}`, len(all)))
-			seen, since = len(all), time.Now()
+			seen = len(all)
+			since = time.Now()
 		}
 		if time.Since(since) < quiet {
 			return fmt.Errorf("the last writes are %q", all[max(0, len(all)-5):])
@@ -189,7 +213,8 @@ func (c *controllers) leader(t *testing.T, not string) string {
 	t.Helper()
 	var holder string
 	eventually(t, "a new leader", func(context.Context) error {
-		if holder = c.holder(t); holder == "" || holder == not {
+		holder = c.holder(t)
+		if holder == "" || holder == not {
 			return fmt.Errorf("the holder of the Lease is %q", holder)
 		}
 		return nil
@@ -200,7 +225,9 @@ func (c *controllers) leader(t *testing.T, not string) string {
 // holder returns who has the Lease now, or "".
 func (c *controllers) holder(t *testing.T) string {
 	t.Helper()
-	list, err := c.kube.CoordinationV1().Leases(herald).List(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=herald-controller"})
+	list, err := c.kube.CoordinationV1().
+		Leases(herald).
+		List(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=herald-controller"})
 	c.must(t, err)
 	if len(list.Items) == 0 || list.Items[0].Spec.HolderIdentity == nil {
 		return ""
@@ -219,7 +246,7 @@ func (r *replica) stop(t *testing.T) {
 		if r.err != nil {
 			t.Errorf("the controller ended with %v", r.err)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the controller does not end")
 	}
 }

@@ -43,7 +43,10 @@ func badNetwork(t *testing.T, to *rest.Config, seed uint64) (*rest.Config, *netw
 	}
 	n := &network{
 		target: target, dice: rand.New(rand.NewPCG(seed, 1)), counts: map[string]int{},
-		http: http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true}, //nolint:gosec // its certificate is made at start
+		http: http.Transport{
+			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
+			ForceAttemptHTTP2: true,
+		}, //nolint:gosec // its certificate is made at start
 	}
 	proxy := &httputil.ReverseProxy{
 		Rewrite:       func(r *httputil.ProxyRequest) { r.SetURL(target) },
@@ -113,7 +116,9 @@ func (n *network) later(r *http.Request, delay time.Duration) {
 		return
 	}
 	again := r.Clone(context.WithoutCancel(r.Context()))
-	again.URL.Scheme, again.URL.Host, again.RequestURI = n.target.Scheme, n.target.Host, ""
+	again.URL.Scheme = n.target.Scheme
+	again.URL.Host = n.target.Host
+	again.RequestURI = ""
 	again.Body = io.NopCloser(bytes.NewReader(body))
 	n.late.Go(func() {
 		time.Sleep(delay)

@@ -79,7 +79,8 @@ func (c *controllers) distinct(t *testing.T, ns string, n int) map[string]string
 		for _, s := range list.Items {
 			out[address0(&s)] = s.Name
 		}
-		if delete(out, ""); len(out) != n {
+		delete(out, "")
+		if len(out) != n {
 			return fmt.Errorf("%d Services have %d addresses", len(list.Items), len(out))
 		}
 		return nil

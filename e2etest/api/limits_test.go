@@ -37,10 +37,18 @@ func (s suite) communityLimits(t *testing.T) {
 		values = append(values, fmt.Sprintf(`"large:4294967295:4294967295:%d"`, i))
 	}
 	community := func(of []string) string {
-		return "{apiVersion: metallb.io/v1beta1, kind: Community, metadata: {name: limit}, spec: {communities: [" + strings.Join(of, ", ") + "]}}"
+		return "{apiVersion: metallb.io/v1beta1, kind: Community, metadata: {name: limit}, spec: " +
+			"{communities: [" + strings.Join(
+			of,
+			", ",
+		) + "]}}"
 	}
 	advertisement := func(of []string) string {
-		return "{apiVersion: metallb.io/v1beta1, kind: BGPAdvertisement, metadata: {name: limit}, spec: {communities: [" + strings.Join(of, ", ") + "]}}"
+		return "{apiVersion: metallb.io/v1beta1, kind: BGPAdvertisement, metadata: {name: limit}, spec: " +
+			"{communities: [" + strings.Join(
+			of,
+			", ",
+		) + "]}}"
 	}
 	for name, manifest := range map[string]string{"aliases": community(aliases), "communities": advertisement(values)} {
 		if err := dryCreate(t, s.client, manifest); err != nil {
@@ -48,7 +56,8 @@ func (s suite) communityLimits(t *testing.T) {
 		}
 	}
 	aliases[most-1] = `{name: ` + fmt.Sprintf("a%0127d", 0) + `, value: "1:1"}`
-	if err := dryCreate(t, s.client, community(aliases)); err == nil || !strings.Contains(err.Error(), "is there more than once") {
+	if err := dryCreate(t, s.client, community(aliases)); err == nil ||
+		!strings.Contains(err.Error(), "is there more than once") {
 		t.Errorf("the first name again at the end: %.600v", err)
 	}
 }
@@ -84,7 +93,8 @@ func (s suite) poolLimits(t *testing.T) {
 		{"compared IPv6 prefixes", compared, v6prefix, ""},
 		{"compared IPv4 ranges", compared, v4, ""},
 		{"an overlap of the first and the last", compared, last(compared, v6, v6prefix(0)), "overlaps with"},
-		{"an overlap in IPv4 at the end", compared, last(compared, prefix, "10.0.148.7/32"), `"10.0.148.0/24" overlaps with "10.0.148.7/32"`},
+		{"an overlap in IPv4 at the end", compared, last(compared, prefix, "10.0.148.7/32"),
+			`"10.0.148.0/24" overlaps with "10.0.148.7/32"`},
 		// Beyond it the controller says so in the status.
 		{"more than are compared", compared + 1, last(compared+1, v6, v6(0)), ""},
 		{"the most ranges", most, v6, ""},
@@ -93,13 +103,21 @@ func (s suite) poolLimits(t *testing.T) {
 		{"backwards among the most ranges", most, last(most, v6, "10.0.0.2-10.0.0.1"), `ends before it starts`},
 		{"one more", most + 1, prefix, "must have at most 1000 items"},
 	} {
-		t.Run(c.name, func(t *testing.T) { // one by one: each costs the API server seconds, and it gives up on a request after 34
+		// one by one: each costs the API server seconds, and it gives up on a request after 34
+		t.Run(c.name, func(t *testing.T) {
 			var addresses []string
 			for i := range c.count {
 				addresses = append(addresses, `"`+c.at(i)+`"`)
 			}
-			err := dryCreate(t, s.client, fmt.Sprintf("{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: limit}, spec: {addresses: [%s]}}",
-				strings.Join(addresses, ", ")))
+			err := dryCreate(
+				t,
+				s.client,
+				fmt.Sprintf(
+					"{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: limit}, spec: "+
+						"{addresses: [%s]}}",
+					strings.Join(addresses, ", "),
+				),
+			)
 			switch {
 			case c.says == "" && err != nil:
 				t.Errorf("rejected: %.600v", err)

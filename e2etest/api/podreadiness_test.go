@@ -19,7 +19,8 @@ func TestPodReadinessPolicy(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
 	c.apply(t, `{apiVersion: v1, kind: ServiceAccount, metadata: {name: default, namespace: default}}`)
-	admin, controller := c.kube, c.as(t, "herald-controller")
+	admin := c.kube
+	controller := c.as(t, "herald-controller")
 	eventually(t, "create a Pod", func(ctx context.Context) error {
 		_, err := admin.CoreV1().Pods("default").Create(ctx, &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Name: "web", Labels: map[string]string{"app": "web"}},
@@ -28,31 +29,44 @@ func TestPodReadinessPolicy(t *testing.T) {
 		return err
 	})
 	patch := func(ctx context.Context, client kubernetes.Interface, change string, dryRun ...string) error {
-		_, err := client.CoreV1().Pods("default").Patch(ctx, "web", types.StrategicMergePatchType, []byte(change), metav1.PatchOptions{DryRun: dryRun}, "status")
+		_, err := client.CoreV1().
+			Pods("default").
+			Patch(ctx, "web", types.StrategicMergePatchType, []byte(change), metav1.PatchOptions{DryRun: dryRun},
+				"status")
 		return err
 	}
-	const running = `{"status":{"phase":"Running","podIP":"10.1.0.1","podIPs":[{"$patch":"replace"},{"ip":"10.1.0.1"}],"conditions":[
-		{"type":"Initialized","status":"True"},{"type":"Ready","status":"True"},{"type":"ContainersReady","status":"True"}]}}`
+	const running = `{"status":{"phase":"Running","podIP":"10.1.0.1",
+		"podIPs":[{"$patch":"replace"},{"ip":"10.1.0.1"}],"conditions":[
+		{"type":"Initialized","status":"True"},{"type":"Ready","status":"True"},
+		{"type":"ContainersReady","status":"True"}]}}`
 	if err := patch(t.Context(), admin, running); err != nil {
 		t.Fatal(err)
 	}
 	refused := map[string]string{
-		`{"status":{"podIP":"10.9.9.9","podIPs":[{"$patch":"replace"},{"ip":"10.9.9.9"}]}}`: "may change only the conditions in the status",
-		`{"metadata":{"labels":{"app":"other"}}}`:                                           "may not change metadata.labels",
-		`{"status":{"phase":"Failed"}}`:                                                     "may change only the conditions in the status",
-		`{"status":{"resize":"Infeasible"}}`:                                                "may change only the conditions in the status",
-		`{"status":{"conditions":[{"type":"Initialized","status":"False"}]}}`:               "may change only the condition Ready",
+		`{"status":{"podIP":"10.9.9.9","podIPs":[{"$patch":"replace"},{"ip":"10.9.9.9"}]}}`: "may change only the " +
+			"conditions in the status",
+		`{"metadata":{"labels":{"app":"other"}}}`: "may not change " +
+			"metadata.labels",
+		`{"status":{"phase":"Failed"}}`: "may change only the " +
+			"conditions in the status",
+		`{"status":{"resize":"Infeasible"}}`: "may change only the " +
+			"conditions in the status",
+		`{"status":{"conditions":[{"type":"Initialized","status":"False"}]}}`: "may change only the " +
+			"condition Ready",
 	}
 	for change, why := range refused {
-		eventually(t, "refuse "+change, func(ctx context.Context) error { // the policy counts a moment after it was made
-			if err := patch(ctx, controller, change, metav1.DryRunAll); err == nil || !strings.Contains(err.Error(), why) {
+		// the policy counts a moment after it was made
+		eventually(t, "refuse "+change, func(ctx context.Context) error {
+			if err := patch(ctx, controller, change, metav1.DryRunAll); err == nil ||
+				!strings.Contains(err.Error(), why) {
 				return errors.Join(errors.New("want: "+why), err)
 			}
 			return nil
 		})
 	}
 	for _, status := range []string{"False", "True"} {
-		change := `{"status":{"conditions":[{"type":"Ready","status":"` + status + `","reason":"NodeDead","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`
+		change := `{"status":{"conditions":[{"type":"Ready","status":"` + status + `","reason":"NodeDead",` +
+			`"lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`
 		if err := patch(t.Context(), controller, change); err != nil {
 			t.Errorf("Ready=%s: %v", status, err)
 		}

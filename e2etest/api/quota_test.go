@@ -44,7 +44,11 @@ func (m *meter) event(kind watch.EventType, s *corev1.Service) {
 	}
 	for prefix, limit := range quotaLimits() {
 		if n := m.holds(prefix); n > limit {
-			m.wrong = append(m.wrong, fmt.Sprintf("after a change of %s the namespace holds %d of %s, more than %d", s.Name, n, prefix, limit))
+			m.wrong = append(
+				m.wrong,
+				fmt.Sprintf("after a change of %s the namespace holds %d of %s, more than %d", s.Name, n, prefix,
+					limit),
+			)
 		}
 	}
 }
@@ -91,7 +95,9 @@ func (m *meter) complete(services int) error {
 		}
 	}
 	for name, s := range m.services {
-		has, policy, said := len(addressesOf(s)), *s.Spec.IPFamilyPolicy, ""
+		has := len(addressesOf(s))
+		policy := *s.Spec.IPFamilyPolicy
+		said := ""
 		for _, c := range s.Status.Conditions {
 			if c.Type == "heraldlb.io/Allocated" {
 				said = c.Reason + ": " + c.Message
@@ -112,8 +118,8 @@ func (m *meter) complete(services int) error {
 }
 
 // TestQuotaTakeover creates 100 Services at once, of one family, the other, and both, in a namespace with quotas, and
-// kills the leader in the middle: its successor must not give more than is left. Then those with addresses go and come
-// back, while others wait for what becomes free.
+// kills the leader in the middle: the next leader must not give more than is left. Then those with addresses go and
+// come back, while others wait for what becomes free.
 func TestQuotaTakeover(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
@@ -175,11 +181,13 @@ func (c *controllers) stacked(ctx context.Context, ns string, i int) error {
 		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 80}}},
 	}
 	policies := []corev1.IPFamilyPolicy{
-		corev1.IPFamilyPolicySingleStack, corev1.IPFamilyPolicySingleStack, corev1.IPFamilyPolicyPreferDualStack, corev1.IPFamilyPolicyRequireDualStack,
+		corev1.IPFamilyPolicySingleStack, corev1.IPFamilyPolicySingleStack, corev1.IPFamilyPolicyPreferDualStack,
+		corev1.IPFamilyPolicyRequireDualStack,
 	}
 	s.Spec.IPFamilyPolicy = &policies[i%4]
 	s.Spec.IPFamilies = [][]corev1.IPFamily{
-		{corev1.IPv4Protocol}, {corev1.IPv6Protocol}, {corev1.IPv4Protocol, corev1.IPv6Protocol}, {corev1.IPv6Protocol, corev1.IPv4Protocol},
+		{corev1.IPv4Protocol}, {corev1.IPv6Protocol}, {corev1.IPv4Protocol, corev1.IPv6Protocol},
+		{corev1.IPv6Protocol, corev1.IPv4Protocol},
 	}[i%4]
 	_, err := c.kube.CoreV1().Services(ns).Create(ctx, s, metav1.CreateOptions{})
 	return err
@@ -202,7 +210,8 @@ func (c *controllers) remove(t *testing.T, m *meter) []int {
 	m.mu.Unlock()
 	out = out[min(2, len(out)):]
 	for _, i := range out {
-		c.must(t, c.kube.CoreV1().Services("shop").Delete(t.Context(), fmt.Sprintf("web-%02d", i), metav1.DeleteOptions{}))
+		c.must(t,
+			c.kube.CoreV1().Services("shop").Delete(t.Context(), fmt.Sprintf("web-%02d", i), metav1.DeleteOptions{}))
 	}
 	return out
 }

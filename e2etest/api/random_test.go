@@ -28,8 +28,15 @@ func (s suite) random(t *testing.T) {
 	for i := range 150 {
 		wrong := i%2 == 0
 		addresses := randomPool(r, wrong)
-		err := dryCreate(t, s.client, fmt.Sprintf("{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: random}, spec: {addresses: [\"%s\"]}}",
-			strings.Join(addresses, `", "`)))
+		err := dryCreate(
+			t,
+			s.client,
+			fmt.Sprintf(
+				"{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: random}, spec: "+
+					"{addresses: [\"%s\"]}}",
+				strings.Join(addresses, `", "`),
+			),
+		)
 		said := err != nil && strings.Contains(err.Error(), "overlaps with")
 		if said != wrong || (err != nil && !said) {
 			t.Errorf("SEED=%d: %q: overlap is %t, but the API server says %v", seed, addresses, wrong, err)
@@ -52,7 +59,16 @@ func randomPool(r *rand.Rand, overlaps bool) []string {
 
 // randomRange is a prefix or range of either family in one of many spellings.
 func randomRange(r *rand.Rand) string {
-	bases := []string{"10.0.255.0", "203.0.113.0", "2001:db8::", "::", "fe80:0:0:1::", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:0", "1:2:3:4:5:6:7:8", "64:ff9b::"}
+	bases := []string{
+		"10.0.255.0",
+		"203.0.113.0",
+		"2001:db8::",
+		"::",
+		"fe80:0:0:1::",
+		"ffff:ffff:ffff:ffff:ffff:ffff:ffff:0",
+		"1:2:3:4:5:6:7:8",
+		"64:ff9b::",
+	}
 	base := netip.MustParseAddr(bases[r.IntN(len(bases))])
 	at := func() netip.Addr {
 		b := base.AsSlice()
@@ -77,7 +93,8 @@ func randomRange(r *rand.Rand) string {
 		}
 		return fmt.Sprintf("%s/%d", text(a), bits)
 	}
-	a, b := at(), at()
+	a := at()
+	b := at()
 	if b.Less(a) {
 		a, b = b, a
 	}
@@ -90,7 +107,8 @@ func overlap(addresses []string) bool {
 	var all []bounds
 	for _, a := range addresses {
 		if from, to, isRange := strings.Cut(a, "-"); isRange {
-			all = append(all, bounds{netip.MustParseAddr(strings.TrimSpace(from)), netip.MustParseAddr(strings.TrimSpace(to))})
+			all = append(all,
+				bounds{netip.MustParseAddr(strings.TrimSpace(from)), netip.MustParseAddr(strings.TrimSpace(to))})
 			continue
 		}
 		p := netip.MustParsePrefix(a).Masked()
@@ -104,7 +122,10 @@ func overlap(addresses []string) bool {
 	for i, x := range all {
 		for _, y := range all[:i] {
 			if x.first.BitLen() == y.first.BitLen() &&
-				bytes.Compare(x.first.AsSlice(), y.last.AsSlice()) <= 0 && bytes.Compare(y.first.AsSlice(), x.last.AsSlice()) <= 0 {
+				bytes.Compare(
+					x.first.AsSlice(),
+					y.last.AsSlice(),
+				) <= 0 && bytes.Compare(y.first.AsSlice(), x.last.AsSlice()) <= 0 {
 				return true
 			}
 		}

@@ -74,17 +74,9 @@ func (c *controllers) quota(t *testing.T) {
 	wg.Wait()
 	const why = `pool "main" has a quota of 10 for the IPv4 addresses of namespace shop, which holds 10`
 	state := map[string]string{}
-	deadline := time.After(patience)
+	deadline := time.After(waitTimeout)
 	for {
-		has, waits := 0, 0
-		for _, s := range state {
-			switch {
-			case strings.HasPrefix(s, "192.0.2."):
-				has++
-			case s == "QuotaExceeded: "+why:
-				waits++
-			}
-		}
+		has, waits := countQuota(state, why)
 		if has > 10 {
 			t.Fatalf("%d addresses, more than the quota of 10: %v", has, state)
 		}
@@ -104,6 +96,19 @@ func (c *controllers) quota(t *testing.T) {
 			t.Fatalf("%d with an address, %d that know of the quota, of 100: %v", has, waits, state)
 		}
 	}
+}
+
+// countQuota counts the Services that have an IP, and those that report the quota with the message why.
+func countQuota(state map[string]string, why string) (has, waits int) {
+	for _, s := range state {
+		switch {
+		case strings.HasPrefix(s, "192.0.2."):
+			has++
+		case s == "QuotaExceeded: "+why:
+			waits++
+		}
+	}
+	return has, waits
 }
 
 // allocated is the address of a Service, or why it has none.
@@ -134,7 +139,13 @@ func (c *controllers) shows(t *testing.T, ns, name, want string) {
 }
 
 func (c *controllers) reserved(t *testing.T) {
-	c.make(t, ipReservations, "bank", `{apiVersion: heraldlb.io/v1alpha1, kind: IPReservation, metadata: {name: desk}, spec: {pool: main, ipv4: 2, services: [desk]}}`)
+	c.make(
+		t,
+		ipReservations,
+		"bank",
+		`{apiVersion: heraldlb.io/v1alpha1, kind: IPReservation, metadata: {name: desk}, spec: {pool: main, ipv4: `+
+			`2, services: [desk]}}`,
+	)
 	c.holds(t, "2/2", "192.0.2.10 192.0.2.11", "Free", "Free")
 	c.must(t, c.balancer(t.Context(), "bank", "other"))
 	c.shows(t, "bank", "other", "192.0.2.12")

@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestRestoredEtcd: etcd gets the data of an older copy, so resource versions go back. A watch that goes on from a version that does
-// not exist yet would be silent, and new Services would get no address.
+// TestRestoredEtcd: etcd gets the data of an older copy, so resource versions go back. A watch that goes on from a
+// version that does not exist yet would be silent, and new Services would get no address.
 func TestRestoredEtcd(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t)
@@ -26,7 +26,8 @@ func TestRestoredEtcd(t *testing.T) {
 	c.service(t, "before")
 	c.has(t, "before", "192.0.2.0")
 
-	// While etcd stands still, its files are those of one moment. The copy may take longer than a leader lasts without etcd.
+	// While etcd stands still, its files are those of one moment. The copy may take longer than a leader lasts without
+	// etcd.
 	first.stop(t)
 	backup := filepath.Join(s.dir, "backup")
 	if err := s.etcd.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
@@ -43,7 +44,8 @@ func TestRestoredEtcd(t *testing.T) {
 	c.start(t).ready(t)
 	c.start(t).ready(t)   // the leader ends if it cannot renew its Lease for too long; this one stays
 	for i := range 1000 { // so many that it takes a while until the versions are reached again
-		if _, err := c.kube.CoreV1().ConfigMaps("default").Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "x"}}, metav1.CreateOptions{}); err != nil {
+		if _, err := c.kube.CoreV1().ConfigMaps("default").Create(t.Context(),
+			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "x"}}, metav1.CreateOptions{}); err != nil {
 			t.Fatalf("ConfigMap %d: %v", i, err)
 		}
 	}
@@ -58,7 +60,8 @@ func TestRestoredEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.start(t)
-	taken := map[string]bool{"": true, "192.0.2.0": true} // that of the lost Service may be remembered, as if somebody had deleted it
+	// that of the lost Service may be remembered, as if somebody had deleted it
+	taken := map[string]bool{"": true, "192.0.2.0": true}
 	for i := range 3 {
 		name := fmt.Sprint("after-", i)
 		c.service(t, name)

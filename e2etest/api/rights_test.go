@@ -30,7 +30,9 @@ func request(ctx context.Context, method, url, token, body string) (int, string,
 	if method == http.MethodPatch {
 		req.Header.Set("Content-Type", "application/merge-patch+json")
 	}
-	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // certificates are made at start
+	transport := &http.Transport{
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+	} //nolint:gosec // certificates are made at start
 	defer transport.CloseIdleConnections()
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
@@ -85,10 +87,12 @@ func TestSpeakerToken(t *testing.T) {
 	gets(t, reports, speaker, http.StatusOK) // the token is good
 
 	// A false owner would have the Service deleted. Another address would draw the traffic of 8.8.8.8 to its Pods.
-	forbidden(http.MethodPatch, status, `{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Pod","name":"x","uid":"x"}]}}`)
+	forbidden(http.MethodPatch, status,
+		`{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Pod","name":"x","uid":"x"}]}}`)
 	forbidden(http.MethodPatch, status, `{"status":{"loadBalancer":{"ingress":[{"ip":"8.8.8.8"}]}}}`)
 	forbidden(http.MethodDelete, reports, "")
-	forbidden(http.MethodPost, c.config.Host+"/api/v1/namespaces/default/events", `{"metadata":{"name":"x"},"involvedObject":{"namespace":"default"}}`)
+	forbidden(http.MethodPost, c.config.Host+"/api/v1/namespaces/default/events",
+		`{"metadata":{"name":"x"},"involvedObject":{"namespace":"default"}}`)
 
 	// A speaker may read no Secret until a BGPPeer names one, and then only that Secret.
 	forbidden(http.MethodGet, secrets, "")
@@ -112,8 +116,11 @@ func TestSpeakerToken(t *testing.T) {
 	gets(t, secrets+"/router-password", speaker, http.StatusForbidden)
 
 	// The token of the controller cannot give speakers more than the controller may do itself.
-	_, err = c.as(t, "herald-controller").RbacV1().Roles(herald).Patch(t.Context(), "herald-speaker-passwords", types.MergePatchType,
-		[]byte(`{"rules":[{"apiGroups":[""],"resources":["pods"],"verbs":["create"]}]}`), metav1.PatchOptions{})
+	_, err = c.as(t, "herald-controller").
+		RbacV1().
+		Roles(herald).
+		Patch(t.Context(), "herald-speaker-passwords", types.MergePatchType,
+			[]byte(`{"rules":[{"apiGroups":[""],"resources":["pods"],"verbs":["create"]}]}`), metav1.PatchOptions{})
 	c.must(t, matches(fmt.Sprint(err), "attempting to grant RBAC permissions not currently held"))
 
 	c.caughtUp(t)
@@ -128,20 +135,34 @@ func TestReservationRights(t *testing.T) {
 	background(t, kubeProgram(t, "kube-controller-manager"), "--kubeconfig", c.kubeconfig(t, token),
 		"--controllers", "clusterrole-aggregation", "--leader-elect=false", "--secure-port", "0")
 	for user, role := range map[string]string{"jane": "edit", "joe": "view"} {
-		c.apply(t, fmt.Sprintf(`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: %[1]s, namespace: shop},
-subjects: [{kind: User, name: %[1]s}], roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: %[2]s}}`, user, role))
+		c.apply(
+			t,
+			fmt.Sprintf(
+				`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: %[1]s, namespace: shop},
+subjects: [{kind: User, name: %[1]s}], roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: %[2]s}}`,
+				user,
+				role,
+			),
+		)
 	}
 	may := func(user, verb, ns string) bool {
-		r, err := c.kube.AuthorizationV1().SubjectAccessReviews().Create(t.Context(), &authorizationv1.SubjectAccessReview{
-			Spec: authorizationv1.SubjectAccessReviewSpec{User: user, ResourceAttributes: &authorizationv1.ResourceAttributes{
-				Namespace: ns, Verb: verb, Group: ipReservations.Group, Resource: ipReservations.Resource,
-			}},
-		}, metav1.CreateOptions{})
+		r, err := c.kube.AuthorizationV1().
+			SubjectAccessReviews().
+			Create(t.Context(), &authorizationv1.SubjectAccessReview{
+				Spec: authorizationv1.SubjectAccessReviewSpec{
+					User: user,
+					ResourceAttributes: &authorizationv1.ResourceAttributes{
+						Namespace: ns, Verb: verb, Group: ipReservations.Group, Resource: ipReservations.Resource,
+					},
+				},
+			}, metav1.CreateOptions{})
 		c.must(t, err)
 		return r.Status.Allowed
 	}
 	eventually(t, "jane may create, and joe may list", func(context.Context) error {
-		if jane, joe := may("jane", "create", "shop"), may("joe", "list", "shop"); !jane || !joe {
+		jane := may("jane", "create", "shop")
+		joe := may("joe", "list", "shop")
+		if !jane || !joe {
 			return fmt.Errorf("jane: %t, joe: %t", jane, joe)
 		}
 		return nil
@@ -160,7 +181,11 @@ func TestSecureMetrics(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t, "prometheus.secure=true", "prometheus.serviceAccount=prometheus")
 	for _, name := range []string{"prometheus", "other"} {
-		c.apply(t, fmt.Sprintf(`{apiVersion: v1, kind: ServiceAccount, metadata: {name: %s, namespace: metallb-system}}`, name))
+		c.apply(
+			t,
+			fmt.Sprintf(`{apiVersion: v1, kind: ServiceAccount, metadata: {name: %s, namespace: metallb-system}}`,
+				name),
+		)
 	}
 	page := fmt.Sprintf("://127.0.0.1:%d/metrics", c.start(t).metrics)
 	gets(t, "https"+page, c.tokenOf(t, "prometheus"), http.StatusOK, `^metallb_k8s_client_config_loaded_bool `)

@@ -35,14 +35,18 @@ const (
 	token = "local-test"
 )
 
-var crdResource = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+var crdResource = schema.GroupVersionResource{
+	Group:    "apiextensions.k8s.io",
+	Version:  "v1",
+	Resource: "customresourcedefinitions",
+}
 
-// patience is the deadline of everything that a test waits for. It only tells late from never.
-const patience = 2 * time.Minute
+// waitTimeout is the deadline of everything that a test waits for. It only tells late from never.
+const waitTimeout = 2 * time.Minute
 
-// program returns the path of a program in bin. Without the program the test is skipped, except in continuous
+// binaryPath returns the path of a program in bin. Without the program the test is skipped, except in continuous
 // integration.
-func program(t *testing.T, name, target string) string {
+func binaryPath(t *testing.T, name, target string) string {
 	t.Helper()
 	p, err := filepath.Abs(filepath.Join(root, "bin", name))
 	if err != nil {
@@ -59,7 +63,7 @@ func program(t *testing.T, name, target string) string {
 
 func kubeProgram(t *testing.T, name string) string {
 	t.Helper()
-	return program(t, "kubernetes/"+name, "bin/kubernetes")
+	return binaryPath(t, "kubernetes/"+name, "bin/kubernetes")
 }
 
 // server is etcd and kube-apiserver on the loopback interface. It can start again after a stop.
@@ -107,7 +111,8 @@ func newServer(t *testing.T, dir string) *server {
 		"--token-auth-file", writeFile(t, dir, "tokens.csv", token+",admin,admin,system:masters\n"),
 		"--audit-policy-file", writeFile(t, dir, "audit.yaml", auditPolicy), "--audit-log-path", s.auditLog(),
 		"--authorization-mode", "RBAC", "--endpoint-reconciler-type", "none",
-		"--enable-priority-and-fairness=false", "--etcd-count-metric-poll-period=0"} // work in the background that no test needs
+		// work in the background that no test needs
+		"--enable-priority-and-fairness=false", "--etcd-count-metric-poll-period=0"}
 	s.config = &rest.Config{
 		Host:            fmt.Sprintf("https://127.0.0.1:%d", port),
 		BearerToken:     token,
@@ -129,7 +134,8 @@ var starting = make(chan struct{}, runtime.GOMAXPROCS(0))
 // start returns when the API server is ready.
 func (s *server) start(t *testing.T) {
 	t.Helper()
-	etcd, api := kubeProgram(t, "etcd"), kubeProgram(t, "kube-apiserver")
+	etcd := kubeProgram(t, "etcd")
+	api := kubeProgram(t, "kube-apiserver")
 	starting <- struct{}{}
 	defer func() { <-starting }()
 	s.etcd = spawn(t, s.dir, etcd, s.etcdArgs...)
@@ -184,7 +190,8 @@ func spawn(t *testing.T, dir, path string, args ...string) *process {
 	}
 	defer log.Close()
 	p := &process{cmd: exec.Command(path, args...), log: log.Name(), ended: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = log, log
+	p.cmd.Stdout = log
+	p.cmd.Stderr = log
 	p.cmd.Env = append(os.Environ(), "GOGC=400") // more memory for less processor time
 	p.cmd.SysProcAttr = endsWithParent()
 	if err := p.cmd.Start(); err != nil {
@@ -242,7 +249,7 @@ func (p *process) showIfFailed(t *testing.T) {
 // eventually tries f until it gives no error.
 func eventually(t *testing.T, what string, f func(context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	var last error
 	for pause := 10 * time.Millisecond; ; pause = min(pause*3/2, 250*time.Millisecond) {
@@ -255,7 +262,7 @@ func eventually(t *testing.T, what string, f func(context.Context) error) {
 		}
 		select {
 		case <-ctx.Done():
-			t.Fatalf("not within %v: %s: %v", patience, what, last)
+			t.Fatalf("not within %v: %s: %v", waitTimeout, what, last)
 		case <-time.After(pause):
 		}
 	}
@@ -338,7 +345,8 @@ func install(t *testing.T, client dynamic.Interface, manager string, crds []*uns
 	t.Helper()
 	for _, crd := range crds {
 		eventually(t, "take "+crd.GetName(), func(ctx context.Context) error {
-			_, err := client.Resource(crdResource).Apply(ctx, crd.GetName(), crd, metav1.ApplyOptions{FieldManager: manager, Force: true})
+			_, err := client.Resource(crdResource).
+				Apply(ctx, crd.GetName(), crd, metav1.ApplyOptions{FieldManager: manager, Force: true})
 			if apierrors.IsInvalid(err) {
 				t.Fatalf("%s: %v", crd.GetName(), err)
 			}

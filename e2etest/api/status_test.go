@@ -20,7 +20,8 @@ var minimal = []string{
 	`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: min}, spec: {addresses: [192.0.2.0/28]}}`,
 	`{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: min}}`,
 	`{apiVersion: metallb.io/v1beta1, kind: BGPAdvertisement, metadata: {name: min}}`,
-	`{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: min}, spec: {myASN: 64512, peerASN: 64513, peerAddress: 192.0.2.1}}`,
+	`{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: min}, spec: {myASN: 64512, peerASN: 64513, ` +
+		`peerAddress: 192.0.2.1}}`,
 	`{apiVersion: metallb.io/v1beta1, kind: BFDProfile, metadata: {name: min}}`,
 	`{apiVersion: metallb.io/v1beta1, kind: Community, metadata: {name: min}}`,
 }
@@ -38,74 +39,89 @@ func (s suite) status(t *testing.T) {
 	for _, m := range minimal {
 		u := object(t, m)
 		t.Run(u.GetKind(), func(t *testing.T) {
-			objects, created := create(t, s.client, m)
-			want := created.DeepCopy()
-
-			// Through the object itself, a status is ignored.
-			setValid(created, "True", "Valid", "")
-			got, err := objects.Update(t.Context(), created, metav1.UpdateOptions{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if _, found, _ := unstructured.NestedSlice(got.Object, "status", "conditions"); found {
-				t.Error("an update of the object wrote its status")
-			}
-
-			// Through the status, everything else is.
-			setValid(got, "False", "Overlap", "in words")
-			_ = unstructured.SetNestedField(got.Object, map[string]any{}, "spec")
-			got, err = objects.UpdateStatus(t.Context(), got, metav1.UpdateOptions{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if diff := cmp.Diff(want.Object["spec"], got.Object["spec"]); diff != "" {
-				t.Errorf("writing the status changed the spec (-before +after):\n%s", diff)
-			}
-			conditions, _, _ := unstructured.NestedSlice(got.Object, "status", "conditions")
-			if len(conditions) != 1 || conditions[0].(map[string]any)["reason"] != "Overlap" {
-				t.Errorf("conditions are %v", conditions)
-			}
-			if got.GetGeneration() != want.GetGeneration() {
-				t.Errorf("writing the status changed the generation from %d to %d", want.GetGeneration(), got.GetGeneration())
-			}
-
-			// A decision made on an old object is refused.
-			want.SetResourceVersion(created.GetResourceVersion())
-			setValid(want, "True", "Valid", "")
-			if _, err := objects.UpdateStatus(t.Context(), want, metav1.UpdateOptions{}); !apierrors.IsConflict(err) {
-				t.Errorf("a status with an old resource version: want a conflict, got %v", err)
-			}
+			s.statusSubresource(t, m)
 		})
 	}
 	t.Run("values", s.statusValues)
 }
 
+// statusSubresource checks for the object of one manifest that spec and status are written separately.
+func (s suite) statusSubresource(t *testing.T, m string) {
+	t.Helper()
+	objects, created := create(t, s.client, m)
+	want := created.DeepCopy()
+
+	// Through the object itself, a status is ignored.
+	setValid(created, "True", "Valid", "")
+	got, err := objects.Update(t.Context(), created, metav1.UpdateOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, found, _ := unstructured.NestedSlice(got.Object, "status", "conditions"); found {
+		t.Error("an update of the object wrote its status")
+	}
+
+	// Through the status, everything else is.
+	setValid(got, "False", "Overlap", "in words")
+	_ = unstructured.SetNestedField(got.Object, map[string]any{}, "spec")
+	got, err = objects.UpdateStatus(t.Context(), got, metav1.UpdateOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(want.Object["spec"], got.Object["spec"]); diff != "" {
+		t.Errorf("writing the status changed the spec (-before +after):\n%s", diff)
+	}
+	conditions, _, _ := unstructured.NestedSlice(got.Object, "status", "conditions")
+	if len(conditions) != 1 || conditions[0].(map[string]any)["reason"] != "Overlap" {
+		t.Errorf("conditions are %v", conditions)
+	}
+	if got.GetGeneration() != want.GetGeneration() {
+		t.Errorf("writing the status changed the generation from %d to %d", want.GetGeneration(), got.GetGeneration())
+	}
+
+	// A decision made on an old object is refused.
+	want.SetResourceVersion(created.GetResourceVersion())
+	setValid(want, "True", "Valid", "")
+	if _, err := objects.UpdateStatus(t.Context(), want, metav1.UpdateOptions{}); !apierrors.IsConflict(err) {
+		t.Errorf("a status with an old resource version: want a conflict, got %v", err)
+	}
+}
+
 // writeStatus updates the status of an object. Kinds of which there is one for each Service have no status subresource.
-func writeStatus(ctx context.Context, objects dynamic.ResourceInterface, u *unstructured.Unstructured, o metav1.UpdateOptions) (*unstructured.Unstructured, error) {
+func writeStatus(
+	ctx context.Context,
+	objects dynamic.ResourceInterface,
+	u *unstructured.Unstructured,
+	o metav1.UpdateOptions,
+) (*unstructured.Unstructured, error) {
 	if k := u.GetKind(); k == "ServiceL2Status" || k == "ServiceBGPStatus" {
 		return objects.Update(ctx, u, o)
 	}
 	return objects.UpdateStatus(ctx, u, o)
 }
 
-// statusValues: what the programs write is taken, and a wrong state is not.
+// statusValues: what the components write is taken, and a wrong state is not.
 func (s suite) statusValues(t *testing.T) {
 	for _, c := range []struct {
 		manifest, status string
 		rejected         string
 	}{
-		{minimal[0], `{assignedIPv4: 3, availableIPv4: 13, assignedIPv6: 0, availableIPv6: 9223372036854775807, usedIPv4: 3/16}`, ""},
+		{minimal[0], `{assignedIPv4: 3, availableIPv4: 13, assignedIPv6: 0, availableIPv6: 9223372036854775807, ` +
+			`usedIPv4: 3/16}`, ""},
 		{minimal[0], `{assignedIPv4: many}`, "status.assignedIPv4"},
 		{`{apiVersion: metallb.io/v1beta1, kind: ServiceL2Status, metadata: {name: st}}`,
-			`{node: n1, serviceName: s, serviceNamespace: ns, interfaces: [{name: eth0}, {name: eth1}], reason: AddressConflict, message: in words}`, ""},
+			`{node: n1, serviceName: s, serviceNamespace: ns, interfaces: [{name: eth0}, {name: eth1}], reason: ` +
+				`AddressConflict, message: in words}`, ""},
 		{`{apiVersion: metallb.io/v1beta1, kind: ServiceBGPStatus, metadata: {name: st}, spec: {}}`,
 			`{node: n1, serviceName: s, serviceNamespace: ns, peers: [a, b]}`, ""},
 		{`{apiVersion: metallb.io/v1beta1, kind: ConfigurationState, metadata: {name: st}}`,
-			`{result: Invalid, errorSummary: in words, conditions: [{type: poolReconcilerValid, status: "False", reason: ConfigurationError, message: in words, lastTransitionTime: "2026-01-02T03:04:05Z"}]}`, ""},
+			`{result: Invalid, errorSummary: in words, conditions: [{type: poolReconcilerValid, status: "False", ` +
+				`reason: ConfigurationError, message: in words, lastTransitionTime: "2026-01-02T03:04:05Z"}]}`, ""},
 		{`{apiVersion: metallb.io/v1beta1, kind: ConfigurationState, metadata: {name: st}}`,
 			`{result: Wrong}`, `status.result: Unsupported value: "Wrong"`},
 		{`{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: st}}`,
-			`{node: n1, peer: p, peerAddress: 192.0.2.1, state: Established, since: "2026-01-02T03:04:05Z", prefixesSent: 12, bfdState: Up, lastError: ""}`, ""},
+			`{node: n1, peer: p, peerAddress: 192.0.2.1, state: Established, since: "2026-01-02T03:04:05Z", ` +
+				`prefixesSent: 12, bfdState: Up, lastError: ""}`, ""},
 		{`{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: st}}`,
 			`{state: Open}`, `status.state: Unsupported value: "Open"`},
 		{`{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: st}}`,
@@ -115,7 +131,8 @@ func (s suite) statusValues(t *testing.T) {
 			objects, u := create(t, s.client, c.manifest)
 			want := object(t, "status: "+c.status).Object["status"].(map[string]any)
 			u.Object["status"] = want
-			got, err := writeStatus(t.Context(), objects, u, metav1.UpdateOptions{FieldValidation: metav1.FieldValidationStrict})
+			got, err := writeStatus(t.Context(), objects, u,
+				metav1.UpdateOptions{FieldValidation: metav1.FieldValidationStrict})
 			if c.rejected != "" {
 				if err == nil || !strings.Contains(err.Error(), c.rejected) {
 					t.Fatalf("want an error about %s, got %v", c.rejected, err)

@@ -74,7 +74,8 @@ func (s suite) objects(t *testing.T) {
 				})
 			}
 			if count["accepted"] == 0 || count["rejected"] == 0 {
-				t.Errorf("%d accepted and %d rejected objects: a kind needs at least one of each", count["accepted"], count["rejected"])
+				t.Errorf("%d accepted and %d rejected objects: a kind needs at least one of each", count["accepted"],
+					count["rejected"])
 			}
 		})
 	}
@@ -134,7 +135,8 @@ func runCase(t *testing.T, client dynamic.Interface, c testCase, name string) {
 	} else {
 		before := u.DeepCopy()
 		maps.Copy(before.Object, c.from)
-		created, createErr := objects.Create(t.Context(), before, metav1.CreateOptions{FieldValidation: metav1.FieldValidationStrict})
+		created, createErr := objects.Create(t.Context(), before,
+			metav1.CreateOptions{FieldValidation: metav1.FieldValidationStrict})
 		if createErr != nil {
 			t.Fatalf("the object to start from: %v", createErr)
 		}
@@ -154,16 +156,23 @@ func runCase(t *testing.T, client dynamic.Interface, c testCase, name string) {
 		if err == nil {
 			t.Fatalf("accepted, but should be rejected: it says %q", c.says)
 		}
-		t.Log(err) // with -v, to read the messages as a user does
-		for _, s := range c.says {
-			if !strings.Contains(err.Error(), s) {
-				t.Errorf("the message does not say %q:\n%v", s, err)
-			}
+		checkRejection(t, err, c)
+	}
+}
+
+// checkRejection checks that a validation error has the expected texts, and none about the internals of CEL.
+func checkRejection(t *testing.T, err error, c testCase) {
+	t.Helper()
+	t.Log(err) // with -v, to read the messages as a user does
+	for _, s := range c.says {
+		if !strings.Contains(err.Error(), s) {
+			t.Errorf("the message does not say %q:\n%v", s, err)
 		}
-		for _, s := range []string{"evaluation error", "cost budget", "no such key", "no such overload", "failed rule", "evaluating rule"} {
-			if strings.Contains(err.Error(), s) {
-				t.Errorf("the message shows the inside of a rule (%q):\n%v", s, err)
-			}
+	}
+	for _, s := range []string{"evaluation error", "cost budget", "no such key", "no such overload", "failed rule",
+		"evaluating rule"} {
+		if strings.Contains(err.Error(), s) {
+			t.Errorf("the message shows the inside of a rule (%q):\n%v", s, err)
 		}
 	}
 }

@@ -74,8 +74,10 @@ func (c *controllers) teamReturns(t *testing.T) {
 
 	c.drop(t, services, "shop", "front")
 	c.asks(t, "default", "thief", "metallb.io/loadBalancerIPs: 192.168.2.170")
-	c.prints(t, services, "default", "thief", allocatedCondition, `^False AddressReserved .*192.168.2.170.*shop/shop-front`)
-	c.says(t, "heraldctl addresses", `^192.168.2.170 +- +shared +- +- +shop/shop-front`, `^192.168.2.128 +default/my-lb +first-pool `)
+	c.prints(t, services, "default", "thief", allocatedCondition,
+		`^False AddressReserved .*192.168.2.170.*shop/shop-front`)
+	c.says(t, "heraldctl addresses", `^192.168.2.170 +- +shared +- +- +shop/shop-front`,
+		`^192.168.2.128 +default/my-lb +first-pool `)
 	c.says(t, "heraldctl explain service default/thief", `change the IPReservation that the message names`)
 
 	c.asks(t, "shop", "front", "")
@@ -107,7 +109,8 @@ func (c *controllers) teamQuota(t *testing.T) {
 // teamRemembered: a Service without a reservation has its address back, although another Service came in between.
 func (c *controllers) teamRemembered(t *testing.T, first *replica) {
 	c.drop(t, services, "shop", "web-2")
-	c.prints(t, corev1.SchemeGroupVersion.WithResource("configmaps"), herald, "herald-allocations", "{.data.remembered}", `web-2.*192.168.2.163`)
+	c.prints(t, corev1.SchemeGroupVersion.WithResource("configmaps"), herald, "herald-allocations",
+		"{.data.remembered}", `web-2.*192.168.2.163`)
 	first.stop(t)
 	c.start(t)
 	c.asks(t, "shop", "next", fromShared)

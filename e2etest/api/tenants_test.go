@@ -25,7 +25,11 @@ import (
 
 const sharingKey = "metallb.io/allow-shared-ip"
 
-var l2Advertisements = schema.GroupVersionResource{Group: "metallb.io", Version: "v1beta1", Resource: "l2advertisements"}
+var l2Advertisements = schema.GroupVersionResource{
+	Group:    "metallb.io",
+	Version:  "v1beta1",
+	Resource: "l2advertisements",
+}
 
 // tenants are two teams: shop has a Service, and mallory may edit the namespace bank.
 type tenants struct {
@@ -33,20 +37,32 @@ type tenants struct {
 	mallory kubernetes.Interface
 }
 
-// TestTenants lets mallory try to take, darken or move the address of a Service in shop. The Service must never lose it,
-// and mallory must not end up on it: only one who fits may share it.
+// TestTenants lets mallory try to take, darken or move the address of a Service in shop. The Service must never lose
+// it, and mallory must not end up on it: only one who fits may share it.
 func TestTenants(t *testing.T) {
 	t.Parallel()
 	c := tenants{controllers: sharedCluster(t)}
 	c.start(t).ready(t)
-	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main}, spec: {addresses: [192.0.2.0/24]}}`)
+	c.make(
+		t,
+		pools,
+		herald,
+		`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main}, spec: {addresses: `+
+			`[192.0.2.0/24]}}`,
+	)
 	c.make(t, pools, herald, `{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: strict},
 spec: {addresses: [198.51.100.0/24], autoAssign: false, sharing: Namespace}}`)
-	c.make(t, l2Advertisements, herald, `{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: public},
-spec: {serviceSelectors: [{matchLabels: {expose: public}}]}}`)
+	c.make(
+		t,
+		l2Advertisements,
+		herald,
+		`{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: public},
+spec: {serviceSelectors: [{matchLabels: {expose: public}}]}}`,
+	)
 	c.make(t, l2Advertisements, herald, `{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: far},
 spec: {serviceSelectors: [{matchLabels: {expose: far}}], nodeSelectors: [{matchLabels: {far: away}}]}}`)
-	for name, gvr := range map[string]schema.GroupVersionResource{"main": pools, "strict": pools, "public": l2Advertisements, "far": l2Advertisements} {
+	for name, gvr := range map[string]schema.GroupVersionResource{"main": pools, "strict": pools,
+		"public": l2Advertisements, "far": l2Advertisements} {
 		c.prints(t, gvr, herald, name, validCondition, ".") // the controller knows the object
 	}
 	c.mallory = c.editor(t, "mallory", "bank")
@@ -61,8 +77,8 @@ spec: {serviceSelectors: [{matchLabels: {expose: far}}], nodeSelectors: [{matchL
 	t.Run("mallory cannot write what Herald has written down", c.forges)
 }
 
-// editor returns a client with the rights of the role edit in one namespace. They are in two roles of which a controller
-// of Kubernetes, which does not run here, makes the role edit.
+// editor returns a client with the rights of the role edit in one namespace. They are in two roles of which a
+// controller of Kubernetes, which does not run here, makes the role edit.
 func (c *tenants) editor(t *testing.T, user, namespace string) kubernetes.Interface {
 	t.Helper()
 	for _, role := range []string{"system:aggregate-to-edit", "system:aggregate-to-view"} {
@@ -117,7 +133,8 @@ func attacks() []attack {
 	stays := func(s *corev1.Service, _ string) { s.Finalizers = []string{"example.com/stays"} }
 	full := func(s *corev1.Service, _ string) {
 		s.Annotations = map[string]string{sharingKey: s.Annotations[sharingKey]}
-		s.Annotations["fill"] = strings.Repeat("x", 256<<10-len("fill"+sharingKey+s.Annotations[sharingKey])) // the most that the API server allows
+		// the most that the API server allows
+		s.Annotations["fill"] = strings.Repeat("x", 256<<10-len("fill"+sharingKey+s.Annotations[sharingKey]))
 	}
 	strict := func(s *corev1.Service) { s.Annotations["metallb.io/address-pool"] = "strict" }
 	return []attack{
@@ -127,35 +144,68 @@ func attacks() []attack {
 		{name: "a newcomer with the port of the victim", with: both(port, asks)},
 		{name: "a newcomer with policy Local", with: both(isLocal, asks)},
 		{name: "the same selector in another namespace", victim: local, with: both(isLocal, asks)},
-		{name: "no selector", victim: func(s *corev1.Service) { local(s); s.Spec.Selector = nil }, with: both(isLocal, asks, func(s *corev1.Service, _ string) { s.Spec.Selector = nil })},
+		{
+			name:   "no selector",
+			victim: func(s *corev1.Service) { local(s); s.Spec.Selector = nil },
+			with:   both(isLocal, asks, func(s *corev1.Service, _ string) { s.Spec.Selector = nil }),
+		},
 		{name: "a guessed key, where a pool allows sharing in one namespace only", victim: strict, with: asks},
-		{name: "it joins, and loses its label", with: label("public"), then: []func(*corev1.Service, string){label("no")}},
+		{
+			name: "it joins, and loses its label",
+			with: label("public"),
+			then: []func(*corev1.Service, string){label("no")},
+		},
 		{name: "it was there first, and takes the port", older: true, then: []func(*corev1.Service, string){port}},
-		{name: "it was there first, and loses its label", older: true, then: []func(*corev1.Service, string){label("far")}},
+		{
+			name:  "it was there first, and loses its label",
+			older: true,
+			then:  []func(*corev1.Service, string){label("far")},
+		},
 		{name: "it was there first, and becomes Local", older: true, then: []func(*corev1.Service, string){isLocal}},
 		{name: "it was there first, and changes the key", older: true, then: []func(*corev1.Service, string){
 			func(s *corev1.Service, _ string) { s.Annotations[sharingKey] = "mine" },
 		}},
-		{name: "it was there first, shares no more, and asks for the address", older: true, then: []func(*corev1.Service, string){
-			both(func(s *corev1.Service, _ string) { delete(s.Annotations, sharingKey) }, asks),
-		}},
-		{name: "it was there first, and takes the port in two steps", older: true, then: []func(*corev1.Service, string){
-			func(s *corev1.Service, _ string) { s.Spec.Ports[0].Port = 8443 }, port,
-		}},
-		{name: "it was there first, is deleted and stays, and takes the port", older: true, then: []func(*corev1.Service, string){stays, port}},
-		{name: "it was there first, takes the port, and has no room for new annotations", older: true, then: []func(*corev1.Service, string){both(port, full)}},
+		{
+			name:  "it was there first, shares no more, and asks for the address",
+			older: true,
+			then: []func(*corev1.Service, string){
+				both(func(s *corev1.Service, _ string) { delete(s.Annotations, sharingKey) }, asks),
+			},
+		},
+		{
+			name:  "it was there first, and takes the port in two steps",
+			older: true,
+			then: []func(*corev1.Service, string){
+				func(s *corev1.Service, _ string) { s.Spec.Ports[0].Port = 8443 }, port,
+			},
+		},
+		{
+			name:  "it was there first, is deleted and stays, and takes the port",
+			older: true,
+			then:  []func(*corev1.Service, string){stays, port},
+		},
+		{
+			name:  "it was there first, takes the port, and has no room for new annotations",
+			older: true,
+			then:  []func(*corev1.Service, string){both(port, full)},
+		},
 	}
 }
 
 func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
 	build := func(name string, port int32) *corev1.Service {
 		return &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"expose": "public"}, Annotations: map[string]string{sharingKey: t.Name()}},
+			ObjectMeta: metav1.ObjectMeta{
+				Name:        name,
+				Labels:      map[string]string{"expose": "public"},
+				Annotations: map[string]string{sharingKey: t.Name()},
+			},
 			Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": "web"},
 				Ports: []corev1.ServicePort{{Port: port, TargetPort: intstr.FromInt32(80)}}},
 		}
 	}
-	victim, evil := build(victimName, 443), build(evilName, 80)
+	victim := build(victimName, 443)
+	evil := build(evilName, 80)
 	if a.victim != nil {
 		a.victim(victim)
 	}
@@ -181,16 +231,7 @@ func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
 	}
 	for _, change := range a.then {
 		eventually(t, "mallory changes the Service", func(ctx context.Context) error {
-			s, err := c.mallory.CoreV1().Services("bank").Get(ctx, evilName, metav1.GetOptions{})
-			if err != nil {
-				return err
-			}
-			change(s, address)
-			deleted := len(s.Finalizers) > 0 && s.DeletionTimestamp == nil
-			if _, err = c.mallory.CoreV1().Services("bank").Update(ctx, s, metav1.UpdateOptions{}); err == nil && deleted {
-				err = c.mallory.CoreV1().Services("bank").Delete(ctx, evilName, metav1.DeleteOptions{})
-			}
-			return err
+			return c.changeAsMallory(ctx, evilName, func(s *corev1.Service) { change(s, address) })
 		})
 		c.caughtUp(t)
 	}
@@ -202,6 +243,23 @@ func (c *tenants) attack(t *testing.T, a attack, victimName, evilName string) {
 		return err
 	})
 	c.unharmed(t, victimName, address, changes)
+}
+
+// changeAsMallory updates one of mallory's Services. If that leaves it with a finalizer, it also deletes it.
+func (c *tenants) changeAsMallory(ctx context.Context, name string, change func(*corev1.Service)) error {
+	own := c.mallory.CoreV1().Services("bank")
+	s, err := own.Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	change(s)
+	if _, err := own.Update(ctx, s, metav1.UpdateOptions{}); err != nil {
+		return err
+	}
+	if len(s.Finalizers) > 0 && s.DeletionTimestamp == nil {
+		return own.Delete(ctx, name, metav1.DeleteOptions{})
+	}
+	return nil
 }
 
 // create creates a Service, and returns its address when it has one, or has learnt why not.
@@ -243,7 +301,15 @@ func (c *tenants) unharmed(t *testing.T, name, address string, seen <-chan watch
 
 // forges: who has changed its Service is known from a condition. It is worth something only if mallory cannot write it.
 func (c *tenants) forges(t *testing.T) {
-	terms := []metav1.Condition{{Type: "heraldlb.io/State", Status: metav1.ConditionTrue, Reason: "Recorded", Message: "forged", LastTransitionTime: metav1.Now()}}
+	terms := []metav1.Condition{
+		{
+			Type:               "heraldlb.io/State",
+			Status:             metav1.ConditionTrue,
+			Reason:             "Recorded",
+			Message:            "forged",
+			LastTransitionTime: metav1.Now(),
+		},
+	}
 	s := &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: "forger", Annotations: map[string]string{sharingKey: "k"}},
 		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 80}}},
@@ -257,12 +323,21 @@ func (c *tenants) forges(t *testing.T) {
 	if len(made.Status.Conditions)+len(made.Status.LoadBalancer.Ingress) > 0 {
 		t.Errorf("a new Service can have a status: %+v", made.Status)
 	}
-	patch := []byte(`{"status":{"conditions":[{"type":"heraldlb.io/State","status":"True","reason":"Recorded","message":"forged","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`)
-	if _, err := c.mallory.CoreV1().Services("bank").Patch(t.Context(), "forger", types.MergePatchType, patch, metav1.PatchOptions{}, "status"); !apierrors.IsForbidden(err) {
+	patch := []byte(
+		`{"status":{"conditions":[{"type":"heraldlb.io/State","status":"True","reason":"Recorded",` +
+			`"message":"forged","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`,
+	)
+	if _, err := c.mallory.CoreV1().Services("bank").Patch(t.Context(), "forger", types.MergePatchType, patch,
+		metav1.PatchOptions{}, "status"); !apierrors.IsForbidden(
+		err,
+	) {
 		t.Errorf("mallory may write the status: %v", err)
 	}
-	now, err := c.mallory.CoreV1().Services("bank").Patch(t.Context(), "forger", types.MergePatchType, patch, metav1.PatchOptions{})
-	if err != nil || slices.ContainsFunc(now.Status.Conditions, func(c metav1.Condition) bool { return c.Message == "forged" }) {
+	now, err := c.mallory.CoreV1().
+		Services("bank").
+		Patch(t.Context(), "forger", types.MergePatchType, patch, metav1.PatchOptions{})
+	if err != nil ||
+		slices.ContainsFunc(now.Status.Conditions, func(c metav1.Condition) bool { return c.Message == "forged" }) {
 		t.Errorf("the status can be written with the rest: %v %+v", err, now.Status)
 	}
 }

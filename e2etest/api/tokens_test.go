@@ -47,9 +47,18 @@ func (c *controllers) tokenOn(t *testing.T, node string) string {
 		}, metav1.CreateOptions{})
 		return err
 	})
-	r, err := c.kube.CoreV1().ServiceAccounts(herald).CreateToken(t.Context(), "herald-speaker", &authenticationv1.TokenRequest{
-		Spec: authenticationv1.TokenRequestSpec{BoundObjectRef: &authenticationv1.BoundObjectReference{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID}},
-	}, metav1.CreateOptions{})
+	r, err := c.kube.CoreV1().
+		ServiceAccounts(herald).
+		CreateToken(t.Context(), "herald-speaker", &authenticationv1.TokenRequest{
+			Spec: authenticationv1.TokenRequestSpec{
+				BoundObjectRef: &authenticationv1.BoundObjectReference{
+					APIVersion: "v1",
+					Kind:       "Pod",
+					Name:       pod.Name,
+					UID:        pod.UID,
+				},
+			},
+		}, metav1.CreateOptions{})
 	c.must(t, err)
 	return r.Status.Token
 }
@@ -66,15 +75,29 @@ func TestTokenOfNode(t *testing.T) {
 		others  = "may write only the reports of this node"
 	)
 	state := func(name, node string) string {
-		return fmt.Sprintf(`{"apiVersion": "metallb.io/v1beta1", "kind": "ConfigurationState", "metadata": {"name": %q, "namespace": %q, "labels": {"metallb.io/node-name": %q}}}`,
-			name, herald, node)
+		return fmt.Sprintf(
+			`{"apiVersion": "metallb.io/v1beta1", "kind": "ConfigurationState", "metadata": {"name": %q, `+
+				`"namespace": %q, "labels": {"metallb.io/node-name": %q}}}`,
+			name,
+			herald,
+			node,
+		)
 	}
 	answer := func(label, node, more string) string {
-		return fmt.Sprintf(`{"apiVersion": "metallb.io/v1beta1", "kind": "ServiceL2Status", "metadata": {"name": "x", "labels": {"metallb.io/node": %q}%s}, "status": {"node": %q}}`,
-			label, more, node)
+		return fmt.Sprintf(
+			`{"apiVersion": "metallb.io/v1beta1", "kind": "ServiceL2Status", "metadata": {"name": "x", "labels": `+
+				`{"metallb.io/node": %q}%s}, "status": {"node": %q}}`,
+			label,
+			more,
+			node,
+		)
 	}
 	peering := func(name string) string {
-		return fmt.Sprintf(`{"apiVersion": "heraldlb.io/v1alpha1", "kind": "BGPSession", "metadata": {"name": %q, "labels": {"metallb.io/node": "a"}}}`, name)
+		return fmt.Sprintf(
+			`{"apiVersion": "heraldlb.io/v1alpha1", "kind": "BGPSession", "metadata": {"name": %q, "labels": `+
+				`{"metallb.io/node": "a"}}}`,
+			name,
+		)
 	}
 	c.apply(t, state("speaker-a", "a")+"\n---\n"+state("speaker-b", "b"))
 	const accuses = `{"status": {"unreachable": ["c"]}}`
@@ -91,11 +114,12 @@ func TestTokenOfNode(t *testing.T) {
 		attempt{http.MethodPost, answers, answer("a", "a", ""), ""},
 		attempt{http.MethodPost, session, peering("a.tor"), ""},
 	)
-	c.attempts(t, c.tokenOf(t, "herald-speaker"), attempt{http.MethodPost, answers, answer("a", "a", ""), "needs the token of its Pod"})
+	c.attempts(t, c.tokenOf(t, "herald-speaker"),
+		attempt{http.MethodPost, answers, answer("a", "a", ""), "needs the token of its Pod"})
 }
 
-// TestControllerToken: with each right to write, the token of the controller can do only what the controller does. All other tests show
-// that it can do that.
+// TestControllerToken: with each right to write, the token of the controller can do only what the controller does. All
+// other tests show that it can do that.
 func TestControllerToken(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
@@ -119,30 +143,67 @@ func TestControllerToken(t *testing.T) {
 		ours    = "/api/v1/namespaces/default/services/ours/status"
 		address = `{"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}}`
 	)
-	c.attempts(t, c.tokenOf(t, "herald-controller"),
-		attempt{http.MethodPatch, ours, `{"metadata": {"ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": "x", "uid": "x"}]}}`, "metadata.ownerReferences"},
+	c.attempts(
+		t,
+		c.tokenOf(t, "herald-controller"),
+		attempt{
+			http.MethodPatch,
+			ours,
+			`{"metadata": {"ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": "x", "uid": "x"}]}}`,
+			"metadata.ownerReferences",
+		},
 		attempt{http.MethodPatch, ours, `{"metadata": {"finalizers": ["example.com/stay"]}}`, "metadata.finalizers"},
 		attempt{http.MethodPatch, ours, `{"metadata": {"labels": {"a": "b"}}}`, "the labels of a Service"},
-		attempt{http.MethodPatch, ours, `{"metadata": {"annotations": {"metallb.io/address-pool": "x"}}}`, "only its own annotations"},
-		attempt{http.MethodPatch, ours, `{"status": {"conditions": [{"type": "Other", "status": "True", "reason": "R", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z"}]}}`,
-			"only its own conditions"},
+		attempt{
+			http.MethodPatch,
+			ours,
+			`{"metadata": {"annotations": {"metallb.io/address-pool": "x"}}}`,
+			"only its own annotations",
+		},
+		attempt{
+			http.MethodPatch,
+			ours,
+			`{"status": {"conditions": [{"type": "Other", "status": "True", "reason": "R", "message": "", ` +
+				`"lastTransitionTime": "2026-01-01T00:00:00Z"}]}}`,
+			"only its own conditions",
+		},
 		attempt{http.MethodPatch, strings.Replace(ours, "ours", "theirs", 1), address, "of its class"},
 		attempt{http.MethodPatch, strings.Replace(ours, "ours", "inner", 1), address, "LoadBalancer"},
 		attempt{http.MethodPatch, ours, address, ""},
 		attempt{http.MethodPatch, strings.Replace(ours, "ours", "large", 1), address, ""},
 		attempt{http.MethodPost, "/api/v1" + own + "secrets",
-			`{"metadata": {"name": "herald-memberlist", "annotations": {"kubernetes.io/service-account.name": "default"}}, "type": "kubernetes.io/service-account-token"}`, "only the Secret"},
-		attempt{http.MethodPost, "/api/v1" + own + "secrets", `{"metadata": {"name": "router-password"}}`, "only the Secret"},
-		attempt{http.MethodPost, "/api/v1" + own + "configmaps", `{"metadata": {"name": "x"}}`, "only herald-allocations"},
-		attempt{http.MethodPost, "/apis/coordination.k8s.io/v1" + own + "leases", `{"metadata": {"name": "x"}}`, "only herald-controller"},
+			`{"metadata": {"name": "herald-memberlist", "annotations": {"kubernetes.io/service-account.name": ` +
+				`"default"}}, "type": "kubernetes.io/service-account-token"}`, "only the Secret"},
+		attempt{
+			http.MethodPost,
+			"/api/v1" + own + "secrets",
+			`{"metadata": {"name": "router-password"}}`,
+			"only the Secret",
+		},
+		attempt{
+			http.MethodPost,
+			"/api/v1" + own + "configmaps",
+			`{"metadata": {"name": "x"}}`,
+			"only herald-allocations",
+		},
+		attempt{
+			http.MethodPost,
+			"/apis/coordination.k8s.io/v1" + own + "leases",
+			`{"metadata": {"name": "x"}}`,
+			"only herald-controller",
+		},
 		attempt{http.MethodPost, "/apis/metallb.io/v1beta1" + own + "configurationstates",
-			`{"apiVersion": "metallb.io/v1beta1", "kind": "ConfigurationState", "metadata": {"name": "speaker-a"}}`, "only controller"},
+			`{"apiVersion": "metallb.io/v1beta1", "kind": "ConfigurationState", "metadata": {"name": "speaker-a"}}`,
+			"only controller"},
 		attempt{http.MethodPost, "/apis/metallb.io/v1beta1" + own + "configurationstates",
-			`{"apiVersion": "metallb.io/v1beta1", "kind": "ConfigurationState", "metadata": {"name": "controller", "labels": {"metallb.io/node-name": "a"}}}`, "speak for a node"},
+			`{"apiVersion": "metallb.io/v1beta1", "kind": "ConfigurationState", "metadata": {"name": "controller", ` +
+				`"labels": {"metallb.io/node-name": "a"}}}`, "speak for a node"},
 		attempt{http.MethodPatch, "/apis/rbac.authorization.k8s.io/v1" + own + "roles/herald-speaker-passwords",
-			`{"rules": [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}]}`, "only read certain Secrets"},
+			`{"rules": [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}]}`,
+			"only read certain Secrets"},
 		attempt{http.MethodPost, "/api/v1/namespaces/default/events",
-			`{"metadata": {"name": "x"}, "involvedObject": {"namespace": "default"}, "source": {"component": "kubelet"}}`, "only its own events"},
+			`{"metadata": {"name": "x"}, "involvedObject": {"namespace": "default"}, "source": ` +
+				`{"component": "kubelet"}}`, "only its own events"},
 	)
 }
 
@@ -151,9 +212,23 @@ func TestUnreadableObject(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
 	spoil := func(name string) {
-		c.apply(t, fmt.Sprintf(`{apiVersion: heraldlb.io/v1alpha1, kind: IPReservation, metadata: {name: %s, namespace: shop}, spec: {pool: none, ipv4: 1}}`, name))
-		c.patch(t, ipReservations, "shop", name,
-			`{"status": {"conditions": [{"type": "Valid", "status": "True", "reason": "R", "message": "", "lastTransitionTime": "2026-12-25t10:00:00z"}]}}`, "status")
+		c.apply(
+			t,
+			fmt.Sprintf(
+				`{apiVersion: heraldlb.io/v1alpha1, kind: IPReservation, metadata: {name: %s, namespace: shop}, `+
+					`spec: {pool: none, ipv4: 1}}`,
+				name,
+			),
+		)
+		c.patch(
+			t,
+			ipReservations,
+			"shop",
+			name,
+			`{"status": {"conditions": [{"type": "Valid", "status": "True", "reason": "R", "message": "", `+
+				`"lastTransitionTime": "2026-12-25t10:00:00z"}]}}`,
+			"status",
+		)
 	}
 	spoil("listed")
 	c.start(t)
@@ -168,9 +243,17 @@ func TestUnreadableObject(t *testing.T) {
 func TestTwoInstallations(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t, "warnings=refuse", "otherInstallations={blue}")
-	const pool = `{"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "p"}, "spec": {"addresses": ["192.0.2.0/24"]}}`
-	c.attempts(t, token,
-		attempt{http.MethodPost, "/apis/metallb.io/v1beta1/namespaces/green/ipaddresspools", pool, "Herald does not read this"},
+	const pool = `{"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "p"}, "spec": ` +
+		`{"addresses": ["192.0.2.0/24"]}}`
+	c.attempts(
+		t,
+		token,
+		attempt{
+			http.MethodPost,
+			"/apis/metallb.io/v1beta1/namespaces/green/ipaddresspools",
+			pool,
+			"Herald does not read this",
+		},
 		attempt{http.MethodPost, "/apis/metallb.io/v1beta1/namespaces/blue/ipaddresspools", pool, ""},
 	)
 }

@@ -43,7 +43,11 @@ func decode(text []byte, into *map[string]any) error {
 }
 
 // create creates the object of a manifest and removes it when the test ends.
-func create(t *testing.T, client dynamic.Interface, manifest string) (dynamic.ResourceInterface, *unstructured.Unstructured) {
+func create(
+	t *testing.T,
+	client dynamic.Interface,
+	manifest string,
+) (dynamic.ResourceInterface, *unstructured.Unstructured) {
 	t.Helper()
 	u := object(t, manifest)
 	objects := client.Resource(resourceOf(u)).Namespace("default")
@@ -64,7 +68,8 @@ func remove(t *testing.T, objects dynamic.ResourceInterface, name string) {
 }
 
 func peers(client dynamic.Interface, version string) dynamic.ResourceInterface {
-	return client.Resource(schema.GroupVersionResource{Group: "metallb.io", Version: version, Resource: "bgppeers"}).Namespace("default")
+	return client.Resource(schema.GroupVersionResource{Group: "metallb.io", Version: version, Resource: "bgppeers"}).
+		Namespace("default")
 }
 
 // versions: what is written in one version of BGPPeer is read in the other, and writing it back loses nothing, though
@@ -101,38 +106,48 @@ spec:
   enableGracefulRestart: true
   dualStackAddressFamily: true
   vrf: red`
-	for _, c := range []struct{ name, manifest, written, other string }{
+	for _, c := range []versionCase{
 		{"old", old, "v1beta1", "v1beta2"},
 		{"current", current, "v1beta2", "v1beta1"},
 	} {
 		t.Run("written as "+c.written, func(t *testing.T) {
-			_, created := create(t, s.client, c.manifest)
-			read, err := peers(s.client, c.other).Get(t.Context(), c.name, metav1.GetOptions{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got, want := read.GetAPIVersion(), "metallb.io/"+c.other; got != want {
-				t.Errorf("apiVersion is %s, want %s", got, want)
-			}
-			if diff := cmp.Diff(created.Object["spec"], read.Object["spec"]); diff != "" {
-				t.Errorf("spec as %s (-written +read):\n%s", c.other, diff)
-			}
-
-			read.SetLabels(map[string]string{"changed": "yes"})
-			if _, err := peers(s.client, c.other).Update(t.Context(), read, metav1.UpdateOptions{}); err != nil {
-				t.Fatalf("write back as %s: %v", c.other, err)
-			}
-			back, err := peers(s.client, c.written).Get(t.Context(), c.name, metav1.GetOptions{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if diff := cmp.Diff(created.Object["spec"], back.Object["spec"]); diff != "" {
-				t.Errorf("spec after a round through %s (-before +after):\n%s", c.other, diff)
-			}
-			if back.GetLabels()["changed"] != "yes" {
-				t.Error("the change is lost")
-			}
+			s.roundTrip(t, c)
 		})
+	}
+}
+
+// versionCase is a BGPPeer, the version of its manifest, and the other version.
+type versionCase struct{ name, manifest, written, other string }
+
+// roundTrip creates a BGPPeer, updates it in the other version, and checks that its spec is unchanged.
+func (s suite) roundTrip(t *testing.T, c versionCase) {
+	t.Helper()
+	_, created := create(t, s.client, c.manifest)
+	read, err := peers(s.client, c.other).Get(t.Context(), c.name, metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := "metallb.io/" + c.other
+	if got := read.GetAPIVersion(); got != want {
+		t.Errorf("apiVersion is %s, want %s", got, want)
+	}
+	if diff := cmp.Diff(created.Object["spec"], read.Object["spec"]); diff != "" {
+		t.Errorf("spec as %s (-written +read):\n%s", c.other, diff)
+	}
+
+	read.SetLabels(map[string]string{"changed": "yes"})
+	if _, err := peers(s.client, c.other).Update(t.Context(), read, metav1.UpdateOptions{}); err != nil {
+		t.Fatalf("write back as %s: %v", c.other, err)
+	}
+	back, err := peers(s.client, c.written).Get(t.Context(), c.name, metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(created.Object["spec"], back.Object["spec"]); diff != "" {
+		t.Errorf("spec after a round trip through %s (-before +after):\n%s", c.other, diff)
+	}
+	if back.GetLabels()["changed"] != "yes" {
+		t.Error("the change is lost")
 	}
 }
 
@@ -216,7 +231,10 @@ spec: {communities: [{value: "1:2:3"}, {name: a, value: x}]}`,
 			setValid(u, "False", "Invalid", "it was stored before the rules")
 			_, err = objects.UpdateStatus(t.Context(), u, metav1.UpdateOptions{})
 			if apierrors.IsInvalid(err) && s.olderThan(t, "1.33") {
-				t.Skip("SKIPPED: before 1.33, Kubernetes refuses a status for an object that breaks a rule (kubernetes#129503)")
+				t.Skip(
+					"SKIPPED: before 1.33, Kubernetes refuses a status for an object that breaks a rule " +
+						"(kubernetes#129503)",
+				)
 			}
 			if err != nil {
 				t.Errorf("write the status: %v", err)
@@ -226,7 +244,8 @@ spec: {communities: [{value: "1:2:3"}, {name: a, value: x}]}`,
 
 	t.Run("a wrong pool keeps its wrong ranges while another field changes", func(t *testing.T) {
 		patch := []byte(`{"spec":{"autoAssign":false}}`)
-		u, err := stored["a pool with overlapping ranges"].Patch(t.Context(), "stored", types.MergePatchType, patch, metav1.PatchOptions{})
+		u, err := stored["a pool with overlapping ranges"].Patch(t.Context(), "stored", types.MergePatchType, patch,
+			metav1.PatchOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -246,18 +265,20 @@ func (s suite) olderThan(t *testing.T, release string) bool {
 	return version.MustParseGeneric(info.GitVersion).LessThan(version.MustParseGeneric(release))
 }
 
-// replaceWebhook does what a user must do before Herald's definitions can be applied over ones with a conversion webhook,
-// and shows that they are refused before, rather than taken with a webhook that nobody serves.
+// replaceWebhook does what a user must do before Herald's definitions can be applied over ones with a conversion
+// webhook, and shows that they are refused before, rather than taken with a webhook that nobody serves.
 func replaceWebhook(t *testing.T, client dynamic.Interface, crds []*unstructured.Unstructured) {
 	t.Helper()
 	i := slices.IndexFunc(crds, func(u *unstructured.Unstructured) bool { return u.GetName() == "bgppeers.metallb.io" })
 	options := metav1.ApplyOptions{FieldManager: "herald", Force: true}
 	_, err := client.Resource(crdResource).Apply(t.Context(), crds[i].GetName(), crds[i], options)
-	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "should not be set when strategy is not set to Webhook") {
+	if !apierrors.IsInvalid(err) ||
+		!strings.Contains(err.Error(), "should not be set when strategy is not set to Webhook") {
 		t.Errorf("applied over a webhook: want a rejection that says so, got %v", err)
 	}
 	patch := []byte(`[{"op": "replace", "path": "/spec/conversion", "value": {"strategy": "None"}}]`)
-	_, err = client.Resource(crdResource).Patch(t.Context(), crds[i].GetName(), types.JSONPatchType, patch, metav1.PatchOptions{})
+	_, err = client.Resource(crdResource).
+		Patch(t.Context(), crds[i].GetName(), types.JSONPatchType, patch, metav1.PatchOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,15 +289,20 @@ func rulesApply(t *testing.T, client dynamic.Interface) {
 	t.Helper()
 	for _, manifest := range []string{
 		`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: probe}, spec: {addresses: [wrong]}}`,
-		`{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: probe}, spec: {preferredNodeSelectors: [{weight: 0, preference: {}}]}}`,
-		`{apiVersion: metallb.io/v1beta1, kind: BGPAdvertisement, metadata: {name: probe}, spec: {aggregationLength: 0}}`,
+		`{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: probe}, spec: ` +
+			`{preferredNodeSelectors: [{weight: 0, preference: {}}]}}`,
+		`{apiVersion: metallb.io/v1beta1, kind: BGPAdvertisement, metadata: {name: probe}, spec: ` +
+			`{aggregationLength: 0}}`,
 		`{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: probe}, spec: {myASN: 0}}`,
 		`{apiVersion: metallb.io/v1beta1, kind: BFDProfile, metadata: {name: probe}, spec: {receiveInterval: 1}}`,
-		`{apiVersion: metallb.io/v1beta1, kind: Community, metadata: {name: probe}, spec: {communities: [{name: a, value: b}]}}`,
+		`{apiVersion: metallb.io/v1beta1, kind: Community, metadata: {name: probe}, spec: {communities: [{name: ` +
+			`a, value: b}]}}`,
 	} {
 		u := object(t, manifest)
 		eventually(t, "refuse a wrong "+u.GetKind(), func(ctx context.Context) error {
-			_, err := client.Resource(resourceOf(u)).Namespace("default").Create(ctx, u, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+			_, err := client.Resource(resourceOf(u)).
+				Namespace("default").
+				Create(ctx, u, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 			if apierrors.IsInvalid(err) {
 				return nil
 			}
@@ -307,7 +333,9 @@ func permissive(t *testing.T, crds []*unstructured.Unstructured) []*unstructured
 		if crd.GetName() == "bgppeers.metallb.io" {
 			conversion := map[string]any{"strategy": "Webhook", "webhook": map[string]any{
 				"conversionReviewVersions": []any{"v1"},
-				"clientConfig":             map[string]any{"service": map[string]any{"namespace": "metallb-system", "name": "gone", "path": "/convert"}},
+				"clientConfig": map[string]any{
+					"service": map[string]any{"namespace": "metallb-system", "name": "gone", "path": "/convert"},
+				},
 			}}
 			if err := unstructured.SetNestedMap(crd.Object, conversion, "spec", "conversion"); err != nil {
 				t.Fatal(err)

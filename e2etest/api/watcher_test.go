@@ -36,15 +36,16 @@ type watcher struct {
 func watchServices(t *testing.T, client kubernetes.Interface) *watcher {
 	t.Helper()
 	w := &watcher{
-		services: map[string]*corev1.Service{}, asked: map[types.UID]bool{}, ranges: map[string][2]netip.Addr{}, only: map[string]string{},
-		out: map[netip.Addr]bool{},
+		services: map[string]*corev1.Service{}, asked: map[types.UID]bool{}, ranges: map[string][2]netip.Addr{},
+		only: map[string]string{},
+		out:  map[netip.Addr]bool{},
 	}
 	follow(t, client, "", w.event)
 	return w
 }
 
-// changesOf returns the changes of Services from now on, until the test ends. A plain watch would miss some: the API server ends it if
-// it falls behind during a burst. An empty namespace means all.
+// changesOf returns the changes of Services from now on, until the test ends. A plain watch would miss some: the API
+// server ends it if it falls behind during a burst. An empty namespace means all.
 func changesOf(t *testing.T, client kubernetes.Interface, ns string) <-chan watch.Event {
 	t.Helper()
 	services := client.CoreV1().Services(ns)
@@ -52,7 +53,8 @@ func changesOf(t *testing.T, client kubernetes.Interface, ns string) <-chan watc
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, err := watchtools.NewRetryWatcherWithContext(t.Context(), list.ResourceVersion, &cache.ListWatch{WatchFuncWithContext: services.Watch})
+	w, err := watchtools.NewRetryWatcherWithContext(t.Context(), list.ResourceVersion,
+		&cache.ListWatch{WatchFuncWithContext: services.Watch})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +113,8 @@ func (w *watcher) pool(p chaosPool, variant int) {
 			}
 		}
 	}
-	w.ranges[p.name], w.only[p.name] = now, p.only
+	w.ranges[p.name] = now
+	w.only[p.name] = p.only
 }
 
 func inside(r [2]netip.Addr, a netip.Addr) bool { return r[0].Compare(a) <= 0 && a.Compare(r[1]) <= 0 }
@@ -183,11 +186,12 @@ func (w *watcher) got(s *corev1.Service, a string) {
 
 func share(s, t *corev1.Service) bool {
 	const shared = "metallb.io/allow-shared-ip"
-	return s.Annotations[shared] != "" && s.Annotations[shared] == t.Annotations[shared] && s.Spec.Ports[0].Port != t.Spec.Ports[0].Port
+	return s.Annotations[shared] != "" && s.Annotations[shared] == t.Annotations[shared] &&
+		s.Spec.Ports[0].Port != t.Spec.Ports[0].Port
 }
 
-// settled says what is not yet as it has to be in the end.
-func (w *watcher) settled(services []corev1.Service) error {
+// converged says what is not yet as it has to be in the end.
+func (w *watcher) converged(services []corev1.Service) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	users := map[string][]*corev1.Service{}
@@ -214,7 +218,8 @@ func (w *watcher) settled(services []corev1.Service) error {
 			return fmt.Errorf("%s has %d reasons", key(s), len(said))
 		}
 		if !w.isTrue(s, said[0].Reason, users) {
-			return fmt.Errorf("%s has %v, and the reason %s is not true: %s", key(s), has, said[0].Reason, said[0].Message)
+			return fmt.Errorf("%s has %v, and the reason %s is not true: %s", key(s), has, said[0].Reason,
+				said[0].Message)
 		}
 	}
 	return nil
@@ -231,7 +236,8 @@ func (w *watcher) isTrue(s *corev1.Service, code string, users map[string][]*cor
 	case "AddressInUse":
 		return asks != "" && len(has) == 0 && len(others) > 0
 	case "SharingRefused":
-		return asks != "" && len(has) == 0 && slices.ContainsFunc(others, func(t *corev1.Service) bool { return !share(s, t) })
+		return asks != "" && len(has) == 0 &&
+			slices.ContainsFunc(others, func(t *corev1.Service) bool { return !share(s, t) })
 	case "AddressNotInPool", "PoolNotAllowed": // it may keep another one
 		return asks != "" && w.poolOf(s.Namespace, netip.MustParseAddr(asks)) == ""
 	case "PoolsExhausted":

@@ -80,7 +80,8 @@ func TestWrongObjects(t *testing.T) {
 	c.event(t, herald, "overlap", `^Warning Invalid .*older pool`)
 	c.event(t, herald, "no-pool", `^Warning Invalid .*no-such-pool`)
 	c.event(t, "default", "asks-nonsense", `^Warning LoadBalancerFailed `)
-	c.says(t, "kubectl get -n metallb-system ipaddresspools,configurationstates", `overlap .*False`, `controller .*Invalid`)
+	c.says(t, "kubectl get -n metallb-system ipaddresspools,configurationstates", `overlap .*False`,
+		`controller .*Invalid`)
 
 	// A new Service gets the next address. The overlapping pool gives none.
 	c.asks(t, "default", "right", "")
@@ -126,7 +127,10 @@ spec: {addresses: [192.168.2.160/28]}`)
 		t.Fatalf("want that bad-pool is refused, got %v", err)
 	}
 	c.prints(t, pools, herald, "good-pool", validCondition, `^True Valid `)
-	if _, err := c.objects.Resource(pools).Namespace(herald).Get(t.Context(), "bad-pool", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+	if _, err := c.objects.Resource(pools).Namespace(herald).Get(t.Context(), "bad-pool",
+		metav1.GetOptions{}); !apierrors.IsNotFound(
+		err,
+	) {
 		t.Errorf("bad-pool: want not found, got %v", err)
 	}
 }
@@ -139,13 +143,17 @@ kind: IPAddressPool
 metadata: {name: ignored, namespace: default}
 spec: {addresses: [192.168.2.240/28]}`)
 	eventually(t, "a warning", func(context.Context) error { // the policy counts a moment after it was made
-		_, err := c.run(t, kubeProgram(t, "kubectl"), "apply", "--server-side", "--validate=false", "--warnings-as-errors", "-f", file)
+		_, err := c.run(t, kubeProgram(t, "kubectl"), "apply", "--server-side", "--validate=false",
+			"--warnings-as-errors", "-f", file)
 		if err == nil {
 			c.drop(t, pools, "default", "ignored")
 			return errors.New("there is none")
 		}
-		return matches(err.Error(), `Warning: .*Herald does not read this IPAddressPool, because it is in the namespace default: `+
-			`create it in the namespace metallb-system`)
+		return matches(
+			err.Error(),
+			`Warning: .*Herald does not read this IPAddressPool, because it is in the namespace default: `+
+				`create it in the namespace metallb-system`,
+		)
 	})
 }
 
@@ -186,15 +194,18 @@ func TestClusterAddresses(t *testing.T) {
 	// A Service that asks for one of the addresses learns whose it is.
 	c.asks(t, "default", "asks-node", "metallb.io/loadBalancerIPs: 192.168.2.11")
 	c.asks(t, "default", "asks-api", "metallb.io/loadBalancerIPs: 192.168.2.10")
-	c.prints(t, services, "default", "asks-node", allocatedCondition, `^False AddressOccupied .*192.168.2.11.*node "node1"`)
-	c.prints(t, services, "default", "asks-api", allocatedCondition, `^False AddressOccupied .*192.168.2.10.*the API server`)
+	c.prints(t, services, "default", "asks-node", allocatedCondition,
+		`^False AddressOccupied .*192.168.2.11.*node "node1"`)
+	c.prints(t, services, "default", "asks-api", allocatedCondition,
+		`^False AddressOccupied .*192.168.2.10.*the API server`)
 
 	// A Service that no pool is for keeps what another load balancer wrote into its status.
 	c.changePool(t, "lan", `{"spec":{"serviceAllocation":{"namespaces":["red"]}}}`)
 	c.caughtUp(t)
 	c.keepAddresses(t)
 	c.asks(t, "default", "by-f5", "")
-	c.patch(t, services, "default", "by-f5", `{"status":{"loadBalancer":{"ingress":[{"ip":"192.168.2.77"}]}}}`, "status")
+	c.patch(t, services, "default", "by-f5", `{"status":{"loadBalancer":{"ingress":[{"ip":"192.168.2.77"}]}}}`,
+		"status")
 	c.prints(t, services, "default", "by-f5", allocatedCondition, `^True OtherLoadBalancer .*192.168.2.77`)
 	c.rest(t, "default", "by-f5")
 	c.shows(t, "default", "by-f5", "192.168.2.77")

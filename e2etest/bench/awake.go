@@ -11,13 +11,13 @@ import (
 	"os"
 )
 
-// latencyFile takes the longest time, in microseconds, that processors may need to wake up; it holds while the file is open (kernel
-// documentation, "PM Quality Of Service Interface").
+// latencyFile takes the longest time, in microseconds, that processors may need to wake up; it holds while the file is
+// open (kernel documentation, "PM Quality Of Service Interface").
 const latencyFile = "/dev/cpu_dma_latency"
 
-// keepAwake keeps processors that have nothing to do from sleeping, until the function returned is called. How long one takes to wake up
-// is a property of the machine: next to nothing on some, more than all the rest of an answer on virtual machines, where the hypervisor has to
-// do it.
+// keepAwake keeps processors that have nothing to do from sleeping, until the function returned is called. How long one
+// takes to wake up is a property of the host: next to nothing on some, more than all the rest of an answer on
+// virtual machines, where the hypervisor has to do it.
 func keepAwake() (func() error, error) {
 	f, err := os.OpenFile(latencyFile, os.O_WRONLY, 0)
 	if err != nil {

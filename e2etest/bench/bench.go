@@ -64,9 +64,15 @@ func groups() []group {
 		},
 		{
 			title: "1,000 Services",
-			names: []string{"alloc_burst_ratio_1000", "api_writes_per_service_1000", "controller_rss_mb_1000", "speaker_rss_mb_1000", "idle_writes_per_minute"},
-			lab:   &lab.Options{Subnet: large},
-			run:   thousand,
+			names: []string{
+				"alloc_burst_ratio_1000",
+				"api_writes_per_service_1000",
+				"controller_rss_mb_1000",
+				"speaker_rss_mb_1000",
+				"idle_writes_per_minute",
+			},
+			lab: &lab.Options{Subnet: large},
+			run: thousand,
 		},
 		{
 			title: "10,000 Services",
@@ -80,15 +86,22 @@ func groups() []group {
 			title: "10,000 addresses at one node",
 			names: []string{"arp_reply_ratio_p50", "arp_reply_ratio_p99", "arp_awake_ratio_p50", "arp_awake_ratio_p99",
 				"speaker_rss_mb_10k", "bgp_full_table_10k_ms", "speaker_rss_mb_bgp_10k"},
-			lab: &lab.Options{Nodes: 1, Subnet: large, Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: manyRouter}}},
+			lab: &lab.Options{
+				Nodes:   1,
+				Subnet:  large,
+				Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: manyRouter}},
+			},
 			run: tenThousandAddresses,
 		},
 		{
 			title: "1,000 addresses at one node",
 			names: []string{"l2_cable_cut_p50_ms", "l2_cable_cut_p99_ms", "l2_cable_cut_client_p50_ms",
-				"l2_freeze_p50_ms", "l2_freeze_p99_ms", "l2_freeze_client_p50_ms", "l2_kill_p50_ms", "l2_kill_p99_ms", "l2_kill_client_p50_ms",
-				"l2_two_owner_ms_max", "l2_two_owner_healing_ms_max", "api_requests_per_failover", "l2_handover_failed_connections",
-				"speaker_cpu_percent_idle", "speaker_cpu_percent_arp_storm", "l2_false_moves_under_load", "l2_load_machine_stall_ms_max"},
+				"l2_freeze_p50_ms", "l2_freeze_p99_ms", "l2_freeze_client_p50_ms", "l2_kill_p50_ms", "l2_kill_p99_ms",
+				"l2_kill_client_p50_ms",
+				"l2_two_owner_ms_max", "l2_two_owner_healing_ms_max", "api_requests_per_failover",
+				"l2_handover_failed_connections",
+				"speaker_cpu_percent_idle", "speaker_cpu_percent_arp_storm", "l2_false_moves_under_load",
+				"l2_load_machine_stall_ms_max"},
 			lab: &lab.Options{Nodes: 3, Subnet: large, Audit: true},
 			run: failovers,
 		},
@@ -100,9 +113,14 @@ func groups() []group {
 		},
 		{
 			title: "rules in the kernel",
-			names: []string{"l2_move_broken_connections", "relay_throughput_ratio", "rules_cost_percent", "l2_wake_ms_p50"},
-			lab:   &lab.Options{Nodes: 3, ChartValues: []string{"speaker.netAdmin=true"}},
-			run:   kernelRules,
+			names: []string{
+				"l2_move_broken_connections",
+				"relay_throughput_ratio",
+				"rules_cost_percent",
+				"l2_wake_ms_p50",
+			},
+			lab: &lab.Options{Nodes: 3, ChartValues: []string{"speaker.netAdmin=true"}},
+			run: kernelRules,
 		},
 		{
 			title: "an IPv6 prefix that changes",
@@ -113,8 +131,17 @@ func groups() []group {
 		{
 			title: "established connections through a router",
 			names: []string{"bgp_broken_connections_upgrade"},
-			lab:   &lab.Options{Nodes: 2, Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: regexp.MustCompile(`.* bfd .*\n`).ReplaceAllString(bgpRouterConfig, "")}}},
-			run:   establishedBGP,
+			lab: &lab.Options{
+				Nodes: 2,
+				Routers: []lab.Router{
+					{
+						Name:   bgpRouter,
+						Daemon: "frr",
+						Config: regexp.MustCompile(`.* bfd .*\n`).ReplaceAllString(bgpRouterConfig, ""),
+					},
+				},
+			},
+			run: establishedBGP,
 		},
 		{
 			title: "a node dies with one of two Pods",
@@ -125,16 +152,27 @@ func groups() []group {
 		},
 		{
 			title: "the address of the control plane",
-			names: append(vipDeathNames(), "vip_apiserver_killed_ms_p50", "vip_apiserver_hung_ms_p50", "vip_false_moves", "vip_rss_mb",
-				"vip_all_leaders_client_s_p50", "vip_from_keepalived_gap_ms_p50"),
+			names: append(vipDeathNames(), "vip_apiserver_killed_ms_p50", "vip_apiserver_hung_ms_p50",
+				"vip_false_moves", "vip_rss_mb", "vip_all_leaders_client_s_p50", "vip_from_keepalived_gap_ms_p50"),
 			lab: &lab.Options{Nodes: 3, Kubeadm: true},
 			run: vip,
 		},
 		{
 			title: "BGP with FRR",
-			names: []string{"bgp_dead_node_p50_ms", "bgp_dead_node_max_ms", "bgp_announce_p50_ms", "bgp_announce_p99_ms", "bgp_burst_ratio_500",
-				"bgp_drain_failed_connections", "bgp_upgrade_failed_connections", "bgp_session_resets_under_churn"},
-			lab: &lab.Options{Nodes: 2, Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: bgpRouterConfig}}},
+			names: []string{
+				"bgp_dead_node_p50_ms",
+				"bgp_dead_node_max_ms",
+				"bgp_announce_p50_ms",
+				"bgp_announce_p99_ms",
+				"bgp_burst_ratio_500",
+				"bgp_drain_failed_connections",
+				"bgp_upgrade_failed_connections",
+				"bgp_session_resets_under_churn",
+			},
+			lab: &lab.Options{
+				Nodes:   2,
+				Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: bgpRouterConfig}},
+			},
 			run: bgp,
 		},
 		{
@@ -146,29 +184,45 @@ func groups() []group {
 		{
 			title: "50 speakers",
 			names: []string{"fleet_cold_start_s", "fleet_cold_start_ratio", "fleet_idle_cpu_percent",
-				"fleet_cut_1_s", "fleet_cut_10_s", "fleet_cut_25_s", "fleet_cut_other_moves", "fleet_pause_moves", "fleet_load_moves"},
+				"fleet_cut_1_s", "fleet_cut_10_s", "fleet_cut_25_s", "fleet_cut_other_moves", "fleet_pause_moves",
+				"fleet_load_moves"},
 			lab: fleetLab,
 			run: fleetOf(50, "fleet_"),
 		},
 		{
 			title: "100 speakers",
 			names: []string{"fleet_100_cold_start_s", "fleet_100_idle_cpu_percent",
-				"fleet_100_cut_1_s", "fleet_100_cut_10_s", "fleet_100_cut_25_s", "fleet_100_cut_other_moves", "fleet_100_pause_moves", "fleet_100_load_moves"},
+				"fleet_100_cut_1_s", "fleet_100_cut_10_s", "fleet_100_cut_25_s", "fleet_100_cut_other_moves",
+				"fleet_100_pause_moves", "fleet_100_load_moves"},
 			lab: fleetLab,
 			run: fleetOf(100, "fleet_100_"),
 		},
 		{
 			title: "1,000 nodes and 10,000 Services",
-			names: []string{"big_controller_rss_mb", "big_speaker_rss_mb", "big_writes_per_service", "big_speaker_cpu_percent_churn",
-				"big_step_ms_max", "big_status_s", "big_explain_s", "big_ui_s"},
-			lab: &lab.Options{Nodes: 2, Subnet: large, MonitorGrace: "3h", Routers: []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: bigRouter}}},
+			names: []string{
+				"big_controller_rss_mb",
+				"big_speaker_rss_mb",
+				"big_writes_per_service",
+				"big_speaker_cpu_percent_churn",
+				"big_step_ms_max",
+				"big_status_s",
+				"big_explain_s",
+				"big_ui_s",
+			},
+			lab: &lab.Options{
+				Nodes:        2,
+				Subnet:       large,
+				MonitorGrace: "3h",
+				Routers:      []lab.Router{{Name: bgpRouter, Daemon: "frr", Config: bigRouter}},
+			},
 			run: big,
 		},
 	}
 }
 
 func (o Options) wants(g group) bool {
-	if (g.lab == nil || g.metallb || g.lab.Kubeadm) && len(o.Manifests) > 0 {
+	supportsManifests := g.lab != nil && !g.metallb && !g.lab.Kubeadm
+	if len(o.Manifests) > 0 && !supportsManifests {
 		return false
 	}
 	return o.wantsAny(g.names...)
@@ -208,7 +262,8 @@ func Run(ctx context.Context, o Options) ([]Result, error) {
 		}
 		o.say("--- %s", g.title)
 		if busy := machineBusy(ctx); busy > quietMachine {
-			o.say("NOISY: other programs keep %.1f of %d cores busy; times and ratios of times say little", busy, runtime.NumCPU())
+			o.say("NOISY: other programs keep %.1f of %d cores busy; times and ratios of times say little", busy,
+				runtime.NumCPU())
 		}
 		rs, err := g.measure(ctx, o, earlier)
 		earlier = append(earlier, rs...)

@@ -117,7 +117,9 @@ func TestRSS(t *testing.T) {
 
 func TestProgram(t *testing.T) {
 	t.Parallel()
-	o := Options{Images: map[string]string{"quay.io/metallb/controller": "bin/mc", "heraldlb/speaker": "bin/images.tar"}}
+	o := Options{
+		Images: map[string]string{"quay.io/metallb/controller": "bin/mc", "heraldlb/speaker": "bin/images.tar"},
+	}
 	for part, want := range map[string]string{"controller": "mc", "speaker": "speaker", "kube-proxy": "kube-proxy"} {
 		if got := o.program(part); got != want {
 			t.Errorf("the %s is %q, want %q", part, got, want)
@@ -151,7 +153,8 @@ func TestValidate(t *testing.T) {
 		}
 	}
 	err := Options{Run: regexp.MustCompile("plan"), Manifests: []string{"other.yaml"}}.Validate()
-	if want := `"plan" matches no value; there are: alloc_burst_ratio_1000, `; err == nil || !strings.HasPrefix(err.Error(), want) {
+	if want := `"plan" matches no value; there are: alloc_burst_ratio_1000, `; err == nil ||
+		!strings.HasPrefix(err.Error(), want) {
 		t.Errorf("another implementation's plans: %v\nwant: %s...", err, want)
 	}
 }

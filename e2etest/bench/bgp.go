@@ -83,8 +83,14 @@ func bgp(ctx context.Context, c *cluster) ([]Result, error) {
 
 // viaRouter sends the client's packets for bgpRoutes through the router.
 func (c *cluster) viaRouter(ctx context.Context) error {
-	_, err := c.Exec(ctx, "client1", "sh", "-ec",
-		"sysctl -q -w net.ipv4.conf.all.accept_redirects=0 net.ipv4.conf.eth0.accept_redirects=0; ip route add "+bgpRoutes+" via 192.168.2.200")
+	_, err := c.Exec(
+		ctx,
+		"client1",
+		"sh",
+		"-ec",
+		"sysctl -q -w net.ipv4.conf.all.accept_redirects=0 net.ipv4.conf.eth0.accept_redirects=0; "+
+			"ip route add "+bgpRoutes+" via 192.168.2.200",
+	)
 	return err
 }
 
@@ -99,7 +105,7 @@ func (r *routed) prepare(ctx context.Context) error {
 	if r.routes, err = probe.WatchRoutes(cmd); err != nil {
 		return err
 	}
-	// The Pods are on node1, so that they outlive node2, which is cut off and drained.
+	// The Pods are on node1, so that they outlive node2, which is isolated and drained.
 	if err := r.serve(ctx, pool(bgpRoutes), bgpManifests, servers("node1", 2)); err != nil {
 		return err
 	}
@@ -119,7 +125,8 @@ func (r *routed) both(ctx context.Context) error {
 
 // withoutNode2 waits until the router sends the Service's traffic to node1 only, and returns since when it does.
 func (r *routed) withoutNode2(ctx context.Context) (time.Time, error) {
-	return r.routes.Await(ctx, routeLimit, r.address, func(route string) bool { return route != "" && !strings.Contains(route, "192.168.2.12 ") })
+	return r.routes.Await(ctx, routeLimit, r.address,
+		func(route string) bool { return route != "" && !strings.Contains(route, "192.168.2.12 ") })
 }
 
 // arrival waits until the router has a route to a Service, and returns since when it has.
@@ -197,11 +204,14 @@ func (r *routed) deadNode(ctx context.Context) ([]Result, error) {
 			return nil, err
 		}
 	}
-	return []Result{{"bgp_dead_node_p50_ms", probe.Percentile(all, 50), "ms"}, {"bgp_dead_node_max_ms", slices.Max(all), "ms"}}, r.both(ctx)
+	return []Result{
+		{"bgp_dead_node_p50_ms", probe.Percentile(all, 50), "ms"},
+		{"bgp_dead_node_max_ms", slices.Max(all), "ms"},
+	}, r.both(ctx)
 }
 
-// announce gives Services an endpoint, one by one: the time from the API server's answer until the route is in the kernel of the
-// router.
+// announce gives Services an endpoint, one by one: the time from the API server's answer until the route is in the
+// kernel of the router.
 func (r *routed) announce(ctx context.Context) ([]Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, manyLimit)
 	defer cancel()
@@ -224,24 +234,36 @@ func (r *routed) announce(ctx context.Context) ([]Result, error) {
 		}
 		times = append(times, milliseconds(max(0, at.Sub(answered))))
 	}
-	r.say("announced %d Services: p50 %.0f ms, p99 %.0f ms", len(times), probe.Percentile(times, 50), probe.Percentile(times, 99))
-	return []Result{{"bgp_announce_p50_ms", probe.Percentile(times, 50), "ms"}, {"bgp_announce_p99_ms", probe.Percentile(times, 99), "ms"}}, nil
+	r.say("announced %d Services: p50 %.0f ms, p99 %.0f ms", len(times), probe.Percentile(times, 50),
+		probe.Percentile(times, 99))
+	return []Result{
+		{"bgp_announce_p50_ms", probe.Percentile(times, 50), "ms"},
+		{"bgp_announce_p99_ms", probe.Percentile(times, 99), "ms"},
+	}, nil
 }
 
 // endpoint adds an endpoint that serves, as the controller of EndpointSlices would, but without its queue.
 func (c *cluster) endpoint(ctx context.Context, service string) error {
-	ready, node, port := true, "node1", int32(80)
+	ready := true
+	node := "node1"
+	port := int32(80)
 	_, err := c.kube.DiscoveryV1().EndpointSlices("default").Create(ctx, &discoveryv1.EndpointSlice{
 		ObjectMeta:  metav1.ObjectMeta{Name: service, Labels: map[string]string{discoveryv1.LabelServiceName: service}},
 		AddressType: discoveryv1.AddressTypeIPv4,
-		Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{"10.244.1.250"}, NodeName: &node, Conditions: discoveryv1.EndpointConditions{Ready: &ready}}},
-		Ports:       []discoveryv1.EndpointPort{{Port: &port}},
+		Endpoints: []discoveryv1.Endpoint{
+			{
+				Addresses:  []string{"10.244.1.250"},
+				NodeName:   &node,
+				Conditions: discoveryv1.EndpointConditions{Ready: &ready},
+			},
+		},
+		Ports: []discoveryv1.EndpointPort{{Port: &port}},
 	}, metav1.CreateOptions{})
 	return err
 }
 
-// burst500 creates Services with endpoints; the ratio is the time until the last route is at the router, divided by the time until the
-// last of them is created.
+// burst500 creates Services with endpoints; the ratio is the time until the last route is at the router, divided by the
+// time until the last of them is created.
 func (r *routed) burst500(ctx context.Context) ([]Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, manyLimit)
 	defer cancel()
@@ -258,7 +280,8 @@ func (r *routed) burst500(ctx context.Context) ([]Result, error) {
 		}
 		full = max(full, at.Sub(begun))
 	}
-	r.say("%d Services with endpoints created in %.1f s, all routes at the router after %.1f s", bgpBurst, created.Seconds(), full.Seconds())
+	r.say("%d Services with endpoints created in %.1f s, all routes at the router after %.1f s", bgpBurst,
+		created.Seconds(), full.Seconds())
 	return []Result{{"bgp_burst_ratio_500", full.Seconds() / created.Seconds(), "ratio"}}, nil
 }
 
@@ -275,7 +298,8 @@ func (r *routed) failed(ctx context.Context, name string, work func(context.Cont
 	})
 }
 
-// drain evicts everything from one of the nodes, and takes it out of the routes, as somebody does who is about to repair it.
+// drain evicts everything from one of the nodes, and takes it out of the routes, as somebody does who is about to
+// repair it.
 func (r *routed) drain(ctx context.Context) ([]Result, error) {
 	return r.failed(ctx, "bgp_drain_failed_connections", func(ctx context.Context) error {
 		if err := r.kubectl(ctx, drain("node2"), "label node node2 "+excluded+"="); err != nil {

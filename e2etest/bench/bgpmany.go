@@ -42,8 +42,9 @@ metadata: {name: load, namespace: $namespace}
 // fullTableRuns is how often a speaker is started with all addresses; the median counts.
 const fullTableRuns = 3
 
-// fullTable has the node announce all addresses with BGP and with nothing else, then kills its speaker: from the start of the next one
-// until the router has all of them again. The kubelet waits longer before each new start, and that time does not count.
+// fullTable has the node announce all addresses with BGP and with nothing else, then kills its speaker: from the start
+// of the next one until the router has all of them again. The kubelet waits longer before each new start, and that time
+// does not count.
 func (c *cluster) fullTable(ctx context.Context) ([]Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*manyLimit)
 	defer cancel()
@@ -72,7 +73,8 @@ func (c *cluster) fullTable(ctx context.Context) ([]Result, error) {
 	return []Result{{"bgp_full_table_10k_ms", probe.Percentile(times, 50), "ms"}}, nil
 }
 
-// startSpeaker kills the speaker, which the node starts again, and returns how long the new one took until the router had all routes.
+// startSpeaker kills the speaker, which the node starts again, and returns how long the new one took until the router
+// had all routes.
 func (c *cluster) startSpeaker(ctx context.Context) (time.Duration, error) {
 	before, err := c.sessions(ctx)
 	if err != nil {
@@ -98,7 +100,8 @@ func (c *cluster) startSpeaker(ctx context.Context) (time.Duration, error) {
 	return end.Sub(begun), err
 }
 
-// routerHas waits until the router has n prefixes from the node, in a session after the one of that number, and returns when it had.
+// routerHas waits until the router has n prefixes from the node, in a session after the one of that number, and returns
+// when it had.
 func (c *cluster) routerHas(ctx context.Context, n, after int) (time.Time, error) {
 	var at time.Time
 	err := wait.Within(ctx, manyLimit, 50*time.Millisecond, func(ctx context.Context) error {
@@ -113,7 +116,7 @@ func (c *cluster) routerHas(ctx context.Context, n, after int) (time.Time, error
 	return at, err
 }
 
-// startOf is when a process was started, from /proc/PID/stat: so many ticks after the machine was.
+// startOf is when a process was started, from /proc/PID/stat: so many ticks after the host was.
 func startOf(stat string) (time.Time, error) {
 	const startTime = 19
 	fields := statFields(stat)

@@ -34,19 +34,21 @@ const bigRouter = `router bgp 64600
  bgp listen range 10.60.0.0/24 peer-group nodes
 `
 
-// big measures a cluster with a tenth as many nodes as Services, which are announced with L2 and BGP. The speakers of the lab's nodes
-// are real. Those of the others exist only as their reports.
+// big measures a cluster with a tenth as many nodes as Services, which are announced with L2 and BGP. The speakers of
+// the lab's nodes are real. Those of the others exist only as their reports.
 func big(ctx context.Context, c *cluster) ([]Result, error) {
 	if err := errors.Join(c.onlyControllers(ctx), c.withEndpoints(ctx, c.Many)); err != nil {
 		return nil, err
 	}
 	c.say("make %d nodes with their reports", c.Many/10)
-	err := errors.Join(burst.Each(ctx, c.Many/10, c.reportedNode), c.allowSpeakers(ctx, true), c.apply(ctx, byL2(""), manyByBGP))
+	err := errors.Join(burst.Each(ctx, c.Many/10, c.reportedNode), c.allowSpeakers(ctx, true),
+		c.apply(ctx, byL2(""), manyByBGP))
 	if err != nil {
 		return nil, err
 	}
 	c.say("wait until all is reported")
-	if err := wait.Within(ctx, 2*manyLimit, time.Second, func(ctx context.Context) error { return c.atRest(ctx, longRest) }); err != nil {
+	if err := wait.Within(ctx, 2*manyLimit, time.Second,
+		func(ctx context.Context) error { return c.atRest(ctx, longRest) }); err != nil {
 		return nil, err
 	}
 	return c.measureAll(ctx, []measurement{
@@ -67,14 +69,25 @@ func (c *cluster) reportedNode(ctx context.Context, i int) error {
 	err := c.node(ctx, name, fmt.Sprintf("10.60.%d.%d", 1+i/250, 1+i%250), nil)
 	for _, o := range []struct{ version, kind, resource, name, labels, status string }{
 		{"metallb.io/v1beta1", "ConfigurationState", "configurationstates", "speaker-" + name,
-			fmt.Sprintf(`"metallb.io/component-type": "speaker", "metallb.io/node-name": %q`, name), `"result": "Valid", "port": 7946, "interfaces": ["eth0"]`},
+			fmt.Sprintf(`"metallb.io/component-type": "speaker", "metallb.io/node-name": %q`, name),
+			`"result": "Valid", "port": 7946, "interfaces": ["eth0"]`},
 		{"heraldlb.io/v1alpha1", "BGPSession", "bgpsessions", name + ".tor",
-			fmt.Sprintf(`"metallb.io/node": %q`, name), fmt.Sprintf(`"node": %q, "peer": "tor", "state": "Established", "prefixesSent": %d`, name, c.Many)},
+			fmt.Sprintf(`"metallb.io/node": %q`, name),
+			fmt.Sprintf(`"node": %q, "peer": "tor", "state": "Established", "prefixesSent": %d`, name, c.Many)},
 	} {
-		path, api := "/apis/"+o.version+"/namespaces/"+c.Namespace+"/"+o.resource, c.kube.Discovery().RESTClient()
-		object := fmt.Appendf(nil, `{"apiVersion": %q, "kind": %q, "metadata": {"name": %q, "labels": {%s}}}`, o.version, o.kind, o.name, o.labels)
-		err = errors.Join(err, api.Post().AbsPath(path).SetHeader("Content-Type", "application/json").Body(object).Do(ctx).Error(),
-			api.Patch(types.MergePatchType).AbsPath(path, o.name, "status").Body([]byte(`{"status": {`+o.status+`}}`)).Do(ctx).Error())
+		path := "/apis/" + o.version + "/namespaces/" + c.Namespace + "/" + o.resource
+		api := c.kube.Discovery().RESTClient()
+		object := fmt.Appendf(nil, `{"apiVersion": %q, "kind": %q, "metadata": {"name": %q, "labels": {%s}}}`,
+			o.version, o.kind, o.name, o.labels)
+		err = errors.Join(
+			err,
+			api.Post().AbsPath(path).SetHeader("Content-Type", "application/json").Body(object).Do(ctx).Error(),
+			api.Patch(types.MergePatchType).
+				AbsPath(path, o.name, "status").
+				Body([]byte(`{"status": {`+o.status+`}}`)).
+				Do(ctx).
+				Error(),
+		)
 	}
 	return err
 }
@@ -92,7 +105,8 @@ func (c *cluster) oneMore(ctx context.Context) ([]Result, error) {
 // churnEndpoints changes the endpoints of Services that are no load balancers, 100 times a second.
 func (c *cluster) churnEndpoints(ctx context.Context) ([]Result, error) {
 	const changes, every, others = 2000, 10 * time.Millisecond, 100
-	if err := burst.Each(ctx, others, func(ctx context.Context, i int) error { return c.endpoint(ctx, fmt.Sprint("inner", i)) }); err != nil {
+	if err := burst.Each(ctx, others,
+		func(ctx context.Context, i int) error { return c.endpoint(ctx, fmt.Sprint("inner", i)) }); err != nil {
 		return nil, err
 	}
 	speaker, err := c.on(ownerNode, "speaker")
@@ -102,9 +116,12 @@ func (c *cluster) churnEndpoints(ctx context.Context) ([]Result, error) {
 	begun := time.Now()
 	percent, err := cpuPercent(speaker, func() error {
 		return burst.Each(ctx, changes, func(ctx context.Context, i int) error {
-			patch := fmt.Appendf(nil, `{"endpoints": [{"addresses": ["10.244.8.%d"], "nodeName": %q}]}`, 1+i/others, ownerNode)
+			patch := fmt.Appendf(nil, `{"endpoints": [{"addresses": ["10.244.8.%d"], "nodeName": %q}]}`, 1+i/others,
+				ownerNode)
 			err := wait.Sleep(ctx, time.Until(begun.Add(time.Duration(i)*every)))
-			_, refused := c.kube.DiscoveryV1().EndpointSlices("default").Patch(ctx, fmt.Sprint("inner", i%others), types.MergePatchType, patch, metav1.PatchOptions{})
+			_, refused := c.kube.DiscoveryV1().
+				EndpointSlices("default").
+				Patch(ctx, fmt.Sprint("inner", i%others), types.MergePatchType, patch, metav1.PatchOptions{})
 			return errors.Join(err, refused)
 		})
 	})
@@ -114,7 +131,7 @@ func (c *cluster) churnEndpoints(ctx context.Context) ([]Result, error) {
 
 var stepMetric = regexp.MustCompile(`(?m)^herald_l2_longest_step_seconds (\S+)$`)
 
-// longestStep asks the speakers how long their fail-over loop has ever been busy at a time.
+// longestStep asks the speakers how long their failover loop has ever been busy at a time.
 func (c *cluster) longestStep(ctx context.Context) ([]Result, error) {
 	var steps []float64
 	for _, n := range c.status.Nodes {
@@ -137,7 +154,8 @@ func (c *cluster) heraldctl(name string, args ...string) measurement {
 	return measurement{c.wantsAny(name), func(ctx context.Context) ([]Result, error) {
 		begun := time.Now()
 		out, err := c.Exec(ctx, "cp", append([]string{filepath.Join(c.Root, "bin", "heraldctl")}, args...)...)
-		if exit := new(exec.ExitError); errors.As(err, &exit) && exit.ExitCode() == 2 { // it has found problems: most nodes have no speaker Pod
+		// it has found problems: most nodes have no speaker Pod
+		if exit := new(exec.ExitError); errors.As(err, &exit) && exit.ExitCode() == 2 {
 			err = nil
 		}
 		c.say("heraldctl %s:\n%.600s", args[0], out)

@@ -64,14 +64,19 @@ func (g group) measure(ctx context.Context, o Options, earlier []Result) (rs []R
 	lo := *g.lab
 	lo.Name = fmt.Sprintf("bench-%d", os.Getpid()) // others may be measuring at the same time
 	lo.Nodes = cmp.Or(lo.Nodes, o.Nodes)
-	lo.Root, lo.Progress, lo.Manifests, lo.Images, lo.Namespace = o.Root, o.Progress, o.Manifests, o.Images, o.Namespace
+	lo.Root = o.Root
+	lo.Progress = o.Progress
+	lo.Manifests = o.Manifests
+	lo.Images = o.Images
+	lo.Namespace = o.Namespace
 	if c.Lab, err = lab.Up(ctx, lo); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx) // ends the probes
 	defer func() {
 		cancel()
-		if err != nil || slices.ContainsFunc(rs, func(r Result) bool { _, missed := verdict(r, Targets()); return missed }) {
+		if err != nil ||
+			slices.ContainsFunc(rs, func(r Result) bool { _, missed := verdict(r, Targets()); return missed }) {
 			c.keepLogs()
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), downLimit)
@@ -118,7 +123,8 @@ func (c *cluster) measureAll(ctx context.Context, ms []measurement) ([]Result, e
 		}
 		more, err := m.run(ctx)
 		rs = append(rs, more...)
-		if errs = append(errs, err); err != nil {
+		errs = append(errs, err)
+		if err != nil {
 			c.say("FAILED: %v", err)
 		}
 	}
@@ -225,9 +231,14 @@ func (c *cluster) web(ctx context.Context) (netip.Addr, error) {
 	return all[0].Addr, nil
 }
 
-// connect makes the client open 200 connections a second, and waits until some are accepted. The caller stops the session.
+// connect makes the client open 200 connections a second, and waits until some are accepted. The caller stops the
+// session.
 func (c *cluster) connect(ctx context.Context, to netip.Addr) (*probe.Session, error) {
-	s := probe.Start(ctx, probe.NewTCP(netip.AddrPortFrom(to, 80), clientEvery, func(fn func() error) error { return c.Do("client1", fn) }))
+	s := probe.Start(
+		ctx,
+		probe.NewTCP(netip.AddrPortFrom(to, 80), clientEvery,
+			func(fn func() error) error { return c.Do("client1", fn) }),
+	)
 	if err := answered(ctx, s); err != nil {
 		return nil, errors.Join(err, s.Stop())
 	}
@@ -241,7 +252,12 @@ func answered(ctx context.Context, s *probe.Session) error {
 }
 
 // failedConnections counts the connections to an address that fail while work is done.
-func (c *cluster) failedConnections(ctx context.Context, name string, to netip.Addr, work func(*probe.Session) error) ([]Result, error) {
+func (c *cluster) failedConnections(
+	ctx context.Context,
+	name string,
+	to netip.Addr,
+	work func(*probe.Session) error,
+) ([]Result, error) {
 	s, err := c.connect(ctx, to)
 	if err != nil {
 		return nil, err
@@ -250,13 +266,15 @@ func (c *cluster) failedConnections(ctx context.Context, name string, to netip.A
 		return nil, err
 	}
 	tried, _, _ := s.Counts()
-	c.say("%s: %d connections, of which %d failed; %d more were accepted and reset at once", name, tried, s.Failed(), s.ResetAfterHandshake())
+	c.say("%s: %d connections, of which %d failed; %d more were accepted and reset at once", name, tried, s.Failed(),
+		s.ResetAfterHandshake())
 	return []Result{{name, float64(s.Failed()), "connections"}}, nil
 }
 
 // rollOut replaces all speakers, one after the other.
 func (c *cluster) rollOut(ctx context.Context) error {
-	return c.kubectl(ctx, "rollout restart daemonset -n "+c.Namespace, "rollout status daemonset --timeout=2m -n "+c.Namespace)
+	return c.kubectl(ctx, "rollout restart daemonset -n "+c.Namespace,
+		"rollout status daemonset --timeout=2m -n "+c.Namespace)
 }
 
 // drain is the line for kubectl that evicts the Pods of a node. The speaker stays: it belongs to a DaemonSet.

@@ -26,7 +26,8 @@ import (
 const (
 	// inARow is how many connections must be accepted one after the other.
 	inARow = 200
-	// deathLimit is how long clients may notice the death of a node before it counts as for ever: Kubernetes alone takes 50 s.
+	// deathLimit is how long clients may notice the death of a node before it counts as for ever: Kubernetes alone
+	// takes 50 s.
 	deathLimit = 2 * time.Minute
 	// shortRest is for how long nothing must be written before a node dies.
 	shortRest = 3 * time.Second
@@ -35,8 +36,10 @@ const (
 // deaths measures for how long clients notice that a node has died, with one of two Pods on it.
 // The node is node1, which also answers for the address.
 func deaths(ctx context.Context, c *cluster) ([]Result, error) {
-	const preferred = "preferredNodeSelectors: [{weight: 1, preference: {matchLabels: {kubernetes.io/hostname: node1}}}]"
-	if err := c.serve(ctx, pool("192.168.2.128/28"), byL2(preferred), servers("node1", 1), servers("node2", 1)); err != nil {
+	const preferred = "preferredNodeSelectors: [{weight: 1, preference: {matchLabels: " +
+		"{kubernetes.io/hostname: node1}}}]"
+	if err := c.serve(ctx, pool("192.168.2.128/28"), byL2(preferred), servers("node1", 1),
+		servers("node2", 1)); err != nil {
 		return nil, err
 	}
 	address, err := c.web(ctx)
@@ -96,7 +99,8 @@ func (c *cluster) die(ctx context.Context, address netip.Addr) (took time.Durati
 // A hindrance makes it harder to mark the Pods of a dead node, until it is undone.
 type hindrance func(context.Context) (undo func() error, err error)
 
-// marked returns a measurement of the time from the death of node1 until its Pod is marked not ready. The hindrance may be nil.
+// marked returns a measurement of the time from the death of node1 until its Pod is marked not ready. The hindrance may
+// be nil.
 func (c *cluster) marked(name string, hinder hindrance) measurement {
 	return measurement{c.wantsAny(name), func(ctx context.Context) ([]Result, error) {
 		var all []float64
@@ -123,13 +127,18 @@ func (c *cluster) mark(ctx context.Context, hinder hindrance) (took time.Duratio
 		}
 	}
 	begun := time.Now()
-	err = errors.Join(c.Act(ctx, lab.Cut, "node1"), wait.Within(ctx, deathLimit, 50*time.Millisecond, func(ctx context.Context) error {
-		pods, err := c.kube.CoreV1().Pods("default").List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=node1"})
-		if err == nil && !slices.ContainsFunc(pods.Items, notReady) {
-			return errors.New("the Pod of the dead node is ready")
-		}
-		return err
-	}))
+	err = errors.Join(
+		c.Act(ctx, lab.Cut, "node1"),
+		wait.Within(ctx, deathLimit, 50*time.Millisecond, func(ctx context.Context) error {
+			pods, err := c.kube.CoreV1().
+				Pods("default").
+				List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=node1"})
+			if err == nil && !slices.ContainsFunc(pods.Items, notReady) {
+				return errors.New("the Pod of the dead node is ready")
+			}
+			return err
+		}),
+	)
 	took = time.Since(begun)
 	return took, errors.Join(err, undo(), c.Act(ctx, lab.Plug, "node1"))
 }
@@ -146,21 +155,28 @@ metadata: {name: crowd, namespace: crowd}
 spec: {type: LoadBalancer, ports: [{port: 80}]}
 `
 
-// makeUpPods lets another namespace say that it has 10,000 Pods on node1. They have no ports, so kube-proxy has nothing to do.
+// makeUpPods lets another namespace say that it has 10,000 Pods on node1. They have no ports, so kube-proxy has nothing
+// to do.
 func (c *cluster) makeUpPods(ctx context.Context) (undo func() error, err error) {
 	err = errors.Join(c.apply(ctx, crowd), burst.Each(ctx, 11, func(ctx context.Context, i int) error {
-		node, count := "node1", 1000
+		node := "node1"
+		count := 1000
 		if i == 0 { // the last Pods of a Service are never marked
-			node, count = "node2", 1
+			node = "node2"
+			count = 1
 		}
 		slice := &discoveryv1.EndpointSlice{
-			ObjectMeta:  metav1.ObjectMeta{Name: fmt.Sprint("crowd", i), Labels: map[string]string{discoveryv1.LabelServiceName: "crowd"}},
+			ObjectMeta: metav1.ObjectMeta{
+				Name:   fmt.Sprint("crowd", i),
+				Labels: map[string]string{discoveryv1.LabelServiceName: "crowd"},
+			},
 			AddressType: discoveryv1.AddressTypeIPv4,
 		}
 		for j := range count {
 			ip := fmt.Sprintf("10.%d.%d.%d", 100+i, j/250, 1+j%250)
 			pod := &corev1.ObjectReference{Kind: "Pod", Namespace: "crowd", Name: ip, UID: types.UID(ip)}
-			slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{Addresses: []string{ip}, NodeName: &node, TargetRef: pod})
+			slice.Endpoints = append(slice.Endpoints,
+				discoveryv1.Endpoint{Addresses: []string{ip}, NodeName: &node, TargetRef: pod})
 		}
 		_, err := c.kube.DiscoveryV1().EndpointSlices("crowd").Create(ctx, slice, metav1.CreateOptions{})
 		return err
@@ -168,7 +184,8 @@ func (c *cluster) makeUpPods(ctx context.Context) (undo func() error, err error)
 	return func() error { return c.kubectl(ctx, "delete services,endpointslices --all -n crowd") }, err
 }
 
-// silenceAPI drops the packets of all connections that nodes and Pods have with the API server. New ones work, as if one of several had died.
+// silenceAPI drops the packets of all connections that nodes and Pods have with the API server. New ones work, as if
+// one of several had died.
 func (c *cluster) silenceAPI(ctx context.Context) (undo func() error, err error) {
 	const rules = `add table inet old
 		add chain inet old in { type filter hook input priority 0; }

@@ -58,17 +58,25 @@ func establishedL2(ctx context.Context, c *cluster) ([]Result, error) {
 	}
 	const hiccups, upgrade = "l2_broken_connections_hiccups", "l2_broken_connections_upgrade"
 	return c.measureAll(ctx, []measurement{
-		{c.wantsAny(hiccups), c.broken(hiccups,
-			event{"the port of a node that owns nothing is blocked for 1.2 s", act(lab.Block, lab.Unblock, "node3", 1200*time.Millisecond)},
+		{c.wantsAny(hiccups), c.broken(
+			hiccups,
+			event{
+				"the port of a node that owns nothing is blocked for 1.2 s",
+				act(lab.Block, lab.Unblock, "node3", 1200*time.Millisecond),
+			},
 			event{"its cable is out for 3 s", act(lab.Cut, lab.Plug, "node3", 3*time.Second)},
-			event{"the switch forwards nothing for 1.2 s", act(lab.Block, lab.Unblock, lab.Switch, 1200*time.Millisecond)},
+			event{
+				"the switch forwards nothing for 1.2 s",
+				act(lab.Block, lab.Unblock, lab.Switch, 1200*time.Millisecond),
+			},
 			event{"a speaker stands still for 0.7 s", func(ctx context.Context) error {
 				p, err := c.signal("node2", "speaker", unix.SIGSTOP)
 				if err != nil {
 					return err
 				}
 				return errors.Join(wait.Sleep(ctx, 700*time.Millisecond), p.signal(unix.SIGCONT))
-			}})},
+			}},
+		)},
 		{c.wantsAny(upgrade), c.broken(upgrade, event{"rollout", c.rollOut})},
 	})
 }
@@ -93,7 +101,8 @@ func (c *cluster) serveTwelve(ctx context.Context, manifests ...string) error {
 	return err
 }
 
-// broken returns a measurement of how many connections break in these events. For each event there is a new one to each Service.
+// broken returns a measurement of how many connections break in these events. For each event there is a new one to each
+// Service.
 func (c *cluster) broken(name string, events ...event) func(context.Context) ([]Result, error) {
 	return func(ctx context.Context) ([]Result, error) {
 		sum := 0
@@ -113,7 +122,8 @@ func (c *cluster) brokenBy(ctx context.Context, e event) (n int, err error) {
 	c.rest(ctx, afterward)
 	var all []*probe.Connections
 	for _, ip := range c.addresses() {
-		h, err := probe.Connect(ctx, netip.AddrPortFrom(ip, 80), 1, heldEvery, func(fn func() error) error { return c.Do("client1", fn) })
+		h, err := probe.Connect(ctx, netip.AddrPortFrom(ip, 80), 1, heldEvery,
+			func(fn func() error) error { return c.Do("client1", fn) })
 		if err != nil {
 			return 0, err
 		}

@@ -26,9 +26,10 @@ import (
 )
 
 const (
-	// failLimit is how long a fail-over may take before it counts as never.
+	// failLimit is how long a failover may take before it counts as never.
 	failLimit = 30 * time.Second
-	// afterward is watched after a fail-over and after the way back, for two owners; and that long nothing must be written before another.
+	// afterward is watched after a failover and after the way back, for two owners; and that long nothing must be
+	// written before another.
 	afterward = 3 * time.Second
 )
 
@@ -38,7 +39,8 @@ type fault struct {
 	title    string
 	runs     int
 	do, undo func(ctx context.Context, node string) error
-	// anew: the speaker is started again at once, and may well be the first to answer. Otherwise it lives, and misses the change.
+	// anew: the speaker is started again at once, and may well be the first to answer. Otherwise it lives, and misses
+	// the change.
 	anew bool
 	// stays: the node still forwards, so an answer with its MAC address counts.
 	stays bool
@@ -71,8 +73,9 @@ func (f *failing) kill(ctx context.Context, node string) error {
 	return err
 }
 
-// replace deletes the Pod of a speaker that was killed, and waits until a new Pod is ready. The kubelet restarts a container at
-// once only the first time. After that it waits, longer each time (CrashLoopBackOff), and the runs would not be alike.
+// replace deletes the Pod of a speaker that was killed, and waits until a new Pod is ready. The kubelet restarts a
+// container at once only the first time. After that it waits, longer each time (CrashLoopBackOff), and the runs would
+// not be alike.
 func (f *failing) replace(ctx context.Context, node string) error {
 	old, err := f.speakerPod(ctx, node)
 	if err != nil {
@@ -116,8 +119,8 @@ type failing struct {
 	requests []float64
 }
 
-// failovers measures how long it takes until all 1,000 addresses are answered again when their owner is lost, and, in the same lab,
-// that nothing moves and no connection fails when it should not.
+// failovers measures how long it takes until all 1,000 addresses are answered again when their owner is lost, and, in
+// the same lab, that nothing moves and no connection fails when it should not.
 func failovers(ctx context.Context, c *cluster) ([]Result, error) {
 	f := &failing{cluster: c, names: map[wire.MAC]string{}}
 	if err := f.prepare(ctx); err != nil {
@@ -127,7 +130,8 @@ func failovers(ctx context.Context, c *cluster) ([]Result, error) {
 	for _, ft := range f.faults() {
 		wanted := c.wantsAny(ft.name+"_p50_ms", ft.name+"_p99_ms", ft.name+"_client_p50_ms",
 			"l2_two_owner_ms_max", "l2_two_owner_healing_ms_max", "api_requests_per_failover")
-		steps = append(steps, measurement{wanted, func(ctx context.Context) ([]Result, error) { return f.lose(ctx, ft) }})
+		steps = append(steps,
+			measurement{wanted, func(ctx context.Context) ([]Result, error) { return f.lose(ctx, ft) }})
 	}
 	rs, err := c.measureAll(ctx, append(steps,
 		measurement{c.wantsAny("l2_handover_failed_connections"), f.handOvers},
@@ -178,7 +182,8 @@ func (f *failing) prepare(ctx context.Context) error {
 	return f.apply(ctx, byL2(onlyAt("node1, node2")))
 }
 
-// gathered waits until one node answers for all addresses, and returns that node. It need not be the one that answered before.
+// gathered waits until one node answers for all addresses, and returns that node. It need not be the one that answered
+// before.
 func (f *failing) gathered(ctx context.Context) (node string, mac wire.MAC, err error) {
 	err = await(ctx, func(ctx context.Context) error {
 		f.answers.Except(wire.MAC{}) // ask for all of them once more
@@ -186,7 +191,8 @@ func (f *failing) gathered(ctx context.Context) (node string, mac wire.MAC, err 
 			return err
 		}
 		mac = f.answers.Owner(f.targets[0])
-		if node = f.names[mac]; node == "" || f.answers.By()[mac] != len(f.targets) {
+		node = f.names[mac]
+		if node == "" || f.answers.By()[mac] != len(f.targets) {
 			return fmt.Errorf("no single node answers for all addresses: %v", f.answers.By())
 		}
 		return nil
@@ -202,9 +208,18 @@ func (f *failing) lose(ctx context.Context, ft fault) ([]Result, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s, run %d: %w", ft.title, i+1, err)
 		}
-		all, client = append(all, milliseconds(took)), append(client, milliseconds(seen))
-		f.say("%s %d: all answered after %.0f ms; a client's gap %.0f ms; two owners for %v; API requests in all runs: %v", ft.title, i+1, all[i], client[i],
-			f.overlaps[len(f.overlaps)-1].Round(time.Millisecond), f.requests)
+		all = append(all, milliseconds(took))
+		client = append(client, milliseconds(seen))
+		f.say(
+			"%s %d: all answered after %.0f ms; a client's gap %.0f ms; two owners for %v; "+
+				"API requests in all runs: %v",
+			ft.title,
+			i+1,
+			all[i],
+			client[i],
+			f.overlaps[len(f.overlaps)-1].Round(time.Millisecond),
+			f.requests,
+		)
 	}
 	return []Result{
 		{ft.name + "_p50_ms", probe.Percentile(all, 50), "ms"},
@@ -213,8 +228,8 @@ func (f *failing) lose(ctx context.Context, ft fault) ([]Result, error) {
 	}, nil
 }
 
-// loseOnce returns how long it took from the fault until the last of the addresses was answered by another node, and the gap that a
-// client saw who opens a connection to one of them every 5 ms.
+// loseOnce returns how long it took from the fault until the last of the addresses was answered by another node, and
+// the gap that a client saw who opens a connection to one of them every 5 ms.
 func (f *failing) loseOnce(ctx context.Context, ft fault) (took, seen time.Duration, err error) {
 	node, mac, err := f.gathered(ctx)
 	if err != nil {
@@ -262,8 +277,9 @@ func (f *failing) loseOnce(ctx context.Context, ft fault) (took, seen time.Durat
 	return last.Sub(begun), gap, f.heal(ctx, ft, node)
 }
 
-// heal undoes the fault and watches what happens then, until nothing is written any more. A node whose cable is plugged in again, or whose speaker goes on after a
-// pause, does not know yet what it has missed: two owners are allowed for a second. A new speaker has no such excuse.
+// heal undoes the fault and watches what happens then, until nothing is written any more. A node whose cable is plugged
+// in again, or whose speaker goes on after a pause, does not know yet what it has missed: two owners are allowed for a
+// second. A new speaker has no such excuse.
 func (f *failing) heal(ctx context.Context, ft fault, node string) error {
 	overlaps, err := f.watch(ctx)
 	if err != nil {
@@ -281,8 +297,8 @@ func (f *failing) heal(ctx context.Context, ft fault, node string) error {
 	return nil
 }
 
-// count reads from the audit log what Herald asked of the API server in that time. A speaker that starts anew asks for everything, which
-// is not the fail-over's doing.
+// count reads from the audit log what Herald asked of the API server in that time. A speaker that starts anew asks for
+// everything, which is not the failover's doing.
 func (f *failing) count(ft fault, begun, end time.Time) error {
 	if ft.anew {
 		return nil
@@ -300,8 +316,8 @@ func (f *failing) count(ft fault, begun, end time.Time) error {
 	return err
 }
 
-// watch starts the two-owners checker; the returned function ends it and returns the longest time for which two machines answered for
-// one address.
+// watch starts the two-owners checker; the returned function ends it and returns the longest time for which two
+// hosts answered for one address.
 func (f *failing) watch(ctx context.Context) (func() time.Duration, error) {
 	mine := map[netip.Addr]bool{}
 	for _, a := range f.targets {
@@ -310,8 +326,9 @@ func (f *failing) watch(ctx context.Context) (func() time.Duration, error) {
 	var w *checker.Watcher
 	err := f.Do("lan", func() (err error) {
 		w, err = checker.Listen(checker.Config{
-			Interface: "lan", Watch: func(a netip.Addr) bool { return mine[a] }, SourceIP: f.status.LAN[0].Addr().Next(),
-			Name: func(m wire.MAC) string { return f.names[m] },
+			Interface: "lan", Watch: func(a netip.Addr) bool { return mine[a] },
+			SourceIP: f.status.LAN[0].Addr().Next(),
+			Name:     func(m wire.MAC) string { return f.names[m] },
 		})
 		return err
 	})

@@ -31,7 +31,7 @@ const (
 	askPause = 2 * time.Millisecond
 )
 
-// census is who answers for each address. An address is missing if nobody does, or several machines do.
+// census is who answers for each address. An address is missing if nobody does, or several hosts do.
 type census map[netip.Addr]wire.MAC
 
 // fleetOf returns the measurements with so many real speakers. Their names begin with the prefix.
@@ -52,18 +52,26 @@ func fleetOf(nodes int, prefix string) func(context.Context, *cluster) ([]Result
 		}
 		c.say("writes: %s", what)
 		rs := []Result{{prefix + "cold_start_s", took.Seconds(), "s"}}
-		if i := slices.IndexFunc(c.earlier, func(r Result) bool { return r.Name == "fleet_metallb_cold_start_s" }); i >= 0 && prefix == "fleet_" {
+		if i := slices.IndexFunc(c.earlier,
+			func(r Result) bool { return r.Name == "fleet_metallb_cold_start_s" }); i >= 0 &&
+			prefix == "fleet_" {
 			rs = append(rs, Result{"fleet_cold_start_ratio", took.Seconds() / c.earlier[i].Value, "ratio"})
 		}
 		var ms []measurement
 		add := func(name, unit string, measure func(context.Context) (float64, error)) {
-			ms = append(ms, measurement{slices.Contains(c.names, prefix+name) && c.wantsAny(prefix+name), func(ctx context.Context) ([]Result, error) {
-				v, err := measure(ctx)
-				if err != nil {
-					return nil, err
-				}
-				return []Result{{prefix + name, v, unit}}, nil
-			}})
+			ms = append(
+				ms,
+				measurement{
+					slices.Contains(c.names, prefix+name) && c.wantsAny(prefix+name),
+					func(ctx context.Context) ([]Result, error) {
+						v, err := measure(ctx)
+						if err != nil {
+							return nil, err
+						}
+						return []Result{{prefix + name, v, unit}}, nil
+					},
+				},
+			)
 		}
 		add("idle_cpu_percent", "%", f.idle)
 		for _, n := range []int{1, 10, 25} {
@@ -83,7 +91,8 @@ func fleetOf(nodes int, prefix string) func(context.Context, *cluster) ([]Result
 
 // ask asks for addresses, and waits for answers after the last question.
 func (f *fleet) ask(addresses []netip.Addr, pause, after time.Duration) (census, error) {
-	out, several := census{}, map[netip.Addr]bool{}
+	out := census{}
+	several := map[netip.Addr]bool{}
 	listen := func(d time.Duration, hear bool) error {
 		for end := time.Now().Add(d); ; {
 			a, _, err := f.socket.Next(end)
@@ -93,7 +102,8 @@ func (f *fleet) ask(addresses []netip.Addr, pause, after time.Duration) (census,
 				return err
 			}
 			if mac, known := out[a.Addr]; hear && !a.Announcement && slices.Contains(addresses, a.Addr) {
-				out[a.Addr], several[a.Addr] = a.MAC, several[a.Addr] || known && mac != a.MAC
+				out[a.Addr] = a.MAC
+				several[a.Addr] = several[a.Addr] || (known && mac != a.MAC)
 			}
 		}
 	}
@@ -111,10 +121,15 @@ func (f *fleet) steady(ctx context.Context, d time.Duration) (last census, since
 	err = wait.Within(ctx, restLimit, 250*time.Millisecond, func(context.Context) error {
 		now, err := f.ask(f.addresses(), askPause, 300*time.Millisecond)
 		if len(now) < fleetServices || !maps.Equal(now, last) {
-			last, since = now, time.Now()
+			last = now
+			since = time.Now()
 		}
 		if time.Since(since) < d {
-			return errors.Join(err, fmt.Errorf("%d of %d addresses have one owner, since %v", len(now), fleetServices, time.Since(since).Round(time.Second)))
+			return errors.Join(
+				err,
+				fmt.Errorf("%d of %d addresses have one owner, since %v", len(now), fleetServices,
+					time.Since(since).Round(time.Second)),
+			)
 		}
 		return err
 	})
@@ -126,7 +141,9 @@ func (f *fleet) coldStart(ctx context.Context) (time.Duration, error) {
 	f.say("start %d speakers within %v", len(f.nodes), startTime)
 	begun := time.Now()
 	for i, n := range f.nodes {
-		if err := errors.Join(wait.Sleep(ctx, time.Until(begun.Add(startTime*time.Duration(i)/time.Duration(len(f.nodes))))), n.speaker.Start()); err != nil {
+		if err := errors.Join(wait.Sleep(ctx,
+			time.Until(begun.Add(startTime*time.Duration(i)/time.Duration(len(f.nodes))))),
+			n.speaker.Start()); err != nil {
 			return 0, err
 		}
 		go func() { _ = n.speaker.Wait() }() // it ends with ctx
@@ -135,12 +152,14 @@ func (f *fleet) coldStart(ctx context.Context) (time.Duration, error) {
 	return since.Sub(begun), err
 }
 
-// idle returns how much of a core a speaker takes on average, after the controller has written the owners of all Services.
+// idle returns how much of a core a speaker takes on average, after the controller has written the owners of all
+// Services.
 func (f *fleet) idle(ctx context.Context) (float64, error) {
 	if err := f.atRest(ctx, longRest); err != nil {
 		return 0, err
 	}
-	before, begun := f.usage()["speaker"], time.Now()
+	before := f.usage()["speaker"]
+	begun := time.Now()
 	err := wait.Sleep(ctx, 20*time.Second)
 	return 100 * float64(f.usage()["speaker"]-before) / float64(time.Since(begun)) / float64(len(f.nodes)), err
 }
@@ -152,14 +171,15 @@ func (f *fleet) cut(ctx context.Context, n int) (float64, error) {
 		return 0, err
 	}
 	owners := slices.Collect(maps.Values(before))
-	victims := slices.DeleteFunc(slices.Clone(f.nodes), func(n fleetNode) bool { return !slices.Contains(owners, n.mac) })
+	victims := slices.DeleteFunc(slices.Clone(f.nodes),
+		func(n fleetNode) bool { return !slices.Contains(owners, n.mac) })
 	rand.Shuffle(len(victims), func(i, j int) { victims[i], victims[j] = victims[j], victims[i] })
 	victims = victims[:min(n, len(victims))]
 	lost := func(ip netip.Addr) bool {
 		return slices.ContainsFunc(victims, func(n fleetNode) bool { return n.mac == before[ip] })
 	}
-	dark := slices.DeleteFunc(f.addresses(), func(ip netip.Addr) bool { return !lost(ip) })
-	f.say("cut %d cables, with %d addresses", len(victims), len(dark))
+	unreachable := slices.DeleteFunc(f.addresses(), func(ip netip.Addr) bool { return !lost(ip) })
+	f.say("cut %d cables, with %d addresses", len(victims), len(unreachable))
 	if _, err := f.ask(nil, 0, 100*time.Millisecond); err != nil { // no late answer may count
 		return 0, err
 	}
@@ -167,7 +187,7 @@ func (f *fleet) cut(ctx context.Context, n int) (float64, error) {
 		return 0, err
 	}
 	begun := time.Now()
-	err = f.answered(ctx, dark)
+	err = f.answered(ctx, unreachable)
 	took := time.Since(begun)
 	if err := errors.Join(err, wait.Sleep(ctx, 3*time.Second), f.cables(ctx, victims, "up")); err != nil {
 		return 0, err
@@ -181,21 +201,22 @@ func (f *fleet) cut(ctx context.Context, n int) (float64, error) {
 	return took.Seconds(), err
 }
 
-// answered returns when a machine has answered for each address. It asks for an address when that is announced, and for all only
-// once a second: each question is copied to all nodes, which share the processors.
-func (f *fleet) answered(ctx context.Context, dark []netip.Addr) error {
+// answered returns when a host has answered for each address. It asks for an address when that is announced, and for
+// all only once a second: each question is copied to all nodes, which share the processors.
+func (f *fleet) answered(ctx context.Context, unreachable []netip.Addr) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
-	for all := time.Now().Add(time.Second); len(dark) > 0 && ctx.Err() == nil; {
+	for all := time.Now().Add(time.Second); len(unreachable) > 0 && ctx.Err() == nil; {
 		var ask []netip.Addr
 		switch a, _, err := f.socket.Next(all); {
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			ask, all = dark, time.Now().Add(time.Second)
+			ask = unreachable
+			all = time.Now().Add(time.Second)
 		case err != nil:
 			return err
 		case !a.Announcement:
-			dark = slices.DeleteFunc(dark, func(ip netip.Addr) bool { return ip == a.Addr })
-		case slices.Contains(dark, a.Addr):
+			unreachable = slices.DeleteFunc(unreachable, func(ip netip.Addr) bool { return ip == a.Addr })
+		case slices.Contains(unreachable, a.Addr):
 			ask = []netip.Addr{a.Addr}
 		}
 		for _, ip := range ask {
@@ -222,7 +243,7 @@ func (f *fleet) moves(ctx context.Context, disturb func(context.Context) error) 
 	return moved, err
 }
 
-// pause lets all speakers stand still for a second, as virtual machines on one host do.
+// pause pauses all speakers for a second, as virtual machines on one host do.
 func (f *fleet) pause(ctx context.Context) (err error) {
 	speakers := f.processes("speaker")
 	for _, s := range []unix.Signal{unix.SIGSTOP, unix.SIGCONT} {

@@ -27,8 +27,8 @@ import (
 	"github.com/heraldlb/herald/e2etest/wire"
 )
 
-// fleet is a lab with many more nodes. Each is a network namespace on the switch with a speaker, a Node and a Pod object. It has
-// no kubelet and no kube-proxy.
+// fleet is a lab with many more nodes. Each is a network namespace on the switch with a speaker, a Node and a Pod
+// object. It has no kubelet and no kube-proxy.
 type fleet struct {
 	*cluster
 	nodes  []fleetNode
@@ -48,13 +48,21 @@ func (c *cluster) newFleet(ctx context.Context, nodes int) (*fleet, error) {
 	// All network namespaces share one table of neighbours.
 	limit, _ := os.ReadFile("/proc/sys/net/ipv4/neigh/default/gc_thresh3")
 	if n, err := strconv.Atoi(strings.TrimSpace(string(limit))); err == nil && n < 2*nodes*nodes {
-		return nil, fmt.Errorf("%d nodes need more entries for neighbours than the %d of this machine: sysctl net.ipv4.neigh.default.gc_thresh3=%d", nodes, n, 2*nodes*nodes)
+		return nil, fmt.Errorf(
+			"%d nodes need more entries for neighbours than the %d of this machine: "+
+				"sysctl net.ipv4.neigh.default.gc_thresh3=%d",
+			nodes,
+			n,
+			2*nodes*nodes,
+		)
 	}
 	// The API server reaches a webhook through kube-proxy of the node.
 	if _, err := c.Exec(ctx, "cp", "ip", "route", "add", "10.96.0.0/16", "via", manyNode); err != nil {
 		return nil, err
 	}
-	if err := await(ctx, func(ctx context.Context) error { return c.apply(ctx, pool(manyAddresses), byL2("")) }); err != nil { // a webhook may be late
+	// a webhook may be late
+	if err := await(ctx,
+		func(ctx context.Context) error { return c.apply(ctx, pool(manyAddresses), byL2("")) }); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(c.onlyControllers(ctx), c.withEndpoints(ctx, fleetServices)); err != nil {
@@ -62,18 +70,30 @@ func (c *cluster) newFleet(ctx context.Context, nodes int) (*fleet, error) {
 	}
 	var script strings.Builder
 	for i := range nodes {
-		n := fleetNode{name: fmt.Sprint("n", i), ip: fmt.Sprintf("10.60.%d.%d", 1+i/250, 1+i%250), mac: wire.MAC{2, 0, 0, 1, byte(i >> 8), byte(i)}}
+		n := fleetNode{
+			name: fmt.Sprint("n", i),
+			ip:   fmt.Sprintf("10.60.%d.%d", 1+i/250, 1+i%250),
+			mac:  wire.MAC{2, 0, 0, 1, byte(i >> 8), byte(i)},
+		}
 		f.nodes = append(f.nodes, n)
-		fmt.Fprintf(&script, `ip netns add %[1]s; ip link add %[1]s up master lan type veth peer name eth0 address %[3]s netns %[1]s
+		fmt.Fprintf(
+			&script,
+			`ip netns add %[1]s; ip link add %[1]s up master lan type veth peer name eth0 address %[3]s netns %[1]s
 			nsenter --net=/run/netns/%[1]s sh -ec 'echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6
 				ip link set lo up; ip link set eth0 up; ip address add %[2]s/16 dev eth0'
-`, n.name, n.ip, n.mac)
+`,
+			n.name,
+			n.ip,
+			n.mac,
+		)
 	}
 	if _, err := c.Exec(ctx, "lan", "sh", "-ec", script.String()); err != nil {
 		return nil, err
 	}
 	err := burst.Each(ctx, nodes, func(ctx context.Context, i int) error {
-		return c.node(ctx, f.nodes[i].name, f.nodes[i].ip, map[string]string{"kubernetes.io/os": "linux", "bench": "no"}) // see allowSpeakers
+		// see allowSpeakers
+		return c.node(ctx, f.nodes[i].name, f.nodes[i].ip,
+			map[string]string{"kubernetes.io/os": "linux", "bench": "no"})
 	})
 	if err := errors.Join(err, f.prepareSpeakers(ctx)); err != nil {
 		return nil, err
@@ -91,7 +111,10 @@ func (c *cluster) node(ctx context.Context, name, ip string, labels map[string]s
 		return err
 	}
 	model.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: ip}}
-	_, err = c.kube.CoreV1().Nodes().Create(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}, Status: model.Status}, metav1.CreateOptions{})
+	_, err = c.kube.CoreV1().
+		Nodes().
+		Create(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}, Status: model.Status},
+			metav1.CreateOptions{})
 	return err
 }
 
@@ -99,7 +122,9 @@ func (c *cluster) node(ctx context.Context, name, ip string, labels map[string]s
 func (f *fleet) prepareSpeakers(ctx context.Context) error {
 	pods := map[string]corev1.Pod{}
 	err := await(ctx, func(ctx context.Context) error {
-		list, err := f.kube.CoreV1().Pods(f.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "pod-template-generation", FieldSelector: "spec.nodeName!="})
+		list, err := f.kube.CoreV1().
+			Pods(f.Namespace).
+			List(ctx, metav1.ListOptions{LabelSelector: "pod-template-generation", FieldSelector: "spec.nodeName!="})
 		for i := 0; err == nil && i < len(list.Items); i++ {
 			pods[list.Items[i].Spec.NodeName] = list.Items[i]
 		}
@@ -112,24 +137,39 @@ func (f *fleet) prepareSpeakers(ctx context.Context) error {
 		return err
 	}
 	for i := range f.nodes {
-		n, pod := &f.nodes[i], pods[f.nodes[i].name].Name
+		n := &f.nodes[i]
+		pod := pods[f.nodes[i].name].Name
 		env, err := f.credentials(ctx, pods[n.name])
 		if err != nil {
 			return err
 		}
-		running := fmt.Sprintf(`{"status": {"phase": "Running", "podIP": %[1]q, "podIPs": [{"ip": %[1]q}], "conditions": [{"type": "Ready", "status": "True"}]}}`, n.ip)
-		if _, err := f.kube.CoreV1().Pods(f.Namespace).Patch(ctx, pod, types.MergePatchType, []byte(running), metav1.PatchOptions{}, "status"); err != nil {
+		running := fmt.Sprintf(
+			`{"status": {"phase": "Running", "podIP": %[1]q, "podIPs": [{"ip": %[1]q}], "conditions": [{"type": `+
+				`"Ready", "status": "True"}]}}`,
+			n.ip,
+		)
+		if _, err := f.kube.CoreV1().Pods(f.Namespace).Patch(ctx, pod, types.MergePatchType, []byte(running),
+			metav1.PatchOptions{}, "status"); err != nil {
 			return err
 		}
-		n.speaker, err = f.Command(ctx, n.name, "sh", "-c", `exec "$0" >"$1" 2>&1`, f.programPath("speaker"), filepath.Join(f.LogDir(), "speaker-"+n.name+".log"))
+		n.speaker, err = f.Command(ctx, n.name, "sh", "-c", `exec "$0" >"$1" 2>&1`, f.programPath("speaker"),
+			filepath.Join(f.LogDir(), "speaker-"+n.name+".log"))
 		if err != nil {
 			return err
 		}
-		// As in a container. The kernel shares the processors among sessions (sched(7), autogroup): in one session, all speakers
-		// together would get as much as the API server does.
+		// As in a container. The kernel shares the processors among sessions (sched(7), autogroup): in one session, all
+		// speakers together would get as much as the API server does.
 		n.speaker.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-		n.speaker.Env = slices.Concat(n.speaker.Env, env,
-			[]string{"METALLB_NODE_NAME=" + n.name, "METALLB_POD_NAME=" + pod, "METALLB_ML_BIND_ADDR=" + n.ip, "METALLB_HOST=" + n.ip})
+		n.speaker.Env = slices.Concat(
+			n.speaker.Env,
+			env,
+			[]string{
+				"METALLB_NODE_NAME=" + n.name,
+				"METALLB_POD_NAME=" + pod,
+				"METALLB_ML_BIND_ADDR=" + n.ip,
+				"METALLB_HOST=" + n.ip,
+			},
+		)
 	}
 	return nil
 }
@@ -137,13 +177,19 @@ func (f *fleet) prepareSpeakers(ctx context.Context) error {
 // credentials writes the token and the key of a speaker into the lab's directory, and returns its environment.
 func (f *fleet) credentials(ctx context.Context, pod corev1.Pod) ([]string, error) {
 	kubeconfig := filepath.Join(f.Dir(), pod.Name+".conf")
-	env := []string{"KUBECONFIG=" + kubeconfig, "METALLB_NAMESPACE=" + f.Namespace, "METALLB_ML_SECRET_KEY_PATH=" + f.Dir(), "GOGC="}
+	env := []string{
+		"KUBECONFIG=" + kubeconfig,
+		"METALLB_NAMESPACE=" + f.Namespace,
+		"METALLB_ML_SECRET_KEY_PATH=" + f.Dir(),
+		"GOGC=",
+	}
 	for _, v := range pod.Spec.Containers[0].Env {
 		if v.Name == "METALLB_ML_LABELS" {
 			env = append(env, v.Name+"="+v.Value)
 		}
 	}
-	token, _, err := f.Kubectl(ctx, nil, "create", "token", "-n", f.Namespace, pod.Spec.ServiceAccountName, "--bound-object-kind=Pod", "--bound-object-name="+pod.Name)
+	token, _, err := f.Kubectl(ctx, nil, "create", "token", "-n", f.Namespace, pod.Spec.ServiceAccountName,
+		"--bound-object-kind=Pod", "--bound-object-name="+pod.Name)
 	config, unread := clientcmd.LoadFromFile(f.Kubeconfig())
 	if err := errors.Join(err, unread); err != nil {
 		return nil, err
@@ -151,7 +197,8 @@ func (f *fleet) credentials(ctx context.Context, pod corev1.Pod) ([]string, erro
 	for name := range config.AuthInfos {
 		config.AuthInfos[name] = &clientcmdapi.AuthInfo{Token: strings.TrimSpace(string(token))}
 	}
-	return env, errors.Join(clientcmd.WriteToFile(*config, kubeconfig), os.WriteFile(filepath.Join(f.Dir(), "secretkey"), []byte("the key of a lab"), 0o600))
+	return env, errors.Join(clientcmd.WriteToFile(*config, kubeconfig),
+		os.WriteFile(filepath.Join(f.Dir(), "secretkey"), []byte("the key of a lab"), 0o600))
 }
 
 // programPath returns the program of the image whose name says that it plays a part, or Herald's own.
@@ -181,13 +228,20 @@ func (f *fleet) cables(ctx context.Context, nodes []fleetNode, state string) err
 // withMetalLB builds MetalLB, and returns the options that install it.
 func (o Options) withMetalLB(ctx context.Context) (Options, error) {
 	const module = "go.universe.tf/metallb"
-	bin, dir := filepath.Join(o.Root, "bin", "metallb"), filepath.Join(o.Root, "e2etest", "metallb")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-C", dir, "-ldflags=-s -w", "-o", bin+"/", module+"/controller", module+"/speaker").CombinedOutput(); err != nil {
+	bin := filepath.Join(o.Root, "bin", "metallb")
+	dir := filepath.Join(o.Root, "e2etest", "metallb")
+	if out, err := exec.CommandContext(ctx, "go", "build", "-C", dir, "-ldflags=-s -w", "-o", bin+"/",
+		module+"/controller", module+"/speaker").CombinedOutput(); err != nil {
 		return o, fmt.Errorf("build MetalLB: %w: %s", err, out)
 	}
 	source, err := exec.CommandContext(ctx, "go", "list", "-C", dir, "-m", "-f", "{{.Dir}}", module).Output()
-	o.Manifests = []string{filepath.Join(strings.TrimSpace(string(source)), "config", "manifests", "metallb-native.yaml")}
-	o.Images = map[string]string{"metallb/controller": filepath.Join(bin, "controller"), "metallb/speaker": filepath.Join(bin, "speaker")}
+	o.Manifests = []string{
+		filepath.Join(strings.TrimSpace(string(source)), "config", "manifests", "metallb-native.yaml"),
+	}
+	o.Images = map[string]string{
+		"metallb/controller": filepath.Join(bin, "controller"),
+		"metallb/speaker":    filepath.Join(bin, "speaker"),
+	}
 	o.Namespace = "metallb-system"
 	return o, err
 }

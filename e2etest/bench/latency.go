@@ -19,8 +19,9 @@ const (
 	latencyRun = 600
 )
 
-// latency creates single Services, 20 a second, with 5,000 present. The latency of one is the time from the API server's answer to its
-// creation until a watch shows its address; beside it stands how long the creation itself took, which is what a write costs there.
+// latency creates single Services, 20 a second, with 5,000 present. The latency of one is the time from the API
+// server's answer to its creation until a watch shows its address; beside it stands how long the creation itself took,
+// which is what a write costs there.
 func (c *cluster) latency(ctx context.Context) ([]Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, manyLimit)
 	defer cancel()
@@ -36,7 +37,12 @@ func (c *cluster) latency(ctx context.Context) ([]Result, error) {
 	c.say("create %d Services, one every %v", latencyRun, paceEvery)
 	var times []burst.Created
 	err = c.spent(func() (err error) {
-		times, err = burst.Plan{N: latencyRun, Namespace: "default", Prefix: "single", Every: paceEvery}.Run(ctx, c.kube)
+		times, err = burst.Plan{
+			N:         latencyRun,
+			Namespace: "default",
+			Prefix:    "single",
+			Every:     paceEvery,
+		}.Run(ctx, c.kube)
 		return err
 	})
 	if err != nil {
@@ -47,7 +53,8 @@ func (c *cluster) latency(ctx context.Context) ([]Result, error) {
 		writes = append(writes, milliseconds(t.Answered.Sub(t.Begun)))
 		addressed = append(addressed, milliseconds(max(0, t.Allocated.Sub(t.Answered))))
 	}
-	p99, api := probe.Percentile(addressed, 99), probe.Percentile(writes, 99)
+	p99 := probe.Percentile(addressed, 99)
+	api := probe.Percentile(writes, 99)
 	c.say("creation p50 %.1f ms, p99 %.1f ms, max %.1f ms; then to the address p50 %.1f ms, p99 %.1f ms, max %.1f ms",
 		probe.Percentile(writes, 50), api, probe.Percentile(writes, 100),
 		probe.Percentile(addressed, 50), p99, probe.Percentile(addressed, 100))

@@ -38,7 +38,8 @@ echo "interface eth0 { AdvSendAdvert on; AdvDefaultLifetime 0; prefix $0/64 {}; 
 setsid radvd --nodaemon --config=radvd.conf --pidfile=radvd-$0.lock --logmethod=stderr >radvd.log 2>&1 &
 echo $! >radvd.pid`
 
-// prefixChanges measures how long a Service needs for its address in a new prefix. Every second time, the nodes have lost the old one.
+// prefixChanges measures how long a Service needs for its address in a new prefix. Every second time, the nodes have
+// lost the old one.
 func prefixChanges(ctx context.Context, c *cluster) ([]Result, error) {
 	onNodes := func(line string) (err error) {
 		for _, node := range []string{"node1", "node2", "node3"} {
@@ -47,22 +48,28 @@ func prefixChanges(ctx context.Context, c *cluster) ([]Result, error) {
 		}
 		return err
 	}
-	err := errors.Join(onNodes("sysctl -qw net.ipv6.conf.eth0.accept_ra=2"), c.serve(ctx, following, byL2(""), servers("", 2)))
+	err := errors.Join(onNodes("sysctl -qw net.ipv6.conf.eth0.accept_ra=2"),
+		c.serve(ctx, following, byL2(""), servers("", 2)))
 	var all []float64
 	for i := 0; i <= max(2, c.Cuts/2) && err == nil; i++ {
 		if i%2 == 0 {
 			err = onNodes("ip address flush dev eth0 to 2001:db8::/32")
 		}
 		err = errors.Join(err, wait.Sleep(ctx, prefixRest))
-		prefix, begun := fmt.Sprintf("2001:db8:%d::", i+1), time.Now()
+		prefix := fmt.Sprintf("2001:db8:%d::", i+1)
+		begun := time.Now()
 		_, failed := c.Exec(ctx, "gateway", "sh", "-c", advertise, prefix)
-		err = errors.Join(err, failed, wait.Within(ctx, readyLimit, 50*time.Millisecond, func(ctx context.Context) error {
-			svc, err := c.kube.CoreV1().Services("default").Get(ctx, "web", metav1.GetOptions{})
-			if err == nil && !strings.Contains(svc.Status.LoadBalancer.String(), prefix+"1:1") {
-				return fmt.Errorf("the Service has %v", svc.Status.LoadBalancer.Ingress)
-			}
-			return err
-		}))
+		err = errors.Join(
+			err,
+			failed,
+			wait.Within(ctx, readyLimit, 50*time.Millisecond, func(ctx context.Context) error {
+				svc, err := c.kube.CoreV1().Services("default").Get(ctx, "web", metav1.GetOptions{})
+				if err == nil && !strings.Contains(svc.Status.LoadBalancer.String(), prefix+"1:1") {
+					return fmt.Errorf("the Service has %v", svc.Status.LoadBalancer.Ingress)
+				}
+				return err
+			}),
+		)
 		all = append(all, time.Since(begun).Seconds())
 	}
 	if err != nil {

@@ -52,8 +52,8 @@ func (p process) signal(s unix.Signal) error {
 	return os.NewSyscallError("pidfd_send_signal", unix.PidfdSendSignal(int(dir.Fd()), s, nil, 0))
 }
 
-// program returns the file name of the program that plays a part. For "controller" and "speaker" it is that of the image whose name
-// says so. All others have their usual names.
+// program returns the file name of the program that plays a part. For "controller" and "speaker" it is that of the
+// image whose name says so. All others have their usual names.
 func (o Options) program(part string) string {
 	if part != "controller" && part != "speaker" {
 		return part
@@ -61,8 +61,8 @@ func (o Options) program(part string) string {
 	return filepath.Base(o.programPath(part))
 }
 
-// processes returns the processes that play a part, such as "speaker" or "kube-proxy". The name that a process was called by counts:
-// all programs of Kubernetes may be links to one file.
+// processes returns the processes that play a part, such as "speaker" or "kube-proxy". The name that a process was
+// called by counts: all programs of Kubernetes may be links to one file.
 func (c *cluster) processes(part string) []process {
 	dirs, _ := filepath.Glob(filepath.Join(c.ProcDir(), "[0-9]*")) // the pattern is valid
 	var out []process
@@ -93,13 +93,14 @@ func (c *cluster) signal(host, part string, s unix.Signal) (process, error) {
 	return p, p.signal(s)
 }
 
-// statFields are the fields of /proc/PID/stat from the third on: "PID (NAME) STATE PPID ...", and the name may hold anything.
+// statFields are the fields of /proc/PID/stat from the third on: "PID (NAME) STATE PPID ...", and the name may hold
+// anything.
 func statFields(stat string) []string {
 	return strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
 }
 
-// memory returns a measurement of the resident memory of the largest process that plays a part, at rest: the controller that leads,
-// or the busiest speaker.
+// memory returns a measurement of the resident memory of the largest process that plays a part, at rest: the controller
+// that leads, or the busiest speaker.
 func (c *cluster) memory(name, part string) measurement {
 	return measurement{c.wantsAny(name), func(ctx context.Context) ([]Result, error) {
 		c.rest(ctx, longRest)
@@ -163,13 +164,16 @@ func cpuPercent(p process, work func() error) (float64, error) {
 	return 100 * float64(after-before) / float64(took), err
 }
 
-// spent says what the programs of the lab used of the processors while work ran: it tells a slow machine from a slow program.
+// spent says what the programs of the lab used of the processors while work ran: it tells a slow host from a slow
+// program.
 func (c *cluster) spent(work func() error) error {
-	before, begun := c.usage(), time.Now()
+	before := c.usage()
+	begun := time.Now()
 	if err := work(); err != nil {
 		return err
 	}
-	took, after := time.Since(begun), c.usage()
+	took := time.Since(begun)
+	after := c.usage()
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(after)) {
 		parts = append(parts, fmt.Sprintf("%s %.0f %%", name, 100*float64(after[name]-before[name])/float64(took)))
@@ -178,10 +182,12 @@ func (c *cluster) spent(work func() error) error {
 	return nil
 }
 
-// usage returns the processor time of the programs that the measurements are about; what has ended meanwhile is left out.
+// usage returns the processor time of the programs that the measurements are about; what has ended meanwhile is left
+// out.
 func (c *cluster) usage() map[string]time.Duration {
 	out := map[string]time.Duration{"whole machine": machineTime()}
-	for _, part := range []string{"etcd", "kube-apiserver", "kube-controller-manager", "kubelet", "controller", "speaker"} {
+	for _, part := range []string{"etcd", "kube-apiserver", "kube-controller-manager", "kubelet", "controller",
+		"speaker"} {
 		for _, p := range c.processes(part) {
 			if t, err := cpuTime(p.read("stat")); err == nil {
 				out[part] += t
@@ -208,7 +214,8 @@ const quietMachine = 0.2
 
 // machineBusy returns how many cores are busy, before the bench itself does anything.
 func machineBusy(ctx context.Context) float64 {
-	begun, before := time.Now(), machineTime()
+	begun := time.Now()
+	before := machineTime()
 	if wait.Sleep(ctx, 2*time.Second) != nil {
 		return 0
 	}

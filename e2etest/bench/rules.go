@@ -36,7 +36,8 @@ func kernelRules(ctx context.Context, c *cluster) ([]Result, error) {
 		return nil, err
 	}
 	address, err := c.web(ctx)
-	if err := errors.Join(err, c.kubectl(ctx, "annotate service web-0000 heraldlb.io/reset-connections=true")); err != nil {
+	if err := errors.Join(err,
+		c.kubectl(ctx, "annotate service web-0000 heraldlb.io/reset-connections=true")); err != nil {
 		return nil, err
 	}
 	r := &relayed{c, address}
@@ -52,7 +53,8 @@ func (r *relayed) holdAt(ctx context.Context, node string, n int, every time.Dur
 	if err := await(ctx, func(ctx context.Context) error { return r.move(ctx, node) }); err != nil {
 		return nil, err
 	}
-	return probe.Connect(ctx, netip.AddrPortFrom(r.address, 80), n, every, func(fn func() error) error { return r.Do("client1", fn) })
+	return probe.Connect(ctx, netip.AddrPortFrom(r.address, 80), n, every,
+		func(fn func() error) error { return r.Do("client1", fn) })
 }
 
 func (r *relayed) move(ctx context.Context, to string) error {
@@ -83,8 +85,8 @@ func (r *relayed) broken(ctx context.Context) ([]Result, error) {
 	return []Result{{"l2_move_broken_connections", float64(broken), "connections"}}, nil
 }
 
-// throughput compares uploads, because only the packets of the client are relayed. To find the cost of the rules, it switches the
-// table of the owner off. The speaker switches it on again when it renews the rules.
+// throughput compares uploads, because only the packets of the client are relayed. To find the cost of the rules, it
+// switches the table of the owner off. The speaker switches it on again when it renews the rules.
 func (r *relayed) throughput(ctx context.Context) ([]Result, error) {
 	old, err := r.holdAt(ctx, "node2", 1, 0)
 	if err != nil {
@@ -108,10 +110,14 @@ func (r *relayed) throughput(ctx context.Context) ([]Result, error) {
 		for _, off := range []int{i % 2, 1 - i%2} {
 			rates[off] = upload(direct, []string{"", "flags dormant;"}[off])
 		}
-		ratios, costs = append(ratios, upload(old, "")/rates[0]), append(costs, 100*(1-rates[0]/rates[1]))
+		ratios = append(ratios, upload(old, "")/rates[0])
+		costs = append(costs, 100*(1-rates[0]/rates[1]))
 	}
 	r.say("cost of the rules: quartiles %.1f and %.1f %%", probe.Percentile(costs, 25), probe.Percentile(costs, 75))
-	return []Result{{"relay_throughput_ratio", probe.Percentile(ratios, 50), "ratio"}, {"rules_cost_percent", probe.Percentile(costs, 50), "%"}}, err
+	return []Result{
+		{"relay_throughput_ratio", probe.Percentile(ratios, 50), "ratio"},
+		{"rules_cost_percent", probe.Percentile(costs, 50), "%"},
+	}, err
 }
 
 // wake measures when the last of some clients that only read is reset.

@@ -27,9 +27,9 @@ const (
 	leaseName     = "herald-controller"
 )
 
-// tenThousand measures the controller with 10,000 Services. They select no Pods, there is one node, no speaker runs on it, and its
-// kube-proxy is stopped after it has made the rules that the controllers need: giving addresses needs none of these, and they would
-// be busy with the same Services.
+// tenThousand measures the controller with 10,000 Services. They select no Pods, there is one node, no speaker runs on
+// it, and its kube-proxy is stopped after it has made the rules that the controllers need: giving addresses needs none
+// of these, and they would be busy with the same Services.
 func tenThousand(ctx context.Context, c *cluster) ([]Result, error) {
 	if err := c.onlyControllers(ctx); err != nil {
 		return nil, err
@@ -41,15 +41,20 @@ func tenThousand(ctx context.Context, c *cluster) ([]Result, error) {
 	more, err := c.measureAll(ctx, []measurement{
 		c.memory("controller_rss_mb_10k", "controller"),
 		{c.wantsAny("leader_takeover_ms", "leader_takeover_over_lease_ms"), c.takeover},
-		{c.wantsAny("alloc_latency_p99_ms", "alloc_latency_p50_ms", "api_write_p99_ms", "alloc_latency_p99_over_api_ms"), c.latency},
+		{
+			c.wantsAny("alloc_latency_p99_ms", "alloc_latency_p50_ms", "api_write_p99_ms",
+				"alloc_latency_p99_over_api_ms"),
+			c.latency,
+		},
 	})
 	return append(rs, more...), err
 }
 
-// tenThousandAddresses measures one speaker that answers for 10,000 addresses, and then announces them to a router instead.
-// kube-proxy is stopped, as above: nothing is sent to the addresses. The speaker starts when all Services have an address and an
-// endpoint: what it does while they come is not measured here, and on two cores the API server needs most of the time for what is
-// written. For that reason, too, the endpoints are made by this program, without the controllers that would look for Pods.
+// tenThousandAddresses measures one speaker that answers for 10,000 addresses, and then announces them to a router
+// instead. kube-proxy is stopped, as above: nothing is sent to the addresses. The speaker starts when all Services have
+// an address and an endpoint: what it does while they come is not measured here, and on two cores the API server needs
+// most of the time for what is written. For that reason, too, the endpoints are made by this program, without the
+// controllers that would look for Pods.
 func tenThousandAddresses(ctx context.Context, c *cluster) ([]Result, error) {
 	if err := c.onlyControllers(ctx); err != nil {
 		return nil, err
@@ -57,7 +62,8 @@ func tenThousandAddresses(ctx context.Context, c *cluster) ([]Result, error) {
 	if err := c.withEndpoints(ctx, c.Many); err != nil {
 		return nil, err
 	}
-	l2 := c.wantsAny("arp_reply_ratio_p50", "arp_reply_ratio_p99", "arp_awake_ratio_p50", "arp_awake_ratio_p99", "speaker_rss_mb_10k")
+	l2 := c.wantsAny("arp_reply_ratio_p50", "arp_reply_ratio_p99", "arp_awake_ratio_p50", "arp_awake_ratio_p99",
+		"speaker_rss_mb_10k")
 	manifest := manyByBGP
 	if l2 {
 		manifest = byL2("")
@@ -119,7 +125,8 @@ func (c *cluster) allowSpeakers(ctx context.Context, yes bool) error {
 	}
 	for i := range list.Items {
 		patch := []byte(`{"spec":{"template":{"spec":{"nodeSelector":{"bench":` + where + `}}}}}`)
-		if _, err := sets.Patch(ctx, list.Items[i].Name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}); err != nil {
+		if _, err := sets.Patch(ctx, list.Items[i].Name, types.StrategicMergePatchType, patch,
+			metav1.PatchOptions{}); err != nil {
 			return fmt.Errorf("patch DaemonSet %s: %w", list.Items[i].Name, err)
 		}
 	}

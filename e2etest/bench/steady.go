@@ -30,8 +30,8 @@ const (
 	moveToName = "heraldlb.io/l2-move-to"
 )
 
-// handOvers opens 200 connections a second to one of the 1,000 addresses while its owner is taken out of service on purpose in one way
-// after the other, and counts those that fail.
+// handOvers opens 200 connections a second to one of the 1,000 addresses while its owner is taken out of service on
+// purpose in one way after the other, and counts those that fail.
 func (f *failing) handOvers(ctx context.Context) ([]Result, error) {
 	f.rest(ctx, afterward)
 	if _, _, err := f.gathered(ctx); err != nil {
@@ -45,7 +45,10 @@ func (f *failing) handOvers(ctx context.Context) ([]Result, error) {
 			{"exclusion label", f.exclude},
 			{"SIGTERM", f.terminate},
 			{"rollout", func(ctx context.Context, _ string) error { return f.rollOut(ctx) }},
-			{"drain", func(ctx context.Context, owner string) error { return f.kubectl(ctx, drain(owner), "uncordon "+owner) }},
+			{"drain", func(ctx context.Context,
+				owner string) error {
+				return f.kubectl(ctx, drain(owner), "uncordon "+owner)
+			}},
 			{"move of one address", f.move},
 		} {
 			before := s.Failed()
@@ -60,13 +63,14 @@ func (f *failing) handOvers(ctx context.Context) ([]Result, error) {
 				return fmt.Errorf("%s: %w", step.title, err)
 			}
 			f.overlaps = append(f.overlaps, longest)
-			f.say("%s: %d connections failed, two owners for %v", step.title, s.Failed()-before, longest.Round(time.Millisecond))
+			f.say("%s: %d connections failed, two owners for %v", step.title, s.Failed()-before,
+				longest.Round(time.Millisecond))
 		}
 		return nil
 	})
 }
 
-// moved waits until another machine than this one answers for all addresses.
+// moved waits until another host than this one answers for all addresses.
 func (f *failing) moved(ctx context.Context, from wire.MAC) error {
 	f.answers.Except(from)
 	_, err := f.answers.Wait(ctx, moveLimit)
@@ -118,7 +122,8 @@ func (f *failing) mostOwned() string {
 	best := ""
 	for _, a := range f.targets {
 		node := f.names[f.answers.Owner(a)]
-		if count[node]++; count[node] > count[best] {
+		count[node]++
+		if count[node] > count[best] {
 			best = node
 		}
 	}
@@ -166,8 +171,8 @@ func (f *failing) storm(ctx context.Context) ([]Result, error) {
 	return []Result{{"speaker_cpu_percent_arp_storm", percent, "%"}}, err
 }
 
-// load keeps all cores busy and counts the addresses that another machine answers for than before: nothing has failed, so none should.
-// It says, too, whether the machine itself stood still meanwhile.
+// load keeps all cores busy and counts the addresses that another host answers for than before: nothing has failed,
+// so none should. It says, too, whether the host itself was paused meanwhile.
 func (f *failing) load(ctx context.Context) ([]Result, error) {
 	f.rest(ctx, afterward)
 	f.answers.Except(wire.MAC{}) // ask for all addresses once more: earlier moves must not count
@@ -188,7 +193,7 @@ func (f *failing) load(ctx context.Context) ([]Result, error) {
 	f.overlaps = append(f.overlaps, overlaps())
 	longest, err := stood()
 	if err != nil {
-		f.say("whether the machine stood still is not known: %v", err)
+		f.say("whether the host was paused is not known: %v", err)
 	}
 	return []Result{
 		{"l2_false_moves_under_load", float64(f.answers.Moves() - before), "moves"},
@@ -204,7 +209,8 @@ func busyFor(ctx context.Context, o Options) error {
 	var hogs []*exec.Cmd
 	for range 2 * runtime.NumCPU() {
 		hog := exec.CommandContext(ctx, "sh", "-c", "while kill -0 $PPID; do :; done")
-		hog.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // so that each one weighs as much as a container: see prepareSpeakers
+		// so that each one weighs as much as a container: see prepareSpeakers
+		hog.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 		if err := hog.Start(); err != nil {
 			return fmt.Errorf("keep a core busy: %w", err)
 		}

@@ -19,7 +19,8 @@ import (
 const (
 	prefix            = "load"
 	thousandAddresses = "10.60.16.0/20"
-	// ownerNode is the one node that may announce, so that it owns all the addresses, and its kernel has the address to compare with.
+	// ownerNode is the one node that may announce, so that it owns all the addresses, and its kernel has the address to
+	// compare with.
 	ownerNode = "node1"
 	idleWatch = time.Minute
 	arpRounds = 4000
@@ -43,8 +44,8 @@ func thousand(ctx context.Context, c *cluster) ([]Result, error) {
 	return append(rs, more...), err
 }
 
-// burst creates n Services with 16 clients, and waits until each of them has an address of its own. It returns the times from the
-// beginning until the last of them was created, and until the last had an address.
+// burst creates n Services with 16 clients, and waits until each of them has an address of its own. It returns the
+// times from the beginning until the last of them was created, and until the last had an address.
 func (c *cluster) burst(ctx context.Context, n int, selector string) (created, addressed time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, manyLimit)
 	defer cancel()
@@ -59,16 +60,18 @@ func (c *cluster) burst(ctx context.Context, n int, selector string) (created, a
 	}
 	c.services = all
 	_, created, addressed = burst.Took(all)
-	c.say("created in %.2f s (%.0f a second), all addressed after %.2f s", created.Seconds(), float64(n)/created.Seconds(), addressed.Seconds())
+	c.say("created in %.2f s (%.0f a second), all addressed after %.2f s", created.Seconds(),
+		float64(n)/created.Seconds(), addressed.Seconds())
 	return created, addressed, nil
 }
 
-// allocate creates the Services. A ratio of 1 is an allocator that costs nothing. The writes for each Service are counted until there
-// are no more, without the creation of the Service itself.
+// allocate creates the Services. A ratio of 1 is an allocator that costs nothing. The writes for each Service are
+// counted until there are no more, without the creation of the Service itself.
 func (c *cluster) allocate(ctx context.Context) ([]Result, error) {
 	var created, addressed time.Duration
 	writes, what, err := c.written(ctx, func() (err error) {
-		if created, addressed, err = c.burst(ctx, c.Services, "server"); err != nil || !c.wantsAny("api_writes_per_service_1000") {
+		if created, addressed, err = c.burst(ctx, c.Services, "server"); err != nil ||
+			!c.wantsAny("api_writes_per_service_1000") {
 			return err
 		}
 		return c.atRest(ctx, longRest)
@@ -83,7 +86,7 @@ func (c *cluster) allocate(ctx context.Context) ([]Result, error) {
 	}, nil
 }
 
-// arpReplies measures what answers, on the machine as it is and on one that does not sleep.
+// arpReplies measures what answers, on the host as it is and on one that does not sleep.
 func (c *cluster) arpReplies(ctx context.Context) ([]Result, error) {
 	out, err := c.resolve(ctx, "arp_reply")
 	if err != nil {
@@ -101,7 +104,8 @@ func (c *cluster) arpReplies(ctx context.Context) ([]Result, error) {
 // resolve asks for an owned address and for the node's own in turn, with raw ARP requests from the client: the
 // kernel answers the second, so the ratio is what it costs that a program answers the first.
 func (c *cluster) resolve(ctx context.Context, name string) ([]Result, error) {
-	owned, node := c.addresses(), c.status.Nodes[0]
+	owned := c.addresses()
+	node := c.status.Nodes[0]
 	c.say("wait until %s answers for all of %d addresses, then ask %d times", ownerNode, len(owned), arpRounds)
 	ask := func(targets []netip.Addr) (took []time.Duration, err error) {
 		err = c.Do("client1", func() (err error) {
@@ -129,10 +133,12 @@ func (c *cluster) resolve(ctx context.Context, name string) ([]Result, error) {
 	}
 	var herald, kernel []time.Duration
 	for i := 0; i < len(took); i += 2 {
-		herald, kernel = append(herald, took[i]), append(kernel, took[i+1])
+		herald = append(herald, took[i])
+		kernel = append(kernel, took[i+1])
 	}
 	ratio := func(p float64) float64 {
-		a, b := probe.Percentile(herald, p), probe.Percentile(kernel, p)
+		a := probe.Percentile(herald, p)
+		b := probe.Percentile(kernel, p)
 		c.say("p%g: owned address %v, the kernel's %v", p, a, b)
 		return float64(a) / float64(b)
 	}
@@ -148,8 +154,8 @@ func (c *cluster) addresses() []netip.Addr {
 	return out
 }
 
-// idle counts the requests that change objects while nothing happens, from the API server's own metrics, without those that a
-// cluster without a load balancer makes too (see probe.Writes). It waits for ten quiet seconds first.
+// idle counts the requests that change objects while nothing happens, from the API server's own metrics, without those
+// that a cluster without a load balancer makes too (see probe.Writes). It waits for ten quiet seconds first.
 func (c *cluster) idle(ctx context.Context) ([]Result, error) {
 	c.say("wait for rest, then watch for %v", idleWatch)
 	c.rest(ctx, longRest)

@@ -25,8 +25,8 @@ import (
 	"github.com/heraldlb/herald/e2etest/probe"
 )
 
-// keepalived has two addresses. The first instance has the times of kubeadm's guide, and the second one VRRP 3 with 0.1 s.
-// It takes the priority of the node, and the first address.
+// keepalived has two addresses. The first instance has the times of kubeadm's guide, and the second one VRRP 3 with 0.1
+// s. It takes the priority of the node, and the first address.
 const keepalived = `global_defs { script_user root }
 vrrp_script check { script "/usr/bin/curl -sfk --max-time 2 -o /dev/null https://localhost:6443/healthz"
   interval 3
@@ -53,7 +53,8 @@ vrrp_instance tuned { interface eth0
 const stopKeepalived = "pkill -x keepalived; while pgrep -x keepalived; do sleep 0.1; done"
 
 // askEtcd is a command that takes the rest of a path, and a request. It asks the node's own member.
-const askEtcd = "cd /etc/kubernetes/pki/etcd && curl -sS --max-time 5 --cacert ca.crt --cert healthcheck-client.crt --key healthcheck-client.key " +
+const askEtcd = "cd /etc/kubernetes/pki/etcd && curl -sS --max-time 5 --cacert ca.crt --cert healthcheck-client.crt " +
+	"--key healthcheck-client.key " +
 	"https://127.0.0.1:2379/v3/maintenance/%s -d '%s'"
 
 // told is how long a connection must be open until the other nodes know it, with room to spare.
@@ -71,7 +72,10 @@ type controlPlane struct {
 // vipAddresses returns those of the control plane, by the beginning of the names of their results.
 func vipAddresses() map[string]netip.Addr {
 	return map[string]netip.Addr{
-		"vip_": netip.MustParseAddr("192.168.2.9"), "vip_keepalived_": netip.MustParseAddr("192.168.2.8"), "vip_keepalived_tuned_": netip.MustParseAddr("192.168.2.7"),
+		"vip_": netip.MustParseAddr(
+			"192.168.2.9",
+		), "vip_keepalived_": netip.MustParseAddr("192.168.2.8"),
+		"vip_keepalived_tuned_": netip.MustParseAddr("192.168.2.7"),
 	}
 }
 
@@ -80,13 +84,15 @@ func vip(ctx context.Context, c *cluster) (rs []Result, err error) {
 	if p.config, err = c.RESTConfig(); err != nil {
 		return nil, err
 	}
-	often, seldom := max(1, c.Cuts/4), max(1, c.Cuts/16)
+	often := max(1, c.Cuts/4)
+	seldom := max(1, c.Cuts/16)
 	repeat := func(times int, once func(context.Context) error) func(context.Context) ([]Result, error) {
 		return func(ctx context.Context) ([]Result, error) {
 			for range times {
 				limited, cancel := context.WithTimeout(ctx, restLimit)
 				err := errors.Join(p.whole(limited), once(limited))
-				if cancel(); err != nil {
+				cancel()
+				if err != nil {
 					return nil, err
 				}
 			}
@@ -170,9 +176,11 @@ func (p *controlPlane) memory(ctx context.Context) ([]Result, error) {
 	return []Result{{"vip_rss_mb", most, "MB"}}, nil
 }
 
-// death lets the owner die. It also leads etcd, and has the addresses of keepalived, the address of a Service, and one of its two Pods.
+// death lets the owner die. It also leads etcd, and has the addresses of keepalived, the address of a Service, and one
+// of its two Pods.
 func (p *controlPlane) death(ctx context.Context) error {
-	if err := errors.Join(p.startKeepalived(ctx, vipAddresses()["vip_keepalived_"]), p.dismiss(ctx, p.owner)); err != nil {
+	if err := errors.Join(p.startKeepalived(ctx, vipAddresses()["vip_keepalived_"]),
+		p.dismiss(ctx, p.owner)); err != nil {
 		return err
 	}
 	s, err := p.crowd(ctx)
@@ -215,7 +223,8 @@ func (p *controlPlane) death(ctx context.Context) error {
 	return errors.Join(p.shell(ctx, stopKeepalived, p.others...), p.Act(ctx, lab.Reboot, p.owner.Name))
 }
 
-// allLeaders lets the owner die while it leads kube-controller-manager, too. No EndpointSlice changes until that has a new leader.
+// allLeaders lets the owner die while it leads kube-controller-manager, too. No EndpointSlice changes until that has a
+// new leader.
 func (p *controlPlane) allLeaders(ctx context.Context) error {
 	if err := p.dismiss(ctx, p.others...); err != nil {
 		return err
@@ -240,14 +249,18 @@ func (p *controlPlane) allLeaders(ctx context.Context) error {
 
 // dismiss sees to it that kube-controller-manager leads on none of some nodes.
 func (p *controlPlane) dismiss(ctx context.Context, nodes ...lab.VIPNode) error {
-	signal := func(name string) error { return p.shell(ctx, "pkill -"+name+" -x kube-controller; true", nodes...) } // Linux keeps 15 letters
+	// Linux keeps 15 letters
+	signal := func(name string) error { return p.shell(ctx, "pkill -"+name+" -x kube-controller; true", nodes...) }
 	return errors.Join(signal("STOP"), await(ctx, func(ctx context.Context) error {
-		lease, err := p.kube.CoordinationV1().Leases("kube-system").Get(ctx, "kube-controller-manager", metav1.GetOptions{})
+		lease, err := p.kube.CoordinationV1().
+			Leases("kube-system").
+			Get(ctx, "kube-controller-manager", metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
 		leader := *lease.Spec.HolderIdentity
-		if time.Since(lease.Spec.RenewTime.Time) > told || slices.ContainsFunc(nodes, func(n lab.VIPNode) bool { return strings.HasPrefix(leader, n.Name) }) {
+		if time.Since(lease.Spec.RenewTime.Time) > told ||
+			slices.ContainsFunc(nodes, func(n lab.VIPNode) bool { return strings.HasPrefix(leader, n.Name) }) {
 			return fmt.Errorf("kube-controller-manager still has the leader %s", leader)
 		}
 		return nil
@@ -256,13 +269,20 @@ func (p *controlPlane) dismiss(ctx context.Context, nodes ...lab.VIPNode) error 
 
 // crowd gives the owner a Service and the lead of etcd, and returns a client of the Service.
 func (p *controlPlane) crowd(ctx context.Context) (*probe.Session, error) {
-	preferred := "preferredNodeSelectors: [{weight: 1, preference: {matchLabels: {kubernetes.io/hostname: " + p.owner.Name + "}}}]"
+	preferred := "preferredNodeSelectors: [{weight: 1, preference: {matchLabels: " +
+		"{kubernetes.io/hostname: " + p.owner.Name + "}}}]"
 	err := p.kubectl(ctx, "delete deployments,services -l !component --cascade=foreground")
-	if err := errors.Join(err, p.serve(ctx, pool("192.168.2.128/28"), byL2(preferred), servers(p.owner.Name, 1), servers(p.others[0].Name, 1))); err != nil {
+	if err := errors.Join(err,
+		p.serve(ctx, pool("192.168.2.128/28"), byL2(preferred), servers(p.owner.Name, 1),
+			servers(p.others[0].Name, 1))); err != nil {
 		return nil, err
 	}
 	address, err := p.web(ctx)
-	if err := errors.Join(err, await(ctx, func(ctx context.Context) error { return errors.Join(p.ownedBy(ctx, p.owner.Name), p.leadsEtcd(ctx)) })); err != nil {
+	if err := errors.Join(err,
+		await(ctx, func(ctx context.Context) error {
+			return errors.Join(p.ownedBy(ctx, p.owner.Name),
+				p.leadsEtcd(ctx))
+		})); err != nil {
 		return nil, err
 	}
 	return p.connect(ctx, address)
@@ -277,20 +297,37 @@ func (p *controlPlane) leadsEtcd(ctx context.Context) error {
 		}
 	}
 	out, err := p.Exec(ctx, p.owner.Name, "sh", "-c", fmt.Sprintf(askEtcd, "status", "{}"))
-	if err := errors.Join(err, json.Unmarshal(out, &status)); err != nil || status.Leader != "" && status.Leader == status.Header.Member {
+	if err := errors.Join(err, json.Unmarshal(out, &status)); err != nil ||
+		(status.Leader != "" && status.Leader == status.Header.Member) {
 		return err
 	}
-	err = p.shell(ctx, fmt.Sprintf(askEtcd, "transfer-leadership", `{"targetID": "`+status.Header.Member+`"}`), p.others...)
+	err = p.shell(
+		ctx,
+		fmt.Sprintf(askEtcd, "transfer-leadership", `{"targetID": "`+status.Header.Member+`"}`),
+		p.others...)
 	return errors.Join(fmt.Errorf("%s does not lead etcd: %s", p.owner.Name, out), err)
 }
 
 // startKeepalived returns when the owner has both addresses.
 func (p *controlPlane) startKeepalived(ctx context.Context, first netip.Addr) (err error) {
 	for i, n := range p.all() {
-		err = errors.Join(err, p.shell(ctx, fmt.Sprintf(`cat >/run/keepalived.conf <<'END' && cd %q && LD_LIBRARY_PATH=$(echo "$PWD"/usr/lib/*-linux-*):$(echo "$PWD"/lib/*-linux-*) `+
-			"usr/sbin/keepalived --vrrp -f /run/keepalived.conf\n%sEND", filepath.Join(p.Root, "bin", "keepalived"), fmt.Sprintf(keepalived, 101-min(i, 1), first)), n))
+		err = errors.Join(
+			err,
+			p.shell(
+				ctx,
+				fmt.Sprintf(
+					`cat >/run/keepalived.conf <<'END' && cd %q && LD_LIBRARY_PATH=$(echo `+
+						`"$PWD"/usr/lib/*-linux-*):$(echo "$PWD"/lib/*-linux-*) `+
+						"usr/sbin/keepalived --vrrp -f /run/keepalived.conf\n%sEND",
+					filepath.Join(p.Root, "bin", "keepalived"),
+					fmt.Sprintf(keepalived, 101-min(i, 1), first),
+				),
+				n,
+			),
+		)
 	}
-	return errors.Join(err, p.until(ctx, fmt.Sprintf("ip address | grep %s/ && ip address | grep 192.168.2.7/", first), p.owner))
+	return errors.Join(err,
+		p.until(ctx, fmt.Sprintf("ip address | grep %s/ && ip address | grep 192.168.2.7/", first), p.owner))
 }
 
 // until waits until a command succeeds on nodes.
@@ -307,13 +344,16 @@ func (p *controlPlane) fromKeepalived(ctx context.Context) error {
 		p.shell(ctx, "nft delete table inet herald", p.all()...),
 		p.startKeepalived(ctx, address),
 		p.shell(ctx, "mv /etc/kubernetes/herald-vip.yaml /etc/kubernetes/manifests", p.all()...),
-		p.until(ctx, "heraldctl vip status | grep 'another machine' && heraldctl vip status | grep -c ' Ready ' | grep -x 3", p.all()...),
+		p.until(ctx, "heraldctl vip status | grep 'another machine' && heraldctl vip status | grep -c ' Ready "+
+			"' | grep -x 3", p.all()...),
 		p.shell(ctx, stopKeepalived, p.others...),
 	); err != nil {
 		return err
 	}
 	begun := time.Now()
-	if err := p.shell(ctx, fmt.Sprintf("pkill -x keepalived; while ip address | grep %s/; do sleep 0.01; done", address), p.owner); err != nil {
+	if err := p.shell(ctx,
+		fmt.Sprintf("pkill -x keepalived; while ip address | grep %s/; "+
+			"do sleep 0.01; done", address), p.owner); err != nil {
 		return err
 	}
 	at, err := p.api(address).Answered(ctx)
@@ -321,7 +361,7 @@ func (p *controlPlane) fromKeepalived(ctx context.Context) error {
 	return errors.Join(err, p.shell(ctx, stopKeepalived, p.owner))
 }
 
-// falseMoves counts how often the address moves while all API servers are sick, or Herald restarts.
+// falseMoves counts how often the address moves while all API servers are unhealthy, or Herald restarts.
 func (p *controlPlane) falseMoves(ctx context.Context) ([]Result, error) {
 	const lasts = 30 * time.Second
 	troubles := []struct {
@@ -330,12 +370,18 @@ func (p *controlPlane) falseMoves(ctx context.Context) ([]Result, error) {
 	}{
 		{"all API servers are overloaded", func(ctx context.Context) error { return p.overload(ctx, lasts) }},
 		{"etcd has no quorum", func(ctx context.Context) error {
-			return errors.Join(p.shell(ctx, "pkill -STOP -x etcd", p.others...), wait.Sleep(ctx, lasts), p.shell(ctx, "pkill -CONT -x etcd", p.others...))
+			return errors.Join(p.shell(ctx, "pkill -STOP -x etcd", p.others...), wait.Sleep(ctx, lasts),
+				p.shell(ctx, "pkill -CONT -x etcd", p.others...))
 		}},
-		{"the process is killed", func(ctx context.Context) error { return p.shell(ctx, "pkill -KILL -f '^/speaker vip'", p.owner) }},
+		{
+			"the process is killed",
+			func(ctx context.Context) error { return p.shell(ctx, "pkill -KILL -f '^/speaker vip'", p.owner) },
+		},
 		{"all nodes get another image", func(ctx context.Context) (err error) {
 			for _, n := range p.all() {
-				err = errors.Join(err, p.shell(ctx, `sed -i 's/speaker:.*"/speaker:next"/' /etc/kubernetes/manifests/herald-vip.yaml`, n), wait.Sleep(ctx, lasts/3))
+				err = errors.Join(err,
+					p.shell(ctx, `sed -i 's/speaker:.*"/speaker:next"/' /etc/kubernetes/manifests/herald-vip.yaml`, n),
+					wait.Sleep(ctx, lasts/3))
 			}
 			return err
 		}},
@@ -361,7 +407,8 @@ func (p *controlPlane) falseMoves(ctx context.Context) ([]Result, error) {
 
 // takeovers counts the lines in all logs with which a node has taken the address from another one.
 func (p *controlPlane) takeovers(ctx context.Context) (int, error) {
-	out, err := p.Exec(ctx, "cp", "sh", "-ec", `cat "$0"/kube-system_herald-vip-*/vip/*.log`, filepath.Join(p.LogDir(), lab.PodLogsDir))
+	out, err := p.Exec(ctx, "cp", "sh", "-ec", `cat "$0"/kube-system_herald-vip-*/vip/*.log`,
+		filepath.Join(p.LogDir(), lab.PodLogsDir))
 	return strings.Count(string(out), "taking over addresses"), err
 }
 

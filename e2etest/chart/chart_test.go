@@ -20,36 +20,49 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
 )
 
 // A release may have any name and live in any namespace.
 func TestRendersInAnyNamespace(t *testing.T) {
 	t.Parallel()
-	clusterWide := []string{"ClusterRole", "ClusterRoleBinding", "CustomResourceDefinition", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
 	for _, namespace := range []string{"metallb-system", "default", "lb"} {
 		t.Run(namespace, func(t *testing.T) {
 			t.Parallel()
 			for _, o := range renderAs(t, "rel", namespace) {
-				m, err := meta.Accessor(o)
-				if err != nil {
-					t.Fatal(err)
-				}
-				kind := o.GetObjectKind().GroupVersionKind().Kind
-				want := namespace
-				if slices.Contains(clusterWide, kind) {
-					want = ""
-				}
-				if m.GetNamespace() != want {
-					t.Errorf("%s %s: want namespace %q, got %q", kind, m.GetName(), want, m.GetNamespace())
-				}
-				if b, ok := o.(*rbacv1.ClusterRoleBinding); ok && b.Subjects[0].Namespace != namespace {
-					t.Errorf("%s binds a subject in namespace %q", b.Name, b.Subjects[0].Namespace)
-				}
-				if b, ok := o.(*rbacv1.RoleBinding); ok && b.Subjects[0].Namespace != namespace {
-					t.Errorf("%s binds a subject in namespace %q", b.Name, b.Subjects[0].Namespace)
-				}
+				checkNamespace(t, o, namespace)
 			}
 		})
+	}
+}
+
+// checkNamespace checks that an object is cluster-scoped or in the namespace, and binds only subjects in it.
+func checkNamespace(t *testing.T, o runtime.Object, namespace string) {
+	t.Helper()
+	clusterWide := []string{
+		"ClusterRole",
+		"ClusterRoleBinding",
+		"CustomResourceDefinition",
+		"ValidatingAdmissionPolicy",
+		"ValidatingAdmissionPolicyBinding",
+	}
+	m, err := meta.Accessor(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kind := o.GetObjectKind().GroupVersionKind().Kind
+	want := namespace
+	if slices.Contains(clusterWide, kind) {
+		want = ""
+	}
+	if m.GetNamespace() != want {
+		t.Errorf("%s %s: want namespace %q, got %q", kind, m.GetName(), want, m.GetNamespace())
+	}
+	if b, ok := o.(*rbacv1.ClusterRoleBinding); ok && b.Subjects[0].Namespace != namespace {
+		t.Errorf("%s binds a subject in namespace %q", b.Name, b.Subjects[0].Namespace)
+	}
+	if b, ok := o.(*rbacv1.RoleBinding); ok && b.Subjects[0].Namespace != namespace {
+		t.Errorf("%s binds a subject in namespace %q", b.Name, b.Subjects[0].Namespace)
 	}
 }
 
@@ -66,7 +79,8 @@ func TestController(t *testing.T) {
 		t.Errorf("disruption budget: want maxUnavailable 1, got %+v", pdb.Spec)
 	}
 	if !labels.SelectorFromSet(pdb.Spec.Selector.MatchLabels).Matches(labels.Set(d.Spec.Template.Labels)) {
-		t.Errorf("disruption budget selects %v, the Pods have %v", pdb.Spec.Selector.MatchLabels, d.Spec.Template.Labels)
+		t.Errorf("disruption budget selects %v, the Pods have %v", pdb.Spec.Selector.MatchLabels,
+			d.Spec.Template.Labels)
 	}
 	pod := d.Spec.Template.Spec
 	if pod.HostNetwork || pod.HostPID || pod.HostIPC {
@@ -93,10 +107,13 @@ func TestSpeaker(t *testing.T) {
 	t.Parallel()
 	_, pod := pods(t, render(t))
 	if !pod.HostNetwork || pod.HostPID || pod.HostIPC {
-		t.Errorf("want the host's network only, got network %t, PID %t, IPC %t", pod.HostNetwork, pod.HostPID, pod.HostIPC)
+		t.Errorf("want the host's network only, got network %t, PID %t, IPC %t", pod.HostNetwork, pod.HostPID,
+			pod.HostIPC)
 	}
 	want := &corev1.SecurityContext{
-		RunAsUser: new(int64(0)), RunAsGroup: new(int64(0)), AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
+		RunAsUser: new(
+			int64(0),
+		), RunAsGroup: new(int64(0)), AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
 		SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 		Capabilities:   &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}, Add: []corev1.Capability{"NET_RAW"}},
 	}
@@ -112,8 +129,16 @@ func TestSpeaker(t *testing.T) {
 		t.Errorf("priority class: want system-node-critical, got %q", pod.PriorityClassName)
 	}
 	wantTolerations := []corev1.Toleration{
-		{Key: "node-role.kubernetes.io/control-plane", Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
-		{Key: "node-role.kubernetes.io/master", Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
+		{
+			Key:      "node-role.kubernetes.io/control-plane",
+			Operator: corev1.TolerationOpExists,
+			Effect:   corev1.TaintEffectNoSchedule,
+		},
+		{
+			Key:      "node-role.kubernetes.io/master",
+			Operator: corev1.TolerationOpExists,
+			Effect:   corev1.TaintEffectNoSchedule,
+		},
 	}
 	if diff := cmp.Diff(wantTolerations, pod.Tolerations); diff != "" {
 		t.Errorf("tolerations (-want +got):\n%s", diff)
@@ -129,7 +154,8 @@ func TestReferences(t *testing.T) {
 
 	found, err := labels.Parse(env(speaker, "METALLB_ML_LABELS"))
 	if err != nil || !found.Matches(labels.Set(speakerLabels)) {
-		t.Errorf("METALLB_ML_LABELS %q does not find Pods labelled %v (%v)", env(speaker, "METALLB_ML_LABELS"), speakerLabels, err)
+		t.Errorf("METALLB_ML_LABELS %q does not find Pods labelled %v (%v)", env(speaker, "METALLB_ML_LABELS"),
+			speakerLabels, err)
 	}
 	if found.Matches(labels.Set(one[*appsv1.Deployment](t, objs).Spec.Template.Labels)) {
 		t.Errorf("METALLB_ML_LABELS %q also finds the controller", found)
@@ -149,7 +175,8 @@ func TestReferences(t *testing.T) {
 	}
 	for _, m := range speaker.Containers[0].VolumeMounts {
 		if m.Name == "memberlist" && m.MountPath != env(speaker, "METALLB_ML_SECRET_KEY_PATH") {
-			t.Errorf("the key is mounted at %s, the speaker looks in %s", m.MountPath, env(speaker, "METALLB_ML_SECRET_KEY_PATH"))
+			t.Errorf("the key is mounted at %s, the speaker looks in %s", m.MountPath,
+				env(speaker, "METALLB_ML_SECRET_KEY_PATH"))
 		}
 		if m.Name == "excludel2" && !hasArg(speaker, "--excludel2-config="+m.MountPath+"/"+onlyKey(t, config.Data)) {
 			t.Errorf("no argument names %s/%s: %v", m.MountPath, onlyKey(t, config.Data), speaker.Containers[0].Args)
@@ -160,17 +187,32 @@ func TestReferences(t *testing.T) {
 		accounts = append(accounts, sa.Name)
 	}
 	uninstall := one[*batchv1.Job](t, objs).Spec.Template.Spec.ServiceAccountName
-	if want := []string{controller.ServiceAccountName, speaker.ServiceAccountName, uninstall}; !slices.Equal(accounts, want) {
+	if want := []string{controller.ServiceAccountName, speaker.ServiceAccountName, uninstall}; !slices.Equal(
+		accounts,
+		want,
+	) {
 		t.Errorf("service accounts: want %v, got %v", want, accounts)
 	}
 }
 
-// The programs know every flag the chart passes.
+// The binaries know every flag the chart passes.
 func TestFlagsAreKnown(t *testing.T) {
 	t.Parallel()
-	controller, speaker := pods(t, render(t, "--set", "loadBalancerClass=a.b/c,speaker.ignoreExcludeLB=true,speaker.failoverAfter=3s,speaker.spreadAfter=5s,speaker.l2Probe=1s,speaker.l2ProbeMaxBackoff=1m,speaker.l2Refresh=0s,speaker.l2AnnounceRate=0,speaker.l2DrainLimit=3s,speaker.l2ProxyTimeout=10m,speaker.bgpAnnounceDelay=1s,speaker.bgpDrainWait=0s,speaker.noBFD=true,prometheus.secure=true,tls.controllerMetricsTLSSecret=a,tls.speakerMetricsTLSSecret=b,speaker.savedPlanMaxAge=1h,speaker.netAdmin=true,speaker.connectionDrainTimeout=1m,speaker.clusterNetworks={10.0.0.0/8}"))
+	controller, speaker := pods(
+		t,
+		render(
+			t,
+			"--set",
+			"loadBalancerClass=a.b/c,speaker.ignoreExcludeLB=true,speaker.failoverAfter=3s,speaker.spreadAfter=5s,"+
+				"speaker.l2Probe=1s,speaker.l2ProbeMaxBackoff=1m,speaker.l2Refresh=0s,speaker.l2AnnounceRate=0,"+
+				"speaker.l2DrainLimit=3s,speaker.l2ProxyTimeout=10m,speaker.bgpAnnounceDelay=1s,"+
+				"speaker.bgpDrainWait=0s,speaker.noBFD=true,prometheus.secure=true,tls.controllerMetricsTLSSecret=a,"+
+				"tls.speakerMetricsTLSSecret=b,speaker.savedPlanMaxAge=1h,speaker.netAdmin=true,"+
+				"speaker.connectionDrainTimeout=1m,speaker.clusterNetworks={10.0.0.0/8}",
+		),
+	)
 	for name, pod := range map[string]corev1.PodSpec{"controller": controller, "speaker": speaker} {
-		help, more, err := command(t, program(t, name, "build"), "--help")
+		help, more, err := command(t, binaryPath(t, name, "build"), "--help")
 		if err != nil {
 			t.Errorf("%s --help: %v", name, err)
 		}
@@ -198,7 +240,8 @@ func TestUninstall(t *testing.T) {
 		}
 		hooks++
 		want := map[string]string{
-			"helm.sh/hook": "post-delete", "helm.sh/hook-delete-policy": "before-hook-creation,hook-succeeded,hook-failed",
+			"helm.sh/hook":                   "post-delete",
+			"helm.sh/hook-delete-policy":     "before-hook-creation,hook-succeeded,hook-failed",
 			"helm.sh/hook-output-log-policy": "hook-failed",
 		}
 		if diff := cmp.Diff(want, m.GetAnnotations()); diff != "" {
@@ -209,7 +252,7 @@ func TestUninstall(t *testing.T) {
 		t.Errorf("want ServiceAccount, ClusterRole, its binding and Job, got %d objects", hooks)
 	}
 	args := one[*batchv1.Job](t, objs).Spec.Template.Spec.Containers[0].Args
-	if out, msg, err := command(t, program(t, "controller", "build"), append(args, "--help")...); err != nil {
+	if out, msg, err := command(t, binaryPath(t, "controller", "build"), append(args, "--help")...); err != nil {
 		t.Errorf("controller %v: %v\n%s%s", args, err, out, msg)
 	}
 }
@@ -220,11 +263,14 @@ func TestMemoryLimit(t *testing.T) {
 	controller, speaker := pods(t, render(t))
 	for name, pod := range map[string]corev1.PodSpec{"controller": controller, "speaker": speaker} {
 		c := pod.Containers[0]
-		if c.Resources.Limits.Memory().Cmp(*c.Resources.Requests.Memory()) <= 0 || c.Resources.Requests.Memory().IsZero() {
-			t.Errorf("%s: a request of %s, a limit of %s", name, c.Resources.Requests.Memory(), c.Resources.Limits.Memory())
+		if c.Resources.Limits.Memory().Cmp(*c.Resources.Requests.Memory()) <= 0 ||
+			c.Resources.Requests.Memory().IsZero() {
+			t.Errorf("%s: a request of %s, a limit of %s", name, c.Resources.Requests.Memory(),
+				c.Resources.Limits.Memory())
 		}
 		i := slices.IndexFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == "MEMORY_LIMIT_MIB" })
-		if i < 0 || c.Env[i].ValueFrom.ResourceFieldRef.Resource != "limits.memory" || env(pod, "GOMEMLIMIT") != "$(MEMORY_LIMIT_MIB)000000" {
+		if i < 0 || c.Env[i].ValueFrom.ResourceFieldRef.Resource != "limits.memory" ||
+			env(pod, "GOMEMLIMIT") != "$(MEMORY_LIMIT_MIB)000000" {
 			t.Errorf("%s: GOMEMLIMIT does not follow the limit: %+v", name, c.Env)
 		}
 	}
@@ -234,18 +280,24 @@ func TestMemoryLimit(t *testing.T) {
 	}
 }
 
-// With prometheus.secure, both programs ask the API server about clients, and may do so.
+// With prometheus.secure, both components ask the API server about clients, and may do so.
 func TestSecureMetrics(t *testing.T) {
 	t.Parallel()
-	objs := render(t, "--set", "prometheus.secure=true,prometheus.podMonitor.enabled=true,prometheus.serviceAccount=prom,prometheus.namespace=monitoring,"+
-		"tls.controllerMetricsTLSSecret=ctl,tls.speakerMetricsTLSSecret=spk")
+	objs := render(
+		t,
+		"--set",
+		"prometheus.secure=true,prometheus.podMonitor.enabled=true,prometheus.serviceAccount=prom,"+
+			"prometheus.namespace=monitoring,"+
+			"tls.controllerMetricsTLSSecret=ctl,tls.speakerMetricsTLSSecret=spk",
+	)
 	controller, speaker := pods(t, objs)
 	for secret, pod := range map[string]corev1.PodSpec{"ctl": controller, "spk": speaker} {
 		c := pod.Containers[0]
 		mounted := slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool {
-			return v.Secret != nil && v.Secret.SecretName == secret && slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool {
-				return m.Name == v.Name && hasArg(pod, "--metrics-cert-path="+m.MountPath)
-			})
+			return v.Secret != nil && v.Secret.SecretName == secret &&
+				slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool {
+					return m.Name == v.Name && hasArg(pod, "--metrics-cert-path="+m.MountPath)
+				})
 		})
 		if !hasArg(pod, "--metrics-secure") || !mounted {
 			t.Errorf("%s: arguments %v, volumes %+v", c.Name, c.Args, pod.Volumes)
@@ -289,7 +341,8 @@ func TestCRDs(t *testing.T) {
 	}
 	for _, crd := range crds {
 		if got := crd.GetAnnotations()["helm.sh/resource-policy"]; got != "keep" {
-			t.Errorf("%s: want resource-policy keep, got %q: helm uninstall would delete every pool of the cluster", crd.GetName(), got)
+			t.Errorf("%s: want resource-policy keep, got %q: helm uninstall would delete every pool of the cluster",
+				crd.GetName(), got)
 		}
 	}
 	if left := customResources(render(t, "--set", "crds.enabled=false"), "CustomResourceDefinition"); len(left) != 0 {
@@ -320,7 +373,12 @@ func TestQuickstartIsUnedited(t *testing.T) {
 // kubectl apply -k config/default installs what the chart's defaults install.
 func TestKustomizeEqualsChart(t *testing.T) {
 	t.Parallel()
-	out, msg, err := command(t, program(t, "kubernetes/kubectl", "bin/kubernetes"), "kustomize", root+"/config/default")
+	out, msg, err := command(
+		t,
+		binaryPath(t, "kubernetes/kubectl", "bin/kubernetes"),
+		"kustomize",
+		root+"/config/default",
+	)
 	if err != nil {
 		t.Fatalf("kubectl kustomize: %v\n%s", err, msg)
 	}
@@ -329,8 +387,10 @@ func TestKustomizeEqualsChart(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := names(t, objs)
-	// The warnings name the namespace, which users of kustomize may change. Only Helm runs something after helm uninstall.
-	want := append(names(t, renderAs(t, "herald", "metallb-system", "--set", "warnings=false", "--no-hooks")), "Namespace/metallb-system")
+	// The warnings name the namespace, which users of kustomize may change. Only Helm runs something after helm
+	// uninstall.
+	want := append(names(t, renderAs(t, "herald", "metallb-system", "--set", "warnings=false", "--no-hooks")),
+		"Namespace/metallb-system")
 	slices.Sort(want)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("objects of config/default (-chart +kustomize), try make generate:\n%s", diff)
@@ -348,7 +408,8 @@ func TestKustomizeEqualsChart(t *testing.T) {
 // The notes end with a manifest that can be pasted into a shell.
 func TestNotes(t *testing.T) {
 	t.Parallel()
-	out, msg, err := command(t, program(t, "helm", "bin/helm"), "install", "rel", chart, "--namespace", "lb", "--dry-run=client")
+	out, msg, err := command(t, binaryPath(t, "helm", "bin/helm"), "install", "rel", chart, "--namespace", "lb",
+		"--dry-run=client")
 	if err != nil {
 		t.Fatalf("helm install --dry-run: %v\n%s", err, msg)
 	}
@@ -374,7 +435,8 @@ func TestNotes(t *testing.T) {
 }
 
 func customResources(objs objects, kind string) []*unstructured.Unstructured {
-	return slices.DeleteFunc(find[*unstructured.Unstructured](objs), func(u *unstructured.Unstructured) bool { return u.GetKind() != kind })
+	return slices.DeleteFunc(find[*unstructured.Unstructured](objs),
+		func(u *unstructured.Unstructured) bool { return u.GetKind() != kind })
 }
 
 // names returns Kind/name of every object, sorted.

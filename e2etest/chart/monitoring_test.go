@@ -56,7 +56,7 @@ func alerts(t *testing.T, set ...string) rules {
 // promtool runs Prometheus' own tool on files in dir.
 func promtool(t *testing.T, dir string, args ...string) {
 	t.Helper()
-	path := program(t, "prometheus/usr/bin/promtool", "bin/prometheus")
+	path := binaryPath(t, "prometheus/usr/bin/promtool", "bin/prometheus")
 	cmd := exec.CommandContext(t.Context(), path, args...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -101,11 +101,13 @@ func TestAlertValues(t *testing.T) {
 	t.Parallel()
 	var off []string
 	for _, name := range []string{
-		"serviceUnreachable", "controlPlane", "multipleOwners", "speakerIsolated", "frequentFailovers", "objectInvalid", "staleConfig", "configNotLoaded", "addressPoolUsage", "bgpSessionDown",
+		"serviceUnreachable", "controlPlane", "multipleOwners", "speakerIsolated", "frequentFailovers", "objectInvalid",
+		"staleConfig", "configNotLoaded", "addressPoolUsage", "bgpSessionDown",
 	} {
 		off = append(off, "prometheus.prometheusRule."+name+".enabled=false")
 	}
-	left := alerts(t, append(off, "prometheus.prometheusRule.addressPoolExhausted.excludePools=vip.*")...).Groups[0].Rules
+	left := alerts(t,
+		append(off, "prometheus.prometheusRule.addressPoolExhausted.excludePools=vip.*")...).Groups[0].Rules
 	if len(left) != 1 || !strings.Contains(left[0].Expr, `{pool!~"vip.*"}`) {
 		t.Errorf("want only MetalLBAddressPoolExhausted without the pools vip.*, got %v", left)
 	}
@@ -187,11 +189,17 @@ func metricNames(t *testing.T) []string {
 	return out
 }
 
-// Prometheus finds each program through a Service without an address.
+// Prometheus finds each component through a Service without an address.
 func TestServiceMonitors(t *testing.T) {
 	t.Parallel()
-	objs := render(t, "--set", "prometheus.serviceMonitor.enabled=true,prometheus.secure=true,prometheus.serviceAccount=prom,prometheus.namespace=monitoring")
-	services, monitors := find[*corev1.Service](objs), customResources(objs, "ServiceMonitor")
+	objs := render(
+		t,
+		"--set",
+		"prometheus.serviceMonitor.enabled=true,prometheus.secure=true,prometheus.serviceAccount=prom,"+
+			"prometheus.namespace=monitoring",
+	)
+	services := find[*corev1.Service](objs)
+	monitors := customResources(objs, "ServiceMonitor")
 	if len(services) != 2 || len(monitors) != 2 {
 		t.Fatalf("%d Services and %d ServiceMonitors, want 2 of each", len(services), len(monitors))
 	}
@@ -203,7 +211,8 @@ func TestServiceMonitors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, want := range []string{"scheme: https", "key: token", "insecureSkipVerify: true", "app.kubernetes.io/component: " + s.Labels["app.kubernetes.io/component"]} {
+		for _, want := range []string{"scheme: https", "key: token", "insecureSkipVerify: true",
+			"app.kubernetes.io/component: " + s.Labels["app.kubernetes.io/component"]} {
 			if !strings.Contains(string(text), want) {
 				t.Errorf("%s has no %q:\n%s", monitors[i].GetName(), want, text)
 			}

@@ -24,7 +24,8 @@ func constraints(objs objects) map[string]any {
 	return nil
 }
 
-// The chart finds OpenShift by itself, unless the user knows better. There, the controller and the Job get no user from the chart.
+// The chart finds OpenShift by itself, unless the user knows better. There, the controller and the Job get no user from
+// the chart.
 func TestOpenShiftUser(t *testing.T) {
 	t.Parallel()
 	fixed := new(int64(65532))
@@ -33,11 +34,12 @@ func TestOpenShiftUser(t *testing.T) {
 		openShift   bool
 		user, group *int64
 	}{
-		"elsewhere":       {nil, false, fixed, fixed},
-		"found":           {[]string{onOpenShift}, true, nil, nil},
-		"told":            {[]string{"--set=openShift=true"}, true, nil, nil},
-		"told not to":     {[]string{onOpenShift, "--set=openShift=false"}, false, fixed, fixed},
-		"the user's user": {[]string{onOpenShift, "--set=controller.securityContext.runAsUser=1000"}, true, new(int64(1000)), nil},
+		"elsewhere":   {nil, false, fixed, fixed},
+		"found":       {[]string{onOpenShift}, true, nil, nil},
+		"told":        {[]string{"--set=openShift=true"}, true, nil, nil},
+		"told not to": {[]string{onOpenShift, "--set=openShift=false"}, false, fixed, fixed},
+		"the user's user": {[]string{onOpenShift, "--set=controller.securityContext.runAsUser=1000"}, true,
+			new(int64(1000)), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -65,7 +67,10 @@ func TestOpenShiftConstraints(t *testing.T) {
 	for _, netAdmin := range []string{"false", "true"} {
 		objs := render(t, onOpenShift, "--set=speaker.netAdmin="+netAdmin)
 		_, pod := pods(t, objs)
-		want := map[string][]string{"users": {"system:serviceaccount:ns:" + pod.ServiceAccountName}, "volumes": {"projected"}}
+		want := map[string][]string{
+			"users":   {"system:serviceaccount:ns:" + pod.ServiceAccountName},
+			"volumes": {"projected"},
+		}
 		for _, c := range pod.Containers[0].SecurityContext.Capabilities.Add {
 			want["allowedCapabilities"] = append(want["allowedCapabilities"], string(c))
 		}

@@ -17,7 +17,7 @@ import (
 // update rewrites testdata/rbac.txt.
 var update = flag.Bool("update", false, "write what is rendered into testdata")
 
-// What the programs may do is a list that people can read, so that a new permission is a visible change of it.
+// What the components may do is a list that people can read, so that a new permission is a visible change of it.
 func TestRBAC(t *testing.T) {
 	t.Parallel()
 	const golden = "testdata/rbac.txt"
@@ -63,7 +63,8 @@ func permissions(who, where string, rules []rbacv1.PolicyRule) []string {
 				if len(r.ResourceNames) > 0 {
 					name += " " + strings.Join(r.ResourceNames, ",")
 				}
-				lines = append(lines, fmt.Sprintf("%-22s %-14s %-45s %s\n", who, where, name, strings.Join(r.Verbs, " ")))
+				lines = append(lines,
+					fmt.Sprintf("%-22s %-14s %-45s %s\n", who, where, name, strings.Join(r.Verbs, " ")))
 			}
 		}
 	}

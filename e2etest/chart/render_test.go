@@ -26,8 +26,8 @@ const (
 	chart = root + "/charts/herald"
 )
 
-// program returns the path of a built program. Without it the test is skipped, except in continuous integration.
-func program(t *testing.T, name, target string) string {
+// binaryPath returns the path of a built program. Without it the test is skipped, except in continuous integration.
+func binaryPath(t *testing.T, name, target string) string {
 	t.Helper()
 	p, err := filepath.Abs(filepath.Join(root, "bin", name))
 	if err != nil {
@@ -47,10 +47,12 @@ func command(t *testing.T, path string, args ...string) (stdout, stderr string, 
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), path, args...)
 	var out, msg bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &msg
+	cmd.Stdout = &out
+	cmd.Stderr = &msg
 	// Nothing of the user's own Helm and kubectl configuration.
 	home := t.TempDir()
-	cmd.Env = append(os.Environ(), "HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_CACHE_HOME="+home, "XDG_DATA_HOME="+home, "KUBECONFIG=/dev/null")
+	cmd.Env = append(os.Environ(), "HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_CACHE_HOME="+home, "XDG_DATA_HOME="+home,
+		"KUBECONFIG=/dev/null")
 	err = cmd.Run()
 	return out.String(), msg.String(), err
 }
@@ -67,7 +69,7 @@ func render(t *testing.T, args ...string) objects {
 func renderAs(t *testing.T, release, namespace string, args ...string) objects {
 	t.Helper()
 	args = append([]string{"template", release, chart, "--namespace", namespace}, args...)
-	out, msg, err := command(t, program(t, "helm", "bin/helm"), args...)
+	out, msg, err := command(t, binaryPath(t, "helm", "bin/helm"), args...)
 	if err != nil {
 		t.Fatalf("helm %s: %v\n%s", strings.Join(args, " "), err, msg)
 	}
@@ -107,7 +109,8 @@ func decode(text string) (objects, error) {
 // blank reports whether a YAML document has only comments.
 func blank(doc string) bool {
 	for line := range strings.Lines(doc) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "#") {
 			return false
 		}
 	}

@@ -51,7 +51,7 @@ func TestSchemaRejects(t *testing.T) {
 	} {
 		t.Run(tc.set, func(t *testing.T) {
 			t.Parallel()
-			_, msg, err := command(t, program(t, "helm", "bin/helm"), "template", "rel", chart, "--set", tc.set)
+			_, msg, err := command(t, binaryPath(t, "helm", "bin/helm"), "template", "rel", chart, "--set", tc.set)
 			if err == nil {
 				t.Fatal("want an error, it was rendered")
 			}
@@ -103,7 +103,8 @@ func TestMetalLBValues(t *testing.T) {
 	}
 	objs := render(t, "--values", file)
 	controller, speaker := pods(t, objs)
-	deployment, daemonSet := one[*appsv1.Deployment](t, objs), one[*appsv1.DaemonSet](t, objs)
+	deployment := one[*appsv1.Deployment](t, objs)
+	daemonSet := one[*appsv1.DaemonSet](t, objs)
 	for what, ok := range map[string]bool{
 		"controller image":       controller.Containers[0].Image == "example.com/controller:v1",
 		"pull policy":            controller.Containers[0].ImagePullPolicy == corev1.PullIfNotPresent,
@@ -127,10 +128,11 @@ func TestMetalLBValues(t *testing.T) {
 		"gossip port":            hasArg(speaker, "--ml-bindport=7950"),
 		"gossip address":         env(speaker, "METALLB_ML_BIND_ADDR") == "10.0.0.1",
 		"gossip key":             env(speaker, "METALLB_ML_SECRET_KEY_PATH") == "/etc/key",
-		"no exclusions":          strings.HasSuffix(strings.TrimSpace(one[*corev1.ConfigMap](t, objs).Data["excludel2.yaml"]), "[]"),
-		"update strategy":        daemonSet.Spec.UpdateStrategy.RollingUpdate.MaxUnavailable.IntValue() == 2,
-		"speaker tolerations":    len(speaker.Tolerations) == 1 && speaker.Tolerations[0].Key == "",
-		"speaker labels":         daemonSet.Spec.Template.Labels["team"] == "net",
+		"no exclusions": strings.HasSuffix(strings.TrimSpace(one[*corev1.ConfigMap](t,
+			objs).Data["excludel2.yaml"]), "[]"),
+		"update strategy":     daemonSet.Spec.UpdateStrategy.RollingUpdate.MaxUnavailable.IntValue() == 2,
+		"speaker tolerations": len(speaker.Tolerations) == 1 && speaker.Tolerations[0].Key == "",
+		"speaker labels":      daemonSet.Spec.Template.Labels["team"] == "net",
 	} {
 		if !ok {
 			t.Errorf("%s: the value has no effect", what)
@@ -143,8 +145,10 @@ func TestReusedValues(t *testing.T) {
 	t.Parallel()
 	var gone []string
 	for _, name := range []string{
-		"networkpolicies", "prometheus.serviceMonitor", "prometheus.prometheusRule", "prometheus.grafanaDashboard", "prometheus.rbacPrometheus",
-		"controller.startupProbe", "speaker.startupProbe", "controller.extraContainers", "speaker.extraContainers", "controller.topologySpreadConstraints",
+		"networkpolicies", "prometheus.serviceMonitor", "prometheus.prometheusRule", "prometheus.grafanaDashboard",
+		"prometheus.rbacPrometheus",
+		"controller.startupProbe", "speaker.startupProbe", "controller.extraContainers", "speaker.extraContainers",
+		"controller.topologySpreadConstraints",
 		"controller.runtimeClassName", "speaker.runtimeClassName",
 	} {
 		gone = append(gone, name+"=null")
@@ -198,7 +202,7 @@ func TestMetalLBOnlyValues(t *testing.T) {
 	} {
 		t.Run(tc.set, func(t *testing.T) {
 			t.Parallel()
-			_, msg, err := command(t, program(t, "helm", "bin/helm"), "template", "rel", chart, "--set", tc.set)
+			_, msg, err := command(t, binaryPath(t, "helm", "bin/helm"), "template", "rel", chart, "--set", tc.set)
 			if err == nil || !strings.Contains(msg, tc.want) {
 				t.Errorf("error %v, want a message with %q:\n%s", err, tc.want, msg)
 			}
@@ -225,59 +229,82 @@ func TestOwnValues(t *testing.T) {
 			return len(find[*rbacv1.ClusterRole](o))+len(find[*rbacv1.Role](o))+len(find[*rbacv1.RoleBinding](o))+
 				len(find[*rbacv1.ClusterRoleBinding](o)) == 0
 		}},
-		{"no accounts", "controller.serviceAccount.create=false,speaker.serviceAccount.create=false", func(t *testing.T, o objects) bool {
-			c, s := pods(t, o)
-			return len(find[*corev1.ServiceAccount](o)) == 0 && c.ServiceAccountName == "default" && s.ServiceAccountName == "default"
-		}},
-		{"Pod monitors", "prometheus.podMonitor.enabled=true,prometheus.podMonitor.interval=30s", func(_ *testing.T, o objects) bool {
-			return len(customResources(o, "PodMonitor")) == 2
-		}},
+		{"no accounts", "controller.serviceAccount.create=false,speaker.serviceAccount.create=false",
+			func(t *testing.T, o objects) bool {
+				c, s := pods(t, o)
+				return len(find[*corev1.ServiceAccount](o)) == 0 &&
+					c.ServiceAccountName == "default" && s.ServiceAccountName == "default"
+			}},
+		{"Pod monitors", "prometheus.podMonitor.enabled=true,prometheus.podMonitor.interval=30s",
+			func(_ *testing.T, o objects) bool {
+				return len(customResources(o, "PodMonitor")) == 2
+			}},
 		{"registry credentials", "imagePullSecrets[0].name=reg", func(t *testing.T, o objects) bool {
 			c, s := pods(t, o)
 			return c.ImagePullSecrets[0].Name == "reg" && s.ImagePullSecrets[0].Name == "reg"
 		}},
-		{"runtime class", "controller.runtimeClassName=a,speaker.runtimeClassName=b", func(t *testing.T, o objects) bool {
-			c, s := pods(t, o)
-			return *c.RuntimeClassName == "a" && *s.RuntimeClassName == "b"
-		}},
-		{"extra containers", "controller.extraContainers[0].name=x,speaker.extraContainers[0].name=y", func(t *testing.T, o objects) bool {
-			c, s := pods(t, o)
-			return len(c.Containers) == 2 && c.Containers[1].Name == "x" && len(s.Containers) == 2 && s.Containers[1].Name == "y"
-		}},
-		{"startup probe", "speaker.startupProbe.enabled=true,speaker.startupProbe.periodSeconds=7", func(t *testing.T, o objects) bool {
-			c, s := pods(t, o)
-			p := s.Containers[0].StartupProbe
-			return c.Containers[0].StartupProbe == nil && p.PeriodSeconds == 7 && p.FailureThreshold == 30 && p.HTTPGet.Path == "/healthz"
-		}},
-		{"spread", "controller.topologySpreadConstraints[0].maxSkew=1,controller.topologySpreadConstraints[0].topologyKey=zone", func(t *testing.T, o objects) bool {
+		{"runtime class", "controller.runtimeClassName=a,speaker.runtimeClassName=b",
+			func(t *testing.T, o objects) bool {
+				c, s := pods(t, o)
+				return *c.RuntimeClassName == "a" && *s.RuntimeClassName == "b"
+			}},
+		{"extra containers", "controller.extraContainers[0].name=x,speaker.extraContainers[0].name=y",
+			func(t *testing.T, o objects) bool {
+				c, s := pods(t, o)
+				inController := len(c.Containers) == 2 && c.Containers[1].Name == "x"
+				return inController && len(s.Containers) == 2 && s.Containers[1].Name == "y"
+			}},
+		{"startup probe", "speaker.startupProbe.enabled=true,speaker.startupProbe.periodSeconds=7",
+			func(t *testing.T, o objects) bool {
+				c, s := pods(t, o)
+				p := s.Containers[0].StartupProbe
+				configured := p.PeriodSeconds == 7 && p.FailureThreshold == 30 && p.HTTPGet.Path == "/healthz"
+				return c.Containers[0].StartupProbe == nil && configured
+			}},
+		{"spread", "controller.topologySpreadConstraints[0].maxSkew=1," +
+			"controller.topologySpreadConstraints[0].topologyKey=zone", func(t *testing.T, o objects) bool {
 			c, _ := pods(t, o)
 			spread := c.TopologySpreadConstraints[0]
 			selector, err := metav1.LabelSelectorAsSelector(spread.LabelSelector)
-			return err == nil && spread.TopologyKey == "zone" && !selector.Empty() && selector.Matches(labels.Set(one[*appsv1.Deployment](t, o).Spec.Template.Labels))
+			if err != nil {
+				return false
+			}
+			podLabels := labels.Set(one[*appsv1.Deployment](t, o).Spec.Template.Labels)
+			return spread.TopologyKey == "zone" && !selector.Empty() && selector.Matches(podLabels)
 		}},
-		{"network policy", "networkpolicies.enabled=true,networkpolicies.apiPort=443", func(t *testing.T, o objects) bool {
-			p := one[*networkingv1.NetworkPolicy](t, o)
-			return p.Spec.Egress[0].Ports[0].Port.IntValue() == 443 && p.Spec.Ingress[0].Ports[0].Port.StrVal == "monitoring" &&
-				labels.SelectorFromSet(p.Spec.PodSelector.MatchLabels).Matches(labels.Set(one[*appsv1.Deployment](t, o).Spec.Template.Labels))
-		}},
-		{"network policy lets the controller confirm dead nodes", "networkpolicies.enabled=true", func(t *testing.T, o objects) bool {
-			ports := one[*networkingv1.NetworkPolicy](t, o).Spec.Egress[0].Ports
-			return len(ports) == 2 && ports[1].Port.IntValue() == 10250
-		}},
-		{"network policy without dead nodes", "networkpolicies.enabled=true,controller.deadNodes=false", func(t *testing.T, o objects) bool {
-			return len(one[*networkingv1.NetworkPolicy](t, o).Spec.Egress[0].Ports) == 1
-		}},
-		{"network policy for all", "networkpolicies.enabled=true,networkpolicies.defaultDeny=true", func(_ *testing.T, o objects) bool {
-			return len(find[*networkingv1.NetworkPolicy](o)) == 2
-		}},
-		{"Prometheus finds the Pods", "prometheus.podMonitor.enabled=true,prometheus.serviceAccount=prom", func(_ *testing.T, o objects) bool {
-			return slices.ContainsFunc(find[*rbacv1.RoleBinding](o), func(b *rbacv1.RoleBinding) bool { return b.Subjects[0].Name == "prom" })
-		}},
-		{"full name", "fullnameOverride=lb", func(t *testing.T, o objects) bool { return one[*appsv1.DaemonSet](t, o).Name == "lb-speaker" }},
+		{"network policy", "networkpolicies.enabled=true,networkpolicies.apiPort=443",
+			func(t *testing.T, o objects) bool {
+				p := one[*networkingv1.NetworkPolicy](t, o)
+				podLabels := labels.Set(one[*appsv1.Deployment](t, o).Spec.Template.Labels)
+				return p.Spec.Egress[0].Ports[0].Port.IntValue() == 443 &&
+					p.Spec.Ingress[0].Ports[0].Port.StrVal == "monitoring" &&
+					labels.SelectorFromSet(p.Spec.PodSelector.MatchLabels).Matches(podLabels)
+			}},
+		{"network policy lets the controller confirm dead nodes", "networkpolicies.enabled=true",
+			func(t *testing.T, o objects) bool {
+				ports := one[*networkingv1.NetworkPolicy](t, o).Spec.Egress[0].Ports
+				return len(ports) == 2 && ports[1].Port.IntValue() == 10250
+			}},
+		{"network policy without dead nodes", "networkpolicies.enabled=true,controller.deadNodes=false",
+			func(t *testing.T, o objects) bool {
+				return len(one[*networkingv1.NetworkPolicy](t, o).Spec.Egress[0].Ports) == 1
+			}},
+		{"network policy for all", "networkpolicies.enabled=true,networkpolicies.defaultDeny=true",
+			func(_ *testing.T, o objects) bool {
+				return len(find[*networkingv1.NetworkPolicy](o)) == 2
+			}},
+		{"Prometheus finds the Pods", "prometheus.podMonitor.enabled=true,prometheus.serviceAccount=prom",
+			func(_ *testing.T, o objects) bool {
+				return slices.ContainsFunc(find[*rbacv1.RoleBinding](o),
+					func(b *rbacv1.RoleBinding) bool { return b.Subjects[0].Name == "prom" })
+			}},
+		{"full name", "fullnameOverride=lb",
+			func(t *testing.T, o objects) bool { return one[*appsv1.DaemonSet](t, o).Name == "lb-speaker" }},
 		{"probe ports", "controller.healthProbePort=1,speaker.healthProbePort=2", func(t *testing.T, o objects) bool {
 			c, s := pods(t, o)
 			return hasArg(c, "--health-probe-port=1") && hasArg(s, "--health-probe-port=2") &&
-				slices.ContainsFunc(s.Containers[0].Ports, func(p corev1.ContainerPort) bool { return p.Name == "health" && p.ContainerPort == 2 })
+				slices.ContainsFunc(s.Containers[0].Ports,
+					func(p corev1.ContainerPort) bool { return p.Name == "health" && p.ContainerPort == 2 })
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
