@@ -76,9 +76,7 @@ func TestEveryVersionHasStatusAndColumns(t *testing.T) {
 		if c := crd.Spec.Conversion; c == nil || c.Strategy != apiextensions.NoneConverter {
 			t.Errorf(
 				"%s: conversion is %+v: a webhook of another implementation would stay when the definition is updated",
-				name,
-				c,
-			)
+				name, c)
 		}
 		if crd.Spec.Scope != apiextensions.NamespaceScoped {
 			t.Errorf("%s: scope is %s", name, crd.Spec.Scope)

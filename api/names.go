@@ -128,8 +128,8 @@ const (
 	// ConditionShareable is set by the controller on a Service with a sharing key. Its message shows the key and the
 	// ports with which the Service got its IPs.
 	ConditionShareable = GroupHerald + "/Shareable"
-	// ConditionTentative is on a Service from when it gets an address until the address is announced. Its message lists such
-	// addresses. Only they are exchanged when another machine has them.
+	// ConditionTentative is on a Service from the allocation of an IP until its first announcement. Its message lists
+	// such IPs. Only they are replaced if another host uses them.
 	ConditionTentative = GroupHerald + "/Tentative"
 	// ConditionAnnounced is set on a Service by the controller, from what the
 	// speakers report.

@@ -280,10 +280,8 @@ func oversized(files []source) []string {
 			return true
 		})
 	}
-	slices.SortFunc(
-		items,
-		func(a, b item) int { return cmp.Or(-cmp.Compare(a.size, b.size), cmp.Compare(a.text, b.text)) },
-	)
+	slices.SortFunc(items,
+		func(a, b item) int { return cmp.Or(-cmp.Compare(a.size, b.size), cmp.Compare(a.text, b.text)) })
 	texts := make([]string, 0, len(items))
 	for _, i := range items {
 		texts = append(texts, i.text)
@@ -347,8 +345,6 @@ func impure(p string) bool {
 	if p == "net/netip" {
 		return false
 	}
-	return within(
-		p,
-		[]string{"context", "io/fs", "io/ioutil", "log", "math/rand", "net", "os", "sync", "syscall", "unsafe"},
-	)
+	return within(p,
+		[]string{"context", "io/fs", "io/ioutil", "log", "math/rand", "net", "os", "sync", "syscall", "unsafe"})
 }

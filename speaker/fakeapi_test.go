@@ -256,10 +256,8 @@ func (a *fakeAPI) serve(method string, q query, body []byte, who string) (int, f
 	id := q.resource + "/" + q.namespace + "/" + q.name
 	obj, exists := a.objects[id]
 	if method != http.MethodGet {
-		a.writes = append(
-			a.writes,
-			fmt.Sprintf("%s %s %s %s %s", time.Now().Format("15:04:05.000"), who, method, id, body),
-		)
+		a.writes = append(a.writes,
+			fmt.Sprintf("%s %s %s %s %s", time.Now().Format("15:04:05.000"), who, method, id, body))
 	}
 	switch {
 	case method == http.MethodPost:

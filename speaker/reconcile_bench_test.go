@@ -136,9 +136,9 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 	return t
 }
 
-// settled waits until the engine has taken the plan. The engine was idle when it got
+// synced waits until the engine has taken the plan. The engine was idle when it got
 // the plan, so it takes the plan before the query.
-func (t *stage) settled() {
+func (t *stage) synced() {
 	t.engine.Query(func(*election.Machine) {})
 }
 
@@ -161,18 +161,18 @@ func eachCrowd(b *testing.B, run func(b *testing.B, t *stage)) {
 	}
 }
 
-// BenchmarkPlanRound is what a round decides when one of many Services has changed, until the engine has taken the
+// BenchmarkPlanRound is what a reconcile decides when one of many Services has changed, until the engine has taken the
 // plan: everything but reading the caches and the drivers.
 func BenchmarkPlanRound(b *testing.B) {
 	eachCrowd(b, func(b *testing.B, t *stage) {
-		t.settled()
+		t.synced()
 		i := 0
 		b.ReportAllocs()
 		for b.Loop() {
 			i++
 			t.touch(i % len(t.objs.Services))
 			t.planner.planFromCluster(t.objs)
-			t.settled()
+			t.synced()
 		}
 	})
 }
@@ -180,7 +180,7 @@ func BenchmarkPlanRound(b *testing.B) {
 // BenchmarkReportRound is a report when everything is written already.
 func BenchmarkReportRound(b *testing.B) {
 	eachCrowd(b, func(b *testing.B, t *stage) {
-		t.settled()
+		t.synced()
 		for range 3 {
 			t.report()
 		}
@@ -202,13 +202,8 @@ func (t *stage) report() int {
 		panic("the engine has ended")
 	}
 	p := t.planner.planned.Load()
-	writes, _ := report.Writes(
-		status.Speaker{Node: "node1", Namespace: worldNamespace},
-		t.objs,
-		report.Plan{Snapshot: p.input.Snapshot, Plan: &p.plan},
-		&node,
-		now,
-	)
+	writes, _ := report.Writes(status.Speaker{Node: "node1", Namespace: worldNamespace}, t.objs,
+		report.Plan{Snapshot: p.input.Snapshot, Plan: &p.plan}, &node, now)
 	for _, w := range writes {
 		switch o := w.Object.(type) {
 		case *v1beta1.ServiceL2Status:

@@ -24,10 +24,8 @@ func TestRecreate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "n1", "n2", "n3")
 		defer w.stopAll()
-		w.api.edit(
-			"services/default/web",
-			func(o fakeObject) { o["spec"].(fakeObject)["externalTrafficPolicy"] = "Local" },
-		)
+		w.api.edit("services/default/web",
+			func(o fakeObject) { o["spec"].(fakeObject)["externalTrafficPolicy"] = "Local" })
 		w.advertise(true, false)
 		w.startAll()
 		for _, step := range []struct {

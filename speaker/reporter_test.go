@@ -34,24 +34,24 @@ func TestReports(t *testing.T) {
 
 			owner := w.answering()[0]
 			w.setLink(owner, false)
-			w.settle("the owner has no interface")
+			w.converge("the owner has no interface")
 			w.setLink(owner, true)
 			w.setSession("n1", false)
-			w.settle("its interface is back, and n1 has lost its session")
+			w.converge("its interface is back, and n1 has lost its session")
 
 			dead := w.answering()[0]
 			w.kill(dead)
-			w.settle("the owner is dead")
+			w.converge("the owner is dead")
 			w.start(dead)
-			w.settle("it is back")
+			w.converge("it is back")
 
 			w.setEndpoints()
-			w.settle("no endpoints")
+			w.converge("no endpoints")
 			w.setEndpoints("n2")
 			w.advertise(false, true)
-			w.settle("only BGP")
+			w.converge("only BGP")
 			w.advertise(false, false)
-			w.settle("no advertisement")
+			w.converge("no advertisement")
 		})
 	}
 }
@@ -100,7 +100,7 @@ func TestRolloutKeepsReports(t *testing.T) {
 			strings.Count(writes, "POST configurationstates") != 1 {
 			t.Errorf("written:\n%s", writes)
 		}
-		w.settle("after the rollout")
+		w.converge("after the rollout")
 	})
 }
 
@@ -128,18 +128,11 @@ func TestLargeCluster(t *testing.T) {
 			}
 			time.Sleep(10 * time.Second)
 			synctest.Wait()
-			objects := slices.DeleteFunc(
-				w.reported(),
-				func(line string) bool { return !strings.Contains(line, "announces it") },
-			)
+			objects := slices.DeleteFunc(w.reported(),
+				func(line string) bool { return !strings.Contains(line, "announces it") })
 			if writes := w.written(); len(objects) != step.objects || (writes == "") != step.silent {
-				t.Errorf(
-					"%d Services: %d ServiceBGPStatus objects, want %d; written:\n%s",
-					services,
-					len(objects),
-					step.objects,
-					writes,
-				)
+				t.Errorf("%d Services: %d ServiceBGPStatus objects, want %d; written:\n%s", services, len(objects),
+					step.objects, writes)
 			}
 		}
 	})
@@ -185,6 +178,6 @@ func TestFlapping(t *testing.T) {
 		if n := strings.Count(w.written(), "PATCH configurationstates"); n > 1+stateBurst+seconds/stateCost {
 			t.Errorf("%d writes in %d s", n, seconds)
 		}
-		w.settle("it has stopped")
+		w.converge("it has stopped")
 	})
 }

@@ -56,14 +56,8 @@ func TestRestartWithoutAPIServer(t *testing.T) {
 				announced += len(n.routers.State().Desired.Services)
 			}
 			if got := w.answering(); len(got) != answering || announced != routes {
-				t.Errorf(
-					"%s: %v answer, and %d nodes announce a route; want %d and %d",
-					what,
-					got,
-					announced,
-					answering,
-					routes,
-				)
+				t.Errorf("%s: %v answer, and %d nodes announce a route; want %d and %d", what, got, announced,
+					answering, routes)
 			}
 		}
 		w.api.down.Store(true)
@@ -76,7 +70,7 @@ func TestRestartWithoutAPIServer(t *testing.T) {
 		restart()
 		expect("and stays so", time.Second, 0, 0)
 		w.api.down.Store(false)
-		w.settle("the API server is back")
+		w.converge("the API server is back")
 		expect("the API server is back", 0, 1, 3)
 
 		w.advertise(false, true) // what is saved follows
@@ -85,7 +79,7 @@ func TestRestartWithoutAPIServer(t *testing.T) {
 		restart()
 		expect("restart with another plan", time.Second, 0, 3)
 		w.api.down.Store(false)
-		w.settle("the end")
+		w.converge("the end")
 	})
 }
 
@@ -199,6 +193,6 @@ func TestBadSavedPlan(t *testing.T) {
 		}
 		w.api.down.Store(false)
 		time.Sleep(time.Minute) // client-go has become patient
-		w.settle("the API server is back")
+		w.converge("the API server is back")
 	})
 }

@@ -217,10 +217,8 @@ func (w *world) setEndpoints(nodes ...model.NodeName) {
 		AddressType: discoveryv1.AddressTypeIPv4,
 	}
 	for i, n := range nodes {
-		s.Endpoints = append(
-			s.Endpoints,
-			discoveryv1.Endpoint{Addresses: []string{fmt.Sprintf("10.1.0.%d", i+1)}, NodeName: new(string(n))},
-		)
+		s.Endpoints = append(s.Endpoints,
+			discoveryv1.Endpoint{Addresses: []string{fmt.Sprintf("10.1.0.%d", i+1)}, NodeName: new(string(n))})
 	}
 	w.api.put("endpointslices", s)
 }
@@ -338,12 +336,12 @@ func (w *world) setLink(name model.NodeName, up bool) {
 	}
 }
 
-// startAll begins the lives of all speakers, and waits until they have settled.
+// startAll begins the lives of all speakers, and waits until they have converged.
 func (w *world) startAll() {
 	for _, n := range w.names {
 		w.start(n)
 	}
-	w.settle("start")
+	w.converge("start")
 }
 
 // answering lists who answers for the address of the Service.
@@ -356,9 +354,9 @@ func (w *world) answering() (nodes []model.NodeName) {
 	return nodes
 }
 
-// settle waits until the speakers have reported all that has happened, and compares
+// converge waits until the speakers have reported all that has happened, and compares
 // what their objects say with what is so. Then nobody may write any more.
-func (w *world) settle(what string) {
+func (w *world) converge(what string) {
 	w.t.Helper()
 	time.Sleep(10 * time.Second)
 	synctest.Wait()

@@ -153,10 +153,8 @@ func TestCertificate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = errors.Join(
-			os.WriteFile(filepath.Join(dir, "tls.crt"), crt, 0o600),
-			os.WriteFile(filepath.Join(dir, "tls.key"), key, 0o600),
-		)
+		err = errors.Join(os.WriteFile(filepath.Join(dir, "tls.crt"), crt, 0o600),
+			os.WriteFile(filepath.Join(dir, "tls.key"), key, 0o600))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -174,11 +172,8 @@ func TestCertificate(t *testing.T) {
 		}
 		address := serveTest(t, config, Health(func() error { return nil }))
 		want := replace()
-		conn, err := tls.Dial(
-			"tcp",
-			address,
-			&tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2", "http/1.1"}},
-		)
+		conn, err := tls.Dial("tcp", address,
+			&tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2", "http/1.1"}})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

@@ -37,14 +37,8 @@ herald_speakers_alive 1
 # TYPE herald_speakers_known gauge
 herald_speakers_known 2
 `
-	err := testutil.GatherAndCompare(
-		m.Registry,
-		strings.NewReader(want),
-		"herald_speaker_isolated_interfaces",
-		"herald_speaker_isolated_bool",
-		"herald_speakers_alive",
-		"herald_speakers_known",
-	)
+	err := testutil.GatherAndCompare(m.Registry, strings.NewReader(want), "herald_speaker_isolated_interfaces",
+		"herald_speaker_isolated_bool", "herald_speakers_alive", "herald_speakers_known")
 	if err != nil {
 		t.Error(err)
 	}

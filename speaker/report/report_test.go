@@ -127,16 +127,17 @@ func TestOnBehalfOfOthers(t *testing.T) {
 	}
 }
 
-// TestUnreachable: nodes whose speakers have not begun yet are no news, and nothing is before this speaker has settled.
+// TestUnreachable: nodes whose speakers have not begun yet are not reported, and none is before this speaker has
+// synced.
 func TestUnreachable(t *testing.T) {
 	t.Parallel()
 	pod := func(node string, phase corev1.PodPhase) *corev1.Pod {
 		return &corev1.Pod{Spec: corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{Phase: phase}}
 	}
 	objs := snapshot.Objects{SpeakerPods: []*corev1.Pod{pod("b", corev1.PodPending), pod("c", corev1.PodRunning)}}
-	for settled, want := range map[bool][]string{true: {"c"}, false: nil} {
+	for synced, want := range map[bool][]string{true: {"c"}, false: nil} {
 		n := &report.Node{
-			Status: election.Status{Synced: settled, Unreachable: []model.NodeName{"b", "c", "d"}},
+			Status: election.Status{Synced: synced, Unreachable: []model.NodeName{"b", "c", "d"}},
 			State:  v1beta1.ConfigurationStateStatus{Interfaces: []string{"eth0"}},
 		}
 		writes, _ := report.Writes(status.Speaker{Node: "a"}, objs, planOf("a"), n, time.Now())
@@ -147,7 +148,7 @@ func TestUnreachable(t *testing.T) {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(want, p.Status.Unreachable); diff != "" {
-			t.Errorf("settled %t: unreachable (-want +got):\n%s", settled, diff)
+			t.Errorf("synced %t: unreachable (-want +got):\n%s", synced, diff)
 		}
 		if diff := cmp.Diff([]string{"eth0"}, p.Status.Interfaces); diff != "" {
 			t.Errorf("interfaces (-want +got):\n%s", diff)

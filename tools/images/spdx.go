@@ -73,10 +73,8 @@ func moduleList(path, program, version string, c commit) ([]byte, error) {
 	add(self, info.Main.Path, version)
 	doc.Relationships = []relationship{{Element: doc.SPDXID, Type: "DESCRIBES", Related: self}}
 	add("SPDXRef-Go", "stdlib", strings.TrimPrefix(info.GoVersion, "go"))
-	doc.Relationships = append(
-		doc.Relationships,
-		relationship{Element: self, Type: "DEPENDS_ON", Related: "SPDXRef-Go"},
-	)
+	doc.Relationships = append(doc.Relationships,
+		relationship{Element: self, Type: "DEPENDS_ON", Related: "SPDXRef-Go"})
 	for i, m := range info.Deps {
 		if m.Replace != nil {
 			m = m.Replace
