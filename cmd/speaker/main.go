@@ -86,8 +86,8 @@ func addGossipFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.StringVar(&o.GossipSecretPath, "ml-secret-key-path", os.Getenv("METALLB_ML_SECRET_KEY_PATH"),
 		"directory of the mounted Secret with the key of these messages [METALLB_ML_SECRET_KEY_PATH]")
 	f.DurationVar(&o.FailoverAfter, "failover-after", liveness.DefaultDeadInterval,
-		"dead interval: how long a node may miss heartbeats before its VIPs fail over; from 250ms to 10s, the same "+
-			"on all nodes")
+		"dead interval: how long a node may miss heartbeats before its VIPs fail over; from 250ms to 10s, "+
+			"the same on all nodes")
 	if port := os.Getenv("METALLB_ML_BIND_PORT"); port != "" {
 		cobra.CheckErr(f.Set("ml-bindport", port))
 	}
@@ -102,16 +102,16 @@ func addL2Flags(f *pflag.FlagSet, o *speaker.Options) {
 	f.DurationVar(&o.L2.Refresh, "l2-refresh", o.L2.Refresh,
 		"interval of periodic gratuitous ARP and unsolicited neighbour advertisements; 0: off")
 	f.IntVar(&o.L2.Rate, "l2-announce-rate", o.L2.Rate,
-		"rate limit for announcements and probes in packets per second, with a burst of two seconds' worth; 0: no "+
-			"limit")
+		"rate limit for announcements and probes in packets per second, with a burst of two seconds' worth; "+
+			"0: no limit")
 	f.DurationVar(&o.L2ProxyTimeout, "l2-proxy-timeout", election.DefaultProxyTimeout,
 		"how long a healthy node keeps its VIPs while its speaker is down; a backup does proxy ARP/NDP for it")
 	f.DurationVar(&o.L2DrainLimit, "l2-drain-limit", election.DefaultEndpointDrain,
-		"how long a VIP with externalTrafficPolicy Local stays on a node whose Pods are terminating but still "+
-			"serving")
+		"how long a VIP with externalTrafficPolicy Local stays on a node "+
+			"whose Pods are terminating but still serving")
 	f.DurationVar(&o.L2SpreadAfter, "l2-spread-after", election.DefaultSpreadDelay,
-		"at a cold start, delay from the start of the last speaker until VIPs are spread to the nodes that started "+
-			"late")
+		"at a cold start, delay from the start of the last speaker "+
+			"until VIPs are spread to the nodes that started late")
 	f.StringVar(&o.ExclusionsFile, "excludel2-config", "",
 		"file with patterns of interfaces to ignore (default: interfaces of container networks)")
 }
@@ -119,8 +119,8 @@ func addL2Flags(f *pflag.FlagSet, o *speaker.Options) {
 // addDatapathFlags adds the flags of the features that need NET_ADMIN.
 func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.BoolVar(&o.NetAdmin, "net-admin", false,
-		"program nftables and routing rules for connection draining, policy routing, egress IPs and the reset of "+
-			"stale connections")
+		"program nftables and routing rules for connection draining, policy routing, egress IPs "+
+			"and the reset of stale connections")
 	f.DurationVar(&o.ConnectionDrainTimeout, "connection-drain-timeout", election.DefaultDrainTimeout,
 		"with --net-admin, how long the previous owner of a VIP keeps serving established connections; 0: off")
 	const clusterNetworkHelp = "with --net-admin, a Pod CIDR that is not among the podCIDRs of the Nodes; " +
@@ -135,11 +135,11 @@ func addDatapathFlags(f *pflag.FlagSet, o *speaker.Options) {
 // addBGPFlags adds the flags of BGP and BFD.
 func addBGPFlags(f *pflag.FlagSet, o *speaker.Options) {
 	f.DurationVar(&o.BGPAnnounceDelay, "bgp-announce-delay", 25*time.Millisecond,
-		"how long a new route waits for kube-proxy; with externalTrafficPolicy Local it also waits for the health "+
-			"check node port")
+		"how long a new route waits for kube-proxy; "+
+			"with externalTrafficPolicy Local it also waits for the health check node port")
 	f.DurationVar(&o.BGPDrainWait, "bgp-drain-wait", 2*time.Second,
-		"how long the speaker waits before it withdraws its routes when it stops, so that routers can prefer other "+
-			"nodes")
+		"how long the speaker waits before it withdraws its routes when it stops, "+
+			"so that routers can prefer other nodes")
 	f.Int32Var(&o.BGPStatusLimit, "bgp-status-limit", 2000,
 		"write ServiceBGPStatus objects only while the number of nodes times BGP Services is at most this; 0: never")
 	f.BoolVar(&o.NoBFD, "no-bfd", false,
