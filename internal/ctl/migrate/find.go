@@ -3,7 +3,6 @@
 package migrate
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -11,176 +10,123 @@ import (
 	"strings"
 )
 
-// Found is what there is of MetalLB and Herald in a cluster.
+// Found describes the installations of MetalLB and Herald in a cluster. It determines how far a migration has come.
 type Found struct {
-	// Namespace is MetalLB's, and Herald's.
+	// Namespace is MetalLB's. Herald is installed in the same one.
 	Namespace string
-	// Version is the tag of MetalLB's image. Release is its Helm release; empty: it was installed from manifests.
-	Version, Release string
-	// BGP is METALLB_BGP_TYPE of the speakers.
-	BGP                 string
+	// Version is the tag of MetalLB's image.
+	Version string
+	// Release is MetalLB's Helm release. It is empty if MetalLB was installed from manifests.
+	Release string
+	// BGP is MetalLB's BGP implementation: the value of METALLB_BGP_TYPE of its speakers, or "native".
+	BGP string
+	// Controller and Speaker are MetalLB's.
 	Controller, Speaker Workload
-	// LBClass and IgnoreExcludeLB are flags of the speakers that Herald has, too.
+	// LBClass and IgnoreExcludeLB are the flags of MetalLB's speakers that Herald must run with, too.
 	LBClass         string
 	IgnoreExcludeLB bool
-	// FRR is frr-k8s. Its FRRConfigurations are MetalLB's own, or of others.
-	FRR              Workload
+	// FRR is the DaemonSet of frr-k8s.
+	FRR Workload
+	// OwnFRR names the FRRConfigurations that MetalLB has made, and OtherFRR all others.
 	OwnFRR, OtherFRR []string
-	// Webhooks are names of ValidatingWebhookConfigurations.
+	// Webhooks names MetalLB's ValidatingWebhookConfigurations.
 	Webhooks []string
-	// Definitions are the CustomResourceDefinitions of metallb.io. OwnDefinitions: Herald has replaced the one for IPAddressPool.
-	Definitions    []string
+	// Definitions names the CustomResourceDefinitions of the group metallb.io.
+	Definitions []string
+	// OwnDefinitions is true if the CustomResourceDefinition of IPAddressPool is Herald's already.
 	OwnDefinitions bool
-	Herald         Workload
-	// Leftovers are MetalLB's objects in its namespace, ClusterLeftovers those outside of it. None are its configuration.
+	// Herald is the DaemonSet of Herald's speakers.
+	Herald Workload
+	// Leftovers are the namespaced objects of MetalLB's installation, and ClusterLeftovers the cluster-scoped ones, as
+	// arguments for kubectl delete. Pools, peers and advertisements are not among them.
 	Leftovers, ClusterLeftovers []string
-	// Deleting says that the last step has begun, so MetalLB cannot be started again.
+	// Deleting is true once the last step has begun. Then MetalLB cannot be started again.
 	Deleting bool
 }
 
-// Workload is a Deployment or a DaemonSet.
+// Workload is a Deployment or a DaemonSet. The zero value means that there is none.
 type Workload struct {
 	Namespace, Name string
-	// Ready: it runs, and all its Pods are ready. Stopped: it shall have none.
-	Ready, Stopped bool
-	// Port is for messages between speakers.
+	// Ready is true for a DaemonSet that has Pods, all of them ready and up to date.
+	Ready bool
+	// Stopped is true if the workload is scaled to zero, or a migration has made it select no node.
+	Stopped bool
+	// Port is the gossip (memberlist) port of a speaker.
 	Port int
 }
 
-// ErrNone says that there is no MetalLB, also none that is stopped.
-var ErrNone = errors.New("there is no MetalLB in this cluster: no Deployment or DaemonSet has its labels, and a ClusterRoleBinding of MetalLB for its namespace")
+func (w Workload) exists() bool { return w.Name != "" }
 
-// ErrSeveral says that several namespaces have workloads with MetalLB's labels.
+// ErrNone means that the cluster has no MetalLB, not even a stopped one.
+var ErrNone = errors.New("there is no MetalLB in this cluster: no Deployment or DaemonSet has its labels, " +
+	"and a ClusterRoleBinding of MetalLB for its namespace")
+
+// ErrSeveral means that several namespaces have workloads with MetalLB's labels.
 var ErrSeveral = errors.New("there are several Deployments or DaemonSets with the labels of MetalLB")
 
-// Kubectl runs kubectl with these arguments, and returns what it prints.
-type Kubectl func(args ...string) ([]byte, error)
+// frrConfigurations is the name of the CustomResourceDefinition of frr-k8s that MetalLB uses.
+const frrConfigurations = "frrconfigurations.frrk8s.metallb.io"
 
-// object is what is read of any object.
-type object struct {
-	Kind     string
-	Metadata struct {
-		Name, Namespace string
-		Labels          map[string]string
-		Annotations     map[string]string
-		Generation      int64
-	}
-	Subjects []struct{ Namespace string }
-	Data     map[string]string
-	Spec     struct {
-		Containers []container
-		Replicas   *int
-		Template   struct {
-			Spec struct {
-				NodeSelector map[string]string
-				Containers   []container
-			}
-		}
-	}
-	Status struct {
-		ObservedGeneration                                          int64
-		NumberReady, DesiredNumberScheduled, UpdatedNumberScheduled int
-	}
-}
-
-type container struct {
-	Name, Image string
-	Args        []string
-	Env         []struct{ Name, Value string }
-	Ports       []struct {
-		Name          string
-		ContainerPort int
-	}
-}
-
-// Find looks at a cluster.
-func Find(ask Kubectl) (Found, error) {
+// Find inspects a cluster. It returns ErrNone or ErrSeveral unless there is exactly one MetalLB.
+func Find(kubectl Kubectl) (Found, error) {
 	var f Found
-	all, err := list(ask, "deployments,daemonsets", "-A")
+	workloads, err := list[object](kubectl, "deployments,daemonsets", "-A")
 	if err != nil {
 		return f, err
 	}
-	granted, err := granted(ask)
+	trusted, err := trustedNamespaces(kubectl)
 	if err != nil {
 		return f, err
 	}
-	all = slices.DeleteFunc(all, func(o object) bool { return !granted[o.Metadata.Namespace] })
-	for _, o := range all {
-		if err := f.metallb(o); err != nil {
+	workloads = slices.DeleteFunc(workloads, func(o object) bool { return !trusted[o.Metadata.Namespace] })
+	for i := range workloads {
+		if err := f.addMetalLB(&workloads[i]); err != nil {
 			return f, err
 		}
 	}
-	if f.Controller.Name == "" && f.Speaker.Name == "" {
+	if !f.Controller.exists() && !f.Speaker.exists() {
 		return f, ErrNone
 	}
-	for _, o := range all {
-		f.others(o)
+	for i := range workloads {
+		f.addHeraldOrFRR(&workloads[i])
 	}
-	if err := f.definitions(ask); err != nil {
+	if err := f.findDefinitions(kubectl); err != nil {
 		return f, err
 	}
-	return f, f.leftovers(ask)
+	err = f.findLeftovers(kubectl)
+	return f, err
 }
 
-// granted returns the namespaces to which a ClusterRoleBinding for the programs of MetalLB, frr-k8s or Herald gives rights. Anybody
-// may give the labels of MetalLB to a Deployment, but only an administrator can make such a binding.
-func granted(ask Kubectl) (map[string]bool, error) {
-	bindings, err := list(ask, "clusterrolebindings")
-	out, ours := map[string]bool{}, regexp.MustCompile("(metallb|herald).*(controller|speaker|operator)|frr-k8s")
+// trustedNamespaces returns the namespaces of the subjects of ClusterRoleBindings for MetalLB, frr-k8s or Herald. Any
+// tenant can give MetalLB's labels to a Deployment, but only an administrator can make such a binding.
+func trustedNamespaces(kubectl Kubectl) (map[string]bool, error) {
+	bindings, err := list[object](kubectl, "clusterrolebindings")
+	ours := regexp.MustCompile("(metallb|herald).*(controller|speaker|operator)|frr-k8s")
+	out := map[string]bool{}
 	for _, o := range bindings {
+		if m := o.Metadata; !ours.MatchString(m.Labels["app"] + " " + m.Labels[labelName] + " " + m.Name) {
+			continue
+		}
 		for _, s := range o.Subjects {
-			if m := o.Metadata; ours.MatchString(m.Labels["app"] + " " + m.Labels["app.kubernetes.io/name"] + " " + m.Name) {
-				out[s.Namespace] = true
-			}
+			out[s.Namespace] = true
 		}
 	}
 	return out, err
 }
 
-// frrConfigurations is the name of a definition of frr-k8s.
-const frrConfigurations = "frrconfigurations.frrk8s.metallb.io"
-
-// usersOfFRR finds out whose FRRConfigurations there are.
-func (f *Found) usersOfFRR(ask Kubectl) error {
-	// Older versions of frr-k8s read all namespaces, and without the definition all of these objects would be gone.
-	configurations, err := list(ask, frrConfigurations, "-A")
-	for _, o := range configurations {
-		if o.Metadata.Namespace == f.FRR.Namespace && strings.HasPrefix(o.Metadata.Name, "metallb-") {
-			f.OwnFRR = append(f.OwnFRR, o.Metadata.Name)
-		} else {
-			f.OtherFRR = append(f.OtherFRR, o.Metadata.Name)
-		}
-	}
-	return err
-}
-
-func list(ask Kubectl, args ...string) ([]object, error) { return get[object](ask, args...) }
-
-func get[T any](ask Kubectl, args ...string) ([]T, error) {
-	out, err := ask(append(append([]string{"get"}, args...), "-o", "json", "--ignore-not-found")...)
-	if err != nil || len(out) == 0 {
-		return nil, err
-	}
-	var l struct{ Items []T }
-	if err := json.Unmarshal(out, &l); err != nil {
-		return nil, fmt.Errorf("kubectl get %s: %w", args[0], err)
-	}
-	return l.Items, nil
-}
-
-// metallb notes a Deployment or DaemonSet if it is MetalLB's.
-func (f *Found) metallb(o object) error {
-	labels := o.Metadata.Labels
-	if labels["app"] != "metallb" && labels["app.kubernetes.io/name"] != "metallb" {
+// addMetalLB records a workload if it is MetalLB's controller or speaker.
+func (f *Found) addMetalLB(o *object) error {
+	if !o.hasMetalLBLabel() {
 		return nil
 	}
-	switch o.Kind + " " + component(o) {
-	case "Deployment controller":
-		f.Controller = workload(o)
-	case "DaemonSet speaker":
-		f.Speaker, f.Release = workload(o), o.Metadata.Annotations["meta.helm.sh/release-name"]
-		f.Deleting = o.Metadata.Annotations[deleting] != ""
-		f.flags(o.Spec.Template.Spec.Containers)
+	switch {
+	case o.Kind == "Deployment" && o.component() == "controller":
+		f.Controller = workloadOf(o)
+	case o.Kind == "DaemonSet" && o.component() == "speaker":
+		f.Speaker = workloadOf(o)
+		f.Release = o.Metadata.Annotations["meta.helm.sh/release-name"]
+		f.Deleting = o.Metadata.Annotations[annotationDeleting] != ""
+		f.addSpeakerSettings(o.Spec.Template.Spec.Containers)
 	default:
 		return nil
 	}
@@ -192,30 +138,33 @@ func (f *Found) metallb(o object) error {
 	return nil
 }
 
-// others notes a DaemonSet if it is Herald's, or of the frr-k8s that MetalLB uses. Only frr-k8s may be in another namespace.
-func (f *Found) others(o object) {
-	own := o.Metadata.Namespace == f.Namespace
+// addHeraldOrFRR records a DaemonSet if it is Herald's speaker, or the frr-k8s that MetalLB uses. Only frr-k8s may be
+// outside MetalLB's namespace, and one inside it takes precedence.
+func (f *Found) addHeraldOrFRR(o *object) {
+	if o.Kind != "DaemonSet" {
+		return
+	}
+	sameNamespace := o.Metadata.Namespace == f.Namespace
+	needsFRR := !f.FRR.exists() && strings.HasPrefix(f.BGP, "frr-k8s")
 	switch {
-	case o.Kind != "DaemonSet":
-	case component(o) == "frr-k8s" && (own || f.FRR.Name == "" && strings.HasPrefix(f.BGP, "frr-k8s")):
-		f.FRR = workload(o)
-	case component(o) == "speaker" && own && o.Metadata.Labels["app.kubernetes.io/name"] == "herald":
-		f.Herald = workload(o)
+	case o.component() == "frr-k8s" && (sameNamespace || needsFRR):
+		f.FRR = workloadOf(o)
+	case o.isHeraldSpeaker() && sameNamespace:
+		f.Herald = workloadOf(o)
 	}
 }
 
-func component(o object) string {
-	return o.Metadata.Labels["app.kubernetes.io/component"] + o.Metadata.Labels["component"]
-}
-
-func workload(o object) Workload {
+func workloadOf(o *object) Workload {
+	_, selectsNoNode := o.Spec.Template.Spec.NodeSelector[labelStopped]
+	scaledToZero := o.Spec.Replicas != nil && *o.Spec.Replicas == 0
 	st := o.Status
-	_, parked := o.Spec.Template.Spec.NodeSelector[stopped]
+	allReady := st.NumberReady > 0 && st.NumberReady == st.DesiredNumberScheduled
+	upToDate := st.ObservedGeneration == o.Metadata.Generation && st.NumberReady == st.UpdatedNumberScheduled
 	w := Workload{
-		Namespace: o.Metadata.Namespace, Name: o.Metadata.Name,
-		Stopped: parked || o.Spec.Replicas != nil && *o.Spec.Replicas == 0,
-		Ready: st.ObservedGeneration == o.Metadata.Generation && st.NumberReady > 0 &&
-			st.NumberReady == st.DesiredNumberScheduled && st.NumberReady == st.UpdatedNumberScheduled,
+		Namespace: o.Metadata.Namespace,
+		Name:      o.Metadata.Name,
+		Ready:     allReady && upToDate,
+		Stopped:   selectsNoNode || scaledToZero,
 	}
 	for _, c := range o.Spec.Template.Spec.Containers {
 		for _, p := range c.Ports {
@@ -227,19 +176,21 @@ func workload(o object) Workload {
 	return w
 }
 
-// flags reads how the speakers run.
-func (f *Found) flags(containers []container) {
+// addSpeakerSettings records the version, flags and BGP implementation from the containers of a speaker's Pod.
+func (f *Found) addSpeakerSettings(containers []container) {
 	f.BGP = "native"
 	for _, c := range containers {
 		if c.Name != "speaker" {
 			continue
 		}
 		_, f.Version, _ = strings.Cut(c.Image[strings.LastIndex(c.Image, "/")+1:], ":")
-		for _, a := range c.Args {
-			if class, ok := strings.CutPrefix(a, "--lb-class="); ok {
+		for _, arg := range c.Args {
+			if class, ok := strings.CutPrefix(arg, "--lb-class="); ok {
 				f.LBClass = class
 			}
-			f.IgnoreExcludeLB = f.IgnoreExcludeLB || a == "--ignore-exclude-lb" || a == "--ignore-exclude-lb=true"
+			if arg == "--ignore-exclude-lb" || arg == "--ignore-exclude-lb=true" {
+				f.IgnoreExcludeLB = true
+			}
 		}
 		for _, e := range c.Env {
 			if e.Name == "METALLB_BGP_TYPE" && e.Value != "" {
@@ -249,50 +200,69 @@ func (f *Found) flags(containers []container) {
 	}
 }
 
-// definitions finds the definitions of metallb.io, and whose they are: only Herald's pools have quotas.
-func (f *Found) definitions(ask Kubectl) error {
-	all, err := list(ask, "customresourcedefinitions")
+// findDefinitions records the CustomResourceDefinitions of metallb.io and whose they are, and the FRRConfigurations if
+// that kind exists.
+func (f *Found) findDefinitions(kubectl Kubectl) error {
+	definitions, err := list[object](kubectl, "customresourcedefinitions")
 	if err != nil {
 		return err
 	}
-	for _, o := range all {
-		if group := o.Metadata.Name[strings.Index(o.Metadata.Name, ".")+1:]; group == "metallb.io" {
-			f.Definitions = append(f.Definitions, o.Metadata.Name)
+	for _, o := range definitions {
+		name := o.Metadata.Name
+		if _, group, _ := strings.Cut(name, "."); group == "metallb.io" {
+			f.Definitions = append(f.Definitions, name)
 		}
-		if o.Metadata.Name == frrConfigurations && f.FRR.Name != "" {
-			if err := f.usersOfFRR(ask); err != nil {
+		if name == frrConfigurations && f.FRR.exists() {
+			if err := f.findFRRConfigurations(kubectl); err != nil {
 				return err
 			}
 		}
 	}
-	pools, err := ask("get", "customresourcedefinition", "ipaddresspools.metallb.io", "-o", "json")
-	f.OwnDefinitions = strings.Contains(string(pools), `"quotas"`)
+	pools, err := kubectl("get", "customresourcedefinition", "ipaddresspools.metallb.io", "-o", "json")
+	f.OwnDefinitions = strings.Contains(string(pools), `"quotas"`) // only Herald's pools have this field
 	return err
 }
 
-// leftovers lists what MetalLB's installation consists of, except for the definitions.
-func (f *Found) leftovers(ask Kubectl) error {
-	// The workloads come last: without them, nobody would find the rest.
-	inside, err := list(ask, "services,configmaps,secrets,serviceaccounts,roles,rolebindings,networkpolicies,deployments,daemonsets", "-n", f.Namespace)
-	if err != nil {
-		return err
-	}
-	outside, err := list(ask, "clusterroles,clusterrolebindings,validatingwebhookconfigurations,customresourcedefinitions")
-	if err != nil {
-		return err
-	}
-	// Names of roles may have any character.
-	name := func(o object) string { return quote(strings.ToLower(o.Kind) + "/" + o.Metadata.Name) }
-	for _, o := range inside {
-		if f.belongs(o) {
-			f.Leftovers = append(f.Leftovers, name(o))
+// findFRRConfigurations sorts the FRRConfigurations into MetalLB's and those of other users of frr-k8s.
+func (f *Found) findFRRConfigurations(kubectl Kubectl) error {
+	// All namespaces count: older versions of frr-k8s read them all, and deleting the CustomResourceDefinition would
+	// delete the objects everywhere.
+	configurations, err := list[object](kubectl, frrConfigurations, "-A")
+	for _, o := range configurations {
+		if o.Metadata.Namespace == f.FRR.Namespace && strings.HasPrefix(o.Metadata.Name, "metallb-") {
+			f.OwnFRR = append(f.OwnFRR, o.Metadata.Name)
+		} else {
+			f.OtherFRR = append(f.OtherFRR, o.Metadata.Name)
 		}
 	}
-	for _, o := range outside {
-		if !f.belongs(o) {
+	return err
+}
+
+// findLeftovers records the objects of MetalLB's installation, except for the CustomResourceDefinitions that Herald
+// takes over.
+func (f *Found) findLeftovers(kubectl Kubectl) error {
+	// The workloads are deleted last: without them, Find would not find the rest after an interruption.
+	const namespacedKinds = "services,configmaps,secrets,serviceaccounts,roles,rolebindings,networkpolicies," +
+		"deployments,daemonsets"
+	const clusterKinds = "clusterroles,clusterrolebindings,validatingwebhookconfigurations,customresourcedefinitions"
+	namespaced, err := list[object](kubectl, namespacedKinds, "-n", f.Namespace)
+	if err != nil {
+		return err
+	}
+	clusterScoped, err := list[object](kubectl, clusterKinds)
+	if err != nil {
+		return err
+	}
+	for _, o := range namespaced {
+		if f.isLeftover(&o) {
+			f.Leftovers = append(f.Leftovers, quote(o.ref())) // the name of a role may contain any character
+		}
+	}
+	for _, o := range clusterScoped {
+		if !f.isLeftover(&o) {
 			continue
 		}
-		f.ClusterLeftovers = append(f.ClusterLeftovers, name(o))
+		f.ClusterLeftovers = append(f.ClusterLeftovers, quote(o.ref()))
 		if o.Kind == "ValidatingWebhookConfiguration" && !strings.Contains(o.Metadata.Name, "frr-k8s") {
 			f.Webhooks = append(f.Webhooks, o.Metadata.Name)
 		}
@@ -300,32 +270,44 @@ func (f *Found) leftovers(ask Kubectl) error {
 	return nil
 }
 
-// unlabelled are objects of MetalLB's manifests without labels. The Secrets are made by its programs.
-func unlabelled() []string {
-	return []string{
-		"metallb-excludel2", "metallb-webhook-cert", "metallb-webhook-service", "metallb-memberlist", "memberlist",
-		"metallb-webhook-configuration",
-	}
-}
-
-// belongs reports whether an object is of MetalLB's installation, or of its frr-k8s, unless others use that, too.
-func (f *Found) belongs(o object) bool {
-	labels, name := o.Metadata.Labels, o.Metadata.Name
-	if labels["app.kubernetes.io/name"] == "herald" || slices.Contains(f.Definitions, name) {
+// isLeftover reports whether an object belongs to MetalLB's installation. That includes frr-k8s, if it is in the same
+// namespace and has no other users.
+func (f *Found) isLeftover(o *object) bool {
+	labels := o.Metadata.Labels
+	if labels[labelName] == "herald" || slices.Contains(f.Definitions, o.Metadata.Name) {
 		return false
 	}
-	if strings.HasSuffix(name, ".frrk8s.metallb.io") || strings.HasPrefix(name, "frr-k8s-") || strings.Contains(name, "-frr-k8s") ||
-		labels["app.kubernetes.io/name"] == "frr-k8s" {
-		return len(f.OtherFRR) == 0 && f.FRR.Name != "" && f.FRR.Namespace == f.Namespace
+	if isPartOfFRR(o) {
+		return len(f.OtherFRR) == 0 && f.FRR.exists() && f.FRR.Namespace == f.Namespace
 	}
-	if slices.Contains(unlabelled(), name) || labels["owner"] == "helm" && labels["name"] == f.Release && f.Release != "" {
+	isReleaseRecord := f.Release != "" && labels["owner"] == "helm" && labels["name"] == f.Release
+	if isReleaseRecord || isUnlabelledMetalLBObject(o.Metadata.Name) {
 		return true
 	}
-	// Other Secrets may have passwords of routers, also if somebody has given them the labels of everything else.
-	return o.Kind != "Secret" && (labels["app"] == "metallb" || labels["app.kubernetes.io/name"] == "metallb")
+	// Other Secrets may hold the passwords of routers, even if somebody has given them MetalLB's labels.
+	return o.Kind != "Secret" && o.hasMetalLBLabel()
 }
 
-// String says what was found.
+// isPartOfFRR reports whether an object belongs to an installation of frr-k8s.
+func isPartOfFRR(o *object) bool {
+	name := o.Metadata.Name
+	isDefinition := strings.HasSuffix(name, ".frrk8s.metallb.io")
+	hasName := strings.HasPrefix(name, "frr-k8s-") || strings.Contains(name, "-frr-k8s")
+	return isDefinition || hasName || o.Metadata.Labels[labelName] == "frr-k8s"
+}
+
+// isUnlabelledMetalLBObject reports whether a name is that of an object without labels from MetalLB's manifests, or of
+// a Secret that MetalLB creates at run time.
+func isUnlabelledMetalLBObject(name string) bool {
+	switch name {
+	case "memberlist", "metallb-memberlist", "metallb-excludel2",
+		"metallb-webhook-cert", "metallb-webhook-service", "metallb-webhook-configuration":
+		return true
+	}
+	return false
+}
+
+// String describes the installations for people.
 func (f Found) String() string {
 	how := "from manifests"
 	if f.Release != "" {
@@ -337,9 +319,10 @@ func (f Found) String() string {
 		b.WriteString(" A webhook checks its objects.")
 	}
 	if len(f.OtherFRR) > 0 {
-		fmt.Fprintf(&b, "\nfrr-k8s stays, because it has FRRConfigurations that are not MetalLB's: %s.", strings.Join(f.OtherFRR, ", "))
+		fmt.Fprintf(&b, "\nfrr-k8s stays, because it has FRRConfigurations that are not MetalLB's: %s.",
+			strings.Join(f.OtherFRR, ", "))
 	}
-	if f.Herald.Name != "" {
+	if f.Herald.exists() {
 		b.WriteString("\nHerald is installed.")
 	}
 	return b.String()

@@ -13,8 +13,10 @@ import (
 // TestInterrupted: after an interruption inside a step, the next run begins with this step.
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
-	running, stopped := migrate.Workload{Name: "metallb"}, migrate.Workload{Name: "metallb", Stopped: true}
-	beside, alone := migrate.Workload{Name: "herald", Ready: true, Port: 7956}, migrate.Workload{Name: "herald", Ready: true, Port: 7946}
+	running := migrate.Workload{Name: "metallb"}
+	stopped := migrate.Workload{Name: "metallb", Stopped: true}
+	beside := migrate.Workload{Name: "herald", Ready: true, Port: 7956}
+	alone := migrate.Workload{Name: "herald", Ready: true, Port: 7946}
 	for name, c := range map[string]struct {
 		found          migrate.Found
 		forwards, back string // how the title of the first step begins
@@ -36,13 +38,16 @@ func TestInterrupted(t *testing.T) {
 			"Stop MetalLB's speakers", "Undo: Stop MetalLB's speakers",
 		},
 		"only the controller is deleted": {
-			migrate.Found{Speaker: stopped, OwnDefinitions: true, Herald: alone, Leftovers: []string{"daemonset/metallb"}},
+			migrate.Found{
+				Speaker: stopped, OwnDefinitions: true, Herald: alone, Leftovers: []string{"daemonset/metallb"},
+			},
 			"Delete what is left", "",
 		},
 	} {
 		steps := migrate.Steps(c.found, migrate.Options{HasSaved: true, Finish: true})
 		for back, want := range map[bool]string{false: c.forwards, true: c.back} {
-			if got, _, _ := strings.Cut(string(text(migrate.Remaining(steps, back))), "\n"); want != "" && !strings.HasPrefix(got, "# "+want) {
+			if got, _, _ := strings.Cut(string(text(migrate.Remaining(steps, back))), "\n"); want != "" &&
+				!strings.HasPrefix(got, "# "+want) {
 				t.Errorf("%s: the first step is %q, want %q", name, got, want)
 			}
 		}

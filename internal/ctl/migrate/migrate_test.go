@@ -21,6 +21,9 @@ import (
 
 var update = flag.Bool("update", false, "write what the files in testdata expect")
 
+// bytesAsText makes diffs of files readable.
+var bytesAsText = cmp.Transformer("text", func(b []byte) string { return string(b) })
+
 // TestSteps: testdata has clusters, and what there is to do in each: forwards, to the end, and back.
 func TestSteps(t *testing.T) {
 	t.Parallel()
@@ -39,14 +42,21 @@ func TestSteps(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			o := migrate.Options{Chart: "charts/herald", Saved: "saved.yaml", HelmArgs: []string{"-f", "my values.yaml"}}
+			o := migrate.Options{
+				Chart:    "charts/herald",
+				Saved:    "saved.yaml",
+				HelmArgs: []string{"-f", "my values.yaml"},
+			}
 			forwards := migrate.Remaining(migrate.Steps(found, o), false)
 			back := migrate.Remaining(migrate.Steps(found, o), true)
 			o.Finish = true
 			finish := migrate.Remaining(migrate.Steps(found, o), false)[len(forwards):]
 			got := []txtar.File{
 				file.Files[0], {Name: "found", Data: []byte(found.String() + "\n")},
-				{Name: "forwards", Data: text(forwards)}, {Name: "finish", Data: text(finish)}, {Name: "back", Data: text(back)},
+				{
+					Name: "forwards",
+					Data: text(forwards),
+				}, {Name: "finish", Data: text(finish)}, {Name: "back", Data: text(back)},
 			}
 			if *update {
 				file.Files = got
@@ -54,7 +64,7 @@ func TestSteps(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if diff := cmp.Diff(file.Files, got, cmp.Transformer("text", func(b []byte) string { return string(b) })); diff != "" {
+			if diff := cmp.Diff(file.Files, got, bytesAsText); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
@@ -86,7 +96,9 @@ func kubectl(t *testing.T, cluster []byte) migrate.Kubectl {
 				return json.Marshal(o)
 			}
 			i := slices.Index(args, "-n")
-			if slices.ContainsFunc(kinds, func(k string) bool { return strings.TrimSuffix(strings.Split(k, ".")[0], "s") == kind }) && (i < 0 || meta["namespace"] == args[i+1]) {
+			inNamespace := i < 0 || meta["namespace"] == args[i+1]
+			isKind := func(k string) bool { return strings.TrimSuffix(strings.Split(k, ".")[0], "s") == kind }
+			if slices.ContainsFunc(kinds, isKind) && inNamespace {
 				items = append(items, o)
 			}
 		}
@@ -106,14 +118,17 @@ func TestForeignLabels(t *testing.T) {
 	if _, err := migrate.Find(kubectl(t, []byte(tenant))); !errors.Is(err, migrate.ErrNone) {
 		t.Errorf("only a tenant has the labels of MetalLB: error %v", err)
 	}
-	if _, err := migrate.Find(kubectl(t, []byte(metallb+strings.Replace(tenant, "metallb-viewer", "other-metallb-controller", 1)))); !errors.Is(err, migrate.ErrSeveral) {
+	second := strings.Replace(tenant, "metallb-viewer", "other-metallb-controller", 1)
+	if _, err := migrate.Find(kubectl(t, []byte(metallb+second))); !errors.Is(err, migrate.ErrSeveral) {
 		t.Errorf("two namespaces have MetalLB: error %v", err)
 	}
 	found, err := migrate.Find(kubectl(t, []byte(metallb+tenant+`
 - {kind: CustomResourceDefinition, metadata: {name: ipaddresspools.metallb.io}}
-- {kind: DaemonSet, metadata: {name: x, namespace: tenant, labels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: speaker}}}
+- {kind: DaemonSet, metadata: {name: x, namespace: tenant,
+   labels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: speaker}}}
 - {kind: DaemonSet, metadata: {name: frr, namespace: tenant, labels: {app.kubernetes.io/component: frr-k8s}}}`)))
-	if err != nil || found.Herald.Name != "" || found.FRR.Name != "" || found.Controller.Name != "" {
+	trustsTenant := found.Herald.Name != "" || found.FRR.Name != "" || found.Controller.Name != ""
+	if err != nil || trustsTenant {
 		t.Errorf("found %+v, error %v", found, err)
 	}
 }

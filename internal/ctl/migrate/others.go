@@ -12,6 +12,7 @@ import (
 	"go4.org/netipx"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -24,232 +25,298 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Other is a load balancer that does not have MetalLB's objects.
+// Other identifies a load balancer that does not use MetalLB's custom resources.
 type Other struct {
 	// Name is kube-vip, cilium or servicelb.
 	Name string
-	// Namespace is the other one's. Nothing is believed of workloads elsewhere: any tenant may have made them.
+	// Namespace is that of the other load balancer. Workloads elsewhere are ignored: any tenant may have made them.
 	Namespace       string
 	HeraldNamespace string
-	// Addresses are ranges for one more pool. Optional.
+	// Addresses are CIDRs or ranges for one more pool. Optional.
 	Addresses []string
 }
 
-// Conversion is the way from another load balancer to Herald.
+// Conversion is the plan for a migration from an Other to Herald.
 type Conversion struct {
-	// Report says what becomes of the Services, and what is not converted.
+	// Report says what will happen to the Services, and what is not converted.
 	Report string
-	// Steps can run twice. They leave the other load balancer announcing.
+	// Steps are idempotent. After them, the other load balancer still announces the VIPs.
 	Steps []Step
-	// SwitchOff says what the user does then.
+	// SwitchOff tells the user how to switch the other load balancer off after the steps.
 	SwitchOff string
-	// Installed says that Herald is there. The steps need it.
+	// Installed is true if Herald is installed, which the steps require.
 	Installed bool
 }
 
-// converter makes a Conversion. It changes its copy of the cluster as the steps will, and then asks Herald's own planners.
+// converter builds a Conversion. It changes its copy of the cluster as the steps will, and then runs Herald's own
+// planners on that copy to predict the result.
 type converter struct {
 	Other
-	ask Kubectl
-	err error // after the first one, nothing more is read
+	kubectl Kubectl
+	err     error // the first error of kubectl; after it, nothing more is read
 
+	// The cluster.
 	options   snapshot.Options
 	installed bool
 	cluster   snapshot.Objects
-	services  []*corev1.Service // those that Herald serves
+	services  []*corev1.Service // those of cluster.Services that Herald serves
 
-	ads     []*v1beta1.L2Advertisement
-	pools   []*pool
-	sharing v1beta1.Sharing       // of all these pools
-	holds   bool                  // the pool of holder has to be deleted
-	taken   netipx.IPSetBuilder   // addresses that no further pool may have
-	lost    map[netip.Addr]string // addresses that must not be kept, and why
+	// The objects to create.
+	ads          []*v1beta1.L2Advertisement
+	pools        []*pool
+	sharing      v1beta1.Sharing       // spec.sharing of all new pools
+	hasGuardPool bool                  // the temporary pool of guardPool exists or will exist, and must be deleted
+	excluded     netipx.IPSetBuilder   // IPs that no pool added from now on may contain
+	lost         map[netip.Addr]string // IPs that their Services cannot keep, and why
 
-	marks, stop []string // commands that change Services, and that stop the other one from giving out addresses
-	notes, off  []string
+	// The parts of the Conversion.
+	markCommands []string // add annotations and labels to Services
+	stopCommands []string // stop the other load balancer from assigning IPs
+	notes        []string
+	switchOff    []string
 }
 
-// From looks at a cluster, and says how Herald takes over. It changes nothing.
-func From(ask Kubectl, o Other) (Conversion, error) {
-	c := &converter{Other: o, ask: ask, lost: map[netip.Addr]string{}}
-	convert := map[string]func() error{"kube-vip": c.kubeVIP, "cilium": c.cilium, "servicelb": c.serviceLB}[o.Name]
-	if convert == nil {
+// From inspects a cluster, and plans how Herald takes over from another load balancer. It changes nothing. It returns
+// an error if the cluster cannot be read completely, or if the load balancer is not found or cannot be converted.
+func From(kubectl Kubectl, o Other) (Conversion, error) {
+	c := &converter{Other: o, kubectl: kubectl, lost: map[netip.Addr]string{}}
+	var convert func() error
+	switch o.Name {
+	case "kube-vip":
+		convert = c.convertKubeVIP
+	case "cilium":
+		convert = c.convertCilium
+	case "servicelb":
+		convert = c.convertServiceLB
+	default:
 		return Conversion{}, fmt.Errorf("%q is not known: write kube-vip, cilium or servicelb", o.Name)
 	}
-	c.read()
+	c.readCluster()
 	if err := convert(); c.err != nil || err != nil {
-		return Conversion{}, cmp.Or(c.err, err)
+		return Conversion{}, cmp.Or(c.err, err) // a failed read is the cause of whatever convert misses
 	}
-	more, err := ranges(o.Addresses)
+	added, err := parseRanges(o.Addresses)
 	if err != nil {
 		return Conversion{}, fmt.Errorf("--addresses: %w", err)
 	}
-	c.addPool("added", more, v1beta1.IPAddressPoolSpec{})
-	c.keep()
-	c.share()
-	c.finalizers()
-	apply, err := c.apply()
+	c.addPool("added", added, v1beta1.IPAddressPoolSpec{})
+	c.addPoolOfKeptIPs()
+	c.addSharingKeys()
+	c.adviseOnFinalizers()
+	create, err := c.createCommands()
 	steps := []Step{
-		{Title: "Mark Services for Herald", Do: c.marks},
-		{Title: "Stop " + o.Name + " from giving out addresses. It goes on announcing them", Do: c.stop},
-		{Title: "Create pools and advertisements", Do: apply},
+		{Title: "Mark Services for Herald", Do: c.markCommands},
+		{Title: "Stop " + o.Name + " from giving out addresses. It goes on announcing them", Do: c.stopCommands},
+		{Title: "Create pools and advertisements", Do: create},
 	}
-	return Conversion{Report: c.report(), Steps: Remaining(steps, false), SwitchOff: strings.Join(c.off, "\n"), Installed: c.installed}, err
+	return Conversion{
+		Report:    c.report(),
+		Steps:     Remaining(steps, false),
+		SwitchOff: strings.Join(c.switchOff, "\n"),
+		Installed: c.installed,
+	}, err
 }
 
+// read lists objects with kubectl get. It records an error in c.err, and does nothing if there is one already.
 func read[T any](c *converter, args ...string) (out []T) {
 	if c.err == nil {
-		out, c.err = get[T](c.ask, args...)
+		out, c.err = list[T](c.kubectl, args...)
 	}
 	return out
 }
 
-// read reads what the planners need.
-func (c *converter) read() {
+// readCluster reads what the planners need.
+func (c *converter) readCluster() {
 	var herald Found
 	for _, o := range read[object](c, "daemonsets", "-n", c.HeraldNamespace) {
-		if component(o) == "speaker" && o.Metadata.Labels["app.kubernetes.io/name"] == "herald" {
+		if o.isHeraldSpeaker() {
 			c.installed = true
-			herald.flags(o.Spec.Template.Spec.Containers)
+			herald.addSpeakerSettings(o.Spec.Template.Spec.Containers)
 		}
 	}
-	c.options = snapshot.Options{Namespace: c.HeraldNamespace, LBClass: herald.LBClass, IgnoreExcludeLB: herald.IgnoreExcludeLB}
+	c.options = snapshot.Options{
+		Namespace:       c.HeraldNamespace,
+		LBClass:         herald.LBClass,
+		IgnoreExcludeLB: herald.IgnoreExcludeLB,
+	}
 	o := &c.cluster
-	o.Services, o.EndpointSlices = read[*corev1.Service](c, "services", "-A"), read[*discoveryv1.EndpointSlice](c, "endpointslices", "-A")
-	o.Nodes, o.Namespaces = read[*corev1.Node](c, "nodes"), read[*corev1.Namespace](c, "namespaces")
+	o.Services = read[*corev1.Service](c, "services", "-A")
+	o.EndpointSlices = read[*discoveryv1.EndpointSlice](c, "endpointslices", "-A")
+	o.Nodes = read[*corev1.Node](c, "nodes")
+	o.Namespaces = read[*corev1.Namespace](c, "namespaces")
 	o.APIServers = slices.DeleteFunc(slices.Clone(o.EndpointSlices), func(s *discoveryv1.EndpointSlice) bool {
 		return s.Namespace != "default" || s.Labels[discoveryv1.LabelServiceName] != "kubernetes"
 	})
 	if c.installed {
-		o.Pools = read[*v1beta1.IPAddressPool](c, "ipaddresspools.metallb.io", "-A")
-		c.holds = slices.ContainsFunc(o.Pools, sameName(c.holder())) // a run was interrupted
-		o.Pools = slices.DeleteFunc(o.Pools, sameName(c.holder()))
-		o.L2Advertisements = read[*v1beta1.L2Advertisement](c, "l2advertisements.metallb.io", "-A")
-		o.BGPAdvertisements = read[*v1beta1.BGPAdvertisement](c, "bgpadvertisements.metallb.io", "-A")
-		o.Peers = read[*v1beta2.BGPPeer](c, "bgppeers.metallb.io", "-A")
+		c.readHeraldConfiguration()
 	} else {
 		c.note("Herald is not installed in namespace %s. Install it first, without pools.", c.HeraldNamespace)
 	}
-	for _, s := range o.Services {
+	c.selectServices()
+}
+
+// readHeraldConfiguration reads the pools, advertisements and peers that exist already.
+func (c *converter) readHeraldConfiguration() {
+	o := &c.cluster
+	o.Pools = read[*v1beta1.IPAddressPool](c, "ipaddresspools.metallb.io", "-A")
+	isGuardPool := sameName(c.guardPool())
+	c.hasGuardPool = slices.ContainsFunc(o.Pools, isGuardPool) // an earlier run was interrupted
+	o.Pools = slices.DeleteFunc(o.Pools, isGuardPool)
+	o.L2Advertisements = read[*v1beta1.L2Advertisement](c, "l2advertisements.metallb.io", "-A")
+	o.BGPAdvertisements = read[*v1beta1.BGPAdvertisement](c, "bgpadvertisements.metallb.io", "-A")
+	o.Peers = read[*v1beta2.BGPPeer](c, "bgppeers.metallb.io", "-A")
+}
+
+// selectServices finds the Services that Herald will serve, and keeps the IPs of all others out of the new pools.
+func (c *converter) selectServices() {
+	for _, s := range c.cluster.Services {
 		if c.options.Serves(s) {
 			c.services = append(c.services, s)
-		} else if s.Spec.Type == corev1.ServiceTypeLoadBalancer {
-			c.note("%s/%s has another loadBalancerClass than Herald, so Herald does not serve it, and no pool gets its addresses. "+
-				"If %s serves it, create it again with Herald's class, or install Herald for its class.", s.Namespace, s.Name, c.Name)
-			for _, ip := range snapshot.Assigned(s) {
-				c.taken.Add(ip)
-			}
+			continue
+		}
+		if s.Spec.Type != corev1.ServiceTypeLoadBalancer {
+			continue
+		}
+		c.note("%s/%s has another loadBalancerClass than Herald, so Herald does not serve it, and no pool gets its "+
+			"addresses. If %s serves it, create it again with Herald's class, or install Herald for its class.",
+			s.Namespace, s.Name, c.Name)
+		for _, ip := range snapshot.Assigned(s) {
+			c.excluded.Add(ip)
 		}
 	}
 }
 
+// note adds a line to the end of the report.
 func (c *converter) note(format string, args ...any) {
 	c.notes = append(c.notes, fmt.Sprintf(format, args...))
 }
 
-// tell adds a sentence, and perhaps commands, to what the user does after the steps.
-func (c *converter) tell(text string, commands ...string) {
-	c.off = append(c.off, strings.Join(append([]string{text}, commands...), "\n    "))
+// addSwitchOff adds a sentence, with its commands if there are any, to what the user must do after the steps.
+func (c *converter) addSwitchOff(text string, commands ...string) {
+	c.switchOff = append(c.switchOff, strings.Join(append([]string{text}, commands...), "\n    "))
 }
 
-// mark gives a Service an annotation or a label. verb is that of kubectl.
-func (c *converter) mark(s *corev1.Service, verb, key, value string) {
-	m := &s.Annotations
-	if verb == "label" {
-		m = &s.Labels
-	}
-	if *m == nil {
-		*m = map[string]string{}
-	}
-	if (*m)[key] != value {
-		(*m)[key] = value
-		c.marks = append(c.marks, fmt.Sprintf("kubectl -n %s %s --overwrite service/%s %s", s.Namespace, verb, s.Name, quote(key+"="+value)))
+// annotate sets an annotation on the copy of a Service, and adds the command that does the same in the cluster.
+func (c *converter) annotate(s *corev1.Service, key, value string) {
+	if s.Annotations[key] != value {
+		metav1.SetMetaDataAnnotation(&s.ObjectMeta, key, value)
+		c.addMarkCommand(s, "annotate", key, value)
 	}
 }
 
-// has returns the addresses that a Service could keep: the first one of each family. kube-vip writes no status while a Service
-// with the policy Local has no Pod, so there the request counts.
-func (c *converter) has(s *model.Service) (out []netip.Addr) {
-	all := s.Assigned
-	if len(all) == 0 && c.Name == "kube-vip" {
-		all = s.Request.Addresses
+// label sets a label on the copy of a Service, and adds the command that does the same in the cluster.
+func (c *converter) label(s *corev1.Service, key, value string) {
+	if s.Labels[key] != value {
+		metav1.SetMetaDataLabel(&s.ObjectMeta, key, value)
+		c.addMarkCommand(s, "label", key, value)
 	}
-	for _, ip := range all {
-		if c.lost[ip] == "" && !ip.IsUnspecified() && !slices.ContainsFunc(out, func(o netip.Addr) bool { return o.Is4() == ip.Is4() }) {
+}
+
+func (c *converter) addMarkCommand(s *corev1.Service, verb, key, value string) {
+	command := kubectlIn(s.Namespace, "%s --overwrite service/%s %s", verb, s.Name, quote(key+"="+value))
+	c.markCommands = append(c.markCommands, command)
+}
+
+// keepableIPs returns the IPs that a Service could keep: the first one of each family. kube-vip writes no status while
+// a Service with externalTrafficPolicy Local has no Pod, so there the requested IPs count.
+func (c *converter) keepableIPs(s *model.Service) (out []netip.Addr) {
+	ips := s.Assigned
+	if len(ips) == 0 && c.Name == "kube-vip" {
+		ips = s.Request.Addresses
+	}
+	for _, ip := range ips {
+		hasFamily := slices.ContainsFunc(out, func(kept netip.Addr) bool { return kept.Is4() == ip.Is4() })
+		if c.lost[ip] == "" && !ip.IsUnspecified() && !hasFamily {
 			out = append(out, ip)
 		}
 	}
 	return out
 }
 
-// share gives a sharing key to Services that have the same address. kube-vip and ServiceLB need none.
-func (c *converter) share() {
-	users, keys := map[netip.Addr]int{}, map[netip.Addr]string{}
-	all := c.snapshot().Services
-	for i := range all {
-		for _, ip := range c.has(&all[i]) {
+// addSharingKeys gives a sharing key to Services that have the same IP. Herald requires one; kube-vip and ServiceLB do
+// not.
+func (c *converter) addSharingKeys() {
+	services := c.snapshot().Services
+	users := map[netip.Addr]int{}
+	keys := map[netip.Addr]string{} // the first sharing key among the users of each IP
+	for i := range services {
+		for _, ip := range c.keepableIPs(&services[i]) {
 			users[ip]++
-			keys[ip] = cmp.Or(keys[ip], all[i].SharingKey)
+			keys[ip] = cmp.Or(keys[ip], services[i].SharingKey)
 		}
 	}
-	for i := range all {
-		shared := slices.DeleteFunc(c.has(&all[i]), func(ip netip.Addr) bool { return users[ip] == 1 })
-		if len(shared) > 0 && all[i].SharingKey == "" {
+	for i := range services {
+		svc := &services[i]
+		shared := slices.DeleteFunc(c.keepableIPs(svc), func(ip netip.Addr) bool { return users[ip] == 1 })
+		if len(shared) > 0 && svc.SharingKey == "" {
 			ip := slices.MinFunc(shared, netip.Addr.Compare)
-			c.mark(c.object(all[i].Key), "annotate", api.AnnotationAllowSharedIP, cmp.Or(keys[ip], ip.String()))
+			c.annotate(c.service(svc.Key), api.AnnotationAllowSharedIP, cmp.Or(keys[ip], ip.String()))
 		}
 	}
 }
 
-func (c *converter) object(key model.ServiceKey) *corev1.Service {
-	return c.services[slices.IndexFunc(c.services, func(s *corev1.Service) bool { return s.Namespace == key.Namespace && s.Name == key.Name })]
+// service returns the element of c.services with that key, which must exist.
+func (c *converter) service(key model.ServiceKey) *corev1.Service {
+	i := slices.IndexFunc(c.services, func(s *corev1.Service) bool {
+		return s.Namespace == key.Namespace && s.Name == key.Name
+	})
+	return c.services[i]
 }
 
-// finalizers says how to remove the finalizer of a cloud provider. Only a cloud provider that runs would do that.
-func (c *converter) finalizers() {
+// adviseOnFinalizers tells the user how to remove the finalizers of a cloud provider. Once that is switched off,
+// nothing else would remove them.
+func (c *converter) adviseOnFinalizers() {
 	const finalizer = "service.kubernetes.io/load-balancer-cleanup"
+	const patch = `{"metadata":{"$deleteFromPrimitiveList/finalizers":["` + finalizer + `"]}}`
 	var commands []string
 	for _, s := range c.services {
 		if slices.Contains(s.Finalizers, finalizer) {
-			commands = append(commands, fmt.Sprintf(`kubectl -n %s patch service/%s -p '{"metadata":{"$deleteFromPrimitiveList/finalizers":["%s"]}}'`,
-				s.Namespace, s.Name, finalizer))
+			commands = append(commands, kubectlIn(s.Namespace, "patch service/%s -p '%s'", s.Name, patch))
 		}
 	}
 	if commands != nil && c.Name != "cilium" {
-		c.tell("Then remove the finalizers of "+c.Name+". Otherwise you cannot delete these Services:", commands...)
+		text := "Then remove the finalizers of " + c.Name + ". Otherwise you cannot delete these Services:"
+		c.addSwitchOff(text, commands...)
 	}
 }
 
-// report says what the planners make of the cluster after the steps.
+// report runs the planners on the cluster as it will be after the steps, and describes what changes for the Services.
 func (c *converter) report() string {
 	s := c.snapshot()
-	plan, kept := dynamic.Plan(s), 0
-	var lines []string
-	decisions := map[model.ServiceKey]*ipam.Decision{}
-	for i := range plan.Services {
-		decisions[plan.Services[i].Key] = &plan.Services[i]
+	decisions := dynamic.Plan(s).Services
+	byKey := map[model.ServiceKey]*ipam.Decision{}
+	for i := range decisions {
+		byKey[decisions[i].Key] = &decisions[i]
 	}
 	for i := range s.Services {
-		s.Services[i].Assigned, s.Services[i].AssignedPools = decisions[s.Services[i].Key].Addresses, decisions[s.Services[i].Key].Pools
+		svc := &s.Services[i]
+		svc.Assigned = byKey[svc.Key].Addresses
+		svc.AssignedPools = byKey[svc.Key].Pools
 	}
-	nodes := announce.Plan(&s, "")
-	for i := range plan.Services {
-		d := &plan.Services[i]
-		for _, x := range d.Cleared {
-			lines = append(lines, fmt.Sprintf("%s LOSES %s: %s.", d.Key, x.Address, cmp.Or(c.lost[x.Address], x.Why)))
-		}
+	announced := announce.Plan(&s, "")
+
+	unchanged := 0
+	var lines []string
+	for i := range decisions {
+		d := &decisions[i]
+		changes := len(d.Cleared)+len(d.Added) > 0
 		foreign := d.Reason.Code == reason.OtherLoadBalancer
-		if len(d.Cleared)+len(d.Added) == 0 && len(d.Addresses) > 0 && !foreign {
-			kept++
+		if len(d.Addresses) > 0 && !changes && !foreign {
+			unchanged++
 		}
-		if len(d.Cleared)+len(d.Added) > 0 || !d.Reason.Good() || foreign {
+		for _, cleared := range d.Cleared {
+			why := cmp.Or(c.lost[cleared.Address], cleared.Why)
+			lines = append(lines, fmt.Sprintf("%s LOSES %s: %s.", d.Key, cleared.Address, why))
+		}
+		if changes || foreign || !d.Reason.Good() {
 			lines = append(lines, fmt.Sprintf("%s then has the reason %s: %s.", d.Key, d.Reason.Code, d.Reason.Text))
 		}
-		why := nodes.Verdict(announce.ProtocolL2, d.Key)
-		if len(d.Addresses) > 0 && why.Code != "" && nodes.Verdict(announce.ProtocolBGP, d.Key).Code != "" {
-			lines = append(lines, fmt.Sprintf("%s IS NOT ANNOUNCED by Herald: %s.", d.Key, why.Text))
+		l2 := announced.Verdict(announce.ProtocolL2, d.Key)
+		bgp := announced.Verdict(announce.ProtocolBGP, d.Key)
+		if len(d.Addresses) > 0 && l2.Code != "" && bgp.Code != "" {
+			lines = append(lines, fmt.Sprintf("%s IS NOT ANNOUNCED by Herald: %s.", d.Key, l2.Text))
 		}
 	}
-	head := fmt.Sprintf("Services that keep their addresses: %d of %d.", kept, len(plan.Services))
+	head := fmt.Sprintf("Services that keep their addresses: %d of %d.", unchanged, len(decisions))
 	return strings.Join(slices.Concat([]string{head}, lines, c.notes), "\n")
 }

@@ -18,11 +18,16 @@ import (
 // other reads the name of a load balancer, and then ranges for --addresses.
 func other(args string) migrate.Other {
 	words := strings.Fields(args)
-	return migrate.Other{Name: words[0], Addresses: words[1:], Namespace: "kube-system", HeraldNamespace: "metallb-system"}
+	return migrate.Other{
+		Name:            words[0],
+		Addresses:       words[1:],
+		Namespace:       "kube-system",
+		HeraldNamespace: "metallb-system",
+	}
 }
 
-// TestFrom: testdata/others has clusters with objects as other load balancers write them. The name of the first section is what the
-// user types.
+// TestFrom: testdata/others has clusters with objects as other load balancers write them. The name of the first section
+// is what the user types.
 func TestFrom(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/others/*.txtar")
@@ -50,7 +55,7 @@ func TestFrom(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if diff := cmp.Diff(file.Files, got, cmp.Transformer("text", func(b []byte) string { return string(b) })); diff != "" {
+			if diff := cmp.Diff(file.Files, got, bytesAsText); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
@@ -63,7 +68,8 @@ func TestFromRefuses(t *testing.T) {
 - {kind: Node, metadata: {name: node1}}
 - {kind: Node, metadata: {name: node2}}
 - {kind: ConfigMap, metadata: {name: cilium-config, namespace: kube-system}, data: {ipam: kubernetes}}
-- {kind: DaemonSet, metadata: {name: x, namespace: tenant}, spec: {template: {spec: {containers: [{image: kube-vip}]}}}}`
+- {kind: DaemonSet, metadata: {name: x, namespace: tenant},
+   spec: {template: {spec: {containers: [{image: kube-vip}]}}}}`
 	for args, want := range map[string]string{
 		"purelb":                 "write kube-vip, cilium or servicelb",
 		"kube-vip":               "name their namespace with --namespace",
@@ -71,16 +77,18 @@ func TestFromRefuses(t *testing.T) {
 		"servicelb":              "name free addresses with --addresses",
 		"servicelb 192.0.2.0/33": `--addresses: "192.0.2.0/33": it is neither a CIDR nor a range`,
 	} {
-		if _, err := migrate.From(kubectl(t, []byte(cluster)), other(args)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := migrate.From(kubectl(t, []byte(cluster)), other(args)); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: want an error with %q, got %v", args, want, err)
 		}
 	}
 }
 
-// A cluster that is read by half must not be converted: the pools would lack addresses.
+// A cluster that is only partly read must not be converted: the pools would lack addresses.
 func TestFromUnreadable(t *testing.T) {
 	t.Parallel()
-	forbidden, answer := errors.New("forbidden"), kubectl(t, []byte("- {kind: Node, metadata: {name: node1}}"))
+	forbidden := errors.New("forbidden")
+	answer := kubectl(t, []byte("- {kind: Node, metadata: {name: node1}}"))
 	_, err := migrate.From(func(args ...string) ([]byte, error) {
 		if args[1] == "services" {
 			return nil, forbidden
@@ -95,10 +103,12 @@ func TestFromUnreadable(t *testing.T) {
 func TestFromWithDHCP(t *testing.T) {
 	t.Parallel()
 	const cluster = `
-- {kind: DaemonSet, metadata: {name: herald-speaker, namespace: metallb-system, labels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: speaker}}}
+- {kind: DaemonSet, metadata: {name: herald-speaker, namespace: metallb-system,
+   labels: {app.kubernetes.io/name: herald, app.kubernetes.io/component: speaker}}}
 - {kind: Node, metadata: {name: node1}}
 - {kind: IPAddressPool, metadata: {name: dhcp, namespace: metallb-system}, spec: {dhcp: {}}}
-- {kind: Service, metadata: {name: web, namespace: shop}, spec: {type: LoadBalancer, clusterIPs: [10.96.0.1], ports: [{port: 80, protocol: TCP}]}}`
+- {kind: Service, metadata: {name: web, namespace: shop},
+   spec: {type: LoadBalancer, clusterIPs: [10.96.0.1], ports: [{port: 80, protocol: TCP}]}}`
 	c, err := migrate.From(kubectl(t, []byte(cluster)), other("servicelb"))
 	if err != nil {
 		t.Fatal(err)

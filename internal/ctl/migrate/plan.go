@@ -1,212 +1,282 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package migrate says how Herald takes over from MetalLB: a list of steps, each with the commands that a user would type.
+// Package migrate plans how Herald takes over from another load balancer: as a list of steps, each with the shell
+// commands that a user would type.
 //
-// The order of the steps is what keeps the addresses reachable:
+// Find and Steps plan the migration from MetalLB. The order of the steps keeps the VIPs reachable:
 //
-//	             MetalLB                      Herald
-//	controller   stops                                            nobody gives out addresses for a moment
-//	definitions                               replaces them
-//	beside       speakers go on               starts on ports of its own, and also answers ARP and NDP.
-//	                                          BGP routers refuse it, and it tries twice a second
-//	take over    speakers stop                has the BGP sessions half a second later
-//	ports                                     restarts on the usual ports, one node after the other
-//	finish       is deleted
+//	step          MetalLB           Herald
+//	controller    stops             -                    no IPs are assigned for a moment
+//	definitions   -                 replaces the CRDs
+//	side by side  speakers go on    starts on other ports, and also answers ARP and NDP.
+//	                                BGP routers refuse its sessions, and it retries twice a second
+//	takeover      speakers stop     has the BGP sessions half a second later
+//	ports         -                 restarts on the usual ports, one node after the other
+//	finish        is deleted
 //
-// What is found in the cluster says which steps are done. So an interrupted migration goes on where it was, and can go back
-// from anywhere before the last step. Every command can run twice. So a step that may have been interrupted runs again, in
-// both directions. One exception: while a speaker of Herald is not ready, going back may skip a wait for a rollout.
+// The state of the cluster determines which steps are done. So an interrupted migration resumes where it was, and can
+// be rolled back from anywhere before the last step. Every command is idempotent, so a step that may have been
+// interrupted runs again, in either direction. One exception: while a speaker of Herald is not ready, a rollback may
+// skip the wait for a rollout.
 //
-// From is the way from other load balancers, whose objects have to be converted.
+// From plans the migration from kube-vip, Cilium or ServiceLB, whose configuration has to be converted.
 package migrate
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
-// Options are what the user says.
+// Options are the user's choices for a migration from MetalLB.
 type Options struct {
 	// Chart is the directory of Herald's chart.
 	Chart string
-	// HelmArgs are for each helm upgrade, such as --set controller.image.repository=...
+	// HelmArgs are added to each helm upgrade, for example --set controller.image.repository=...
 	HelmArgs []string
-	// Saved is the file in which MetalLB's definitions are saved. HasSaved says that it exists.
+	// Saved is the file to which MetalLB's CustomResourceDefinitions are saved. HasSaved is true if it exists.
 	Saved    string
 	HasSaved bool
-	// Finish also deletes what is left of MetalLB. There is no way back from there.
+	// Finish adds the last step, which deletes what is left of MetalLB. It cannot be rolled back.
 	Finish bool
 }
 
-// Step is a part of the migration.
+// Step is one step of a migration.
 type Step struct {
 	Title string
-	Done  bool
-	// Begun says that a part of it may be done, so that going back undoes the step.
+	// Done is true if the step is complete.
+	Done bool
+	// Begun is true if the step may be partly done, so that a rollback must undo it.
 	Begun bool
-	// Do and Undo are lines for a shell.
+	// Do and Undo are command lines for a POSIX shell.
 	Do, Undo []string
 }
 
-// stopped is a label that no node has. A DaemonSet that wants it has no Pods, and is easily started again.
-const stopped = "heraldlb.io/stopped-by-migration"
+const (
+	// labelStopped is a label that no node has. A DaemonSet that selects it has no Pods, and is easy to start again.
+	labelStopped = "heraldlb.io/stopped-by-migration"
+	// annotationDeleting is set on MetalLB's speakers by the last step, before that deletes anything.
+	annotationDeleting = "heraldlb.io/deleted-by-migration"
+	// sideBySidePort is the gossip port of Herald's speakers while MetalLB's are running.
+	sideBySidePort = 7956
+)
 
-// deleting is an annotation of MetalLB's speakers. The last step writes it before it deletes anything.
-const deleting = "heraldlb.io/deleted-by-migration"
-
-// besidePort is the port for messages between Herald's speakers while MetalLB's are running.
-const besidePort = 7956
-
-// beside are the values with which both load balancers can run on one node: other ports, and no thought of the other one as a
-// machine that uses Herald's addresses.
-func beside() string {
-	return fmt.Sprintf("--set prometheus.metricsPort=9130,speaker.healthProbePort=17482,speaker.memberlist.mlBindPort=%d,"+
-		"speaker.l2Probe=0s,controller.avoidConflicts=0s", besidePort)
+// sideBySideValues returns the helm arguments with which Herald can run on the same nodes as MetalLB. It uses other
+// ports, and does not probe for address conflicts, since MetalLB answers for the same VIPs.
+func sideBySideValues() string {
+	return fmt.Sprintf("--set prometheus.metricsPort=9130,speaker.healthProbePort=17482,"+
+		"speaker.memberlist.mlBindPort=%d,speaker.l2Probe=0s,controller.avoidConflicts=0s", sideBySidePort)
 }
 
-// Steps returns all steps, in their order.
+// Steps returns all steps of the migration from MetalLB in their order, including those that are done.
 func Steps(f Found, o Options) []Step {
 	steps := []Step{
-		{
-			Title: "Ask Helm whether it can install Herald, and save MetalLB's definitions, to be able to go back",
-			Done:  o.HasSaved || f.OwnDefinitions,
-			// Without these two fields, the file can be used later.
-			Do: []string{install(f, o, beside())[0] + " --dry-run=client >/dev/null", "kubectl get customresourcedefinitions " + strings.Join(f.Definitions, " ") +
-				` -o yaml | grep -v '^    \(resourceVersion\|uid\):' > ` + quote(o.Saved+".new") +
-				" && mv " + quote(o.Saved+".new") + " " + quote(o.Saved)},
-		},
+		saveDefinitions(f, o),
 		stopController(f, o),
-		{
-			Title: "Replace the definitions. Pools, peers and advertisements stay as they are",
-			// kubectl may have been interrupted between two definitions. Once Herald is installed, all of them are replaced.
-			Done:  f.OwnDefinitions && f.Herald.Name != "",
-			Begun: f.OwnDefinitions || o.HasSaved && f.Controller.Stopped,
-			Do: []string{
-				"kubectl create -k " + quote(o.Chart+"/files/crds") + " 2>&1 | grep -v AlreadyExists || true",
-				"kubectl replace -k " + quote(o.Chart+"/files/crds"),
-			},
-			Undo: []string{"kubectl replace -f " + quote(o.Saved)},
-		},
-		{
-			Title: "Start Herald beside MetalLB's speakers, on ports of its own",
-			Done:  f.Herald.Ready || f.Herald.Name != "" && f.Herald.Port != besidePort,
-			Begun: f.Herald.Name != "" || f.OwnDefinitions,
-			Do:    install(f, o, beside()),
-			Undo: append([]string{
-				// The Job after it needs Herald's image. Perhaps that is what is missing.
-				"helm uninstall herald -n " + f.Namespace + " --wait --ignore-not-found || helm uninstall herald -n " + f.Namespace +
-					" --no-hooks --ignore-not-found",
-				f.kubectl("delete --ignore-not-found secret/herald-memberlist lease/herald-controller configmap/herald-allocations"),
-			}, connectNow(f)...),
-		},
-		takeOver(f),
-		{
-			Title: "Restart Herald on the usual ports, one node after the other",
-			Done:  f.Herald.Ready && f.Herald.Port != besidePort,
-			// MetalLB's FRR does not start while Herald uses BFD. So this is undone even if only the step before is done.
-			Begun: f.Herald.Name != "" && (f.Herald.Port != besidePort || f.Speaker.Stopped && f.BGP != "native"),
-			Do:    install(f, o, ""),
-			Undo:  install(f, o, beside()+",speaker.noBFD=true"),
-		},
+		replaceDefinitions(f, o),
+		startSideBySide(f, o),
+		stopSpeakers(f),
+		restartOnUsualPorts(f, o),
 	}
 	if o.Finish {
-		steps = append(steps, finish(f))
+		steps = append(steps, deleteMetalLB(f))
 	}
 	return steps
 }
 
-// Remaining returns the steps that are still to do, in this order. With back, these are the ones that undo what is done.
+// Remaining returns the steps that are still to do, in their order. With back, it returns the steps of a rollback
+// instead: their field Do undoes what is done or begun.
 func Remaining(steps []Step, back bool) []Step {
-	var left []Step
-	for i := range steps {
-		s := steps[i]
-		wanted := !s.Done
-		if back {
-			s = steps[len(steps)-1-i]
-			wanted = s.Done || s.Begun
-			s.Title, s.Do, s.Undo = "Undo: "+s.Title, s.Undo, nil
-		}
-		if wanted && len(s.Do) > 0 {
-			left = append(left, s)
+	if back {
+		return rollback(steps)
+	}
+	var out []Step
+	for _, s := range steps {
+		if !s.Done && len(s.Do) > 0 {
+			out = append(out, s)
 		}
 	}
-	return left
+	return out
+}
+
+func rollback(steps []Step) []Step {
+	var out []Step
+	for _, s := range slices.Backward(steps) {
+		if (s.Done || s.Begun) && len(s.Undo) > 0 {
+			out = append(out, Step{Title: "Undo: " + s.Title, Done: s.Done, Begun: s.Begun, Do: s.Undo})
+		}
+	}
+	return out
+}
+
+func saveDefinitions(f Found, o Options) Step {
+	temporary := quote(o.Saved + ".new")
+	get := "kubectl get customresourcedefinitions " + strings.Join(f.Definitions, " ") + " -o yaml"
+	// With these two fields, kubectl replace would refuse the file later.
+	const dropIdentity = `grep -v '^    \(resourceVersion\|uid\):'`
+	return Step{
+		Title: "Ask Helm whether it can install Herald, and save MetalLB's definitions, to be able to go back",
+		Done:  o.HasSaved || f.OwnDefinitions,
+		Do: []string{
+			helmUpgrade(f, o, sideBySideValues()) + " --dry-run=client >/dev/null",
+			fmt.Sprintf("%s | %s > %s && mv %s %s", get, dropIdentity, temporary, temporary, quote(o.Saved)),
+		},
+	}
 }
 
 func stopController(f Found, o Options) Step {
-	if f.Controller.Name == "" { // the last step has deleted it
+	if !f.Controller.exists() { // the last step has deleted it
 		return Step{Done: true}
 	}
-	// The webhook is part of the controller. Without it, nobody could change a pool.
-	policy := func(from, to string) (lines []string) {
-		for _, name := range f.Webhooks {
-			lines = append(lines, fmt.Sprintf("kubectl get validatingwebhookconfiguration %s -o yaml | "+
-				"sed 's/failurePolicy: %s/failurePolicy: %s/' | kubectl replace -f -", name, from, to))
-		}
-		return lines
+	name := f.Controller.Name
+	start := []string{
+		f.kubectl("scale deployment/%s --replicas=1", name),
+		f.kubectl("rollout status deployment/%s --timeout=5m", name),
 	}
+	// The controller serves the webhook. With the failure policy Fail, nobody could change a pool while it is stopped.
 	return Step{
 		Title: "Stop MetalLB's controller. Services keep their addresses, and new ones wait",
 		Done:  f.Controller.Stopped,
 		Begun: o.HasSaved,
-		Do:    append(policy("Fail", "Ignore"), f.kubectl("scale deployment/%s --replicas=0", f.Controller.Name)),
-		Undo: append([]string{
-			f.kubectl("scale deployment/%s --replicas=1", f.Controller.Name),
-			f.kubectl("rollout status deployment/%s --timeout=5m", f.Controller.Name),
-		}, policy("Ignore", "Fail")...),
+		Do:    append(setFailurePolicy(f, "Fail", "Ignore"), f.kubectl("scale deployment/%s --replicas=0", name)),
+		Undo:  append(start, setFailurePolicy(f, "Ignore", "Fail")...),
 	}
 }
 
-func takeOver(f Found) Step {
-	s := Step{Title: "Stop MetalLB's speakers. Herald takes over", Done: f.Speaker.Stopped}
-	// Going back waits for MetalLB's speakers before it removes a Herald that works.
-	s.Begun = f.Speaker.Stopped || f.FRR.Stopped || f.Herald.Ready
-	sets := []Workload{f.Speaker}
-	switch {
-	case f.FRR.Name == "":
-	case len(f.OtherFRR) == 0:
-		s.Done = s.Done && f.FRR.Stopped
+// setFailurePolicy returns the commands that change the failure policy of MetalLB's webhooks.
+func setFailurePolicy(f Found, from, to string) (commands []string) {
+	for _, name := range f.Webhooks {
+		commands = append(commands, fmt.Sprintf("kubectl get validatingwebhookconfiguration %s -o yaml | "+
+			"sed 's/failurePolicy: %s/failurePolicy: %s/' | kubectl replace -f -", name, from, to))
+	}
+	return commands
+}
+
+func replaceDefinitions(f Found, o Options) Step {
+	crds := quote(o.Chart + "/files/crds")
+	return Step{
+		Title: "Replace the definitions. Pools, peers and advertisements stay as they are",
+		// kubectl may have been interrupted between two definitions. Once Herald is installed, all are replaced.
+		Done:  f.OwnDefinitions && f.Herald.exists(),
+		Begun: f.OwnDefinitions || (o.HasSaved && f.Controller.Stopped),
+		Do: []string{
+			"kubectl create -k " + crds + " 2>&1 | grep -v AlreadyExists || true",
+			"kubectl replace -k " + crds,
+		},
+		Undo: []string{"kubectl replace -f " + quote(o.Saved)},
+	}
+}
+
+func startSideBySide(f Found, o Options) Step {
+	uninstall := "helm uninstall herald -n " + f.Namespace
+	undo := []string{
+		// The hook that runs after the uninstallation needs Herald's image, and that may be what is missing.
+		uninstall + " --wait --ignore-not-found || " + uninstall + " --no-hooks --ignore-not-found",
+		f.kubectl("delete --ignore-not-found " +
+			"secret/herald-memberlist lease/herald-controller configmap/herald-allocations"),
+	}
+	return Step{
+		Title: "Start Herald beside MetalLB's speakers, on ports of its own",
+		Done:  f.Herald.Ready || (f.Herald.exists() && f.Herald.Port != sideBySidePort),
+		Begun: f.Herald.exists() || f.OwnDefinitions,
+		Do:    installHerald(f, o, sideBySideValues()),
+		Undo:  append(undo, reconnectFRR(f)...),
+	}
+}
+
+// reconnectFRR returns the command that makes FRR reconnect at once to the routers that have refused it while Herald
+// had the session. By itself, FRR would wait for up to a minute.
+func reconnectFRR(f Found) []string {
+	if !f.FRR.exists() {
+		return nil
+	}
+	const clearCollisions = `vtysh -c "show bgp summary failed" | grep -i collision | ` +
+		`while read r x; do vtysh -c "clear bgp $r"; done`
+	pods := kubectlIn(f.FRR.Namespace, "get pods -l app.kubernetes.io/component=frr-k8s -o name")
+	exec := kubectlIn(f.FRR.Namespace, "exec $p -c frr -- sh -c '%s'", clearCollisions)
+	return []string{fmt.Sprintf("for p in $(%s); do %s; done", pods, exec)}
+}
+
+// stopSpeakers is the takeover. It also stops frr-k8s or, if that has other users, removes MetalLB's peers from it.
+func stopSpeakers(f Found) Step {
+	s := Step{
+		Title: "Stop MetalLB's speakers. Herald takes over",
+		Done:  f.Speaker.Stopped,
+		// Herald.Ready makes a rollback wait for MetalLB's speakers before it removes a Herald that works.
+		Begun: f.Speaker.Stopped || f.FRR.Stopped || f.Herald.Ready,
+	}
+	daemonSets := []Workload{f.Speaker}
+	var afterwards []string
+	if f.FRR.exists() && len(f.OtherFRR) == 0 {
 		s.Title = "Stop MetalLB's speakers, and frr-k8s, which holds their BGP sessions. Herald takes over"
-		sets = append(sets, f.FRR)
-	}
-	patch := func(w Workload, value string) string {
-		return fmt.Sprintf("kubectl -n %s patch daemonset/%s --type=merge -p ", w.Namespace, w.Name) +
-			fmt.Sprintf(`'{"spec":{"template":{"spec":{"nodeSelector":{"%s":%s}}}}}'`, stopped, value)
-	}
-	for _, w := range sets {
-		s.Do = append(s.Do, patch(w, `"true"`))
-		s.Undo = append(s.Undo, patch(w, "null"))
-	}
-	if f.FRR.Name != "" && len(f.OtherFRR) > 0 {
-		s.Title = "Stop MetalLB's speakers, and remove their peers from frr-k8s, but not its other peers. Herald takes over"
+		s.Done = s.Done && f.FRR.Stopped
+		daemonSets = append(daemonSets, f.FRR)
+	} else if f.FRR.exists() {
+		s.Title = "Stop MetalLB's speakers, and remove their peers from frr-k8s, but not its other peers. " +
+			"Herald takes over"
 		s.Done = s.Done && len(f.OwnFRR) == 0
-		// A speaker that still runs would create them again, and frr-k8s would keep the sessions for ever.
-		s.Do = append(s.Do, f.kubectl("rollout status daemonset/%s --timeout=5m", f.Speaker.Name),
-			f.kubectl("wait daemonset/%s --for=jsonpath='{.status.numberMisscheduled}'=0 --timeout=5m", f.Speaker.Name))
-		if len(f.OwnFRR) > 0 {
-			s.Do = append(s.Do, fmt.Sprintf("kubectl -n %s delete --ignore-not-found frrconfigurations %s", f.FRR.Namespace, strings.Join(f.OwnFRR, " ")))
-		}
+		afterwards = deleteFRRConfigurations(f)
 	}
-	for _, w := range sets {
-		s.Undo = append(s.Undo, fmt.Sprintf("kubectl -n %s rollout status daemonset/%s --timeout=5m", w.Namespace, w.Name))
+	for _, w := range daemonSets {
+		s.Do = append(s.Do, selectStoppedLabel(w, `"true"`))
+		s.Undo = append(s.Undo, selectStoppedLabel(w, "null"))
+	}
+	s.Do = append(s.Do, afterwards...)
+	for _, w := range daemonSets {
+		s.Undo = append(s.Undo, kubectlIn(w.Namespace, "rollout status daemonset/%s --timeout=5m", w.Name))
 	}
 	return s
 }
 
-// connectNow makes FRR connect to the routers that have refused it because of Herald. By itself, it would wait for up to a minute.
-func connectNow(f Found) []string {
-	if f.FRR.Name == "" {
-		return nil
-	}
-	const again = `vtysh -c "show bgp summary failed" | grep -i collision | while read r x; do vtysh -c "clear bgp $r"; done`
-	kubectl := "kubectl -n " + f.FRR.Namespace
-	return []string{fmt.Sprintf("for p in $(%s get pods -l app.kubernetes.io/component=frr-k8s -o name); do %s exec $p -c frr -- sh -c '%s'; done",
-		kubectl, kubectl, again)}
+// selectStoppedLabel returns the command that sets labelStopped in a DaemonSet's node selector to a JSON value. The
+// value null removes it.
+func selectStoppedLabel(w Workload, value string) string {
+	patch := fmt.Sprintf(`{"spec":{"template":{"spec":{"nodeSelector":{"%s":%s}}}}}`, labelStopped, value)
+	return kubectlIn(w.Namespace, "patch daemonset/%s --type=merge -p '%s'", w.Name, patch)
 }
 
-// install returns the commands that install Herald, or change its values.
-func install(f Found, o Options, values string) []string {
-	args := []string{"helm upgrade --install herald", quote(o.Chart), "-n", f.Namespace, "--take-ownership --reset-values"}
+// deleteFRRConfigurations returns the commands that delete MetalLB's FRRConfigurations once its speakers are gone. A
+// speaker that still runs would create them again, and frr-k8s would keep the sessions for ever.
+func deleteFRRConfigurations(f Found) []string {
+	commands := []string{
+		f.kubectl("rollout status daemonset/%s --timeout=5m", f.Speaker.Name),
+		f.kubectl("wait daemonset/%s --for=jsonpath='{.status.numberMisscheduled}'=0 --timeout=5m", f.Speaker.Name),
+	}
+	if len(f.OwnFRR) > 0 {
+		names := strings.Join(f.OwnFRR, " ")
+		commands = append(commands, kubectlIn(f.FRR.Namespace, "delete --ignore-not-found frrconfigurations %s", names))
+	}
+	return commands
+}
+
+func restartOnUsualPorts(f Found, o Options) Step {
+	onUsualPorts := f.Herald.Port != sideBySidePort
+	// MetalLB's FRR does not start while Herald uses BFD. So this step is undone even if only the takeover is done.
+	blocksFRR := f.Speaker.Stopped && f.BGP != "native"
+	return Step{
+		Title: "Restart Herald on the usual ports, one node after the other",
+		Done:  f.Herald.Ready && onUsualPorts,
+		Begun: f.Herald.exists() && (onUsualPorts || blocksFRR),
+		Do:    installHerald(f, o, ""),
+		Undo:  installHerald(f, o, sideBySideValues()+",speaker.noBFD=true"),
+	}
+}
+
+// installHerald returns the commands that install Herald or change its values, and wait for the rollout.
+func installHerald(f Found, o Options, values string) []string {
+	return []string{
+		helmUpgrade(f, o, values),
+		f.kubectl("rollout status deployment/herald-controller --timeout=5m"),
+		f.kubectl("rollout status daemonset/herald-speaker --timeout=15m"),
+	}
+}
+
+// helmUpgrade returns the helm command that installs Herald. The argument values comes last, so it overrides the user's
+// arguments. It may be empty.
+func helmUpgrade(f Found, o Options, values string) string {
+	args := []string{
+		"helm upgrade --install herald", quote(o.Chart), "-n", f.Namespace, "--take-ownership --reset-values",
+	}
 	if f.LBClass != "" {
 		args = append(args, "--set", quote("loadBalancerClass="+f.LBClass))
 	}
@@ -216,25 +286,24 @@ func install(f Found, o Options, values string) []string {
 	for _, a := range o.HelmArgs {
 		args = append(args, quote(a))
 	}
-	if len(o.HelmArgs) > 0 { // they may be the values of MetalLB, and its names are taken
+	if len(o.HelmArgs) > 0 { // they may be MetalLB's values, whose object names are still in use
 		args = append(args, "--set nameOverride=,fullnameOverride=")
 	}
 	if values != "" {
 		args = append(args, values)
 	}
-	return []string{
-		strings.Join(args, " "),
-		f.kubectl("rollout status deployment/herald-controller --timeout=5m"),
-		f.kubectl("rollout status daemonset/herald-speaker --timeout=15m"),
-	}
+	return strings.Join(args, " ")
 }
 
-func finish(f Found) Step {
-	s := Step{Title: "Delete what is left of MetalLB. There is no way back from here", Done: len(f.Leftovers)+len(f.ClusterLeftovers) == 0}
-	// Wait for Herald's controller: the earlier steps count as done even if only its speakers are ready.
-	s.Do = []string{f.kubectl("rollout status deployment/herald-controller --timeout=5m")}
-	if f.Speaker.Name != "" {
-		s.Do = append(s.Do, f.kubectl("annotate --overwrite daemonset/%s %s=true", f.Speaker.Name, deleting))
+func deleteMetalLB(f Found) Step {
+	s := Step{
+		Title: "Delete what is left of MetalLB. There is no way back from here",
+		Done:  len(f.Leftovers)+len(f.ClusterLeftovers) == 0,
+		// Wait for Herald's controller: the earlier steps count as done even if only its speakers are ready.
+		Do: []string{f.kubectl("rollout status deployment/herald-controller --timeout=5m")},
+	}
+	if f.Speaker.exists() {
+		s.Do = append(s.Do, f.kubectl("annotate --overwrite daemonset/%s %s=true", f.Speaker.Name, annotationDeleting))
 	}
 	if len(f.ClusterLeftovers) > 0 {
 		s.Do = append(s.Do, "kubectl delete --ignore-not-found "+strings.Join(f.ClusterLeftovers, " "))
@@ -245,14 +314,7 @@ func finish(f Found) Step {
 	return s
 }
 
+// kubectl returns a kubectl command line for MetalLB's namespace.
 func (f *Found) kubectl(format string, args ...any) string {
-	return "kubectl -n " + f.Namespace + " " + fmt.Sprintf(format, args...)
-}
-
-// quote makes a word for a shell.
-func quote(s string) string {
-	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=./:,@+") == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	return kubectlIn(f.Namespace, format, args...)
 }

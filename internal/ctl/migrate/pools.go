@@ -3,7 +3,6 @@
 package migrate
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -19,18 +18,18 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// migratedFrom is the label of the pools that a conversion makes. Its advertisements select it.
-const migratedFrom = api.GroupHerald + "/migrated-from"
+// labelMigratedFrom marks the pools that a conversion creates. Its advertisements select them by this label.
+const labelMigratedFrom = api.GroupHerald + "/migrated-from"
 
 // pool is an IPAddressPool that is to be created.
 type pool struct {
 	name      string
 	addresses *netipx.IPSetBuilder
-	spec      v1beta1.IPAddressPoolSpec
+	spec      v1beta1.IPAddressPoolSpec // without the addresses
 }
 
-// ranges reads CIDRs and ranges, which may overlap.
-func ranges(entries []string) (*netipx.IPSetBuilder, error) {
+// parseRanges parses CIDRs and ranges, which may overlap. With an error, it returns the entries before the invalid one.
+func parseRanges(entries []string) (*netipx.IPSetBuilder, error) {
 	b := &netipx.IPSetBuilder{}
 	for _, text := range entries {
 		r, err := snapshot.ParseRange(text)
@@ -42,22 +41,9 @@ func ranges(entries []string) (*netipx.IPSetBuilder, error) {
 	return b, nil
 }
 
-// withoutEnds removes the first and the last address of a network that has more than two.
-func withoutEnds(b *netipx.IPSetBuilder, p netip.Prefix) {
-	if p.Bits() < p.Addr().BitLen()-1 {
-		b.Remove(p.Masked().Addr())
-		b.Remove(netipx.PrefixLastIP(p))
-	}
-}
-
-func set(b *netipx.IPSetBuilder) *netipx.IPSet {
-	s, _ := b.IPSet() // the error lists invalid addresses, which are left out
-	return s
-}
-
-// texts returns addresses as a pool lists them.
-func texts(b *netipx.IPSetBuilder) (out []string) {
-	for _, r := range set(b).Ranges() {
+// formatRanges returns IPs as spec.addresses of a pool lists them: as CIDRs where possible, and otherwise as ranges.
+func formatRanges(b *netipx.IPSetBuilder) (out []string) {
+	for _, r := range setOf(b).Ranges() {
 		if prefix, ok := r.Prefix(); ok {
 			out = append(out, prefix.String())
 		} else {
@@ -67,69 +53,101 @@ func texts(b *netipx.IPSetBuilder) (out []string) {
 	return out
 }
 
-// addPool adds a pool with the addresses that no other one has. Herald's pools may not overlap.
-func (c *converter) addPool(name string, addresses *netipx.IPSetBuilder, spec v1beta1.IPAddressPoolSpec) {
-	name, spec.Sharing = c.Name+"-"+name, c.sharing
+// removeFirstAndLast removes the first and the last IP of a subnet, if it has more than two.
+func removeFirstAndLast(b *netipx.IPSetBuilder, subnet netip.Prefix) {
+	if subnet.Bits() < subnet.Addr().BitLen()-1 {
+		b.Remove(subnet.Masked().Addr())
+		b.Remove(netipx.PrefixLastIP(subnet))
+	}
+}
+
+func setOf(b *netipx.IPSetBuilder) *netipx.IPSet {
+	s, _ := b.IPSet() // the error lists invalid IPs, which are left out
+	return s
+}
+
+// addPool adds a pool with those of the IPs that no other pool has, since Herald's pools must not overlap. The pool's
+// name is that of the other load balancer, followed by the suffix.
+func (c *converter) addPool(suffix string, addresses *netipx.IPSetBuilder, spec v1beta1.IPAddressPoolSpec) {
+	name := c.Name + "-" + suffix
+	spec.Sharing = c.sharing
 	for _, p := range c.pools {
-		if set(p.addresses).Overlaps(set(addresses)) {
+		if setOf(p.addresses).Overlaps(setOf(addresses)) {
 			c.note("Pool %s does not get the addresses that pool %s has, too.", name, p.name)
-			addresses.RemoveSet(set(p.addresses))
+			addresses.RemoveSet(setOf(p.addresses))
 		}
 	}
-	addresses.RemoveSet(set(&c.taken))
-	addresses.RemoveSet(c.existing())
-	c.pools = append(c.pools, &pool{name, addresses, spec})
+	addresses.RemoveSet(setOf(&c.excluded))
+	addresses.RemoveSet(c.ipsOfExistingPools())
+	c.pools = append(c.pools, &pool{name: name, addresses: addresses, spec: spec})
 }
 
-// existing returns the addresses of the pools that the cluster has already. A conversion takes nothing from these.
-func (c *converter) existing() *netipx.IPSet {
+// ipsOfExistingPools returns the IPs of the pools that the cluster has already. A conversion takes none of these.
+func (c *converter) ipsOfExistingPools() *netipx.IPSet {
 	var all netipx.IPSetBuilder
 	for _, p := range c.cluster.Pools {
-		b, _ := ranges(p.Spec.Addresses) // the pool says itself what is wrong with it
-		all.AddSet(set(b))
+		b, _ := parseRanges(p.Spec.Addresses) // an invalid pool reports that in its own status
+		all.AddSet(setOf(b))
 	}
-	return set(&all)
+	return setOf(&all)
 }
 
-// keep makes a pool of the addresses that Services have, and that the other pools would take away from them.
-func (c *converter) keep() {
-	s, kept := c.snapshot(), &netipx.IPSetBuilder{}
+// addPoolOfKeptIPs adds a pool with those IPs of Services that no other pool would let them keep.
+func (c *converter) addPoolOfKeptIPs() {
+	s := c.snapshot()
 	namespaces := map[string]model.Namespace{}
 	for _, ns := range s.Namespaces {
 		namespaces[ns.Name] = ns
 	}
+	kept := &netipx.IPSetBuilder{}
 	for i := range s.Services {
 		svc := &s.Services[i]
-		for _, ip := range c.has(svc) {
-			buggy := ip.Is4() && (ip.As4()[3] == 0 || ip.As4()[3] == 255)
-			if !slices.ContainsFunc(s.Pools, func(p model.Pool) bool {
-				return p.Contains(ip) && (!p.AvoidBuggyIPs || !buggy) && (p.Pin == nil || p.Pin.Allows(namespaces[svc.Key.Namespace], svc.Labels))
-			}) {
+		for _, ip := range c.keepableIPs(svc) {
+			allows := func(p model.Pool) bool { return poolAllows(&p, ip, namespaces[svc.Key.Namespace], svc) }
+			if !slices.ContainsFunc(s.Pools, allows) {
 				kept.Add(ip)
 			}
 		}
 	}
 	for _, p := range c.pools {
-		p.addresses.RemoveSet(set(kept))
+		p.addresses.RemoveSet(setOf(kept))
 	}
 	c.addPool("kept", kept, v1beta1.IPAddressPoolSpec{AutoAssign: new(false)})
 }
 
-// advertise adds an advertisement for the pools of the conversion.
-func (c *converter) advertise(name string, spec v1beta1.L2AdvertisementSpec) {
-	spec.IPAddressPoolSelectors = []v1beta1.LabelSelector{{MatchLabels: map[string]string{migratedFrom: c.Name}}}
-	c.ads = append(c.ads, &v1beta1.L2Advertisement{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: c.HeraldNamespace}, Spec: spec})
+// poolAllows reports whether a pool may assign an IP to a Service in a namespace.
+func poolAllows(p *model.Pool, ip netip.Addr, namespace model.Namespace, svc *model.Service) bool {
+	buggy := ip.Is4() && (ip.As4()[3] == 0 || ip.As4()[3] == 255)
+	if !p.Contains(ip) || (p.AvoidBuggyIPs && buggy) {
+		return false
+	}
+	return p.Pin == nil || p.Pin.Allows(namespace, svc.Labels)
 }
 
-// newPools returns the pools that have addresses. One that an earlier run has made only grows.
+// addAdvertisement adds an L2Advertisement for the pools of the conversion.
+func (c *converter) addAdvertisement(name string, spec v1beta1.L2AdvertisementSpec) {
+	spec.IPAddressPoolSelectors = []v1beta1.LabelSelector{{MatchLabels: map[string]string{labelMigratedFrom: c.Name}}}
+	c.ads = append(c.ads, &v1beta1.L2Advertisement{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: c.HeraldNamespace},
+		Spec:       spec,
+	})
+}
+
+// newPools returns the pools to apply: those that add IPs. A pool from an earlier run keeps its spec, and only grows.
 func (c *converter) newPools() (out []*v1beta1.IPAddressPool) {
 	for _, p := range c.pools {
-		obj := &v1beta1.IPAddressPool{Spec: p.spec}
-		obj.Name, obj.Namespace, obj.Labels = p.name, c.HeraldNamespace, map[string]string{migratedFrom: c.Name}
+		obj := &v1beta1.IPAddressPool{
+			ObjectMeta: metav1.ObjectMeta{
+				Name:      p.name,
+				Namespace: c.HeraldNamespace,
+				Labels:    map[string]string{labelMigratedFrom: c.Name},
+			},
+			Spec: p.spec,
+		}
 		if i := slices.IndexFunc(c.cluster.Pools, sameName(obj)); i >= 0 {
 			obj.Spec = *c.cluster.Pools[i].Spec.DeepCopy()
 		}
-		if added := texts(p.addresses); added != nil {
+		if added := formatRanges(p.addresses); added != nil {
 			obj.Spec.Addresses = append(obj.Spec.Addresses, added...)
 			out = append(out, obj)
 		}
@@ -137,21 +155,24 @@ func (c *converter) newPools() (out []*v1beta1.IPAddressPool) {
 	return out
 }
 
-// newAds returns the advertisements that the cluster does not have yet. The user may have changed those of an earlier run.
+// newAds returns the advertisements that the cluster does not have yet. Those from an earlier run are left alone,
+// because the user may have changed them.
 func (c *converter) newAds() []*v1beta1.L2Advertisement {
 	return slices.DeleteFunc(slices.Clone(c.ads), func(ad *v1beta1.L2Advertisement) bool {
 		return slices.ContainsFunc(c.cluster.L2Advertisements, sameName(ad))
 	})
 }
 
+// sameName returns a predicate for objects with the name and namespace of a.
 func sameName[T metav1.Object](a T) func(T) bool {
 	return func(b T) bool { return a.GetName() == b.GetName() && a.GetNamespace() == b.GetNamespace() }
 }
 
-// snapshot returns the cluster with what is converted so far.
+// snapshot returns the planners' input for the cluster with everything that has been converted so far.
 func (c *converter) snapshot() model.Snapshot {
 	o := c.cluster
-	o.Pools, o.L2Advertisements = slices.Clone(o.Pools), slices.Concat(o.L2Advertisements, c.newAds())
+	o.L2Advertisements = slices.Concat(o.L2Advertisements, c.newAds())
+	o.Pools = slices.Clone(o.Pools)
 	for _, p := range c.newPools() {
 		o.Pools = append(slices.DeleteFunc(o.Pools, sameName(p)), p)
 	}
@@ -159,45 +180,70 @@ func (c *converter) snapshot() model.Snapshot {
 	return s
 }
 
-// holder returns the pool that has all addresses of Services while the others are created.
-func (c *converter) holder() *v1beta1.IPAddressPool {
+// guardPool returns the temporary pool that covers the IPs in use while the other pools are created. Its addresses are
+// not filled in.
+//
+// The controller sees one new pool after the other, and revokes an IP that is in none of them. So the guard pool is
+// created first and deleted last. Meanwhile the pools overlap and are invalid, but Services keep the IPs of an invalid
+// pool.
+func (c *converter) guardPool() *v1beta1.IPAddressPool {
 	return &v1beta1.IPAddressPool{
 		ObjectMeta: metav1.ObjectMeta{Name: c.Name + "-migration", Namespace: c.HeraldNamespace},
 		Spec:       v1beta1.IPAddressPoolSpec{AutoAssign: new(false)},
 	}
 }
 
-// apply returns the commands that create the objects.
-//
-// The controller sees one pool after the other, and takes an address away that is in none of them. So the holder comes first, and
-// goes last. Meanwhile pools overlap, and are invalid; but Services keep the addresses of an invalid pool.
-func (c *converter) apply() ([]string, error) {
-	var commands []string
-	var errs []error
-	create := func(kind string, m *metav1.ObjectMeta, spec any) {
-		text, err := yaml.Marshal(map[string]any{"apiVersion": api.GroupMetalLB + "/v1beta1", "kind": kind, "metadata": m, "spec": spec})
-		commands, errs = append(commands, "kubectl apply -f - <<'EOF'\n"+string(text)+"EOF"), append(errs, err)
-	}
-	pools, holder, used := c.newPools(), c.holder(), &netipx.IPSetBuilder{}
+// ipsToGuard returns the IPs that Services will keep, and that are in no existing pool.
+func (c *converter) ipsToGuard() *netipx.IPSetBuilder {
+	ips := &netipx.IPSetBuilder{}
 	for _, d := range dynamic.Plan(c.snapshot()).Services {
 		for _, ip := range d.Addresses {
 			if len(d.Pools) > 0 && !slices.Contains(d.Added, ip) {
-				used.Add(ip)
+				ips.Add(ip)
 			}
 		}
 	}
-	used.RemoveSet(c.existing())
-	if holder.Spec.Addresses = texts(used); len(pools) > 1 && holder.Spec.Addresses != nil {
-		pools, c.holds = slices.Insert(pools, 0, holder), true
+	ips.RemoveSet(c.ipsOfExistingPools())
+	return ips
+}
+
+// createCommands returns the commands that create the pools and advertisements.
+func (c *converter) createCommands() ([]string, error) {
+	pools := c.newPools()
+	guard := c.guardPool()
+	guard.Spec.Addresses = formatRanges(c.ipsToGuard())
+	if len(pools) > 1 && guard.Spec.Addresses != nil {
+		pools = slices.Insert(pools, 0, guard)
+		c.hasGuardPool = true
 	}
+	var commands []string
 	for _, p := range pools {
-		create(snapshot.KindPool, &p.ObjectMeta, p.Spec)
+		command, err := applyCommand(snapshot.KindPool, &p.ObjectMeta, p.Spec)
+		if err != nil {
+			return nil, err
+		}
+		commands = append(commands, command)
 	}
-	if c.holds {
-		commands = append(commands, fmt.Sprintf("kubectl -n %s delete ipaddresspools.metallb.io %s", holder.Namespace, holder.Name))
+	if c.hasGuardPool {
+		commands = append(commands, kubectlIn(guard.Namespace, "delete ipaddresspools.metallb.io %s", guard.Name))
 	}
 	for _, ad := range c.newAds() {
-		create(snapshot.KindL2Advertisement, &ad.ObjectMeta, ad.Spec)
+		command, err := applyCommand(snapshot.KindL2Advertisement, &ad.ObjectMeta, ad.Spec)
+		if err != nil {
+			return nil, err
+		}
+		commands = append(commands, command)
 	}
-	return commands, errors.Join(errs...)
+	return commands, nil
+}
+
+// applyCommand returns the command that applies an object of metallb.io/v1beta1, from a here-document.
+func applyCommand(kind string, meta *metav1.ObjectMeta, spec any) (string, error) {
+	text, err := yaml.Marshal(map[string]any{
+		"apiVersion": api.GroupMetalLB + "/v1beta1",
+		"kind":       kind,
+		"metadata":   meta,
+		"spec":       spec,
+	})
+	return "kubectl apply -f - <<'EOF'\n" + string(text) + "EOF", err
 }

@@ -10,35 +10,40 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 )
 
-// serviceLB converts ServiceLB of k3s. It has no pools: each Service has the addresses of the nodes.
-func (c *converter) serviceLB() error {
-	const enable = "svccontroller.k3s.cattle.io/enablelb"
+// convertServiceLB converts ServiceLB of k3s. It has no pools: each Service has the IPs of the nodes.
+func (c *converter) convertServiceLB() error {
+	// If any node has this label, ServiceLB uses only the nodes on which it is true.
+	const labelEnable = "svccontroller.k3s.cattle.io/enablelb"
 	var spec v1beta1.L2AdvertisementSpec
 	for _, n := range c.cluster.Nodes {
-		if _, ok := n.Labels[enable]; ok {
-			spec.NodeSelectors = []v1beta1.LabelSelector{{MatchLabels: map[string]string{enable: "true"}}}
+		if _, ok := n.Labels[labelEnable]; ok {
+			spec.NodeSelectors = []v1beta1.LabelSelector{{MatchLabels: map[string]string{labelEnable: "true"}}}
 		}
 		for _, a := range n.Status.Addresses {
 			if ip, err := netip.ParseAddr(a.Address); err == nil && len(c.cluster.Nodes) > 1 {
 				c.lost[ip] = "it is the address of node " + n.Name + ", and cannot move to another node"
-				c.taken.Add(ip)
+				c.excluded.Add(ip)
 			}
 		}
 	}
 	switch {
 	case len(c.cluster.Nodes) == 1:
-		c.note("A new Service gets the address of the node only if it asks for it (%s), and has the same sharing key as the others (%s).",
+		c.note("A new Service gets the address of the node only if it asks for it (%s), "+
+			"and has the same sharing key as the others (%s).",
 			api.AnnotationLoadBalancerIPs, api.AnnotationAllowSharedIP)
 	case len(c.Addresses)+len(c.cluster.Pools) == 0:
-		return errors.New("the Services have the addresses of the nodes, which cannot move to another node: name free addresses with --addresses")
+		return errors.New("the Services have the addresses of the nodes, which cannot move to another node: " +
+			"name free addresses with --addresses")
 	}
 	for _, s := range c.services {
 		if s.Labels["svccontroller.k3s.cattle.io/lbpool"] != "" {
-			c.note("%s/%s: its label lbpool is not converted. To limit its nodes, give it an L2Advertisement of its own.", s.Namespace, s.Name)
+			c.note("%s/%s: its label lbpool is not converted. "+
+				"To limit its nodes, give it an L2Advertisement of its own.", s.Namespace, s.Name)
 		}
 	}
-	c.advertise(c.Name, spec)
-	c.tell("Add servicelb to the list disable in /etc/rancher/k3s/config.yaml on every server, and restart k3s there. Do that soon: " +
+	c.addAdvertisement(c.Name, spec)
+	c.addSwitchOff("Add servicelb to the list disable in /etc/rancher/k3s/config.yaml on every server, " +
+		"and restart k3s there. Do that soon: " +
 		"until then, k3s writes the addresses of the nodes again whenever a Service or its Pods change.")
 	return nil
 }

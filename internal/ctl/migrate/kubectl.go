@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Kubectl runs kubectl with these arguments, and returns its standard output.
+type Kubectl func(args ...string) ([]byte, error)
+
+// labelName is the recommended label with the name of an application.
+const labelName = "app.kubernetes.io/name"
+
+// object has the fields that a migration reads from objects of any kind. Those that a kind lacks stay empty.
+type object struct {
+	Kind     string
+	Metadata struct {
+		Name, Namespace string
+		Labels          map[string]string
+		Annotations     map[string]string
+		Generation      int64
+	}
+	Subjects []struct{ Namespace string }
+	Data     map[string]string
+	Spec     struct {
+		Containers []container
+		Replicas   *int
+		Template   struct {
+			Spec struct {
+				NodeSelector map[string]string
+				Containers   []container
+			}
+		}
+	}
+	Status struct {
+		ObservedGeneration     int64
+		NumberReady            int
+		DesiredNumberScheduled int
+		UpdatedNumberScheduled int
+	}
+}
+
+// container has the fields of a container that a migration reads.
+type container struct {
+	Name, Image string
+	Args        []string
+	Env         []struct{ Name, Value string }
+	Ports       []struct {
+		Name          string
+		ContainerPort int
+	}
+}
+
+// list runs kubectl get, and decodes the items of the list that it prints. The first argument names the resources.
+func list[T any](kubectl Kubectl, args ...string) ([]T, error) {
+	out, err := kubectl(slices.Concat([]string{"get"}, args, []string{"-o", "json", "--ignore-not-found"})...)
+	if err != nil || len(out) == 0 {
+		return nil, err
+	}
+	var l struct{ Items []T }
+	if err := json.Unmarshal(out, &l); err != nil {
+		return nil, fmt.Errorf("kubectl get %s: %w", args[0], err)
+	}
+	return l.Items, nil
+}
+
+// ref names the object as kubectl does, for example "daemonset/speaker".
+func (o *object) ref() string {
+	return strings.ToLower(o.Kind) + "/" + o.Metadata.Name
+}
+
+// component returns the component label: MetalLB's chart uses the recommended label, and its manifests a short one.
+func (o *object) component() string {
+	return o.Metadata.Labels["app.kubernetes.io/component"] + o.Metadata.Labels["component"]
+}
+
+// hasMetalLBLabel reports whether the object has the label of MetalLB's manifests, or that of its chart.
+func (o *object) hasMetalLBLabel() bool {
+	return o.Metadata.Labels["app"] == "metallb" || o.Metadata.Labels[labelName] == "metallb"
+}
+
+func (o *object) isHeraldSpeaker() bool {
+	return o.component() == "speaker" && o.Metadata.Labels[labelName] == "herald"
+}
+
+// env returns the value of an environment variable of the container, or "".
+func (x *container) env(name string) string {
+	for _, e := range x.Env {
+		if e.Name == name {
+			return e.Value
+		}
+	}
+	return ""
+}
+
+// kubectlIn returns a kubectl command line for a namespace.
+func kubectlIn(namespace, format string, args ...any) string {
+	return "kubectl -n " + namespace + " " + fmt.Sprintf(format, args...)
+}
+
+// quote quotes a word for a POSIX shell, if it needs that.
+func quote(s string) string {
+	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=./:,@+"
+	if s != "" && strings.Trim(s, safe) == "" {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
