@@ -16,30 +16,29 @@ func bgpCommand(s *source) *cobra.Command {
 		Use:   "bgp",
 		Short: "Show BGP sessions and routes",
 		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		RunE:  showHelp,
 	}
 	cmd.AddCommand(sessionsCommand(s), routesCommand(s), explainBGPCommand(s))
 	return cmd
 }
 
-// bgpFlags are the flags that all of them have.
-func bgpFlags(s *source, cmd *cobra.Command, f *ctl.BGPFilter, output *string) *cobra.Command {
-	s.addFrom(cmd)
+// addBGPFlags adds the flags that all bgp commands have.
+func addBGPFlags(s *source, cmd *cobra.Command, f *ctl.BGPFilter, output *string) {
+	s.addFromFlag(cmd)
 	cmd.Flags().StringVar(&f.Node, "node", "", "show only this node")
 	cmd.Flags().StringVar(&f.Peer, "peer", "", "show only this BGPPeer")
 	cmd.Flags().StringVarP(output, "output", "o", "table", "table, wide, json or yaml")
-	offer(cmd, "node", s.complete(ctl.Nodes))
-	offer(cmd, "peer", s.complete(ctl.Peers))
-	return cmd
+	completeFlag(cmd, "node", s.complete(ctl.Nodes))
+	completeFlag(cmd, "peer", s.complete(ctl.Peers))
 }
 
-const sessionsLong = `Shows the BGP sessions between nodes and routers: their state, since when, the prefixes that the router has
-(of those that it should have), the state of BFD, and the error. -o wide also shows the last error of
-sessions that are up.`
+const sessionsLong = `Shows the BGP sessions between nodes and routers: their state, since when, the prefixes
+that the router has (of those that it should have), the state of BFD, and the error. -o wide also shows the
+last error of sessions that are up.`
 
 func sessionsCommand(s *source) *cobra.Command {
 	var f ctl.BGPFilter
-	output := ""
+	var output string
 	cmd := &cobra.Command{
 		Use:   "sessions",
 		Short: "Show the BGP sessions",
@@ -48,7 +47,7 @@ func sessionsCommand(s *source) *cobra.Command {
   heraldctl bgp sessions --peer tor1 -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := s.look(cmd, output, model.ServiceKey{})
+			v, err := s.view(cmd, output, model.ServiceKey{})
 			if err != nil {
 				return err
 			}
@@ -66,15 +65,16 @@ func sessionsCommand(s *source) *cobra.Command {
 			return ctl.PrintSessions(cmd.OutOrStdout(), list, output)
 		},
 	}
-	return bgpFlags(s, cmd, &f, &output)
+	addBGPFlags(s, cmd, &f, &output)
+	return cmd
 }
 
-const routesLong = `Shows the routes that nodes announce to routers, their attributes, and their Services. If SESSION is down,
-the router does not have the route.`
+const routesLong = `Shows the routes that nodes announce to routers, their attributes, and their Services.
+If SESSION is down, the router does not have the route.`
 
 func routesCommand(s *source) *cobra.Command {
 	var f ctl.BGPFilter
-	output := ""
+	var output string
 	cmd := &cobra.Command{
 		Use:   "routes [NAMESPACE/NAME]",
 		Short: "Show the routes that nodes announce",
@@ -86,12 +86,11 @@ func routesCommand(s *source) *cobra.Command {
 		ValidArgsFunction: s.complete(ctl.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
-			if len(args) > 0 {
-				if f.Service, err = s.serviceKey(args[0]); err != nil {
-					return err
-				}
+			f.Service, err = s.optionalServiceKey(args)
+			if err != nil {
+				return err
 			}
-			v, err := s.look(cmd, output, f.Service)
+			v, err := s.view(cmd, output, f.Service)
 			if err != nil {
 				return err
 			}
@@ -100,20 +99,22 @@ func routesCommand(s *source) *cobra.Command {
 				return err
 			}
 			if len(list) == 0 {
-				fmt.Fprintln(cmd.ErrOrStderr(), "There is no such route. To see why, run heraldctl bgp explain NAMESPACE/NAME.")
+				fmt.Fprintln(cmd.ErrOrStderr(),
+					"There is no such route. To see why, run heraldctl bgp explain NAMESPACE/NAME.")
 			}
 			return ctl.PrintRoutes(cmd.OutOrStdout(), list, output)
 		},
 	}
-	return bgpFlags(s, cmd, &f, &output)
+	addBGPFlags(s, cmd, &f, &output)
+	return cmd
 }
 
-const explainBGPLong = `Shows for each node and router whether the router has the routes of a Service. If not, it shows why, and
-what to do.`
+const explainBGPLong = `Shows for each node and router whether the router has the routes of a Service.
+If not, it shows why, and what to do.`
 
 func explainBGPCommand(s *source) *cobra.Command {
 	var f ctl.BGPFilter
-	output := ""
+	var output string
 	cmd := &cobra.Command{
 		Use:   "explain NAMESPACE/NAME",
 		Short: "Show which routers have the routes of a Service, and why others do not",
@@ -124,10 +125,11 @@ func explainBGPCommand(s *source) *cobra.Command {
 		ValidArgsFunction: s.complete(ctl.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
-			if f.Service, err = s.serviceKey(args[0]); err != nil {
+			f.Service, err = s.serviceKey(args[0])
+			if err != nil {
 				return err
 			}
-			v, err := s.look(cmd, output, f.Service)
+			v, err := s.view(cmd, output, f.Service)
 			if err != nil {
 				return err
 			}
@@ -138,5 +140,6 @@ func explainBGPCommand(s *source) *cobra.Command {
 			return ctl.PrintPaths(cmd.OutOrStdout(), list, output)
 		},
 	}
-	return bgpFlags(s, cmd, &f, &output)
+	addBGPFlags(s, cmd, &f, &output)
+	return cmd
 }

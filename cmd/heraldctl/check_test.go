@@ -27,7 +27,8 @@ func TestCheckForScripts(t *testing.T) {
 		t.Errorf("error %v, want exit code %d", err, exitProblems)
 	}
 	var got struct{ Checks []ctl.Check }
-	if err := json.NewDecoder(strings.NewReader(stdout)).Decode(&got); err != nil || len(got.Checks) != 1 || !got.Checks[0].Failed {
+	if err := json.NewDecoder(strings.NewReader(stdout)).Decode(&got); err != nil || len(got.Checks) != 1 ||
+		!got.Checks[0].Failed {
 		t.Errorf("printed\n%s\nwant one failed check of shop/web; error %v", stdout, err)
 	}
 }

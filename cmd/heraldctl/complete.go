@@ -13,17 +13,16 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-// completeLimit is how long a shell waits for names from the cluster.
-const completeLimit = 2 * time.Second
+// completeTimeout is how long a shell waits for names from the cluster.
+const completeTimeout = 2 * time.Second
 
-// complete offers the names in the cluster to the shell. Without an answer of the
-// cluster it offers none.
+// complete returns a shell completion with the names of one kind in the cluster. After an error it completes nothing.
 func (s *source) complete(kind ctl.Kind) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-		if kind == ctl.Services && len(args) > 0 { // it has been named
+		if kind == ctl.Services && len(args) > 0 { // commands take only one Service
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		ctx, cancel := context.WithTimeout(cmd.Context(), completeLimit)
+		ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
 		defer cancel()
 		api, err := s.connect()
 		if err != nil {
@@ -37,37 +36,37 @@ func (s *source) complete(kind ctl.Kind) cobra.CompletionFunc {
 	}
 }
 
-// offer completes the value of a flag. It panics if the command has no such flag.
-func offer(cmd *cobra.Command, flag string, names cobra.CompletionFunc) {
+// completeFlag registers the completion for the value of a flag. It panics if the command has no such flag.
+func completeFlag(cmd *cobra.Command, flag string, names cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, names); err != nil {
 		panic("heraldctl: " + err.Error())
 	}
 }
 
-// kubectl finds plugins by the names of their files. With these names, heraldctl is the
-// plugin, and what completes its arguments.
+// kubectl finds plugins by their file names. Installed under these names, heraldctl is the plugin "kubectl herald", and
+// the executable that completes its arguments.
 const (
-	pluginName   = "kubectl-herald"
-	pluginHelper = "kubectl_complete-herald"
-	pluginCall   = "kubectl herald"
+	pluginName      = "kubectl-herald"
+	pluginCompleter = "kubectl_complete-herald"
+	pluginCall      = "kubectl herald"
 )
 
-// asPlugin makes cmd behave as its file name asks for.
-func asPlugin(cmd *cobra.Command, args []string) {
+// adaptToPlugin adapts the root command if args[0] is one of the file names of the kubectl plugin.
+func adaptToPlugin(cmd *cobra.Command, args []string) {
 	switch filepath.Base(args[0]) {
-	case pluginHelper:
+	case pluginCompleter:
 		cmd.SetArgs(append([]string{cobra.ShellCompRequestCmd}, args[1:]...))
 	case pluginName:
 		cmd.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: pluginCall}
-		rename(cmd)
+		renameInHelp(cmd)
 	}
 }
 
-// rename lets the help say what the user types.
-func rename(cmd *cobra.Command) {
+// renameInHelp replaces "heraldctl" by "kubectl herald" in the help of a command and its subcommands.
+func renameInHelp(cmd *cobra.Command) {
 	cmd.Long = strings.ReplaceAll(cmd.Long, "heraldctl", pluginCall)
 	cmd.Example = strings.ReplaceAll(cmd.Example, "heraldctl", pluginCall)
 	for _, sub := range cmd.Commands() {
-		rename(sub)
+		renameInHelp(sub)
 	}
 }

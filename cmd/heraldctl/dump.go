@@ -15,9 +15,9 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-const dumpLong = `Saves the state of the cluster into a file: pools, advertisements, peers, Services of type LoadBalancer and their
-endpoints, nodes, namespaces, and the reports of the speakers. Other heraldctl commands can read the file
-with --from, so that somebody without access to the cluster can help you.
+const dumpLong = `Saves the state of the cluster into a file: pools, advertisements, peers, Services of type
+LoadBalancer and their endpoints, nodes, namespaces, and the reports of the speakers. Other heraldctl commands
+can read the file with --from, so that somebody without access to the cluster can help you.
 
 The file contains names, labels and addresses. It contains no Secrets and no passwords, and only the annotations
 of MetalLB and Herald. Read the file before you send it to somebody.
@@ -29,7 +29,7 @@ const dumpExample = `  heraldctl dump cluster.yaml
   heraldctl dump | heraldctl explain service shop/web --from -`
 
 func dumpCommand(s *source) *cobra.Command {
-	format := ""
+	var format string
 	cmd := &cobra.Command{
 		Use:     "dump [FILE]",
 		Short:   "Save the state of the cluster into a file",
@@ -42,11 +42,11 @@ func dumpCommand(s *source) *cobra.Command {
 				file = args[0]
 			}
 			s.operations = true
-			c, err := s.cluster(cmd, model.ServiceKey{})
+			c, err := s.load(cmd, model.ServiceKey{})
 			if err != nil {
 				return err
 			}
-			tell(cmd.ErrOrStderr(), c)
+			printNotes(cmd, c)
 			var b bytes.Buffer
 			if err := ctl.Write(&b, c, cmp.Or(format, formatOf(file))); err != nil {
 				return err
@@ -55,13 +55,14 @@ func dumpCommand(s *source) *cobra.Command {
 				_, err := b.WriteTo(cmd.OutOrStdout())
 				return err
 			}
-			return create(file, b.Bytes())
+			return createFile(file, b.Bytes())
 		},
 	}
 	cmd.Flags().StringVarP(&format, "output", "o", "", "yaml or json (default: json for a FILE named .json, else yaml)")
 	return cmd
 }
 
+// formatOf returns the format of a dump that the name of its file implies.
 func formatOf(file string) string {
 	if filepath.Ext(file) == ".json" {
 		return "json"
@@ -69,7 +70,8 @@ func formatOf(file string) string {
 	return "yaml"
 }
 
-func create(file string, data []byte) error {
+// createFile writes a new file that only the user can read. It fails if the file exists.
+func createFile(file string, data []byte) error {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return fmt.Errorf("create the dump: %w", err)

@@ -3,19 +3,38 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-const explainServiceLong = `Shows whether a Service has an address and which node announces it. If something is wrong, it says
-why, and what to do. Then come the details: what the Service asks for, its address, and the nodes
-that could announce it.
+// explainCommand accepts "explain NAMESPACE/NAME" as a short form of "explain service NAMESPACE/NAME".
+func explainCommand(s *source) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:               "explain",
+		Short:             "Explain the state of a Service",
+		ValidArgsFunction: s.complete(ctl.Services),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 && strings.Contains(args[0], "/") {
+				return explainService(cmd, s, args[0])
+			}
+			if len(args) > 0 {
+				return fmt.Errorf("%q cannot be explained: heraldctl explain service NAMESPACE/NAME", args[0])
+			}
+			return cmd.Help()
+		},
+	}
+	s.addFromFlag(cmd)
+	cmd.AddCommand(explainServiceCommand(s))
+	return cmd
+}
+
+const explainServiceLong = `Shows whether a Service has a LoadBalancer IP, and which nodes announce it. If something is
+wrong, it says why, and what to do. Then come the details: what the Service requests, its IPs,
+and the nodes that could announce them.
 
 The command compares the configuration with what the controller and the speakers report, so it also
 shows what they have not done yet. docs/reasons.md explains every reason.`
@@ -26,23 +45,18 @@ const explainServiceExample = `  heraldctl explain service shop/web
 
 func explainServiceCommand(s *source) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "service NAMESPACE/NAME",
-		Aliases: []string{"services", "svc"},
-		Short:   "Show the address of a Service, who announces it, and what is wrong",
-		Long:    explainServiceLong,
-		Example: explainServiceExample,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return errors.New("name one Service: heraldctl explain service NAMESPACE/NAME")
-			}
-			return nil
-		},
+		Use:               "service NAMESPACE/NAME",
+		Aliases:           []string{"services", "svc"},
+		Short:             "Show the IPs of a Service, who announces them, and what is wrong",
+		Long:              explainServiceLong,
+		Example:           explainServiceExample,
+		Args:              oneArgument("name one Service: heraldctl explain service NAMESPACE/NAME"),
+		ValidArgsFunction: s.complete(ctl.Services),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return explainService(cmd, s, args[0])
 		},
-		ValidArgsFunction: s.complete(ctl.Services),
 	}
-	s.addFrom(cmd)
+	s.addFromFlag(cmd)
 	return cmd
 }
 
@@ -51,24 +65,9 @@ func explainService(cmd *cobra.Command, s *source, name string) error {
 	if err != nil {
 		return err
 	}
-	c, err := s.cluster(cmd, key)
+	c, err := s.load(cmd, key)
 	if err != nil {
 		return err
 	}
 	return ctl.NewView(c).Explain(cmd.OutOrStdout(), key)
-}
-
-// serviceKey reads NAMESPACE/NAME, or NAME with -n.
-func (s *source) serviceKey(arg string) (model.ServiceKey, error) {
-	ns, name, ok := strings.Cut(arg, "/")
-	switch {
-	case !ok:
-		ns, name = s.serviceNamespace(), arg
-	case s.namespace != "" && s.namespace != ns:
-		return model.ServiceKey{}, fmt.Errorf("the Service %s is not in the namespace of -n %s: leave out one of the two", arg, s.namespace)
-	}
-	if ns == "" || name == "" || strings.Contains(name, "/") {
-		return model.ServiceKey{}, fmt.Errorf("%q names no Service: write NAMESPACE/NAME", arg)
-	}
-	return model.ServiceKey{Namespace: ns, Name: name}, nil
 }

@@ -62,7 +62,10 @@ func TestFromDump(t *testing.T) {
 		{"addresses --from -", "192.0.2.0   shop/web   main", "note: something could not be read"},
 		{"addresses --from - -o json --pool main -n shop", `"pool": "main"`, ""},
 		{"addresses --from - -n bank", "ADDRESS", "No Service has an address in namespace bank."},
-		{"explain service shop/web --from -", "Service shop/web has 192.0.2.0, but no node announces it: NoAdvertisement.", ""},
+		{
+			"explain service shop/web --from -",
+			"Service shop/web has 192.0.2.0, but no node announces it: NoAdvertisement.", "",
+		},
 		{"explain svc -n shop web --from -", "something could not be read", ""},
 		{"version", "dev", ""},
 	} {
@@ -73,7 +76,13 @@ func TestFromDump(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !strings.Contains(stdout, tc.stdout) || !strings.Contains(stderr, tc.stderr) {
-				t.Errorf("printed\n%s\nand to standard error\n%s\nwant %q and %q in them", stdout, stderr, tc.stdout, tc.stderr)
+				t.Errorf(
+					"printed\n%s\nand to standard error\n%s\nwant %q and %q in them",
+					stdout,
+					stderr,
+					tc.stdout,
+					tc.stderr,
+				)
 			}
 		})
 	}
@@ -115,7 +124,9 @@ func TestDumpOfCluster(t *testing.T) {
 	dir := t.TempDir()
 	kubeconfig := filepath.Join(dir, "kubeconfig")
 	config := "apiVersion: v1\nkind: Config\ncurrent-context: here\n" +
-		"contexts: [{name: here, context: {cluster: c, user: u}}]\nclusters: [{name: c, cluster: {server: " + server.URL + "}}]\nusers: [{name: u, user: {}}]\n"
+		"contexts: [{name: here, context: {cluster: c, user: u}}]\n" +
+		"clusters: [{name: c, cluster: {server: " + server.URL + "}}]\n" +
+		"users: [{name: u, user: {}}]\n"
 	if err := os.WriteFile(kubeconfig, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -6,8 +6,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,7 +20,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-// source is where the objects come from, as the flags say.
+// source reads the cluster or a dump. It holds the values of the flags that say which, and how.
 type source struct {
 	kubeconfig      string
 	context         string
@@ -28,20 +28,48 @@ type source struct {
 	heraldNamespace string
 	lbClass         string
 	ignoreExcludeLB bool
-	from            string // a dump
-	operations      bool   // see ctl.ReadOptions
+	from            string // the file of a dump, or "-" for standard input
+	operations      bool   // no flag: commands set it, see ctl.ReadOptions
 }
 
-// addFrom lets a command read a dump.
-func (s *source) addFrom(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&s.from, "from", "", "read this dump instead of a cluster (see heraldctl dump); - is standard input")
+// addGlobalFlags adds the flags that all commands have.
+func (s *source) addGlobalFlags(root *cobra.Command) {
+	f := root.PersistentFlags()
+	f.StringVar(&s.kubeconfig, "kubeconfig", "",
+		"kubeconfig file (default: $KUBECONFIG, else ~/.kube/config, else the Pod's ServiceAccount)")
+	f.StringVar(&s.context, "context", "", "context of the kubeconfig (default: the current context)")
+	f.StringVarP(&s.namespace, "namespace", "n", "", "namespace of the Services")
+	f.StringVar(&s.heraldNamespace, "herald-namespace", "",
+		"Herald's own namespace (default: the namespace of the IPAddressPools, else metallb-system)")
+	f.StringVar(&s.lbClass, "lb-class", "", "the --lb-class that Herald runs with (default: read from its Pods)")
+	f.BoolVar(&s.ignoreExcludeLB, "ignore-exclude-lb", false,
+		"whether Herald runs with --ignore-exclude-lb (default: read from its Pods)")
+	completeFlag(root, "namespace", s.complete(ctl.Namespaces))
 }
 
-// cluster reads the dump or the cluster; from that, a Service of any type too,
-// if one is named.
-func (s *source) cluster(cmd *cobra.Command, also model.ServiceKey) (*ctl.Cluster, error) {
+// addFromFlag lets a command read a dump instead of the cluster.
+func (s *source) addFromFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&s.from, "from", "",
+		"read this dump instead of a cluster (see heraldctl dump); - is standard input")
+}
+
+// view validates the output format, loads the dump or the cluster, prints its notes, and runs the planners.
+func (s *source) view(cmd *cobra.Command, output string, also model.ServiceKey) (*ctl.View, error) {
+	if err := ctl.CheckOutput(output); err != nil {
+		return nil, err
+	}
+	c, err := s.load(cmd, also)
+	if err != nil {
+		return nil, err
+	}
+	printNotes(cmd, c)
+	return ctl.NewView(c), nil
+}
+
+// load reads the dump if there is one, and otherwise the cluster. For also, see ctl.ReadOptions.
+func (s *source) load(cmd *cobra.Command, also model.ServiceKey) (*ctl.Cluster, error) {
 	if s.from != "" {
-		return s.dump(cmd)
+		return s.loadDump(cmd)
 	}
 	api, err := s.connect()
 	if err != nil {
@@ -50,17 +78,22 @@ func (s *source) cluster(cmd *cobra.Command, also model.ServiceKey) (*ctl.Cluste
 	return s.read(cmd, api, also)
 }
 
-// connect finds the cluster.
+// connect returns a client for the API server of the kubeconfig. It sends no request.
 func (s *source) connect() (*kube.Client, error) {
-	cfg, err := s.config().ClientConfig()
-	if err != nil {
-		return nil, s.noConfig(err)
+	cfg, err := s.clientConfig().ClientConfig()
+	if clientcmd.IsEmptyConfig(err) {
+		return nil, errors.New("no cluster is known: give --kubeconfig, set KUBECONFIG, or read a dump with --from")
 	}
-	cfg.QPS, cfg.UserAgent, cfg.WarningHandler = -1, "heraldctl", rest.NoWarnings{}
+	if err != nil {
+		return nil, fmt.Errorf("find the cluster: %w", err)
+	}
+	cfg.QPS = -1 // no client-side rate limit
+	cfg.UserAgent = "heraldctl"
+	cfg.WarningHandler = rest.NoWarnings{}
 	return kube.NewClient(cfg)
 }
 
-// read reads the cluster as the flags say.
+// read takes a snapshot of the cluster, with the options of the flags.
 func (s *source) read(cmd *cobra.Command, from ctl.Source, also model.ServiceKey) (*ctl.Cluster, error) {
 	opt := ctl.ReadOptions{Namespace: s.heraldNamespace, Operations: s.operations, Also: also, Now: time.Now()}
 	if cmd.Flags().Changed("lb-class") {
@@ -72,7 +105,8 @@ func (s *source) read(cmd *cobra.Command, from ctl.Source, also model.ServiceKey
 	return ctl.Read(cmd.Context(), from, opt)
 }
 
-func (s *source) dump(cmd *cobra.Command) (*ctl.Cluster, error) {
+// loadDump reads the dump that --from names.
+func (s *source) loadDump(cmd *cobra.Command) (*ctl.Cluster, error) {
 	for _, name := range []string{"kubeconfig", "context", "herald-namespace", "lb-class", "ignore-exclude-lb"} {
 		if cmd.Flags().Changed(name) {
 			return nil, fmt.Errorf("--%s does not go with --from: the dump says it", name)
@@ -94,48 +128,54 @@ func (s *source) dump(cmd *cobra.Command) (*ctl.Cluster, error) {
 	return c, nil
 }
 
-// config follows the rules of kubectl.
-func (s *source) config() clientcmd.ClientConfig {
+// clientConfig finds the kubeconfig by the rules of kubectl.
+func (s *source) clientConfig() clientcmd.ClientConfig {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = s.kubeconfig
-	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: s.context})
+	overrides := &clientcmd.ConfigOverrides{CurrentContext: s.context}
+	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
 }
 
-func (s *source) noConfig(err error) error {
-	if clientcmd.IsEmptyConfig(err) {
-		return errors.New("no cluster is known: give --kubeconfig, set KUBECONFIG, or read a dump with --from")
+// serviceKey parses an argument of the form NAMESPACE/NAME or NAME.
+func (s *source) serviceKey(arg string) (model.ServiceKey, error) {
+	namespace, name, qualified := strings.Cut(arg, "/")
+	switch {
+	case !qualified:
+		namespace = s.defaultNamespace()
+		name = arg
+	case s.namespace != "" && s.namespace != namespace:
+		return model.ServiceKey{}, fmt.Errorf(
+			"the Service %s is not in the namespace of -n %s: leave out one of the two", arg, s.namespace)
 	}
-	return fmt.Errorf("find the cluster: %w", err)
+	if namespace == "" || name == "" || strings.Contains(name, "/") {
+		return model.ServiceKey{}, fmt.Errorf("%q names no Service: write NAMESPACE/NAME", arg)
+	}
+	return model.ServiceKey{Namespace: namespace, Name: name}, nil
 }
 
-// serviceNamespace is where a Service is looked for that is named without.
-func (s *source) serviceNamespace() string {
+// optionalServiceKey parses the first argument as serviceKey does. Without arguments, it returns the zero key.
+func (s *source) optionalServiceKey(args []string) (model.ServiceKey, error) {
+	if len(args) == 0 {
+		return model.ServiceKey{}, nil
+	}
+	return s.serviceKey(args[0])
+}
+
+// defaultNamespace returns the namespace of a Service that is named without one.
+func (s *source) defaultNamespace() string {
 	if s.namespace != "" || s.from != "" {
 		return cmp.Or(s.namespace, "default")
 	}
-	ns, _, err := s.config().Namespace()
+	namespace, _, err := s.clientConfig().Namespace()
 	if err != nil {
-		return "default" // whatever is wrong is told when the cluster is read
+		return "default" // connect reports what is wrong with the kubeconfig
 	}
-	return ns
+	return namespace
 }
 
-// tell prints what could not be read; the answer is on standard output.
-func tell(w io.Writer, c *ctl.Cluster) {
-	for _, n := range c.Notes {
-		fmt.Fprintln(w, "heraldctl: note:", n)
+// printNotes writes to standard error what could not be read, and what was guessed.
+func printNotes(cmd *cobra.Command, c *ctl.Cluster) {
+	for _, note := range c.Notes {
+		fmt.Fprintln(cmd.ErrOrStderr(), "heraldctl: note:", note)
 	}
-}
-
-// look reads the cluster and runs the planners.
-func (s *source) look(cmd *cobra.Command, output string, also model.ServiceKey) (*ctl.View, error) {
-	if err := ctl.CheckOutput(output); err != nil {
-		return nil, err
-	}
-	c, err := s.cluster(cmd, also)
-	if err != nil {
-		return nil, err
-	}
-	tell(cmd.ErrOrStderr(), c)
-	return ctl.NewView(c), nil
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-const statusLong = `Shows the state of Herald and of all its Services: versions, the leading controller, speakers, BGP sessions,
-pools that are nearly full, invalid objects, settings of kube-proxy that do harm, and each Service that no
-node announces, with the reason.
+const statusLong = `Shows the state of Herald and of all its Services: versions, the leading controller, speakers,
+BGP sessions, pools that are nearly full, invalid objects, harmful settings of kube-proxy, and each Service
+that no node announces, with the reason.
 
 Exit code:
   0  no problem. There may be warnings
@@ -35,7 +35,8 @@ const statusExample = `  heraldctl status
 const exitProblems = 2
 
 func statusCommand(s *source) *cobra.Command {
-	output, watch := "", false
+	var output string
+	var watch bool
 	cmd := &cobra.Command{
 		Use:     "status",
 		Short:   "Show what is wrong in the whole cluster",
@@ -47,7 +48,7 @@ func statusCommand(s *source) *cobra.Command {
 			if watch {
 				return watchStatus(cmd, s, output)
 			}
-			v, err := s.look(cmd, output, model.ServiceKey{})
+			v, err := s.view(cmd, output, model.ServiceKey{})
 			if err != nil {
 				return err
 			}
@@ -61,22 +62,28 @@ func statusCommand(s *source) *cobra.Command {
 			return nil
 		},
 	}
-	s.addFrom(cmd)
+	s.addFromFlag(cmd)
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "print the status again when it changes, until you press Ctrl-C")
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "table, json or yaml")
 	return cmd
 }
 
-// watchEvery is the shortest time between two readings of the cluster.
-const watchEvery = 2 * time.Second
+const (
+	// watchInterval is the shortest pause between two reads of the cluster.
+	watchInterval = 2 * time.Second
+	// watchPauseFactor lengthens that pause to a multiple of the time that a read took, so that at most a tenth of the
+	// time is spent reading.
+	watchPauseFactor = 9
+)
 
-// watchStatus prints the status each time it has changed, until the context ends. It
-// reads the cluster for at most a tenth of the time.
+// watchStatus prints the status each time it has changed, until the context ends. Only an error of the first read ends
+// the command: later ones are printed in place of the status.
 func watchStatus(cmd *cobra.Command, s *source, output string) error {
 	if s.from != "" {
 		return errors.New("--watch does not go with --from: a dump does not change")
 	}
-	for last := ""; ; {
+	last := ""
+	for {
 		started := time.Now()
 		text, err := statusText(cmd, s, output)
 		switch {
@@ -85,26 +92,25 @@ func watchStatus(cmd *cobra.Command, s *source, output string) error {
 		case err != nil && last == "":
 			return err
 		case err != nil:
-			text = "heraldctl: " + err.Error() + "\n" // the next reading may succeed
+			text = "heraldctl: " + err.Error() + "\n"
 		}
 		if text != last {
-			fresh(cmd.OutOrStdout(), last != "" && output == "table")
+			startScreen(cmd.OutOrStdout(), last != "" && output == "table")
 			fmt.Fprint(cmd.OutOrStdout(), text)
 		}
 		last = text
-		select {
-		case <-cmd.Context().Done():
+		if !sleep(cmd.Context(), max(watchInterval, watchPauseFactor*time.Since(started)), nil) {
 			return nil
-		case <-time.After(max(watchEvery, 9*time.Since(started))):
 		}
 	}
 }
 
+// statusText reads the cluster, and returns its formatted status.
 func statusText(cmd *cobra.Command, s *source, output string) (string, error) {
 	if err := ctl.CheckOutput(output); err != nil {
 		return "", err
 	}
-	c, err := s.cluster(cmd, model.ServiceKey{})
+	c, err := s.load(cmd, model.ServiceKey{})
 	if err != nil {
 		return "", err
 	}
@@ -114,11 +120,18 @@ func statusText(cmd *cobra.Command, s *source, output string) (string, error) {
 	return b.String(), err
 }
 
-// fresh prepares for the next status: it clears a terminal, and elsewhere puts an empty line between two texts.
-func fresh(w io.Writer, between bool) {
-	if info, err := os.Stdout.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 && w == ctl.EscapeControls(os.Stdout) {
-		fmt.Print("\033[H\033[2J")
-	} else if between {
+// startScreen prepares w for the next status. It clears a terminal. Elsewhere it writes an empty line, if separate is
+// true.
+func startScreen(w io.Writer, separate bool) {
+	if isTerminal(w) {
+		fmt.Print("\033[H\033[2J") // not through w, which would escape it
+	} else if separate {
 		fmt.Fprintln(w)
 	}
+}
+
+// isTerminal reports whether w is heraldctl's writer for standard output, and that is a terminal.
+func isTerminal(w io.Writer) bool {
+	info, err := os.Stdout.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0 && w == ctl.EscapeControls(os.Stdout)
 }

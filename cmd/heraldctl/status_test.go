@@ -32,7 +32,8 @@ func TestStatusExitCode(t *testing.T) {
 	if want := "Service shop/web   NoAdvertisement"; !strings.Contains(stdout, want) {
 		t.Errorf("printed\n%s\nwant %q in it", stdout, want)
 	}
-	if _, _, err := run(t, "status", "--from", "-", "-w"); err == nil || !strings.Contains(err.Error(), "a dump does not change") {
+	if _, _, err := run(t, "status", "--from", "-", "-w"); err == nil ||
+		!strings.Contains(err.Error(), "a dump does not change") {
 		t.Errorf("-w with --from: error %v", err)
 	}
 }
@@ -40,12 +41,13 @@ func TestStatusExitCode(t *testing.T) {
 // -w prints the status once as long as nothing changes, and ends without an error.
 func TestStatusWatch(t *testing.T) {
 	t.Parallel()
-	readings := 0
+	reads := 0
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	kubeconfig := serve(t, func(path string) string {
 		if path == "/api/v1/nodes" {
-			if readings++; readings == 3 {
+			reads++
+			if reads == 3 {
 				stop()
 			}
 		}
@@ -64,7 +66,7 @@ func TestStatusWatch(t *testing.T) {
 	}
 }
 
-// serve is an API server with the items that it is told, as JSON, for each path. It returns a kubeconfig.
+// serve is an API server that lists, for each path, the JSON items that the function returns. It returns a kubeconfig.
 func serve(t *testing.T, items func(path string) string) string {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -82,8 +84,10 @@ func listOf(path, items string) string {
 		panic(err)
 	}
 	for gvk := range scheme.AllKnownTypes() {
-		if plural, _ := meta.UnsafeGuessKindToResource(gvk); strings.HasSuffix(path, "/"+plural.Resource) && strings.Contains(path, "/"+gvk.GroupVersion().String()+"/") {
-			return fmt.Sprintf(`{"apiVersion": %q, "kind": "%sList", "metadata": {"resourceVersion": "1"}, "items": [%s]}`, gvk.GroupVersion(), gvk.Kind, items)
+		if plural, _ := meta.UnsafeGuessKindToResource(gvk); strings.HasSuffix(path, "/"+plural.Resource) &&
+			strings.Contains(path, "/"+gvk.GroupVersion().String()+"/") {
+			const list = `{"apiVersion": %q, "kind": "%sList", "metadata": {"resourceVersion": "1"}, "items": [%s]}`
+			return fmt.Sprintf(list, gvk.GroupVersion(), gvk.Kind, items)
 		}
 	}
 	return "{}"
@@ -92,14 +96,16 @@ func listOf(path, items string) string {
 func kubeconfigOf(t *testing.T, api string) string {
 	t.Helper()
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
-	config := "{apiVersion: v1, kind: Config, current-context: here, contexts: [{name: here, context: {cluster: c}}], clusters: [{name: c, cluster: {server: '" + api + "'}}]}"
+	config := "{apiVersion: v1, kind: Config, current-context: here, " +
+		"contexts: [{name: here, context: {cluster: c}}], " +
+		"clusters: [{name: c, cluster: {server: '" + api + "'}}]}"
 	if err := os.WriteFile(kubeconfig, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return kubeconfig
 }
 
-// As a plugin of kubectl, the same program says what the user types, and completes names from the cluster.
+// As a plugin of kubectl, heraldctl shows "kubectl herald" in its help, and completes names from the cluster.
 func TestPlugin(t *testing.T) {
 	t.Parallel()
 	kubeconfig := serve(t, func(path string) string {
@@ -112,14 +118,17 @@ func TestPlugin(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"/usr/bin/kubectl_complete-herald", "--kubeconfig", kubeconfig, "explain", "service", ""}, "shop/web\n"},
+		{
+			[]string{"/usr/bin/kubectl_complete-herald", "--kubeconfig", kubeconfig, "explain", "service", ""},
+			"shop/web\n",
+		},
 		{[]string{"/usr/bin/kubectl_complete-herald", "--kubeconfig", kubeconfig, "l2", "move", "sh"}, "shop/web\n"},
 		{[]string{"/usr/bin/kubectl-herald", "status", "--help"}, "kubectl herald status -w"},
 	} {
 		var out bytes.Buffer
 		cmd := command()
 		cmd.SetArgs(tc.args[1:])
-		asPlugin(cmd, tc.args)
+		adaptToPlugin(cmd, tc.args)
 		cmd.SetOut(&out)
 		if err := cmd.ExecuteContext(t.Context()); err != nil {
 			t.Fatal(err)

@@ -17,24 +17,32 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-const uiLong = `Shows the cluster as a picture in your browser: which node answers for each address, which Pods get the
-traffic, which addresses clients do not reach, and what to do. The picture changes as soon as the cluster does.
+const uiLong = `Shows the cluster as a diagram in your browser: which node answers for each VIP, which Pods get the
+traffic, which VIPs clients do not reach, and what to do. The diagram changes as soon as the cluster does.
 
-The command serves the page itself, to this machine only, and with your permissions. It installs nothing in the
-cluster, and the page cannot change anything. The address of the page has a secret part: do not share it.`
+The command serves the page itself, to this host only, and with your permissions. It installs nothing in the
+cluster, and the page cannot change anything. The URL of the page contains a secret token: do not share it.`
 
 const uiExample = `  heraldctl ui
   heraldctl ui --from cluster.yaml    draw a dump
   ssh -t -L 8470:127.0.0.1:8470 admin.example.com heraldctl ui --port 8470`
 
-// uiPort is the port that the page has unless it is taken.
-const uiPort = 8470
+const (
+	// uiPort is the default port of the page.
+	uiPort = 8470
+	// redrawInterval is the time after which the page is updated although no object has changed. That shows what
+	// depends only on time, such as the expiry of the leader's Lease.
+	redrawInterval = 10 * time.Second
+	// redrawPauseFactor is the pause after an update, as a multiple of the time that the update took. It bounds the
+	// CPU load in a large cluster.
+	redrawPauseFactor = 3
+)
 
 func uiCommand(s *source) *cobra.Command {
-	port := 0
+	var port int
 	cmd := &cobra.Command{
 		Use:     "ui",
-		Short:   "Show the cluster as a picture in your browser",
+		Short:   "Show the cluster as a diagram in your browser",
 		Long:    uiLong,
 		Example: uiExample,
 		Args:    cobra.NoArgs,
@@ -46,19 +54,20 @@ func uiCommand(s *source) *cobra.Command {
 			}
 			defer l.Close()
 			server := ui.New()
-			if err := draw(cmd, s, server); err != nil {
+			if err := startUpdates(cmd, s, server); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Open http://%s%s in your browser. To stop, press Ctrl-C.\n", l.Addr(), server.Path())
+			url := "http://" + l.Addr().String() + server.Path()
+			fmt.Fprintf(cmd.OutOrStdout(), "Open %s in your browser. To stop, press Ctrl-C.\n", url)
 			return server.Serve(cmd.Context(), l)
 		},
 	}
-	s.addFrom(cmd)
+	s.addFromFlag(cmd)
 	cmd.Flags().IntVar(&port, "port", uiPort, "port of the page; without this flag, another one if it is taken")
 	return cmd
 }
 
-// listen takes the port, or any if it need not be this one. Other machines cannot connect to it.
+// listen listens on a port of the loopback address. If that fails and exact is false, it takes any free port.
 func listen(ctx context.Context, port int, exact bool) (net.Listener, error) {
 	var c net.ListenConfig
 	l, err := c.Listen(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
@@ -68,10 +77,11 @@ func listen(ctx context.Context, port int, exact bool) (net.Listener, error) {
 	return l, err
 }
 
-// draw gives the server a picture of the dump or, again after every change, of the cluster.
-func draw(cmd *cobra.Command, s *source, server *ui.Server) error {
+// startUpdates gives the server the view of the dump. Without a dump, it reads the cluster once, and then starts a
+// goroutine that keeps the server up to date until the command's context ends.
+func startUpdates(cmd *cobra.Command, s *source, server *ui.Server) error {
 	if s.from != "" {
-		c, err := s.dump(cmd)
+		c, err := s.loadDump(cmd)
 		if err != nil {
 			return err
 		}
@@ -81,51 +91,62 @@ func draw(cmd *cobra.Command, s *source, server *ui.Server) error {
 	if err != nil {
 		return err
 	}
-	mirror := kube.NewMirror(cmd.Context(), api)
-	read := func() (*ctl.View, error) {
-		c, err := s.read(cmd, mirror, model.ServiceKey{})
-		if err != nil {
-			return nil, err
-		}
-		return ctl.NewView(c), nil
-	}
-	started := time.Now()
-	view, err := read()
-	if err != nil {
+	u := &updater{cmd: cmd, source: s, mirror: kube.NewMirror(cmd.Context(), api), server: server}
+	if err := u.read(); err != nil {
 		return err
 	}
-	go func() {
-		for {
-			trouble := ""
-			if err != nil {
-				trouble = err.Error()
-			}
-			if err := server.Show(view, trouble); err != nil {
-				panic("heraldctl: " + err.Error()) // what it shows can always be encoded
-			}
-			// Most of the time belongs to others, also in a large cluster.
-			if !sleep(cmd.Context(), nil, 3*time.Since(started)) || !sleep(cmd.Context(), mirror.Changed(), redrawEvery) {
-				return
-			}
-			started = time.Now()
-			var next *ctl.View
-			if next, err = read(); err == nil {
-				view = next
-			}
-		}
-	}()
+	go u.run(cmd.Context())
 	return nil
 }
 
-// redrawEvery is for what changes without a change of an object, such as a leader that does not lead any more.
-const redrawEvery = 10 * time.Second
+// updater passes each new state of a cluster to the server of the page.
+type updater struct {
+	cmd    *cobra.Command
+	source *source
+	mirror *kube.Mirror
+	server *ui.Server
 
-// sleep returns early if something has changed, and false if ctx has ended.
-func sleep(ctx context.Context, changed <-chan struct{}, d time.Duration) bool {
+	view        *ctl.View // from the last read that has succeeded
+	readStarted time.Time // when the last read began
+}
+
+// read replaces the view. After an error, the old view stays.
+func (u *updater) read() error {
+	u.readStarted = time.Now()
+	c, err := u.source.read(u.cmd, u.mirror, model.ServiceKey{})
+	if err != nil {
+		return err
+	}
+	u.view = ctl.NewView(c)
+	return nil
+}
+
+// run shows the view, and a new one after each change of the cluster, until ctx ends.
+func (u *updater) run(ctx context.Context) {
+	readError := ""
+	for {
+		if err := u.server.Show(u.view, readError); err != nil {
+			panic("heraldctl: " + err.Error()) // an overview can always be encoded
+		}
+		if !sleep(ctx, redrawPauseFactor*time.Since(u.readStarted), nil) {
+			return
+		}
+		if !sleep(ctx, redrawInterval, u.mirror.Changed()) {
+			return
+		}
+		readError = ""
+		if err := u.read(); err != nil {
+			readError = err.Error()
+		}
+	}
+}
+
+// sleep waits for d, or until it receives from interrupt, which may be nil. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration, interrupt <-chan struct{}) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-changed:
+	case <-interrupt:
 	case <-time.After(d):
 	}
 	return true

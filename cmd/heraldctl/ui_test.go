@@ -43,7 +43,8 @@ func TestUI(t *testing.T) {
 		for {
 			select {
 			case name := <-events:
-				fmt.Fprintf(w, `{"type": "ADDED", "object": {"apiVersion": "v1", "kind": "Node", "metadata": {"name": %q}}}`, name)
+				object := fmt.Sprintf(`{"apiVersion": "v1", "kind": "Node", "metadata": {"name": %q}}`, name)
+				fmt.Fprintf(w, `{"type": "ADDED", "object": %s}`, object)
 				_ = http.NewResponseController(w).Flush()
 			case <-r.Context().Done():
 				return
@@ -51,12 +52,12 @@ func TestUI(t *testing.T) {
 		}
 	}))
 	t.Cleanup(api.Close)
-	pictures := openUI(t, "--kubeconfig", kubeconfigOf(t, api.URL))
+	updates := openUI(t, "--kubeconfig", kubeconfigOf(t, api.URL))
 	for _, name := range []string{"node1", "node2"} {
 		node <- name
-		for !strings.Contains(pictures.Text(), `"`+name+`":`) {
-			if !pictures.Scan() {
-				t.Fatalf("the pictures ended without %s: %v", name, pictures.Err())
+		for !strings.Contains(updates.Text(), `"`+name+`":`) {
+			if !updates.Scan() {
+				t.Fatalf("the updates ended without %s: %v", name, updates.Err())
 			}
 		}
 	}
@@ -94,7 +95,12 @@ func openUI(t *testing.T, args ...string) *bufio.Scanner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, regexp.MustCompile(`http://127\S+`).FindString(line)+"pictures", http.NoBody)
+	r, err := http.NewRequestWithContext(
+		ctx,
+		http.MethodGet,
+		regexp.MustCompile(`http://127\S+`).FindString(line)+"updates",
+		http.NoBody,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +123,8 @@ func TestUIPort(t *testing.T) {
 	}
 	defer taken.Close()
 	port := taken.Addr().(*net.TCPAddr).Port
-	if _, _, err := run(t, "ui", "--from", "-", "--port", fmt.Sprint(port)); err == nil || !strings.Contains(err.Error(), "address already in use") {
+	if _, _, err := run(t, "ui", "--from", "-", "--port", fmt.Sprint(port)); err == nil ||
+		!strings.Contains(err.Error(), "address already in use") {
 		t.Errorf("error %v", err)
 	}
 	other, err := listen(t.Context(), port, false)
@@ -128,7 +135,7 @@ func TestUIPort(t *testing.T) {
 	if ip := other.Addr().(*net.TCPAddr).IP; !ip.IsLoopback() {
 		t.Errorf("it listens on %s", ip)
 	}
-	if pictures := openUI(t, "--from", "-"); !pictures.Scan() || !strings.Contains(pictures.Text(), "shop/web") {
-		t.Errorf("the dump is not drawn: %s, %v", pictures.Text(), pictures.Err())
+	if updates := openUI(t, "--from", "-"); !updates.Scan() || !strings.Contains(updates.Text(), "shop/web") {
+		t.Errorf("the dump is not drawn: %s, %v", updates.Text(), updates.Err())
 	}
 }

@@ -19,7 +19,8 @@ func manifest(t *testing.T, args ...string) (text, notice string, err error) {
 	t.Helper()
 	var out, errs bytes.Buffer
 	cmd := vipManifestCommand()
-	cmd.SilenceUsage, cmd.SilenceErrors = true, true
+	cmd.SilenceUsage = true
+	cmd.SilenceErrors = true
 	cmd.SetOut(&out)
 	cmd.SetErr(&errs)
 	cmd.SetArgs(args)
@@ -35,17 +36,24 @@ func TestVIPManifest(t *testing.T) {
 
 	text, notice, err := manifest(t, flags...)
 	var pod corev1.Pod
-	if err != nil || yaml.UnmarshalStrict([]byte(text), &pod) != nil || !slices.Equal(pod.Spec.Containers[0].Args, want) || pod.Spec.Volumes[0].HostPath.Path != filepath.Dir(key) {
+	if err != nil || yaml.UnmarshalStrict([]byte(text), &pod) != nil {
+		t.Fatalf("%v:\n%s", err, text)
+	}
+	if !slices.Equal(pod.Spec.Containers[0].Args, want) || pod.Spec.Volumes[0].HostPath.Path != filepath.Dir(key) {
 		t.Fatalf("%v:\n%s", err, text)
 	}
 	first, err := os.ReadFile(key)
-	if err != nil || len(first) < 16 || !strings.Contains(notice, "Made a new key") || strings.Contains(text+notice, string(first[:16])) {
-		t.Fatalf("the key has %d bytes (%v); the command says: %s", len(first), err, notice)
+	if err != nil || len(first) < 16 {
+		t.Fatalf("the key has %d bytes (%v)", len(first), err)
+	}
+	if !strings.Contains(notice, "Made a new key") || strings.Contains(text+notice, string(first[:16])) {
+		t.Fatalf("the command must mention the new key without printing it: %s", notice)
 	}
 
 	text, notice, err = manifest(t, append(flags, "--kind", "daemonset")...)
 	var set appsv1.DaemonSet
-	if err != nil || yaml.UnmarshalStrict([]byte(text), &set) != nil || !slices.Equal(set.Spec.Template.Spec.Containers[0].Args, want) {
+	if err != nil || yaml.UnmarshalStrict([]byte(text), &set) != nil ||
+		!slices.Equal(set.Spec.Template.Spec.Containers[0].Args, want) {
 		t.Fatalf("%v:\n%s", err, text)
 	}
 	if again, _ := os.ReadFile(key); notice != "" || !bytes.Equal(first, again) {
@@ -65,11 +73,12 @@ func TestVIPManifestRefuses(t *testing.T) {
 		"--address 192.0.2.9/24":                "without a prefix length",
 		"192.0.2.9":                             "give the address as --address",
 		"--address 192.0.2.9 --port 6443":       "--api-port",
-		"--address 192.0.2.9 --binary speaker":  "no whole path",
+		"--address 192.0.2.9 --binary speaker":  "not an absolute path",
 		"--address 192.0.2.9 --kind job":        "use pod, daemonset or systemd",
-		"--address 192.0.2.9 --key-file my.key": "whole paths",
+		"--address 192.0.2.9 --key-file my.key": "absolute paths",
 	} {
-		if text, _, err := manifest(t, strings.Fields(args)...); text != "" || err == nil || !strings.Contains(err.Error(), want) {
+		if text, _, err := manifest(t, strings.Fields(args)...); text != "" || err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %q and %v, want an error with %q", args, text, err, want)
 		}
 	}
@@ -78,7 +87,8 @@ func TestVIPManifestRefuses(t *testing.T) {
 func TestSpeakerImageIsThatOfTheChart(t *testing.T) {
 	t.Parallel()
 	chart, err := os.ReadFile("../../charts/herald/Chart.yaml")
-	if _, tag, _ := strings.Cut(speakerImage, ":"); err != nil || !strings.Contains(string(chart), "\nappVersion: "+tag+"\n") {
+	if _, tag, _ := strings.Cut(speakerImage, ":"); err != nil ||
+		!strings.Contains(string(chart), "\nappVersion: "+tag+"\n") {
 		t.Errorf("the chart has another version than %s (%v)", speakerImage, err)
 	}
 }

@@ -16,21 +16,25 @@ import (
 	"github.com/heraldlb/herald/e2etest/probe"
 )
 
-// controlPlane is the story of Options.VIP.
+// controlPlane is the demo for Options.VIP.
 func (d *demo) controlPlane(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 4*waitLimit)
 	defer cancel()
-	d.step("Ask a node who serves the address. That needs no API server")
+	d.step("Ask a node who serves the VIP. That needs no API server")
 	var owner lab.VIPNode
 	var others []lab.VIPNode
-	if err := poll(ctx, func(ctx context.Context) (err error) { owner, others, err = d.lab.VIP(ctx); return err }); err != nil {
+	err := poll(ctx, func(ctx context.Context) (err error) {
+		owner, others, err = d.lab.VIP(ctx)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	if err := d.exec(ctx, others[0].Name, "heraldctl", "vip", "status"); err != nil {
 		return err
 	}
 
-	d.step("Cut the power of " + owner.Name + ", while a client watches an object through the address")
+	d.step("Cut the power of " + owner.Name + ", while a client watches an object through the VIP")
 	config, err := d.lab.RESTConfig()
 	if err != nil {
 		return err
@@ -41,11 +45,13 @@ func (d *demo) controlPlane(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := resumed(ctx, time.Now().Add(2*time.Second)); err != nil { // by then the other nodes know the connection
+	// After two seconds the other nodes know the connection.
+	if _, err := resumed(ctx, time.Now().Add(2*time.Second)); err != nil {
 		return err
 	}
 	begun := time.Now()
-	if err := d.lab.Act(ctx, lab.Cut, owner.Name); err != nil { // to end its programs takes the processor for a while, so that comes later
+	// Killing the node's processes loads the CPU for a while, so that comes after the measurement.
+	if err := d.lab.Act(ctx, lab.Cut, owner.Name); err != nil {
 		return err
 	}
 	cut := time.Now()
@@ -58,16 +64,17 @@ func (d *demo) controlPlane(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.highlight(fmt.Sprintf("the open watch delivers the next event after %d ms. etcd may have to elect first; without Herald, client-go waits 30 to 45 s", event.Sub(begun).Milliseconds()))
+	d.highlight(fmt.Sprintf("the open watch delivers the next event after %d ms. "+
+		"etcd may have to elect first; without Herald, client-go waits 30 to 45 s", event.Sub(begun).Milliseconds()))
 	if err := d.lab.Act(ctx, lab.Kill, owner.Name); err != nil {
 		return err
 	}
 
 	d.step("See who serves now")
 	return poll(ctx, func(ctx context.Context) error {
-		out, err := d.lab.Exec(ctx, others[0].Name, "heraldctl", "vip", "status") // its exit code tells of the dead node
-		if !strings.Contains(string(out), "not heard") {
-			return errors.Join(err, fmt.Errorf("%s is still heard", owner.Name))
+		out, err := d.lab.Exec(ctx, others[0].Name, "heraldctl", "vip", "status") // its exit code reports the dead node
+		if !strings.Contains(string(out), "unreachable") {
+			return errors.Join(err, fmt.Errorf("%s is still reachable", owner.Name))
 		}
 		d.command(others[0].Name, "heraldctl vip status", string(out))
 		return nil

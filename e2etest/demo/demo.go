@@ -27,13 +27,13 @@ import (
 
 // Options say how to run the demo.
 type Options struct {
-	// Out receives the story.
+	// Out receives the narration.
 	Out io.Writer
 	// Root is the top of the source tree.
 	Root string
 	// Keep leaves the lab running at the end.
 	Keep bool
-	// VIP shows the address of the control plane, instead of that of a Service.
+	// VIP shows the control-plane VIP, instead of the VIP of a Service.
 	VIP bool
 }
 
@@ -52,11 +52,12 @@ func vip() netip.Addr { return netip.AddrFrom4([4]byte{192, 168, 2, 128}) }
 
 // Run plays the demo. The lab is gone when it returns, however it ends, unless Keep asks otherwise.
 func Run(ctx context.Context, o Options) (err error) {
-	d := &demo{teller: newTeller(o.Out), opts: o}
-	title := "Herald: a cluster without a cloud, a Service with an address, and a cable that is cut"
+	d := &demo{narrator: newNarrator(o.Out), opts: o}
+	title := "Herald: a cluster without a cloud, a Service with a LoadBalancer IP, and a cable that is cut"
 	steps := []func(context.Context) error{d.apply, d.inspect, d.reach, d.move, d.cut, d.after}
 	if o.VIP {
-		title, steps = "Herald: one address for three API servers, and a node that loses its power", []func(context.Context) error{d.controlPlane}
+		title = "Herald: one VIP for three API servers, and a node that loses its power"
+		steps = []func(context.Context) error{d.controlPlane}
 	}
 	d.title(title)
 	if err := d.start(ctx); err != nil {
@@ -74,19 +75,26 @@ func Run(ctx context.Context, o Options) (err error) {
 }
 
 type demo struct {
-	*teller
+	*narrator
 	opts  Options
 	lab   *lab.Lab
 	owner string
 }
 
 func (d *demo) start(ctx context.Context) (err error) {
-	d.step("Start a cluster of 3 nodes and a client on 192.168.2.0/24; install Herald with Helm into " + namespace)
+	d.step("Start a cluster of 3 nodes and a client on 192.168.2.0/24; " +
+		"install Herald with Helm into " + namespace)
 	name := fmt.Sprintf("demo-%d", os.Getpid())
 	if d.opts.Keep {
 		name = keptName
 	}
-	d.lab, err = lab.Up(ctx, lab.Options{Name: name, Root: d.opts.Root, Progress: d.lines(), Kubeadm: d.opts.VIP, ChartValues: []string{"speaker.netAdmin=true"}})
+	d.lab, err = lab.Up(ctx, lab.Options{
+		Name:        name,
+		Root:        d.opts.Root,
+		Progress:    d.lines(),
+		Kubeadm:     d.opts.VIP,
+		ChartValues: []string{"speaker.netAdmin=true"},
+	})
 	if err != nil {
 		return err
 	}
@@ -95,13 +103,15 @@ func (d *demo) start(ctx context.Context) (err error) {
 
 func (d *demo) apply(ctx context.Context) error {
 	d.step("Apply config/samples/quickstart.yaml, as written for MetalLB")
-	if err := d.kubectl(ctx, "apply", "-f", filepath.Join(d.opts.Root, "config", "samples", "quickstart.yaml")); err != nil {
+	sample := filepath.Join(d.opts.Root, "config", "samples", "quickstart.yaml")
+	if err := d.kubectl(ctx, "apply", "-f", sample); err != nil {
 		return err
 	}
-	if err := d.until(ctx, vip().String(), "get", "service", service, "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}"); err != nil {
+	const ingressIPs = "jsonpath={.status.loadBalancer.ingress[*].ip}"
+	if err := d.until(ctx, vip().String(), "get", "service", service, "-o", ingressIPs); err != nil {
 		return err
 	}
-	d.say("the Service has its address")
+	d.say("the Service has its LoadBalancer IP")
 	if err := d.until(ctx, "^True True$", "get", "pods", "-l", "app=nginx", "-o",
 		`jsonpath={.items[*].status.conditions[?(@.type=="Ready")].status}`); err != nil {
 		return err
@@ -109,7 +119,7 @@ func (d *demo) apply(ctx context.Context) error {
 	if err := d.findOwner(ctx, ""); err != nil {
 		return err
 	}
-	d.say("both Pods are ready, and " + d.owner + " answers for the address")
+	d.say("both Pods are ready, and " + d.owner + " answers for the VIP")
 	return d.kubectl(ctx, "get", "service", service)
 }
 
@@ -126,11 +136,12 @@ func (d *demo) inspect(ctx context.Context) error {
 		return err
 	}
 	// kubectl describe does not print the conditions of a Service.
-	return d.kubectl(ctx, "get", "service", service, "-o",
-		`jsonpath={range .status.conditions[?(@.type!="heraldlb.io/State")]}{.type}={.status} {.reason}: {.message}{"\n"}{end}`)
+	const conditions = `jsonpath={range .status.conditions[?(@.type!="heraldlb.io/State")]}` +
+		`{.type}={.status} {.reason}: {.message}{"\n"}{end}`
+	return d.kubectl(ctx, "get", "service", service, "-o", conditions)
 }
 
-// podPattern finds who answered.
+// podPattern finds the name of the Pod in its response.
 var podPattern = regexp.MustCompile(`(?m)^pod=(.+)$`)
 
 func (d *demo) reach(ctx context.Context) error {
@@ -145,7 +156,9 @@ func (d *demo) reach(ctx context.Context) error {
 		if m == nil {
 			return fmt.Errorf("an answer that names no Pod: %q", out)
 		}
-		if seen[string(m[1])]++; seen[string(m[1])] == 1 {
+		pod := string(m[1])
+		seen[pod]++
+		if seen[pod] == 1 {
 			d.command(client, "curl http://"+vip().String()+"/", string(out))
 		}
 		if len(seen) < 2 {
@@ -160,8 +173,11 @@ func (d *demo) reach(ctx context.Context) error {
 }
 
 func (d *demo) move(ctx context.Context) error {
-	d.step("Take the address away from " + d.owner + " during a download; speaker.netAdmin is set")
-	curl := []string{"curl", "-sS", "--limit-rate", "4M", "-o", "/dev/null", "-w", "%{size_download} bytes in %{time_total} s\n", "http://" + vip().String() + "/?bytes=40000000"}
+	d.step("Move the VIP away from " + d.owner + " during a download; speaker.netAdmin is set")
+	curl := []string{
+		"curl", "-sS", "--limit-rate", "4M", "-o", "/dev/null", "-w", "%{size_download} bytes in %{time_total} s\n",
+		"http://" + vip().String() + "/?bytes=40000000",
+	}
 	var got []byte
 	download, downloading := errgroup.WithContext(ctx)
 	download.Go(func() (err error) {
@@ -217,18 +233,22 @@ func (d *demo) after(ctx context.Context) error {
 	if err := d.findOwner(ctx, d.owner); err != nil {
 		return err
 	}
-	d.say(d.owner + " says that it announces the address")
+	d.say(d.owner + " reports that it announces the VIP")
 	if err := d.exec(ctx, client, "ip", "neighbour", "show", vip().String()); err != nil {
 		return err
 	}
-	return d.exec(ctx, client, "curl", "-sS", "-f", "--max-time", "2", "--retry", "5", "--retry-all-errors", "http://"+vip().String()+"/")
+	return d.exec(
+		ctx, client, "curl", "-sS", "-f", "--max-time", "2", "--retry", "5", "--retry-all-errors",
+		"http://"+vip().String()+"/",
+	)
 }
 
 func (d *demo) finish(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, downLimit)
 	defer cancel()
 	if d.opts.Keep {
-		d.step("Leave the lab running: bin/lab --name " + keptName + " shell, and bin/lab --name " + keptName + " down to end it")
+		d.step("Leave the lab running: bin/lab --name " + keptName + " shell, " +
+			"and bin/lab --name " + keptName + " down to end it")
 		return d.lab.Detach()
 	}
 	d.step("Clean up: end the lab, which leaves nothing behind")
@@ -237,14 +257,17 @@ func (d *demo) finish(ctx context.Context) error {
 	return err
 }
 
-// findOwner waits until exactly one node says that it announces the Service, apart from old.
+// findOwner waits until exactly one node reports that it announces the Service, apart from old.
 func (d *demo) findOwner(ctx context.Context, old string) error {
 	return poll(ctx, func(ctx context.Context) error {
-		out, _, err := d.lab.Kubectl(ctx, nil, "get", "servicel2statuses", "-n", namespace, "-o", "jsonpath={.items[*].status.node}")
+		out, _, err := d.lab.Kubectl(
+			ctx, nil, "get", "servicel2statuses", "-n", namespace, "-o", "jsonpath={.items[*].status.node}",
+		)
 		if err != nil {
 			return err
 		}
-		// What a dead node has said stays until the leader of the controllers removes it. The leader may have died with the node.
+		// The report of a dead node stays until the leader of the controllers removes it. The leader may have died with
+		// the node.
 		owners := slices.DeleteFunc(strings.Fields(string(out)), func(node string) bool { return node == old })
 		if len(owners) != 1 {
 			return fmt.Errorf("%s is announced by %q", vip(), owners)

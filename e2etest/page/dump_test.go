@@ -29,7 +29,10 @@ func dump(t *testing.T, s size) string {
 	t.Helper()
 	lists := map[string][]object{}
 	add := func(list string, o object) { lists[list] = append(lists[list], o) }
-	add("ipAddressPools", object{"metadata": meta(herald, "first-pool", nil), "spec": object{"addresses": []string{"192.168.0.0/21"}}})
+	add(
+		"ipAddressPools",
+		object{"metadata": meta(herald, "first-pool", nil), "spec": object{"addresses": []string{"192.168.0.0/21"}}},
+	)
 	add("l2Advertisements", object{"metadata": meta(herald, "all", nil)})
 	if s.routers > 0 {
 		delete(lists, "l2Advertisements")
@@ -38,25 +41,50 @@ func dump(t *testing.T, s size) string {
 	var peers []string
 	for r := range s.routers {
 		peers = append(peers, fmt.Sprintf("tor%d", r+1))
-		add("bgpPeers", object{"metadata": meta(herald, peers[r], nil), "spec": object{"myASN": 64512, "peerASN": 64513, "peerAddress": fmt.Sprintf("10.1.1.%d", r+1)}})
+		add(
+			"bgpPeers",
+			object{
+				"metadata": meta(herald, peers[r], nil),
+				"spec":     object{"myASN": 64512, "peerASN": 64513, "peerAddress": fmt.Sprintf("10.1.1.%d", r+1)},
+			},
+		)
 	}
 	node := func(i int) string { return fmt.Sprintf("node%d", i%s.nodes+1) }
 	for n := range s.nodes {
-		add("nodes", object{"metadata": meta("", node(n), nil), "status": object{"addresses": []object{{"type": "InternalIP", "address": fmt.Sprintf("10.1.0.%d", n+1)}}}})
-		add("programs", object{"component": "speaker", "pod": "speaker-" + node(n), "node": node(n), "ready": true})
+		add(
+			"nodes",
+			object{
+				"metadata": meta("", node(n), nil),
+				"status": object{
+					"addresses": []object{{"type": "InternalIP", "address": fmt.Sprintf("10.1.0.%d", n+1)}},
+				},
+			},
+		)
+		add("pods", object{"component": "speaker", "pod": "speaker-" + node(n), "node": node(n), "ready": true})
 		for _, p := range peers {
-			add("bgpSessions", object{"metadata": meta(herald, node(n)+p, nil), "status": object{"node": node(n), "peer": p, "state": "Established"}})
+			add(
+				"bgpSessions",
+				object{
+					"metadata": meta(herald, node(n)+p, nil),
+					"status":   object{"node": node(n), "peer": p, "state": "Established"},
+				},
+			)
 		}
 	}
-	add("programs", object{"component": "controller", "pod": "controller-0", "node": node(0), "ready": true})
+	add("pods", object{"component": "controller", "pod": "controller-0", "node": node(0), "ready": true})
 	add("namespaces", object{"metadata": meta("", "shop", nil)})
 	for i := range s.services {
-		name, ip := fmt.Sprintf("web%d", i+1), fmt.Sprintf("192.168.%d.%d", 2+i/250, 1+i%250)
+		name := fmt.Sprintf("web%d", i+1)
+		ip := fmt.Sprintf("192.168.%d.%d", 2+i/250, 1+i%250)
 		if some := []string{"web", "api", "search", "mail"}; i < len(some) {
 			name = some[i]
 		}
 		add("services", object{
-			"metadata": meta("shop", name, nil), "spec": object{"type": "LoadBalancer", "clusterIP": "10.96.0.1", "clusterIPs": []string{"10.96.0.1"}},
+			"metadata": meta(
+				"shop",
+				name,
+				nil,
+			), "spec": object{"type": "LoadBalancer", "clusterIP": "10.96.0.1", "clusterIPs": []string{"10.96.0.1"}},
 			"status": object{"loadBalancer": object{"ingress": []object{{"ip": ip}}}},
 		})
 		if i%100 == 2 {
@@ -64,11 +92,27 @@ func dump(t *testing.T, s size) string {
 		}
 		var pods []object
 		for p := range 1 + i%3 {
-			pods = append(pods, object{"addresses": []string{"10.2.0.1"}, "nodeName": node(i + p*p), "conditions": object{"ready": true}})
+			pods = append(
+				pods,
+				object{
+					"addresses":  []string{"10.2.0.1"},
+					"nodeName":   node(i + p*p),
+					"conditions": object{"ready": true},
+				},
+			)
 		}
-		add("endpointSlices", object{"metadata": meta("shop", name, object{"kubernetes.io/service-name": name}), "addressType": "IPv4", "endpoints": pods})
+		add(
+			"endpointSlices",
+			object{
+				"metadata":    meta("shop", name, object{"kubernetes.io/service-name": name}),
+				"addressType": "IPv4",
+				"endpoints":   pods,
+			},
+		)
 		report := func(list string, n int, status object) {
-			status["node"], status["serviceName"], status["serviceNamespace"] = node(n), name, "shop"
+			status["node"] = node(n)
+			status["serviceName"] = name
+			status["serviceNamespace"] = "shop"
 			add(list, object{"metadata": meta(herald, name+node(n), nil), "status": status})
 		}
 		if s.routers == 0 {

@@ -35,14 +35,44 @@ func TestPage(t *testing.T) {
 		dark          bool
 		want          []string // in this order
 	}{
-		{"one", size{1, 1, 0}, 1000, 500, false, []string{"Clients reach the Service", "192.168.2.1", "shop/web", "node1", "1 address", "node1"}},
-		{"docs", size{3, 4, 0}, 900, 490, false, []string{"Clients do not reach 1 of 4 Services", "shop/search"}}, // docs/ui.png
-		{"few", size{3, 5, 0}, 1600, 900, false, []string{"Clients do not reach 1 of 5 Services", "192.168.2.3", "No endpoint", "See why the Pods", "Clients connect to", "192.168.2.5"}},
-		{"few on a phone", size{3, 5, 0}, 400, 900, true, []string{"Clients do not reach 1 of 5 Services", "192.168.2.3", "No endpoint", "192.168.2.5"}},
-		{"routers", size{3, 4, 2}, 1600, 900, true, []string{"through router", "tor1", "tor2", "node1", "3 addresses"}},
-		{"routers on a phone", size{3, 4, 2}, 400, 900, false, []string{"Clients connect to", "node1", "3 addresses"}},
-		{"many", size{30, 1000, 0}, 1600, 1000, false, []string{"Clients do not reach 10 of 1,000 Services", "192.168.2.3", "and 7 more", "No endpoint", "990 Services", "node30", "Pods"}},
-		{"many on a phone", size{30, 1000, 0}, 400, 900, true, []string{"Clients do not reach 10 of 1,000 Services", "and 7 more", "990 Services", "node30", "Pods"}},
+		{
+			name: "one", size: size{nodes: 1, services: 1}, width: 1000, height: 500,
+			want: []string{"Clients reach the Service", "192.168.2.1", "shop/web", "node1", "1 address", "node1"},
+		},
+		{ // docs/ui.png
+			name: "docs", size: size{nodes: 3, services: 4}, width: 900, height: 490,
+			want: []string{"Clients do not reach 1 of 4 Services", "shop/search"},
+		},
+		{
+			name: "few", size: size{nodes: 3, services: 5}, width: 1600, height: 900,
+			want: []string{
+				"Clients do not reach 1 of 5 Services", "192.168.2.3", "No endpoint", "See why the Pods",
+				"Clients connect to", "192.168.2.5",
+			},
+		},
+		{
+			name: "few on a phone", size: size{nodes: 3, services: 5}, width: 400, height: 900, dark: true,
+			want: []string{"Clients do not reach 1 of 5 Services", "192.168.2.3", "No endpoint", "192.168.2.5"},
+		},
+		{
+			name: "routers", size: size{nodes: 3, services: 4, routers: 2}, width: 1600, height: 900, dark: true,
+			want: []string{"through router", "tor1", "tor2", "node1", "3 addresses"},
+		},
+		{
+			name: "routers on a phone", size: size{nodes: 3, services: 4, routers: 2}, width: 400, height: 900,
+			want: []string{"Clients connect to", "node1", "3 addresses"},
+		},
+		{
+			name: "many", size: size{nodes: 30, services: 1000}, width: 1600, height: 1000,
+			want: []string{
+				"Clients do not reach 10 of 1,000 Services", "192.168.2.3", "and 7 more", "No endpoint",
+				"990 Services", "node30", "Pods",
+			},
+		},
+		{
+			name: "many on a phone", size: size{nodes: 30, services: 1000}, width: 400, height: 900, dark: true,
+			want: []string{"Clients do not reach 10 of 1,000 Services", "and 7 more", "990 Services", "node30", "Pods"},
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			p := open(t, dump(t, tc.size))
@@ -68,12 +98,17 @@ func TestKeyboard(t *testing.T) {
 	if _, err := exec.LookPath("chromium"); err != nil {
 		t.Skip("SKIPPED: ", err) // TestPage complains
 	}
-	p := open(t, dump(t, size{30, 1000, 0}))
+	p := open(t, dump(t, size{nodes: 30, services: 1000}))
 	until(t, p, `document.querySelectorAll("#map .box").length > 0`, "true")
 	press := func(key, text string) {
 		t.Helper()
 		for _, kind := range []string{"keyDown", "keyUp"} {
-			k := map[string]any{"type": kind, "key": key, "code": key, "windowsVirtualKeyCode": map[string]int{"Tab": 9, "Enter": 13, "Escape": 27}[key]}
+			k := map[string]any{
+				"type":                  kind,
+				"key":                   key,
+				"code":                  key,
+				"windowsVirtualKeyCode": map[string]int{"Tab": 9, "Enter": 13, "Escape": 27}[key],
+			}
 			if kind == "keyDown" {
 				k["text"] = text
 			}
@@ -89,7 +124,8 @@ func TestKeyboard(t *testing.T) {
 	until(t, p, `document.querySelector("#map").innerText.includes("shop/web777")`, "true")
 	press("Tab", "")
 	press("Enter", "\r")
-	until(t, p, `document.querySelector("#more[open]")?.innerText.includes("Service shop/web777 has 192.168.5.27. Node") ?? false`, "true")
+	until(t, p, `document.querySelector("#more[open]")?.innerText`+
+		`.includes("Service shop/web777 has 192.168.5.27. Node") ?? false`, "true")
 	press("Escape", "")
 	until(t, p, `document.querySelector("#more[open]") === null && document.activeElement.id`, "a:shop/web777")
 }
@@ -110,7 +146,10 @@ func open(t *testing.T, dump string) *browser.Page {
 		t.Fatal(err)
 	}
 	args := browser.Args(t.TempDir())
-	p, err := browser.Open(exec.CommandContext(t.Context(), args[0], args[1:]...), regexp.MustCompile(`http\S+`).FindString(line))
+	p, err := browser.Open(
+		exec.CommandContext(t.Context(), args[0], args[1:]...),
+		regexp.MustCompile(`http\S+`).FindString(line),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +183,7 @@ func until(t *testing.T, p *browser.Page, script, want string) {
 		if time.Since(begun) > 20*time.Second {
 			t.Fatalf("%s is %s, want %s; the page:\n%s", script, got, want, eval(t, p, "document.body.innerText"))
 		}
-		eval(t, p, "new Promise(requestAnimationFrame)") // the next picture
+		eval(t, p, "new Promise(requestAnimationFrame)") // the next frame
 	}
 }
 

@@ -24,7 +24,7 @@ import (
 // waitLimit is how long the end of a lab may take.
 const waitLimit = 10 * time.Second
 
-// hostState is what container runtimes and the kubelet could leave on a machine, each part as sorted lines.
+// hostState is what container runtimes and the kubelet could leave on a host, each part as sorted lines.
 type hostState map[string][]string
 
 // changing are kernel parameters whose values are measurements.
@@ -47,7 +47,7 @@ func readHost(t *testing.T) hostState {
 	}
 	// What a daemon would make: its directory in one of these.
 	for _, dir := range []string{"/etc", "/opt", "/run", "/var/lib", "/var/log", "/var/run"} {
-		entries, _ := os.ReadDir(dir) // some machines lack one
+		entries, _ := os.ReadDir(dir) // some hosts lack one
 		for _, e := range entries {
 			state["files"] = append(state["files"], filepath.Join(dir, e.Name()))
 		}
@@ -81,14 +81,15 @@ func lines(t *testing.T, argv ...string) []string {
 	return found
 }
 
-// cgroups lists those that are empty. Others belong to a process that lives: what else runs on this machine.
+// cgroups lists those that are empty. Others belong to a process that lives: what else runs on this host.
 func cgroups() []string {
 	var found []string
 	walk("/sys/fs/cgroup", func(path string, d fs.DirEntry) {
 		if !d.IsDir() {
 			return
 		}
-		if procs, err := os.ReadFile(filepath.Join(path, "cgroup.procs")); err == nil && len(bytes.TrimSpace(procs)) == 0 {
+		if procs, err := os.ReadFile(filepath.Join(path, "cgroup.procs")); err == nil &&
+			len(bytes.TrimSpace(procs)) == 0 {
 			found = append(found, path)
 		}
 	})
@@ -134,7 +135,8 @@ func (p process) String() string { return fmt.Sprintf("%d %s", p.pid, p.name) }
 // descendants lists the processes that a process has started, and those that these have started.
 func descendants(t *testing.T, pid int) []process {
 	t.Helper()
-	parents, all := map[int]int{}, map[int]process{}
+	parents := map[int]int{}
+	all := map[int]process{}
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
 		t.Fatal(err)
@@ -145,7 +147,8 @@ func descendants(t *testing.T, pid int) []process {
 			continue
 		}
 		if p, parent, ok := stat(n); ok {
-			parents[n], all[n] = parent, p
+			parents[n] = parent
+			all[n] = p
 		}
 	}
 	var found []process
@@ -182,10 +185,11 @@ func stat(pid int) (p process, parent int, ok bool) {
 	}
 	// "pid (comm) state ppid ... starttime ...", where comm may hold anything.
 	text := string(data)
-	open, end := strings.IndexByte(text, '('), strings.LastIndexByte(text, ')')
+	open := strings.IndexByte(text, '(')
+	end := strings.LastIndexByte(text, ')')
 	fields := strings.Fields(text[end+1:])
 	parent, err = strconv.Atoi(fields[1])
-	return process{pid, fields[19], text[open+1 : end]}, parent, err == nil
+	return process{pid: pid, start: fields[19], name: text[open+1 : end]}, parent, err == nil
 }
 
 // ended waits until none of the processes lives.

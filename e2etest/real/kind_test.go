@@ -16,17 +16,20 @@ import (
 // docker prepares a command beside a Docker daemon of its own.
 func docker(t *testing.T, argv ...string) *exec.Cmd {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "bin/lab", append([]string{"isolate", "e2etest/kind/docker.sh"}, argv...)...)
+	cmd := exec.CommandContext(
+		t.Context(),
+		"bin/lab",
+		append([]string{"isolate", "e2etest/kind/docker.sh"}, argv...)...)
 	cmd.Dir = "../.."
 	cmd.Stderr = t.Output()
 	cmd.WaitDelay = waitLimit // what is left may hold its output
 	return cmd
 }
 
-// example runs what "make kind-demo" or "make clab-demo" runs on a machine without Docker, and returns what it prints.
+// example runs what "make kind-demo" or "make clab-demo" runs on a host without Docker, and returns what it prints.
 func example(t *testing.T, name string) []byte {
 	t.Helper()
-	needMachine(t)
+	needHost(t)
 	before := readHost(t)
 	cmd := docker(t, "e2etest/kind/images.sh", "examples/"+name+"/demo.sh")
 	var out bytes.Buffer
@@ -59,7 +62,7 @@ func TestContainerlab(t *testing.T) {
 
 // TestDockerEnds ends a Docker daemon that runs a container, in the ways in which a person or a crash would.
 func TestDockerEnds(t *testing.T) {
-	needMachine(t)
+	needHost(t)
 	for name, signal := range map[string]syscall.Signal{"Ctrl-C": syscall.SIGINT, "kill -9": syscall.SIGKILL} {
 		t.Run(name, func(t *testing.T) {
 			before := readHost(t)

@@ -2,8 +2,8 @@
 
 //go:build linux
 
-// Package real_test runs Herald's images on a node with the real kubelet and containerd, and checks that none of this leaves a
-// trace on the machine.
+// Package real_test runs Herald's images on a node with the real kubelet and containerd, and checks that none of this
+// leaves a trace on the host.
 package real_test
 
 import (
@@ -23,7 +23,7 @@ import (
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-// objects are a pool, and a Service with a Pod that says who it is.
+// objects are a pool, and a Service with a Pod that responds with its name.
 const objects = `
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
@@ -55,7 +55,7 @@ spec:
 
 // TestNode installs Herald with Helm, from the images of "make images".
 func TestNode(t *testing.T) {
-	needMachine(t)
+	needHost(t)
 	before := readHost(t)
 	l, err := lab.Up(t.Context(), options("test-real", t.TempDir(), t.Output()))
 	if err != nil {
@@ -67,7 +67,7 @@ func TestNode(t *testing.T) {
 		}
 	}
 	t.Cleanup(down)
-	v := visitor{t, l}
+	v := inspector{T: t, Lab: l}
 	v.contains(`containerd://1`, "kubectl", "get", "nodes", "-o", "wide")
 	v.rights()
 	v.service()
@@ -82,20 +82,22 @@ func TestNode(t *testing.T) {
 	unchanged(t, before)
 }
 
-// visitor looks at a lab.
-type visitor struct {
+// inspector runs commands in a lab, and checks their output.
+type inspector struct {
 	*testing.T
 	*lab.Lab
 }
 
-// contains repeats a command on the control plane's machine, or on the one named in front of a colon, until it says text.
-func (v visitor) contains(text string, argv ...string) {
+// contains repeats a command on the control plane's host, or on the one named in front of a colon, until its output
+// contains text.
+func (v inspector) contains(text string, argv ...string) {
 	v.Helper()
-	where, program, ok := strings.Cut(argv[0], ":")
+	where, binary, ok := strings.Cut(argv[0], ":")
 	if !ok {
-		where, program = "cp", argv[0]
+		where = "cp"
+		binary = argv[0]
 	}
-	argv = append([]string{program}, argv[1:]...)
+	argv = append([]string{binary}, argv[1:]...)
 	deadline := time.Now().Add(time.Minute)
 	for {
 		out, err := v.Exec(v.Context(), where, argv...)
@@ -109,30 +111,33 @@ func (v visitor) contains(text string, argv ...string) {
 	}
 }
 
-// rights compares what the kernel lets the programs do with what the chart says.
-func (v visitor) rights() {
+// rights compares the privileges of the running components with those that the chart grants.
+func (v inspector) rights() {
 	v.Helper()
-	for _, test := range []struct{ program, uid, capabilities string }{
+	for _, test := range []struct{ component, uid, capabilities string }{
 		{"controller", "65532", "0000000000000000"},
 		{"speaker", "0", "0000000000002000"}, // NET_RAW
 	} {
-		out, err := v.Exec(v.Context(), "node1", "sh", "-c", "cd /proc/$(pgrep -o -x "+test.program+") && cat status mountinfo")
+		out, err := v.Exec(
+			v.Context(), "node1", "sh", "-c", "cd /proc/$(pgrep -o -x "+test.component+") && cat status mountinfo",
+		)
 		if err != nil {
 			v.Fatal(err)
 		}
 		for _, want := range []string{
-			"Uid:\t" + test.uid + "\t", "CapEff:\t" + test.capabilities, "CapBnd:\t" + test.capabilities, "NoNewPrivs:\t1", "Seccomp:\t2",
+			"Uid:\t" + test.uid + "\t", "CapEff:\t" + test.capabilities, "CapBnd:\t" + test.capabilities,
+			"NoNewPrivs:\t1", "Seccomp:\t2",
 			" / / ro,", // the root file system
 		} {
 			if !strings.Contains(string(out), want) {
-				v.Errorf("%s: want %q in its status or mounts:\n%s", test.program, want, out)
+				v.Errorf("%s: want %q in its status or mounts:\n%s", test.component, want, out)
 			}
 		}
 	}
 }
 
 // service reaches a Pod through the address of its Service, as a client on the network does.
-func (v visitor) service() {
+func (v inspector) service() {
 	v.Helper()
 	if _, _, err := v.Kubectl(v.Context(), strings.NewReader(objects), "apply", "-f", "-"); err != nil {
 		v.Fatal(err)
@@ -143,18 +148,23 @@ func (v visitor) service() {
 }
 
 // kubectl tries what needs a kubelet.
-func (v visitor) kubectl() {
+func (v inspector) kubectl() {
 	v.Helper()
-	v.contains("--node-name", "kubectl", "exec", "-n", "metallb-system", "daemonset/herald-speaker", "--", "/speaker", "--help")
+	v.contains(
+		"--node-name", "kubectl", "exec", "-n", "metallb-system", "daemonset/herald-speaker", "--", "/speaker",
+		"--help",
+	)
 	v.contains("HTTP on", "kubectl", "logs", "deployment/web")
-	v.contains("pod=web-", "sh", "-c", "kubectl port-forward deployment/web 8080:80 & sleep 1; curl -sS -m2 http://127.0.0.1:8080/; kill $!")
+	v.contains("pod=web-", "sh", "-c", "kubectl port-forward deployment/web 8080:80 & sleep 1; "+
+		"curl -sS -m2 http://127.0.0.1:8080/; kill $!")
 }
 
 // TestKilled interrupts or kills the process that has started a lab, or kills the one that runs it.
 func TestKilled(t *testing.T) {
-	needMachine(t)
+	needHost(t)
 	for name, end := range map[string]func(t *testing.T, starter int) error{
-		"Ctrl-C":  func(_ *testing.T, starter int) error { return syscall.Kill(-starter, syscall.SIGINT) }, // the whole group, as a terminal does
+		// A terminal signals the whole process group.
+		"Ctrl-C":  func(_ *testing.T, starter int) error { return syscall.Kill(-starter, syscall.SIGINT) },
 		"starter": func(_ *testing.T, starter int) error { return syscall.Kill(starter, syscall.SIGKILL) },
 		"supervisor": func(t *testing.T, starter int) error { // the child of the lab's first process
 			return syscall.Kill(child(t, child(t, starter)), syscall.SIGKILL)
@@ -200,7 +210,8 @@ func TestHelperStartsLab(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt) // also if a shell has started the tests in the background
+	// Handle SIGINT even if it is ignored, as it is when a shell has started the tests in the background.
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt)
 	defer stop()
 	fmt.Print(".")
 	_ = l.Wait(ctx) // or until killed
@@ -215,8 +226,8 @@ func options(name, dir string, progress io.Writer) lab.Options {
 	}
 }
 
-// needMachine skips a test unless the machine can run a lab, and has what "make real-programs" builds.
-func needMachine(t *testing.T) {
+// needHost skips a test unless the host can run a lab, and has what "make real-programs" builds.
+func needHost(t *testing.T) {
 	t.Helper()
 	need.Lab(t)
 	if _, err := os.Stat("../../bin/containerlab"); err != nil && os.Getenv("CI") != "true" {

@@ -26,16 +26,22 @@ import (
 
 const releaseVersion = "v0.0.1"
 
-// TestRelease makes a release with a registry on loopback, and installs it in a new cluster from this registry alone, as a
-// user does.
+// TestRelease makes a release with a registry on loopback, and installs it in a new cluster from this registry alone,
+// as a user does.
 func TestRelease(t *testing.T) {
-	needMachine(t)
-	server := httptest.NewServer(registry.New(registry.Logger(slog.NewLogLogger(slog.DiscardHandler, 0)), registry.WithReferrersSupport(true)))
+	needHost(t)
+	server := httptest.NewServer(
+		registry.New(registry.Logger(slog.NewLogLogger(slog.DiscardHandler, 0)), registry.WithReferrersSupport(true)),
+	)
 	t.Cleanup(server.Close)
 	host := server.Listener.Addr().String()
 	dir := release(t, host)
 	if again := release(t, host); read(t, again, "checksums.txt") != read(t, dir, "checksums.txt") {
-		t.Errorf("the same commit gave other bytes (-first +second):\n-%s\n+%s", read(t, dir, "checksums.txt"), read(t, again, "checksums.txt"))
+		t.Errorf(
+			"the same commit gave other bytes (-first +second):\n-%s\n+%s",
+			read(t, dir, "checksums.txt"),
+			read(t, again, "checksums.txt"),
+		)
 	}
 
 	l, err := lab.Up(t.Context(), lab.Options{
@@ -49,15 +55,26 @@ func TestRelease(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	v := visitor{t, l}
+	v := inspector{T: t, Lab: l}
 	// The registry has the same address in the lab. The node would ask the registry of the lab instead.
 	for _, where := range []string{"cp", "node1"} {
 		v.listen(where, host, server.Config.Handler)
 	}
-	v.run("node1", "sh", "-c", `mkdir -p "$0" && echo "server = \"http://$1\"" >"$0/hosts.toml"`, "/run/lab-node/registries/"+host, host)
+	v.run(
+		"node1", "sh", "-c", `mkdir -p "$0" && echo "server = \"http://$1\"" >"$0/hosts.toml"`,
+		"/run/lab-node/registries/"+host, host,
+	)
 
-	v.run("cp", "helm", "install", "herald", "oci://"+host+"/herald/charts/herald", "--plain-http",
-		"--version="+strings.TrimPrefix(releaseVersion, "v"), "--namespace=metallb-system", "--set=addresses=192.168.2.130-192.168.2.140")
+	v.run(
+		"cp",
+		"helm",
+		"install",
+		"herald",
+		"oci://"+host+"/herald/charts/herald",
+		"--plain-http",
+		"--version="+strings.TrimPrefix(
+			releaseVersion, "v"), "--namespace=metallb-system", "--set=addresses=192.168.2.130-192.168.2.140",
+	)
 	v.contains(host+"/herald/speaker:"+releaseVersion, "kubectl", "get", "pods", "-n", "metallb-system", "-o", "yaml")
 	v.run("cp", "kubectl", "create", "deployment", "my-lb", "--image=nginx", "--port=80")
 	v.run("cp", "kubectl", "expose", "deployment", "my-lb", "--type=LoadBalancer")
@@ -66,7 +83,10 @@ func TestRelease(t *testing.T) {
 	// The same without Helm.
 	v.run("cp", "helm", "uninstall", "herald", "--namespace=metallb-system", "--wait")
 	v.run("cp", "kubectl", "apply", "--server-side", "-f", filepath.Join(dir, "herald.yaml"))
-	v.run("cp", "kubectl", "rollout", "status", "--namespace=metallb-system", "daemonset/herald-speaker", "--timeout=60s")
+	v.run(
+		"cp", "kubectl", "rollout", "status", "--namespace=metallb-system", "daemonset/herald-speaker",
+		"--timeout=60s",
+	)
 	v.contains("Announcing", "kubectl", "get", "service", "my-lb", "-o", "yaml")
 	v.run("cp", "kubectl", "delete", "service", "my-lb")
 	v.run("cp", "kubectl", "delete", "--namespace=metallb-system", "ipaddresspools,l2advertisements", "--all")
@@ -78,9 +98,12 @@ func TestRelease(t *testing.T) {
 func release(t *testing.T, host string) string {
 	t.Helper()
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "make", "release", "VERSION="+releaseVersion, "REGISTRY="+host+"/herald", "RELEASE_DIR="+dir)
+	cmd := exec.CommandContext(
+		t.Context(), "make", "release", "VERSION="+releaseVersion, "REGISTRY="+host+"/herald", "RELEASE_DIR="+dir,
+	)
 	cmd.Dir = "../.."
-	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	cmd.Stdout = t.Output()
+	cmd.Stderr = t.Output()
 	if err := cmd.Run(); err != nil {
 		t.Fatalf("make release: %v", err)
 	}
@@ -97,7 +120,7 @@ func read(t *testing.T, dir, name string) string {
 }
 
 // listen serves pages at an address in the lab.
-func (v visitor) listen(where, address string, pages http.Handler) {
+func (v inspector) listen(where, address string, pages http.Handler) {
 	v.Helper()
 	var l net.Listener
 	err := v.Do(where, func() (err error) {
@@ -112,15 +135,15 @@ func (v visitor) listen(where, address string, pages http.Handler) {
 	v.Cleanup(server.Close)
 }
 
-func (v visitor) run(where string, argv ...string) {
+func (v inspector) run(where string, argv ...string) {
 	v.Helper()
 	if _, err := v.Exec(v.Context(), where, argv...); err != nil {
 		v.Fatal(err)
 	}
 }
 
-// heraldctl unpacks the archive for this machine, as krew does, and runs the program in it.
-func (v visitor) heraldctl(dir string) {
+// heraldctl unpacks the archive for this host, as krew does, and runs the binary in it.
+func (v inspector) heraldctl(dir string) {
 	v.Helper()
 	archive := "heraldctl-linux-" + runtime.GOARCH + ".tar.gz"
 	want := fmt.Sprintf("/%s\n      sha256: %x\n", archive, sha256.Sum256([]byte(read(v.T, dir, archive))))

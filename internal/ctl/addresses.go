@@ -19,126 +19,140 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Address is an address that a Service has, or that is reserved. One that is
-// shared is listed once for each of its Services.
+// Address is a LoadBalancer IP that is assigned to a Service, or reserved. A shared IP has one Address for each of its
+// Services.
 type Address struct {
 	Address   netip.Addr `json:"address"`
 	Namespace string     `json:"namespace"`
-	// Service is empty for a reserved address that nobody uses.
+	// Service is empty for a reserved IP that is not in use.
 	Service string `json:"service,omitempty"`
 	// Pool is empty if the pool is not known.
 	Pool string `json:"pool,omitempty"`
-	// Since is when the controller gave the Service this address, as it wrote
-	// down then (annotation heraldlb.io/assigned-at).
+	// Since is when the controller assigned the IP to the Service, in RFC 3339. It is empty if that was not recorded.
 	Since string `json:"since,omitempty"`
-	// SinceAtLatest stands in for it if the Service had the address before
-	// anybody wrote that down: when the condition heraldlb.io/Allocated became
-	// True. The address may be older.
+	// SinceAtLatest is set if Since is not: it is when the condition heraldlb.io/Allocated became True. The assignment
+	// may be older.
 	SinceAtLatest string `json:"sinceAtLatest,omitempty"`
-	// Nodes answer for the address: one, or for a moment two, while one takes
-	// over. Where routers have it, by BGP, they are all that announce it.
+	// Nodes announce the IP. With L2 that is one node, or two during a handover. With BGP it is all that have sent a
+	// route.
 	Nodes []string `json:"nodes,omitempty"`
-	// Routers have the address by BGP. They are named as their BGPPeers.
+	// Routers are the names of the BGPPeers that have a route to the IP.
 	Routers    []string `json:"routers,omitempty"`
 	Interfaces []string `json:"interfaces,omitempty"`
 	SharingKey string   `json:"sharingKey,omitempty"`
-	// Reservation is the IPReservation that holds the address, as
-	// namespace/name. It may be for other Services, if this one had it before.
+	// Reservation is the IPReservation that holds the IP, as namespace/name. It may be meant for other Services, if
+	// this one had the IP first.
 	Reservation string `json:"reservation,omitempty"`
-	// Quota is what the namespace holds of the pool and family, and may hold,
-	// as used/limit; empty if it is not limited.
+	// Quota is the namespace's use of the pool in this family, as used/limit. It is empty if there is no limit.
 	Quota string `json:"quota,omitempty"`
 	// Announced is the reason of the condition heraldlb.io/Announced.
 	Announced string `json:"announced,omitempty"`
 }
 
-// Filter chooses addresses; empty fields choose all.
+// Filter selects IPs. An empty field selects all.
 type Filter struct {
 	Namespace string
 	Pool      string
 }
 
-// Addresses lists who has what, by address, then Service. It is an error to ask
-// for a pool that neither exists nor has given an address.
+func (f Filter) admits(namespace, pool string) bool {
+	return admits(f.Namespace, namespace) && admits(f.Pool, pool)
+}
+
+// Addresses lists the assigned and reserved IPs, sorted by IP and Service. It returns an error if the filter names a
+// pool that does not exist, and from which no Service has an IP.
 func (v *View) Addresses(f Filter) ([]Address, error) {
-	out, ways := []Address{}, map[way]routing{}
-	known := f.Pool == "" || slices.ContainsFunc(v.snap.Pools, func(p model.Pool) bool { return p.Name == f.Pool })
+	out := []Address{}
+	cache := map[routingKey]routing{}
+	poolKnown := f.Pool == "" || slices.ContainsFunc(v.snap.Pools, func(p model.Pool) bool { return p.Name == f.Pool })
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]
-		for j := range svc.Assigned {
+		for j, ip := range svc.Assigned {
 			pool := v.poolOf(svc, j)
-			known = known || pool == f.Pool
-			if (f.Namespace == "" || svc.Key.Namespace == f.Namespace) && (f.Pool == "" || pool == f.Pool) {
-				out = append(out, v.address(svc, j, pool, v.routing(ways, svc.Key, svc.Assigned[j])))
+			poolKnown = poolKnown || pool == f.Pool
+			if f.admits(svc.Key.Namespace, pool) {
+				out = append(out, v.address(svc, ip, pool, v.routing(cache, svc.Key, ip)))
 			}
 		}
 	}
-	for _, a := range v.unused() {
-		if (f.Namespace == "" || a.Namespace == f.Namespace) && (f.Pool == "" || a.Pool == f.Pool) {
+	if !poolKnown {
+		return nil, fmt.Errorf("there is no IPAddressPool %q in namespace %s: %s",
+			f.Pool, v.cluster.Namespace, v.poolNames())
+	}
+	for _, a := range v.unusedReservedIPs() {
+		if f.admits(a.Namespace, a.Pool) {
 			out = append(out, a)
 		}
 	}
-	if !known {
-		return nil, fmt.Errorf("there is no IPAddressPool %q in namespace %s: %s", f.Pool, v.cluster.Namespace, v.poolNames())
-	}
 	slices.SortFunc(out, func(a, b Address) int {
-		return cmp.Or(a.Address.Compare(b.Address), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Service, b.Service))
+		return cmp.Or(
+			a.Address.Compare(b.Address),
+			cmp.Compare(a.Namespace, b.Namespace),
+			cmp.Compare(a.Service, b.Service),
+		)
 	})
 	return out, nil
 }
 
-// routing is who has an address by BGP.
+// routing lists the nodes that announce an IP with BGP, and the routers that have their routes.
 type routing struct{ nodes, routers []string }
 
-// way identifies a list of paths and a family. Thousands of Services may have the same one, with a thousand nodes.
-type way struct {
-	paths  *announce.Path
+// routingKey is the key under which a routing is cached. Thousands of Services may share one slice of paths, with a
+// thousand nodes in it.
+type routingKey struct {
+	paths  *announce.Path // the first element, which identifies the slice
 	family model.Family
 }
 
-// routing finds who has an address of a Service by BGP, unless it is known. The lists are shared.
-func (v *View) routing(known map[way]routing, key model.ServiceKey, ip netip.Addr) routing {
-	paths := v.routed[key]
+// routing returns the routing of one IP of a Service, from the cache if possible. Its slices are shared.
+func (v *View) routing(cache map[routingKey]routing, key model.ServiceKey, ip netip.Addr) routing {
+	paths := v.bgpPaths[key]
 	if len(paths) == 0 {
 		return routing{}
 	}
-	w := way{&paths[0], model.FamilyOf(ip)}
-	r, ok := known[w]
-	for i := 0; !ok && i < len(paths); i++ {
-		routers := slices.DeleteFunc(slices.Clone(paths[i].Up), func(peer string) bool { return !v.carries(peer, ip) })
-		if len(routers) > 0 && !paths[i].Waiting {
-			r.nodes, r.routers = append(r.nodes, string(paths[i].Node)), append(r.routers, routers...)
+	cacheKey := routingKey{paths: &paths[0], family: model.FamilyOf(ip)}
+	if r, ok := cache[cacheKey]; ok {
+		return r
+	}
+	var nodes, routers []string
+	for i := range paths {
+		p := &paths[i]
+		carrying := slices.DeleteFunc(slices.Clone(p.Up), func(peer string) bool { return !v.carries(peer, ip) })
+		if len(carrying) > 0 && !p.Waiting {
+			nodes = append(nodes, string(p.Node))
+			routers = append(routers, carrying...)
 		}
 	}
-	slices.Sort(r.routers)
-	known[w] = routing{slices.Clip(r.nodes), slices.Compact(r.routers)}
-	return known[w]
+	slices.Sort(routers)
+	cache[cacheKey] = routing{nodes: slices.Clip(nodes), routers: slices.Compact(routers)}
+	return cache[cacheKey]
 }
 
-func (v *View) address(svc *model.Service, i int, pool string, routed routing) Address {
+// address describes one IP of a Service.
+func (v *View) address(svc *model.Service, ip netip.Addr, pool string, routed routing) Address {
+	obj := v.objects[svc.Key]
 	a := Address{
-		Address:    svc.Assigned[i],
+		Address:    ip,
 		Namespace:  svc.Key.Namespace,
 		Service:    svc.Key.Name,
 		Pool:       pool,
+		Since:      timestamp(snapshot.AssignedAt(obj)[ip]),
+		Nodes:      routed.nodes,
+		Routers:    routed.routers,
 		SharingKey: svc.SharingKey,
-		Quota:      v.quota(pool, svc.Key.Namespace, model.FamilyOf(svc.Assigned[i])),
+		Quota:      v.quota(pool, svc.Key.Namespace, model.FamilyOf(ip)),
 	}
-	if h := v.holding(a.Address); h != nil {
+	if h := v.reservationOf(ip); h != nil {
 		a.Reservation = h.Key.String()
 	}
-	obj := v.objects[svc.Key]
-	a.Since = stamp(metav1.NewTime(snapshot.AssignedAt(obj)[a.Address]))
 	if c := condition(obj, api.ConditionAllocated); a.Since == "" && c != nil && c.Status == metav1.ConditionTrue {
-		a.SinceAtLatest = stamp(c.LastTransitionTime)
+		a.SinceAtLatest = timestamp(c.LastTransitionTime.Time)
 	}
 	if c := condition(obj, api.ConditionAnnounced); c != nil {
 		a.Announced = c.Reason
 	}
-	a.Nodes, a.Routers = routed.nodes, routed.routers
-	// A node reports Services. Of a Service that an advertisement covers only
-	// in part, it answers for the covered addresses.
-	if g, ok := v.announce.Group(svc.Key); ok && !g.Has(a.Address) {
+	// A node reports whole Services. If advertisements cover only one IP of a Service, it answers only for that one.
+	if g, ok := v.announce.Group(svc.Key); ok && !g.Has(ip) {
 		return a
 	}
 	for _, o := range v.owners(svc.Key) {
@@ -152,16 +166,16 @@ func (v *View) address(svc *model.Service, i int, pool string, routed routing) A
 	return a
 }
 
-// since is a column. "<" is: the address may be older.
-func (a *Address) since() string {
+// sinceCell returns the text of the column SINCE. A leading "<" means that the assignment may be older.
+func (a *Address) sinceCell() string {
 	if a.Since == "" && a.SinceAtLatest != "" {
 		return "<" + a.SinceAtLatest
 	}
 	return a.Since
 }
 
-// stamp writes a time so that it sorts, in UTC.
-func stamp(t metav1.Time) string {
+// timestamp formats a time in RFC 3339 and UTC, so that the texts sort by time. It returns "" for the zero time.
+func timestamp(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
@@ -171,14 +185,15 @@ func stamp(t metav1.Time) string {
 // PrintAddresses writes the list as table, wide, json or yaml.
 func PrintAddresses(w io.Writer, list []Address, format string) error {
 	return table[Address]{
-		titles: []string{"ADDRESS", "SERVICE", "POOL", "SINCE", "NODE", "RESERVED", "INTERFACES", "SHARING KEY", "ANNOUNCED", "QUOTA"}, wide: 4,
-		cells: func(a *Address, most int) []string {
+		titles:     []string{"ADDRESS", "SERVICE", "POOL", "SINCE", "NODE", "RESERVED"},
+		wideTitles: []string{"INTERFACES", "SHARING KEY", "ANNOUNCED", "QUOTA"},
+		cells: func(a *Address, limit int) []string {
 			service := ""
 			if a.Service != "" {
 				service = a.Namespace + "/" + a.Service
 			}
 			return []string{
-				a.Address.String(), service, a.Pool, a.since(), short(a.Nodes, most), a.Reservation,
+				a.Address.String(), service, a.Pool, a.sinceCell(), abbreviate(a.Nodes, limit), a.Reservation,
 				strings.Join(a.Interfaces, ","), a.SharingKey, a.Announced, a.Quota,
 			}
 		},

@@ -17,34 +17,45 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Session is the session of a node with a router: one that the plan wants, one
-// that the node reports, or both.
+// Session is a BGP session between a node and a router that is configured, or reported by the node, or both.
 type Session struct {
 	Node string `json:"node"`
 	// Peer is the name of the BGPPeer. For a default gateway, it is a bgp.SessionName.
 	Peer    string `json:"peer"`
 	Address string `json:"address,omitempty"`
-	// State is what the node reports; empty: it reports nothing.
+	// State is the state of RFC 4271, section 8.2.2. It is empty if the node has not reported the session.
 	State string `json:"state,omitempty"`
+	// Since is when the session came up or went down, in RFC 3339.
 	Since string `json:"since,omitempty"`
-	// Prefixes is what the router has been sent, Wanted what the plan has for
-	// it.
-	Prefixes int    `json:"prefixes"`
-	Wanted   int    `json:"wanted"`
-	BFD      string `json:"bfd,omitempty"`
-	// Problem says in words what is wrong now.
+	// Prefixes counts the routes that the router has been sent, and Desired those that it should have.
+	Prefixes int `json:"prefixes"`
+	Desired  int `json:"desired"`
+	// BFD is the state of RFC 5880, section 4.1. It is empty without BFD.
+	BFD string `json:"bfd,omitempty"`
+	// Problem says why the session does not work now.
 	Problem string `json:"problem,omitempty"`
-	// LastError says why a session that is up was down before.
+	// LastError is set only for an established session. It says why the session was last down, or what it lacks.
 	LastError string `json:"lastError,omitempty"`
-	// Unsent are the families that it is to carry, and cannot.
+	// Unsent are the address families that the session is configured for, but cannot carry.
 	Unsent []string `json:"unsentFamilies,omitempty"`
 }
 
-func (s *Session) sends(p netip.Prefix) bool {
+// working reports whether the session is established, and its report is current.
+func (s *Session) working() bool {
+	return s.State == string(v1alpha1.SessionEstablished) && s.Problem == ""
+}
+
+// bfdFailing reports whether an established session uses BFD, BFD is not up, and the speaker reports an error.
+func (s *Session) bfdFailing() bool {
+	return s.BFD != "" && s.BFD != "Up" && s.LastError != ""
+}
+
+// canSend reports whether the session can carry the address family of a prefix.
+func (s *Session) canSend(p netip.Prefix) bool {
 	return !slices.Contains(s.Unsent, model.FamilyOf(p.Addr()).String())
 }
 
-// Route is a prefix that a node wants a router to have.
+// Route is a prefix that a node should announce to a router.
 type Route struct {
 	Node        string       `json:"node"`
 	Peer        string       `json:"peer"`
@@ -53,50 +64,67 @@ type Route struct {
 	Prepend     uint8        `json:"asPathPrepend,omitempty"`
 	MED         uint32       `json:"med,omitempty"`
 	Communities []string     `json:"communities,omitempty"`
-	// Bandwidth of the link bandwidth community, in bytes per second.
+	// Bandwidth is the value of the link bandwidth community, in bytes per second.
 	Bandwidth float32  `json:"bandwidth,omitempty"`
 	Services  []string `json:"services"`
-	// Established: the node reports that the session is up.
+	// Established is true if the node reports that the session is up.
 	Established bool `json:"established"`
 }
 
-// BGPFilter chooses sessions and routes; empty fields choose all.
+// BGPFilter selects sessions and routes. An empty field selects all.
 type BGPFilter struct {
 	Node, Peer string
-	Service    model.ServiceKey // for routes
+	Service    model.ServiceKey // ignored for sessions
 }
 
+// admits reports whether the filter selects a session, given by its node and its bgp.SessionName.
 func (f *BGPFilter) admits(node, session string) bool {
 	peer, _ := bgp.SplitName(session)
-	return (f.Node == "" || f.Node == node) && (f.Peer == "" || f.Peer == peer)
+	return admits(f.Node, node) && admits(f.Peer, peer)
 }
 
-// wanted is what one node wants of BGP. Passwords are of no interest here.
-func (v *View) wanted(s *model.Snapshot, node model.NodeName, announcements []announce.Announcement) bgp.Desired {
-	r := bgp.Resolver{Node: node, Known: v.gateways[node]} // only the node sees its default routes
-	return bgp.Plan(r.Resolve(s, func() []bgp.Gateway { return nil }, nil), node, announcements, bgp.Inputs{Secret: noPassword})
+// planBGP plans the sessions and routes of one node as its speaker does, but without passwords.
+func (v *View) planBGP(s *model.Snapshot, node model.NodeName, announcements []announce.Announcement) bgp.Desired {
+	// Only the node sees its default routes, so its gateways are taken from the sessions that it reports.
+	resolver := bgp.Resolver{Node: node, Known: v.gateways[node]}
+	noGateways := func() []bgp.Gateway { return nil }
+	return bgp.Plan(resolver.Resolve(s, noGateways, nil), node, announcements, bgp.Inputs{Secret: noPassword})
 }
 
 func noPassword(string) (bgp.Password, error) { return "", nil }
 
-// eachSession goes through the sessions that the plan wants.
-func (v *View) eachSession(f BGPFilter, do func(model.NodeName, *bgp.Session, *bgp.Desired)) {
+// eachSession calls visit for each desired session that the filter selects, with its node and that node's whole plan.
+func (v *View) eachSession(f BGPFilter, visit func(model.NodeName, *bgp.Session, *bgp.Desired)) {
 	for i := range v.snap.Nodes {
 		node := v.snap.Nodes[i].Name
-		if f.Node != "" && f.Node != string(node) {
+		if !admits(f.Node, string(node)) {
 			continue
 		}
-		w := v.wanted(&v.snap, node, announce.Plan(&v.snap, node).BGP)
-		for j := range w.Sessions {
-			if f.admits(string(node), w.Sessions[j].Peer) {
-				do(node, &w.Sessions[j], &w)
+		plan := v.planBGP(&v.snap, node, announce.Plan(&v.snap, node).BGP)
+		for j := range plan.Sessions {
+			if f.admits(string(node), plan.Sessions[j].Peer) {
+				visit(node, &plan.Sessions[j], &plan)
 			}
 		}
 	}
 }
 
-// checkBGP finds names that do not exist.
-func (v *View) checkBGP(f BGPFilter) error {
+// desiredSessions returns the sessions that should exist. It does not plan their routes, which takes long in a large
+// cluster.
+func (v *View) desiredSessions() []Session {
+	out := []Session{}
+	for i := range v.snap.Nodes {
+		node := v.snap.Nodes[i].Name
+		plan := v.planBGP(&v.snap, node, nil)
+		for j := range plan.Sessions {
+			out = append(out, v.session(node, &plan.Sessions[j]))
+		}
+	}
+	return out
+}
+
+// validateFilter returns an error if the filter names an object that does not exist.
+func (v *View) validateFilter(f BGPFilter) error {
 	if f.Node != "" && !v.hasNode(f.Node) {
 		return fmt.Errorf("there is no node %q", f.Node)
 	}
@@ -105,104 +133,131 @@ func (v *View) checkBGP(f BGPFilter) error {
 	}
 	if f.Service != (model.ServiceKey{}) {
 		if _, ok := v.service(f.Service); !ok {
-			return v.unserved(f.Service)
+			return v.notServedError(f.Service)
 		}
 	}
 	return nil
 }
 
-// Sessions lists the sessions with routers, by node and peer.
+// Sessions lists the BGP sessions, sorted by node and peer. It returns an error if the filter names an unknown object.
 func (v *View) Sessions(f BGPFilter) ([]Session, error) {
-	if err := v.checkBGP(f); err != nil {
+	if err := v.validateFilter(f); err != nil {
 		return nil, err
 	}
 	out := []Session{}
-	v.eachSession(f, func(node model.NodeName, s *bgp.Session, _ *bgp.Desired) { out = append(out, v.session(node, s)) })
-	for _, o := range v.cluster.Sessions { // what is reported and not wanted
-		node, peer := sessionNames(o)
-		known := slices.ContainsFunc(out, func(s Session) bool { return s.Node == node && s.Peer == peer })
-		if !known && f.admits(node, peer) {
-			s := reported(o)
+	v.eachSession(f, func(node model.NodeName, s *bgp.Session, _ *bgp.Desired) {
+		out = append(out, v.session(node, s))
+	})
+	for _, obj := range v.cluster.Sessions { // add those that are reported, but no longer desired
+		id := sessionIDOf(obj)
+		listed := slices.ContainsFunc(out, func(s Session) bool { return s.Node == id.node && s.Peer == id.peer })
+		if !listed && f.admits(id.node, id.peer) {
+			s := reportedSession(obj)
 			s.Problem = "no BGPPeer asks for this session any more"
 			out = append(out, s)
 		}
 	}
-	slices.SortFunc(out, func(a, b Session) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer)) })
+	slices.SortFunc(out, func(a, b Session) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer))
+	})
 	return out, nil
 }
 
-func sessionNames(o *v1alpha1.BGPSession) (node, peer string) {
-	return cmp.Or(o.Status.Node, o.Labels[api.LabelNode]), bgp.SessionName(cmp.Or(o.Status.Peer, o.Labels[api.LabelPeer]), o.Status.Gateway)
+func sessionIDOf(obj *v1alpha1.BGPSession) sessionID {
+	peer := cmp.Or(obj.Status.Peer, obj.Labels[api.LabelPeer])
+	return sessionID{
+		node: cmp.Or(obj.Status.Node, obj.Labels[api.LabelNode]),
+		peer: bgp.SessionName(peer, obj.Status.Gateway),
+	}
 }
 
-func reported(o *v1alpha1.BGPSession) Session {
+// reportedSession converts a speaker's report of a session.
+func reportedSession(obj *v1alpha1.BGPSession) Session {
+	id := sessionIDOf(obj)
 	s := Session{
-		Address: o.Status.PeerAddress, State: string(o.Status.State), Prefixes: int(o.Status.PrefixesSent),
-		BFD: string(o.Status.BFDState), Problem: o.Status.LastError, Unsent: o.Status.UnsentFamilies,
+		Node:     id.node,
+		Peer:     id.peer,
+		Address:  obj.Status.PeerAddress,
+		State:    string(obj.Status.State),
+		Prefixes: int(obj.Status.PrefixesSent),
+		BFD:      string(obj.Status.BFDState),
+		Unsent:   obj.Status.UnsentFamilies,
 	}
-	if o.Status.State == v1alpha1.SessionEstablished {
-		s.Problem, s.LastError = "", s.Problem
+	if obj.Status.State == v1alpha1.SessionEstablished {
+		s.LastError = obj.Status.LastError
+	} else {
+		s.Problem = obj.Status.LastError
 	}
-	s.Node, s.Peer = sessionNames(o)
-	if o.Status.Since != nil {
-		s.Since = stamp(*o.Status.Since)
+	if obj.Status.Since != nil {
+		s.Since = timestamp(obj.Status.Since.Time)
 	}
 	return s
 }
 
-// session joins what is wanted with what the node reports.
-func (v *View) session(node model.NodeName, w *bgp.Session) Session {
-	s := Session{Node: string(node), Peer: w.Peer}
-	obj, down := v.sessions[[2]string{s.Node, s.Peer}], v.silent(node)
+// session combines a desired session with the node's report of it.
+func (v *View) session(node model.NodeName, desired *bgp.Session) Session {
+	s := Session{Node: string(node), Peer: desired.Peer}
+	obj := v.sessions[sessionID{node: s.Node, peer: s.Peer}]
+	stale := v.whyStale(node)
 	switch {
 	case obj != nil:
-		s = reported(obj)
-		if down != "" {
-			s.Problem = down + ". This is its last report"
+		s = reportedSession(obj)
+		if stale != "" {
+			s.Problem = stale + ". This is its last report"
 		}
-	case down != "":
-		s.Problem = down
+	case stale != "":
+		s.Problem = stale
 	default:
 		s.Problem = "the speaker has not reported the session yet"
 	}
-	if s.Address == "" && w.Key.Address.IsValid() {
-		s.Address = w.Key.Address.String()
+	if s.Address == "" && desired.Key.Address.IsValid() {
+		s.Address = desired.Key.Address.String()
 	}
-	s.Wanted = len(w.Routes)
+	s.Desired = len(desired.Routes)
 	return s
 }
 
-// Routes lists what nodes want routers to have, by node, peer and prefix.
+// Routes lists the routes that nodes should announce, sorted by node, peer and prefix. It returns an error if the
+// filter names an unknown object.
 func (v *View) Routes(f BGPFilter) ([]Route, error) {
-	if err := v.checkBGP(f); err != nil {
+	if err := v.validateFilter(f); err != nil {
 		return nil, err
 	}
 	out := []Route{}
-	v.eachSession(f, func(node model.NodeName, s *bgp.Session, w *bgp.Desired) {
-		out = append(out, v.routes(node, s, w, f.Service)...)
+	v.eachSession(f, func(node model.NodeName, s *bgp.Session, plan *bgp.Desired) {
+		out = append(out, v.routes(node, s, plan, f.Service)...)
 	})
-	slices.SortStableFunc(out, func(a, b Route) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer)) })
+	slices.SortStableFunc(out, func(a, b Route) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer))
+	})
 	return out, nil
 }
 
-func (v *View) routes(node model.NodeName, s *bgp.Session, w *bgp.Desired, of model.ServiceKey) []Route {
+// routes returns the desired routes of a session for one Service or, if the key is zero, for all.
+func (v *View) routes(node model.NodeName, s *bgp.Session, plan *bgp.Desired, service model.ServiceKey) []Route {
 	var out []Route
-	up := v.session(node, s).State == string(v1alpha1.SessionEstablished)
-	services := servicesOf(s, w)
-	for _, x := range s.Routes {
-		if of != (model.ServiceKey{}) && !slices.Contains(services[x.Prefix], of) {
+	established := v.session(node, s).State == string(v1alpha1.SessionEstablished)
+	internal := s.Key.LocalAS == s.Key.PeerAS || s.Key.Dynamic == "internal"
+	services := servicesByPrefix(s, plan)
+	for _, desired := range s.Routes {
+		if service != (model.ServiceKey{}) && !slices.Contains(services[desired.Prefix], service) {
 			continue
 		}
 		r := Route{
-			Node: string(node), Peer: s.Peer, Prefix: x.Prefix, MED: x.MED,
-			Communities: communities(x.Attributes), Bandwidth: x.Bandwidth, Established: up,
+			Node:        string(node),
+			Peer:        s.Peer,
+			Prefix:      desired.Prefix,
+			MED:         desired.MED,
+			Communities: formatCommunities(desired.Attributes),
+			Bandwidth:   desired.Bandwidth,
+			Established: established,
 		}
-		if s.Key.LocalAS == s.Key.PeerAS || s.Key.Dynamic == "internal" {
-			r.LocalPref = x.LocalPref // others are not told (RFC 4271, section 5.1.5)
+		if internal {
+			r.LocalPref = desired.LocalPref // not sent to external peers (RFC 4271, section 5.1.5)
 		} else {
-			r.Prepend = x.Prepend
+			r.Prepend = desired.Prepend
 		}
-		for _, key := range services[x.Prefix] {
+		for _, key := range services[desired.Prefix] {
 			r.Services = append(r.Services, key.String())
 		}
 		out = append(out, r)
@@ -210,17 +265,21 @@ func (v *View) routes(node model.NodeName, s *bgp.Session, w *bgp.Desired, of mo
 	return out
 }
 
-// servicesOf returns for each route of a session the Services that have an address in it, sorted.
-func servicesOf(s *bgp.Session, w *bgp.Desired) map[netip.Prefix][]model.ServiceKey {
-	out, lengths := make(map[netip.Prefix][]model.ServiceKey, len(s.Routes)), map[int]bool{}
-	for _, x := range s.Routes {
-		lengths[x.Prefix.Bits()] = true
+// servicesByPrefix returns for each route of a session the sorted Services that have an IP in it.
+func servicesByPrefix(s *bgp.Session, plan *bgp.Desired) map[netip.Prefix][]model.ServiceKey {
+	lengths := map[int]bool{}
+	for _, r := range s.Routes {
+		lengths[r.Prefix.Bits()] = true
 	}
-	for _, sp := range w.Services {
-		for _, ip := range sp.Addresses {
-			for bits := range lengths { // each has a list of its own
-				if prefix, err := ip.Prefix(bits); err == nil && slices.Contains(sp.Peers, s.Peer) {
-					out[prefix] = append(out[prefix], sp.Service)
+	out := make(map[netip.Prefix][]model.ServiceKey, len(s.Routes))
+	for _, svc := range plan.Services {
+		if !slices.Contains(svc.Peers, s.Peer) {
+			continue
+		}
+		for _, ip := range svc.Addresses {
+			for bits := range lengths { // the order does not matter: each length appends to another list
+				if prefix, err := ip.Prefix(bits); err == nil {
+					out[prefix] = append(out[prefix], svc.Service)
 				}
 			}
 		}
@@ -231,7 +290,8 @@ func servicesOf(s *bgp.Session, w *bgp.Desired) map[netip.Prefix][]model.Service
 	return out
 }
 
-func communities(a bgp.Attributes) []string {
+// formatCommunities returns standard (RFC 1997) and large (RFC 8092) communities as a BGPAdvertisement spells them.
+func formatCommunities(a bgp.Attributes) []string {
 	var out []string
 	for _, c := range a.Communities {
 		out = append(out, fmt.Sprintf("%d:%d", c>>16, c&0xffff))
@@ -245,9 +305,11 @@ func communities(a bgp.Attributes) []string {
 // PrintSessions writes the list as table, wide, json or yaml.
 func PrintSessions(w io.Writer, list []Session, format string) error {
 	return table[Session]{
-		titles: []string{"NODE", "PEER", "ADDRESS", "STATE", "SINCE", "PREFIXES", "BFD", "PROBLEM", "LAST ERROR"}, wide: 1,
+		titles:     []string{"NODE", "PEER", "ADDRESS", "STATE", "SINCE", "PREFIXES", "BFD", "PROBLEM"},
+		wideTitles: []string{"LAST ERROR"},
 		cells: func(s *Session, _ int) []string {
-			return []string{s.Node, s.Peer, s.Address, s.State, s.Since, fmt.Sprintf("%d/%d", s.Prefixes, s.Wanted), s.BFD, s.Problem, s.LastError}
+			prefixes := fmt.Sprintf("%d/%d", s.Prefixes, s.Desired)
+			return []string{s.Node, s.Peer, s.Address, s.State, s.Since, prefixes, s.BFD, s.Problem, s.LastError}
 		},
 	}.print(w, format, list, map[string]any{"sessions": list})
 }
@@ -255,24 +317,32 @@ func PrintSessions(w io.Writer, list []Session, format string) error {
 // PrintRoutes writes the list as table, wide, json or yaml.
 func PrintRoutes(w io.Writer, list []Route, format string) error {
 	return table[Route]{
-		titles: []string{"PREFIX", "NODE", "PEER", "SESSION", "LOCAL PREF", "COMMUNITIES", "SERVICES", "PREPEND", "MED"}, wide: 2,
-		cells: func(r *Route, most int) []string {
-			session, pref := "down", ""
-			if r.Established {
-				session = "up"
-			}
+		titles:     []string{"PREFIX", "NODE", "PEER", "SESSION", "LOCAL PREF", "COMMUNITIES", "SERVICES"},
+		wideTitles: []string{"PREPEND", "MED"},
+		cells: func(r *Route, limit int) []string {
+			localPref := ""
 			if r.LocalPref != 0 {
-				pref = fmt.Sprint(r.LocalPref)
+				localPref = fmt.Sprint(r.LocalPref)
 			}
 			return []string{
-				r.Prefix.String(), r.Node, r.Peer, session, pref, strings.Join(r.Communities, ","), short(r.Services, most),
+				r.Prefix.String(), r.Node, r.Peer, upOrDown(r.Established), localPref,
+				strings.Join(r.Communities, ","), abbreviate(r.Services, limit),
 				fmt.Sprint(r.Prepend), fmt.Sprint(r.MED),
 			}
 		},
 	}.print(w, format, list, map[string]any{"routes": list})
 }
 
-// carries reports whether sessions with a peer carry the family of an address.
-func (v *View) carries(peer string, a netip.Addr) bool {
-	return slices.ContainsFunc(v.snap.Peers, func(p model.Peer) bool { return p.Name == peer && p.Carries(model.FamilyOf(a)) })
+func upOrDown(up bool) string {
+	if up {
+		return "up"
+	}
+	return "down"
+}
+
+// carries reports whether the sessions with a BGPPeer are configured for the family of an IP.
+func (v *View) carries(peer string, ip netip.Addr) bool {
+	return slices.ContainsFunc(v.snap.Peers, func(p model.Peer) bool {
+		return p.Name == peer && p.Carries(model.FamilyOf(ip))
+	})
 }

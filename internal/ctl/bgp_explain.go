@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -17,253 +16,305 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// Path is what becomes of a Service's routes between one node and one router.
+// Path says whether one node announces a Service to one router and, if not, why.
 type Path struct {
+	// Node is empty if the reason is the same for all nodes.
 	Node string `json:"node"`
 	// Peer is empty if the reason is the same for all routers.
 	Peer string `json:"peer,omitempty"`
-	// Announced: the router has the routes, as far as the node reports.
+	// Announced is true if the node reports that the router has the routes.
 	Announced bool        `json:"announced"`
 	Reason    reason.Code `json:"reason"`
 	Text      string      `json:"text"`
 	Fix       string      `json:"fix,omitempty"`
 }
 
-// ExplainBGP says for each node and router why the router has the routes of a
-// Service, or why not, and what to do.
+// Advice for a Service of which one IP family is not announced.
+const (
+	// unsentFamilyFix applies if the session is configured for the family, but cannot carry it.
+	unsentFamilyFix = "Activate the family for this neighbor on the router, " +
+		"and see whether the node has an address of it."
+	// missingFamilyFix applies if no session is configured for the family.
+	missingFamilyFix = "Set dualStackAddressFamily of the BGPPeer, and activate the family on the router; " +
+		"or add a BGPPeer with an address of that family."
+)
+
+func newPath(node model.NodeName, peer string, why reason.Reason, fix string) Path {
+	return Path{Node: string(node), Peer: peer, Reason: why.Code, Text: why.Text, Fix: fix}
+}
+
+// configured reports whether the configuration has the node announce the Service to the router, whether or not that
+// works now.
+func (p Path) configured() bool {
+	return p.Announced || p.Reason == reason.NoSession || p.Reason == reason.ProxyNotReady
+}
+
+// ExplainBGP returns a Path for each node and router that the filter selects. The filter must name a Service. It
+// returns an error if the filter names an unknown object.
 func (v *View) ExplainBGP(f BGPFilter) ([]Path, error) {
-	if err := v.checkBGP(f); err != nil {
+	if err := v.validateFilter(f); err != nil {
 		return nil, err
 	}
 	svc, ok := v.service(f.Service)
 	if !ok {
-		return nil, v.unserved(f.Service)
+		return nil, v.notServedError(f.Service)
 	}
 	return v.paths(svc, f), nil
 }
 
+// paths is ExplainBGP for a valid filter.
 func (v *View) paths(svc *model.Service, f BGPFilter) []Path {
-	if verdict := v.announce.Verdict(announce.ProtocolBGP, f.Service); verdict.Code != "" && verdict.Code != reason.NoCandidate {
-		fix := fixOf(verdict.Code)
-		if verdict.Code == reason.NoAdvertisement { // the list of reasons thinks of ARP and NDP
-			fix = "Create a BGPAdvertisement, or have one select the Service and the pool of its address."
-			if _, l2 := v.announce.Group(f.Service); l2 {
-				fix = "If the Service needs only layer 2, see heraldctl explain service. Otherwise create a BGPAdvertisement that selects the Service."
-			}
-		}
-		return []Path{path("", "", verdict, fix)}
+	verdict := v.announce.Verdict(announce.ProtocolBGP, svc.Key)
+	if verdict.Code != "" && verdict.Code != reason.NoCandidate {
+		return []Path{newPath("", "", verdict, v.bgpFix(svc.Key, verdict.Code))}
 	}
-	out, snap := []Path{}, v.scope(svc, f)
+	out := []Path{}
+	snap := v.planningScope(svc, f)
 	for i := range v.snap.Nodes {
-		node := &v.snap.Nodes[i]
-		if f.Node != "" && f.Node != string(node.Name) {
-			continue
-		}
-		why := v.announce.Explain(announce.ProtocolBGP, f.Service, node.Name)
-		if why.Code != "" && why.Code != reason.NodeNoPeer {
-			why.Text = withoutNode(why.Text, string(node.Name))
-			out = append(out, path(string(node.Name), "", why, fixOf(why.Code)))
-			continue
-		}
-		w := v.wanted(snap, node.Name, announce.Plan(snap, node.Name).BGP)
-		for p := range v.snap.Peers {
-			if peer := &v.snap.Peers[p]; f.admits(string(node.Name), peer.Name) {
-				out = append(out, v.pathsTo(svc, node, peer, &w)...)
-			}
-		}
-		if len(v.snap.Peers) == 0 {
-			out = append(out, path(string(node.Name), "", reason.New(reason.NodeNoPeer, "there is no valid BGPPeer"), "Create a BGPPeer for each router."))
+		if node := &v.snap.Nodes[i]; admits(f.Node, string(node.Name)) {
+			out = append(out, v.nodePaths(snap, svc, node, f)...)
 		}
 	}
-	// If some ways are open, the others are most likely closed on purpose.
-	some := slices.ContainsFunc(out, Path.open)
-	for i := range out {
-		if some && !out[i].open() {
-			out[i].Fix = ""
+	// If some paths are configured, the others are most likely left out on purpose, and need no fix.
+	if slices.ContainsFunc(out, Path.configured) {
+		for i := range out {
+			if !out[i].configured() {
+				out[i].Fix = ""
+			}
 		}
 	}
 	return out
 }
 
-// open reports whether the configuration has the node announce the Service to the router.
-func (p Path) open() bool {
-	return p.Announced || p.Reason == reason.NoSession || p.Reason == reason.ProxyNotReady
-}
-
-// mostPlanned bounds nodes times Services in the plans for one explanation.
-const mostPlanned = 50_000
-
-// scope returns the snapshot from which the routes of each node are planned. In a large cluster, it has only the Services with
-// the addresses of this one. Then a router that has some routes, and not all, goes unnoticed.
-func (v *View) scope(svc *model.Service, f BGPFilter) *model.Snapshot {
-	if f.Node != "" || len(v.snap.Nodes)*len(v.snap.Services) <= mostPlanned {
-		return &v.snap
+// bgpFix returns the advice for a reason that keeps all nodes from announcing a Service with BGP.
+func (v *View) bgpFix(key model.ServiceKey, code reason.Code) string {
+	if code != reason.NoAdvertisement {
+		return fixOf(code)
 	}
-	narrow := v.snap
-	narrow.L2Advertisements, narrow.Services = nil, slices.DeleteFunc(slices.Clone(v.snap.Services), func(s model.Service) bool {
-		return !slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return slices.Contains(svc.Assigned, ip) })
-	})
-	return &narrow
+	// The standard advice for this reason is about L2.
+	if _, hasL2 := v.announce.Group(key); hasL2 {
+		return "If the Service needs only layer 2, see heraldctl explain service. " +
+			"Otherwise create a BGPAdvertisement that selects the Service."
+	}
+	return "Create a BGPAdvertisement, or have one select the Service and the pool of its address."
 }
 
-func path(node, peer string, why reason.Reason, fix string) Path {
-	return Path{Node: node, Peer: peer, Reason: why.Code, Text: why.Text, Fix: fix}
-}
-
+// fixOf returns the standard advice for a reason, or "" if there is none.
 func fixOf(code reason.Code) string {
 	info, _ := reason.Lookup(code)
 	return info.Fix
 }
 
-// pathsTo explains the sessions that one node has for one BGPPeer; the node may announce the Service.
-func (v *View) pathsTo(svc *model.Service, node *model.Node, peer *model.Peer, w *bgp.Desired) (out []Path) {
-	for i := range w.Sessions {
-		if name, _ := bgp.SplitName(w.Sessions[i].Peer); name == peer.Name {
-			out = append(out, v.path(svc, node, &w.Sessions[i], w))
-		}
+// maxPlanSize limits the product of nodes and Services for which one explanation plans routes.
+const maxPlanSize = 50_000
+
+// planningScope returns the snapshot from which each node's routes are planned. In a large cluster it has only the
+// Services that share an IP with svc. Then a router that has only some of its routes goes unnoticed.
+func (v *View) planningScope(svc *model.Service, f BGPFilter) *model.Snapshot {
+	if f.Node != "" || len(v.snap.Nodes)*len(v.snap.Services) <= maxPlanSize {
+		return &v.snap
 	}
-	if out == nil {
-		return []Path{path(string(node.Name), peer.Name, reason.New(reason.NodeNoPeer, "the BGPPeer does not select the node"),
-			"Change nodeSelectors of the BGPPeer, or the labels of the node.")}
+	narrow := v.snap
+	narrow.L2Advertisements = nil
+	narrow.Services = slices.DeleteFunc(slices.Clone(v.snap.Services), func(s model.Service) bool {
+		return !slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return slices.Contains(svc.Assigned, ip) })
+	})
+	return &narrow
+}
+
+// nodePaths returns the paths from one node to the routers that the filter selects. Routes are planned from snap.
+func (v *View) nodePaths(snap *model.Snapshot, svc *model.Service, node *model.Node, f BGPFilter) []Path {
+	why := v.announce.Explain(announce.ProtocolBGP, svc.Key, node.Name)
+	if why.Code != "" && why.Code != reason.NodeNoPeer {
+		why.Text = trimNodeName(why.Text, string(node.Name))
+		return []Path{newPath(node.Name, "", why, fixOf(why.Code))}
+	}
+	if len(v.snap.Peers) == 0 {
+		why = reason.New(reason.NodeNoPeer, "there is no valid BGPPeer")
+		return []Path{newPath(node.Name, "", why, "Create a BGPPeer for each router.")}
+	}
+	var out []Path
+	plan := v.planBGP(snap, node.Name, announce.Plan(snap, node.Name).BGP)
+	for i := range v.snap.Peers {
+		if peer := v.snap.Peers[i].Name; f.admits(string(node.Name), peer) {
+			out = append(out, v.peerPaths(svc, node, peer, &plan)...)
+		}
 	}
 	return out
 }
 
-// path explains one session.
-func (v *View) path(svc *model.Service, node *model.Node, session *bgp.Session, w *bgp.Desired) Path {
-	at := func(why reason.Reason, fix string) Path { return path(string(node.Name), session.Peer, why, fix) }
-	routes := v.routes(node.Name, session, w, svc.Key)
+// peerPaths returns a path for each session that an eligible node has for one BGPPeer.
+func (v *View) peerPaths(svc *model.Service, node *model.Node, peer string, plan *bgp.Desired) []Path {
+	var out []Path
+	for i := range plan.Sessions {
+		session := &plan.Sessions[i]
+		if name, _ := bgp.SplitName(session.Peer); name != peer {
+			continue
+		}
+		why, fix := v.explainSession(svc, node, session, plan)
+		p := newPath(node.Name, session.Peer, why, fix)
+		p.Announced = why.Code == reason.Announcing
+		out = append(out, p)
+	}
+	if out == nil {
+		why := reason.New(reason.NodeNoPeer, "the BGPPeer does not select the node")
+		return []Path{newPath(node.Name, peer, why, "Change nodeSelectors of the BGPPeer, or the labels of the node.")}
+	}
+	return out
+}
+
+// explainSession says whether one session of a node's plan carries the routes of a Service, and what to do if not.
+func (v *View) explainSession(
+	svc *model.Service, node *model.Node, desired *bgp.Session, plan *bgp.Desired,
+) (why reason.Reason, fix string) {
+	routes := v.routes(node.Name, desired, plan, svc.Key)
 	if len(routes) == 0 {
-		return at(v.noRoute(svc, node, session))
+		return v.whyNoRoute(svc, node, desired)
 	}
-	s := v.session(node.Name, session)
-	var prefixes []netip.Prefix
+	s := v.session(node.Name, desired)
+	var sendable []netip.Prefix
 	for i := range routes {
-		if s.sends(routes[i].Prefix) {
-			prefixes = append(prefixes, routes[i].Prefix)
+		if s.canSend(routes[i].Prefix) {
+			sendable = append(sendable, routes[i].Prefix)
 		}
 	}
-	_, rough := v.statusLimit()
-	due := v.dueRoutes(&s, session, w)
+	lastError := asSuffix(s.LastError)
 	switch {
-	case s.State != string(v1alpha1.SessionEstablished) || s.Problem != "":
-		text := "the session is " + cmp.Or(s.State, "unknown")
-		if s.Problem != "" {
-			text += ": " + s.Problem
-		}
-		return at(reason.New(reason.NoSession, "%s", text), v.sessionFix(node.Name))
-	case len(prefixes) == 0:
-		return at(reason.New(reason.NoSession, "the session is up, but without this family%s", after(s.LastError)), unsentFix)
-	case v.waits(node.Name, svc.Key):
-		return at(held(svc))
-	case s.Prefixes < due && (!rough || !status.Roughly(s.Prefixes, due)):
-		return at(reason.New(reason.NoSession, "the session is up, but the router has %d of %s so far%s", s.Prefixes, plural(s.Wanted, "route"), after(s.LastError)),
-			"Wait a moment. If this continues, check that the router accepts this address family and reads its messages.")
+	case !s.working():
+		why = reason.New(reason.NoSession, "the session is %s%s", cmp.Or(s.State, "unknown"), asSuffix(s.Problem))
+		return why, v.sessionFix(node.Name)
+	case len(sendable) == 0:
+		return reason.New(reason.NoSession, "the session is up, but without this family%s", lastError), unsentFamilyFix
+	case v.holdsBack(node.Name, svc.Key):
+		return whyHeldBack(svc)
+	case v.routesMissing(&s, desired, plan):
+		why = reason.New(reason.NoSession, "the session is up, but the router has %d of %s so far%s",
+			s.Prefixes, plural(s.Desired, "route"), lastError)
+		return why, "Wait a moment. If this continues, " +
+			"check that the router accepts this address family and reads its messages."
 	}
-	p := at(reason.New(reason.Announcing, "the router has %s", enumerate(prefixes, 4)), "")
-	if i := slices.IndexFunc(w.Services, func(sp bgp.ServicePeers) bool { return sp.Service == svc.Key }); len(w.Services[i].Uncarried) > 0 {
-		p.Text += fmt.Sprintf(", but not %s: no session of the node carries that family", enumerate(w.Services[i].Uncarried, 2))
-		p.Fix = familyFix
-	} else if len(prefixes) < len(routes) {
-		p.Text, p.Fix = p.Text+", but not the other family"+after(s.LastError), unsentFix
+
+	why = reason.New(reason.Announcing, "the router has %s", enumerate(sendable, 4))
+	i := slices.IndexFunc(plan.Services, func(sp bgp.ServicePeers) bool { return sp.Service == svc.Key })
+	if uncarried := plan.Services[i].Uncarried; len(uncarried) > 0 {
+		why.Text += fmt.Sprintf(", but not %s: no session of the node carries that family", enumerate(uncarried, 2))
+		return why, missingFamilyFix
 	}
-	p.Announced = true
-	return p
+	if len(sendable) < len(routes) {
+		why.Text += ", but not the other family" + lastError
+		return why, unsentFamilyFix
+	}
+	return why, ""
 }
 
-// held says why a node whose session is up does not announce a Service yet.
-func held(svc *model.Service) (reason.Reason, string) {
+// whyHeldBack says why a node whose session is up does not announce a Service yet.
+func whyHeldBack(svc *model.Service) (why reason.Reason, fix string) {
 	if svc.HealthPort == 0 {
-		return reason.New(reason.ProxyNotReady, "the session is up, and the speaker does not announce it yet"), "Wait a moment. If this continues, see the log of the speaker."
+		why = reason.New(reason.ProxyNotReady, "the session is up, and the speaker does not announce it yet")
+		return why, "Wait a moment. If this continues, see the log of the speaker."
 	}
-	return reason.New(reason.ProxyNotReady, "the session is up; the speaker waits until kube-proxy says at port %d that it serves the Service", svc.HealthPort),
-		fixOf(reason.ProxyNotReady)
+	why = reason.New(reason.ProxyNotReady,
+		"the session is up; the speaker waits until kube-proxy says at port %d that it serves the Service",
+		svc.HealthPort)
+	return why, fixOf(reason.ProxyNotReady)
 }
 
-// waits is whether a node says that it holds the routes of a Service back.
-func (v *View) waits(node model.NodeName, key model.ServiceKey) bool {
-	p := announce.PathOf(v.routed[key], node)
+// holdsBack reports whether a node delays the routes of a Service until kube-proxy serves it.
+func (v *View) holdsBack(node model.NodeName, key model.ServiceKey) bool {
+	p := announce.PathOf(v.bgpPaths[key], node)
 	return p != nil && p.Waiting
 }
 
-// dueRoutes is how many routes the router should have by now: not those that the session cannot carry, or that are for Services
-// only that the node does not announce yet.
-func (v *View) dueRoutes(reported *Session, s *bgp.Session, w *bgp.Desired) int {
-	count, services := 0, servicesOf(s, w)
-	for _, x := range s.Routes {
-		if reported.sends(x.Prefix) && slices.ContainsFunc(services[x.Prefix], func(key model.ServiceKey) bool { return !v.waits(model.NodeName(reported.Node), key) }) {
-			count++
+// routesMissing reports whether the router has been sent fewer routes than it should have by now. Routes that the
+// session cannot carry, or that the node holds back, are not expected.
+func (v *View) routesMissing(reported *Session, desired *bgp.Session, plan *bgp.Desired) bool {
+	services := servicesByPrefix(desired, plan)
+	released := func(key model.ServiceKey) bool { return !v.holdsBack(model.NodeName(reported.Node), key) }
+	expected := 0
+	for _, r := range desired.Routes {
+		if reported.canSend(r.Prefix) && slices.ContainsFunc(services[r.Prefix], released) {
+			expected++
 		}
 	}
-	return count
+	// Above the limit for ServiceBGPStatus objects, speakers report only approximate counts.
+	if _, approximate := v.statusLimit(); approximate && status.Roughly(reported.Prefixes, expected) {
+		return false
+	}
+	return reported.Prefixes < expected
 }
 
-// sessionFix says what to do about a session of a node that does not work.
+// sessionFix returns the advice for a session of the node that does not work.
 func (v *View) sessionFix(node model.NodeName) string {
-	if v.silent(node) != "" {
+	if v.whyStale(node) != "" {
 		return "See whether the node and its speaker run."
 	}
 	return "Repair the session: docs/bgp.md says what to do for each error."
 }
 
-const unsentFix = "Activate the family for this neighbor on the router, and see whether the node has an address of it."
-
-const familyFix = "Set dualStackAddressFamily of the BGPPeer, and activate the family on the router; or add a BGPPeer with an address of that family."
-
-// after appends what a session says besides that it is up.
-func after(text string) string {
+// asSuffix returns ": text" for appending to a sentence, or "" if the text is empty.
+func asSuffix(text string) string {
 	if text == "" {
 		return ""
 	}
 	return ": " + text
 }
 
-// noRoute says why a session that exists carries no route of the Service.
-func (v *View) noRoute(svc *model.Service, node *model.Node, session *bgp.Session) (reason.Reason, string) {
-	covering, others := []string{}, []string{}
+// whyNoRoute says why a desired session has no route for the Service.
+func (v *View) whyNoRoute(svc *model.Service, node *model.Node, session *bgp.Session) (why reason.Reason, fix string) {
 	peer, _ := bgp.SplitName(session.Peer)
+	covering := 0
+	var forOtherPeers []string
 	for i := range v.snap.BGPAdvertisements {
 		ad := &v.snap.BGPAdvertisements[i]
-		pools := slices.ContainsFunc(svc.Assigned, func(ip netip.Addr) bool {
-			at := slices.Index(svc.Assigned, ip)
-			return ad.AllPools || ad.SelectsPool(v.poolOf(svc, at))
-		})
-		if !pools || !ad.SelectsService(svc.Labels) || !ad.SelectsNode(node.Labels) {
+		if !v.covers(ad, svc) || !ad.SelectsNode(node.Labels) {
 			continue
 		}
-		covering = append(covering, ad.Name)
+		covering++
 		if len(ad.Peers) > 0 && !slices.Contains(ad.Peers, peer) {
-			others = append(others, ad.Name)
+			forOtherPeers = append(forOtherPeers, ad.Name)
 		}
 	}
-	if len(covering) > 0 && len(covering) == len(others) {
-		return reason.New(reason.NodeNoPeer, "peers of BGPAdvertisement %s does not name it", enumerate(others, 3)),
-			fmt.Sprintf("Add %s to peers of the BGPAdvertisement.", peer)
+	if covering > 0 && covering == len(forOtherPeers) {
+		why = reason.New(reason.NodeNoPeer, "peers of BGPAdvertisement %s does not name it",
+			enumerate(forOtherPeers, 3))
+		return why, fmt.Sprintf("Add %s to peers of the BGPAdvertisement.", peer)
 	}
-	carried := func(ip netip.Addr) bool { return ip.Is4() && session.Key.V4 || ip.Is6() && session.Key.V6 }
-	if !slices.ContainsFunc(svc.Assigned, carried) {
-		return reason.New(reason.NodeNoPeer, "the session does not carry the family of %s", enumerate(svc.Assigned, 2)),
-			familyFix
+
+	ips := enumerate(svc.Assigned, 2)
+	carriesV4 := session.Key.V4 && slices.ContainsFunc(svc.Assigned, netip.Addr.Is4)
+	carriesV6 := session.Key.V6 && slices.ContainsFunc(svc.Assigned, netip.Addr.Is6)
+	if !carriesV4 && !carriesV6 {
+		return reason.New(reason.NodeNoPeer, "the session does not carry the family of %s", ips), missingFamilyFix
 	}
-	return reason.New(reason.NodeNotSelected, "no BGPAdvertisement for this router covers %s", enumerate(svc.Assigned, 2)),
-		"Have a BGPAdvertisement for the router select the Service."
+	why = reason.New(reason.NodeNotSelected, "no BGPAdvertisement for this router covers %s", ips)
+	return why, "Have a BGPAdvertisement for the router select the Service."
 }
 
-// PrintPaths writes the list as table, wide, json or yaml, and below a table
-// what to do.
+// covers reports whether an advertisement selects a Service, and the pool of at least one of its IPs.
+func (v *View) covers(ad *model.BGPAdvertisement, svc *model.Service) bool {
+	for i := range svc.Assigned {
+		if ad.AllPools || ad.SelectsPool(v.poolOf(svc, i)) {
+			return ad.SelectsService(svc.Labels)
+		}
+	}
+	return false
+}
+
+// PrintPaths writes the list as table, wide, json or yaml. A table is followed by the distinct fixes.
 func PrintPaths(w io.Writer, list []Path, format string) error {
-	var fixes []string
 	err := table[Path]{
 		titles: []string{"NODE", "PEER", "REASON", "WHY"},
-		cells: func(p *Path, _ int) []string {
-			if fix := fmt.Sprintf("%s: %s", p.Reason, p.Fix); p.Fix != "" && !slices.Contains(fixes, fix) {
-				fixes = append(fixes, fix)
-			}
-			return []string{p.Node, p.Peer, string(p.Reason), p.Text}
-		},
+		cells:  func(p *Path, _ int) []string { return []string{p.Node, p.Peer, string(p.Reason), p.Text} },
 	}.print(w, format, list, map[string]any{"paths": list})
-	if err == nil && len(fixes) > 0 {
-		_, err = io.WriteString(w, "\nWhat to do\n"+aligned(fixes))
+	if err != nil || !humanReadable(format) {
+		return err
 	}
+	var fixes []string
+	for _, p := range list {
+		if fix := fmt.Sprintf("%s: %s", p.Reason, p.Fix); p.Fix != "" && !slices.Contains(fixes, fix) {
+			fixes = append(fixes, fix)
+		}
+	}
+	_, err = io.WriteString(w, section("What to do", fixes))
 	return err
 }

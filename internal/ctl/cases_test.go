@@ -20,22 +20,21 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-var update = flag.Bool("update", false, "write what is said into the cases")
+var update = flag.Bool("update", false, "write the actual output into the cases")
 
-// now is when the reading is made.
+// now is the time of the snapshot.
 var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // TestCases runs testdata/*.txtar. Each file has a sentence on top, then
 // sections: one or more named cluster, whose objects are in an API server, and
-// for each question a section named as on the command line, with the answer:
+// for each command a section named as on the command line, with its output:
 //
 //	-- three nodes --               stands for the objects of three-nodes.yaml
 //	-- cluster --                   YAML, as kubectl apply takes it
 //	-- explain service shop/web --
 //	-- addresses -o wide --
 //
-// The same question is asked again of a dump, in both formats, and must have
-// the same answer.
+// Each command also runs on a dump in both formats, and must give the same output.
 func TestCases(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*.txtar")
@@ -60,7 +59,7 @@ func runCase(t *testing.T, file string) {
 		t.Error("the case has no sentence on top")
 	}
 	var objects strings.Builder
-	asked := 0
+	commands := 0
 	for i := range archive.Files {
 		f := &archive.Files[i]
 		if f.Name == "cluster" || f.Name == "three nodes" {
@@ -70,27 +69,33 @@ func runCase(t *testing.T, file string) {
 			}
 			continue
 		}
-		asked++
+		commands++
 		args := strings.Fields(f.Name)
 		live := read(t, objects.String(), args)
-		got := answer(t, live, args)
-		for _, format := range []string{"yaml", "json"} {
-			if diff := cmp.Diff(got, answer(t, reload(t, live, format), args)); diff != "" {
-				t.Errorf("%s: a dump in %s says something else (-live +dump):\n%s", f.Name, format, diff)
-			}
-		}
+		got := runCommand(t, live, args)
+		checkDumps(t, live, args, got)
 		if *update {
 			f.Data = []byte(got)
 		} else if diff := cmp.Diff(string(f.Data), got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", f.Name, diff)
 		}
 	}
-	if asked == 0 {
-		t.Error("the case asks nothing")
+	if commands == 0 {
+		t.Error("the case has no command")
 	}
 	if *update {
 		if err := os.WriteFile(file, txtar.Format(archive), 0o600); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// checkDumps runs a command on dumps of the cluster in both formats, and expects the output for the live cluster.
+func checkDumps(t *testing.T, live *ctl.Cluster, args []string, want string) {
+	t.Helper()
+	for _, format := range []string{"yaml", "json"} {
+		if diff := cmp.Diff(want, runCommand(t, reload(t, live, format), args)); diff != "" {
+			t.Errorf("%s: a dump in %s gives other output (-live +dump):\n%s", args, format, diff)
 		}
 	}
 }
@@ -137,8 +142,8 @@ func key(text string) model.ServiceKey {
 	return model.ServiceKey{Namespace: ns, Name: name}
 }
 
-// answer answers one question; an error is an answer too.
-func answer(t *testing.T, c *ctl.Cluster, args []string) string {
+// runCommand returns the output of a command, or its error.
+func runCommand(t *testing.T, c *ctl.Cluster, args []string) string {
 	t.Helper()
 	var b bytes.Buffer
 	var err error
@@ -146,7 +151,8 @@ func answer(t *testing.T, c *ctl.Cluster, args []string) string {
 	case "explain":
 		err = ctl.NewView(c).Explain(&b, key(args[2]))
 	case "addresses":
-		f, output := ctl.Filter{}, "table"
+		f := ctl.Filter{}
+		output := "table"
 		for i := 1; i+1 < len(args); i += 2 {
 			switch args[i] {
 			case "-n":
@@ -169,11 +175,11 @@ func answer(t *testing.T, c *ctl.Cluster, args []string) string {
 		s := ctl.NewView(c).Status()
 		err = ctl.PrintStatus(&b, &s, output)
 	case "bgp":
-		err = answerBGP(&b, ctl.NewView(c), args[1:])
+		err = runBGP(&b, ctl.NewView(c), args[1:])
 	case "l2":
-		err = answerL2(&b, ctl.NewView(c), args[1:])
+		err = runL2(&b, ctl.NewView(c), args[1:])
 	default:
-		t.Fatalf("no such question: %s", args[0])
+		t.Fatalf("no such command: %s", args[0])
 	}
 	if err != nil {
 		return "error: " + err.Error() + "\n"
@@ -181,9 +187,9 @@ func answer(t *testing.T, c *ctl.Cluster, args []string) string {
 	return b.String()
 }
 
-// answerL2 answers heraldctl l2 owners [--node N] [-n NS] [-o FORMAT], and says
+// runL2 runs heraldctl l2 owners [--node N] [-n NS] [-o FORMAT], and says
 // what l2 move NS/NAME --to NODE, l2 drain NODE [--wait] and l2 balance would do.
-func answerL2(w io.Writer, v *ctl.View, args []string) error {
+func runL2(w io.Writer, v *ctl.View, args []string) error {
 	switch args[0] {
 	case "move":
 		m, done, err := v.Move(key(args[1]), args[3])
@@ -206,7 +212,8 @@ func answerL2(w io.Writer, v *ctl.View, args []string) error {
 		}
 		return nil
 	}
-	f, output := ctl.OwnersFilter{}, "table"
+	f := ctl.OwnersFilter{}
+	output := "table"
 	for i := 1; i+1 < len(args); i += 2 {
 		switch args[i] {
 		case "-n":
@@ -224,10 +231,11 @@ func answerL2(w io.Writer, v *ctl.View, args []string) error {
 	return ctl.PrintOwners(w, list, v.Shares(), output)
 }
 
-// answerBGP answers heraldctl bgp sessions, routes and explain.
-func answerBGP(w io.Writer, v *ctl.View, args []string) error {
-	f, output := ctl.BGPFilter{}, "table"
-	question := args[0]
+// runBGP runs heraldctl bgp sessions, routes and explain.
+func runBGP(w io.Writer, v *ctl.View, args []string) error {
+	f := ctl.BGPFilter{}
+	output := "table"
+	command := args[0]
 	if len(args)%2 == 0 { // NAMESPACE/NAME
 		f.Service = key(args[1])
 		args = args[1:]
@@ -242,7 +250,7 @@ func answerBGP(w io.Writer, v *ctl.View, args []string) error {
 			output = args[i+1]
 		}
 	}
-	switch question {
+	switch command {
 	case "sessions":
 		list, err := v.Sessions(f)
 		if err != nil {

@@ -14,31 +14,31 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Network is the way of a client from this machine (internal/driver/netcheck). It is used concurrently.
+// Network probes the network from the host that heraldctl runs on. internal/driver/netcheck implements it. It must be
+// safe for concurrent use.
 type Network interface {
-	// Route returns the address from which this machine sends to another one, and the interface if the other one is in its network.
-	Route(to netip.Addr) (from netip.Addr, link string, err error)
-	// Resolve returns all MAC addresses that answer ARP or NDP for each of some addresses of one family.
-	Resolve(link string, addresses []netip.Addr) (map[netip.Addr][]string, error)
+	// Route returns the source IP that this host uses for a destination and, if that is on-link, the interface.
+	Route(to netip.Addr) (from netip.Addr, iface string, err error)
+	// Resolve returns for each IP all MAC addresses that answer ARP or NDP. The IPs are of one family.
+	Resolve(iface string, ips []netip.Addr) (map[netip.Addr][]string, error)
 	// Connect opens a TCP connection, and closes it.
 	Connect(ctx context.Context, to netip.AddrPort) error
 }
 
-// Result is how a Step has ended.
+// Result is the outcome of a Step.
 type Result string
 
-// The results.
+// The outcomes of a Step.
 const (
 	Passed  Result = "ok"
 	Failed  Result = "failed"
 	Skipped Result = "skipped"
 )
 
-// Step is one part of the way to an address.
+// Step is one test on the path from this host to a VIP.
 type Step struct {
 	// Name is "Herald", "route", "ARP", "NDP", or a port such as "TCP/80".
 	Name   string `json:"name"`
@@ -47,210 +47,309 @@ type Step struct {
 	Fix    string `json:"fix,omitempty"`
 }
 
-// Check is the way to one address of a Service. A Service without an address has one Check, without Address.
+// Check is the result of testing one VIP of a Service. A Service without an IP has one Check, with no Address.
 type Check struct {
 	Service string     `json:"service"`
 	Address netip.Addr `json:"address,omitzero"`
-	Failed  bool       `json:"failed"`
-	Steps   []Step     `json:"steps"`
+	// Failed is true if any step has failed.
+	Failed bool   `json:"failed"`
+	Steps  []Step `json:"steps"`
 }
 
 const (
-	// checksAtOnce bounds the addresses that are checked at the same time.
-	checksAtOnce = 32
-	// connections is how many are made to each port: one Pod of several may fail.
-	connections = 3
+	// maxParallelChecks limits the VIPs that are checked at the same time.
+	maxParallelChecks = 32
+	// connectionsPerPort is more than one because only one of several Pods may be broken.
+	connectionsPerPort = 3
 )
 
-// Check tests a Service, or with the zero key all that Herald serves in a namespace (empty: in any).
+// Check tests whether this host reaches a Service. With the zero key, it tests all Services that Herald serves in the
+// namespace or, if that is empty, in any. It returns an error if Herald does not serve the named Service, or ctx ends.
 func (v *View) Check(ctx context.Context, net Network, namespace string, key model.ServiceKey) ([]Check, error) {
-	if _, ours := v.service(key); !ours && v.objects[key] != nil {
-		return nil, fmt.Errorf("the Service %s is not Herald's: heraldctl explain service %[1]s says why", key)
-	} else if !ours && key.Name != "" {
-		return nil, v.notFound(key)
+	services, err := v.servicesToCheck(namespace, key)
+	if err != nil {
+		return nil, err
 	}
-	var walks []*walk
-	reached := v.reached()
-	for _, obj := range v.cluster.Services {
-		svc, ours := v.service(model.ServiceKey{Namespace: obj.Namespace, Name: obj.Name})
-		if !ours || key.Name != "" && svc.Key != key || key.Name == "" && namespace != "" && obj.Namespace != namespace {
-			continue
+	var checkers []*checker
+	announced := v.announcedServices()
+	for _, svc := range services {
+		vips := svc.Assigned
+		if len(vips) == 0 {
+			vips = []netip.Addr{{}}
 		}
-		for i := range max(1, len(svc.Assigned)) {
-			w := &walk{view: v, net: net, svc: svc, Check: Check{Service: svc.Key.String()}}
-			if walks = append(walks, w); len(svc.Assigned) > 0 {
-				w.Address = svc.Assigned[i]
-			}
-			w.listen(reached[svc.Key])
+		for _, vip := range vips {
+			c := &checker{Check: Check{Service: svc.Key.String(), Address: vip}, view: v, net: net, svc: svc}
+			c.checkStatus(announced[svc.Key])
+			checkers = append(checkers, c)
 		}
 	}
 	var g errgroup.Group
-	g.SetLimit(checksAtOnce)
-	out := make([]Check, len(walks))
-	for i, w := range walks {
+	g.SetLimit(maxParallelChecks)
+	out := make([]Check, len(checkers))
+	for i, c := range checkers {
 		g.Go(func() error {
-			w.run(ctx)
-			out[i] = w.Check
+			c.checkNetwork(ctx)
+			out[i] = c.Check
 			return ctx.Err()
 		})
 	}
 	return out, g.Wait()
 }
 
-// walk makes one Check.
-type walk struct {
+// servicesToCheck returns the Services that the arguments of Check select, sorted by namespace and name.
+func (v *View) servicesToCheck(namespace string, key model.ServiceKey) ([]*model.Service, error) {
+	if svc, served := v.service(key); served {
+		return []*model.Service{svc}, nil
+	}
+	if v.objects[key] != nil {
+		return nil, fmt.Errorf("the Service %s is not Herald's: heraldctl explain service %[1]s says why", key)
+	}
+	if key.Name != "" {
+		return nil, v.notFoundError(key)
+	}
+	var out []*model.Service
+	for _, obj := range v.cluster.Services {
+		if svc, served := v.service(keyOf(obj)); served && admits(namespace, obj.Namespace) {
+			out = append(out, svc)
+		}
+	}
+	return out, nil
+}
+
+// checker runs the steps of one Check.
+type checker struct {
 	Check
-	view  *View
-	net   Network
-	svc   *model.Service
-	owner model.NodeName // answers for the address, says Herald; empty: no node does
-	from  netip.Addr
-	link  string
+	view *View
+	net  Network
+	svc  *model.Service
+
+	// Set by checkStatus.
+	owner      model.NodeName // the node that reports that it answers for the VIP; empty if there is none
+	knownFault bool           // Herald itself reports that the Service is unreachable
+
+	// Set by checkRoute.
+	source netip.Addr // this host's source IP for the VIP
+	iface  string     // the interface on which the VIP is on-link; empty if it is behind a router
 }
 
-func (w *walk) step(name string, r Result, fix, format string, args ...any) {
-	w.Steps, w.Failed = append(w.Steps, Step{name, r, fmt.Sprintf(format, args...), fix}), w.Failed || r == Failed
+func (c *checker) pass(name, text string) {
+	c.Steps = append(c.Steps, Step{Name: name, Result: Passed, Text: text})
 }
 
-// listen notes what Herald says.
-func (w *walk) listen(reached bool) {
-	v, key := w.view, w.svc.Key
-	if g, ok := v.announce.Group(key); ok && g.Has(w.Address) && len(v.owners(key)) > 0 {
-		w.owner = model.NodeName(v.owners(key)[0].node)
+func (c *checker) skip(name, text string) {
+	c.Steps = append(c.Steps, Step{Name: name, Result: Skipped, Text: text})
+}
+
+func (c *checker) fail(name, text, fix string) {
+	c.Steps = append(c.Steps, Step{Name: name, Result: Failed, Text: text, Fix: fix})
+	c.Failed = true
+}
+
+// checkStatus adds the first step: what Herald reports about the Service.
+func (c *checker) checkStatus(announced bool) {
+	const name = "Herald"
+	key := c.svc.Key
+	owners := c.view.owners(key)
+	if g, ok := c.view.announce.Group(key); ok && g.Has(c.Address) && len(owners) > 0 {
+		c.owner = model.NodeName(owners[0].node)
 	}
-	switch why, bad := v.whyUnreachable(w.svc, reached, condition(v.objects[key], api.ConditionAnnounced)); {
-	case bad:
-		w.step("Herald", Failed, "heraldctl explain service "+key.String(), "%s", why.Text)
-	case w.owner != "":
-		w.step("Herald", Passed, "", "says that %s answers", w.owner)
-	case reached:
-		w.step("Herald", Passed, "", "says that routers have a route")
+	why, unreachable := c.view.whyUnreachable(c.svc, announced)
+	c.knownFault = unreachable
+	switch {
+	case unreachable:
+		c.fail(name, why.Text, "heraldctl explain service "+key.String())
+	case c.owner != "":
+		c.pass(name, fmt.Sprintf("reports that %s answers", c.owner))
+	case announced:
+		c.pass(name, "reports that routers have a route")
 	default:
-		w.step("Herald", Skipped, "", "another load balancer has given the address")
+		c.skip(name, "another load balancer has given the address")
 	}
 }
 
-func (w *walk) run(ctx context.Context) {
-	if !w.Address.IsValid() || ctx.Err() != nil || !w.route() {
+// checkNetwork adds the steps that use the network: the route, ARP or NDP, and the ports.
+func (c *checker) checkNetwork(ctx context.Context) {
+	if !c.Address.IsValid() || ctx.Err() != nil {
 		return
 	}
-	for _, p := range w.svc.Ports {
-		if name := fmt.Sprintf("%s/%d", p.Protocol, p.Number); p.Protocol == "TCP" {
-			w.connect(ctx, name, netip.AddrPortFrom(w.Address, p.Number))
+	if proceed := c.checkRoute(); !proceed {
+		return
+	}
+	for _, p := range c.svc.Ports {
+		name := fmt.Sprintf("%s/%d", p.Protocol, p.Number)
+		if p.Protocol == "TCP" {
+			c.checkPort(ctx, name, netip.AddrPortFrom(c.Address, p.Number))
 		} else {
-			w.step(name, Skipped, "", "only TCP can be tested without knowing the protocol of the Pods")
+			c.skip(name, "only TCP can be tested without knowing the protocol of the Pods")
 		}
 	}
 }
 
-// route looks for the way to the address, and reports whether connections may work.
-func (w *walk) route() bool {
+// checkRoute looks up the route to the VIP, and resolves the VIP if it is on-link. It returns false if no connection
+// can succeed.
+func (c *checker) checkRoute() (proceed bool) {
+	const name = "route"
 	var err error
-	w.from, w.link, err = w.net.Route(w.Address)
+	c.source, c.iface, err = c.net.Route(c.Address)
 	switch {
 	case err != nil:
-		w.step("route", Failed, "Give this machine a route to the address, or run the check on a client that has one.", "no route from here")
+		c.fail(name, "no route from here",
+			"Give this host a route to the address, or run the check on a client that has one.")
 		return false
-	case w.from == w.Address || slices.ContainsFunc(w.view.snap.Nodes, func(n model.Node) bool { return slices.Contains(n.Addresses, w.from) }):
-		w.step("route", Skipped, "", "this machine is a node, so its own kube-proxy takes the connections: run the check on a client, too")
-	case w.link == "":
-		w.step("route", Passed, "", "from %s through a router", w.from)
+	case c.runsOnNode():
+		c.skip(name, "this host is a node, so its own kube-proxy takes the connections: run the check on a client, too")
+	case c.iface == "":
+		c.pass(name, fmt.Sprintf("from %s through a router", c.source))
 	default:
-		w.step("route", Passed, "", "from %s on %s, in the same network", w.from, w.link)
-		return w.resolve()
+		c.pass(name, fmt.Sprintf("from %s on %s, in the same subnet", c.source, c.iface))
+		return c.checkNeighbor()
 	}
 	return true
 }
 
-// resolve compares who answers for the address with what Herald says. It reports whether connections may work.
-func (w *walk) resolve() bool {
-	name, asked := "ARP", []netip.Addr{w.Address}
-	if w.Address.Is6() {
-		name = "NDP"
-	}
-	for _, n := range w.view.snap.Nodes {
-		for _, a := range n.Addresses {
-			if from, link, _ := w.net.Route(a); n.Name == w.owner && link == w.link && from == w.from {
-				asked = append(asked, a)
+// runsOnNode reports whether this host is a node of the cluster, judging by its source IP.
+func (c *checker) runsOnNode() bool {
+	hasSource := func(n model.Node) bool { return slices.Contains(n.Addresses, c.source) }
+	return c.source == c.Address || slices.ContainsFunc(c.view.snap.Nodes, hasSource)
+}
+
+// ownerIPsOnLink returns those IPs of the VIP's owner that this host reaches as it reaches the VIP.
+func (c *checker) ownerIPsOnLink() (ips []netip.Addr) {
+	for _, n := range c.view.snap.Nodes {
+		if n.Name != c.owner {
+			continue
+		}
+		for _, ip := range n.Addresses {
+			if source, iface, _ := c.net.Route(ip); iface == c.iface && source == c.source {
+				ips = append(ips, ip)
 			}
 		}
 	}
-	answers, err := w.net.Resolve(w.link, asked)
-	macs, own := answers[w.Address], answers[asked[len(asked)-1]]
+	return ips
+}
+
+// checkNeighbor compares the MAC addresses that answer ARP or NDP for the VIP with that of the reported owner. It
+// returns false if no connection can succeed.
+func (c *checker) checkNeighbor() (proceed bool) {
+	name := "ARP"
+	if c.Address.Is6() {
+		name = "NDP"
+	}
+	ownerIPs := c.ownerIPsOnLink()
+	answers, err := c.net.Resolve(c.iface, append([]netip.Addr{c.Address}, ownerIPs...))
+	macs := answers[c.Address]
+	var ownerMACs []string
+	if len(ownerIPs) > 0 {
+		ownerMACs = answers[ownerIPs[len(ownerIPs)-1]]
+	}
 	switch {
 	case err != nil:
-		w.step(name, Skipped, "", "needs root on Linux (%v)", err)
-	case len(macs) == 0 && w.owner == "" && w.Steps[0].Result == Failed:
-		w.step(name, Skipped, "", "no machine answers, as Herald says")
-	case len(macs) == 0 && w.owner == "":
-		w.step(name, Skipped, "", "no machine answers: without a route to the address, clients in its network need an L2Advertisement")
-	case len(macs) == 0:
-		w.step(name, Failed, `See whether the node is in this network. If it is a virtual machine, let it answer for other addresses: "MAC spoofing", `+
-			`"promiscuous mode", or "allowed address pairs" in OpenStack.`, "the answers of %s do not arrive", w.owner)
+		c.skip(name, fmt.Sprintf("needs root on Linux (%v)", err))
+	case len(macs) == 0 && c.owner != "":
+		c.fail(name, fmt.Sprintf("the answers of %s do not arrive", c.owner),
+			"See whether the node is on this L2 segment. If it is a virtual machine, let it answer for other "+
+				`addresses: "MAC spoofing", "promiscuous mode", or "allowed address pairs" in OpenStack.`)
 		return false
+	case len(macs) == 0 && c.knownFault:
+		c.skip(name, "no host answers, as Herald reports")
+	case len(macs) == 0:
+		c.skip(name, "no host answers: without a route to the address, clients in its subnet need an L2Advertisement")
 	case len(macs) > 1:
-		w.step(name, Failed, "Find the other machine. If all of them are nodes, and kube-proxy runs in IPVS mode, set strictARP: true.",
-			"several machines answer: %s", enumerate(macs, 5))
-	case len(asked) == 1 || len(own) == 0:
-		w.step(name, Passed, "", "%s answers; it is not known whose MAC address that is", macs[0])
-	case !slices.Contains(own, macs[0]):
-		w.step(name, Failed, "Find the machine with this MAC address. It may be another card of the node in the same network, or a proxy for ARP.",
-			"%s answers, but with another MAC address: %s, and the node has %s", w.owner, macs[0], own[0])
+		c.fail(name, "several hosts answer: "+enumerate(macs, 5),
+			"Find the other host. If all of them are nodes, and kube-proxy runs in IPVS mode, set strictARP: true.")
+	case len(ownerMACs) == 0:
+		c.pass(name, macs[0]+" answers; it is not known whose MAC address that is")
+	case !slices.Contains(ownerMACs, macs[0]):
+		text := fmt.Sprintf("%s answers, but with another MAC address: %s, and the node has %s",
+			c.owner, macs[0], ownerMACs[0])
+		c.fail(name, text, "Find the host with this MAC address. "+
+			"It may be another NIC of the node on the same L2 segment, or an ARP proxy.")
 	default:
-		w.step(name, Passed, "", "%s answers with %s", w.owner, macs[0])
+		c.pass(name, fmt.Sprintf("%s answers with %s", c.owner, macs[0]))
 	}
 	return true
 }
 
-func (w *walk) connect(ctx context.Context, name string, to netip.AddrPort) {
-	errs := make([]error, connections)
+// checkPort opens several TCP connections to one port at the same time.
+func (c *checker) checkPort(ctx context.Context, name string, to netip.AddrPort) {
+	errs := make([]error, connectionsPerPort)
 	var g errgroup.Group
 	for i := range errs {
-		g.Go(func() error { errs[i] = w.net.Connect(ctx, to); return errs[i] })
+		g.Go(func() error {
+			errs[i] = c.net.Connect(ctx, to)
+			return errs[i]
+		})
 	}
 	err := g.Wait()
-	ranges := slices.DeleteFunc(slices.Clone(w.view.objects[w.svc.Key].Spec.LoadBalancerSourceRanges), func(text string) bool {
-		return strings.Contains(text, ":") != to.Addr().Is6() // kube-proxy only looks at those of the address's family
-	})
-	allows := func(text string) bool { p, _ := netip.ParsePrefix(strings.TrimSpace(text)); return p.Contains(w.from) }
-	pods := fmt.Sprintf("Try each Pod from a node: kubectl get endpointslices -n %s -l kubernetes.io/service-name=%s", w.svc.Key.Namespace, w.svc.Key.Name)
-	astray, advice := w.view.returnPath(w.svc.Key, w.Address, w.owner)
 	switch {
 	case err == nil:
-		w.step(name, Passed, "", "connected")
+		c.pass(name, "connected")
 	case slices.Contains(errs, nil):
-		w.step(name, Failed, pods, "some connections fail")
-	case w.Steps[0].Result == Failed:
-		w.step(name, Failed, "", "no connection, as Herald says")
-	case errors.Is(err, syscall.ECONNREFUSED): // kube-proxy drops what the ranges do not allow
-		w.step(name, Failed, "See whether the Pods listen on targetPort. "+pods, "refused")
-	case len(ranges) > 0 && !slices.ContainsFunc(ranges, allows):
-		w.step(name, Failed, "If this machine is a client, add its address there. Behind NAT, the translated address counts.",
-			"refused by loadBalancerSourceRanges, which do not have %s", w.from)
-	case w.link == "" && astray != "":
-		w.step(name, Failed, advice, "no answer: %s", astray)
-	case w.link == "" && !w.view.announce.CoveredByBGP(w.svc.Key):
-		w.step(name, Failed, "See whether the routers on the way have a route to the network of the address, and whether a firewall is in the way.", "no answer")
-	case w.link == "":
-		w.step(name, Failed, "See whether the routers on the way have a route to the address (heraldctl bgp explain), and whether a firewall is in the way.", "no answer")
+		c.fail(name, "some connections fail", c.podsFix())
+	case c.knownFault:
+		c.fail(name, "no connection, as Herald reports", "")
+	case errors.Is(err, syscall.ECONNREFUSED): // not loadBalancerSourceRanges: kube-proxy drops those packets
+		c.fail(name, "refused", "See whether the Pods listen on targetPort. "+c.podsFix())
 	default:
-		w.step(name, Failed, "See whether a firewall or a NetworkPolicy is in the way, whether kube-proxy runs on the node, and whether targetPort names a port of the Pods. "+pods, "no answer")
+		text, fix := c.whyNoAnswer()
+		c.fail(name, text, fix)
 	}
+}
+
+// whyNoAnswer returns the most likely reason why all connections to a port have gone unanswered, and the advice.
+func (c *checker) whyNoAnswer() (text, fix string) {
+	if c.blockedBySourceRanges() {
+		return fmt.Sprintf("refused by loadBalancerSourceRanges, which do not have %s", c.source),
+			"If this host is a client, add its address there. Behind NAT, the translated address counts."
+	}
+	if c.iface != "" {
+		return "no answer", "See whether a firewall or a NetworkPolicy is in the way, whether kube-proxy runs on the " +
+			"node, and whether targetPort names a port of the Pods. " + c.podsFix()
+	}
+	if problem, fix := c.view.returnPathProblem(c.svc.Key, c.Address, c.owner); problem != "" {
+		return "no answer: " + problem, fix
+	}
+	destination := "the subnet of the address"
+	if c.view.announce.CoveredByBGP(c.svc.Key) {
+		destination = "the address (heraldctl bgp explain)"
+	}
+	return "no answer", "See whether the routers on the path have a route to " + destination +
+		", and whether a firewall is in the way."
+}
+
+// blockedBySourceRanges reports whether the Service's loadBalancerSourceRanges exclude this host.
+func (c *checker) blockedBySourceRanges() bool {
+	var ranges []string
+	for _, cidr := range c.view.objects[c.svc.Key].Spec.LoadBalancerSourceRanges {
+		// kube-proxy applies only the ranges of the VIP's family.
+		if isV6 := strings.Contains(cidr, ":"); isV6 == c.Address.Is6() {
+			ranges = append(ranges, strings.TrimSpace(cidr))
+		}
+	}
+	return len(ranges) > 0 && !anyContains(ranges, c.source)
+}
+
+// podsFix returns the advice to test the Service's Pods directly.
+func (c *checker) podsFix() string {
+	return fmt.Sprintf("Try each Pod from a node: kubectl get endpointslices -n %s -l kubernetes.io/service-name=%s",
+		c.svc.Key.Namespace, c.svc.Key.Name)
 }
 
 // PrintChecks writes checks as table (text for people), json or yaml.
 func PrintChecks(w io.Writer, checks []Check, format string) error {
-	if format != "table" && format != "wide" {
+	if !humanReadable(format) {
 		return encode(w, format, map[string]any{"checks": checks})
 	}
 	var blocks []string
 	for _, c := range checks {
-		title, lines := c.Service, []string(nil)
+		title := c.Service
 		if c.Address.IsValid() {
 			title += " " + c.Address.String()
 		}
+		var lines []string
 		for _, s := range c.Steps {
-			if lines = append(lines, fmt.Sprintf("%s\t%s\t%s", s.Name, s.Result, s.Text)); s.Fix != "" {
+			lines = append(lines, fmt.Sprintf("%s\t%s\t%s", s.Name, s.Result, s.Text))
+			if s.Fix != "" {
 				lines = append(lines, " \t \t"+s.Fix)
 			}
 		}

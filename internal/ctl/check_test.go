@@ -21,13 +21,13 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-// client is a machine from which all addresses look alike.
+// client is a ctl.Network that gives the same results for all IPs.
 type client struct {
-	from, link       string
+	from, iface      string
 	macs             []string // of the Service; each node has "its own"
 	unrouted, noRoot bool
 	refusal          error
-	good             int32 // connections work in spite of that
+	good             int32 // this many connections succeed despite refusal
 	made             atomic.Int32
 }
 
@@ -35,7 +35,7 @@ func (c *client) Route(netip.Addr) (netip.Addr, string, error) {
 	if c.unrouted {
 		return netip.Addr{}, "", syscall.ENETUNREACH
 	}
-	return netip.MustParseAddr(c.from), c.link, nil
+	return netip.MustParseAddr(c.from), c.iface, nil
 }
 
 func (c *client) Resolve(_ string, addresses []netip.Addr) (map[netip.Addr][]string, error) {
@@ -65,27 +65,67 @@ func healthy(t *testing.T) *ctl.Cluster {
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	const near, far = "192.168.2.101", "203.0.113.101"
-	own, timeout := []string{"its own"}, os.ErrDeadlineExceeded
+	own := []string{"its own"}
+	timeout := os.ErrDeadlineExceeded
 	for _, c := range []struct {
 		client *client
 		ranges []string
 		failed bool
 		want   string
 	}{
-		{&client{from: near, link: "eth0", macs: own}, nil, false, "ARP ok node2 answers with its own TCP/80 ok connected"},
-		{&client{from: near, link: "eth0", noRoot: true}, nil, false, "ARP skipped needs root"},
-		{&client{from: far}, nil, false, "route ok from 203.0.113.101 through a router TCP/80 ok"},
-		{&client{from: "192.168.2.1", link: "eth0"}, nil, false, "route skipped this machine is a node"},
-		{&client{unrouted: true}, nil, true, "route failed no route from here"},
-		{&client{from: near, link: "eth0"}, nil, true, "ARP failed the answers of node2 do not arrive"},
-		{&client{from: near, link: "eth0", macs: []string{"other"}}, nil, true, "node2 answers, but with another MAC address: other, and the node has its own"},
-		{&client{from: near, link: "eth0", macs: []string{"its own", "other"}}, nil, true, "several machines answer: its own and other"},
-		{&client{from: far, refusal: timeout}, []string{"10.0.0.0/8"}, true, "refused by loadBalancerSourceRanges, which do not have 203.0.113.101"},
-		{&client{from: far, refusal: timeout}, []string{"10.0.0.0/8", " 203.0.113.0/24"}, true, "no answer See whether the routers on the way have a route to the network"},
-		{&client{from: far, refusal: timeout}, []string{"2001:db8::/32"}, true, "no answer See whether the routers on the way"},
-		{&client{from: near, link: "eth0", macs: own, refusal: timeout}, nil, true, "no answer See whether a firewall"},
-		{&client{from: far, refusal: syscall.ECONNREFUSED}, []string{"10.0.0.0/8"}, true, "TCP/80 failed refused See whether the Pods listen"},
-		{&client{from: far, refusal: timeout, good: 1}, nil, true, "some connections fail"},
+		{
+			client: &client{from: near, iface: "eth0", macs: own},
+			want:   "ARP ok node2 answers with its own TCP/80 ok connected",
+		},
+		{client: &client{from: near, iface: "eth0", noRoot: true}, want: "ARP skipped needs root"},
+		{client: &client{from: far}, want: "route ok from 203.0.113.101 through a router TCP/80 ok"},
+		{client: &client{from: "192.168.2.1", iface: "eth0"}, want: "route skipped this host is a node"},
+		{client: &client{unrouted: true}, failed: true, want: "route failed no route from here"},
+		{
+			client: &client{from: near, iface: "eth0"},
+			failed: true,
+			want:   "ARP failed the answers of node2 do not arrive",
+		},
+		{
+			client: &client{from: near, iface: "eth0", macs: []string{"other"}},
+			failed: true,
+			want:   "node2 answers, but with another MAC address: other, and the node has its own",
+		},
+		{
+			client: &client{from: near, iface: "eth0", macs: []string{"its own", "other"}},
+			failed: true,
+			want:   "several hosts answer: its own and other",
+		},
+		{
+			client: &client{from: far, refusal: timeout},
+			ranges: []string{"10.0.0.0/8"},
+			failed: true,
+			want:   "refused by loadBalancerSourceRanges, which do not have 203.0.113.101",
+		},
+		{
+			client: &client{from: far, refusal: timeout},
+			ranges: []string{"10.0.0.0/8", " 203.0.113.0/24"},
+			failed: true,
+			want:   "no answer See whether the routers on the path have a route to the subnet",
+		},
+		{
+			client: &client{from: far, refusal: timeout},
+			ranges: []string{"2001:db8::/32"},
+			failed: true,
+			want:   "no answer See whether the routers on the path",
+		},
+		{
+			client: &client{from: near, iface: "eth0", macs: own, refusal: timeout},
+			failed: true,
+			want:   "no answer See whether a firewall",
+		},
+		{
+			client: &client{from: far, refusal: syscall.ECONNREFUSED},
+			ranges: []string{"10.0.0.0/8"},
+			failed: true,
+			want:   "TCP/80 failed refused See whether the Pods listen",
+		},
+		{client: &client{from: far, refusal: timeout, good: 1}, failed: true, want: "some connections fail"},
 	} {
 		cluster := healthy(t)
 		cluster.Services[0].Spec.LoadBalancerSourceRanges = c.ranges
@@ -94,11 +134,16 @@ func TestCheck(t *testing.T) {
 			t.Fatal(checks, err)
 		}
 		var b strings.Builder
-		if err := ctl.PrintChecks(&b, checks, "table"); err != nil || checks[0].Failed != c.failed || !strings.Contains(strings.Join(strings.Fields(b.String()), " "), c.want) {
+		err = ctl.PrintChecks(&b, checks, "table")
+		printed := strings.Join(strings.Fields(b.String()), " ")
+		if err != nil || checks[0].Failed != c.failed || !strings.Contains(printed, c.want) {
 			t.Errorf("want %q, failed: %t; got %v\n%s", c.want, c.failed, err, &b)
 		}
 	}
-	if _, err := ctl.NewView(healthy(t)).Check(t.Context(), &client{}, "", key("shop/none")); !strings.Contains(fmt.Sprint(err), "there is no Service shop/none") {
+	if _, err := ctl.NewView(healthy(t)).Check(t.Context(), &client{}, "", key("shop/none")); !strings.Contains(
+		fmt.Sprint(err),
+		"there is no Service shop/none",
+	) {
 		t.Errorf("a Service that does not exist: %v", err)
 	}
 }
@@ -107,7 +152,7 @@ func TestCheck(t *testing.T) {
 func TestCheckOfKnownFault(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*ctl.Cluster){
-		"no machine answers, as Herald says": func(c *ctl.Cluster) { c.L2Statuses = nil },
+		"no host answers, as Herald reports": func(c *ctl.Cluster) { c.L2Statuses = nil },
 		"the answers of node2 do not arrive": func(c *ctl.Cluster) {
 			meta.SetStatusCondition(&c.Services[0].Status.Conditions, metav1.Condition{
 				Type: api.ConditionAnnounced, Status: metav1.ConditionFalse, Reason: "NoEndpoints",
@@ -117,7 +162,7 @@ func TestCheckOfKnownFault(t *testing.T) {
 	} {
 		cluster := healthy(t)
 		change(cluster)
-		near := &client{from: "192.168.2.101", link: "eth0", refusal: os.ErrDeadlineExceeded}
+		near := &client{from: "192.168.2.101", iface: "eth0", refusal: os.ErrDeadlineExceeded}
 		checks, err := ctl.NewView(cluster).Check(t.Context(), near, "", model.ServiceKey{})
 		if err != nil || checks[0].Steps[0].Result != ctl.Failed || checks[0].Steps[2].Text != want {
 			t.Errorf("want %q, got %v, %v", want, checks, err)

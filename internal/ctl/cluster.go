@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
@@ -19,12 +20,10 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Format names the layout of a dump. It changes when an older heraldctl could
-// misread the file.
+// Format identifies the layout of a dump. It changes when an older heraldctl could misread the file.
 const Format = "heraldlb.io/dump/v1"
 
-// Cluster is one reading of a cluster, and the content of a dump. Lists are
-// sorted by namespace and name.
+// Cluster is a snapshot of a cluster, and the content of a dump. Its lists are sorted by namespace and name.
 type Cluster struct {
 	Format string      `json:"format"`
 	Taken  metav1.Time `json:"taken"`
@@ -36,14 +35,15 @@ type Cluster struct {
 	IgnoreExcludeLB bool   `json:"ignoreExcludeLB,omitempty"`
 	// Notes say what could not be read, and what was guessed.
 	Notes []string `json:"notes,omitempty"`
-	// Pods are Herald's Pods. Empty: none was found (Absent), or none may be read.
-	Pods   []ComponentPod `json:"programs,omitempty"`
-	Absent bool           `json:"absent,omitempty"`
-	// Leader is the Pod of the controller that leads. Empty: none does (Leaderless), or
-	// it is not known.
-	Leader     string `json:"leader,omitempty"`
-	Leaderless bool   `json:"leaderless,omitempty"`
-	// KubeProxy is how kube-proxy is set up; nil: not known.
+	// Pods are Herald's Pods. The list is empty if there are none, or if the user may not list Pods.
+	Pods []ComponentPod `json:"pods,omitempty"`
+	// Absent is true if it is known that Herald has no Pods.
+	Absent bool `json:"absent,omitempty"`
+	// Leader is the Pod of the leading controller. It is empty if there is none, or if that is not known.
+	Leader string `json:"leader,omitempty"`
+	// Leaderless is true if it is known that no controller leads.
+	Leaderless bool `json:"leaderless,omitempty"`
+	// KubeProxy is the configuration of kube-proxy, or nil if that is not known.
 	KubeProxy *KubeProxy `json:"kubeProxy,omitempty"`
 
 	Services          []*corev1.Service            `json:"services,omitempty"`
@@ -60,18 +60,17 @@ type Cluster struct {
 	Communities       []*v1beta1.Community         `json:"communities,omitempty"`
 	L2Statuses        []*v1beta1.ServiceL2Status   `json:"serviceL2Statuses,omitempty"`
 	Sessions          []*v1alpha1.BGPSession       `json:"bgpSessions,omitempty"`
-	// States are what speakers and the controller say of themselves.
+	// States are the status reports of the speakers and the controller.
 	States       []*v1beta1.ConfigurationState `json:"configurationStates,omitempty"`
 	Reservations []*v1alpha1.IPReservation     `json:"ipReservations,omitempty"`
 	// DecodeErrors say which of these objects lack their spec or status, by "Kind namespace/name".
 	DecodeErrors map[string]api.DecodeErrors `json:"decodeErrors,omitempty"`
 
-	// Remembered are Services that are gone, and what they get if they come
-	// back, by namespace and name.
+	// Remembered are the deleted Services that get their IPs back if they are created again.
 	Remembered []RememberedService `json:"remembered,omitempty"`
 }
 
-// RememberedService is what the controller remembers of a Service that is gone.
+// RememberedService is a deleted Service, with the IPs that the controller keeps for it until a deadline.
 type RememberedService struct {
 	Namespace string       `json:"namespace"`
 	Name      string       `json:"name"`
@@ -90,18 +89,19 @@ type ComponentPod struct {
 	Version string `json:"version,omitempty"`
 }
 
-// KubeProxy is what matters to Herald of kube-proxy's configuration.
+// KubeProxy is the part of kube-proxy's configuration that affects Herald.
 type KubeProxy struct {
 	Mode      string `json:"mode,omitempty"`
 	StrictARP bool   `json:"strictARP,omitempty"`
 }
 
-// snapshot is the planners' view of the cluster.
+// snapshot returns the planners' input, and the problems of invalid objects. The argument indexes c.Services.
 func (c *Cluster) snapshot(services map[model.ServiceKey]*corev1.Service) (model.Snapshot, []snapshot.Problem) {
-	s, problems := snapshot.Build(c.objects(), snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB})
+	options := snapshot.Options{Namespace: c.Namespace, LBClass: c.LBClass, IgnoreExcludeLB: c.IgnoreExcludeLB}
+	s, problems := snapshot.Build(c.objects(), options)
 	for _, m := range c.Remembered {
 		key := model.ServiceKey{Namespace: m.Namespace, Name: m.Name}
-		// The controller forgets what a Service has something else for.
+		// The controller drops the entry as soon as the Service has an IP again.
 		if svc := services[key]; svc == nil || len(svc.Status.LoadBalancer.Ingress) == 0 {
 			s.Remembered = append(s.Remembered, model.Remembered{Key: key, Addresses: m.Addresses})
 		}
@@ -131,58 +131,55 @@ func (c *Cluster) objects() snapshot.Objects {
 	}
 }
 
-// speakerStates returns what the speakers say of themselves.
+// speakerStates returns the status reports of the speakers in Herald's namespace.
 func (c *Cluster) speakerStates() []*v1beta1.ConfigurationState {
 	return slices.DeleteFunc(slices.Clone(c.States), func(s *v1beta1.ConfigurationState) bool {
 		return s.Namespace != c.Namespace || s.Labels[api.LabelComponentType] != api.ComponentSpeaker
 	})
 }
 
-// owner is what one node reports about one Service.
+// owner is a node that reports that it answers ARP and NDP for a Service.
 type owner struct {
 	node       string
-	interfaces []string
+	interfaces []string // sorted
 }
 
-// owners returns for each Service the nodes that report that they answer for it, by
-// name, and not those that should and cannot. More than one is possible for a
-// moment, while one takes over.
+// owners returns the reported owners of each Service, sorted by node. During a handover there may be two.
 func (c *Cluster) owners() map[model.ServiceKey][]owner {
+	byNode := func(a, b owner) int { return cmp.Compare(a.node, b.node) }
 	out := map[model.ServiceKey][]owner{}
 	for _, s := range c.L2Statuses {
-		key, o := answeredBy(s), owner{node: cmp.Or(s.Status.Node, s.Labels[api.LabelNode])}
+		o := owner{node: cmp.Or(s.Status.Node, s.Labels[api.LabelNode])}
+		if !c.answers(s) || o.node == "" {
+			continue
+		}
 		for _, i := range s.Status.Interfaces {
 			o.interfaces = append(o.interfaces, i.Name)
 		}
 		slices.Sort(o.interfaces)
-		at, found := slices.BinarySearchFunc(out[key], o, func(a, b owner) int { return cmp.Compare(a.node, b.node) })
-		if c.answers(s) && o.node != "" && !found {
+		key := serviceOf(s)
+		if at, found := slices.BinarySearchFunc(out[key], o, byNode); !found {
 			out[key] = slices.Insert(out[key], at, o)
 		}
 	}
 	return out
 }
 
-// answers reports whether the node answers for the Service, and does not only say why it
-// cannot.
+// answers reports whether a ServiceL2Status is Herald's, and says that its node answers for the Service. A status with
+// a reason and no interfaces only says why the node cannot.
 func (c *Cluster) answers(s *v1beta1.ServiceL2Status) bool {
 	return s.Namespace == c.Namespace && (s.Status.Reason == "" || len(s.Status.Interfaces) > 0)
 }
 
-// answeredBy names the Service of a report.
-func answeredBy(s *v1beta1.ServiceL2Status) model.ServiceKey {
+// serviceOf returns the key of the Service that a ServiceL2Status is about.
+func serviceOf(s *v1beta1.ServiceL2Status) model.ServiceKey {
 	return model.ServiceKey{
 		Namespace: cmp.Or(s.Status.ServiceNamespace, s.Labels[api.LabelServiceNamespace]),
 		Name:      cmp.Or(s.Status.ServiceName, s.Labels[api.LabelServiceName]),
 	}
 }
 
-// condition returns the condition of that type, or nil.
-func condition(s *corev1.Service, of string) *metav1.Condition {
-	for i := range s.Status.Conditions {
-		if s.Status.Conditions[i].Type == of {
-			return &s.Status.Conditions[i]
-		}
-	}
-	return nil
+// condition returns the Service's condition of that type, or nil.
+func condition(s *corev1.Service, conditionType string) *metav1.Condition {
+	return meta.FindStatusCondition(s.Status.Conditions, conditionType)
 }

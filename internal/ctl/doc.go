@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ctl is what heraldctl says about a cluster.
+// Package ctl computes and formats the output of heraldctl's commands.
 //
-//	API server --Read--> Cluster --Look--> View --Addresses, Explain--> text
+//	API server --Read--> Cluster --NewView--> View --Addresses, Explain, ...--> text
 //	      file --Load------^ |
 //	                         +--Write--> file
 //
-// A Cluster holds what the planners read, and nothing else: no Secret, no
-// password, no foreign annotation. Whether it comes from the API server or out
-// of a file makes no difference to what is said about it. The planners are the
-// ones that the controller and the speakers run, so that an explanation cannot
-// differ from what they do.
+// A Cluster holds what the planners read, and nothing else: no Secret, no password, no third-party annotation. The
+// output is the same whether the Cluster comes from the API server or from a dump. The planners are the ones that the
+// controller and the speakers run, so an explanation cannot differ from what they do.
 package ctl

@@ -5,6 +5,7 @@ package ctl
 import (
 	"fmt"
 	"io"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -19,229 +20,263 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// Explain says what a Service has, or why it has nothing, then what to do, then
-// the details. It speaks only of what concerns the Service. It is an error if
-// the Service does not exist.
+// Explain writes the state of one Service for people: a headline with its causes, then what to do, then the details. It
+// returns an error if the Service does not exist.
 func (v *View) Explain(w io.Writer, key model.ServiceKey) error {
 	obj := v.objects[key]
 	if obj == nil {
-		return v.notFound(key)
+		return v.notFoundError(key)
 	}
-	s := &story{view: v, obj: obj, key: key}
+	e := &explanation{view: v, obj: obj, key: key}
 	if svc, ok := v.service(key); ok {
-		s.svc = svc
-		s.tell()
+		e.svc = svc
+		e.decision = v.decision(key)
+		e.explainServed()
 	} else {
-		s.notServed()
+		e.explainNotServed()
 	}
-	for _, n := range v.cluster.Notes {
-		s.section("Note", n)
+	for _, note := range v.cluster.Notes {
+		e.addSection("Note", []string{note})
 	}
-	text := s.verdict + "\n" + aligned(s.why)
-	if len(s.fixes) > 0 {
-		text += "\nWhat to do\n" + aligned(s.fixes)
-	}
-	_, err := io.WriteString(w, text+s.details.String())
+	text := e.headline + "\n" + aligned(e.causes) + section("What to do", e.fixes) + e.details.String()
+	_, err := io.WriteString(w, text)
 	return err
 }
 
-func (v *View) notFound(key model.ServiceKey) error {
-	var same []string
+// notFoundError returns the error for a Service that does not exist. It names Services of that name in other
+// namespaces.
+func (v *View) notFoundError(key model.ServiceKey) error {
+	var sameName []model.ServiceKey
 	for _, s := range v.cluster.Services {
 		if s.Name == key.Name {
-			same = append(same, s.Namespace+"/"+s.Name)
+			sameName = append(sameName, keyOf(s))
 		}
 	}
-	if len(same) > 0 {
-		return fmt.Errorf("there is no Service %s, but there is %s", key, enumerate(same, 5))
+	if len(sameName) > 0 {
+		return fmt.Errorf("there is no Service %s, but there is %s", key, enumerate(sameName, 5))
 	}
-	return fmt.Errorf("there is no Service %s; see kubectl get services -A (a dump has only those of type LoadBalancer)", key)
+	return fmt.Errorf("there is no Service %s; "+
+		"see kubectl get services -A (a dump has only those of type LoadBalancer)", key)
 }
 
-// story is what Explain says about one Service.
-type story struct {
+// explanation builds the output of Explain for one Service.
+type explanation struct {
 	view *View
 	obj  *corev1.Service
 	key  model.ServiceKey
-	svc  *model.Service // nil: not Herald's to serve
-	d    *ipam.Decision
+	// svc and decision are nil if Herald does not serve the Service.
+	svc      *model.Service
+	decision *ipam.Decision
 
-	verdict string   // one sentence
-	why     []string // what is behind it
-	fixes   []string
-	details strings.Builder
+	// The parts of the output, in their order.
+	headline string
+	causes   []string // lines below the headline
+	fixes    []string // the section "What to do"
+	details  strings.Builder
 }
 
-// section adds a title and lines below it to the details. Tabs align columns.
-func (s *story) section(title string, lines ...string) {
-	if len(lines) > 0 {
-		fmt.Fprintf(&s.details, "\n%s\n%s", title, aligned(lines))
+// addSection appends a section to the details, unless it has no lines.
+func (e *explanation) addSection(title string, lines []string) {
+	e.details.WriteString(section(title, lines))
+}
+
+// advise adds a fix, unless it is empty or listed already.
+func (e *explanation) advise(fix string) {
+	if fix != "" && !slices.Contains(e.fixes, fix) {
+		e.fixes = append(e.fixes, fix)
 	}
 }
 
-// fix adds a piece of advice, once.
-func (s *story) fix(text string) {
-	if text != "" && !slices.Contains(s.fixes, text) {
-		s.fixes = append(s.fixes, text)
+// adviseFor adds the standard fix for a reason.
+func (e *explanation) adviseFor(code reason.Code) {
+	e.advise(fixOf(code))
+}
+
+// adviseOnInvalid adds a fix for each invalid object of the given kinds.
+func (e *explanation) adviseOnInvalid(kinds ...string) {
+	for _, p := range e.view.problems {
+		if slices.Contains(kinds, p.Kind) && !p.Reason.Good() {
+			e.advise(fmt.Sprintf("If %s %s is meant for the Service, repair it: %s.", p.Kind, p.Name, p.Reason.Text))
+		}
 	}
 }
 
-// fixFor adds what the list of reasons says about a code.
-func (s *story) fixFor(code reason.Code) {
-	if i, ok := reason.Lookup(code); ok {
-		s.fix(i.Fix)
-	}
-}
-
-// notServed tells of a Service that is not Herald's.
-func (s *story) notServed() {
+// explainNotServed says why Herald does not serve the Service.
+func (e *explanation) explainNotServed() {
 	class := ""
-	if s.obj.Spec.LoadBalancerClass != nil {
-		class = *s.obj.Spec.LoadBalancerClass
+	if e.obj.Spec.LoadBalancerClass != nil {
+		class = *e.obj.Spec.LoadBalancerClass
 	}
-	ours := s.view.cluster.LBClass
 	switch {
-	case s.obj.Spec.Type != corev1.ServiceTypeLoadBalancer:
-		s.verdict = fmt.Sprintf("Service %s is of type %s: Herald gives addresses only to Services of type LoadBalancer.", s.key, s.obj.Spec.Type)
-		s.fix("Set spec.type to LoadBalancer if the Service needs an external address.")
-		if hint := status.ExternalIPs(s.obj, nil); hint != "" {
-			s.fix(hint + ".")
-		}
-	case class != ours && ours == "":
-		s.verdict = fmt.Sprintf("Service %s has spec.loadBalancerClass %q: Herald runs without --lb-class and serves only Services without a class.", s.key, class)
-		s.fix("If Herald is to serve it, and no other load balancer, create it again without spec.loadBalancerClass (the field cannot be changed).")
-	case class != ours:
-		has := "no spec.loadBalancerClass"
-		if class != "" {
-			has = fmt.Sprintf("spec.loadBalancerClass %q", class)
-		}
-		s.verdict = fmt.Sprintf("Service %s has %s: Herald runs with --lb-class %s and serves only Services of that class.", s.key, has, ours)
-		s.fix("If Herald is to serve it, and no other load balancer, create it again with spec.loadBalancerClass " + ours + " (the field cannot be changed).")
+	case e.obj.Spec.Type != corev1.ServiceTypeLoadBalancer:
+		e.headline = fmt.Sprintf("Service %s is of type %s: "+
+			"Herald gives addresses only to Services of type LoadBalancer.", e.key, e.obj.Spec.Type)
+		e.advise("Set spec.type to LoadBalancer if the Service needs an external address.")
+		e.adviseOnExternalIPs(nil)
+	case class != e.view.cluster.LBClass:
+		e.explainOtherClass(class)
 	default:
-		s.verdict = fmt.Sprintf("Service %s is being deleted and has no address.", s.key)
+		e.headline = fmt.Sprintf("Service %s is being deleted and has no address.", e.key)
 	}
 }
 
-func (s *story) tell() {
-	s.d = decision(&s.view.ipam, s.key)
-	s.section("The Service", asks(s.svc, s.obj)...)
-	s.section("Its address", s.address()...)
-	if s.d.Reason.Code == reason.OtherLoadBalancer {
-		s.verdict = fmt.Sprintf("Service %s has %s from another load balancer. Herald leaves it alone.", s.key, enumerate(s.svc.Assigned, 2))
+// explainOtherClass explains a Service whose loadBalancerClass differs from Herald's.
+func (e *explanation) explainOtherClass(class string) {
+	has := "no spec.loadBalancerClass"
+	if class != "" {
+		has = fmt.Sprintf("spec.loadBalancerClass %q", class)
+	}
+	serves := "without --lb-class and serves only Services without a class"
+	needs := "without spec.loadBalancerClass"
+	if ours := e.view.cluster.LBClass; ours != "" {
+		serves = fmt.Sprintf("with --lb-class %s and serves only Services of that class", ours)
+		needs = "with spec.loadBalancerClass " + ours
+	}
+	e.headline = fmt.Sprintf("Service %s has %s: Herald runs %s.", e.key, has, serves)
+	e.advise("If Herald is to serve it, and no other load balancer, create it again " + needs +
+		" (the field cannot be changed).")
+}
+
+// explainServed explains a Service that Herald serves. The order of the calls is also the order of the fixes.
+func (e *explanation) explainServed() {
+	e.addSection("The Service", requestLines(e.svc, e.obj))
+	e.addSection("Its address", e.allocationLines())
+	e.explainAllocationFailure()
+	e.explainPendingChanges()
+	if e.decision.Reason.Code == reason.OtherLoadBalancer {
+		e.headline = fmt.Sprintf("Service %s has %s from another load balancer. Herald leaves it alone.",
+			e.key, enumerate(e.svc.Assigned, 2))
 		return
 	}
-	s.reservations()
-	s.headline(s.announced())
-	s.section("Rules in the kernel", s.rules()...)
-	s.section("Replies", s.replies()...)
-	s.section("Dead nodes with its Pods", s.deadNodes()...)
-	for _, old := range s.svc.Request.Deprecated {
-		s.fix(fmt.Sprintf("The annotation %s is deprecated: use %s.", old, api.Prefix+strings.TrimPrefix(old, api.PrefixLegacy)))
+	e.addSection("Reserved for it", e.reservationLines())
+	e.explainAnnouncement()
+	e.addSection("Rules in the kernel", e.ruleLines())
+	e.addSection("Replies", e.returnPathLines())
+	e.addSection("Dead nodes with its Pods", e.deadNodeLines())
+	e.adviseOnAnnotations()
+	e.adviseOnExternalIPs(e.decision.Addresses)
+}
+
+// adviseOnAnnotations adds a fix for each deprecated or misspelt annotation.
+func (e *explanation) adviseOnAnnotations() {
+	for _, old := range e.svc.Request.Deprecated {
+		current := api.Prefix + strings.TrimPrefix(old, api.PrefixLegacy)
+		e.advise(fmt.Sprintf("The annotation %s is deprecated: use %s.", old, current))
 	}
-	for _, m := range snapshot.MisspeltAnnotations(s.obj.Annotations) {
-		s.fix(m.String() + ".")
-	}
-	if hint := status.ExternalIPs(s.obj, s.d.Addresses); hint != "" {
-		s.fix(hint + ".")
+	for _, m := range snapshot.MisspeltAnnotations(e.obj.Annotations) {
+		e.advise(m.String() + ".")
 	}
 }
 
-// repair advises to repair the invalid objects of some kinds, if there are any.
-func (s *story) repair(kinds ...string) {
-	for _, p := range s.view.problems {
-		if slices.Contains(kinds, p.Kind) && !p.Reason.Good() {
-			s.fix(fmt.Sprintf("If %s %s is meant for the Service, repair it: %s.", p.Kind, p.Name, p.Reason.Text))
-		}
+// adviseOnExternalIPs adds a fix if the Service has spec.externalIPs other than its LoadBalancer IPs.
+func (e *explanation) adviseOnExternalIPs(loadBalancerIPs []netip.Addr) {
+	if hint := status.ExternalIPs(e.obj, loadBalancerIPs); hint != "" {
+		e.advise(hint + ".")
 	}
 }
 
-// adviseOnPools says why the Service has not all the addresses that it wants,
-// and what to do.
-func (s *story) adviseOnPools() {
-	r := s.d.Reason
-	if !r.Good() {
-		s.why = []string{r.Text}
-	}
-	switch r.Code {
-	case reason.NoEligiblePool, reason.PoolsExhausted, reason.QuotaExceeded, reason.DualStackUnavailable:
-		s.why = strings.Split(r.Text, "; ") // one for each pool
-		s.repair(snapshot.KindPool)
-	case reason.NoPools, reason.AddressNotInPool, reason.SecondFamilyMissing:
-		s.repair(snapshot.KindPool)
-	case reason.AddressKept, reason.PoolInvalid:
-		before := len(s.fixes)
-		if s.repair(snapshot.KindPool); len(s.fixes) > before {
-			return // the list of reasons says the same in general
-		}
-	}
-	s.fixFor(r.Code)
-}
-
-// headline is the story in one sentence.
-func (s *story) headline(a announced) {
-	has := enumerate(s.svc.Assigned, 2)
-	switch {
-	case len(s.svc.Assigned) == 0 && status.Emptied(s.obj, s.d) != "":
-		s.verdict = fmt.Sprintf("Service %s has lost %s. It was restored just now, or %s.", s.key, enumerate(s.d.Addresses, 2), status.Emptied(s.obj, s.d))
-	case len(s.svc.Assigned) == 0 && len(s.d.Addresses) > 0:
-		s.verdict = fmt.Sprintf("Service %s has no address yet. It will get %s.", s.key, enumerate(s.d.Addresses, 2))
-	case len(s.svc.Assigned) == 0:
-		s.verdict = fmt.Sprintf("Service %s has no address: %s.", s.key, s.d.Reason.Code)
-	case a.code == reason.Announcing:
-		s.verdict = fmt.Sprintf("Service %s has %s. %s.", s.key, has, a.who)
-	case a.code == reason.AddressConflict && a.who != "":
-		s.verdict = fmt.Sprintf("Service %s has %s. %s, but another machine answers too: %s.", s.key, has, a.who, a.code)
-	case a.code == "":
-		s.verdict = fmt.Sprintf("Service %s has %s, but no node reports that it announces it.", s.key, has)
-	default:
-		s.verdict = fmt.Sprintf("Service %s has %s, but no node announces it: %s.", s.key, has, a.code)
-	}
-	c := condition(s.obj, api.ConditionAnnounced)
-	partly := c != nil && c.Status == metav1.ConditionFalse && snapshot.RecordOf(s.obj).LastAnnouncer().Active()
-	if a.code == reason.Announcing && partly {
-		a.why = append(a.why, c.Message) // it says which IP clients do not reach
-		s.fixFor(reason.Code(c.Reason))
-	}
-	s.why = append(s.why, a.why...)
-	if a.who == "" { // the nodes are why
-		s.why = append(s.why, a.nodes...)
-	} else {
-		s.section("Nodes", a.nodes...)
-	}
-}
-
-// address tells what the Service has, and how that differs from the plan.
-func (s *story) address() []string {
+// allocationLines lists the IPs that the Service has, and the changes that the controller plans.
+func (e *explanation) allocationLines() []string {
 	var lines []string
-	c := condition(s.obj, api.ConditionAllocated)
-	for i, a := range s.svc.Assigned {
-		line := a.String()
-		if p := s.view.poolOf(s.svc, i); p != "" {
-			line += fmt.Sprintf(" from pool %q", p)
+	allocated := condition(e.obj, api.ConditionAllocated)
+	for i, ip := range e.svc.Assigned {
+		line := ip.String()
+		if pool := e.view.poolOf(e.svc, i); pool != "" {
+			line += fmt.Sprintf(" from pool %q", pool)
 		}
-		if at, known := snapshot.AssignedAt(s.obj)[a]; known {
-			line += ", since " + stamp(metav1.NewTime(at))
-		} else if c != nil && c.Status == metav1.ConditionTrue { // from before Herald wrote it down
-			line += ", since " + orDash(stamp(c.LastTransitionTime)) + " or longer"
+		if at, recorded := snapshot.AssignedAt(e.obj)[ip]; recorded {
+			line += ", since " + timestamp(at)
+		} else if allocated != nil && allocated.Status == metav1.ConditionTrue {
+			line += ", since " + orDash(timestamp(allocated.LastTransitionTime.Time)) + " or longer"
 		}
 		lines = append(lines, line)
 	}
-	for _, a := range s.d.Cleared {
-		lines = append(lines, fmt.Sprintf("the controller will take %s away: %s", a.Address, a.Why))
+	for _, cleared := range e.decision.Cleared {
+		lines = append(lines, fmt.Sprintf("the controller will take %s away: %s", cleared.Address, cleared.Why))
 	}
-	if len(s.svc.Assigned) > 0 && len(s.d.Added) > 0 {
-		lines = append(lines, "the controller will add "+enumerate(s.d.Added, 2))
+	if len(e.svc.Assigned) > 0 && len(e.decision.Added) > 0 {
+		lines = append(lines, "the controller will add "+enumerate(e.decision.Added, 2))
 	}
-	if r := s.d.Reason; r.Good() && r.Code != reason.AddressAssigned {
+	if r := e.decision.Reason; r.Good() && r.Code != reason.AddressAssigned {
 		lines = append(lines, r.String())
 	}
-	s.adviseOnPools()
-	switch {
-	case s.view.down(api.ComponentController, ""):
-		s.why = append(s.why, "no controller is ready, so no address changes now")
-		s.fix(fmt.Sprintf("See why no controller is ready: kubectl -n %s get pods -l %s=%s", s.view.cluster.Namespace, labelComponent, api.ComponentController))
-	case len(s.d.Added)+len(s.d.Cleared) > 0:
-		s.fix("Wait a few seconds. If the addresses do not change, see the log of the controller.")
-	}
 	return lines
+}
+
+// explainAllocationFailure says why the Service lacks an IP that it requests, if it does, and adds the fixes.
+func (e *explanation) explainAllocationFailure() {
+	r := e.decision.Reason
+	if !r.Good() {
+		e.causes = []string{r.Text}
+	}
+	switch r.Code {
+	case reason.NoEligiblePool, reason.PoolsExhausted, reason.QuotaExceeded, reason.DualStackUnavailable:
+		e.causes = strings.Split(r.Text, "; ") // only for the layout: one line for each pool
+		e.adviseOnInvalid(snapshot.KindPool)
+	case reason.NoPools, reason.AddressNotInPool, reason.SecondFamilyMissing:
+		e.adviseOnInvalid(snapshot.KindPool)
+	case reason.AddressKept, reason.PoolInvalid:
+		before := len(e.fixes)
+		e.adviseOnInvalid(snapshot.KindPool)
+		if len(e.fixes) > before {
+			return // the standard fix would repeat that in general terms
+		}
+	}
+	e.adviseFor(r.Code)
+}
+
+// explainPendingChanges warns if no controller can change the Service's IPs, or if it has not done so yet.
+func (e *explanation) explainPendingChanges() {
+	switch {
+	case e.view.down(api.ComponentController, ""):
+		e.causes = append(e.causes, "no controller is ready, so no address changes now")
+		e.advise(fmt.Sprintf("See why no controller is ready: kubectl -n %s get pods -l %s=%s",
+			e.view.cluster.Namespace, labelComponent, api.ComponentController))
+	case len(e.decision.Added)+len(e.decision.Cleared) > 0:
+		e.advise("Wait a few seconds. If the addresses do not change, see the log of the controller.")
+	}
+}
+
+// explainAnnouncement sets the headline, and says which nodes announce the Service, or why none does.
+func (e *explanation) explainAnnouncement() {
+	a := e.announcement()
+	e.headline = fmt.Sprintf("Service %s %s.", e.key, e.describeState(a))
+	e.causes = append(e.causes, a.causes...)
+
+	c := condition(e.obj, api.ConditionAnnounced)
+	partly := c != nil && c.Status == metav1.ConditionFalse && snapshot.RecordOf(e.obj).LastAnnouncer().Active()
+	if a.code == reason.Announcing && partly {
+		e.causes = append(e.causes, c.Message) // it says which IP clients do not reach
+		e.adviseFor(reason.Code(c.Reason))
+	}
+
+	if a.summary == "" { // no node announces it, and the lines of the nodes say why
+		e.causes = append(e.causes, a.nodes...)
+	} else {
+		e.addSection("Nodes", a.nodes)
+	}
+}
+
+// describeState returns the headline, without the name of the Service and the final full stop.
+func (e *explanation) describeState(a announcement) string {
+	if len(e.svc.Assigned) == 0 {
+		planned := enumerate(e.decision.Addresses, 2)
+		if cause := status.Emptied(e.obj, e.decision); cause != "" {
+			return fmt.Sprintf("has lost %s. It was restored just now, or %s", planned, cause)
+		}
+		if len(e.decision.Addresses) > 0 {
+			return "has no address yet. It will get " + planned
+		}
+		return fmt.Sprintf("has no address: %s", e.decision.Reason.Code)
+	}
+	ips := enumerate(e.svc.Assigned, 2)
+	switch {
+	case a.code == reason.Announcing:
+		return fmt.Sprintf("has %s. %s", ips, a.summary)
+	case a.code == reason.AddressConflict && a.summary != "":
+		return fmt.Sprintf("has %s. %s, but another host answers too: %s", ips, a.summary, a.code)
+	case a.code == "":
+		return fmt.Sprintf("has %s, but no node reports that it announces it", ips)
+	}
+	return fmt.Sprintf("has %s, but no node announces it: %s", ips, a.code)
 }

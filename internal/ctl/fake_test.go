@@ -65,7 +65,9 @@ func (s server) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.Header().Set("Content-Type", "application/json")
 	if refusal := new(apierrors.StatusError); errors.As(err, &refusal) {
 		status := refusal.Status()
-		status.Kind, status.APIVersion, obj = "Status", "v1", &status
+		status.Kind = "Status"
+		status.APIVersion = "v1"
+		obj = &status
 		w.WriteHeader(int(status.Code))
 	} else if err != nil {
 		return nil, err
@@ -90,7 +92,8 @@ func resourceOf(kind string) string {
 }
 
 func (s *fakeServer) answer(r *http.Request) (any, error) {
-	path, params := r.URL.Path, r.URL.Query()
+	path := r.URL.Path
+	params := r.URL.Query()
 	s.mu.Lock()
 	s.requests = append(s.requests, path)
 	s.mu.Unlock()
@@ -99,10 +102,13 @@ func (s *fakeServer) answer(r *http.Request) (any, error) {
 	if parts[0] == "apis" {
 		version = 3
 	}
-	api, rest := strings.Join(parts[1:version], "/"), parts[version:]
-	namespace, name := "", ""
+	api := strings.Join(parts[1:version], "/")
+	rest := parts[version:]
+	namespace := ""
+	name := ""
 	if len(rest) > 2 && rest[0] == "namespaces" {
-		namespace, rest = rest[1], rest[2:]
+		namespace = rest[1]
+		rest = rest[2:]
 	}
 	resource := rest[0]
 	if len(rest) > 1 {
@@ -113,8 +119,11 @@ func (s *fakeServer) answer(r *http.Request) (any, error) {
 	}
 	var found []*unstructured.Unstructured
 	for _, o := range s.objects {
-		if o.GetAPIVersion() == api && resourceOf(o.GetKind()) == resource && (namespace == "" || o.GetNamespace() == namespace) &&
-			(name == "" || o.GetName() == name) && selected(o, params) {
+		hasKind := o.GetAPIVersion() == api && resourceOf(o.GetKind()) == resource
+		inNamespace := namespace == "" || o.GetNamespace() == namespace
+		hasName := name == "" || o.GetName() == name
+		inPath := hasKind && inNamespace && hasName
+		if inPath && selected(o, params) {
 			found = append(found, o)
 		}
 	}

@@ -32,7 +32,7 @@ func Write(w io.Writer, c *Cluster, format string) error {
 	return nil
 }
 
-// Load reads a dump, JSON or YAML.
+// Load reads a dump in JSON or YAML. It returns an error if the dump has another format than Format.
 func Load(r io.Reader) (*Cluster, error) {
 	data, err := io.ReadAll(r)
 	if err != nil {
@@ -43,7 +43,8 @@ func Load(r io.Reader) (*Cluster, error) {
 		return nil, fmt.Errorf("this is no dump (make one with heraldctl dump): %w", err)
 	}
 	if c.Format != Format {
-		return nil, fmt.Errorf("the dump has format %q, and this heraldctl reads %q: make it with heraldctl dump of the same version", c.Format, Format)
+		return nil, fmt.Errorf("the dump has format %q, and this heraldctl reads %q: "+
+			"make it with heraldctl dump of the same version", c.Format, Format)
 	}
 	c.restoreDecodeErrors()
 	return c, nil

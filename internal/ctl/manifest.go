@@ -12,19 +12,20 @@ import (
 	"github.com/heraldlb/herald/internal/core/controlplane"
 )
 
-// Manifest is what runs "speaker vip" on a node. All fields are required.
+// Manifest describes how a node runs "speaker vip", which serves the control-plane VIP. All fields are required.
 type Manifest struct {
 	// Kind is pod, daemonset or systemd.
 	Kind string
-	// Image has the speaker, and Program is its path on the node.
-	Image, Program string
-	// Args are the flags that make Config.
+	// Image is the speaker's image, for a pod or a daemonset. Binary is the speaker's path on the node, for systemd.
+	Image, Binary string
+	// Args are the command-line flags from which Config was parsed.
 	Args   []string
 	Config controlplane.Config
 }
 
-// The directories are mounted, not the files: so the Pod starts without them, and can say what is missing.
-const manifests = `{{define "spec" -}}
+// manifestTemplates has a template for each Kind. Pods mount the directories of the secret files, not the files
+// themselves: then a Pod starts without them, and can report what is missing.
+const manifestTemplates = `{{define "spec" -}}
 hostNetwork: true
 dnsPolicy: Default
 priorityClassName: system-node-critical
@@ -97,12 +98,12 @@ spec:
 
 {{- define "systemd" -}}
 [Unit]
-Description=Herald: the address of the control plane
+Description=Herald: the control-plane VIP
 # It waits for the addresses of the node by itself.
 After=network.target
 
 [Service]
-ExecStart={{.Program}} vip{{range .Args}} {{printf "%q" .}}{{end}}
+ExecStart={{.Binary}} vip{{range .Args}} {{printf "%q" .}}{{end}}
 Restart=always
 RestartSec=1
 CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW
@@ -114,7 +115,7 @@ ProtectHome=read-only
 WantedBy=multi-user.target
 {{end}}`
 
-// Directories returns those with the files that the program reads.
+// Directories returns the directories of the key file and the BGP password file.
 func (m *Manifest) Directories() []string {
 	dirs := []string{filepath.Dir(m.Config.KeyFile)}
 	if m.Config.PasswordFile != "" {
@@ -123,21 +124,10 @@ func (m *Manifest) Directories() []string {
 	return slices.Compact(dirs)
 }
 
-// Render returns the text of the manifest, or all that is wrong with the flags.
+// Render returns the text of the manifest. It returns an error, in terms of the flags, if a field is invalid.
 func (m *Manifest) Render() (string, error) {
-	if err := m.Config.Validate(); err != nil {
+	if err := m.validate(); err != nil {
 		return "", err
-	}
-	if !slices.Contains([]string{"pod", "daemonset", "systemd"}, m.Kind) {
-		return "", fmt.Errorf("--kind %q is unknown: use pod, daemonset or systemd", m.Kind)
-	}
-	if !filepath.IsAbs(m.Program) {
-		return "", fmt.Errorf("--binary %q is no whole path, such as /usr/local/bin/herald-speaker", m.Program)
-	}
-	for _, dir := range m.Directories() {
-		if !filepath.IsAbs(dir) || dir == "/" {
-			return "", fmt.Errorf("--key-file and --bgp-password-file need whole paths in a directory of their own, such as %s", controlplane.DefaultKeyFile)
-		}
 	}
 	t := template.New("")
 	render := func(name string) (string, error) {
@@ -145,10 +135,30 @@ func (m *Manifest) Render() (string, error) {
 		err := t.ExecuteTemplate(&b, name, m)
 		return b.String(), err
 	}
-	template.Must(t.Funcs(template.FuncMap{"spec": func(depth int) (string, error) {
+	indentedSpec := func(depth int) (string, error) {
 		text, err := render("spec")
 		indent := strings.Repeat(" ", depth)
 		return indent + strings.ReplaceAll(text, "\n", "\n"+indent), err
-	}}).Parse(manifests))
+	}
+	template.Must(t.Funcs(template.FuncMap{"spec": indentedSpec}).Parse(manifestTemplates))
 	return render(m.Kind)
+}
+
+func (m *Manifest) validate() error {
+	if err := m.Config.Validate(); err != nil {
+		return err
+	}
+	if !slices.Contains([]string{"pod", "daemonset", "systemd"}, m.Kind) {
+		return fmt.Errorf("--kind %q is unknown: use pod, daemonset or systemd", m.Kind)
+	}
+	if !filepath.IsAbs(m.Binary) {
+		return fmt.Errorf("--binary %q is not an absolute path, such as /usr/local/bin/herald-speaker", m.Binary)
+	}
+	for _, dir := range m.Directories() {
+		if !filepath.IsAbs(dir) || dir == "/" {
+			return fmt.Errorf("--key-file and --bgp-password-file need absolute paths in a directory of their own, "+
+				"such as %s", controlplane.DefaultKeyFile)
+		}
+	}
+	return nil
 }

@@ -23,197 +23,247 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Patcher changes an object of an API server: one JSON merge patch.
+// Patcher is a Source that can also change objects.
 type Patcher interface {
 	Source
+	// Patch applies a JSON merge patch (RFC 7386) to the object with the kind, namespace and name of obj.
 	Patch(ctx context.Context, obj snapshot.Object, patch []byte) error
 }
 
-// Move moves the addresses of a Service from one node to another.
+// Move is a requested handover of a Service's VIPs from one node to another.
 type Move struct {
 	Service model.ServiceKey `json:"service"`
 	From    string           `json:"from"`
 	To      string           `json:"to"`
-	// With are Services that share the addresses, one of each other namespace. Speakers
-	// move addresses only if all namespaces ask for it.
+	// With has one Service from each other namespace that shares the VIPs. Speakers move shared VIPs only if every
+	// namespace requests it.
 	With []model.ServiceKey `json:"with,omitempty"`
 }
 
-// sharers returns one Service of each namespace that shares the group with a Service,
-// but not of its own.
-func sharers(g *announce.Group, of model.ServiceKey) []model.ServiceKey {
+// sharers returns one Service of a VIP group from each namespace other than that of the given Service.
+func sharers(g *announce.Group, service model.ServiceKey) []model.ServiceKey {
 	var out []model.ServiceKey
+	seen := map[string]bool{service.Namespace: true}
 	for _, key := range g.Services {
-		if key.Namespace != of.Namespace && !slices.ContainsFunc(out, func(o model.ServiceKey) bool { return o.Namespace == key.Namespace }) {
+		if !seen[key.Namespace] {
+			seen[key.Namespace] = true
 			out = append(out, key)
 		}
 	}
 	return out
 }
 
-// Move checks whether a Service's addresses can go to a node. Done means that
-// they are there already.
+// Move plans a move of a Service's VIPs to a node, or returns an error that says why they cannot move there. If done is
+// true, that node owns them already.
 func (v *View) Move(key model.ServiceKey, to string) (m Move, done bool, err error) {
-	svc, ok := v.service(key)
-	switch {
-	case !ok:
-		return Move{}, false, v.unserved(key)
-	case len(svc.Assigned) == 0:
-		return Move{}, false, fmt.Errorf("Service %s has no address yet: see heraldctl explain service %s", key, key) //nolint:staticcheck // a kind has a capital letter
+	g, err := v.groupToMove(key)
+	if err != nil {
+		return Move{}, false, err
 	}
-	g, ok := v.announce.Group(key)
-	if !ok {
-		return Move{}, false, fmt.Errorf("no L2Advertisement covers Service %s, so no node answers ARP or NDP requests for it", key)
-	}
-	o := v.ownership(g)
-	m = Move{Service: key, From: strings.Join(o.Nodes, ","), To: to, With: sharers(g, key)}
-	if slices.Equal(o.Nodes, []string{to}) {
+	owners := v.ownership(g).Nodes
+	m = Move{Service: key, From: strings.Join(owners, ","), To: to, With: sharers(g, key)}
+	if slices.Equal(owners, []string{to}) {
 		return m, true, nil
 	}
-	if len(o.Nodes) == 0 {
-		return Move{}, false, fmt.Errorf("no node answers for Service %s now: see heraldctl explain service %s", key, key)
+	if len(owners) == 0 {
+		return Move{}, false, fmt.Errorf("no node answers for Service %s now: see heraldctl explain service %[1]s", key)
 	}
-	if !v.hasNode(to) {
-		return Move{}, false, fmt.Errorf("there is no node %q", to)
-	}
-	if why := v.announce.Explain(announce.ProtocolL2, key, model.NodeName(to)); why.Code != "" {
-		return Move{}, false, fmt.Errorf("node %q may not answer for Service %s: %s: %s", to, key, why.Code, withoutNode(why.Text, to))
-	}
-	if v.down(api.ComponentSpeaker, to) {
-		return Move{}, false, fmt.Errorf("no speaker Pod is ready on node %q", to)
-	}
-	target, _ := g.Candidate(model.NodeName(to))
-	if owner, ok := g.Candidate(model.NodeName(o.Nodes[0])); ok && owner.Score > target.Score {
-		return Move{}, false, fmt.Errorf("the addresses of Service %s would move back at once: node %q has preference %d, and node %q has %d. "+
-			"Change preferredNodeSelectors of the L2Advertisement instead", key, owner.Node, owner.Score, to, target.Score)
+	if err := v.checkMoveTarget(key, g, owners[0], to); err != nil {
+		return Move{}, false, err
 	}
 	return m, false, nil
 }
 
-// unserved says why a Service is none of Herald's.
-func (v *View) unserved(key model.ServiceKey) error {
+// groupToMove returns the VIP group of a Service, or an error that says why it has none.
+func (v *View) groupToMove(key model.ServiceKey) (*announce.Group, error) {
+	svc, ok := v.service(key)
+	if !ok {
+		return nil, v.notServedError(key)
+	}
+	if len(svc.Assigned) == 0 {
+		//nolint:staticcheck // a kind has a capital letter
+		return nil, fmt.Errorf("Service %s has no address yet: see heraldctl explain service %[1]s", key)
+	}
+	g, ok := v.announce.Group(key)
+	if !ok {
+		return nil, fmt.Errorf("no L2Advertisement covers Service %s, so no node answers ARP or NDP requests for it",
+			key)
+	}
+	return g, nil
+}
+
+// checkMoveTarget returns an error unless the node to can take over the Service's VIP group g, and would keep it.
+func (v *View) checkMoveTarget(key model.ServiceKey, g *announce.Group, from, to string) error {
+	if !v.hasNode(to) {
+		return fmt.Errorf("there is no node %q", to)
+	}
+	if why := v.announce.Explain(announce.ProtocolL2, key, model.NodeName(to)); why.Code != "" {
+		return fmt.Errorf("node %q may not answer for Service %s: %s: %s",
+			to, key, why.Code, trimNodeName(why.Text, to))
+	}
+	if v.down(api.ComponentSpeaker, to) {
+		return fmt.Errorf("no speaker Pod is ready on node %q", to)
+	}
+	target, _ := g.Candidate(model.NodeName(to))
+	if owner, ok := g.Candidate(model.NodeName(from)); ok && owner.Score > target.Score {
+		return fmt.Errorf("the addresses of Service %s would move back at once: "+
+			"node %q has preference %d, and node %q has %d. "+
+			"Change preferredNodeSelectors of the L2Advertisement instead", key, from, owner.Score, to, target.Score)
+	}
+	return nil
+}
+
+// notServedError returns the error for a Service that does not exist, or that Herald does not serve.
+func (v *View) notServedError(key model.ServiceKey) error {
 	if v.objects[key] == nil {
 		return fmt.Errorf("there is no Service %s of type LoadBalancer", key)
 	}
-	return fmt.Errorf("Herald does not serve Service %s: see heraldctl explain service %s", key, key) //nolint:staticcheck // a name has a capital letter
+	//nolint:staticcheck // a name has a capital letter
+	return fmt.Errorf("Herald does not serve Service %s: see heraldctl explain service %[1]s", key)
 }
 
-// How Carry waits.
 const (
-	carryPoll  = 100 * time.Millisecond
-	carryLimit = 15 * time.Second
+	// movePollInterval is the time between two checks whether a move has completed.
+	movePollInterval = 100 * time.Millisecond
+	// moveTimeout limits the wait for a move, and separately the removal of its annotations.
+	moveTimeout = 15 * time.Second
 )
 
-// ApplyMove carries out a move: it sets the annotation for the speakers, waits until
-// only the new node reports that it answers, and removes the annotation.
+// ApplyMove requests a move from the speakers with an annotation, waits until only the new owner reports the Service,
+// and removes the annotation. The namespace is Herald's. It returns an error if the move takes longer than moveTimeout.
 func ApplyMove(ctx context.Context, p Patcher, namespace string, m Move, now time.Time) error {
-	all := append([]model.ServiceKey{m.Service}, m.With...)
-	var err error
-	for i, key := range all {
-		if err = annotate(ctx, p, key, m.To+" "+now.UTC().Format(time.RFC3339)); err != nil {
-			err, all = allowed(fmt.Errorf("move Service %s: %w", key, err)), all[:i]
-			break
-		}
-	}
+	annotated, err := requestMove(ctx, p, m, now)
 	if err == nil {
-		err = arrives(ctx, p, namespace, m)
+		err = waitForMove(ctx, p, namespace, m)
 	}
-	// Also when interrupted, although the speakers soon ignore the annotation.
-	clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), carryLimit)
+	// Clean up after an interrupt too, although the speakers ignore an old annotation.
+	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveTimeout)
 	defer cancel()
-	for _, key := range all {
-		if e := annotate(clean, p, key, nil); e != nil && err == nil && !apierrors.IsNotFound(e) {
-			err = fmt.Errorf("remove the annotation %s from Service %s: %w", api.AnnotationL2MoveTo, key, e)
+	for _, key := range annotated {
+		removeErr := setMoveAnnotation(cleanup, p, key, nil)
+		if err == nil && removeErr != nil && !apierrors.IsNotFound(removeErr) {
+			err = fmt.Errorf("remove the annotation %s from Service %s: %w", api.AnnotationL2MoveTo, key, removeErr)
 		}
 	}
 	return err
 }
 
-func annotate(ctx context.Context, p Patcher, key model.ServiceKey, value any) error {
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]any{api.AnnotationL2MoveTo: value}}})
+// requestMove annotates the Services of a move. It returns those that it has annotated, also with an error.
+func requestMove(ctx context.Context, p Patcher, m Move, now time.Time) (annotated []model.ServiceKey, err error) {
+	request := m.To + " " + now.UTC().Format(time.RFC3339)
+	for _, key := range append([]model.ServiceKey{m.Service}, m.With...) {
+		err := setMoveAnnotation(ctx, p, key, &request)
+		if apierrors.IsForbidden(err) {
+			err = fmt.Errorf("%w (you need a role that allows patch for Services)", err)
+		}
+		if err != nil {
+			return annotated, fmt.Errorf("move Service %s: %w", key, err)
+		}
+		annotated = append(annotated, key)
+	}
+	return annotated, nil
+}
+
+// setMoveAnnotation sets the annotation that requests a move or, if value is nil, removes it.
+func setMoveAnnotation(ctx context.Context, p Patcher, key model.ServiceKey, value *string) error {
+	annotations := map[string]*string{api.AnnotationL2MoveTo: value}
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
 	if err != nil {
 		return err
 	}
 	return p.Patch(ctx, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}, patch)
 }
 
-// arrives waits until the node alone reports the Service.
-func arrives(ctx context.Context, from Source, namespace string, m Move) error {
-	ctx, cancel := context.WithTimeout(ctx, carryLimit)
+// waitForMove waits until the target of a move is the only node that reports the Service.
+func waitForMove(ctx context.Context, from Source, namespace string, m Move) error {
+	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
-	tick := time.NewTicker(carryPoll)
+	tick := time.NewTicker(movePollInterval)
 	defer tick.Stop()
-	var nodes []string
-	reports := kindOf("servicel2statuses").In(namespace).
-		Labelled(labels.SelectorFromSet(labels.Set{api.LabelServiceName: m.Service.Name, api.LabelServiceNamespace: m.Service.Namespace}))
+	var lastSeen []string
 	for {
-		r := &reader{cluster: &Cluster{Namespace: namespace}}
-		r.listed(reports, from.List(ctx, reports, &r.objs))
-		r.cluster.L2Statuses = r.objs.L2Statuses
-		if r.err != nil && ctx.Err() == nil {
-			return r.err
+		owners, err := readOwners(ctx, from, namespace, m.Service)
+		if err != nil && ctx.Err() == nil {
+			return err
 		}
-		if r.err == nil {
-			nodes = nil
-			for _, o := range r.cluster.owners()[m.Service] {
-				nodes = append(nodes, o.node)
-			}
-			if slices.Equal(nodes, []string{m.To}) {
-				return nil
-			}
+		if err == nil {
+			lastSeen = owners
+		}
+		if slices.Equal(lastSeen, []string{m.To}) {
+			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("Service %s has not moved to node %q after %s: node %s answers. Check whether an interface that the L2Advertisement allows is up on node %q, and whether the clocks of the nodes agree", //nolint:staticcheck // a kind has a capital letter
-				m.Service, m.To, carryLimit, orDash(strings.Join(nodes, " and ")), m.To)
+			//nolint:staticcheck // a kind has a capital letter
+			return fmt.Errorf("Service %s has not moved to node %q after %s: node %s answers. "+
+				"Check whether an interface that the L2Advertisement allows is up on node %q, "+
+				"and whether the clocks of the nodes agree",
+				m.Service, m.To, moveTimeout, orDash(strings.Join(lastSeen, " and ")), m.To)
 		case <-tick.C:
 		}
 	}
 }
 
-func allowed(err error) error {
-	if apierrors.IsForbidden(err) {
-		return fmt.Errorf("%w (you need a role that allows patch for Services)", err)
+// readOwners returns the nodes whose ServiceL2Status in Herald's namespace reports that they answer for a Service.
+func readOwners(ctx context.Context, from Source, namespace string, key model.ServiceKey) ([]string, error) {
+	ofService := labels.Set{api.LabelServiceName: key.Name, api.LabelServiceNamespace: key.Namespace}
+	kind := kindOf("servicel2statuses").In(namespace).Labelled(labels.SelectorFromSet(ofService))
+	r := &reader{cluster: &Cluster{Namespace: namespace}}
+	r.handleListError(kind, from.List(ctx, kind, &r.objs))
+	if r.err != nil {
+		return nil, r.err
 	}
-	return err
+	r.cluster.L2Statuses = r.objs.L2Statuses
+	var nodes []string
+	for _, o := range r.cluster.owners()[key] {
+		nodes = append(nodes, o.node)
+	}
+	return nodes, nil
 }
 
-// Balance returns the moves, one after the other, that make the nodes answer for
-// about as many addresses each. Only the most preferred nodes of an address get it.
+// Balance returns the sequence of moves after which all nodes own about the same number of VIP groups. A group moves
+// only to one of its most preferred nodes.
 func (v *View) Balance() []Move {
-	holdings := make([]balance.Assignment, 0, len(v.announce.Groups))
-	services := map[netip.Addr]Move{}
+	assignments := make([]balance.Assignment, 0, len(v.announce.Groups))
+	moves := map[netip.Addr]Move{} // by the key of the group, without From and To
 	for i := range v.announce.Groups {
 		g := &v.announce.Groups[i]
 		o := v.ownership(g)
-		if len(o.Nodes) != 1 { // nobody, or a move is under way
+		if len(o.Nodes) != 1 { // it has no owner, or a handover is in progress
 			continue
 		}
-		services[g.Key] = Move{Service: o.key, With: sharers(g, o.key)}
-		holdings = append(holdings, balance.Assignment{Key: g.Key, Owner: model.NodeName(o.Nodes[0]), Candidates: v.preferred(g)})
+		moves[g.Key] = Move{Service: o.key, With: sharers(g, o.key)}
+		assignments = append(assignments, balance.Assignment{
+			Key:        g.Key,
+			Owner:      model.NodeName(o.Nodes[0]),
+			Candidates: v.preferred(g),
+		})
 	}
 	var out []Move
-	for _, m := range balance.Plan(holdings) {
-		move := services[m.Key]
-		move.From, move.To = string(m.From), string(m.To)
-		out = append(out, move)
+	for _, planned := range balance.Plan(assignments) {
+		m := moves[planned.Key]
+		m.From = string(planned.From)
+		m.To = string(planned.To)
+		out = append(out, m)
 	}
 	return out
 }
 
-// preferred lists the candidates with the highest score that have a speaker.
+// preferred returns, of a VIP group's candidates that have a ready speaker, those with the highest preference.
 func (v *View) preferred(g *announce.Group) []model.NodeName {
 	var out []model.NodeName
 	best := 0
 	for _, c := range g.Candidates {
-		if v.down(api.ComponentSpeaker, string(c.Node)) || len(out) > 0 && c.Score < best {
+		if v.down(api.ComponentSpeaker, string(c.Node)) {
 			continue
 		}
-		if c.Score > best {
-			out = nil
+		switch {
+		case len(out) == 0 || c.Score > best:
+			best = c.Score
+			out = []model.NodeName{c.Node}
+		case c.Score == best:
+			out = append(out, c.Node)
 		}
-		best = c.Score
-		out = append(out, c.Node)
 	}
 	return out
 }

@@ -60,7 +60,8 @@ func (m *mover) patch(path string, patch []byte) error {
 }
 
 func (m *mover) list(path string, params url.Values) (any, error) {
-	if path != "/apis/metallb.io/v1beta1/namespaces/lb/servicel2statuses" || !strings.Contains(params.Get("labelSelector"), "metallb.io/service-name=web") {
+	if path != "/apis/metallb.io/v1beta1/namespaces/lb/servicel2statuses" ||
+		!strings.Contains(params.Get("labelSelector"), "metallb.io/service-name=web") {
 		return nil, errors.New("asked for " + path + " with " + params.Encode())
 	}
 	if m.to != "" && m.after > 0 && time.Since(m.requested) >= m.after {
@@ -71,11 +72,13 @@ func (m *mover) list(path string, params url.Values) (any, error) {
 	return map[string]any{"apiVersion": "metallb.io/v1beta1", "kind": "ServiceL2StatusList", "items": []any{item}}, nil
 }
 
-func TestCarry(t *testing.T) {
+func TestApplyMove(t *testing.T) {
 	t.Parallel()
 	move := ctl.Move{Service: key("shop/web"), From: "n1", To: "n2"}
-	request := `/api/v1/namespaces/shop/services/web {"metadata":{"annotations":{"heraldlb.io/l2-move-to":"n2 2026-03-01T12:00:00Z"}}}`
-	end := `/api/v1/namespaces/shop/services/web {"metadata":{"annotations":{"heraldlb.io/l2-move-to":null}}}`
+	request := `/api/v1/namespaces/shop/services/web ` +
+		`{"metadata":{"annotations":{"heraldlb.io/l2-move-to":"n2 2026-03-01T12:00:00Z"}}}`
+	end := `/api/v1/namespaces/shop/services/web ` +
+		`{"metadata":{"annotations":{"heraldlb.io/l2-move-to":null}}}`
 	other := strings.NewReplacer("shop/services/web", "bank/services/api")
 	for name, tc := range map[string]struct {
 		api     mover
@@ -88,7 +91,10 @@ func TestCarry(t *testing.T) {
 			api: mover{owner: "n1", after: time.Second}, with: []model.ServiceKey{key("bank/api")},
 			patches: []string{request, other.Replace(request), end, other.Replace(end)},
 		},
-		"not granted": {api: mover{owner: "n1"}, err: `has not moved to node "n2" after 15s: node n1 answers`, patches: []string{request, end}},
+		"not granted": {
+			api: mover{owner: "n1"}, err: `has not moved to node "n2" after 15s: node n1 answers`,
+			patches: []string{request, end},
+		},
 		"not allowed": {
 			api: mover{refuse: apierrors.NewForbidden(schema.GroupResource{Resource: "services"}, "web", nil)},
 			err: "you need a role that allows patch for Services",

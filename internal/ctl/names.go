@@ -9,10 +9,10 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Kind is something that users name on the command line.
+// Kind is a kind of object that users name on the command line.
 type Kind int
 
-// The kinds of names.
+// The kinds whose names the shell can complete.
 const (
 	Services Kind = iota // of type LoadBalancer
 	Namespaces
@@ -21,19 +21,34 @@ const (
 	Peers
 )
 
-// Names lists the names of one kind, sorted, with a single list of the API server. The
-// namespace is for Services. If it is empty, their names have the form NAMESPACE/NAME.
+// resource returns the kind's name in the paths of the API server.
+func (k Kind) resource() string {
+	return [...]string{
+		Services:   "services",
+		Namespaces: "namespaces",
+		Nodes:      "nodes",
+		Pools:      resourcePools,
+		Peers:      "bgppeers",
+	}[k]
+}
+
+// Names returns the sorted names of all objects of one kind, from a single list request. The namespace applies only to
+// Services. If it is empty, their names have the form NAMESPACE/NAME.
 func Names(ctx context.Context, from Source, kind Kind, namespace string) ([]string, error) {
-	k := kindOf([]string{Services: "services", Namespaces: "namespaces", Nodes: "nodes", Pools: resourcePools, Peers: "bgppeers"}[kind])
+	k := kindOf(kind.resource())
 	if kind == Services {
 		k = k.In(namespace)
 	}
 	var o snapshot.Objects
 	err := from.List(ctx, k, &o)
-	out := slices.Concat(names(o.Namespaces), names(o.Nodes), names(o.Pools), names(o.Peers), names(o.Services)) // all but one are empty
-	for i, s := range o.Services {
+
+	// List has filled only one of the fields.
+	out := slices.Concat(names(o.Namespaces), names(o.Nodes), names(o.Pools), names(o.Peers))
+	for _, s := range o.Services {
 		if namespace == "" {
-			out[i] = s.Namespace + "/" + s.Name
+			out = append(out, keyOf(s).String())
+		} else {
+			out = append(out, s.Name)
 		}
 	}
 	slices.Sort(out)

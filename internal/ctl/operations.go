@@ -16,25 +16,33 @@ import (
 // clockSkew is how much the clock of the user may differ from that of the controller.
 const clockSkew = time.Minute
 
-// leader reads which controller leads.
-func (r *reader) leader() {
+// readLeader reads from the leader election Lease which controller leads.
+func (r *reader) readLeader() {
+	c := r.cluster
 	var lease coordinationv1.Lease
-	if !r.one("Lease", r.cluster.Namespace, api.LeaseController, &lease, "which controller leads") {
+	if !r.getOptional("Lease", c.Namespace, api.LeaseController, &lease, "which controller leads") {
 		return
 	}
-	spec := &lease.Spec
-	if spec.HolderIdentity != nil && spec.RenewTime != nil && spec.LeaseDurationSeconds != nil &&
-		r.cluster.Taken.Time.Before(spec.RenewTime.Add(time.Duration(*spec.LeaseDurationSeconds)*time.Second+clockSkew)) {
-		r.cluster.Leader, _, _ = strings.Cut(*spec.HolderIdentity, "_") // the Pod, then a random part
+	if isHeld(&lease.Spec, c.Taken.Time) {
+		c.Leader, _, _ = strings.Cut(*lease.Spec.HolderIdentity, "_") // the Pod's name, then a random suffix
 	}
-	r.cluster.Leaderless = r.cluster.Leader == ""
+	c.Leaderless = c.Leader == ""
 }
 
-// kubeProxy reads the configuration that kubeadm writes. Other distributions keep it
+// isHeld reports whether a Lease has a holder and has not expired.
+func isHeld(lease *coordinationv1.LeaseSpec, now time.Time) bool {
+	if lease.HolderIdentity == nil || lease.RenewTime == nil || lease.LeaseDurationSeconds == nil {
+		return false
+	}
+	duration := time.Duration(*lease.LeaseDurationSeconds) * time.Second
+	return now.Before(lease.RenewTime.Add(duration + clockSkew))
+}
+
+// readKubeProxy reads kube-proxy's configuration from the ConfigMap that kubeadm writes. Other distributions keep it
 // elsewhere: then it stays unknown.
-func (r *reader) kubeProxy() {
+func (r *reader) readKubeProxy() {
 	var stored corev1.ConfigMap
-	if !r.one("ConfigMap", "kube-system", "kube-proxy", &stored, "how kube-proxy is set up") {
+	if !r.getOptional("ConfigMap", "kube-system", "kube-proxy", &stored, "how kube-proxy is set up") {
 		return
 	}
 	var config struct {
@@ -43,15 +51,11 @@ func (r *reader) kubeProxy() {
 			StrictARP bool `json:"strictARP"`
 		} `json:"ipvs"`
 	}
-	if text := stored.Data["config.conf"]; text != "" && yaml.Unmarshal([]byte(text), &config) == nil {
+	text := stored.Data["config.conf"]
+	if text == "" {
+		return
+	}
+	if err := yaml.Unmarshal([]byte(text), &config); err == nil {
 		r.cluster.KubeProxy = &KubeProxy{Mode: config.Mode, StrictARP: config.IPVS.StrictARP}
 	}
-}
-
-// tag returns the tag of an image; empty if it has only a digest.
-func tag(image string) string {
-	image, _, _ = strings.Cut(image, "@")
-	name := image[strings.LastIndex(image, "/")+1:]
-	_, t, _ := strings.Cut(name, ":")
-	return t
 }

@@ -10,108 +10,107 @@ import (
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Ownership is a set of addresses that one node answers for: addresses that
-// share a Service share their owner.
+// Ownership describes a VIP group and its owner. VIPs that share a Service form a group, and have the same owner.
 type Ownership struct {
 	Addresses []netip.Addr `json:"addresses"`
 	Services  []string     `json:"services"`
-	// Nodes report that they answer: one, or for a moment two, while one takes
-	// over. Empty: nobody does, and Reason says why as far as it is known. With
-	// both, somebody else answers as well.
+	// Nodes report that they answer for the VIPs: one node, or two during a handover.
 	Nodes      []string `json:"nodes,omitempty"`
 	Interfaces []string `json:"interfaces,omitempty"`
-	// Others may answer too, by name: they are where the addresses can go.
+	// Others are the nodes that could take over, sorted by name.
 	Others []string `json:"others,omitempty"`
-	Reason string   `json:"reason,omitempty"`
+	// Reason is the code of the reason why Nodes is empty, if that is known. If Nodes is not empty, it can only be
+	// AddressConflict: another host answers as well.
+	Reason string `json:"reason,omitempty"`
 
-	key   model.ServiceKey // the oldest Service
+	key   model.ServiceKey // the oldest Service of the group
 	group *announce.Group
 }
 
-// NodeShare is how much one node answers for.
+// NodeShare counts what one node owns.
 type NodeShare struct {
-	Node      string `json:"node"`
-	Addresses int    `json:"addresses"`
-	Sets      int    `json:"sets"`
-	// Connections is how many it still serves for addresses that have left it. It is nil without speaker.netAdmin.
+	Node string `json:"node"`
+	// Addresses counts the node's VIPs, and Sets its VIP groups.
+	Addresses int `json:"addresses"`
+	Sets      int `json:"sets"`
+	// Connections counts those that the node is draining for VIPs that have moved. It is nil without speaker.netAdmin.
 	Connections *int32 `json:"connections,omitempty"`
-	// Unreachable are the nodes whose speakers this one does not hear. If they live,
-	// they may answer for the same addresses.
+	// Unreachable are the nodes whose speakers this node's speaker cannot reach. If they are alive, they may answer
+	// for the same VIPs.
 	Unreachable []string `json:"unreachable,omitempty"`
 }
 
-// OwnersFilter chooses sets of addresses; empty fields choose all.
+// OwnersFilter selects VIP groups. An empty field selects all.
 type OwnersFilter struct {
 	Namespace string
 	Node      string
 }
 
-// Owners lists who answers for what, by address. It is an error to ask for a
-// node that neither exists nor answers for anything.
+// Owners lists the VIP groups with their owners, sorted by VIP. It returns an error if the filter names a node that
+// does not exist and owns nothing.
 func (v *View) Owners(f OwnersFilter) ([]Ownership, error) {
 	out := []Ownership{}
-	known := f.Node == "" || v.hasNode(f.Node)
+	nodeKnown := f.Node == "" || v.hasNode(f.Node)
+	inNamespace := func(key model.ServiceKey) bool { return admits(f.Namespace, key.Namespace) }
 	for i := range v.announce.Groups {
 		o := v.ownership(&v.announce.Groups[i])
-		mine := slices.Contains(o.Nodes, f.Node)
-		known = known || mine
-		if (f.Node == "" || mine) && (f.Namespace == "" || inNamespace(o.group, f.Namespace)) {
-			o.Others = v.others(&o)
+		if f.Node != "" && !slices.Contains(o.Nodes, f.Node) {
+			continue
+		}
+		nodeKnown = true
+		if slices.ContainsFunc(o.group.Services, inNamespace) {
+			o.Others = v.otherCandidates(&o)
 			out = append(out, o)
 		}
 	}
-	if !known {
+	if !nodeKnown {
 		return nil, fmt.Errorf("there is no node %q", f.Node)
 	}
 	return out, nil
 }
 
-func inNamespace(g *announce.Group, namespace string) bool {
-	return slices.ContainsFunc(g.Services, func(k model.ServiceKey) bool { return k.Namespace == namespace })
-}
-
+// ownership describes a VIP group, except for the field Others.
 func (v *View) ownership(g *announce.Group) Ownership {
 	o := Ownership{Addresses: g.Addresses, key: g.Services[0], group: g}
 	for _, key := range g.Services {
 		o.Services = append(o.Services, key.String())
-		for _, x := range v.owners(key) {
-			o.Nodes = append(o.Nodes, x.node)
-			o.Interfaces = append(o.Interfaces, x.interfaces...)
+		for _, reported := range v.owners(key) {
+			o.Nodes = append(o.Nodes, reported.node)
+			o.Interfaces = append(o.Interfaces, reported.interfaces...)
 		}
 	}
 	slices.Sort(o.Nodes)
 	o.Nodes = slices.Compact(o.Nodes)
 	slices.Sort(o.Interfaces)
 	o.Interfaces = slices.Compact(o.Interfaces)
-	o.Reason = string(v.whyNot(&o))
+	o.Reason = string(v.ownershipProblem(&o))
 	return o
 }
 
-func (v *View) others(o *Ownership) (out []string) {
+// otherCandidates returns the eligible nodes of a VIP group that have a ready speaker and do not own it.
+func (v *View) otherCandidates(o *Ownership) (out []string) {
 	for _, c := range o.group.Candidates {
-		if !v.down(api.ComponentSpeaker, string(c.Node)) && !slices.Contains(o.Nodes, string(c.Node)) {
-			out = append(out, string(c.Node))
+		if node := string(c.Node); !v.down(api.ComponentSpeaker, node) && !slices.Contains(o.Nodes, node) {
+			out = append(out, node)
 		}
 	}
 	return out
 }
 
-// whyNot says why nobody answers, or that somebody else does: what the objects
-// show, else what the condition of one of the Services says.
-func (v *View) whyNot(o *Ownership) reason.Code {
-	nobody := len(o.Nodes) == 0
-	if verdict := v.announce.Verdict(announce.ProtocolL2, o.key); nobody && verdict.Code != "" {
+// ownershipProblem returns the value of Ownership.Reason: from the plan if that has one, and otherwise from the
+// condition heraldlb.io/Announced of one of the group's Services.
+func (v *View) ownershipProblem(o *Ownership) reason.Code {
+	unowned := len(o.Nodes) == 0
+	if verdict := v.announce.Verdict(announce.ProtocolL2, o.key); unowned && verdict.Code != "" {
 		return verdict.Code
 	}
-	if nobody && v.speakerless(o.key) {
+	if unowned && v.noSpeakerReady(o.key) {
 		return reason.NoSpeaker
 	}
 	for _, key := range o.group.Services {
@@ -119,87 +118,94 @@ func (v *View) whyNot(o *Ownership) reason.Code {
 		if obj == nil {
 			continue
 		}
-		c := condition(obj, api.ConditionAnnounced)
-		if c == nil || c.Status != metav1.ConditionFalse || !known(c.Reason) {
-			continue
-		}
-		if nobody || c.Reason == string(reason.AddressConflict) {
-			return reason.Code(c.Reason)
+		code := failureOf(condition(obj, api.ConditionAnnounced)).Code
+		if code == reason.AddressConflict || (unowned && code != "") {
+			return code
 		}
 	}
 	return ""
 }
 
-// Shares counts what each node answers for in all, by node; nodes that answer
-// for nothing are listed too.
+// Shares counts the VIPs of each node, sorted by node. It includes nodes that own nothing.
 func (v *View) Shares() []NodeShare {
-	at := map[string]int{}
-	var out []NodeShare
-	share := func(node string) *NodeShare {
-		i, ok := at[node]
-		if !ok {
-			i = len(out)
-			at[node] = i
-			one := NodeShare{Node: node}
-			if r := v.says(node).Rules; r != nil && !v.dead[model.NodeName(node)] {
-				one.Connections = &r.Connections
-			}
-			if s := v.speakers[model.NodeName(node)]; s != nil {
-				for _, other := range s.Unreachable {
-					one.Unreachable = append(one.Unreachable, string(other))
-				}
-			}
-			out = append(out, one)
-		}
-		return &out[i]
-	}
+	byNode := map[string]*NodeShare{}
 	for i := range v.snap.Nodes {
-		share(string(v.snap.Nodes[i].Name))
+		node := v.snap.Nodes[i].Name
+		byNode[string(node)] = v.newShare(node)
 	}
 	for i := range v.announce.Groups {
 		o := v.ownership(&v.announce.Groups[i])
-		for _, n := range o.Nodes {
-			s := share(n)
-			s.Addresses += len(o.Addresses)
-			s.Sets++
+		for _, node := range o.Nodes {
+			if byNode[node] == nil { // the Node is deleted, but its reports still exist
+				byNode[node] = v.newShare(model.NodeName(node))
+			}
+			byNode[node].Addresses += len(o.Addresses)
+			byNode[node].Sets++
 		}
+	}
+	var out []NodeShare
+	for _, share := range byNode {
+		out = append(out, *share)
 	}
 	slices.SortFunc(out, func(a, b NodeShare) int { return cmp.Compare(a.Node, b.Node) })
 	return out
 }
 
-// PrintOwners writes the list as table, wide, json or yaml.
+// newShare returns the NodeShare of a node, with no VIPs counted yet.
+func (v *View) newShare(node model.NodeName) *NodeShare {
+	share := &NodeShare{Node: string(node)}
+	if rules := v.speakerState(string(node)).Rules; rules != nil && !v.dead[node] {
+		share.Connections = &rules.Connections
+	}
+	if s := v.speakers[node]; s != nil {
+		for _, peer := range s.Unreachable {
+			share.Unreachable = append(share.Unreachable, string(peer))
+		}
+	}
+	return share
+}
+
+// PrintOwners writes the VIP groups and the nodes' shares as table, wide, json or yaml.
 func PrintOwners(w io.Writer, list []Ownership, shares []NodeShare, format string) error {
 	err := table[Ownership]{
 		titles: []string{"ADDRESSES", "SERVICES", "NODE", "INTERFACES", "COULD TAKE OVER"},
-		cells: func(o *Ownership, most int) []string {
+		cells: func(o *Ownership, limit int) []string {
 			node := strings.Join(o.Nodes, ",")
 			if o.Reason != "" {
 				node = orDash(node) + " (" + o.Reason + ")"
 			}
-			return []string{short(o.Addresses, most), short(o.Services, most), node, strings.Join(o.Interfaces, ","), short(o.Others, most)}
+			return []string{
+				abbreviate(o.Addresses, limit), abbreviate(o.Services, limit), node,
+				strings.Join(o.Interfaces, ","), abbreviate(o.Others, limit),
+			}
 		},
 	}.print(w, format, list, map[string]any{"owners": list, "nodes": shares})
-	if err != nil || (format != "table" && format != "wide") {
+	if err != nil || !humanReadable(format) {
 		return err
 	}
 	fmt.Fprintln(w)
+	return printShares(w, shares, format)
+}
+
+// printShares writes the table of nodes, and below it which speakers cannot reach others.
+func printShares(w io.Writer, shares []NodeShare, format string) error {
 	titles := []string{"NODE", "ADDRESSES"}
 	if slices.ContainsFunc(shares, func(s NodeShare) bool { return s.Connections != nil }) {
-		titles = append(titles, "CONNECTIONS OF FORMER ADDRESSES")
+		titles = append(titles, "DRAINING CONNECTIONS")
 	}
-	err = table[NodeShare]{
+	err := table[NodeShare]{
 		titles: titles,
 		cells: func(s *NodeShare, _ int) []string {
-			if s.Connections == nil {
-				return []string{s.Node, fmt.Sprint(s.Addresses), ""}[:len(titles)]
+			connections := ""
+			if s.Connections != nil {
+				connections = fmt.Sprint(*s.Connections)
 			}
-			return []string{s.Node, fmt.Sprint(s.Addresses), fmt.Sprint(*s.Connections)}
+			return []string{s.Node, fmt.Sprint(s.Addresses), connections}
 		},
 	}.print(w, format, shares, nil)
 	for _, s := range shares {
 		if len(s.Unreachable) > 0 {
-			fmt.Fprintf(w, "\nThe speaker of %s does not hear %s.\n", s.Node, enumerate(s.Unreachable, 5))
+			fmt.Fprintf(w, "\nThe speaker of %s cannot reach %s.\n", s.Node, enumerate(s.Unreachable, 5))
 		}
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"unicode"
@@ -14,8 +15,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// CheckOutput says whether the Print functions know a format, before anything
-// is read.
+// CheckOutput returns an error unless the Print functions know the format. Commands call it before they read the
+// cluster.
 func CheckOutput(format string) error {
 	switch format {
 	case "table", "wide", "json", "yaml":
@@ -24,31 +25,42 @@ func CheckOutput(format string) error {
 	return fmt.Errorf("output %q is unknown: use -o table, wide, json or yaml", format)
 }
 
-// table is how a list is shown: titles of columns, the last of which are in
-// wide tables only, and the cells of one item. Lists in a cell have at most that
-// many items.
-type table[T any] struct {
-	titles []string
-	wide   int
-	cells  func(item *T, most int) []string
+// humanReadable reports whether an output format is text for people, as opposed to json and yaml.
+func humanReadable(format string) bool {
+	return format == "table" || format == "wide"
 }
 
-// print writes the table, or for json and yaml the data.
-func (t table[T]) print(w io.Writer, format string, list []T, data map[string]any) error {
-	most, columns := 3, len(t.titles)-t.wide
-	switch format {
-	case "table":
-	case "wide":
-		most, columns = 100, len(t.titles)
-	default:
+// How many items of a list one cell of a table shows.
+const (
+	cellItems     = 3
+	wideCellItems = 100
+)
+
+// table describes how a list of T is printed.
+type table[T any] struct {
+	// titles are those of the columns that are always shown. The columns of wideTitles follow them with -o wide.
+	titles, wideTitles []string
+	// cells returns the cells of all columns for one row. A list in a cell is cut off after limit items.
+	cells func(row *T, limit int) []string
+}
+
+// print writes rows as a table or, if the format is json or yaml, encodes data.
+func (t table[T]) print(w io.Writer, format string, rows []T, data map[string]any) error {
+	if !humanReadable(format) {
 		return encode(w, format, data)
 	}
+	titles := t.titles
+	limit := cellItems
+	if format == "wide" {
+		titles = slices.Concat(titles, t.wideTitles)
+		limit = wideCellItems
+	}
 	tabs := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
-	fmt.Fprintln(tabs, strings.Join(t.titles[:columns], "\t"))
-	for i := range list {
-		cells := t.cells(&list[i], most)[:columns]
+	fmt.Fprintln(tabs, strings.Join(titles, "\t"))
+	for i := range rows {
+		cells := t.cells(&rows[i], limit)[:len(titles)]
 		for j := range cells {
-			cells[j] = orDash(visible(cells[j], ""))
+			cells[j] = orDash(escapeControls(cells[j], ""))
 		}
 		fmt.Fprintln(tabs, strings.Join(cells, "\t"))
 	}
@@ -64,38 +76,48 @@ func encode(w io.Writer, format string, data any) error {
 		return enc.Encode(data)
 	case "yaml":
 		text, err := yaml.Marshal(data)
-		if err == nil {
-			_, err = w.Write(text)
+		if err != nil {
+			return err
 		}
+		_, err = w.Write(text)
 		return err
 	}
 	return CheckOutput(format)
 }
 
-// aligned indents lines and lines up what tabs separate.
+// aligned indents lines, and aligns their tab-separated columns.
 func aligned(lines []string) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 8, 3, ' ', tabwriter.DiscardEmptyColumns)
 	for _, l := range lines {
-		fmt.Fprintln(w, "  "+visible(l, "\t"))
+		fmt.Fprintln(w, "  "+escapeControls(l, "\t"))
 	}
-	_ = w.Flush() // a strings.Builder takes everything
+	_ = w.Flush() // writing to a strings.Builder cannot fail
 	return b.String()
 }
 
-// EscapeControls returns a writer that lets no text command a terminal. Much of what heraldctl shows is written by users of the cluster.
-func EscapeControls(w io.Writer) io.Writer { return harmless{w} }
+// section returns an empty line, a title, and the aligned lines below it. It returns "" if there are no lines.
+func section(title string, lines []string) string {
+	if len(lines) == 0 {
+		return ""
+	}
+	return "\n" + title + "\n" + aligned(lines)
+}
 
-type harmless struct{ to io.Writer }
+// EscapeControls returns a writer that escapes control characters other than tab and newline. Much of what heraldctl
+// prints is written by users of the cluster, who must not be able to send escape sequences to the terminal.
+func EscapeControls(w io.Writer) io.Writer { return escapingWriter{to: w} }
+
+type escapingWriter struct{ to io.Writer }
 
 // Write implements io.Writer.
-func (h harmless) Write(text []byte) (int, error) {
-	_, err := io.WriteString(h.to, visible(string(text), "\t\n"))
+func (e escapingWriter) Write(text []byte) (int, error) {
+	_, err := io.WriteString(e.to, escapeControls(string(text), "\t\n"))
 	return len(text), err
 }
 
-// visible writes control characters as \u001b, except for some. That is right within JSON, too.
-func visible(text, except string) string {
+// escapeControls writes control characters in the form \u001b, which is also valid in JSON. It keeps those in except.
+func escapeControls(text, except string) string {
 	var b strings.Builder
 	for len(text) > 0 {
 		r, size := utf8.DecodeRuneInString(text)
@@ -109,7 +131,7 @@ func visible(text, except string) string {
 	return b.String()
 }
 
-// orDash keeps empty cells of a table visible.
+// orDash returns s, or "-" if it is empty, so that an empty cell of a table is visible.
 func orDash(s string) string {
 	if s == "" {
 		return "-"
@@ -117,34 +139,36 @@ func orDash(s string) string {
 	return s
 }
 
-// short lists items as "a,b,+3".
-func short[T any](items []T, most int) string {
-	texts := make([]string, 0, most+1)
-	for _, x := range items[:min(len(items), most)] {
+// abbreviate lists up to limit items and counts the rest, as in "a,b,+3".
+func abbreviate[T any](items []T, limit int) string {
+	texts := make([]string, 0, limit+1)
+	for _, x := range items[:min(len(items), limit)] {
 		texts = append(texts, fmt.Sprint(x))
 	}
-	if len(items) > most {
-		texts = append(texts, fmt.Sprintf("+%d", len(items)-most))
+	if len(items) > limit {
+		texts = append(texts, fmt.Sprintf("+%d", len(items)-limit))
 	}
 	return strings.Join(texts, ",")
 }
 
-// enumerate writes "a, b and c", or "a, b and 3 more".
-func enumerate[T any](items []T, most int) string {
+// enumerate returns "a, b and c" or, if there are more than limit items, "a, b and 3 more".
+func enumerate[T any](items []T, limit int) string {
 	texts := make([]string, 0, len(items))
 	for _, x := range items {
 		texts = append(texts, fmt.Sprint(x))
 	}
-	if len(texts) > most {
-		texts = append(texts[:most-1:most-1], fmt.Sprintf("%d more", len(items)-most+1))
+	if len(texts) > limit {
+		shown := limit - 1
+		texts = append(texts[:shown], fmt.Sprintf("%d more", len(items)-shown))
 	}
 	if len(texts) < 2 {
 		return strings.Join(texts, "")
 	}
-	return strings.Join(texts[:len(texts)-1], ", ") + " and " + texts[len(texts)-1]
+	last := len(texts) - 1
+	return strings.Join(texts[:last], ", ") + " and " + texts[last]
 }
 
-// plural is "1 thing" or "n things".
+// plural returns "1 thing" or "n things".
 func plural(n int, thing string) string {
 	if n == 1 {
 		return "1 " + thing

@@ -26,48 +26,51 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Source is an API server: a *kube.Client or a *kube.Mirror. It is used concurrently, and its objects are not changed.
+// Source reads objects of an API server: it is a *kube.Client or a *kube.Mirror. It must be safe for concurrent use.
+// This package does not change the objects that it returns.
 type Source interface {
-	// List reads the objects of a kind into o.
+	// List reads the objects of a kind into their field of o.
 	List(ctx context.Context, k kube.Kind, o *snapshot.Objects) error
 	// Get reads the object of that name into obj.
 	Get(ctx context.Context, name types.NamespacedName, obj snapshot.Object) error
 }
 
-// ReadOptions say what to read.
+// ReadOptions configure Read. Only Now is required.
 type ReadOptions struct {
-	// Namespace is Herald's; empty: find it.
+	// Namespace is Herald's. If it is empty, it is the namespace of the IPAddressPools.
 	Namespace string
-	// LBClass and IgnoreExcludeLB: nil takes what Herald's Pods run with.
+	// LBClass and IgnoreExcludeLB override the flags that Herald's Pods run with.
 	LBClass         *string
 	IgnoreExcludeLB *bool
-	// Operations also reads which controller leads, and how kube-proxy is set up.
+	// Operations also reads which controller leads, and the configuration of kube-proxy.
 	Operations bool
-	// Also is read even if it is not of type LoadBalancer. It may not exist.
+	// Also names a Service that is read even if it is not of type LoadBalancer. It need not exist.
 	Also model.ServiceKey
-	// Now is when the reading is made.
+	// Now is the time of the snapshot.
 	Now time.Time
 }
 
 const (
 	defaultNamespace = "metallb-system"
 	labelComponent   = kube.LabelComponent
-	// removed stands for a password. It is not empty, because whether there is one decides whether the object is valid.
-	removed = "(removed)"
+	resourcePools    = "ipaddresspools"
+	// redactedPassword replaces a password. It is not empty, because a password can make a BGPPeer invalid.
+	redactedPassword = "(removed)"
 )
 
-// Read reads the cluster. Each list is read by itself: what changes meanwhile may be in one and not yet in another.
+// Read takes a snapshot of the cluster. The snapshot is not atomic: each kind is listed separately. Optional data that
+// the user may not read gives a note in the Cluster. Any other failure gives an error.
 func Read(ctx context.Context, from Source, opt ReadOptions) (*Cluster, error) {
 	c := &Cluster{Format: Format, Taken: metav1.NewTime(opt.Now.UTC().Truncate(time.Second)), Namespace: opt.Namespace}
 	r := &reader{ctx: ctx, from: from, cluster: c}
-	r.pools()
-	r.lists()
-	r.services(opt.Also)
-	r.memories()
-	r.programs()
+	r.readPools()
+	r.readLists()
+	r.readServices(opt.Also)
+	r.readJournal()
+	r.addPods()
 	if opt.Operations {
-		r.leader()
-		r.kubeProxy()
+		r.readLeader()
+		r.readKubeProxy()
 	}
 	if r.err != nil {
 		return nil, r.err
@@ -82,13 +85,13 @@ func Read(ctx context.Context, from Source, opt ReadOptions) (*Cluster, error) {
 	return c, nil
 }
 
-// reader fills a Cluster. After the first error it reads nothing more.
+// reader fills a Cluster. After the first error it sends no more requests.
 type reader struct {
 	ctx     context.Context // a reader lives for one call of Read
 	from    Source
-	objs    snapshot.Objects
+	objs    snapshot.Objects // the results of the list requests
 	cluster *Cluster
-	err     error
+	err     error    // the first error
 	denied  []string // resources that the user may not list
 }
 
@@ -96,106 +99,144 @@ func (r *reader) note(format string, args ...any) {
 	r.cluster.Notes = append(r.cluster.Notes, fmt.Sprintf(format, args...))
 }
 
-// pools reads the pools and, if nobody named it, finds Herald's namespace.
-func (r *reader) pools() {
+// readPools reads the pools and, if the options do not name Herald's namespace, infers it from them.
+func (r *reader) readPools() {
 	c := r.cluster
 	pools := kindOf(resourcePools).In(c.Namespace)
-	r.listed(pools, r.from.List(r.ctx, pools, &r.objs))
+	r.handleListError(pools, r.from.List(r.ctx, pools, &r.objs))
 	c.Pools = byName(r.objs.Pools)
 	if c.Namespace != "" || r.err != nil {
 		return
 	}
-	c.Namespace = defaultNamespace
-	seen := map[string]bool{}
-	for _, p := range c.Pools {
-		seen[p.Namespace] = true
-	}
-	switch in := slices.Sorted(maps.Keys(seen)); len(in) {
-	case 0:
-		r.note("There is no IPAddressPool in any namespace. heraldctl uses %s as Herald's namespace. To use another one, set --herald-namespace.", c.Namespace)
-	case 1:
-		c.Namespace = in[0]
-	default:
-		r.note("There are IPAddressPools in the namespaces %s. heraldctl uses %s as Herald's namespace. To use another one, set --herald-namespace.", strings.Join(in, ", "), c.Namespace)
-	}
+	c.Namespace = r.inferNamespace()
 	c.Pools = slices.DeleteFunc(c.Pools, func(p *v1beta1.IPAddressPool) bool { return p.Namespace != c.Namespace })
 }
 
-// lists reads all other lists, at the same time.
-func (r *reader) lists() {
+// inferNamespace returns the one namespace that has pools. Otherwise it adds a note, and returns the default.
+func (r *reader) inferNamespace() string {
+	seen := map[string]bool{}
+	for _, p := range r.cluster.Pools {
+		seen[p.Namespace] = true
+	}
+	namespaces := slices.Sorted(maps.Keys(seen))
+	if len(namespaces) == 1 {
+		return namespaces[0]
+	}
+	found := "There is no IPAddressPool in any namespace"
+	if len(namespaces) > 1 {
+		found = "There are IPAddressPools in the namespaces " + strings.Join(namespaces, ", ")
+	}
+	r.note("%s. heraldctl uses %s as Herald's namespace. To use another one, set --herald-namespace.",
+		found, defaultNamespace)
+	return defaultNamespace
+}
+
+// readLists lists all kinds other than pools, concurrently.
+func (r *reader) readLists() {
 	if r.err != nil {
 		return
 	}
-	c, o := r.cluster, &r.objs
 	kinds := slices.DeleteFunc(kube.ViewKinds(), func(k kube.Kind) bool { return k.Resource() == resourcePools })
 	errs := make([]error, len(kinds))
 	var wg sync.WaitGroup
 	for i, k := range kinds {
 		if k.Own() {
-			k = k.In(c.Namespace)
+			k = k.In(r.cluster.Namespace)
 		}
-		wg.Go(func() { errs[i] = r.from.List(r.ctx, k, o) }) // each kind has a field of its own
+		wg.Go(func() { errs[i] = r.from.List(r.ctx, k, &r.objs) }) // each kind has a field of its own
 	}
 	wg.Wait()
 	for i, k := range kinds {
-		r.listed(k, errs[i])
+		r.handleListError(k, errs[i])
 	}
-	c.Nodes, c.Namespaces, c.ResourceQuotas = byName(o.Nodes), byName(o.Namespaces), byName(o.ResourceQuotas)
-	c.L2Advertisements, c.BGPAdvertisements, c.Reservations = byName(o.L2Advertisements), byName(o.BGPAdvertisements), byName(o.Reservations)
-	c.Peers, c.BFDProfiles, c.Communities = byName(o.Peers), byName(o.BFDProfiles), byName(o.Communities)
-	c.L2Statuses, c.Sessions, c.States = byName(o.L2Statuses), byName(o.BGPSessions), byName(o.ConfigurationStates)
+
+	c := r.cluster
+	c.Nodes = byName(r.objs.Nodes)
+	c.Namespaces = byName(r.objs.Namespaces)
+	c.ResourceQuotas = byName(r.objs.ResourceQuotas)
+	c.L2Advertisements = byName(r.objs.L2Advertisements)
+	c.BGPAdvertisements = byName(r.objs.BGPAdvertisements)
+	c.Reservations = byName(r.objs.Reservations)
+	c.Peers = byName(r.objs.Peers)
+	c.BFDProfiles = byName(r.objs.BFDProfiles)
+	c.Communities = byName(r.objs.Communities)
+	c.L2Statuses = byName(r.objs.L2Statuses)
+	c.Sessions = byName(r.objs.BGPSessions)
+	c.States = byName(r.objs.ConfigurationStates)
 	for i, p := range c.Peers {
 		if p.Spec.Password != "" {
 			c.Peers[i] = p.DeepCopy()
-			c.Peers[i].Spec.Password = removed
+			c.Peers[i].Spec.Password = redactedPassword
 		}
 	}
 }
 
-// services keeps the Services of type LoadBalancer and their endpoints, and reads one more Service if it is named.
-func (r *reader) services(also model.ServiceKey) {
-	c, services := r.cluster, r.objs.Services
-	ours := make(map[model.ServiceKey]bool, len(services))
+// readServices stores the listed Services of type LoadBalancer, their endpoints, and the endpoints of the API server.
+// Unless also is zero or among them, it reads that Service too.
+func (r *reader) readServices(also model.ServiceKey) {
+	c := r.cluster
+	services := r.objs.Services
+	listed := make(map[model.ServiceKey]bool, len(services))
 	for _, s := range services {
-		ours[model.ServiceKey{Namespace: s.Namespace, Name: s.Name}] = true
+		listed[keyOf(s)] = true
 	}
-	if also != (model.ServiceKey{}) && !ours[also] && r.err == nil {
-		var one corev1.Service
-		if err := r.from.Get(r.ctx, types.NamespacedName(also), &one); !apierrors.IsNotFound(err) { // else the caller notices that it is missing
-			r.fail("Service "+also.String(), err)
-			services = append(services, &corev1.Service{
-				ObjectMeta: metav1.ObjectMeta{Namespace: also.Namespace, Name: also.Name}, Spec: corev1.ServiceSpec{Type: one.Spec.Type},
-			})
+	if also != (model.ServiceKey{}) && !listed[also] {
+		if s := r.getServiceStub(also); s != nil {
+			services = append(services, s)
 		}
 	}
 	c.Services = byName(services)
+
+	apiServer := model.ServiceKey{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}
 	for _, s := range byName(r.objs.EndpointSlices) {
 		key := model.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
-		if key == (model.ServiceKey{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}) {
+		if key == apiServer {
 			c.APIServers = append(c.APIServers, s)
 		}
-		if ours[key] {
+		if listed[key] {
 			c.EndpointSlices = append(c.EndpointSlices, s)
 		}
 	}
 }
 
-// memories reads what the controller remembers of deleted Services.
-func (r *reader) memories() {
+// getServiceStub reads a Service of any type, and returns only its name and type. It returns nil if there is none.
+func (r *reader) getServiceStub(key model.ServiceKey) *corev1.Service {
+	if r.err != nil {
+		return nil
+	}
+	var svc corev1.Service
+	err := r.from.Get(r.ctx, types.NamespacedName(key), &svc)
+	if apierrors.IsNotFound(err) {
+		return nil // the command reports that the Service is missing
+	}
+	r.fail("Service "+key.String(), err)
+	return &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name},
+		Spec:       corev1.ServiceSpec{Type: svc.Spec.Type},
+	}
+}
+
+// readJournal reads the IPs that the controller keeps for deleted Services.
+func (r *reader) readJournal() {
 	c := r.cluster
 	var stored corev1.ConfigMap
-	if !r.one("ConfigMap", c.Namespace, journal.Name, &stored, "which addresses deleted Services get back") {
+	if !r.getOptional("ConfigMap", c.Namespace, journal.Name, &stored, "which addresses deleted Services get back") {
 		return
 	}
-	// What has ended, or been given back, stays stored until there is something
-	// new to remember. The controller does not count with it.
-	back := map[model.ServiceKey]bool{}
+	// An entry that has expired, or whose Service has an IP again, stays in the journal until the next write. The
+	// controller ignores it.
+	hasIP := map[model.ServiceKey]bool{}
 	for _, s := range c.Services {
-		back[model.ServiceKey{Namespace: s.Namespace, Name: s.Name}] = len(s.Status.LoadBalancer.Ingress) > 0
+		hasIP[keyOf(s)] = len(s.Status.LoadBalancer.Ingress) > 0
 	}
 	for _, m := range journal.Memos(&stored) {
-		if m.Until.After(c.Taken.Time) && !back[m.Key] {
-			c.Remembered = append(c.Remembered, RememberedService{m.Key.Namespace, m.Key.Name, m.Addresses, metav1.NewTime(m.Until)})
+		if m.Until.After(c.Taken.Time) && !hasIP[m.Key] {
+			c.Remembered = append(c.Remembered, RememberedService{
+				Namespace: m.Key.Namespace,
+				Name:      m.Key.Name,
+				Addresses: m.Addresses,
+				Until:     metav1.NewTime(m.Until),
+			})
 		}
 	}
 	slices.SortFunc(c.Remembered, func(a, b RememberedService) int {
@@ -203,46 +244,65 @@ func (r *reader) memories() {
 	})
 }
 
-// unknownPrograms is what the Pods of Herald say.
-const unknownPrograms = "where speakers run, and with which flags"
-
-// programs finds Herald's Pods and the flags they run with.
-func (r *reader) programs() {
+// addPods stores Herald's Pods, and the flags that they run with.
+func (r *reader) addPods() {
 	c := r.cluster
 	for _, p := range byName(r.objs.SpeakerPods) {
-		r.program(p)
+		r.addPod(p)
 	}
-	if c.Absent = len(c.Pods) == 0 && !slices.Contains(r.denied, "pods"); c.Absent {
-		r.note("There is no Pod of Herald in namespace %s (label %s), so heraldctl does not know %s.", c.Namespace, labelComponent, unknownPrograms)
+	c.Absent = len(c.Pods) == 0 && !slices.Contains(r.denied, "pods")
+	if c.Absent {
+		r.note("There is no Pod of Herald in namespace %s (label %s), so heraldctl does not know %s.",
+			c.Namespace, labelComponent, unknownWithout("pods"))
 	}
 }
 
-func (r *reader) program(p *corev1.Pod) {
+// addPod stores a Pod if it is Herald's, which means that it has a container named after its component label.
+func (r *reader) addPod(p *corev1.Pod) {
 	c := r.cluster
 	component := p.Labels[labelComponent]
 	i := slices.IndexFunc(p.Spec.Containers, func(x corev1.Container) bool { return x.Name == component })
 	if i < 0 {
-		return // somebody else's
+		return
 	}
-	ready := p.DeletionTimestamp == nil && slices.ContainsFunc(p.Status.Conditions, func(x corev1.PodCondition) bool {
-		return x.Type == corev1.PodReady && x.Status == corev1.ConditionTrue
+	container := &p.Spec.Containers[i]
+	c.Pods = append(c.Pods, ComponentPod{
+		Component: component,
+		Pod:       p.Name,
+		Node:      p.Spec.NodeName,
+		Ready:     podReady(p),
+		Version:   imageTag(container.Image),
 	})
-	c.Pods = append(c.Pods, ComponentPod{Component: component, Pod: p.Name, Node: p.Spec.NodeName, Ready: ready, Version: tag(p.Spec.Containers[i].Image)})
-	if class, ok := flag(p.Spec.Containers[i].Args, "--lb-class"); ok {
+	if class, ok := flagValue(container.Args, "--lb-class"); ok {
 		c.LBClass = class
 	}
-	if v, ok := flag(p.Spec.Containers[i].Args, "--ignore-exclude-lb"); ok && v != "false" {
+	if value, ok := flagValue(container.Args, "--ignore-exclude-lb"); ok && value != "false" {
 		c.IgnoreExcludeLB = true
 	}
 }
 
-// flag finds a flag among the arguments of a program.
-func flag(args []string, name string) (string, bool) {
-	for i, a := range args {
-		if value, ok := strings.CutPrefix(a, name+"="); ok {
+// podReady reports whether a Pod is ready, and not being deleted.
+func podReady(p *corev1.Pod) bool {
+	return p.DeletionTimestamp == nil && slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+// imageTag returns the tag of an image reference, or "" if it has only a digest.
+func imageTag(image string) string {
+	image, _, _ = strings.Cut(image, "@")
+	name := image[strings.LastIndex(image, "/")+1:]
+	_, tag, _ := strings.Cut(name, ":")
+	return tag
+}
+
+// flagValue finds a flag in a container's arguments, in the form "name=value", "name value", or "name" alone.
+func flagValue(args []string, name string) (value string, found bool) {
+	for i, arg := range args {
+		if value, ok := strings.CutPrefix(arg, name+"="); ok {
 			return value, true
 		}
-		if a != name {
+		if arg != name {
 			continue
 		}
 		if i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
@@ -253,23 +313,35 @@ func flag(args []string, name string) (string, bool) {
 	return "", false
 }
 
-const resourcePools = "ipaddresspools"
-
-// kindOf returns one of kube.ViewKinds.
+// kindOf returns the element of kube.ViewKinds for a resource. It panics if there is none.
 func kindOf(resource string) kube.Kind {
 	kinds := kube.ViewKinds()
 	return kinds[slices.IndexFunc(kinds, func(k kube.Kind) bool { return k.Resource() == resource })]
 }
 
-// listed takes the error of a list. A kind of Herald's that is not installed has no objects, and neither have some kinds that
-// the user may not see. Then a note says what is unknown.
-func (r *reader) listed(k kube.Kind, err error) {
-	unknown := map[string]string{
-		"resourcequotas": "how many addresses a namespace may reserve", "configurationstates": "whether the speakers hear each other",
-		"ipreservations": "which addresses are reserved", "pods": unknownPrograms,
-	}[k.Resource()]
+// unknownWithout says what heraldctl does not know if it cannot list an optional resource. It returns "" for a required
+// resource.
+func unknownWithout(resource string) string {
+	switch resource {
+	case "resourcequotas":
+		return "how many addresses a namespace may reserve"
+	case "configurationstates":
+		return "whether the speakers reach each other"
+	case "ipreservations":
+		return "which addresses are reserved"
+	case "pods":
+		return "where speakers run, and with which flags"
+	}
+	return ""
+}
+
+// handleListError records the result of a list request; err may be nil. A kind of Herald's that is not installed, or an
+// optional kind that the user may not list, counts as empty and gives a note.
+func (r *reader) handleListError(k kube.Kind, err error) {
+	unknown := unknownWithout(k.Resource())
+	isCustom := k.Group() == api.GroupMetalLB || k.Group() == api.GroupHerald
 	switch {
-	case apierrors.IsNotFound(err) && (k.Group() == api.GroupMetalLB || k.Group() == api.GroupHerald):
+	case apierrors.IsNotFound(err) && isCustom:
 		r.note("The kind %s.%s is not installed: install Herald's CustomResourceDefinitions.", k.Resource(), k.Group())
 	case apierrors.IsForbidden(err) && unknown != "":
 		r.note("You may not list %s, so heraldctl does not know %s.", k.Resource(), unknown)
@@ -279,40 +351,43 @@ func (r *reader) listed(k kube.Kind, err error) {
 	}
 }
 
-// one reads a single object. It returns false if there is none, or if the user may not
-// see it; then a note says what is unknown.
-func (r *reader) one(kind, namespace, name string, into snapshot.Object, unknown string) bool {
+// getOptional reads one object, and reports whether that has succeeded. A missing object is no error. Neither is one
+// that the user may not read: then a note says what is unknown.
+func (r *reader) getOptional(kind, namespace, name string, into snapshot.Object, unknown string) bool {
 	if r.err != nil {
 		return false
 	}
 	err := r.from.Get(r.ctx, types.NamespacedName{Namespace: namespace, Name: name}, into)
 	switch {
 	case apierrors.IsForbidden(err):
-		r.note("You may not read the %s %s in namespace %s, so heraldctl does not know %s.", kind, name, namespace, unknown)
+		r.note("You may not read the %s %s in namespace %s, so heraldctl does not know %s.",
+			kind, name, namespace, unknown)
 	case !apierrors.IsNotFound(err):
 		r.fail(kind+" "+name, err)
 	}
 	return err == nil
 }
 
-// byName returns the objects sorted by namespace and name.
+// byName returns the objects sorted by namespace and name, in a new slice.
 func byName[T snapshot.Object](objs []T) []T {
 	return slices.SortedFunc(slices.Values(objs), func(a, b T) int {
 		return cmp.Or(cmp.Compare(a.GetNamespace(), b.GetNamespace()), cmp.Compare(a.GetName(), b.GetName()))
 	})
 }
 
-// fail keeps the first error, with the way out.
+// fail records the error of a request, with advice, if it is the first one. It ignores nil.
 func (r *reader) fail(what string, err error) {
-	switch {
-	case err == nil || r.err != nil:
-	case apierrors.IsForbidden(err):
-		r.err = fmt.Errorf("read %s: %w (you need a role that allows get and list; or ask somebody for a heraldctl dump, and use --from)", what, err)
-	case apierrors.IsUnauthorized(err):
-		r.err = fmt.Errorf("read %s: %w (the API server does not accept the credentials of the kubeconfig: log in again)", what, err)
-	case apierrors.IsResourceExpired(err):
-		r.err = fmt.Errorf("read %s: %w (the cluster has changed too much: try again)", what, err)
-	default:
-		r.err = fmt.Errorf("read %s: %w", what, err)
+	if err == nil || r.err != nil {
+		return
 	}
+	advice := ""
+	switch {
+	case apierrors.IsForbidden(err):
+		advice = " (you need a role that allows get and list; or ask somebody for a heraldctl dump, and use --from)"
+	case apierrors.IsUnauthorized(err):
+		advice = " (the API server does not accept the credentials of the kubeconfig: log in again)"
+	case apierrors.IsResourceExpired(err):
+		advice = " (the cluster has changed too much: try again)"
+	}
+	r.err = fmt.Errorf("read %s: %w%s", what, err, advice)
 }

@@ -50,7 +50,8 @@ apiVersion: v1
 kind: Service
 metadata: {name: web, namespace: shop, annotations: {note: hunter2, metallb.io/address-pool: main}}
 spec: {type: LoadBalancer, clusterIP: 10.96.0.1, clusterIPs: [10.96.0.1], ports: [{name: hunter2, port: 80}]}
-status: {loadBalancer: {ingress: [{ip: 192.0.2.3}]}, conditions: [{type: example.com/Other, status: "True", reason: R, message: hunter2}]}
+status: {loadBalancer: {ingress: [{ip: 192.0.2.3}]},
+  conditions: [{type: example.com/Other, status: "True", reason: R, message: hunter2}]}
 ---
 apiVersion: v1
 kind: Node
@@ -108,7 +109,8 @@ func TestDumpHasNoSecret(t *testing.T) {
 		if at := strings.Index(b.String(), "hunter2"); at >= 0 {
 			t.Errorf("the dump in %s has the secret: ...%s", format, b.String()[max(0, at-200):at+7])
 		}
-		if diff := cmp.Diff(c, reload(t, c, format), cmpopts.EquateComparable(netip.Addr{}), cmpopts.EquateEmpty()); diff != "" {
+		loaded := reload(t, c, format)
+		if diff := cmp.Diff(c, loaded, cmpopts.EquateComparable(netip.Addr{}), cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("a dump in %s loses something (-live +loaded):\n%s", format, diff)
 		}
 	}
@@ -132,7 +134,9 @@ func TestDumpHasNoSecret(t *testing.T) {
 func TestReadFindsNamespace(t *testing.T) {
 	t.Parallel()
 	pool := func(ns, name string) string {
-		return "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\nmetadata: {name: " + name + ", namespace: " + ns + "}\nspec: {addresses: [192.0.2.0/28]}\n"
+		return "---\napiVersion: metallb.io/v1beta1\nkind: IPAddressPool\n" +
+			"metadata: {name: " + name + ", namespace: " + ns +
+			"}\nspec: {addresses: [192.0.2.0/28]}\n"
 	}
 	for _, tc := range []struct {
 		name, objects, ask string
@@ -141,7 +145,10 @@ func TestReadFindsNamespace(t *testing.T) {
 	}{
 		{"the only one", pool("lb", "a") + pool("lb", "b") + pool("lb", "c"), "", "lb", "", 3},
 		{"none", "", "", "metallb-system", "no IPAddressPool in any namespace", 0},
-		{"two", pool("a", "p1") + pool("metallb-system", "p2"), "", "metallb-system", "in the namespaces a, metallb-system", 1},
+		{
+			"two", pool("a", "p1") + pool("metallb-system", "p2"), "", "metallb-system",
+			"in the namespaces a, metallb-system", 1,
+		},
 		{"named", pool("a", "p1") + pool("b", "p2"), "b", "b", "", 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -154,7 +161,8 @@ func TestReadFindsNamespace(t *testing.T) {
 				t.Errorf("namespace %s with %d pools, want %s with %d", c.Namespace, len(c.Pools), tc.want, tc.pools)
 			}
 			notes := strings.Join(c.Notes, "\n")
-			if noted := strings.Contains(notes, "as Herald's namespace"); noted != (tc.note != "") || !strings.Contains(notes, tc.note) {
+			if noted := strings.Contains(notes, "as Herald's namespace"); noted != (tc.note != "") ||
+				!strings.Contains(notes, tc.note) {
 				t.Errorf("notes are %q, want one with %q", c.Notes, tc.note)
 			}
 		})
@@ -170,26 +178,54 @@ func TestReadErrors(t *testing.T) {
 		want, note     string // of the error, or of a note
 	}{
 		{"forbidden", "services", apierrors.NewForbidden(resource("services"), "", nil), "read services: ", ""},
-		{"forbidden, with the way out", "nodes", apierrors.NewForbidden(resource("nodes"), "", nil), "you need a role that allows get and list", ""},
+		{
+			"forbidden, with advice", "nodes", apierrors.NewForbidden(resource("nodes"), "", nil),
+			"you need a role that allows get and list", "",
+		},
 		{"logged out", "ipaddresspools", apierrors.NewUnauthorized("no"), "log in again", ""},
-		{"broken", "endpointslices", errors.New("connection refused"), `read endpointslices: Get "http://api/apis/discovery.k8s.io/v1/endpointslices?limit=500": connection refused`, ""},
+		{"broken", "endpointslices", errors.New("connection refused"), "read endpointslices: " +
+			`Get "http://api/apis/discovery.k8s.io/v1/endpointslices?limit=500": connection refused`, ""},
 		{"core kind missing", "nodes", apierrors.NewNotFound(resource("nodes"), ""), "read nodes: ", ""},
 		{"too slow", "services", apierrors.NewResourceExpired("gone"), "try again", ""},
-		{"Pods forbidden", "pods", apierrors.NewForbidden(resource("pods"), "", nil), "", "does not know where speakers run"},
-		{"reservations forbidden", "ipreservations", apierrors.NewForbidden(resource("ipreservations"), "", nil), "", "does not know which addresses are reserved"},
-		{"states forbidden", "configurationstates", apierrors.NewForbidden(resource("configurationstates"), "", nil), "", "does not know whether the speakers hear each other"},
-		{"memory forbidden", "configmaps", apierrors.NewForbidden(resource("configmaps"), "", nil), "", "does not know which addresses deleted Services get back"},
-		{"memory broken", "configmaps", errors.New("connection refused"), "read ConfigMap herald-allocations: Get", ""},
-		{"reservations not installed", "ipreservations", apierrors.NewNotFound(resource("ipreservations"), ""), "", "ipreservations.heraldlb.io is not installed"},
-		{"kind not installed", "bfdprofiles", apierrors.NewNotFound(resource("bfdprofiles"), ""), "", "bfdprofiles.metallb.io is not installed"},
+		{
+			"Pods forbidden", "pods", apierrors.NewForbidden(resource("pods"), "", nil), "",
+			"does not know where speakers run",
+		},
+		{
+			"reservations forbidden", "ipreservations", apierrors.NewForbidden(resource("ipreservations"), "", nil),
+			"", "does not know which addresses are reserved",
+		},
+		{
+			"states forbidden", "configurationstates",
+			apierrors.NewForbidden(resource("configurationstates"), "", nil), "",
+			"does not know whether the speakers reach each other",
+		},
+		{
+			"journal forbidden", "configmaps", apierrors.NewForbidden(resource("configmaps"), "", nil), "",
+			"does not know which addresses deleted Services get back",
+		},
+		{
+			"journal broken", "configmaps", errors.New("connection refused"),
+			"read ConfigMap herald-allocations: Get", "",
+		},
+		{
+			"reservations not installed", "ipreservations", apierrors.NewNotFound(resource("ipreservations"), ""),
+			"", "ipreservations.heraldlb.io is not installed",
+		},
+		{
+			"kind not installed", "bfdprofiles", apierrors.NewNotFound(resource("bfdprofiles"), ""), "",
+			"bfdprofiles.metallb.io is not installed",
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			server := newFakeServer(t, secrets)
 			server.errors[tc.resource] = tc.err
 			c, err := ctl.Read(t.Context(), server, ctl.ReadOptions{Now: now})
+			hasText := err != nil && strings.Contains(err.Error(), tc.want)
+			keepsReason := apierrors.ReasonForError(err) == apierrors.ReasonForError(tc.err)
 			switch {
-			case tc.want != "" && (err == nil || !strings.Contains(err.Error(), tc.want) || apierrors.ReasonForError(err) != apierrors.ReasonForError(tc.err)):
+			case tc.want != "" && (!hasText || !keepsReason):
 				t.Errorf("error %v, want one with %q", err, tc.want)
 			case tc.want == "" && err != nil:
 				t.Errorf("error %v, want only a note", err)
@@ -210,10 +246,12 @@ func TestReadOneMore(t *testing.T) {
 		}
 		var b bytes.Buffer
 		err = ctl.NewView(c).Explain(&b, also)
-		if also.Name == "db" && (err != nil || !strings.HasPrefix(b.String(), "Service shop/db is of type ClusterIP: ")) {
+		if also.Name == "db" &&
+			(err != nil || !strings.HasPrefix(b.String(), "Service shop/db is of type ClusterIP: ")) {
 			t.Errorf("%v, %q", err, b.String())
 		}
-		if also.Name == "nothing" && (err == nil || !strings.Contains(err.Error(), "there is no Service shop/nothing")) {
+		if also.Name == "nothing" &&
+			(err == nil || !strings.Contains(err.Error(), "there is no Service shop/nothing")) {
 			t.Errorf("error %v, want that there is no such Service", err)
 		}
 	}
@@ -221,9 +259,11 @@ func TestReadOneMore(t *testing.T) {
 
 func TestReadOptionsWin(t *testing.T) {
 	t.Parallel()
-	const pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: x, namespace: lb, labels: {app.kubernetes.io/component: speaker}}\n" +
+	const pod = "apiVersion: v1\nkind: Pod\n" +
+		"metadata: {name: x, namespace: lb, labels: {app.kubernetes.io/component: speaker}}\n" +
 		"spec: {containers: [{name: speaker, args: [--lb-class, pods, --ignore-exclude-lb]}]}\n"
-	class, ignore := "flag", false
+	class := "flag"
+	ignore := false
 	for _, tc := range []struct {
 		opt    ctl.ReadOptions
 		class  string

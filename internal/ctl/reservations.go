@@ -12,41 +12,43 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// holding returns what the reservation holds that holds the address.
-func (v *View) holding(a netip.Addr) *ipam.Holding {
+// reservationOf returns the reservation that holds an IP, or nil.
+func (v *View) reservationOf(ip netip.Addr) *ipam.Holding {
 	for i := range v.ipam.Reservations {
 		h := &v.ipam.Reservations[i]
-		if slices.ContainsFunc(h.Addresses, func(x ipam.Held) bool { return x.Address == a }) {
+		if slices.ContainsFunc(h.Addresses, func(held ipam.Held) bool { return held.Address == ip }) {
 			return h
 		}
 	}
 	return nil
 }
 
-// unused lists the reserved addresses that no Service has.
-func (v *View) unused() []Address {
+// unusedReservedIPs lists the reserved IPs that no Service has.
+func (v *View) unusedReservedIPs() []Address {
 	var out []Address
 	for _, h := range v.ipam.Reservations {
-		for _, a := range h.Addresses {
-			if v.assigned(a.Address) {
+		for _, held := range h.Addresses {
+			if v.assigned(held.Address) {
 				continue
 			}
 			out = append(out, Address{
-				Address: a.Address, Namespace: h.Key.Namespace, Pool: a.Pool, Reservation: h.Key.String(),
-				Quota: v.quota(a.Pool, h.Key.Namespace, model.FamilyOf(a.Address)),
+				Address:     held.Address,
+				Namespace:   h.Key.Namespace,
+				Pool:        held.Pool,
+				Reservation: h.Key.String(),
+				Quota:       v.quota(held.Pool, h.Key.Namespace, model.FamilyOf(held.Address)),
 			})
 		}
 	}
 	return out
 }
 
-// assigned reports whether a Service shows the address. The plan may be about
-// to give it.
-func (v *View) assigned(a netip.Addr) bool {
-	return slices.ContainsFunc(v.snap.Services, func(s model.Service) bool { return slices.Contains(s.Assigned, a) })
+// assigned reports whether an IP is in the status of a Service. An IP that is only planned for one is not.
+func (v *View) assigned(ip netip.Addr) bool {
+	return slices.ContainsFunc(v.snap.Services, func(s model.Service) bool { return slices.Contains(s.Assigned, ip) })
 }
 
-// quota is "used/limit" of a namespace, or empty if it is not limited.
+// quota returns a namespace's use of a pool in one family as "used/limit", or "" if there is no limit.
 func (v *View) quota(pool, namespace string, f model.Family) string {
 	for i := range v.snap.Pools {
 		p := &v.snap.Pools[i]
@@ -57,11 +59,12 @@ func (v *View) quota(pool, namespace string, f model.Family) string {
 		if limit == model.NoLimit {
 			return ""
 		}
-		return fmt.Sprintf("%d/%d", v.holds(p, namespace, f), limit)
+		return fmt.Sprintf("%d/%d", v.quotaUsed(p, namespace, f), limit)
 	}
 	return ""
 }
 
+// namespace returns the namespace of that name, without labels if it is unknown.
 func (v *View) namespace(name string) model.Namespace {
 	if i := slices.IndexFunc(v.snap.Namespaces, func(n model.Namespace) bool { return n.Name == name }); i >= 0 {
 		return v.snap.Namespaces[i]
@@ -69,67 +72,67 @@ func (v *View) namespace(name string) model.Namespace {
 	return model.Namespace{Name: name}
 }
 
-// holds is how many addresses of a pool the Services and reservations of a namespace have.
-func (v *View) holds(p *model.Pool, namespace string, f model.Family) int {
-	has := map[netip.Addr]bool{}
-	add := func(a netip.Addr) {
-		if model.FamilyOf(a) == f && p.Contains(a) {
-			has[a] = true
+// quotaUsed counts the IPs of a pool and family that the Services and reservations of a namespace have.
+func (v *View) quotaUsed(p *model.Pool, namespace string, f model.Family) int {
+	used := map[netip.Addr]bool{}
+	add := func(ip netip.Addr) {
+		if model.FamilyOf(ip) == f && p.Contains(ip) {
+			used[ip] = true
 		}
 	}
 	for _, d := range v.ipam.Services {
 		if d.Key.Namespace == namespace {
-			for _, a := range d.Addresses {
-				add(a)
+			for _, ip := range d.Addresses {
+				add(ip)
 			}
 		}
 	}
 	for _, h := range v.ipam.Reservations {
 		if h.Key.Namespace == namespace {
-			for _, a := range h.Addresses {
-				add(a.Address)
+			for _, held := range h.Addresses {
+				add(held.Address)
 			}
 		}
 	}
-	return len(has)
+	return len(used)
 }
 
-// reservations tells what is reserved for the Service, and what is wrong with
-// it.
-func (s *story) reservations() {
+// reservationLines describes the IPReservations that the Service may use, and adds advice on their problems.
+func (e *explanation) reservationLines() []string {
 	var lines []string
-	for i := range s.view.snap.Reservations {
-		r := &s.view.snap.Reservations[i]
-		if r.Key.Namespace != s.key.Namespace || !r.Admits(s.key.Name, s.svc.Labels) {
+	for i := range e.view.snap.Reservations {
+		r := &e.view.snap.Reservations[i]
+		if r.Key.Namespace != e.key.Namespace || !r.Admits(e.key.Name, e.svc.Labels) {
 			continue
 		}
-		j := slices.IndexFunc(s.view.ipam.Reservations, func(h ipam.Holding) bool { return h.Key == r.Key })
-		h := &s.view.ipam.Reservations[j]
-		lines = append(lines, fmt.Sprintf("IPReservation %s\t%s", r.Key, reservedText(h)))
+		j := slices.IndexFunc(e.view.ipam.Reservations, func(h ipam.Holding) bool { return h.Key == r.Key })
+		h := &e.view.ipam.Reservations[j]
+		lines = append(lines, fmt.Sprintf("IPReservation %s\t%s", r.Key, describeReservation(h)))
 		if h.Reason.Code != reason.ObjectValid {
 			lines = append(lines, "\t"+h.Reason.String())
 		}
 		if !h.Reason.Good() {
-			s.fixFor(h.Reason.Code)
+			e.adviseFor(h.Reason.Code)
 		}
 	}
-	s.section("Reserved for it", lines...)
+	return lines
 }
 
-func reservedText(h *ipam.Holding) string {
+// describeReservation lists the IPs of a reservation, and the Services that use them.
+func describeReservation(h *ipam.Holding) string {
 	if len(h.Addresses) == 0 {
 		return "holds nothing"
 	}
 	parts := make([]string, len(h.Addresses))
 	for i := range h.Addresses {
-		a := &h.Addresses[i]
+		held := &h.Addresses[i]
 		switch {
-		case len(a.UsedBy) > 0:
-			parts[i] = fmt.Sprintf("%s (used by %s)", a.Address, enumerate(a.UsedBy, 3))
-		case len(a.Last) > 0:
-			parts[i] = fmt.Sprintf("%s (free, last used by %s)", a.Address, enumerate(a.Last, 3))
+		case len(held.UsedBy) > 0:
+			parts[i] = fmt.Sprintf("%s (used by %s)", held.Address, enumerate(held.UsedBy, 3))
+		case len(held.Last) > 0:
+			parts[i] = fmt.Sprintf("%s (free, last used by %s)", held.Address, enumerate(held.Last, 3))
 		default:
-			parts[i] = fmt.Sprintf("%s (free)", a.Address)
+			parts[i] = fmt.Sprintf("%s (free)", held.Address)
 		}
 	}
 	return "holds " + enumerate(parts, 5)

@@ -7,12 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
-	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/ipam"
@@ -22,98 +18,136 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// Status is the whole cluster at a glance.
+// Status summarizes the health of Herald and of all its Services.
 type Status struct {
 	Namespace  string          `json:"namespace"`
 	Controller ComponentStatus `json:"controller"`
-	// Leader is the Pod of the controller that leads. Empty: none, or not known.
+	// Leader is the Pod of the leading controller. It is empty if there is none, or if that is not known.
 	Leader  string          `json:"leader,omitempty"`
 	Speaker ComponentStatus `json:"speaker"`
-	// Sessions are the BGP sessions that there should be.
+	// Sessions counts the established BGP sessions, out of those that should exist.
 	Sessions Share `json:"bgpSessions"`
-	// Services are those of type LoadBalancer that Herald serves. Good are those that
-	// a node announces.
+	// Services counts the announced Services, out of those that Herald serves.
 	Services Share      `json:"services"`
 	Pools    []PoolFill `json:"pools"`
-	// ControlPlane is nil unless Herald serves its address.
+	// ControlPlane is nil unless Herald serves a control-plane VIP.
 	ControlPlane *ControlPlane `json:"controlPlane,omitempty"`
-	// Problems keep clients from a Service, or will when something else fails.
+	// Problems keep clients from reaching a Service, or will do so at the next failure.
 	Problems []Finding `json:"problems"`
-	// Warnings can wait.
+	// Warnings are not urgent.
 	Warnings []Finding `json:"warnings"`
 }
 
-// Share says how many of a number are well.
+// Share counts the healthy items of a set.
 type Share struct {
 	Good  int `json:"good"`
 	Total int `json:"total"`
 }
 
+// String returns "2 of 3".
 func (s Share) String() string { return fmt.Sprintf("%d of %d", s.Good, s.Total) }
 
 // ComponentStatus is the state of all Pods of the controller, or of the speaker.
 type ComponentStatus struct {
-	Pods     Share    `json:"pods"`
+	// Pods counts the ready Pods.
+	Pods Share `json:"pods"`
+	// Versions are the distinct image tags, sorted.
 	Versions []string `json:"versions,omitempty"`
 }
 
-// PoolFill is how full a pool is.
+// PoolFill is the utilization of a pool.
 type PoolFill struct {
 	Name string     `json:"name"`
 	IPv4 FamilyFill `json:"ipv4"`
 	IPv6 FamilyFill `json:"ipv6"`
 }
 
-// FamilyFill counts the addresses of one family in a pool.
+// FamilyFill counts the IPs of one family in a pool.
 type FamilyFill struct {
 	Total int64 `json:"total"`
 	Free  int64 `json:"free"`
 }
 
-// Finding is one thing that is wrong.
+// Finding is a problem or a warning.
 type Finding struct {
-	// About names it, for example "Service shop/web".
+	// About names what is affected, for people: "Service shop/web", or "speaker on node1".
 	About  string      `json:"about"`
 	Reason reason.Code `json:"reason,omitempty"`
 	Text   string      `json:"text"`
-	// Fix says what to do. The text may say more about it.
+	// Fix is the advice for the reason. Text may contain more specific advice.
 	Fix string `json:"fix,omitempty"`
+	// Kind and Name are About as data, for scripts and the page of heraldctl ui: "Service" and "shop/web", or "speaker"
+	// and "node1". Name is empty if the finding is about the kind as a whole.
+	Kind string `json:"kind"`
+	Name string `json:"name,omitempty"`
 }
 
-// Status looks at everything once.
+// Values of Finding.Kind that are used in several places.
+const (
+	kindService      = "Service" // the page of heraldctl ui relies on it
+	kindController   = api.ComponentController
+	kindSpeaker      = api.ComponentSpeaker
+	kindControlPlane = "control plane"
+)
+
+// subject is what a Finding is about: its fields About, Kind and Name.
+type subject struct{ about, kind, name string }
+
+// whole is the subject for a kind as a whole, such as "kube-proxy".
+func whole(kind string) subject {
+	return subject{about: kind, kind: kind}
+}
+
+// named is the subject for one object, such as "Service shop/web".
+func named(kind, name string) subject {
+	return subject{about: kind + " " + name, kind: kind, name: name}
+}
+
+// onNode is the subject for a component on one node, such as "speaker on node1".
+func onNode(kind, node string) subject {
+	return subject{about: kind + " on " + orDash(node), kind: kind, name: node}
+}
+
+func newFinding(of subject, code reason.Code, text string) Finding {
+	return Finding{About: of.about, Kind: of.kind, Name: of.name, Reason: code, Text: text, Fix: fixOf(code)}
+}
+
+// problem adds a problem. The code may be empty.
+func (s *Status) problem(of subject, code reason.Code, format string, args ...any) {
+	s.Problems = append(s.Problems, newFinding(of, code, fmt.Sprintf(format, args...)))
+}
+
+// warning adds a warning. The code may be empty.
+func (s *Status) warning(of subject, code reason.Code, format string, args ...any) {
+	s.Warnings = append(s.Warnings, newFinding(of, code, fmt.Sprintf(format, args...)))
+}
+
+// Status checks the whole cluster.
 func (v *View) Status() Status {
 	s := Status{
 		Namespace:  v.cluster.Namespace,
-		Controller: v.component(api.ComponentController),
+		Controller: v.componentStatus(api.ComponentController),
 		Leader:     v.cluster.Leader,
-		Speaker:    v.component(api.ComponentSpeaker),
+		Speaker:    v.componentStatus(api.ComponentSpeaker),
 		Pools:      []PoolFill{},
 		Problems:   []Finding{},
 		Warnings:   []Finding{},
 	}
-	s.programs(v)
-	s.controlPlane(v)
-	s.kubeProxy(v)
-	s.objects(v)
-	s.rivals(v)
-	s.sessions(v)
-	s.services(v)
-	s.pools(v)
+	s.checkComponents(v)
+	s.checkControlPlane(v)
+	s.checkKubeProxy(v)
+	s.checkObjects(v)
+	s.checkInterference(v)
+	s.checkSessions(v)
+	s.checkServices(v)
+	s.checkPools(v)
 	return s
 }
 
-func (s *Status) problem(about string, code reason.Code, format string, args ...any) {
-	s.Problems = append(s.Problems, Finding{about, code, fmt.Sprintf(format, args...), fixOf(code)})
-}
-
-func (s *Status) warning(about string, code reason.Code, format string, args ...any) {
-	s.Warnings = append(s.Warnings, Finding{about, code, fmt.Sprintf(format, args...), fixOf(code)})
-}
-
-func (v *View) component(name string) ComponentStatus {
+func (v *View) componentStatus(component string) ComponentStatus {
 	var out ComponentStatus
 	for _, p := range v.cluster.Pods {
-		if p.Component != name {
+		if p.Component != component {
 			continue
 		}
 		out.Pods.Total++
@@ -128,246 +162,281 @@ func (v *View) component(name string) ComponentStatus {
 	return out
 }
 
-// programs finds Pods that are not ready, speakers that do not hear each other, and
-// versions that do not go together.
-func (s *Status) programs(v *View) {
+// checkComponents finds Pods that are not ready, speakers that cannot reach each other, and mixed versions.
+func (s *Status) checkComponents(v *View) {
 	c := v.cluster
 	if c.Absent {
-		s.problem("Herald", "", "it has no Pod in namespace %s: install it, or name its namespace", c.Namespace)
+		s.problem(whole("Herald"), "", "it has no Pod in namespace %s: install it, or name its namespace", c.Namespace)
 	}
 	if len(c.Pods) == 0 {
-		return // a note says that nothing is known of them
+		return // a note says that nothing is known about them
 	}
 	switch {
 	case s.Controller.Pods.Good == 0:
-		s.problem("controller", "", "no controller is ready, so no Service gets an address")
+		s.problem(whole(kindController), "", "no controller is ready, so no Service gets an address")
 	case c.Leaderless:
-		s.problem("controller", "", "no controller leads, so no Service gets an address. One takes over 15 seconds after the last leader has ended")
+		s.problem(whole(kindController), "", "no controller leads, so no Service gets an address. "+
+			"One takes over 15 seconds after the last leader has ended")
 	}
-	down, reports := map[string]bool{}, announce.Reports{Speakers: v.speakers}
-	for _, p := range c.Pods {
+	reported := s.checkPods(v)
+	if s.Speaker.Pods.Total == 0 {
+		s.problem(whole(kindSpeaker), "", "no speaker runs, so no node announces an address")
+	}
+	s.checkReachability(v, reported)
+
+	versions := slices.Concat(s.Controller.Versions, s.Speaker.Versions)
+	slices.Sort(versions)
+	versions = slices.Compact(versions)
+	if len(versions) > 1 {
+		s.warning(whole("versions"), "", "Pods of the versions %s run at the same time", enumerate(versions, 5))
+	}
+}
+
+// checkPods finds Pods that are not ready. It returns the nodes for which it has reported that no speaker is ready.
+func (s *Status) checkPods(v *View) (reported map[model.NodeName]bool) {
+	reported = map[model.NodeName]bool{}
+	for _, p := range v.cluster.Pods {
+		node := model.NodeName(p.Node)
 		switch {
 		case p.Ready:
 		case p.Component == api.ComponentController:
-			s.warning("controller "+p.Pod, "", "the Pod is not ready")
-		case v.down(api.ComponentSpeaker, p.Node) && !down[p.Node]:
-			down[p.Node] = true
-			result := "no speaker is ready on the node, so it gets no new addresses, and cannot keep its own for long"
-			if other := v.standIns[model.NodeName(p.Node)]; other != "" {
-				result = "no speaker is ready: " + standsIn(other)
+			s.warning(named(kindController, p.Pod), "", "the Pod is not ready")
+		case v.down(api.ComponentSpeaker, p.Node) && !reported[node]:
+			reported[node] = true
+			text := "no speaker is ready on the node, so it gets no new addresses, and cannot keep its own for long"
+			if proxy := v.proxies[node]; proxy != "" {
+				text = "no speaker is ready: " + describeProxy(proxy)
 			}
-			s.problem("speaker on "+orDash(p.Node), "", "%s", result)
+			s.problem(onNode(kindSpeaker, p.Node), "", "%s", text)
 		}
 	}
-	if s.Speaker.Pods.Total == 0 {
-		s.problem("speaker", "", "no speaker runs, so no node announces an address")
-	}
-	unheard := map[string][]string{}
-	for _, node := range slices.Sorted(maps.Keys(v.speakers)) {
-		for _, other := range v.speakers[node].Unreachable {
-			unheard[string(other)] = append(unheard[string(other)], string(node))
+	return reported
+}
+
+// checkReachability finds speakers that other speakers cannot reach, except on the nodes in skip.
+func (s *Status) checkReachability(v *View, skip map[model.NodeName]bool) {
+	unreachableFrom := map[model.NodeName][]model.NodeName{}
+	for _, observer := range slices.Sorted(maps.Keys(v.speakers)) {
+		for _, node := range v.speakers[observer].Unreachable {
+			unreachableFrom[node] = append(unreachableFrom[node], observer)
 		}
 	}
-	for _, node := range slices.Sorted(maps.Keys(unheard)) {
-		switch by := enumerate(unheard[node], 3); {
-		case down[node]:
-		case v.dead[model.NodeName(node)] && v.standIns[model.NodeName(node)] != "":
-			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: %s", by, standsIn(v.standIns[model.NodeName(node)]))
-		case v.dead[model.NodeName(node)]:
-			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: other nodes answer for its addresses", by)
+	reports := announce.Reports{Speakers: v.speakers}
+	for _, node := range slices.Sorted(maps.Keys(unreachableFrom)) {
+		var detail string
+		switch {
+		case skip[node]:
+			continue
+		case !v.dead[node]:
+			detail = reports.OpenPortHint(node)
+		case v.proxies[node] != "":
+			detail = describeProxy(v.proxies[node])
 		default:
-			s.problem("speaker on "+node, reason.NodeNotAlive, "not heard by the speaker of %s: %s", by, reports.OpenPortHint(model.NodeName(node)))
+			detail = "other nodes answer for its addresses"
 		}
-	}
-	if all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Controller.Versions, s.Speaker.Versions)))); len(all) > 1 {
-		s.warning("versions", "", "Pods of the versions %s run at the same time", enumerate(all, 5))
+		s.problem(onNode(kindSpeaker, string(node)), reason.NodeNotAlive,
+			"unreachable from the speaker of %s: %s", enumerate(unreachableFrom[node], 3), detail)
 	}
 }
 
-// standsIn says what becomes of the addresses of a silent speaker, whether the kubelet or another speaker has noticed it first.
-func standsIn(other model.NodeName) string {
-	return fmt.Sprintf("the node keeps its addresses, and %s stands in", other)
+// describeProxy says what happens to the VIPs of a node whose speaker is down, while another node is its proxy.
+func describeProxy(proxy model.NodeName) string {
+	return fmt.Sprintf("the node keeps its addresses, and %s answers on its behalf", proxy)
 }
 
-// kubeProxy finds settings that harm Herald.
-func (s *Status) kubeProxy(v *View) {
+// checkKubeProxy finds settings of kube-proxy that break L2 announcements.
+func (s *Status) checkKubeProxy(v *View) {
 	p := v.cluster.KubeProxy
-	if p != nil && p.Mode == "ipvs" && !p.StrictARP && len(v.snap.L2Advertisements) > 0 {
-		s.problem("kube-proxy", "", "it runs in IPVS mode without strictARP, so every node answers for every address: "+
-			"set ipvs.strictARP to true in the ConfigMap kube-proxy of the namespace kube-system, and restart kube-proxy")
+	if p == nil || len(v.snap.L2Advertisements) == 0 {
+		return
+	}
+	if p.Mode == "ipvs" && !p.StrictARP {
+		s.problem(whole("kube-proxy"), "",
+			"it runs in IPVS mode without strictARP, so every node answers for every address: set ipvs.strictARP "+
+				"to true in the ConfigMap kube-proxy of the namespace kube-system, and restart kube-proxy")
 	}
 }
 
-// objects finds configuration that has no effect.
-func (s *Status) objects(v *View) {
+// checkObjects finds objects that are invalid, that have no effect, or that cannot be decoded.
+func (s *Status) checkObjects(v *View) {
 	for _, p := range v.problems {
 		if !p.Reason.Good() {
-			s.problem(p.Kind+" "+p.Name, p.Reason.Code, "%s", p.Reason.Text)
+			s.problem(named(p.Kind, p.Name), p.Reason.Code, "%s", p.Reason.Text)
 		} else if p.Reason.Code == reason.GatewayUnused || p.Reason.Code == reason.AddressLeased {
-			s.warning(p.Kind+" "+p.Name, p.Reason.Code, "%s", p.Reason.Text)
+			s.warning(named(p.Kind, p.Name), p.Reason.Code, "%s", p.Reason.Text)
 		}
 	}
-	unreadable(s, "ConfigurationState", v.cluster.States)
-	unreadable(s, "ServiceL2Status", v.cluster.L2Statuses)
-	unreadable(s, "BGPSession", v.cluster.Sessions)
-	unreadable(s, "IPReservation", v.cluster.Reservations)
+	checkDecodeErrors(s, "ConfigurationState", v.cluster.States)
+	checkDecodeErrors(s, "ServiceL2Status", v.cluster.L2Statuses)
+	checkDecodeErrors(s, "BGPSession", v.cluster.Sessions)
+	checkDecodeErrors(s, "IPReservation", v.cluster.Reservations)
 }
 
-func unreadable[T snapshot.Object](s *Status, kind string, objs []T) {
+// checkDecodeErrors warns about objects whose spec or status could not be decoded.
+func checkDecodeErrors[T snapshot.Object](s *Status, kind string, objs []T) {
 	for _, obj := range objs {
 		errs := api.DecodeErrorsOf(obj)
 		for _, why := range errs.Descriptions() {
-			s.warning(kind+" "+obj.GetNamespace()+"/"+obj.GetName(), "", "Herald cannot read its %s", why)
+			s.warning(named(kind, obj.GetNamespace()+"/"+obj.GetName()), "", "Herald cannot read its %s", why)
 		}
 	}
 }
 
-// rivals finds what undoes the work of Herald.
-func (s *Status) rivals(v *View) {
-	// The controller writes the counters and the conditions of a pool together, and the definitions of MetalLB keep only the counters.
-	pruned := func(p *v1beta1.IPAddressPool) bool {
-		return len(p.Status.Conditions) == 0 && p.Status.AvailableIPv4|p.Status.AvailableIPv6|p.Status.AssignedIPv4|p.Status.AssignedIPv6 != 0
-	}
-	if v.cluster.Leader != "" && slices.ContainsFunc(v.cluster.Pools, pruned) {
-		s.problem("CustomResourceDefinitions", "", "the API server drops Herald's fields, as it does with the definitions of MetalLB: "+
-			"apply Herald's definitions again, and stop what applies the others")
+// checkInterference finds signs that something else in the cluster undoes what Herald writes.
+func (s *Status) checkInterference(v *View) {
+	if v.cluster.Leader != "" && slices.ContainsFunc(v.cluster.Pools, conditionsPruned) {
+		s.problem(whole("CustomResourceDefinitions"), "",
+			"the API server drops Herald's fields, as it does with the definitions of MetalLB: "+
+				"apply Herald's definitions again, and stop what applies the others")
 	}
 	for i := range v.snap.Services {
 		key := v.snap.Services[i].Key
 		if what := status.Overwritten(v.objects[key]); what != "" {
-			s.problem("Service "+key.String(), "", "%s", what)
+			s.problem(named(kindService, key.String()), "", "%s", what)
 		}
 	}
 }
 
-// sessions counts the BGP sessions, and finds those that are down.
-func (s *Status) sessions(v *View) {
-	if limit, passed := v.statusLimit(); passed && limit > 0 {
-		s.warning("ServiceBGPStatus", "", "speakers write no such objects, because nodes times Services with BGP are more than %d. Herald does not "+
-			"need them. If other programs do, raise speaker.bgpStatusLimit of the chart", limit)
+// conditionsPruned reports whether a pool's status has counters, but no conditions. The controller writes both
+// together, and MetalLB's CustomResourceDefinition keeps only the counters.
+func conditionsPruned(p *v1beta1.IPAddressPool) bool {
+	st := &p.Status
+	hasCounters := cmp.Or(st.AvailableIPv4, st.AvailableIPv6, st.AssignedIPv4, st.AssignedIPv6) != 0
+	return hasCounters && len(st.Conditions) == 0
+}
+
+// checkSessions counts the BGP sessions, and finds those that do not work.
+func (s *Status) checkSessions(v *View) {
+	if limit, exceeded := v.statusLimit(); exceeded && limit > 0 {
+		s.warning(whole("ServiceBGPStatus"), "",
+			"speakers write no such objects, because nodes times Services with BGP are more than %d. "+
+				"Herald does not need them. If other tools do, raise speaker.bgpStatusLimit of the chart", limit)
 	}
-	for _, one := range v.peerings() {
+	for _, session := range v.desiredSessions() {
 		s.Sessions.Total++
-		if one.State == string(v1alpha1.SessionEstablished) && one.Problem == "" {
-			s.Sessions.Good++
-			if strings.HasPrefix(one.LastError, status.NoBFD) {
-				s.warning(fmt.Sprintf("BGP session %s to %s", one.Node, one.Peer), "", "%s", one.LastError)
-			}
+		about := named("BGP session", session.Node+" to "+session.Peer)
+		if !session.working() {
+			f := newFinding(about, reason.NoSession, cmp.Or(session.Problem, "the session is "+orDash(session.State)))
+			f.Fix = v.sessionFix(model.NodeName(session.Node))
+			s.Problems = append(s.Problems, f)
 			continue
 		}
-		text := cmp.Or(one.Problem, "the session is "+orDash(one.State))
-		s.Problems = append(s.Problems, Finding{fmt.Sprintf("BGP session %s to %s", one.Node, one.Peer), reason.NoSession, text, v.sessionFix(model.NodeName(one.Node))})
-	}
-}
-
-// peerings are the sessions that there should be, without their routes: to plan those
-// takes long in a large cluster.
-func (v *View) peerings() []Session {
-	out := []Session{}
-	for i := range v.snap.Nodes {
-		node := v.snap.Nodes[i].Name
-		wanted := v.wanted(&v.snap, node, nil)
-		for j := range wanted.Sessions {
-			out = append(out, v.session(node, &wanted.Sessions[j]))
+		s.Sessions.Good++
+		if session.bfdFailing() {
+			s.warning(about, "", "%s", session.LastError)
 		}
 	}
-	return out
 }
 
-// services counts the Services, and says of each that clients do not reach why.
-func (s *Status) services(v *View) {
-	reached := v.reached()
+// checkServices counts the Services, and says why for each one that clients cannot reach.
+func (s *Status) checkServices(v *View) {
+	announced := v.announcedServices()
 	for i := range v.snap.Services {
 		svc := &v.snap.Services[i]
+		about := named(kindService, svc.Key.String())
 		s.Services.Total++
 		if why := v.announce.Rules(svc, v.speakers); why.Code != "" && !why.Good() {
-			s.warning("Service "+svc.Key.String(), why.Code, "%s", why.Text)
+			s.warning(about, why.Code, "%s", why.Text)
 		}
-		if why := decision(&v.ipam, svc.Key).Reason; why.Code == reason.LeaseNotRenewed {
-			s.problem("Service "+svc.Key.String(), why.Code, "%s", why.Text)
-		} else if !why.Good() && len(svc.Assigned) > 0 { // it keeps an address, but not the one that it asks for
-			s.warning("Service "+svc.Key.String(), why.Code, "%s", why.Text)
+		if why := v.decision(svc.Key).Reason; why.Code == reason.LeaseNotRenewed {
+			s.problem(about, why.Code, "%s", why.Text)
+		} else if !why.Good() && len(svc.Assigned) > 0 { // it keeps an IP, but not the one that it requests
+			s.warning(about, why.Code, "%s", why.Text)
 		}
-		if why, bad := v.whyUnreachable(svc, reached[svc.Key], condition(v.objects[svc.Key], api.ConditionAnnounced)); bad {
-			s.problem("Service "+svc.Key.String(), why.Code, "%s", why.Text)
+		if why, unreachable := v.whyUnreachable(svc, announced[svc.Key]); unreachable {
+			s.problem(about, why.Code, "%s", why.Text)
 			continue
 		}
 		s.Services.Good++
 	}
 }
 
-// reached are the Services that a node reports to announce.
-func (v *View) reached() map[model.ServiceKey]bool {
+// announcedServices returns the set of Services that some node reports that it announces, with either protocol.
+func (v *View) announcedServices() map[model.ServiceKey]bool {
 	out := map[model.ServiceKey]bool{}
 	for _, s := range v.cluster.L2Statuses {
 		if v.cluster.answers(s) {
-			out[answeredBy(s)] = true
+			out[serviceOf(s)] = true
 		}
 	}
-	for key := range v.kept {
+	for key := range v.proxiedOwners {
 		out[key] = true
 	}
-	for key, nodes := range v.routed {
-		if slices.ContainsFunc(nodes, func(p announce.Path) bool { return p.Announces() }) {
+	for key, paths := range v.bgpPaths {
+		if slices.ContainsFunc(paths, func(p announce.Path) bool { return p.Announces() }) {
 			out[key] = true
 		}
 	}
 	return out
 }
 
-// whyUnreachable says why clients do not reach a Service. It does less than Explain, because there
-// may be thousands of them, and takes the word of the controller: c is the condition
+// whyUnreachable reports whether clients cannot reach a Service, and why. The argument announced is the Service's entry
+// in announcedServices. Since there may be thousands of Services, it does less than Explain, and trusts the condition
 // heraldlb.io/Announced.
-func (v *View) whyUnreachable(svc *model.Service, reached bool, c *metav1.Condition) (why reason.Reason, unreachable bool) {
-	d := decision(&v.ipam, svc.Key)
-	switch {
-	case d.Reason.Code == reason.OtherLoadBalancer:
-		return reason.Reason{}, false
-	case len(svc.Assigned) == 0 && status.Emptied(v.objects[svc.Key], d) != "":
-		return reason.Reason{Code: reason.NoAddress, Text: "it was restored just now, or " + status.Emptied(v.objects[svc.Key], d)}, true
-	case len(svc.Assigned) == 0 && len(d.Addresses) > 0:
-		return reason.Reason{Code: reason.NoAddress, Text: "the controller has not assigned " + enumerate(d.Addresses, 2) + " yet"}, true
-	case len(svc.Assigned) == 0:
-		return d.Reason, true
-	case c != nil && c.Status == metav1.ConditionFalse && known(c.Reason):
-		return reason.Reason{Code: reason.Code(c.Reason), Text: c.Message}, true
-	case reached:
+func (v *View) whyUnreachable(svc *model.Service, announced bool) (why reason.Reason, unreachable bool) {
+	d := v.decision(svc.Key)
+	if d.Reason.Code == reason.OtherLoadBalancer {
 		return reason.Reason{}, false
 	}
-	why = v.announce.Verdict(announce.ProtocolL2, svc.Key)
-	if v.announce.CoveredByBGP(svc.Key) {
-		why = v.announce.Verdict(announce.ProtocolBGP, svc.Key)
+	if len(svc.Assigned) == 0 {
+		return v.whyNoIP(d), true
 	}
-	switch {
-	case why.Code != "":
-	case v.speakerless(svc.Key):
-		why = reason.New(reason.NoSpeaker, "no speaker is ready on the nodes that may announce the Service")
-	default:
-		why.Text = "no node reports that it announces the Service"
+	if failure := failureOf(condition(v.objects[svc.Key], api.ConditionAnnounced)); failure.Code != "" {
+		return failure, true
 	}
-	return why, true
+	if announced {
+		return reason.Reason{}, false
+	}
+	return v.whyNotAnnounced(svc.Key), true
 }
 
-// pools finds those that are nearly full.
-func (s *Status) pools(v *View) {
+// whyNoIP says why the Service of a decision has no IP in its status.
+func (v *View) whyNoIP(d *ipam.Decision) reason.Reason {
+	if cause := status.Emptied(v.objects[d.Key], d); cause != "" {
+		return reason.New(reason.NoAddress, "it was restored just now, or %s", cause)
+	}
+	if len(d.Addresses) > 0 {
+		return reason.New(reason.NoAddress, "the controller has not assigned %s yet", enumerate(d.Addresses, 2))
+	}
+	return d.Reason
+}
+
+// whyNotAnnounced says why no node announces a Service that has an IP. The code is empty if the reason is unknown.
+func (v *View) whyNotAnnounced(key model.ServiceKey) reason.Reason {
+	protocol := announce.ProtocolL2
+	if v.announce.CoveredByBGP(key) {
+		protocol = announce.ProtocolBGP
+	}
+	if why := v.announce.Verdict(protocol, key); why.Code != "" {
+		return why
+	}
+	if v.noSpeakerReady(key) {
+		return reason.New(reason.NoSpeaker, "no speaker is ready on the nodes that may announce the Service")
+	}
+	return reason.Reason{Text: "no node reports that it announces the Service"}
+}
+
+// checkPools lists the utilization of the pools, and finds those that are nearly full.
+func (s *Status) checkPools(v *View) {
 	for i := range v.ipam.Pools {
 		p := &v.ipam.Pools[i]
-		s.Pools = append(s.Pools, PoolFill{p.Name, fill(p.IPv4), fill(p.IPv6)})
+		fill := PoolFill{Name: p.Name, IPv4: fillOf(p.IPv4), IPv6: fillOf(p.IPv6)}
+		s.Pools = append(s.Pools, fill)
 		if slices.ContainsFunc(v.snap.Pools, func(x model.Pool) bool { return x.Name == p.Name && x.Frozen }) {
-			continue // it gives out nothing, and says why
+			continue // it assigns no IPs, and has a finding of its own
 		}
-		for _, f := range []struct {
-			family model.Family
-			fill   FamilyFill
-		}{{model.IPv4, fill(p.IPv4)}, {model.IPv6, fill(p.IPv6)}} {
-			if f.fill.nearlyFull() {
-				s.warning("IPAddressPool "+p.Name, reason.PoolsExhausted, "%d of %d %s addresses are free", f.fill.Free, f.fill.Total, f.family)
-			}
-		}
+		s.checkFill(p.Name, model.IPv4, fill.IPv4)
+		s.checkFill(p.Name, model.IPv6, fill.IPv6)
 	}
 }
 
-func fill(c ipam.Count) FamilyFill { return FamilyFill{Total: c.Total, Free: c.Available} }
+// checkFill warns if at most a tenth of a pool's IPs of one family is free. A pool with a single IP is made for one
+// Service, so it may be full.
+func (s *Status) checkFill(pool string, family model.Family, fill FamilyFill) {
+	if fill.Total > 1 && fill.Free <= fill.Total/10 {
+		s.warning(named("IPAddressPool", pool), reason.PoolsExhausted,
+			"%d of %d %s addresses are free", fill.Free, fill.Total, family)
+	}
+}
 
-// nearlyFull: at most a tenth is free. A pool with one address is made for one Service.
-func (f FamilyFill) nearlyFull() bool { return f.Total > 1 && f.Free <= f.Total/10 }
+func fillOf(c ipam.Count) FamilyFill { return FamilyFill{Total: c.Total, Free: c.Available} }

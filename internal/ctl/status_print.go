@@ -10,11 +10,13 @@ import (
 
 // PrintStatus writes the status as table (text for people), json or yaml.
 func PrintStatus(w io.Writer, s *Status, format string) error {
-	if format != "table" && format != "wide" {
+	if !humanReadable(format) {
 		return encode(w, format, s)
 	}
-	text := fmt.Sprintf("Herald in namespace %s: %s\n\n", s.Namespace, s.headline()) + aligned(s.lines())
-	text += findings("Problems", s.Problems) + findings("Warnings", s.Warnings)
+	text := fmt.Sprintf("Herald in namespace %s: %s\n\n", s.Namespace, s.headline())
+	text += aligned(s.summaryLines())
+	text += section("Problems", findingLines(s.Problems))
+	text += section("Warnings", findingLines(s.Warnings))
 	if s.Services.Good < s.Services.Total {
 		text += "\nTo see what to do: heraldctl explain service NAMESPACE/NAME\n"
 	}
@@ -22,7 +24,7 @@ func PrintStatus(w io.Writer, s *Status, format string) error {
 	return err
 }
 
-// headline sums up the status.
+// headline counts the problems and warnings in words.
 func (s *Status) headline() string {
 	if len(s.Problems)+len(s.Warnings) == 0 {
 		return "all is well"
@@ -37,13 +39,15 @@ func (s *Status) headline() string {
 	return strings.Join(parts, ", ")
 }
 
-func (s *Status) lines() []string {
+// summaryLines returns the table at the top of the status: the components, sessions, Services and pools.
+func (s *Status) summaryLines() []string {
 	leader := ""
 	if s.Leader != "" {
 		leader = s.Leader + " leads"
 	}
 	lines := []string{
-		fmt.Sprintf("controller\t%s ready\t%s\t%s", s.Controller.Pods, strings.Join(s.Controller.Versions, ", "), leader),
+		fmt.Sprintf("controller\t%s ready\t%s\t%s",
+			s.Controller.Pods, strings.Join(s.Controller.Versions, ", "), leader),
 		fmt.Sprintf("speaker\t%s ready\t%s", s.Speaker.Pods, strings.Join(s.Speaker.Versions, ", ")),
 	}
 	if s.ControlPlane != nil {
@@ -55,26 +59,21 @@ func (s *Status) lines() []string {
 	lines = append(lines, fmt.Sprintf("Services\t%s announced", s.Services))
 	for _, p := range s.Pools {
 		var free []string
-		for _, f := range []struct {
-			name string
-			fill FamilyFill
-		}{{"IPv4", p.IPv4}, {"IPv6", p.IPv6}} {
-			if f.fill.Total > 0 {
-				free = append(free, fmt.Sprintf("%d of %d %s addresses free", f.fill.Free, f.fill.Total, f.name))
-			}
+		if p.IPv4.Total > 0 {
+			free = append(free, fmt.Sprintf("%d of %d IPv4 addresses free", p.IPv4.Free, p.IPv4.Total))
+		}
+		if p.IPv6.Total > 0 {
+			free = append(free, fmt.Sprintf("%d of %d IPv6 addresses free", p.IPv6.Free, p.IPv6.Total))
 		}
 		lines = append(lines, fmt.Sprintf("pool %s\t%s", p.Name, strings.Join(free, ", ")))
 	}
 	return lines
 }
 
-func findings(title string, list []Finding) string {
-	if len(list) == 0 {
-		return ""
-	}
+func findingLines(list []Finding) []string {
 	lines := make([]string, len(list))
 	for i, f := range list {
 		lines[i] = fmt.Sprintf("%s\t%s\t%s", f.About, orDash(string(f.Reason)), f.Text)
 	}
-	return "\n" + title + "\n" + aligned(lines)
+	return lines
 }

@@ -20,81 +20,129 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// View is a cluster with what the planners make of it.
+// View is a Cluster together with the planners' results for it. The commands of heraldctl are its methods.
 type View struct {
 	cluster  *Cluster
 	snap     model.Snapshot
-	problems []snapshot.Problem
+	problems []snapshot.Problem // objects that are invalid, or that have a warning
 	ipam     ipam.Result
 	announce announce.Result
-	routed   map[model.ServiceKey][]announce.Path
-	speakers map[model.NodeName]*announce.Speaker
-	dead     map[model.NodeName]bool             // their last reports are still there
-	standIns map[model.NodeName]model.NodeName   // see announce.Reports
-	kept     map[model.ServiceKey]model.NodeName // owners for which other nodes stand in
 
-	// These find objects of the cluster quickly.
-	objects  map[model.ServiceKey]*corev1.Service
-	reported map[model.ServiceKey][]owner
-	sessions map[[2]string]*v1alpha1.BGPSession           // by node and peer
-	gateways map[model.NodeName][]string                  // the names of the sessions with default gateways
-	states   map[string]*v1beta1.ConfigurationStateStatus // by node
-	ready    map[[2]string]bool                           // by component and node, and by component alone
+	// What the speakers report.
+	bgpPaths map[model.ServiceKey][]announce.Path // the nodes that may announce each Service with BGP
+	speakers map[model.NodeName]*announce.Speaker
+	// dead are the nodes that other speakers report as unreachable. Their last reports still exist.
+	dead map[model.NodeName]bool
+	// proxies maps a node whose speaker is down to the node that answers ARP and NDP on its behalf.
+	proxies map[model.NodeName]model.NodeName
+	// proxiedOwners has the owner of each Service whose owner is a key of proxies.
+	proxiedOwners map[model.ServiceKey]model.NodeName
+
+	// Indexes of the cluster's objects.
+	objects        map[model.ServiceKey]*corev1.Service
+	reportedOwners map[model.ServiceKey][]owner
+	sessions       map[sessionID]*v1alpha1.BGPSession
+	gateways       map[model.NodeName][]string                  // the names of the sessions with default gateways
+	states         map[string]*v1beta1.ConfigurationStateStatus // by node
+	ready          map[placement]bool                           // where a Pod is ready
 }
 
-// NewView runs the planners. The cluster must not change afterwards.
+// sessionID identifies a BGP session. Its peer is a bgp.SessionName.
+type sessionID struct{ node, peer string }
+
+// placement is a component of Herald on one node or, if node is empty, on any node.
+type placement struct{ component, node string }
+
+// NewView runs the planners on a cluster. The cluster must not change afterwards.
 func NewView(c *Cluster) *View {
-	v := &View{
-		cluster: c, reported: c.owners(), kept: map[model.ServiceKey]model.NodeName{}, gateways: map[model.NodeName][]string{},
-		objects: map[model.ServiceKey]*corev1.Service{}, sessions: map[[2]string]*v1alpha1.BGPSession{}, ready: map[[2]string]bool{},
-	}
-	for _, s := range c.Services {
-		v.objects[model.ServiceKey{Namespace: s.Namespace, Name: s.Name}] = s
-	}
-	for _, s := range c.Sessions {
-		node, peer := sessionNames(s)
-		v.sessions[[2]string{node, peer}] = s
-		if s.Status.Gateway != "" {
-			v.gateways[model.NodeName(node)] = append(v.gateways[model.NodeName(node)], peer)
-		}
-	}
-	v.states = map[string]*v1beta1.ConfigurationStateStatus{}
-	for _, s := range c.States {
-		v.states[s.Labels[api.LabelNodeName]] = &s.Status
-	}
-	for _, p := range c.Pods {
-		if p.Ready {
-			v.ready[[2]string{p.Component, p.Node}], v.ready[[2]string{p.Component}] = true, true
-		}
-	}
+	v := &View{cluster: c, reportedOwners: c.owners()}
+	v.buildIndexes()
 	v.snap, v.problems = c.snapshot(v.objects)
 	v.ipam = dynamic.Plan(v.snap).Result
 	v.announce = announce.Plan(&v.snap, "")
-	reports := snapshot.Reports(c.objects())
-	v.speakers, v.dead, v.standIns = reports.Speakers, reports.Dead(), reports.Proxies()
-	for i := range v.snap.Services {
-		if svc := &v.snap.Services[i]; v.standIns[svc.Owner] != "" && v.announce.Verdict(announce.ProtocolL2, svc.Key).Code == "" {
-			v.kept[svc.Key] = svc.Owner
-		}
-	}
-	maps.DeleteFunc(reports.Sessions, func(node model.NodeName, _ announce.Sessions) bool { return v.silent(node) != "" })
-	v.routed = v.announce.Paths(&reports)
+	v.addReports(snapshot.Reports(c.objects()))
 	return v
 }
 
-// down reports whether it is known that no Pod of the component is ready: on
-// that node or, if node is empty, on any.
-func (v *View) down(component, node string) bool {
-	return len(v.cluster.Pods) > 0 && !v.ready[[2]string{component, node}]
+// buildIndexes fills the maps that find the cluster's objects.
+func (v *View) buildIndexes() {
+	v.objects = map[model.ServiceKey]*corev1.Service{}
+	for _, s := range v.cluster.Services {
+		v.objects[keyOf(s)] = s
+	}
+
+	v.sessions = map[sessionID]*v1alpha1.BGPSession{}
+	v.gateways = map[model.NodeName][]string{}
+	for _, s := range v.cluster.Sessions {
+		id := sessionIDOf(s)
+		v.sessions[id] = s
+		if s.Status.Gateway != "" {
+			node := model.NodeName(id.node)
+			v.gateways[node] = append(v.gateways[node], id.peer)
+		}
+	}
+
+	v.states = map[string]*v1beta1.ConfigurationStateStatus{}
+	for _, s := range v.cluster.States {
+		v.states[s.Labels[api.LabelNodeName]] = &s.Status
+	}
+
+	v.ready = map[placement]bool{}
+	for _, p := range v.cluster.Pods {
+		if p.Ready {
+			v.ready[placement{component: p.Component, node: p.Node}] = true
+			v.ready[placement{component: p.Component}] = true
+		}
+	}
 }
 
-// says returns what the speaker of a node says of itself, which may be nothing.
-func (v *View) says(node string) *v1beta1.ConfigurationStateStatus {
+// addReports combines the announcement plan with what the speakers report.
+func (v *View) addReports(reports announce.Reports) {
+	v.speakers = reports.Speakers
+	v.dead = reports.Dead()
+	v.proxies = reports.Proxies()
+
+	v.proxiedOwners = map[model.ServiceKey]model.NodeName{}
+	for i := range v.snap.Services {
+		svc := &v.snap.Services[i]
+		if v.proxies[svc.Owner] != "" && v.announce.Verdict(announce.ProtocolL2, svc.Key).Code == "" {
+			v.proxiedOwners[svc.Key] = svc.Owner
+		}
+	}
+
+	maps.DeleteFunc(reports.Sessions, func(node model.NodeName, _ announce.Sessions) bool {
+		return v.whyStale(node) != ""
+	})
+	v.bgpPaths = v.announce.Paths(&reports)
+}
+
+func keyOf(s *corev1.Service) model.ServiceKey {
+	return model.ServiceKey{Namespace: s.Namespace, Name: s.Name}
+}
+
+// down reports whether it is known that no Pod of the component is ready on the node or, if node is empty, on any node.
+func (v *View) down(component, node string) bool {
+	return len(v.cluster.Pods) > 0 && !v.ready[placement{component: component, node: node}]
+}
+
+// whyStale says why the reports of a node's speaker are out of date. It returns "" if they are current.
+func (v *View) whyStale(node model.NodeName) string {
+	switch {
+	case v.dead[node]:
+		return "other speakers cannot reach the node"
+	case v.down(api.ComponentSpeaker, string(node)):
+		return "no speaker Pod is ready on the node"
+	}
+	return ""
+}
+
+// speakerState returns the status that a node's speaker has published, or an empty one.
+func (v *View) speakerState(node string) *v1beta1.ConfigurationStateStatus {
 	return cmp.Or(v.states[node], &v1beta1.ConfigurationStateStatus{})
 }
 
-// statusLimit returns the limit for ServiceBGPStatus objects, if a speaker says that the cluster has passed it.
-func (v *View) statusLimit() (limit int32, passed bool) {
+// statusLimit returns the limit for ServiceBGPStatus objects, if a speaker reports that the cluster exceeds it.
+func (v *View) statusLimit() (limit int32, exceeded bool) {
 	for _, s := range v.cluster.States {
 		if s.Status.BGPStatusLimit != nil {
 			return *s.Status.BGPStatusLimit, true
@@ -103,22 +151,21 @@ func (v *View) statusLimit() (limit int32, passed bool) {
 	return 0, false
 }
 
-// owners returns the nodes that report that they answer for a Service. While a living
-// node takes over from a dead one, both do: then the dead one does not count.
+// owners returns the nodes that answer ARP and NDP for a Service, in a slice that the caller may change. During a
+// failover, the dead owner's report still exists beside the new owner's: then the dead owner is left out.
 func (v *View) owners(key model.ServiceKey) []owner {
-	all := v.reported[key]
-	if node := v.kept[key]; len(all) == 0 && node != "" {
+	all := v.reportedOwners[key]
+	if node := v.proxiedOwners[key]; len(all) == 0 && node != "" {
 		return []owner{{node: string(node)}}
 	}
-	all = slices.Clone(all)
 	alive := slices.DeleteFunc(slices.Clone(all), func(o owner) bool { return v.dead[model.NodeName(o.node)] })
 	if len(alive) == 0 {
-		return all
+		return slices.Clone(all)
 	}
 	return alive
 }
 
-// service finds a Service that is Herald's to serve.
+// service returns the Service with that key, if Herald serves it.
 func (v *View) service(key model.ServiceKey) (*model.Service, bool) {
 	i := slices.IndexFunc(v.snap.Services, func(s model.Service) bool { return s.Key == key })
 	if i < 0 {
@@ -131,18 +178,18 @@ func (v *View) hasNode(name string) bool {
 	return slices.ContainsFunc(v.snap.Nodes, func(n model.Node) bool { return string(n.Name) == name })
 }
 
-// decision finds what a plan says about a Service. Nil: nothing.
-func decision(plan *ipam.Result, key model.ServiceKey) *ipam.Decision {
-	i, ok := slices.BinarySearchFunc(plan.Services, key, func(d ipam.Decision, k model.ServiceKey) int { return d.Key.Compare(k) })
+// decision returns the allocator's decision for a Service, or nil if Herald does not serve it.
+func (v *View) decision(key model.ServiceKey) *ipam.Decision {
+	byKey := func(d ipam.Decision, k model.ServiceKey) int { return d.Key.Compare(k) }
+	i, ok := slices.BinarySearchFunc(v.ipam.Services, key, byKey)
 	if !ok {
 		return nil
 	}
-	return &plan.Services[i]
+	return &v.ipam.Services[i]
 }
 
-// poolOf names the pool that the i-th address of a Service is from: what the
-// controller wrote down, or if that says too little, the pool that has the
-// address. Empty: unknown.
+// poolOf names the pool of a Service's i-th IP: the one that the controller has recorded or, if that is ambiguous, the
+// one that contains the IP. It returns "" if the pool is unknown.
 func (v *View) poolOf(svc *model.Service, i int) string {
 	if len(svc.AssignedPools) == 1 {
 		return svc.AssignedPools[0]
@@ -158,7 +205,7 @@ func (v *View) poolOf(svc *model.Service, i int) string {
 	return ""
 }
 
-// poolNames lists the pools in words for an error.
+// poolNames lists the pools as part of an error message.
 func (v *View) poolNames() string {
 	if len(v.snap.Pools) == 0 {
 		return "there is none at all"
@@ -171,4 +218,9 @@ func (v *View) poolNames() string {
 		names[i] = v.snap.Pools[i].Name
 	}
 	return fmt.Sprintf("the pools are %s", enumerate(names, 10))
+}
+
+// admits reports whether a value passes a filter. An empty filter admits every value.
+func admits(filter, value string) bool {
+	return filter == "" || filter == value
 }

@@ -10,50 +10,46 @@ import (
 	"strings"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// ControlPlane is what the speakers report of the address of the control plane.
+// ControlPlane summarizes what the speakers report about the control-plane VIP.
 type ControlPlane struct {
 	Addresses []string `json:"addresses"`
-	// Nodes serve the addresses.
+	// Nodes are those that serve the VIP.
 	Nodes []string `json:"nodes"`
-	// APIServers counts those that answer, of all nodes that take part.
+	// APIServers counts the API servers that answer, out of all participating nodes.
 	APIServers Share `json:"apiServers"`
-	// Text says all this in a line.
+	// Text is the summary as one line for people.
 	Text string `json:"text"`
 }
 
-// controlPlane sums up the reports of the living nodes.
-func (s *Status) controlPlane(v *View) {
+// unreachableCauses lists why a node of the control plane may be unreachable for the others.
+const unreachableCauses = "the node is down, speaker vip has ended there, or a firewall is in the way"
+
+// checkControlPlane sets the field ControlPlane from the speakers' reports, and adds their findings. A dead node counts
+// as a participant, but its report is ignored.
+func (s *Status) checkControlPlane(v *View) {
 	c := ControlPlane{Nodes: []string{}}
-	unheard := map[string]bool{}
+	warned := map[string]bool{} // unreachable nodes that have a warning already
 	for _, state := range v.cluster.speakerStates() {
-		node, said := state.Labels[api.LabelNodeName], state.Status.ControlPlane
-		if said == nil {
+		node := state.Labels[api.LabelNodeName]
+		report := state.Status.ControlPlane
+		if report == nil {
 			continue
 		}
-		c.Addresses = append(c.Addresses, said.Addresses...)
-		if c.APIServers.Total++; v.dead[model.NodeName(node)] {
+		c.Addresses = append(c.Addresses, report.Addresses...)
+		c.APIServers.Total++
+		if v.dead[model.NodeName(node)] {
 			continue
 		}
-		about := "control plane on " + node
-		if said.Serving {
-			c.Nodes = append(c.Nodes, node)
-		}
-		switch {
-		case said.Problem != "":
-			s.problem(about, "", "%s", said.Problem)
-		case said.APIServer == controlplane.Ready.String() || said.APIServer == controlplane.Answering.String():
-			c.APIServers.Good++
-		default:
-			s.warning(about, "", "the API server is %s", said.APIServer)
-		}
-		for _, other := range said.Unreachable {
-			if !unheard[other] {
-				unheard[other] = true
-				s.warning("control plane on "+other, "", "not heard by %s: the node is down, speaker vip has ended there, or a firewall is in the way", node)
+		s.addControlPlaneNode(&c, node, report)
+		for _, peer := range report.Unreachable {
+			if !warned[peer] {
+				warned[peer] = true
+				s.warning(onNode(kindControlPlane, peer), "", "unreachable from %s: %s", node, unreachableCauses)
 			}
 		}
 	}
@@ -62,35 +58,73 @@ func (s *Status) controlPlane(v *View) {
 	}
 	slices.Sort(c.Addresses)
 	c.Addresses = slices.Compact(c.Addresses)
-	c.Text = fmt.Sprintf("%s on %s; %s API servers answer", strings.Join(c.Addresses, ", "), cmp.Or(strings.Join(c.Nodes, ", "), "no node with a speaker"), c.APIServers)
+	nodes := cmp.Or(strings.Join(c.Nodes, ", "), "no node with a speaker")
+	c.Text = fmt.Sprintf("%s on %s; %s API servers answer", strings.Join(c.Addresses, ", "), nodes, c.APIServers)
 	s.ControlPlane = &c
 }
 
-// VIPProblems lists what is wrong with the address of the control plane, as one node sees it.
+// addControlPlaneNode counts a live node's report in c, and adds a finding unless its API server answers.
+func (s *Status) addControlPlaneNode(c *ControlPlane, node string, report *v1beta1.ControlPlaneStatus) {
+	if report.Serving {
+		c.Nodes = append(c.Nodes, node)
+	}
+	switch {
+	case report.Problem != "":
+		s.problem(onNode(kindControlPlane, node), "", "%s", report.Problem)
+	case report.APIServer == controlplane.Ready.String(), report.APIServer == controlplane.Answering.String():
+		c.APIServers.Good++
+	default:
+		s.warning(onNode(kindControlPlane, node), "", "the API server is %s", report.APIServer)
+	}
+}
+
+// VIPProblems lists the problems of the control-plane VIP, as the node that has made the status sees them.
 func VIPProblems(s *controlplane.Status) (out []Finding) {
 	for i, n := range s.Nodes {
-		if i == 0 {
-			n.Problem = s.Problem()
+		problem := n.Problem
+		if i == 0 { // the local node
+			problem = s.Problem()
 		}
 		if n.Unreachable {
-			n.Problem = "it is not heard: the node is down, speaker vip has ended there, or a firewall is in the way"
+			problem = "it is unreachable: " + unreachableCauses
 		}
-		if n.Problem != "" {
-			out = append(out, Finding{About: n.Name, Text: n.Problem})
+		if problem != "" {
+			out = append(out, Finding{About: n.Name, Kind: kindControlPlane, Name: n.Name, Text: problem})
 		}
 	}
-	if len(out) == 0 && !slices.ContainsFunc(s.Nodes, func(n controlplane.Node) bool { return n.Serving && n.Best >= controlplane.Answering }) {
-		out = append(out, Finding{About: "control plane", Text: "no API server answers at the address. That is normal before the cluster is made; " +
-			"otherwise look at the API servers, and at --api-port"})
+	servesAPI := func(n controlplane.Node) bool { return n.Serving && n.Best >= controlplane.Answering }
+	if len(out) == 0 && !slices.ContainsFunc(s.Nodes, servesAPI) {
+		text := "no API server answers at the address. That is normal before the cluster is made; " +
+			"otherwise look at the API servers, and at --api-port"
+		out = append(out, Finding{About: kindControlPlane, Kind: kindControlPlane, Text: text})
 	}
 	return out
 }
 
-// PrintVIP writes the status of a node as table (text for people), json or yaml.
+// PrintVIP writes one node's status of the control-plane VIP as table (text for people), json or yaml.
 func PrintVIP(w io.Writer, s *controlplane.Status, format string) error {
-	if format != "table" && format != "wide" {
+	if !humanReadable(format) {
 		return encode(w, format, s)
 	}
+	text := fmt.Sprintf("Control plane at %s, as %s sees it\n\n", enumerate(s.Addresses, 2), s.Nodes[0].Name)
+	text += aligned(vipNodeLines(s))
+	if len(s.Nodes) == 1 && s.Nodes[0].Serving {
+		text += "\nNo other node is reachable. If there are others, compare their --address and their key, " +
+			"and open the ports between them.\n"
+	}
+	if len(s.Routers) > 0 {
+		text += "\n" + aligned(vipRouterLines(s))
+	}
+	var problems []string
+	for _, f := range VIPProblems(s) {
+		problems = append(problems, f.About+"\t"+f.Text)
+	}
+	_, err := io.WriteString(w, text+section("Problems", problems))
+	return err
+}
+
+// vipNodeLines returns the table of the nodes that take part in serving the control-plane VIP.
+func vipNodeLines(s *controlplane.Status) []string {
 	lines := []string{"NODE\tADDRESS\tAPI SERVER\tSERVES"}
 	for _, n := range s.Nodes {
 		switch {
@@ -98,27 +132,24 @@ func PrintVIP(w io.Writer, s *controlplane.Status, format string) error {
 			lines = append(lines, n.Name+"\t-\t-\tno")
 		case n.Unreachable:
 			lines = append(lines, fmt.Sprintf("%s\t%s\t?\t?", n.Name, n.Addr))
+		case n.Serving:
+			lines = append(lines, fmt.Sprintf("%s\t%s\t%s\tyes", n.Name, n.Addr, n.Best))
 		default:
-			lines = append(lines, fmt.Sprintf("%s\t%s\t%s\t%s", n.Name, n.Addr, n.Best, map[bool]string{true: "yes", false: "no"}[n.Serving]))
+			lines = append(lines, fmt.Sprintf("%s\t%s\t%s\tno", n.Name, n.Addr, n.Best))
 		}
 	}
-	text := fmt.Sprintf("Control plane at %s, as %s sees it\n\n", enumerate(s.Addresses, 2), s.Nodes[0].Name) + aligned(lines)
-	if len(s.Nodes) == 1 && s.Nodes[0].Serving {
-		text += "\nNo other node is heard. If there are others, compare their --address and their key, and open the ports between them.\n"
-	}
-	if lines = nil; len(s.Routers) > 0 {
-		for _, r := range s.Routers {
-			lines = append(lines, fmt.Sprintf("%s\t%s\t%s", r.Addr, map[bool]string{true: "up", false: "down"}[r.Up],
-				map[bool]string{true: "the speaker", false: "speaker vip"}[r.Speaker]))
+	return lines
+}
+
+// vipRouterLines returns the table of the BGP sessions that announce the control-plane VIP.
+func vipRouterLines(s *controlplane.Status) []string {
+	lines := []string{"ROUTER\tSESSION\tHELD BY"}
+	for _, r := range s.Routers {
+		holder := "speaker vip"
+		if r.Speaker {
+			holder = "the speaker"
 		}
-		text += "\n" + aligned(slices.Insert(lines, 0, "ROUTER\tSESSION\tHELD BY"))
+		lines = append(lines, fmt.Sprintf("%s\t%s\t%s", r.Addr, upOrDown(r.Up), holder))
 	}
-	if lines = nil; len(VIPProblems(s)) > 0 {
-		for _, f := range VIPProblems(s) {
-			lines = append(lines, f.About+"\t"+f.Text)
-		}
-		text += "\nProblems\n" + aligned(lines)
-	}
-	_, err := io.WriteString(w, text)
-	return err
+	return lines
 }

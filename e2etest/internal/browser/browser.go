@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package browser looks at pages with Chromium, as a user does. It speaks the DevTools protocol over two pipes, so the
+// Package browser drives a page in Chromium, as a user does. It speaks the DevTools protocol over two pipes, so the
 // browser may run in the network namespace of the page.
 package browser
 
@@ -20,7 +20,8 @@ import (
 // Args is the command line of a browser that keeps its files in dir.
 func Args(dir string) []string {
 	return []string{
-		"chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--disable-background-networking", "--no-first-run",
+		"chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
+		"--disable-background-networking", "--no-first-run",
 		"--hide-scrollbars", "--user-data-dir=" + dir, "--remote-debugging-pipe", "about:blank",
 	}
 }
@@ -32,7 +33,7 @@ type Page struct {
 	from    *os.File
 	answers *bufio.Reader
 	session string
-	last    int
+	lastID  int // of the last command
 
 	complaints []string
 	closed     sync.Once
@@ -75,7 +76,7 @@ func Open(cmd *exec.Cmd, url string) (*Page, error) {
 	return p, nil
 }
 
-// OpenUI starts heraldctl ui, and opens its page as Open does. The command ui must end with a context.
+// OpenUI starts heraldctl ui, and opens its page as Open does. The command ui must have a context, which ends it.
 func OpenUI(cmd, ui *exec.Cmd) (*Page, error) {
 	out, err := ui.StdoutPipe()
 	if err != nil {
@@ -106,14 +107,19 @@ func (p *Page) open(url string) error {
 		p.Do("Target.createTarget", map[string]any{"url": "about:blank"}, &target),
 		p.Do("Target.attachToTarget", map[string]any{"targetId": target.ID, "flatten": true}, &session))
 	p.session = session.ID
-	return errors.Join(err, p.Do("Runtime.enable", nil, nil), p.Do("Log.enable", nil, nil), p.Do("Page.enable", nil, nil),
-		p.Do("Page.navigate", map[string]any{"url": url}, nil))
+	return errors.Join(
+		err,
+		p.Do("Runtime.enable", nil, nil),
+		p.Do("Log.enable", nil, nil),
+		p.Do("Page.enable", nil, nil),
+		p.Do("Page.navigate", map[string]any{"url": url}, nil),
+	)
 }
 
 // Do sends a command of the protocol and waits for its answer. Params and into may be nil.
 func (p *Page) Do(method string, params, into any) error {
-	p.last++
-	data, err := json.Marshal(message{ID: p.last, Session: p.session, Method: method, Params: params})
+	p.lastID++
+	data, err := json.Marshal(message{ID: p.lastID, Session: p.session, Method: method, Params: params})
 	if err != nil {
 		return err
 	}
@@ -131,8 +137,8 @@ func (p *Page) Do(method string, params, into any) error {
 		}
 		switch {
 		case m.ID == 0:
-			p.note(m.Method, data)
-		case m.ID != p.last:
+			p.recordError(m.Method, data)
+		case m.ID != p.lastID:
 		case m.Error != nil:
 			return fmt.Errorf("%s: %s", method, m.Error.Message)
 		case into != nil:
@@ -143,9 +149,10 @@ func (p *Page) Do(method string, params, into any) error {
 	}
 }
 
-// note keeps errors: exceptions, and what the browser has refused.
-func (p *Page) note(method string, data []byte) {
-	if method == "Runtime.exceptionThrown" || method == "Log.entryAdded" && strings.Contains(string(data), `"level":"error"`) {
+// recordError records an event if it is an error: an exception, or a request that the browser has refused.
+func (p *Page) recordError(method string, data []byte) {
+	loggedError := method == "Log.entryAdded" && strings.Contains(string(data), `"level":"error"`)
+	if method == "Runtime.exceptionThrown" || loggedError {
 		p.complaints = append(p.complaints, string(data[:len(data)-1]))
 	}
 }
@@ -165,7 +172,8 @@ func (p *Page) Eval(script string) (string, error) {
 			} `json:"exception"`
 		} `json:"exceptionDetails"`
 	}
-	if err := p.Do("Runtime.evaluate", map[string]any{"expression": script, "returnByValue": true, "awaitPromise": true}, &out); err != nil {
+	params := map[string]any{"expression": script, "returnByValue": true, "awaitPromise": true}
+	if err := p.Do("Runtime.evaluate", params, &out); err != nil {
 		return "", err
 	}
 	if out.Exception != nil {
@@ -174,15 +182,24 @@ func (p *Page) Eval(script string) (string, error) {
 	return fmt.Sprint(out.Result.Value), nil
 }
 
-// Show gives the window a size, and the user a taste: dark or light.
+// Show sets the size of the window in CSS pixels, and the preferred colour scheme.
 func (p *Page) Show(width, height int, dark bool) error {
 	scheme := "light"
 	if dark {
 		scheme = "dark"
 	}
 	return errors.Join(
-		p.Do("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600}, nil),
-		p.Do("Emulation.setEmulatedMedia", map[string]any{"features": []map[string]string{{"name": "prefers-color-scheme", "value": scheme}}}, nil))
+		p.Do(
+			"Emulation.setDeviceMetricsOverride",
+			map[string]any{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600},
+			nil,
+		),
+		p.Do(
+			"Emulation.setEmulatedMedia",
+			map[string]any{"features": []map[string]string{{"name": "prefers-color-scheme", "value": scheme}}},
+			nil,
+		),
+	)
 }
 
 // Screenshot returns what is in the window as PNG.

@@ -1,109 +1,102 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package balance finds the moves after which all nodes answer for about as many addresses. heraldctl l2 balance makes them.
+// Package balance plans the moves after which all nodes own about the same number of VIP groups. heraldctl l2 balance
+// applies them.
 package balance
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Assignment is a group with its owner and its possible owners.
+// Assignment is a VIP group with its current owner and its possible owners.
 type Assignment struct {
-	Key   netip.Addr
+	// Key identifies the group.
+	Key netip.Addr
+	// Owner is empty if the group has none. Such a group is ignored.
 	Owner model.NodeName
-	// Candidates may own the group now, and none is preferred to another. The
-	// owner need not be among them.
+	// Candidates may own the group now, and have equal preference. The owner need not be among them.
 	Candidates []model.NodeName
 }
 
-// Move is a group that should get another owner.
+// Move gives the VIP group with that key another owner.
 type Move struct {
 	Key      netip.Addr
 	From, To model.NodeName
 }
 
-// Plan returns the moves, to be made one after the other, after which no node
-// owns two groups more than another that could take one of them. It is a pure
-// function: the same holdings give the same moves, in whatever order they come,
-// and after all of them there is nothing left to move.
-func Plan(holdings []Assignment) []Move {
-	b := newBalance(holdings)
+// Plan returns a sequence of moves after which no node owns two groups more than another node that could take one of
+// them. The result does not depend on the order of the assignments.
+func Plan(assignments []Assignment) []Move {
+	p := newPlanner(assignments)
 	var out []Move
 	for {
-		i, to := b.next()
-		if i < 0 {
+		a, to := p.nextMove()
+		if a == nil {
 			return out
 		}
-		h := &b.holdings[i]
-		out = append(out, Move{Key: h.Key, From: h.Owner, To: to})
-		b.count[h.Owner]--
-		b.count[to]++
-		h.Owner = to
+		out = append(out, Move{Key: a.Key, From: a.Owner, To: to})
+		p.load[a.Owner]--
+		p.load[to]++
+		a.Owner = to
 	}
 }
 
-type balance struct {
-	holdings []Assignment // by key, those with an owner
-	nodes    []model.NodeName
-	count    map[model.NodeName]int
+// planner holds the assignments as they are after the moves planned so far.
+type planner struct {
+	assignments []Assignment           // those with an owner, sorted by key
+	load        map[model.NodeName]int // the number of groups that each node owns
 }
 
-func newBalance(holdings []Assignment) *balance {
-	b := &balance{count: map[model.NodeName]int{}}
-	for _, h := range holdings {
-		if h.Owner == "" {
+func newPlanner(assignments []Assignment) *planner {
+	p := &planner{load: map[model.NodeName]int{}}
+	for _, a := range assignments {
+		if a.Owner != "" {
+			p.assignments = append(p.assignments, a)
+			p.load[a.Owner]++
+		}
+	}
+	slices.SortFunc(p.assignments, func(a, b Assignment) int { return a.Key.Compare(b.Key) })
+	return p
+}
+
+// nextMove returns the best move from the most loaded node that has one. The assignment is nil if there is none.
+func (p *planner) nextMove() (a *Assignment, to model.NodeName) {
+	for _, from := range slices.SortedFunc(maps.Keys(p.load), p.mostLoadedFirst) {
+		if a, to := p.bestMoveFrom(from); a != nil {
+			return a, to
+		}
+	}
+	return nil, ""
+}
+
+// mostLoadedFirst orders nodes by descending load, and then by name.
+func (p *planner) mostLoadedFirst(a, b model.NodeName) int {
+	return cmp.Or(cmp.Compare(p.load[b], p.load[a]), cmp.Compare(a, b))
+}
+
+// bestMoveFrom finds the least loaded node that could take a group from a node, and the first such group. The target
+// must own at least two groups fewer, or the move would not improve the balance. The assignment is nil if there is no
+// target.
+func (p *planner) bestMoveFrom(from model.NodeName) (best *Assignment, to model.NodeName) {
+	for i := range p.assignments {
+		a := &p.assignments[i]
+		if a.Owner != from {
 			continue
 		}
-		b.holdings = append(b.holdings, h)
-		b.count[h.Owner]++
-		for _, n := range h.Candidates {
-			b.count[n] += 0
-		}
-	}
-	slices.SortFunc(b.holdings, func(x, y Assignment) int { return x.Key.Compare(y.Key) })
-	for n := range b.count { // sorted whenever it is used
-		b.nodes = append(b.nodes, n)
-	}
-	return b
-}
-
-// next finds a group that can go from a node that owns most to one that owns
-// fewest; -1 if there is none.
-func (b *balance) next() (holding int, to model.NodeName) {
-	b.sort()
-	for _, from := range b.nodes {
-		if i, to := b.give(from); i >= 0 {
-			return i, to
-		}
-	}
-	return -1, ""
-}
-
-// sort puts the nodes in order: those that own most first, then by name.
-func (b *balance) sort() {
-	slices.SortFunc(b.nodes, func(x, y model.NodeName) int {
-		return cmp.Or(cmp.Compare(b.count[y], b.count[x]), cmp.Compare(x, y))
-	})
-}
-
-// give finds the first group that a node can give to the one that owns fewest,
-// and at least two less than itself.
-func (b *balance) give(from model.NodeName) (holding int, to model.NodeName) {
-	holding = -1
-	for i := range b.holdings {
-		h := &b.holdings[i]
-		if h.Owner != from {
-			continue
-		}
-		for _, n := range h.Candidates {
-			if b.count[from]-b.count[n] >= 2 && (holding < 0 || b.count[n] < b.count[to] || b.count[n] == b.count[to] && n > to) {
-				holding, to = i, n
+		for _, candidate := range a.Candidates {
+			if p.load[from]-p.load[candidate] < 2 {
+				continue
+			}
+			if best == nil || p.mostLoadedFirst(candidate, to) > 0 {
+				best = a
+				to = candidate
 			}
 		}
 	}
-	return holding, to
+	return best, to
 }

@@ -16,53 +16,68 @@ import (
 	"github.com/heraldlb/herald/internal/ctl/balance"
 )
 
-// TestBalance checks the moves of random holdings one by one.
+// TestBalance checks the plans for random assignments, move by move.
 func TestBalance(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(500) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		var holdings []balance.Assignment
-		for i := range rng.IntN(30) {
-			h := balance.Assignment{Key: netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})}
-			for n := range 5 {
-				if name := model.NodeName(fmt.Sprint("n", n)); rng.IntN(4) > 0 {
-					h.Candidates = append(h.Candidates, name)
-				}
-			}
-			if len(h.Candidates) > 0 {
-				h.Owner = h.Candidates[rng.IntN(1+rng.IntN(len(h.Candidates)))]
-			}
-			holdings = append(holdings, h)
-		}
-		moves := balance.Plan(holdings)
-		shuffled := slices.Clone(holdings)
+		assignments := randomAssignments(rng)
+		moves := balance.Plan(assignments)
+		shuffled := slices.Clone(assignments)
 		rng.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
 		if diff := cmp.Diff(moves, balance.Plan(shuffled), cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 			t.Fatalf("seed %d: the moves depend on the order (-want +got):\n%s", seed, diff)
 		}
-		count := map[model.NodeName]int{}
-		for _, h := range holdings {
-			count[h.Owner]++
-		}
-		for _, m := range moves {
-			i := slices.IndexFunc(holdings, func(h balance.Assignment) bool { return h.Key == m.Key })
-			h := &holdings[i]
-			if h.Owner != m.From || !slices.Contains(h.Candidates, m.To) || count[m.From]-count[m.To] < 2 {
-				t.Fatalf("seed %d: %+v of %+v, with %v", seed, m, h, count)
-			}
-			count[m.From]--
-			count[m.To]++
-			h.Owner = m.To
-		}
-		for _, h := range holdings {
-			for _, c := range h.Candidates {
-				if h.Owner != "" && count[h.Owner]-count[c] > 1 {
-					t.Errorf("seed %d: %v could go from %s to %s: %v", seed, h.Key, h.Owner, c, count)
+		load := applyMoves(t, seed, assignments, moves)
+		for _, a := range assignments {
+			for _, c := range a.Candidates {
+				if a.Owner != "" && load[a.Owner]-load[c] > 1 {
+					t.Errorf("seed %d: %v could go from %s to %s: %v", seed, a.Key, a.Owner, c, load)
 				}
 			}
 		}
-		if again := balance.Plan(holdings); len(again) != 0 {
+		if again := balance.Plan(assignments); len(again) != 0 {
 			t.Errorf("seed %d: there is more to do afterwards: %v", seed, again)
 		}
 	}
+}
+
+// randomAssignments returns up to 29 groups on 5 nodes. The first nodes own more than the last.
+func randomAssignments(rng *rand.Rand) []balance.Assignment {
+	var out []balance.Assignment
+	for i := range rng.IntN(30) {
+		a := balance.Assignment{Key: netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})}
+		for n := range 5 {
+			if rng.IntN(4) > 0 {
+				a.Candidates = append(a.Candidates, model.NodeName(fmt.Sprint("n", n)))
+			}
+		}
+		if len(a.Candidates) > 0 {
+			a.Owner = a.Candidates[rng.IntN(1+rng.IntN(len(a.Candidates)))]
+		}
+		out = append(out, a)
+	}
+	return out
+}
+
+// applyMoves checks that each move is possible and improves the balance, and applies it to the assignments. It returns
+// how many groups each node owns afterwards.
+func applyMoves(
+	t *testing.T, seed uint64, assignments []balance.Assignment, moves []balance.Move,
+) map[model.NodeName]int {
+	t.Helper()
+	load := map[model.NodeName]int{}
+	for _, a := range assignments {
+		load[a.Owner]++
+	}
+	for _, m := range moves {
+		a := &assignments[slices.IndexFunc(assignments, func(a balance.Assignment) bool { return a.Key == m.Key })]
+		if a.Owner != m.From || !slices.Contains(a.Candidates, m.To) || load[m.From]-load[m.To] < 2 {
+			t.Fatalf("seed %d: %+v of %+v, with %v", seed, m, a, load)
+		}
+		load[m.From]--
+		load[m.To]++
+		a.Owner = m.To
+	}
+	return load
 }

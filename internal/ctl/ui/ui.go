@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ui is the page of heraldctl ui. It draws what package ctl says about a cluster, and draws it again after every
-// change:
+// Package ui serves the page of heraldctl ui. The page draws a ctl.Overview, and redraws it after every change:
 //
-//	API server --watch--> kube.Mirror --ctl.Read--> Picture --server-sent events--> page/page.js
+//	API server --watch--> kube.Mirror --ctl.Read--> ctl.Overview --server-sent events--> page/page.js
 //
-// The page changes nothing, and only the browser that has the token gets it.
+// The page is read-only, and is served only to a browser that has the random token in its URL.
 package ui
 
 import (
@@ -30,15 +29,22 @@ import (
 //go:embed page
 var files embed.FS
 
-// Server shows the last View that it was given.
+// Server serves the page for the last View that it was given. It is safe for concurrent use.
 type Server struct {
-	token string
+	token string // the secret first element of every path
 	page  http.Handler
 
-	mu    sync.Mutex // guards what follows
-	view  *ctl.View
-	data  []byte        // the picture as JSON
-	newer chan struct{} // closed when there is another picture
+	mu      sync.Mutex // guards the fields below
+	view    *ctl.View
+	data    []byte        // the last update, as JSON
+	changed chan struct{} // closed and replaced when data changes
+}
+
+// update is the server-sent event that the page draws.
+type update struct {
+	ctl.Overview
+	// ReadError says why the cluster could not be read again. If it is set, the overview may be out of date.
+	ReadError string `json:"readError"`
 }
 
 // New returns a server that has nothing to show yet.
@@ -47,47 +53,46 @@ func New() *Server {
 	if err != nil {
 		panic("ui: " + err.Error()) // the directory is embedded above
 	}
-	return &Server{token: rand.Text(), page: http.FileServerFS(page), newer: make(chan struct{})}
+	return &Server{token: rand.Text(), page: http.FileServerFS(page), changed: make(chan struct{})}
 }
 
-// Path is where the page is. Nobody can guess it.
+// Path returns the URL path of the page. It contains the token.
 func (s *Server) Path() string { return "/" + s.token + "/" }
 
-// Show shows a view. The trouble says why it may be old.
-func (s *Server) Show(v *ctl.View, trouble string) error {
-	picture, err := v.Overview()
+// Show sends a view to all open pages, unless they show the same already. If readError is not empty, the pages warn
+// with it that the view may be out of date.
+func (s *Server) Show(v *ctl.View, readError string) error {
+	overview, err := v.Overview()
 	if err != nil {
 		return err
 	}
-	data, err := json.Marshal(struct {
-		ctl.Overview
-		Trouble string `json:"trouble"`
-	}{picture, trouble})
+	data, err := json.Marshal(update{Overview: overview, ReadError: readError})
 	if err != nil {
-		return fmt.Errorf("encode the picture: %w", err)
+		return fmt.Errorf("encode the overview: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.view = v
 	if !bytes.Equal(data, s.data) {
-		close(s.newer)
-		s.data, s.newer = data, make(chan struct{})
+		s.data = data
+		close(s.changed)
+		s.changed = make(chan struct{})
 	}
 	return nil
 }
 
-// Serve answers requests until ctx ends.
+// Serve answers requests until ctx ends, and then returns nil.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	srv := &http.Server{Handler: s, ReadHeaderTimeout: 5 * time.Second}
-	defer context.AfterFunc(ctx, func() { srv.Close() })()
+	stop := context.AfterFunc(ctx, func() { srv.Close() })
+	defer stop()
 	if err := srv.Serve(l); ctx.Err() == nil {
 		return err
 	}
 	return nil
 }
 
-// ServeHTTP implements http.Handler. It accepts only clients that have the token. The host name must be
-// this machine's, which prevents DNS rebinding.
+// ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "+
@@ -96,46 +101,53 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
-	host, _, err := net.SplitHostPort(r.Host)
 	token, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	switch {
-	case err != nil || host != "127.0.0.1" && host != "localhost",
-		subtle.ConstantTimeCompare([]byte(token), []byte(s.token)) != 1:
+	case !s.authorized(r.Host, token):
 		http.Error(w, "Open the address that heraldctl ui has printed.", http.StatusForbidden)
 	case r.Method != http.MethodGet:
 		http.Error(w, "This page changes nothing.", http.StatusMethodNotAllowed)
-	case path == "pictures":
-		s.pictures(w, r)
+	case path == "updates":
+		s.serveUpdates(w, r)
 	case path == "explain":
-		s.explain(w, r)
+		s.serveExplanation(w, r)
 	default:
 		http.StripPrefix("/"+token, s.page).ServeHTTP(w, r)
 	}
 }
 
-// pictures sends the picture, and again each time it has changed.
-func (s *Server) pictures(w http.ResponseWriter, r *http.Request) {
+// authorized reports whether a request has the token, and a Host header that names the loopback address. The latter
+// prevents DNS rebinding.
+func (s *Server) authorized(hostPort, token string) bool {
+	host, _, err := net.SplitHostPort(hostPort)
+	isLoopback := err == nil && (host == "127.0.0.1" || host == "localhost")
+	return isLoopback && subtle.ConstantTimeCompare([]byte(token), []byte(s.token)) == 1
+}
+
+// serveUpdates streams the current update and every later one as server-sent events.
+func (s *Server) serveUpdates(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	for {
 		s.mu.Lock()
-		data, newer := s.data, s.newer
+		data := s.data
+		changed := s.changed
 		s.mu.Unlock()
 		if data != nil {
 			fmt.Fprintf(w, "data: %s\n\n", data)
 		}
-		if http.NewResponseController(w).Flush() != nil {
+		if err := http.NewResponseController(w).Flush(); err != nil {
 			return
 		}
 		select {
 		case <-r.Context().Done():
 			return
-		case <-newer:
+		case <-changed:
 		}
 	}
 }
 
-// explain says what heraldctl explain service says.
-func (s *Server) explain(w http.ResponseWriter, r *http.Request) {
+// serveExplanation answers with the output of heraldctl explain service, for the parameter service=NAMESPACE/NAME.
+func (s *Server) serveExplanation(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	view := s.view
 	s.mu.Unlock()

@@ -42,7 +42,10 @@ func start(t *testing.T, name string) (*Server, string) {
 
 func show(t *testing.T, s *Server, name string) {
 	t.Helper()
-	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.96.0.1"}}
+	svc := &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
+		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.96.0.1"},
+	}
 	if err := s.Show(ctl.NewView(&ctl.Cluster{Services: []*corev1.Service{svc}}), ""); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +68,7 @@ func request(t *testing.T, method, url, host string) *http.Response {
 	return res
 }
 
-// Only who has the token gets anything, and not through a name of somebody else.
+// Only a client with the token gets anything, and only with a loopback Host header.
 func TestWhoGetsIn(t *testing.T) {
 	t.Parallel()
 	s, at := start(t, "web")
@@ -77,10 +80,13 @@ func TestWhoGetsIn(t *testing.T) {
 		{"the page", "GET", s.Path(), "", 200, "page.js"},
 		{"through a tunnel with another port", "GET", s.Path(), "localhost:9999", 200, "page.js"},
 		{"the script", "GET", s.Path() + "page.js", "", 200, "EventSource"},
-		{"what heraldctl explain service says", "GET", s.Path() + "explain?service=shop/web", "", 200, "Service shop/web has no address: NoPools."},
+		{
+			"what heraldctl explain service says", "GET", s.Path() + "explain?service=shop/web", "", 200,
+			"Service shop/web has no address: NoPools.",
+		},
 		{"a Service that is not there", "GET", s.Path() + "explain?service=<b>", "", 200, "there is no Service"},
 		{"no token", "GET", "/", "", 403, "Open the address"},
-		{"no token for the data", "GET", "/pictures", "", 403, "Open the address"},
+		{"no token for the data", "GET", "/updates", "", 403, "Open the address"},
 		{"part of the token", "GET", s.Path()[:9] + "/", "", 403, "Open the address"},
 		{"a name that leads here (DNS rebinding)", "GET", s.Path(), "evil.example.com:80", 403, "Open the address"},
 		{"no port", "GET", s.Path(), "evil.example.com", 403, "Open the address"},
@@ -100,11 +106,11 @@ func TestWhoGetsIn(t *testing.T) {
 	}
 }
 
-// A browser gets the picture, and the next one as soon as it differs.
-func TestPictures(t *testing.T) {
+// A browser gets the update, and the next one as soon as it differs.
+func TestUpdates(t *testing.T) {
 	t.Parallel()
 	s, at := start(t, "web")
-	res := request(t, "GET", at+s.Path()+"pictures", "") //nolint:bodyclose // request closes it
+	res := request(t, "GET", at+s.Path()+"updates", "") //nolint:bodyclose // request closes it
 	lines := bufio.NewScanner(res.Body)
 	lines.Buffer(nil, 1<<20)
 	next := func() string {
@@ -121,11 +127,11 @@ func TestPictures(t *testing.T) {
 		return ""
 	}
 	if got := next(); got != "Service shop/web" {
-		t.Errorf("the first picture has a problem with %s", got)
+		t.Errorf("the first update has a problem with %s", got)
 	}
 	show(t, s, "web") // nothing new
 	show(t, s, "</script>")
 	if got := next(); got != "Service shop/</script>" {
-		t.Errorf("the second picture has a problem with %s", got)
+		t.Errorf("the second update has a problem with %s", got)
 	}
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package netcheck goes the way of a client to an address: the route, ARP or NDP, and a connection.
+// Package netcheck tests the path from this host to an IP as a client uses it: the route, ARP or NDP, and a TCP
+// connection. heraldctl check uses it.
 package netcheck
 
 import (
@@ -18,106 +19,135 @@ import (
 )
 
 const (
-	// listenTime is how long Resolve waits for answers. It does not stop at the first one: a second machine may answer, too.
-	listenTime = 500 * time.Millisecond
-	// connectTime lets the kernel repeat a lost SYN once.
-	connectTime = 2 * time.Second
+	// resolveTime is how long Resolve collects replies. It does not stop at the first: a second host may reply too.
+	resolveTime = 500 * time.Millisecond
+	// connectTimeout lets the kernel retransmit a lost SYN once.
+	connectTimeout = 2 * time.Second
+	// discardPort is the port of RFC 863. Route needs some port, but sends nothing to it.
+	discardPort = 9
 )
 
-// Host is this machine. Its methods are safe for concurrent use.
+// Host is the host that this process runs on. Its methods are safe for concurrent use.
 type Host struct{}
 
-// Route returns the address from which this machine sends to another one, and the interface if the other one is in its network.
-func (Host) Route(to netip.Addr) (from netip.Addr, link string, err error) {
-	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9))) // sends nothing
+// Route returns the source IP that this host uses for a destination and, if that is on-link, the name of the interface.
+// It returns an error if there is no route.
+func (Host) Route(to netip.Addr) (from netip.Addr, iface string, err error) {
+	// Connecting a UDP socket makes the kernel choose a route, without sending a packet.
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, discardPort)))
 	if err != nil {
 		return from, "", err
 	}
 	from = conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
-	all, err := net.Interfaces()
-	for i := range all {
-		addrs, _ := all[i].Addrs() // none, if the interface has just been removed
-		for _, a := range addrs {
-			if p, _ := netip.ParsePrefix(a.String()); p.Addr() == from && p.Contains(to) && len(all[i].HardwareAddr) > 0 {
-				link = all[i].Name
-			}
+	interfaces, err := net.Interfaces()
+	for i := range interfaces {
+		if onLink(&interfaces[i], from, to) {
+			iface = interfaces[i].Name
 		}
 	}
-	return from, link, errors.Join(err, conn.Close())
+	return from, iface, errors.Join(err, conn.Close())
 }
 
-// Resolve asks for addresses of one family with ARP (RFC 826) or NDP (RFC 4861), and returns all MAC addresses that answer for each,
-// sorted. It needs the capability NET_RAW.
-func (Host) Resolve(link string, addresses []netip.Addr) (map[netip.Addr][]string, error) {
-	ifi, err := net.InterfaceByName(link)
+// onLink reports whether an interface has a MAC address, and has the IP from in a subnet that contains the IP to.
+func onLink(ifi *net.Interface, from, to netip.Addr) bool {
+	if len(ifi.HardwareAddr) == 0 {
+		return false
+	}
+	addrs, _ := ifi.Addrs() // none, if the interface has just been removed
+	return slices.ContainsFunc(addrs, func(a net.Addr) bool {
+		subnet, _ := netip.ParsePrefix(a.String())
+		return subnet.Addr() == from && subnet.Contains(to)
+	})
+}
+
+// Resolve sends an ARP request (RFC 826) or a neighbor solicitation (RFC 4861) for each IP, and returns for each the
+// sorted MAC addresses that reply. There must be at least one IP, and all of one family. It needs CAP_NET_RAW.
+func (Host) Resolve(iface string, ips []netip.Addr) (map[netip.Addr][]string, error) {
+	ifi, err := net.InterfaceByName(iface)
 	if err != nil {
 		return nil, err
 	}
-	ask, out := askARP, map[netip.Addr][]string{}
-	if addresses[0].Is6() {
-		ask = askNDP
+	probe := probeARP
+	if ips[0].Is6() {
+		probe = probeNDP
 	}
-	err = ask(ifi, addresses, func(ip netip.Addr, mac net.HardwareAddr) {
-		if at, known := slices.BinarySearch(out[ip], mac.String()); !known && slices.Contains(addresses, ip) {
-			out[ip] = slices.Insert(out[ip], at, mac.String())
+	macs := map[netip.Addr][]string{}
+	err = probe(ifi, ips, func(ip netip.Addr, mac net.HardwareAddr) {
+		at, known := slices.BinarySearch(macs[ip], mac.String())
+		if !known && slices.Contains(ips, ip) {
+			macs[ip] = slices.Insert(macs[ip], at, mac.String())
 		}
 	})
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
-		return nil, fmt.Errorf("ask on %s: %w", link, err)
+		return nil, fmt.Errorf("probe on %s: %w", iface, err)
 	}
-	return out, nil
+	return macs, nil
 }
 
-// askARP returns when the time is over, with the error of the deadline.
-func askARP(ifi *net.Interface, addresses []netip.Addr, heard func(netip.Addr, net.HardwareAddr)) error {
+// probeARP sends a request for each IP, and calls onReply for every ARP reply that arrives within resolveTime. It
+// always returns an error: os.ErrDeadlineExceeded if all went well.
+func probeARP(ifi *net.Interface, ips []netip.Addr, onReply func(netip.Addr, net.HardwareAddr)) error {
 	c, err := arp.Dial(ifi)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	err = c.SetDeadline(time.Now().Add(listenTime))
-	for i := 0; err == nil && i < len(addresses); i++ {
-		err = c.Request(addresses[i])
+	if err := c.SetDeadline(time.Now().Add(resolveTime)); err != nil {
+		return err
 	}
-	for err == nil {
-		var p *arp.Packet
-		if p, _, err = c.Read(); err == nil && p.Operation == arp.OperationReply {
-			heard(p.SenderIP, p.SenderHardwareAddr)
+	for _, ip := range ips {
+		if err := c.Request(ip); err != nil {
+			return err
 		}
 	}
-	return err
+	for {
+		p, _, err := c.Read()
+		if err != nil {
+			return err
+		}
+		if p.Operation == arp.OperationReply {
+			onReply(p.SenderIP, p.SenderHardwareAddr)
+		}
+	}
 }
 
-// askNDP is askARP for IPv6.
-func askNDP(ifi *net.Interface, addresses []netip.Addr, heard func(netip.Addr, net.HardwareAddr)) error {
+// probeNDP is probeARP for IPv6.
+func probeNDP(ifi *net.Interface, ips []netip.Addr, onReply func(netip.Addr, net.HardwareAddr)) error {
 	c, _, err := ndp.Listen(ifi, ndp.Unspecified)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	err = c.SetDeadline(time.Now().Add(listenTime))
-	own := []ndp.Option{&ndp.LinkLayerAddress{Direction: ndp.Source, Addr: ifi.HardwareAddr}}
-	for i := 0; err == nil && i < len(addresses); i++ {
-		group, _ := ndp.SolicitedNodeMulticast(addresses[i]) // fails only for IPv4
-		err = c.WriteTo(&ndp.NeighborSolicitation{TargetAddress: addresses[i], Options: own}, nil, group)
+	if err := c.SetDeadline(time.Now().Add(resolveTime)); err != nil {
+		return err
 	}
-	for err == nil {
-		var m ndp.Message
-		m, _, _, err = c.ReadFrom()
-		if answer, ok := m.(*ndp.NeighborAdvertisement); ok {
-			for _, o := range answer.Options {
-				if mac, ok := o.(*ndp.LinkLayerAddress); ok {
-					heard(answer.TargetAddress, mac.Addr)
-				}
+	source := []ndp.Option{&ndp.LinkLayerAddress{Direction: ndp.Source, Addr: ifi.HardwareAddr}}
+	for _, ip := range ips {
+		group, _ := ndp.SolicitedNodeMulticast(ip) // fails only for IPv4
+		if err := c.WriteTo(&ndp.NeighborSolicitation{TargetAddress: ip, Options: source}, nil, group); err != nil {
+			return err
+		}
+	}
+	for {
+		m, _, _, err := c.ReadFrom()
+		if err != nil {
+			return err
+		}
+		reply, ok := m.(*ndp.NeighborAdvertisement)
+		if !ok {
+			continue
+		}
+		for _, option := range reply.Options {
+			if mac, ok := option.(*ndp.LinkLayerAddress); ok {
+				onReply(reply.TargetAddress, mac.Addr)
 			}
 		}
 	}
-	return err
 }
 
-// Connect opens a TCP connection, and closes it.
+// Connect opens a TCP connection, and closes it. It gives up after two seconds.
 func (Host) Connect(ctx context.Context, to netip.AddrPort) error {
-	conn, err := (&net.Dialer{Timeout: connectTime}).DialContext(ctx, "tcp", to.String())
+	conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", to.String())
 	if err != nil {
 		return err
 	}

@@ -24,37 +24,43 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// Two machines on the network have the same address, and one of them has another one.
-func TestWayOfClient(t *testing.T) {
+// Two hosts on the L2 segment have the same IP, and one of them has a second IP.
+func TestPathOfClient(t *testing.T) {
 	t.Parallel()
-	client, lan := netns.Host(t), netns.New(t)
-	machines := []*netns.NS{client, netns.New(t), netns.New(t)}
+	client := netns.Host(t)
+	lan := netns.New(t)
+	hosts := []*netns.NS{client, netns.New(t), netns.New(t)}
 	ports := []string{"p0", "p1", "p2"}
-	for i, m := range machines {
+	for i, m := range hosts {
 		netns.Veth(t, m, "eth0", lan, ports[i])
 		m.SetMAC(t, "eth0", [6]byte{0: 2, 5: byte(i)})
 	}
 	lan.Bridge(t, "lan", ports...)
-	for _, network := range []string{"192.0.2.0/24", "2001:db8::/64"} {
-		prefix := netip.MustParsePrefix(network)
+	for _, subnet := range []string{"192.0.2.0/24", "2001:db8::/64"} {
+		prefix := netip.MustParsePrefix(subnet)
 		own := prefix.Addr().Next()
-		one, both, none := own.Next(), own.Next().Next(), own.Next().Next().Next()
+		one := own.Next()
+		both := own.Next().Next()
+		none := own.Next().Next().Next()
 		for i, addresses := range [][]netip.Addr{{own}, {one, both}, {both}} {
 			for _, a := range addresses {
-				machines[i].AddAddr(t, "eth0", netip.PrefixFrom(a, prefix.Bits()))
+				hosts[i].AddAddr(t, "eth0", netip.PrefixFrom(a, prefix.Bits()))
 			}
 		}
 		netns.Eventually(t, func() error { // until the bridge forwards
-			if err := (netcheck.Host{}).Connect(t.Context(), netip.AddrPortFrom(one, 80)); !errors.Is(err, syscall.ECONNREFUSED) {
+			if err := (netcheck.Host{}).Connect(t.Context(), netip.AddrPortFrom(one, 80)); !errors.Is(
+				err,
+				syscall.ECONNREFUSED,
+			) {
 				return errors.Join(errors.New("not refused"), err)
 			}
 			return nil
 		})
-		if from, link, err := (netcheck.Host{}).Route(one); from != own || link != "eth0" || err != nil {
-			t.Errorf("route to %v: %v, %q, %v", one, from, link, err)
+		if from, iface, err := (netcheck.Host{}).Route(one); from != own || iface != "eth0" || err != nil {
+			t.Errorf("route to %v: %v, %q, %v", one, from, iface, err)
 		}
 		want := map[netip.Addr][]string{one: {"02:00:00:00:00:01"}, both: {"02:00:00:00:00:01", "02:00:00:00:00:02"}}
-		netns.Eventually(t, func() error { // a machine that stands still misses the time for answers
+		netns.Eventually(t, func() error { // a paused host replies too late
 			got, err := netcheck.Host{}.Resolve("eth0", []netip.Addr{one, both, none})
 			if diff := cmp.Diff(want, got); diff != "" {
 				return errors.Join(err, errors.New(diff))
@@ -63,6 +69,6 @@ func TestWayOfClient(t *testing.T) {
 		})
 	}
 	if _, _, err := (netcheck.Host{}).Route(netip.MustParseAddr("198.51.100.1")); !errors.Is(err, syscall.ENETUNREACH) {
-		t.Errorf("route to another network: %v", err)
+		t.Errorf("route to another subnet: %v", err)
 	}
 }

@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Draws the picture that heraldctl sends: see Picture in internal/ctl. What comes from the cluster is only ever set as
+// Draws the updates that heraldctl ui sends: see Overview in internal/ctl. Data from the cluster is only ever set as
 // text, never as HTML.
 
-const few = 14; // that many Services have a row of their own; more become one number
-const hues = [250, 165, 305, 130, 215, 335, 95]; // none is red
-const fresh = 30_000; // ms for which something is news
+const maxRows = 14; // up to this many Services have a row each; more are drawn as one box
+const hues = [250, 165, 305, 130, 215, 335, 95]; // colours of Services; red is reserved for problems
+const eventLifetime = 30_000; // ms for which an event is shown
 const map = document.getElementById("map");
 const search = document.querySelector("#find input");
 const svg = document.createElementNS("http://www.w3.org/2000/svg", "svg");
 svg.setAttribute("aria-hidden", "true");
-const paths = new Map(); // lines stay the same elements, so that they move when an address does
-let picture, settled = new Map(), news = [], links = [];
+const paths = new Map(); // SVG paths by the key of their link; they are reused, so that they animate when a VIP moves
+const previous = new Map(); // each Service as it was before its current move, or else in the last update
+let overview; // the last update
+let events = []; // what has changed recently: { text, at }
+let links = []; // the lines between the boxes of the map
 
 const el = (tag, cls, ...inside) => {
   const e = document.createElement(tag);
@@ -35,8 +38,10 @@ const sum = (list) => list.reduce((a, b) => a + b, 0);
 const byName = (a, b) => a.localeCompare(b, "en", { numeric: true });
 const add = (list, more) => more?.forEach((x) => list.includes(x) || list.push(x));
 
-// read makes a list of Services of the list of addresses. Those that clients do not reach have a problem.
-function read(p) {
+const aboutService = (finding) => finding.kind === "Service";
+
+// servicesOf groups the IPs of an overview by Service. A Service that clients do not reach has a problem.
+function servicesOf(p) {
   const all = new Map();
   const get = (name) => {
     const hue = hues[all.size % hues.length];
@@ -50,47 +55,52 @@ function read(p) {
     add(s.nodes, a.nodes);
     add(s.routers, a.routers);
   }
-  for (const x of p.status.problems) if (x.about.startsWith("Service ")) get(x.about.slice(8)).problem = x;
+  for (const finding of p.status.problems.filter(aboutService)) get(finding.name).problem = finding;
   return all;
 }
 
-// tell finds out what has happened since the last picture.
-function tell(now) {
-  const say = (text) => news.push({ text, at: Date.now() });
+// serviceOf returns the Service that a finding is about, if it is about one.
+const serviceOf = (finding, all) => (aboutService(finding) ? all.get(finding.name) : undefined);
+
+// recordEvents compares the Services with their previous state, and adds an event for each change.
+function recordEvents(services) {
+  const record = (text) => events.push({ text, at: Date.now() });
   const moved = [];
-  for (const s of now.values()) {
-    const old = settled.get(s.name);
+  for (const s of services.values()) {
+    const old = previous.get(s.name);
     const from = old?.nodes.filter((n) => !s.nodes.includes(n)) ?? [];
     const to = s.nodes.filter((n) => !old?.nodes.includes(n));
     s.moved = old?.moved;
-    if (old && !old.problem && s.problem) say(`Clients do not reach ${s.name} any more`);
-    if (old?.problem && !s.problem) say(`Clients reach ${s.name} again`);
+    if (old && !old.problem && s.problem) record(`Clients do not reach ${s.name} any more`);
+    if (old?.problem && !s.problem) record(`Clients reach ${s.name} again`);
     if (from.length && to.length) {
       s.moved = { from, at: Date.now() };
       moved.push(`${s.ips.join(", ")} has moved from ${from.join(", ")} to ${to.join(", ")}`);
     }
-    // While one node takes over from another, both may be named, or none: the move is not over.
-    const moving = old?.nodes.length && !s.routers.length && !s.problem && (!s.nodes.length || (to.length && !from.length));
-    settled.set(s.name, moving ? { ...s, nodes: old.nodes } : s);
+    // During an L2 handover, both nodes may report the Service, or none. Keep the old owner until it is over.
+    const hadL2Owner = old?.nodes.length && !s.routers.length;
+    const noneOrBoth = !s.nodes.length || (to.length && !from.length);
+    const moving = hadL2Owner && !s.problem && noneOrBoth;
+    previous.set(s.name, moving ? { ...s, nodes: old.nodes } : s);
   }
-  if (moved.length > 3) say(`${moved.length} Services have moved to another node`);
-  else moved.forEach(say);
+  if (moved.length > 3) record(`${moved.length} Services have moved to another node`);
+  else moved.forEach(record);
 }
 
 function headline(p, all) {
   const { good, total } = p.status.services;
-  const others = p.status.problems.filter((x) => !x.about.startsWith("Service ")).length;
+  const others = p.status.problems.filter((x) => !aboutService(x)).length;
   let text = total === 1 ? "Clients reach the Service" : `Clients reach all ${count(total, "Service")}`;
   if (total === 0) text = "There is no Service of type LoadBalancer yet";
-  const dark = total === 1 ? "the Service" : `${total - good} of ${count(total, "Service")}`;
-  if (good < total) text = `Clients do not reach ${dark}`;
+  const unreachable = total === 1 ? "the Service" : `${total - good} of ${count(total, "Service")}`;
+  if (good < total) text = `Clients do not reach ${unreachable}`;
   else if (others) text += `, but there ${others === 1 ? "is" : "are"} ${count(others, "problem")}`;
   document.title = `${good < total || others ? "✕ " : ""}${text} – Herald`;
   const h1 = document.getElementById("headline");
   h1.textContent = text;
   h1.className = good < total ? "bad" : "";
-  document.getElementById("find").hidden = all.size <= few && !search.value;
-  live(p.trouble ? `This may be old: ${p.trouble}` : "live", p.trouble);
+  document.getElementById("find").hidden = all.size <= maxRows && !search.value;
+  live(p.readError ? `This may be old: ${p.readError}` : "live", p.readError);
 }
 
 function live(text, bad) {
@@ -99,10 +109,10 @@ function live(text, bad) {
   e.className = bad ? "bad" : "";
 }
 
-// problem draws problems that have the same reason: what is concerned, and beside it why, and what to do.
+// problem draws findings that have the same reason: what is affected, and beside it why, and what to do.
 function problem(list, all) {
   const what = list.map((x) => {
-    const s = all.get(x.about.replace(/^Service /, ""));
+    const s = serviceOf(x, all);
     if (!s?.problem) return el("b", "", x.about);
     const e = el("button", "box bad ip", el("b", "", s.ips.join(" ") || "no address"), el("small", "", s.name));
     e.onclick = () => explain(s.name);
@@ -116,24 +126,25 @@ function problem(list, all) {
 }
 
 // problems shows Services that clients do not reach above the map, and the rest below it.
-function problems(p, all, wanted) {
+function problems(p, all, matches) {
   const groups = new Map();
   for (const x of p.status.problems) {
-    const s = all.get(x.about.replace(/^Service /, ""));
-    if (!wanted(s ?? { name: x.about, ips: [], nodes: [], routers: [] })) continue;
-    const key = x.about.split(" ")[0] + (x.reason ?? x.text);
+    const s = serviceOf(x, all);
+    if (!matches(s ?? { name: x.about, ips: [], nodes: [], routers: [] })) continue;
+    const key = x.kind + (x.reason ?? x.text);
     groups.set(key, [...(groups.get(key) ?? []), x]);
   }
-  const show = (id, lists) => document.getElementById(id).replaceChildren(...lists
-    .flatMap((l) => (l.length > 2 || l.every((x) => x.text === l[0].text) ? [l] : l.map((x) => [x]))).map((l) => problem(l, all)));
-  const dark = (l) => l[0].about.startsWith("Service ");
-  show("problems", [...groups.values()].filter(dark));
-  show("others", [...groups.values()].filter((l) => !dark(l)));
+  // Two findings with different texts are shown separately. Otherwise a group shares one entry.
+  const entries = (l) => (l.length > 2 || l.every((x) => x.text === l[0].text) ? [l] : l.map((x) => [x]));
+  const show = (id, lists) =>
+    document.getElementById(id).replaceChildren(...lists.flatMap(entries).map((l) => problem(l, all)));
+  show("problems", [...groups.values()].filter((l) => aboutService(l[0])));
+  show("others", [...groups.values()].filter((l) => !aboutService(l[0])));
 }
 
 const dots = (n) => (n > 6 ? [`${n} Pods`] : Array.from({ length: n }, () => el("i", "")));
 
-// pods says on which nodes the Pods of a Service are.
+// pods draws the nodes on which the Pods of a Service run.
 function pods(s) {
   const on = Object.entries(s.pods).sort();
   const shown = on.slice(0, on.length > 4 ? 3 : 4);
@@ -145,18 +156,20 @@ function pods(s) {
 }
 
 function address(s) {
-  const from = s.moved && Date.now() - s.moved.at < fresh && s.moved.from.filter((n) => !s.nodes.includes(n)).join(", ");
+  const movedRecently = s.moved && Date.now() - s.moved.at < eventLifetime;
+  const from = movedRecently && s.moved.from.filter((n) => !s.nodes.includes(n)).join(", ");
   const e = box("a:" + s.name, from ? "ip moved" : "ip", () => explain(s.name),
     ...s.ips.map((ip) => el("b", "", ip)), el("small", "", s.name), from && el("small", "", `was on ${from}`));
   return style(e, "--hue", s.hue);
 }
 
-// ways says which boxes of the map are linked: for each Service, or for all together.
-function ways(p, good, routers, many) {
+// linksOf returns the lines between the boxes of the map: for each Service or, if there are many, for all together.
+function linksOf(p, good, routers, many) {
   const out = [];
   const link = (key, from, to, more) => out.push({ key, from, to, of: [from, to], ...more });
   if (many) {
-    const boxes = routers.length ? routers.flatMap((r) => [["a:", "r:" + r], ["r:" + r, "nodes"]]) : [["a:", "nodes"]];
+    const viaRouters = routers.flatMap((r) => [["a:", "r:" + r], ["r:" + r, "nodes"]]);
+    const boxes = routers.length ? viaRouters : [["a:", "nodes"]];
     for (const [from, to] of [...boxes, ["nodes", "p:"]]) link(`${from} ${to}`, from, to, { wide: true });
     return out;
   }
@@ -165,44 +178,44 @@ function ways(p, good, routers, many) {
     const [a, pod] = ["a:" + s.name, "p:" + s.name];
     s.nodes.forEach((n, i) => {
       const via = s.routers.filter((r) => p.sessions.some((x) => x.node === n && x.peer === r && !down.includes(x)));
-      const way = { of: [a, "n:" + n, pod, ...via.map((r) => "r:" + r)], hue: s.hue, bad: p.nodes[n] };
+      const route = { of: [a, "n:" + n, pod, ...via.map((r) => "r:" + r)], hue: s.hue, bad: p.nodes[n] };
       for (const r of via) {
-        link(`a ${s.name} ${r}`, a, "r:" + r, way);
-        link(`r ${r} ${n}`, "r:" + r, "n:" + n, { of: way.of });
+        link(`a ${s.name} ${r}`, a, "r:" + r, route);
+        link(`r ${r} ${n}`, "r:" + r, "n:" + n, { of: route.of });
       }
-      link(`a ${s.name} ${i}`, a, "n:" + n, { ...way, unless: via.length && "r:" + via[0] });
-      link(`p ${s.name} ${i}`, "n:" + n, pod, way);
+      link(`a ${s.name} ${i}`, a, "n:" + n, { ...route, unless: via.length && "r:" + via[0] });
+      link(`p ${s.name} ${i}`, "n:" + n, pod, route);
     });
   }
   for (const x of down) link(`r ${x.peer} ${x.node}`, "r:" + x.peer, "n:" + x.node, { bad: true });
   return out;
 }
 
-// nodes draws all nodes, or those that matter and the number of the others.
+// nodes draws all nodes, or only those with VIPs, connections or problems, and the number of the others.
 function nodes(p, good, many) {
   const load = new Map(Object.keys(p.nodes).sort(byName).map((n) => [n, 0]));
   good.forEach((s) => s.nodes.forEach((n) => load.set(n, (load.get(n) ?? 0) + s.ips.length)));
   const most = Math.max(...load.values());
-  const matter = [...load].filter(([n, has]) => load.size <= 6 || many || has || p.nodes[n] || p.connections?.[n]);
-  const boxes = matter.map(([n, has]) => {
+  const shown = [...load].filter(([n, has]) => load.size <= 6 || many || has || p.nodes[n] || p.connections?.[n]);
+  const boxes = shown.map(([n, has]) => {
     const find = () => {
       search.value = n;
       render();
     };
-    const left = p.connections?.[n] ? `, ${count(p.connections[n], "older connection")}` : "";
+    const left = p.connections?.[n] ? `, ${count(p.connections[n], "draining connection")}` : "";
     const state = el("small", "", p.nodes[n] || count(has, "address") + left);
     const e = box("n:" + n, p.nodes[n] ? "bad" : has ? "" : "idle", find, el("b", "", n), state);
     return style(e, "--load", `${(100 * has) / most}%`);
   });
-  if (load.size > matter.length) boxes.push(box("n:", "idle", null, `${load.size - matter.length} more nodes`));
+  if (load.size > shown.length) boxes.push(box("n:", "idle", null, `${load.size - shown.length} more nodes`));
   return boxes;
 }
 
-// draw puts the boxes of the map in their places: a column for each step on the way from the client to the Pods.
+// draw puts the boxes of the map in their places: a column for each step on the path from the client to the Pods.
 function draw(p, good, rows) {
   const many = good.length > rows;
   const routers = [...new Set(p.sessions.map((x) => x.peer))].sort(byName);
-  links = ways(p, good, routers, many);
+  links = linksOf(p, good, routers, many);
   const answering = el("div", "stack", ...nodes(p, good, many));
   answering.id = "nodes";
   const whole = (id, ...texts) => [box(id, "", null, el("b", "", texts[0]), texts[1] && el("small", "", texts[1]))];
@@ -213,7 +226,8 @@ function draw(p, good, rows) {
       ...(many ? whole("a:", count(good.length, "Service"), count(ips, "address")) : good.map(address))],
     [el("h2", "routers", "through router"), el("div", "stack routers", ...routers.flatMap((r) => whole("r:" + r, r)))],
     [el("h2", "", "answered by node"), answering],
-    [el("h2", "", many ? "served by" : "served by Pods on"), ...(many ? whole("p:", count(running, "Pod")) : good.map(pods))],
+    [el("h2", "", many ? "served by" : "served by Pods on"),
+      ...(many ? whole("p:", count(running, "Pod")) : good.map(pods))],
   ];
   if (!routers.length) columns.splice(1, 1);
   columns.forEach((cells, x) => cells.forEach((e, y) => {
@@ -229,7 +243,8 @@ function lines() {
   const used = new Set();
   for (const l of links) {
     const [from, to] = [l.from, l.to].map((id) => document.getElementById(id)?.getBoundingClientRect());
-    if (!from?.width || !to?.width || (l.unless && document.getElementById(l.unless).offsetWidth)) continue; // not shown
+    if (!from?.width || !to?.width) continue; // a box is hidden
+    if (l.unless && document.getElementById(l.unless).offsetWidth) continue; // the path through a router is shown
     const [x1, y1] = [from.right - at.left, (from.top + from.bottom) / 2 - at.top];
     const [x2, y2] = [to.left - at.left, (to.top + to.bottom) / 2 - at.top];
     const d = `M${x1} ${y1}C${(x1 + x2) / 2} ${y1} ${(x1 + x2) / 2} ${y2} ${x2} ${y2}`;
@@ -245,36 +260,53 @@ function lines() {
     used.add(l.key);
     if (!path.isConnected) svg.append(path);
   }
-  for (const [key, path] of paths) if (!used.has(key)) path.remove() ?? paths.delete(key);
+  for (const [key, path] of paths) {
+    if (used.has(key)) continue;
+    path.remove();
+    paths.delete(key);
+  }
 }
 
+// showEvents lists the last events that have not expired.
+function showEvents() {
+  events = events.filter((e) => Date.now() - e.at < eventLifetime).slice(-4);
+  const list = document.getElementById("events");
+  const texts = events.map((e) => `${new Date(e.at).toLocaleTimeString("en-GB")} ${e.text}`);
+  const shown = [...list.children].map((e) => e.textContent);
+  // Screen readers read out every change of the list, so it is replaced only if it differs.
+  if (texts.join() !== shown.join()) list.replaceChildren(...texts.map((t) => el("li", "", t)));
+}
+
+// render redraws the whole page, with the Services that match the search field.
 function render() {
   const focus = document.activeElement?.id;
   const text = search.value.trim().toLowerCase();
-  const wanted = (s) => Object.hasOwn(picture.nodes, text) ? s.nodes.includes(text)
+  const matches = (s) => Object.hasOwn(overview.nodes, text) ? s.nodes.includes(text)
     : [s.name, ...s.ips, ...s.nodes, ...s.routers].some((x) => x.toLowerCase().includes(text));
-  const all = read(picture);
-  tell(all);
-  headline(picture, all);
-  problems(picture, all, wanted);
-  news = news.filter((n) => Date.now() - n.at < fresh).slice(-4);
-  const list = document.getElementById("news");
-  const told = news.map((n) => `${new Date(n.at).toLocaleTimeString("en-GB")} ${n.text}`);
-  const before = [...list.children].map((e) => e.textContent);
-  if (told.join() !== before.join()) list.replaceChildren(...told.map((t) => el("li", "", t))); // screen readers read changes
-  draw(picture, [...all.values()].filter((s) => !s.problem && s.nodes.length && wanted(s)), text ? 3 * few : few);
-  footer(picture);
+  const all = servicesOf(overview);
+  recordEvents(all);
+  headline(overview, all);
+  problems(overview, all, matches);
+  showEvents();
+  const reachable = [...all.values()].filter((s) => !s.problem && s.nodes.length && matches(s));
+  draw(overview, reachable, text ? 3 * maxRows : maxRows);
+  footer(overview);
   lines();
   if (focus) document.getElementById(focus)?.focus();
 }
 
 function footer(p) {
-  const pools = p.status.pools.flatMap(({ name, ipv4, ipv6 }) => [{ name, family: "IPv4", ...ipv4 }, { name, family: "IPv6", ...ipv6 }]);
+  const pools = p.status.pools.flatMap(({ name, ipv4, ipv6 }) => [
+    { name, family: "IPv4", ...ipv4 },
+    { name, family: "IPv6", ...ipv6 },
+  ]);
   const full = pools.filter((x) => x.total).sort((a, b) => a.free / a.total - b.free / b.total).slice(0, 6);
   const bar = (x) => {
     const m = el("meter", "");
-    [m.max, m.value] = [x.total, x.total - x.free];
-    return el("label", "", `${x.name}: ${m.value.toLocaleString("en")} of ${count(x.total, `${x.family} address`)} used`, m);
+    m.max = x.total;
+    m.value = x.total - x.free;
+    const total = count(x.total, `${x.family} address`);
+    return el("label", "", `${x.name}: ${m.value.toLocaleString("en")} of ${total} used`, m);
   };
   const notes = [...p.status.warnings.map((w) => `${w.about}: ${w.text}`), ...(p.notes ?? [])];
   if (p.status.controlPlane) notes.unshift(`control plane: ${p.status.controlPlane.text}`);
@@ -287,7 +319,7 @@ async function explain(name) {
   document.getElementById("more").showModal();
 }
 
-// What the pointer or the keyboard is at is drawn stronger than the rest.
+// follow highlights the links of the box that has the pointer or the keyboard focus.
 function follow(event) {
   const id = event.target.closest?.("#map .box")?.id;
   map.classList.toggle("follow", !!id);
@@ -299,11 +331,11 @@ map.addEventListener("focusin", follow);
 map.addEventListener("focusout", follow);
 search.addEventListener("input", render);
 new ResizeObserver(lines).observe(map);
-setInterval(() => news.some((n) => Date.now() - n.at > fresh) && render(), 1000);
+setInterval(() => events.some((e) => Date.now() - e.at > eventLifetime) && render(), 1000);
 
-const source = new EventSource("pictures");
+const source = new EventSource("updates");
 source.onmessage = (event) => {
-  picture = JSON.parse(event.data);
+  overview = JSON.parse(event.data);
   render();
 };
 source.onerror = () => live("This is old: heraldctl ui does not run any more", true);

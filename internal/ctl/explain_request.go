@@ -12,9 +12,9 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// asks says what a Service wants, and what is behind it, a line each.
-func asks(svc *model.Service, obj *corev1.Service) []string {
-	lines := []string{"wants " + families(svc)}
+// requestLines describes what a Service requests, and its endpoints.
+func requestLines(svc *model.Service, obj *corev1.Service) []string {
+	lines := []string{"wants " + describeFamilies(svc)}
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	r := &svc.Request
 	if len(r.Addresses) > 0 {
@@ -23,19 +23,21 @@ func asks(svc *model.Service, obj *corev1.Service) []string {
 	if r.Pool != "" {
 		add("asks for pool %q (annotation %s)", r.Pool, api.AnnotationAddressPool)
 	}
-	if key, name := snapshot.SharingKey(obj); key != "" {
-		add("shares addresses with Services of the key %q (annotation %s)", key, name)
+	if key, annotation := snapshot.SharingKey(obj); key != "" {
+		add("shares addresses with Services of the key %q (annotation %s)", key, annotation)
 	}
 	if svc.Everywhere {
-		add("is announced whatever its endpoints and its externalTrafficPolicy say (annotation %s)", api.AnnotationWithoutEndpoints)
+		add("is announced whatever its endpoints and its externalTrafficPolicy say (annotation %s)",
+			api.AnnotationWithoutEndpoints)
 	}
 	if svc.Local {
 		add("has externalTrafficPolicy Local: only nodes with a serving endpoint announce it")
 	}
-	return append(lines, endpoints(svc))
+	return append(lines, describeEndpoints(svc))
 }
 
-func families(svc *model.Service) string {
+// describeFamilies names the IP families that a Service requests, as the object of a sentence.
+func describeFamilies(svc *model.Service) string {
 	switch {
 	case svc.Headless:
 		return "no address: it is headless (clusterIP: None)"
@@ -49,22 +51,23 @@ func families(svc *model.Service) string {
 	return fmt.Sprintf("an IPv4 and an IPv6 address, or one of them (%s)", svc.FamilyPolicy)
 }
 
-// endpoints says where the Service's traffic can go.
-func endpoints(svc *model.Service) string {
+// describeEndpoints says how many serving endpoints a Service has, and on which nodes.
+func describeEndpoints(svc *model.Service) string {
 	total := 0
-	var where []string
+	var places []string
 	for _, e := range svc.Endpoints {
+		if e.Count == 0 {
+			continue
+		}
 		total += e.Count
-		switch {
-		case e.Count == 0:
-		case e.Node == "":
-			where = append(where, fmt.Sprintf("%d outside the cluster", e.Count))
-		default:
-			where = append(where, fmt.Sprintf("%d on %s", e.Count, e.Node))
+		if e.Node == "" {
+			places = append(places, fmt.Sprintf("%d outside the cluster", e.Count))
+		} else {
+			places = append(places, fmt.Sprintf("%d on %s", e.Count, e.Node))
 		}
 	}
 	if total == 0 {
 		return "has no serving endpoint"
 	}
-	return fmt.Sprintf("has %s: %s", plural(total, "serving endpoint"), enumerate(where, 5))
+	return fmt.Sprintf("has %s: %s", plural(total, "serving endpoint"), enumerate(places, 5))
 }

@@ -14,11 +14,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestTeller(t *testing.T) {
+func TestNarrator(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		d := newTeller(&out)
+		d := newNarrator(&out)
 		d.title("A story")
 		time.Sleep(1500 * time.Millisecond)
 		d.step("Begin")

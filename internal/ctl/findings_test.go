@@ -13,12 +13,19 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
-func TestRivals(t *testing.T) {
+// status reports other controllers that undo what Herald writes.
+func TestInterference(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*ctl.Cluster){
-		"as it does with the definitions of MetalLB":            func(c *ctl.Cluster) { c.Pools[0].Status.AvailableIPv4 = 4 },
-		"another load balancer writes the address 203.0.113.77": func(c *ctl.Cluster) { c.Services[0].Status.LoadBalancer.Ingress[0].IP = "203.0.113.77" },
-		"another program removes the annotation":                func(c *ctl.Cluster) { c.Services[0].Annotations = nil },
+		"as it does with the definitions of MetalLB": func(c *ctl.Cluster) {
+			c.Pools[0].Status.AvailableIPv4 = 4
+		},
+		"another load balancer writes the address 203.0.113.77": func(c *ctl.Cluster) {
+			c.Services[0].Status.LoadBalancer.Ingress[0].IP = "203.0.113.77"
+		},
+		"another program removes the annotation": func(c *ctl.Cluster) {
+			c.Services[0].Annotations = nil
+		},
 		"another program empties its status": func(c *ctl.Cluster) {
 			s := c.Services[0]
 			s.Annotations[api.AnnotationAssignedAt] = s.Status.LoadBalancer.Ingress[0].IP + "=2020-01-01T00:00:00Z"
@@ -37,34 +44,44 @@ func TestRivals(t *testing.T) {
 func TestUnreadable(t *testing.T) {
 	t.Parallel()
 	c := read(t, threeNodes(t)+`---
-{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: bad, namespace: metallb-system}, status: {since: "2026-12-25t10:00:00z"}}
+{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: bad, namespace: metallb-system},
+ status: {since: "2026-12-25t10:00:00z"}}
 ---
-{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: good, namespace: metallb-system}, status: {node: node1}}
+{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: good, namespace: metallb-system},
+ status: {node: node1}}
 ---
-{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: odd, namespace: metallb-system}, spec: {addresses: 7}, status: {assignedIPv4: 1}}
+{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: odd, namespace: metallb-system},
+ spec: {addresses: 7}, status: {assignedIPv4: 1}}
 `, []string{"status"})
 	c = reload(t, c, "yaml")
 	s := ctl.NewView(c).Status()
 	if len(c.Sessions) != 2 || c.Sessions[1].Status.Node != "node1" || c.Pools[0].Status.AssignedIPv4 != 1 {
 		t.Errorf("sessions: %v\npools: %v", c.Sessions, c.Pools)
 	}
-	for _, want := range []string{"BGPSession metallb-system/bad  Herald cannot read its status: parsing time", "IPAddressPool odd BadField spec: it cannot be read"} {
+	for _, want := range []string{
+		"BGPSession metallb-system/bad  Herald cannot read its status: parsing time",
+		"IPAddressPool odd BadField spec: it cannot be read",
+	} {
 		if got := fmt.Sprint(s.Problems, s.Warnings); !strings.Contains(got, want) {
 			t.Errorf("%s, want %q", got, want)
 		}
 	}
 }
 
-// What a tenant writes commands no terminal, and makes no line of its own.
+// Text from a tenant can neither send escape sequences to the terminal nor add lines.
 func TestTextOfTenant(t *testing.T) {
 	t.Parallel()
 	c := healthy(t)
 	c.Services[0].Annotations[api.AnnotationAllowSharedIP] = "a\x1b[2J\nb\u009b\u202e"
-	if got := answer(t, c, []string{"addresses", "-o", "wide"}); !strings.Contains(got, `a\u001b[2J\u000ab\u009b\u202e`) {
+	if got := runCommand(t, c, []string{"addresses", "-o", "wide"}); !strings.Contains(
+		got,
+		`a\u001b[2J\u000ab\u009b\u202e`,
+	) {
 		t.Errorf("%q", got)
 	}
 	var b strings.Builder
-	if fmt.Fprint(ctl.EscapeControls(&b), "ä\t\x1b]0;x\a\r\n"); b.String() != "ä\t\\u001b]0;x\\u0007\\u000d\n" {
+	fmt.Fprint(ctl.EscapeControls(&b), "ä\t\x1b]0;x\a\r\n")
+	if b.String() != "ä\t\\u001b]0;x\\u0007\\u000d\n" {
 		t.Errorf("%q", &b)
 	}
 }
@@ -77,29 +94,34 @@ func TestExplainNoAddress(t *testing.T) {
 			s.Annotations[api.AnnotationAssignedAt] = s.Status.LoadBalancer.Ingress[0].IP + "=2020-01-01T00:00:00Z"
 		},
 		"spec.externalIPs is no request": func(s *corev1.Service) {
-			s.Spec.Type, s.Spec.ExternalIPs = corev1.ServiceTypeClusterIP, []string{"192.0.2.7"}
+			s.Spec.Type = corev1.ServiceTypeClusterIP
+			s.Spec.ExternalIPs = []string{"192.0.2.7"}
 		},
 	} {
 		c := healthy(t)
 		s := c.Services[0]
 		change(s)
 		s.Status.LoadBalancer.Ingress = nil
-		if got := answer(t, c, []string{"explain", "service", s.Namespace + "/" + s.Name}); !strings.Contains(strings.Join(strings.Fields(got), " "), want) {
+		if got := runCommand(t, c, []string{"explain", "service", s.Namespace + "/" + s.Name}); !strings.Contains(
+			strings.Join(strings.Fields(got), " "),
+			want,
+		) {
 			t.Errorf("%s\nwant %q", got, want)
 		}
 	}
 }
 
-// A session that is up does not hide that BFD is not.
+// status warns about an established session whose BFD is down, whatever the wording of its error.
 func TestSessionWithoutBFD(t *testing.T) {
 	t.Parallel()
 	c := read(t, threeNodes(t)+`---
-{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: tor, namespace: metallb-system}, spec: {myASN: 1, peerASN: 2, peerAddress: 192.0.2.1}}
+{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: tor, namespace: metallb-system},
+ spec: {myASN: 1, peerASN: 2, peerAddress: 192.0.2.1}}
 ---
 {apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: node1.tor, namespace: metallb-system},
- status: {node: node1, peer: tor, state: Established, bfdState: Down, lastError: "BFD is not up: no packets"}}
+ status: {node: node1, peer: tor, state: Established, bfdState: Down, lastError: "some words"}}
 `, []string{"status"})
-	if got := fmt.Sprint(ctl.NewView(c).Status().Warnings); !strings.Contains(got, "BFD is not up: no packets") {
+	if got := fmt.Sprint(ctl.NewView(c).Status().Warnings); !strings.Contains(got, "some words") {
 		t.Errorf("warnings: %s", got)
 	}
 }

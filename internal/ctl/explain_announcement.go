@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// announcement is the part of an explanation that says which nodes announce the Service, or why none does.
+type announcement struct {
+	code    reason.Code // empty if the reason is unknown
+	summary string      // who announces, as a sentence without a full stop; empty if no node does
+	causes  []string    // lines that say what is wrong
+	nodes   []string    // lines that describe the nodes
+}
+
+// announcement explains how the Service is announced, over both protocols.
+func (e *explanation) announcement() announcement {
+	if len(e.svc.Assigned) == 0 {
+		return announcement{code: reason.NoAddress}
+	}
+	if !e.view.announce.CoveredByBGP(e.key) {
+		return e.l2Announcement()
+	}
+	routed := e.bgpAnnouncement()
+	if _, hasL2 := e.view.announce.Group(e.key); !hasL2 {
+		return routed
+	}
+	a := e.l2Announcement()
+	a.nodes = append(a.nodes, routed.nodes...)
+	if routed.code != reason.Announcing {
+		return a
+	}
+	if a.code == reason.Announcing {
+		a.summary += ". " + routed.summary
+	} else if a.code != reason.AddressConflict {
+		a.code = routed.code
+		a.summary = routed.summary
+	}
+	return a
+}
+
+// l2Announcement compares the L2 plan with the nodes' reports and with the condition heraldlb.io/Announced.
+func (e *explanation) l2Announcement() announcement {
+	var a announcement
+	owners := e.view.owners(e.key)
+	if len(owners) > 0 {
+		a = e.l2WithOwners(owners)
+	} else {
+		a = e.l2WithoutOwner()
+	}
+	if a.code == reason.NoAdvertisement || a.code == reason.NoCandidate {
+		e.adviseOnInvalid(snapshot.KindL2Advertisement, snapshot.KindBGPAdvertisement)
+	}
+	if len(a.causes) == 0 || len(owners) > 0 {
+		var shown []nodeGroup
+		a.nodes, shown = summarizeNodes(e.view.l2NodeLines(e.key))
+		if a.code == reason.NoCandidate {
+			e.adviseOnNodes(shown)
+		}
+	}
+	if a.code != reason.NoCandidate {
+		e.adviseFor(a.code)
+	}
+	return a
+}
+
+// l2WithOwners describes a Service for which at least one node answers.
+func (e *explanation) l2WithOwners(owners []owner) announcement {
+	a := announcement{code: reason.Announcing, summary: fmt.Sprintf("Node %q answers for it", owners[0].node)}
+	if len(owners) > 1 {
+		names := make([]string, len(owners))
+		for i, o := range owners {
+			names[i] = fmt.Sprintf("%q", o.node)
+		}
+		a.summary = fmt.Sprintf("Nodes %s report that they answer for it", enumerate(names, 5))
+		e.advise("Wait a few seconds: one node may be taking over from another. " +
+			"If several nodes still report the Service then, see the logs of their speakers.")
+	}
+	if c := condition(e.obj, api.ConditionAnnounced); c != nil && c.Reason == string(reason.AddressConflict) {
+		a.code = reason.AddressConflict
+		a.causes = []string{c.Message}
+	}
+	return a
+}
+
+// l2WithoutOwner finds out why no node answers for the Service.
+func (e *explanation) l2WithoutOwner() announcement {
+	why := e.view.announce.Verdict(announce.ProtocolL2, e.key)
+	if why.Code == "" {
+		if e.view.noSpeakerReady(e.key) {
+			return announcement{code: reason.NoSpeaker}
+		}
+		why = failureOf(condition(e.obj, api.ConditionAnnounced))
+	}
+	switch why.Code {
+	case "":
+		e.advise("Wait a few seconds. If no node reports the Service then, see the logs of the speakers.")
+		return announcement{}
+	case reason.NoCandidate: // the lines of the nodes give the causes
+		return announcement{code: why.Code}
+	}
+	return announcement{code: why.Code, causes: []string{why.Text}}
+}
+
+// failureOf returns the reason and message of a condition that is False. It returns the zero Reason if the condition
+// is nil or not False, or has a reason that this version does not know.
+func failureOf(c *metav1.Condition) reason.Reason {
+	if c == nil || c.Status != metav1.ConditionFalse {
+		return reason.Reason{}
+	}
+	if _, known := reason.Lookup(reason.Code(c.Reason)); !known {
+		return reason.Reason{}
+	}
+	return reason.Reason{Code: reason.Code(c.Reason), Text: c.Message}
+}
+
+// bgpAnnouncement summarizes which routers have the routes of the Service. Any number of nodes may announce them.
+func (e *explanation) bgpAnnouncement() announcement {
+	paths := e.view.paths(e.svc, BGPFilter{Service: e.key})
+	if len(paths) == 1 && paths[0].Node == "" { // one reason applies to all nodes
+		e.advise(paths[0].Fix)
+		e.adviseOnInvalid(snapshot.KindBGPAdvertisement)
+		return announcement{code: paths[0].Reason, causes: []string{paths[0].Text}}
+	}
+	slices.SortStableFunc(paths, announcedFirst)
+
+	a := announcement{code: e.view.announce.Verdict(announce.ProtocolBGP, e.key).Code}
+	var lines []nodeLine
+	var nodes, peers []string
+	for _, p := range paths {
+		switch {
+		case p.Announced:
+			nodes = append(nodes, p.Node)
+			peers = append(peers, p.Peer)
+		case p.Reason == reason.NoSession && a.code == "", p.Reason == reason.ProxyNotReady:
+			a.code = p.Reason
+		}
+		if p.configured() || e.couldServe(p.Node) {
+			e.advise(p.Fix)
+		}
+		lines = append(lines, p.nodeLine())
+	}
+
+	nodes = slices.Compact(nodes)
+	switch len(nodes) {
+	case 0:
+		a.code = cmp.Or(a.code, reason.NoSession)
+		e.adviseOnInvalid(snapshot.KindBGPAdvertisement, snapshot.KindPeer, snapshot.KindBFDProfile)
+	case 1:
+		a.code = reason.Announcing
+		a.summary = fmt.Sprintf("Node %q announces it to %s", nodes[0], enumerate(peers, 3))
+	default:
+		a.code = reason.Announcing
+		a.summary = fmt.Sprintf("%d nodes announce it to routers: %s", len(nodes), enumerate(nodes, 5))
+	}
+	a.nodes, _ = summarizeNodes(lines)
+	if a.code == reason.NoCandidate && e.svc.Local {
+		e.advise(localPolicyFix)
+	}
+	return a
+}
+
+// announcedFirst orders paths whose router has the routes before all others.
+func announcedFirst(a, b Path) int {
+	switch {
+	case a.Announced == b.Announced:
+		return 0
+	case a.Announced:
+		return -1
+	}
+	return 1
+}
+
+// nodeLine returns the path as a line in the list of nodes.
+func (p Path) nodeLine() nodeLine {
+	text := p.Text
+	if p.Peer != "" {
+		text = p.Peer + ": " + text
+	}
+	return nodeLine{name: p.Node, eligible: p.configured(), reason: reason.Reason{Code: p.Reason, Text: text}}
+}

@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	discoveryv1 "k8s.io/api/discovery/v1"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+)
+
+// nodeLine describes the role of one node in announcing a Service.
+type nodeLine struct {
+	name   string
+	reason reason.Reason
+	// eligible is true if the node may announce the Service, or announces it although it may not.
+	eligible bool
+}
+
+// nodeGroup is a set of nodes with the same reason. It is printed as one line.
+type nodeGroup struct {
+	names  []string
+	reason reason.Reason // its text names no node
+}
+
+// maxNodeGroups limits the lines that an explanation spends on nodes, for each protocol.
+const maxNodeGroups = 8
+
+// summarizeNodes returns one line for each group of nodes with the same reason, and the groups that have got a line.
+// Ineligible nodes are only counted, unless no node is eligible.
+func summarizeNodes(all []nodeLine) (lines []string, shown []nodeGroup) {
+	relevant := slices.DeleteFunc(slices.Clone(all), func(n nodeLine) bool { return !n.eligible })
+	if len(relevant) == 0 {
+		relevant = all
+	}
+	shown, truncated := groupNodes(relevant)
+
+	omitted := map[string]bool{}
+	for _, n := range all {
+		omitted[n.name] = true
+	}
+	for _, g := range shown {
+		lines = append(lines, fmt.Sprintf("%s\t%s\t%s", abbreviate(g.names, 3), g.reason.Code, g.reason.Text))
+		for _, name := range g.names {
+			delete(omitted, name)
+		}
+	}
+	switch {
+	case truncated:
+		lines = append(lines, "and "+plural(len(omitted), "more node"))
+	case len(omitted) > 0:
+		lines = append(lines, plural(len(omitted), "other node")+" may not announce it")
+	case len(lines) == 0:
+		lines = append(lines, "there are no nodes")
+	}
+	return lines, shown
+}
+
+// groupNodes groups nodes by reason, in the order of first appearance. It returns at most maxNodeGroups groups, and
+// whether there are more.
+func groupNodes(nodes []nodeLine) (groups []nodeGroup, truncated bool) {
+	for _, n := range nodes {
+		why := reason.Reason{Code: n.reason.Code, Text: trimNodeName(n.reason.Text, n.name)}
+		i := slices.IndexFunc(groups, func(g nodeGroup) bool { return g.reason == why })
+		switch {
+		case i >= 0:
+			groups[i].names = append(groups[i].names, n.name)
+		case len(groups) < maxNodeGroups:
+			groups = append(groups, nodeGroup{names: []string{n.name}, reason: why})
+		default:
+			truncated = true
+		}
+	}
+	return groups, truncated
+}
+
+// trimNodeName removes the node's name from the start of a sentence that is printed next to that name. It affects only
+// the layout: a sentence that begins otherwise is printed whole.
+func trimNodeName(text, node string) string {
+	text = strings.TrimPrefix(text, fmt.Sprintf("node %q", node))
+	return strings.TrimLeft(text, ": ")
+}
+
+// localPolicyFix is the advice for a Service with externalTrafficPolicy Local that no node may announce.
+const localPolicyFix = "Run a Pod of the Service on a node that may announce it, " +
+	"or set externalTrafficPolicy to Cluster."
+
+// adviseOnNodes adds advice for a Service that no node may announce: how to remove each group's obstacle.
+func (e *explanation) adviseOnNodes(groups []nodeGroup) {
+	for _, g := range groups {
+		if slices.ContainsFunc(g.names, e.couldServe) {
+			e.adviseFor(g.reason.Code)
+		}
+	}
+	if !e.svc.Local {
+		return
+	}
+	e.advise(localPolicyFix)
+	if e.couldServe("") {
+		e.advise("An endpoint is on no node. If every node serves the Service, as with a Gateway of Cilium, " +
+			"set the annotation " + api.AnnotationWithoutEndpoints + ` to "true".`)
+	}
+}
+
+// couldServe reports whether the Service's externalTrafficPolicy lets a node serve its traffic.
+func (e *explanation) couldServe(node string) bool {
+	onNode := func(ep model.NodeEndpoints) bool { return string(ep.Node) == node }
+	return !e.svc.Local || slices.ContainsFunc(e.svc.Endpoints, onNode)
+}
+
+// l2NodeLines describes each node's role for a Service: first the owners, then the other nodes by name. The planner
+// decides whether a node is eligible. Whether it answers is taken from its ServiceL2Status.
+func (v *View) l2NodeLines(key model.ServiceKey) []nodeLine {
+	owners := v.owners(key)
+	group, _ := v.announce.Group(key)
+	var ownerLines, otherLines []nodeLine
+	for i := range v.snap.Nodes {
+		name := v.snap.Nodes[i].Name
+		why := v.announce.Explain(announce.ProtocolL2, key, name)
+		if at := slices.IndexFunc(owners, func(o owner) bool { return o.node == string(name) }); at >= 0 {
+			ownerLines = append(ownerLines, v.ownerLine(owners[at], group, why))
+			continue
+		}
+		eligible := why.Code == "" && group != nil
+		if eligible {
+			why = v.candidateReason(group, name, len(owners) > 0)
+		}
+		otherLines = append(otherLines, nodeLine{name: string(name), reason: why, eligible: eligible})
+	}
+	for _, o := range owners {
+		if !v.hasNode(o.node) {
+			deleted := reason.New(reason.NodeNotSelected, "node %q does not exist any more", o.node)
+			ownerLines = append(ownerLines, nodeLine{name: o.node, reason: ownerReason(o, deleted), eligible: true})
+		}
+	}
+	return append(ownerLines, otherLines...)
+}
+
+// ownerLine describes an existing node that answers for a VIP group. The group may be nil. The reason is the planner's
+// objection to the node, if it has one.
+func (v *View) ownerLine(o owner, group *announce.Group, objection reason.Reason) nodeLine {
+	name := model.NodeName(o.node)
+	why := ownerReason(o, objection)
+	isNode := func(c announce.Candidate) bool { return c.Node == name }
+	if group != nil && slices.ContainsFunc(group.Draining, isNode) {
+		why = ownerReason(o, reason.Reason{})
+		why.Text += " until its endpoints have terminated"
+	}
+	if proxy := v.proxies[name]; proxy != "" {
+		why.Text += fmt.Sprintf("; its speaker is unreachable, so %s answers on its behalf (see heraldctl status)",
+			proxy)
+	}
+	return nodeLine{name: o.node, reason: why, eligible: true}
+}
+
+// ownerReason says on which interfaces an owner answers and, if there is an objection, why it should not.
+func ownerReason(o owner, objection reason.Reason) reason.Reason {
+	on := ""
+	if len(o.interfaces) > 0 {
+		on = " on " + enumerate(o.interfaces, 5)
+	}
+	if objection.Code == "" {
+		return reason.New(reason.NodeOwner, "answers%s", on)
+	}
+	return reason.New(objection.Code, "reports that it answers%s, but may not: %s", on, objection.Text)
+}
+
+// noSpeakerReady reports whether it is known that no speaker is ready on any node that may announce the Service.
+func (v *View) noSpeakerReady(key model.ServiceKey) bool {
+	g, ok := v.announce.Group(key)
+	if !ok {
+		return false
+	}
+	return !slices.ContainsFunc(g.Candidates, func(c announce.Candidate) bool {
+		return !v.down(api.ComponentSpeaker, string(c.Node))
+	})
+}
+
+// candidateReason says why an eligible node does not answer for a VIP group. If hasOwner is true, another node does.
+func (v *View) candidateReason(g *announce.Group, name model.NodeName, hasOwner bool) reason.Reason {
+	if v.down(api.ComponentSpeaker, string(name)) {
+		return reason.New(reason.NodeNotAlive, "has no speaker Pod that is ready")
+	}
+	if v.dead[name] {
+		return reason.New(reason.NodeNotAlive, "is unreachable for the other speakers")
+	}
+	if s := v.speakers[name]; !hasOwner && s != nil {
+		if why := g.IdleReason(name, s); why.Code == reason.NodeNoInterface {
+			return why
+		}
+	}
+	c, _ := g.Candidate(name)
+	var details []string
+	if c.Score != 0 {
+		details = append(details, fmt.Sprintf("preference %d", c.Score))
+	}
+	if len(c.Interfaces) > 0 {
+		details = append(details, "only on "+enumerate(c.Interfaces, 5))
+	}
+	text := "could answer"
+	if hasOwner {
+		text = "could take over"
+	}
+	if len(details) > 0 {
+		text += " (" + strings.Join(details, ", ") + ")"
+	}
+	return reason.New(reason.NodeNotElected, "%s", text)
+}
+
+// deadNodeLines describes each dead node that has Pods of the Service. The controller marks such Pods not ready, or
+// explains in an event why it does not.
+func (e *explanation) deadNodeLines() []string {
+	hasReadyPod := e.view.deadNodesWithEndpoints(e.key)
+	var lines []string
+	for _, node := range slices.Sorted(maps.Keys(hasReadyPod)) {
+		text := "no speaker reaches it; its Pods are not ready, so connections go to others"
+		if hasReadyPod[node] {
+			text = "no speaker reaches it, but its Pods are ready: " +
+				"see kubectl get events --field-selector involvedObject.name=" + string(node)
+		}
+		lines = append(lines, string(node)+"\t"+text)
+	}
+	return lines
+}
+
+// deadNodesWithEndpoints returns the dead nodes that have endpoints of a Service, each with whether any of these is
+// ready. A node with a proxy is left out: only its speaker is down.
+func (v *View) deadNodesWithEndpoints(key model.ServiceKey) map[model.NodeName]bool {
+	out := map[model.NodeName]bool{}
+	for _, slice := range v.cluster.EndpointSlices {
+		if slice.Namespace != key.Namespace || slice.Labels[discoveryv1.LabelServiceName] != key.Name {
+			continue
+		}
+		for _, ep := range slice.Endpoints {
+			if ep.NodeName == nil {
+				continue
+			}
+			node := model.NodeName(*ep.NodeName)
+			if v.dead[node] && v.proxies[node] == "" {
+				ready := ep.Conditions.Ready == nil || *ep.Conditions.Ready
+				out[node] = out[node] || ready
+			}
+		}
+	}
+	return out
+}
