@@ -18,7 +18,8 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// speakers makes reports from "node: unreachable nodes"; a node with an exclamation mark is one whose kubelet is silent.
+// speakers makes reports from "node: unreachable nodes"; a node with an exclamation mark is one whose kubelet is
+// silent.
 func speakers(lines ...string) map[model.NodeName]*announce.Speaker {
 	out := map[model.NodeName]*announce.Speaker{}
 	for _, line := range lines {
@@ -46,12 +47,16 @@ func TestDead(t *testing.T) {
 		{"a death", []string{"a: c", "b: c", "c:"}, []model.NodeName{"c"}},
 		{"of two nodes", []string{"a: b", "b:"}, []model.NodeName{"b"}},
 		{"one after the other", []string{"a: b c", "b: c", "c:"}, []model.NodeName{"b", "c"}},
-		{"one after the other, and the last one was the first to die", []string{"a: b c", "b: c", "c: b"}, []model.NodeName{"b", "c"}},
+		{
+			"one after the other, and the last one was the first to die",
+			[]string{"a: b c", "b: c", "c: b"},
+			[]model.NodeName{"b", "c"},
+		},
 		{"a partition", []string{"a: b c", "b: a", "c: a"}, nil},
 		{"nobody hears anybody", []string{"a: b c", "b: a c", "c: a b"}, nil},
 		{"a partition with a dead node on one side", []string{"a: b c", "b: a c", "c:"}, []model.NodeName{"c"}},
 		{"a died, then b, and a is back", []string{"a: b", "b!: a"}, []model.NodeName{"b"}},
-		{"a partition, and no kubelet is heard", []string{"a!: b", "b!: a"}, nil},
+		{"a partition, and all kubelets are lost", []string{"a!: b", "b!: a"}, nil},
 		{"the last words of a dead node", []string{"a:", "b!: a", "c: b"}, []model.NodeName{"b"}},
 		{"one that has never said anything", []string{"a: b"}, []model.NodeName{"b"}},
 	} {
@@ -70,7 +75,9 @@ func outcomes(change func(*model.Snapshot)) (announce.Result, model.ServiceKey) 
 		Pools:            []model.Pool{{Name: "p", Ranges: []model.Range{{From: ip, To: ip}}}},
 		L2Advertisements: []model.L2Advertisement{{Name: "l2", Scope: model.Scope{AllPools: true}}},
 		Services: []model.Service{{
-			Key: model.ServiceKey{Namespace: "default", Name: "web"}, Assigned: []netip.Addr{ip}, Endpoints: []model.NodeEndpoints{{Node: "a", Count: 1}},
+			Key:       model.ServiceKey{Namespace: "default", Name: "web"},
+			Assigned:  []netip.Addr{ip},
+			Endpoints: []model.NodeEndpoints{{Node: "a", Count: 1}},
 		}},
 	}
 	if change != nil {
@@ -133,13 +140,16 @@ func TestOutcome(t *testing.T) {
 	found := silent
 	found.Problem.Text = announce.NodeText("b")
 	found.ConflictingNodes = []model.NodeName{"b"}
-	connected, split, isolated := speakers("a:", "b:"), speakers("a: b", "b: a"), speakers("a: b c", "b: a c", "c: a b")
+	connected := speakers("a:", "b:")
+	split := speakers("a: b", "b: a")
+	isolated := speakers("a: b c", "b: a c", "c: a b")
 	large := speakers("a: c", "b: d", "c: a", "d: b")
 	for i := range announce.ReportedPeers {
 		maps.Copy(large, speakers(fmt.Sprint("n", i)))
 	}
 	noInterfaces := speakers("a:", "b:")
-	noInterfaces["a"].Interfaces, noInterfaces["b"].Interfaces = []string{}, []string{"eth0"}
+	noInterfaces["a"].Interfaces = []string{}
+	noInterfaces["b"].Interfaces = []string{"eth0"}
 
 	for _, tt := range []struct {
 		name     string
@@ -150,70 +160,252 @@ func TestOutcome(t *testing.T) {
 		want     string
 		sure     bool
 	}{
-		{"one node answers", nil, connected, []announce.Report{l2("a", 1)}, none, `Announcing: announcing from node "a" with protocol "layer2"`, true},
-		{"it moved, and the old owner has not said so yet", nil, connected, []announce.Report{l2("a", 2), l2("b", 1)}, none,
-			`Announcing: announcing from node "a" with protocol "layer2"`, true},
-		{"it moved in the same second", nil, connected, []announce.Report{l2("a", 1), l2("b", 1)}, none, `Announcing: announcing from nodes "a" and "b"`, false},
-		{"another Service shares the address, and has other Pods", func(s *model.Snapshot) {
-			s.Services[0].Local = true
-			s.Services = append(s.Services, s.Services[0])
-			s.Services[1].Key.Namespace = "red"
-			s.Services[1].Endpoints = []model.NodeEndpoints{{Node: "b", Count: 1}}
-		}, connected, []announce.Report{l2("b", 1)}, none,
-			`NoEndpoints: node "b" answers for 192.0.2.1, but has no serving endpoint of this Service, which externalTrafficPolicy Local asks for; with Local, Services that share an address need the same Pods`, false},
-		{"the last endpoint of the owner terminates", func(s *model.Snapshot) {
-			s.Services[0].Local = true
-			s.Services[0].Endpoints = []model.NodeEndpoints{{Node: "a", Draining: 1}, {Node: "b", Count: 1}}
-		}, connected, []announce.Report{l2("a", 1)}, none, `Announcing: announcing from node "a" with protocol "layer2"`, true},
-		{"a partition", nil, split, []announce.Report{l2("a", 1), l2("b", 9)}, none, `Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
-		{"a partition of a large cluster, in which they do not speak of each other", nil, large, []announce.Report{l2("a", 1), l2("b", 9)}, none,
-			`Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
-		{"nobody hears anybody", nil, isolated, []announce.Report{l2("a", 1), l2("b", 9), l2("c", 9)}, none,
-			`Announcing: announcing from nodes "a" and "b" and "c" with protocol "layer2": their speakers do not hear each other`, false},
+		{
+			"one node answers",
+			nil,
+			connected,
+			[]announce.Report{l2("a", 1)},
+			none,
+			`Announcing: announcing from node "a" with protocol "layer2"`,
+			true,
+		},
+		{
+			"it moved, and the old owner has not said so yet",
+			nil,
+			connected,
+			[]announce.Report{l2("a", 2), l2("b", 1)},
+			none,
+			`Announcing: announcing from node "a" with protocol "layer2"`,
+			true,
+		},
+		{
+			"it moved in the same second",
+			nil,
+			connected,
+			[]announce.Report{l2("a", 1), l2("b", 1)},
+			none,
+			`Announcing: announcing from nodes "a" and "b"`,
+			false,
+		},
+		{
+			"another Service shares the address, and has other Pods",
+			func(s *model.Snapshot) {
+				s.Services[0].Local = true
+				s.Services = append(s.Services, s.Services[0])
+				s.Services[1].Key.Namespace = "red"
+				s.Services[1].Endpoints = []model.NodeEndpoints{{Node: "b", Count: 1}}
+			},
+			connected,
+			[]announce.Report{l2("b", 1)},
+			none,
+			`NoEndpoints: node "b" answers for 192.0.2.1, but has no serving endpoint of this Service, ` +
+				`which externalTrafficPolicy Local asks for; with Local, ` +
+				`Services that share an address need the same Pods`,
+			false,
+		},
+		{
+			"the last endpoint of the owner terminates",
+			func(s *model.Snapshot) {
+				s.Services[0].Local = true
+				s.Services[0].Endpoints = []model.NodeEndpoints{{Node: "a", Draining: 1}, {Node: "b", Count: 1}}
+			},
+			connected,
+			[]announce.Report{l2("a", 1)},
+			none,
+			`Announcing: announcing from node "a" with protocol "layer2"`,
+			true,
+		},
+		{
+			"a partition",
+			nil,
+			split,
+			[]announce.Report{l2("a", 1), l2("b", 9)},
+			none,
+			`Announcing: announcing from nodes "a" and "b" with protocol "layer2"`,
+			false,
+		},
+		{
+			"a partition of a large cluster, in which they do not speak of each other",
+			nil,
+			large,
+			[]announce.Report{l2("a", 1), l2("b", 9)},
+			none,
+			`Announcing: announcing from nodes "a" and "b" with protocol "layer2"`,
+			false,
+		},
+		{
+			"nobody hears anybody",
+			nil,
+			isolated,
+			[]announce.Report{l2("a", 1), l2("b", 9), l2("c", 9)},
+			none,
+			`Announcing: announcing from nodes "a" and "b" and "c" with protocol "layer2": ` +
+				`their speakers do not hear each other`,
+			false,
+		},
 		{"and each takes the other for a stranger", nil, split, []announce.Report{trouble, l2("b", 9)}, none,
 			`Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
-		{"a partition, and one of them cannot answer", nil, split, []announce.Report{silent, l2("b", 9)}, none,
-			`Announcing: announcing from node "b" with protocol "layer2"; but its speaker and that of node "a" do not hear each other: open the`, false},
-		{"another node stands in", nil, map[model.NodeName]*announce.Speaker{"b": {Node: "b", Proxying: []model.NodeName{"a"}}}, nil,
-			answeredBy("a"), `Announcing: announcing from node "a" with protocol "layer2"`, true},
-		{"the report of a node was replaced", nil, connected, []announce.Report{trouble, l2("a", 2)}, none, `Announcing: announcing from node "a" with protocol "layer2"`, true},
-		{"the owner has a problem", nil, connected, []announce.Report{trouble}, none, `AddressConflict: somebody else has it`, true},
-		{"an heir has found the owner, whose speaker restarts", nil, connected, []announce.Report{found}, answeredBy("b"),
-			`AddressConflict: node "b" of this cluster; node "b" answered last`, true},
-		{"a stand-in hides no conflict", nil, map[model.NodeName]*announce.Speaker{"a": {Node: "a", Proxying: []model.NodeName{"b"}}}, []announce.Report{found},
-			announce.Announcer{LastOwner: "b"}, `AddressConflict: `, true},
-		{"a misspelt targetPort", func(s *model.Snapshot) { s.Services[0].Portless = true }, connected, []announce.Report{l2("a", 1)}, none,
-			`NoEndpoints: announcing from node "a" with protocol "layer2"; but no connection gets through: the Pods have none of the ports`, false},
-		{"one address of two is covered", func(s *model.Snapshot) {
-			s.L2Advertisements[0].Scope = model.Scope{Pools: []string{"p"}}
-			s.Services[0].Assigned = append(s.Services[0].Assigned, netip.MustParseAddr("2001:db8::1"))
+		{
+			"a partition, and one of them cannot answer",
+			nil,
+			split,
+			[]announce.Report{silent, l2("b", 9)},
+			none,
+			`Announcing: announcing from node "b" with protocol "layer2"; ` +
+				`but its speaker and that of node "a" do not hear each other: open the`,
+			false,
 		},
-			connected, []announce.Report{l2("a", 1)}, none,
-			`NoAdvertisement: announcing from node "a" with protocol "layer2"; but not 2001:db8::1: no advertisement covers it`, false},
-		{"and two nodes answer for it", func(s *model.Snapshot) {
-			s.L2Advertisements[0].Scope = model.Scope{Pools: []string{"p"}}
-			s.Services[0].Assigned = append(s.Services[0].Assigned, netip.MustParseAddr("2001:db8::1"))
-		}, split, []announce.Report{l2("a", 1), l2("b", 9)}, none, `NoAdvertisement: announcing from nodes "a" and "b"`, false},
-		{"nobody answers yet", nil, connected, nil, none,
-			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" may answer for 192.0.2.1, which nobody does yet; node "b" may`, false},
+		{
+			"another node is its proxy",
+			nil,
+			map[model.NodeName]*announce.Speaker{"b": {Node: "b", Proxying: []model.NodeName{"a"}}},
+			nil,
+			answeredBy("a"),
+			`Announcing: announcing from node "a" with protocol "layer2"`,
+			true,
+		},
+		{
+			"the report of a node was replaced",
+			nil,
+			connected,
+			[]announce.Report{trouble, l2("a", 2)},
+			none,
+			`Announcing: announcing from node "a" with protocol "layer2"`,
+			true,
+		},
+		{
+			"the owner has a problem",
+			nil,
+			connected,
+			[]announce.Report{trouble},
+			none,
+			`AddressConflict: somebody else has it`,
+			true,
+		},
+		{
+			"an heir has found the owner, whose speaker restarts",
+			nil,
+			connected,
+			[]announce.Report{found},
+			answeredBy("b"),
+			`AddressConflict: node "b" of this cluster; node "b" answered last`,
+			true,
+		},
+		{
+			"a proxy hides no conflict",
+			nil,
+			map[model.NodeName]*announce.Speaker{"a": {Node: "a", Proxying: []model.NodeName{"b"}}},
+			[]announce.Report{found},
+			announce.Announcer{LastOwner: "b"},
+			`AddressConflict: `,
+			true,
+		},
+		{
+			"a misspelt targetPort",
+			func(s *model.Snapshot) { s.Services[0].Portless = true },
+			connected,
+			[]announce.Report{l2("a", 1)},
+			none,
+			`NoEndpoints: announcing from node "a" with protocol "layer2"; ` +
+				`but no connection gets through: the Pods have none of the ports`,
+			false,
+		},
+		{
+			"one address of two is covered",
+			func(s *model.Snapshot) {
+				s.L2Advertisements[0].Scope = model.Scope{Pools: []string{"p"}}
+				s.Services[0].Assigned = append(s.Services[0].Assigned, netip.MustParseAddr("2001:db8::1"))
+			},
+			connected,
+			[]announce.Report{l2("a", 1)},
+			none,
+			`NoAdvertisement: announcing from node "a" with protocol "layer2"; ` +
+				`but not 2001:db8::1: no advertisement covers it`,
+			false,
+		},
+		{
+			"and two nodes answer for it",
+			func(s *model.Snapshot) {
+				s.L2Advertisements[0].Scope = model.Scope{Pools: []string{"p"}}
+				s.Services[0].Assigned = append(s.Services[0].Assigned, netip.MustParseAddr("2001:db8::1"))
+			},
+			split,
+			[]announce.Report{l2("a", 1), l2("b", 9)},
+			none,
+			`NoAdvertisement: announcing from nodes "a" and "b"`,
+			false,
+		},
+		{
+			"nobody answers yet",
+			nil,
+			connected,
+			nil,
+			none,
+			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" may answer for 192.0.2.1, ` +
+				`which nobody does yet; node "b" may`,
+			false,
+		},
 		{"the owner has stopped", nil, nil, nil, answeredBy("b"),
 			`NoSpeaker: nobody answers for 192.0.2.1; node "b" answered last; no speaker on node "a" is heard`, false},
 		{"and that is remembered", nil, connected, nil, announce.Announcer{LastOwner: "b"},
 			`NoCandidate: nobody answers for 192.0.2.1; node "b" answered last; node "a" may`, false},
-		{"no speaker runs", nil, nil, nil, none,
-			`NoSpeaker: nobody answers for 192.0.2.1 yet; no speaker on node "a" is heard; no speaker on node "b" is heard`, false},
-		{"no interface", func(s *model.Snapshot) { s.L2Advertisements[0].Interfaces = []string{"eth1", "eth2"} }, noInterfaces, nil, none,
-			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" has none of the interfaces eth1, eth2 up; node "b" has none of`, false},
+		{
+			"no speaker runs",
+			nil,
+			nil,
+			nil,
+			none,
+			`NoSpeaker: nobody answers for 192.0.2.1 yet; no speaker on node "a" is heard; ` +
+				`no speaker on node "b" is heard`,
+			false,
+		},
+		{
+			"no interface",
+			func(s *model.Snapshot) { s.L2Advertisements[0].Interfaces = []string{"eth1", "eth2"} },
+			noInterfaces,
+			nil,
+			none,
+			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" has none of the interfaces eth1, eth2 up; ` +
+				`node "b" has none of`,
+			false,
+		},
 		{"no interface at all", func(s *model.Snapshot) { s.Nodes = s.Nodes[:1] }, noInterfaces, nil, none,
 			`NoCandidate: nobody answers for 192.0.2.1 yet; node "a" has no usable interface`, false},
-		{"no endpoints", func(s *model.Snapshot) { s.Services[0].Endpoints = nil }, connected, nil, none, `NoEndpoints: `, false},
-		{"no advertisement", func(s *model.Snapshot) { s.L2Advertisements = nil }, connected, nil, none, `NoAdvertisement: no L2Advertisement or BGPAdvertisement`, false},
-		{"no address", func(s *model.Snapshot) { s.Services[0].Assigned = nil }, connected, nil, none, `NoAddress: `, false},
+		{
+			"no endpoints",
+			func(s *model.Snapshot) { s.Services[0].Endpoints = nil },
+			connected,
+			nil,
+			none,
+			`NoEndpoints: `,
+			false,
+		},
+		{
+			"no advertisement",
+			func(s *model.Snapshot) { s.L2Advertisements = nil },
+			connected,
+			nil,
+			none,
+			`NoAdvertisement: no L2Advertisement or BGPAdvertisement`,
+			false,
+		},
+		{
+			"no address",
+			func(s *model.Snapshot) { s.Services[0].Assigned = nil },
+			connected,
+			nil,
+			none,
+			`NoAddress: `,
+			false,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			r, key := outcomes(tt.change)
-			all := &announce.Reports{Speakers: tt.speakers, Services: map[model.ServiceKey][]announce.Report{key: tt.reports}}
+			all := &announce.Reports{
+				Speakers: tt.speakers,
+				Services: map[model.ServiceKey][]announce.Report{key: tt.reports},
+			}
 			out := r.Outcomes(all).Outcome(key, tt.previous)
 			checkTextAgrees(t, out)
 			got := out.Reason
@@ -230,11 +422,16 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
-// An owner that was forgotten is better than one that is gone: its heir would wait for as long as another machine answers.
+// An owner that was forgotten is better than one that is gone: its heir would wait for as long as another machine
+// answers.
 func TestStrangerEndsLastOwner(t *testing.T) {
 	t.Parallel()
 	r, key := outcomes(nil)
-	heir := announce.Report{Node: "a", Suppressed: true, Problem: reason.New(reason.AddressConflict, "somebody else has it")}
+	heir := announce.Report{
+		Node:       "a",
+		Suppressed: true,
+		Problem:    reason.New(reason.AddressConflict, "somebody else has it"),
+	}
 	all := &announce.Reports{Speakers: speakers("a:"), Services: map[model.ServiceKey][]announce.Report{key: {heir}}}
 	if got := r.Outcomes(all).Outcome(key, answeredBy("b")); got != (announce.Outcome{Reason: heir.Problem}) {
 		t.Errorf("got %+v", got)
@@ -253,7 +450,8 @@ func TestOutcomeBGP(t *testing.T) {
 	waits := announce.Sessions{Up: up.Up, Waiting: []model.ServiceKey{{Namespace: "default", Name: "web"}}}
 	six := netip.MustParseAddr("2001:db8::1")
 	bothFamilies := func(s *model.Snapshot) {
-		s.Services[0].Assigned, s.Services[0].AssignedPools = append(s.Services[0].Assigned, six), []string{"p"}
+		s.Services[0].Assigned = append(s.Services[0].Assigned, six)
+		s.Services[0].AssignedPools = []string{"p"}
 		s.Peers = append(s.Peers, model.Peer{Name: "tor6", Address: six.Next()})
 	}
 	for _, tt := range []struct {
@@ -269,7 +467,8 @@ func TestOutcomeBGP(t *testing.T) {
 		{"b has lost its session", nil, up, announce.Sessions{}, routedBy("b"), "Announcing: " + fromA, 0},
 		{"a waits for kube-proxy", nil, waits, up, routedBy("a"), "Announcing: " + fromB, 0},
 		{"only b has a Pod", func(s *model.Snapshot) {
-			s.Services[0].Local, s.Services[0].Endpoints = true, []model.NodeEndpoints{{Node: "b", Count: 1}}
+			s.Services[0].Local = true
+			s.Services[0].Endpoints = []model.NodeEndpoints{{Node: "b", Count: 1}}
 		}, up, up, routedBy("a"), "Announcing: " + fromB, 0},
 		{"a node is about to answer, too", func(s *model.Snapshot) {
 			s.L2Advertisements = []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}}
@@ -279,40 +478,107 @@ func TestOutcomeBGP(t *testing.T) {
 			s.L2Advertisements = []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}}
 		},
 			up, up, answeredBy("b"), "Announcing: " + fromA + `; node "b" answered last`, announce.Debounce},
-		{"not all addresses", func(s *model.Snapshot) {
-			s.Services[0].Assigned, s.Services[0].AssignedPools = append(s.Services[0].Assigned, six), []string{"p"}
-		}, up, up, routedBy("a"), "NoSession: " + fromA + "; but not 2001:db8::1: no session with a router carries that family", announce.Debounce},
+		{
+			"not all addresses",
+			func(s *model.Snapshot) {
+				s.Services[0].Assigned = append(s.Services[0].Assigned, six)
+				s.Services[0].AssignedPools = []string{"p"}
+			},
+			up,
+			up,
+			routedBy("a"),
+			"NoSession: " + fromA + "; but not 2001:db8::1: no session with a router carries that family",
+			announce.Debounce,
+		},
 		{"the router of one family is down", bothFamilies, up, up, routedBy("a"),
 			"NoSession: " + fromA + "; but not 2001:db8::1: no session that carries it is up", announce.Debounce},
 		{"the router does not take the family", nil, unsent, unsent, routedBy("a"),
 			`NoSession: node "a" has a session, but cannot send routes of this family on it`, announce.Debounce},
-		{"it does not take one of the two", bothFamilies, announce.Sessions{Up: []string{"tor", "tor6"}, Unsent: unsent.Unsent}, unsent, routedBy("a"),
-			"NoSession: " + fromA + "; but not 192.0.2.1: no session that carries it is up", announce.Debounce},
-		{"the Pods have one family", func(s *model.Snapshot) { bothFamilies(s); s.Services[0].Unserved[model.IPv6] = true }, up, announce.Sessions{Up: []string{"tor6"}}, routedBy("a"),
-			"NoEndpoints: " + fromA + "; but not 2001:db8::1: no serving endpoint has an address of that family", announce.Debounce},
-		{"the node of one family waits for kube-proxy", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}, Waiting: waits.Waiting}, routedBy("a"),
-			"ProxyNotReady: " + fromA + "; but not 2001:db8::1: its routes wait for kube-proxy", announce.Debounce},
-		{"each family has another node", bothFamilies, up, announce.Sessions{Up: []string{"tor6"}}, routedBy("a"), "Announcing: " + fromA, 0},
+		{
+			"it does not take one of the two",
+			bothFamilies,
+			announce.Sessions{Up: []string{"tor", "tor6"}, Unsent: unsent.Unsent},
+			unsent,
+			routedBy("a"),
+			"NoSession: " + fromA + "; but not 192.0.2.1: no session that carries it is up",
+			announce.Debounce,
+		},
+		{
+			"the Pods have one family",
+			func(s *model.Snapshot) { bothFamilies(s); s.Services[0].Unserved[model.IPv6] = true },
+			up,
+			announce.Sessions{Up: []string{"tor6"}},
+			routedBy("a"),
+			"NoEndpoints: " + fromA + "; but not 2001:db8::1: no serving endpoint has an address of that family",
+			announce.Debounce,
+		},
+		{
+			"the node of one family waits for kube-proxy",
+			bothFamilies,
+			up,
+			announce.Sessions{Up: []string{"tor6"}, Waiting: waits.Waiting},
+			routedBy("a"),
+			"ProxyNotReady: " + fromA + "; but not 2001:db8::1: its routes wait for kube-proxy",
+			announce.Debounce,
+		},
+		{
+			"each family has another node",
+			bothFamilies,
+			up,
+			announce.Sessions{Up: []string{"tor6"}},
+			routedBy("a"),
+			"Announcing: " + fromA,
+			0,
+		},
 		{"no address", func(s *model.Snapshot) { s.Peers[0].Address = six }, up, up, none,
 			`NoSession: node "a" has no session that carries the family of 192.0.2.1`, announce.Debounce},
 		{"no session", nil, announce.Sessions{}, announce.Sessions{}, routedBy("a"),
 			`NoSession: node "a" may announce the Service with BGP, but has no session with tor`, announce.Debounce},
-		{"only a router that the Service is not for has a session", func(s *model.Snapshot) {
-			s.Peers = append(s.Peers, model.Peer{Name: "upper", Address: s.Peers[0].Address})
-			s.BGPAdvertisements[0].Peers = []string{"upper"}
-		}, up, up, none, `NoSession: node "a" may announce the Service with BGP, but has no session with upper`, announce.Debounce},
-		{"kube-proxy is late", func(s *model.Snapshot) { s.Services[0].HealthPort = 30000 }, announce.Sessions{}, waits, none,
-			`ProxyNotReady: node "a" may announce the Service with BGP, but has no session with tor; see BGPSession objects; ` +
-				`node "b" does not announce the Service yet: kube-proxy there does not say at port 30000 that it serves it`, announce.Debounce},
+		{
+			"only a router that the Service is not for has a session",
+			func(s *model.Snapshot) {
+				s.Peers = append(s.Peers, model.Peer{Name: "upper", Address: s.Peers[0].Address})
+				s.BGPAdvertisements[0].Peers = []string{"upper"}
+			},
+			up,
+			up,
+			none,
+			`NoSession: node "a" may announce the Service with BGP, but has no session with upper`,
+			announce.Debounce,
+		},
+		{
+			"kube-proxy is late",
+			func(s *model.Snapshot) { s.Services[0].HealthPort = 30000 },
+			announce.Sessions{},
+			waits,
+			none,
+			`ProxyNotReady: node "a" may announce the Service with BGP, but has no session with tor; ` +
+				`see BGPSession objects; ` +
+				`node "b" does not announce the Service yet: kube-proxy there does not say at port 30000 that ` +
+				`it serves it`,
+			announce.Debounce,
+		},
 		{"no peer", func(s *model.Snapshot) { s.Peers = nil }, up, up, none, "NoCandidate: ", announce.Debounce},
-		{"no endpoints", func(s *model.Snapshot) { s.Services[0].Endpoints = nil }, up, up, routedBy("a"), "NoEndpoints: ", announce.Debounce},
+		{
+			"no endpoints",
+			func(s *model.Snapshot) { s.Services[0].Endpoints = nil },
+			up,
+			up,
+			routedBy("a"),
+			"NoEndpoints: ",
+			announce.Debounce,
+		},
 	} {
 		r, key := outcomes(func(s *model.Snapshot) {
-			if byBGP(s); tt.change != nil {
+			byBGP(s)
+			if tt.change != nil {
 				tt.change(s)
 			}
 		})
-		all := &announce.Reports{Speakers: speakers("a:", "b:"), Sessions: map[model.NodeName]announce.Sessions{"a": tt.a, "b": tt.b}}
+		all := &announce.Reports{
+			Speakers: speakers("a:", "b:"),
+			Sessions: map[model.NodeName]announce.Sessions{"a": tt.a, "b": tt.b},
+		}
 		out := r.Outcomes(all).Outcome(key, tt.previous)
 		checkTextAgrees(t, out)
 		if !strings.HasPrefix(out.Reason.String(), tt.want) || out.Delay != tt.after {
@@ -320,10 +586,14 @@ func TestOutcomeBGP(t *testing.T) {
 		}
 	}
 	r, key := outcomes(byBGP)
-	cutOff := r.Outcomes(&announce.Reports{Speakers: speakers("a!:"), Sessions: map[model.NodeName]announce.Sessions{"a": up}})
+	cutOff := r.Outcomes(&announce.Reports{
+		Speakers: speakers("a!:"),
+		Sessions: map[model.NodeName]announce.Sessions{"a": up},
+	})
 	for said, want := range map[announce.Announcer]reason.Code{{}: reason.NoSpeaker, routedBy("a"): reason.Announcing} {
 		if got := cutOff.Outcome(key, said).Reason; got.Code != want {
-			t.Errorf("the only node with a session does not reach the API server, and the Service said %q: %s, want %s", said, got, want)
+			t.Errorf("the only node with a session does not reach the API server, and the Service said %q: %s, want %s",
+				said, got, want)
 		}
 	}
 }
@@ -352,7 +622,8 @@ func TestOutcomesOfManyNodes(t *testing.T) { //nolint:paralleltest // AllocsPerR
 // TestIdle: why a candidate does not answer, also if its addresses are limited to different interfaces.
 func TestIdle(t *testing.T) {
 	t.Parallel()
-	four, six := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
+	four := netip.MustParseAddr("192.0.2.1")
+	six := netip.MustParseAddr("2001:db8::1")
 	g := announce.Group{Key: four, Addresses: []netip.Addr{four, six}, Candidates: []announce.Candidate{{Node: "a"}}}
 	g.Covers = [][]announce.Candidate{{{Node: "a", Interfaces: []string{"eth7"}}}, {{Node: "a"}}}
 	for _, tt := range []struct {
@@ -361,9 +632,15 @@ func TestIdle(t *testing.T) {
 	}{
 		{nil, reason.Reason{Code: reason.NodeNotAlive, Text: `no speaker on node "a" is heard`}},
 		{&announce.Speaker{Interfaces: []string{"eth0"}},
-			reason.Reason{Code: reason.NodeNoInterface, Text: `node "a" has none of the interfaces eth7 up, where 192.0.2.1 may be answered`}},
+			reason.Reason{
+				Code: reason.NodeNoInterface,
+				Text: `node "a" has none of the interfaces eth7 up, where 192.0.2.1 may be answered`,
+			}},
 		{&announce.Speaker{Interfaces: []string{"eth0", "eth7"}},
-			reason.Reason{Code: reason.NodeNotElected, Text: `node "a" may answer for 192.0.2.1, 2001:db8::1, which nobody does yet`}},
+			reason.Reason{
+				Code: reason.NodeNotElected,
+				Text: `node "a" may answer for 192.0.2.1, 2001:db8::1, which nobody does yet`,
+			}},
 	} {
 		if diff := cmp.Diff(tt.want, g.IdleReason("a", tt.speaker)); diff != "" {
 			t.Errorf("%+v (-want +got):\n%s", tt.speaker, diff)
@@ -380,7 +657,8 @@ func TestManyIdleNodes(t *testing.T) {
 			s.Nodes = append(s.Nodes, model.Node{Name: model.NodeName(fmt.Sprint("n", i))})
 		}
 	})
-	if got := r.Outcomes(&announce.Reports{}).Outcome(key, none).Reason; !strings.HasSuffix(got.Text, `"n4" is heard; and 2 more nodes`) {
+	if got := r.Outcomes(&announce.Reports{}).Outcome(key,
+		none).Reason; !strings.HasSuffix(got.Text, `"n4" is heard; and 2 more nodes`) {
 		t.Error(got)
 	}
 }

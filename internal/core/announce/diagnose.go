@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package announce
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+)
+
+// This file finds the Reason of an Outcome in which clients do not reach a Service, or one of its IPs.
+
+// noEndpointOnOwner explains that a Service with externalTrafficPolicy Local has no endpoint on the node that answers
+// for its VIP. That happens if the owner was chosen for other Services that share the VIP and have other Pods. It
+// returns the zero Reason if the owner can serve the Service.
+func (r *Result) noEndpointOnOwner(key model.ServiceKey, owner model.NodeName) reason.Reason {
+	i, ok := r.byKey[key]
+	if !ok {
+		return reason.Reason{}
+	}
+	svc := &r.snapshot.Services[i]
+	servesOnOwner := func(e model.NodeEndpoints) bool { return e.Node == owner && e.Count+e.Draining > 0 }
+	if !svc.Local || slices.ContainsFunc(svc.Endpoints, servesOnOwner) {
+		return reason.Reason{}
+	}
+	return reason.New(reason.NoEndpoints,
+		"node %q answers for %s, but has no serving endpoint of this Service, which externalTrafficPolicy Local "+
+			"asks for; with Local, Services that share an address need the same Pods",
+		owner, list(svc.Assigned))
+}
+
+// unreachableIP explains why clients do not reach one of the IPs of a Service that is announced. It returns the zero
+// Reason if they reach all. answered means that a node answers ARP and NDP for the Service's group.
+func (r *Outcomes) unreachableIP(key model.ServiceKey, answered bool) reason.Reason {
+	svc := r.service(key)
+	group, hasGroup := r.Group(key)
+	for _, ip := range svc.Assigned {
+		if svc.Unserved[model.FamilyOf(ip)] {
+			return reason.New(reason.NoEndpoints, "but not %s: no serving endpoint has an address of that family", ip)
+		}
+		if svc.Portless {
+			return reason.New(reason.NoEndpoints,
+				"but no connection gets through: the Pods have none of the ports that targetPort names")
+		}
+		inGroup := hasGroup && group.Has(ip)
+		if len(svc.Assigned) == 1 || (inGroup && answered) {
+			continue // this IP is the one that is known to be announced
+		}
+		if why := r.notRouted(key, ip, inGroup); why.Code != "" {
+			return why
+		}
+	}
+	return reason.Reason{}
+}
+
+// notRouted explains why an IP for which no node answers ARP and NDP is not announced with BGP either. It returns the
+// zero Reason if it is. inGroup means that an L2Advertisement covers the IP.
+func (r *Outcomes) notRouted(key model.ServiceKey, ip netip.Addr, inGroup bool) reason.Reason {
+	paths := r.paths[key]
+	family := model.FamilyOf(ip)
+	sessionUp := func(p Path) bool { return p.Reached[family] && r.hasLiveSpeaker(p.Node) }
+	switch {
+	case slices.ContainsFunc(paths, func(p Path) bool { return sessionUp(p) && !p.Waiting }):
+		return reason.Reason{}
+	case slices.ContainsFunc(paths, sessionUp):
+		return reason.New(reason.ProxyNotReady, "but not %s: its routes wait for kube-proxy", ip)
+	case slices.ContainsFunc(paths, func(p Path) bool { return p.Carried[family] }):
+		return reason.New(reason.NoSession, "but not %s: no session that carries it is up; see BGPSession objects", ip)
+	case inGroup:
+		return reason.New(r.nobodyAnswers(key, "").Reason.Code, "but not %s: no node answers for it", ip)
+	case len(r.bgpAdsFor(ip, nil)) == 0:
+		return reason.New(reason.NoAdvertisement, "but not %s: no advertisement covers it", ip)
+	case len(paths) == 0:
+		return reason.New(reason.NoCandidate, "but not %s: no node that may announce it has a BGPPeer", ip)
+	}
+	return reason.New(reason.NoSession,
+		"but not %s: no session with a router carries that family; see dualStackAddressFamily of the BGPPeer", ip)
+}
+
+// nobodyAnswers is the Outcome of a Service for which no node answers ARP and NDP. last is its last owner, if any.
+func (r *Outcomes) nobodyAnswers(key model.ServiceKey, last model.NodeName) Outcome {
+	group, ok := r.Group(key)
+	if why := r.Verdict(ProtocolL2, key); why.Code != "" || !ok {
+		return Outcome{Reason: why, Delay: Debounce}
+	}
+	speakers := r.reports.Speakers
+	code := reason.NoSpeaker
+	hasSpeaker := func(c Candidate) bool { return speakers[c.Node] != nil }
+	if len(speakers) > 0 && slices.ContainsFunc(group.Candidates, hasSpeaker) {
+		code = reason.NoCandidate
+	}
+	var texts []string
+	for _, c := range firstListed(group.Candidates) {
+		texts = append(texts, group.IdleReason(c.Node, speakers[c.Node]).Text)
+	}
+	details := perNode(texts, len(group.Candidates))
+	why := reason.New(code, "nobody answers for %s yet; %s", list(group.Addresses), details)
+	if last != "" {
+		why = reason.New(code, "nobody answers for %s; %s; %s", list(group.Addresses), lastOwnerText(last), details)
+	}
+	return Outcome{Announcer: Announcer{LastOwner: last}, Reason: why, Delay: Debounce}
+}
+
+// IdleReason explains why a candidate does not answer for a group that has no owner. speaker is the status of the
+// candidate's speaker, or nil if that is not running.
+func (g *Group) IdleReason(node model.NodeName, speaker *Speaker) reason.Reason {
+	if speaker == nil {
+		return reason.New(reason.NodeNotAlive, "%s", noSpeakerText(node))
+	}
+	isUp := func(name string) bool { return slices.Contains(speaker.Interfaces, name) }
+	for i, ip := range g.Addresses {
+		c, ok := g.CandidateFor(i, node)
+		if !ok || speaker.Interfaces == nil {
+			continue
+		}
+		switch {
+		case c.Interfaces == nil && len(speaker.Interfaces) == 0:
+			return reason.New(reason.NodeNoInterface, "node %q has no usable interface", node)
+		case c.Interfaces != nil && !slices.ContainsFunc(c.Interfaces, isUp):
+			text := fmt.Sprintf("node %q has none of the interfaces %s up", node, strings.Join(c.Interfaces, ", "))
+			if g.Covers != nil {
+				text += fmt.Sprintf(", where %s may be answered", ip)
+			}
+			return reason.New(reason.NodeNoInterface, "%s", text)
+		}
+	}
+	return reason.New(reason.NodeNotElected,
+		"node %q may answer for %s, which nobody does yet", node, list(g.Addresses))
+}
+
+func noSpeakerText(node model.NodeName) string {
+	return fmt.Sprintf("no speaker on node %q is heard", node)
+}
+
+// nobodyRoutes explains why no router has a route to a Service.
+func (r *Outcomes) nobodyRoutes(key model.ServiceKey) reason.Reason {
+	paths := r.paths[key]
+	if len(paths) == 0 {
+		return r.verdict(ProtocolBGP, key, true)
+	}
+	live := func(p Path) bool { return r.hasLiveSpeaker(p.Node) }
+	code := reason.NoSpeaker
+	switch {
+	case slices.ContainsFunc(paths, func(p Path) bool { return len(p.Up) > 0 && live(p) }):
+		code = reason.ProxyNotReady
+	case len(r.reports.Speakers) > 0 && slices.ContainsFunc(paths, live):
+		code = reason.NoSession
+	}
+	var texts []string
+	for _, p := range firstListed(paths) {
+		texts = append(texts, r.idlePathText(r.service(key), &p))
+	}
+	return reason.New(code, "%s", perNode(texts, len(paths)))
+}
+
+// idlePathText says why one node does not announce a Service with BGP, although it may.
+func (r *Outcomes) idlePathText(svc *model.Service, p *Path) string {
+	isPeerOfPath := func(peer string) bool { return slices.Contains(p.Peers, peer) }
+	switch {
+	case !r.hasLiveSpeaker(p.Node):
+		return noSpeakerText(p.Node)
+	case len(p.Peers) == 0:
+		return fmt.Sprintf("node %q has no session that carries the family of %s; "+
+			"see dualStackAddressFamily of the BGPPeer", p.Node, list(r.uncarriedIPs(svc, p)))
+	case len(p.Up) == 0 && slices.ContainsFunc(r.reports.Sessions[p.Node].Up, isPeerOfPath):
+		return fmt.Sprintf("node %q has a session, but cannot send routes of this family on it; "+
+			"see BGPSession objects", p.Node)
+	case len(p.Up) == 0:
+		return fmt.Sprintf("node %q may announce the Service with BGP, but has no session with %s; "+
+			"see BGPSession objects", p.Node, list(p.Peers))
+	case svc.HealthPort != 0:
+		return fmt.Sprintf("node %q does not announce the Service yet: "+
+			"kube-proxy there does not say at port %d that it serves it", p.Node, svc.HealthPort)
+	}
+	return fmt.Sprintf("node %q does not announce the Service yet: "+
+		"new routes wait for kube-proxy, as long as --bgp-announce-delay says", p.Node)
+}
+
+// uncarriedIPs returns the IPs of a Service that a BGPAdvertisement covers, but whose family a path does not carry.
+func (r *Result) uncarriedIPs(svc *model.Service, p *Path) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(svc.Assigned), func(ip netip.Addr) bool {
+		return p.Carried[model.FamilyOf(ip)] || len(r.bgpAdsFor(ip, nil)) == 0
+	})
+}
