@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -23,73 +24,75 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// settleTime is how long a node must be dead before its reports are deleted.
-const settleTime = announce.Debounce
+// deadReportDelay is how long a node must be dead before its reports are deleted.
+const deadReportDelay = announce.Debounce
 
+// The pace of the announcements loop; see kube.LoopOptions.
 const (
-	// announcedInterval is the shortest time between two rounds of announcements. A burst of Services takes
-	// only a few rounds, which leaves the API server free for address assignment.
-	announcedInterval = 500 * time.Millisecond
-	// announcedSettle lets what several speakers write at the same time be one round.
-	announcedSettle = 100 * time.Millisecond
-	// announcedRest: the rounds take a tenth of a core at most, if they are quick.
-	announcedRest = 9
+	// announcementsInterval is the shortest time between two reconciles. A burst of Services then takes only a few,
+	// which leaves the API server free for the assignment of IPs.
+	announcementsInterval = 500 * time.Millisecond
+	// announcementsDebounce lets one reconcile cover what several speakers write at the same time.
+	announcementsDebounce = 100 * time.Millisecond
+	// announcementsRest limits the loop to a tenth of a core, as long as each reconcile is quick.
+	announcementsRest = 9
 )
 
-// announcements writes on each Service which nodes announce it, or why none does, and removes the reports
-// of dead nodes. It has its own loop, so it does not delay address assignment:
+// reportReader reads the cluster from caches, including endpoints and the speakers' reports. *kube.Cluster implements
+// it.
+type reportReader interface {
+	// ReadAll returns a complete snapshot. The objects are shared, and must not be modified.
+	ReadAll(ctx context.Context) (snapshot.Objects, error)
+}
+
+// reportWriter sends writes that change no IPs. *kube.Writer implements it.
+type reportWriter interface {
+	// Apply returns when all requests have finished. It logs those that fail.
+	Apply(ctx context.Context, writes []status.Write) kube.Outcome
+}
+
+// announcements writes on each Service which node announces it, or why none does. It also deletes the reports of dead
+// nodes, and records IP conflicts in the pools:
 //
 //	caches -> snapshot.Build, snapshot.Reports -> announce.Plan, Outcome -> status.Announced -> kube.Writer
 type announcements struct {
 	opts    Options
-	cluster interface {
-		// ReadAll returns a complete reading with the reports of all speakers.
-		ReadAll(ctx context.Context) (snapshot.Objects, error)
-	}
-	writer interface {
-		// Apply returns when all writes have been answered.
-		Apply(ctx context.Context, writes []status.Write) kube.Outcome
-	}
+	cluster reportReader
+	writer  reportWriter
+	// unreachable feeds the metric of Services that clients do not reach.
 	unreachable *telemetry.Latest[telemetry.Unreachable]
 
-	begun map[subject]pending
+	// observations carries the state of the debouncer from one reconcile to the next.
+	observations map[subject]observation
 }
 
-// subject is a Service or a node whose state must last for a while before it is written.
-type subject struct {
-	service model.ServiceKey
-	rules   bool // the condition heraldlb.io/Rules of the Service
-	node    model.NodeName
-}
-
-// pending is the state of a subject, and when it began.
-type pending struct {
-	code reason.Code
-	at   time.Time
-}
-
-func (a *announcements) loop(wake latest.Signal, log *slog.Logger) *kube.Loop {
+func (a *announcements) loop(trigger latest.Signal, log *slog.Logger) *kube.Loop {
 	return kube.NewLoop(kube.LoopOptions{
-		Signal: wake, Sync: a.sync, Interval: announcedInterval, Debounce: announcedSettle, Rest: announcedRest, Logger: log,
+		Signal:   trigger,
+		Sync:     a.reconcile,
+		Interval: announcementsInterval,
+		Debounce: announcementsDebounce,
+		Rest:     announcementsRest,
+		Logger:   log,
 	})
 }
 
-// sync is one round.
-func (a *announcements) sync(ctx context.Context) (time.Duration, error) {
+// reconcile is the Sync function of the loop.
+func (a *announcements) reconcile(ctx context.Context) (requeueAfter time.Duration, err error) {
 	objs, err := a.cluster.ReadAll(ctx)
 	if err != nil {
 		return 0, err
 	}
-	a.unreachable.Set(unreachable(objs.Services, a.opts))
-	writes, again := a.decide(objs, time.Now())
-	out := a.writer.Apply(ctx, writes) // what failed is logged, and comes up again
-	return kube.Sooner(again, out.RequeueAfter), nil
+	a.unreachable.Set(unreachableServices(objs.Services, a.opts))
+	writes, requeueAfter := a.decide(objs, time.Now())
+	out := a.writer.Apply(ctx, writes) // failed writes are logged, and planned again
+	return kube.Sooner(requeueAfter, out.RequeueAfter), nil
 }
 
-// unreachable lists the Services that say that clients do not reach them.
-func unreachable(all []*corev1.Service, o Options) []telemetry.Unreachable {
+// unreachableServices lists Herald's Services whose conditions say that clients do not reach them.
+func unreachableServices(services []*corev1.Service, o Options) []telemetry.Unreachable {
 	var out []telemetry.Unreachable
-	for _, svc := range all {
+	for _, svc := range services {
 		why := status.Unreachable(svc)
 		if why != "" && o.Serves(svc) {
 			out = append(out, telemetry.Unreachable{Service: svc.Namespace + "/" + svc.Name, Reason: why})
@@ -98,63 +101,108 @@ func unreachable(all []*corev1.Service, o Options) []telemetry.Unreachable {
 	return out
 }
 
-// decide returns what is to be written now, and when to look again (0: not before
-// something changes).
+// decide returns the writes to send now, and how long it is until time alone changes that, or 0 if it never does.
 func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.Write, time.Duration) {
 	snap, _ := snapshot.Build(objs, a.opts.Options)
 	plan := announce.Plan(&snap, "")
 	reports := snapshot.Reports(objs)
-	s := settling{now: now, before: a.begun, begun: map[subject]pending{}}
-	writes := append(superseded(objs.L2Statuses, &reports), s.dropDead(objs, &reports)...)
-	outcomes := plan.Outcomes(&reports)
+	debounce := newDebouncer(a.observations, now)
 
+	writes := deleteSupersededReports(objs.L2Statuses, &reports)
+	writes = append(writes, dropDeadNodes(objs, &reports, debounce)...)
+
+	conditions := conditionPlanner{
+		outcomes:       plan.Outcomes(&reports),
+		speakers:       reports.Speakers,
+		records:        objs.Records,
+		conflictingIPs: partialConflicts(objs.L2Statuses),
+		debounce:       debounce,
+	}
 	services := make(map[model.ServiceKey]*corev1.Service, len(objs.Services))
 	for _, svc := range objs.Services {
-		services[model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}] = svc
+		services[keyOf(svc)] = svc
 	}
-	taken := partlyTaken(objs)
 	for i := range snap.Services {
-		key := snap.Services[i].Key
-		svc := services[key]
-		record := objs.Records.Of(svc)
-		outcome := outcomes.Outcome(key, record.LastAnnouncer())
-		delay := outcome.Delay
-		if outcome.Announcer.Active() && status.Renumbered(record) {
-			delay = announce.Debounce
-		}
-		w, needed := status.Announced(svc, record, outcome, now, taken[key]...)
-		if needed && (delay == 0 || s.lasted(subject{service: key}, outcome.Reason.Code, delay)) {
-			writes = append(writes, w)
-			continue // a second write would name an old version of the Service
-		}
-		why := plan.Rules(&snap.Services[i], reports.Speakers)
-		if w, ok := status.Rules(svc, why, now); ok && s.lasted(subject{service: key, rules: true}, why.Code, announce.Debounce) {
-			writes = append(writes, w)
+		svc := &snap.Services[i]
+		if write, ok := conditions.nextWrite(svc, services[svc.Key], now); ok {
+			writes = append(writes, write)
 		}
 	}
-	a.begun = s.begun
-	aside, again := conflicts(objs, snap.Pools, a.opts.AvoidConflicts, now)
-	return append(writes, aside...), kube.Sooner(s.again, again)
+	a.observations = debounce.current
+
+	poolWrites, conflictExpiry := planConflicts(objs, snap.Pools, a.opts.AvoidConflicts, now)
+	return append(writes, poolWrites...), kube.Sooner(debounce.requeueAfter, conflictExpiry)
 }
 
-// dropDead leaves out the reports of dead nodes. It returns the writes that delete the reports after settleTime.
-// A node that reports again after that is alive: only its packets are lost.
-func (s *settling) dropDead(objs snapshot.Objects, reports *announce.Reports) []status.Write {
+// conditionPlanner decides on the conditions heraldlb.io/Announced and heraldlb.io/Rules during one reconcile.
+type conditionPlanner struct {
+	outcomes *announce.Outcomes
+	speakers map[model.NodeName]*announce.Speaker
+	records  *snapshot.RecordCache
+	// conflictingIPs is the result of partialConflicts.
+	conflictingIPs map[model.ServiceKey][]netip.Addr
+	debounce       *debouncer
+}
+
+// nextWrite returns the write that updates one condition of a Service, or false if none is due. There is never more
+// than one, because a second write would name a stale resource version.
+func (p *conditionPlanner) nextWrite(svc *model.Service, obj *corev1.Service, now time.Time) (status.Write, bool) {
+	if write, due := p.announcedWrite(svc.Key, obj, now); due {
+		return write, true
+	}
+	why := p.outcomes.Rules(svc, p.speakers)
+	write, needed := status.Rules(obj, why, now)
+	if !needed {
+		return status.Write{}, false
+	}
+	return write, p.debounce.observe(subject{service: svc.Key, rules: true}, why.Code, announce.Debounce)
+}
+
+// announcedWrite returns the write that updates a Service's condition heraldlb.io/Announced. It reports false if the
+// condition is up to date, or if the new state has not lasted long enough.
+func (p *conditionPlanner) announcedWrite(
+	key model.ServiceKey,
+	obj *corev1.Service,
+	now time.Time,
+) (status.Write, bool) {
+	record := p.records.Of(obj)
+	outcome := p.outcomes.Outcome(key, record.LastAnnouncer())
+	write, needed := status.Announced(obj, record, outcome, now, p.conflictingIPs[key]...)
+	if !needed {
+		return status.Write{}, false
+	}
+	delay := outcome.Delay
+	if outcome.Announcer.Active() && status.Renumbered(record) {
+		delay = announce.Debounce // the reports may still be about the previous IPs
+	}
+	if delay == 0 {
+		return write, true
+	}
+	return write, p.debounce.observe(subject{service: key}, outcome.Reason.Code, delay)
+}
+
+// dropDeadNodes removes the dead nodes from reports. It returns the writes that delete their report objects, once they
+// have been dead for deadReportDelay. A node that creates a report again after that is alive, and only its packets are
+// lost, so its reports count.
+func dropDeadNodes(objs snapshot.Objects, reports *announce.Reports, debounce *debouncer) []status.Write {
 	var writes []status.Write
 	dead := reports.Dead()
-	of := reportsOf(objs, dead)
+	objectsOf := reportObjects(objs, dead)
 	for _, node := range slices.Sorted(maps.Keys(dead)) {
 		id := subject{node: node}
-		if !s.lasted(id, reason.NodeNotAlive, settleTime) {
+		lasted := debounce.observe(id, reason.NodeNotAlive, deadReportDelay)
+		if !lasted {
 			continue
 		}
-		left, deleted := of[node], s.begun[id].at.Add(settleTime)
-		fresh := func(o snapshot.Object) bool { return o.GetCreationTimestamp().After(deleted) }
-		if speaker := reports.Speakers[node]; speaker != nil && !speaker.KubeletLost && slices.ContainsFunc(left, fresh) {
+		deletedAt := debounce.current[id].since.Add(deadReportDelay)
+		reportedAgain := slices.ContainsFunc(objectsOf[node], func(obj snapshot.Object) bool {
+			return obj.GetCreationTimestamp().After(deletedAt)
+		})
+		if speaker := reports.Speakers[node]; speaker != nil && !speaker.KubeletLost && reportedAgain {
 			delete(dead, node)
 			continue
 		}
-		for _, obj := range left {
+		for _, obj := range objectsOf[node] {
 			writes = append(writes, status.Write{Object: obj, Delete: true})
 		}
 	}
@@ -162,8 +210,8 @@ func (s *settling) dropDead(objs snapshot.Objects, reports *announce.Reports) []
 	return writes
 }
 
-// reportsOf lists what the speakers of some nodes have reported of Services and sessions.
-func reportsOf(objs snapshot.Objects, nodes map[model.NodeName]bool) map[model.NodeName][]snapshot.Object {
+// reportObjects returns the ServiceL2Status and BGPSession objects of the given nodes, by node.
+func reportObjects(objs snapshot.Objects, nodes map[model.NodeName]bool) map[model.NodeName][]snapshot.Object {
 	out := map[model.NodeName][]snapshot.Object{}
 	add := func(obj snapshot.Object) {
 		if node := reporter(obj); nodes[node] {
@@ -179,41 +227,30 @@ func reportsOf(objs snapshot.Objects, nodes map[model.NodeName]bool) map[model.N
 	return out
 }
 
+// reporter returns the node whose speaker has written a report object.
 func reporter(obj snapshot.Object) model.NodeName {
 	return model.NodeName(obj.GetLabels()[api.LabelNode])
 }
 
-// superseded returns the writes that delete a report of a node without a speaker, if another node has reported the Service since.
-func superseded(all []*v1beta1.ServiceL2Status, reports *announce.Reports) (writes []status.Write) {
-	for _, s := range all {
-		key := model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
-		later := func(r announce.Report) bool {
+// reportedService returns the Service that a report is about.
+func reportedService(s *v1beta1.ServiceL2Status) model.ServiceKey {
+	return model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
+}
+
+// deleteSupersededReports returns the writes that delete the reports of nodes without a speaker, where a node with a
+// speaker has reported the same Service since.
+func deleteSupersededReports(statuses []*v1beta1.ServiceL2Status, reports *announce.Reports) []status.Write {
+	var writes []status.Write
+	for _, s := range statuses {
+		if reports.Speakers[reporter(s)] != nil {
+			continue
+		}
+		supersedes := func(r announce.Report) bool {
 			return reports.Speakers[r.Node] != nil && !r.At.Before(s.CreationTimestamp.Time)
 		}
-		if reports.Speakers[reporter(s)] == nil && slices.ContainsFunc(reports.Services[key], later) {
+		if slices.ContainsFunc(reports.Services[reportedService(s)], supersedes) {
 			writes = append(writes, status.Write{Object: s, Delete: true})
 		}
 	}
 	return writes
-}
-
-// settling tells what has been true for long enough from what may pass.
-type settling struct {
-	now           time.Time
-	before, begun map[subject]pending
-	again         time.Duration // until the next of them has lasted
-}
-
-func (s *settling) lasted(id subject, code reason.Code, long time.Duration) bool {
-	b, known := s.before[id]
-	if !known || b.code != code {
-		b = pending{code, s.now}
-	}
-	s.begun[id] = b
-	left := long - s.now.Sub(b.at)
-	if left <= 0 {
-		return true
-	}
-	s.again = kube.Sooner(s.again, left)
-	return false
 }

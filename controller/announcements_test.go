@@ -29,7 +29,11 @@ type stage struct {
 }
 
 func newStage(t *testing.T, nodes ...string) *stage {
-	s := &stage{t: t, a: announcements{opts: Options{Options: snapshot.Options{Namespace: ns}}}, now: time.Unix(1_800_000_000, 0)}
+	s := &stage{
+		t:   t,
+		a:   announcements{opts: Options{Options: snapshot.Options{Namespace: ns}}},
+		now: time.Unix(1_800_000_000, 0),
+	}
 	s.objs = snapshot.Objects{
 		Pools:            []*v1beta1.IPAddressPool{pool("main")},
 		L2Advertisements: []*v1beta1.L2Advertisement{{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "all"}}},
@@ -38,14 +42,15 @@ func newStage(t *testing.T, nodes ...string) *stage {
 	s.objs.Services[0].Status.LoadBalancer.Ingress[0].IP = "192.0.2.1"
 	for _, n := range nodes {
 		s.objs.Nodes = append(s.objs.Nodes, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: n}})
-		s.says(n)
+		s.reports(n)
 	}
 	return s
 }
 
-// says is what the speaker of a node says of itself.
-func (s *stage) says(node string, unreachable ...string) {
-	s.objs.ConfigurationStates = slices.DeleteFunc(slices.Clone(s.objs.ConfigurationStates), func(x *v1beta1.ConfigurationState) bool { return x.Name == node })
+// reports sets the status that the speaker of a node reports.
+func (s *stage) reports(node string, unreachable ...string) {
+	s.objs.ConfigurationStates = slices.DeleteFunc(slices.Clone(s.objs.ConfigurationStates),
+		func(x *v1beta1.ConfigurationState) bool { return x.Name == node })
 	s.objs.ConfigurationStates = append(s.objs.ConfigurationStates, &v1beta1.ConfigurationState{
 		ObjectMeta: metav1.ObjectMeta{Name: node, Labels: map[string]string{api.LabelNodeName: node}},
 		Status:     v1beta1.ConfigurationStateStatus{Unreachable: unreachable, Interfaces: []string{"eth0"}},
@@ -55,22 +60,35 @@ func (s *stage) says(node string, unreachable ...string) {
 func (s *stage) endpoint() {
 	s.objs.EndpointSlices = []*discoveryv1.EndpointSlice{{
 		AddressType: discoveryv1.AddressTypeIPv4,
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: "web-1", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
-		Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}, NodeName: new("a")}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "shop",
+			Name:      "web-1",
+			Labels:    map[string]string{discoveryv1.LabelServiceName: "web"},
+		},
+		Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}, NodeName: new("a")}},
 	}}
 }
 
 // answers has a node report that it answers for the Service.
 func (s *stage) answers(node string) {
 	s.objs.L2Statuses = append(slices.Clone(s.objs.L2Statuses), &v1beta1.ServiceL2Status{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "l2-" + node, Labels: map[string]string{api.LabelNode: node}, CreationTimestamp: metav1.NewTime(s.now)},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:         ns,
+			Name:              "l2-" + node,
+			Labels:            map[string]string{api.LabelNode: node},
+			CreationTimestamp: metav1.NewTime(s.now),
+		},
 		Status: v1beta1.ServiceL2StatusStatus{
-			Node: node, ServiceName: "web", ServiceNamespace: "shop", Interfaces: []v1beta1.InterfaceInfo{{Name: "eth0"}},
+			Node:             node,
+			ServiceName:      "web",
+			ServiceNamespace: "shop",
+			Interfaces:       []v1beta1.InterfaceInfo{{Name: "eth0"}},
 		},
 	})
 }
 
-// after lets time pass, and returns what the leader writes then: the message of the condition, events, and what it deletes.
+// after lets time pass, and returns what the leader writes then: the message of the condition, events, and what it
+// deletes.
 func (s *stage) after(d time.Duration) []string {
 	s.t.Helper()
 	s.now = s.now.Add(d)
@@ -80,7 +98,8 @@ func (s *stage) after(d time.Duration) []string {
 	for _, w := range writes {
 		if w.Delete {
 			out = append(out, "delete "+w.Object.GetName())
-			s.objs.L2Statuses = slices.DeleteFunc(slices.Clone(s.objs.L2Statuses), func(x *v1beta1.ServiceL2Status) bool { return x.Name == w.Object.GetName() })
+			s.objs.L2Statuses = slices.DeleteFunc(slices.Clone(s.objs.L2Statuses),
+				func(x *v1beta1.ServiceL2Status) bool { return x.Name == w.Object.GetName() })
 			continue
 		}
 		next := patchedService(s.t, w)
@@ -114,7 +133,7 @@ func TestAnnouncedOnce(t *testing.T) {
 	t.Parallel()
 	s := newStage(t, "a", "b")
 	s.want("no endpoints", s.after(0))
-	s.want("still none", s.after(settleTime-time.Millisecond))
+	s.want("still none", s.after(deadReportDelay-time.Millisecond))
 	if s.again != time.Millisecond {
 		t.Errorf("it looks again after %v", s.again)
 	}
@@ -124,14 +143,15 @@ func TestAnnouncedOnce(t *testing.T) {
 	s.want("a has it", s.after(time.Second), fromA, "nodeAssigned")
 	s.want("nothing happens", s.after(time.Hour))
 
-	s.objs.EndpointSlices, s.objs.L2Statuses = nil, nil
+	s.objs.EndpointSlices = nil
+	s.objs.L2Statuses = nil
 	s.want("no endpoints any more", s.after(0))
-	s.want("for a while", s.after(settleTime),
+	s.want("for a while", s.after(deadReportDelay),
 		"False NoEndpoints: no endpoint of this Service is serving", "announceFailed")
 }
 
-// TestTakeOver: a take-over is written at once, also before the old owner or somebody else has said that it is over. What a dead node has
-// left is deleted when it has been dead for a while.
+// TestTakeOver: a takeover is written at once, also before the old owner or somebody else has said that it is over.
+// What a dead node has left is deleted when it has been dead for a while.
 func TestTakeOver(t *testing.T) {
 	t.Parallel()
 	s := newStage(t, "a", "b", "c")
@@ -139,26 +159,27 @@ func TestTakeOver(t *testing.T) {
 	s.answers("a")
 	s.want("start", s.after(0), fromA, "nodeAssigned")
 
-	s.says("b", "a")
+	s.reports("b", "a")
 	s.want("b misses a, which may have restarted", s.after(time.Second))
-	s.says("b")
+	s.reports("b")
 	s.want("it has", s.after(time.Second))
 
-	s.says("b", "a")
+	s.reports("b", "a")
 	s.now = s.now.Add(time.Second)
 	s.answers("b")
 	s.want("a is dead, and b has taken over", s.after(0), fromB, "nodeAssigned")
-	s.says("c", "a")
-	s.want("c says the same", s.after(settleTime), "delete l2-a")
+	s.reports("c", "a")
+	s.want("c says the same", s.after(deadReportDelay), "delete l2-a")
 	s.want("nothing happens", s.after(time.Hour))
 
-	s.says("b")
-	s.says("c")
+	s.reports("b")
+	s.reports("c")
 	s.answers("a")
-	s.want("a is back, and takes it by a planned hand-over", s.after(0), fromA, "nodeAssigned")
+	s.want("a is back, and takes it by a planned handover", s.after(0), fromA, "nodeAssigned")
 }
 
-// TestPartition: two nodes answer for the same address, because they do not hear each other. Both are named, and nothing is deleted.
+// TestPartition: two nodes answer for the same address, because they cannot reach each other. Both are named, and
+// nothing is deleted.
 func TestPartition(t *testing.T) {
 	t.Parallel()
 	s := newStage(t, "a", "b")
@@ -167,32 +188,39 @@ func TestPartition(t *testing.T) {
 	s.want("start", s.after(0), fromA, "nodeAssigned")
 	s.now = s.now.Add(time.Second)
 	s.answers("b")
-	s.says("b", "a")
+	s.reports("b", "a")
 	s.want("b has cut in first", s.after(0), fromB, "nodeAssigned")
-	s.says("a", "b")
+	s.reports("a", "b")
 	s.want("a says the same", s.after(time.Second))
-	s.want("it lasts", s.after(settleTime), `True Announcing: announcing from nodes "a" and "b" with protocol "layer2": their speakers do not hear each other: `+
-		"open the memberlist port (TCP and UDP) between the nodes; if it is open, see that both speakers have the same key", "nodeAssigned")
-	s.says("a")
-	s.says("b")
+	s.want("it lasts", s.after(deadReportDelay),
+		`True Announcing: announcing from nodes "a" and "b" with protocol "layer2": `+
+			`their speakers do not hear each other: `+
+			"open the memberlist port (TCP and UDP) between the nodes; "+
+			"if it is open, see that both speakers have the same key", "nodeAssigned")
+	s.reports("a")
+	s.reports("b")
 	s.want("they have met again", s.after(time.Second), fromB, "nodeAssigned")
 }
 
-// TestHeardByNobody: b does not hear a, which lives and hears b. What a reports is deleted once; when a reports it again, it counts.
-func TestHeardByNobody(t *testing.T) {
+// TestOneWayLoss: b receives nothing from a, which is alive and receives from b. What a reports is deleted once; when a
+// reports it again, it counts.
+func TestOneWayLoss(t *testing.T) {
 	t.Parallel()
 	s := newStage(t, "a", "b")
 	s.endpoint()
 	s.answers("a")
 	s.answers("b")
-	s.says("b", "a")
+	s.reports("b", "a")
 	s.want("a seems to be dead", s.after(0), fromB, "nodeAssigned")
-	s.want("for a while", s.after(settleTime), "delete l2-a")
+	s.want("for a while", s.after(deadReportDelay), "delete l2-a")
 	s.now = s.now.Add(time.Second)
 	s.answers("a")
 	s.want("it lives", s.after(0))
-	s.want("it lasts", s.after(settleTime), `True Announcing: announcing from nodes "a" and "b" with protocol "layer2": their speakers do not hear each other: `+
-		"open the memberlist port (TCP and UDP) between the nodes; if it is open, see that both speakers have the same key", "nodeAssigned")
+	s.want("it lasts", s.after(deadReportDelay),
+		`True Announcing: announcing from nodes "a" and "b" with protocol "layer2": `+
+			`their speakers do not hear each other: `+
+			"open the memberlist port (TCP and UDP) between the nodes; "+
+			"if it is open, see that both speakers have the same key", "nodeAssigned")
 	s.want("nothing happens", s.after(time.Hour))
 }
 
@@ -206,12 +234,14 @@ func TestSpeakerReplaced(t *testing.T) {
 	onlyB := s.objs.ConfigurationStates[1:]
 	s.objs.ConfigurationStates = onlyB
 	s.want("the Pod is gone", s.after(time.Second))
-	s.says("a")
+	s.reports("a")
 	s.want("the next one is there", s.after(time.Second))
 	s.objs.ConfigurationStates = onlyB
 	s.want("it is gone for good", s.after(time.Second))
-	s.want("for a while", s.after(settleTime), `False NoCandidate: nobody answers for 192.0.2.1; node "a" answered last; `+
-		`no speaker on node "a" is heard; node "b" may answer for 192.0.2.1, which nobody does yet`, "announceFailed")
+	s.want("for a while", s.after(deadReportDelay),
+		`False NoCandidate: nobody answers for 192.0.2.1; node "a" answered last; `+
+			`no speaker on node "a" is heard; node "b" may answer for 192.0.2.1, which nobody does yet`,
+		"announceFailed")
 	s.answers("b")
 	s.want("b has taken over", s.after(0), "delete l2-a", fromB, "nodeAssigned")
 }

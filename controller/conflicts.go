@@ -17,80 +17,124 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// mostOfMachine is how many addresses one machine may keep from the pools. If it has more, it
-// probably answers for every address, as a router with proxy ARP does, and other addresses
-// would be no better: the Services keep theirs, and say what is wrong.
-const mostOfMachine = 4
+const (
+	// maxConflictsPerMAC is how many IPs one foreign host can keep out of the pools. A host with more probably answers
+	// for every IP, as a router with proxy ARP does. Other IPs would be no better, so the Services keep theirs and
+	// report the conflict.
+	maxConflictsPerMAC = 4
+	// maxConflictsPerPool bounds the IPs that a pool quarantines, so that nobody can exhaust it by faking many MACs.
+	maxConflictsPerPool = 16
+)
 
-// mostOfPool bounds what a pool sets aside, so that nobody can use it up by pretending to be
-// many machines.
-const mostOfPool = 16
-
-// conflicts records in the status of the pools which of their addresses other machines use,
-// as the speakers report it. The loop for addresses reads it there, and so does the next
-// leader. They are given out again after the time that setAside says. It also returns how
-// long it is until the first of them is.
-func conflicts(objs snapshot.Objects, pools []model.Pool, setAside time.Duration, now time.Time) (writes []status.Write, again time.Duration) {
-	// If a node answers for a Service, that is the machine that another node has found: their speakers do not understand each
-	// other, as in some upgrades.
-	answered := map[model.ServiceKey]bool{}
-	for _, s := range objs.L2Statuses {
-		if len(s.Status.Interfaces) > 0 && len(s.Status.Conflicts) == 0 {
-			answered[model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}] = true
-		}
+// planConflicts quarantines the IPs that speakers have found in use by a foreign host. It returns the writes that
+// record them in the status of their pools, where the allocation loop and later leaders read them. An IP is assigned
+// again after the time quarantine; if that is 0, no new conflicts are recorded.
+//
+// expiry is how long it is until the first quarantine ends, or 0 if there is none.
+func planConflicts(
+	objs snapshot.Objects,
+	pools []model.Pool,
+	quarantine time.Duration,
+	now time.Time,
+) (writes []status.Write, expiry time.Duration) {
+	p := conflictPlanner{
+		now:    now,
+		until:  metav1.NewTime(now.Add(quarantine).Truncate(time.Second)),
+		perMAC: map[string]int{},
 	}
-	reported := map[string]string{} // address -> machine
-	for _, s := range objs.L2Statuses {
-		if setAside <= 0 || answered[model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}] {
-			continue
-		}
-		for _, c := range s.Status.Conflicts {
-			reported[c.Address] = max(reported[c.Address], c.MAC)
-		}
+	if quarantine > 0 {
+		p.unrecorded = reportedConflicts(objs.L2Statuses)
 	}
-	over := func(c v1beta1.AddressConflict) bool { return c.Until == nil || !c.Until.After(now) }
-	machines := map[string]int{} // how many addresses each keeps
 	for _, obj := range objs.Pools {
-		for _, c := range obj.Status.Conflicts {
-			if !over(c) {
-				machines[c.MAC]++
-				delete(reported, c.Address) // known
-			}
+		for _, c := range p.active(obj) {
+			p.perMAC[c.MAC]++
+			delete(p.unrecorded, c.Address)
 		}
 	}
-	until := metav1.NewTime(now.Add(setAside).Truncate(time.Second))
 	for _, obj := range objs.Pools {
-		i := slices.IndexFunc(pools, func(p model.Pool) bool { return p.Name == obj.Name })
+		i := slices.IndexFunc(pools, func(pool model.Pool) bool { return pool.Name == obj.Name })
 		if i < 0 || obj.DeletionTimestamp != nil {
 			continue
 		}
-		want := slices.DeleteFunc(slices.Clone(obj.Status.Conflicts), over)
-		for _, address := range slices.Sorted(maps.Keys(reported)) {
-			machine := reported[address]
-			a, err := netip.ParseAddr(address)
-			if err != nil || !pools[i].Contains(a) || machines[machine] >= mostOfMachine || len(want) >= mostOfPool {
-				continue
-			}
-			machines[machine]++
-			want = append(want, v1beta1.AddressConflict{Address: address, MAC: machine, Until: &until})
+		desired := p.addUnrecorded(p.active(obj), &pools[i])
+		for _, c := range desired {
+			expiry = kube.Sooner(expiry, c.Until.Sub(now))
 		}
-		for _, c := range want {
-			again = kube.Sooner(again, c.Until.Sub(now))
-		}
-		if w, ok := status.PoolConflicts(obj, want); ok {
-			writes = append(writes, w)
+		if write, needed := status.PoolConflicts(obj, desired); needed {
+			writes = append(writes, write)
 		}
 	}
-	return writes, again
+	return writes, expiry
 }
 
-// partlyTaken returns the addresses that other machines have, of Services whose owners announce their other addresses.
-func partlyTaken(objs snapshot.Objects) map[model.ServiceKey][]netip.Addr {
-	out := map[model.ServiceKey][]netip.Addr{}
-	for _, s := range objs.L2Statuses {
-		key := model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
+// conflictPlanner holds the state of one call of planConflicts.
+type conflictPlanner struct {
+	now time.Time
+	// until is when a quarantine that begins now ends.
+	until metav1.Time
+	// unrecorded maps the reported IPs that no pool has in quarantine yet to the MACs that use them.
+	unrecorded map[string]string
+	// perMAC counts the quarantined IPs of each foreign host, over all pools.
+	perMAC map[string]int
+}
+
+// active returns a copy of the conflicts in a pool's status whose quarantine has not ended.
+func (p *conflictPlanner) active(pool *v1beta1.IPAddressPool) []v1beta1.AddressConflict {
+	return slices.DeleteFunc(slices.Clone(pool.Status.Conflicts), func(c v1beta1.AddressConflict) bool {
+		return c.Until == nil || !c.Until.After(p.now)
+	})
+}
+
+// addUnrecorded appends the unrecorded conflicts that are in a pool to its list, as far as the limits allow.
+func (p *conflictPlanner) addUnrecorded(list []v1beta1.AddressConflict, pool *model.Pool) []v1beta1.AddressConflict {
+	for _, address := range slices.Sorted(maps.Keys(p.unrecorded)) {
+		ip, err := netip.ParseAddr(address)
+		if err != nil || !pool.Contains(ip) {
+			continue
+		}
+		mac := p.unrecorded[address]
+		if p.perMAC[mac] >= maxConflictsPerMAC || len(list) >= maxConflictsPerPool {
+			continue
+		}
+		p.perMAC[mac]++
+		list = append(list, v1beta1.AddressConflict{Address: address, MAC: mac, Until: &p.until})
+	}
+	return list
+}
+
+// reportedConflicts maps each IP that a speaker has found in use by a foreign host to the MAC of that host.
+//
+// It ignores the conflicts of a Service for which another node answers without a conflict. That node is then the host
+// that was found: the two speakers do not understand each other, as during some upgrades.
+func reportedConflicts(statuses []*v1beta1.ServiceL2Status) map[string]string {
+	answered := map[model.ServiceKey]bool{}
+	for _, s := range statuses {
+		if len(s.Status.Interfaces) > 0 && len(s.Status.Conflicts) == 0 {
+			answered[reportedService(s)] = true
+		}
+	}
+	macs := map[string]string{}
+	for _, s := range statuses {
+		if answered[reportedService(s)] {
+			continue
+		}
 		for _, c := range s.Status.Conflicts {
-			if ip, err := netip.ParseAddr(c.Address); err == nil && len(s.Status.Interfaces) > 0 {
+			macs[c.Address] = max(macs[c.Address], c.MAC) // the same choice in any order
+		}
+	}
+	return macs
+}
+
+// partialConflicts returns the IPs that foreign hosts use, for the Services whose owners announce their other IPs.
+func partialConflicts(statuses []*v1beta1.ServiceL2Status) map[model.ServiceKey][]netip.Addr {
+	out := map[model.ServiceKey][]netip.Addr{}
+	for _, s := range statuses {
+		if len(s.Status.Interfaces) == 0 {
+			continue // the node answers for none of the IPs
+		}
+		key := reportedService(s)
+		for _, c := range s.Status.Conflicts {
+			if ip, err := netip.ParseAddr(c.Address); err == nil {
 				out[key] = append(out[key], ip)
 			}
 		}

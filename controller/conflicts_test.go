@@ -17,17 +17,17 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// reportConflicts has a speaker report that machine has these addresses.
-func reportConflicts(machine string, addresses ...string) *v1beta1.ServiceL2Status {
-	s := &v1beta1.ServiceL2Status{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: machine}}
+// reportConflicts has a speaker report that host has these addresses.
+func reportConflicts(host string, addresses ...string) *v1beta1.ServiceL2Status {
+	s := &v1beta1.ServiceL2Status{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: host}}
 	for _, a := range addresses {
-		s.Status.Conflicts = append(s.Status.Conflicts, v1beta1.AddressConflict{Address: a, MAC: machine})
+		s.Status.Conflicts = append(s.Status.Conflicts, v1beta1.AddressConflict{Address: a, MAC: host})
 	}
 	return s
 }
 
-// TestConflicts: an address that another machine uses is taken from its Service, and not given
-// out again until its time has passed. One machine cannot take all.
+// TestConflicts: an address that another host uses is taken from its Service, and not given
+// out again until its time has passed. One host cannot take all.
 func TestConflicts(t *testing.T) {
 	t.Parallel()
 	main := pool("main")
@@ -41,13 +41,13 @@ func TestConflicts(t *testing.T) {
 	objs := snapshot.Objects{Pools: []*v1beta1.IPAddressPool{main}}
 	objs.Services = append(objs.Services, web)
 	now := time.Unix(1_800_000_000, 0)
-	const setAside = 10 * time.Minute
+	const quarantine = 10 * time.Minute
 	// after returns what the pool sets aside and the address of the Service, once all is written.
 	after := func(d time.Duration) (aside []string, has string, again time.Duration) {
 		t.Helper()
 		now = now.Add(d)
 		snap, _ := snapshot.Build(objs, snapshot.Options{Namespace: ns})
-		writes, again := conflicts(objs, snap.Pools, setAside, now)
+		writes, again := planConflicts(objs, snap.Pools, quarantine, now)
 		for _, w := range writes {
 			next := w.Object.DeepCopyObject().(*v1beta1.IPAddressPool)
 			next.Status.Conflicts = nil // a merge patch replaces lists
@@ -56,7 +56,7 @@ func TestConflicts(t *testing.T) {
 			}
 			objs.Pools = []*v1beta1.IPAddressPool{next}
 		}
-		if more, _ := conflicts(objs, snap.Pools, setAside, now); len(more) > 0 {
+		if more, _ := planConflicts(objs, snap.Pools, quarantine, now); len(more) > 0 {
 			t.Errorf("written again: %s", more[0].Patch)
 		}
 		for _, c := range objs.Pools[0].Status.Conflicts {
@@ -76,32 +76,40 @@ func TestConflicts(t *testing.T) {
 		}
 	}
 	want("no conflict", 0, "[192.0.2.0]")
-	answers := &v1beta1.ServiceL2Status{Status: v1beta1.ServiceL2StatusStatus{Node: "a", Interfaces: []v1beta1.InterfaceInfo{{Name: "eth0"}}}}
+	answers := &v1beta1.ServiceL2Status{
+		Status: v1beta1.ServiceL2StatusStatus{Node: "a", Interfaces: []v1beta1.InterfaceInfo{{Name: "eth0"}}},
+	}
 	objs.L2Statuses = []*v1beta1.ServiceL2Status{reportConflicts("m1", "192.0.2.0"), answers}
-	want("the other machine is a node that answers for the Service", 0, "[192.0.2.0]")
+	want("the other host is a node that answers for the Service", 0, "[192.0.2.0]")
 	objs.L2Statuses = []*v1beta1.ServiceL2Status{reportConflicts("m1", "192.0.2.0")}
 	want("a conflict", 0, "[192.0.2.1]", "192.0.2.0 m1")
 	objs.L2Statuses = nil
-	want("the speaker reports nothing any more", setAside-time.Second, "[192.0.2.1]", "192.0.2.0 m1")
+	want("the speaker reports nothing any more", quarantine-time.Second, "[192.0.2.1]", "192.0.2.0 m1")
 	want("the time has passed", time.Second, "[192.0.2.0]") // the Service has not been written
 	objs.L2Statuses = []*v1beta1.ServiceL2Status{
-		reportConflicts("m1", "192.0.2.0", "192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4", "203.0.113.1"), reportConflicts("m2", "192.0.2.9"),
+		reportConflicts("m1", "192.0.2.0", "192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4", "203.0.113.1"),
+		reportConflicts("m2", "192.0.2.9"),
 	}
 	all := []string{"192.0.2.0 m1", "192.0.2.1 m1", "192.0.2.2 m1", "192.0.2.3 m1", "192.0.2.9 m2"}
-	want("a machine that answers for every address", 0, "[192.0.2.4]", all...)
-	want("and goes on", setAside, "[192.0.2.4]", all...)
+	want("a host that answers for every address", 0, "[192.0.2.4]", all...)
+	want("and goes on", quarantine, "[192.0.2.4]", all...)
 
 	objs.Pools[0].Status.Conflicts = nil
-	objs.L2Statuses = []*v1beta1.ServiceL2Status{reportConflicts("m1", "192.0.2.0"), {Status: v1beta1.ServiceL2StatusStatus{
-		Node: "n2", ServiceName: objs.L2Statuses[0].Status.ServiceName, ServiceNamespace: objs.L2Statuses[0].Status.ServiceNamespace,
-		Interfaces: []v1beta1.InterfaceInfo{{Name: "eth0"}},
-	}}}
+	objs.L2Statuses = []*v1beta1.ServiceL2Status{
+		reportConflicts("m1", "192.0.2.0"),
+		{Status: v1beta1.ServiceL2StatusStatus{
+			Node:             "n2",
+			ServiceName:      objs.L2Statuses[0].Status.ServiceName,
+			ServiceNamespace: objs.L2Statuses[0].Status.ServiceNamespace,
+			Interfaces:       []v1beta1.InterfaceInfo{{Name: "eth0"}},
+		}},
+	}
 	want("a node that the speaker does not know answers", 0, "[192.0.2.0]")
 	objs.L2Statuses = nil
 	for i := range 30 {
 		objs.L2Statuses = append(objs.L2Statuses, reportConflicts(fmt.Sprint("m", i), fmt.Sprint("192.0.2.", i)))
 	}
-	if aside, _, _ := after(0); len(aside) != mostOfPool {
-		t.Errorf("with 30 machines, %d addresses are set aside, not %d", len(aside), mostOfPool)
+	if aside, _, _ := after(0); len(aside) != maxConflictsPerPool {
+		t.Errorf("with 30 hosts, %d addresses are set aside, not %d", len(aside), maxConflictsPerPool)
 	}
 }

@@ -5,9 +5,7 @@ package controller
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,17 +13,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/uuid"
-	"k8s.io/client-go/rest"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
-	"github.com/heraldlb/herald/internal/core/deadnode"
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -34,140 +26,74 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// reader is where the controller reads the cluster; *kube.Cluster is one.
+const (
+	// allocationInterval is the shortest time between two reconciles. It is short, so that a new Service hardly waits
+	// for the reconcile that the previous Service's writes have triggered.
+	allocationInterval = 20 * time.Millisecond
+	// burstWrites is the number of writes in one reconcile from which on the loop is throttled.
+	burstWrites = 16
+)
+
+// reader reads the cluster from caches. *kube.Cluster implements it.
 type reader interface {
-	// Read returns a complete reading, or an error: then nothing may be
-	// changed. The objects are shared and may not be changed.
+	// Read returns a complete snapshot. After an error nothing may be changed. The objects are shared, and must not be
+	// modified.
 	Read(ctx context.Context) (snapshot.Objects, error)
-	// CatchUp returns when Read is at least as new as the API server was when
-	// it was called.
+	// CatchUp returns when Read is at least as new as the API server was at the time of the call.
 	CatchUp(ctx context.Context) error
 }
 
-// writer carries out writes; *kube.Writer is one.
+// writer sends the writes that assign IPs. *kube.Writer implements it.
 type writer interface {
-	// TakeOver makes this replica the only one that can begin to move
-	// addresses. What the one before it has begun is Underway. It may be
-	// called again.
+	// TakeOver makes this replica the only one that can start changing IPs. What the previous leader has started is
+	// then InFlight. It is idempotent.
 	TakeOver(ctx context.Context) error
-	// ResolveInFlight finds out what has become of writes that were not answered for
-	// certain; the next Read shows it. After an error there may be no plan.
+	// ResolveInFlight finds out the outcome of writes without a definite response; the next Read shows it. After an
+	// error no plan may be made.
 	ResolveInFlight(ctx context.Context) error
-	// InFlight returns the writes that may still be carried out.
+	// InFlight returns the writes that may still take effect.
 	InFlight() []status.InFlight
-	// Apply returns when all writes have been answered. A failed one does not
-	// stop the others. The next Read shows the effect of those that succeeded.
-	// journal.ErrLost means that another replica has taken over.
+	// Apply returns when all requests have finished. A failed one does not stop the others. The next Read shows the
+	// effect of those that succeeded. journal.ErrLost means that another replica has taken over.
 	Apply(ctx context.Context, writes []status.Write) kube.Outcome
 }
 
-// Controller is one replica.
+// Controller is the main loop of a replica, which assigns IPs to Services while the replica is the leader.
 type Controller struct {
 	opts    Options
 	log     *slog.Logger
 	metrics *telemetry.Metrics
-	page    telemetry.PlanPage
+	// page serves the latest plan at /debug/plan.
+	page telemetry.PlanPage
 
 	cluster reader
 	writer  writer
-	direct  client.Client // not cached
 	guard   *guard
 	memory  *memory
 
+	// leading means that this replica has become the leader. Other goroutines read it.
 	leading atomic.Bool
-	applied atomic.Bool // this replica has carried out a plan
-	// caughtUp: nothing that other leaders have done is unknown.
+	// applied means that this replica has applied a plan without an error. Other goroutines read it.
+	applied atomic.Bool
+	// caughtUp means that this replica holds the journal, and that its caches show all that previous leaders wrote.
 	caughtUp bool
-	// resign ends the leadership, and with it the program.
+	// resign ends the leadership, and with it the process.
 	resign context.CancelCauseFunc
 
-	// unknown is the last error that the ConfigurationState tells of.
-	unknown string
+	// reportedError is the error that the ConfigurationState currently shows, or empty; see reportUnreadable.
+	reportedError string
 }
 
-// Run runs a replica until ctx is done.
-func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) error {
-	if err := o.validate(); err != nil {
-		return err
-	}
-	// The signals start the rounds of the loops. They exist before all parts, so each part is whole when it is made.
-	addresses, announced, granted := latest.NewSignal(), latest.NewSignal(), latest.NewSignal()
-	died, left := latest.NewSignal(), latest.NewSignal()
-	cluster, err := kube.New(kube.Options{
-		Config: cfg, Namespace: o.Namespace, Kinds: kube.ControllerKinds(), UserAgent: "herald-controller", Logger: log,
-		Changed: func(k kube.Kind) {
-			if k.Speaker {
-				died.Notify()
-				left.Notify()
-			}
-			if !k.Report {
-				addresses.Notify()
-				granted.Notify()
-			}
-			announced.Notify()
-		},
+func (c *Controller) loop(trigger latest.Signal) *kube.Loop {
+	return kube.NewLoop(kube.LoopOptions{
+		Signal:   trigger,
+		Sync:     c.reconcile,
+		Interval: allocationInterval,
+		Logger:   c.log,
 	})
-	if err != nil {
-		return err
-	}
-	eventsFrom, stopEvents, err := newEvents(cluster.Client())
-	if err != nil {
-		return err
-	}
-	defer stopEvents()
-	// Its reads are not cached. It knows the kinds of Kubernetes, and not Herald's own.
-	direct, err := client.New(cluster.Client().Config, client.Options{HTTPClient: cluster.Client().HTTP})
-	if err != nil {
-		return fmt.Errorf("make the client: %w", err)
-	}
-	of := func(component string) *slog.Logger { return log.With(telemetry.KeyComponent, component) }
-	metrics, records := telemetry.NewControllerMetrics(cluster.Behind), cluster.NewJournal(holder())
-	c := &Controller{
-		opts: o, log: log, metrics: metrics, cluster: cluster, direct: direct,
-		writer: cluster.NewWriter(eventsFrom(api.EventSourceController), metrics.Client, log, records),
-		memory: &memory{window: o.RememberAddresses, store: records}, guard: &guard{definitions: cluster.Definitions()},
-	}
-	told := &announcements{
-		opts: o, cluster: cluster, unreachable: &metrics.Unreachable, writer: cluster.NewWriter(eventsFrom(api.EventSourceSpeaker), metrics.Client, log, nil),
-	}
-	tasks := c.tasks(cluster, kube.NewLoop(kube.LoopOptions{Signal: addresses, Sync: c.sync, Interval: interval, Logger: log}))
-	tasks = append(tasks, task{work: told.loop(announced, of("announcements")).Run, leaderOnly: true})
-	sweep := &sweeper{namespace: o.Namespace, cluster: cluster, client: cluster.Client(), writer: cluster.NewWriter(nil, metrics.Client, log, nil)}
-	tasks = append(tasks, task{work: sweep.loop(left, of("sweep")).Run, leaderOnly: true})
-	if o.SpeakerSecretsRole != "" {
-		role := types.NamespacedName{Namespace: o.Namespace, Name: o.SpeakerSecretsRole}
-		rights := &passwordRights{role: role, cluster: cluster, client: direct, log: of("passwords")}
-		tasks = append(tasks, task{work: rights.loop(granted).Run, leaderOnly: true})
-	}
-	if o.DeadNodes {
-		dead := &deadNodes{
-			opts: o, log: of("deadnodes"), leading: c.leading.Load, cluster: cluster, client: cluster.Client(),
-			events: eventsFrom(api.EventSourceController), reach: reach, history: deadnode.History{}, said: map[model.NodeName]reason.Code{},
-		}
-		tasks = append(tasks, task{work: kube.NewLoop(kube.LoopOptions{Signal: died, Sync: dead.sync, Logger: dead.log}).Run})
-	}
-	return runReplica(ctx, cluster.Client(), o.Namespace, direct, tasks)
 }
 
-// tasks are what this replica does for the addresses of Services, and what it serves.
-func (c *Controller) tasks(cluster *kube.Cluster, loop *kube.Loop) []task {
-	tasks := []task{
-		{work: cluster.RunCaches},
-		{work: func(ctx context.Context) error { return c.lead(ctx, loop.Run) }, leaderOnly: true},
-		{work: func(ctx context.Context) error {
-			return cluster.Serve(ctx, c.opts.Ports, c.ready, telemetry.Pages(c.metrics.Registry, &c.page))
-		}},
-	}
-	if c.opts.MLSecretName != "" {
-		secret := &gossipSecret{
-			id: types.NamespacedName{Namespace: c.opts.Namespace, Name: c.opts.MLSecretName}, client: c.direct, log: c.log.With(telemetry.KeyComponent, "secret"),
-		}
-		tasks = append(tasks, task{work: secret.loop().Run})
-	}
-	return tasks
-}
-
-// lead runs the loop while this replica leads.
+// lead runs the loop while this replica is the leader. It returns journal.ErrLost if another replica has taken over.
 func (c *Controller) lead(ctx context.Context, loop func(context.Context) error) error {
 	ctx, c.resign = context.WithCancelCause(ctx)
 	defer c.resign(nil)
@@ -180,17 +106,7 @@ func (c *Controller) lead(ctx context.Context, loop func(context.Context) error)
 	return err
 }
 
-// holder names this start of this replica.
-func holder() string {
-	host, err := os.Hostname() // in a cluster: the name of the Pod
-	if err != nil {
-		host = "unknown"
-	}
-	return host + "_" + string(uuid.NewUUID())
-}
-
-// ready says why this replica is not ready; caches have a check of their own. A
-// replica that does not lead is ready to.
+// ready is the readiness check, apart from that of the caches. A standby replica is always ready.
 func (c *Controller) ready() error {
 	if c.leading.Load() && !c.applied.Load() {
 		return errors.New("the first plan has not been applied yet")
@@ -198,48 +114,62 @@ func (c *Controller) ready() error {
 	return nil
 }
 
-const (
-	// burst is the number of writes in a round above which the loop rests afterwards.
-	burst = 16
-	// interval is the shortest time between two rounds. Single Services come one by one, and do not
-	// wait for the round that the writes of the one before lead to.
-	interval = 20 * time.Millisecond
-)
-
-// sync is one round of the loop. After a burst of writes it rests, so that the decisions of
-// a large cluster take half of the time at most: the API server needs the other cores.
-func (c *Controller) sync(ctx context.Context) (time.Duration, error) {
+// reconcile is the Sync function of the main loop. After a burst of writes it pauses, so that planning takes at most
+// half of the time in a large cluster: the API server needs the CPU too.
+func (c *Controller) reconcile(ctx context.Context) (requeueAfter time.Duration, err error) {
 	started := time.Now()
-	out, decided, err := c.round(ctx)
+	out, planningTime, err := c.planAndApply(ctx)
 	c.metrics.Client.ObserveReconcile(time.Since(started), errors.Join(err, out.Err))
-	switch {
-	case errors.Is(out.Err, journal.ErrLost):
+	if errors.Is(out.Err, journal.ErrLost) {
 		c.resign(out.Err)
 		return 0, out.Err
-	case err == nil && out.Err == nil:
+	}
+	if err == nil && out.Err == nil {
 		c.applied.Store(true)
 	}
-	if out.Written >= burst {
+	if out.Written >= burstWrites {
 		select {
 		case <-ctx.Done():
-		case <-time.After(2*decided - time.Since(started)):
+		case <-time.After(2*planningTime - time.Since(started)):
 		}
 	}
-	return out.RequeueAfter, err // what could not be written is logged, and waits on its own
+	return out.RequeueAfter, err // failed writes are logged already, and have their own backoff
 }
 
-// read returns a reading that a plan may be made from: complete, and with
-// everything in it that this leader or one before it has done.
+// planAndApply reads, plans and writes. An error means that no plan was made.
+func (c *Controller) planAndApply(ctx context.Context) (out kube.Outcome, planningTime time.Duration, err error) {
+	objs, err := c.read(ctx)
+	if err != nil {
+		if !c.isTransient(err) {
+			c.reportUnreadable(ctx, err)
+		}
+		return kube.Outcome{}, 0, err
+	}
+	frozenPools, recheckPools, err := c.checkMissingPools(ctx, objs)
+	if err != nil {
+		c.reportUnreadable(ctx, err)
+		return kube.Outcome{}, 0, err
+	}
+	c.reportedError = ""
+
+	started := time.Now()
+	writes, planExpiry := c.plan(objs, frozenPools)
+	planned := time.Now()
+
+	out = c.writer.Apply(ctx, writes)
+	if out.Written > 0 {
+		c.log.Debug("wrote",
+			telemetry.KeyCount, out.Written, "conflicts", out.Conflicts, telemetry.KeyDuration, time.Since(planned))
+	}
+	out.RequeueAfter = kube.Sooner(out.RequeueAfter, kube.Sooner(recheckPools, planExpiry))
+	return out, planned.Sub(started), nil
+}
+
+// read returns a snapshot that is safe to plan from: it is complete, and shows every write of this leader and of the
+// previous ones.
 func (c *Controller) read(ctx context.Context) (snapshot.Objects, error) {
 	if !c.caughtUp {
-		if _, err := c.cluster.Read(ctx); err != nil {
-			return snapshot.Objects{}, err
-		}
-		// In this order: once the old leader can do nothing more, look.
-		if err := c.writer.TakeOver(ctx); err != nil {
-			return snapshot.Objects{}, err
-		}
-		if err := c.cluster.CatchUp(ctx); err != nil {
+		if err := c.takeOver(ctx); err != nil {
 			return snapshot.Objects{}, err
 		}
 		c.caughtUp = true
@@ -250,83 +180,107 @@ func (c *Controller) read(ctx context.Context) (snapshot.Objects, error) {
 	return c.cluster.Read(ctx)
 }
 
-// round reads, plans and writes. It also returns how long the decision took. An error means that there
-// was none.
-func (c *Controller) round(ctx context.Context) (out kube.Outcome, decided time.Duration, err error) {
-	objs, err := c.read(ctx)
-	unsynced := new(kube.NotSyncedError)
-	if waits := errors.As(err, &unsynced); err != nil && len(unsynced.Missing) == 0 && (waits || c.caughtUp) {
-		return out, 0, err // it passes; but a new leader may lack the right to take over
+// takeOver prepares a new leader for its first plan.
+func (c *Controller) takeOver(ctx context.Context) error {
+	if _, err := c.cluster.Read(ctx); err != nil {
+		return err // the caches are not synced yet
 	}
-	var frozen []string
-	var wait time.Duration
-	if err == nil {
-		served := slices.DeleteFunc(slices.Clone(objs.Services), func(s *corev1.Service) bool { return !c.opts.Serves(s) }) // others have other pools
-		frozen, wait, err = c.guard.check(ctx, snapshot.Objects{Pools: objs.Pools, Services: served}, time.Now())
+	// The order matters: first stop the previous leader from starting writes, then wait for those it has made.
+	if err := c.writer.TakeOver(ctx); err != nil {
+		return err
 	}
-	if err != nil {
-		c.reportUnknown(ctx, err)
-		return out, 0, err
+	return c.cluster.CatchUp(ctx)
+}
+
+// isTransient reports whether an error of read is likely to pass by itself, so that the user need not see it. That is
+// not so if a CRD is missing, or if a new leader cannot take over, for example because it lacks a permission.
+func (c *Controller) isTransient(err error) bool {
+	var notSynced *kube.NotSyncedError
+	if errors.As(err, &notSynced) {
+		return len(notSynced.Missing) == 0
 	}
-	c.unknown = ""
-	begun := time.Now()
+	return c.caughtUp
+}
+
+// checkMissingPools asks the guard about the pools of the Services that Herald serves. The Services of other load
+// balancers have other pools.
+func (c *Controller) checkMissingPools(
+	ctx context.Context,
+	objs snapshot.Objects,
+) (frozen []string, requeueAfter time.Duration, err error) {
+	served := slices.DeleteFunc(slices.Clone(objs.Services), func(s *corev1.Service) bool { return !c.opts.Serves(s) })
+	return c.guard.check(ctx, snapshot.Objects{Pools: objs.Pools, Services: served}, time.Now())
+}
+
+// plan decides which IPs the Services get, publishes that as metrics, and returns the writes that bring it about.
+// frozenPools are missing pools whose IPs stay assigned. expiry is how long it is until time alone changes the plan,
+// or 0 if it never does.
+func (c *Controller) plan(objs snapshot.Objects, frozenPools []string) (writes []status.Write, expiry time.Duration) {
+	started := time.Now()
 	snap, problems := snapshot.Build(objs, c.opts.Options)
-	for _, name := range frozen {
+	for _, name := range frozenPools {
 		snap.Pools = append(snap.Pools, model.Pool{Name: name, Frozen: true})
 	}
 	slices.SortFunc(snap.Pools, func(a, b model.Pool) int { return strings.Compare(a.Name, b.Name) })
-	snap.Remembered = c.memory.recall(objs.Services, begun)
+	snap.Remembered = c.memory.update(objs.Services, started)
 	if len(snap.Reservations) > 0 {
-		wait = kube.Sooner(wait, c.memory.ends(begun))
+		expiry = c.memory.nextExpiry(started) // a reservation may be waiting for a remembered IP
 	}
-	planned := dynamic.Plan(snap)
-	plan, at := planned.Result, time.Now()
-	opt := status.ControllerOptions{Namespace: c.opts.Namespace, Now: at, InFlight: c.writer.InFlight(), Pools: snap.Pools}
+
+	result := dynamic.Plan(snap)
+	plan := result.Result
+	now := time.Now()
+	pools := snap.Pools
 	if dynamic.InUse(&snap) {
-		var ends time.Time
-		if opt.Pools, ends = dynamic.Next(&snap, &planned, snapshot.SpeakerObservations(objs), at); !ends.IsZero() {
-			wait = kube.Sooner(wait, ends.Sub(at))
+		var next time.Time
+		pools, next = dynamic.Next(&snap, &result, snapshot.SpeakerObservations(objs), now)
+		if !next.IsZero() {
+			expiry = kube.Sooner(expiry, next.Sub(now))
 		}
 	}
+
 	c.page.Set(func() telemetry.PlanView {
-		return telemetry.PlanView{At: at, Snapshot: &snap, Plan: plan, Problems: problems}
+		return telemetry.PlanView{At: now, Snapshot: &snap, Plan: plan, Problems: problems}
 	})
 	c.metrics.Pools.Set(plan.Pools)
-	c.metrics.Invalid.Set(invalid(problems))
-	writes := status.Controller(objs, plan, problems, opt)
-	decided = time.Since(begun)
-	out = c.writer.Apply(ctx, writes)
-	if out.Written > 0 {
-		c.log.Debug("wrote", telemetry.KeyCount, out.Written, "conflicts", out.Conflicts, telemetry.KeyDuration, time.Since(at))
-	}
-	out.RequeueAfter = kube.Sooner(wait, out.RequeueAfter)
-	return out, decided, nil
+	c.metrics.Invalid.Set(invalidObjects(problems))
+
+	writes = status.Controller(objs, plan, problems, status.ControllerOptions{
+		Namespace: c.opts.Namespace,
+		Now:       now,
+		InFlight:  c.writer.InFlight(),
+		Pools:     pools,
+	})
+	return writes, expiry
 }
 
-// invalid lists the objects that have an error.
-func invalid(problems []snapshot.Problem) []telemetry.Invalid {
-	var out []telemetry.Invalid
+// invalidObjects lists the objects whose problem is an error, for the metrics.
+func invalidObjects(problems []snapshot.Problem) []telemetry.Invalid {
+	var invalid []telemetry.Invalid
 	for _, p := range problems {
 		if !p.Reason.Good() {
-			out = append(out, telemetry.Invalid{Kind: p.Kind, Name: p.Name, Reason: string(p.Reason.Code)})
+			invalid = append(invalid, telemetry.Invalid{Kind: p.Kind, Name: p.Name, Reason: string(p.Reason.Code)})
 		}
 	}
-	return out
+	return invalid
 }
 
-// reportUnknown says in the ConfigurationState, once, that the configuration
-// cannot be read. It is the only thing written in that state.
-func (c *Controller) reportUnknown(ctx context.Context, cause error) {
-	if cause.Error() == c.unknown {
+// reportUnreadable writes to the controller's ConfigurationState why the configuration cannot be read, once for each
+// error. Nothing else is written in that state.
+func (c *Controller) reportUnreadable(ctx context.Context, cause error) {
+	if cause.Error() == c.reportedError {
 		return
 	}
-	// There is no reading of it, either. If it does not exist yet, the log and /readyz say why.
-	own := &v1beta1.ConfigurationState{ObjectMeta: metav1.ObjectMeta{Namespace: c.opts.Namespace, Name: api.ComponentController}}
-	opt := status.ControllerOptions{Namespace: c.opts.Namespace, Now: time.Now()}
-	if w, ok := status.ControllerState([]*v1beta1.ConfigurationState{own}, nil, cause, opt); ok {
-		if out := c.writer.Apply(ctx, []status.Write{w}); out.Written == 0 {
-			return
+	// The ConfigurationState cannot be read either, so assume that it exists. If not, the log and /readyz say why.
+	own := &v1beta1.ConfigurationState{
+		ObjectMeta: metav1.ObjectMeta{Namespace: c.opts.Namespace, Name: api.ComponentController},
+	}
+	opts := status.ControllerOptions{Namespace: c.opts.Namespace, Now: time.Now()}
+	if write, needed := status.ControllerState([]*v1beta1.ConfigurationState{own}, nil, cause, opts); needed {
+		out := c.writer.Apply(ctx, []status.Write{write})
+		if out.Written == 0 {
+			return // try again in the next reconcile
 		}
 	}
-	c.unknown = cause.Error()
+	c.reportedError = cause.Error()
 }

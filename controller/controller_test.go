@@ -45,7 +45,7 @@ type fakeCluster struct {
 	written  []string // kind and name
 	outcome  kube.Outcome
 	steps    []string // other requests
-	underway []status.InFlight
+	inFlight []status.InFlight
 	fail     map[string]error
 }
 
@@ -53,8 +53,8 @@ func (f *fakeCluster) Read(context.Context) (snapshot.Objects, error) { return f
 
 func (f *fakeCluster) CatchUp(context.Context) error         { return f.step("catch up") }
 func (f *fakeCluster) TakeOver(context.Context) error        { return f.step("take over") }
-func (f *fakeCluster) ResolveInFlight(context.Context) error { return f.step("settle") }
-func (f *fakeCluster) InFlight() []status.InFlight           { return f.underway }
+func (f *fakeCluster) ResolveInFlight(context.Context) error { return f.step("resolve") }
+func (f *fakeCluster) InFlight() []status.InFlight           { return f.inFlight }
 
 func (f *fakeCluster) step(what string) error {
 	f.steps = append(f.steps, what)
@@ -78,22 +78,31 @@ func (f *fakeCluster) take() []string {
 
 func newController(f *fakeCluster) *Controller {
 	return &Controller{
-		opts: Options{Options: snapshot.Options{Namespace: ns}}, log: discard(), metrics: telemetry.NewControllerMetrics(nil),
-		cluster: f, writer: f, guard: &guard{definitions: &fakeDefinitions{}},
-		memory: &memory{},
+		opts:    Options{Options: snapshot.Options{Namespace: ns}},
+		log:     discard(),
+		metrics: telemetry.NewControllerMetrics(nil),
+		cluster: f,
+		writer:  f,
+		guard:   &guard{definitions: &fakeDefinitions{}},
+		memory:  &memory{},
 	}
 }
 
 func pool(name string) *v1beta1.IPAddressPool {
 	return &v1beta1.IPAddressPool{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}, Spec: v1beta1.IPAddressPoolSpec{Addresses: []string{"192.0.2.0/28"}},
+		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name},
+		Spec:       v1beta1.IPAddressPoolSpec{Addresses: []string{"192.0.2.0/28"}},
 	}
 }
 
 func service(name, fromPool string) *corev1.Service {
 	s := &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, ResourceVersion: "1"},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.96.0.1", ClusterIPs: []string{"10.96.0.1"}},
+		Spec: corev1.ServiceSpec{
+			Type:       corev1.ServiceTypeLoadBalancer,
+			ClusterIP:  "10.96.0.1",
+			ClusterIPs: []string{"10.96.0.1"},
+		},
 	}
 	if fromPool != "" {
 		s.Annotations = map[string]string{"metallb.io/ip-allocated-from-pool": fromPool}
@@ -102,17 +111,22 @@ func service(name, fromPool string) *corev1.Service {
 	return s
 }
 
-func TestSyncPlansAndWrites(t *testing.T) {
+func TestReconcilePlansAndWrites(t *testing.T) {
 	t.Parallel()
-	f := &fakeCluster{objs: snapshot.Objects{Pools: []*v1beta1.IPAddressPool{pool("main")}, Services: []*corev1.Service{service("web", "")}}}
+	f := &fakeCluster{
+		objs: snapshot.Objects{
+			Pools:    []*v1beta1.IPAddressPool{pool("main")},
+			Services: []*corev1.Service{service("web", "")},
+		},
+	}
 	c := newController(f)
 	c.leading.Store(true)
 	if c.ready() == nil {
 		t.Error("a leader is ready before its first plan")
 	}
-	again, err := c.sync(t.Context())
+	again, err := c.reconcile(t.Context())
 	if again != 0 || err != nil {
-		t.Errorf("sync: again in %v, error %v", again, err)
+		t.Errorf("reconcile: again in %v, error %v", again, err)
 	}
 	if diff := cmp.Diff([]string{"web", "main", "controller"}, f.take()); diff != "" {
 		t.Errorf("written (-want +got):\n%s", diff)
@@ -125,11 +139,11 @@ func TestSyncPlansAndWrites(t *testing.T) {
 	}
 }
 
-func TestSyncChangesNothingWithoutACompleteReading(t *testing.T) {
+func TestReconcileChangesNothingWithoutACompleteSnapshot(t *testing.T) {
 	t.Parallel()
 	f := &fakeCluster{err: &kube.NotSyncedError{Waiting: []string{"Service"}}}
 	c := newController(f)
-	if _, err := c.sync(t.Context()); !errors.As(err, new(*kube.NotSyncedError)) {
+	if _, err := c.reconcile(t.Context()); !errors.As(err, new(*kube.NotSyncedError)) {
 		t.Errorf("error %v, want NotSyncedError", err)
 	}
 	if got := f.take(); got != nil {
@@ -139,7 +153,7 @@ func TestSyncChangesNothingWithoutACompleteReading(t *testing.T) {
 	// A missing kind is worth saying so, once, in the ConfigurationState.
 	f.err = &kube.NotSyncedError{Missing: []string{"IPAddressPool.metallb.io"}}
 	for range 3 {
-		_, _ = c.sync(t.Context())
+		_, _ = c.reconcile(t.Context())
 	}
 	if diff := cmp.Diff([]string{"controller"}, f.take()); diff != "" {
 		t.Errorf("written (-want +got):\n%s", diff)
@@ -149,13 +163,16 @@ func TestSyncChangesNothingWithoutACompleteReading(t *testing.T) {
 	}
 }
 
-// TestSyncSaysWhyItCannotTakeOver: no Service gets an address then, and users do not read the log of the controller.
-func TestSyncSaysWhyItCannotTakeOver(t *testing.T) {
+// TestReconcileSaysWhyItCannotTakeOver: no Service gets an address then, and users do not read the log of the
+// controller.
+func TestReconcileSaysWhyItCannotTakeOver(t *testing.T) {
 	t.Parallel()
-	f := &fakeCluster{fail: map[string]error{"take over": errors.New("write to ConfigMap herald/herald-allocations: forbidden")}}
+	f := &fakeCluster{
+		fail: map[string]error{"take over": errors.New("write to ConfigMap herald/herald-allocations: forbidden")},
+	}
 	c := newController(f)
 	for range 3 {
-		if _, err := c.sync(t.Context()); err == nil {
+		if _, err := c.reconcile(t.Context()); err == nil {
 			t.Error("no error, so it would not be tried again")
 		}
 	}
@@ -164,21 +181,21 @@ func TestSyncSaysWhyItCannotTakeOver(t *testing.T) {
 	}
 	// A leader that cannot look after its writes tries again, and that is all.
 	f.fail = nil
-	_, _ = c.sync(t.Context())
+	_, _ = c.reconcile(t.Context())
 	f.take()
-	f.fail = map[string]error{"settle": errors.New("timeout")}
-	if _, err := c.sync(t.Context()); err == nil || f.take() != nil {
+	f.fail = map[string]error{"resolve": errors.New("timeout")}
+	if _, err := c.reconcile(t.Context()); err == nil || f.take() != nil {
 		t.Errorf("error %v, want one, and no write", err)
 	}
 }
 
-func TestSyncGoesOnWhenAWriteFails(t *testing.T) {
+func TestReconcileGoesOnWhenAWriteFails(t *testing.T) {
 	t.Parallel()
 	f := &fakeCluster{outcome: kube.Outcome{Failed: 1, Err: errors.New("refused"), RequeueAfter: time.Second}}
 	c := newController(f)
-	again, err := c.sync(t.Context())
+	again, err := c.reconcile(t.Context())
 	if again != time.Second || err != nil {
-		t.Errorf("sync: again in %v, error %v; want 1s and no error: the writer paces it", again, err)
+		t.Errorf("reconcile: again in %v, error %v; want 1s and no error: the writer paces it", again, err)
 	}
 }
 
@@ -207,18 +224,37 @@ func TestGuard(t *testing.T) {
 	}{
 		{name: "no pool is missing", service: service("a", "main"), pools: []*v1beta1.IPAddressPool{pool("main")}},
 		{name: "no pool at all", service: service("a", "main")},
-		{name: "a user deleted it", service: service("a", "gone"), pools: []*v1beta1.IPAddressPool{pool("main")}, asked: true},
-		{name: "the definition is gone", service: service("a", "gone"), pools: []*v1beta1.IPAddressPool{pool("main")}, asked: true,
-			answer: fakeDefinitions{err: errors.New("gone")}},
-		{name: "it may come back", service: service("a", "gone"), pools: []*v1beta1.IPAddressPool{pool("main")}, asked: true,
-			answer: fakeDefinitions{back: time.Minute}, frozen: []string{"gone"}},
+		{
+			name:    "a user deleted it",
+			service: service("a", "gone"),
+			pools:   []*v1beta1.IPAddressPool{pool("main")},
+			asked:   true,
+		},
+		{
+			name:    "the definition is gone",
+			service: service("a", "gone"),
+			pools:   []*v1beta1.IPAddressPool{pool("main")},
+			asked:   true,
+			answer:  fakeDefinitions{err: errors.New("gone")},
+		},
+		{
+			name:    "it may come back",
+			service: service("a", "gone"),
+			pools:   []*v1beta1.IPAddressPool{pool("main")},
+			asked:   true,
+			answer:  fakeDefinitions{back: time.Minute},
+			frozen:  []string{"gone"},
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			// It has not just gone: see TestGuardWaitsForMore.
 			g := &guard{definitions: &tt.answer, missing: map[string]bool{"gone": true}}
-			frozen, again, err := g.check(t.Context(), snapshot.Objects{Pools: tt.pools, Services: []*corev1.Service{tt.service}}, now)
+			frozen, again, err := g.check(t.Context(), snapshot.Objects{
+				Pools:    tt.pools,
+				Services: []*corev1.Service{tt.service},
+			}, now)
 			if diff := cmp.Diff(tt.frozen, frozen); diff != "" {
 				t.Errorf("frozen (-want +got):\n%s", diff)
 			}
@@ -236,7 +272,8 @@ func TestGuardIgnoresInventedPools(t *testing.T) {
 	without := service("none", "x")
 	without.Status.LoadBalancer.Ingress = nil
 	services := []*corev1.Service{service("many", "a,b,c,d"), without}
-	if diff := cmp.Diff(map[string]bool{"a": true, "b": true}, missingPools(services, map[string]bool{"main": true})); diff != "" {
+	if diff := cmp.Diff(map[string]bool{"a": true, "b": true},
+		missingPools(services, map[string]bool{"main": true})); diff != "" {
 		t.Errorf("missing (-want +got):\n%s", diff)
 	}
 }
@@ -258,26 +295,26 @@ func TestGuardWaitsForMore(t *testing.T) {
 	tests := map[string][]step{
 		"all go": {
 			{0, "abcd", answer{}},
-			{time.Minute, "bcd", answer{[]string{"a"}, grace}},
-			{time.Second, "cd", answer{[]string{"a", "b"}, grace}},
-			{time.Second, "cd", answer{[]string{"a", "b"}, grace - time.Second}},
-			{0, "c", answer{[]string{"a", "b"}, grace}}, // no Service has an address of d
-			{time.Second, "", answer{}},                 // nothing changes without pools
-			{time.Hour, "b", answer{[]string{"a", "c"}, grace}},
+			{time.Minute, "bcd", answer{[]string{"a"}, deletionGrace}},
+			{time.Second, "cd", answer{[]string{"a", "b"}, deletionGrace}},
+			{time.Second, "cd", answer{[]string{"a", "b"}, deletionGrace - time.Second}},
+			{0, "c", answer{[]string{"a", "b"}, deletionGrace}}, // no Service has an address of d
+			{time.Second, "", answer{}},                         // nothing changes without pools
+			{time.Hour, "b", answer{[]string{"a", "c"}, deletionGrace}},
 			{time.Second, "abc", answer{}},
 		},
 		"one goes": {
 			{0, "abc", answer{}},
-			{time.Minute, "ac", answer{[]string{"b"}, grace}},
-			{grace - 1, "ac", answer{[]string{"b"}, 1}},
+			{time.Minute, "ac", answer{[]string{"b"}, deletionGrace}},
+			{deletionGrace - 1, "ac", answer{[]string{"b"}, 1}},
 			{1, "ac", answer{}},
 			{time.Minute, "ac", answer{}},
 			{0, "abc", answer{}},
-			{0, "ac", answer{[]string{"b"}, grace}},
+			{0, "ac", answer{[]string{"b"}, deletionGrace}},
 		},
 		"it went before this replica led": {
-			{0, "bc", answer{[]string{"a"}, grace}},
-			{grace, "bc", answer{}},
+			{0, "bc", answer{[]string{"a"}, deletionGrace}},
+			{deletionGrace, "bc", answer{}},
 		},
 	}
 	for name, steps := range tests {
@@ -303,14 +340,19 @@ func TestGuardWaitsForMore(t *testing.T) {
 	}
 }
 
-func TestSyncKeepsAddressesWhileThePoolsComeBack(t *testing.T) {
+func TestReconcileKeepsAddressesWhileThePoolsComeBack(t *testing.T) {
 	t.Parallel()
-	f := &fakeCluster{objs: snapshot.Objects{Pools: []*v1beta1.IPAddressPool{pool("main")}, Services: []*corev1.Service{service("web", "other")}}}
+	f := &fakeCluster{
+		objs: snapshot.Objects{
+			Pools:    []*v1beta1.IPAddressPool{pool("main")},
+			Services: []*corev1.Service{service("web", "other")},
+		},
+	}
 	c := newController(f)
 	c.guard.definitions = &fakeDefinitions{back: kube.ReinstallGrace}
-	again, err := c.sync(t.Context())
+	again, err := c.reconcile(t.Context())
 	if err != nil || again != kube.ReinstallGrace {
-		t.Errorf("again in %v, error %v; want a look when the definition has settled", again, err)
+		t.Errorf("again in %v, error %v; want a look when the definition is no longer new", again, err)
 	}
 	page := planPage(c)
 	if !strings.Contains(page, `"AddressKept"`) || strings.Contains(page, `"Cleared": [`) {
@@ -325,7 +367,9 @@ func TestOptions(t *testing.T) {
 		t.Errorf("good options: %v", err)
 	}
 	for what, change := range map[string]func(*Options){
-		"--namespace (or METALLB_NAMESPACE) is required: the namespace of Herald": func(o *Options) { o.Namespace = "" },
+		"--namespace (or METALLB_NAMESPACE) is required: the namespace of Herald": func(o *Options) {
+			o.Namespace = ""
+		},
 	} {
 		o := good
 		change(&o)
@@ -340,11 +384,15 @@ func TestGuardInFirstMinute(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	for age, want := range map[time.Duration]int{5 * time.Second: 0, time.Hour: 1} {
-		g, gone := &guard{definitions: &fakeDefinitions{back: kube.ReinstallGrace - 10*time.Second}}, pool("gone")
+		g := &guard{definitions: &fakeDefinitions{back: kube.ReinstallGrace - 10*time.Second}}
+		gone := pool("gone")
 		gone.CreationTimestamp.Time = now.Add(-age)
-		objs := snapshot.Objects{Pools: []*v1beta1.IPAddressPool{pool("main"), gone}, Services: []*corev1.Service{service("a", "gone")}}
+		objs := snapshot.Objects{
+			Pools:    []*v1beta1.IPAddressPool{pool("main"), gone},
+			Services: []*corev1.Service{service("a", "gone")},
+		}
 		var frozen []string
-		for _, at := range []time.Duration{-grace, -grace, 0} {
+		for _, at := range []time.Duration{-deletionGrace, -deletionGrace, 0} {
 			frozen, _, _ = g.check(t.Context(), objs, now.Add(at))
 			objs.Pools = objs.Pools[:1]
 		}

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -24,187 +25,237 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
+	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
 const (
-	// reachTime is how long the leader tries to reach a node. The other replicas try for longer: so the leader is first, and
-	// they have something to do only if it was on the dead node.
-	reachTime        = 400 * time.Millisecond
-	standbyReachTime = 2 * reachTime
-	// watchInterval is how often the controller looks again while a node is dead, or seems so.
-	watchInterval = time.Second
-	// patchTimeout bounds one request.
-	patchTimeout = 5 * time.Second
-	// asksAtMost bounds the plans of one round: more nodes may die while the controller tries to reach the first ones.
-	asksAtMost = 5
-	// podWriters is how many Pods are written at once.
-	podWriters = 16
+	// leaderProbeTimeout is how long the leader waits for a node to answer a probe. Standby replicas wait longer, so
+	// the leader acts first, and they have work only if the leader was on the dead node.
+	leaderProbeTimeout  = 400 * time.Millisecond
+	standbyProbeTimeout = 2 * leaderProbeTimeout
+	// recheckInterval is the time between two reconciles while a node is dead, or seems to be.
+	recheckInterval = time.Second
+	// maxProbePasses bounds how often one reconcile plans and probes. It may take several passes, because more nodes
+	// may fail while the first ones are probed.
+	maxProbePasses = 5
+	// podPatchTimeout bounds the request that patches one Pod.
+	podPatchTimeout = 5 * time.Second
+	// podPatchConcurrency is how many Pods are patched at a time.
+	podPatchConcurrency = 16
 )
 
-// deadNodes marks the Pods of dead nodes not ready, and restores them:
-//
-//	caches -> snapshot.DeadNodes -> deadnode.Plan -> reach -> deadnode.Plan -> Pods
-//
-// It runs on every replica, because the leader may be on the node that dies.
-type deadNodes struct {
-	opts    Options
-	log     *slog.Logger
-	leading func() bool
-	cluster interface {
-		// ReadAll returns a complete reading with the endpoints of all Services.
-		ReadAll(ctx context.Context) (snapshot.Objects, error)
-	}
-	client interface {
-		// PatchStatus patches the status of obj, and replaces obj with the result.
-		PatchStatus(ctx context.Context, obj snapshot.Object, kind types.PatchType, patch []byte) error
-	}
-	events kube.Events
-	reach  func(ctx context.Context, node *corev1.Node, limit time.Duration) bool
-
-	history deadnode.History
-	said    map[model.NodeName]reason.Code // the last event about each dead node
+// statusPatcher patches objects directly. *kube.Client implements it.
+type statusPatcher interface {
+	// PatchStatus patches the status of obj, and replaces obj with the result.
+	PatchStatus(ctx context.Context, obj snapshot.Object, kind types.PatchType, patch []byte) error
 }
 
-// sync is one round.
-func (d *deadNodes) sync(ctx context.Context) (time.Duration, error) {
-	reached := map[model.NodeName]bool{}
-	var plan deadnode.Result
-	nodes := map[model.NodeName]*corev1.Node{}
-	for range asksAtMost {
-		objs, err := d.cluster.ReadAll(ctx)
-		if err != nil {
-			return 0, err
-		}
-		clear(nodes)
-		for _, n := range objs.Nodes {
-			nodes[model.NodeName(n.Name)] = n
-		}
-		s := snapshot.DeadNodes(objs, d.opts.Options, time.Now())
-		s.Reached, s.History = reached, d.history
-		if plan = deadnode.Plan(&s); len(plan.Probe) == 0 {
-			break
-		}
-		d.ask(ctx, nodes, plan.Probe, reached)
+// nodesByName indexes the Nodes of a snapshot.
+type nodesByName map[model.NodeName]*corev1.Node
+
+// deadNodes marks the Pods of dead nodes not ready, and restores them when the nodes recover:
+//
+//	caches -> snapshot.DeadNodes -> deadnode.Plan -> probe -> deadnode.Plan -> Pods
+//
+// It runs on every replica, because the leader may be on the node that fails.
+type deadNodes struct {
+	opts Options
+	log  *slog.Logger
+	// leading reports whether this replica is the leader.
+	leading func() bool
+	cluster reportReader
+	client  statusPatcher
+	events  kube.Events
+	// probe is probeNode, except in tests.
+	probe func(ctx context.Context, node *corev1.Node, timeout time.Duration) bool
+
+	history deadnode.History
+	// lastEvent holds the reason of the last event about each dead node, so that it is not repeated.
+	lastEvent map[model.NodeName]reason.Code
+}
+
+func (d *deadNodes) loop(trigger latest.Signal) *kube.Loop {
+	return kube.NewLoop(kube.LoopOptions{Signal: trigger, Sync: d.reconcile, Logger: d.log})
+}
+
+// reconcile is the Sync function of the loop.
+func (d *deadNodes) reconcile(ctx context.Context) (requeueAfter time.Duration, err error) {
+	plan, nodes, err := d.plan(ctx)
+	if err != nil {
+		return 0, err
 	}
-	var err error
 	now := time.Now()
-	for i, results := range d.patch(ctx, &plan, now) {
-		err = errors.Join(err, d.note(nodes[plan.Changes[i].Node], plan.Changes[i], results, now))
+	results := d.patchPods(ctx, &plan, now)
+	for i, change := range plan.Changes {
+		err = errors.Join(err, d.finishChange(nodes[change.Node], change, results[i], now))
 	}
-	maps.DeleteFunc(d.history, func(n model.NodeName, _ deadnode.NodeHistory) bool { return nodes[n] == nil })
+	maps.DeleteFunc(d.history, func(node model.NodeName, _ deadnode.NodeHistory) bool { return nodes[node] == nil })
 	if plan.Recheck {
-		return watchInterval, err
+		return recheckInterval, err
 	}
-	clear(d.said)
+	clear(d.lastEvent)
 	return 0, err
 }
 
-// ask tries to reach nodes, all at the same time, and notes the answers. A node that does not exist, or has no address,
-// proves nothing, so it counts as reached.
-func (d *deadNodes) ask(ctx context.Context, nodes map[model.NodeName]*corev1.Node, names []model.NodeName, reached map[model.NodeName]bool) {
-	limit := standbyReachTime
-	if d.leading() {
-		limit = reachTime
+// plan runs deadnode.Plan and the probes that it asks for, until it asks for no more. It also returns the Nodes of the
+// last snapshot.
+func (d *deadNodes) plan(ctx context.Context) (plan deadnode.Result, nodes nodesByName, err error) {
+	reached := map[model.NodeName]bool{}
+	for range maxProbePasses {
+		objs, err := d.cluster.ReadAll(ctx)
+		if err != nil {
+			return deadnode.Result{}, nil, err
+		}
+		nodes = make(nodesByName, len(objs.Nodes))
+		for _, node := range objs.Nodes {
+			nodes[model.NodeName(node.Name)] = node
+		}
+		snap := snapshot.DeadNodes(objs, d.opts.Options, time.Now())
+		snap.Reached = reached
+		snap.History = d.history
+		plan = deadnode.Plan(&snap)
+		if len(plan.Probe) == 0 {
+			break
+		}
+		for i, answered := range d.probeAll(ctx, plan.Probe, nodes) {
+			reached[plan.Probe[i]] = answered
+		}
 	}
-	answers := make([]bool, len(names))
-	var g errgroup.Group
-	for i, name := range names {
-		g.Go(func() error {
-			answers[i] = nodes[name] == nil || d.reach(ctx, nodes[name], limit)
-			return nil
-		})
-	}
-	_ = g.Wait() // they return no errors
-	for i, name := range names {
-		reached[name] = answers[i]
-	}
+	return plan, nodes, nil
 }
 
-// patched is what became of the write to one Pod.
-type patched struct {
-	// version is the new one. Empty: the Pod was deleted, somebody else has changed it, or it was not ready anyway.
+// probeAll probes the named nodes concurrently. The result is parallel to names. A node that does not exist cannot be
+// shown to be dead, so it counts as reached.
+func (d *deadNodes) probeAll(ctx context.Context, names []model.NodeName, nodes nodesByName) []bool {
+	timeout := standbyProbeTimeout
+	if d.leading() {
+		timeout = leaderProbeTimeout
+	}
+	reached := make([]bool, len(names))
+	var probes sync.WaitGroup
+	for i, name := range names {
+		probes.Go(func() {
+			reached[i] = nodes[name] == nil || d.probe(ctx, nodes[name], timeout)
+		})
+	}
+	probes.Wait()
+	return reached
+}
+
+// patchResult is the result of patching one Pod.
+type patchResult struct {
+	// version is the Pod's new resource version. It is empty if the Pod must not be restored: it was deleted, somebody
+	// else has changed it, or it was not ready anyway.
 	version string
-	// err is nil if the Pod needs no other attempt.
+	// err is nil if the Pod needs no further attempt.
 	err error
 }
 
-// patch marks Pods not ready, or ready again, several at a time. The result is parallel to the changes and their Pods.
-func (d *deadNodes) patch(ctx context.Context, plan *deadnode.Result, now time.Time) [][]patched {
-	out := make([][]patched, len(plan.Changes))
-	for i, c := range plan.Changes {
-		out[i] = make([]patched, len(c.Pods))
+// patchPods applies a plan, several Pods at a time. The result is parallel to plan.Changes and their Pods.
+func (d *deadNodes) patchPods(ctx context.Context, plan *deadnode.Result, now time.Time) [][]patchResult {
+	results := make([][]patchResult, len(plan.Changes))
+	for i, change := range plan.Changes {
+		results[i] = make([]patchResult, len(change.Pods))
 	}
 	var g errgroup.Group
-	g.SetLimit(podWriters)
-	for _, turn := range plan.WriteOrder() {
-		c, result := &plan.Changes[turn.Change], &out[turn.Change][turn.Pod]
-		pod := c.Pods[turn.Pod]
+	g.SetLimit(podPatchConcurrency)
+	for _, index := range plan.WriteOrder() {
+		change := &plan.Changes[index.Change]
 		g.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, patchTimeout)
-			defer cancel()
-			obj := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name}}
-			err := d.client.PatchStatus(ctx, obj, types.StrategicMergePatchType, status.PodReady(pod, d.history[c.Node].Marked[pod], c.Alive, c.Node, now))
-			if wouldBeReady(obj) {
-				result.version = obj.ResourceVersion
-			}
-			if !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
-				result.err = err
-			}
+			results[index.Change][index.Pod] = d.patchPod(ctx, change, change.Pods[index.Pod], now)
 			return nil
 		})
 	}
-	_ = g.Wait() // out has the errors
-	return out
+	_ = g.Wait() // the errors are in results
+	return results
 }
 
-// note records what became of the Pods of a node, and tells of it.
-func (d *deadNodes) note(node *corev1.Node, c deadnode.Change, results []patched, now time.Time) error {
-	var err error
-	versions := map[deadnode.Pod]string{}
-	for i, r := range results {
-		if err = cmp.Or(err, r.err); r.err == nil {
-			versions[c.Pods[i]] = r.version
-		}
+// patchPod marks one Pod of a change not ready, or ready again.
+func (d *deadNodes) patchPod(
+	ctx context.Context,
+	change *deadnode.Change,
+	pod deadnode.Pod,
+	now time.Time,
+) patchResult {
+	ctx, cancel := context.WithTimeout(ctx, podPatchTimeout)
+	defer cancel()
+	markedVersion := d.history[change.Node].Marked[pod]
+	patch := status.PodReady(pod, markedVersion, change.Alive, change.Node, now)
+	obj := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name}}
+	err := d.client.PatchStatus(ctx, obj, types.StrategicMergePatchType, patch)
+
+	var result patchResult
+	if wouldBeReady(obj) {
+		result.version = obj.ResourceVersion
 	}
-	if err == nil || !c.Alive { // also if only some Pods were marked
-		d.history.Record(c, versions, now)
+	if !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+		result.err = err
 	}
-	if err != nil {
-		return fmt.Errorf("mark Pods of node %s (alive: %t): %w", c.Node, c.Alive, err)
-	}
-	d.tell(node, c.Why)
-	return nil
+	return result
 }
 
-// wouldBeReady reports whether the kubelet would say that a Pod is ready. With publishNotReadyAddresses, Pods stand behind a
-// Service that are not.
+// wouldBeReady reports whether the kubelet would consider a Pod ready. With publishNotReadyAddresses, a Service's
+// endpoints include Pods that are not.
 func wouldBeReady(pod *corev1.Pod) bool {
-	wants := []corev1.PodConditionType{corev1.ContainersReady}
+	missing := []corev1.PodConditionType{corev1.ContainersReady}
 	for _, gate := range pod.Spec.ReadinessGates {
-		wants = append(wants, gate.ConditionType)
+		missing = append(missing, gate.ConditionType)
 	}
 	for _, c := range pod.Status.Conditions {
 		if c.Status == corev1.ConditionTrue {
-			wants = slices.DeleteFunc(wants, func(want corev1.PodConditionType) bool { return want == c.Type })
+			missing = slices.DeleteFunc(missing, func(t corev1.PodConditionType) bool { return t == c.Type })
 		}
 	}
-	return len(wants) == 0
+	return len(missing) == 0
 }
 
-// tell sends an event about a node when the reason changes. Any replica sends NodeDead and NodeRecovered. Only
-// the leader sends the other reasons.
-func (d *deadNodes) tell(node *corev1.Node, why reason.Reason) {
+// finishChange records the results of a change in the history. It sends an event if all Pods were patched, and returns
+// the first error otherwise.
+func (d *deadNodes) finishChange(
+	node *corev1.Node,
+	change deadnode.Change,
+	results []patchResult,
+	now time.Time,
+) error {
+	var err error
+	versions := map[deadnode.Pod]string{}
+	for i, r := range results {
+		if r.err != nil {
+			err = cmp.Or(err, r.err)
+			continue
+		}
+		versions[change.Pods[i]] = r.version
+	}
+	// Marked Pods are recorded even if others have failed. A recovery is recorded only when it is complete, so that it
+	// is tried again.
+	if err == nil || !change.Alive {
+		d.history.Record(change, versions, now)
+	}
+	if err != nil {
+		return fmt.Errorf("mark Pods of node %s (alive: %t): %w", change.Node, change.Alive, err)
+	}
+	d.sendEvent(node, change.Why)
+	return nil
+}
+
+// sendEvent sends an event about a node if the reason has changed. Any replica sends NodeDead and NodeRecovered, which
+// report what it has done. Only the leader sends the reasons for doing nothing.
+func (d *deadNodes) sendEvent(node *corev1.Node, why reason.Reason) {
 	name := model.NodeName(node.Name)
-	done := why.Code == reason.NodeDead || why.Code == reason.NodeRecovered
-	if d.said[name] == why.Code || !done && !d.leading() {
+	if d.lastEvent[name] == why.Code {
 		return
 	}
-	d.said[name] = why.Code
-	kind := corev1.EventTypeWarning
+	acted := why.Code == reason.NodeDead || why.Code == reason.NodeRecovered
+	if !acted && !d.leading() {
+		return
+	}
+	d.lastEvent[name] = why.Code
+	eventType := corev1.EventTypeWarning
 	if why.Good() {
-		kind = corev1.EventTypeNormal
+		eventType = corev1.EventTypeNormal
 	}
 	d.log.Info("dead node", telemetry.KeyNode, name, "reason", why.Code, "message", why.Text)
-	d.events.Event(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node.Name, UID: node.UID}}, kind, string(why.Code), why.Text)
+	about := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node.Name, UID: node.UID}}
+	d.events.Event(about, eventType, string(why.Code), why.Text)
 }

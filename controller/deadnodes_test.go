@@ -30,45 +30,53 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// mourning is a cluster of the nodes a, b and c with a Pod of the Service "web" on a and on c, as one replica sees it.
-type mourning struct {
+// deadNodeFixture is a cluster of the nodes a, b and c with a Pod of the Service "web" on a and on c, as one replica
+// sees it.
+type deadNodeFixture struct {
 	*deadNodes
-	stage   *stage
-	cutOff  []string
-	refuses error
-	broken  bool // the containers of the Pods are not ready
+	stage       *stage
+	unreachable []string
+	refuses     error
+	broken      bool // the containers of the Pods are not ready
 
 	mu      sync.Mutex // guards what follows
 	version string     // of the Pods
 	patches []string
-	told    []string
+	sent    []string
 }
 
-func newMourning(t *testing.T) *mourning {
-	m := &mourning{stage: newStage(t, "a", "b", "c"), version: "1"}
+func newDeadNodeFixture(t *testing.T) *deadNodeFixture {
+	m := &deadNodeFixture{stage: newStage(t, "a", "b", "c"), version: "1"}
 	m.deadNodes = &deadNodes{
 		log: slog.New(slog.DiscardHandler), leading: func() bool { return true }, cluster: m, client: m, events: m,
-		history: deadnode.History{}, said: map[model.NodeName]reason.Code{},
+		history: deadnode.History{}, lastEvent: map[model.NodeName]reason.Code{},
 	}
-	m.reach = func(_ context.Context, node *corev1.Node, _ time.Duration) bool {
-		return !slices.Contains(m.cutOff, node.Name)
+	m.probe = func(_ context.Context, node *corev1.Node, _ time.Duration) bool {
+		return !slices.Contains(m.unreachable, node.Name)
 	}
 	for _, node := range []string{"a", "c"} {
 		m.stage.objs.EndpointSlices = append(m.stage.objs.EndpointSlices, &discoveryv1.EndpointSlice{
 			AddressType: discoveryv1.AddressTypeIPv4,
-			ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Labels: map[string]string{discoveryv1.LabelServiceName: "web"}},
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: "shop",
+				Labels:    map[string]string{discoveryv1.LabelServiceName: "web"},
+			},
 			Endpoints: []discoveryv1.Endpoint{{
-				Addresses: []string{"10.1.0." + node}, NodeName: &node, TargetRef: &corev1.ObjectReference{Name: "web-" + node, UID: types.UID("uid-" + node)},
+				Addresses: []string{"10.1.0." + node},
+				NodeName:  &node,
+				TargetRef: &corev1.ObjectReference{Name: "web-" + node, UID: types.UID("uid-" + node)},
 			}},
 		})
 	}
 	return m
 }
 
-func (m *mourning) ReadAll(context.Context) (snapshot.Objects, error) { return m.stage.objs, nil }
+func (m *deadNodeFixture) ReadAll(context.Context) (snapshot.Objects, error) {
+	return m.stage.objs, nil
+}
 
 // PatchStatus is an API server with one Pod. It compares versions.
-func (m *mourning) PatchStatus(_ context.Context, obj snapshot.Object, _ types.PatchType, patch []byte) error {
+func (m *deadNodeFixture) PatchStatus(_ context.Context, obj snapshot.Object, _ types.PatchType, patch []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.refuses != nil {
@@ -79,79 +87,105 @@ func (m *mourning) PatchStatus(_ context.Context, obj snapshot.Object, _ types.P
 		return err
 	}
 	if p.ResourceVersion != "" && p.ResourceVersion != m.version {
-		return apierrors.NewConflict(schema.GroupResource{Resource: "pods"}, obj.GetName(), errors.New("another version"))
+		return apierrors.NewConflict(schema.GroupResource{Resource: "pods"}, obj.GetName(),
+			errors.New("another version"))
 	}
 	m.version += "1"
-	m.patches = append(m.patches, strings.TrimSpace(obj.GetName()+" "+string(p.Status.Conditions[0].Status)+" "+p.Status.Conditions[0].Reason))
+	m.patches = append(m.patches,
+		strings.TrimSpace(obj.GetName()+" "+string(p.Status.Conditions[0].Status)+" "+p.Status.Conditions[0].Reason))
 	pod := obj.(*corev1.Pod)
-	pod.UID, pod.ResourceVersion = p.UID, m.version
+	pod.UID = p.UID
+	pod.ResourceVersion = m.version
 	pod.Status.Conditions = p.Status.Conditions
 	if !m.broken {
-		pod.Status.Conditions = append(pod.Status.Conditions, corev1.PodCondition{Type: corev1.ContainersReady, Status: corev1.ConditionTrue})
+		pod.Status.Conditions = append(pod.Status.Conditions, corev1.PodCondition{
+			Type:   corev1.ContainersReady,
+			Status: corev1.ConditionTrue,
+		})
 	}
 	return nil
 }
 
 // Event notes an event about a node.
-func (m *mourning) Event(about runtime.Object, kind, why, _ string) {
-	m.told = append(m.told, about.(*corev1.Node).Name+" "+kind+" "+why)
+func (m *deadNodeFixture) Event(about runtime.Object, kind, why, _ string) {
+	m.sent = append(m.sent, about.(*corev1.Node).Name+" "+kind+" "+why)
 }
 
-// round returns the patches and events of a round.
-func (m *mourning) round(t *testing.T) []string {
+// reconcileOnce returns the patches and events of one reconcile.
+func (m *deadNodeFixture) reconcileOnce(t *testing.T) []string {
 	t.Helper()
-	m.patches, m.told = nil, nil
-	if _, err := m.sync(t.Context()); err != nil {
+	m.patches = nil
+	m.sent = nil
+	if _, err := m.reconcile(t.Context()); err != nil {
 		t.Error(err)
 	}
-	return append(m.patches, m.told...)
+	return append(m.patches, m.sent...)
 }
 
-func (m *mourning) dies(node string) {
-	m.cutOff = []string{node}
+func (m *deadNodeFixture) dies(node string) {
+	m.unreachable = []string{node}
 	for _, n := range []string{"a", "b", "c"} {
 		if n != node {
-			m.stage.says(n, node)
+			m.stage.reports(n, node)
 		}
 	}
 }
 
-func (m *mourning) lives() {
-	m.cutOff = nil
+func (m *deadNodeFixture) lives() {
+	m.unreachable = nil
 	for _, n := range []string{"a", "b", "c"} {
-		m.stage.says(n)
+		m.stage.reports(n)
 	}
 }
 
 func TestDeadNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		m := newMourning(t)
+		m := newDeadNodeFixture(t)
 		steps := []struct {
 			name string
 			do   func()
 			want []string
 		}{
 			{"all is well", func() {}, nil},
-			{"the API server is away", func() { m.dies("c"); m.refuses = errors.New("connection refused") }, nil},
+			{
+				"the API server is unavailable",
+				func() { m.dies("c"); m.refuses = errors.New("connection refused") },
+				nil,
+			},
 			{"a node is dead", func() { m.refuses = nil }, []string{"web-c False NodeDead", "c Warning NodeDead"}},
 			{"once is enough", func() {}, nil},
 			{"it is back", m.lives, []string{"web-c True", "c Normal NodeRecovered"}},
-			{"it dies again, and somebody else changes the Pod", func() { m.dies("c") }, []string{"web-c False NodeDead", "c Warning NodeDead"}},
-			{"so it is the kubelet that says whether the Pod is ready", func() { time.Sleep(time.Hour); m.version = "99"; m.lives() }, []string{"c Normal NodeRecovered"}},
-			{"it dies with a Pod that was not ready, of a Service with publishNotReadyAddresses", func() { m.broken = true; m.dies("c") },
-				[]string{"web-c False NodeDead", "c Warning NodeDead"}},
-			{"so nobody says that this Pod is ready", func() { time.Sleep(time.Hour); m.lives() }, []string{"c Normal NodeRecovered"}},
+			{
+				"it dies again, and somebody else changes the Pod",
+				func() { m.dies("c") },
+				[]string{"web-c False NodeDead", "c Warning NodeDead"},
+			},
+			{
+				"so it is the kubelet that says whether the Pod is ready",
+				func() { time.Sleep(time.Hour); m.version = "99"; m.lives() },
+				[]string{"c Normal NodeRecovered"},
+			},
+			{
+				"it dies with a Pod that was not ready, of a Service with publishNotReadyAddresses",
+				func() { m.broken = true; m.dies("c") },
+				[]string{"web-c False NodeDead", "c Warning NodeDead"},
+			},
+			{
+				"so nobody says that this Pod is ready",
+				func() { time.Sleep(time.Hour); m.lives() },
+				[]string{"c Normal NodeRecovered"},
+			},
 		}
 		for _, s := range steps {
 			s.do()
 			var got []string
 			if m.refuses != nil {
-				if _, err := m.sync(t.Context()); err == nil {
+				if _, err := m.reconcile(t.Context()); err == nil {
 					t.Errorf("%s: no error, so it would not be tried again", s.name)
 				}
 			} else {
-				got = m.round(t)
+				got = m.reconcileOnce(t)
 			}
 			if diff := cmp.Diff(s.want, got); diff != "" {
 				t.Errorf("%s (-want +got):\n%s", s.name, diff)
@@ -160,27 +194,29 @@ func TestDeadNode(t *testing.T) {
 	})
 }
 
-// TestReach asks real sockets: a closed port is an answer, silence is none.
-func TestReach(t *testing.T) {
+// TestProbeNode probes real sockets: a closed port is an answer, silence is none.
+func TestProbeNode(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := &corev1.Node{Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}}}
+	node := &corev1.Node{
+		Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}},
+	}
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(l.Addr().(*net.TCPAddr).Port)
-	if !reach(t.Context(), node, 5*time.Second) {
+	if !probeNode(t.Context(), node, 5*time.Second) {
 		t.Error("an open port was not reached")
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if !reach(t.Context(), node, 5*time.Second) {
+	if !probeNode(t.Context(), node, 5*time.Second) {
 		t.Error("a closed port does not count as an answer")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if reach(ctx, node, time.Second) {
+	if probeNode(ctx, node, time.Second) {
 		t.Error("something answered that was not asked")
 	}
 }

@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package controller is the cluster program: it gives addresses of pools to
-// Services, and tells every configuration object whether it is used.
+// Package controller is Herald's cluster-wide component. It assigns LoadBalancer IPs from pools to Services, and
+// reports on every configuration object whether it is valid and in use.
 //
-// One replica leads; the others keep their caches warm. The leader's loop
-// reads everything, plans, and writes the difference:
+// One replica is the leader; the others keep their caches warm. On any event, the leader's main loop takes a snapshot
+// of everything, plans, and writes the difference (controller.go):
 //
 //	caches -> snapshot.Build -> ipam.Plan -> status.Controller -> kube.Writer
 //
-// A second loop says on each Service who announces it, from what the speakers report
-// (announced.go).
+// Run starts these loops beside it, so that none of them delays the assignment of IPs:
 //
-// Beside them runs a small task that is not part of a plan: the gossip key
-// (secret.go).
+//	announcements.go  leader         reports on each Service which node announces it
+//	sweep.go          leader         deletes the reports that speakers have left behind
+//	passwords.go      leader         lets speakers read the Secrets with BGP passwords
+//	deadnodes.go      every replica  marks the Pods of dead nodes not ready
+//	secret.go         every replica  creates the Secret with the speakers' gossip key
 package controller

@@ -14,13 +14,15 @@ import (
 // has its warning.
 func TestManyEvents(t *testing.T) {
 	t.Parallel()
-	c := record.NewEventCorrelatorWithOptions(limits())
+	c := record.NewEventCorrelatorWithOptions(eventLimits())
 	sent := map[string]int{}
-	for i := range 2 * eventsKnown {
+	for i := range 2 * eventCacheSize {
 		for _, kind := range []string{corev1.EventTypeNormal, corev1.EventTypeWarning} {
 			r, err := c.EventCorrelate(&corev1.Event{
 				InvolvedObject: corev1.ObjectReference{Kind: "Service", Name: fmt.Sprint(i)},
-				Source:         corev1.EventSource{Component: "metallb-controller"}, Type: kind, Reason: "about-" + kind,
+				Source:         corev1.EventSource{Component: "metallb-controller"},
+				Type:           kind,
+				Reason:         "about-" + kind,
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -30,7 +32,8 @@ func TestManyEvents(t *testing.T) {
 			}
 		}
 	}
-	if n := sent[corev1.EventTypeNormal]; n < eventBurst || n > 2*eventBurst || sent[corev1.EventTypeWarning] != 2*eventsKnown {
+	if n := sent[corev1.EventTypeNormal]; n < eventBurst || n > 2*eventBurst ||
+		sent[corev1.EventTypeWarning] != 2*eventCacheSize {
 		t.Errorf("sent: %v", sent)
 	}
 }

@@ -16,10 +16,10 @@ type Memory struct{ m *memory }
 
 // NewMemory returns an empty memory.
 func NewMemory(window time.Duration, s store) Memory {
-	return Memory{&memory{window: window, store: s}}
+	return Memory{m: &memory{window: window, store: s}}
 }
 
-// Recall returns what is remembered.
-func (m Memory) Recall(services []*corev1.Service, now time.Time) []model.Remembered {
-	return m.m.recall(services, now)
+// Update notes deleted Services, and returns what is remembered.
+func (m Memory) Update(services []*corev1.Service, now time.Time) []model.Remembered {
+	return m.m.update(services, now)
 }

@@ -16,96 +16,124 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// guard protects the addresses of Services while pools are missing that may come
-// back, or while more pools are about to go. A plan made at such a moment would
-// move Services from missing pools to pools that go next.
+const (
+	// deletionGrace is how long after the deletion of a pool more deletions are expected: kubectl delete --all sends
+	// one request after the other.
+	deletionGrace = 2 * time.Second
+	// poolDefinition is the name of the CRD of IPAddressPool.
+	poolDefinition = "ipaddresspools." + api.GroupMetalLB
+	// maxPoolsPerService is the number of pools that a Service can have IPs from: one for each family.
+	maxPoolsPerService = 2
+)
+
+// guard keeps Services from being renumbered while pools are missing that may come back, or while more pools are about
+// to be deleted. A plan made at such a moment would move Services from the missing pools to those that go next.
 //
-//	a Service has an address of a pool that does not exist, and other pools exist
-//	  kube.Definitions returns an error    nothing is changed
-//	  the pool may come back               it counts as frozen, unless it was seen since its definition was installed
-//	  a pool has gone within grace         it counts as frozen
-//	  otherwise                            a user deleted the pool
+// It acts when a Service has an IP from a pool that does not exist, and other pools do exist. A frozen pool assigns no
+// IPs, but Services keep those that they have.
+//
+//	the CRD is gone or unreadable               error: nothing is changed
+//	the CRD was just installed                  the pool is frozen, unless it was created after that
+//	a pool was deleted within deletionGrace     the pool is frozen
+//	otherwise                                   a user has deleted the pool, and its Services are renumbered
 type guard struct {
 	definitions definitions
-	// created are the times of the pools that exist, and of those that Services still have addresses of.
+	// created holds the creation times of the existing pools, and of the missing ones if the guard has seen them.
 	created map[string]time.Time
 
-	// What the check before this one saw, and until when more pools may follow.
-	exist, missing map[string]bool
-	until          time.Time
+	// existing are the pools that existed at the previous check.
+	existing map[string]bool
+	// missing are the pools that Services had IPs from, but that did not exist, at the previous check.
+	missing map[string]bool
+	// graceUntil is the end of deletionGrace after the latest deletion.
+	graceUntil time.Time
 }
 
-// definitions tells why objects are missing (kube.Definitions).
+// definitions tells from a CRD why its objects are missing. kube.Definitions implements it.
 type definitions interface {
+	// Missing returns how long missing objects may still come back, or 0 if a user has deleted them.
 	Missing(ctx context.Context, definition string) (time.Duration, error)
 }
 
-// grace is how long after a pool has gone others may follow it: kubectl delete
-// --all makes one request after the other.
-const grace = 2 * time.Second
-
-const poolDefinition = "ipaddresspools." + api.GroupMetalLB
-
-// check returns the pools to treat as frozen and when to look again, or an
-// error if nothing may be changed.
-func (g *guard) check(ctx context.Context, objs snapshot.Objects, now time.Time) (frozen []string, again time.Duration, err error) {
-	exist, created := map[string]bool{}, map[string]time.Time{}
-	for _, p := range objs.Pools {
-		exist[p.Name], created[p.Name] = true, p.CreationTimestamp.Time
-	}
-	missing := missingPools(objs.Services, exist)
-	for name := range missing {
-		created[name] = g.created[name]
-	}
-	g.created = created
-	// A leader that has just begun has not seen them go.
-	if lacks(exist, g.exist) || lacks(g.missing, missing) {
-		g.until = now.Add(grace)
-	}
-	g.exist, g.missing = exist, missing
-	if len(missing) == 0 {
+// check returns the missing pools to treat as frozen, and how long it is until that may change, or 0. After an error
+// nothing may be changed.
+func (g *guard) check(
+	ctx context.Context,
+	objs snapshot.Objects,
+	now time.Time,
+) (frozen []string, requeueAfter time.Duration, err error) {
+	g.observe(objs, now)
+	if len(g.missing) == 0 {
 		return nil, 0, nil
 	}
-	names := slices.Sorted(maps.Keys(missing))
-	back, err := g.definitions.Missing(ctx, poolDefinition)
+	missing := slices.Sorted(maps.Keys(g.missing))
+	reinstallGrace, err := g.definitions.Missing(ctx, poolDefinition)
 	if err != nil {
-		return nil, 0, fmt.Errorf("look whether the pools %v were deleted: %w", names, err)
+		return nil, 0, fmt.Errorf("look whether the pools %v were deleted: %w", missing, err)
 	}
-	frozen = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !kube.MayComeBack(created[name], back, now) })
-	switch left := g.until.Sub(now); {
-	case left > 0 && len(frozen) < len(names):
-		return names, left, nil
-	case len(frozen) > 0:
-		return frozen, back, nil
+	mayComeBack := slices.DeleteFunc(slices.Clone(missing), func(name string) bool {
+		return !kube.MayComeBack(g.created[name], reinstallGrace, now)
+	})
+	switch {
+	case now.Before(g.graceUntil) && len(mayComeBack) < len(missing):
+		return missing, g.graceUntil.Sub(now), nil
+	case len(mayComeBack) > 0:
+		return mayComeBack, reinstallGrace, nil
 	}
 	return nil, 0, nil
 }
 
-// lacks reports whether some of these names are not there.
-func lacks(there, names map[string]bool) bool {
-	for name := range names {
-		if !there[name] {
-			return true
-		}
+// observe records which pools exist and which are missing, and restarts deletionGrace if one has gone.
+func (g *guard) observe(objs snapshot.Objects, now time.Time) {
+	existing := map[string]bool{}
+	created := map[string]time.Time{}
+	for _, pool := range objs.Pools {
+		existing[pool.Name] = true
+		created[pool.Name] = pool.CreationTimestamp.Time
 	}
-	return false
+	missing := missingPools(objs.Services, existing)
+	for name := range missing {
+		created[name] = g.created[name]
+	}
+	poolDeleted := !isSubset(g.existing, existing)
+	newlyMissing := !isSubset(missing, g.missing) // a new leader has not seen the deletion
+	if poolDeleted || newlyMissing {
+		g.graceUntil = now.Add(deletionGrace)
+	}
+	g.created = created
+	g.existing = existing
+	g.missing = missing
 }
 
-// missingPools returns the pools that Services have addresses of but that do
-// not exist. Without any pool nothing is taken away anyhow. Users can write
-// any names into the annotation, so only two count, and only if there is an address.
-func missingPools(services []*corev1.Service, exist map[string]bool) map[string]bool {
-	out := map[string]bool{}
-	for _, s := range services {
-		if len(exist) == 0 || len(s.Status.LoadBalancer.Ingress) == 0 {
+// isSubset reports whether all names of a are in b.
+func isSubset(a, b map[string]bool) bool {
+	for name := range a {
+		if !b[name] {
+			return false
+		}
+	}
+	return true
+}
+
+// missingPools returns the pools that Services have IPs from, but that do not exist. If no pool exists, it returns
+// none, because no IP is revoked then anyway.
+//
+// Users can write any names into the annotation. So only maxPoolsPerService count, and only if the Service has an IP.
+func missingPools(services []*corev1.Service, existing map[string]bool) map[string]bool {
+	missing := map[string]bool{}
+	if len(existing) == 0 {
+		return missing
+	}
+	for _, svc := range services {
+		if len(svc.Status.LoadBalancer.Ingress) == 0 {
 			continue
 		}
-		pools := snapshot.AllocatedPools(s)
-		for _, p := range pools[:min(len(pools), 2)] {
-			if !exist[p] {
-				out[p] = true
+		pools := snapshot.AllocatedPools(svc)
+		for _, name := range pools[:min(len(pools), maxPoolsPerService)] {
+			if !existing[name] {
+				missing[name] = true
 			}
 		}
 	}
-	return out
+	return missing
 }

@@ -18,15 +18,21 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-func TestSyncTakesOverBeforeTheFirstPlan(t *testing.T) {
+func TestReconcileTakesOverBeforeTheFirstPlan(t *testing.T) {
 	t.Parallel()
-	f := &fakeCluster{fail: map[string]error{}, objs: snapshot.Objects{Pools: []*v1beta1.IPAddressPool{pool("main")}, Services: []*corev1.Service{service("web", "")}}}
+	f := &fakeCluster{
+		fail: map[string]error{},
+		objs: snapshot.Objects{
+			Pools:    []*v1beta1.IPAddressPool{pool("main")},
+			Services: []*corev1.Service{service("web", "")},
+		},
+	}
 	c := newController(f)
-	sync := func(want ...string) {
+	reconcile := func(want ...string) {
 		t.Helper()
-		_, err := c.sync(t.Context())
+		_, err := c.reconcile(t.Context())
 		if failed := len(f.fail) > 0; (err != nil) != failed {
-			t.Errorf("sync: error %v", err)
+			t.Errorf("reconcile: error %v", err)
 		}
 		if diff := cmp.Diff(want, f.steps); diff != "" {
 			t.Errorf("steps (-want +got):\n%s", diff)
@@ -37,19 +43,19 @@ func TestSyncTakesOverBeforeTheFirstPlan(t *testing.T) {
 	for what, before := range map[string][]string{
 		"take over": {"take over"},
 		"catch up":  {"take over", "catch up"},
-		"settle":    {"take over", "catch up", "settle"},
+		"resolve":   {"take over", "catch up", "resolve"},
 	} {
 		c.caughtUp = false
 		f.fail[what] = errors.New("no connection")
-		sync(before...)
+		reconcile(before...)
 		if services := f.take(); len(services) > 0 && services[0] != "controller" {
 			t.Errorf("written although it could not %s: %v", what, services)
 		}
 		delete(f.fail, what)
 	}
 	c.caughtUp = false
-	sync("take over", "catch up", "settle")
-	sync("settle")
+	reconcile("take over", "catch up", "resolve")
+	reconcile("resolve")
 	if diff := cmp.Diff("web", f.take()[0]); diff != "" {
 		t.Errorf("written first (-want +got):\n%s", diff)
 	}
@@ -61,12 +67,12 @@ func TestLeadEndsWhenTheJournalIsLost(t *testing.T) {
 	c := newController(f)
 	err := c.lead(t.Context(), func(ctx context.Context) error {
 		for ctx.Err() == nil {
-			_, _ = c.sync(ctx)
+			_, _ = c.reconcile(ctx)
 		}
 		return nil
 	})
 	if !errors.Is(err, journal.ErrLost) {
-		t.Errorf("error %v, want ErrLost: the program has to end", err)
+		t.Errorf("error %v, want ErrLost: the process has to exit", err)
 	}
 	if c.applied.Load() {
 		t.Error("counts as applied")
@@ -81,7 +87,8 @@ func TestLeadEndsWhenTheJournalIsLost(t *testing.T) {
 
 func TestHolder(t *testing.T) {
 	t.Parallel()
-	a, b := holder(), holder()
+	a := holderIdentity()
+	b := holderIdentity()
 	if a == b || !strings.Contains(a, "_") {
 		t.Errorf("two starts are called %q and %q", a, b)
 	}

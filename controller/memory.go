@@ -17,91 +17,109 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// store keeps memories from one leader to the next; *journal.Journal is one.
+// maxStoredMemos bounds the memos in the store, because all of them are written again each time that an IP changes.
+const maxStoredMemos = 500
+
+// store carries memos from one leader to the next. *journal.Journal implements it.
 type store interface {
-	// Remembered returns what SetRemembered was given last, by whomever.
+	// Remembered returns what SetRemembered was last given, by this leader or by a previous one.
 	Remembered() []journal.Memo
-	// SetRemembered makes no request: the list is stored with the writes of the round.
+	// SetRemembered makes no request: the memos are stored together with the writes of the reconcile.
 	SetRemembered([]journal.Memo)
 }
 
-// memory remembers for a while what Services had that are gone, so that one
-// that comes back under its name gets the same again. The store is written only
-// after a Service has gone. Memories that have ended leave it then.
+// memory remembers the IPs of deleted Services for a while, so that a Service that is created again with the same name
+// gets them back. It writes the store only after a deletion, and expired memos stay there until then.
 type memory struct {
-	window time.Duration // 0: nothing is remembered
+	// window is how long IPs are remembered. If it is 0, nothing is.
+	window time.Duration
 	store  store
 
-	entries map[model.ServiceKey]journal.Memo // nil: not loaded yet
-	last    []*corev1.Service                 // of the round before
+	// memos is nil until it has been loaded from the store.
+	memos map[model.ServiceKey]journal.Memo
+	// previous are the Services of the previous reconcile.
+	previous []*corev1.Service
 }
 
-// mostStored bounds the store: all of it is written anew each time that an address changes.
-const mostStored = 500
-
-// recall notes which Services have gone since the last round, and returns what is
-// remembered, by key.
-func (m *memory) recall(services []*corev1.Service, now time.Time) []model.Remembered {
+// update notes which Services were deleted since the previous call, and returns all that is remembered, sorted by key.
+func (m *memory) update(services []*corev1.Service, now time.Time) []model.Remembered {
 	if m.window <= 0 {
 		return nil
 	}
-	if m.entries == nil {
-		m.entries = map[model.ServiceKey]journal.Memo{}
-		for _, e := range m.store.Remembered() {
-			m.entries[e.Key] = e
-		}
+	if m.memos == nil {
+		m.load()
 	}
-	news := m.note(services, now)
-	maps.DeleteFunc(m.entries, func(_ model.ServiceKey, e journal.Memo) bool { return !now.Before(e.Until) })
-	for _, s := range services {
-		if len(m.entries) > 0 && len(s.Status.LoadBalancer.Ingress) > 0 {
-			delete(m.entries, keyOf(s)) // it has an address again
-		}
-	}
-	list := slices.SortedFunc(maps.Values(m.entries), func(a, b journal.Memo) int {
+	added := m.addDeleted(services, now)
+	m.prune(services, now)
+	newestFirst := slices.SortedFunc(maps.Values(m.memos), func(a, b journal.Memo) int {
 		return cmp.Or(b.Until.Compare(a.Until), a.Key.Compare(b.Key))
 	})
-	if news { // if there is no room for all, the oldest are left out
-		m.store.SetRemembered(list[:min(len(list), mostStored)])
+	if added {
+		m.store.SetRemembered(newestFirst[:min(len(newestFirst), maxStoredMemos)])
 	}
-	var out []model.Remembered
-	for _, e := range list {
-		out = append(out, e.Remembered)
+	var remembered []model.Remembered
+	for _, memo := range newestFirst {
+		remembered = append(remembered, memo.Remembered)
 	}
-	slices.SortFunc(out, func(a, b model.Remembered) int { return a.Key.Compare(b.Key) })
-	return out
+	slices.SortFunc(remembered, func(a, b model.Remembered) int { return a.Key.Compare(b.Key) })
+	return remembered
 }
 
-// ends returns how long it is until the next memory ends; 0: there is none. Then a
-// reservation may get the address.
-func (m *memory) ends(now time.Time) time.Duration {
-	var first time.Duration
-	for _, e := range m.entries { // the shortest, in any order
-		first = kube.Sooner(first, e.Until.Sub(now))
+// load adopts the memos of the previous leader.
+func (m *memory) load() {
+	m.memos = map[model.ServiceKey]journal.Memo{}
+	for _, memo := range m.store.Remembered() {
+		m.memos[memo.Key] = memo
 	}
-	return first
 }
 
-// note makes memories of the Services that have gone, or are no load balancers any
-// more, and reports whether there are any.
-func (m *memory) note(services []*corev1.Service, now time.Time) (news bool) {
-	present := make(map[types.UID]corev1.ServiceType, len(services))
-	for _, s := range services {
-		present[s.UID] = s.Spec.Type
+// addDeleted adds a memo for each Service with IPs that was deleted, or is no longer of type LoadBalancer. It reports
+// whether there were any.
+func (m *memory) addDeleted(services []*corev1.Service, now time.Time) (added bool) {
+	currentType := make(map[types.UID]corev1.ServiceType, len(services))
+	for _, svc := range services {
+		currentType[svc.UID] = svc.Spec.Type
 	}
-	for _, s := range m.last {
-		if t, ok := present[s.UID]; ok && t == s.Spec.Type {
+	for _, svc := range m.previous {
+		if t, exists := currentType[svc.UID]; exists && t == svc.Spec.Type {
 			continue
 		}
-		if had := snapshot.Assigned(s); len(had) > 0 {
-			m.entries[keyOf(s)] = journal.Memo{Remembered: model.Remembered{Key: keyOf(s), Addresses: had}, Until: now.Add(m.window).UTC().Truncate(time.Second)}
-			news = true
+		ips := snapshot.Assigned(svc)
+		if len(ips) == 0 {
+			continue
 		}
+		m.memos[keyOf(svc)] = journal.Memo{
+			Remembered: model.Remembered{Key: keyOf(svc), Addresses: ips},
+			Until:      now.Add(m.window).UTC().Truncate(time.Second),
+		}
+		added = true
 	}
-	m.last = services
-	return news
+	m.previous = services
+	return added
 }
 
-func keyOf(s *corev1.Service) model.ServiceKey {
-	return model.ServiceKey{Namespace: s.Namespace, Name: s.Name}
+// prune removes the memos that have expired, and those of Services that have an IP again.
+func (m *memory) prune(services []*corev1.Service, now time.Time) {
+	maps.DeleteFunc(m.memos, func(_ model.ServiceKey, memo journal.Memo) bool { return !now.Before(memo.Until) })
+	if len(m.memos) == 0 {
+		return
+	}
+	for _, svc := range services {
+		if len(svc.Status.LoadBalancer.Ingress) > 0 {
+			delete(m.memos, keyOf(svc))
+		}
+	}
+}
+
+// nextExpiry returns how long it is until the next memo expires, or 0 if there is none.
+func (m *memory) nextExpiry(now time.Time) time.Duration {
+	var next time.Duration
+	for _, memo := range m.memos { // the minimum does not depend on the order
+		next = kube.Sooner(next, memo.Until.Sub(now))
+	}
+	return next
+}
+
+func keyOf(svc *corev1.Service) model.ServiceKey {
+	return model.ServiceKey{Namespace: svc.Namespace, Name: svc.Name}
 }

@@ -18,15 +18,15 @@ import (
 	"github.com/heraldlb/herald/internal/kube/journal"
 )
 
-// shelf is a store.
-type shelf struct {
+// fakeStore is a store in memory.
+type fakeStore struct {
 	list []journal.Memo
 	sets int
 }
 
-func (s *shelf) Remembered() []journal.Memo { return s.list }
+func (s *fakeStore) Remembered() []journal.Memo { return s.list }
 
-func (s *shelf) SetRemembered(list []journal.Memo) {
+func (s *fakeStore) SetRemembered(list []journal.Memo) {
 	s.list = list
 	s.sets++
 }
@@ -52,35 +52,38 @@ func remembered(t *testing.T, got []model.Remembered, want ...string) {
 
 func TestMemory(t *testing.T) {
 	t.Parallel()
-	now, s := time.Now(), &shelf{}
+	now := time.Now()
+	s := &fakeStore{}
 	start := func() *memory { return &memory{window: 10 * time.Minute, store: s} }
 	m := start()
-	recall := func(services ...*corev1.Service) []model.Remembered { return m.recall(services, now) }
-	web, api, none := having("web", 1, "192.0.2.1", "2001:db8::1"), having("api", 2, "192.0.2.2"), having("none", 3)
+	update := func(services ...*corev1.Service) []model.Remembered { return m.update(services, now) }
+	web := having("web", 1, "192.0.2.1", "2001:db8::1")
+	api := having("api", 2, "192.0.2.2")
+	none := having("none", 3)
 
-	remembered(t, recall(web, api, none))
-	remembered(t, recall(web, api, none))
+	remembered(t, update(web, api, none))
+	remembered(t, update(web, api, none))
 	if s.sets != 0 {
 		t.Errorf("stored %d times though nothing has gone", s.sets)
 	}
 	// One is deleted, the other one is no load balancer any more.
 	other := having("api", 2)
 	other.Spec.Type = corev1.ServiceTypeClusterIP
-	remembered(t, recall(other), "shop/api [192.0.2.2]", "shop/web [192.0.2.1 2001:db8::1]")
+	remembered(t, update(other), "shop/api [192.0.2.2]", "shop/web [192.0.2.1 2001:db8::1]")
 	now = now.Add(time.Minute)
-	remembered(t, recall(), "shop/api [192.0.2.2]", "shop/web [192.0.2.1 2001:db8::1]")
+	remembered(t, update(), "shop/api [192.0.2.2]", "shop/web [192.0.2.1 2001:db8::1]")
 	if s.sets != 1 {
 		t.Errorf("stored %d times, want once", s.sets)
 	}
 	// It comes back, and has no address yet; then it has.
-	remembered(t, recall(having("web", 4)), "shop/api [192.0.2.2]", "shop/web [192.0.2.1 2001:db8::1]")
-	remembered(t, recall(having("web", 4, "192.0.2.1")), "shop/api [192.0.2.2]")
+	remembered(t, update(having("web", 4)), "shop/api [192.0.2.2]", "shop/web [192.0.2.1 2001:db8::1]")
+	remembered(t, update(having("web", 4, "192.0.2.1")), "shop/api [192.0.2.2]")
 
 	// Another replica takes over: it knows what was stored.
 	m = start()
-	remembered(t, recall(having("web", 4, "192.0.2.1")), "shop/api [192.0.2.2]")
+	remembered(t, update(having("web", 4, "192.0.2.1")), "shop/api [192.0.2.2]")
 	now = now.Add(9*time.Minute + time.Second)
-	remembered(t, recall(), "shop/web [192.0.2.1]")
+	remembered(t, update(), "shop/web [192.0.2.1]")
 	if s.sets != 2 || len(s.list) != 1 {
 		t.Errorf("stored %d times, want 2: %v", s.sets, s.list)
 	}
@@ -89,12 +92,12 @@ func TestMemory(t *testing.T) {
 func TestMemoryLimits(t *testing.T) {
 	t.Parallel()
 	off := &memory{}
-	off.recall([]*corev1.Service{having("web", 1, "192.0.2.1")}, time.Now())
-	if out := off.recall(nil, time.Now()); len(out) > 0 {
+	off.update([]*corev1.Service{having("web", 1, "192.0.2.1")}, time.Now())
+	if out := off.update(nil, time.Now()); len(out) > 0 {
 		t.Errorf("remembers %v, though it is turned off", out)
 	}
 
-	s := &shelf{}
+	s := &fakeStore{}
 	m := &memory{window: time.Hour, store: s}
 	now := time.Now()
 	var many []*corev1.Service
@@ -102,12 +105,12 @@ func TestMemoryLimits(t *testing.T) {
 		a := netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
 		many = append(many, having(fmt.Sprintf("a-name-of-some-length-%05d", i), i, a.String()))
 	}
-	m.recall(many, now)
+	m.update(many, now)
 	// All are remembered, as many stored as there is room for.
-	if out := m.recall(nil, now); len(out) != 20_000 {
+	if out := m.update(nil, now); len(out) != 20_000 {
 		t.Errorf("remembers %d, want all", len(out))
 	}
-	if n := len(s.list); n != mostStored {
-		t.Errorf("stores %d, want %d", n, mostStored)
+	if n := len(s.list); n != maxStoredMemos {
+		t.Errorf("stores %d, want %d", n, maxStoredMemos)
 	}
 }

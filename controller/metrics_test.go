@@ -18,14 +18,20 @@ import (
 func TestUnreachable(t *testing.T) {
 	t.Parallel()
 	service := func(name, class string, address bool, allocated, announced reason.Code) *corev1.Service {
-		s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer}}
+		s := &corev1.Service{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
+			Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer},
+		}
 		if class != "" {
 			s.Spec.LoadBalancerClass = &class
 		}
 		if address {
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
 		}
-		for kind, code := range map[string]reason.Code{api.ConditionAllocated: allocated, api.ConditionAnnounced: announced} {
+		for kind, code := range map[string]reason.Code{
+			api.ConditionAllocated: allocated,
+			api.ConditionAnnounced: announced,
+		} {
 			c := metav1.Condition{Type: kind, Status: metav1.ConditionFalse, Reason: string(code)}
 			if info, ok := reason.Lookup(code); ok && info.Good {
 				c.Status = metav1.ConditionTrue
@@ -36,15 +42,19 @@ func TestUnreachable(t *testing.T) {
 		}
 		return s
 	}
-	got := unreachable([]*corev1.Service{
+	got := unreachableServices([]*corev1.Service{
 		service("fine", "", true, reason.AddressAssigned, reason.Announcing),
-		service("dark", "", true, reason.AddressAssigned, reason.NoSpeaker),
-		service("kept", "", true, reason.InvalidRequest, reason.Announcing), // it has an address, though not the one that it asks for
+		service("unreachable", "", true, reason.AddressAssigned, reason.NoSpeaker),
+		// it has an address, though not the one that it asks for
+		service("kept", "", true, reason.InvalidRequest, reason.Announcing),
 		service("waits", "", false, reason.PoolsExhausted, ""),
 		service("new", "", false, "", ""),
 		service("not-ours", "example.com/other", true, reason.AddressAssigned, reason.NoSpeaker),
 	}, Options{})
-	want := []telemetry.Unreachable{{Service: "shop/dark", Reason: "NoSpeaker"}, {Service: "shop/waits", Reason: "PoolsExhausted"}}
+	want := []telemetry.Unreachable{
+		{Service: "shop/unreachable", Reason: "NoSpeaker"},
+		{Service: "shop/waits", Reason: "PoolsExhausted"},
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -52,11 +62,13 @@ func TestUnreachable(t *testing.T) {
 
 func TestInvalid(t *testing.T) {
 	t.Parallel()
-	got := invalid([]snapshot.Problem{
+	got := invalidObjects([]snapshot.Problem{
 		{Kind: snapshot.KindPool, Name: "main", Reason: reason.New(reason.PoolOverlap, "")},
-		{Kind: snapshot.KindPool, Name: "far", Reason: reason.New(reason.OutsideNodeSubnets, "")}, // good to know, but no error
+		// good to know, but no error
+		{Kind: snapshot.KindPool, Name: "far", Reason: reason.New(reason.OutsideNodeSubnets, "")},
 	})
-	if diff := cmp.Diff([]telemetry.Invalid{{Kind: "IPAddressPool", Name: "main", Reason: "PoolOverlap"}}, got); diff != "" {
+	if diff := cmp.Diff([]telemetry.Invalid{{Kind: "IPAddressPool", Name: "main", Reason: "PoolOverlap"}},
+		got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

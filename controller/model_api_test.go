@@ -119,12 +119,12 @@ type apiServer struct {
 	patches int // carried out, for the comparison with the real merge
 
 	journals map[string]*corev1.ConfigMap
-	// requests are under way, and nobody waits for their answers.
+	// requests are in flight, and nobody waits for their answers.
 	requests []func()
-	// bases are the readings that patches were decided on.
-	bases map[string]*reading
-	// gifts are the readings on which Services last got an address, by key and address.
-	gifts map[string]*reading
+	// bases are the views that patches were decided on.
+	bases map[string]*view
+	// gifts are the views on which Services last got an address, by key and address.
+	gifts map[string]*view
 }
 
 // stamp fills in what the API server says of a new or changed object.
@@ -196,8 +196,15 @@ const announced = "heraldlb.io/Announced"
 // announce stores a Service as a speaker's status patch would.
 func (a *apiServer) announce(s svc) {
 	next := s.obj.DeepCopy()
-	c := metav1.Condition{Type: announced, Status: metav1.ConditionTrue, Reason: "Announcing", Message: fmt.Sprintf("revision %d", a.rev)}
-	next.Status.Conditions = append(slices.DeleteFunc(next.Status.Conditions, func(c metav1.Condition) bool { return c.Type == announced }), c)
+	c := metav1.Condition{
+		Type:    announced,
+		Status:  metav1.ConditionTrue,
+		Reason:  "Announcing",
+		Message: fmt.Sprintf("revision %d", a.rev),
+	}
+	next.Status.Conditions = append(slices.DeleteFunc(next.Status.Conditions, func(c metav1.Condition) bool {
+		return c.Type == announced
+	}), c)
 	a.storeService(svc{next, s.in})
 }
 
@@ -259,18 +266,9 @@ func (a *apiServer) patchService(key string, w *status.Write) (svc, error) {
 	if st.LoadBalancer != nil {
 		next.Status.LoadBalancer.Ingress = st.LoadBalancer.Ingress
 	}
-	for _, c := range st.Conditions {
-		i := slices.IndexFunc(next.Status.Conditions, func(o metav1.Condition) bool { return o.Type == c.Type })
-		switch {
-		case c.Directive == "delete" && i >= 0:
-			next.Status.Conditions = slices.Delete(next.Status.Conditions, i, i+1)
-		case i >= 0:
-			next.Status.Conditions[i] = c.Condition
-		case c.Directive == "":
-			next.Status.Conditions = append(next.Status.Conditions, c.Condition)
-		}
-	}
-	if a.patches++; a.patches%200 == 1 {
+	next.Status.Conditions = patchConditions(next.Status.Conditions, &st)
+	a.patches++
+	if a.patches%200 == 1 {
 		if err := sameAsReal(old.obj, next, w.Patch); err != nil {
 			return svc{}, err
 		}
@@ -340,7 +338,8 @@ func sameAsReal(old, got *corev1.Service, patch []byte) error {
 		want.Status.Conditions = nil // an empty list is none
 	}
 	if !reflect.DeepEqual(want.Status, have.Status) || !maps.Equal(want.Annotations, have.Annotations) {
-		return fmt.Errorf("the model's merge of %s differs from the real one: %+v, want %+v", patch, have.Status, want.Status)
+		return fmt.Errorf("the model's merge of %s differs from the real one: %+v, want %+v",
+			patch, have.Status, want.Status)
 	}
 	return nil
 }
@@ -415,4 +414,20 @@ func cmpOr(b, other []byte) []byte {
 		return other
 	}
 	return b
+}
+
+// patchConditions applies the conditions of a strategic merge patch.
+func patchConditions(conditions []metav1.Condition, patch *serviceStatus) []metav1.Condition {
+	for _, c := range patch.Conditions {
+		i := slices.IndexFunc(conditions, func(o metav1.Condition) bool { return o.Type == c.Type })
+		switch {
+		case c.Directive == "delete" && i >= 0:
+			conditions = slices.Delete(conditions, i, i+1)
+		case i >= 0:
+			conditions[i] = c.Condition
+		case c.Directive == "":
+			conditions = append(conditions, c.Condition)
+		}
+	}
+	return conditions
 }

@@ -15,16 +15,16 @@ import (
 )
 
 // What must hold. A plan and a write are judged against what the replica saw
-// when it decided; a settled cluster is judged against what is true.
+// when it decided; a converged cluster is judged against what is true.
 
 // checkPlan: nobody goes without an address that it could have, except for one
 // that an older Service has got or that somebody keeps.
-func (w *world) checkPlan(r *reading) {
+func (w *world) checkPlan(r *view) {
 	r.oracle = newOracle(r)
 	for _, s := range r.oracle.ages {
 		d := r.decisions[s.in.key()]
 		if d == nil || s.in.deleting || !s.in.balancer {
-			if d == nil && s.in.balancer && !s.in.foreign && !s.in.deleting {
+			if d == nil && s.in.isHeralds() && !s.in.deleting {
 				w.fail("no decision for %s", s.in.key())
 			}
 			continue
@@ -39,7 +39,8 @@ func (w *world) checkPlan(r *reading) {
 			}
 		}
 		if a := r.oracle.starved(s, missing); a.IsValid() {
-			w.fail("%s has no %v address (%s: %s), but could have had %s before younger Services", s.in.key(), missing, d.Reason.Code, d.Reason.Text, a)
+			w.fail("%s has no %v address (%s: %s), but could have had %s before younger Services", s.in.key(), missing,
+				d.Reason.Code, d.Reason.Text, a)
 		}
 	}
 }
@@ -80,10 +81,11 @@ func (o *oracle) starved(s svc, missing []model.Family) netip.Addr {
 }
 
 // checkWrite judges a write that has just been carried out, decided on r.
-func (w *world) checkWrite(r *reading, before, after svc) {
+func (w *world) checkWrite(r *view, before, after svc) {
 	o := r.oracle
 	seen := r.services[after.in.key()]
-	had, has := assigned(before), assigned(after)
+	had := assigned(before)
+	has := assigned(after)
 	for _, a := range had {
 		if !slices.Contains(has, a) && !o.mayTake(seen, a) {
 			w.fail("%s loses %s, which the configuration allows", after.in.key(), a)
@@ -110,12 +112,14 @@ func (w *world) checkWrite(r *reading, before, after svc) {
 }
 
 // checkSecond: s has been given a, which t has. That is right only if the
-// replica knew, and the two may share it as far as it knew. If the request for s was late, the one for t may be the second: it
-// was then decided on a reading that gives a to the same version of s.
-func (w *world) checkSecond(r *reading, s, t svc, a netip.Addr) {
+// replica knew, and the two may share it as far as it knew. If the request for s was late, the one for t may be the
+// second: it was then decided on a view that gives a to the same version of s.
+func (w *world) checkSecond(r *view, s, t svc, a netip.Addr) {
 	if later := w.gifts[t.in.key()+" "+a.String()]; later != nil && !r.oracle.decided(t, a) {
 		if then, ok := later.services[s.in.key()]; ok && then.version() == s.version() && later.oracle.decided(s, a) {
-			r, s, t = later, later.services[t.in.key()], s
+			s, t = t, s
+			s = later.services[s.in.key()]
+			r = later
 		}
 	}
 	seen, ok := r.services[t.in.key()]
@@ -126,24 +130,29 @@ func (w *world) checkSecond(r *reading, s, t svc, a netip.Addr) {
 		w.fail("%s given twice: to %s while %s has it, which the replica does not know", a, s.in.key(), t.in.key())
 	case !r.oracle.decided(t, a):
 		w.fail("%s given twice: to %s before it has been taken from %s", a, s.in.key(), t.in.key())
-	case !mayShare(s.in, seen.in), (s.in.local || seen.in.local) && !samePods(s.in, seen.in) && !seen.in.deleting:
+	case !mayShare(s.in, seen.in), needOtherNodes(s.in, seen.in) && !seen.in.deleting:
 		w.fail("%s given twice: to %s and to %s, which may not share it", a, s.in.key(), t.in.key())
 	case r.oracle.onlyKept(seen, a):
 		w.fail("%s given twice: to %s, although %s only keeps it from a frozen pool", a, s.in.key(), t.in.key())
 	}
 }
 
-// checkSettled judges a cluster in which the controller has nothing to do: r is
+// needOtherNodes reports whether two Services have different Pods, and one of them has externalTrafficPolicy Local.
+func needOtherNodes(a, b *svcIntent) bool { return (a.local || b.local) && !samePods(a, b) }
+
+// checkConverged judges a cluster in which the controller has nothing to do: r is
 // what it saw last.
-func (w *world) checkSettled(r *reading) {
+func (w *world) checkConverged(r *view) {
 	o := r.oracle
 	all := w.services.sorted()
 	for i, s := range all {
 		seen, ok := r.services[s.in.key()]
 		switch {
 		case !s.in.balancer:
-			if len(assigned(s)) > 0 || find(s, api.ConditionAllocated) != (metav1.Condition{}) || s.obj.Annotations[api.AnnotationAllocatedFromPool] != "" {
-				w.fail("%s is no load balancer, but something is left on it: %v %v", s.in.key(), s.obj.Annotations, s.obj.Status)
+			if len(assigned(s)) > 0 || find(s, api.ConditionAllocated) != (metav1.Condition{}) ||
+				s.obj.Annotations[api.AnnotationAllocatedFromPool] != "" {
+				w.fail("%s is no load balancer, but something is left on it: %v %v", s.in.key(), s.obj.Annotations,
+					s.obj.Status)
 			}
 			continue
 		case !ok || seen.version() != s.version():
@@ -178,7 +187,8 @@ func (w *world) checkHeld(o *oracle, s svc, others []svc) {
 			w.fail("%s has %s, which the configuration does not allow", s.in.key(), a)
 		}
 		for _, t := range others {
-			if slices.Contains(assigned(t), a) && !mayShare(s.in, t.in) && !s.in.deleting && !t.in.deleting {
+			bothStay := !s.in.deleting && !t.in.deleting
+			if bothStay && slices.Contains(assigned(t), a) && !mayShare(s.in, t.in) {
 				w.fail("%s and %s both have %s and may not share it", s.in.key(), t.in.key(), a)
 			}
 		}
@@ -232,14 +242,17 @@ func good(code reason.Code) bool {
 // itself; that it is the most useful of several true ones is for the text
 // cases of ipam to say.
 func (o *oracle) holds(s svc, code reason.Code) bool {
-	in, have, wants := s.in, assigned(s), s.in.wants()
+	in := s.in
+	have := assigned(s)
+	wants := in.wants()
 	lacks := func(f model.Family) bool {
 		return !slices.ContainsFunc(have, func(a netip.Addr) bool { return model.FamilyOf(a) == f })
 	}
 	anyAsked := func(ok func(a netip.Addr) bool) bool { return slices.ContainsFunc(in.askAddrs, ok) }
 	switch code {
 	case reason.AddressAssigned:
-		return len(have) == len(wants) && !slices.ContainsFunc(have, func(a netip.Addr) bool { return !o.allows(in, a) && !o.unsure(in, a) })
+		return len(have) == len(wants) &&
+			!slices.ContainsFunc(have, func(a netip.Addr) bool { return !o.allows(in, a) && !o.unsure(in, a) })
 	case reason.AddressKept:
 		return len(have) > 0 && slices.ContainsFunc(have, func(a netip.Addr) bool { return o.shields(s, a) })
 	case reason.SecondFamilyMissing:
@@ -251,7 +264,8 @@ func (o *oracle) holds(s svc, code reason.Code) bool {
 	case reason.InvalidRequest:
 		return in.invalid
 	case reason.FamilyMismatch:
-		return len(in.askAddrs) != len(wants) && (in.policy != model.PreferDualStack || len(in.askAddrs) > 1) || anyAsked(func(a netip.Addr) bool { return !slices.Contains(wants, model.FamilyOf(a)) })
+		return in.asksForWrongNumber() ||
+			anyAsked(func(a netip.Addr) bool { return !slices.Contains(wants, model.FamilyOf(a)) })
 	case reason.UnknownPool:
 		return in.askPool != "" && o.pools[in.askPool].in == nil
 	case reason.PoolNotAllowed:
@@ -259,16 +273,14 @@ func (o *oracle) holds(s svc, code reason.Code) bool {
 	case reason.PoolInvalid:
 		return o.frozen[in.askPool] || anyAsked(o.frozenAt)
 	case reason.AddressNotInPool:
-		return anyAsked(func(a netip.Addr) bool {
-			p, ok := o.valid(a)
-			return !ok || !p.gives(a) || (in.askPool != "" && p.name != in.askPool)
-		})
+		return anyAsked(func(a netip.Addr) bool { return !o.inRequestedPool(in, a) })
 	case reason.AddressInUse, reason.SharingRefused:
 		unasked := func(f model.Family) bool {
 			return lacks(f) && o.served(in, f) && !anyAsked(func(a netip.Addr) bool { return model.FamilyOf(a) == f })
 		}
 		return anyAsked(func(a netip.Addr) bool { return lacks(model.FamilyOf(a)) && o.blocked(s, a, code) }) ||
-			code == reason.SharingRefused && in.sharing != "" && slices.ContainsFunc(wants, unasked) // and the pools are full
+			// and the pools are full
+			(code == reason.SharingRefused && in.sharing != "" && slices.ContainsFunc(wants, unasked))
 	case reason.AddressReserved:
 		return anyAsked(func(a netip.Addr) bool { return lacks(model.FamilyOf(a)) && o.promised(in, a) })
 	case reason.QuotaExceeded:
@@ -278,9 +290,19 @@ func (o *oracle) holds(s svc, code reason.Code) bool {
 	case reason.PoolsExhausted:
 		return slices.ContainsFunc(wants, func(f model.Family) bool { return lacks(f) && o.served(in, f) })
 	case reason.DualStackUnavailable:
-		return in.policy == model.RequireDualStack && len(wants) == 2 && (len(have) < 2 || o.halfPool(in))
+		needsBoth := in.policy == model.RequireDualStack && len(wants) == 2
+		return needsBoth && (len(have) < 2 || o.halfPool(in))
 	}
 	return false
+}
+
+// inRequestedPool reports whether a valid pool gives out a, and is the one that s asks for, if it asks for any.
+func (o *oracle) inRequestedPool(s *svcIntent, a netip.Addr) bool {
+	p, ok := o.valid(a)
+	if !ok || !p.gives(a) {
+		return false
+	}
+	return s.askPool == "" || p.name == s.askPool
 }
 
 // halfPool: s asks for a pool that has not both of its families, and keeps
@@ -311,7 +333,7 @@ func (o *oracle) blocked(s svc, a netip.Addr, code reason.Code) bool {
 		if code == reason.AddressInUse {
 			return t.in.sharing == "" || o.onlyKept(t, a)
 		}
-		return t.in.sharing != "" && (!mayShare(s.in, t.in) || !o.suits(s, a, everybody))
+		return t.in.sharing != "" && (!mayShare(s.in, t.in) || !o.compatible(s, a, everybody))
 	})
 }
 

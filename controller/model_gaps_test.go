@@ -60,8 +60,8 @@ func TestComesBack(t *testing.T) {
 		for _, late := range []bool{false, true} {
 			w := newWorld(without{})
 			leader := w.replicas[0]
-			round := func() {
-				for range 2 { // its own writes lead to another round
+			reconcile := func() {
+				for range 2 { // its own writes lead to another reconcile
 					leader.catchUp(&w.apiServer)
 					leader.decides(w)
 					leader.writes(w, 10)
@@ -70,28 +70,30 @@ func TestComesBack(t *testing.T) {
 			w.putPool(tiny(0, 9))
 			w.putService(plain("blue", "a"))
 			w.putService(plain("blue", "b"))
-			round()
+			reconcile()
 			w.services.remove("blue/a")
 			w.services.remove("blue/b")
-			round()
+			reconcile()
 			if restart {
 				w.start(0)
-				w.replicas[0].leads, leader = true, w.replicas[0]
+				leader = w.replicas[0]
+				leader.leads = true
 			}
 			w.now = w.now.Add(window - 1*time.Second)
 			if late {
 				w.now = w.now.Add(time.Second)
 			}
 			w.putService(plain("blue", "c"))
-			round()
+			reconcile()
 			w.putService(plain("blue", "b"))
-			round()
+			reconcile()
 			want := map[string][]netip.Addr{"blue/c": {address(model.IPv4, 2)}, "blue/b": {address(model.IPv4, 1)}}
 			if late {
 				want["blue/c"] = []netip.Addr{address(model.IPv4, 0)}
 			}
 			w.want(t, want)
-			if w.settle(noFaults()); w.err != nil {
+			w.converge(noFaults())
+			if w.err != nil {
 				t.Fatal(w.err)
 			}
 			w.want(t, want)
@@ -183,7 +185,7 @@ func TestLostAnswer(t *testing.T) {
 		leader.decides(w)
 		leader.writes(w, 100)
 		w.want(t, map[string][]netip.Addr{"blue/a": nil, "green/b": one})
-		w.settle(noFaults())
+		w.converge(noFaults())
 		w.want(t, map[string][]netip.Addr{"blue/a": nil, "green/b": one})
 	}
 }
@@ -203,7 +205,8 @@ func TestTwoLeaders(t *testing.T) {
 	want := map[string][]netip.Addr{"blue/a": {address(model.IPv4, 2)}, "blue/b": nil}
 	for _, recorded := range []bool{false, true} {
 		w := newWorld(without{})
-		old, next := w.replicas[0], w.replicas[1]
+		old := w.replicas[0]
+		next := w.replicas[1]
 		w.putPool(tiny(1, 2))
 		w.putService(plain("blue", "a"))
 		w.putService(plain("blue", "b"))
@@ -214,7 +217,8 @@ func TestTwoLeaders(t *testing.T) {
 		}
 
 		w.putPool(tiny(2, 2))
-		w.leader, next.leads = 1, true
+		w.leader = 1
+		next.leads = true
 		for range 2 {
 			next.decides(w)
 			next.writes(w, 100)
@@ -231,7 +235,8 @@ func TestTwoLeaders(t *testing.T) {
 		if !recorded && !old.lost {
 			t.Error("it does not know that it does not lead")
 		}
-		if w.settle(noFaults()); w.err != nil {
+		w.converge(noFaults())
+		if w.err != nil {
 			t.Fatal(w.err)
 		}
 		w.want(t, want)
@@ -244,14 +249,16 @@ func TestOldCaches(t *testing.T) {
 	t.Parallel()
 	for _, stale := range []bool{false, true} {
 		w := newWorld(without{catchUp: stale})
-		old, next := w.replicas[0], w.replicas[1]
+		old := w.replicas[0]
+		next := w.replicas[1]
 		w.putPool(tiny(1, 3))
 		w.putService(plain("blue", "a"))
 		w.putService(plain("blue", "b"))
 		w.putService(plain("green", "c"))
 		old.catchUp(&w.apiServer)
 		next.catchUp(&w.apiServer)
-		for _, requests := range []int{2, 2, 1} { // .1 to blue/a, .2 to blue/b. For green/c it only writes the journal, and that names no other
+		// .1 to blue/a, .2 to blue/b. For green/c it only writes the journal, and that names no other
+		for _, requests := range []int{2, 2, 1} {
 			old.decides(w)
 			old.pending = old.pending[:1]
 			old.writes(w, requests)
@@ -261,7 +268,8 @@ func TestOldCaches(t *testing.T) {
 		w.putPool(pinned)
 		next.pools.see(&w.pools, 10)
 
-		w.leader, next.leads = 1, true
+		w.leader = 1
+		next.leads = true
 		next.decides(w)
 		next.writes(w, 100)
 		if got := w.err != nil; got != stale {
@@ -270,7 +278,7 @@ func TestOldCaches(t *testing.T) {
 		if stale {
 			continue
 		}
-		w.settle(noFaults())
+		w.converge(noFaults())
 		w.want(t, map[string][]netip.Addr{"blue/a": nil, "blue/b": nil, "green/c": one})
 	}
 }

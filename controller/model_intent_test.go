@@ -60,8 +60,12 @@ func (in *svcIntent) wants() []model.Family {
 
 func inputAnnotations() []string {
 	return []string{
-		api.AnnotationLoadBalancerIPs, api.AnnotationLoadBalancerIPsLegacy, api.AnnotationAddressPool, api.AnnotationAddressPoolLegacy,
-		api.AnnotationAllowSharedIP, api.AnnotationAllowSharedIPLegacy,
+		api.AnnotationLoadBalancerIPs,
+		api.AnnotationLoadBalancerIPsLegacy,
+		api.AnnotationAddressPool,
+		api.AnnotationAddressPoolLegacy,
+		api.AnnotationAllowSharedIP,
+		api.AnnotationAllowSharedIPLegacy,
 	}
 }
 
@@ -104,10 +108,21 @@ func tierLabels(tier string) map[string]string {
 
 func (in *svcIntent) object() *corev1.Service {
 	policy := corev1.IPFamilyPolicy(in.policy)
-	s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: in.ns, Name: in.name, Labels: in.labels(), Annotations: in.annotations()}}
+	s := &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:   in.ns,
+			Name:        in.name,
+			Labels:      in.labels(),
+			Annotations: in.annotations(),
+		},
+	}
 	s.Spec = corev1.ServiceSpec{
-		Type: corev1.ServiceTypeClusterIP, IPFamilyPolicy: &policy, ClusterIP: corev1.ClusterIPNone, ClusterIPs: []string{corev1.ClusterIPNone},
-		Selector: map[string]string{"app": in.selector}, ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyCluster,
+		Type:                  corev1.ServiceTypeClusterIP,
+		IPFamilyPolicy:        &policy,
+		ClusterIP:             corev1.ClusterIPNone,
+		ClusterIPs:            []string{corev1.ClusterIPNone},
+		Selector:              map[string]string{"app": in.selector},
+		ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyCluster,
 	}
 	if in.balancer {
 		s.Spec.Type = corev1.ServiceTypeLoadBalancer
@@ -125,12 +140,18 @@ func (in *svcIntent) object() *corev1.Service {
 	if !in.headless {
 		s.Spec.ClusterIPs = nil
 		for _, f := range in.families {
-			s.Spec.ClusterIPs = append(s.Spec.ClusterIPs, map[model.Family]string{model.IPv4: "10.96.0.1", model.IPv6: "fd00:96::1"}[f])
+			s.Spec.ClusterIPs = append(s.Spec.ClusterIPs, map[model.Family]string{
+				model.IPv4: "10.96.0.1",
+				model.IPv6: "fd00:96::1",
+			}[f])
 		}
 		s.Spec.ClusterIP = s.Spec.ClusterIPs[0]
 	}
 	for _, p := range in.ports {
-		s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{Protocol: corev1.Protocol(p.Protocol), Port: int32(p.Number)})
+		s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{
+			Protocol: corev1.Protocol(p.Protocol),
+			Port:     int32(p.Number),
+		})
 	}
 	return s
 }

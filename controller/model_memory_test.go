@@ -32,10 +32,12 @@ type nullStore struct{}
 func (nullStore) Remembered() []journal.Memo   { return nil }
 func (nullStore) SetRemembered([]journal.Memo) {}
 
-// departed notes what has gone since the last reading.
+// departed notes what has gone since the last view.
 func (r *replica) departed(w *world, now map[string]svc) {
 	for key, s := range r.before {
-		if t, ok := now[key]; (!ok || t.uid() != s.uid() || t.obj.Spec.Type != s.obj.Spec.Type) && len(assigned(s)) > 0 {
+		t, ok := now[key]
+		gone := !ok || t.uid() != s.uid() || t.obj.Spec.Type != s.obj.Spec.Type
+		if gone && len(assigned(s)) > 0 {
 			r.witness[key] = departure{assigned(s), w.now}
 		}
 	}
@@ -74,7 +76,8 @@ func (d departure) fresh(now time.Time) bool { return now.Before(d.at.Add(window
 func (w *world) checkComeback(o *oracle) {
 	for _, s := range o.ages {
 		d, was := o.known[s.in.key()]
-		if !was || !d.fresh(w.now) || o.decisions[s.in.key()] == nil || s.in.deleting || len(assigned(s)) > 0 {
+		needsIP := o.decisions[s.in.key()] != nil && !s.in.deleting && len(assigned(s)) == 0
+		if !was || !d.fresh(w.now) || !needsIP {
 			continue
 		}
 		got := o.decisions[s.in.key()].Addresses
@@ -99,13 +102,14 @@ func (w *world) checkComeback(o *oracle) {
 func (o *oracle) denied(s svc, a netip.Addr, got []netip.Addr) bool {
 	f := model.FamilyOf(a)
 	sibling := slices.IndexFunc(got, func(b netip.Addr) bool { return model.FamilyOf(b) == f })
-	if sibling < 0 || o.mine(s.in, got[sibling]) || !o.offered(s.in, a) || o.holder(a) != nil {
-		return false // if it has got nothing, checkPlan looks why
+	if sibling < 0 {
+		return false // it has got nothing, and checkPlan looks why
+	}
+	if o.mine(s.in, got[sibling]) || !o.offered(s.in, a) || o.holder(a) != nil {
+		return false
 	}
 	others := func(t svc, _ netip.Addr) bool { return t.uid() != s.uid() }
-	return o.room(s.in.ns, a, others) && o.suits(s, a, everybody) && !slices.ContainsFunc(o.ages, func(t svc) bool {
-		return t.uid() != s.uid() && o.decided(t, a) && (!mayShare(t.in, s.in) || o.onlyKept(t, a))
-	})
+	return o.room(s.in.ns, a, others) && o.compatible(s, a, everybody) && !o.excluded(s, a, everybody)
 }
 
 // lower reports whether s could have had a lower address of the same pool.
@@ -129,12 +133,15 @@ func (w *world) checkNeed(o *oracle, s svc) {
 	}
 	for _, a := range d.Added {
 		p, _ := o.valid(a)
-		if o.holder(a) != nil || slices.Contains(o.known[s.in.key()].addrs, a) || slices.ContainsFunc(o.remembered, func(m model.Remembered) bool {
-			return m.Key == keyOf(s.in) && slices.Contains(m.Addresses, a)
-		}) {
+		if o.holder(a) != nil || slices.Contains(o.known[s.in.key()].addrs, a) ||
+			slices.ContainsFunc(o.remembered, func(m model.Remembered) bool {
+				return m.Key == keyOf(s.in) && slices.Contains(m.Addresses, a)
+			}) {
 			continue
 		}
-		if !slices.ContainsFunc(values(o.known), func(d departure) bool { return d.fresh(w.now) && slices.Contains(d.addrs, a) }) {
+		if !slices.ContainsFunc(values(o.known), func(d departure) bool {
+			return d.fresh(w.now) && slices.Contains(d.addrs, a)
+		}) {
 			continue
 		}
 		if slices.ContainsFunc(o.ages, func(t svc) bool { return t.uid() != s.uid() && o.decided(t, a) }) {
@@ -143,7 +150,7 @@ func (w *world) checkNeed(o *oracle, s svc) {
 		w.seen["needed by another"]++
 		for n := range last + 1 {
 			b := address(model.FamilyOf(a), n)
-			if q, _ := o.valid(b); q == p && p.gives(b) && o.free(b) && !slices.ContainsFunc(o.remembered, func(m model.Remembered) bool { return slices.Contains(m.Addresses, b) }) {
+			if o.freeIn(p, b) && !o.mayComeBack(b) {
 				w.fail("%s takes %s, which somebody may come back for, although %s is free", s.in.key(), a, b)
 			}
 		}

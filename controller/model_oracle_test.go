@@ -14,12 +14,12 @@ import (
 )
 
 // The oracle: the contract said again, dumbly, about intents. It answers
-// questions about a reading (what a replica saw, or what is true now); it
+// questions about a view (what a replica saw, or what is true now); it
 // never makes a plan.
 
-// oracle is the configuration of a reading.
+// oracle is the configuration of a view.
 type oracle struct {
-	*reading
+	*view
 	frozen map[string]bool // pools that hand out nothing
 	ages   []svc           // oldest first
 	list   []pool          // oldest first
@@ -29,12 +29,13 @@ type oracle struct {
 	holders map[netip.Addr]*resvIntent // who keeps an address after the plan
 }
 
-func newOracle(r *reading) *oracle {
-	o := &oracle{reading: r, frozen: map[string]bool{}, ages: values(r.services), holders: map[netip.Addr]*resvIntent{}}
+func newOracle(r *view) *oracle {
+	o := &oracle{view: r, frozen: map[string]bool{}, ages: values(r.services), holders: map[netip.Addr]*resvIntent{}}
 	slices.SortFunc(o.ages, older)
 	o.list = values(r.pools)
 	slices.SortFunc(o.list, func(a, b pool) int {
-		return cmp.Or(a.obj.CreationTimestamp.Compare(b.obj.CreationTimestamp.Time), strings.Compare(a.in.name, b.in.name))
+		return cmp.Or(a.obj.CreationTimestamp.Compare(b.obj.CreationTimestamp.Time),
+			strings.Compare(a.in.name, b.in.name))
 	})
 	for _, h := range r.plan.Reservations {
 		for _, a := range h.Addresses {
@@ -44,11 +45,14 @@ func newOracle(r *reading) *oracle {
 	var claimed []segment
 	for i := range o.list {
 		p := &o.list[i]
-		clash := slices.ContainsFunc(p.in.segments, func(s segment) bool { return slices.ContainsFunc(claimed, s.overlaps) })
+		clash := slices.ContainsFunc(p.in.segments, func(s segment) bool {
+			return slices.ContainsFunc(claimed, s.overlaps)
+		})
 		if !clash {
 			claimed = append(claimed, p.in.segments...)
 		}
-		if o.frozen[p.in.name] = clash || p.in.typo || p.in.deleting; o.frozen[p.in.name] {
+		o.frozen[p.in.name] = clash || p.in.typo || p.in.deleting
+		if o.frozen[p.in.name] {
 			o.anyBad = true
 			continue
 		}
@@ -108,7 +112,9 @@ func (o *oracle) shields(s svc, a netip.Addr) bool {
 		return true
 	}
 	named := from(s, a)
-	return o.frozenAt(a) || (len(named) == 0 && o.anyBad) || slices.ContainsFunc(named, func(n string) bool { return o.frozen[n] })
+	fromFrozen := slices.ContainsFunc(named, func(n string) bool { return o.frozen[n] })
+	mayBeFromFrozen := len(named) == 0 && o.anyBad
+	return o.frozenAt(a) || fromFrozen || mayBeFromFrozen
 }
 
 // from returns the pools that a came from, by the annotation of s.
@@ -130,14 +136,20 @@ func from(s svc, a netip.Addr) []string {
 // a namespace that is not known.
 func (o *oracle) unsure(s *svcIntent, a netip.Addr) bool {
 	p, ok := o.valid(a)
-	return ok && p.gives(a) && p.pin != nil && o.namespace(s) == nil && len(p.pin.nsTiers) > 0 && p.pin.selects(s)
+	if !ok || !p.gives(a) || p.pin == nil {
+		return false
+	}
+	return o.namespace(s) == nil && len(p.pin.nsTiers) > 0 && p.pin.selects(s)
 }
 
 // allows reports whether the configuration allows s to have a, whoever else
 // has it.
 func (o *oracle) allows(s *svcIntent, a netip.Addr) bool {
 	p, ok := o.valid(a)
-	return ok && p.gives(a) && o.admits(p, s) && slices.Contains(s.wants(), model.FamilyOf(a))
+	if !ok || !p.gives(a) {
+		return false
+	}
+	return o.admits(p, s) && slices.Contains(s.wants(), model.FamilyOf(a))
 }
 
 // feasible reports whether the request can be met if nobody else is served.
@@ -152,28 +164,38 @@ func (o *oracle) feasible(s *svcIntent) bool {
 			return false
 		}
 		if len(s.askAddrs) == 0 && len(wants) > 0 {
-			lacks := 0
-			for _, f := range wants {
-				if !hasAny(p.in, f) {
-					lacks++
-				}
-			}
-			return lacks < len(wants) && (lacks == 0 || s.policy != model.RequireDualStack)
+			return hasFamiliesFor(p.in, s)
 		}
 	}
 	if len(s.askAddrs) == 0 || len(wants) == 0 {
 		return true
 	}
-	if len(s.askAddrs) != len(wants) && (s.policy != model.PreferDualStack || len(s.askAddrs) > 1) {
+	if s.asksForWrongNumber() {
 		return false
 	}
 	for _, a := range s.askAddrs {
-		p, _ := o.valid(a)
-		if !slices.Contains(wants, model.FamilyOf(a)) || !o.allows(s, a) || (s.askPool != "" && p.name != s.askPool) {
+		if !slices.Contains(wants, model.FamilyOf(a)) || !o.allows(s, a) || !o.inRequestedPool(s, a) {
 			return false
 		}
 	}
 	return true
+}
+
+// asksForWrongNumber reports whether the Service asks for more or fewer IPs than it has families. With
+// PreferDualStack, one is enough.
+func (in *svcIntent) asksForWrongNumber() bool {
+	return len(in.askAddrs) != len(in.wants()) && (in.policy != model.PreferDualStack || len(in.askAddrs) > 1)
+}
+
+// hasFamiliesFor reports whether a pool has one of the families of s or, with RequireDualStack, all of them.
+func hasFamiliesFor(p *poolIntent, s *svcIntent) bool {
+	lacks := 0
+	for _, f := range s.wants() {
+		if !hasAny(p, f) {
+			lacks++
+		}
+	}
+	return lacks < len(s.wants()) && (lacks == 0 || s.policy != model.RequireDualStack)
 }
 
 // hasAny reports whether the pool has addresses of the family at all.
@@ -191,7 +213,11 @@ const last = 19
 
 // offered reports whether s could be given a if nobody had it.
 func (o *oracle) offered(s *svcIntent, a netip.Addr) bool {
-	return o.plainly(s, a) || (o.mine(s, a) && !s.asks(a) && s.askPool == "" && o.feasible(s) && o.allows(s, a))
+	if o.plainly(s, a) {
+		return true
+	}
+	takesReserved := o.mine(s, a) && !s.asks(a) && s.askPool == ""
+	return takesReserved && o.feasible(s) && o.allows(s, a)
 }
 
 // asks reports whether the Service asks for an address of the family of a.
@@ -230,11 +256,12 @@ func (o *oracle) mayTake(s svc, a netip.Addr) bool {
 	case o.feasible(s.in) && s.in.askPool != "" && !o.pools[s.in.askPool].in.gives(a):
 		return true
 	}
-	if changed(s) && (!o.suits(s, a, everybody) || o.takesPort(s, a)) {
+	if changed(s) && (!o.compatible(s, a, everybody) || o.takesPort(s, a)) {
 		return true
 	}
 	return slices.ContainsFunc(o.ages, func(t svc) bool {
-		return first(t, s) && o.decided(t, a) && slices.Contains(assigned(t), a) && !mayShare(t.in, s.in)
+		keeps := o.decided(t, a) && slices.Contains(assigned(t), a)
+		return first(t, s) && keeps && !mayShare(t.in, s.in)
 	})
 }
 
@@ -242,7 +269,8 @@ func (o *oracle) mayTake(s svc, a netip.Addr) bool {
 func (o *oracle) takesPort(s svc, a netip.Addr) bool {
 	return slices.ContainsFunc(o.ages, func(t svc) bool {
 		had := snapshot.RecordOf(t.obj).Sharing.Ports
-		return t.uid() != s.uid() && changed(t) && slices.Contains(assigned(t), a) && slices.ContainsFunc(s.in.ports, func(p model.Port) bool {
+		changedSharer := t.uid() != s.uid() && changed(t) && slices.Contains(assigned(t), a)
+		return changedSharer && slices.ContainsFunc(s.in.ports, func(p model.Port) bool {
 			return slices.Contains(t.in.ports, p) && slices.Contains(had, snapshot.RecordedPort(p))
 		})
 	})
@@ -263,13 +291,20 @@ func (o *oracle) could(s svc, f model.Family, before func(t svc, a netip.Addr) b
 	var out []netip.Addr
 	for n := range last + 1 {
 		a := address(f, n)
-		if o.offered(s.in, a) && !o.promised(s.in, a) && o.room(s.in.ns, a, before) && o.suits(s, a, before) && !slices.ContainsFunc(o.ages, func(t svc) bool {
-			return t.uid() != s.uid() && o.decided(t, a) && before(t, a) && (!mayShare(t.in, s.in) || o.onlyKept(t, a))
-		}) {
+		allowed := o.offered(s.in, a) && !o.promised(s.in, a) && o.room(s.in.ns, a, before)
+		if allowed && o.compatible(s, a, before) && !o.excluded(s, a, before) {
 			out = append(out, a)
 		}
 	}
 	return out
+}
+
+// excluded reports whether the plan gives a to another Service that satisfies counts, and that s may not join.
+func (o *oracle) excluded(s svc, a netip.Addr, counts func(t svc, a netip.Addr) bool) bool {
+	return slices.ContainsFunc(o.ages, func(t svc) bool {
+		otherHasIt := t.uid() != s.uid() && o.decided(t, a) && counts(t, a)
+		return otherHasIt && (!mayShare(t.in, s.in) || o.onlyKept(t, a))
+	})
 }
 
 // onlyKept reports whether t has a because of a frozen pool: nobody may join.
@@ -277,7 +312,9 @@ func (o *oracle) onlyKept(t svc, a netip.Addr) bool {
 	if !o.allows(t.in, a) && !o.unsure(t.in, a) && !t.in.deleting { // which keeps all
 		return true
 	}
-	if p, ok := o.valid(a); ok && p.name == t.in.askPool && !t.in.invalid && (len(t.in.askAddrs) > 0 || o.feasible(t.in)) {
+	p, ok := o.valid(a)
+	asksForPool := ok && p.name == t.in.askPool && !t.in.invalid
+	if asksForPool && (len(t.in.askAddrs) > 0 || o.feasible(t.in)) {
 		return false // it has what it asks for
 	}
 	return slices.Contains(assigned(t), a) && slices.ContainsFunc(from(t, a), func(name string) bool {

@@ -59,8 +59,8 @@ func (c *cache[T]) wait(t *table[T], v T) {
 
 func (c *cache[T]) read() map[string]T { return maps.Clone(c.have) }
 
-// reading is what a plan was made from, and the plan.
-type reading struct {
+// view is what a plan was made from, and the plan.
+type view struct {
 	services   map[string]svc
 	pools      map[string]pool
 	namespaces map[string]nsp
@@ -74,7 +74,7 @@ type reading struct {
 	oracle    *oracle
 }
 
-func (r *reading) objects(states map[string]stat) snapshot.Objects {
+func (r *view) objects(states map[string]stat) snapshot.Objects {
 	var o snapshot.Objects
 	for _, s := range values(r.services) {
 		o.Services = append(o.Services, s.obj)
@@ -113,16 +113,16 @@ type replica struct {
 	caughtUp bool
 	lost     bool // it does not lead any more, and knows
 
-	basis    *reading
+	basis    *view
 	pending  []status.Write
 	recorded bool           // the journal knows of pending
-	waiting  map[string]int // rounds that an object is left alone after an error
+	waiting  map[string]int // reconciles that an object is left alone after an error
 }
 
-// parallel is how many writes are under way at once.
+// parallel is how many writes are in flight at once.
 const parallel = 16
 
-// newReplica is a started program: its first lists are complete.
+// newReplica is a started process: its first lists are complete.
 func newReplica(name string, w *world) *replica {
 	r := &replica{name: name, waiting: map[string]int{}}
 	r.store = &journalStore{world: w, where: "everybody's "}
@@ -130,7 +130,8 @@ func newReplica(name string, w *world) *replica {
 		r.store.where = fmt.Sprint("start ", w.starts, " ")
 	}
 	r.journal = journal.New(r.store, home, fmt.Sprint("start ", w.starts), slog.New(slog.DiscardHandler))
-	r.memory, r.witness = controller.NewMemory(window, r.journal), map[string]departure{}
+	r.memory = controller.NewMemory(window, r.journal)
+	r.witness = map[string]departure{}
 	if w.store {
 		r.memory = controller.NewMemory(window, nullStore{})
 	}
@@ -191,10 +192,10 @@ func (r *replica) look(w *world) {
 	}
 }
 
-// decide plans from what the replica sees. most bounds the writes of a round.
+// decide plans from what the replica sees. most bounds the writes of a reconcile.
 func (r *replica) decide(w *world, most int, d dice) {
 	if len(r.pending) > 0 || r.lost || r.takeOver(w, d) {
-		return // a round ends before the next one begins
+		return // a reconcile ends before the next one begins
 	}
 	var open []status.InFlight
 	if r.journal != nil {
@@ -203,11 +204,18 @@ func (r *replica) decide(w *world, most int, d dice) {
 			open = append(open, status.InFlight{UID: e.UID, Version: e.Version, Addresses: e.Addresses})
 		}
 	}
-	b := &reading{services: r.services.read(), pools: r.pools.read(), namespaces: r.namespaces.read(), reservations: r.reservations.read(), decisions: map[string]*ipam.Decision{}}
+	b := &view{
+		services:     r.services.read(),
+		pools:        r.pools.read(),
+		namespaces:   r.namespaces.read(),
+		reservations: r.reservations.read(),
+		decisions:    map[string]*ipam.Decision{},
+	}
 	states := r.states.read()
 	r.departed(w, b.services)
 	objs := b.objects(states)
-	b.remembered, b.known = r.memory.Recall(objs.Services, w.now), r.knows(b.services)
+	b.remembered = r.memory.Update(objs.Services, w.now)
+	b.known = r.knows(b.services)
 	snap, problems := snapshot.Build(objs, snapshot.Options{Namespace: home})
 	snap.Remembered = b.remembered
 	w.spoil(&snap)
@@ -231,7 +239,9 @@ func (r *replica) decide(w *world, most int, d dice) {
 		r.pending = append(r.pending, write)
 	}
 	r.pending = r.pending[:min(most, len(r.pending))]
-	r.basis, r.recorded, r.told = b, false, maps.Clone(b.known)
+	r.basis = b
+	r.recorded = false
+	r.told = maps.Clone(b.known)
 	if len(r.pending) == 0 && r.journal != nil {
 		r.record(w, w.fate(d)) // what is to be remembered
 	}
@@ -253,7 +263,8 @@ func (w *world) spoil(snap *model.Snapshot) {
 			snap.Reservations[i].Held = nil
 		}
 		if w.whom {
-			snap.Reservations[i].Services, snap.Reservations[i].ServiceSelectors = nil, nil
+			snap.Reservations[i].Services = nil
+			snap.Reservations[i].ServiceSelectors = nil
 		}
 	}
 	for i := range snap.Pools {
@@ -267,7 +278,7 @@ func objectID(w *status.Write) string {
 	return fmt.Sprintf("%T %s/%s", w.Object, w.Object.GetNamespace(), w.Object.GetName())
 }
 
-// record puts the round into the journal and reports whether that took a
+// record puts the reconcile into the journal and reports whether that took a
 // request.
 func (r *replica) record(w *world, f fate) bool {
 	r.recorded = true
@@ -285,17 +296,24 @@ func (r *replica) record(w *world, f fate) bool {
 	switch {
 	case err == nil:
 	case errors.Is(err, journal.ErrLost):
-		r.lost, r.pending = true, nil
+		r.lost = true
+		r.pending = nil
 	default:
 		r.pending = slices.DeleteFunc(r.pending, func(x status.Write) bool { return x.ChangesIPs })
 	}
 	return r.store.requests > before
 }
 
-// write carries out one of the requests under way.
+// write carries out one of the requests in flight.
 func (r *replica) write(w *world, pick int, f fate) {
-	if len(r.pending) == 0 || (!r.recorded && r.record(w, f)) || len(r.pending) == 0 {
+	if len(r.pending) == 0 {
 		return
+	}
+	if !r.recorded && r.record(w, f) {
+		return // that was the request of this step
+	}
+	if len(r.pending) == 0 {
+		return // the journal has failed, and the writes were dropped
 	}
 	i := pick % min(parallel, len(r.pending))
 	write := r.pending[i]
@@ -352,7 +370,8 @@ func unimportant(f fate, do func() error) error {
 func (r *replica) answered(w *world, write *status.Write, pick int, err error) {
 	switch {
 	case err == nil:
-	case errors.Is(err, errConflict), errors.Is(err, errNotFound), errors.Is(err, errRefused), errors.Is(err, errUnknown):
+	case errors.Is(err,
+		errConflict), errors.Is(err, errNotFound), errors.Is(err, errRefused), errors.Is(err, errUnknown):
 		r.waiting[objectID(write)] = pick % 4
 	default:
 		w.fail("%s: %v", r.name, err)

@@ -12,7 +12,7 @@ import (
 
 // Requests on their way to the API server of the model.
 
-// abandon is the end of a replica with requests under way.
+// abandon is the end of a replica with requests in flight.
 func (r *replica) abandon(w *world) {
 	if !r.recorded {
 		return

@@ -33,11 +33,13 @@ func (in *resvIntent) key() string { return in.ns + "/" + in.name }
 
 // admits reports whether the reservation is for a Service.
 func (in *resvIntent) admits(s *svcIntent) bool {
-	return in.ns == s.ns && (len(in.services)+len(in.tiers) == 0 || slices.Contains(in.services, s.name) || (s.tier != "" && slices.Contains(in.tiers, s.tier)))
+	return in.ns == s.ns &&
+		(len(in.services)+len(in.tiers) == 0 || slices.Contains(in.services, s.name) ||
+			(s.tier != "" && slices.Contains(in.tiers, s.tier)))
 }
 
-// wanted is how many addresses it wants.
-func (in *resvIntent) wanted() int { return len(in.addrs) + in.n[0] + in.n[1] }
+// desired is how many addresses it wants.
+func (in *resvIntent) desired() int { return len(in.addrs) + in.n[0] + in.n[1] }
 
 func (in *resvIntent) object() *v1alpha1.IPReservation {
 	r := &v1alpha1.IPReservation{ObjectMeta: metav1.ObjectMeta{Namespace: in.ns, Name: in.name}}
@@ -46,7 +48,8 @@ func (in *resvIntent) object() *v1alpha1.IPReservation {
 		r.Spec.Addresses = append(r.Spec.Addresses, a.String())
 	}
 	if in.pool != "" {
-		r.Spec.IPv4, r.Spec.IPv6 = new(int32(in.n[0])), new(int32(in.n[1]))
+		r.Spec.IPv4 = new(int32(in.n[0]))
+		r.Spec.IPv6 = new(int32(in.n[1]))
 	}
 	return r
 }
@@ -90,12 +93,12 @@ func (in *poolIntent) limit(ns string, labels *nsIntent, f model.Family) int {
 		if n < 0 {
 			continue
 		}
-		for i, fits := range []bool{
+		for i, applies := range []bool{
 			slices.Contains(q.namespaces, ns),
 			labels.tier != "" && slices.Contains(q.tiers, labels.tier),
 			len(q.namespaces)+len(q.tiers) == 0,
 		} {
-			if fits && (limits[i] < 0 || n < limits[i]) {
+			if applies && (limits[i] < 0 || n < limits[i]) {
 				limits[i] = n
 			}
 		}
@@ -169,7 +172,9 @@ func (r *replica) writeReservation(w *world, write *status.Write, f fate) error 
 // What users do with them.
 
 func (w *world) promises(do string, r dice) {
-	ns, name, pool := pick(r, nsNames()), pick(r, []string{"r0", "r1"}), pick(r, poolNames())
+	ns := pick(r, nsNames())
+	name := pick(r, []string{"r0", "r1"})
+	pool := pick(r, poolNames())
 	v, exists := w.reservations.live[ns+"/"+name]
 	p, has := w.pools.live[pool]
 	switch {
@@ -215,9 +220,13 @@ func (w *world) comeback(r dice) {
 }
 
 func (in *resvIntent) setWhat(r dice) {
-	in.addrs, in.pool, in.n = nil, "", [2]int{}
+	in.addrs = nil
+	in.pool = ""
+	in.n = [2]int{}
 	if r.one(2) {
-		in.pool, in.n[0], in.n[1] = pick(r, poolNames()), r.IntN(3), r.IntN(2)
+		in.pool = pick(r, poolNames())
+		in.n[0] = r.IntN(3)
+		in.n[1] = r.IntN(2)
 		if in.n[0]+in.n[1] == 0 {
 			in.n[r.IntN(2)] = 1
 		}
@@ -231,7 +240,8 @@ func (in *resvIntent) setWhat(r dice) {
 }
 
 func (in *resvIntent) setWhom(r dice) {
-	in.services, in.tiers = nil, nil
+	in.services = nil
+	in.tiers = nil
 	if !r.one(3) {
 		in.services = some(r, serviceNames())
 	}

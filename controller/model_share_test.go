@@ -41,7 +41,8 @@ func termsOf(in *svcIntent) string {
 		ports = append(ports, fmt.Sprintf("%s/%d", p.Protocol, p.Number))
 	}
 	slices.Sort(ports)
-	return fmt.Sprintf("sharing key %q%s, selector app=%s, ports %s", in.sharing, policy, in.selector, strings.Join(ports, " "))
+	return fmt.Sprintf("sharing key %q%s, selector app=%s, ports %s",
+		in.sharing, policy, in.selector, strings.Join(ports, " "))
 }
 
 // first reports whether t keeps an address rather than s, if they cannot share it.
@@ -52,10 +53,10 @@ func first(t, s svc) bool {
 	return older(t, s) < 0
 }
 
-// suits reports whether s changes nothing for those who have a, and for those who have
+// compatible reports whether s changes nothing for those who have a, and for those who have
 // another address of theirs: with policy Local all need the same Pods, and nobody
 // connects Services that were not connected.
-func (o *oracle) suits(s svc, a netip.Addr, counts func(t svc, a netip.Addr) bool) bool {
+func (o *oracle) compatible(s svc, a netip.Addr, counts func(t svc, a netip.Addr) bool) bool {
 	there := o.connected(s, a, counts)
 	if len(there) == 0 {
 		return true
@@ -73,7 +74,7 @@ func (o *oracle) suits(s svc, a netip.Addr, counts func(t svc, a netip.Addr) boo
 			continue
 		}
 		here := o.connected(s, b, counts)
-		if len(here) == 0 && slices.Contains(assigned(s), b) || o.ties(s, a, b, counts) {
+		if (len(here) == 0 && slices.Contains(assigned(s), b)) || o.ties(s, a, b, counts) {
 			return false
 		}
 	}
@@ -82,8 +83,10 @@ func (o *oracle) suits(s svc, a netip.Addr, counts func(t svc, a netip.Addr) boo
 
 // ties reports whether s would connect Services that were not connected, if it had both addresses.
 func (o *oracle) ties(s svc, a, b netip.Addr, counts func(t svc, a netip.Addr) bool) bool {
-	there, here := o.connected(s, a, counts), o.connected(s, b, counts)
-	return len(there) > 0 && len(here) > 0 && !slices.ContainsFunc(there, func(t svc) bool { return t.uid() == here[0].uid() })
+	there := o.connected(s, a, counts)
+	here := o.connected(s, b, counts)
+	return len(there) > 0 && len(here) > 0 &&
+		!slices.ContainsFunc(there, func(t svc) bool { return t.uid() == here[0].uid() })
 }
 
 // connected lists those who have a, or another address of one of those; without s.
@@ -94,11 +97,16 @@ func (o *oracle) connected(s svc, a netip.Addr, counts func(t svc, a netip.Addr)
 		grown = false
 		for _, t := range o.ages {
 			d := o.decisions[t.in.key()]
-			if d == nil || t.uid() == s.uid() || slices.ContainsFunc(out, func(u svc) bool { return u.uid() == t.uid() }) {
+			if d == nil || t.uid() == s.uid() ||
+				slices.ContainsFunc(out, func(u svc) bool { return u.uid() == t.uid() }) {
 				continue
 			}
-			if slices.ContainsFunc(d.Addresses, func(b netip.Addr) bool { return slices.Contains(addrs, b) && counts(t, b) }) {
-				out, addrs, grown = append(out, t), append(addrs, d.Addresses...), true
+			if slices.ContainsFunc(d.Addresses, func(b netip.Addr) bool {
+				return slices.Contains(addrs, b) && counts(t, b)
+			}) {
+				out = append(out, t)
+				addrs = append(addrs, d.Addresses...)
+				grown = true
 			}
 		}
 	}

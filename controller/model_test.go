@@ -22,30 +22,33 @@ var (
 const perHistory = 500
 
 // TestModel makes random histories: users edit Services, pools, quotas,
-// reservations and namespaces, delete Services and create them again, caches lag, replicas are restarted between a decision and its writes, writes
-// meet conflicts and errors, answers are lost, requests arrive long after
-// everybody has given them up, finalizers hold Services that are deleted,
-// leaders change, and old leaders go on as if nothing had happened. What must
-// hold is in model_check_test.go.
+// reservations and namespaces, delete Services and create them again, caches lag, replicas are restarted between a
+// decision and its writes, writes meet conflicts and errors, answers are lost, requests arrive long after everybody has
+// given them up, finalizers hold Services that are deleted, leaders change, and old leaders go on as if nothing had
+// happened. What must hold is in model_check_test.go.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	first, n := uint64(time.Now().UnixNano()), (*ops+perHistory-1)/perHistory
+	first := uint64(time.Now().UnixNano())
+	n := (*ops + perHistory - 1) / perHistory
 	if testing.Short() {
 		n = 1 + n/50
 	}
 	if *seed != 0 {
-		first, n = *seed, 1
+		first = *seed
+		n = 1
 	}
 	seen := occurrences{}
 	play := func(count int) {
 		if s, bad := search(without{}, first, count, seen); bad != nil {
-			t.Fatalf("%v\nrepeat with: go test ./controller -run '^%s$' -seed %d\n%s", bad.err, t.Name(), s, bad.story(without{}))
+			t.Fatalf("%v\nrepeat with: go test ./controller -run '^%s$' -seed %d\n%s",
+				bad.err, t.Name(), s, bad.story(without{}))
 		}
 		first += uint64(count)
 	}
 	play(n)
 	if n*perHistory >= 100_000 {
-		// Some things occur in only a few of these histories. There are more of them until all has occurred: ten times as many at most.
+		// Some things occur in only a few of these histories. There are more of them until all has occurred: ten times
+		// as many at most.
 		more := 100
 		for _, what := range mustOccur() {
 			for ; seen[what] == 0 && more > 0; more-- {
@@ -65,9 +68,17 @@ type occurrences map[string]int
 // mustOccur lists what a history has to lead to now and then, or what is said
 // about it is empty. AddressReleasing never stays.
 func mustOccur() []string {
-	out := []string{"came back", "came back although others were lower", "needed by another", "reserved and in use", "settled at the limit of a quota"}
+	out := []string{
+		"came back",
+		"came back although others were lower",
+		"needed by another",
+		"reserved and in use",
+		"converged at the limit of a quota",
+	}
 	for _, i := range reason.All() {
-		if i.Code == reason.AddressOccupied || i.Code == reason.OtherLoadBalancer || i.Code == reason.LeasePending || i.Code == reason.LeaseFailed || i.Code == reason.LeaseNotRenewed {
+		switch i.Code {
+		case reason.AddressOccupied, reason.OtherLoadBalancer,
+			reason.LeasePending, reason.LeaseFailed, reason.LeaseNotRenewed:
 			continue // the histories have no nodes, no other load balancer and no DHCP server
 		}
 		if i.Subject == reason.Allocated && i.Code != reason.AddressReleasing && i.Code != reason.ServiceDeleting {
@@ -75,8 +86,14 @@ func mustOccur() []string {
 		}
 	}
 	for _, c := range []reason.Code{
-		reason.ObjectValid, reason.UnknownReference, reason.AddressOutsidePool,
-		reason.ReservedByOther, reason.UsedByOther, reason.ReservationShort, reason.ReservationQuota, reason.ReservationPending,
+		reason.ObjectValid,
+		reason.UnknownReference,
+		reason.AddressOutsidePool,
+		reason.ReservedByOther,
+		reason.UsedByOther,
+		reason.ReservationShort,
+		reason.ReservationQuota,
+		reason.ReservationPending,
 	} {
 		out = append(out, string(c))
 	}

@@ -11,7 +11,9 @@ import (
 // What users do.
 
 func (w *world) user(do string, r dice) {
-	ns, name, pool := pick(r, nsNames()), pick(r, serviceNames()), pick(r, poolNames())
+	ns := pick(r, nsNames())
+	name := pick(r, serviceNames())
+	pool := pick(r, poolNames())
 	key := ns + "/" + name
 	s, exists := w.services.live[key]
 	switch {
@@ -44,10 +46,11 @@ func (w *world) user(do string, r dice) {
 		w.deleteService(s, r)
 	case do == "retype" && exists:
 		in := *s.in
-		in.balancer, in.foreign = !in.balancer, false
+		in.balancer = !in.balancer
+		in.foreign = false
 		w.tell("Service %s: load balancer %v", key, in.balancer)
 		w.putService(&in)
-	case do == "announce" && exists && s.in.balancer && !s.in.foreign:
+	case do == "announce" && exists && s.in.isHeralds():
 		w.tell("a speaker writes to %s", key)
 		w.announce(s)
 	default:
@@ -62,7 +65,14 @@ func poolNames() []string { return []string{"p0", "p1", "p2", "p3", "p4"} }
 func tiers() []string     { return []string{"", "web", "db"} }
 
 func newService(ns, name string, r dice) *svcIntent {
-	in := &svcIntent{ns: ns, name: name, balancer: !r.one(12), families: []model.Family{r.family()}, policy: model.SingleStack, selector: "x"}
+	in := &svcIntent{
+		ns:       ns,
+		name:     name,
+		balancer: !r.one(12),
+		families: []model.Family{r.family()},
+		policy:   model.SingleStack,
+		selector: "x",
+	}
 	in.foreign = in.balancer && r.one(25)
 	in.headless = r.one(25)
 	in.tier = pick(r, tiers())
@@ -76,7 +86,8 @@ func newService(ns, name string, r dice) *svcIntent {
 	if r.one(4) {
 		in.setRequest(r)
 	}
-	in.local, in.selector = r.one(3), pick(r, []string{"x", "y"})
+	in.local = r.one(3)
+	in.selector = pick(r, []string{"x", "y"})
 	return in
 }
 
@@ -87,7 +98,9 @@ func (w *world) editService(old *svcIntent, r dice) {
 	case 0, 1:
 		in.setRequest(r)
 	case 2:
-		in.askAddrs, in.askPool, in.invalid = nil, "", false
+		in.askAddrs = nil
+		in.askPool = ""
+		in.invalid = false
 	case 3:
 		in.setPolicy(r)
 	case 4:
@@ -97,14 +110,19 @@ func (w *world) editService(old *svcIntent, r dice) {
 	case 6:
 		in.tier = pick(r, tiers())
 	case 7:
-		in.local, in.selector = r.one(2), pick(r, []string{"x", "y"})
+		in.local = r.one(2)
+		in.selector = pick(r, []string{"x", "y"})
 	}
 	w.tell("Service %s is edited: %+v", in.key(), in)
 	w.putService(&in)
 }
 
 func (in *svcIntent) setPorts(r dice) {
-	in.ports = some(r, []model.Port{{Protocol: "TCP", Number: 80}, {Protocol: "TCP", Number: 443}, {Protocol: "UDP", Number: 53}})
+	in.ports = some(r, []model.Port{
+		{Protocol: "TCP", Number: 80},
+		{Protocol: "TCP", Number: 443},
+		{Protocol: "UDP", Number: 53},
+	})
 	if len(in.ports) == 0 {
 		in.ports = []model.Port{{Protocol: "TCP", Number: uint16(1000 + r.IntN(3))}}
 	}
@@ -122,8 +140,11 @@ func (in *svcIntent) setPolicy(r dice) {
 }
 
 func (in *svcIntent) setRequest(r dice) {
-	in.askAddrs, in.askPool, in.invalid = nil, "", r.one(12)
-	in.legacy, in.viaSpec = r.one(4), r.one(2)
+	in.askAddrs = nil
+	in.askPool = ""
+	in.invalid = r.one(12)
+	in.legacy = r.one(4)
+	in.viaSpec = r.one(2)
 	if r.one(3) {
 		in.askPool = pick(r, poolNames())
 	}
@@ -173,7 +194,8 @@ func (w *world) editPool(name string, r dice) {
 		in = *p.in
 	} else {
 		in.setSegments(r)
-		in.manual, in.avoid = r.one(5), r.one(3)
+		in.manual = r.one(5)
+		in.avoid = r.one(3)
 		if r.one(3) {
 			in.setQuotas(r)
 		}
@@ -237,3 +259,6 @@ func (in *poolIntent) setPin(r dice) {
 		in.pin.tiers = some(r, []string{"web", "db"})
 	}
 }
+
+// isHeralds reports whether the Service is a load balancer of Herald's class.
+func (in *svcIntent) isHeralds() bool { return in.balancer && !in.foreign }

@@ -50,7 +50,7 @@ func weights() []weight {
 		{"edit", 150}, {"delete", 25}, {"recreate", 15}, {"retype", 20}, {"announce", 20},
 		{"pool", 50}, {"drop pool", 10}, {"wipe", 1}, {"namespace", 10}, {"drop namespace", 3},
 		{"reserve", 25}, {"drop reservation", 8}, {"quota", 12}, {"return", 15}, {"leap", 4},
-		{"see", 170}, {"decide", 170}, {"write", 330}, {"late", 20}, {"restart", 8}, {"lead", 10}, {"settle", 30},
+		{"see", 170}, {"decide", 170}, {"write", 330}, {"late", 20}, {"restart", 8}, {"lead", 10}, {"converge", 30},
 	}
 }
 
@@ -65,13 +65,14 @@ func history(seed uint64, n int) []op {
 	for range n {
 		x := r.IntN(total)
 		for _, w := range weights() {
-			if x -= w.n; x < 0 {
+			x -= w.n
+			if x < 0 {
 				out = append(out, op{w.do, r.Uint64()})
 				break
 			}
 		}
 	}
-	return append(out, op{"settle", r.Uint64()})
+	return append(out, op{"converge", r.Uint64()})
 }
 
 type world struct {
@@ -93,7 +94,9 @@ type world struct {
 
 func newWorld(without without) *world {
 	w := &world{without: without, seen: occurrences{}, gone: map[string]*svcIntent{}}
-	w.journals, w.bases, w.gifts = map[string]*corev1.ConfigMap{}, map[string]*reading{}, map[string]*reading{}
+	w.journals = map[string]*corev1.ConfigMap{}
+	w.bases = map[string]*view{}
+	w.gifts = map[string]*view{}
 	w.now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for i := range w.replicas {
 		w.start(i)
@@ -103,7 +106,7 @@ func newWorld(without without) *world {
 }
 
 // start starts a replica, in the place of one that has ended. What that one had
-// under way may arrive later.
+// in flight may arrive later.
 func (w *world) start(i int) {
 	if old := w.replicas[i]; old != nil {
 		old.abandon(w)
@@ -164,8 +167,8 @@ func (w *world) do(o op) {
 		w.replicas[i].leads = i == w.leader
 	case "lead":
 		w.lead(r)
-	case "settle":
-		w.settle(r)
+	case "converge":
+		w.converge(r)
 	case "leap":
 		w.now = w.now.Add(time.Duration(5+r.IntN(80)) * time.Second)
 		w.tell("it is %s", w.now.Format(time.TimeOnly))
@@ -183,7 +186,8 @@ func (w *world) do(o op) {
 
 // see lets one replica see some events of one kind.
 func (w *world) see(r dice) {
-	to, n := w.replicas[r.IntN(2)], pick(r, []int{1, 2, 5, 1000})
+	to := w.replicas[r.IntN(2)]
+	n := pick(r, []int{1, 2, 5, 1000})
 	switch r.IntN(7) {
 	case 6:
 		to.reservations.see(&w.reservations, n)
@@ -207,10 +211,10 @@ type fate int
 
 const (
 	arrives fate = iota
-	refused      // never carried out, and the program knows
-	dropped      // never carried out, but the program does not know
-	lost         // carried out, but the program does not know
-	delayed      // carried out later, perhaps; the program does not know
+	refused      // never carried out, and the process knows
+	dropped      // never carried out, but the process does not know
+	lost         // carried out, but the process does not know
+	delayed      // carried out later, perhaps; the process does not know
 )
 
 func (w *world) fate(r dice) fate {
@@ -231,7 +235,7 @@ func (w *world) late(r dice) {
 	do()
 }
 
-// lead makes the other replica lead. The old one ends, as the program does when
+// lead makes the other replica lead. The old one ends, as the process does when
 // it loses the lease, and is started again; or it does not know yet.
 func (w *world) lead(r dice) {
 	old := w.leader
@@ -246,13 +250,13 @@ func (w *world) lead(r dice) {
 	}
 }
 
-// mostRounds is how many rounds a settling cluster may take: clean up, take
+// maxReconciles is how many reconciles a converging cluster may take: clean up, take
 // away, give, count.
-const mostRounds = 8
+const maxReconciles = 8
 
-// settle lets everybody see everything and finish, and looks at the result.
-func (w *world) settle(r dice) {
-	w.tell("settle")
+// converge lets everybody see everything and finish, and looks at the result.
+func (w *world) converge(r dice) {
+	w.tell("converge")
 	if other := 1 - w.leader; w.replicas[other].leads {
 		for x := w.replicas[other]; len(x.pending) > 0 && w.err == nil; {
 			x.write(w, r.IntN(1<<16), arrives)
@@ -262,28 +266,33 @@ func (w *world) settle(r dice) {
 	for len(w.requests) > 0 {
 		w.late(r)
 	}
-	for round := 0; w.err == nil; round++ {
+	for reconcile := 0; w.err == nil; reconcile++ {
 		for _, x := range w.replicas {
 			x.catchUp(&w.apiServer)
 		}
 		if w.settleRound(r) == 0 {
 			break
 		}
-		if round > mostRounds {
+		if reconcile > maxReconciles {
 			x := w.replicas[w.leader]
 			x.decide(w, 1000, r)
-			w.fail("does not settle: %d writes left, the first is %s of %s", len(x.pending), x.pending[0].Patch, objectID(&x.pending[0]))
+			w.fail("does not converge: %d writes left, the first is %s of %s", len(x.pending), x.pending[0].Patch,
+				objectID(&x.pending[0]))
 		}
 	}
 	if w.err != nil {
 		return
 	}
-	w.checkSettled(w.replicas[w.leader].basis)
+	w.checkConverged(w.replicas[w.leader].basis)
 	again := newReplica("a new replica", w)
-	again.journal, again.caughtUp = nil, true
-	again.memory, again.witness = w.replicas[w.leader].memory, w.replicas[w.leader].witness // as it would read them in the journal
-	if again.decide(w, 1000, r); len(again.pending) > 0 {
-		w.fail("settled, but %s writes %s to %s", again.name, again.pending[0].Patch, objectID(&again.pending[0]))
+	again.journal = nil
+	again.caughtUp = true
+	// as it would read them in the journal
+	again.memory = w.replicas[w.leader].memory
+	again.witness = w.replicas[w.leader].witness
+	again.decide(w, 1000, r)
+	if len(again.pending) > 0 {
+		w.fail("converged, but %s writes %s to %s", again.name, again.pending[0].Patch, objectID(&again.pending[0]))
 	}
 }
 

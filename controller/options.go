@@ -10,31 +10,29 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// Options are the settings of a controller. cmd/controller fills them from
-// flags.
+// Options are the settings of a controller. cmd/controller fills them in from flags.
 type Options struct {
 	snapshot.Options
-	// MLSecretName is the Secret with the key of the speakers. The
-	// controller makes it when it is missing. Empty: it makes none.
+	// MLSecretName names the Secret with the speakers' gossip key. The controller creates it when it is missing. If the
+	// name is empty, it creates none.
 	MLSecretName string
-	// SpeakerSecretsRole is the Role that lets speakers read the Secrets with the
-	// passwords of BGP peers. The controller keeps its rules. Empty: it keeps none.
+	// SpeakerSecretsRole names the Role that lets speakers read the Secrets with the passwords of BGP peers. The
+	// controller maintains its rules. If the name is empty, it maintains none.
 	SpeakerSecretsRole string
-	// RememberAddresses is how long a Service that was deleted gets the same
-	// addresses again if it is created anew, unless somebody else needs them.
-	// 0: nothing is remembered.
+	// RememberAddresses is how long a deleted Service gets the same IPs back if it is created again, unless another
+	// Service needs them. 0 turns this off.
 	RememberAddresses time.Duration
-	// AvoidConflicts is how long pools do not give out an address that another machine on
-	// the network uses. A Service that has it gets another one. 0: it keeps the address.
+	// AvoidConflicts is how long pools do not assign an IP that a foreign host on the L2 segment uses. A Service that
+	// has such an IP gets another one. With 0, it keeps the IP.
 	AvoidConflicts time.Duration
-	// DeadNodes marks the Pods of dead nodes not ready, if they stand behind a Service that Herald serves.
+	// DeadNodes turns on marking the Pods of dead nodes not ready, if they back a Service that Herald serves.
 	DeadNodes bool
 
 	// Ports are for metrics, health checks and profiles.
 	Ports kube.Ports
 }
 
-// validate names the flag that is wrong.
+// validate returns an error that names the flag that is wrong, if any.
 func (o *Options) validate() error {
 	if o.Namespace == "" {
 		return errors.New("--namespace (or METALLB_NAMESPACE) is required: the namespace of Herald")

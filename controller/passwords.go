@@ -20,41 +20,43 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// passwordRights lets the speakers read the Secrets that BGPPeers name, and no others. RBAC knows Secrets only by name,
-// so the leader keeps the names in a Role. The API server refuses rules that grant more than the controller may do
-// itself, so a stolen token of the controller cannot use the Role to get further.
+// roleCheckInterval is how often the leader checks whether somebody else has changed the Role.
+const roleCheckInterval = time.Minute
+
+// passwordRights lets the speakers read the Secrets that BGPPeers refer to, and no others. RBAC can select Secrets only
+// by name, so the leader maintains the names in a Role. The API server refuses rules that grant more than the
+// controller has itself, so a stolen controller token cannot use the Role to escalate its privileges.
 type passwordRights struct {
 	role    types.NamespacedName
 	cluster reader
 	client  client.Client
 	log     *slog.Logger
 
-	names  []string // that the Role had at the last look
-	looked time.Time
+	// granted are the names of the Secrets in the Role, as of lastCheck.
+	granted []string
+	// lastCheck is when the Role was last read and found, or made, correct.
+	lastCheck time.Time
 }
 
-// roleInterval is how often the leader looks whether somebody else has changed the Role.
-const roleInterval = time.Minute
-
-func (p *passwordRights) loop(wake latest.Signal) *kube.Loop {
-	return kube.NewLoop(kube.LoopOptions{Signal: wake, Sync: p.sync, Logger: p.log})
+func (p *passwordRights) loop(trigger latest.Signal) *kube.Loop {
+	return kube.NewLoop(kube.LoopOptions{Signal: trigger, Sync: p.reconcile, Logger: p.log})
 }
 
-// sync is one round.
-func (p *passwordRights) sync(ctx context.Context) (time.Duration, error) {
+// reconcile is the Sync function of the loop.
+func (p *passwordRights) reconcile(ctx context.Context) (requeueAfter time.Duration, err error) {
 	objs, err := p.cluster.Read(ctx)
 	if err != nil {
 		return 0, err
 	}
 	names := passwordSecrets(objs.Peers)
-	if wait := roleInterval - time.Since(p.looked); wait > 0 && slices.Equal(names, p.names) {
+	if wait := roleCheckInterval - time.Since(p.lastCheck); wait > 0 && slices.Equal(names, p.granted) {
 		return wait, nil
 	}
 	var role rbacv1.Role
 	if err := p.client.Get(ctx, p.role, &role); err != nil {
 		return 0, fmt.Errorf("read the Role that lets speakers read passwords of BGP peers: %w", err)
 	}
-	if rules := readSecrets(names); !equality.Semantic.DeepEqual(role.Rules, rules) {
+	if rules := secretReadRules(names); !equality.Semantic.DeepEqual(role.Rules, rules) {
 		before := role.DeepCopy()
 		role.Rules = rules
 		if err := p.client.Patch(ctx, &role, client.MergeFrom(before)); err != nil {
@@ -62,11 +64,12 @@ func (p *passwordRights) sync(ctx context.Context) (time.Duration, error) {
 		}
 		p.log.Info("speakers may read these Secrets, and no others", "secrets", names)
 	}
-	p.names, p.looked = names, time.Now()
-	return roleInterval, nil
+	p.granted = names
+	p.lastCheck = time.Now()
+	return roleCheckInterval, nil
 }
 
-// passwordSecrets lists the Secrets with passwords of peers.
+// passwordSecrets returns the names of the Secrets with the peers' passwords, sorted and without duplicates.
 func passwordSecrets(peers []*v1beta2.BGPPeer) []string {
 	var names []string
 	for _, p := range peers {
@@ -78,13 +81,16 @@ func passwordSecrets(peers []*v1beta2.BGPPeer) []string {
 	return slices.Compact(names)
 }
 
-// readSecrets returns the rules that let somebody read these Secrets. Without names there is no rule: a rule without
-// names would be for all Secrets.
-func readSecrets(names []string) []rbacv1.PolicyRule {
+// secretReadRules returns the RBAC rules for reading the named Secrets. Without names it returns none, because a rule
+// without names would apply to all Secrets.
+func secretReadRules(names []string) []rbacv1.PolicyRule {
 	if len(names) == 0 {
 		return nil
 	}
 	return []rbacv1.PolicyRule{{
-		APIGroups: []string{corev1.GroupName}, Resources: []string{"secrets"}, ResourceNames: names, Verbs: []string{"get"},
+		APIGroups:     []string{corev1.GroupName},
+		Resources:     []string{"secrets"},
+		ResourceNames: names,
+		Verbs:         []string{"get"},
 	}}
 }

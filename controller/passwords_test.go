@@ -50,16 +50,27 @@ func TestPasswordRights(t *testing.T) {
 		}
 		role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "passwords"}}
 		api := fake.NewClientBuilder().WithScheme(s).WithObjects(role).WithInterceptorFuncs(interceptor.Funcs{
-			Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, obj client.Object, o ...client.GetOption) error {
+			Get: func(
+				ctx context.Context,
+				c client.WithWatch,
+				key client.ObjectKey,
+				obj client.Object,
+				o ...client.GetOption,
+			) error {
 				requests++
 				return c.Get(ctx, key, obj, o...)
 			},
 		}).Build()
 		cluster := &peersOnly{}
-		p := passwordRights{role: client.ObjectKeyFromObject(role), cluster: cluster, client: api, log: slog.New(slog.DiscardHandler)}
+		p := passwordRights{
+			role:    client.ObjectKeyFromObject(role),
+			cluster: cluster,
+			client:  api,
+			log:     slog.New(slog.DiscardHandler),
+		}
 		check := func(why string, names ...string) {
 			t.Helper()
-			if _, err := p.sync(t.Context()); err != nil && cluster.err == nil {
+			if _, err := p.reconcile(t.Context()); err != nil && cluster.err == nil {
 				t.Fatalf("%s: %v", why, err)
 			}
 			if err := api.Get(t.Context(), p.role, role); err != nil {
@@ -67,7 +78,12 @@ func TestPasswordRights(t *testing.T) {
 			}
 			var want []rbacv1.PolicyRule
 			if len(names) > 0 {
-				want = []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"secrets"}, ResourceNames: names, Verbs: []string{"get"}}}
+				want = []rbacv1.PolicyRule{{
+					APIGroups:     []string{""},
+					Resources:     []string{"secrets"},
+					ResourceNames: names,
+					Verbs:         []string{"get"},
+				}}
 			}
 			if diff := cmp.Diff(want, role.Rules); diff != "" {
 				t.Errorf("%s: rules (-want +got):\n%s", why, diff)
@@ -77,9 +93,11 @@ func TestPasswordRights(t *testing.T) {
 		check("no peer")
 		cluster.peers = []*v1beta2.BGPPeer{peer("r1", "b"), peer("r2", "a"), peer("r3", "b"), peer("r4", "")}
 		check("three peers with a password", "a", "b")
-		cluster.peers, cluster.err = nil, errors.New("half read")
+		cluster.peers = nil
+		cluster.err = errors.New("half read")
 		check("a cluster that is half read", "a", "b")
-		cluster.peers, cluster.err = []*v1beta2.BGPPeer{peer("r1", "b")}, nil
+		cluster.peers = []*v1beta2.BGPPeer{peer("r1", "b")}
+		cluster.err = nil
 		check("one peer is left", "b")
 
 		requests = 0
@@ -87,11 +105,15 @@ func TestPasswordRights(t *testing.T) {
 		if requests != 1 { // that of check
 			t.Errorf("%d requests, although nothing has changed", requests-1)
 		}
-		role.Rules = []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"secrets"}, Verbs: []string{"get"}}}
+		role.Rules = []rbacv1.PolicyRule{{
+			APIGroups: []string{""},
+			Resources: []string{"secrets"},
+			Verbs:     []string{"get"},
+		}}
 		if err := api.Update(t.Context(), role); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(roleInterval)
+		time.Sleep(roleCheckInterval)
 		check("somebody else has changed the Role", "b")
 		cluster.peers = nil
 		check("the last peer has gone")

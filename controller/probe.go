@@ -15,25 +15,30 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// reach reports whether a node answers at the port of its kubelet within the limit. A refusal is an answer, too: the kubelet
-// may be stopped, but the node lives. A node without an address cannot be asked, and counts as reached.
+// probeNode reports whether a node answers a TCP SYN to its kubelet's port within the timeout. A refusal is an answer
+// too: the kubelet may be stopped, but the node is alive. A node without an IP cannot be probed, and counts as reached.
 //
-// The kernel of the node answers, so it does not matter how busy the node is. There are two attempts, because one packet may
-// be lost, and the kernel repeats it only after a second.
-func reach(ctx context.Context, node *corev1.Node, limit time.Duration) bool {
-	addresses := snapshot.Kubelet(node)
-	if len(addresses) == 0 {
+// The node's kernel answers, so it does not matter how busy the node is. There are two attempts for each IP, because
+// one packet may be lost, and the kernel retransmits a SYN only after a second.
+func probeNode(ctx context.Context, node *corev1.Node, timeout time.Duration) bool {
+	targets := snapshot.Kubelet(node)
+	if len(targets) == 0 {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	answers := make(chan bool, 2*len(addresses))
-	for _, a := range addresses {
-		for _, wait := range []time.Duration{0, limit / 2} {
-			go func() { answers <- dial(ctx, a, wait) }()
+	delays := []time.Duration{0, timeout / 2}
+	attempts := len(targets) * len(delays)
+	answers := make(chan bool, attempts)
+	for _, target := range targets {
+		for _, delay := range delays {
+			go func() {
+				time.Sleep(delay)
+				answers <- answersSYN(ctx, target)
+			}()
 		}
 	}
-	for range cap(answers) {
+	for range attempts {
 		if <-answers {
 			return true
 		}
@@ -41,11 +46,13 @@ func reach(ctx context.Context, node *corev1.Node, limit time.Duration) bool {
 	return false
 }
 
-func dial(ctx context.Context, to netip.AddrPort, wait time.Duration) bool {
-	time.Sleep(wait)
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", to.String())
-	if err == nil {
-		_ = conn.Close()
+// answersSYN reports whether a host accepts or refuses a TCP connection before ctx ends.
+func answersSYN(ctx context.Context, target netip.AddrPort) bool {
+	var dialer net.Dialer
+	conn, err := dialer.DialContext(ctx, "tcp", target.String())
+	if err != nil {
+		return errors.Is(err, unix.ECONNREFUSED) || errors.Is(err, unix.ECONNRESET)
 	}
-	return err == nil || errors.Is(err, unix.ECONNREFUSED) || errors.Is(err, unix.ECONNRESET)
+	_ = conn.Close()
+	return true
 }

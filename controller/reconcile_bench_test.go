@@ -20,8 +20,8 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// settled is a cluster of n Services that have all they want.
-func settled(n int) snapshot.Objects {
+// converged is a cluster of n Services that have all they want.
+func converged(n int) snapshot.Objects {
 	o := snapshot.Objects{
 		Records:    &snapshot.RecordCache{},
 		Namespaces: []*corev1.Namespace{{ObjectMeta: metav1.ObjectMeta{Name: "default"}}},
@@ -33,17 +33,26 @@ func settled(n int) snapshot.Objects {
 	for i := range n {
 		o.Services = append(o.Services, &corev1.Service{
 			ObjectMeta: metav1.ObjectMeta{
-				Namespace: "default", Name: fmt.Sprintf("load-%05d", i*7919%n), UID: types.UID(fmt.Sprint(i)), ResourceVersion: fmt.Sprint(1000 + i),
+				Namespace:         "default",
+				Name:              fmt.Sprintf("load-%05d", i*7919%n),
+				UID:               types.UID(fmt.Sprint(i)),
+				ResourceVersion:   fmt.Sprint(1000 + i),
 				CreationTimestamp: metav1.NewTime(time.Unix(1_700_000_000+int64(i/60), 0)),
 				Annotations:       map[string]string{api.AnnotationAllocatedFromPool: "load"},
 			},
 			Spec: corev1.ServiceSpec{
-				Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.96.0.1", ClusterIPs: []string{"10.96.0.1"},
-				Selector: map[string]string{"app": "server"}, IPFamilies: []corev1.IPFamily{corev1.IPv4Protocol},
-				IPFamilyPolicy: new(corev1.IPFamilyPolicySingleStack), Ports: []corev1.ServicePort{{Protocol: corev1.ProtocolTCP, Port: 80}},
+				Type:           corev1.ServiceTypeLoadBalancer,
+				ClusterIP:      "10.96.0.1",
+				ClusterIPs:     []string{"10.96.0.1"},
+				Selector:       map[string]string{"app": "server"},
+				IPFamilies:     []corev1.IPFamily{corev1.IPv4Protocol},
+				IPFamilyPolicy: new(corev1.IPFamilyPolicySingleStack),
+				Ports:          []corev1.ServicePort{{Protocol: corev1.ProtocolTCP, Port: 80}},
 			},
 			Status: corev1.ServiceStatus{
-				LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: fmt.Sprintf("10.100.%d.%d", i/256, i%256)}}},
+				LoadBalancer: corev1.LoadBalancerStatus{
+					Ingress: []corev1.LoadBalancerIngress{{IP: fmt.Sprintf("10.100.%d.%d", i/256, i%256)}},
+				},
 			},
 		})
 	}
@@ -66,33 +75,38 @@ func settled(n int) snapshot.Objects {
 	return o
 }
 
-// BenchmarkRound is what a round decides when one of many Services is new: everything but reading the caches and writing.
-func BenchmarkRound(b *testing.B) {
+// BenchmarkReconcile is what a reconcile decides when one of many Services is new: everything but reading the caches
+// and writing.
+func BenchmarkReconcile(b *testing.B) {
 	for _, n := range []int{5_000, 10_000} {
 		for _, gone := range []int{0, 2_000} {
-			b.Run(fmt.Sprintf("services=%d/gone=%d", n, gone), func(b *testing.B) { benchmarkRound(b, n, gone) })
+			b.Run(fmt.Sprintf("services=%d/gone=%d", n, gone), func(b *testing.B) { benchmarkReconcile(b, n, gone) })
 		}
 	}
 }
 
-func benchmarkRound(b *testing.B, n, gone int) {
-	objs := settled(n + gone)
-	m := &memory{window: time.Hour, store: &shelf{}}
+func benchmarkReconcile(b *testing.B, n, gone int) {
+	objs := converged(n + gone)
+	m := &memory{window: time.Hour, store: &fakeStore{}}
 	now := time.Unix(1_800_000_000, 0)
-	m.recall(objs.Services, now)
+	m.update(objs.Services, now)
 	objs.Services = objs.Services[:n]
 	old := objs.Services[n/2]
 	b.ReportAllocs()
 	for b.Loop() {
 		fresh := old.DeepCopy()
-		fresh.Status, fresh.Annotations = corev1.ServiceStatus{}, nil
+		fresh.Status = corev1.ServiceStatus{}
+		fresh.Annotations = nil
 		objs.Services = slices.Clone(objs.Services)
 		objs.Services[n/2] = fresh
-		remembered := m.recall(objs.Services, now)
+		remembered := m.update(objs.Services, now)
 		snap, problems := snapshot.Build(objs, snapshot.Options{Namespace: "metallb-system"})
 		snap.Remembered = remembered
 		plan := ipam.Plan(snap)
-		if writes := status.Controller(objs, plan, problems, status.ControllerOptions{Namespace: "metallb-system", Now: now}); len(writes) > 3 || len(writes) == 0 {
+		if writes := status.Controller(objs, plan, problems, status.ControllerOptions{
+			Namespace: "metallb-system",
+			Now:       now,
+		}); len(writes) > 3 || len(writes) == 0 {
 			b.Fatalf("%d writes for one new Service", len(writes))
 		}
 	}

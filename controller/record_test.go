@@ -206,34 +206,52 @@ func stateCases() map[string]stateCase {
 		}
 	}
 	return map[string]stateCase{
-		"the Service that has changed loses a shared IP": {want: "[192.0.2.1@ 192.0.2.0@]", arrange: func(c *recordCluster) {
-			c.objs.Services[oldService].Spec.Ports[0].Port = 81
-		}},
-		"both have changed, and a port stays with its user": {want: "[192.0.2.1@ 192.0.2.0@]", arrange: func(c *recordCluster) {
-			c.objs.Services[oldService].Spec.Ports[0].Port = 81
-			c.objs.Services[youngService].Spec.Ports = []corev1.ServicePort{{Port: 81}, {Port: 82}}
-		}},
-		"Herald's assignment wins over another controller's": {want: "[192.0.2.1@ 192.0.2.0@]", arrange: func(c *recordCluster) {
-			c.objs.Services[oldService].Annotations[api.AnnotationAllowSharedIP] = ""
-			c.reconcile()
-			c.objs.Services[oldService].Status.LoadBalancer.Ingress[0].IP = "192.0.2.0"
-		}},
-		"an IP that was never announced is replaced": {want: "[192.0.2.1@ 192.0.2.1@]", arrange: func(c *recordCluster) {
-			c.otherHostUsesIP()
-		}},
+		"the Service that has changed loses a shared IP": {
+			want: "[192.0.2.1@ 192.0.2.0@]",
+			arrange: func(c *recordCluster) {
+				c.objs.Services[oldService].Spec.Ports[0].Port = 81
+			},
+		},
+		"both have changed, and a port stays with its user": {
+			want: "[192.0.2.1@ 192.0.2.0@]",
+			arrange: func(c *recordCluster) {
+				c.objs.Services[oldService].Spec.Ports[0].Port = 81
+				c.objs.Services[youngService].Spec.Ports = []corev1.ServicePort{{Port: 81}, {Port: 82}}
+			},
+		},
+		"Herald's assignment wins over another controller's": {
+			want: "[192.0.2.1@ 192.0.2.0@]",
+			arrange: func(c *recordCluster) {
+				c.objs.Services[oldService].Annotations[api.AnnotationAllowSharedIP] = ""
+				c.reconcile()
+				c.objs.Services[oldService].Status.LoadBalancer.Ingress[0].IP = "192.0.2.0"
+			},
+		},
+		"an IP that was never announced is replaced": {
+			want: "[192.0.2.1@ 192.0.2.1@]",
+			arrange: func(c *recordCluster) {
+				c.otherHostUsesIP()
+			},
+		},
 		"an IP that was announced stays": {want: "[192.0.2.0@a 192.0.2.0@a]", arrange: func(c *recordCluster) {
 			c.announceFrom("a")
 			c.otherHostUsesIP()
 		}},
-		"the owner is remembered while no speaker runs": {want: "[192.0.2.0@b 192.0.2.0@b]", arrange: func(c *recordCluster) {
-			c.announceFrom("b")
-			c.objs.L2Statuses = nil
-			c.objs.ConfigurationStates = nil
-		}},
-		"a backup has found the owner on the network": {want: "[192.0.2.0@b 192.0.2.0@b]", arrange: func(c *recordCluster) {
-			c.announceFrom("b")
-			c.report(conflictAt("a", "b"))
-		}},
+		"the owner is remembered while no speaker runs": {
+			want: "[192.0.2.0@b 192.0.2.0@b]",
+			arrange: func(c *recordCluster) {
+				c.announceFrom("b")
+				c.objs.L2Statuses = nil
+				c.objs.ConfigurationStates = nil
+			},
+		},
+		"a backup has found the owner on the network": {
+			want: "[192.0.2.0@b 192.0.2.0@b]",
+			arrange: func(c *recordCluster) {
+				c.announceFrom("b")
+				c.report(conflictAt("a", "b"))
+			},
+		},
 		"a backup has found another host": {want: "[192.0.2.0@ 192.0.2.0@]", arrange: func(c *recordCluster) {
 			c.announceFrom("b")
 			c.report(conflictAt("a"))
@@ -256,7 +274,8 @@ func TestMessagesDecideNothing(t *testing.T) {
 				garbled := newRecordCluster(t)
 				tt.arrange(garbled)
 				garbled.replaceMessages(nonsense)
-				if diff := cmp.Diff(plain.inputs(), garbled.inputs(), cmpopts.EquateComparable(netip.Addr{})); diff != "" {
+				if diff := cmp.Diff(plain.inputs(), garbled.inputs(),
+					cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 					t.Errorf("with the message %q, the planners' input differs (-want +got):\n%s", nonsense, diff)
 				}
 				plain.reconcile()
@@ -286,16 +305,14 @@ func TestUnusableRecordTakesNoIP(t *testing.T) {
 			c := newRecordCluster(t)
 			c.otherHostUsesIP()
 			for _, svc := range c.objs.Services {
-				meta.FindStatusCondition(svc.Status.Conditions, api.ConditionState).Message = text
-				if text == "" {
-					meta.RemoveStatusCondition(&svc.Status.Conditions, api.ConditionState)
-				}
+				replaceRecord(svc, text)
 				if blame := status.Overwritten(svc); blame != "" {
 					t.Errorf("Service %s: %s", svc.Name, blame)
 				}
 			}
 			c.reconcile()
-			if got, want := c.results(), "[192.0.2.0@ 192.0.2.0@]"; got != want {
+			const want = "[192.0.2.0@ 192.0.2.0@]"
+			if got := c.results(); got != want {
 				t.Errorf("the Services have %s, want %s", got, want)
 			}
 			for _, svc := range c.objs.Services {
@@ -304,5 +321,13 @@ func TestUnusableRecordTakesNoIP(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// replaceRecord overwrites the state record of a Service, or removes it if text is empty.
+func replaceRecord(svc *corev1.Service, text string) {
+	meta.FindStatusCondition(svc.Status.Conditions, api.ConditionState).Message = text
+	if text == "" {
+		meta.RemoveStatusCondition(&svc.Status.Conditions, api.ConditionState)
 	}
 }

@@ -18,23 +18,22 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-// Timing of leader election. A leader that dies without goodbye is replaced
-// after leaseDuration; one that stops on purpose releases the Lease.
+// The timing of leader election. A leader that crashes is replaced after leaseDuration. One that shuts down gracefully
+// releases the Lease.
 const (
 	leaseDuration = 15 * time.Second
 	renewDeadline = 10 * time.Second
-	// A standby sees each renewal up to one period late, and looks again up to
-	// one period after the Lease has ended: both add to what a sudden death costs.
+	// retryPeriod adds twice to the failover time after a crash. A standby sees each renewal up to one period late, and
+	// checks again up to one period after the Lease has expired.
 	retryPeriod = time.Second
 )
 
-// shutdownTimeout is how long running tasks get to end, which is within the
-// grace period of the Pods.
+// shutdownTimeout is how long running tasks get to return. It is within the Pods' termination grace period.
 const shutdownTimeout = 8 * time.Second
 
-// task is a function that every replica runs from the start, or only the leader.
-// When it returns an error, the program ends. On a normal stop the context of the
-// leader's tasks ends first, and the Lease is released after they returned.
+// task is a function that every replica runs from the start, or that only the leader runs. If it returns an error, the
+// process exits. On a graceful shutdown the context of the leader's tasks ends first, and the Lease is released after
+// they have returned.
 type task struct {
 	work       func(context.Context) error
 	leaderOnly bool
@@ -52,8 +51,9 @@ func (t task) NeedLeaderElection() bool { return t.leaderOnly }
 func runReplica(ctx context.Context, conn *kube.Client, namespace string, direct client.Client, tasks []task) error {
 	ctrllog.SetLogger(klog.Background())
 	mgr, err := manager.New(conn.Config, manager.Options{
-		HealthProbeBindAddress:        "0",                                     // served by telemetry, which limits connections
-		Metrics:                       metricsserver.Options{BindAddress: "0"}, // served by telemetry, from its own registry
+		// "0" turns both off. Package telemetry serves them, with a limit on connections and with its own registry.
+		HealthProbeBindAddress:        "0",
+		Metrics:                       metricsserver.Options{BindAddress: "0"},
 		GracefulShutdownTimeout:       new(shutdownTimeout),
 		LeaderElection:                true,
 		LeaderElectionID:              api.LeaseController,

@@ -19,61 +19,66 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 )
 
-// secretKey is the entry of the Secret that speakers mount. Its name and form
-// (base64 text of random bytes) are those of MetalLB, so that an existing
-// Secret works.
-const secretKey = "secretkey"
+const (
+	// secretKey is the entry of the Secret that speakers mount. Its name and format (random bytes as base64 text) are
+	// MetalLB's, so that an existing Secret works.
+	secretKey = "secretkey"
+	// secretBytes is the number of random bytes in a new key.
+	secretBytes = 128
+	// secretInterval is the time between two checks that the Secret exists.
+	secretInterval = 15 * time.Second
+)
 
-// secretBytes is the number of random bytes in it.
-const secretBytes = 128
-
-// secretInterval is the time between two looks at the Secret.
-const secretInterval = 15 * time.Second
-
-// gossipSecret makes the Secret for gossip when it is missing.
+// gossipSecret creates the Secret with the speakers' gossip key when it is missing. It never changes an existing one.
+// All replicas may try, and the first one wins.
 //
-// It never changes one. All replicas may try, the first one wins. A Secret that
-// is deleted comes back with the key it had: speakers that start with another
-// key than those that run would form a cluster of their own, with owners of
-// their own.
+// A deleted Secret comes back with the key that it had. Speakers that start with another key than the running ones
+// would form a cluster of their own, and elect their own owners.
 type gossipSecret struct {
 	id     types.NamespacedName
 	client client.Client
 	log    *slog.Logger
-	key    []byte // the last known
+	// key is the last key that this replica has seen, or nil.
+	key []byte
 }
 
 func (s *gossipSecret) loop() *kube.Loop {
-	return kube.NewLoop(kube.LoopOptions{Sync: s.sync, Logger: s.log})
+	return kube.NewLoop(kube.LoopOptions{Sync: s.reconcile, Logger: s.log})
 }
 
-// sync reads the key, or makes the Secret with the last known key or, without
-// one, a new one.
-func (s *gossipSecret) sync(ctx context.Context) (time.Duration, error) {
-	var secret corev1.Secret
-	err := s.client.Get(ctx, s.id, &secret)
+// reconcile is the Sync function of the loop. It reads the key, or creates the Secret.
+func (s *gossipSecret) reconcile(ctx context.Context) (requeueAfter time.Duration, err error) {
+	secret := &corev1.Secret{}
+	err = s.client.Get(ctx, s.id, secret)
 	if apierrors.IsNotFound(err) {
-		key := s.key
-		if len(key) == 0 {
-			key = newKey()
-		}
-		secret = corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: s.id.Namespace, Name: s.id.Name},
-			Type:       corev1.SecretTypeOpaque,
-			Data:       map[string][]byte{secretKey: key},
-		}
-		if err = s.client.Create(ctx, &secret); err == nil {
-			s.log.Info("made the Secret with the key of the speakers", "secret", s.id.String())
-		}
+		secret, err = s.create(ctx)
 	}
 	if apierrors.IsAlreadyExists(err) {
-		return secretInterval, nil // another replica was quicker; the next round reads its key
+		return secretInterval, nil // another replica was quicker; the next reconcile reads its key
 	}
 	if err != nil {
 		return 0, fmt.Errorf("read or make the Secret that speakers need to start: %w", err)
 	}
 	s.key = secret.Data[secretKey]
 	return secretInterval, nil
+}
+
+// create creates the Secret with the last known key or, without one, with a new key.
+func (s *gossipSecret) create(ctx context.Context) (*corev1.Secret, error) {
+	key := s.key
+	if len(key) == 0 {
+		key = newKey()
+	}
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: s.id.Namespace, Name: s.id.Name},
+		Type:       corev1.SecretTypeOpaque,
+		Data:       map[string][]byte{secretKey: key},
+	}
+	if err := s.client.Create(ctx, secret); err != nil {
+		return nil, err
+	}
+	s.log.Info("made the Secret with the key of the speakers", "secret", s.id.String())
+	return secret, nil
 }
 
 func newKey() []byte {

@@ -23,7 +23,8 @@ import (
 
 // planPage returns what /debug/plan shows.
 func planPage(c *Controller) string {
-	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/debug/plan", nil)
+	w := httptest.NewRecorder()
+	r := httptest.NewRequest("GET", "/debug/plan", nil)
 	r.RemoteAddr = "127.0.0.1:1"
 	c.page.ServeHTTP(w, r)
 	return w.Body.String()
@@ -37,7 +38,7 @@ func TestSecretIsKept(t *testing.T) {
 			Create: func(ctx context.Context, c client.WithWatch, obj client.Object, o ...client.CreateOption) error {
 				if failures > 0 {
 					failures--
-					return errors.New("the API server is away")
+					return errors.New("the API server is unavailable")
 				}
 				return c.Create(ctx, obj, o...)
 			},

@@ -16,35 +16,34 @@ import (
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// sweepInterval is the time between two sweeps. It is enough to replace the Pod of a speaker.
+// sweepInterval is the shortest time between two sweeps. It is long enough for a speaker's Pod to be replaced.
 const sweepInterval = 30 * time.Second
 
-// sweeper deletes the reports on Services that nodes without a living speaker have left. They outlive the Pod of a speaker, so
-// that a rollout does not write them again. A report is deleted if two sweeps in a row find it so.
+// lister lists objects directly. *kube.Client implements it.
+type lister interface {
+	// List reads the objects of a kind into o, past the caches.
+	List(ctx context.Context, k kube.Kind, o *snapshot.Objects) error
+}
+
+// sweeper garbage-collects the ServiceL2Status and ServiceBGPStatus objects of nodes without a live speaker. These
+// reports outlive a speaker's Pod, so that a rollout need not write them again. One is deleted when two sweeps in a row
+// find it orphaned.
 type sweeper struct {
 	namespace string
-	cluster   interface {
-		// ReadAll returns a complete reading with the reports of all speakers.
-		ReadAll(ctx context.Context) (snapshot.Objects, error)
-	}
-	client interface {
-		// List reads the objects of a kind into o, past the caches.
-		List(ctx context.Context, k kube.Kind, o *snapshot.Objects) error
-	}
-	writer interface {
-		// Apply returns when all writes have been answered.
-		Apply(ctx context.Context, writes []status.Write) kube.Outcome
-	}
+	cluster   reportReader
+	client    lister
+	writer    reportWriter
 
-	found map[types.UID]bool // by the last sweep
+	// orphans are the reports that the previous sweep found orphaned.
+	orphans map[types.UID]bool
 }
 
-func (s *sweeper) loop(wake latest.Signal, log *slog.Logger) *kube.Loop {
-	return kube.NewLoop(kube.LoopOptions{Signal: wake, Sync: s.sync, Interval: sweepInterval, Logger: log})
+func (s *sweeper) loop(trigger latest.Signal, log *slog.Logger) *kube.Loop {
+	return kube.NewLoop(kube.LoopOptions{Signal: trigger, Sync: s.reconcile, Interval: sweepInterval, Logger: log})
 }
 
-// sync is one sweep.
-func (s *sweeper) sync(ctx context.Context) (again time.Duration, err error) {
+// reconcile is the Sync function of the loop: one sweep.
+func (s *sweeper) reconcile(ctx context.Context) (requeueAfter time.Duration, err error) {
 	objs, err := s.cluster.ReadAll(ctx)
 	if err != nil {
 		return 0, err
@@ -52,25 +51,38 @@ func (s *sweeper) sync(ctx context.Context) (again time.Duration, err error) {
 	if err := s.client.List(ctx, kube.BGPStatuses().In(s.namespace), &objs); err != nil {
 		return 0, fmt.Errorf("list ServiceBGPStatus objects: %w", err)
 	}
-	reports := snapshot.Reports(objs)
 	var writes []status.Write
-	dead, found := reports.Dead(), map[types.UID]bool{}
-	look := func(obj snapshot.Object, gone bool) {
-		if !gone {
-			return
-		}
-		if found[obj.GetUID()], again = true, sweepInterval; s.found[obj.GetUID()] {
+	orphans := map[types.UID]bool{}
+	for _, obj := range orphanedReports(objs) {
+		orphans[obj.GetUID()] = true
+		if s.orphans[obj.GetUID()] {
 			writes = append(writes, status.Write{Object: obj, Delete: true})
 		}
 	}
-	for _, obj := range objs.L2Statuses { // those of dead nodes go sooner: see settling.dropDead
-		look(obj, reports.Speakers[reporter(obj)] == nil)
+	s.orphans = orphans
+	s.writer.Apply(ctx, writes) // failed writes are logged, and planned again
+	if len(orphans) > 0 {
+		return sweepInterval, nil
+	}
+	return 0, nil
+}
+
+// orphanedReports returns the reports on Services whose nodes have no live speaker.
+func orphanedReports(objs snapshot.Objects) []snapshot.Object {
+	reports := snapshot.Reports(objs)
+	dead := reports.Dead()
+	var orphans []snapshot.Object
+	for _, obj := range objs.L2Statuses { // those of dead nodes are deleted sooner, by dropDeadNodes
+		if reports.Speakers[reporter(obj)] == nil {
+			orphans = append(orphans, obj)
+		}
 	}
 	for _, obj := range objs.BGPStatuses {
 		node := reporter(obj)
-		look(obj, reports.Speakers[node] == nil || dead[node] && len(reports.Sessions[node].Up) == 0)
+		deadWithoutSessions := dead[node] && len(reports.Sessions[node].Up) == 0
+		if reports.Speakers[node] == nil || deadWithoutSessions {
+			orphans = append(orphans, obj)
+		}
 	}
-	s.found = found
-	s.writer.Apply(ctx, writes) // what failed is logged, and comes up again
-	return again, nil
+	return orphans
 }

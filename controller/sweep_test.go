@@ -27,7 +27,11 @@ func (s *swept) ReadAll(context.Context) (snapshot.Objects, error) { return s.ob
 func (s *swept) List(_ context.Context, _ kube.Kind, o *snapshot.Objects) error {
 	for _, n := range s.objs.Nodes {
 		o.BGPStatuses = append(o.BGPStatuses, &v1beta1.ServiceBGPStatus{
-			ObjectMeta: metav1.ObjectMeta{Name: "bgp-" + n.Name, UID: types.UID(n.Name), Labels: map[string]string{api.LabelNode: n.Name}},
+			ObjectMeta: metav1.ObjectMeta{
+				Name:   "bgp-" + n.Name,
+				UID:    types.UID(n.Name),
+				Labels: map[string]string{api.LabelNode: n.Name},
+			},
 		})
 	}
 	return nil
@@ -54,11 +58,11 @@ func TestSweep(t *testing.T) {
 	}{
 		{"the speaker of a is replaced", func() { s.objs.ConfigurationStates = all[1:] }, nil},
 		{"the next one is there", func() { s.objs.ConfigurationStates = all }, nil},
-		{"a has no speaker, and c is dead", func() { s.objs.ConfigurationStates = all[1:]; s.says("b", "c") }, nil},
+		{"a has no speaker, and c is dead", func() { s.objs.ConfigurationStates = all[1:]; s.reports("b", "c") }, nil},
 		{"that lasts", func() {}, []string{"l2-a", "bgp-a", "bgp-c"}},
 	} {
 		step.do()
-		if _, err := sweep.sync(t.Context()); err != nil {
+		if _, err := sweep.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		s.want(step.what, s.deleted, step.want...)

@@ -20,11 +20,14 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// Uninstall removes the conditions of Herald from all Services of this loadBalancerClass, and the Lease of the leader from
-// Herald's namespace. It is for clusters where no controller runs any more: otherwise the conditions would say for ever that
-// a node announces the Services, and a new controller would wait until the Lease expires.
+// uninstallConcurrency is how many Services Uninstall patches at a time.
+const uninstallConcurrency = 16
+
+// Uninstall removes Herald's conditions from all Services of a loadBalancerClass, and deletes the leader's Lease from
+// Herald's namespace. It is for clusters where no controller runs any more. Without it, the conditions would say for
+// ever that a node announces the Services, and a new controller would wait until the Lease expires.
 func Uninstall(ctx context.Context, cfg *rest.Config, namespace, lbClass string, log *slog.Logger) error {
-	cfg.QPS = -1 // there may be many Services, and nobody else to serve
+	cfg.QPS = -1 // no client-side rate limit: there may be many Services
 	c, err := client.New(cfg, client.Options{})
 	if err != nil {
 		return fmt.Errorf("make the client: %w", err)
@@ -39,7 +42,7 @@ func uninstall(ctx context.Context, c client.Client, namespace, lbClass string, 
 	}
 	ours := snapshot.Options{LBClass: lbClass}
 	var requests errgroup.Group
-	requests.SetLimit(16)
+	requests.SetLimit(uninstallConcurrency)
 	changed := 0
 	for i := range services.Items {
 		svc := &services.Items[i]

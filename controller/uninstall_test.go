@@ -17,18 +17,31 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// TestUninstall: the conditions of Herald go, and its Lease. The address, its pool, conditions of others and Services of other
-// classes stay.
+// TestUninstall: the conditions of Herald go, and its Lease. The address, its pool, conditions of others and Services
+// of other classes stay.
 func TestUninstall(t *testing.T) {
 	t.Parallel()
 	service := func(name string, class *string) *corev1.Service {
 		svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{
-			Namespace: "shop", Name: name, UID: "1", Annotations: map[string]string{api.AnnotationAllocatedFromPool: "pool"},
+			Namespace:   "shop",
+			Name:        name,
+			UID:         "1",
+			Annotations: map[string]string{api.AnnotationAllocatedFromPool: "pool"},
 		}}
-		svc.Spec.Type, svc.Spec.LoadBalancerClass = corev1.ServiceTypeLoadBalancer, class
+		svc.Spec.Type = corev1.ServiceTypeLoadBalancer
+		svc.Spec.LoadBalancerClass = class
 		svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
-		for _, kind := range []string{api.ConditionAllocated, "example.com/Other", api.ConditionAnnounced, api.ConditionShareable, api.ConditionState} {
-			svc.Status.Conditions = append(svc.Status.Conditions, metav1.Condition{Type: kind, Status: metav1.ConditionTrue})
+		for _, kind := range []string{
+			api.ConditionAllocated,
+			"example.com/Other",
+			api.ConditionAnnounced,
+			api.ConditionShareable,
+			api.ConditionState,
+		} {
+			svc.Status.Conditions = append(svc.Status.Conditions, metav1.Condition{
+				Type:   kind,
+				Status: metav1.ConditionTrue,
+			})
 		}
 		return svc
 	}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+	"github.com/heraldlb/herald/internal/kube"
+)
+
+// subject is something whose state is debounced: a condition of a Service, or the liveness of a node.
+type subject struct {
+	service model.ServiceKey
+	// rules selects the Service's condition heraldlb.io/Rules instead of heraldlb.io/Announced.
+	rules bool
+	node  model.NodeName
+}
+
+// observation is the state of a subject, and when it entered that state.
+type observation struct {
+	code  reason.Code
+	since time.Time
+}
+
+// debouncer tells states that have lasted from those that may pass in a moment. It serves one reconcile. A subject
+// that is not observed during a reconcile is forgotten, and starts from zero the next time.
+type debouncer struct {
+	now time.Time
+	// previous holds the observations of the previous reconcile, and current those of this one.
+	previous, current map[subject]observation
+	// requeueAfter is how long it is until the next observed state has lasted long enough, or 0 if none is waiting.
+	requeueAfter time.Duration
+}
+
+func newDebouncer(previous map[subject]observation, now time.Time) *debouncer {
+	return &debouncer{now: now, previous: previous, current: map[subject]observation{}}
+}
+
+// observe records the state of a subject, and reports whether the subject has been in it for at least delay.
+func (d *debouncer) observe(id subject, code reason.Code, delay time.Duration) (lasted bool) {
+	o, known := d.previous[id]
+	if !known || o.code != code {
+		o = observation{code: code, since: d.now}
+	}
+	d.current[id] = o
+	remaining := delay - d.now.Sub(o.since)
+	if remaining <= 0 {
+		return true
+	}
+	d.requeueAfter = kube.Sooner(d.requeueAfter, remaining)
+	return false
+}
