@@ -23,7 +23,7 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// NotSyncedError says that no complete reading is possible. Nothing may be
+// NotSyncedError says that no complete snapshot is possible. Nothing may be
 // planned or changed then.
 type NotSyncedError struct {
 	// Waiting are the kinds whose first list has not arrived, sorted.
@@ -45,7 +45,7 @@ func (e *NotSyncedError) Error() string {
 	return strings.Join(parts, "; ")
 }
 
-// Cluster is the connection of a program to its cluster. It keeps a copy of the
+// Cluster is the connection of a component to its cluster. It keeps a copy of the
 // watched objects.
 //
 // They are in client-go's informers rather than controller-runtime's cache, for
@@ -75,13 +75,19 @@ type source struct {
 	tombstones tombstones
 	missing    atomic.Bool   // the API server does not know the kind
 	unread     atomic.Bool   // the last request for a list has failed
-	written    atomic.Uint64 // the newest version that this program has written
+	written    atomic.Uint64 // the newest version that this component has written
 }
 
 // listerWatchers makes the connection of each kind; tests replace it.
 type listerWatchers func(Kind) (*cache.ListWatch, error)
 
-func newCaches(kinds []Kind, connect listerWatchers, silenced func() time.Time, log *slog.Logger, changed func(Kind)) (*Cluster, error) {
+func newCaches(
+	kinds []Kind,
+	connect listerWatchers,
+	silenced func() time.Time,
+	log *slog.Logger,
+	changed func(Kind),
+) (*Cluster, error) {
 	c := &Cluster{log: log, changed: changed}
 	c.expiry = NewLoop(LoopOptions{Sync: c.expireTombstones, Logger: log.With("component", "tombstones")})
 	for _, k := range kinds {
@@ -94,7 +100,10 @@ func newCaches(kinds []Kind, connect listerWatchers, silenced func() time.Time, 
 			ListerWatcher: listWatch(lw, silenced, func(err error) { c.answered(s, err) }),
 			ObjectType:    k.object,
 			Handler:       c.handler(s),
-			Transform:     func(obj any) (any, error) { k.strip(obj); return obj, nil },
+			Transform: func(obj any) (any, error) {
+				k.strip(obj)
+				return obj, nil
+			},
 		})
 		c.sources = append(c.sources, s)
 	}
@@ -103,12 +112,16 @@ func newCaches(kinds []Kind, connect listerWatchers, silenced func() time.Time, 
 
 func (c *Cluster) handler(s *source) cache.ResourceEventHandler {
 	changed := func(before, after any) {
-		if s.kind.idle != nil && s.kind.idle(c, before, after) || before != nil && after != nil && sameButVersion(before, after) {
+		if s.kind.idle != nil && s.kind.idle(c, before, after) {
+			return
+		}
+		if before != nil && after != nil && sameButVersion(before, after) {
 			return
 		}
 		errs := api.DecodeErrorsOf(after)
 		for _, why := range errs.Descriptions() {
-			c.log.Warn("cannot decode a part of an object, and goes on without that part", telemetry.KeyKind, s.kind.String(),
+			c.log.Warn("cannot decode a part of an object, and goes on without that part",
+				telemetry.KeyKind, s.kind.String(),
 				telemetry.KeyObject, nameOf(after.(snapshot.Object)).String(), telemetry.KeyError, why)
 		}
 		c.changed(s.kind)
@@ -141,10 +154,11 @@ func (c *Cluster) service(key model.ServiceKey) *corev1.Service {
 	return nil
 }
 
-// sameButVersion reports whether two readings of an object differ in nothing
+// sameButVersion reports whether two snapshots of an object differ in nothing
 // but the resource version, that is, only in fields that are not kept.
 func sameButVersion(before, after any) bool {
-	b, a := before.(snapshot.Object), after.(snapshot.Object)
+	b := before.(snapshot.Object)
+	a := after.(snapshot.Object)
 	if b.GetResourceVersion() == a.GetResourceVersion() {
 		return true // a new list has all objects again, perhaps 10,000
 	}
@@ -154,28 +168,34 @@ func sameButVersion(before, after any) bool {
 }
 
 // answered notes whether the API server knows a kind. Any other error leaves the last
-// good reading in place: the informer logs it, and tries again by itself.
+// good snapshot in place: the informer logs it, and tries again by itself.
 func (c *Cluster) answered(s *source, err error) {
 	s.unread.Store(err != nil)
 	if err == nil {
 		s.missing.Store(false)
 	}
 	if apierrors.IsNotFound(err) && !s.missing.Swap(true) {
-		c.log.Error("the API server does not know this kind; nothing is changed until its CustomResourceDefinition is installed", "kind", s.kind.String())
+		c.log.Error("the API server does not know this kind; "+
+			"nothing is changed until its CustomResourceDefinition is installed", "kind", s.kind.String())
 		c.changed(s.kind)
 	}
 }
 
-// Behind reports whether a reading may be old, because the API server is away or refuses a list.
+// Behind reports whether a snapshot may be old, because the API server is down or refuses a list.
 func (c *Cluster) Behind() bool {
-	return slices.ContainsFunc(c.sources, func(s *source) bool { return s.unread.Load() || c.unconnected != nil && c.unconnected(s.kind) })
+	return slices.ContainsFunc(c.sources, func(s *source) bool {
+		return s.unread.Load() || (c.unconnected != nil && c.unconnected(s.kind))
+	})
 }
 
 // RunCaches keeps the caches up to date until ctx is done.
 func (c *Cluster) RunCaches(ctx context.Context) error {
 	var g errgroup.Group
 	for _, s := range c.sources {
-		g.Go(func() error { s.informer.RunWithContext(ctx); return nil })
+		g.Go(func() error {
+			s.informer.RunWithContext(ctx)
+			return nil
+		})
 		g.Go(func() error {
 			if cache.WaitForCacheSync(ctx.Done(), s.informer.HasSynced) {
 				c.changed(s.kind) // there may be no object of the kind, and so no event
@@ -187,7 +207,7 @@ func (c *Cluster) RunCaches(ctx context.Context) error {
 	return g.Wait()
 }
 
-// reading returns one reading, or *NotSyncedError: of all kinds, or without reports.
+// reading returns one snapshot, or *NotSyncedError: of all kinds, or without reports.
 func (c *Cluster) reading(reports bool) (snapshot.Objects, error) {
 	if err := c.synced(reports); err != nil {
 		return snapshot.Objects{}, err
@@ -199,7 +219,7 @@ func (c *Cluster) reading(reports bool) (snapshot.Objects, error) {
 	return o, nil
 }
 
-// needed returns what a reading consists of.
+// needed returns what a snapshot consists of.
 func (c *Cluster) needed(reports bool) []*source {
 	return slices.DeleteFunc(slices.Clone(c.sources), func(s *source) bool { return s.kind.Report && !reports })
 }

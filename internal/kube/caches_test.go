@@ -51,7 +51,8 @@ func newServer(kinds []Kind) *server {
 }
 
 func (s *server) connect(k Kind) (*cache.ListWatch, error) {
-	source, away := s.sources[k.String()], s.away[k.String()]
+	source := s.sources[k.String()]
+	away := s.away[k.String()]
 	notFound := apierrors.NewNotFound(schema.GroupResource{Group: k.gvk.Group, Resource: resourceOf(k.gvk)}, "")
 	return &cache.ListWatch{
 		ListWithContextFunc: func(_ context.Context, o metav1.ListOptions) (runtime.Object, error) {
@@ -90,9 +91,9 @@ func (s *server) connect(k Kind) (*cache.ListWatch, error) {
 // fixture is a running Cluster.
 type fixture struct {
 	*Cluster
-	server  *server
-	pokes   atomic.Int32
-	reports atomic.Int32 // pokes for kinds that are reports
+	server        *server
+	notifications atomic.Int32
+	reports       atomic.Int32 // notifications for kinds that are reports
 }
 
 func start(t *testing.T, kinds []Kind, prepare func(*server)) *fixture {
@@ -110,7 +111,7 @@ func startWith(t *testing.T, kinds []Kind, prepare func(*server), change func(*C
 		if k.Report {
 			f.reports.Add(1)
 		} else {
-			f.pokes.Add(1)
+			f.notifications.Add(1)
 		}
 	})
 	if err != nil {
@@ -182,7 +183,7 @@ func TestCachesReadEverything(t *testing.T) {
 		if diff := cmp.Diff([]string{"a"}, poolNames(t, f)); diff != "" {
 			t.Errorf("pools (-want +got):\n%s", diff)
 		}
-		if f.pokes.Load() == 0 {
+		if f.notifications.Load() == 0 {
 			t.Error("nobody was told")
 		}
 	})
@@ -198,12 +199,21 @@ func TestCachesReports(t *testing.T) {
 		changed := meta
 		changed.Labels = map[string]string{"is": "changed"}
 		for kind, object := range map[string]func(metav1.ObjectMeta) runtime.Object{
-			"ServiceL2Status.metallb.io":    func(m metav1.ObjectMeta) runtime.Object { return &v1beta1.ServiceL2Status{ObjectMeta: m} },
-			"ServiceBGPStatus.metallb.io":   func(m metav1.ObjectMeta) runtime.Object { return &v1beta1.ServiceBGPStatus{ObjectMeta: m} },
-			"BGPSession.heraldlb.io":        func(m metav1.ObjectMeta) runtime.Object { return &v1alpha1.BGPSession{ObjectMeta: m} },
-			"ConfigurationState.metallb.io": func(m metav1.ObjectMeta) runtime.Object { return &v1beta1.ConfigurationState{ObjectMeta: m} },
+			"ServiceL2Status.metallb.io": func(m metav1.ObjectMeta) runtime.Object {
+				return &v1beta1.ServiceL2Status{ObjectMeta: m}
+			},
+			"ServiceBGPStatus.metallb.io": func(m metav1.ObjectMeta) runtime.Object {
+				return &v1beta1.ServiceBGPStatus{ObjectMeta: m}
+			},
+			"BGPSession.heraldlb.io": func(m metav1.ObjectMeta) runtime.Object {
+				return &v1alpha1.BGPSession{ObjectMeta: m}
+			},
+			"ConfigurationState.metallb.io": func(m metav1.ObjectMeta) runtime.Object {
+				return &v1beta1.ConfigurationState{ObjectMeta: m}
+			},
 		} {
-			plans, before := f.pokes.Load(), f.reports.Load()
+			plans := f.notifications.Load()
+			before := f.reports.Load()
 			source := f.server.sources[kind]
 			for _, change := range []func(){
 				func() { source.Add(object(meta)) },
@@ -213,7 +223,9 @@ func TestCachesReports(t *testing.T) {
 				change()
 				settle()
 			}
-			if p, r := f.pokes.Load()-plans, f.reports.Load()-before; p != 0 || r != 3 {
+			p := f.notifications.Load() - plans
+			r := f.reports.Load() - before
+			if p != 0 || r != 3 {
 				t.Errorf("%s: %d plans and %d reports after three changes, want 0 and 3", kind, p, r)
 			}
 		}
@@ -247,20 +259,23 @@ func TestCachesReports(t *testing.T) {
 				s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
 			}, 1, 0},
 		} {
-			plans, before := f.pokes.Load(), f.reports.Load()
+			plans := f.notifications.Load()
+			before := f.reports.Load()
 			svc = svc.DeepCopy()
 			step.change(svc)
 			source.Modify(svc.DeepCopy())
 			settle()
-			if p, r := f.pokes.Load()-plans, f.reports.Load()-before; p != step.plans || r != step.reports {
+			p := f.notifications.Load() - plans
+			r := f.reports.Load() - before
+			if p != step.plans || r != step.reports {
 				t.Errorf("%s: %d plans and %d reports, want %d and %d", step.what, p, r, step.plans, step.reports)
 			}
 		}
 
-		plans := f.pokes.Load()
+		plans := f.notifications.Load()
 		f.server.sources["L2Advertisement.metallb.io"].Add(&v1beta1.L2Advertisement{ObjectMeta: meta})
 		settle()
-		if p := f.pokes.Load() - plans; p != 1 {
+		if p := f.notifications.Load() - plans; p != 1 {
 			t.Errorf("%d plans after an L2Advertisement, want 1", p)
 		}
 	})
@@ -274,7 +289,7 @@ func TestCachesForReports(t *testing.T) {
 		const l2Status = "ServiceL2Status.metallb.io"
 		f := start(t, ControllerKinds(), func(s *server) { s.away[l2Status].Store(true) })
 		settle()
-		if got := f.pokes.Load(); got == 0 {
+		if got := f.notifications.Load(); got == 0 {
 			t.Error("nobody is told that there is a reading")
 		}
 		if _, err := f.reading(false); err != nil {
@@ -285,16 +300,20 @@ func TestCachesForReports(t *testing.T) {
 		}
 		f.server.away[l2Status].Store(false)
 		f.server.sources["Service"].Add(&corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "web"}, Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer},
+			ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "web"},
+			Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer},
 		})
 		settle()
-		plans, before := f.pokes.Load(), f.reports.Load()
+		plans := f.notifications.Load()
+		before := f.reports.Load()
 		meta := metav1.ObjectMeta{Namespace: "herald", Name: "a", UID: "u"}
 		f.server.sources[l2Status].Add(&v1beta1.ServiceL2Status{ObjectMeta: meta})
 		meta.Labels = map[string]string{discoveryv1.LabelServiceName: "web"}
 		f.server.sources["EndpointSlice.discovery.k8s.io"].Add(&discoveryv1.EndpointSlice{ObjectMeta: meta})
 		settle()
-		if p, r := f.pokes.Load()-plans, f.reports.Load()-before; p != 0 || r != 2 {
+		p := f.notifications.Load() - plans
+		r := f.reports.Load() - before
+		if p != 0 || r != 2 {
 			t.Errorf("%d plans and %d reports, want 0 and 2", p, r)
 		}
 		if o, err := f.reading(true); err != nil || len(o.L2Statuses) != 1 || len(o.EndpointSlices) != 1 {
@@ -325,12 +344,12 @@ func TestCachesKindDeletedLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, ControllerKinds(), func(s *server) { s.sources[poolKind].Add(testPool("a")) })
 		settle()
-		pokes := f.pokes.Load()
+		notifications := f.notifications.Load()
 		f.server.away[poolKind].Store(true)
 		f.server.sources[poolKind].ResetWatch()
 		settle()
 		wantMissing(t, f, poolKind)
-		if f.pokes.Load() == pokes {
+		if f.notifications.Load() == notifications {
 			t.Error("nobody was told that the kind is gone")
 		}
 
@@ -365,7 +384,8 @@ func TestCachesLostWatchKeepsTheReading(t *testing.T) {
 	})
 }
 
-// TestSameVersion: after the API server was away, a new list has all objects again. Nobody looks into those that are not new.
+// TestSameVersion: after the API server was down, a new list has all objects again. Nobody looks into those that are
+// not new.
 func TestSameVersion(t *testing.T) {
 	t.Parallel()
 	noCopy := &struct {
@@ -381,29 +401,37 @@ func TestCachesWakeOnlyForWhatMatters(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
-		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastHeartbeatTime: metav1.Now()}}
+		node.Status.Conditions = []corev1.NodeCondition{{
+			Type:              corev1.NodeReady,
+			Status:            corev1.ConditionTrue,
+			LastHeartbeatTime: metav1.Now(),
+		}}
 		f := start(t, ControllerKinds(), func(s *server) { s.sources["Node"].Add(node.DeepCopy()) })
 		settle()
-		before := f.pokes.Load()
+		before := f.notifications.Load()
 		heartbeat := node.DeepCopy()
 		heartbeat.Status.Conditions[0].LastHeartbeatTime = metav1.Now()
-		heartbeat.Status.Conditions = append(heartbeat.Status.Conditions, corev1.NodeCondition{Type: corev1.NodeDiskPressure, Status: corev1.ConditionTrue})
+		heartbeat.Status.Conditions = append(heartbeat.Status.Conditions, corev1.NodeCondition{
+			Type:   corev1.NodeDiskPressure,
+			Status: corev1.ConditionTrue,
+		})
 		f.server.sources["Node"].Modify(heartbeat)
 		settle()
-		if n := f.pokes.Load() - before; n != 0 {
+		if n := f.notifications.Load() - before; n != 0 {
 			t.Errorf("a heartbeat that tells of a full disk woke the loop %d times", n)
 		}
 		labelled := node.DeepCopy()
 		labelled.Labels = map[string]string{"zone": "a"}
 		f.server.sources["Node"].Modify(labelled)
 		settle()
-		if n := f.pokes.Load() - before; n != 1 {
+		if n := f.notifications.Load() - before; n != 1 {
 			t.Errorf("a new label woke the loop %d times, want 1", n)
 		}
 	})
 }
 
-// TestEndpointsWakeOnlyForPlans: a large cluster has hundreds of changes of endpoints in a second, and nearly none alters a plan.
+// TestEndpointsWakeOnlyForPlans: a large cluster has hundreds of changes of endpoints in a second, and nearly none
+// alters a plan.
 func TestEndpointsWakeOnlyForPlans(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -411,9 +439,15 @@ func TestEndpointsWakeOnlyForPlans(t *testing.T) {
 			for name, spec := range map[string]corev1.ServiceSpec{
 				"inner":   {Type: corev1.ServiceTypeClusterIP},
 				"cluster": {Type: corev1.ServiceTypeLoadBalancer},
-				"local":   {Type: corev1.ServiceTypeLoadBalancer, ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal},
+				"local": {
+					Type:                  corev1.ServiceTypeLoadBalancer,
+					ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal,
+				},
 			} {
-				s.sources["Service"].Add(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: spec})
+				s.sources["Service"].Add(&corev1.Service{
+					ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
+					Spec:       spec,
+				})
 			}
 		})
 		source := f.server.sources["EndpointSlice.discovery.k8s.io"]
@@ -436,7 +470,7 @@ func TestEndpointsWakeOnlyForPlans(t *testing.T) {
 			{"the slice is deleted", "local", source.Delete, "n2", 1},
 		} {
 			settle()
-			before := f.pokes.Load()
+			before := f.notifications.Load()
 			s := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{
 				Namespace: "shop", Name: "slice", Labels: map[string]string{discoveryv1.LabelServiceName: step.service},
 			}}
@@ -445,7 +479,7 @@ func TestEndpointsWakeOnlyForPlans(t *testing.T) {
 			}
 			step.change(s)
 			settle()
-			if got := f.pokes.Load() - before; got != step.plans {
+			if got := f.notifications.Load() - before; got != step.plans {
 				t.Errorf("%s: %d plans, want %d", step.what, got, step.plans)
 			}
 		}

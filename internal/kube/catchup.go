@@ -21,7 +21,7 @@ const (
 	catchUpPoll  = 5 * time.Millisecond
 	catchUpLists = 3                // at once
 	catchUpLimit = 20 * time.Second // for one try
-	// writtenLimit is how long a cache may need to show what this program has written.
+	// writtenLimit is how long a cache may need to show what this component has written.
 	writtenLimit = 10 * time.Second
 )
 
@@ -40,7 +40,7 @@ type presentLister func(ctx context.Context, k Kind) (present, error)
 // that begins to lead must not plan before it has seen what the one before it
 // has written.
 //
-// The API server is asked for names and versions only, in a reading that its
+// The API server is asked for names and versions only, in a snapshot that its
 // own caches do not answer on their own.
 func (c *Cluster) CatchUp(ctx context.Context) error {
 	return catchUp(ctx, c.needed(false), c.listPresent)
@@ -74,13 +74,13 @@ func catchUp(ctx context.Context, sources []*source, list presentLister) error {
 //
 // Usually nothing tells a cache that all is well: it learns of events, and the last
 // event of this kind may be old, while versions count the events of all kinds. But
-// events come in order. If the cache has heard of the newest object, it lacks at most
-// news of objects that are gone, and then it has too many.
+// events come in order. If the cache has received the newest object, it lacks at most
+// the events of objects that are gone, and then it has too many.
 func (s *source) reached(now present) bool {
 	return s.version() >= now.version || (s.version() >= now.newest && len(s.store.ListKeys()) == now.count)
 }
 
-// version is that of the last event that the cache has heard of.
+// version is that of the last event that the cache has received.
 func (s *source) version() uint64 { return versionOf(s.store.LastStoreSyncResourceVersion()) }
 
 // versionOf reads a resource version. Kubernetes promises that those of one kind are numbers that grow.
@@ -89,7 +89,7 @@ func versionOf(text string) uint64 {
 	return v
 }
 
-// wrote notes an object that this program has just written, or read past the
+// wrote notes an object that this component has just written, or read past the
 // caches. The next Read waits until the caches have it: else the next plan could
 // give an address twice, or repeat a write.
 func (c *Cluster) wrote(obj snapshot.Object) {
@@ -106,8 +106,8 @@ func (c *Cluster) wrote(obj snapshot.Object) {
 	}
 }
 
-// showWritten returns when the caches have all that this program has written, or, after
-// a while, those that have not. The API server may have been away, or etcd may have been restored
+// showWritten returns when the caches have all that this component has written, or, after
+// a while, those that have not. The API server may have been down, or etcd may have been restored
 // from an older copy.
 func (c *Cluster) showWritten(ctx context.Context, reports bool) (late []*source) {
 	ctx, cancel := context.WithTimeout(ctx, writtenLimit)

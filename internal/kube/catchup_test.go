@@ -102,7 +102,7 @@ func TestCatchUpWaits(t *testing.T) {
 	})
 }
 
-// TestReadShowsWhatWasWritten: a reading waits until the cache has what this program has written.
+// TestReadShowsWhatWasWritten: a snapshot waits until the cache has what this component has written.
 func TestReadShowsWhatWasWritten(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -22,7 +22,7 @@ type Options struct {
 	Namespace string
 	// Kinds to watch: ControllerKinds or SpeakerKinds. Required.
 	Kinds []Kind
-	// UserAgent identifies the program in the API server's logs. Required.
+	// UserAgent identifies the component in the API server's logs. Required.
 	UserAgent string
 	// Changed is called when an object of this kind changed in a way that matters.
 	// It must not block. Usually it notifies a Loop. Required.
@@ -71,8 +71,8 @@ func New(o Options) (*Cluster, error) {
 	return c, nil
 }
 
-// Read returns one complete reading of all that decisions depend on, with all that
-// this program has written, or *NotSyncedError. The objects are shared: they must not be changed.
+// Read returns one complete snapshot of all that decisions depend on, with all that
+// this component has written, or *NotSyncedError. The objects are shared: they must not be changed.
 func (c *Cluster) Read(ctx context.Context) (snapshot.Objects, error) { return c.read(ctx, false) }
 
 // ReadAll is Read, with what only reports depend on.

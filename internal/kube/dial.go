@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// silenceLimit is how long the machine of an API server may leave a packet unanswered. Its kernel answers, so it does
+// silenceLimit is how long the host of an API server may leave a packet unanswered. Its kernel answers, so it does
 // not matter how busy the API server is.
 const silenceLimit = 1500 * time.Millisecond
 
@@ -20,8 +20,8 @@ const silenceLimit = 1500 * time.Millisecond
 // event.
 const batchTime = 40 * time.Millisecond
 
-// dialer makes connections that end within 2 s when the machine at the other end dies. client-go needs 45 s to notice
-// that. Until then a controller would not hear that this very node is dead.
+// dialer makes connections that end within 2 s when the host at the other end dies. client-go needs 45 s to notice
+// that. Until then a controller would not learn that this very node is dead.
 type dialer struct {
 	silenced atomic.Pointer[time.Time] // when a connection ended for that reason last
 	// plain and batched count the open connections of dial and dialBatched.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// silence makes the kernel drop all that arrives for a socket, as if its machine was dead.
+// silence makes the kernel drop all that arrives for a socket, as if its host was dead.
 func silence(t *testing.T, c syscall.Conn) {
 	t.Helper()
 	raw, err := c.SyscallConn()
@@ -29,7 +29,7 @@ func silence(t *testing.T, c syscall.Conn) {
 	}
 }
 
-// TestDialNoticesSilence: a connection ends when the other machine is dead, and not when only its program is slow.
+// TestDialNoticesSilence: a connection ends when the other host is dead, and not when only its component is slow.
 func TestDialNoticesSilence(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

@@ -3,6 +3,8 @@
 package kube
 
 import (
+	"slices"
+
 	authorizationv1 "k8s.io/api/authorization/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -25,14 +27,14 @@ import (
 // and where they go in snapshot.Objects.
 type Kind struct {
 	gvk schema.GroupVersionKind
-	// own restricts the kind to the program's own namespace.
+	// own restricts the kind to the component's own namespace.
 	own bool
 	// in restricts it to another one; empty: it does not.
 	in     string
 	fields fields.Selector // nil: all
 	labels labels.Selector // nil: all
-	// Report: no decision of the program depends on the objects. They are what
-	// speakers report, or what only the program's own reports depend on.
+	// Report: no decision of the component depends on the objects. They are what
+	// speakers report, or what only the component's own reports depend on.
 	Report bool
 	// Speaker: among the objects is what speakers say of themselves. If one says something
 	// else, another speaker may be dead.
@@ -40,7 +42,8 @@ type Kind struct {
 	// definition is the name of the CustomResourceDefinition. Empty: a missing
 	// object was deleted, whatever happened to the definition.
 	definition string
-	// idle reports whether a change of an object cannot alter any plan. Either object may be nil. Nil: every change can.
+	// idle reports whether a change of an object cannot alter any plan. Either object may be nil. Nil: every change
+	// can.
 	idle func(c *Cluster, before, after any) bool
 	// busy: the objects change all the time. They are watched on a connection of their own, which is read in batches.
 	busy bool
@@ -58,7 +61,7 @@ func (k Kind) String() string {
 	return k.gvk.Kind + "." + k.gvk.Group
 }
 
-// namespace is where the objects are, given the program's own; empty: everywhere.
+// namespace is where the objects are, given the component's own; empty: everywhere.
 func (k Kind) namespace(own string) string {
 	if k.own {
 		return own
@@ -77,7 +80,8 @@ func (k Kind) Own() bool { return k.own }
 
 // In returns the kind with only the objects of a namespace; empty: of all.
 func (k Kind) In(namespace string) Kind {
-	k.own, k.in = false, namespace
+	k.own = false
+	k.in = namespace
 	return k
 }
 
@@ -103,30 +107,38 @@ func (k Kind) restrict(o *metav1.ListOptions) {
 func ControllerKinds() []Kind {
 	states := configurationState()
 	states.Speaker = true
-	slices := endpointSlices(true)
-	slices.Report = true
+	endpoints := endpointSlices(true)
+	endpoints.Report = true
 	// Where the API server is. No pool gives out this address.
-	servers := kindOf(slices.gvk, func(s *discoveryv1.EndpointSlice) { stripMeta(&s.ObjectMeta) },
+	servers := kindOf(endpoints.gvk, func(s *discoveryv1.EndpointSlice) { stripMeta(&s.ObjectMeta) },
 		func(o *snapshot.Objects) *[]*discoveryv1.EndpointSlice { return &o.APIServers })
-	servers.fields = fields.Set{"metadata.namespace": metav1.NamespaceDefault, "metadata.name": "kubernetes"}.AsSelector()
+	serversName := fields.Set{"metadata.namespace": metav1.NamespaceDefault, "metadata.name": "kubernetes"}
+	servers.fields = serversName.AsSelector()
 
 	common := commonKinds(stripControllerService, nil)
 	common[0].fields = nil // Services of all types: see stripService
-	return append(append(common, states, reservations(), servers, quotas(), slices), reportKinds(nil)...)
+	return slices.Concat(common, []Kind{states, reservations(), servers, quotas(), endpoints}, reportKinds(nil))
 }
 
-// ViewKinds are what heraldctl reads. It finds the Pods of both programs in SpeakerPods.
+// ViewKinds are what heraldctl reads. It finds the Pods of both components in SpeakerPods.
 func ViewKinds() []Kind {
-	programs := kindOf(corev1.SchemeGroupVersion.WithKind("Pod"), stripProgram, func(o *snapshot.Objects) *[]*corev1.Pod { return &o.SpeakerPods })
-	programs.own = true
-	either, _ := labels.NewRequirement(LabelComponent, selection.In, []string{api.ComponentController, api.ComponentSpeaker}) // constants
-	programs.labels = labels.NewSelector().Add(*either)
+	pods := kindOf(corev1.SchemeGroupVersion.WithKind("Pod"), stripComponentPod,
+		func(o *snapshot.Objects) *[]*corev1.Pod { return &o.SpeakerPods })
+	pods.own = true
+	components := []string{api.ComponentController, api.ComponentSpeaker}
+	either, _ := labels.NewRequirement(LabelComponent, selection.In, components) // constants are valid
+	pods.labels = labels.NewSelector().Add(*either)
 
 	common := commonKinds(stripControllerService, nil)
-	return append(append(append(common, endpointSlices(false), quotas()), reportKinds(nil)...), configurationState(), reservations(), programs)
+	return slices.Concat(
+		common,
+		[]Kind{endpointSlices(false), quotas()},
+		reportKinds(nil),
+		[]Kind{configurationState(), reservations(), pods},
+	)
 }
 
-// LabelComponent says on a Pod of the chart which program it runs.
+// LabelComponent says on a Pod of the chart which component it runs.
 const LabelComponent = "app.kubernetes.io/component"
 
 func reservations() Kind {
@@ -139,7 +151,10 @@ func reservations() Kind {
 
 func quotas() Kind {
 	return kindOf(corev1.SchemeGroupVersion.WithKind("ResourceQuota"),
-		func(q *corev1.ResourceQuota) { stripMeta(&q.ObjectMeta); q.Status = corev1.ResourceQuotaStatus{} }, // it changes with each Pod
+		func(q *corev1.ResourceQuota) {
+			stripMeta(&q.ObjectMeta)
+			q.Status = corev1.ResourceQuotaStatus{} // it changes with each Pod
+		},
 		func(o *snapshot.Objects) *[]*corev1.ResourceQuota { return &o.ResourceQuotas })
 }
 
@@ -151,32 +166,39 @@ func SpeakerKinds(node string, speakers labels.Selector) []Kind {
 
 	pods := kindOf(corev1.SchemeGroupVersion.WithKind("Pod"), stripPod,
 		func(o *snapshot.Objects) *[]*corev1.Pod { return &o.SpeakerPods })
-	pods.own, pods.labels = true, speakers
+	pods.own = true
+	pods.labels = speakers
 	state := configurationState()
 	state.fields = fields.OneTermEqualSelector(metav1.ObjectNameField, api.ComponentSpeaker+"-"+node)
 	state.Report = true
 
 	routes := BGPStatuses()
-	routes.labels, routes.Report = ofNode, true
+	routes.labels = ofNode
+	routes.Report = true
 
-	slices := endpointSlices(false)
-	slices.busy = true
+	endpoints := endpointSlices(false)
+	endpoints.busy = true
 
 	// Namespaces decide which addresses a Service gets. A speaker needs only the one whose UID names the cluster.
-	common := commonKinds(stripSpeakerService, fields.OneTermEqualSelector(metav1.ObjectNameField, metav1.NamespaceSystem))
-	return append(append(common, state, routes, slices, pods), reportKinds(ofNode)...)
+	kubeSystem := fields.OneTermEqualSelector(metav1.ObjectNameField, metav1.NamespaceSystem)
+	common := commonKinds(stripSpeakerService, kubeSystem)
+	return slices.Concat(common, []Kind{state, routes, endpoints, pods}, reportKinds(ofNode))
 }
 
-// NodePods is the kind Pod, with those of one node. Only they may call out with the address of their Service.
+// NodePods is the kind Pod, with those of one node. Only they may use the IP of their Service for egress.
 func NodePods(node string) Kind {
-	k := kindOf(corev1.SchemeGroupVersion.WithKind("Pod"), stripNodePod, func(o *snapshot.Objects) *[]*corev1.Pod { return &o.NodePods })
+	k := kindOf(corev1.SchemeGroupVersion.WithKind("Pod"), stripNodePod, func(o *snapshot.Objects) *[]*corev1.Pod {
+		return &o.NodePods
+	})
 	k.fields = fields.OneTermEqualSelector("spec.nodeName", node)
 	return k
 }
 
 // BGPStatuses is the kind ServiceBGPStatus. There is one for each node and Service, so no controller watches them.
 func BGPStatuses() Kind {
-	return configKind("ServiceBGPStatus", func(o *snapshot.Objects) *[]*v1beta1.ServiceBGPStatus { return &o.BGPStatuses })
+	return configKind("ServiceBGPStatus", func(o *snapshot.Objects) *[]*v1beta1.ServiceBGPStatus {
+		return &o.BGPStatuses
+	})
 }
 
 // reportKinds are what speakers write about Services and sessions.
@@ -186,7 +208,8 @@ func reportKinds(of labels.Selector) []Kind {
 	sessions.gvk = v1alpha1.GroupVersion.WithKind("BGPSession")
 	kinds := []Kind{l2, sessions}
 	for i := range kinds {
-		kinds[i].labels, kinds[i].Report = of, true
+		kinds[i].labels = of
+		kinds[i].Report = true
 	}
 	return kinds
 }
@@ -203,13 +226,15 @@ func endpointSlices(pods bool) Kind {
 	return k
 }
 
-// commonKinds are what both programs watch. They differ in what they keep of a Service, and in which namespaces they know; nil: all.
+// commonKinds are what both components watch. They differ in what they keep of a Service, and in which namespaces they
+// know; nil: all.
 func commonKinds(strip func(*corev1.Service), known fields.Selector) []Kind {
 	services := kindOf(corev1.SchemeGroupVersion.WithKind("Service"), strip,
 		func(o *snapshot.Objects) *[]*corev1.Service { return &o.Services })
 	services.fields = fields.OneTermEqualSelector("spec.type", string(corev1.ServiceTypeLoadBalancer))
 
-	namespaces := kindOf(corev1.SchemeGroupVersion.WithKind("Namespace"), func(n *corev1.Namespace) { stripMeta(&n.ObjectMeta) },
+	namespaces := kindOf(corev1.SchemeGroupVersion.WithKind("Namespace"),
+		func(n *corev1.Namespace) { stripMeta(&n.ObjectMeta) },
 		func(o *snapshot.Objects) *[]*corev1.Namespace { return &o.Namespaces })
 	namespaces.fields = known
 
@@ -222,8 +247,12 @@ func commonKinds(strip func(*corev1.Service), known fields.Selector) []Kind {
 			func(o *snapshot.Objects) *[]*corev1.Node { return &o.Nodes }),
 		namespaces,
 		configKind("IPAddressPool", func(o *snapshot.Objects) *[]*v1beta1.IPAddressPool { return &o.Pools }),
-		configKind("L2Advertisement", func(o *snapshot.Objects) *[]*v1beta1.L2Advertisement { return &o.L2Advertisements }),
-		configKind("BGPAdvertisement", func(o *snapshot.Objects) *[]*v1beta1.BGPAdvertisement { return &o.BGPAdvertisements }),
+		configKind("L2Advertisement", func(o *snapshot.Objects) *[]*v1beta1.L2Advertisement {
+			return &o.L2Advertisements
+		}),
+		configKind("BGPAdvertisement", func(o *snapshot.Objects) *[]*v1beta1.BGPAdvertisement {
+			return &o.BGPAdvertisements
+		}),
 		peers,
 		configKind("BFDProfile", func(o *snapshot.Objects) *[]*v1beta1.BFDProfile { return &o.BFDProfiles }),
 		configKind("Community", func(o *snapshot.Objects) *[]*v1beta1.Community { return &o.Communities }),
@@ -238,9 +267,11 @@ func commonKinds(strip func(*corev1.Service), known fields.Selector) []Kind {
 	return kinds
 }
 
-// configurationState is what the programs say of themselves.
+// configurationState is what the components say of themselves.
 func configurationState() Kind {
-	return configKind("ConfigurationState", func(o *snapshot.Objects) *[]*v1beta1.ConfigurationState { return &o.ConfigurationStates })
+	return configKind("ConfigurationState", func(o *snapshot.Objects) *[]*v1beta1.ConfigurationState {
+		return &o.ConfigurationStates
+	})
 }
 
 // configKind is a kind of group metallb.io, in the own namespace, of which
@@ -276,13 +307,19 @@ func kindOf[T any, P pointer[T]](gvk schema.GroupVersionKind, strip func(P), lis
 	}
 }
 
-// NewScheme returns a scheme with the kinds that the programs use, and no
+// NewScheme returns a scheme with the kinds that the components use, and no
 // others: registering all of Kubernetes costs memory on every node.
 func NewScheme() (*runtime.Scheme, error) {
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{
-		metav1.AddMetaToScheme, corev1.AddToScheme, discoveryv1.AddToScheme, v1beta1.AddToScheme, v1beta2.AddToScheme, v1alpha1.AddToScheme,
-		authorizationv1.AddToScheme, coordinationv1.AddToScheme,
+		metav1.AddMetaToScheme,
+		corev1.AddToScheme,
+		discoveryv1.AddToScheme,
+		v1beta1.AddToScheme,
+		v1beta2.AddToScheme,
+		v1alpha1.AddToScheme,
+		authorizationv1.AddToScheme,
+		coordinationv1.AddToScheme,
 	} {
 		if err := add(s); err != nil {
 			return nil, err

@@ -24,7 +24,7 @@ const missingPoll = 2 * time.Second
 const hiccup = 10 * time.Second
 
 // listWatch lists and watches one kind for an informer. It waits until the API server knows the kind, and lists again
-// after the API server was away. silenced is dialer.silencedAt, and answered is called after each request for a list.
+// after the API server was down. silenced is dialer.silencedAt, and answered is called after each request for a list.
 func listWatch(lw *cache.ListWatch, silenced func() time.Time, answered func(error)) *cache.ListWatch {
 	// timeout is when the last watch ends if nothing breaks it. It is zero after a list.
 	var timeout time.Time
@@ -36,7 +36,7 @@ func listWatch(lw *cache.ListWatch, silenced func() time.Time, answered func(err
 			})
 		},
 		// A watch goes on from the version that the informer has seen last, but only if the one before ran until its
-		// timeout. If that one broke or was refused, the API server was away, and somebody may have restored etcd from
+		// timeout. If that one broke or was refused, the API server was down, and somebody may have restored etcd from
 		// an older copy. Then this version does not exist yet, and the watch is silent until it does: for hours, or for
 		// ever. So the informer is told that its version has expired, and lists again; see current. This costs little:
 		// an API server that has just started does not know the changes before its start, so most informers must list

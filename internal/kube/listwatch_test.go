@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// TestReadsAnewAfterBreak: the API server was away, and may be back with older data. TestRestoredEtcd shows the whole
+// TestReadsAnewAfterBreak: the API server was down, and may be back with older data. TestRestoredEtcd shows the whole
 // of it.
 func TestReadsAnewAfterBreak(t *testing.T) {
 	t.Parallel()
@@ -76,7 +76,7 @@ func checkReadsAnewAfterBreak(t *testing.T) {
 	}
 }
 
-// TestListsAgainHoweverAWatchEnds: the API server may go away at any moment of a watch, and client-go shows each
+// TestListsAgainHoweverAWatchEnds: the API server may go down at any moment of a watch, and client-go shows each
 // moment in another way. The informer must list again after all of them.
 func TestListsAgainHoweverAWatchEnds(t *testing.T) {
 	t.Parallel()
@@ -107,7 +107,7 @@ func TestListsAgainHoweverAWatchEnds(t *testing.T) {
 	}
 }
 
-// TestWatchGoesOnAfterHiccup: the connection fell silent. A list is needed only if the API server stays away.
+// TestWatchGoesOnAfterHiccup: the connection fell silent. A list is needed only if the API server stays down.
 func TestWatchGoesOnAfterHiccup(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

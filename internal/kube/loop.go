@@ -49,7 +49,7 @@ type LoopOptions struct {
 }
 
 // Loop is a queue with one key: it calls Sync at once for the first event (or
-// when that has settled), then at most once per Interval, so that a burst of
+// when that is debounced), then at most once per Interval, so that a burst of
 // events becomes a few calls. An event during a call leads to one more call.
 type Loop struct {
 	latest.Signal // Notify says that something changed

@@ -77,7 +77,7 @@ func (m *Mirror) List(ctx context.Context, k Kind, o *snapshot.Objects) error {
 	return a.err
 }
 
-// Get is that of Client. Its error is how a user learns that the API server is away.
+// Get is that of Client. Its error is how a user learns that the API server is down.
 func (m *Mirror) Get(ctx context.Context, name types.NamespacedName, obj snapshot.Object) error {
 	a := m.answer(fmt.Sprintf("%T %s", obj, name))
 	a.mu.Lock()

@@ -30,8 +30,8 @@ type permitted struct {
 	client *Client
 	next   http.Handler
 
-	// mu guards the rest. It is held while the API server is asked: strangers cannot make this program ask more than
-	// one question at a time.
+	// mu guards the rest. It is held while the API server is asked: unauthenticated clients cannot make this component
+	// ask more than one question at a time.
 	mu    sync.Mutex
 	known *cache.Expiring // what was permitted: hashes of path and token
 }
@@ -54,7 +54,7 @@ func (p *permitted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // check returns the status for a client with this token. It asks the API server in the name of the client: so this
-// program needs no right to look into tokens.
+// component needs no right to look into tokens.
 func (p *permitted) check(ctx context.Context, token, path string) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, permitTimeout)
 	defer cancel()

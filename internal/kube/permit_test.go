@@ -64,7 +64,8 @@ func (s *reviews) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// TestPermitted: only users whom the API server permits to get a path see it. The program asks once a minute for each.
+// TestPermitted: only users whom the API server permits to get a path see it. The component asks once a minute for
+// each.
 func TestPermitted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -73,7 +74,7 @@ func TestPermitted(t *testing.T) {
 		api.SetKeepAlivesEnabled(false)
 		go func() { _ = api.Serve(server) }()
 		defer close(server.connections)
-		// The program's own credentials must not count.
+		// The component's own credentials must not count.
 		own := &rest.Config{Host: "http://x", Dial: server.dial, QPS: -1, BearerToken: "prometheus"}
 		c, err := NewClient(own)
 		if err != nil {

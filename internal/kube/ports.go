@@ -13,13 +13,13 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// Ports say what a program serves, and how.
+// Ports say what a component serves, and how.
 type Ports struct {
 	// Metrics serves /metrics and /debug/plan; 0 turns it off.
 	Metrics uint16
 	// Secure serves them with HTTPS, to users who may get these paths. Without it, everybody may read the metrics.
 	Secure bool
-	// CertPath is a directory with tls.crt and tls.key. Empty: the program signs a certificate itself.
+	// CertPath is a directory with tls.crt and tls.key. Empty: the component signs a certificate itself.
 	CertPath string
 	// Health serves /healthz and /readyz; 0 turns it off.
 	Health uint16
@@ -27,7 +27,7 @@ type Ports struct {
 	Profiles string
 }
 
-// Serve answers on all ports until ctx is done. The program is ready when the
+// Serve answers on all ports until ctx is done. The component is ready when the
 // caches are complete, and ready returns nil.
 func (c *Cluster) Serve(ctx context.Context, p Ports, ready func() error, pages http.Handler) error {
 	g, ctx := errgroup.WithContext(ctx)

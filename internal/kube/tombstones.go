@@ -14,7 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// tombstones are the missing objects of one kind. They stay in every reading
+// tombstones are the missing objects of one kind. They stay in every snapshot
 // until it is known that somebody deleted them; see Definitions. A new object of
 // the same name replaces a tombstone at once.
 type tombstones struct {

@@ -19,7 +19,7 @@ import (
 
 // The functions of this file run on every object on its way into a cache.
 // They keep what planners and writers read. That saves most of the memory,
-// and changes of other fields (heartbeats, for example) wake nobody, because
+// and changes of other fields (heartbeats, for example) trigger nothing, because
 // the stripped objects are equal. An object stripped like this must never be
 // sent back whole; writes are patches.
 //
@@ -30,7 +30,9 @@ import (
 
 // stripMeta leaves out what is large, and what nobody reads.
 func stripMeta(m *metav1.ObjectMeta) {
-	m.Annotations, m.ManagedFields, m.OwnerReferences = nil, nil, nil
+	m.Annotations = nil
+	m.ManagedFields = nil
+	m.OwnerReferences = nil
 }
 
 // stripService keeps, of the conditions, only those of the given types. Of a Service
@@ -43,15 +45,22 @@ func stripService(s *corev1.Service, conditions ...string) {
 		s.Annotations = annotations
 	}
 	if s.Spec.Type != corev1.ServiceTypeLoadBalancer {
-		s.Labels, s.Spec = nil, corev1.ServiceSpec{Type: s.Spec.Type, ClusterIPs: s.Spec.ClusterIPs}
+		s.Labels = nil
+		s.Spec = corev1.ServiceSpec{Type: s.Spec.Type, ClusterIPs: s.Spec.ClusterIPs}
 	}
 	for i, p := range s.Spec.Ports {
-		s.Spec.Ports[i] = corev1.ServicePort{Protocol: p.Protocol, Port: p.Port, TargetPort: intstr.IntOrString{Type: p.TargetPort.Type}}
+		s.Spec.Ports[i] = corev1.ServicePort{
+			Protocol:   p.Protocol,
+			Port:       p.Port,
+			TargetPort: intstr.IntOrString{Type: p.TargetPort.Type},
+		}
 	}
-	if key, _ := snapshot.SharingKey(s); key == "" && s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
+	key, _ := snapshot.SharingKey(s)
+	if key == "" && s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
 		s.Spec.Selector = nil // it only says who may share an address; 10,000 of them take 4 MB on each node
 	}
-	s.Status.Conditions = slices.Clone(slices.DeleteFunc(s.Status.Conditions, func(c metav1.Condition) bool { return !slices.Contains(conditions, c.Type) }))
+	unused := func(c metav1.Condition) bool { return !slices.Contains(conditions, c.Type) }
+	s.Status.Conditions = slices.Clone(slices.DeleteFunc(s.Status.Conditions, unused))
 }
 
 // stripControllerService is stripService with all conditions of Herald.
@@ -69,7 +78,8 @@ func stripSpeakerService(s *corev1.Service) {
 	}
 }
 
-// stripEndpointSlice keeps where the endpoints are and whether they have ports, and for the controller also which Pods they are.
+// stripEndpointSlice keeps where the endpoints are and whether they have ports, and for the controller also which Pods
+// they are.
 func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 	service := s.Labels[discoveryv1.LabelServiceName]
 	stripMeta(&s.ObjectMeta)
@@ -85,7 +95,12 @@ func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 			pod = &corev1.ObjectReference{Kind: e.TargetRef.Kind, Name: e.TargetRef.Name, UID: e.TargetRef.UID}
 		}
 		// One address is enough to tell endpoints apart.
-		*e = discoveryv1.Endpoint{Addresses: e.Addresses[:min(1, len(e.Addresses))], Conditions: e.Conditions, NodeName: e.NodeName, TargetRef: pod}
+		*e = discoveryv1.Endpoint{
+			Addresses:  e.Addresses[:min(1, len(e.Addresses))],
+			Conditions: e.Conditions,
+			NodeName:   e.NodeName,
+			TargetRef:  pod,
+		}
 	}
 }
 
@@ -100,10 +115,15 @@ func stripNode(n *corev1.Node) {
 	var conditions []corev1.NodeCondition
 	for _, c := range n.Status.Conditions {
 		if c.Type == corev1.NodeReady || c.Type == corev1.NodeNetworkUnavailable {
-			conditions = append(conditions, corev1.NodeCondition{Type: c.Type, Status: c.Status}) // without the time of the last heartbeat
+			// Without the time of the last heartbeat.
+			conditions = append(conditions, corev1.NodeCondition{Type: c.Type, Status: c.Status})
 		}
 	}
-	n.Status = corev1.NodeStatus{Conditions: conditions, Addresses: n.Status.Addresses, DaemonEndpoints: n.Status.DaemonEndpoints}
+	n.Status = corev1.NodeStatus{
+		Conditions:      conditions,
+		Addresses:       n.Status.Addresses,
+		DaemonEndpoints: n.Status.DaemonEndpoints,
+	}
 }
 
 func stripPod(p *corev1.Pod) {
@@ -119,14 +139,16 @@ func stripPod(p *corev1.Pod) {
 
 func stripNodePod(p *corev1.Pod) {
 	stripMeta(&p.ObjectMeta)
-	p.Spec, p.Status = corev1.PodSpec{HostNetwork: p.Spec.HostNetwork}, corev1.PodStatus{Phase: p.Status.Phase, PodIPs: p.Status.PodIPs}
+	p.Spec = corev1.PodSpec{HostNetwork: p.Spec.HostNetwork}
+	p.Status = corev1.PodStatus{Phase: p.Status.Phase, PodIPs: p.Status.PodIPs}
 }
 
-// stripProgram keeps of a Pod what heraldctl says of it: its version, its flags, and whether it is ready.
-func stripProgram(p *corev1.Pod) {
+// stripComponentPod keeps of a Pod what heraldctl says of it: its version, its flags, and whether it is ready.
+func stripComponentPod(p *corev1.Pod) {
 	stripMeta(&p.ObjectMeta)
 	for i, c := range p.Spec.Containers {
 		p.Spec.Containers[i] = corev1.Container{Name: c.Name, Image: c.Image, Args: c.Args}
 	}
-	p.Spec, p.Status = corev1.PodSpec{NodeName: p.Spec.NodeName, Containers: p.Spec.Containers}, corev1.PodStatus{Conditions: p.Status.Conditions}
+	p.Spec = corev1.PodSpec{NodeName: p.Spec.NodeName, Containers: p.Spec.Containers}
+	p.Status = corev1.PodStatus{Conditions: p.Status.Conditions}
 }

@@ -20,15 +20,22 @@ import (
 // noisy is the metadata that real objects have.
 func noisy(annotations map[string]string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
-		Name: "n", Namespace: "ns", UID: "u", ResourceVersion: "7", Generation: 3,
-		Labels: map[string]string{"app": "web"}, Annotations: annotations,
-		ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "kubectl"}}, OwnerReferences: []metav1.OwnerReference{{Name: "o"}},
+		Name:            "n",
+		Namespace:       "ns",
+		UID:             "u",
+		ResourceVersion: "7",
+		Generation:      3,
+		Labels:          map[string]string{"app": "web"},
+		Annotations:     annotations,
+		ManagedFields:   []metav1.ManagedFieldsEntry{{Manager: "kubectl"}},
+		OwnerReferences: []metav1.OwnerReference{{Name: "o"}},
 	}
 }
 
 func quiet(annotations map[string]string) metav1.ObjectMeta {
 	m := noisy(annotations)
-	m.ManagedFields, m.OwnerReferences = nil, nil
+	m.ManagedFields = nil
+	m.OwnerReferences = nil
 	return m
 }
 
@@ -68,7 +75,11 @@ func TestStripService(t *testing.T) {
 		},
 		Status: corev1.ServiceStatus{
 			LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}},
-			Conditions:   []metav1.Condition{{Type: api.ConditionAllocated}, {Type: api.ConditionAnnounced}, {Type: "other"}},
+			Conditions: []metav1.Condition{
+				{Type: api.ConditionAllocated},
+				{Type: api.ConditionAnnounced},
+				{Type: "other"},
+			},
 		},
 	}
 	want := &corev1.Service{
@@ -90,7 +101,8 @@ func TestStripService(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 
-	svc.Spec.ExternalTrafficPolicy, want.Spec.ExternalTrafficPolicy = "", ""
+	svc.Spec.ExternalTrafficPolicy = ""
+	want.Spec.ExternalTrafficPolicy = ""
 	stripService(svc, api.ConditionAllocated)
 	if diff := cmp.Diff(want, svc); diff != "" {
 		t.Errorf("policy Cluster with a sharing key (-want +got):\n%s", diff)
@@ -103,7 +115,9 @@ func TestStripService(t *testing.T) {
 		t.Errorf("policy Cluster (-want +got):\n%s", diff)
 	}
 
-	svc.Spec.Type, want.Labels, want.Spec = "", nil, corev1.ServiceSpec{ClusterIPs: []string{"10.0.0.1"}}
+	svc.Spec.Type = ""
+	want.Labels = nil
+	want.Spec = corev1.ServiceSpec{ClusterIPs: []string{"10.0.0.1"}}
 	stripService(svc, api.ConditionAllocated)
 	if diff := cmp.Diff(want, svc); diff != "" {
 		t.Errorf("no load balancer (-want +got):\n%s", diff)
@@ -112,13 +126,16 @@ func TestStripService(t *testing.T) {
 
 func TestStripOthers(t *testing.T) {
 	t.Parallel()
-	node, yes := "n1", true
+	node := "n1"
+	yes := true
 
 	slice := &discoveryv1.EndpointSlice{
 		ObjectMeta: noisy(nil), AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{}},
 		Endpoints: []discoveryv1.Endpoint{{
-			Addresses: []string{"10.1.0.1", "10.1.0.2"}, NodeName: &node, Conditions: discoveryv1.EndpointConditions{Ready: &yes},
-			TargetRef: &corev1.ObjectReference{Kind: "Pod", Namespace: "default", Name: "pod", UID: "1"},
+			Addresses:  []string{"10.1.0.1", "10.1.0.2"},
+			NodeName:   &node,
+			Conditions: discoveryv1.EndpointConditions{Ready: &yes},
+			TargetRef:  &corev1.ObjectReference{Kind: "Pod", Namespace: "default", Name: "pod", UID: "1"},
 		}},
 	}
 	slice.Labels = map[string]string{discoveryv1.LabelServiceName: "web", "app": "web"}
@@ -126,7 +143,11 @@ func TestStripOthers(t *testing.T) {
 	stripEndpointSlice(slice, false)
 	wantSlice := &discoveryv1.EndpointSlice{
 		ObjectMeta: quiet(nil), AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{}},
-		Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}, NodeName: &node, Conditions: discoveryv1.EndpointConditions{Ready: &yes}}},
+		Endpoints: []discoveryv1.Endpoint{{
+			Addresses:  []string{"10.1.0.1"},
+			NodeName:   &node,
+			Conditions: discoveryv1.EndpointConditions{Ready: &yes},
+		}},
 	}
 	wantSlice.Labels = map[string]string{discoveryv1.LabelServiceName: "web"}
 	if diff := cmp.Diff(wantSlice, slice); diff != "" {
@@ -140,21 +161,34 @@ func TestStripOthers(t *testing.T) {
 	}
 
 	n := &corev1.Node{
-		ObjectMeta: noisy(map[string]string{"a": "b"}), Spec: corev1.NodeSpec{PodCIDR: "10.1.0.0/24", PodCIDRs: []string{"10.1.0.0/24"}},
+		ObjectMeta: noisy(map[string]string{"a": "b"}),
+		Spec:       corev1.NodeSpec{PodCIDR: "10.1.0.0/24", PodCIDRs: []string{"10.1.0.0/24"}},
 		Status: corev1.NodeStatus{
-			Conditions: []corev1.NodeCondition{{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionTrue, Reason: "R", LastHeartbeatTime: metav1.Now()}},
-			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.9"}},
-			Images:     []corev1.ContainerImage{{SizeBytes: 1}},
+			Conditions: []corev1.NodeCondition{{
+				Type:              corev1.NodeNetworkUnavailable,
+				Status:            corev1.ConditionTrue,
+				Reason:            "R",
+				LastHeartbeatTime: metav1.Now(),
+			}},
+			Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.9"}},
+			Images:    []corev1.ContainerImage{{SizeBytes: 1}},
 
 			DaemonEndpoints: corev1.NodeDaemonEndpoints{KubeletEndpoint: corev1.DaemonEndpoint{Port: 10250}},
 		},
 	}
 	stripNode(n)
-	wantNode := &corev1.Node{ObjectMeta: quiet(nil), Spec: corev1.NodeSpec{PodCIDRs: []string{"10.1.0.0/24"}}, Status: corev1.NodeStatus{
-		Conditions:      []corev1.NodeCondition{{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionTrue}},
-		Addresses:       []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.9"}},
-		DaemonEndpoints: corev1.NodeDaemonEndpoints{KubeletEndpoint: corev1.DaemonEndpoint{Port: 10250}},
-	}}
+	wantNode := &corev1.Node{
+		ObjectMeta: quiet(nil),
+		Spec:       corev1.NodeSpec{PodCIDRs: []string{"10.1.0.0/24"}},
+		Status: corev1.NodeStatus{
+			Conditions: []corev1.NodeCondition{{
+				Type:   corev1.NodeNetworkUnavailable,
+				Status: corev1.ConditionTrue,
+			}},
+			Addresses:       []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "192.0.2.9"}},
+			DaemonEndpoints: corev1.NodeDaemonEndpoints{KubeletEndpoint: corev1.DaemonEndpoint{Port: 10250}},
+		},
+	}
 	if diff := cmp.Diff(wantNode, n); diff != "" {
 		t.Errorf("Node (-want +got):\n%s", diff)
 	}
@@ -164,7 +198,10 @@ func TestStripOthers(t *testing.T) {
 		Status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "192.0.2.9", Message: "m"}}
 	stripPod(p)
 	wantPod := &corev1.Pod{ObjectMeta: quiet(nil),
-		Spec:   corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{ContainerPort: 7946}}}}},
+		Spec: corev1.PodSpec{
+			NodeName:   "n1",
+			Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{ContainerPort: 7946}}}},
+		},
 		Status: corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "192.0.2.9"}}
 	wantPod.OwnerReferences = noisy(nil).OwnerReferences // its DaemonSet
 	if diff := cmp.Diff(wantPod, p); diff != "" {
@@ -175,22 +212,33 @@ func TestStripOthers(t *testing.T) {
 // TestStripNodeAnnotations: a BGPPeer may take values from those of Herald.
 func TestStripNodeAnnotations(t *testing.T) {
 	t.Parallel()
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{"heraldlb.io/router": "2001:db8::1", "example.com/password": "x"}}}
+	n := &corev1.Node{
+		ObjectMeta: metav1.ObjectMeta{
+			Annotations: map[string]string{"heraldlb.io/router": "2001:db8::1", "example.com/password": "x"},
+		},
+	}
 	stripNode(n)
 	if diff := cmp.Diff(map[string]string{"heraldlb.io/router": "2001:db8::1"}, n.Annotations); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
-// TestStripQuota: a quota changes with every Pod of its namespace. That may wake nobody.
+// TestStripQuota: a quota changes with every Pod of its namespace. That may trigger nothing.
 func TestStripQuota(t *testing.T) {
 	t.Parallel()
 	kinds := ControllerKinds()
 	strip := kinds[slices.IndexFunc(kinds, func(k Kind) bool { return resourceOf(k.gvk) == "resourcequotas" })].strip
 	five := corev1.ResourceList{"pods": resource.MustParse("5")}
-	quota := &corev1.ResourceQuota{ObjectMeta: noisy(nil), Spec: corev1.ResourceQuotaSpec{Hard: five}, Status: corev1.ResourceQuotaStatus{Used: five}}
+	quota := &corev1.ResourceQuota{
+		ObjectMeta: noisy(nil),
+		Spec:       corev1.ResourceQuotaSpec{Hard: five},
+		Status:     corev1.ResourceQuotaStatus{Used: five},
+	}
 	strip(quota)
-	if diff := cmp.Diff(&corev1.ResourceQuota{ObjectMeta: quiet(nil), Spec: corev1.ResourceQuotaSpec{Hard: five}}, quota); diff != "" {
+	if diff := cmp.Diff(&corev1.ResourceQuota{
+		ObjectMeta: quiet(nil),
+		Spec:       corev1.ResourceQuotaSpec{Hard: five},
+	}, quota); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
