@@ -162,6 +162,8 @@ func libraries() []library {
 			"the rest of the code sees interfaces as values, and so can be tested without a kernel; " +
 				"BGP looks for TCP connections of others",
 		},
+		{"github.com/fxamacker/cbor", []string{"internal/driver/gossip", "speaker/failover/fake"},
+			"the rest of the tree sees typed messages; the fake imitates a peer of a later version"},
 		{"github.com/google/nftables", []string{"internal/driver/nft"}, "one driver writes all of Herald's tables"},
 		{"github.com/vishvananda/netns", []string{"internal/testing/netns"},
 			"network namespaces are for tests: the product works in the one it is started in"},

@@ -253,7 +253,7 @@ func newDrivers(o Options, client *kube.Client, notify signals, log *slog.Logger
 			Node:         self,
 			Links:        watcher.Snapshot,
 			LinksChanged: notifyDatapath,
-			Send:         transport.Send,
+			Send:         transport.SendReport,
 			Changed:      notify.report.Notify,
 			Logger:       withComponent(log, "rules"),
 		})

@@ -344,7 +344,7 @@ func (p *controlPlane) fromKeepalived(ctx context.Context) error {
 		p.shell(ctx, "nft delete table inet herald", p.all()...),
 		p.startKeepalived(ctx, address),
 		p.shell(ctx, "mv /etc/kubernetes/herald-vip.yaml /etc/kubernetes/manifests", p.all()...),
-		p.until(ctx, "heraldctl vip status | grep 'another machine' && heraldctl vip status | grep -c ' Ready "+
+		p.until(ctx, "heraldctl vip status | grep 'another host' && heraldctl vip status | grep -c ' Ready "+
 			"' | grep -x 3", p.all()...),
 		p.shell(ctx, stopKeepalived, p.others...),
 	); err != nil {

@@ -54,8 +54,8 @@ func installPrevious(o *lab.Options, root string) {
 	}
 }
 
-// wireVersion is where the speaker says which version it speaks.
-var wireVersion = regexp.MustCompile(`(?m)^(\twireVersion += )\d+$`)
+// messageType matches the type number of the messages about VIPs. A speaker ignores a type that it does not know.
+var messageType = regexp.MustCompile(`(?m)^(\ttypeReplication += )\d+$`)
 
 func otherVersion(ctx context.Context, s *session, _ []string) (string, error) {
 	program := filepath.Join(s.opts.Root, "bin", "other-version", "speaker")
@@ -66,15 +66,15 @@ func otherVersion(ctx context.Context, s *session, _ []string) (string, error) {
 	return "", buildOtherVersion(ctx, s.opts.Root, program)
 }
 
-// buildOtherVersion builds a speaker from this source tree with another number in one place.
+// buildOtherVersion builds a speaker from this source tree with another type number for those messages.
 func buildOtherVersion(ctx context.Context, root, program string) error {
-	source := filepath.Join(root, "internal", "core", "claims", "wire.go")
+	source := filepath.Join(root, "internal", "driver", "gossip", "wire.go")
 	text, err := os.ReadFile(source)
 	if err != nil {
 		return err
 	}
-	if !wireVersion.Match(text) {
-		return fmt.Errorf("%s names no wireVersion", source)
+	if !messageType.Match(text) {
+		return fmt.Errorf("%s has no constant typeReplication", source)
 	}
 	changed := program + ".source"
 	overlay := program + ".json"
@@ -82,7 +82,7 @@ func buildOtherVersion(ctx context.Context, root, program string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(changed, wireVersion.ReplaceAll(text, []byte("${1}99")), 0o600); err != nil {
+	if err := os.WriteFile(changed, messageType.ReplaceAll(text, []byte("${1}99")), 0o600); err != nil {
 		return err
 	}
 	if err := os.WriteFile(overlay, replace, 0o600); err != nil {

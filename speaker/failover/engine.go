@@ -10,49 +10,58 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/replication"
-	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// Engine owns the ownership machine: only the goroutine of Run touches it.
+// Engine runs the election's state machine in the goroutine of Run. Its methods are safe for concurrent use.
 type Engine struct {
-	cfg       Config
-	plans     latest.Value[Plan]
-	queries   chan func(*election.Machine)
-	ended     chan struct{} // closed when Run returns
-	takeovers atomic.Uint64
-	longest   atomic.Int64 // step, as a time.Duration
+	cfg         Config
+	plans       latest.Value[Plan]
+	queries     chan func(*election.Machine)
+	ended       chan struct{} // closed when Run returns
+	takeovers   atomic.Uint64
+	longestStep atomic.Int64 // a time.Duration
 
 	// The rest belongs to the goroutine of Run.
 	machine *election.Machine
 	plan    Plan
-	warming election.Warmup
-	warm    time.Time // when it wants to look at the plan again; zero: not before the next one
-	refused string    // why the last message was not understood: a speaker of another version sends many
+	warmup  election.Warmup
+	// planIsNew means that the machine has not got plan yet.
+	planIsNew bool
+	// nextWarmup is when the warmup changes the present plan for the machine next. It is zero if it never does.
+	nextWarmup time.Time
 }
 
-// New makes an Engine that does nothing until Run.
+// New returns an Engine that does nothing until Run.
 func New(cfg Config) *Engine {
 	return &Engine{
-		cfg: cfg, plans: latest.New[Plan](), queries: make(chan func(*election.Machine)), ended: make(chan struct{}),
-		machine: election.New(cfg.Ownership), warming: election.Warmup{Drain: cfg.Drain},
+		cfg:     cfg,
+		plans:   latest.New[Plan](),
+		queries: make(chan func(*election.Machine)),
+		ended:   make(chan struct{}),
+		machine: election.New(cfg.Ownership),
+		warmup:  election.Warmup{Drain: cfg.Drain},
 	}
 }
 
-// SetPlan hands over the newest plan.
+// SetPlan gives the newest plan. It does not block.
 func (e *Engine) SetPlan(p Plan) {
-	p.named = named(p.Groups, e.cfg.Ownership.Self) // here, because the steps of Run must be short
+	// This is done in the caller's goroutine, because the steps of Run must be short.
+	p.namedInterfaces = namedInterfaces(p.Groups, e.cfg.Ownership.Self)
 	e.plans.Put(p)
 }
 
-// Query runs fn in the engine's goroutine and waits for it. It reports false if the engine has ended.
+// Query runs fn in the goroutine of Run, and waits for it. It returns false without running fn if Run has ended.
 func (e *Engine) Query(fn func(*election.Machine)) bool {
 	done := make(chan struct{})
+	query := func(m *election.Machine) {
+		fn(m)
+		close(done)
+	}
 	select {
-	case e.queries <- func(m *election.Machine) { fn(m); close(done) }:
+	case e.queries <- query:
 		<-done
 		return true
 	case <-e.ended:
@@ -60,164 +69,194 @@ func (e *Engine) Query(fn func(*election.Machine)) bool {
 	}
 }
 
-// Takeovers returns how often this node has taken over addresses that another node announced before.
+// Takeovers returns how often this node has taken over VIPs that another node announced before.
 func (e *Engine) Takeovers() uint64 { return e.takeovers.Load() }
 
-// LongestStep returns the longest time for which Run has been busy at a time.
-func (e *Engine) LongestStep() time.Duration { return time.Duration(e.longest.Load()) }
+// LongestStep returns the longest time that Run has needed for one step.
+func (e *Engine) LongestStep() time.Duration { return time.Duration(e.longestStep.Load()) }
 
-// Run works until ctx ends. If the node is going, it then goes on until it has handed over its addresses.
+// Run works until ctx ends. If the node is leaving, it then goes on until it has handed over its VIPs. It may be
+// called once, and always returns nil.
 func (e *Engine) Run(ctx context.Context) error {
 	defer close(e.ended)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	events, heard, done := e.cfg.Gossip.Events(), e.cfg.Responder.Received(), ctx.Done()
+	done := ctx.Done()
 	var applied <-chan uint64
 	if e.cfg.Rules != nil {
 		applied = e.cfg.Rules.Applied()
 	}
 	for !e.machine.Done() {
-		input := func() {}
 		select {
 		case <-done:
-			done, input = nil, e.stop
-		case p := <-e.plans:
-			input = func() { e.setPlan(p) }
-		case ev := <-events:
-			input = func() { e.receive(ev) }
-		case p := <-heard:
-			input = func() { e.machine.ReceivePacket(p) }
-		case sick := <-e.cfg.Proxy.Unhealthy():
-			input = func() { e.setSick(sick) }
+			done = nil // stop only once
+			e.step(e.stop)
+		case plan := <-e.plans:
+			e.step(func() { e.setPlan(plan) })
+		case event := <-e.cfg.Gossip.Events():
+			e.step(func() { e.receive(event) })
+		case packet := <-e.cfg.Responder.Received():
+			e.step(func() { e.machine.ReceivePacket(packet) })
+		case unhealthy := <-e.cfg.Proxy.Unhealthy():
+			e.step(func() { e.setUnhealthy(unhealthy) })
 		case <-e.cfg.Links.Changed():
-			input = e.setLinks
+			e.step(e.updateInterfaces)
 		case version := <-applied:
-			input = func() { e.machine.SetRulesApplied(version) }
-		case fn := <-e.queries:
-			input = func() { fn(e.machine) }
+			e.step(func() { e.machine.SetRulesApplied(version) })
+		case query := <-e.queries:
+			e.step(func() { query(e.machine) })
 		case <-timer.C:
+			e.step(func() {})
 		}
-		now := time.Now()
-		e.machine.Tick(now)
-		input()
-		// What has arrived counts before any silence does.
-		for range len(events) {
-			e.receive(<-events)
-		}
-		for range len(heard) {
-			e.machine.ReceivePacket(<-heard)
-		}
-		e.look(now)
-		e.do(e.machine.Ready())
-		e.longest.Store(max(e.longest.Load(), int64(time.Since(now))))
 		timer.Reset(time.Until(e.machine.Next()))
 	}
 	return nil
 }
 
+// step gives the machine the time, one input and all queued packets, and carries out the work that results.
+func (e *Engine) step(input func()) {
+	now := time.Now()
+	e.machine.Tick(now)
+	input()
+	e.receiveQueued()
+	e.applyPlan(now)
+	if e.machine.NeedsResponderState() {
+		e.machine.SetResponderState(e.cfg.Responder.State())
+	}
+	ready := e.machine.Ready()
+	e.execute(&ready)
+	e.report(&ready)
+	e.longestStep.Store(max(e.longestStep.Load(), int64(time.Since(now))))
+}
+
+// receiveQueued gives the machine all messages and probe replies that are waiting. They must count before a dead
+// interval expires.
+func (e *Engine) receiveQueued() {
+	events := e.cfg.Gossip.Events()
+	for range len(events) {
+		e.receive(<-events)
+	}
+	packets := e.cfg.Responder.Received()
+	for range len(packets) {
+		e.machine.ReceivePacket(<-packets)
+	}
+}
+
+func (e *Engine) receive(event gossip.Event) {
+	switch {
+	case event.Message != nil:
+		e.machine.Receive(event.Message)
+	case event.Report != nil:
+		if e.cfg.Rules != nil {
+			e.cfg.Rules.ReceiveReport(*event.Report)
+		}
+	default:
+		e.cfg.Logger.Info("memberlist has changed", telemetry.KeyNode, event.Node, "alive", event.Alive)
+		e.machine.SetMember(event.Node, event.Alive)
+	}
+}
+
+// stop begins the shutdown of the machine.
 func (e *Engine) stop() {
 	if e.plan.Leaving {
-		e.cfg.Logger.Info("this node is going: handing over its addresses")
+		e.cfg.Logger.Info("this node is leaving: handing over its addresses")
 	}
 	e.machine.Stop(e.plan.Leaving)
 }
 
+// setPlan takes a new plan. The machine gets it from applyPlan.
 func (e *Engine) setPlan(p Plan) {
-	renamed := !slices.Equal(p.named, e.plan.named)
-	e.plan, e.warm = p, time.Unix(1, 0)
+	namesChanged := !slices.Equal(p.namedInterfaces, e.plan.namedInterfaces)
+	e.plan = p
+	e.planIsNew = true
 	e.cfg.Gossip.SetPeers(p.Speakers)
-	if renamed || e.machine.Interfaces() == nil {
-		e.setLinks()
+	if namesChanged || e.machine.Interfaces() == nil {
+		e.updateInterfaces()
 	}
 }
 
-func (e *Engine) setLinks() {
-	if all := e.cfg.Links.Snapshot(); all != nil {
-		e.machine.SetInterfaces(usable(all, e.cfg.Excluded, e.plan.named, e.machine.Interfaces(), e.cfg.Ownership.Addr))
-		e.cfg.Changed()
-	}
-}
-
-func (e *Engine) setSick(sick bool) {
-	e.cfg.Logger.Info("kube-proxy has changed; a node on which it does not work gets new addresses last", "works", !sick)
-	e.machine.SetUnhealthy(sick)
-}
-
-func (e *Engine) receive(ev gossip.Event) {
-	if ev.Data == nil {
-		e.cfg.Logger.Info("memberlist has changed", telemetry.KeyNode, ev.Node, "alive", ev.Alive)
-		e.machine.SetMember(ev.Node, ev.Alive)
+// applyPlan gives the machine the plan, filtered by the warmup, if either of them has changed.
+func (e *Engine) applyPlan(now time.Time) {
+	warmupDue := !e.nextWarmup.IsZero() && !now.Before(e.nextWarmup)
+	if !e.planIsNew && !warmupDue {
 		return
 	}
-	if len(ev.Data) > 0 && ev.Data[0] == ruleset.PageKind {
-		if e.cfg.Rules != nil {
-			e.cfg.Rules.Hear(ev.Data)
-		}
+	e.planIsNew = false
+	plan := e.plan.Plan
+	plan.Groups, e.nextWarmup = e.warmup.Apply(now, plan.Groups)
+	e.machine.SetPlan(plan)
+}
+
+// updateInterfaces gives the machine the interfaces on which this node can answer.
+func (e *Engine) updateInterfaces() {
+	all := e.cfg.Links.Snapshot()
+	if all == nil {
 		return
 	}
-	msg, err := replication.Decode(ev.Data)
-	if err == nil {
-		e.machine.Receive(&msg)
-	} else if err.Error() != e.refused {
-		e.refused = err.Error()
-		e.cfg.Logger.Warn("message from another speaker not understood", telemetry.KeyError, err)
+	selector := interfaceSelector{
+		excluded:  e.cfg.Excluded,
+		named:     e.plan.namedInterfaces,
+		inUse:     e.machine.Interfaces(),
+		speakerIP: e.cfg.Ownership.Addr,
 	}
+	e.machine.SetInterfaces(selector.usable(all))
+	e.cfg.Changed()
 }
 
-// look gives the machine the inputs that depend on the time.
-func (e *Engine) look(now time.Time) {
-	if !e.warm.IsZero() && !now.Before(e.warm) {
-		plan := e.plan.Plan
-		plan.Groups, e.warm = e.warming.Apply(now, plan.Groups)
-		e.machine.SetPlan(plan)
-	}
-	if e.machine.NeedsResponderState() {
-		e.machine.SetResponderState(e.cfg.Responder.State())
-	}
+// setUnhealthy gives the machine the health of kube-proxy.
+func (e *Engine) setUnhealthy(unhealthy bool) {
+	e.cfg.Logger.Info("kube-proxy has changed; a node on which it does not work gets new addresses last",
+		"works", !unhealthy)
+	e.machine.SetUnhealthy(unhealthy)
 }
 
-// do does a batch of work, in the order that election.Ready asks for.
-func (e *Engine) do(r election.Ready) {
+// execute carries out a batch of work, in the order that election.Ready requires.
+func (e *Engine) execute(r *election.Ready) {
 	if r.Responder != nil {
-		e.answer(*r.Responder)
+		e.setResponder(*r.Responder)
 	}
 	if r.Roles != nil {
-		e.cfg.Rules.SetParts(*r.Roles)
+		e.cfg.Rules.SetRoles(*r.Roles)
 	}
 	e.cfg.Responder.Lease(e.machine.Lease())
-	for _, p := range r.Probes {
-		e.cfg.Responder.SendProbe(p)
+	for _, probe := range r.Probes {
+		e.cfg.Responder.SendProbe(probe)
 	}
 	for i := range r.Send {
-		for _, datagram := range r.Send[i].Encode() {
-			for _, to := range r.Send[i].To {
-				e.cfg.Gossip.Send(to, datagram)
-			}
-		}
+		e.cfg.Gossip.Send(r.Send[i].To, &r.Send[i].Message)
 	}
+}
+
+// setResponder adds the MAC addresses of this node to the responder's desired state, and sets that.
+func (e *Engine) setResponder(desired l2.Desired) {
+	for _, iface := range e.cfg.Links.Snapshot() {
+		desired.LocalMACs = append(desired.LocalMACs, iface.MAC)
+	}
+	e.cfg.Responder.Set(desired)
+	e.cfg.Changed()
+	if e.machine.Probing() {
+		// While it probes for conflicts, a node whose kube-proxy hangs can still give the new VIP away.
+		e.cfg.Proxy.Check()
+	}
+}
+
+// report counts and logs what has happened in a step, and notifies the rest of the speaker.
+func (e *Engine) report(r *election.Ready) {
 	if slices.ContainsFunc(r.Takeovers, func(t election.Takeover) bool { return !t.Probing }) {
 		e.takeovers.Add(1)
 	}
 	if len(r.Takeovers) > 0 {
-		t := r.Takeovers[0]
-		e.cfg.Logger.Info("taking over addresses from another node", "count", len(r.Takeovers), "first", t.Key, "from", t.From, "why", t.Cause, "probingFirst", t.Probing)
+		first := r.Takeovers[0]
+		e.cfg.Logger.Info("taking over addresses from another node", "count", len(r.Takeovers),
+			"first", first.Key, "from", first.From, "why", first.Cause, "probingFirst", first.Probing)
 	}
-	if s := e.machine.Status(); r.Changed {
-		e.cfg.Logger.Info("speakers or links have changed", "unreachable", s.Unreachable, "proxyingFor", s.ProxyingFor, "interfacesDown", s.DownInterfaces)
+	if r.Changed {
+		s := e.machine.Status()
+		e.cfg.Logger.Info("speakers or interfaces have changed",
+			"unreachable", s.Unreachable, "proxyingFor", s.ProxyingFor, "interfacesDown", s.DownInterfaces)
 		e.cfg.Changed()
 	}
 	if r.Alarm {
 		e.cfg.Alarm()
-	}
-}
-
-func (e *Engine) answer(w l2.Desired) {
-	for _, l := range e.cfg.Links.Snapshot() {
-		w.LocalMACs = append(w.LocalMACs, l.MAC)
-	}
-	e.cfg.Responder.Set(w)
-	e.cfg.Changed()
-	if e.machine.Probing() { // a node whose kube-proxy hangs can still give a new address away
-		e.cfg.Proxy.Check()
 	}
 }

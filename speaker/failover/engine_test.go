@@ -66,19 +66,26 @@ func (n *testNode) Set(w l2.Desired) {
 	n.Responder.Set(w)
 }
 
-func (n *testNode) Send(to model.NodeName, data []byte) {
-	if msg, _ := replication.Decode(data); len(msg.Claims) > 0 && msg.Claims[0].Owner == n.name && msg.Claims[0].OfferedTo == "" {
+func (n *testNode) Send(to []model.NodeName, msg *replication.Message) {
+	if len(msg.Claims) > 0 && msg.Claims[0].Owner == n.name && msg.Claims[0].OfferedTo == "" {
 		n.write("claims")
 	}
-	n.Member.Send(to, data)
+	n.Member.Send(to, msg)
 }
 
-func (p *pair) plan(going bool, g announce.Group) {
-	g.Key, g.Addresses, g.IDs = vip, append([]netip.Addr{vip}, g.Addresses...), []uint64{1}
+func (p *pair) plan(leaving bool, g announce.Group) {
+	g.Key = vip
+	g.Addresses = append([]netip.Addr{vip}, g.Addresses...)
+	g.IDs = []uint64{1}
 	for name, n := range p.nodes {
 		peers := map[model.NodeName]netip.AddrPort{"a": {}, "b": {}}
 		delete(peers, name)
-		n.engine.SetPlan(Plan{Plan: election.Plan{Groups: []announce.Group{g}, Nodes: []model.NodeName{"a", "b"}, Speakers: peers}, Leaving: going})
+		n.engine.SetPlan(
+			Plan{
+				Plan:    election.Plan{Groups: []announce.Group{g}, Nodes: []model.NodeName{"a", "b"}, Speakers: peers},
+				Leaving: leaving,
+			},
+		)
 	}
 }
 
@@ -102,22 +109,44 @@ func candidates(names ...model.NodeName) (out []announce.Candidate) {
 	return out
 }
 
-// withPair runs a test in which a owns the address at first.
-func withPair(t *testing.T, test func(*testing.T, *pair)) {
+// start runs the engine of a node until its stop is called. newer makes it send what a later version might.
+func (p *pair) start(t *testing.T, name model.NodeName, newer bool) *testNode {
+	n := &testNode{Responder: &fake.Responder{}, Member: p.network.Join(name), pair: p, name: name}
+	n.Newer = newer
+	n.engine = New(Config{
+		Drivers: Drivers{
+			Responder: n,
+			Gossip:    n,
+			Links:     fake.NewLinks(fake.Ethernet("eth0", true, "192.0.2.11/24")),
+			Proxy:     fake.Proxy(nil),
+		},
+		Ownership: election.Config{
+			Self:         name,
+			Liveness:     liveness.Config{Clock: uint64(len(p.nodes)+1) << 50},
+			ProxyTimeout: time.Minute,
+		},
+		Drain:   30 * time.Second,
+		Changed: func() {},
+		Alarm:   func() {},
+		Logger:  slog.New(slog.DiscardHandler),
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() { _ = n.engine.Run(ctx) }()
+	n.stop = func() {
+		cancel()
+		<-n.engine.ended
+	}
+	p.nodes[name] = n
+	return n
+}
+
+// withPair runs a test in which a owns the VIP at first. The nodes in newer act like a later version of Herald.
+func withPair(t *testing.T, test func(*testing.T, *pair), newer ...model.NodeName) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		p := &pair{nodes: map[model.NodeName]*testNode{}}
-		for i, name := range []model.NodeName{"a", "b"} {
-			n := &testNode{Responder: &fake.Responder{}, Member: p.network.Join(name), pair: p, name: name}
-			n.engine = New(Config{
-				Drivers:   Drivers{n, n, fake.NewLinks(fake.Ethernet("eth0", true, "192.0.2.11/24")), fake.Proxy(nil), nil},
-				Ownership: election.Config{Self: name, Liveness: liveness.Config{Clock: uint64(i+1) << 50}, ProxyTimeout: time.Minute},
-				Drain:     30 * time.Second, Changed: func() {}, Alarm: func() {}, Logger: slog.New(slog.DiscardHandler),
-			})
-			ctx, cancel := context.WithCancel(t.Context())
-			go func() { _ = n.engine.Run(ctx) }()
-			n.stop, p.nodes[name] = func() { cancel(); <-n.engine.ended }, n
-			defer n.stop()
+		for _, name := range []model.NodeName{"a", "b"} {
+			defer p.start(t, name, slices.Contains(newer, name)).stop()
 		}
 		p.plan(false, announce.Group{Candidates: candidates("a", "b"), Owner: "a"})
 		p.expect(t, 5*time.Second, "a answers", "a claims")
@@ -125,18 +154,40 @@ func withPair(t *testing.T, test func(*testing.T, *pair)) {
 	})
 }
 
-// The new owner answers, then says so, and only then the old owner stops.
-func TestHandOver(t *testing.T) {
+// expectHandover stops a while it is leaving. The new owner answers, then sends its claim, and only then the previous
+// owner stops.
+func expectHandover(t *testing.T, p *pair) {
+	p.plan(true, announce.Group{Candidates: candidates("a", "b")})
+	synctest.Wait()
+	p.nodes["a"].stop()
+	p.expect(t, 0, "b answers", "b claims", "a stops")
+	if n := p.nodes["b"].engine.Takeovers(); n != 1 || p.nodes["a"].engine.Query(func(*election.Machine) {}) {
+		t.Errorf("%d takeovers, or the engine has not ended", n)
+	}
+}
+
+func TestHandover(t *testing.T) {
 	t.Parallel()
-	withPair(t, func(t *testing.T, p *pair) {
-		p.plan(true, announce.Group{Candidates: candidates("a", "b")})
-		synctest.Wait()
-		p.nodes["a"].stop()
-		p.expect(t, 0, "b answers", "b claims", "a stops")
-		if n := p.nodes["b"].engine.Takeovers(); n != 1 || p.nodes["a"].engine.Query(func(*election.Machine) {}) {
-			t.Errorf("%d take-overs, or the engine has not ended", n)
-		}
-	})
+	withPair(t, expectHandover)
+}
+
+// During a rolling upgrade, a peer sends unknown fields and unknown types of messages. The two speakers still agree on
+// one owner, stay reachable for each other, and hand the VIP over: from the newer one, and to it.
+func TestPeerOfNewerVersion(t *testing.T) {
+	t.Parallel()
+	for _, newer := range []model.NodeName{"a", "b"} {
+		withPair(t, func(t *testing.T, p *pair) {
+			p.expect(t, time.Minute)
+			for name, n := range p.nodes {
+				n.engine.Query(func(m *election.Machine) {
+					if s := m.Status(); !s.Synced || len(s.Unreachable) > 0 {
+						t.Errorf("%s is newer, and %s has the status %+v", newer, name, s)
+					}
+				})
+			}
+			expectHandover(t, p)
+		}, newer)
+	}
 }
 
 // A prefix does not begin and end on all nodes at the same moment.
@@ -144,7 +195,7 @@ func TestOwnerLacksOnePrefix(t *testing.T) {
 	t.Parallel()
 	for second, want := range map[string][]string{
 		"2001:db8:2::7": nil,
-		"2001:db8:2::8": {"b answers", "b claims", "a stops"}, // no renumbering, so perhaps another network
+		"2001:db8:2::8": {"b answers", "b claims", "a stops"}, // no renumbering, so perhaps another subnet
 	} {
 		withPair(t, func(t *testing.T, p *pair) {
 			set := func(node model.NodeName, addrs ...string) {
@@ -157,7 +208,13 @@ func TestOwnerLacksOnePrefix(t *testing.T) {
 			set("a", "2001:db8:1::a/64", "2001:db8:2::a/64")
 			set("b", "2001:db8:1::b/64", "2001:db8:2::b/64")
 			p.expect(t, time.Second)
-			p.plan(false, announce.Group{Candidates: candidates("a", "b"), Addresses: []netip.Addr{netip.MustParseAddr("2001:db8:1::7"), netip.MustParseAddr(second)}})
+			p.plan(
+				false,
+				announce.Group{
+					Candidates: candidates("a", "b"),
+					Addresses:  []netip.Addr{netip.MustParseAddr("2001:db8:1::7"), netip.MustParseAddr(second)},
+				},
+			)
 			p.expect(t, 5*time.Second, "a claims")
 			set("a", "2001:db8:2::a/64")
 			p.expect(t, 10*time.Second, want...)
@@ -185,7 +242,7 @@ func TestDrainLimit(t *testing.T) {
 
 func TestUsable(t *testing.T) {
 	t.Parallel()
-	link := func(name, addr string, edit func(*netlink.Interface)) netlink.Interface {
+	iface := func(name, addr string, edit func(*netlink.Interface)) netlink.Interface {
 		l := fake.Ethernet(name, true, addr)
 		edit(&l)
 		return l
@@ -196,29 +253,39 @@ func TestUsable(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, l := range usable([]netlink.Interface{
-		link("bare", "fe80::1/64", func(l *netlink.Interface) { l.Addrs = nil }),
-		link("down", "192.0.2.1/24", func(l *netlink.Interface) { l.Up = false }),
-		link("port", "fe80::1/64", func(l *netlink.Interface) { l.NoARP = true }),
-		link("tunnel", "10.0.0.1/24", func(l *netlink.Interface) { l.MAC = l2.MAC{} }),
-		link("docker0", "172.17.0.1/16", func(*netlink.Interface) {}),
-		link("br-0123456789ab", "172.18.0.1/16", func(*netlink.Interface) {}),
-		link("pod", "fe80::1/64", veth), link("named", "fe80::1/64", veth), link("card", "10.0.0.1/24", veth),
-	}, excluded, []string{"named", "port"}, nil, netip.MustParseAddr("10.0.0.1")) {
+	selector := interfaceSelector{
+		excluded:  excluded,
+		named:     []string{"named", "port"},
+		speakerIP: netip.MustParseAddr("10.0.0.1"),
+	}
+	for _, l := range selector.usable([]netlink.Interface{
+		iface("bare", "fe80::1/64", func(l *netlink.Interface) { l.Addrs = nil }),
+		iface("down", "192.0.2.1/24", func(l *netlink.Interface) { l.Up = false }),
+		iface("port", "fe80::1/64", func(l *netlink.Interface) { l.NoARP = true }),
+		iface("tunnel", "10.0.0.1/24", func(l *netlink.Interface) { l.MAC = l2.MAC{} }),
+		iface("docker0", "172.17.0.1/16", func(*netlink.Interface) {}),
+		iface("br-0123456789ab", "172.18.0.1/16", func(*netlink.Interface) {}),
+		iface("pod", "fe80::1/64", veth), iface("named", "fe80::1/64", veth), iface("nic", "10.0.0.1/24", veth),
+	}) {
 		got = append(got, l.Name)
 	}
-	if diff := cmp.Diff([]string{"card", "named", "down", "bare"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"nic", "named", "down", "bare"}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
-// The address of the speaker and those in use stay among the first, however many others come.
+// The IP of the speaker and those in use stay among the first, however many others come.
 func TestManyAddresses(t *testing.T) {
 	t.Parallel()
 	l := fake.Ethernet("eth0", true, "10.0.0.1/24")
-	own, used := netip.MustParsePrefix("192.0.2.11/24"), netip.MustParsePrefix("198.51.100.11/24")
+	own := netip.MustParsePrefix("192.0.2.11/24")
+	used := netip.MustParsePrefix("198.51.100.11/24")
 	l.Addrs = append(l.Addrs, netip.MustParsePrefix("192.0.2.5/24"), used, own)
-	got := usable([]netlink.Interface{l}, Exclusions{}, nil, []replication.Interface{{Name: "eth0", Addrs: []netip.Prefix{used}}}, own.Addr())[0].Addrs
+	selector := interfaceSelector{
+		inUse:     []replication.Interface{{Name: "eth0", Addrs: []netip.Prefix{used}}},
+		speakerIP: own.Addr(),
+	}
+	got := selector.usable([]netlink.Interface{l})[0].Addrs
 	if len(got) != 3 || got[0] != own || got[1] != used {
 		t.Errorf("the order is %v", got)
 	}

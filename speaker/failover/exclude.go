@@ -15,7 +15,7 @@ import (
 // advertisement says: those of container runtimes and overlays.
 type Exclusions []*regexp.Regexp
 
-// DefaultExclusions apply when no file is given or it does not exist.
+// DefaultExclusions returns the Exclusions that apply when no file is given or it does not exist.
 func DefaultExclusions() (ex Exclusions) {
 	for _, p := range []string{
 		"^docker.*", "^cbr.*", "^dummy.*", "^virbr.*", "^lxcbr.*", "^veth.*", "^lo$", "^cali.*",
@@ -43,11 +43,13 @@ func LoadExclusions(path string) (Exclusions, error) {
 		err = yaml.UnmarshalStrict(text, &file)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("interface exclusions in %s: %w (want announcedInterfacesToExclude: [\"^docker.*\", ...])", path, err)
+		const example = `announcedInterfacesToExclude: ["^docker.*", ...]`
+		return nil, fmt.Errorf("interface exclusions in %s: %w (want %s)", path, err, example)
 	}
 	ex := make(Exclusions, len(file.Patterns))
 	for i, p := range file.Patterns {
-		if ex[i], err = regexp.Compile(p); err != nil {
+		ex[i], err = regexp.Compile(p)
+		if err != nil {
 			return nil, fmt.Errorf("interface exclusions in %s: pattern %q: %w", path, p, err)
 		}
 	}

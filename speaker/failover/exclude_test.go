@@ -26,9 +26,21 @@ func TestExclusions(t *testing.T) {
 		kept     []string
 		err      string
 	}{
-		{"defaults", "", []string{"docker0", "veth1a2b", "lo", "kube-ipvs0", "cni0", "cali123", "flannel.1"}, []string{"eth0", "bond0", "enp1s0", "lon0", "br0"}, ""},
+		{
+			"defaults",
+			"",
+			[]string{"docker0", "veth1a2b", "lo", "kube-ipvs0", "cni0", "cali123", "flannel.1"},
+			[]string{"eth0", "bond0", "enp1s0", "lon0", "br0"},
+			"",
+		},
 		{"file not there", filepath.Join(dir, "nothing"), []string{"docker0"}, []string{"eth0"}, ""},
-		{"own list replaces the defaults", file("own", "announcedInterfacesToExclude: [\"^eth1$\"]\n"), []string{"eth1"}, []string{"eth10", "docker0"}, ""},
+		{
+			"own list replaces the defaults",
+			file("own", "announcedInterfacesToExclude: [\"^eth1$\"]\n"),
+			[]string{"eth1"},
+			[]string{"eth10", "docker0"},
+			"",
+		},
 		{"empty list excludes nothing", file("empty", "announcedInterfacesToExclude: []\n"), nil, []string{"lo"}, ""},
 		{"wrong pattern", file("pattern", "announcedInterfacesToExclude: [\"(\"]\n"), nil, nil, `pattern "("`},
 		{"wrong key", file("key", "exclude: [a]\n"), nil, nil, "want announcedInterfacesToExclude"},
@@ -46,16 +58,17 @@ func TestExclusions(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, name := range tt.excluded {
-				if !ex.match(name) {
-					t.Errorf("%s is not excluded", name)
-				}
-			}
-			for _, name := range tt.kept {
-				if ex.match(name) {
-					t.Errorf("%s is excluded", name)
-				}
-			}
+			expectExcluded(t, ex, tt.excluded, true)
+			expectExcluded(t, ex, tt.kept, false)
 		})
+	}
+}
+
+func expectExcluded(t *testing.T, ex Exclusions, names []string, want bool) {
+	t.Helper()
+	for _, name := range names {
+		if got := ex.match(name); got != want {
+			t.Errorf("%s is excluded: %v, want %v", name, got, want)
+		}
 	}
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package failover lets one node answer for each address, whatever happens to the others.
+// Package failover runs the election that lets exactly one node answer for each VIP, whatever happens to the others.
 //
-//	plan loop ---SetPlan-->  +--------+ <--Set, Ask, Heard--> ARP and NDP (driver/arpndp)
-//	driver/netlink ------->  | Engine | <--Send, Events-----> other speakers (driver/gossip)
-//	kube-proxy ----------->  +--------+ ---Changed----------> report loop
+//	plan loop ---SetPlan-->  +--------+ <--Set, SendProbe, Received--> ARP and NDP (driver/arpndp)
+//	driver/netlink ------->  | Engine | <--Send, Events--------------> other speakers (driver/gossip)
+//	kube-proxy ----------->  +--------+ ---Changed-------------------> report loop
 //
-// core/election decides; the Engine gives it the time and its inputs, and does its work. The API server takes no part: the
-// plan only says which addresses exist, and which nodes may own them.
+// core/election decides. The Engine gives it the time and its inputs, and carries out its work. The API server takes
+// no part: the plan only says which VIPs exist, and which nodes may own them.
 package failover
 
 import (
@@ -15,9 +15,11 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/netlink"
@@ -25,14 +27,15 @@ import (
 
 // Responder answers ARP and NDP (internal/driver/arpndp). None of its methods blocks.
 type Responder interface {
-	// Set gives the whole wanted state, and is idempotent. When it returns, questions about these addresses get an answer.
+	// Set gives the whole desired state, and is idempotent. When it returns, requests for these VIPs get a reply.
 	Set(l2.Desired)
-	// Lease lets it answer until then; later only if this was called again.
+	// Lease lets it answer until a time. It stops then, unless Lease was called again.
 	Lease(until time.Time)
-	// State returns what is answered for, and what was noticed.
+	// State returns the VIPs that it answers for, and the conflicts that it has noticed.
 	State() l2.State
-	// SendProbe sends a request to another machine, and Heard receives the replies.
+	// SendProbe sends an ARP request or a neighbour solicitation to another host.
 	SendProbe(l2.Packet)
+	// Received is where the replies to the probes arrive.
 	Received() <-chan l2.Packet
 }
 
@@ -40,38 +43,39 @@ type Responder interface {
 type Gossip interface {
 	// SetPeers gives the addresses of the other speakers.
 	SetPeers(map[model.NodeName]netip.AddrPort)
-	// Send sends a message, which may get lost.
-	Send(to model.NodeName, message []byte)
-	// Events says who comes and goes, and has their messages.
+	// Send sends a message to some speakers. It may get lost. Send keeps no reference to its arguments.
+	Send(to []model.NodeName, msg *replication.Message)
+	// Events is where the messages of other speakers and the changes of membership arrive.
 	Events() <-chan gossip.Event
 }
 
-// Links knows the network interfaces (internal/driver/netlink).
+// Links lists the network interfaces of this node (internal/driver/netlink).
 type Links interface {
-	// Snapshot returns the links sorted by name; nil before the first listing.
+	// Snapshot returns the interfaces sorted by name, or nil before the first listing.
 	Snapshot() []netlink.Interface
-	// Changed is signalled after a link or an address changed.
+	// Changed is signalled after an interface or one of its IPs has changed.
 	Changed() <-chan struct{}
 }
 
-// Proxy knows whether kube-proxy works (internal/driver/healthcheck).
+// Proxy tells whether kube-proxy works on this node (internal/driver/healthcheck).
 type Proxy interface {
-	// Check makes it look soon.
+	// Check brings the next health check forward. It does not block.
 	Check()
-	// Unhealthy receives each change.
+	// Unhealthy receives true when kube-proxy stops working, and false when it works again.
 	Unhealthy() <-chan bool
 }
 
-// Rules keeps the rules in the kernel (speaker/datapath). None of its methods blocks.
+// Rules keeps the packet rules in the kernel (speaker/datapath). None of its methods blocks.
 type Rules interface {
-	// SetParts gives the whole wanted state, and Applied receives its version when the rules follow it.
-	SetParts(ruleset.Roles)
+	// SetRoles gives the role of this node for each VIP: the whole desired state.
+	SetRoles(ruleset.Roles)
+	// Applied receives Roles.Version when the rules in the kernel follow it.
 	Applied() <-chan uint64
-	// Hear takes a datagram of another speaker that begins with ruleset.PageKind.
-	Hear(page []byte)
+	// ReceiveReport takes a page of the connections of another node.
+	ReceiveReport(connreset.Report)
 }
 
-// Drivers are what an Engine works with. Rules is nil unless election.Config.Rules is set.
+// Drivers are what an Engine works with. All are required, but Rules is nil unless election.Config.Rules is set.
 type Drivers struct {
 	Responder Responder
 	Gossip    Gossip
@@ -80,25 +84,27 @@ type Drivers struct {
 	Rules     Rules
 }
 
-// Config is what an Engine is made with. All fields are required, but for Excluded and Drain.
+// Config configures an Engine. All fields but Excluded and Drain are required.
 type Config struct {
 	Drivers
 	Ownership election.Config
-	// Drain is warmup.Warmup.Drain.
+	// Drain is how long a node with only terminating endpoints of a Service stays a candidate (election.Warmup).
 	Drain time.Duration
-	// Excluded interfaces never answer.
+	// Excluded are the interfaces that never answer.
 	Excluded Exclusions
-	// Changed is called when this node answers for other addresses, has other links, or has something else to say of other nodes.
-	// Alarm is called when another speaker has failed, or is back after that. They must not block.
-	Changed, Alarm func()
-	Logger         *slog.Logger
+	// Changed is called when this node answers for other VIPs, has other interfaces, or has another view of the other
+	// nodes. It must not block.
+	Changed func()
+	// Alarm is called when another speaker has failed, or is back after that. It must not block.
+	Alarm  func()
+	Logger *slog.Logger
 }
 
-// Plan is what the plan loop hands over.
+// Plan is the Engine's input from the plan loop.
 type Plan struct {
 	election.Plan
-	// Leaving means that this node is about to leave. If its speaker stops now, it hands over its addresses.
+	// Leaving means that this node is about to leave the cluster. If its speaker stops now, it hands over its VIPs.
 	Leaving bool
 
-	named []string // the interfaces of this node that an advertisement names
+	namedInterfaces []string // those of this node that an advertisement names, sorted
 }

@@ -31,7 +31,7 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// configVariable makes the test binary the program: each node needs a process in its own namespace.
+// configVariable makes the test binary act as speaker vip: each node needs a process in its own namespace.
 const configVariable = "HERALD_TEST_VIP"
 
 func TestMain(m *testing.M) {
@@ -48,15 +48,15 @@ func TestMain(m *testing.M) {
 
 var addresses = []netip.Addr{netip.MustParseAddr("192.0.2.9"), netip.MustParseAddr("2001:db8::9")}
 
-// lan is a switch with machines.
+// lan is a switch with hosts.
 type lan struct {
 	t   *testing.T
 	ns  *netns.NS
 	cfg controlplane.Config
 }
 
-// machine is on the lan, or is a Pod.
-type machine struct {
+// host is on the lan, or is a Pod.
+type host struct {
 	*lan
 	name   string
 	ns     *netns.NS
@@ -68,7 +68,13 @@ type machine struct {
 func newLAN(t *testing.T) *lan {
 	t.Helper()
 	l := &lan{t: t, ns: netns.New(t)}
-	l.cfg = controlplane.Config{Addresses: addresses, Port: controlplane.DefaultPort, APIPort: controlplane.DefaultAPIPort, KeyFile: l.key("right"), FailoverAfter: 2 * time.Second}
+	l.cfg = controlplane.Config{
+		Addresses:     addresses,
+		Port:          controlplane.DefaultPort,
+		APIPort:       controlplane.DefaultAPIPort,
+		KeyFile:       l.key("right"),
+		FailoverAfter: 2 * time.Second,
+	}
 	return l
 }
 
@@ -80,37 +86,44 @@ func (l *lan) key(word string) string {
 	return path
 }
 
-// machines connects machines with these last parts of their addresses.
-func (l *lan) machines(numbers ...int) (all []*machine) {
+// hosts connects hosts with these last parts of their addresses.
+func (l *lan) hosts(numbers ...int) (all []*host) {
 	var ports []string
 	for _, n := range numbers {
-		m := &machine{lan: l, name: fmt.Sprint("m", n), ns: netns.New(l.t)}
+		m := &host{lan: l, name: fmt.Sprint("m", n), ns: netns.New(l.t)}
 		netns.Veth(l.t, l.ns, m.name, m.ns, "eth0")
 		m.ns.Up(l.t, "lo")
 		m.ns.AddAddr(l.t, "eth0", netip.MustParsePrefix(fmt.Sprintf("192.0.2.%d/24", n)))
 		m.ns.AddAddr(l.t, "eth0", netip.MustParsePrefix(fmt.Sprintf("2001:db8::%d/64", n)))
-		all, ports = append(all, m), append(ports, m.name)
+		all = append(all, m)
+		ports = append(ports, m.name)
 	}
 	l.ns.Bridge(l.t, "switch", ports...)
 	return all
 }
 
-// pod gives a machine a Pod. Only IPv4 works there, and others reach it through the machine.
-func (m *machine) pod(others ...*machine) *machine {
-	p, network := &machine{lan: m.lan, name: "the Pod of " + m.name, ns: netns.New(m.t)}, "10.0."+m.name[1:]
+// pod gives a host a Pod. Only IPv4 works there, and others reach it through the host.
+func (m *host) pod(others ...*host) *host {
+	p := &host{lan: m.lan, name: "the Pod of " + m.name, ns: netns.New(m.t)}
+	subnet := "10.0." + m.name[1:]
 	netns.Veth(m.t, m.ns, "veth0", p.ns, "eth0")
 	m.ns.Sysctl(m.t, "net/ipv4/ip_forward", "1")
-	m.ns.AddAddr(m.t, "veth0", netip.MustParsePrefix(network+".1/24"))
-	p.ns.AddAddr(m.t, "eth0", netip.MustParsePrefix(network+".2/24"))
-	p.ns.AddRoute(m.t, "eth0", netip.MustParsePrefix("0.0.0.0/0"), netip.MustParseAddr(network+".1"))
+	m.ns.AddAddr(m.t, "veth0", netip.MustParsePrefix(subnet+".1/24"))
+	p.ns.AddAddr(m.t, "eth0", netip.MustParsePrefix(subnet+".2/24"))
+	p.ns.AddRoute(m.t, "eth0", netip.MustParsePrefix("0.0.0.0/0"), netip.MustParseAddr(subnet+".1"))
 	for _, other := range others {
-		other.ns.AddRoute(m.t, "eth0", netip.MustParsePrefix(network+".0/24"), netip.MustParseAddr("192.0.2."+m.name[1:]))
+		other.ns.AddRoute(
+			m.t,
+			"eth0",
+			netip.MustParsePrefix(subnet+".0/24"),
+			netip.MustParseAddr("192.0.2."+m.name[1:]),
+		)
 	}
 	return p
 }
 
-// start starts the program. It ends with the test.
-func (m *machine) start(cfg controlplane.Config) {
+// start starts speaker vip. It ends with the test.
+func (m *host) start(cfg controlplane.Config) {
 	self, err1 := os.Executable()
 	text, err2 := json.Marshal(cfg)
 	if err := errors.Join(err1, err2); err != nil {
@@ -118,23 +131,27 @@ func (m *machine) start(cfg controlplane.Config) {
 	}
 	var out bytes.Buffer
 	cmd := exec.CommandContext(m.t.Context(), self)
-	cmd.Env, cmd.Stdout, cmd.Stderr = []string{configVariable + "=" + string(text), "GORACE=halt_on_error=1"}, &out, &out
+	cmd.Env = []string{configVariable + "=" + string(text), "GORACE=halt_on_error=1"}
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	m.ns.Do(m.t, cmd.Start)
 	m.cmd = cmd
 	m.t.Cleanup(func() {
-		if _ = cmd.Wait(); m.t.Failed() || cmd.ProcessState.Exited() {
+		_ = cmd.Wait()
+		if m.t.Failed() || cmd.ProcessState.Exited() {
 			m.t.Errorf("%s: %v\n%s", m.name, cmd.ProcessState, out.String())
 		}
 	})
 }
 
-// listen starts what stands for an API server. It answers with the name of the machine. At /watch, it then stays silent.
-func (m *machine) listen() {
+// listen starts what stands for an API server. It answers with the name of the host. At /watch, it then stays silent.
+func (m *host) listen() {
 	m.server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if m.hangs.Load() {
 			<-r.Context().Done()
 		}
-		if _, _ = io.WriteString(w, m.name); r.URL.Path == "/watch" {
+		_, _ = io.WriteString(w, m.name)
+		if r.URL.Path == "/watch" {
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
 		}
@@ -149,12 +166,16 @@ func (m *machine) listen() {
 	m.t.Cleanup(m.unlisten)
 }
 
-func (m *machine) unlisten() { _ = m.server.Config.Close() }
+func (m *host) unlisten() { _ = m.server.Config.Close() }
 
 // open connects to an address, and returns the name of the server and the connection. It sends no keep-alives.
-func (m *machine) open(to netip.Addr, path string) (server string, conn net.Conn, err error) {
+func (m *host) open(to netip.Addr, path string) (server string, conn net.Conn, err error) {
 	m.ns.Do(m.t, func() error {
-		conn, err = (&net.Dialer{Timeout: time.Second, KeepAlive: -1}).DialContext(m.t.Context(), "tcp", netip.AddrPortFrom(to, 6443).String())
+		conn, err = (&net.Dialer{Timeout: time.Second, KeepAlive: -1}).DialContext(
+			m.t.Context(),
+			"tcp",
+			netip.AddrPortFrom(to, 6443).String(),
+		)
 		return nil
 	})
 	if err != nil {
@@ -167,14 +188,15 @@ func (m *machine) open(to netip.Addr, path string) (server string, conn net.Conn
 	_, _ = fmt.Fprintf(conn, "GET %s HTTP/1.0\r\n\r\n", path)
 	buf := make([]byte, 1024)
 	n, err := conn.Read(buf)
-	if _, server, _ = strings.Cut(string(buf[:n]), "\r\n\r\n"); server != "" {
+	_, server, _ = strings.Cut(string(buf[:n]), "\r\n\r\n")
+	if server != "" {
 		err = nil
 	}
 	return server, conn, err
 }
 
 // reaches waits until clients reach a server, and returns their watches, by a description.
-func reaches(server *machine, clients ...*machine) map[string]net.Conn {
+func reaches(server *host, clients ...*host) map[string]net.Conn {
 	server.t.Helper()
 	watches := map[string]net.Conn{}
 	for _, c := range clients {
@@ -182,7 +204,8 @@ func reaches(server *machine, clients ...*machine) map[string]net.Conn {
 			if what := fmt.Sprint(c.name, " to ", to); to.Is4() || !strings.Contains(c.name, "Pod") {
 				netns.Eventually(c.t, func() error {
 					got, conn, err := c.open(to, "/watch")
-					if watches[what] = conn; got != server.name {
+					watches[what] = conn
+					if got != server.name {
 						return fmt.Errorf("%s: reaches %q, want %s: %w", what, got, server.name, err)
 					}
 					return nil
@@ -193,8 +216,8 @@ func reaches(server *machine, clients ...*machine) map[string]net.Conn {
 	return watches
 }
 
-// woken checks that watches are reset, although they only read.
-func woken(t *testing.T, watches map[string]net.Conn) {
+// expectReset checks that watches are reset, although they only read.
+func expectReset(t *testing.T, watches map[string]net.Conn) {
 	t.Helper()
 	deadline := time.Now().Add(netns.Timeout)
 	for what, conn := range watches {
@@ -206,7 +229,7 @@ func woken(t *testing.T, watches map[string]net.Conn) {
 }
 
 // await waits for a status.
-func (m *machine) await(what string, check func(*controlplane.Status) bool) {
+func (m *host) await(what string, check func(*controlplane.Status) bool) {
 	m.t.Helper()
 	netns.Eventually(m.t, func() (err error) {
 		var s controlplane.Status
@@ -218,7 +241,7 @@ func (m *machine) await(what string, check func(*controlplane.Status) bool) {
 	})
 }
 
-func (m *machine) complains(text string) {
+func (m *host) complains(text string) {
 	m.t.Helper()
 	m.await("a problem with "+text, func(s *controlplane.Status) bool { return strings.Contains(s.Problem(), text) })
 }

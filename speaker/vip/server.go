@@ -5,10 +5,9 @@
 package vip
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -33,101 +32,143 @@ import (
 )
 
 const (
-	// While another machine has the address, a node asks for it each probeAgain, and takes it after probeTime without an answer. So the
-	// gap after keepalived ends is below a second.
-	probeTime  = 500 * time.Millisecond
-	probeAgain = 250 * time.Millisecond
-	// never is the time after which the address would be spread. One address cannot be, and each move costs.
-	never = 100 * 365 * 24 * time.Hour
+	// While another host has the VIP, a node probes for it every conflictProbeInterval, and takes it after
+	// conflictProbeTime without a reply. So the outage after keepalived ends is below a second.
+	conflictProbeTime     = 500 * time.Millisecond
+	conflictProbeInterval = 250 * time.Millisecond
+	// neverSpread is a delay that turns rebalancing off. A single VIP cannot be spread, and each move breaks
+	// connections.
+	neverSpread = 100 * 365 * 24 * time.Hour
 )
 
-// server is one try to serve, at one place. Only the goroutine of loop touches the machine.
+// server is one attempt to serve, with one attachment and one set of secrets. Only the goroutine of loop uses the
+// machine.
 type server struct {
-	*program
-	place   controlplane.Attachment
-	machine *controlplane.Machine
-	changed latest.Signal
+	*daemon
+	attachment controlplane.Attachment
+	machine    *controlplane.Machine
 
-	prober   *healthcheck.APIServers
-	rules    *nft.Driver
-	beacons  *gossip.HelloSocket
-	sessions *bgp.Driver
-	// These are nil with BGP.
-	engine    *failover.Engine
-	responder *arpndp.Driver
+	apiServers *healthcheck.APIServers
+	rules      *nft.Driver
+	hellos     *gossip.HelloSocket
+	sessions   *bgp.Driver
+
+	// With BGP, engine and responder are nil, and engineChanged is never signalled.
+	engine        *failover.Engine
+	responder     *arpndp.Driver
+	engineChanged latest.Signal
 }
 
-// serve works until ctx ends, or something fails, or the node has other addresses or secrets.
-func (p *program) serve(ctx context.Context) error {
-	key, password, err := p.secrets()
+// serve works until ctx ends, something fails, or the node's own IPs or its secrets change.
+func (d *daemon) serve(ctx context.Context) error {
+	inUse, err := d.readSecrets()
 	if err != nil {
 		return err
 	}
-	if other, err := localapi.Query(ctx, nil); err == nil && !slices.Equal(other.Addresses, p.cfg.Sorted()) {
-		return fmt.Errorf("another speaker vip on this node serves %v, and a node has rules for one: stop that one, or this one", other.Addresses)
+	if other, err := localapi.Query(ctx, nil); err == nil && !slices.Equal(other.Addresses, d.cfg.Sorted()) {
+		return fmt.Errorf("another speaker vip on this node serves %v, and a node has rules for one: "+
+			"stop that one, or this one", other.Addresses)
 	}
-	s := &server{program: p, changed: latest.NewSignal(), prober: healthcheck.NewAPIServers(p.cfg.APIPort), sessions: bgp.New(p.log.With(telemetry.KeyComponent, "bgp"))}
-	if s.place, err = p.cfg.Locate(p.links()); err != nil {
+	s, err := d.newServer(inUse)
+	if err != nil {
 		return err
 	}
-	if s.rules, err = nft.New(); err != nil {
-		return err
-	}
-	if s.beacons, err = gossip.NewHelloSocket(p.cfg.Port+1, key); err != nil {
-		return err
-	}
-	s.machine = controlplane.New(time.Now(), p.cfg, controlplane.Host{Name: p.name, Attachment: s.place, Password: string(password), Served: nft.Serves(p.cfg.Sorted()[0])})
-	s.machine.SetInterfaces(p.links())
-
 	g, ctx := errgroup.WithContext(ctx)
-	for _, run := range []func(context.Context) error{s.prober.Run, s.rules.Run, s.beacons.Run, s.sessions.Run} {
+	for _, run := range []func(context.Context) error{s.apiServers.Run, s.rules.Run, s.hellos.Run, s.sessions.Run} {
 		g.Go(func() error { return run(ctx) })
 	}
-	if len(p.cfg.Routers) == 0 {
-		err = s.startEngine(ctx, g, key)
-	}
+	g.Go(func() error { return d.watchSecrets(ctx, inUse) })
 	g.Go(func() error {
-		if err != nil {
-			return err
+		if len(d.cfg.Routers) == 0 {
+			if err := s.startEngine(ctx, g, inUse.key); err != nil {
+				return err
+			}
 		}
 		return s.loop(ctx)
 	})
-	g.Go(func() error { return p.followSecrets(ctx, key, password) })
 	return g.Wait()
 }
 
-// startEngine runs the engine of the speaker, with ports and a key of its own. Its drivers outlive it.
+// newServer creates the machine and the drivers that are needed with and without BGP. It starts nothing.
+func (d *daemon) newServer(inUse secrets) (*server, error) {
+	attachment, err := d.cfg.Locate(d.interfaces())
+	if err != nil {
+		return nil, err
+	}
+	rules, err := nft.New()
+	if err != nil {
+		return nil, err
+	}
+	hellos, err := gossip.NewHelloSocket(d.cfg.HelloPort(), inUse.key)
+	if err != nil {
+		return nil, err
+	}
+	machine := controlplane.New(time.Now(), d.cfg, controlplane.Host{
+		Name:       d.hostname,
+		Attachment: attachment,
+		Password:   string(inUse.password),
+		Served:     nft.Serves(d.cfg.Sorted()[0]),
+	})
+	machine.SetInterfaces(d.interfaces())
+	return &server{
+		daemon:        d,
+		attachment:    attachment,
+		machine:       machine,
+		apiServers:    healthcheck.NewAPIServers(d.cfg.APIPort),
+		rules:         rules,
+		hellos:        hellos,
+		sessions:      bgp.New(d.logger("bgp")),
+		engineChanged: latest.NewSignal(),
+	}, nil
+}
+
+func (d *daemon) logger(component string) *slog.Logger {
+	return d.log.With(telemetry.KeyComponent, component)
+}
+
+// startEngine starts the same failover engine that a speaker has, with a port and a key of its own.
 func (s *server) startEngine(ctx context.Context, g *errgroup.Group, key []byte) error {
-	self := controlplane.Name(s.place.Addr())
-	others, err := gossip.New(gossip.Config{
-		NodeName: self, Bind: netip.AddrPortFrom(s.place.Addr(), s.cfg.Port), Secret: fmt.Append(slices.Clip(key), s.cfg.Sorted()),
-		GracePeriod: s.cfg.FailoverAfter - liveness.DefaultDeadInterval, Logger: s.log.With(telemetry.KeyComponent, "gossip"),
+	ownIP := s.attachment.Addr()
+	peers, err := gossip.New(gossip.Config{
+		NodeName:    controlplane.Name(ownIP),
+		Bind:        netip.AddrPortFrom(ownIP, s.cfg.Port),
+		Secret:      fmt.Append(slices.Clip(key), s.cfg.Sorted()), // nodes with other VIPs are another group
+		GracePeriod: s.cfg.FailoverAfter - liveness.DefaultDeadInterval,
+		Logger:      s.logger("gossip"),
 	})
 	if err != nil {
 		return err
 	}
-	times := l2.DefaultConfig()
-	times.Probe, times.MaxProbeBackoff = probeTime, probeAgain
-	s.responder = arpndp.New(times, s.log.With(telemetry.KeyComponent, "l2"))
+	timers := l2.DefaultConfig()
+	timers.Probe = conflictProbeTime
+	timers.MaxProbeBackoff = conflictProbeInterval
+	s.responder = arpndp.New(timers, s.logger("l2"))
 	s.engine = failover.New(failover.Config{
-		Drivers:  failover.Drivers{Responder: s.responder, Gossip: others, Links: s.network, Proxy: noProxy{}},
-		Excluded: failover.DefaultExclusions(), Changed: s.changed.Notify, Alarm: func() {}, Logger: s.log.With(telemetry.KeyComponent, "failover"),
+		Drivers: failover.Drivers{Responder: s.responder, Gossip: peers, Links: s.network, Proxy: noProxy{}},
 		Ownership: election.Config{
-			Self: self, Addr: s.place.Addr(), ProxyTimeout: election.DefaultProxyTimeout, SpreadDelay: never,
-			Liveness: liveness.Config{DeadInterval: s.cfg.FailoverAfter, Clock: 1 + rand.Uint64()>>2},
+			Self:         controlplane.Name(ownIP),
+			Addr:         ownIP,
+			ProxyTimeout: election.DefaultProxyTimeout,
+			SpreadDelay:  neverSpread,
+			Liveness:     liveness.Config{DeadInterval: s.cfg.FailoverAfter, Clock: 1 + rand.Uint64()>>2},
 		},
+		Excluded: failover.DefaultExclusions(),
+		Changed:  s.engineChanged.Notify,
+		Alarm:    func() {},
+		Logger:   s.logger("failover"),
 	})
-	drivers, stop := context.WithCancel(context.WithoutCancel(ctx))
-	g.Go(func() error { return others.Run(drivers) })
-	g.Go(func() error { return s.responder.Run(drivers) })
+	// The engine still needs its drivers while it shuts down, so they stop after it.
+	driversCtx, stopDrivers := context.WithCancel(context.WithoutCancel(ctx))
+	g.Go(func() error { return peers.Run(driversCtx) })
+	g.Go(func() error { return s.responder.Run(driversCtx) })
 	g.Go(func() error {
-		defer stop()
+		defer stopDrivers()
 		return s.engine.Run(ctx)
 	})
 	return nil
 }
 
-// noProxy is a failover.Proxy. The address does not need kube-proxy.
+// noProxy is a failover.Proxy that is always healthy: the control-plane VIP does not need kube-proxy.
 type noProxy struct{}
 
 // Check implements failover.Proxy.
@@ -136,68 +177,90 @@ func (noProxy) Check() {}
 // Unhealthy implements failover.Proxy.
 func (noProxy) Unhealthy() <-chan bool { return nil }
 
+// loop steps the machine after each input. It returns nil when ctx ends, and an error when the node's IPs have changed.
 func (s *server) loop(ctx context.Context) error {
-	s.log.Info("taking part", telemetry.KeyAddress, s.cfg.Sorted(), "interface", s.place.Interface, "own", s.place.Own)
-	beat := time.NewTicker(controlplane.Interval)
-	defer beat.Stop()
+	s.log.Info("taking part",
+		telemetry.KeyAddress, s.cfg.Sorted(), "interface", s.attachment.Interface, "own", s.attachment.Own)
+	ticker := time.NewTicker(controlplane.Interval)
+	defer ticker.Stop()
 	for {
-		if s.responder != nil {
-			s.machine.SetL2(s.responder.State())
-		}
-		s.machine.SetSessions(s.sessions.State())
-		s.do(s.machine.Step(time.Now()))
-		s.publish(s.machine.Status())
+		s.step()
 		select {
 		case <-ctx.Done():
 			return nil
-		case a := <-s.prober.Results():
-			s.machine.Probed(time.Now(), a.Node, a.Health)
-		case heard := <-s.beacons.Received():
-			if b := new(controlplane.Hello); json.Unmarshal(heard.Data, b) == nil {
-				s.machine.Receive(time.Now(), b, heard.Authenticated)
-			}
-		case found := <-s.rules.Reports():
-			s.machine.SetKernel(found.Clients, found.Err)
-		case held := <-s.held:
-			s.machine.SetSpeakerSessions(time.Now(), held)
-		case <-s.changed:
+		case result := <-s.apiServers.Results():
+			s.machine.Probed(time.Now(), result.Node, result.Health)
+		case received := <-s.hellos.Received():
+			s.machine.Receive(time.Now(), received.Hello, received.Authenticated)
+		case report := <-s.rules.Reports():
+			s.machine.SetKernel(report.Connections, report.Err)
+		case sessions := <-s.speakerSessions:
+			s.machine.SetSpeakerSessions(time.Now(), sessions)
+		case <-s.engineChanged:
 			s.engine.Query(func(m *election.Machine) { s.machine.SetUnreachable(m.Status().Unreachable) })
-		case <-beat.C:
-			all := s.links()
-			if s.machine.SetInterfaces(all); !s.place.Intact(all) {
-				if next, err := s.cfg.Locate(all); err == nil { // else its addresses may come back
-					return fmt.Errorf("the node's own address has changed to %v", next.Own)
-				}
+		case <-ticker.C:
+			if err := s.updateInterfaces(); err != nil {
+				return err
 			}
 		}
 	}
 }
 
-func (s *server) do(w controlplane.Work) {
-	if w.Rules != nil {
-		s.rules.Set(w.Rules)
+// updateInterfaces gives the machine the interfaces. It returns an error if the node has another attachment now.
+func (s *server) updateInterfaces() error {
+	interfaces := s.interfaces()
+	s.machine.SetInterfaces(interfaces)
+	if s.attachment.Intact(interfaces) {
+		return nil
 	}
-	if w.Plan != nil {
-		s.engine.SetPlan(failover.Plan{Plan: *w.Plan})
+	// If there is no other attachment, the node waits: its IPs may come back.
+	if next, err := s.cfg.Locate(interfaces); err == nil {
+		return fmt.Errorf("the node's own address has changed to %v", next.Own)
 	}
-	s.sessions.Set(w.BGP)
-	s.prober.Set(w.Probe)
-	for i := range w.Send {
-		if data, err := json.Marshal(w.Send[i].Hello); err == nil {
-			s.beacons.Send(w.Send[i].To, data)
-		}
+	return nil
+}
+
+// step gives the machine the state of the drivers, carries out its work, and publishes its status.
+func (s *server) step() {
+	if s.responder != nil {
+		s.machine.SetL2(s.responder.State())
 	}
-	if err := tickle.Send(w.Tickle); err != nil {
+	s.machine.SetSessions(s.sessions.State())
+	s.execute(s.machine.Step(time.Now()))
+	s.publish(s.machine.Status())
+}
+
+func (s *server) execute(work controlplane.Work) {
+	if work.Rules != nil {
+		s.rules.Set(work.Rules)
+	}
+	if work.Plan != nil {
+		s.engine.SetPlan(failover.Plan{Plan: *work.Plan})
+	}
+	s.sessions.Set(work.BGP)
+	s.apiServers.Set(work.Probe)
+	for i := range work.Send {
+		s.hellos.Send(work.Send[i].To, &work.Send[i].Hello)
+	}
+	if err := tickle.Send(work.Tickle); err != nil {
 		s.log.Warn("clients may wait for a node that is gone", telemetry.KeyError, err)
 	}
 }
 
 // publish makes a status the present one, and logs what is new in it.
 func (s *server) publish(next controlplane.Status) {
-	before := cmp.Or(s.status.Swap(&next), &controlplane.Status{Nodes: []controlplane.Node{{}}})
+	before := s.status.Swap(&next)
+	if before == nil {
+		before = &controlplane.Status{Nodes: []controlplane.Node{{}}}
+	}
 	for _, n := range next.Nodes {
-		if !slices.ContainsFunc(before.Nodes, func(old controlplane.Node) bool { old.Worst = n.Worst; return old == n }) {
-			s.log.Info("a node has changed", telemetry.KeyNode, n.Name, telemetry.KeyAddress, n.Addr, "serving", n.Serving, "apiServer", n.Best, "reachable", !n.Unreachable)
+		unchanged := slices.ContainsFunc(before.Nodes, func(old controlplane.Node) bool {
+			old.Worst = n.Worst // it is not logged
+			return old == n
+		})
+		if !unchanged {
+			s.log.Info("a node has changed", telemetry.KeyNode, n.Name, telemetry.KeyAddress, n.Addr,
+				"serving", n.Serving, "apiServer", n.Best, "reachable", !n.Unreachable)
 		}
 	}
 	if problem := next.Nodes[0].Problem; problem != "" && problem != before.Nodes[0].Problem {

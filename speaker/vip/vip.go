@@ -2,12 +2,13 @@
 
 //go:build linux
 
-// Package vip is the program that serves the address of the control plane. It runs on the nodes of the control plane, beside the
-// speaker or before there is one, and never talks to the cluster.
+// Package vip is "speaker vip", the component that serves the control-plane VIP. It runs on the control-plane nodes,
+// beside the speaker or before there is one, and never uses the Kubernetes API.
 //
-//	API server --readyz-->  +----------+ --plan--> failover.Engine --> ARP, NDP      (or BGP sessions)
-//	other nodes <-beacons-> | core/controlplane | --rules-> nftables --clients--> tickle
-//	speaker <---vipsock---> +----------+ <--vipsock--- heraldctl vip status
+//	API servers --/readyz-->  +-------------------+ --plan---> failover.Engine --> ARP, NDP (or BGP sessions)
+//	other nodes <--hellos-->  | core/controlplane | <-rules--> nftables
+//	speaker <---localapi--->  |                   | ---------> clients: tickle ACKs
+//	heraldctl <--localapi---  +-------------------+
 package vip
 
 import (
@@ -30,107 +31,142 @@ import (
 )
 
 const (
-	// retryInterval is the time between two tries of what has failed.
+	// retryInterval is the pause before a failed task is started again, and between two reads of the secrets.
 	retryInterval = time.Second
-	// minKey is the length of a key that cannot be guessed from a recorded beacon.
-	minKey = 16
+	// minKeySize is the least number of bytes in a key. A shorter one could be guessed from a recorded hello.
+	minKeySize = 16
 )
 
-var errSecrets = errors.New("the key or the password has changed")
+var errSecretsChanged = errors.New("the key or the password has changed")
 
-// program is what outlives a try to serve.
-type program struct {
-	cfg     controlplane.Config
-	name    string
-	log     *slog.Logger
-	network *netlink.Watcher
-	held    latest.Value[[]controlplane.SpeakerSession]
-	status  atomic.Pointer[controlplane.Status]
+// daemon is the state that outlives each attempt to serve (server).
+type daemon struct {
+	cfg      controlplane.Config
+	hostname string
+	log      *slog.Logger
+	network  *netlink.Watcher
+	// speakerSessions has the last report of the speaker on this node.
+	speakerSessions latest.Value[[]controlplane.SpeakerSession]
+	// status is what the local API serves. It is nil during startup.
+	status atomic.Pointer[controlplane.Status]
 }
 
-// Run works until ctx ends. It returns an error only for a Config that is not valid. Whatever else is wrong may be mended while it
-// runs, so it shows that in its status, and tries again.
+// secrets are the contents of Config.KeyFile and Config.PasswordFile.
+type secrets struct {
+	key      []byte // authenticates the messages between the nodes
+	password []byte // for TCP-MD5 of BGP; may be empty
+}
+
+// Run works until ctx ends. It returns an error only for a Config that is not valid. Any other problem can be fixed
+// while it runs, so it shows that in its status, and tries again.
 func Run(ctx context.Context, cfg controlplane.Config, log *slog.Logger) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	p := &program{cfg: cfg, log: log, network: netlink.NewWatcher(log.With(telemetry.KeyComponent, "links")), held: latest.New[[]controlplane.SpeakerSession]()}
-	p.name, _ = os.Hostname() // only people read it
+	hostname, _ := os.Hostname() // only people read it
+	d := &daemon{
+		cfg:             cfg,
+		hostname:        hostname,
+		log:             log,
+		network:         netlink.NewWatcher(log.With(telemetry.KeyComponent, "links")),
+		speakerSessions: latest.New[[]controlplane.SpeakerSession](),
+	}
 	var g errgroup.Group
-	g.Go(func() error { return p.network.Run(ctx) })
+	g.Go(func() error { return d.network.Run(ctx) })
 	g.Go(func() error {
-		return p.retry(ctx, "status", func() error {
-			return localapi.Serve(ctx, p.status.Load, p.held.Put)
-		})
+		d.retry(ctx, "status", func() error { return localapi.Serve(ctx, d.status.Load, d.speakerSessions.Put) })
+		return nil
 	})
 	select {
-	case <-p.network.Changed():
+	case <-d.network.Changed(): // the interfaces have been listed
 	case <-ctx.Done():
 	}
-	return errors.Join(p.retry(ctx, "vip", func() error { return p.show(p.serve(ctx)) }), g.Wait())
+	d.retry(ctx, "vip", func() error {
+		err := d.serve(ctx)
+		d.publishError(err)
+		return err
+	})
+	return g.Wait()
 }
 
-// retry calls a function until ctx ends, and logs each new error.
-func (p *program) retry(ctx context.Context, component string, try func() error) error {
-	for said := ""; ctx.Err() == nil; {
-		if err := try(); err != nil && err.Error() != said {
-			said = err.Error()
-			p.log.Error("trying again each second", telemetry.KeyComponent, component, telemetry.KeyError, err)
+// retry runs a task again and again until ctx ends, and logs each error that differs from the one before.
+func (d *daemon) retry(ctx context.Context, component string, task func() error) {
+	var logged string
+	for ctx.Err() == nil {
+		if err := task(); err != nil && err.Error() != logged {
+			logged = err.Error()
+			d.log.Error("trying again each second", telemetry.KeyComponent, component, telemetry.KeyError, err)
 		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(retryInterval):
 		}
 	}
-	return nil
 }
 
-// show makes an error the status, and returns it.
-func (p *program) show(err error) error {
-	if errors.Is(err, errSecrets) { // as in any restart, the speaker keeps the last status
-		p.status.Store(nil)
-	} else if err != nil {
-		p.status.Store(&controlplane.Status{Addresses: p.cfg.Sorted(), Nodes: []controlplane.Node{{Name: p.name, Problem: err.Error()}}})
+// publishError makes the error that has ended an attempt to serve the status. err may be nil.
+func (d *daemon) publishError(err error) {
+	switch {
+	case errors.Is(err, errSecretsChanged):
+		d.status.Store(nil) // as during any restart, the speaker keeps the last status
+	case err != nil:
+		self := controlplane.Node{Name: d.hostname, Problem: err.Error()}
+		d.status.Store(&controlplane.Status{Addresses: d.cfg.Sorted(), Nodes: []controlplane.Node{self}})
 	}
-	return err
 }
 
-// links returns the interfaces that can have the address.
-func (p *program) links() (out []controlplane.Interface) {
-	for _, l := range p.network.Snapshot() {
-		if len(l.Addrs) > 0 || l.Name == p.cfg.Interface {
-			out = append(out, controlplane.Interface{Name: l.Name, MAC: l.MAC, Addrs: l.Addrs, Default: l.Gateway.IsValid()})
+// interfaces returns the interfaces that have an IP, and the configured one in any case.
+func (d *daemon) interfaces() (out []controlplane.Interface) {
+	for _, iface := range d.network.Snapshot() {
+		if len(iface.Addrs) > 0 || iface.Name == d.cfg.Interface {
+			out = append(out, controlplane.Interface{
+				Name:    iface.Name,
+				MAC:     iface.MAC,
+				Addrs:   iface.Addrs,
+				Default: iface.Gateway.IsValid(),
+			})
 		}
 	}
 	return out
 }
 
-// secrets reads the key and the password of BGP. The error never holds them.
-func (p *program) secrets() (key, password []byte, err error) {
-	if key, err = os.ReadFile(p.cfg.KeyFile); err != nil {
-		return nil, nil, fmt.Errorf("read the key: %w. Copy it from another node of the control plane; on the first one, heraldctl vip manifest makes it", err)
+// readSecrets reads the key and the BGP password. The error never contains them.
+func (d *daemon) readSecrets() (secrets, error) {
+	key, err := os.ReadFile(d.cfg.KeyFile)
+	if err != nil {
+		return secrets{}, fmt.Errorf("read the key: %w. Copy it from another node of the control plane; "+
+			"on the first one, heraldctl vip manifest makes it", err)
 	}
-	if key = bytes.TrimSpace(key); len(key) < minKey {
-		return nil, nil, fmt.Errorf("the key in %s has %d bytes, and needs at least %d: copy it again from another node of the control plane", p.cfg.KeyFile, len(key), minKey)
+	key = bytes.TrimSpace(key)
+	if len(key) < minKeySize {
+		return secrets{}, fmt.Errorf("the key in %s has %d bytes, and needs at least %d: "+
+			"copy it again from another node of the control plane", d.cfg.KeyFile, len(key), minKeySize)
 	}
-	if p.cfg.PasswordFile != "" {
-		if password, err = os.ReadFile(p.cfg.PasswordFile); err != nil {
-			return nil, nil, fmt.Errorf("read the password of BGP: %w", err)
-		}
+	if d.cfg.PasswordFile == "" {
+		return secrets{key: key}, nil
 	}
-	return key, bytes.TrimSpace(password), nil
+	password, err := os.ReadFile(d.cfg.PasswordFile)
+	if err != nil {
+		return secrets{}, fmt.Errorf("read the password of BGP: %w", err)
+	}
+	return secrets{key: key, password: bytes.TrimSpace(password)}, nil
 }
 
-// followSecrets returns an error when the files have other secrets, and nil when ctx ends. Files that are gone change nothing.
-func (p *program) followSecrets(ctx context.Context, key, password []byte) error {
+// watchSecrets returns errSecretsChanged when the files have other secrets than those in use, and nil when ctx ends.
+// Files that cannot be read change nothing.
+func (d *daemon) watchSecrets(ctx context.Context, inUse secrets) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-time.After(retryInterval):
 		}
-		if k, pw, err := p.secrets(); err == nil && !(bytes.Equal(k, key) && bytes.Equal(pw, password)) {
-			return errSecrets
+		if current, err := d.readSecrets(); err == nil && !current.equal(inUse) {
+			return errSecretsChanged
 		}
 	}
+}
+
+func (s secrets) equal(other secrets) bool {
+	return bytes.Equal(s.key, other.key) && bytes.Equal(s.password, other.password)
 }

@@ -19,26 +19,31 @@ import (
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/driver/nft"
 	"github.com/heraldlb/herald/internal/testing/netns"
-	testrouter "github.com/heraldlb/herald/internal/testing/router"
+	"github.com/heraldlb/herald/internal/testing/router"
 )
 
 // pair starts two nodes, of which the first one serves, and returns them and a client.
-func pair(l *lan) (first, second, client *machine) {
-	all := l.machines(11, 12, 101)
-	first, second, client = all[0], all[1], all[2]
+func pair(l *lan) (first, second, client *host) {
+	all := l.hosts(11, 12, 101)
+	first = all[0]
+	second = all[1]
+	client = all[2]
 	first.listen()
 	first.start(l.cfg)
 	second.start(l.cfg)
 	reaches(first, client)
 	second.listen()
-	first.await("two ready nodes", func(s *controlplane.Status) bool { return len(s.Nodes) == 2 && s.Nodes[1].Worst == controlplane.Ready })
+	first.await(
+		"two ready nodes",
+		func(s *controlplane.Status) bool { return len(s.Nodes) == 2 && s.Nodes[1].Worst == controlplane.Ready },
+	)
 	return first, second, client
 }
 
-// knows waits until a node has been told of so many connections.
-func (m *machine) knows(clients int) {
+// knows waits until a node has received reports of so many connections.
+func (m *host) knows(clients int) {
 	m.t.Helper()
-	m.await("told of the clients", func(s *controlplane.Status) bool { return s.Standby >= clients })
+	m.await("aware of the clients", func(s *controlplane.Status) bool { return s.Standby >= clients })
 }
 
 func TestNodeDies(t *testing.T) {
@@ -49,7 +54,7 @@ func TestNodeDies(t *testing.T) {
 	watches := reaches(first, client, second, pod)
 	second.knows(3 + 2 + 5) // also the two that pair has left open
 	first.lan.ns.Down(t, first.name)
-	woken(t, watches)
+	expectReset(t, watches)
 	reaches(second, client, second, pod)
 }
 
@@ -58,7 +63,7 @@ func TestServerHangs(t *testing.T) {
 	first, second, client := pair(newLAN(t))
 	watches := reaches(first, client, first, second)
 	first.hangs.Store(true)
-	woken(t, watches)
+	expectReset(t, watches)
 	reaches(second, client, first, second)
 }
 
@@ -68,7 +73,7 @@ func TestProcessIsKilled(t *testing.T) {
 	watches := reaches(first, client, first)
 	_ = first.cmd.Process.Kill()
 	second.await("alone", func(s *controlplane.Status) bool { return s.Nodes[1].Unreachable })
-	client.ns.Down(t, "eth0") // it forgets its neighbours, and the other node must stand in
+	client.ns.Down(t, "eth0") // it forgets its neighbours, and the other node must proxy for the owner
 	client.ns.Up(t, "eth0")
 	client.ns.AddAddr(t, "eth0", netip.MustParsePrefix("2001:db8::101/64"))
 	reaches(first, client, first)
@@ -96,13 +101,14 @@ func TestProcessIsKilled(t *testing.T) {
 func TestFirewallIsReloaded(t *testing.T) {
 	t.Parallel()
 	l := newLAN(t)
-	l.cfg.Addresses = addresses[1:] // so the beacons use IPv6
+	l.cfg.Addresses = addresses[1:] // so the hellos use IPv6
 	first, _, client := pair(l)
 	first.flushRules()
 	reaches(first, client, first)
 }
 
-// TestBridge: with br_netfilter, as kubeadm wants it, the rules of a node also see the frames that only pass its bridge.
+// TestBridge: with br_netfilter, as kubeadm wants it, the rules of a node also see the frames that only pass its
+// bridge.
 func TestBridge(t *testing.T) {
 	t.Parallel()
 	if _, err := os.Stat("/proc/sys/net/bridge"); err != nil {
@@ -110,20 +116,22 @@ func TestBridge(t *testing.T) {
 	}
 	l := newLAN(t)
 	l.cfg.Addresses = addresses[:1]
-	all := l.machines(11, 12)
-	owner, host, guest := all[0], all[1], &machine{lan: l, name: "guest", ns: netns.New(t)}
-	netns.Veth(t, host.ns, "tap0", guest.ns, "eth0")
+	all := l.hosts(11, 12)
+	owner := all[0]
+	hypervisor := all[1]
+	guest := &host{lan: l, name: "guest", ns: netns.New(t)}
+	netns.Veth(t, hypervisor.ns, "tap0", guest.ns, "eth0")
 	guest.ns.AddAddr(t, "eth0", netip.MustParsePrefix("192.0.2.77/24"))
-	host.ns.DelAddr(t, "eth0", netip.MustParsePrefix("192.0.2.12/24"))
-	host.ns.Bridge(t, "br0", "eth0", "tap0")
-	host.ns.AddAddr(t, "br0", netip.MustParsePrefix("192.0.2.12/24"))
-	host.ns.Sysctl(t, "net/bridge/bridge-nf-call-iptables", "1")
+	hypervisor.ns.DelAddr(t, "eth0", netip.MustParsePrefix("192.0.2.12/24"))
+	hypervisor.ns.Bridge(t, "br0", "eth0", "tap0")
+	hypervisor.ns.AddAddr(t, "br0", netip.MustParsePrefix("192.0.2.12/24"))
+	hypervisor.ns.Sysctl(t, "net/bridge/bridge-nf-call-iptables", "1")
 	owner.listen()
 	owner.start(l.cfg)
 	reaches(owner, guest)
-	host.start(l.cfg)
+	hypervisor.start(l.cfg)
 	netns.Eventually(t, func() error {
-		if !strings.Contains(host.ns.NFT(t, "list ruleset"), "dnat") {
+		if !strings.Contains(hypervisor.ns.NFT(t, "list ruleset"), "dnat") {
 			return errors.New("the host has no rules")
 		}
 		return nil
@@ -134,8 +142,11 @@ func TestBridge(t *testing.T) {
 func TestMistakes(t *testing.T) {
 	t.Parallel()
 	l := newLAN(t)
-	all := l.machines(11, 12, 13, 101)
-	node, stranger, keepalived, client := all[0], all[1], all[2], all[3]
+	all := l.hosts(11, 12, 13, 101)
+	node := all[0]
+	foreign := all[1]
+	keepalived := all[2]
+	client := all[3]
 	for _, a := range addresses {
 		keepalived.ns.AddAddr(t, "eth0", netip.PrefixFrom(a, a.BitLen()))
 	}
@@ -149,7 +160,7 @@ func TestMistakes(t *testing.T) {
 	if err := os.Link(l.cfg.KeyFile, cfg.KeyFile); err != nil {
 		t.Fatal(err)
 	}
-	node.complains("another machine (" + keepalived.ns.Link(t, "eth0").Attrs().HardwareAddr.String())
+	node.complains("another host (" + keepalived.ns.Link(t, "eth0").Attrs().HardwareAddr.String())
 	reaches(keepalived, client, node)
 	for _, a := range addresses {
 		keepalived.ns.DelAddr(t, "eth0", netip.PrefixFrom(a, a.BitLen()))
@@ -157,10 +168,13 @@ func TestMistakes(t *testing.T) {
 	reaches(node, client, node)
 
 	cfg.KeyFile = l.key("wrong")
-	stranger.start(cfg)
-	stranger.complains("with another key")
-	reaches(node, client, stranger)
-	node.await("undisturbed", func(s *controlplane.Status) bool { return len(s.Nodes) == 1 && s.Nodes[0].Serving && s.Problem() == "" })
+	foreign.start(cfg)
+	foreign.complains("with another key")
+	reaches(node, client, foreign)
+	node.await(
+		"undisturbed",
+		func(s *controlplane.Status) bool { return len(s.Nodes) == 1 && s.Nodes[0].Serving && s.Problem() == "" },
+	)
 	if err := os.Rename(l.key("right"), cfg.KeyFile); err != nil {
 		t.Fatal(err)
 	}
@@ -170,11 +184,15 @@ func TestMistakes(t *testing.T) {
 func TestBGP(t *testing.T) {
 	t.Parallel()
 	l := newLAN(t)
-	all := l.machines(11, 12, 1)
-	nodes, router := all[:2], all[2]
+	all := l.hosts(11, 12, 1)
+	nodes := all[:2]
+	gateway := all[2]
 	l.cfg.Addresses = []netip.Addr{netip.MustParseAddr("203.0.113.9")}
-	l.cfg.Routers, l.cfg.MyASN, l.cfg.PeerASN, l.cfg.HoldTime = []netip.Addr{netip.MustParseAddr("192.0.2.1")}, 64512, 64600, controlplane.DefaultHoldTime
-	bird := testrouter.StartBIRD(t, router.ns, `router id 192.0.2.1;
+	l.cfg.Routers = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+	l.cfg.MyASN = 64512
+	l.cfg.PeerASN = 64600
+	l.cfg.HoldTime = controlplane.DefaultHoldTime
+	bird := router.StartBIRD(t, gateway.ns, `router id 192.0.2.1;
 		protocol device {}
 		protocol kernel { ipv4 { export all; }; merge paths; }
 		template bgp node { local as 64600; passive; ipv4 { import all; export none; }; }
@@ -182,7 +200,7 @@ func TestBGP(t *testing.T) {
 		protocol bgp from node { neighbor 192.0.2.12 as 64512; }`)
 	paths := func(want int) {
 		t.Helper()
-		testrouter.Await(t, "the paths", func() bool { return strings.Count(bird.Show("show", "route"), "via ") == want })
+		router.Await(t, "the paths", func() bool { return strings.Count(bird.Show("show", "route"), "via ") == want })
 	}
 	for _, n := range nodes {
 		n.ns.AddRoute(t, "eth0", netip.MustParsePrefix("0.0.0.0/0"), l.cfg.Routers[0])
@@ -190,20 +208,20 @@ func TestBGP(t *testing.T) {
 	}
 	nodes[0].listen()
 	paths(1)
-	watches := reaches(nodes[0], router, nodes[0])
+	watches := reaches(nodes[0], gateway, nodes[0])
 	nodes[1].listen()
 	paths(2)
 	nodes[0].hangs.Store(true)
 	paths(1)
-	woken(t, watches)
-	reaches(nodes[1], router, nodes[1])
+	expectReset(t, watches)
+	reaches(nodes[1], gateway, nodes[1])
 }
 
 func TestFollow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
-		ask := func() (controlplane.Status, error) {
+		query := func() (controlplane.Status, error) {
 			if since := time.Since(begun); since < 2*time.Second || since > time.Minute {
 				return controlplane.Status{}, errors.New("refused")
 			}
@@ -212,18 +230,23 @@ func TestFollow(t *testing.T) {
 		var story []string
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		_ = follow(ctx, ask, func(s *controlplane.Status) {
+		_ = follow(ctx, query, func(s *controlplane.Status) {
 			what := "nothing"
 			if s != nil && slices.Equal(s.Addresses, addresses) {
 				what = map[bool]string{true: "serves", false: s.Problem()}[s.Nodes[0].Serving]
 			}
 			story = append(story, time.Since(begun).String()+" "+what)
 		})
-		if want := []string{"2s serves", "1m15s speaker vip has ended on this node: look at its Pod or its unit", "11m0s nothing"}; !slices.Equal(want, story) {
+		want := []string{
+			"2s serves",
+			"1m15s speaker vip has ended on this node: look at its Pod or its unit",
+			"11m0s nothing",
+		}
+		if !slices.Equal(want, story) {
 			t.Errorf("got %q, want %q", story, want)
 		}
 	})
 }
 
 // flushRules does what a firewall does when it is loaded.
-func (m *machine) flushRules() { m.ns.NFT(m.t, "flush ruleset") }
+func (m *host) flushRules() { m.ns.NFT(m.t, "flush ruleset") }

@@ -1,95 +1,56 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package connreset has what a node needs to wake the clients of a node that has died.
+// Package connreset resets the stale TCP connections that clients still have after a failover.
 //
-// A client that only reads does not notice that its connection is lost. So each node tells its connections to its successors, in
-// pages. The successor sends each client a packet (package tickle) whenever an Alarm rings. The client answers, and is reset.
+// A client that only reads, such as a watch, does not notice that the node of its connection is gone. So:
+//
+//  1. Each node reports its connections to its backups, in pages that fit into a datagram.
+//  2. After a failover, the new owner of the VIP sends each client a tickle ACK (driver/tickle), several times.
+//  3. The client answers with an ACK of its own. The new owner does not know the connection, and resets it.
+//
+// A tickle ACK does no harm to a connection that works: it costs the client one packet.
+//
+// A Tracker does the bookkeeping of steps 1 and 2 for one node. Its user only says who the backups are, and which
+// connections are stale (Policy): core/ruleset for the VIPs of Services, core/controlplane for the control-plane VIP.
 package connreset
 
 import (
-	"maps"
+	"cmp"
 	"net/netip"
-	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Connection is a TCP connection whose client can be woken.
-type Connection struct{ Client, Server netip.AddrPort }
-
-// Key implements Item.
-func (c Connection) Key() uint16 { return c.Client.Port() }
-
-// Item is what a page lists.
-type Item interface {
-	comparable
-	// Key spreads the items over the pages.
-	Key() uint16
+// Connection is a TCP connection of a client to a VIP.
+type Connection struct {
+	// Client is the IP and port of the client. Server is the VIP and the port that the client has connected to.
+	Client, Server netip.AddrPort
 }
 
-// Page is a part of a list: all items whose key leaves Number when it is divided by Of. So pages of different times and sizes fit
-// together. The zero value says nothing.
-type Page[T Item] struct {
-	Number int `json:"number"`
-	Of     int `json:"of"`
-	Items  []T `json:"items,omitempty"`
+func compareConnections(a, b Connection) int {
+	return cmp.Or(a.Client.Compare(b.Client), a.Server.Compare(b.Server))
 }
 
-// Pages divides a list into pages of about size items, or into more pages if one would have more than most. If very many items have the
-// same key, a page leaves some out.
-func Pages[T Item](all []T, size, most int) []Page[T] {
-	const tries = 10
-	for n, try := len(all)/size|1, 1; ; n, try = (n+n/16+2)|1, try+1 { // odd, because Linux prefers even ports
-		out, room := make([]Page[T], n), true
-		for i := range out {
-			out[i].Number, out[i].Of = i, n
-		}
-		for _, item := range all {
-			if p := &out[int(item.Key())%n]; len(p.Items) < most {
-				p.Items = append(p.Items, item)
-			} else {
-				room = false
-			}
-		}
-		if room || try == tries {
-			return out
-		}
-	}
+// Report is the message in which a node reports one page of its connections to a backup.
+type Report struct {
+	Sender model.NodeName
+	Page   Page
 }
 
-// Update replaces this part of a list.
-func (p *Page[T]) Update(list map[T]bool) {
-	has := func(item T, _ bool) bool { return p.Of > 0 && int(item.Key())%p.Of == p.Number }
-	maps.DeleteFunc(list, has)
-	for _, item := range p.Items {
-		if has(item, true) {
-			list[item] = true
-		}
-	}
+// Envelope is a Report and its receiver.
+type Envelope struct {
+	To model.NodeName
+	Report
 }
 
-// An Alarm rings First after it is set, when the clients have learnt the new MAC address. The next pause is firstPause, because Linux
-// answers such a packet only twice a second. It doubles until Last, when routers have noticed a dead node, too.
-const (
-	First      = 100 * time.Millisecond
-	Last       = 20 * time.Second
-	firstPause = 600 * time.Millisecond
-)
-
-// Alarm says when to wake clients. The zero value never rings.
-type Alarm struct {
-	set, due time.Time
-	pause    time.Duration
+// Action says what to do about the connections that one node has for one VIP. The zero value leaves them alone.
+type Action struct {
+	// Tickle sends their clients a series of tickle ACKs, which lasts up to SeriesDuration.
+	Tickle bool
+	// Forget drops the connections when that time is over, whether or not this node has tickled them. If the node
+	// reports more of them afterwards, a new series begins. Without Forget, there is only one series.
+	Forget bool
 }
 
-// NewAlarm returns an Alarm that is set now.
-func NewAlarm(now time.Time) Alarm { return Alarm{now, now.Add(First), firstPause} }
-
-// Rings reports whether it is time, and whether that is the last time.
-func (a *Alarm) Rings(now time.Time) (rings, last bool) {
-	if a.due.IsZero() || now.Before(a.due) {
-		return false, false
-	}
-	if a.due, a.pause = now.Add(a.pause), 2*a.pause; a.due.Sub(a.set) > Last {
-		a.due = time.Time{}
-	}
-	return true, a.due.IsZero()
-}
+// Policy returns the Action for the connections that a node has for a VIP. The node may be the local one.
+type Policy func(node model.NodeName, vip netip.Addr) Action

@@ -1,35 +1,64 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package connreset_test
+package connreset
 
 import (
-	"maps"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
-type port uint16
+var (
+	server = netip.MustParseAddrPort("192.0.2.1:80")
+	client = netip.MustParseAddr("198.51.100.7")
+	start  = time.Unix(1, 0)
+)
 
-func (p port) Key() uint16 { return uint16(p) }
+func fromPort(port int) Connection {
+	return Connection{Client: netip.AddrPortFrom(client, uint16(port)), Server: server}
+}
+
+func always(action Action) Policy {
+	return func(model.NodeName, netip.Addr) Action { return action }
+}
+
+// sendRound gives an owner these connections, and delivers one round of its reports.
+func sendRound(backup *Tracker, connections ...Connection) {
+	owner := NewTracker("owner", time.Hour)
+	owner.SetLocal(connections)
+	for _, e := range owner.NextReports(map[netip.Addr][]model.NodeName{server.Addr(): {"backup"}}, 1000) {
+		backup.Receive(start, e.Report)
+	}
+}
+
+// tickleTimes runs a Tracker for a minute, and returns after how many milliseconds it tickles.
+func tickleTimes(tracker *Tracker, from time.Time, policy Policy) (ms []int64) {
+	for d := time.Duration(0); d < time.Minute; d += 50 * time.Millisecond {
+		if len(tracker.Step(from.Add(d), policy)) > 0 {
+			ms = append(ms, d.Milliseconds())
+		}
+	}
+	return ms
+}
 
 // TestPages: one round of pages makes the list of the receiver right, whatever it had.
 func TestPages(t *testing.T) {
 	t.Parallel()
-	heard := map[port]bool{}
-	for round, n := range []port{100, 7, 1000, 0} {
-		var all []port
+	backup := NewTracker("backup", time.Hour)
+	for round, n := range []int{100, 7, 1000, 0} {
+		var all []Connection
 		for i := range n {
-			all = append(all, port(round)*10+2*i)
+			all = append(all, fromPort(round*10+2*i))
 		}
-		for _, p := range connreset.Pages(all, 10, 20) {
-			p.Update(heard)
-		}
-		if got := slices.Sorted(maps.Keys(heard)); !slices.Equal(got, all) {
-			t.Errorf("of %d items: got %v", n, got)
+		sendRound(backup, all...)
+		backup.RestartSeries()
+		backup.Step(start, always(Action{Tickle: true}))
+		if got := backup.Step(start.Add(firstDelay), always(Action{Tickle: true})); !slices.Equal(got, all) {
+			t.Errorf("of %d connections: got %v", n, got)
 		}
 	}
 }
@@ -38,44 +67,70 @@ func TestPages(t *testing.T) {
 func TestNoneIsLeftOut(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
-	for n := 0; n <= 4096; n += 1 + n/50 {
-		all, listed := make([]port, n), 0
+	for n := 0; n <= 8192; n += 1 + n/50 {
+		all := make([]Connection, n)
 		for i := range all {
-			all[i] = port(2 * random.IntN(1<<15))
+			all[i] = fromPort(2 * random.IntN(1<<15))
 		}
-		for _, p := range connreset.Pages(all, 14, 26) {
-			listed += len(p.Items)
+		listed := 0
+		for _, p := range paginate(all) {
+			listed += len(p.Connections)
 		}
 		if listed != n {
-			t.Errorf("of %d items, the pages have %d", n, listed)
+			t.Errorf("of %d connections, the pages have %d", n, listed)
 		}
 	}
 }
 
 func TestPageHasALimit(t *testing.T) {
 	t.Parallel()
-	for _, p := range connreset.Pages(make([]port, 100), 10, 20) {
-		if len(p.Items) > 20 {
-			t.Errorf("page %d has %d items", p.Number, len(p.Items))
+	for _, p := range paginate(make([]Connection, 100)) {
+		if len(p.Connections) > MaxPageSize {
+			t.Errorf("page %d has %d connections", p.Index, len(p.Connections))
 		}
 	}
 }
 
-func TestAlarm(t *testing.T) {
+func TestActions(t *testing.T) {
 	t.Parallel()
-	began := time.Unix(1, 0)
-	alarm := connreset.NewAlarm(began)
-	var got []int64
-	for d := time.Duration(0); d < time.Minute; d += 50 * time.Millisecond {
-		rings, last := alarm.Rings(began.Add(d))
-		if rings {
-			got = append(got, d.Milliseconds())
-		}
-		if last {
-			got = append(got, -1)
-		}
+	series := []int64{100, 700, 1900, 4300, 9100, 18700}
+	for name, tc := range map[string]struct {
+		action Action
+		times  []int64
+		kept   int
+	}{
+		"none":              {kept: 1},
+		"tickle":            {action: Action{Tickle: true}, times: series, kept: 1},
+		"tickle and forget": {action: Action{Tickle: true, Forget: true}, times: series},
+		"forget":            {action: Action{Forget: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			backup := NewTracker("backup", time.Hour)
+			sendRound(backup, fromPort(40000))
+			if got := tickleTimes(backup, start, always(tc.action)); !slices.Equal(got, tc.times) {
+				t.Errorf("tickles after %v ms, want %v", got, tc.times)
+			}
+			if got := backup.Standby(); got != tc.kept {
+				t.Errorf("%d connections are kept, want %d", got, tc.kept)
+			}
+		})
 	}
-	if want := []int64{100, 700, 1900, 4300, 9100, 18700, -1}; !slices.Equal(got, want) {
-		t.Errorf("rings after %v ms, want %v", got, want)
+}
+
+// TestLocalConnections: they get one series, however often they are set, and another one after RestartSeries.
+func TestLocalConnections(t *testing.T) {
+	t.Parallel()
+	tracker := NewTracker("owner", time.Hour)
+	policy := always(Action{Tickle: true})
+	tracker.SetLocal([]Connection{fromPort(40000)})
+	first := tickleTimes(tracker, start, policy)
+	tracker.SetLocal([]Connection{fromPort(40002)})
+	if again := tickleTimes(tracker, start.Add(time.Minute), policy); len(first) == 0 || len(again) > 0 {
+		t.Errorf("tickles after %v ms, and after %v ms of the next minute", first, again)
+	}
+	tracker.RestartSeries()
+	if got := tickleTimes(tracker, start.Add(2*time.Minute), policy); !slices.Equal(got, first) {
+		t.Errorf("after the restart: tickles after %v ms, want %v", got, first)
 	}
 }

@@ -24,13 +24,20 @@ var address = netip.MustParseAddr("192.0.2.9")
 
 func config() Config {
 	return Config{
-		Addresses: []netip.Addr{address}, Port: DefaultPort, APIPort: DefaultAPIPort, KeyFile: DefaultKeyFile, FailoverAfter: liveness.DefaultDeadInterval,
+		Addresses:     []netip.Addr{address},
+		Port:          DefaultPort,
+		APIPort:       DefaultAPIPort,
+		KeyFile:       DefaultKeyFile,
+		FailoverAfter: liveness.DefaultDeadInterval,
 	}
 }
 
 func routed() Config {
 	c := config()
-	c.Routers, c.MyASN, c.PeerASN, c.HoldTime = []netip.Addr{netip.MustParseAddr("192.0.2.1")}, 64512, 64600, DefaultHoldTime
+	c.Routers = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+	c.MyASN = 64512
+	c.PeerASN = 64600
+	c.HoldTime = DefaultHoldTime
 	return c
 }
 
@@ -40,62 +47,82 @@ type cluster struct {
 	cfg   Config
 	now   time.Time
 	nodes []*node
-	// begun counts how often a node has begun to serve that was not the last one to do so.
-	begun int
-	last  *node
-	// ownSessions means that the test tells the machines of their sessions.
+	// takeovers counts how often a node has takeovers to serve that was not the last one to do so.
+	takeovers int
+	last      *node
+	// ownSessions means that the test gives the machines their sessions.
 	ownSessions bool
 }
 
 // node has a kernel while it is on, and a process while machine is not nil.
 type node struct {
-	place   Attachment
-	off     bool
-	machine *Machine
-	engine  *election.Machine
-	wanted  l2.Desired
-	replies []l2.Packet // of other kernels, on their way
-	work    Work
-	serves  bool
-	served  bool // as the rules in the kernel say
-	key     int
-	walled  bool      // a firewall drops the messages of the engine
-	session bgp.State // empty: established
-	woken   []connreset.Connection
+	attachment Attachment
+	off        bool
+	machine    *Machine
+	engine     *election.Machine
+	desired    l2.Desired
+	replies    []l2.Packet // of other kernels, on their way
+	work       Work
+	serves     bool
+	served     bool // as the rules in the kernel say
+	key        int
+	firewalled bool      // a firewall drops the messages of the engine
+	session    bgp.State // empty: established
+	tickled    []connreset.Connection
 	// Its API server answers with health after delay.
 	health Health
 	delay  time.Duration
-	asked  map[netip.Addr]time.Time
+	probed map[netip.Addr]time.Time
 }
 
 func newCluster(t *testing.T, cfg Config, healths ...Health) *cluster {
 	t.Helper()
 	c := &cluster{t: t, cfg: cfg, now: time.Unix(1e9, 0)}
 	for i, h := range healths {
-		n := &node{health: h, place: Attachment{"eth0", []netip.Prefix{netip.MustParsePrefix(fmt.Sprintf("192.0.2.%d/24", 11+i))}}}
+		n := &node{
+			health: h,
+			attachment: Attachment{
+				Interface: "eth0",
+				Own:       []netip.Prefix{netip.MustParsePrefix(fmt.Sprintf("192.0.2.%d/24", 11+i))},
+			},
+		}
 		c.nodes = append(c.nodes, n)
 		c.start(n)
 	}
 	return c
 }
 
-func (n *node) mac() l2.MAC { return l2.MAC{2, 0, 0, 0, 0, n.place.Addr().As4()[3]} }
+func (n *node) mac() l2.MAC { return l2.MAC{2, 0, 0, 0, 0, n.attachment.Addr().As4()[3]} }
 
 func (c *cluster) start(n *node) {
-	n.off, n.asked, n.machine = false, map[netip.Addr]time.Time{}, New(c.now, c.cfg, Host{Name: "host", Attachment: n.place, Served: n.served})
+	n.off = false
+	n.probed = map[netip.Addr]time.Time{}
+	n.machine = New(c.now, c.cfg, Host{Name: "host", Attachment: n.attachment, Served: n.served})
 	n.engine = election.New(election.Config{
-		Self: Name(n.place.Addr()), Addr: n.place.Addr(), ProxyTimeout: election.DefaultProxyTimeout, SpreadDelay: 1000 * time.Hour,
+		Self: Name(
+			n.attachment.Addr(),
+		), Addr: n.attachment.Addr(), ProxyTimeout: election.DefaultProxyTimeout, SpreadDelay: 1000 * time.Hour,
 		Liveness: liveness.Config{Clock: uint64(c.now.UnixNano()) + uint64(n.mac()[5])<<52},
 	})
 	n.engine.Tick(c.now)
-	n.engine.SetInterfaces([]election.Interface{{Index: 2, Interface: replication.Interface{Name: "eth0", MAC: n.mac(), Up: true, Addrs: n.place.Own}}})
+	n.engine.SetInterfaces(
+		[]election.Interface{
+			{Index: 2, Interface: replication.Interface{Name: "eth0", MAC: n.mac(), Up: true, Addrs: n.attachment.Own}},
+		},
+	)
 }
 
-func (n *node) kill() { n.machine, n.engine, n.wanted, n.serves = nil, nil, l2.Desired{}, false }
+func (n *node) kill() {
+	n.machine = nil
+	n.engine = nil
+	n.desired = l2.Desired{}
+	n.serves = false
+}
 
 func (n *node) powerOff() {
 	n.kill()
-	n.off, n.served = true, false
+	n.off = true
+	n.served = false
 }
 
 func (c *cluster) run(d time.Duration) {
@@ -116,9 +143,11 @@ func (c *cluster) run(d time.Duration) {
 
 func (c *cluster) probe(n *node) {
 	for _, other := range c.nodes {
-		addr, takes := other.place.Addr(), max(ProbeInterval, other.delay)
-		if slices.Contains(n.work.Probe, addr) && !other.off && other.health != Silent && c.now.Sub(n.asked[addr]) >= takes {
-			n.asked[addr] = c.now
+		addr := other.attachment.Addr()
+		takes := max(ProbeInterval, other.delay)
+		responds := !other.off && other.health != Silent
+		if slices.Contains(n.work.Probe, addr) && responds && c.now.Sub(n.probed[addr]) >= takes {
+			n.probed[addr] = c.now
 			n.machine.Probed(c.now, addr, other.health)
 		}
 	}
@@ -126,23 +155,11 @@ func (c *cluster) probe(n *node) {
 
 func (c *cluster) step(n *node, running []*node) {
 	var state l2.State
-	if slices.ContainsFunc(n.wanted.VIPs, func(a l2.VIP) bool { return a.ProxyFor == l2.MAC{} }) {
+	if slices.ContainsFunc(n.desired.VIPs, func(v l2.VIP) bool { return v.ProxyFor == l2.MAC{} }) {
 		state.Addresses = []l2.VIPState{{IP: address, Interfaces: []string{"eth0"}}}
 	}
-	if !c.cfg.bgp() {
-		n.machine.SetL2(state)
-	} else if !c.ownSessions {
-		n.machine.SetSessions([]bgp.SessionState{{Peer: "192.0.2.1", State: cmp.Or(n.session, bgp.Established)}})
-	}
-	n.work = n.machine.Step(c.now)
-	if n.work.Rules != nil {
-		n.served = len(n.work.Rules) > 0 && n.work.Rules[0].Local == ToSelf
-	}
-	n.woken = append(n.woken, n.work.Tickle...)
-	if serves := n.machine.Status().Nodes[0].Serving; serves && !n.serves && c.last != n {
-		c.begun, c.last = c.begun+1, n
-	}
-	if n.serves = n.machine.Status().Nodes[0].Serving; n.work.Plan != nil {
+	c.stepMachine(n, state)
+	if n.work.Plan != nil {
 		n.engine.SetPlan(*n.work.Plan)
 	}
 	if n.engine.NeedsResponderState() {
@@ -151,16 +168,15 @@ func (c *cluster) step(n *node, running []*node) {
 	r := n.engine.Ready()
 	n.machine.SetUnreachable(n.engine.Status().Unreachable)
 	if r.Responder != nil {
-		n.wanted = *r.Responder
+		n.desired = *r.Responder
 	}
 	for _, other := range c.nodes {
-		for _, q := range r.Probes {
-			if q.TargetIP == other.place.Addr() && !other.off {
-				n.replies = append(n.replies, l2.Packet{Kind: l2.ARPReply, Interface: 2, Src: other.mac(), Dst: n.mac(), SenderMAC: other.mac(), SenderIP: q.TargetIP})
-			}
-		}
+		other.answerProbes(n, r.Probes)
 		if other != n {
-			n.engine.SetMember(Name(other.place.Addr()), other.machine != nil && !n.walled && !other.walled)
+			n.engine.SetMember(
+				Name(other.attachment.Addr()),
+				other.machine != nil && !n.firewalled && !other.firewalled,
+			)
 		}
 	}
 	for _, other := range running {
@@ -168,14 +184,50 @@ func (c *cluster) step(n *node, running []*node) {
 	}
 }
 
+// stepMachine steps the Machine of a node, and records its work.
+func (c *cluster) stepMachine(n *node, state l2.State) {
+	if !c.cfg.usesBGP() {
+		n.machine.SetL2(state)
+	} else if !c.ownSessions {
+		n.machine.SetSessions([]bgp.SessionState{{Peer: "192.0.2.1", State: cmp.Or(n.session, bgp.Established)}})
+	}
+	n.work = n.machine.Step(c.now)
+	if n.work.Rules != nil {
+		n.served = len(n.work.Rules) > 0 && n.work.Rules[0].Local == ToSelf
+	}
+	n.tickled = append(n.tickled, n.work.Tickle...)
+	serves := n.machine.Status().Nodes[0].Serving
+	if serves && !n.serves && c.last != n {
+		c.takeovers++
+		c.last = n
+	}
+	n.serves = serves
+}
+
+// answerProbes lets the kernel of a node reply to the ARP probes of another one.
+func (n *node) answerProbes(from *node, probes []l2.Packet) {
+	for _, probe := range probes {
+		if probe.TargetIP == n.attachment.Addr() && !n.off {
+			from.replies = append(from.replies, l2.Packet{
+				Kind:      l2.ARPReply,
+				Interface: 2,
+				Src:       n.mac(),
+				Dst:       from.mac(),
+				SenderMAC: n.mac(),
+				SenderIP:  probe.TargetIP,
+			})
+		}
+	}
+}
+
 func deliver(now time.Time, from *node, messages []replication.Envelope, to *node) {
 	for _, e := range from.work.Send {
-		if e.To == to.place.Addr() || e.To == netip.MustParseAddr("192.0.2.255") {
+		if e.To == to.attachment.Addr() || e.To == netip.MustParseAddr("192.0.2.255") {
 			to.machine.Receive(now, &e.Hello, from.key == to.key)
 		}
 	}
 	for i := range messages {
-		if slices.Contains(messages[i].To, Name(to.place.Addr())) && !from.walled && !to.walled {
+		if slices.Contains(messages[i].To, Name(to.attachment.Addr())) && !from.firewalled && !to.firewalled {
 			to.engine.Receive(&messages[i].Message)
 		}
 	}
@@ -195,11 +247,11 @@ func (c *cluster) owner() (owner *node, others []*node) {
 	return all[0], slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n == all[0] })
 }
 
-// settled returns three ready nodes at rest, with begun at 0.
-func settled(t *testing.T, cfg Config) *cluster {
+// converged returns three ready nodes at rest, with takeovers at 0.
+func converged(t *testing.T, cfg Config) *cluster {
 	t.Helper()
 	c := newCluster(t, cfg, Ready, Ready, Ready)
 	c.run(15 * time.Second)
-	c.begun = 0
+	c.takeovers = 0
 	return c
 }

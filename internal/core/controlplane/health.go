@@ -8,14 +8,18 @@ import (
 	"time"
 )
 
-// Health is how an API server answers /readyz. Higher is better.
+// Health is how an API server responds at /readyz. Higher is better.
 type Health uint8
 
-// The healths.
+// The values of Health. Their numbers are part of the wire format.
 const (
-	NotListening Health = iota // the connection is refused
-	Silent                     // it does not answer
-	Answering                  // with anything but 200. Where anonymous requests get 401, all servers are equal
+	// NotListening means that the connection is refused.
+	NotListening Health = iota
+	// Silent means that there is no response.
+	Silent
+	// Answering means any status but 200. Where anonymous requests get 401, all API servers are equal.
+	Answering
+	// Ready means the status 200.
 	Ready
 )
 
@@ -31,56 +35,65 @@ func (h Health) MarshalText() ([]byte, error) { return []byte(h.String()), nil }
 func (h *Health) UnmarshalText(text []byte) error {
 	i := slices.Index(healthNames(), string(text))
 	if i < 0 {
-		return fmt.Errorf("%q is no health", text)
+		return fmt.Errorf("unknown health %q", text)
 	}
 	*h = Health(i)
 	return nil
 }
 
 const (
-	// ProbeInterval is the time between two questions to an API server.
+	// ProbeInterval is the time between two health checks of an API server.
 	ProbeInterval = 500 * time.Millisecond
-	// Window is how long an answer counts.
+	// Window is how long the result of a health check counts.
 	Window = 4 * time.Second
-	// slow is the time without an answer after which a server is no good place to move to.
-	slow = ProbeInterval + time.Second
+	// slowResponse is the time without a response after which an API server is too slow to move the VIP to.
+	slowResponse = ProbeInterval + time.Second
 )
 
-// history has the answers of an API server. Servers that fall sick together do not do so in the same moment, and the one with the
-// address has the most work. So the node that serves counts with its best answer, and the others with their worst.
-type history struct {
-	seen    [Ready + 1]time.Time // when each was last
-	last    time.Time            // of any answer
-	refused bool                 // the last probe was
+// healthHistory has the recent results of checking an API server. Servers that become unhealthy together do not do so
+// in the same moment, and the one with the VIP has the most load. So the serving node is rated by its best result in
+// the Window, and the others by their worst.
+type healthHistory struct {
+	lastSeen     [Ready + 1]time.Time // when each Health was last observed
+	lastResponse time.Time
+	refused      bool // the last connection was refused
 }
 
-// newHistory knows nothing, so it is no reason to lose the address, nor to get it.
-func newHistory(now time.Time) history {
-	return history{seen: [...]time.Time{Silent: now, Ready: now}, last: now}
+// newHealthHistory returns a history whose best is Ready and whose worst is Silent. A node that knows nothing yet thus
+// neither loses the VIP nor gets it.
+func newHealthHistory(now time.Time) healthHistory {
+	return healthHistory{lastSeen: [...]time.Time{Silent: now, Ready: now}, lastResponse: now}
 }
 
-func (h *history) add(now time.Time, answer Health) {
-	if answer == NotListening { // that is certain, and the next server is another one
-		*h = history{last: now, refused: true}
+// add records the result of a health check.
+func (h *healthHistory) add(now time.Time, result Health) {
+	if result == NotListening {
+		// The process has certainly ended, so its history says nothing about the next one.
+		*h = healthHistory{lastResponse: now, refused: true}
 		return
 	}
-	if now.Sub(h.last) > slow {
-		h.seen[Silent] = now
+	if now.Sub(h.lastResponse) > slowResponse {
+		h.lastSeen[Silent] = now
 	}
-	h.seen[answer], h.last, h.refused = now, now, false
+	h.lastSeen[result] = now
+	h.lastResponse = now
+	h.refused = false
 }
 
-func (h *history) rate(now time.Time) (best, worst Health) {
+// rate returns the best and the worst Health of the last Window.
+func (h *healthHistory) rate(now time.Time) (best, worst Health) {
 	if h.refused {
 		return NotListening, NotListening
 	}
-	best, worst = Silent, Ready
-	for one := Silent; one <= Ready; one++ {
-		if now.Sub(h.seen[one]) < Window {
-			best, worst = max(best, one), min(worst, one)
+	best = Silent
+	worst = Ready
+	for health := Silent; health <= Ready; health++ {
+		if now.Sub(h.lastSeen[health]) < Window {
+			best = max(best, health)
+			worst = min(worst, health)
 		}
 	}
-	if now.Sub(h.last) > slow {
+	if now.Sub(h.lastResponse) > slowResponse {
 		worst = Silent
 	}
 	return best, worst

@@ -12,87 +12,120 @@ import (
 )
 
 const (
-	// PollInterval is the time between two questions of the speaker. What it says counts for heldFor.
+	// PollInterval is how often the speaker fetches the Status and reports its sessions.
 	PollInterval = 250 * time.Millisecond
-	heldFor      = 5 * time.Second
-	// A speaker that wants a session gets it for trial. If it does not come up, as with a wrong BGPPeer, the next trial
-	// is trialPause later. The nodes take turns, so that the routers always have a route.
-	trial      = 5 * time.Second
+	// speakerReportTTL is how long such a report counts.
+	speakerReportTTL = 5 * time.Second
+	// trialTime is how long a session is left to a speaker that wants it. If it does not come up, as with a wrong
+	// BGPPeer, the next trial is trialPause later. The nodes take turns, so that the routers always have a route.
+	trialTime  = 5 * time.Second
 	trialPause = 2 * time.Minute
-	// A session that the speaker has lost is left to it for reconnectTime. With graceful restart, it is for as long as the router keeps
-	// the routes: another session would remove those of the Services.
+	// reconnectTime is how long a session that the speaker has lost is left to it.
 	reconnectTime = 2 * time.Second
-	restartTime   = 2 * time.Minute
+	// restartTime replaces reconnectTime with graceful restart. The router keeps the speaker's routes for so long, and
+	// another session would remove those of the Services.
+	restartTime = 2 * time.Minute
 
 	bgpPort = 179
 )
 
-// SpeakerSession is a session that the speaker of this node wants.
+// SpeakerSession is a BGP session that the speaker of this node wants.
 type SpeakerSession struct {
 	Router netip.Addr `json:"router"`
-	Up     bool       `json:"up,omitempty"`
+	// Up means that the session is established.
+	Up bool `json:"up,omitempty"`
 	// GracefulRestart means that the router keeps its routes while the speaker restarts (RFC 4724).
 	GracefulRestart bool `json:"restarts,omitempty"`
-	// V4 and V6 are the families that the session carries.
+	// V4 and V6 are the IP families that the session carries.
 	V4 bool `json:"v4,omitempty"`
 	V6 bool `json:"v6,omitempty"`
 }
 
-// SpeakerSessions returns the sessions of a speaker that another program could not have at the same time. It is not nil.
-func SpeakerSessions(wanted bgp.Desired, states []bgp.SessionState) []SpeakerSession {
+// carries reports whether the session can announce a VIP.
+func (s SpeakerSession) carries(vip netip.Addr) bool {
+	if vip.Is4() {
+		return s.V4
+	}
+	return s.V6
+}
+
+// SpeakerSessions returns those sessions of a speaker that no other process on its node could have at the same time.
+// The result is never nil.
+func SpeakerSessions(desired bgp.Desired, states []bgp.SessionState) []SpeakerSession {
 	out := []SpeakerSession{}
-	for i := range wanted.Sessions {
-		s := &wanted.Sessions[i]
-		if s.Key.Address.IsValid() && s.Key.Device == "" && s.Problem == "" {
-			up := slices.ContainsFunc(states, func(state bgp.SessionState) bool { return state.Peer == s.Peer && state.State == bgp.Established })
-			out = append(out, SpeakerSession{s.Key.Address, up, s.Key.GracefulRestart, s.Key.V4, s.Key.V6})
+	for i := range desired.Sessions {
+		s := &desired.Sessions[i]
+		if !s.Key.Address.IsValid() || s.Key.Device != "" || s.Problem != "" {
+			continue
 		}
+		up := slices.ContainsFunc(states, func(state bgp.SessionState) bool {
+			return state.Peer == s.Peer && state.State == bgp.Established
+		})
+		out = append(out, SpeakerSession{
+			Router:          s.Key.Address,
+			Up:              up,
+			GracefulRestart: s.Key.GracefulRestart,
+			V4:              s.Key.V4,
+			V6:              s.Key.V6,
+		})
 	}
 	return out
 }
 
-// Router says who has the session with a router.
+// Router is the status of this node's BGP session with one router.
 type Router struct {
 	Addr netip.Addr `json:"addr"`
-	// Speaker means that the session is left to the speaker. Up means that it is established.
+	// Speaker means that the session is left to the speaker.
 	Speaker bool `json:"speaker,omitempty"`
-	Up      bool `json:"up,omitempty"`
-	// Error says why the router does not get the address.
+	// Up means that the session is established, whoever has it.
+	Up bool `json:"up,omitempty"`
+	// Error tells people why the router does not get the VIP.
 	Error string `json:"error,omitempty"`
 }
 
-// router is what rule 5 needs.
-type router struct {
+// routerSession decides whether this process or the speaker has the session with one router (rule 5).
+type routerSession struct {
 	Router
-	own   bgp.SessionState
-	held  SpeakerSession
-	asked time.Time // when the speaker wanted the session last
-	until time.Time // the session is left to the speaker until then
-	trial time.Time // the next one; zero: none is planned
+	own bgp.SessionState // the session of this process
+
+	// speaker is the session that the speaker wants, as reported at speakerReported. Both are zero if it wants none.
+	speaker         SpeakerSession
+	speakerReported time.Time
+
+	yieldUntil time.Time // the session is left to the speaker until then
+	nextTrial  time.Time // zero if none is planned
 }
 
-// SetSpeakerSessions tells which sessions the speaker of this node wants. A speaker that starts or ends says nothing.
-func (m *Machine) SetSpeakerSessions(now time.Time, held []SpeakerSession) {
+// SetSpeakerSessions gives the sessions that the speaker of this node wants. A speaker that is starting or stopping
+// reports nothing.
+func (m *Machine) SetSpeakerSessions(now time.Time, sessions []SpeakerSession) {
 	for i := range m.routers {
-		r := &m.routers[i]
-		r.held, r.asked = SpeakerSession{}, time.Time{}
-		for _, h := range held {
-			if h.Router == r.Addr && !r.held.Up {
-				r.held, r.asked = h, now
-			}
-		}
-		switch {
-		case r.held.Up && r.held.GracefulRestart:
-			r.until = now.Add(restartTime)
-		case r.held.Up:
-			r.until = now.Add(reconnectTime)
-		case r.until.Sub(now) > trial: // the speaker runs, so this is no restart: its BGPPeer may be gone, or wrong
-			r.until = now.Add(trial)
-		}
+		m.routers[i].setSpeaker(now, sessions)
 	}
 }
 
-// SetSessions tells what has become of Work.BGP.
+// setSpeaker picks this router's session from the speaker's report, preferring one that is established.
+func (r *routerSession) setSpeaker(now time.Time, sessions []SpeakerSession) {
+	r.speaker = SpeakerSession{}
+	r.speakerReported = time.Time{}
+	for _, s := range sessions {
+		if s.Router == r.Addr && !r.speaker.Up {
+			r.speaker = s
+			r.speakerReported = now
+		}
+	}
+	switch {
+	case r.speaker.Up && r.speaker.GracefulRestart:
+		r.yieldUntil = now.Add(restartTime)
+	case r.speaker.Up:
+		r.yieldUntil = now.Add(reconnectTime)
+	case r.yieldUntil.Sub(now) > trialTime:
+		// The speaker runs, so this is no restart: its BGPPeer may be gone, or wrong.
+		r.yieldUntil = now.Add(trialTime)
+	}
+}
+
+// SetSessions gives the states of the sessions in Work.BGP.
 func (m *Machine) SetSessions(states []bgp.SessionState) {
 	for i := range m.routers {
 		r := &m.routers[i]
@@ -103,67 +136,89 @@ func (m *Machine) SetSessions(states []bgp.SessionState) {
 	}
 }
 
-// announces reports whether routers should send clients to this node. Each route that comes or goes breaks connections. So a node
-// begins when it is surely as good as those that serve, and ends when another one is surely better (rule 2).
-func (m *Machine) announces(heard []*peer) bool {
-	better := slices.ContainsFunc(heard, func(p *peer) bool { return p.Routed && p.Worst > m.self.Best })
-	unsure := slices.ContainsFunc(heard, func(p *peer) bool { return p.Routed && p.Serving && p.Best > m.self.Worst })
-	return m.self.Best > NotListening && !better && (m.self.Serving || !unsure)
+// shouldAnnounce reports whether routers should send clients to this node. Each route that comes or goes breaks
+// connections. So a node begins when it is surely as healthy as those that serve, and stops when another one is surely
+// healthier (rule 2).
+func (m *Machine) shouldAnnounce(reachable []*peer) bool {
+	surelyHealthier := func(p *peer) bool { return p.Routed && p.Worst > m.self.Best }
+	if m.self.Best == NotListening || slices.ContainsFunc(reachable, surelyHealthier) {
+		return false
+	}
+	perhapsHealthier := func(p *peer) bool { return p.Routed && p.Serving && p.Best > m.self.Worst }
+	return m.self.Serving || !slices.ContainsFunc(reachable, perhapsHealthier)
 }
 
-// sessions returns the sessions that are not left to the speaker.
-func (m *Machine) sessions(now time.Time, peers []*peer) bgp.Desired {
-	turn, _ := slices.BinarySearchFunc(peers, m.self.Addr, func(p *peer, a netip.Addr) int { return p.Addr.Compare(a) })
+// desiredSessions updates the state of all routers, and returns the sessions that are not left to the speaker.
+func (m *Machine) desiredSessions(now time.Time, peers []*peer) bgp.Desired {
+	turn, _ := slices.BinarySearchFunc(peers, m.self.Addr, func(p *peer, ip netip.Addr) int {
+		return p.Addr.Compare(ip)
+	})
 	node := model.Node{Name: Name(m.self.Addr)}
-	for _, own := range m.place.Own {
+	for _, own := range m.attachment.Own {
 		node.Addresses = append(node.Addresses, own.Addr())
 	}
-	s := model.Snapshot{Nodes: []model.Node{node}}
+	snapshot := model.Snapshot{Nodes: []model.Node{node}}
 	m.self.Routed = false
 	for i := range m.routers {
 		r := &m.routers[i]
-		r.step(now, time.Duration(turn)*trial)
-		if m.self.Routed = m.self.Routed || r.Up; r.Speaker {
-			if r.Up && slices.ContainsFunc(m.addresses, func(a netip.Addr) bool { return a.Is4() && !r.held.V4 || a.Is6() && !r.held.V6 }) {
-				r.Error = "the session of the speaker lacks the family of an address: set spec.dualStackAddressFamily of the BGPPeer"
-			}
-			continue
+		r.step(now, time.Duration(turn)*trialTime)
+		if r.Up {
+			m.self.Routed = true
 		}
-		s.Peers = append(s.Peers, model.Peer{
-			Name: r.Addr.String(), Address: r.Addr, Port: bgpPort, MyASN: m.cfg.MyASN, PeerASN: m.cfg.PeerASN, Password: m.password,
-			HoldTime: m.cfg.HoldTime, KeepaliveTime: m.cfg.HoldTime / 3, ConnectTime: trial,
-			DualStack: len(m.addresses) > 1 || !sameFamily(r.Addr)(m.addresses[0]),
-		})
+		if r.Speaker {
+			r.checkFamilies(m.vips)
+		} else {
+			snapshot.Peers = append(snapshot.Peers, m.bgpPeer(r.Addr))
+		}
 	}
 	status := m.Status()
-	return bgp.Plan(&s, node.Name, nil, bgp.Inputs{ControlPlane: status.Routes()})
+	return bgp.Plan(&snapshot, node.Name, nil, bgp.Inputs{ControlPlane: status.Routes()})
 }
 
-// step decides who has the session. A first trial begins after wait.
-func (r *router) step(now time.Time, wait time.Duration) {
-	wants, own := now.Sub(r.asked) < heldFor, r.own.State == bgp.Established
-	switch {
-	case !wants || r.held.Up:
-		r.trial = time.Time{}
-	case own && r.trial.IsZero():
-		r.trial = now.Add(wait)
-	case own && !now.Before(r.trial):
-		r.until, r.trial = now.Add(trial), now.Add(trialPause)
+// bgpPeer returns the configuration of this process's own session with a router.
+func (m *Machine) bgpPeer(router netip.Addr) model.Peer {
+	return model.Peer{
+		Name:          router.String(),
+		Address:       router,
+		Port:          bgpPort,
+		MyASN:         m.cfg.MyASN,
+		PeerASN:       m.cfg.PeerASN,
+		Password:      m.password,
+		HoldTime:      m.cfg.HoldTime,
+		KeepaliveTime: m.cfg.HoldTime / 3,
+		ConnectTime:   trialTime,
+		DualStack:     len(m.vips) > 1 || router.Is4() != m.vips[0].Is4(),
 	}
-	speaker := wants && r.held.Up
-	r.Speaker, r.Up, r.Error = speaker || now.Before(r.until), speaker || own, ""
+}
+
+// step decides who has the session. The first trial for a speaker begins after firstTrialDelay.
+func (r *routerSession) step(now time.Time, firstTrialDelay time.Duration) {
+	speakerWants := now.Sub(r.speakerReported) < speakerReportTTL
+	ownUp := r.own.State == bgp.Established
+	switch {
+	case !speakerWants || r.speaker.Up:
+		r.nextTrial = time.Time{}
+	case ownUp && r.nextTrial.IsZero():
+		r.nextTrial = now.Add(firstTrialDelay)
+	case ownUp && !now.Before(r.nextTrial):
+		r.yieldUntil = now.Add(trialTime)
+		r.nextTrial = now.Add(trialPause)
+	}
+	speakerUp := speakerWants && r.speaker.Up
+	r.Speaker = speakerUp || now.Before(r.yieldUntil)
+	r.Up = speakerUp || ownUp
+	r.Error = ""
 	if !r.Up {
 		r.Error = r.own.LastError
 	}
 }
 
-// Routes returns what the node of this status wants its routers to know. The status may be nil.
-func (s *Status) Routes() (c bgp.ControlPlane) {
-	if s == nil || !s.Nodes[0].Serving {
-		return c
+// checkFamilies sets Error if the session, which is left to the speaker, is up but cannot announce all VIPs.
+func (r *routerSession) checkFamilies(vips []netip.Addr) {
+	for _, vip := range vips {
+		if r.Up && !r.speaker.carries(vip) {
+			r.Error = "the session of the speaker lacks the family of an address: " +
+				"set spec.dualStackAddressFamily of the BGPPeer"
+		}
 	}
-	for _, r := range s.Routers {
-		c.Addresses, c.Routers = s.Addresses, append(c.Routers, r.Addr)
-	}
-	return c
 }

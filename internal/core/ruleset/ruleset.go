@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ruleset decides what the kernel of a node does beside kube-proxy. All of it needs NET_ADMIN.
+// Package ruleset decides which packet rules a node needs beside those of kube-proxy. All of them need NET_ADMIN.
 //
-//		announce.Plan --Ask--> Asked --+
-//		core/election ------> Parts --+--Want--> Wanted --> nftables, policy routing
-//		the node's links --------------+
+//	announce.Plan --NewInputs--> Inputs --+
+//	core/election -------------> Roles ---+--Plan--> Desired --> nftables, policy routing
+//	the node's interfaces ----------------+
 //
-//	  - Relay: a node passes the packets of connections that it does not know to the former owner of their address.
-//	  - Return path: replies for an address go to the gateway that its advertisement names.
-//	  - Egress: connections of Pods leave the owner with the address of their Service.
-//	  - Waking: see Waker.
+// The rules serve four features:
+//
+//   - Connection draining: a node forwards the packets of connections that it does not know to the previous owner of
+//     their VIP.
+//   - Symmetric routing: replies from a VIP go to the gateway that its advertisement names.
+//   - Egress: connections of Pods leave the owner with the VIP of their Service as their source (SNAT).
+//   - Resetting stale connections after a failover: see ResetPolicy.
 package ruleset
 
 import (
@@ -17,207 +20,172 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// A node can use MaxGateways gateways. Each one has a mark from FirstMark on. The bits outside MarkMask stay as they are: CNIs and
-// kube-proxy use them.
+// Packet marks select the routing table of a gateway.
 const (
+	// MaxGateways is how many gateways a node can use.
 	MaxGateways = 32
-	FirstMark   = 0x1020
-	MarkMask    = 0x103f
+	// FirstMark is the mark of the first gateway. The others follow it.
+	FirstMark = 0x1020
+	// MarkMask has the bits of a mark that Herald sets. The others stay as they are: CNIs and kube-proxy use them.
+	MarkMask = 0x103f
 )
 
-// Inputs is what the objects of the cluster ask of one node.
-type Inputs struct {
-	// ResetConnections are the addresses whose clients are woken.
-	ResetConnections map[netip.Addr]bool
-	// Egress has the Pods of this node that call out with each address.
-	Egress map[netip.Addr][]netip.Addr
-	// ReturnPaths are the addresses that have a gateway.
-	ReturnPaths []ReturnPath
-	// Nodes are the addresses of all nodes. Inside has these, and the networks of the Pods. Both are sorted.
-	Nodes  []netip.Addr
-	Inside []netip.Prefix // none is within another one
-}
-
-// ReturnPath is an address with the advertisement that names its gateway.
-type ReturnPath struct {
-	Address netip.Addr
-	By      *model.L2Advertisement
-}
-
-// NewInputs finds what a plan asks of its node. cluster are networks of the cluster that the Nodes do not name.
-func NewInputs(s *model.Snapshot, plan *announce.Result, cluster []netip.Prefix) *Inputs {
-	a := &Inputs{ResetConnections: map[netip.Addr]bool{}, Egress: map[netip.Addr][]netip.Addr{}}
-	inside, self := slices.Clone(cluster), &model.Node{}
-	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		if a.Nodes, inside = append(a.Nodes, n.Addresses...), append(inside, n.PodCIDRs...); n.Name == plan.Self {
-			self = n
-		}
-	}
-	slices.SortFunc(a.Nodes, netip.Addr.Compare)
-	a.Nodes = slices.Compact(a.Nodes)
-	for _, ip := range a.Nodes {
-		inside = append(inside, netip.PrefixFrom(ip, ip.BitLen()))
-	}
-	a.Inside = outermost(inside)
-	for i := range s.Services {
-		svc := &s.Services[i]
-		for _, ip := range svc.Assigned {
-			if ad := plan.ReturnPath(svc.Key, ip, self); ad != nil {
-				a.ReturnPaths = append(a.ReturnPaths, ReturnPath{ip, ad})
-			}
-			if svc.Rules == nil {
-				continue
-			}
-			if svc.Rules.ResetConnections {
-				a.ResetConnections[ip] = true
-			}
-			for _, pod := range svc.Rules.LocalPodIPs {
-				if pod.Is4() == ip.Is4() && s.HasEgress(svc) {
-					a.Egress[ip] = append(a.Egress[ip], pod)
-				}
-			}
-		}
-	}
-	return a
-}
-
-func outermost(all []netip.Prefix) (out []netip.Prefix) {
-	for i := range all {
-		all[i] = all[i].Masked()
-	}
-	slices.SortFunc(all, netip.Prefix.Compare)
-	for _, p := range all {
-		if len(out) == 0 || !out[len(out)-1].Overlaps(p) {
-			out = append(out, p)
-		}
-	}
-	return out
-}
-
-// IsInside reports whether an address is that of a node or a Pod.
-func (a *Inputs) IsInside(ip netip.Addr) bool {
-	i, found := slices.BinarySearchFunc(a.Inside, ip, func(p netip.Prefix, ip netip.Addr) int { return p.Addr().Compare(ip) })
-	return found || i > 0 && a.Inside[i-1].Contains(ip)
-}
-
-// Interface is an interface of this node that is up.
+// Interface is a network interface of this node that is up.
 type Interface struct {
 	Name  string
 	Index int
+	// Addrs are the IPs of the node on it, with the lengths of their subnets.
 	Addrs []netip.Prefix
 }
 
-func (l *Interface) has(ip netip.Addr) bool {
-	return ip.IsGlobalUnicast() && slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return p.Contains(ip) })
+// onSubnet reports whether an IP is a global one in a subnet of the interface.
+func (i *Interface) onSubnet(ip netip.Addr) bool {
+	return ip.IsGlobalUnicast() && slices.ContainsFunc(i.Addrs, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// Desired is the whole state of the kernel.
+// Desired is all that the kernel of a node should do.
 type Desired struct {
-	// Strays take the place of Relays and Reset for packets that no other node has passed on.
-	Relays, Strays []Forward
-	Gateways       []Gateway
-	Egress         []Egress
-	// Woken are the addresses whose clients this node may wake. It resets the connections to Reset that it does not know:
-	// kube-proxy might send their packets to a Pod that has died with its node, or drop them because the node has no Pod.
-	Woken, Reset []netip.Addr
-	// Last are the addresses whose last former owner this node is. It must not route a packet back that kube-proxy does not take.
-	Last []netip.Addr
-	// Nodes and Inside are those of Asked, if there is any Egress.
+	// ToPreviousOwner forwards the packets of unknown connections along the chain of previous owners.
+	ToPreviousOwner []Forward
+	// ToOwner forwards such packets to the current owner instead, if they come straight from a client with a stale ARP
+	// entry. It takes precedence over ToPreviousOwner and Reset.
+	ToOwner  []Forward
+	Gateways []Gateway
+	Egress   []Egress
+	// Tickle are the VIPs from which this node may send tickle ACKs. Those packets must bypass connection tracking.
+	Tickle []netip.Addr
+	// Reset are the VIPs for which this node resets unknown connections. kube-proxy might send their packets to a Pod
+	// that has died with its node, or drop them because this node has no Pod.
+	Reset []netip.Addr
+	// ChainEnd are the VIPs for which this node is the last in the chain of previous owners. It must not route a
+	// forwarded packet back if kube-proxy does not take it.
+	ChainEnd []netip.Addr
+	// Nodes and Inside are those of Inputs. They are empty unless there is any Egress.
 	Nodes  []netip.Addr
 	Inside []netip.Prefix
 }
 
-// Forward passes packets for some addresses to another node.
+// Forward passes packets for some VIPs to another node.
 type Forward struct {
-	To        Hop
-	Addresses []netip.Addr
+	To   Hop
+	VIPs []netip.Addr
 }
 
-// Gateway takes the place of the default route for the connections of some addresses, and for new connections of some Pods.
+// Gateway takes the place of the default route for some traffic.
 type Gateway struct {
-	To              Hop
-	Mark            uint32
-	Addresses, Pods []netip.Addr
+	To Hop
+	// Mark is the packet mark that selects the gateway's routing table.
+	Mark uint32
+	// VIPs are those whose connections use the gateway.
+	VIPs []netip.Addr
+	// Pods are the IPs of the Pods whose new egress connections use the gateway.
+	Pods []netip.Addr
 }
 
-// Egress gives an address to the connections of some Pods that leave the cluster by some links.
+// Egress makes a VIP the source IP of the connections that some Pods open to the outside of the cluster.
 type Egress struct {
-	Address netip.Addr
-	Pods    []netip.Addr
-	Links   []int
+	VIP  netip.Addr
+	Pods []netip.Addr
+	// Interfaces are the indexes of the interfaces on which the VIP is announced. Only traffic that leaves by one of
+	// them is translated.
+	Interfaces []int
 }
 
-// Plan returns the rules of a node, and what it cannot do; empty: nothing.
-func Plan(a *Inputs, parts []Role, links []Interface) (w Desired, problem string) {
-	owned, pods := map[netip.Addr]bool{}, map[netip.Addr][]netip.Addr{}
-	for _, p := range parts {
-		if owned[p.VIP] = p.Owner; a.ResetConnections[p.VIP] {
-			w.Woken = append(w.Woken, p.VIP)
-		}
-		if p.Head.Addr.IsValid() {
-			relay(&w.Strays, p.Head, p.VIP)
-		}
-		if p.Next.Addr.IsValid() {
-			relay(&w.Relays, p.Next, p.VIP)
-		} else if a.ResetConnections[p.VIP] || !p.Owner {
-			w.Reset = append(w.Reset, p.VIP)
-		}
-		if !p.Owner && !p.Next.Addr.IsValid() {
-			w.Last = append(w.Last, p.VIP)
-		}
-		if len(p.Interfaces) > 0 && len(a.Egress[p.VIP]) > 0 {
-			pods[p.VIP], w.Nodes, w.Inside = a.Egress[p.VIP], a.Nodes, a.Inside
-			w.Egress = append(w.Egress, Egress{p.VIP, pods[p.VIP], p.Interfaces})
+// Plan returns the rules of a node. problem describes, for people, a rule that the node cannot have; it is empty if
+// there is none.
+func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem string) {
+	owned := map[netip.Addr]bool{}
+	egressPods := map[netip.Addr][]netip.Addr{}
+	for _, role := range roles {
+		owned[role.VIP] = role.Owner
+		d.addRole(role, in.ResetConnections[role.VIP])
+		if pods := in.Egress[role.VIP]; len(pods) > 0 && len(role.Interfaces) > 0 {
+			egressPods[role.VIP] = pods
+			d.Egress = append(d.Egress, Egress{VIP: role.VIP, Pods: pods, Interfaces: role.Interfaces})
 		}
 	}
-	for _, r := range a.ReturnPaths { // on all nodes, so a fail-over need not wait for a rule
-		to := r.hop(links)
-		same := func(g Gateway) bool { return g.To == to }
-		switch {
-		case to.Interface != 0 && (len(w.Gateways) < MaxGateways || slices.ContainsFunc(w.Gateways, same)):
-			g := entry(&w.Gateways, Gateway{To: to, Mark: FirstMark + uint32(len(w.Gateways))}, same)
-			g.Addresses, g.Pods = append(g.Addresses, r.Address), append(g.Pods, pods[r.Address]...)
-		case !owned[r.Address]:
-		case to.Interface == 0:
-			problem = fmt.Sprintf("no interface is in the network of the gateway %s: correct L2Advertisement %s, or name the interface there", to.Addr, r.By.Name)
-		default:
-			problem = fmt.Sprintf("the gateway %s of L2Advertisement %s is not used: a node can use %d gateways", to.Addr, r.By.Name, MaxGateways)
+	if len(d.Egress) > 0 {
+		d.Nodes = in.Nodes
+		d.Inside = in.Inside
+	}
+	// All nodes have the gateways, so that a failover need not wait for a rule. Only the owner reports a problem.
+	for _, path := range in.ReturnPaths {
+		err := d.addReturnPath(path, egressPods[path.VIP], interfaces)
+		if err != nil && owned[path.VIP] {
+			problem = err.Error()
 		}
 	}
-	return w, problem
+	return d, problem
 }
 
-func relay(list *[]Forward, to Hop, ip netip.Addr) {
-	r := entry(list, Forward{To: to}, func(r Forward) bool { return r.To == to })
-	r.Addresses = append(r.Addresses, ip)
-}
-
-// entry finds an element of a list, or adds it.
-func entry[T any](list *[]T, fresh T, is func(T) bool) *T {
-	if i := slices.IndexFunc(*list, is); i >= 0 {
-		return &(*list)[i]
+// addRole adds the rules that drain and reset the connections of one VIP.
+func (d *Desired) addRole(role Role, resetConnections bool) {
+	if resetConnections {
+		d.Tickle = append(d.Tickle, role.VIP)
 	}
-	*list = append(*list, fresh)
-	return &(*list)[len(*list)-1]
+	if role.Head.Addr.IsValid() {
+		d.ToOwner = addForward(d.ToOwner, role.Head, role.VIP)
+	}
+	if role.Next.Addr.IsValid() {
+		d.ToPreviousOwner = addForward(d.ToPreviousOwner, role.Next, role.VIP)
+		return
+	}
+	if resetConnections || !role.Owner {
+		d.Reset = append(d.Reset, role.VIP)
+	}
+	if !role.Owner {
+		d.ChainEnd = append(d.ChainEnd, role.VIP)
+	}
 }
 
-// hop finds the link of the gateway; 0: there is none. A link-local gateway is on the link of the address.
-func (r ReturnPath) hop(links []Interface) Hop {
-	to := Hop{Addr: r.By.Gateways[model.FamilyOf(r.Address)]}
-	for _, fits := range []func(Interface) bool{
-		func(l Interface) bool { return l.has(to.Addr) },
-		func(l Interface) bool { return slices.Contains(r.By.Interfaces, l.Name) },
-		func(l Interface) bool { return to.Addr.IsLinkLocalUnicast() && l.has(r.Address) },
-	} {
-		if i := slices.IndexFunc(links, fits); i >= 0 {
-			to.Interface = links[i].Index
-			break
+// addForward adds a VIP to the Forward for a hop, which it creates if necessary.
+func addForward(forwards []Forward, to Hop, vip netip.Addr) []Forward {
+	i := slices.IndexFunc(forwards, func(f Forward) bool { return f.To == to })
+	if i < 0 {
+		return append(forwards, Forward{To: to, VIPs: []netip.Addr{vip}})
+	}
+	forwards[i].VIPs = append(forwards[i].VIPs, vip)
+	return forwards
+}
+
+// addReturnPath adds a VIP and its egress Pods to their Gateway, which it creates if necessary.
+func (d *Desired) addReturnPath(path ReturnPath, pods []netip.Addr, interfaces []Interface) error {
+	to := path.gateway(interfaces)
+	if to.Interface == 0 {
+		return fmt.Errorf("no interface is in the subnet of the gateway %s: "+
+			"correct L2Advertisement %s, or name the interface there", to.Addr, path.Advertisement.Name)
+	}
+	i := slices.IndexFunc(d.Gateways, func(g Gateway) bool { return g.To == to })
+	if i < 0 {
+		if len(d.Gateways) >= MaxGateways {
+			return fmt.Errorf("the gateway %s of L2Advertisement %s is not used: a node can use %d gateways",
+				to.Addr, path.Advertisement.Name, MaxGateways)
+		}
+		i = len(d.Gateways)
+		d.Gateways = append(d.Gateways, Gateway{To: to, Mark: FirstMark + uint32(i)})
+	}
+	gateway := &d.Gateways[i]
+	gateway.VIPs = append(gateway.VIPs, path.VIP)
+	gateway.Pods = append(gateway.Pods, pods...)
+	return nil
+}
+
+// gateway returns the gateway with the interface that leads to it. The interface is 0 if there is none.
+func (r ReturnPath) gateway(interfaces []Interface) Hop {
+	gateway := r.Advertisement.Gateways[model.FamilyOf(r.VIP)]
+	byPreference := []func(Interface) bool{
+		func(i Interface) bool { return i.onSubnet(gateway) },
+		func(i Interface) bool { return slices.Contains(r.Advertisement.Interfaces, i.Name) },
+		// A link-local gateway is on the L2 segment of the VIP.
+		func(i Interface) bool { return gateway.IsLinkLocalUnicast() && i.onSubnet(r.VIP) },
+	}
+	for _, matches := range byPreference {
+		if i := slices.IndexFunc(interfaces, matches); i >= 0 {
+			return Hop{Interface: interfaces[i].Index, Addr: gateway}
 		}
 	}
-	return to
+	return Hop{Addr: gateway}
 }

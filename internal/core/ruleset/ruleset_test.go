@@ -17,19 +17,26 @@ import (
 
 var (
 	addr, prefix = netip.MustParseAddr, netip.MustParsePrefix
-	equal        = cmp.Options{cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}, netip.AddrPort{}), cmpopts.EquateEmpty()}
+	equal        = cmp.Options{
+		cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}, netip.AddrPort{}),
+		cmpopts.EquateEmpty(),
+	}
 
 	first, second, pod = addr("203.0.113.128"), addr("203.0.113.129"), addr("10.244.1.5")
-	links              = []ruleset.Interface{
+	interfaces         = []ruleset.Interface{
 		{Name: "eth0", Index: 1, Addrs: []netip.Prefix{prefix("192.0.2.11/24"), prefix("fe80::1/64")}},
-		{Name: "pub0", Index: 2, Addrs: []netip.Prefix{prefix("203.0.113.11/24"), prefix("2001:db8::11/64"), prefix("fe80::2/64")}},
+		{
+			Name:  "pub0",
+			Index: 2,
+			Addrs: []netip.Prefix{prefix("203.0.113.11/24"), prefix("2001:db8::11/64"), prefix("fe80::2/64")},
+		},
 		{Name: "bare0", Index: 3},
 	}
 )
 
 func list(all ...netip.Addr) []netip.Addr { return all }
 
-func TestAsk(t *testing.T) {
+func TestNewInputs(t *testing.T) {
 	t.Parallel()
 	service := func(name string, local bool, assigned ...netip.Addr) model.Service {
 		return model.Service{
@@ -48,24 +55,51 @@ func TestAsk(t *testing.T) {
 		},
 		L2Advertisements: []model.L2Advertisement{
 			{Name: "all", Scope: model.Scope{AllPools: true}},
-			{Name: "public", Scope: model.Scope{Pools: []string{"public"}}, Gateways: [2]netip.Addr{addr("203.0.113.1")}},
+			{
+				Name:     "public",
+				Scope:    model.Scope{Pools: []string{"public"}},
+				Gateways: [2]netip.Addr{addr("203.0.113.1")},
+			},
 		},
 		Services: []model.Service{
-			service("not-allowed", true, addr("192.0.2.128")), service("not-local", false, second.Next()), service("a", true, first), service("b", true, second),
+			service(
+				"not-allowed",
+				true,
+				addr("192.0.2.128"),
+			), service("not-local", false, second.Next()), service("a", true, first), service("b", true, second),
 		},
 	}
-	plan, public := announce.Plan(s, "n1"), &s.L2Advertisements[1]
+	plan := announce.Plan(s, "n1")
+	public := &s.L2Advertisements[1]
 	got := ruleset.NewInputs(s, &plan, []netip.Prefix{prefix("10.244.0.1/16")})
 	want := &ruleset.Inputs{
-		ResetConnections: map[netip.Addr]bool{second.Next(): true}, Egress: map[netip.Addr][]netip.Addr{first: {pod}, second: {pod}},
-		ReturnPaths: []ruleset.ReturnPath{{second.Next(), public}, {first, public}, {second, public}},
-		Nodes:       list(addr("192.0.2.11"), addr("192.0.2.12")),
-		Inside:      []netip.Prefix{prefix("10.244.0.0/16"), prefix("10.245.2.0/24"), prefix("192.0.2.11/32"), prefix("192.0.2.12/32")},
+		ResetConnections: map[netip.Addr]bool{
+			second.Next(): true,
+		}, Egress: map[netip.Addr][]netip.Addr{first: {pod}, second: {pod}},
+		ReturnPaths: []ruleset.ReturnPath{
+			{VIP: second.Next(), Advertisement: public},
+			{VIP: first, Advertisement: public},
+			{VIP: second, Advertisement: public},
+		},
+		Nodes: list(addr("192.0.2.11"), addr("192.0.2.12")),
+		Inside: []netip.Prefix{
+			prefix("10.244.0.0/16"),
+			prefix("10.245.2.0/24"),
+			prefix("192.0.2.11/32"),
+			prefix("192.0.2.12/32"),
+		},
 	}
 	if diff := cmp.Diff(want, got, equal); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	for ip, want := range map[string]bool{"10.0.0.1": false, "10.244.9.9": true, "10.245.3.0": false, "192.0.2.12": true, "192.0.2.13": false, "::1": false} {
+	for ip, want := range map[string]bool{
+		"10.0.0.1":   false,
+		"10.244.9.9": true,
+		"10.245.3.0": false,
+		"192.0.2.12": true,
+		"192.0.2.13": false,
+		"::1":        false,
+	} {
 		if got.IsInside(addr(ip)) != want {
 			t.Errorf("%s is inside: want %v", ip, want)
 		}
@@ -75,50 +109,83 @@ func TestAsk(t *testing.T) {
 func via(ip netip.Addr, gateway string, interfaces ...string) []ruleset.ReturnPath {
 	ad := &model.L2Advertisement{Name: "public", Interfaces: interfaces}
 	ad.Gateways[model.FamilyOf(ip)] = addr(gateway)
-	return []ruleset.ReturnPath{{ip, ad}}
+	return []ruleset.ReturnPath{{VIP: ip, Advertisement: ad}}
 }
 
-func TestWant(t *testing.T) {
+func TestPlan(t *testing.T) {
 	t.Parallel()
-	former, owned, six := ruleset.Hop{Interface: 2, Addr: addr("203.0.113.12")}, []ruleset.Role{{VIP: first, Owner: true, Interfaces: []int{2}}}, addr("2001:db8::80")
+	previous := ruleset.Hop{Interface: 2, Addr: addr("203.0.113.12")}
+	owned := []ruleset.Role{{VIP: first, Owner: true, Interfaces: []int{2}}}
+	six := addr("2001:db8::80")
 	egress := map[netip.Addr][]netip.Addr{first: {pod}}
-	gateway := func(link int, to string, ip netip.Addr, pods ...netip.Addr) []ruleset.Gateway {
-		return []ruleset.Gateway{{To: ruleset.Hop{Interface: link, Addr: addr(to)}, Mark: ruleset.FirstMark, Addresses: list(ip), Pods: pods}}
+	gateway := func(iface int, to string, ip netip.Addr, pods ...netip.Addr) []ruleset.Gateway {
+		return []ruleset.Gateway{
+			{To: ruleset.Hop{Interface: iface, Addr: addr(to)}, Mark: ruleset.FirstMark, VIPs: list(ip), Pods: pods},
+		}
 	}
 	for name, tc := range map[string]struct {
-		asked   ruleset.Inputs
-		parts   []ruleset.Role
+		inputs  ruleset.Inputs
+		roles   []ruleset.Role
 		want    ruleset.Desired
 		problem string
 	}{
-		"an owner has no rules": {parts: owned},
-		"one relay for each former owner": {
-			parts: []ruleset.Role{{VIP: first, Next: former}, {VIP: second, Next: former}},
-			want:  ruleset.Desired{Relays: []ruleset.Forward{{former, list(first, second)}}},
+		"an owner has no rules": {roles: owned},
+		"one Forward for each previous owner": {
+			roles: []ruleset.Role{{VIP: first, Next: previous}, {VIP: second, Next: previous}},
+			want:  ruleset.Desired{ToPreviousOwner: []ruleset.Forward{{To: previous, VIPs: list(first, second)}}},
 		},
-		"a former owner also passes packets to the owner": {
-			parts: []ruleset.Role{{VIP: first, Head: former}},
-			want:  ruleset.Desired{Strays: []ruleset.Forward{{former, list(first)}}, Reset: list(first), Last: list(first)},
+		"a previous owner also passes packets to the owner": {
+			roles: []ruleset.Role{{VIP: first, Head: previous}},
+			want: ruleset.Desired{
+				ToOwner:  []ruleset.Forward{{To: previous, VIPs: list(first)}},
+				Reset:    list(first),
+				ChainEnd: list(first),
+			},
 		},
 		"only the last of a chain resets": {
-			asked: ruleset.Inputs{ResetConnections: map[netip.Addr]bool{first: true, second: true}}, parts: []ruleset.Role{{VIP: first, Next: former}, {VIP: second}},
-			want: ruleset.Desired{Relays: []ruleset.Forward{{former, list(first)}}, Woken: list(first, second), Reset: list(second), Last: list(second)},
+			inputs: ruleset.Inputs{ResetConnections: map[netip.Addr]bool{first: true, second: true}},
+			roles:  []ruleset.Role{{VIP: first, Next: previous}, {VIP: second}},
+			want: ruleset.Desired{
+				ToPreviousOwner: []ruleset.Forward{{To: previous, VIPs: list(first)}},
+				Tickle:          list(first, second),
+				Reset:           list(second),
+				ChainEnd:        list(second),
+			},
 		},
-		"no egress with an address that is not announced": {asked: ruleset.Inputs{Egress: egress}, parts: []ruleset.Role{{VIP: first, Owner: true}}},
+		"no egress with a VIP that is not announced": {
+			inputs: ruleset.Inputs{Egress: egress},
+			roles:  []ruleset.Role{{VIP: first, Owner: true}},
+		},
 		"egress through a gateway": {
-			asked: ruleset.Inputs{Egress: egress, ReturnPaths: via(first, "203.0.113.1")}, parts: owned,
-			want: ruleset.Desired{Egress: []ruleset.Egress{{first, list(pod), []int{2}}}, Gateways: gateway(2, "203.0.113.1", first, pod)},
+			inputs: ruleset.Inputs{Egress: egress, ReturnPaths: via(first, "203.0.113.1")},
+			roles:  owned,
+			want: ruleset.Desired{
+				Egress:   []ruleset.Egress{{VIP: first, Pods: list(pod), Interfaces: []int{2}}},
+				Gateways: gateway(2, "203.0.113.1", first, pod),
+			},
 		},
 		"other nodes have the gateway, but not for their Pods": {
-			asked: ruleset.Inputs{Egress: egress, ReturnPaths: via(first, "203.0.113.1")}, want: ruleset.Desired{Gateways: gateway(2, "203.0.113.1", first)},
+			inputs: ruleset.Inputs{Egress: egress, ReturnPaths: via(first, "203.0.113.1")},
+			want:   ruleset.Desired{Gateways: gateway(2, "203.0.113.1", first)},
 		},
-		"a link-local gateway":      {asked: ruleset.Inputs{ReturnPaths: via(six, "fe80::9")}, want: ruleset.Desired{Gateways: gateway(2, "fe80::9", six)}},
-		"a link without an address": {asked: ruleset.Inputs{ReturnPaths: via(first, "198.51.100.1", "bare0")}, want: ruleset.Desired{Gateways: gateway(3, "198.51.100.1", first)}},
-		"a gateway on no link":      {asked: ruleset.Inputs{ReturnPaths: via(first, "198.51.100.1")}, parts: owned, problem: "no interface is in the network of the gateway 198.51.100.1"},
-		"concerns only the owner":   {asked: ruleset.Inputs{ReturnPaths: via(first, "198.51.100.1")}},
+		"a link-local gateway": {
+			inputs: ruleset.Inputs{ReturnPaths: via(six, "fe80::9")},
+			want:   ruleset.Desired{Gateways: gateway(2, "fe80::9", six)},
+		},
+		"an interface without an IP": {
+			inputs: ruleset.Inputs{ReturnPaths: via(first, "198.51.100.1", "bare0")},
+			want:   ruleset.Desired{Gateways: gateway(3, "198.51.100.1", first)},
+		},
+		"a gateway on no interface": {
+			inputs:  ruleset.Inputs{ReturnPaths: via(first, "198.51.100.1")},
+			roles:   owned,
+			problem: "no interface is in the subnet of the gateway 198.51.100.1",
+		},
+		"concerns only the owner": {inputs: ruleset.Inputs{ReturnPaths: via(first, "198.51.100.1")}},
 	} {
-		got, problem := ruleset.Plan(&tc.asked, tc.parts, links)
-		if diff := cmp.Diff(tc.want, got, equal); diff != "" || (problem == "") != (tc.problem == "") || !strings.Contains(problem, tc.problem) {
+		got, problem := ruleset.Plan(&tc.inputs, tc.roles, interfaces)
+		rightProblem := (problem == "") == (tc.problem == "") && strings.Contains(problem, tc.problem)
+		if diff := cmp.Diff(tc.want, got, equal); diff != "" || !rightProblem {
 			t.Errorf("%s: problem %q (-want +got):\n%s", name, problem, diff)
 		}
 	}
@@ -126,11 +193,14 @@ func TestWant(t *testing.T) {
 
 func TestTooManyGateways(t *testing.T) {
 	t.Parallel()
-	var asked ruleset.Inputs
-	for ip := addr("203.0.113.1"); len(asked.ReturnPaths) <= ruleset.MaxGateways; ip = ip.Next() {
-		asked.ReturnPaths = append(asked.ReturnPaths, via(first, ip.String())...)
+	var inputs ruleset.Inputs
+	for ip := addr("203.0.113.1"); len(inputs.ReturnPaths) <= ruleset.MaxGateways; ip = ip.Next() {
+		inputs.ReturnPaths = append(inputs.ReturnPaths, via(first, ip.String())...)
 	}
-	if got, problem := ruleset.Plan(&asked, []ruleset.Role{{VIP: first, Owner: true}}, links); len(got.Gateways) != ruleset.MaxGateways || problem == "" {
+	if got, problem := ruleset.Plan(&inputs, []ruleset.Role{{VIP: first, Owner: true}}, interfaces); len(
+		got.Gateways,
+	) != ruleset.MaxGateways ||
+		problem == "" {
 		t.Errorf("%d gateways, and the problem %q", len(got.Gateways), problem)
 	}
 }

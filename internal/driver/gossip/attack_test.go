@@ -60,6 +60,6 @@ func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
 		t.Logf("the attack takes %d MB", more)
 	}
 	b := run(t, "b")
-	b.want(a)
+	b.setPeers(a)
 	b.await(t, "+a")
 }

@@ -16,63 +16,77 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
-	"golang.org/x/sync/errgroup"
 
+	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/latest"
 )
 
-// backlog bounds the events that wait for the consumer. Messages may use half of it.
-const backlog = 8192
+// eventBacklog bounds the events that wait for the consumer. Messages may use half of it, so that there is always
+// room for changes of membership.
+const eventBacklog = 8192
 
-// Driver is one member. All methods may be called from any goroutine, and none but Run blocks.
+// Driver is one member of the group of speakers. Its methods are safe for concurrent use, and only Run blocks.
 type Driver struct {
-	cfg       Config
-	transport *transport
-	events    chan Event
-	renewed   latest.Signal // there are other peers
+	cfg          Config
+	transport    *transport
+	events       chan Event
+	peersChanged latest.Signal
 
-	// mu guards the rest. memberlist calls the driver with its own locks held, so it must not be called with this one held.
+	// These belong to the goroutine that reads datagrams. A speaker of another version sends the same kind of message
+	// many times a second, so they keep the log from repeating itself.
+	decoder           *Decoder
+	lastDecodeError   string
+	loggedUnknownType bool
+
+	// mu guards the rest, and serializes transport.send. memberlist calls the driver with its own locks held, so it
+	// must not be called with this one held.
 	mu      sync.Mutex
-	peers   map[model.NodeName]netip.AddrPort
-	members map[model.NodeName]netip.AddrPort
+	peers   map[model.NodeName]netip.AddrPort // from SetPeers
+	members map[model.NodeName]netip.AddrPort // the speakers that memberlist takes to be alive
 }
 
-// New opens the sockets, which Run closes. It refuses to do without a secret.
+// New opens the sockets, which Run closes. It returns an error if there is no secret.
 func New(cfg Config) (*Driver, error) {
 	if len(cfg.Secret) == 0 {
-		return nil, errors.New("gossip: refuse to run without a secret: anybody on the network could take over addresses")
+		return nil, errors.New(
+			"gossip: refuse to run without a secret: anybody on the network could take over addresses")
 	}
 	t, err := newTransport(cfg.Bind, cfg.Secret)
 	if err != nil {
 		return nil, fmt.Errorf("start gossip on %s: %w", cfg.Bind, err)
 	}
-	return &Driver{cfg: cfg, transport: t, events: make(chan Event, backlog), renewed: latest.NewSignal(), members: map[model.NodeName]netip.AddrPort{}}, nil
+	return &Driver{
+		cfg:          cfg,
+		transport:    t,
+		events:       make(chan Event, eventBacklog),
+		peersChanged: latest.NewSignal(),
+		decoder:      NewDecoder(),
+		members:      map[model.NodeName]netip.AddrPort{},
+	}, nil
 }
 
 // Addr returns where the driver listens.
 func (d *Driver) Addr() netip.AddrPort { return d.transport.addr }
 
-// Run takes part in gossip from the first SetPeers until ctx ends, then says goodbye. It may be called once.
+// Run receives messages until ctx ends. It starts memberlist at the first SetPeers, and leaves the group at the end.
+// It may be called once.
 func (d *Driver) Run(ctx context.Context) error {
-	d.transport.start(func(data []byte) {
-		if len(d.events) < backlog/2 { // the next heartbeat repairs what is dropped
-			d.tell(Event{Data: data})
-		}
-	})
+	d.transport.start(d.receive)
 	select {
 	case <-ctx.Done():
 		return d.transport.Shutdown()
-	case <-d.renewed:
+	case <-d.peersChanged:
 	}
 	d.mu.Lock()
 	peers := len(d.peers)
 	d.mu.Unlock()
-	list, err := memberlist.Create(d.config(peers))
+	list, err := memberlist.Create(d.memberlistConfig(peers))
 	if err != nil {
 		return fmt.Errorf("start gossip on %s: %w", d.Addr(), err)
 	}
-	d.join(ctx, list)
+	d.keepJoining(ctx, list)
 	if err := list.Leave(leaveTimeout); err != nil {
 		d.cfg.Logger.Debug("leave gossip", "error", err)
 	}
@@ -85,91 +99,132 @@ func (d *Driver) SetPeers(peers map[model.NodeName]netip.AddrPort) {
 	defer d.mu.Unlock()
 	if d.peers == nil || !maps.Equal(d.peers, peers) {
 		d.peers = peers
-		d.renewed.Notify()
+		d.peersChanged.Notify()
 	}
 }
 
-// Send sends a message to the speaker of a node at once, or not at all. The address of its Pod counts before that in memberlist,
-// which refuses a new address until it has found the old one dead.
-func (d *Driver) Send(to model.NodeName, message []byte) {
+// Send sends a message to the speakers of some nodes at once, or drops it. It encodes and signs the message once,
+// however many they are, and keeps no reference to it.
+func (d *Driver) Send(to []model.NodeName, msg *replication.Message) {
+	for _, payload := range EncodeMessage(msg) {
+		d.send(payload, to...)
+	}
+}
+
+// SendReport sends a page of connections to the speaker of a node at once, or drops it.
+func (d *Driver) SendReport(to model.NodeName, report *connreset.Report) {
+	d.send(encodeReport(report), to)
+}
+
+// send sends one datagram to each node whose address is known. The address from SetPeers takes precedence, because
+// memberlist refuses a new address of a member until it has found the old one dead.
+func (d *Driver) send(payload []byte, to ...model.NodeName) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	addr := d.peers[to]
-	if !addr.IsValid() {
-		addr = d.members[to]
-	}
-	if addr.IsValid() {
-		d.transport.send(message, addr)
+	datagram := d.transport.signer.sign(payload)
+	for _, node := range to {
+		addr := d.peers[node]
+		if !addr.IsValid() {
+			addr = d.members[node]
+		}
+		if addr.IsValid() {
+			d.transport.send(datagram, addr)
+		}
 	}
 }
 
-// Events is where news arrive.
+// Events is where messages and changes of membership arrive. It has one reader.
 func (d *Driver) Events() <-chan Event { return d.events }
 
-func (d *Driver) tell(e Event) {
+// receive turns the payload of an authentic datagram into an Event.
+func (d *Driver) receive(payload []byte) {
+	if len(d.events) >= eventBacklog/2 {
+		return // anti-entropy makes up for what is dropped
+	}
+	event, err := d.decoder.Decode(payload)
+	switch {
+	case err == nil:
+		d.emit(event)
+	case errors.Is(err, ErrUnknownType):
+		if !d.loggedUnknownType {
+			d.loggedUnknownType = true
+			d.cfg.Logger.Info("ignoring messages of an unknown type: another speaker runs another version of Herald")
+		}
+	case err.Error() != d.lastDecodeError:
+		d.lastDecodeError = err.Error()
+		d.cfg.Logger.Warn("message from another speaker not understood", "error", err)
+	}
+}
+
+// emit queues an event without blocking.
+func (d *Driver) emit(e Event) {
 	select {
 	case d.events <- e:
 	default: // the consumer has ended
 	}
 }
 
-// join tries to join a few of the peers that are no members, again and again, until ctx ends.
-func (d *Driver) join(ctx context.Context, list *memberlist.Memberlist) {
-	for pause := joinFirst; ctx.Err() == nil; pause = min(2*pause, joinMax) {
-		var g errgroup.Group
-		strangers := slices.Collect(maps.Values(d.strangers())) // in random order; the first member tells of the others
-		for _, addr := range strangers[:min(len(strangers), joinParallel)] {
-			g.Go(func() error {
+// keepJoining tries to join a few of the peers that are not members, with exponential backoff, until ctx ends.
+func (d *Driver) keepJoining(ctx context.Context, list *memberlist.Memberlist) {
+	for pause := firstJoinPause; ctx.Err() == nil; pause = min(2*pause, maxJoinPause) {
+		// They are in random order. One success is enough: that member knows the others.
+		targets := slices.Collect(maps.Values(d.joinTargets()))
+		var joins sync.WaitGroup
+		for _, addr := range targets[:min(len(targets), parallelJoins)] {
+			joins.Go(func() {
 				_, _ = list.Join([]string{addr.String()}) // memberlist logs the error
-				return nil
 			})
 		}
-		_ = g.Wait()
+		joins.Wait()
 		select {
 		case <-ctx.Done():
-		case <-d.renewed:
-			pause = joinFirst / 2
+		case <-d.peersChanged:
+			pause = firstJoinPause / 2 // the loop doubles it
 		case <-time.After(pause/2 + rand.N(pause)):
 		}
 	}
 }
 
-// strangers returns the peers that are no members at their addresses. If they are few among many, it mostly returns none: all
-// speakers have the same strangers, and a few tries are enough for each.
-func (d *Driver) strangers() map[model.NodeName]netip.AddrPort {
+// joinTargets returns the peers that are not members at their addresses. If they are few among many, it mostly
+// returns none: all speakers miss the same peers, and it is enough if about joinersPerPeer of them try.
+func (d *Driver) joinTargets() map[model.NodeName]netip.AddrPort {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	out := maps.Clone(d.peers)
-	maps.DeleteFunc(out, func(name model.NodeName, addr netip.AddrPort) bool { return !addr.IsValid() || d.members[name] == addr })
-	if rand.N(1+len(d.peers)) > joinSeekers*len(out) {
+	missing := maps.Clone(d.peers)
+	maps.DeleteFunc(missing, func(name model.NodeName, addr netip.AddrPort) bool {
+		return !addr.IsValid() || d.members[name] == addr
+	})
+	if rand.N(1+len(d.peers)) > joinersPerPeer*len(missing) {
 		return nil
 	}
-	return out
+	return missing
 }
 
 // delegate is a memberlist.EventDelegate. It must not block, nor call memberlist.
-type delegate struct{ *Driver }
+type delegate struct{ driver *Driver }
 
 // NotifyJoin implements memberlist.EventDelegate.
-func (d delegate) NotifyJoin(m *memberlist.Node) { d.note(m, true) }
+func (d delegate) NotifyJoin(m *memberlist.Node) { d.driver.setMember(m, true) }
 
 // NotifyLeave implements memberlist.EventDelegate.
-func (d delegate) NotifyLeave(m *memberlist.Node) { d.note(m, false) }
+func (d delegate) NotifyLeave(m *memberlist.Node) { d.driver.setMember(m, false) }
 
 // NotifyUpdate implements memberlist.EventDelegate.
 func (delegate) NotifyUpdate(*memberlist.Node) {}
 
-func (d *Driver) note(m *memberlist.Node, alive bool) {
+// setMember records that another speaker has joined or left, and emits the Event for it.
+func (d *Driver) setMember(m *memberlist.Node, alive bool) {
 	name := model.NodeName(m.Name)
 	if name == d.cfg.NodeName {
 		return
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if ip, _ := netip.AddrFromSlice(m.Addr); alive {
+	if alive {
+		ip, _ := netip.AddrFromSlice(m.Addr)
 		d.members[name] = netip.AddrPortFrom(ip.Unmap(), m.Port)
 	} else {
 		delete(d.members, name)
 	}
-	d.tell(Event{Node: name, Alive: alive})
+	d.emit(Event{Node: name, Alive: alive})
 }

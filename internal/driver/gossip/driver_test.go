@@ -6,7 +6,6 @@ package gossip_test
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -18,19 +17,21 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 )
 
 // waitLimit bounds every wait for something that must happen.
 const waitLimit = 30 * time.Second
 
-// member is a running driver, and all that it told: "+b" when b came, "-b" when it went, and its messages.
+// member is a running driver, and the descriptions of its events.
 type member struct {
 	*gossip.Driver
 	name model.NodeName
 	stop func()
-	told []string
+	seen []string
 }
 
 func config(name model.NodeName) gossip.Config {
@@ -60,11 +61,11 @@ func run(t *testing.T, name model.NodeName, options ...func(*gossip.Config)) *me
 		}
 	})}
 	t.Cleanup(m.stop)
-	m.want()
+	m.setPeers()
 	return m
 }
 
-func (m *member) want(peers ...*member) {
+func (m *member) setPeers(peers ...*member) {
 	all := map[model.NodeName]netip.AddrPort{}
 	for _, p := range peers {
 		all[p.name] = p.Addr()
@@ -72,41 +73,72 @@ func (m *member) want(peers ...*member) {
 	m.SetPeers(all)
 }
 
-// await waits until the member has told something, and takes that from the list.
-func (m *member) await(t *testing.T, what string) {
-	t.Helper()
-	for deadline := time.After(waitLimit); !slices.Contains(m.told, what); {
-		select {
-		case e := <-m.Events():
-			if e.Data == nil {
-				e.Data = fmt.Append(nil, map[bool]string{true: "+", false: "-"}[e.Alive], e.Node)
-			}
-			m.told = append(m.told, string(e.Data))
-		case <-deadline:
-			t.Fatalf("%s has not told %.20q, but %.20q", m.name, what, m.told)
-		}
-	}
-	i := slices.Index(m.told, what)
-	m.told = slices.Delete(m.told, i, i+1)
+// send sends a message. The receiver's event is described by the text, which takes the place of the sender.
+func (m *member) send(to, text model.NodeName) {
+	m.Send([]model.NodeName{to}, &replication.Message{Sender: text})
 }
 
-// Members meet through a third one, reach each other, say goodbye, and come back with another address.
+// describe returns "+b" when b has joined, "-b" when it has left, and the sender of a message.
+func describe(e gossip.Event) string {
+	switch {
+	case e.Message != nil:
+		return string(e.Message.Sender)
+	case e.Report != nil:
+		return "report of " + string(e.Report.Sender)
+	case e.Alive:
+		return "+" + string(e.Node)
+	default:
+		return "-" + string(e.Node)
+	}
+}
+
+// largestRecords returns one record of more than 10,000 bytes.
+func largestRecords() []replication.NodeRecord {
+	iface := replication.Interface{
+		Name:  "fifteen-letters",
+		Up:    true,
+		Addrs: slices.Repeat([]netip.Prefix{netip.MustParsePrefix("2001:db8::1/64")}, replication.MaxAddrs),
+	}
+	interfaces := slices.Repeat([]replication.Interface{iface}, replication.MaxInterfaces)
+	return []replication.NodeRecord{{Node: "b", Version: 1, Interfaces: interfaces}}
+}
+
+// await waits for an event with a description, and takes that from the list.
+func (m *member) await(t *testing.T, what string) {
+	t.Helper()
+	for deadline := time.After(waitLimit); !slices.Contains(m.seen, what); {
+		select {
+		case e := <-m.Events():
+			m.seen = append(m.seen, describe(e))
+		case <-deadline:
+			t.Fatalf("%s has no event %.20q, but %.20q", m.name, what, m.seen)
+		}
+	}
+	i := slices.Index(m.seen, what)
+	m.seen = slices.Delete(m.seen, i, i+1)
+}
+
+// Members meet through a third one, reach each other, leave, and come back with another address.
 func TestGroup(t *testing.T) {
 	t.Parallel()
 	for _, bind := range []string{"127.0.0.1:0", "[::1]:0"} {
 		t.Run(bind, func(t *testing.T) {
 			t.Parallel()
 			at := func(c *gossip.Config) { c.Bind = netip.MustParseAddrPort(bind) }
-			a, b, c := run(t, "a", at), run(t, "b", at), run(t, "c", at)
-			b.want(a)
-			c.want(a)
+			a := run(t, "a", at)
+			b := run(t, "b", at)
+			c := run(t, "c", at)
+			b.setPeers(a)
+			c.setPeers(a)
 			b.await(t, "+c")
-			long := strings.Repeat("long ", 2000)
-			b.Send("c", []byte(long))
-			c.await(t, long)
+			b.Send([]model.NodeName{"a", "c"}, &replication.Message{Sender: "long", Records: largestRecords()})
+			a.await(t, "long")
+			c.await(t, "long")
+			b.SendReport("c", &connreset.Report{Sender: "b"})
+			c.await(t, "report of b")
 			c.stop()
 			b.await(t, "-c")
-			run(t, "c", at).want(b)
+			run(t, "c", at).setPeers(b)
 			b.await(t, "+c")
 		})
 	}
@@ -116,11 +148,11 @@ func TestGroup(t *testing.T) {
 func TestNewAddressBeforeOldIsDead(t *testing.T) {
 	t.Parallel()
 	a := run(t, "a")
-	a.want(run(t, "b"))
+	a.setPeers(run(t, "b"))
 	a.await(t, "+b")
 	b := run(t, "b")
-	a.want(b)
-	a.Send("b", []byte("offer"))
+	a.setPeers(b)
+	a.send("b", "offer")
 	b.await(t, "offer")
 }
 
@@ -142,13 +174,15 @@ func TestPeerComesLater(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, addr := run(t, "a"), first.Addr().(*net.TCPAddr).AddrPort()
+	a := run(t, "a")
+	addr := first.Addr().(*net.TCPAddr).AddrPort()
 	a.SetPeers(map[model.NodeName]netip.AddrPort{"b": addr})
 	conn, err := first.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, _ = conn.Close(), first.Close()
+	_ = conn.Close()
+	_ = first.Close()
 	run(t, "b", func(c *gossip.Config) { c.Bind = addr })
 	a.await(t, "+b")
 }
@@ -156,12 +190,13 @@ func TestPeerComesLater(t *testing.T) {
 // A message that meets a closed port must not cost the next one.
 func TestSendAfterRefusal(t *testing.T) {
 	t.Parallel()
-	a, b := run(t, "a"), run(t, "b")
+	a := run(t, "a")
+	b := run(t, "b")
 	conn, closed := listen(t)
 	_ = conn.Close()
 	a.SetPeers(map[model.NodeName]netip.AddrPort{"b": b.Addr(), "dead": closed})
-	a.Send("dead", []byte("lost"))
-	a.Send("b", []byte("claim"))
+	a.send("dead", "lost")
+	a.send("b", "claim")
 	b.await(t, "claim")
 }
 
@@ -175,7 +210,7 @@ func TestDSCP(t *testing.T) {
 	_ = raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_RECVTOS, 1) })
 	a := run(t, "a")
 	a.SetPeers(map[model.NodeName]netip.AddrPort{"b": addr})
-	a.Send("b", []byte("heartbeat"))
+	a.send("b", "heartbeat")
 	oob := make([]byte, 64)
 	_ = conn.SetDeadline(time.Now().Add(waitLimit))
 	_, n, _, _, _ := conn.ReadMsgUDP(make([]byte, 100), oob)
@@ -184,27 +219,31 @@ func TestDSCP(t *testing.T) {
 	}
 }
 
-// Who has another secret is not heard.
-func TestStrangers(t *testing.T) {
+// A speaker with another secret is ignored.
+func TestWrongSecret(t *testing.T) {
 	t.Parallel()
-	a, b, stranger := run(t, "a"), run(t, "b"), run(t, "x", func(c *gossip.Config) { c.Secret = []byte("another") })
-	stranger.want(a)
-	stranger.Send("a", []byte("forged"))
-	b.want(a)
-	b.Send("a", []byte("true"))
+	a := run(t, "a")
+	b := run(t, "b")
+	outsider := run(t, "x", func(c *gossip.Config) { c.Secret = []byte("another") })
+	outsider.setPeers(a)
+	outsider.send("a", "forged")
+	b.setPeers(a)
+	b.send("a", "true")
 	a.await(t, "true")
-	if a.await(t, "+b"); len(a.told) > 0 {
-		t.Errorf("a has told %q", a.told)
+	a.await(t, "+b")
+	if len(a.seen) > 0 {
+		t.Errorf("a has further events: %q", a.seen)
 	}
 }
 
 // A consumer that lags loses messages, but still learns who comes and goes.
 func TestBacklog(t *testing.T) {
 	t.Parallel()
-	a, b := run(t, "a"), run(t, "b")
-	b.want(a)
+	a := run(t, "a")
+	b := run(t, "b")
+	b.setPeers(a)
 	for range 3 * cap(a.Events()) {
-		b.Send("a", []byte("message"))
+		b.send("a", "message")
 		time.Sleep(time.Microsecond) // so that a can read it
 	}
 	b.await(t, "+a")
@@ -214,8 +253,10 @@ func TestBacklog(t *testing.T) {
 
 func TestNewRefuses(t *testing.T) {
 	t.Parallel()
-	open, taken := config("a"), config("a")
-	open.Secret, taken.Bind = nil, run(t, "b").Addr()
+	open := config("a")
+	taken := config("a")
+	open.Secret = nil
+	taken.Bind = run(t, "b").Addr()
 	for want, cfg := range map[string]gossip.Config{"without a secret": open, taken.Bind.String(): taken} {
 		if _, err := gossip.New(cfg); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
@@ -240,5 +281,21 @@ func TestJoinBacksOff(t *testing.T) {
 	}
 	if tries > 6 { // without back-off: 12
 		t.Errorf("%d tries in 3 s", tries)
+	}
+}
+
+// Messages of an unknown type, and those that are not valid, cost no other message.
+func TestUndecodableMessages(t *testing.T) {
+	t.Parallel()
+	a := run(t, "a")
+	b := run(t, "b")
+	b.setPeers(a)
+	b.SendPayload([]byte{0x82, 0x18, 99, 0xa0}, "a") // [99, {}]
+	b.SendPayload([]byte("nonsense"), "a")
+	b.send("a", "valid")
+	a.await(t, "valid")
+	a.await(t, "+b")
+	if len(a.seen) > 0 {
+		t.Errorf("a has further events: %q", a.seen)
 	}
 }

@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package gossip connects this speaker with the others. memberlist says which of them live, and sealed datagrams carry
-// their messages.
+// Package gossip connects this speaker with the others. memberlist tells which of them are alive, and authenticated
+// UDP datagrams carry their messages.
 //
-//	SetPeers ---> memberlist ---- Node, Alive ----> Events
-//	Send -------> datagrams ----- Data -----------> Events
+//	SetPeers ----------> memberlist ---- Node, Alive --------> Events
+//	Send, SendReport --> datagrams ----- Message, Report ----> Events
 //
-// Both use one port, so that a firewall needs one rule. The package does not know what the messages say.
+// Both use one port, so that a firewall needs one rule. The hellos for the control-plane VIP may be broadcast, so they
+// have a port of their own (HelloSocket).
+//
+// Callers see only typed messages. This package alone knows their encoding, CBOR, which docs/protocol.md specifies
+// under "Wire format".
 package gossip
 
 import (
@@ -14,29 +18,35 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 )
 
 // DefaultPort is the port of MetalLB's speakers, kept so that firewalls need no change.
 const DefaultPort = 7946
 
-// Config is what a Driver is made with. All fields but Patience are required.
+// Config configures a Driver. All fields but GracePeriod are required.
 type Config struct {
 	// NodeName is this member's name.
 	NodeName model.NodeName
 	// Bind is where to listen, with UDP and TCP. Port 0 is any free port.
 	Bind netip.AddrPort
-	// Secret encrypts the messages of memberlist, and seals the datagrams.
+	// Secret encrypts the packets of memberlist, and authenticates the datagrams.
 	Secret []byte
-	// GracePeriod is how much longer than usual a silent member counts as alive.
+	// GracePeriod is how much longer than usual memberlist takes an unresponsive member to be alive.
 	GracePeriod time.Duration
 	Logger      *slog.Logger
 }
 
-// Event is a message from another speaker, or says that the speaker of a node has come or gone.
+// Event is a message from another speaker, or a change of membership. Exactly one of Message, Report and Node is set.
+// The consumer may keep all of it.
 type Event struct {
-	// Data is the message; the consumer may keep it. It is nil if the event is about Node.
-	Data  []byte
+	// Message is a heartbeat, or concerns the table of claims.
+	Message *replication.Message
+	// Report has connections of another node.
+	Report *connreset.Report
+	// Node is the node whose speaker has joined (Alive), or has left or failed.
 	Node  model.NodeName
 	Alive bool
 }

@@ -20,34 +20,45 @@ import (
 )
 
 const (
-	// maxDatagram has room for a message with the largest record of a node. The packets of memberlist are at most maxPacket long.
+	// maxDatagram is the size of the read buffers. It has room for a message with the largest record of a node.
 	maxDatagram = 16 << 10
-	maxPacket   = 2048
-	// buffer is the size of the sockets' buffers; the kernel may give less.
-	buffer = 2 << 20
-	// packetBacklog is what waits for memberlist. More is dropped, as the kernel would: messages must not wait for memberlist.
+	// maxMemberlistPacket is the size above which a datagram cannot be from memberlist.
+	maxMemberlistPacket = 2048
+	// socketBuffer is the size that is requested for the sockets' buffers. The kernel may give less.
+	socketBuffer = 2 << 20
+	// packetBacklog is how many packets may wait for memberlist. More are dropped, as the kernel would: messages must
+	// not wait behind them.
 	packetBacklog = 512
-	acceptPause   = 50 * time.Millisecond
-	// networkControl is the DSCP CS6 (RFC 4594 section 3.1), which BFD has, too. Busy switches send such packets first.
-	networkControl = 48 << 2
-	// interactive does the same in the queue of the node's own card. It is the highest priority that needs no capability.
-	interactive = 6
+	// maxStreams limits the open TCP connections. It need not grow with the cluster: a speaker connects to
+	// parallelJoins others at a time, which it picks at random.
+	maxStreams = 256
+	// acceptRetryPause is the pause after Accept has failed.
+	acceptRetryPause = 50 * time.Millisecond
+	// tosNetworkControl is the DSCP CS6 (RFC 4594 section 3.1), which BFD has, too. Busy switches send such packets
+	// first.
+	tosNetworkControl = 48 << 2
+	// priorityInteractive does the same in the queue of the node's own NIC. It is the highest SO_PRIORITY that needs no
+	// capability.
+	priorityInteractive = 6
 )
 
-// transport is memberlist's way to the network, and that of the messages: a UDP socket and a TCP listener on one port.
-// memberlist has a transport of its own, but it keeps its socket to itself.
+// transport is a memberlist.Transport that shares its UDP port with the messages of the speakers. memberlist's own
+// transport does not give access to its socket.
 type transport struct {
-	udp *net.UDPConn
-	tcp net.Listener
-	// out sends the messages. Packets for hosts that do not answer ARP fill the buffer of a socket, so memberlist has another one.
-	out     *net.UDPConn
-	sealer  *sealer // of send
-	secret  []byte
-	key     []byte         // of proofs
-	addr    netip.AddrPort // told to others
+	addr netip.AddrPort // of udp and tcp, as advertised to the other members
+	udp  *net.UDPConn
+	tcp  net.Listener
+	// sendSocket sends the messages. It is not shared with memberlist, because packets for hosts that do not answer
+	// ARP fill the buffer of their socket.
+	sendSocket *net.UDPConn
+
+	signer       *authenticator // for outgoing datagrams; Driver.mu guards it
+	verifier     *authenticator // for the goroutine of read
+	handshakeKey []byte
+
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	done    chan struct{}
+	done    chan struct{} // closed by Shutdown
 	wg      sync.WaitGroup
 }
 
@@ -58,75 +69,107 @@ func newTransport(bind netip.AddrPort, secret []byte) (*transport, error) {
 	}
 	addr := netip.AddrPortFrom(bind.Addr(), tcp.Addr().(*net.TCPAddr).AddrPort().Port())
 	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
-	if bind.Port() == 0 && errors.Is(err, unix.EADDRINUSE) { // the kernel chose a port that is free for TCP only
-		defer func() { _ = tcp.Close() }() // not before it has chosen another one
+	if bind.Port() == 0 && errors.Is(err, unix.EADDRINUSE) {
+		// The kernel chose a port that is free for TCP only. Keep it until the kernel has chosen another one.
+		defer func() { _ = tcp.Close() }()
 		return newTransport(bind, secret)
 	}
 	if err != nil {
 		return nil, errors.Join(err, tcp.Close())
 	}
-	out, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(bind.Addr(), 0)))
+	_ = udp.SetReadBuffer(socketBuffer) // what the kernel gives will do
+	sendSocket, err := openSendSocket(bind.Addr())
 	if err != nil {
 		return nil, errors.Join(err, tcp.Close(), udp.Close())
 	}
-	_, _, _ = udp.SetReadBuffer(buffer), out.SetWriteBuffer(buffer), out.SetReadBuffer(0) // what the kernel gives will do
-	control(out, func(fd int) {                                                           // one of them is for the other family
-		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TOS, networkControl)
-		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_TCLASS, networkControl)
-		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PRIORITY, interactive)
-	})
 	return &transport{
-		udp: udp, tcp: listener.Limit(tcp, maxStreams), out: out, sealer: newSealer(secret), secret: secret, addr: addr,
-		key:     sign(secret, []byte("herald gossip stream\x00")),
-		packets: make(chan *memberlist.Packet, packetBacklog), streams: make(chan net.Conn), done: make(chan struct{}),
+		addr:         addr,
+		udp:          udp,
+		tcp:          listener.Limit(tcp, maxStreams),
+		sendSocket:   sendSocket,
+		signer:       newAuthenticator(secret),
+		verifier:     newAuthenticator(secret),
+		handshakeKey: deriveKey(secret, "gossip stream"),
+		packets:      make(chan *memberlist.Packet, packetBacklog),
+		streams:      make(chan net.Conn),
+		done:         make(chan struct{}),
 	}, nil
 }
 
-// control calls a function with the descriptor of a socket, unless that is closed.
-func control(c *net.UDPConn, do func(fd int)) {
-	if raw, err := c.SyscallConn(); err == nil {
+// openSendSocket opens a UDP socket that only sends, with high priority. Its options are best effort.
+func openSendSocket(ip netip.Addr) (*net.UDPConn, error) {
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+	if err != nil {
+		return nil, err
+	}
+	_ = conn.SetWriteBuffer(socketBuffer)
+	_ = conn.SetReadBuffer(0)
+	withDescriptor(conn, func(fd int) {
+		// One of the first two is for the other IP family.
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TOS, tosNetworkControl)
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_TCLASS, tosNetworkControl)
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PRIORITY, priorityInteractive)
+	})
+	return conn, nil
+}
+
+// withDescriptor calls a function with the file descriptor of a socket, unless that is closed.
+func withDescriptor(conn *net.UDPConn, do func(fd int)) {
+	if raw, err := conn.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { do(int(fd)) })
 	}
 }
 
-// start begins to read. hear gets the messages that were sealed with the secret.
-func (t *transport) start(hear func([]byte)) {
-	t.wg.Go(func() { t.read(hear) })
+// start begins to read datagrams and to accept connections. receive gets the payload of each authentic datagram, and
+// must not keep it.
+func (t *transport) start(receive func(payload []byte)) {
+	t.wg.Go(func() { t.read(receive) })
 	t.wg.Go(t.accept)
 }
 
-// send sends a message now or not at all. Only one goroutine at a time may call it.
-func (t *transport) send(message []byte, to netip.AddrPort) {
+// send sends a signed datagram at once, or drops it.
+func (t *transport) send(datagram []byte, to netip.AddrPort) {
 	var sa unix.Sockaddr = &unix.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()}
 	if to.Addr().Is4() {
 		sa = &unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()}
 	}
-	control(t.out, func(fd int) { _ = unix.Sendto(fd, t.sealer.seal(message), unix.MSG_DONTWAIT, sa) })
+	withDescriptor(t.sendSocket, func(fd int) { _ = unix.Sendto(fd, datagram, unix.MSG_DONTWAIT, sa) })
 }
 
-// read takes datagrams from the socket until it is closed.
-func (t *transport) read(hear func([]byte)) {
-	buf, opener := make([]byte, maxDatagram), newSealer(t.secret)
+// read passes each datagram to receive or to memberlist, until the socket is closed.
+func (t *transport) read(receive func(payload []byte)) {
+	buf := make([]byte, maxDatagram)
 	for {
 		n, from, err := t.udp.ReadFromUDPAddrPort(buf)
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil || n == 0:
+			continue
 		case buf[0] == magic:
-			if message, ok := opener.open(buf[:n]); ok {
-				hear(bytes.Clone(message))
+			if payload, authentic := t.verifier.verify(buf[:n]); authentic {
+				receive(payload)
 			}
-		case n <= maxPacket:
-			from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
-			select {
-			case t.packets <- &memberlist.Packet{Buf: bytes.Clone(buf[:n]), From: net.UDPAddrFromAddrPort(from), Timestamp: time.Now()}:
-			default:
-			}
+		case n <= maxMemberlistPacket:
+			t.queuePacket(buf[:n], from)
 		}
 	}
 }
 
+// queuePacket gives a copy of a datagram to memberlist, or drops it if too many are waiting.
+func (t *transport) queuePacket(datagram []byte, from netip.AddrPort) {
+	packet := &memberlist.Packet{
+		Buf:       bytes.Clone(datagram),
+		From:      net.UDPAddrFromAddrPort(netip.AddrPortFrom(from.Addr().Unmap(), from.Port())),
+		Timestamp: time.Now(),
+	}
+	select {
+	case t.packets <- packet:
+	default:
+	}
+}
+
+// accept accepts TCP connections until the listener is closed.
 func (t *transport) accept() {
 	for {
 		conn, err := t.tcp.Accept()
@@ -134,16 +177,16 @@ func (t *transport) accept() {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			time.Sleep(acceptPause) // out of files, perhaps
-			continue
+			time.Sleep(acceptRetryPause) // out of file descriptors, perhaps
+		default:
+			t.wg.Go(func() { t.admit(conn) })
 		}
-		t.wg.Go(func() { t.admit(conn) })
 	}
 }
 
-// admit gives a connection to memberlist if it is from a speaker.
+// admit gives a connection to memberlist if the other side passes the handshake.
 func (t *transport) admit(conn net.Conn) {
-	if err := demandProof(conn, t.key); err != nil {
+	if err := challengeClient(conn, t.handshakeKey); err != nil {
 		_ = conn.Close()
 		return
 	}
@@ -184,7 +227,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
-	if err := giveProof(conn, t.key, dialer.Deadline); err != nil {
+	if err := answerChallenge(conn, t.handshakeKey, dialer.Deadline); err != nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("prove to %s that this is a speaker: %w", addr, err)
 	}
@@ -194,7 +237,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 // Shutdown implements memberlist.Transport, which calls it once.
 func (t *transport) Shutdown() error {
 	close(t.done)
-	err := errors.Join(t.tcp.Close(), t.udp.Close(), t.out.Close())
+	err := errors.Join(t.tcp.Close(), t.udp.Close(), t.sendSocket.Close())
 	t.wg.Wait()
 	return err
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package localapi lets the speaker and heraldctl ask the program on their node that serves the address of the control plane.
+// Package localapi is the node-local API of "speaker vip", the component that serves the control-plane VIP. The
+// speaker and heraldctl read its status, and the speaker reports its BGP sessions.
 //
-// It uses an abstract socket (unix(7)), which belongs to the network namespace: Pods on the node's network need no volume, and
-// nobody else can reach it. Each side believes the other one only if it runs as root. Everybody on the node may read the status.
+// It uses an abstract Unix socket (unix(7)), which belongs to the network namespace: Pods with hostNetwork need no
+// volume, and nobody else can reach it. The server writes the status as JSON, and the client may answer with its
+// sessions. Each side trusts the other one only if it runs as root. Every user on the node may read the status.
 package localapi
 
 import (
@@ -20,61 +22,82 @@ import (
 )
 
 const (
-	name       = "@herald-vip"
-	timeout    = 2 * time.Second
+	socketName = "@herald-vip"
+	// timeout limits one whole exchange.
+	timeout = 2 * time.Second
+	// maxMessage is how many bytes of a message are read.
 	maxMessage = 1 << 20
 )
 
-// Serve answers with the status until ctx ends, or with nothing while that is nil. It calls held with what the speaker says.
-func Serve(ctx context.Context, status func() *controlplane.Status, held func([]controlplane.SpeakerSession)) error {
-	l, err := (&net.ListenConfig{}).Listen(ctx, "unix", name)
+// Serve answers each client with the result of status, which may be nil during startup. It calls setSessions, from
+// other goroutines, with the sessions that a speaker reports. It returns nil when ctx ends, or the error of the socket.
+func Serve(
+	ctx context.Context, status func() *controlplane.Status, setSessions func([]controlplane.SpeakerSession),
+) error {
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "unix", socketName)
 	if err != nil {
-		return fmt.Errorf("%w (does this program run twice on the node?)", err)
+		return fmt.Errorf("%w (does speaker vip run twice on the node?)", err)
 	}
-	context.AfterFunc(ctx, func() { _ = l.Close() })
-	var reading sync.WaitGroup
-	defer reading.Wait()
+	context.AfterFunc(ctx, func() { _ = listener.Close() })
+	var readers sync.WaitGroup
+	defer readers.Wait()
 	for {
-		conn, err := l.Accept()
+		conn, err := listener.Accept()
 		if ctx.Err() != nil {
 			return nil
 		}
 		if err != nil {
-			return errors.Join(err, l.Close())
+			return errors.Join(err, listener.Close())
 		}
-		// The status fits into the socket. So other users than root cannot make anybody wait.
-		if err := errors.Join(conn.SetDeadline(time.Now().Add(timeout)), json.NewEncoder(conn).Encode(status())); err != nil || !isRoot(conn) {
+		// The status fits into the socket's buffer, so users other than root cannot make anybody wait.
+		if err := writeStatus(conn, status()); err != nil || !isRoot(conn) {
 			_ = conn.Close()
 			continue
 		}
-		reading.Go(func() {
+		readers.Go(func() {
 			defer func() { _ = conn.Close() }()
 			var sessions []controlplane.SpeakerSession
-			if json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&sessions) == nil && sessions != nil {
-				held(sessions)
+			if err := readJSON(conn, &sessions); err == nil && sessions != nil {
+				setSessions(sessions)
 			}
 		})
 	}
 }
 
-// Query returns the status, which has at least one node. The speaker tells its sessions, unless held returns nil. Others give nil.
-func Query(ctx context.Context, held func() []controlplane.SpeakerSession) (s controlplane.Status, err error) {
-	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", name)
+func writeStatus(conn net.Conn, status *controlplane.Status) error {
+	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
+		return err
+	}
+	return json.NewEncoder(conn).Encode(status)
+}
+
+func readJSON(conn net.Conn, v any) error {
+	return json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(v)
+}
+
+// Query returns the status of speaker vip on this node, which has at least one entry in Nodes. A speaker passes
+// sessions, whose result is reported unless it is nil. Other clients pass nil.
+func Query(ctx context.Context, sessions func() []controlplane.SpeakerSession) (controlplane.Status, error) {
+	var status controlplane.Status
+	conn, err := (&net.Dialer{}).DialContext(ctx, "unix", socketName)
 	if err != nil {
-		return s, err
+		return status, err
 	}
 	defer func() { _ = conn.Close() }()
 	if !isRoot(conn) {
-		return s, errors.New("a program that does not run as root listens on " + name)
+		return status, errors.New("a process that does not run as root listens on " + socketName)
 	}
-	if err := errors.Join(conn.SetDeadline(time.Now().Add(timeout)), json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&s)); err != nil {
-		return s, err
+	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
+		return status, err
 	}
-	if len(s.Nodes) == 0 {
-		return s, errors.New("it is just starting")
+	if err := readJSON(conn, &status); err != nil {
+		return status, err
 	}
-	if held != nil {
-		_ = json.NewEncoder(conn).Encode(held()) // it is told again in a moment
+	if len(status.Nodes) == 0 {
+		return status, errors.New("it is just starting")
 	}
-	return s, nil
+	if sessions != nil {
+		_ = json.NewEncoder(conn).Encode(sessions()) // the next query reports them again
+	}
+	return status, nil
 }

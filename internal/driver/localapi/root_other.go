@@ -6,5 +6,5 @@ package localapi
 
 import "net"
 
-// isRoot believes nobody: nodes run Linux.
+// isRoot trusts no process: nodes run Linux.
 func isRoot(net.Conn) bool { return false }

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"go4.org/netipx"
 	"golang.org/x/sys/unix"
@@ -23,237 +22,233 @@ import (
 )
 
 const (
-	// SpeakerLease is how long the rules of a speaker work after Write. That is enough for a restart, and less than other nodes
-	// stand in for this one.
+	// SpeakerLease is how long the rules of a speaker work after Write. That is enough for a restart, and less than
+	// other nodes proxy ARP and NDP for this one.
 	SpeakerLease = 90 * time.Second
-	// speakerTable exists for each family that has rules, because a table of both families cannot pass packets on.
-	speakerTable = "herald-speaker"
-	// maxHops bounds how often a packet is passed on while the nodes disagree. So a packet with more hops left comes from a client.
-	maxHops = 16
-	// beforeMasquerade is a priority: kube-proxy and CNIs have 100.
-	beforeMasquerade        = 90
-	syn                     = 0x02
-	original, reply  uint32 = 0, 1 // directions of a connection
+	// speakerNeeds is the version of Linux, with the modules, that the speaker's tables need.
+	speakerNeeds = "5.8 with nft_dup, nft_nat, nft_ct and nft_reject"
+	// speakerTableName is the name of a table in each IP family that has rules. A table of the family inet could not
+	// duplicate packets.
+	speakerTableName = "herald-speaker"
+	// forwardTTL is the TTL that a packet gets when it is first forwarded to another node. It bounds a loop while the
+	// nodes disagree, and it tells the two kinds of packets apart: one with a higher TTL comes straight from a client.
+	forwardTTL = 16
 )
 
-// family is the table of one family, while it is made.
-type family struct {
+// speakerTable is the content of the speaker's table for one IP family.
+type speakerTable struct {
 	transaction
-	is4                       bool
-	source, destination, hops uint32 // offsets in the header of IP
-	size                      uint32
-	kind                      nftables.SetDatatype
-	nexthop                   expr.RtKey
-	target                    expr.CtKey // the destination of a connection
-	icmp                      byte
-	sets                      []set
+	ipFamily
+	sets []setWithElements
 }
 
-type set struct {
-	*nftables.Set
+type setWithElements struct {
+	set      *nftables.Set
 	elements []nftables.SetElement
 }
 
-func families() []*family {
-	of := func(f nftables.TableFamily) transaction {
-		return transaction{table: &nftables.Table{Family: f, Name: speakerTable}}
+// newSpeakerTables returns an empty table for each IP family.
+func newSpeakerTables() (tables []*speakerTable) {
+	for _, family := range []ipFamily{ipv4(), ipv6()} {
+		t := &speakerTable{ipFamily: family}
+		t.table = &nftables.Table{Family: family.tableFamily, Name: speakerTableName}
+		tables = append(tables, t)
 	}
-	return []*family{
-		{of(nftables.TableFamilyIPv4), true, 12, 16, 8, 4, nftables.TypeIPAddr, expr.RtNexthop4, expr.CtKeyDSTIP, unix.IPPROTO_ICMP, nil},
-		{of(nftables.TableFamilyIPv6), false, 8, 24, 7, 16, nftables.TypeIP6Addr, expr.RtNexthop6, expr.CtKeyDSTIP6, unix.IPPROTO_ICMPV6, nil},
-	}
+	return tables
 }
 
-// Write replaces the tables of the speaker in one transaction, and returns how many there are. It needs Linux 5.8.
-func Write(w *ruleset.Desired) (tables int, err error) {
-	c := &nftables.Conn{}
-	loose, _ := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_tcp_loose")
+// Write replaces the tables of the speaker atomically, and returns how many there are now. It needs Linux 5.8.
+func Write(desired *ruleset.Desired) (tables int, err error) {
+	var conn nftables.Conn
 	var errs []error
-	for _, f := range families() {
-		c.DelTable(c.AddTable(f.table))
-		if f.render(w, bytes.HasPrefix(loose, []byte("0"))); len(f.rules) == 0 {
+	strict := strictConntrack()
+	for _, t := range newSpeakerTables() {
+		conn.DelTable(conn.AddTable(t.table)) // deleting a table that does not exist would fail
+		t.build(desired, strict)
+		if len(t.rules) == 0 {
 			continue
 		}
 		tables++
-		c.AddTable(f.table)
-		for _, s := range f.sets {
-			errs = append(errs, c.AddSet(s.Set, s.elements))
+		conn.AddTable(t.table)
+		for _, s := range t.sets {
+			errs = append(errs, conn.AddSet(s.set, s.elements))
 		}
-		f.add(c)
+		t.queue(&conn)
 	}
-	return tables, explain(errors.Join(append(errs, c.Flush())...), "5.8 with nft_dup, nft_nat, nft_ct and nft_reject")
+	errs = append(errs, conn.Flush())
+	return tables, explain(errors.Join(errs...), speakerNeeds)
 }
 
-// Tables counts the tables of the speaker. A firewall that is loaded anew may have removed them.
+// strictConntrack reports whether the kernel tracks only those TCP connections whose handshake it has seen.
+func strictConntrack() bool {
+	loose, _ := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_tcp_loose")
+	return bytes.HasPrefix(loose, []byte("0"))
+}
+
+// Tables counts the speaker's tables in the kernel. Reloading a firewall may have removed them.
 func Tables() (n int) {
-	var c nftables.Conn
-	for _, f := range families() {
-		if _, err := c.ListTableOfFamily(speakerTable, f.table.Family); err == nil {
+	var conn nftables.Conn
+	for _, t := range newSpeakerTables() {
+		if _, err := conn.ListTableOfFamily(speakerTableName, t.tableFamily); err == nil {
 			n++
 		}
 	}
 	return n
 }
 
-// render makes the table. strict means that the kernel adopts no connection that it has not seen begin.
-func (f *family) render(w *ruleset.Desired, strict bool) {
-	f.relay(w, strict)
-	if last := f.ours(w.Last); len(last) > 0 {
-		end := f.chain("end", nftables.ChainTypeFilter, nftables.ChainHookForward, afterNAT)
-		end(f.hasHops(expr.CmpOpLte, maxHops), f.address(f.destination), in(f.leased("last", last)), verdict(expr.VerdictDrop))
+// build adds all rules of this IP family. strict is the result of strictConntrack.
+func (t *speakerTable) build(desired *ruleset.Desired, strict bool) {
+	t.addDraining(desired, strict)
+	if vips := t.filter(desired.ChainEnd); len(vips) > 0 {
+		end := t.addFilter("end", nftables.ChainHookForward, afterNAT)
+		end.addRule(t.matchTTL(expr.CmpOpLte, forwardTTL), t.destinationIn(t.addLeasedSet("last", vips)), drop())
 	}
-	if woken := f.ours(w.Woken); len(woken) > 0 {
-		f.chain("wake", nftables.ChainTypeFilter, nftables.ChainHookOutput, beforeTracking)(f.address(f.source), in(f.leased("woken", woken)), untrackTickle())
+	if vips := t.filter(desired.Tickle); len(vips) > 0 {
+		tickle := t.addFilter("tickle", nftables.ChainHookOutput, beforeTracking)
+		tickle.addRule(t.sourceIn(t.addLeasedSet("tickle", vips)), untrackTickle())
 	}
-	var leaves part
-	if slices.ContainsFunc(w.Egress, func(e ruleset.Egress) bool { return e.Address.Is4() == f.is4 }) {
-		leaves = slices.Concat(ct(expr.CtKeySTATUS), masked(native(statusDNAT), expr.CmpOpEq, native(0)), f.address(f.destination), notIn(f.networks(w.Inside)))
-		f.egress(w, leaves)
+	var leavesCluster exprs
+	if slices.ContainsFunc(desired.Egress, func(e ruleset.Egress) bool { return t.has(e.VIP) }) {
+		inside := t.addInsideSet(desired.Inside)
+		leavesCluster = slices.Concat(lacksStatus(statusDNAT), t.loadDestination(), notInSet(inside))
+		t.addEgress(desired, leavesCluster)
 	}
-	f.gateways(w, leaves)
+	t.addGateways(desired.Gateways, leavesCluster)
 }
 
-// relay finds the packets of connections that the kernel does not know. It leaves other invalid packets alone, such as those outside
-// of a window: the last node would reset their connection.
-func (f *family) relay(w *ruleset.Desired, strict bool) {
-	foreign := func(r ruleset.Forward) bool { return r.To.Addr.Is4() != f.is4 }
-	relays, reset := slices.DeleteFunc(slices.Clone(w.Relays), foreign), f.ours(w.Reset)
-	if len(relays)+len(reset) == 0 {
+// addDraining adds the rules that forward or reset the packets of connections that the kernel does not know.
+func (t *speakerTable) addDraining(desired *ruleset.Desired, strict bool) {
+	toPreviousOwner := t.filterForwards(desired.ToPreviousOwner)
+	reset := t.filter(desired.Reset)
+	if len(toPreviousOwner) == 0 && len(reset) == 0 {
 		return
 	}
-	unknown := part{&expr.Verdict{Kind: expr.VerdictGoto, Chain: "unknown"}}
-	pass, invalid := f.chain("unknown", "", nil, 0), hasBit(expr.CtKeySTATE, expr.CtStateBitINVALID)
-	find := f.chain("relay", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, beforeNAT)
-	find(hasBit(expr.CtKeySTATE, expr.CtStateBitESTABLISHED), verdict(expr.VerdictAccept))
-	find(hasBit(expr.CtKeySTATE, expr.CtStateBitNEW), tcp(), flags(syn, expr.CmpOpEq, 0), unknown)
-	find(invalid, protocol(f.icmp), unknown)
+	unknown := t.addChain("unknown", "", nil, 0)
+	t.addUnknownDetection(unknown, strict)
+
+	firstHop := slices.Concat(t.matchTTL(expr.CmpOpGt, forwardTTL), t.setTTL(forwardTTL))
+	for i, forward := range t.filterForwards(desired.ToOwner) {
+		toVIPs := t.destinationIn(t.addLeasedSet(fmt.Sprint("owner", i), forward.VIPs))
+		unknown.addRule(toVIPs, firstHop, duplicateTo(forward.To), drop())
+	}
+	for i, forward := range toPreviousOwner {
+		toVIPs := t.destinationIn(t.addLeasedSet(fmt.Sprint("previous", i), forward.VIPs))
+		unknown.addRule(toVIPs, firstHop)
+		unknown.addRule(toVIPs, t.matchTTL(expr.CmpOpGt, 1), duplicateTo(forward.To))
+		unknown.addRule(toVIPs, drop())
+	}
+	if len(reset) > 0 {
+		// Only the state NEW: with strict tracking, an invalid packet may belong to a connection that works.
+		toVIPs := t.destinationIn(t.addLeasedSet("reset", reset))
+		unknown.addRule(hasState(expr.CtStateBitNEW), toVIPs, matchTCP(), noFlag(fin|rst), rejectWithReset())
+	}
+}
+
+// addUnknownDetection adds the chain that sends the packets of unknown connections to the chain unknown. It leaves
+// other invalid packets alone, such as those outside the TCP window: the last node would reset their connection.
+func (t *speakerTable) addUnknownDetection(unknown chain, strict bool) {
+	invalid := hasState(expr.CtStateBitINVALID)
+	drain := t.addFilter("drain", nftables.ChainHookPrerouting, beforeNAT)
+	drain.addRule(hasState(expr.CtStateBitESTABLISHED), accept())
+	drain.addRule(hasState(expr.CtStateBitNEW), matchTCP(), noFlag(syn), goTo(unknown))
+	drain.addRule(invalid, matchProtocol(t.icmp), goTo(unknown))
 	if strict {
-		find(invalid, tcp(), unknown)
+		drain.addRule(invalid, matchTCP(), goTo(unknown))
 	} else {
-		find(invalid, tcp(), flags(fin|rst, expr.CmpOpNeq, 0), unknown)
-	}
-	first := slices.Concat(f.hasHops(expr.CmpOpGt, maxHops), load(unix.NFT_REG_1, []byte{maxHops}), part{&expr.Payload{ // the copy gets a new checksum
-		OperationType: expr.PayloadWrite, Base: expr.PayloadBaseNetworkHeader, Offset: f.hops, Len: 1, SourceRegister: unix.NFT_REG_1,
-	}})
-	for i, r := range slices.DeleteFunc(slices.Clone(w.Strays), foreign) {
-		pass(f.address(f.destination), in(f.leased(fmt.Sprint("stray", i), r.Addresses)), first, duplicate(r), verdict(expr.VerdictDrop))
-	}
-	for i, r := range relays {
-		to := slices.Concat(f.address(f.destination), in(f.leased(fmt.Sprint("relay", i), r.Addresses)))
-		pass(to, first)
-		pass(to, f.hasHops(expr.CmpOpGt, 1), duplicate(r))
-		pass(to, verdict(expr.VerdictDrop))
-	}
-	if len(reset) > 0 { // if the kernel is strict, an invalid packet may be of a connection that works
-		pass(hasBit(expr.CtKeySTATE, expr.CtStateBitNEW), f.address(f.destination), in(f.leased("reset", reset)), tcp(), flags(fin|rst, expr.CmpOpEq, 0), part{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})
+		drain.addRule(invalid, matchTCP(), anyFlag(fin|rst), goTo(unknown))
 	}
 }
 
-func duplicate(r ruleset.Forward) part {
-	return slices.Concat(load(unix.NFT_REG_1, r.To.Addr.AsSlice()), load(unix.NFT_REG_2, native(uint32(r.To.Interface))),
-		part{&expr.Dup{RegAddr: unix.NFT_REG_1, RegDev: unix.NFT_REG_2, IsRegDevSet: true}})
+// filterForwards returns the forwards of this IP family.
+func (t *speakerTable) filterForwards(all []ruleset.Forward) []ruleset.Forward {
+	return slices.DeleteFunc(slices.Clone(all), func(f ruleset.Forward) bool { return !t.has(f.To.Addr) })
 }
 
-// egress translates the connections that leave the cluster. What goes to another node is for a Pod there, whatever its address is.
-func (f *family) egress(w *ruleset.Desired, leaves part) {
-	nat := f.chain("egress", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, beforeMasquerade)
-	nat(part{&expr.Rt{Key: f.nexthop, Register: unix.NFT_REG_1}}, in(f.leased("nodes", f.ours(w.Nodes))), verdict(expr.VerdictAccept))
-	for i, e := range w.Egress {
-		if e.Address.Is4() != f.is4 {
+// addEgress adds SNAT for the connections that leave the cluster. A packet that is routed to another node is for a
+// Pod there, whatever its destination is.
+func (t *speakerTable) addEgress(desired *ruleset.Desired, leavesCluster exprs) {
+	egress := t.addChain("egress", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, beforeMasquerade)
+	loadNexthop := exprs{&expr.Rt{Key: t.nexthopKey, Register: unix.NFT_REG_1}}
+	egress.addRule(loadNexthop, inSet(t.addLeasedSet("nodes", t.filter(desired.Nodes))), accept())
+	for i, e := range desired.Egress {
+		if !t.has(e.VIP) {
 			continue
 		}
-		pods := f.leased(fmt.Sprint("egress", i), e.Pods)
-		for _, link := range e.Links {
-			nat(f.address(f.source), in(pods), part{&expr.Meta{Key: expr.MetaKeyOIF, Register: unix.NFT_REG_1}, equal(native(uint32(link)))}, leaves,
-				load(unix.NFT_REG_1, e.Address.AsSlice()), part{&expr.NAT{Type: expr.NATTypeSourceNAT, Family: uint32(f.table.Family), RegAddrMin: unix.NFT_REG_1}})
+		fromPods := t.sourceIn(t.addLeasedSet(fmt.Sprint("egress", i), e.Pods))
+		for _, iface := range e.Interfaces {
+			egress.addRule(fromPods, leavesBy(iface), leavesCluster, t.nat(expr.NATTypeSourceNAT, e.VIP))
 		}
 	}
 }
 
-// gateways marks the packets that package policy routes. A reply is routed before it gets the address of its Service back.
-func (f *family) gateways(w *ruleset.Desired, leaves part) {
-	if !slices.ContainsFunc(w.Gateways, func(g ruleset.Gateway) bool { return g.To.Addr.Is4() == f.is4 }) {
+// addGateways adds the rules that mark packets for policy routing (driver/netlink).
+func (t *speakerTable) addGateways(gateways []ruleset.Gateway, leavesCluster exprs) {
+	if !slices.ContainsFunc(gateways, func(g ruleset.Gateway) bool { return t.has(g.To.Addr) }) {
 		return
 	}
-	passing := f.chain("mark-in", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, afterNAT)
-	local := f.chain("mark-out", nftables.ChainTypeRoute, nftables.ChainHookOutput, afterNAT)
-	routed := f.chain("unmark", nftables.ChainTypeFilter, nftables.ChainHookPostrouting, afterNAT) // a tunnel would pass the mark on
-	for i, g := range w.Gateways {
-		if g.To.Addr.Is4() != f.is4 {
+	markIn := t.addFilter("mark-in", nftables.ChainHookPrerouting, afterNAT)
+	markOut := t.addChain("mark-out", nftables.ChainTypeRoute, nftables.ChainHookOutput, afterNAT)
+	unmark := t.addFilter("unmark", nftables.ChainHookPostrouting, afterNAT) // a tunnel would pass the mark on
+	for i, g := range gateways {
+		if !t.has(g.To.Addr) {
 			continue
 		}
-		addresses := f.leased(fmt.Sprint("gateway", i), g.Addresses)
-		answers := func(direction uint32) part { // what has come the other way was for one of the addresses
-			return slices.Concat(ct(expr.CtKeyDIRECTION), part{
-				equal([]byte{byte(direction)}), &expr.Ct{Key: f.target, Register: unix.NFT_REG_1, Direction: 1 - direction},
-			}, in(addresses))
-		}
-		passing(answers(reply), mark(g.Mark))
-		local(answers(reply), mark(g.Mark))
-		local(f.address(f.source), in(addresses), mark(g.Mark)) // those of package tickle have no connection
-		passing(answers(original), mark(g.Mark))
+		vips := t.addLeasedSet(fmt.Sprint("gateway", i), g.VIPs)
+		mark := setMark(g.Mark)
+		markIn.addRule(t.leavesFrom(vips, directionReply), mark)
+		markOut.addRule(t.leavesFrom(vips, directionReply), mark)
+		markOut.addRule(t.sourceIn(vips), mark) // tickle ACKs have no connection
+		markIn.addRule(t.leavesFrom(vips, directionOriginal), mark)
 		if len(g.Pods) > 0 {
-			unconfirmed := slices.Concat(ct(expr.CtKeySTATUS), masked(native(statusConfirmed), expr.CmpOpEq, native(0)))
-			passing(unconfirmed, f.address(f.source), in(f.leased(fmt.Sprint("callers", i), g.Pods)), leaves, mark(g.Mark))
+			fromPods := t.sourceIn(t.addLeasedSet(fmt.Sprint("pods", i), g.Pods))
+			markIn.addRule(lacksStatus(statusConfirmed), fromPods, leavesCluster, mark)
 		}
-		routed(part{&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1}}, masked(native(ruleset.MarkMask), expr.CmpOpEq, native(g.Mark)), mark(0))
+		unmark.addRule(hasMark(g.Mark), setMark(0))
 	}
 }
 
-// ours returns the addresses of this family.
-func (f *family) ours(all []netip.Addr) []netip.Addr {
-	return slices.DeleteFunc(slices.Clone(all), func(ip netip.Addr) bool { return ip.Is4() != f.is4 })
+// leavesFrom matches the packets in one direction of a connection that will leave the node with one of the VIPs as
+// their source. A packet is routed before NAT gives it that source, so this looks at the destination of the opposite
+// direction.
+func (t *speakerTable) leavesFrom(vips *nftables.Set, direction uint32) exprs {
+	opposite := 1 - direction
+	return slices.Concat(
+		loadConntrack(expr.CtKeyDIRECTION),
+		equal([]byte{byte(direction)}),
+		exprs{&expr.Ct{Key: t.ctDestinationKey, Register: unix.NFT_REG_1, Direction: opposite}},
+		inSet(vips),
+	)
 }
 
-func (f *family) address(offset uint32) part { return part{network(offset, f.size)} }
-
-func (f *family) hasHops(op expr.CmpOp, n byte) part {
-	return part{network(f.hops, 1), &expr.Cmp{Op: op, Register: unix.NFT_REG_1, Data: []byte{n}}}
-}
-
-// leased adds a set that is empty after SpeakerLease. Each rule that changes a packet needs one.
-func (f *family) leased(name string, addresses []netip.Addr) *nftables.Set {
-	s := f.set(&nftables.Set{Name: name, HasTimeout: true, Timeout: SpeakerLease})
-	for _, ip := range addresses {
-		s.elements = append(s.elements, nftables.SetElement{Key: ip.AsSlice()})
+// addLeasedSet adds a set of IPs that is empty after SpeakerLease. Each rule that changes a packet must depend on one.
+func (t *speakerTable) addLeasedSet(name string, ips []netip.Addr) *nftables.Set {
+	var elements []nftables.SetElement
+	for _, ip := range ips {
+		elements = append(elements, nftables.SetElement{Key: ip.AsSlice()})
 	}
-	return s.Set
+	return t.addSet(&nftables.Set{Name: name, HasTimeout: true, Timeout: SpeakerLease}, elements)
 }
 
-func (f *family) networks(all []netip.Prefix) *nftables.Set {
-	s := f.set(&nftables.Set{Name: "inside", Interval: true})
-	for _, p := range all {
-		if p.Addr().Is4() != f.is4 {
+// addInsideSet adds an interval set with those prefixes inside the cluster that are of this IP family.
+func (t *speakerTable) addInsideSet(prefixes []netip.Prefix) *nftables.Set {
+	var elements []nftables.SetElement
+	for _, p := range prefixes {
+		if !t.has(p.Addr()) {
 			continue
 		}
-		last := netipx.PrefixLastIP(p)
-		if s.elements = append(s.elements, nftables.SetElement{Key: p.Addr().AsSlice()}); last.Next().IsValid() {
-			s.elements = append(s.elements, nftables.SetElement{Key: last.Next().AsSlice(), IntervalEnd: true})
+		elements = append(elements, nftables.SetElement{Key: p.Addr().AsSlice()})
+		if end := netipx.PrefixLastIP(p).Next(); end.IsValid() {
+			elements = append(elements, nftables.SetElement{Key: end.AsSlice(), IntervalEnd: true})
 		}
 	}
-	return s.Set
+	return t.addSet(&nftables.Set{Name: "inside", Interval: true}, elements)
 }
 
-func (f *family) set(s *nftables.Set) *set {
-	s.Table, s.KeyType, s.ID = f.table, f.kind, uint32(f.table.Family)<<24+uint32(len(f.sets))
-	f.sets = append(f.sets, set{Set: s})
-	return &f.sets[len(f.sets)-1]
+// addSet completes the definition of a set of IPs, and adds it to the table.
+func (t *speakerTable) addSet(set *nftables.Set, elements []nftables.SetElement) *nftables.Set {
+	set.Table = t.table
+	set.KeyType = t.addrType
+	set.ID = uint32(t.tableFamily)<<24 + uint32(len(t.sets)) // unique in the batch, which has both tables
+	t.sets = append(t.sets, setWithElements{set: set, elements: elements})
+	return set
 }
-
-func notIn(s *nftables.Set) part {
-	return part{&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: s.Name, SetID: s.ID, Invert: true}}
-}
-
-func mark(value uint32) part {
-	return part{
-		&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1},
-		&expr.Bitwise{SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Len: word, Mask: native(^uint32(ruleset.MarkMask)), Xor: native(value)},
-		&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1, SourceRegister: true},
-	}
-}
-
-func load(register uint32, value []byte) part {
-	return part{&expr.Immediate{Register: register, Data: value}}
-}
-
-func native(value uint32) []byte { return binaryutil.NativeEndian.PutUint32(value) }

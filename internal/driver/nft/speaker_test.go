@@ -16,22 +16,29 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// everything has all kinds of rules, for so many addresses of each family.
+// everything has all kinds of rules, for so many VIPs of each family.
 func everything(n int) *ruleset.Desired {
 	w := &ruleset.Desired{}
 	for i, text := range []string{"10.0.0.0/8", "fd00::/8"} {
-		network := netip.MustParsePrefix(text)
-		all := []netip.Addr{network.Addr().Next()}
+		subnet := netip.MustParsePrefix(text)
+		all := []netip.Addr{subnet.Addr().Next()}
 		for len(all) < n {
 			all = append(all, all[len(all)-1].Next())
 		}
 		to := ruleset.Hop{Interface: 1, Addr: all[0]}
-		w.Relays = append(w.Relays, ruleset.Forward{To: to, Addresses: all})
-		w.Gateways = append(w.Gateways, ruleset.Gateway{To: to, Mark: ruleset.FirstMark + uint32(i), Addresses: all, Pods: all[:1]})
-		w.Egress = append(w.Egress, ruleset.Egress{Address: all[0], Pods: all[:1], Links: []int{1}})
-		w.Woken, w.Nodes, w.Inside = append(w.Woken, all...), append(w.Nodes, all[0]), append(w.Inside, network)
+		w.ToPreviousOwner = append(w.ToPreviousOwner, ruleset.Forward{To: to, VIPs: all})
+		w.Gateways = append(
+			w.Gateways,
+			ruleset.Gateway{To: to, Mark: ruleset.FirstMark + uint32(i), VIPs: all, Pods: all[:1]},
+		)
+		w.Egress = append(w.Egress, ruleset.Egress{VIP: all[0], Pods: all[:1], Interfaces: []int{1}})
+		w.Tickle = append(w.Tickle, all...)
+		w.Nodes = append(w.Nodes, all[0])
+		w.Inside = append(w.Inside, subnet)
 	}
-	w.Reset, w.Last, w.Strays = w.Woken, w.Woken, w.Relays
+	w.Reset = w.Tickle
+	w.ChainEnd = w.Tickle
+	w.ToOwner = w.ToPreviousOwner
 	return w
 }
 
@@ -63,7 +70,7 @@ func TestOnlyOwnTables(t *testing.T) {
 	}
 }
 
-// TestRulesEnd: each rule that does anything to a packet needs an element of a set that runs out.
+// TestRulesEnd: each rule that does anything to a packet needs an element of a set that expires.
 func TestRulesEnd(t *testing.T) {
 	t.Parallel()
 	ns := netns.New(t)

@@ -2,11 +2,11 @@
 
 //go:build linux
 
-// Package tickle wakes TCP clients that only read, so that they notice a server that is gone.
+// Package tickle sends tickle ACKs, which make TCP clients that only read notice a server that is gone.
 //
-// It sends an ACK with sequence number 0 in the name of the server. The client answers that with an ACK of its own (RFC 9293
-// section 3.10.7.4). A server that has the connection ignores the answer, and any other one resets the connection. Samba's CTDB calls
-// this a tickle ACK. It needs CAP_NET_RAW.
+// A tickle ACK, as Samba's CTDB calls it, is an ACK with the sequence number 0 in the name of the server. The client
+// answers it with an ACK of its own (RFC 9293 section 3.10.7.4). A server that has the connection ignores that answer,
+// and any other one resets the connection. The package needs CAP_NET_RAW.
 package tickle
 
 import (
@@ -21,55 +21,76 @@ import (
 )
 
 const (
-	tcpSize = 20
-	hops    = 64
-	ack     = 0x10
-	// buffer has room for all clients, also for those that do not answer ARP; the kernel may give less.
-	buffer = 8 << 20
+	tcpHeaderSize = 20
+	flagACK       = 0x10
+	ttl           = 64
+	// sendBuffer has room for the packets to all clients, also to those that do not answer ARP. The kernel may give
+	// less.
+	sendBuffer = 8 << 20
 )
 
-// Send wakes clients, and never waits. Packets may get lost.
+// Send sends a tickle ACK to the client of each connection. It never blocks, and packets may get lost. It returns an
+// error only if it cannot open a raw socket.
 func Send(connections []connreset.Connection) error {
-	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
-		some := slices.DeleteFunc(slices.Clone(connections), func(c connreset.Connection) bool { return c.Client.Addr().Is4() != (family == unix.AF_INET) })
-		if len(some) == 0 {
-			continue
+	var v4, v6 []connreset.Connection
+	for _, c := range connections {
+		if c.Client.Addr().Is4() {
+			v4 = append(v4, c)
+		} else {
+			v6 = append(v6, c)
 		}
-		fd, err := unix.Socket(family, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW)
-		if err != nil {
-			return fmt.Errorf("wake clients: %w", err)
-		}
-		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, buffer)
-		for _, c := range some {
-			_ = unix.Sendto(fd, packet(c), 0, socketAddress(c.Client.Addr()))
-		}
-		_ = unix.Close(fd)
+	}
+	if err := sendFamily(unix.AF_INET, v4); err != nil {
+		return err
+	}
+	return sendFamily(unix.AF_INET6, v6)
+}
+
+// sendFamily is Send for the connections of one address family.
+func sendFamily(family int, connections []connreset.Connection) error {
+	if len(connections) == 0 {
+		return nil
+	}
+	fd, err := unix.Socket(family, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW)
+	if err != nil {
+		return fmt.Errorf("send tickle ACKs: %w", err)
+	}
+	defer func() { _ = unix.Close(fd) }()
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, sendBuffer)
+	for _, c := range connections {
+		_ = unix.Sendto(fd, packet(c), 0, socketAddress(c.Client.Addr()))
 	}
 	return nil
 }
 
-func socketAddress(a netip.Addr) unix.Sockaddr {
-	if a.Is4() {
-		return &unix.SockaddrInet4{Addr: a.As4()}
+func socketAddress(ip netip.Addr) unix.Sockaddr {
+	if ip.Is4() {
+		return &unix.SockaddrInet4{Addr: ip.As4()}
 	}
-	return &unix.SockaddrInet6{Addr: a.As16()}
+	return &unix.SockaddrInet6{Addr: ip.As16()}
 }
 
-// packet returns the headers of IP and TCP. The kernel fills in the length and the checksum of IPv4.
+// packet returns the tickle ACK for a connection: an IP header and a TCP header. The kernel fills in the length and
+// the checksum of an IPv4 header.
 func packet(c connreset.Connection) []byte {
-	addresses := slices.Concat(c.Server.Addr().AsSlice(), c.Client.Addr().AsSlice())
-	tcp := make([]byte, tcpSize)
+	ips := slices.Concat(c.Server.Addr().AsSlice(), c.Client.Addr().AsSlice()) // source and destination
+
+	tcp := make([]byte, tcpHeaderSize)
 	binary.BigEndian.PutUint16(tcp, c.Server.Port())
 	binary.BigEndian.PutUint16(tcp[2:], c.Client.Port())
-	tcp[12], tcp[13] = tcpSize/4<<4, ack
-	binary.BigEndian.PutUint16(tcp[16:], checksum(slices.Concat(addresses, []byte{0, unix.IPPROTO_TCP, 0, tcpSize}, tcp)))
-	if c.Client.Addr().Is4() {
-		return slices.Concat([]byte{0x45, 0, 0, 0, 0, 0, 0, 0, hops, unix.IPPROTO_TCP, 0, 0}, addresses, tcp)
+	tcp[12] = (tcpHeaderSize / 4) << 4 // the data offset, in 32-bit words
+	tcp[13] = flagACK
+	pseudoHeader := slices.Concat(ips, []byte{0, unix.IPPROTO_TCP, 0, tcpHeaderSize})
+	binary.BigEndian.PutUint16(tcp[16:], checksum(slices.Concat(pseudoHeader, tcp)))
+
+	if c.Client.Addr().Is4() { // RFC 791 section 3.1
+		return slices.Concat([]byte{0x45, 0, 0, 0, 0, 0, 0, 0, ttl, unix.IPPROTO_TCP, 0, 0}, ips, tcp)
 	}
-	return slices.Concat([]byte{0x60, 0, 0, 0, 0, tcpSize, unix.IPPROTO_TCP, hops}, addresses, tcp)
+	// RFC 8200 section 3
+	return slices.Concat([]byte{0x60, 0, 0, 0, 0, tcpHeaderSize, unix.IPPROTO_TCP, ttl}, ips, tcp)
 }
 
-// checksum is that of RFC 1071, of an even number of bytes.
+// checksum returns the Internet checksum (RFC 1071) of an even number of bytes.
 func checksum(b []byte) uint16 {
 	var sum uint32
 	for pair := range slices.Chunk(b, 2) {

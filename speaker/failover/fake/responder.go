@@ -10,24 +10,24 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 )
 
-// Responder is a failover.Responder that announces at once what it is told to. No other machine answers it.
+// Responder is a failover.Responder that announces its VIPs at once. No other host answers its probes.
 type Responder struct {
-	mu     sync.Mutex // guards wanted
-	wanted l2.Desired
+	mu      sync.Mutex // guards desired
+	desired l2.Desired
 }
 
 // Set implements failover.Responder.
 func (r *Responder) Set(w l2.Desired) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.wanted = w
+	r.desired = w
 }
 
 // State implements failover.Responder.
 func (r *Responder) State() (s l2.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, a := range r.wanted.VIPs {
+	for _, a := range r.desired.VIPs {
 		if len(s.Addresses) == 0 || s.Addresses[len(s.Addresses)-1].IP != a.IP {
 			s.Addresses = append(s.Addresses, l2.VIPState{IP: a.IP})
 		}
@@ -37,7 +37,7 @@ func (r *Responder) State() (s l2.State) {
 	return s
 }
 
-// Interfaces returns where the node answers for an address.
+// Interfaces returns the names of the interfaces on which the node answers for a VIP.
 func (r *Responder) Interfaces(ip netip.Addr) []string {
 	for _, a := range r.State().Addresses {
 		if a.IP == ip {

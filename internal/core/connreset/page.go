@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package connreset
+
+const (
+	// meanPageSize is how many connections a page has on average, at most.
+	meanPageSize = 14
+	// MaxPageSize is the most connections that a page has. So many fit into a datagram, also with IPv6.
+	MaxPageSize = 26
+	// paginateAttempts bounds how often paginate tries again with more pages.
+	paginateAttempts = 10
+)
+
+// Page is a part of the connections of a node: all those whose client port modulo Count is Index. A page replaces
+// exactly that part at the receiver, so pages of different times and counts can be mixed, reordered and lost. The zero
+// value changes nothing.
+type Page struct {
+	Index, Count int
+	Connections  []Connection
+}
+
+// covers reports whether a connection belongs to the part that the page replaces.
+func (p *Page) covers(c Connection) bool {
+	return p.Count > 0 && int(c.Client.Port())%p.Count == p.Index
+}
+
+// paginate divides connections into at least one page. If very many of them have the same client port, their page
+// leaves some out.
+func paginate(all []Connection) []Page {
+	count := nextOdd(len(all) / meanPageSize)
+	for attempt := 1; ; attempt++ {
+		pages, complete := distribute(all, count)
+		if complete || attempt == paginateAttempts {
+			return pages
+		}
+		count = nextOdd(count + count/16 + 2)
+	}
+}
+
+// nextOdd rounds up to an odd number. Linux prefers even client ports, which would leave half of an even number of
+// pages empty.
+func nextOdd(n int) int { return n | 1 }
+
+// distribute puts connections on count pages. complete is false if a page had no room for all of its connections.
+func distribute(all []Connection, count int) (pages []Page, complete bool) {
+	pages = make([]Page, count)
+	for i := range pages {
+		pages[i] = Page{Index: i, Count: count}
+	}
+	complete = true
+	for _, c := range all {
+		page := &pages[int(c.Client.Port())%count]
+		if len(page.Connections) == MaxPageSize {
+			complete = false
+			continue
+		}
+		page.Connections = append(page.Connections, c)
+	}
+	return pages, complete
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package controlplane
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+const (
+	// MaxClients is how many connections of each IP family a node records. Further ones are not reset after a failover.
+	MaxClients = 4096
+	// pagesPerPeer is how many pages of connections a serving node sends in a helloInterval, for each peer.
+	pagesPerPeer = 12
+)
+
+// connectionResets is the state for resetting stale connections (rule 4).
+type connectionResets struct {
+	tracker *connreset.Tracker
+	// servers are the reachable nodes that serve, including this one. changed is when that list last changed.
+	servers []netip.Addr
+	changed time.Time
+}
+
+// nextPages returns the pages of this node's connections that go out with the next hellos, by receiver. Every peer is
+// a backup, and the rounds of pages never end.
+func (m *Machine) nextPages(reachable []*peer) map[model.NodeName][]connreset.Page {
+	backups := map[netip.Addr][]model.NodeName{}
+	for _, vip := range m.vips {
+		for _, p := range reachable {
+			backups[vip] = append(backups[vip], p.id)
+		}
+	}
+	m.resets.tracker.ScheduleRound()
+	pages := map[model.NodeName][]connreset.Page{}
+	for _, report := range m.resets.tracker.NextReports(backups, pagesPerPeer*len(reachable)) {
+		pages[report.To] = append(pages[report.To], report.Page)
+	}
+	return pages
+}
+
+// dueTickles returns the connections to tickle now. Each change of the serving nodes begins a new series.
+func (m *Machine) dueTickles(now time.Time, reachable []*peer) []connreset.Connection {
+	var servers []netip.Addr
+	for _, p := range reachable {
+		if p.Serving {
+			servers = append(servers, p.Addr)
+		}
+	}
+	if m.self.Serving {
+		servers = append(servers, m.self.Addr)
+	}
+	if !slices.Equal(servers, m.resets.servers) {
+		m.resets.servers = servers
+		m.resets.changed = now
+		m.resets.tracker.RestartSeries()
+	}
+	return m.resets.tracker.Step(now, func(node model.NodeName, _ netip.Addr) connreset.Action {
+		return m.resetAction(now, node)
+	})
+}
+
+// resetAction decides about the connections that pass a node. Where it is not known whether they still work, they are
+// tickled: that costs the client of a working connection one packet.
+func (m *Machine) resetAction(now time.Time, node model.NodeName) connreset.Action {
+	servers := m.resets.servers
+	justChanged := now.Sub(m.resets.changed) <= connreset.SeriesDuration
+	serves := slices.ContainsFunc(servers, func(ip netip.Addr) bool { return Name(ip) == node })
+	switch {
+	case len(servers) == 0: // no node could reset a connection
+		return connreset.Action{}
+	case node == Name(m.self.Addr):
+		return connreset.Action{Tickle: justChanged}
+	case !serves:
+		return connreset.Action{Tickle: m.self.Serving, Forget: true}
+	case m.cfg.usesBGP(): // several nodes serve at once
+		return connreset.Action{}
+	default: // with ARP and NDP, this node takes over before it misses the hellos of the previous owner
+		return connreset.Action{Tickle: m.self.Serving && justChanged}
+	}
+}

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package controlplane
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+const (
+	// helloInterval is the time between two hellos to each reachable peer.
+	helloInterval = 250 * time.Millisecond
+	// discoveryInterval is the time between two hellos to the whole L2 segment, and to peers that are not reachable.
+	discoveryInterval = time.Second
+	// helloOverdue is the time without a hello after which the process of a peer may have ended.
+	helloOverdue = 3 * helloInterval
+	// deadInterval is the time without a hello after which a peer is unreachable.
+	deadInterval = 2 * time.Second
+	// peerRetention is the time without a hello after which a peer is forgotten.
+	peerRetention = 10 * time.Minute
+)
+
+// Hello is the message by which nodes discover each other and report their state (rule 1).
+type Hello struct {
+	Node
+	// Addresses are the sender's VIPs, sorted. Only nodes with the same VIPs are peers.
+	Addresses []netip.Addr
+	// Clock is the time at the sender, in nanoseconds. Echo is the last Clock that it got from the receiver, or 0. A
+	// hello counts only if Echo is recent, which defeats replay.
+	Clock, Echo int64
+	// Page has some of the sender's connections, while it serves (rule 4).
+	Page connreset.Page
+}
+
+// Envelope is a Hello and its destination, which may be a broadcast or multicast address.
+type Envelope struct {
+	To netip.Addr
+	Hello
+}
+
+// peer is another node that has the same key and VIPs.
+type peer struct {
+	Node // from its last hello
+
+	id        model.NodeName // its name in the election
+	clock     int64          // Hello.Clock of its last hello
+	lastHello time.Time
+	// apiRefused means that its API server has refused a connection from this node since its last hello.
+	apiRefused bool
+	// blockedSince is since when its hellos arrive although the failover engine cannot reach it. It is zero otherwise.
+	blockedSince time.Time
+}
+
+func isServing(p *peer) bool { return p.Serving }
+
+// helloSender is the state that decides which hellos are due.
+type helloSender struct {
+	lastState     Node // of this node, as last sent to the reachable peers
+	lastSent      time.Time
+	lastDiscovery time.Time
+	// replies has the nodes whose hellos lacked a recent Echo, with their Clock. They get a reply that echoes it.
+	replies map[netip.Addr]int64
+}
+
+// Receive takes a hello. authenticated means that it was sent with the key of this node.
+func (m *Machine) Receive(now time.Time, hello *Hello, authenticated bool) {
+	if !hello.Addr.IsValid() || hello.Addr == m.self.Addr {
+		return
+	}
+	if !authenticated || !slices.Equal(hello.Addresses, m.vips) {
+		m.receiveForeign(now, hello)
+		return
+	}
+	if echoAge := time.Duration(m.clock(now) - hello.Echo); echoAge < 0 || echoAge >= deadInterval {
+		m.hellos.replies[hello.Addr] = hello.Clock
+		return
+	}
+	p := m.peers[hello.Addr]
+	reachable := p != nil && now.Sub(p.lastHello) < deadInterval
+	if reachable && p.isReordered(hello) {
+		return
+	}
+	if p == nil {
+		p = &peer{id: Name(hello.Addr)}
+		m.peers[hello.Addr] = p
+	}
+	if !reachable {
+		m.hellos.lastSent = time.Time{} // it gets a hello at once
+	}
+	p.Node = hello.Node
+	p.clock = hello.Clock
+	p.lastHello = now
+	p.apiRefused = false
+	m.resets.tracker.Receive(now, connreset.Report{Sender: p.id, Page: hello.Page})
+}
+
+// isReordered reports whether a hello was sent shortly before the last one received. A clock that is further behind
+// means that the peer has restarted.
+func (p *peer) isReordered(hello *Hello) bool {
+	return hello.Clock < p.clock && time.Duration(p.clock-hello.Clock) < deadInterval
+}
+
+// clock returns the value for Hello.Clock. It does not jump when the wall clock of the node is set.
+func (m *Machine) clock(now time.Time) int64 { return m.started.UnixNano() + int64(now.Sub(m.started)) }
+
+// dueHellos returns the hellos to send now (rule 1).
+func (m *Machine) dueHellos(now time.Time, peers, reachable []*peer) (out []Envelope) {
+	add := func(to netip.Addr, echo int64, page connreset.Page) {
+		hello := Hello{Node: m.self, Addresses: m.vips, Clock: m.clock(now), Echo: echo, Page: page}
+		out = append(out, Envelope{To: to, Hello: hello})
+	}
+	h := &m.hellos
+	for _, to := range slices.SortedFunc(maps.Keys(h.replies), netip.Addr.Compare) {
+		add(to, h.replies[to], connreset.Page{})
+	}
+	clear(h.replies)
+
+	if now.Sub(h.lastDiscovery) >= discoveryInterval {
+		h.lastDiscovery = now
+		for _, to := range m.discoveryTargets(peers) {
+			add(to, 0, connreset.Page{})
+		}
+	}
+
+	changed := m.self != h.lastState
+	if !changed && now.Sub(h.lastSent) < helloInterval {
+		return out
+	}
+	h.lastState = m.self
+	h.lastSent = now
+	var pages map[model.NodeName][]connreset.Page
+	if m.self.Serving && !changed {
+		pages = m.nextPages(reachable)
+	}
+	for _, p := range reachable {
+		if len(pages[p.id]) == 0 {
+			add(p.Addr, p.clock, connreset.Page{})
+		}
+		for _, page := range pages[p.id] {
+			add(p.Addr, p.clock, page)
+		}
+	}
+	return out
+}
+
+// discoveryTargets returns where to look for peers: the L2 segment, the configured peers, and the unreachable ones.
+func (m *Machine) discoveryTargets(peers []*peer) []netip.Addr {
+	targets := slices.Concat([]netip.Addr{m.attachment.allNodes()}, m.cfg.Peers)
+	for _, p := range peers {
+		if p.Unreachable && !slices.Contains(targets, p.Addr) {
+			targets = append(targets, p.Addr)
+		}
+	}
+	return targets
+}

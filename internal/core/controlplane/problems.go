@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package controlplane
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// blockedAfter is how long the failover engine must fail to reach a peer whose hellos arrive, until that is reported.
+const blockedAfter = 10 * time.Second
+
+// problems are the conditions that keep a node from serving. Each text is for people, and empty while all is well.
+type problems struct {
+	// conflict is set while another host answers ARP or NDP for the VIP.
+	conflict string
+	// vipOnInterface is set while other software has the VIP on an interface of this node. No probe would find that.
+	vipOnInterface string
+	// rulesError is set while the nftables rules cannot be written.
+	rulesError string
+
+	// missingIPs are those of Attachment.Own that the interface has lost.
+	missingIPs []netip.Prefix
+	// engineUnreachable are the nodes that the failover engine cannot reach.
+	engineUnreachable []model.NodeName
+
+	// Foreign nodes share a VIP with this one, but have another key or further VIPs. They may have been there first,
+	// and must be left alone also while their owner restarts. Anybody can pose as one, so they count only until a node
+	// with the right key has served.
+	foreignOwner     netip.Addr // a foreign node that has served
+	lastForeignHello time.Time  // from any foreign node
+	groupHasServed   bool       // this node or a peer has served since this process started
+}
+
+// SetL2 gives the state of the ARP and NDP responder: whether it answers for the VIP, and any conflict.
+func (m *Machine) SetL2(state l2.State) {
+	m.self.Serving = slices.ContainsFunc(state.Addresses, func(v l2.VIPState) bool { return len(v.Interfaces) > 0 })
+	m.problems.conflict = ""
+	if len(state.Conflicts) > 0 {
+		c := state.Conflicts[0]
+		m.problems.conflict = fmt.Sprintf("another host (%s) answers for %s on %s. "+
+			"If it is a node with kube-vip or keepalived, stop that; "+
+			"if it is a node with Herald, open the ports %d and %d; otherwise take another address",
+			c.MAC, c.Address, c.Interface, m.cfg.Port, m.cfg.HelloPort())
+	}
+}
+
+// SetInterfaces gives the network interfaces of this node.
+func (m *Machine) SetInterfaces(interfaces []Interface) {
+	m.problems.missingIPs = m.attachment.missing(interfaces)
+	m.problems.vipOnInterface = ""
+	for _, iface := range interfaces {
+		if iface.Name == m.attachment.Interface {
+			m.mac = iface.MAC
+		}
+		i := slices.IndexFunc(iface.Addrs, func(p netip.Prefix) bool { return m.isVIP(p.Addr()) })
+		if i >= 0 && !m.cfg.usesBGP() {
+			m.problems.vipOnInterface = fmt.Sprintf(
+				"%s is on the interface %s of this node: stop kube-vip or keepalived, on this node last",
+				iface.Addrs[i].Addr(), iface.Name)
+		}
+	}
+}
+
+// SetUnreachable gives the nodes that the failover engine cannot reach.
+func (m *Machine) SetUnreachable(nodes []model.NodeName) { m.problems.engineUnreachable = nodes }
+
+// SetKernel gives the open connections to the VIPs that pass this node. err is the error of writing Work.Rules, or nil.
+func (m *Machine) SetKernel(connections []connreset.Connection, err error) {
+	m.resets.tracker.SetLocal(connections)
+	m.problems.rulesError = ""
+	if err != nil {
+		m.problems.rulesError = err.Error()
+	}
+}
+
+func (m *Machine) isVIP(ip netip.Addr) bool { return slices.Contains(m.vips, ip) }
+
+// receiveForeign takes a hello that has another key or other VIPs.
+func (m *Machine) receiveForeign(now time.Time, hello *Hello) {
+	if m.cfg.usesBGP() || !slices.ContainsFunc(hello.Addresses, m.isVIP) {
+		return
+	}
+	m.problems.lastForeignHello = now
+	if hello.Serving {
+		m.problems.foreignOwner = hello.Addr
+	}
+}
+
+// applyProblems derives this node's Problem and Ineligible from the problems, and caps its health.
+func (m *Machine) applyProblems(now time.Time, reachable []*peer) {
+	p := &m.problems
+	foreign := m.checkForeignOwner(now, reachable)
+
+	// Without its first IP, the node reaches no other node, so it cannot hand over. Without the second one, it is
+	// still better than nothing.
+	isolated := slices.Contains(p.missingIPs, m.attachment.Own[0])
+	var missing string
+	maxHealth := Ready
+	if len(p.missingIPs) > 0 {
+		missing = fmt.Sprintf("interface %s no longer has its own addresses %v", m.attachment.Interface, p.missingIPs)
+		maxHealth = Silent
+	}
+	if p.rulesError != "" || isolated {
+		maxHealth = NotListening
+	}
+	m.self.Best = min(m.self.Best, maxHealth)
+	m.self.Worst = min(m.self.Worst, maxHealth)
+
+	blocked := m.checkBlockedPeers(now)
+	m.self.Problem = cmp.Or(p.rulesError, missing, p.vipOnInterface, foreign, p.conflict, blocked)
+	vipInUse := p.vipOnInterface != "" || foreign != ""
+	m.self.Ineligible = isolated || (vipInUse && !m.self.Serving)
+}
+
+// checkForeignOwner describes the foreign node that has the VIP, if there is one that still counts.
+func (m *Machine) checkForeignOwner(now time.Time, reachable []*peer) (problem string) {
+	p := &m.problems
+	if m.self.Serving || slices.ContainsFunc(reachable, isServing) {
+		p.groupHasServed = true
+	}
+	// A node without an API server has nothing to offer in the place of the foreign nodes, so it goes on waiting.
+	mayReplace := now.Sub(p.lastForeignHello) >= 2*deadInterval && m.self.Best > NotListening
+	if p.groupHasServed || mayReplace {
+		p.foreignOwner = netip.Addr{}
+	}
+	if !p.foreignOwner.IsValid() {
+		return ""
+	}
+	return fmt.Sprintf("the node %s serves the address with another key, or with other addresses: "+
+		"copy its %s, and give the same --address", p.foreignOwner, m.cfg.KeyFile)
+}
+
+// checkBlockedPeers describes a peer that a firewall hides from the failover engine, if there is one. The VIP would
+// not follow the health of the two nodes.
+func (m *Machine) checkBlockedPeers(now time.Time) (problem string) {
+	for _, p := range m.sortedPeers() {
+		if p.Unreachable || !slices.Contains(m.problems.engineUnreachable, p.id) {
+			p.blockedSince = time.Time{}
+			continue
+		}
+		if p.blockedSince.IsZero() {
+			p.blockedSince = now
+		}
+		if now.Sub(p.blockedSince) >= blockedAfter {
+			problem = fmt.Sprintf(
+				"the node %s is reachable on port %d, but not on port %d: open that one for TCP and UDP",
+				p.Addr, m.cfg.HelloPort(), m.cfg.Port)
+		}
+	}
+	return problem
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package controlplane
+
+import (
+	"fmt"
+	"net/netip"
+
+	"github.com/heraldlb/herald/internal/core/bgp"
+)
+
+// Node is the state that a node reports of itself, in its hellos and in its Status.
+type Node struct {
+	// Name is the host name. Only people read it.
+	Name string `json:"name"`
+	// Addr is the node's own IP, which identifies it. It is not valid if the node cannot take part.
+	Addr netip.Addr `json:"addr"`
+	// Best and Worst are the extremes of its API server's Health in the last Window.
+	Best  Health `json:"best"`
+	Worst Health `json:"worst"`
+	// Serving means that the node answers ARP and NDP for the VIP, or announces it with BGP.
+	Serving bool `json:"serves,omitempty"`
+	// PreviousOwner means that the node served before it restarted, and does not know yet who serves now.
+	PreviousOwner bool `json:"previousOwner,omitempty"`
+	// Ineligible means that the node must not serve. Problem says why.
+	Ineligible bool `json:"ineligible,omitempty"`
+	// Routed means that the node has an established BGP session with a router.
+	Routed bool `json:"routed,omitempty"`
+	// Interface is the name of the interface on which the node serves.
+	Interface string `json:"interface,omitempty"`
+	// Problem tells people what is wrong, and how to fix it.
+	Problem string `json:"problem,omitempty"`
+	// Unreachable means that the node's hellos have stopped, so the other fields are from its last one. The receiver
+	// sets it: it is not part of a hello.
+	Unreachable bool `json:"unreachable,omitempty"`
+}
+
+// Status is one node's view of the control-plane VIP.
+type Status struct {
+	// Addresses are the VIPs.
+	Addresses []netip.Addr `json:"addresses"`
+	// Nodes has this node first, then the others sorted by IP.
+	Nodes []Node `json:"nodes"`
+	// Routers is empty without BGP.
+	Routers []Router `json:"routers,omitempty"`
+	// Standby counts the connections of other nodes that this one would reset after a failover.
+	Standby int `json:"standby"`
+}
+
+// Problem tells people what is wrong on the node of this status. It is empty if nothing is.
+func (s *Status) Problem() string {
+	if problem := s.Nodes[0].Problem; problem != "" {
+		return problem
+	}
+	for _, r := range s.Routers {
+		if r.Error != "" {
+			return fmt.Sprintf("router %s: %s", r.Addr, r.Error)
+		}
+	}
+	return ""
+}
+
+// Backups counts the other nodes that are reachable and have an API server that responds.
+func (s *Status) Backups() (n int) {
+	for _, other := range s.Nodes[1:] {
+		if !other.Unreachable && other.Best >= Answering {
+			n++
+		}
+	}
+	return n
+}
+
+// Routes returns the VIPs that the node of this status announces with BGP, and to which routers. s may be nil.
+func (s *Status) Routes() bgp.ControlPlane {
+	if s == nil || !s.Nodes[0].Serving || len(s.Routers) == 0 {
+		return bgp.ControlPlane{}
+	}
+	routes := bgp.ControlPlane{Addresses: s.Addresses}
+	for _, r := range s.Routers {
+		routes.Routers = append(routes.Routers, r.Addr)
+	}
+	return routes
+}
+
+// Status returns the view of this node as of the last Step.
+func (m *Machine) Status() Status {
+	s := Status{Addresses: m.vips, Nodes: []Node{m.self}, Standby: m.resets.tracker.Standby()}
+	for _, p := range m.sortedPeers() {
+		s.Nodes = append(s.Nodes, p.Node)
+	}
+	for _, r := range m.routers {
+		s.Routers = append(s.Routers, r.Router)
+	}
+	return s
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ruleset
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// Inputs is what the objects of the cluster ask of one node, whichever VIPs it owns.
+type Inputs struct {
+	// ResetConnections has the VIPs whose stale connections are reset after a failover.
+	ResetConnections map[netip.Addr]bool
+	// Egress has, for each VIP, the IPs of the Pods on this node that use it as their source IP.
+	Egress map[netip.Addr][]netip.Addr
+	// ReturnPaths has the VIPs whose replies go to a gateway of their own.
+	ReturnPaths []ReturnPath
+	// Nodes are the IPs of all nodes, sorted.
+	Nodes []netip.Addr
+	// Inside covers the IPs of all nodes and Pods. It is sorted, and no prefix lies within another one.
+	Inside []netip.Prefix
+}
+
+// ReturnPath is a VIP with the advertisement that names its gateway.
+type ReturnPath struct {
+	VIP           netip.Addr
+	Advertisement *model.L2Advertisement
+}
+
+// NewInputs collects the Inputs for the node of a plan. clusterCIDRs are subnets inside the cluster that the Node
+// objects do not name.
+func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Prefix) *Inputs {
+	in := &Inputs{ResetConnections: map[netip.Addr]bool{}, Egress: map[netip.Addr][]netip.Addr{}}
+	inside := slices.Clone(clusterCIDRs)
+	self := &model.Node{}
+	for i := range s.Nodes {
+		node := &s.Nodes[i]
+		in.Nodes = append(in.Nodes, node.Addresses...)
+		inside = append(inside, node.PodCIDRs...)
+		if node.Name == plan.Self {
+			self = node
+		}
+	}
+	slices.SortFunc(in.Nodes, netip.Addr.Compare)
+	in.Nodes = slices.Compact(in.Nodes)
+	for _, ip := range in.Nodes {
+		inside = append(inside, netip.PrefixFrom(ip, ip.BitLen()))
+	}
+	in.Inside = outermost(inside)
+
+	for i := range s.Services {
+		svc := &s.Services[i]
+		for _, vip := range svc.Assigned {
+			if ad := plan.ReturnPath(svc.Key, vip, self); ad != nil {
+				in.ReturnPaths = append(in.ReturnPaths, ReturnPath{VIP: vip, Advertisement: ad})
+			}
+			in.addServiceRules(s, svc, vip)
+		}
+	}
+	return in
+}
+
+// addServiceRules adds what a Service asks for one of its VIPs.
+func (in *Inputs) addServiceRules(s *model.Snapshot, svc *model.Service, vip netip.Addr) {
+	if svc.Rules == nil {
+		return
+	}
+	if svc.Rules.ResetConnections {
+		in.ResetConnections[vip] = true
+	}
+	for _, pod := range svc.Rules.LocalPodIPs {
+		if pod.Is4() == vip.Is4() && s.HasEgress(svc) {
+			in.Egress[vip] = append(in.Egress[vip], pod)
+		}
+	}
+}
+
+// outermost returns the prefixes that lie within no other one, masked and sorted. It changes its argument.
+func outermost(all []netip.Prefix) (out []netip.Prefix) {
+	for i := range all {
+		all[i] = all[i].Masked()
+	}
+	slices.SortFunc(all, netip.Prefix.Compare)
+	for _, p := range all {
+		if len(out) == 0 || !out[len(out)-1].Overlaps(p) {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// IsInside reports whether an IP is that of a node or a Pod.
+func (in *Inputs) IsInside(ip netip.Addr) bool {
+	i, found := slices.BinarySearchFunc(in.Inside, ip, func(p netip.Prefix, ip netip.Addr) int {
+		return p.Addr().Compare(ip)
+	})
+	if found {
+		return true
+	}
+	return i > 0 && in.Inside[i-1].Contains(ip)
+}

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package gossip
+
+import (
+	"encoding/binary"
+	"net/netip"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+)
+
+const (
+	// MaxPayload is the most bytes that EncodeMessage puts into a datagram. Authentication and the headers of UDP and
+	// IPv6 then still fit into the minimum MTU of IPv6. Only a single record with very many interfaces is larger.
+	MaxPayload = 1200
+	// listOverhead is the most that a list of entries takes beside the entries: its key and the head of the array.
+	listOverhead = 1 + 3
+)
+
+// encodedMessage is a wireMessage whose entries are encoded already.
+type encodedMessage = wireMessage[cbor.RawMessage, cbor.RawMessage]
+
+// EncodeMessage returns the payloads of as many datagrams as a message needs. Each one repeats the fields beside the
+// entries, so it is a complete message by itself.
+func EncodeMessage(msg *replication.Message) [][]byte {
+	header := encodedMessage{
+		Sender:     msg.Sender,
+		Clock:      msg.Clock,
+		Echo:       msg.Echo,
+		Monitoring: msg.Monitoring,
+		Digest:     msg.Digest,
+		SyncReply:  msg.SyncReply,
+		Forward:    msg.Forward,
+	}
+	bare := marshalEnvelope(typeReplication, &header)
+	if msg.Empty() && msg.Checksums == nil { // a heartbeat
+		return [][]byte{bare}
+	}
+	p := packer{header: header, current: header, capacity: MaxPayload - len(bare) - 3*listOverhead}
+	for i := range msg.Records {
+		entry := marshal(recordToWire(&msg.Records[i]))
+		p.reserve(len(entry))
+		p.current.Records = append(p.current.Records, entry)
+	}
+	for i := range msg.Claims {
+		entry := marshal(claimToWire(&msg.Claims[i], msg.Sender))
+		p.reserve(len(entry))
+		p.current.Claims = append(p.current.Claims, entry)
+	}
+	if msg.Checksums != nil {
+		p.reserve(len(marshal(msg.Checksums[:])))
+		p.current.Checksums = msg.Checksums[:]
+	}
+	p.flush()
+	return p.payloads
+}
+
+// packer distributes the entries of one message over datagrams.
+type packer struct {
+	header   encodedMessage // what each datagram repeats
+	capacity int            // bytes for entries in each datagram
+
+	current  encodedMessage // the datagram that is being filled
+	used     int            // bytes of entries in current
+	payloads [][]byte       // the datagrams that are full
+}
+
+// reserve makes room in the current datagram for an entry of so many bytes, and begins a new datagram if necessary.
+func (p *packer) reserve(size int) {
+	if p.used > 0 && p.used+size > p.capacity {
+		p.flush()
+	}
+	p.used += size
+}
+
+// flush completes the current datagram.
+func (p *packer) flush() {
+	p.payloads = append(p.payloads, marshalEnvelope(typeReplication, &p.current))
+	p.current = p.header
+	p.used = 0
+}
+
+// encodeReport returns the payload of one datagram.
+func encodeReport(report *connreset.Report) []byte {
+	return marshalEnvelope(typeReport, &wireReport{Sender: report.Sender, Page: pageToWire(&report.Page)})
+}
+
+// encodeHello returns the payload of one datagram.
+func encodeHello(hello *controlplane.Hello) []byte {
+	w := &wireHello{
+		Name:          hello.Name,
+		Addr:          hello.Addr.AsSlice(),
+		Clock:         hello.Clock,
+		Echo:          hello.Echo,
+		Best:          uint8(hello.Best),
+		Worst:         uint8(hello.Worst),
+		Serving:       hello.Serving,
+		PreviousOwner: hello.PreviousOwner,
+		Ineligible:    hello.Ineligible,
+		Routed:        hello.Routed,
+		Interface:     hello.Interface,
+		Problem:       hello.Problem,
+		Page:          pageToWire(&hello.Page),
+	}
+	for _, vip := range hello.Addresses {
+		w.VIPs = append(w.VIPs, vip.AsSlice())
+	}
+	return marshalEnvelope(typeHello, w)
+}
+
+func claimToWire(c *replication.Claim, sender model.NodeName) *wireClaim {
+	w := &wireClaim{
+		VIP:            c.VIP.AsSlice(),
+		Epoch:          c.Epoch,
+		OfferedTo:      c.OfferedTo,
+		ServiceID:      c.ServiceID,
+		Announced:      c.Announced,
+		Provisional:    c.Provisional,
+		NoCandidates:   c.NoCandidates,
+		PartitionSize:  c.PartitionSize,
+		PreviousOwners: c.PreviousOwners.List(),
+	}
+	if c.Owner != sender {
+		w.Owner = &c.Owner
+	}
+	return w
+}
+
+func recordToWire(r *replication.NodeRecord) *wireRecord {
+	w := &wireRecord{Node: r.Node, Version: r.Version, Stage: uint8(r.Stage), Unhealthy: r.Unhealthy}
+	for i := range r.Interfaces {
+		w.Interfaces = append(w.Interfaces, interfaceToWire(&r.Interfaces[i]))
+	}
+	return w
+}
+
+func interfaceToWire(iface *replication.Interface) wireInterface {
+	w := wireInterface{Name: iface.Name, MAC: iface.MAC[:], Up: iface.Up, Isolated: iface.Isolated}
+	for _, p := range iface.Addrs {
+		w.Addrs = append(w.Addrs, append(p.Addr().AsSlice(), byte(p.Bits())))
+	}
+	return w
+}
+
+func pageToWire(page *connreset.Page) wirePage {
+	w := wirePage{Index: uint16(page.Index), Count: uint16(page.Count)}
+	for _, c := range page.Connections {
+		conn := wireConnection{Client: endpointToWire(c.Client), Server: endpointToWire(c.Server)}
+		w.Connections = append(w.Connections, conn)
+	}
+	return w
+}
+
+func endpointToWire(end netip.AddrPort) []byte {
+	return binary.BigEndian.AppendUint16(end.Addr().AsSlice(), end.Port())
+}
+
+func marshalEnvelope[Body any](messageType uint64, body *Body) []byte {
+	return marshal(&wireEnvelope[*Body]{Type: messageType, Body: body})
+}
+
+// marshal encodes one of the types in wire.go. CBOR can represent all their values, so an error is a bug.
+func marshal(v any) []byte {
+	data, err := cbor.Marshal(v)
+	if err != nil {
+		panic("gossip: encode a message: " + err.Error())
+	}
+	return data
+}

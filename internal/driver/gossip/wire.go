@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package gossip
+
+import "github.com/heraldlb/herald/internal/core/model"
+
+// This file is the schema of all messages. docs/protocol.md ("Wire format") has the same in CDDL, with the rules for
+// extending it. In short: add keys and message types, and never change or reuse one.
+
+// The message types. A receiver ignores those that it does not know.
+const (
+	typeReplication = 1
+	typeReport      = 2
+	typeHello       = 3
+)
+
+// wireEnvelope is the outermost item of every message.
+type wireEnvelope[Body any] struct {
+	_    struct{} `cbor:",toarray"`
+	Type uint64
+	Body Body
+}
+
+// wireMessage is a replication.Message. The decoder uses it with wireRecord and wireClaim. The encoder uses it with
+// entries that are encoded already, because it needs their sizes to fill datagrams.
+type wireMessage[Record, Claim any] struct {
+	Sender     model.NodeName `cbor:"1,keyasint"`
+	Clock      uint64         `cbor:"2,keyasint,omitempty"`
+	Echo       uint64         `cbor:"3,keyasint,omitempty"`
+	Monitoring bool           `cbor:"4,keyasint,omitempty"`
+	Digest     uint64         `cbor:"5,keyasint,omitempty"`
+	SyncReply  bool           `cbor:"6,keyasint,omitempty"`
+	Forward    bool           `cbor:"7,keyasint,omitempty"`
+	Records    []Record       `cbor:"8,keyasint,omitempty"`
+	Claims     []Claim        `cbor:"9,keyasint,omitempty"`
+	Checksums  []uint64       `cbor:"10,keyasint,omitempty"`
+}
+
+// wireClaim is a replication.Claim.
+type wireClaim struct {
+	VIP   []byte `cbor:"1,keyasint"`
+	Epoch uint64 `cbor:"2,keyasint"`
+	// Owner is nil if it is the sender of the message, as in most claims. It points to "" if there is no owner.
+	Owner          *model.NodeName  `cbor:"3,keyasint,omitzero"`
+	OfferedTo      model.NodeName   `cbor:"4,keyasint,omitempty"`
+	ServiceID      uint64           `cbor:"5,keyasint,omitempty"`
+	Announced      bool             `cbor:"6,keyasint,omitempty"`
+	Provisional    bool             `cbor:"7,keyasint,omitempty"`
+	NoCandidates   bool             `cbor:"8,keyasint,omitempty"`
+	PartitionSize  uint64           `cbor:"9,keyasint,omitempty"`
+	PreviousOwners []model.NodeName `cbor:"10,keyasint,omitempty"`
+}
+
+// wireRecord is a replication.NodeRecord.
+type wireRecord struct {
+	Node       model.NodeName  `cbor:"1,keyasint"`
+	Version    uint64          `cbor:"2,keyasint"`
+	Stage      uint8           `cbor:"3,keyasint,omitempty"`
+	Unhealthy  bool            `cbor:"4,keyasint,omitempty"`
+	Interfaces []wireInterface `cbor:"5,keyasint,omitempty"`
+}
+
+// wireInterface is a replication.Interface.
+type wireInterface struct {
+	Name     string `cbor:"1,keyasint,omitempty"`
+	MAC      []byte `cbor:"2,keyasint"`
+	Up       bool   `cbor:"3,keyasint,omitempty"`
+	Isolated bool   `cbor:"4,keyasint,omitempty"`
+	// Addrs each have an IP, followed by one byte with the length of its prefix.
+	Addrs [][]byte `cbor:"5,keyasint,omitempty"`
+}
+
+// wireReport is a connreset.Report.
+type wireReport struct {
+	Sender model.NodeName `cbor:"1,keyasint"`
+	Page   wirePage       `cbor:"2,keyasint,omitempty"`
+}
+
+// wirePage is a connreset.Page.
+type wirePage struct {
+	Index       uint16           `cbor:"1,keyasint,omitempty"`
+	Count       uint16           `cbor:"2,keyasint,omitempty"`
+	Connections []wireConnection `cbor:"3,keyasint,omitempty"`
+}
+
+// wireConnection is a connreset.Connection. Each end is an IP, followed by the port in network byte order. It is an
+// array and not a map, so that a full page of IPv6 connections fits into a hello.
+type wireConnection struct {
+	_              struct{} `cbor:",toarray"`
+	Client, Server []byte
+}
+
+// wireHello is a controlplane.Hello.
+type wireHello struct {
+	Name          string   `cbor:"1,keyasint,omitempty"`
+	Addr          []byte   `cbor:"2,keyasint"`
+	VIPs          [][]byte `cbor:"3,keyasint,omitempty"`
+	Clock         int64    `cbor:"4,keyasint,omitempty"`
+	Echo          int64    `cbor:"5,keyasint,omitempty"`
+	Best          uint8    `cbor:"6,keyasint,omitempty"`
+	Worst         uint8    `cbor:"7,keyasint,omitempty"`
+	Serving       bool     `cbor:"8,keyasint,omitempty"`
+	PreviousOwner bool     `cbor:"9,keyasint,omitempty"`
+	Ineligible    bool     `cbor:"10,keyasint,omitempty"`
+	Routed        bool     `cbor:"11,keyasint,omitempty"`
+	Interface     string   `cbor:"12,keyasint,omitempty"`
+	Problem       string   `cbor:"13,keyasint,omitempty"`
+	Page          wirePage `cbor:"14,keyasint,omitempty"`
+}

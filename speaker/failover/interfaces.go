@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package failover
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+)
+
+// interfaceSelector picks and orders the interfaces on which a node can answer ARP and NDP.
+type interfaceSelector struct {
+	excluded  Exclusions
+	named     []string                // the interfaces that an advertisement names
+	inUse     []replication.Interface // those that the election has so far
+	speakerIP netip.Addr              // where the other speakers reach this one
+}
+
+// usable returns the interfaces that can answer while they are up: those that speak ARP and NDP over Ethernet, and
+// are not excluded. A veth without a global IP leads to a Pod, unless it is named or in use.
+//
+// Of very many interfaces, the election takes only the first ones. So those come first that matter already.
+func (s *interfaceSelector) usable(all []netlink.Interface) []election.Interface {
+	var out []election.Interface
+	ranks := map[string]int{}
+	for _, iface := range all {
+		if !iface.MAC.IsUnicast() || iface.NoARP || s.excluded.match(iface.Name) {
+			continue
+		}
+		addrsInUse, inUse := s.findInUse(iface.Name)
+		addrs := s.orderAddrs(iface.Addrs, addrsInUse)
+		hasGlobalIP := slices.ContainsFunc(addrs, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() })
+		named := slices.Contains(s.named, iface.Name)
+		known := named || inUse
+		if iface.Veth && !hasGlobalIP && !known {
+			continue
+		}
+		out = append(out, election.Interface{
+			Interface: replication.Interface{Name: iface.Name, MAC: iface.MAC, Up: iface.Up, Addrs: addrs},
+			Index:     iface.Index,
+			Gateway:   iface.Gateway,
+		})
+		hasSpeakerIP := hasGlobalIP && addrs[0].Addr() == s.speakerIP
+		ranks[iface.Name] = rank(hasSpeakerIP, named, iface.Gateway.IsValid(), hasGlobalIP, inUse)
+	}
+	slices.SortStableFunc(out, func(a, b election.Interface) int { return cmp.Compare(ranks[b.Name], ranks[a.Name]) })
+	return out
+}
+
+// findInUse returns the IPs that the election has so far for an interface, and whether it has that interface.
+func (s *interfaceSelector) findInUse(name string) (addrs []netip.Prefix, found bool) {
+	for _, iface := range s.inUse {
+		if iface.Name == name {
+			return iface.Addrs, true
+		}
+	}
+	return nil, false
+}
+
+// orderAddrs returns one IP for each subnet of an interface. Of very many, the election takes only the first ones, so
+// the most important come first.
+func (s *interfaceSelector) orderAddrs(addrs, inUse []netip.Prefix) (out []netip.Prefix) {
+	importance := func(p netip.Prefix) int {
+		return rank(p.Addr() == s.speakerIP, p.Addr().IsGlobalUnicast(), !p.IsSingleIP(), slices.Contains(inUse, p))
+	}
+	sorted := slices.SortedStableFunc(slices.Values(addrs), func(a, b netip.Prefix) int {
+		return cmp.Compare(importance(b), importance(a))
+	})
+	subnets := map[netip.Prefix]bool{}
+	for _, p := range sorted {
+		if !subnets[p.Masked()] {
+			subnets[p.Masked()] = true
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// rank turns criteria into a number for sorting. Each one that is met outweighs all later ones.
+func rank(criteria ...bool) (n int) {
+	for _, met := range criteria {
+		n *= 2
+		if met {
+			n++
+		}
+	}
+	return n
+}
+
+// namedInterfaces returns the interfaces of a node that advertisements name, sorted.
+func namedInterfaces(groups []announce.Group, node model.NodeName) (names []string) {
+	for g := range groups {
+		for i := range groups[g].Addresses {
+			candidate, _ := groups[g].CandidateFor(i, node)
+			for _, name := range candidate.Interfaces {
+				if at, found := slices.BinarySearch(names, name); !found {
+					names = slices.Insert(names, at, name)
+				}
+			}
+		}
+	}
+	return names
+}

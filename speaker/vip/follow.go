@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package vip
+
+import (
+	"context"
+	"reflect"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/driver/localapi"
+)
+
+const (
+	// absentPollInterval is the time between two queries on a node where speaker vip does not run.
+	absentPollInterval = time.Second
+	// restartGrace is how long the last status counts after speaker vip has stopped answering, so that its restart
+	// changes no route.
+	restartGrace = 15 * time.Second
+	// forgetAfter is how long the VIPs of the last status count.
+	forgetAfter = 10 * time.Minute
+)
+
+// Follow runs in the speaker, and polls speaker vip on the same node. It reports the speaker's BGP sessions there, and
+// calls changed with each new status, or with nil when there is none any more. It returns nil when ctx ends.
+func Follow(
+	ctx context.Context, sessions func() []controlplane.SpeakerSession, changed func(*controlplane.Status),
+) error {
+	query := func() (controlplane.Status, error) { return localapi.Query(ctx, sessions) }
+	return follow(ctx, query, changed)
+}
+
+func follow(ctx context.Context, query func() (controlplane.Status, error), changed func(*controlplane.Status)) error {
+	var last *controlplane.Status
+	var answered time.Time
+	for {
+		next := last
+		pause := controlplane.PollInterval
+		status, err := query()
+		switch {
+		case err == nil:
+			status.Standby = 0 // the speaker does not report that number, so it is no change
+			next = &status
+			answered = time.Now()
+		case time.Since(answered) >= forgetAfter:
+			next = nil
+			pause = absentPollInterval
+		case time.Since(answered) >= restartGrace:
+			next = endedStatus(last)
+		}
+		if !reflect.DeepEqual(next, last) {
+			last = next
+			changed(next)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(pause):
+		}
+	}
+}
+
+// endedStatus returns what replaces the last status when speaker vip no longer answers.
+func endedStatus(last *controlplane.Status) *controlplane.Status {
+	self := controlplane.Node{
+		Name:    last.Nodes[0].Name,
+		Problem: "speaker vip has ended on this node: look at its Pod or its unit",
+	}
+	return &controlplane.Status{Addresses: last.Addresses, Nodes: []controlplane.Node{self}}
+}
