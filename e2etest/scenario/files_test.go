@@ -5,6 +5,7 @@
 package scenario
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -117,4 +118,16 @@ func checkFiles(names []string, a *txtar.Archive) string {
 		}
 	}
 	return ""
+}
+
+// Only make test-all runs the command other-version. This notices sooner if the source that it patches has changed.
+func TestOtherVersionApplies(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile(filepath.Join("../..", wireSchema))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !replicationType.Match(text) {
+		t.Errorf("no line of %s matches %s", wireSchema, replicationType)
+	}
 }

@@ -22,8 +22,8 @@ func versionCommands() map[string]command {
 	return map[string]command{
 		"other-version": {
 			usage: "",
-			help: "Build a speaker that speaks another version of the messages between speakers: neither " +
-				"understands what the other one says about addresses. $other_speaker is the program.",
+			help: "Build a speaker that sends its claims in a message type which a normal speaker does not know, " +
+				"and the other way round. $other_speaker is the binary.",
 			beforeLab: true,
 			run:       otherVersion,
 		},
@@ -54,8 +54,11 @@ func installPrevious(o *lab.Options, root string) {
 	}
 }
 
-// messageType matches the type number of the messages about VIPs. A speaker ignores a type that it does not know.
-var messageType = regexp.MustCompile(`(?m)^(\ttypeReplication += )\d+$`)
+// wireSchema is the file that defines the messages between speakers, relative to the top of the source tree.
+const wireSchema = "internal/driver/gossip/wire.go"
+
+// replicationType matches the line of wireSchema that numbers the message type which carries the claims.
+var replicationType = regexp.MustCompile(`(?m)^(\ttypeReplication += )\d+$`)
 
 func otherVersion(ctx context.Context, s *session, _ []string) (string, error) {
 	program := filepath.Join(s.opts.Root, "bin", "other-version", "speaker")
@@ -66,15 +69,16 @@ func otherVersion(ctx context.Context, s *session, _ []string) (string, error) {
 	return "", buildOtherVersion(ctx, s.opts.Root, program)
 }
 
-// buildOtherVersion builds a speaker from this source tree with another type number for those messages.
+// buildOtherVersion builds a speaker from this source tree that sends and expects its claims under another message
+// type. It and a normal speaker ignore each other's claims.
 func buildOtherVersion(ctx context.Context, root, program string) error {
-	source := filepath.Join(root, "internal", "driver", "gossip", "wire.go")
+	source := filepath.Join(root, wireSchema)
 	text, err := os.ReadFile(source)
 	if err != nil {
 		return err
 	}
-	if !messageType.Match(text) {
-		return fmt.Errorf("%s has no constant typeReplication", source)
+	if !replicationType.Match(text) {
+		return fmt.Errorf("%s does not define typeReplication", source)
 	}
 	changed := program + ".source"
 	overlay := program + ".json"
@@ -82,7 +86,7 @@ func buildOtherVersion(ctx context.Context, root, program string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(changed, messageType.ReplaceAll(text, []byte("${1}99")), 0o600); err != nil {
+	if err := os.WriteFile(changed, replicationType.ReplaceAll(text, []byte("${1}99")), 0o600); err != nil {
 		return err
 	}
 	if err := os.WriteFile(overlay, replace, 0o600); err != nil {
