@@ -194,7 +194,7 @@ func TestPartition(t *testing.T) {
 	s.want("a says the same", s.after(time.Second))
 	s.want("it lasts", s.after(deadReportDelay),
 		`True Announcing: announcing from nodes "a" and "b" with protocol "layer2": `+
-			`their speakers do not hear each other: `+
+			`their speakers cannot reach each other: `+
 			"open the memberlist port (TCP and UDP) between the nodes; "+
 			"if it is open, see that both speakers have the same key", "nodeAssigned")
 	s.reports("a")
@@ -218,7 +218,7 @@ func TestOneWayLoss(t *testing.T) {
 	s.want("it lives", s.after(0))
 	s.want("it lasts", s.after(deadReportDelay),
 		`True Announcing: announcing from nodes "a" and "b" with protocol "layer2": `+
-			`their speakers do not hear each other: `+
+			`their speakers cannot reach each other: `+
 			"open the memberlist port (TCP and UDP) between the nodes; "+
 			"if it is open, see that both speakers have the same key", "nodeAssigned")
 	s.want("nothing happens", s.after(time.Hour))
@@ -240,7 +240,7 @@ func TestSpeakerReplaced(t *testing.T) {
 	s.want("it is gone for good", s.after(time.Second))
 	s.want("for a while", s.after(deadReportDelay),
 		`False NoCandidate: nobody answers for 192.0.2.1; node "a" answered last; `+
-			`no speaker on node "a" is heard; node "b" may answer for 192.0.2.1, which nobody does yet`,
+			`no speaker on node "a" is reachable; node "b" may answer for 192.0.2.1, which nobody does yet`,
 		"announceFailed")
 	s.answers("b")
 	s.want("b has taken over", s.after(0), "delete l2-a", fromB, "nodeAssigned")

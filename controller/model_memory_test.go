@@ -38,7 +38,7 @@ func (r *replica) departed(w *world, now map[string]svc) {
 		t, ok := now[key]
 		gone := !ok || t.uid() != s.uid() || t.obj.Spec.Type != s.obj.Spec.Type
 		if gone && len(assigned(s)) > 0 {
-			r.witness[key] = departure{assigned(s), w.now}
+			r.departures[key] = departure{assigned(s), w.now}
 		}
 	}
 	r.before = now
@@ -50,8 +50,8 @@ func (r *replica) inherits(w *world) {
 		return // it is not the same journal
 	}
 	for key, d := range w.stored {
-		if _, ok := r.witness[key]; !ok {
-			r.witness[key] = d
+		if _, ok := r.departures[key]; !ok {
+			r.departures[key] = d
 		}
 	}
 }
@@ -61,10 +61,10 @@ func (r *replica) inherits(w *world) {
 func (r *replica) knows(services map[string]svc) map[string]departure {
 	for key, s := range services {
 		if len(assigned(s)) > 0 {
-			delete(r.witness, key)
+			delete(r.departures, key)
 		}
 	}
-	return maps.Clone(r.witness)
+	return maps.Clone(r.departures)
 }
 
 // fresh reports whether a departure is certainly remembered: one that is told

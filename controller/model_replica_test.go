@@ -104,7 +104,7 @@ type replica struct {
 	reservations cache[resv]
 	memory       controller.Memory
 	before       map[string]svc       // what it read the last time
-	witness      map[string]departure // Services that it knows to be gone
+	departures   map[string]departure // Services that it knows to be gone
 	told         map[string]departure // what it would store
 
 	leads    bool // as far as it knows
@@ -131,7 +131,7 @@ func newReplica(name string, w *world) *replica {
 	}
 	r.journal = journal.New(r.store, home, fmt.Sprint("start ", w.starts), slog.New(slog.DiscardHandler))
 	r.memory = controller.NewMemory(window, r.journal)
-	r.witness = map[string]departure{}
+	r.departures = map[string]departure{}
 	if w.store {
 		r.memory = controller.NewMemory(window, nullStore{})
 	}

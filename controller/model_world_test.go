@@ -289,7 +289,7 @@ func (w *world) converge(r dice) {
 	again.caughtUp = true
 	// as it would read them in the journal
 	again.memory = w.replicas[w.leader].memory
-	again.witness = w.replicas[w.leader].witness
+	again.departures = w.replicas[w.leader].departures
 	again.decide(w, 1000, r)
 	if len(again.pending) > 0 {
 		w.fail("converged, but %s writes %s to %s", again.name, again.pending[0].Patch, objectID(&again.pending[0]))

@@ -154,7 +154,7 @@ func (c *Cluster) service(key model.ServiceKey) *corev1.Service {
 	return nil
 }
 
-// sameButVersion reports whether two snapshots of an object differ in nothing
+// sameButVersion reports whether two versions of an object differ in nothing
 // but the resource version, that is, only in fields that are not kept.
 func sameButVersion(before, after any) bool {
 	b := before.(snapshot.Object)

@@ -132,8 +132,8 @@ func startWith(t *testing.T, kinds []Kind, prepare func(*server), change func(*C
 	return f
 }
 
-// settle lets everything happen that is on its way.
-func settle() {
+// drainEvents waits until all pending events have been delivered.
+func drainEvents() {
 	time.Sleep(2 * time.Minute) // longer than every back-off, in the bubble's time
 	synctest.Wait()
 }
@@ -179,7 +179,7 @@ func TestCachesReadEverything(t *testing.T) {
 			s.sources[poolKind].Add(testPool("a"))
 			s.sources["Node"].Add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}})
 		})
-		settle()
+		drainEvents()
 		if diff := cmp.Diff([]string{"a"}, poolNames(t, f)); diff != "" {
 			t.Errorf("pools (-want +got):\n%s", diff)
 		}
@@ -194,7 +194,7 @@ func TestCachesReports(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, SpeakerKinds("n1", labels.Nothing()), nil)
-		settle()
+		drainEvents()
 		meta := metav1.ObjectMeta{Namespace: "metallb-system", Name: "a", UID: "u"}
 		changed := meta
 		changed.Labels = map[string]string{"is": "changed"}
@@ -221,7 +221,7 @@ func TestCachesReports(t *testing.T) {
 				func() { source.Delete(object(changed)) },
 			} {
 				change()
-				settle()
+				drainEvents()
 			}
 			p := f.notifications.Load() - plans
 			r := f.reports.Load() - before
@@ -242,7 +242,7 @@ func TestCachesReports(t *testing.T) {
 		svc := &corev1.Service{ObjectMeta: meta}
 		source := f.server.sources["Service"]
 		source.Add(svc)
-		settle()
+		drainEvents()
 		for _, step := range []struct {
 			what           string
 			change         func(*corev1.Service)
@@ -264,7 +264,7 @@ func TestCachesReports(t *testing.T) {
 			svc = svc.DeepCopy()
 			step.change(svc)
 			source.Modify(svc.DeepCopy())
-			settle()
+			drainEvents()
 			p := f.notifications.Load() - plans
 			r := f.reports.Load() - before
 			if p != step.plans || r != step.reports {
@@ -274,7 +274,7 @@ func TestCachesReports(t *testing.T) {
 
 		plans := f.notifications.Load()
 		f.server.sources["L2Advertisement.metallb.io"].Add(&v1beta1.L2Advertisement{ObjectMeta: meta})
-		settle()
+		drainEvents()
 		if p := f.notifications.Load() - plans; p != 1 {
 			t.Errorf("%d plans after an L2Advertisement, want 1", p)
 		}
@@ -288,7 +288,7 @@ func TestCachesForReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const l2Status = "ServiceL2Status.metallb.io"
 		f := start(t, ControllerKinds(), func(s *server) { s.away[l2Status].Store(true) })
-		settle()
+		drainEvents()
 		if got := f.notifications.Load(); got == 0 {
 			t.Error("nobody is told that there is a reading")
 		}
@@ -303,14 +303,14 @@ func TestCachesForReports(t *testing.T) {
 			ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "web"},
 			Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer},
 		})
-		settle()
+		drainEvents()
 		plans := f.notifications.Load()
 		before := f.reports.Load()
 		meta := metav1.ObjectMeta{Namespace: "herald", Name: "a", UID: "u"}
 		f.server.sources[l2Status].Add(&v1beta1.ServiceL2Status{ObjectMeta: meta})
 		meta.Labels = map[string]string{discoveryv1.LabelServiceName: "web"}
 		f.server.sources["EndpointSlice.discovery.k8s.io"].Add(&discoveryv1.EndpointSlice{ObjectMeta: meta})
-		settle()
+		drainEvents()
 		p := f.notifications.Load() - plans
 		r := f.reports.Load() - before
 		if p != 0 || r != 2 {
@@ -326,7 +326,7 @@ func TestCachesMissingKindAtStart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, ControllerKinds(), func(s *server) { s.away[poolKind].Store(true) })
-		settle()
+		drainEvents()
 		wantMissing(t, f, poolKind)
 
 		f.server.sources[poolKind].Add(testPool("a"))
@@ -343,11 +343,11 @@ func TestCachesKindDeletedLater(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, ControllerKinds(), func(s *server) { s.sources[poolKind].Add(testPool("a")) })
-		settle()
+		drainEvents()
 		notifications := f.notifications.Load()
 		f.server.away[poolKind].Store(true)
 		f.server.sources[poolKind].ResetWatch()
-		settle()
+		drainEvents()
 		wantMissing(t, f, poolKind)
 		if f.notifications.Load() == notifications {
 			t.Error("nobody was told that the kind is gone")
@@ -355,7 +355,7 @@ func TestCachesKindDeletedLater(t *testing.T) {
 
 		f.server.sources[poolKind].Add(testPool("b"))
 		f.server.away[poolKind].Store(false)
-		settle()
+		drainEvents()
 		if got := poolNames(t, f); len(got) != 2 {
 			t.Errorf("pools after the definition came back: %v, want a and b", got)
 		}
@@ -366,7 +366,7 @@ func TestCachesLostWatchKeepsTheReading(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, ControllerKinds(), func(s *server) { s.sources[poolKind].Add(testPool("a")) })
-		settle()
+		drainEvents()
 		f.server.down.Store(true)
 		f.server.sources[poolKind].ResetWatch()
 		time.Sleep(time.Minute)
@@ -407,7 +407,7 @@ func TestCachesWakeOnlyForWhatMatters(t *testing.T) {
 			LastHeartbeatTime: metav1.Now(),
 		}}
 		f := start(t, ControllerKinds(), func(s *server) { s.sources["Node"].Add(node.DeepCopy()) })
-		settle()
+		drainEvents()
 		before := f.notifications.Load()
 		heartbeat := node.DeepCopy()
 		heartbeat.Status.Conditions[0].LastHeartbeatTime = metav1.Now()
@@ -416,14 +416,14 @@ func TestCachesWakeOnlyForWhatMatters(t *testing.T) {
 			Status: corev1.ConditionTrue,
 		})
 		f.server.sources["Node"].Modify(heartbeat)
-		settle()
+		drainEvents()
 		if n := f.notifications.Load() - before; n != 0 {
 			t.Errorf("a heartbeat that tells of a full disk woke the loop %d times", n)
 		}
 		labelled := node.DeepCopy()
 		labelled.Labels = map[string]string{"zone": "a"}
 		f.server.sources["Node"].Modify(labelled)
-		settle()
+		drainEvents()
 		if n := f.notifications.Load() - before; n != 1 {
 			t.Errorf("a new label woke the loop %d times, want 1", n)
 		}
@@ -469,7 +469,7 @@ func TestEndpointsWakeOnlyForPlans(t *testing.T) {
 			{"its Pod moves", "local", source.Modify, "n2", 1},
 			{"the slice is deleted", "local", source.Delete, "n2", 1},
 		} {
-			settle()
+			drainEvents()
 			before := f.notifications.Load()
 			s := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{
 				Namespace: "shop", Name: "slice", Labels: map[string]string{discoveryv1.LabelServiceName: step.service},
@@ -478,7 +478,7 @@ func TestEndpointsWakeOnlyForPlans(t *testing.T) {
 				s.Endpoints = []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}, NodeName: &step.node}}
 			}
 			step.change(s)
-			settle()
+			drainEvents()
 			if got := f.notifications.Load() - before; got != step.plans {
 				t.Errorf("%s: %d plans, want %d", step.what, got, step.plans)
 			}

@@ -40,7 +40,7 @@ type presentLister func(ctx context.Context, k Kind) (present, error)
 // that begins to lead must not plan before it has seen what the one before it
 // has written.
 //
-// The API server is asked for names and versions only, in a snapshot that its
+// The API server is asked for names and versions only, in a list that its
 // own caches do not answer on their own.
 func (c *Cluster) CatchUp(ctx context.Context) error {
 	return catchUp(ctx, c.needed(false), c.listPresent)

@@ -133,7 +133,7 @@ func (g *Group) IdleReason(node model.NodeName, speaker *Speaker) reason.Reason 
 }
 
 func noSpeakerText(node model.NodeName) string {
-	return fmt.Sprintf("no speaker on node %q is heard", node)
+	return fmt.Sprintf("no speaker on node %q is reachable", node)
 }
 
 // nobodyRoutes explains why no router has a route to a Service.

@@ -149,7 +149,7 @@ func (r *Outcomes) answeredBySeveral(key model.ServiceKey, owners []Report) Outc
 	out := Outcome{
 		Announcer: Announcer{Protocol: ProtocolL2},
 		Reason: reason.New(reason.Announcing,
-			"announcing from nodes %s with protocol %q: their speakers do not hear each other: %s",
+			"announcing from nodes %s with protocol %q: their speakers cannot reach each other: %s",
 			strings.Join(names, " and "), ProtocolL2, r.reports.OpenPortHint(owners[0].Node)),
 		Delay: Debounce,
 	}
@@ -171,7 +171,7 @@ func (r *Outcomes) answeredByOne(key model.ServiceKey, owner, last model.NodeNam
 	}
 	if other := r.reports.PartitionedPeer(owner); other != "" {
 		out.Reason = reason.New(reason.Announcing,
-			"%s; but its speaker and that of node %q do not hear each other: %s",
+			"%s; but its speaker and that of node %q cannot reach each other: %s",
 			out.Reason.Text, other, r.reports.OpenPortHint(other))
 		out.Delay = Debounce
 	}

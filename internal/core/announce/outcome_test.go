@@ -41,7 +41,7 @@ func TestDead(t *testing.T) {
 		speakers []string
 		want     []model.NodeName
 	}{
-		{"all hear each other", []string{"a:", "b:", "c:"}, nil},
+		{"all reach each other", []string{"a:", "b:", "c:"}, nil},
 		{"one node", []string{"a:"}, nil},
 		{"a death, before all have noticed", []string{"a: c", "b:", "c:"}, []model.NodeName{"c"}},
 		{"a death", []string{"a: c", "b: c", "c:"}, []model.NodeName{"c"}},
@@ -53,7 +53,7 @@ func TestDead(t *testing.T) {
 			[]model.NodeName{"b", "c"},
 		},
 		{"a partition", []string{"a: b c", "b: a", "c: a"}, nil},
-		{"nobody hears anybody", []string{"a: b c", "b: a c", "c: a b"}, nil},
+		{"nobody reaches anybody", []string{"a: b c", "b: a c", "c: a b"}, nil},
 		{"a partition with a dead node on one side", []string{"a: b c", "b: a c", "c:"}, []model.NodeName{"c"}},
 		{"a died, then b, and a is back", []string{"a: b", "b!: a"}, []model.NodeName{"b"}},
 		{"a partition, and all kubelets are lost", []string{"a!: b", "b!: a"}, nil},
@@ -234,13 +234,13 @@ func TestOutcome(t *testing.T) {
 			false,
 		},
 		{
-			"nobody hears anybody",
+			"nobody reaches anybody",
 			nil,
 			isolated,
 			[]announce.Report{l2("a", 1), l2("b", 9), l2("c", 9)},
 			none,
 			`Announcing: announcing from nodes "a" and "b" and "c" with protocol "layer2": ` +
-				`their speakers do not hear each other`,
+				`their speakers cannot reach each other`,
 			false,
 		},
 		{"and each takes the other for a stranger", nil, split, []announce.Report{trouble, l2("b", 9)}, none,
@@ -252,7 +252,7 @@ func TestOutcome(t *testing.T) {
 			[]announce.Report{silent, l2("b", 9)},
 			none,
 			`Announcing: announcing from node "b" with protocol "layer2"; ` +
-				`but its speaker and that of node "a" do not hear each other: open the`,
+				`but its speaker and that of node "a" cannot reach each other: open the`,
 			false,
 		},
 		{
@@ -283,7 +283,7 @@ func TestOutcome(t *testing.T) {
 			true,
 		},
 		{
-			"an heir has found the owner, whose speaker restarts",
+			"a backup has found the owner, whose speaker restarts",
 			nil,
 			connected,
 			[]announce.Report{found},
@@ -345,8 +345,15 @@ func TestOutcome(t *testing.T) {
 				`which nobody does yet; node "b" may`,
 			false,
 		},
-		{"the owner has stopped", nil, nil, nil, answeredBy("b"),
-			`NoSpeaker: nobody answers for 192.0.2.1; node "b" answered last; no speaker on node "a" is heard`, false},
+		{
+			"the owner has stopped",
+			nil,
+			nil,
+			nil,
+			answeredBy("b"),
+			`NoSpeaker: nobody answers for 192.0.2.1; node "b" answered last; no speaker on node "a" is reachable`,
+			false,
+		},
 		{"and that is remembered", nil, connected, nil, announce.Announcer{LastOwner: "b"},
 			`NoCandidate: nobody answers for 192.0.2.1; node "b" answered last; node "a" may`, false},
 		{
@@ -355,8 +362,8 @@ func TestOutcome(t *testing.T) {
 			nil,
 			nil,
 			none,
-			`NoSpeaker: nobody answers for 192.0.2.1 yet; no speaker on node "a" is heard; ` +
-				`no speaker on node "b" is heard`,
+			`NoSpeaker: nobody answers for 192.0.2.1 yet; no speaker on node "a" is reachable; ` +
+				`no speaker on node "b" is reachable`,
 			false,
 		},
 		{
@@ -422,18 +429,18 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
-// An owner that was forgotten is better than one that is gone: its heir would wait for as long as another machine
+// An owner that was forgotten is better than one that is gone: its backup would wait for as long as another host
 // answers.
 func TestStrangerEndsLastOwner(t *testing.T) {
 	t.Parallel()
 	r, key := outcomes(nil)
-	heir := announce.Report{
+	backup := announce.Report{
 		Node:       "a",
 		Suppressed: true,
 		Problem:    reason.New(reason.AddressConflict, "somebody else has it"),
 	}
-	all := &announce.Reports{Speakers: speakers("a:"), Services: map[model.ServiceKey][]announce.Report{key: {heir}}}
-	if got := r.Outcomes(all).Outcome(key, answeredBy("b")); got != (announce.Outcome{Reason: heir.Problem}) {
+	all := &announce.Reports{Speakers: speakers("a:"), Services: map[model.ServiceKey][]announce.Report{key: {backup}}}
+	if got := r.Outcomes(all).Outcome(key, answeredBy("b")); got != (announce.Outcome{Reason: backup.Problem}) {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -630,7 +637,7 @@ func TestIdle(t *testing.T) {
 		speaker *announce.Speaker
 		want    reason.Reason
 	}{
-		{nil, reason.Reason{Code: reason.NodeNotAlive, Text: `no speaker on node "a" is heard`}},
+		{nil, reason.Reason{Code: reason.NodeNotAlive, Text: `no speaker on node "a" is reachable`}},
 		{&announce.Speaker{Interfaces: []string{"eth0"}},
 			reason.Reason{
 				Code: reason.NodeNoInterface,
@@ -658,7 +665,7 @@ func TestManyIdleNodes(t *testing.T) {
 		}
 	})
 	if got := r.Outcomes(&announce.Reports{}).Outcome(key,
-		none).Reason; !strings.HasSuffix(got.Text, `"n4" is heard; and 2 more nodes`) {
+		none).Reason; !strings.HasSuffix(got.Text, `"n4" is reachable; and 2 more nodes`) {
 		t.Error(got)
 	}
 }

@@ -56,10 +56,10 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 		return reason.New(reason.RulesRefused, "%s", svc.Rules.Invalid)
 	case !hasGroup:
 		return reason.New(reason.RulesRefused,
-			"egress and waking clients need an L2Advertisement: with BGP, no single node has the address")
+			"egress and connection reset need an L2Advertisement: with BGP, no single node has the address")
 	case svc.Rules.Egress && !r.snapshot.HasEgress(svc):
 		return reason.New(reason.RulesRefused,
-			"the Pods cannot call out with the address: %s", r.snapshot.EgressRefusal(svc))
+			"the Pods cannot use the address for egress: %s", r.snapshot.EgressRefusal(svc))
 	}
 	owner := svc.Owner
 	if _, isCandidate := group.Candidate(owner); !isCandidate && len(group.Candidates) > 0 {
@@ -104,7 +104,7 @@ func podsOffOwner(svc *model.Service, owner model.NodeName) reason.Reason {
 		return reason.Reason{}
 	}
 	return reason.New(reason.PodNotOnOwner,
-		"only the Pods on the node that has %s call out with it. On other nodes: %d, such as the %s",
+		"only the Pods on the node that has %s use it for egress. On other nodes: %d, such as the %s",
 		list(svc.Assigned), len(pods), strings.Join(firstListed(pods), ", "))
 }
 
@@ -112,10 +112,10 @@ func podsOffOwner(svc *model.Service, owner model.NodeName) reason.Reason {
 func rulesApplied(svc *model.Service) reason.Reason {
 	var effects []string
 	if svc.Rules.Egress {
-		effects = append(effects, "the Pods call out with "+list(svc.Assigned))
+		effects = append(effects, "the Pods use the egress IP "+list(svc.Assigned))
 	}
 	if svc.Rules.ResetConnections {
-		effects = append(effects, "clients are woken when the node dies")
+		effects = append(effects, "stale connections are reset when the owner fails")
 	}
 	return reason.New(reason.RulesApplied, "%s", strings.Join(effects, "; "))
 }

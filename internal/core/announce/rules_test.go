@@ -28,7 +28,7 @@ func TestRules(t *testing.T) {
 			model.Rules{Egress: true, Pods: []model.Placement{here}},
 			able,
 			reason.RulesApplied,
-			"call out with 192.0.2.1",
+			"use the egress IP 192.0.2.1",
 		},
 		"two nodes": {
 			"local eps=n2",
