@@ -14,116 +14,168 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// scope reads what L2 and BGP advertisements have in common.
+// scopeSpec has the fields that the specs of L2Advertisement and BGPAdvertisement have in common.
+type scopeSpec struct {
+	poolNames        []string
+	poolSelectors    []v1beta1.LabelSelector
+	nodeSelectors    []v1beta1.LabelSelector
+	serviceSelectors []v1beta1.LabelSelector
+}
+
+// scope returns the pools, nodes and Services that an advertisement applies to.
 //
-// If a pool does not exist, the status of the advertisement says so, but the
-// advertisement stays in use. Otherwise, deleting one pool would take the addresses
-// of other pools off the network, and those that Services still have from it.
-func (s *subject) scope(poolNames []string, poolSelectors, nodes, services []v1beta1.LabelSelector, pools []*v1beta1.IPAddressPool) model.Scope {
+// A named pool that does not exist is reported, but the advertisement stays in use. Otherwise, deleting one pool would
+// withdraw the IPs of the other pools, and the IPs that Services still have from the deleted one.
+func (v *validator) scope(spec scopeSpec, pools []*v1beta1.IPAddressPool) model.Scope {
 	return model.Scope{
-		AllPools:         len(poolNames) == 0 && len(poolSelectors) == 0,
-		Pools:            s.selectPools(poolSelectors, pools, poolNames),
-		NodeSelectors:    s.selectors("spec.nodeSelectors", nodes),
-		ServiceSelectors: s.selectors("spec.serviceSelectors", services),
+		AllPools:         len(spec.poolNames) == 0 && len(spec.poolSelectors) == 0,
+		Pools:            v.selectPools(spec, pools),
+		NodeSelectors:    v.selectors("spec.nodeSelectors", spec.nodeSelectors),
+		ServiceSelectors: v.selectors("spec.serviceSelectors", spec.serviceSelectors),
 	}
 }
 
-// selectPools returns the pools that are selected or named. It includes named pools
-// that do not exist: a Service may still have an address of such a pool.
-func (s *subject) selectPools(selectors []v1beta1.LabelSelector, pools []*v1beta1.IPAddressPool, named []string) []string {
+// selectPools returns the sorted names of the pools that are selected or named. It includes named pools that do not
+// exist, because a Service may still have an IP from such a pool.
+func (v *validator) selectPools(spec scopeSpec, pools []*v1beta1.IPAddressPool) []string {
 	var out []string
-	for _, sel := range s.selectors("spec.ipAddressPoolSelectors", selectors) {
+	for _, selector := range v.selectors("spec.ipAddressPoolSelectors", spec.poolSelectors) {
 		for _, p := range pools {
-			if sel.Matches(p.Labels) {
+			if selector.Matches(p.Labels) {
 				out = append(out, p.Name)
 			}
 		}
 	}
-	for i, n := range named {
-		out = append(out, n)
-		if slices.ContainsFunc(pools, func(p *v1beta1.IPAddressPool) bool { return p.Name == n }) {
-			continue
+	for i, name := range spec.poolNames {
+		out = append(out, name)
+		if !slices.ContainsFunc(pools, func(p *v1beta1.IPAddressPool) bool { return p.Name == name }) {
+			field := fmt.Sprintf("spec.ipAddressPools[%d]", i)
+			v.note(reason.UnknownReference, field, name, "%s", unknownName(KindPool, names(pools)))
 		}
-		s.note(reason.UnknownReference, fmt.Sprintf("spec.ipAddressPools[%d]", i), n, "%s", among(KindPool, names(pools)))
 	}
-	return sorted(out)
+	return sortedSet(out)
 }
 
-func (b *builder) l2Advertisements(objs []*v1beta1.L2Advertisement, pools []*v1beta1.IPAddressPool) []model.L2Advertisement {
+// l2Advertisements returns the valid L2Advertisements, sorted by name.
+func (b *builder) l2Advertisements(
+	objs []*v1beta1.L2Advertisement, pools []*v1beta1.IPAddressPool,
+) []model.L2Advertisement {
 	var out []model.L2Advertisement
 	for _, obj := range objs {
-		sub := b.subject(KindL2Advertisement, obj)
-		spec := &obj.Spec
-		a := model.L2Advertisement{
-			Name:       obj.Name,
-			Scope:      sub.scope(spec.IPAddressPools, spec.IPAddressPoolSelectors, spec.NodeSelectors, spec.ServiceSelectors, pools),
-			Interfaces: sorted(spec.Interfaces),
-			Gateways:   [...]netip.Addr{sub.gateway("spec.gateway", spec.Gateway, model.IPv4), sub.gateway("spec.gatewayV6", spec.GatewayV6, model.IPv6)},
-		}
-		if len(a.Interfaces) == 0 {
-			a.Interfaces = nil
-		}
-		for i := range spec.PreferredNodeSelectors {
-			p := &spec.PreferredNodeSelectors[i]
-			field := fmt.Sprintf("spec.preferredNodeSelectors[%d].preference", i)
-			a.Preferred = append(a.Preferred, model.Preference{Weight: int(p.Weight), Selector: sub.selector(field, &p.Preference)})
-		}
-		if !sub.bad {
-			out = append(out, a)
+		v := b.validate(KindL2Advertisement, obj)
+		ad := v.l2Advertisement(obj, pools)
+		if !v.invalid {
+			out = append(out, ad)
 		}
 	}
 	slices.SortFunc(out, func(a, b model.L2Advertisement) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
-func (b *builder) bgpAdvertisements(objs []*v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases map[string]community, s *model.Snapshot) []model.BGPAdvertisement {
+func (v *validator) l2Advertisement(
+	obj *v1beta1.L2Advertisement, pools []*v1beta1.IPAddressPool,
+) model.L2Advertisement {
+	spec := &obj.Spec
+	ad := model.L2Advertisement{Name: obj.Name}
+	ad.Scope = v.scope(scopeSpec{
+		poolNames:        spec.IPAddressPools,
+		poolSelectors:    spec.IPAddressPoolSelectors,
+		nodeSelectors:    spec.NodeSelectors,
+		serviceSelectors: spec.ServiceSelectors,
+	}, pools)
+	ad.Gateways[model.IPv4] = v.gateway("spec.gateway", spec.Gateway, model.IPv4)
+	ad.Gateways[model.IPv6] = v.gateway("spec.gatewayV6", spec.GatewayV6, model.IPv6)
+	if len(spec.Interfaces) > 0 { // nil means all interfaces
+		ad.Interfaces = sortedSet(spec.Interfaces)
+	}
+	for i := range spec.PreferredNodeSelectors {
+		p := &spec.PreferredNodeSelectors[i]
+		selector := v.selector(fmt.Sprintf("spec.preferredNodeSelectors[%d].preference", i), &p.Preference)
+		ad.Preferred = append(ad.Preferred, model.Preference{Weight: int(p.Weight), Selector: selector})
+	}
+	return ad
+}
+
+// gateway parses the optional gateway of one family. A wrong one is reported and ignored, and the advertisement stays
+// in use.
+func (v *validator) gateway(field, text string, family model.Family) netip.Addr {
+	if text == "" {
+		return netip.Addr{}
+	}
+	ip, err := netip.ParseAddr(text)
+	plain := err == nil && !ip.Is4In6() && ip.Zone() == ""
+	unicast := ip.IsGlobalUnicast() || ip.IsLinkLocalUnicast()
+	if !plain || !unicast || model.FamilyOf(ip) != family {
+		v.note(reason.BadField, field, text, "it is no %s address of a router: correct it, or leave it out", family)
+		return netip.Addr{}
+	}
+	return ip
+}
+
+// bgpAdvertisements returns the valid BGPAdvertisements, sorted by name. objs are sorted oldest first, and s must
+// already have its nodes, pools and peers.
+func (b *builder) bgpAdvertisements(
+	objs []*v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases map[string]community, s *model.Snapshot,
+) []model.BGPAdvertisement {
 	peerNames := make([]string, len(s.Peers))
 	for i, p := range s.Peers {
 		peerNames[i] = p.Name
 	}
 	var out []model.BGPAdvertisement
 	for _, obj := range objs {
-		sub := b.subject(KindBGPAdvertisement, obj)
-		a, ok := sub.bgpAdvertisement(obj, pools, aliases, peerNames)
-		if !ok {
+		v := b.validate(KindBGPAdvertisement, obj)
+		ad := v.bgpAdvertisement(obj, pools, aliases, peerNames)
+		// An empty list means all peers, so it must not result from naming only unknown ones.
+		onlyUnknownPeers := len(obj.Spec.Peers) > 0 && len(ad.Peers) == 0
+		if v.invalid || onlyUnknownPeers {
 			continue
 		}
-		if other := contradicts(s, out, &a); other != nil {
-			sub.fail(reason.ConflictingLocal, "spec.localPref", strconv.FormatUint(uint64(a.LocalPref), 10),
-				"the older advertisement %q gives the same prefix, to the same peer from the same node, localPref %d: use the same value, or limit nodeSelectors or peers of one of the two",
+		if other := conflictingLocalPref(s, out, &ad); other != nil {
+			v.fail(reason.ConflictingLocal, "spec.localPref", strconv.FormatUint(uint64(ad.LocalPref), 10),
+				"the older advertisement %q gives the same prefix, to the same peer from the same node, "+
+					"localPref %d: use the same value, or limit nodeSelectors or peers of one of the two",
 				other.Name, other.LocalPref)
 			continue
 		}
-		out = append(out, a)
+		out = append(out, ad)
 	}
 	slices.SortFunc(out, func(a, b model.BGPAdvertisement) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
-// defaultLocalPref is what a router assumes if the attribute is missing.
+// defaultLocalPref is the LOCAL_PREF that a router assumes if the attribute is missing.
 const defaultLocalPref = 100
 
-func (s *subject) bgpAdvertisement(obj *v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases map[string]community, peers []string) (model.BGPAdvertisement, bool) {
+// bgpAdvertisement converts one object. peers are the names of the valid BGPPeers; it leaves out any others.
+func (v *validator) bgpAdvertisement(
+	obj *v1beta1.BGPAdvertisement, pools []*v1beta1.IPAddressPool, aliases map[string]community, peers []string,
+) model.BGPAdvertisement {
 	spec := &obj.Spec
-	a := model.BGPAdvertisement{
+	scope := scopeSpec{
+		poolNames:        spec.IPAddressPools,
+		poolSelectors:    spec.IPAddressPoolSelectors,
+		nodeSelectors:    spec.NodeSelectors,
+		serviceSelectors: spec.ServiceSelectors,
+	}
+	ad := model.BGPAdvertisement{
 		Name:                obj.Name,
-		Scope:               s.scope(spec.IPAddressPools, spec.IPAddressPoolSelectors, spec.NodeSelectors, spec.ServiceSelectors, pools),
-		AggregationLength:   int(either(spec.AggregationLength, 32)),
-		AggregationLengthV6: int(either(spec.AggregationLengthV6, 128)),
-		LocalPref:           either(spec.LocalPref, defaultLocalPref),
+		Scope:               v.scope(scope, pools),
+		AggregationLength:   int(valueOr(spec.AggregationLength, 32)),
+		AggregationLengthV6: int(valueOr(spec.AggregationLengthV6, 128)),
+		LocalPref:           valueOr(spec.LocalPref, defaultLocalPref),
 		Prepend:             uint8(spec.ASPathPrepend),
 		MED:                 spec.MED,
 		WeightByEndpoints:   spec.Weighted == v1beta1.BGPWeightedEndpoints,
 	}
-	s.resolveCommunities(&a, spec.Communities, aliases)
-	for i, p := range spec.Peers {
-		if slices.Contains(peers, p) {
-			a.Peers = append(a.Peers, p)
+	v.resolveCommunities(&ad, spec.Communities, aliases)
+	for i, name := range spec.Peers {
+		if slices.Contains(peers, name) {
+			ad.Peers = append(ad.Peers, name)
 			continue
 		}
-		s.note(reason.UnknownReference, fmt.Sprintf("spec.peers[%d]", i), p, "%s", among("valid "+KindPeer, peers))
+		field := fmt.Sprintf("spec.peers[%d]", i)
+		v.note(reason.UnknownReference, field, name, "%s", unknownName("valid "+KindPeer, peers))
 	}
-	a.Peers = sorted(a.Peers)
-	// No peer at all means every peer; only unknown ones means none.
-	return a, !s.bad && (len(a.Peers) > 0 || len(spec.Peers) == 0)
+	ad.Peers = sortedSet(ad.Peers)
+	return ad
 }

@@ -16,20 +16,19 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Options are the settings that change what a cluster looks like to Herald.
+// Options are the flags that change how Herald sees a cluster.
 type Options struct {
-	// Namespace is Herald's own, where all its objects are. Configuration elsewhere
-	// does not count. Required.
+	// Namespace is Herald's own. Configuration objects in other namespaces are ignored. Required.
 	Namespace string
-	// LBClass: empty serves Services without a class, else only those of that
-	// class.
+	// LBClass is the spec.loadBalancerClass of the Services to serve. If it is empty, Herald serves the Services
+	// without a class.
 	LBClass string
-	// IgnoreExcludeLB lets nodes announce that carry the label
+	// IgnoreExcludeLB lets nodes announce although they have the label
 	// node.kubernetes.io/exclude-from-external-load-balancers.
 	IgnoreExcludeLB bool
 }
 
-// The kinds that Problems name.
+// The kinds of configuration objects, as Problem.Kind names them.
 const (
 	KindPool             = "IPAddressPool"
 	KindL2Advertisement  = "L2Advertisement"
@@ -39,24 +38,29 @@ const (
 	KindCommunity        = "Community"
 )
 
-// Problem is one thing that is wrong with one configuration object, or that its user should
-// know: then the Reason is good.
+// Problem is one error in one configuration object. If its Reason is good, it is only a hint for the user.
 type Problem struct {
-	Kind   string
-	Name   string
-	Reason reason.Reason // its text begins with the field, such as spec.addresses[2], and its value; never a secret
+	Kind string
+	Name string
+	// Reason has a text that begins with the field, such as spec.addresses[2], and its value. It never has a secret.
+	Reason reason.Reason
 }
 
-func (p Problem) compare(o Problem) int {
-	return cmp.Or(strings.Compare(p.Kind, o.Kind), strings.Compare(p.Name, o.Name), strings.Compare(p.Reason.Text, o.Reason.Text))
+func (p Problem) compare(other Problem) int {
+	return cmp.Or(
+		strings.Compare(p.Kind, other.Kind),
+		strings.Compare(p.Name, other.Name),
+		strings.Compare(p.Reason.Text, other.Reason.Text),
+	)
 }
 
-// Build makes a snapshot of the objects and says what is wrong with which,
-// sorted by kind, name and field. It never fails: an invalid pool is frozen,
-// any other invalid object is left out, and all others work.
+// Build converts the objects to a snapshot, and returns their problems, sorted by kind, name and field. It never
+// fails: an invalid pool is frozen, any other invalid object is left out, and all others work.
 func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 	b := &builder{opt: opt, records: o.Records}
-	pools := own(o.Pools, opt.Namespace)
+	pools := inNamespace(o.Pools, opt.Namespace)
+	profiles := inNamespace(o.BFDProfiles, opt.Namespace)
+
 	var s model.Snapshot
 	s.Nodes = b.nodes(o.Nodes)
 	s.Namespaces = namespaces(o.Namespaces, o.ResourceQuotas)
@@ -67,96 +71,107 @@ func Build(o Objects, opt Options) (model.Snapshot, []Problem) {
 	}
 	s.Occupied = occupied(o, s.Pools)
 	s.Reservations = reservations(o.Reservations)
-	profiles := own(o.BFDProfiles, opt.Namespace)
 	s.BFDProfiles = bfdProfiles(profiles)
-	s.Peers = b.peers(own(o.Peers, opt.Namespace), names(profiles))
-	aliases := b.communities(own(o.Communities, opt.Namespace))
-	s.L2Advertisements = b.l2Advertisements(own(o.L2Advertisements, opt.Namespace), pools)
-	s.BGPAdvertisements = b.bgpAdvertisements(own(o.BGPAdvertisements, opt.Namespace), pools, aliases, &s)
-	b.idle(o, &s)
+	s.Peers = b.peers(inNamespace(o.Peers, opt.Namespace), names(profiles))
+	aliases := b.communities(inNamespace(o.Communities, opt.Namespace))
+	s.L2Advertisements = b.l2Advertisements(inNamespace(o.L2Advertisements, opt.Namespace), pools)
+	s.BGPAdvertisements = b.bgpAdvertisements(inNamespace(o.BGPAdvertisements, opt.Namespace), pools, aliases, &s)
+	b.noteIneffective(o, &s)
+
 	slices.SortFunc(b.problems, Problem.compare)
 	return s, b.problems
 }
 
-// Concerning leaves out the problems of peers and advertisements that do not select a node.
+// Concerning returns the problems that concern a node: it leaves out those of peers and advertisements that do not
+// select it.
 func Concerning(node model.NodeName, problems []Problem, o Objects) []Problem {
 	i := slices.IndexFunc(o.Nodes, func(n *corev1.Node) bool { return n.Name == string(node) })
 	if i < 0 {
 		return problems
 	}
-	others := map[[2]string]bool{}
-	note := func(kind string, obj Object, selectors []v1beta1.LabelSelector) {
-		sub := (&builder{}).subject(kind, obj)
-		scope := model.Scope{NodeSelectors: sub.selectors("", selectors)}
-		others[[2]string{kind, obj.GetName()}] = !sub.bad && !scope.SelectsNode(o.Nodes[i].Labels)
+	nodeLabels := o.Nodes[i].Labels
+	type objectID struct{ kind, name string }
+	unrelated := map[objectID]bool{}
+	check := func(kind string, obj Object, selectors []v1beta1.LabelSelector) {
+		var scratch builder
+		v := scratch.validate(kind, obj)
+		scope := model.Scope{NodeSelectors: v.selectors("", selectors)}
+		unrelated[objectID{kind: kind, name: obj.GetName()}] = !v.invalid && !scope.SelectsNode(nodeLabels)
 	}
 	for _, x := range o.Peers {
-		note(KindPeer, x, x.Spec.NodeSelectors)
+		check(KindPeer, x, x.Spec.NodeSelectors)
 	}
 	for _, x := range o.L2Advertisements {
-		note(KindL2Advertisement, x, x.Spec.NodeSelectors)
+		check(KindL2Advertisement, x, x.Spec.NodeSelectors)
 	}
 	for _, x := range o.BGPAdvertisements {
-		note(KindBGPAdvertisement, x, x.Spec.NodeSelectors)
+		check(KindBGPAdvertisement, x, x.Spec.NodeSelectors)
 	}
-	return slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return others[[2]string{p.Kind, p.Name}] })
+	return slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool {
+		return unrelated[objectID{kind: p.Kind, name: p.Name}]
+	})
 }
 
-// builder collects the problems of one Build.
+// builder is the state of one call of Build.
 type builder struct {
 	opt      Options
 	records  *RecordCache
 	problems []Problem
 }
 
-// subject is the object under examination.
-type subject struct {
+// validator converts the fields of one object, and adds its problems to the builder.
+type validator struct {
 	b    *builder
 	kind string
 	name string
-	bad  bool // it cannot be used
+	// invalid is set once fail has been called: the object cannot be used.
+	invalid bool
 }
 
-func (b *builder) subject(kind string, obj Object) *subject {
-	s := &subject{b: b, kind: kind, name: obj.GetName()}
+// validate returns the validator for an object. It is already invalid if the spec could not be decoded.
+func (b *builder) validate(kind string, obj Object) *validator {
+	v := b.validatorFor(kind, obj.GetName())
 	if why := api.DecodeErrorsOf(obj).SpecError; why != "" {
-		s.fail(reason.BadField, "spec", "", "it cannot be read: %s", why)
+		v.fail(reason.BadField, "spec", "", "it cannot be read: %s", why)
 	}
-	return s
+	return v
 }
 
-// fail records that a field of the object is wrong and that the object is not
-// used. The text says what is wrong and how to repair it; field and value are
-// put in front of it.
-func (s *subject) fail(code reason.Code, field, value, format string, args ...any) {
-	s.bad = true
-	s.note(code, field, value, format, args...)
+// validatorFor returns a validator that adds problems to an object that was converted before.
+func (b *builder) validatorFor(kind, name string) *validator {
+	return &validator{b: b, kind: kind, name: name}
 }
 
-// note is fail for an object that stays in use as far as possible.
-func (s *subject) note(code reason.Code, field, value, format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
+// fail records a problem that makes the object invalid. The formatted text says what is wrong and how to fix it. The
+// field and its value, unless that is empty, are put in front.
+func (v *validator) fail(code reason.Code, field, value, format string, args ...any) {
+	v.invalid = true
+	v.note(code, field, value, format, args...)
+}
+
+// note is like fail, but the object stays in use as far as possible.
+func (v *validator) note(code reason.Code, field, value, format string, args ...any) {
 	if value != "" {
 		field = fmt.Sprintf("%s %q", field, value)
 	}
-	s.b.problems = append(s.b.problems, Problem{Kind: s.kind, Name: s.name, Reason: reason.New(code, "%s: %s", field, text)})
+	why := reason.New(code, "%s: %s", field, fmt.Sprintf(format, args...))
+	v.b.problems = append(v.b.problems, Problem{Kind: v.kind, Name: v.name, Reason: why})
 }
 
-// own returns the objects of the namespace, oldest first. Where two contradict
-// each other, the younger one is at fault.
-func own[T Object](objs []T, namespace string) []T {
+// inNamespace returns the objects of a namespace, oldest first: of two that conflict, the younger one is invalid.
+func inNamespace[T Object](objs []T, namespace string) []T {
 	out := make([]T, 0, len(objs))
 	for _, o := range objs {
 		if o.GetNamespace() == namespace {
 			out = append(out, o)
 		}
 	}
-	slices.SortFunc(out, older)
+	slices.SortFunc(out, oldestFirst)
 	return out
 }
 
-// older compares by creation time, then namespace and name.
-func older[T Object](a, b T) int {
+// oldestFirst compares by creation time, then by namespace and name.
+func oldestFirst[T Object](a, b T) int {
 	if c := a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time); c != 0 {
 		return c
 	}
@@ -173,30 +188,29 @@ func names[T Object](objs []T) []string {
 	return out
 }
 
-// among ends a sentence about an unknown name with the names there are.
-func among(kind string, have []string) string {
-	if len(have) == 0 {
+// unknownName returns the text for a reference to an object that does not exist. It lists some that do.
+func unknownName(kind string, existing []string) string {
+	if len(existing) == 0 {
 		return fmt.Sprintf("there is no %s at all: create it", kind)
 	}
-	const most = 10
-	more := ""
-	if len(have) > most {
-		more = fmt.Sprintf(" and %d more", len(have)-most)
-		have = have[:most]
+	const maxListed = 10
+	listed := strings.Join(existing[:min(len(existing), maxListed)], ", ")
+	if len(existing) > maxListed {
+		listed += fmt.Sprintf(" and %d more", len(existing)-maxListed)
 	}
-	return fmt.Sprintf("no %s has this name: create it, or use one of %s%s", kind, strings.Join(have, ", "), more)
+	return fmt.Sprintf("no %s has this name: create it, or use one of %s", kind, listed)
 }
 
-// either returns the value of an optional field, or its default.
-func either[T any](value *T, def T) T {
+// valueOr returns the value of an optional field, or the fallback if it is nil.
+func valueOr[T any](value *T, fallback T) T {
 	if value == nil {
-		return def
+		return fallback
 	}
 	return *value
 }
 
-// sorted returns a sorted copy without duplicates; nil stays nil.
-func sorted(in []string) []string {
+// sortedSet returns a sorted copy without duplicates. It returns nil for nil.
+func sortedSet(in []string) []string {
 	out := slices.Clone(in)
 	slices.Sort(out)
 	return slices.Compact(out)

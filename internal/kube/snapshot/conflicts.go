@@ -9,30 +9,36 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// contradicts returns the first of the accepted advertisements whose localPref is another
-// one than that of a, although one node would send the same prefix to the same peer
-// for both. Advertisements with serviceSelectors do not count: else a user could make one
-// invalid by a label on a Service. If two of them select the same Service, it gets the
-// higher localPref.
-func contradicts(s *model.Snapshot, accepted []model.BGPAdvertisement, a *model.BGPAdvertisement) *model.BGPAdvertisement {
+// conflictingLocalPref returns the first accepted advertisement that has another localPref than ad, although one node
+// would send the same prefix to the same peer for both. It returns nil if there is none.
+//
+// Advertisements with serviceSelectors never conflict, or a tenant could make one invalid with a label on a Service.
+// If two of them select the same Service, it gets the higher localPref.
+func conflictingLocalPref(
+	s *model.Snapshot, accepted []model.BGPAdvertisement, ad *model.BGPAdvertisement,
+) *model.BGPAdvertisement {
 	for i := range accepted {
-		o := &accepted[i]
-		if o.LocalPref != a.LocalPref && len(o.ServiceSelectors)+len(a.ServiceSelectors) == 0 && sharePath(s, o, a) && sharePrefix(s.Pools, o, a) {
-			return o
+		other := &accepted[i]
+		if other.LocalPref == ad.LocalPref || len(other.ServiceSelectors)+len(ad.ServiceSelectors) > 0 {
+			continue
+		}
+		if shareSession(s, other, ad) && sharePrefix(s.Pools, other, ad) {
+			return other
 		}
 	}
 	return nil
 }
 
-// sharePath reports whether a node has a session with a peer that both use.
-func sharePath(s *model.Snapshot, a, b *model.BGPAdvertisement) bool {
+// shareSession reports whether both advertisements apply to one pair of node and peer.
+func shareSession(s *model.Snapshot, a, b *model.BGPAdvertisement) bool {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		if !usesPeer(a, p.Name) || !usesPeer(b, p.Name) {
 			continue
 		}
 		for _, n := range s.Nodes {
-			if (len(p.NodeSelectors) == 0 || model.MatchesAny(p.NodeSelectors, n.Labels)) && a.SelectsNode(n.Labels) && b.SelectsNode(n.Labels) {
+			hasSession := len(p.NodeSelectors) == 0 || model.MatchesAny(p.NodeSelectors, n.Labels)
+			if hasSession && a.SelectsNode(n.Labels) && b.SelectsNode(n.Labels) {
 				return true
 			}
 		}
@@ -46,18 +52,18 @@ func usesPeer(a *model.BGPAdvertisement, name string) bool {
 
 // sharePrefix reports whether both advertisements can announce the same prefix.
 func sharePrefix(pools []model.Pool, a, b *model.BGPAdvertisement) bool {
-	have := ends(pools, a)
-	for p := range ends(pools, b) {
-		if have[p] {
+	ofA := edgePrefixes(pools, a)
+	for p := range edgePrefixes(pools, b) {
+		if ofA[p] {
 			return true
 		}
 	}
 	return false
 }
 
-// ends returns the prefixes at both ends of the ranges that an advertisement selects.
+// edgePrefixes returns the aggregated prefixes at both ends of each range that an advertisement selects.
 // Pools are disjoint, so a prefix that reaches into two ranges is at an end of both.
-func ends(pools []model.Pool, a *model.BGPAdvertisement) map[netip.Prefix]bool {
+func edgePrefixes(pools []model.Pool, a *model.BGPAdvertisement) map[netip.Prefix]bool {
 	out := map[netip.Prefix]bool{}
 	for i := range pools {
 		if !a.SelectsPool(pools[i].Name) {

@@ -30,106 +30,142 @@ func serviceOf(s *discoveryv1.EndpointSlice) model.ServiceKey {
 	return model.ServiceKey{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
 }
 
-// EndpointsMatter reports whether the change of an EndpointSlice can alter who announces a Service. A slice is nil before it is
-// created and after it is deleted; service returns nil for a Service that is not known.
+// EndpointsMatter reports whether a change of an EndpointSlice can change who announces a Service. before is nil for a
+// new slice, and after for a deleted one. service returns nil for an unknown Service.
 //
-// Most slices of a cluster belong to no load balancer. And unless a Service has externalTrafficPolicy Local, it matters only
-// whether any endpoint serves.
+// Most slices of a cluster belong to no load balancer. And unless a Service has externalTrafficPolicy Local, it only
+// matters whether any endpoint is serving.
 func EndpointsMatter(before, after *discoveryv1.EndpointSlice, service func(model.ServiceKey) *corev1.Service) bool {
+	ofLoadBalancer := func(s *discoveryv1.EndpointSlice) bool {
+		return s != nil && isLoadBalancer(service(serviceOf(s)))
+	}
 	if before == nil || after == nil || serviceOf(before) != serviceOf(after) {
-		return slices.ContainsFunc([]*discoveryv1.EndpointSlice{before, after}, func(s *discoveryv1.EndpointSlice) bool {
-			return s != nil && balanced(service(serviceOf(s)))
-		})
+		return ofLoadBalancer(before) || ofLoadBalancer(after)
 	}
 	svc := service(serviceOf(after))
-	return balanced(svc) && (svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal ||
-		anyServes(before) != anyServes(after) || hasPorts(before) != hasPorts(after))
+	if !isLoadBalancer(svc) {
+		return false
+	}
+	if svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal {
+		return true
+	}
+	return anyServing(before) != anyServing(after) || hasPorts(before) != hasPorts(after)
 }
 
-// hasPorts reports whether a slice has a port. Kubernetes leaves out those whose name its Pods do not know.
+// hasPorts reports whether a slice has a port. Kubernetes leaves out a named targetPort that the Pods do not have.
 func hasPorts(s *discoveryv1.EndpointSlice) bool { return len(s.Ports) > 0 }
 
-func balanced(svc *corev1.Service) bool {
+func isLoadBalancer(svc *corev1.Service) bool {
 	return svc != nil && svc.Spec.Type == corev1.ServiceTypeLoadBalancer
 }
 
-func anyServes(s *discoveryv1.EndpointSlice) bool {
-	return s.AddressType != discoveryv1.AddressTypeFQDN && slices.ContainsFunc(s.Endpoints, func(e discoveryv1.Endpoint) bool {
-		ready, draining := serves(&e)
-		return (ready || draining) && len(e.Addresses) > 0
-	})
+// anyServing reports whether kube-proxy would send traffic to an endpoint of the slice.
+func anyServing(s *discoveryv1.EndpointSlice) bool {
+	for i := range s.Endpoints {
+		if isServing(s, &s.Endpoints[i]) {
+			return true
+		}
+	}
+	return false
 }
 
-// serve reports whether an endpoint of a family serves a Service.
-func (m slicesByService) serve(key model.ServiceKey, family model.Family) bool {
+// isServing reports whether an endpoint of a slice has an IP, and is ready or draining. Like kube-proxy, Herald ignores
+// endpoints that are host names.
+func isServing(s *discoveryv1.EndpointSlice, e *discoveryv1.Endpoint) bool {
+	if s.AddressType == discoveryv1.AddressTypeFQDN || len(e.Addresses) == 0 {
+		return false
+	}
+	ready, draining := endpointState(e)
+	return ready || draining
+}
+
+// endpointState reports whether an endpoint is ready, and whether it still serves while it terminates. As the API
+// specifies, ready defaults to true, serving to the value of ready, and terminating to false.
+func endpointState(e *discoveryv1.Endpoint) (ready, draining bool) {
+	ready = valueOr(e.Conditions.Ready, true)
+	draining = valueOr(e.Conditions.Serving, ready) && valueOr(e.Conditions.Terminating, false)
+	return ready, draining
+}
+
+// servesFamily reports whether a Service has a serving endpoint of an IP family.
+func (m slicesByService) servesFamily(key model.ServiceKey, family model.Family) bool {
 	return slices.ContainsFunc(m[key], func(s *discoveryv1.EndpointSlice) bool {
-		return string(s.AddressType) == family.String() && anyServes(s)
+		return string(s.AddressType) == family.String() && anyServing(s)
 	})
 }
 
-// endpoint is one backend of one family that serves.
+// endpoint is one serving backend of one IP family.
 type endpoint struct {
 	node     model.NodeName
 	family   discoveryv1.AddressType
 	address  string
-	draining int // 1: it terminates
+	draining bool // it is not ready, but serves while it terminates
 }
 
-// of counts the endpoints of a Service that serve, by node. As in kube-proxy,
-// ready ones serve; if there is none at all, those that still serve while they
-// terminate do. Otherwise these are draining. A Pod of a dual-stack Service is in a slice of each family and
-// counts once. Endpoints outside the cluster count for the node named "".
-func (m slicesByService) of(key model.ServiceKey) []model.NodeEndpoints {
-	var eps []endpoint
+// compare orders endpoints by node, family and address. Of two that are otherwise equal, the ready one comes first.
+func (e endpoint) compare(other endpoint) int {
+	c := cmp.Or(
+		cmp.Compare(e.node, other.node),
+		cmp.Compare(e.family, other.family),
+		cmp.Compare(e.address, other.address),
+	)
+	switch {
+	case c != 0 || e.draining == other.draining:
+		return c
+	case e.draining:
+		return 1
+	default:
+		return -1
+	}
+}
+
+// perNode counts the serving endpoints of a Service by node. As in kube-proxy, the ready ones serve, and terminating
+// ones are draining. If none is ready, the terminating ones count as ready. A Pod of a dual-stack Service is in a slice
+// of each family, and counts once. Endpoints outside the cluster count for the node with the empty name.
+func (m slicesByService) perNode(key model.ServiceKey) []model.NodeEndpoints {
+	var all []endpoint
 	for _, s := range m[key] {
 		for i := range s.Endpoints {
 			e := &s.Endpoints[i]
-			ready, draining := serves(e)
-			if (!ready && !draining) || len(e.Addresses) == 0 || s.AddressType == discoveryv1.AddressTypeFQDN {
-				continue // kube-proxy has no use for names either
+			if !isServing(s, e) {
+				continue
 			}
-			one := endpoint{node: model.NodeName(either(e.NodeName, "")), family: s.AddressType, address: e.Addresses[0]}
-			if !ready {
-				one.draining = 1
-			}
-			eps = append(eps, one)
+			ready, _ := endpointState(e)
+			node := model.NodeName(valueOr(e.NodeName, ""))
+			all = append(all, endpoint{node: node, family: s.AddressType, address: e.Addresses[0], draining: !ready})
 		}
 	}
-	slices.SortFunc(eps, func(a, b endpoint) int {
-		return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.family, b.family), cmp.Compare(a.address, b.address), cmp.Compare(a.draining, b.draining))
-	})
-	// One that moves from one slice to another is in both for a moment, and ready if it is ready in one.
-	eps = slices.CompactFunc(eps, func(a, b endpoint) bool { return a.address == b.address && a.node == b.node })
-	if !slices.ContainsFunc(eps, func(e endpoint) bool { return e.draining == 0 }) {
-		for i := range eps {
-			eps[i].draining = 0
+	slices.SortFunc(all, endpoint.compare)
+	// An endpoint that moves to another slice is in both for a moment. It is ready if it is ready in one of them.
+	all = slices.CompactFunc(all, func(a, b endpoint) bool { return a.address == b.address && a.node == b.node })
+	if !slices.ContainsFunc(all, func(e endpoint) bool { return !e.draining }) {
+		for i := range all {
+			all[i].draining = false
 		}
 	}
-	return count(eps)
+	return countByNode(all)
 }
 
-// serves reads the conditions of an endpoint. The API says: unknown readiness counts as ready, unknown serving as
-// ready is, unknown terminating as false.
-func serves(e *discoveryv1.Endpoint) (ready, draining bool) {
-	ready = either(e.Conditions.Ready, true)
-	return ready, either(e.Conditions.Serving, ready) && either(e.Conditions.Terminating, false)
-}
-
-// count adds up endpoints sorted by node and family: per node, the family that
-// has most.
-func count(eps []endpoint) []model.NodeEndpoints {
+// countByNode counts endpoints that are sorted by node and family. For each node it takes the family that has most.
+func countByNode(sorted []endpoint) []model.NodeEndpoints {
 	var out []model.NodeEndpoints
-	for i := 0; i < len(eps); {
-		first, one := eps[i], model.NodeEndpoints{Node: eps[i].node}
-		for ; i < len(eps) && eps[i].node == first.node && eps[i].family == first.family; i++ {
-			one.Count += 1 - eps[i].draining
-			one.Draining += eps[i].draining
+	var ofFamily model.NodeEndpoints // the counts of the current node and family so far
+	for i, e := range sorted {
+		newNode := i == 0 || e.node != sorted[i-1].node
+		if newNode {
+			out = append(out, model.NodeEndpoints{Node: e.node})
 		}
-		if n := len(out); n > 0 && out[n-1].Node == one.Node {
-			one.Count, one.Draining = max(out[n-1].Count, one.Count), max(out[n-1].Draining, one.Draining)
-			out = out[:n-1]
+		if newNode || e.family != sorted[i-1].family {
+			ofFamily = model.NodeEndpoints{}
 		}
-		out = append(out, one)
+		if e.draining {
+			ofFamily.Draining++
+		} else {
+			ofFamily.Count++
+		}
+		ofNode := &out[len(out)-1]
+		ofNode.Count = max(ofNode.Count, ofFamily.Count)
+		ofNode.Draining = max(ofNode.Draining, ofFamily.Draining)
 	}
 	return out
 }

@@ -10,74 +10,89 @@ import (
 	"github.com/heraldlb/herald/api"
 )
 
-// Misspelt is an annotation that Herald does not read, and the one that the user
-// probably means. If the value is what is wrong, Name has it too, and Meant are the right values.
-type Misspelt struct{ Name, Meant string }
+// Misspelt is an annotation that has no effect, and what the user probably meant.
+type Misspelt struct {
+	// Name is the annotation. If its value is what is wrong, that follows after a colon.
+	Name string
+	// Meant is the right name, or the right values.
+	Meant string
+}
 
-// String is a sentence for the user, without its full stop.
+// String returns a sentence for the user, without its full stop.
 func (m Misspelt) String() string {
 	return fmt.Sprintf("The annotation %s has no effect: use %s", m.Name, m.Meant)
 }
 
-// mostEdits is how many characters of a misspelt name may be wrong. Upper and lower
-// case, and "-" and "_", do not count.
-const mostEdits = 2
+const (
+	// maxEditDistance is how many characters of a misspelt name may be wrong. Case, "-" and "_" do not count.
+	maxEditDistance = 2
+	// maxCheckedAnnotations limits the CPU time that one Service can cost. Nobody writes that many by mistake.
+	maxCheckedAnnotations = 100
+)
 
-// MisspeltAnnotations finds the annotations that look like one with which users ask
-// for something, by name. Other annotations that Herald does not know are left out:
-// they may be somebody else's. Nobody writes a hundred by mistake: that would only cost time.
-func MisspeltAnnotations(all map[string]string) []Misspelt {
-	if len(all) > 100 {
+// MisspeltAnnotations returns the annotations that look like one that Herald reads, sorted by name. It leaves out other
+// unknown annotations, which may belong to other controllers.
+func MisspeltAnnotations(annotations map[string]string) []Misspelt {
+	if len(annotations) > maxCheckedAnnotations {
 		return nil
 	}
 	var out []Misspelt
-	for name := range all {
-		if right := nearest(name); right != "" {
-			out = append(out, Misspelt{name, right})
+	for name := range annotations {
+		if meant := nearestAnnotation(name); meant != "" {
+			out = append(out, Misspelt{Name: name, Meant: meant})
 		}
 	}
-	if value, given := all[api.AnnotationWithoutEndpoints]; given && value != "true" && value != "false" {
-		out = append(out, Misspelt{fmt.Sprintf("%s: %.40q", api.AnnotationWithoutEndpoints, value), `"true" or "false"`})
+	if value, given := annotations[api.AnnotationWithoutEndpoints]; given && !isBool(value) {
+		name := fmt.Sprintf("%s: %.40q", api.AnnotationWithoutEndpoints, value)
+		out = append(out, Misspelt{Name: name, Meant: `"true" or "false"`})
 	}
 	slices.SortFunc(out, func(a, b Misspelt) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
-// nearest returns the annotation that a misspelt name is nearest to. Empty: the name is
-// right, or none is near.
-func nearest(name string) string {
-	if name == api.AnnotationAllocatedFromPool || name == api.AnnotationAssignedAt { // each Service has them
+// isBool reports whether a value is valid for a boolean annotation.
+func isBool(value string) bool { return value == "true" || value == "false" }
+
+// nearestAnnotation returns the annotation that a misspelt name is nearest to. The result is empty if the name is
+// right, or if none is near.
+func nearestAnnotation(name string) string {
+	if name == api.AnnotationAllocatedFromPool || name == api.AnnotationAssignedAt { // every Service has them
 		return ""
 	}
-	prefix, short, _ := strings.Cut(name, "/")
-	var read []string
-	switch prefix += "/"; prefix {
+	domain, short, _ := strings.Cut(name, "/")
+	prefix := domain + "/"
+	var known []string
+	switch prefix {
 	case api.Prefix, api.PrefixLegacy:
-		prefix, read = api.Prefix, []string{api.AnnotationLoadBalancerIPs, api.AnnotationAddressPool, api.AnnotationAllowSharedIP}
+		prefix = api.Prefix
+		known = []string{api.AnnotationLoadBalancerIPs, api.AnnotationAddressPool, api.AnnotationAllowSharedIP}
 	case api.GroupHerald + "/":
-		read = []string{api.AnnotationResetConnections, api.AnnotationEgress, api.AnnotationWithoutEndpoints}
+		known = []string{api.AnnotationResetConnections, api.AnnotationEgress, api.AnnotationWithoutEndpoints}
 	}
-	if slices.Contains(read, prefix+short) {
+	if slices.Contains(known, prefix+short) {
 		return ""
 	}
-	least, found := mostEdits+1, ""
-	for _, right := range read {
-		if n := edits(letters(short), letters(strings.TrimPrefix(right, prefix))); n < least {
-			least, found = n, right
+	nearest := ""
+	shortest := maxEditDistance + 1
+	for _, candidate := range known {
+		distance := editDistance(normalize(short), normalize(strings.TrimPrefix(candidate, prefix)))
+		if distance < shortest {
+			nearest = candidate
+			shortest = distance
 		}
 	}
-	return found
+	return nearest
 }
 
-// letters returns a name without what people write in different ways.
-func letters(name string) string {
+// normalize returns a name in lower case, and without "-" and "_".
+func normalize(name string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(name), "-", ""), "_", "")
 }
 
-// edits counts the characters that must be inserted, deleted or replaced to turn one
-// text into the other (Levenshtein distance).
-func edits(a, b string) int {
-	row := make([]int, len(b)+1) // row[j]: from the part of a so far to b[:j]
+// editDistance returns the Levenshtein distance: how many characters must be inserted, deleted or replaced to turn a
+// into b.
+func editDistance(a, b string) int {
+	row := make([]int, len(b)+1) // row[j] is the distance from a[:i] to b[:j]
 	for j := range row {
 		row[j] = j
 	}

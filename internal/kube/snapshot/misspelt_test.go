@@ -54,7 +54,9 @@ func TestMisspeltAnnotationsAreSorted(t *testing.T) {
 		{Name: "metallb.io/loadBalancerIP", Meant: "metallb.io/loadBalancerIPs"},
 	}
 	for range 20 { // the order of a map is another one each time
-		got := snapshot.MisspeltAnnotations(map[string]string{"metallb.io/loadBalancerIP": "192.0.2.1", "metallb.io/address-pol": "web"})
+		got := snapshot.MisspeltAnnotations(map[string]string{
+			"metallb.io/loadBalancerIP": "192.0.2.1", "metallb.io/address-pol": "web",
+		})
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Fatalf("(-want +got):\n%s", diff)
 		}
@@ -73,7 +75,7 @@ func TestMisspeltAnnotationsAreFew(t *testing.T) {
 	}
 }
 
-// Each Service has these annotations, and each round looks at them.
+// Each Service has these annotations, and each reconcile looks at them.
 func TestOwnAnnotationsAreCheap(t *testing.T) { //nolint:paralleltest // it counts the allocations of the process
 	own := map[string]string{api.AnnotationAssignedAt: "x", api.AnnotationAllocatedFromPool: "x"}
 	if n := testing.AllocsPerRun(100, func() { snapshot.MisspeltAnnotations(own) }); n > 0 {

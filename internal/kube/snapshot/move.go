@@ -12,14 +12,14 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// move reads the request to move the addresses to another node. It ignores a request
-// that is wrong: heraldctl writes it, and notices that nothing moves.
-func move(obj *corev1.Service) model.Move {
-	moveRequest, ok := obj.Annotations[api.AnnotationL2MoveTo]
+// moveRequest parses the annotation "NODE TIME" that asks to move the VIPs of a Service to another node. It ignores a
+// malformed one: heraldctl writes the annotation, and notices if nothing moves.
+func moveRequest(obj *corev1.Service) model.Move {
+	text, ok := obj.Annotations[api.AnnotationL2MoveTo]
 	if !ok {
 		return model.Move{} // nearly always
 	}
-	node, when, _ := strings.Cut(strings.TrimSpace(moveRequest), " ")
+	node, when, _ := strings.Cut(strings.TrimSpace(text), " ")
 	at, err := time.Parse(time.RFC3339, strings.TrimSpace(when))
 	if node == "" || err != nil {
 		return model.Move{}

@@ -26,7 +26,9 @@ func TestMove(t *testing.T) {
 		" node2  2026-03-01T12:00:00Z ":     {To: "node2", At: at},
 		"node2 2026-03-01T13:00:00.0+01:00": {To: "node2", At: at},
 	} {
-		got := move(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{api.AnnotationL2MoveTo: value}}})
+		got := moveRequest(&corev1.Service{
+			ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{api.AnnotationL2MoveTo: value}},
+		})
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("%q (-want +got):\n%s", value, diff)
 		}

@@ -3,6 +3,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -13,53 +14,87 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
+// nodes converts the Nodes, sorted by name.
 func (b *builder) nodes(objs []*corev1.Node) []model.Node {
 	out := make([]model.Node, 0, len(objs))
 	for _, obj := range objs {
-		n := model.Node{Name: model.NodeName(obj.Name), Labels: obj.Labels, Annotations: obj.Annotations}
-		// Only the label's presence counts, as for the service controller of
-		// a cloud.
-		if _, ok := obj.Labels[api.LabelExcludeNode]; ok && !b.opt.IgnoreExcludeLB {
-			n.Excluded = true
-		}
-		for _, c := range obj.Status.Conditions {
-			if c.Type == corev1.NodeNetworkUnavailable && c.Status == corev1.ConditionTrue {
-				n.NetworkUnavailable = true
-			}
-		}
-		for _, a := range obj.Status.Addresses {
-			if a.Type != corev1.NodeInternalIP {
-				continue
-			}
-			if ip, err := netip.ParseAddr(a.Address); err == nil {
-				n.Addresses = append(n.Addresses, ip.Unmap())
-			}
-		}
-		for _, text := range obj.Spec.PodCIDRs {
-			if p, err := netip.ParsePrefix(text); err == nil {
-				n.PodCIDRs = append(n.PodCIDRs, p)
-			}
-		}
-		out = append(out, n)
+		// Only the presence of the label counts, as for the Service controller of a cloud provider.
+		_, labelled := obj.Labels[api.LabelExcludeNode]
+		out = append(out, model.Node{
+			Name:               model.NodeName(obj.Name),
+			Labels:             obj.Labels,
+			Annotations:        obj.Annotations,
+			Excluded:           labelled && !b.opt.IgnoreExcludeLB,
+			NetworkUnavailable: hasCondition(obj, corev1.NodeNetworkUnavailable, corev1.ConditionTrue),
+			Addresses:          internalIPs(obj),
+			PodCIDRs:           podCIDRs(obj),
+		})
 	}
-	slices.SortFunc(out, func(a, b model.Node) int { return strings.Compare(string(a.Name), string(b.Name)) })
+	slices.SortFunc(out, func(a, b model.Node) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
 
-func namespaces(objs []*corev1.Namespace, quotas []*corev1.ResourceQuota) []model.Namespace {
-	limits := make(map[string]*int64, len(quotas))
-	for _, q := range quotas {
-		for _, name := range []corev1.ResourceName{corev1.ResourceServicesLoadBalancers, corev1.ResourceServices, "count/services"} {
-			hard, ok := q.Spec.Hard[name]
-			if n := hard.Value(); ok && (limits[q.Namespace] == nil || n < *limits[q.Namespace]) {
-				limits[q.Namespace] = &n
-			}
+func hasCondition(n *corev1.Node, kind corev1.NodeConditionType, status corev1.ConditionStatus) bool {
+	return slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == kind && c.Status == status
+	})
+}
+
+func internalIPs(n *corev1.Node) []netip.Addr {
+	var out []netip.Addr
+	for _, a := range n.Status.Addresses {
+		if a.Type != corev1.NodeInternalIP {
+			continue
+		}
+		if ip, err := netip.ParseAddr(a.Address); err == nil {
+			out = append(out, ip.Unmap())
 		}
 	}
+	return out
+}
+
+func podCIDRs(n *corev1.Node) []netip.Prefix {
+	var out []netip.Prefix
+	for _, text := range n.Spec.PodCIDRs {
+		if p, err := netip.ParsePrefix(text); err == nil {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+func kubeletPort(n *corev1.Node) uint16 {
+	const defaultPort = 10250
+	return uint16(cmp.Or(n.Status.DaemonEndpoints.KubeletEndpoint.Port, defaultPort))
+}
+
+// namespaces converts the Namespaces, sorted by name.
+func namespaces(objs []*corev1.Namespace, quotas []*corev1.ResourceQuota) []model.Namespace {
+	limits := loadBalancerLimits(quotas)
 	out := make([]model.Namespace, 0, len(objs))
 	for _, obj := range objs {
 		out = append(out, model.Namespace{Name: obj.Name, Labels: obj.Labels, LoadBalancers: limits[obj.Name]})
 	}
 	slices.SortFunc(out, func(a, b model.Namespace) int { return strings.Compare(a.Name, b.Name) })
 	return out
+}
+
+// loadBalancerLimits returns, by namespace, how many Services of type LoadBalancer its ResourceQuotas allow. A
+// namespace without a limit has no entry.
+func loadBalancerLimits(quotas []*corev1.ResourceQuota) map[string]*int64 {
+	resources := []corev1.ResourceName{corev1.ResourceServicesLoadBalancers, corev1.ResourceServices, "count/services"}
+	limits := make(map[string]*int64, len(quotas))
+	for _, q := range quotas {
+		for _, name := range resources {
+			hard, limited := q.Spec.Hard[name]
+			if !limited {
+				continue
+			}
+			limit := hard.Value()
+			if lowest := limits[q.Namespace]; lowest == nil || limit < *lowest {
+				limits[q.Namespace] = &limit
+			}
+		}
+	}
+	return limits
 }

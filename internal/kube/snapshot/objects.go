@@ -2,10 +2,9 @@
 
 // Package snapshot turns Kubernetes objects into model.Snapshot.
 //
-// It is the edge where strings become types that cannot be wrong. What cannot
-// be parsed, or contradicts another object, becomes a Problem of exactly one
-// object and leaves all others working. It is pure: the same objects, in
-// whatever order, give the same bytes.
+// It is the edge where strings become types that cannot be wrong. A field that cannot be parsed, or that conflicts
+// with another object, becomes a Problem of exactly one object, and all others keep working. The package is pure: the
+// same objects, in any order, give the same result.
 package snapshot
 
 import (
@@ -25,18 +24,18 @@ type Object interface {
 	runtime.Object
 }
 
-// Objects is one reading of the caches. The objects are shared with the
-// caches: nobody may change them. Lists are in no particular order.
+// Objects is the content of the caches at one moment. The objects are shared with the caches, and must not be changed.
+// The lists are in no particular order.
 type Objects struct {
 	Services       []*corev1.Service // the controller reads those of all types
 	EndpointSlices []*discoveryv1.EndpointSlice
 	Nodes          []*corev1.Node
 	Namespaces     []*corev1.Namespace
-	// APIServers are the endpoints of the Service default/kubernetes. Only the controller
-	// reads them, and ResourceQuotas.
+	// APIServers are the endpoints of the Service default/kubernetes. Only the controller reads them and the
+	// ResourceQuotas.
 	APIServers     []*discoveryv1.EndpointSlice
 	ResourceQuotas []*corev1.ResourceQuota
-	// NodePods are the Pods on its own node. Only a speaker with NET_ADMIN reads them.
+	// NodePods are the Pods on the speaker's own node. Only a speaker with NET_ADMIN reads them.
 	NodePods []*corev1.Pod
 
 	Pools             []*v1beta1.IPAddressPool
@@ -48,11 +47,10 @@ type Objects struct {
 
 	Reservations []*v1alpha1.IPReservation // of all namespaces
 
-	// The rest is what the programs report, and finds the other speakers; Build does
-	// not look at it. A speaker reads back what it has written itself, the controller
-	// reads what all speakers have written.
+	// The rest is what Herald's components report, and the Pods by which speakers find each other. A speaker reads
+	// back only its own reports. The controller reads those of all speakers.
 
-	ConfigurationStates []*v1beta1.ConfigurationState // what programs say of themselves
+	ConfigurationStates []*v1beta1.ConfigurationState // what each component reports about itself
 	L2Statuses          []*v1beta1.ServiceL2Status
 	BGPStatuses         []*v1beta1.ServiceBGPStatus // only a speaker reads them
 	BGPSessions         []*v1alpha1.BGPSession

@@ -62,7 +62,8 @@ func bfd(t *testing.T, name, text string) *v1beta1.BFDProfile {
 
 func node(name string, labels map[string]string) *corev1.Node {
 	n := &corev1.Node{ObjectMeta: meta(name, 1)}
-	n.Namespace, n.Labels = "", labels
+	n.Namespace = ""
+	n.Labels = labels
 	return n
 }
 
@@ -93,7 +94,8 @@ func annotated(pairs ...string) func(*corev1.Service) {
 // endpoint of a slice: r ready, t terminating but serving, n not ready, d
 // terminating and no longer serving.
 func endpointOf(kind byte, address, node string) discoveryv1.Endpoint {
-	yes, no := true, false
+	yes := true
+	no := false
 	e := discoveryv1.Endpoint{Addresses: []string{address}}
 	if node != "" {
 		e.NodeName = &node
@@ -113,7 +115,9 @@ func endpointOf(kind byte, address, node string) discoveryv1.Endpoint {
 
 func slice(service string, family discoveryv1.AddressType, eps ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {
 	return &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "shop", Name: service + "-x", Labels: map[string]string{discoveryv1.LabelServiceName: service}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "shop", Name: service + "-x", Labels: map[string]string{discoveryv1.LabelServiceName: service},
+		},
 		AddressType: family, Endpoints: eps,
 	}
 }

@@ -3,20 +3,20 @@
 package snapshot
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 
 	"go4.org/netipx"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// occupied lists the addresses of the pools that the cluster itself uses, or another
-// machine. There are none, unless the pools are wrong, or the cluster has one node and no
-// other address.
+// occupied returns the IPs in pools that the cluster itself or another host uses, sorted. There are none, unless a
+// pool is misconfigured, or the cluster has one node and no other IP.
 func occupied(o Objects, pools []model.Pool) []model.Occupied {
 	var ranges netipx.IPSetBuilder
 	for i := range pools {
@@ -28,123 +28,147 @@ func occupied(o Objects, pools []model.Pool) []model.Occupied {
 	if err != nil || len(pooled.Ranges()) == 0 {
 		return nil
 	}
-	x := occupants{pooled: pooled, single: map[netip.Addr]*model.Occupied{}}
-	x.nodes(o.Nodes)
-	x.servers(o)
-	for _, s := range o.Services {
-		for _, ip := range s.Spec.ClusterIPs {
-			if _, ok := x.find(ip); ok { // of ten thousand, hardly ever
-				x.add(ip, model.Occupied{By: fmt.Sprintf("Service %s/%s as its ClusterIP", s.Namespace, s.Name)})
-			}
-		}
-	}
-	for _, s := range o.ConfigurationStates {
-		if c := s.Status.ControlPlane; c != nil {
-			for _, ip := range c.Addresses {
-				x.add(ip, model.Occupied{By: "the control plane", Kind: model.ControlPlaneAddress})
-			}
-		}
-	}
-	for _, p := range o.Pools {
-		for _, c := range p.Status.Conflicts {
-			x.add(c.Address, model.Occupied{By: "another machine on the network (" + c.MAC + ")", Kind: model.ForeignAddress})
-		}
-	}
-	out := x.pods(o.Nodes)
-	for _, one := range x.single { // sorted below
+	x := occupants{pooled: pooled, byIP: map[netip.Addr]*model.Occupied{}}
+	x.addNodes(o.Nodes)
+	x.addAPIServers(o.APIServers)
+	x.addClusterIPs(o.Services)
+	x.addControlPlaneVIPs(o.ConfigurationStates)
+	x.addOtherHosts(o.Pools)
+
+	out := x.podRanges(o.Nodes)
+	for _, one := range x.byIP { // sorted below
 		out = append(out, *one)
 	}
 	slices.SortFunc(out, func(a, b model.Occupied) int { return a.From.Compare(b.From) })
 	return out
 }
 
-// occupants collects who uses addresses of pools.
+// occupants collects who uses single IPs of pools.
 type occupants struct {
-	pooled *netipx.IPSet
-	single map[netip.Addr]*model.Occupied
+	pooled *netipx.IPSet // the ranges of all pools
+	byIP   map[netip.Addr]*model.Occupied
 }
 
-// find parses an address and reports whether it is in a pool.
-func (x *occupants) find(text string) (netip.Addr, bool) {
-	a, err := netip.ParseAddr(text)
-	a = a.Unmap()
-	return a, err == nil && x.pooled.Contains(a)
+// inPool parses an IP, and reports whether it is in a pool.
+func (x *occupants) inPool(text string) (netip.Addr, bool) {
+	ip, err := netip.ParseAddr(text)
+	ip = ip.Unmap()
+	return ip, err == nil && x.pooled.Contains(ip)
 }
 
-// add notes who uses one address, if it is in a pool and is no node's. Of several, the first
-// by name counts.
-func (x *occupants) add(text string, by model.Occupied) *model.Occupied {
-	a, ok := x.find(text)
+// add records who uses an IP, and returns its entry, or nil if the IP is in no pool. An earlier occupant of another
+// kind stays. Among occupants of one kind the first by name stays, so that the order of objects does not matter.
+func (x *occupants) add(text string, occupant model.Occupied) *model.Occupied {
+	ip, ok := x.inPool(text)
 	if !ok {
 		return nil
 	}
-	by.Range = model.Range{From: a, To: a}
-	if have := x.single[a]; have == nil || have.Kind == by.Kind && have.Node == by.Node && by.By != "" && by.By < have.By {
-		x.single[a] = &by
+	if earlier := x.byIP[ip]; earlier != nil {
+		sameKind := earlier.Kind == occupant.Kind && earlier.Node == occupant.Node
+		sortsFirst := occupant.By != "" && occupant.By < earlier.By
+		if !sameKind || !sortsFirst {
+			return earlier
+		}
 	}
-	return x.single[a]
+	occupant.Range = model.Range{From: ip, To: ip}
+	x.byIP[ip] = &occupant
+	return &occupant
 }
 
-// Ports on which nodes serve the cluster and that no object names: the members of etcd
-// use 2379 and 2380, and the speakers use 7946.
+// Ports that nodes need, and that no object names.
 const (
-	etcdClients = 2379
-	etcdPeers   = 2380
-	gossip      = 7946
+	etcdClientPort = 2379
+	etcdPeerPort   = 2380
+	gossipPort     = 7946
 )
 
-func (x *occupants) nodes(objs []*corev1.Node) {
-	for _, n := range objs {
-		kubelet := uint16(cmp.Or(n.Status.DaemonEndpoints.KubeletEndpoint.Port, 10250))
+func tcpPort(number uint16) model.Port { return model.Port{Protocol: "TCP", Number: number} }
+
+func (x *occupants) addNodes(nodes []*corev1.Node) {
+	for _, n := range nodes {
 		for _, a := range n.Status.Addresses {
-			if a.Type == corev1.NodeInternalIP || a.Type == corev1.NodeExternalIP {
-				x.add(a.Address, model.Occupied{By: fmt.Sprintf("node %q", n.Name), Node: true, Ports: []model.Port{
-					{Protocol: "TCP", Number: kubelet}, {Protocol: "TCP", Number: gossip}, {Protocol: "UDP", Number: gossip},
-				}})
+			if a.Type != corev1.NodeInternalIP && a.Type != corev1.NodeExternalIP {
+				continue
 			}
+			ports := []model.Port{tcpPort(kubeletPort(n)), tcpPort(gossipPort), {Protocol: "UDP", Number: gossipPort}}
+			x.add(a.Address, model.Occupied{By: fmt.Sprintf("node %q", n.Name), Node: true, Ports: ports})
 		}
 	}
 }
 
-// servers marks the addresses of API servers, which may be nodes.
-func (x *occupants) servers(o Objects) {
-	for _, s := range o.APIServers {
-		ports := []model.Port{{Protocol: "TCP", Number: etcdClients}, {Protocol: "TCP", Number: etcdPeers}}
+// addAPIServers records the IPs of API servers. They may be IPs of nodes too, so addNodes must be called first.
+func (x *occupants) addAPIServers(servers []*discoveryv1.EndpointSlice) {
+	for _, s := range servers {
+		ports := []model.Port{tcpPort(etcdClientPort), tcpPort(etcdPeerPort)}
 		for _, p := range s.Ports {
 			if p.Port != nil {
-				ports = append(ports, model.Port{Protocol: "TCP", Number: uint16(*p.Port)})
+				ports = append(ports, tcpPort(uint16(*p.Port)))
 			}
 		}
 		for _, e := range s.Endpoints {
 			for _, ip := range e.Addresses {
-				one := x.add(ip, model.Occupied{})
-				if one == nil || one.Kind == model.APIAddress {
-					continue
-				}
-				one.Kind, one.Ports = model.APIAddress, append(one.Ports, ports...)
-				if one.Node {
-					one.By = "the API server on " + one.By
-				} else {
-					one.By = "the API server"
-				}
+				x.addAPIServer(ip, ports)
 			}
 		}
 	}
 }
 
-// pods returns what of the networks of the Pods is in pools.
-func (x *occupants) pods(objs []*corev1.Node) []model.Occupied {
-	var b netipx.IPSetBuilder
-	for _, n := range objs {
-		for _, text := range n.Spec.PodCIDRs {
-			if p, err := netip.ParsePrefix(text); err == nil {
-				b.AddPrefix(p)
+func (x *occupants) addAPIServer(ip string, ports []model.Port) {
+	entry := x.add(ip, model.Occupied{})
+	if entry == nil || entry.Kind == model.APIAddress {
+		return
+	}
+	entry.Kind = model.APIAddress
+	entry.Ports = append(entry.Ports, ports...)
+	if entry.Node {
+		entry.By = "the API server on " + entry.By
+	} else {
+		entry.By = "the API server"
+	}
+}
+
+func (x *occupants) addClusterIPs(services []*corev1.Service) {
+	for _, s := range services {
+		for _, ip := range s.Spec.ClusterIPs {
+			if _, ok := x.inPool(ip); ok { // rare, so do not format a text for every Service
+				x.add(ip, model.Occupied{By: fmt.Sprintf("Service %s/%s as its ClusterIP", s.Namespace, s.Name)})
 			}
 		}
 	}
+}
+
+func (x *occupants) addControlPlaneVIPs(states []*v1beta1.ConfigurationState) {
+	for _, s := range states {
+		if s.Status.ControlPlane == nil {
+			continue
+		}
+		for _, ip := range s.Status.ControlPlane.Addresses {
+			x.add(ip, model.Occupied{By: "the control plane", Kind: model.ControlPlaneAddress})
+		}
+	}
+}
+
+// addOtherHosts records the IPs for which speakers have found a host outside the cluster.
+func (x *occupants) addOtherHosts(pools []*v1beta1.IPAddressPool) {
+	for _, p := range pools {
+		for _, c := range p.Status.Conflicts {
+			by := "another machine on the network (" + c.MAC + ")"
+			x.add(c.Address, model.Occupied{By: by, Kind: model.ForeignAddress})
+		}
+	}
+}
+
+// podRanges returns the parts of the Pod CIDRs that are in pools, without the single IPs that were recorded.
+func (x *occupants) podRanges(nodes []*corev1.Node) []model.Occupied {
+	var b netipx.IPSetBuilder
+	for _, n := range nodes {
+		for _, cidr := range podCIDRs(n) {
+			b.AddPrefix(cidr)
+		}
+	}
 	b.Intersect(x.pooled)
-	for a := range x.single {
-		b.Remove(a)
+	for ip := range x.byIP {
+		b.Remove(ip)
 	}
 	set, err := b.IPSet()
 	if err != nil {

@@ -24,14 +24,17 @@ func nodeAt(name, podCIDR string, addresses ...corev1.NodeAddress) *corev1.Node 
 	return n
 }
 
-// TestOccupied: a snapshot names the addresses of the pools that the cluster uses, and no
+// TestOccupied: a snapshot names the IPs of the pools that the cluster uses, and no
 // others.
 func TestOccupied(t *testing.T) {
 	t.Parallel()
-	port, protocol := int32(6443), corev1.ProtocolTCP
+	port := int32(6443)
+	protocol := corev1.ProtocolTCP
 	servers := slice("kubernetes", discoveryv1.AddressTypeIPv4)
 	servers.Ports = []discoveryv1.EndpointPort{{Port: &port, Protocol: &protocol}}
-	servers.Endpoints = []discoveryv1.Endpoint{{Addresses: []string{"192.0.2.1"}}, {Addresses: []string{"192.0.2.9"}}, {Addresses: []string{"198.51.100.1"}}}
+	servers.Endpoints = []discoveryv1.Endpoint{
+		{Addresses: []string{"192.0.2.1"}}, {Addresses: []string{"192.0.2.9"}}, {Addresses: []string{"198.51.100.1"}},
+	}
 	got := build(snapshot.Objects{
 		Pools: []*v1beta1.IPAddressPool{pool(t, "lan", 1, "addresses: [192.0.2.0-192.0.2.20, 2001:db8::/64]")},
 		Nodes: []*corev1.Node{
@@ -44,14 +47,21 @@ func TestOccupied(t *testing.T) {
 		},
 		APIServers: []*discoveryv1.EndpointSlice{servers},
 		ConfigurationStates: []*v1beta1.ConfigurationState{
-			{Status: v1beta1.ConfigurationStateStatus{ControlPlane: &v1beta1.ControlPlaneStatus{Addresses: []string{"192.0.2.10", "192.0.2.2"}}}},
+			{Status: v1beta1.ConfigurationStateStatus{
+				ControlPlane: &v1beta1.ControlPlaneStatus{Addresses: []string{"192.0.2.10", "192.0.2.2"}},
+			}},
 		},
 		Services: []*corev1.Service{svc("a", func(s *corev1.Service) {
-			s.Spec.Type, s.Spec.ClusterIPs = corev1.ServiceTypeClusterIP, []string{"192.0.2.18", "10.96.0.1"}
+			s.Spec.Type = corev1.ServiceTypeClusterIP
+			s.Spec.ClusterIPs = []string{"192.0.2.18", "10.96.0.1"}
 		})},
 	})
-	kubelet := []model.Port{{Protocol: "TCP", Number: 10250}, {Protocol: "TCP", Number: 7946}, {Protocol: "UDP", Number: 7946}}
-	api := []model.Port{{Protocol: "TCP", Number: 2379}, {Protocol: "TCP", Number: 2380}, {Protocol: "TCP", Number: 6443}}
+	kubelet := []model.Port{
+		{Protocol: "TCP", Number: 10250}, {Protocol: "TCP", Number: 7946}, {Protocol: "UDP", Number: 7946},
+	}
+	api := []model.Port{
+		{Protocol: "TCP", Number: 2379}, {Protocol: "TCP", Number: 2380}, {Protocol: "TCP", Number: 6443},
+	}
 	rangeOf := func(text string) model.Range {
 		r, err := snapshot.ParseRange(text)
 		if err != nil {
@@ -60,7 +70,8 @@ func TestOccupied(t *testing.T) {
 		return r
 	}
 	want := []model.Occupied{
-		{Range: rangeOf("192.0.2.1/32"), By: `the API server on node "cp"`, Kind: model.APIAddress, Node: true, Ports: append(append([]model.Port{}, kubelet...), api...)},
+		{Range: rangeOf("192.0.2.1/32"), By: `the API server on node "cp"`, Kind: model.APIAddress, Node: true,
+			Ports: append(append([]model.Port{}, kubelet...), api...)},
 		{Range: rangeOf("192.0.2.2/32"), By: `node "n1"`, Node: true, Ports: kubelet},
 		{Range: rangeOf("192.0.2.9/32"), By: "the API server", Kind: model.APIAddress, Ports: api},
 		{Range: rangeOf("192.0.2.10/32"), By: "the control plane", Kind: model.ControlPlaneAddress},
@@ -78,7 +89,10 @@ func TestOccupied(t *testing.T) {
 func TestResourceQuotas(t *testing.T) {
 	t.Parallel()
 	quota := func(namespace string, hard map[corev1.ResourceName]string) *corev1.ResourceQuota {
-		q := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{}}}
+		q := &corev1.ResourceQuota{
+			ObjectMeta: metav1.ObjectMeta{Namespace: namespace},
+			Spec:       corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{}},
+		}
 		for name, n := range hard {
 			q.Spec.Hard[name] = resource.MustParse(n)
 		}

@@ -17,35 +17,49 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
+// Defaults of BFDProfile and BGPPeer.
+const (
+	defaultBFDIntervalMillis = 300
+	defaultDetectMultiplier  = 3
+	defaultMinimumTTL        = 254
+	defaultHoldTime          = 90 * time.Second
+	defaultBGPPort           = 179
+)
+
+// bfdProfiles converts the BFDProfiles, sorted by name. The CRD has validated them.
 func bfdProfiles(objs []*v1beta1.BFDProfile) []model.BFDProfile {
-	ms := func(v *int32, def int32) time.Duration { return time.Duration(either(v, def)) * time.Millisecond }
 	var out []model.BFDProfile
 	for _, obj := range objs {
 		spec := &obj.Spec
 		out = append(out, model.BFDProfile{
 			Name:             obj.Name,
-			ReceiveInterval:  ms(spec.ReceiveInterval, 300),
-			TransmitInterval: ms(spec.TransmitInterval, 300),
-			DetectMultiplier: uint8(either(spec.DetectMultiplier, 3)),
-			Passive:          either(spec.PassiveMode, false),
-			MinimumTTL:       uint8(either(spec.MinimumTTL, 254)),
+			ReceiveInterval:  bfdInterval(spec.ReceiveInterval),
+			TransmitInterval: bfdInterval(spec.TransmitInterval),
+			DetectMultiplier: uint8(valueOr(spec.DetectMultiplier, defaultDetectMultiplier)),
+			Passive:          valueOr(spec.PassiveMode, false),
+			MinimumTTL:       uint8(valueOr(spec.MinimumTTL, defaultMinimumTTL)),
 		})
 	}
 	slices.SortFunc(out, func(a, b model.BFDProfile) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
+func bfdInterval(millis *int32) time.Duration {
+	return time.Duration(valueOr(millis, defaultBFDIntervalMillis)) * time.Millisecond
+}
+
+// peers returns the valid BGPPeers, sorted by name. profiles are the names of the BFDProfiles.
 func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []model.Peer {
 	var out []model.Peer
 	for _, obj := range objs {
-		sub := b.subject(KindPeer, obj)
-		p := sub.peer(obj)
+		v := b.validate(KindPeer, obj)
+		p := v.peer(obj)
 		if p.BFDProfile != "" && !slices.Contains(profiles, p.BFDProfile) {
-			// The peer stays in use: deleting a profile must not end sessions. See bgp.Plan.
-			sub.note(reason.UnknownReference, "spec.bfdProfile", p.BFDProfile,
-				"%s. Until then, BFD uses 10 x 300 ms", among(KindBFDProfile, profiles))
+			// The peer stays in use, because deleting a profile must not end sessions. See bgp.Plan.
+			v.note(reason.UnknownReference, "spec.bfdProfile", p.BFDProfile,
+				"%s. Until then, BFD uses 10 x 300 ms", unknownName(KindBFDProfile, profiles))
 		}
-		if !sub.bad {
+		if !v.invalid {
 			out = append(out, p)
 		}
 	}
@@ -53,26 +67,26 @@ func (b *builder) peers(objs []*v1beta2.BGPPeer, profiles []string) []model.Peer
 	return out
 }
 
-// peer relies on the rules of the CRD for most of what one object shows.
-func (s *subject) peer(obj *v1beta2.BGPPeer) model.Peer {
+// peer converts one BGPPeer. The CRD has validated most of its fields.
+func (v *validator) peer(obj *v1beta2.BGPPeer) model.Peer {
 	spec := &obj.Spec
-	hold := either(spec.HoldTime, metav1.Duration{Duration: 90 * time.Second}).Duration
+	holdTime := durationOr(spec.HoldTime, defaultHoldTime)
 	p := model.Peer{
 		Name:            obj.Name,
 		Created:         obj.CreationTimestamp.Time,
-		NodeSelectors:   s.selectors("spec.nodeSelectors", spec.NodeSelectors),
+		NodeSelectors:   v.selectors("spec.nodeSelectors", spec.NodeSelectors),
 		MyASN:           spec.MyASN,
 		PeerASN:         spec.PeerASN,
 		DynamicASN:      string(spec.DynamicASN),
 		LocalASN:        spec.LocalASN,
 		Interface:       spec.Interface,
-		Address:         address(spec.PeerAddress),
-		SourceAddress:   address(spec.SourceAddress),
-		Port:            cmp.Or(spec.PeerPort, 179),
-		HoldTime:        hold,
-		KeepaliveTime:   either(spec.KeepaliveTime, metav1.Duration{Duration: hold / 3}).Duration,
-		ConnectTime:     either(spec.ConnectTime, metav1.Duration{}).Duration,
-		RouterID:        address(spec.RouterID),
+		Address:         addrOrZero(spec.PeerAddress),
+		SourceAddress:   addrOrZero(spec.SourceAddress),
+		Port:            cmp.Or(spec.PeerPort, defaultBGPPort),
+		HoldTime:        holdTime,
+		KeepaliveTime:   durationOr(spec.KeepaliveTime, holdTime/3),
+		ConnectTime:     durationOr(spec.ConnectTime, 0),
+		RouterID:        addrOrZero(spec.RouterID),
 		Password:        spec.Password,
 		PasswordSecret:  spec.PasswordSecret.Name,
 		BFDProfile:      spec.BFDProfile,
@@ -81,45 +95,60 @@ func (s *subject) peer(obj *v1beta2.BGPPeer) model.Peer {
 		VRF:             spec.VRF,
 		DualStack:       spec.DualStackAddressFamily,
 	}
-	if g := spec.DefaultGateways; g != nil {
-		p.Gateways = s.gateways(g)
+	if spec.DefaultGateways != nil {
+		p.Gateways = v.defaultGateways(spec.DefaultGateways)
 	}
-	if n := spec.FromNode; n != nil {
+	if from := spec.FromNode; from != nil {
 		p.FromNode = model.FromNode{
-			Address: s.nodeAddress("peerAddress", n.PeerAddress), SourceAddress: s.nodeAddress("sourceAddress", n.SourceAddress),
-			MyASN: nodeASN(n.MyASN), PeerASN: nodeASN(n.PeerASN),
+			Address:       v.nodeAddress("peerAddress", from.PeerAddress),
+			SourceAddress: v.nodeAddress("sourceAddress", from.SourceAddress),
+			MyASN:         nodeASN(from.MyASN),
+			PeerASN:       nodeASN(from.PeerASN),
 		}
 	}
-	router, source := model.FamilyExample(p.Address, p.Gateways.Within, p.FromNode.Address.Within), model.FamilyExample(p.SourceAddress, p.FromNode.SourceAddress.Within)
-	if !router.IsValid() && p.Interface == "" { // a connection to nowhere reaches the node itself
-		s.fail(reason.BadField, "spec.peerAddress", spec.PeerAddress, "set peerAddress to an IP address, or set interface")
+	v.checkPeerAddresses(obj, &p)
+	return p
+}
+
+// checkPeerAddresses checks that a peer names a router, and that its source address has the router's IP family.
+func (v *validator) checkPeerAddresses(obj *v1beta2.BGPPeer, p *model.Peer) {
+	router := model.FamilyExample(p.Address, p.Gateways.Within, p.FromNode.Address.Within)
+	source := model.FamilyExample(p.SourceAddress, p.FromNode.SourceAddress.Within)
+	if !router.IsValid() && p.Interface == "" { // a connection without a destination would reach the node itself
+		v.fail(reason.BadField, "spec.peerAddress", obj.Spec.PeerAddress,
+			"set peerAddress to an IP address, or set interface")
 	}
 	if router.IsValid() && source.IsValid() && router.BitLen() != source.BitLen() {
 		field := "spec.sourceAddress"
 		if !p.SourceAddress.IsValid() {
 			field = "spec.fromNode.sourceAddress"
 		}
-		s.fail(reason.BadField, field, spec.SourceAddress, "it is %s and the address of the router is %s: use one family", model.FamilyOf(source), model.FamilyOf(router))
+		v.fail(reason.BadField, field, obj.Spec.SourceAddress,
+			"it is %s and the address of the router is %s: use one family",
+			model.FamilyOf(source), model.FamilyOf(router))
 	}
-	return p
 }
 
-func (s *subject) gateways(spec *v1beta1.DefaultGateways) model.Gateways {
-	g := model.Gateways{Within: s.networks("spec.defaultGateways.within", spec.Within), Interfaces: spec.Interfaces}
-	// Each link has the same link-local network, also that of a Pod which sends router advertisements.
-	if len(g.Interfaces) == 0 && slices.ContainsFunc(g.Within, netip.MustParsePrefix("fe80::/10").Overlaps) {
-		s.fail(reason.BadField, "spec.defaultGateways.interfaces", "", "within allows link-local gateways, which any interface can have: name the uplinks")
+func (v *validator) defaultGateways(spec *v1beta1.DefaultGateways) model.Gateways {
+	g := model.Gateways{Within: v.subnets("spec.defaultGateways.within", spec.Within), Interfaces: spec.Interfaces}
+	// Every interface is in the link-local subnet, even that of a Pod which sends router advertisements.
+	linkLocal := netip.MustParsePrefix("fe80::/10")
+	if len(g.Interfaces) == 0 && slices.ContainsFunc(g.Within, linkLocal.Overlaps) {
+		v.fail(reason.BadField, "spec.defaultGateways.interfaces", "",
+			"within allows link-local gateways, which any interface can have: name the uplinks")
 	}
 	return g
 }
 
-func (s *subject) nodeAddress(field string, spec *v1beta1.AddressFromNode) model.NodeValue {
+// nodeAddress converts the optional field of spec.fromNode that takes an IP from a label or annotation of the node.
+func (v *validator) nodeAddress(field string, spec *v1beta1.AddressFromNode) model.NodeValue {
 	if spec == nil {
 		return model.NodeValue{}
 	}
-	return model.NodeValue{Key: spec.Key, Within: s.networks("spec.fromNode."+field+".within", spec.Within)}
+	return model.NodeValue{Key: spec.Key, Within: v.subnets("spec.fromNode."+field+".within", spec.Within)}
 }
 
+// nodeASN is like nodeAddress, for an AS number.
 func nodeASN(spec *v1beta1.ASNFromNode) model.NodeValue {
 	if spec == nil {
 		return model.NodeValue{}
@@ -127,11 +156,13 @@ func nodeASN(spec *v1beta1.ASNFromNode) model.NodeValue {
 	return model.NodeValue{Key: spec.Key, Min: spec.Min, Max: spec.Max}
 }
 
-func (s *subject) networks(field string, texts []string) (out []netip.Prefix) {
+// subnets parses a list of CIDRs. A malformed one makes the object invalid.
+func (v *validator) subnets(field string, texts []string) []netip.Prefix {
+	var out []netip.Prefix
 	for _, text := range texts {
 		p, err := netip.ParsePrefix(text)
 		if err != nil {
-			s.fail(reason.BadField, field, text, "write a network such as 10.0.0.0/16")
+			v.fail(reason.BadField, field, text, "write a network such as 10.0.0.0/16")
 			continue
 		}
 		out = append(out, p)
@@ -139,8 +170,15 @@ func (s *subject) networks(field string, texts []string) (out []netip.Prefix) {
 	return out
 }
 
-// address parses an optional address.
-func address(text string) netip.Addr {
-	a, _ := netip.ParseAddr(text)
-	return a.Unmap()
+// addrOrZero parses an IP. It returns the zero value for an empty or malformed text.
+func addrOrZero(text string) netip.Addr {
+	ip, _ := netip.ParseAddr(text)
+	return ip.Unmap()
+}
+
+func durationOr(d *metav1.Duration, fallback time.Duration) time.Duration {
+	if d == nil {
+		return fallback
+	}
+	return d.Duration
 }

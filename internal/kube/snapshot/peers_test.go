@@ -20,8 +20,9 @@ import (
 func TestPeer(t *testing.T) {
 	t.Parallel()
 	base := model.Peer{
-		Name: "x", Created: peer(t, "x", "{}").CreationTimestamp.Time, MyASN: 64512, PeerASN: 64513, Address: netip.MustParseAddr("192.0.2.1"),
-		Port: 179, HoldTime: 90 * time.Second, KeepaliveTime: 30 * time.Second,
+		Name: "x", Created: peer(t, "x", "{}").CreationTimestamp.Time, MyASN: 64512, PeerASN: 64513,
+		Address: netip.MustParseAddr("192.0.2.1"),
+		Port:    179, HoldTime: 90 * time.Second, KeepaliveTime: 30 * time.Second,
 	}
 	const least = `myASN: 64512, peerASN: 64513, peerAddress: 192.0.2.1`
 	network := func(text string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(text)} }
@@ -31,43 +32,78 @@ func TestPeer(t *testing.T) {
 		problem    string
 	}{
 		{name: "defaults", spec: least, want: func(*model.Peer) {}},
-		{name: "all fields", spec: `myASN: 64512, dynamicASN: external, localASN: 64999, interface: eth1, sourceAddress: "2001:db8::2", peerPort: 1179,
-			holdTime: 9s, keepaliveTime: 2s, connectTime: 5s, routerID: 192.0.2.9, passwordSecret: {name: s}, bfdProfile: fast, enableGracefulRestart: true,
+		{name: "all fields", spec: `myASN: 64512, dynamicASN: external, localASN: 64999, interface: eth1,
+			sourceAddress: "2001:db8::2", peerPort: 1179,
+			holdTime: 9s, keepaliveTime: 2s, connectTime: 5s, routerID: 192.0.2.9, passwordSecret: {name: s},
+			bfdProfile: fast, enableGracefulRestart: true,
 			ebgpMultiHop: true, vrf: red, dualStackAddressFamily: true, nodeSelectors: [{matchLabels: {a: b}}]`,
 			want: func(p *model.Peer) {
 				*p = model.Peer{
-					Name: "x", MyASN: 64512, DynamicASN: "external", LocalASN: 64999, Interface: "eth1", SourceAddress: netip.MustParseAddr("2001:db8::2"),
-					Port: 1179, HoldTime: 9 * time.Second, KeepaliveTime: 2 * time.Second, ConnectTime: 5 * time.Second, RouterID: netip.MustParseAddr("192.0.2.9"),
-					PasswordSecret: "s", BFDProfile: "fast", GracefulRestart: true, EBGPMultiHop: true, VRF: "red", DualStack: true,
-					NodeSelectors: []model.Selector{{Requirements: []model.Requirement{{Key: "a", Op: model.In, Values: []string{"b"}}}}},
+					Name: "x", MyASN: 64512, DynamicASN: "external", LocalASN: 64999, Interface: "eth1",
+					SourceAddress: netip.MustParseAddr("2001:db8::2"),
+					Port:          1179, HoldTime: 9 * time.Second, KeepaliveTime: 2 * time.Second,
+					ConnectTime:    5 * time.Second,
+					RouterID:       netip.MustParseAddr("192.0.2.9"),
+					PasswordSecret: "s", BFDProfile: "fast", GracefulRestart: true, EBGPMultiHop: true, VRF: "red",
+					DualStack: true,
+					NodeSelectors: []model.Selector{
+						{Requirements: []model.Requirement{{Key: "a", Op: model.In, Values: []string{"b"}}}},
+					},
 				}
 			}},
-		{name: "no keepalives", spec: least + `, holdTime: 0s`, want: func(p *model.Peer) { p.HoldTime, p.KeepaliveTime = 0, 0 }},
-		{name: "keepalive follows hold", spec: least + `, holdTime: 9s`, want: func(p *model.Peer) { p.HoldTime, p.KeepaliveTime = 9*time.Second, 3*time.Second }},
+		{name: "no keepalives", spec: least + `, holdTime: 0s`, want: func(p *model.Peer) {
+			p.HoldTime = 0
+			p.KeepaliveTime = 0
+		}},
+		{name: "keepalive follows hold", spec: least + `, holdTime: 9s`, want: func(p *model.Peer) {
+			p.HoldTime = 9 * time.Second
+			p.KeepaliveTime = 3 * time.Second
+		}},
 		{name: "password", spec: least + `, password: secret`, want: func(p *model.Peer) { p.Password = "secret" }},
-		{name: "no address", spec: `myASN: 1, peerASN: 2`, problem: `BadField: spec.peerAddress: set peerAddress to an IP address, or set interface`},
-		{name: "bad address", spec: `myASN: 1, peerASN: 2, peerAddress: router`, problem: `BadField: spec.peerAddress "router": set peerAddress to an IP address, or set interface`},
-		{name: "two families", spec: least + `, sourceAddress: "2001:db8::1"`, problem: `BadField: spec.sourceAddress "2001:db8::1": it is IPv6 and the address of the router is IPv4: use one family`},
-		{name: "default gateways", spec: `myASN: 64512, peerASN: 64513, defaultGateways: {within: ["fe80::/64"], interfaces: [eth1]}`, want: func(p *model.Peer) {
-			p.Address, p.Gateways = netip.Addr{}, model.Gateways{Within: network("fe80::/64"), Interfaces: []string{"eth1"}}
+		{name: "no address", spec: `myASN: 1, peerASN: 2`,
+			problem: `BadField: spec.peerAddress: set peerAddress to an IP address, or set interface`},
+		{name: "bad address", spec: `myASN: 1, peerASN: 2, peerAddress: router`,
+			problem: `BadField: spec.peerAddress "router": set peerAddress to an IP address, or set interface`},
+		{name: "two families", spec: least + `, sourceAddress: "2001:db8::1"`,
+			problem: `BadField: spec.sourceAddress "2001:db8::1": it is IPv6 and the address of the router is IPv4: ` +
+				`use one family`},
+		{name: "default gateways", spec: `myASN: 64512, peerASN: 64513, defaultGateways: {within: ["fe80::/64"], ` +
+			`interfaces: [eth1]}`, want: func(p *model.Peer) {
+			p.Address = netip.Addr{}
+			p.Gateways = model.Gateways{Within: network("fe80::/64"), Interfaces: []string{"eth1"}}
 		}},
 		{name: "link-local gateways anywhere", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: ["::/0"]}`,
-			problem: `BadField: spec.defaultGateways.interfaces: within allows link-local gateways, which any interface can have: name the uplinks`},
+			problem: `BadField: spec.defaultGateways.interfaces: within allows link-local gateways, ` +
+				`which any interface can have: name the uplinks`},
 		{name: "bad network", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: [10.0.0.0/8, rack]}`,
 			problem: `BadField: spec.defaultGateways.within "rack": write a network such as 10.0.0.0/16`},
-		{name: "from the node", spec: `fromNode: {peerAddress: {key: a, within: [10.1.0.0/16]}, sourceAddress: {key: b, within: [10.2.0.0/16]},
+		{name: "from the node", spec: `fromNode: {peerAddress: {key: a, within: [10.1.0.0/16]},
+			sourceAddress: {key: b, within: [10.2.0.0/16]},
 			myASN: {key: c, min: 1, max: 2}, peerASN: {key: d, min: 3, max: 4}}`, want: func(p *model.Peer) {
-			p.Address, p.MyASN, p.PeerASN, p.FromNode = netip.Addr{}, 0, 0, model.FromNode{
-				Address: model.NodeValue{Key: "a", Within: network("10.1.0.0/16")}, SourceAddress: model.NodeValue{Key: "b", Within: network("10.2.0.0/16")},
-				MyASN: model.NodeValue{Key: "c", Min: 1, Max: 2}, PeerASN: model.NodeValue{Key: "d", Min: 3, Max: 4},
+			p.Address = netip.Addr{}
+			p.MyASN = 0
+			p.PeerASN = 0
+			p.FromNode = model.FromNode{
+				Address:       model.NodeValue{Key: "a", Within: network("10.1.0.0/16")},
+				SourceAddress: model.NodeValue{Key: "b", Within: network("10.2.0.0/16")},
+				MyASN:         model.NodeValue{Key: "c", Min: 1, Max: 2},
+				PeerASN:       model.NodeValue{Key: "d", Min: 3, Max: 4},
 			}
 		}},
-		{name: "two families from the node", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: [10.0.0.0/8]}, fromNode: {sourceAddress: {key: a, within: ["2001:db8::/32"]}}`,
-			problem: `BadField: spec.fromNode.sourceAddress: it is IPv6 and the address of the router is IPv4: use one family`},
+		{name: "two families from the node", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: [10.0.0.0/8]}, ` +
+			`fromNode: {sourceAddress: {key: a, within: ["2001:db8::/32"]}}`,
+			problem: `BadField: spec.fromNode.sourceAddress: it is IPv6 and the address of the router is IPv4: ` +
+				`use one family`},
 		{name: "bfd", spec: least + `, bfdProfile: slow`, want: func(p *model.Peer) { p.BFDProfile = "slow" },
-			problem: `UnknownReference: spec.bfdProfile "slow": no BFDProfile has this name: create it, or use one of fast. ` +
+			problem: `UnknownReference: spec.bfdProfile "slow": no BFDProfile has this name: create it, ` +
+				`or use one of fast. ` +
 				`Until then, BFD uses 10 x 300 ms`},
-		{name: "selector", spec: least + `, nodeSelectors: [{matchLabels: {"a b": c}}]`, problem: `BadSelector: spec.nodeSelectors[0]: key: Invalid value: "a b": name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]'): correct the selector`},
+		{name: "selector", spec: least + `, nodeSelectors: [{matchLabels: {"a b": c}}]`,
+			problem: `BadSelector: spec.nodeSelectors[0]: key: Invalid value: "a b": ` +
+				`name part must consist of alphanumeric characters, '-', '_' or '.', ` +
+				`and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or ` +
+				`'123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]'): ` +
+				`correct the selector`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -78,7 +114,8 @@ func TestPeer(t *testing.T) {
 			})
 			other := base
 			other.Name = "y"
-			want, problems := []model.Peer{other}, []string{"BGPPeer x: " + tt.problem}
+			want := []model.Peer{other}
+			problems := []string{"BGPPeer x: " + tt.problem}
 			if tt.want != nil {
 				p := base
 				tt.want(&p)
@@ -102,9 +139,13 @@ func TestPeer(t *testing.T) {
 func TestSessionsOfOnePeer(t *testing.T) {
 	t.Parallel()
 	session := func(state v1alpha1.SessionState, unsent ...string) *v1alpha1.BGPSession {
-		return &v1alpha1.BGPSession{Status: v1alpha1.BGPSessionStatus{Node: "n1", Peer: "tor", State: state, UnsentFamilies: unsent}}
+		return &v1alpha1.BGPSession{
+			Status: v1alpha1.BGPSessionStatus{Node: "n1", Peer: "tor", State: state, UnsentFamilies: unsent},
+		}
 	}
-	both, four, down := session(v1alpha1.SessionEstablished), session(v1alpha1.SessionEstablished, "IPv6"), session("Active")
+	both := session(v1alpha1.SessionEstablished)
+	four := session(v1alpha1.SessionEstablished, "IPv6")
+	down := session("Active")
 	for i, tt := range []struct {
 		sessions []*v1alpha1.BGPSession
 		unsent   []string
@@ -115,7 +156,9 @@ func TestSessionsOfOnePeer(t *testing.T) {
 		{[]*v1alpha1.BGPSession{down, four, down}, []string{"tor"}},
 	} {
 		got := snapshot.Reports(snapshot.Objects{BGPSessions: tt.sessions}).Sessions["n1"]
-		if diff := cmp.Diff([][]string{{"tor"}, nil, tt.unsent}, [][]string{got.Up, got.Unsent[model.IPv4], got.Unsent[model.IPv6]}, cmpopts.EquateEmpty()); diff != "" {
+		if diff := cmp.Diff([][]string{{"tor"}, nil, tt.unsent}, [][]string{
+			got.Up, got.Unsent[model.IPv4], got.Unsent[model.IPv6],
+		}, cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("case %d (-want +got):\n%s", i, diff)
 		}
 	}
@@ -125,11 +168,13 @@ func TestBFDProfile(t *testing.T) {
 	t.Parallel()
 	got := build(snapshot.Objects{BFDProfiles: []*v1beta1.BFDProfile{
 		bfd(t, "default", `{}`),
-		bfd(t, "all", `{receiveInterval: 50, transmitInterval: 60, detectMultiplier: 5, echoInterval: 70, echoMode: true, passiveMode: true, minimumTtl: 200}`),
+		bfd(t, "all", `{receiveInterval: 50, transmitInterval: 60, detectMultiplier: 5, echoInterval: 70, echoMode: `+
+			`true, passiveMode: true, minimumTtl: 200}`),
 	}})
 	const ms = time.Millisecond
 	want := []model.BFDProfile{
-		{Name: "all", ReceiveInterval: 50 * ms, TransmitInterval: 60 * ms, DetectMultiplier: 5, Passive: true, MinimumTTL: 200},
+		{Name: "all", ReceiveInterval: 50 * ms, TransmitInterval: 60 * ms, DetectMultiplier: 5, Passive: true,
+			MinimumTTL: 200},
 		{Name: "default", ReceiveInterval: 300 * ms, TransmitInterval: 300 * ms, DetectMultiplier: 3, MinimumTTL: 254},
 	}
 	if diff := cmp.Diff(want, got.BFDProfiles); diff != "" {

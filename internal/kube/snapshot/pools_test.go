@@ -20,7 +20,8 @@ type snapshotResult struct {
 
 func TestParseRange(t *testing.T) {
 	t.Parallel()
-	const neither = "it is neither a CIDR nor a range: write a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20"
+	const neither = "it is neither a CIDR nor a range: write a CIDR such as 192.0.2.0/24 or a range such as " +
+		"192.0.2.10-192.0.2.20"
 	tests := []struct{ in, want, err string }{
 		{in: "192.0.2.0/24", want: "192.0.2.0-192.0.2.255"},
 		{in: "192.168.2.130/28", want: "192.168.2.128-192.168.2.143"},
@@ -42,7 +43,8 @@ func TestParseRange(t *testing.T) {
 		t.Run(tt.in, func(t *testing.T) {
 			t.Parallel()
 			r, err := snapshot.ParseRange(tt.in)
-			got, gotErr := "", ""
+			got := ""
+			gotErr := ""
 			if err != nil {
 				gotErr = err.Error()
 			} else {
@@ -89,11 +91,16 @@ func TestPools(t *testing.T) {
 		problems []string
 	}{
 		{"defaults, ranges sorted", func(t *testing.T) []*v1beta1.IPAddressPool {
-			return []*v1beta1.IPAddressPool{pool(t, "a", 1, `addresses: ["2001:db8::/126", 192.0.2.16/30, 192.0.2.1-192.0.2.2]`)}
+			return []*v1beta1.IPAddressPool{
+				pool(t, "a", 1, `addresses: ["2001:db8::/126", 192.0.2.16/30, 192.0.2.1-192.0.2.2]`),
+			}
 		}, []string{"a 192.0.2.1-192.0.2.2 192.0.2.16-192.0.2.19 2001:db8::-2001:db8::3"}, nil},
 
 		{"flags", func(t *testing.T) []*v1beta1.IPAddressPool {
-			return []*v1beta1.IPAddressPool{pool(t, "a", 1, `{addresses: [192.0.2.0/24], autoAssign: false, avoidBuggyIPs: true, sharing: Namespace}`)}
+			return []*v1beta1.IPAddressPool{
+				pool(t, "a", 1, `{addresses: [192.0.2.0/24], autoAssign: false, avoidBuggyIPs: true, sharing: `+
+					`Namespace}`),
+			}
 		}, []string{"a 192.0.2.0-192.0.2.255 manual avoid-buggy sharing-in-namespace"}, nil},
 
 		{"a bad entry freezes the pool and nothing else", func(t *testing.T) []*v1beta1.IPAddressPool {
@@ -102,17 +109,29 @@ func TestPools(t *testing.T) {
 				pool(t, "good", 1, `addresses: [203.0.113.0/24]`),
 			}
 		}, []string{"bad 192.0.2.0-192.0.2.255 FROZEN", "good 203.0.113.0-203.0.113.255"},
-			[]string{`IPAddressPool bad: BadAddress: spec.addresses[1] "198.51.100.0/240": it is neither a CIDR nor a range: write a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`}},
+			[]string{
+				`IPAddressPool bad: BadAddress: spec.addresses[1] "198.51.100.0/240": ` +
+					`it is neither a CIDR nor a range: write a CIDR such as 192.0.2.0/24 or a range such as ` +
+					`192.0.2.10-192.0.2.20`,
+			}},
 
 		{"no entry", func(t *testing.T) []*v1beta1.IPAddressPool {
 			return []*v1beta1.IPAddressPool{pool(t, "a", 1, `addresses: []`)}
 		}, []string{"a FROZEN"},
-			[]string{`IPAddressPool a: BadAddress: spec.addresses: the list is empty: add a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`}},
+			[]string{
+				`IPAddressPool a: BadAddress: spec.addresses: the list is empty: ` +
+					`add a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`,
+			}},
 
 		{"overlap inside a pool", func(t *testing.T) []*v1beta1.IPAddressPool {
 			return []*v1beta1.IPAddressPool{pool(t, "a", 1, `addresses: [192.0.2.0/28, 192.0.2.15-192.0.2.20]`)}
 		}, []string{"a 192.0.2.0-192.0.2.15 FROZEN"},
-			[]string{`IPAddressPool a: PoolOverlap: spec.addresses[1] "192.0.2.15-192.0.2.20": it shares addresses with an earlier entry or an older pool: "a" has 192.0.2.0-192.0.2.15; this pool is frozen, Services keep what they have from it: remove the shared addresses from one of the two`}},
+			[]string{
+				`IPAddressPool a: PoolOverlap: spec.addresses[1] "192.0.2.15-192.0.2.20": ` +
+					`it shares addresses with an earlier entry or an older pool: "a" has 192.0.2.0-192.0.2.15; ` +
+					`this pool is frozen, Services keep what they have from it: ` +
+					`remove the shared addresses from one of the two`,
+			}},
 
 		{"overlap: the younger pool is at fault, whatever the names", func(t *testing.T) []*v1beta1.IPAddressPool {
 			return []*v1beta1.IPAddressPool{
@@ -120,7 +139,12 @@ func TestPools(t *testing.T) {
 				pool(t, "z-old", 2, `addresses: [192.0.2.0/28]`),
 			}
 		}, []string{"a-young 192.0.2.10-192.0.2.30 FROZEN", "z-old 192.0.2.0-192.0.2.15"},
-			[]string{`IPAddressPool a-young: PoolOverlap: spec.addresses[0] "192.0.2.10-192.0.2.30": it shares addresses with an earlier entry or an older pool: "z-old" has 192.0.2.0-192.0.2.15; this pool is frozen, Services keep what they have from it: remove the shared addresses from one of the two`}},
+			[]string{
+				`IPAddressPool a-young: PoolOverlap: spec.addresses[0] "192.0.2.10-192.0.2.30": ` +
+					`it shares addresses with an earlier entry or an older pool: "z-old" has 192.0.2.0-192.0.2.15; ` +
+					`this pool is frozen, Services keep what they have from it: ` +
+					`remove the shared addresses from one of the two`,
+			}},
 
 		{"overlap at the same age: the name decides", func(t *testing.T) []*v1beta1.IPAddressPool {
 			return []*v1beta1.IPAddressPool{
@@ -128,7 +152,12 @@ func TestPools(t *testing.T) {
 				pool(t, "a", 1, `addresses: [192.0.2.0/28]`),
 			}
 		}, []string{"a 192.0.2.0-192.0.2.15", "b 192.0.2.0-192.0.2.15 FROZEN"},
-			[]string{`IPAddressPool b: PoolOverlap: spec.addresses[0] "192.0.2.0/28": it shares addresses with an earlier entry or an older pool: "a" has 192.0.2.0-192.0.2.15; this pool is frozen, Services keep what they have from it: remove the shared addresses from one of the two`}},
+			[]string{
+				`IPAddressPool b: PoolOverlap: spec.addresses[0] "192.0.2.0/28": ` +
+					`it shares addresses with an earlier entry or an older pool: "a" has 192.0.2.0-192.0.2.15; ` +
+					`this pool is frozen, Services keep what they have from it: ` +
+					`remove the shared addresses from one of the two`,
+			}},
 
 		{"a pool that overlaps claims nothing from a third", func(t *testing.T) []*v1beta1.IPAddressPool {
 			return []*v1beta1.IPAddressPool{
@@ -137,7 +166,12 @@ func TestPools(t *testing.T) {
 				pool(t, "third", 1, `addresses: [192.0.2.16/28]`),
 			}
 		}, []string{"first 192.0.2.0-192.0.2.15", "second 192.0.2.0-192.0.2.31 FROZEN", "third 192.0.2.16-192.0.2.31"},
-			[]string{`IPAddressPool second: PoolOverlap: spec.addresses[0] "192.0.2.0/27": it shares addresses with an earlier entry or an older pool: "first" has 192.0.2.0-192.0.2.15; this pool is frozen, Services keep what they have from it: remove the shared addresses from one of the two`}},
+			[]string{
+				`IPAddressPool second: PoolOverlap: spec.addresses[0] "192.0.2.0/27": ` +
+					`it shares addresses with an earlier entry or an older pool: "first" has 192.0.2.0-192.0.2.15; ` +
+					`this pool is frozen, Services keep what they have from it: ` +
+					`remove the shared addresses from one of the two`,
+			}},
 
 		{"a typo in the older pool does not make the younger one valid", func(t *testing.T) []*v1beta1.IPAddressPool {
 			return []*v1beta1.IPAddressPool{
@@ -146,14 +180,24 @@ func TestPools(t *testing.T) {
 			}
 		}, []string{"old 192.0.2.0-192.0.2.15 FROZEN", "young 192.0.2.8-192.0.2.15 FROZEN"},
 			[]string{
-				`IPAddressPool old: BadAddress: spec.addresses[1] "typo": it is neither a CIDR nor a range: write a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`,
-				`IPAddressPool young: PoolOverlap: spec.addresses[0] "192.0.2.8/29": it shares addresses with an earlier entry or an older pool: "old" has 192.0.2.0-192.0.2.15; this pool is frozen, Services keep what they have from it: remove the shared addresses from one of the two`,
+				`IPAddressPool old: BadAddress: spec.addresses[1] "typo": it is neither a CIDR nor a range: ` +
+					`write a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`,
+				`IPAddressPool young: PoolOverlap: spec.addresses[0] "192.0.2.8/29": ` +
+					`it shares addresses with an earlier entry or an older pool: "old" has 192.0.2.0-192.0.2.15; ` +
+					`this pool is frozen, Services keep what they have from it: ` +
+					`remove the shared addresses from one of the two`,
 			}},
 
 		{"a bad selector freezes the pool", func(t *testing.T) []*v1beta1.IPAddressPool {
-			return []*v1beta1.IPAddressPool{pool(t, "a", 1, `{addresses: [192.0.2.0/28], serviceAllocation: {serviceSelectors: [{matchExpressions: [{key: tier, operator: In}]}]}}`)}
+			return []*v1beta1.IPAddressPool{
+				pool(t, "a", 1, `{addresses: [192.0.2.0/28], serviceAllocation: {serviceSelectors: `+
+					`[{matchExpressions: [{key: tier, operator: In}]}]}}`),
+			}
 		}, []string{"a 192.0.2.0-192.0.2.15 FROZEN"},
-			[]string{`IPAddressPool a: BadSelector: spec.serviceAllocation.serviceSelectors[0]: values: Invalid value: null: for 'in', 'notin' operators, values set can't be empty: correct the selector`}},
+			[]string{
+				`IPAddressPool a: BadSelector: spec.serviceAllocation.serviceSelectors[0]: values: Invalid value: ` +
+					`null: for 'in', 'notin' operators, values set can't be empty: correct the selector`,
+			}},
 
 		{"a pool that is being deleted gives nothing new", func(t *testing.T) []*v1beta1.IPAddressPool {
 			p := pool(t, "a", 1, `addresses: [192.0.2.0/28]`)
@@ -195,8 +239,11 @@ serviceAllocation:
 		Priority:   7,
 		Namespaces: []string{"a", "z"},
 		NamespaceSelectors: []model.Selector{{Requirements: []model.Requirement{
-			{Key: "env", Op: model.In, Values: []string{"prod"}}, {Key: "team", Op: model.In, Values: []string{"blue"}}}}},
-		ServiceSelectors: []model.Selector{{Requirements: []model.Requirement{{Key: "tier", Op: model.NotIn, Values: []string{"db"}}}}, {}},
+			{Key: "env", Op: model.In, Values: []string{"prod"}},
+			{Key: "team", Op: model.In, Values: []string{"blue"}}}}},
+		ServiceSelectors: []model.Selector{
+			{Requirements: []model.Requirement{{Key: "tier", Op: model.NotIn, Values: []string{"db"}}}}, {},
+		},
 	}
 	if diff := cmp.Diff(want, build(snapshot.Objects{Pools: []*v1beta1.IPAddressPool{p}}).Pools[0].Pin); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

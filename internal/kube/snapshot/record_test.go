@@ -102,7 +102,9 @@ func TestRecordForSpeaker(t *testing.T) {
 
 func TestRecordCache(t *testing.T) { //nolint:paralleltest // AllocsPerRun counts those of all goroutines
 	var cache snapshot.RecordCache
-	for _, text := range []string{"", "malformed", `{"version":1,` + recordFields + `}`, `{"version":1,"ips":["::1"]}`} {
+	for _, text := range []string{
+		"", "malformed", `{"version":1,` + recordFields + `}`, `{"version":1,"ips":["::1"]}`,
+	} {
 		web := recorded(text)
 		if diff := cmp.Diff(snapshot.RecordOf(web), cache.Of(web), compareAddrs); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", text, diff)

@@ -11,85 +11,123 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// Reports reads what the speakers of all nodes say, of themselves and of Services.
+// Reports collects what the speakers of all nodes report about themselves, their Services and their BGP sessions.
 func Reports(objs Objects) announce.Reports {
-	out := announce.Reports{
-		Speakers: make(map[model.NodeName]*announce.Speaker, len(objs.ConfigurationStates)),
-		Services: make(map[model.ServiceKey][]announce.Report, len(objs.L2Statuses)),
-		Sessions: sessions(objs.BGPSessions),
+	return announce.Reports{
+		Speakers: speakerReports(objs.ConfigurationStates, objs.Nodes),
+		Services: serviceReports(objs.L2Statuses),
+		Sessions: sessionReports(objs.BGPSessions),
 	}
-	for _, s := range objs.ConfigurationStates {
-		node := s.Labels[api.LabelNodeName]
+}
+
+func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) map[model.NodeName]*announce.Speaker {
+	out := make(map[model.NodeName]*announce.Speaker, len(states))
+	for _, s := range states {
+		node := model.NodeName(s.Labels[api.LabelNodeName])
 		if node == "" {
 			continue // the controller
 		}
-		speaker := &announce.Speaker{Node: model.NodeName(node), Interfaces: s.Status.Interfaces, Port: int(s.Status.Port)}
-		if r := s.Status.Rules; r != nil {
-			speaker.NetAdmin, speaker.RulesProblem = true, r.Problem
+		speaker := &announce.Speaker{
+			Node:        node,
+			Interfaces:  s.Status.Interfaces,
+			Port:        int(s.Status.Port),
+			Proxying:    nodeNames(s.Status.ProxyingFor),
+			Unreachable: nodeNames(sortedSet(s.Status.Unreachable)),
 		}
-		for _, n := range s.Status.ProxyingFor {
-			speaker.Proxying = append(speaker.Proxying, model.NodeName(n))
+		if s.Status.Rules != nil {
+			speaker.NetAdmin = true
+			speaker.RulesProblem = s.Status.Rules.Problem
 		}
-		for _, n := range sorted(s.Status.Unreachable) {
-			speaker.Unreachable = append(speaker.Unreachable, model.NodeName(n))
-		}
-		out.Speakers[speaker.Node] = speaker
+		out[node] = speaker
 	}
-	for _, n := range objs.Nodes {
-		if s := out.Speakers[model.NodeName(n.Name)]; s != nil {
-			s.KubeletLost = slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
-				return c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown
-			})
+	for _, n := range nodes {
+		if speaker := out[model.NodeName(n.Name)]; speaker != nil {
+			speaker.KubeletLost = hasCondition(n, corev1.NodeReady, corev1.ConditionUnknown)
 		}
-	}
-	for _, s := range objs.L2Statuses {
-		r := announce.Report{Node: model.NodeName(s.Status.Node), At: s.CreationTimestamp.Time, Suppressed: len(s.Status.Interfaces) == 0}
-		for _, node := range s.Status.ConflictingNodes {
-			r.ConflictingNodes = append(r.ConflictingNodes, model.NodeName(node))
-		}
-		if _, known := reason.Lookup(reason.Code(s.Status.Reason)); known {
-			r.Problem = reason.Reason{Code: reason.Code(s.Status.Reason), Text: s.Status.Message}
-		}
-		if len(s.Status.Interfaces) > 0 || r.Problem.Code != "" {
-			key := model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
-			out.Services[key] = append(out.Services[key], r)
-		}
-	}
-	for _, list := range out.Services { // each by itself
-		slices.SortFunc(list, func(a, b announce.Report) int { return cmp.Or(cmp.Compare(a.Node, b.Node), a.At.Compare(b.At)) })
 	}
 	return out
 }
 
-// sessions reads the sessions that are established. A node may have several for one BGPPeer: then one that sends a family is enough.
-func sessions(objs []*v1alpha1.BGPSession) map[model.NodeName]announce.Sessions {
+// serviceReports returns the L2 reports of each Service, sorted by node and then by time. It leaves out those that
+// have neither an interface nor a known reason.
+func serviceReports(statuses []*v1beta1.ServiceL2Status) map[model.ServiceKey][]announce.Report {
+	out := make(map[model.ServiceKey][]announce.Report, len(statuses))
+	for _, s := range statuses {
+		r := announce.Report{
+			Node:             model.NodeName(s.Status.Node),
+			At:               s.CreationTimestamp.Time,
+			Suppressed:       len(s.Status.Interfaces) == 0,
+			ConflictingNodes: nodeNames(s.Status.ConflictingNodes),
+		}
+		code := reason.Code(s.Status.Reason)
+		if _, known := reason.Lookup(code); known {
+			r.Problem = reason.Reason{Code: code, Text: s.Status.Message}
+		}
+		if !r.Suppressed || r.Problem.Code != "" {
+			key := model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
+			out[key] = append(out[key], r)
+		}
+	}
+	for _, reports := range out { // each list is sorted by itself, so the order of the map does not matter
+		slices.SortFunc(reports, func(a, b announce.Report) int {
+			return cmp.Or(cmp.Compare(a.Node, b.Node), a.At.Compare(b.At))
+		})
+	}
+	return out
+}
+
+// sessionReports returns the established BGP sessions of each node.
+func sessionReports(objs []*v1alpha1.BGPSession) map[model.NodeName]announce.Sessions {
 	out := map[model.NodeName]announce.Sessions{}
 	for _, obj := range objs {
 		if obj.Status.State != v1alpha1.SessionEstablished {
 			continue
 		}
 		node := model.NodeName(obj.Status.Node)
-		s := out[node]
-		for family := range s.Unsent {
-			if !slices.Contains(obj.Status.UnsentFamilies, model.Family(family).String()) {
-				s.Unsent[family] = slices.DeleteFunc(s.Unsent[family], func(peer string) bool { return peer == obj.Status.Peer })
-			} else if !slices.Contains(s.Up, obj.Status.Peer) {
-				s.Unsent[family] = sorted(append(s.Unsent[family], obj.Status.Peer))
-			}
+		sessions := out[node]
+		addSession(&sessions, &obj.Status)
+		out[node] = sessions
+	}
+	return out
+}
+
+// addSession adds an established session to those of its node. A node may have several sessions for one BGPPeer. A
+// family then counts as unsent only if none of them sends it.
+func addSession(s *announce.Sessions, session *v1alpha1.BGPSessionStatus) {
+	isPeer := func(peer string) bool { return peer == session.Peer }
+	firstOfPeer := !slices.Contains(s.Up, session.Peer)
+	for family := range s.Unsent {
+		sends := !slices.Contains(session.UnsentFamilies, model.Family(family).String())
+		if sends {
+			s.Unsent[family] = slices.DeleteFunc(s.Unsent[family], isPeer)
+		} else if firstOfPeer {
+			s.Unsent[family] = sortedSet(append(s.Unsent[family], session.Peer))
 		}
-		s.Up = sorted(append(s.Up, obj.Status.Peer))
-		for _, text := range obj.Status.Waiting {
-			namespace, name, _ := strings.Cut(text, "/")
-			s.Waiting = append(s.Waiting, model.ServiceKey{Namespace: namespace, Name: name})
-		}
-		slices.SortFunc(s.Waiting, model.ServiceKey.Compare)
-		s.Waiting = slices.Compact(s.Waiting)
-		out[node] = s
+	}
+	s.Up = sortedSet(append(s.Up, session.Peer))
+	for _, text := range session.Waiting {
+		s.Waiting = append(s.Waiting, parseServiceKey(text))
+	}
+	slices.SortFunc(s.Waiting, model.ServiceKey.Compare)
+	s.Waiting = slices.Compact(s.Waiting)
+}
+
+// parseServiceKey parses "namespace/name".
+func parseServiceKey(text string) model.ServiceKey {
+	namespace, name, _ := strings.Cut(text, "/")
+	return model.ServiceKey{Namespace: namespace, Name: name}
+}
+
+func nodeNames(names []string) []model.NodeName {
+	var out []model.NodeName
+	for _, name := range names {
+		out = append(out, model.NodeName(name))
 	}
 	return out
 }

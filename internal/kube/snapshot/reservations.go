@@ -14,24 +14,23 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// quotas converts the quotas of a pool. A wrong selector makes the pool invalid.
-func (s *subject) quotas(in []v1beta1.NamespaceQuota) []model.Quota {
+// quotas converts the quotas of a pool. A malformed selector makes the pool invalid.
+func (v *validator) quotas(in []v1beta1.NamespaceQuota) []model.Quota {
 	var out []model.Quota
 	for i := range in {
 		field := fmt.Sprintf("spec.quotas[%d].namespaceSelectors", i)
 		out = append(out, model.Quota{
-			Namespaces:         sorted(in[i].Namespaces),
-			NamespaceSelectors: s.selectors(field, in[i].NamespaceSelectors),
-			IPv4:               int64(either(in[i].IPv4, model.NoLimit)),
-			IPv6:               int64(either(in[i].IPv6, model.NoLimit)),
+			Namespaces:         sortedSet(in[i].Namespaces),
+			NamespaceSelectors: v.selectors(field, in[i].NamespaceSelectors),
+			IPv4:               int64(valueOr(in[i].IPv4, model.NoLimit)),
+			IPv6:               int64(valueOr(in[i].IPv6, model.NoLimit)),
 		})
 	}
 	return out
 }
 
-// reservations converts the objects of all namespaces, oldest first. It reports no
-// problems: an IPReservation belongs to a user, and its own status says what is wrong
-// with it.
+// reservations converts the IPReservations of all namespaces, oldest first. It reports no Problems: an IPReservation
+// belongs to a tenant, and only its own status says what is wrong with it.
 func reservations(objs []*v1alpha1.IPReservation) []model.Reservation {
 	var out []model.Reservation
 	for _, obj := range objs {
@@ -39,7 +38,9 @@ func reservations(objs []*v1alpha1.IPReservation) []model.Reservation {
 			out = append(out, reservation(obj))
 		}
 	}
-	slices.SortFunc(out, func(a, b model.Reservation) int { return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key)) })
+	slices.SortFunc(out, func(a, b model.Reservation) int {
+		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
+	})
 	return out
 }
 
@@ -48,33 +49,33 @@ func reservation(obj *v1alpha1.IPReservation) model.Reservation {
 		Key:      model.ReservationKey{Namespace: obj.Namespace, Name: obj.Name},
 		Created:  obj.CreationTimestamp.Time,
 		Pool:     obj.Spec.Pool,
-		IPv4:     int(either(obj.Spec.IPv4, 0)),
-		IPv6:     int(either(obj.Spec.IPv6, 0)),
-		Services: sorted(obj.Spec.Services),
+		IPv4:     int(valueOr(obj.Spec.IPv4, 0)),
+		IPv6:     int(valueOr(obj.Spec.IPv6, 0)),
+		Services: sortedSet(obj.Spec.Services),
 	}
 	for _, text := range obj.Spec.Addresses { // the CRD accepts nothing else
-		if a := address(text); a.IsValid() && !slices.Contains(r.Addresses, a) {
+		if a := addrOrZero(text); a.IsValid() && !slices.Contains(r.Addresses, a) {
 			r.Addresses = append(r.Addresses, a)
 		}
 	}
-	scratch := builder{}
-	sub := scratch.subject("", obj)
-	r.ServiceSelectors = sub.selectors("spec.serviceSelectors", obj.Spec.ServiceSelectors)
-	var wrong []string
+	var scratch builder
+	v := scratch.validate("", obj)
+	r.ServiceSelectors = v.selectors("spec.serviceSelectors", obj.Spec.ServiceSelectors)
+	var problems []string
 	for _, p := range scratch.problems {
-		wrong = append(wrong, p.Reason.Text)
+		problems = append(problems, p.Reason.Text)
 	}
-	r.Invalid = strings.Join(wrong, "; ")
-	r.Held = held(obj)
+	r.Invalid = strings.Join(problems, "; ")
+	r.Held = heldAddresses(obj)
 	return r
 }
 
-// held reads what the controller has recorded. It ignores other content.
-func held(obj *v1alpha1.IPReservation) []model.HeldAddress {
+// heldAddresses returns the IPs that the controller has recorded in the status, sorted. It skips malformed entries.
+func heldAddresses(obj *v1alpha1.IPReservation) []model.HeldAddress {
 	var out []model.HeldAddress
 	for _, h := range obj.Status.Addresses {
 		if a, err := netip.ParseAddr(h.Address); err == nil && a.Zone() == "" {
-			out = append(out, model.HeldAddress{Address: a.Unmap(), Last: sorted(h.LastUsedBy)})
+			out = append(out, model.HeldAddress{Address: a.Unmap(), Last: sortedSet(h.LastUsedBy)})
 		}
 	}
 	slices.SortFunc(out, func(a, b model.HeldAddress) int { return a.Address.Compare(b.Address) })

@@ -14,49 +14,62 @@ import (
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// rules reads what a Service asks of the kernel; nil: nothing.
-func rules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, pods []*corev1.Pod) *model.Rules {
-	var invalid string
-	asks := func(name string) bool {
-		value, given := obj.Annotations[name]
-		if given && value != "true" && value != "false" {
-			invalid = fmt.Sprintf(`the annotation %s is %.40q: write "true" or "false"`, name, value)
-		}
-		return value == "true"
-	}
-	wake, egress := asks(api.AnnotationResetConnections), asks(api.AnnotationEgress)
-	if !wake && !egress && invalid == "" {
+// datapathRules returns which kernel rules the annotations of a Service request, or nil if none. localPods are the
+// Pods on this speaker's node.
+func datapathRules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, localPods []*corev1.Pod) *model.Rules {
+	reset, resetProblem := boolAnnotation(obj, api.AnnotationResetConnections)
+	egress, egressProblem := boolAnnotation(obj, api.AnnotationEgress)
+	invalid := cmp.Or(egressProblem, resetProblem)
+	if !reset && !egress && invalid == "" {
 		return nil
 	}
-	r := &model.Rules{ResetConnections: wake, Egress: egress, Invalid: invalid}
+	r := &model.Rules{ResetConnections: reset, Egress: egress, Invalid: invalid}
 	if egress {
-		r.Pods, r.LocalPodIPs = placements(endpoints), selectedBy(obj, pods)
+		r.Pods = placements(endpoints)
+		r.LocalPodIPs = selectedPodIPs(obj, localPods)
 	}
 	return r
 }
 
-func placements(endpoints []*discoveryv1.EndpointSlice) (out []model.Placement) {
+// boolAnnotation reports whether an annotation is "true". If it has a value other than "true" and "false", problem
+// tells the user so.
+func boolAnnotation(obj *corev1.Service, name string) (enabled bool, problem string) {
+	value, given := obj.Annotations[name]
+	if given && !isBool(value) {
+		return false, fmt.Sprintf(`the annotation %s is %.40q: write "true" or "false"`, name, value)
+	}
+	return value == "true", ""
+}
+
+// placements returns the node of each Pod that is not terminating, sorted by Pod.
+func placements(endpoints []*discoveryv1.EndpointSlice) []model.Placement {
+	var out []model.Placement
 	for _, s := range endpoints {
 		for _, e := range s.Endpoints {
-			if e.NodeName != nil && !either(e.Conditions.Terminating, false) {
-				out = append(out, model.Placement{Pod: either(e.TargetRef, corev1.ObjectReference{}).Name, Node: model.NodeName(*e.NodeName)})
+			if e.NodeName == nil || valueOr(e.Conditions.Terminating, false) {
+				continue
 			}
+			pod := valueOr(e.TargetRef, corev1.ObjectReference{}).Name
+			out = append(out, model.Placement{Pod: pod, Node: model.NodeName(*e.NodeName)})
 		}
 	}
-	slices.SortFunc(out, func(a, b model.Placement) int { return cmp.Or(cmp.Compare(a.Pod, b.Pod), cmp.Compare(a.Node, b.Node)) })
+	slices.SortFunc(out, func(a, b model.Placement) int {
+		return cmp.Or(cmp.Compare(a.Pod, b.Pod), cmp.Compare(a.Node, b.Node))
+	})
 	return slices.Compact(out)
 }
 
-// selectedBy returns the addresses of the Pods of a Service. A Pod that has ended may have passed its address on, and one in the
-// network of its node has that of all programs there.
-func selectedBy(obj *corev1.Service, pods []*corev1.Pod) (out []netip.Addr) {
+// selectedPodIPs returns the sorted IPs of those Pods that a Service selects.
+func selectedPodIPs(obj *corev1.Service, pods []*corev1.Pod) []netip.Addr {
 	selector := labels.SelectorFromValidatedSet(obj.Spec.Selector)
+	if selector.Empty() {
+		return nil
+	}
+	var out []netip.Addr
 	for _, p := range pods {
-		ended := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-		if p.Namespace != obj.Namespace || ended || p.Spec.HostNetwork || selector.Empty() || !selector.Matches(labels.Set(p.Labels)) {
+		if p.Namespace != obj.Namespace || !ownsItsIPs(p) || !selector.Matches(labels.Set(p.Labels)) {
 			continue
 		}
 		for _, a := range p.Status.PodIPs {
@@ -69,14 +82,9 @@ func selectedBy(obj *corev1.Service, pods []*corev1.Pod) (out []netip.Addr) {
 	return out
 }
 
-// gateway reads the gateway of a family. An advertisement with a wrong one goes on announcing.
-func (s *subject) gateway(field, text string, family model.Family) netip.Addr {
-	ip, err := netip.ParseAddr(text)
-	if err == nil && model.FamilyOf(ip) == family && !ip.Is4In6() && ip.Zone() == "" && (ip.IsGlobalUnicast() || ip.IsLinkLocalUnicast()) {
-		return ip
-	}
-	if text != "" {
-		s.note(reason.BadField, field, text, "it is no %s address of a router: correct it, or leave it out", family)
-	}
-	return netip.Addr{}
+// ownsItsIPs reports whether only this Pod sends from its IPs. Those of a finished Pod may have been reused, and a Pod
+// with hostNetwork shares them with all processes on the node.
+func ownsItsIPs(p *corev1.Pod) bool {
+	finished := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+	return !finished && !p.Spec.HostNetwork
 }

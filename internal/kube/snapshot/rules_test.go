@@ -15,15 +15,20 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// TestEgressIsForOwnPods: a tenant gets the address for no connection of somebody else.
+// TestEgressIsForOwnPods: a tenant gets the IP for no connection of somebody else.
 func TestEgressIsForOwnPods(t *testing.T) {
 	t.Parallel()
 	objs := snapshot.Objects{
 		Services: []*corev1.Service{
-			svc("mail", annotated(api.AnnotationEgress, "true"), func(s *corev1.Service) { s.Spec.Selector = map[string]string{"app": "mail"} }),
+			svc("mail", annotated(api.AnnotationEgress, "true"), func(s *corev1.Service) {
+				s.Spec.Selector = map[string]string{"app": "mail"}
+			}),
 			svc("no-selector", annotated(api.AnnotationEgress, "true")),
 		},
-		EndpointSlices: []*discoveryv1.EndpointSlice{slice("mail", "IPv4", endpointOf('r', "10.0.0.2", "n1")), slice("no-selector", "IPv4", endpointOf('r', "10.0.0.2", "n1"))},
+		EndpointSlices: []*discoveryv1.EndpointSlice{
+			slice("mail", "IPv4", endpointOf('r', "10.0.0.2", "n1")),
+			slice("no-selector", "IPv4", endpointOf('r', "10.0.0.2", "n1")),
+		},
 		NodePods: spec[[]*corev1.Pod](t, `
 - {metadata: {namespace: shop, labels: {app: mail}}, status: {phase: Pending, podIPs: [{ip: 10.0.0.1}, {ip: "fd00::1"}]}}
 - {metadata: {namespace: bank, labels: {app: mail}}, status: {podIPs: [{ip: 10.0.0.2}]}}
@@ -40,12 +45,17 @@ func TestEgressIsForOwnPods(t *testing.T) {
 func TestGatewayProblems(t *testing.T) {
 	t.Parallel()
 	objs := snapshot.Objects{
-		Nodes: []*corev1.Node{node("n1", nil)}, ConfigurationStates: []*v1beta1.ConfigurationState{speakerOn("n1", []string{"eth0"})},
-		L2Advertisements: []*v1beta1.L2Advertisement{l2(t, "good", "{gateway: 192.0.2.1, gatewayV6: 'fe80::1'}"), l2(t, "wrong", "gateway: 224.0.0.1")},
+		Nodes:               []*corev1.Node{node("n1", nil)},
+		ConfigurationStates: []*v1beta1.ConfigurationState{speakerOn("n1", []string{"eth0"})},
+		L2Advertisements: []*v1beta1.L2Advertisement{
+			l2(t, "good", "{gateway: 192.0.2.1, gatewayV6: 'fe80::1'}"), l2(t, "wrong", "gateway: 224.0.0.1"),
+		},
 	}
 	want := []string{
-		"L2Advertisement good: GatewayUnused: spec.gateway: replies do not go there until you set speaker.netAdmin: true in the values of the chart",
-		`L2Advertisement wrong: BadField: spec.gateway "224.0.0.1": it is no IPv4 address of a router: correct it, or leave it out`,
+		"L2Advertisement good: GatewayUnused: spec.gateway: replies do not go there until you set speaker.netAdmin: " +
+			"true in the values of the chart",
+		`L2Advertisement wrong: BadField: spec.gateway "224.0.0.1": it is no IPv4 address of a router: correct it, ` +
+			`or leave it out`,
 	}
 	got := build(objs)
 	if diff := cmp.Diff(want, lines(got.problems)); diff != "" || len(got.L2Advertisements) != 2 {

@@ -13,26 +13,29 @@ import (
 )
 
 // selectors parses a list of selectors; an empty list gives nil.
-func (s *subject) selectors(field string, in []v1beta1.LabelSelector) []model.Selector {
+func (v *validator) selectors(field string, in []v1beta1.LabelSelector) []model.Selector {
 	var out []model.Selector
 	for i := range in {
-		out = append(out, s.selector(fmt.Sprintf("%s[%d]", field, i), &in[i]))
+		out = append(out, v.selector(fmt.Sprintf("%s[%d]", field, i), &in[i]))
 	}
 	return out
 }
 
-func (s *subject) selector(field string, in *v1beta1.LabelSelector) model.Selector {
+// selector converts one label selector. A malformed one makes the object invalid.
+func (v *validator) selector(field string, in *v1beta1.LabelSelector) model.Selector {
 	if _, err := in.Selector(); err != nil {
-		s.fail(reason.BadSelector, field, "", "%v: correct the selector", err)
+		v.fail(reason.BadSelector, field, "", "%v: correct the selector", err)
 		return model.Selector{}
 	}
 	var out model.Selector
 	for _, k := range slices.Sorted(maps.Keys(in.MatchLabels)) {
-		out.Requirements = append(out.Requirements, model.Requirement{Key: k, Op: model.In, Values: []string{in.MatchLabels[k]}})
+		r := model.Requirement{Key: k, Op: model.In, Values: []string{in.MatchLabels[k]}}
+		out.Requirements = append(out.Requirements, r)
 	}
 	for _, e := range in.MatchExpressions {
 		// The operators were checked above and have the same names.
-		out.Requirements = append(out.Requirements, model.Requirement{Key: e.Key, Op: model.Operator(e.Operator), Values: e.Values})
+		r := model.Requirement{Key: e.Key, Op: model.Operator(e.Operator), Values: e.Values}
+		out.Requirements = append(out.Requirements, r)
 	}
 	return out
 }

@@ -41,11 +41,16 @@ func TestService(t *testing.T) {
 			s.Spec.ClusterIPs = []string{"fd00::1", "10.96.0.1"}
 			s.Spec.IPFamilyPolicy = &dual
 		}, func(s *model.Service) {
-			s.Families, s.FamilyPolicy = []model.Family{model.IPv6, model.IPv4}, model.PreferDualStack
+			s.Families = []model.Family{model.IPv6, model.IPv4}
+			s.FamilyPolicy = model.PreferDualStack
 		}},
 		{"headless", func(s *corev1.Service) {
-			s.Spec.ClusterIP, s.Spec.ClusterIPs = "None", []string{"None"}
-		}, func(s *model.Service) { s.Headless, s.Families = true, nil }},
+			s.Spec.ClusterIP = "None"
+			s.Spec.ClusterIPs = []string{"None"}
+		}, func(s *model.Service) {
+			s.Headless = true
+			s.Families = nil
+		}},
 		{"ports", func(s *corev1.Service) {
 			s.Spec.Ports = []corev1.ServicePort{{Port: 53, Protocol: corev1.ProtocolUDP}, {Port: 443}}
 		}, func(s *model.Service) {
@@ -58,18 +63,27 @@ func TestService(t *testing.T) {
 			s.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
 			s.Spec.Selector = map[string]string{"tier": "1", "app": "web", "b": "c"}
 			s.Spec.HealthCheckNodePort = 30001
-		}, func(s *model.Service) { s.Local, s.BackendKey, s.HealthPort = true, "app=web,b=c,tier=1", 30001 }},
+		}, func(s *model.Service) {
+			s.Local = true
+			s.BackendKey = "app=web,b=c,tier=1"
+			s.HealthPort = 30001
+		}},
 		{"without endpoints: Local does not count", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"heraldlb.io/announce-without-endpoints": "true"}
-			s.Spec.ExternalTrafficPolicy, s.Spec.HealthCheckNodePort = corev1.ServiceExternalTrafficPolicyLocal, 30001
+			s.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+			s.Spec.HealthCheckNodePort = 30001
 		}, func(s *model.Service) { s.Everywhere = true }},
-		{"without endpoints: only true counts", annotated("heraldlb.io/announce-without-endpoints", "yes"), func(*model.Service) {}},
+		{"without endpoints: only true counts", annotated("heraldlb.io/announce-without-endpoints", "yes"),
+			func(*model.Service) {}},
 		{"assigned: host names of others do not count", func(s *corev1.Service) {
-			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.2"}, {Hostname: "h"}, {IP: "2001:DB8::1"}, {IP: "192.0.2.2"}}
+			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{
+				{IP: "192.0.2.2"}, {Hostname: "h"}, {IP: "2001:DB8::1"}, {IP: "192.0.2.2"},
+			}
 			s.Annotations = map[string]string{"metallb.io/ip-allocated-from-pool": "a, b"}
 		}, func(s *model.Service) {
 			s.Foreign = true
-			s.Assigned, s.AssignedPools = addrs("192.0.2.2", "2001:db8::1"), []string{"a", "b"}
+			s.Assigned = addrs("192.0.2.2", "2001:db8::1")
+			s.AssignedPools = []string{"a", "b"}
 		}},
 		{"assigned by an old release", annotated("metallb.universe.tf/ip-allocated-from-pool", "a"),
 			func(s *model.Service) { s.AssignedPools = []string{"a"} }},
@@ -78,7 +92,10 @@ func TestService(t *testing.T) {
 		{"spec.loadBalancerIP", func(s *corev1.Service) { s.Spec.LoadBalancerIP = "192.0.2.5" },
 			func(s *model.Service) { s.Request.Addresses = addrs("192.0.2.5") }},
 		{"pool and sharing key", annotated("metallb.io/address-pool", "p", "metallb.io/allow-shared-ip", "k"),
-			func(s *model.Service) { s.Request.Pool, s.SharingKey = "p", "k" }},
+			func(s *model.Service) {
+				s.Request.Pool = "p"
+				s.SharingKey = "k"
+			}},
 		{"a sharing key: the selector, and the terms that were written down", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"metallb.io/allow-shared-ip": "k"}
 			s.Spec.Selector = map[string]string{"app": "web"}
@@ -95,31 +112,42 @@ func TestService(t *testing.T) {
 			s.Foreign = true
 		}},
 		{"old names are honoured and named", annotated(
-			"metallb.universe.tf/address-pool", "p", "metallb.universe.tf/allow-shared-ip", "k", "metallb.universe.tf/loadBalancerIPs", "192.0.2.5"),
+			"metallb.universe.tf/address-pool", "p", "metallb.universe.tf/allow-shared-ip", "k",
+			"metallb.universe.tf/loadBalancerIPs", "192.0.2.5"),
 			func(s *model.Service) {
-				s.Request.Addresses, s.Request.Pool, s.SharingKey = addrs("192.0.2.5"), "p", "k"
-				s.Request.Deprecated = []string{"metallb.universe.tf/address-pool", "metallb.universe.tf/allow-shared-ip", "metallb.universe.tf/loadBalancerIPs"}
+				s.Request.Addresses = addrs("192.0.2.5")
+				s.Request.Pool = "p"
+				s.SharingKey = "k"
+				s.Request.Deprecated = []string{
+					"metallb.universe.tf/address-pool", "metallb.universe.tf/allow-shared-ip",
+					"metallb.universe.tf/loadBalancerIPs",
+				}
 			}},
 		{"the new name wins", annotated("metallb.io/address-pool", "new", "metallb.universe.tf/address-pool", "old"),
 			func(s *model.Service) { s.Request.Pool = "new" }},
-		{"an empty annotation is none", annotated("metallb.io/loadBalancerIPs", "", "metallb.io/address-pool", " "), func(*model.Service) {}},
+		{"an empty annotation is none", annotated("metallb.io/loadBalancerIPs", "", "metallb.io/address-pool", " "),
+			func(*model.Service) {}},
 		{"no address", annotated("metallb.io/loadBalancerIPs", "192.0.2.5,typo"), func(s *model.Service) {
-			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,typo" has "typo" in it, which is no IP address`
+			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,typo" has "typo" in it, ` +
+				`which is no IP address`
 		}},
 		{"only commas", annotated("metallb.io/loadBalancerIPs", ", ,"), func(s *model.Service) {
 			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs ", ," names no address`
 		}},
 		{"two of a family", annotated("metallb.io/loadBalancerIPs", "192.0.2.5,192.0.2.6"), func(s *model.Service) {
-			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,192.0.2.6" has more than one IPv4 address in it: ask for at most one of each family`
+			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5,192.0.2.6" has more than one ` +
+				`IPv4 address in it: ask for at most one of each family`
 		}},
 		{"annotation and field", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"metallb.io/loadBalancerIPs": "192.0.2.5"}
 			s.Spec.LoadBalancerIP = "192.0.2.5"
 		}, func(s *model.Service) {
-			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5" and spec.loadBalancerIP "192.0.2.5" are both set: remove one of the two`
+			s.Request.Invalid = `the annotation metallb.io/loadBalancerIPs "192.0.2.5" and spec.loadBalancerIP ` +
+				`"192.0.2.5" are both set: remove one of the two`
 		}},
 		{"the name that was written", annotated("metallb.universe.tf/loadBalancerIPs", "typo"), func(s *model.Service) {
-			s.Request.Invalid = `the annotation metallb.universe.tf/loadBalancerIPs "typo" has "typo" in it, which is no IP address`
+			s.Request.Invalid = `the annotation metallb.universe.tf/loadBalancerIPs "typo" has "typo" in it, ` +
+				`which is no IP address`
 			s.Request.Deprecated = []string{"metallb.universe.tf/loadBalancerIPs"}
 		}},
 		{"as kube-vip's cloud provider writes it", func(s *corev1.Service) {
@@ -137,22 +165,34 @@ func TestService(t *testing.T) {
 			s.Spec.LoadBalancerIP = "192.0.2.6"
 		}, func(s *model.Service) {
 			s.Request.FromOtherLB = true
-			s.Request.Invalid = `the annotation kube-vip.io/loadbalancerIPs "192.0.2.5" and spec.loadBalancerIP "192.0.2.6" are both set: remove one of the two`
+			s.Request.Invalid = `the annotation kube-vip.io/loadbalancerIPs "192.0.2.5" and spec.loadBalancerIP ` +
+				`"192.0.2.6" are both set: remove one of the two`
 		}},
-		{"Cilium", annotated("lbipam.cilium.io/ips", "192.0.2.5", "lbipam.cilium.io/sharing-key", "k"), func(s *model.Service) {
-			s.Request, s.SharingKey = model.Request{Addresses: addrs("192.0.2.5"), FromOtherLB: true}, "k"
-		}},
-		{"Cilium's aliases", annotated("io.cilium/lb-ipam-ips", "192.0.2.5", "io.cilium/lb-ipam-sharing-key", "k"), func(s *model.Service) {
-			s.Request, s.SharingKey = model.Request{Addresses: addrs("192.0.2.5"), FromOtherLB: true}, "k"
-		}},
-		{"Cilium allows two of a family", annotated("lbipam.cilium.io/ips", "192.0.2.5,192.0.2.6"), func(s *model.Service) {
-			s.Request.FromOtherLB = true
-			s.Request.Invalid = `the annotation lbipam.cilium.io/ips "192.0.2.5,192.0.2.6" has more than one IPv4 address in it: ask for at most one of each family`
-		}},
+		{"Cilium", annotated("lbipam.cilium.io/ips", "192.0.2.5", "lbipam.cilium.io/sharing-key", "k"),
+			func(s *model.Service) {
+				s.Request = model.Request{Addresses: addrs("192.0.2.5"), FromOtherLB: true}
+				s.SharingKey = "k"
+			}},
+		{"Cilium's aliases", annotated("io.cilium/lb-ipam-ips", "192.0.2.5", "io.cilium/lb-ipam-sharing-key", "k"),
+			func(s *model.Service) {
+				s.Request = model.Request{Addresses: addrs("192.0.2.5"), FromOtherLB: true}
+				s.SharingKey = "k"
+			}},
+		{"Cilium allows two of a family", annotated("lbipam.cilium.io/ips", "192.0.2.5,192.0.2.6"),
+			func(s *model.Service) {
+				s.Request.FromOtherLB = true
+				s.Request.Invalid = `the annotation lbipam.cilium.io/ips "192.0.2.5,192.0.2.6" has more than one ` +
+					`IPv4 ` +
+					`address in it: ask for at most one of each family`
+			}},
 		{"MetalLB's annotations win", annotated(
-			"metallb.io/loadBalancerIPs", "192.0.2.5", "kube-vip.io/loadbalancerIPs", "192.0.2.6", "lbipam.cilium.io/ips", "typo",
+			"metallb.io/loadBalancerIPs", "192.0.2.5", "kube-vip.io/loadbalancerIPs", "192.0.2.6",
+			"lbipam.cilium.io/ips", "typo",
 			"metallb.io/allow-shared-ip", "ours", "lbipam.cilium.io/sharing-key", "theirs"),
-			func(s *model.Service) { s.Request.Addresses, s.SharingKey = addrs("192.0.2.5"), "ours" }},
+			func(s *model.Service) {
+				s.Request.Addresses = addrs("192.0.2.5")
+				s.SharingKey = "ours"
+			}},
 		{"a bad field", func(s *corev1.Service) { s.Spec.LoadBalancerIP = "fe80::1%eth0" }, func(s *model.Service) {
 			s.Request.Invalid = `spec.loadBalancerIP "fe80::1%eth0" has "fe80::1%eth0" in it, which is no IP address`
 		}},
@@ -175,7 +215,8 @@ func TestService(t *testing.T) {
 
 func TestServicesServed(t *testing.T) {
 	t.Parallel()
-	ours, other := "example.com/ours", "example.com/other"
+	ours := "example.com/ours"
+	other := "example.com/other"
 	classed := func(c *string) func(*corev1.Service) {
 		return func(s *corev1.Service) { s.Spec.LoadBalancerClass = c }
 	}
@@ -212,7 +253,9 @@ func TestServicesOldestFirst(t *testing.T) {
 	at := func(minute int) func(*corev1.Service) {
 		return func(s *corev1.Service) { s.CreationTimestamp = metav1.NewTime(time.Unix(int64(minute)*60, 0)) }
 	}
-	got := build(snapshot.Objects{Services: []*corev1.Service{svc("c", at(1)), svc("b", at(2)), svc("a", at(2)), svc("d", at(0))}})
+	got := build(snapshot.Objects{
+		Services: []*corev1.Service{svc("c", at(1)), svc("b", at(2)), svc("a", at(2)), svc("d", at(0))},
+	})
 	var names []string
 	for _, s := range got.Services {
 		names = append(names, s.Key.Name)
@@ -238,7 +281,8 @@ func TestEndpoints(t *testing.T) {
 			slice("web", v4, ep('r', "10.1.0.4", "n2")),
 		}, []model.NodeEndpoints{{Node: "n1", Count: 1}, {Node: "n2", Count: 2}}},
 		{"terminating ones do not serve while one is ready", []*discoveryv1.EndpointSlice{
-			slice("web", v4, ep('r', "10.1.0.1", "n1"), ep('t', "10.1.0.2", "n2"), ep('t', "10.1.0.3", "n1"), ep('d', "10.1.0.4", "n3")),
+			slice("web", v4, ep('r', "10.1.0.1", "n1"), ep('t', "10.1.0.2", "n2"), ep('t', "10.1.0.3", "n1"),
+				ep('d', "10.1.0.4", "n3")),
 		}, []model.NodeEndpoints{{Node: "n1", Count: 1, Draining: 1}, {Node: "n2", Draining: 1}}},
 		{"what is ready in one slice is ready", []*discoveryv1.EndpointSlice{
 			slice("web", v4, ep('t', "10.1.0.1", "n1")), slice("web", v4, ep('r', "10.1.0.1", "n1")),
@@ -296,9 +340,13 @@ func TestMisspeltTargetPort(t *testing.T) {
 		ports  int
 		want   bool
 	}{{intstr.FromString("htp"), 0, true}, {intstr.FromString("http"), 1, false}, {intstr.FromInt32(80), 0, false}} {
-		web, pods := svc("web"), slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.1", "n1"))
-		web.Spec.Ports, pods.Ports = []corev1.ServicePort{{Port: 80, TargetPort: tt.target}}, make([]discoveryv1.EndpointPort, tt.ports)
-		got := build(snapshot.Objects{Services: []*corev1.Service{web}, EndpointSlices: []*discoveryv1.EndpointSlice{pods}})
+		web := svc("web")
+		pods := slice("web", discoveryv1.AddressTypeIPv4, endpointOf('r', "10.1.0.1", "n1"))
+		web.Spec.Ports = []corev1.ServicePort{{Port: 80, TargetPort: tt.target}}
+		pods.Ports = make([]discoveryv1.EndpointPort, tt.ports)
+		got := build(snapshot.Objects{
+			Services: []*corev1.Service{web}, EndpointSlices: []*discoveryv1.EndpointSlice{pods},
+		})
 		if got := got.Services[0].Portless; got != tt.want {
 			t.Errorf("targetPort %s, and a slice with %d ports: portless is %t", tt.target.String(), tt.ports, got)
 		}
@@ -312,7 +360,7 @@ func TestPortsOfSliceMatter(t *testing.T) {
 	after := before.DeepCopy()
 	after.Ports = make([]discoveryv1.EndpointPort, 1)
 	if !snapshot.EndpointsMatter(before, after, func(model.ServiceKey) *corev1.Service { return svc("web") }) {
-		t.Error("a slice gets its first port, and no round begins")
+		t.Error("a slice gets its first port, and no reconcile begins")
 	}
 }
 
@@ -321,13 +369,18 @@ func TestNodesAndNamespaces(t *testing.T) {
 	down := node("b", map[string]string{"zone": "1"})
 	down.Status = corev1.NodeStatus{
 		Conditions: []corev1.NodeCondition{{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionTrue}},
-		Addresses:  []corev1.NodeAddress{{Type: corev1.NodeHostName, Address: "b"}, {Type: corev1.NodeInternalIP, Address: "192.0.2.9"}},
+		Addresses: []corev1.NodeAddress{
+			{Type: corev1.NodeHostName, Address: "b"}, {Type: corev1.NodeInternalIP, Address: "192.0.2.9"},
+		},
 	}
 	up := node("a", map[string]string{"node.kubernetes.io/exclude-from-external-load-balancers": ""})
 	up.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionFalse}}
 	objs := snapshot.Objects{
-		Nodes:      []*corev1.Node{down, up},
-		Namespaces: []*corev1.Namespace{{ObjectMeta: metav1.ObjectMeta{Name: "z"}}, {ObjectMeta: metav1.ObjectMeta{Name: "y", Labels: map[string]string{"a": "b"}}}},
+		Nodes: []*corev1.Node{down, up},
+		Namespaces: []*corev1.Namespace{
+			{ObjectMeta: metav1.ObjectMeta{Name: "z"}},
+			{ObjectMeta: metav1.ObjectMeta{Name: "y", Labels: map[string]string{"a": "b"}}},
+		},
 	}
 	got := build(objs)
 	want := []model.Node{
@@ -337,7 +390,9 @@ func TestNodesAndNamespaces(t *testing.T) {
 	if diff := cmp.Diff(want, got.Nodes, compareAddrs); diff != "" {
 		t.Errorf("nodes (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]model.Namespace{{Name: "y", Labels: map[string]string{"a": "b"}}, {Name: "z"}}, got.Namespaces); diff != "" {
+	if diff := cmp.Diff([]model.Namespace{
+		{Name: "y", Labels: map[string]string{"a": "b"}}, {Name: "z"},
+	}, got.Namespaces); diff != "" {
 		t.Errorf("namespaces (-want +got):\n%s", diff)
 	}
 	ignoring, _ := snapshot.Build(objs, snapshot.Options{Namespace: ns, IgnoreExcludeLB: true})

@@ -31,7 +31,7 @@ func tentative(svc *corev1.Service) []netip.Addr {
 // A node may answer although the condition is False. Its report is then as much about the old IP as otherwise.
 func TestRenumberedWhileFalse(t *testing.T) {
 	t.Parallel()
-	o := settled(t, service("a"))
+	o := converged(t, service("a"))
 	noConnection := announce.Outcome{Announcer: answeredByA, Reason: reason.New(reason.NoEndpoints, "text")}
 	w, _ := writeOutcome(o.Services[0], noConnection, opt.Now)
 	o = apply(t, o, []status.Write{w})
@@ -39,7 +39,7 @@ func TestRenumberedWhileFalse(t *testing.T) {
 		t.Error("the Service counts as renumbered, but still has its first IP")
 	}
 	asking("192.0.2.2")(o.Services[0])
-	o = apply(t, o, round(o, opt))
+	o = apply(t, o, reconcile(o, opt))
 	if !status.Renumbered(snapshot.RecordOf(o.Services[0])) {
 		t.Error("the new IP counts as announced")
 	}

@@ -20,30 +20,34 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// BFD is the state of the BFD session with a peer, and in words what keeps it
-// from coming up (empty: nothing is known).
+// BFD is the state of the BFD session with one peer.
 type BFD struct {
-	State   v1alpha1.BFDState
+	State v1alpha1.BFDState
+	// Problem says, for people, what keeps the session from coming up. It is empty if that is unknown.
 	Problem string
 }
 
-// mostWaiting is how many Services a BGPSession names. Others count as announced a moment too early.
-const mostWaiting = 1000
+// NoBFD begins the lastError of a BGPSession while BGP is established and BFD is not up.
+const NoBFD = "BFD is not up: "
 
-// Sessions is what a speaker says of its routers.
+// maxWaiting is how many waiting Services a BGPSession lists. Any others count as announced a moment too early.
+const maxWaiting = 1000
+
+// Sessions is what a speaker reports about its BGP sessions.
 type Sessions struct {
 	States []bgp.SessionState
-	BFD    map[string]BFD // by peer
+	BFD    map[string]BFD // by session name
 	// Waiting are the Services whose routes are held back, sorted.
 	Waiting []model.ServiceKey
-	// Rough means that the cluster is large: not all nodes may write because there is one more route.
+	// Rough lets the number of sent prefixes be a tenth off. In a large cluster, one more route must not cause a write
+	// from every node.
 	Rough bool
 }
 
-// BGPStatuses returns the writes that keep exactly one object for each Service that routers get routes
-// for, and none for the others.
-func BGPStatuses(who Speaker, have []*v1beta1.ServiceBGPStatus, announced []bgp.ServicePeers) []Write {
-	var want []*v1beta1.ServiceBGPStatus
+// BGPStatuses returns the writes that leave this node with one ServiceBGPStatus for each Service that it announces to
+// a peer, and no others.
+func BGPStatuses(speaker Speaker, current []*v1beta1.ServiceBGPStatus, announced []bgp.ServicePeers) []Write {
+	var desired []*v1beta1.ServiceBGPStatus
 	for i := range announced {
 		p := &announced[i]
 		if len(p.Peers) == 0 {
@@ -54,92 +58,104 @@ func BGPStatuses(who Speaker, have []*v1beta1.ServiceBGPStatus, announced []bgp.
 			peers[j], _ = bgp.SplitName(session)
 		}
 		slices.Sort(peers)
-		want = append(want, &v1beta1.ServiceBGPStatus{
-			ObjectMeta: who.metaOf(api.GenerateNameBGPStatus, p.Service.Namespace, p.Service.Name),
+		desired = append(desired, &v1beta1.ServiceBGPStatus{
+			ObjectMeta: speaker.reportMeta(api.GenerateNameBGPStatus, p.Service.Namespace, p.Service.Name),
 			Status: v1beta1.ServiceBGPStatusStatus{
-				Node: string(who.Node), ServiceName: p.Service.Name, ServiceNamespace: p.Service.Namespace, Peers: slices.Compact(peers), Message: uncarried(p),
+				Node:             string(speaker.Node),
+				ServiceName:      p.Service.Name,
+				ServiceNamespace: p.Service.Namespace,
+				Peers:            slices.Compact(peers),
+				Message:          uncarriedMessage(p),
 			},
 		})
 	}
-	return perService(who, have, want, func(s *v1beta1.ServiceBGPStatus) any { return s.Status })
+	return syncReports(speaker, current, desired, func(s *v1beta1.ServiceBGPStatus) any { return s.Status })
 }
 
-// uncarried names the addresses of a Service that no session carries.
-func uncarried(p *bgp.ServicePeers) string {
+// uncarriedMessage names the IPs of a Service whose family no session carries. It is empty if there are none.
+func uncarriedMessage(p *bgp.ServicePeers) string {
 	if len(p.Uncarried) == 0 {
 		return ""
 	}
 	return "not " + strings.Join(ipStrings(p.Uncarried), ", ") + ": no session with a router carries that family"
 }
 
-// BGPSessions returns the writes that keep exactly one object for each wanted session.
-func BGPSessions(who Speaker, have []*v1alpha1.BGPSession, now Sessions) []Write {
-	mine := map[string]*v1alpha1.BGPSession{}
-	for _, h := range have {
-		if h.Labels[api.LabelNode] == string(who.Node) {
-			mine[h.Name] = h
+// BGPSessions returns the writes that leave this node with one BGPSession for each configured session, and no others.
+func BGPSessions(speaker Speaker, current []*v1alpha1.BGPSession, sessions Sessions) []Write {
+	unmatched := map[string]*v1alpha1.BGPSession{}
+	for _, obj := range current {
+		if obj.Labels[api.LabelNode] == string(speaker.Node) {
+			unmatched[obj.Name] = obj
 		}
 	}
 	var out []Write
-	for i := range now.States {
-		want := who.bgpSession(&now.States[i], now.BFD[now.States[i].Peer])
-		for _, key := range now.Waiting[:min(len(now.Waiting), mostWaiting)] {
-			want.Status.Waiting = append(want.Status.Waiting, key.String())
+	for i := range sessions.States {
+		state := &sessions.States[i]
+		desired := speaker.bgpSession(state, sessions.BFD[state.Peer])
+		for _, key := range sessions.Waiting[:min(len(sessions.Waiting), maxWaiting)] {
+			desired.Status.Waiting = append(desired.Status.Waiting, key.String())
 		}
-		obj, exists := mine[want.Name]
-		if exists && !sameOwner(obj.OwnerReferences, want.OwnerReferences) {
-			continue // made anew once it is gone
+		obj := unmatched[desired.Name]
+		if obj != nil && !sameOwner(obj.OwnerReferences, desired.OwnerReferences) {
+			continue // it is deleted below, and created again once it is gone
 		}
-		delete(mine, want.Name)
-		if exists && now.Rough && Roughly(int(obj.Status.PrefixesSent), int(want.Status.PrefixesSent)) {
-			want.Status.PrefixesSent = obj.Status.PrefixesSent
-		}
-		if !exists {
-			w, _ := statusPatch(want, v1alpha1.BGPSessionStatus{}, want.Status)
-			w.Create = true
-			out = append(out, w)
-		} else if w, ok := statusPatch(obj, obj.Status, want.Status); ok {
+		delete(unmatched, desired.Name)
+		if w, needed := sessionWrite(obj, desired, sessions.Rough); needed {
 			out = append(out, w)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(mine)) {
-		out = append(out, Write{Object: mine[name], Delete: true})
+	for _, name := range slices.Sorted(maps.Keys(unmatched)) {
+		out = append(out, Write{Object: unmatched[name], Delete: true})
 	}
 	return out
 }
 
-// Roughly reports whether a count that was written is at most a tenth off.
-func Roughly(written, now int) bool { return 10*max(written-now, now-written) <= now }
+// sessionWrite returns the write that creates a BGPSession if current is nil, or else updates it, and whether it is
+// needed. For rough, see Sessions.Rough.
+func sessionWrite(current, desired *v1alpha1.BGPSession, rough bool) (Write, bool) {
+	if current == nil {
+		w, _ := statusPatch(desired, v1alpha1.BGPSessionStatus{}, desired.Status)
+		w.Create = true
+		return w, true
+	}
+	if rough && Roughly(int(current.Status.PrefixesSent), int(desired.Status.PrefixesSent)) {
+		desired.Status.PrefixesSent = current.Status.PrefixesSent
+	}
+	return statusPatch(current, current.Status, desired.Status)
+}
 
-func (who Speaker) bgpSession(s *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession {
-	since := metav1.NewTime(s.Since.Truncate(time.Second))
-	peer, gateway := bgp.SplitName(s.Peer)
+// Roughly reports whether a count that was written differs from the actual one by at most a tenth.
+func Roughly(written, actual int) bool { return 10*max(written-actual, actual-written) <= actual }
+
+// bgpSession returns the desired object for one session, without the waiting Services.
+func (s Speaker) bgpSession(state *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession {
+	since := metav1.NewTime(state.Since.Truncate(time.Second))
+	peer, gateway := bgp.SplitName(state.Peer)
 	out := &v1alpha1.BGPSession{
 		ObjectMeta: metav1.ObjectMeta{
-			Name:            who.sessionName(s.Peer),
-			Namespace:       who.Namespace,
-			Labels:          map[string]string{api.LabelNode: string(who.Node)},
-			OwnerReferences: who.Owners,
+			Name:            s.sessionName(state.Peer),
+			Namespace:       s.Namespace,
+			Labels:          map[string]string{api.LabelNode: string(s.Node)},
+			OwnerReferences: s.Owners,
 		},
 		Status: v1alpha1.BGPSessionStatus{
-			Node: string(who.Node), Peer: peer, Gateway: gateway, State: v1alpha1.SessionState(s.State), Since: &since,
-			LastError: truncate(s.LastError), PrefixesSent: int32(s.Prefixes), BFDState: bfd.State,
+			Node:         string(s.Node),
+			Peer:         peer,
+			Gateway:      gateway,
+			State:        v1alpha1.SessionState(state.State),
+			Since:        &since,
+			LastError:    truncate(lastError(state, bfd)),
+			PrefixesSent: int32(state.Prefixes),
+			BFDState:     bfd.State,
 		},
 	}
-	// A current problem of the session is more useful than the reason why it was last down.
-	switch {
-	case s.Notice != "":
-		out.Status.LastError = truncate(s.Notice)
-	case bfd.Problem != "" && s.State == bgp.Established:
-		out.Status.LastError = truncate(NoBFD + bfd.Problem)
-	}
-	for family, unsent := range s.Unsent {
+	for family, unsent := range state.Unsent {
 		if unsent {
 			out.Status.UnsentFamilies = append(out.Status.UnsentFamilies, model.Family(family).String())
 		}
 	}
-	if s.Address.IsValid() {
-		out.Status.PeerAddress = s.Address.String()
+	if state.Address.IsValid() {
+		out.Status.PeerAddress = state.Address.String()
 	}
 	if len(validation.IsValidLabelValue(peer)) == 0 {
 		out.Labels[api.LabelPeer] = peer
@@ -147,16 +163,28 @@ func (who Speaker) bgpSession(s *bgp.SessionState, bfd BFD) *v1alpha1.BGPSession
 	return out
 }
 
-// sessionName is "node.peer", or begins so if that would be too long, or if the session is with a default gateway.
-func (who Speaker) sessionName(session string) string {
-	whole := string(who.Node) + "." + session
+// lastError returns a current problem of the session, or else the reason why it was last down.
+func lastError(state *bgp.SessionState, bfd BFD) string {
+	switch {
+	case state.Notice != "":
+		return state.Notice
+	case bfd.Problem != "" && state.State == bgp.Established:
+		return NoBFD + bfd.Problem
+	default:
+		return state.LastError
+	}
+}
+
+// sessionName returns the name of a BGPSession: "node.peer". If that is too long, or if the session is with a default
+// gateway, it returns as much of it as fits, followed by a hash.
+func (s Speaker) sessionName(session string) string {
+	const maxLength = validation.DNS1123SubdomainMaxLength
+	whole := string(s.Node) + "." + session
 	name, gateway := bgp.SplitName(whole)
-	if gateway == "" && len(name) <= validation.DNS1123SubdomainMaxLength {
+	if gateway == "" && len(name) <= maxLength {
 		return name
 	}
 	sum := sha256.Sum256([]byte(whole))
-	return fmt.Sprintf("%s-%x", strings.TrimRight(name[:min(len(name), validation.DNS1123SubdomainMaxLength-17)], ".-"), sum[:8])
+	suffix := fmt.Sprintf("-%x", sum[:8])
+	return strings.TrimRight(name[:min(len(name), maxLength-len(suffix))], ".-") + suffix
 }
-
-// NoBFD begins the lastError of a BGPSession while BFD does not work.
-const NoBFD = "BFD is not up: "

@@ -28,18 +28,23 @@ import (
 
 func bgpSpeaker() Speaker {
 	return Speaker{
-		Node: "n1", Namespace: "herald", Owners: []metav1.OwnerReference{{Kind: "Pod", Name: "speaker-1", UID: types.UID("u1")}},
-		Set: []metav1.OwnerReference{{Kind: "DaemonSet", Name: "speaker", UID: types.UID("set")}},
+		Node: "n1", Namespace: "herald",
+		Owners: []metav1.OwnerReference{{Kind: "Pod", Name: "speaker-1", UID: types.UID("u1")}},
+		Set:    []metav1.OwnerReference{{Kind: "DaemonSet", Name: "speaker", UID: types.UID("set")}},
 	}
 }
 
 func upSince(t time.Time) bgp.SessionState {
-	return bgp.SessionState{Peer: "tor", State: bgp.Established, Since: t, Address: netip.MustParseAddr("192.0.2.254"), Prefixes: 3, LastError: "no route to 192.0.2.254"}
+	return bgp.SessionState{
+		Peer: "tor", State: bgp.Established, Since: t, Address: netip.MustParseAddr("192.0.2.254"), Prefixes: 3,
+		LastError: "no route to 192.0.2.254",
+	}
 }
 
-// settleBGP writes what is to be written into lists of objects, as the API server
+// applyBGP writes what is to be written into lists of objects, as the API server
 // would, and returns the writes.
-func settleBGP(t *testing.T, services *[]*v1beta1.ServiceBGPStatus, sessions *[]*v1alpha1.BGPSession, w bgp.Desired, states []bgp.SessionState) []Write {
+func applyBGP(t *testing.T, services *[]*v1beta1.ServiceBGPStatus, sessions *[]*v1alpha1.BGPSession, w bgp.Desired,
+	states []bgp.SessionState) []Write {
 	t.Helper()
 	writes := append(BGPStatuses(bgpSpeaker(), *services, w.Services),
 		BGPSessions(bgpSpeaker(), *sessions, Sessions{States: states, BFD: map[string]BFD{"tor": {State: "Up"}}})...)
@@ -111,38 +116,45 @@ func TestBGPReports(t *testing.T) {
 
 	step := func(what string, want int) {
 		t.Helper()
-		writes := settleBGP(t, &services, &sessions, wanted, states)
+		writes := applyBGP(t, &services, &sessions, wanted, states)
 		if len(writes) != want {
 			t.Fatalf("%s: %d writes, want %d: %+v", what, len(writes), want, writes)
 		}
-		if again := settleBGP(t, &services, &sessions, wanted, states); len(again) != 0 {
+		if again := applyBGP(t, &services, &sessions, wanted, states); len(again) != 0 {
 			t.Fatalf("%s: written again: %+v", what, again)
 		}
 	}
 	step("first", 2)
 	want := v1alpha1.BGPSessionStatus{
-		Node: "n1", Peer: "tor", PeerAddress: "192.0.2.254", State: v1alpha1.SessionEstablished, LastError: "no route to 192.0.2.254", PrefixesSent: 3, BFDState: "Up",
+		Node: "n1", Peer: "tor", PeerAddress: "192.0.2.254", State: v1alpha1.SessionEstablished,
+		LastError: "no route to 192.0.2.254", PrefixesSent: 3, BFDState: "Up",
 	}
 	got := sessions[0].Status
 	got.Since = nil
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("session (-want +got):\n%s", diff)
 	}
-	if sessions[0].Name != "n1.tor" || sessions[0].Labels[api.LabelPeer] != "tor" || sessions[0].OwnerReferences[0].UID != "u1" {
+	if sessions[0].Name != "n1.tor" || sessions[0].Labels[api.LabelPeer] != "tor" ||
+		sessions[0].OwnerReferences[0].UID != "u1" {
 		t.Errorf("session %+v", sessions[0].ObjectMeta)
 	}
-	if diff := cmp.Diff(v1beta1.ServiceBGPStatusStatus{Node: "n1", ServiceName: "web", ServiceNamespace: "d", Peers: []string{"tor"}}, services[0].Status); diff != "" {
+	if diff := cmp.Diff(v1beta1.ServiceBGPStatusStatus{
+		Node: "n1", ServiceName: "web", ServiceNamespace: "d", Peers: []string{"tor"},
+	}, services[0].Status); diff != "" {
 		t.Errorf("service (-want +got):\n%s", diff)
 	}
 
 	states[0].Prefixes = 4
 	step("one more prefix", 1)
-	states[0].LastError, states[0].State, states[0].Prefixes = "", bgp.Idle, 0
+	states[0].LastError = ""
+	states[0].State = bgp.Idle
+	states[0].Prefixes = 0
 	step("down", 1)
 	if sessions[0].Status.LastError != "" {
 		t.Errorf("session %+v", sessions[0].Status)
 	}
-	states[0].State, states[0].Notice = bgp.Established, "no IPv6"
+	states[0].State = bgp.Established
+	states[0].Notice = "no IPv6"
 	step("notice", 1)
 	if sessions[0].Status.LastError != "no IPv6" {
 		t.Errorf("session %+v", sessions[0].Status)
@@ -155,9 +167,12 @@ func TestBGPReports(t *testing.T) {
 		t.Errorf("session of another Pod: %+v, want it deleted first", writes)
 	}
 	sessions[0].OwnerReferences[0].UID = "u1"
-	foreign := &v1alpha1.BGPSession{ObjectMeta: metav1.ObjectMeta{Name: "n2.tor", Labels: map[string]string{api.LabelNode: "n2"}}}
+	foreign := &v1alpha1.BGPSession{
+		ObjectMeta: metav1.ObjectMeta{Name: "n2.tor", Labels: map[string]string{api.LabelNode: "n2"}},
+	}
 	sessions = append(sessions, foreign)
-	wanted, states = bgp.Desired{}, nil
+	wanted = bgp.Desired{}
+	states = nil
 	step("gone", 2)
 	if len(sessions) != 1 || sessions[0] != foreign || len(services) != 0 {
 		t.Errorf("left: %+v, %+v", sessions, services)
@@ -170,9 +185,11 @@ func TestBGPSessionTellsOfBFD(t *testing.T) {
 	t.Parallel()
 	const why = "packet with TTL 254, a neighbour sends 255: is there a hop in between?"
 	up := upSince(time.Unix(0, 0))
-	noticed, down := up, up
+	noticed := up
+	down := up
 	noticed.Notice = "no IPv6"
-	down.State, down.LastError = bgp.Active, "no route"
+	down.State = bgp.Active
+	down.LastError = "no route"
 	for _, tt := range []struct {
 		name  string
 		state bgp.SessionState
@@ -199,7 +216,9 @@ func TestUnsentFamilies(t *testing.T) {
 	t.Parallel()
 	s := upSince(time.Unix(0, 0))
 	s.Unsent[model.IPv6] = true
-	got := snapshot.Reports(snapshot.Objects{BGPSessions: []*v1alpha1.BGPSession{bgpSpeaker().bgpSession(&s, BFD{})}}).Sessions["n1"].Unsent
+	got := snapshot.Reports(snapshot.Objects{
+		BGPSessions: []*v1alpha1.BGPSession{bgpSpeaker().bgpSession(&s, BFD{})},
+	}).Sessions["n1"].Unsent
 	if len(got[model.IPv4]) != 0 || !slices.Equal(got[model.IPv6], []string{"tor"}) {
 		t.Errorf("the controller reads %v", got)
 	}
@@ -218,9 +237,10 @@ func TestRemarks(t *testing.T) {
 		{&v1beta2.BGPPeer{}, ""},
 		{&v1beta2.BGPPeer{Spec: v1beta1.BGPPeerSpec{DisableMP: true}}, "disableMP is deprecated"},
 	} {
-		c := validity(object{Object: tt.obj}, nil, nil)
+		c := validity(nil, ineffectiveFields(tt.obj))
 		rest, ok := strings.CutPrefix(c.Text, "The object is in use.")
-		if !ok || !c.Good() || !strings.HasPrefix(strings.TrimPrefix(rest, " "), tt.want) || (tt.want == "") != (rest == "") {
+		wrongRemark := !strings.HasPrefix(strings.TrimPrefix(rest, " "), tt.want) || (tt.want == "") != (rest == "")
+		if !ok || !c.Good() || wrongRemark {
 			t.Errorf("%T: %s, want %q", tt.obj, c, tt.want)
 		}
 	}
@@ -229,7 +249,8 @@ func TestRemarks(t *testing.T) {
 func TestSessionNames(t *testing.T) {
 	t.Parallel()
 	who := Speaker{Node: model.NodeName(strings.Repeat("n", 63) + "." + strings.Repeat("m", 60))}
-	a, b := who.sessionName(strings.Repeat("p", 200)+"1"), who.sessionName(strings.Repeat("p", 200)+"2")
+	a := who.sessionName(strings.Repeat("p", 200) + "1")
+	b := who.sessionName(strings.Repeat("p", 200) + "2")
 	for _, name := range []string{a, b, who.sessionName("tor")} {
 		if errs := validation.IsDNS1123Subdomain(name); len(errs) > 0 {
 			t.Errorf("%s: %v", name, errs)
@@ -240,20 +261,26 @@ func TestSessionNames(t *testing.T) {
 	}
 }
 
-// TestGatewayReports: each default gateway has a BGPSession with a name that the API server accepts. All reports name the BGPPeer.
+// TestGatewayReports: each default gateway has a BGPSession with a name that the API server accepts. All reports name
+// the BGPPeer.
 func TestGatewayReports(t *testing.T) {
 	t.Parallel()
 	names := []string{"tor/fe80::1%eth1", "tor/fe80::1%eth2"}
 	var services []*v1beta1.ServiceBGPStatus
 	var sessions []*v1alpha1.BGPSession
-	settleBGP(t, &services, &sessions, bgp.Desired{Services: []bgp.ServicePeers{{Service: model.ServiceKey{Namespace: "d", Name: "a"}, Peers: names}}},
+	applyBGP(t, &services, &sessions, bgp.Desired{
+		Services: []bgp.ServicePeers{{Service: model.ServiceKey{Namespace: "d", Name: "a"}, Peers: names}},
+	},
 		[]bgp.SessionState{{Peer: names[0], State: bgp.Established}, {Peer: names[1], State: bgp.Active}})
-	if len(sessions) != 2 || sessions[0].Name == sessions[1].Name || !slices.Equal(services[0].Status.Peers, []string{"tor"}) {
-		t.Fatalf("sessions %v, and peers %v; want two with different names, and tor", sessions, services[0].Status.Peers)
+	if len(sessions) != 2 || sessions[0].Name == sessions[1].Name ||
+		!slices.Equal(services[0].Status.Peers, []string{"tor"}) {
+		t.Fatalf("sessions %v, and peers %v; want two with different names, and tor", sessions,
+			services[0].Status.Peers)
 	}
 	for i, s := range sessions {
-		if !strings.HasPrefix(s.Name, "n1.tor-") || len(validation.IsDNS1123Subdomain(s.Name)) > 0 || s.Labels[api.LabelPeer] != "tor" ||
-			s.Status.Peer+"/"+s.Status.Gateway != names[i] {
+		wrongName := !strings.HasPrefix(s.Name, "n1.tor-") || len(validation.IsDNS1123Subdomain(s.Name)) > 0
+		wrongPeer := s.Labels[api.LabelPeer] != "tor" || s.Status.Peer+"/"+s.Status.Gateway != names[i]
+		if wrongName || wrongPeer {
 			t.Errorf("session %s is reported as %+v", names[i], s)
 		}
 	}

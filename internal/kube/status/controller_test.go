@@ -31,22 +31,27 @@ var (
 	later = status.ControllerOptions{Namespace: "herald", Now: opt.Now.Add(time.Hour)}
 )
 
-// cluster is a reading of a small cluster: a pool, an advertisement, and
+// cluster is a snapshot of a small cluster: a pool, an advertisement, and
 // Services.
 func cluster(services ...*corev1.Service) snapshot.Objects {
 	in := func(name string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Namespace: "herald", Name: name, ResourceVersion: "1", Generation: 2}
 	}
 	return snapshot.Objects{
-		Services:         services,
-		Pools:            []*v1beta1.IPAddressPool{{ObjectMeta: in("main"), Spec: v1beta1.IPAddressPoolSpec{Addresses: []string{"192.0.2.0/30", "2001:db8::/126"}}}},
+		Services: services,
+		Pools: []*v1beta1.IPAddressPool{
+			{ObjectMeta: in("main"),
+				Spec: v1beta1.IPAddressPoolSpec{Addresses: []string{"192.0.2.0/30", "2001:db8::/126"}}},
+		},
 		L2Advertisements: []*v1beta1.L2Advertisement{{ObjectMeta: in("all")}},
 	}
 }
 
 func service(name string, change ...func(*corev1.Service)) *corev1.Service {
 	s := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID("uid-" + name), ResourceVersion: "5"},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "shop", Name: name, UID: types.UID("uid-" + name), ResourceVersion: "5",
+		},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, ClusterIP: "10.96.0.1", ClusterIPs: []string{"10.96.0.1"},
 			Ports: []corev1.ServicePort{{Port: 80}},
@@ -64,8 +69,8 @@ func plan(o snapshot.Objects) (ipam.Result, []snapshot.Problem) {
 	return ipam.Plan(s), problems
 }
 
-// round returns the writes for the cluster as it is.
-func round(o snapshot.Objects, opt status.ControllerOptions) []status.Write {
+// reconcile returns the writes for the cluster as it is.
+func reconcile(o snapshot.Objects, opt status.ControllerOptions) []status.Write {
 	result, problems := plan(o)
 	return status.Controller(o, result, problems, opt)
 }
@@ -155,20 +160,23 @@ func events(writes []status.Write) []string {
 	return out
 }
 
-func TestFirstRoundThenSilence(t *testing.T) {
+func TestFirstReconcileThenNoWrites(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"), service("b"))
-	writes := round(o, opt)
+	writes := reconcile(o, opt)
 	if len(writes) != 5 { // two Services, a pool, an advertisement, the state
 		t.Errorf("%d writes, want 5", len(writes))
 	}
-	want := []string{`a Normal IPAllocated: Assigned IP ["192.0.2.0"]`, `b Normal IPAllocated: Assigned IP ["192.0.2.1"]`}
+	want := []string{
+		`a Normal IPAllocated: Assigned IP ["192.0.2.0"]`, `b Normal IPAllocated: Assigned IP ["192.0.2.1"]`,
+	}
 	if diff := cmp.Diff(want, events(writes)); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
 	o = apply(t, o, writes)
-	if again := round(o, later); len(again) != 0 {
-		t.Errorf("a settled cluster causes %d writes; the first: %T %s %s", len(again), again[0].Object, again[0].Object.GetName(), again[0].Patch)
+	if again := reconcile(o, later); len(again) != 0 {
+		t.Errorf("a converged cluster causes %d writes; the first: %T %s %s", len(again), again[0].Object,
+			again[0].Object.GetName(), again[0].Patch)
 	}
 
 	a := o.Services[0]
@@ -176,28 +184,36 @@ func TestFirstRoundThenSilence(t *testing.T) {
 		t.Errorf("annotations: %v", a.Annotations)
 	}
 	pool := o.Pools[0].Status
-	if pool.AssignedIPv4 != 2 || pool.AvailableIPv4 != 2 || pool.UsedIPv4 != "2/4" || pool.UsedIPv6 != "0/4" {
+	wrongCounters := pool.AssignedIPv4 != 2 || pool.AvailableIPv4 != 2
+	wrongColumns := pool.UsedIPv4 != "2/4" || pool.UsedIPv6 != "0/4"
+	if wrongCounters || wrongColumns {
 		t.Errorf("status of the pool: %+v", pool)
 	}
-	if c := pool.Conditions[0]; c.Type != "Valid" || c.Status != "True" || c.Reason != "Valid" || c.ObservedGeneration != 2 {
+	c := pool.Conditions[0]
+	notValid := c.Type != "Valid" || c.Status != "True" || c.Reason != "Valid"
+	if notValid || c.ObservedGeneration != 2 {
 		t.Errorf("condition of the pool: %+v", c)
 	}
 	if c := o.L2Advertisements[0].Status.Conditions[0]; c.Type != "Valid" || c.Status != "True" {
 		t.Errorf("condition of the advertisement: %+v", c)
 	}
 	state := o.ConfigurationStates[0]
-	if state.Name != "controller" || state.Labels["metallb.io/component-type"] != "controller" || state.Status.Result != "Valid" {
+	if state.Name != "controller" || state.Labels["metallb.io/component-type"] != "controller" ||
+		state.Status.Result != "Valid" {
 		t.Errorf("state: %+v", state)
 	}
 }
 
 func TestServicePatch(t *testing.T) {
 	t.Parallel()
-	got := string(round(cluster(service("a")), opt)[0].Patch)
+	got := string(reconcile(cluster(service("a")), opt)[0].Patch)
 	want := `{"metadata":{"resourceVersion":"5","uid":"uid-a","annotations":{` +
 		`"heraldlb.io/assigned-at":"192.0.2.0=2026-01-31T12:00:00Z","metallb.io/ip-allocated-from-pool":"main"}},` +
-		`"status":{"conditions":[{"type":"heraldlb.io/Allocated","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z","reason":"AddressAssigned","message":"192.0.2.0 from pool \"main\""},` +
-		`{"type":"heraldlb.io/Tentative","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z","reason":"NeverAnnounced","message":"192.0.2.0"},` +
+		`"status":{"conditions":[{"type":"heraldlb.io/Allocated","status":"True",` +
+		`"lastTransitionTime":"2026-01-31T12:00:00Z","reason":"AddressAssigned","message":"192.0.2.0 from pool ` +
+		`\"main\""},` +
+		`{"type":"heraldlb.io/Tentative","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z",` +
+		`"reason":"NeverAnnounced","message":"192.0.2.0"},` +
 		`{"type":"heraldlb.io/State","status":"True","lastTransitionTime":"2026-01-31T12:00:00Z","reason":"Recorded",` +
 		`"message":"{\"version\":1,\"ips\":[\"192.0.2.0\"],\"confirmed\":true,\"tentative\":[\"192.0.2.0\"]}"}],` +
 		`"loadBalancer":{"ingress":[{"ip":"192.0.2.0"}]}}}`
@@ -206,7 +222,7 @@ func TestServicePatch(t *testing.T) {
 	}
 }
 
-// TestSharingTerms: the terms of sharing are written together with the address, and go with the key.
+// TestSharingTerms: the sharing terms are written together with the IP, and go with the key.
 func TestSharingTerms(t *testing.T) {
 	t.Parallel()
 	key := func(value string) func(*corev1.Service) {
@@ -230,13 +246,13 @@ func TestSharingTerms(t *testing.T) {
 		{"", ""},
 	} {
 		o.Services[0].Annotations[api.AnnotationAllowSharedIP] = step.key
-		writes := round(o, opt)
+		writes := reconcile(o, opt)
 		o = apply(t, o, writes)
 		if got := terms(o.Services[0]); got != step.want || len(o.Services[0].Status.LoadBalancer.Ingress) != 1 {
 			t.Errorf("key %q: terms %q, want %q", step.key, got, step.want)
 		}
-		if again := round(o, later); len(again) != 0 {
-			t.Errorf("key %q: a second round writes %s", step.key, again[0].Patch)
+		if again := reconcile(o, later); len(again) != 0 {
+			t.Errorf("key %q: a second reconcile writes %s", step.key, again[0].Patch)
 		}
 	}
 	if got := terms(o.Services[1]); got != "" {
@@ -246,18 +262,28 @@ func TestSharingTerms(t *testing.T) {
 
 func TestOthersArePreserved(t *testing.T) {
 	t.Parallel()
-	vip, problem := corev1.LoadBalancerIPModeVIP, "x"
+	vip := corev1.LoadBalancerIPModeVIP
+	problem := "x"
 	dual := corev1.IPFamilyPolicyPreferDualStack
 	svc := service("a", func(s *corev1.Service) {
 		s.Annotations = map[string]string{"mine": "1", api.AnnotationAllocatedFromPoolLegacy: "main"}
-		s.Spec.ClusterIPs, s.Spec.IPFamilyPolicy = []string{"10.96.0.1", "fd00::1"}, &dual
-		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.3", IPMode: &vip, Ports: []corev1.PortStatus{{Port: 80, Error: &problem}}}}
-		s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAnnounced, Status: "True", Reason: "Announcing"}, {Type: "other", Status: "False", Reason: "R"}}
+		s.Spec.ClusterIPs = []string{"10.96.0.1", "fd00::1"}
+		s.Spec.IPFamilyPolicy = &dual
+		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{
+			{IP: "192.0.2.3", IPMode: &vip, Ports: []corev1.PortStatus{{Port: 80, Error: &problem}}},
+		}
+		s.Status.Conditions = []metav1.Condition{
+			{Type: api.ConditionAnnounced, Status: "True", Reason: "Announcing"},
+			{Type: "other", Status: "False", Reason: "R"},
+		}
 	})
-	o := apply(t, cluster(svc), round(cluster(svc), opt)[:1])
+	o := apply(t, cluster(svc), reconcile(cluster(svc), opt)[:1])
 	got := o.Services[0]
 	in := got.Status.LoadBalancer.Ingress
-	if len(in) != 2 || in[0].IP != "192.0.2.3" || *in[0].IPMode != vip || len(in[0].Ports) != 1 || in[1].IP != "2001:db8::" {
+	if len(in) != 2 || in[0].IP != "192.0.2.3" || in[1].IP != "2001:db8::" {
+		t.Fatalf("ingress: %+v", in)
+	}
+	if *in[0].IPMode != vip || len(in[0].Ports) != 1 {
 		t.Errorf("ingress: %+v", in)
 	}
 	want := map[string]string{
@@ -271,22 +297,25 @@ func TestOthersArePreserved(t *testing.T) {
 	for _, c := range got.Status.Conditions {
 		found[c.Type] = c.Status
 	}
-	conditions := map[string]metav1.ConditionStatus{api.ConditionAllocated: "True", api.ConditionTentative: "True", api.ConditionAnnounced: "True", api.ConditionState: "True", "other": "False"}
+	conditions := map[string]metav1.ConditionStatus{
+		api.ConditionAllocated: "True", api.ConditionTentative: "True", api.ConditionAnnounced: "True",
+		api.ConditionState: "True", "other": "False",
+	}
 	if diff := cmp.Diff(conditions, found); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)
 	}
-	if again := events(round(o, later)); again != nil {
+	if again := events(reconcile(o, later)); again != nil {
 		t.Errorf("events again: %v", again)
 	}
 }
 
-func TestTakeOverFromMetalLBIsSilent(t *testing.T) {
+func TestTakeoverFromMetalLBIsSilent(t *testing.T) {
 	t.Parallel()
 	svc := service("a", func(s *corev1.Service) {
 		s.Annotations = map[string]string{api.AnnotationAllocatedFromPool: "main"}
 		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.2"}}
 	})
-	w := round(cluster(svc), opt)[0]
+	w := reconcile(cluster(svc), opt)[0]
 	var p struct {
 		Metadata struct{ Annotations map[string]any }
 		Status   map[string]any
@@ -299,19 +328,22 @@ func TestTakeOverFromMetalLBIsSilent(t *testing.T) {
 	}
 }
 
-// A misspelt annotation has an event, also if the Service has its address already.
+// A misspelt annotation has an event, also if the Service has its IP already.
 func TestMisspeltAnnotation(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"))
-	o = apply(t, o, round(o, opt))
+	o = apply(t, o, reconcile(o, opt))
 	o.Services[0].Annotations["metallb.io/loadbalancerIPs"] = "192.0.2.3"
-	writes := round(o, later)
-	want := []string{`a Warning misspeltAnnotation: The annotation metallb.io/loadbalancerIPs has no effect: use metallb.io/loadBalancerIPs`}
+	writes := reconcile(o, later)
+	want := []string{
+		`a Warning misspeltAnnotation: The annotation metallb.io/loadbalancerIPs has no effect: ` +
+			`use metallb.io/loadBalancerIPs`,
+	}
 	if diff := cmp.Diff(want, events(writes)); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
 	o = apply(t, o, writes)
-	if again := round(o, later); len(again) > 0 {
+	if again := reconcile(o, later); len(again) > 0 {
 		t.Errorf("writes again without a change: %s", again[0].Patch)
 	}
 }
@@ -328,14 +360,15 @@ func TestEventsOncePerChange(t *testing.T) {
 		s.Annotations = map[string]string{"metallb.universe.tf/loadBalancerIPs": "typo"}
 	})
 	o := cluster(append(names, bad)...)
-	writes := round(o, opt)
+	writes := reconcile(o, opt)
 	got := events(writes)
 	if len(got) != 7 {
 		t.Fatalf("%d events, want 7:\n%v", len(got), got)
 	}
 	for i, prefix := range map[int]string{
 		0: `bad Warning LoadBalancerFailed: Invalid request of "shop/bad": `,
-		1: `bad Warning deprecatedAnnotation: The annotation metallb.universe.tf/loadBalancerIPs is deprecated: use metallb.io/loadBalancerIPs`,
+		1: `bad Warning deprecatedAnnotation: The annotation metallb.universe.tf/loadBalancerIPs is deprecated: ` +
+			`use metallb.io/loadBalancerIPs`,
 		6: `s4 Warning AllocationFailed: Failed to allocate IP for "shop/s4": `,
 	} {
 		if len(got[i]) < len(prefix) || got[i][:len(prefix)] != prefix {
@@ -343,13 +376,13 @@ func TestEventsOncePerChange(t *testing.T) {
 		}
 	}
 	o = apply(t, o, writes)
-	if again := events(round(o, later)); again != nil {
+	if again := events(reconcile(o, later)); again != nil {
 		t.Errorf("events again without a change: %v", again)
 	}
 
 	// The pool moves away: what it gave is taken back.
 	o.Pools[0].Spec.Addresses = []string{"198.51.100.0/24"}
-	writes = round(o, later)
+	writes = reconcile(o, later)
 	got = events(writes)
 	if want := `s0 Normal ClearAssignment: Cleared 192.0.2.0 (`; len(got) == 0 || got[0][:len(want)] != want {
 		t.Errorf("events after the pool moved: %q", got)
@@ -359,12 +392,13 @@ func TestEventsOncePerChange(t *testing.T) {
 	}
 }
 
-// A new address is tentative until it is announced, and never again.
+// A new IP is tentative until it is announced, and never again.
 func TestTentative(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"))
-	o = apply(t, o, round(o, opt))
-	if c := o.Services[0].Status.Conditions[1]; c.Reason != string(reason.NeverAnnounced) || len(tentative(o.Services[0])) != 1 {
+	o = apply(t, o, reconcile(o, opt))
+	if c := o.Services[0].Status.Conditions[1]; c.Reason != string(reason.NeverAnnounced) ||
+		len(tentative(o.Services[0])) != 1 {
 		t.Errorf("condition: %+v", c)
 	}
 	for _, step := range []struct {
@@ -377,7 +411,7 @@ func TestTentative(t *testing.T) {
 		}
 		w, _ := writeOutcome(o.Services[0], outcome, later.Now)
 		o = apply(t, o, []status.Write{w})
-		o = apply(t, o, round(o, later))
+		o = apply(t, o, reconcile(o, later))
 		if got := tentative(o.Services[0]); len(got) != step.tentative {
 			t.Errorf("after %s: %v are tentative", step.code, got)
 		}
@@ -387,15 +421,18 @@ func TestTentative(t *testing.T) {
 func TestClearedServiceHasNothingLeft(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"))
-	o = apply(t, o, round(o, opt))
-	o.Services[0].Spec.ClusterIP, o.Services[0].Spec.ClusterIPs = "None", []string{"None"}
-	o = apply(t, o, round(o, later)[:1])
-	o = apply(t, o, round(o, later)[:1])
+	o = apply(t, o, reconcile(o, opt))
+	o.Services[0].Spec.ClusterIP = "None"
+	o.Services[0].Spec.ClusterIPs = []string{"None"}
+	o = apply(t, o, reconcile(o, later)[:1])
+	o = apply(t, o, reconcile(o, later)[:1])
 	s := o.Services[0]
 	if len(s.Status.LoadBalancer.Ingress) > 0 || s.Annotations[api.AnnotationAllocatedFromPool] != "" {
 		t.Errorf("left: %v %v", s.Status.LoadBalancer, s.Annotations)
 	}
-	if c := s.Status.Conditions[0]; len(s.Status.Conditions) != 1 || c.Status != "False" || c.Reason != string(reason.HeadlessService) || !c.LastTransitionTime.Time.Equal(later.Now) {
+	c := s.Status.Conditions[0]
+	wrongReason := c.Status != "False" || c.Reason != string(reason.HeadlessService)
+	if len(s.Status.Conditions) != 1 || wrongReason || !c.LastTransitionTime.Time.Equal(later.Now) {
 		t.Errorf("condition: %+v", c)
 	}
 }
@@ -404,10 +441,12 @@ func TestInvalidObjects(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"))
 	o.Pools = append(o.Pools, &v1beta1.IPAddressPool{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "broken"}, Spec: v1beta1.IPAddressPoolSpec{Addresses: []string{"typo"}},
+		ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "broken"},
+		Spec:       v1beta1.IPAddressPoolSpec{Addresses: []string{"typo"}},
 	})
-	writes := round(o, opt)
-	const text = `spec.addresses[0] "typo": it is neither a CIDR nor a range: write a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`
+	writes := reconcile(o, opt)
+	const text = `spec.addresses[0] "typo": it is neither a CIDR nor a range: ` +
+		`write a CIDR such as 192.0.2.0/24 or a range such as 192.0.2.10-192.0.2.20`
 	want := []string{`a Normal IPAllocated: Assigned IP ["192.0.2.0"]`, "broken Warning Invalid: " + text}
 	if diff := cmp.Diff(want, events(writes)); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
@@ -417,18 +456,21 @@ func TestInvalidObjects(t *testing.T) {
 		t.Errorf("condition: %+v", c)
 	}
 	st := o.ConfigurationStates[0].Status
-	if st.Result != "Invalid" || st.ErrorSummary != "IPAddressPool broken: "+text || st.Conditions[0].Reason != "ConfigurationError" || st.Conditions[0].Type != "poolReconcilerValid" {
+	wrongSummary := st.Result != "Invalid" || st.ErrorSummary != "IPAddressPool broken: "+text
+	wrongCondition := st.Conditions[0].Reason != "ConfigurationError" || st.Conditions[0].Type != "poolReconcilerValid"
+	if wrongSummary || wrongCondition {
 		t.Errorf("state: %+v", st)
 	}
-	if again := round(o, later); len(again) != 0 {
+	if again := reconcile(o, later); len(again) != 0 {
 		t.Errorf("%d writes without a change", len(again))
 	}
 
 	// An advertisement concerns the speakers: the controller's state is as before.
 	o.L2Advertisements = append(o.L2Advertisements, &v1beta1.L2Advertisement{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "typo"}, Spec: v1beta1.L2AdvertisementSpec{IPAddressPools: []string{"none"}},
+		ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "typo"},
+		Spec:       v1beta1.L2AdvertisementSpec{IPAddressPools: []string{"none"}},
 	})
-	o = apply(t, o, round(o, opt))
+	o = apply(t, o, reconcile(o, opt))
 	if c := o.L2Advertisements[len(o.L2Advertisements)-1].Status.Conditions[0]; c.Status != "False" {
 		t.Errorf("condition of the advertisement: %+v", c)
 	}
@@ -438,7 +480,7 @@ func TestInvalidObjects(t *testing.T) {
 
 	o.Pools[1].Spec.Addresses = []string{"198.51.100.0/24"}
 	o.Pools[1].Generation++
-	writes = round(o, later)
+	writes = reconcile(o, later)
 	o = apply(t, o, writes)
 	if c := o.Pools[1].Status.Conditions[0]; c.Status != "True" || !c.LastTransitionTime.Time.Equal(later.Now) {
 		t.Errorf("condition after the repair: %+v", c)
@@ -454,9 +496,9 @@ func TestInvalidObjects(t *testing.T) {
 func TestCountersAreMinor(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"))
-	o = apply(t, o, round(o, opt))
+	o = apply(t, o, reconcile(o, opt))
 	o.Services = append(o.Services, service("b"))
-	for _, w := range round(o, later) {
+	for _, w := range reconcile(o, later) {
 		if _, pool := w.Object.(*v1beta1.IPAddressPool); pool != w.Minor {
 			t.Errorf("%s: minor is %v", w.Object.GetName(), w.Minor)
 		}
@@ -471,7 +513,9 @@ func TestUnknownState(t *testing.T) {
 	}
 	o := apply(t, snapshot.Objects{}, []status.Write{w})
 	st := o.ConfigurationStates[0].Status
-	if st.Result != "Unknown" || st.ErrorSummary != "no list of pools" || st.Conditions[0].Status != "Unknown" || st.Conditions[0].Reason != "UnknownError" {
+	wrongSummary := st.Result != "Unknown" || st.ErrorSummary != "no list of pools"
+	wrongCondition := st.Conditions[0].Status != "Unknown" || st.Conditions[0].Reason != "UnknownError"
+	if wrongSummary || wrongCondition {
 		t.Errorf("state: %+v", st)
 	}
 	if _, ok := status.ControllerState(o.ConfigurationStates, nil, errors.New("no list of pools"), later); ok {
@@ -487,7 +531,7 @@ func TestTerminating(t *testing.T) {
 		s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "203.0.113.1"}} // of no pool
 	}))
 	o.L2Advertisements[0].DeletionTimestamp = &gone
-	o = apply(t, o, round(o, opt))
+	o = apply(t, o, reconcile(o, opt))
 	if c := o.L2Advertisements[0].Status.Conditions; len(c) > 0 {
 		t.Errorf("an L2Advertisement that is being deleted has new conditions: %v", c)
 	}
@@ -501,10 +545,14 @@ func TestRelease(t *testing.T) {
 	svc := service("a", func(s *corev1.Service) {
 		s.Spec.Type = corev1.ServiceTypeClusterIP
 		s.Annotations = map[string]string{"mine": "1", api.AnnotationAllocatedFromPool: "main"}
-		s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated}, {Type: "other"}, {Type: api.ConditionAnnounced}, {Type: api.ConditionState}}
+		s.Status.Conditions = []metav1.Condition{
+			{Type: api.ConditionAllocated}, {Type: "other"}, {Type: api.ConditionAnnounced}, {Type: api.ConditionState},
+		}
 	})
 	release := func(s *corev1.Service) []status.Write {
-		all := status.Controller(snapshot.Objects{Services: []*corev1.Service{s}}, ipam.Result{}, nil, status.ControllerOptions{})
+		all := status.Controller(snapshot.Objects{
+			Services: []*corev1.Service{s},
+		}, ipam.Result{}, nil, status.ControllerOptions{})
 		return all[:len(all)-1] // the last one is about the controller itself
 	}
 	writes := release(svc)
@@ -524,13 +572,17 @@ func TestRelease(t *testing.T) {
 }
 
 // What is taken away does not wait until older Services have got theirs.
-func TestTakesFirst(t *testing.T) {
+func TestRevokesFirst(t *testing.T) {
 	t.Parallel()
 	old := service("old", func(s *corev1.Service) { s.CreationTimestamp = metav1.NewTime(time.Unix(1, 0)) })
 	young := service("young", having("203.0.113.1")) // of no pool
 	young.CreationTimestamp = metav1.NewTime(time.Unix(2, 0))
-	writes := round(cluster(old, young), opt)
-	if len(writes) < 2 || writes[0].Object != snapshot.Object(young) || !writes[0].Fallback.Revokes || writes[1].Object != snapshot.Object(old) {
+	writes := reconcile(cluster(old, young), opt)
+	if len(writes) < 2 {
+		t.Fatalf("%d writes, want at least two", len(writes))
+	}
+	if writes[0].Object != snapshot.Object(young) || !writes[0].Fallback.Revokes ||
+		writes[1].Object != snapshot.Object(old) {
 		t.Errorf("%d writes, the first to %s", len(writes), writes[0].Object.GetName())
 	}
 }

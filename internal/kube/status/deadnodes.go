@@ -14,15 +14,24 @@ import (
 	"github.com/heraldlb/herald/internal/core/reason"
 )
 
-// PodReady returns the patch that marks a Pod not ready, because its node is dead, or ready again. It fails if this is
-// another Pod by now, or if somebody has changed it since it had the version. Without a version, any will do.
+// PodReady returns the strategic merge patch that marks a Pod as not ready because its node is dead, or as ready
+// again. The API server rejects it if the Pod has another UID, or, unless version is empty, another resource version.
 func PodReady(pod deadnode.Pod, version string, ready bool, node model.NodeName, now time.Time) []byte {
-	// Others stay. A reason and message of nil are removed.
-	cond := map[string]any{
-		"type": corev1.PodReady, "status": corev1.ConditionTrue, "reason": nil, "message": nil, "lastTransitionTime": metav1.NewTime(now),
+	// The other conditions stay. A nil reason or message is removed.
+	condition := map[string]any{
+		"type":               corev1.PodReady,
+		"status":             corev1.ConditionTrue,
+		"reason":             nil,
+		"message":            nil,
+		"lastTransitionTime": metav1.NewTime(now),
 	}
 	if !ready {
-		cond["status"], cond["reason"], cond["message"] = corev1.ConditionFalse, reason.NodeDead, fmt.Sprintf("Herald: node %s is dead", node)
+		condition["status"] = corev1.ConditionFalse
+		condition["reason"] = reason.NodeDead
+		condition["message"] = fmt.Sprintf("Herald: node %s is dead", node)
 	}
-	return encode(patch{Metadata: patchMeta{UID: pod.UID, ResourceVersion: version}, Status: map[string]any{"conditions": []any{cond}}})
+	return encode(patch{
+		Metadata: patchMeta{UID: pod.UID, ResourceVersion: version},
+		Status:   map[string]any{"conditions": []any{condition}},
+	})
 }

@@ -15,9 +15,12 @@ import (
 func TestEventOfReason(t *testing.T) {
 	t.Parallel()
 	want := map[reason.Code]string{
-		reason.AddressAssigned: "", reason.AddressKept: "", reason.AddressReleasing: "", reason.ServiceDeleting: "", reason.OtherLoadBalancer: "",
-		reason.InvalidRequest: "LoadBalancerFailed", reason.FamilyMismatch: "LoadBalancerFailed", reason.HeadlessService: "LoadBalancerFailed",
-		reason.SecondFamilyMissing: "AdditionalAssignFailed", reason.LeasePending: "", reason.LeaseNotRenewed: "LeaseNotRenewed",
+		reason.AddressAssigned: "", reason.AddressKept: "", reason.AddressReleasing: "", reason.ServiceDeleting: "",
+		reason.OtherLoadBalancer: "",
+		reason.InvalidRequest:    "LoadBalancerFailed", reason.FamilyMismatch: "LoadBalancerFailed",
+		reason.HeadlessService:     "LoadBalancerFailed",
+		reason.SecondFamilyMissing: "AdditionalAssignFailed", reason.LeasePending: "",
+		reason.LeaseNotRenewed: "LeaseNotRenewed",
 	}
 	for _, info := range reason.All() {
 		if info.Subject != reason.Allocated {
@@ -28,7 +31,9 @@ func TestEventOfReason(t *testing.T) {
 			event = "AllocationFailed"
 		}
 		got := ""
-		for _, e := range serviceEvents(&corev1.Service{}, &ipam.Decision{Reason: reason.Reason{Code: info.Code}}, true) {
+		for _, e := range serviceEvents(&corev1.Service{}, &ipam.Decision{
+			Reason: reason.Reason{Code: info.Code},
+		}, true) {
 			got += e.Reason
 		}
 		if got != event {

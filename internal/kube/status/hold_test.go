@@ -19,7 +19,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// having gives a Service addresses of the pool "main".
+// having gives a Service IPs of the pool "main".
 func having(addrs ...string) func(*corev1.Service) {
 	return func(s *corev1.Service) {
 		s.Annotations = map[string]string{api.AnnotationAllocatedFromPool: "main"}
@@ -45,7 +45,7 @@ func dual(policy corev1.IPFamilyPolicy) func(*corev1.Service) {
 	}
 }
 
-// allocation is what the Services say after the writes: addresses, pools, reason.
+// allocation is what the Services say after the writes: IPs, pools, reason.
 func allocation(o snapshot.Objects) []string {
 	var out []string
 	for _, s := range o.Services {
@@ -77,11 +77,14 @@ func TestHold(t *testing.T) {
 		name         string
 		in           []*corev1.Service
 		open         []status.InFlight
-		first, later []string // after the first round, and after the second
+		first, later []string // after the first reconcile, and after the second
 	}{
 		{
 			name: "two Services swap",
-			in:   []*corev1.Service{service("a", having("192.0.2.1"), asking("192.0.2.2")), service("b", having("192.0.2.2"), asking("192.0.2.1"))},
+			in: []*corev1.Service{
+				service("a", having("192.0.2.1"), asking("192.0.2.2")),
+				service("b", having("192.0.2.2"), asking("192.0.2.1")),
+			},
 			first: []string{
 				"a [] main",
 				"b [] main",
@@ -93,30 +96,39 @@ func TestHold(t *testing.T) {
 		},
 		{
 			name: "PreferDualStack: the other family does not wait",
-			in:   []*corev1.Service{service("a", having("192.0.2.0"), asking("192.0.2.3")), service("b", dual(corev1.IPFamilyPolicyPreferDualStack))},
+			in: []*corev1.Service{
+				service("a", having("192.0.2.0"), asking("192.0.2.3")),
+				service("b", dual(corev1.IPFamilyPolicyPreferDualStack)),
+			},
 			first: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
-				`b [2001:db8::] main False AddressReleasing: 192.0.2.0 is being taken from Service shop/a, and follows; has 2001:db8::`,
+				`b [2001:db8::] main False AddressReleasing: 192.0.2.0 is being taken from Service shop/a, ` +
+					`and follows; has 2001:db8::`,
 			},
 			later: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
-				`b [192.0.2.0 2001:db8::] main True AddressAssigned: 192.0.2.0 from pool "main" and 2001:db8:: from pool "main"`,
+				`b [192.0.2.0 2001:db8::] main True AddressAssigned: 192.0.2.0 from pool "main" and 2001:db8:: ` +
+					`from pool "main"`,
 			},
 		},
 		{
 			name: "RequireDualStack: both or nothing",
-			in:   []*corev1.Service{service("a", having("192.0.2.0"), asking("192.0.2.3")), service("b", dual(corev1.IPFamilyPolicyRequireDualStack))},
+			in: []*corev1.Service{
+				service("a", having("192.0.2.0"), asking("192.0.2.3")),
+				service("b", dual(corev1.IPFamilyPolicyRequireDualStack)),
+			},
 			first: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
 				`b []  False AddressReleasing: 192.0.2.0 is being taken from Service shop/a, and follows`,
 			},
 			later: []string{
 				`a [192.0.2.3] main True AddressAssigned: 192.0.2.3 from pool "main"`,
-				`b [192.0.2.0 2001:db8::] main True AddressAssigned: 192.0.2.0 from pool "main" and 2001:db8:: from pool "main"`,
+				`b [192.0.2.0 2001:db8::] main True AddressAssigned: 192.0.2.0 from pool "main" and 2001:db8:: ` +
+					`from pool "main"`,
 			},
 		},
 		{
-			name: "a request under way may give it to another Service",
+			name: "a request in flight may give it to another Service",
 			in:   []*corev1.Service{service("a", asking("192.0.2.3")), service("b")},
 			open: open("a", "5", "192.0.2.0"),
 			first: []string{
@@ -138,14 +150,17 @@ func TestHold(t *testing.T) {
 			},
 		},
 		{
-			name:  "a request to a Service that is not seen",
-			in:    []*corev1.Service{service("b")},
-			open:  open("a", "4", "192.0.2.0"),
-			first: []string{`b []  False AddressReleasing: 192.0.2.0 is being taken from a Service that cannot be read now, and follows`},
+			name: "a request to a Service that is not seen",
+			in:   []*corev1.Service{service("b")},
+			open: open("a", "4", "192.0.2.0"),
+			first: []string{
+				`b []  False AddressReleasing: 192.0.2.0 is being taken from a Service that cannot be read now, ` +
+					`and follows`,
+			},
 			later: []string{`b [192.0.2.0] main True AddressAssigned: 192.0.2.0 from pool "main"`},
 		},
 		{
-			name: "its own request under way does not hold a Service up",
+			name: "its own request in flight does not hold a Service up",
 			in:   []*corev1.Service{service("a")},
 			open: open("a", "5", "192.0.2.0"),
 			first: []string{
@@ -159,48 +174,56 @@ func TestHold(t *testing.T) {
 			first := opt
 			first.InFlight = tt.open
 			o := cluster(tt.in...)
-			writes := round(o, first)
-			for _, w := range writes {
-				for _, e := range w.Events {
-					if e.Reason == api.EventAllocationFailed {
-						t.Errorf("event %v: nothing has failed", e)
-					}
-				}
-			}
+			writes := reconcile(o, first)
+			checkNoAllocationFailed(t, writes)
 			o = apply(t, o, writes)
 			if diff := cmp.Diff(tt.first, allocation(o)); diff != "" {
-				t.Errorf("first round (-want +got):\n%s", diff)
+				t.Errorf("first reconcile (-want +got):\n%s", diff)
 			}
 			if tt.later == nil {
 				tt.later = tt.first
 			}
-			o = apply(t, o, round(o, later))
+			o = apply(t, o, reconcile(o, later))
 			if diff := cmp.Diff(tt.later, allocation(o)); diff != "" {
-				t.Errorf("second round (-want +got):\n%s", diff)
+				t.Errorf("second reconcile (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-// A Service that needs no write gets one if another write to it is under way:
+// A Service that needs no write gets one if another write to it is in flight:
 // a new version keeps that one out.
-func TestUnderwayForcesAWrite(t *testing.T) {
+func TestInFlightForcesAWrite(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a"))
-	o = apply(t, o, round(o, opt))
+	o = apply(t, o, reconcile(o, opt))
 	before := slices.Clone(o.Services[0].Status.Conditions)
-	if w := round(o, opt); len(w) > 0 {
-		t.Fatalf("not settled: %s", w[0].Patch)
+	if w := reconcile(o, opt); len(w) > 0 {
+		t.Fatalf("not converged: %s", w[0].Patch)
 	}
 	force := opt
 	force.InFlight = []status.InFlight{{UID: o.Services[0].UID, Version: o.Services[0].ResourceVersion}}
-	writes := round(o, force)
-	if len(writes) != 1 || writes[0].ChangesIPs || len(writes[0].Events) > 0 || !strings.Contains(string(writes[0].Patch), `"resourceVersion":"5"`) {
+	writes := reconcile(o, force)
+	if len(writes) != 1 || !strings.Contains(string(writes[0].Patch), `"resourceVersion":"5"`) {
 		t.Fatalf("writes %v, want one to the Service", writes)
+	}
+	if writes[0].ChangesIPs || len(writes[0].Events) > 0 {
+		t.Fatalf("the write %+v does more than change the version", writes[0])
 	}
 	o = apply(t, o, writes)
 	before[0].LastTransitionTime = metav1.NewTime(before[0].LastTransitionTime.Add(time.Second))
 	if diff := cmp.Diff(before, o.Services[0].Status.Conditions); diff != "" {
 		t.Errorf("conditions (-want +got):\n%s", diff)
+	}
+}
+
+func checkNoAllocationFailed(t *testing.T, writes []status.Write) {
+	t.Helper()
+	for _, w := range writes {
+		for _, e := range w.Events {
+			if e.Reason == api.EventAllocationFailed {
+				t.Errorf("event %v: nothing has failed", e)
+			}
+		}
 	}
 }

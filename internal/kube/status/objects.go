@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -22,48 +21,78 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// ControllerOptions are the circumstances of a Diff.
+// ControllerOptions are the inputs of Controller that are neither objects nor part of the plan.
 type ControllerOptions struct {
 	// Namespace is Herald's own.
 	Namespace string
-	// Now is the time that new conditions carry.
+	// Now is the transition time of new conditions.
 	Now time.Time
-	// InFlight are writes to Services whose outcome is not known.
+	// InFlight are the writes to Services whose outcome is unknown.
 	InFlight []InFlight
-	// Pools have the prefixes and leases that the status of each pool should show (dynamic.Next).
+	// Pools have the IPv6 prefixes and DHCP leases that the status of each pool should show (see dynamic.Next).
 	Pools []model.Pool
 }
 
-// Controller returns what the controller has to write so that the cluster
-// shows the plan and the problems: Services first, then reservations, then
-// configuration objects, then its ConfigurationState.
+// Controller returns the writes that make the cluster show the plan and the problems: Services first, then
+// IPReservations, then configuration objects, then the controller's ConfigurationState.
 func Controller(o snapshot.Objects, plan ipam.Result, problems []snapshot.Problem, opt ControllerOptions) []Write {
 	out := serviceWrites(o, plan.Services, opt)
-	for _, s := range o.Services {
-		if w, ok := release(s); ok {
+	for _, svc := range o.Services {
+		if w, needed := release(svc); needed {
 			out = append(out, w)
 		}
 	}
-	out = append(out, reservations(o.Reservations, plan.Reservations, opt.Now)...)
-	out = append(out, configuration(o, plan.Pools, problems, opt)...)
-	if w, ok := ControllerState(o.ConfigurationStates, problems, nil, opt); ok {
+	out = append(out, reservationWrites(o.Reservations, plan.Reservations, opt.Now)...)
+	out = append(out, configurationWrites(o, plan.Pools, problems, opt)...)
+	if w, needed := ControllerState(o.ConfigurationStates, problems, nil, opt); needed {
 		out = append(out, w)
 	}
 	return out
 }
 
-// object is a configuration object with its conditions.
-type object struct {
+// configObject is a configuration object of any kind, with its current conditions.
+type configObject struct {
 	snapshot.Object
 	kind       string
 	conditions []metav1.Condition
 }
 
-func configuration(o snapshot.Objects, usage []ipam.Usage, problems []snapshot.Problem, opt ControllerOptions) []Write {
-	byObject := map[[2]string][]snapshot.Problem{}
+// configObjects lists the configuration objects of all kinds.
+func configObjects(o snapshot.Objects) []configObject {
+	var out []configObject
+	add := func(obj snapshot.Object, kind string, conditions []metav1.Condition) {
+		out = append(out, configObject{Object: obj, kind: kind, conditions: conditions})
+	}
+	for _, x := range o.Pools {
+		add(x, snapshot.KindPool, x.Status.Conditions)
+	}
+	for _, x := range o.L2Advertisements {
+		add(x, snapshot.KindL2Advertisement, x.Status.Conditions)
+	}
+	for _, x := range o.BGPAdvertisements {
+		add(x, snapshot.KindBGPAdvertisement, x.Status.Conditions)
+	}
+	for _, x := range o.Peers {
+		add(x, snapshot.KindPeer, x.Status.Conditions)
+	}
+	for _, x := range o.BFDProfiles {
+		add(x, snapshot.KindBFDProfile, x.Status.Conditions)
+	}
+	for _, x := range o.Communities {
+		add(x, snapshot.KindCommunity, x.Status.Conditions)
+	}
+	return out
+}
+
+// configurationWrites returns the writes for the status of the configuration objects in Herald's namespace.
+func configurationWrites(
+	o snapshot.Objects, usage []ipam.Usage, problems []snapshot.Problem, opt ControllerOptions,
+) []Write {
+	type objectID struct{ kind, name string }
+	byObject := map[objectID][]snapshot.Problem{}
 	for _, p := range problems {
-		key := [2]string{p.Kind, p.Name}
-		byObject[key] = append(byObject[key], p)
+		id := objectID{kind: p.Kind, name: p.Name}
+		byObject[id] = append(byObject[id], p)
 	}
 	byPool := make(map[string]ipam.Usage, len(usage))
 	for _, u := range usage {
@@ -74,62 +103,61 @@ func configuration(o snapshot.Objects, usage []ipam.Usage, problems []snapshot.P
 		if obj.GetNamespace() != opt.Namespace || obj.GetDeletionTimestamp() != nil {
 			continue
 		}
-		var use ipam.Usage
-		pool, isPool := obj.Object.(*v1beta1.IPAddressPool)
-		if isPool {
-			use = byPool[pool.Name]
+		own := byObject[objectID{kind: obj.kind, name: obj.GetName()}]
+		var w Write
+		var needed bool
+		if pool, isPool := obj.Object.(*v1beta1.IPAddressPool); isPool {
+			w, needed = poolWrite(pool, own, byPool[pool.Name], opt)
+		} else {
+			w, needed = validityWrite(obj, own, opt.Now)
 		}
-		conditions := slices.Clone(obj.conditions)
-		differs := setReason(&conditions, api.ConditionValid, validity(obj, byObject[[2]string{obj.kind, obj.GetName()}], use.Occupied), obj, opt.Now)
-		var have, want any = v1beta1.ConfigurationStatus{Conditions: obj.conditions}, v1beta1.ConfigurationStatus{Conditions: conditions}
-		if isPool {
-			next := pool.Status
-			if i := slices.IndexFunc(opt.Pools, func(p model.Pool) bool { return p.Name == pool.Name }); i >= 0 {
-				next = withSources(next, &opt.Pools[i])
-			}
-			differs = differs || len(mergePatch(jsonFields(pool.Status), jsonFields(next))) > 0 // Services wait for it
-			have, want = pool.Status, poolStatus(next, use, conditions)
-		}
-		if w, ok := statusPatch(obj.Object, have, want); ok {
-			w.Minor, w.Events = !differs, invalid(obj.conditions, conditions)
+		if needed {
 			out = append(out, w)
 		}
 	}
 	return out
 }
 
-// configObjects lists the objects of all kinds.
-func configObjects(o snapshot.Objects) []object {
-	var out []object
-	for _, x := range o.Pools {
-		out = append(out, object{x, snapshot.KindPool, x.Status.Conditions})
-	}
-	for _, x := range o.L2Advertisements {
-		out = append(out, object{x, snapshot.KindL2Advertisement, x.Status.Conditions})
-	}
-	for _, x := range o.BGPAdvertisements {
-		out = append(out, object{x, snapshot.KindBGPAdvertisement, x.Status.Conditions})
-	}
-	for _, x := range o.Peers {
-		out = append(out, object{x, snapshot.KindPeer, x.Status.Conditions})
-	}
-	for _, x := range o.BFDProfiles {
-		out = append(out, object{x, snapshot.KindBFDProfile, x.Status.Conditions})
-	}
-	for _, x := range o.Communities {
-		out = append(out, object{x, snapshot.KindCommunity, x.Status.Conditions})
-	}
-	return out
+// validityWrite returns the write for an object whose status has only conditions, and whether it is needed.
+func validityWrite(obj configObject, problems []snapshot.Problem, now time.Time) (Write, bool) {
+	current := v1beta1.ConfigurationStatus{Conditions: obj.conditions}
+	desired := v1beta1.ConfigurationStatus{Conditions: slices.Clone(obj.conditions)}
+	setReason(&desired.Conditions, api.ConditionValid, validity(problems, ineffectiveFields(obj.Object)), obj, now)
+	w, needed := statusPatch(obj.Object, current, desired)
+	w.Events = invalidEvents(current.Conditions, desired.Conditions)
+	return w, needed
 }
 
-// remarks says which fields of a valid object have no effect. Each sentence
-// begins with a space.
-func remarks(obj snapshot.Object) string {
+// poolWrite returns the write for the status of a pool, and whether it is needed.
+func poolWrite(
+	pool *v1beta1.IPAddressPool, problems []snapshot.Problem, usage ipam.Usage, opt ControllerOptions,
+) (Write, bool) {
+	desired := pool.Status
+	if i := slices.IndexFunc(opt.Pools, func(p model.Pool) bool { return p.Name == pool.Name }); i >= 0 {
+		desired = withSources(desired, &opt.Pools[i])
+	}
+	sourcesChanged := len(mergePatch(jsonFields(pool.Status), jsonFields(desired))) > 0
+
+	desired.Conditions = slices.Clone(pool.Status.Conditions)
+	why := validity(problems, occupiedRemark(usage.Occupied))
+	validityChanged := setReason(&desired.Conditions, api.ConditionValid, why, pool, opt.Now)
+	setCounters(&desired, usage)
+
+	w, needed := statusPatch(pool, pool.Status, desired)
+	w.Minor = !validityChanged && !sourcesChanged // Services wait for new prefixes and leases
+	w.Events = invalidEvents(pool.Status.Conditions, desired.Conditions)
+	return w, needed
+}
+
+// ineffectiveFields says which fields of a valid object have no effect. The result is empty or begins with a space.
+func ineffectiveFields(obj snapshot.Object) string {
 	switch x := obj.(type) {
 	case *v1beta1.BFDProfile:
 		if x.Spec.EchoMode != nil && *x.Spec.EchoMode {
-			return " echoMode has no effect: routers are asked to send no echo packets, because the node's own forwarding would have to return them, " +
-				"where a firewall rule or a sysctl would take the session down; intervals and detectMultiplier do the job."
+			return " echoMode has no effect: routers are asked to send no echo packets, " +
+				"because the node's own forwarding would have to return them, " +
+				"where a firewall rule or a sysctl would take the session down; " +
+				"intervals and detectMultiplier do the job."
 		}
 	case *v1beta2.BGPPeer:
 		if x.Spec.DisableMP {
@@ -139,52 +167,51 @@ func remarks(obj snapshot.Object) string {
 	return ""
 }
 
-// leftOut says which addresses a pool does not give out, because others than Services use
-// them.
-func leftOut(list []model.Occupied) string {
-	const most = 10
-	if len(list) == 0 {
+// occupiedRemark says which IPs a pool does not allocate, because something other than a Service uses them. The result
+// is empty or begins with a space.
+func occupiedRemark(occupied []model.Occupied) string {
+	const maxListed = 10
+	if len(occupied) == 0 {
 		return ""
 	}
 	var parts []string
-	for i, o := range list {
-		if i == most {
-			parts = append(parts, fmt.Sprintf("%d more", len(list)-most))
-			break
-		}
+	for _, o := range occupied[:min(len(occupied), maxListed)] {
 		parts = append(parts, fmt.Sprintf("%s (%s)", o.Range, o.By))
+	}
+	if len(occupied) > maxListed {
+		parts = append(parts, fmt.Sprintf("%d more", len(occupied)-maxListed))
 	}
 	return " It does not give out these addresses, because others use them: " + strings.Join(parts, ", ") + "."
 }
 
-// validity is what the condition Valid of an object says; of one without problems, too.
-func validity(obj object, problems []snapshot.Problem, occupied []model.Occupied) reason.Reason {
-	if bad := wrong(problems); len(bad) > 0 {
-		return reason.Reason{Code: bad[0].Reason.Code, Text: sentences(bad)}
+// validity returns the reason of the condition Valid of an object. The remark is shown only if the object is valid.
+func validity(problems []snapshot.Problem, remark string) reason.Reason {
+	if errs := errorsOnly(problems); len(errs) > 0 {
+		return reason.Reason{Code: errs[0].Reason.Code, Text: joinProblems(errs)}
 	}
-	out := reason.Reason{Code: reason.ObjectValid, Text: "The object is in use." + remarks(obj.Object) + leftOut(occupied)}
+	out := reason.Reason{Code: reason.ObjectValid, Text: "The object is in use." + remark}
 	if len(problems) > 0 {
 		out.Code = problems[0].Reason.Code
-		out.Text += " " + sentences(problems)
+		out.Text += " " + joinProblems(problems)
 	}
 	return out
 }
 
-// invalid returns the event of an object that has become invalid, or is so for another reason than before.
-func invalid(before, now []metav1.Condition) []Event {
-	cond := meta.FindStatusCondition(now, api.ConditionValid)
-	if cond.Status == metav1.ConditionTrue || !conditionChanged(before, now, api.ConditionValid) {
+// invalidEvents returns the event for an object that has become invalid, or is invalid for a new reason.
+func invalidEvents(before, after []metav1.Condition) []Event {
+	valid := meta.FindStatusCondition(after, api.ConditionValid)
+	if valid.Status == metav1.ConditionTrue || !conditionChanged(before, after, api.ConditionValid) {
 		return nil
 	}
-	return []Event{{corev1.EventTypeWarning, api.EventInvalid, cond.Message}}
+	return []Event{warning(api.EventInvalid, valid.Message)}
 }
 
-// wrong leaves out what is only good to know.
-func wrong(problems []snapshot.Problem) []snapshot.Problem {
+// errorsOnly leaves out the problems that are only informational.
+func errorsOnly(problems []snapshot.Problem) []snapshot.Problem {
 	return slices.DeleteFunc(slices.Clone(problems), func(p snapshot.Problem) bool { return p.Reason.Good() })
 }
 
-func sentences(problems []snapshot.Problem) string {
+func joinProblems(problems []snapshot.Problem) string {
 	parts := make([]string, len(problems))
 	for i, p := range problems {
 		parts[i] = p.Reason.Text
@@ -192,24 +219,27 @@ func sentences(problems []snapshot.Problem) string {
 	return truncate(strings.Join(parts, "; "))
 }
 
-// PoolConflicts returns the write that lists the addresses of a pool that other machines use, and whether it is needed.
-func PoolConflicts(obj *v1beta1.IPAddressPool, list []v1beta1.AddressConflict) (Write, bool) {
-	want := obj.Status
-	want.Conflicts = list
-	return statusPatch(obj, obj.Status, want)
+// PoolConflicts returns the write that lists the IPs of a pool that other hosts use, and whether it is needed.
+func PoolConflicts(pool *v1beta1.IPAddressPool, conflicts []v1beta1.AddressConflict) (Write, bool) {
+	desired := pool.Status
+	desired.Conflicts = conflicts
+	return statusPatch(pool, pool.Status, desired)
 }
 
-func poolStatus(status v1beta1.IPAddressPoolStatus, use ipam.Usage, conditions []metav1.Condition) v1beta1.IPAddressPoolStatus {
-	status.AssignedIPv4, status.AssignedIPv6 = use.IPv4.Assigned, use.IPv6.Assigned
-	status.AvailableIPv4, status.AvailableIPv6 = use.IPv4.Available, use.IPv6.Available
-	status.ReservedIPv4, status.ReservedIPv6 = use.IPv4.Reserved, use.IPv6.Reserved
-	status.UsedIPv4, status.UsedIPv6 = used(use.IPv4), used(use.IPv6)
-	status.Conditions = conditions
-	return status
+// setCounters puts the numbers of assigned, available and reserved IPs into the status of a pool.
+func setCounters(status *v1beta1.IPAddressPoolStatus, usage ipam.Usage) {
+	status.AssignedIPv4 = usage.IPv4.Assigned
+	status.AssignedIPv6 = usage.IPv6.Assigned
+	status.AvailableIPv4 = usage.IPv4.Available
+	status.AvailableIPv6 = usage.IPv6.Available
+	status.ReservedIPv4 = usage.IPv4.Reserved
+	status.ReservedIPv6 = usage.IPv6.Reserved
+	status.UsedIPv4 = usedColumn(usage.IPv4)
+	status.UsedIPv6 = usedColumn(usage.IPv6)
 }
 
-// used is "used/total" for people; empty for a family that the pool has not.
-func used(c ipam.Count) string {
+// usedColumn returns "assigned/total" for kubectl get. It is empty for a family of which the pool has no IPs.
+func usedColumn(c ipam.Count) string {
 	switch c.Total {
 	case 0:
 		return ""
@@ -219,56 +249,70 @@ func used(c ipam.Count) string {
 	return fmt.Sprintf("%d/%d", c.Assigned, c.Total)
 }
 
-// ControllerState returns the write for the ConfigurationState of the
-// controller. A non-nil unknown says why the configuration could not be read.
-// As in MetalLB, it is about what the controller uses: the pools.
-func ControllerState(have []*v1beta1.ConfigurationState, problems []snapshot.Problem, unknown error, opt ControllerOptions) (Write, bool) {
-	pools := slices.DeleteFunc(slices.Clone(problems), func(p snapshot.Problem) bool { return p.Kind != snapshot.KindPool })
-	fresh := &v1beta1.ConfigurationState{ObjectMeta: metav1.ObjectMeta{
-		Namespace: opt.Namespace, Name: api.ComponentController, Labels: map[string]string{api.LabelComponentType: api.ComponentController},
-	}}
-	obj := existing(have, fresh)
-	return state(obj, obj == fresh, judge(api.ConditionPoolReconcilerValid, pools, unknown), opt.Now)
+// ControllerState returns the write for the ConfigurationState of the controller, and whether it is needed. readErr is
+// why the configuration could not be read, or nil. As in MetalLB, only the problems of pools count, because the
+// controller uses nothing else.
+func ControllerState(
+	current []*v1beta1.ConfigurationState, problems []snapshot.Problem, readErr error, opt ControllerOptions,
+) (Write, bool) {
+	ofPools := slices.DeleteFunc(slices.Clone(problems), func(p snapshot.Problem) bool {
+		return p.Kind != snapshot.KindPool
+	})
+	obj, exists := findState(current, metav1.ObjectMeta{
+		Namespace: opt.Namespace,
+		Name:      api.ComponentController,
+		Labels:    map[string]string{api.LabelComponentType: api.ComponentController},
+	})
+	return stateWrite(obj, exists, summarize(api.ConditionPoolReconcilerValid, ofPools, readErr), opt.Now)
 }
 
-// existing returns the object with the name of fresh, or fresh itself if there is none.
-func existing(have []*v1beta1.ConfigurationState, fresh *v1beta1.ConfigurationState) *v1beta1.ConfigurationState {
-	for _, obj := range have {
-		if obj.Namespace == fresh.Namespace && obj.Name == fresh.Name {
-			return obj
+// findState returns the ConfigurationState with the namespace and name of desired, and true. If there is none, it
+// returns a new object with that metadata, and false.
+func findState(current []*v1beta1.ConfigurationState, desired metav1.ObjectMeta) (*v1beta1.ConfigurationState, bool) {
+	for _, obj := range current {
+		if obj.Namespace == desired.Namespace && obj.Name == desired.Name {
+			return obj, true
 		}
 	}
-	return fresh
+	return &v1beta1.ConfigurationState{ObjectMeta: desired}, false
 }
 
-// judge says whether the configuration as a whole can be used, also in a condition of the given type.
-func judge(kind string, problems []snapshot.Problem, unknown error) v1beta1.ConfigurationStateStatus {
+// summarize returns a status that says whether the configuration as a whole is valid. It has one condition, of the
+// given type.
+func summarize(kind string, problems []snapshot.Problem, readErr error) v1beta1.ConfigurationStateStatus {
 	out := v1beta1.ConfigurationStateStatus{Result: v1beta1.ConfigurationValid}
-	cond := metav1.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: api.ReasonReconciled}
-	problems = wrong(problems)
+	condition := metav1.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: api.ReasonReconciled}
+	errs := errorsOnly(problems)
 	switch {
-	case unknown != nil:
-		out.Result, out.ErrorSummary = v1beta1.ConfigurationUnknown, truncate(unknown.Error())
-		cond.Status, cond.Reason = metav1.ConditionUnknown, api.ReasonUnknownError
-	case len(problems) > 0:
-		lines := make([]string, len(problems))
-		for i, p := range problems {
+	case readErr != nil:
+		out.Result = v1beta1.ConfigurationUnknown
+		out.ErrorSummary = truncate(readErr.Error())
+		condition.Status = metav1.ConditionUnknown
+		condition.Reason = api.ReasonUnknownError
+	case len(errs) > 0:
+		lines := make([]string, len(errs))
+		for i, p := range errs {
 			lines[i] = fmt.Sprintf("%s %s: %s", p.Kind, p.Name, p.Reason.Text)
 		}
-		out.Result, out.ErrorSummary = v1beta1.ConfigurationInvalid, truncate(strings.Join(lines, "\n"))
-		cond.Status, cond.Reason = metav1.ConditionFalse, api.ReasonConfigurationError
+		out.Result = v1beta1.ConfigurationInvalid
+		out.ErrorSummary = truncate(strings.Join(lines, "\n"))
+		condition.Status = metav1.ConditionFalse
+		condition.Reason = api.ReasonConfigurationError
 	}
-	cond.Message = out.ErrorSummary
-	out.Conditions = []metav1.Condition{cond}
+	condition.Message = out.ErrorSummary
+	out.Conditions = []metav1.Condition{condition}
 	return out
 }
 
-// state returns the write for a ConfigurationState. want has one condition, and others stay.
-func state(obj *v1beta1.ConfigurationState, create bool, want v1beta1.ConfigurationStateStatus, now time.Time) (Write, bool) {
-	cond := want.Conditions[0]
-	want.Conditions = slices.Clone(obj.Status.Conditions)
-	setCondition(&want.Conditions, cond, now)
-	w, ok := statusPatch(obj, obj.Status, want)
-	w.Create = create
-	return w, ok
+// stateWrite returns the write for a ConfigurationState, and whether it is needed. desired must have one condition.
+// Conditions of other types stay on the object.
+func stateWrite(
+	obj *v1beta1.ConfigurationState, exists bool, desired v1beta1.ConfigurationStateStatus, now time.Time,
+) (Write, bool) {
+	condition := desired.Conditions[0]
+	desired.Conditions = slices.Clone(obj.Status.Conditions)
+	setCondition(&desired.Conditions, condition, now)
+	w, needed := statusPatch(obj, obj.Status, desired)
+	w.Create = !exists
+	return w, needed
 }

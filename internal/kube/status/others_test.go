@@ -17,28 +17,29 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-func settled(t *testing.T, services ...*corev1.Service) snapshot.Objects {
+func converged(t *testing.T, services ...*corev1.Service) snapshot.Objects {
 	t.Helper()
 	o := cluster(services...)
-	return apply(t, o, round(o, opt))
+	return apply(t, o, reconcile(o, opt))
 }
 
-// kube-proxy makes no rules for an address with ipMode Proxy.
+// kube-proxy makes no rules for an IP with ipMode Proxy.
 func TestProxyModeGoes(t *testing.T) {
 	t.Parallel()
-	o := settled(t, service("a"))
+	o := converged(t, service("a"))
 	o.Services[0].Status.LoadBalancer.Ingress[0].IPMode = new(corev1.LoadBalancerIPModeProxy)
-	o = apply(t, o, round(o, opt))
-	if in := o.Services[0].Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "192.0.2.0" || *in[0].IPMode != corev1.LoadBalancerIPModeVIP {
+	o = apply(t, o, reconcile(o, opt))
+	if in := o.Services[0].Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "192.0.2.0" ||
+		*in[0].IPMode != corev1.LoadBalancerIPModeVIP {
 		t.Errorf("ingress: %+v", in)
 	}
 }
 
 func TestHostnameGoes(t *testing.T) {
 	t.Parallel()
-	o := settled(t, service("a"))
+	o := converged(t, service("a"))
 	o.Services[0].Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example.com"}}
-	o = apply(t, o, round(o, opt))
+	o = apply(t, o, reconcile(o, opt))
 	if in := o.Services[0].Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "192.0.2.0" {
 		t.Errorf("ingress: %+v", in)
 	}
@@ -46,41 +47,47 @@ func TestHostnameGoes(t *testing.T) {
 
 func TestNoGapBetweenPools(t *testing.T) {
 	t.Parallel()
-	o := settled(t, service("a"))
+	o := converged(t, service("a"))
 	other := o.Pools[0].DeepCopy()
-	other.Name, other.UID, other.Spec.Addresses = "other", "other", []string{"198.51.100.1/32"}
+	other.Name = "other"
+	other.UID = "other"
+	other.Spec.Addresses = []string{"198.51.100.1/32"}
 	o.Pools = append(o.Pools, other)
 	o.Services[0].Annotations[api.AnnotationAddressPool] = other.Name
-	if in := afterPatch(t, o.Services[0], round(o, opt)[0]).Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "198.51.100.1" {
+	if in := afterPatch(t, o.Services[0], reconcile(o, opt)[0]).Status.LoadBalancer.Ingress; len(in) != 1 ||
+		in[0].IP != "198.51.100.1" {
 		t.Errorf("ingress: %+v", in)
 	}
 }
 
-// A Service that gets another address never has none, unless that write fails.
+// A Service that gets another IP never has none, unless that write fails.
 func TestNoGapBetweenAddresses(t *testing.T) {
 	t.Parallel()
-	o := settled(t, service("a"))
+	o := converged(t, service("a"))
 	o.Services[0].Annotations[api.AnnotationLoadBalancerIPs] = "192.0.2.2"
-	w := round(o, opt)[0]
-	if in := afterPatch(t, o.Services[0], w).Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "192.0.2.2" || !w.ChangesIPs {
+	w := reconcile(o, opt)[0]
+	if in := afterPatch(t, o.Services[0], w).Status.LoadBalancer.Ingress; len(in) != 1 || in[0].IP != "192.0.2.2" ||
+		!w.ChangesIPs {
 		t.Errorf("ingress: %+v", in)
 	}
-	if w.Fallback == nil || !w.Fallback.Revokes || len(afterPatch(t, o.Services[0], *w.Fallback).Status.LoadBalancer.Ingress) > 0 {
-		t.Errorf("otherwise: %+v", w.Fallback)
+	if w.Fallback == nil || !w.Fallback.Revokes ||
+		len(afterPatch(t, o.Services[0], *w.Fallback).Status.LoadBalancer.Ingress) > 0 {
+		t.Errorf("fallback: %+v", w.Fallback)
 	}
 }
 
-// A restored Service gets the address that its annotation names, also if the pool is restored after it.
+// A restored Service gets the IP that its annotation names, also if the pool is restored after it.
 func TestRestored(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a", func(s *corev1.Service) {
-		s.CreationTimestamp, s.Annotations = metav1.NewTime(opt.Now), map[string]string{api.AnnotationAssignedAt: "192.0.2.2=2020-01-01T00:00:00Z"}
+		s.CreationTimestamp = metav1.NewTime(opt.Now)
+		s.Annotations = map[string]string{api.AnnotationAssignedAt: "192.0.2.2=2020-01-01T00:00:00Z"}
 	}))
 	pools := o.Pools
 	o.Pools = nil
-	o = apply(t, o, round(o, opt))
+	o = apply(t, o, reconcile(o, opt))
 	o.Pools = pools
-	o = apply(t, o, round(o, opt))
+	o = apply(t, o, reconcile(o, opt))
 	if got := snapshot.Assigned(o.Services[0]); len(got) != 1 || got[0].String() != "192.0.2.2" {
 		t.Errorf("addresses: %v", got)
 	}
@@ -88,21 +95,27 @@ func TestRestored(t *testing.T) {
 
 func TestExternalIPs(t *testing.T) {
 	t.Parallel()
-	o := settled(t, service("a", func(s *corev1.Service) { s.Spec.ExternalIPs = []string{"192.0.2.3"} }), service("b", func(s *corev1.Service) {
-		s.Spec.ExternalIPs, s.Spec.LoadBalancerIP = []string{"198.51.100.1"}, "192.0.2.2"
+	o := converged(t, service("a", func(s *corev1.Service) {
+		s.Spec.ExternalIPs = []string{"192.0.2.3"}
+	}), service("b", func(s *corev1.Service) {
+		s.Spec.ExternalIPs = []string{"198.51.100.1"}
+		s.Spec.LoadBalancerIP = "192.0.2.2"
 	}))
 	for i, want := range []bool{true, false} {
-		if c := meta.FindStatusCondition(o.Services[i].Status.Conditions, api.ConditionAllocated); strings.Contains(c.Message, "externalIPs is no request") != want {
+		if c := meta.FindStatusCondition(o.Services[i].Status.Conditions,
+			api.ConditionAllocated); strings.Contains(c.Message, "externalIPs is no request") != want {
 			t.Errorf("%s: %s", o.Services[i].Name, c.Message)
 		}
 	}
 }
 
-// Only writes that undo what another program did are marked so.
-func TestMends(t *testing.T) {
+// Only writes that undo what another controller did are marked so.
+func TestDrift(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*corev1.Service){
-		"":                func(s *corev1.Service) { s.Annotations = map[string]string{api.AnnotationLoadBalancerIPs: "192.0.2.2"} },
+		"": func(s *corev1.Service) {
+			s.Annotations = map[string]string{api.AnnotationLoadBalancerIPs: "192.0.2.2"}
+		},
 		"another program": func(s *corev1.Service) { s.Annotations = nil },
 		"another load":    func(s *corev1.Service) { s.Status.LoadBalancer.Ingress[0].IP = "203.0.113.1" },
 		"another load balancer writes into": func(s *corev1.Service) {
@@ -113,35 +126,43 @@ func TestMends(t *testing.T) {
 			s.Status.LoadBalancer.Ingress[0].IPMode = &proxy
 		},
 		"another program removes": func(s *corev1.Service) {
-			meta.FindStatusCondition(s.Status.Conditions, api.ConditionAllocated).Reason, s.Annotations = "LeaseNotRenewed", nil
+			meta.FindStatusCondition(s.Status.Conditions, api.ConditionAllocated).Reason = "LeaseNotRenewed"
+			s.Annotations = nil
 		},
 		"another program empties":     func(s *corev1.Service) { s.Status.LoadBalancer.Ingress = nil },
 		"another program empties its": func(s *corev1.Service) { s.Status.Conditions = nil },
 	} {
-		o := settled(t, service("a"))
+		o := converged(t, service("a"))
 		change(o.Services[0])
-		if got := round(o, opt)[0].Drift; !strings.HasPrefix(got, want) || want == "" && got != "" {
-			t.Errorf("mends %q, want %q", got, want)
+		if got := reconcile(o, opt)[0].Drift; !strings.HasPrefix(got, want) || (want == "" && got != "") {
+			t.Errorf("drift %q, want %q", got, want)
 		}
 	}
 }
 
-// An address that was announced stays the Service's, although its other address is not announced.
+// An IP that was announced stays the Service's, although its other IP is not announced.
 func TestHalfAnnounced(t *testing.T) {
 	t.Parallel()
-	svc := settled(t, service("a")).Services[0]
+	svc := converged(t, service("a")).Services[0]
 	half := announce.Outcome{Announcer: answeredByA, Reason: reason.New(reason.NoSession, "text")}
 	w, _ := writeOutcome(svc, half, time.Now())
-	if next := afterPatch(t, svc, w); !meta.IsStatusConditionFalse(next.Status.Conditions, api.ConditionAnnounced) || tentative(next) != nil {
+	if next := afterPatch(t, svc, w); !meta.IsStatusConditionFalse(next.Status.Conditions, api.ConditionAnnounced) ||
+		tentative(next) != nil {
 		t.Errorf("conditions: %+v", next.Status.Conditions)
 	}
 }
 
-// Herald does not know whether the address of another load balancer is announced.
+// Herald does not know whether the IP of another load balancer is announced.
 func TestNotAnnouncedForOthers(t *testing.T) {
 	t.Parallel()
-	svc := &corev1.Service{Status: corev1.ServiceStatus{Conditions: []metav1.Condition{{Type: api.ConditionAllocated, Reason: string(reason.OtherLoadBalancer)}}}}
-	if w, ok := writeOutcome(svc, announce.Outcome{Reason: reason.New(reason.NoAdvertisement, "text")}, time.Now()); ok {
+	svc := &corev1.Service{
+		Status: corev1.ServiceStatus{
+			Conditions: []metav1.Condition{{Type: api.ConditionAllocated, Reason: string(reason.OtherLoadBalancer)}},
+		},
+	}
+	if w, ok := writeOutcome(svc, announce.Outcome{
+		Reason: reason.New(reason.NoAdvertisement, "text"),
+	}, time.Now()); ok {
 		t.Errorf("writes %v", w)
 	}
 }

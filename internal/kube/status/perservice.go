@@ -15,58 +15,65 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// perService returns the writes that leave exactly the wanted objects of a kind of which a speaker has one for each
-// Service that it says something about. An object is never changed: one that is not right any more is replaced by
-// another. So the one request that creates it is all that it takes.
-func perService[T snapshot.Object](who Speaker, have, want []T, status func(T) any) []Write {
-	missing := make(map[model.ServiceKey]T, len(want))
-	for _, obj := range want {
-		missing[about(obj)] = obj
+// syncReports returns the writes that leave this node with exactly the desired reports of one kind. There is one
+// report for each Service, and statusOf returns its status. A report is never updated: an outdated one is deleted, and
+// a new one is created, which takes only one request.
+func syncReports[T snapshot.Object](speaker Speaker, current, desired []T, statusOf func(T) any) []Write {
+	missing := make(map[model.ServiceKey]T, len(desired))
+	for _, obj := range desired {
+		missing[reportedService(obj)] = obj
 	}
-	says := func(have, want T) bool { return equality.Semantic.DeepEqual(status(have), status(want)) }
+	sameStatus := func(a, b T) bool { return equality.Semantic.DeepEqual(statusOf(a), statusOf(b)) }
+	byName := func(a, b T) int { return strings.Compare(a.GetName(), b.GetName()) }
+
 	var out []Write
-	for _, obj := range slices.SortedFunc(slices.Values(have), func(a, b T) int { return strings.Compare(a.GetName(), b.GetName()) }) {
-		if obj.GetLabels()[api.LabelNode] != string(who.Node) {
-			continue // another node's: not ours to touch
+	for _, obj := range slices.SortedFunc(slices.Values(current), byName) {
+		if obj.GetLabels()[api.LabelNode] != string(speaker.Node) {
+			continue // the report of another node
 		}
-		if w, ok := missing[about(obj)]; ok && sameOwner(obj.GetOwnerReferences(), w.GetOwnerReferences()) && says(obj, w) {
-			delete(missing, about(obj))
+		key := reportedService(obj)
+		match, found := missing[key]
+		if found && sameOwner(obj.GetOwnerReferences(), match.GetOwnerReferences()) && sameStatus(obj, match) {
+			delete(missing, key)
 		} else {
 			out = append(out, Write{Object: obj, Delete: true})
 		}
 	}
-	for _, obj := range want {
-		if _, ok := missing[about(obj)]; ok {
+	for _, obj := range desired {
+		if _, isMissing := missing[reportedService(obj)]; isMissing {
 			out = append(out, Write{
-				Object: obj, Create: true, PatchType: types.MergePatchType, Patch: encode(map[string]any{"status": status(obj)}),
-				Complete: func(made snapshot.Object) bool { return says(made.(T), obj) },
+				Object:    obj,
+				Create:    true,
+				PatchType: types.MergePatchType,
+				Patch:     encode(map[string]any{"status": statusOf(obj)}),
+				Complete:  func(created snapshot.Object) bool { return sameStatus(created.(T), obj) },
 			})
 		}
 	}
 	return out
 }
 
-// about returns the Service that an object is about.
-func about(obj snapshot.Object) model.ServiceKey {
-	set := obj.GetLabels()
-	return model.ServiceKey{Namespace: set[api.LabelServiceNamespace], Name: set[api.LabelServiceName]}
+// reportedService returns the Service that a report is about.
+func reportedService(report snapshot.Object) model.ServiceKey {
+	labels := report.GetLabels()
+	return model.ServiceKey{Namespace: labels[api.LabelServiceNamespace], Name: labels[api.LabelServiceName]}
 }
 
-// metaOf is the metadata of a new object about a Service.
-func (who Speaker) metaOf(generateName, namespace, name string) metav1.ObjectMeta {
+// reportMeta returns the metadata of a new report about the Service with the given namespace and name.
+func (s Speaker) reportMeta(generateName, namespace, name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		GenerateName: generateName,
-		Namespace:    who.Namespace,
+		Namespace:    s.Namespace,
 		Labels: map[string]string{
-			api.LabelNode:             string(who.Node),
+			api.LabelNode:             string(s.Node),
 			api.LabelServiceName:      name,
 			api.LabelServiceNamespace: namespace,
 		},
-		OwnerReferences: who.Set,
+		OwnerReferences: s.Set,
 	}
 }
 
-// sameOwner compares by UID: a Pod of the same name may be another one.
+// sameOwner compares owner references by UID, because a Pod of the same name may be another one.
 func sameOwner(a, b []metav1.OwnerReference) bool {
 	return slices.EqualFunc(a, b, func(x, y metav1.OwnerReference) bool { return x.UID == y.UID })
 }

@@ -15,10 +15,9 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// reservations returns the writes that make reservations show what they hold.
-// A number of addresses stays the same addresses because they are recorded
-// there.
-func reservations(objs []*v1alpha1.IPReservation, plan []ipam.Holding, now time.Time) []Write {
+// reservationWrites returns the writes that make IPReservations show which IPs they hold. The allocator reads that
+// back, so that a reservation of a number of IPs keeps the same ones.
+func reservationWrites(objs []*v1alpha1.IPReservation, plan []ipam.Holding, now time.Time) []Write {
 	byKey := make(map[model.ReservationKey]*v1alpha1.IPReservation, len(objs))
 	for _, o := range objs {
 		byKey[model.ReservationKey{Namespace: o.Namespace, Name: o.Name}] = o
@@ -29,30 +28,30 @@ func reservations(objs []*v1alpha1.IPReservation, plan []ipam.Holding, now time.
 		if obj == nil || obj.DeletionTimestamp != nil {
 			continue
 		}
-		if w, ok := reservation(obj, &plan[i], now); ok {
+		if w, needed := reservationWrite(obj, &plan[i], now); needed {
 			out = append(out, w)
 		}
 	}
 	return out
 }
 
-func reservation(obj *v1alpha1.IPReservation, h *ipam.Holding, now time.Time) (Write, bool) {
-	have, want := obj.Status, v1alpha1.IPReservationStatus{
+func reservationWrite(obj *v1alpha1.IPReservation, h *ipam.Holding, now time.Time) (Write, bool) {
+	desired := v1alpha1.IPReservationStatus{
 		Held:        fmt.Sprintf("%d/%d", len(h.Addresses), h.Desired),
 		AddressList: addressList(h.Addresses),
 	}
 	for i := range h.Addresses {
 		a := reservedAddress(&h.Addresses[i])
 		if a.State == v1alpha1.ReservedInUse {
-			want.InUse++
+			desired.InUse++
 		}
-		want.Addresses = append(want.Addresses, a)
+		desired.Addresses = append(desired.Addresses, a)
 	}
-	want.Conditions = slices.Clone(have.Conditions)
-	setReason(&want.Conditions, api.ConditionValid, h.Reason, obj, now)
-	w, ok := statusPatch(obj, have, want)
-	w.Events = invalid(have.Conditions, want.Conditions)
-	return w, ok
+	desired.Conditions = slices.Clone(obj.Status.Conditions)
+	setReason(&desired.Conditions, api.ConditionValid, h.Reason, obj, now)
+	w, needed := statusPatch(obj, obj.Status, desired)
+	w.Events = invalidEvents(obj.Status.Conditions, desired.Conditions)
+	return w, needed
 }
 
 func reservedAddress(h *ipam.Held) v1alpha1.ReservedAddress {
@@ -68,15 +67,15 @@ func reservedAddress(h *ipam.Held) v1alpha1.ReservedAddress {
 	return out
 }
 
-// addressList is a column of kubectl get.
+// addressList returns the first few IPs, for a column of kubectl get.
 func addressList(held []ipam.Held) string {
-	const most = 4
+	const maxListed = 4
 	var parts []string
-	for i := range held[:min(most, len(held))] {
+	for i := range held[:min(maxListed, len(held))] {
 		parts = append(parts, held[i].Address.String())
 	}
-	if len(held) > most {
-		parts = append(parts, fmt.Sprintf("and %d more", len(held)-most))
+	if len(held) > maxListed {
+		parts = append(parts, fmt.Sprintf("and %d more", len(held)-maxListed))
 	}
 	return strings.Join(parts, " ")
 }

@@ -241,7 +241,7 @@ func setPools(annotations map[string]string, pools []string) {
 // setAssignedAt makes the annotation assigned-at of next give the time of each IP that is new for svc. The times of
 // the other IPs stay. So does the whole annotation while a restored Service waits for the IPs that it names.
 func setAssignedAt(next, svc *corev1.Service, desired []netip.Addr, now time.Time) {
-	if len(desired) == 0 && snapshot.Former(svc) != nil {
+	if len(desired) == 0 && snapshot.RestoredIPs(svc) != nil {
 		return
 	}
 	times := snapshot.AssignedAt(svc)

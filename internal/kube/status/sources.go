@@ -12,41 +12,54 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// withSources puts the prefixes or the leases of a pool into its status.
+// withSources returns the status of a pool with the IPv6 prefixes or the DHCP leases of p.
 func withSources(status v1beta1.IPAddressPoolStatus, p *model.Pool) v1beta1.IPAddressPoolStatus {
-	status.IPv6Prefix, status.DHCP = nil, nil
-	if x := p.Prefix; x != nil && x.Current.IsValid() {
-		status.IPv6Prefix = &v1beta1.IPv6PrefixStatus{Current: textOf(x.Current), Old: textOf(x.Old), OldUntil: timeOf(x.OldUntil), Unused: Prefixes(x.Unused)}
+	status.IPv6Prefix = nil
+	if p.Prefix != nil && p.Prefix.Current.IsValid() {
+		status.IPv6Prefix = &v1beta1.IPv6PrefixStatus{
+			Current:  stringOrEmpty(p.Prefix.Current),
+			Old:      stringOrEmpty(p.Prefix.Old),
+			OldUntil: timeOrNil(p.Prefix.OldUntil),
+			Unused:   Prefixes(p.Prefix.Unused),
+		}
 	}
-	if x := p.DHCP; x != nil {
-		status.DHCP = &v1beta1.DHCPStatus{Client: string(x.Client), Leases: Leases(x.Leases)}
+	status.DHCP = nil
+	if p.DHCP != nil {
+		status.DHCP = &v1beta1.DHCPStatus{Client: string(p.DHCP.Client), Leases: Leases(p.DHCP.Leases)}
 	}
 	return status
 }
 
-// Leases returns leases as the API has them.
-func Leases(in []model.Lease) (out []v1beta1.Lease) {
-	for _, l := range in {
+// Leases converts DHCP leases to their API type.
+func Leases(leases []model.Lease) []v1beta1.Lease {
+	var out []v1beta1.Lease
+	for _, l := range leases {
 		out = append(out, v1beta1.Lease{
-			Service: l.Service.String(), MAC: l.MAC, Address: textOf(l.Address), Server: textOf(l.Server),
-			Since: timeOf(l.Since), Until: timeOf(l.Until), Problem: l.Problem,
+			Service: l.Service.String(),
+			MAC:     l.MAC,
+			Address: stringOrEmpty(l.Address),
+			Server:  stringOrEmpty(l.Server),
+			Since:   timeOrNil(l.Since),
+			Until:   timeOrNil(l.Until),
+			Problem: l.Problem,
 		})
 	}
 	return out
 }
 
-// Prefixes returns prefixes as the API has them.
-func Prefixes(in []netip.Prefix) (out []string) {
-	for _, p := range in {
+// Prefixes converts prefixes to CIDR notation.
+func Prefixes(prefixes []netip.Prefix) []string {
+	var out []string
+	for _, p := range prefixes {
 		out = append(out, p.String())
 	}
 	return out
 }
 
-// textOf returns the empty string for a zero address or prefix.
-func textOf(v interface{ AppendTo([]byte) []byte }) string { return string(v.AppendTo(nil)) }
+// stringOrEmpty formats a netip.Addr or a netip.Prefix. The zero value gives the empty string.
+func stringOrEmpty(v interface{ AppendTo([]byte) []byte }) string { return string(v.AppendTo(nil)) }
 
-func timeOf(t time.Time) *metav1.Time {
+func timeOrNil(t time.Time) *metav1.Time {
 	if t.IsZero() {
 		return nil
 	}

@@ -19,24 +19,30 @@ import (
 type Speaker struct {
 	Node      model.NodeName
 	Namespace string
-	// Owners is the speaker's Pod: what it says of itself and its sessions goes when it goes. Nil: no owner.
+	// Owners refers to the speaker's Pod, so that its ConfigurationState and BGPSessions are deleted with it. It is nil
+	// if they have no owner.
 	Owners []metav1.OwnerReference
-	// Set is the DaemonSet of the Pod. It owns the reports on Services, so the next Pod on the node need not write them again.
+	// Set refers to the DaemonSet of the Pod. It owns the reports about Services, so that the next Pod on the node
+	// need not write them again.
 	Set []metav1.OwnerReference
 }
 
-// L2Statuses returns the writes that keep exactly one object for each report, and no
-// other of this node. A report need not name the node.
-func L2Statuses(who Speaker, have []*v1beta1.ServiceL2Status, reports []v1beta1.ServiceL2StatusStatus) []Write {
-	want := make([]*v1beta1.ServiceL2Status, len(reports))
+// L2Statuses returns the writes that leave this node with one ServiceL2Status for each report, and no others. The
+// reports need not name the node.
+func L2Statuses(speaker Speaker, current []*v1beta1.ServiceL2Status, reports []v1beta1.ServiceL2StatusStatus) []Write {
+	desired := make([]*v1beta1.ServiceL2Status, len(reports))
 	for i, r := range reports {
-		r.Node, r.Message = string(who.Node), truncate(r.Message)
-		want[i] = &v1beta1.ServiceL2Status{ObjectMeta: who.metaOf(api.GenerateNameL2Status, r.ServiceNamespace, r.ServiceName), Status: r}
+		r.Node = string(speaker.Node)
+		r.Message = truncate(r.Message)
+		desired[i] = &v1beta1.ServiceL2Status{
+			ObjectMeta: speaker.reportMeta(api.GenerateNameL2Status, r.ServiceNamespace, r.ServiceName),
+			Status:     r,
+		}
 	}
-	return perService(who, have, want, func(s *v1beta1.ServiceL2Status) any { return s.Status })
+	return syncReports(speaker, current, desired, func(s *v1beta1.ServiceL2Status) any { return s.Status })
 }
 
-// ControlPlane returns what a speaker reports of the address of the control plane; nil for nil.
+// ControlPlane converts the status of the control-plane VIP to its API type. It returns nil for nil.
 func ControlPlane(s *controlplane.Status) *v1beta1.ControlPlaneStatus {
 	if s == nil {
 		return nil
@@ -57,29 +63,43 @@ func ControlPlane(s *controlplane.Status) *v1beta1.ControlPlaneStatus {
 	return out
 }
 
-// SpeakerState returns the write for the ConfigurationState of a speaker. said are its unreachable nodes, its interfaces
-// and their networks. A speaker that has not settled does not know who lives: then what it said of that before stays.
-func SpeakerState(who Speaker, have []*v1beta1.ConfigurationState, problems []snapshot.Problem, said v1beta1.ConfigurationStateStatus,
-	settled bool, now time.Time) (Write, bool) {
-	fresh := &v1beta1.ConfigurationState{ObjectMeta: metav1.ObjectMeta{
-		Namespace: who.Namespace, Name: api.ComponentSpeaker + "-" + string(who.Node), OwnerReferences: who.Owners,
-		Labels: map[string]string{api.LabelComponentType: api.ComponentSpeaker, api.LabelNodeName: string(who.Node)},
-	}}
-	old := existing(have, fresh)
-	if !sameOwner(old.OwnerReferences, fresh.OwnerReferences) {
-		return Write{Object: old, Delete: true}, true // made anew once it is gone
+// SpeakerState returns the write for the ConfigurationState of a speaker, and whether it is needed. observed is what
+// the speaker knows about its node and its peers. Until the speaker is synced it does not know which peers are
+// reachable, so the list that was written before stays.
+func SpeakerState(
+	speaker Speaker, current []*v1beta1.ConfigurationState, problems []snapshot.Problem,
+	observed v1beta1.ConfigurationStateStatus, synced bool, now time.Time,
+) (Write, bool) {
+	obj, exists := findState(current, metav1.ObjectMeta{
+		Namespace:       speaker.Namespace,
+		Name:            api.ComponentSpeaker + "-" + string(speaker.Node),
+		OwnerReferences: speaker.Owners,
+		Labels: map[string]string{
+			api.LabelComponentType: api.ComponentSpeaker,
+			api.LabelNodeName:      string(speaker.Node),
+		},
+	})
+	if !sameOwner(obj.OwnerReferences, speaker.Owners) {
+		return Write{Object: obj, Delete: true}, true // it is created again once it is gone
 	}
-	want := judge(api.ConditionConfigReconcilerValid, problems, nil)
-	want.Interfaces = append([]string{}, said.Interfaces...) // none is something else than not known
-	want.Subnets = slices.Compact(slices.Sorted(slices.Values(said.Subnets)))
-	want.Unreachable, want.ProxyingFor, want.Port = said.Unreachable, said.ProxyingFor, said.Port
-	want.BGPStatusLimit, want.ControlPlane = said.BGPStatusLimit, said.ControlPlane
-	want.SecondarySubnets, want.StrictRPFSubnets, want.Rules = said.SecondarySubnets, said.StrictRPFSubnets, said.Rules
-	want.PreferredPrefixes, want.Leases = said.PreferredPrefixes, said.Leases
-	if !settled {
-		want.Unreachable = old.Status.Unreachable
+	desired := summarize(api.ConditionConfigReconcilerValid, problems, nil)
+	desired.Interfaces = append([]string{}, observed.Interfaces...) // an empty list means none, and nil unknown
+	desired.Subnets = slices.Compact(slices.Sorted(slices.Values(observed.Subnets)))
+	desired.Unreachable = observed.Unreachable
+	desired.ProxyingFor = observed.ProxyingFor
+	desired.Port = observed.Port
+	desired.BGPStatusLimit = observed.BGPStatusLimit
+	desired.ControlPlane = observed.ControlPlane
+	desired.SecondarySubnets = observed.SecondarySubnets
+	desired.StrictRPFSubnets = observed.StrictRPFSubnets
+	desired.Rules = observed.Rules
+	desired.PreferredPrefixes = observed.PreferredPrefixes
+	desired.Leases = observed.Leases
+	if !synced {
+		desired.Unreachable = obj.Status.Unreachable
 	}
-	w, ok := state(old, old == fresh, want, now)
-	w.Urgent = slices.ContainsFunc(want.Unreachable, func(node string) bool { return !slices.Contains(old.Status.Unreachable, node) })
-	return w, ok
+	w, needed := stateWrite(obj, exists, desired, now)
+	newlyUnreachable := func(node string) bool { return !slices.Contains(obj.Status.Unreachable, node) }
+	w.Urgent = slices.ContainsFunc(desired.Unreachable, newlyUnreachable)
+	return w, needed
 }

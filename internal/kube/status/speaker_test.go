@@ -49,16 +49,22 @@ func announced(st metav1.ConditionStatus, r reason.Reason) metav1.Condition {
 	}
 }
 
-// One of two addresses is announced, and another machine has the other one.
+// One of two IPs is announced, and another host has the other one.
 func TestAnnouncedInPart(t *testing.T) {
 	t.Parallel()
-	svc := web(metav1.Condition{Type: api.ConditionTentative, Status: "True", Reason: string(reason.NeverAnnounced), Message: "192.0.2.1, 2001:db8::1"},
+	svc := web(metav1.Condition{
+		Type: api.ConditionTentative, Status: "True", Reason: string(reason.NeverAnnounced),
+		Message: "192.0.2.1, 2001:db8::1",
+	},
 		metav1.Condition{Type: api.ConditionState, Message: `{"version":1,"tentative":["192.0.2.1","2001:db8::1"]}`})
 	svc.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}, {IP: "2001:db8::1"}}
 	for taken, want := range map[string]string{"2001:db8::1": "2001:db8::1", "2001:db8::9": ""} {
-		w, _ := writeOutcome(svc, announce.Outcome{Reason: reason.New(reason.AddressConflict, "text")}, now.Time, netip.MustParseAddr(taken))
+		w, _ := writeOutcome(svc, announce.Outcome{
+			Reason: reason.New(reason.AddressConflict, "text"),
+		}, now.Time, netip.MustParseAddr(taken))
 		got := ""
-		if c := meta.FindStatusCondition(patched(t, w), api.ConditionTentative); c != nil && c.Message != svc.Status.Conditions[0].Message {
+		if c := meta.FindStatusCondition(patched(t, w), api.ConditionTentative); c != nil &&
+			c.Message != svc.Status.Conditions[0].Message {
 			got = c.Message
 		}
 		if got != want {
@@ -84,11 +90,14 @@ func TestAnnounced(t *testing.T) {
 		event      string
 	}{
 		{"a new owner is told once", nil, announcing("node1"), "True", now, api.EventNodeAssigned},
-		{"nothing changed", []metav1.Condition{announced("True", announcing("node1"))}, announcing("node1"), "", now, ""},
-		{"the owner changed, the status did not", []metav1.Condition{announced("True", announcing("node2"))}, announcing("node1"), "True", earlier, api.EventNodeAssigned},
+		{"nothing changed", []metav1.Condition{announced("True", announcing("node1"))}, announcing("node1"), "", now,
+			""},
+		{"the owner changed, the status did not", []metav1.Condition{announced("True", announcing("node2"))},
+			announcing("node1"), "True", earlier, api.EventNodeAssigned},
 		{"a failure", nil, noAdvertisement, "False", now, api.EventAnnounceFailed},
 		{"no endpoints yet is no failure", nil, noEndpoints, "False", now, ""},
-		{"no endpoints any more is one", []metav1.Condition{announced("True", announcing("node1"))}, noEndpoints, "False", now, api.EventAnnounceFailed},
+		{"no endpoints any more is one", []metav1.Condition{announced("True", announcing("node1"))}, noEndpoints,
+			"False", now, api.EventAnnounceFailed},
 		{"no address yet: the other condition says it", nil, reason.New(reason.NoAddress, "none"), "", now, ""},
 		{"the same failure in other words is no news", []metav1.Condition{announced("False", noAdvertisement)},
 			reason.New(reason.NoAdvertisement, "nothing covers pool %q", "b"), "False", earlier, ""},
@@ -140,7 +149,9 @@ func l2Status(name types.UID, node, service, owner string, interfaces ...string)
 	s := &v1beta1.ServiceL2Status{
 		ObjectMeta: metav1.ObjectMeta{
 			Name: string(name), UID: name, Namespace: "herald",
-			Labels:          map[string]string{api.LabelNode: node, api.LabelServiceName: service, api.LabelServiceNamespace: "default"},
+			Labels: map[string]string{
+				api.LabelNode: node, api.LabelServiceName: service, api.LabelServiceNamespace: "default",
+			},
 			OwnerReferences: []metav1.OwnerReference{{Kind: "Pod", Name: "p", UID: types.UID(owner)}},
 		},
 		Status: v1beta1.ServiceL2StatusStatus{Node: node, ServiceName: service, ServiceNamespace: "default"},
@@ -149,6 +160,17 @@ func l2Status(name types.UID, node, service, owner string, interfaces ...string)
 		s.Status.Interfaces = append(s.Status.Interfaces, v1beta1.InterfaceInfo{Name: i})
 	}
 	return s
+}
+
+func checkCreatedL2Status(t *testing.T, w status.Write) {
+	t.Helper()
+	s := w.Object.(*v1beta1.ServiceL2Status)
+	if s.GenerateName != "l2-" || len(s.OwnerReferences) != 1 || s.Labels[api.LabelNode] != "node1" {
+		t.Errorf("created object: %+v", s.ObjectMeta)
+	}
+	if !w.Complete(s) || w.Complete(l2Status("a", "node1", "web", "pod-1")) {
+		t.Error("Complete does not tell whether the status is there")
+	}
 }
 
 func TestSpeakerL2Status(t *testing.T) {
@@ -161,16 +183,26 @@ func TestSpeakerL2Status(t *testing.T) {
 		want       names
 	}{
 		{"first answer", nil, []string{"eth0"}, names{Create: []string{"web"}}},
-		{"settled", []*v1beta1.ServiceL2Status{l2Status("a", "node1", "web", "pod-1", "eth0")}, []string{"eth0"}, names{}},
-		{"another interface", []*v1beta1.ServiceL2Status{l2Status("a", "node1", "web", "pod-1", "eth0")}, []string{"eth0", "eth1"}, names{Create: []string{"web"}, Delete: []string{"a"}}},
-		{"no longer the owner", []*v1beta1.ServiceL2Status{l2Status("a", "node1", "web", "pod-1", "eth0")}, nil, names{Delete: []string{"a"}}},
-		{"left by an earlier Pod of this node", []*v1beta1.ServiceL2Status{l2Status("a", "node1", "web", "pod-0", "eth0")}, []string{"eth0"},
+		{"up to date", []*v1beta1.ServiceL2Status{l2Status("a", "node1", "web", "pod-1", "eth0")}, []string{"eth0"},
+			names{}},
+		{"another interface", []*v1beta1.ServiceL2Status{l2Status("a", "node1", "web", "pod-1", "eth0")},
+			[]string{"eth0", "eth1"}, names{Create: []string{"web"}, Delete: []string{"a"}}},
+		{"no longer the owner", []*v1beta1.ServiceL2Status{l2Status("a", "node1", "web", "pod-1", "eth0")}, nil,
+			names{Delete: []string{"a"}}},
+		{"left by an earlier Pod of this node", []*v1beta1.ServiceL2Status{
+			l2Status("a", "node1", "web", "pod-0", "eth0"),
+		}, []string{"eth0"},
 			names{Create: []string{"web"}, Delete: []string{"a"}}},
-		{"one too many", []*v1beta1.ServiceL2Status{l2Status("b", "node1", "web", "pod-1", "eth0"), l2Status("a", "node1", "web", "pod-1", "eth0")},
+		{"one too many", []*v1beta1.ServiceL2Status{
+			l2Status("b", "node1", "web", "pod-1", "eth0"), l2Status("a", "node1", "web", "pod-1", "eth0"),
+		},
 			[]string{"eth0"}, names{Delete: []string{"b"}}},
-		{"one too many, in another order", []*v1beta1.ServiceL2Status{l2Status("a", "node1", "web", "pod-1", "eth0"), l2Status("b", "node1", "web", "pod-1", "eth0")},
+		{"one too many, in another order", []*v1beta1.ServiceL2Status{
+			l2Status("a", "node1", "web", "pod-1", "eth0"), l2Status("b", "node1", "web", "pod-1", "eth0"),
+		},
 			[]string{"eth0"}, names{Delete: []string{"b"}}},
-		{"of a Service that is gone", []*v1beta1.ServiceL2Status{l2Status("a", "node1", "old", "pod-1", "eth0")}, nil, names{Delete: []string{"a"}}},
+		{"of a Service that is gone", []*v1beta1.ServiceL2Status{l2Status("a", "node1", "old", "pod-1", "eth0")}, nil,
+			names{Delete: []string{"a"}}},
 		{"of another node", []*v1beta1.ServiceL2Status{l2Status("a", "node2", "web", "pod-1", "eth0")}, nil, names{}},
 	}
 	for _, tt := range tests {
@@ -187,12 +219,7 @@ func TestSpeakerL2Status(t *testing.T) {
 				switch {
 				case w.Create:
 					got.Create = append(got.Create, s.Status.ServiceName)
-					if s.GenerateName != "l2-" || len(s.OwnerReferences) != 1 || s.Labels[api.LabelNode] != "node1" {
-						t.Errorf("created object: %+v", s.ObjectMeta)
-					}
-					if !w.Complete(s) || w.Complete(l2Status("a", "node1", "web", "pod-1")) {
-						t.Error("Complete does not tell whether the status is there")
-					}
+					checkCreatedL2Status(t, w)
 				case w.Delete:
 					got.Delete = append(got.Delete, s.Name)
 				}
@@ -204,7 +231,7 @@ func TestSpeakerL2Status(t *testing.T) {
 	}
 }
 
-// TestSpeakerState: a speaker says whom it hears, once, and only if it knows.
+// TestSpeakerState: a speaker reports which peers are unreachable, once, and only if it knows.
 func TestSpeakerState(t *testing.T) {
 	t.Parallel()
 	var have []*v1beta1.ConfigurationState
@@ -229,11 +256,12 @@ func TestSpeakerState(t *testing.T) {
 		told = append(told, fmt.Sprint(s.Status.Unreachable, s.Status.Interfaces))
 		have = []*v1beta1.ConfigurationState{s}
 	}
-	eth0, node2 := []string{"eth0"}, []string{"node2"}
+	eth0 := []string{"eth0"}
+	node2 := []string{"node2"}
 	step(node1, false, node2, nil)
 	step(node1, true, node2, eth0)
 	step(node1, true, node2, eth0)
-	step(node1, false, nil, eth0) // it stood still, and does not know
+	step(node1, false, nil, eth0) // it was paused, and does not know
 	step(node1, true, nil, eth0)
 	another := node1
 	another.Owners = []metav1.OwnerReference{{Kind: "Pod", Name: "p", UID: "pod-2"}}
@@ -260,7 +288,9 @@ func TestSpeakerStateChanges(t *testing.T) {
 	if dead := (says{Unreachable: []string{"node2"}}); !change(says{}, dead).Urgent || change(dead, says{}).Urgent {
 		t.Error("only the news of a death are urgent")
 	}
-	w := change(says{ControlPlane: &v1beta1.ControlPlaneStatus{Serving: true, Problem: "old"}}, says{ControlPlane: &v1beta1.ControlPlaneStatus{}})
+	w := change(says{
+		ControlPlane: &v1beta1.ControlPlaneStatus{Serving: true, Problem: "old"},
+	}, says{ControlPlane: &v1beta1.ControlPlaneStatus{}})
 	if want := `"controlPlane":{"problem":null,"serving":null}`; !strings.Contains(string(w.Patch), want) {
 		t.Errorf("the patch %s leaves what is over, want %s", w.Patch, want)
 	}

@@ -23,12 +23,13 @@ func speakerOn(node string, interfaces []string, networks ...string) *v1beta1.Co
 }
 
 // TestIdle: valid objects that have no effect on these nodes say so.
-func TestIdle(t *testing.T) {
+func TestIneffective(t *testing.T) {
 	t.Parallel()
 	objs := snapshot.Objects{
 		Nodes: []*corev1.Node{node("n1", map[string]string{"zone": "a"}), node("n2", nil)},
 		ConfigurationStates: []*v1beta1.ConfigurationState{
-			speakerOn("n1", []string{"eth0"}, "192.0.2.0/24"), speakerOn("n2", []string{"eth0", "lan1"}, "192.0.2.0/24", "2001:db8::/64"),
+			speakerOn("n1", []string{"eth0"}, "192.0.2.0/24"),
+			speakerOn("n2", []string{"eth0", "lan1"}, "192.0.2.0/24", "2001:db8::/64"),
 		},
 		Pools: []*v1beta1.IPAddressPool{
 			pool(t, "lan", 1, "addresses: [192.0.2.0/28, '2001:db8::10-2001:db8::20']"),
@@ -43,14 +44,22 @@ func TestIdle(t *testing.T) {
 			l2(t, "no-interface", "{nodeSelectors: [{matchLabels: {zone: a}}], interfaces: [lan1]}"),
 			l2(t, "one-interface", "interfaces: [lan1, lan2]"),
 		},
-		BGPAdvertisements: []*v1beta1.BGPAdvertisement{bgp(t, "no-node", 1, "{ipAddressPools: [routed], nodeSelectors: [{matchLabels: {zone: b}}]}")},
+		BGPAdvertisements: []*v1beta1.BGPAdvertisement{
+			bgp(t, "no-node", 1, "{ipAddressPools: [routed], nodeSelectors: [{matchLabels: {zone: b}}]}"),
+		},
 	}
 	want := []string{
-		"BGPAdvertisement no-node: NoNodeSelected: spec.nodeSelectors: they select no node: correct them, or label a node",
-		`IPAddressPool far: OutsideNodeSubnets: spec.addresses "198.51.100.0-198.51.100.15": no node has an interface in this network, so only clients with a route to a node reach these addresses`,
-		`IPAddressPool typo: OutsideNodeSubnets: spec.dhcp.subnet "192.0.3.0/24": no node has an interface in this network, so the pool gets no new leases`,
-		`L2Advertisement no-interface: NoInterfaceFound: spec.interfaces "lan1": no selected node has one of these interfaces up: correct the names, or leave them out to use all interfaces`,
-		"L2Advertisement no-node: NoNodeSelected: spec.nodeSelectors: they select no node: correct them, or label a node",
+		"BGPAdvertisement no-node: NoNodeSelected: spec.nodeSelectors: they select no node: correct them, " +
+			"or label a node",
+		`IPAddressPool far: OutsideNodeSubnets: spec.addresses "198.51.100.0-198.51.100.15": ` +
+			`no node has an interface in this network, so only clients with a route to a node reach these addresses`,
+		`IPAddressPool typo: OutsideNodeSubnets: spec.dhcp.subnet "192.0.3.0/24": ` +
+			`no node has an interface in this network, so the pool gets no new leases`,
+		`L2Advertisement no-interface: NoInterfaceFound: spec.interfaces "lan1": ` +
+			`no selected node has one of these interfaces up: correct the names, ` +
+			`or leave them out to use all interfaces`,
+		"L2Advertisement no-node: NoNodeSelected: spec.nodeSelectors: they select no node: correct them, " +
+			"or label a node",
 	}
 	if diff := cmp.Diff(want, lines(build(objs).problems)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -67,13 +76,19 @@ func TestConcerning(t *testing.T) {
 	t.Parallel()
 	const zone = "nodeSelectors: [{matchLabels: {zone: a}}]"
 	objs := snapshot.Objects{
-		Nodes:             []*corev1.Node{node("n1", map[string]string{"zone": "a"}), node("n2", nil)},
-		Peers:             []*v1beta2.BGPPeer{peer(t, "tor", "{myASN: 1, peerASN: 2, peerAddress: 192.0.2.1, bfdProfile: none, "+zone+"}")},
-		L2Advertisements:  []*v1beta1.L2Advertisement{l2(t, "zone", "{ipAddressPools: [none], "+zone+"}"), l2(t, "all", "ipAddressPools: [none]")},
+		Nodes: []*corev1.Node{node("n1", map[string]string{"zone": "a"}), node("n2", nil)},
+		Peers: []*v1beta2.BGPPeer{
+			peer(t, "tor", "{myASN: 1, peerASN: 2, peerAddress: 192.0.2.1, bfdProfile: none, "+zone+"}"),
+		},
+		L2Advertisements: []*v1beta1.L2Advertisement{
+			l2(t, "zone", "{ipAddressPools: [none], "+zone+"}"), l2(t, "all", "ipAddressPools: [none]"),
+		},
 		BGPAdvertisements: []*v1beta1.BGPAdvertisement{bgp(t, "zone", 1, "{ipAddressPools: [none], "+zone+"}")},
 	}
 	_, problems := snapshot.Build(objs, snapshot.Options{Namespace: objs.Peers[0].Namespace})
-	if one, two := snapshot.Concerning("n1", problems, objs), snapshot.Concerning("n2", problems, objs); len(one) != 4 || len(two) != 1 || two[0].Name != "all" {
+	one := snapshot.Concerning("n1", problems, objs)
+	two := snapshot.Concerning("n2", problems, objs)
+	if len(one) != 4 || len(two) != 1 || two[0].Name != "all" {
 		t.Errorf("problems of n1: %v\nof n2: %v", one, two)
 	}
 }

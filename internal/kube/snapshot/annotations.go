@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// Reads reports whether an annotation of a Service may matter to Herald.
+func Reads(name string) bool {
+	for _, prefix := range []string{api.Prefix, api.PrefixLegacy, api.GroupHerald + "/"} {
+		if strings.HasPrefix(name, prefix) {
+			return true
+		}
+	}
+	ciliumSharingKey := name == api.AnnotationCiliumSharingKey || name == api.AnnotationCiliumSharingKeyAlias
+	return ciliumSharingKey || slices.Contains(otherLBsIPAnnotations(), name)
+}
+
+// otherLBsIPAnnotations returns the annotations with which users of other load balancers request IPs.
+func otherLBsIPAnnotations() []string {
+	return []string{api.AnnotationKubeVIPIPs, api.AnnotationCiliumIPs, api.AnnotationCiliumIPsAlias}
+}
+
+// SharingKey returns the sharing key of a Service, and the name of the annotation that has it. Both are empty if there
+// is none.
+func SharingKey(obj *corev1.Service) (key, name string) {
+	return firstAnnotation(obj,
+		api.AnnotationAllowSharedIP, api.AnnotationAllowSharedIPLegacy,
+		api.AnnotationCiliumSharingKey, api.AnnotationCiliumSharingKeyAlias)
+}
+
+// RequestsIP reports whether a Service requests specific IPs, even if the request is malformed.
+func RequestsIP(obj *corev1.Service) bool {
+	r := request(obj)
+	return len(r.Addresses) > 0 || r.Invalid != ""
+}
+
+// request reads the annotations and the field with which a user requests IPs or a pool.
+func request(obj *corev1.Service) model.Request {
+	ips, ipsName := firstAnnotation(obj, api.AnnotationLoadBalancerIPs, api.AnnotationLoadBalancerIPsLegacy)
+	pool, poolName := firstAnnotation(obj, api.AnnotationAddressPool, api.AnnotationAddressPoolLegacy)
+	_, sharingName := SharingKey(obj)
+	r := model.Request{Pool: pool}
+	for _, name := range []string{poolName, sharingName, ipsName} { // in alphabetical order
+		if strings.HasPrefix(name, api.PrefixLegacy) {
+			r.Deprecated = append(r.Deprecated, name)
+		}
+	}
+	specIP := obj.Spec.LoadBalancerIP
+	if ips == "" {
+		ips, ipsName = firstAnnotation(obj, otherLBsIPAnnotations()...)
+		r.FromOtherLB = ips != ""
+	}
+	if r.FromOtherLB && slices.Contains(splitList(ips), specIP) { // kube-vip's cloud provider writes both
+		specIP = ""
+	}
+	r.Addresses, r.Invalid = requestedIPs(ipsName, ips, specIP)
+	if r.FromOtherLB { // for kube-vip, 0.0.0.0 and :: mean any IP from DHCP
+		r.Addresses = slices.DeleteFunc(r.Addresses, netip.Addr.IsUnspecified)
+	}
+	return r
+}
+
+// requestedIPs returns the IPs in the value of an annotation or in spec.loadBalancerIP. If the request is malformed,
+// it returns none, and an explanation for the user.
+func requestedIPs(annotation, value, specIP string) (ips []netip.Addr, invalid string) {
+	switch {
+	case value != "" && specIP != "":
+		return nil, fmt.Sprintf("the annotation %s %q and spec.loadBalancerIP %q are both set: remove one of the two",
+			annotation, value, specIP)
+	case value != "":
+		parsed, err := parseIPList(value)
+		if err != nil {
+			return nil, fmt.Sprintf("the annotation %s %q %v", annotation, value, err)
+		}
+		return parsed, ""
+	case specIP != "":
+		parsed, err := parseIPList(specIP)
+		if err != nil {
+			return nil, fmt.Sprintf("spec.loadBalancerIP %q %v", specIP, err)
+		}
+		return parsed, ""
+	default:
+		return nil, ""
+	}
+}
+
+// parseIPList parses a comma-separated list with at most one IP of each family. The error continues a sentence whose
+// subject is the list.
+func parseIPList(text string) ([]netip.Addr, error) {
+	var out []netip.Addr
+	for _, part := range splitList(text) {
+		ip, err := netip.ParseAddr(part)
+		if err != nil || ip.Zone() != "" {
+			return nil, fmt.Errorf("has %q in it, which is no IP address", part)
+		}
+		ip = ip.Unmap()
+		if hasFamily(out, model.FamilyOf(ip)) {
+			return nil, fmt.Errorf("has more than one %s address in it: ask for at most one of each family",
+				model.FamilyOf(ip))
+		}
+		out = append(out, ip)
+	}
+	if len(out) == 0 {
+		return nil, errors.New("names no address")
+	}
+	return out, nil
+}
+
+func hasFamily(ips []netip.Addr, family model.Family) bool {
+	return slices.ContainsFunc(ips, func(ip netip.Addr) bool { return model.FamilyOf(ip) == family })
+}
+
+// RestoredIPs returns the IPs that a Service had before it was restored from a backup, at most one of each family. A
+// backup keeps the annotations and loses the status. So such a Service has no IP, and its annotation assigned-at names
+// IPs that were assigned before the Service was created.
+func RestoredIPs(obj *corev1.Service) []netip.Addr {
+	if len(obj.Status.LoadBalancer.Ingress) > 0 {
+		return nil
+	}
+	var out []netip.Addr
+	times := AssignedAt(obj)
+	for _, ip := range slices.SortedFunc(maps.Keys(times), netip.Addr.Compare) {
+		if times[ip].Before(obj.CreationTimestamp.Time) && !hasFamily(out, model.FamilyOf(ip)) {
+			out = append(out, ip)
+		}
+	}
+	return out
+}
+
+// AssignedAt parses the annotation that says when a Service got each IP. It skips malformed entries.
+func AssignedAt(obj *corev1.Service) map[netip.Addr]time.Time {
+	out := map[netip.Addr]time.Time{}
+	for _, entry := range splitList(obj.Annotations[api.AnnotationAssignedAt]) {
+		ipText, timeText, _ := strings.Cut(entry, "=")
+		ip, ipErr := netip.ParseAddr(ipText)
+		at, timeErr := time.Parse(time.RFC3339, timeText)
+		if ipErr == nil && timeErr == nil && ip.Zone() == "" {
+			out[ip.Unmap()] = at
+		}
+	}
+	return out
+}
+
+// AllocatedPools returns the pools in the annotation ip-allocated-from-pool, which the controller writes.
+func AllocatedPools(obj *corev1.Service) []string {
+	text, _ := firstAnnotation(obj, api.AnnotationAllocatedFromPool, api.AnnotationAllocatedFromPoolLegacy)
+	return splitList(text)
+}
+
+// firstAnnotation returns the value and the name of the first of these annotations that a Service has. An annotation
+// with an empty value does not count.
+func firstAnnotation(obj *corev1.Service, names ...string) (value, name string) {
+	for _, name := range names {
+		if v := strings.TrimSpace(obj.Annotations[name]); v != "" {
+			return v, name
+		}
+	}
+	return "", ""
+}
+
+// splitList splits a comma-separated list. It trims spaces, and leaves out empty entries.
+func splitList(text string) []string {
+	var out []string
+	for part := range strings.SplitSeq(text, ",") {
+		if trimmed := strings.TrimSpace(part); trimmed != "" {
+			out = append(out, trimmed)
+		}
+	}
+	return out
+}

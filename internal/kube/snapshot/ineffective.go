@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+)
+
+// nodeFacts is what the speakers report about their nodes.
+type nodeFacts struct {
+	// interfaces are the usable interfaces of each node. A nil list means that they are unknown.
+	interfaces map[model.NodeName][]string
+	// subnets are the subnets in which any node has an interface.
+	subnets []netip.Prefix
+	// anySpeaker is true if at least one speaker reports.
+	anySpeaker bool
+	// anyNetAdmin is true if at least one speaker has NET_ADMIN, and so can install rules.
+	anyNetAdmin bool
+}
+
+func nodeFactsOf(o Objects) nodeFacts {
+	facts := nodeFacts{interfaces: map[model.NodeName][]string{}}
+	for _, s := range o.ConfigurationStates {
+		node := model.NodeName(s.Labels[api.LabelNodeName])
+		facts.interfaces[node] = s.Status.Interfaces
+		if node != "" {
+			facts.anySpeaker = true
+		}
+		if s.Status.Rules != nil {
+			facts.anyNetAdmin = true
+		}
+		for _, text := range s.Status.Subnets {
+			if p, err := netip.ParsePrefix(text); err == nil && !slices.Contains(facts.subnets, p) {
+				facts.subnets = append(facts.subnets, p)
+			}
+		}
+	}
+	return facts
+}
+
+// mayHaveInterface reports whether one of the nodes has one of the interfaces, or its interfaces are unknown.
+func (f *nodeFacts) mayHaveInterface(nodes []model.NodeName, interfaces []string) bool {
+	return slices.ContainsFunc(nodes, func(node model.NodeName) bool {
+		up := f.interfaces[node]
+		return up == nil || slices.ContainsFunc(interfaces, func(name string) bool { return slices.Contains(up, name) })
+	})
+}
+
+// overlapsSubnet reports whether a range has an IP in the subnet of any node.
+func (f *nodeFacts) overlapsSubnet(r model.Range) bool {
+	return slices.ContainsFunc(f.subnets, func(subnet netip.Prefix) bool {
+		return subnet.Contains(r.From) || subnet.Contains(r.To) || r.Contains(subnet.Addr())
+	})
+}
+
+// noteIneffective adds hints about valid objects that have no effect, because no node is as they expect.
+func (b *builder) noteIneffective(o Objects, s *model.Snapshot) {
+	if len(s.Nodes) == 0 {
+		return
+	}
+	facts := nodeFactsOf(o)
+	for i := range s.L2Advertisements {
+		ad := &s.L2Advertisements[i]
+		b.validatorFor(KindL2Advertisement, ad.Name).checkL2Nodes(ad, s.Nodes, &facts)
+	}
+	for i := range s.BGPAdvertisements {
+		ad := &s.BGPAdvertisements[i]
+		b.validatorFor(KindBGPAdvertisement, ad.Name).selectedNodes(s.Nodes, &ad.Scope)
+	}
+	for i := range s.Pools {
+		p := &s.Pools[i]
+		b.validatorFor(KindPool, p.Name).checkSubnets(p, s, &facts)
+	}
+}
+
+// checkL2Nodes adds hints if no node has the labels, the interfaces or the privileges that an L2Advertisement needs.
+func (v *validator) checkL2Nodes(ad *model.L2Advertisement, nodes []model.Node, facts *nodeFacts) {
+	selected := v.selectedNodes(nodes, &ad.Scope)
+	if len(selected) > 0 && ad.Interfaces != nil && !facts.mayHaveInterface(selected, ad.Interfaces) {
+		v.note(reason.NoInterfaceFound, "spec.interfaces", strings.Join(ad.Interfaces, ", "),
+			"no selected node has one of these interfaces up: "+
+				"correct the names, or leave them out to use all interfaces")
+	}
+	hasGateway := ad.Gateways != [2]netip.Addr{}
+	if hasGateway && facts.anySpeaker && !facts.anyNetAdmin {
+		v.note(reason.GatewayUnused, "spec.gateway", "",
+			"replies do not go there until you set speaker.netAdmin: true in the values of the chart")
+	}
+}
+
+// selectedNodes returns the nodes that an advertisement selects, and adds a hint if there are none.
+func (v *validator) selectedNodes(nodes []model.Node, scope *model.Scope) []model.NodeName {
+	var out []model.NodeName
+	for i := range nodes {
+		if scope.SelectsNode(nodes[i].Labels) {
+			out = append(out, nodes[i].Name)
+		}
+	}
+	if len(out) == 0 {
+		v.note(reason.NoNodeSelected, "spec.nodeSelectors", "", "they select no node: correct them, or label a node")
+	}
+	return out
+}
+
+// checkSubnets adds hints about a pool outside the subnets of all nodes: a DHCP server that no node can reach, or a
+// range that is announced only with ARP and NDP. The latter may be intended, if a router has a route to a node.
+func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFacts) {
+	if len(facts.subnets) == 0 {
+		return
+	}
+	if p.DHCP != nil {
+		if p.DHCP.Subnet.IsValid() && !slices.ContainsFunc(facts.subnets, p.DHCP.Subnet.Overlaps) {
+			v.note(reason.OutsideNodeSubnets, "spec.dhcp.subnet", p.DHCP.Subnet.String(),
+				"no node has an interface in this network, so the pool gets no new leases")
+		}
+		return
+	}
+	if p.Frozen || p.Prefix != nil || !onlyL2(s, p.Name) {
+		return
+	}
+	for _, r := range p.Ranges {
+		if !facts.overlapsSubnet(r) {
+			v.note(reason.OutsideNodeSubnets, "spec.addresses", r.String(),
+				"no node has an interface in this network, "+
+					"so only clients with a route to a node reach these addresses")
+		}
+	}
+}
+
+// onlyL2 reports whether an L2Advertisement selects a pool, and no BGPAdvertisement does.
+func onlyL2(s *model.Snapshot, pool string) bool {
+	l2 := slices.ContainsFunc(s.L2Advertisements, func(ad model.L2Advertisement) bool { return ad.SelectsPool(pool) })
+	bgp := slices.ContainsFunc(s.BGPAdvertisements, func(ad model.BGPAdvertisement) bool {
+		return ad.SelectsPool(pool)
+	})
+	return l2 && !bgp
+}
