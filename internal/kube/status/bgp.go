@@ -27,9 +27,6 @@ type BFD struct {
 	Problem string
 }
 
-// NoBFD begins the lastError of a BGPSession while BGP is established and BFD is not up.
-const NoBFD = "BFD is not up: "
-
 // maxWaiting is how many waiting Services a BGPSession lists. Any others count as announced a moment too early.
 const maxWaiting = 1000
 
@@ -169,7 +166,7 @@ func lastError(state *bgp.SessionState, bfd BFD) string {
 	case state.Notice != "":
 		return state.Notice
 	case bfd.Problem != "" && state.State == bgp.Established:
-		return NoBFD + bfd.Problem
+		return "BFD is not up: " + bfd.Problem
 	default:
 		return state.LastError
 	}
