@@ -10,6 +10,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -215,8 +216,8 @@ func (e *Engine) execute(r *election.Ready) {
 	if r.Responder != nil {
 		e.setResponder(*r.Responder)
 	}
-	if r.Roles != nil {
-		e.cfg.Rules.SetRoles(*r.Roles)
+	if r.Assignments != nil {
+		e.cfg.Rules.SetRoles(ruleset.NewRoles(r.Assignments))
 	}
 	e.cfg.Responder.Lease(e.machine.Lease())
 	for _, probe := range r.Probes {
@@ -248,7 +249,7 @@ func (e *Engine) report(r *election.Ready) {
 	if len(r.Takeovers) > 0 {
 		first := r.Takeovers[0]
 		e.cfg.Logger.Info("taking over addresses from another node", "count", len(r.Takeovers),
-			"first", first.Key, "from", first.From, "why", first.Cause, "probingFirst", first.Probing)
+			"first", first.Key, "from", first.From, "cause", first.Cause, "probingFirst", first.Probing)
 	}
 	if r.Changed {
 		s := e.machine.Status()

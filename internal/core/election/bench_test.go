@@ -12,47 +12,69 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// crowd is one machine among 1,000 nodes, with 10,000 addresses. The other nodes only answer heartbeats and questions: testing/sim has
-// real ones, but needs 18 GB for them.
+// crowd is one machine among 1,000 nodes, with 10,000 VIPs. The other nodes only answer heartbeats and probes:
+// testing/sim has real ones, but needs 18 GB for them.
 type crowd struct {
 	*Machine
-	plan    Plan
-	records []replication.NodeRecord // of the other nodes
-	heard   map[model.NodeName]bool  // their speakers
-	kernels map[netip.Addr]l2.MAC
+	plan     Plan
+	records  []replication.NodeRecord // of the other nodes
+	speakers map[model.NodeName]bool  // the nodes whose speakers send heartbeats
+	kernels  map[netip.Addr]l2.MAC    // the hosts that answer probes
 
 	clock    time.Time
-	longest  time.Duration // step, on the clock of this computer
-	answered int           // addresses
+	longest  time.Duration // the longest step, in real time
+	answered int           // the number of VIPs
 }
 
 func newCrowd() *crowd {
 	gateway := netip.MustParseAddr("10.0.255.254")
-	c := &crowd{heard: map[model.NodeName]bool{}, kernels: map[netip.Addr]l2.MAC{gateway: {6}}, clock: time.Unix(1_800_000_000, 0)}
+	c := &crowd{
+		speakers: map[model.NodeName]bool{},
+		kernels:  map[netip.Addr]l2.MAC{gateway: {6}},
+		clock:    time.Unix(1_800_000_000, 0),
+	}
 	c.plan.Speakers = map[model.NodeName]netip.AddrPort{}
 	var candidates []announce.Candidate
 	ip := netip.MustParseAddr("10.0.0.0")
 	for i := range 1000 {
 		node := model.NodeName(fmt.Sprintf("n%03d", i))
 		ip = ip.Next()
-		eth0 := replication.Interface{Name: "eth0", MAC: l2.MAC{2, byte(i >> 8), byte(i)}, Up: true, Addrs: []netip.Prefix{netip.PrefixFrom(ip, 16)}}
-		c.plan.Nodes, candidates = append(c.plan.Nodes, node), append(candidates, announce.Candidate{Node: node})
+		eth0 := replication.Interface{
+			Name:  "eth0",
+			MAC:   l2.MAC{2, byte(i >> 8), byte(i)},
+			Up:    true,
+			Addrs: []netip.Prefix{netip.PrefixFrom(ip, 16)},
+		}
+		c.plan.Nodes = append(c.plan.Nodes, node)
+		candidates = append(candidates, announce.Candidate{Node: node})
 		if i == 0 {
-			c.Machine = New(Config{Self: node, Addr: ip, ProxyTimeout: DefaultProxyTimeout, SpreadDelay: DefaultSpreadDelay})
+			c.Machine = New(
+				Config{Self: node, Addr: ip, ProxyTimeout: DefaultProxyTimeout, SpreadDelay: DefaultSpreadDelay},
+			)
 			c.step(func() { c.SetInterfaces([]Interface{{Interface: eth0, Index: 1, Gateway: gateway}}) })
 			continue
 		}
 		c.plan.Speakers[node] = netip.AddrPortFrom(ip, 7946)
-		c.records = append(c.records, replication.NodeRecord{Node: node, Version: 1, Stage: replication.StageReady, Interfaces: []replication.Interface{eth0}})
+		c.records = append(
+			c.records,
+			replication.NodeRecord{
+				Node:       node,
+				Version:    1,
+				Stage:      replication.StageReady,
+				Interfaces: []replication.Interface{eth0},
+			},
+		)
 	}
 	for id := range uint64(10_000) {
 		ip = ip.Next()
-		c.plan.Groups = append(c.plan.Groups, announce.Group{Key: ip, Addresses: []netip.Addr{ip}, IDs: []uint64{1 + id}, Candidates: candidates})
+		c.plan.Groups = append(
+			c.plan.Groups,
+			announce.Group{Key: ip, Addresses: []netip.Addr{ip}, IDs: []uint64{1 + id}, Candidates: candidates},
+		)
 	}
 	return c
 }
@@ -61,55 +83,77 @@ func newCrowd() *crowd {
 func (c *crowd) step(input func()) {
 	began := time.Now()
 	c.Tick(c.clock)
-	if input(); c.NeedsResponderState() {
+	input()
+	if c.NeedsResponderState() {
 		c.SetResponderState(l2.State{})
 	}
 	r := c.Ready()
-	if c.longest = max(c.longest, time.Since(began)); r.Responder != nil {
+	c.longest = max(c.longest, time.Since(began))
+	if r.Responder != nil {
 		c.answered = len(r.Responder.VIPs)
 	}
-	beats := slices.DeleteFunc(r.Send, func(e replication.Envelope) bool { return e.Clock == 0 || !c.heard[e.To[0]] })
-	if len(beats)+len(r.Probes) == 0 {
+	heartbeats := slices.DeleteFunc(
+		r.Send,
+		func(e replication.Envelope) bool { return e.Clock == 0 || !c.speakers[e.To[0]] },
+	)
+	if len(heartbeats)+len(r.Probes) == 0 {
 		return
 	}
 	c.step(func() {
-		for _, e := range beats {
-			c.Receive(&replication.Message{Sender: e.To[0], Clock: uint64(c.clock.UnixNano()), Echo: e.Clock, Digest: c.table.Digest()})
+		for _, e := range heartbeats {
+			c.Receive(
+				&replication.Message{
+					Sender: e.To[0],
+					Clock:  uint64(c.clock.UnixNano()),
+					Echo:   e.Clock,
+					Digest: c.table.Digest(),
+				},
+			)
 		}
 		for _, p := range r.Probes {
 			if mac, up := c.kernels[p.TargetIP]; up {
-				c.members.Answered(liveness.Probe{Interface: "eth0", Addr: p.TargetIP, MAC: mac})
+				c.ReceivePacket(
+					l2.Packet{Kind: l2.ARPReply, Interface: 1, Dst: l2.MAC{2}, SenderIP: p.TargetIP, SenderMAC: mac},
+				)
 			}
 		}
 	})
 }
 
-// run lets time pass. A step that leaves work for the next one counts as 10 ms: see mostWork.
+// run lets time pass. A step that leaves work for the next one counts as 10 ms: see maxWorkPerStep.
 func (c *crowd) run(d time.Duration) {
 	for end := c.clock.Add(d); c.clock.Before(end); c.step(func() {}) {
 		c.clock = c.clock.Add(max(c.Next().Sub(c.clock), 10*time.Millisecond))
 	}
 }
 
-// start gives the machine its plan, and lets it hear of some other nodes, all in one step.
+// start gives the machine its plan, and sends it the records of some other nodes, all in one step.
 func (c *crowd) start(others []replication.NodeRecord) {
 	c.step(func() { c.SetPlan(c.plan) })
 	c.step(func() {
 		for _, r := range others {
-			c.heard[r.Node], c.kernels[r.Interfaces[0].Addrs[0].Addr()] = true, r.Interfaces[0].MAC
+			c.speakers[r.Node] = true
+			c.kernels[r.Interfaces[0].Addrs[0].Addr()] = r.Interfaces[0].MAC
 			c.SetMember(r.Node, true)
 			c.Receive(&replication.Message{Sender: r.Node, Records: []replication.NodeRecord{r}})
 		}
 	})
 }
 
-// own starts all speakers, and lets the others claim all addresses in one step.
+// own starts all speakers, and lets the others claim all VIPs in one step.
 func (c *crowd) own() {
 	c.start(c.records)
 	c.step(func() {
 		for i, g := range c.plan.Groups {
 			node := c.records[i%len(c.records)].Node
-			c.Receive(&replication.Message{Sender: node, Claims: []replication.Claim{{VIP: g.Key, Epoch: 9, Owner: node, ServiceID: g.IDs[0], Announced: true}}})
+			c.Receive(
+				&replication.Message{
+					Sender: node,
+					Claims: []replication.Claim{
+						{VIP: g.Key, Epoch: 9, Owner: node, ServiceID: g.IDs[0], Announced: true},
+					},
+				},
+			)
 		}
 	})
 	c.run(time.Second)
@@ -130,10 +174,10 @@ func (c *crowd) remove(nodes []replication.NodeRecord) {
 	c.step(func() { c.SetPlan(p) })
 }
 
-// fail lets nodes fail. memberlist tells of them after ten seconds.
+// fail lets nodes fail. memberlist reports them after ten seconds.
 func (c *crowd) fail(nodes []replication.NodeRecord) {
 	for _, r := range nodes {
-		delete(c.heard, r.Node)
+		delete(c.speakers, r.Node)
 		delete(c.kernels, r.Interfaces[0].Addrs[0].Addr())
 	}
 	c.run(10 * time.Second)
@@ -154,17 +198,18 @@ func BenchmarkLongestStep(b *testing.B) {
 		}{
 			{"no other speaker starts", func(c *crowd) { c.start(nil) }},
 			{"four others start", func(c *crowd) { c.start(c.records[:4]) }},
-			{"no address has an owner", func(c *crowd) { c.start(c.records) }},
+			{"no VIP has an owner", func(c *crowd) { c.start(c.records) }},
 			{"half of the nodes leave the plan", func(c *crowd) { c.own(); c.remove(c.records[:500]) }},
 			{"half of the nodes fail", func(c *crowd) { c.own(); c.fail(c.records[:500]) }},
 			{"all but four others fail", func(c *crowd) { c.own(); c.fail(c.records[4:]) }},
 		} {
 			c := newCrowd()
 			story.play(c)
-			if c.run(20 * time.Second); c.answered == 0 {
-				b.Errorf("%s: the node has taken no address", story.name)
+			c.run(20 * time.Second)
+			if c.answered == 0 {
+				b.Errorf("%s: the node has taken no VIP", story.name)
 			}
-			b.Logf("%s: longest step %v; the node answers for %d addresses", story.name, c.longest, c.answered)
+			b.Logf("%s: longest step %v; the node answers for %d VIPs", story.name, c.longest, c.answered)
 			longest = max(longest, c.longest)
 		}
 	}

@@ -1,40 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package election decides which node answers for an address, now.
+// Package election decides which node answers ARP and NDP for each VIP. docs/protocol.md specifies the protocol, and
+// the section numbers in this package refer to it.
 //
-// It is a machine: what happened and the time are arguments, one batch of work (Ready) comes out. It reads no clock,
-// blocks on nothing and keeps no goroutine, so a whole cluster of machines runs in one fast test (testing/sim).
+// Moving a VIP breaks its connections. So a VIP stays with its owner until that node cannot carry it (a failover), or
+// hands it over to a node that ranks higher (a handover). There is no quorum and no vote, and the API server is not
+// needed. A Machine combines three inputs:
 //
-//	announce.Plan --SetPlan-->   +---------+ --Ready.Responder--> ARP and NDP
-//	links ----------SetInterfaces-->  | Machine | --Ready.Probes-----> the kernels of other nodes
-//	ARP and NDP ----Hear------>  | members |
-//	other speakers -Receive--->  +---------+ --Ready.Send----> other speakers
+//	announce.Plan            package liveness             package replication
+//	which nodes may own      which speakers run, and      the claims: who owns each
+//	each VIP group           which nodes answer probes    VIP, according to all speakers
+//	      |                           |                            |
+//	      +---------------------------+----------------------------+
+//	                                  v
+//	                the State of each VIP group on this node
+//	                                  |
+//	                                  v
+//	           Ready: ARP and NDP answers, probes, messages to send
 //
-// A move breaks the connections of an address, so an address moves only when its node cannot carry it, or when
-// somebody wants it to move. All nodes share a table with a claim for each address (package replication). Addresses move in
-// groups.
+// A Machine has no I/O, clock or goroutine, so package testing/sim runs whole clusters of them in simulated time.
 //
-//  1. The node that the claim names answers. If the table has no claim, the node that the Service names does. If there
-//     is none either, the first node in the order of the group claims it (order.go). If it does not, the second one does.
-//  2. The heirs of a group are the four nodes next to its owner that could answer. They watch the owner (package
-//     members). When its kernel is gone, they take over, each in its turn. While its speaker is heard, the owner must also
-//     say itself that its link is down.
-//  3. While only the speaker is away, the first heir stands in: it answers with the MAC address of the owner. After
-//     Config.ProxyTimeout it takes over. Without an heir, a neighbour stands in.
-//  4. A claim is void when the plan of an heir changes so that the claim does not fit, and the owner does not react.
-//  5. A node that takes an address without knowing that its owner has stopped asks the network first. If another node
-//     answers, it leaves the address to that node.
-//  6. An owner offers a group to a node that it ranks higher than itself, by writing that into the claim. It answers until
-//     the other node has written its own claim. Without such a node it keeps the claim, even if it cannot answer.
-//  7. An owner that finds its address claimed by another node keeps it if it was on the larger side of a partition, or if
-//     the other node has not announced it. Otherwise it stops, and repeats the claim of the winner, which then announces
-//     the address again.
-//  8. A node that starts or stood still, and a link on which nobody was heard, answer and claim nothing until a heartbeat
-//     shows that the table is up to date, or until they have waited long enough. Then rule 5 holds. The table of a node that has
-//     stood still shows nothing. A node that starts or stood still does not trust that of a node that was cut off, either.
-//  9. With Config.DrainTimeout, a claim names the former owners whose kernels still work. Each node of this chain passes the packets that
-//     it does not know to the next one; those that come straight from a client begin at the owner. A node takes an offer only when it
-//     does so (parts.go).
+// # Reading the code
+//
+//	state.go       the states of a group, and one method for each transition    section 6.1
+//	reconcile.go   which rule applies to a group; the first election            sections 6.2, 6.4
+//	backup.go      proxying, and the reasons for a failover                     sections 6.5, 6.6
+//	owner.go       taking a group, and answering for it                         section 6.9
+//	handover.go    offers                                                       section 6.7
+//	conflict.go    two owners, as after a partition                             section 6.8
+//	ranking.go     the order of nodes, and so the reasons for a handover        section 6.3
+//	sync.go        what a speaker may do after a start or a pause               section 5
+//	timers.go      all timers                                                   section 7
 package election
 
 import (
@@ -46,95 +42,108 @@ import (
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
-	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-// The usual values of Config.
-const (
-	DefaultProxyTimeout = 2 * time.Minute
-	DefaultSpreadDelay  = 5 * time.Second
-	DefaultDrainTimeout = time.Hour
-)
-
-// Config is what a Machine is made with.
+// Config configures a Machine.
 type Config struct {
 	// Self is the name of this node. Required.
 	Self model.NodeName
-	// Addr is the address at which the other speakers reach this one. Required.
-	Addr     netip.Addr
+	// Addr is the IP at which the other speakers reach this one. Required.
+	Addr netip.Addr
+	// Liveness configures the failure detector. Its Clock is required.
 	Liveness liveness.Config
-	// ProxyTimeout is how long an address stays with a node whose speaker is away. 0: it moves as soon as the speaker is not alive.
+	// ProxyTimeout is how long a VIP stays on a node that answers probes while its speaker is down. With 0, the VIP
+	// fails over as soon as the speaker is down.
 	ProxyTimeout time.Duration
-	// SpreadDelay is how long no speaker must come, at a cold start, until addresses go to the nodes that were late.
+	// SpreadDelay is how long no new speaker must appear during a cold start before provisional claims are rebalanced.
 	SpreadDelay time.Duration
-	// Rules means that this node sets rules in its kernel: it gets Ready.Roles, and answers them with SetRulesApplied.
+	// Rules means that this speaker maintains nftables rules: it gets Ready.Assignments, and must confirm them with
+	// SetRulesApplied.
 	Rules bool
-	// DrainTimeout is how long after a move the former owners serve their connections. 0: they do not. It needs Rules.
+	// DrainTimeout is how long after a move the previous owners keep serving their connections. 0 turns connection
+	// draining off. It needs Rules.
 	DrainTimeout time.Duration
 }
 
-// Plan is what the API server says.
+// Plan is what the speaker has derived from the API server.
 type Plan struct {
-	// Groups are sorted by key.
+	// Groups are the VIP groups, sorted by key.
 	Groups []announce.Group
 	// Nodes are all nodes of the cluster, sorted.
 	Nodes []model.NodeName
-	// Speakers are the other nodes that should have a speaker, with its address; the address is not valid until the Pod has one.
+	// Speakers has the other nodes that should run a speaker, with its gossip address. That is not valid until the Pod
+	// has an IP.
 	Speakers map[model.NodeName]netip.AddrPort
 }
 
-// Interface is an interface on which this node may answer. Up means that it has a carrier.
+// Interface is a NIC on which this node may answer ARP and NDP.
 type Interface struct {
+	// Interface has the NIC's name, MAC address and IPs. Its Up means that there is a carrier; Isolated is ignored.
 	replication.Interface
+	// Index is the kernel's index of the NIC.
 	Index int
-	// Gateway is a router on the link; it is not valid if there is none.
+	// Gateway is a router on the NIC's segment. It is not valid if there is none.
 	Gateway netip.Addr
 }
 
-// Ready is one batch of work. Do it in the order of the fields: a claim tells the previous owner that it may stop.
+// Ready is the output of one step of a Machine. Carry it out in the order of the fields: a new claim in Send tells the
+// previous owner that it may stop answering, so this node must answer by then.
 type Ready struct {
-	// Responder is all that this node answers for; nil if that has not changed. It lacks Own.
+	// Responder is everything that this node answers ARP and NDP for, or nil if that is unchanged. The caller fills in
+	// its LocalMACs.
 	Responder *l2.Desired
-	// Roles is nil if they have not changed.
-	Roles  *ruleset.Roles
+	// Assignments is the input for the nftables rules, or nil if it is unchanged.
+	Assignments *Assignments
+	// Probes are the liveness probes to send.
 	Probes []l2.Packet
-	Send   []replication.Envelope
-	// Takeovers are the groups that this node has taken from other nodes.
+	// Send are the messages for other speakers.
+	Send []replication.Envelope
+	// Takeovers are the announced groups that this node has taken from other nodes, for logs and metrics.
 	Takeovers []Takeover
-	// Changed means that Status has changed. Alarm means that a speaker has failed, or is back after that.
-	Changed, Alarm bool
+	// Changed means that Machine.Status has changed.
+	Changed bool
+	// Alarm means that a speaker has failed or has recovered, so the status should be reported without delay.
+	Alarm bool
 }
 
-// Takeover says from whom this node has taken a group.
+// Takeover records that this node has taken a group from another one.
 type Takeover struct {
+	// Key is the key of the group.
 	Key   netip.Addr
 	From  model.NodeName
 	Cause Cause
-	// Probing means that this node asks the network before it answers (rule 5).
+	// Probing means that the previous owner may still answer, so this node probes the VIPs before it announces them.
 	Probing bool
 }
 
-// Cause says in words what the former owner did.
+// Cause is the reason why a node takes a group.
 type Cause string
 
 const (
-	offered  Cause = "it has offered them"
-	kernel   Cause = "its kernel does not answer"
-	outdated Cause = "it does not follow a change of the Service"
-	unlinked Cause = "its link does not work"
-	away     Cause = "its speaker stays away"
+	// CauseUnowned means that the group had no owner (section 6.4).
+	CauseUnowned Cause = "Unowned"
+	// CauseHandover means that the owner has offered the group to this node (section 6.7).
+	CauseHandover Cause = "Handover"
+	// CauseNodeFailed means that the owner's node does not answer liveness probes (section 6.6, as the following).
+	CauseNodeFailed Cause = "NodeFailed"
+	// CauseStaleClaim means that the plan no longer allows the owner's claim, and that the owner has not reacted.
+	CauseStaleClaim Cause = "StaleClaim"
+	// CauseInterfaceDown means that the owner reports its interface for the group as down, and has not handed over.
+	CauseInterfaceDown Cause = "InterfaceDown"
+	// CauseSpeakerDown means that the owner's node works, but its speaker has been down for too long.
+	CauseSpeakerDown Cause = "SpeakerDown"
 )
 
-// Status is what a node has to say of the others, and of its links.
+// Status is what a speaker reports to the API server about its peers and its interfaces.
 type Status struct {
-	// Synced means that this node knows the table.
+	// Synced means that this speaker has got the table, or has stopped waiting for it, since it started.
 	Synced bool
-	// ColdStart means that the cluster still starts: there are speakers whose MAC addresses this node may not know.
+	// ColdStart means that some speakers have not appeared since this one started. It may not know their MAC addresses.
 	ColdStart bool
-	// Unreachable are the nodes that should have a speaker and are not heard, of the announce.ReportedPeers next ones in the ring, sorted.
+	// Unreachable are those of the announce.ReportedPeers nearest speakers in the ring that are down, sorted.
 	Unreachable []model.NodeName
-	// ProxyingFor are the nodes that this node stands in for, sorted.
+	// ProxyingFor are the nodes on whose behalf this one answers ARP and NDP, sorted.
 	ProxyingFor []model.NodeName
-	// DownInterfaces are the links of this node that have no carrier, or on which nobody answers.
+	// DownInterfaces are the names of this node's interfaces that have no carrier, or are isolated.
 	DownInterfaces []string
 }

@@ -25,11 +25,17 @@ func nodes(names string) (out []announce.Candidate) {
 }
 
 func local(candidates, draining string) announce.Group {
-	return announce.Group{Key: vip, Addresses: []netip.Addr{vip}, Local: true, Candidates: nodes(candidates), Draining: nodes(draining)}
+	return announce.Group{
+		Key:        vip,
+		Addresses:  []netip.Addr{vip},
+		Local:      true,
+		Candidates: nodes(candidates),
+		Draining:   nodes(draining),
+	}
 }
 
-// say writes candidates in the order in which ownership asks them: by score. Equals stand together.
-func say(cs []announce.Candidate) string {
+// format writes candidates in the order in which the election prefers them: by score. Equals stand together.
+func format(cs []announce.Candidate) string {
 	var ready, fresh, draining []string
 	for _, c := range cs {
 		switch {
@@ -97,7 +103,7 @@ func TestApply(t *testing.T) {
 			for _, s := range tt.steps {
 				plan := []announce.Group{local(s.candidates, s.draining)}
 				out, next := m.Apply(start.Add(s.at), plan)
-				if got := say(out[0].Candidates); got != s.want {
+				if got := format(out[0].Candidates); got != s.want {
 					t.Errorf("after %v: %s, want %s", s.at, got, s.want)
 				}
 				want := time.Time{}
@@ -117,19 +123,22 @@ func TestApply(t *testing.T) {
 
 func TestDrain(t *testing.T) {
 	t.Parallel()
-	m, start := election.Warmup{Drain: 30 * time.Second}, time.Unix(1_000_000, 0)
+	m := election.Warmup{Drain: 30 * time.Second}
+	start := time.Unix(1_000_000, 0)
 	m.Apply(start, []announce.Group{local("n1 n2", "")})
 	plan := []announce.Group{local("n2", "n1")}
 	out, next := m.Apply(start.Add(time.Minute), plan)
-	if got := say(out[0].Candidates); got != "n2||n1" || !next.Equal(start.Add(90*time.Second)) {
+	if got := format(out[0].Candidates); got != "n2||n1" || !next.Equal(start.Add(90*time.Second)) {
 		t.Errorf("the Pod begins to drain: %s until %v", got, next.Sub(start))
 	}
-	if out, next = m.Apply(next, plan); say(out[0].Candidates) != "n2||" || !next.IsZero() {
-		t.Errorf("after the limit: %s until %v", say(out[0].Candidates), next)
+	out, next = m.Apply(next, plan)
+	if format(out[0].Candidates) != "n2||" || !next.IsZero() {
+		t.Errorf("after the limit: %s until %v", format(out[0].Candidates), next)
 	}
 }
 
-// TestApplyLeavesOthers: with externalTrafficPolicy Cluster it does not depend on the candidates' endpoints what they can do.
+// TestApplyLeavesOthers: with externalTrafficPolicy Cluster it does not depend on the candidates' endpoints what they
+// can do.
 func TestApplyLeavesOthers(t *testing.T) {
 	t.Parallel()
 	var m election.Warmup

@@ -1,32 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package liveness finds out which speakers are heard, and which nodes can carry traffic. These are two questions: a
-// node whose speaker restarts, stalls or is behind a firewall still forwards.
+// Package liveness is the failure detector of a speaker (docs/protocol.md, section 4). It chooses the peers to monitor,
+// and keeps two facts about each apart, because a node whose speaker restarts, stalls or is behind a firewall still
+// forwards traffic:
 //
-// It is a machine: what was heard and the time are arguments, one batch of work (Ready) comes out. It reads no clock,
-// and keeps no goroutine. Package election drives it.
+//   - Is its speaker running? Heartbeats decide that for a monitored peer, and memberlist for all others. The answer is
+//     a SpeakerState.
+//   - Is the node reachable? ARP or NDP probes for its own IP decide that, which its kernel answers. The answer is
+//     Detector.FailedSince.
 //
-// # Speakers
+// A missed probe counts only while a reference host answers on the same interface. Otherwise the fault may be at this
+// end, and the interface is isolated:
 //
-// memberlist says which speakers live, within seconds. With the few nodes that it watches, a node also exchanges a
-// heartbeat every Interval. Each heartbeat repeats the clock of the last one from the other side. So it proves that both
-// directions work, and a recorded one is worth nothing.
-//
-// # Kernels
-//
-//	a heartbeat is overdue, or a second has passed
+//	a heartbeat is overdue, or a routine probe is due
 //	         |
-//	ask the kernel of the node, on each network (ARP or NDP) -- it answers --> the node lives
+//	probe the peer on each L2 segment ---------------------- it answers ----> the path is up
 //	         | no answer
-//	ask again, and ask witnesses: other nodes, the gateway --- none answers --> this link is Deaf
-//	         | a witness answers, six times
-//	the node is Gone on this network
+//	probe again, and probe reference hosts: other -------- none answers ----> this interface is isolated
+//	nodes, the gateway
+//	         | a reference host answers, the peer misses maxMisses probes
+//	the path has failed
 //
-// A way of asking counts only after it was answered once; that of the heartbeats also if other nodes answer on its link.
-// Until then only the heartbeats say whether the node lives.
-// A node that is silent everywhere needs no witness where there is nobody else to ask: so two nodes without a gateway fail over.
+// Speakers do not tell each other what they have found. So a false suspicion costs a probe, and does not spread.
 //
-// No node tells another one what it has found. A wrong suspicion therefore costs one question.
+// The package knows nothing of VIPs and their owners. It has no I/O and reads no clock; package election drives it.
 package liveness
 
 import (
@@ -35,91 +32,88 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// HeartbeatInterval is the time between two heartbeats.
-const HeartbeatInterval = 100 * time.Millisecond
-
-// DefaultDeadInterval is Config.DeadInterval by default.
-const DefaultDeadInterval = 250 * time.Millisecond
-
-// MaxDeadInterval is the longest Config.DeadInterval that users may set. After that, Kubernetes is hardly slower.
-const MaxDeadInterval = 10 * time.Second
-
-// PartitionMemory is how long a node remembers that it did not hear others: see Detector.Side.
-const PartitionMemory = 10 * time.Second
-
-// Config is what a Machine is made with.
+// Config configures a Detector.
 type Config struct {
-	// DeadInterval is how long a node may be silent. It counts as lost 75 ms later. Default DefaultDeadInterval.
+	// DeadInterval is how long a peer may send no heartbeat and answer no probe. It counts as failed heartbeatJitter
+	// (75 ms) later. Optional: the default is DefaultDeadInterval.
 	DeadInterval time.Duration
-	// Clock is where the clock in the heartbeats of this process starts. Required: a random number from 1 to 2^62.
+	// Clock is the first value of the clock in this process's heartbeats. Required: a random number from 1 to 2^62, so
+	// that heartbeats recorded during an earlier run are worthless.
 	Clock uint64
 }
 
-// Heartbeat is a heartbeat.
-type Heartbeat struct {
-	// Node is the receiver of a heartbeat that is to be sent, and the sender of one that was received.
-	Node model.NodeName
-	// Clock is the time at the sender, in nanoseconds. Echo is the last Clock that the sender got from the receiver.
-	Clock, Echo uint64
-	// Monitoring means that the sender wants heartbeats from the receiver.
-	Monitoring bool
+// Directory tells a Detector how to reach the other nodes.
+type Directory interface {
+	// Record returns what a node has published about itself, or the zero record.
+	Record(node model.NodeName) replication.NodeRecord
+	// SpeakerAddr returns the IP to which heartbeats for a node go. It is not valid if that is unknown.
+	SpeakerAddr(node model.NodeName) netip.Addr
 }
 
-// Probe asks a machine on a link of this node for its own address.
-type Probe struct {
-	Interface string
-	// Addr is not valid if no address of the machine is known on this link. Then nothing is sent.
-	Addr netip.Addr
-	// MAC is zero if it is not known. Then all machines get the question.
-	MAC l2.MAC
-}
-
-// Path is a way to the kernel of another node.
-type Path struct {
-	Probe
-	// Down means that the node says that its end does not work. Deaf means that it has a carrier, so the fault may be at this end.
-	Down, Deaf bool
-	// Beats means that the heartbeats take this way. So they show that it works.
-	Beats bool
-}
-
-// Interface is a link of this node.
+// Interface is a NIC of this node.
 type Interface struct {
-	Name string
-	// Up means that the link has a carrier.
-	Up bool
-	// Gateway is a router on the link; it is not valid if there is none.
+	// Interface has the NIC's name, MAC address and subnets. Its Up means that there is a carrier; Isolated is ignored.
+	replication.Interface
+	// Index is the kernel's index of the NIC.
+	Index int
+	// Assigned are those of Addrs that the NIC has at this moment. Only they are used as the source IPs of probes.
+	Assigned []netip.Prefix
+	// Gateway is a router on the NIC's segment. It is not valid if there is none.
 	Gateway netip.Addr
 }
 
-// Ready is one batch of work.
-type Ready struct {
-	Send []Heartbeat
-	Ask  []Probe
-	// Changed means that Alive, Absent, Gone, Kernel or Deaf may return something else now. Distant means that Alive and
-	// Absent may, for a node that is not watched.
-	Changed, Distant bool
+// L2 returns the NIC as package l2 describes it.
+func (nic *Interface) L2() l2.Interface {
+	return l2.Interface{Name: nic.Name, Index: nic.Index, MAC: nic.MAC}
 }
 
-// View is what a Machine knows, for people.
+// Heartbeat is the content of a heartbeat (section 4.2).
+type Heartbeat struct {
+	// Node is the receiver of a heartbeat that is to be sent, and the sender of one that was received.
+	Node model.NodeName
+	// Clock is the time at the sender, in nanoseconds since an arbitrary moment.
+	Clock uint64
+	// Echo is the last Clock that the sender has received from the receiver. A recent Echo proves that both directions
+	// work, and that the heartbeat is not a replay.
+	Echo uint64
+	// Monitoring means that the sender monitors the receiver, and so asks for its heartbeats.
+	Monitoring bool
+}
+
+// Ready is the output of one step of a Detector.
+type Ready struct {
+	// Heartbeats are to be sent to other speakers.
+	Heartbeats []Heartbeat
+	// Probes are ARP requests and neighbour solicitations to send.
+	Probes []l2.Packet
+	// Changed means that the state of a monitored peer, of a probe path or of a local interface has changed.
+	Changed bool
+	// AnySpeakerChanged means that the SpeakerState of any peer may have changed, also of one that is not monitored.
+	AnySpeakerChanged bool
+}
+
+// View is what a Detector knows, for metrics and debugging.
 type View struct {
-	// Isolated means that this node watches other speakers, and hears none.
-	Isolated bool `json:"cutOff"`
-	// IsolatedInterfaces are the links on which nobody answers.
-	IsolatedInterfaces []string `json:"deaf,omitempty"`
-	// Nodes are the other nodes, by name.
+	// Isolated means that this node monitors other speakers, and none of them is alive.
+	Isolated bool `json:"isolated"`
+	// IsolatedInterfaces are the interfaces that have a carrier, but on which no host answers probes any more.
+	IsolatedInterfaces []string `json:"isolatedInterfaces,omitempty"`
+	// Nodes are the other nodes, sorted by name.
 	Nodes []PeerView `json:"nodes,omitempty"`
 }
 
-// PeerView is what a Machine knows of another node.
+// PeerView is what a Detector knows of another node.
 type PeerView struct {
 	Node model.NodeName `json:"node"`
-	// Up means that the speaker is alive. Member means that memberlist says so.
-	Up        bool `json:"up"`
-	Member    bool `json:"member"`
-	Monitored bool `json:"watched,omitempty"`
-	// Answers are the links of this node on which the kernel of the other node answers.
+	// Up means that the node's speaker is alive: its SpeakerState is not Down.
+	Up bool `json:"up"`
+	// Member means that memberlist considers the speaker alive.
+	Member bool `json:"member"`
+	// Monitored means that this node monitors the peer with heartbeats and probes.
+	Monitored bool `json:"monitored,omitempty"`
+	// Answers are the interfaces of this node on which the peer answers probes.
 	Answers []string `json:"answers,omitempty"`
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package liveness_test
+package liveness
 
 import (
 	"maps"
@@ -9,117 +9,180 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/l2"
-	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// watcher is a node that watches the node b, with the gateway as its only witness. Package sim tests the other rules.
-type watcher struct {
-	*liveness.Detector
-	now      time.Time
-	machines map[netip.Addr]l2.MAC // that answer
+// The simulation in testing/sim tests most rules of this package, in whole clusters. These tests have the rest.
+
+var (
+	gatewayAddr = netip.MustParseAddr("192.0.2.1")
+	peerAddr    = netip.MustParseAddr("192.0.2.12")
+)
+
+// testNode is a Detector in a network of hosts that answer probes, and send no heartbeats.
+type testNode struct {
+	*Detector
+	clock time.Time
+	hosts map[netip.Addr]l2.MAC
 }
 
-var gateway, peer = netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.12")
+func newTestNode(cfg Config, hosts map[netip.Addr]l2.MAC) *testNode {
+	cfg.Clock = 1
+	n := &testNode{Detector: New(cfg, nil), clock: time.Unix(1_800_000_000, 0), hosts: hosts}
+	n.Tick(n.clock)
+	return n
+}
 
-func newWatcher(t *testing.T) *watcher {
+// monitoringB returns a node that monitors the node b, with the gateway as its only reference host.
+func monitoringB(t *testing.T) *testNode {
 	t.Helper()
-	w := &watcher{liveness.New(liveness.Config{Clock: 1}), time.Unix(1_800_000_000, 0), map[netip.Addr]l2.MAC{gateway: {2, 1}, peer: {2, 12}}}
-	w.Tick(w.now)
-	w.setCarrier(true)
-	w.Watch(map[model.NodeName][]liveness.Path{"b": {{Probe: liveness.Probe{Interface: "eth0", Addr: peer}}}})
-	if w.goneAfter(time.Second) {
-		t.Fatal("a node that answers is gone")
+	n := newTestNode(Config{}, map[netip.Addr]l2.MAC{gatewayAddr: {2, 1}, peerAddr: {2, 12}})
+	n.setCarrier(true)
+	n.monitorPaths(map[model.NodeName][]pathSpec{"b": {{target: target{nic: "eth0", addr: peerAddr}}}})
+	if n.failsWithin(time.Second) {
+		t.Fatal("a node that answers has failed")
 	}
-	return w
+	return n
 }
 
-func (w *watcher) setCarrier(up bool) {
-	w.SetLinks([]liveness.Interface{{Name: "eth0", Up: up, Gateway: gateway}})
+func (n *testNode) monitorPaths(paths map[model.NodeName][]pathSpec) {
+	selected := selection{}
+	for node := range paths {
+		selected[node] = false
+	}
+	n.monitor(selected, func(node model.NodeName) []pathSpec { return paths[node] })
 }
 
-func (w *watcher) goneAfter(d time.Duration) bool {
-	for end := w.now.Add(d); w.now.Before(end); w.now = w.now.Add(time.Millisecond) {
-		w.Tick(w.now)
-		asked := w.Ready().Ask
-		w.Tick(w.now.Add(time.Microsecond))
-		for _, q := range asked {
-			if mac, there := w.machines[q.Addr]; there && (q.MAC == l2.MAC{} || q.MAC == mac) {
-				w.Answered(liveness.Probe{Interface: q.Interface, Addr: q.Addr, MAC: mac})
+func eth0(carrier bool) Interface {
+	return Interface{Interface: replication.Interface{Name: "eth0", Up: carrier}, Index: 1, Gateway: gatewayAddr}
+}
+
+func (n *testNode) setCarrier(up bool) { n.SetInterfaces([]Interface{eth0(up)}) }
+
+// run lets time pass, and answers the probes.
+func (n *testNode) run(d time.Duration) {
+	for end := n.clock.Add(d); n.clock.Before(end); n.clock = n.clock.Add(time.Millisecond) {
+		n.Tick(n.clock)
+		probes := n.Ready().Probes
+		n.Tick(n.clock.Add(time.Microsecond))
+		for _, p := range probes {
+			mac, exists := n.hosts[p.TargetIP]
+			if exists && (!p.Dst.IsUnicast() || p.Dst == mac) {
+				n.ReceivePacket(l2.Packet{
+					Kind: l2.ARPReply, Interface: p.Interface, Dst: l2.MAC{2}, SenderIP: p.TargetIP, SenderMAC: mac,
+				})
 			}
 		}
 	}
-	return !w.Gone("b", []string{"eth0"}).IsZero()
 }
 
-func TestGatewayWithAnotherMAC(t *testing.T) {
+// failsWithin lets time pass, and reports whether b has failed by then.
+func (n *testNode) failsWithin(d time.Duration) bool {
+	n.run(d)
+	_, failed := n.FailedSince("b", []string{"eth0"})
+	return failed
+}
+
+func TestGatewayChangesItsMAC(t *testing.T) {
 	t.Parallel()
-	w := newWatcher(t)
-	w.machines = map[netip.Addr]l2.MAC{gateway: {2, 99}}
-	if !w.goneAfter(500 * time.Millisecond) {
-		t.Errorf("a node that does not answer is not gone: %+v", w.View())
+	n := monitoringB(t)
+	n.hosts = map[netip.Addr]l2.MAC{gatewayAddr: {2, 99}}
+	if !n.failsWithin(500 * time.Millisecond) {
+		t.Errorf("a node that does not answer has not failed: %+v", n.View())
 	}
 }
 
-// What a node has found before its cable was out says nothing afterwards: the other node may be back, too.
-func TestCableBack(t *testing.T) {
+// What a node has found before it lost its carrier proves nothing afterwards: the peer may be back, too.
+func TestCarrierReturns(t *testing.T) {
 	t.Parallel()
-	w := newWatcher(t)
-	if delete(w.machines, peer); !w.goneAfter(500 * time.Millisecond) {
-		t.Fatal("a node that does not answer is not gone")
+	n := monitoringB(t)
+	delete(n.hosts, peerAddr)
+	if !n.failsWithin(500 * time.Millisecond) {
+		t.Fatal("a node that does not answer has not failed")
 	}
-	w.setCarrier(false)
-	w.goneAfter(time.Second)
-	w.setCarrier(true)
-	if w.goneAfter(100 * time.Millisecond) {
-		t.Error("the node is gone before it had the time to answer")
+	n.setCarrier(false)
+	n.run(time.Second)
+	n.setCarrier(true)
+	if n.failsWithin(100 * time.Millisecond) {
+		t.Error("the node has failed before it had the time to answer")
 	}
-	if !w.goneAfter(500 * time.Millisecond) {
-		t.Error("a node that still does not answer is not gone")
+	if !n.failsWithin(500 * time.Millisecond) {
+		t.Error("a node that still does not answer has not failed")
 	}
 }
 
-// The node c answers on its second card, and has never answered on the first one, which its heartbeats take.
+// The node c answers on its second NIC, and has never answered on the first one, which carries its heartbeats.
 func TestNeverAnswered(t *testing.T) {
 	t.Parallel()
-	first, second := netip.MustParseAddr("192.0.2.13"), netip.MustParseAddr("198.51.100.13")
+	first := netip.MustParseAddr("192.0.2.13")
+	second := netip.MustParseAddr("198.51.100.13")
 	for _, filtered := range []bool{false, true} {
-		w := &watcher{liveness.New(liveness.Config{Clock: 1}), time.Unix(1_800_000_000, 0), map[netip.Addr]l2.MAC{gateway: {2, 1}, second: {2, 13}}}
+		n := newTestNode(Config{}, map[netip.Addr]l2.MAC{gatewayAddr: {2, 1}, second: {2, 13}})
 		if !filtered {
-			w.machines[peer] = l2.MAC{2, 12}
+			n.hosts[peerAddr] = l2.MAC{2, 12}
 		}
-		w.Tick(w.now)
-		w.SetLinks([]liveness.Interface{{Name: "eth0", Up: true, Gateway: gateway}, {Name: "pub0", Up: true}})
-		w.Watch(map[model.NodeName][]liveness.Path{
-			"b": {{Probe: liveness.Probe{Interface: "eth0", Addr: peer}, Beats: true}},
-			"c": {{Probe: liveness.Probe{Interface: "eth0", Addr: first}, Beats: true}, {Probe: liveness.Probe{Interface: "pub0", Addr: second}}},
+		n.SetInterfaces([]Interface{eth0(true), {Interface: replication.Interface{Name: "pub0", Up: true}, Index: 2}})
+		n.monitorPaths(map[model.NodeName][]pathSpec{
+			"b": {{target: target{nic: "eth0", addr: peerAddr}, carriesHeartbeats: true}},
+			"c": {
+				{target: target{nic: "eth0", addr: first}, carriesHeartbeats: true},
+				{target: target{nic: "pub0", addr: second}},
+			},
 		})
-		w.goneAfter(time.Second)
-		if gone := !w.Gone("c", []string{"eth0"}).IsZero(); gone == filtered {
-			t.Errorf("no node answers on eth0: %v; c is gone there: %v", filtered, gone)
+		n.run(time.Second)
+		if _, failed := n.FailedSince("c", []string{"eth0"}); failed == filtered {
+			t.Errorf("no node answers on eth0: %v; c has failed there: %v", filtered, failed)
 		}
 	}
 }
 
-// Silent bystanders share two heartbeats in each interval. Any other node that is watched gets one.
-func TestBystandersTakeTurns(t *testing.T) {
+// Low-priority peers that are down share two heartbeats per interval. Any other monitored peer gets one.
+func TestLowPriorityPeersShareHeartbeats(t *testing.T) {
 	t.Parallel()
-	w, nodes := newWatcher(t), map[model.NodeName][]liveness.Path{}
+	n := monitoringB(t)
 	want := map[model.NodeName]int{"b": 3, "c": 1, "d": 1, "e": 1, "f": 1, "g": 1, "h": 1}
+	selected := selection{}
 	for name := range want {
-		nodes[name] = nil
+		selected[name] = name != "b"
 	}
-	w.Watch(nodes, "c", "d", "e", "f", "g", "h")
-	w.Ready()
+	n.monitor(selected, func(model.NodeName) []pathSpec { return nil })
+	n.Ready()
 	got := map[model.NodeName]int{}
 	for range 3 {
-		w.now = w.now.Add(liveness.HeartbeatInterval)
-		w.Tick(w.now)
-		for _, b := range w.Ready().Send {
-			got[b.Node]++
+		n.clock = n.clock.Add(HeartbeatInterval)
+		n.Tick(n.clock)
+		for _, h := range n.Ready().Heartbeats {
+			got[h.Node]++
 		}
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("heartbeats in three intervals: %v, want %v", got, want)
 	}
+}
+
+func TestSpeakerStates(t *testing.T) {
+	t.Parallel()
+	n := newTestNode(Config{DeadInterval: time.Second}, nil)
+	expect := func(when string, want SpeakerState) {
+		t.Helper()
+		if got := n.Speaker("b"); got != want {
+			t.Errorf("%s: state %d, want %d", when, got, want)
+		}
+	}
+	expect("unknown", Down)
+	n.SetMember("b", true)
+	n.run(2 * time.Second)
+	expect("listed by memberlist", Up)
+	n.monitorPaths(map[model.NodeName][]pathSpec{"b": nil})
+	n.run(300 * time.Millisecond)
+	expect("within the default dead interval", Up)
+	n.run(100 * time.Millisecond)
+	expect("after the default dead interval", Suspect)
+	n.run(700 * time.Millisecond)
+	expect("after the configured dead interval", Down)
+	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 1, Echo: n.Detector.clock() - uint64(maxEchoAge)})
+	expect("after a replayed heartbeat", Down)
+	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 2, Echo: n.Detector.clock()})
+	expect("after a fresh heartbeat", Up)
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pace helps machines to spread work over time: a Bucket bounds how much is done, and an Agenda says what is due.
+// Package pace spreads the work of state machines over time: a TokenBucket limits a rate, and a TimerHeap holds items
+// until they are due. Neither reads a clock.
 package pace
 
 import (
@@ -8,90 +9,104 @@ import (
 	"time"
 )
 
-// Earlier returns the earlier of two times, of which the zero time is none.
+// Earlier returns the earlier of two deadlines. The zero time means no deadline.
 func Earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	switch {
+	case a.IsZero():
+		return b
+	case b.IsZero():
+		return a
+	case b.Before(a):
 		return b
 	}
 	return a
 }
 
-// TokenBucket is a token bucket. It is full at first.
+// TokenBucket is a rate limiter. It starts full.
 type TokenBucket struct {
-	// Rate is how many tokens it gains in a second, and Size how many it holds.
-	Rate, Size int
+	// Rate is the number of tokens that the bucket gains per second. It must be positive.
+	Rate int
+	// Size is the number of tokens in a full bucket: the largest burst.
+	Size int
 
-	full time.Time // when it is full again
+	fullAt time.Time // when the bucket is full again if no more tokens are taken
 }
 
-// Has reports whether a token is left.
-func (b *TokenBucket) Has(now time.Time) bool { return b.full.Sub(now) < b.Time(b.Size) }
+// Has reports whether the bucket is not empty.
+func (b *TokenBucket) Has(now time.Time) bool { return b.fullAt.Sub(now) < b.Time(b.Size) }
 
-// Holds reports whether so many tokens are left.
+// Holds reports whether the bucket has at least that many tokens.
 func (b *TokenBucket) Holds(now time.Time, tokens int) bool {
-	return b.full.Sub(now) <= b.Time(b.Size-tokens)
+	return b.fullAt.Sub(now) <= b.Time(b.Size-tokens)
 }
 
-// Take takes tokens if one is left. It may take more than there are: then it is empty for longer.
+// Take takes tokens and reports true, unless the bucket is empty. It may take more tokens than there are: the bucket
+// then stays empty until it has regained them.
 func (b *TokenBucket) Take(now time.Time, tokens int) bool {
 	if !b.Has(now) {
 		return false
 	}
-	b.full = now.Add(max(0, b.full.Sub(now)) + b.Time(tokens))
+	b.fullAt = now.Add(max(0, b.fullAt.Sub(now)) + b.Time(tokens))
 	return true
 }
 
-// Time returns how long the bucket needs to gain so many tokens.
+// Time returns how long the bucket needs to gain that many tokens.
 func (b *TokenBucket) Time(tokens int) time.Duration {
 	return time.Duration(tokens) * time.Second / time.Duration(b.Rate)
 }
 
-// TimerHeap holds items until they are due. The zero Agenda is empty.
+// TimerHeap is a priority queue of items, ordered by when they are due. That is a duration since a moment which the
+// caller chooses. The zero value is empty.
 type TimerHeap[T any] struct {
 	entries entries[T]
-	added   uint64
+	added   uint64 // counts the calls of Add
 }
 
-// Add adds an item. Of items that are due at the same time, the first one comes first.
-func (a *TimerHeap[T]) Add(due time.Duration, item T) {
-	a.added++
-	a.entries = append(a.entries, entry[T]{due, a.added, item})
-	heap.Fix(&a.entries, len(a.entries)-1)
+// Add adds an item. Items that are due at the same time keep the order in which they were added.
+func (h *TimerHeap[T]) Add(due time.Duration, item T) {
+	h.added++
+	h.entries = append(h.entries, entry[T]{due: due, sequence: h.added, item: item})
+	heap.Fix(&h.entries, len(h.entries)-1)
 }
 
-// Peek returns the item that is due first. It reports false if there is none.
-func (a *TimerHeap[T]) Peek() (due time.Duration, item T, ok bool) {
-	if len(a.entries) == 0 {
+// Peek returns the item that is due first, and reports false if the heap is empty.
+func (h *TimerHeap[T]) Peek() (due time.Duration, item T, ok bool) {
+	if len(h.entries) == 0 {
 		return 0, item, false
 	}
-	return a.entries[0].due, a.entries[0].item, true
+	return h.entries[0].due, h.entries[0].item, true
 }
 
-// Pop removes the First item.
-func (a *TimerHeap[T]) Pop() { heap.Pop(&a.entries) }
+// Pop removes the item that Peek returns. The heap must not be empty.
+func (h *TimerHeap[T]) Pop() { heap.Pop(&h.entries) }
 
 type entry[T any] struct {
-	due    time.Duration
-	number uint64
-	item   T
+	due      time.Duration
+	sequence uint64 // breaks ties
+	item     T
 }
 
-// entries implements heap.Interface. Its Push and Pop pass no values, which would have to be allocated.
+// entries implements heap.Interface. Its Push and Pop pass no values, because that would allocate.
 type entries[T any] []entry[T]
 
 func (e *entries[T]) Len() int      { return len(*e) }
 func (e *entries[T]) Swap(i, j int) { (*e)[i], (*e)[j] = (*e)[j], (*e)[i] }
 func (e *entries[T]) Less(i, j int) bool {
-	a, b := &(*e)[i], &(*e)[j]
-	return a.due < b.due || a.due == b.due && a.number < b.number
+	a := &(*e)[i]
+	b := &(*e)[j]
+	if a.due != b.due {
+		return a.due < b.due
+	}
+	return a.sequence < b.sequence
 }
 
-// Push implements heap.Interface.
-func (*entries[T]) Push(any) { panic("pace: Add appends") }
+// Push implements heap.Interface. It is never called: TimerHeap.Add appends the entry itself.
+func (*entries[T]) Push(any) { panic("pace: use TimerHeap.Add") }
 
 // Pop implements heap.Interface.
 func (e *entries[T]) Pop() any {
-	(*e)[len(*e)-1] = entry[T]{}
-	*e = (*e)[:len(*e)-1]
+	last := len(*e) - 1
+	(*e)[last] = entry[T]{} // releases the item for the garbage collector
+	*e = (*e)[:last]
 	return nil
 }

@@ -11,8 +11,12 @@ import (
 
 func TestEarlier(t *testing.T) {
 	t.Parallel()
-	none, first, second := time.Time{}, time.Unix(1, 0), time.Unix(2, 0)
-	for _, c := range [][3]time.Time{{none, none, none}, {none, first, first}, {first, none, first}, {first, second, first}, {second, first, first}} {
+	none := time.Time{}
+	first := time.Unix(1, 0)
+	second := time.Unix(2, 0)
+	for _, c := range [][3]time.Time{
+		{none, none, none}, {none, first, first}, {first, none, first}, {first, second, first}, {second, first, first},
+	} {
 		if got := pace.Earlier(c[0], c[1]); got != c[2] {
 			t.Errorf("of %v and %v: got %v", c[0], c[1], got)
 		}
@@ -21,7 +25,8 @@ func TestEarlier(t *testing.T) {
 
 func TestBucket(t *testing.T) {
 	t.Parallel()
-	b, start := pace.TokenBucket{Rate: 10, Size: 5}, time.Unix(1, 0)
+	b := pace.TokenBucket{Rate: 10, Size: 5}
+	start := time.Unix(1, 0)
 	for _, step := range []struct {
 		at         time.Duration
 		each, want int
@@ -41,8 +46,10 @@ func TestBucket(t *testing.T) {
 
 func TestBucketHolds(t *testing.T) {
 	t.Parallel()
-	b, now := pace.TokenBucket{Rate: 10, Size: 5}, time.Unix(1, 0)
-	if b.Take(now, 2); !b.Holds(now, 3) || b.Holds(now, 4) || !b.Holds(now.Add(100*time.Millisecond), 4) {
+	b := pace.TokenBucket{Rate: 10, Size: 5}
+	now := time.Unix(1, 0)
+	b.Take(now, 2)
+	if !b.Holds(now, 3) || b.Holds(now, 4) || !b.Holds(now.Add(100*time.Millisecond), 4) {
 		t.Error("want three tokens now, and four a moment later")
 	}
 }

@@ -4,41 +4,29 @@ package replication
 
 import "github.com/heraldlb/herald/internal/core/model"
 
-// Message is what speakers send each other: a heartbeat, entries of their tables, or Sums to ask for entries.
+// Message is what one speaker sends to another (docs/protocol.md, section 8). It can be a heartbeat, an update, a sync
+// request, a sync reply, or several of these at once.
 type Message struct {
 	Sender model.NodeName
-	// Clock, Echo and Watching are those of liveness.Heartbeat. Clock is 0 unless the message is a heartbeat.
+
+	// Clock, Echo and Monitoring are those of liveness.Heartbeat. Clock is 0 unless the message is a heartbeat.
 	Clock, Echo uint64
 	Monitoring  bool
-	// Digest is that of the sender's table, in a heartbeat. It is 0 if the sender has stood still, and its table may be old.
-	Digest  uint64
+	// Digest is the Table.Digest of the sender of a heartbeat. It is 0 if the sender was paused, so that its table may
+	// be stale.
+	Digest uint64
+
+	// Records and Claims are entries of the sender's table.
 	Records []NodeRecord
 	Claims  []Claim
-	// SyncReply means that the entries are no news, but answer Sums.
+	// SyncReply means that the entries answer a sync request. Otherwise they are updates.
 	SyncReply bool
-	// Forward asks the receiver to pass the entries on to the nodes after it.
+	// Forward asks the receiver to pass the entries on to the other speakers of its ring segment (section 3.3).
 	Forward bool
-	// Checksums are those of the sender's table: it wants the entries that differ. Nil: it wants none.
+
+	// Checksums, unless nil, make the message a sync request: the sender asks for the entries of all buckets in which
+	// the receiver's table has another checksum.
 	Checksums *Checksums
-}
-
-// With usual names, a record is as long as RecordSize claims, and claimsPerPacket claims fit into a datagram.
-const (
-	RecordSize      = 3
-	claimsPerPacket = 32
-)
-
-// Add adds the entries of another message.
-func (msg *Message) Add(other *Message) {
-	msg.Records, msg.Claims = append(msg.Records, other.Records...), append(msg.Claims, other.Claims...)
-}
-
-// Empty reports whether a message has no entries.
-func (msg *Message) Empty() bool { return len(msg.Records)+len(msg.Claims) == 0 }
-
-// Datagrams estimates how many datagrams Encode writes.
-func (msg *Message) Datagrams() int {
-	return 1 + (len(msg.Claims)+RecordSize*len(msg.Records))/claimsPerPacket
 }
 
 // Envelope is a message and its receivers.
@@ -47,12 +35,23 @@ type Envelope struct {
 	Message
 }
 
-// flags packs the booleans of a claim, for its checksum and for the order of claims.
-func (c *Claim) flags() (bits byte) {
-	for i, set := range []bool{c.Provisional, c.Announced, c.NoCandidates} {
-		if set {
-			bits |= 1 << i
-		}
-	}
-	return bits
+const (
+	// RecordSize is the size of a usual NodeRecord on the wire, counted in claims.
+	RecordSize = 3
+	// claimsPerDatagram is the number of claims that fit into a datagram if node names have a usual length.
+	claimsPerDatagram = 32
+)
+
+// Add appends the entries of another message.
+func (msg *Message) Add(other *Message) {
+	msg.Records = append(msg.Records, other.Records...)
+	msg.Claims = append(msg.Claims, other.Claims...)
+}
+
+// Empty reports whether a message has no entries.
+func (msg *Message) Empty() bool { return len(msg.Records)+len(msg.Claims) == 0 }
+
+// Datagrams estimates the number of datagrams that the message takes. The send budget counts in this unit.
+func (msg *Message) Datagrams() int {
+	return 1 + (len(msg.Claims)+RecordSize*len(msg.Records))/claimsPerDatagram
 }

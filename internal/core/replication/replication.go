@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package replication is the table that all speakers share: which node answers for
-// which address, and what each node can do.
+// Package replication keeps the table that all speakers share (docs/protocol.md, section 3):
 //
-//	address -> Claim{epoch, node, offered to}     node -> Record{version, interfaces, ...}
+//	VIP  -> Claim{epoch, owner, offered to, ...}
+//	node -> NodeRecord{version, stage, interfaces, ...}
 //
-// Merge takes an entry from another node. The higher epoch or version wins, so
-// merging gives the same table in any order, and as often as one likes.
+// Each entry is a last-writer-wins register: the higher epoch or version wins. So speakers can merge entries in any
+// order and any number of times, and end up with the same Table.
 //
-// A change is told once, to all nodes. Each heartbeat carries the Digest of its sender's table. A node with another
-// digest sends its Sums, one for each part of the table, and gets the entries of the parts that differ (Difference). So
-// the next heartbeat repairs a lost message, and a node that starts gets the table in the same way.
+// A Replicator sends each local change once, within a budget. Anti-entropy repairs what gets lost: each heartbeat
+// carries the digest of its sender's table, and a speaker with another digest asks for the entries that differ. A
+// speaker that starts gets the table in the same way.
 //
-// The table decides nothing. Package election does.
+// This package does not know why a claim was written; package election does. It has no I/O and reads no clock.
+// Package driver/gossip encodes and sends its messages.
 package replication
 
 import (
@@ -25,31 +26,33 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Claim says which node answers for an address.
+// Claim names the owner of a VIP (section 3.1).
 type Claim struct {
 	VIP netip.Addr
-	// Epoch counts the changes of the claim. The highest epoch wins.
+	// Epoch grows with each change of the claim. It is 0 if no speaker has written a claim on the VIP yet.
 	Epoch uint64
-	// Owner answers for the address. Empty: no node does.
+	// Owner is the node that answers ARP and NDP for the VIP. It is empty if the last owner has released the VIP.
 	Owner model.NodeName
-	// OfferedTo is the node that Node asks to take the address over. Empty: Node keeps it.
+	// OfferedTo is the node that the owner asks to take the VIP over. It is empty unless a handover is under way.
 	OfferedTo model.NodeName
-	// ServiceID identifies the Service that the claim was made for (announce.Group.IDs).
+	// ServiceID identifies the Service for which the claim was made; see announce.Group.IDs. A Service that is deleted
+	// and created again has another ID.
 	ServiceID uint64
-	// Announced means that Node has announced the address. Until then it asks whether another machine answers for it.
+	// Announced means that the owner has announced the VIP, so clients may be using it. Until then, the owner probes
+	// whether another host has the IP.
 	Announced bool
-	// Provisional means that Node got the address at a cold start, while other speakers were still missing.
+	// Provisional means that the owner got the VIP during a cold start, while other speakers were still missing.
 	Provisional bool
-	// NoCandidates means that Node knows of no node that could answer, as when the Service has no endpoints.
+	// NoCandidates means that in the owner's plan no node may announce the VIP, as when the Service has no endpoints.
 	NoCandidates bool
-	// PartitionSize is how many speakers Node heard during a partition, if it wrote the claim to keep the address; else 0.
+	// PartitionSize is the number of speakers on the owner's side of a partition, if the owner wrote this claim to
+	// defend the VIP after the partition healed. Otherwise it is 0.
 	PartitionSize uint64
-	// PreviousOwners are the nodes that had the address before Node, and still serve their connections: at most MaxPreviousOwners names with
-	// commas between them, the last owner first.
+	// PreviousOwners are the nodes that still serve connections which they accepted while they owned the VIP.
 	PreviousOwners PreviousOwners
 }
 
-// MaxPreviousOwners is how many former owners a claim names.
+// MaxPreviousOwners is the number of previous owners that a claim can name.
 const MaxPreviousOwners = 3
 
 // PreviousOwners lists nodes that owned a VIP earlier, the most recent one first. Unused elements at the end are empty.
@@ -72,75 +75,70 @@ func (p PreviousOwners) List() (nodes []model.NodeName) {
 	return nodes
 }
 
-// Compare orders two claims on one address; the later one wins. All nodes order claims with equal epochs alike.
+// Compare orders two claims on the same VIP. It is positive if a wins over b, and 0 if they are equal. The higher epoch
+// wins. The other fields only break ties, so that all speakers choose the same one of two concurrent claims.
 func Compare(a, b *Claim) int {
 	if a.Epoch != b.Epoch {
 		return cmp.Compare(a.Epoch, b.Epoch)
 	}
-	return cmp.Or(cmp.Compare(a.PartitionSize, b.PartitionSize), cmp.Compare(a.flags(), b.flags()), cmp.Compare(b.OfferedTo, a.OfferedTo),
-		cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.ServiceID, b.ServiceID), slices.Compare(a.PreviousOwners[:], b.PreviousOwners[:]))
+	return cmp.Or(
+		cmp.Compare(a.PartitionSize, b.PartitionSize),
+		cmp.Compare(a.flags(), b.flags()),
+		cmp.Compare(b.OfferedTo, a.OfferedTo), // reversed: a claim without an offer wins
+		cmp.Compare(a.Owner, b.Owner),
+		cmp.Compare(a.ServiceID, b.ServiceID),
+		slices.Compare(a.PreviousOwners[:], b.PreviousOwners[:]),
+	)
 }
 
-// Stage says how far a speaker has started.
+// flags packs the booleans of a claim into bits, for Compare and for the checksum.
+func (c *Claim) flags() (bits byte) {
+	for i, set := range [...]bool{c.Provisional, c.Announced, c.NoCandidates} {
+		if set {
+			bits |= 1 << i
+		}
+	}
+	return bits
+}
+
+// Stage tells the other speakers how far a speaker has started. Stages are ordered.
 type Stage uint8
 
-// The stages, in their order. A speaker that stops goes back to Idle.
 const (
-	StageStopped Stage = iota // the speaker has stopped, or was never heard of
-	StageJoining              // it can get addresses, but does not know the table yet
-	StageReady                // it knows the table, and answers
+	// StageStopped means that the speaker has shut down, or that there is no record of it.
+	StageStopped Stage = iota
+	// StageJoining means that the speaker has its plan, and waits for the table. It will be able to own VIPs soon.
+	StageJoining
+	// StageReady means that the speaker has the table, and can own VIPs.
+	StageReady
 )
 
-// NodeRecord is what a node says of itself.
+// NodeRecord is what a speaker publishes about its own node (section 3.2).
 type NodeRecord struct {
 	Node model.NodeName
-	// Version counts the changes of the record. Only its node raises it.
+	// Version grows with each change of the record. Only the node itself raises it. It is 0 if there is no record.
 	Version uint64
 	Stage   Stage
-	// Unhealthy means that kube-proxy does not work on the node.
+	// Unhealthy means that the node fails its own health check: kube-proxy, or the API server for a control-plane VIP.
 	Unhealthy bool
-	// Interfaces are the interfaces on which the node may answer: at most MaxInterfaces.
+	// Interfaces are the NICs on which the node may answer ARP and NDP: at most MaxInterfaces.
 	Interfaces []Interface
 }
 
-// Interface is a network interface of a node.
-type Interface struct {
-	Name string
-	MAC  l2.MAC
-	// Up means that the link has a carrier, and that other machines answer on it.
-	Up bool
-	// Isolated means that it is not Up although it has a carrier.
-	Isolated bool
-	// Addrs are addresses of the node with the lengths of their networks: at most MaxAddrs.
-	Addrs []netip.Prefix
-}
-
-// Limits that let a record fit into a datagram.
+// Limits on the size of a NodeRecord.
 const (
 	MaxInterfaces = 64
 	MaxAddrs      = 8
 )
 
-// OnSubnet reports whether an address lies in a network of the link.
-func (l *Interface) OnSubnet(ip netip.Addr) bool {
-	return slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return !p.IsSingleIP() && p.Contains(ip) })
-}
+// Known reports whether this is a record that its node has published, and not the zero record of an unknown node.
+func (r *NodeRecord) Known() bool { return r.Version > 0 }
 
-// SameSegment reports whether two links are taken to be on one network: they have a prefix or their name in common.
-func (l *Interface) SameSegment(o *Interface) bool {
-	return l.Name == o.Name || slices.ContainsFunc(o.Addrs, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && l.OnSubnet(p.Addr()) })
-}
-
-// Shares reports whether a node has a link that meets this one.
-func (l *Interface) Shares(r *NodeRecord) bool {
-	return slices.ContainsFunc(r.Interfaces, func(o Interface) bool { return l.SameSegment(&o) })
-}
-
-// Subnets returns the networks of all links.
+// Subnets returns the subnets of all interfaces, possibly with duplicates. A host address (/32, /128) has none.
 func (r *NodeRecord) Subnets() iter.Seq[netip.Prefix] {
 	return func(yield func(netip.Prefix) bool) {
-		for _, l := range r.Interfaces {
-			for _, p := range l.Addrs {
+		for _, nic := range r.Interfaces {
+			for _, p := range nic.Addrs {
 				if !p.IsSingleIP() && !yield(p.Masked()) {
 					return
 				}
@@ -149,10 +147,48 @@ func (r *NodeRecord) Subnets() iter.Seq[netip.Prefix] {
 	}
 }
 
-// Equal reports whether two records say the same.
-func (r *NodeRecord) Equal(o *NodeRecord) bool {
-	return r.Node == o.Node && r.Version == o.Version && r.Stage == o.Stage && r.Unhealthy == o.Unhealthy &&
-		slices.EqualFunc(r.Interfaces, o.Interfaces, func(a, b Interface) bool {
-			return a.Name == b.Name && a.MAC == b.MAC && a.Up == b.Up && a.Isolated == b.Isolated && slices.Equal(a.Addrs, b.Addrs)
-		})
+// OnSegment reports whether the node has an interface on the L2 segment of the given one.
+func (r *NodeRecord) OnSegment(nic *Interface) bool {
+	return slices.ContainsFunc(r.Interfaces, func(other Interface) bool { return nic.SameSegment(&other) })
+}
+
+// Equal reports whether two records have the same version and content.
+func (r *NodeRecord) Equal(other *NodeRecord) bool {
+	return r.Node == other.Node &&
+		r.Version == other.Version &&
+		r.Stage == other.Stage &&
+		r.Unhealthy == other.Unhealthy &&
+		slices.EqualFunc(r.Interfaces, other.Interfaces, equalInterfaces)
+}
+
+// Interface is a NIC of a node.
+type Interface struct {
+	Name string
+	MAC  l2.MAC
+	// Up means that the interface has a carrier, and is not isolated.
+	Up bool
+	// Isolated means that the interface has a carrier, but no host answers the probes that the node sends on it.
+	Isolated bool
+	// Addrs are the node's own IPs on the interface, with the prefix lengths of their subnets: at most MaxAddrs.
+	Addrs []netip.Prefix
+}
+
+// OnSubnet reports whether an IP lies in a subnet of the interface.
+func (nic *Interface) OnSubnet(ip netip.Addr) bool {
+	return slices.ContainsFunc(nic.Addrs, func(p netip.Prefix) bool { return !p.IsSingleIP() && p.Contains(ip) })
+}
+
+// SameSegment reports whether this interface and one of another node are assumed to be on the same L2 segment. They are
+// if they share a subnet or, because an interface need not have an IP, their name.
+func (nic *Interface) SameSegment(other *Interface) bool {
+	inSharedSubnet := func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && nic.OnSubnet(p.Addr()) }
+	return nic.Name == other.Name || slices.ContainsFunc(other.Addrs, inSharedSubnet)
+}
+
+func equalInterfaces(a, b Interface) bool {
+	return a.Name == b.Name &&
+		a.MAC == b.MAC &&
+		a.Up == b.Up &&
+		a.Isolated == b.Isolated &&
+		slices.Equal(a.Addrs, b.Addrs)
 }

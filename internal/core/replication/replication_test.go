@@ -25,7 +25,9 @@ func randomClaims(rng *rand.Rand, n int) []replication.Claim {
 	for i := range out {
 		out[i] = replication.Claim{
 			VIP: netip.AddrFrom4([4]byte{192, 0, 2, byte(rng.IntN(5))}), Epoch: 1 + rng.Uint64N(4),
-			Owner: names[rng.IntN(4)], OfferedTo: names[rng.IntN(4)], Announced: rng.IntN(4) == 0, Provisional: rng.IntN(4) == 0, PartitionSize: rng.Uint64N(2), ServiceID: rng.Uint64N(2),
+			Owner: names[rng.IntN(4)], OfferedTo: names[rng.IntN(4)],
+			Announced: rng.IntN(4) == 0, Provisional: rng.IntN(4) == 0,
+			PartitionSize: rng.Uint64N(2), ServiceID: rng.Uint64N(2),
 			PreviousOwners: replication.NewPreviousOwners(names[rng.IntN(2)]),
 		}
 	}
@@ -35,7 +37,7 @@ func randomClaims(rng *rand.Rand, n int) []replication.Claim {
 func tableOf(all []replication.Claim) *replication.Table {
 	t := replication.NewTable()
 	for _, c := range all {
-		t.CountClaim(c.VIP, true)
+		t.Track(c.VIP)
 		t.Merge(c)
 	}
 	return t
@@ -84,13 +86,14 @@ func TestDifference(t *testing.T) {
 	}
 	for seed := range rounds {
 		rng := rand.New(rand.NewPCG(seed, 2))
-		a, b := tableOf(randomClaims(rng, 12)), tableOf(randomClaims(rng, 12))
+		a := tableOf(randomClaims(rng, 12))
+		b := tableOf(randomClaims(rng, 12))
 		a.MergeRecord(replication.NodeRecord{Node: "n1", Version: 1 + rng.Uint64N(3)})
 		for _, ip := range a.Claims() { // as the plan has them
-			b.CountClaim(ip.VIP, true)
+			b.Track(ip.VIP)
 		}
 		for _, ip := range b.Claims() {
-			a.CountClaim(ip.VIP, true)
+			a.Track(ip.VIP)
 		}
 		pull := func(to, from *replication.Table) int {
 			sums := to.Checksums()
@@ -118,11 +121,12 @@ func TestDifference(t *testing.T) {
 // TestDifferenceOfMany: large tables need several exchanges, and each makes progress.
 func TestDifferenceOfMany(t *testing.T) {
 	t.Parallel()
-	a, b := replication.NewTable(), replication.NewTable()
+	a := replication.NewTable()
+	b := replication.NewTable()
 	for i := range 10_000 {
 		c := replication.Claim{VIP: netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), Epoch: 1, Owner: "n1"}
-		a.CountClaim(c.VIP, true)
-		b.CountClaim(c.VIP, true)
+		a.Track(c.VIP)
+		b.Track(c.VIP)
 		a.Merge(c)
 	}
 	for exchange := 1; a.Digest() != b.Digest(); exchange++ {
@@ -140,13 +144,14 @@ func TestDifferenceOfMany(t *testing.T) {
 // TestCounts: an entry that not all nodes have yet, or any more, makes no difference.
 func TestCounts(t *testing.T) {
 	t.Parallel()
-	a, b := replication.NewTable(), replication.NewTable()
+	a := replication.NewTable()
+	b := replication.NewTable()
 	c := replication.Claim{VIP: addr("192.0.2.1"), Epoch: 1, Owner: "n1"}
 	a.Merge(c)
 	if a.Digest() != b.Digest() {
 		t.Error("a claim on an address that is in no plan makes a difference")
 	}
-	a.CountClaim(c.VIP, true)
+	a.Track(c.VIP)
 	if a.Digest() == b.Digest() {
 		t.Error("a claim that counts makes no difference")
 	}

@@ -12,213 +12,243 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Buckets is the number of parts that the table is compared in.
+// Buckets is the number of parts into which a table is divided for anti-entropy, by the hash of each entry's key.
 const Buckets = 64
 
-// Checksums has a checksum of each part of a table.
+// Checksums has a checksum for each bucket of a table: the exclusive or of the checksums of its entries.
 type Checksums [Buckets]uint64
 
-// Table holds the newest claim on each address, and the newest record of each
-// node. The zero Table is not usable; see New.
+// Table holds the winning claim on each VIP, and the newest record of each node. Make one with NewTable.
 //
-// A claim is compared with those of other nodes only while it counts: nodes
-// learn of new and deleted Services at different times, and an old claim that
-// some have forgotten must not come back from others.
+// The checksums cover all records, but only the claims on tracked VIPs, which are those in this speaker's plan.
+// Speakers learn of new and deleted Services at different times, and a claim that some of them have forgotten must not
+// come back from the others.
 type Table struct {
-	claims  map[netip.Addr]*claim
-	counted [Buckets][]*claim // those that count
-	records map[model.NodeName]*record
-	sums    Checksums
-	digest  uint64 // of sums; 0: to be made anew
+	claims    map[netip.Addr]*claimEntry
+	tracked   [Buckets][]*claimEntry // the entries of tracked VIPs, by bucket
+	records   map[model.NodeName]*recordEntry
+	checksums Checksums
+	digest    uint64 // caches Digest; 0 if the checksums have changed since
 }
 
-type claim struct {
+// claimEntry is a claim in a Table. A tracked VIP has an entry even before it is claimed, with epoch and checksum 0.
+type claimEntry struct {
 	Claim
-	part   int
-	sum    uint64
-	counts bool
+	bucket   int
+	checksum uint64
+	tracked  bool
 }
 
-type record struct {
+// recordEntry is a record in a Table.
+type recordEntry struct {
 	NodeRecord
-	part int
-	sum  uint64
+	bucket   int
+	checksum uint64
 }
 
-// NewTable makes an empty table.
+// NewTable returns an empty table.
 func NewTable() *Table {
-	return &Table{claims: map[netip.Addr]*claim{}, records: map[model.NodeName]*record{}}
+	return &Table{claims: map[netip.Addr]*claimEntry{}, records: map[model.NodeName]*recordEntry{}}
 }
 
-// Claim returns the claim on an address; the zero Claim if there is none.
-func (t *Table) Claim(ip netip.Addr) Claim {
-	if c := t.claims[ip]; c != nil {
-		return c.Claim
+// Claim returns the claim on a VIP. If there is none, it has epoch 0 and no owner.
+func (t *Table) Claim(vip netip.Addr) Claim {
+	if entry := t.claims[vip]; entry != nil {
+		return entry.Claim
 	}
-	return Claim{VIP: ip}
+	return Claim{VIP: vip}
 }
 
-// Record returns what a node says of itself; the zero Record if it was not heard.
+// Record returns the record of a node. If there is none, it has version 0. Callers must not change its interfaces.
 func (t *Table) Record(node model.NodeName) NodeRecord {
-	if r := t.records[node]; r != nil {
-		return r.NodeRecord
+	if entry := t.records[node]; entry != nil {
+		return entry.NodeRecord
 	}
 	return NodeRecord{Node: node}
 }
 
-// Merge takes a claim, and reports whether it changed the table.
+// Merge stores a claim if it wins over the stored one, and reports whether it did.
 func (t *Table) Merge(c Claim) bool {
-	old := t.claims[c.VIP]
-	if old == nil {
-		old = newClaim(c.VIP)
-		t.claims[c.VIP] = old
-	}
-	if Compare(&old.Claim, &c) >= 0 {
+	entry := t.entry(c.VIP)
+	if Compare(&entry.Claim, &c) >= 0 {
 		return false
 	}
-	before := old.sum
-	old.Claim, old.sum = c, sumOfClaim(&c)
-	if old.counts {
-		t.replace(old.part, before, old.sum)
+	checksum := claimChecksum(&c)
+	if entry.tracked {
+		t.toggle(entry.bucket, entry.checksum)
+		t.toggle(entry.bucket, checksum)
 	}
+	entry.Claim = c
+	entry.checksum = checksum
 	return true
 }
 
-// MergeRecord takes a record, and reports whether it is newer than the known one.
+// MergeRecord stores a record if it is newer than the stored one, and reports whether it did.
 func (t *Table) MergeRecord(r NodeRecord) bool {
-	old := t.records[r.Node]
-	if old == nil {
-		old = &record{part: int(sum([]byte(r.Node)) % Buckets)}
-		t.records[r.Node] = old
+	entry := t.records[r.Node]
+	if entry == nil {
+		entry = &recordEntry{bucket: bucketOf([]byte(r.Node))}
+		t.records[r.Node] = entry
 	}
-	if r.Version <= old.Version {
+	if r.Version <= entry.Version {
 		return false
 	}
-	before := old.sum
-	old.NodeRecord, old.sum = r, sumOfRecord(&r)
-	t.replace(old.part, before, old.sum)
+	t.toggle(entry.bucket, entry.checksum)
+	entry.NodeRecord = r
+	entry.checksum = recordChecksum(&r)
+	t.toggle(entry.bucket, entry.checksum)
 	return true
 }
 
-// CountClaim says whether the claim on an address is compared with others.
-func (t *Table) CountClaim(ip netip.Addr, counts bool) {
-	c := t.claims[ip]
-	if c == nil && counts {
-		c = newClaim(ip)
-		t.claims[ip] = c
-	}
-	if c == nil || c.counts == counts {
+// Track includes the claim on a VIP in the checksums, and so in anti-entropy. It is idempotent.
+func (t *Table) Track(vip netip.Addr) {
+	entry := t.entry(vip)
+	if entry.tracked {
 		return
 	}
-	if c.counts = counts; counts {
-		t.counted[c.part] = append(t.counted[c.part], c)
-	} else {
-		t.counted[c.part] = slices.DeleteFunc(t.counted[c.part], func(o *claim) bool { return o == c })
+	entry.tracked = true
+	t.tracked[entry.bucket] = append(t.tracked[entry.bucket], entry)
+	t.toggle(entry.bucket, entry.checksum)
+}
+
+// Untrack undoes Track. The claim stays in the table. It is idempotent.
+func (t *Table) Untrack(vip netip.Addr) {
+	if !t.Tracks(vip) {
+		return
 	}
-	t.replace(c.part, c.sum, 0)
+	entry := t.claims[vip]
+	entry.tracked = false
+	t.tracked[entry.bucket] = slices.DeleteFunc(t.tracked[entry.bucket], func(e *claimEntry) bool { return e == entry })
+	t.toggle(entry.bucket, entry.checksum)
 }
 
-// replace takes a checksum out of that of a part, or puts it in, or both.
-func (t *Table) replace(part int, before, after uint64) {
-	t.sums[part] ^= before ^ after
-	t.digest = 0
+// Tracks reports whether a VIP is tracked.
+func (t *Table) Tracks(vip netip.Addr) bool {
+	entry := t.claims[vip]
+	return entry != nil && entry.tracked
 }
 
-// Forget removes the claim on an address.
-func (t *Table) Forget(ip netip.Addr) {
-	t.CountClaim(ip, false)
-	delete(t.claims, ip)
+// Forget removes the claim on a VIP, and stops tracking it.
+func (t *Table) Forget(vip netip.Addr) {
+	t.Untrack(vip)
+	delete(t.claims, vip)
 }
 
 // ForgetRecord removes the record of a node.
 func (t *Table) ForgetRecord(node model.NodeName) {
-	if r := t.records[node]; r != nil {
-		t.replace(r.part, r.sum, 0)
+	if entry := t.records[node]; entry != nil {
+		t.toggle(entry.bucket, entry.checksum)
 		delete(t.records, node)
 	}
 }
 
-// Claims lists all claims by address.
+// Claims lists all claims, sorted by VIP.
 func (t *Table) Claims() []Claim {
-	out := made(slices.Collect(maps.Values(t.claims)))
-	slices.SortFunc(out, func(a, b Claim) int { return a.VIP.Compare(b.VIP) })
-	return out
+	claims := writtenClaims(slices.Collect(maps.Values(t.claims)))
+	slices.SortFunc(claims, func(a, b Claim) int { return a.VIP.Compare(b.VIP) })
+	return claims
 }
 
-// Records lists all records by node.
-func (t *Table) Records() []NodeRecord { return t.selectRecords(func(*record) bool { return true }) }
+// Records lists all records, sorted by node.
+func (t *Table) Records() []NodeRecord {
+	return t.selectRecords(func(*recordEntry) bool { return true })
+}
 
-// Checksums returns the checksums of the parts.
-func (t *Table) Checksums() Checksums { return t.sums }
+// Checksums returns the checksum of each bucket.
+func (t *Table) Checksums() Checksums { return t.checksums }
 
-// Digest is a checksum of everything that counts. It is never zero.
+// Digest returns a hash of the Checksums. It is never 0.
 func (t *Table) Digest() uint64 {
 	if t.digest == 0 {
-		for _, s := range t.sums {
-			t.digest = mix(t.digest ^ s)
+		for _, checksum := range t.checksums {
+			t.digest = mix(t.digest ^ checksum)
 		}
 		t.digest = max(1, t.digest)
 	}
 	return t.digest
 }
 
-// DifferenceLimit is about how many entries Difference returns.
+// DifferenceLimit is the approximate number of claims in the result of Difference; a record counts as RecordSize.
 const DifferenceLimit = 2000
 
-// Difference returns the entries of those parts that are not the same in a table
-// with the given checksums. If they are many, it leaves out whole parts: the next
-// heartbeat finds them. It begins with a random part, so one that stays different hides no other.
+// Difference returns the entries of the buckets whose checksums differ from those of another table.
+//
+// It stops at the bucket that exceeds DifferenceLimit, and leaves the others to the next sync request. The argument
+// random chooses the first bucket, so that buckets which stay different do not starve the others.
 func (t *Table) Difference(other *Checksums, random uint64) ([]NodeRecord, []Claim) {
-	var records [Buckets]int
-	for _, r := range t.records {
-		records[r.part]++
+	var recordsIn [Buckets]int
+	for _, entry := range t.records {
+		recordsIn[entry.bucket]++
 	}
-	var differs [Buckets]bool
-	var claims []*claim
-	for i, left := uint64(0), DifferenceLimit; i < Buckets && left > 0; i++ {
-		p := (random + i) % Buckets
-		if differs[p] = t.sums[p] != other[p]; differs[p] {
-			claims = append(claims, t.counted[p]...)
-			left -= len(t.counted[p]) + RecordSize*records[p]
+	var selected [Buckets]bool
+	var claims []*claimEntry
+	size := 0
+	for i := uint64(0); i < Buckets && size < DifferenceLimit; i++ {
+		bucket := (random + i) % Buckets
+		if t.checksums[bucket] == other[bucket] {
+			continue
+		}
+		selected[bucket] = true
+		claims = append(claims, t.tracked[bucket]...)
+		size += len(t.tracked[bucket]) + RecordSize*recordsIn[bucket]
+	}
+	records := t.selectRecords(func(entry *recordEntry) bool { return selected[entry.bucket] })
+	return records, writtenClaims(claims)
+}
+
+// entry returns the entry of a VIP, which it creates if there is none.
+func (t *Table) entry(vip netip.Addr) *claimEntry {
+	entry := t.claims[vip]
+	if entry == nil {
+		key := vip.As16()
+		entry = &claimEntry{Claim: Claim{VIP: vip}, bucket: bucketOf(key[:])}
+		t.claims[vip] = entry
+	}
+	return entry
+}
+
+// toggle adds the checksum of an entry to that of its bucket, or removes it if it was added before.
+func (t *Table) toggle(bucket int, checksum uint64) {
+	t.checksums[bucket] ^= checksum
+	t.digest = 0
+}
+
+// selectRecords returns the records that match, sorted by node.
+func (t *Table) selectRecords(match func(*recordEntry) bool) (records []NodeRecord) {
+	for _, entry := range t.records {
+		if match(entry) {
+			records = append(records, entry.NodeRecord)
 		}
 	}
-	return t.selectRecords(func(r *record) bool { return differs[r.part] }), made(claims)
+	slices.SortFunc(records, func(a, b NodeRecord) int { return cmp.Compare(a.Node, b.Node) })
+	return records
 }
 
-// made leaves out the entries of addresses that nobody has claimed yet.
-func made(claims []*claim) []Claim {
-	out := make([]Claim, 0, len(claims))
-	for _, c := range claims {
-		if c.Epoch > 0 {
-			out = append(out, c.Claim)
+// writtenClaims returns the claims of the entries, without those of VIPs that nobody has claimed yet.
+func writtenClaims(entries []*claimEntry) []Claim {
+	claims := make([]Claim, 0, len(entries))
+	for _, entry := range entries {
+		if entry.Epoch > 0 {
+			claims = append(claims, entry.Claim)
 		}
 	}
-	return out
+	return claims
 }
 
-func (t *Table) selectRecords(match func(*record) bool) []NodeRecord {
-	var out []NodeRecord
-	for _, r := range t.records { // sorted below
-		if match(r) {
-			out = append(out, r.NodeRecord)
-		}
-	}
-	slices.SortFunc(out, func(a, b NodeRecord) int { return cmp.Compare(a.Node, b.Node) })
-	return out
-}
+func bucketOf(key []byte) int { return int(hash(key) % Buckets) }
 
-func newClaim(ip netip.Addr) *claim {
-	b := ip.As16()
-	return &claim{Claim: Claim{VIP: ip}, part: int(sum(b[:]) % Buckets)}
-}
-
-func sumOfClaim(c *Claim) uint64 {
+// claimChecksum is part of the protocol: speakers that compute it differently never have the same digest. So a field
+// that is added to Claim must not be added here.
+func claimChecksum(c *Claim) uint64 {
 	var buf [128]byte
-	ip := c.VIP.As16()
-	b := append(buf[:0], ip[:]...)
+	vip := c.VIP.As16()
+	b := append(buf[:0], vip[:]...)
 	b = binary.BigEndian.AppendUint64(b, c.Epoch)
-	b = append(binary.AppendUvarint(binary.AppendUvarint(b, c.PartitionSize), c.ServiceID), c.flags())
-	b = append(append(b, c.Owner...), 0)
+	b = binary.AppendUvarint(b, c.PartitionSize)
+	b = binary.AppendUvarint(b, c.ServiceID)
+	b = append(b, c.flags())
+	b = append(b, c.Owner...)
+	b = append(b, 0)
 	b = append(b, c.OfferedTo...)
 	for i, node := range c.PreviousOwners.List() {
 		if i > 0 {
@@ -226,23 +256,28 @@ func sumOfClaim(c *Claim) uint64 {
 		}
 		b = append(b, node...)
 	}
-	return sum(b)
+	return hash(b)
 }
 
-func sumOfRecord(r *NodeRecord) uint64 {
-	return sum(binary.BigEndian.AppendUint64([]byte(r.Node), r.Version))
+// recordChecksum covers only the version, because a node raises that with each change of its record.
+func recordChecksum(r *NodeRecord) uint64 {
+	return hash(binary.BigEndian.AppendUint64([]byte(r.Node), r.Version))
 }
 
-// sum is FNV-1a. The last step (SplitMix64) spreads each bit over all others,
-// since sums are combined by exclusive or.
-func sum(b []byte) uint64 {
-	h := uint64(14695981039346656037)
-	for _, x := range b {
-		h = (h ^ uint64(x)) * 1099511628211
+// hash is 64-bit FNV-1a, followed by mix, because checksums are combined by exclusive or.
+func hash(data []byte) uint64 {
+	const (
+		offsetBasis = 14695981039346656037
+		prime       = 1099511628211
+	)
+	h := uint64(offsetBasis)
+	for _, b := range data {
+		h = (h ^ uint64(b)) * prime
 	}
 	return mix(h)
 }
 
+// mix is the finalizer of SplitMix64: each bit of the input affects all bits of the output.
 func mix(h uint64) uint64 {
 	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
 	h = (h ^ h>>27) * 0x94d049bb133111eb

@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/driver/gossip"
 )
 
 type node struct {
@@ -273,6 +275,11 @@ func (c *Cluster) input(n *node, do func(*speaker)) {
 	} else {
 		r = c.timedStep(s, now, do)
 	}
+	if !c.cfg.Large {
+		if err := s.owners.CheckInvariants(); err != nil {
+			panic(fmt.Sprintf("sim: seed %d, at %v: %v", c.cfg.Seed, c.now, err))
+		}
+	}
 	if c.cfg.Fingerprint {
 		c.fingerprint.step(c.now, n.name, s.owners, &r)
 	}
@@ -285,8 +292,8 @@ func (c *Cluster) input(n *node, do func(*speaker)) {
 			}
 		}
 	}
-	if r.Roles != nil {
-		c.apply(n, s, r.Roles)
+	if r.Assignments != nil {
+		c.apply(n, s, new(ruleset.NewRoles(r.Assignments)))
 	}
 	if r.Alarm {
 		n.alarms++
@@ -325,7 +332,7 @@ func (c *Cluster) timedStep(s *speaker, now time.Time, do func(*speaker)) (r ele
 
 func (c *Cluster) send(from *node, e *replication.Envelope) {
 	if c.Sent != nil {
-		c.Sent(from.name, len(e.To)*e.Datagrams())
+		c.Sent(from.name, len(e.To)*len(gossip.EncodeMessage(&e.Message)))
 	}
 	if c.cfg.Trace != nil && len(e.Claims)+len(e.Records) > 0 {
 		c.trace("%s to %v: %v %v", from.name, e.To, e.Claims, brief(e.Records))

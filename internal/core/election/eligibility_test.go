@@ -16,12 +16,12 @@ import (
 	"github.com/heraldlb/herald/internal/core/replication"
 )
 
-// Two links of a node are in the network of an address. The nodes of package sim have no such links.
-func TestTwoLinksInOneNetwork(t *testing.T) {
+// Two interfaces of a node are on the subnet of a VIP. The nodes of package sim have no such interfaces.
+func TestTwoInterfacesOnOneSubnet(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		heard     []int // somebody has answered on the links with these indices
-		addresses bool  // the older link keeps its address
+		answered  []int // somebody has answered on the interfaces with these indices
+		addresses bool  // the older interface keeps its address
 		named     []string
 		want      []string
 	}{
@@ -33,23 +33,33 @@ func TestTwoLinksInOneNetwork(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ip, own := netip.MustParseAddr("192.0.2.128"), []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24")}
+			ip := netip.MustParseAddr("192.0.2.128")
+			own := []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24")}
 			m := election.New(election.Config{Self: "a", Addr: own[0].Addr(), Liveness: liveness.Config{Clock: 1}})
 			m.Tick(time.Unix(1_800_000_000, 0))
-			links := []election.Interface{
+			nics := []election.Interface{
 				{Interface: replication.Interface{Name: "new", MAC: l2.MAC{2, 2}, Up: true, Addrs: own}, Index: 2},
 				{Interface: replication.Interface{Name: "old", MAC: l2.MAC{2, 1}, Up: true, Addrs: own}, Index: 1},
 			}
-			m.SetInterfaces(links)
+			m.SetInterfaces(nics)
 			if !tc.addresses {
-				links[1].Addrs = nil
-				m.SetInterfaces(links)
+				nics[1].Addrs = nil
+				m.SetInterfaces(nics)
 			}
-			for _, index := range tc.heard {
-				m.ReceivePacket(l2.Packet{Kind: l2.ARPReply, Interface: index, Dst: l2.MAC{2, byte(index)}, SenderIP: netip.MustParseAddr("192.0.2.1"), SenderMAC: l2.MAC{2, 9}})
+			for _, index := range tc.answered {
+				m.ReceivePacket(
+					l2.Packet{
+						Kind:      l2.ARPReply,
+						Interface: index,
+						Dst:       l2.MAC{2, byte(index)},
+						SenderIP:  netip.MustParseAddr("192.0.2.1"),
+						SenderMAC: l2.MAC{2, 9},
+					},
+				)
 			}
 			m.SetPlan(election.Plan{Nodes: []model.NodeName{"a"}, Groups: []announce.Group{{
-				Key: ip, Addresses: []netip.Addr{ip}, IDs: []uint64{1}, Owner: "a", Candidates: []announce.Candidate{{Node: "a", Interfaces: tc.named}},
+				Key: ip, Addresses: []netip.Addr{ip}, IDs: []uint64{1}, Owner: "a",
+				Candidates: []announce.Candidate{{Node: "a", Interfaces: tc.named}},
 			}}})
 			var got []string
 			for _, a := range m.Ready().Responder.VIPs {

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"iter"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+	"github.com/heraldlb/herald/internal/core/ring"
+)
+
+// cluster is what this speaker knows of the nodes, from the plan and from their records.
+type cluster struct {
+	self  ring.Position
+	table *replication.Table
+
+	// nodes and speakerAddrs are Plan.Nodes and Plan.Speakers.
+	nodes        []model.NodeName
+	speakerAddrs map[model.NodeName]netip.AddrPort
+	// speakers is the ring of the nodes that should run a speaker, with this one.
+	speakers ring.Ring
+	// lastDeparture is when a node last dropped out of the ring, as when its speaker Pod is deleted.
+	lastDeparture time.Time
+
+	subnets subnetIndex
+	// topology counts the changes of the ring, and of the nodes' MAC addresses and IPs. Caches note the value that they
+	// were computed for.
+	topology uint64
+}
+
+func newCluster(self model.NodeName, table *replication.Table) cluster {
+	return cluster{self: ring.PositionOf(self), table: table, subnets: subnetIndex{}}
+}
+
+// Record implements liveness.Directory.
+func (c *cluster) Record(node model.NodeName) replication.NodeRecord { return c.table.Record(node) }
+
+// SpeakerAddr implements liveness.Directory.
+func (c *cluster) SpeakerAddr(node model.NodeName) netip.Addr { return c.speakerAddrs[node].Addr() }
+
+// hasSpeaker reports whether a node should run a speaker, according to the plan.
+func (c *cluster) hasSpeaker(node model.NodeName) bool {
+	_, planned := c.speakerAddrs[node]
+	return planned || node == c.self.Node
+}
+
+// hasRecord reports whether the speaker of a node has ever published a record that this speaker got.
+func (c *cluster) hasRecord(node model.NodeName) bool {
+	record := c.table.Record(node)
+	return record.Known()
+}
+
+// missesSpeaker reports whether another node should run a speaker, and this one has never heard of it.
+func (c *cluster) missesSpeaker() bool {
+	return slices.ContainsFunc(c.speakers, func(p ring.Position) bool { return p != c.self && !c.hasRecord(p.Node) })
+}
+
+// setNodes takes the nodes and speakers of a plan, and reports whether they have changed.
+func (c *cluster) setNodes(now time.Time, p Plan) (changed bool) {
+	first := c.speakers == nil
+	if !first && maps.Equal(p.Speakers, c.speakerAddrs) && slices.Equal(p.Nodes, c.nodes) {
+		return false
+	}
+	c.nodes = p.Nodes
+	c.speakerAddrs = p.Speakers
+	if slices.ContainsFunc(c.speakers, func(old ring.Position) bool { return !c.hasSpeaker(old.Node) }) {
+		c.lastDeparture = now
+	}
+	c.speakers = ring.New(append(slices.Collect(maps.Keys(p.Speakers)), c.self.Node)...)
+	c.topology++
+	return true
+}
+
+// onRecordChanged updates what the cluster derives from the records.
+func (c *cluster) onRecordChanged(change replication.RecordChange) {
+	sameAddresses := func(a, b replication.Interface) bool { return a.MAC == b.MAC && slices.Equal(a.Addrs, b.Addrs) }
+	if !slices.EqualFunc(change.Before.Interfaces, change.After.Interfaces, sameAddresses) {
+		c.topology++
+	}
+	for subnet := range change.Before.Subnets() {
+		c.subnets.remove(subnet, change.Before.Node)
+	}
+	for subnet := range change.After.Subnets() {
+		c.subnets.add(subnet, change.After.Node)
+	}
+}
+
+type nodeSet map[model.NodeName]bool
+
+// subnetIndex has the nodes on each subnet. The outer key is the prefix length, so that finding the subnets of an IP
+// takes one lookup for each length in use, however many subnets there are.
+type subnetIndex map[int]map[netip.Prefix]nodeSet
+
+func (x subnetIndex) add(subnet netip.Prefix, node model.NodeName) {
+	if x[subnet.Bits()] == nil {
+		x[subnet.Bits()] = map[netip.Prefix]nodeSet{}
+	}
+	subnets := x[subnet.Bits()]
+	if subnets[subnet] == nil {
+		subnets[subnet] = nodeSet{}
+	}
+	subnets[subnet][node] = true
+}
+
+func (x subnetIndex) remove(subnet netip.Prefix, node model.NodeName) {
+	subnets := x[subnet.Bits()]
+	delete(subnets[subnet], node)
+	if len(subnets[subnet]) == 0 {
+		delete(subnets, subnet)
+	}
+}
+
+// containing yields the subnets that contain an IP, with their nodes, in no particular order.
+func (x subnetIndex) containing(ip netip.Addr) iter.Seq2[netip.Prefix, nodeSet] {
+	return func(yield func(netip.Prefix, nodeSet) bool) {
+		for bits, subnets := range x {
+			if bits > ip.BitLen() {
+				continue // a length of the other family
+			}
+			subnet := netip.PrefixFrom(ip, bits).Masked()
+			if nodes := subnets[subnet]; nodes != nil && !yield(subnet, nodes) {
+				return
+			}
+		}
+	}
+}

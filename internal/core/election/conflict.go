@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+)
+
+// conflictHistory is what this node remembers of its takeovers and conflicts for one group (section 6.8). A time is
+// zero, and so very long ago, until its event has happened.
+type conflictHistory struct {
+	// takenAt is when this speaker last took the group.
+	takenAt time.Time
+	// defendedAt is when it last kept the group against the claim of another node.
+	defendedAt time.Time
+
+	// rival is the node that this one last took the group from, or defended it against. It may not know that yet.
+	rival model.NodeName
+	// rivalInformedAt is the time up to which the rival has been sent the claims, if it was reachable.
+	rivalInformedAt time.Time
+
+	// winner is the node that this one has yielded the group to. Until its speaker is known to be alive, this node
+	// does not take failed probes for a failure of the winner: they may be from before the conflict.
+	winner model.NodeName
+	// holdDownUntil is when memberlist alone can vouch for a winner that this node did not monitor.
+	holdDownUntil time.Time
+}
+
+func (h *conflictHistory) recordTakeover(now time.Time, from model.NodeName) {
+	h.takenAt = now
+	h.rival = from
+	h.rivalInformedAt = now
+}
+
+func (h *conflictHistory) recordDefence(now time.Time, against model.NodeName) {
+	h.defendedAt = now
+	h.rival = against
+	h.rivalInformedAt = now
+}
+
+// resolveConflict handles a group that this node answers for, while the table has the winning claim of another node.
+// That is how a handover ends, and how two owners meet after a partition or a false suspicion.
+func (m *Machine) resolveConflict(g *group, theirs replication.Claim) {
+	if m.shouldDefend(g, theirs) {
+		m.defend(g, theirs)
+	} else {
+		m.yield(g, theirs)
+	}
+}
+
+// shouldDefend reports whether this node has more to lose than the other owner: clients use this node's claim, and they
+// do not use the other one yet, or this node was on the larger side of a partition.
+func (m *Machine) shouldDefend(g *group, theirs replication.Claim) bool {
+	inUse := g.serving.Announced && g.serving.OfferedTo == ""
+	if !inUse || !g.hasService(theirs.ServiceID) {
+		return false
+	}
+	if !theirs.Announced {
+		return true
+	}
+	return m.wasPartitionedFrom(g, theirs) && m.partitionSize(g) > theirs.PartitionSize
+}
+
+// wasPartitionedFrom reports whether this node could not reach the other owner of a group lately.
+func (m *Machine) wasPartitionedFrom(g *group, theirs replication.Claim) bool {
+	aliveSince, alive := m.peers.AliveSince(theirs.Owner)
+	if !alive {
+		return true
+	}
+	justReturned := aliveSince.After(m.sync.joinedAt) && m.now.Sub(aliveSince) < liveness.PartitionMemory
+	if justReturned {
+		return true
+	}
+	// A short partition from an unmonitored node goes unnoticed, so assume one. But not again and again, and not if
+	// this node may simply have taken over before the other one's claim could arrive.
+	defendedLately := m.now.Sub(g.conflicts.defendedAt) < liveness.PartitionMemory
+	tookOverLately := m.now.Before(m.replicator.ConvergedBy(g.conflicts.takenAt))
+	return m.takenByUnmonitoredNode(g, theirs) && !defendedLately && !tookOverLately
+}
+
+// takenByUnmonitoredNode reports whether a node that this one does not monitor has taken a group from it unasked. It is
+// false if both have taken over at the same time, which gives their claims the same epoch.
+func (m *Machine) takenByUnmonitoredNode(g *group, theirs replication.Claim) bool {
+	return !m.peers.Monitors(theirs.Owner) && g.serving.OfferedTo == "" && theirs.Epoch > g.serving.Epoch
+}
+
+// partitionSize returns the size of this node's side of the last partition. It is 0 if this node itself was paused, or
+// isolated from the group's clients, since it took the group: then its backup was right to take over.
+func (m *Machine) partitionSize(g *group) uint64 {
+	clientInterfaces := m.localClientInterfaces(g)
+	for _, nic := range m.local.interfaces {
+		recent := nic.lastOutage.After(g.conflicts.takenAt) && m.now.Sub(nic.lastOutage) < liveness.PartitionMemory
+		if recent && slices.Contains(clientInterfaces, nic.Name) {
+			return 0
+		}
+	}
+	return uint64(m.peers.PartitionSize())
+}
+
+// defend writes this node's claim again, with a higher epoch and the size of its side. If the other owner was on a
+// still larger side, it defends in turn, and this node then yields.
+func (m *Machine) defend(g *group, theirs replication.Claim) {
+	ours := g.serving
+	ours.PartitionSize = m.partitionSize(g)
+	g.conflicts.recordDefence(m.now, theirs.Owner)
+	m.writeClaim(g, ours, announcedAll)
+	m.actAsOwner(g, m.claim(g))
+}
+
+// yield stops answering for a group.
+func (m *Machine) yield(g *group, theirs replication.Claim) {
+	if g.serving.Announced {
+		// Clients may have learnt this node's MAC address last. Repeating the winner's claim with a higher epoch makes
+		// the winner announce the VIPs again; see Machine.onClaimReceived.
+		m.writeClaim(g, theirs, announcedUnchanged)
+	}
+	g.conflicts.winner = theirs.Owner
+	if m.takenByUnmonitoredNode(g, theirs) {
+		// No heartbeats have come from the winner yet. Do not take that for a failure.
+		g.conflicts.holdDownUntil = m.now.Add(m.holdDownTime())
+	}
+	g.becomeObserver()
+	m.scheduler.schedule(g, m.now) // this node may be a backup of the winner
+}
+
+// expireHoldDown forgets the winner of the last conflict once its speaker is known to be alive.
+func (m *Machine) expireHoldDown(g *group) {
+	if m.now.Before(g.conflicts.holdDownUntil) {
+		m.scheduler.schedule(g, g.conflicts.holdDownUntil)
+	} else if m.alive(g.conflicts.winner) {
+		g.conflicts.winner = ""
+	}
+}
+
+// informRival sends the claims of a group to the node that this one took it from, when that node comes back. It may
+// still be answering, and anti-entropy is slow in a large cluster. If the group has moved on since, only this node
+// knows of both owners.
+func (m *Machine) informRival(g *group) {
+	aliveSince, alive := m.peers.AliveSince(g.conflicts.rival)
+	if alive && aliveSince.After(g.conflicts.rivalInformedAt) {
+		g.conflicts.rivalInformedAt = aliveSince
+		m.sendClaims(g, g.conflicts.rival)
+	}
+}

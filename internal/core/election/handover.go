@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+)
+
+// offersPerHandover is the number of offers, each for offerTime, after which an owner backs off.
+const offersPerHandover = 3
+
+// handover is what an owner has decided about giving a group away (section 6.7).
+type handover struct {
+	// to is the node that the group is offered to now. It is empty if the owner makes no offer.
+	to model.NodeName
+	// since is when the current series of offers began.
+	since time.Time
+	// provisional means that the claim still waits to be rebalanced at the end of a cold start.
+	provisional bool
+}
+
+// offerPacing limits how often this node offers a group.
+type offerPacing struct {
+	// lastSent is when the offer was last due for a retransmission.
+	lastSent time.Time
+	// backoff is the current pause after a series of offers that nobody has accepted, and notBefore is when it ends.
+	backoff   time.Duration
+	notBefore time.Time
+}
+
+// backOff begins a pause. It doubles each time for an owner that can keep the group: that handover is not urgent.
+func (p *offerPacing) backOff(now time.Time, canKeep bool) {
+	if canKeep {
+		p.backoff = min(max(minOfferBackoff, 2*p.backoff), maxOfferBackoff)
+	} else {
+		p.backoff = minOfferBackoff
+	}
+	p.notBefore = now.Add(p.backoff)
+}
+
+func (p *offerPacing) resetBackoff() {
+	p.backoff = 0
+	p.notBefore = time.Time{}
+}
+
+// planHandover decides to whom this node offers a group that it owns, and retransmits the offer. canKeep is false if
+// the node is no longer eligible, or is leaving the cluster.
+func (m *Machine) planHandover(g *group, c replication.Claim, canKeep bool) handover {
+	targets, provisional := m.handoverTargets(g, c, canKeep)
+	h := handover{since: m.now, provisional: provisional}
+	if g.state == Offering {
+		h.since = g.since
+	}
+	elapsed := m.now.Sub(h.since)
+	if elapsed >= m.handoverTime() {
+		g.offers.backOff(m.now, canKeep)
+	}
+	becameUrgent := !canKeep && g.offers.backoff > minOfferBackoff
+	if len(targets) == 0 || becameUrgent {
+		g.offers.resetBackoff()
+	}
+	if len(targets) == 0 {
+		return h
+	}
+	if m.now.Before(g.offers.notBefore) {
+		m.scheduler.schedule(g, g.offers.notBefore)
+		return h
+	}
+	attempt := int(elapsed / m.offerTime())
+	h.to = targets[attempt%len(targets)]
+	m.retransmitOffer(g, c, h.to)
+	return h
+}
+
+// retransmitOffer repeats an offer every offerRetransmitInterval. A target that has accepted already replies with its
+// own claim, so this also repairs the loss of that claim.
+func (m *Machine) retransmitOffer(g *group, c replication.Claim, to model.NodeName) {
+	if m.now.Sub(g.offers.lastSent) >= offerRetransmitInterval {
+		g.offers.lastSent = m.now
+		alreadyWritten := to == c.OfferedTo
+		if alreadyWritten && m.replicator.CanRetransmit() {
+			m.sendClaims(g, to)
+		}
+	}
+	m.scheduler.schedule(g, g.offers.lastSent.Add(offerRetransmitInterval))
+}
+
+// handoverTargets returns the nodes to offer a group to, best first, and whether the claim stays provisional. An owner
+// that can keep the group offers it to the best node only.
+func (m *Machine) handoverTargets(
+	g *group, c replication.Claim, canKeep bool,
+) (targets []model.NodeName, provisional bool) {
+	targets = m.backups(g, m.cfg.Self)
+	requested := g.Move.To
+	if requested != m.cfg.Self && !slices.Contains(targets, requested) && m.canOwn(g, requested) {
+		targets = append(targets, requested)
+	}
+	rebalance := c.Provisional && canKeep && m.rebalanceDue(g)
+	if rebalance {
+		targets = m.otherEligibleNodes(g)
+	}
+
+	own := m.rankAsOwner(g, c, canKeep)
+	targets = slices.DeleteFunc(
+		targets,
+		func(node model.NodeName) bool { return !m.displaces(g, node, own, rebalance) },
+	)
+	inFinalPlace := rebalance && len(targets) == 0 && !m.inColdStart()
+	provisional = c.Provisional && !inFinalPlace
+
+	if !canKeep || len(targets) == 0 {
+		m.sortByRank(g, targets)
+		return targets, provisional
+	}
+	best := slices.MinFunc(targets, func(a, b model.NodeName) int { return m.compareNodes(g, a, b) })
+	if !m.mayPreempt(g, best) {
+		return nil, provisional
+	}
+	return []model.NodeName{best}, provisional
+}
+
+// rebalanceDue reports whether no new speaker has appeared for Config.SpreadDelay (section 5.3). If one has, it
+// schedules the group for the end of that time.
+func (m *Machine) rebalanceDue(g *group) bool {
+	return m.elapsed(g, m.coldStart.lastArrival, m.cfg.SpreadDelay)
+}
+
+// otherEligibleNodes returns all other nodes that can own a group now.
+func (m *Machine) otherEligibleNodes(g *group) (nodes []model.NodeName) {
+	for node := range g.ringNodes {
+		if node != m.cfg.Self && m.canOwn(g, node) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// rankAsOwner returns the rank of this node for a group that it owns. An owner has the connections, so it does not lose
+// rank for what only speaks against getting a group.
+func (m *Machine) rankAsOwner(g *group, c replication.Claim, canKeep bool) rank {
+	own := m.rank(g, m.cfg.Self)
+	own.eligible = canKeep
+	own.requested = g.Move.To == m.cfg.Self // for as long as the annotation stays
+	if c.Announced {
+		own.healthy = true
+	}
+	if own.score < 0 { // its endpoints are new or terminating; see Warmup
+		own.score = math.MaxInt
+	}
+	return own
+}
+
+// displaces reports whether a node should get a group from this one, which has the rank own. The owner wins a tie,
+// except when the group is rebalanced.
+func (m *Machine) displaces(g *group, node model.NodeName, own rank, rebalance bool) bool {
+	if order := m.rank(g, node).compare(own); order != 0 {
+		return order > 0
+	}
+	return rebalance && m.compareNodes(g, node, m.cfg.Self) <= 0
+}
+
+// mayPreempt reports whether a node may get a group from an owner that could keep it: at once if a user has asked for
+// that, and otherwise when its speaker has been alive for preemptDelay.
+func (m *Machine) mayPreempt(g *group, node model.NodeName) bool {
+	aliveSince, _ := m.peers.AliveSince(node)
+	return m.rank(g, node).requested || m.elapsed(g, aliveSince, preemptDelay)
+}
+
+// canAcceptOffer reports whether a claim offers a group to this node, and this node can own it.
+func (m *Machine) canAcceptOffer(g *group, c replication.Claim) bool {
+	if c.OfferedTo != m.cfg.Self || m.sync.state == resyncing {
+		return false
+	}
+	return g.hasService(c.ServiceID) && m.canOwn(g, m.cfg.Self)
+}
+
+// acceptOffer takes a group that is offered to this node, as soon as it can drain the owner's connections.
+func (m *Machine) acceptOffer(g *group, c replication.Claim) {
+	if m.prepareDraining(g, c) {
+		m.takeOver(g, c, CauseHandover, false)
+		return
+	}
+	serving := g.serving
+	m.actAsBackup(g, c) // the owner may fail meanwhile
+	if !g.state.owns() {
+		g.becomeAccepting(serving)
+	}
+}

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/replication"
+)
+
+// lifecycle tells whether, and why, the speaker is shutting down.
+type lifecycle uint8
+
+const (
+	operating      lifecycle = iota
+	restarting               // a new speaker will follow on this node, so its groups stay
+	leavingCluster           // none will follow, so its groups are handed over
+)
+
+// localNode is the state of this node, which it publishes in its record.
+type localNode struct {
+	lifecycle lifecycle
+	unhealthy bool
+	// interfaces is nil until the first SetInterfaces.
+	interfaces []*localInterface
+	// scratch is reused for the interfaces of the record, which is rebuilt in every step.
+	scratch []replication.Interface
+}
+
+// interfaceNamed returns the interface of a name, or nil.
+func (n *localNode) interfaceNamed(name string) *localInterface {
+	for _, nic := range n.interfaces {
+		if nic.Name == name {
+			return nic
+		}
+	}
+	return nil
+}
+
+// localInterface is a NIC of this node (section 5.2).
+type localInterface struct {
+	liveness.Interface
+
+	// isolated means that the NIC has lost its carrier or its reference hosts, and that the table has not been
+	// confirmed since they came back. The node answers nothing on it.
+	isolated bool
+	// isolatedAt is the last moment at which the NIC did not work. It is valid while isolated is set.
+	isolatedAt time.Time
+	// lastOutage is the last moment at which this node could not be relied on to serve on the NIC: it was isolated, had
+	// never got an answer there, or was paused.
+	lastOutage time.Time
+}
+
+// usable reports whether the node may answer on the NIC.
+func (nic *localInterface) usable() bool { return nic.Up && !nic.isolated }
+
+// assignedSubnetContains reports whether an IP lies in the subnet of an IP that the NIC has at this moment.
+func (nic *localInterface) assignedSubnetContains(ip netip.Addr) bool {
+	assigned := replication.Interface{Addrs: nic.Assigned}
+	return assigned.OnSubnet(ip)
+}
+
+// onPause records that the process was paused until now, which also restarts the NIC's wait for the table.
+func (nic *localInterface) onPause(now time.Time) {
+	nic.lastOutage = now
+	nic.isolatedAt = now
+}
+
+// SetInterfaces sets the NICs on which this node may answer, also those without a carrier. It uses the first
+// replication.MaxInterfaces of them.
+func (m *Machine) SetInterfaces(interfaces []Interface) {
+	interfaces = interfaces[:min(len(interfaces), replication.MaxInterfaces)]
+	nics := make([]*localInterface, len(interfaces))
+	specs := make([]liveness.Interface, len(interfaces))
+	for i, given := range interfaces {
+		nic := m.local.interfaceNamed(given.Name)
+		if nic == nil {
+			nic = &localInterface{}
+		}
+		spec := liveness.Interface{
+			Interface: given.Interface,
+			Index:     given.Index,
+			Assigned:  given.Addrs,
+			Gateway:   given.Gateway,
+		}
+		spec.Addrs = withRememberedAddrs(given.Addrs, nic.Addrs)
+		nic.Interface = spec
+		nics[i] = nic
+		specs[i] = spec
+	}
+	m.local.interfaces = nics
+	m.peers.SetInterfaces(specs)
+	m.responder.stale = true
+}
+
+// withRememberedAddrs returns the IPs of a NIC, followed by its earlier global IPs of each family of which it has none
+// now. A NIC that is down, or is being reconfigured, loses its IPs, but still belongs to their subnets.
+func withRememberedAddrs(assigned, earlier []netip.Prefix) []netip.Prefix {
+	addrs := slices.Clone(assigned)
+	for _, old := range earlier {
+		replaces := func(p netip.Prefix) bool {
+			return p.Addr().IsGlobalUnicast() && p.Addr().Is4() == old.Addr().Is4()
+		}
+		if old.Addr().IsGlobalUnicast() && !slices.ContainsFunc(assigned, replaces) {
+			addrs = append(addrs, old)
+		}
+	}
+	return addrs[:min(len(addrs), replication.MaxAddrs)]
+}
+
+// Interfaces returns this node's NICs as it has published them. Callers must not change them.
+func (m *Machine) Interfaces() []replication.Interface { return m.table.Record(m.cfg.Self).Interfaces }
+
+// SetUnhealthy tells whether this node fails its own health check. An unhealthy node keeps its announced groups, but
+// gets others only if no healthy node can own them.
+func (m *Machine) SetUnhealthy(unhealthy bool) {
+	if m.local.unhealthy != unhealthy {
+		m.local.unhealthy = unhealthy
+		m.scheduler.requestSweep()
+	}
+}
+
+// publishRecord publishes the record of this node, if it has changed.
+func (m *Machine) publishRecord() {
+	nics := m.local.scratch[:0]
+	for _, nic := range m.local.interfaces {
+		m.updateIsolation(nic)
+		nics = append(nics, replication.Interface{
+			Name:     nic.Name,
+			MAC:      nic.MAC,
+			Up:       nic.usable(),
+			Isolated: nic.Up && nic.isolated,
+			Addrs:    nic.Addrs,
+		})
+	}
+	m.local.scratch = nics
+	record := replication.NodeRecord{Stage: m.stage(), Unhealthy: m.local.unhealthy, Interfaces: nics}
+	if change, changed := m.replicator.Publish(record); changed {
+		m.cluster.onRecordChanged(change)
+		m.scheduler.requestSweep()
+	}
+}
+
+// stage returns the stage that this speaker publishes.
+func (m *Machine) stage() replication.Stage {
+	switch {
+	case m.local.lifecycle != operating:
+		return replication.StageStopped
+	case m.sync.state == joining:
+		return replication.StageJoining
+	}
+	return replication.StageReady
+}
+
+// updateIsolation isolates a NIC that does not work, and ends the isolation when the wait for the table times out.
+// Usually a heartbeat ends it sooner; see onMatchingDigest.
+func (m *Machine) updateIsolation(nic *localInterface) {
+	hasPeers := len(m.cluster.speakerAddrs) > 0
+	if hasPeers && m.peers.Isolated(nic.Name) {
+		nic.isolated = true
+		nic.isolatedAt = m.now
+		nic.lastOutage = m.now
+	} else if nic.isolated && m.now.Sub(nic.isolatedAt) >= resyncTimeout {
+		nic.isolated = false
+		m.reprobeInterface(nic.Name)
+	}
+	if !m.peers.Verified(nic.Name) && m.now.Sub(m.plan.firstAt) >= joinTimeout {
+		nic.lastOutage = m.now
+	}
+}

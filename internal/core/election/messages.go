@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+)
+
+// Receive takes an authenticated message from another speaker (section 8).
+func (m *Machine) Receive(msg *replication.Message) {
+	if msg.Sender == m.cfg.Self || !m.running() {
+		return
+	}
+	changes := m.replicator.Receive(msg, m.sync.state == resyncing)
+	for _, change := range changes.Records {
+		m.onRecordReceived(change)
+	}
+	for _, c := range changes.Claims {
+		m.onClaimReceived(c)
+	}
+	if isHeartbeat := msg.Clock != 0; isHeartbeat {
+		m.onHeartbeat(msg)
+	}
+}
+
+// ReceivePacket takes an ARP or NDP packet that the responder passes on; see l2.Desired.ProbeInterfaces.
+func (m *Machine) ReceivePacket(p l2.Packet) { m.peers.ReceivePacket(p) }
+
+// onRecordReceived is called when the record of another node has changed.
+func (m *Machine) onRecordReceived(change replication.RecordChange) {
+	m.cluster.onRecordChanged(change)
+	if !change.Before.Known() {
+		m.coldStart.lastArrival = m.now
+	}
+	m.scheduler.requestLazySweep()
+	if m.peers.Monitors(change.After.Node) {
+		m.scheduler.requestSweep()
+	}
+}
+
+// onClaimReceived is called when a peer's message has changed the claim on a VIP of the plan.
+func (m *Machine) onClaimReceived(c replication.Claim) {
+	g := m.plan.byVIP[c.VIP]
+	if c.Owner == m.cfg.Self {
+		g.generation++ // a node that has answered too has yielded: announce the VIPs again
+	}
+	if c.Owner == g.monitor.owner && g.monitor.health == ownerSpeakerDown {
+		g.monitor.setHealth(m.now, ownerHealthy) // its speaker is back, even if its heartbeats are not fresh yet
+	}
+	if c.Owner == "" && g.state == Electing {
+		g.becomeUnowned()
+	}
+	m.scheduler.schedule(g, m.now)
+}
+
+// onHeartbeat gives a heartbeat to the failure detector, and compares its digest with that of this node's table.
+func (m *Machine) onHeartbeat(msg *replication.Message) {
+	sentAfter, fresh := m.peers.ReceiveHeartbeat(liveness.Heartbeat{
+		Node:       msg.Sender,
+		Clock:      msg.Clock,
+		Echo:       msg.Echo,
+		Monitoring: msg.Monitoring,
+	})
+	switch {
+	case !fresh:
+	case msg.Digest == 0:
+		m.onPeerPaused(msg.Sender, sentAfter)
+	case msg.Digest == m.table.Digest():
+		m.onMatchingDigest(msg.Sender, sentAfter)
+	default:
+		m.replicator.RequestSync(msg.Sender, msg.Digest)
+	}
+	if m.peers.CanRelease(msg.Sender) {
+		m.reselectPeers = true
+	}
+}
+
+// emitMessages puts the updates of this step into Ready, and after them the heartbeats, whose digest includes them.
+func (m *Machine) emitMessages(heartbeats []liveness.Heartbeat) {
+	m.ready.Send = m.replicator.Flush(m.coldStart.active)
+	for _, h := range heartbeats {
+		msg := replication.Message{Sender: m.cfg.Self, Clock: h.Clock, Echo: h.Echo, Monitoring: h.Monitoring}
+		if m.sync.state != resyncing { // a stale table must not confirm that of another paused speaker
+			msg.Digest = m.table.Digest()
+		}
+		m.ready.Send = append(m.ready.Send, replication.Envelope{To: []model.NodeName{h.Node}, Message: msg})
+	}
+}

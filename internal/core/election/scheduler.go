@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/pace"
+)
+
+// The work in one step is limited, so that heartbeats go out on time however many groups there are. It is counted in
+// units of looking at one node for one group, not in time, so that simulations are repeatable.
+const (
+	// maxWorkPerStep takes about 10 ms.
+	maxWorkPerStep   = 15_000
+	workPerNode      = 1
+	workPerTieBreak  = 2
+	workPerReconcile = 12
+	// sweepBatch is the number of groups that a sweep makes due at the same time; see sweepPause.
+	sweepBatch = 250
+)
+
+// scheduler decides when each group is reconciled. A change of a group's claim or plan, or one of its timers, makes
+// that group due. A change of a node may concern any group, and causes a sweep over all of them.
+type scheduler struct {
+	// timers has the groups by when they are due, counted from origin. An entry is obsolete if the group's own timer
+	// says otherwise.
+	timers pace.TimerHeap[*group]
+	origin time.Time
+
+	// sweepNow asks for a sweep in this step. sweepLazily asks for one when the last is over, at sweepEnd.
+	sweepNow    bool
+	sweepLazily bool
+	sweepEnd    time.Time
+
+	// work is the work done in this step.
+	work int
+	// pass counts the calls of reconcileDueGroups. Liveness and records do not change within a pass.
+	pass uint64
+
+	lastHousekeeping time.Time
+}
+
+// groupTimer tells when a group is to be reconciled next, unless an event comes first.
+type groupTimer struct {
+	armed bool
+	due   time.Time
+}
+
+// requestSweep is for a change of this node, or of a node that it monitors.
+func (s *scheduler) requestSweep() { s.sweepNow = true }
+
+// requestLazySweep is for a change of any other node. In a large cluster, some node changes all the time.
+func (s *scheduler) requestLazySweep() { s.sweepLazily = true }
+
+// exhausted reports whether this step has done all the work that it may do, so that groups may still be due.
+func (s *scheduler) exhausted() bool { return s.work >= maxWorkPerStep }
+
+// schedule makes a group due at a time, unless it is due earlier. Reconciling a group disarms its timer, so the rules
+// schedule it again each time for what they still wait for.
+func (s *scheduler) schedule(g *group, due time.Time) {
+	if !g.timer.armed || due.Before(g.timer.due) {
+		g.timer = groupTimer{armed: true, due: due}
+		s.timers.Add(due.Sub(s.origin), g)
+	}
+}
+
+// nextDue returns when the first timer expires, and reports false if there is none.
+func (s *scheduler) nextDue() (time.Time, bool) {
+	due, _, ok := s.timers.Peek()
+	return s.origin.Add(due), ok
+}
+
+// popDue returns the next group that is due, and disarms its timer. It returns nil if there is none.
+func (s *scheduler) popDue(now time.Time) *group {
+	for {
+		due, g, ok := s.timers.Peek()
+		if !ok || due > now.Sub(s.origin) {
+			return nil
+		}
+		s.timers.Pop()
+		if g.timer.armed && !now.Before(g.timer.due) {
+			g.timer = groupTimer{}
+			return g
+		}
+	}
+}
+
+// elapsed reports whether a duration has passed since a time. If it has not, it schedules a group for when it has.
+func (m *Machine) elapsed(g *group, since time.Time, d time.Duration) bool {
+	deadline := since.Add(d)
+	if m.now.Before(deadline) {
+		m.scheduler.schedule(g, deadline)
+		return false
+	}
+	return true
+}
+
+// reconcileDueGroups reconciles the groups that are due, as far as the limit of work allows.
+func (m *Machine) reconcileDueGroups() {
+	s := &m.scheduler
+	s.pass++
+	lazySweepDue := s.sweepLazily && !m.now.Before(s.sweepEnd)
+	if s.sweepNow || lazySweepDue {
+		m.sweep()
+	}
+	for !s.exhausted() {
+		g := s.popDue(m.now)
+		if g == nil {
+			return
+		}
+		if inPlan := m.plan.byVIP[g.Key] == g; inPlan {
+			m.reconcile(g)
+		}
+	}
+}
+
+// sweep makes all groups due that may concern this node. Those that it owns or monitors come before everything else.
+// The others are spread over time.
+func (m *Machine) sweep() {
+	s := &m.scheduler
+	batchTime := func(index int) time.Time { return m.now.Add(time.Duration(index/sweepBatch) * sweepPause) }
+	s.sweepNow = false
+	s.sweepLazily = false
+	s.sweepEnd = batchTime(len(m.plan.groups))
+	m.reselectPeers = true
+	if m.sync.state == joining {
+		return
+	}
+	for i, g := range m.plan.groups {
+		// Skipping may use half of a step's work. The other half is for the groups that come first.
+		canSkip := g.scope.outOfScope && s.work < maxWorkPerStep/2
+		switch {
+		case canSkip && m.ownerOutOfScope(g):
+		case g.monitor.owner != "" || m.claim(g).Owner == m.cfg.Self:
+			s.schedule(g, s.origin)
+		default:
+			s.schedule(g, batchTime(i))
+		}
+	}
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"math"
+	"net/netip"
+
+	"github.com/heraldlb/herald/internal/core/replication"
+	"github.com/heraldlb/herald/internal/core/ring"
+)
+
+// This file is an optimisation, and decides nothing. It tells cheaply that this node is no backup of a group's owner.
+// In a large cluster that is so for nearly all groups, and a sweep can skip them.
+
+// maxScopeSearch is the number of ring positions after which the search for the end of a scope gives up. The scope is
+// then the whole ring.
+const maxScopeSearch = 32
+
+// scope is the arc of a ring around this node in which it may be a backup of an owner. On each side, the arc ends at
+// the fourth node that could be a backup too: those four are nearer to any owner beyond them.
+//
+//	 owner                       this node                    x: cannot own the group
+//	---o---o--[o---o---x---o---o---#---o---o---o---o]--o---
+type scope struct {
+	// ahead and behind are the lengths of the two parts of the arc, as differences of ring.Position.Hash.
+	ahead, behind uint64
+	// pass is the scheduler.pass for which they were computed.
+	pass uint64
+}
+
+// scopeKey is equal for groups that the same nodes can own.
+type scopeKey struct {
+	rings   *ring.Ring      // identifies the shared slice of rings
+	vips    int             // the number of VIPs
+	subnets [2]netip.Prefix // the most specific subnet of each VIP
+	// only is set instead of the above for a group whose eligibility depends on more than that.
+	only *group
+}
+
+// groupScope is what a group caches for ownerOutOfScope.
+type groupScope struct {
+	// outOfScope means that the owner was out of scope when the group was last reconciled.
+	outOfScope bool
+	// owner is the position of that owner.
+	owner ring.Position
+	// shared is the group's scope, or nil. It is valid while cluster.topology equals topology.
+	shared   *scope
+	topology uint64
+}
+
+// resetScopes drops all scopes, after a change of the plan.
+func (m *Machine) resetScopes() {
+	m.plan.scopes = map[scopeKey]*scope{}
+	for _, g := range m.plan.groups {
+		g.scope.shared = nil
+	}
+}
+
+// updateScope notes the owner of a group, and reports whether this node can ignore it.
+func (m *Machine) updateScope(g *group, c replication.Claim) (outOfScope bool) {
+	if g.scope.owner.Node != c.Owner {
+		g.scope.owner = ring.PositionOf(c.Owner)
+	}
+	involved := c.OfferedTo == m.cfg.Self || g.conflicts.winner != ""
+	g.scope.outOfScope = !involved && m.ownerOutOfScope(g)
+	return g.scope.outOfScope
+}
+
+// ownerOutOfScope reports whether the last noted owner of a group has maxBackups other backups than this node.
+func (m *Machine) ownerOutOfScope(g *group) bool {
+	s := m.scopeOf(g)
+	if s == nil {
+		return false
+	}
+	if s.pass != m.scheduler.pass {
+		m.locateVIPs(g)
+		s.ahead = m.scopeLength(g, +1)
+		s.behind = m.scopeLength(g, -1)
+		s.pass = m.scheduler.pass
+	}
+	owner := g.scope.owner.Hash
+	self := m.cluster.self.Hash
+	return owner-self > s.ahead && self-owner > s.behind
+}
+
+// scopeOf returns the scope of a group, or nil if it has so few candidates that every owner is in scope.
+func (m *Machine) scopeOf(g *group) *scope {
+	if g.scope.shared != nil && g.scope.topology == m.cluster.topology {
+		return g.scope.shared
+	}
+	if len(g.Candidates) <= 2*maxBackups || len(g.rings) == 0 {
+		return nil
+	}
+	key := m.scopeKeyOf(g)
+	if m.plan.scopes[key] == nil {
+		m.plan.scopes[key] = &scope{}
+	}
+	g.scope.shared = m.plan.scopes[key]
+	g.scope.topology = m.cluster.topology
+	return g.scope.shared
+}
+
+func (m *Machine) scopeKeyOf(g *group) scopeKey {
+	key := scopeKey{rings: &g.rings[0], vips: len(g.Addresses)}
+	renumbering := key.vips == 2 && sameInterfaceID(g.Addresses[0], g.Addresses[1]) // see allowedInterfaces
+	if g.Covers != nil || key.vips > len(key.subnets) || renumbering {
+		return scopeKey{only: g}
+	}
+	for i, vip := range g.Addresses {
+		for subnet := range m.cluster.subnets.containing(vip) {
+			if subnet.Bits() > key.subnets[i].Bits() {
+				key.subnets[i] = subnet
+			}
+		}
+	}
+	return key
+}
+
+// scopeLength returns how far the scope of a group extends in a direction of the ring: +1 or -1.
+func (m *Machine) scopeLength(g *group, direction int) uint64 {
+	for _, r := range g.rings {
+		self, inRing := r.Index(m.cluster.self)
+		if !inRing {
+			continue
+		}
+		found := 0
+		for distance := 1; distance < min(len(r), maxScopeSearch); distance++ {
+			p := r.At(self + distance*direction)
+			if m.canOwn(g, p.Node) && !m.table.Record(p.Node).Unhealthy {
+				found++
+			}
+			if found == maxBackups {
+				return (p.Hash - m.cluster.self.Hash) * uint64(direction) // wraps around as the ring does
+			}
+		}
+	}
+	return math.MaxUint64
+}

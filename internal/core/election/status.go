@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+)
+
+// statusReporter holds the current Status, and what is needed to tell when it changes.
+type statusReporter struct {
+	status Status
+	// failed are those of status.Unreachable that have not shut down in an orderly way.
+	failed []model.NodeName
+	// omitsLatePeer means that the status leaves out a speaker that is late, so time alone can change it.
+	omitsLatePeer bool
+}
+
+// Status returns what this speaker reports. Callers must not change its slices.
+func (m *Machine) Status() Status { return m.reporter.status }
+
+// statusMayBeStale reports whether the status may have changed without any event.
+func (m *Machine) statusMayBeStale() bool {
+	return m.reporter.omitsLatePeer || m.reporter.status.ColdStart != m.inColdStart()
+}
+
+// updateStatus recomputes the status, and sets Ready.Changed and Ready.Alarm.
+func (m *Machine) updateStatus() {
+	old := m.reporter
+	m.reporter.omitsLatePeer = false
+	status := Status{
+		Synced:      m.sync.state != joining,
+		ColdStart:   m.inColdStart(),
+		Unreachable: old.status.Unreachable,
+		ProxyingFor: m.withoutLatePeers(m.proxiedOwners()),
+	}
+	// A node that is isolated or was paused would blame all others. It keeps its last list.
+	if !m.peers.HeartbeatInterfaceIsolated() && m.sync.state != resyncing {
+		nearest := m.cluster.speakers.Nearest(m.cfg.Self, announce.ReportedPeers)
+		status.Unreachable = m.withoutLatePeers(slices.DeleteFunc(nearest, m.alive))
+		slices.Sort(status.Unreachable)
+	}
+	for _, nic := range m.local.interfaces {
+		if !nic.usable() {
+			status.DownInterfaces = append(status.DownInterfaces, nic.Name)
+		}
+	}
+	failed := slices.DeleteFunc(slices.Clone(status.Unreachable), func(node model.NodeName) bool {
+		return m.table.Record(node).Stage == replication.StageStopped
+	})
+	m.reporter.status = status
+	m.reporter.failed = failed
+
+	if !status.equal(&old.status) {
+		m.ready.Changed = true
+	}
+	// During a correlated failure, one ordinary report a little later covers all nodes.
+	if !slices.Equal(failed, old.failed) && !m.peers.CorrelatedFailure() {
+		m.ready.Alarm = true
+	}
+}
+
+// proxiedOwners returns the nodes that this one proxies for, sorted.
+func (m *Machine) proxiedOwners() (owners []model.NodeName) {
+	for _, g := range m.plan.groups {
+		if g.monitor.owner != "" && len(g.answers) > 0 {
+			owners = append(owners, g.monitor.owner)
+		}
+	}
+	slices.Sort(owners)
+	return slices.Compact(owners)
+}
+
+// withoutLatePeers removes the speakers whose heartbeats are merely late, and notes if there are any. On a busy host
+// they are late all the time, and each report makes work for the API server and for all nodes.
+func (m *Machine) withoutLatePeers(nodes []model.NodeName) []model.NodeName {
+	count := len(nodes)
+	nodes = slices.DeleteFunc(nodes, func(node model.NodeName) bool {
+		return m.peers.Late(node) && m.table.Record(node).Stage == replication.StageReady
+	})
+	if len(nodes) < count {
+		m.reporter.omitsLatePeer = true
+	}
+	return nodes
+}
+
+func (s *Status) equal(other *Status) bool {
+	return s.Synced == other.Synced &&
+		s.ColdStart == other.ColdStart &&
+		slices.Equal(s.Unreachable, other.Unreachable) &&
+		slices.Equal(s.ProxyingFor, other.ProxyingFor) &&
+		slices.Equal(s.DownInterfaces, other.DownInterfaces)
+}

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import "time"
+
+// The defaults of the timers that users can set.
+const (
+	// DefaultProxyTimeout is the default of Config.ProxyTimeout: enough to pull an image and start a speaker.
+	DefaultProxyTimeout = 2 * time.Minute
+	// DefaultSpreadDelay is the default of Config.SpreadDelay.
+	DefaultSpreadDelay = 5 * time.Second
+	// DefaultDrainTimeout is the default of Config.DrainTimeout.
+	DefaultDrainTimeout = time.Hour
+	// DefaultEndpointDrain is the default of Warmup.Drain: the default termination grace period of a Pod.
+	DefaultEndpointDrain = 30 * time.Second
+)
+
+// The fixed timers of the election. docs/protocol.md, section 7, has all timers of the protocol in one table. Where a
+// comment says "plus grace", Machine.grace is added: a cluster that tolerates slow nodes must wait for them everywhere.
+const (
+	// joinTimeout, plus grace, is how long a speaker that starts waits for the table.
+	joinTimeout = 3 * time.Second
+	// maxJoinTime is how long it waits at most while other speakers keep appearing.
+	maxJoinTime = 15 * time.Second
+	// maxColdStart is how long after its start a speaker still takes missing speakers for a cold start.
+	maxColdStart = 10 * time.Minute
+	// pauseThreshold, plus grace, is the gap between two ticks after which a backup may have taken over. It is shorter
+	// than the dead interval because the gap may begin just before a heartbeat is due.
+	pauseThreshold = 200 * time.Millisecond
+	// resyncTimeout is how long a speaker that was paused, or an interface that was isolated, waits for the table.
+	resyncTimeout = time.Second
+
+	// claimTimeout, plus grace, is how long a node has to act on a group before the next one does: to claim a group
+	// without an owner, whose Service it may not know yet, or to hand over a group whose interface is down.
+	claimTimeout = 2 * time.Second
+	// takeoverTimeout, plus grace, is how long the first backup has to take a group from a failed owner, and how long a
+	// node has to accept an offer.
+	takeoverTimeout = 300 * time.Millisecond
+	// podReplacementTimeout replaces Config.ProxyTimeout for a node without a speaker Pod. A DaemonSet is faster.
+	podReplacementTimeout = 10 * time.Second
+
+	// maxOfferTimeout caps the time that a node has to accept an offer, so that a speaker can shut down in time.
+	maxOfferTimeout = time.Second
+	// offerRetransmitInterval is the time between two copies of an offer: it, or the claim that accepts it, may be
+	// lost.
+	offerRetransmitInterval = 20 * time.Millisecond
+	// minOfferBackoff and maxOfferBackoff bound the pause after a series of offers that nobody has accepted.
+	minOfferBackoff = time.Second
+	maxOfferBackoff = time.Minute
+	// preemptDelay is how long a speaker must be alive before an owner that could keep a group offers it to that node.
+	// The node may not reach all Pods yet: the kernel repeats ARP requests, and kube-proxy syncs, once a second.
+	preemptDelay = 2 * time.Second
+	// moveRequestTTL is how long a request to move a group counts. The annotation may stay on its Service for ever.
+	moveRequestTTL = time.Minute
+	// WarmupDelay is how long a node must be a candidate of a Local Service to be preferred to newer ones: the interval
+	// between two syncs of kube-proxy, and as much again for the sync itself.
+	WarmupDelay = 2 * time.Second
+
+	// rulesTimeout is how long a node that is offered a group waits for its draining rules. Then it accepts anyway.
+	rulesTimeout = time.Second
+	// incomingTTL is how long it keeps these rules without becoming the owner. It outlasts the pause between offers.
+	incomingTTL = 3 * time.Second
+	// previousOwnerTimeout is how long a previous owner must fail its probes before its connections are given up.
+	previousOwnerTimeout = 3 * time.Second
+
+	// responderPollInterval is how often a node that probes VIPs reads the results from its responder.
+	responderPollInterval = 200 * time.Millisecond
+	// housekeepingInterval is how often a speaker expires claims, and updates the parts of its status that depend on
+	// time alone.
+	housekeepingInterval = time.Second
+	// sweepPause is the time between two batches of sweepBatch groups in a sweep, so that the sweep blocks nothing.
+	sweepPause = 25 * time.Millisecond
+)
+
+// claimTime is claimTimeout plus grace.
+func (m *Machine) claimTime() time.Duration { return claimTimeout + m.grace }
+
+// takeoverTime is takeoverTimeout plus grace.
+func (m *Machine) takeoverTime() time.Duration { return takeoverTimeout + m.grace }
+
+// offerTime is how long a node has to accept an offer.
+func (m *Machine) offerTime() time.Duration { return min(m.takeoverTime(), maxOfferTimeout) }
+
+// handoverTime is how long an owner makes offers before it backs off.
+func (m *Machine) handoverTime() time.Duration { return offersPerHandover * m.offerTime() }
+
+// holdDownTime is how long memberlist alone cannot vouch for the winner of a conflict; see conflictHistory.winner.
+func (m *Machine) holdDownTime() time.Duration { return 2 * m.takeoverTime() }
+
+// skewTime is how much later than the first backup the backup with this index takes over (the Skew_Time of VRRP, RFC
+// 9568 section 6.1): 0, 300, 400 and 500 ms by default. The later backups are needed only when several nodes fail
+// together. If two of them then take over at once, the group moves once more within milliseconds.
+func (m *Machine) skewTime(index int) time.Duration {
+	if index == 0 {
+		return 0
+	}
+	return m.takeoverTime() * time.Duration(2+index) / 3
+}

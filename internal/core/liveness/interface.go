@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package liveness
+
+import (
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/l2"
+)
+
+const (
+	// maxSilentRounds is the number of rounds of probes to the reference hosts that may stay unanswered. It is below
+	// maxMisses, so a node knows that it is isolated before its peers consider it failed.
+	maxSilentRounds = 4
+	// maxReferencePeers is the number of other nodes that one round probes.
+	maxReferencePeers = 4
+	// gatewayRediscoveryRounds is after how many unanswered rounds the gateway is probed by broadcast again.
+	gatewayRediscoveryRounds = 10
+)
+
+// localInterface is a NIC of this node, with what shows whether it works (docs/protocol.md, section 4.4).
+type localInterface struct {
+	Interface
+
+	// gateway is the router as a reference host. Its MAC address is zero until it has answered.
+	gateway target
+	// lastGatewayDiscovery is when the gateway was last probed by broadcast while its MAC address was unknown.
+	lastGatewayDiscovery time.Time
+	// client is the last host whose request arrived while the interface was silent. It is a reference host of last
+	// resort; its MAC address is zero if there is none.
+	client target
+
+	// lastReply is when any host last answered on the interface.
+	lastReply time.Time
+	// peerAnswered means that another node has answered at some time, so probes between nodes are not filtered.
+	peerAnswered bool
+	// lastRound is when the reference hosts were last probed.
+	lastRound time.Time
+	// silentRounds is the number of rounds of probes to the reference hosts since the last reply.
+	silentRounds int
+}
+
+// silent reports whether the reference hosts have stopped answering.
+func (nic *localInterface) silent() bool { return nic.silentRounds > maxSilentRounds }
+
+// everAnswered reports whether any host has ever answered on the interface.
+func (nic *localInterface) everAnswered() bool { return !nic.lastReply.IsZero() }
+
+// onReply records that some host has answered.
+func (nic *localInterface) onReply(now time.Time, sender target) {
+	nic.lastReply = now
+	nic.silentRounds = 0
+	if sender.addr == nic.gateway.addr {
+		nic.gateway = sender
+	}
+}
+
+// onPeerReply records that another node has answered, which is a better reference host than a client.
+func (nic *localInterface) onPeerReply() {
+	nic.peerAnswered = true
+	nic.client = target{}
+}
+
+// onRequest makes the sender of a request a reference host if the interface is silent. The request itself proves
+// nothing: packets may pass in one direction only.
+func (nic *localInterface) onRequest(sender target) {
+	if nic.silent() && !sender.addr.IsUnspecified() {
+		nic.client = sender
+	}
+}
+
+// SetInterfaces sets the NICs of this node, also those without a carrier. A NIC that keeps its name keeps its state.
+func (d *Detector) SetInterfaces(interfaces []Interface) {
+	next := make([]*localInterface, len(interfaces))
+	for i, spec := range interfaces {
+		nic := &localInterface{}
+		old := slices.IndexFunc(d.interfaces, func(o *localInterface) bool { return o.Name == spec.Name })
+		if old >= 0 {
+			nic = d.interfaces[old]
+		}
+		nic.Interface = spec
+		if spec.Gateway.IsValid() && spec.Gateway != nic.gateway.addr {
+			nic.gateway = target{nic: spec.Name, addr: spec.Gateway}
+		}
+		if !spec.Up {
+			// A switch port may forward nothing for a while after the carrier is back, as with spanning tree.
+			d.markSilent(nic)
+		}
+		next[i] = nic
+	}
+	d.interfaces = next
+	d.ready.Changed = true
+}
+
+// markSilent records that nothing answers on an interface. The probes that peers have missed there prove nothing.
+func (d *Detector) markSilent(nic *localInterface) {
+	nic.silentRounds = maxSilentRounds + 1
+	d.ready.Changed = true
+	for _, p := range d.neighbours {
+		for _, path := range p.paths {
+			if path.nic == nic.Name {
+				d.resetPath(path)
+			}
+		}
+	}
+}
+
+// upInterface returns the local interface of a name, or nil if there is none or it has no carrier.
+func (d *Detector) upInterface(name string) *localInterface {
+	for _, nic := range d.interfaces {
+		if nic.Name == name && nic.Up {
+			return nic
+		}
+	}
+	return nil
+}
+
+// referenceHosts lists the hosts whose answers show that an interface works, while the suspect does not answer on it.
+func (d *Detector) referenceHosts(nic *localInterface, suspect *peer) (hosts []target) {
+	for _, p := range d.neighbours {
+		for _, path := range p.paths {
+			usable := p != suspect && path.nic == nic.Name && path.up()
+			if usable && len(hosts) < maxReferencePeers {
+				hosts = append(hosts, target{nic: path.nic, addr: path.addr, mac: path.replyMAC})
+			}
+		}
+	}
+	for _, host := range []target{nic.gateway, nic.client} {
+		if host.mac != (l2.MAC{}) {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
+
+// probeReferenceHosts sends a round of probes to the reference hosts, unless another path has just caused one.
+func (d *Detector) probeReferenceHosts(nic *localInterface, hosts []target) {
+	if d.now.Sub(nic.lastRound) < d.fastProbeInterval()/2 {
+		return
+	}
+	nic.lastRound = d.now
+	nic.silentRounds++
+	if nic.silentRounds == maxSilentRounds+1 {
+		d.markSilent(nic)
+	}
+	for _, host := range hosts {
+		d.sendProbe(nic, host)
+	}
+	// The gateway may have another MAC address by now: broadcast after the first unanswered round, and then rarely.
+	if nic.silentRounds == 2 || nic.silentRounds%gatewayRediscoveryRounds == 0 {
+		d.sendProbe(nic, target{nic: nic.Name, addr: nic.Gateway})
+	}
+}
+
+// discoverGateway probes the gateway now and then for as long as its MAC address is unknown.
+func (d *Detector) discoverGateway(nic *localInterface) {
+	if nic.gateway.mac == (l2.MAC{}) && d.now.Sub(nic.lastGatewayDiscovery) >= slowProbeInterval {
+		nic.lastGatewayDiscovery = d.now
+		d.sendProbe(nic, nic.gateway)
+	}
+}
+
+// Isolated reports whether a local interface has no carrier, or has stopped getting answers although a monitored peer
+// used to answer on it.
+func (d *Detector) Isolated(name string) bool {
+	nic := d.upInterface(name)
+	if nic == nil {
+		return true
+	}
+	usedToAnswer := func(p *peer) bool {
+		return slices.ContainsFunc(p.paths, func(path *path) bool { return path.nic == name && path.up() })
+	}
+	return nic.silent() && slices.ContainsFunc(d.neighbours, usedToAnswer)
+}
+
+// Verified reports whether a local interface has a carrier, and some host has answered on it at some time.
+func (d *Detector) Verified(name string) bool {
+	nic := d.upInterface(name)
+	return nic != nil && nic.everAnswered()
+}
+
+// HeartbeatInterfaceIsolated reports whether a local interface that carries heartbeats is Isolated.
+func (d *Detector) HeartbeatInterfaceIsolated() bool {
+	isolated := func(path *path) bool { return path.carriesHeartbeats && d.Isolated(path.nic) }
+	return slices.ContainsFunc(d.neighbours, func(p *peer) bool { return slices.ContainsFunc(p.paths, isolated) })
+}

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package liveness
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+)
+
+// target is a host to probe, or one that has answered a probe.
+type target struct {
+	// nic is the name of the local interface on whose segment the host is.
+	nic string
+	// addr is the host's own IP. If it is not valid, no IP is known, and no probe can be sent.
+	addr netip.Addr
+	// mac is the host's MAC address. If it is zero, probes are broadcast.
+	mac l2.MAC
+}
+
+// pathSpec describes a probe path: a local interface, and an interface of a peer on the same segment.
+type pathSpec struct {
+	target
+	// remoteDown means that the peer reports its interface as down, with or without a carrier.
+	remoteDown bool
+	// remoteIsolated means that the peer reports its interface as isolated, so the fault may also be at this end.
+	remoteIsolated bool
+	// carriesHeartbeats means that the heartbeats of the peer take this path.
+	carriesHeartbeats bool
+}
+
+// pathState is the state of a probe path (docs/protocol.md, section 4.3).
+//
+//	           onReply                 onTooManyMisses
+//	pathUntested ------> pathUp --------------------------> pathFailed
+//	   |     ^           ^   ^                                  |
+//	   |     | reset     |   +------- onReply, reset -----------+
+//	   v     |           |
+//	pathNeverAnswered ---+ onReply
+type pathState uint8
+
+const (
+	pathUntested      pathState = iota // no probe has been answered yet
+	pathUp                             // a probe has been answered, and too few have been missed since
+	pathFailed                         // it was up, and then too many probes were missed
+	pathNeverAnswered                  // too many probes were missed, and none was ever answered: they may be filtered
+)
+
+// path is a probe path with the results of its probes.
+type path struct {
+	pathSpec
+	state pathState
+	// failedAt is when too many probes had been missed. It is valid in pathFailed and pathNeverAnswered.
+	failedAt time.Time
+	// replyMAC is the MAC address in the last reply. It is valid in pathUp and pathFailed.
+	replyMAC l2.MAC
+
+	lastProbe time.Time
+	// unanswered is the number of probes since the last reply.
+	unanswered int
+	// misses is the number of unanswered probes that count against the peer, because this end of the path worked.
+	misses int
+}
+
+func (p *path) up() bool { return p.state == pathUp }
+
+// failed reports whether too many probes were missed.
+func (p *path) failed() bool { return p.state == pathFailed || p.state == pathNeverAnswered }
+
+// verified reports whether a probe has ever been answered. Only then does a miss prove anything.
+func (p *path) verified() bool { return p.state == pathUp || p.state == pathFailed }
+
+// onReply is the transition for a reply to a probe.
+func (p *path) onReply(mac l2.MAC) {
+	p.reset()
+	p.state = pathUp
+	p.replyMAC = mac
+}
+
+// onTooManyMisses is the transition for the miss that reaches the limit.
+func (p *path) onTooManyMisses(now time.Time) {
+	if p.verified() {
+		p.state = pathFailed
+	} else {
+		p.state = pathNeverAnswered
+	}
+	p.failedAt = now
+}
+
+// reset is the transition for an event after which the missed probes prove nothing any more.
+func (p *path) reset() {
+	if p.verified() {
+		p.state = pathUp
+	} else {
+		p.state = pathUntested
+	}
+	p.unanswered = 0
+	p.misses = 0
+}
+
+// resetPath resets a path, and reports a change of its state in Ready.
+func (d *Detector) resetPath(p *path) {
+	if p.failed() {
+		d.ready.Changed = true
+	}
+	p.reset()
+}
+
+// setPaths replaces the paths to a peer. A path whose target stays the same keeps its state.
+func (p *peer) setPaths(specs []pathSpec) {
+	paths := make([]*path, len(specs))
+	for i, spec := range specs {
+		old := slices.IndexFunc(p.paths, func(old *path) bool { return old.target == spec.target })
+		if old < 0 {
+			paths[i] = &path{pathSpec: spec}
+			continue
+		}
+		paths[i] = p.paths[old]
+		if paths[i].remoteDown != spec.remoteDown {
+			paths[i].reset()
+			paths[i].lastProbe = time.Time{} // long ago, so that the next probe is due at once
+		}
+		paths[i].pathSpec = spec
+	}
+	p.paths = paths
+}
+
+// pathsTo returns the probe paths to a node: at least one for each local interface.
+func (d *Detector) pathsTo(node model.NodeName) (specs []pathSpec) {
+	speakerAddr := d.directory.SpeakerAddr(node)
+	remotes := d.directory.Record(node).Interfaces
+	for _, local := range d.interfaces {
+		found := false
+		for i := range remotes {
+			if local.SameSegment(&remotes[i]) {
+				specs = append(specs, newPathSpec(local, &remotes[i], speakerAddr))
+				found = true
+			}
+		}
+		if !found { // as when the node's record is unknown
+			guess := target{nic: local.Name}
+			if local.OnSubnet(speakerAddr) {
+				guess.addr = speakerAddr
+			}
+			specs = append(specs, pathSpec{target: guess})
+		}
+	}
+	return specs
+}
+
+// newPathSpec describes the path between two interfaces on the same segment.
+func newPathSpec(local *localInterface, remote *replication.Interface, speakerAddr netip.Addr) pathSpec {
+	addr := probeAddr(local, remote, speakerAddr)
+	return pathSpec{
+		target:            target{nic: local.Name, addr: addr, mac: remote.MAC},
+		remoteDown:        !remote.Up,
+		remoteIsolated:    remote.Isolated,
+		carriesHeartbeats: addr == speakerAddr && local.OnSubnet(addr),
+	}
+}
+
+// probeAddr returns the IP for which to probe a remote interface: the speaker's if the interface has that one or none
+// at all (Linux answers ARP for any of its IPs), else one in a subnet of the local interface, else its first.
+func probeAddr(local *localInterface, remote *replication.Interface, speakerAddr netip.Addr) netip.Addr {
+	isSpeakerAddr := func(p netip.Prefix) bool { return p.Addr() == speakerAddr }
+	if len(remote.Addrs) == 0 || slices.ContainsFunc(remote.Addrs, isSpeakerAddr) {
+		return speakerAddr
+	}
+	for _, p := range remote.Addrs {
+		if p.Addr().IsGlobalUnicast() && local.OnSubnet(p.Addr()) {
+			return p.Addr()
+		}
+	}
+	return remote.Addrs[0].Addr()
+}
+
+// confidence ranks how much a path tells about a peer's connection to certain segments.
+type confidence int
+
+const (
+	noConfidence        confidence = iota // on another segment, and never answered
+	unverifiedOnSegment                   // on one of the segments, but never answered
+	verifiedElsewhere                     // on another segment, and has answered
+	plausibleOnSegment                    // on one of the segments; never answered, but probes are known to pass there
+	verifiedOnSegment                     // on one of the segments, and has answered
+)
+
+// confidence ranks a path, for the segments of the named local interfaces.
+func (d *Detector) confidence(p *path, nics []string) confidence {
+	onSegment := slices.Contains(nics, p.nic)
+	switch {
+	case onSegment && p.verified():
+		return verifiedOnSegment
+	case onSegment && (p.remoteDown || d.mustHaveWorked(p)):
+		return plausibleOnSegment
+	case p.verified():
+		return verifiedElsewhere
+	case onSegment:
+		return unverifiedOnSegment
+	}
+	return noConfidence
+}
+
+// mustHaveWorked reports whether a path would have answered before the peer failed; monitoring may begin only after
+// that. The peer's speaker could not have run without the path of its heartbeats, and other nodes answer there.
+func (d *Detector) mustHaveWorked(p *path) bool {
+	nic := d.upInterface(p.nic)
+	return p.carriesHeartbeats && nic != nil && nic.peerAnswered
+}
+
+// FailedSince reports whether a monitored node cannot carry traffic on the segments of the named local interfaces, and
+// since when. The paths with the highest confidence decide, and all of them must have failed.
+func (d *Detector) FailedSince(node model.NodeName, nics []string) (since time.Time, failed bool) {
+	p := d.peers[node]
+	if p == nil {
+		return time.Time{}, false
+	}
+	best := noConfidence
+	for _, path := range p.paths {
+		best = max(best, d.confidence(path, nics))
+	}
+	if best == noConfidence {
+		return time.Time{}, false
+	}
+	for _, path := range p.paths {
+		if d.confidence(path, nics) != best {
+			continue
+		}
+		if !path.failed() {
+			return time.Time{}, false
+		}
+		if path.failedAt.After(since) {
+			since = path.failedAt
+		}
+	}
+	return since, true
+}
+
+// MAC returns the MAC address with which a monitored node answers probes on a local interface. It reports false if no
+// path on that interface is up.
+func (d *Detector) MAC(node model.NodeName, nic string) (mac l2.MAC, ok bool) {
+	if p := d.peers[node]; p != nil {
+		for _, path := range p.paths {
+			if path.nic == nic && path.up() {
+				return path.replyMAC, true
+			}
+		}
+	}
+	return l2.MAC{}, false
+}
+
+// ReportsHeartbeatPathDown reports whether the record of a node says that the interface which carries its heartbeats is
+// down or isolated. Such a node has missed updates.
+func (d *Detector) ReportsHeartbeatPathDown(node model.NodeName) bool {
+	return slices.ContainsFunc(d.pathsTo(node), func(p pathSpec) bool { return p.carriesHeartbeats && p.remoteDown })
+}

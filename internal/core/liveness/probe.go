@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package liveness
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/l2"
+)
+
+const (
+	// maxMisses is the number of missed probes at which a path to a suspected peer has failed. A peer that is not
+	// suspected may miss twice as many.
+	maxMisses = 6
+	// maxUnverifiedProbes is the number of routine probes after which a path that has never answered is probed only
+	// every slowProbeInterval.
+	maxUnverifiedProbes = 10
+)
+
+// probePeer sends the probes to a peer that are due (docs/protocol.md, section 4.3).
+func (d *Detector) probePeer(p *peer) {
+	for _, path := range p.paths {
+		due := d.nextProbe(p, path)
+		if !d.now.Before(due) {
+			d.probe(p, path)
+			due = d.nextProbe(p, path)
+		}
+		d.wakeAt(due)
+	}
+}
+
+// suspected reports whether anything but unanswered probes suggests that a path has failed.
+func (d *Detector) suspected(p *peer, path *path) bool { return d.overdue(p) || path.remoteDown }
+
+// fastProbeInterval is the time between two probes of a suspected peer. It is chosen so that the last probe is missed
+// just when the dead interval ends.
+func (d *Detector) fastProbeInterval() time.Duration {
+	return (d.cfg.DeadInterval + heartbeatJitter - overdueAfter) / (maxMisses + 1)
+}
+
+// retryProbeInterval is the time between two probes on a path that has stopped answering, if there is no hurry.
+func (d *Detector) retryProbeInterval() time.Duration {
+	return max(d.fastProbeInterval(), HeartbeatInterval)
+}
+
+// nextProbe returns when the next probe on a path is due.
+func (d *Detector) nextProbe(p *peer, path *path) time.Time {
+	nic := d.upInterface(path.nic)
+	suspected := d.suspected(p, path)
+	switch {
+	case nic == nil:
+		return d.now.Add(routineProbeInterval)
+	case path.failed():
+		return path.lastProbe.Add(routineProbeInterval)
+	case nic.silent() && (suspected || path.verified()):
+		return path.lastProbe.Add(d.retryProbeInterval())
+	case suspected && path.unanswered == 0: // the node answers, while its speaker does not
+		return path.lastProbe.Add(overdueAfter)
+	case suspected:
+		return path.lastProbe.Add(d.fastProbeInterval())
+	}
+	routine := path.lastProbe.Add(d.idleProbeInterval(path))
+	if overdueAt := p.lastHeartbeat.Add(overdueAfter); overdueAt.Before(routine) {
+		return overdueAt
+	}
+	return routine
+}
+
+// idleProbeInterval returns the time between two probes on a path to a peer that is not suspected.
+func (d *Detector) idleProbeInterval(path *path) time.Duration {
+	switch {
+	case !path.verified() && path.unanswered > maxUnverifiedProbes:
+		return slowProbeInterval
+	case path.verified() && path.carriesHeartbeats:
+		return slowProbeInterval
+	case path.verified() && path.unanswered > 0:
+		return d.retryProbeInterval()
+	}
+	return routineProbeInterval
+}
+
+// probe evaluates the last probe on a path if that is still unanswered, and sends the next one.
+func (d *Detector) probe(p *peer, path *path) {
+	nic := d.upInterface(path.nic)
+	// On the path of the heartbeats, an unanswered probe means nothing for as long as they arrive.
+	meaningful := d.suspected(p, path) || (path.verified() && !path.carriesHeartbeats)
+	if path.unanswered > 0 && !path.failed() && meaningful {
+		d.onUnansweredProbe(nic, p, path)
+	}
+	d.discoverGateway(nic)
+	path.lastProbe = d.now
+	path.unanswered++
+	to := path.target
+	if to.mac == (l2.MAC{}) {
+		to.mac = path.replyMAC
+	}
+	d.sendProbe(nic, to)
+}
+
+// onUnansweredProbe counts an unanswered probe as a miss if this end of the path is known to work, and probes the
+// reference hosts so that this is known for the next one.
+func (d *Detector) onUnansweredProbe(nic *localInterface, p *peer, path *path) {
+	references := d.referenceHosts(nic, p)
+	trustLocalEnd := len(references) == 0 && d.blamePeer(nic, p, path)
+	if nic.lastReply.After(path.lastProbe) || trustLocalEnd {
+		path.misses++
+	}
+	limit := 2 * maxMisses
+	if d.suspected(p, path) {
+		limit = maxMisses
+	}
+	if path.misses >= limit {
+		path.onTooManyMisses(d.now)
+		d.ready.Changed = true
+	}
+	// If there is no reference host, a round without an answer still leads towards isolation.
+	if len(references) > 0 || (!trustLocalEnd && path.verified()) {
+		d.probeReferenceHosts(nic, references)
+	}
+}
+
+// blamePeer reports whether a missed probe counts against a peer although there is no reference host. It does if the
+// peer reports that it has no carrier, or if it is silent on all paths. So two nodes without a gateway fail over.
+func (d *Detector) blamePeer(nic *localInterface, p *peer, missed *path) bool {
+	if missed.remoteDown && !missed.remoteIsolated {
+		return true
+	}
+	answersElsewhere := slices.ContainsFunc(p.paths, func(other *path) bool {
+		answers := other.verified() && other.unanswered < 2 // one probe may be in flight
+		return other != missed && answers && d.upInterface(other.nic) != nil
+	})
+	// A gateway that has never answered is evidence against this end.
+	mayWork := nic.everAnswered() || !nic.Gateway.IsValid()
+	return d.overdue(p) && mayWork && !answersElsewhere
+}
+
+// sendProbe sends an ARP request or a neighbour solicitation for the IP of a host, if that is known.
+func (d *Detector) sendProbe(nic *localInterface, to target) {
+	if !to.addr.IsValid() {
+		return
+	}
+	// With a source IP, both kernels learn the other one's MAC address as soon as a partition ends.
+	var source netip.Addr
+	for _, own := range nic.Assigned {
+		if own.Contains(to.addr) && own.Addr() != to.addr {
+			source = own.Addr()
+			break
+		}
+	}
+	d.ready.Probes = append(d.ready.Probes, l2.NewRequest(nic.L2(), source, to.addr, to.mac))
+}
+
+// ReceivePacket takes an ARP or NDP packet that has arrived on a local interface.
+func (d *Detector) ReceivePacket(packet l2.Packet) {
+	i := slices.IndexFunc(d.interfaces, func(nic *localInterface) bool { return nic.Index == packet.Interface })
+	if i < 0 || !d.interfaces[i].Up {
+		return
+	}
+	nic := d.interfaces[i]
+	addr, mac := packet.Claim()
+	sender := target{nic: nic.Name, addr: addr, mac: mac}
+	if packet.IsUnicastReply() {
+		d.onReply(nic, sender)
+	} else {
+		nic.onRequest(sender)
+	}
+}
+
+// onReply takes a reply from any host. It does not matter whether this speaker or its kernel has sent the request.
+func (d *Detector) onReply(nic *localInterface, sender target) {
+	if nic.silent() {
+		d.ready.Changed = true
+	}
+	nic.onReply(d.now, sender)
+	for _, p := range d.neighbours {
+		for _, path := range p.paths {
+			if path.nic != sender.nic || path.addr != sender.addr {
+				continue
+			}
+			if !path.up() {
+				d.ready.Changed = true
+			}
+			path.onReply(sender.mac)
+			nic.onPeerReply()
+		}
+	}
+}

@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package liveness
+
+import (
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ring"
+)
+
+const (
+	// RingNeighbours is the number of speakers next to it in the ring that a speaker always monitors.
+	RingNeighbours = 4
+	// MaxMonitored is the number of ring neighbours that a speaker monitors during a CorrelatedFailure. It also bounds
+	// the other peers that a speaker monitors although they are down, so that the heartbeats of an isolated node do not
+	// grow with the cluster.
+	MaxMonitored = 16
+)
+
+// Demand tells SelectPeers which peers matter to this node.
+type Demand struct {
+	// Self is this node, and Speakers is the ring of all nodes that should run a speaker.
+	Self     model.NodeName
+	Speakers ring.Ring
+	// Wanted are peers whose failure the caller must act on, most urgent first, possibly with duplicates. Of those that
+	// are down and not monitored yet, only some are added at a time.
+	Wanted iter.Seq[model.NodeName]
+	// Required are peers to monitor in any case. The caller keeps them few.
+	Required []model.NodeName
+}
+
+// selection is a set of peers to monitor. The value tells whether a peer has low priority.
+type selection map[model.NodeName]bool
+
+// SelectPeers chooses the peers to monitor (docs/protocol.md, section 4.1), and returns them sorted. It also updates
+// the probe paths, so call it when the demand, the Directory or the interfaces have changed.
+func (d *Detector) SelectPeers(demand Demand) []model.NodeName {
+	selected := selection{}
+	d.selectSegmentNeighbours(selected, demand)
+	ringNeighbours := RingNeighbours
+	if d.CorrelatedFailure() {
+		ringNeighbours = MaxMonitored
+	}
+	d.selectRingNeighbours(selected, demand, ringNeighbours)
+	d.selectWanted(selected, demand, ringNeighbours+MaxMonitored-RingNeighbours)
+	for _, node := range demand.Required {
+		selected[node] = false
+	}
+	return d.monitor(selected, d.pathsTo)
+}
+
+// selectSegmentNeighbours selects the nearest nodes on the segment of each local interface. So every node is monitored
+// on each of its segments, and has reference hosts there.
+func (d *Detector) selectSegmentNeighbours(selected selection, demand Demand) {
+	for _, nic := range d.interfaces {
+		found := 0
+		for node := range demand.Speakers.Around(demand.Self) {
+			record := d.directory.Record(node)
+			if record.Known() && !record.OnSegment(&nic.Interface.Interface) {
+				continue
+			}
+			selected[node] = false
+			found++
+			if found == RingNeighbours {
+				break
+			}
+		}
+	}
+}
+
+// selectRingNeighbours fills the selection up to count peers with the nearest nodes in the ring. Those beyond
+// RingNeighbours have low priority, and count without being monitored once they have shown that they are alive.
+func (d *Detector) selectRingNeighbours(selected selection, demand Demand, count int) {
+	survivors := 0
+	for node := range demand.Speakers.Around(demand.Self) {
+		if len(selected)+survivors >= count {
+			break
+		}
+		if _, already := selected[node]; already {
+			continue
+		}
+		switch {
+		case len(selected) < RingNeighbours:
+			selected[node] = false
+		case d.survived(node):
+			survivors++
+		default:
+			selected[node] = true
+		}
+	}
+}
+
+// selectWanted selects the wanted peers that are alive or monitored already. It adds the others until maxDown of the
+// selected peers are down.
+func (d *Detector) selectWanted(selected selection, demand Demand, maxDown int) {
+	var waiting []model.NodeName
+	for node := range demand.Wanted {
+		_, already := selected[node]
+		if already || d.Monitors(node) || d.Alive(node) {
+			selected[node] = false
+		} else {
+			waiting = append(waiting, node)
+		}
+	}
+	limit := maxDown
+	for node := range selected {
+		if d.Alive(node) {
+			limit++
+		}
+	}
+	for _, node := range waiting {
+		if len(selected) >= limit {
+			break
+		}
+		selected[node] = false
+	}
+}
+
+// monitor monitors exactly the selected peers, and returns them sorted. It forgets other peers that are down.
+func (d *Detector) monitor(selected selection, pathsTo func(model.NodeName) []pathSpec) []model.NodeName {
+	names := slices.Sorted(maps.Keys(selected))
+	for _, name := range names {
+		p := d.peer(name)
+		if !p.monitored {
+			d.startMonitoring(p)
+		}
+		p.lowPriority = selected[name]
+		p.setPaths(pathsTo(name))
+	}
+	for _, p := range d.neighbours {
+		if _, stays := selected[p.name]; !stays {
+			p.stopMonitoring()
+		}
+	}
+	maps.DeleteFunc(d.peers, func(_ model.NodeName, p *peer) bool {
+		return !p.alive() && !slices.Contains(d.neighbours, p)
+	})
+	return names
+}
+
+func (d *Detector) startMonitoring(p *peer) {
+	p.monitored = true
+	if p.alive() {
+		p.lastHeartbeat = d.now // it has a whole dead interval to send its first heartbeat
+	}
+	d.sendHeartbeat(p)
+}
+
+func (p *peer) stopMonitoring() {
+	p.monitored = false
+	p.lowPriority = false
+	p.paths = nil
+}
+
+// Monitors reports whether this node monitors another one.
+func (d *Detector) Monitors(node model.NodeName) bool {
+	p := d.peers[node]
+	return p != nil && p.monitored
+}
+
+// CorrelatedFailure reports whether several monitored nodes have failed, and memberlist has not noticed that yet. Other
+// nodes that seem alive may then have failed too, as when a rack loses power. Only failed probes count: in a busy
+// cluster, heartbeats are late all the time.
+func (d *Detector) CorrelatedFailure() bool {
+	noAnswer := func(path *path) bool {
+		nic := d.upInterface(path.nic)
+		if !path.carriesHeartbeats || nic == nil {
+			return false
+		}
+		return path.failed() || nic.silent()
+	}
+	failed := 0
+	for _, p := range d.neighbours {
+		if p.member && !p.alive() && slices.ContainsFunc(p.paths, noAnswer) {
+			failed++
+		}
+	}
+	return failed > 1
+}
+
+// CanRelease reports whether a low-priority peer has shown that it is alive, so that SelectPeers would drop it.
+func (d *Detector) CanRelease(node model.NodeName) bool {
+	p := d.peers[node]
+	return p != nil && p.lowPriority && d.survived(node)
+}
+
+// survived reports whether a speaker has sent a heartbeat after all monitored peers that are down sent their last one.
+// That counts only for survivorTime: the node may be the next one to fail.
+func (d *Detector) survived(node model.NodeName) bool {
+	p := d.peers[node]
+	if p == nil || !p.alive() || !p.member {
+		return false
+	}
+	failedLater := func(other *peer) bool {
+		return other.monitored && !other.alive() && other.lastHeartbeat.After(p.provenAliveAt)
+	}
+	return d.now.Sub(p.provenAliveAt) < survivorTime && !slices.ContainsFunc(d.neighbours, failedLater)
+}
+
+// MonitoredCount returns the number of peers that this node monitors.
+func (d *Detector) MonitoredCount() (count int) {
+	for _, p := range d.neighbours {
+		if p.monitored {
+			count++
+		}
+	}
+	return count
+}

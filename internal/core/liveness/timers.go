@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package liveness
+
+import "time"
+
+// The timers of liveness. docs/protocol.md, section 7, has all timers of the protocol in one table.
+const (
+	// HeartbeatInterval is the time between two heartbeats to a peer.
+	HeartbeatInterval = 100 * time.Millisecond
+	// DefaultDeadInterval is the default, and the lowest useful value, of Config.DeadInterval.
+	DefaultDeadInterval = 250 * time.Millisecond
+	// MaxDeadInterval is the highest Config.DeadInterval that users may set. Beyond it, Kubernetes is hardly slower.
+	MaxDeadInterval = 10 * time.Second
+	// PartitionMemory is how long a speaker remembers that it could not reach others; see Detector.PartitionSize.
+	PartitionMemory = 10 * time.Second
+
+	// heartbeatJitter is added to the dead interval, for heartbeats that are sent or delivered late.
+	heartbeatJitter = 75 * time.Millisecond
+	// overdueAfter is how long after the last heartbeat of a peer this node starts to probe it.
+	overdueAfter = HeartbeatInterval * 3 / 2
+	// maxEchoAge is the oldest Heartbeat.Echo that is accepted. It bounds how long a heartbeat can be replayed.
+	maxEchoAge = time.Second
+	// subscriptionTime is how long a speaker sends heartbeats to a peer after that has last asked for them.
+	subscriptionTime = 5 * HeartbeatInterval
+	// discoveryTime is how long a speaker that starts needs to find the others. It assumes no partition meanwhile.
+	discoveryTime = 3 * time.Second
+	// lateTolerance is how much longer than the dead interval a speaker whose node answers probes counts as late only.
+	lateTolerance = 2 * time.Second
+	// survivorTime is how long a heartbeat proves that its sender has survived a correlated failure.
+	survivorTime = time.Second
+
+	// routineProbeInterval is the time between two probes on a path that the heartbeats do not take, and on one that
+	// has failed. With the misses that follow, the loss of such a segment is noticed within 2.2 s.
+	routineProbeInterval = time.Second
+	// slowProbeInterval is the time between two probes whose answers tell little: on the path of the heartbeats while
+	// they arrive, on a path that has never worked, and to a gateway that has never answered.
+	slowProbeInterval = 10 * time.Second
+)

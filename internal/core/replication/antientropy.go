@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package replication
+
+import (
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
+)
+
+// antiEntropy decides when to send sync requests (docs/protocol.md, section 3.4).
+type antiEntropy struct {
+	// requests has the last sync request that the heartbeats of each peer have caused.
+	requests map[model.NodeName]syncRequest
+	// lastUpdate is when an update arrived last. Sync replies do not count.
+	lastUpdate time.Time
+	// duplicates loses a token for each received entry that the table had already. Digests also differ while updates
+	// are in flight, and a sync request then brings only duplicates. This bucket limits that waste.
+	duplicates pace.TokenBucket
+}
+
+// syncRequest is the exponential back-off of the sync requests to one peer. It starts over when a digest changes.
+type syncRequest struct {
+	ownDigest, peerDigest uint64
+	backoff               time.Duration
+	notBefore             time.Time // of the next request for the same digests
+}
+
+func newAntiEntropy() antiEntropy {
+	return antiEntropy{
+		requests:   map[model.NodeName]syncRequest{},
+		duplicates: pace.TokenBucket{Rate: 500, Size: 2 * DifferenceLimit},
+	}
+}
+
+// RequestSync asks for the entries that differ, after the heartbeat of a peer has shown another digest than this
+// table's. It does nothing while it backs off, or has no budget.
+func (r *Replicator) RequestSync(peer model.NodeName, peerDigest uint64) {
+	if !r.canAffordSync() {
+		return
+	}
+	next := syncRequest{ownDigest: r.table.Digest(), peerDigest: peerDigest, backoff: minSyncBackoff}
+	last := r.antiEntropy.requests[peer]
+	if last.ownDigest == next.ownDigest && last.peerDigest == next.peerDigest {
+		if r.now.Before(last.notBefore) {
+			return
+		}
+		next.backoff = min(2*last.backoff, maxSyncBackoff)
+	}
+	jitter := time.Duration(r.random()) % (next.backoff / 4)
+	next.notBefore = r.now.Add(next.backoff - jitter)
+	r.antiEntropy.requests[peer] = next
+	r.messageTo(r.syncPartner(peer)).Checksums = new(r.table.Checksums())
+}
+
+// canAffordSync reports whether the budgets allow a sync request. While updates are arriving, they must allow one whose
+// reply has nothing but duplicates.
+func (r *Replicator) canAffordSync() bool {
+	updatesInFlight := r.now.Sub(r.antiEntropy.lastUpdate) < updateQuietTime
+	if updatesInFlight && !r.antiEntropy.duplicates.Holds(r.now, DifferenceLimit) {
+		return false
+	}
+	return r.CanRetransmit()
+}
+
+// syncPartner returns the speaker to send a sync request to. In a large cluster, that is a random one half of the time:
+// from neighbour to neighbour, an entry would need minutes to get around the ring.
+func (r *Replicator) syncPartner(neighbour model.NodeName) model.NodeName {
+	largeCluster := r.fanoutDelay() > 0
+	coinToss := r.now.UnixMilli()%2 == 0
+	if !largeCluster || !coinToss {
+		return neighbour
+	}
+	other := r.speakers[r.random()%uint64(len(r.speakers))].Node
+	if other == r.cfg.Self || !r.peers.Alive(other) {
+		return neighbour
+	}
+	return other
+}
+
+// answerSyncRequest sends the entries of the buckets that differ from a peer's, if the budget allows it.
+func (r *Replicator) answerSyncRequest(peer model.NodeName, checksums *Checksums) {
+	if !r.CanRetransmit() {
+		return
+	}
+	records, claims := r.table.Difference(checksums, r.random())
+	reply := r.messageTo(peer)
+	reply.SyncReply = true
+	reply.Add(&Message{Records: records, Claims: claims})
+}
+
+// random returns a pseudo-random 32-bit number. It is a hash of the seed and the time, so simulations are repeatable.
+func (r *Replicator) random() uint64 {
+	const goldenRatio = 0x9e3779b97f4a7c15 // Fibonacci hashing
+	return (r.cfg.Seed + uint64(r.now.UnixNano())) * goldenRatio >> 32
+}

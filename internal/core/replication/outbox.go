@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package replication
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/core/ring"
+)
+
+const (
+	// maxFanout is the number of speakers to which a speaker sends its updates itself. A larger ring is divided into
+	// that many segments, and one speaker of each segment forwards the updates to the others in it.
+	maxFanout = 64
+	// smallCluster is the number of other speakers that an update reaches without a noticeable delay.
+	smallCluster = 16
+)
+
+// outbox holds what is to be sent (docs/protocol.md, section 3.3), and the send budget (section 3.5). The budget counts
+// datagrams, and bounds what a speaker sends whatever goes wrong. Only heartbeats are outside of it.
+type outbox struct {
+	// updates are the entries that this speaker has written since the last Flush.
+	updates Message
+	// unicasts are the messages for single speakers since the last Flush.
+	unicasts map[model.NodeName]*Message
+
+	// forRing are this speaker's updates that wait for the next fan-out.
+	forRing Message
+	// forSegment are the updates, of this speaker and of others, that wait to be sent to the rest of its ring segment.
+	forSegment Message
+	// fanout is the batch of updates that is being sent, with the speakers that do not have it yet.
+	fanout []Envelope
+
+	// unicastBudget pays for unicasts. While it is empty, anti-entropy and retransmissions pause.
+	unicastBudget pace.TokenBucket
+	// urgentBudget pays for the updates to the neighbours, and for the unicasts that unicastBudget cannot pay for. What
+	// exceeds it is dropped, and left to the fan-out and to anti-entropy.
+	urgentBudget pace.TokenBucket
+	// fanoutBudget paces the fan-out. What exceeds it waits.
+	fanoutBudget pace.TokenBucket
+}
+
+func newOutbox() outbox {
+	return outbox{
+		unicasts:      map[model.NodeName]*Message{},
+		unicastBudget: pace.TokenBucket{Rate: 100, Size: 500},
+		urgentBudget:  pace.TokenBucket{Rate: 100, Size: 1000},
+		fanoutBudget:  pace.TokenBucket{Rate: 40, Size: 200},
+	}
+}
+
+// messageTo returns the message that the next Flush sends to a speaker, for the caller to add to.
+func (r *Replicator) messageTo(node model.NodeName) *Message {
+	msg := r.outbox.unicasts[node]
+	if msg == nil {
+		msg = &Message{Sender: r.cfg.Self}
+		r.outbox.unicasts[node] = msg
+	}
+	return msg
+}
+
+// CanRetransmit reports whether there is budget for a message that only repeats what was sent before.
+func (r *Replicator) CanRetransmit() bool { return r.outbox.unicastBudget.Has(r.now) }
+
+// ConvergedBy estimates when this speaker has received the updates that were in flight at a given time. In a small
+// cluster, that is the given time itself. It is later while updates keep arriving, because fan-outs then queue up.
+func (r *Replicator) ConvergedBy(inFlightAt time.Time) time.Time {
+	delay := r.fanoutDelay()
+	backlog := max(0, r.antiEntropy.lastUpdate.Sub(inFlightAt))
+	return inFlightAt.Add(delay + min(backlog, 3*delay))
+}
+
+// fanoutDelay is the longest that an update usually needs to reach all speakers: the rest of one fan-out, and another.
+func (r *Replicator) fanoutDelay() time.Duration {
+	others := len(r.speakers) - 1
+	paced := min(maxFanout, max(0, others-smallCluster))
+	return r.outbox.fanoutBudget.Time(2 * paced)
+}
+
+// Flush returns the messages to send now. During a cold start, the fan-out includes the speakers that are not known to
+// be alive: memberlist may not have found them yet.
+func (r *Replicator) Flush(coldStart bool) (out []Envelope) {
+	out = r.flushUpdates(out)
+	out = r.flushUnicasts(out)
+	r.startFanout(coldStart)
+	return r.continueFanout(out)
+}
+
+// flushUpdates appends the message that takes new updates to the neighbours, and queues them for the fan-out.
+func (r *Replicator) flushUpdates(out []Envelope) []Envelope {
+	o := &r.outbox
+	if o.updates.Empty() {
+		return out
+	}
+	e := Envelope{To: r.peers.Neighbours(), Message: o.updates}
+	e.Sender = r.cfg.Self
+	o.forRing.Add(&o.updates)
+	o.forSegment.Add(&o.updates)
+	o.updates = Message{}
+	if o.urgentBudget.Take(r.now, len(e.To)*e.Datagrams()) {
+		out = append(out, e)
+	}
+	return out
+}
+
+// flushUnicasts appends the messages for single speakers, as far as the budget allows.
+func (r *Replicator) flushUnicasts(out []Envelope) []Envelope {
+	o := &r.outbox
+	if len(o.unicasts) == 0 {
+		return out // the usual case, which should not allocate
+	}
+	for _, node := range slices.Sorted(maps.Keys(o.unicasts)) {
+		msg := o.unicasts[node]
+		cost := msg.Datagrams()
+		if o.unicastBudget.Take(r.now, cost) || o.urgentBudget.Take(r.now, cost) {
+			out = append(out, Envelope{To: []model.NodeName{node}, Message: *msg})
+		}
+	}
+	clear(o.unicasts)
+	return out
+}
+
+// startFanout makes the queued updates the next batch, if the last batch has been sent.
+func (r *Replicator) startFanout(coldStart bool) {
+	o := &r.outbox
+	queued := !o.forRing.Empty() || !o.forSegment.Empty()
+	if !queued || len(o.fanout) > 0 || !o.fanoutBudget.Has(r.now) {
+		return
+	}
+	size := r.segmentSize()
+	o.forRing.Forward = size > 1
+	r.addToFanout(o.forRing, r.segmentHeads(coldStart))
+	r.addToFanout(o.forSegment, r.receivers(1, size-1, coldStart))
+	o.forRing = Message{}
+	o.forSegment = Message{}
+}
+
+// addToFanout adds a message to the current batch, without the entries that have been superseded while they waited.
+func (r *Replicator) addToFanout(msg Message, to []model.NodeName) {
+	msg.Sender = r.cfg.Self
+	msg.Records = slices.DeleteFunc(msg.Records, func(record NodeRecord) bool {
+		return record.Version != r.table.Record(record.Node).Version
+	})
+	msg.Claims = slices.DeleteFunc(msg.Claims, func(c Claim) bool { return c != r.table.Claim(c.VIP) })
+	if r.outbox.fanoutBudget.Time(len(to)*msg.Datagrams()) > maxFanoutTime {
+		msg.Claims = nil
+	}
+	if !msg.Empty() {
+		r.outbox.fanout = append(r.outbox.fanout, Envelope{To: to, Message: msg})
+	}
+}
+
+// continueFanout appends the current batch for as many of its remaining receivers as the budget allows.
+func (r *Replicator) continueFanout(out []Envelope) []Envelope {
+	o := &r.outbox
+	for len(o.fanout) > 0 {
+		e := &o.fanout[0]
+		paid := 0
+		for paid < len(e.To) && o.fanoutBudget.Take(r.now, e.Datagrams()) {
+			paid++
+		}
+		if paid > 0 {
+			out = append(out, Envelope{To: e.To[:paid], Message: e.Message})
+		}
+		e.To = e.To[paid:]
+		if len(e.To) > 0 {
+			break
+		}
+		o.fanout = o.fanout[1:]
+	}
+	return out
+}
+
+// segmentSize returns the number of speakers in a ring segment. It is 1 with up to maxFanout speakers.
+func (r *Replicator) segmentSize() int { return (len(r.speakers) + maxFanout - 1) / maxFanout }
+
+// segmentHeads returns the first live speaker of each segment but this speaker's own, the nearest first. Segments are
+// counted from this speaker. It leaves out neighbours that have nobody to forward to: they have the updates already.
+func (r *Replicator) segmentHeads(coldStart bool) (heads []model.NodeName) {
+	size := r.segmentSize()
+	neighbours := r.peers.Neighbours()
+	for i := 1; i*size < len(r.speakers); i++ {
+		offset := (i + 1) / 2 * size
+		if i%2 == 0 { // every other segment lies behind this speaker
+			offset = len(r.speakers) - offset
+		}
+		segment := r.receivers(offset, size, coldStart)
+		if len(segment) == 0 {
+			continue
+		}
+		if size == 1 && slices.Contains(neighbours, segment[0]) {
+			continue
+		}
+		firstAlive := max(0, slices.IndexFunc(segment, r.peers.Alive))
+		heads = append(heads, segment[firstAlive])
+	}
+	return heads
+}
+
+// receivers looks at count consecutive speakers, beginning offset places after this one in the ring, and returns those
+// that may be alive.
+func (r *Replicator) receivers(offset, count int, coldStart bool) (nodes []model.NodeName) {
+	self, _ := r.speakers.Index(ring.PositionOf(r.cfg.Self))
+	for i := range count {
+		node := r.speakers.At(self + offset + i).Node
+		if node != r.cfg.Self && (coldStart || r.peers.Alive(node)) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
