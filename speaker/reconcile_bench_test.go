@@ -109,7 +109,7 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 	s, err := newSpeaker(o, cluster, drivers{
 		Drivers: failover.Drivers{
 			Responder: &fake.Responder{}, Gossip: (&fake.Network{}).Join("node1"), Proxy: fake.Proxy(nil),
-			Links: fake.NewLinks(fake.Ethernet("eth0", true, "10.60.0.11/16")),
+			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, "10.60.0.11/16")),
 		},
 		router: &worldRoutes{
 			node:    "node1",

@@ -87,7 +87,7 @@ func (r *reporter) rateLimit(writes []status.Write) (allowed []status.Write, ret
 // observe collects the current state of the engine and the drivers. It returns false if the engine has stopped. The
 // parts are read one after the other; a change in between triggers another report.
 func (r *reporter) observe() (report.Node, bool) {
-	n := report.Node{Interfaces: r.drivers.Links.Snapshot(), BGPStatusLimit: r.opts.BGPStatusLimit}
+	n := report.Node{Interfaces: r.drivers.Interfaces.Snapshot(), BGPStatusLimit: r.opts.BGPStatusLimit}
 	n.State.Port = int32(r.opts.GossipBindPort)
 	n.State.ControlPlane = status.ControlPlane(r.drivers.controlPlane.Load())
 	ok := r.engine.Query(func(m *election.Machine) {

@@ -223,7 +223,7 @@ func newDrivers(o Options, client *kube.Client, notify signals, log *slog.Logger
 		},
 	})
 	d := drivers{
-		Drivers:      failover.Drivers{Responder: responder, Gossip: transport, Links: watcher, Proxy: proxy},
+		Drivers:      failover.Drivers{Responder: responder, Gossip: transport, Interfaces: watcher, Proxy: proxy},
 		router:       routers,
 		controlPlane: &atomic.Pointer[controlplane.Status]{},
 	}
@@ -250,12 +250,12 @@ func newDrivers(o Options, client *kube.Client, notify signals, log *slog.Logger
 	}
 	if o.NetAdmin {
 		d.rules = datapath.New(datapath.Config{
-			Node:         self,
-			Links:        watcher.Snapshot,
-			LinksChanged: notifyDatapath,
-			Send:         transport.SendReport,
-			Changed:      notify.report.Notify,
-			Logger:       withComponent(log, "rules"),
+			Node:              self,
+			Interfaces:        watcher.Snapshot,
+			InterfacesChanged: notifyDatapath,
+			Send:              transport.SendReport,
+			Changed:           notify.report.Notify,
+			Logger:            withComponent(log, "rules"),
 		})
 		d.Rules = d.rules
 		d.tasks = append(d.tasks, d.rules.Run)
@@ -334,7 +334,7 @@ func newEngine(o Options, d failover.Drivers, notify signals, log *slog.Logger) 
 		Changed:  notify.report.Notify,
 		Alarm:    notify.alarm.Notify,
 		Logger:   withComponent(log, "failover"),
-		Ownership: election.Config{
+		Election: election.Config{
 			Self:         model.NodeName(o.NodeName),
 			Addr:         o.bind().Addr(),
 			ProxyTimeout: o.L2ProxyTimeout,

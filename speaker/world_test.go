@@ -66,7 +66,7 @@ type worldNode struct {
 	client  *fakeClient
 	answers *fake.Responder
 	routers *worldRoutes
-	links   *fake.Links
+	links   *fake.Interfaces
 	speaker *speaker
 	log     *bytes.Buffer // of warnings; read it when the speaker is idle
 	stop    context.CancelFunc
@@ -250,7 +250,7 @@ func (w *world) start(name model.NodeName) {
 	n := &worldNode{
 		name: name, client: newFakeClient(w.api, string(name)), done: make(chan error, 1), log: &bytes.Buffer{},
 		answers: &fake.Responder{},
-		links:   fake.NewLinks(fake.Ethernet("eth0", w.link[name], w.address(name)+"/24")),
+		links:   fake.NewInterfaces(fake.Ethernet("eth0", w.link[name], w.address(name)+"/24")),
 	}
 	o := Options{
 		Options: snapshot.Options{
@@ -280,7 +280,12 @@ func (w *world) start(name model.NodeName) {
 		w.t.Fatal(err)
 	}
 	n.routers = &worldRoutes{node: name, changed: notify.report.Notify, up: w.up[name], since: time.Now()}
-	d := failover.Drivers{Gossip: w.network.Join(name), Links: n.links, Responder: n.answers, Proxy: fake.Proxy(nil)}
+	d := failover.Drivers{
+		Gossip:     w.network.Join(name),
+		Interfaces: n.links,
+		Responder:  n.answers,
+		Proxy:      fake.Proxy(nil),
+	}
 	s, err := newSpeaker(
 		o,
 		cluster,

@@ -30,9 +30,9 @@ const reportBacklog = 256
 type Config struct {
 	// Node is the name of this node.
 	Node model.NodeName
-	// Links returns the network interfaces of the node. LinksChanged is signalled when they have changed.
-	Links        func() []netlink.Interface
-	LinksChanged <-chan struct{}
+	// Interfaces returns the network interfaces of the node. InterfacesChanged signals that they have changed.
+	Interfaces        func() []netlink.Interface
+	InterfacesChanged <-chan struct{}
 	// Send sends a page of this node's connections to another speaker.
 	Send func(to model.NodeName, report *connreset.Report)
 	// Changed is called when Status has changed.

@@ -96,7 +96,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			l.reconcile(false)
 		case roles := <-r.newRoles:
 			l.setRoles(roles)
-		case <-r.cfg.LinksChanged:
+		case <-r.cfg.InterfacesChanged:
 			l.reconcile(len(l.desired.Gateways) > 0) // an interface that was down has lost its routes
 		case <-checks.C:
 			if l.needsRewrite() {
@@ -163,7 +163,7 @@ func (l *loop) reconcile(force bool) {
 }
 
 func (l *loop) upInterfaces() (up []ruleset.Interface) {
-	for _, iface := range l.cfg.Links() {
+	for _, iface := range l.cfg.Interfaces() {
 		if iface.Up {
 			up = append(up, ruleset.Interface{Name: iface.Name, Index: iface.Index, Addrs: iface.Addrs})
 		}

@@ -42,7 +42,7 @@ func New(cfg Config) *Engine {
 		plans:   latest.New[Plan](),
 		queries: make(chan func(*election.Machine)),
 		ended:   make(chan struct{}),
-		machine: election.New(cfg.Ownership),
+		machine: election.New(cfg.Election),
 		warmup:  election.Warmup{Drain: cfg.Drain},
 	}
 }
@@ -50,7 +50,7 @@ func New(cfg Config) *Engine {
 // SetPlan gives the newest plan. It does not block.
 func (e *Engine) SetPlan(p Plan) {
 	// This is done in the caller's goroutine, because the steps of Run must be short.
-	p.namedInterfaces = namedInterfaces(p.Groups, e.cfg.Ownership.Self)
+	p.namedInterfaces = namedInterfaces(p.Groups, e.cfg.Election.Self)
 	e.plans.Put(p)
 }
 
@@ -100,7 +100,7 @@ func (e *Engine) Run(ctx context.Context) error {
 			e.step(func() { e.machine.ReceivePacket(packet) })
 		case unhealthy := <-e.cfg.Proxy.Unhealthy():
 			e.step(func() { e.setUnhealthy(unhealthy) })
-		case <-e.cfg.Links.Changed():
+		case <-e.cfg.Interfaces.Changed():
 			e.step(e.updateInterfaces)
 		case version := <-applied:
 			e.step(func() { e.machine.SetRulesApplied(version) })
@@ -190,7 +190,7 @@ func (e *Engine) applyPlan(now time.Time) {
 
 // updateInterfaces gives the machine the interfaces on which this node can answer.
 func (e *Engine) updateInterfaces() {
-	all := e.cfg.Links.Snapshot()
+	all := e.cfg.Interfaces.Snapshot()
 	if all == nil {
 		return
 	}
@@ -198,7 +198,7 @@ func (e *Engine) updateInterfaces() {
 		excluded:  e.cfg.Excluded,
 		named:     e.plan.namedInterfaces,
 		inUse:     e.machine.Interfaces(),
-		speakerIP: e.cfg.Ownership.Addr,
+		speakerIP: e.cfg.Election.Addr,
 	}
 	e.machine.SetInterfaces(selector.usable(all))
 	e.cfg.Changed()
@@ -230,7 +230,7 @@ func (e *Engine) execute(r *election.Ready) {
 
 // setResponder adds the MAC addresses of this node to the responder's desired state, and sets that.
 func (e *Engine) setResponder(desired l2.Desired) {
-	for _, iface := range e.cfg.Links.Snapshot() {
+	for _, iface := range e.cfg.Interfaces.Snapshot() {
 		desired.LocalMACs = append(desired.LocalMACs, iface.MAC)
 	}
 	e.cfg.Responder.Set(desired)

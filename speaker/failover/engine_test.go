@@ -115,12 +115,12 @@ func (p *pair) start(t *testing.T, name model.NodeName, newer bool) *testNode {
 	n.Newer = newer
 	n.engine = New(Config{
 		Drivers: Drivers{
-			Responder: n,
-			Gossip:    n,
-			Links:     fake.NewLinks(fake.Ethernet("eth0", true, "192.0.2.11/24")),
-			Proxy:     fake.Proxy(nil),
+			Responder:  n,
+			Gossip:     n,
+			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, "192.0.2.11/24")),
+			Proxy:      fake.Proxy(nil),
 		},
-		Ownership: election.Config{
+		Election: election.Config{
 			Self:         name,
 			Liveness:     liveness.Config{Clock: uint64(len(p.nodes)+1) << 50},
 			ProxyTimeout: time.Minute,
@@ -203,7 +203,7 @@ func TestOwnerLacksOnePrefix(t *testing.T) {
 				for _, a := range addrs {
 					l.Addrs = append(l.Addrs, netip.MustParsePrefix(a))
 				}
-				p.nodes[node].engine.cfg.Links.(*fake.Links).Set(l)
+				p.nodes[node].engine.cfg.Interfaces.(*fake.Interfaces).Set(l)
 			}
 			set("a", "2001:db8:1::a/64", "2001:db8:2::a/64")
 			set("b", "2001:db8:1::b/64", "2001:db8:2::b/64")

@@ -49,8 +49,8 @@ type Gossip interface {
 	Events() <-chan gossip.Event
 }
 
-// Links lists the network interfaces of this node (internal/driver/netlink).
-type Links interface {
+// Interfaces lists the network interfaces of this node (internal/driver/netlink).
+type Interfaces interface {
 	// Snapshot returns the interfaces sorted by name, or nil before the first listing.
 	Snapshot() []netlink.Interface
 	// Changed is signalled after an interface or one of its IPs has changed.
@@ -77,17 +77,17 @@ type Rules interface {
 
 // Drivers are what an Engine works with. All are required, but Rules is nil unless election.Config.Rules is set.
 type Drivers struct {
-	Responder Responder
-	Gossip    Gossip
-	Links     Links
-	Proxy     Proxy
-	Rules     Rules
+	Responder  Responder
+	Gossip     Gossip
+	Interfaces Interfaces
+	Proxy      Proxy
+	Rules      Rules
 }
 
 // Config configures an Engine. All fields but Excluded and Drain are required.
 type Config struct {
 	Drivers
-	Ownership election.Config
+	Election election.Config
 	// Drain is how long a node with only terminating endpoints of a Service stays a candidate (election.Warmup).
 	Drain time.Duration
 	// Excluded are the interfaces that never answer.

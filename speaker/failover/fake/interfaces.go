@@ -10,16 +10,16 @@ import (
 	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
-// Links is a failover.Links with the interfaces that a test sets.
-type Links struct {
-	mu      sync.Mutex // guards links
-	links   []netlink.Interface
-	changed chan struct{}
+// Interfaces is a failover.Interfaces with the interfaces that a test sets.
+type Interfaces struct {
+	mu         sync.Mutex // guards interfaces
+	interfaces []netlink.Interface
+	changed    chan struct{}
 }
 
-// NewLinks returns Links with these interfaces.
-func NewLinks(ls ...netlink.Interface) *Links {
-	l := &Links{changed: make(chan struct{}, 1)}
+// NewInterfaces returns Interfaces with these interfaces.
+func NewInterfaces(ls ...netlink.Interface) *Interfaces {
+	l := &Interfaces{changed: make(chan struct{}, 1)}
 	l.Set(ls...)
 	return l
 }
@@ -36,9 +36,9 @@ func Ethernet(name string, up bool, addr string) netlink.Interface {
 }
 
 // Set replaces all interfaces.
-func (l *Links) Set(ls ...netlink.Interface) {
+func (l *Interfaces) Set(ls ...netlink.Interface) {
 	l.mu.Lock()
-	l.links = ls
+	l.interfaces = ls
 	l.mu.Unlock()
 	select {
 	case l.changed <- struct{}{}:
@@ -46,12 +46,12 @@ func (l *Links) Set(ls ...netlink.Interface) {
 	}
 }
 
-// Snapshot implements failover.Links.
-func (l *Links) Snapshot() []netlink.Interface {
+// Snapshot implements failover.Interfaces.
+func (l *Interfaces) Snapshot() []netlink.Interface {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.links
+	return l.interfaces
 }
 
-// Changed implements failover.Links.
-func (l *Links) Changed() <-chan struct{} { return l.changed }
+// Changed implements failover.Interfaces.
+func (l *Interfaces) Changed() <-chan struct{} { return l.changed }
