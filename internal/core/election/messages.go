@@ -50,9 +50,6 @@ func (m *Machine) onClaimReceived(c replication.Claim) {
 	if c.Owner == g.monitor.owner && g.monitor.health == ownerSpeakerDown {
 		g.monitor.setHealth(m.now, ownerHealthy) // its speaker is back, even if its heartbeats are not fresh yet
 	}
-	if c.Owner == "" && g.state == Electing {
-		g.becomeUnowned()
-	}
 	m.scheduler.schedule(g, m.now)
 }
 

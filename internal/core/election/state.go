@@ -105,9 +105,6 @@ func (s *groupState) becomeUnowned() { *s = groupState{state: Unowned} }
 
 // becomeElecting: the claim has no owner, and this node can take the group.
 func (s *groupState) becomeElecting(now time.Time) {
-	if s.monitor.health == ownerSpeakerDown {
-		now = s.monitor.healthSince
-	}
 	if s.state != Electing {
 		*s = groupState{state: Electing, since: now}
 	}
