@@ -138,7 +138,7 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 type conditionPlanner struct {
 	outcomes *announce.Outcomes
 	speakers map[model.NodeName]*announce.Speaker
-	records  *snapshot.RecordCache
+	records  snapshot.RecordDecoder
 	// conflictingIPs is the result of partialConflicts.
 	conflictingIPs map[model.ServiceKey][]netip.Addr
 	debounce       *debouncer

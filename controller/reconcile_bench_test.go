@@ -16,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/ipam"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
@@ -23,7 +24,7 @@ import (
 // converged is a cluster of n Services that have all they want.
 func converged(n int) snapshot.Objects {
 	o := snapshot.Objects{
-		Records:    &snapshot.RecordCache{},
+		Records:    new(kube.RecordCache).Decode,
 		Namespaces: []*corev1.Namespace{{ObjectMeta: metav1.ObjectMeta{Name: "default"}}},
 		Pools: []*v1beta1.IPAddressPool{{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "metallb-system", Name: "load"},

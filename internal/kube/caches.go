@@ -64,7 +64,7 @@ type Cluster struct {
 	definitions Definitions
 	expiry      *Loop
 	// records outlives each snapshot, so that the state record of a Service is decoded once.
-	records snapshot.RecordCache
+	records RecordCache
 }
 
 // source is one kind and its informer.
@@ -212,10 +212,11 @@ func (c *Cluster) reading(reports bool) (snapshot.Objects, error) {
 	if err := c.synced(reports); err != nil {
 		return snapshot.Objects{}, err
 	}
-	o := snapshot.Objects{Records: &c.records}
+	o := snapshot.Objects{Records: c.records.Decode}
 	for _, s := range c.needed(reports) {
 		s.kind.put(&o, s.tombstones.apply(s.store.List()))
 	}
+	c.records.Trim(len(o.Services))
 	return o, nil
 }
 

@@ -115,7 +115,7 @@ func Concerning(node model.NodeName, problems []Problem, o Objects) []Problem {
 // builder is the state of one call of Build.
 type builder struct {
 	opt      Options
-	records  *RecordCache
+	records  RecordDecoder
 	problems []Problem
 }
 

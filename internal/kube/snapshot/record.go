@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"net/netip"
 	"slices"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -69,7 +68,7 @@ type versionedRecord struct {
 // RecordOf returns the Record of a Service. It returns the zero Record if there is none, if it is malformed, or if it
 // has another version.
 func RecordOf(svc *corev1.Service) Record {
-	return decodeRecord(recordText(svc))
+	return DecodeRecord(recordText(svc))
 }
 
 // recordText returns the encoded Record of a Service, or the empty string.
@@ -80,7 +79,8 @@ func recordText(svc *corev1.Service) string {
 	return ""
 }
 
-func decodeRecord(text string) Record {
+// DecodeRecord decodes the message of the condition heraldlb.io/State; see RecordOf.
+func DecodeRecord(text string) Record {
 	if text == "" {
 		return Record{}
 	}
@@ -167,40 +167,14 @@ func (r RecordedSharing) terms() model.SharingTerms {
 	return out
 }
 
-// RecordCache remembers decoded Records by their text. Without it, decoding would take almost half of a reconcile.
-// The zero value is ready for concurrent use, and a nil cache decodes every time.
-type RecordCache struct {
-	mu     sync.Mutex // guards byText
-	byText map[string]Record
-}
+// RecordDecoder returns the same as DecodeRecord, possibly from a cache. The slices in its result may be shared, and
+// must not be changed.
+type RecordDecoder func(text string) Record
 
-// Of returns the same as RecordOf. The slices in the result are shared, and must not be changed.
-func (c *RecordCache) Of(svc *corev1.Service) Record {
-	text := recordText(svc)
-	if c == nil || text == "" {
-		return decodeRecord(text)
+// Of returns the same as RecordOf. A nil RecordDecoder uses DecodeRecord.
+func (decode RecordDecoder) Of(svc *corev1.Service) Record {
+	if decode == nil {
+		return RecordOf(svc)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r, known := c.byText[text]
-	if !known {
-		r = decodeRecord(text)
-		if c.byText == nil {
-			c.byText = map[string]Record{}
-		}
-		c.byText[text] = r
-	}
-	return r
-}
-
-// trim empties the cache if most of its entries are stale, given how many Services there are.
-func (c *RecordCache) trim(services int) {
-	if c == nil {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.byText) > 2*services {
-		c.byText = nil
-	}
+	return decode(recordText(svc))
 }

@@ -99,18 +99,3 @@ func TestRecordForSpeaker(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
-
-func TestRecordCache(t *testing.T) { //nolint:paralleltest // AllocsPerRun counts those of all goroutines
-	var cache snapshot.RecordCache
-	for _, text := range []string{
-		"", "malformed", `{"version":1,` + recordFields + `}`, `{"version":1,"ips":["::1"]}`,
-	} {
-		web := recorded(text)
-		if diff := cmp.Diff(snapshot.RecordOf(web), cache.Of(web), compareAddrs); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", text, diff)
-		}
-		if n := testing.AllocsPerRun(10, func() { cache.Of(web) }); n > 0 {
-			t.Errorf("%s is decoded again: %v allocations", text, n)
-		}
-	}
-}

@@ -22,7 +22,6 @@ func (b *builder) services(
 	objs []*corev1.Service, endpointSlices []*discoveryv1.EndpointSlice, localPods []*corev1.Pod,
 ) []model.Service {
 	endpoints := groupSlices(endpointSlices)
-	b.records.trim(len(objs))
 	out := make([]model.Service, 0, len(objs))
 	for _, obj := range slices.SortedFunc(slices.Values(objs), oldestFirst) {
 		if !b.opt.Serves(obj) {
