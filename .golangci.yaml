@@ -1,5 +1,6 @@
 # golangci-lint v2. A linter is here because it finds what a reader would miss; each exception says why.
 # What no linter can say (who may import whom, by directory) is in internal/arch_test.go, which runs with the tests.
+# Line length and packed statements are checked by internal/stylecheck, which make lint runs too.
 version: "2"
 
 run:
@@ -35,6 +36,7 @@ linters:
     - sloglint
     # readability
     - dupword
+    - gocognit
     - misspell
     - nakedret
     - nolintlint
@@ -88,6 +90,8 @@ linters:
         - {pattern: ^log\.(Fatal|Panic).*$, msg: "return the error; only main ends the program"}
         - {pattern: ^context\.(Background|TODO)$, msg: "take a context, so that a shutdown reaches it"}
 
+
+    gocognit: {min-complexity: 20}
 
     govet:
       enable-all: true

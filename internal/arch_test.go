@@ -24,9 +24,6 @@ func TestArchitecture(t *testing.T) {
 	for _, f := range check(files, houseRules()) {
 		t.Error(f)
 	}
-	for _, w := range oversized(files) {
-		t.Log("consider splitting:", w)
-	}
 }
 
 // houseRules are the rules of this repository.

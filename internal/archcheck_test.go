@@ -3,7 +3,6 @@
 package internal_test
 
 import (
-	"cmp"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -248,45 +247,6 @@ func packageComments(files []source) []finding {
 func hasComment(doc *ast.CommentGroup) bool {
 	text := strings.TrimSpace(doc.Text())
 	return text != "" && !strings.HasPrefix(text, "SPDX-")
-}
-
-// oversized lists what is larger than the limits the house aims at, the largest first. It fails no test.
-func oversized(files []source) []string {
-	type item struct {
-		size int
-		text string
-	}
-	var items []item
-	for _, f := range files {
-		if ast.IsGenerated(f.ast) {
-			continue
-		}
-		if n := strings.Count(f.text, "\n"); n > 400 {
-			items = append(items, item{n, fmt.Sprintf("%s has %d lines (400)", f.path, n)})
-		}
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			switch n := n.(type) {
-			case *ast.FuncDecl:
-				lines := f.fset.Position(n.End()).Line - f.fset.Position(n.Pos()).Line + 1
-				if lines > 60 && !f.test {
-					items = append(items,
-						item{lines, fmt.Sprintf("%s: func %s has %d lines (60)", f.at(n), n.Name.Name, lines)})
-				}
-			case *ast.InterfaceType:
-				if k := n.Methods.NumFields(); k > 5 {
-					items = append(items, item{k, fmt.Sprintf("%s: an interface has %d methods (5)", f.at(n), k)})
-				}
-			}
-			return true
-		})
-	}
-	slices.SortFunc(items,
-		func(a, b item) int { return cmp.Or(-cmp.Compare(a.size, b.size), cmp.Compare(a.text, b.text)) })
-	texts := make([]string, 0, len(items))
-	for _, i := range items {
-		texts = append(texts, i.text)
-	}
-	return texts
 }
 
 func (r rules) layerOf(dir string) (layer, bool) {
