@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
-
 )
 
 // Each tree breaks one rule, so that the check is known to find it; the last ones break none.
@@ -85,6 +84,7 @@ func TestCheck(t *testing.T) {
 			`package ipam; import _ "github.com/heraldlb/herald/internal/core/model"`, nil},
 		{"core with addresses", "internal/core/ipam/x.go", `package ipam; import _ "net/netip"`, nil},
 		{"core's tests compare", "internal/core/ipam/x_test.go",
+			`package ipam; import _ "github.com/google/go-cmp/cmp"`, nil},
 		{"core with durations", "internal/core/l2/x.go", "package l2; import \"time\"; const x = time.Second", nil},
 		{"a method called init", "speaker/x.go", "package speaker; type t struct{}; func (t) init() {}", nil},
 		{"a field called Now", "internal/core/l2/x.go",
