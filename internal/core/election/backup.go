@@ -70,7 +70,9 @@ func (m *Machine) actAsBackup(g *group, c replication.Claim) {
 	turn := f.at.Add(m.skewTime(index))
 	if m.now.Before(turn) {
 		m.scheduler.schedule(g, turn)
-		if index == 0 && f.probeFirst && g.monitor.health == ownerSpeakerDown {
+		// Without probeFirst, the owner is known to have failed, or its speaker answers by itself.
+		ownerMayServe := f.probeFirst && g.monitor.health == ownerSpeakerDown
+		if index == 0 && ownerMayServe {
 			m.proxy(g, c.Owner)
 		}
 		return
@@ -111,10 +113,10 @@ func (m *Machine) findFailover(g *group, c replication.Claim) (f failover, found
 	switch {
 	case probesFail && !disputed:
 		return m.nodeFailed(g, record, failedAt), true
-	case g.staleClaim.holds:
+	case g.invalidClaim.holds:
 		// An owner with the same plan would hand over by itself, so it gets the time for that.
-		at := g.staleClaim.since.Add(m.handoverTime())
-		return failover{cause: CauseStaleClaim, at: at, probeFirst: !m.alive(c.Owner)}, true
+		at := g.invalidClaim.since.Add(m.handoverTime())
+		return failover{cause: CauseInvalidClaim, at: at, probeFirst: !m.alive(c.Owner)}, true
 	case !speakerRuns:
 		return m.speakerDown(g, c), true
 	case eligible && !interfacesUp:
@@ -133,19 +135,19 @@ func (m *Machine) nodeFailed(g *group, owner replication.NodeRecord, failedAt ti
 	}
 	tableMayBeStale := !owner.Known() ||
 		m.peers.HeartbeatInterfaceIsolated() ||
-		m.peers.GossipBlocked(m.localClientInterfaces(g), owner.Node)
+		m.peers.HeartbeatsBlocked(m.localClientInterfaces(g), owner.Node)
 	return failover{cause: CauseNodeFailed, at: at, probeFirst: tableMayBeStale}
 }
 
-// interfaceDown is the failover from an owner that reports its interface as down and does not hand over, while it
-// answers probes on another one.
+// interfaceDown is the failover from an owner that reports its client interface as down, although no probes
+// of this node have failed yet.
 func (m *Machine) interfaceDown(g *group, owner replication.NodeRecord) failover {
 	if g.monitor.health != ownerInterfaceDown {
 		// The record may be stale while anti-entropy is behind. The owner then replies with its current one.
 		m.replicator.SendRecord(owner.Node, owner)
 	}
 	g.monitor.setHealth(m.now, ownerInterfaceDown)
-	return failover{cause: CauseInterfaceDown, at: g.monitor.healthSince.Add(m.claimTime())}
+	return failover{cause: CauseInterfaceDown, at: g.monitor.healthSince.Add(m.claimTimeoutWithGrace())}
 }
 
 // speakerDown is the failover from an owner whose speaker does not come back. The first backup proxies until then.

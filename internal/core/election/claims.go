@@ -22,8 +22,8 @@ func (m *Machine) claim(g *group) replication.Claim {
 			c = other
 		}
 	}
-	if c.Epoch == 0 && g.Owner != "" {
-		c.Owner = g.Owner
+	if recordedOwner := g.Owner; c.Epoch == 0 && recordedOwner != "" {
+		c.Owner = recordedOwner
 		c.ServiceID = g.IDs[0]
 		c.Announced = true
 	}
@@ -33,7 +33,7 @@ func (m *Machine) claim(g *group) replication.Claim {
 // wasAnnounced reports whether some owner has announced a VIP for a Service of the group, so that clients may use it.
 func (m *Machine) wasAnnounced(g *group, vip netip.Addr) bool {
 	c := m.table.Claim(vip)
-	recordedOnService := !slices.Contains(g.Tentative, vip)
+	recordedOnService := !slices.Contains(g.Tentative, vip) // the controller has seen the VIP announced
 	if c.Epoch == 0 {
 		return recordedOnService && g.Owner != ""
 	}

@@ -126,9 +126,9 @@ const (
 	CauseHandover Cause = "Handover"
 	// CauseNodeFailed means that the owner's node does not answer liveness probes (section 6.6, as the following).
 	CauseNodeFailed Cause = "NodeFailed"
-	// CauseStaleClaim means that the plan no longer allows the owner's claim, and that the owner has not reacted.
-	CauseStaleClaim Cause = "StaleClaim"
-	// CauseInterfaceDown means that the owner reports its interface for the group as down, and has not handed over.
+	// CauseInvalidClaim means that the plan no longer allows the owner's claim, and that the owner has not reacted.
+	CauseInvalidClaim Cause = "InvalidClaim"
+	// CauseInterfaceDown means that the owner reports its interface for the group as down.
 	CauseInterfaceDown Cause = "InterfaceDown"
 	// CauseSpeakerDown means that the owner's node works, but its speaker has been down for too long.
 	CauseSpeakerDown Cause = "SpeakerDown"

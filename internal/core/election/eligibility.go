@@ -37,7 +37,8 @@ func (m *Machine) canOwnAtStage(g *group, node model.NodeName, minStage replicat
 // eligibility reports whether a node is a candidate with a client interface for each VIP of a group, and whether it
 // also has one that is up for each. Only an eligible node has interfacesUp.
 func (m *Machine) eligibility(g *group, node model.NodeName) (eligible, interfacesUp bool) {
-	// Without Covers, only candidates have allowed interfaces, so the loop below is test enough.
+	// Usually only candidates have allowed interfaces, so the loop below is test enough. But with Covers, different
+	// L2Advertisements select different nodes for each VIP, and only those selected for all are candidates.
 	if g.Covers != nil {
 		if _, isCandidate := g.Candidate(node); !isCandidate {
 			return false, false

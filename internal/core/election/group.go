@@ -28,8 +28,8 @@ type group struct {
 	recreatedAt time.Time
 	// departedService is the ID of a Service that has left the group while others stayed. A claim for it stays valid.
 	departedService uint64
-	// staleClaim holds while the claim is invalid because of a change of the plan that this node has seen itself.
-	staleClaim condition
+	// invalidClaim holds while the claim is invalid because of a change of the plan that this node has seen itself.
+	invalidClaim condition
 	// fulfilledMove is the last request to move the group that has been carried out. It moves the group only once.
 	fulfilledMove model.Move
 	// generation counts how often a peer has repeated this node's claim after answering itself; see l2.VIP.Generation.

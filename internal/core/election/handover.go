@@ -102,7 +102,7 @@ func (m *Machine) handoverTargets(
 	}
 	rebalance := c.Provisional && canKeep && m.rebalanceDue(g)
 	if rebalance {
-		targets = m.otherEligibleNodes(g)
+		targets = m.otherPossibleOwners(g)
 	}
 
 	own := m.rankAsOwner(g, c, canKeep)
@@ -130,8 +130,8 @@ func (m *Machine) rebalanceDue(g *group) bool {
 	return m.elapsed(g, m.coldStart.lastArrival, m.cfg.SpreadDelay)
 }
 
-// otherEligibleNodes returns all other nodes that can own a group now.
-func (m *Machine) otherEligibleNodes(g *group) (nodes []model.NodeName) {
+// otherPossibleOwners returns all other nodes that can own a group now.
+func (m *Machine) otherPossibleOwners(g *group) (nodes []model.NodeName) {
 	for node := range g.ringNodes {
 		if node != m.cfg.Self && m.canOwn(g, node) {
 			nodes = append(nodes, node)

@@ -48,7 +48,9 @@ func (m *Machine) onClaimReceived(c replication.Claim) {
 		g.generation++ // a node that has answered too has yielded: announce the VIPs again
 	}
 	if c.Owner == g.monitor.owner && g.monitor.health == ownerSpeakerDown {
-		g.monitor.setHealth(m.now, ownerHealthy) // its speaker is back, even if its heartbeats are not fresh yet
+		// Most likely the owner's speaker wrote this claim and is back, even if its heartbeats are not fresh yet. If it
+		// is not, the wait for it starts over.
+		g.monitor.setHealth(m.now, ownerHealthy)
 	}
 	m.scheduler.schedule(g, m.now)
 }

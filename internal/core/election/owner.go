@@ -20,7 +20,7 @@ func (m *Machine) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 		Provisional:    m.inColdStart() && (old.Epoch == 0 || old.Provisional),
 		PreviousOwners: m.previousOwnersAfterTakeover(g, old, cause),
 	}
-	if g.staleClaim.holds {
+	if g.invalidClaim.holds {
 		c.PartitionSize = math.MaxUint16 // an owner with a stale plan must not defend its claim, whatever its side
 	}
 	if probeFirst {
@@ -32,7 +32,7 @@ func (m *Machine) takeOver(g *group, old replication.Claim, cause Cause, probeFi
 		takeover := Takeover{Key: g.Key, From: old.Owner, Cause: cause, Probing: probeFirst}
 		m.ready.Takeovers = append(m.ready.Takeovers, takeover)
 	}
-	g.staleClaim.clear()
+	g.invalidClaim.clear()
 	g.conflicts.recordTakeover(m.now, old.Owner)
 	g.becomeProbing(m.claim(g), g.answers) // ends what went before; actAsOwner finds out whether there is any to probe
 	m.actAsOwner(g, m.claim(g))

@@ -81,7 +81,7 @@ func (m *Machine) addGroup(spec *announce.Group, firstPlan bool) *group {
 	g := &group{Group: spec}
 	if !firstPlan {
 		g.recreatedAt = m.now
-		m.detectStaleClaim(g)
+		m.detectInvalidClaim(g)
 	}
 	m.registerVIPs(g)
 	return g
@@ -106,16 +106,16 @@ func (m *Machine) updateGroup(g *group, spec *announce.Group) {
 	g.Group = spec
 	g.rings = nil
 	if wasAllowed {
-		m.detectStaleClaim(g)
+		m.detectInvalidClaim(g)
 	}
 	m.registerVIPs(g)
 }
 
-// detectStaleClaim is called when the plan of a group has changed. Only such a change makes a claim stale: a node that
-// cannot reach the API server sees none, and so does not take a group for the sake of its own stale plan.
-func (m *Machine) detectStaleClaim(g *group) {
+// detectInvalidClaim is called when the plan of a group has changed. Only such a change makes a claim invalid: a node
+// that cannot reach the API server sees none, and so does not take a group for the sake of its own stale plan.
+func (m *Machine) detectInvalidClaim(g *group) {
 	if !g.allows(m.claim(g)) {
-		g.staleClaim = condition{holds: true, since: m.now}
+		g.invalidClaim = condition{holds: true, since: m.now}
 	}
 }
 

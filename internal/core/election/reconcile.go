@@ -39,9 +39,9 @@ func (m *Machine) observe(g *group, c replication.Claim) {
 	g.scope.outOfScope = false
 	m.locateVIPs(g)
 	if g.allows(c) {
-		g.staleClaim.clear()
+		g.invalidClaim.clear()
 	} else if m.now.Sub(g.recreatedAt) < liveness.PartitionMemory {
-		g.staleClaim.set(m.now) // the claim for the old Service has arrived after the plan with the new one
+		g.invalidClaim.set(m.now) // the claim for the old Service has arrived after the plan with the new one
 	}
 	if c.Owner == g.Move.To {
 		g.fulfilledMove = g.Move
@@ -68,21 +68,22 @@ func (m *Machine) applyRules(g *group, c replication.Claim) {
 }
 
 // elect claims a group without an owner when it is this node's turn (section 6.4). Each eligible node that ranks higher
-// has claimTime to claim it first.
+// has claimTimeoutWithGrace to claim it first.
 func (m *Machine) elect(g *group, c replication.Claim) {
 	if !m.canOwn(g, m.cfg.Self) || m.sync.state == resyncing {
 		g.becomeUnowned()
 		return
 	}
 	g.becomeElecting(m.now)
-	turn := m.replicator.ConvergedBy(g.since) // until then, a claim may be on its way here
+	// The time of the nodes that go first counts from when their claims can have arrived. The best node does not wait.
+	turn := m.replicator.ConvergedBy(g.since)
 	for other := range g.ringNodes {
 		// The cheapest test comes first: there may be a thousand candidates.
 		goesFirst := m.alive(other) && m.compareNodes(g, other, m.cfg.Self) < 0 && m.canOwnSoon(g, other)
 		if !goesFirst {
 			continue
 		}
-		turn = turn.Add(m.claimTime())
+		turn = turn.Add(m.claimTimeoutWithGrace())
 		if turn.After(m.now) {
 			m.scheduler.schedule(g, turn)
 			return

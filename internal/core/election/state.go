@@ -52,7 +52,7 @@ const (
 	Owner
 	// Offering means that this node owns the group, and has asked another node to take it. It answers until that does.
 	Offering
-	// Holding means that this node owns the group, but cannot answer for it and has nobody to offer it to.
+	// Holding means that this node owns the group, but cannot answer for it and makes no offer.
 	Holding
 )
 

@@ -179,7 +179,7 @@ func (m *Machine) reprobe(affected func(clientInterfaces []string) bool) {
 		}
 		m.locateVIPs(g)
 		nics := m.localClientInterfaces(g)
-		if affected(nics) && m.peers.GossipBlocked(nics, "") {
+		if affected(nics) && m.peers.HeartbeatsBlocked(nics, "") {
 			m.writeClaim(g, c, announcedNone)
 		}
 	}

@@ -31,8 +31,8 @@ const (
 	// resyncTimeout is how long a speaker that was paused, or an interface that was isolated, waits for the table.
 	resyncTimeout = time.Second
 
-	// claimTimeout, plus grace, is how long a node has to act on a group before the next one does: to claim a group
-	// without an owner, whose Service it may not know yet, or to hand over a group whose interface is down.
+	// claimTimeout, plus grace, is how long a node has to claim an unowned group before the next one does: it may not
+	// know the Service yet. It is also how long an owner has to correct a record that says that its interface is down.
 	claimTimeout = 2 * time.Second
 	// takeoverTimeout, plus grace, is how long the first backup has to take a group from a failed owner, and how long a
 	// node has to accept an offer.
@@ -73,20 +73,22 @@ const (
 	sweepPause = 25 * time.Millisecond
 )
 
-// claimTime is claimTimeout plus grace.
-func (m *Machine) claimTime() time.Duration { return claimTimeout + m.grace }
+// claimTimeoutWithGrace is claimTimeout plus grace.
+func (m *Machine) claimTimeoutWithGrace() time.Duration { return claimTimeout + m.grace }
 
-// takeoverTime is takeoverTimeout plus grace.
-func (m *Machine) takeoverTime() time.Duration { return takeoverTimeout + m.grace }
+// takeoverTimeoutWithGrace is takeoverTimeout plus grace.
+func (m *Machine) takeoverTimeoutWithGrace() time.Duration { return takeoverTimeout + m.grace }
 
 // offerTime is how long a node has to accept an offer.
-func (m *Machine) offerTime() time.Duration { return min(m.takeoverTime(), maxOfferTimeout) }
+func (m *Machine) offerTime() time.Duration {
+	return min(m.takeoverTimeoutWithGrace(), maxOfferTimeout)
+}
 
 // handoverTime is how long an owner makes offers before it backs off.
 func (m *Machine) handoverTime() time.Duration { return offersPerHandover * m.offerTime() }
 
-// holdDownTime is how long memberlist alone cannot vouch for the winner of a conflict; see conflictHistory.winner.
-func (m *Machine) holdDownTime() time.Duration { return 2 * m.takeoverTime() }
+// holdDownTime is the shortest hold-down for a winner that this node did not monitor; see conflictHistory.winner.
+func (m *Machine) holdDownTime() time.Duration { return 2 * m.takeoverTimeoutWithGrace() }
 
 // skewTime is how much later than the first backup the backup with this index takes over (the Skew_Time of VRRP, RFC
 // 9568 section 6.1): 0, 300, 400 and 500 ms by default. The later backups are needed only when several nodes fail
@@ -95,5 +97,5 @@ func (m *Machine) skewTime(index int) time.Duration {
 	if index == 0 {
 		return 0
 	}
-	return m.takeoverTime() * time.Duration(2+index) / 3
+	return m.takeoverTimeoutWithGrace() * time.Duration(2+index) / 3
 }

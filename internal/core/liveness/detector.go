@@ -29,9 +29,9 @@ type Detector struct {
 	peers map[model.NodeName]*peer
 	// members is the number of peers that memberlist considers alive.
 	members int
-	// neighbours are the peers that need attention in each step, sorted by name: those that this node monitors, those
+	// activePeers are the peers that need attention in each step, sorted by name: those that this node monitors, those
 	// that monitor it, and those whose heartbeats and memberlist still disagree.
-	neighbours []*peer
+	activePeers []*peer
 	// rotation counts through the low-priority peers that are down; see maxLowPriorityHeartbeats.
 	rotation int
 
@@ -68,7 +68,7 @@ func (d *Detector) Ready() Ready {
 		d.nextHeartbeats = d.now.Add(HeartbeatInterval - sinceMultiple)
 	}
 	d.next = d.nextHeartbeats
-	for _, p := range d.neighbours {
+	for _, p := range d.activePeers {
 		d.updateSpeakerState(p)
 		if p.monitored && p.state == Up {
 			d.wakeAt(p.lastHeartbeat.Add(heartbeatJitter + min(d.cfg.DeadInterval, DefaultDeadInterval)))
@@ -78,7 +78,7 @@ func (d *Detector) Ready() Ready {
 	if heartbeatsDue {
 		d.sendHeartbeats()
 		d.updatePartitionSize()
-		d.dropIdleNeighbours()
+		d.deactivateIdlePeers()
 	}
 	ready := d.ready
 	d.ready = Ready{}
@@ -105,24 +105,24 @@ func (d *Detector) peer(name model.NodeName) *peer {
 	return p
 }
 
-// addNeighbour adds a peer to the neighbours, unless it is one.
-func (d *Detector) addNeighbour(p *peer) {
+// activate adds a peer to the activePeers, unless it is among them.
+func (d *Detector) activate(p *peer) {
 	byName := func(a, b *peer) int { return cmp.Compare(a.name, b.name) }
-	if i, found := slices.BinarySearchFunc(d.neighbours, p, byName); !found {
-		d.neighbours = slices.Insert(d.neighbours, i, p)
+	if i, found := slices.BinarySearchFunc(d.activePeers, p, byName); !found {
+		d.activePeers = slices.Insert(d.activePeers, i, p)
 	}
 }
 
-// dropIdleNeighbours removes the neighbours that exchange no heartbeats any more, and whose state is memberlist's.
-func (d *Detector) dropIdleNeighbours() {
-	d.neighbours = slices.DeleteFunc(d.neighbours, func(p *peer) bool {
+// deactivateIdlePeers removes the activePeers that exchange no heartbeats any more, and whose state is memberlist's.
+func (d *Detector) deactivateIdlePeers() {
+	d.activePeers = slices.DeleteFunc(d.activePeers, func(p *peer) bool {
 		return !d.getsHeartbeats(p) && p.alive() == p.member
 	})
 }
 
-// Neighbours lists the live speakers that exchange heartbeats with this one, sorted.
-func (d *Detector) Neighbours() (nodes []model.NodeName) {
-	for _, p := range d.neighbours {
+// HeartbeatPeers lists the live speakers that exchange heartbeats with this one, sorted.
+func (d *Detector) HeartbeatPeers() (nodes []model.NodeName) {
+	for _, p := range d.activePeers {
 		if p.alive() {
 			nodes = append(nodes, p.name)
 		}
@@ -137,7 +137,7 @@ func (d *Detector) PartitionSize() int { return d.partitionSize }
 // updatePartitionSize counts the live speakers.
 func (d *Detector) updatePartitionSize() {
 	alive := 1 + d.members
-	for _, p := range d.neighbours { // their heartbeats overrule memberlist
+	for _, p := range d.activePeers { // their heartbeats overrule memberlist
 		switch {
 		case p.member && !p.alive():
 			alive--
@@ -156,12 +156,12 @@ func (d *Detector) updatePartitionSize() {
 // Alone reports whether no other speaker is alive, and no other node answers probes.
 func (d *Detector) Alone() bool {
 	present := func(p *peer) bool { return p.alive() || slices.ContainsFunc(p.paths, (*path).up) }
-	return d.members == 0 && !slices.ContainsFunc(d.neighbours, present)
+	return d.members == 0 && !slices.ContainsFunc(d.activePeers, present)
 }
 
 // View returns what the detector knows, in new memory.
 func (d *Detector) View() View {
-	view := View{Isolated: len(d.neighbours) > 0 && len(d.Neighbours()) == 0}
+	view := View{Isolated: len(d.activePeers) > 0 && len(d.HeartbeatPeers()) == 0}
 	for _, nic := range d.interfaces {
 		if nic.Up && d.Isolated(nic.Name) {
 			view.IsolatedInterfaces = append(view.IsolatedInterfaces, nic.Name)

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxSilentRounds is the number of rounds of probes to the reference hosts that may stay unanswered. It is below
+	// maxSilentRounds is the number of unanswered rounds of probes after which an interface is silent. It is below
 	// maxMisses, so a node knows that it is isolated before its peers consider it failed.
 	maxSilentRounds = 4
 	// maxReferencePeers is the number of other nodes that one round probes.
@@ -97,7 +97,7 @@ func (d *Detector) SetInterfaces(interfaces []Interface) {
 func (d *Detector) markSilent(nic *localInterface) {
 	nic.silentRounds = maxSilentRounds + 1
 	d.ready.Changed = true
-	for _, p := range d.neighbours {
+	for _, p := range d.activePeers {
 		for _, path := range p.paths {
 			if path.nic == nic.Name {
 				d.resetPath(path)
@@ -118,7 +118,7 @@ func (d *Detector) upInterface(name string) *localInterface {
 
 // referenceHosts lists the hosts whose answers show that an interface works, while the suspect does not answer on it.
 func (d *Detector) referenceHosts(nic *localInterface, suspect *peer) (hosts []target) {
-	for _, p := range d.neighbours {
+	for _, p := range d.activePeers {
 		for _, path := range p.paths {
 			usable := p != suspect && path.nic == nic.Name && path.up()
 			if usable && len(hosts) < maxReferencePeers {
@@ -171,7 +171,7 @@ func (d *Detector) Isolated(name string) bool {
 	usedToAnswer := func(p *peer) bool {
 		return slices.ContainsFunc(p.paths, func(path *path) bool { return path.nic == name && path.up() })
 	}
-	return nic.silent() && slices.ContainsFunc(d.neighbours, usedToAnswer)
+	return nic.silent() && slices.ContainsFunc(d.activePeers, usedToAnswer)
 }
 
 // Verified reports whether a local interface has a carrier, and some host has answered on it at some time.
@@ -183,5 +183,5 @@ func (d *Detector) Verified(name string) bool {
 // HeartbeatInterfaceIsolated reports whether a local interface that carries heartbeats is Isolated.
 func (d *Detector) HeartbeatInterfaceIsolated() bool {
 	isolated := func(path *path) bool { return path.carriesHeartbeats && d.Isolated(path.nic) }
-	return slices.ContainsFunc(d.neighbours, func(p *peer) bool { return slices.ContainsFunc(p.paths, isolated) })
+	return slices.ContainsFunc(d.activePeers, func(p *peer) bool { return slices.ContainsFunc(p.paths, isolated) })
 }

@@ -49,7 +49,7 @@ func monitoringB(t *testing.T) *testNode {
 func (n *testNode) monitorPaths(paths map[model.NodeName][]pathSpec) {
 	selected := selection{}
 	for node := range paths {
-		selected[node] = false
+		selected[node] = normalPriority
 	}
 	n.monitor(selected, func(node model.NodeName) []pathSpec { return paths[node] })
 }
@@ -144,8 +144,9 @@ func TestLowPriorityPeersShareHeartbeats(t *testing.T) {
 	want := map[model.NodeName]int{"b": 3, "c": 1, "d": 1, "e": 1, "f": 1, "g": 1, "h": 1}
 	selected := selection{}
 	for name := range want {
-		selected[name] = name != "b"
+		selected[name] = lowPriority
 	}
+	selected["b"] = normalPriority
 	n.monitor(selected, func(model.NodeName) []pathSpec { return nil })
 	n.Ready()
 	got := map[model.NodeName]int{}

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxMisses is the number of missed probes at which a path to a suspected peer has failed. A peer that is not
-	// suspected may miss twice as many.
+	// maxMisses is the number of missed probes at which a path has failed if it needsFastProbes. Any other path may
+	// miss twice as many.
 	maxMisses = 6
 	// maxUnverifiedProbes is the number of routine probes after which a path that has never answered is probed only
 	// every slowProbeInterval.
@@ -31,11 +31,11 @@ func (d *Detector) probePeer(p *peer) {
 	}
 }
 
-// suspected reports whether anything but unanswered probes suggests that a path has failed.
-func (d *Detector) suspected(p *peer, path *path) bool { return d.overdue(p) || path.remoteDown }
+// needsFastProbes reports whether anything but unanswered probes suggests that a path has failed.
+func (d *Detector) needsFastProbes(p *peer, path *path) bool { return d.overdue(p) || path.remoteDown }
 
-// fastProbeInterval is the time between two probes of a suspected peer. It is chosen so that the last probe is missed
-// just when the dead interval ends.
+// fastProbeInterval is the time between two probes on a path that needsFastProbes. It is chosen so that the last
+// probe is missed just when the dead interval ends.
 func (d *Detector) fastProbeInterval() time.Duration {
 	return (d.cfg.DeadInterval + heartbeatJitter - overdueAfter) / (maxMisses + 1)
 }
@@ -48,17 +48,17 @@ func (d *Detector) retryProbeInterval() time.Duration {
 // nextProbe returns when the next probe on a path is due.
 func (d *Detector) nextProbe(p *peer, path *path) time.Time {
 	nic := d.upInterface(path.nic)
-	suspected := d.suspected(p, path)
+	fast := d.needsFastProbes(p, path)
 	switch {
 	case nic == nil:
 		return d.now.Add(routineProbeInterval)
 	case path.failed():
 		return path.lastProbe.Add(routineProbeInterval)
-	case nic.silent() && (suspected || path.verified()):
+	case nic.silent() && (fast || path.verified()):
 		return path.lastProbe.Add(d.retryProbeInterval())
-	case suspected && path.unanswered == 0: // the node answers, while its speaker does not
+	case fast && path.unanswered == 0: // the node answers, while its speaker does not
 		return path.lastProbe.Add(overdueAfter)
-	case suspected:
+	case fast:
 		return path.lastProbe.Add(d.fastProbeInterval())
 	}
 	routine := path.lastProbe.Add(d.idleProbeInterval(path))
@@ -68,7 +68,7 @@ func (d *Detector) nextProbe(p *peer, path *path) time.Time {
 	return routine
 }
 
-// idleProbeInterval returns the time between two probes on a path to a peer that is not suspected.
+// idleProbeInterval returns the time between two probes on a path that does not need fast probes.
 func (d *Detector) idleProbeInterval(path *path) time.Duration {
 	switch {
 	case !path.verified() && path.unanswered > maxUnverifiedProbes:
@@ -85,7 +85,7 @@ func (d *Detector) idleProbeInterval(path *path) time.Duration {
 func (d *Detector) probe(p *peer, path *path) {
 	nic := d.upInterface(path.nic)
 	// On the path of the heartbeats, an unanswered probe means nothing for as long as they arrive.
-	meaningful := d.suspected(p, path) || (path.verified() && !path.carriesHeartbeats)
+	meaningful := d.needsFastProbes(p, path) || (path.verified() && !path.carriesHeartbeats)
 	if path.unanswered > 0 && !path.failed() && meaningful {
 		d.onUnansweredProbe(nic, p, path)
 	}
@@ -108,7 +108,7 @@ func (d *Detector) onUnansweredProbe(nic *localInterface, p *peer, path *path) {
 		path.misses++
 	}
 	limit := 2 * maxMisses
-	if d.suspected(p, path) {
+	if d.needsFastProbes(p, path) {
 		limit = maxMisses
 	}
 	if path.misses >= limit {
@@ -174,7 +174,7 @@ func (d *Detector) onReply(nic *localInterface, sender target) {
 		d.ready.Changed = true
 	}
 	nic.onReply(d.now, sender)
-	for _, p := range d.neighbours {
+	for _, p := range d.activePeers {
 		for _, path := range p.paths {
 			if path.nic != sender.nic || path.addr != sender.addr {
 				continue

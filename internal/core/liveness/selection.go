@@ -32,8 +32,16 @@ type Demand struct {
 	Required []model.NodeName
 }
 
-// selection is a set of peers to monitor. The value tells whether a peer has low priority.
-type selection map[model.NodeName]bool
+// selection is a set of peers to monitor, with the priority of each.
+type selection map[model.NodeName]priority
+
+// priority tells how soon the return of a monitored peer that is down must be noticed.
+type priority uint8
+
+const (
+	normalPriority priority = iota
+	lowPriority             // see peer.lowPriority
+)
 
 // SelectPeers chooses the peers to monitor (docs/protocol.md, section 4.1), and returns them sorted. It also updates
 // the probe paths, so call it when the demand, the Directory or the interfaces have changed.
@@ -45,9 +53,11 @@ func (d *Detector) SelectPeers(demand Demand) []model.NodeName {
 		ringNeighbours = MaxMonitored
 	}
 	d.selectRingNeighbours(selected, demand, ringNeighbours)
-	d.selectWanted(selected, demand, ringNeighbours+MaxMonitored-RingNeighbours)
+	// Even if all ring neighbours are down, there is room for this many other peers that are down.
+	const extraPeers = MaxMonitored - RingNeighbours
+	d.selectWanted(selected, demand, ringNeighbours+extraPeers)
 	for _, node := range demand.Required {
-		selected[node] = false
+		selected[node] = normalPriority
 	}
 	return d.monitor(selected, d.pathsTo)
 }
@@ -62,7 +72,7 @@ func (d *Detector) selectSegmentNeighbours(selected selection, demand Demand) {
 			if record.Known() && !record.OnSegment(&nic.Interface.Interface) {
 				continue
 			}
-			selected[node] = false
+			selected[node] = normalPriority
 			found++
 			if found == RingNeighbours {
 				break
@@ -84,11 +94,11 @@ func (d *Detector) selectRingNeighbours(selected selection, demand Demand, count
 		}
 		switch {
 		case len(selected) < RingNeighbours:
-			selected[node] = false
+			selected[node] = normalPriority
 		case d.survived(node):
 			survivors++
 		default:
-			selected[node] = true
+			selected[node] = lowPriority
 		}
 	}
 }
@@ -100,7 +110,7 @@ func (d *Detector) selectWanted(selected selection, demand Demand, maxDown int) 
 	for node := range demand.Wanted {
 		_, already := selected[node]
 		if already || d.Monitors(node) || d.Alive(node) {
-			selected[node] = false
+			selected[node] = normalPriority
 		} else {
 			waiting = append(waiting, node)
 		}
@@ -115,7 +125,7 @@ func (d *Detector) selectWanted(selected selection, demand Demand, maxDown int) 
 		if len(selected) >= limit {
 			break
 		}
-		selected[node] = false
+		selected[node] = normalPriority
 	}
 }
 
@@ -127,16 +137,16 @@ func (d *Detector) monitor(selected selection, pathsTo func(model.NodeName) []pa
 		if !p.monitored {
 			d.startMonitoring(p)
 		}
-		p.lowPriority = selected[name]
+		p.lowPriority = selected[name] == lowPriority
 		p.setPaths(pathsTo(name))
 	}
-	for _, p := range d.neighbours {
+	for _, p := range d.activePeers {
 		if _, stays := selected[p.name]; !stays {
 			p.stopMonitoring()
 		}
 	}
 	maps.DeleteFunc(d.peers, func(_ model.NodeName, p *peer) bool {
-		return !p.alive() && !slices.Contains(d.neighbours, p)
+		return !p.alive() && !slices.Contains(d.activePeers, p)
 	})
 	return names
 }
@@ -173,7 +183,7 @@ func (d *Detector) CorrelatedFailure() bool {
 		return path.failed() || nic.silent()
 	}
 	failed := 0
-	for _, p := range d.neighbours {
+	for _, p := range d.activePeers {
 		if p.member && !p.alive() && slices.ContainsFunc(p.paths, noAnswer) {
 			failed++
 		}
@@ -197,12 +207,12 @@ func (d *Detector) survived(node model.NodeName) bool {
 	failedLater := func(other *peer) bool {
 		return other.monitored && !other.alive() && other.lastHeartbeat.After(p.provenAliveAt)
 	}
-	return d.now.Sub(p.provenAliveAt) < survivorTime && !slices.ContainsFunc(d.neighbours, failedLater)
+	return d.now.Sub(p.provenAliveAt) < survivorTime && !slices.ContainsFunc(d.activePeers, failedLater)
 }
 
 // MonitoredCount returns the number of peers that this node monitors.
 func (d *Detector) MonitoredCount() (count int) {
-	for _, p := range d.neighbours {
+	for _, p := range d.activePeers {
 		if p.monitored {
 			count++
 		}

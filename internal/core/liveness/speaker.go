@@ -119,7 +119,7 @@ func (d *Detector) ReceiveHeartbeat(h Heartbeat) (sentAfter time.Time, fresh boo
 	p.lastClock = h.Clock
 	if h.Monitoring {
 		p.subscribedUntil = d.now.Add(subscriptionTime)
-		d.addNeighbour(p)
+		d.activate(p)
 	}
 	if firstContact { // the peer's heartbeats are not fresh until it has received one from this node
 		d.sendHeartbeat(p)
@@ -143,7 +143,7 @@ func (d *Detector) ReceiveHeartbeat(h Heartbeat) (sentAfter time.Time, fresh boo
 // sendHeartbeats sends the heartbeats of one interval.
 func (d *Detector) sendHeartbeats() {
 	var rationed []*peer
-	for _, p := range d.neighbours {
+	for _, p := range d.activePeers {
 		if p.lowPriority && !p.alive() && !d.subscribed(p) {
 			rationed = append(rationed, p)
 		} else {
@@ -156,9 +156,9 @@ func (d *Detector) sendHeartbeats() {
 	}
 }
 
-// sendHeartbeat makes a peer a neighbour, and sends it a heartbeat if one of the two nodes monitors the other.
+// sendHeartbeat activates a peer, and sends it a heartbeat if one of the two nodes monitors the other.
 func (d *Detector) sendHeartbeat(p *peer) {
-	d.addNeighbour(p)
+	d.activate(p)
 	if d.getsHeartbeats(p) {
 		h := Heartbeat{Node: p.name, Clock: d.clock(), Echo: p.lastClock, Monitoring: p.monitored}
 		d.ready.Heartbeats = append(d.ready.Heartbeats, h)
@@ -207,16 +207,16 @@ func (d *Detector) Late(node model.NodeName) bool {
 	return recent && slices.ContainsFunc(p.paths, func(path *path) bool { return path.carriesHeartbeats && path.up() })
 }
 
-// GossipBlocked reports whether no heartbeats arrive at all, although a node other than except answers probes on one of
-// the named interfaces. A firewall may then block the speakers' port, and other speakers may own VIPs on that segment
-// without this one knowing.
-func (d *Detector) GossipBlocked(nics []string, except model.NodeName) bool {
+// HeartbeatsBlocked reports whether no heartbeats arrive at all, although a node other than except answers probes on
+// one of the named interfaces. A firewall may then block the speakers' port, and other speakers may own VIPs on that
+// segment without this one knowing.
+func (d *Detector) HeartbeatsBlocked(nics []string, except model.NodeName) bool {
 	answers := func(path *path) bool {
 		aboutToFail := path.misses >= maxMisses/2
 		return path.verified() && !aboutToFail && slices.Contains(nics, path.nic)
 	}
 	nodeAnswers := false
-	for _, p := range d.neighbours {
+	for _, p := range d.activePeers {
 		if !d.overdue(p) {
 			return false
 		}

@@ -65,16 +65,16 @@ func (r *Replicator) canAffordSync() bool {
 }
 
 // syncPartner returns the speaker to send a sync request to. In a large cluster, that is a random one half of the time:
-// from neighbour to neighbour, an entry would need minutes to get around the ring.
-func (r *Replicator) syncPartner(neighbour model.NodeName) model.NodeName {
+// between heartbeat peers alone, an entry would need minutes to get around the ring.
+func (r *Replicator) syncPartner(peer model.NodeName) model.NodeName {
 	largeCluster := r.fanoutDelay() > 0
 	coinToss := r.now.UnixMilli()%2 == 0
 	if !largeCluster || !coinToss {
-		return neighbour
+		return peer
 	}
 	other := r.speakers[r.random()%uint64(len(r.speakers))].Node
 	if other == r.cfg.Self || !r.peers.Alive(other) {
-		return neighbour
+		return peer
 	}
 	return other
 }

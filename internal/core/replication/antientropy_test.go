@@ -10,11 +10,11 @@ import (
 	"github.com/heraldlb/herald/internal/core/ring"
 )
 
-// allAlive is a Peers in which every speaker is alive, and none is a neighbour.
+// allAlive is a Peers in which every speaker is alive, and none is a heartbeat peer.
 type allAlive struct{}
 
-func (allAlive) Alive(model.NodeName) bool    { return true }
-func (allAlive) Neighbours() []model.NodeName { return nil }
+func (allAlive) Alive(model.NodeName) bool        { return true }
+func (allAlive) HeartbeatPeers() []model.NodeName { return nil }
 
 // Two tables stay different. The pauses between sync requests grow to their limit, and differ from node to node.
 func TestSyncRequestsBackOff(t *testing.T) {

@@ -21,7 +21,7 @@ type Message struct {
 	Claims  []Claim
 	// SyncReply means that the entries answer a sync request. Otherwise they are updates.
 	SyncReply bool
-	// Forward asks the receiver to pass the entries on to the other speakers of its ring segment (section 3.3).
+	// Forward asks the receiver to pass the entries on to the other speakers of its arc of the ring (section 3.3).
 	Forward bool
 
 	// Checksums, unless nil, make the message a sync request: the sender asks for the entries of all buckets in which

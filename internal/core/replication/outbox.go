@@ -14,7 +14,7 @@ import (
 
 const (
 	// maxFanout is the number of speakers to which a speaker sends its updates itself. A larger ring is divided into
-	// that many segments, and one speaker of each segment forwards the updates to the others in it.
+	// that many arcs, and one speaker of each arc forwards the updates to the others in it.
 	maxFanout = 64
 	// smallCluster is the number of other speakers that an update reaches without a noticeable delay.
 	smallCluster = 16
@@ -30,15 +30,15 @@ type outbox struct {
 
 	// forRing are this speaker's updates that wait for the next fan-out.
 	forRing Message
-	// forSegment are the updates, of this speaker and of others, that wait to be sent to the rest of its ring segment.
-	forSegment Message
+	// forArc are the updates, of this speaker and of others, that wait to be sent to the rest of its arc.
+	forArc Message
 	// fanout is the batch of updates that is being sent, with the speakers that do not have it yet.
 	fanout []Envelope
 
 	// unicastBudget pays for unicasts. While it is empty, anti-entropy and retransmissions pause.
 	unicastBudget pace.TokenBucket
-	// urgentBudget pays for the updates to the neighbours, and for the unicasts that unicastBudget cannot pay for. What
-	// exceeds it is dropped, and left to the fan-out and to anti-entropy.
+	// urgentBudget pays for the updates to the heartbeat peers, and for the unicasts that unicastBudget cannot pay for.
+	// What exceeds it is dropped, and left to anti-entropy.
 	urgentBudget pace.TokenBucket
 	// fanoutBudget paces the fan-out. What exceeds it waits.
 	fanoutBudget pace.TokenBucket
@@ -90,16 +90,16 @@ func (r *Replicator) Flush(coldStart bool) (out []Envelope) {
 	return r.continueFanout(out)
 }
 
-// flushUpdates appends the message that takes new updates to the neighbours, and queues them for the fan-out.
+// flushUpdates appends the message that takes new updates to the heartbeat peers, and queues them for the fan-out.
 func (r *Replicator) flushUpdates(out []Envelope) []Envelope {
 	o := &r.outbox
 	if o.updates.Empty() {
 		return out
 	}
-	e := Envelope{To: r.peers.Neighbours(), Message: o.updates}
+	e := Envelope{To: r.peers.HeartbeatPeers(), Message: o.updates}
 	e.Sender = r.cfg.Self
 	o.forRing.Add(&o.updates)
-	o.forSegment.Add(&o.updates)
+	o.forArc.Add(&o.updates)
 	o.updates = Message{}
 	if o.urgentBudget.Take(r.now, len(e.To)*e.Datagrams()) {
 		out = append(out, e)
@@ -127,16 +127,16 @@ func (r *Replicator) flushUnicasts(out []Envelope) []Envelope {
 // startFanout makes the queued updates the next batch, if the last batch has been sent.
 func (r *Replicator) startFanout(coldStart bool) {
 	o := &r.outbox
-	queued := !o.forRing.Empty() || !o.forSegment.Empty()
+	queued := !o.forRing.Empty() || !o.forArc.Empty()
 	if !queued || len(o.fanout) > 0 || !o.fanoutBudget.Has(r.now) {
 		return
 	}
-	size := r.segmentSize()
+	size := r.arcSize()
 	o.forRing.Forward = size > 1
-	r.addToFanout(o.forRing, r.segmentHeads(coldStart))
-	r.addToFanout(o.forSegment, r.receivers(1, size-1, coldStart))
+	r.addToFanout(o.forRing, r.arcHeads(coldStart))
+	r.addToFanout(o.forArc, r.receivers(1, size-1, coldStart))
 	o.forRing = Message{}
-	o.forSegment = Message{}
+	o.forArc = Message{}
 }
 
 // addToFanout adds a message to the current batch, without the entries that have been superseded while they waited.
@@ -175,28 +175,28 @@ func (r *Replicator) continueFanout(out []Envelope) []Envelope {
 	return out
 }
 
-// segmentSize returns the number of speakers in a ring segment. It is 1 with up to maxFanout speakers.
-func (r *Replicator) segmentSize() int { return (len(r.speakers) + maxFanout - 1) / maxFanout }
+// arcSize returns the number of speakers in an arc of the ring. It is 1 with up to maxFanout speakers.
+func (r *Replicator) arcSize() int { return (len(r.speakers) + maxFanout - 1) / maxFanout }
 
-// segmentHeads returns the first live speaker of each segment but this speaker's own, the nearest first. Segments are
-// counted from this speaker. It leaves out neighbours that have nobody to forward to: they have the updates already.
-func (r *Replicator) segmentHeads(coldStart bool) (heads []model.NodeName) {
-	size := r.segmentSize()
-	neighbours := r.peers.Neighbours()
+// arcHeads returns the first live speaker of each arc but this speaker's own, the nearest first. Arcs are
+// counted from this speaker. It leaves out heartbeat peers with nobody to forward to: they have the updates.
+func (r *Replicator) arcHeads(coldStart bool) (heads []model.NodeName) {
+	size := r.arcSize()
+	heartbeatPeers := r.peers.HeartbeatPeers()
 	for i := 1; i*size < len(r.speakers); i++ {
 		offset := (i + 1) / 2 * size
-		if i%2 == 0 { // every other segment lies behind this speaker
+		if i%2 == 0 { // every other arc lies behind this speaker
 			offset = len(r.speakers) - offset
 		}
-		segment := r.receivers(offset, size, coldStart)
-		if len(segment) == 0 {
+		arc := r.receivers(offset, size, coldStart)
+		if len(arc) == 0 {
 			continue
 		}
-		if size == 1 && slices.Contains(neighbours, segment[0]) {
+		if size == 1 && slices.Contains(heartbeatPeers, arc[0]) {
 			continue
 		}
-		firstAlive := max(0, slices.IndexFunc(segment, r.peers.Alive))
-		heads = append(heads, segment[firstAlive])
+		firstAlive := max(0, slices.IndexFunc(arc, r.peers.Alive))
+		heads = append(heads, arc[firstAlive])
 	}
 	return heads
 }

@@ -46,7 +46,8 @@ type Claim struct {
 	// NoCandidates means that in the owner's plan no node may announce the VIP, as when the Service has no endpoints.
 	NoCandidates bool
 	// PartitionSize is the number of speakers on the owner's side of a partition, if the owner wrote this claim to
-	// defend the VIP after the partition healed. Otherwise it is 0.
+	// defend the VIP after the partition healed; its later updates keep the value. A takeover sets it to 0, or to a
+	// value that no side can exceed if the old claim was invalid.
 	PartitionSize uint64
 	// PreviousOwners are the nodes that still serve connections which they accepted while they owned the VIP.
 	PreviousOwners PreviousOwners

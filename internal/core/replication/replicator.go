@@ -16,8 +16,8 @@ import (
 type Peers interface {
 	// Alive reports whether the speaker of a node is running and reachable.
 	Alive(node model.NodeName) bool
-	// Neighbours lists the live speakers that exchange heartbeats with this one, sorted.
-	Neighbours() []model.NodeName
+	// HeartbeatPeers lists the live speakers that exchange heartbeats with this one, sorted.
+	HeartbeatPeers() []model.NodeName
 }
 
 // Config configures a Replicator. All fields are required.
@@ -168,7 +168,7 @@ type Changes struct {
 // is left to the caller.
 //
 // resyncing means that this speaker was paused, and sends no digest. No peer then asks for its table, so it corrects
-// every stale claim that it receives.
+// every superseded claim that it receives.
 func (r *Replicator) Receive(msg *Message, resyncing bool) (changes Changes) {
 	if !msg.Empty() && !msg.SyncReply {
 		r.antiEntropy.lastUpdate = r.now
@@ -181,13 +181,13 @@ func (r *Replicator) Receive(msg *Message, resyncing bool) (changes Changes) {
 		}
 	}
 	for _, c := range msg.Claims {
-		r.correctStaleClaim(msg.Sender, c, resyncing)
+		r.correctSupersededClaim(msg.Sender, c, resyncing)
 		if r.mergeClaim(c) {
 			changes.Claims = append(changes.Claims, c)
 		}
 	}
 	if msg.Forward {
-		r.outbox.forSegment.Add(msg)
+		r.outbox.forArc.Add(msg)
 	}
 	if msg.Checksums != nil {
 		r.answerSyncRequest(msg.Sender, msg.Checksums)
@@ -232,9 +232,9 @@ func (r *Replicator) mergeClaim(c Claim) bool {
 	return changed
 }
 
-// correctStaleClaim replies to a stale claim with the winning one, where waiting for anti-entropy could leave a VIP
-// with two owners.
-func (r *Replicator) correctStaleClaim(sender model.NodeName, received Claim, resyncing bool) {
+// correctSupersededClaim replies to a superseded claim with the winning one, where waiting for anti-entropy could leave
+// a VIP with two owners.
+func (r *Replicator) correctSupersededClaim(sender model.NodeName, received Claim, resyncing bool) {
 	stored := r.table.Claim(received.VIP)
 	senderLostVIP := received.Owner == sender && stored.Owner != sender
 	urgent := senderLostVIP || stored.Owner == r.cfg.Self || resyncing
