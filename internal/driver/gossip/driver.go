@@ -27,6 +27,9 @@ import (
 // room for changes of membership.
 const eventBacklog = 8192
 
+// decodeWarningInterval is the shortest time between two warnings about messages that cannot be decoded.
+const decodeWarningInterval = time.Minute
+
 // Driver is one member of the group of speakers. Its methods are safe for concurrent use, and only Run blocks.
 type Driver struct {
 	cfg          Config
@@ -37,7 +40,7 @@ type Driver struct {
 	// These belong to the goroutine that reads datagrams. A speaker of another version sends the same kind of message
 	// many times a second, so they keep the log from repeating itself.
 	decoder           *Decoder
-	lastDecodeError   string
+	lastDecodeWarning time.Time
 	loggedUnknownType bool
 
 	// mu guards the rest, and serializes transport.send. memberlist calls the driver with its own locks held, so it
@@ -150,9 +153,10 @@ func (d *Driver) receive(payload []byte) {
 			d.loggedUnknownType = true
 			d.cfg.Logger.Info("ignoring messages of an unknown type: another speaker runs another version of Herald")
 		}
-	case err.Error() != d.lastDecodeError:
-		d.lastDecodeError = err.Error()
-		d.cfg.Logger.Warn("message from another speaker not understood", "error", err)
+	case time.Since(d.lastDecodeWarning) >= decodeWarningInterval:
+		d.lastDecodeWarning = time.Now()
+		d.cfg.Logger.Warn("cannot decode a message: another speaker may run an incompatible version of Herald",
+			"error", err)
 	}
 }
 
