@@ -33,6 +33,16 @@ const (
 	touchInterval = time.Minute
 )
 
+// savedVersion is the version of the saved file. Raise it when a field of planInput or model.Snapshot is renamed, or
+// changes its type or meaning: package json would skip that field silently. A new field needs no new version.
+const savedVersion = 1
+
+// savedHeader is the first JSON value in the saved file.
+type savedHeader struct {
+	Version int
+	planInput
+}
+
 // planInput is everything that a plan is computed from. Its exported fields are the format of the saved file.
 type planInput struct {
 	// Node is the node of this speaker.
@@ -60,7 +70,7 @@ func (r planInput) encode() ([]byte, error) {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b) // small, and with a checksum
 	out := json.NewEncoder(z)
-	err := out.Encode(r)
+	err := out.Encode(savedHeader{Version: savedVersion, planInput: r})
 	for i := 0; err == nil && i < len(services); i++ {
 		err = out.Encode(&services[i])
 	}
@@ -68,17 +78,21 @@ func (r planInput) encode() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// decodeInput reads what encode has written. It fails if the file is corrupt or belongs to another node.
+// decodeInput reads what encode has written. It fails if the file is corrupt, or is of another version or node.
 func decodeInput(file io.Reader, node model.NodeName) (planInput, error) {
 	z, err := gzip.NewReader(file)
 	if err != nil {
 		return planInput{}, err
 	}
-	var r planInput
+	var header savedHeader
 	in := json.NewDecoder(z)
-	if err := in.Decode(&r); err != nil {
+	if err := in.Decode(&header); err != nil {
 		return planInput{}, err
 	}
+	if header.Version != savedVersion {
+		return planInput{}, fmt.Errorf("its format has version %d, want %d", header.Version, savedVersion)
+	}
+	r := header.planInput
 	if r.Node != node || r.Snapshot == nil {
 		return planInput{}, fmt.Errorf("it is of node %q", r.Node)
 	}

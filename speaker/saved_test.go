@@ -6,6 +6,8 @@ package speaker
 
 import (
 	"bytes"
+	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"net/netip"
 	"os"
@@ -156,12 +158,19 @@ func TestSavedReading(t *testing.T) {
 	}
 	damaged := bytes.Clone(data)
 	damaged[len(damaged)/2] ^= 1
+	var newer bytes.Buffer
+	z := gzip.NewWriter(&newer)
+	err = json.NewEncoder(z).Encode(savedHeader{Version: savedVersion + 1, planInput: want})
+	if err := errors.Join(err, z.Close()); err != nil {
+		t.Fatal(err)
+	}
 	for name, tt := range map[string]struct {
 		data []byte
 		node model.NodeName
 	}{
 		"empty": {nil, "n1"}, "cut off": {data[:len(data)-9], "n1"}, "damaged": {damaged, "n1"},
 		"foreign": {[]byte("{}"), "n1"}, "of another node": {data, "n2"},
+		"of another version": {newer.Bytes(), "n1"},
 	} {
 		if _, err := decodeInput(bytes.NewReader(tt.data), tt.node); err == nil {
 			t.Errorf("%s: no error", name)
