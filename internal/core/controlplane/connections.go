@@ -59,7 +59,10 @@ func (m *Machine) dueTickles(now time.Time, reachable []*peer) []connreset.Conne
 		m.resets.changed = now
 		m.resets.tracker.RestartSeries()
 	}
-	return m.resets.tracker.Step(now, func(node model.NodeName, _ netip.Addr) connreset.Action {
+	return m.resets.tracker.Step(now, func(node model.NodeName, server netip.Addr) connreset.Action {
+		if !m.isVIP(server) { // the IP comes from a peer, and would be the source IP of the tickle ACK
+			return connreset.Action{Forget: true}
+		}
 		return m.resetAction(now, node)
 	})
 }

@@ -225,6 +225,22 @@ func TestTickles(t *testing.T) {
 	}
 }
 
+// A peer cannot make a node send tickle ACKs from an IP that is not the VIP.
+func TestTicklesOnlyFromTheVIP(t *testing.T) {
+	t.Parallel()
+	c := converged(t, config())
+	owner, _ := c.owner()
+	reported := connections(2)
+	reported[1].Server = netip.MustParseAddrPort("203.0.113.1:6443")
+	owner.machine.SetKernel(reported, nil)
+	c.run(5 * time.Second)
+	owner.powerOff()
+	c.run(3 * time.Second)
+	if got := set(c.servers()[0].tickled); !cmp.Equal(set(reported[:1]), got) {
+		t.Errorf("tickled %v, want only %v", got, reported[0])
+	}
+}
+
 // TestTicklesOwnConnections: a node that loses the VIP tickles the connections that pass it, for a limited time.
 func TestTicklesOwnConnections(t *testing.T) {
 	t.Parallel()
