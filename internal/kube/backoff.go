@@ -4,7 +4,6 @@ package kube
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"reflect"
@@ -15,6 +14,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/kube/status"
@@ -58,7 +59,7 @@ func idOf(write *status.Write) objectID {
 	obj := write.Object
 	name := obj.GetName()
 	if name == "" {
-		name = obj.GetGenerateName() + fmt.Sprint(obj.GetLabels())
+		name = obj.GetGenerateName() + labels.Set(obj.GetLabels()).String()
 	}
 	return objectID{
 		kind:      reflect.TypeOf(obj).Elem().Name(),
