@@ -4,4 +4,9 @@
 
 package sim_test
 
-const defaultSeeds, defaultNodes, defaultAddresses = 1000, 30, 300
+// The defaults of the flags -seeds, -nodes and -vips.
+const (
+	defaultSeeds = 1000
+	defaultNodes = 30
+	defaultVIPs  = 300
+)

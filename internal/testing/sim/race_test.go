@@ -4,5 +4,10 @@
 
 package sim_test
 
-// These are small: the simulation has no goroutines, so the race detector only makes it slow.
-const defaultSeeds, defaultNodes, defaultAddresses = 20, 15, 10
+// The defaults of the flags -seeds, -nodes and -vips are small here: the simulation has no goroutines, so the race
+// detector only makes it slow.
+const (
+	defaultSeeds = 20
+	defaultNodes = 15
+	defaultVIPs  = 10
+)

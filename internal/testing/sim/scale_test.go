@@ -18,312 +18,356 @@ import (
 )
 
 var (
-	manyNodes     = flag.Int("nodes", defaultNodes, "the nodes of TestScale")
-	manyAddresses = flag.Int("addresses", defaultAddresses, "the addresses of TestScale")
+	scaleNodes = flag.Int("nodes", defaultNodes, "the number of nodes in TestScale")
+	scaleVIPs  = flag.Int("vips", defaultVIPs, "the number of VIPs in TestScale")
 )
 
-// storyTime is for how long the messages of each story are counted.
-const storyTime = 30 * time.Second
+// phaseTime is for how long the datagrams of each phase of TestScale are counted.
+const phaseTime = 30 * time.Second
 
-// fleet is a large cluster.
-type fleet struct {
+// largeCluster is a cluster with sim.Config.Large that measures what its speakers cost.
+type largeCluster struct {
 	*sim.Cluster
-	t       *testing.T
-	nodes   []model.NodeName
-	sent    map[model.NodeName]int // in this second
-	longest time.Duration          // step of a speaker, on the clock of this machine
+	t     *testing.T
+	nodes nodeList
+
+	sent        map[model.NodeName]int // datagrams since the map was last cleared
+	longestStep time.Duration          // of any speaker in the current phase, in real time
 }
 
-// cost is what the speakers have sent during a story, in datagrams for each node and second.
-type cost struct {
-	story      string
-	mean, most int
+// traffic is what the speakers have sent during a phase, in datagrams per node and second.
+type traffic struct {
+	phase      string
+	mean, peak int
 }
 
-func newFleet(t *testing.T, nodes, addresses int) *fleet {
+func newLargeCluster(t *testing.T, nodes, vips int) *largeCluster {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: one goroutine runs all nodes, so the race detector only makes it slow")
 	}
-	f := &fleet{Cluster: sim.New(sim.Config{Seed: 1, Nodes: nodes, Large: true, Fingerprint: *fingerprintFile != "", ProxyTimeout: election.DefaultProxyTimeout}), t: t, sent: map[model.NodeName]int{}}
-	t.Cleanup(func() { recordFingerprint(fmt.Sprintf("%s with %d nodes", t.Name(), nodes), f.Cluster) })
-	f.nodes = f.Nodes()
-	f.Sent = func(from model.NodeName, datagrams int) { f.sent[from] += datagrams }
-	f.Step = func(step func()) {
+	cluster := sim.New(sim.Config{
+		Seed:         1,
+		Nodes:        nodes,
+		Large:        true,
+		Fingerprint:  *fingerprintFile != "",
+		ProxyTimeout: election.DefaultProxyTimeout,
+	})
+	t.Cleanup(func() { recordFingerprint(fmt.Sprintf("%s with %d nodes", t.Name(), nodes), cluster) })
+	c := &largeCluster{Cluster: cluster, t: t, nodes: cluster.Nodes(), sent: map[model.NodeName]int{}}
+	c.OnSend = func(from model.NodeName, datagrams int) { c.sent[from] += datagrams }
+	c.WrapStep = func(_ model.NodeName, step func()) {
 		began := time.Now()
 		step()
-		f.longest = max(f.longest, time.Since(began))
+		c.longestStep = max(c.longestStep, time.Since(began))
 	}
-	groups := make([]announce.Group, addresses)
+	groups := make([]announce.Group, vips)
 	for i := range groups {
-		groups[i] = f.Group(sim.LAN, uint16(256+i))
+		groups[i] = c.NewGroup(sim.LAN, uint16(256+i))
 	}
-	f.SetGroups(groups...)
-	return f
-}
-
-func (f *fleet) start() {
-	f.Start(f.nodes...)
-	f.Run(4 * time.Second)
-}
-
-// tell lets a story begin, and checks that afterwards each address has one owner. Only the addresses of some nodes may move.
-func (f *fleet) tell(story string, begin func(), from []model.NodeName) cost {
-	f.t.Helper()
-	before, c := f.AllAnswering(), cost{story: story}
-	f.longest = 0
-	begin()
-	for range storyTime / time.Second {
-		clear(f.sent)
-		f.Run(time.Second)
-		for _, n := range f.sent {
-			c.mean, c.most = c.mean+n, max(c.most, n)
-		}
-	}
-	c.mean /= len(f.nodes) * int(storyTime/time.Second)
-	var wrong []netip.Addr
-	after := f.AllAnswering()
-	for _, g := range f.Groups() {
-		was, is := before[g.Key], after[g.Key]
-		if len(is) != 1 || len(was) > 0 && was[0] != is[0] && !slices.Contains(from, was[0]) {
-			wrong = append(wrong, g.Key)
-		}
-	}
-	if len(wrong) > 0 {
-		f.t.Errorf("%d nodes, %s: %d addresses are wrong; %v was at %v, and is at %v", len(f.nodes), story, len(wrong), wrong[0], before[wrong[0]], after[wrong[0]])
-	}
-	f.t.Logf("%d nodes, %s: %d datagrams for each node and second, %d at most; longest step %v", len(f.nodes), story, c.mean, c.most, f.longest.Round(ms))
+	c.SetGroups(groups...)
 	return c
 }
 
-// spread waits for the end of a cold start. Until all speakers have heard of each other, an address may move once more.
-func (f *fleet) spread() {
-	f.t.Helper()
-	before := f.AllAnswering()
-	for ; f.Spreading(); f.Run(2 * time.Second) {
-		if f.Now() > 2*storyTime {
-			f.t.Fatalf("%d nodes: the cold start is not over after %v", len(f.nodes), f.Now())
-		}
-	}
-	moved := f.AllAnswering()
-	maps.DeleteFunc(moved, func(ip netip.Addr, nodes []model.NodeName) bool { return slices.Equal(nodes, before[ip]) })
-	f.t.Logf("%d nodes: the cold start is over within %v; %d addresses have moved after %v", len(f.nodes), f.Now(), len(moved), storyTime)
+func (c *largeCluster) start() {
+	c.Start(c.nodes...)
+	c.Run(4 * time.Second)
 }
 
-// play tells all stories, one after the other.
-func (f *fleet) play() []cost {
-	rack, half := f.nodes[:max(1, len(f.nodes)/20)], f.nodes[:len(f.nodes)/2-1]
-	ports := func(nodes []model.NodeName, state sim.Port) {
-		for _, n := range nodes {
-			f.SetPort(n, sim.LAN, state)
-		}
-	}
-	cold := f.tell("cold start", func() {
-		for i, batch := range slices.Collect(slices.Chunk(f.nodes, len(f.nodes)/5)) {
-			f.After(time.Duration(i)*time.Second, func() { f.Start(batch...) })
-		}
-	}, nil)
-	f.spread()
-	return []cost{
-		cold,
-		f.tell("rollout", func() {
-			for i, n := range f.nodes[:5] {
-				f.After(time.Duration(i)*5*time.Second, func() { f.Stop(n, false) })
-				f.After(time.Duration(i)*5*time.Second+2*time.Second, func() { f.Start(n) })
-			}
-		}, nil),
-		f.tell("a rack is lost", func() { ports(rack, sim.Unplugged); f.After(15*time.Second, func() { ports(rack, sim.Forwarding) }) }, rack),
-		f.tell("partition", func() { ports(half, sim.Partitioned); f.After(18*time.Second, func() { ports(half, sim.Forwarding) }) }, half),
-	}
-}
-
-// TestScale checks that a node of a large cluster sends at most twice as much as one of ten, whatever happens.
+// TestScale checks that in each phase a node of a large cluster sends at most twice as much as one in a cluster of ten.
 func TestScale(t *testing.T) {
 	t.Parallel()
-	few, many := newFleet(t, 10, *manyAddresses).play(), newFleet(t, *manyNodes, *manyAddresses).play()
-	for i, c := range many {
-		if c.mean > 2*few[i].mean {
-			t.Errorf("%s: %d datagrams for each node and second, and %d with 10 nodes", c.story, c.mean, few[i].mean)
+	small := newLargeCluster(t, 10, *scaleVIPs).runAllPhases()
+	large := newLargeCluster(t, *scaleNodes, *scaleVIPs).runAllPhases()
+	for i, got := range large {
+		if got.mean > 2*small[i].mean {
+			t.Errorf("%s: %d datagrams per node and second, and %d with 10 nodes", got.phase, got.mean, small[i].mean)
 		}
 	}
 }
 
-// busiest returns the most datagrams that a node sends in a second, on average over some seconds.
-func (f *fleet) busiest(seconds int) int {
-	clear(f.sent)
-	f.Run(time.Duration(seconds) * time.Second)
-	return slices.Max(slices.Collect(maps.Values(f.sent))) / seconds
+// runAllPhases takes the cluster through a cold start, a rollout, the loss of a rack and a partition.
+func (c *largeCluster) runAllPhases() []traffic {
+	rack := c.nodes[:max(1, len(c.nodes)/20)]
+	smallerHalf := c.nodes[:len(c.nodes)/2-1]
+
+	coldStart := c.runPhase("cold start", nil, c.startInBatches)
+	c.awaitRebalance()
+	return []traffic{
+		coldStart,
+		c.runPhase("rollout", nil, c.restartFiveSpeakers),
+		c.runPhase("a rack is lost", rack, func() { c.failPorts(rack, sim.Unplugged, 15*time.Second) }),
+		c.runPhase("partition", smallerHalf, func() { c.failPorts(smallerHalf, sim.Partitioned, 18*time.Second) }),
+	}
 }
 
-// A node that hears no speaker does not send heartbeats to all owners.
-func TestNodeAlone(t *testing.T) {
+// startInBatches starts a fifth of the speakers each second.
+func (c *largeCluster) startInBatches() {
+	batches := slices.Collect(slices.Chunk(c.nodes, len(c.nodes)/5))
+	for i, batch := range batches {
+		c.After(time.Duration(i)*time.Second, func() { c.Start(batch...) })
+	}
+}
+
+// restartFiveSpeakers restarts a speaker every 5 s. Each is down for 2 s.
+func (c *largeCluster) restartFiveSpeakers() {
+	for i, node := range c.nodes[:5] {
+		stopAfter := time.Duration(i) * 5 * time.Second
+		c.After(stopAfter, func() { c.Stop(node, false) })
+		c.After(stopAfter+2*time.Second, func() { c.Start(node) })
+	}
+}
+
+// failPorts puts the LAN ports of some nodes into a state for a while.
+func (c *largeCluster) failPorts(nodes nodeList, state sim.Port, d time.Duration) {
+	setPorts(c.Cluster, nodes, sim.LAN, state)
+	c.After(d, func() { setPorts(c.Cluster, nodes, sim.LAN, sim.Forwarding) })
+}
+
+// runPhase calls begin, and measures the traffic for phaseTime. Then each VIP must have one owner, and only the nodes
+// in mayLose may have lost any.
+func (c *largeCluster) runPhase(name string, mayLose nodeList, begin func()) traffic {
+	c.t.Helper()
+	before := c.AllAnswering()
+	c.longestStep = 0
+	begin()
+
+	const seconds = int(phaseTime / time.Second)
+	result := traffic{phase: name}
+	total := 0
+	for range seconds {
+		clear(c.sent)
+		c.Run(time.Second)
+		for _, datagrams := range c.sent {
+			total += datagrams
+			result.peak = max(result.peak, datagrams)
+		}
+	}
+	result.mean = total / (len(c.nodes) * seconds)
+
+	after := c.AllAnswering()
+	if wrong := c.misplacedVIPs(before, after, mayLose); len(wrong) > 0 {
+		c.t.Errorf("%d nodes, %s: %d VIPs are misplaced; %v was on %v, and is on %v",
+			len(c.nodes), name, len(wrong), wrong[0], before[wrong[0]], after[wrong[0]])
+	}
+	c.t.Logf("%d nodes, %s: %d datagrams per node and second, %d at most; longest step %v",
+		len(c.nodes), name, result.mean, result.peak, c.longestStep.Round(ms))
+	return result
+}
+
+// misplacedVIPs compares two results of AllAnswering. It returns the VIPs that do not have exactly one owner, or have
+// left a node that is not in mayLose.
+func (c *largeCluster) misplacedVIPs(before, after map[netip.Addr]nodeList, mayLose nodeList) (vips []netip.Addr) {
+	for _, g := range c.Groups() {
+		was := before[g.Key]
+		is := after[g.Key]
+		mustStay := len(was) > 0 && !slices.Contains(mayLose, was[0])
+		if len(is) != 1 || (mustStay && is[0] != was[0]) {
+			vips = append(vips, g.Key)
+		}
+	}
+	return vips
+}
+
+// awaitRebalance waits for the end of a cold start. Until all speakers know of each other, a VIP may move once more.
+func (c *largeCluster) awaitRebalance() {
+	c.t.Helper()
+	before := c.AllAnswering()
+	for c.RebalancePending() {
+		if c.Now() > 2*phaseTime {
+			c.t.Fatalf("%d nodes: the cold start is not over after %v", len(c.nodes), c.Now())
+		}
+		c.Run(2 * time.Second)
+	}
+	moved := c.AllAnswering()
+	maps.DeleteFunc(moved, func(vip netip.Addr, nodes nodeList) bool { return slices.Equal(nodes, before[vip]) })
+	c.t.Logf("%d nodes: the cold start is over within %v; %d VIPs have moved after %v",
+		len(c.nodes), c.Now(), len(moved), phaseTime)
+}
+
+// busiestRate lets some seconds pass, and returns the datagrams per second of the node that has sent the most.
+func (c *largeCluster) busiestRate(seconds int) int {
+	clear(c.sent)
+	c.Run(time.Duration(seconds) * time.Second)
+	return slices.Max(slices.Collect(maps.Values(c.sent))) / seconds
+}
+
+// A node that reaches no other speaker does not send heartbeats to all owners.
+func TestIsolatedNodeMonitorsFewPeers(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 30, 100)
-	f.start()
-	f.SetPort("n1", sim.LAN, sim.Unplugged)
-	f.Run(9 * time.Second)
-	if n := len(f.Monitored("n1")); n > 4 {
-		t.Errorf("a node without a cable watches %d nodes", n)
+	c := newLargeCluster(t, 30, 100)
+	c.start()
+	c.SetPort("n1", sim.LAN, sim.Unplugged)
+	c.Run(9 * time.Second)
+	if n := len(c.Monitored("n1")); n > 4 {
+		t.Errorf("an unplugged node monitors %d peers, want at most 4", n)
 	}
-	f.SetFirewalled("n2", true)
-	f.Run(9 * time.Second)
-	if n := f.busiest(1); n > 200 {
-		t.Errorf("with a node behind a firewall, one sends %d datagrams in a second", n)
+	c.SetFirewalled("n2", true)
+	c.Run(9 * time.Second)
+	if rate := c.busiestRate(1); rate > 200 {
+		t.Errorf("with a node behind a firewall, one sends %d datagrams per second, want at most 200", rate)
 	}
 }
 
-// The last node takes all addresses, although it watches only some of their owners at a time.
+// The last node takes all VIPs, although it monitors only some of their owners at a time.
 func TestLastOfMany(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 30, 100)
-	f.start()
-	for _, n := range f.nodes[1:] {
-		f.PowerOff(n)
-	}
-	f.Run(12 * time.Second)
-	if n := len(f.AllAnswering()); n != 100 {
-		t.Errorf("%d of 100 addresses are answered", n)
+	c := newLargeCluster(t, 30, 100)
+	c.start()
+	powerOff(c.Cluster, c.nodes[1:])
+	c.Run(12 * time.Second)
+	if n := len(c.AllAnswering()); n != 100 {
+		t.Errorf("%d of 100 VIPs are answered", n)
 	}
 }
 
-// In a large cluster, news reach all nodes in two steps, and need no repair.
-func TestNewsArePassedOn(t *testing.T) {
+// In a large cluster, an update reaches all nodes in two hops, without anti-entropy.
+func TestUpdatesAreForwarded(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 70, 1)
-	f.start()
-	f.Run(5 * time.Second)
-	g := f.Groups()[0]
-	g.Move = model.Move{To: slices.DeleteFunc(f.Nodes(), func(n model.NodeName) bool { return n == g.Owner })[0], At: f.Time()}
-	f.SetGroups(g)
-	for end := f.Now() + time.Second; f.Believes(g.Move.To, g.Key) != g.Move.To && f.Now() < end; {
-		f.Run(ms)
+	c := newLargeCluster(t, 70, 1)
+	c.start()
+	c.Run(5 * time.Second)
+	g := c.Groups()[0]
+	target := without(c.Nodes(), g.Owner)[0]
+	g.Move = model.Move{To: target, At: c.Time()}
+	c.SetGroups(g)
+
+	knowsNewOwner := func(node model.NodeName) bool { return c.OwnerInTable(node, g.Key) == target }
+	deadline := c.Now() + time.Second
+	for !knowsNewOwner(target) && c.Now() < deadline {
+		c.Run(ms)
 	}
-	f.Run(7 * ms)
-	if late := slices.DeleteFunc(f.Nodes(), func(n model.NodeName) bool { return f.Believes(n, g.Key) == g.Move.To }); len(late) > 0 {
+	c.Run(7 * ms)
+	if late := slices.DeleteFunc(c.Nodes(), knowsNewOwner); len(late) > 0 {
 		t.Errorf("%v do not know the new owner", late)
 	}
 }
 
-// A group of many addresses is asked to move again and again. The speakers keep to their budget, and agree in the end.
-func TestBudget(t *testing.T) {
+// A group of many VIPs is asked to move again and again. The speakers keep to their send budget, and converge.
+func TestSendBudget(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 5, 1)
-	g := f.Groups()[0]
+	c := newLargeCluster(t, 5, 1)
+	g := c.Groups()[0]
 	for len(g.Addresses) < 500 {
 		g.Addresses = append(g.Addresses, g.Addresses[len(g.Addresses)-1].Next())
 	}
-	f.SetGroups(g)
-	f.start()
+	c.SetGroups(g)
+	c.start()
 	for i := range 50 {
-		f.After(time.Duration(i)*100*ms, func() {
-			g.Move = model.Move{To: f.nodes[i%2], At: f.Time()}
-			f.SetGroups(g)
+		c.After(time.Duration(i)*100*ms, func() {
+			g.Move = model.Move{To: c.nodes[i%2], At: c.Time()}
+			c.SetGroups(g)
 		})
 	}
-	if n := f.busiest(5); n > 40+200+1500/5 { // heartbeats, rates, reserves
-		t.Errorf("a node sends %d datagrams in a second", n)
+	const (
+		seconds       = 5
+		heartbeatRate = 40
+		refillRate    = 200  // of the unicast and the urgent budget together
+		burst         = 1500 // likewise
+		budget        = heartbeatRate + refillRate + burst/seconds
+	)
+	if rate := c.busiestRate(seconds); rate > budget {
+		t.Errorf("a node sends %d datagrams per second, want at most %d", rate, budget)
 	}
-	f.Run(5 * time.Second)
-	if got := f.Answering(g.Key); !slices.Equal(got, only(g.Move.To)) {
+	c.Run(5 * time.Second)
+	if got := c.Answering(g.Key); !slices.Equal(got, nodeList{g.Move.To}) {
 		t.Errorf("%v answer, want %s", got, g.Move.To)
 	}
 }
 
-// After a partition, the two owners of an address need not wait for repairs.
-func TestOwnersMeetAgain(t *testing.T) {
+// After a partition, the two owners of a VIP resolve their conflict without waiting for anti-entropy.
+func TestConflictsEndWithoutAntiEntropy(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 30, 1000)
-	f.start()
-	for _, port := range []sim.Port{sim.Partitioned, sim.Forwarding} {
-		f.Run(9 * time.Second)
-		for _, n := range f.nodes[:14] {
-			f.SetPort(n, sim.LAN, port)
-		}
+	c := newLargeCluster(t, 30, 1000)
+	c.start()
+	for _, state := range []sim.Port{sim.Partitioned, sim.Forwarding} {
+		c.Run(9 * time.Second)
+		setPorts(c.Cluster, c.nodes[:14], sim.LAN, state)
 	}
-	f.Run(500 * ms)
-	owners := f.AllAnswering()
-	if maps.DeleteFunc(owners, func(_ netip.Addr, nodes []model.NodeName) bool { return len(nodes) == 1 }); len(owners) > 0 {
-		t.Errorf("%d addresses have several owners", len(owners))
+	c.Run(500 * ms)
+	conflicts := c.AllAnswering()
+	maps.DeleteFunc(conflicts, func(_ netip.Addr, owners nodeList) bool { return len(owners) == 1 })
+	if len(conflicts) > 0 {
+		t.Errorf("%d VIPs have several owners", len(conflicts))
 	}
 }
 
-// An owner fails with the eight nodes around it. The next ones do not wait for memberlist.
+// An owner fails with the eight nodes around it in the ring. The next ones do not wait for memberlist.
 func TestNeighboursFail(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 30, 30)
-	f.start()
-	g := f.Groups()[0]
-	dead := []model.NodeName{g.Owner}
-	for _, n := range f.Monitored(g.Owner) {
-		dead = append(dead, f.Monitored(n)...)
+	c := newLargeCluster(t, 30, 30)
+	c.start()
+	g := c.Groups()[0]
+	failed := nodeList{g.Owner}
+	for _, neighbour := range c.Monitored(g.Owner) {
+		failed = append(failed, c.Monitored(neighbour)...)
 	}
-	alarms := map[model.NodeName]int{}
-	for _, n := range f.nodes {
-		if alarms[n] = f.Alarms(n); slices.Contains(dead, n) {
-			f.PowerOff(n)
-		}
+	alarmsBefore := map[model.NodeName]int{}
+	for _, node := range c.nodes {
+		alarmsBefore[node] = c.Alarms(node)
 	}
-	if f.Run(1200 * ms); !f.Served(g.Key) {
-		t.Errorf("%v is not served after the failure of %v", g.Key, dead)
+	powerOff(c.Cluster, failed)
+	c.Run(1200 * ms)
+	if !c.Served(g.Key) {
+		t.Errorf("%v is not served after the failure of %v", g.Key, failed)
 	}
-	for n, before := range alarms {
-		if f.Alarms(n) > before+1 {
-			t.Errorf("%s reports %d times at once", n, f.Alarms(n)-before)
+	for node, before := range alarmsBefore {
+		if alarms := c.Alarms(node) - before; alarms > 1 {
+			t.Errorf("%s has raised %d alarms, want at most one", node, alarms)
 		}
 	}
 }
 
-// A node whose kube-proxy works again is an heir again.
-func TestHeirRecovers(t *testing.T) {
+// A node whose kube-proxy works again is a backup again.
+func TestBackupRecovers(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 12, 1)
-	f.start()
-	g := f.Groups()[0]
-	heirs := f.Monitored(g.Owner)
-	for _, sick := range []bool{true, false} {
-		for _, n := range heirs {
-			f.SetUnhealthy(n, sick)
+	c := newLargeCluster(t, 12, 1)
+	c.start()
+	g := c.Groups()[0]
+	backups := c.Monitored(g.Owner)
+	for _, unhealthy := range []bool{true, false} {
+		for _, node := range backups {
+			c.SetUnhealthy(node, unhealthy)
 		}
-		f.Run(time.Second)
+		c.Run(time.Second)
 	}
-	f.PowerOff(g.Owner)
-	f.Run(failover)
-	if got := f.Answering(g.Key); len(got) != 1 || !slices.Contains(heirs, got[0]) {
-		t.Errorf("%v answer, want one of %v", got, heirs)
+	c.PowerOff(g.Owner)
+	c.Run(failoverTime)
+	if got := c.Answering(g.Key); len(got) != 1 || !slices.Contains(backups, got[0]) {
+		t.Errorf("%v answer, want one of %v", got, backups)
 	}
 }
 
-// A node whose neighbours fail asks the next ones whether they live. It does not go on watching those that do.
-func TestSurvivorsAreLeftAlone(t *testing.T) {
+// A node whose neighbours fail checks whether the next ones are alive. It does not go on monitoring those that are.
+func TestSurvivorsAreNotMonitored(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 30, 0)
-	f.start()
-	neighbours := f.Monitored("n1")
-	f.PowerOff(neighbours[0])
-	f.PowerOff(neighbours[1])
-	f.Run(time.Second)
-	if got := f.Monitored("n1"); !slices.Equal(got, neighbours) {
-		t.Errorf("n1 watches %v, want %v", got, neighbours)
+	c := newLargeCluster(t, 30, 0)
+	c.start()
+	neighbours := c.Monitored("n1")
+	powerOff(c.Cluster, neighbours[:2])
+	c.Run(time.Second)
+	if got := c.Monitored("n1"); !slices.Equal(got, neighbours) {
+		t.Errorf("n1 monitors %v, want %v", got, neighbours)
 	}
 }
 
-// The same nine nodes fail in two waves. Those of the second one have answered after the first, and nobody who is left watches them.
+// The nine nodes of TestNeighboursFail fail in two waves. Those of the second wave have answered after the first one,
+// and no node that is left monitors them.
 func TestSecondWave(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 30, 1)
-	f.start()
-	g := f.Groups()[0]
-	inner := append(f.Monitored(g.Owner), g.Owner)
-	var outer []model.NodeName
-	for _, n := range inner {
-		outer = append(outer, slices.DeleteFunc(f.Monitored(n), func(o model.NodeName) bool { return slices.Contains(inner, o) })...)
+	c := newLargeCluster(t, 30, 1)
+	c.start()
+	g := c.Groups()[0]
+	inner := append(c.Monitored(g.Owner), g.Owner)
+	var outer nodeList
+	for _, node := range inner {
+		outer = append(outer, without(c.Monitored(node), inner...)...)
 	}
-	for _, wave := range [][]model.NodeName{outer, inner} {
-		f.Run(1200 * ms)
-		for _, n := range wave {
-			f.PowerOff(n)
-		}
+	for _, wave := range []nodeList{outer, inner} {
+		c.Run(1200 * ms)
+		powerOff(c.Cluster, wave)
 	}
-	if f.Run(2700 * ms); !f.Served(g.Key) { // memberlist needs 4 s or more
+	c.Run(2700 * ms) // memberlist needs 4 s or more
+	if !c.Served(g.Key) {
 		t.Errorf("%v is not served after the failure of %v, and then of %v", g.Key, outer, inner)
 	}
 }

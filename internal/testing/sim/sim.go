@@ -1,17 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sim runs clusters in simulated time, for tests. Each speaker is the real machines of the packages ownership,
-// members and l2. The rest is modelled:
+// Package sim runs clusters of speakers in simulated time. Its tests are the executable specification of the packages
+// election, liveness and replication.
 //
-//	client, gateway            client                  a client has an ARP cache: when an entry changes, connections break
-//	      |                      |
-//	======+====+==== LAN ========|======               a switch can stop, and its ports can be blocked or split
-//	           |          =======+==+=== Second
-//	         eth0   node1   pub0 ---+                  a kernel answers for the addresses of its node
-//	                mesh0                              the interface of a CNI leads nowhere
+// Each speaker consists of the real state machines: an election.Machine and an l2.Machine. The rest is modelled:
 //
-// Messages between speakers take the LAN. memberlist notices a change after seconds, and the API server tells of one after a
-// moment. A seed makes every run repeatable.
+//	client, gateway          client         a client has an ARP cache: when an entry changes, connections break
+//	      |                    |
+//	======+====+==== LAN ======|======      a switch can stop, and its ports can be blocked or partitioned
+//	           |        =======+=+=== Second
+//	         eth0  node1  pub0 --+          the kernel of a node answers ARP and NDP for the node's own IPs
+//	               mesh0                    the interface of a CNI plugin leads nowhere
+//
+// Messages between speakers take the LAN. memberlist notices a change after seconds, and the API server reports one
+// after milliseconds. The seed makes every run repeatable.
+//
+// # Reading the code
+//
+//	sim.go           the cluster, and its event loop
+//	node.go          what a test does to a node, and what it reads from one
+//	speaker.go       one step of a speaker
+//	apiserver.go     the API server and the controller
+//	memberlist.go    the model of memberlist
+//	network.go       switches and kernels
+//	client.go        the clients, and the moves that they see
+//	draining.go      the nftables rules for connection draining
+//	fingerprint.go   a hash of a whole run, to verify a refactoring
 package sim
 
 import (
@@ -24,97 +38,104 @@ import (
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/pace"
+	"github.com/heraldlb/herald/internal/core/replication"
 )
 
 // Config describes a cluster.
 type Config struct {
+	// Seed determines all delays and losses.
 	Seed uint64
-	// Nodes is the number of nodes, n1 to nN. Their speakers do not run yet.
+	// Nodes is the number of nodes, n1 to nN. Their speakers do not run until Cluster.Start.
 	Nodes int
-	// NoGateway leaves the LAN without a gateway. The second network never has one.
+	// NoGateway leaves the LAN without a gateway. The second segment never has one.
 	NoGateway bool
-	// IPv6 gives the nodes IPv6 addresses only.
+	// IPv6 gives all hosts IPv6 addresses only.
 	IPv6 bool
-	// Isolated lets nodes exchange no ARP or NDP with each other, as with a private VLAN.
-	Isolated bool
-	// Large makes a thousand nodes affordable: clients ask only when they are told to, a broadcast reaches only the nodes that it
-	// concerns, and moves are never Early or Forgotten.
+	// PrivateVLAN keeps the nodes from exchanging ARP and NDP with each other, so no node answers a liveness probe.
+	PrivateVLAN bool
+	// Large makes a thousand nodes affordable. Clients send requests only in Cluster.Served, a broadcast reaches only
+	// the nodes that it concerns, no invariants are checked, and moves are never Provisional or Forgotten.
 	Large bool
-	// Loss is the part of the packets between nodes that is lost.
+	// Loss is the fraction of the packets between nodes that is lost, from 0 to 1.
 	Loss float64
-	// DeadInterval, ProxyTimeout and DrainTimeout are those of package election.
-	DeadInterval, ProxyTimeout, DrainTimeout time.Duration
-	// NoProbe sets l2.Config.Probe to 0.
+	// DeadInterval is that of liveness.Config.
+	DeadInterval time.Duration
+	// ProxyTimeout and DrainTimeout are those of election.Config.
+	ProxyTimeout, DrainTimeout time.Duration
+	// NoProbe turns off the probing of VIPs before they are announced: it sets l2.Config.Probe to 0.
 	NoProbe bool
 	// Fingerprint enables Cluster.Fingerprint.
 	Fingerprint bool
-	// Trace is told what happens; it may be nil.
-	Trace func(string)
+	// Trace gets a line for each fault, update and move. Optional.
+	Trace func(line string)
 }
 
-// Move is a change in the cache of a client.
-type Move struct {
-	At       time.Duration
-	VIP      netip.Addr
-	From, To model.NodeName
-	// Provisional means that From had taken the address in what it took for a cold start.
-	Provisional bool
-	// Forgotten means that the last speaker has ended that knew the owner, while the Service or a speaker still said otherwise.
-	Forgotten bool
-}
-
-// Cluster is a cluster at one moment.
+// Cluster is a simulated cluster. Time passes only in Run and Served. It is not safe for concurrent use.
 type Cluster struct {
-	cfg    Config
-	rng    random
-	now    time.Duration
-	events pace.TimerHeap[func()]
+	// Moves are all moves so far. A test may reset it.
+	Moves []Move
+	// RulesHang means that no kernel applies new nftables rules.
+	RulesHang bool
 
+	// DropPacket reports whether the LAN loses a packet of any kind from one node to another. For the client and the
+	// gateway, to is empty. memberlist does not notice these losses. Optional.
+	DropPacket func(from, to model.NodeName) bool
+	// DropMessage reports whether a message from one speaker to another is lost. Optional.
+	DropMessage func(from, to model.NodeName, msg *replication.Message) bool
+	// OnSend is called with the number of datagrams whenever a speaker sends a message. Optional.
+	OnSend func(from model.NodeName, datagrams int)
+	// WrapStep is called for each step of a speaker, and must call step once. It can measure the step, or look at its
+	// result. Optional.
+	WrapStep func(node model.NodeName, step func())
+
+	cfg         Config
+	rng         random
+	now         time.Duration
+	events      pace.TimerHeap[func()]
 	fingerprint fingerprint
 
-	nodes    []*node
-	byName   map[model.NodeName]*node
-	networks [2]network
-	groups   []announce.Group
-	names    []model.NodeName // sorted
-	everyone []announce.Candidate
-	concerns map[netip.Addr][]*node // the nodes that have ever answered for an address, with Large
-	forgot   map[netip.Addr]bool    // see Move.Forgotten
-	// Moves are all moves so far.
-	Moves []Move
-	// Drops says which packets on the LAN are lost, from a node to another one, or to the machines that are no nodes (""). It may be nil.
-	// memberlist does not notice.
-	Drops func(from, to model.NodeName) bool
-	// RulesHang means that no kernel takes new rules.
-	RulesHang bool
-	// Sent is told of each datagram that a speaker sends to another one, and Step runs each step of a speaker. They may be nil.
-	Sent func(from model.NodeName, datagrams int)
-	Step func(step func())
+	nodes       []*node // n1 first
+	byName      map[model.NodeName]*node
+	sortedNames []model.NodeName
+	segments    [2]segment // LAN and Second
+
+	groups        []announce.Group     // in the API server, sorted by key
+	allCandidates []announce.Candidate // one for each node; groups share the slice
+
+	everAnswered map[netip.Addr][]*node // the nodes that have ever answered for a VIP; only with Config.Large
+	forgotten    map[netip.Addr]bool    // see Move.Forgotten
 }
 
-// New makes a cluster.
+// New returns a cluster without running speakers and without Services.
 func New(cfg Config) *Cluster {
-	c := &Cluster{cfg: cfg, rng: random(cfg.Seed), byName: map[model.NodeName]*node{}, concerns: map[netip.Addr][]*node{}, forgot: map[netip.Addr]bool{}}
+	c := &Cluster{
+		cfg:          cfg,
+		rng:          random(cfg.Seed),
+		byName:       map[model.NodeName]*node{},
+		everAnswered: map[netip.Addr][]*node{},
+		forgotten:    map[netip.Addr]bool{},
+	}
 	for i := range cfg.Nodes {
-		n := &node{name: model.NodeName(fmt.Sprint("n", i+1)), number: firstNode + uint16(i), wanted: true}
-		c.nodes, c.byName[n.name] = append(c.nodes, n), n
+		n := &node{name: model.NodeName(fmt.Sprint("n", i+1)), host: firstNodeHost + uint16(i), hasPod: true}
+		c.nodes = append(c.nodes, n)
+		c.byName[n.name] = n
 	}
-	c.names = slices.Sorted(slices.Values(c.Nodes()))
-	for _, name := range c.names {
-		c.everyone = append(c.everyone, announce.Candidate{Node: name})
+	c.sortedNames = slices.Sorted(slices.Values(c.Nodes()))
+	for _, name := range c.sortedNames {
+		c.allCandidates = append(c.allCandidates, announce.Candidate{Node: name})
 	}
-	for i := range c.networks {
-		c.networks[i].cache = map[netip.Addr]l2.MAC{}
+	for i := range c.segments {
+		c.segments[i].clientCache = map[netip.Addr]l2.MAC{}
 	}
 	if !cfg.Large {
-		c.every(700*time.Millisecond, c.browse)
+		c.every(clientInterval, c.resolveAll)
 	}
-	c.every(time.Second, c.control)
-	c.every(250*time.Millisecond, c.gossip)
+	c.every(controllerInterval, c.runController)
+	c.every(memberlistInterval, c.runMemberlist)
 	return c
 }
 
-// Nodes lists the names of all nodes.
+// Nodes returns the names of all nodes, from n1 to nN, in a new slice.
 func (c *Cluster) Nodes() []model.NodeName {
 	names := make([]model.NodeName, len(c.nodes))
 	for i, n := range c.nodes {
@@ -123,30 +144,41 @@ func (c *Cluster) Nodes() []model.NodeName {
 	return names
 }
 
-// Now returns how much time has passed since New.
+// Now returns how much simulated time has passed since New.
 func (c *Cluster) Now() time.Duration { return c.now }
 
-// Run lets time pass.
+// Time returns the true wall-clock time of the simulation. The clocks of the nodes are ahead by up to maxClockSkew.
+func (c *Cluster) Time() time.Time { return time.Unix(1_800_000_000, 0).Add(c.now) }
+
+// Run lets simulated time pass, and runs all events that are due meanwhile.
 func (c *Cluster) Run(d time.Duration) {
 	end := c.now + d
-	for due, do, ok := c.events.Peek(); ok && due <= end; due, do, ok = c.events.Peek() {
+	for {
+		due, event, ok := c.events.Peek()
+		if !ok || due > end {
+			break
+		}
 		c.events.Pop()
 		c.now = due
-		do()
+		event()
 	}
 	c.now = end
 }
 
-// After calls a function when that much time has passed.
-func (c *Cluster) After(d time.Duration, do func()) { c.events.Add(c.now+d, do) }
+// After calls a function when that much simulated time has passed.
+func (c *Cluster) After(d time.Duration, event func()) { c.events.Add(c.now+d, event) }
 
-func (c *Cluster) every(d time.Duration, do func()) {
-	c.After(d, func() { do(); c.every(d, do) })
+// every calls a function periodically, for the first time after one interval.
+func (c *Cluster) every(interval time.Duration, event func()) {
+	c.After(interval, func() {
+		event()
+		c.every(interval, event)
+	})
 }
 
-// upTo draws a time.
+// upTo returns a random duration that is less than limit.
 func (c *Cluster) upTo(limit time.Duration) time.Duration {
-	return time.Duration(c.rng.Uint64() % uint64(limit))
+	return time.Duration(c.rng.next() % uint64(limit))
 }
 
 func (c *Cluster) trace(format string, args ...any) {
@@ -155,45 +187,13 @@ func (c *Cluster) trace(format string, args ...any) {
 	}
 }
 
-// Group returns a group for a new Service whose address has that number in a network. All nodes are candidates, in a list that
-// the groups share.
-func (c *Cluster) Group(network Network, number uint16) announce.Group {
-	ip := c.address(network, number)
-	return announce.Group{Key: ip, Addresses: []netip.Addr{ip}, Tentative: []netip.Addr{ip}, IDs: []uint64{c.rng.Uint64()}, Candidates: c.everyone}
-}
-
-// Groups returns what the API server has.
-func (c *Cluster) Groups() []announce.Group { return slices.Clone(c.groups) }
-
-// SetGroups changes what the API server has.
-func (c *Cluster) SetGroups(groups ...announce.Group) {
-	c.groups = slices.SortedFunc(slices.Values(groups), func(a, b announce.Group) int { return a.Key.Compare(b.Key) })
-	c.inform()
-}
-
-// control is the controller: it writes on each Service which node answers.
-func (c *Cluster) control() {
-	groups, answering, changed := c.Groups(), c.AllAnswering(), false
-	for i := range groups {
-		g := &groups[i]
-		owners := slices.DeleteFunc(answering[g.Key], func(n model.NodeName) bool { return c.byName[n].noAPI || !c.reaches(c.byName[n], LAN) })
-		if len(owners) == 1 && (owners[0] != g.Owner || g.Tentative != nil) {
-			g.Owner, g.Tentative, changed = owners[0], nil, true
-		}
-	}
-	if changed {
-		c.SetGroups(groups...)
-	}
-}
-
-// random is SplitMix64. Package math/rand is not for pure code.
+// random is the SplitMix64 generator. Pure packages, such as this one, must not import math/rand.
 type random uint64
 
-// Uint64 returns the next number.
-func (r *random) Uint64() uint64 {
+func (r *random) next() uint64 {
 	*r += 0x9e3779b97f4a7c15
 	z := uint64(*r)
-	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
-	z = (z ^ z>>27) * 0x94d049bb133111eb
-	return z ^ z>>31
+	z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9
+	z = (z ^ (z >> 27)) * 0x94d049bb133111eb
+	return z ^ (z >> 31)
 }

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+const (
+	// controllerInterval is how often the controller updates the status of the Services.
+	controllerInterval = time.Second
+	// maxWatchDelay is the longest that a change in the API server takes to reach a speaker.
+	maxWatchDelay = 50 * time.Millisecond
+	// gossipPort is the port of the messages between speakers.
+	gossipPort = 7946
+)
+
+// NewGroup returns the VIP group of a new Service, for SetGroups. Its VIP has that host number in the subnet of a
+// segment. All nodes are candidates, in a slice that all groups share: clone it before changing it.
+func (c *Cluster) NewGroup(seg Segment, host uint16) announce.Group {
+	vip := c.address(seg, host)
+	return announce.Group{
+		Key:        vip,
+		Addresses:  []netip.Addr{vip},
+		Tentative:  []netip.Addr{vip},
+		IDs:        []uint64{c.rng.next()},
+		Candidates: c.allCandidates,
+	}
+}
+
+// Groups returns a shallow copy of the VIP groups in the API server, sorted by key.
+func (c *Cluster) Groups() []announce.Group { return slices.Clone(c.groups) }
+
+// SetGroups replaces the VIP groups in the API server.
+func (c *Cluster) SetGroups(groups ...announce.Group) {
+	c.groups = slices.SortedFunc(slices.Values(groups), func(a, b announce.Group) int { return a.Key.Compare(b.Key) })
+	c.distributePlans()
+}
+
+// SetAPIReachable sets whether a node can reach the API server, provided that its port on the LAN works.
+func (c *Cluster) SetAPIReachable(name model.NodeName, reachable bool) {
+	c.byName[name].apiBlocked = !reachable
+	c.distributePlans()
+}
+
+func (c *Cluster) reachesAPIServer(n *node) bool { return !n.apiBlocked && c.reachesClient(n, LAN) }
+
+// runController models the controller. If exactly one speaker reports that it answers for a VIP, the controller records
+// that node as the owner in the status of the Service.
+func (c *Cluster) runController() {
+	cannotReport := func(name model.NodeName) bool { return !c.reachesAPIServer(c.byName[name]) }
+	groups := c.Groups()
+	answering := c.AllAnswering()
+	changed := false
+	for i := range groups {
+		g := &groups[i]
+		owners := slices.DeleteFunc(answering[g.Key], cannotReport)
+		if len(owners) != 1 {
+			continue
+		}
+		if g.Owner != owners[0] || g.Tentative != nil {
+			g.Owner = owners[0]
+			g.Tentative = nil
+			changed = true
+		}
+	}
+	if changed {
+		c.SetGroups(groups...)
+	}
+}
+
+// distributePlans gives each speaker its current plan after a random delay.
+func (c *Cluster) distributePlans() {
+	for _, n := range c.nodes {
+		if !n.planInFlight {
+			n.planInFlight = true
+			c.After(c.upTo(maxWatchDelay), func() { c.deliverPlan(n) })
+		}
+	}
+}
+
+// deliverPlan gives a speaker its current plan, if it runs and can reach the API server.
+func (c *Cluster) deliverPlan(n *node) {
+	n.planInFlight = false
+	if n.speaker == nil || !c.reachesAPIServer(n) {
+		return
+	}
+	plan := election.Plan{
+		Groups:   c.groups,
+		Nodes:    c.sortedNames,
+		Speakers: make(map[model.NodeName]netip.AddrPort, len(c.nodes)),
+	}
+	for _, peer := range c.nodes {
+		if peer != n && peer.hasPod {
+			plan.Speakers[peer.name] = netip.AddrPortFrom(c.address(LAN, peer.host), gossipPort)
+		}
+	}
+	c.step(n, func(m *election.Machine) { m.SetPlan(plan) })
+}

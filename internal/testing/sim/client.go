@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// clientInterval is how often the clients send an ARP request or a neighbour solicitation for each VIP.
+const clientInterval = 700 * time.Millisecond
+
+// Move is a change of a VIP's entry in the cache of its client. It breaks connections, unless they are drained.
+type Move struct {
+	// At is the value of Cluster.Now at the change.
+	At       time.Duration
+	VIP      netip.Addr
+	From, To model.NodeName
+	// Provisional means that From had a provisional claim: it had taken the VIP in what it took for a cold start.
+	Provisional bool
+	// Forgotten means that, at some time before, the last speaker that knew the VIP's owner had ended, while the status
+	// of the Service or the table of another speaker named a different one.
+	Forgotten bool
+}
+
+// Owner returns the node to which the client sends the traffic for a VIP. It is empty if the client knows none.
+func (c *Cluster) Owner(vip netip.Addr) model.NodeName {
+	return c.nodeWithMAC(c.segments[c.clientSegment(vip)].clientCache[vip])
+}
+
+// Served reports whether a new client could use a VIP: its request is answered with the MAC address of a node that it
+// can reach. It lets the time of one round trip pass.
+func (c *Cluster) Served(vip netip.Addr) bool {
+	seg := c.clientSegment(vip)
+	repliesBefore := c.segments[seg].clientReplies
+	c.resolve(vip)
+	c.Run(2 * maxLatency)
+	answered := c.segments[seg].clientReplies > repliesBefore
+	owner := c.Owner(vip)
+	return answered && owner != "" && c.reachesClient(c.byName[owner], seg)
+}
+
+// clientSegment returns the segment on which the client of a VIP is.
+func (c *Cluster) clientSegment(vip netip.Addr) Segment {
+	if vip == c.address(Second, hostOfIP(vip)) {
+		return Second
+	}
+	return LAN
+}
+
+// resolveAll lets the clients send a request for each VIP.
+func (c *Cluster) resolveAll() {
+	for i := range c.groups {
+		for _, vip := range c.groups[i].Addresses {
+			c.resolve(vip)
+		}
+	}
+}
+
+// resolve lets the client of a VIP send an ARP request or a neighbour solicitation for it, to all hosts.
+func (c *Cluster) resolve(vip netip.Addr) {
+	seg := c.clientSegment(vip)
+	c.transmit(nil, l2.NewRequest(interfaceOn(seg, clientHost), c.address(seg, clientHost), vip, l2.MAC{}))
+}
+
+// updateClientCache lets the client of a segment learn from a packet, and records the move if an entry changes.
+func (c *Cluster) updateClientCache(seg Segment, p l2.Packet) {
+	s := &c.segments[seg]
+	if p.IsUnicastReply() {
+		s.clientReplies++
+	}
+	ip, mac := p.Claim()
+	old, cached := s.clientCache[ip]
+	if old == mac || !updatesCache(&p, cached) {
+		return
+	}
+	s.clientCache[ip] = mac
+	if !cached {
+		return
+	}
+	move := Move{At: c.now, VIP: ip, From: c.nodeWithMAC(old), To: c.nodeWithMAC(mac), Forgotten: c.forgotten[ip]}
+	if !c.cfg.Large {
+		move.Provisional = c.byName[move.From].speaker.claim(ip).Provisional
+	}
+	c.recordMove(move)
+	c.trace("%v moves from %s to %s", ip, move.From, move.To)
+}
+
+// updatesCache reports whether a client believes a packet. Only a reply creates an entry. Any ARP packet changes one,
+// and so does a neighbour advertisement with the Override flag.
+func updatesCache(p *l2.Packet, cached bool) bool {
+	switch {
+	case p.Kind == l2.Solicitation:
+		return false
+	case !cached:
+		return p.IsUnicastReply()
+	case p.Kind == l2.Advertisement:
+		return p.Override
+	}
+	return true
+}
+
+// recordMove adds a move to Moves. Changes count as one move while packets of the previous owner may be in flight.
+func (c *Cluster) recordMove(move Move) {
+	i := slices.IndexFunc(c.Moves, func(earlier Move) bool {
+		return earlier.VIP == move.VIP && move.At-earlier.At <= 3*maxLatency
+	})
+	if i >= 0 {
+		c.Moves[i].To = move.To
+		return
+	}
+	c.Moves = append(c.Moves, move)
+}
+
+// nodeWithMAC returns the node that has a MAC address. It is empty for the zero address.
+func (c *Cluster) nodeWithMAC(mac l2.MAC) model.NodeName {
+	if mac == (l2.MAC{}) {
+		return ""
+	}
+	return c.nodes[hostOfMAC(mac)-firstNodeHost].name
+}

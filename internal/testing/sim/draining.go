@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+)
+
+// maxApplyTime is the longest that a kernel needs to apply one set of nftables rules.
+const maxApplyTime = 30 * time.Millisecond
+
+// applyRules gives the kernel of a node the nftables rules for its roles, as speaker/datapath does. Sets of rules are
+// applied in order, and outlive the speaker.
+func (c *Cluster) applyRules(n *node, roles *ruleset.Roles) {
+	if c.cfg.Fingerprint {
+		c.fingerprint.roles(roles)
+	}
+	s := n.speaker
+	s.rulesAppliedAt = max(s.rulesAppliedAt, c.now) + time.Microsecond + c.upTo(maxApplyTime)
+	c.After(s.rulesAppliedAt-c.now, func() {
+		if n.speaker != s || c.RulesHang {
+			return
+		}
+		n.roles = roles.List
+		c.step(n, func(m *election.Machine) { m.SetRulesApplied(roles.Version) })
+	})
+}
+
+// DrainingChain returns the nodes that a client's packet for a VIP visits if none of them has its connection. If the
+// packet loops, the last node appears twice. A previous owner that forwards the packet to the owner, and gets it back,
+// appears only once.
+func (c *Cluster) DrainingChain(vip netip.Addr) (chain []model.NodeName) {
+	entry := c.byName[c.Owner(vip)]
+	if entry == nil || entry.kernelDown {
+		return nil
+	}
+	n := cmp.Or(c.nodeAt(entry.role(vip).Head), entry)
+	for n != nil && !n.kernelDown {
+		loops := slices.Contains(chain, n.name)
+		chain = append(chain, n.name)
+		if loops {
+			break
+		}
+		n = c.nodeAt(n.role(vip).Next)
+	}
+	if !slices.Contains(chain, entry.name) {
+		return slices.Insert(chain, 0, entry.name)
+	}
+	return chain
+}
+
+// role returns the role for which the kernel of a node has rules. It is zero if there are none for the VIP.
+func (n *node) role(vip netip.Addr) ruleset.Role {
+	if i := slices.IndexFunc(n.roles, func(r ruleset.Role) bool { return r.VIP == vip }); i >= 0 {
+		return n.roles[i]
+	}
+	return ruleset.Role{}
+}
+
+// nodeAt returns the node that a hop leads to, or nil for the zero Hop.
+func (c *Cluster) nodeAt(hop ruleset.Hop) *node {
+	if !hop.Addr.IsValid() {
+		return nil
+	}
+	seg := segmentOf(hop.Interface)
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return c.address(seg, n.host) == hop.Addr })
+	return c.nodes[i]
+}

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim_test
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+	"github.com/heraldlb/herald/internal/testing/sim"
+)
+
+// The tests in this file are about connection draining: after a move, packets still reach the previous owners.
+
+var withDraining = sim.Config{DrainTimeout: 20 * time.Second}
+
+// moveAndDrain hands a VIP over to a node, and checks that the packets of its clients reach the previous owners all the
+// time. When the VIP returns to one of these, packets of older connections may loop for a moment. They are then
+// dropped, and retransmitted.
+func (w *world) moveAndDrain(vip netip.Addr, to model.NodeName, previousOwners ...model.NodeName) {
+	w.requestMove(vip, to)
+	returns := slices.Contains(previousOwners, to)
+	var looped time.Duration
+	for end := w.Now() + 300*ms; w.Now() < end; w.Run(ms) {
+		chain := w.DrainingChain(vip)
+		if returns && isLoop(chain) && looped < 100*ms {
+			looped += ms
+			continue
+		}
+		if missed := without(slices.Clone(previousOwners), chain...); len(missed) > 0 {
+			w.fail("at %v, in the move to %s, packets for %v visit %v, and miss %v", w.Now(), to, vip, chain, missed)
+		}
+	}
+	w.wantOwner(vip, to)
+}
+
+// isLoop reports whether a result of Cluster.DrainingChain ends in a loop.
+func isLoop(chain nodeList) bool {
+	last := len(chain) - 1
+	return last > 0 && slices.Contains(chain[:last], chain[last])
+}
+
+func (w *world) wantChain(vip netip.Addr, want ...model.NodeName) {
+	if got := w.DrainingChain(vip); !slices.Equal(got, want) {
+		w.fail("at %v, packets for %v visit %v, want %v", w.Now(), vip, got, want)
+	}
+}
+
+// VIPs move back and forth among as many nodes as a claim can name.
+func TestDraining(t *testing.T) {
+	t.Parallel()
+	sizes := []int{replication.MaxPreviousOwners + 1, 2}
+	runScenario(t, withDraining, sizes, func(w *world, _ model.NodeName) nodeList {
+		nodes := w.Nodes()
+		for _, vip := range []netip.Addr{w.vip, w.secondVIP, w.offSubnetVIP} {
+			owners := nodeList{w.Owner(vip)} // the latest first
+			for _, i := range []int{0, 1, 0, 2, 3, 1, 2, 0, 3} {
+				to := nodes[i%len(nodes)]
+				w.moveAndDrain(vip, to, owners...)
+				owners = slices.Insert(without(owners, to), 0, to)
+				w.wantChain(vip, owners...)
+			}
+		}
+		w.Run(withDraining.DrainTimeout)
+		w.wantChain(w.vip, w.Owner(w.vip))
+		return anyMoves
+	})
+}
+
+// A VIP returns to a previous owner, and the client misses the announcement. Its packets still reach all nodes that
+// have connections.
+func TestDrainingWithStaleClient(t *testing.T) {
+	t.Parallel()
+	runScenario(t, withDraining, []int{3}, func(w *world, a model.NodeName) nodeList {
+		b := w.other(a)
+		c := w.other(a, b)
+		w.moveAndDrain(w.vip, b, a)
+		w.moveAndDrain(w.vip, c, b, a)
+		w.DropPacket = func(from, to model.NodeName) bool { return from == b && to == "" }
+		w.requestMove(w.vip, b)
+		w.Run(300 * ms)
+		w.wantOwner(w.vip, c)
+		w.wantChain(w.vip, b, c, a)
+		w.DropPacket = nil
+		return anyMoves
+	})
+}
+
+// The chain outlasts a restart of each of its speakers, and closes over nodes that fail.
+func TestDrainingSurvivesFailures(t *testing.T) {
+	t.Parallel()
+	runScenario(t, withDraining, []int{4}, func(w *world, a model.NodeName) nodeList {
+		b := w.other(a)
+		c := w.other(a, b)
+		d := w.other(a, b, c)
+		w.moveAndDrain(w.vip, b, a)
+		w.moveAndDrain(w.vip, c, b, a)
+		for _, node := range (nodeList{a, b, c}) {
+			w.Kill(node)
+			w.Run(500 * ms)
+			w.Start(node)
+			for range 100 {
+				w.Run(20 * ms)
+				w.wantChain(w.vip, c, b, a)
+			}
+		}
+
+		w.PowerOff(b)
+		w.Run(5 * time.Second)
+		w.wantChain(w.vip, c, a)
+
+		w.keepCandidates(w.vip, c, d)
+		w.Run(100 * ms)
+		w.PowerOff(c)
+		w.wantServedWithin(failoverTime, w.vip)
+		w.Run(100 * ms)
+		w.wantChain(w.vip, d, a)
+		return anyMoves
+	})
+}
+
+// A node whose nftables rules are never applied still accepts a VIP: that is better than no owner.
+func TestRulesHang(t *testing.T) {
+	t.Parallel()
+	runScenario(t, withDraining, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.RulesHang = true
+		w.keepCandidates(w.vip, w.other(owner))
+		w.Run(2 * time.Second)
+		w.wantOwner(w.vip, w.other(owner))
+		return nodeList{owner}
+	})
+}
+
+// A node that leaves the cluster keeps its connections until it is powered off.
+func TestLeavingNodeDrains(t *testing.T) {
+	t.Parallel()
+	runScenario(t, withDraining, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.Stop(owner, true)
+		w.wantServedFor(300*ms, w.vip)
+		w.wantChain(w.vip, w.Owner(w.vip), owner)
+		return anyMoves
+	})
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim_test
+
+import (
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/sim"
+)
+
+// A limitation is a known way in which two faults together take a VIP from a healthy node, because the speakers cannot
+// know better.
+type limitation string
+
+const (
+	ownerForgotten  limitation = "the last speaker that knew of a move has ended"
+	falseColdStart  limitation = "a speaker took its start for a cold start"
+	noReferenceHost limitation = "all other nodes have lost a segment without a gateway"
+	missedUpdate    limitation = "a speaker could not receive the claim of a move"
+	quickReturn     limitation = "the previous owner was back just after a takeover"
+	successiveFlaps limitation = "the port of the owner failed for a moment, just after that of its backup"
+)
+
+// excuse returns the limitation that explains why a VIP has left a healthy node. It is empty if there is none.
+func (h *history) excuse(move sim.Move, earlierMoves []sim.Move) limitation {
+	if singleFault := len(h.incidents) < 2 && !h.lossy; singleFault {
+		return ""
+	}
+	switch {
+	case move.Forgotten:
+		return ownerForgotten
+	case move.Provisional && h.hasRestarted(move.From):
+		return falseColdStart
+	case move.VIP == h.secondVIP && h.noOtherNodeCouldCarry(move):
+		return noReferenceHost
+	case h.followsMissedUpdate(move, earlierMoves):
+		return missedUpdate
+	case followsFreshTakeover(move, earlierMoves):
+		return quickReturn
+	case h.followsSuccessiveFlaps(move):
+		return successiveFlaps
+	}
+	return ""
+}
+
+func (h *history) hasRestarted(node model.NodeName) bool {
+	return slices.ContainsFunc(h.incidents, func(i incident) bool {
+		return i.node == node && i.effects.has(losesTable)
+	})
+}
+
+// noOtherNodeCouldCarry reports whether all nodes but the one that has lost a VIP were unable to carry it.
+func (h *history) noOtherNodeCouldCarry(move sim.Move) bool {
+	for _, node := range h.allExcept(move.From) {
+		if !h.couldNotCarry(node, move) {
+			return false
+		}
+	}
+	return true
+}
+
+// followsMissedUpdate reports whether a node that could carry a VIP may have missed an earlier move of it, because it
+// received no messages.
+func (h *history) followsMissedUpdate(move sim.Move, earlierMoves []sim.Move) bool {
+	if !h.duringFaults(move) {
+		return false
+	}
+	blocksUpdates := losesMessages
+	if move.VIP == h.secondVIP {
+		blocksUpdates |= stopsLAN
+	}
+	for _, i := range h.incidents {
+		onlyBlocksUpdates := i.effects.has(blocksUpdates) && !i.effects.has(h.disabling(move.VIP))
+		if !onlyBlocksUpdates || i.begin > move.At {
+			continue
+		}
+		missed := func(earlier sim.Move) bool { return earlier.VIP == move.VIP && earlier.At <= i.end+time.Second }
+		if slices.ContainsFunc(earlierMoves, missed) {
+			return true
+		}
+	}
+	return false
+}
+
+// followsFreshTakeover reports whether a move undoes one that the previous owner may not know of yet. A move that was
+// undone at once has the same node as From and To.
+func followsFreshTakeover(move sim.Move, earlierMoves []sim.Move) bool {
+	return slices.ContainsFunc(earlierMoves, func(earlier sim.Move) bool {
+		returns := move.To == earlier.From || move.To == move.From
+		return earlier.VIP == move.VIP && returns && move.At-earlier.At <= claimSpreadTime
+	})
+}
+
+// followsSuccessiveFlaps reports whether a VIP has moved during a flap of its owner's port that began as one of the new
+// owner's port ended. Then one of the six probes is lost at the backup, while a reference host that is probed a moment
+// later answers. The other five probes take 100 ms.
+func (h *history) followsSuccessiveFlaps(move sim.Move) bool {
+	for _, flap := range h.incidents {
+		ownerFlapped := flap.node == move.From && flap.effects.has(portFault) && flap.end-flap.begin >= 100*ms
+		movedMeanwhile := flap.begin <= move.At && move.At <= flap.end+50*ms
+		backupFlappedBefore := slices.ContainsFunc(h.incidents, func(i incident) bool {
+			return i.node == move.To && i.effects.has(portFault) && (flap.begin-i.end).Abs() <= 50*ms
+		})
+		if ownerFlapped && movedMeanwhile && backupFlappedBefore {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sim_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/testing/sim"
+)
+
+// The tests in this file are about speakers that are down while their nodes work, so that a backup proxies for them.
+
+func TestSpeakerPaused(t *testing.T) {
+	t.Parallel()
+	runScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		for _, pause := range []time.Duration{700 * ms, 10 * time.Second} {
+			w.PauseSpeaker(owner, true)
+			w.Run(failoverTime)
+			w.wantServedFor(pause-failoverTime, w.vip)
+			w.PauseSpeaker(owner, false)
+			w.Run(time.Second)
+		}
+		return nil
+	})
+}
+
+// The speakers restart one after the other. Clients are served throughout, and nothing moves.
+func TestRollout(t *testing.T) {
+	t.Parallel()
+	runScenario(t, sim.Config{}, usualSizes, func(w *world, _ model.NodeName) nodeList {
+		for _, node := range w.Nodes() {
+			w.Stop(node, false)
+			w.Run(10 * ms)
+			w.wantServedFor(time.Second, w.vip)
+			w.Start(node)
+			w.wantServedFor(time.Second, w.vip)
+		}
+		return nil
+	})
+}
+
+// The table is lost with all speakers, so the owners come from the status of the Services. The speaker of one owner is
+// back much later than the others.
+func TestAllSpeakersReplaced(t *testing.T) {
+	t.Parallel()
+	runScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.PowerOff(owner) // moves its VIPs away from where a new election would put them
+		w.Run(3 * time.Second)
+		w.Start(owner)
+		w.Run(3 * time.Second)
+
+		late := w.Owner(w.vip)
+		for _, node := range w.Nodes() {
+			w.Kill(node)
+		}
+		w.Start(w.allExcept(late)...)
+		w.Run(3500 * ms)
+		w.wantServedFor(10*time.Second, w.vip)
+		w.Start(late)
+		w.Run(10 * time.Second)
+		return nodeList{owner}
+	})
+}
+
+func TestNodeFailsWhileProxied(t *testing.T) {
+	t.Parallel()
+	runScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.Kill(owner)
+		w.Run(5 * time.Second)
+		w.wantNoMoves()
+		w.PowerOff(owner)
+		w.wantServedWithin(failoverTime, w.vip)
+		return nodeList{owner}
+	})
+}
+
+func TestProxyTimeout(t *testing.T) {
+	t.Parallel()
+	cfg := sim.Config{ProxyTimeout: 10 * time.Second}
+	runScenario(t, cfg, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.PauseSpeaker(owner, true)
+		w.Run(cfg.ProxyTimeout)
+		w.wantNoMoves()
+		w.Run(3 * time.Second)
+		w.wantMovedFrom(w.vip, owner)
+		w.PauseSpeaker(owner, false)
+		return nodeList{owner}
+	})
+}
+
+// The Service has one Pod and externalTrafficPolicy Local, so a node that is not a candidate must proxy.
+func TestProxyWithoutBackup(t *testing.T) {
+	t.Parallel()
+	cfg := sim.Config{ProxyTimeout: 5 * time.Second}
+	runScenario(t, cfg, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.keepCandidates(w.vip, owner)
+		w.Run(time.Second)
+		w.Kill(owner)
+		w.Run(failoverTime)
+		w.wantServedFor(4*time.Second, w.vip)
+		w.Start(owner)
+		return nil
+	})
+}
+
+// The Pod of a speaker that has long been down is deleted. The time for its replacement counts from then.
+func TestSpeakerReplacedLate(t *testing.T) {
+	t.Parallel()
+	runScenario(t, sim.Config{}, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.Kill(owner)
+		w.Run(30 * time.Second)
+		w.Stop(owner, true)
+		w.wantServedFor(3*time.Second, w.vip)
+		w.Start(owner)
+		return nil
+	})
+}
