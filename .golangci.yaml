@@ -5,7 +5,7 @@ version: "2"
 
 run:
   timeout: 15m
-  # The house builds without tags.
+  # Herald builds without tags.
   tests: true
 
 linters:
@@ -27,7 +27,7 @@ linters:
     - staticcheck
     - unused
     - wastedassign
-    # the house's own rules
+    # this project's conventions
     - depguard
     - forbidigo
     - gochecknoglobals
@@ -101,7 +101,7 @@ linters:
 
     loggercheck: {slog: true}
 
-    misspell: {mode: restricted} # no locale: the house writes British English
+    misspell: {mode: restricted} # no locale: this project uses British English
 
     nolintlint: {require-explanation: true, require-specific: true}
 
@@ -141,13 +141,13 @@ linters:
       fuzz: {first: true, name: true, begin: false}
 
     staticcheck:
-      checks: [all, -ST1000, -ST1003, -QF*] # package comments: revive; names like ArpReply: the vocabulary's own
+      checks: [all, -ST1000, -ST1003, -QF*] # package comments: revive; names like ArpReply are allowed
 
   exclusions:
     generated: strict
     presets: [std-error-handling]
     rules:
-      # Programs: they own the context, the exit code and standard output.
+      # Main packages: they own the context, the exit code and standard output.
       - path: (^|/)cmd/
         linters: [forbidigo]
       - path: (^|/)e2etest/kube/

@@ -25,10 +25,10 @@ func samePods(a, b *svcIntent) bool { return a.ns == b.ns && a.selector == b.sel
 // changed reports whether s is not what it was when it got its addresses.
 func changed(s svc) bool {
 	then := find(s, api.ConditionShareable).Message
-	return then != "" && then != termsOf(s.in)
+	return then != "" && then != sharingOf(s.in)
 }
 
-func termsOf(in *svcIntent) string {
+func sharingOf(in *svcIntent) string {
 	if in.sharing == "" {
 		return ""
 	}

@@ -270,7 +270,7 @@ func (w *world) converge(r dice) {
 		for _, x := range w.replicas {
 			x.catchUp(&w.apiServer)
 		}
-		if w.settleRound(r) == 0 {
+		if w.convergeOnce(r) == 0 {
 			break
 		}
 		if reconcile > maxReconciles {
@@ -296,8 +296,8 @@ func (w *world) converge(r dice) {
 	}
 }
 
-// settleRound returns how much there was to do.
-func (w *world) settleRound(r dice) int {
+// convergeOnce returns how much there was to do.
+func (w *world) convergeOnce(r dice) int {
 	var busy int
 	if w.replicas[w.leader].lost { // to an old leader that woke up before it took over
 		w.start(w.leader)

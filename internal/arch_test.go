@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package internal_test checks the rules of the house over the whole source tree: who may import whom, what a pure
+// Package internal_test checks the architecture rules over the whole source tree: who may import whom, what a pure
 // package may not do, and what every file and package must have. Each finding says why the rule exists.
 //
 // The files are opened here, not listed by the go command: go test remembers which files a test has opened and runs it
@@ -21,13 +21,13 @@ func TestArchitecture(t *testing.T) {
 	if len(files) < 10 {
 		t.Fatalf("only %d Go files found: the tree is not read from its top", len(files))
 	}
-	for _, f := range check(files, houseRules()) {
+	for _, f := range check(files, repositoryRules()) {
 		t.Error(f)
 	}
 }
 
-// houseRules are the rules of this repository.
-func houseRules() rules {
+// repositoryRules are the rules of this repository.
+func repositoryRules() rules {
 	return rules{
 		layers:    layers(),
 		libraries: libraries(),
@@ -42,7 +42,7 @@ func houseRules() rules {
 func layers() []layer {
 	return []layer{
 		{dir: "api", may: []string{"api"},
-			why: "the API is what others import: it must not pull in the programs"},
+			why: "the API is what others import: it must not pull in the binaries"},
 		{dir: "cmd", may: []string{"api", "controller", "speaker", "internal", "cmd/internal"},
 			why: "main packages only turn flags into options"},
 		{
@@ -96,7 +96,7 @@ func layers() []layer {
 			dir: "internal/kube/status",
 			may: []string{"api", "internal/core", "internal/kube/snapshot", "internal/kube/status"},
 			not: []string{"k8s.io/client-go/"},
-			why: "status is pure: plan and problems in, wanted statuses out",
+			why: "status is pure: plan and problems in, desired statuses out",
 		},
 		{dir: "internal/ctl", may: []string{"api", "internal/core", "internal/kube", "internal/ctl"},
 			why: "heraldctl reads the cluster as the components do, and shows what their planners decide; " +
@@ -135,7 +135,7 @@ func layers() []layer {
 		{dir: "internal", why: "this test reads files and imports nothing"},
 		{dir: "tools/images"},
 		{dir: "e2etest", may: []string{"e2etest"},
-			why: "the lab sees Herald as a user does: through the API, the network and the programs' output"},
+			why: "the lab sees Herald as a user does: through the API, the network and the binaries' output"},
 	}
 }
 

@@ -46,12 +46,12 @@ func TestCheck(t *testing.T) {
 			`package speaker; import _ "sigs.k8s.io/controller-runtime/pkg/client"`,
 			[]string{"sigs.k8s.io/controller-runtime/pkg/client, which only controller may"}},
 		{"driver imports driver", "internal/driver/arpndp/x.go",
-			`package rawl2; import _ "github.com/heraldlb/herald/internal/driver/netlink"`,
+			`package arpndp; import _ "github.com/heraldlb/herald/internal/driver/netlink"`,
 			[]string{"internal/driver/arpndp imports github.com/heraldlb/herald/internal/driver/netlink"}},
 		{"driver imports kube", "internal/driver/arpndp/x.go",
-			`package rawl2; import _ "github.com/heraldlb/herald/internal/kube"`,
+			`package arpndp; import _ "github.com/heraldlb/herald/internal/kube"`,
 			[]string{"imports github.com/heraldlb/herald/internal/kube"}},
-		{"driver knows Kubernetes", "internal/driver/arpndp/x.go", `package rawl2; import _ "k8s.io/api/core/v1"`,
+		{"driver knows Kubernetes", "internal/driver/arpndp/x.go", `package arpndp; import _ "k8s.io/api/core/v1"`,
 			[]string{"imports k8s.io/api/core/v1"}},
 		{"controller imports speaker", "controller/x.go",
 			`package controller; import _ "github.com/heraldlb/herald/speaker"`,
@@ -90,7 +90,7 @@ func TestCheck(t *testing.T) {
 		{"a field called Now", "internal/core/l2/x.go",
 			"package l2; type t struct{ Now int }; func f(time t) int { return time.Now }", nil},
 		{"driver's tests in a namespace", "internal/driver/arpndp/x_test.go",
-			`package rawl2; import _ "github.com/heraldlb/herald/internal/testing/netns"`, nil},
+			`package arpndp; import _ "github.com/heraldlb/herald/internal/testing/netns"`, nil},
 		{"its importer", "internal/driver/gossip/x.go", `package gossip; import _ "github.com/hashicorp/memberlist"`,
 			nil},
 		{"controller has a manager", "controller/x.go",
@@ -151,7 +151,7 @@ func wantFindings(t *testing.T, tree fstest.MapFS, want []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := check(files, houseRules())
+	got := check(files, repositoryRules())
 	if len(got) != len(want) {
 		t.Fatalf("findings: want %d like %q, got %d: %v", len(want), want, len(got), got)
 	}

@@ -17,7 +17,7 @@ import (
 
 const product = "github.com/heraldlb/herald"
 
-// rules are what check applies; see houseRules for the ones of this repository.
+// rules are what check applies; see repositoryRules for the ones of this repository.
 type rules struct {
 	layers    []layer
 	libraries []library

@@ -168,7 +168,7 @@ func TestSavedReading(t *testing.T) {
 		data []byte
 		node model.NodeName
 	}{
-		"empty": {nil, "n1"}, "cut off": {data[:len(data)-9], "n1"}, "damaged": {damaged, "n1"},
+		"empty": {nil, "n1"}, "truncated": {data[:len(data)-9], "n1"}, "damaged": {damaged, "n1"},
 		"foreign": {[]byte("{}"), "n1"}, "of another node": {data, "n2"},
 		"of another version": {newer.Bytes(), "n1"},
 	} {

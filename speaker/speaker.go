@@ -203,20 +203,20 @@ func newDrivers(o Options, client *kube.Client, notify signals, log *slog.Logger
 	notifyRoutes := latest.NewSignal()
 	notifyDatapath := latest.NewSignal()
 	notifyPrefixes := latest.NewSignal()
-	watcher := netlink.NewWatcher(withComponent(log, "links"), notifyRoutes, notifyDatapath, notifyPrefixes)
+	watcher := netlink.NewWatcher(withComponent(log, "netlink"), notifyRoutes, notifyDatapath, notifyPrefixes)
 	responder := arpndp.New(o.L2, withComponent(log, "l2"))
 	proxy := healthcheck.NewKubeProxy(healthcheck.KubeProxyURL)
 	routers := routes.New(routes.Config{
-		Node:          self,
-		AnnounceDelay: o.BGPAnnounceDelay,
-		DrainWait:     o.BGPDrainWait,
-		NoBFD:         o.NoBFD,
-		Links:         watcher.Snapshot,
-		LinksChanged:  notifyRoutes,
-		Changed:       notify.report.Notify,
-		Logger:        log,
-		Gateways:      netlink.DefaultGateways,
-		GatewaysFile:  o.gatewaysFile(),
+		Node:              self,
+		AnnounceDelay:     o.BGPAnnounceDelay,
+		DrainWait:         o.BGPDrainWait,
+		NoBFD:             o.NoBFD,
+		Interfaces:        watcher.Snapshot,
+		InterfacesChanged: notifyRoutes,
+		Changed:           notify.report.Notify,
+		Logger:            log,
+		Gateways:          netlink.DefaultGateways,
+		GatewaysFile:      o.gatewaysFile(),
 		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
 			var obj corev1.Secret
 			return &obj, client.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)

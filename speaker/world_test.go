@@ -53,24 +53,24 @@ type world struct {
 	alive   map[model.NodeName]*worldNode
 
 	// What is so.
-	endpoints []model.NodeName
-	l2, bgp   bool
-	up, link  map[model.NodeName]bool
+	endpoints   []model.NodeName
+	l2, bgp     bool
+	up, carrier map[model.NodeName]bool
 	// statusLimit is Options.BGPStatusLimit.
 	statusLimit int32
 	disk        string // where speakers save their plans; empty: nowhere
 }
 
 type worldNode struct {
-	name    model.NodeName
-	client  *fakeClient
-	answers *fake.Responder
-	routers *worldRoutes
-	links   *fake.Interfaces
-	speaker *speaker
-	log     *bytes.Buffer // of warnings; read it when the speaker is idle
-	stop    context.CancelFunc
-	done    chan error
+	name       model.NodeName
+	client     *fakeClient
+	answers    *fake.Responder
+	routers    *worldRoutes
+	interfaces *fake.Interfaces
+	speaker    *speaker
+	log        *bytes.Buffer // of warnings; read it when the speaker is idle
+	stop       context.CancelFunc
+	done       chan error
 }
 
 // worldRoutes has sessions that are established or not, as the test says.
@@ -80,7 +80,7 @@ type worldRoutes struct {
 	mu      sync.Mutex // guards the rest
 	up      bool
 	since   time.Time
-	wanted  bgp.Desired
+	desired bgp.Desired
 }
 
 func (f *worldRoutes) Run(ctx context.Context) error {
@@ -90,7 +90,7 @@ func (f *worldRoutes) Run(ctx context.Context) error {
 
 func (f *worldRoutes) Set(s *model.Snapshot, announcements []announce.Announcement) {
 	f.mu.Lock()
-	f.wanted = bgp.Plan(s, f.node, announcements, bgp.Inputs{})
+	f.desired = bgp.Plan(s, f.node, announcements, bgp.Inputs{})
 	f.mu.Unlock()
 	f.changed()
 }
@@ -100,8 +100,8 @@ func (*worldRoutes) SetControlPlane(bgp.ControlPlane) {}
 func (f *worldRoutes) State() routes.State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := routes.State{Desired: f.wanted}
-	for _, s := range f.wanted.Sessions {
+	out := routes.State{Desired: f.desired}
+	for _, s := range f.desired.Sessions {
 		state := bgp.SessionState{Peer: s.Peer, State: bgp.Active, Since: f.since}
 		if f.up {
 			state.State = bgp.Established
@@ -128,7 +128,7 @@ var vip = netip.MustParseAddr("192.0.2.1")
 func newWorld(t *testing.T, names ...model.NodeName) *world {
 	w := &world{
 		t: t, api: newFakeAPI(), network: &fake.Network{}, names: names, alive: map[model.NodeName]*worldNode{},
-		up: map[model.NodeName]bool{}, link: map[model.NodeName]bool{}, statusLimit: 100,
+		up: map[model.NodeName]bool{}, carrier: map[model.NodeName]bool{}, statusLimit: 100,
 	}
 	own := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: worldNamespace, Name: name} }
 	for _, name := range []string{"l2advertisements", "bgpadvertisements"} { // asked for when an object is gone
@@ -171,7 +171,7 @@ func newWorld(t *testing.T, names ...model.NodeName) *world {
 		}})
 		w.newPod(n)
 		w.up[n] = true
-		w.link[n] = true
+		w.carrier[n] = true
 	}
 	w.setEndpoints(names...)
 	return w
@@ -249,8 +249,8 @@ func (w *world) start(name model.NodeName) {
 	w.t.Helper()
 	n := &worldNode{
 		name: name, client: newFakeClient(w.api, string(name)), done: make(chan error, 1), log: &bytes.Buffer{},
-		answers: &fake.Responder{},
-		links:   fake.NewInterfaces(fake.Ethernet("eth0", w.link[name], w.address(name)+"/24")),
+		answers:    &fake.Responder{},
+		interfaces: fake.NewInterfaces(fake.Ethernet("eth0", w.carrier[name], w.address(name)+"/24")),
 	}
 	o := Options{
 		Options: snapshot.Options{
@@ -282,7 +282,7 @@ func (w *world) start(name model.NodeName) {
 	n.routers = &worldRoutes{node: name, changed: notify.report.Notify, up: w.up[name], since: time.Now()}
 	d := failover.Drivers{
 		Gossip:     w.network.Join(name),
-		Interfaces: n.links,
+		Interfaces: n.interfaces,
 		Responder:  n.answers,
 		Proxy:      fake.Proxy(nil),
 	}
@@ -335,9 +335,9 @@ func (w *world) setSession(name model.NodeName, up bool) {
 }
 
 func (w *world) setLink(name model.NodeName, up bool) {
-	w.link[name] = up
+	w.carrier[name] = up
 	if n := w.alive[name]; n != nil {
-		n.links.Set(fake.Ethernet("eth0", up, w.address(name)+"/24"))
+		n.interfaces.Set(fake.Ethernet("eth0", up, w.address(name)+"/24"))
 	}
 }
 
@@ -408,7 +408,7 @@ func (w *world) expected() []string {
 			}
 		}
 		var interfaces []string
-		if w.link[n] {
+		if w.carrier[n] {
 			interfaces = []string{"eth0"}
 		}
 		out = append(out, fmt.Sprintf("%s: unreachable %v, interfaces %v", n, dead, interfaces))

@@ -229,8 +229,8 @@ type DefaultGateways struct {
 // +kubebuilder:validation:MinItems=1
 // +kubebuilder:validation:MaxItems=64
 // +kubebuilder:validation:items:MaxLength=64
-// +kubebuilder:validation:items:XValidation:rule="isCIDR(self)",messageExpression="'within: \"' + self + '\" is no network: write one such as 10.0.0.0/16 or 2001:db8::/48'"
-// +kubebuilder:validation:XValidation:rule="self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))",message="within has IPv4 and IPv6 networks: use one family, and dualStackAddressFamily or a second BGPPeer for the other one"
+// +kubebuilder:validation:items:XValidation:rule="isCIDR(self)",messageExpression="'within: \"' + self + '\" is no subnet: write one such as 10.0.0.0/16 or 2001:db8::/48'"
+// +kubebuilder:validation:XValidation:rule="self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))",message="within has IPv4 and IPv6 subnets: use one family, and dualStackAddressFamily or a second BGPPeer for the other one"
 type Networks []string
 
 // PeerFromNode names the labels or annotations of a node that provide values for fields of the

@@ -154,8 +154,8 @@ type ControlPlaneStatus struct {
 	// +optional
 	Serving bool `json:"serving,omitempty"`
 
-	// apiServer is the result of probing /readyz on the API server of this node: Ready, Answering
-	// (any status but 200), Silent (timeout) or NotListening.
+	// apiServer is the result of probing /readyz on the API server of this node: Ready, Responding
+	// (any status but 200), NotResponding (timeout) or NotListening.
 	// +optional
 	APIServer string `json:"apiServer,omitempty"`
 

@@ -57,7 +57,7 @@ type DHCP struct {
 	// its requests on the interface of the default route.
 	// +optional
 	// +kubebuilder:validation:MaxLength=18
-	// +kubebuilder:validation:XValidation:rule="isCIDR(self) && cidr(self).ip().family() == 4",message="write an IPv4 network such as 192.168.2.0/24"
+	// +kubebuilder:validation:XValidation:rule="isCIDR(self) && cidr(self).ip().family() == 4",message="write an IPv4 subnet such as 192.168.2.0/24"
 	Subnet string `json:"subnet,omitempty"`
 
 	// maxLeases is the maximum number of leases that the pool requests, so that addresses are left

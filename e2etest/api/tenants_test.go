@@ -37,8 +37,8 @@ type tenants struct {
 	mallory kubernetes.Interface
 }
 
-// TestTenants lets mallory try to take, darken or move the address of a Service in shop. The Service must never lose
-// it, and mallory must not end up on it: only one who fits may share it.
+// TestTenants lets mallory try to take, disrupt or move the IP of a Service in shop. The Service must never lose
+// it, and mallory must not end up on it: only a compatible Service may share it.
 func TestTenants(t *testing.T) {
 	t.Parallel()
 	c := tenants{controllers: sharedCluster(t)}
@@ -301,7 +301,7 @@ func (c *tenants) unharmed(t *testing.T, name, address string, seen <-chan watch
 
 // forges: who has changed its Service is known from a condition. It is worth something only if mallory cannot write it.
 func (c *tenants) forges(t *testing.T) {
-	terms := []metav1.Condition{
+	forged := []metav1.Condition{
 		{
 			Type:               "heraldlb.io/State",
 			Status:             metav1.ConditionTrue,
@@ -314,7 +314,7 @@ func (c *tenants) forges(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: "forger", Annotations: map[string]string{sharingKey: "k"}},
 		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Ports: []corev1.ServicePort{{Port: 80}}},
 		Status: corev1.ServiceStatus{
-			Conditions:   terms,
+			Conditions:   forged,
 			LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: "192.0.2.200"}}},
 		},
 	}

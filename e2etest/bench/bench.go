@@ -115,9 +115,9 @@ func groups() []group {
 			title: "rules in the kernel",
 			names: []string{
 				"l2_move_broken_connections",
-				"relay_throughput_ratio",
+				"drain_throughput_ratio",
 				"rules_cost_percent",
-				"l2_wake_ms_p50",
+				"l2_reset_ms_p50",
 			},
 			lab: &lab.Options{Nodes: 3, ChartValues: []string{"speaker.netAdmin=true"}},
 			run: kernelRules,

@@ -93,7 +93,7 @@ func fleetOf(nodes int, prefix string) func(context.Context, *cluster) ([]Result
 func (f *fleet) ask(addresses []netip.Addr, pause, after time.Duration) (census, error) {
 	out := census{}
 	several := map[netip.Addr]bool{}
-	listen := func(d time.Duration, hear bool) error {
+	listen := func(d time.Duration, record bool) error {
 		for end := time.Now().Add(d); ; {
 			a, _, err := f.socket.Next(end)
 			if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -101,7 +101,7 @@ func (f *fleet) ask(addresses []netip.Addr, pause, after time.Duration) (census,
 			} else if err != nil {
 				return err
 			}
-			if mac, known := out[a.Addr]; hear && !a.Announcement && slices.Contains(addresses, a.Addr) {
+			if mac, known := out[a.Addr]; record && !a.Announcement && slices.Contains(addresses, a.Addr) {
 				out[a.Addr] = a.MAC
 				several[a.Addr] = several[a.Addr] || (known && mac != a.MAC)
 			}

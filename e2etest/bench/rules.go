@@ -24,8 +24,8 @@ const (
 	sleepers            = 100
 )
 
-// relayed is a Service whose two Pods are on node1.
-type relayed struct {
+// drained is a Service whose two Pods are on node1.
+type drained struct {
 	*cluster
 	address netip.Addr
 }
@@ -40,16 +40,16 @@ func kernelRules(ctx context.Context, c *cluster) ([]Result, error) {
 		c.kubectl(ctx, "annotate service web-0000 heraldlb.io/reset-connections=true")); err != nil {
 		return nil, err
 	}
-	r := &relayed{c, address}
+	r := &drained{c, address}
 	return c.measureAll(ctx, []measurement{
 		{c.wantsAny("l2_move_broken_connections"), r.broken},
-		{c.wantsAny("relay_throughput_ratio", "rules_cost_percent"), r.throughput},
-		{c.wantsAny("l2_wake_ms_p50"), r.wake},
+		{c.wantsAny("drain_throughput_ratio", "rules_cost_percent"), r.throughput},
+		{c.wantsAny("l2_reset_ms_p50"), r.reset},
 	})
 }
 
 // holdAt moves the address to a node, and opens connections.
-func (r *relayed) holdAt(ctx context.Context, node string, n int, every time.Duration) (*probe.Connections, error) {
+func (r *drained) holdAt(ctx context.Context, node string, n int, every time.Duration) (*probe.Connections, error) {
 	if err := await(ctx, func(ctx context.Context) error { return r.move(ctx, node) }); err != nil {
 		return nil, err
 	}
@@ -57,13 +57,13 @@ func (r *relayed) holdAt(ctx context.Context, node string, n int, every time.Dur
 		func(fn func() error) error { return r.Do("client1", fn) })
 }
 
-func (r *relayed) move(ctx context.Context, to string) error {
+func (r *drained) move(ctx context.Context, to string) error {
 	_, err := r.Exec(ctx, "cp", "heraldctl", "l2", "move", "default/web-0000", "--to", to)
 	return err
 }
 
 // broken opens connections on two nodes, and moves the address forth and back among all three.
-func (r *relayed) broken(ctx context.Context) ([]Result, error) {
+func (r *drained) broken(ctx context.Context) ([]Result, error) {
 	var all []*probe.Connections
 	for i, node := range []string{"node2", "node2", "node3", "node3"} {
 		h, err := r.holdAt(ctx, node, movedConnections/4, time.Duration(i%2)*heldEvery)
@@ -85,9 +85,9 @@ func (r *relayed) broken(ctx context.Context) ([]Result, error) {
 	return []Result{{"l2_move_broken_connections", float64(broken), "connections"}}, nil
 }
 
-// throughput compares uploads, because only the packets of the client are relayed. To find the cost of the rules, it
+// throughput compares uploads, because only the packets of the client are forwarded. To find the cost of the rules, it
 // switches the table of the owner off. The speaker switches it on again when it renews the rules.
-func (r *relayed) throughput(ctx context.Context) ([]Result, error) {
+func (r *drained) throughput(ctx context.Context) ([]Result, error) {
 	old, err := r.holdAt(ctx, "node2", 1, 0)
 	if err != nil {
 		return nil, err
@@ -115,13 +115,13 @@ func (r *relayed) throughput(ctx context.Context) ([]Result, error) {
 	}
 	r.say("cost of the rules: quartiles %.1f and %.1f %%", probe.Percentile(costs, 25), probe.Percentile(costs, 75))
 	return []Result{
-		{"relay_throughput_ratio", probe.Percentile(ratios, 50), "ratio"},
+		{"drain_throughput_ratio", probe.Percentile(ratios, 50), "ratio"},
 		{"rules_cost_percent", probe.Percentile(costs, 50), "%"},
 	}, err
 }
 
-// wake measures when the last of some clients that only read is reset.
-func (r *relayed) wake(ctx context.Context) ([]Result, error) {
+// reset measures when the last of some clients that only read is reset.
+func (r *drained) reset(ctx context.Context) ([]Result, error) {
 	var all []float64
 	for range max(1, r.Cuts/4) {
 		h, err := r.holdAt(ctx, "node3", sleepers, 0)
@@ -136,6 +136,6 @@ func (r *relayed) wake(ctx context.Context) ([]Result, error) {
 			return nil, err
 		}
 	}
-	r.say("all clients are awake after %.0f ms", all)
-	return []Result{{"l2_wake_ms_p50", probe.Percentile(all, 50), "ms"}}, nil
+	r.say("all clients are reset after %.0f ms", all)
+	return []Result{{"l2_reset_ms_p50", probe.Percentile(all, 50), "ms"}}, nil
 }

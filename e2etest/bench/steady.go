@@ -186,12 +186,12 @@ func (f *failing) load(ctx context.Context) ([]Result, error) {
 	before := f.answers.Moves()
 	stalling, cancel := context.WithTimeout(ctx, f.Load)
 	defer cancel()
-	stood := stall.Watch(stalling, f.say)
+	longestStall := stall.Watch(stalling, f.say)
 	if err := busyFor(ctx, f.Options); err != nil {
 		return nil, err
 	}
 	f.overlaps = append(f.overlaps, overlaps())
-	longest, err := stood()
+	longest, err := longestStall()
 	if err != nil {
 		f.say("whether the host was paused is not known: %v", err)
 	}

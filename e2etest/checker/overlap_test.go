@@ -81,7 +81,7 @@ func TestFind(t *testing.T) {
 			[]string{"B then A, 3000-3020"}},
 		{"a previous owner's left-over announcement, never corrected", "A 0-2000, B! 2050, B 2100-9000, A! 3000",
 			[]string{"B then A, 3000-9000"}},
-		{"a stranger answers for a while", "A 0-9000, C 3000-4000", []string{"A then C, 3000-4000"}},
+		{"an unknown host answers for a while", "A 0-9000, C 3000-4000", []string{"A then C, 3000-4000"}},
 		{"three at once", "A 0-5000, B 1000-5050, C 2000-5100",
 			[]string{"A then B, 1000-5000", "A then C, 2000-5000", "B then C, 2000-5000"}},
 	} {

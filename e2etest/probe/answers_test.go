@@ -15,7 +15,7 @@ import (
 )
 
 // What is received decides whether an address still waits, whether to ask again, and what counts as a move.
-func TestAnswersHear(t *testing.T) {
+func TestAnswersReceive(t *testing.T) {
 	t.Parallel()
 	x := netip.MustParseAddr("10.0.0.1")
 	old := wire.MAC{1}
@@ -37,7 +37,7 @@ func TestAnswersHear(t *testing.T) {
 	}{
 		{"an announcement is asked about", false, old, true, true, true, 0},
 		{"an answer ends the waiting", false, old, false, false, false, 0},
-		{"its announcement is no news", false, old, true, false, false, 0},
+		{"its announcement changes nothing", false, old, true, false, false, 0},
 		{"the old one does not count any more", true, old, false, false, true, 0},
 		{"nor does its announcement", false, old, true, false, true, 0},
 		{"the new one announces", false, other, true, true, true, 0},

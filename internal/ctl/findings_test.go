@@ -23,10 +23,10 @@ func TestInterference(t *testing.T) {
 		"another load balancer writes the address 203.0.113.77": func(c *ctl.Cluster) {
 			c.Services[0].Status.LoadBalancer.Ingress[0].IP = "203.0.113.77"
 		},
-		"another program removes the annotation": func(c *ctl.Cluster) {
+		"another controller removes the annotation": func(c *ctl.Cluster) {
 			c.Services[0].Annotations = nil
 		},
-		"another program empties its status": func(c *ctl.Cluster) {
+		"another controller empties its status": func(c *ctl.Cluster) {
 			s := c.Services[0]
 			s.Annotations[api.AnnotationAssignedAt] = s.Status.LoadBalancer.Ingress[0].IP + "=2020-01-01T00:00:00Z"
 			s.Status.LoadBalancer.Ingress = nil
@@ -90,7 +90,7 @@ func TestTextOfTenant(t *testing.T) {
 func TestExplainNoAddress(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*corev1.Service){
-		"another program empties its status": func(s *corev1.Service) {
+		"another controller empties its status": func(s *corev1.Service) {
 			s.Annotations[api.AnnotationAssignedAt] = s.Status.LoadBalancer.Ingress[0].IP + "=2020-01-01T00:00:00Z"
 		},
 		"spec.externalIPs is no request": func(s *corev1.Service) {

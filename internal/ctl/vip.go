@@ -71,7 +71,7 @@ func (s *Status) addControlPlaneNode(c *ControlPlane, node string, report *v1bet
 	switch {
 	case report.Problem != "":
 		s.problem(onNode(kindControlPlane, node), "", "%s", report.Problem)
-	case report.APIServer == controlplane.Ready.String(), report.APIServer == controlplane.Answering.String():
+	case report.APIServer == controlplane.Ready.String(), report.APIServer == controlplane.Responding.String():
 		c.APIServers.Good++
 	default:
 		s.warning(onNode(kindControlPlane, node), "", "the API server is %s", report.APIServer)
@@ -92,7 +92,7 @@ func VIPProblems(s *controlplane.Status) (out []Finding) {
 			out = append(out, Finding{About: n.Name, Kind: kindControlPlane, Name: n.Name, Text: problem})
 		}
 	}
-	servesAPI := func(n controlplane.Node) bool { return n.Serving && n.Best >= controlplane.Answering }
+	servesAPI := func(n controlplane.Node) bool { return n.Serving && n.Best >= controlplane.Responding }
 	if len(out) == 0 && !slices.ContainsFunc(s.Nodes, servesAPI) {
 		text := "no API server answers at the address. That is normal before the cluster is made; " +
 			"otherwise look at the API servers, and at --api-port"

@@ -207,8 +207,8 @@ func (c *Cluster) RunCaches(ctx context.Context) error {
 	return g.Wait()
 }
 
-// reading returns one snapshot, or *NotSyncedError: of all kinds, or without reports.
-func (c *Cluster) reading(reports bool) (snapshot.Objects, error) {
+// takeSnapshot returns one snapshot, or *NotSyncedError: of all kinds, or without reports.
+func (c *Cluster) takeSnapshot(reports bool) (snapshot.Objects, error) {
 	if err := c.synced(reports); err != nil {
 		return snapshot.Objects{}, err
 	}

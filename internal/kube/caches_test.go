@@ -144,7 +144,7 @@ func testPool(name string) *v1beta1.IPAddressPool {
 
 func poolNames(t *testing.T, f *fixture) []string {
 	t.Helper()
-	o, err := f.reading(false)
+	o, err := f.takeSnapshot(false)
 	if err != nil {
 		t.Fatalf("read: %v", err)
 	}
@@ -157,7 +157,7 @@ func poolNames(t *testing.T, f *fixture) []string {
 
 func wantMissing(t *testing.T, f *fixture, kinds ...string) {
 	t.Helper()
-	o, err := f.reading(false)
+	o, err := f.takeSnapshot(false)
 	var ns *NotSyncedError
 	if !errors.As(err, &ns) {
 		t.Fatalf("read: error %v, want NotSyncedError", err)
@@ -166,7 +166,7 @@ func wantMissing(t *testing.T, f *fixture, kinds ...string) {
 		t.Errorf("missing kinds (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(snapshot.Objects{}, o); diff != "" {
-		t.Errorf("a partial reading was returned (-want +got):\n%s", diff)
+		t.Errorf("a partial snapshot was returned (-want +got):\n%s", diff)
 	}
 }
 
@@ -290,12 +290,12 @@ func TestCachesForReports(t *testing.T) {
 		f := start(t, ControllerKinds(), func(s *server) { s.away[l2Status].Store(true) })
 		drainEvents()
 		if got := f.notifications.Load(); got == 0 {
-			t.Error("nobody is told that there is a reading")
+			t.Error("nobody is told that there is a snapshot")
 		}
-		if _, err := f.reading(false); err != nil {
+		if _, err := f.takeSnapshot(false); err != nil {
 			t.Errorf("read without reports: %v", err)
 		}
-		if _, err := f.reading(true); !errors.As(err, new(*NotSyncedError)) {
+		if _, err := f.takeSnapshot(true); !errors.As(err, new(*NotSyncedError)) {
 			t.Errorf("read with reports: error %v, want NotSyncedError", err)
 		}
 		f.server.away[l2Status].Store(false)
@@ -316,7 +316,7 @@ func TestCachesForReports(t *testing.T) {
 		if p != 0 || r != 2 {
 			t.Errorf("%d plans and %d reports, want 0 and 2", p, r)
 		}
-		if o, err := f.reading(true); err != nil || len(o.L2Statuses) != 1 || len(o.EndpointSlices) != 1 {
+		if o, err := f.takeSnapshot(true); err != nil || len(o.L2Statuses) != 1 || len(o.EndpointSlices) != 1 {
 			t.Errorf("read with reports: %+v, %v", o, err)
 		}
 	})
@@ -374,12 +374,12 @@ func TestCachesLostWatchKeepsTheReading(t *testing.T) {
 			t.Errorf("pools (-want +got):\n%s", diff)
 		}
 		if !f.Behind() {
-			t.Error("the reading counts as current without an API server")
+			t.Error("the snapshot counts as current without an API server")
 		}
 		f.server.down.Store(false)
 		time.Sleep(2 * time.Minute) // the longest pause of an informer, and more
 		if f.Behind() {
-			t.Error("the reading counts as old, although the API server is back")
+			t.Error("the snapshot counts as old, although the API server is back")
 		}
 	})
 }
@@ -393,11 +393,11 @@ func TestSameVersion(t *testing.T) {
 		runtime.Object // nil, so DeepCopyObject panics
 	}{}
 	if !sameButVersion(noCopy, noCopy) {
-		t.Error("two readings of the same version differ")
+		t.Error("two snapshots of the same version differ")
 	}
 }
 
-func TestCachesWakeOnlyForWhatMatters(t *testing.T) {
+func TestCachesNotifyOnlyForWhatMatters(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
@@ -418,21 +418,21 @@ func TestCachesWakeOnlyForWhatMatters(t *testing.T) {
 		f.server.sources["Node"].Modify(heartbeat)
 		drainEvents()
 		if n := f.notifications.Load() - before; n != 0 {
-			t.Errorf("a heartbeat that tells of a full disk woke the loop %d times", n)
+			t.Errorf("a heartbeat that tells of a full disk notified the loop %d times", n)
 		}
 		labelled := node.DeepCopy()
 		labelled.Labels = map[string]string{"zone": "a"}
 		f.server.sources["Node"].Modify(labelled)
 		drainEvents()
 		if n := f.notifications.Load() - before; n != 1 {
-			t.Errorf("a new label woke the loop %d times, want 1", n)
+			t.Errorf("a new label notified the loop %d times, want 1", n)
 		}
 	})
 }
 
-// TestEndpointsWakeOnlyForPlans: a large cluster has hundreds of changes of endpoints in a second, and nearly none
+// TestEndpointsNotifyOnlyForPlans: a large cluster has hundreds of changes of endpoints in a second, and nearly none
 // alters a plan.
-func TestEndpointsWakeOnlyForPlans(t *testing.T) {
+func TestEndpointsNotifyOnlyForPlans(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, SpeakerKinds("n1", labels.Nothing()), func(s *server) {

@@ -84,7 +84,7 @@ func (c *Cluster) read(ctx context.Context, reports bool) (snapshot.Objects, err
 			return snapshot.Objects{}, err
 		}
 	}
-	return c.reading(reports)
+	return c.takeSnapshot(reports)
 }
 
 // Definitions tells why objects are missing.

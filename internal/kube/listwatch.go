@@ -48,7 +48,7 @@ func listWatch(lw *cache.ListWatch, silenced func() time.Time, answered func(err
 			broke := now.Before(timeout)
 			away := func() bool { return broke && time.Since(silenced()) > hiccup }
 			if away() && o.SendInitialEvents == nil {
-				return nil, errAway()
+				return nil, errUnavailable()
 			}
 			if o.TimeoutSeconds != nil {
 				timeout = now.Add(time.Duration(*o.TimeoutSeconds) * time.Second)
@@ -57,7 +57,7 @@ func listWatch(lw *cache.ListWatch, silenced func() time.Time, answered func(err
 				w, err := lw.WatchFuncWithContext(ctx, o)
 				if err == nil && away() { // client-go has tried for long
 					w.Stop()
-					return nil, errAway()
+					return nil, errUnavailable()
 				}
 				return w, err
 			}
@@ -68,7 +68,7 @@ func listWatch(lw *cache.ListWatch, silenced func() time.Time, answered func(err
 	}
 }
 
-func errAway() error { return apierrors.NewResourceExpired("the API server was away") }
+func errUnavailable() error { return apierrors.NewResourceExpired("the API server was unavailable") }
 
 // current makes a list ask for what is there now. An informer asks for the version that it has seen last, or a later
 // one, and waits for it, although the API server may have gone back behind it.

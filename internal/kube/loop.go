@@ -18,9 +18,9 @@ const (
 	defaultInterval = 40 * time.Millisecond
 	// maxRest is the longest rest of LoopOptions.Rest.
 	maxRest = 500 * time.Millisecond
-	// repair is the longest time without a call; each wait is 0 to 10 % shorter,
+	// resyncPeriod is the longest time without a call; each wait is 0 to 10 % shorter,
 	// so that replicas and nodes spread out.
-	repair = 10 * time.Minute
+	resyncPeriod = 10 * time.Minute
 	// syncFirst and syncMax bound the delay after an error.
 	syncFirst = 200 * time.Millisecond
 	syncMax   = 30 * time.Second
@@ -114,7 +114,7 @@ func (l *Loop) call(ctx context.Context) time.Duration {
 		if again > 0 {
 			return again
 		}
-		return repair - rand.N(repair/10)
+		return resyncPeriod - rand.N(resyncPeriod/10)
 	}
 	delay := min(syncFirst<<min(l.failures, 20), syncMax)
 	l.failures++

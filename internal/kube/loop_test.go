@@ -51,7 +51,7 @@ func run(t *testing.T, r *recorder, o kube.LoopOptions, d time.Duration, script 
 
 const ms = time.Millisecond
 
-func TestLoopSettles(t *testing.T) {
+func TestLoopDebounces(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		got := run(
@@ -135,7 +135,7 @@ func TestLoopEventDuringCallLeadsToOneMore(t *testing.T) {
 	})
 }
 
-func TestLoopRepairs(t *testing.T) {
+func TestLoopResyncs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		got := run(t, &recorder{}, kube.LoopOptions{}, 35*time.Minute, func(*kube.Loop) {})

@@ -128,7 +128,7 @@ func deleteAndCheck(t *testing.T, fresh bool, steps []tombstoneStep) {
 		}
 		time.Sleep(s.wait + time.Millisecond)
 		synctest.Wait()
-		o, err := f.reading(false)
+		o, err := f.takeSnapshot(false)
 		if err != nil {
 			t.Fatal(err)
 		}

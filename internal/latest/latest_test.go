@@ -35,7 +35,7 @@ func TestSignal(t *testing.T) {
 	<-s
 	select {
 	case <-s:
-		t.Error("two pokes are told twice")
+		t.Error("two notifications are delivered twice")
 	default:
 	}
 }

@@ -67,9 +67,9 @@ func TestControlPlane(t *testing.T) {
 		Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.9")},
 		Nodes: []controlplane.Node{
 			{Serving: true, Best: controlplane.Ready},
-			{Best: controlplane.Answering},
+			{Best: controlplane.Responding},
 			{Best: controlplane.Ready, Unreachable: true},
-			{Best: controlplane.Silent},
+			{Best: controlplane.NotResponding},
 		},
 	}
 	const want = "api_server_health=3 backups=1 problem_bool=0 serving_bool=1"

@@ -129,7 +129,7 @@ func TestRound(t *testing.T) {
 	behind = true // without an API server there is no event, and so no reconcile
 	_, body = get(t, m, &telemetry.PlanPage{}, "/metrics")
 	if !strings.Contains(body, "metallb_k8s_client_config_stale_bool 1\n") {
-		t.Error("the configuration is not stale, although the program cannot read the cluster")
+		t.Error("the configuration is not stale, although the component cannot read the cluster")
 	}
 }
 

@@ -36,11 +36,11 @@ func TestPrefixes(t *testing.T) {
 	t.Parallel()
 	const one, two, forged = "2001:db8:1::/64", "2001:db8:2::/64", "2001:db8:bad::/64"
 	synctest.Test(t, func(t *testing.T) {
-		var link atomic.Pointer[netlink.Interface]
+		var iface atomic.Pointer[netlink.Interface]
 		var router atomic.Pointer[[]netip.Prefix]
 		var asked atomic.Int32
 		p := &dynamicpools.Prefixes{
-			Interfaces: func() []netlink.Interface { return []netlink.Interface{*link.Load()} },
+			Interfaces: func() []netlink.Interface { return []netlink.Interface{*iface.Load()} },
 			Trigger:    latest.NewSignal(),
 			Changed:    func() {},
 			Solicit: func(ctx context.Context, _ string, advertised func([]netip.Prefix)) error {
@@ -53,7 +53,7 @@ func TestPrefixes(t *testing.T) {
 			},
 		}
 		has := func(deprecated int, all ...string) {
-			link.Store(
+			iface.Store(
 				&netlink.Interface{
 					Name:       "eth0",
 					Up:         true,
@@ -112,7 +112,7 @@ func TestPrefixes(t *testing.T) {
 
 		// After an interface was down, or no pool has followed a prefix, it waits for all routers: a part of the
 		// prefixes would look like a change.
-		link.Store(&netlink.Interface{Name: "eth0"})
+		iface.Store(&netlink.Interface{Name: "eth0"})
 		p.Trigger.Notify()
 		after(time.Hour)
 		has(0, two)
@@ -138,8 +138,8 @@ func TestInterfaceWithoutRouter(t *testing.T) {
 					{Name: "eth1", Up: true, Addrs: prefixes("2001:db8:bad::/64")},
 				}
 			},
-			Solicit: func(ctx context.Context, link string, advertised func([]netip.Prefix)) error {
-				if link == "eth0" {
+			Solicit: func(ctx context.Context, iface string, advertised func([]netip.Prefix)) error {
+				if iface == "eth0" {
 					advertised(routed)
 				}
 				<-ctx.Done()

@@ -206,8 +206,8 @@ func (e *Engine) updateInterfaces() {
 
 // setUnhealthy gives the machine the health of kube-proxy.
 func (e *Engine) setUnhealthy(unhealthy bool) {
-	e.cfg.Logger.Info("kube-proxy has changed; a node on which it does not work gets new addresses last",
-		"works", !unhealthy)
+	e.cfg.Logger.Info("the health of kube-proxy has changed; an unhealthy node gets new VIPs last",
+		"healthy", !unhealthy)
 	e.machine.SetUnhealthy(unhealthy)
 }
 

@@ -59,11 +59,11 @@ func TestAnswers(t *testing.T) {
 		}
 	}
 	tests := []struct {
-		name  string
-		state l2.State
-		links []netlink.Interface
-		want  string // interfaces and reason; empty: no report
-		text  []string
+		name       string
+		state      l2.State
+		interfaces []netlink.Interface
+		want       string // interfaces and reason; empty: no report
+		text       []string
 	}{
 		{"announced", l2.State{Addresses: announced}, nil, "eth0", nil},
 		{"not started yet", l2.State{}, nil, "", nil},
@@ -92,7 +92,7 @@ func TestAnswers(t *testing.T) {
 			n := &report.Node{
 				Status:     election.Status{Synced: true},
 				L2:         tt.state,
-				Interfaces: tt.links,
+				Interfaces: tt.interfaces,
 				NodesByMAC: map[l2.MAC]model.NodeName{peer: "b"},
 			}
 			writes, series := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf("a"), n, time.Now())

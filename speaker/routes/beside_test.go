@@ -76,7 +76,7 @@ func TestRoutersBeside(t *testing.T) { //nolint:paralleltest // its interfaces h
 		t.Errorf("beside FRR: connections of the router%s, before%s", after, before)
 	}
 	router.Await(t, "the session says why it is down", func() bool {
-		return strings.Contains(s.state("frr").LastError, "another program here")
+		return strings.Contains(s.state("frr").LastError, "another daemon here")
 	})
 
 	other.Stop()

@@ -62,7 +62,7 @@ func runSide(t *testing.T, o *objects) *side {
 			}
 			return nil, apierrors.NewNotFound(schema.GroupResource{Resource: "secrets"}, name)
 		},
-		Links: func() []netlink.Interface { return nil }, Changed: func() {},
+		Interfaces: func() []netlink.Interface { return nil }, Changed: func() {},
 		Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
@@ -86,7 +86,7 @@ func runSide(t *testing.T, o *objects) *side {
 	return s
 }
 
-// plan does what a round of the speaker does, and waits until the router has
+// plan does what a reconcile of the speaker does, and waits until the router has
 // taken it: each event is to count.
 func (s *side) plan() {
 	snap, _ := snapshot.Build(s.objects.read(), snapshot.Options{Namespace: churnNamespace})

@@ -44,7 +44,7 @@ func (r *Routes) loop(ctx context.Context) {
 			dirty = true
 		case <-gateTimer.C:
 			dirty = true
-		case <-r.cfg.LinksChanged:
+		case <-r.cfg.InterfacesChanged:
 			r.updateAddresses()
 		case <-r.sessions.Changed():
 			r.syncBFD()
@@ -82,7 +82,7 @@ func (r *Routes) updateControlPlane(c bgp.ControlPlane) bool {
 // updateAddresses updates the next hops and the BFD sessions if the node's addresses have changed. Most changes of
 // interfaces, such as those for each new Pod, leave them as they are.
 func (r *Routes) updateAddresses() {
-	addresses := addressesOf(r.cfg.Links())
+	addresses := addressesOf(r.cfg.Interfaces())
 	if slices.Equal(addresses, r.addresses) {
 		return
 	}

@@ -60,7 +60,7 @@ func TestRoutersPasswords(t *testing.T) { //nolint:paralleltest // its routers h
 	expect("no Secret", "easy", says(`the Secret "shared" with the password does not exist`))
 	time.Sleep(700 * time.Millisecond) // more than the first wait between attempts
 	if n := easy.accepted.Load(); n != 0 {
-		t.Fatalf("%d connections without the password that is wanted", n)
+		t.Fatalf("%d connections without the desired password", n)
 	}
 
 	o.setSecret("shared", "first")

@@ -78,10 +78,10 @@ type Config struct {
 	NoBFD bool
 	// ReadSecret reads a Secret of Herald's own namespace.
 	ReadSecret func(ctx context.Context, name string) (*corev1.Secret, error)
-	// Links returns the network interfaces of this node.
-	Links func() []netlink.Interface
-	// LinksChanged is signalled when the result of Links has changed.
-	LinksChanged <-chan struct{}
+	// Interfaces returns the network interfaces of this node.
+	Interfaces func() []netlink.Interface
+	// InterfacesChanged is signalled when the result of Interfaces has changed.
+	InterfacesChanged <-chan struct{}
 	// Gateways returns the default gateways of this node.
 	Gateways func() ([]bgp.Gateway, error)
 	// GatewaysFile is the path of the file that keeps the gateways in use across a restart of the speaker.
@@ -146,7 +146,7 @@ func assemble(cfg Config, sessions bgpSessions, bfdDriver bfdSessions, ports hea
 		cfg:           cfg,
 		sessions:      sessions,
 		ports:         ports,
-		detector:      newDetector(bfdDriver, cfg.Links, sessions.BFDDown, cfg.Changed, bfdLog),
+		detector:      newDetector(bfdDriver, cfg.Interfaces, sessions.BFDDown, cfg.Changed, bfdLog),
 		passwords:     &passwords{read: cfg.ReadSecret, names: latest.New[[]string](), found: latest.New[secrets]()},
 		plans:         latest.New[plan](),
 		controlPlanes: latest.New[bgp.ControlPlane](),

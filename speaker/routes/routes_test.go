@@ -122,7 +122,8 @@ func testConfig() Config {
 		ReadSecret: func(context.Context, string) (*corev1.Secret, error) {
 			return nil, errors.New("no Secret is read here")
 		},
-		Links: func() []netlink.Interface { return nil }, Changed: func() {}, Logger: slog.New(slog.DiscardHandler),
+		Interfaces: func() []netlink.Interface { return nil }, Changed: func() {},
+		Logger: slog.New(slog.DiscardHandler),
 	}
 }
 
@@ -175,23 +176,23 @@ func TestReaddress(t *testing.T) {
 		read := make(chan []netlink.Interface)
 		held := &fakeSessions{}
 		cfg := testConfig()
-		cfg.LinksChanged = changed
-		cfg.Links = func() []netlink.Interface { return <-read }
+		cfg.InterfacesChanged = changed
+		cfg.Interfaces = func() []netlink.Interface { return <-read }
 		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
 		go func() { _ = r.Run(t.Context()) }()
 		for _, step := range []struct {
-			links []netlink.Interface
-			want  int32
+			interfaces []netlink.Interface
+			want       int32
 		}{
 			{[]netlink.Interface{nic("eth0", "2001:db8::1/64")}, 1},
 			{[]netlink.Interface{nic("eth0", "2001:db8::1/64"), nic("veth1", "fe80::1/64")}, 0},
 			{[]netlink.Interface{nic("eth0", "2001:db8::2/64"), nic("veth1", "fe80::1/64")}, 1},
 		} {
 			changed <- struct{}{}
-			read <- step.links
+			read <- step.interfaces
 			synctest.Wait()
 			if got := held.addressChanges.Swap(0); got != step.want {
-				t.Errorf("with %v, the sessions were told %d times, want %d", step.links, got, step.want)
+				t.Errorf("with %v, the sessions were told %d times, want %d", step.interfaces, got, step.want)
 			}
 		}
 	})
@@ -288,7 +289,7 @@ func TestRouterWithoutPeers(t *testing.T) {
 	})
 }
 
-// TestNoBFD: another program on the node uses BFD.
+// TestNoBFD: another daemon on the node uses BFD.
 func TestNoBFD(t *testing.T) {
 	t.Parallel()
 	for _, off := range []bool{false, true} {
@@ -409,8 +410,8 @@ func TestBFDFollowsAddresses(t *testing.T) {
 		cfg := testConfig()
 		changed := make(chan struct{})
 		var address atomic.Value
-		cfg.LinksChanged = changed
-		cfg.Links = func() []netlink.Interface {
+		cfg.InterfacesChanged = changed
+		cfg.Interfaces = func() []netlink.Interface {
 			return []netlink.Interface{{Addrs: []netip.Prefix{address.Load().(netip.Prefix)}}}
 		}
 		address.Store(netip.MustParsePrefix("203.0.113.1/24"))

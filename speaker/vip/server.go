@@ -144,7 +144,7 @@ func (s *server) startEngine(ctx context.Context, g *errgroup.Group, key []byte)
 	timers.MaxProbeBackoff = conflictProbeInterval
 	s.responder = arpndp.New(timers, s.logger("l2"))
 	s.engine = failover.New(failover.Config{
-		Drivers: failover.Drivers{Responder: s.responder, Gossip: peers, Interfaces: s.network, Proxy: noProxy{}},
+		Drivers: failover.Drivers{Responder: s.responder, Gossip: peers, Interfaces: s.watcher, Proxy: noProxy{}},
 		Election: election.Config{
 			Self:         controlplane.Name(ownIP),
 			Addr:         ownIP,

@@ -44,7 +44,7 @@ type daemon struct {
 	cfg      controlplane.Config
 	hostname string
 	log      *slog.Logger
-	network  *netlink.Watcher
+	watcher  *netlink.Watcher
 	// speakerSessions has the last report of the speaker on this node.
 	speakerSessions latest.Value[[]controlplane.SpeakerSession]
 	// status is what the local API serves. It is nil during startup.
@@ -68,17 +68,17 @@ func Run(ctx context.Context, cfg controlplane.Config, log *slog.Logger) error {
 		cfg:             cfg,
 		hostname:        hostname,
 		log:             log,
-		network:         netlink.NewWatcher(log.With(telemetry.KeyComponent, "links")),
+		watcher:         netlink.NewWatcher(log.With(telemetry.KeyComponent, "netlink")),
 		speakerSessions: latest.New[[]controlplane.SpeakerSession](),
 	}
 	var g errgroup.Group
-	g.Go(func() error { return d.network.Run(ctx) })
+	g.Go(func() error { return d.watcher.Run(ctx) })
 	g.Go(func() error {
 		d.retry(ctx, "status", func() error { return localapi.Serve(ctx, d.status.Load, d.speakerSessions.Put) })
 		return nil
 	})
 	select {
-	case <-d.network.Changed(): // the interfaces have been listed
+	case <-d.watcher.Changed(): // the interfaces have been listed
 	case <-ctx.Done():
 	}
 	d.retry(ctx, "vip", func() error {
@@ -117,7 +117,7 @@ func (d *daemon) publishError(err error) {
 
 // interfaces returns the interfaces that have an IP, and the configured one in any case.
 func (d *daemon) interfaces() (out []controlplane.Interface) {
-	for _, iface := range d.network.Snapshot() {
+	for _, iface := range d.watcher.Snapshot() {
 		if len(iface.Addrs) > 0 || iface.Name == d.cfg.Interface {
 			out = append(out, controlplane.Interface{
 				Name:    iface.Name,

@@ -145,7 +145,7 @@ labels:
 {{- end }}
 
 {{/*
-memoryLimit sets Go's own memory limit, so that the garbage collector works harder before the kernel ends the program. It is the
+memoryLimit sets Go's own memory limit, so that the garbage collector works harder before the kernel ends the process. It is the
 limit of the container, with MB in place of MiB: the 5 % between them are for what Go does not count.
 */}}
 {{- define "herald.memoryLimit" -}}
@@ -166,7 +166,7 @@ limit of the container, with MB in place of MiB: the 5 % between them are for wh
 
 {{/*
 isAccount is CEL: the request is of a ServiceAccount of this release. Arguments: the root, and the name. A name that the chart has made
-counts in any namespace, because kustomize may have changed that. Other programs may have accounts with the names that users choose.
+counts in any namespace, because kustomize may have changed that. Other applications may have accounts with the names that users choose.
 */}}
 {{- define "herald.isAccount" -}}
 {{- if contains "herald" (last .) -}}

@@ -21,7 +21,7 @@ tests:
             exp_annotations:
               summary: 'Clients do not reach the Service shop/web: NoSpeaker'
               description: 'To see why, and what to do: heraldctl explain service shop/web'
-  - name: two owners; a shared address, a hand-over, and BGP are no problem
+  - name: two owners; a shared address, a handover, and BGP are no problem
     interval: 1m
     input_series:
       - series: 'metallb_speaker_announced{service="shop/web",protocol="layer2",node="n1",ip="192.0.2.1"}'
@@ -78,7 +78,7 @@ tests:
             exp_annotations:
               summary: 'The node of speaker-2 has a problem with the VIP 192.0.2.9 of the control plane'
               description: 'To see which: heraldctl status'
-  - name: a speaker hears no other
+  - name: a speaker is isolated
     interval: 1m
     input_series:
       - series: 'herald_speaker_isolated_bool{namespace="lb",pod="speaker-1",container="speaker"}'

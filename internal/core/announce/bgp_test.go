@@ -59,17 +59,17 @@ func TestExplainBGP(t *testing.T) {
 // announced in another way than the others, but goes on if they have no endpoints.
 func TestChangedSharer(t *testing.T) {
 	t.Parallel()
-	service := func(name, terms string, labels map[string]string) model.Service {
+	service := func(name, digest string, labels map[string]string) model.Service {
 		return model.Service{
 			Key: model.ServiceKey{
 				Namespace: "shop",
 				Name:      name,
 			},
-			Assigned:     []netip.Addr{netip.MustParseAddr("192.0.2.1")},
-			SharingKey:   "k",
-			SharingTerms: model.SharingTerms{Digest: terms},
-			Labels:       labels,
-			Endpoints:    []model.NodeEndpoints{{Node: "n1", Count: 1}},
+			Assigned:          []netip.Addr{netip.MustParseAddr("192.0.2.1")},
+			SharingKey:        "k",
+			SharingProperties: model.SharingProperties{Digest: digest},
+			Labels:            labels,
+			Endpoints:         []model.NodeEndpoints{{Node: "n1", Count: 1}},
 		}
 	}
 	selects := func(name, value string) model.BGPAdvertisement {
@@ -95,7 +95,7 @@ func TestChangedSharer(t *testing.T) {
 				Pools: []model.Pool{parsePool("p", []string{"192.0.2.0-192.0.2.9"})},
 				Services: []model.Service{
 					service("web", "", map[string]string{"app": "web"}),
-					service("changed", "other terms", map[string]string{"app": tt.label}),
+					service("changed", "other digest", map[string]string{"app": tt.label}),
 				},
 				BGPAdvertisements: []model.BGPAdvertisement{selects("for-other", "other"), selects("for-web", "web")},
 			}

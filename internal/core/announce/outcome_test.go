@@ -243,7 +243,7 @@ func TestOutcome(t *testing.T) {
 				`their speakers cannot reach each other`,
 			false,
 		},
-		{"and each takes the other for a stranger", nil, split, []announce.Report{trouble, l2("b", 9)}, none,
+		{"and each takes the other for an unknown peer", nil, split, []announce.Report{trouble, l2("b", 9)}, none,
 			`Announcing: announcing from nodes "a" and "b" with protocol "layer2"`, false},
 		{
 			"a partition, and one of them cannot answer",
@@ -431,7 +431,7 @@ func TestOutcome(t *testing.T) {
 
 // An owner that was forgotten is better than one that is gone: its backup would wait for as long as another host
 // answers.
-func TestStrangerEndsLastOwner(t *testing.T) {
+func TestUnknownPeerEndsLastOwner(t *testing.T) {
 	t.Parallel()
 	r, key := outcomes(nil)
 	backup := announce.Report{
@@ -593,12 +593,12 @@ func TestOutcomeBGP(t *testing.T) {
 		}
 	}
 	r, key := outcomes(byBGP)
-	cutOff := r.Outcomes(&announce.Reports{
+	isolated := r.Outcomes(&announce.Reports{
 		Speakers: speakers("a!:"),
 		Sessions: map[model.NodeName]announce.Sessions{"a": up},
 	})
 	for said, want := range map[announce.Announcer]reason.Code{{}: reason.NoSpeaker, routedBy("a"): reason.Announcing} {
-		if got := cutOff.Outcome(key, said).Reason; got.Code != want {
+		if got := isolated.Outcome(key, said).Reason; got.Code != want {
 			t.Errorf("the only node with a session does not reach the API server, and the Service said %q: %s, want %s",
 				said, got, want)
 		}

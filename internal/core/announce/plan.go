@@ -71,7 +71,7 @@ func (r *Result) findSharers() {
 		}
 		for _, i := range sharers {
 			svc := &services[i]
-			r.services[i].changed = svc.SharingTerms.ChangedTo(r.snapshot.SharingTerms(svc))
+			r.services[i].changed = svc.SharingProperties.ChangedTo(r.snapshot.SharingProperties(svc))
 		}
 		r.users[ip] = r.unchangedFirst(sharers)
 	}

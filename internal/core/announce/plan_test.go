@@ -166,7 +166,7 @@ func parseService(t *testing.T, name string, words []string) model.Service {
 			svc.Everywhere = true
 		case k == "changed": // since it got its address
 			svc.SharingKey = "k"
-			svc.SharingTerms = model.SharingTerms{Digest: "other terms"}
+			svc.SharingProperties = model.SharingProperties{Digest: "other digest"}
 		case k == "move":
 			node, at, _ := strings.Cut(v, "@")
 			when, err := time.Parse(time.RFC3339, at)

@@ -23,11 +23,11 @@ func TestProxyGateHealth(t *testing.T) {
 		delay      = 25 * time.Millisecond
 	)
 	type step struct {
-		at     time.Duration
-		wanted string
-		health bgp.Health
-		due    string
-		again  time.Duration
+		at      time.Duration
+		desired string
+		health  bgp.Health
+		due     string
+		again   time.Duration
 	}
 	tests := []struct {
 		name  string
@@ -76,11 +76,11 @@ func TestProxyGateHealth(t *testing.T) {
 			s := bgp.ProxyGate{Delay: delay, Health: func(uint16) bgp.Health { return health }}
 			for _, st := range tt.steps {
 				health = st.health
-				due, again := s.Step(announcements(st.wanted), start.Add(st.at))
+				due, again := s.Step(announcements(st.desired), start.Add(st.at))
 				if got := say(due); got != st.due || again != st.again {
 					t.Errorf("after %v: due %q, again in %v, want %q and %v", st.at, got, again, st.due, st.again)
 				}
-				held := strings.Contains(st.wanted, "local") && !strings.Contains(st.due, "local")
+				held := strings.Contains(st.desired, "local") && !strings.Contains(st.due, "local")
 				if asked := len(s.Ports()) == 1 && s.Ports()[0] == 30000; asked != held {
 					t.Errorf("after %v: asked at %v, but held: %v", st.at, s.Ports(), held)
 				}

@@ -379,9 +379,9 @@ func TestProxyGateForgets(t *testing.T) {
 	one := announce.Announcement{Service: model.ServiceKey{Name: "a"}, Address: addr("198.51.100.1")}
 	two := announce.Announcement{Service: model.ServiceKey{Name: "b"}, Address: addr("198.51.100.2")}
 	s := bgp.ProxyGate{Delay: 50 * time.Millisecond}
-	step := func(after time.Duration, wanted []announce.Announcement, due int, again time.Duration) {
+	step := func(after time.Duration, desired []announce.Announcement, due int, again time.Duration) {
 		t.Helper()
-		got, next := s.Step(wanted, begin.Add(after))
+		got, next := s.Step(desired, begin.Add(after))
 		if len(got) != due || next != again {
 			t.Errorf("at %v: %d due, again in %v; want %d, %v", after, len(got), next, due, again)
 		}

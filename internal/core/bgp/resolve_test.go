@@ -16,15 +16,15 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-func networks(text string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(text)} }
+func subnets(text string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(text)} }
 
 // resolved plans with default routes such as "10.0.1.1%eth1 10.0.2.1%eth2". The sessions with the gateways in down have
 // failed.
 func resolved(r *bgp.Resolver, s *model.Snapshot, routes, down string) bgp.Desired {
 	var gateways []bgp.Gateway
 	for text := range strings.FieldsSeq(routes) {
-		address, link, _ := strings.Cut(text, "%")
-		gateways = append(gateways, bgp.Gateway{Address: addr(address), Interface: link})
+		address, iface, _ := strings.Cut(text, "%")
+		gateways = append(gateways, bgp.Gateway{Address: addr(address), Interface: iface})
 	}
 	var states []bgp.SessionState
 	for text := range strings.FieldsSeq(down) {
@@ -50,7 +50,7 @@ func TestGateways(t *testing.T) {
 		"one session for each uplink":         {{a + " " + b, "", a + " " + b}},
 		"two routers on one uplink":           {{a + " " + c, "", a + " " + c}},
 		"one router in two routes":            {{a + " " + a + " 10.0.1.1%eth2", "", a}},
-		"other networks and interfaces":       {{"172.18.0.1%eth1 10.0.3.1%cni0 fe80::1%eth1 " + b, "", b}},
+		"other subnets and interfaces":        {{"172.18.0.1%eth1 10.0.3.1%cni0 fe80::1%eth1 " + b, "", b}},
 		"the routes disappear":                {{a + " " + b, "", a + " " + b}, {"", "", a + " " + b}},
 		"a broken uplink stays in sight":      {{a + " " + b, "", a + " " + b}, {b, a, a + " " + b}},
 		"another route displaces no session":  {{a, "", a}, {c, "", a + " " + c}},
@@ -68,7 +68,7 @@ func TestGateways(t *testing.T) {
 			s := cluster()
 			r := bgp.Resolver{Node: self}
 			s.Peers[0].Address = netip.Addr{}
-			s.Peers[0].Gateways = model.Gateways{Within: networks("10.0.0.0/16"), Interfaces: []string{"eth1", "eth2"}}
+			s.Peers[0].Gateways = model.Gateways{Within: subnets("10.0.0.0/16"), Interfaces: []string{"eth1", "eth2"}}
 			s.BGPAdvertisements[0].Peers = []string{"tor"}
 			for i, step := range steps {
 				var want []string
@@ -91,7 +91,7 @@ func TestKnownGateways(t *testing.T) {
 	t.Parallel()
 	s := cluster()
 	s.Peers[0].Address = netip.Addr{}
-	s.Peers[0].Gateways = model.Gateways{Within: networks("fe80::/64"), Interfaces: []string{"eth1", "eth2"}}
+	s.Peers[0].Gateways = model.Gateways{Within: subnets("fe80::/64"), Interfaces: []string{"eth1", "eth2"}}
 	r := bgp.Resolver{
 		Node:  self,
 		Known: []string{"tor/fe80::1%eth1", "tor/fe80::1%cni0", "other/fe80::2%eth1", "tor/nonsense"},
@@ -134,7 +134,7 @@ func TestGatewayOfAnotherPeer(t *testing.T) {
 	all := s.Peers[0]
 	all.Name = "all"
 	all.Address = netip.Addr{}
-	all.Gateways = model.Gateways{Within: networks("0.0.0.0/0")}
+	all.Gateways = model.Gateways{Within: subnets("0.0.0.0/0")}
 	for i, peers := range [][]model.Peer{{all, one}, {all, one}, {all}, {all, one}} {
 		s.Peers = peers
 		sessions := resolved(&r, &s, one.Address.String()+"%eth0", "").Sessions
@@ -150,7 +150,7 @@ func TestGatewayOfAnotherPeer(t *testing.T) {
 func TestRivalsOfAGateway(t *testing.T) {
 	t.Parallel()
 	const router = "10.0.1.1"
-	anywhere := model.Gateways{Within: append(networks("0.0.0.0/0"), networks("fe80::/10")...)}
+	anywhere := model.Gateways{Within: append(subnets("0.0.0.0/0"), subnets("fe80::/10")...)}
 	own := netip.MustParseAddr("10.0.1.2")
 	other := netip.MustParseAddr("10.0.1.3")
 	for name, c := range map[string]struct {
@@ -203,8 +203,8 @@ func TestFromNode(t *testing.T) {
 	from := &s.Peers[0].FromNode
 	s.Peers[0].Address = netip.Addr{}
 	*from = model.FromNode{
-		Address:       model.NodeValue{Key: "router", Within: networks("10.0.0.0/16")},
-		SourceAddress: model.NodeValue{Key: "heraldlb.io/source", Within: networks("10.1.0.0/16")},
+		Address:       model.NodeValue{Key: "router", Within: subnets("10.0.0.0/16")},
+		SourceAddress: model.NodeValue{Key: "heraldlb.io/source", Within: subnets("10.1.0.0/16")},
 		MyASN:         model.NodeValue{Key: "as", Min: 65000, Max: 65099},
 		PeerASN:       model.NodeValue{Key: "router-as", Min: 64600, Max: 64699},
 	}
@@ -247,7 +247,7 @@ func TestFromNode(t *testing.T) {
 		{func() { delete(labels, "router") }, second +
 			"this node has no label router for spec.fromNode.peerAddress: " +
 			"set it (an annotation must begin with heraldlb.io/); the session goes on with 10.0.2.1"},
-		{func() { from.Address.Within = networks("10.0.1.0/24") },
+		{func() { from.Address.Within = subnets("10.0.1.0/24") },
 			"no connection: this node has no label router for spec.fromNode.peerAddress: " +
 				"set it (an annotation must begin with heraldlb.io/)"},
 	} {

@@ -153,7 +153,7 @@ func TestBackoff(t *testing.T) {
 			{bgp.Refused, 0, 4000 * ms},
 			{bgp.Refused, 0, 5000 * ms},
 		}},
-		{"another program has the session: twice a second, and earlier failures are forgotten", []step{
+		{"another daemon has the session: twice a second, and earlier failures are forgotten", []step{
 			{bgp.Refused, 0, 500 * ms},
 			{bgp.Refused, 0, 1000 * ms},
 			{bgp.InUse, 0, 500 * ms},
@@ -161,7 +161,7 @@ func TestBackoff(t *testing.T) {
 			{bgp.Refused, 0, 500 * ms},
 		}},
 		{
-			"another program has the session for more than an hour: longer and longer",
+			"another daemon has the session for more than an hour: longer and longer",
 			append(
 				slices.Repeat([]step{{bgp.InUse, 0, 500 * ms}}, 7200),
 				step{bgp.InUse, 0, 500 * ms},

@@ -145,7 +145,7 @@ func (c *cluster) probe(n *node) {
 	for _, other := range c.nodes {
 		addr := other.attachment.Addr()
 		takes := max(ProbeInterval, other.delay)
-		responds := !other.off && other.health != Silent
+		responds := !other.off && other.health != NotResponding
 		if slices.Contains(n.work.Probe, addr) && responds && c.now.Sub(n.probed[addr]) >= takes {
 			n.probed[addr] = c.now
 			n.machine.Probed(c.now, addr, other.health)

@@ -15,15 +15,15 @@ type Health uint8
 const (
 	// NotListening means that the connection is refused.
 	NotListening Health = iota
-	// Silent means that there is no response.
-	Silent
-	// Answering means any status but 200. Where anonymous requests get 401, all API servers are equal.
-	Answering
+	// NotResponding means that there is no response.
+	NotResponding
+	// Responding means any status but 200. Where anonymous requests get 401, all API servers are equal.
+	Responding
 	// Ready means the status 200.
 	Ready
 )
 
-func healthNames() []string { return []string{"NotListening", "Silent", "Answering", "Ready"} }
+func healthNames() []string { return []string{"NotListening", "NotResponding", "Responding", "Ready"} }
 
 // String returns the name of the constant.
 func (h Health) String() string { return healthNames()[min(h, Ready)] }
@@ -59,10 +59,10 @@ type healthHistory struct {
 	refused      bool // the last connection was refused
 }
 
-// newHealthHistory returns a history whose best is Ready and whose worst is Silent. A node that knows nothing yet thus
-// neither loses the VIP nor gets it.
+// newHealthHistory returns a history whose best is Ready and whose worst is NotResponding. A node that knows nothing
+// yet thus neither loses the VIP nor gets it.
 func newHealthHistory(now time.Time) healthHistory {
-	return healthHistory{lastSeen: [...]time.Time{Silent: now, Ready: now}, lastResponse: now}
+	return healthHistory{lastSeen: [...]time.Time{NotResponding: now, Ready: now}, lastResponse: now}
 }
 
 // add records the result of a health check.
@@ -73,7 +73,7 @@ func (h *healthHistory) add(now time.Time, result Health) {
 		return
 	}
 	if now.Sub(h.lastResponse) > slowResponse {
-		h.lastSeen[Silent] = now
+		h.lastSeen[NotResponding] = now
 	}
 	h.lastSeen[result] = now
 	h.lastResponse = now
@@ -85,16 +85,16 @@ func (h *healthHistory) rate(now time.Time) (best, worst Health) {
 	if h.refused {
 		return NotListening, NotListening
 	}
-	best = Silent
+	best = NotResponding
 	worst = Ready
-	for health := Silent; health <= Ready; health++ {
+	for health := NotResponding; health <= Ready; health++ {
 		if now.Sub(h.lastSeen[health]) < Window {
 			best = max(best, health)
 			worst = min(worst, health)
 		}
 	}
 	if now.Sub(h.lastResponse) > slowResponse {
-		worst = Silent
+		worst = NotResponding
 	}
 	return best, worst
 }

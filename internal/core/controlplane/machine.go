@@ -223,7 +223,7 @@ func (m *Machine) rules(othersServe bool) []Translation {
 		local = ToSelf
 	case !m.servedElsewhere:
 		return nil
-	case !othersServe && m.self.Best >= Answering:
+	case !othersServe && m.self.Best >= Responding:
 		local = ToSelfTemporarily
 	default:
 		local = ToOwner

@@ -23,10 +23,10 @@ func TestStays(t *testing.T) {
 	t.Parallel()
 	for name, happens := range map[string]func(c *cluster, owner *node, others []*node){
 		"etcd loses its quorum, and the owner notices first": func(c *cluster, owner *node, others []*node) {
-			owner.health = Answering
+			owner.health = Responding
 			c.run(2 * time.Second)
-			others[0].health = Answering
-			others[1].health = Answering
+			others[0].health = Responding
+			others[1].health = Responding
 			c.run(connreset.SeriesDuration)
 			others[0].health = Ready
 			others[1].health = Ready
@@ -34,7 +34,7 @@ func TestStays(t *testing.T) {
 			owner.health = Ready
 		},
 		"all are overloaded, and the owner most": func(c *cluster, owner *node, others []*node) {
-			owner.health = Silent
+			owner.health = NotResponding
 			c.run(time.Second)
 			others[0].delay = 2 * time.Second
 			others[1].delay = 3 * time.Second
@@ -109,8 +109,8 @@ func TestMoves(t *testing.T) {
 	}{
 		"the node loses its power":  {(*node).powerOff, 500 * time.Millisecond},
 		"its server is killed":      {func(n *node) { n.health = NotListening }, 700 * time.Millisecond},
-		"its server hangs":          {func(n *node) { n.health = Silent }, 4500 * time.Millisecond},
-		"its server is not ready":   {func(n *node) { n.health = Answering }, 4500 * time.Millisecond},
+		"its server hangs":          {func(n *node) { n.health = NotResponding }, 4500 * time.Millisecond},
+		"its server is not ready":   {func(n *node) { n.health = Responding }, 4500 * time.Millisecond},
 		"its own address is gone":   {func(n *node) { n.machine.SetInterfaces(nil) }, 200 * time.Millisecond},
 		"its rules cannot be set":   {breakRules, 200 * time.Millisecond},
 		"both end, the kernel runs": {func(n *node) { n.kill(); n.health = NotListening }, 2 * time.Second},
@@ -120,7 +120,7 @@ func TestMoves(t *testing.T) {
 			for best := range 2 {
 				c := converged(t, config())
 				before, others := c.owner()
-				others[1-best].health = Answering
+				others[1-best].health = Responding
 				c.run(10 * time.Second)
 				tc.happens(before)
 				c.run(tc.within)
@@ -168,7 +168,7 @@ func TestKubeadm(t *testing.T) {
 				t.Errorf("a node that knows nothing yet has the rules %v", first.work.Rules)
 			}
 			c.run(5 * time.Second)
-			first.health = Answering
+			first.health = Responding
 			c.run(time.Second)
 			c.start(second)
 			c.run(connreset.SeriesDuration)
@@ -187,7 +187,7 @@ func TestColdStart(t *testing.T) {
 	for first := range 3 {
 		c := newCluster(t, config(), NotListening, NotListening, NotListening)
 		c.run(20 * time.Second)
-		c.nodes[first].health = Answering
+		c.nodes[first].health = Responding
 		c.run(700 * time.Millisecond)
 		if owner, _ := c.owner(); owner != c.nodes[first] {
 			t.Errorf("%v serves, and not the only node with an API server", owner.attachment.Addr())
@@ -346,9 +346,10 @@ func TestCandidates(t *testing.T) {
 		m.Receive(now, &Hello{Node: n, Addresses: m.vips, Clock: clock, Echo: m.clock(now)}, true)
 	}
 	receive(2, Node{Worst: Ready, Interface: "ens3"})
-	receive(1, Node{Worst: Silent}) // it was overtaken on its way
+	receive(1, Node{Worst: NotResponding}) // it was overtaken on its way
 	want := []announce.Candidate{
-		{Node: "192.0.2.11", Score: int(Silent), Interfaces: []string{"eth0"}}, // its worst, as the other node sees it
+		// its worst, as the other node sees it
+		{Node: "192.0.2.11", Score: int(NotResponding), Interfaces: []string{"eth0"}},
 		{Node: "192.0.2.12", Score: int(Ready), Interfaces: []string{"ens3"}},
 	}
 	if diff := cmp.Diff(want, m.Step(now).Plan.Groups[0].Candidates); diff != "" {
@@ -462,11 +463,11 @@ func TestAnnounces(t *testing.T) {
 	expect(0, 0, 1, 2)
 	c.nodes[0].health = NotListening
 	expect(ProbeInterval+tick, 1, 2)
-	c.nodes[0].health = Answering
+	c.nodes[0].health = Responding
 	expect(time.Minute, 1, 2)
-	c.nodes[1].health = Silent
+	c.nodes[1].health = NotResponding
 	expect(5*time.Second, 2)
-	c.nodes[2].health = Answering // none is ready
+	c.nodes[2].health = Responding // none is ready
 	expect(5*time.Second, 0, 2)
 	c.nodes[0].health = Ready
 	c.nodes[1].health = Ready
@@ -479,8 +480,8 @@ func TestAnnounces(t *testing.T) {
 	}
 	expect(startupDelay+tick, 0, 1, 2)
 	// a better node without a session
-	c.nodes[0].health = Answering
-	c.nodes[1].health = Answering
+	c.nodes[0].health = Responding
+	c.nodes[1].health = Responding
 	c.nodes[2].session = bgp.Active
 	expect(2*Window, 0, 1, 2)
 }

@@ -106,7 +106,7 @@ func (m *Machine) applyProblems(now time.Time, reachable []*peer) {
 	maxHealth := Ready
 	if len(p.missingIPs) > 0 {
 		missing = fmt.Sprintf("interface %s no longer has its own addresses %v", m.attachment.Interface, p.missingIPs)
-		maxHealth = Silent
+		maxHealth = NotResponding
 	}
 	if p.rulesError != "" || isolated {
 		maxHealth = NotListening

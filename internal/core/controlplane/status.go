@@ -63,7 +63,7 @@ func (s *Status) Problem() string {
 // Backups counts the other nodes that are reachable and have an API server that responds.
 func (s *Status) Backups() (n int) {
 	for _, other := range s.Nodes[1:] {
-		if !other.Unreachable && other.Best >= Answering {
+		if !other.Unreachable && other.Best >= Responding {
 			n++
 		}
 	}

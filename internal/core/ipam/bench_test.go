@@ -85,8 +85,8 @@ func mixed(edit func(i int, svc *model.Service)) model.Snapshot {
 // BenchmarkPlan10k plans 10,000 Services from nothing.
 func BenchmarkPlan10k(b *testing.B) { plan(b, mixed(nil), tenThousand) }
 
-// BenchmarkSettled10k plans 10,000 Services that have all they want.
-func BenchmarkSettled10k(b *testing.B) {
+// BenchmarkConverged10k plans 10,000 Services that have all they want.
+func BenchmarkConverged10k(b *testing.B) {
 	snap := mixed(nil)
 	plan(b, after(snap, ipam.Plan(snap)), tenThousand)
 }

@@ -156,7 +156,7 @@ func after(snap model.Snapshot, r ipam.Result) model.Snapshot {
 		}
 		svc.Assigned = r.Services[j].Addresses
 		svc.AssignedPools = r.Services[j].Pools
-		svc.SharingTerms = r.Services[j].SharingTerms
+		svc.SharingProperties = r.Services[j].SharingProperties
 		if svc.Tentative == nil || len(svc.Tentative) > 0 {
 			svc.Tentative = svc.Assigned
 		}

@@ -14,8 +14,8 @@ import (
 
 // Who may share an address, in the dumb implementation. It knows no advertisements.
 
-// dumbTerms says the same as the terms of a Service that nobody advertises.
-func dumbTerms(s *model.Service) string {
+// dumbSharing says the same as the sharing properties of a Service that nobody advertises.
+func dumbSharing(s *model.Service) string {
 	if s.SharingKey == "" {
 		return ""
 	}
@@ -71,7 +71,7 @@ func (d *dumb) wasOther(s *dumbService, a netip.Addr) bool {
 		if o == s || !o.changed || !slices.Contains(o.Assigned, a) {
 			return false
 		}
-		recorded := strings.ReplaceAll(o.SharingTerms.Description, ",", " ") + " "
+		recorded := strings.ReplaceAll(o.SharingProperties.Description, ",", " ") + " "
 		return slices.ContainsFunc(s.Ports, func(p model.Port) bool {
 			had := strings.Contains(recorded, " "+p.Protocol+"/"+strconv.Itoa(int(p.Number))+" ")
 			return had && slices.Contains(o.Ports, p)

@@ -30,7 +30,7 @@ type dumbService struct {
 	has      map[model.Family]dumbAddress
 	cleared  []netip.Addr
 	code     reason.Code
-	changed  bool        // its sharing terms differ from the recorded ones
+	changed  bool        // its sharing properties differ from the recorded ones
 	expects  dumbAddress // of the other family, while it is chosen
 	others   bool        // another load balancer serves it
 }
@@ -56,7 +56,7 @@ func dumbPlan(snap model.Snapshot) *dumb {
 		return cmp.Or(a.Created.Compare(b.Created), a.Key.Compare(b.Key))
 	})
 	for _, s := range d.svcs {
-		s.changed = s.SharingTerms.Description != "" && s.SharingTerms.Description != dumbTerms(s.Service)
+		s.changed = s.SharingProperties.Description != "" && s.SharingProperties.Description != dumbSharing(s.Service)
 	}
 	d.turn = slices.Clone(d.svcs)
 	slices.SortStableFunc(d.turn, func(a, b *dumbService) int {

@@ -124,9 +124,9 @@ type Decision struct {
 	Pools []string
 	// PendingLease is set if the Service's IPv4 address has yet to be leased from a DHCP server.
 	PendingLease *PendingLease `json:",omitempty"`
-	// SharingTerms are the sharing key, ports and other properties with which the Service has its IPs.
+	// SharingProperties are the sharing key, ports and other properties with which the Service has its IPs.
 	// They are recorded in its status. The zero value means that it shares nothing.
-	SharingTerms model.SharingTerms
+	SharingProperties model.SharingProperties
 	// Reason is the condition heraldlb.io/Allocated, which is True if the reason is Good.
 	// It may be bad while Addresses is not empty: the Service then keeps what it has,
 	// and one of its requests cannot be met.

@@ -90,7 +90,7 @@ func (p *planner) whyCleared(svc *service, ip netip.Addr, from *pool) string {
 		return s.whyEvicted(svc)
 	}
 	if f := model.FamilyOf(ip); svc.edited && !svc.groupAllows(from, f) {
-		return fmt.Sprintf("the terms of sharing have changed, and %s, which it shares, is announced differently",
+		return fmt.Sprintf("the sharing properties have changed, and %s, which it shares, is announced differently",
 			svc.has[otherFamily(f)].resource)
 	}
 	return ""
@@ -111,7 +111,7 @@ func (s *slot) whyEvicted(svc *service) string {
 	case svc.spec.Foreign && !svc.edited:
 		return fmt.Sprintf("Herald has given it to Service %s, which %s", c.with.spec.Key, c.why)
 	}
-	return fmt.Sprintf("the terms of sharing have changed, and Service %s, which has it too, %s",
+	return fmt.Sprintf("the sharing properties have changed, and Service %s, which has it too, %s",
 		c.with.spec.Key, c.why)
 }
 
@@ -210,7 +210,7 @@ type ipPort struct {
 // notePreviousPorts records the ports that an edited Service had before the edit, and still has.
 // So if two Services on one IP are edited at the same time, neither takes a port from the other.
 func (p *planner) notePreviousPorts(svc *service) {
-	for _, port := range svc.spec.SharingTerms.Ports {
+	for _, port := range svc.spec.SharingProperties.Ports {
 		if !slices.Contains(svc.spec.Ports, port) {
 			continue
 		}
@@ -231,7 +231,7 @@ func (p *planner) whyPortTaken(svc *service, ip netip.Addr) string {
 	for _, port := range svc.spec.Ports {
 		if other := p.previousPorts[ipPort{ip: ip, port: port}]; other != nil && other != svc {
 			return fmt.Sprintf(
-				"the terms of sharing have changed, and Service %s, which has it too, used %s/%d on it before",
+				"the sharing properties have changed, and Service %s, which has it too, used %s/%d on it before",
 				other.spec.Key, port.Protocol, port.Number)
 		}
 	}

@@ -31,8 +31,8 @@ import (
 //	    families=4,6  policy=prefer|require|single  ports=80,udp/53
 //	    key=SHARING  local=SELECTOR  pods=SELECTOR  labels=k=v,k=v  headless
 //	    ask=ADDRESS,ADDRESS  askpool=NAME  invalid=TEXT_WITH_UNDERSCORES  ofothers
-//	    has=ADDRESS,ADDRESS  former=ADDRESS,ADDRESS  from=POOL,POOL  deprecated=NAME  born=SECOND
-//	    deleting  terms=  (as if nobody had written them down)
+//	    has=ADDRESS,ADDRESS  previous=ADDRESS,ADDRESS  from=POOL,POOL  deprecated=NAME  born=SECOND
+//	    deleting  recorded=  (as if no sharing properties had been recorded)
 //	reservation NS/NAME OPTION...
 //	    addresses=ADDRESS,ADDRESS  pool=NAME  4=N  6=N  services=a,b  with=LABELS
 //	    invalid=TEXT_WITH_UNDERSCORES
@@ -186,7 +186,7 @@ func (c *cluster) service(name string, options []string) error {
 		svc.Created = old.Created
 		svc.Assigned = old.Assigned
 		svc.AssignedPools = old.AssignedPools
-		svc.SharingTerms = old.SharingTerms
+		svc.SharingProperties = old.SharingProperties
 	}
 	for _, o := range options {
 		key, value, _ := strings.Cut(o, "=")
@@ -226,8 +226,8 @@ func serviceOption(svc *model.Service, key, value string) (err error) {
 		svc.BackendKey = value
 	case "pods":
 		svc.BackendKey = value
-	case "terms":
-		svc.SharingTerms = model.SharingTerms{Digest: value, Description: value}
+	case "recorded":
+		svc.SharingProperties = model.SharingProperties{Digest: value, Description: value}
 	case "labels":
 		svc.Labels = parseLabels(value)
 	case "announced":
@@ -253,7 +253,7 @@ func serviceOption(svc *model.Service, key, value string) (err error) {
 		svc.Request.Invalid = strings.ReplaceAll(value, "_", " ")
 	case "foreign":
 		svc.Foreign = true
-	case "former":
+	case "previous":
 		svc.RestoredIPs, err = parseAddrs(value)
 	case "has":
 		svc.Assigned, err = parseAddrs(value)

@@ -62,9 +62,9 @@ type service struct {
 	// namedBy are the reservations without selectors that list the Service by name.
 	namedBy []*reservation
 
-	// terms are the Service's current sharing key, ports and the like.
-	terms model.SharingTerms
-	// edited says that terms differ from those recorded when the Service got its IPs.
+	// sharing is the Service's current sharing key, ports and the like.
+	sharing model.SharingProperties
+	// edited says that sharing differs from what was recorded when the Service got its IPs.
 	edited bool
 	// group is nil until the Service has an IP with a sharing key.
 	group *group
@@ -132,8 +132,8 @@ func (p *planner) prepare(svc *service, s *model.Snapshot) {
 			svc.has[model.FamilyOf(ip)].ip = ip
 		}
 	}
-	svc.terms = s.SharingTerms(svc.spec)
-	svc.edited = svc.spec.SharingTerms.ChangedTo(svc.terms)
+	svc.sharing = s.SharingProperties(svc.spec)
+	svc.edited = svc.spec.SharingProperties.ChangedTo(svc.sharing)
 }
 
 // servedByOtherLB reports whether the IPs of svc are from another load balancer: no pool is

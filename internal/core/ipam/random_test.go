@@ -444,7 +444,7 @@ func (w *world) editService() {
 	b.WriteString(w.maybe(2, "key=k", "key=k", "key=l"))
 	b.WriteString(w.maybe(2, "ports=81", "ports=82", "ports=80,udp/80", "ports=81,83"))
 	b.WriteString(w.maybe(3, "local=x", "local=y", "local=", "pods=x"))
-	b.WriteString(w.maybe(8, "terms="))
+	b.WriteString(w.maybe(8, "recorded="))
 	b.WriteString(w.maybe(3, "labels=tier=web", "labels=tier=db"))
 	b.WriteString(w.maybe(6, "ask="+w.four(), "ask="+w.six(), "ask="+w.six()+","+w.four()))
 	b.WriteString(w.maybe(8, "askpool=p0", "askpool=p1", "askpool=p2", "askpool=p9"))

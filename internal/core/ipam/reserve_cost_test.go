@@ -79,7 +79,7 @@ func TestCostOfReservations(t *testing.T) { //nolint:paralleltest // it measures
 	plain.Reservations = nil
 	without := within(0, plain)
 	for name, snap := range crowds(1000) {
-		for _, state := range []string{"new", "settled"} {
+		for _, state := range []string{"new", "converged"} {
 			took := within(40*without, snap)
 			t.Logf("%s, %s: %v, without reservations %v", name, state, took, without)
 			if took > 40*without {
@@ -120,7 +120,7 @@ func BenchmarkReservations1k(b *testing.B) {
 		for _, s := range []struct {
 			name string
 			snap model.Snapshot
-		}{{"new", snap}, {"settled", after(snap, ipam.Plan(snap))}} {
+		}{{"new", snap}, {"converged", after(snap, ipam.Plan(snap))}} {
 			b.Run(name+"/"+s.name, func(b *testing.B) {
 				for b.Loop() {
 					ipam.Plan(s.snap)

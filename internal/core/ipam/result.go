@@ -39,7 +39,7 @@ func (p *planner) decision(svc *service) Decision {
 	if svc.untouched {
 		d.Addresses = slices.Clone(svc.spec.Assigned)
 		d.Pools = slices.Clone(svc.spec.AssignedPools)
-		d.SharingTerms = svc.spec.SharingTerms
+		d.SharingProperties = svc.spec.SharingProperties
 		return d
 	}
 	d.addIPs(svc)
@@ -47,7 +47,7 @@ func (p *planner) decision(svc *service) Decision {
 		d.waitFor(lease, svc)
 	}
 	if len(d.Addresses) > 0 {
-		d.SharingTerms = svc.terms
+		d.SharingProperties = svc.sharing
 	}
 	return d
 }

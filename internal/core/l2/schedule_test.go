@@ -117,9 +117,9 @@ func TestBurstAgain(t *testing.T) {
 			cfg.Refresh = 0
 			m := New(cfg)
 			now := start
-			set := func(links ...Interface) {
+			set := func(interfaces ...Interface) {
 				w := desired()
-				for _, l := range links {
+				for _, l := range interfaces {
 					w.VIPs = append(w.VIPs, on(ip4, l))
 				}
 				m.Set(now, w)

@@ -240,9 +240,9 @@ type Service struct {
 	// SharingKey is the value of the annotation allow-shared-ip, or of Cilium's equivalent.
 	// Empty means that the Service does not share its IPs.
 	SharingKey string
-	// SharingTerms is what Snapshot.SharingTerms returned when the Service last got or kept
+	// SharingProperties is what Snapshot.SharingProperties returned when the Service last got or kept
 	// its IPs. The zero value means that nothing was recorded.
-	SharingTerms SharingTerms `json:",omitzero"`
+	SharingProperties SharingProperties `json:",omitzero"`
 
 	Request Request
 	// Move requests a handover of the VIPs to another node. It is zero without a valid request.

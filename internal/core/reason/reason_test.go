@@ -29,7 +29,7 @@ func TestList(t *testing.T) {
 			t.Errorf("%s: the meaning is not a sentence: %q", i.Code, i.Meaning)
 		}
 		if i.Good == false && i.Fix == "" && i.Code != reason.NodeNoEndpoint {
-			t.Errorf("%s is bad news without a fix", i.Code)
+			t.Errorf("%s is a problem without a fix", i.Code)
 		}
 	}
 }

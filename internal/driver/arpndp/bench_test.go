@@ -34,7 +34,7 @@ func BenchmarkARPReply(b *testing.B) {
 	for i := range 10_000 {
 		ips = append(ips, netip.AddrFrom4([4]byte{198, 51, byte(i >> 8), byte(i)}))
 	}
-	d.Set(own(link(b, "bench0"), ips...))
+	d.Set(own(localInterface(b, "bench0"), ips...))
 	w := newWire(b, far, arp)
 	w.ready(b, ips[0], kernel)
 	fd := -1
@@ -75,7 +75,7 @@ func BenchmarkTakeover(b *testing.B) {
 			cfg := silent()
 			cfg.Repeats = []time.Duration{0}
 			d := running(b, cfg)
-			l := link(b, fmt.Sprintf("taken%d", family))
+			l := localInterface(b, fmt.Sprintf("taken%d", family))
 			ips, protocol := takeoverVIPs(family)
 			w := newWire(b, far, protocol)
 			w.enlargeBuffer(b)

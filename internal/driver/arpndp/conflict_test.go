@@ -24,7 +24,7 @@ func TestConflict(t *testing.T) {
 	cfg := l2.DefaultConfig()
 	cfg.Check = 0
 	d := running(t, cfg)
-	d.Set(own(link(t, "conflict0"), vip4, vip6))
+	d.Set(own(localInterface(t, "conflict0"), vip4, vip6))
 	select {
 	case <-d.Changed():
 	case <-time.After(netns.Timeout):
@@ -52,7 +52,7 @@ func TestProbe(t *testing.T) {
 	cfg := l2.DefaultConfig()
 	cfg.MaxProbeBackoff = time.Second
 	d := running(t, cfg)
-	l := link(t, "probe0")
+	l := localInterface(t, "probe0")
 	desired := own(l, vip4, free4, vip6, free6)
 	for i := range desired.VIPs {
 		desired.VIPs[i].Probe = l2.ProbeAll
@@ -99,7 +99,7 @@ func TestProbeMany(t *testing.T) {
 	for i := range ips {
 		ips[i] = netip.AddrFrom4([4]byte{198, 51, byte(i / 250), byte(i%250 + 1)})
 	}
-	desired := own(link(t, "probes0"), ips...)
+	desired := own(localInterface(t, "probes0"), ips...)
 	for i := range desired.VIPs {
 		desired.VIPs[i].Probe = l2.ProbeAll
 	}
@@ -128,7 +128,7 @@ func TestProbeDAD(t *testing.T) {
 	cfg := l2.DefaultConfig()
 	cfg.MaxProbeBackoff = time.Second
 	d := running(t, cfg)
-	desired := own(link(t, "rival0"), vip6)
+	desired := own(localInterface(t, "rival0"), vip6)
 	desired.VIPs[0].Probe = l2.ProbeAll
 	d.Set(desired)
 	far.AddAddrDAD(t, "eth0", netip.PrefixFrom(vip6, 64))
@@ -149,7 +149,7 @@ func TestDefend(t *testing.T) {
 	cfg := silent()
 	cfg.Defend = time.Hour
 	d := running(t, cfg)
-	l := link(t, "defend0")
+	l := localInterface(t, "defend0")
 	d.Set(own(l, vip4, vip6))
 	w4 := newWire(t, far, arp)
 	w6 := newWire(t, far, ip6)
@@ -199,8 +199,8 @@ func TestTwoOfOurInterfaces(t *testing.T) {
 	cfg := l2.DefaultConfig()
 	cfg.Check = 0
 	d := running(t, cfg)
-	l0 := link(t, "two0")
-	l1 := link(t, "two1")
+	l0 := localInterface(t, "two0")
+	l1 := localInterface(t, "two1")
 	d.Set(l2.Desired{
 		LocalMACs: []l2.MAC{l0.MAC, l1.MAC},
 		VIPs:      []l2.VIP{{IP: vip4, Interface: l0}, {IP: vip4, Interface: l1}},

@@ -19,7 +19,7 @@ func TestKernelResolves(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "resolve0")
 	d := running(t, silent())
-	l := link(t, "resolve0")
+	l := localInterface(t, "resolve0")
 	d.Set(own(l, vip4, vip6))
 	for _, ip := range []netip.Addr{vip4, vip6} {
 		ask(t, far, ip)
@@ -42,7 +42,7 @@ func TestTakeOver(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "takeover0")
 	d := running(t, l2.DefaultConfig())
-	l := link(t, "takeover0")
+	l := localInterface(t, "takeover0")
 	for _, ip := range []netip.Addr{vip4, vip6} {
 		far.SetNeighbor(t, "eth0", ip, otherMAC)
 	}
@@ -64,7 +64,7 @@ func TestSetBeforeRun(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "before0")
 	w := newWire(t, far, arp)
-	l := link(t, "before0")
+	l := localInterface(t, "before0")
 	d := New(l2.DefaultConfig(), slog.New(slog.DiscardHandler))
 	d.Set(own(l, vip4))
 	run(t, d)
@@ -78,7 +78,7 @@ func TestKernelDAD(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "dad0")
 	d := running(t, silent())
-	d.Set(own(link(t, "dad0"), vip6))
+	d.Set(own(localInterface(t, "dad0"), vip6))
 	newWire(t, far, ip6).ready(t, vip6)
 	far.AddAddrDAD(t, "eth0", netip.PrefixFrom(vip6, 64))
 	netns.Eventually(t, func() error {
@@ -96,7 +96,7 @@ func TestInterfaceChanges(t *testing.T) {
 	d := running(t, l2.DefaultConfig())
 	check := func(what string) {
 		t.Helper()
-		l := link(t, "change0")
+		l := localInterface(t, "change0")
 		d.Set(own(l, vip4, vip6))
 		w4 := newWire(t, far, arp)
 		w6 := newWire(t, far, ip6)
@@ -119,7 +119,7 @@ func TestInterfaceChanges(t *testing.T) {
 
 	mac := l2.MAC{2, 0, 0, 0, 0, 0x77}
 	host.SetMAC(t, "change0", mac)
-	d.Set(own(link(t, "change0"), vip4, vip6))
+	d.Set(own(localInterface(t, "change0"), vip4, vip6))
 	for _, ip := range []netip.Addr{vip4, vip6} {
 		awaitNeighbor(t, far, ip, mac) // by the announcements, nobody asked
 	}
@@ -140,7 +140,7 @@ func TestRelease(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "release0")
 	d := running(t, silent())
-	l := link(t, "release0")
+	l := localInterface(t, "release0")
 	second := vip4.Next()
 	d.Set(own(l, vip4, second))
 	w := newWire(t, far, arp)
@@ -171,7 +171,7 @@ func TestBridge(t *testing.T) {
 	host.Bridge(t, "master0", "port0")
 	t.Cleanup(func() { host.Delete(t, "master0") })
 	d := running(t, l2.DefaultConfig())
-	l := link(t, "master0")
+	l := localInterface(t, "master0")
 	desired := own(l, vip4, vip6)
 	for i := range desired.VIPs {
 		desired.VIPs[i].Probe = l2.ProbeAll

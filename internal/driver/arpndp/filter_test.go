@@ -185,7 +185,7 @@ func TestFilterFollows(t *testing.T) {
 	t.Parallel()
 	_, far := vethPair(t, "follow0")
 	d := running(t, silent())
-	l := link(t, "follow0")
+	l := localInterface(t, "follow0")
 	var ips []netip.Addr
 	for i := range 400 { // more gaps than spans
 		ips = append(ips, netip.AddrFrom4([4]byte{198, 51, byte(i / 10), byte(i % 10 * (i%3 + 1))}))
@@ -210,7 +210,7 @@ func TestFilterInKernel(t *testing.T) {
 	host, far := vethPair(t, "inkernel0")
 	pod := netns.New(t)
 	connect(t, host, "inkernel1", pod)
-	l := link(t, "inkernel0")
+	l := localInterface(t, "inkernel0")
 	for _, tt := range []struct {
 		protocol int
 		own, not netip.Addr

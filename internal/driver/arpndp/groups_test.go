@@ -32,7 +32,7 @@ func TestManyIPv6(t *testing.T) { //nolint:paralleltest // it lowers limits of t
 	host.Up(t, "many0")
 	lowerLimits(t)
 	d := running(t, silent())
-	l := link(t, "many0")
+	l := localInterface(t, "many0")
 	var ips []netip.Addr
 	for i := range 3000 { // the cost for the kernel grows with the square
 		ips = append(ips, netip.MustParseAddr(fmt.Sprintf("2001:db8::aa:%x", i)))
@@ -99,7 +99,7 @@ func failingJoin(t *testing.T, host *netns.NS, name string) (d *Driver, goOn fun
 	run(t, d)
 	goOn = sync.OnceFunc(func() { close(log.goOn) })
 	t.Cleanup(goOn)
-	d.Set(own(link(t, name), vip6))
+	d.Set(own(localInterface(t, name), vip6))
 	select {
 	case <-log.written:
 	case <-time.After(netns.Timeout):
@@ -131,7 +131,7 @@ func TestAnnouncedWhileJoining(t *testing.T) {
 	host, far := vethPair(t, "joins0")
 	w := newWire(t, far, arp)
 	d, _ := failingJoin(t, host, "joins0")
-	d.Set(own(link(t, "joins0"), vip4, vip6))
+	d.Set(own(localInterface(t, "joins0"), vip4, vip6))
 	if p := w.unasked(t, l2.ARPRequest); p.TargetIP != vip4 {
 		t.Errorf("announced %v, want %v", p.TargetIP, vip4)
 	}

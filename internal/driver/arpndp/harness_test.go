@@ -56,8 +56,8 @@ func connect(tb testing.TB, host *netns.NS, name string, far *netns.NS) {
 	far.AddAddr(tb, "eth0", far6)
 }
 
-// link describes an interface of this host as it is now.
-func link(tb testing.TB, name string) l2.Interface {
+// localInterface describes an interface of this host as it is now.
+func localInterface(tb testing.TB, name string) l2.Interface {
 	tb.Helper()
 	ifi, err := net.InterfaceByName(name)
 	if err != nil {
@@ -67,10 +67,10 @@ func link(tb testing.TB, name string) l2.Interface {
 }
 
 // own is the desired state with some addresses on one interface.
-func own(link l2.Interface, ips ...netip.Addr) l2.Desired {
-	w := l2.Desired{LocalMACs: []l2.MAC{link.MAC}}
+func own(iface l2.Interface, ips ...netip.Addr) l2.Desired {
+	w := l2.Desired{LocalMACs: []l2.MAC{iface.MAC}}
 	for _, ip := range ips {
-		w.VIPs = append(w.VIPs, l2.VIP{IP: ip, Interface: link})
+		w.VIPs = append(w.VIPs, l2.VIP{IP: ip, Interface: iface})
 	}
 	return w
 }

@@ -83,8 +83,8 @@ func TestStuckInterface(t *testing.T) {
 	t.Parallel()
 	host, _ := vethPair(t, "stuck0")
 	connect(t, host, "stuck1", netns.New(t))
-	well := link(t, "stuck0")
-	stuck := link(t, "stuck1")
+	well := localInterface(t, "stuck0")
+	stuck := localInterface(t, "stuck1")
 	host.Throttle(t, "stuck1")
 	p, err := openSocket(arp)
 	if err != nil {
@@ -106,9 +106,9 @@ func TestStuckInterface(t *testing.T) {
 		err = p.write(stuck.Index, frame)
 	}
 	if !errors.Is(err, unix.EAGAIN) {
-		t.Fatalf("the link is not stuck: %v", err)
+		t.Fatalf("the interface is not stuck: %v", err)
 	}
 	if err := p.write(well.Index, frame); err != nil {
-		t.Errorf("nothing can be sent on another link: %v", err)
+		t.Errorf("nothing can be sent on another interface: %v", err)
 	}
 }

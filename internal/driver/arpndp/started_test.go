@@ -32,12 +32,12 @@ func TestSetAnswers(t *testing.T) {
 	w6 := newWire(t, far, ip6)
 	netns.Eventually(t, func() error { // the kernel drops what is sent before
 		if ifi, err := net.InterfaceByName("started0"); err != nil || ifi.Flags&net.FlagRunning == 0 {
-			return fmt.Errorf("the link does not run yet (error: %w)", err)
+			return fmt.Errorf("the interface does not run yet (error: %w)", err)
 		}
 		return nil
 	})
 	d := running(t, l2.DefaultConfig())
-	l := link(t, "started0")
+	l := localInterface(t, "started0")
 	d.Set(own(l, vip4))
 	w4.ready(t, vip4) // the sockets are open
 	var ips []netip.Addr

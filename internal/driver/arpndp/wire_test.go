@@ -26,7 +26,7 @@ func TestAnswersOnTheWire(t *testing.T) {
 		t.Helper()
 		_, far := vethPair(t, name)
 		d := running(t, silent())
-		l = link(t, name)
+		l = localInterface(t, name)
 		a = newWire(t, far, arp)
 		n = newWire(t, far, ip6)
 		d.Set(own(l, vip4, vip6))

@@ -42,7 +42,7 @@ protocol bfd {
 	})
 	// BIRD's packets to routers further away have a TTL of 64.
 	s := d.await(t, hops, "dropping", func(s bfd.Status) bool { return s.Problem != "" })
-	if want := "packet with TTL 64, at least 254 (minimumTtl) is wanted"; s.Problem != want {
+	if want := "packet with TTL 64, at least 254 (minimumTtl) is required"; s.Problem != want {
 		t.Errorf("last drop %q, want %q", s.Problem, want)
 	}
 	desired[2].MinimumTTL = 60

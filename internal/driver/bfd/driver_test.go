@@ -17,7 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// wire is a BFD port in another namespace, without a BFD program.
+// wire is a BFD port in another namespace, without a BFD daemon.
 type wire struct {
 	t testing.TB
 	l *port
@@ -191,18 +191,18 @@ func TestProblems(t *testing.T) {
 		})
 	}
 	keys := map[string]bfd.Key{
-		"another program": {Peer: far4.Addr()},
-		"no route":        {Peer: netip.MustParseAddr("203.0.113.1"), Multihop: true},
-		"no address":      {Peer: far4.Addr(), Source: netip.MustParseAddr("192.0.2.77"), Multihop: true},
-		"no interface":    {Peer: netip.MustParseAddr("fe80::9%prob1"), Device: "prob1"},
-		"no device":       {Peer: far6.Addr(), Device: "prob1"},
+		"another daemon": {Peer: far4.Addr()},
+		"no route":       {Peer: netip.MustParseAddr("203.0.113.1"), Multihop: true},
+		"no address":     {Peer: far4.Addr(), Source: netip.MustParseAddr("192.0.2.77"), Multihop: true},
+		"no interface":   {Peer: netip.MustParseAddr("fe80::9%prob1"), Device: "prob1"},
+		"no device":      {Peer: far6.Addr(), Device: "prob1"},
 	}
 	var desired []bfd.Session
 	for _, key := range keys {
 		desired = append(desired, bfd.Session{Key: key, Settings: settings(50 * ms)})
 	}
 	d.Set(desired)
-	failing(keys["another program"], "does another BFD program run on this node?")
+	failing(keys["another daemon"], "does another BFD daemon run on this node?")
 	failing(keys["no route"], "network is unreachable")
 	failing(keys["no address"], "network is unreachable")
 	failing(keys["no interface"], "use device prob1: no such device")

@@ -163,7 +163,7 @@ func TestFRRMultihop(t *testing.T) {
 	strict.MinimumTTL = 255
 	d.Set([]bfd.Session{{Key: key, Settings: strict}})
 	s := d.awaitState(t, key, bfd.Down)
-	if want := "packet with TTL 254, at least 255 (minimumTtl) is wanted"; s.Problem != want {
+	if want := "packet with TTL 254, at least 255 (minimumTtl) is required"; s.Problem != want {
 		t.Errorf("last drop %q, want %q", s.Problem, want)
 	}
 }

@@ -29,7 +29,7 @@ func TestKeepalivesDoNotWaitForPlans(t *testing.T) { //nolint:paralleltest // it
 		if shake(c, 90) != nil {
 			return
 		}
-		heard := time.Now()
+		lastReceived := time.Now()
 		header := make([]byte, 19)
 		for {
 			if _, err := io.ReadFull(c, header); err != nil {
@@ -41,8 +41,8 @@ func TestKeepalivesDoNotWaitForPlans(t *testing.T) { //nolint:paralleltest // it
 			if header[18] == byte(bgp.TypeKeepalive) {
 				keepalives.Add(1)
 			}
-			longest.Store(max(longest.Load(), int64(time.Since(heard))))
-			heard = time.Now()
+			longest.Store(max(longest.Load(), int64(time.Since(lastReceived))))
+			lastReceived = time.Now()
 		}
 	})
 	snap := manyServices(10_000)

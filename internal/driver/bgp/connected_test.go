@@ -17,9 +17,9 @@ import (
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
-// TestAnotherProgramHasTheSession: a router accepts one session for each address, and another program on this node has
-// it. The speaker says so, tries again and again without backing off, and has the session when that program ends.
-func TestAnotherProgramHasTheSession(t *testing.T) {
+// TestAnotherDaemonHasTheSession: a router accepts one session for each address, and another daemon on this node has
+// it. The speaker says so, tries again and again without backing off, and has the session when that daemon ends.
+func TestAnotherDaemonHasTheSession(t *testing.T) {
 	t.Parallel()
 	netns.Host(t)
 	for _, at := range []string{"127.0.0.1:0", "[::1]:0"} {

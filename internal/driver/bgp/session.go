@@ -22,7 +22,7 @@ const minErrorAge = 10 * time.Second
 
 // inUseText is the LastError for the outcome bgp.InUse.
 const inUseText = "router has a session with this node already: " +
-	"another program here speaks BGP with it, or another BGPPeer has the same address"
+	"another daemon here speaks BGP with it, or another BGPPeer has the same address"
 
 // session connects to one router, and reconnects whenever the connection ends.
 type session struct {

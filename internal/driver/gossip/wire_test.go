@@ -77,7 +77,7 @@ func sampleReport() *connreset.Report {
 func sampleHello() *controlplane.Hello {
 	return &controlplane.Hello{
 		Node: controlplane.Node{
-			Name: "cp1", Addr: ip("192.0.2.11"), Best: controlplane.Ready, Worst: controlplane.Silent,
+			Name: "cp1", Addr: ip("192.0.2.11"), Best: controlplane.Ready, Worst: controlplane.NotResponding,
 			Serving: true, PreviousOwner: true, Ineligible: true, Routed: true, Interface: "eth0", Problem: "none",
 		},
 		Addresses: []netip.Addr{ip("192.0.2.9"), ip("2001:db8::9")},

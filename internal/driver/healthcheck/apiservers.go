@@ -90,7 +90,7 @@ func (a *APIServers) poll(ctx context.Context, node netip.Addr) {
 	defer ticker.Stop()
 	for ctx.Err() == nil {
 		health := checkReadyz(ctx, transport, netip.AddrPortFrom(node, a.port))
-		if health != controlplane.Silent {
+		if health != controlplane.NotResponding {
 			select {
 			case a.results <- APIServerResult{Node: node, Health: health}:
 			case <-ctx.Done():
@@ -109,7 +109,7 @@ func checkReadyz(ctx context.Context, transport http.RoundTripper, server netip.
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+server.String()+"/readyz", nil)
 	if err != nil {
-		return controlplane.Silent
+		return controlplane.NotResponding
 	}
 	req.Header.Set("User-Agent", "herald-vip")
 	resp, err := transport.RoundTrip(req)
@@ -117,12 +117,12 @@ func checkReadyz(ctx context.Context, transport http.RoundTripper, server netip.
 		return controlplane.NotListening
 	}
 	if err != nil {
-		return controlplane.Silent
+		return controlplane.NotResponding
 	}
 	defer func() { _ = resp.Body.Close() }()
 	_, _ = io.CopyN(io.Discard, resp.Body, maxReadyzBody) // so that the connection is reused
 	if resp.StatusCode == http.StatusOK {
 		return controlplane.Ready
 	}
-	return controlplane.Answering
+	return controlplane.Responding
 }

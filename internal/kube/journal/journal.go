@@ -214,7 +214,7 @@ func (j *Journal) load(obj *corev1.ConfigMap) {
 	entries, entriesErr := decode[Entry](obj.Data[keyWrites])
 	memos, memosErr := decode[Memo](obj.Data[keyRemembered])
 	if err := errors.Join(entriesErr, memosErr); err != nil {
-		j.log.Warn("cannot read all of the journal; going on with what can be read",
+		j.log.Warn("cannot read all of the journal; continuing with what can be read",
 			"configMap", j.name.String(), "error", err)
 	}
 	j.remembered = memos
@@ -223,7 +223,7 @@ func (j *Journal) load(obj *corev1.ConfigMap) {
 		problems := slices.Concat(validation.IsDNS1123Label(e.Namespace), validation.IsDNS1123Label(e.Name))
 		if len(problems) > 0 {
 			// A request for this Service would fail for ever, and nothing is planned before it succeeds.
-			j.log.Warn("going on without an entry of the journal: no Service can have this name",
+			j.log.Warn("continuing without an entry of the journal: no Service can have this name",
 				"service", e.Key().String(), "error", problems[0])
 			continue
 		}

@@ -117,7 +117,7 @@ func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFa
 	if p.DHCP != nil {
 		if p.DHCP.Subnet.IsValid() && !slices.ContainsFunc(facts.subnets, p.DHCP.Subnet.Overlaps) {
 			v.note(reason.OutsideNodeSubnets, "spec.dhcp.subnet", p.DHCP.Subnet.String(),
-				"no node has an interface in this network, so the pool gets no new leases")
+				"no node has an interface in this subnet, so the pool gets no new leases")
 		}
 		return
 	}
@@ -127,7 +127,7 @@ func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFa
 	for _, r := range p.Ranges {
 		if !facts.overlapsSubnet(r) {
 			v.note(reason.OutsideNodeSubnets, "spec.addresses", r.String(),
-				"no node has an interface in this network, "+
+				"no node has an interface in this subnet, "+
 					"so only clients with a route to a node reach these addresses")
 		}
 	}

@@ -15,10 +15,10 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-func speakerOn(node string, interfaces []string, networks ...string) *v1beta1.ConfigurationState {
+func speakerOn(node string, interfaces []string, subnets ...string) *v1beta1.ConfigurationState {
 	return &v1beta1.ConfigurationState{
 		ObjectMeta: metav1.ObjectMeta{Name: node, Labels: map[string]string{api.LabelNodeName: node}},
-		Status:     v1beta1.ConfigurationStateStatus{Interfaces: interfaces, Subnets: networks},
+		Status:     v1beta1.ConfigurationStateStatus{Interfaces: interfaces, Subnets: subnets},
 	}
 }
 
@@ -52,9 +52,9 @@ func TestIneffective(t *testing.T) {
 		"BGPAdvertisement no-node: NoNodeSelected: spec.nodeSelectors: they select no node: correct them, " +
 			"or label a node",
 		`IPAddressPool far: OutsideNodeSubnets: spec.addresses "198.51.100.0-198.51.100.15": ` +
-			`no node has an interface in this network, so only clients with a route to a node reach these addresses`,
+			`no node has an interface in this subnet, so only clients with a route to a node reach these addresses`,
 		`IPAddressPool typo: OutsideNodeSubnets: spec.dhcp.subnet "192.0.3.0/24": ` +
-			`no node has an interface in this network, so the pool gets no new leases`,
+			`no node has an interface in this subnet, so the pool gets no new leases`,
 		`L2Advertisement no-interface: NoInterfaceFound: spec.interfaces "lan1": ` +
 			`no selected node has one of these interfaces up: correct the names, ` +
 			`or leave them out to use all interfaces`,

@@ -152,7 +152,7 @@ func (x *occupants) addControlPlaneVIPs(states []*v1beta1.ConfigurationState) {
 func (x *occupants) addOtherHosts(pools []*v1beta1.IPAddressPool) {
 	for _, p := range pools {
 		for _, c := range p.Status.Conflicts {
-			by := "another machine on the network (" + c.MAC + ")"
+			by := "another host on the network (" + c.MAC + ")"
 			x.add(c.Address, model.Occupied{By: by, Kind: model.ForeignAddress})
 		}
 	}
@@ -176,7 +176,7 @@ func (x *occupants) podRanges(nodes []*corev1.Node) []model.Occupied {
 	}
 	var out []model.Occupied
 	for _, r := range set.Ranges() {
-		out = append(out, model.Occupied{Range: model.Range{From: r.From(), To: r.To()}, By: "the network of the Pods"})
+		out = append(out, model.Occupied{Range: model.Range{From: r.From(), To: r.To()}, By: "the Pod CIDR of a node"})
 	}
 	return out
 }

@@ -75,9 +75,9 @@ func TestOccupied(t *testing.T) {
 		{Range: rangeOf("192.0.2.2/32"), By: `node "n1"`, Node: true, Ports: kubelet},
 		{Range: rangeOf("192.0.2.9/32"), By: "the API server", Kind: model.APIAddress, Ports: api},
 		{Range: rangeOf("192.0.2.10/32"), By: "the control plane", Kind: model.ControlPlaneAddress},
-		{Range: rangeOf("192.0.2.16-192.0.2.17"), By: "the network of the Pods"},
+		{Range: rangeOf("192.0.2.16-192.0.2.17"), By: "the Pod CIDR of a node"},
 		{Range: rangeOf("192.0.2.18/32"), By: "Service shop/a as its ClusterIP"},
-		{Range: rangeOf("192.0.2.19-192.0.2.20"), By: "the network of the Pods"},
+		{Range: rangeOf("192.0.2.19-192.0.2.20"), By: "the Pod CIDR of a node"},
 		{Range: rangeOf("2001:db8::2/128"), By: `node "n1"`, Node: true, Ports: kubelet},
 	}
 	if diff := cmp.Diff(want, got.Occupied, compareAddrs); diff != "" {

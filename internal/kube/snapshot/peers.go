@@ -162,7 +162,7 @@ func (v *validator) subnets(field string, texts []string) []netip.Prefix {
 	for _, text := range texts {
 		p, err := netip.ParsePrefix(text)
 		if err != nil {
-			v.fail(reason.BadField, field, text, "write a network such as 10.0.0.0/16")
+			v.fail(reason.BadField, field, text, "write a subnet such as 10.0.0.0/16")
 			continue
 		}
 		out = append(out, p)

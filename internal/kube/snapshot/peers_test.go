@@ -25,7 +25,7 @@ func TestPeer(t *testing.T) {
 		Port:    179, HoldTime: 90 * time.Second, KeepaliveTime: 30 * time.Second,
 	}
 	const least = `myASN: 64512, peerASN: 64513, peerAddress: 192.0.2.1`
-	network := func(text string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(text)} }
+	subnet := func(text string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(text)} }
 	tests := []struct {
 		name, spec string
 		want       func(*model.Peer)
@@ -70,13 +70,13 @@ func TestPeer(t *testing.T) {
 		{name: "default gateways", spec: `myASN: 64512, peerASN: 64513, defaultGateways: {within: ["fe80::/64"], ` +
 			`interfaces: [eth1]}`, want: func(p *model.Peer) {
 			p.Address = netip.Addr{}
-			p.Gateways = model.Gateways{Within: network("fe80::/64"), Interfaces: []string{"eth1"}}
+			p.Gateways = model.Gateways{Within: subnet("fe80::/64"), Interfaces: []string{"eth1"}}
 		}},
 		{name: "link-local gateways anywhere", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: ["::/0"]}`,
 			problem: `BadField: spec.defaultGateways.interfaces: within allows link-local gateways, ` +
 				`which any interface can have: name the uplinks`},
-		{name: "bad network", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: [10.0.0.0/8, rack]}`,
-			problem: `BadField: spec.defaultGateways.within "rack": write a network such as 10.0.0.0/16`},
+		{name: "bad subnet", spec: `myASN: 1, peerASN: 2, defaultGateways: {within: [10.0.0.0/8, rack]}`,
+			problem: `BadField: spec.defaultGateways.within "rack": write a subnet such as 10.0.0.0/16`},
 		{name: "from the node", spec: `fromNode: {peerAddress: {key: a, within: [10.1.0.0/16]},
 			sourceAddress: {key: b, within: [10.2.0.0/16]},
 			myASN: {key: c, min: 1, max: 2}, peerASN: {key: d, min: 3, max: 4}}`, want: func(p *model.Peer) {
@@ -84,8 +84,8 @@ func TestPeer(t *testing.T) {
 			p.MyASN = 0
 			p.PeerASN = 0
 			p.FromNode = model.FromNode{
-				Address:       model.NodeValue{Key: "a", Within: network("10.1.0.0/16")},
-				SourceAddress: model.NodeValue{Key: "b", Within: network("10.2.0.0/16")},
+				Address:       model.NodeValue{Key: "a", Within: subnet("10.1.0.0/16")},
+				SourceAddress: model.NodeValue{Key: "b", Within: subnet("10.2.0.0/16")},
 				MyASN:         model.NodeValue{Key: "c", Min: 1, Max: 2},
 				PeerASN:       model.NodeValue{Key: "d", Min: 3, Max: 4},
 			}

@@ -34,13 +34,13 @@ type Record struct {
 	Confirmed bool `json:"confirmed,omitempty"`
 	// Tentative are the IPs that were never announced. Only they are replaced when another host uses them.
 	Tentative []netip.Addr `json:"tentative,omitempty"`
-	// Sharing are the sharing terms under which the Service got or kept the IPs. Zero: it had no sharing key.
+	// Sharing are the sharing properties under which the Service got or kept the IPs. Zero: it had no sharing key.
 	Sharing RecordedSharing `json:"sharing,omitzero"`
 	// Announcer is who announced the Service last. It outlives a change of IP, as the speakers' reports do.
 	Announcer RecordedAnnouncer `json:"announcer,omitzero"`
 }
 
-// RecordedSharing is the stored form of model.SharingTerms.
+// RecordedSharing is the stored form of model.SharingProperties.
 type RecordedSharing struct {
 	Digest string         `json:"digest,omitempty"`
 	Ports  []RecordedPort `json:"ports,omitempty"`
@@ -141,7 +141,7 @@ func (r Record) applyTo(s *model.Service) {
 	s.Tentative = r.TentativeOf(s.Assigned)
 	s.Owner = r.Announcer.LastOwner
 	if slices.ContainsFunc(s.Assigned, r.Covers) {
-		s.SharingTerms = r.Sharing.terms()
+		s.SharingProperties = r.Sharing.properties()
 	}
 }
 
@@ -150,17 +150,17 @@ func (r Record) LastAnnouncer() announce.Announcer {
 	return announce.Announcer(r.Announcer)
 }
 
-// RecordSharing returns the stored form of sharing terms.
-func RecordSharing(terms model.SharingTerms) RecordedSharing {
-	out := RecordedSharing{Digest: terms.Digest}
-	for _, port := range terms.Ports {
+// RecordSharing returns the stored form of sharing properties.
+func RecordSharing(sharing model.SharingProperties) RecordedSharing {
+	out := RecordedSharing{Digest: sharing.Digest}
+	for _, port := range sharing.Ports {
 		out.Ports = append(out.Ports, RecordedPort(port))
 	}
 	return out
 }
 
-func (r RecordedSharing) terms() model.SharingTerms {
-	out := model.SharingTerms{Digest: r.Digest}
+func (r RecordedSharing) properties() model.SharingProperties {
+	out := model.SharingProperties{Digest: r.Digest}
 	for _, port := range r.Ports {
 		out.Ports = append(out.Ports, model.Port(port))
 	}

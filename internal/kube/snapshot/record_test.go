@@ -35,7 +35,12 @@ func recorded(record string, ips ...string) *corev1.Service {
 // fromRecord returns the fields of a built Service that come from its Record.
 func fromRecord(web *corev1.Service) model.Service {
 	s := build(snapshot.Objects{Services: []*corev1.Service{web}}).Services[0]
-	return model.Service{Foreign: s.Foreign, Tentative: s.Tentative, SharingTerms: s.SharingTerms, Owner: s.Owner}
+	return model.Service{
+		Foreign:           s.Foreign,
+		Tentative:         s.Tentative,
+		SharingProperties: s.SharingProperties,
+		Owner:             s.Owner,
+	}
 }
 
 func TestRecordFormat(t *testing.T) {
@@ -55,8 +60,8 @@ func TestRecordInSnapshot(t *testing.T) {
 	t.Parallel()
 	const valid = `{"version":1,` + recordFields + `}`
 	const ip = "192.0.2.1"
-	terms := model.SharingTerms{Digest: "d", Ports: []model.Port{{Protocol: "TCP", Number: 80}}}
-	all := model.Service{Tentative: addrs(ip), SharingTerms: terms, Owner: "n1"}
+	sharing := model.SharingProperties{Digest: "d", Ports: []model.Port{{Protocol: "TCP", Number: 80}}}
+	all := model.Service{Tentative: addrs(ip), SharingProperties: sharing, Owner: "n1"}
 	unknown := model.Service{Foreign: true}
 	for _, tt := range []struct {
 		name string
@@ -68,7 +73,7 @@ func TestRecordInSnapshot(t *testing.T) {
 		{name: "not confirmed", in: recorded(`{"version":1,"ips":["192.0.2.1"]}`, ip), want: unknown},
 		{name: "missing", in: recorded("", ip), want: unknown},
 		{name: "no JSON", in: recorded("192.0.2.1 from pool p", ip), want: unknown},
-		{name: "cut off", in: recorded(valid[:len(valid)-1], ip), want: unknown},
+		{name: "truncated", in: recorded(valid[:len(valid)-1], ip), want: unknown},
 		{name: "wrong type", in: recorded(`{"version":1,`+recordFields+`,"confirmed":7}`, ip), want: unknown},
 		{name: "no version", in: recorded(`{`+recordFields+`}`, ip), want: unknown},
 		{name: "newer version", in: recorded(`{"version":2,`+recordFields+`}`, ip), want: unknown},
@@ -76,7 +81,7 @@ func TestRecordInSnapshot(t *testing.T) {
 		{
 			name: "about one of two IPs",
 			in:   recorded(valid, ip, "2001:db8::1"),
-			want: model.Service{Foreign: true, Tentative: addrs(ip), SharingTerms: terms, Owner: "n1"},
+			want: model.Service{Foreign: true, Tentative: addrs(ip), SharingProperties: sharing, Owner: "n1"},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -88,12 +93,13 @@ func TestRecordInSnapshot(t *testing.T) {
 	}
 }
 
-// A speaker caches less of the Record, and must still see the tentative IPs, the sharing terms and the owner.
+// A speaker caches less of the Record, and must still see the tentative IPs, the sharing properties and the owner.
 func TestRecordForSpeaker(t *testing.T) {
 	t.Parallel()
 	c, _ := snapshot.RecordOf(recorded(`{"version":1,` + recordFields + `}`)).ForSpeaker().Condition()
 	want := model.Service{
-		Foreign: true, Tentative: addrs("192.0.2.1"), SharingTerms: model.SharingTerms{Digest: "d"}, Owner: "n1",
+		Foreign: true, Tentative: addrs("192.0.2.1"),
+		SharingProperties: model.SharingProperties{Digest: "d"}, Owner: "n1",
 	}
 	if diff := cmp.Diff(want, fromRecord(recorded(c.Message, "192.0.2.1")), compareAddrs); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -96,18 +96,18 @@ func TestService(t *testing.T) {
 				s.Request.Pool = "p"
 				s.SharingKey = "k"
 			}},
-		{"a sharing key: the selector, and the terms that were written down", func(s *corev1.Service) {
+		{"a sharing key: the selector, and the recorded sharing properties", func(s *corev1.Service) {
 			s.Annotations = map[string]string{"metallb.io/allow-shared-ip": "k"}
 			s.Spec.Selector = map[string]string{"app": "web"}
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
 			s.Status.Conditions = []metav1.Condition{
-				{Type: "heraldlb.io/Shareable", Message: "no terms"},
-				{Type: "heraldlb.io/State", Message: `{"version":1,"ips":["192.0.2.1"],"sharing":{"digest":"terms"}}`},
+				{Type: "heraldlb.io/Shareable", Message: "not parsed"},
+				{Type: "heraldlb.io/State", Message: `{"version":1,"ips":["192.0.2.1"],"sharing":{"digest":"d"}}`},
 			}
 		}, func(s *model.Service) {
 			s.SharingKey = "k"
 			s.BackendKey = "app=web"
-			s.SharingTerms.Digest = "terms"
+			s.SharingProperties.Digest = "d"
 			s.Assigned = addrs("192.0.2.1")
 			s.Foreign = true
 		}},

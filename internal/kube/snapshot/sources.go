@@ -91,7 +91,7 @@ func (v *validator) dhcpSource(obj *v1beta1.IPAddressPool, leased *rangeClaims) 
 		Client:    model.NodeName(status.Client),
 	}
 	if spec.Subnet != "" && !source.Subnet.Addr().Is4() {
-		v.fail(reason.BadAddress, "spec.dhcp.subnet", spec.Subnet, "write an IPv4 network such as 192.168.2.0/24")
+		v.fail(reason.BadAddress, "spec.dhcp.subnet", spec.Subnet, "write an IPv4 subnet such as 192.168.2.0/24")
 	}
 	var ranges []model.Range
 	for _, l := range status.Leases {

@@ -111,16 +111,16 @@ func TestBGPReports(t *testing.T) {
 	var sessions []*v1alpha1.BGPSession
 	web := bgp.ServicePeers{Service: model.ServiceKey{Namespace: "d", Name: "web"}, Peers: []string{"tor"}}
 	alone := bgp.ServicePeers{Service: model.ServiceKey{Namespace: "d", Name: "alone"}} // no router wants it
-	wanted := bgp.Desired{Services: []bgp.ServicePeers{alone, web}}
+	desired := bgp.Desired{Services: []bgp.ServicePeers{alone, web}}
 	states := []bgp.SessionState{upSince(now)}
 
 	step := func(what string, want int) {
 		t.Helper()
-		writes := applyBGP(t, &services, &sessions, wanted, states)
+		writes := applyBGP(t, &services, &sessions, desired, states)
 		if len(writes) != want {
 			t.Fatalf("%s: %d writes, want %d: %+v", what, len(writes), want, writes)
 		}
-		if again := applyBGP(t, &services, &sessions, wanted, states); len(again) != 0 {
+		if again := applyBGP(t, &services, &sessions, desired, states); len(again) != 0 {
 			t.Fatalf("%s: written again: %+v", what, again)
 		}
 	}
@@ -159,7 +159,7 @@ func TestBGPReports(t *testing.T) {
 	if sessions[0].Status.LastError != "no IPv6" {
 		t.Errorf("session %+v", sessions[0].Status)
 	}
-	wanted.Services[1].Peers = []string{"other", "tor"}
+	desired.Services[1].Peers = []string{"other", "tor"}
 	step("another peer", 2)                   // one object is replaced by another
 	sessions[0].OwnerReferences[0].UID = "u0" // of the Pod before this one
 	writes := BGPSessions(bgpSpeaker(), sessions, Sessions{States: states, BFD: map[string]BFD{"tor": {State: "Up"}}})
@@ -171,7 +171,7 @@ func TestBGPReports(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: "n2.tor", Labels: map[string]string{api.LabelNode: "n2"}},
 	}
 	sessions = append(sessions, foreign)
-	wanted = bgp.Desired{}
+	desired = bgp.Desired{}
 	states = nil
 	step("gone", 2)
 	if len(sessions) != 1 || sessions[0] != foreign || len(services) != 0 {

@@ -222,13 +222,13 @@ func TestServicePatch(t *testing.T) {
 	}
 }
 
-// TestSharingTerms: the sharing terms are written together with the IP, and go with the key.
-func TestSharingTerms(t *testing.T) {
+// TestSharingProperties: the sharing properties are written together with the IP, and go with the key.
+func TestSharingProperties(t *testing.T) {
 	t.Parallel()
 	key := func(value string) func(*corev1.Service) {
 		return func(s *corev1.Service) { s.Annotations = map[string]string{api.AnnotationAllowSharedIP: value} }
 	}
-	terms := func(s *corev1.Service) string {
+	recorded := func(s *corev1.Service) string {
 		for _, c := range s.Status.Conditions {
 			if c.Type == api.ConditionShareable {
 				return fmt.Sprint(c.Status, " ", c.Reason, ": ", c.Message)
@@ -248,15 +248,15 @@ func TestSharingTerms(t *testing.T) {
 		o.Services[0].Annotations[api.AnnotationAllowSharedIP] = step.key
 		writes := reconcile(o, opt)
 		o = apply(t, o, writes)
-		if got := terms(o.Services[0]); got != step.want || len(o.Services[0].Status.LoadBalancer.Ingress) != 1 {
-			t.Errorf("key %q: terms %q, want %q", step.key, got, step.want)
+		if got := recorded(o.Services[0]); got != step.want || len(o.Services[0].Status.LoadBalancer.Ingress) != 1 {
+			t.Errorf("key %q: sharing %q, want %q", step.key, got, step.want)
 		}
 		if again := reconcile(o, later); len(again) != 0 {
 			t.Errorf("key %q: a second reconcile writes %s", step.key, again[0].Patch)
 		}
 	}
-	if got := terms(o.Services[1]); got != "" {
-		t.Errorf("terms of a Service without a key: %q", got)
+	if got := recorded(o.Services[1]); got != "" {
+		t.Errorf("sharing properties of a Service without a key: %q", got)
 	}
 }
 

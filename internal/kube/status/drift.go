@@ -27,8 +27,8 @@ func Overwritten(svc *corev1.Service) string {
 	}
 	hasIP := len(snapshot.Assigned(svc)) > 0
 	if allocatedByHerald(svc) && hasIP && svc.Annotations[api.AnnotationAllocatedFromPool] == "" {
-		return "another program removes the annotation " + api.AnnotationAllocatedFromPool +
-			": let that program keep annotations that it does not know"
+		return "another controller removes the annotation " + api.AnnotationAllocatedFromPool +
+			": let that controller keep annotations that it does not know"
 	}
 	return ""
 }
@@ -74,7 +74,7 @@ func Emptied(svc *corev1.Service, d *ipam.Decision) string {
 	lostStatus := len(svc.Status.LoadBalancer.Ingress) == 0 ||
 		meta.FindStatusCondition(svc.Status.Conditions, api.ConditionAllocated) == nil
 	if hadBefore && lostStatus {
-		return "another program empties its status: if that is a load balancer, " + useClass
+		return "another controller empties its status: if that is a load balancer, " + useClass
 	}
 	return ""
 }

@@ -118,7 +118,7 @@ func withhold(d *ipam.Decision, svc *corev1.Service, held []netip.Addr, why stri
 	d.Addresses = remaining
 	d.Pools = pools
 	if len(remaining) == 0 {
-		d.SharingTerms = model.SharingTerms{}
+		d.SharingProperties = model.SharingProperties{}
 	}
 	d.Added = slices.DeleteFunc(slices.Clone(d.Added), func(ip netip.Addr) bool { return slices.Contains(held, ip) })
 	d.Reason = reason.New(reason.AddressReleasing, "%s", why)

@@ -116,8 +116,8 @@ func TestDrift(t *testing.T) {
 		"": func(s *corev1.Service) {
 			s.Annotations = map[string]string{api.AnnotationLoadBalancerIPs: "192.0.2.2"}
 		},
-		"another program": func(s *corev1.Service) { s.Annotations = nil },
-		"another load":    func(s *corev1.Service) { s.Status.LoadBalancer.Ingress[0].IP = "203.0.113.1" },
+		"another controller": func(s *corev1.Service) { s.Annotations = nil },
+		"another load":       func(s *corev1.Service) { s.Status.LoadBalancer.Ingress[0].IP = "203.0.113.1" },
 		"another load balancer writes into": func(s *corev1.Service) {
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example.com"}}
 		},
@@ -125,12 +125,12 @@ func TestDrift(t *testing.T) {
 			proxy := corev1.LoadBalancerIPModeProxy
 			s.Status.LoadBalancer.Ingress[0].IPMode = &proxy
 		},
-		"another program removes": func(s *corev1.Service) {
+		"another controller removes": func(s *corev1.Service) {
 			meta.FindStatusCondition(s.Status.Conditions, api.ConditionAllocated).Reason = "LeaseNotRenewed"
 			s.Annotations = nil
 		},
-		"another program empties":     func(s *corev1.Service) { s.Status.LoadBalancer.Ingress = nil },
-		"another program empties its": func(s *corev1.Service) { s.Status.Conditions = nil },
+		"another controller empties":     func(s *corev1.Service) { s.Status.LoadBalancer.Ingress = nil },
+		"another controller empties its": func(s *corev1.Service) { s.Status.Conditions = nil },
 	} {
 		o := converged(t, service("a"))
 		change(o.Services[0])

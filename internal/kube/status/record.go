@@ -25,7 +25,7 @@ func allocationRecord(svc *corev1.Service, d *ipam.Decision) snapshot.Record {
 	next := snapshot.Record{
 		IPs:       d.Addresses,
 		Confirmed: confirms(d),
-		Sharing:   snapshot.RecordSharing(d.SharingTerms),
+		Sharing:   snapshot.RecordSharing(d.SharingProperties),
 		Announcer: old.Announcer,
 	}
 	for _, ip := range d.Addresses {
@@ -43,7 +43,8 @@ func confirms(d *ipam.Decision) bool {
 
 // recordsDecision reports whether the Record of a Service agrees with the decision.
 func recordsDecision(r snapshot.Record, d *ipam.Decision) bool {
-	return slices.Equal(r.IPs, d.Addresses) && r.Confirmed == confirms(d) && r.Sharing.Digest == d.SharingTerms.Digest
+	sameSharing := r.Sharing.Digest == d.SharingProperties.Digest
+	return slices.Equal(r.IPs, d.Addresses) && r.Confirmed == confirms(d) && sameSharing
 }
 
 // setRecord stores a Record in the conditions of svc, and makes the condition heraldlb.io/Tentative show its

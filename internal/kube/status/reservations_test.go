@@ -39,7 +39,7 @@ func TestReservations(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", what, diff)
 		}
 		if again := reconcile(o, later); len(again) > 0 {
-			t.Errorf("%s: the next round writes %d objects: %s", what, len(again), again[0].Patch)
+			t.Errorf("%s: the next reconcile writes %d objects: %s", what, len(again), again[0].Patch)
 		}
 	}
 	free := v1alpha1.ReservedAddress{Address: "192.0.2.1", Pool: "main", State: v1alpha1.ReservedFree}
@@ -125,7 +125,7 @@ func TestAssignedAt(t *testing.T) {
 	o = apply(t, o, reconcile(o, opt))
 	at(o, "2001:db8::1=2026-01-31T12:00:00Z,192.0.2.0=2026-01-31T12:00:00Z")
 	if again := reconcile(o, later); len(again) > 0 {
-		t.Errorf("the next round writes: %s", again[0].Patch)
+		t.Errorf("the next reconcile writes: %s", again[0].Patch)
 	}
 	o.Pools[0].Spec.Addresses = []string{"198.51.100.0/30"}
 	o = apply(t, o, reconcile(o, later))

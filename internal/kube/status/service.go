@@ -84,7 +84,7 @@ func upToDate(svc *corev1.Service, record snapshot.Record, d *ipam.Decision) boo
 	if !sameReason || !samePools || !sameIngress {
 		return false
 	}
-	return showsSharing(svc, d.SharingTerms) && recordsDecision(record, d)
+	return showsSharing(svc, d.SharingProperties) && recordsDecision(record, d)
 }
 
 // serviceWrite returns the write that makes a Service show the decision, and whether it is needed. With force it is
@@ -136,29 +136,29 @@ func withDecision(svc *corev1.Service, d *ipam.Decision, now time.Time) *corev1.
 	why := reason.Reason{Code: d.Reason.Code, Text: allocatedMessage(svc, d)}
 	setReason(&next.Status.Conditions, api.ConditionAllocated, why, svc, now)
 	setRecord(next, allocationRecord(svc, d), now)
-	showSharing(next, d.SharingTerms, now)
+	showSharing(next, d.SharingProperties, now)
 	return next
 }
 
-// showSharing makes the condition heraldlb.io/Shareable describe the terms. Terms that the allocator has only passed
-// through from the Record have no description, and then the condition stays as it is.
-func showSharing(svc *corev1.Service, terms model.SharingTerms, now time.Time) {
+// showSharing makes the condition heraldlb.io/Shareable describe the sharing properties. Those that the allocator has
+// only passed through from the Record have no description, and then the condition stays as it is.
+func showSharing(svc *corev1.Service, sharing model.SharingProperties, now time.Time) {
 	switch {
-	case terms.Digest == "":
+	case sharing.Digest == "":
 		removeConditions(svc, api.ConditionShareable)
-	case terms.Description != "":
-		why := reason.Reason{Code: reason.SharingEnabled, Text: terms.Description}
+	case sharing.Description != "":
+		why := reason.Reason{Code: reason.SharingEnabled, Text: sharing.Description}
 		setReason(&svc.Status.Conditions, api.ConditionShareable, why, svc, now)
 	}
 }
 
 // showsSharing reports whether the condition heraldlb.io/Shareable already has the message that showSharing gives it.
-func showsSharing(svc *corev1.Service, terms model.SharingTerms) bool {
+func showsSharing(svc *corev1.Service, sharing model.SharingProperties) bool {
 	c := meta.FindStatusCondition(svc.Status.Conditions, api.ConditionShareable)
-	if terms.Digest == "" {
+	if sharing.Digest == "" {
 		return c == nil
 	}
-	return terms.Description == "" || (c != nil && c.Message == terms.Description)
+	return sharing.Description == "" || (c != nil && c.Message == sharing.Description)
 }
 
 // operation is one step of a JSON patch (RFC 6902).

@@ -99,7 +99,7 @@ func TestAnnounced(t *testing.T) {
 		{"no endpoints any more is one", []metav1.Condition{announced("True", announcing("node1"))}, noEndpoints,
 			"False", now, api.EventAnnounceFailed},
 		{"no address yet: the other condition says it", nil, reason.New(reason.NoAddress, "none"), "", now, ""},
-		{"the same failure in other words is no news", []metav1.Condition{announced("False", noAdvertisement)},
+		{"the same failure in other words is no change", []metav1.Condition{announced("False", noAdvertisement)},
 			reason.New(reason.NoAdvertisement, "nothing covers pool %q", "b"), "False", earlier, ""},
 	}
 	for _, tt := range tests {
@@ -236,10 +236,10 @@ func TestSpeakerState(t *testing.T) {
 	t.Parallel()
 	var have []*v1beta1.ConfigurationState
 	var told []string
-	step := func(who status.Speaker, settled bool, unreachable, interfaces []string) {
+	step := func(who status.Speaker, synced bool, unreachable, interfaces []string) {
 		t.Helper()
 		said := v1beta1.ConfigurationStateStatus{Unreachable: unreachable, Interfaces: interfaces}
-		w, ok := status.SpeakerState(who, have, nil, said, settled, now.Time)
+		w, ok := status.SpeakerState(who, have, nil, said, synced, now.Time)
 		if !ok {
 			told = append(told, "-")
 			return
@@ -286,7 +286,7 @@ func TestSpeakerStateChanges(t *testing.T) {
 		return w
 	}
 	if dead := (says{Unreachable: []string{"node2"}}); !change(says{}, dead).Urgent || change(dead, says{}).Urgent {
-		t.Error("only the news of a death are urgent")
+		t.Error("only the report of a dead node is urgent")
 	}
 	w := change(says{
 		ControlPlane: &v1beta1.ControlPlaneStatus{Serving: true, Problem: "old"},

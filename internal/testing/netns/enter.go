@@ -35,8 +35,8 @@ import (
 
 // The environment carries the outcome of Enter to the tests, and into processes they start.
 const (
-	envOutside = "HERALD_NETNSTEST_OUTSIDE" // the namespace that Enter started from
-	envReason  = "HERALD_NETNSTEST_REASON"  // why there is no namespace
+	envOutside = "HERALD_NETNS_OUTSIDE" // the namespace that Enter started from
+	envReason  = "HERALD_NETNS_REASON"  // why there is no namespace
 )
 
 // Enter runs this test binary again in a network namespace of its own. When that second run has ended, done is true and

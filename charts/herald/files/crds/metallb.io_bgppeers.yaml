@@ -113,7 +113,7 @@ spec:
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:
-                      - messageExpression: '''within: "'' + self + ''" is no network:
+                      - messageExpression: '''within: "'' + self + ''" is no subnet:
                           write one such as 10.0.0.0/16 or 2001:db8::/48'''
                         rule: isCIDR(self)
                     maxItems: 64
@@ -121,7 +121,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                     x-kubernetes-validations:
-                    - message: 'within has IPv4 and IPv6 networks: use one family,
+                    - message: 'within has IPv4 and IPv6 subnets: use one family,
                         and dualStackAddressFamily or a second BGPPeer for the other
                         one'
                       rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))
@@ -248,7 +248,7 @@ spec:
                           maxLength: 64
                           type: string
                           x-kubernetes-validations:
-                          - messageExpression: '''within: "'' + self + ''" is no network:
+                          - messageExpression: '''within: "'' + self + ''" is no subnet:
                               write one such as 10.0.0.0/16 or 2001:db8::/48'''
                             rule: isCIDR(self)
                         maxItems: 64
@@ -256,7 +256,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                         x-kubernetes-validations:
-                        - message: 'within has IPv4 and IPv6 networks: use one family,
+                        - message: 'within has IPv4 and IPv6 subnets: use one family,
                             and dualStackAddressFamily or a second BGPPeer for the
                             other one'
                           rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))
@@ -281,7 +281,7 @@ spec:
                           maxLength: 64
                           type: string
                           x-kubernetes-validations:
-                          - messageExpression: '''within: "'' + self + ''" is no network:
+                          - messageExpression: '''within: "'' + self + ''" is no subnet:
                               write one such as 10.0.0.0/16 or 2001:db8::/48'''
                             rule: isCIDR(self)
                         maxItems: 64
@@ -289,7 +289,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                         x-kubernetes-validations:
-                        - message: 'within has IPv4 and IPv6 networks: use one family,
+                        - message: 'within has IPv4 and IPv6 subnets: use one family,
                             and dualStackAddressFamily or a second BGPPeer for the
                             other one'
                           rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))
@@ -728,7 +728,7 @@ spec:
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:
-                      - messageExpression: '''within: "'' + self + ''" is no network:
+                      - messageExpression: '''within: "'' + self + ''" is no subnet:
                           write one such as 10.0.0.0/16 or 2001:db8::/48'''
                         rule: isCIDR(self)
                     maxItems: 64
@@ -736,7 +736,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                     x-kubernetes-validations:
-                    - message: 'within has IPv4 and IPv6 networks: use one family,
+                    - message: 'within has IPv4 and IPv6 subnets: use one family,
                         and dualStackAddressFamily or a second BGPPeer for the other
                         one'
                       rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))
@@ -863,7 +863,7 @@ spec:
                           maxLength: 64
                           type: string
                           x-kubernetes-validations:
-                          - messageExpression: '''within: "'' + self + ''" is no network:
+                          - messageExpression: '''within: "'' + self + ''" is no subnet:
                               write one such as 10.0.0.0/16 or 2001:db8::/48'''
                             rule: isCIDR(self)
                         maxItems: 64
@@ -871,7 +871,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                         x-kubernetes-validations:
-                        - message: 'within has IPv4 and IPv6 networks: use one family,
+                        - message: 'within has IPv4 and IPv6 subnets: use one family,
                             and dualStackAddressFamily or a second BGPPeer for the
                             other one'
                           rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))
@@ -896,7 +896,7 @@ spec:
                           maxLength: 64
                           type: string
                           x-kubernetes-validations:
-                          - messageExpression: '''within: "'' + self + ''" is no network:
+                          - messageExpression: '''within: "'' + self + ''" is no subnet:
                               write one such as 10.0.0.0/16 or 2001:db8::/48'''
                             rule: isCIDR(self)
                         maxItems: 64
@@ -904,7 +904,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                         x-kubernetes-validations:
-                        - message: 'within has IPv4 and IPv6 networks: use one family,
+                        - message: 'within has IPv4 and IPv6 subnets: use one family,
                             and dualStackAddressFamily or a second BGPPeer for the
                             other one'
                           rule: self.all(n, n.contains(':')) || self.all(n, !n.contains(':'))

@@ -139,8 +139,8 @@ spec:
                     x-kubernetes-list-type: atomic
                   apiServer:
                     description: |-
-                      apiServer is the result of probing /readyz on the API server of this node: Ready, Answering
-                      (any status but 200), Silent (timeout) or NotListening.
+                      apiServer is the result of probing /readyz on the API server of this node: Ready, Responding
+                      (any status but 200), NotResponding (timeout) or NotListening.
                     type: string
                   problem:
                     description: problem says what is wrong on this node, and how

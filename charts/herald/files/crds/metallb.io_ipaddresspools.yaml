@@ -145,7 +145,7 @@ spec:
                     maxLength: 18
                     type: string
                     x-kubernetes-validations:
-                    - message: write an IPv4 network such as 192.168.2.0/24
+                    - message: write an IPv4 subnet such as 192.168.2.0/24
                       rule: isCIDR(self) && cidr(self).ip().family() == 4
                 type: object
               ipv6Prefix:

@@ -119,7 +119,7 @@ func TestDropped(t *testing.T) {
 		{name: "multihop, one hop", multihop: true, change: func(*pair, *Arrival) {}},
 		{name: "multihop, none", multihop: true, change: func(_ *pair, in *Arrival) { in.TTL = 255 }},
 		{name: "multihop, two hops", multihop: true, change: func(_ *pair, in *Arrival) { in.TTL = 253 },
-			drop: "packet with TTL 253, at least 254 (minimumTtl) is wanted"},
+			drop: "packet with TTL 253, at least 254 (minimumTtl) is required"},
 		{name: "multihop, two hops allowed", multihop: true, change: func(p *pair, in *Arrival) {
 			p.change(1, func(s *Settings) { s.MinimumTTL = 253 })
 			in.TTL = 253
@@ -250,11 +250,11 @@ func TestTwoOfOnePeer(t *testing.T) {
 	addr := func(i byte) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, i}) }
 	for _, device := range []string{"", "vrf-red"} {
 		m := New(numbers(1))
-		var wanted []Session
+		var desired []Session
 		for _, source := range []netip.Addr{{}, addr(1), addr(2)} {
-			wanted = append(wanted, Session{Key{Peer: router, Source: source, Device: device}, fast()})
+			desired = append(desired, Session{Key{Peer: router, Source: source, Device: device}, fast()})
 		}
-		m.Set(time.Unix(1, 0), wanted)
+		m.Set(time.Unix(1, 0), desired)
 		for i, to := range []byte{1, 2, 3, 3} {
 			m.Step(time.Unix(1, 0), &Arrival{
 				Source: router, Destination: addr(to), Device: device, TTL: 255,

@@ -106,11 +106,11 @@ func TestDetection(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, fast(), fast())
 	p.up()
-	heard := p.log[0]
+	received := p.log[0]
 	p.run(500 * ms)
-	heard = append(heard, p.log[0]...)
+	received = append(received, p.log[0]...)
 	p.cut[0] = true
-	last := heard[len(heard)-1].at
+	last := received[len(received)-1].at
 	p.run(last.Add(239 * ms).Sub(p.now)) // 4 x 60 ms after the last packet, less 1 ms
 	if s := p.status(1); s.State != Up {
 		t.Fatalf("down too early: %+v", s)

@@ -143,7 +143,7 @@ func (w *world) has(name, want string) {
 	if got := cmp.Or(strings.Trim(fmt.Sprint(d.Addresses), "[]"), string(d.Reason.Code)); got != want {
 		w.Fatalf("%s has %s (%s), want %s", name, got, d.Reason, want)
 	}
-	for _, a := range d.Addresses { // otherwise they would look like those of another program
+	for _, a := range d.Addresses { // otherwise they would look like those of another controller
 		if !slices.Contains(strings.Fields(d.Reason.Text), a.String()) {
 			w.Errorf("%q does not name %s", d.Reason.Text, a)
 		}

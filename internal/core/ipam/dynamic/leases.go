@@ -145,7 +145,7 @@ func Hostname(key model.ServiceKey) string {
 // It returns "" if the pool can.
 func RefusalReason(s *model.Snapshot, pool *model.Pool, lease *model.Lease, ip netip.Addr) string {
 	if !ip.Is4() || !ip.IsGlobalUnicast() || ip.As4()[0] == 0 { // 0.0.0.0/8 is "this network" (RFC 1122)
-		return "no host of an IPv4 network can have it"
+		return "no host of an IPv4 subnet can have it"
 	}
 	if node, ok := find(s.Nodes, func(n model.Node) bool { return slices.Contains(n.Addresses, ip) }); ok {
 		return fmt.Sprintf("it is the address of node %s: take it out of the range of the server", node.Name)

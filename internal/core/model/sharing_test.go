@@ -14,7 +14,7 @@ import (
 )
 
 // Digests are stored in clusters, so the bytes that are hashed must not change.
-func TestSharingTermsDigestIsStable(t *testing.T) {
+func TestSharingPropertiesDigestIsStable(t *testing.T) {
 	t.Parallel()
 	selective := model.Scope{ServiceSelectors: []model.Selector{{}}}
 	s := model.Snapshot{
@@ -23,11 +23,11 @@ func TestSharingTermsDigestIsStable(t *testing.T) {
 	}
 	dns := model.Port{Protocol: "UDP", Number: 53}
 	web := model.Port{Protocol: "TCP", Number: 80}
-	got := s.SharingTerms(
+	got := s.SharingProperties(
 		&model.Service{SharingKey: "k", Local: true, BackendKey: "a=b", Ports: []model.Port{dns, web}})
 
 	sum := sha256.Sum256([]byte("key=6b\nlocal=true\nselector=613d62\nport=TCP/80\nport=UDP/53\nl2=some\nbgp=tor\n"))
-	want := model.SharingTerms{
+	want := model.SharingProperties{
 		Digest: hex.EncodeToString(sum[:16]),
 		Ports:  []model.Port{web, dns},
 		Description: `sharing key "k", externalTrafficPolicy Local, selector a=b, ports TCP/80 UDP/53, ` +
@@ -38,20 +38,20 @@ func TestSharingTermsDigestIsStable(t *testing.T) {
 	}
 }
 
-// A tenant chooses the size of a Service. The terms must still fit into a condition, and notice every change.
-func TestSharingTermsOfHugeService(t *testing.T) {
+// A tenant chooses the size of a Service. The record must still fit into a condition, and notice every change.
+func TestSharingPropertiesOfHugeService(t *testing.T) {
 	t.Parallel()
 	svc := model.Service{SharingKey: strings.Repeat("k", 100_000)}
 	for port := range uint16(5000) {
 		svc.Ports = append(svc.Ports, model.Port{Protocol: "TCP", Number: port})
 	}
 	var s model.Snapshot
-	before := s.SharingTerms(&svc)
+	before := s.SharingProperties(&svc)
 	if len(before.Ports) > 200 || len(before.Description) > 2000 {
 		t.Errorf("%d ports, and a description of %d bytes", len(before.Ports), len(before.Description))
 	}
 	svc.Ports[len(svc.Ports)-1].Number++
-	if !before.ChangedTo(s.SharingTerms(&svc)) {
+	if !before.ChangedTo(s.SharingProperties(&svc)) {
 		t.Error("a change of the last port goes unnoticed")
 	}
 }

@@ -12,37 +12,37 @@ import (
 )
 
 const (
-	// maxSharingPorts bounds SharingTerms.Ports, which is stored in the status of the Service.
+	// maxSharingPorts bounds SharingProperties.Ports, which is stored in the status of the Service.
 	maxSharingPorts = 150
-	// maxSharingDescription bounds SharingTerms.Description, in bytes.
+	// maxSharingDescription bounds SharingProperties.Description, in bytes.
 	maxSharingDescription = 1000
 )
 
-// SharingTerms are the properties of a Service on which other Services with the same IP rely: its sharing key,
+// SharingProperties are the properties of a Service on which other Services with the same IP rely: its sharing key,
 // traffic policy, Pod selector and ports, and the advertisements that select it. The controller records them when it
-// assigns the IP, so it can later tell which Service has changed. That Service loses the IP if it no longer fits.
+// assigns the IP, so it can later tell which Service has changed. That Service loses the IP if it now conflicts.
 //
 // The zero value means that the Service shares nothing, or that nothing was recorded.
-type SharingTerms struct {
-	// Digest is a hash of all the properties. Terms are compared by it alone.
+type SharingProperties struct {
+	// Digest is a hash of all the properties. ChangedTo compares nothing else.
 	Digest string
 	// Ports are the first maxSharingPorts ports of the Service, sorted by protocol and number.
 	Ports []Port `json:",omitempty"`
-	// Description lists the properties for people. It is not recorded, so terms that were read back have none.
+	// Description lists the properties for people. It is not recorded, so it is empty after reading a record.
 	Description string `json:"-"`
 }
 
-// ChangedTo reports whether the terms t were recorded, and the current terms differ from them.
-func (t SharingTerms) ChangedTo(current SharingTerms) bool {
+// ChangedTo reports whether t was recorded, and the current properties differ from it.
+func (t SharingProperties) ChangedTo(current SharingProperties) bool {
 	return t.Digest != "" && t.Digest != current.Digest
 }
 
-// SharingTerms returns the current sharing terms of svc, or the zero value if it has no sharing key.
-func (s *Snapshot) SharingTerms(svc *Service) SharingTerms {
+// SharingProperties returns the current sharing properties of svc, or the zero value if it has no sharing key.
+func (s *Snapshot) SharingProperties(svc *Service) SharingProperties {
 	if svc.SharingKey == "" {
-		return SharingTerms{}
+		return SharingProperties{}
 	}
-	p := sharingProperties{key: svc.SharingKey, local: svc.Local, selector: svc.BackendKey}
+	p := sharingInputs{key: svc.SharingKey, local: svc.Local, selector: svc.BackendKey}
 	p.ports = slices.SortedFunc(slices.Values(svc.Ports), func(a, b Port) int {
 		return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Number, b.Number))
 	})
@@ -58,7 +58,7 @@ func (s *Snapshot) SharingTerms(svc *Service) SharingTerms {
 	}
 	slices.Sort(p.l2Advertisements)
 	slices.Sort(p.bgpAdvertisements)
-	return SharingTerms{
+	return SharingProperties{
 		Digest:      p.digest(),
 		Ports:       p.ports[:min(len(p.ports), maxSharingPorts)],
 		Description: p.describe(),
@@ -66,13 +66,13 @@ func (s *Snapshot) SharingTerms(svc *Service) SharingTerms {
 }
 
 // singlesOut reports whether the advertisement has Service selectors, and they select svc. An advertisement for all
-// Services is not part of the sharing terms, because no Service can leave it.
+// Services is not part of the sharing properties, because no Service can leave it.
 func (s *Scope) singlesOut(svc *Service) bool {
 	return len(s.ServiceSelectors) > 0 && s.SelectsService(svc.Labels)
 }
 
-// sharingProperties are the inputs of SharingTerms. All lists are sorted.
-type sharingProperties struct {
+// sharingInputs are what SharingProperties is computed from. All lists are sorted.
+type sharingInputs struct {
 	key               string
 	local             bool
 	selector          string
@@ -85,7 +85,7 @@ type sharingProperties struct {
 //
 // Digests are stored in clusters. If the hashed bytes changed, every sharing Service would look edited after an
 // upgrade, so such a change needs a new version of the state record (docs/decisions/0019-state-record.md).
-func (p *sharingProperties) digest() string {
+func (p *sharingInputs) digest() string {
 	data := fmt.Appendf(nil, "key=%x\nlocal=%t\nselector=%x\n", p.key, p.local, p.selector)
 	for _, port := range p.ports {
 		data = fmt.Appendf(data, "port=%s/%d\n", port.Protocol, port.Number)
@@ -101,7 +101,7 @@ func (p *sharingProperties) digest() string {
 }
 
 // describe lists the properties for people.
-func (p *sharingProperties) describe() string {
+func (p *sharingInputs) describe() string {
 	parts := []string{fmt.Sprintf("sharing key %q", p.key)}
 	if p.local {
 		parts = append(parts, "externalTrafficPolicy Local")
