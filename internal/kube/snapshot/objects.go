@@ -57,5 +57,5 @@ type Objects struct {
 	SpeakerPods         []*corev1.Pod
 
 	// Records speeds up reading the Records of Services. It is optional, and changes no result.
-	Records RecordDecoder
+	Records RecordDecoder `json:"-"`
 }
