@@ -152,7 +152,7 @@ linters:
         linters: [forbidigo]
       - path: (^|/)e2etest/kube/
         linters: [forbidigo]
-      - path: (^|/)internal/docgen/
+      - path: (^|/)internal/(docgen|stylecheck)/
         linters: [forbidigo]
       # Tests have no caller to take a context from before t.Context exists (TestMain), and may keep tables.
       - path: _test\.go$

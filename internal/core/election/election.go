@@ -8,8 +8,8 @@
 // needed. A Machine combines three inputs:
 //
 //	announce.Plan            package liveness             package replication
-//	which nodes may own      which speakers run, and      the claims: who owns each
-//	each VIP group           which nodes answer probes    VIP, according to all speakers
+//	which nodes may own      which speakers run, and      the claims: the owner of
+//	a VIP group              which nodes answer probes    every VIP, on all speakers
 //	      |                           |                            |
 //	      +---------------------------+----------------------------+
 //	                                  v
