@@ -184,10 +184,25 @@ func (w *watcher) got(s *corev1.Service, a string) {
 	}
 }
 
+// share reports whether two Services can have the same IP.
 func share(s, t *corev1.Service) bool {
-	const shared = "metallb.io/allow-shared-ip"
-	return s.Annotations[shared] != "" && s.Annotations[shared] == t.Annotations[shared] &&
-		s.Spec.Ports[0].Port != t.Spec.Ports[0].Port
+	return sameSharingKey(s, t) && s.Spec.Ports[0].Port != t.Spec.Ports[0].Port
+}
+
+func sameSharingKey(s, t *corev1.Service) bool {
+	const key = "metallb.io/allow-shared-ip"
+	return s.Annotations[key] != "" && s.Annotations[key] == t.Annotations[key]
+}
+
+// portTakenUnderKey reports whether a Service with an IP has the sharing key and the port of s.
+func portTakenUnderKey(s *corev1.Service, users map[string][]*corev1.Service) bool {
+	clashes := func(t *corev1.Service) bool { return sameSharingKey(s, t) && !share(s, t) }
+	for _, services := range users {
+		if slices.ContainsFunc(services, clashes) {
+			return true
+		}
+	}
+	return false
 }
 
 // converged says what is not yet as it has to be in the end.
@@ -236,8 +251,10 @@ func (w *watcher) isTrue(s *corev1.Service, code string, users map[string][]*cor
 	case "AddressInUse":
 		return asks != "" && len(has) == 0 && len(others) > 0
 	case "SharingRefused":
-		return asks != "" && len(has) == 0 &&
-			slices.ContainsFunc(others, func(t *corev1.Service) bool { return !share(s, t) })
+		if asks == "" { // instead of PoolsExhausted, for a Service whose sharing key is in use
+			return len(has) == 0 && !w.free(s, users) && portTakenUnderKey(s, users)
+		}
+		return len(has) == 0 && slices.ContainsFunc(others, func(t *corev1.Service) bool { return !share(s, t) })
 	case "AddressNotInPool", "PoolNotAllowed": // it may keep another one
 		return asks != "" && w.poolOf(s.Namespace, netip.MustParseAddr(asks)) == ""
 	case "PoolsExhausted":
@@ -259,4 +276,31 @@ func (w *watcher) free(s *corev1.Service, users map[string][]*corev1.Service) bo
 		}
 	}
 	return false
+}
+
+// A chaos run ends only now and then with a full pool and a Service that cannot share. This checks the verdict on it.
+func TestVerdictOnFullPool(t *testing.T) {
+	t.Parallel()
+	service := func(sharingKey string, port int32) *corev1.Service {
+		s := &corev1.Service{Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: port}}}}
+		s.Annotations = map[string]string{"metallb.io/allow-shared-ip": sharingKey}
+		return s
+	}
+	ip := netip.MustParseAddr("192.0.2.0")
+	users := map[string][]*corev1.Service{ip.String(): {service("together", 80)}}
+	for name, tc := range map[string]struct {
+		lastIP  netip.Addr
+		service *corev1.Service
+		want    bool
+	}{
+		"its port is taken":  {ip, service("together", 80), true},
+		"its port is free":   {ip, service("together", 81), false},
+		"it has another key": {ip, service("apart", 80), false},
+		"the pool has an IP": {ip.Next(), service("together", 80), false},
+	} {
+		w := &watcher{ranges: map[string][2]netip.Addr{"main": {ip, tc.lastIP}}}
+		if got := w.isTrue(tc.service, "SharingRefused", users); got != tc.want {
+			t.Errorf("%s: SharingRefused is true: %v, want %v", name, got, tc.want)
+		}
+	}
 }
