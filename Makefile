@@ -74,7 +74,7 @@ example-alone: root deps kind-programs
 	bin/lab isolate e2etest/kind/docker.sh e2etest/kind/images.sh examples/$(EXAMPLE)/demo.sh
 
 .PHONY: test
-test: driver-programs api-programs ## 15m | 4m | levels 1 to 5: unit, driver, API and chart tests; needs no lab
+test: driver-programs api-programs ## 15m | 5m | levels 1 to 5: unit, driver, API and chart tests; needs no lab
 	@tools/test.sh unit+drivers api
 
 .PHONY: test-e2e
@@ -82,7 +82,7 @@ test-e2e: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous kubeadm-
 	@tools/test.sh $(if $(RUN),,lab) scenarios
 
 .PHONY: test-all
-test-all: root deps lab-programs api-programs real-programs ## 70m | 35m | all levels and the race detector, on Kubernetes from source; adds kind, containerlab, migrations, upgrade, release, browser (root)
+test-all: root deps lab-programs api-programs real-programs ## 90m | 50m | all levels and the race detector, on Kubernetes from source; adds kind, containerlab, migrations, upgrade, release, browser (root)
 	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios page images real
 
 ##@ Build
@@ -116,7 +116,7 @@ test-drivers: driver-programs ## 2m | 30s | level 4: ARP, NDP, netlink, gossip, 
 	@tools/test.sh drivers
 
 .PHONY: test-race
-test-race: driver-programs ## 6m | 2m | levels 1 to 4 with the race detector
+test-race: driver-programs ## 10m | 2m | levels 1 to 4 with the race detector
 	@tools/test.sh race
 
 .PHONY: test-api
@@ -135,7 +135,7 @@ test-real: root deps bin/gotestsum lab-programs real-programs ## 25m | 9m | leve
 SEEDS ?= 1000000
 FIRST_SEED ?= 1001
 .PHONY: sim
-sim: ## 75m | 70m | simulate histories of clusters: SEEDS of them, from FIRST_SEED on; a failure names its seed
+sim: ## 130m | 125m | simulate histories of clusters: SEEDS of them, from FIRST_SEED on; a failure names its seed
 	go test ./internal/testing/sim -run '^TestHistories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
 
 .PHONY: bench
