@@ -15,7 +15,8 @@ import (
 
 const l2Long = `Each VIP that is announced with ARP or NDP has one owner: the node that answers for it. These
 commands show the owners, and move VIPs to other nodes. New connections do not fail during a move.
-Most established connections do (see docs/reference/l2.md).`
+Established connections survive it with the chart value speaker.netAdmin; without that, most of them
+break (see docs/how-to/connection-draining.md).`
 
 func l2Command(s *source) *cobra.Command {
 	cmd := &cobra.Command{
@@ -180,8 +181,8 @@ const drainLong = `Moves all VIPs of a node to other nodes. With speaker.netAdmi
 established connections. With --wait, the command returns when these have ended, or when
 speaker.connectionDrainTimeout has expired: then you can switch the node off.
 
-New VIPs may go to the node again. The label node.kubernetes.io/exclude-from-external-load-balancers prevents that.
-The command does not change what the node announces with BGP, and it does not move Pods.`
+New VIPs may go to the node again, and it keeps its BGP routes and its Pods. To take it out of service, also give it
+the label node.kubernetes.io/exclude-from-external-load-balancers: it then gets no VIP, and withdraws its BGP routes.`
 
 // drainPollInterval is the time between two checks of a node that still serves connections.
 const drainPollInterval = 2 * time.Second

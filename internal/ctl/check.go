@@ -248,8 +248,8 @@ func (c *checker) checkNeighbor() (proceed bool) {
 		c.skip(name, fmt.Sprintf("needs root on Linux (%v)", err))
 	case len(macs) == 0 && c.owner != "":
 		c.fail(name, fmt.Sprintf("the answers of %s do not arrive", c.owner),
-			"See whether the node is on this L2 segment. If it is a virtual machine, let it answer for other "+
-				`addresses: "MAC spoofing", "promiscuous mode", or "allowed address pairs" in OpenStack.`)
+			"See whether the node is on this L2 segment. If it is a virtual machine, its virtual switch must not "+
+				`filter by IP: see "IP filter" in Proxmox, or "allowed address pairs" in OpenStack.`)
 		return false
 	case len(macs) == 0 && c.knownFault:
 		c.skip(name, "no host answers, as Herald reports")
