@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	rtnl "github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/ruleset"
@@ -22,14 +23,17 @@ const (
 	gatewayRulePriority = mainRulePriority + 1
 	// tableBase plus a gateway's mark is the number of its routing table.
 	tableBase = 0x48520000
+	// ownProtocol is the origin that Herald gives its routes and routing rules: "proto kernel". systemd-networkd
+	// deletes all others when it configures an interface (https://github.com/systemd/systemd/issues/19106).
+	ownProtocol = unix.RTPROT_KERNEL
 )
 
 // SetPolicyRoutes routes marked packets through the given gateways, and removes Herald's rules for all others. For
 // each gateway it maintains what these commands would create:
 //
-//	ip rule add priority 32000 fwmark MARK/0x103f lookup main suppress_prefixlength 0
-//	ip rule add priority 32001 fwmark MARK/0x103f lookup TABLE
-//	ip route add default via GATEWAY dev INTERFACE onlink table TABLE
+//	ip rule add priority 32000 fwmark MARK/0x103f lookup main suppress_prefixlength 0 proto kernel
+//	ip rule add priority 32001 fwmark MARK/0x103f lookup TABLE proto kernel
+//	ip route add default via GATEWAY dev INTERFACE onlink table TABLE proto kernel
 //
 // So the gateway replaces only the default route. Package nft sets the marks; without them these rules do nothing.
 //
@@ -53,18 +57,51 @@ func SetPolicyRoutes(gateways []ruleset.Gateway) error {
 	return errors.Join(errs...)
 }
 
+// HasPolicyRoutes reports whether the kernel routes marked packets through the gateways, as SetPolicyRoutes has set
+// them.
+func HasPolicyRoutes(gateways []ruleset.Gateway) bool {
+	if len(gateways) == 0 {
+		return true
+	}
+	rules, _ := rtnl.RuleList(rtnl.FAMILY_ALL)
+	own := slices.DeleteFunc(rules, func(rule rtnl.Rule) bool { return !isOwnRule(rule) })
+	if len(own) != 2*len(gateways) {
+		return false
+	}
+	return !slices.ContainsFunc(gateways, func(g ruleset.Gateway) bool { return !hasDefaultRoute(g) })
+}
+
+// hasDefaultRoute reports whether a gateway's table has its route.
+func hasDefaultRoute(g ruleset.Gateway) bool {
+	handle, err := rtnl.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return false
+	}
+	defer handle.Close()
+	_ = handle.SetStrictCheck(true) // the kernel then lists only that table
+	want := defaultRoute(g)
+	family := nl.GetIPFamily(want.Gw)
+	routes, _ := handle.RouteListFiltered(family, &rtnl.Route{Table: want.Table}, rtnl.RT_FILTER_TABLE)
+	return len(routes) == 1 && routes[0].LinkIndex == want.LinkIndex && routes[0].Gw.Equal(want.Gw)
+}
+
 // tableOf returns the routing table of the gateway with the given mark.
 func tableOf(mark uint32) int { return tableBase + int(mark) }
 
-// setDefaultRoute creates or replaces the only route in a gateway's table.
-func setDefaultRoute(g ruleset.Gateway) error {
-	route := rtnl.Route{
+// defaultRoute returns the only route in a gateway's table.
+func defaultRoute(g ruleset.Gateway) *rtnl.Route {
+	return &rtnl.Route{
 		Table:     tableOf(g.Mark),
 		LinkIndex: g.To.Interface,
 		Gw:        g.To.Addr.AsSlice(),
 		Flags:     unix.RTNH_F_ONLINK,
+		Protocol:  ownProtocol,
 	}
-	if err := rtnl.RouteReplace(&route); err != nil {
+}
+
+// setDefaultRoute creates or replaces the only route in a gateway's table.
+func setDefaultRoute(g ruleset.Gateway) error {
+	if err := rtnl.RouteReplace(defaultRoute(g)); err != nil {
 		return fmt.Errorf("add a route to the gateway %s: %w", g.To.Addr, err)
 	}
 	return nil
@@ -84,7 +121,7 @@ func setRules(family int, desired []rtnl.Rule) error {
 			missing = slices.DeleteFunc(missing, matches)
 			continue
 		}
-		errs = append(errs, deleteRule(newRule(family, rule.Mark, rule.Priority, rule.Table)))
+		errs = append(errs, deleteRule(family, rule))
 	}
 	for i := range missing {
 		if err := rtnl.RuleAdd(&missing[i]); err != nil {
@@ -102,6 +139,7 @@ func newRule(family int, mark uint32, priority, table int) rtnl.Rule {
 	rule.Mask = new(uint32(ruleset.MarkMask))
 	rule.Priority = priority
 	rule.Table = table
+	rule.Protocol = ownProtocol
 	if table == unix.RT_TABLE_MAIN {
 		rule.SuppressPrefixlen = 0
 	}
@@ -121,7 +159,9 @@ func isOwnRule(rule rtnl.Rule) bool {
 }
 
 // deleteRule deletes a rule, and the routes of its table unless that is the main one.
-func deleteRule(rule rtnl.Rule) error {
+func deleteRule(family int, listed rtnl.Rule) error {
+	rule := newRule(family, listed.Mark, listed.Priority, listed.Table)
+	rule.Protocol = listed.Protocol
 	if rule.Table != unix.RT_TABLE_MAIN {
 		routes, _ := rtnl.RouteListFiltered(rule.Family, &rtnl.Route{Table: rule.Table}, rtnl.RT_FILTER_TABLE)
 		for i := range routes {

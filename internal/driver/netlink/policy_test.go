@@ -7,6 +7,8 @@ package netlink_test
 import (
 	"fmt"
 	"net/netip"
+	"os/exec"
+	"strings"
 	"testing"
 
 	rtnl "github.com/vishvananda/netlink"
@@ -59,5 +61,81 @@ func TestSetPolicyRoutes(t *testing.T) {
 	ns.Do(t, func() error { return netlink.SetPolicyRoutes(nil) })
 	if after := state(); after != before {
 		t.Errorf("before: %s\nafter:  %s", before, after)
+	}
+}
+
+// runIP runs ip(8) in a namespace, and returns what it prints.
+func runIP(t *testing.T, ns *netns.NS, args string) string {
+	t.Helper()
+	if _, err := exec.LookPath("ip"); err != nil {
+		netns.Skip(t, "the program ip is missing")
+	}
+	var out []byte
+	ns.Do(t, func() (err error) {
+		out, err = exec.CommandContext(t.Context(), "ip", strings.Fields(args)...).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("ip %s: %w: %s", args, err, out)
+		}
+		return nil
+	})
+	return string(out)
+}
+
+// withGateways returns a namespace with the policy routes for a gateway of each IP family.
+func withGateways(t *testing.T) (*netns.NS, []ruleset.Gateway) {
+	t.Helper()
+	ns := netns.New(t)
+	netns.Veth(t, ns, "eth0", netns.New(t), "eth0")
+	ns.AddAddr(t, "eth0", netip.MustParsePrefix("192.0.2.11/24"))
+	index := ns.Link(t, "eth0").Attrs().Index
+	gateways := []ruleset.Gateway{
+		{To: ruleset.Hop{Interface: index, Addr: netip.MustParseAddr("192.0.2.1")}, Mark: ruleset.FirstMark},
+		{To: ruleset.Hop{Interface: index, Addr: netip.MustParseAddr("fe80::1")}, Mark: ruleset.FirstMark + 1},
+	}
+	ns.Do(t, func() error { return netlink.SetPolicyRoutes(gateways) })
+	return ns, gateways
+}
+
+func TestHasPolicyRoutes(t *testing.T) {
+	t.Parallel()
+	ns, gateways := withGateways(t)
+	has := func() (found bool) {
+		ns.Do(t, func() error {
+			found = netlink.HasPolicyRoutes(gateways)
+			return nil
+		})
+		return found
+	}
+	for _, damage := range []string{
+		"rule delete priority 32000",
+		"-6 rule delete priority 32001",
+		"route flush table 0x48521020",
+		"-6 route flush table 0x48521021",
+		"route replace default via 192.0.2.2 table 0x48521020",
+	} {
+		if !has() {
+			t.Fatalf("something is missing before %q", damage)
+		}
+		runIP(t, ns, damage)
+		if has() {
+			t.Errorf("nothing is missing after %q", damage)
+		}
+		ns.Do(t, func() error { return netlink.SetPolicyRoutes(gateways) })
+	}
+}
+
+// TestProtocolIsKernel: systemd-networkd spares no other routes and rules.
+func TestProtocolIsKernel(t *testing.T) {
+	t.Parallel()
+	ns, _ := withGateways(t)
+	for _, list := range []string{
+		"-details rule show priority 32000",
+		"-details -6 rule show priority 32001",
+		"route show table 0x48521020",
+		"-6 route show table 0x48521021",
+	} {
+		if got := runIP(t, ns, list); !strings.Contains(got, "proto kernel") {
+			t.Errorf("ip %s: %s", list, got)
+		}
 	}
 }
