@@ -286,6 +286,13 @@ bin/kube: $(wildcard e2etest/kube/*.go) e2etest/kube/go.mod e2etest/kube/go.sum
 	cd e2etest/kube && go build -trimpath -ldflags "$(KUBE_LDFLAGS)" -o ../../$@ .
 	@touch $@
 
+# For a ready-made Kubernetes. bin/kube has the same etcd in it.
+bin/etcd: e2etest/kube/go.mod e2etest/kube/go.sum
+	@mkdir -p bin
+	@echo "building $@"
+	go build -C e2etest/kube -ldflags "-s -w" -o ../../$@ go.etcd.io/etcd/server/v3
+	@touch $@
+
 # After bin/kube, with which it shares most packages.
 bin/kubeadm: e2etest/kube/kubeadm/main.go bin/kube
 	go build -C e2etest/kube -trimpath -ldflags "$(KUBE_LDFLAGS)" -o ../../$@ ./kubeadm

@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/heraldlb/herald/e2etest/internal/need"
+	"github.com/heraldlb/herald/e2etest/internal/watchlist"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
@@ -56,6 +57,7 @@ func TestLab(t *testing.T) {
 		name string
 		run  func(*testing.T, *lab.Lab, lab.Options)
 	}{
+		{"streaming lists", streamingLists},
 		{"Pods", runPods}, {"side by side", sideBySide}, {"networks", breakNetworks}, {"nodes", breakNodes},
 		{"reset", reset}, {"routers", routers}, {"cables", cables}, {"spoiled", spoil},
 	} {
@@ -64,6 +66,15 @@ func TestLab(t *testing.T) {
 		}
 	}
 	down(t, l)
+}
+
+// streamingLists: Herald reads the lab's API server as it reads a real one.
+func streamingLists(t *testing.T, l *lab.Lab, _ lab.Options) {
+	config, err := l.RESTConfig()
+	if err != nil {
+		t.Fatal(err)
+	}
+	watchlist.MustServe(t, config)
 }
 
 // runPods: Pods run and are replaced, Services lead to them, and their logs outlive them.

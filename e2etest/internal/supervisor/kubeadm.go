@@ -49,7 +49,7 @@ controlPlane: {certificateKey: $key, localAPIEndpoint: {advertiseAddress: "$node
 patches: {directory: /etc/kubernetes/patches}
 `
 
-// etcdPatch removes the probes: the ready-made etcd is older than their paths.
+// etcdPatch removes the probes: an etcd that the user supplies may be older than their paths.
 const etcdPatch = `spec: {containers: [{name: etcd, livenessProbe: null, readinessProbe: null, startupProbe: null}]}`
 
 // disk returns the directory that outlives a reboot of a node; empty: it has none.
@@ -98,7 +98,7 @@ func (s *Supervisor) kubeadm(ctx context.Context) (err error) {
 // kubeadmFiles fills /etc/kubernetes of a node.
 func (s *Supervisor) kubeadmFiles(ctx context.Context, n host) error {
 	version, err1 := exec.CommandContext(ctx, s.program("kubeadm"), "version", "--output=short").Output()
-	etcd, err2 := exec.CommandContext(ctx, s.program("etcd"), "--version").Output() // etcd Version: 3.4.16 ...
+	etcd, err2 := exec.CommandContext(ctx, s.program("etcd"), "--version").Output() // etcd Version: 3.7.0 ...
 	tokens, err3 := os.ReadFile(s.creds.file("tokens.csv"))
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return fmt.Errorf("ask kubeadm and etcd for their versions: %w", err)
