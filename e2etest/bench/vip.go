@@ -344,13 +344,18 @@ func (p *controlPlane) until(ctx context.Context, command string, nodes ...lab.V
 	return await(ctx, func(ctx context.Context) error { return p.shell(ctx, command, nodes...) })
 }
 
+// removeVIPRules removes what speaker vip leaves behind, as docs/how-to/control-plane.md says. Only a node that has
+// served has all of it.
+const removeVIPRules = "ip link delete herald0 || true; ip -6 route flush table local metric 18514; " +
+	"nft delete table arp herald || true; nft delete table inet herald"
+
 // fromKeepalived gives the address to keepalived, and takes it back as docs/how-to/control-plane.md says.
 func (p *controlPlane) fromKeepalived(ctx context.Context) error {
 	address := vipAddresses()["vip_"]
 	if err := errors.Join(
 		p.shell(ctx, "mv /etc/kubernetes/manifests/herald-vip.yaml /etc/kubernetes", p.all()...),
 		p.until(ctx, "! pgrep -f '^/speaker vip'", p.all()...),
-		p.shell(ctx, "nft delete table inet herald", p.all()...),
+		p.shell(ctx, removeVIPRules, p.all()...),
 		p.startKeepalived(ctx, address),
 		p.shell(ctx, "mv /etc/kubernetes/herald-vip.yaml /etc/kubernetes/manifests", p.all()...),
 		p.until(ctx, "heraldctl vip status | grep 'another host' && heraldctl vip status | grep -c ' Ready "+

@@ -75,6 +75,7 @@ func newLAN(t *testing.T) *lan {
 		Addresses:     addresses,
 		Port:          controlplane.DefaultPort,
 		APIPort:       controlplane.DefaultAPIPort,
+		NodePorts:     controlplane.DefaultNodePorts(),
 		KeyFile:       l.key("right"),
 		FailoverAfter: 2 * time.Second,
 	}

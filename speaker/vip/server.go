@@ -25,6 +25,7 @@ import (
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/localapi"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/driver/nft"
 	"github.com/heraldlb/herald/internal/driver/tickle"
 	"github.com/heraldlb/herald/internal/latest"
@@ -50,7 +51,7 @@ type server struct {
 	machine    *controlplane.Machine
 
 	apiServer *healthcheck.APIServer
-	rules     *nft.Driver
+	kernel    *kernel
 	hellos    *gossip.HelloSocket
 	sessions  *bgp.Driver
 
@@ -75,9 +76,10 @@ func (d *daemon) serve(ctx context.Context) error {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	for _, run := range []func(context.Context) error{s.apiServer.Run, s.rules.Run, s.hellos.Run, s.sessions.Run} {
+	for _, run := range []func(context.Context) error{s.apiServer.Run, s.kernel.run, s.hellos.Run, s.sessions.Run} {
 		g.Go(func() error { return run(ctx) })
 	}
+	g.Go(func() error { return netlink.WatchRules(ctx, s.kernel.disturbed, d.logger("netlink")) })
 	g.Go(func() error { return d.watchSecrets(ctx, inUse) })
 	g.Go(func() error {
 		if len(d.cfg.Routers) == 0 {
@@ -96,8 +98,7 @@ func (d *daemon) newServer(inUse secrets) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	rules, err := nft.New()
-	if err != nil {
+	if err := nft.CheckControlPlane(); err != nil {
 		return nil, err
 	}
 	hellos, err := gossip.NewHelloSocket(d.cfg.HelloPort(), inUse.key)
@@ -117,7 +118,7 @@ func (d *daemon) newServer(inUse secrets) (*server, error) {
 		attachment:    attachment,
 		machine:       machine,
 		apiServer:     healthcheck.NewAPIServer(ownServer, d.cfg.Credentials),
-		rules:         rules,
+		kernel:        newKernel(),
 		hellos:        hellos,
 		sessions:      bgp.New(d.logger("bgp")),
 		engineChanged: latest.NewSignal(),
@@ -206,8 +207,8 @@ func (s *server) loop(ctx context.Context) error {
 			s.machine.Probed(time.Now(), result)
 		case received := <-s.hellos.Received():
 			s.machine.Receive(time.Now(), received.Hello, received.Authenticated)
-		case report := <-s.rules.Reports():
-			s.machine.SetKernel(report.Connections, report.Err)
+		case state := <-s.kernel.reports:
+			s.machine.SetKernel(state)
 		case sessions := <-s.speakerSessions:
 			s.machine.SetSpeakerSessions(time.Now(), sessions)
 		case <-s.engineChanged:
@@ -246,7 +247,7 @@ func (s *server) step() {
 
 func (s *server) execute(work controlplane.Work) {
 	if work.Rules != nil {
-		s.rules.Set(work.Rules)
+		s.kernel.desired.Put(work.Rules)
 	}
 	if work.Plan != nil {
 		s.engine.SetPlan(failover.Plan{Plan: *work.Plan})

@@ -6,7 +6,7 @@
 // beside the speaker or before there is one, and never uses the Kubernetes API.
 //
 //	API server ---/readyz-->  +-------------------+ --plan---> failover.Engine --> ARP, NDP (or BGP sessions)
-//	other nodes <--hellos-->  | core/controlplane | <-rules--> nftables
+//	other nodes <--hellos-->  | core/controlplane | <-rules--> nftables, local routes
 //	speaker <---localapi--->  |                   | ---------> clients: tickle ACKs
 //	heraldctl <--localapi---  +-------------------+
 package vip

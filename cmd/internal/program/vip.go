@@ -4,13 +4,16 @@ package program
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // VIPFlags returns the flags of "speaker vip". "heraldctl vip manifest" has them, too.
@@ -23,7 +26,10 @@ func VIPFlags(c *controlplane.Config) *pflag.FlagSet {
 	f.Var(addresses{list: &c.Peers}, "peer",
 		"IPs of the control-plane nodes, if a broadcast does not reach them all")
 	f.Uint16Var(&c.APIPort, "api-port", controlplane.DefaultAPIPort,
-		"port on which /readyz of the API server of each node is probed")
+		"port of the API servers: it is translated to the node's own IP, where /readyz is probed")
+	c.NodePorts = controlplane.DefaultNodePorts()
+	f.Var((*portRange)(&c.NodePorts), "node-ports",
+		"range of NodePorts, which are translated to the node's own IP, or none")
 	f.StringVar(&c.Credentials.CertFile, "readyz-cert-file", "",
 		"file with a client certificate for /readyz, where the API server denies anonymous requests")
 	f.StringVar(&c.Credentials.KeyFile, "readyz-key-file", "",
@@ -76,3 +82,34 @@ func (a addresses) String() string {
 
 // Type implements pflag.Value.
 func (addresses) Type() string { return "IP,..." }
+
+// portRange is a pflag.Value: two ports with a dash between them, or noPorts.
+type portRange model.PortRange
+
+const noPorts = "none"
+
+// Set implements pflag.Value.
+func (r *portRange) Set(text string) error {
+	if text == noPorts {
+		*r = portRange{}
+		return nil
+	}
+	firstText, lastText, _ := strings.Cut(text, "-")
+	first, firstErr := strconv.ParseUint(firstText, 10, 16)
+	last, lastErr := strconv.ParseUint(lastText, 10, 16)
+	if errors.Join(firstErr, lastErr) != nil || first == 0 || first > last {
+		return errors.New("want a range of ports such as 30000-32767, or none")
+	}
+	*r = portRange{First: uint16(first), Last: uint16(last)}
+	return nil
+}
+
+func (r *portRange) String() string {
+	if *r == (portRange{}) {
+		return noPorts
+	}
+	return fmt.Sprintf("%d-%d", r.First, r.Last)
+}
+
+// Type implements pflag.Value.
+func (*portRange) Type() string { return "FIRST-LAST" }

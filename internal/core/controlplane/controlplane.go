@@ -7,7 +7,7 @@
 //
 //	API server ----Probed------------->  +---------+ --Work.Plan----> core/election: who answers ARP and NDP
 //	other nodes ---Receive------------>  |         | --Work.BGP-----> sessions with routers
-//	ARP and NDP ---SetL2-------------->  | Machine | --Work.Rules---> nftables: DNAT of the VIP
+//	ARP and NDP ---SetL2-------------->  | Machine | --Work.Rules---> the kernel: nftables and routes
 //	nftables ------SetKernel---------->  |         | --Work.Send----> other nodes
 //	the speaker ---SetSpeakerSessions->  +---------+ --Work.Tickle--> clients
 //
@@ -17,7 +17,8 @@
 //  2. Health is a preference. A node loses the VIP only to one whose API server was healthier for the whole last
 //     Window. An owner whose process is silent keeps it while its API server responds to the other nodes
 //     (the user space check of core/liveness).
-//  3. The VIP is on no interface. A node translates it to its own IP (DNAT): always for packets from the network, and
+//  3. The VIP is on no interface. While a node serves, it has a local route for the VIP, and translates the NodePorts
+//     to its own IP (DNAT). It translates the port of the API server, too: always for packets from the network, and
 //     for its own processes and Pods while it serves.
 //  4. When the set of serving nodes changes, clients get tickle ACKs (core/connreset). Their stale connections are
 //     reset, and they connect again.
@@ -33,6 +34,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // The defaults for the fields of Config.
@@ -42,6 +44,9 @@ const (
 	DefaultKeyFile  = "/etc/herald/vip.key"
 	DefaultHoldTime = 9 * time.Second
 )
+
+// DefaultNodePorts returns the default of the API server's --service-node-port-range.
+func DefaultNodePorts() model.PortRange { return model.PortRange{First: 30000, Last: 32767} }
 
 // Config is the same on all nodes of a control plane. The errors of Validate name its fields by their flags.
 type Config struct {
@@ -55,6 +60,8 @@ type Config struct {
 	Port uint16
 	// APIPort is the port of the API servers. Required.
 	APIPort uint16
+	// NodePorts are the TCP and UDP ports on which the VIP stands for the node's own IP. It may be empty.
+	NodePorts model.PortRange
 	// KeyFile is the path of the key that authenticates all messages. Required.
 	KeyFile string
 	// FailoverAfter is the dead interval of the failover engine (liveness.Config.DeadInterval). Required.

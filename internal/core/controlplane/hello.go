@@ -17,6 +17,8 @@ const (
 	helloInterval = 250 * time.Millisecond
 	// discoveryInterval is the time between two hellos to the whole L2 segment, and to peers that are not reachable.
 	discoveryInterval = time.Second
+	// replyInterval is the shortest time between two replies to a node. Anybody can replay a hello that asks for one.
+	replyInterval = 100 * time.Millisecond
 	// deadInterval is the time without a hello after which a peer is unreachable.
 	deadInterval = 2 * time.Second
 	// peerRetention is the time without a hello after which a peer is forgotten.
@@ -60,7 +62,9 @@ type helloSender struct {
 	lastSent      time.Time
 	lastDiscovery time.Time
 	// replies has the nodes whose hellos lacked a recent Echo, with their Clock. They get a reply that echoes it.
-	replies map[netip.Addr]int64
+	// The highest Clock counts, so that replayed hellos do not displace a new one.
+	replies     map[netip.Addr]int64
+	lastReplies time.Time
 }
 
 // Receive takes a hello. authenticated means that it was sent with the key of this node.
@@ -73,7 +77,7 @@ func (m *Machine) Receive(now time.Time, hello *Hello, authenticated bool) {
 		return
 	}
 	if echoAge := time.Duration(m.clock(now) - hello.Echo); echoAge < 0 || echoAge >= deadInterval {
-		m.hellos.replies[hello.Addr] = hello.Clock
+		m.hellos.replies[hello.Addr] = max(m.hellos.replies[hello.Addr], hello.Clock)
 		return
 	}
 	p := m.peers[hello.Addr]
@@ -110,10 +114,13 @@ func (m *Machine) dueHellos(now time.Time, peers, reachable []*peer) (out []Enve
 		out = append(out, Envelope{To: to, Hello: hello})
 	}
 	h := &m.hellos
-	for _, to := range slices.SortedFunc(maps.Keys(h.replies), netip.Addr.Compare) {
-		add(to, h.replies[to], connreset.Page{})
+	if len(h.replies) > 0 && now.Sub(h.lastReplies) >= replyInterval {
+		h.lastReplies = now
+		for _, to := range slices.SortedFunc(maps.Keys(h.replies), netip.Addr.Compare) {
+			add(to, h.replies[to], connreset.Page{})
+		}
+		clear(h.replies)
 	}
-	clear(h.replies)
 
 	if now.Sub(h.lastDiscovery) >= discoveryInterval {
 		h.lastDiscovery = now

@@ -26,12 +26,15 @@ const (
 	startupDelay = 1500 * time.Millisecond
 )
 
-// Translation is the DNAT rule for one VIP (rule 3).
+// Translation says how the kernel treats one VIP (rule 3).
 type Translation struct {
 	// From is the VIP, and To is the node's own IP.
 	From, To netip.Addr
-	// Interface is where the packets of clients arrive. They are always translated if their destination is MAC: a
-	// bridge also shows the kernel frames that only pass through. The zero MAC matches all frames.
+	// APIPort and NodePorts are the ports that are translated, as in Config.
+	APIPort   uint16
+	NodePorts model.PortRange
+	// Interface is where the packets of clients arrive. Those for APIPort are always translated if their destination is
+	// MAC: a bridge also shows the kernel frames that only pass through. The zero MAC matches all frames.
 	Interface string
 	MAC       l2.MAC
 	Local     LocalTraffic
@@ -44,10 +47,12 @@ type LocalTraffic uint8
 const (
 	// ToOwner sends them to the node that serves. Existing connections to the node's own API server are reset.
 	ToOwner LocalTraffic = iota
-	// ToSelf sends them to the node's own API server. Existing connections to another node are reset.
+	// ToSelf keeps them on this node, which serves: the VIP is a local address. So the kernel resets existing
+	// connections to another node.
 	ToSelf
-	// ToSelfTemporarily sends new connections to the node's own API server, and resets none. It applies while the
-	// serving node is unreachable: this node may then proxy ARP and NDP for it, and would not receive its own replies.
+	// ToSelfTemporarily sends new connections to the API port to the node's own API server, and resets none. It applies
+	// while the serving node is unreachable: this node may then proxy ARP and NDP for it, and would not receive its own
+	// replies.
 	ToSelfTemporarily
 )
 
@@ -222,6 +227,8 @@ func (m *Machine) rules(othersServe bool) []Translation {
 		rules[i] = Translation{
 			From:      vip,
 			To:        m.attachment.Own[i].Addr(),
+			APIPort:   m.cfg.APIPort,
+			NodePorts: m.cfg.NodePorts,
 			Interface: m.attachment.Interface,
 			MAC:       m.mac,
 			Local:     local,

@@ -125,7 +125,7 @@ func restartWhileAll(health Health) func(c *cluster, owner *node, others []*node
 
 func TestMoves(t *testing.T) {
 	t.Parallel()
-	breakRules := func(n *node) { n.machine.SetKernel(nil, errors.New("no")) }
+	breakRules := func(n *node) { n.machine.SetKernel(KernelState{RulesErr: errors.New("no")}) }
 	for name, tc := range map[string]struct {
 		happens func(owner *node)
 		within  time.Duration
@@ -247,7 +247,9 @@ func TestKubeadm(t *testing.T) {
 			c.start(second)
 			c.run(connreset.SeriesDuration)
 			for n, local := range map[*node]LocalTraffic{first: ToSelf, second: ToOwner} {
-				want := []Translation{{From: address, To: n.attachment.Addr(), Interface: "eth0", Local: local}}
+				want := []Translation{
+					{From: address, To: n.attachment.Addr(), APIPort: DefaultAPIPort, Interface: "eth0", Local: local},
+				}
 				if diff := cmp.Diff(want, n.work.Rules, cmpopts.EquateComparable(address)); diff != "" {
 					t.Errorf("rules (-want +got):\n%s", diff)
 				}
@@ -277,9 +279,9 @@ func TestTickles(t *testing.T) {
 			c := converged(t, cfg)
 			owner := c.servers()[0]
 			all := connections(1000)
-			owner.machine.SetKernel(all, nil)
+			owner.machine.SetKernel(KernelState{Connections: all})
 			c.run(5 * time.Second)
-			owner.machine.SetKernel(all[96:], nil)
+			owner.machine.SetKernel(KernelState{Connections: all[96:]})
 			c.run(5 * time.Second)
 			owner.powerOff()
 			c.run(3 * time.Second)
@@ -306,7 +308,7 @@ func TestTicklesOnlyFromTheVIP(t *testing.T) {
 	owner, _ := c.owner()
 	reported := connections(2)
 	reported[1].Server = netip.MustParseAddrPort("203.0.113.1:6443")
-	owner.machine.SetKernel(reported, nil)
+	owner.machine.SetKernel(KernelState{Connections: reported})
 	c.run(5 * time.Second)
 	owner.powerOff()
 	c.run(3 * time.Second)
@@ -322,7 +324,7 @@ func TestTicklesOwnConnections(t *testing.T) {
 	c.run(connreset.SeriesDuration)
 	owner, _ := c.owner()
 	all := connections(3)
-	owner.machine.SetKernel(all, nil)
+	owner.machine.SetKernel(KernelState{Connections: all})
 	c.run(time.Second)
 	if owner.tickled != nil {
 		t.Fatal("clients are tickled although nothing has changed")
@@ -333,7 +335,7 @@ func TestTicklesOwnConnections(t *testing.T) {
 		t.Errorf("%d connections are tickled, want %d", len(got), len(all))
 	}
 	owner.tickled = nil
-	owner.machine.SetKernel(all, nil)
+	owner.machine.SetKernel(KernelState{Connections: all})
 	c.run(connreset.SeriesDuration)
 	if owner.tickled != nil {
 		t.Error("clients are tickled for ever")
@@ -515,6 +517,56 @@ func TestKeepalivedOnTheNode(t *testing.T) {
 	c.run(4 * tick)
 	if !n.serves {
 		t.Error("the node still waits")
+	}
+}
+
+// TestIPVS: kube-proxy puts the VIP on its interface as soon as a Service has it among its externalIPs.
+func TestIPVS(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, config(), Ready)
+	n := c.nodes[0]
+	n.machine.SetInterfaces([]Interface{
+		{Name: "eth0", Addrs: n.attachment.Own},
+		{Name: "kube-ipvs0", Addrs: []netip.Prefix{netip.PrefixFrom(address, 32)}},
+	})
+	c.run(10 * time.Second)
+	if s := n.machine.Status(); !n.serves || s.Problem() != "" {
+		t.Errorf("the node does not serve: %+v", s)
+	}
+}
+
+func TestNoLocalRoute(t *testing.T) {
+	t.Parallel()
+	c := converged(t, config())
+	owner, _ := c.owner()
+	owner.machine.SetKernel(KernelState{RoutesErr: errors.New("no bridge")})
+	c.run(2 * Window)
+	if s := owner.machine.Status(); !owner.serves || !strings.Contains(s.Problem(), "no bridge") {
+		t.Errorf("want an owner that reports the problem: %+v", s)
+	}
+}
+
+func TestRepliesAreLimited(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, config(), Ready)
+	m := c.nodes[0].machine
+	sender := netip.MustParseAddr("192.0.2.77")
+	var echoes []int64
+	for ms := range 1000 {
+		now := c.now.Add(time.Duration(ms) * time.Millisecond)
+		hello := Hello{Node: Node{Addr: sender}, Addresses: []netip.Addr{address}, Clock: 1}
+		if ms == 550 { // among the replayed hellos is a new one
+			hello.Clock = 2
+		}
+		m.Receive(now, &hello, true)
+		for _, sent := range m.Step(now).Send {
+			if sent.To == sender {
+				echoes = append(echoes, sent.Echo)
+			}
+		}
+	}
+	if len(echoes) > 10 || !slices.Contains(echoes, 2) {
+		t.Errorf("got %d replies, want at most 10, and one of them to the new hello", len(echoes))
 	}
 }
 

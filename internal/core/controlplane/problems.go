@@ -14,8 +14,14 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// blockedAfter is how long the failover engine must fail to reach a peer whose hellos arrive, until that is reported.
-const blockedAfter = 10 * time.Second
+const (
+	// blockedAfter is how long the failover engine must fail to reach a peer whose hellos arrive, until that is
+	// reported.
+	blockedAfter = 10 * time.Second
+	// ipvsInterface is where kube-proxy in IPVS mode puts the IPs of Services, on all nodes. A VIP there does not mean
+	// that another program serves it.
+	ipvsInterface = "kube-ipvs0"
+)
 
 // problems are the conditions that keep a node from serving. Each text is for people, and empty while all is well.
 type problems struct {
@@ -25,6 +31,8 @@ type problems struct {
 	vipOnInterface string
 	// rulesError is set while the nftables rules cannot be written.
 	rulesError string
+	// routesError is set while the local routes cannot be set. The node serves all the same: the API port needs none.
+	routesError string
 	// credentials is the last ProbeResult.CredentialsProblem. The node serves all the same.
 	credentials string
 
@@ -63,7 +71,7 @@ func (m *Machine) SetInterfaces(interfaces []Interface) {
 			m.mac = iface.MAC
 		}
 		i := slices.IndexFunc(iface.Addrs, func(p netip.Prefix) bool { return m.isVIP(p.Addr()) })
-		if i >= 0 && !m.cfg.usesBGP() {
+		if i >= 0 && !m.cfg.usesBGP() && iface.Name != ipvsInterface {
 			m.problems.vipOnInterface = fmt.Sprintf(
 				"%s is on the interface %s of this node: stop kube-vip or keepalived, on this node last",
 				iface.Addrs[i].Addr(), iface.Name)
@@ -74,12 +82,25 @@ func (m *Machine) SetInterfaces(interfaces []Interface) {
 // SetUnreachable gives the nodes that the failover engine cannot reach.
 func (m *Machine) SetUnreachable(nodes []model.NodeName) { m.problems.engineUnreachable = nodes }
 
-// SetKernel gives the open connections to the VIPs that pass this node. err is the error of writing Work.Rules, or nil.
-func (m *Machine) SetKernel(connections []connreset.Connection, err error) {
-	m.resets.tracker.SetLocal(connections)
+// KernelState is the result of one attempt to give the kernel Work.Rules.
+type KernelState struct {
+	// Connections are the open connections to the API port of the VIPs that pass this node.
+	Connections []connreset.Connection
+	// RulesErr says why the translations could not be written, and RoutesErr why the local routes could not.
+	RulesErr, RoutesErr error
+}
+
+// SetKernel gives the state of the kernel.
+func (m *Machine) SetKernel(state KernelState) {
+	m.resets.tracker.SetLocal(state.Connections)
 	m.problems.rulesError = ""
-	if err != nil {
-		m.problems.rulesError = err.Error()
+	if state.RulesErr != nil {
+		m.problems.rulesError = state.RulesErr.Error()
+	}
+	m.problems.routesError = ""
+	if state.RoutesErr != nil {
+		m.problems.routesError = "hostPorts and processes of the node are not reachable at the VIP: " +
+			state.RoutesErr.Error()
 	}
 }
 
@@ -117,7 +138,8 @@ func (m *Machine) applyProblems(now time.Time, reachable []*peer) {
 	m.self.Worst = min(m.self.Worst, maxHealth)
 
 	blocked := m.checkBlockedPeers(now)
-	m.self.Problem = cmp.Or(p.rulesError, missing, p.vipOnInterface, foreign, p.conflict, blocked, p.credentials)
+	m.self.Problem = cmp.Or(
+		p.rulesError, missing, p.vipOnInterface, foreign, p.conflict, blocked, p.routesError, p.credentials)
 	vipInUse := p.vipOnInterface != "" || foreign != ""
 	m.self.Ineligible = isolated || (vipInUse && !m.self.Serving)
 }

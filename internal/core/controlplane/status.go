@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 // Node is the state that a node reports of itself, in its hellos and in its Status.
@@ -39,6 +40,9 @@ type Node struct {
 type Status struct {
 	// Addresses are the VIPs.
 	Addresses []netip.Addr `json:"addresses"`
+	// APIPort and NodePorts are the ports of the VIPs that a serving node translates to its own IP.
+	APIPort   uint16          `json:"apiPort,omitempty"`
+	NodePorts model.PortRange `json:"nodePorts,omitzero"`
 	// Nodes has this node first, then the others sorted by IP.
 	Nodes []Node `json:"nodes"`
 	// Routers is empty without BGP.
@@ -84,7 +88,13 @@ func (s *Status) Routes() bgp.ControlPlane {
 
 // Status returns the view of this node as of the last Step.
 func (m *Machine) Status() Status {
-	s := Status{Addresses: m.vips, Nodes: []Node{m.self}, Standby: m.resets.tracker.Standby()}
+	s := Status{
+		Addresses: m.vips,
+		APIPort:   m.cfg.APIPort,
+		NodePorts: m.cfg.NodePorts,
+		Nodes:     []Node{m.self},
+		Standby:   m.resets.tracker.Standby(),
+	}
 	for _, p := range m.sortedPeers() {
 		s.Nodes = append(s.Nodes, p.Node)
 	}

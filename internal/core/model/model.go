@@ -98,6 +98,8 @@ type Pool struct {
 	NamespaceSharing bool
 	// AllowEgress lets Pods use the pool's IPs as their source IP (SNAT).
 	AllowEgress bool `json:",omitempty"`
+	// ControlPlane is set if the pool's IPs are the control-plane VIPs. AutoAssign is false then.
+	ControlPlane *ControlPlanePool `json:",omitempty"`
 	// If Prefix or DHCP is set, Ranges follow from the IPv6 prefixes or the leases (package ipam/dynamic).
 	Prefix *PrefixSource `json:",omitempty"`
 	DHCP   *DHCPSource   `json:",omitempty"`
@@ -117,6 +119,13 @@ func (p *Pool) Contains(a netip.Addr) bool {
 		}
 	}
 	return false
+}
+
+// ControlPlanePool is a pool's spec.controlPlane. "speaker vip" announces the IPs of such a pool, wherever the
+// healthiest API server is. The speakers hold no election for them.
+type ControlPlanePool struct {
+	// ReservedPorts are the TCP ports that no Service may use.
+	ReservedPorts []uint16
 }
 
 // Pin is a pool's spec.serviceAllocation: which Services may get IPs from the pool,
@@ -327,3 +336,9 @@ type NodeEndpoints struct {
 	// because the Service has ready ones.
 	Draining int
 }
+
+// PortRange is an inclusive range of port numbers. The zero value is empty.
+type PortRange struct{ First, Last uint16 }
+
+// Contains reports whether a port lies in the range.
+func (r PortRange) Contains(port uint16) bool { return port != 0 && r.First <= port && port <= r.Last }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package netlink reads and changes the kernel's network configuration through netlink(7). It has four parts:
+// Package netlink reads and changes the kernel's network configuration through netlink(7). It has five parts:
 //
 //   - Watcher and DefaultGateways report the node's interfaces, their IP addresses and its default routes.
 //   - SetPolicyRoutes routes marked packets through a gateway, for symmetric routing.
+//   - SetLocalRoutes makes the kernel accept packets for the control-plane VIP.
 //   - WatchRules signals that another program may have removed Herald's routes, routing rules or nftables tables.
 //   - VisitConnections and DeleteEgressFlows list and delete conntrack entries.
 //

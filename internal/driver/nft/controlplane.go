@@ -18,22 +18,23 @@ import (
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
 )
 
 const (
 	// controlPlaneNeeds is the version of Linux, with the modules, that the table needs.
 	controlPlaneNeeds = "5.4 with nft_nat, nft_ct and nft_reject_inet"
-	// controlPlaneLease is how long the table works after a write. It is longer than other nodes proxy ARP and NDP for
+	// ControlPlaneLease is how long the tables work after a write. It is longer than other nodes proxy ARP and NDP for
 	// this one.
-	controlPlaneLease = 3 * time.Minute
+	ControlPlaneLease = 3 * time.Minute
 	// clientTimeout is how long a connection is remembered after its last packet. Go's keep-alives come more often.
 	clientTimeout = 2 * time.Minute
-	// resetOutChain is the name of a chain that has rules only while the node serves.
-	resetOutChain = "reset-out"
+	// unclaimedOutChain is the name of a chain that has rules only while the node serves.
+	unclaimedOutChain = "unclaimed-out"
 )
 
-// controlPlaneTable is the content of the table for the control-plane VIP. "nft list table inet herald" shows it.
-type controlPlaneTable struct {
+// ControlPlaneTable is the content of the table for the control-plane VIP. "nft list table inet herald" shows it.
+type ControlPlaneTable struct {
 	transaction
 	vips []controlPlaneVIP
 }
@@ -42,43 +43,46 @@ type controlPlaneTable struct {
 type controlPlaneVIP struct {
 	controlplane.Translation
 	family ipFamily
-	// lease has the VIP, until controlPlaneLease after the last write.
+	// lease has the VIP, until ControlPlaneLease after the last write.
 	lease *nftables.Set
-	// clients has the open connections. The rules fill it. A key is the client's IP, its port and the server's port.
+	// clients has the open connections to the API port. The rules fill it. A key is the client's IP, its port and the
+	// server's port.
 	clients *nftables.Set
 }
 
-// newControlPlaneTable builds the table for some translations: at most one of each IP family.
-func newControlPlaneTable(desired []controlplane.Translation) *controlPlaneTable {
-	t := &controlPlaneTable{}
+// NewControlPlaneTable builds the table for some translations: at most one of each IP family.
+func NewControlPlaneTable(desired []controlplane.Translation) *ControlPlaneTable {
+	t := &ControlPlaneTable{}
 	t.table = &nftables.Table{Family: nftables.TableFamilyINet, Name: "herald"}
 	translateIn := t.addChain("translate-in", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, beforeKubeProxy)
 	translateOut := t.addChain("translate-out", nftables.ChainTypeNAT, nftables.ChainHookOutput, beforeKubeProxy)
+	unclaimedIn := t.addChain("unclaimed-in", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, afterNAT)
+	unclaimedOut := t.addChain(unclaimedOutChain, nftables.ChainTypeNAT, nftables.ChainHookOutput, afterNAT)
 	recordIn := t.addFilter("record-in", nftables.ChainHookPrerouting, beforeNAT)
 	recordOut := t.addFilter("record-out", nftables.ChainHookOutput, beforeNAT)
-	resetForward := t.addFilter("reset-forward", nftables.ChainHookForward, afterNAT)
-	resetOut := t.addFilter(resetOutChain, nftables.ChainHookOutput, afterNAT)
+	resetOut := t.addFilter("reset-out", nftables.ChainHookOutput, afterNAT)
 	tickle := t.addFilter("tickle", nftables.ChainHookOutput, beforeTracking)
 
 	for _, translation := range desired {
 		v := t.addVIP(translation)
-		toVIP := v.matchDestination()
+		toAPI := v.matchAPI()
 		dnat := v.family.nat(expr.NATTypeDestNAT, v.To)
 		if v.MAC != (l2.MAC{}) {
-			translateIn.addRule(toVIP, arrivesOn(v.Interface), notSentTo(v.MAC), accept())
+			translateIn.addRule(v.matchDestination(), arrivesOn(v.Interface), notSentTo(v.MAC), accept())
 		}
 		if v.Local == controlplane.ToOwner {
-			translateIn.addRule(toVIP, arrivesOn(v.Interface), dnat)
+			translateIn.addRule(toAPI, arrivesOn(v.Interface), dnat)
 			// Local connections that were translated while this node served.
-			recordOut.addRule(toVIP, matchTCP(), hasStatus(statusDNAT), rejectWithReset())
+			recordOut.addRule(toAPI, hasStatus(statusDNAT), rejectWithReset())
 		} else {
-			translateIn.addRule(toVIP, dnat)
-			translateOut.addRule(toVIP, dnat)
+			translateIn.addRule(toAPI, dnat)
+			translateOut.addRule(toAPI, dnat)
 		}
 		if v.Local == controlplane.ToSelf {
-			// What is still addressed to the VIP after DNAT belongs to a connection with the previous owner.
-			resetForward.addRule(toVIP, matchTCP(), rejectWithReset())
-			resetOut.addRule(toVIP, matchTCP(), rejectWithReset())
+			v.translateNodePorts(translateIn, unclaimedIn)
+			v.translateNodePorts(translateOut, unclaimedOut)
+			// Local connections to the previous owner. An IPv6 socket keeps its route in spite of the new local one.
+			resetOut.addRule(v.matchDestination(), matchTCP(), leavesNode(), lacksStatus(statusDNAT), rejectWithReset())
 		}
 		v.recordClients(recordIn)
 		v.recordClients(recordOut)
@@ -87,8 +91,24 @@ func newControlPlaneTable(desired []controlplane.Translation) *controlPlaneTable
 	return t
 }
 
+// CheckControlPlane returns an error if this process cannot create the table for the control-plane VIP.
+func CheckControlPlane() error {
+	var conn nftables.Conn
+	conn.AddTable(NewControlPlaneTable(nil).table)
+	return explain(conn.Flush(), controlPlaneNeeds)
+}
+
+// Serves reports whether the kernel has the table of a node that serves a VIP, with a lease that has not expired.
+func Serves(vip netip.Addr) bool {
+	var conn nftables.Conn
+	t := NewControlPlaneTable([]controlplane.Translation{{From: vip, To: vip}})
+	rules, _ := conn.GetRules(t.table, &nftables.Chain{Name: unclaimedOutChain})
+	leases, _ := conn.GetSetElements(t.vips[0].lease)
+	return len(rules) > 0 && len(leases) > 0 && slices.Equal(leases[0].Key, vip.AsSlice())
+}
+
 // addVIP adds the sets for a translation.
-func (t *controlPlaneTable) addVIP(translation controlplane.Translation) controlPlaneVIP {
+func (t *ControlPlaneTable) addVIP(translation controlplane.Translation) controlPlaneVIP {
 	family := ipv4()
 	suffix := "4"
 	if translation.From.Is6() {
@@ -126,14 +146,38 @@ func (v *controlPlaneVIP) matchDestination() exprs {
 	return slices.Concat(v.family.matchFamily(), v.family.destinationIn(v.lease))
 }
 
+// matchAPI matches the packets to the API port of the VIP.
+func (v *controlPlaneVIP) matchAPI() exprs {
+	return slices.Concat(v.matchDestination(), matchTCP(), toPorts(model.PortRange{First: v.APIPort, Last: v.APIPort}))
+}
+
+// translateNodePorts adds the rules that make the NodePorts work at the VIP. In most configurations, kube-proxy serves
+// them only at the IPs on the node's interfaces.
+//
+// DNAT to the node's IP would hide the connection from kube-proxy, because only the first DNAT counts. So the chain
+// before kube-proxy just writes the node's IP into the first packet. Connection tracking has recorded the VIP by then,
+// and kube-proxy's DNAT applies to that connection. If there is none, the chain after kube-proxy does the DNAT.
+func (v *controlPlaneVIP) translateNodePorts(before, after chain) {
+	if v.NodePorts != (model.PortRange{}) {
+		for _, protocol := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_UDP} {
+			toNodePort := slices.Concat(v.matchDestination(), matchProtocol(protocol), toPorts(v.NodePorts))
+			before.addRule(toNodePort, v.family.setDestination(v.To))
+		}
+	}
+	original := &expr.Ct{Key: v.family.ctDestinationKey, Register: unix.NFT_REG_1, Direction: directionOriginal}
+	wasToVIP := slices.Concat(v.family.matchFamily(), exprs{original}, inSet(v.lease))
+	isToNode := slices.Concat(v.family.loadDestination(), equal(v.To.AsSlice()))
+	after.addRule(wasToVIP, isToNode, v.family.nat(expr.NATTypeDestNAT, v.To))
+}
+
 // recordClients adds the rules that maintain the set of clients. A connection enters it when the client sends data,
 // and stays until the client closes it. The last ACK does not bring it back.
 func (v *controlPlaneVIP) recordClients(c chain) {
-	toVIP := slices.Concat(v.matchDestination(), matchTCP())
+	toAPI := v.matchAPI()
 	sendsData := slices.Concat(matchFlags(fin|rst|psh, expr.CmpOpEq, psh), hasState(expr.CtStateBitESTABLISHED))
-	c.addRule(toVIP, anyFlag(fin|rst), v.loadClientKey(), v.changeClients(dynsetDelete))
-	c.addRule(toVIP, sendsData, v.loadClientKey(), v.changeClients(unix.NFT_DYNSET_OP_UPDATE))
-	c.addRule(toVIP, v.loadClientKey(), inSet(v.clients), v.changeClients(unix.NFT_DYNSET_OP_UPDATE))
+	c.addRule(toAPI, anyFlag(fin|rst), v.loadClientKey(), v.changeClients(dynsetDelete))
+	c.addRule(toAPI, sendsData, v.loadClientKey(), v.changeClients(unix.NFT_DYNSET_OP_UPDATE))
+	c.addRule(toAPI, v.loadClientKey(), inSet(v.clients), v.changeClients(unix.NFT_DYNSET_OP_UPDATE))
 }
 
 // loadClientKey loads the packet's key for the set of clients.
@@ -168,32 +212,44 @@ func (v *controlPlaneVIP) parseClientKey(key []byte) (c connreset.Connection, ok
 	return c, true
 }
 
-// present reports whether the kernel has the first chain, with rules in it if there should be any.
-func (t *controlPlaneTable) present() bool {
-	var conn nftables.Conn
-	have, err := conn.GetRules(t.table, t.chains[0])
-	return err == nil && (len(have) > 0 || len(t.rules) == 0)
-}
+// Present reports whether the kernel still has the table.
+func (t *ControlPlaneTable) Present() bool { return t.hasFirstChain() }
 
-// write replaces all rules and leases atomically. The sets of clients keep their elements.
-func (t *controlPlaneTable) write() error {
+// Write replaces all rules and leases atomically. The sets of clients keep their elements.
+func (t *ControlPlaneTable) Write() error {
 	var conn nftables.Conn
 	conn.AddTable(t.table)
 	conn.FlushTable(t.table)
 	var errs []error
 	for _, v := range t.vips {
-		errs = append(errs, conn.AddSet(v.clients, nil), conn.AddSet(v.lease, nil))
-		conn.FlushSet(v.lease)
-		lease := nftables.SetElement{Key: v.From.AsSlice(), Timeout: controlPlaneLease}
-		errs = append(errs, conn.SetAddElements(v.lease, []nftables.SetElement{lease}))
+		errs = append(errs, conn.AddSet(v.clients, nil), queueLease(&conn, v.lease, v.From))
 	}
 	t.queue(&conn)
 	errs = append(errs, conn.Flush())
-	return errors.Join(errs...)
+	return explain(errors.Join(errs...), controlPlaneNeeds)
 }
 
-// readConnections returns the connections in the kernel's sets of clients. It skips a set that cannot be read.
-func (t *controlPlaneTable) readConnections() (out []connreset.Connection) {
+// hasFirstChain reports whether the kernel has the first chain, with rules in it, or no rules are desired.
+func (t *transaction) hasFirstChain() bool {
+	if len(t.rules) == 0 {
+		return true
+	}
+	var conn nftables.Conn
+	have, err := conn.GetRules(t.table, t.chains[0])
+	return err == nil && len(have) > 0
+}
+
+// queueLease adds to the batch of a connection that a set has only the VIP, for ControlPlaneLease.
+func queueLease(conn *nftables.Conn, lease *nftables.Set, vip netip.Addr) error {
+	if err := conn.AddSet(lease, nil); err != nil {
+		return err
+	}
+	conn.FlushSet(lease)
+	return conn.SetAddElements(lease, []nftables.SetElement{{Key: vip.AsSlice(), Timeout: ControlPlaneLease}})
+}
+
+// Connections returns the connections in the kernel's sets of clients. It skips a set that cannot be read.
+func (t *ControlPlaneTable) Connections() (out []connreset.Connection) {
 	var conn nftables.Conn
 	for _, v := range t.vips {
 		elements, _ := conn.GetSetElements(v.clients)

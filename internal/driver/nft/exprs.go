@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
@@ -29,6 +30,9 @@ const (
 	directionOriginal uint32 = 0 // IP_CT_DIR_ORIGINAL
 	directionReply    uint32 = 1 // IP_CT_DIR_REPLY
 )
+
+// ipv4Checksum is the offset of the checksum in the IPv4 header.
+const ipv4Checksum = 10
 
 // Offsets and flags in the TCP header (RFC 9293 section 3.1).
 const (
@@ -131,6 +135,23 @@ func (f ipFamily) setTTL(ttl byte) exprs {
 	return append(loadValue(unix.NFT_REG_1, []byte{ttl}), write)
 }
 
+// setDestination writes an IP into the header of one packet, and updates the checksums. It is not NAT.
+func (f ipFamily) setDestination(ip netip.Addr) exprs {
+	write := &expr.Payload{
+		OperationType:  expr.PayloadWrite,
+		Base:           expr.PayloadBaseNetworkHeader,
+		Offset:         f.destinationOffset,
+		Len:            f.addrSize,
+		SourceRegister: unix.NFT_REG_1,
+		CsumFlags:      unix.NFT_PAYLOAD_L4CSUM_PSEUDOHDR,
+	}
+	if f.is4 {
+		write.CsumType = expr.CsumTypeInet
+		write.CsumOffset = ipv4Checksum
+	}
+	return append(loadValue(unix.NFT_REG_1, ip.AsSlice()), write)
+}
+
 // nat translates the source or the destination of a connection to an IP.
 func (f ipFamily) nat(kind expr.NATType, to netip.Addr) exprs {
 	nat := &expr.NAT{Type: kind, Family: uint32(f.tableFamily), RegAddrMin: unix.NFT_REG_1}
@@ -193,6 +214,15 @@ func matchProtocol(number byte) exprs {
 
 func matchTCP() exprs { return matchProtocol(unix.IPPROTO_TCP) }
 
+// toPorts matches the destination port of TCP or UDP. Their headers have it at the same offset.
+func toPorts(ports model.PortRange) exprs {
+	return slices.Concat(
+		loadTCPHeader(tcpDestinationPort, 2, unix.NFT_REG_1),
+		compare(expr.CmpOpGte, binaryutil.BigEndian.PutUint16(ports.First)),
+		compare(expr.CmpOpLte, binaryutil.BigEndian.PutUint16(ports.Last)),
+	)
+}
+
 // matchFlags compares the TCP flags in a mask with a value.
 func matchFlags(mask byte, op expr.CmpOp, value byte) exprs {
 	return slices.Concat(loadTCPHeader(tcpFlags, 1, unix.NFT_REG_1), compareMasked([]byte{mask}, op, []byte{value}))
@@ -225,6 +255,12 @@ func arrivesOn(iface string) exprs {
 // leavesBy matches the packets that leave by the interface with an index.
 func leavesBy(iface int) exprs {
 	return slices.Concat(loadMeta(expr.MetaKeyOIF), equal(hostOrder(uint32(iface))))
+}
+
+// leavesNode matches the packets that leave by any interface but the loopback.
+func leavesNode() exprs {
+	loopback := binaryutil.NativeEndian.PutUint16(unix.ARPHRD_LOOPBACK)
+	return slices.Concat(loadMeta(expr.MetaKeyOIFTYPE), compare(expr.CmpOpNeq, loopback))
 }
 
 // notSentTo matches Ethernet frames for other hosts. "meta pkttype" would not: br_netfilter shows all frames as if

@@ -2,8 +2,8 @@
 
 //go:build linux
 
-// Package nft writes Herald's nftables tables: "herald" for the control-plane VIP (Driver), and "herald-speaker" for
-// the VIPs of Services (Write). It touches no other table.
+// Package nft writes Herald's nftables tables: two named "herald" for the control-plane VIP (ControlPlaneTable and
+// ARPTable), and "herald-speaker" for the VIPs of Services (Write). It touches no other table.
 //
 // A table outlives its process, so that a restart breaks no connection. Its rules match only IPs in sets whose
 // elements expire (a lease), so they stop working by themselves after an uninstallation. The package needs
@@ -67,7 +67,7 @@ func (t *transaction) queue(conn *nftables.Conn) {
 		conn.AddChain(c)
 	}
 	for _, rule := range t.rules {
-		conn.AddRule(rule)
+		conn.AddRule(new(*rule)) // a copy: with the handle that the library writes into it, it cannot be added again
 	}
 }
 

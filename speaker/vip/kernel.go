@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package vip
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+	"github.com/heraldlb/herald/internal/driver/nft"
+	"github.com/heraldlb/herald/internal/latest"
+)
+
+const (
+	// reportInterval is the time between two reports of the connections, and between two attempts after a failure.
+	reportInterval = time.Second
+	// renewInterval is the time after which the same state is written again, so that it does not expire.
+	renewInterval = 30 * time.Second
+	// routeLifetime is how long the local routes last after a write. They must expire before the nft.ARPTable does.
+	routeLifetime = nft.ControlPlaneLease - 10*time.Second
+)
+
+// kernel keeps the nftables tables and the local routes of the VIPs as desired. Other goroutines use its channels.
+type kernel struct {
+	// desired takes the whole desired state. Until the first value, the kernel stays as the previous process left it.
+	desired latest.Value[[]controlplane.Translation]
+	// disturbed is signalled when another program may have removed something.
+	disturbed latest.Signal
+	// reports has the result of the last reconcile.
+	reports latest.Value[controlplane.KernelState]
+}
+
+func newKernel() *kernel {
+	return &kernel{
+		desired:   latest.New[[]controlplane.Translation](),
+		disturbed: latest.NewSignal(),
+		reports:   latest.New[controlplane.KernelState](),
+	}
+}
+
+// run works until ctx ends, and leaves everything in place. It always returns nil.
+func (k *kernel) run(ctx context.Context) error {
+	ticker := time.NewTicker(reportInterval)
+	defer ticker.Stop()
+	var setup *kernelSetup
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case next := <-k.desired:
+			if setup == nil || !slices.Equal(next, setup.translations) {
+				setup = newKernelSetup(next)
+				k.reports.Put(setup.reconcile())
+			}
+		case <-k.disturbed:
+			// After a failure only the ticker tries again: each attempt signals disturbed.
+			if setup != nil && setup.complete && !setup.present() {
+				k.reports.Put(setup.reconcile())
+			}
+		case <-ticker.C:
+			if setup != nil {
+				k.reports.Put(setup.reconcile())
+			}
+		}
+	}
+}
+
+// kernelSetup is all that the kernel needs for some translations.
+type kernelSetup struct {
+	translations []controlplane.Translation
+	table        *nft.ControlPlaneTable
+	arp          *nft.ARPTable
+	routes       []netlink.LocalRoute
+
+	written  time.Time // of the last attempt to write it
+	complete bool      // that attempt has succeeded
+}
+
+func newKernelSetup(translations []controlplane.Translation) *kernelSetup {
+	s := &kernelSetup{
+		translations: translations,
+		table:        nft.NewControlPlaneTable(translations),
+		arp:          nft.NewARPTable(netip.Addr{}, netip.Addr{}),
+	}
+	for _, t := range translations {
+		if t.Local != controlplane.ToSelf {
+			continue
+		}
+		s.routes = append(s.routes, netlink.LocalRoute{IP: t.From, Source: t.To})
+		if t.From.Is4() {
+			s.arp = nft.NewARPTable(t.From, t.To)
+		}
+	}
+	return s
+}
+
+// present reports whether the kernel still has all of it.
+func (s *kernelSetup) present() bool {
+	return s.table.Present() && s.arp.Present() && netlink.HasLocalRoutes(s.routes)
+}
+
+// reconcile writes the setup if something is missing or needs renewal.
+func (s *kernelSetup) reconcile() controlplane.KernelState {
+	var state controlplane.KernelState
+	if !s.complete || time.Since(s.written) >= renewInterval || !s.present() {
+		s.written = time.Now()
+		state.RulesErr = s.table.Write()
+		state.RoutesErr = s.writeRoutes()
+		s.complete = state.RulesErr == nil && state.RoutesErr == nil
+	}
+	state.Connections = s.table.Connections()
+	return state
+}
+
+// writeRoutes writes the local routes and the ARP table, in such an order that no route is ever without the table.
+func (s *kernelSetup) writeRoutes() error {
+	if len(s.routes) == 0 {
+		if err := netlink.SetLocalRoutes(nil, 0); err != nil {
+			return err
+		}
+		return s.arp.Write()
+	}
+	if err := s.arp.Write(); err != nil {
+		return errors.Join(err, netlink.SetLocalRoutes(nil, 0))
+	}
+	return netlink.SetLocalRoutes(s.routes, routeLifetime)
+}
