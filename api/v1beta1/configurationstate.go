@@ -220,10 +220,22 @@ type RulesStatus struct {
 
 // ControlPlaneStatus is the state of the control-plane VIP on one node.
 type ControlPlaneStatus struct {
-	// addresses lists the control-plane VIPs. No pool allocates them.
+	// addresses lists the control-plane VIPs. Only a pool with spec.controlPlane allocates them.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=2
 	Addresses []string `json:"addresses"`
+
+	// apiPort is the TCP port of the VIPs that leads to the API server.
+	// +optional
+	APIPort int32 `json:"apiPort,omitempty"`
+
+	// firstNodePort begins the range of ports of the VIPs that lead to the NodePorts of this node.
+	// +optional
+	FirstNodePort int32 `json:"firstNodePort,omitempty"`
+
+	// lastNodePort ends that range.
+	// +optional
+	LastNodePort int32 `json:"lastNodePort,omitempty"`
 
 	// serving means that this node answers ARP and NDP for the VIPs, or advertises them with BGP.
 	// +optional

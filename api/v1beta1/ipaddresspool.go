@@ -45,6 +45,7 @@ type IPAddressPool struct {
 // may get them.
 //
 // +kubebuilder:validation:XValidation:rule="[has(self.addresses), has(self.ipv6Prefix), has(self.dhcp)].exists_one(x, x)",message="a pool needs exactly one of addresses, ipv6Prefix and dhcp"
+// +kubebuilder:validation:XValidation:rule="!has(self.controlPlane) || has(self.addresses)",message="controlPlane needs addresses: list the control-plane VIP there"
 type IPAddressPoolSpec struct {
 	// addresses are the ranges of the pool, each a CIDR (192.0.2.0/24; host
 	// bits are allowed and ignored) or a first and a last address
@@ -111,6 +112,26 @@ type IPAddressPoolSpec struct {
 	// IP (SNAT), if the Service has the annotation heraldlb.io/egress: "true".
 	// +optional
 	AllowEgress bool `json:"allowEgress,omitempty"`
+
+	// controlPlane says that the addresses are the control-plane VIPs, and lets Services with
+	// externalTrafficPolicy Cluster use their other ports. A Service must request the IP or the pool,
+	// whatever autoAssign says. "speaker vip" announces these IPs, and no advertisement applies to them.
+	// +optional
+	ControlPlane *ControlPlanePool `json:"controlPlane,omitempty"`
+}
+
+// ControlPlanePool says how Services can share the control-plane VIP with the API servers.
+type ControlPlanePool struct {
+	// reservedPorts are the TCP ports that the control plane uses at the VIP. No Service with one of
+	// them gets the VIP, because kube-proxy would send the connections of the nodes to its Pods.
+	// +optional
+	// +listType=set
+	// +kubebuilder:default={6443}
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:items:Minimum=1
+	// +kubebuilder:validation:items:Maximum=65535
+	ReservedPorts []int32 `json:"reservedPorts,omitempty"`
 }
 
 // Sharing is the scope within which Services can share an IP.

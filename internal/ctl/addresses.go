@@ -151,6 +151,12 @@ func (v *View) address(svc *model.Service, ip netip.Addr, pool string, routed ro
 	if c := condition(obj, api.ConditionAnnounced); c != nil {
 		a.Announced = c.Reason
 	}
+	if slices.Contains(v.announce.ControlPlaneVIPs(svc.Key), ip) {
+		for _, node := range v.live.ControlPlaneNodes(ip) {
+			a.Nodes = append(a.Nodes, string(node))
+		}
+		return a
+	}
 	// A node reports whole Services. If advertisements cover only one IP of a Service, it answers only for that one.
 	if g, ok := v.announce.Group(svc.Key); ok && !g.Has(ip) {
 		return a

@@ -4,6 +4,7 @@ package announce
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -52,6 +53,9 @@ type Outcome struct {
 	// Delay is how long the outcome must stay the same before it is certain. What a speaker has reported is certain
 	// at once. What follows from missing reports, or from two that contradict each other, may pass in a moment.
 	Delay time.Duration
+	// ControlPlaneVIPs has, for each model.Family, the IP of the Service that "speaker vip" announces, if any. It stays
+	// tentative, so that no speaker takes it for the Service's own, and defends it, after its pool has changed.
+	ControlPlaneVIPs [2]netip.Addr
 }
 
 // withLastOwner returns the outcome with the node that has answered last, if there is one.
@@ -114,6 +118,20 @@ func (r *Result) Outcomes(reports *Reports) *Outcomes {
 
 // Outcome returns who announces a Service, or why nobody does. previous is the Announcer that was recorded last.
 func (r *Outcomes) Outcome(key model.ServiceKey, previous Announcer) Outcome {
+	var out Outcome
+	if r.FollowsControlPlane(key) {
+		out = r.atControlPlane(r.service(key))
+	} else {
+		out = r.advertised(key, previous)
+	}
+	for _, vip := range r.ControlPlaneVIPs(key) {
+		out.ControlPlaneVIPs[model.FamilyOf(vip)] = vip
+	}
+	return out
+}
+
+// advertised is the Outcome of a Service that the speakers are to announce.
+func (r *Outcomes) advertised(key model.ServiceKey, previous Announcer) Outcome {
 	owners := r.reports.current(key)
 	last := previous.LastOwner
 	answering := slices.DeleteFunc(slices.Clone(owners), func(o Report) bool { return o.Suppressed })

@@ -20,7 +20,7 @@ func (r *Result) ReturnPath(key model.ServiceKey, ip netip.Addr, node *model.Nod
 		if !ad.Gateways[model.FamilyOf(ip)].IsValid() || !ad.SelectsNode(node.Labels) {
 			continue
 		}
-		if svc := r.service(key); covers(&ad.Scope, svc, r.selection.poolsOf(ip, svc)) {
+		if svc := r.service(key); covers(&ad.Scope, svc, r.selection.advertisablePools(ip, svc)) {
 			return ad
 		}
 	}
@@ -54,6 +54,9 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 	switch {
 	case svc.Rules.Invalid != "":
 		return reason.New(reason.RulesRefused, "%s", svc.Rules.Invalid)
+	case r.FollowsControlPlane(svc.Key):
+		return reason.New(reason.RulesRefused,
+			"egress and connection reset do not work at the control-plane VIP: give the Service an IP of its own")
 	case !hasGroup:
 		return reason.New(reason.RulesRefused,
 			"egress and connection reset need an L2Advertisement: with BGP, no single node has the address")

@@ -45,6 +45,8 @@ type Speaker struct {
 	NetAdmin bool
 	// RulesProblem says which of those rules do not work. It is empty if all do.
 	RulesProblem string
+	// ControlPlane is the state of "speaker vip" on its node. It is zero if that does not run there.
+	ControlPlane ControlPlane
 }
 
 // reaches reports whether the speaker does not list a node as unreachable.

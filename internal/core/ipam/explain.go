@@ -3,6 +3,7 @@
 package ipam
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -289,7 +290,7 @@ func (p *pool) whyIneligible(svc *service) reason.Reason {
 	case !p.admits(svc):
 		return because(reason.PoolNotAllowed, p.whyNotAdmitted(svc.ns))
 	}
-	if why := p.whyAnyNodePortTaken(svc); why != "" {
+	if why := cmp.Or(p.whyNotBesideControlPlane(svc), p.whyAnyNodePortTaken(svc)); why != "" {
 		return because(reason.AddressOccupied, why)
 	}
 	return reason.Reason{}
@@ -299,6 +300,9 @@ func (p *pool) whyIneligible(svc *service) reason.Reason {
 func (p *pool) whyNoCandidate(svc *service) string {
 	if why := p.whyIneligible(svc); why.Code != "" {
 		return why.Text
+	}
+	if p.ControlPlane != nil {
+		return fmt.Sprintf("pool %q is given only on request (controlPlane)", p.Name)
 	}
 	return fmt.Sprintf("pool %q is given only on request (autoAssign: false)", p.Name)
 }

@@ -3,6 +3,7 @@
 package ipam
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -16,6 +17,9 @@ func (p *pool) noteOccupied(all []model.Occupied) (holes []model.Range) {
 	for _, o := range all {
 		overlaps := func(r model.Range) bool { return r.Contains(o.From) || o.Contains(r.From) }
 		if !slices.ContainsFunc(p.Ranges, overlaps) {
+			continue
+		}
+		if o.Kind == model.ControlPlaneAddress && p.ControlPlane != nil {
 			continue
 		}
 		if o.Node && p.listsExactly(o.Range) {
@@ -66,10 +70,15 @@ func (p *pool) withholds(ip netip.Addr) bool {
 
 // whyExcluded returns the message for an IP that the pool excludes.
 func (p *pool) whyExcluded(ip netip.Addr) string {
-	if o := p.occupant(ip); o != nil {
-		return fmt.Sprintf("pool %q does not give out %s, because it belongs to %s", p.Name, ip, o.By)
+	o := p.occupant(ip)
+	if o == nil {
+		return fmt.Sprintf("pool %q leaves out %s (avoidBuggyIPs)", p.Name, ip)
 	}
-	return fmt.Sprintf("pool %q leaves out %s (avoidBuggyIPs)", p.Name, ip)
+	why := fmt.Sprintf("pool %q does not give out %s, because it belongs to %s", p.Name, ip, o.By)
+	if o.Kind == model.ControlPlaneAddress {
+		why += "; to share it, move it to a pool of its own with spec.controlPlane"
+	}
+	return why
 }
 
 // whyRevoked says why svc loses an IP in the pool's ranges, even if the pool admits svc.
@@ -80,7 +89,7 @@ func (p *pool) whyRevoked(svc *service, ip netip.Addr) string {
 	case p.avoids(ip):
 		return p.whyExcluded(ip)
 	case o == nil:
-		return p.whyNodePortTaken(svc, ip)
+		return cmp.Or(p.whyNotBesideControlPlane(svc), p.whyNodePortTaken(svc, ip))
 	case svc.yieldsTo(o, ip):
 		return p.whyExcluded(ip)
 	}
@@ -105,7 +114,26 @@ func (svc *service) yieldsTo(o *model.Occupied, ip netip.Addr) bool {
 // eligible reports whether svc may get an IP from the pool. A pool that lists a node's IP is not
 // eligible for a Service with a port on which that node serves the cluster.
 func (p *pool) eligible(svc *service) bool {
-	return p.admits(svc) && (len(p.nodeIPs) == 0 || p.whyAnyNodePortTaken(svc) == "")
+	return p.admits(svc) && p.whyNotBesideControlPlane(svc) == "" && p.whyAnyNodePortTaken(svc) == ""
+}
+
+// whyNotBesideControlPlane says why svc cannot use the control-plane VIP, if the pool has that. It returns "" if svc
+// can, or if this is another pool.
+func (p *pool) whyNotBesideControlPlane(svc *service) string {
+	if p.ControlPlane == nil {
+		return ""
+	}
+	if svc.spec.Local {
+		return fmt.Sprintf("pool %q has the control-plane VIP, which follows the API servers and not the Pods: "+
+			"set externalTrafficPolicy to Cluster", p.Name)
+	}
+	for _, port := range svc.spec.Ports {
+		if port.Protocol == "TCP" && slices.Contains(p.ControlPlane.ReservedPorts, port.Number) {
+			return fmt.Sprintf("pool %q reserves port %d/TCP for the control plane: give the Service another port",
+				p.Name, port.Number)
+		}
+	}
+	return ""
 }
 
 // whyNodePortTaken says which port of svc a node needs itself, if ip is one of the pool's nodeIPs.

@@ -28,6 +28,6 @@ const (
 	// is tentative, the Service does not request it, and another IP is available.
 	ForeignAddress
 	// ControlPlaneAddress is the control-plane VIP. Only the speakers' reports say so, and so the
-	// Service loses it only if the IP is tentative.
+	// Service loses it only if the IP is tentative. A pool with Pool.ControlPlane does allocate it.
 	ControlPlaneAddress
 )

@@ -56,6 +56,8 @@ const (
 	ProxyNotReady     Code = "ProxyNotReady"
 	AddressConflict   Code = "AddressConflict"
 	ReversePathFilter Code = "ReversePathFilter"
+
+	ControlPlaneNotServing Code = "ControlPlaneNotServing"
 )
 
 // Reasons of the Service condition heraldlb.io/Announced that come from health checks. All but EndpointsUnreachable are
@@ -280,8 +282,9 @@ func allocationReasons() []Info {
 		{
 			Code: AddressOccupied, Subject: Allocated,
 			Meaning: "The Service requests an IP that the cluster itself uses. The message names the node, the API " +
-				"server or the CIDR. Or it requests the IP of a node, and uses a port that the node needs.",
-			Fix: "Ask for another address, or use another port.",
+				"server or the CIDR. Or it requests the IP of a node, and uses a port that the node needs. " +
+				"Or it requests the control-plane VIP, with a reserved port or with externalTrafficPolicy Local.",
+			Fix: "Ask for another address, or change the port or the policy that the message names.",
 		},
 		{
 			Code: OtherLoadBalancer, Subject: Allocated, Good: true,
@@ -292,7 +295,7 @@ func allocationReasons() []Info {
 			Code: NeverAnnounced, Subject: Tentative, Good: true,
 			Meaning: "No node has announced the IPs in the message yet. If another host uses one of them, the " +
 				"Service gets another IP. The condition is removed at the first announcement: from then on the " +
-				"Service keeps its IP.",
+				"Service keeps its IP. A control-plane VIP stays tentative: it never becomes the Service's own.",
 		},
 		{
 			Code: SharingEnabled, Subject: Shareable, Good: true,
@@ -360,6 +363,13 @@ func announcementReasons() []Info {
 			Meaning: "Another host on the L2 segment uses the IP. The message shows its MAC address.",
 			Fix: "Find the host with this MAC address, or remove the address from the pool. If kube-proxy runs " +
 				"in IPVS mode, set strictARP: true.",
+		},
+		{
+			Code: ControlPlaneNotServing, Subject: Announced,
+			Meaning: "The Service has an IP from a pool with spec.controlPlane. No speaker reports that its node " +
+				"serves this IP as the control-plane VIP, or a port of the Service leads elsewhere at the VIP.",
+			Fix: "If the message names a port, use another one. Otherwise compare the pool with heraldctl vip " +
+				"status on a control-plane node, and see that speakers run on these nodes.",
 		},
 		{
 			Code: ReversePathFilter, Subject: Announced,

@@ -121,7 +121,8 @@ func (v *validator) checkSubnets(p *model.Pool, s *model.Snapshot, facts *nodeFa
 		}
 		return
 	}
-	if p.Frozen || p.Prefix != nil || !onlyL2(s, p.Name) {
+	unchecked := p.Frozen || p.Prefix != nil || p.ControlPlane != nil
+	if unchecked || !onlyL2(s, p.Name) {
 		return
 	}
 	for _, r := range p.Ranges {

@@ -12,6 +12,7 @@ import (
 	"go4.org/netipx"
 
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 )
@@ -63,6 +64,8 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, claimed, leased *rangeClaims)
 		p.AvoidBuggyIPs = false
 	default:
 		p.Ranges = v.staticRanges(obj.Spec.Addresses, claimed)
+		p.ControlPlane = controlPlanePool(obj.Spec.ControlPlane)
+		p.AutoAssign = p.AutoAssign && p.ControlPlane == nil
 	}
 	slices.SortFunc(p.Ranges, func(a, b model.Range) int { return a.From.Compare(b.From) })
 	if to := obj.Spec.AllocateTo; to != nil {
@@ -77,6 +80,21 @@ func (b *builder) pool(obj *v1beta1.IPAddressPool, claimed, leased *rangeClaims)
 	// A pool that is being deleted allocates no new IPs either.
 	p.Frozen = v.invalid || obj.DeletionTimestamp != nil
 	return p
+}
+
+// controlPlanePool converts spec.controlPlane, which may be nil.
+func controlPlanePool(spec *v1beta1.ControlPlanePool) *model.ControlPlanePool {
+	if spec == nil {
+		return nil
+	}
+	if len(spec.ReservedPorts) == 0 { // the object has not passed an API server
+		return &model.ControlPlanePool{ReservedPorts: []uint16{controlplane.DefaultAPIPort}}
+	}
+	out := &model.ControlPlanePool{}
+	for _, port := range spec.ReservedPorts {
+		out.ReservedPorts = append(out.ReservedPorts, uint16(port))
+	}
+	return out
 }
 
 // rangeExamples tells the user what an entry of spec.addresses looks like.

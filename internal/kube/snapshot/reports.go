@@ -44,6 +44,7 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 			Hung:        nodeNames(sortedSet(s.Status.Hung)),
 			Health:      healthReport(s.Status.Health),
 		}
+		speaker.ControlPlane = controlPlaneReport(s.Status.ControlPlane)
 		if s.Status.Rules != nil {
 			speaker.NetAdmin = true
 			speaker.RulesProblem = s.Status.Rules.Problem
@@ -53,6 +54,24 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 	for _, n := range nodes {
 		if speaker := out[model.NodeName(n.Name)]; speaker != nil {
 			speaker.KubeletLost = hasCondition(n, corev1.NodeReady, corev1.ConditionUnknown)
+		}
+	}
+	return out
+}
+
+// controlPlaneReport converts the state of the control-plane VIP on a node, which may be nil.
+func controlPlaneReport(s *v1beta1.ControlPlaneStatus) announce.ControlPlane {
+	if s == nil {
+		return announce.ControlPlane{}
+	}
+	out := announce.ControlPlane{
+		Serving:   s.Serving,
+		APIPort:   uint16(s.APIPort),
+		NodePorts: model.PortRange{First: uint16(s.FirstNodePort), Last: uint16(s.LastNodePort)},
+	}
+	for _, text := range s.Addresses {
+		if ip, err := netip.ParseAddr(text); err == nil {
+			out.VIPs = append(out.VIPs, ip)
 		}
 	}
 	return out

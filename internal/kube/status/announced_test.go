@@ -44,3 +44,15 @@ func TestRenumberedWhileFalse(t *testing.T) {
 		t.Error("the new IP counts as announced")
 	}
 }
+
+func TestControlPlaneVIPStaysTentative(t *testing.T) {
+	t.Parallel()
+	o := converged(t, service("a"))
+	outcome := announce.Outcome{Announcer: answeredByA, Reason: reason.New(reason.Announcing, "text")}
+	outcome.ControlPlaneVIPs[0] = snapshot.Assigned(o.Services[0])[0]
+	w, _ := writeOutcome(o.Services[0], outcome, opt.Now)
+	o = apply(t, o, []status.Write{w})
+	if got := tentative(o.Services[0]); len(got) != 1 {
+		t.Errorf("the tentative IPs are %v, want the VIP", got)
+	}
+}

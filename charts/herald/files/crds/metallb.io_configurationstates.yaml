@@ -142,18 +142,32 @@ spec:
                   control-plane VIP.
                 properties:
                   addresses:
-                    description: addresses lists the control-plane VIPs. No pool allocates
-                      them.
+                    description: addresses lists the control-plane VIPs. Only a pool
+                      with spec.controlPlane allocates them.
                     items:
                       type: string
                     maxItems: 2
                     type: array
                     x-kubernetes-list-type: atomic
+                  apiPort:
+                    description: apiPort is the TCP port of the VIPs that leads to
+                      the API server.
+                    format: int32
+                    type: integer
                   apiServer:
                     description: |-
                       apiServer is the result of probing /readyz on the API server of this node: Ready, Responding
                       (any status but 200), NotResponding (timeout) or NotListening.
                     type: string
+                  firstNodePort:
+                    description: firstNodePort begins the range of ports of the VIPs
+                      that lead to the NodePorts of this node.
+                    format: int32
+                    type: integer
+                  lastNodePort:
+                    description: lastNodePort ends that range.
+                    format: int32
+                    type: integer
                   problem:
                     description: problem says what is wrong on this node, and how
                       to fix it.

@@ -124,6 +124,28 @@ spec:
                   avoidBuggyIPs leaves out IPv4 addresses that end in .0 or .255, which
                   some old network equipment drops.
                 type: boolean
+              controlPlane:
+                description: |-
+                  controlPlane says that the addresses are the control-plane VIPs, and lets Services with
+                  externalTrafficPolicy Cluster use their other ports. A Service must request the IP or the pool,
+                  whatever autoAssign says. "speaker vip" announces these IPs, and no advertisement applies to them.
+                properties:
+                  reservedPorts:
+                    default:
+                    - 6443
+                    description: |-
+                      reservedPorts are the TCP ports that the control plane uses at the VIP. No Service with one of
+                      them gets the VIP, because kube-proxy would send the connections of the nodes to its Pods.
+                    items:
+                      format: int32
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
+                    maxItems: 32
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
+                type: object
               dhcp:
                 description: |-
                   dhcp makes the pool lease an IPv4 address for each Service from a DHCP server, instead of
@@ -499,6 +521,8 @@ spec:
             - message: a pool needs exactly one of addresses, ipv6Prefix and dhcp
               rule: '[has(self.addresses), has(self.ipv6Prefix), has(self.dhcp)].exists_one(x,
                 x)'
+            - message: 'controlPlane needs addresses: list the control-plane VIP there'
+              rule: '!has(self.controlPlane) || has(self.addresses)'
           status:
             description: status is the observed state.
             properties:
