@@ -117,7 +117,8 @@ type port struct {
 
 // openPort opens both sockets of a port. shared means that the port of another device has the same UDP port number.
 func openPort(ctx context.Context, key portKey, shared bool) (*port, error) {
-	options := receiveOptions(key.v6)
+	buffer := option{level: unix.SOL_SOCKET, name: unix.SO_RCVBUF, value: receiveBuffer}
+	options := append(receiveOptions(key.v6), buffer)
 	if shared {
 		options = append(options, reuseAddress())
 	}
@@ -128,14 +129,17 @@ func openPort(ctx context.Context, key portKey, shared bool) (*port, error) {
 	if err != nil {
 		return nil, err
 	}
+	raw, err := in.SyscallConn()
+	if err != nil {
+		_ = in.Close()
+		return nil, err
+	}
 	out, err := openSender(ctx, key)
 	if err != nil {
 		_ = in.Close()
 		return nil, err
 	}
-	raw, err := in.SyscallConn()
-	p := &port{key: key, in: in, out: out, raw: raw}
-	return p, errors.Join(err, in.SetReadBuffer(receiveBuffer))
+	return &port{key: key, in: in, out: out, raw: raw}, nil
 }
 
 // openSender opens the sending socket of a port, at a free source port in the range of RFC 5881 section 4.
