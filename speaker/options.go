@@ -76,6 +76,8 @@ type Options struct {
 	BGPAnnounceDelay time.Duration
 	// BGPDrainWait is how long routers get to prefer other nodes before a stopping speaker withdraws its routes.
 	BGPDrainWait time.Duration
+	// BGPConflictHoldDown is how long a BGP session is left to another program on the node after its last connection.
+	BGPConflictHoldDown time.Duration
 	// BGPStatusLimit is the largest product of nodes and BGP Services for which ServiceBGPStatus objects are written.
 	BGPStatusLimit int32
 	// NoBFD leaves the UDP ports of BFD to another process on the node.
@@ -171,16 +173,18 @@ func (o *Options) validateBGP(v *validation) {
 		"--bgp-drain-wait %s: want 0 to %s, which is within the grace period of the Pod", o.BGPDrainWait, maxDrainWait)
 	v.require(o.BGPAnnounceDelay >= 0 && o.BGPAnnounceDelay <= maxAnnounceDelay,
 		"--bgp-announce-delay %v is not between 0 and %v", o.BGPAnnounceDelay, maxAnnounceDelay)
+	v.require(o.BGPConflictHoldDown >= 0,
+		"--bgp-conflict-hold-down %v is negative (chart: speaker.bgpConflictHoldDown)", o.BGPConflictHoldDown)
 	v.require(o.BGPStatusLimit >= 0,
 		"--bgp-status-limit %d is negative (chart: speaker.bgpStatusLimit)", o.BGPStatusLimit)
 }
 
-// gatewaysFile returns where the default gateways are saved, next to the saved plan; empty if nothing is saved.
-func (o *Options) gatewaysFile() string {
+// stateFile returns the path of a file next to the saved plan, with this extension; empty if nothing is saved.
+func (o *Options) stateFile(extension string) string {
 	if o.SavedPlan == "" {
 		return ""
 	}
-	return o.SavedPlan + ".gateways"
+	return o.SavedPlan + "." + extension
 }
 
 // bind returns the gossip address of this speaker. The options must be valid.

@@ -218,7 +218,9 @@ func newDrivers(o Options, client *kube.Client, notify signals, log *slog.Logger
 		Changed:           notify.report.Notify,
 		Logger:            log,
 		Gateways:          netlink.DefaultGateways,
-		GatewaysFile:      o.gatewaysFile(),
+		GatewaysFile:      o.stateFile("gateways"),
+		ConflictHoldDown:  o.BGPConflictHoldDown,
+		ConflictsFile:     o.stateFile("conflicts"),
 		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
 			var obj corev1.Secret
 			return &obj, client.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)

@@ -208,6 +208,7 @@ func TestFlagsAreKnown(t *testing.T) {
 				"speaker.l2DrainLimit=3s,speaker.l2ProxyTimeout=10m,speaker.bgpAnnounceDelay=1s,"+
 				"speaker.bgpDrainWait=0s,speaker.noBFD=true,prometheus.secure=true,tls.controllerMetricsTLSSecret=a,"+
 				"tls.speakerMetricsTLSSecret=b,speaker.savedPlanMaxAge=1h,speaker.netAdmin=true,"+
+				"speaker.bgpConflictHoldDown=0s,"+
 				"speaker.connectionDrainTimeout=1m,speaker.clusterNetworks={10.0.0.0/8}",
 		),
 	)

@@ -53,9 +53,14 @@ type side struct {
 // runSide runs it until the end of the test.
 func runSide(t *testing.T, o *objects) *side {
 	t.Helper()
+	return runSideWithHoldDown(t, o, bgp.DefaultHoldDown)
+}
+
+func runSideWithHoldDown(t *testing.T, o *objects, holdDown time.Duration) *side {
+	t.Helper()
 	s := &side{objects: o}
 	s.routes = New(Config{
-		Node: churnNode, AnnounceDelay: 500 * time.Microsecond,
+		Node: churnNode, AnnounceDelay: 500 * time.Microsecond, ConflictHoldDown: holdDown,
 		ReadSecret: func(_ context.Context, name string) (*corev1.Secret, error) {
 			if found := o.secret(name); found != nil {
 				return found, nil

@@ -137,9 +137,13 @@ func (d *detector) set(desired bgp.Desired, states []bgp.SessionState) {
 
 // keyFor returns the key of the BFD session for a BGP session. It reports false if that uses no BFD, must not connect,
 // or is unnumbered and has not discovered its router yet.
+//
+// A BGP session that is left to another program has no BFD session either. That would hold the UDP port that the other
+// program needs, and its packets would take down the router's BFD session with that program.
 func (d *detector) keyFor(s *bgp.Session, state *bgp.SessionState) (bfd.Key, bool) {
 	router := cmp.Or(s.Key.Address, state.Address)
-	if s.BFD == nil || s.Problem != "" || !router.IsValid() {
+	mustNotConnect := s.Problem != "" || state.Conflict
+	if s.BFD == nil || mustNotConnect || !router.IsValid() {
 		return bfd.Key{}, false
 	}
 	return bfd.Key{

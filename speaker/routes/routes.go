@@ -68,7 +68,7 @@ type healthPorts interface {
 	Changed() <-chan struct{}
 }
 
-// Config is the configuration of Routes. All fields but the two durations, NoBFD and GatewaysFile are required.
+// Config is the configuration of Routes. All fields but the durations, NoBFD and the files are required.
 type Config struct {
 	// Node is the node this speaker runs on.
 	Node model.NodeName
@@ -76,6 +76,10 @@ type Config struct {
 	AnnounceDelay time.Duration
 	// DrainWait is how long routers get to prefer other nodes before a speaker that shuts down withdraws its routes.
 	DrainWait time.Duration
+	// ConflictHoldDown is how long a session is left to another program on the node (bgp.Conflicts.HoldDown).
+	ConflictHoldDown time.Duration
+	// ConflictsFile is the path of the file that keeps such hold-downs across a restart of the speaker.
+	ConflictsFile string
 	// NoBFD disables BFD for all routers.
 	NoBFD bool
 	// ReadSecret reads a Secret of Herald's own namespace.
@@ -143,7 +147,11 @@ type State struct {
 
 // New returns Routes that do nothing until Run.
 func New(cfg Config) *Routes {
-	sessions := bgpdriver.New(cfg.Logger.With(telemetry.KeyComponent, "bgp"))
+	sessions := bgpdriver.New(bgpdriver.Config{
+		HoldDown:      cfg.ConflictHoldDown,
+		ConflictsFile: cfg.ConflictsFile,
+		Logger:        cfg.Logger.With(telemetry.KeyComponent, "bgp"),
+	})
 	bfdDriver := bfddriver.New(cfg.Logger.With(telemetry.KeyComponent, "bfd"))
 	return assemble(cfg, sessions, bfdDriver, healthcheck.NewNodePorts())
 }

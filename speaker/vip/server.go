@@ -15,13 +15,14 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/driver/arpndp"
-	"github.com/heraldlb/herald/internal/driver/bgp"
+	bgpdriver "github.com/heraldlb/herald/internal/driver/bgp"
 	"github.com/heraldlb/herald/internal/driver/gossip"
 	"github.com/heraldlb/herald/internal/driver/healthcheck"
 	"github.com/heraldlb/herald/internal/driver/localapi"
@@ -53,7 +54,7 @@ type server struct {
 	apiServer *healthcheck.APIServer
 	kernel    *kernel
 	hellos    *gossip.HelloSocket
-	sessions  *bgp.Driver
+	sessions  *bgpdriver.Driver
 
 	// With BGP, engine and responder are nil, and engineChanged is never signalled.
 	engine        *failover.Engine
@@ -120,7 +121,7 @@ func (d *daemon) newServer(inUse secrets) (*server, error) {
 		apiServer:     healthcheck.NewAPIServer(ownServer, d.cfg.Credentials),
 		kernel:        newKernel(),
 		hellos:        hellos,
-		sessions:      bgp.New(d.logger("bgp")),
+		sessions:      bgpdriver.New(bgpdriver.Config{HoldDown: bgp.DefaultHoldDown, Logger: d.logger("bgp")}),
 		engineChanged: latest.NewSignal(),
 	}, nil
 }

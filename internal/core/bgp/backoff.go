@@ -18,12 +18,13 @@ const (
 	// reconnectInterval is the time between two attempts to reach a router that was up before. So the session is back
 	// within a second after the router is.
 	reconnectInterval = 850 * time.Millisecond
-	// inUseInterval is the time between two attempts while another BGP speaker on this node has the session. So Herald
-	// takes over within a second after that speaker ends.
+	// inUseInterval is the time between two checks of a session that is InUse. So Herald takes over within a second
+	// after the other session ends.
 	inUseInterval = 500 * time.Millisecond
-	// inUseAttempts limits those attempts to an hour. If the other speaker stays, as Calico does, routers need not
-	// refuse a connection twice a second for ever.
+	// inUseAttempts limits those checks to an hour. Each costs CPU time, and the other session may stay for ever.
 	inUseAttempts = int(time.Hour / inUseInterval)
+	// heldDownInterval is the time between two checks of a session that is HeldDown.
+	heldDownInterval = 10 * time.Second
 	// firstDialTimeout limits an attempt to reach a router that has never been up.
 	firstDialTimeout = 5 * time.Second
 	// minWait is the shortest wait after any failure.
@@ -43,9 +44,11 @@ const (
 	Refused
 	// Lost means that the session was established, and has ended.
 	Lost
-	// InUse is like Refused, but another BGP speaker on this node has a session with the router, such as the load
-	// balancer that Herald replaces. A router accepts one session for each address.
+	// InUse means that there was no attempt, because the node has this session already. Herald wants it as soon as it
+	// is free, for example from the load balancer that it replaces.
 	InUse
+	// HeldDown means that there was no attempt, because the session is left to another program (see Conflicts).
+	HeldDown
 )
 
 // Backoff computes the delays between the connection attempts of a session. The zero value is ready to use: the first
@@ -87,6 +90,9 @@ func (b *Backoff) Wait(o Outcome, took time.Duration, random float64) time.Durat
 		b.inUse++
 		b.failures = 0
 		return inUseInterval
+	case o == HeldDown:
+		b.failures = 0
+		return min(heldDownInterval, cmp.Or(b.Limit, DefaultConnect))
 	}
 	wait := min(initialBackoff<<min(b.failures, 20), cmp.Or(b.Limit, DefaultConnect))
 	b.failures++

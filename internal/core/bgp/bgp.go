@@ -14,6 +14,8 @@
 // has made the TCP connection already, and routes from the peer are ignored. Whenever the desired routes differ from
 // those that the peer has, the difference is sent.
 //
+// Conflicts keeps Herald away from the sessions of other programs on the node.
+//
 // Messages are encoded and decoded in driver/bgp.
 package bgp
 
@@ -205,6 +207,8 @@ type SessionState struct {
 	Router string
 	// LastError tells users why the session was last closed or cannot be opened. It is empty if it has never failed.
 	LastError string
+	// Conflict means that the node does not connect, because the session is somebody else's (see Conflicts).
+	Conflict bool
 	// Notice is a warning about an established session, or empty.
 	Notice string
 	// Unsent reports for each model.Family whether the established session is configured for it, but cannot send it.

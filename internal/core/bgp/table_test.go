@@ -171,6 +171,11 @@ func TestBackoff(t *testing.T) {
 				step{bgp.InUse, 0, 500 * ms},
 			),
 		},
+		{"held down: seldom, and earlier failures are forgotten", []step{
+			{bgp.Refused, 0, 500 * ms},
+			{bgp.HeldDown, 0, 5000 * ms},
+			{bgp.Refused, 0, 500 * ms},
+		}},
 		{"a session that does not last is one more failure", []step{
 			{bgp.Lost, time.Second, 500 * ms},
 			{bgp.Lost, time.Second, 1000 * ms},

@@ -25,8 +25,6 @@ const (
 	// restartTime replaces reconnectTime with graceful restart. The router keeps the speaker's routes for so long, and
 	// another session would remove those of the Services.
 	restartTime = 2 * time.Minute
-
-	bgpPort = 179
 )
 
 // SpeakerSession is a BGP session that the speaker of this node wants.
@@ -180,7 +178,7 @@ func (m *Machine) bgpPeer(router netip.Addr) model.Peer {
 	return model.Peer{
 		Name:          router.String(),
 		Address:       router,
-		Port:          bgpPort,
+		Port:          bgp.WellKnownPort,
 		MyASN:         m.cfg.MyASN,
 		PeerASN:       m.cfg.PeerASN,
 		Password:      m.password,

@@ -30,6 +30,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
+func noConflict(netip.Addr) *bgp.Conflict { return nil }
+
 // TestDialErrors checks the messages for users.
 func TestDialErrors(t *testing.T) {
 	t.Parallel()
@@ -103,7 +105,7 @@ func TestDialErrors(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
-			c, err := dial(ctx, tt.endpoint)
+			c, err := dial(ctx, tt.endpoint, noConflict)
 			if err == nil {
 				_ = c.close()
 			}
@@ -135,6 +137,7 @@ func TestDial(t *testing.T) {
 	c, err := dial(
 		ctx,
 		bgp.Endpoint{Address: netip.MustParseAddr("10.77.0.254"), Port: l.Addr().(*net.TCPAddr).AddrPort().Port()},
+		noConflict,
 	)
 	if err != nil {
 		t.Fatal(err)

@@ -20,7 +20,9 @@ import (
 
 // dial connects to a router, which it discovers first if the session is unnumbered. It returns at the latest when ctx
 // ends. Its errors are for users: they say what is wrong and name the router.
-func dial(ctx context.Context, e bgp.Endpoint) (*conn, error) {
+//
+// It calls check before it sends anything to the router's port. If that returns a conflict, this is the error.
+func dial(ctx context.Context, e bgp.Endpoint, check func(router netip.Addr) *bgp.Conflict) (*conn, error) {
 	address := e.Address
 	var discovery *routerDiscovery
 	if !address.IsValid() {
@@ -30,6 +32,10 @@ func dial(ctx context.Context, e bgp.Endpoint) (*conn, error) {
 			return nil, err
 		}
 		address = discovery.router
+	}
+	if conflict := check(address); conflict != nil {
+		discovery.close()
+		return nil, conflict
 	}
 	tcp, err := dialTCP(ctx, e, address)
 	if err != nil {
@@ -75,6 +81,9 @@ func zoned(a netip.Addr, zone string) netip.Addr {
 // packets as network control (CS6).
 func configure(fd int, e bgp.Endpoint, address netip.Addr) error {
 	if err := setIPOptions(fd, address); err != nil {
+		return err
+	}
+	if err := tagSocket(fd); err != nil {
 		return err
 	}
 	if e.Device != "" {

@@ -11,7 +11,8 @@
 // GoBGP's codec, and is the only package that imports GoBGP. It does not use GoBGP's server, which costs every node
 // 9 MB of memory (docs/decisions/0007).
 //
-// The node always dials. It listens on no port.
+// The node always dials. It listens on no port. It does not dial a router that another program on the node peers with,
+// and gives up a session that such a program wants (bgp.Conflicts).
 //
 // Each session has its own goroutines, connection and memory. A router that misbehaves affects only its own session.
 package bgp
@@ -22,30 +23,46 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/latest"
 )
 
+// Config is the configuration of a Driver.
+type Config struct {
+	// HoldDown is bgp.Conflicts.HoldDown.
+	HoldDown time.Duration
+	// ConflictsFile is the path of the file that keeps hold-downs across a restart. It may be empty.
+	ConflictsFile string
+	Logger        *slog.Logger
+}
+
 // Driver runs the desired BGP sessions. Its methods are safe for concurrent use.
 type Driver struct {
-	log     *slog.Logger
-	desired latest.Value[bgp.Desired] // from Set to Run
-	changed latest.Signal             // see Changed
+	cfg       Config
+	conflicts *conflicts
+	desired   latest.Value[bgp.Desired] // from Set to Run
+	changed   latest.Signal             // see Changed
+
+	// Only the goroutine of Run uses these.
+	watch        *closeWatch // nil if there are no watchedPorts
+	watchedPorts []uint16
 
 	mu       sync.Mutex          // guards sessions
 	sessions map[string]*session // by bgp.Session.Peer
 
-	running sync.WaitGroup // the goroutines of the sessions
+	running sync.WaitGroup // the goroutines of the sessions and of watch
 }
 
 // New returns a Driver that does nothing until Run.
-func New(log *slog.Logger) *Driver {
+func New(cfg Config) *Driver {
 	return &Driver{
-		log:      log,
-		desired:  latest.New[bgp.Desired](),
-		changed:  latest.NewSignal(),
-		sessions: map[string]*session{},
+		cfg:       cfg,
+		conflicts: newConflicts(cfg),
+		desired:   latest.New[bgp.Desired](),
+		changed:   latest.NewSignal(),
+		sessions:  map[string]*session{},
 	}
 }
 
@@ -91,11 +108,55 @@ func (d *Driver) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
+			d.watch.close()
 			d.stopAll()
 			return nil
 		case desired := <-d.desired:
+			d.watchPorts(d.portsToWatch(desired))
 			d.apply(ctx, desired)
 		}
+	}
+}
+
+// portsToWatch returns the TCP ports at which another program may want one of the desired sessions, sorted.
+func (d *Driver) portsToWatch(desired bgp.Desired) []uint16 {
+	if d.cfg.HoldDown == 0 || len(desired.Sessions) == 0 {
+		return nil
+	}
+	ports := []uint16{bgp.WellKnownPort}
+	for i := range desired.Sessions {
+		ports = append(ports, desired.Sessions[i].Key.Port)
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}
+
+// watchPorts makes the sessions learn of each socket with one of these ports that is closed.
+func (d *Driver) watchPorts(ports []uint16) {
+	if slices.Equal(ports, d.watchedPorts) {
+		return
+	}
+	defer d.watch.close() // after the new one has begun, so that no socket is missed
+	d.watch = nil
+	d.watchedPorts = ports
+	if len(ports) == 0 {
+		return
+	}
+	watch, err := watchClosedSockets(ports)
+	if err != nil {
+		d.cfg.Logger.Warn("cannot notice when another program wants a BGP session", "error", err)
+		return
+	}
+	d.watch = watch
+	d.running.Go(func() { watch.run(d.socketClosed) })
+}
+
+// socketClosed passes a socket that has been closed to all sessions.
+func (d *Driver) socketClosed(socket bgp.Socket) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, s := range d.sessions {
+		s.socketClosed(socket)
 	}
 }
 
@@ -144,7 +205,7 @@ func (d *Driver) apply(ctx context.Context, desired bgp.Desired) {
 // routers allow one connection per address. The caller holds mu.
 func (d *Driver) start(ctx context.Context, desired *bgp.Session) *session {
 	previous := d.sessions[desired.Peer]
-	s := newSession(desired, d.log, d.changed.Notify)
+	s := newSession(desired, d.conflicts, d.cfg.Logger, d.changed.Notify)
 	ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	d.sessions[desired.Peer] = s
 	d.running.Go(func() {

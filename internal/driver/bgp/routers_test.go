@@ -74,8 +74,13 @@ func speak(t *testing.T) *bgpdriver.Driver {
 
 func speakUntil(t *testing.T) (*bgpdriver.Driver, func()) {
 	t.Helper()
-	log := slog.New(slog.NewTextHandler(t.Output(), nil))
-	d := bgpdriver.New(log)
+	return speakWith(t, bgpdriver.Config{HoldDown: bgp.DefaultHoldDown})
+}
+
+func speakWith(t *testing.T, cfg bgpdriver.Config) (*bgpdriver.Driver, func()) {
+	t.Helper()
+	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+	d := bgpdriver.New(cfg)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	done := make(chan struct{})
 	go func() {

@@ -6,6 +6,7 @@ package bgp
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
@@ -20,14 +21,11 @@ import (
 // alternate with each attempt.
 const minErrorAge = 10 * time.Second
 
-// inUseText is the LastError for the outcome bgp.InUse.
-const inUseText = "router has a session with this node already: " +
-	"another daemon here speaks BGP with it, or another BGPPeer has the same address"
-
 // session connects to one router, and reconnects whenever the connection ends.
 type session struct {
 	key              bgp.Key
 	problem          string // see bgp.Session.Problem
+	conflicts        *conflicts
 	onChange         func() // called when state has changed in more than its message counters
 	log              *slog.Logger
 	stop             context.CancelCauseFunc // ends the session for good; the cause is a bgp.End
@@ -42,13 +40,16 @@ type session struct {
 	mu         sync.Mutex // guards all below
 	desired    bgp.Session
 	disconnect context.CancelCauseFunc // ends the current connection; nil before the first
+	endAttempt context.CancelCauseFunc // ends the current attempt, connected or not; nil before the first
+	adjacency  bgp.Adjacency           // of the latest attempt that knew the router's address
 	state      bgp.SessionState
 }
 
-func newSession(desired *bgp.Session, log *slog.Logger, onChange func()) *session {
+func newSession(desired *bgp.Session, conflicts *conflicts, log *slog.Logger, onChange func()) *session {
 	return &session{
 		key:              desired.Key,
 		problem:          desired.Problem,
+		conflicts:        conflicts,
 		onChange:         onChange,
 		log:              log.With("peer", desired.Peer),
 		done:             make(chan struct{}),
@@ -86,6 +87,17 @@ func (s *session) bfdDown() {
 	defer s.mu.Unlock()
 	if s.disconnect != nil {
 		s.disconnect(bgp.End{Send: bgp.BFDDown(), Text: "BFD has lost the router"})
+	}
+}
+
+// socketClosed takes a socket of the node that has been closed. If that shows that another program wants this session,
+// it ends the current attempt. The next one reports the conflict.
+func (s *session) socketClosed(socket bgp.Socket) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	conflict := s.conflicts.socketClosed(s.adjacency, socket)
+	if conflict != nil && s.endAttempt != nil {
+		s.endAttempt(bgp.End{Send: bgp.Shutdown("another program on this node wants the session"), Text: conflict.Text})
 	}
 }
 
@@ -209,15 +221,19 @@ func (s *session) attempt(ctx context.Context, dialTimeout time.Duration) (bgp.O
 			st.State = bgp.Connect // later attempts stay in Active
 		}
 	})
-	// With graceful restart, a new connection means that the node has restarted. So the router would drop the session
-	// of another speaker on this node, which would connect again, and so on.
-	if s.key.GracefulRestart && s.routerInUse(ctx) {
-		s.failed(bgp.Active, bgp.End{Text: inUseText})
-		return bgp.InUse, time.Since(start)
-	}
+	ctx, endAttempt := context.WithCancelCause(ctx)
+	defer endAttempt(nil)
+	s.mu.Lock()
+	s.endAttempt = endAttempt
+	s.mu.Unlock()
+
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := dial(dialCtx, s.key.Endpoint)
+	conn, err := dial(dialCtx, s.key.Endpoint, func(router netip.Addr) *bgp.Conflict { return s.check(ctx, router) })
+	var conflict *bgp.Conflict
+	if errors.As(err, &conflict) {
+		return conflict.Outcome, time.Since(start)
+	}
 	if err != nil {
 		if ctx.Err() == nil {
 			s.failed(bgp.Active, bgp.End{Text: err.Error()})
@@ -231,23 +247,31 @@ func (s *session) attempt(ctx context.Context, dialTimeout time.Duration) (bgp.O
 		return bgp.Lost, time.Since(last.Since)
 	}
 	s.updateState(func(st *bgp.SessionState) { st.Closed++ })
-	outcome := bgp.Refused
-	if ctx.Err() == nil && connected(conn.local.Address, netip.AddrPortFrom(conn.local.Remote, s.key.Port)) {
-		outcome = bgp.InUse
-		end = bgp.End{Text: inUseText + ". Its answer: " + end.Text}
-	}
 	s.failed(bgp.Active, end)
-	return outcome, time.Since(start)
+	return bgp.Refused, time.Since(start)
 }
 
-// routerInUse reports whether another process has a connection with the router, from the address that this session
-// would use. It reports false if the router's address is not known yet.
-func (s *session) routerInUse(ctx context.Context) bool {
-	router := s.snapshot().Address
-	if !router.IsValid() {
-		return false
+// check returns why the session must not connect to the router now, or nil. It records that in the session's state.
+func (s *session) check(ctx context.Context, router netip.Addr) *bgp.Conflict {
+	adjacency := adjacencyOf(s.key.Endpoint, sourceFor(ctx, s.key.Endpoint, router), router)
+	s.mu.Lock()
+	s.adjacency = adjacency
+	s.mu.Unlock()
+	conflict := s.conflicts.check(adjacency)
+	if conflict == nil {
+		s.updateState(func(st *bgp.SessionState) { st.Conflict = false })
+		return nil
 	}
-	return connected(sourceFor(ctx, s.key.Endpoint, router), netip.AddrPortFrom(router, s.key.Port))
+	if s.snapshot().LastError != conflict.Text {
+		s.log.Warn("BGP session is in use", "error", conflict.Text)
+	}
+	s.updateState(func(st *bgp.SessionState) {
+		st.State = bgp.Active
+		st.Address = router
+		st.Conflict = true
+		st.LastError = conflict.Text
+	})
+	return conflict
 }
 
 // serve speaks BGP on a new connection until that ends.
@@ -256,9 +280,11 @@ func (s *session) serve(ctx context.Context, conn *conn) bgp.End {
 		st.State = bgp.OpenSent
 		st.Address = conn.local.Remote
 	})
+	adjacency := adjacencyOf(s.key.Endpoint, conn.local.Address, conn.local.Remote)
 	ctx, disconnect := context.WithCancelCause(ctx)
 	defer disconnect(nil)
 	s.mu.Lock()
+	s.adjacency = adjacency
 	s.disconnect = disconnect
 	s.mu.Unlock()
 	return newPeering(s, conn).run(ctx)

@@ -126,6 +126,9 @@ spec:
             {{- with $s.bgpDrainWait }}
             - --bgp-drain-wait={{ . }}
             {{- end }}
+            {{- with $s.bgpConflictHoldDown }}
+            - --bgp-conflict-hold-down={{ . }}
+            {{- end }}
             {{- if not (kindIs "invalid" $s.bgpStatusLimit) }}
             - --bgp-status-limit={{ int $s.bgpStatusLimit }}
             {{- end }}

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bgp
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// DefaultHoldDown is the default of Conflicts.HoldDown. It exceeds two timers that are 120 seconds by default: the
+// restart time of graceful restart, and the time between two connection attempts of BIRD, FRR and GoBGP.
+const DefaultHoldDown = 3 * time.Minute
+
+// WellKnownPort is the TCP port of BGP.
+const WellKnownPort = 179
+
+// minOpenLength is the length of the shortest OPEN message (RFC 4271, section 4.2).
+const minOpenLength = 29
+
+// Adjacency is the two ends of a session, as far as a router can tell sessions apart. It accepts one session for each
+// Adjacency.
+type Adjacency struct {
+	// Local is the node's IP, without a zone.
+	Local netip.Addr `json:"local"`
+	// Router is the router's IP, without a zone, and the port at which it listens.
+	Router netip.AddrPort `json:"router"`
+	// Scope is where the IPs are unique: the interface if they are link-local, or else the VRF. Empty: the default VRF.
+	Scope string `json:"scope,omitempty"`
+}
+
+// Socket is a TCP socket of any process on the node. Its IPs have no zone, and are not IPv4-mapped.
+type Socket struct {
+	Local, Remote netip.AddrPort
+	// Scope is as in Adjacency.
+	Scope string
+	// Sent is the number of bytes sent, without retransmissions.
+	Sent uint64
+	// Herald means that a speaker or `speaker vip` has opened the socket, perhaps in an earlier process.
+	Herald bool
+}
+
+// UsedBy reports whether a socket has, or has tried to get, the session of an Adjacency. Either side may have
+// connected.
+//
+// A socket counts only if it has sent enough for an OPEN. That leaves out port checks, and the connections that a BGP
+// daemon on the node turns away because the router is none of its neighbors.
+func (a Adjacency) UsedBy(s Socket) bool {
+	sameIPs := s.Local.Addr() == a.Local && s.Remote.Addr() == a.Router.Addr()
+	if !sameIPs || s.Scope != a.Scope || s.Sent < minOpenLength {
+		return false
+	}
+	if s.Remote.Port() == a.Router.Port() {
+		return true
+	}
+	if a.Local == a.Router.Addr() {
+		return false // the router runs on the node, so this may be its own end of a session
+	}
+	return s.Local.Port() == WellKnownPort || s.Local.Port() == a.Router.Port()
+}
+
+// Conflict says why a session must not connect to its router.
+type Conflict struct {
+	// Outcome is InUse or HeldDown.
+	Outcome Outcome
+	// Text is the reason for users, and what they can do.
+	Text string
+}
+
+// Error implements error.
+func (c *Conflict) Error() string { return c.Text }
+
+// Conflicts decides which sessions Herald leaves to other programs on the node, such as the CNI
+// (docs/decisions/0021). With graceful restart, a router takes a second connection for a restart of its neighbor, and
+// drops the first session and its routes (RFC 4724, section 4.2). So Herald must not even try.
+type Conflicts struct {
+	// HoldDown is how long a session is left to another program after its last connection. That program may be
+	// restarting, or waiting to connect again.
+	//
+	// 0 means that Herald is replacing the other program: it connects as soon as the session is free, and keeps it.
+	HoldDown time.Duration
+
+	lastUsed map[Adjacency]time.Time // when another program last had a connection
+}
+
+// Hold starts the hold-down of an Adjacency, or starts it again.
+func (c *Conflicts) Hold(a Adjacency, now time.Time) {
+	if c.lastUsed == nil {
+		c.lastUsed = map[Adjacency]time.Time{}
+	}
+	c.lastUsed[a] = now
+}
+
+// Held returns the Adjacencies whose hold-down is running, sorted.
+func (c *Conflicts) Held(now time.Time) []Adjacency {
+	c.expire(now)
+	return slices.SortedFunc(maps.Keys(c.lastUsed), func(a, b Adjacency) int {
+		return cmp.Or(a.Router.Compare(b.Router), a.Local.Compare(b.Local), cmp.Compare(a.Scope, b.Scope))
+	})
+}
+
+func (c *Conflicts) expire(now time.Time) {
+	maps.DeleteFunc(c.lastUsed, func(_ Adjacency, last time.Time) bool { return now.Sub(last) >= c.HoldDown })
+}
+
+// Check returns why Herald must not connect now, or nil. established are the node's sockets in that TCP state.
+func (c *Conflicts) Check(a Adjacency, established []Socket, now time.Time) *Conflict {
+	byOther := slices.ContainsFunc(established, func(s Socket) bool { return a.UsedBy(s) && !s.Herald })
+	if byOther {
+		c.Hold(a, now)
+	}
+	c.expire(now)
+	_, held := c.lastUsed[a]
+	switch {
+	case held:
+		return c.heldDown(a)
+	case byOther:
+		return inUse(a, "another program on this node")
+	case slices.ContainsFunc(established, a.UsedBy):
+		return inUse(a, "another BGPPeer or another process of Herald")
+	}
+	return nil
+}
+
+// SocketClosed takes a socket that has just been closed. It returns why Herald must give up the session, or nil.
+//
+// While Herald has the session, the router closes the connections of another program at once. So a closed socket is the
+// only sign that this program wants the session.
+func (c *Conflicts) SocketClosed(a Adjacency, s Socket, now time.Time) *Conflict {
+	if c.HoldDown == 0 || s.Herald || !a.UsedBy(s) {
+		return nil
+	}
+	c.Hold(a, now)
+	return c.heldDown(a)
+}
+
+func (c *Conflicts) heldDown(a Adjacency) *Conflict {
+	text := fmt.Sprintf("another program on this node, such as the CNI, peers with %s from %s, "+
+		"and a router accepts one session from each IP. Herald stays away until %s after its last connection. "+
+		"Set another sourceAddress, peer with another router, or let the CNI announce the IPs (docs/how-to/bgp.md)",
+		a.Router.Addr(), a.Local, c.HoldDown)
+	return &Conflict{Outcome: HeldDown, Text: text}
+}
+
+func inUse(a Adjacency, holder string) *Conflict {
+	text := fmt.Sprintf("%s has the session with %s from %s. This one connects when that ends",
+		holder, a.Router.Addr(), a.Local)
+	return &Conflict{Outcome: InUse, Text: text}
+}
