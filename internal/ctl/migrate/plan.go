@@ -62,10 +62,12 @@ const (
 )
 
 // sideBySideValues returns the helm arguments with which Herald can run on the same nodes as MetalLB. It uses other
-// ports, and does not probe for address conflicts, since MetalLB answers for the same VIPs.
+// ports, and does not probe for address conflicts, since MetalLB answers for the same VIPs. It takes the BGP
+// sessions as soon as MetalLB has closed them.
 func sideBySideValues() string {
 	return fmt.Sprintf("--set prometheus.metricsPort=9130,speaker.healthProbePort=17482,"+
-		"speaker.memberlist.mlBindPort=%d,speaker.l2Probe=0s,controller.avoidConflicts=0s", sideBySidePort)
+		"speaker.memberlist.mlBindPort=%d,speaker.l2Probe=0s,controller.avoidConflicts=0s,"+
+		"speaker.bgpConflictHoldDown=0s", sideBySidePort)
 }
 
 // Steps returns all steps of the migration from MetalLB in their order, including those that are done.
@@ -221,6 +223,10 @@ func stopSpeakers(f Found) Step {
 		s.Do = append(s.Do, selectStoppedLabel(w, `"true"`))
 		s.Undo = append(s.Undo, selectStoppedLabel(w, "null"))
 	}
+	// After the next step, Herald would mistake a session of MetalLB for one of the CNI, and stay away for minutes.
+	for _, w := range daemonSets {
+		s.Do = append(s.Do, waitUntilStopped(w)...)
+	}
 	s.Do = append(s.Do, afterwards...)
 	for _, w := range daemonSets {
 		s.Undo = append(s.Undo, kubectlIn(w.Namespace, "rollout status daemonset/%s --timeout=5m", w.Name))
@@ -235,18 +241,23 @@ func selectStoppedLabel(w Workload, value string) string {
 	return kubectlIn(w.Namespace, "patch daemonset/%s --type=merge -p '%s'", w.Name, patch)
 }
 
-// deleteFRRConfigurations returns the commands that delete MetalLB's FRRConfigurations once its speakers are gone. A
-// speaker that still runs would create them again, and frr-k8s would keep the sessions for ever.
+// waitUntilStopped returns the commands that wait until a stopped DaemonSet has no Pods.
+func waitUntilStopped(w Workload) []string {
+	const noPods = "--for=jsonpath='{.status.numberMisscheduled}'=0"
+	return []string{
+		kubectlIn(w.Namespace, "rollout status daemonset/%s --timeout=5m", w.Name),
+		kubectlIn(w.Namespace, "wait daemonset/%s %s --timeout=5m", w.Name, noPods),
+	}
+}
+
+// deleteFRRConfigurations returns the commands that delete MetalLB's FRRConfigurations. Its speakers must be gone: one
+// that still runs would create them again, and frr-k8s would keep the sessions for ever.
 func deleteFRRConfigurations(f Found) []string {
-	commands := []string{
-		f.kubectl("rollout status daemonset/%s --timeout=5m", f.Speaker.Name),
-		f.kubectl("wait daemonset/%s --for=jsonpath='{.status.numberMisscheduled}'=0 --timeout=5m", f.Speaker.Name),
+	if len(f.OwnFRR) == 0 {
+		return nil
 	}
-	if len(f.OwnFRR) > 0 {
-		names := strings.Join(f.OwnFRR, " ")
-		commands = append(commands, kubectlIn(f.FRR.Namespace, "delete --ignore-not-found frrconfigurations %s", names))
-	}
-	return commands
+	names := strings.Join(f.OwnFRR, " ")
+	return []string{kubectlIn(f.FRR.Namespace, "delete --ignore-not-found frrconfigurations %s", names)}
 }
 
 func restartOnUsualPorts(f Found, o Options) Step {
