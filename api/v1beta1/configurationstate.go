@@ -79,6 +79,12 @@ type ConfigurationStateStatus struct {
 	// +listType=atomic
 	Hung []string `json:"hung,omitempty"`
 
+	// checksBlocked lists the nodes whose speakers run, while neither kube-proxy (TCP port 10256) nor
+	// the kubelet (10250) responds to this speaker, sorted. It would not notice if they hung.
+	// +optional
+	// +listType=atomic
+	ChecksBlocked []string `json:"checksBlocked,omitempty"`
+
 	// health is what the health checks have found wrong on this node. It is absent if they have
 	// found nothing, or are turned off.
 	// +optional
@@ -214,6 +220,28 @@ type RulesStatus struct {
 	Idle bool `json:"idle,omitempty"`
 
 	// problem says which rules do not work, and how to fix that.
+	// +optional
+	Problem string `json:"problem,omitempty"`
+
+	// egress lists the Services whose Pods on this node use their egress IP, also in UDP flows that
+	// began earlier.
+	// +optional
+	// +listType=atomic
+	Egress []EgressStatus `json:"egress,omitempty"`
+
+	// firewall says how other software on this node defeats the rules, and how to fix that: it drops
+	// their packets, or removes the rules again and again.
+	// +optional
+	// +listType=atomic
+	Firewall []string `json:"firewall,omitempty"`
+}
+
+// EgressStatus is a Service whose Pods on one node use its LoadBalancer IP as their source IP.
+type EgressStatus struct {
+	// service is the Service, as namespace/name.
+	Service string `json:"service"`
+
+	// problem says which connections of the Pods are dropped, and how to fix that.
 	// +optional
 	Problem string `json:"problem,omitempty"`
 }

@@ -81,6 +81,9 @@ func Writes(
 	for _, node := range n.Hung {
 		state.Hung = append(state.Hung, string(node))
 	}
+	for _, node := range n.ChecksBlocked {
+		state.ChecksBlocked = append(state.ChecksBlocked, string(node))
+	}
 	state.Health = healthStatus(p, n)
 	overLimit := exceedsBGPStatusLimit(p, objs.ConfigurationStates, n.BGPStatusLimit)
 	sessions := n.Sessions

@@ -161,6 +161,8 @@ type Status struct {
 	DownInterfaces []string
 	// Hung are the monitored nodes whose kernels run while none of their processes responds, sorted.
 	Hung []model.NodeName
+	// ChecksBlocked are the monitored nodes whose speakers run while all user space checks of them fail, sorted.
+	ChecksBlocked []model.NodeName
 	// Health is what the health checks have found wrong on this node.
 	Health health.Report
 }

@@ -32,12 +32,13 @@ func (m *Machine) updateStatus() {
 	old := m.reporter
 	m.reporter.omitsLatePeer = false
 	status := Status{
-		Synced:      m.sync.state != joining,
-		ColdStart:   m.inColdStart(),
-		Unreachable: old.status.Unreachable,
-		ProxyingFor: m.withoutLatePeers(m.proxiedOwners()),
-		Hung:        m.peers.HungPeers(),
-		Health:      m.health.checker.Report(),
+		Synced:        m.sync.state != joining,
+		ColdStart:     m.inColdStart(),
+		Unreachable:   old.status.Unreachable,
+		ProxyingFor:   m.withoutLatePeers(m.proxiedOwners()),
+		Hung:          m.peers.HungPeers(),
+		ChecksBlocked: m.peers.BlockedPeers(),
+		Health:        m.health.checker.Report(),
 	}
 	// A node that is isolated or was paused would blame all others. It keeps its last list.
 	if !m.peers.HeartbeatInterfaceIsolated() && m.sync.state != resyncing {
@@ -97,5 +98,6 @@ func (s *Status) equal(other *Status) bool {
 		slices.Equal(s.ProxyingFor, other.ProxyingFor) &&
 		slices.Equal(s.DownInterfaces, other.DownInterfaces) &&
 		slices.Equal(s.Hung, other.Hung) &&
+		slices.Equal(s.ChecksBlocked, other.ChecksBlocked) &&
 		s.Health.Equal(&other.Health)
 }

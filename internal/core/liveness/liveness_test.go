@@ -187,3 +187,27 @@ func TestSpeakerStates(t *testing.T) {
 	n.ReceiveHeartbeat(Heartbeat{Node: "b", Clock: 2, Echo: n.Detector.clock()})
 	expect("after a fresh heartbeat", Up)
 }
+
+func TestBlockedUserSpaceChecks(t *testing.T) {
+	t.Parallel()
+	n := newTestNode(Config{CheckUserSpace: true}, nil)
+	n.monitorPaths(map[model.NodeName][]pathSpec{"b": nil})
+	b := n.peers["b"]
+	blockedAfter := func(state SpeakerState, result UserSpaceResult, checks int) bool {
+		b.state = state
+		for range checks {
+			n.ReceiveUserSpaceResult("b", result)
+			n.checkUserSpace(b)
+		}
+		return len(n.BlockedPeers()) > 0
+	}
+	if blockedAfter(Down, UserSpaceUnreachable, 10) || blockedAfter(Up, UserSpaceUnreachable, blockedAfterChecks-1) {
+		t.Error("checks that failed while the node was down count as blocked")
+	}
+	if !blockedAfter(Up, UserSpaceSilent, 1) {
+		t.Error("the checks of a node whose speaker runs keep failing, and do not count as blocked")
+	}
+	if blockedAfter(Up, UserSpaceResponds, 1) {
+		t.Error("a check has passed, and they still count as blocked")
+	}
+}

@@ -23,6 +23,9 @@ const (
 	UserSpaceResponds
 )
 
+// blockedAfterChecks is how many checks in a row must fail, while a peer's speaker runs, until they count as blocked.
+const blockedAfterChecks = 3
+
 // userSpace is what the user space checks of a peer have shown.
 type userSpace struct {
 	// lastCheck is when the last check was asked for.
@@ -31,6 +34,10 @@ type userSpace struct {
 	lastResult UserSpaceResult
 	// lastResponse is when a process last responded. It is zero if none has, or if the checks have proved wrong.
 	lastResponse time.Time
+	// failuresWhileUp counts the checks in a row that have failed although the peer's speaker was running.
+	failuresWhileUp int
+	// blocked is whether Detector.BlockedPeers has the peer.
+	blocked bool
 	// hung and hungSince are the results of Detector.Hung and Detector.HungSince.
 	hung      bool
 	hungSince time.Time
@@ -40,8 +47,10 @@ type userSpace struct {
 func (d *Detector) checkUserSpace(p *peer) {
 	if !d.cfg.CheckUserSpace || !p.monitored || p.lowPriority {
 		d.setHung(p, false)
+		d.setBlocked(p, false)
 		return
 	}
+	d.setBlocked(p, p.state == Up && p.userSpace.failuresWhileUp >= blockedAfterChecks)
 	// While the speaker runs, so does user space. The checks then only show that they work on this path.
 	// And a hung node accepts no connections, so fast checks would fill its listen queues.
 	interval := routineUserSpaceInterval
@@ -74,6 +83,13 @@ func (d *Detector) setHung(p *peer, hung bool) {
 	}
 }
 
+func (d *Detector) setBlocked(p *peer, blocked bool) {
+	if p.userSpace.blocked != blocked {
+		p.userSpace.blocked = blocked
+		d.ready.Changed = true
+	}
+}
+
 // ReceiveUserSpaceResult takes the result of a check in Ready.UserSpaceChecks.
 func (d *Detector) ReceiveUserSpaceResult(node model.NodeName, result UserSpaceResult) {
 	p := d.peers[node]
@@ -83,6 +99,9 @@ func (d *Detector) ReceiveUserSpaceResult(node model.NodeName, result UserSpaceR
 	p.userSpace.lastResult = result
 	if result == UserSpaceResponds {
 		p.userSpace.lastResponse = d.now
+		p.userSpace.failuresWhileUp = 0
+	} else if p.state == Up {
+		p.userSpace.failuresWhileUp++
 	}
 }
 
@@ -108,6 +127,17 @@ func (d *Detector) HungSince(node model.NodeName) time.Time { return d.peers[nod
 func (d *Detector) HungPeers() (nodes []model.NodeName) {
 	for _, p := range d.activePeers {
 		if p.userSpace.hung {
+			nodes = append(nodes, p.name)
+		}
+	}
+	return nodes
+}
+
+// BlockedPeers returns the peers whose speakers run while all checks of their user space fail, sorted. A firewall
+// probably blocks the checks, so these peers would never be found Hung.
+func (d *Detector) BlockedPeers() (nodes []model.NodeName) {
+	for _, p := range d.activePeers {
+		if p.userSpace.blocked {
 			nodes = append(nodes, p.name)
 		}
 	}

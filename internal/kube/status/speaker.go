@@ -95,6 +95,7 @@ func SpeakerState(
 	desired.Subnets = slices.Compact(slices.Sorted(slices.Values(observed.Subnets)))
 	desired.Unreachable = observed.Unreachable
 	desired.Hung = observed.Hung
+	desired.ChecksBlocked = observed.ChecksBlocked
 	desired.Health = observed.Health
 	desired.ProxyingFor = observed.ProxyingFor
 	desired.Port = observed.Port

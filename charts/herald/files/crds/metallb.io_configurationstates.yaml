@@ -75,6 +75,14 @@ spec:
                   of nodes times the number of BGP Services exceeds this limit.
                 format: int32
                 type: integer
+              checksBlocked:
+                description: |-
+                  checksBlocked lists the nodes whose speakers run, while neither kube-proxy (TCP port 10256) nor
+                  the kubelet (10250) responds to this speaker, sorted. It would not notice if they hung.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
               conditions:
                 description: |-
                   conditions holds poolReconcilerValid (controller) or
@@ -359,6 +367,34 @@ spec:
                       moved to another node. It may be ten seconds old.
                     format: int32
                     type: integer
+                  egress:
+                    description: |-
+                      egress lists the Services whose Pods on this node use their egress IP, also in UDP flows that
+                      began earlier.
+                    items:
+                      description: EgressStatus is a Service whose Pods on one node
+                        use its LoadBalancer IP as their source IP.
+                      properties:
+                        problem:
+                          description: problem says which connections of the Pods
+                            are dropped, and how to fix that.
+                          type: string
+                        service:
+                          description: service is the Service, as namespace/name.
+                          type: string
+                      required:
+                      - service
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  firewall:
+                    description: |-
+                      firewall says how other software on this node defeats the rules, and how to fix that: it drops
+                      their packets, or removes the rules again and again.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
                   idle:
                     description: idle means that this node owns no VIP and drains
                       no connections.

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// checkFirewalls warns of what speakers have found that the firewalls of the nodes defeat.
+func (s *Status) checkFirewalls(v *View) {
+	blockedFrom := map[string][]model.NodeName{}
+	for _, node := range slices.Sorted(maps.Keys(v.speakers)) {
+		if v.whyStale(node) != "" {
+			continue
+		}
+		state := v.speakerState(string(node))
+		for _, checked := range state.ChecksBlocked {
+			blockedFrom[checked] = append(blockedFrom[checked], node)
+		}
+		if state.Rules == nil {
+			continue
+		}
+		for _, problem := range state.Rules.Firewall {
+			s.warning(named("Node", string(node)), "", "%s", problem)
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(blockedFrom)) {
+		s.warning(named("Node", node), "", "neither kube-proxy nor the kubelet responds to the health checks of %s, "+
+			"so its VIPs would stay if it hung: open TCP port 10256 between the nodes", enumerate(blockedFrom[node], 3))
+	}
+}
