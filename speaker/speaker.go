@@ -254,17 +254,21 @@ func newDrivers(o Options, client *kube.Client, notify signals, log *slog.Logger
 		forward(responder.Changed(), notify.report),
 	}
 	if o.NetAdmin {
+		rulesChanged := latest.NewSignal()
 		d.rules = datapath.New(datapath.Config{
 			Node:              self,
 			Lease:             o.rulesLease(),
 			Interfaces:        watcher.Snapshot,
 			InterfacesChanged: notifyDatapath,
+			RulesChanged:      rulesChanged,
 			Send:              transport.SendReport,
 			Changed:           notify.report.Notify,
 			Logger:            withComponent(log, "rules"),
 		})
 		d.Rules = d.rules
-		d.tasks = append(d.tasks, d.rules.Run)
+		d.tasks = append(d.tasks, d.rules.Run, func(ctx context.Context) error {
+			return netlink.WatchRules(ctx, rulesChanged, withComponent(log, "netlink"))
+		})
 	}
 	if o.HealthChecks {
 		userSpace := healthcheck.NewUserSpace(healthcheck.NodeDaemons())

@@ -46,6 +46,8 @@ type Config struct {
 	// Interfaces returns the network interfaces of the node. InterfacesChanged signals that they have changed.
 	Interfaces        func() []netlink.Interface
 	InterfacesChanged <-chan struct{}
+	// RulesChanged signals that another program may have removed rules; see netlink.WatchRules.
+	RulesChanged <-chan struct{}
 	// Send sends a page of this node's connections to another speaker.
 	Send func(to model.NodeName, report *connreset.Report)
 	// Changed is called when Status has changed.

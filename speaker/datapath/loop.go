@@ -15,6 +15,7 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/driver/nft"
@@ -23,13 +24,18 @@ import (
 )
 
 const (
-	// checkInterval is the time between two checks of the tables, and the shortest between two scans of conntrack.
+	// checkInterval is the time between two retries of a write, and the usual time between two scans of conntrack.
 	checkInterval = time.Second
 	// scanPauseFactor bounds the CPU that scans of conntrack take: the pause after one is so many times its duration.
 	scanPauseFactor = 20
 	// countInterval is the shortest time between two changes of the number of connections in the status, unless it
 	// changes from or to 0.
 	countInterval = 10 * time.Second
+	// restoreBurst is how often removed rules are restored at once. After that it is once a second, so that a fight
+	// with another program costs little.
+	restoreBurst = 10
+	// fightReportTime is how long the status tells of such a fight after the last restore that had to wait.
+	fightReportTime = time.Minute
 )
 
 // loop is the state of Run.
@@ -45,14 +51,26 @@ type loop struct {
 	planProblem string    // a rule that ruleset.Plan had to leave out
 	written     time.Time // of the last attempt to write the rules; zero before the first one
 	writeErr    error     // of that attempt
-	tables      int       // how many tables it has written
+	tables      nft.Written
 
-	// egressVIPs are the VIPs that have had an egress rule since the last scan began.
+	// damaged means that another program has removed rules, and they are not restored yet.
+	damaged bool
+	// restores limits how often that is done, and lastThrottled is when it last made a restore wait.
+	restores      pace.TokenBucket
+	lastThrottled time.Time
+	firewall      ruleset.Firewall
+
+	// staleFlows means that conntrack may have flows whose source IP contradicts the egress rules.
+	staleFlows bool
+	// egressVIPs are the VIPs that have had an egress rule since all stale flows were last deleted.
 	egressVIPs []netip.Addr
-	scans      chan scan // receives the result of the running scan
-	scanning   bool
-	nextScan   time.Time // no scan begins before then
-	scanErr    error     // of the last scan
+	// egress are the Services whose rules the kernel had when that was done.
+	egress []v1beta1.EgressStatus
+
+	scans    chan scan // receives the result of the running scan
+	scanning bool
+	nextScan time.Time // no scan begins before then
+	scanErr  error     // of the last scan
 
 	// draining is the number of connections in the status, as of drainingUpdated.
 	draining        int32
@@ -64,9 +82,19 @@ type loop struct {
 // scan is one pass over the connections in conntrack.
 type scan struct {
 	census       *ruleset.Census
-	rolesVersion uint64 // of the roles for which the census was made
+	rolesVersion uint64         // of the roles for which the census was made
+	cleanup      *egressCleanup // nil if no flow can be stale
 	duration     time.Duration
 	err          error
+}
+
+// egressCleanup is the part of a scan that deletes stale flows.
+type egressCleanup struct {
+	stale *ruleset.StaleFlows
+	// services are those for which the rules translate.
+	services []ruleset.EgressService
+	// complete means that all stale flows are deleted.
+	complete bool
 }
 
 // Run works until ctx ends. The rules then stay, so that a restart breaks no connection, and expire with their lease.
@@ -76,6 +104,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		Reconciler: r,
 		tracker:    connreset.NewTracker(r.cfg.Node, ruleset.ReportRetention),
 		scans:      make(chan scan, 1),
+		restores:   pace.TokenBucket{Rate: 1, Size: restoreBurst},
 	}
 	checks := time.NewTicker(checkInterval)
 	defer checks.Stop()
@@ -96,10 +125,10 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			l.setRoles(roles)
 		case <-r.cfg.InterfacesChanged:
 			l.reconcile(len(l.desired.Gateways) > 0) // an interface that was down has lost its routes
+		case <-r.cfg.RulesChanged:
+			l.checkKernel()
 		case <-checks.C:
-			if l.needsRewrite() {
-				l.reconcile(true)
-			}
+			l.rewriteIfDue()
 			l.startScan()
 		case s := <-l.scans:
 			l.finishScan(s)
@@ -107,6 +136,9 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			l.tracker.Receive(time.Now(), report)
 		case <-resetTicks:
 			l.resetConnections()
+		}
+		if l.staleFlows && l.scanErr == nil {
+			l.startScan() // Pods wait for it
 		}
 		l.publish()
 	}
@@ -132,13 +164,44 @@ func (l *loop) shutdown() {
 	}
 }
 
-// needsRewrite reports whether unchanged rules must be written again: after an error, to renew their lease, or because
-// other software has removed a table.
-func (l *loop) needsRewrite() bool {
-	if l.writeErr != nil {
-		return true
+// checkKernel restores the rules if another program has removed any.
+func (l *loop) checkKernel() {
+	if l.writeErr != nil || l.damaged {
+		return // rewriteIfDue takes care
 	}
-	return l.tables > 0 && (time.Since(l.written) >= renewInterval || nft.Tables() != l.tables)
+	if !l.tables.Intact() || !netlink.HasPolicyRoutes(l.desired.Gateways) {
+		l.damaged = true
+		l.restore()
+	}
+}
+
+// restore writes damaged rules again, unless that has happened too often.
+func (l *loop) restore() {
+	if !l.restores.Take(time.Now(), 1) {
+		l.lastThrottled = time.Now()
+		return
+	}
+	if !l.inFight() {
+		l.cfg.Logger.Info("restoring rules that another program has removed")
+	}
+	l.reconcile(true)
+}
+
+// inFight reports whether another program has lately removed the rules faster than they are restored.
+func (l *loop) inFight() bool { return time.Since(l.lastThrottled) < fightReportTime }
+
+// rewriteIfDue writes unchanged rules again: after damage, after an error, or to renew their lease.
+func (l *loop) rewriteIfDue() {
+	switch {
+	case l.damaged:
+		l.restore()
+	case l.writeErr != nil:
+		l.reconcile(true)
+	case l.tables.Tables() > 0 && time.Since(l.written) >= renewInterval:
+		// Each write clears the counters. Other writes do not read them first, because a handover may be waiting.
+		l.firewall.Observe(l.tables.Counts())
+		l.reconcile(true)
+	}
 }
 
 // reconcile computes the desired rules, and writes them if they have changed or force is set.
@@ -148,22 +211,39 @@ func (l *loop) reconcile(force bool) {
 	}
 	before := l.desired
 	l.desired, l.planProblem = ruleset.Plan(l.inputs, l.roles.List, l.upInterfaces())
+	// While the kernel lacked the rules, flows may have begun with any source IP.
+	wasMissing := l.damaged || l.writeErr != nil
 	if force || l.written.IsZero() || !reflect.DeepEqual(before, l.desired) {
 		l.write()
 	}
+	mayHaveLeaked := wasMissing && len(l.desired.Egress) > 0
+	routingChanged := len(l.desired.Egress) > 0 && !reflect.DeepEqual(before.Gateways, l.desired.Gateways)
+	if mayHaveLeaked || routingChanged || !reflect.DeepEqual(before.Egress, l.desired.Egress) {
+		l.staleFlows = true
+	}
+	l.rememberEgressVIPs()
+	l.resetPolicy = ruleset.NewResetPolicy(l.cfg.Node, l.inputs, l.roles.List)
+	l.applied.Put(l.roles.Version)
+}
+
+// rememberEgressVIPs adds the VIPs of the desired rules to egressVIPs.
+func (l *loop) rememberEgressVIPs() {
 	for _, e := range l.desired.Egress {
 		if !slices.Contains(l.egressVIPs, e.VIP) {
 			l.egressVIPs = append(l.egressVIPs, e.VIP)
 		}
 	}
-	l.resetPolicy = ruleset.NewResetPolicy(l.cfg.Node, l.inputs, l.roles.List)
-	l.applied.Put(l.roles.Version)
 }
 
 func (l *loop) upInterfaces() (up []ruleset.Interface) {
 	for _, iface := range l.cfg.Interfaces() {
 		if iface.Up {
-			up = append(up, ruleset.Interface{Name: iface.Name, Index: iface.Index, Addrs: iface.Addrs})
+			up = append(up, ruleset.Interface{
+				Name:         iface.Name,
+				Index:        iface.Index,
+				Addrs:        iface.Addrs,
+				DefaultRoute: iface.Gateway.IsValid(),
+			})
 		}
 	}
 	return up
@@ -176,6 +256,10 @@ func (l *loop) write() {
 	l.tables = tables
 	l.writeErr = cmp.Or(tablesErr, routesErr)
 	l.written = time.Now()
+	l.damaged = false
+	if tables.Tables() == 0 {
+		l.firewall = ruleset.Firewall{}
+	}
 }
 
 // startScan starts a scan of conntrack, if one is due. It runs in a goroutine of its own: it takes long on a busy
@@ -185,38 +269,34 @@ func (l *loop) startScan() {
 		return
 	}
 	s := scan{census: ruleset.NewCensus(l.cfg.Node, l.inputs, l.roles.List), rolesVersion: l.roles.Version}
-	endedEgress := l.takeEndedEgress()
-	if !s.census.Needed() && len(endedEgress) == 0 {
+	if l.staleFlows {
+		l.staleFlows = false
+		s.cleanup = &egressCleanup{
+			stale:    ruleset.NewStaleFlows(l.inputs, l.desired.Egress, l.egressVIPs),
+			services: l.desired.EgressServices(l.upInterfaces()),
+		}
+	}
+	if !s.census.Needed() && s.cleanup == nil {
 		l.finishScan(s)
 		return
 	}
 	l.scanning = true
 	go func() {
-		s.run(endedEgress)
+		s.run()
 		l.scans <- s
 	}()
 }
 
-// takeEndedEgress returns the VIPs that have lost their egress rule since the last scan, and removes them from
-// egressVIPs.
-func (l *loop) takeEndedEgress() []netip.Addr {
-	var current []netip.Addr
-	for _, e := range l.desired.Egress {
-		current = append(current, e.VIP)
-	}
-	ended := slices.DeleteFunc(l.egressVIPs, func(vip netip.Addr) bool { return slices.Contains(current, vip) })
-	l.egressVIPs = current
-	return ended
-}
-
-// run deletes the egress connections of some VIPs from conntrack, and gives all connections to the census.
-func (s *scan) run(endedEgress []netip.Addr) {
+// run deletes the stale flows from conntrack, and gives all connections to the census.
+func (s *scan) run() {
 	began := time.Now()
-	var deleteErr error
-	if len(endedEgress) > 0 {
-		deleteErr = netlink.DeleteEgressFlows(endedEgress)
+	var deleteErr, listErr error
+	if s.cleanup != nil {
+		s.cleanup.complete, deleteErr = netlink.DeleteFlows(s.cleanup.stale.Has)
 	}
-	listErr := netlink.VisitConnections(s.census.Add, s.census.IsDraining)
+	if s.census.Needed() {
+		listErr = netlink.VisitConnections(s.census.Add, s.census.IsDraining)
+	}
 	s.err = cmp.Or(listErr, deleteErr)
 	s.duration = time.Since(began)
 }
@@ -226,6 +306,9 @@ func (l *loop) finishScan(s scan) {
 	l.scanning = false
 	l.scanErr = s.err
 	l.nextScan = time.Now().Add(scanPauseFactor * s.duration)
+	if s.cleanup != nil {
+		l.finishCleanup(s.cleanup)
+	}
 	census := s.census
 	if census.Reports() {
 		l.tracker.SetLocal(census.Reportable)
@@ -244,6 +327,22 @@ func (l *loop) finishScan(s scan) {
 	}
 }
 
+// finishCleanup takes the result of deleting stale flows.
+func (l *loop) finishCleanup(c *egressCleanup) {
+	if !c.complete {
+		l.staleFlows = true
+		return
+	}
+	l.egress = nil
+	for _, e := range c.services {
+		l.egress = append(l.egress, v1beta1.EgressStatus{Service: e.Service.String(), Problem: e.Problem})
+	}
+	if !l.staleFlows { // otherwise the rules have changed during the scan
+		l.egressVIPs = nil
+		l.rememberEgressVIPs()
+	}
+}
+
 // resetConnections sends the reports and the tickle ACKs that are due.
 func (l *loop) resetConnections() {
 	for _, envelope := range l.tracker.NextReports(l.resetPolicy.Backups, ruleset.ReportsPerStep) {
@@ -257,7 +356,13 @@ func (l *loop) resetConnections() {
 
 // publish updates Status and View, and logs a new problem.
 func (l *loop) publish() {
-	status := v1beta1.RulesStatus{Problem: l.planProblem, Connections: l.draining, Idle: l.idle}
+	status := v1beta1.RulesStatus{Problem: l.planProblem, Connections: l.draining, Idle: l.idle, Egress: l.egress}
+	status.Firewall = l.firewall.Problems()
+	if l.inFight() {
+		status.Problem = "another program keeps removing Herald's rules: let it spare the nftables table " +
+			"herald-speaker, and the routing rules with the priorities 32000 and 32001"
+		status.Firewall = append(status.Firewall, status.Problem)
+	}
 	if err := errors.Join(l.writeErr, l.scanErr); err != nil {
 		status.Problem = err.Error()
 	}
@@ -269,7 +374,12 @@ func (l *loop) publish() {
 	if status.Problem != "" && status.Problem != before.Problem {
 		l.cfg.Logger.Error("not all rules work", telemetry.KeyError, status.Problem)
 	}
-	if status != before {
+	for _, problem := range status.Firewall {
+		if problem != status.Problem && !slices.Contains(before.Firewall, problem) {
+			l.cfg.Logger.Warn("a firewall defeats the rules", telemetry.KeyError, problem)
+		}
+	}
+	if !reflect.DeepEqual(status, before) {
 		l.cfg.Changed()
 	}
 }

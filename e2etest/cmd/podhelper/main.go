@@ -6,24 +6,82 @@
 //   - echo is the server that replaces every image that the lab does not know.
 //   - linger is a preStop hook that lasts until the lab is reset, or the grace period ends. Unlike a sleep hook, it can
 //     be cut short.
+//   - call HOST:PORT sends the name of its Pod in one UDP flow, from its first moment, as a SIP client does.
+//   - record :PORT receives that, and prints each name with each of its source IPs once.
 package main
 
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/heraldlb/herald/e2etest/internal/echo"
 )
 
+// callInterval is the time between two datagrams of the role call.
+const callInterval = 50 * time.Millisecond
+
 func main() {
 	ctx, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	if len(os.Args) < 2 || os.Args[1] != "echo" {
-		<-ctx.Done()
-	} else if err := echo.Serve(ctx); err != nil {
-		fmt.Fprintf(os.Stderr, "echo: %v\n", err)
+	if err := run(ctx, os.Args[1:]); err != nil {
+		fmt.Fprintf(os.Stderr, "%s: %v\n", os.Args[1], err)
 		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string) error {
+	switch {
+	case len(args) > 0 && args[0] == "echo":
+		return echo.Serve(ctx)
+	case len(args) == 2 && args[0] == "call":
+		return call(ctx, args[1])
+	case len(args) == 2 && args[0] == "record":
+		return record(ctx, args[1])
+	}
+	<-ctx.Done()
+	return nil
+}
+
+func call(ctx context.Context, server string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "udp", server)
+	if err != nil {
+		return err
+	}
+	for {
+		_, _ = conn.Write([]byte(os.Getenv("HOSTNAME"))) // the server may not listen yet
+		select {
+		case <-ctx.Done():
+			return conn.Close()
+		case <-time.After(callInterval):
+		}
+	}
+}
+
+func record(ctx context.Context, address string) error {
+	conn, err := new(net.ListenConfig).ListenPacket(ctx, "udp", address)
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	printed := map[string]bool{}
+	name := make([]byte, 256)
+	for {
+		size, source, err := conn.ReadFrom(name)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		ip, _, _ := net.SplitHostPort(source.String())
+		line := fmt.Sprintf("%s from %s.\n", name[:size], ip)
+		if !printed[line] {
+			printed[line] = true
+			_, _ = os.Stdout.WriteString(line)
+		}
 	}
 }

@@ -44,9 +44,22 @@ func (r *Result) applyRules(g *Group, svc *model.Service, selected []Candidate) 
 	})
 }
 
+// RestrictsEgress reports whether the Pods of a Service must use its IP for egress, or nothing. That holds while it
+// waits for an IP, too, but not if Rules says that egress is refused.
+func (r *Result) RestrictsEgress(svc *model.Service) bool {
+	if !r.snapshot.HasEgress(svc) || svc.Rules.Invalid != "" {
+		return false
+	}
+	_, hasGroup := r.Group(svc.Key)
+	return hasGroup || len(svc.Assigned) == 0
+}
+
 // Rules says whether the features that a Service requests from the node's kernel, egress and connection reset, are in
-// effect, or why not. It returns the zero Reason if the Service requests neither, or has no IP.
+// effect, or why not. It returns the zero Reason if the Service requests neither, or has no IP and no restriction.
 func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker) reason.Reason {
+	if len(svc.Assigned) == 0 && r.RestrictsEgress(svc) {
+		return reason.New(reason.EgressPending, "the Service has no IP yet")
+	}
 	if svc.Rules == nil || len(svc.Assigned) == 0 {
 		return reason.Reason{}
 	}
@@ -64,18 +77,58 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 		return reason.New(reason.RulesRefused,
 			"the Pods cannot use the address for egress: %s", r.snapshot.EgressRefusal(svc))
 	}
-	owner := svc.Owner
-	if _, isCandidate := group.Candidate(owner); !isCandidate && len(group.Candidates) > 0 {
-		// A Service whose Pods are not ready is not announced, so its status names no current owner.
-		owner = group.Candidates[0].Node
-	}
+	owner := rulesOwner(svc, group, speakers)
 	if why := rulesFailure(owner, speakers[owner]); why.Code != "" {
 		return why
 	}
 	if why := podsOffOwner(svc, owner); why.Code != "" {
 		return why
 	}
+	if why := egressFailure(svc, owner, speakers[owner]); why.Code != "" {
+		return why
+	}
 	return rulesApplied(svc)
+}
+
+// rulesOwner returns the node that has the rules of a Service, or should have them.
+func rulesOwner(svc *model.Service, group *Group, speakers map[model.NodeName]*Speaker) model.NodeName {
+	if _, isCandidate := group.Candidate(svc.Owner); isCandidate || len(group.Candidates) == 0 {
+		return svc.Owner
+	}
+	// A Service whose Pods are not ready is not announced, so its status names no current owner.
+	for _, c := range group.Candidates {
+		if _, translates := speakers[c.Node].egress(svc.Key); translates {
+			return c.Node
+		}
+	}
+	return group.Candidates[0].Node
+}
+
+// egress looks a Service up in Egress. The Speaker may be nil.
+func (s *Speaker) egress(key model.ServiceKey) (problem string, translates bool) {
+	if s == nil {
+		return "", false
+	}
+	problem, translates = s.Egress[key]
+	return problem, translates
+}
+
+// egressFailure says why the Pods on the owner do not use the egress IP. It returns the zero Reason if the owner's
+// speaker reports that they do, or if the Service does not request that.
+func egressFailure(svc *model.Service, owner model.NodeName, speaker *Speaker) reason.Reason {
+	problem, translates := speaker.egress(svc.Key)
+	switch {
+	case !svc.Rules.Egress:
+		return reason.Reason{}
+	case problem != "":
+		return reason.New(reason.RulesFailed, "node %q: %s", owner, problem)
+	case translates:
+		return reason.Reason{}
+	case len(svc.Rules.Pods) == 0:
+		return reason.New(reason.EgressPending, "the Service has no running Pod")
+	}
+	return reason.New(reason.EgressPending,
+		"node %q does not report that its Pods use the egress IP %s", owner, list(svc.Assigned))
 }
 
 // rulesFailure says why the owner's speaker cannot set rules. It returns the zero Reason if it can, or is nil.
@@ -107,7 +160,8 @@ func podsOffOwner(svc *model.Service, owner model.NodeName) reason.Reason {
 		return reason.Reason{}
 	}
 	return reason.New(reason.PodNotOnOwner,
-		"only the Pods on the node that has %s use it for egress. On other nodes: %d, such as the %s",
+		"only the Pods on the node that has %s use it for egress, and the others cannot connect out of the cluster. "+
+			"On other nodes: %d, such as the %s",
 		list(svc.Assigned), len(pods), strings.Join(firstListed(pods), ", "))
 }
 

@@ -13,7 +13,8 @@ import (
 
 func TestRules(t *testing.T) {
 	t.Parallel()
-	able := announce.Speaker{NetAdmin: true}
+	mail := model.ServiceKey{Namespace: "shop", Name: "mail"}
+	able := announce.Speaker{NetAdmin: true, Egress: map[model.ServiceKey]string{mail: ""}}
 	here := model.Placement{Pod: "a", Node: "n2"}
 	for name, tc := range map[string]struct {
 		service, pool string
@@ -29,6 +30,23 @@ func TestRules(t *testing.T) {
 			able,
 			reason.RulesApplied,
 			"use the egress IP 192.0.2.1",
+		},
+		"the owner has no rule yet": {
+			"local eps=n2",
+			"",
+			model.Rules{Egress: true, Pods: []model.Placement{here}},
+			announce.Speaker{NetAdmin: true},
+			reason.EgressPending,
+			`"n2" does not report`,
+		},
+		"no Pod": {"local", "", model.Rules{Egress: true}, able, reason.EgressPending, "no running Pod"},
+		"no way out": {
+			"local eps=n2",
+			"",
+			model.Rules{Egress: true, Pods: []model.Placement{here}},
+			announce.Speaker{NetAdmin: true, Egress: map[model.ServiceKey]string{mail: "no gateway"}},
+			reason.RulesFailed,
+			`"n2": no gateway`,
 		},
 		"two nodes": {
 			"local eps=n2",

@@ -22,6 +22,8 @@ type Rules struct {
 	// LocalPodIPs are the IPs of the Pods on the speaker's own node that match the Service's selector,
 	// sorted. A tenant may be able to forge endpoints, but not these.
 	LocalPodIPs []netip.Addr
+	// LocalPodStarting means that the kubelet has not reported the IP of one of those Pods yet.
+	LocalPodStarting bool `json:",omitempty"`
 }
 
 // Placement is a Pod and its node.
@@ -45,6 +47,8 @@ func (s *Snapshot) EgressRefusal(svc *Service) string {
 		return "it needs spec.externalTrafficPolicy: Local, so that the address is on the node of the Pod"
 	case svc.BackendKey == "":
 		return "it needs spec.selector, which says whose connections get the address"
+	case len(svc.Assigned) == 0 && !slices.ContainsFunc(s.Pools, func(p Pool) bool { return p.AllowEgress }):
+		return "no IPAddressPool has spec.allowEgress: true"
 	}
 	for _, ip := range svc.Assigned {
 		if !slices.ContainsFunc(s.Pools, func(p Pool) bool { return p.AllowEgress && p.Contains(ip) }) {

@@ -107,6 +107,7 @@ const (
 	RulesRefused  Code = "RulesRefused"
 	RulesFailed   Code = "RulesFailed"
 	PodNotOnOwner Code = "PodNotOnOwner"
+	EgressPending Code = "EgressPending"
 )
 
 // Reasons of the condition Valid of configuration objects.
@@ -550,9 +551,16 @@ func rulesReasons() []Info {
 		},
 		{
 			Code: PodNotOnOwner, Subject: Rules,
-			Meaning: "A Pod does not run on the node that owns the VIP, so its egress traffic does not use the VIP " +
-				"as its source IP.",
+			Meaning: "A Pod does not run on the node that owns the VIP, so it cannot use the VIP as its source " +
+				"IP. Its node drops its connections to the outside of the cluster.",
 			Fix: "Run one replica, or keep all of them on one node with podAffinity.",
+		},
+		{
+			Code: EgressPending, Subject: Rules,
+			Meaning: "No node reports that Pods use the egress IP. Until one does, speakers drop the connections " +
+				"of the Pods to the outside of the cluster.",
+			Fix: "See whether the Service has an IP and a Pod, and whether the Pod's node may announce the IP " +
+				"and runs a speaker.",
 		},
 	}
 }

@@ -14,8 +14,14 @@ import (
 type Inputs struct {
 	// ResetConnections has the VIPs whose stale connections are reset after a failover.
 	ResetConnections map[netip.Addr]bool
-	// Egress has, for each VIP, the IPs of the Pods on this node that use it as their source IP.
-	Egress map[netip.Addr][]netip.Addr
+	// Egress has the Pods on this node that must use a VIP as their source IP. The requests of a Service are adjacent.
+	Egress []EgressRequest
+	// StartingEgress has the VIPs that a Pod on this node must use, whose own IP is not known yet.
+	StartingEgress []netip.Addr
+	// PodCIDRs cover the IPs that Pods on this node may get. It is sorted, and no prefix lies within another one.
+	PodCIDRs []netip.Prefix
+	// PodIPs are the known IPs of all Pods on this node, sorted.
+	PodIPs []netip.Addr
 	// ReturnPaths has the VIPs whose replies go to a gateway of their own.
 	ReturnPaths []ReturnPath
 	// Nodes are the IPs of all nodes, sorted.
@@ -33,7 +39,7 @@ type ReturnPath struct {
 // NewInputs collects the Inputs for the node of a plan. clusterCIDRs are subnets inside the cluster that the Node
 // objects do not name.
 func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Prefix) *Inputs {
-	in := &Inputs{ResetConnections: map[netip.Addr]bool{}, Egress: map[netip.Addr][]netip.Addr{}}
+	in := &Inputs{ResetConnections: map[netip.Addr]bool{}, PodIPs: s.LocalPodIPs}
 	inside := slices.Clone(clusterCIDRs)
 	self := &model.Node{}
 	for i := range s.Nodes {
@@ -50,6 +56,7 @@ func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Pr
 		inside = append(inside, netip.PrefixFrom(ip, ip.BitLen()))
 	}
 	in.Inside = outermost(inside)
+	in.PodCIDRs = outermost(slices.Concat(clusterCIDRs, self.PodCIDRs))
 
 	for i := range s.Services {
 		svc := &s.Services[i]
@@ -57,24 +64,36 @@ func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Pr
 			if ad := plan.ReturnPath(svc.Key, vip, self); ad != nil {
 				in.ReturnPaths = append(in.ReturnPaths, ReturnPath{VIP: vip, Advertisement: ad})
 			}
-			in.addServiceRules(s, svc, vip)
+			if svc.Rules != nil && svc.Rules.ResetConnections {
+				in.ResetConnections[vip] = true
+			}
+		}
+		if plan.RestrictsEgress(svc) {
+			in.addEgress(svc)
 		}
 	}
 	return in
 }
 
-// addServiceRules adds what a Service asks for one of its VIPs.
-func (in *Inputs) addServiceRules(s *model.Snapshot, svc *model.Service, vip netip.Addr) {
-	if svc.Rules == nil {
-		return
-	}
-	if svc.Rules.ResetConnections {
-		in.ResetConnections[vip] = true
-	}
-	for _, pod := range svc.Rules.LocalPodIPs {
-		if pod.Is4() == vip.Is4() && s.HasEgress(svc) {
-			in.Egress[vip] = append(in.Egress[vip], pod)
+// addEgress adds what a Service with egress asks for its Pods on this node.
+func (in *Inputs) addEgress(svc *model.Service) {
+	for _, family := range []model.Family{model.IPv4, model.IPv6} {
+		request := EgressRequest{Service: svc.Key}
+		isOfFamily := func(ip netip.Addr) bool { return model.FamilyOf(ip) == family }
+		if i := slices.IndexFunc(svc.Assigned, isOfFamily); i >= 0 {
+			request.VIP = svc.Assigned[i]
 		}
+		for _, pod := range svc.Rules.LocalPodIPs {
+			if isOfFamily(pod) {
+				request.Pods = append(request.Pods, pod)
+			}
+		}
+		if len(request.Pods) > 0 {
+			in.Egress = append(in.Egress, request)
+		}
+	}
+	if svc.Rules.LocalPodStarting {
+		in.StartingEgress = append(in.StartingEgress, svc.Assigned...)
 	}
 }
 

@@ -11,7 +11,8 @@
 //   - Connection draining: a node forwards the packets of connections that it does not know to the previous owner of
 //     their VIP.
 //   - Symmetric routing: replies from a VIP go to the gateway that its advertisement names.
-//   - Egress: connections of Pods leave the owner with the VIP of their Service as their source (SNAT).
+//   - Egress: connections of Pods leave the owner with the VIP of their Service as their source (SNAT). Other nodes
+//     drop them.
 //   - Resetting stale connections after a failover: see ResetPolicy.
 package ruleset
 
@@ -39,6 +40,8 @@ type Interface struct {
 	Index int
 	// Addrs are the IPs of the node on it, with the lengths of their subnets.
 	Addrs []netip.Prefix
+	// DefaultRoute means that a default route leaves by it.
+	DefaultRoute bool
 }
 
 // onSubnet reports whether an IP is a global one in a subnet of the interface.
@@ -55,6 +58,7 @@ type Desired struct {
 	ToOwner  []Forward
 	Gateways []Gateway
 	Egress   []Egress
+	Hold     Hold
 	// Tickle are the VIPs from which this node may send tickle ACKs. Those packets must bypass connection tracking.
 	Tickle []netip.Addr
 	// Reset are the VIPs for which this node resets unknown connections. kube-proxy might send their packets to a Pod
@@ -63,7 +67,7 @@ type Desired struct {
 	// ChainEnd are the VIPs for which this node is the last in the chain of previous owners. It must not route a
 	// forwarded packet back if kube-proxy does not take it.
 	ChainEnd []netip.Addr
-	// Nodes and Inside are those of Inputs. They are empty unless there is any Egress.
+	// Nodes and Inside are those of Inputs. They are empty unless there is any Egress or Hold.
 	Nodes  []netip.Addr
 	Inside []netip.Prefix
 }
@@ -85,35 +89,18 @@ type Gateway struct {
 	Pods []netip.Addr
 }
 
-// Egress makes a VIP the source IP of the connections that some Pods open to the outside of the cluster.
-type Egress struct {
-	VIP  netip.Addr
-	Pods []netip.Addr
-	// Interfaces are the indexes of the interfaces on which the VIP is announced. Only traffic that leaves by one of
-	// them is translated.
-	Interfaces []int
-}
-
 // Plan returns the rules of a node. problem describes, for people, a rule that the node cannot have; it is empty if
 // there is none.
 func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem string) {
 	owned := map[netip.Addr]bool{}
-	egressPods := map[netip.Addr][]netip.Addr{}
 	for _, role := range roles {
 		owned[role.VIP] = role.Owner
 		d.addRole(role, in.ResetConnections[role.VIP])
-		if pods := in.Egress[role.VIP]; len(pods) > 0 && len(role.Interfaces) > 0 {
-			egressPods[role.VIP] = pods
-			d.Egress = append(d.Egress, Egress{VIP: role.VIP, Pods: pods, Interfaces: role.Interfaces})
-		}
 	}
-	if len(d.Egress) > 0 {
-		d.Nodes = in.Nodes
-		d.Inside = in.Inside
-	}
+	d.addEgress(in, roles, interfaces)
 	// All nodes have the gateways, so that a failover need not wait for a rule. Only the owner reports a problem.
 	for _, path := range in.ReturnPaths {
-		err := d.addReturnPath(path, egressPods[path.VIP], interfaces)
+		err := d.addReturnPath(path, d.translatedPods(path.VIP), interfaces)
 		if err != nil && owned[path.VIP] {
 			problem = err.Error()
 		}

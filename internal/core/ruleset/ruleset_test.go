@@ -75,7 +75,14 @@ func TestNewInputs(t *testing.T) {
 	want := &ruleset.Inputs{
 		ResetConnections: map[netip.Addr]bool{
 			second.Next(): true,
-		}, Egress: map[netip.Addr][]netip.Addr{first: {pod}, second: {pod}},
+		},
+		Egress: []ruleset.EgressRequest{
+			{Service: model.ServiceKey{Name: "a"}, VIP: first, Pods: list(pod)},
+			{Service: model.ServiceKey{Name: "a"}, Pods: list(addr("fd00::5"))},
+			{Service: model.ServiceKey{Name: "b"}, VIP: second, Pods: list(pod)},
+			{Service: model.ServiceKey{Name: "b"}, Pods: list(addr("fd00::5"))},
+		},
+		PodCIDRs: []netip.Prefix{prefix("10.244.0.0/16")},
 		ReturnPaths: []ruleset.ReturnPath{
 			{VIP: second.Next(), Advertisement: public},
 			{VIP: first, Advertisement: public},
@@ -117,7 +124,8 @@ func TestPlan(t *testing.T) {
 	previous := ruleset.Hop{Interface: 2, Addr: addr("203.0.113.12")}
 	owned := []ruleset.Role{{VIP: first, Owner: true, Interfaces: []int{2}}}
 	six := addr("2001:db8::80")
-	egress := map[netip.Addr][]netip.Addr{first: {pod}}
+	egress := []ruleset.EgressRequest{request}
+	blocked := []ruleset.Egress{{EgressRequest: request, Exits: []int{2}}}
 	gateway := func(iface int, to string, ip netip.Addr, pods ...netip.Addr) []ruleset.Gateway {
 		return []ruleset.Gateway{
 			{To: ruleset.Hop{Interface: iface, Addr: addr(to)}, Mark: ruleset.FirstMark, VIPs: list(ip), Pods: pods},
@@ -155,18 +163,19 @@ func TestPlan(t *testing.T) {
 		"no egress with a VIP that is not announced": {
 			inputs: ruleset.Inputs{Egress: egress},
 			roles:  []ruleset.Role{{VIP: first, Owner: true}},
+			want:   ruleset.Desired{Egress: blocked},
 		},
 		"egress through a gateway": {
 			inputs: ruleset.Inputs{Egress: egress, ReturnPaths: via(first, "203.0.113.1")},
 			roles:  owned,
 			want: ruleset.Desired{
-				Egress:   []ruleset.Egress{{VIP: first, Pods: list(pod), Interfaces: []int{2}}},
+				Egress:   []ruleset.Egress{{EgressRequest: request, Interfaces: []int{2}, Exits: []int{2}}},
 				Gateways: gateway(2, "203.0.113.1", first, pod),
 			},
 		},
 		"other nodes have the gateway, but not for their Pods": {
 			inputs: ruleset.Inputs{Egress: egress, ReturnPaths: via(first, "203.0.113.1")},
-			want:   ruleset.Desired{Gateways: gateway(2, "203.0.113.1", first)},
+			want:   ruleset.Desired{Egress: blocked, Gateways: gateway(2, "203.0.113.1", first)},
 		},
 		"a link-local gateway": {
 			inputs: ruleset.Inputs{ReturnPaths: via(six, "fe80::9")},

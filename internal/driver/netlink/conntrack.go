@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
 // maxDeletedFlows bounds the work and the memory of one pass over the conntrack table.
@@ -32,6 +33,7 @@ const (
 const (
 	statusSeenReply = 1 << 1
 	statusSourceNAT = 1 << 4
+	statusDestNAT   = 1 << 5
 )
 
 // VisitConnections calls visit with each open TCP connection in the conntrack table, as the client sees it. If this
@@ -43,7 +45,7 @@ const (
 //
 // It needs CAP_NET_ADMIN and the kernel module nf_conntrack_netlink.
 func VisitConnections(visit func(connreset.Connection), shouldDelete func(connreset.Connection) bool) error {
-	return deleteFlowsFunc(func(flow attributes) bool {
+	_, err := deleteFlowsFunc(func(flow attributes) bool {
 		tcpState := flow.find(nl.CTA_PROTOINFO, nl.CTA_PROTOINFO_TCP, nl.CTA_PROTOINFO_TCP_STATE)
 		if len(tcpState) != 1 {
 			return false // not TCP
@@ -64,28 +66,31 @@ func VisitConnections(visit func(connreset.Connection), shouldDelete func(connre
 		}
 		return false
 	})
+	return err
 }
 
-// DeleteEgressFlows deletes the conntrack entries, except those of TCP, that SNAT to one of the given IPs. Such a flow
-// would keep its source IP for as long as it sends, even after the SNAT rule is gone.
+// DeleteFlows deletes the conntrack entries for which isStale returns true. It reports false if there were too many for
+// one call.
 //
 // It needs CAP_NET_ADMIN and the kernel module nf_conntrack_netlink.
-func DeleteEgressFlows(ips []netip.Addr) error {
-	return deleteFlowsFunc(func(flow attributes) bool {
-		if flow.number(nl.CTA_STATUS)&statusSourceNAT == 0 {
-			return false
-		}
-		reply := flow.find(nl.CTA_TUPLE_REPLY)
-		if reply.number(nl.CTA_TUPLE_PROTO, nl.CTA_PROTO_NUM) == unix.IPPROTO_TCP {
-			return false
-		}
-		return slices.Contains(ips, connectionOf(reply).Server.Addr())
+func DeleteFlows(isStale func(ruleset.Flow) bool) (complete bool, err error) {
+	deleted, err := deleteFlowsFunc(func(flow attributes) bool {
+		original := flow.find(nl.CTA_TUPLE_ORIG)
+		sent := connectionOf(original)
+		return isStale(ruleset.Flow{
+			Source:           sent.Client.Addr(),
+			Destination:      sent.Server.Addr(),
+			TranslatedSource: connectionOf(flow.find(nl.CTA_TUPLE_REPLY)).Server.Addr(),
+			DNAT:             flow.number(nl.CTA_STATUS)&statusDestNAT != 0,
+			TCP:              original.number(nl.CTA_TUPLE_PROTO, nl.CTA_PROTO_NUM) == unix.IPPROTO_TCP,
+		})
 	})
+	return err == nil && deleted < maxDeletedFlows, err
 }
 
 // deleteFlowsFunc calls shouldDelete with each conntrack entry, and deletes up to maxDeletedFlows of those for which
-// it returns true.
-func deleteFlowsFunc(shouldDelete func(flow attributes) bool) error {
+// it returns true. It returns how many these were.
+func deleteFlowsFunc(shouldDelete func(flow attributes) bool) (int, error) {
 	var toDelete [][]byte
 	allFamilies := []byte{unix.AF_UNSPEC, nl.NFNETLINK_V0, 0, 0} // struct nfgenmsg
 	dump := conntrackRequest(nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP, allFamilies)
@@ -102,9 +107,9 @@ func deleteFlowsFunc(shouldDelete func(flow attributes) bool) error {
 		_, _ = request.Execute(unix.NETLINK_NETFILTER, 0) // the entry may be gone already
 	}
 	if err != nil && !errors.Is(err, nl.ErrDumpInterrupted) {
-		return fmt.Errorf("list the connections (it needs nf_conntrack_netlink): %w", err)
+		return len(toDelete), fmt.Errorf("list the connections (it needs nf_conntrack_netlink): %w", err)
 	}
-	return nil
+	return len(toDelete), nil
 }
 
 func conntrackRequest(messageType, flags int, body []byte) *nl.NetlinkRequest {

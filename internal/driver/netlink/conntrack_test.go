@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
@@ -68,7 +69,7 @@ func TestVisitConnections(t *testing.T) {
 	}
 }
 
-func TestDeleteEgressFlows(t *testing.T) {
+func TestDeleteFlows(t *testing.T) {
 	t.Parallel()
 	ns := netns.New(t)
 	ns.NFT(
@@ -83,7 +84,10 @@ func TestDeleteEgressFlows(t *testing.T) {
 		}
 		defer func() { _ = server.Close() }()
 		for _, ended := range []string{"127.0.0.8", "127.0.0.9", "127.0.0.8"} {
-			err = errors.Join(err, netlink.DeleteEgressFlows([]netip.Addr{netip.MustParseAddr(ended)}))
+			local := netip.MustParseAddr("127.0.0.1")
+			stale := ruleset.Flow{Source: local, Destination: local, TranslatedSource: netip.MustParseAddr(ended)}
+			_, failed := netlink.DeleteFlows(func(f ruleset.Flow) bool { return f == stale })
+			err = errors.Join(err, failed)
 			for range 2 {
 				_, failed := server.WriteTo([]byte{0}, server.LocalAddr())
 				err = errors.Join(err, failed)

@@ -6,7 +6,7 @@
 //   - SetPolicyRoutes routes marked packets through a gateway, for symmetric routing.
 //   - SetLocalRoutes makes the kernel accept packets for the control-plane VIP.
 //   - WatchRules signals that another program may have removed Herald's routes, routing rules or nftables tables.
-//   - VisitConnections and DeleteEgressFlows list and delete conntrack entries.
+//   - VisitConnections and DeleteFlows list and delete conntrack entries.
 //
 // The rest of Herald sees all of these as plain values, and so can be tested without a kernel.
 package netlink

@@ -235,6 +235,16 @@ func noFlag(mask byte) exprs { return matchFlags(mask, expr.CmpOpEq, 0) }
 // hasState matches the packets in a state of connection tracking (expr.CtStateBit...).
 func hasState(bit uint32) exprs { return matchConntrackBit(expr.CtKeySTATE, bit, expr.CmpOpNeq) }
 
+// hasDirection matches the packets that go in one direction of their connection.
+func hasDirection(direction uint32) exprs {
+	return slices.Concat(loadConntrack(expr.CtKeyDIRECTION), equal([]byte{byte(direction)}))
+}
+
+// loadConntrackDestination loads the destination IP of one direction of the packet's connection.
+func (f ipFamily) loadConntrackDestination(direction uint32) exprs {
+	return exprs{&expr.Ct{Key: f.ctDestinationKey, Register: unix.NFT_REG_1, Direction: direction}}
+}
+
 // hasStatus matches the packets whose connection has a status bit, and lacksStatus the others.
 func hasStatus(bit uint32) exprs { return matchConntrackBit(expr.CtKeySTATUS, bit, expr.CmpOpNeq) }
 

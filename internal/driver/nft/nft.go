@@ -23,10 +23,12 @@ import (
 // masquerade at 100.
 const (
 	beforeTracking   = -300
+	beforeFirewalls  = -290
 	beforeNAT        = -150
 	beforeKubeProxy  = -110
 	afterNAT         = -10
 	beforeMasquerade = 90
+	afterFirewalls   = 290
 )
 
 // transaction collects the chains and rules of one table, before they are sent to the kernel.

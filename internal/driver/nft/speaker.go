@@ -16,8 +16,8 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"go4.org/netipx"
-	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
@@ -39,6 +39,9 @@ type speakerTable struct {
 	sets []setWithElements
 	// lease is how long the rules work after they were written.
 	lease time.Duration
+	// counters and countingChains become those of the writtenTable.
+	counters       map[string]counter
+	countingChains []*nftables.Chain
 }
 
 type setWithElements struct {
@@ -49,16 +52,16 @@ type setWithElements struct {
 // newSpeakerTables returns an empty table for each IP family.
 func newSpeakerTables() (tables []*speakerTable) {
 	for _, family := range []ipFamily{ipv4(), ipv6()} {
-		t := &speakerTable{ipFamily: family}
+		t := &speakerTable{ipFamily: family, counters: map[string]counter{}}
 		t.table = &nftables.Table{Family: family.tableFamily, Name: speakerTableName}
 		tables = append(tables, t)
 	}
 	return tables
 }
 
-// Write replaces the tables of the speaker atomically, and returns how many there are now. Their rules stop matching
-// when the lease has passed. It needs Linux 5.8.
-func Write(desired *ruleset.Desired, lease time.Duration) (tables int, err error) {
+// Write replaces the tables of the speaker atomically. Their rules stop matching when the lease has passed. It needs
+// Linux 5.8.
+func Write(desired *ruleset.Desired, lease time.Duration) (written Written, err error) {
 	var conn nftables.Conn
 	var errs []error
 	strict := strictConntrack()
@@ -69,7 +72,7 @@ func Write(desired *ruleset.Desired, lease time.Duration) (tables int, err error
 		if len(t.rules) == 0 {
 			continue
 		}
-		tables++
+		written.tables = append(written.tables, t.written())
 		conn.AddTable(t.table)
 		for _, s := range t.sets {
 			errs = append(errs, conn.AddSet(s.set, s.elements))
@@ -77,24 +80,28 @@ func Write(desired *ruleset.Desired, lease time.Duration) (tables int, err error
 		t.queue(&conn)
 	}
 	errs = append(errs, conn.Flush())
-	return tables, explain(errors.Join(errs...), speakerNeeds)
+	return written, explain(errors.Join(errs...), speakerNeeds)
+}
+
+// written returns what is needed to check the table later.
+func (t *speakerTable) written() writtenTable {
+	family := model.IPv6
+	if t.is4 {
+		family = model.IPv4
+	}
+	return writtenTable{
+		table:          t.table,
+		family:         family,
+		rules:          len(t.rules),
+		counters:       t.counters,
+		countingChains: t.countingChains,
+	}
 }
 
 // strictConntrack reports whether the kernel tracks only those TCP connections whose handshake it has seen.
 func strictConntrack() bool {
 	loose, _ := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_tcp_loose")
 	return bytes.HasPrefix(loose, []byte("0"))
-}
-
-// Tables counts the speaker's tables in the kernel. Reloading a firewall may have removed them.
-func Tables() (n int) {
-	var conn nftables.Conn
-	for _, t := range newSpeakerTables() {
-		if _, err := conn.ListTableOfFamily(speakerTableName, t.tableFamily); err == nil {
-			n++
-		}
-	}
-	return n
 }
 
 // build adds all rules of this IP family. strict is the result of strictConntrack.
@@ -106,14 +113,11 @@ func (t *speakerTable) build(desired *ruleset.Desired, strict bool) {
 	}
 	if vips := t.filter(desired.Tickle); len(vips) > 0 {
 		tickle := t.addFilter("tickle", nftables.ChainHookOutput, beforeTracking)
-		tickle.addRule(t.sourceIn(t.addLeasedSet("tickle", vips)), untrackTickle())
+		fromVIPs := t.sourceIn(t.addLeasedSet("tickle", vips))
+		tickle.addRule(fromVIPs, untrackTickle())
+		t.countSent(ruleset.TrafficTickle, fromVIPs)
 	}
-	var leavesCluster exprs
-	if slices.ContainsFunc(desired.Egress, func(e ruleset.Egress) bool { return t.has(e.VIP) }) {
-		inside := t.addInsideSet(desired.Inside)
-		leavesCluster = slices.Concat(lacksStatus(statusDNAT), t.loadDestination(), notInSet(inside))
-		t.addEgress(desired, leavesCluster)
-	}
+	leavesCluster := t.addEgress(desired)
 	t.addGateways(desired.Gateways, leavesCluster)
 }
 
@@ -131,12 +135,14 @@ func (t *speakerTable) addDraining(desired *ruleset.Desired, strict bool) {
 	for i, forward := range t.filterForwards(desired.ToOwner) {
 		toVIPs := t.destinationIn(t.addLeasedSet(fmt.Sprint("owner", i), forward.VIPs))
 		unknown.addRule(toVIPs, firstHop, duplicateTo(forward.To), drop())
+		t.countSent(ruleset.TrafficDraining, toVIPs)
 	}
 	for i, forward := range toPreviousOwner {
 		toVIPs := t.destinationIn(t.addLeasedSet(fmt.Sprint("previous", i), forward.VIPs))
 		unknown.addRule(toVIPs, firstHop)
 		unknown.addRule(toVIPs, t.matchTTL(expr.CmpOpGt, 1), duplicateTo(forward.To))
 		unknown.addRule(toVIPs, drop())
+		t.countSent(ruleset.TrafficDraining, toVIPs)
 	}
 	if len(reset) > 0 {
 		// Only the state NEW: with strict tracking, an invalid packet may belong to a connection that works.
@@ -165,23 +171,6 @@ func (t *speakerTable) filterForwards(all []ruleset.Forward) []ruleset.Forward {
 	return slices.DeleteFunc(slices.Clone(all), func(f ruleset.Forward) bool { return !t.has(f.To.Addr) })
 }
 
-// addEgress adds SNAT for the connections that leave the cluster. A packet that is routed to another node is for a
-// Pod there, whatever its destination is.
-func (t *speakerTable) addEgress(desired *ruleset.Desired, leavesCluster exprs) {
-	egress := t.addChain("egress", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, beforeMasquerade)
-	loadNexthop := exprs{&expr.Rt{Key: t.nexthopKey, Register: unix.NFT_REG_1}}
-	egress.addRule(loadNexthop, inSet(t.addLeasedSet("nodes", t.filter(desired.Nodes))), accept())
-	for i, e := range desired.Egress {
-		if !t.has(e.VIP) {
-			continue
-		}
-		fromPods := t.sourceIn(t.addLeasedSet(fmt.Sprint("egress", i), e.Pods))
-		for _, iface := range e.Interfaces {
-			egress.addRule(fromPods, leavesBy(iface), leavesCluster, t.nat(expr.NATTypeSourceNAT, e.VIP))
-		}
-	}
-}
-
 // addGateways adds the rules that mark packets for policy routing (driver/netlink).
 func (t *speakerTable) addGateways(gateways []ruleset.Gateway, leavesCluster exprs) {
 	if !slices.ContainsFunc(gateways, func(g ruleset.Gateway) bool { return t.has(g.To.Addr) }) {
@@ -204,7 +193,9 @@ func (t *speakerTable) addGateways(gateways []ruleset.Gateway, leavesCluster exp
 			fromPods := t.sourceIn(t.addLeasedSet(fmt.Sprint("pods", i), g.Pods))
 			markIn.addRule(lacksStatus(statusConfirmed), fromPods, leavesCluster, mark)
 		}
-		unmark.addRule(hasMark(g.Mark), setMark(0))
+		forward := t.counting(nftables.ChainHookForward)
+		t.addCounted(forward, entering(ruleset.TrafficGateway), t.leavesFrom(vips, directionReply))
+		t.addCounted(unmark, leaving(ruleset.TrafficGateway), hasMark(g.Mark), setMark(0))
 	}
 }
 
@@ -213,25 +204,23 @@ func (t *speakerTable) addGateways(gateways []ruleset.Gateway, leavesCluster exp
 // direction.
 func (t *speakerTable) leavesFrom(vips *nftables.Set, direction uint32) exprs {
 	opposite := 1 - direction
-	return slices.Concat(
-		loadConntrack(expr.CtKeyDIRECTION),
-		equal([]byte{byte(direction)}),
-		exprs{&expr.Ct{Key: t.ctDestinationKey, Register: unix.NFT_REG_1, Direction: opposite}},
-		inSet(vips),
-	)
+	return slices.Concat(hasDirection(direction), t.loadConntrackDestination(opposite), inSet(vips))
 }
 
 // addLeasedSet adds a set of IPs that is empty after the lease. Each rule that changes a packet must depend on one.
 func (t *speakerTable) addLeasedSet(name string, ips []netip.Addr) *nftables.Set {
-	var elements []nftables.SetElement
+	return t.addSet(&nftables.Set{Name: name, HasTimeout: true, Timeout: t.lease}, elementsOf(ips))
+}
+
+func elementsOf(ips []netip.Addr) (elements []nftables.SetElement) {
 	for _, ip := range ips {
 		elements = append(elements, nftables.SetElement{Key: ip.AsSlice()})
 	}
-	return t.addSet(&nftables.Set{Name: name, HasTimeout: true, Timeout: t.lease}, elements)
+	return elements
 }
 
-// addInsideSet adds an interval set with those prefixes inside the cluster that are of this IP family.
-func (t *speakerTable) addInsideSet(prefixes []netip.Prefix) *nftables.Set {
+// addPrefixSet adds an interval set with those of some disjoint prefixes that are of this IP family.
+func (t *speakerTable) addPrefixSet(name string, prefixes []netip.Prefix) *nftables.Set {
 	var elements []nftables.SetElement
 	for _, p := range prefixes {
 		if !t.has(p.Addr()) {
@@ -242,7 +231,7 @@ func (t *speakerTable) addInsideSet(prefixes []netip.Prefix) *nftables.Set {
 			elements = append(elements, nftables.SetElement{Key: end.AsSlice(), IntervalEnd: true})
 		}
 	}
-	return t.addSet(&nftables.Set{Name: "inside", Interval: true}, elements)
+	return t.addSet(&nftables.Set{Name: name, Interval: true}, elements)
 }
 
 // addSet completes the definition of a set of IPs, and adds it to the table.

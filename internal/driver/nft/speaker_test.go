@@ -32,31 +32,34 @@ func everything(n int) *ruleset.Desired {
 			w.Gateways,
 			ruleset.Gateway{To: to, Mark: ruleset.FirstMark + uint32(i), VIPs: all, Pods: all[:1]},
 		)
-		w.Egress = append(w.Egress, ruleset.Egress{VIP: all[0], Pods: all[:1], Interfaces: []int{1}})
+		request := ruleset.EgressRequest{VIP: all[0], Pods: all[:1]}
+		w.Egress = append(w.Egress, ruleset.Egress{EgressRequest: request, Interfaces: []int{1}, Exits: []int{1}})
 		w.Tickle = append(w.Tickle, all...)
 		w.Nodes = append(w.Nodes, all[0])
 		w.Inside = append(w.Inside, subnet)
 	}
+	w.Hold = ruleset.Hold{Exits: []int{1}, PodCIDRs: w.Inside, Known: w.Nodes}
 	w.Reset = w.Tickle
 	w.ChainEnd = w.Tickle
 	w.ToOwner = w.ToPreviousOwner
 	return w
 }
 
-func write(t *testing.T, ns *netns.NS, w *ruleset.Desired, tables int) {
+func write(t *testing.T, ns *netns.NS, w *ruleset.Desired, tables int) (written nft.Written) {
 	t.Helper()
 	if users, _ := os.ReadFile("/proc/self/uid_map"); strings.HasSuffix(string(users), " 1\n") { // see netns.Enter
 		netns.Skip(t, "it needs root: in a user namespace, newer kernels refuse rules that change a packet")
 	}
-	var written, found int
+	intact := false
 	ns.Do(t, func() (err error) {
 		written, err = nft.Write(w, 150*time.Second)
-		found = nft.Tables()
+		intact = written.Intact()
 		return err
 	})
-	if written != tables || found != tables {
-		t.Errorf("%d tables are written, and %d found, want %d", written, found, tables)
+	if written.Tables() != tables || !intact {
+		t.Errorf("%d tables are written, want %d; intact: %v", written.Tables(), tables, intact)
 	}
+	return written
 }
 
 func TestOnlyOwnTables(t *testing.T) {

@@ -48,6 +48,7 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 		if s.Status.Rules != nil {
 			speaker.NetAdmin = true
 			speaker.RulesProblem = s.Status.Rules.Problem
+			speaker.Egress = egressReports(s.Status.Rules.Egress)
 		}
 		out[node] = speaker
 	}
@@ -73,6 +74,18 @@ func controlPlaneReport(s *v1beta1.ControlPlaneStatus) announce.ControlPlane {
 		if ip, err := netip.ParseAddr(text); err == nil {
 			out.VIPs = append(out.VIPs, ip)
 		}
+	}
+	return out
+}
+
+// egressReports converts the list of a speaker to announce.Speaker.Egress.
+func egressReports(list []v1beta1.EgressStatus) map[model.ServiceKey]string {
+	if len(list) == 0 {
+		return nil
+	}
+	out := make(map[model.ServiceKey]string, len(list))
+	for _, e := range list {
+		out[parseServiceKey(e.Service)] = e.Problem
 	}
 	return out
 }

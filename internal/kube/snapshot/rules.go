@@ -28,7 +28,9 @@ func datapathRules(obj *corev1.Service, endpoints []*discoveryv1.EndpointSlice, 
 	r := &model.Rules{ResetConnections: reset, Egress: egress, Invalid: invalid}
 	if egress {
 		r.Pods = placements(endpoints)
-		r.LocalPodIPs = selectedPodIPs(obj, localPods)
+		selected := selectedPods(obj, localPods)
+		r.LocalPodIPs = podIPs(selected)
+		r.LocalPodStarting = slices.ContainsFunc(selected, isStarting)
 	}
 	return r
 }
@@ -61,15 +63,29 @@ func placements(endpoints []*discoveryv1.EndpointSlice) []model.Placement {
 	return slices.Compact(out)
 }
 
-// selectedPodIPs returns the sorted IPs of those Pods that a Service selects.
-func selectedPodIPs(obj *corev1.Service, pods []*corev1.Pod) []netip.Addr {
+// selectedPods returns those Pods that a Service selects.
+func selectedPods(obj *corev1.Service, pods []*corev1.Pod) []*corev1.Pod {
 	selector := labels.SelectorFromValidatedSet(obj.Spec.Selector)
 	if selector.Empty() {
 		return nil
 	}
+	return slices.DeleteFunc(slices.Clone(pods), func(p *corev1.Pod) bool {
+		return p.Namespace != obj.Namespace || !selector.Matches(labels.Set(p.Labels))
+	})
+}
+
+// isStarting reports whether a Pod will get an IP of its own, or has one that the kubelet has not reported yet.
+func isStarting(p *corev1.Pod) bool {
+	return ownsItsIPs(p) && len(p.Status.PodIPs) == 0 && p.DeletionTimestamp == nil
+}
+
+func hasStartingPod(svc model.Service) bool { return svc.Rules != nil && svc.Rules.LocalPodStarting }
+
+// podIPs returns the sorted IPs that belong to some Pods alone.
+func podIPs(pods []*corev1.Pod) []netip.Addr {
 	var out []netip.Addr
 	for _, p := range pods {
-		if p.Namespace != obj.Namespace || !ownsItsIPs(p) || !selector.Matches(labels.Set(p.Labels)) {
+		if !ownsItsIPs(p) {
 			continue
 		}
 		for _, a := range p.Status.PodIPs {

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ruleset
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// EgressRequest asks that the Pods of a Service on this node use its VIP of one IP family as their source IP.
+type EgressRequest struct {
+	Service model.ServiceKey
+	// VIP is invalid if the Service has no IP of this family.
+	VIP netip.Addr
+	// Pods are the IPs of the Pods. There is at least one.
+	Pods []netip.Addr
+}
+
+// Egress makes a VIP the source IP of the connections that some Pods open to the outside of the cluster. The Pods use
+// it or nothing: the node drops what it cannot translate.
+type Egress struct {
+	EgressRequest
+	// Interfaces are the indexes of the NICs on which this node announces the VIP. New connections that leave by one of
+	// them are translated. There are none unless this node is the owner.
+	Interfaces []int
+	// Exits are the indexes of the NICs by which the Pods may send with no other source IP: Interfaces, those with a
+	// default route, and those in the VIP's subnet. Any other NIC may belong to the CNI, and is left alone.
+	Exits []int
+}
+
+// Hold drops the new outbound connections of all Pods whose IPs the kubelet has not reported yet. The kubelet does that
+// only after it has started the containers, and one of these Pods must use an egress IP.
+type Hold struct {
+	// Exits are the indexes of the NICs on which packets are dropped. There are none while no such Pod starts.
+	Exits []int
+	// PodCIDRs cover the IPs that the Pods of this node may get, and Known are those that are reported.
+	PodCIDRs []netip.Prefix
+	Known    []netip.Addr
+}
+
+// addEgress adds the rules for the egress IPs of the Pods on this node, whichever node owns these IPs.
+func (d *Desired) addEgress(in *Inputs, roles []Role, interfaces []Interface) {
+	announcedOn := func(vip netip.Addr) []int {
+		if i := slices.IndexFunc(roles, func(role Role) bool { return role.VIP == vip }); i >= 0 {
+			return roles[i].Interfaces
+		}
+		return nil
+	}
+	for _, request := range in.Egress {
+		announced := announcedOn(request.VIP)
+		exits := exitsFor(request.VIP, announced, interfaces)
+		d.Egress = append(d.Egress, Egress{EgressRequest: request, Interfaces: announced, Exits: exits})
+	}
+	for _, vip := range in.StartingEgress {
+		d.Hold.Exits = sortedSet(append(d.Hold.Exits, exitsFor(vip, announcedOn(vip), interfaces)...))
+		d.Hold.PodCIDRs = in.PodCIDRs
+		d.Hold.Known = in.PodIPs
+	}
+	if len(d.Egress) > 0 || len(d.Hold.Exits) > 0 {
+		d.Nodes = in.Nodes
+		d.Inside = in.Inside
+	}
+}
+
+// exitsFor returns Egress.Exits for a VIP that is announced on some NICs.
+func exitsFor(vip netip.Addr, announced []int, interfaces []Interface) []int {
+	exits := slices.Clone(announced)
+	for i := range interfaces {
+		if iface := &interfaces[i]; iface.DefaultRoute || iface.onSubnet(vip) {
+			exits = append(exits, iface.Index)
+		}
+	}
+	return sortedSet(exits)
+}
+
+func sortedSet(indexes []int) []int {
+	slices.Sort(indexes)
+	return slices.Compact(indexes)
+}
+
+// translatedPods returns the IPs of the Pods whose new connections get a VIP as their source IP.
+func (d *Desired) translatedPods(vip netip.Addr) (pods []netip.Addr) {
+	for _, e := range d.Egress {
+		if e.VIP == vip && len(e.Interfaces) > 0 {
+			pods = append(pods, e.Pods...)
+		}
+	}
+	return pods
+}
+
+// EgressService is a Service whose Pods on this node get its VIPs as their source IPs.
+type EgressService struct {
+	Service model.ServiceKey
+	// Problem says, for people, which connections of the Pods are dropped all the same, and how to fix that. It is
+	// empty if none are.
+	Problem string
+}
+
+// EgressServices returns the Services for which these rules translate, in the order of Egress.
+func (d *Desired) EgressServices(interfaces []Interface) (out []EgressService) {
+	for _, e := range d.Egress {
+		waitsForVIP := func(other Egress) bool {
+			return other.Service == e.Service && other.VIP.IsValid() && len(other.Interfaces) == 0
+		}
+		if len(e.Interfaces) == 0 || slices.ContainsFunc(d.Egress, waitsForVIP) {
+			continue
+		}
+		if len(out) == 0 || out[len(out)-1].Service != e.Service {
+			out = append(out, EgressService{Service: e.Service})
+		}
+		if problem := d.defaultRouteProblem(&e, interfaces); problem != "" {
+			out[len(out)-1].Problem = problem
+		}
+	}
+	return out
+}
+
+// defaultRouteProblem says that the Pods cannot use the default route, because it leaves by a NIC on which their VIP
+// is not announced. It returns "" if they can, or if a gateway takes its place.
+func (d *Desired) defaultRouteProblem(e *Egress, interfaces []Interface) string {
+	if slices.ContainsFunc(d.Gateways, func(g Gateway) bool { return slices.Contains(g.VIPs, e.VIP) }) {
+		return ""
+	}
+	problem := ""
+	for _, iface := range interfaces {
+		if !iface.DefaultRoute {
+			continue
+		}
+		if slices.Contains(e.Interfaces, iface.Index) {
+			return ""
+		}
+		problem = fmt.Sprintf("the Pods cannot use the default route, because %s is not announced on its "+
+			"interface %s: name a router as the gateway in the L2Advertisement", e.VIP, iface.Name)
+	}
+	return problem
+}
+
+// Flow is a conntrack entry, as the host that began it sees it.
+type Flow struct {
+	Source, Destination netip.Addr
+	// TranslatedSource is the source IP after SNAT. Without SNAT it equals Source.
+	TranslatedSource netip.Addr
+	// DNAT means that the destination is translated, as that of a Service is.
+	DNAT bool
+	TCP  bool
+}
+
+// StaleFlows finds the flows whose source IP contradicts the egress rules. NAT is decided by the first packet, so a UDP
+// flow keeps its source IP for as long as it sends, unless its conntrack entry is deleted.
+type StaleFlows struct {
+	inputs *Inputs
+	// vips are the present and the former egress IPs.
+	vips map[netip.Addr]bool
+	// allowed has an entry for the IP of each Pod that must use an egress IP: those that it may use now.
+	allowed map[netip.Addr][]netip.Addr
+}
+
+// NewStaleFlows returns the StaleFlows for some rules. formerVIPs are those that earlier rules have translated to.
+func NewStaleFlows(in *Inputs, egress []Egress, formerVIPs []netip.Addr) *StaleFlows {
+	s := &StaleFlows{inputs: in, vips: map[netip.Addr]bool{}, allowed: map[netip.Addr][]netip.Addr{}}
+	for _, vip := range formerVIPs {
+		s.vips[vip] = true
+	}
+	for _, e := range egress {
+		s.vips[e.VIP] = true
+		for _, pod := range e.Pods {
+			allowed := s.allowed[pod]
+			if len(e.Interfaces) > 0 {
+				allowed = append(allowed, e.VIP)
+			}
+			s.allowed[pod] = allowed
+		}
+	}
+	return s
+}
+
+// Has reports whether a flow is stale. A TCP connection never is: it cannot change its source IP, so a rule resets it.
+func (s *StaleFlows) Has(f Flow) bool {
+	allowed, mustUseVIP := s.allowed[f.Source]
+	if f.TCP || f.DNAT || slices.Contains(allowed, f.TranslatedSource) {
+		return false
+	}
+	if f.TranslatedSource != f.Source && s.vips[f.TranslatedSource] {
+		return true
+	}
+	return mustUseVIP && !s.inputs.IsInside(f.Destination)
+}

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ruleset_test
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+)
+
+var (
+	mail    = model.ServiceKey{Name: "mail"}
+	request = ruleset.EgressRequest{Service: mail, VIP: first, Pods: list(pod)}
+	// withDefaultRoute has the default route on eth0, and the VIP's subnet on pub0.
+	withDefaultRoute = []ruleset.Interface{{Name: "eth0", Index: 1, DefaultRoute: true}, interfaces[1], interfaces[2]}
+)
+
+// TestWhoMustUseEgress: which Services restrict their Pods.
+func TestWhoMustUseEgress(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		change   func(*model.Snapshot)
+		egress   []ruleset.EgressRequest
+		starting []netip.Addr
+	}{
+		"allowed": {func(*model.Snapshot) {}, []ruleset.EgressRequest{request}, list(first)},
+		"no IP yet": {
+			change: func(s *model.Snapshot) { s.Services[0].Assigned = nil },
+			egress: []ruleset.EgressRequest{{Service: mail, Pods: list(pod)}},
+		},
+		"no IP, and no pool allows it": {change: func(s *model.Snapshot) {
+			s.Services[0].Assigned = nil
+			s.Pools[0].AllowEgress = false
+		}},
+		"the pool refuses": {change: func(s *model.Snapshot) { s.Pools[0].AllowEgress = false }},
+		"no advertisement": {change: func(s *model.Snapshot) { s.L2Advertisements = nil }},
+	} {
+		s := &model.Snapshot{
+			Nodes:            []model.Node{{Name: "n1"}},
+			Pools:            []model.Pool{{Ranges: []model.Range{{From: first, To: first}}, AllowEgress: true}},
+			L2Advertisements: []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}},
+			Services: []model.Service{{
+				Key: mail, Local: true, BackendKey: "app", Assigned: list(first),
+				Rules: &model.Rules{Egress: true, LocalPodIPs: list(pod), LocalPodStarting: true},
+			}},
+		}
+		tc.change(s)
+		plan := announce.Plan(s, "n1")
+		got := ruleset.NewInputs(s, &plan, nil)
+		if !cmp.Equal(tc.egress, got.Egress, equal) || !cmp.Equal(tc.starting, got.StartingEgress, equal) {
+			t.Errorf("%s: got %v, and starting %v", name, got.Egress, got.StartingEgress)
+		}
+	}
+}
+
+// TestOtherNodesBlock: a node without the VIP closes the default route and the VIP's subnet, and no other NIC.
+func TestOtherNodesBlock(t *testing.T) {
+	t.Parallel()
+	in := &ruleset.Inputs{
+		Egress:         []ruleset.EgressRequest{request},
+		StartingEgress: list(first),
+		PodCIDRs:       []netip.Prefix{prefix("10.244.1.0/24")},
+		PodIPs:         list(pod),
+	}
+	got, _ := ruleset.Plan(in, nil, withDefaultRoute)
+	want := ruleset.Desired{
+		Egress: []ruleset.Egress{{EgressRequest: request, Exits: []int{1, 2}}},
+		Hold:   ruleset.Hold{Exits: []int{1, 2}, PodCIDRs: in.PodCIDRs, Known: list(pod)},
+	}
+	if diff := cmp.Diff(want, got, equal); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestEgressServices(t *testing.T) {
+	t.Parallel()
+	six := ruleset.EgressRequest{Service: mail, VIP: addr("2001:db8::80"), Pods: list(addr("fd00::5"))}
+	noVIP := ruleset.EgressRequest{Service: mail, Pods: six.Pods}
+	on := func(iface int) []ruleset.Role {
+		return []ruleset.Role{{VIP: first, Owner: true, Interfaces: []int{iface}}}
+	}
+	for name, tc := range map[string]struct {
+		more    []ruleset.EgressRequest
+		roles   []ruleset.Role
+		paths   []ruleset.ReturnPath
+		listed  bool
+		problem string
+	}{
+		"not the owner":               {},
+		"the owner":                   {roles: on(1), listed: true},
+		"one of two VIPs":             {roles: on(1), more: []ruleset.EgressRequest{six}},
+		"a family without a VIP":      {roles: on(1), more: []ruleset.EgressRequest{noVIP}, listed: true},
+		"a second subnet":             {roles: on(2), listed: true, problem: "not announced on its interface eth0"},
+		"a second subnet and gateway": {roles: on(2), listed: true, paths: via(first, "203.0.113.1")},
+	} {
+		in := &ruleset.Inputs{Egress: append([]ruleset.EgressRequest{request}, tc.more...), ReturnPaths: tc.paths}
+		desired, _ := ruleset.Plan(in, tc.roles, withDefaultRoute)
+		got := desired.EgressServices(withDefaultRoute)
+		if (len(got) == 1) != tc.listed {
+			t.Errorf("%s: got %v", name, got)
+		}
+		for _, e := range got {
+			if (e.Problem == "") != (tc.problem == "") || !strings.Contains(e.Problem, tc.problem) {
+				t.Errorf("%s: got the problem %q", name, e.Problem)
+			}
+		}
+	}
+}
+
+func TestStaleFlows(t *testing.T) {
+	t.Parallel()
+	node := addr("192.0.2.11")
+	server := addr("198.51.100.7")
+	blocked := addr("10.244.1.6")
+	other := addr("10.244.1.7")
+	former := addr("203.0.113.130")
+	in := &ruleset.Inputs{Inside: []netip.Prefix{prefix("10.244.0.0/16")}}
+	stale := ruleset.NewStaleFlows(in, []ruleset.Egress{
+		{EgressRequest: request, Interfaces: []int{2}},
+		{EgressRequest: ruleset.EgressRequest{VIP: second, Pods: list(blocked)}},
+	}, list(former))
+	flow := func(source, translated netip.Addr) ruleset.Flow {
+		return ruleset.Flow{Source: source, Destination: server, TranslatedSource: translated}
+	}
+	for name, tc := range map[string]struct {
+		flow ruleset.Flow
+		want bool
+	}{
+		"with the VIP":             {flow(pod, first), false},
+		"masqueraded":              {flow(pod, node), true},
+		"not translated":           {flow(pod, pod), true},
+		"the VIP is elsewhere":     {flow(blocked, second), true},
+		"another Pod":              {flow(other, node), false},
+		"another Pod with the VIP": {flow(other, first), true},
+		"a former VIP":             {flow(other, former), true},
+		"to a Pod":                 {ruleset.Flow{Source: pod, Destination: other, TranslatedSource: pod}, false},
+		"to a Service":             {ruleset.Flow{Source: pod, Destination: server, DNAT: true}, false},
+		"TCP":                      {ruleset.Flow{Source: pod, Destination: server, TCP: true}, false},
+	} {
+		if got := stale.Has(tc.flow); got != tc.want {
+			t.Errorf("%s: stale is %v", name, got)
+		}
+	}
+}

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package nft
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/internal/core/ruleset"
+)
+
+// egressRules is a ruleset.Egress with the match for the packets of its Pods.
+type egressRules struct {
+	*ruleset.Egress
+	fromPods exprs
+}
+
+// addEgress adds the rules with which Pods use their egress IP or nothing. It returns the match for the packets that
+// leave the cluster, or nil if this IP family has no such rules.
+func (t *speakerTable) addEgress(desired *ruleset.Desired) (leavesCluster exprs) {
+	var all []egressRules
+	for i := range desired.Egress {
+		if e := &desired.Egress[i]; t.has(e.Pods[0]) {
+			all = append(all, egressRules{e, t.sourceIn(t.addLeasedSet(fmt.Sprint("egress", i), e.Pods))})
+		}
+	}
+	holds := slices.ContainsFunc(desired.Hold.PodCIDRs, func(p netip.Prefix) bool { return t.has(p.Addr()) })
+	if len(all) == 0 && !holds {
+		return nil
+	}
+	inside := t.addPrefixSet("inside", desired.Inside)
+	leavesCluster = slices.Concat(lacksStatus(statusDNAT), t.loadDestination(), notInSet(inside))
+	// A packet that is routed to another node is for a Pod there, whatever its destination is.
+	loadNexthop := exprs{&expr.Rt{Key: t.nexthopKey, Register: unix.NFT_REG_1}}
+	viaNode := slices.Concat(loadNexthop, inSet(t.addLeasedSet("nodes", t.filter(desired.Nodes))))
+
+	snat := t.addChain("egress", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, beforeMasquerade)
+	snat.addRule(viaNode, accept())
+	for _, e := range all {
+		for _, iface := range e.Interfaces {
+			snat.addRule(e.fromPods, leavesBy(iface), leavesCluster, t.nat(expr.NATTypeSourceNAT, e.VIP))
+		}
+	}
+
+	guard := t.addFilter("egress-only", nftables.ChainHookForward, beforeTracking)
+	guard.addRule(hasDirection(directionReply), accept())
+	guard.addRule(hasStatus(statusDNAT), accept())
+	guard.addRule(t.destinationIn(inside), accept())
+	guard.addRule(viaNode, accept())
+	t.acceptTranslated(guard, all)
+	for _, e := range all { // after all accepts: a Pod may have two egress Services
+		refuseUntranslated(guard, e)
+	}
+	if holds {
+		t.addHold(guard, &desired.Hold)
+	}
+	return leavesCluster
+}
+
+// acceptTranslated adds the rules that accept the packets which will leave with their egress IP.
+func (t *speakerTable) acceptTranslated(guard chain, all []egressRules) {
+	var vips []netip.Addr
+	for _, e := range all {
+		if !e.VIP.IsValid() {
+			continue
+		}
+		vips = append(vips, e.VIP)
+		translated := slices.Concat(t.loadConntrackDestination(directionReply), equal(e.VIP.AsSlice()))
+		t.addCounted(guard, entering(ruleset.TrafficEgress), slices.Concat(e.fromPods, translated), accept())
+		for _, iface := range e.Interfaces {
+			first := slices.Concat(e.fromPods, leavesBy(iface), lacksStatus(statusConfirmed))
+			t.addCounted(guard, entering(ruleset.TrafficEgress), first, accept())
+		}
+	}
+	if len(vips) > 0 {
+		fromVIPs := slices.Concat(hasDirection(directionOriginal), t.sourceIn(t.addLeasedSet("sources", vips)))
+		t.addCounted(t.counting(nftables.ChainHookPostrouting), leaving(ruleset.TrafficEgress), fromVIPs)
+	}
+}
+
+// refuseUntranslated adds the rules that stop the other packets of some Pods. The first packet of a connection is
+// dropped, so that a retransmission gets through when the VIP has come. A TCP connection that can never get it is
+// reset: one that has another source IP already, or one of an IP family without a VIP.
+func refuseUntranslated(guard chain, e egressRules) {
+	hopeless := matchTCP()
+	if e.VIP.IsValid() {
+		hopeless = slices.Concat(matchTCP(), hasStatus(statusConfirmed))
+	}
+	for _, iface := range e.Exits {
+		guard.addRule(e.fromPods, leavesBy(iface), hopeless, rejectWithReset())
+		guard.addRule(e.fromPods, leavesBy(iface), drop())
+	}
+}
+
+// addHold adds the rule that drops the new connections of Pods with unknown IPs.
+func (t *speakerTable) addHold(guard chain, hold *ruleset.Hold) {
+	var indexes []nftables.SetElement
+	for _, iface := range hold.Exits {
+		indexes = append(indexes, nftables.SetElement{Key: hostOrder(uint32(iface))})
+	}
+	exits := t.addSet(&nftables.Set{Name: "exits", HasTimeout: true, Timeout: t.lease}, indexes)
+	exits.KeyType = nftables.TypeIFIndex
+	exits.KeyByteOrder = binaryutil.NativeEndian
+	known := t.addSet(&nftables.Set{Name: "known"}, elementsOf(t.filter(hold.Known)))
+	guard.addRule(
+		loadMeta(expr.MetaKeyOIF), inSet(exits),
+		lacksStatus(statusConfirmed),
+		t.sourceIn(t.addPrefixSet("podcidrs", hold.PodCIDRs)),
+		t.loadSource(), notInSet(known),
+		drop(),
+	)
+}

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package nft
+
+import (
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"github.com/google/nftables/userdata"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+)
+
+// Written is what Write has given the kernel. The zero value has no table.
+type Written struct {
+	tables []writtenTable
+}
+
+// writtenTable is what is needed to check one table. It lacks the sets, which may be large.
+type writtenTable struct {
+	table    *nftables.Table
+	family   model.Family
+	rules    int
+	counters map[string]counter // by comment
+	// countingChains are those that have a rule with one of the counters.
+	countingChains []*nftables.Chain
+}
+
+// Tables returns how many tables were written.
+func (w Written) Tables() int { return len(w.tables) }
+
+// Intact reports whether each table still has as many rules as were written. Reloading a firewall may have deleted or
+// flushed it.
+func (w Written) Intact() bool {
+	return !slices.ContainsFunc(w.tables, func(t writtenTable) bool { return countRules(t.table) != t.rules })
+}
+
+// countRules returns how many rules the kernel has in all chains of a table, or 0 if it cannot list them. The library
+// would need a request for each chain, and decode each rule.
+func countRules(table *nftables.Table) int {
+	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = conn.Close() }()
+	attributes := netlink.NewAttributeEncoder()
+	attributes.String(unix.NFTA_RULE_TABLE, table.Name)
+	encoded, _ := attributes.Encode() // a short string always fits
+	rules, _ := conn.Execute(netlink.Message{
+		Header: netlink.Header{
+			Type:  unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETRULE,
+			Flags: netlink.Request | netlink.Dump,
+		},
+		Data: append([]byte{byte(table.Family), unix.NFNETLINK_V0, 0, 0}, encoded...), // struct nfgenmsg comes first
+	})
+	return len(rules)
+}
+
+// Counts returns how many packets have entered and left the node's firewall since the tables were written. It leaves
+// out a table that it cannot read.
+func (w Written) Counts() map[ruleset.Path]ruleset.Count {
+	counts := map[ruleset.Path]ruleset.Count{}
+	for _, t := range w.tables {
+		for _, rule := range t.readCountingChains() {
+			comment, _ := userdata.GetString(rule.UserData, userdata.TypeComment)
+			c, counted := t.counters[comment]
+			if !counted {
+				continue
+			}
+			path := ruleset.Path{Traffic: c.traffic, Family: t.family}
+			count := counts[path]
+			if c.afterFirewall {
+				count.Left += packetsOf(rule)
+			} else {
+				count.Entered += packetsOf(rule)
+			}
+			counts[path] = count
+		}
+	}
+	return counts
+}
+
+// readCountingChains returns the rules of all countingChains, or nil after an error.
+func (t *writtenTable) readCountingChains() (all []*nftables.Rule) {
+	var conn nftables.Conn
+	for _, c := range t.countingChains {
+		rules, err := conn.GetRules(t.table, c)
+		if err != nil {
+			return nil
+		}
+		all = append(all, rules...)
+	}
+	return all
+}
+
+// packetsOf returns the value of a rule's counter.
+func packetsOf(rule *nftables.Rule) uint64 {
+	for _, e := range rule.Exprs {
+		if c, ok := e.(*expr.Counter); ok {
+			return c.Packets
+		}
+	}
+	return 0
+}
+
+// counter counts one kind of traffic on one side of the node's firewall.
+type counter struct {
+	traffic       ruleset.Traffic
+	afterFirewall bool
+}
+
+func entering(traffic ruleset.Traffic) counter { return counter{traffic: traffic} }
+
+func leaving(traffic ruleset.Traffic) counter { return counter{traffic: traffic, afterFirewall: true} }
+
+// comment identifies the rules that have the counter, also in "nft list table".
+func (c counter) comment() string {
+	if c.afterFirewall {
+		return string(c.traffic) + " after the firewall"
+	}
+	return string(c.traffic) + " before the firewall"
+}
+
+// addCounted appends a rule to a chain that counts the packets which match, and then applies some actions.
+func (t *speakerTable) addCounted(to chain, c counter, match exprs, actions ...exprs) {
+	to.addRule(match, exprs{&expr.Counter{}}, slices.Concat(actions...))
+	t.rules[len(t.rules)-1].UserData = userdata.AppendString(nil, userdata.TypeComment, c.comment())
+	t.counters[c.comment()] = c
+	if !slices.Contains(t.countingChains, to.chain) {
+		t.countingChains = append(t.countingChains, to.chain)
+	}
+}
+
+// counting returns the chain for counters at a hook, which it adds if necessary. It comes before the chains of
+// firewalls in the hooks forward and output, and after them in postrouting.
+func (t *speakerTable) counting(hook *nftables.ChainHook) chain {
+	name := "count-leaving"
+	priority := nftables.ChainPriority(afterFirewalls)
+	switch hook {
+	case nftables.ChainHookForward:
+		name = "count-forward"
+		priority = beforeFirewalls
+	case nftables.ChainHookOutput:
+		name = "count-output"
+		priority = beforeFirewalls
+	}
+	if i := slices.IndexFunc(t.chains, func(c *nftables.Chain) bool { return c.Name == name }); i >= 0 {
+		return chain{tx: &t.transaction, chain: t.chains[i]}
+	}
+	return t.addFilter(name, hook, priority)
+}
+
+// countSent adds the counters for packets that the node sends without connection tracking.
+func (t *speakerTable) countSent(traffic ruleset.Traffic, match exprs) {
+	untracked := slices.Concat(hasState(expr.CtStateBitUNTRACKED), match)
+	t.addCounted(t.counting(nftables.ChainHookOutput), entering(traffic), untracked)
+	t.addCounted(t.counting(nftables.ChainHookPostrouting), leaving(traffic), untracked)
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package datapath
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/testing/netns"
+)
+
+func TestMain(m *testing.M) {
+	if code, done := netns.Enter(); done {
+		os.Exit(code)
+	}
+	os.Exit(m.Run())
+}
+
+// withGateway runs a Reconciler in a new namespace, and returns when its table and routing rules are there.
+func withGateway(t *testing.T) (*netns.NS, *Reconciler) {
+	t.Helper()
+	ns := netns.New(t)
+	netns.Veth(t, ns, "eth0", netns.New(t), "eth0")
+	subnet := netip.MustParsePrefix("192.0.2.11/24")
+	ns.AddAddr(t, "eth0", subnet)
+	eth0 := netlink.Interface{Name: "eth0", Index: ns.Link(t, "eth0").Attrs().Index, Up: true}
+	eth0.Addrs = []netip.Prefix{subnet}
+	log := slog.New(slog.DiscardHandler)
+	changed := latest.NewSignal()
+	r := New(Config{
+		Lease:        time.Minute,
+		Interfaces:   func() []netlink.Interface { return []netlink.Interface{eth0} },
+		RulesChanged: changed,
+		Changed:      func() {},
+		Logger:       log,
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { ns.Do(t, func() error { return r.Run(ctx) }) })
+	running.Go(func() { ns.Do(t, func() error { return netlink.WatchRules(ctx, changed, log) }) })
+	t.Cleanup(func() {
+		cancel()
+		running.Wait()
+	})
+	ad := &model.L2Advertisement{Gateways: [2]netip.Addr{netip.MustParseAddr("192.0.2.1")}}
+	path := ruleset.ReturnPath{VIP: netip.MustParseAddr("192.0.2.128"), Advertisement: ad}
+	r.SetInputs(&ruleset.Inputs{ReturnPaths: []ruleset.ReturnPath{path}})
+	r.SetRoles(ruleset.Roles{Version: 1})
+	<-r.Applied()
+	return ns, r
+}
+
+// awaitWrite waits until the Reconciler has written its rules, and fails if only a renewal can have done that.
+func awaitWrite(t *testing.T, r *Reconciler, cause string) {
+	t.Helper()
+	began := time.Now()
+	select {
+	case <-r.Applied():
+		t.Logf("restored %v after %s", time.Since(began), cause)
+	case <-time.After(renewInterval / 2):
+		t.Fatalf("nothing is restored after %s", cause)
+	}
+}
+
+func TestRestoresTable(t *testing.T) {
+	t.Parallel()
+	ns, r := withGateway(t)
+	for _, damage := range []string{
+		"flush ruleset", "flush table ip herald-speaker", "flush chain ip herald-speaker mark-in",
+	} {
+		ns.NFT(t, damage)
+		awaitWrite(t, r, damage)
+		if got := ns.NFT(t, "list chain ip herald-speaker mark-in"); !strings.Contains(got, "@gateway0") {
+			t.Errorf("after %s:\n%s", damage, got)
+		}
+	}
+}
+
+func TestRestoresRoutingRule(t *testing.T) {
+	t.Parallel()
+	ns, r := withGateway(t)
+	before, err := ns.Handle.RuleList(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, rule := range before {
+		if rule.Priority == 32001 {
+			err = errors.Join(err, ns.Handle.RuleDel(&rule))
+		}
+	}
+	awaitWrite(t, r, "deleting a routing rule")
+	after, listErr := ns.Handle.RuleList(0)
+	if len(after) != len(before) || errors.Join(err, listErr) != nil {
+		t.Errorf("before: %v\nafter: %v\n%v", before, after, errors.Join(err, listErr))
+	}
+}
+
+// TestFight: restores slow down, and the status says why.
+func TestFight(t *testing.T) {
+	t.Parallel()
+	ns, r := withGateway(t)
+	netns.Eventually(t, func() error {
+		ns.NFT(t, "flush ruleset")
+		awaitWrite(t, r, "a flush")
+		if status := r.Status(); !strings.Contains(status.Problem, "keeps removing") {
+			return fmt.Errorf("the status is %+v", status)
+		}
+		return nil
+	})
+}
