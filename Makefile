@@ -216,7 +216,7 @@ driver-programs: $(if $(NO_LAB),,deps bin/routers) bin/gotestsum
 
 # Other systems have no kube-apiserver. The tests that need it are skipped there.
 .PHONY: api-programs
-api-programs: $(if $(NO_LAB),,deps bin/prometheus) $(if $(LINUX),bin/kubernetes) bin/helm bin/gotestsum build
+api-programs: $(if $(NO_LAB),,deps bin/prometheus) $(if $(LINUX),bin/kubernetes bin/helm3) bin/helm bin/gotestsum build
 
 .PHONY: real-programs
 real-programs: kind-programs bin/containerlab bin/previous
@@ -306,6 +306,10 @@ TOOL_kind := sigs.k8s.io/kind
 bin/helm bin/gotestsum bin/controller-gen bin/kind: tools/go.mod tools/go.sum
 	@mkdir -p bin
 	@[[ -L $@ && -e $@ ]] || { echo "building $@"; rm -f $@; go build -C tools -trimpath -ldflags "-s -w" -o ../$@ $(TOOL_$(@F)) && touch $@; }
+
+# Level 5 installs the chart with Helm 3, too.
+bin/helm3: tools/helm3.sh
+	tools/helm3.sh $@
 
 TOOL_golangci-lint := github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 TOOL_govulncheck := golang.org/x/vuln/cmd/govulncheck

@@ -4,6 +4,7 @@ package controller
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/heraldlb/herald/internal/kube"
@@ -27,6 +28,10 @@ type Options struct {
 	AvoidConflicts time.Duration
 	// DeadNodes turns on marking the Pods of dead nodes not ready, if they back a Service that Herald serves.
 	DeadNodes bool
+	// DefaultPool has the ranges of the pool "default", which the controller creates. If it is empty, it creates none.
+	DefaultPool []string
+	// DHCPPool makes the controller create the pool "dhcp", which leases its IPs from a DHCP server.
+	DHCPPool bool
 
 	// Ports are for metrics, health checks and profiles.
 	Ports kube.Ports
@@ -36,6 +41,11 @@ type Options struct {
 func (o *Options) validate() error {
 	if o.Namespace == "" {
 		return errors.New("--namespace (or METALLB_NAMESPACE) is required: the namespace of Herald")
+	}
+	for _, text := range o.DefaultPool {
+		if _, err := snapshot.ParseRange(text); err != nil {
+			return fmt.Errorf("--default-pool (the chart value addresses) has %q: %w", text, err)
+		}
 	}
 	return nil
 }

@@ -67,6 +67,7 @@ type triggers struct {
 	allocation    latest.Signal
 	announcements latest.Signal
 	passwords     latest.Signal
+	chartPools    latest.Signal
 	deadNodes     latest.Signal
 	sweep         latest.Signal
 }
@@ -76,6 +77,7 @@ func newTriggers() *triggers {
 		allocation:    latest.NewSignal(),
 		announcements: latest.NewSignal(),
 		passwords:     latest.NewSignal(),
+		chartPools:    latest.NewSignal(),
 		deadNodes:     latest.NewSignal(),
 		sweep:         latest.NewSignal(),
 	}
@@ -90,6 +92,7 @@ func (t *triggers) notify(k kube.Kind) {
 	if !k.Report {
 		t.allocation.Notify()
 		t.passwords.Notify()
+		t.chartPools.Notify()
 	}
 	t.announcements.Notify()
 }
@@ -122,6 +125,9 @@ func (w *wiring) tasks() []task {
 	}
 	if w.opts.SpeakerSecretsRole != "" {
 		tasks = append(tasks, w.passwordsTask())
+	}
+	if len(w.opts.chartPools()) > 0 {
+		tasks = append(tasks, w.chartPoolsTask())
 	}
 	if w.opts.DeadNodes {
 		tasks = append(tasks, w.deadNodesTask(c))
@@ -198,6 +204,17 @@ func (w *wiring) passwordsTask() task {
 		log:     w.logFor("passwords"),
 	}
 	return task{work: p.loop(w.triggers.passwords).Run, leaderOnly: true}
+}
+
+func (w *wiring) chartPoolsTask() task {
+	c := &chartPools{
+		namespace: w.opts.Namespace,
+		wanted:    w.opts.chartPools(),
+		cluster:   w.cluster,
+		client:    w.direct,
+		log:       w.logFor("chartpools"),
+	}
+	return task{work: c.loop(w.triggers.chartPools).Run, leaderOnly: true}
 }
 
 func (w *wiring) deadNodesTask(c *Controller) task {

@@ -11,7 +11,7 @@ imagePullSecrets: []
 # -- Serve only Services with this spec.loadBalancerClass. Empty: only Services without a class.
 loadBalancerClass: ""
 
-# -- Create the pool "default" with these addresses, and announce it with ARP and NDP: a range such as
+# -- Create the pool "default" with these IPs, and announce it with ARP and NDP: a range such as
 # 192.168.2.130-192.168.2.140, a CIDR, or a list of these: `--set 'addresses={192.168.2.128/28,fd00::/120}'`.
 addresses: []
 # -- Create the pool "dhcp", which leases its IPs from the DHCP server on the nodes' subnet, and announce it with ARP.
@@ -191,8 +191,9 @@ prometheus:
     namespace: ""
 
 networkpolicies:
-  # -- Create a NetworkPolicy for the controller: it may only reach the API server and, with controller.deadNodes, port 10250 of
-  # the kubelets. Clients may only reach its metrics. Speakers use the network of the node, where no NetworkPolicy applies.
+  # -- Create NetworkPolicies for the controller and for the Job of `helm uninstall`. Both may only reach the API server, and
+  # with controller.deadNodes the controller also port 10250 of the kubelets. Clients may only reach its metrics. Speakers use the
+  # network of the node, where no NetworkPolicy applies.
   enabled: false
   # -- Also forbid all traffic of other Pods in this namespace.
   defaultDeny: false

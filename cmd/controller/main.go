@@ -60,6 +60,10 @@ func command() *cobra.Command {
 	f.BoolVar(&o.DeadNodes, "dead-nodes", false,
 		"when a node dies, mark its Pods behind load balancer Services not ready at once, "+
 			"so that new connections go to other Pods; this needs the right to patch pods/status")
+	f.StringSliceVar(&o.DefaultPool, "default-pool", nil,
+		`create the IPAddressPool "default" with these ranges, and an L2Advertisement for it`)
+	f.BoolVar(&o.DHCPPool, "dhcp-pool", false,
+		`create the IPAddressPool "dhcp", which leases its IPs by DHCP, and an L2Advertisement for it`)
 	program.ServeFlags(cmd, &o.Options, &o.Ports)
 	cmd.AddCommand(uninstall())
 	return cmd

@@ -15,6 +15,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -255,6 +256,46 @@ func TestUninstall(t *testing.T) {
 	args := one[*batchv1.Job](t, objs).Spec.Template.Spec.Containers[0].Args
 	if out, msg, err := command(t, binaryPath(t, "controller", "build"), append(args, "--help")...); err != nil {
 		t.Errorf("controller %v: %v\n%s%s", args, err, out, msg)
+	}
+}
+
+// In a namespace with a default-deny policy, each Pod that is not on the host network needs a policy that lets it reach
+// the API server. The Pod of a hook needs one of the same hook: the release may be gone when it runs.
+func TestEveryPodHasNetworkPolicy(t *testing.T) {
+	t.Parallel()
+	objs := render(t, "--set", "networkpolicies.enabled=true,networkpolicies.apiPort=443")
+	for _, o := range objs {
+		var pod corev1.PodTemplateSpec
+		var hook string
+		switch workload := o.(type) {
+		case *appsv1.Deployment:
+			pod = workload.Spec.Template
+		case *appsv1.DaemonSet:
+			pod = workload.Spec.Template
+		case *batchv1.Job:
+			pod = workload.Spec.Template
+			hook = workload.Annotations["helm.sh/hook"]
+		default:
+			continue
+		}
+		allows := func(p *networkingv1.NetworkPolicy) bool {
+			selects := labels.SelectorFromSet(p.Spec.PodSelector.MatchLabels).Matches(labels.Set(pod.Labels))
+			return selects && p.Annotations["helm.sh/hook"] == hook && p.Spec.Egress[0].Ports[0].Port.IntValue() == 443
+		}
+		if !pod.Spec.HostNetwork && !slices.ContainsFunc(find[*networkingv1.NetworkPolicy](objs), allows) {
+			t.Errorf("no NetworkPolicy lets the Pod of the %T reach the API server", o)
+		}
+	}
+}
+
+// Argo CD renders the chart before and after its CRDs exist. Both must give the same objects.
+func TestSameWithAndWithoutCRDs(t *testing.T) {
+	t.Parallel()
+	const values = "--set=addresses=192.0.2.0/28,dhcp=true"
+	before := render(t, values)
+	after := render(t, values, "--api-versions=metallb.io/v1beta1/IPAddressPool,metallb.io/v1beta1/L2Advertisement")
+	if diff := cmp.Diff(before, after); diff != "" {
+		t.Errorf("objects (-without CRDs +with):\n%s", diff)
 	}
 }
 

@@ -37,6 +37,7 @@ func TestSchemaRejects(t *testing.T) {
 		{"speaker.updateStrategy.type=Recreate", "/speaker/updateStrategy/type"},
 		{"speaker.tolerations[0].effect=NoWay", "/speaker/tolerations/0/effect"},
 		{"addresses=192.168.2.130-140", `addresses has "192.168.2.130-140": want a range`},
+		{"addresses=192.168.2.300/32", `addresses has "192.168.2.300/32": want a range`},
 		{"addresses={fd00::/120,192.168.2.130}", `addresses has "192.168.2.130": want a range`},
 		{"speaker.failoverAfter=3", "/speaker/failoverAfter"},
 		{"speaker.failoverAfter=100ms", "from 250ms to 10s"},
@@ -190,8 +191,8 @@ func TestMetalLBOnlyValues(t *testing.T) {
 		t.Error("speaker.ignoreExcludeLB has no effect")
 	}
 	for _, tc := range []struct{ set, want string }{
-		{"controller.enabled=false", "no Service gets an address"},
-		{"speaker.enabled=false", "no node announces an address"},
+		{"controller.enabled=false", "no Service gets an IP"},
+		{"speaker.enabled=false", "no node announces a VIP"},
 		{"speaker.frr.enabled=true", "announces routes itself, without FRR"},
 		{"frrk8s.enabled=true", "announces routes itself, without frr-k8s"},
 		{"frrk8s.external=true", "announces routes itself, without frr-k8s"},
@@ -274,7 +275,7 @@ func TestOwnValues(t *testing.T) {
 		}},
 		{"network policy", "networkpolicies.enabled=true,networkpolicies.apiPort=443",
 			func(t *testing.T, o objects) bool {
-				p := one[*networkingv1.NetworkPolicy](t, o)
+				p := controllerPolicy(t, o)
 				podLabels := labels.Set(one[*appsv1.Deployment](t, o).Spec.Template.Labels)
 				return p.Spec.Egress[0].Ports[0].Port.IntValue() == 443 &&
 					p.Spec.Ingress[0].Ports[0].Port.StrVal == "monitoring" &&
@@ -282,16 +283,16 @@ func TestOwnValues(t *testing.T) {
 			}},
 		{"network policy lets the controller confirm dead nodes", "networkpolicies.enabled=true",
 			func(t *testing.T, o objects) bool {
-				ports := one[*networkingv1.NetworkPolicy](t, o).Spec.Egress[0].Ports
+				ports := controllerPolicy(t, o).Spec.Egress[0].Ports
 				return len(ports) == 2 && ports[1].Port.IntValue() == 10250
 			}},
 		{"network policy without dead nodes", "networkpolicies.enabled=true,controller.deadNodes=false",
 			func(t *testing.T, o objects) bool {
-				return len(one[*networkingv1.NetworkPolicy](t, o).Spec.Egress[0].Ports) == 1
+				return len(controllerPolicy(t, o).Spec.Egress[0].Ports) == 1
 			}},
 		{"network policy for all", "networkpolicies.enabled=true,networkpolicies.defaultDeny=true",
 			func(_ *testing.T, o objects) bool {
-				return len(find[*networkingv1.NetworkPolicy](o)) == 2
+				return len(find[*networkingv1.NetworkPolicy](o)) == 3 // also those of controller and Job
 			}},
 		{"Prometheus finds the Pods", "prometheus.podMonitor.enabled=true,prometheus.serviceAccount=prom",
 			func(_ *testing.T, o objects) bool {
@@ -314,4 +315,16 @@ func TestOwnValues(t *testing.T) {
 			}
 		})
 	}
+}
+
+// controllerPolicy returns the NetworkPolicy of the controller.
+func controllerPolicy(t *testing.T, objs objects) *networkingv1.NetworkPolicy {
+	t.Helper()
+	for _, policy := range find[*networkingv1.NetworkPolicy](objs) {
+		if policy.Name == "rel-herald-controller" {
+			return policy
+		}
+	}
+	t.Fatal("the controller has no NetworkPolicy")
+	return nil
 }

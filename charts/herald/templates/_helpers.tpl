@@ -49,6 +49,11 @@ app.kubernetes.io/name={{ include "herald.name" . }},app.kubernetes.io/instance=
 {{- .Values.speaker.secretName | default (printf "%s-memberlist" (include "herald.fullname" .)) }}
 {{- end }}
 
+{{/* addresses is the value of this name, which may be a string or a list, as one text with commas. */}}
+{{- define "herald.addresses" -}}
+{{- join "," .Values.addresses | nospace }}
+{{- end }}
+
 {{/* image takes a dict of image and root. */}}
 {{- define "herald.image" -}}
 image: {{ printf "%s:%s" .image.repository (.image.tag | default .root.Chart.AppVersion) | quote }}

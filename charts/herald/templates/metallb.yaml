@@ -5,10 +5,10 @@ The others are refused here, and not by the schema, because a template can say w
 {{- $v := .Values }}
 {{- $refused := list }}
 {{- if not (dig "enabled" true $v.controller) }}
-{{- $refused = append $refused "controller.enabled=false: without a controller, no Service gets an address" }}
+{{- $refused = append $refused "controller.enabled=false: without a controller, no Service gets an IP" }}
 {{- end }}
 {{- if not (dig "enabled" true $v.speaker) }}
-{{- $refused = append $refused "speaker.enabled=false: without speakers, no node announces an address" }}
+{{- $refused = append $refused "speaker.enabled=false: without speakers, no node announces a VIP" }}
 {{- end }}
 {{- if dig "frr" "enabled" false $v.speaker }}
 {{- $refused = append $refused "speaker.frr.enabled=true: the speaker announces routes itself, without FRR. Set it to false" }}

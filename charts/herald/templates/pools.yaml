@@ -1,38 +1,19 @@
 {{- /*
-Helm cannot create an object together with its CustomResourceDefinition. So at first the objects are hooks, which come last. They
-carry the marks of the release, so the next upgrade adopts them. Like all pools, they outlive "helm uninstall".
+The controller creates the pools of the values "addresses" and "dhcp"; controller/chartpools.go says why. This file renders nothing.
+It refuses what would otherwise show up only in the controller's log.
 */}}
-{{- $pools := dict }}
-{{- with .Values.addresses }}
-{{- $ranges := kindIs "string" . | ternary (list .) . }}
-{{- range $ranges }}
-{{- /* The API server validates more, but only after everything else is installed. */}}
-{{- if not (regexMatch `^(IP/\d+|IP-IP)$` (regexReplaceAll `[[:xdigit:]]*:[[:xdigit:]:.]*|(\d+\.){3}\d+` (nospace .) "IP")) }}
+{{- range include "herald.addresses" . | splitList "," | compact }}
+{{- if not (regexMatch `^(IP/\d+|IP-IP)$` (regexReplaceAll `[[:xdigit:]]*:[[:xdigit:]:.]*|((25[0-5]|2[0-4]\d|1?\d?\d)\.){3}(25[0-5]|2[0-4]\d|1?\d?\d)` . "IP")) }}
 {{- fail (printf "addresses has %q: want a range such as 192.168.2.130-192.168.2.140, or a CIDR such as 192.168.2.128/28" .) }}
 {{- end }}
 {{- end }}
-{{- $_ := set $pools "default" (dict "addresses" $ranges) }}
+{{- range $value, $name := dict "addresses" "default" "dhcp" "dhcp" }}
+{{- range $kind := list "IPAddressPool" "L2Advertisement" }}
+{{- if and (get $.Values $value) ($.Capabilities.APIVersions.Has (print "metallb.io/v1beta1/" $kind)) }}
+{{- $found := lookup "metallb.io/v1beta1" $kind $.Release.Namespace $name }}
+{{- if and $found (ne (dig "metadata" "labels" "app.kubernetes.io/managed-by" "" $found) "herald-controller") }}
+{{- fail (printf "the value %s asks for the %s %s, but somebody else has created it: remove the value, or give the object the label app.kubernetes.io/managed-by=herald-controller" $value $kind $name) }}
 {{- end }}
-{{- if .Values.dhcp }}{{ $_ := set $pools "dhcp" (dict "dhcp" dict) }}{{ end }}
-{{- $first := and .Values.crds.enabled (not (.Capabilities.APIVersions.Has "metallb.io/v1beta1/IPAddressPool")) }}
-{{- range $name, $pool := $pools }}
-{{- range $kind, $spec := dict "IPAddressPool" $pool "L2Advertisement" (dict "ipAddressPools" (list $name)) }}
----
-apiVersion: metallb.io/v1beta1
-kind: {{ $kind }}
-metadata:
-  name: {{ $name }}
-  namespace: {{ $.Release.Namespace }}
-  labels:
-    {{- include "herald.labels" $ | nindent 4 }}
-  annotations:
-    helm.sh/resource-policy: keep
-    meta.helm.sh/release-name: {{ $.Release.Name }}
-    meta.helm.sh/release-namespace: {{ $.Release.Namespace }}
-    {{- if $first }}
-    helm.sh/hook: post-install,post-upgrade
-    {{- end }}
-spec:
-  {{- toYaml $spec | nindent 2 }}
+{{- end }}
 {{- end }}
 {{- end }}

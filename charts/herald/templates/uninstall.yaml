@@ -46,6 +46,26 @@ subjects:
   - kind: ServiceAccount
     name: {{ $account }}
     namespace: {{ .Release.Namespace }}
+{{- if (.Values.networkpolicies).enabled }}
+---
+# The policies of the release are gone when the Job runs, but the namespace may have a default-deny policy of its own.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  {{- include "herald.uninstallHook" . | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "herald.selectorLabels" . | nindent 6 }}
+      app.kubernetes.io/component: uninstall
+  policyTypes: [Ingress, Egress]
+  egress:
+    - ports:
+        - port: {{ .Values.networkpolicies.apiPort }}
+          protocol: TCP
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -57,6 +77,10 @@ spec:
   # If the Job cannot run, helm says so after this time. Everything else is gone then.
   activeDeadlineSeconds: 120
   template:
+    metadata:
+      labels:
+        {{- include "herald.selectorLabels" . | nindent 8 }}
+        app.kubernetes.io/component: uninstall
     spec:
       restartPolicy: OnFailure
       serviceAccountName: {{ $account }}

@@ -90,6 +90,12 @@ spec:
             {{- if include "herald.deadNodes" . }}
             - --dead-nodes
             {{- end }}
+            {{- with include "herald.addresses" . }}
+            - {{ print "--default-pool=" . | quote }}
+            {{- end }}
+            {{- if .Values.dhcp }}
+            - --dhcp-pool
+            {{- end }}
             {{- with .Values.loadBalancerClass }}
             - --lb-class={{ . }}
             {{- end }}

@@ -15,7 +15,8 @@ spec:
       - apiGroups: ["", coordination.k8s.io, rbac.authorization.k8s.io, metallb.io]
         apiVersions: ["*"]
         operations: [CREATE, UPDATE]
-        resources: [services/status, secrets, configmaps, events, leases, roles, configurationstates, configurationstates/status]
+        resources: [services/status, secrets, configmaps, events, leases, roles, configurationstates, configurationstates/status,
+          ipaddresspools, l2advertisements]
   matchConditions:
     - name: controller
       expression: >-

@@ -84,6 +84,15 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools, l2advertisements, bgpadvertisements, bgppeers, bfdprofiles, communities]
     verbs: [list, watch]
+  {{- range $value, $pool := dict "addresses" "default" "dhcp" "dhcp" }}
+  {{- if get $.Values $value }}
+  - apiGroups: [metallb.io]
+    # The pool of the value "{{ $value }}". With server-side apply, "create" too is limited to the name.
+    resources: [ipaddresspools, l2advertisements]
+    resourceNames: [{{ $pool }}]
+    verbs: [create, patch]
+  {{- end }}
+  {{- end }}
   - apiGroups: [metallb.io]
     resources:
       - ipaddresspools/status

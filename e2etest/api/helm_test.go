@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes"
+)
+
+const (
+	chartDir = root + "/charts/herald"
+	// poolColumn is the name of a printer column in the CRD of pools. olderChart renames it to olderPoolColumn.
+	poolColumn      = "DHCP Client"
+	olderPoolColumn = "Older Column"
+)
+
+// TestHelm takes a release through its life with each major version of Helm, in a cluster that has no CRDs at first.
+// The versions differ in how they update objects: Helm 3 computes patches, and Helm 4 uses server-side apply.
+func TestHelm(t *testing.T) {
+	t.Parallel()
+	for _, program := range []string{"helm3", "helm"} {
+		t.Run(program, func(t *testing.T) {
+			t.Parallel()
+			r := newRelease(t, binaryPath(t, program, "bin/"+program))
+			r.installs(t)
+			r.upgrades(t)
+			r.rollsBack(t)
+			r.uninstalls(t)
+			r.installsAgain(t)
+			r.keepsPoolWithoutValue(t)
+			r.refusesForeignPool(t)
+		})
+	}
+}
+
+// release is the Helm release "herald" in a cluster of its own.
+type release struct {
+	*controllers
+	helm string
+	// olderChart is the directory of a chart with another CRD, as an earlier version of Herald would have.
+	olderChart string
+	// poolUID is the UID of the pool "default", which must never be created a second time.
+	poolUID types.UID
+}
+
+func newRelease(t *testing.T, helm string) *release {
+	t.Helper()
+	program := binaryPath(t, "controller", "build")
+	s := startServer(t)
+	c := &controllers{
+		server: s, config: s.config, program: program,
+		kube: kubernetes.NewForConfigOrDie(s.config), objects: dynamic.NewForConfigOrDie(s.config),
+	}
+	c.apply(t, `{apiVersion: v1, kind: Namespace, metadata: {name: metallb-system}}`)
+
+	const file = "files/crds/metallb.io_ipaddresspools.yaml"
+	older := t.TempDir()
+	c.must(t, os.CopyFS(older, os.DirFS(chartDir)))
+	crd, err := os.ReadFile(filepath.Join(older, file))
+	c.must(t, err)
+	writeFile(t, older, file, strings.ReplaceAll(string(crd), poolColumn, olderPoolColumn))
+	return &release{controllers: c, helm: helm, olderChart: older}
+}
+
+// do runs a command of Helm for the release, and returns its output.
+func (r *release) do(t *testing.T, verb string, args ...string) string {
+	t.Helper()
+	out, err := r.run(t, r.helm, append([]string{verb, "herald", "--namespace=" + herald}, args...)...)
+	r.must(t, err)
+	return out
+}
+
+// rollOut starts a controller with the flags that its Deployment has now.
+func (r *release) rollOut(t *testing.T) *replica {
+	t.Helper()
+	deployment, err := r.kube.AppsV1().Deployments(herald).Get(t.Context(), "herald-controller", metav1.GetOptions{})
+	r.must(t, err)
+	r.args = arguments(deployment.Spec.Template.Spec.Containers[0])
+	controller := r.start(t)
+	controller.ready(t)
+	return controller
+}
+
+// poolHas waits until the pool "default" has these ranges, and checks that it is still the same object.
+func (r *release) poolHas(t *testing.T, ranges string) {
+	t.Helper()
+	r.prints(t, pools, herald, "default", "{.spec.addresses[*]}", "^"+ranges+"$")
+	pool, err := r.objects.Resource(pools).Namespace(herald).Get(t.Context(), "default", metav1.GetOptions{})
+	r.must(t, err)
+	if r.poolUID != "" && r.poolUID != pool.GetUID() {
+		t.Error("the pool was deleted and created again")
+	}
+	r.poolUID = pool.GetUID()
+}
+
+func (r *release) crdHas(t *testing.T, column string) {
+	t.Helper()
+	r.prints(t, crdResource, "", "ipaddresspools.metallb.io", "{..additionalPrinterColumns[*].name}", column)
+}
+
+func (r *release) installs(t *testing.T) {
+	t.Helper()
+	r.do(t, "install", r.olderChart, "--set=dhcp=true,addresses=192.0.2.1-192.0.2.9,networkpolicies.enabled=true")
+	defer r.rollOut(t).stop(t)
+	r.poolHas(t, "192.0.2.1-192.0.2.9")
+	r.prints(t, pools, herald, "dhcp", "{.spec.dhcp.maxLeases}", "^32$")
+	for _, name := range []string{"default", "dhcp"} {
+		r.prints(t, l2Advertisements, herald, name, "{.spec.ipAddressPools[*]}", "^"+name+"$")
+	}
+	r.service(t, "web")
+	r.has(t, "web", "192.0.2.1")
+
+	// The controller's token is good for these pools only.
+	const path = "/apis/metallb.io/v1beta1/namespaces/metallb-system/ipaddresspools"
+	r.attempts(t, r.tokenOf(t, "herald-controller"),
+		attempt{http.MethodPost, path, `{"metadata": {"name": "other"}}`, "cannot create"},
+		attempt{http.MethodPatch, path + "/other", `{}`, "cannot patch"},
+		attempt{http.MethodPatch, path + "/default", `{"metadata": {"finalizers": ["a.b/c"]}}`, "may not change"})
+}
+
+// upgrades: an upgrade changes the pool and the CRD. It keeps what the user and the controller have written.
+func (r *release) upgrades(t *testing.T) {
+	t.Helper()
+	r.patch(t, pools, herald, "default", `{"spec": {"addresses": ["192.0.2.1/32"], "avoidBuggyIPs": true}}`)
+	r.apply(t, `{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: tor, namespace: metallb-system},
+spec: {myASN: 64512, peerASN: 64600, peerAddress: 192.168.2.200, passwordSecret: {name: tor}}}`)
+	r.do(t, "upgrade", chartDir, "--reset-then-reuse-values", "--set=addresses={192.0.2.0/28,fd00::/120}")
+	r.crdHas(t, poolColumn)
+	defer r.rollOut(t).stop(t)
+	r.poolHas(t, "192.0.2.0/28 fd00::/120")
+	r.prints(t, pools, herald, "default", "{.spec.avoidBuggyIPs}", "^true$")
+	r.speakersMayReadPassword(t)
+}
+
+func (r *release) speakersMayReadPassword(t *testing.T) {
+	t.Helper()
+	roles := roleBindings.GroupVersion().WithResource("roles")
+	r.prints(t, roles, herald, "herald-speaker-passwords", "{.rules[*].resourceNames[*]}", "^tor$")
+}
+
+func (r *release) rollsBack(t *testing.T) {
+	t.Helper()
+	r.do(t, "rollback", "1")
+	r.crdHas(t, olderPoolColumn)
+	r.speakersMayReadPassword(t) // no controller runs that could have restored it
+	defer r.rollOut(t).stop(t)
+	r.poolHas(t, "192.0.2.1-192.0.2.9")
+}
+
+// uninstalls: the Job's Pod would reach the API server in spite of a default-deny policy. Pool and CRD stay, and the
+// Job's policy does not. The cluster runs no Pods, so the test reports the Job complete.
+func (r *release) uninstalls(t *testing.T) {
+	t.Helper()
+	helm := background(t, r.helm, "uninstall", "herald", "--namespace", herald, "--kubeconfig", r.kubeconfig(t, token),
+		"--timeout", waitTimeout.String())
+	jobs := r.kube.BatchV1().Jobs(herald)
+	var job *batchv1.Job
+	eventually(t, "Helm creates the Job", func(ctx context.Context) (err error) {
+		helm.mustRun(t)
+		job, err = jobs.Get(ctx, "herald-uninstall", metav1.GetOptions{})
+		return err
+	})
+	if !r.mayReachAPIServer(t, job.Spec.Template.Labels) {
+		t.Error("no NetworkPolicy lets the Pod of the Job reach the API server")
+	}
+	complete := fmt.Appendf(nil, `{"status": {"startTime": %[1]q, "completionTime": %[1]q, "succeeded": 1,
+"conditions": [{"type": "SuccessCriteriaMet", "status": "True"}, {"type": "Complete", "status": "True"}]}}`,
+		job.CreationTimestamp.UTC().Format(time.RFC3339))
+	_, err := jobs.Patch(t.Context(), job.Name, types.MergePatchType, complete, metav1.PatchOptions{}, "status")
+	r.must(t, err)
+	<-helm.ended
+	r.must(t, helm.err)
+	if r.mayReachAPIServer(t, job.Spec.Template.Labels) {
+		t.Error("the NetworkPolicy of the Job is left")
+	}
+	r.poolHas(t, "192.0.2.1-192.0.2.9")
+}
+
+// mayReachAPIServer reports whether a NetworkPolicy allows Pods with these labels to connect to port 6443.
+func (r *release) mayReachAPIServer(t *testing.T, pod labels.Set) bool {
+	t.Helper()
+	policies, err := r.kube.NetworkingV1().NetworkPolicies(herald).List(t.Context(), metav1.ListOptions{})
+	r.must(t, err)
+	for _, policy := range policies.Items {
+		selector, err := metav1.LabelSelectorAsSelector(&policy.Spec.PodSelector)
+		r.must(t, err)
+		if selector.Matches(pod) && policy.Spec.Egress[0].Ports[0].Port.IntValue() == 6443 {
+			return true
+		}
+	}
+	return false
+}
+
+// installsAgain: a new release updates the pool and the CRD that the previous one has left.
+func (r *release) installsAgain(t *testing.T) {
+	t.Helper()
+	r.do(t, "install", chartDir, "--set=addresses=192.0.2.0/27")
+	r.crdHas(t, poolColumn)
+	defer r.rollOut(t).stop(t)
+	r.poolHas(t, "192.0.2.0/27")
+	r.has(t, "web", "192.0.2.1")
+}
+
+// keepsPoolWithoutValue: an upgrade that forgets the value takes no IP away.
+func (r *release) keepsPoolWithoutValue(t *testing.T) {
+	t.Helper()
+	notes := r.do(t, "upgrade", chartDir, "--set=dhcp=true")
+	r.must(t, matches(notes, `the pool "default" is still there`))
+	r.poolHas(t, "192.0.2.0/27")
+}
+
+// refusesForeignPool: Helm reports a pool that has the name of the chart's, but is somebody else's.
+func (r *release) refusesForeignPool(t *testing.T) {
+	t.Helper()
+	r.patch(t, pools, herald, "default", `{"metadata": {"labels": null}}`)
+	_, err := r.run(t, r.helm, "upgrade", "herald", chartDir, "--namespace", herald, "--set=addresses=192.0.2.0/26")
+	r.must(t, matches(fmt.Sprint(err), "IPAddressPool default, but somebody else has created it"))
+}
