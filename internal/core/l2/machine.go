@@ -193,6 +193,12 @@ func (m *Machine) State() State {
 // probing ends. Callers use it to notice that State has changed in more than its counters.
 func (m *Machine) Revision() uint64 { return m.revision }
 
+// Announces reports whether the node answers for an IP with its own MAC, on the interface with this index.
+func (m *Machine) Announces(ip netip.Addr, index int) bool {
+	t := m.target(ip, index)
+	return t != nil && t.state == announcing
+}
+
 // ShouldSend reports whether a packet that Tick returned must still be sent. A Set since then may have removed its VIP.
 func (m *Machine) ShouldSend(p *Packet) bool {
 	t := m.target(p.TargetIP, p.Interface)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package tcpip encodes and decodes IP packets with a TCP segment that has no data. Data path probes and tickle ACKs
-// consist of these.
+// Package tcpip encodes and decodes the IP packets that Herald makes by itself: TCP segments without data, for data
+// path probes and tickle ACKs, and replies to ping.
 package tcpip
 
 import (
@@ -62,14 +62,22 @@ func (s *Segment) Packet() []byte {
 	pseudoHeader := slices.Concat(ips, []byte{0, ProtocolTCP, 0, tcpHeaderSize})
 	binary.BigEndian.PutUint16(tcp[16:], checksum(slices.Concat(pseudoHeader, tcp)))
 
-	if s.Source.Addr().Is6() { // RFC 8200 section 3
-		return slices.Concat([]byte{0x60, 0, 0, 0, 0, tcpHeaderSize, ProtocolTCP, hopLimit}, ips, tcp)
+	return ipPacket(s.Source.Addr(), s.Destination.Addr(), ProtocolTCP, tcp)
+}
+
+// ipPacket returns an IPv4 or IPv6 packet with the payload of a protocol.
+func ipPacket(source, destination netip.Addr, protocol byte, payload []byte) []byte {
+	ips := slices.Concat(source.AsSlice(), destination.AsSlice())
+	if source.Is6() { // RFC 8200 section 3
+		header := slices.Concat([]byte{0x60, 0, 0, 0, 0, 0, protocol, hopLimit}, ips)
+		binary.BigEndian.PutUint16(header[4:], uint16(len(payload)))
+		return slices.Concat(header, payload)
 	}
 	// RFC 791 section 3.1
-	const length = ipv4HeaderSize + tcpHeaderSize
-	header := slices.Concat([]byte{0x45, 0, 0, length, 0, 0, 0, 0, hopLimit, ProtocolTCP, 0, 0}, ips)
+	header := slices.Concat([]byte{0x45, 0, 0, 0, 0, 0, 0, 0, hopLimit, protocol, 0, 0}, ips)
+	binary.BigEndian.PutUint16(header[2:], uint16(ipv4HeaderSize+len(payload)))
 	binary.BigEndian.PutUint16(header[10:], checksum(header))
-	return slices.Concat(header, tcp)
+	return slices.Concat(header, payload)
 }
 
 // Parse returns the TCP header of an IP packet, and reports false if it has none. It verifies no checksum: those of

@@ -14,7 +14,7 @@
 // One thread handles a request from start to end: poll, read, decide under a mutex, write. The kernel wakes it up
 // directly, without the network poller of the Go runtime.
 //
-// It needs CAP_NET_RAW only.
+// Ping answers ICMP echo requests for VIPs in the same way. All of it needs CAP_NET_RAW only.
 package arpndp
 
 import (

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 )
 
@@ -93,14 +94,19 @@ func (s *socket) setFilter(interfaces []int, spans []span) error {
 	if err != nil {
 		return err
 	}
+	s.interfaces = interfaces
+	s.spans = spans
+	return s.attach(program)
+}
+
+// attach replaces the filter of the socket.
+func (s *socket) attach(program []bpf.RawInstruction) error {
 	raw := make([]unix.SockFilter, len(program))
 	for i, in := range program {
 		raw[i] = unix.SockFilter{Code: in.Op, Jt: in.Jt, Jf: in.Jf, K: in.K}
 	}
-	s.interfaces = interfaces
-	s.spans = spans
 	filter := unix.SockFprog{Len: uint16(len(raw)), Filter: &raw[0]}
-	err = unix.SetsockoptSockFprog(s.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &filter)
+	err := unix.SetsockoptSockFprog(s.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &filter)
 	return os.NewSyscallError("attach a packet filter", err)
 }
 
