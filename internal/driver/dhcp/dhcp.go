@@ -20,8 +20,6 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/dhcpv4/nclient4"
-	"github.com/mdlayher/packet"
-	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/model"
@@ -56,7 +54,7 @@ type client struct {
 	refused error
 }
 
-// Obtain renews a lease, or gets a new one. It takes at most 18 s. A lease moves to another IP only if
+// Obtain renews a lease, or gets a new one. It takes at most 24 s. A lease moves to another IP only if
 // the server that granted it offers that IP.
 //
 // On failure, it returns r.Lease unchanged, and an error that tells the user what to check.
@@ -73,7 +71,7 @@ func Obtain(ctx context.Context, r Request) (model.Lease, error) {
 	c := &client{Request: r, mac: mac, transport: transport}
 
 	if r.Lease.Address.IsValid() {
-		if renewed, err := c.request(ctx, r.Lease.Address, r.Lease.Server); err == nil {
+		if renewed, err := c.renew(ctx); err == nil {
 			return renewed, nil
 		}
 	}
@@ -82,9 +80,26 @@ func Obtain(ctx context.Context, r Request) (model.Lease, error) {
 	if err != nil {
 		return r.Lease, err
 	}
-	server := offer.ServerIdentifier()
-	selectServer := dhcpv4.WithOption(dhcpv4.OptServerIdentifier(server))
-	return c.request(ctx, toAddr(offer.YourIPAddr), toAddr(server), selectServer)
+	server := toAddr(offer.ServerIdentifier())
+	return c.request(ctx, toAddr(offer.YourIPAddr), server, selectServer(server))
+}
+
+// renew asks for the IP of the lease.
+//
+// A server that has lost its leases may ignore or refuse that. It then gets the request of a client that has chosen
+// its offer (SELECTING). A DHCPDISCOVER would make it ping the IP, and the reply of the IP's owner would make it offer
+// another one.
+func (c *client) renew(ctx context.Context) (model.Lease, error) {
+	renewed, err := c.request(ctx, c.Lease.Address, c.Lease.Server)
+	if err == nil || !c.Lease.Server.IsValid() {
+		return renewed, err
+	}
+	return c.request(ctx, c.Lease.Address, c.Lease.Server, selectServer(c.Lease.Server))
+}
+
+// selectServer addresses a message to one server.
+func selectServer(server netip.Addr) dhcpv4.Modifier {
+	return dhcpv4.WithOption(dhcpv4.OptServerIdentifier(server.AsSlice()))
 }
 
 // request sends a DHCPREQUEST for ip, and returns the granted lease. It accepts a DHCPNAK only from
@@ -184,7 +199,7 @@ func Release(iface string, lease model.Lease) error {
 	}
 	message, err := newMessage(dhcpv4.MessageTypeRelease, mac,
 		dhcpv4.WithClientIP(lease.Address.AsSlice()),
-		dhcpv4.WithOption(dhcpv4.OptServerIdentifier(lease.Server.AsSlice())),
+		selectServer(lease.Server),
 	)
 	if err == nil {
 		_, err = conn.WriteTo(message.ToBytes(), nclient4.DefaultServers)
@@ -203,32 +218,6 @@ func open(iface, macText string) (net.PacketConn, net.HardwareAddr, error) {
 		return nil, nil, fmt.Errorf("open a socket for DHCP on %s: %w", iface, err)
 	}
 	return conn, mac, nil
-}
-
-// listen opens a packet socket that receives UDP datagrams for the DHCP client port. A UDP socket
-// would not work, because the node's own DHCP client has that port.
-func listen(iface string) (net.PacketConn, error) {
-	ifi, err := net.InterfaceByName(iface)
-	if err != nil {
-		return nil, err
-	}
-	filter, err := bpf.Assemble([]bpf.Instruction{
-		bpf.LoadAbsolute{Off: 9, Size: 1}, // IPv4 protocol
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.IPPROTO_UDP, SkipTrue: 4},
-		bpf.LoadMemShift{},                // length of the IPv4 header
-		bpf.LoadIndirect{Off: 2, Size: 2}, // UDP destination port
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: nclient4.ClientPort, SkipTrue: 1},
-		bpf.RetConstant{Val: nclient4.MaxMessageSize}, // accept
-		bpf.RetConstant{}, // drop
-	})
-	if err != nil {
-		return nil, err
-	}
-	raw, err := packet.Listen(ifi, packet.Datagram, unix.ETH_P_IP, &packet.Config{Filter: filter})
-	if err != nil {
-		return nil, err
-	}
-	return nclient4.NewBroadcastUDPConn(raw, &net.UDPAddr{Port: nclient4.ClientPort}), nil
 }
 
 // toAddr converts an IPv4 address. It returns the zero Addr for anything else.

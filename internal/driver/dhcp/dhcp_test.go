@@ -32,15 +32,22 @@ type lan struct {
 
 func newLAN(t *testing.T, program string) lan {
 	t.Helper()
-	dir := t.TempDir()
+	node := netns.New(t)
 	server := netns.New(t)
-	l := lan{netns.New(t), filepath.Join(dir, "leases")}
-	netns.Veth(t, l.node, "eth0", server, "eth0")
-	server.AddAddr(t, "eth0", netip.MustParsePrefix("192.168.2.1/24"))
+	netns.Veth(t, node, "eth0", server, "eth0")
+	return serve(t, node, server, program, "192.168.2.1/24")
+}
+
+// serve starts a DHCP server on eth0 of a host, which gets the address.
+func serve(t *testing.T, node, server *netns.NS, program, address string, dnsmasqFlags ...string) lan {
+	t.Helper()
+	dir := t.TempDir()
+	l := lan{node, filepath.Join(dir, "leases")}
+	server.AddAddr(t, "eth0", netip.MustParsePrefix(address))
 	switch path := router.Program(t, program); program {
 	case "dnsmasq":
-		router.Start(t, server, path, "--no-daemon", "--conf-file=/dev/null", "--port=0", "--no-ping",
-			"--dhcp-range=192.168.2.50,192.168.2.51,1h", "--dhcp-leasefile="+l.leases)
+		router.Start(t, server, path, append(dnsmasqFlags, "--no-daemon", "--conf-file=/dev/null", "--port=0",
+			"--no-ping", "--dhcp-range=192.168.2.50,192.168.2.51,255.255.255.0,1h", "--dhcp-leasefile="+l.leases)...)
 	case "kea-dhcp4":
 		config := `{"Dhcp4": {"interfaces-config": {"interfaces": ["eth0"],
 				"service-sockets-max-retries": 1000, "service-sockets-retry-wait-time": 20},
@@ -115,6 +122,86 @@ func TestServers(t *testing.T) {
 				t.Errorf("the server corrects the address to %+v: %v", again, err)
 			}
 		})
+	}
+}
+
+// obtainsRenewsAndReleases goes through the life of a lease from the server with this IP.
+func (l lan) obtainsRenewsAndReleases(t *testing.T, server string) {
+	t.Helper()
+	a, err := l.obtain(t, model.Lease{MAC: "02:00:00:00:00:0a"}, "")
+	if err != nil || a.Server.String() != server {
+		t.Fatalf("got %+v: %v", a, err)
+	}
+	if again, err := l.obtain(t, a, ""); err != nil || again.Address != a.Address {
+		t.Fatalf("renewed as %+v: %v", again, err)
+	}
+	if _, err := l.obtain(t, model.Lease{MAC: "02:00:00:00:00:0b"}, ""); err != nil {
+		t.Fatal(err)
+	}
+	l.node.Do(t, func() error { return dhcp.Release("eth0", a) })
+	if c, err := l.obtain(t, model.Lease{MAC: "02:00:00:00:00:0c"}, ""); err != nil || c.Address != a.Address {
+		t.Errorf("after the release, the next client gets %+v: %v", c, err)
+	}
+}
+
+func TestServerOnTheNode(t *testing.T) {
+	t.Parallel()
+	for name, command := range map[string][]string{
+		"dnsmasq":                  {"dnsmasq"},
+		"dnsmasq bound to the NIC": {"dnsmasq", "--bind-interfaces", "--interface=eth0", "--except-interface=lo"},
+		"Kea":                      {"kea-dhcp4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			node := netns.New(t)
+			node.Up(t, "lo")
+			netns.Veth(t, node, "eth0", netns.New(t), "eth0")
+			l := serve(t, node, node, command[0], "192.168.2.11/24", command[1:]...)
+			l.obtainsRenewsAndReleases(t, "192.168.2.11")
+		})
+	}
+}
+
+func TestServerBehindARelay(t *testing.T) {
+	t.Parallel()
+	for _, program := range []string{"dnsmasq", "kea-dhcp4"} {
+		t.Run(program, func(t *testing.T) {
+			t.Parallel()
+			node := netns.New(t)
+			relay := netns.New(t)
+			server := netns.New(t)
+			netns.Veth(t, node, "eth0", relay, "lan")
+			netns.Veth(t, relay, "uplink", server, "eth0")
+			relay.AddAddr(t, "lan", netip.MustParsePrefix("192.168.2.1/24"))
+			relay.AddAddr(t, "uplink", netip.MustParsePrefix("10.0.0.1/24"))
+			router.Start(t, relay, router.Program(t, "dnsmasq"), "--no-daemon", "--conf-file=/dev/null", "--port=0",
+				"--dhcp-relay=192.168.2.1,10.0.0.2")
+			l := serve(t, node, server, program, "10.0.0.2/24")
+			server.AddRoute(t, "eth0", netip.MustParsePrefix("192.168.2.0/24"), netip.MustParseAddr("10.0.0.1"))
+			l.obtainsRenewsAndReleases(t, "10.0.0.2")
+		})
+	}
+}
+
+// The owner of a leased IP answers ping. That must not make a server that has lost its leases renumber the Service.
+func TestServerHasLostItsLeases(t *testing.T) {
+	t.Parallel()
+	node := netns.New(t)
+	server := netns.New(t)
+	netns.Veth(t, node, "eth0", server, "eth0")
+	server.AddAddr(t, "eth0", netip.MustParsePrefix("192.168.2.1/24"))
+	node.AddAddr(t, "eth0", netip.MustParsePrefix("192.168.2.50/24")) // so that it answers ping
+	l := lan{node, filepath.Join(t.TempDir(), "leases")}
+	router.Start(t, server, router.Program(t, "dnsmasq"), "--no-daemon", "--conf-file=/dev/null", "--port=0",
+		"--dhcp-range=192.168.2.50,192.168.2.51,1h", "--dhcp-leasefile="+l.leases)
+	l.lists(t, "")
+	had := model.Lease{
+		MAC:     "02:00:00:00:00:0a",
+		Address: netip.MustParseAddr("192.168.2.50"),
+		Server:  netip.MustParseAddr("192.168.2.1"),
+	}
+	if got, err := l.obtain(t, had, ""); err != nil || got.Address != had.Address {
+		t.Errorf("renewed as %+v: %v", got, err)
 	}
 }
 
