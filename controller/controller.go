@@ -18,6 +18,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -70,6 +71,8 @@ type Controller struct {
 	writer  writer
 	guard   *guard
 	memory  *memory
+	// missingReports keeps one speaker from deciding on a dynamic pool while the others restart.
+	missingReports dynamic.MissingReports
 
 	// leading means that this replica has become the leader. Other goroutines read it.
 	leading atomic.Bool
@@ -232,8 +235,10 @@ func (c *Controller) plan(objs snapshot.Objects, frozenPools []string) (writes [
 	now := time.Now()
 	pools := snap.Pools
 	if dynamic.InUse(&snap) {
+		reports, graceEnds := c.missingReports.Await(snap.Nodes, snapshot.SpeakerObservations(objs), now)
 		var next time.Time
-		pools, next = dynamic.Next(&snap, &result, snapshot.SpeakerObservations(objs), now)
+		pools, next = dynamic.Next(&snap, &result, reports, now)
+		next = pace.Earlier(next, graceEnds)
 		if !next.IsZero() {
 			expiry = kube.Sooner(expiry, next.Sub(now))
 		}

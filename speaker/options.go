@@ -63,6 +63,8 @@ type Options struct {
 	// L2DrainLimit is how long a VIP with externalTrafficPolicy Local stays on a node whose Pods are terminating but
 	// still serving.
 	L2DrainLimit time.Duration
+	// L2AnswerPing makes the owner of a VIP answer ICMP echo requests for it. IPs from DHCP answer them anyway.
+	L2AnswerPing bool
 
 	// NetAdmin means that the speaker has the capability NET_ADMIN, and programs nftables and routing rules. Without
 	// it, ConnectionDrainTimeout and ClusterNetworks are ignored.

@@ -7,6 +7,7 @@ package speaker
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"sync/atomic"
 	"time"
 	"weak"
@@ -16,6 +17,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/driver/arpndp"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -34,6 +36,7 @@ type planner struct {
 	rules    *datapath.Reconciler // nil without NET_ADMIN
 	prefixes *dynamicpools.Prefixes
 	leases   *dynamicpools.Leases
+	ping     *arpndp.Ping // may be nil
 	metrics  *telemetry.Metrics
 	notify   signals
 
@@ -47,8 +50,10 @@ type planner struct {
 
 // planned is a plan together with its input. It does not change once it is published.
 type planned struct {
-	at       time.Time
-	input    planInput
+	at    time.Time
+	input planInput
+	// snapshot is that of input, without the IPs whose DHCP leases have expired.
+	snapshot *model.Snapshot
 	problems []snapshot.Problem
 	plan     announce.Result
 	// nextExpiry is when the next DHCP lease expires; zero if there is none.
@@ -66,16 +71,22 @@ func (s *planner) reconcile(ctx context.Context) (time.Duration, error) {
 		s.notify.save.Notify()
 	} else {
 		s.useSaved()
+		s.followLeases()
 	}
 	s.metrics.Client.ObserveReconcile(time.Since(start), err)
 	p := s.planned.Load()
 	if p == nil || p.nextExpiry.IsZero() {
 		return 0, err
 	}
-	if !time.Now().Before(p.nextExpiry) { // leases also expire while the API server is unreachable
+	return max(p.nextExpiry.Sub(start), time.Nanosecond), err
+}
+
+// followLeases plans again from the last input. DHCP leases also expire and are renewed while the API server is
+// unreachable.
+func (s *planner) followLeases() {
+	if p := s.planned.Load(); p != nil && len(dynamic.LeasedIPs(p.input.Snapshot)) > 0 {
 		s.planAndApply(p.input, p.problems)
 	}
-	return max(p.nextExpiry.Sub(start), time.Nanosecond), err
 }
 
 // planFromCluster builds a snapshot from the cached objects, and applies the plan for it.
@@ -95,21 +106,36 @@ func (s *planner) planFromCluster(objs snapshot.Objects) {
 
 // planAndApply computes a plan, publishes it, and passes it to the datapath, the failover engine and BGP.
 func (s *planner) planAndApply(input planInput, problems []snapshot.Problem) {
-	p := &planned{at: time.Now(), problems: problems}
-	input.Snapshot, p.nextExpiry = dynamic.WithoutExpiredLeases(input.Snapshot, p.at)
-	p.input = input
-	p.plan = announce.Plan(input.Snapshot, input.Node)
-	nodes := make([]model.NodeName, len(input.Snapshot.Nodes))
+	p := &planned{at: time.Now(), input: input, problems: problems}
+	p.snapshot, p.nextExpiry = dynamic.WithoutExpiredLeases(input.Snapshot, s.leases.Requested(), p.at)
+	p.plan = announce.Plan(p.snapshot, input.Node)
+	nodes := make([]model.NodeName, len(p.snapshot.Nodes))
 	for i := range nodes {
-		nodes[i] = input.Snapshot.Nodes[i].Name
+		nodes[i] = p.snapshot.Nodes[i].Name
 	}
 	if s.rules != nil {
-		s.rules.SetInputs(ruleset.NewInputs(input.Snapshot, &p.plan, s.opts.ClusterNetworks))
+		s.rules.SetInputs(ruleset.NewInputs(p.snapshot, &p.plan, s.opts.ClusterNetworks))
+	}
+	if s.ping != nil {
+		s.ping.Set(s.pingIPs(p))
 	}
 	s.engine.SetPlan(failover.Plan{
 		Plan:    election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: input.Peers},
 		Leaving: input.Leaving,
 	})
 	s.planned.Store(p)
-	s.router.Set(input.Snapshot, p.plan.BGP)
+	s.router.Set(p.snapshot, p.plan.BGP)
+}
+
+// pingIPs returns the VIPs that answer ping. Leased IPs always do, because a DHCP server pings an IP before it offers
+// it to another host (RFC 2131 section 2.2).
+func (s *planner) pingIPs(p *planned) []netip.Addr {
+	if !s.opts.L2AnswerPing {
+		return dynamic.LeasedIPs(p.snapshot)
+	}
+	var ips []netip.Addr
+	for i := range p.plan.Groups {
+		ips = append(ips, p.plan.Groups[i].Addresses...)
+	}
+	return ips
 }

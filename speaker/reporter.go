@@ -73,7 +73,7 @@ func (r *reporter) reconcile(ctx context.Context) (time.Duration, error) {
 	}
 	self := status.Speaker{Node: model.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
 	self.Owners, self.Set = owners(objs.SpeakerPods, r.opts.PodName)
-	plan := report.Plan{Snapshot: p.input.Snapshot, Problems: p.problems, Plan: &p.plan}
+	plan := report.Plan{Snapshot: p.snapshot, Problems: p.problems, Plan: &p.plan}
 	forwardingOff := len(report.ForwardingOff(plan, &node)) > 0
 	r.engine.Query(func(m *election.Machine) { m.SetForwardingOff(forwardingOff) })
 	writes, announced := report.Writes(self, objs, plan, &node, time.Now())

@@ -178,6 +178,7 @@ func (s *planner) loadSavedOnce() {
 	}
 	s.log.Info("using the saved plan until the API server answers",
 		"savedAt", input.Saved, "services", len(input.Snapshot.Services))
+	s.leases.Set(input.Snapshot)
 	s.planAndApply(input, nil)
 }
 

@@ -107,6 +107,8 @@ type drivers struct {
 	// prefixes discovers IPv6 prefixes, and leases obtains DHCP leases, for dynamic pools.
 	prefixes *dynamicpools.Prefixes
 	leases   *dynamicpools.Leases
+	// ping answers ICMP echo requests for VIPs. It may be nil.
+	ping *arpndp.Ping
 	// controlPlane is the last status of "speaker vip" on this node. It holds nil if that does not run here.
 	controlPlane *atomic.Pointer[controlplane.Status]
 	// readSysctls reads the settings of the kernel, and of the named interfaces.
@@ -242,16 +244,17 @@ func newDrivers(o Options, client *kube.Client, notify signals, log *slog.Logger
 	d.leases = &dynamicpools.Leases{
 		Node:       self,
 		Interfaces: watcher.Snapshot,
+		Conflicts:  func() []l2.Conflict { return responder.State().Conflicts },
 		Trigger:    latest.NewSignal(),
 		Obtain:     dhcp.Obtain,
 		Release:    dhcp.Release,
-		Changed:    notify.report.Notify,
+		Changed:    notify.plan.Notify, // a report follows each plan
 		Logger:     log,
 	}
-	leaseLoop := kube.NewLoop(kube.LoopOptions{Signal: d.leases.Trigger, Sync: d.leases.Sync})
+	d.ping = arpndp.NewPing(responder)
 	d.tasks = []task{
-		transport.Run, watcher.Run, responder.Run, proxy.Run, d.prefixes.Run, leaseLoop.Run,
-		forward(responder.Changed(), notify.report),
+		transport.Run, watcher.Run, responder.Run, proxy.Run, d.prefixes.Run, d.leases.Run, d.ping.Run,
+		forward(responder.Changed(), notify.report, d.leases.Trigger),
 	}
 	if o.NetAdmin {
 		rulesChanged := latest.NewSignal()
@@ -288,15 +291,17 @@ func (o *Options) rulesLease() time.Duration {
 	return datapath.LeaseFor(o.FailoverAfter + o.L2ProxyTimeout + o.L2.Probe)
 }
 
-// forward returns a task that notifies to for each receive on from.
-func forward(from <-chan struct{}, to latest.Signal) task {
+// forward returns a task that notifies all of to for each receive on from.
+func forward(from <-chan struct{}, to ...latest.Signal) task {
 	return func(ctx context.Context) error {
 		for {
 			select {
 			case <-ctx.Done():
 				return nil
 			case <-from:
-				to.Notify()
+				for _, signal := range to {
+					signal.Notify()
+				}
 			}
 		}
 	}
@@ -321,6 +326,7 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, notify signals, log
 		rules:    d.rules,
 		prefixes: d.prefixes,
 		leases:   d.leases,
+		ping:     d.ping,
 		metrics:  metrics,
 		notify:   notify,
 	}
@@ -496,5 +502,5 @@ func (s *speaker) view() telemetry.PlanView {
 		state["speakers"] = m.Liveness()
 		state["dataPath"] = m.DataPath()
 	})
-	return telemetry.PlanView{At: p.at, Snapshot: p.input.Snapshot, Plan: p.plan, Problems: p.problems, State: state}
+	return telemetry.PlanView{At: p.at, Snapshot: p.snapshot, Plan: p.plan, Problems: p.problems, State: state}
 }

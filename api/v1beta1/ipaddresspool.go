@@ -21,7 +21,7 @@ import (
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].reason`
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Valid")].message`,priority=1
 // +kubebuilder:printcolumn:name="Prefix",type=string,JSONPath=`.status.ipv6Prefix.current`,priority=1
-// +kubebuilder:printcolumn:name="DHCP Client",type=string,JSONPath=`.status.dhcp.client`,priority=1
+// +kubebuilder:printcolumn:name="DHCP Clients",type=string,JSONPath=`.status.dhcp.clients`,priority=1
 // +kubebuilder:printcolumn:name="Reserved IPv4",type=integer,JSONPath=`.status.reservedIPv4`,priority=1
 // +kubebuilder:printcolumn:name="Reserved IPv6",type=integer,JSONPath=`.status.reservedIPv6`,priority=1
 type IPAddressPool struct {

@@ -53,8 +53,8 @@ type IPv6PrefixStatus struct {
 
 // DHCP says where a pool leases IPv4 addresses.
 type DHCP struct {
-	// subnet is the subnet of the DHCP server, such as 192.168.2.0/24. If it is empty, Herald sends
-	// its requests on the interface of the default route.
+	// subnet is the subnet of the nodes in which Herald leases addresses, such as 192.168.2.0/24. If it is
+	// empty, Herald sends its requests on the interface of the default route.
 	// +optional
 	// +kubebuilder:validation:MaxLength=18
 	// +kubebuilder:validation:XValidation:rule="isCIDR(self) && cidr(self).ip().family() == 4",message="write an IPv4 subnet such as 192.168.2.0/24"
@@ -71,9 +71,10 @@ type DHCP struct {
 
 // DHCPStatus lists the leases of a pool.
 type DHCPStatus struct {
-	// client is the node whose speaker is the DHCP client.
+	// clients are the nodes whose speakers request the leases, three at most. Two must agree on a lease.
 	// +optional
-	Client string `json:"client,omitempty"`
+	// +listType=atomic
+	Clients []string `json:"clients,omitempty"`
 
 	// leases lists the leases that Services use or wait for.
 	// +optional
@@ -107,6 +108,11 @@ type Lease struct {
 	// until is the time at which the lease expires.
 	// +optional
 	Until *metav1.Time `json:"until,omitempty"`
+
+	// unconfirmed is another address that one node reports for this lease. It is not used unless a second
+	// node confirms it.
+	// +optional
+	Unconfirmed string `json:"unconfirmed,omitempty"`
 
 	// problem says why the last request has failed.
 	// +optional

@@ -359,6 +359,8 @@ speaker:
   clusterNetworks: []
   # -- Rate limit for announcements and probes, in packets per second and node, at least 50 (0: no limit). Null: 500.
   l2AnnounceRate: null
+  # -- Answer ping for all VIPs in L2 mode, not only for those from DHCP.
+  l2AnswerPing: false
   # -- How long a new BGP route waits for kube-proxy ("0s": it does not wait). With externalTrafficPolicy Local, it also waits for the
   # health check node port. Empty: 25ms.
   bgpAnnounceDelay: ""

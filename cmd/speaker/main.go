@@ -108,6 +108,8 @@ func addL2Flags(f *pflag.FlagSet, o *speaker.Options) {
 	f.IntVar(&o.L2.Rate, "l2-announce-rate", o.L2.Rate,
 		"rate limit for announcements and probes in packets per second, with a burst of two seconds' worth; "+
 			"0: no limit")
+	f.BoolVar(&o.L2AnswerPing, "l2-answer-ping", false,
+		"answer ping (ICMP echo) for all VIPs in L2 mode, not only for those from DHCP")
 	f.DurationVar(&o.L2ProxyTimeout, "l2-proxy-timeout", election.DefaultProxyTimeout,
 		"how long a healthy node keeps its VIPs while its speaker is down; a backup does proxy ARP/NDP for it")
 	f.DurationVar(&o.L2DrainLimit, "l2-drain-limit", election.DefaultEndpointDrain,

@@ -38,7 +38,7 @@ func (s suite) columns(t *testing.T) {
 				`[192.0.2.0/28, "2001:db8::/124"]}}`,
 			`{usedIPv4: 3/16, usedIPv6: 1/16, reservedIPv4: 2, ` + valid + `}`,
 			"Name, Auto Assign, Avoid Buggy IPs, Addresses, Used IPv4, Used IPv6, Valid, Reason | Message, Prefix, " +
-				"DHCP Client, Reserved IPv4, Reserved IPv6",
+				"DHCP Clients, Reserved IPv4, Reserved IPv6",
 			`p, true, false, ["192.0.2.0/28","2001:db8::/124"], 3/16, 1/16, True, Valid | used, <nil>, <nil>, 2, <nil>`,
 		},
 		{

@@ -210,7 +210,7 @@ func TestFlagsAreKnown(t *testing.T) {
 				"speaker.bgpDrainWait=0s,speaker.noBFD=true,prometheus.secure=true,tls.controllerMetricsTLSSecret=a,"+
 				"tls.speakerMetricsTLSSecret=b,speaker.savedPlanMaxAge=1h,speaker.netAdmin=true,"+
 				"speaker.bgpConflictHoldDown=0s,"+
-				"speaker.connectionDrainTimeout=1m,speaker.clusterNetworks={10.0.0.0/8}",
+				"speaker.l2AnswerPing=true,speaker.connectionDrainTimeout=1m,speaker.clusterNetworks={10.0.0.0/8}",
 		),
 	)
 	for name, pod := range map[string]corev1.PodSpec{"controller": controller, "speaker": speaker} {

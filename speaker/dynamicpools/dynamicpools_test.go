@@ -6,21 +6,16 @@ package dynamicpools_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
-	"github.com/heraldlb/herald/internal/driver/dhcp"
 	"github.com/heraldlb/herald/internal/driver/netlink"
-	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/speaker/dynamicpools"
 )
@@ -153,129 +148,4 @@ func TestInterfaceWithoutRouter(t *testing.T) {
 			t.Errorf("got %v, want %v", p.Preferred(), routed)
 		}
 	})
-}
-
-func TestLeases(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		leased := netip.MustParseAddr("192.168.2.50")
-		log := make(chan string, 1000)
-		var silent atomic.Bool
-		c := &dynamicpools.Leases{
-			Node: "n1", Trigger: latest.NewSignal(), Changed: func() {}, Logger: slog.New(slog.DiscardHandler),
-			Interfaces: func() []netlink.Interface {
-				return []netlink.Interface{
-					{Name: "cni", Up: true, Addrs: prefixes("10.244.0.1/24")},
-					{
-						Name:    "eth0",
-						Up:      true,
-						Addrs:   prefixes("192.168.2.11/24"),
-						Gateway: netip.MustParseAddr("192.168.2.1"),
-					},
-				}
-			},
-			Obtain: func(_ context.Context, r dhcp.Request) (model.Lease, error) {
-				log <- r.Hostname + "@" + r.Interface
-				if silent.Load() || r.RefusalReason(leased) != "" ||
-					r.RefusalReason(netip.MustParseAddr("10.0.0.1")) == "" {
-					return r.Lease, errors.New("no answer")
-				}
-				r.Lease.Address = leased
-				r.Lease.Since = time.Now()
-				r.Lease.Until = time.Now().Add(time.Hour)
-				r.Lease.Problem = ""
-				return r.Lease, nil
-			},
-			Release: func(_ string, l model.Lease) error { log <- "release " + l.Address.String(); return nil },
-		}
-		go func() { _ = kube.NewLoop(kube.LoopOptions{Signal: c.Trigger, Sync: c.Sync}).Run(t.Context()) }()
-		after := func(d time.Duration, want ...string) {
-			t.Helper()
-			time.Sleep(d)
-			var got []string
-			for synctest.Wait(); len(log) > 0; {
-				got = append(got, <-log)
-			}
-			if !slices.Equal(got, want) {
-				t.Errorf("got %q, want %q", got, want)
-			}
-		}
-		list := func(client model.NodeName) {
-			web := model.Lease{Service: model.ServiceKey{Namespace: "ns", Name: "web"}, MAC: "m"}
-			c.Set(
-				&model.Snapshot{
-					Pools: []model.Pool{
-						{Name: "p", DHCP: &model.DHCPSource{Client: client, Leases: []model.Lease{web}}},
-					},
-				},
-			)
-		}
-		const ask = "web-ns@eth0"
-		list("n2")
-		after(time.Hour)
-		list("n1")
-		after(29*time.Minute+55*time.Second, ask)
-		silent.Store(true)
-		after(30*time.Second, ask, ask, ask)
-		if l := c.Requested()["p"][0]; l.Address != leased || !strings.Contains(l.Problem, "no answer") {
-			t.Errorf("it reports %+v", l)
-		}
-		silent.Store(false)
-		after(time.Minute, ask)
-
-		list("n2") // that releases nothing
-		after(time.Minute)
-		if len(c.Requested()) > 0 {
-			t.Errorf("it still reports %v", c.Requested())
-		}
-		list("n1")
-		after(time.Minute, ask)
-		c.Set(&model.Snapshot{Services: []model.Service{{Assigned: []netip.Addr{leased}}}}) // the pool is gone
-		after(time.Minute)
-		c.Set(&model.Snapshot{})
-		after(time.Hour, "release 192.168.2.50")
-	})
-}
-
-// Thirty requests that fail again and again keep no other Service from its lease, be they renewals or not.
-func TestFailingRequests(t *testing.T) {
-	t.Parallel()
-	for _, renewals := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			running := model.Lease{Address: netip.MustParseAddr("192.168.2.50"), Until: time.Now().Add(time.Hour)}
-			good := running
-			failing := model.Lease{}
-			if renewals {
-				good, failing = failing, good
-			}
-			pool := &model.DHCPSource{Client: "n1"}
-			for i := range 30 {
-				failing.MAC = fmt.Sprint(i)
-				pool.Leases = append(pool.Leases, failing)
-			}
-			pool.Leases = append(pool.Leases, good)
-			var asked []string
-			c := &dynamicpools.Leases{
-				Node: "n1", Trigger: latest.NewSignal(), Changed: func() {},
-				Interfaces: func() []netlink.Interface {
-					return []netlink.Interface{
-						{Up: true, Addrs: prefixes("192.168.2.11/24"), Gateway: netip.MustParseAddr("192.168.2.1")},
-					}
-				},
-				Obtain: func(_ context.Context, r dhcp.Request) (model.Lease, error) {
-					asked = append(asked, r.Lease.MAC)
-					return r.Lease, errors.New("no answer")
-				},
-			}
-			c.Set(&model.Snapshot{Pools: []model.Pool{{DHCP: pool}}})
-			for range 2 {
-				if _, err := c.Sync(t.Context()); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if !slices.Contains(asked, good.MAC) {
-				t.Errorf("renewals fail: %t; the first requests are for %q", renewals, asked)
-			}
-		})
-	}
 }

@@ -13,28 +13,33 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/driver/dhcp"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// retryInterval is the minimum time between two requests for one lease. A failed request is repeated after it.
-const retryInterval = 10 * time.Second
+// clockCheckInterval is the longest sleep while a pool has leases. A jump of the wall clock causes no event.
+const clockCheckInterval = time.Minute
 
-// Leases is the DHCP client for the pools whose status names this node as their client. It has at most
-// one request in flight, whatever goes wrong. All exported fields are required.
+// Leases is the DHCP client of a node. dynamic.Renewal decides which leases it requests, and when. It has at
+// most one request in flight for each pool and server, whatever goes wrong. All exported fields are required.
 type Leases struct {
 	// Node is the name of this node.
 	Node model.NodeName
 	// Interfaces returns the node's current interfaces.
 	Interfaces func() []netlink.Interface
-	// Trigger is notified when Sync needs to be called.
+	// Conflicts returns the hosts that claim a VIP of this node.
+	Conflicts func() []l2.Conflict
+	// Trigger must be notified when the conflicts change.
 	Trigger latest.Signal
 	// Obtain and Release are dhcp.Obtain and dhcp.Release, except in tests.
 	Obtain  func(context.Context, dhcp.Request) (model.Lease, error)
@@ -46,20 +51,32 @@ type Leases struct {
 	snapshot  atomic.Pointer[model.Snapshot]
 	requested atomic.Pointer[map[string][]model.Lease]
 
-	// Only Sync uses these fields.
-	managed       map[string]*managedLease // by MAC address
-	renewalFailed bool                     // the last request was a renewal, and failed
+	// Only the goroutine of Run uses these fields.
+	managed  map[string]*managedLease // by MAC address
+	inFlight map[queue]*managedLease
 }
 
-// managedLease is a lease that this node renews, or has yet to release.
+// managedLease is a lease that this node requests, or has yet to release.
 type managedLease struct {
-	model.Lease
+	dynamic.Renewal
 	pool *model.Pool
-	// iface is the interface of this node's last request. It is empty before the first one.
+	// iface is the interface on which the lease was last granted. It is empty before that.
 	iface string
-	// due is when to send the next request. It is zero before the first one, so a node requests
-	// at once each lease that it takes over.
-	due time.Time
+}
+
+// queue identifies the requests that wait for each other. An unanswered request takes many seconds, so each server
+// has a queue of its own. So have the new leases of a pool, which any tenant can cause: their server is zero.
+type queue struct {
+	pool   string
+	server netip.Addr
+}
+
+// outcome is the result of a request.
+type outcome struct {
+	queue queue
+	iface string
+	lease model.Lease
+	err   error
 }
 
 // Set passes in the newest snapshot. The snapshot must be complete, because a lease that is missing
@@ -81,137 +98,179 @@ func (c *Leases) Requested() map[string][]model.Lease {
 	return nil
 }
 
-// Sync sends at most one request, which can take seconds. It returns how long to wait until the next
-// call, or 0 if nothing is scheduled. The error is always nil. Only one goroutine may call Sync.
-func (c *Leases) Sync(ctx context.Context) (time.Duration, error) {
-	s := c.snapshot.Load()
-	if s == nil {
-		return 0, nil
+// Run requests, renews and releases leases until ctx ends. It always returns nil.
+func (c *Leases) Run(ctx context.Context) error {
+	c.inFlight = map[queue]*managedLease{}
+	outcomes := make(chan outcome)
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	start := func(request func(context.Context) outcome) {
+		requests.Go(func() {
+			select {
+			case outcomes <- request(ctx):
+			case <-ctx.Done():
+			}
+		})
 	}
-	leases := c.reconcile(s)
-	defer c.publish()
-	if len(leases) == 0 {
-		return 0, nil
-	}
-	now := time.Now()
-	slices.SortStableFunc(leases, func(a, b *managedLease) int { return a.due.Compare(b.due) })
-	if leases[0].due.After(now) {
-		return leases[0].due.Sub(now), nil
-	}
-	next := c.pickNext(leases, now)
-	c.request(ctx, s, next)
-	c.renewalFailed = next.Valid(now) && next.Problem != ""
-	return time.Nanosecond, nil
-}
-
-// pickNext returns the lease to request now. leases are sorted by due, and the first one is due.
-//
-// A failing request takes seconds. So renewals go before new leases, which any tenant can cause.
-// After a failed renewal a new lease goes first, so that neither kind can starve the other.
-func (c *Leases) pickNext(leases []*managedLease, now time.Time) *managedLease {
-	preferRenewal := !c.renewalFailed
-	for _, l := range leases {
-		isRenewal := l.Valid(now)
-		if !l.due.After(now) && isRenewal == preferRenewal {
-			return l
+	for {
+		var wakeup <-chan time.Time
+		if next := c.sync(start); !next.IsZero() {
+			wakeup = time.After(min(time.Until(next), clockCheckInterval))
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-c.Trigger:
+		case <-wakeup:
+		case o := <-outcomes:
+			c.finish(o)
 		}
 	}
-	return leases[0]
 }
 
-// reconcile updates c.managed, and returns the leases that the pools list with this node as their client.
-// It forgets the leases that another node has taken over, and releases those that no pool lists.
-func (c *Leases) reconcile(s *model.Snapshot) (listed []*managedLease) {
+// sync starts the requests that are due. It returns when to call it again, or the zero time.
+func (c *Leases) sync(start func(request func(context.Context) outcome)) time.Time {
+	s := c.snapshot.Load()
+	if s == nil {
+		return time.Time{}
+	}
+	defer c.publish()
+	now := time.Now()
+	leases, next := c.reconcile(s, now)
+	slices.SortStableFunc(leases, func(a, b *managedLease) int { return a.LastRequest().Compare(b.LastRequest()) })
+	for _, l := range leases {
+		if due := l.Due(now); due.After(now) {
+			next = pace.Earlier(next, due)
+			continue
+		}
+		request := l.Request(now)
+		q := queue{pool: l.pool.Name, server: request.Server}
+		if c.inFlight[q] != nil || c.isInFlight(l) {
+			continue
+		}
+		c.inFlight[q] = l
+		pool := l.pool
+		start(func(ctx context.Context) outcome {
+			o := c.obtain(ctx, s, pool, request)
+			o.queue = q
+			return o
+		})
+	}
+	return next
+}
+
+func (c *Leases) isInFlight(l *managedLease) bool {
+	return slices.Contains(slices.Collect(maps.Values(c.inFlight)), l)
+}
+
+// finish records the outcome of a request.
+func (c *Leases) finish(o outcome) {
+	l := c.inFlight[o.queue]
+	delete(c.inFlight, o.queue)
+	if o.err != nil {
+		l.Failed(time.Now(), o.err.Error())
+		return
+	}
+	l.iface = o.iface
+	l.Granted(time.Now(), o.lease)
+}
+
+// reconcile updates c.managed, and returns the leases that this node must request. It forgets those that it can
+// leave to other nodes, and releases those that no pool lists. next is when it may have to request another one.
+func (c *Leases) reconcile(s *model.Snapshot, now time.Time) (mine []*managedLease, next time.Time) {
 	unlisted := c.managed
 	c.managed = map[string]*managedLease{}
+	conflicts := sync.OnceValue(c.conflictingIPs)
 	for i := range s.Pools {
 		pool := &s.Pools[i]
 		if pool.DHCP == nil {
 			continue
 		}
 		for _, lease := range pool.DHCP.Leases {
-			l := cmp.Or(unlisted[lease.MAC], &managedLease{Lease: lease})
+			l := cmp.Or(unlisted[lease.MAC], &managedLease{})
 			delete(unlisted, lease.MAC)
-			if pool.DHCP.Client == c.Node {
-				l.pool = pool
+			_, inSubnet := c.interfaceFor(pool, lease.Address)
+			l.pool = pool
+			l.Update(now, dynamic.Situation{
+				Listed:     lease,
+				ClientRank: slices.Index(pool.DHCP.Clients, c.Node),
+				InSubnet:   inSubnet,
+				Conflict:   conflicts()[lease.Address],
+			})
+			if l.Responsible(now) {
 				c.managed[lease.MAC] = l
-				listed = append(listed, l)
+				mine = append(mine, l)
+			} else {
+				next = pace.Earlier(next, l.FallbackTime())
 			}
 		}
 	}
 	for _, l := range unlisted { // the order does not matter
 		c.releaseIfUnused(s, l)
 	}
-	return listed
+	return mine, next
 }
 
-// releaseIfUnused releases a lease that no pool lists. While a Service still has the IP, it keeps
-// the lease in c.managed instead, to release it later.
+// conflictingIPs returns the VIPs of this node that another host claims.
+func (c *Leases) conflictingIPs() map[netip.Addr]bool {
+	ips := map[netip.Addr]bool{}
+	for _, conflict := range c.Conflicts() {
+		ips[conflict.Address] = true
+	}
+	return ips
+}
+
+// releaseIfUnused releases a lease that no pool lists. While a Service still has the IP, or a request is in
+// flight, it keeps the lease in c.managed instead, to release it later.
 func (c *Leases) releaseIfUnused(s *model.Snapshot, l *managedLease) {
-	if !l.Valid(time.Now()) || l.iface == "" {
+	own := l.Own()
+	valid := own.Valid(time.Now())
+	hasIP := func(svc model.Service) bool { return slices.Contains(svc.Assigned, own.Address) }
+	inUse := valid && slices.ContainsFunc(s.Services, hasIP)
+	if inUse || c.isInFlight(l) {
+		c.managed[own.MAC] = l
 		return
 	}
-	hasIP := func(svc model.Service) bool { return slices.Contains(svc.Assigned, l.Address) }
-	if slices.ContainsFunc(s.Services, hasIP) {
-		c.managed[l.MAC] = l
+	if !valid {
 		return
 	}
-	if err := c.Release(l.iface, l.Lease); err != nil {
+	if err := c.Release(l.iface, own); err != nil {
 		c.Logger.Warn("a lease is not released, and will run out",
-			"service", l.Service.String(), telemetry.KeyError, err)
+			"service", own.Service.String(), telemetry.KeyError, err)
 	}
 }
 
-// request obtains or renews a lease, records the outcome in l, and schedules the next request.
-func (c *Leases) request(ctx context.Context, s *model.Snapshot, l *managedLease) {
-	if !l.Valid(time.Now()) {
-		l.Lease = model.Lease{Service: l.Service, MAC: l.MAC}
-	}
-	err := c.obtain(ctx, s, l)
-	l.due = time.Now().Add(retryInterval)
-	if err != nil {
-		l.Problem = err.Error()
-		return
-	}
-	renewalTime := l.Since.Add(l.Until.Sub(l.Since) / 2) // T1 in RFC 2131 section 4.4.5
-	if renewalTime.After(l.due) {
-		l.due = renewalTime
-	}
-}
-
-// obtain runs the DHCP exchange for l on the right interface, and stores the resulting lease in l.
-func (c *Leases) obtain(ctx context.Context, s *model.Snapshot, l *managedLease) error {
-	iface, ok := c.interfaceFor(l)
+// obtain runs the DHCP exchange for a lease on the right interface. Any goroutine may call it.
+func (c *Leases) obtain(ctx context.Context, s *model.Snapshot, pool *model.Pool, lease model.Lease) outcome {
+	iface, ok := c.interfaceFor(pool, lease.Address)
 	if !ok {
-		return errors.New(
-			"the node that asks has no interface in the subnet of the server: set or correct spec.dhcp.subnet")
+		return outcome{err: errors.New(
+			"the node that asks has no interface in the subnet of the lease: set or correct spec.dhcp.subnet")}
 	}
 	refusalReason := func(ip netip.Addr) string {
 		if !slices.ContainsFunc(iface.Addrs, func(subnet netip.Prefix) bool { return subnet.Contains(ip) }) {
 			return fmt.Sprintf("%s is not in that subnet", iface.Name)
 		}
-		return dynamic.RefusalReason(s, l.pool, &l.Lease, ip)
+		return dynamic.RefusalReason(s, pool, &lease, ip)
 	}
-	lease, err := c.Obtain(ctx, dhcp.Request{
+	granted, err := c.Obtain(ctx, dhcp.Request{
 		Interface:     iface.Name,
-		Hostname:      dynamic.Hostname(l.Service),
-		Lease:         l.Lease,
+		Hostname:      dynamic.Hostname(lease.Service),
+		Lease:         lease,
 		RefusalReason: refusalReason,
 	})
-	l.iface = iface.Name
-	l.Lease = lease
-	return err
+	return outcome{iface: iface.Name, lease: granted, err: err}
 }
 
-// interfaceFor returns the interface on which the lease's server is. If neither the pool nor the
-// lease's IP determines a subnet, that is the interface of the default route.
-func (c *Leases) interfaceFor(l *managedLease) (netlink.Interface, bool) {
-	subnetKnown := l.pool.DHCP.Subnet.IsValid() || l.Address.IsValid()
-	mayHaveServer := func(subnet netip.Prefix) bool {
-		return !subnet.IsSingleIP() && dynamic.ServerMayBeIn(l.pool.DHCP, l.Address, subnet)
+// interfaceFor returns the interface on which to request a lease. leased is its IP, or zero. If neither the pool
+// nor that IP determines a subnet, it is the interface of the default route.
+func (c *Leases) interfaceFor(pool *model.Pool, leased netip.Addr) (netlink.Interface, bool) {
+	subnetKnown := pool.DHCP.Subnet.IsValid() || leased.IsValid()
+	canRequestIn := func(subnet netip.Prefix) bool {
+		return !subnet.IsSingleIP() && dynamic.CanRequestIn(pool.DHCP, leased, subnet)
 	}
 	for _, iface := range c.Interfaces() {
-		if !iface.Up || iface.NoARP || !slices.ContainsFunc(iface.Addrs, mayHaveServer) {
+		if !iface.Up || iface.NoARP || !slices.ContainsFunc(iface.Addrs, canRequestIn) {
 			continue
 		}
 		if subnetKnown || iface.Gateway.Is4() {
@@ -225,8 +284,8 @@ func (c *Leases) interfaceFor(l *managedLease) (netlink.Interface, bool) {
 func (c *Leases) publish() {
 	requested := map[string][]model.Lease{}
 	for _, mac := range slices.Sorted(maps.Keys(c.managed)) {
-		if l := c.managed[mac]; !l.due.IsZero() {
-			requested[l.pool.Name] = append(requested[l.pool.Name], l.Lease)
+		if l := c.managed[mac]; !l.LastRequest().IsZero() {
+			requested[l.pool.Name] = append(requested[l.pool.Name], l.Own())
 		}
 	}
 	if !maps.EqualFunc(requested, c.Requested(), slices.Equal) {

@@ -43,13 +43,13 @@ func InPrefix(p netip.Prefix, a netip.Addr) netip.Addr {
 
 // DHCPSource makes a pool lease its IPs from a DHCP server (spec.dhcp and status.dhcp).
 type DHCPSource struct {
-	// Subnet is where the server is. The zero Prefix means the interface of the default route.
+	// Subnet is where the leases are requested. The zero Prefix means the interface of the default route.
 	Subnet netip.Prefix
 	// MaxLeases limits the number of leases, granted or pending.
 	MaxLeases int
-	// Client is the node that sends the requests, or empty if no node can.
-	Client NodeName
-	Leases []Lease // sorted by Service
+	// Clients are the nodes that send the requests, sorted. It is empty if no node can.
+	Clients []NodeName
+	Leases  []Lease // sorted by Service
 }
 
 // Lease is a DHCP lease for a Service, granted or pending (RFC 2131).
@@ -64,6 +64,8 @@ type Lease struct {
 	Server netip.Addr
 	// Since is when the lease was last granted or renewed, and Until is when it expires.
 	Since, Until time.Time
+	// Unconfirmed is an IP other than Address that too few nodes report, or zero. Only a pool's status has it.
+	Unconfirmed netip.Addr
 	// Problem, if not empty, says why the last request failed.
 	Problem string
 }

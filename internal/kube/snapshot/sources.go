@@ -88,7 +88,7 @@ func (v *validator) dhcpSource(obj *v1beta1.IPAddressPool, leased *rangeClaims) 
 	source := &model.DHCPSource{
 		Subnet:    prefixOrZero(spec.Subnet),
 		MaxLeases: min(int(cmp.Or(spec.MaxLeases, defaultMaxLeases)), highestMaxLeases),
-		Client:    model.NodeName(status.Client),
+		Clients:   nodeNames(status.Clients),
 	}
 	if spec.Subnet != "" && !source.Subnet.Addr().Is4() {
 		v.fail(reason.BadAddress, "spec.dhcp.subnet", spec.Subnet, "write an IPv4 subnet such as 192.168.2.0/24")
@@ -186,14 +186,16 @@ func parseLeasesByPool(byPool map[string][]v1beta1.Lease) map[string][]model.Lea
 func parseLease(l v1beta1.Lease) model.Lease {
 	address, _ := netip.ParseAddr(l.Address) // it may be empty
 	server, _ := netip.ParseAddr(l.Server)
+	unconfirmed, _ := netip.ParseAddr(l.Unconfirmed)
 	return model.Lease{
-		Service: parseServiceKey(l.Service),
-		MAC:     l.MAC,
-		Address: address,
-		Server:  server,
-		Since:   timeOrZero(l.Since),
-		Until:   timeOrZero(l.Until),
-		Problem: l.Problem,
+		Service:     parseServiceKey(l.Service),
+		MAC:         l.MAC,
+		Address:     address,
+		Server:      server,
+		Since:       timeOrZero(l.Since),
+		Until:       timeOrZero(l.Until),
+		Unconfirmed: unconfirmed,
+		Problem:     l.Problem,
 	}
 }
 

@@ -25,7 +25,10 @@ func withSources(status v1beta1.IPAddressPoolStatus, p *model.Pool) v1beta1.IPAd
 	}
 	status.DHCP = nil
 	if p.DHCP != nil {
-		status.DHCP = &v1beta1.DHCPStatus{Client: string(p.DHCP.Client), Leases: Leases(p.DHCP.Leases)}
+		status.DHCP = &v1beta1.DHCPStatus{Leases: Leases(p.DHCP.Leases)}
+		for _, node := range p.DHCP.Clients {
+			status.DHCP.Clients = append(status.DHCP.Clients, string(node))
+		}
 	}
 	return status
 }
@@ -35,13 +38,14 @@ func Leases(leases []model.Lease) []v1beta1.Lease {
 	var out []v1beta1.Lease
 	for _, l := range leases {
 		out = append(out, v1beta1.Lease{
-			Service: l.Service.String(),
-			MAC:     l.MAC,
-			Address: stringOrEmpty(l.Address),
-			Server:  stringOrEmpty(l.Server),
-			Since:   timeOrNil(l.Since),
-			Until:   timeOrNil(l.Until),
-			Problem: l.Problem,
+			Service:     l.Service.String(),
+			MAC:         l.MAC,
+			Address:     stringOrEmpty(l.Address),
+			Server:      stringOrEmpty(l.Server),
+			Since:       timeOrNil(l.Since),
+			Until:       timeOrNil(l.Until),
+			Unconfirmed: stringOrEmpty(l.Unconfirmed),
+			Problem:     l.Problem,
 		})
 	}
 	return out

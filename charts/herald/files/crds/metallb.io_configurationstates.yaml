@@ -317,6 +317,11 @@ spec:
                           or renewal.
                         format: date-time
                         type: string
+                      unconfirmed:
+                        description: |-
+                          unconfirmed is another address that one node reports for this lease. It is not used unless a second
+                          node confirms it.
+                        type: string
                       until:
                         description: until is the time at which the lease expires.
                         format: date-time

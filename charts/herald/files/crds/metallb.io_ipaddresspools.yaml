@@ -48,8 +48,8 @@ spec:
       name: Prefix
       priority: 1
       type: string
-    - jsonPath: .status.dhcp.client
-      name: DHCP Client
+    - jsonPath: .status.dhcp.clients
+      name: DHCP Clients
       priority: 1
       type: string
     - jsonPath: .status.reservedIPv4
@@ -162,8 +162,8 @@ spec:
                     type: integer
                   subnet:
                     description: |-
-                      subnet is the subnet of the DHCP server, such as 192.168.2.0/24. If it is empty, Herald sends
-                      its requests on the interface of the default route.
+                      subnet is the subnet of the nodes in which Herald leases addresses, such as 192.168.2.0/24. If it is
+                      empty, Herald sends its requests on the interface of the default route.
                     maxLength: 18
                     type: string
                     x-kubernetes-validations:
@@ -635,9 +635,13 @@ spec:
               dhcp:
                 description: dhcp lists the leases of the pool.
                 properties:
-                  client:
-                    description: client is the node whose speaker is the DHCP client.
-                    type: string
+                  clients:
+                    description: clients are the nodes whose speakers request the
+                      leases, three at most. Two must agree on a lease.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
                   leases:
                     description: leases lists the leases that Services use or wait
                       for.
@@ -669,6 +673,11 @@ spec:
                           description: since is the time of the last successful request
                             or renewal.
                           format: date-time
+                          type: string
+                        unconfirmed:
+                          description: |-
+                            unconfirmed is another address that one node reports for this lease. It is not used unless a second
+                            node confirms it.
                           type: string
                         until:
                           description: until is the time at which the lease expires.

@@ -120,6 +120,9 @@ spec:
             {{- if not (kindIs "invalid" $s.l2AnnounceRate) }}
             - --l2-announce-rate={{ int $s.l2AnnounceRate }}
             {{- end }}
+            {{- if $s.l2AnswerPing }}
+            - --l2-answer-ping
+            {{- end }}
             {{- with $s.bgpAnnounceDelay }}
             - --bgp-announce-delay={{ . }}
             {{- end }}

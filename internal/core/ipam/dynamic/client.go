@@ -3,6 +3,7 @@
 package dynamic
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -10,63 +11,74 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// clientTurn is how long each node acts as the DHCP client while requests fail.
-const clientTurn = time.Minute
+const (
+	// maxClients is how many nodes act as the DHCP clients of a pool. Two must agree on a lease, so
+	// with three, one node that fails or lies changes nothing.
+	maxClients = 3
+	// clientTurn is how long the same nodes act as the DHCP clients while requests fail.
+	clientTurn = time.Minute
+)
 
-// chooseClient returns the report of the node that acts as the pool's DHCP client, or the zero value
-// if no node can. It chooses a live node in the subnet of the pool or of its leases, and keeps the
-// current client if possible. Two clients at a time do no harm: the server cannot tell them apart.
+// chooseClients returns the nodes that act as the pool's DHCP clients, sorted. It keeps the current ones
+// if possible. The server cannot tell the nodes apart, so all of them get the same lease.
 //
 // While requests fail, the nodes take turns, and turnEnds is not zero. The clock determines whose turn
 // it is, so a server that is down causes only one status update per turn.
-func chooseClient(source *model.DHCPSource, reports []NodeReport, now time.Time) (_ NodeReport, turnEnds time.Time) {
-	// If no node is in the pool's subnet, that subnet is wrong, and all nodes remain candidates.
-	inPoolSubnet := filter(reports, func(r NodeReport) bool { return r.canRequest(source, model.Lease{}) })
-	if len(inPoolSubnet) > 0 {
-		reports = inPoolSubnet
+func chooseClients(
+	source *model.DHCPSource, reports []NodeReport, now time.Time,
+) (clients []model.NodeName, turnEnds time.Time) {
+	canObtain := func(r NodeReport) bool { return r.canRequest(source, netip.Addr{}) }
+	canRenew := func(r NodeReport) bool {
+		return slices.ContainsFunc(source.Leases, func(l model.Lease) bool { return r.canRequest(source, l.Address) })
 	}
-	leases := decidingLeases(source, reports)
-	candidates := filter(reports, func(r NodeReport) bool {
-		return slices.ContainsFunc(leases, func(l model.Lease) bool { return r.canRequest(source, l) })
+	candidates := filter(reports, func(r NodeReport) bool { return canObtain(r) || canRenew(r) })
+	current := source.Clients
+	failing := slices.ContainsFunc(source.Leases, func(l model.Lease) bool { return l.Problem != "" })
+	if failing && len(candidates) > maxClients {
+		first := int(now.Unix()/int64(clientTurn.Seconds())) % len(candidates)
+		candidates = slices.Concat(candidates[first:], candidates[:first])
+		current = nil
+		turnEnds = now.Truncate(clientTurn).Add(clientTurn)
+	}
+	// Dead nodes come last, but are not left out: one speaker can report all others as dead.
+	slices.SortStableFunc(candidates, func(a, b NodeReport) int {
+		return cmp.Or(
+			trueFirst(!a.Dead, !b.Dead),
+			trueFirst(canObtain(a), canObtain(b)),
+			trueFirst(canRenew(a), canRenew(b)),
+			trueFirst(slices.Contains(current, a.Node), slices.Contains(current, b.Node)),
+		)
 	})
-	if len(candidates) == 0 {
-		return NodeReport{}, time.Time{}
+	for _, r := range candidates[:min(len(candidates), maxClients)] {
+		clients = append(clients, r.Node)
 	}
-	if slices.ContainsFunc(leases, func(l model.Lease) bool { return l.Problem != "" }) {
-		turn := int(now.Unix() / int64(clientTurn.Seconds()))
-		return candidates[turn%len(candidates)], now.Truncate(clientTurn).Add(clientTurn)
-	}
-	if current, ok := find(candidates, func(r NodeReport) bool { return r.Node == source.Client }); ok {
-		return current, time.Time{}
-	}
-	return candidates[0], time.Time{}
+	slices.Sort(clients)
+	return clients, turnEnds
 }
 
-// decidingLeases returns the leases for which the client is chosen: those that some node can renew.
-// Without any, it returns the first lease that has no IP yet, or else an empty lease.
-func decidingLeases(source *model.DHCPSource, reports []NodeReport) []model.Lease {
-	renewable := filter(source.Leases, func(l model.Lease) bool {
-		canRenew := func(r NodeReport) bool { return r.canRequest(source, l) }
-		return l.Address.IsValid() && slices.ContainsFunc(reports, canRenew)
+// trueFirst is a comparison function that sorts true before false.
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
+// canRequest reports whether the node is in a subnet where it can request a lease. See CanRequestIn.
+func (r NodeReport) canRequest(source *model.DHCPSource, leased netip.Addr) bool {
+	return slices.ContainsFunc(r.Subnets, func(subnet netip.Prefix) bool {
+		return CanRequestIn(source, leased, subnet)
 	})
-	if len(renewable) > 0 {
-		return renewable
-	}
-	pending, _ := find(source.Leases, func(l model.Lease) bool { return !l.Address.IsValid() })
-	return []model.Lease{pending}
 }
 
-// canRequest reports whether the node is alive, and in a subnet where the lease's server may be.
-func (r NodeReport) canRequest(source *model.DHCPSource, l model.Lease) bool {
-	hasServer := func(subnet netip.Prefix) bool { return ServerMayBeIn(source, l.Address, subnet) }
-	return !r.Dead && slices.ContainsFunc(r.Subnets, hasServer)
-}
-
-// ServerMayBeIn reports whether the DHCP server of a lease may be in a subnet of a node. leased is
-// the lease's IP, or the zero Addr for a new lease.
+// CanRequestIn reports whether a node can request a lease in one of its subnets. leased is the lease's IP,
+// or the zero Addr for a new lease. The server itself may be elsewhere, behind a relay.
 //
 // A lease is renewed in the subnet of its IP, so a mistake in spec.dhcp.subnet ends no lease.
-func ServerMayBeIn(source *model.DHCPSource, leased netip.Addr, subnet netip.Prefix) bool {
+func CanRequestIn(source *model.DHCPSource, leased netip.Addr, subnet netip.Prefix) bool {
 	if leased.IsValid() {
 		return subnet.Contains(leased)
 	}

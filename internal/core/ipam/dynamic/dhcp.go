@@ -79,6 +79,9 @@ func explainLease(s *model.Snapshot, d *ipam.Decision) {
 	if failure, failed := leaseFailure(s, d.PendingLease); failed {
 		d.Reason = failure
 	}
+	if _, lease := findPending(s, d.PendingLease); lease.Unconfirmed.IsValid() {
+		d.Reason.Text += "; one node has got a lease, which the speaker of a second node must confirm"
+	}
 	for _, ip := range d.Addresses {
 		d.Reason.Text += "; has " + ip.String()
 	}
@@ -105,14 +108,20 @@ func explainRenewal(s *model.Snapshot, d *ipam.Decision) {
 	}
 }
 
+// findPending returns the pool of a pending lease, and the lease. That is zero until the pool's status lists it.
+func findPending(s *model.Snapshot, pending *ipam.PendingLease) (model.Pool, model.Lease) {
+	pool, _ := find(s.Pools, func(p model.Pool) bool { return p.Name == pending.Pool })
+	lease, _ := find(pool.DHCP.Leases, func(l model.Lease) bool { return l.Service == pending.Holder })
+	return pool, lease
+}
+
 // leaseFailure says why a pending lease gives the Service no IP. failed is false while the first
 // request is in flight.
 func leaseFailure(s *model.Snapshot, pending *ipam.PendingLease) (_ reason.Reason, failed bool) {
-	pool, _ := find(s.Pools, func(p model.Pool) bool { return p.Name == pending.Pool })
-	lease, _ := find(pool.DHCP.Leases, func(l model.Lease) bool { return l.Service == pending.Holder })
+	pool, lease := findPending(s, pending)
 	user, occupied := occupant(s, lease.Address)
 	switch {
-	case pool.DHCP.Client == "" && lease.MAC != "":
+	case len(pool.DHCP.Clients) == 0 && lease.MAC != "":
 		return reason.New(reason.LeaseFailed,
 			"no speaker can ask for pool %q: none runs, or no node is in spec.dhcp.subnet", pool.Name), true
 	case lease.Problem != "":

@@ -6,7 +6,8 @@
 //	speakers --NodeReport--> Next --> status of the pool --> Snapshot --> Plan --> ipam.Plan
 //
 // Only the controller writes the status of a pool, and all components take the pool's ranges
-// from that status. So a failover never waits for a router or a DHCP server.
+// from that status. So a failover never waits for a router or a DHCP server. The controller
+// accepts a prefix or a lease only if several nodes report it, because a stolen token can forge one report.
 //
 // Plan wraps ipam.Plan. Before the call, it moves IPs into the current prefix and assigns
 // granted leases. After the call, it adds what only matters for these pools to the decisions.
@@ -91,9 +92,11 @@ func restateChanges(d *ipam.Decision, svc *model.Service, prefixes renumbering) 
 // NodeReport is what the speaker of one node reports about its subnets and leases.
 type NodeReport struct {
 	Node model.NodeName
-	// Dead means that other speakers cannot reach this one. A single speaker can claim that, so only
-	// the choice of the DHCP client may depend on it.
+	// Dead means that other speakers cannot reach this one. A single speaker can claim that, so
+	// no vote may depend on it.
 	Dead bool
+	// Awaited means that the node has no report, but its speaker may just be restarting. See MissingReports.
+	Awaited bool
 	// Subnets are those of the node's interfaces.
 	Subnets []netip.Prefix
 	// Preferred are the IPv6 prefixes in Subnets that routers advertise as preferred.

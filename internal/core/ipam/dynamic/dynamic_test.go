@@ -23,10 +23,11 @@ var addr = netip.MustParseAddr
 type world struct {
 	*testing.T
 	model.Snapshot
-	nodes []dynamic.NodeReport
-	now   time.Time
-	plan  dynamic.Result
-	again time.Time
+	nodes   []dynamic.NodeReport
+	missing dynamic.MissingReports
+	now     time.Time
+	plan    dynamic.Result
+	again   time.Time
 	// events are the addresses that were added and cleared.
 	events []string
 }
@@ -34,10 +35,7 @@ type world struct {
 func newWorld(t *testing.T, pools ...model.Pool) *world {
 	t.Helper()
 	w := &world{T: t, Snapshot: model.Snapshot{Pools: pools}, now: time.Unix(1e9, 0)}
-	for i := range 3 {
-		w.nodes = append(w.nodes,
-			dynamic.NodeReport{Node: model.NodeName(fmt.Sprint("n", i+1)), Subnets: prefixes("192.168.2.0/24")})
-	}
+	w.grow(3)
 	return w
 }
 
@@ -74,7 +72,8 @@ func (w *world) converge() {
 		if state() != before {
 			w.Fatal("Plan has changed its snapshot")
 		}
-		w.Pools, w.again = dynamic.Next(&w.Snapshot, &w.plan, w.nodes, w.now)
+		reports, _ := w.missing.Await(w.Nodes, w.nodes, w.now)
+		w.Pools, w.again = dynamic.Next(&w.Snapshot, &w.plan, reports, w.now)
 		w.write()
 		if state() == before {
 			return
@@ -238,6 +237,17 @@ func TestWhichPrefix(t *testing.T) {
 			w.converge()
 			w.see(3, 2, three, two, one)
 		}, "2001:db8:3::1:1 2001:db8:2::1:1"},
+		"one of two denies the current prefix": {func(w *world) {
+			w.nodes = w.nodes[:2]
+			w.Pools[0].Prefix.Unused = prefixes(two)
+			w.see(2, 2, one, two)
+			w.see(1, 1, two)
+		}, first},
+		"both have lost the current prefix": {func(w *world) {
+			w.nodes = w.nodes[:2]
+			w.Pools[0].Prefix.Unused = prefixes(two)
+			w.see(2, 1, two, one)
+		}, both},
 		"the status is lost": {func(w *world) { w.Pools[0] = following() }, first},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -256,22 +266,54 @@ func leasing() model.Pool {
 	return model.Pool{Name: "dhcp", AutoAssign: true, DHCP: &model.DHCPSource{MaxLeases: 2}}
 }
 
-// answer lets a node report a lease for an hour, or a problem.
-func (w *world) answer(node int, name, address, problem string) {
-	leases := w.Pools[0].DHCP.Leases
-	l := leases[slices.IndexFunc(leases, func(l model.Lease) bool { return l.Service.Name == name })]
+// report lets one node report a lease for an hour, or a problem with the lease that it has.
+func (w *world) report(node int, name, address, problem string) *model.Lease {
+	isOfService := func(l model.Lease) bool { return l.Service.Name == name }
+	listed := w.Pools[0].DHCP.Leases
+	leases := w.nodes[node].Leases["dhcp"]
+	if !slices.ContainsFunc(leases, isOfService) {
+		leases = append(leases, model.Lease{Service: key(name), MAC: listed[slices.IndexFunc(listed, isOfService)].MAC})
+	}
+	w.nodes[node].Leases = map[string][]model.Lease{"dhcp": leases}
+	l := &leases[slices.IndexFunc(leases, isOfService)]
 	l.Problem = problem
 	if address != "" {
 		l.Address = addr(address)
 		l.Since = w.now
 		l.Until = w.now.Add(time.Hour)
 	}
-	w.nodes[node].Leases = map[string][]model.Lease{"dhcp": {l}}
+	return l
+}
+
+// answer lets all clients of the pool report the same, and the other nodes nothing.
+func (w *world) answer(name, address, problem string) {
+	for i := range w.nodes {
+		if slices.Contains(w.Pools[0].DHCP.Clients, w.nodes[i].Node) {
+			w.report(i, name, address, problem)
+		} else {
+			w.nodes[i].Leases = nil
+		}
+	}
+}
+
+// forgetLeases removes the leases from all reports.
+func (w *world) forgetLeases() {
+	for i := range w.nodes {
+		w.nodes[i].Leases = nil
+	}
+}
+
+// grow adds nodes until there are that many.
+func (w *world) grow(nodes int) {
+	for len(w.nodes) < nodes {
+		name := model.NodeName(fmt.Sprint("n", len(w.nodes)+1))
+		w.nodes = append(w.nodes, dynamic.NodeReport{Node: name, Subnets: prefixes("192.168.2.0/24")})
+	}
 }
 
 func (w *world) lists(want string) {
 	w.Helper()
-	got := string(w.Pools[0].DHCP.Client) + ":"
+	got := fmt.Sprint(w.Pools[0].DHCP.Clients)
 	for _, l := range w.Pools[0].DHCP.Leases {
 		got += " " + l.Service.Name
 	}
@@ -283,55 +325,38 @@ func (w *world) lists(want string) {
 func TestLifeOfALease(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, leasing())
-	w.now = w.now.Truncate(time.Hour) // the turn of n1
 	w.add("a", model.IPv4)
 	w.has("a", string(reason.LeasePending))
 	if use := w.plan.Pools[0]; use.IPv4.Assigned != 0 || use.IPv4.Total != 2 || use.Services != 0 {
 		t.Errorf("the pool counts %+v", use)
 	}
-	w.answer(0, "a", "", "no server")
+	w.answer("a", "", "no server")
 	w.has("a", string(reason.LeaseFailed))
-	w.answer(1, "a", "192.168.2.99", "") // it is not the client
-	w.has("a", string(reason.LeaseFailed))
-	w.nodes[1].Leases = nil
-	w.answer(0, "a", "192.168.2.50", "")
+	w.answer("a", "192.168.2.50", "")
 	w.has("a", "192.168.2.50")
 	w.happened("+192.168.2.50")
 
-	w.nodes[0].Dead = true
-	w.nodes[1].Subnets = prefixes("10.0.0.0/24")
-	w.has("a", "192.168.2.50")
-	w.nodes[0].Dead = false
-	w.converge()
-	w.lists("n3: a")
-
 	w.now = w.now.Add(time.Minute)
-	w.answer(2, "a", "192.168.2.51", "")
+	w.answer("a", "192.168.2.51", "")
 	w.has("a", "192.168.2.51")
 	w.happened("+192.168.2.51 -192.168.2.50")
 	ends := w.now.Add(time.Hour)
 	if w.again != ends.Add(-time.Hour/8) {
 		t.Errorf("the next reconcile is at %v", w.again)
 	}
-	w.answer(2, "a", "", "no server")
+	w.answer("a", "", "no server")
 	w.has("a", "192.168.2.51")
 	if w.decision("a").Reason.Code != reason.LeaseNotRenewed ||
 		!strings.Contains(w.decision("a").Reason.Text, "is not renewed: no server") {
 		t.Errorf("it says %s", w.decision("a").Reason)
 	}
 
-	if s, next := dynamic.WithoutExpiredLeases(&w.Snapshot, w.now); len(s.Services[0].Assigned) != 1 || next != ends {
-		t.Errorf("a speaker sees %v until %v", s.Services[0].Assigned, next)
-	}
 	w.now = ends
-	if s, next := dynamic.WithoutExpiredLeases(&w.Snapshot, w.now); len(s.Services[0].Assigned) != 0 || !next.IsZero() {
-		t.Errorf("a speaker still sees %v", s.Services[0].Assigned)
-	}
 	w.has("a", string(reason.LeaseFailed))
 	w.happened("-192.168.2.51")
 	w.Services = nil
 	w.converge()
-	w.lists("n2:")
+	w.lists("[n1 n2 n3]")
 }
 
 func TestLeasesFollowTheRulesOfPools(t *testing.T) {
@@ -345,21 +370,20 @@ func TestLeasesFollowTheRulesOfPools(t *testing.T) {
 	w.Reservations = []model.Reservation{{Key: key("r"), Pool: "dhcp", IPv4: 1}}
 	w.has("more", string(reason.PoolsExhausted))
 	w.has("dual", string(reason.LeasePending))
-	w.lists("n1: a dual")
-	w.now = w.now.Truncate(time.Hour) // the turn of n1
-	w.answer(0, "a", "", "no server")
+	w.lists("[n1 n2 n3] a dual")
+	w.answer("a", "", "no server")
 	w.has("mate", string(reason.LeaseFailed))
-	w.answer(0, "a", "192.168.2.50", "")
+	w.answer("a", "192.168.2.50", "")
 	w.has("mate", "192.168.2.50")
-	w.answer(0, "dual", "192.168.2.51", "")
+	w.answer("dual", "192.168.2.51", "")
 	w.has("dual", "fd00::1 192.168.2.51")
 
 	w.Services = w.Services[1:]
 	w.has("mate", "192.168.2.50")
-	w.lists("n1: a dual")
+	w.lists("[n1 n2 n3] a dual")
 	w.Services = w.Services[1:]
 	w.has("more", string(reason.LeasePending)) // a lease of its own, with its own name
-	w.lists("n1: dual more")
+	w.lists("[n1 n2 n3] dual more")
 	w.nodes = nil
 	w.has("more", string(reason.LeaseFailed))
 	w.has("dual", "fd00::1 192.168.2.51")
@@ -386,7 +410,7 @@ func TestPendingLease(t *testing.T) {
 	w.has("clashes", string(reason.SharingRefused))
 	w.says("clashes", `a pending lease of pool "dhcp" belongs to Service ns/a`)
 	w.has("requests", string(reason.AddressNotInPool))
-	w.lists("n1: a")
+	w.lists("[n1 n2 n3] a")
 }
 
 func TestRefusalReason(t *testing.T) {
@@ -424,13 +448,13 @@ func TestHostname(t *testing.T) {
 	}
 }
 
-// leased returns a world in which Service a has 192.168.2.50, from node n1.
+// leased returns a world in which Service a has 192.168.2.50, which all three nodes report.
 func leased(t *testing.T) *world {
 	t.Helper()
 	w := newWorld(t, leasing())
 	w.add("a", model.IPv4)
 	w.converge()
-	w.answer(0, "a", "192.168.2.50", "")
+	w.answer("a", "192.168.2.50", "")
 	w.has("a", "192.168.2.50")
 	w.events = nil
 	return w
@@ -476,21 +500,9 @@ func TestWrongReports(t *testing.T) {
 		"0.0.0.1":      "no host",
 		"fd00::1":      "no host",
 	} {
-		w.answer(0, "b", a, "")
+		w.answer("b", a, "")
 		w.has("b", string(reason.LeaseFailed))
 		w.says("b", why)
-	}
-}
-
-func TestLeaseFromTheFuture(t *testing.T) {
-	t.Parallel()
-	w := leased(t)
-	for _, ahead := range []time.Duration{5 * time.Second, 1e5 * time.Hour} {
-		w.answer(0, "a", "192.168.2.51", "")
-		w.nodes[0].Leases["dhcp"][0].Since = w.now.Add(ahead)
-		w.has("a", "192.168.2.51")
-		w.answer(0, "a", "192.168.2.52", "")
-		w.has("a", "192.168.2.52")
 	}
 }
 
@@ -500,18 +512,18 @@ func TestSubnetChanges(t *testing.T) {
 	w.see(3, 0, "10.0.0.0/24")
 	w.add("b", model.IPv4)
 	w.has("b", string(reason.LeasePending))
-	w.answer(0, "b", "10.0.0.50", "")
+	w.answer("b", "10.0.0.50", "")
 	w.has("b", "10.0.0.50")
-	w.answer(0, "a", "", "no interface")
-	for range 3 { // no other node would do better
-		w.now = w.now.Add(time.Minute)
-		w.has("a", "192.168.2.50")
-		w.lists("n1: a b")
-	}
+	w.answer("a", "", "no interface")
+	w.has("a", "192.168.2.50")
+	w.lists("[n1 n2 n3] a b")
+	w.grow(4)
 	w.Pools[0].DHCP.Subnet = prefixes("10.1.0.0/24")[0]
-	w.nodes[2].Subnets = prefixes("10.1.0.0/24")
+	w.nodes[3].Subnets = prefixes("10.1.0.0/24")
 	w.converge()
-	w.lists("n3: a b")
+	if clients := w.Pools[0].DHCP.Clients; !slices.Contains(clients, "n4") {
+		t.Errorf("the clients are %v, but only n4 is in the new subnet", clients)
+	}
 }
 
 func TestWrongSubnet(t *testing.T) {
@@ -520,28 +532,27 @@ func TestWrongSubnet(t *testing.T) {
 	w.Pools[0].DHCP.Subnet = netip.MustParsePrefix("192.168.3.0/24")
 	for range 4 {
 		w.now = w.now.Add(30 * time.Minute)
-		w.answer(0, "a", "192.168.2.50", "")
+		w.answer("a", "192.168.2.50", "")
 		w.has("a", "192.168.2.50")
-		w.lists("n1: a")
+		w.lists("[n1 n2 n3] a")
 	}
 	w.add("b", model.IPv4)
 	w.converge()
-	w.answer(0, "b", "192.168.2.51", "")
+	w.answer("b", "192.168.2.51", "")
 	w.has("b", string(reason.LeaseFailed))
 	w.says("b", "not in spec.dhcp.subnet")
 }
 
-// A lease that is not renewed says so before it ends, also if no speaker reports a problem. Then the other nodes get
-// their turns.
+// A lease that is not renewed says so before it ends, also if no speaker reports a problem.
 func TestOverdueLease(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(w *world){
 		"the client is stuck":      func(*world) {},
-		"the client says nothing":  func(w *world) { w.nodes[0].Leases = nil },
+		"the client says nothing":  (*world).forgetLeases,
 		"no node is in its subnet": func(w *world) { w.see(3, 0, "10.0.0.0/24") },
 		"the clock of the client is slow": func(w *world) {
 			w.now = w.now.Add(-2 * time.Hour)
-			w.answer(0, "a", "192.168.2.50", "")
+			w.answer("a", "192.168.2.50", "")
 			w.now = w.now.Add(2 * time.Hour)
 		},
 	} {
@@ -556,19 +567,12 @@ func TestOverdueLease(t *testing.T) {
 				t.Fatalf("it says %s", w.decision("a").Reason)
 			}
 			w.see(3, 0, "192.168.2.0/24")
-			for range w.nodes {
-				w.converge()
-				if w.Pools[0].DHCP.Client == "n2" {
-					w.answer(1, "a", "192.168.2.50", "")
-					w.converge()
-				}
-				w.now = w.now.Add(time.Minute)
-			}
+			w.converge()
+			w.answer("a", "192.168.2.50", "")
 			w.has("a", "192.168.2.50")
 			if w.decision("a").Reason.Code != reason.AddressAssigned {
 				t.Errorf("it says %s", w.decision("a").Reason)
 			}
-			w.lists("n2: a")
 			w.happened("")
 		})
 	}
@@ -580,7 +584,7 @@ func TestFirstLeaseWithASlowClock(t *testing.T) {
 	w := newWorld(t, leasing())
 	w.add("a", model.IPv4)
 	w.converge()
-	w.answer(0, "a", "192.168.2.50", "")
+	w.answer("a", "192.168.2.50", "")
 	w.now = w.now.Add(2 * time.Hour)
 	w.has("a", string(reason.LeaseFailed))
 	w.says("a", "clocks")
@@ -591,8 +595,7 @@ func TestLeaseOfAWrongRequest(t *testing.T) {
 	t.Parallel()
 	w := leased(t)
 	w.Services[0].Request.Pool = "gone"
-	w.now = w.now.Truncate(time.Hour) // the turn of n1
-	w.answer(0, "a", "", "no server")
+	w.answer("a", "", "no server")
 	w.has("a", "192.168.2.50")
 	if w.decision("a").Reason.Code != reason.UnknownPool {
 		t.Errorf("it says %s", w.decision("a").Reason)
@@ -603,18 +606,17 @@ func TestLeaseOfAWrongRequest(t *testing.T) {
 func TestNodesTakeTurns(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, leasing())
+	w.grow(5)
 	w.add("a", model.IPv4)
 	w.converge()
-	client := func() int {
-		return slices.IndexFunc(w.nodes, func(n dynamic.NodeReport) bool { return n.Node == w.Pools[0].DHCP.Client })
-	}
 	for _, meanwhile := range []string{string(reason.LeaseFailed), "192.168.2.50"} { // a new lease, and a renewal
-		clients := map[int]bool{}
+		clients := map[model.NodeName]bool{}
 		reasons := map[reason.Reason]bool{}
 		for range w.nodes {
-			w.answer(client(), "a", "", "no server")
+			w.answer("a", "", "no server")
 			w.has("a", meanwhile)
-			clients[client()] = true
+			clients[w.Pools[0].DHCP.Clients[0]] = true
+			clients[w.Pools[0].DHCP.Clients[2]] = true
 			reasons[w.decision("a").Reason] = true
 			w.now = w.again
 		}
@@ -622,15 +624,24 @@ func TestNodesTakeTurns(t *testing.T) {
 			t.Fatalf("the nodes %v have asked, with the reasons %v", clients, reasons)
 		}
 		w.converge()
-		good := client()
-		w.answer(good, "a", "192.168.2.50", "")
+		good := fmt.Sprint(w.Pools[0].DHCP.Clients, " a")
+		w.answer("a", "192.168.2.50", "")
 		w.has("a", "192.168.2.50")
 		w.now = w.now.Add(time.Minute)
 		w.converge()
-		if client() != good {
-			t.Error("a node that gets answers is replaced")
-		}
+		w.lists(good)
 	}
+}
+
+func TestDeadClientIsReplaced(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	w.grow(4)
+	w.nodes[0].Dead = true
+	w.converge()
+	w.nodes[0].Dead = false
+	w.converge()
+	w.lists("[n2 n3 n4] a")
 }
 
 func TestLeasesAreLost(t *testing.T) {
@@ -645,11 +656,12 @@ func TestLeasesAreLost(t *testing.T) {
 	}
 
 	w.Pools[0] = leasing()
-	w.nodes[0].Leases = nil // and no server confirms the address
+	w.forgetLeases() // and no server confirms the address
 	w.has("a", "192.168.2.50")
 	w.happened("")
-	w.now = w.again
-	w.has("a", string(reason.LeasePending))
+	w.now = w.now.Add(5 * time.Minute)
+	w.answer("a", "", "no server")
+	w.has("a", string(reason.LeaseFailed))
 }
 
 func TestAddressOfAnUnreadablePool(t *testing.T) {

@@ -3,7 +3,6 @@
 package dynamic
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"net/netip"
@@ -19,41 +18,39 @@ import (
 // unless the DHCP server confirms the IP.
 const recoveryGracePeriod = 5 * time.Minute
 
-// nextLeases returns the desired DHCP status of a pool: the node that acts as the client, and the
-// leases that Services use or wait for, updated from the client's report.
+// nextLeases returns the desired DHCP status of a pool: the nodes that act as the clients, and the
+// leases that Services use or wait for, after a vote of the nodes on each.
 //
-// It also returns the next deadline, or the zero time: the client's turn ends, a renewal becomes
+// It also returns the next deadline, or the zero time: the clients' turn ends, a renewal becomes
 // overdue, or a lease expires.
 func nextLeases(
 	s *model.Snapshot, p *model.Pool, r *Result, reports []NodeReport, now time.Time,
 ) (*model.DHCPSource, time.Time) {
 	next := *p.DHCP
 	next.Leases = desiredLeases(s, p, r, now)
-	client, deadline := chooseClient(&next, reports, now)
-	next.Client = client.Node
 	nextPool := &model.Pool{Name: p.Name, DHCP: &next}
+	var deadline time.Time
 	for i := range next.Leases {
 		lease := &next.Leases[i]
-		reported, _ := find(client.Leases[p.Name], func(l model.Lease) bool { return l.MAC == lease.MAC })
-		applyReport(s, nextPool, lease, reported, now)
-
-		// applyReport ignores the leases of a client with a slow clock, because they look expired.
-		// They still show that the renewal is overdue.
-		newest := cmp.Or(reported, *lease)
-		if lease.Problem == "" && !newest.Since.IsZero() {
-			if overdue := rebindingTime(newest); now.Before(overdue) {
-				deadline = pace.Earlier(deadline, overdue)
-			} else {
-				lease.Problem = "no speaker has got an answer in time: see that the DHCP server and a speaker " +
-					"run in its subnet, and that the clocks of the nodes are right"
+		vote := newLeaseVote(s, nextPool, lease, reports, now)
+		*lease = vote.apply(*lease)
+		lease.Unconfirmed = vote.unconfirmed(lease.Address)
+		lease.Problem = vote.problem(*lease)
+		if vote.ended(*lease) {
+			lease.Address = netip.Addr{}
+			lease.Server = netip.Addr{}
+			lease.Since = time.Time{}
+			lease.Until = time.Time{}
+		}
+		for _, at := range []time.Time{rebindingTime(*lease), lease.Until} {
+			if now.Before(at) {
+				deadline = pace.Earlier(deadline, at)
 			}
 		}
-		if !lease.Valid(now) {
-			*lease = model.Lease{Service: lease.Service, MAC: lease.MAC, Problem: lease.Problem}
-		}
-		deadline = pace.Earlier(deadline, lease.Until)
 	}
-	return &next, deadline
+	clients, turnEnds := chooseClients(&next, reports, now)
+	next.Clients = clients
+	return &next, pace.Earlier(deadline, turnEnds)
 }
 
 // desiredLeases returns the leases that Services use or wait for according to r, sorted by Service.
@@ -78,27 +75,6 @@ func desiredLeases(s *model.Snapshot, p *model.Pool, r *Result, now time.Time) [
 	return leases
 }
 
-// applyReport updates a lease of the pool from what the client has reported for it. reported is the
-// zero Lease if the client has reported nothing.
-func applyReport(s *model.Snapshot, p *model.Pool, lease *model.Lease, reported model.Lease, now time.Time) {
-	if reported.MAC != "" {
-		lease.Problem = reported.Problem
-	}
-	// A start in the future comes from a wrong clock, and does not prove that the known lease is newer.
-	newer := reported.Since.After(lease.Since) || lease.Since.After(now)
-	if !reported.Valid(now) || !newer {
-		return
-	}
-	if why := RefusalReason(s, p, lease, reported.Address); why != "" {
-		lease.Problem = fmt.Sprintf("a speaker reports %s, but %s", reported.Address, why)
-		return
-	}
-	lease.Address = reported.Address
-	lease.Server = reported.Server
-	lease.Since = reported.Since
-	lease.Until = reported.Until
-}
-
 // rebindingTime returns when the renewal of a lease is overdue: at 7/8 of its duration
 // (T2 in RFC 2131 section 4.4.5).
 func rebindingTime(l model.Lease) time.Time { return l.Until.Add(-l.Until.Sub(l.Since) / 8) }
@@ -106,7 +82,7 @@ func rebindingTime(l model.Lease) time.Time { return l.Until.Add(-l.Until.Sub(l.
 // recoverLeases rebuilds the leases of a pool that has lost its status, because it was deleted and
 // created again. It takes the IPs from the Services, and lets the leases last until the given time.
 func recoverLeases(s *model.Snapshot, p *model.Pool, until time.Time) []model.Lease {
-	if p.DHCP.Client != "" || len(p.DHCP.Leases) > 0 {
+	if len(p.DHCP.Clients) > 0 || len(p.DHCP.Leases) > 0 {
 		return nil
 	}
 	var out []model.Lease
@@ -163,11 +139,26 @@ func RefusalReason(s *model.Snapshot, pool *model.Pool, lease *model.Lease, ip n
 	return ""
 }
 
+// LeasedIPs returns the IPs of all DHCP pools.
+func LeasedIPs(s *model.Snapshot) (ips []netip.Addr) {
+	for i := range s.Pools {
+		if p := &s.Pools[i]; p.DHCP != nil {
+			for _, r := range p.Ranges {
+				ips = append(ips, r.From)
+			}
+		}
+	}
+	return ips
+}
+
 // WithoutExpiredLeases returns s without the Services' IPs whose leases have expired. It does not modify s.
 // So a speaker stops announcing these IPs even while the controller or the API server is unavailable.
+// own are the leases that the speaker has got by itself, by pool name. They may be newer than those of s.
 //
 // next is when the next lease expires, or the zero time if there is none.
-func WithoutExpiredLeases(s *model.Snapshot, now time.Time) (_ *model.Snapshot, next time.Time) {
+func WithoutExpiredLeases(
+	s *model.Snapshot, own map[string][]model.Lease, now time.Time,
+) (_ *model.Snapshot, next time.Time) {
 	expired := map[netip.Addr]bool{}
 	for i := range s.Pools {
 		p := &s.Pools[i]
@@ -175,6 +166,7 @@ func WithoutExpiredLeases(s *model.Snapshot, now time.Time) (_ *model.Snapshot, 
 			continue
 		}
 		for _, l := range p.DHCP.Leases {
+			l = renewed(l, own[p.Name])
 			if l.Valid(now) {
 				next = pace.Earlier(next, l.Until)
 			} else if p.Contains(l.Address) {
@@ -192,4 +184,15 @@ func WithoutExpiredLeases(s *model.Snapshot, now time.Time) (_ *model.Snapshot, 
 		svc.Assigned = without(svc.Assigned, func(ip netip.Addr) bool { return expired[ip] })
 	}
 	return &out, next
+}
+
+// renewed returns the lease of own that extends the listed one, or else the listed one.
+func renewed(listed model.Lease, own []model.Lease) model.Lease {
+	extends := func(l model.Lease) bool {
+		return l.MAC == listed.MAC && l.Address == listed.Address && l.Until.After(listed.Until)
+	}
+	if l, ok := find(own, extends); ok {
+		return l
+	}
+	return listed
 }

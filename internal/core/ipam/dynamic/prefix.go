@@ -20,7 +20,7 @@ type prefixVote struct {
 }
 
 func newPrefixVote(within netip.Prefix, reports []NodeReport) *prefixVote {
-	v := &prefixVote{within: within, minVotes: min(2, len(reports))}
+	v := &prefixVote{within: within, minVotes: quorum(len(reports))}
 	v.voters = filter(reports, func(r NodeReport) bool { return slices.ContainsFunc(r.Subnets, v.eligible) })
 	return v
 }
@@ -58,6 +58,11 @@ func (v *prefixVote) gone(prefix netip.Prefix) bool {
 	return v.majority(func(r NodeReport) bool { return !slices.Contains(r.Subnets, prefix) })
 }
 
+// abandoned reports whether the pool may no longer follow a prefix, or a majority does not prefer it.
+func (v *prefixVote) abandoned(prefix netip.Prefix) bool {
+	return !v.eligible(prefix) || v.majority(func(r NodeReport) bool { return !slices.Contains(r.Preferred, prefix) })
+}
+
 // nextPrefix returns the prefixes of a pool after a vote of the nodes. Without a majority, they stay as they are.
 func nextPrefix(p model.PrefixSource, reports []NodeReport, now time.Time) *model.PrefixSource {
 	vote := newPrefixVote(p.Within, reports)
@@ -68,7 +73,10 @@ func nextPrefix(p model.PrefixSource, reports []NodeReport, now time.Time) *mode
 
 	// A new prefix comes first: after a change, a router may go on preferring the old one for hours.
 	candidates := slices.Concat(unknown, known)
-	if best, ok := find(candidates, isPreferred); ok && best != p.Current {
+	best, found := find(candidates, isPreferred)
+	// One node can deny the current prefix its majority. That must not move the pool to a prefix that it knows.
+	mayChange := len(unknown) > 0 || vote.abandoned(p.Current)
+	if found && best != p.Current && mayChange {
 		// An old prefix that is still preferred stays. Otherwise two forged prefixes would push out the real one.
 		if best == p.Old || !isPreferred(p.Old) {
 			p.Old = p.Current
