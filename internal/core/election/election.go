@@ -29,6 +29,7 @@
 //	handover.go    offers                                                       section 6.7
 //	conflict.go    two owners, as after a partition                             section 6.8
 //	health.go      handovers because clients do not get through this node       section 6.12
+//	incumbent.go   handovers to a node on which another load balancer answers   section 6.13
 //	ranking.go     the order of nodes, and so the reasons for a handover        section 6.3
 //	sync.go        what a speaker may do after a start or a pause               section 5
 //	timers.go      all timers                                                   section 7

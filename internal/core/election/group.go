@@ -35,12 +35,13 @@ type group struct {
 	// generation counts how often a peer has repeated this node's claim after answering itself; see l2.VIP.Generation.
 	generation uint64
 
-	offers    offerPacing
-	conflicts conflictHistory
-	health    healthHistory
-	draining  groupDraining
-	scope     groupScope
-	timer     groupTimer
+	offers     offerPacing
+	conflicts  conflictHistory
+	health     healthHistory
+	incumbency incumbency
+	draining   groupDraining
+	scope      groupScope
+	timer      groupTimer
 }
 
 // claimedIPs returns the IPs that carry a claim of the group: its VIPs and its key, which need not be a VIP because no

@@ -104,9 +104,10 @@ func (m *Machine) handoverTargets(
 	g *group, c replication.Claim, canKeep bool,
 ) (targets []model.NodeName, provisional bool) {
 	targets = m.backups(g, m.cfg.Self)
-	requested := g.Move.To
-	if requested != m.cfg.Self && !slices.Contains(targets, requested) && m.canOwn(g, requested) {
-		targets = append(targets, requested)
+	for _, node := range []model.NodeName{g.Move.To, g.incumbency.replies.node} {
+		if node != m.cfg.Self && !slices.Contains(targets, node) && m.canOwn(g, node) {
+			targets = append(targets, node)
+		}
 	}
 	rebalance := c.Provisional && canKeep && m.rebalanceDue(g)
 	if rebalance {
@@ -129,7 +130,7 @@ func (m *Machine) handoverTargets(
 	if !m.mayPreempt(g, best) {
 		return nil, provisional
 	}
-	return []model.NodeName{best}, provisional
+	return []model.NodeName{best}, provisional && !m.isIncumbent(g, best)
 }
 
 // rebalanceDue reports whether no new speaker has appeared for Config.SpreadDelay (section 5.3). If one has, it
@@ -173,10 +174,11 @@ func (m *Machine) displaces(g *group, node model.NodeName, own rank, rebalance b
 }
 
 // mayPreempt reports whether a node may get a group from an owner that could keep it: at once if a user has asked for
-// that, and otherwise when its speaker has been alive for preemptDelay.
+// that or clients use the node already, and otherwise when its speaker has been alive for preemptDelay.
 func (m *Machine) mayPreempt(g *group, node model.NodeName) bool {
 	aliveSince, _ := m.peers.AliveSince(node)
-	return m.rank(g, node).requested || m.elapsed(g, aliveSince, preemptDelay)
+	r := m.rank(g, node)
+	return r.requested || r.incumbent || m.elapsed(g, aliveSince, preemptDelay)
 }
 
 // canAcceptOffer reports whether a claim offers a group to this node, and this node can own it.

@@ -27,7 +27,13 @@ func (m *Machine) Receive(msg *replication.Message) {
 }
 
 // ReceivePacket takes an ARP or NDP packet that the responder passes on; see l2.Desired.ProbeInterfaces.
-func (m *Machine) ReceivePacket(p l2.Packet) { m.peers.ReceivePacket(p) }
+func (m *Machine) ReceivePacket(p l2.Packet) {
+	m.peers.ReceivePacket(p)
+	if p.IsUnicastReply() {
+		ip, mac := p.Claim()
+		m.onVIPReply(ip, mac, m.now)
+	}
+}
 
 // onRecordReceived is called when the record of another node has changed.
 func (m *Machine) onRecordReceived(change replication.RecordChange) {
@@ -44,6 +50,7 @@ func (m *Machine) onRecordReceived(change replication.RecordChange) {
 // onClaimReceived is called when a peer's message has changed the claim on a VIP of the plan.
 func (m *Machine) onClaimReceived(c replication.Claim) {
 	g := m.plan.byVIP[c.VIP]
+	g.incumbency.onClaim(m.now, g.state, c)
 	if c.Owner == m.cfg.Self {
 		g.generation++ // a node that has answered too has yielded: announce the VIPs again
 	}

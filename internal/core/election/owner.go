@@ -15,10 +15,12 @@ import (
 // takeOver replaces the claim on a group by one of this node, and begins to answer. With probeFirst, the node probes
 // even the VIPs that were announced before (section 6.9).
 func (m *Machine) takeOver(g *group, old replication.Claim, cause Cause, probeFirst bool) {
+	// This node may be the incumbent of an inherited VIP without knowing it, so such a VIP is not rebalanced.
+	mayRebalance := m.inColdStart() && !slices.ContainsFunc(g.Addresses, g.isInherited)
 	c := replication.Claim{
 		Owner:          m.cfg.Self,
 		ServiceID:      g.IDs[0],
-		Provisional:    m.inColdStart() && (old.Epoch == 0 || old.Provisional),
+		Provisional:    mayRebalance && (old.Epoch == 0 || old.Provisional),
 		PreviousOwners: m.previousOwnersAfterTakeover(g, old, cause),
 	}
 	if g.invalidClaim.holds {
@@ -124,15 +126,24 @@ func (m *Machine) ownerAnswers(g *group) (answers []l2.VIP) {
 			nics = m.probedInterfaces(g, vip, nics)
 		}
 		for _, nic := range nics {
-			answer := l2.VIP{IP: vip, Interface: nic, Probe: probe, Generation: g.generation}
-			if probe != l2.NoProbe {
-				answer.PreviouslyAnnounced = g.Owner != ""
-				answer.ProxyWhileProbing = g.proxiedMAC(vip, nic)
-			}
-			answers = append(answers, answer)
+			answers = append(answers, m.ownerAnswer(g, vip, nic, probe))
 		}
 	}
 	return answers
+}
+
+// ownerAnswer returns what this node answers for one of its VIPs on one interface.
+func (m *Machine) ownerAnswer(g *group, vip netip.Addr, nic l2.Interface, probe l2.ProbeMode) l2.VIP {
+	answer := l2.VIP{IP: vip, Interface: nic, Probe: probe, Generation: g.generation}
+	if probe == l2.NoProbe {
+		return answer
+	}
+	answer.PreviouslyAnnounced = g.Owner != ""
+	answer.ProxyWhileProbing = g.proxiedMAC(vip, nic)
+	if vip.Is6() && g.isInherited(vip) {
+		answer.SolicitFrom = m.solicitationSource(nic.Name)
+	}
+	return answer
 }
 
 // probedInterfaces returns those of some interfaces on which this node probes a VIP, in their memory. An owner that has

@@ -25,6 +25,7 @@ type rank struct {
 	requested bool // a user has asked to move the group to the node
 	healthy   bool // the node passes its health checks
 	score     int  // the preference of the L2Advertisement; see announce.Candidate.Score
+	incumbent bool // another load balancer on the node answers for the group; only the owner knows that
 }
 
 // compare is positive if a is the higher rank, and negative if b is.
@@ -34,6 +35,7 @@ func (a rank) compare(b rank) int {
 		compareBool(a.requested, b.requested),
 		compareBool(a.healthy, b.healthy),
 		cmp.Compare(a.score, b.score),
+		compareBool(a.incumbent, b.incumbent),
 	)
 }
 
@@ -56,6 +58,7 @@ func (m *Machine) rank(g *group, node model.NodeName) rank {
 		requested: node == g.Move.To && m.movePending(g),
 		healthy:   !m.unhealthy(node),
 		score:     candidate.Score,
+		incumbent: m.isIncumbent(g, node),
 	}
 }
 

@@ -143,6 +143,8 @@ func (m *Machine) SetResponderState(s l2.State) {
 	m.responder.lastRead = m.now
 	m.responder.readNow = false
 	for _, conflict := range s.Conflicts {
+		// The reply to an IPv6 probe is a multicast, which ReceivePacket does not get.
+		m.onVIPReply(conflict.Address, conflict.MAC, conflict.LastSeen)
 		m.onProbeAnswered(conflict)
 	}
 	for _, vip := range s.Addresses {
@@ -186,6 +188,7 @@ func (m *Machine) onAnnounced(vip l2.VIPState) {
 	if c.Announced {
 		return
 	}
+	g.incumbency.replies = nodeReplies{} // the last probes got no reply
 	m.markAnnounced(c)
 	if key := m.table.Claim(g.Key); !g.Has(g.Key) && key.Owner == m.cfg.Self {
 		m.markAnnounced(key) // the key is no VIP, but its claim is the one that counts

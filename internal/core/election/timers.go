@@ -57,6 +57,15 @@ const (
 	// between two syncs of kube-proxy, and as much again for the sync itself.
 	WarmupDelay = 2 * time.Second
 
+	// incumbentConfirmTime is how long a node must reply for an announced VIP to be its incumbent. It is far longer
+	// than a claim takes to arrive, and two conflict checks of the responder span it.
+	incumbentConfirmTime = 800 * time.Millisecond
+	// incumbentTTL is how long a reply counts. The responder checks a lasting conflict every 5 seconds.
+	incumbentTTL = 6 * time.Second
+	// incumbentHoldTime is how long a node that has handed a group over to an incumbent does not do so again. If
+	// several nodes answer, the group would otherwise go round for ever.
+	incumbentHoldTime = 10 * time.Minute
+
 	// healthHoldTime is how long a VIP on probation stays with its owner, although the previous one has recovered. It
 	// doubles each time.
 	healthHoldTime = time.Minute

@@ -76,6 +76,9 @@ type VIP struct {
 	// PreviouslyAnnounced means that a node of the cluster has announced the VIP before. Such a VIP is probed even if
 	// Config.Probe is 0.
 	PreviouslyAnnounced bool
+	// SolicitFrom is an IPv6 address of the interface. If it is valid, an ordinary neighbour solicitation from it
+	// accompanies each probe. MetalLB answers those, but no duplicate address detection. So does a node that proxies.
+	SolicitFrom netip.Addr
 	// ProxyFor is the MAC of an owner whose speaker is down. If it is set, this node announces nothing, and answers
 	// requests with that MAC (proxy ARP/NDP). It stops when a third node claims the VIP.
 	ProxyFor MAC

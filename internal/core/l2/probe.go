@@ -62,6 +62,9 @@ func (m *Machine) continueProbing(now time.Time, t *target, out []Packet) []Pack
 	// Count from now, not from t.due: after a pause of this process, there must still be time for replies.
 	t.due = now.Add(cmp.Or(m.cfg.Probe, defaultProbe) / probeCount)
 	m.wakeBy(t.due)
+	if t.SolicitFrom.IsValid() {
+		out = append(out, NewRequest(t.Interface, t.SolicitFrom, t.IP, MAC{}))
+	}
 	return append(out, t.addressProbe())
 }
 

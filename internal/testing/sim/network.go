@@ -268,6 +268,7 @@ func (c *Cluster) receive(n *node, p l2.Packet) {
 		return
 	}
 	c.kernelReply(n, n.host, p)
+	c.otherLBReply(n, p)
 	if s := n.speaker; s != nil && !n.paused {
 		now := c.clock(n)
 		reply, ok := s.responder.Step(now, p)

@@ -33,6 +33,8 @@ type node struct {
 	kubeProxyHung bool
 	rulesFlushed  bool // it has lost kube-proxy's rules
 
+	otherLB map[netip.Addr]OtherLB // the VIPs that another load balancer on it answers for
+
 	hasPod       bool     // the API server has a speaker Pod for it
 	planInFlight bool     // deliverPlan is scheduled
 	speaker      *speaker // nil if none runs

@@ -26,6 +26,7 @@
 //	client.go        the clients, and the moves that they see
 //	idleclient.go    clients that send no requests, one for each side of a partition
 //	health.go        hung nodes, broken data paths, and the checks that find them
+//	otherlb.go       another load balancer on the nodes, as during a migration
 //	draining.go      the nftables rules for connection draining
 //	fingerprint.go   a hash of a whole run, to verify a refactoring
 package sim

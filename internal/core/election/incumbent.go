@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package election
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+)
+
+// An incumbent is a node on which another program, such as kube-vip or MetalLB, answers ARP or NDP for a VIP. Clients
+// use that node, so it should own the VIP (section 6.13). A speaker gets no reply from its own node. So it is the owner
+// that finds an incumbent, by the replies to its VIP probes and conflict checks, and offers the group to it.
+
+// incumbency is what the owner of a group knows about an incumbent.
+type incumbency struct {
+	// replies are those since the claim last changed, because the speaker of a former owner replies too.
+	replies nodeReplies
+	// handedOverAt is when an incumbent last accepted the group from this node.
+	handedOverAt time.Time
+}
+
+// nodeReplies is a series of replies of one node for the VIPs of a group. It has no node if there was none.
+type nodeReplies struct {
+	node        model.NodeName
+	first, last time.Time
+}
+
+// onVIPReply records that the host with a MAC address has answered for an IP, if that host is another node and the IP
+// is a VIP of this one. Of several nodes that answer, the first one counts.
+func (m *Machine) onVIPReply(ip netip.Addr, mac l2.MAC, at time.Time) {
+	g := m.plan.byVIP[ip]
+	if g == nil || !g.state.owns() {
+		return
+	}
+	node, isPeer := m.responder.peerMACs[mac]
+	if !isPeer {
+		return
+	}
+	replies := &g.incumbency.replies
+	if at.Sub(replies.last) >= incumbentTTL {
+		*replies = nodeReplies{node: node, first: at}
+	}
+	if replies.node == node && at.After(replies.last) {
+		replies.last = at
+		m.scheduler.schedule(g, m.now)
+	}
+}
+
+// onClaim is called when a peer has changed the claim on a group that is in the given state.
+func (i *incumbency) onClaim(now time.Time, state State, c replication.Claim) {
+	if state == Offering && c.Owner == i.replies.node {
+		i.handedOverAt = now
+	}
+	i.replies = nodeReplies{}
+}
+
+// isIncumbent reports whether a node counts as the incumbent of a group. That is never so on a node that does not own
+// the group.
+func (m *Machine) isIncumbent(g *group, node model.NodeName) bool {
+	replies := g.incumbency.replies
+	if node != replies.node || !g.state.owns() || m.now.Sub(replies.last) >= incumbentTTL {
+		return false
+	}
+	if m.now.Sub(g.incumbency.handedOverAt) < incumbentHoldTime {
+		return false
+	}
+	if g.Owner == "" && !m.claim(g).Announced {
+		return true // no speaker has answered for the group yet
+	}
+	// The reply may be from the node's speaker, until that has got this node's claim.
+	since, alive := m.peers.AliveSince(node)
+	if replies.first.After(since) {
+		since = replies.first
+	}
+	return alive && replies.last.Sub(since) >= incumbentConfirmTime
+}
+
+// isInherited reports whether a Service has got a VIP from another load balancer, and no speaker is known to have
+// announced it since.
+func (g *group) isInherited(vip netip.Addr) bool {
+	return g.Owner == "" && !slices.Contains(g.Tentative, vip)
+}
+
+// solicitationSource returns an IPv6 address of a local interface. It is not valid if the interface has none.
+func (m *Machine) solicitationSource(name string) netip.Addr {
+	for _, p := range m.local.interfaceNamed(name).Assigned {
+		if p.Addr().Is6() && !p.IsSingleIP() {
+			return p.Addr()
+		}
+	}
+	return netip.Addr{}
+}
