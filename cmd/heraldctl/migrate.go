@@ -93,10 +93,11 @@ const migrateFromLong = `Takes over from kube-vip and its cloud provider, from C
 or from ServiceLB of k3s.
 
 The command prints which Services keep their LoadBalancer IPs, which do not, and why. Then it stops the other
-load balancer from assigning IPs, and creates pools and advertisements, with kubectl. At the end it says how you
+load balancer from allocating IPs, and creates pools and advertisements, with kubectl. At the end it says how you
 switch the other one off. If it is interrupted, run it again.
 
-Install Herald first, without pools. --namespace is that of the other load balancer, and kube-system by default.`
+Install Herald first, without pools. The other load balancer is looked for in --namespace, which is kube-system
+by default, and in the namespaces of its ClusterRoleBindings.`
 
 func migrateFromCommand(m *migration) *cobra.Command {
 	var addresses []string
@@ -140,7 +141,7 @@ func (m *migration) fromOther(cmd *cobra.Command, name string, addresses []strin
 		return err
 	}
 	if c.SwitchOff != "" {
-		intro := "Then switch " + name + " off yourself. " +
+		intro := "When heraldctl addresses shows the nodes of the VIPs, switch " + name + " off, in this order. " +
 			"If Helm, GitOps or a manifest of k3s has installed it, make these changes there.\n"
 		fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", shellComment(intro+c.SwitchOff))
 	}

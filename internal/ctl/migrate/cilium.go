@@ -24,6 +24,12 @@ const (
 	ciliumName      = "io.kubernetes.service.name"
 )
 
+// These annotations list the other namespaces with which a Service may share its IP.
+const (
+	ciliumSharesWith      = "lbipam.cilium.io/sharing-cross-namespace"
+	ciliumSharesWithAlias = "io.cilium/lb-ipam-sharing-cross-namespace"
+)
+
 // ciliumObject is a CiliumLoadBalancerIPPool or a CiliumL2AnnouncementPolicy.
 type ciliumObject struct {
 	Metadata metav1.ObjectMeta
@@ -45,9 +51,11 @@ type ciliumObject struct {
 // convertCilium converts Cilium's LB-IPAM, which assigns IPs, and its L2 announcements.
 func (c *converter) convertCilium() error {
 	var config map[string]string
-	for _, o := range read[object](c, "configmaps", "-n", c.Namespace) {
-		if o.Metadata.Name == "cilium-config" {
-			config = o.Data
+	for _, namespace := range c.namespaces(" cilium-operator$") {
+		config = dataOf(read[object](c, "configmaps", "-n", namespace), "cilium-config")
+		if config != nil {
+			c.Namespace = namespace
+			break
 		}
 	}
 	switch {
@@ -65,7 +73,7 @@ func (c *converter) convertCilium() error {
 	}
 	c.addSwitchOff("Set enableLBIPAM: false in the Helm values of Cilium. " +
 		"Otherwise the next upgrade starts LB-IPAM again. " +
-		"Only then delete the CiliumLoadBalancerIPPools: LB-IPAM would take their addresses from the Services.")
+		"Only then delete the CiliumLoadBalancerIPPools: LB-IPAM would take their IPs from the Services.")
 
 	c.convertCiliumServices()
 	pools := read[ciliumObject](c, "ciliumloadbalancerippool.cilium.io")
@@ -82,7 +90,33 @@ func (c *converter) convertCilium() error {
 	for _, o := range read[ciliumObject](c, "ciliuml2announcementpolicy.cilium.io") {
 		c.convertCiliumPolicy(&o)
 	}
+	c.readCiliumAnnouncers()
 	return nil
+}
+
+// readCiliumAnnouncers finds the node that announces each Service: it holds the Service's Lease.
+func (c *converter) readCiliumAnnouncers() {
+	holders := map[string]string{}
+	for _, o := range read[object](c, "leases.coordination.k8s.io", "-n", c.Namespace) {
+		holders[o.Metadata.Name] = o.Spec.HolderIdentity
+	}
+	for _, s := range c.services {
+		c.setAnnouncer(s, holders["cilium-l2announce-"+s.Namespace+"-"+s.Name])
+	}
+}
+
+// ciliumAnnotations describes the annotations of LB-IPAM, and those that limit the nodes of a Service. Cilium goes on
+// forwarding, so its other annotations keep their effect.
+func ciliumAnnotations() otherAnnotations {
+	const limitNodes = "Cilium forwards this Service only on some nodes: give it an L2Advertisement for those."
+	return otherAnnotations{
+		prefixes: []string{"lbipam.cilium.io/", "io.cilium/lb-ipam-", "service.cilium.io/node"},
+		harmless: []string{
+			api.AnnotationCiliumIPs, api.AnnotationCiliumSharingKey, ciliumSharesWith,
+			api.AnnotationCiliumIPsAlias, api.AnnotationCiliumSharingKeyAlias, ciliumSharesWithAlias,
+		},
+		advice: map[string]string{"service.cilium.io/node": limitNodes, "service.cilium.io/node-selector": limitNodes},
+	}
 }
 
 // convertCiliumServices annotates the Services of Gateways and Ingresses, which have no endpoints on nodes. It also
@@ -93,13 +127,10 @@ func (c *converter) convertCiliumServices() {
 		if s.Labels["io.cilium.gateway/owning-gateway"] != "" || s.Labels["cilium.io/ingress"] == "true" {
 			c.annotate(s, api.AnnotationWithoutEndpoints, "true")
 		}
-		sharesWith := cmp.Or(
-			s.Annotations["lbipam.cilium.io/sharing-cross-namespace"],
-			s.Annotations["io.cilium/lb-ipam-sharing-cross-namespace"],
-		)
-		if sharesWith != "" {
-			c.note("%s/%s may share its address with other namespaces, so the pools allow that for all Services with "+
-				"the same key. To forbid it, set sharing: Namespace. Services that share an address then keep it.",
+		c.noteIgnoredAnnotations(s, ciliumAnnotations())
+		if cmp.Or(s.Annotations[ciliumSharesWith], s.Annotations[ciliumSharesWithAlias]) != "" {
+			c.note("%s/%s may share its IP with other namespaces, so the pools allow that for all Services with "+
+				"the same key. To forbid it, set sharing: Namespace. Services that share an IP then keep it.",
 				s.Namespace, s.Name)
 			c.sharing = ""
 		}
@@ -127,8 +158,8 @@ func (c *converter) convertCiliumPool(o *ciliumObject) {
 		spec.AllocateTo = &v1beta1.ServiceAllocation{NamespaceSelectors: namespaces, ServiceSelectors: services}
 	}
 	if byName {
-		c.note("Pool %s of Cilium selects Services by name. Herald's pool gives addresses only to Services that ask "+
-			"for them, whatever their name. An IPReservation keeps an address for a name.", o.Metadata.Name)
+		c.note("Pool %s of Cilium selects Services by name. Herald's pool gives IPs only to Services that ask "+
+			"for them, whatever their name. An IPReservation keeps an IP for a name.", o.Metadata.Name)
 	}
 	if byName || o.Spec.Disabled {
 		spec.AutoAssign = new(false)
@@ -215,7 +246,7 @@ func (c *converter) interfaceNames(policy string, patterns []string) []string {
 		m := exact.FindStringSubmatch(pattern)
 		if m == nil {
 			c.note("Policy %s has the pattern %q, and an advertisement needs names, so it names no interfaces. "+
-				"Herald answers on the interface that is in the subnet of an address, or else on all.", policy, pattern)
+				"Herald answers on the interface that is in the subnet of a VIP, or else on all.", policy, pattern)
 			return nil
 		}
 		names = append(names, m[1])

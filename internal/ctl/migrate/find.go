@@ -3,11 +3,15 @@
 package migrate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 // Found describes the installations of MetalLB and Herald in a cluster. It determines how far a migration has come.
@@ -25,6 +29,10 @@ type Found struct {
 	// LBClass and IgnoreExcludeLB are the flags of MetalLB's speakers that Herald must run with, too.
 	LBClass         string
 	IgnoreExcludeLB bool
+	// Placement names the chart values that Herald's speakers need to run on the same nodes as MetalLB's.
+	Placement []string
+	// AddressPools names the objects of the old kind AddressPool, which Herald does not read.
+	AddressPools []string
 	// FRR is the DaemonSet of frr-k8s.
 	FRR Workload
 	// OwnFRR names the FRRConfigurations that MetalLB has made, and OtherFRR all others.
@@ -64,17 +72,26 @@ var ErrNone = errors.New("there is no MetalLB in this cluster: no Deployment or 
 // ErrSeveral means that several namespaces have workloads with MetalLB's labels.
 var ErrSeveral = errors.New("there are several Deployments or DaemonSets with the labels of MetalLB")
 
-// frrConfigurations is the name of the CustomResourceDefinition of frr-k8s that MetalLB uses.
-const frrConfigurations = "frrconfigurations.frrk8s.metallb.io"
+// ErrTooOld means that MetalLB has no CustomResourceDefinitions, because it is configured by a ConfigMap.
+var ErrTooOld = errors.New("this MetalLB has no kind IPAddressPool, and Herald does not read its ConfigMap: " +
+	"upgrade MetalLB to 0.13.2 or newer first")
 
-// Find inspects a cluster. It returns ErrNone or ErrSeveral unless there is exactly one MetalLB.
+// The names of CustomResourceDefinitions.
+const (
+	frrConfigurations = "frrconfigurations.frrk8s.metallb.io"
+	ipAddressPools    = "ipaddresspools.metallb.io"
+	addressPools      = "addresspools.metallb.io" // until MetalLB 0.13
+)
+
+// Find inspects a cluster. It returns ErrNone or ErrSeveral unless there is exactly one MetalLB, and
+// ErrTooOld if that cannot be migrated.
 func Find(kubectl Kubectl) (Found, error) {
 	var f Found
 	workloads, err := list[object](kubectl, "deployments,daemonsets", "-A")
 	if err != nil {
 		return f, err
 	}
-	trusted, err := trustedNamespaces(kubectl)
+	trusted, err := trustedNamespaces(kubectl, "(metallb|herald).*(controller|speaker|operator)|frr-k8s")
 	if err != nil {
 		return f, err
 	}
@@ -97,18 +114,23 @@ func Find(kubectl Kubectl) (Found, error) {
 	return f, err
 }
 
-// trustedNamespaces returns the namespaces of the subjects of ClusterRoleBindings for MetalLB, frr-k8s or Herald. Any
-// tenant can give MetalLB's labels to a Deployment, but only an administrator can make such a binding.
-func trustedNamespaces(kubectl Kubectl) (map[string]bool, error) {
+// trustedNamespaces returns the namespaces of the subjects of the ClusterRoleBindings that match a regular
+// expression, by their labels followed by their name. Any tenant can make a Deployment that looks like a load balancer,
+// but only an administrator can make such a binding.
+func trustedNamespaces(kubectl Kubectl, pattern string) (map[string]bool, error) {
 	bindings, err := list[object](kubectl, "clusterrolebindings")
-	ours := regexp.MustCompile("(metallb|herald).*(controller|speaker|operator)|frr-k8s")
+	ours := regexp.MustCompile(pattern)
 	out := map[string]bool{}
 	for _, o := range bindings {
-		if m := o.Metadata; !ours.MatchString(m.Labels["app"] + " " + m.Labels[labelName] + " " + m.Name) {
+		m := o.Metadata
+		names := []string{m.Labels["app"], m.Labels[labelName], m.Labels[labelChart], m.Name}
+		if !ours.MatchString(strings.Join(names, " ")) {
 			continue
 		}
 		for _, s := range o.Subjects {
-			out[s.Namespace] = true
+			if s.Namespace != "" { // users and groups have none
+				out[s.Namespace] = true
+			}
 		}
 	}
 	return out, err
@@ -127,6 +149,7 @@ func (f *Found) addMetalLB(o *object) error {
 		f.Release = o.Metadata.Annotations["meta.helm.sh/release-name"]
 		f.Deleting = o.Metadata.Annotations[annotationDeleting] != ""
 		f.addSpeakerSettings(o.Spec.Template.Spec.Containers)
+		f.Placement = placementValues(&o.Spec.Template.Spec)
 	default:
 		return nil
 	}
@@ -169,7 +192,7 @@ func workloadOf(o *object) Workload {
 	for _, c := range o.Spec.Template.Spec.Containers {
 		for _, p := range c.Ports {
 			if p.Name == "memberlist-udp" {
-				w.Port = p.ContainerPort
+				w.Port = int(p.ContainerPort)
 			}
 		}
 	}
@@ -177,27 +200,38 @@ func workloadOf(o *object) Workload {
 }
 
 // addSpeakerSettings records the version, flags and BGP implementation from the containers of a speaker's Pod.
-func (f *Found) addSpeakerSettings(containers []container) {
+func (f *Found) addSpeakerSettings(containers []corev1.Container) {
 	f.BGP = "native"
-	for _, c := range containers {
-		if c.Name != "speaker" {
+	for i, c := range containers {
+		if !strings.HasSuffix(c.Name, "speaker") { // Bitnami's chart calls it metallb-speaker
 			continue
 		}
-		_, f.Version, _ = strings.Cut(c.Image[strings.LastIndex(c.Image, "/")+1:], ":")
-		for _, arg := range c.Args {
-			if class, ok := strings.CutPrefix(arg, "--lb-class="); ok {
-				f.LBClass = class
-			}
-			if arg == "--ignore-exclude-lb" || arg == "--ignore-exclude-lb=true" {
-				f.IgnoreExcludeLB = true
-			}
-		}
-		for _, e := range c.Env {
-			if e.Name == "METALLB_BGP_TYPE" && e.Value != "" {
-				f.BGP = e.Value
-			}
-		}
+		s := settingsOf(&containers[i], "", nil)
+		_, f.Version = splitImage(c.Image)
+		f.LBClass = s.flag("lb-class")
+		f.IgnoreExcludeLB = s.boolFlag("ignore-exclude-lb")
+		f.BGP = cmp.Or(s.env["METALLB_BGP_TYPE"], f.BGP)
 	}
+}
+
+// placementValues returns the chart values in which a speaker's Pod differs from the default in its choice of nodes.
+func placementValues(pod *corev1.PodSpec) (values []string) {
+	selector := maps.Clone(pod.NodeSelector)
+	delete(selector, corev1.LabelOSStable)
+	delete(selector, labelStopped)
+	if len(selector) > 0 {
+		values = append(values, "speaker.nodeSelector")
+	}
+	if pod.Affinity != nil && pod.Affinity.NodeAffinity != nil {
+		values = append(values, "speaker.affinity")
+	}
+	isCustom := func(t corev1.Toleration) bool {
+		return t.Key != "node-role.kubernetes.io/control-plane" && t.Key != "node-role.kubernetes.io/master"
+	}
+	if slices.ContainsFunc(pod.Tolerations, isCustom) {
+		values = append(values, "speaker.tolerations")
+	}
+	return values
 }
 
 // findDefinitions records the CustomResourceDefinitions of metallb.io and whose they are, and the FRRConfigurations if
@@ -218,8 +252,26 @@ func (f *Found) findDefinitions(kubectl Kubectl) error {
 			}
 		}
 	}
-	pools, err := kubectl("get", "customresourcedefinition", "ipaddresspools.metallb.io", "-o", "json")
+	if !slices.Contains(f.Definitions, ipAddressPools) {
+		return ErrTooOld
+	}
+	pools, err := kubectl("get", "customresourcedefinition", ipAddressPools, "-o", "json")
+	if err != nil {
+		return err
+	}
 	f.OwnDefinitions = strings.Contains(string(pools), `"quotas"`) // only Herald's pools have this field
+	return f.findAddressPools(kubectl)
+}
+
+// findAddressPools records the objects of the old kind AddressPool, if that kind exists.
+func (f *Found) findAddressPools(kubectl Kubectl) error {
+	if !slices.Contains(f.Definitions, addressPools) {
+		return nil
+	}
+	pools, err := list[object](kubectl, addressPools, "-n", f.Namespace)
+	for _, o := range pools {
+		f.AddressPools = append(f.AddressPools, o.Metadata.Name)
+	}
 	return err
 }
 
@@ -321,6 +373,14 @@ func (f Found) String() string {
 	if len(f.OtherFRR) > 0 {
 		fmt.Fprintf(&b, "\nfrr-k8s stays, because it has FRRConfigurations that are not MetalLB's: %s.",
 			strings.Join(f.OtherFRR, ", "))
+	}
+	if len(f.Placement) > 0 {
+		fmt.Fprintf(&b, "\nThe nodes of MetalLB's speakers are not copied. To use the same ones, set these values: %s.",
+			strings.Join(f.Placement, ", "))
+	}
+	if len(f.AddressPools) > 0 {
+		fmt.Fprintf(&b, "\nHerald DOES NOT READ the old kind AddressPool, so Services lose the IPs of: %s. "+
+			"Replace each with an IPAddressPool and an advertisement first.", strings.Join(f.AddressPools, ", "))
 	}
 	if f.Herald.exists() {
 		b.WriteString("\nHerald is installed.")

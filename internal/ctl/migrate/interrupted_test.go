@@ -59,6 +59,7 @@ func TestInterruptedFinish(t *testing.T) {
 	t.Parallel()
 	ask := kubectl(t, []byte(`
 - {kind: ClusterRoleBinding, metadata: {name: herald-speaker}, subjects: [{namespace: lb}]}
+- {kind: CustomResourceDefinition, metadata: {name: ipaddresspools.metallb.io}}
 - {kind: DaemonSet, metadata: {name: frr-k8s-daemon, namespace: lb, labels: {component: frr-k8s}}}
 - {kind: DaemonSet, metadata: {name: speaker, namespace: lb, labels: {app: metallb, component: speaker}}}`))
 	found, err := migrate.Find(func(args ...string) ([]byte, error) {

@@ -3,17 +3,25 @@
 package migrate
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 // Kubectl runs kubectl with these arguments, and returns its standard output.
 type Kubectl func(args ...string) ([]byte, error)
 
-// labelName is the recommended label with the name of an application.
-const labelName = "app.kubernetes.io/name"
+const (
+	// labelName is the recommended label with the name of an application.
+	labelName = "app.kubernetes.io/name"
+	// labelChart has the name and the version of a Helm chart. Unlike labelName, nameOverride does not change it.
+	labelChart = "helm.sh/chart"
+)
 
 // object has the fields that a migration reads from objects of any kind. Those that a kind lacks stay empty.
 type object struct {
@@ -27,31 +35,23 @@ type object struct {
 	Subjects []struct{ Namespace string }
 	Data     map[string]string
 	Spec     struct {
-		Containers []container
-		Replicas   *int
-		Template   struct {
-			Spec struct {
-				NodeSelector map[string]string
-				Containers   []container
-			}
-		}
+		// Fields of a Pod.
+		Containers []corev1.Container
+		NodeName   string
+
+		// Fields of a workload.
+		Replicas *int
+		Selector struct{ MatchLabels map[string]string }
+		Template corev1.PodTemplateSpec
+
+		// HolderIdentity is that of a Lease.
+		HolderIdentity string
 	}
 	Status struct {
 		ObservedGeneration     int64
 		NumberReady            int
 		DesiredNumberScheduled int
 		UpdatedNumberScheduled int
-	}
-}
-
-// container has the fields of a container that a migration reads.
-type container struct {
-	Name, Image string
-	Args        []string
-	Env         []struct{ Name, Value string }
-	Ports       []struct {
-		Name          string
-		ContainerPort int
 	}
 }
 
@@ -75,26 +75,18 @@ func (o *object) ref() string {
 
 // component returns the component label: MetalLB's chart uses the recommended label, and its manifests a short one.
 func (o *object) component() string {
-	return o.Metadata.Labels["app.kubernetes.io/component"] + o.Metadata.Labels["component"]
+	return cmp.Or(o.Metadata.Labels["app.kubernetes.io/component"], o.Metadata.Labels["component"])
 }
 
-// hasMetalLBLabel reports whether the object has the label of MetalLB's manifests, or that of its chart.
+// hasMetalLBLabel reports whether the object has the label of MetalLB's manifests, or one of its chart.
 func (o *object) hasMetalLBLabel() bool {
-	return o.Metadata.Labels["app"] == "metallb" || o.Metadata.Labels[labelName] == "metallb"
+	labels := o.Metadata.Labels
+	fromChart := regexp.MustCompile(`^metallb-v?\d`).MatchString(labels[labelChart])
+	return labels["app"] == "metallb" || labels[labelName] == "metallb" || fromChart
 }
 
 func (o *object) isHeraldSpeaker() bool {
 	return o.component() == "speaker" && o.Metadata.Labels[labelName] == "herald"
-}
-
-// env returns the value of an environment variable of the container, or "".
-func (x *container) env(name string) string {
-	for _, e := range x.Env {
-		if e.Name == name {
-			return e.Value
-		}
-	}
-	return ""
 }
 
 // kubectlIn returns a kubectl command line for a namespace.

@@ -133,6 +133,16 @@ func TestForeignLabels(t *testing.T) {
 	}
 }
 
+func TestTooOld(t *testing.T) {
+	t.Parallel()
+	_, err := migrate.Find(kubectl(t, []byte(`
+- {kind: ClusterRoleBinding, metadata: {name: "metallb-system:speaker"}, subjects: [{namespace: lb}]}
+- {kind: DaemonSet, metadata: {name: speaker, namespace: lb, labels: {app: metallb, component: speaker}}}`)))
+	if !errors.Is(err, migrate.ErrTooOld) {
+		t.Errorf("error: %v", err)
+	}
+}
+
 func TestNone(t *testing.T) {
 	t.Parallel()
 	if _, err := migrate.Find(kubectl(t, []byte("[]"))); !errors.Is(err, migrate.ErrNone) {

@@ -5,6 +5,7 @@ package migrate
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -29,7 +30,8 @@ import (
 type Other struct {
 	// Name is kube-vip, cilium or servicelb.
 	Name string
-	// Namespace is that of the other load balancer. Workloads elsewhere are ignored: any tenant may have made them.
+	// Namespace is that of the other load balancer. Any tenant may have made the workloads in another one, so these
+	// count only if the load balancer has a ClusterRoleBinding for that namespace.
 	Namespace       string
 	HeraldNamespace string
 	// Addresses are CIDRs or ranges for one more pool. Optional.
@@ -61,6 +63,9 @@ type converter struct {
 	cluster   snapshot.Objects
 	services  []*corev1.Service // those of cluster.Services that Herald serves
 
+	// announcers has the node from which the other load balancer announces each Service, as far as it tells.
+	announcers map[model.ServiceKey]model.NodeName
+
 	// The objects to create.
 	ads          []*v1beta1.L2Advertisement
 	pools        []*pool
@@ -79,7 +84,12 @@ type converter struct {
 // From inspects a cluster, and plans how Herald takes over from another load balancer. It changes nothing. It returns
 // an error if the cluster cannot be read completely, or if the load balancer is not found or cannot be converted.
 func From(kubectl Kubectl, o Other) (Conversion, error) {
-	c := &converter{Other: o, kubectl: kubectl, lost: map[netip.Addr]string{}}
+	c := &converter{
+		Other:      o,
+		kubectl:    kubectl,
+		announcers: map[model.ServiceKey]model.NodeName{},
+		lost:       map[netip.Addr]string{},
+	}
 	var convert func() error
 	switch o.Name {
 	case "kube-vip":
@@ -106,7 +116,7 @@ func From(kubectl Kubectl, o Other) (Conversion, error) {
 	create, err := c.createCommands()
 	steps := []Step{
 		{Title: "Mark Services for Herald", Do: c.markCommands},
-		{Title: "Stop " + o.Name + " from giving out addresses. It goes on announcing them", Do: c.stopCommands},
+		{Title: "Stop " + o.Name + " from allocating IPs. It goes on announcing them", Do: c.stopCommands},
 		{Title: "Create pools and advertisements", Do: create},
 	}
 	return Conversion{
@@ -123,6 +133,17 @@ func read[T any](c *converter, args ...string) (out []T) {
 		out, c.err = list[T](c.kubectl, args...)
 	}
 	return out
+}
+
+// namespaces returns the namespaces in which to look for the other load balancer: c.Namespace, and then those of the
+// ClusterRoleBindings that match a regular expression.
+func (c *converter) namespaces(bindings string) []string {
+	var trusted map[string]bool
+	if c.err == nil {
+		trusted, c.err = trustedNamespaces(c.kubectl, bindings)
+	}
+	delete(trusted, c.Namespace)
+	return append([]string{c.Namespace}, slices.Sorted(maps.Keys(trusted))...)
 }
 
 // readCluster reads what the planners need.
@@ -178,7 +199,7 @@ func (c *converter) selectServices() {
 			continue
 		}
 		c.note("%s/%s has another loadBalancerClass than Herald, so Herald does not serve it, and no pool gets its "+
-			"addresses. If %s serves it, create it again with Herald's class, or install Herald for its class.",
+			"IPs. If %s serves it, create it again with Herald's class, or install Herald for its class.",
 			s.Namespace, s.Name, c.Name)
 		for _, ip := range snapshot.Assigned(s) {
 			c.excluded.Add(ip)
@@ -186,9 +207,40 @@ func (c *converter) selectServices() {
 	}
 }
 
-// note adds a line to the end of the report.
+// note adds a line to the end of the report, unless that has it already.
 func (c *converter) note(format string, args ...any) {
-	c.notes = append(c.notes, fmt.Sprintf(format, args...))
+	if line := fmt.Sprintf(format, args...); !slices.Contains(c.notes, line) {
+		c.notes = append(c.notes, line)
+	}
+}
+
+// otherAnnotations describes the annotations that the other load balancer has for Services.
+type otherAnnotations struct {
+	prefixes []string          // of all of them, including those of later versions
+	harmless []string          // those that are converted, that Herald reads, or that only show a state
+	advice   map[string]string // for some of the others, what the user can do instead
+}
+
+// noteIgnoredAnnotations adds a note for each annotation of a Service that will lose its effect.
+func (c *converter) noteIgnoredAnnotations(s *corev1.Service, a otherAnnotations) {
+	for _, name := range slices.Sorted(maps.Keys(s.Annotations)) {
+		hasPrefix := slices.ContainsFunc(a.prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
+		if hasPrefix && !slices.Contains(a.harmless, name) && s.Annotations[name] != "false" {
+			line := fmt.Sprintf("%s: Herald ignores the annotation %s. %s", keyOf(s), name, a.advice[name])
+			c.note("%s", strings.TrimSpace(line))
+		}
+	}
+}
+
+// setAnnouncer records from which node the other load balancer announces a Service, if there is a node of that name.
+func (c *converter) setAnnouncer(s *corev1.Service, node string) {
+	if slices.ContainsFunc(c.cluster.Nodes, func(n *corev1.Node) bool { return n.Name == node }) {
+		c.announcers[keyOf(s)] = model.NodeName(node)
+	}
+}
+
+func keyOf(s *corev1.Service) model.ServiceKey {
+	return model.ServiceKey{Namespace: s.Namespace, Name: s.Name}
 }
 
 // addSwitchOff adds a sentence, with its commands if there are any, to what the user must do after the steps.
@@ -257,9 +309,7 @@ func (c *converter) addSharingKeys() {
 
 // service returns the element of c.services with that key, which must exist.
 func (c *converter) service(key model.ServiceKey) *corev1.Service {
-	i := slices.IndexFunc(c.services, func(s *corev1.Service) bool {
-		return s.Namespace == key.Namespace && s.Name == key.Name
-	})
+	i := slices.IndexFunc(c.services, func(s *corev1.Service) bool { return keyOf(s) == key })
 	return c.services[i]
 }
 
@@ -311,12 +361,32 @@ func (c *converter) report() string {
 		if changes || foreign || !d.Reason.Good() {
 			lines = append(lines, fmt.Sprintf("%s then has the reason %s: %s.", d.Key, d.Reason.Code, d.Reason.Text))
 		}
-		l2 := announced.Verdict(announce.ProtocolL2, d.Key)
-		bgp := announced.Verdict(announce.ProtocolBGP, d.Key)
-		if len(d.Addresses) > 0 && l2.Code != "" && bgp.Code != "" {
-			lines = append(lines, fmt.Sprintf("%s IS NOT ANNOUNCED by Herald: %s.", d.Key, l2.Text))
+		if len(d.Addresses) > 0 {
+			lines = append(lines, c.reportAnnouncement(&announced, d)...)
 		}
 	}
-	head := fmt.Sprintf("Services that keep their addresses: %d of %d.", unchanged, len(decisions))
+	head := fmt.Sprintf("Services that keep their IPs: %d of %d.", unchanged, len(decisions))
 	return strings.Join(slices.Concat([]string{head}, lines, c.notes), "\n")
+}
+
+// reportAnnouncement returns a line if Herald will not announce a Service that has IPs, or not from the same node.
+func (c *converter) reportAnnouncement(plan *announce.Result, d *ipam.Decision) []string {
+	l2 := plan.Verdict(announce.ProtocolL2, d.Key)
+	bgp := plan.Verdict(announce.ProtocolBGP, d.Key)
+	if l2.Code != "" && bgp.Code != "" {
+		return []string{fmt.Sprintf("%s IS NOT ANNOUNCED by Herald: %s.", d.Key, l2.Text)}
+	}
+	node, known := c.announcers[d.Key]
+	if !known || l2.Code != "" || len(d.Cleared) > 0 {
+		return nil
+	}
+	why := plan.Explain(announce.ProtocolL2, d.Key, node)
+	if why.Code == "" {
+		return nil
+	}
+	line := fmt.Sprintf("%s MOVES to another node, which breaks its connections: %s.", d.Key, why.Text)
+	if why.Code == reason.NodeExcluded {
+		line += " To keep the node, set the chart value speaker.ignoreExcludeLB."
+	}
+	return []string{line}
 }

@@ -74,7 +74,7 @@ func TestFromRefuses(t *testing.T) {
 		"purelb":                 "write kube-vip, cilium or servicelb",
 		"kube-vip":               "name their namespace with --namespace",
 		"cilium":                 "upgrade Cilium first",
-		"servicelb":              "name free addresses with --addresses",
+		"servicelb":              "name free IPs with --addresses",
 		"servicelb 192.0.2.0/33": `--addresses: "192.0.2.0/33": it is neither a CIDR nor a range`,
 	} {
 		if _, err := migrate.From(kubectl(t, []byte(cluster)), other(args)); err == nil ||

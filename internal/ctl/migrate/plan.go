@@ -8,7 +8,7 @@
 //	step          MetalLB           Herald
 //	controller    stops             -                    no IPs are assigned for a moment
 //	definitions   -                 replaces the CRDs
-//	side by side  speakers go on    starts on other ports, and also answers ARP and NDP.
+//	side by side  speakers go on    starts on other ports, and also answers ARP and NDP, on the same nodes.
 //	                                BGP routers refuse its sessions, and it retries twice a second
 //	takeover      speakers stop     has the BGP sessions half a second later
 //	ports         -                 restarts on the usual ports, one node after the other
@@ -62,12 +62,11 @@ const (
 )
 
 // sideBySideValues returns the helm arguments with which Herald can run on the same nodes as MetalLB. It uses other
-// ports, and does not probe for address conflicts, since MetalLB answers for the same VIPs. It takes the BGP
-// sessions as soon as MetalLB has closed them.
+// ports, and replaces no IP because of a conflict, since MetalLB answers for the same VIPs. It takes the BGP sessions
+// as soon as MetalLB has closed them.
 func sideBySideValues() string {
 	return fmt.Sprintf("--set prometheus.metricsPort=9130,speaker.healthProbePort=17482,"+
-		"speaker.memberlist.mlBindPort=%d,speaker.l2Probe=0s,controller.avoidConflicts=0s,"+
-		"speaker.bgpConflictHoldDown=0s", sideBySidePort)
+		"speaker.memberlist.mlBindPort=%d,controller.avoidConflicts=0s,speaker.bgpConflictHoldDown=0s", sideBySidePort)
 }
 
 // Steps returns all steps of the migration from MetalLB in their order, including those that are done.
@@ -137,7 +136,7 @@ func stopController(f Found, o Options) Step {
 	}
 	// The controller serves the webhook. With the failure policy Fail, nobody could change a pool while it is stopped.
 	return Step{
-		Title: "Stop MetalLB's controller. Services keep their addresses, and new ones wait",
+		Title: "Stop MetalLB's controller. Services keep their IPs, and new ones wait",
 		Done:  f.Controller.Stopped,
 		Begun: o.HasSaved,
 		Do:    append(setFailurePolicy(f, "Fail", "Ignore"), f.kubectl("scale deployment/%s --replicas=0", name)),
@@ -207,6 +206,8 @@ func stopSpeakers(f Found) Step {
 		// Herald.Ready makes a rollback wait for MetalLB's speakers before it removes a Herald that works.
 		Begun: f.Speaker.Stopped || f.FRR.Stopped || f.Herald.Ready,
 	}
+	// MetalLB must answer until the last speaker of Herald has found the nodes that announce, and has probed its VIPs.
+	s.Do = []string{"sleep 3"}
 	daemonSets := []Workload{f.Speaker}
 	var afterwards []string
 	if f.FRR.exists() && len(f.OtherFRR) == 0 {

@@ -73,7 +73,7 @@ func (c *converter) addPool(suffix string, addresses *netipx.IPSetBuilder, spec 
 	spec.Sharing = c.sharing
 	for _, p := range c.pools {
 		if setOf(p.addresses).Overlaps(setOf(addresses)) {
-			c.note("Pool %s does not get the addresses that pool %s has, too.", name, p.name)
+			c.note("Pool %s does not get the IPs that pool %s has, too.", name, p.name)
 			addresses.RemoveSet(setOf(p.addresses))
 		}
 	}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package migrate
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// settings are the environment and the command line of a container, as its process gets them.
+type settings struct {
+	env   map[string]string
+	words []string // of command and args
+	// unread names the sources of variables that could not be read, such as "Secret foo".
+	unread []string
+}
+
+// settingsOf returns the settings of a container in a namespace. configMaps are those of that namespace. Secrets are
+// not read.
+func settingsOf(x *corev1.Container, namespace string, configMaps []object) settings {
+	s := settings{env: map[string]string{}}
+	for _, from := range x.EnvFrom {
+		if from.SecretRef != nil {
+			s.unread = append(s.unread, "Secret "+from.SecretRef.Name)
+		}
+		if from.ConfigMapRef == nil {
+			continue
+		}
+		for key, value := range dataOf(configMaps, from.ConfigMapRef.Name) {
+			s.env[from.Prefix+key] = value
+		}
+	}
+	for _, e := range x.Env { // later ones override earlier ones, and all override envFrom
+		switch from := e.ValueFrom; {
+		case from == nil:
+			s.env[e.Name] = s.expand(e.Value)
+		case from.ConfigMapKeyRef != nil:
+			ref := from.ConfigMapKeyRef
+			if value, ok := dataOf(configMaps, ref.Name)[ref.Key]; ok {
+				s.env[e.Name] = value
+			}
+		case from.FieldRef != nil && from.FieldRef.FieldPath == "metadata.namespace":
+			s.env[e.Name] = namespace
+		case from.SecretKeyRef != nil:
+			s.unread = append(s.unread, "Secret "+from.SecretKeyRef.Name)
+		}
+	}
+	// Splitting at spaces also finds the flags in a script for sh -c.
+	s.words = strings.Fields(s.expand(strings.Join(slices.Concat(x.Command, x.Args), " ")))
+	return s
+}
+
+// dataOf returns the data of the ConfigMap with a name, or nil.
+func dataOf(configMaps []object, name string) map[string]string {
+	for _, o := range configMaps {
+		if o.Metadata.Name == name {
+			return o.Data
+		}
+	}
+	return nil
+}
+
+// expand replaces each $(NAME) of a known variable, as the kubelet does.
+func (s *settings) expand(text string) string {
+	var pairs []string
+	for name, value := range s.env { // in any order: no pattern is a prefix of another
+		pairs = append(pairs, "$("+name+")", value)
+	}
+	return strings.NewReplacer(pairs...).Replace(text)
+}
+
+// findFlag returns the index in words of the last use of a flag, with one dash or two. It is -1 if there is none.
+func (s *settings) findFlag(name string) int {
+	for i, word := range slices.Backward(s.words) {
+		key, _, _ := strings.Cut(word, "=")
+		if key == "--"+name || key == "-"+name {
+			return i
+		}
+	}
+	return -1
+}
+
+// flag returns the value of a flag that is written as --name=value or as --name value, or "".
+func (s *settings) flag(name string) string {
+	i := s.findFlag(name)
+	if i < 0 {
+		return ""
+	}
+	_, value, joined := strings.Cut(s.words[i], "=")
+	if !joined && i+1 < len(s.words) {
+		return s.words[i+1]
+	}
+	return value
+}
+
+// boolFlag reports whether a flag is written as --name or as --name=true.
+func (s *settings) boolFlag(name string) bool {
+	i := s.findFlag(name)
+	if i < 0 {
+		return false
+	}
+	_, value, joined := strings.Cut(s.words[i], "=")
+	return !joined || isTrue(value)
+}
+
+// value returns a setting of kube-vip: its environment variable or, if that is empty, its flag.
+func (s *settings) value(env, flag string) string { return cmp.Or(s.env[env], s.flag(flag)) }
+
+// enables reports whether a feature of kube-vip is on: by its environment variable or, if that is empty, by its flag.
+func (s *settings) enables(env, flag string) bool {
+	if s.env[env] != "" {
+		return isTrue(s.env[env])
+	}
+	return s.boolFlag(flag)
+}
+
+// isTrue reports whether a text is one of Go's ways to write true.
+func isTrue(text string) bool {
+	on, err := strconv.ParseBool(text)
+	return err == nil && on
+}
+
+// splitImage returns the name of an image without registry and path, and its tag without the digest.
+func splitImage(image string) (name, tag string) {
+	name, _, _ = strings.Cut(path.Base(image), "@")
+	name, tag, _ = strings.Cut(name, ":")
+	return name, tag
+}
