@@ -141,7 +141,7 @@ func (m *migration) fromOther(cmd *cobra.Command, name string, addresses []strin
 		return err
 	}
 	if c.SwitchOff != "" {
-		intro := "When heraldctl addresses shows the nodes of the VIPs, switch " + name + " off, in this order. " +
+		intro := "Give Herald a few seconds to announce the VIPs. Then switch " + name + " off, in this order. " +
 			"If Helm, GitOps or a manifest of k3s has installed it, make these changes there.\n"
 		fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", shellComment(intro+c.SwitchOff))
 	}

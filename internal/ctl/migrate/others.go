@@ -60,6 +60,7 @@ type converter struct {
 	// The cluster.
 	options   snapshot.Options
 	installed bool
+	speakers  []model.NodeName // the nodes with a speaker Pod; empty if Herald has not started any
 	cluster   snapshot.Objects
 	services  []*corev1.Service // those of cluster.Services that Herald serves
 
@@ -149,8 +150,12 @@ func (c *converter) namespaces(bindings string) []string {
 // readCluster reads what the planners need.
 func (c *converter) readCluster() {
 	var herald Found
-	for _, o := range read[object](c, "daemonsets", "-n", c.HeraldNamespace) {
-		if o.isHeraldSpeaker() {
+	for _, o := range read[object](c, "daemonsets,pods", "-n", c.HeraldNamespace) {
+		switch {
+		case !o.isHeraldSpeaker():
+		case o.Kind == "Pod":
+			c.speakers = append(c.speakers, model.NodeName(o.Spec.NodeName))
+		default:
 			c.installed = true
 			herald.addSpeakerSettings(o.Spec.Template.Spec.Containers)
 		}
@@ -381,12 +386,16 @@ func (c *converter) reportAnnouncement(plan *announce.Result, d *ipam.Decision) 
 		return nil
 	}
 	why := plan.Explain(announce.ProtocolL2, d.Key, node)
-	if why.Code == "" {
+	text := why.Text
+	switch {
+	case why.Code == reason.NodeExcluded:
+		text += ". To keep the node, set the chart value speaker.ignoreExcludeLB"
+	case why.Code != "":
+	case len(c.speakers) > 0 && !slices.Contains(c.speakers, node):
+		text = fmt.Sprintf("node %q has no speaker. To keep the node, set speaker.tolerations or speaker.nodeSelector",
+			node)
+	default:
 		return nil
 	}
-	line := fmt.Sprintf("%s MOVES to another node, which breaks its connections: %s.", d.Key, why.Text)
-	if why.Code == reason.NodeExcluded {
-		line += " To keep the node, set the chart value speaker.ignoreExcludeLB."
-	}
-	return []string{line}
+	return []string{fmt.Sprintf("%s MOVES to another node, which breaks its connections: %s.", d.Key, text)}
 }
