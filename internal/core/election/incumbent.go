@@ -44,6 +44,7 @@ func (m *Machine) onVIPReply(ip netip.Addr, mac l2.MAC, at time.Time) {
 	replies := &g.incumbency.replies
 	if at.Sub(replies.last) >= incumbentTTL {
 		*replies = nodeReplies{node: node, first: at}
+		m.reselectPeers = true
 	}
 	if replies.node == node && at.After(replies.last) {
 		replies.last = at
@@ -59,11 +60,19 @@ func (i *incumbency) onClaim(now time.Time, state State, c replication.Claim) {
 	i.replies = nodeReplies{}
 }
 
+// replyingNode returns the other node that has lately answered for a group of this node, or the empty string.
+func (m *Machine) replyingNode(g *group) model.NodeName {
+	if replies := &g.incumbency.replies; g.state.owns() && m.now.Sub(replies.last) < incumbentTTL {
+		return replies.node
+	}
+	return ""
+}
+
 // isIncumbent reports whether a node counts as the incumbent of a group. That is never so on a node that does not own
 // the group.
 func (m *Machine) isIncumbent(g *group, node model.NodeName) bool {
 	replies := g.incumbency.replies
-	if node != replies.node || !g.state.owns() || m.now.Sub(replies.last) >= incumbentTTL {
+	if node == "" || node != m.replyingNode(g) {
 		return false
 	}
 	if m.now.Sub(g.incumbency.handedOverAt) < incumbentHoldTime {
@@ -72,12 +81,13 @@ func (m *Machine) isIncumbent(g *group, node model.NodeName) bool {
 	if g.Owner == "" && !m.claim(g).Announced {
 		return true // no speaker has answered for the group yet
 	}
-	// The reply may be from the node's speaker, until that has got this node's claim.
+	// The reply may be from the node's speaker, until that has got this node's claim. Only heartbeats show in time that
+	// it cannot get it, so this node monitors it.
 	since, alive := m.peers.AliveSince(node)
 	if replies.first.After(since) {
 		since = replies.first
 	}
-	return alive && replies.last.Sub(since) >= incumbentConfirmTime
+	return alive && m.peers.Monitors(node) && replies.last.Sub(since) >= incumbentConfirmTime
 }
 
 // isInherited reports whether a Service has got a VIP from another load balancer, and no speaker is known to have

@@ -3,6 +3,7 @@
 package election
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -134,7 +135,7 @@ func (m *Machine) selectPeers() {
 	monitored := m.peers.SelectPeers(liveness.Demand{
 		Self:     m.cfg.Self,
 		Speakers: m.cluster.speakers,
-		Wanted:   m.monitoredOwners,
+		Wanted:   m.wantedPeers,
 		Required: m.previousOwnersToMonitor(),
 	})
 	m.reselectPeers = false
@@ -142,10 +143,11 @@ func (m *Machine) selectPeers() {
 	m.updateResponderSettings(monitored)
 }
 
-// monitoredOwners yields the owner of each group that this node is a backup of.
-func (m *Machine) monitoredOwners(yield func(model.NodeName) bool) {
+// wantedPeers yields the owner of each group that this node is a backup of, and each node that answers for a group of
+// this node.
+func (m *Machine) wantedPeers(yield func(model.NodeName) bool) {
 	for _, g := range m.plan.groups {
-		if g.monitor.owner != "" && !yield(g.monitor.owner) {
+		if node := cmp.Or(g.monitor.owner, m.replyingNode(g)); node != "" && !yield(node) {
 			return
 		}
 	}
