@@ -309,7 +309,7 @@ func (o *oracle) excluded(s svc, a netip.Addr, counts func(t svc, a netip.Addr) 
 
 // onlyKept reports whether t has a because of a frozen pool: nobody may join.
 func (o *oracle) onlyKept(t svc, a netip.Addr) bool {
-	if !o.allows(t.in, a) && !o.unsure(t.in, a) && !t.in.deleting { // which keeps all
+	if !o.allows(t.in, a) && !o.unsure(t.in, a) {
 		return true
 	}
 	p, ok := o.valid(a)
