@@ -2,9 +2,15 @@
 
 package api
 
-// DecodeErrors says which parts of a custom resource the API server has accepted, but Go could not decode. Herald's
-// client leaves such a part empty and sets the error here. The kinds embed it with the tag json:"-", so it is never
-// sent to or read from the API server.
+import (
+	"encoding/json"
+
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+)
+
+// DecodeErrors says which parts of a custom resource the API server has accepted, but Go could not decode. Decode
+// leaves such a part empty and sets the error here. The kinds embed it with the tag json:"-", so it is never sent to or
+// read from the API server.
 type DecodeErrors struct {
 	// SpecError is why the spec is missing. Empty: it was decoded.
 	SpecError string `json:"spec,omitempty"`
@@ -43,4 +49,50 @@ func (e *DecodeErrors) Descriptions() []string {
 		out = append(out, "status: "+e.StatusError)
 	}
 	return out
+}
+
+// Decode implements UnmarshalJSON for the custom resources. T is the kind without that method, and embeds DecodeErrors.
+//
+// The API server accepts some values that Go does not, such as the time 2026-12-25t10:00:00z. One such object would
+// keep an informer from reading all others of its kind. So the object loses its spec or its status instead, and its
+// DecodeErrors say why. It is not left out, because a missing pool would take IPs away.
+func Decode[T any](data []byte, into *T) error {
+	err := utiljson.Unmarshal(data, into)
+	if err == nil {
+		return nil
+	}
+	var parts map[string]json.RawMessage
+	if utiljson.Unmarshal(data, &parts) != nil {
+		return err
+	}
+	errs := DecodeErrors{
+		SpecError:   dropIfUndecodable[T](parts, "spec"),
+		StatusError: dropIfUndecodable[T](parts, "status"),
+	}
+	rest, err := decodeParts[T](parts)
+	if err != nil {
+		return err
+	}
+	*into = *rest
+	SetDecodeErrorsOf(into, errs)
+	return nil
+}
+
+// dropIfUndecodable removes one top-level field of an object if it cannot be decoded, and returns the error.
+func dropIfUndecodable[T any](parts map[string]json.RawMessage, name string) string {
+	if _, err := decodeParts[T](map[string]json.RawMessage{name: parts[name]}); err != nil {
+		delete(parts, name)
+		return err.Error()
+	}
+	return ""
+}
+
+// decodeParts decodes an object from its top-level fields.
+func decodeParts[T any](parts map[string]json.RawMessage) (*T, error) {
+	data, err := json.Marshal(parts)
+	if err != nil {
+		return nil, err
+	}
+	obj := new(T)
+	return obj, utiljson.Unmarshal(data, obj)
 }
