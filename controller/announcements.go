@@ -4,13 +4,15 @@ package controller
 
 import (
 	"context"
-	"log/slog"
 	"maps"
 	"net/netip"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/record"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -20,30 +22,22 @@ import (
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
-	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
 // deadReportDelay is how long a node must be dead before its reports are deleted.
 const deadReportDelay = announce.Debounce
 
-// The pace of the announcements loop; see kube.LoopOptions.
+// The pace of the announcementReconciler; see kube.Pace.
 const (
 	// announcementsInterval is the shortest time between two reconciles. A burst of Services then takes only a few,
 	// which leaves the API server free for the assignment of IPs.
 	announcementsInterval = 500 * time.Millisecond
 	// announcementsDebounce lets one reconcile cover what several speakers write at the same time.
 	announcementsDebounce = 100 * time.Millisecond
-	// announcementsRest limits the loop to a tenth of a core, as long as each reconcile is quick.
+	// announcementsRest limits the reconciler to a tenth of a core, as long as each reconcile is quick.
 	announcementsRest = 9
 )
-
-// reportReader reads the cluster from caches, including endpoints and the speakers' reports. *kube.Cluster implements
-// it.
-type reportReader interface {
-	// ReadAll returns a complete snapshot. The objects are shared, and must not be modified.
-	ReadAll(ctx context.Context) (snapshot.Objects, error)
-}
 
 // reportWriter sends writes that change no IPs. *kube.Writer implements it.
 type reportWriter interface {
@@ -51,16 +45,18 @@ type reportWriter interface {
 	Apply(ctx context.Context, writes []status.Write) kube.Outcome
 }
 
-// announcements writes on each Service which node announces it, or why none does. It also deletes the reports of dead
-// nodes, records IP conflicts in the pools, and sends events about the health of nodes:
+// announcementReconciler writes on each Service which node announces it, or why none does. It also deletes the reports
+// of dead nodes, records IP conflicts in the pools, and sends events about the health of nodes:
 //
-//	caches -> snapshot.Build, snapshot.Reports -> announce.Plan, Outcome -> status.Announced -> kube.Writer
-type announcements struct {
-	opts    Options
-	cluster reportReader
+//	cache -> snapshot.Build, snapshot.Reports -> announce.Plan, Outcome -> status.Announced -> kube.Writer
+type announcementReconciler struct {
+	client  client.Client
+	cache   *kube.Cache
+	records *kube.RecordCache
 	writer  reportWriter
 	// events takes the events about the health of nodes. Those about conditions go with their writes.
-	events  kube.Events
+	events  record.EventRecorder
+	opts    Options
 	metrics *telemetry.Metrics
 
 	// observations carries the state of the debouncer from one reconcile to the next.
@@ -68,37 +64,40 @@ type announcements struct {
 	health       healthWatcher
 }
 
-func (a *announcements) loop(trigger latest.Signal, log *slog.Logger) *kube.Loop {
-	return kube.NewLoop(kube.LoopOptions{
-		Signal:   trigger,
-		Sync:     a.reconcile,
-		Interval: announcementsInterval,
-		Debounce: announcementsDebounce,
-		Rest:     announcementsRest,
-		Logger:   log,
-	})
+// SetupWithManager registers the reconciler and its watches.
+func (r *announcementReconciler) SetupWithManager(mgr ctrl.Manager) error {
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("announcements").
+		WithOptions(kube.Pace{Interval: announcementsInterval, Rest: announcementsRest}.Options()).
+		WithEventFilter(r.cache.RelevantEndpoints()).
+		WithEventFilter(kube.ContentChanged()).
+		WatchesRawSource(r.cache.StateChanges())
+	for _, kind := range allKinds() {
+		b.Watches(kind, kube.Enqueue(announcementsDebounce))
+	}
+	return b.Complete(r)
 }
 
-// reconcile is the Sync function of the loop.
-func (a *announcements) reconcile(ctx context.Context) (requeueAfter time.Duration, err error) {
-	objs, err := a.cluster.ReadAll(ctx)
+// Reconcile implements reconcile.Reconciler.
+func (r *announcementReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
+	objs, err := readSnapshot(ctx, r.client, allKinds(), r.records)
 	if err != nil {
-		return 0, err
+		return kube.Result(0, err)
 	}
-	a.metrics.Unreachable.Set(unreachableServices(objs.Services, a.opts))
-	writes, requeueAfter := a.decide(objs, time.Now())
-	a.reportHealth()
-	out := a.writer.Apply(ctx, writes) // failed writes are logged, and planned again
-	return kube.Sooner(requeueAfter, out.RequeueAfter), nil
+	r.metrics.Unreachable.Set(unreachableServices(objs.Services, r.opts))
+	writes, requeueAfter := r.decide(objs, time.Now())
+	r.reportHealth()
+	out := r.writer.Apply(ctx, writes) // failed writes are logged, and planned again
+	return ctrl.Result{RequeueAfter: kube.Sooner(requeueAfter, out.RequeueAfter)}, nil
 }
 
 // reportHealth sends the events about the health of nodes that decide has found, and updates the metrics.
-func (a *announcements) reportHealth() {
-	a.metrics.UnhealthyNodes.Set(a.health.unhealthyNodes())
-	for _, e := range a.health.takeEvents() {
-		a.events.Event(e.about, e.Type, e.Reason, e.Message)
+func (r *announcementReconciler) reportHealth() {
+	r.metrics.UnhealthyNodes.Set(r.health.unhealthyNodes())
+	for _, e := range r.health.takeEvents() {
+		r.events.Event(e.about, e.Type, e.Reason, e.Message)
 		if e.failover != "" {
-			a.metrics.HealthFailovers.WithLabelValues(string(e.failover)).Inc()
+			r.metrics.HealthFailovers.WithLabelValues(string(e.failover)).Inc()
 		}
 	}
 }
@@ -116,11 +115,11 @@ func unreachableServices(services []*corev1.Service, o Options) []telemetry.Unre
 }
 
 // decide returns the writes to send now, and how long it is until time alone changes that, or 0 if it never does.
-func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.Write, time.Duration) {
-	snap, _ := snapshot.Build(objs, a.opts.Options)
+func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([]status.Write, time.Duration) {
+	snap, _ := snapshot.Build(objs, r.opts.Options)
 	plan := announce.Plan(&snap, "")
 	reports := snapshot.Reports(objs)
-	debounce := newDebouncer(a.observations, now)
+	debounce := newDebouncer(r.observations, now)
 
 	writes := deleteSupersededReports(objs.L2Statuses, &reports)
 	writes = append(writes, dropDeadNodes(objs, &reports, debounce)...)
@@ -142,11 +141,11 @@ func (a *announcements) decide(objs snapshot.Objects, now time.Time) ([]status.W
 			writes = append(writes, write)
 		}
 	}
-	a.observations = debounce.current
-	a.health.observeNodes(objs.Nodes, &reports)
-	a.health.observeServices(snap.Services, services, &plan, now)
+	r.observations = debounce.current
+	r.health.observeNodes(objs.Nodes, &reports)
+	r.health.observeServices(snap.Services, services, &plan, now)
 
-	poolWrites, conflictExpiry := planConflicts(objs, snap.Pools, a.opts.AvoidConflicts, now)
+	poolWrites, conflictExpiry := planConflicts(objs, snap.Pools, r.opts.AvoidConflicts, now)
 	return append(writes, poolWrites...), kube.Sooner(debounce.requeueAfter, conflictExpiry)
 }
 
@@ -181,14 +180,14 @@ func (p *conditionPlanner) announcedWrite(
 	obj *corev1.Service,
 	now time.Time,
 ) (status.Write, bool) {
-	record := p.records.Of(obj)
-	outcome := p.outcomes.Outcome(key, record.LastAnnouncer())
-	write, needed := status.Announced(obj, record, outcome, now, p.conflictingIPs[key]...)
+	state := p.records.Of(obj)
+	outcome := p.outcomes.Outcome(key, state.LastAnnouncer())
+	write, needed := status.Announced(obj, state, outcome, now, p.conflictingIPs[key]...)
 	if !needed {
 		return status.Write{}, false
 	}
 	delay := outcome.Delay
-	if outcome.Announcer.Active() && status.Renumbered(record) {
+	if outcome.Announcer.Active() && status.Renumbered(state) {
 		delay = announce.Debounce // the reports may still be about the previous IPs
 	}
 	if delay == 0 {

@@ -22,7 +22,7 @@ import (
 // stage is a cluster with one Service, as the leader reads it. What the leader writes is carried out.
 type stage struct {
 	t     *testing.T
-	a     announcements
+	a     announcementReconciler
 	objs  snapshot.Objects
 	now   time.Time
 	again time.Duration
@@ -31,7 +31,7 @@ type stage struct {
 func newStage(t *testing.T, nodes ...string) *stage {
 	s := &stage{
 		t:   t,
-		a:   announcements{opts: Options{Options: snapshot.Options{Namespace: ns}}},
+		a:   announcementReconciler{opts: Options{Options: snapshot.Options{Namespace: ns}}},
 		now: time.Unix(1_800_000_000, 0),
 	}
 	s.objs = snapshot.Objects{

@@ -18,14 +18,6 @@ import (
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
-// fixedCluster is a reader whose objects never change.
-type fixedCluster struct {
-	reader
-	objects snapshot.Objects
-}
-
-func (c *fixedCluster) Read(context.Context) (snapshot.Objects, error) { return c.objects, nil }
-
 // applyRecorder is a client that only records the kinds of the objects that are applied.
 type applyRecorder struct {
 	client.Client
@@ -68,13 +60,12 @@ func TestChartPools(t *testing.T) {
 		"foreign": {objects: snapshot.Objects{Pools: pools("Helm", "10.0.0.0/28")}, fails: true},
 	} {
 		recorder := &applyRecorder{}
-		c := chartPools{
-			wanted:  []chartPool{{name: "default", addresses: []string{wanted}}},
-			cluster: &fixedCluster{objects: tc.objects},
-			client:  recorder,
-			log:     slog.New(slog.DiscardHandler),
+		c := &chartPoolReconciler{
+			wanted: []chartPool{{name: "default", addresses: []string{wanted}}},
+			client: &fakeCache{Client: recorder, objs: &tc.objects},
+			log:    slog.New(slog.DiscardHandler),
 		}
-		if _, err := c.reconcile(t.Context()); (err != nil) != tc.fails {
+		if _, err := reconcileOnce(t, c); (err != nil) != tc.fails {
 			t.Errorf("%s: error %v", name, err)
 		}
 		if diff := cmp.Diff(tc.writes, recorder.kinds); diff != "" {

@@ -27,7 +27,7 @@ const (
 )
 
 // planConflicts quarantines the IPs that speakers have found in use by a foreign host. It returns the writes that
-// record them in the status of their pools, where the allocation loop and later leaders read them. An IP is assigned
+// record them in the status of their pools, where the allocation and later leaders read them. An IP is assigned
 // again after the time quarantine; if that is 0, no new conflicts are recorded.
 //
 // expiry is how long it is until the first quarantine ends, or 0 if there is none.

@@ -15,17 +15,21 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/record"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/deadnode"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
-	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -47,28 +51,21 @@ const (
 	podPatchConcurrency = 16
 )
 
-// statusPatcher patches objects directly. *kube.Client implements it.
-type statusPatcher interface {
-	// PatchStatus patches the status of obj, and replaces obj with the result.
-	PatchStatus(ctx context.Context, obj snapshot.Object, kind types.PatchType, patch []byte) error
-}
-
 // nodesByName indexes the Nodes of a snapshot.
 type nodesByName map[model.NodeName]*corev1.Node
 
-// deadNodes marks the Pods of dead nodes not ready, and restores them when the nodes recover:
+// deadNodeReconciler marks the Pods of dead nodes not ready, and restores them when the nodes recover:
 //
-//	caches -> snapshot.DeadNodes -> deadnode.Plan -> probe -> deadnode.Plan -> Pods
+//	cache -> snapshot.DeadNodes -> deadnode.Plan -> probe -> deadnode.Plan -> Pods
 //
 // It runs on every replica, because the leader may be on the node that fails.
-type deadNodes struct {
-	opts Options
-	log  *slog.Logger
-	// leading reports whether this replica is the leader.
-	leading func() bool
-	cluster reportReader
-	client  statusPatcher
-	events  kube.Events
+type deadNodeReconciler struct {
+	client client.Client
+	events record.EventRecorder
+	// elected is closed when this replica has become the leader.
+	elected <-chan struct{}
+	opts    Options
+	log     *slog.Logger
 	// probe is probeNode, except in tests.
 	probe func(ctx context.Context, node *corev1.Node, timeout time.Duration, needsKubelet bool) bool
 
@@ -77,35 +74,60 @@ type deadNodes struct {
 	lastEvent map[model.NodeName]reason.Code
 }
 
-func (d *deadNodes) loop(trigger latest.Signal) *kube.Loop {
-	return kube.NewLoop(kube.LoopOptions{Signal: trigger, Sync: d.reconcile, Logger: d.log})
+// SetupWithManager registers the reconciler. It watches only what the speakers report about each other.
+func (r *deadNodeReconciler) SetupWithManager(mgr ctrl.Manager) error {
+	options := kube.Pace{}.Options()
+	options.NeedLeaderElection = new(false)
+	return ctrl.NewControllerManagedBy(mgr).
+		Named("deadnodes").
+		WithOptions(options).
+		WithEventFilter(kube.ContentChanged()).
+		Watches(&v1beta1.ConfigurationState{}, kube.Enqueue(0)).
+		Complete(r)
 }
 
-// reconcile is the Sync function of the loop.
-func (d *deadNodes) reconcile(ctx context.Context) (requeueAfter time.Duration, err error) {
-	plan, nodes, err := d.plan(ctx)
+// Reconcile implements reconcile.Reconciler.
+func (r *deadNodeReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
+	started := time.Now()
+	plan, nodes, err := r.plan(ctx)
 	if err != nil {
-		return 0, err
+		return kube.Result(0, err)
 	}
 	now := time.Now()
-	results := d.patchPods(ctx, &plan, now)
+	results := r.patchPods(ctx, &plan, now)
 	for i, change := range plan.Changes {
-		err = errors.Join(err, d.finishChange(nodes[change.Node], change, results[i], now))
+		err = errors.Join(err, r.finishChange(nodes[change.Node], change, results[i], now))
 	}
-	maps.DeleteFunc(d.history, func(node model.NodeName, _ deadnode.NodeHistory) bool { return nodes[node] == nil })
+	maps.DeleteFunc(r.history, func(node model.NodeName, _ deadnode.NodeHistory) bool { return nodes[node] == nil })
 	if plan.Recheck {
-		return recheckInterval, err
+		return kube.Result(max(recheckInterval-time.Since(started), time.Nanosecond), err)
 	}
-	clear(d.lastEvent)
-	return 0, err
+	clear(r.lastEvent)
+	return kube.Result(0, err)
+}
+
+// leading reports whether this replica is the leader.
+func (r *deadNodeReconciler) leading() bool {
+	select {
+	case <-r.elected:
+		return true
+	default:
+		return false
+	}
 }
 
 // plan runs deadnode.Plan and the probes that it asks for, until it asks for no more. It also returns the Nodes of the
 // last snapshot.
-func (d *deadNodes) plan(ctx context.Context) (plan deadnode.Result, nodes nodesByName, err error) {
+func (r *deadNodeReconciler) plan(ctx context.Context) (plan deadnode.Result, nodes nodesByName, err error) {
+	kinds := []client.Object{
+		&corev1.Node{},
+		&corev1.Service{},
+		&discoveryv1.EndpointSlice{},
+		&v1beta1.ConfigurationState{},
+	}
 	reached := map[model.NodeName]bool{}
 	for range maxProbePasses {
-		objs, err := d.cluster.ReadAll(ctx)
+		objs, err := kube.Read(ctx, r.client, kinds, nil)
 		if err != nil {
 			return deadnode.Result{}, nil, err
 		}
@@ -113,14 +135,14 @@ func (d *deadNodes) plan(ctx context.Context) (plan deadnode.Result, nodes nodes
 		for _, node := range objs.Nodes {
 			nodes[model.NodeName(node.Name)] = node
 		}
-		snap := snapshot.DeadNodes(objs, d.opts.Options, time.Now())
+		snap := snapshot.DeadNodes(objs, r.opts.Options, time.Now())
 		snap.Reached = reached
-		snap.History = d.history
+		snap.History = r.history
 		plan = deadnode.Plan(&snap)
 		if len(plan.Probe) == 0 {
 			break
 		}
-		for i, answered := range d.probeAll(ctx, &plan, nodes) {
+		for i, answered := range r.probeAll(ctx, &plan, nodes) {
 			reached[plan.Probe[i]] = answered
 		}
 	}
@@ -129,16 +151,16 @@ func (d *deadNodes) plan(ctx context.Context) (plan deadnode.Result, nodes nodes
 
 // probeAll probes the nodes of plan.Probe concurrently. The result is parallel to that. A node that does not exist
 // cannot be shown to be dead, so it counts as reached.
-func (d *deadNodes) probeAll(ctx context.Context, plan *deadnode.Result, nodes nodesByName) []bool {
+func (r *deadNodeReconciler) probeAll(ctx context.Context, plan *deadnode.Result, nodes nodesByName) []bool {
 	timeout := standbyProbeTimeout
-	if d.leading() {
+	if r.leading() {
 		timeout = leaderProbeTimeout
 	}
 	reached := make([]bool, len(plan.Probe))
 	var probes sync.WaitGroup
 	for i, name := range plan.Probe {
 		probes.Go(func() {
-			reached[i] = nodes[name] == nil || d.probe(ctx, nodes[name], timeout, plan.NeedsKubelet[name])
+			reached[i] = nodes[name] == nil || r.probe(ctx, nodes[name], timeout, plan.NeedsKubelet[name])
 		})
 	}
 	probes.Wait()
@@ -155,7 +177,7 @@ type patchResult struct {
 }
 
 // patchPods applies a plan, several Pods at a time. The result is parallel to plan.Changes and their Pods.
-func (d *deadNodes) patchPods(ctx context.Context, plan *deadnode.Result, now time.Time) [][]patchResult {
+func (r *deadNodeReconciler) patchPods(ctx context.Context, plan *deadnode.Result, now time.Time) [][]patchResult {
 	results := make([][]patchResult, len(plan.Changes))
 	for i, change := range plan.Changes {
 		results[i] = make([]patchResult, len(change.Pods))
@@ -165,7 +187,7 @@ func (d *deadNodes) patchPods(ctx context.Context, plan *deadnode.Result, now ti
 	for _, index := range plan.WriteOrder() {
 		change := &plan.Changes[index.Change]
 		g.Go(func() error {
-			results[index.Change][index.Pod] = d.patchPod(ctx, change, change.Pods[index.Pod], now)
+			results[index.Change][index.Pod] = r.patchPod(ctx, change, change.Pods[index.Pod], now)
 			return nil
 		})
 	}
@@ -174,7 +196,7 @@ func (d *deadNodes) patchPods(ctx context.Context, plan *deadnode.Result, now ti
 }
 
 // patchPod marks one Pod of a change not ready, or ready again.
-func (d *deadNodes) patchPod(
+func (r *deadNodeReconciler) patchPod(
 	ctx context.Context,
 	change *deadnode.Change,
 	pod deadnode.Pod,
@@ -182,10 +204,10 @@ func (d *deadNodes) patchPod(
 ) patchResult {
 	ctx, cancel := context.WithTimeout(ctx, podPatchTimeout)
 	defer cancel()
-	markedVersion := d.history[change.Node].Marked[pod]
+	markedVersion := r.history[change.Node].Marked[pod]
 	patch := status.PodReady(pod, markedVersion, change.Alive, change.Node, now)
 	obj := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name}}
-	err := d.client.PatchStatus(ctx, obj, types.StrategicMergePatchType, patch)
+	err := r.client.Status().Patch(ctx, obj, client.RawPatch(types.StrategicMergePatchType, patch))
 
 	var result patchResult
 	if wouldBeReady(obj) {
@@ -214,7 +236,7 @@ func wouldBeReady(pod *corev1.Pod) bool {
 
 // finishChange records the results of a change in the history. It sends an event if all Pods were patched, and returns
 // the first error otherwise.
-func (d *deadNodes) finishChange(
+func (r *deadNodeReconciler) finishChange(
 	node *corev1.Node,
 	change deadnode.Change,
 	results []patchResult,
@@ -222,42 +244,42 @@ func (d *deadNodes) finishChange(
 ) error {
 	var err error
 	versions := map[deadnode.Pod]string{}
-	for i, r := range results {
-		if r.err != nil {
-			err = cmp.Or(err, r.err)
+	for i, result := range results {
+		if result.err != nil {
+			err = cmp.Or(err, result.err)
 			continue
 		}
-		versions[change.Pods[i]] = r.version
+		versions[change.Pods[i]] = result.version
 	}
 	// Marked Pods are recorded even if others have failed. A recovery is recorded only when it is complete, so that it
 	// is tried again.
 	if err == nil || !change.Alive {
-		d.history.Record(change, versions, now)
+		r.history.Record(change, versions, now)
 	}
 	if err != nil {
 		return fmt.Errorf("mark Pods of node %s (alive: %t): %w", change.Node, change.Alive, err)
 	}
-	d.sendEvent(node, change.Why)
+	r.sendEvent(node, change.Why)
 	return nil
 }
 
 // sendEvent sends an event about a node if the reason has changed. Any replica sends NodeDead and NodeRecovered, which
 // report what it has done. Only the leader sends the reasons for doing nothing.
-func (d *deadNodes) sendEvent(node *corev1.Node, why reason.Reason) {
+func (r *deadNodeReconciler) sendEvent(node *corev1.Node, why reason.Reason) {
 	name := model.NodeName(node.Name)
-	if d.lastEvent[name] == why.Code {
+	if r.lastEvent[name] == why.Code {
 		return
 	}
 	acted := why.Code == reason.NodeDead || why.Code == reason.NodeRecovered
-	if !acted && !d.leading() {
+	if !acted && !r.leading() {
 		return
 	}
-	d.lastEvent[name] = why.Code
+	r.lastEvent[name] = why.Code
 	eventType := corev1.EventTypeWarning
 	if why.Good() {
 		eventType = corev1.EventTypeNormal
 	}
-	d.log.Info("dead node", telemetry.KeyNode, name, "reason", why.Code, "message", why.Text)
+	r.log.Info("dead node", telemetry.KeyNode, name, "reason", why.Code, "message", why.Text)
 	about := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node.Name, UID: node.UID}}
-	d.events.Event(about, eventType, string(why.Code), why.Text)
+	r.events.Event(about, eventType, string(why.Code), why.Text)
 }

@@ -24,17 +24,22 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/record"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/heraldlb/herald/internal/core/deadnode"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
 // deadNodeFixture is a cluster of the nodes a, b and c with a Pod of the Service "web" on a and on c, as one replica
 // sees it.
 type deadNodeFixture struct {
-	*deadNodes
+	*deadNodeReconciler
+	record.EventRecorder // nil: only Event is used
+
 	stage       *stage
 	unreachable []string
 	hung        string // only the kernel of this node answers
@@ -49,9 +54,16 @@ type deadNodeFixture struct {
 
 func newDeadNodeFixture(t *testing.T) *deadNodeFixture {
 	m := &deadNodeFixture{stage: newStage(t, "a", "b", "c"), version: "1"}
-	m.deadNodes = &deadNodes{
-		log: slog.New(slog.DiscardHandler), leading: func() bool { return true }, cluster: m, client: m, events: m,
-		history: deadnode.History{}, lastEvent: map[model.NodeName]reason.Code{},
+	pods := interceptor.NewClient(fake.NewFakeClient(), interceptor.Funcs{SubResourcePatch: m.patchStatus})
+	elected := make(chan struct{})
+	close(elected)
+	m.deadNodeReconciler = &deadNodeReconciler{
+		client:    &fakeCache{Client: pods, objs: &m.stage.objs},
+		events:    m,
+		elected:   elected,
+		log:       slog.New(slog.DiscardHandler),
+		history:   deadnode.History{},
+		lastEvent: map[model.NodeName]reason.Code{},
 	}
 	m.probe = func(_ context.Context, node *corev1.Node, _ time.Duration, needsKubelet bool) bool {
 		if node.Name == m.hung {
@@ -76,12 +88,19 @@ func newDeadNodeFixture(t *testing.T) *deadNodeFixture {
 	return m
 }
 
-func (m *deadNodeFixture) ReadAll(context.Context) (snapshot.Objects, error) {
-	return m.stage.objs, nil
-}
-
-// PatchStatus is an API server with one Pod. It compares versions.
-func (m *deadNodeFixture) PatchStatus(_ context.Context, obj snapshot.Object, _ types.PatchType, patch []byte) error {
+// patchStatus is an API server with one Pod. It compares versions.
+func (m *deadNodeFixture) patchStatus(
+	_ context.Context,
+	_ client.Client,
+	_ string,
+	obj client.Object,
+	request client.Patch,
+	_ ...client.SubResourcePatchOption,
+) error {
+	patch, err := request.Data(obj)
+	if err != nil {
+		return err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.refuses != nil {
@@ -121,7 +140,7 @@ func (m *deadNodeFixture) reconcileOnce(t *testing.T) []string {
 	t.Helper()
 	m.patches = nil
 	m.sent = nil
-	if _, err := m.reconcile(t.Context()); err != nil {
+	if _, err := reconcileOnce(t, m); err != nil {
 		t.Error(err)
 	}
 	return append(m.patches, m.sent...)
@@ -186,7 +205,7 @@ func TestDeadNode(t *testing.T) {
 			s.do()
 			var got []string
 			if m.refuses != nil {
-				if _, err := m.reconcile(t.Context()); err == nil {
+				if _, err := reconcileOnce(t, m); err == nil {
 					t.Errorf("%s: no error, so it would not be tried again", s.name)
 				}
 			} else {

@@ -3,12 +3,13 @@
 // Package controller is Herald's cluster-wide component. It assigns LoadBalancer IPs from pools to Services, and
 // reports on every configuration object whether it is valid and in use.
 //
-// One replica is the leader; the others keep their caches warm. On any event, the leader's main loop takes a snapshot
-// of everything, plans, and writes the difference (controller.go):
+// Run starts a controller-runtime Manager. One replica is the leader; the others keep their caches warm. Each
+// reconciler maps all its watches to one key, so that a reconcile takes a snapshot of everything, plans, and writes the
+// difference. The main one is in allocation.go:
 //
-//	caches -> snapshot.Build -> ipam.Plan -> status.Controller -> kube.Writer
+//	cache -> snapshot.Build -> ipam.Plan -> status.Controller -> kube.Writer
 //
-// Run starts these loops beside it, so that none of them delays the assignment of IPs:
+// The others run beside it, so that none of them delays the assignment of IPs:
 //
 //	announcements.go  leader         reports on each Service which node announces it
 //	sweep.go          leader         deletes the reports that speakers have left behind

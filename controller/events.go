@@ -3,15 +3,11 @@
 package controller
 
 import (
-	"fmt"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	clientv1 "k8s.io/client-go/kubernetes/typed/core/v1"
-	"k8s.io/client-go/rest"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/record"
-
-	"github.com/heraldlb/herald/internal/kube"
 )
 
 // eventCacheSize is how many events are kept in memory in order to count repetitions. client-go would keep 4,096, of
@@ -26,21 +22,10 @@ const (
 	eventRate  = 1
 )
 
-// newEvents starts an event broadcaster. recorderFor returns a recorder of core/v1 events that come from the named
-// source, and stop shuts down all of them. Equal events are counted, not repeated.
-func newEvents(conn *kube.Client) (recorderFor func(source string) kube.Events, stop func(), err error) {
-	cfg := rest.CopyConfig(conn.Config)
-	cfg.ContentType = runtime.ContentTypeProtobuf
-	core, err := clientv1.NewForConfigAndClient(cfg, conn.HTTP)
-	if err != nil {
-		return nil, nil, fmt.Errorf("make the client for events: %w", err)
-	}
-	broadcaster := record.NewBroadcaster(record.WithCorrelatorOptions(eventLimits()))
-	broadcaster.StartRecordingToSink(&clientv1.EventSinkImpl{Interface: core.Events("")})
-	recorderFor = func(source string) kube.Events {
-		return broadcaster.NewRecorder(conn.Scheme, corev1.EventSource{Component: source})
-	}
-	return recorderFor, broadcaster.Shutdown, nil
+// newBroadcaster returns the Manager's broadcaster of core/v1 events. The library prefers events.k8s.io, but the
+// broadcaster for those has no rate limit.
+func newBroadcaster() record.EventBroadcaster {
+	return &singleSink{EventBroadcaster: record.NewBroadcaster(record.WithCorrelatorOptions(eventLimits()))}
 }
 
 func eventLimits() record.CorrelatorOptions {
@@ -58,4 +43,18 @@ func rateLimitKey(e *corev1.Event) string {
 		return e.Source.Component + "/" + e.Reason
 	}
 	return e.Reason + "/" + e.InvolvedObject.Namespace + "/" + e.InvolvedObject.Name
+}
+
+// singleSink is a broadcaster that sends each event once. The Manager connects a broadcaster to the API server twice:
+// for the reconcilers, and for leader election.
+type singleSink struct {
+	record.EventBroadcaster
+	once sync.Once
+	sink watch.Interface
+}
+
+// StartRecordingToSink implements record.EventBroadcaster. Only the first call has an effect.
+func (b *singleSink) StartRecordingToSink(sink record.EventSink) watch.Interface {
+	b.once.Do(func() { b.sink = b.EventBroadcaster.StartRecordingToSink(sink) })
+	return b.sink
 }

@@ -4,10 +4,14 @@ package controller
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/record"
+
+	"github.com/heraldlb/herald/internal/kube"
 )
 
 // TestManyEvents: in a burst, not every Service has an event that all is well, but every one
@@ -36,4 +40,33 @@ func TestManyEvents(t *testing.T) {
 		sent[corev1.EventTypeWarning] != 2*eventCacheSize {
 		t.Errorf("sent: %v", sent)
 	}
+}
+
+// countingSink counts the events that are created.
+type countingSink struct {
+	record.EventSink
+	created atomic.Int32
+}
+
+func (s *countingSink) Create(e *corev1.Event) (*corev1.Event, error) {
+	s.created.Add(1)
+	return e, nil
+}
+
+// TestEventIsSentOnce connects the broadcaster twice, as the Manager does.
+func TestEventIsSentOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		broadcaster := newBroadcaster()
+		defer broadcaster.Shutdown()
+		sink := &countingSink{}
+		broadcaster.StartRecordingToSink(sink)
+		broadcaster.StartRecordingToSink(sink)
+		recorder := broadcaster.NewRecorder(kube.NewScheme(), corev1.EventSource{})
+		recorder.Event(service("web", ""), corev1.EventTypeNormal, "Test", "")
+		synctest.Wait()
+		if got := sink.created.Load(); got != 1 {
+			t.Errorf("the event is sent %d times, want once", got)
+		}
+	})
 }

@@ -30,7 +30,7 @@ func TestReconcileTakesOverBeforeTheFirstPlan(t *testing.T) {
 	c := newController(f)
 	reconcile := func(want ...string) {
 		t.Helper()
-		_, err := c.reconcile(t.Context())
+		_, err := reconcileOnce(t, c)
 		if failed := len(f.fail) > 0; (err != nil) != failed {
 			t.Errorf("reconcile: error %v", err)
 		}
@@ -65,23 +65,15 @@ func TestLeadEndsWhenTheJournalIsLost(t *testing.T) {
 	t.Parallel()
 	f := &fakeCluster{outcome: kube.Outcome{Err: fmt.Errorf("write: %w", journal.ErrLost)}}
 	c := newController(f)
-	err := c.lead(t.Context(), func(ctx context.Context) error {
-		for ctx.Err() == nil {
-			_, _ = c.reconcile(ctx)
-		}
-		return nil
-	})
-	if !errors.Is(err, journal.ErrLost) {
-		t.Errorf("error %v, want ErrLost: the process has to exit", err)
+	ctx, resign := context.WithCancelCause(t.Context())
+	defer resign(nil)
+	c.resign = resign
+	_, _ = reconcileOnce(t, c)
+	if cause := context.Cause(ctx); !errors.Is(cause, journal.ErrLost) {
+		t.Errorf("the Manager is stopped with %v, want ErrLost: the process has to exit", cause)
 	}
 	if c.applied.Load() {
 		t.Error("counts as applied")
-	}
-
-	stopped, stop := context.WithCancel(t.Context())
-	stop()
-	if err := c.lead(stopped, func(context.Context) error { return nil }); err != nil {
-		t.Errorf("an ordinary stop: %v", err)
 	}
 }
 

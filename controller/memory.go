@@ -37,8 +37,16 @@ type memory struct {
 
 	// memos is nil until it has been loaded from the store.
 	memos map[model.ServiceKey]journal.Memo
-	// previous are the Services of the previous reconcile.
-	previous []*corev1.Service
+	// previous are the Services that had IPs in the previous reconcile.
+	previous []holder
+}
+
+// holder is what memory needs to know of a Service with IPs. A whole Service would keep its whole list in memory.
+type holder struct {
+	key         model.ServiceKey
+	uid         types.UID
+	serviceType corev1.ServiceType
+	status      corev1.LoadBalancerStatus
 }
 
 // update notes which Services were deleted since the previous call, and returns all that is remembered, sorted by key.
@@ -81,20 +89,26 @@ func (m *memory) addDeleted(services []*corev1.Service, now time.Time) (added bo
 		currentType[svc.UID] = svc.Spec.Type
 	}
 	for _, svc := range m.previous {
-		if t, exists := currentType[svc.UID]; exists && t == svc.Spec.Type {
+		if t, exists := currentType[svc.uid]; exists && t == svc.serviceType {
 			continue
 		}
-		ips := snapshot.Assigned(svc)
+		ips := snapshot.Assigned(&corev1.Service{Status: corev1.ServiceStatus{LoadBalancer: svc.status}})
 		if len(ips) == 0 {
 			continue
 		}
-		m.memos[keyOf(svc)] = journal.Memo{
-			Remembered: model.Remembered{Key: keyOf(svc), Addresses: ips},
+		m.memos[svc.key] = journal.Memo{
+			Remembered: model.Remembered{Key: svc.key, Addresses: ips},
 			Until:      now.Add(m.window).UTC().Truncate(time.Second),
 		}
 		added = true
 	}
-	m.previous = services
+	m.previous = m.previous[:0]
+	for _, svc := range services {
+		if status := svc.Status.LoadBalancer; len(status.Ingress) > 0 {
+			m.previous = append(m.previous,
+				holder{key: keyOf(svc), uid: svc.UID, serviceType: svc.Spec.Type, status: status})
+		}
+	}
 	return added
 }
 

@@ -9,13 +9,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/types"
-
-	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 // journalStore is a replica's connection to the ConfigMaps of the journal.
 type journalStore struct {
+	client.Client // nil: a Journal needs only the methods below
+
 	*world
 	where    string
 	fate     fate // of the next request that changes something
@@ -25,7 +25,7 @@ type journalStore struct {
 var configMaps = schema.GroupResource{Resource: "configmaps"}
 
 // Get implements journal.Client.
-func (s *journalStore) Get(_ context.Context, name types.NamespacedName, obj snapshot.Object) error {
+func (s *journalStore) Get(_ context.Context, name client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
 	have := s.journals[s.where+name.Name]
 	if have == nil {
 		return apierrors.NewNotFound(configMaps, name.Name)
@@ -35,7 +35,7 @@ func (s *journalStore) Get(_ context.Context, name types.NamespacedName, obj sna
 }
 
 // Create implements journal.Client.
-func (s *journalStore) Create(_ context.Context, obj snapshot.Object) error {
+func (s *journalStore) Create(_ context.Context, obj client.Object, _ ...client.CreateOption) error {
 	return s.request(obj.(*corev1.ConfigMap), func(next *corev1.ConfigMap) error {
 		if s.journals[s.where+next.Name] != nil {
 			return apierrors.NewAlreadyExists(configMaps, next.Name)
@@ -45,7 +45,7 @@ func (s *journalStore) Create(_ context.Context, obj snapshot.Object) error {
 }
 
 // Update implements journal.Client.
-func (s *journalStore) Update(_ context.Context, obj snapshot.Object) error {
+func (s *journalStore) Update(_ context.Context, obj client.Object, _ ...client.UpdateOption) error {
 	return s.request(obj.(*corev1.ConfigMap), func(next *corev1.ConfigMap) error {
 		switch have := s.journals[s.where+next.Name]; {
 		case have == nil:
@@ -58,7 +58,9 @@ func (s *journalStore) Update(_ context.Context, obj snapshot.Object) error {
 }
 
 // Delete implements journal.Client. Nobody makes the journal immutable here.
-func (s *journalStore) Delete(context.Context, snapshot.Object) error { return errUnknown }
+func (s *journalStore) Delete(context.Context, client.Object, ...client.DeleteOption) error {
+	return errUnknown
+}
 
 func (s *journalStore) request(obj *corev1.ConfigMap, check func(*corev1.ConfigMap) error) error {
 	s.requests++

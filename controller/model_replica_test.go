@@ -26,7 +26,7 @@ import (
 // between a cache that lags and a writer that is slow and meets errors.
 
 // cache is one kind as a replica sees it: some prefix of the events, which has
-// all that the replica has written (kube.Cluster.Read).
+// all that the replica has written (kube.Cache.List).
 type cache[T versioned] struct {
 	at   int // events seen
 	have map[string]T
@@ -148,7 +148,7 @@ func (r *replica) catchUp(a *apiServer) {
 }
 
 // takeOver makes one step on the way to the first plan, as kube.Writer.TakeOver
-// and kube.Cluster.CatchUp do, and reports whether there was one.
+// and kube.Cache.CatchUp do, and reports whether there was one.
 func (r *replica) takeOver(w *world, d dice) bool {
 	switch {
 	case r.caughtUp:

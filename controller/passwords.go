@@ -13,24 +13,24 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
+	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/kube"
-	"github.com/heraldlb/herald/internal/latest"
 )
 
 // roleCheckInterval is how often the leader checks whether somebody else has changed the Role.
 const roleCheckInterval = time.Minute
 
-// passwordRights lets the speakers read the Secrets that BGPPeers refer to, and no others. RBAC can select Secrets only
-// by name, so the leader maintains the names in a Role. The API server refuses rules that grant more than the
+// passwordReconciler lets the speakers read the Secrets that BGPPeers refer to, and no others. RBAC can select Secrets
+// only by name, so the leader maintains the names in a Role. The API server refuses rules that grant more than the
 // controller has itself, so a stolen controller token cannot use the Role to escalate its privileges.
-type passwordRights struct {
-	role    types.NamespacedName
-	cluster reader
-	client  client.Client
-	log     *slog.Logger
+type passwordReconciler struct {
+	client client.Client
+	cache  *kube.Cache
+	role   types.NamespacedName
+	log    *slog.Logger
 
 	// granted are the names of the Secrets in the Role, as of lastCheck.
 	granted []string
@@ -38,42 +38,53 @@ type passwordRights struct {
 	lastCheck time.Time
 }
 
-func (p *passwordRights) loop(trigger latest.Signal) *kube.Loop {
-	return kube.NewLoop(kube.LoopOptions{Signal: trigger, Sync: p.reconcile, Logger: p.log})
+// SetupWithManager registers the reconciler and its watch.
+func (r *passwordReconciler) SetupWithManager(mgr ctrl.Manager) error {
+	return ctrl.NewControllerManagedBy(mgr).
+		Named("passwords").
+		WithOptions(kube.Pace{}.Options()).
+		Watches(&v1beta2.BGPPeer{}, kube.Enqueue(0)).
+		WatchesRawSource(r.cache.StateChanges()).
+		Complete(r)
 }
 
-// reconcile is the Sync function of the loop.
-func (p *passwordRights) reconcile(ctx context.Context) (requeueAfter time.Duration, err error) {
-	objs, err := p.cluster.Read(ctx)
-	if err != nil {
-		return 0, err
+// Reconcile implements reconcile.Reconciler.
+func (r *passwordReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
+	var peers v1beta2.BGPPeerList
+	if err := r.client.List(ctx, &peers); err != nil {
+		return kube.Result(0, err)
 	}
-	names := passwordSecrets(objs.Peers)
-	if wait := roleCheckInterval - time.Since(p.lastCheck); wait > 0 && slices.Equal(names, p.granted) {
-		return wait, nil
+	names := passwordSecrets(peers.Items)
+	if wait := roleCheckInterval - time.Since(r.lastCheck); wait > 0 && slices.Equal(names, r.granted) {
+		return ctrl.Result{RequeueAfter: wait}, nil
 	}
+	return kube.Result(roleCheckInterval, r.grant(ctx, names))
+}
+
+// grant makes the Role allow reading the named Secrets, and no others.
+func (r *passwordReconciler) grant(ctx context.Context, names []string) error {
 	var role rbacv1.Role
-	if err := p.client.Get(ctx, p.role, &role); err != nil {
-		return 0, fmt.Errorf("read the Role that lets speakers read passwords of BGP peers: %w", err)
+	if err := r.client.Get(ctx, r.role, &role); err != nil {
+		return fmt.Errorf("read the Role that lets speakers read passwords of BGP peers: %w", err)
 	}
 	if rules := secretReadRules(names); !equality.Semantic.DeepEqual(role.Rules, rules) {
 		before := role.DeepCopy()
 		role.Rules = rules
-		if err := p.client.Patch(ctx, &role, client.MergeFrom(before)); err != nil {
-			return 0, fmt.Errorf("let speakers read passwords of BGP peers: %w", err)
+		if err := r.client.Patch(ctx, &role, client.MergeFrom(before)); err != nil {
+			return fmt.Errorf("let speakers read passwords of BGP peers: %w", err)
 		}
-		p.log.Info("speakers may read these Secrets, and no others", "secrets", names)
+		r.log.Info("speakers may read these Secrets, and no others", "secrets", names)
 	}
-	p.granted = names
-	p.lastCheck = time.Now()
-	return roleCheckInterval, nil
+	r.granted = names
+	r.lastCheck = time.Now()
+	return nil
 }
 
 // passwordSecrets returns the names of the Secrets with the peers' passwords, sorted and without duplicates.
-func passwordSecrets(peers []*v1beta2.BGPPeer) []string {
+func passwordSecrets(peers []v1beta2.BGPPeer) []string {
 	var names []string
-	for _, p := range peers {
-		if name := p.Spec.PasswordSecret.Name; name != "" {
+	for i := range peers {
+		if name := peers[i].Spec.PasswordSecret.Name; name != "" {
 			names = append(names, name)
 		}
 	}

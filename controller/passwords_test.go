@@ -18,20 +18,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/heraldlb/herald/api/v1beta2"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
-
-// peersOnly is a cluster with these peers.
-type peersOnly struct {
-	peers []*v1beta2.BGPPeer
-	err   error
-}
-
-func (c *peersOnly) Read(context.Context) (snapshot.Objects, error) {
-	return snapshot.Objects{Peers: c.peers}, c.err
-}
-
-func (*peersOnly) CatchUp(context.Context) error { return nil }
 
 func peer(name, secret string) *v1beta2.BGPPeer {
 	p := &v1beta2.BGPPeer{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}}
@@ -44,12 +33,9 @@ func TestPasswordRights(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		requests := 0
-		s := scheme(t)
-		if err := rbacv1.AddToScheme(s); err != nil {
-			t.Fatal(err)
-		}
 		role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "passwords"}}
-		api := fake.NewClientBuilder().WithScheme(s).WithObjects(role).WithInterceptorFuncs(interceptor.Funcs{
+		builder := fake.NewClientBuilder().WithScheme(kube.NewScheme()).WithObjects(role)
+		api := builder.WithInterceptorFuncs(interceptor.Funcs{
 			Get: func(
 				ctx context.Context,
 				c client.WithWatch,
@@ -61,16 +47,17 @@ func TestPasswordRights(t *testing.T) {
 				return c.Get(ctx, key, obj, o...)
 			},
 		}).Build()
-		cluster := &peersOnly{}
-		p := passwordRights{
-			role:    client.ObjectKeyFromObject(role),
-			cluster: cluster,
-			client:  api,
-			log:     slog.New(slog.DiscardHandler),
+		var cluster snapshot.Objects
+		var listError error
+		listFails := func(client.ObjectList) error { return listError }
+		p := &passwordReconciler{
+			role:   client.ObjectKeyFromObject(role),
+			client: &fakeCache{Client: api, objs: &cluster, listError: listFails},
+			log:    slog.New(slog.DiscardHandler),
 		}
 		check := func(why string, names ...string) {
 			t.Helper()
-			if _, err := p.reconcile(t.Context()); err != nil && cluster.err == nil {
+			if _, err := reconcileOnce(t, p); err != nil && listError == nil {
 				t.Fatalf("%s: %v", why, err)
 			}
 			if err := api.Get(t.Context(), p.role, role); err != nil {
@@ -91,13 +78,13 @@ func TestPasswordRights(t *testing.T) {
 		}
 
 		check("no peer")
-		cluster.peers = []*v1beta2.BGPPeer{peer("r1", "b"), peer("r2", "a"), peer("r3", "b"), peer("r4", "")}
+		cluster.Peers = []*v1beta2.BGPPeer{peer("r1", "b"), peer("r2", "a"), peer("r3", "b"), peer("r4", "")}
 		check("three peers with a password", "a", "b")
-		cluster.peers = nil
-		cluster.err = errors.New("half read")
+		cluster.Peers = nil
+		listError = errors.New("half read")
 		check("a cluster that is half read", "a", "b")
-		cluster.peers = []*v1beta2.BGPPeer{peer("r1", "b")}
-		cluster.err = nil
+		cluster.Peers = []*v1beta2.BGPPeer{peer("r1", "b")}
+		listError = nil
 		check("one peer is left", "b")
 
 		requests = 0
@@ -115,7 +102,7 @@ func TestPasswordRights(t *testing.T) {
 		}
 		time.Sleep(roleCheckInterval)
 		check("somebody else has changed the Role", "b")
-		cluster.peers = nil
+		cluster.Peers = nil
 		check("the last peer has gone")
 	})
 }

@@ -30,7 +30,7 @@ import (
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
-// recordCluster has two nodes and two Services, "old" and "young". The tests below run both loops of the controller
+// recordCluster has two nodes and two Services, "old" and "young". The tests below run two reconcilers
 // on it, to see what their decisions depend on.
 type recordCluster struct {
 	t    *testing.T
@@ -76,11 +76,11 @@ func newRecordCluster(t *testing.T) *recordCluster {
 	return c
 }
 
-// reconcile runs both loops for long enough that everything is written.
+// reconcile runs both reconcilers for long enough that everything is written.
 func (c *recordCluster) reconcile() {
 	c.t.Helper()
 	now := time.Unix(1_800_000_000, 0)
-	a := announcements{opts: Options{Options: snapshot.Options{Namespace: ns}}}
+	a := announcementReconciler{opts: Options{Options: snapshot.Options{Namespace: ns}}}
 	for range 3 {
 		snap, problems := snapshot.Build(c.objs, a.opts.Options)
 		c.apply(status.Controller(c.objs, ipam.Plan(snap), problems, status.ControllerOptions{Namespace: ns, Now: now}))

@@ -4,232 +4,224 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/uuid"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/record"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/healthz"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/core/deadnode"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/reason"
 	"github.com/heraldlb/herald/internal/kube"
-	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// Run runs one replica of the controller until ctx is done. It returns an error if the options are invalid, if a task
+// The timing of leader election. A leader that crashes is replaced after leaseDuration. One that shuts down gracefully
+// releases the Lease, after its reconcilers have returned.
+const (
+	leaseDuration = 15 * time.Second
+	renewDeadline = 10 * time.Second
+	// retryPeriod adds twice to the failover time after a crash. A standby sees each renewal up to one period late, and
+	// checks again up to one period after the Lease has expired.
+	retryPeriod = time.Second
+)
+
+// shutdownTimeout is how long running reconciles get to return. It is within the Pods' termination grace period.
+const shutdownTimeout = 8 * time.Second
+
+// Run runs one replica of the controller until ctx is done. It returns an error if the options are invalid, if a port
 // fails, or if the replica loses the leadership. The process should then exit.
 func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
-	triggers := newTriggers()
-	cluster, err := kube.New(kube.Options{
-		Config:    cfg,
-		Namespace: o.Namespace,
-		Kinds:     kube.ControllerKinds(),
-		UserAgent: "herald-controller",
-		Logger:    log,
-		Changed:   triggers.notify,
+	broadcaster := newBroadcaster()
+	defer broadcaster.Shutdown()
+	mgr, objects, err := newManager(ctx, cfg, o, broadcaster, log)
+	if err != nil {
+		return err
+	}
+	ctx, resign := context.WithCancelCause(ctx)
+	defer resign(nil)
+
+	r := &replica{
+		mgr:     mgr,
+		cache:   objects,
+		records: &kube.RecordCache{},
+		opts:    o,
+		log:     log,
+		metrics: telemetry.NewControllerMetrics(objects.Stale),
+	}
+	allocation := r.newAllocationReconciler(resign)
+	for _, reconciler := range append(r.newOtherReconcilers(), allocation) {
+		if err := reconciler.SetupWithManager(mgr); err != nil {
+			return fmt.Errorf("set up %T: %w", reconciler, err)
+		}
+	}
+	err = kube.AddServers(ctx, mgr, cfg, o.Ports, kube.Endpoints{
+		ReadyChecks: map[string]healthz.Checker{
+			"cache": objects.SyncedChecker(readinessKinds()),
+			"plan":  allocation.checkApplied,
+		},
+		Pages: telemetry.Pages(r.metrics.Registry, &allocation.page),
 	})
 	if err != nil {
 		return err
 	}
-	recorderFor, stopEvents, err := newEvents(cluster.Client())
-	if err != nil {
-		return err
+
+	err = mgr.Start(ctx)
+	if cause := context.Cause(ctx); errors.Is(cause, journal.ErrLost) {
+		return cause // the process restarts without the leadership
 	}
-	defer stopEvents()
-	direct, err := client.New(cluster.Client().Config, client.Options{HTTPClient: cluster.Client().HTTP})
-	if err != nil {
-		return fmt.Errorf("make the client: %w", err)
-	}
-	w := &wiring{
-		opts:        o,
-		log:         log,
-		metrics:     telemetry.NewControllerMetrics(cluster.Behind),
-		cluster:     cluster,
-		direct:      direct,
-		recorderFor: recorderFor,
-		triggers:    triggers,
-	}
-	return runReplica(ctx, cluster.Client(), o.Namespace, direct, w.tasks())
+	return err
 }
 
-// triggers start the reconciles of the loops, one signal for each loop. They exist before both the caches and the
-// loops, so that each of those is complete when it is constructed.
-type triggers struct {
-	allocation    latest.Signal
-	announcements latest.Signal
-	passwords     latest.Signal
-	chartPools    latest.Signal
-	deadNodes     latest.Signal
-	sweep         latest.Signal
+// newManager returns the Manager of a replica, and its cache.
+func newManager(
+	ctx context.Context,
+	cfg *rest.Config,
+	o Options,
+	broadcaster record.EventBroadcaster,
+	log *slog.Logger,
+) (ctrl.Manager, *kube.Cache, error) {
+	// The controller may read only a few of these objects, by name, so it cannot watch them.
+	uncached := []client.Object{&corev1.ConfigMap{}, &corev1.Secret{}, &rbacv1.Role{}}
+	return kube.NewManager(ctx, cfg, kube.ManagerOptions{
+		UserAgent: "herald-controller",
+		Log:       log,
+		Options: ctrl.Options{
+			Cache:                         cache.Options{ByObject: kube.ControllerSelection(o.Namespace)},
+			Client:                        client.Options{Cache: &client.CacheOptions{DisableFor: uncached}},
+			EventBroadcaster:              broadcaster, //nolint:staticcheck // see newBroadcaster
+			PprofBindAddress:              o.Ports.Profiles,
+			GracefulShutdownTimeout:       new(shutdownTimeout),
+			LeaderElection:                true,
+			LeaderElectionID:              api.LeaseController,
+			LeaderElectionNamespace:       o.Namespace,
+			LeaderElectionReleaseOnCancel: true,
+			LeaseDuration:                 new(leaseDuration),
+			RenewDeadline:                 new(renewDeadline),
+			RetryPeriod:                   new(retryPeriod),
+		},
+	})
 }
 
-func newTriggers() *triggers {
-	return &triggers{
-		allocation:    latest.NewSignal(),
-		announcements: latest.NewSignal(),
-		passwords:     latest.NewSignal(),
-		chartPools:    latest.NewSignal(),
-		deadNodes:     latest.NewSignal(),
-		sweep:         latest.NewSignal(),
-	}
+// reconciler is a reconciler that registers its watches by itself.
+type reconciler interface {
+	SetupWithManager(ctrl.Manager) error
 }
 
-// notify triggers the loops that depend on objects of a kind.
-func (t *triggers) notify(k kube.Kind) {
-	if k.Speaker {
-		t.deadNodes.Notify()
-		t.sweep.Notify()
-	}
-	if !k.Report {
-		t.allocation.Notify()
-		t.passwords.Notify()
-		t.chartPools.Notify()
-	}
-	t.announcements.Notify()
-}
-
-// wiring holds what the tasks of a replica share, and constructs them.
-type wiring struct {
+// replica holds what the reconcilers of one process share, and constructs them.
+type replica struct {
+	mgr     ctrl.Manager
+	cache   *kube.Cache
+	records *kube.RecordCache
 	opts    Options
 	log     *slog.Logger
 	metrics *telemetry.Metrics
-	cluster *kube.Cluster
-	// direct reads past the caches. It knows the built-in kinds of Kubernetes, but not Herald's own.
-	direct client.Client
-	// recorderFor returns a recorder of events that come from the named source.
-	recorderFor func(source string) kube.Events
-	triggers    *triggers
 }
 
-// tasks returns everything that a replica runs.
-func (w *wiring) tasks() []task {
-	c := w.controller()
-	tasks := []task{
-		{work: w.cluster.RunCaches},
-		w.allocationTask(c),
-		w.serveTask(c),
-		w.announcementsTask(),
-		w.sweepTask(),
-	}
-	if w.opts.MLSecretName != "" {
-		tasks = append(tasks, w.secretTask())
-	}
-	if w.opts.SpeakerSecretsRole != "" {
-		tasks = append(tasks, w.passwordsTask())
-	}
-	if len(w.opts.chartPools()) > 0 {
-		tasks = append(tasks, w.chartPoolsTask())
-	}
-	if w.opts.DeadNodes {
-		tasks = append(tasks, w.deadNodesTask(c))
-	}
-	return tasks
-}
-
-func (w *wiring) logFor(component string) *slog.Logger {
-	return w.log.With(telemetry.KeyComponent, component)
-}
-
-func (w *wiring) controller() *Controller {
-	journal := w.cluster.NewJournal(holderIdentity())
-	return &Controller{
-		opts:    w.opts,
-		log:     w.log,
-		metrics: w.metrics,
-		cluster: w.cluster,
-		writer:  w.cluster.NewWriter(w.recorderFor(api.EventSourceController), w.metrics.Client, w.log, journal),
-		guard:   &guard{definitions: w.cluster.Definitions()},
-		memory:  &memory{window: w.opts.RememberAddresses, store: journal},
+// newAllocationReconciler returns the main reconciler. It calls resign if another replica has taken over the journal.
+func (r *replica) newAllocationReconciler(resign context.CancelCauseFunc) *allocationReconciler {
+	allocations := journal.New(r.mgr.GetClient(), r.opts.Namespace, holderIdentity(), r.log)
+	return &allocationReconciler{
+		client:  r.mgr.GetClient(),
+		cache:   r.cache,
+		records: r.records,
+		writer:  r.newWriter(api.EventSourceController, allocations),
+		opts:    r.opts,
+		log:     r.log,
+		metrics: r.metrics,
+		guard:   &guard{definitions: kube.NewDefinitions(r.mgr.GetAPIReader())},
+		memory:  &memory{window: r.opts.RememberAddresses, store: allocations},
+		resign:  resign,
 	}
 }
 
-func (w *wiring) allocationTask(c *Controller) task {
-	loop := c.loop(w.triggers.allocation)
-	work := func(ctx context.Context) error { return c.lead(ctx, loop.Run) }
-	return task{work: work, leaderOnly: true}
+// newOtherReconcilers returns the further reconcilers that the options ask for.
+func (r *replica) newOtherReconcilers() []reconciler {
+	reconcilers := []reconciler{
+		&announcementReconciler{
+			client:  r.mgr.GetClient(),
+			cache:   r.cache,
+			records: r.records,
+			writer:  r.newWriter(api.EventSourceSpeaker, nil),
+			events:  r.recorderFor(api.EventSourceController),
+			opts:    r.opts,
+			metrics: r.metrics,
+		},
+		&sweepReconciler{
+			client:    r.mgr.GetClient(),
+			apiReader: r.mgr.GetAPIReader(),
+			writer:    r.newWriter(api.EventSourceController, nil),
+			namespace: r.opts.Namespace,
+		},
+	}
+	if r.opts.MLSecretName != "" {
+		reconcilers = append(reconcilers, &secretReconciler{
+			client: r.mgr.GetClient(),
+			name:   types.NamespacedName{Namespace: r.opts.Namespace, Name: r.opts.MLSecretName},
+			log:    r.log.With(telemetry.KeyComponent, "secret"),
+		})
+	}
+	if r.opts.SpeakerSecretsRole != "" {
+		reconcilers = append(reconcilers, &passwordReconciler{
+			cache:  r.cache,
+			client: r.mgr.GetClient(),
+			role:   types.NamespacedName{Namespace: r.opts.Namespace, Name: r.opts.SpeakerSecretsRole},
+			log:    r.log.With(telemetry.KeyComponent, "passwords"),
+		})
+	}
+	if pools := r.opts.chartPools(); len(pools) > 0 {
+		reconcilers = append(reconcilers, &chartPoolReconciler{
+			client:    r.mgr.GetClient(),
+			cache:     r.cache,
+			namespace: r.opts.Namespace,
+			wanted:    pools,
+			log:       r.log.With(telemetry.KeyComponent, "chartpools"),
+		})
+	}
+	if r.opts.DeadNodes {
+		reconcilers = append(reconcilers, &deadNodeReconciler{
+			client:    r.mgr.GetClient(),
+			events:    r.recorderFor(api.EventSourceController),
+			elected:   r.mgr.Elected(),
+			opts:      r.opts,
+			log:       r.log.With(telemetry.KeyComponent, "deadnodes"),
+			probe:     probeNode,
+			history:   deadnode.History{},
+			lastEvent: map[model.NodeName]reason.Code{},
+		})
+	}
+	return reconcilers
 }
 
-// serveTask serves metrics, health checks and profiles.
-func (w *wiring) serveTask(c *Controller) task {
-	work := func(ctx context.Context) error {
-		return w.cluster.Serve(ctx, w.opts.Ports, c.ready, telemetry.Pages(w.metrics.Registry, &c.page))
-	}
-	return task{work: work}
+// newWriter returns a Writer whose events come from the named source. allocations is nil if it changes no IPs.
+func (r *replica) newWriter(eventSource string, allocations *journal.Journal) *kube.Writer {
+	return kube.NewWriter(r.mgr.GetClient(), r.cache, kube.WriterOptions{
+		Events:  r.recorderFor(eventSource),
+		Journal: allocations,
+		Metrics: r.metrics.Client,
+		Log:     r.log,
+	})
 }
 
-func (w *wiring) announcementsTask() task {
-	a := &announcements{
-		opts:    w.opts,
-		cluster: w.cluster,
-		writer:  w.cluster.NewWriter(w.recorderFor(api.EventSourceSpeaker), w.metrics.Client, w.log, nil),
-		events:  w.recorderFor(api.EventSourceController),
-		metrics: w.metrics,
-	}
-	return task{work: a.loop(w.triggers.announcements, w.logFor("announcements")).Run, leaderOnly: true}
-}
-
-func (w *wiring) sweepTask() task {
-	s := &sweeper{
-		namespace: w.opts.Namespace,
-		cluster:   w.cluster,
-		client:    w.cluster.Client(),
-		writer:    w.cluster.NewWriter(nil, w.metrics.Client, w.log, nil),
-	}
-	return task{work: s.loop(w.triggers.sweep, w.logFor("sweep")).Run, leaderOnly: true}
-}
-
-func (w *wiring) secretTask() task {
-	s := &gossipSecret{
-		id:     types.NamespacedName{Namespace: w.opts.Namespace, Name: w.opts.MLSecretName},
-		client: w.direct,
-		log:    w.logFor("secret"),
-	}
-	return task{work: s.loop().Run}
-}
-
-func (w *wiring) passwordsTask() task {
-	p := &passwordRights{
-		role:    types.NamespacedName{Namespace: w.opts.Namespace, Name: w.opts.SpeakerSecretsRole},
-		cluster: w.cluster,
-		client:  w.direct,
-		log:     w.logFor("passwords"),
-	}
-	return task{work: p.loop(w.triggers.passwords).Run, leaderOnly: true}
-}
-
-func (w *wiring) chartPoolsTask() task {
-	c := &chartPools{
-		namespace: w.opts.Namespace,
-		wanted:    w.opts.chartPools(),
-		cluster:   w.cluster,
-		client:    w.direct,
-		log:       w.logFor("chartpools"),
-	}
-	return task{work: c.loop(w.triggers.chartPools).Run, leaderOnly: true}
-}
-
-func (w *wiring) deadNodesTask(c *Controller) task {
-	d := &deadNodes{
-		opts:      w.opts,
-		log:       w.logFor("deadnodes"),
-		leading:   c.leading.Load,
-		cluster:   w.cluster,
-		client:    w.cluster.Client(),
-		events:    w.recorderFor(api.EventSourceController),
-		probe:     probeNode,
-		history:   deadnode.History{},
-		lastEvent: map[model.NodeName]reason.Code{},
-	}
-	return task{work: d.loop(w.triggers.deadNodes).Run}
+func (r *replica) recorderFor(eventSource string) record.EventRecorder {
+	return r.mgr.GetEventRecorderFor(eventSource) //nolint:staticcheck // see newBroadcaster
 }
 
 // holderIdentity returns a name for the journal's holder that is unique to this process.

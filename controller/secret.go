@@ -14,7 +14,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
 
 	"github.com/heraldlb/herald/internal/kube"
 )
@@ -29,55 +31,62 @@ const (
 	secretInterval = 15 * time.Second
 )
 
-// gossipSecret creates the Secret with the speakers' gossip key when it is missing. It never changes an existing one.
-// All replicas may try, and the first one wins.
+// secretReconciler creates the Secret with the speakers' gossip key when it is missing. It never changes an existing
+// one. All replicas may try, and the first one wins.
 //
 // A deleted Secret comes back with the key that it had. Speakers that start with another key than the running ones
 // would form a cluster of their own, and elect their own owners.
-type gossipSecret struct {
-	id     types.NamespacedName
+type secretReconciler struct {
 	client client.Client
+	name   types.NamespacedName
 	log    *slog.Logger
 	// key is the last key that this replica has seen, or nil.
 	key []byte
 }
 
-func (s *gossipSecret) loop() *kube.Loop {
-	return kube.NewLoop(kube.LoopOptions{Sync: s.reconcile, Logger: s.log})
+// SetupWithManager registers the reconciler. It has no watch, because the controller has no right to watch Secrets.
+// With the options of kube.Pace, it runs once at the start, and then polls with RequeueAfter.
+func (r *secretReconciler) SetupWithManager(mgr ctrl.Manager) error {
+	options := kube.Pace{}.Options()
+	options.NeedLeaderElection = new(false)
+	options.Reconciler = r
+	_, err := controller.New("secret", mgr, options)
+	return err
 }
 
-// reconcile is the Sync function of the loop. It reads the key, or creates the Secret.
-func (s *gossipSecret) reconcile(ctx context.Context) (requeueAfter time.Duration, err error) {
+// Reconcile implements reconcile.Reconciler. It reads the key, or creates the Secret.
+func (r *secretReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
 	secret := &corev1.Secret{}
-	err = s.client.Get(ctx, s.id, secret)
+	err := r.client.Get(ctx, r.name, secret)
 	if apierrors.IsNotFound(err) {
-		secret, err = s.create(ctx)
+		secret, err = r.create(ctx)
 	}
 	if apierrors.IsAlreadyExists(err) {
-		return secretInterval, nil // another replica was quicker; the next reconcile reads its key
+		// Another replica was quicker. The next reconcile reads its key.
+		return ctrl.Result{RequeueAfter: secretInterval}, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read or make the Secret that speakers need to start: %w", err)
+		return kube.Result(0, fmt.Errorf("read or make the Secret that speakers need to start: %w", err))
 	}
-	s.key = secret.Data[secretKey]
-	return secretInterval, nil
+	r.key = secret.Data[secretKey]
+	return ctrl.Result{RequeueAfter: secretInterval}, nil
 }
 
 // create creates the Secret with the last known key or, without one, with a new key.
-func (s *gossipSecret) create(ctx context.Context) (*corev1.Secret, error) {
-	key := s.key
+func (r *secretReconciler) create(ctx context.Context) (*corev1.Secret, error) {
+	key := r.key
 	if len(key) == 0 {
 		key = newKey()
 	}
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.id.Namespace, Name: s.id.Name},
+		ObjectMeta: metav1.ObjectMeta{Namespace: r.name.Namespace, Name: r.name.Name},
 		Type:       corev1.SecretTypeOpaque,
 		Data:       map[string][]byte{secretKey: key},
 	}
-	if err := s.client.Create(ctx, secret); err != nil {
+	if err := r.client.Create(ctx, secret); err != nil {
 		return nil, err
 	}
-	s.log.Info("made the Secret with the key of the speakers", "secret", s.id.String())
+	r.log.Info("made the Secret with the key of the speakers", "secret", r.name.String())
 	return secret, nil
 }
 

@@ -14,15 +14,19 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+
+	"github.com/heraldlb/herald/internal/kube"
 )
 
 // planPage returns what /debug/plan shows.
-func planPage(c *Controller) string {
+func planPage(c *allocationReconciler) string {
 	w := httptest.NewRecorder()
 	r := httptest.NewRequest("GET", "/debug/plan", nil)
 	r.RemoteAddr = "127.0.0.1:1"
@@ -30,11 +34,37 @@ func planPage(c *Controller) string {
 	return w.Body.String()
 }
 
+// startSecrets runs the secretReconciler of one replica until stop is called.
+func startSecrets(t *testing.T, c client.Client, log *slog.Logger) (stop func()) {
+	t.Helper()
+	options := kube.Pace{}.Options()
+	options.SkipNameValidation = new(true)
+	options.Logger = logr.FromSlogHandler(log.Handler())
+	options.Reconciler = &secretReconciler{
+		client: c,
+		name:   types.NamespacedName{Namespace: ns, Name: "memberlist"},
+		log:    log,
+	}
+	secrets, err := controller.NewUnmanaged("secret", options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error)
+	go func() { done <- secrets.Start(ctx) }()
+	return func() {
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func TestSecretIsKept(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		failures := 2
-		c := fake.NewClientBuilder().WithScheme(scheme(t)).WithInterceptorFuncs(interceptor.Funcs{
+		c := fake.NewClientBuilder().WithScheme(kube.NewScheme()).WithInterceptorFuncs(interceptor.Funcs{
 			Create: func(ctx context.Context, c client.WithWatch, obj client.Object, o ...client.CreateOption) error {
 				if failures > 0 {
 					failures--
@@ -44,18 +74,6 @@ func TestSecretIsKept(t *testing.T) {
 			},
 		}).Build()
 		var log bytes.Buffer
-		replica := func(l *slog.Logger) (stop func()) {
-			ctx, cancel := context.WithCancel(t.Context())
-			done := make(chan error)
-			secret := &gossipSecret{id: types.NamespacedName{Namespace: ns, Name: "memberlist"}, client: c, log: l}
-			go func() { done <- secret.loop().Run(ctx) }()
-			return func() {
-				cancel()
-				if err := <-done; err != nil {
-					t.Error(err)
-				}
-			}
-		}
 		read := func() *corev1.Secret {
 			var s corev1.Secret
 			if err := c.Get(t.Context(), types.NamespacedName{Namespace: ns, Name: "memberlist"}, &s); err != nil {
@@ -63,7 +81,7 @@ func TestSecretIsKept(t *testing.T) {
 			}
 			return &s
 		}
-		stop := replica(slog.New(slog.NewTextHandler(&log, nil)))
+		stop := startSecrets(t, c, slog.New(slog.NewTextHandler(&log, nil)))
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		first := read()
@@ -73,7 +91,7 @@ func TestSecretIsKept(t *testing.T) {
 		}
 
 		// A second replica leaves it as it is, and knows it from then on.
-		stop2 := replica(discard())
+		stop2 := startSecrets(t, c, discard())
 		time.Sleep(time.Second)
 		stop()
 		if err := c.Delete(t.Context(), first.DeepCopy()); err != nil {

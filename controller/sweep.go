@@ -5,66 +5,90 @@ package controller
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
-	"github.com/heraldlb/herald/internal/latest"
 )
 
 // sweepInterval is the shortest time between two sweeps. It is long enough for a speaker's Pod to be replaced.
 const sweepInterval = 30 * time.Second
 
-// lister lists objects directly. *kube.Client implements it.
-type lister interface {
-	// List reads the objects of a kind into o, past the caches.
-	List(ctx context.Context, k kube.Kind, o *snapshot.Objects) error
-}
-
-// sweeper garbage-collects the ServiceL2Status and ServiceBGPStatus objects of nodes without a live speaker. These
-// reports outlive a speaker's Pod, so that a rollout need not write them again. One is deleted when two sweeps in a row
-// find it orphaned.
-type sweeper struct {
-	namespace string
-	cluster   reportReader
-	client    lister
+// sweepReconciler garbage-collects the ServiceL2Status and ServiceBGPStatus objects of nodes without a live speaker.
+// These reports outlive a speaker's Pod, so that a rollout need not write them again. One is deleted when two sweeps in
+// a row find it orphaned.
+type sweepReconciler struct {
+	client client.Client
+	// apiReader lists the ServiceBGPStatus objects, which the cache does not have.
+	apiReader client.Reader
 	writer    reportWriter
+	namespace string
 
 	// orphans are the reports that the previous sweep found orphaned.
 	orphans map[types.UID]bool
 }
 
-func (s *sweeper) loop(trigger latest.Signal, log *slog.Logger) *kube.Loop {
-	return kube.NewLoop(kube.LoopOptions{Signal: trigger, Sync: s.reconcile, Interval: sweepInterval, Logger: log})
+// SetupWithManager registers the reconciler. It watches only what the speakers report about themselves and each other.
+func (r *sweepReconciler) SetupWithManager(mgr ctrl.Manager) error {
+	return ctrl.NewControllerManagedBy(mgr).
+		Named("sweep").
+		WithOptions(kube.Pace{Interval: sweepInterval}.Options()).
+		WithEventFilter(kube.ContentChanged()).
+		Watches(&v1beta1.ConfigurationState{}, kube.Enqueue(0)).
+		Complete(r)
 }
 
-// reconcile is the Sync function of the loop: one sweep.
-func (s *sweeper) reconcile(ctx context.Context) (requeueAfter time.Duration, err error) {
-	objs, err := s.cluster.ReadAll(ctx)
+// Reconcile implements reconcile.Reconciler: it is one sweep.
+func (r *sweepReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
+	objs, err := r.read(ctx)
 	if err != nil {
-		return 0, err
-	}
-	if err := s.client.List(ctx, kube.BGPStatuses().In(s.namespace), &objs); err != nil {
-		return 0, fmt.Errorf("list ServiceBGPStatus objects: %w", err)
+		return kube.Result(0, err)
 	}
 	var writes []status.Write
 	orphans := map[types.UID]bool{}
 	for _, obj := range orphanedReports(objs) {
 		orphans[obj.GetUID()] = true
-		if s.orphans[obj.GetUID()] {
+		if r.orphans[obj.GetUID()] {
 			writes = append(writes, status.Write{Object: obj, Delete: true})
 		}
 	}
-	s.orphans = orphans
-	s.writer.Apply(ctx, writes) // failed writes are logged, and planned again
+	r.orphans = orphans
+	r.writer.Apply(ctx, writes) // failed writes are logged, and planned again
 	if len(orphans) > 0 {
-		return sweepInterval, nil
+		return ctrl.Result{RequeueAfter: sweepInterval}, nil
 	}
-	return 0, nil
+	return ctrl.Result{}, nil
+}
+
+// read returns the nodes, and all reports of the speakers.
+func (r *sweepReconciler) read(ctx context.Context) (snapshot.Objects, error) {
+	kinds := []client.Object{
+		&corev1.Node{},
+		&v1beta1.ConfigurationState{},
+		&v1beta1.ServiceL2Status{},
+		&v1alpha1.BGPSession{},
+	}
+	objs, err := kube.Read(ctx, r.client, kinds, nil)
+	if err != nil {
+		return snapshot.Objects{}, err
+	}
+	var statuses v1beta1.ServiceBGPStatusList
+	stripped := cache.ByObject{Transform: cache.TransformStripManagedFields()}
+	err = kube.ListInPages(ctx, r.apiReader, &statuses, stripped, client.InNamespace(r.namespace))
+	if err != nil {
+		return snapshot.Objects{}, fmt.Errorf("list ServiceBGPStatus objects: %w", err)
+	}
+	kube.Put(&objs, &statuses)
+	return objs, nil
 }
 
 // orphanedReports returns the reports on Services whose nodes have no live speaker.

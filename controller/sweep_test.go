@@ -8,25 +8,26 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
 // swept is a stage in which each node has a ServiceBGPStatus.
 type swept struct {
+	client.Reader
 	*stage
 	deleted []string
 }
 
-func (s *swept) ReadAll(context.Context) (snapshot.Objects, error) { return s.objs, nil }
-
-func (s *swept) List(_ context.Context, _ kube.Kind, o *snapshot.Objects) error {
+// List implements client.Reader for ServiceBGPStatus objects.
+func (s *swept) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
+	statuses := list.(*v1beta1.ServiceBGPStatusList)
 	for _, n := range s.objs.Nodes {
-		o.BGPStatuses = append(o.BGPStatuses, &v1beta1.ServiceBGPStatus{
+		statuses.Items = append(statuses.Items, v1beta1.ServiceBGPStatus{
 			ObjectMeta: metav1.ObjectMeta{
 				Name:   "bgp-" + n.Name,
 				UID:    types.UID(n.Name),
@@ -49,7 +50,7 @@ func TestSweep(t *testing.T) {
 	t.Parallel()
 	s := &swept{stage: newStage(t, "a", "b", "c")}
 	s.answers("a")
-	sweep := &sweeper{cluster: s, client: s, writer: s}
+	sweep := &sweepReconciler{client: &fakeCache{objs: &s.objs}, apiReader: s, writer: s}
 	all := s.objs.ConfigurationStates
 	for _, step := range []struct {
 		what string
@@ -62,7 +63,7 @@ func TestSweep(t *testing.T) {
 		{"that lasts", func() {}, []string{"l2-a", "bgp-a", "bgp-c"}},
 	} {
 		step.do()
-		if _, err := sweep.reconcile(t.Context()); err != nil {
+		if _, err := reconcileOnce(t, sweep); err != nil {
 			t.Fatal(err)
 		}
 		s.want(step.what, s.deleted, step.want...)

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
@@ -28,9 +29,9 @@ const uninstallConcurrency = 16
 // ever that a node announces the Services, and a new controller would wait until the Lease expires.
 func Uninstall(ctx context.Context, cfg *rest.Config, namespace, lbClass string, log *slog.Logger) error {
 	cfg.QPS = -1 // no client-side rate limit: there may be many Services
-	c, err := client.New(cfg, client.Options{})
+	c, err := kube.NewClient(cfg)
 	if err != nil {
-		return fmt.Errorf("make the client: %w", err)
+		return err
 	}
 	return uninstall(ctx, c, namespace, lbClass, log)
 }

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/kube"
 )
 
 // TestUninstall: the conditions of Herald go, and its Lease. The address, its pool, conditions of others and Services
@@ -45,10 +46,7 @@ func TestUninstall(t *testing.T) {
 		}
 		return svc
 	}
-	s := scheme(t)
-	if err := coordinationv1.AddToScheme(s); err != nil {
-		t.Fatal(err)
-	}
+	s := kube.NewScheme()
 	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: api.LeaseController}}
 	c := fake.NewClientBuilder().WithScheme(s).WithStatusSubresource(&corev1.Service{}).
 		WithObjects(service("web", nil), service("api", nil), service("other", new("example.com/other")), lease).Build()

@@ -89,13 +89,13 @@ func layers() []layer {
 		{
 			dir: "internal/kube/snapshot",
 			may: []string{"api", "internal/core", "internal/kube/snapshot"},
-			not: []string{"k8s.io/client-go/"},
+			not: []string{"k8s.io/client-go/", "sigs.k8s.io/controller-runtime"},
 			why: "snapshot is pure: objects in, snapshot out",
 		},
 		{
 			dir: "internal/kube/status",
 			may: []string{"api", "internal/core", "internal/kube/snapshot", "internal/kube/status"},
-			not: []string{"k8s.io/client-go/"},
+			not: []string{"k8s.io/client-go/", "sigs.k8s.io/controller-runtime"},
 			why: "status is pure: plan and problems in, desired statuses out",
 		},
 		{dir: "internal/ctl", may: []string{"api", "internal/core", "internal/kube", "internal/ctl"},
@@ -138,11 +138,6 @@ func layers() []layer {
 			why: "the lab sees Herald as a user does: through the API, the network and the binaries' output"},
 	}
 }
-
-// allOfKubernetes is why few may import some libraries. That no other library brings them into the speaker is checked
-// there, by TestLinked.
-const allOfKubernetes = "it brings all of Kubernetes' API along, code and memory that every node would pay for; " +
-	"kube.Client and client-go's caches do without"
 
 // libraries say who may import an outside library. To replace one, or to guard against its bugs, there is then one
 // place to look at. Only the product is bound by this, not e2etest.
@@ -193,10 +188,6 @@ func libraries() []library {
 			},
 			"packets are decided on in core/l2 and sent by arpndp; unnumbered BGP sends router advertisements",
 		},
-		{"sigs.k8s.io/controller-runtime", []string{"controller"}, allOfKubernetes},
-		{"k8s.io/client-go/kubernetes", []string{"controller"}, allOfKubernetes},
-		{"k8s.io/client-go/informers", []string{"controller"}, allOfKubernetes},
-		{"k8s.io/client-go/tools/leaderelection", []string{"controller"}, allOfKubernetes},
 		{"github.com/spf13/cobra", []string{"cmd"}, "only binaries have a command line"},
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 )
 
@@ -36,6 +37,8 @@ type fakeAPI struct {
 	// subresource for all kinds.
 	foreign bool
 	down    atomic.Bool // it does not answer
+	// noServices: it answers no request for Services.
+	noServices atomic.Bool
 }
 
 // fakeChange is one event of a watch.
@@ -169,6 +172,9 @@ func (c *fakeClient) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errFakeGone
 	}
 	q := fakeQuery(r)
+	if q.resource == "services" && c.api.noServices.Load() {
+		return nil, errFakeGone
+	}
 	if r.Method == http.MethodGet && q.name == "" {
 		if r.URL.Query().Get("watch") != "" {
 			return c.watch(r, q), nil
@@ -203,10 +209,9 @@ func fakeQuery(r *http.Request) query {
 		q.name = parts[1]
 	}
 	q.labels, _ = labels.Parse(r.URL.Query().Get("labelSelector"))
-	q.fieldName, _ = strings.CutPrefix(r.URL.Query().Get("fieldSelector"), "metadata.name=")
-	if strings.Contains(q.fieldName, "=") {
-		q.fieldName = "" // spec.type=LoadBalancer: all Services here are
-	}
+	// All Services here are of type LoadBalancer, and the path has the namespace.
+	selector := fields.ParseSelectorOrDie(r.URL.Query().Get("fieldSelector"))
+	q.fieldName, _ = selector.RequiresExactMatch("metadata.name")
 	return q
 }
 

@@ -10,8 +10,15 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"time"
-	"weak"
 
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/ipam/dynamic"
@@ -26,11 +33,38 @@ import (
 	"github.com/heraldlb/herald/speaker/failover"
 )
 
-// planner implements the plan loop and the save loop.
-type planner struct {
+// planRest is the pause after a plan, as a multiple of its duration. It limits planning to a quarter of a core, as long
+// as one plan takes less than 170 ms. It matters with thousands of Services.
+const planRest = 3
+
+// planKinds are the kinds that a plan is made from. Each needs an entry in kube.SpeakerSelection.
+func planKinds() []client.Object {
+	return []client.Object{
+		&corev1.Service{},
+		&corev1.Node{},
+		&corev1.Namespace{},
+		&corev1.Pod{},
+		&discoveryv1.EndpointSlice{},
+		&v1beta1.IPAddressPool{},
+		&v1beta1.L2Advertisement{},
+		&v1beta1.BGPAdvertisement{},
+		&v1beta2.BGPPeer{},
+		&v1beta1.BFDProfile{},
+		&v1beta1.Community{},
+	}
+}
+
+// planReconciler finds out which VIPs exist and which nodes may announce them, and passes that to the failover engine,
+// to BGP and to the datapath. While the cluster cannot be read, it uses the saved plan (saved.go).
+type planReconciler struct {
+	client client.Client
+	cache  *kube.Cache
+	// nodePods has the Pods of this node, for egress. It is nil without NET_ADMIN.
+	nodePods *kube.Cache
+	records  kube.RecordCache
+
 	opts     Options
 	log      *slog.Logger
-	cluster  *kube.Cluster
 	engine   *failover.Engine
 	router   router
 	rules    *datapath.Reconciler // nil without NET_ADMIN
@@ -40,12 +74,10 @@ type planner struct {
 	metrics  *telemetry.Metrics
 	notify   signals
 
-	// planned is the newest plan, for the other loops to read. It holds nil until the first plan.
+	// planned is the newest plan, for the other reconcilers to read. It holds nil until the first plan.
 	planned atomic.Pointer[planned]
-	// triedSaved is set once the plan loop has tried to load the saved plan.
+	// triedSaved is set once the reconciler has tried to load the saved plan.
 	triedSaved bool
-	// saved is the plan that the save loop wrote last. It is weak, so that an outdated plan can be collected.
-	saved weak.Pointer[planned]
 }
 
 // planned is a plan together with its input. It does not change once it is published.
@@ -60,77 +92,120 @@ type planned struct {
 	nextExpiry time.Time
 }
 
-// reconcile is one iteration of the plan loop: it reads the caches, plans, and passes the plan on. It returns the time
-// until the next DHCP lease expires, or 0.
-func (s *planner) reconcile(ctx context.Context) (time.Duration, error) {
+// SetupWithManager registers the reconciler and its watches.
+func (r *planReconciler) SetupWithManager(ctx context.Context, mgr ctrl.Manager) error {
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("plan").
+		WithOptions(kube.Pace{Rest: planRest}.Options()).
+		WithEventFilter(r.cache.RelevantEndpoints()).
+		WithEventFilter(kube.ContentChanged()).
+		WatchesRawSource(r.cache.StateChanges()).
+		WatchesRawSource(kube.Notifications(r.notify.plan, 0))
+	for _, kind := range planKinds() {
+		b.Watches(kind, kube.Enqueue(0))
+	}
+	if !r.opts.NetAdmin {
+		return b.Complete(r)
+	}
+
+	var err error
+	if r.nodePods, err = r.cache.NewSibling(ctx, kube.NodePodSelection(r.opts.NodeName)); err != nil {
+		return err
+	}
+	if err := mgr.Add(r.nodePods); err != nil {
+		return err
+	}
+	pods := source.Kind[client.Object](r.nodePods, &corev1.Pod{}, kube.Enqueue(0), kube.ContentChanged())
+	return b.
+		WatchesRawSource(pods).
+		WatchesRawSource(r.nodePods.StateChanges()).
+		Complete(r)
+}
+
+// Reconcile implements reconcile.Reconciler. It runs again when the next DHCP lease expires.
+func (r *planReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
 	start := time.Now()
-	objs, err := s.cluster.Read(ctx)
+	objs, err := r.read(ctx)
 	if err == nil {
-		s.planFromCluster(objs)
-		s.notify.report.Notify()
-		s.notify.save.Notify()
+		r.planFromCluster(objs)
+		r.notify.report.Notify()
+		r.notify.save.Notify()
 	} else {
-		s.useSaved()
-		s.followLeases()
+		r.useSaved()
+		r.followLeases()
 	}
-	s.metrics.Client.ObserveReconcile(time.Since(start), err)
-	p := s.planned.Load()
+	r.metrics.Client.ObserveReconcile(time.Since(start), err)
+	p := r.planned.Load()
 	if p == nil || p.nextExpiry.IsZero() {
-		return 0, err
+		return kube.Result(0, err)
 	}
-	return max(p.nextExpiry.Sub(start), time.Nanosecond), err
+	return kube.Result(max(time.Until(p.nextExpiry), time.Nanosecond), err)
 }
 
 // followLeases plans again from the last input. DHCP leases also expire and are renewed while the API server is
 // unreachable.
-func (s *planner) followLeases() {
-	if p := s.planned.Load(); p != nil && len(dynamic.LeasedIPs(p.input.Snapshot)) > 0 {
-		s.planAndApply(p.input, p.problems)
+func (r *planReconciler) followLeases() {
+	if p := r.planned.Load(); p != nil && len(dynamic.LeasedIPs(p.input.Snapshot)) > 0 {
+		r.planAndApply(p.input, p.problems)
 	}
+}
+
+// read returns a complete snapshot of the caches. The objects are shared, and must not be modified.
+func (r *planReconciler) read(ctx context.Context) (snapshot.Objects, error) {
+	objs, err := kube.Read(ctx, r.client, planKinds(), &r.records)
+	if err != nil || r.nodePods == nil {
+		return objs, err
+	}
+	var pods corev1.PodList
+	if err := r.nodePods.List(ctx, &pods, client.UnsafeDisableDeepCopy); err != nil {
+		return snapshot.Objects{}, err
+	}
+	objs.NodePods = kube.Pointers(pods.Items)
+	return objs, nil
 }
 
 // planFromCluster builds a snapshot from the cached objects, and applies the plan for it.
-func (s *planner) planFromCluster(objs snapshot.Objects) {
-	self := model.NodeName(s.opts.NodeName)
-	snap, problems := snapshot.Build(objs, s.opts.Options)
-	s.prefixes.Set(&snap)
-	s.leases.Set(&snap)
+func (r *planReconciler) planFromCluster(objs snapshot.Objects) {
+	self := model.NodeName(r.opts.NodeName)
+	snap, problems := snapshot.Build(objs, r.opts.Options)
+	r.prefixes.Set(&snap)
+	r.leases.Set(&snap)
 	input := planInput{
 		Node:     self,
-		Peers:    findPeers(objs.SpeakerPods, self, s.opts.GossipBindPort),
+		Peers:    findPeers(objs.SpeakerPods, self, r.opts.GossipBindPort),
 		Leaving:  isLeaving(objs, self),
 		Snapshot: &snap,
 	}
-	s.planAndApply(input, snapshot.Concerning(self, problems, objs))
+	r.planAndApply(input, snapshot.Concerning(self, problems, objs))
 }
 
 // planAndApply computes a plan, publishes it, and passes it to the datapath, the failover engine and BGP.
-func (s *planner) planAndApply(input planInput, problems []snapshot.Problem) {
+func (r *planReconciler) planAndApply(input planInput, problems []snapshot.Problem) {
 	p := &planned{at: time.Now(), input: input, problems: problems}
-	p.snapshot, p.nextExpiry = dynamic.WithoutExpiredLeases(input.Snapshot, s.leases.Requested(), p.at)
+	p.snapshot, p.nextExpiry = dynamic.WithoutExpiredLeases(input.Snapshot, r.leases.Requested(), p.at)
 	p.plan = announce.Plan(p.snapshot, input.Node)
 	nodes := make([]model.NodeName, len(p.snapshot.Nodes))
 	for i := range nodes {
 		nodes[i] = p.snapshot.Nodes[i].Name
 	}
-	if s.rules != nil {
-		s.rules.SetInputs(ruleset.NewInputs(p.snapshot, &p.plan, s.opts.ClusterNetworks))
+	if r.rules != nil {
+		r.rules.SetInputs(ruleset.NewInputs(p.snapshot, &p.plan, r.opts.ClusterNetworks))
 	}
-	if s.ping != nil {
-		s.ping.Set(s.pingIPs(p))
+	if r.ping != nil {
+		r.ping.Set(r.pingIPs(p))
 	}
-	s.engine.SetPlan(failover.Plan{
+	r.engine.SetPlan(failover.Plan{
 		Plan:    election.Plan{Groups: p.plan.Groups, Nodes: nodes, Speakers: input.Peers},
 		Leaving: input.Leaving,
 	})
-	s.planned.Store(p)
-	s.router.Set(p.snapshot, p.plan.BGP)
+	r.planned.Store(p)
+	r.router.Set(p.snapshot, p.plan.BGP)
 }
 
 // pingIPs returns the VIPs that answer ping. Leased IPs always do, because a DHCP server pings an IP before it offers
 // it to another host (RFC 2131 section 2.2).
-func (s *planner) pingIPs(p *planned) []netip.Addr {
-	if !s.opts.L2AnswerPing {
+func (r *planReconciler) pingIPs(p *planned) []netip.Addr {
+	if !r.opts.L2AnswerPing {
 		return dynamic.LeasedIPs(p.snapshot)
 	}
 	var ips []netip.Addr

@@ -103,11 +103,11 @@ func newStage(b *testing.B, n int, byBGP bool) *stage {
 	o := Options{Options: snapshot.Options{Namespace: worldNamespace}, NodeName: "node1", BGPStatusLimit: 2000}
 	notify := newSignals()
 	log := slog.New(slog.DiscardHandler)
-	cluster, err := watch(&rest.Config{Host: "http://api"}, o, notify, log)
+	mgr, objects, err := newManager(b.Context(), &rest.Config{Host: "http://api"}, o, log)
 	if err != nil {
 		b.Fatal(err)
 	}
-	s, err := newSpeaker(o, cluster, drivers{
+	s, err := newSpeaker(o, mgr, objects, drivers{
 		readSysctls: netlink.ReadSysctls,
 		Drivers: failover.Drivers{
 			Responder: &fake.Responder{}, Gossip: (&fake.Network{}).Join("node1"), Proxy: fake.Proxy(nil),

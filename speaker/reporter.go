@@ -8,10 +8,15 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -23,6 +28,16 @@ import (
 	"github.com/heraldlb/herald/internal/telemetry"
 	"github.com/heraldlb/herald/speaker/failover"
 	"github.com/heraldlb/herald/speaker/report"
+)
+
+const (
+	// reportDebounce is how long a report waits after the first change. By then a failover is complete, and an object
+	// that a burst of Services changes twice is written once. So a burst of a thousand Services becomes a few reports,
+	// and leaves the API server free for IP allocation.
+	reportDebounce = time.Second
+	// alarmDebounce replaces reportDebounce after a node has died, because the controller waits for this report to
+	// mark the Pods of that node not ready. It is also the shortest time between two reports.
+	alarmDebounce = 250 * time.Millisecond
 )
 
 // Writes of the ConfigurationState are rate limited: a burst of stateBurst, and then one in stateCost seconds. On
@@ -39,37 +54,63 @@ const sysctlInterval = 5 * time.Second
 // reachInterval is the longest time between two reports while they depend on the node's routes, which cause no event.
 const reachInterval = 10 * time.Second
 
-// reporter implements the report loop and the alarm loop, which differ only in their debounce time.
-type reporter struct {
+// reportKinds are the kinds that a speaker writes. It reads back only its own objects.
+func reportKinds() []client.Object {
+	return []client.Object{
+		&v1beta1.ConfigurationState{},
+		&v1beta1.ServiceL2Status{},
+		&v1beta1.ServiceBGPStatus{},
+		&v1alpha1.BGPSession{},
+	}
+}
+
+// reportReconciler brings the status objects of this node up to date.
+type reportReconciler struct {
+	client client.Client
+	writer *kube.Writer
+
 	opts    Options
-	cluster *kube.Cluster
+	notify  signals
 	planned *atomic.Pointer[planned]
 	engine  *failover.Engine
 	drivers drivers
 	metrics *telemetry.Metrics
 	// sysctls is the reading that the last report was made from. It holds nil before the first one.
 	sysctls atomic.Pointer[netlink.Sysctls]
-
-	mu     sync.Mutex // guards writer and budget, and so serialises the two loops
-	writer *kube.Writer
-	budget pace.TokenBucket // for the ConfigurationState; one token is a second, see stateCost
+	// budget limits the writes of the ConfigurationState. One token is a second; see stateCost.
+	budget pace.TokenBucket
 }
 
-// reconcile is one iteration of either loop: it brings the status objects of this node up to date.
-func (r *reporter) reconcile(ctx context.Context) (time.Duration, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	p := r.planned.Load()
-	if p == nil {
-		return 0, nil // the plan loop notifies this one after its first plan
+// SetupWithManager registers the reconciler and its watches. The speaker Pods need none: each plan triggers a report.
+func (r *reportReconciler) SetupWithManager(mgr ctrl.Manager) error {
+	if err := mgr.Add(manager.RunnableFunc(r.watchSysctls)); err != nil {
+		return err
 	}
-	objs, err := r.cluster.ReadAll(ctx)
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("report").
+		WithOptions(kube.Pace{Interval: alarmDebounce}.Options()).
+		WithEventFilter(kube.ContentChanged()).
+		WatchesRawSource(kube.Notifications(r.notify.report, reportDebounce)).
+		WatchesRawSource(kube.Notifications(r.notify.alarm, alarmDebounce))
+	for _, kind := range reportKinds() {
+		b.Watches(kind, kube.Enqueue(reportDebounce))
+	}
+	return b.Complete(r)
+}
+
+// Reconcile implements reconcile.Reconciler.
+func (r *reportReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
+	p := r.planned.Load()
+	if p == nil || !p.input.Saved.IsZero() {
+		return ctrl.Result{}, nil // a saved plan may be outdated; the first plan from the cluster triggers a report
+	}
+	objs, err := kube.Read(ctx, r.client, append(reportKinds(), &corev1.Pod{}), nil)
 	if err != nil {
-		return 0, err
+		return kube.Result(0, err)
 	}
 	node, ok := r.observe()
 	if !ok {
-		return 0, ctx.Err()
+		return ctrl.Result{}, nil // the speaker is shutting down
 	}
 	self := status.Speaker{Node: model.NodeName(r.opts.NodeName), Namespace: r.opts.Namespace}
 	self.Owners, self.Set = owners(objs.SpeakerPods, r.opts.PodName)
@@ -83,11 +124,11 @@ func (r *reporter) reconcile(ctx context.Context) (time.Duration, error) {
 		retryAfter = kube.Sooner(retryAfter, reachInterval)
 	}
 	outcome := r.writer.Apply(ctx, writes) // it logs failed writes, and asks for a retry
-	return kube.Sooner(retryAfter, outcome.RequeueAfter), nil
+	return ctrl.Result{RequeueAfter: kube.Sooner(retryAfter, outcome.RequeueAfter)}, nil
 }
 
 // rateLimit drops the write of the ConfigurationState if its budget is used up. It then also returns when to retry.
-func (r *reporter) rateLimit(writes []status.Write) (allowed []status.Write, retryAfter time.Duration) {
+func (r *reportReconciler) rateLimit(writes []status.Write) (allowed []status.Write, retryAfter time.Duration) {
 	allowed = slices.DeleteFunc(writes, func(w status.Write) bool {
 		_, isState := w.Object.(*v1beta1.ConfigurationState)
 		return isState && !r.budget.Take(time.Now(), stateCost)
@@ -100,7 +141,7 @@ func (r *reporter) rateLimit(writes []status.Write) (allowed []status.Write, ret
 
 // observe collects the current state of the engine and the drivers. It returns false if the engine has stopped. The
 // parts are read one after the other; a change in between triggers another report.
-func (r *reporter) observe() (report.Node, bool) {
+func (r *reportReconciler) observe() (report.Node, bool) {
 	n := report.Node{Interfaces: r.drivers.Interfaces.Snapshot(), BGPStatusLimit: r.opts.BGPStatusLimit}
 	n.State.Port = int32(r.opts.GossipBindPort)
 	n.State.ControlPlane = status.ControlPlane(r.drivers.controlPlane.Load())
@@ -135,8 +176,8 @@ func (r *reporter) observe() (report.Node, bool) {
 	return n, ok
 }
 
-// watchSysctls calls changed whenever the sysctls differ from those of the last report. It returns nil when ctx ends.
-func (r *reporter) watchSysctls(ctx context.Context, changed func()) error {
+// watchSysctls triggers a report whenever the sysctls differ from those of the last one. It returns nil when ctx ends.
+func (r *reportReconciler) watchSysctls(ctx context.Context) error {
 	ticker := time.NewTicker(sysctlInterval)
 	defer ticker.Stop()
 	for {
@@ -151,7 +192,7 @@ func (r *reporter) watchSysctls(ctx context.Context, changed func()) error {
 		}
 		current := r.drivers.readSysctls(slices.Collect(maps.Keys(reported.Interfaces)))
 		if !current.Equal(reported) {
-			changed()
+			r.notify.report.Notify()
 		}
 	}
 }

@@ -17,10 +17,15 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 	"weak"
 
+	ctrl "sigs.k8s.io/controller-runtime"
+
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
@@ -109,21 +114,41 @@ func decodeInput(file io.Reader, node model.NodeName) (planInput, error) {
 	}
 }
 
-// save is one iteration of the save loop. It writes the file if the plan has changed, and touches it otherwise.
-func (s *planner) save(context.Context) (time.Duration, error) {
-	p := s.planned.Load()
+// saveReconciler keeps the file up to date with the newest plan.
+type saveReconciler struct {
+	path    string
+	planned *atomic.Pointer[planned]
+	// trigger is notified after each plan.
+	trigger latest.Signal
+	// saved is the plan that the file has. It is weak, so that an outdated plan can be collected.
+	saved weak.Pointer[planned]
+}
+
+// SetupWithManager registers the reconciler. It watches no Kubernetes object.
+func (r *saveReconciler) SetupWithManager(mgr ctrl.Manager) error {
+	return ctrl.NewControllerManagedBy(mgr).
+		Named("save").
+		WithOptions(kube.Pace{Interval: saveInterval, Rest: planRest}.Options()).
+		WatchesRawSource(kube.Notifications(r.trigger, 0)).
+		Complete(r)
+}
+
+// Reconcile implements reconcile.Reconciler. It writes the file if the plan has changed, and touches it otherwise.
+func (r *saveReconciler) Reconcile(context.Context, ctrl.Request) (ctrl.Result, error) {
+	again := ctrl.Result{RequeueAfter: touchInterval}
+	p := r.planned.Load()
 	if p == nil || !p.input.Saved.IsZero() {
-		return touchInterval, nil
+		return again, nil
 	}
 	now := time.Now()
-	if weak.Make(p) == s.saved && os.Chtimes(s.opts.SavedPlan, now, now) == nil {
-		return touchInterval, nil
+	if weak.Make(p) == r.saved && os.Chtimes(r.path, now, now) == nil {
+		return again, nil
 	}
-	if err := writeInput(s.opts.SavedPlan, p.input, now); err != nil {
-		return 0, fmt.Errorf("save the plan: %w", err)
+	if err := writeInput(r.path, p.input, now); err != nil {
+		return ctrl.Result{}, fmt.Errorf("save the plan: %w", err)
 	}
-	s.saved = weak.Make(p)
-	return touchInterval, nil
+	r.saved = weak.Make(p)
+	return again, nil
 }
 
 // writeInput atomically replaces the file at path, and sets its modification time to now.
@@ -144,64 +169,64 @@ func writeInput(path string, input planInput, now time.Time) error {
 
 // useSaved is called while the cluster cannot be read. If there is no plan yet, it applies the saved one. It withdraws
 // a saved plan that has become too old.
-func (s *planner) useSaved() {
-	p := s.planned.Load()
+func (r *planReconciler) useSaved() {
+	p := r.planned.Load()
 	if p == nil {
-		s.loadSavedOnce()
+		r.loadSavedOnce()
 		return
 	}
 	fromFile := !p.input.Saved.IsZero()
-	if !fromFile || time.Since(p.input.Saved) <= s.opts.SavedPlanMaxAge {
+	if !fromFile || time.Since(p.input.Saved) <= r.opts.SavedPlanMaxAge {
 		return
 	}
-	s.log.Warn("the saved plan is too old: announcing nothing until the API server answers",
+	r.log.Warn("the saved plan is too old: announcing nothing until the API server answers",
 		"flag", "--saved-plan-max-age")
 	empty := p.input
 	empty.Snapshot = &model.Snapshot{}
 	empty.Saved = time.Now()
-	s.planAndApply(empty, nil)
+	r.planAndApply(empty, nil)
 }
 
 // loadSavedOnce applies the saved plan, if there is a usable one. Only the first call reads the file.
-func (s *planner) loadSavedOnce() {
-	if s.triedSaved {
+func (r *planReconciler) loadSavedOnce() {
+	if r.triedSaved {
 		return
 	}
-	s.triedSaved = true
-	input, err := s.readSaved()
+	r.triedSaved = true
+	input, err := r.readSaved()
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
 	if err != nil {
-		s.log.Warn("cannot use the saved plan; waiting for the API server", telemetry.KeyError, err)
+		r.log.Warn("cannot use the saved plan; waiting for the API server", telemetry.KeyError, err)
 		return
 	}
-	s.log.Info("using the saved plan until the API server answers",
+	r.log.Info("using the saved plan until the API server answers",
 		"savedAt", input.Saved, "services", len(input.Snapshot.Services))
-	s.leases.Set(input.Snapshot)
-	s.planAndApply(input, nil)
+	r.leases.Set(input.Snapshot)
+	r.planAndApply(input, nil)
 }
 
 // readSaved reads the file. It fails if the file is too old, and with fs.ErrNotExist if there is none or saved plans
 // are turned off.
-func (s *planner) readSaved() (planInput, error) {
-	if s.opts.SavedPlan == "" || s.opts.SavedPlanMaxAge == 0 {
+func (r *planReconciler) readSaved() (planInput, error) {
+	if r.opts.SavedPlan == "" || r.opts.SavedPlanMaxAge == 0 {
 		return planInput{}, fs.ErrNotExist
 	}
-	f, err := os.Open(s.opts.SavedPlan)
+	f, err := os.Open(r.opts.SavedPlan)
 	if err != nil {
 		return planInput{}, err
 	}
 	defer func() { _ = f.Close() }()
-	r, err := decodeInput(f, model.NodeName(s.opts.NodeName))
+	input, err := decodeInput(f, model.NodeName(r.opts.NodeName))
 	info, statErr := f.Stat()
 	if err := cmp.Or(err, statErr); err != nil {
-		return planInput{}, fmt.Errorf("read %s: %w", s.opts.SavedPlan, err)
+		return planInput{}, fmt.Errorf("read %s: %w", r.opts.SavedPlan, err)
 	}
-	r.Saved = info.ModTime()
-	if age := time.Since(r.Saved); age > s.opts.SavedPlanMaxAge {
+	input.Saved = info.ModTime()
+	if age := time.Since(input.Saved); age > r.opts.SavedPlanMaxAge {
 		return planInput{}, fmt.Errorf("%s is %s old, and --saved-plan-max-age is %s",
-			s.opts.SavedPlan, age.Round(time.Second), s.opts.SavedPlanMaxAge)
+			r.opts.SavedPlan, age.Round(time.Second), r.opts.SavedPlanMaxAge)
 	}
-	return r, nil
+	return input, nil
 }

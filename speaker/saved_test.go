@@ -20,6 +20,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -85,17 +86,43 @@ func TestRestartWithoutAPIServer(t *testing.T) {
 	})
 }
 
+// TestNoReportFromSavedPlan: a saved plan may be outdated, so it changes no status object.
+func TestNoReportFromSavedPlan(t *testing.T) {
+	t.Parallel()
+	disk := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "n1")
+		defer w.stopAll()
+		w.disk = disk
+		w.advertise(true, true)
+		w.startAll()
+		w.kill("n1")
+		w.api.noServices.Store(true)
+		w.setSession("n1", false)
+		w.start("n1")
+		time.Sleep(10 * time.Second)
+		synctest.Wait()
+		if got := w.answering(); len(got) != 1 {
+			t.Errorf("%v answer, want n1", got)
+		}
+		if writes := w.written(); writes != "" {
+			t.Errorf("the speaker writes:\n%s", writes)
+		}
+	})
+}
+
 // TestUnchangedPlan: the file stays young without being written again, and comes back if it is deleted.
 func TestUnchangedPlan(t *testing.T) {
 	t.Parallel()
-	s := &planner{
+	s := &planReconciler{
 		opts: Options{NodeName: "n1", SavedPlan: filepath.Join(t.TempDir(), "plan"), SavedPlanMaxAge: time.Hour},
 	}
 	s.planned.Store(&planned{input: savedInput()})
+	saver := &saveReconciler{path: s.opts.SavedPlan, planned: &s.planned}
 	synctest.Test(t, func(t *testing.T) {
 		saveLater := func() os.FileInfo {
 			time.Sleep(2 * time.Hour)
-			_, unsaved := s.save(t.Context())
+			_, unsaved := saver.Reconcile(t.Context(), ctrl.Request{})
 			_, unread := s.readSaved()
 			file, err := os.Stat(s.opts.SavedPlan)
 			if err := errors.Join(unsaved, unread, err); err != nil {

@@ -3,18 +3,17 @@
 //go:build linux
 
 // Package speaker is the per-node component of Herald. It announces LoadBalancer IPs with ARP, NDP and BGP. This
-// package wires the parts together; its subpackages do the work.
+// package wires the parts together in a controller-runtime Manager; its subpackages do the work.
 //
-//	           caches                        gossip     netlink
-//	             |                              \       /
-//	plan loop: read -> snapshot -> announce.Plan -> engine -> ARP, NDP
-//	                      |                           |
-//	save loop: file  <----+                           |
-//	report loop: ServiceL2Status, BGPSession, ...  <--+
-//	alarm loop: the same, sooner: a node is dead   <--+
+//	                 cache                         gossip     netlink
+//	                   |                              \       /
+//	planReconciler:  read -> snapshot -> announce.Plan -> engine -> ARP, NDP
+//	                            |                           |
+//	saveReconciler:  file  <----+                           |
+//	reportReconciler: ServiceL2Status, BGPSession, ...  <---+
 //
-// These loops depend on the API server. The failover engine does not: when a node dies, gossip, the election and the
-// ARP/NDP responder move its VIPs from state in memory.
+// The reconcilers depend on the API server. The failover engine does not: when a node dies, gossip, the election and
+// the ARP/NDP responder move its VIPs from state in memory. It is a Runnable that waits for no cache.
 package speaker
 
 import (
@@ -23,6 +22,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -31,6 +31,11 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/healthz"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
@@ -55,21 +60,6 @@ import (
 	vipnode "github.com/heraldlb/herald/speaker/vip"
 )
 
-const (
-	// reportInterval is the minimum time between two status reports. A burst of a thousand Services becomes a few
-	// reports, and leaves the API server free for IP allocation.
-	reportInterval = 500 * time.Millisecond
-	// reportDebounce is how long a report waits after the first change. By then a failover is complete, and an object
-	// that a burst of Services changes twice is written once.
-	reportDebounce = time.Second
-	// alarmDebounce replaces reportDebounce after a node has died, because the controller waits for this report to
-	// mark the Pods of that node not ready.
-	alarmDebounce = 250 * time.Millisecond
-	// planRest is the pause after a plan, as a multiple of its duration. It limits planning to a quarter of a core, as
-	// long as one plan takes less than 170 ms. It matters with thousands of Services.
-	planRest = 3
-)
-
 // task runs until its context ends. If it returns an error, the speaker exits.
 type task func(context.Context) error
 
@@ -85,9 +75,16 @@ type router interface {
 	State() routes.State
 }
 
-// signals trigger a reconcile of each loop. They are created first, so that every part can get them in its
-// constructor.
-type signals struct{ plan, report, alarm, save latest.Signal }
+// signals let the engine and the drivers trigger reconciles. They are created first, so that every part can get them in
+// its constructor.
+type signals struct {
+	// plan triggers the planReconciler.
+	plan latest.Signal
+	// report triggers the reportReconciler. alarm does so sooner, because a node has died.
+	report, alarm latest.Signal
+	// save triggers the saveReconciler.
+	save latest.Signal
+}
 
 func newSignals() signals {
 	return signals{
@@ -122,12 +119,10 @@ type drivers struct {
 // speaker holds the parts of a running speaker.
 type speaker struct {
 	opts     Options
-	cluster  *kube.Cluster
 	drivers  drivers
 	engine   *failover.Engine
-	planner  *planner
-	reporter *reporter
-	loops    []*kube.Loop
+	planner  *planReconciler
+	reporter *reportReconciler
 }
 
 // Run runs a speaker until ctx ends. If the node is leaving the cluster, it then hands its VIPs over to the other
@@ -136,47 +131,59 @@ func Run(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) err
 	if err := o.Validate(); err != nil {
 		return err
 	}
+	mgr, objects, err := newManager(ctx, cfg, o, log)
+	if err != nil {
+		return err
+	}
 	notify := newSignals()
-	cluster, err := watch(cfg, o, notify, log)
+	d, err := newDrivers(o, mgr.GetAPIReader(), notify, log)
 	if err != nil {
 		return err
 	}
-	d, err := newDrivers(o, cluster.Client(), notify, log)
+	s, err := newSpeaker(o, mgr, objects, d, notify, log)
 	if err != nil {
 		return err
 	}
-	s, err := newSpeaker(o, cluster, d, notify, log)
+	if err := s.setupWithManager(ctx, mgr); err != nil {
+		return err
+	}
+	if err := mgr.Add(manager.RunnableFunc(s.followControlPlane)); err != nil {
+		return err
+	}
+	var page telemetry.PlanPage
+	page.Set(s.view)
+	err = kube.AddServers(ctx, mgr, cfg, o.Ports, kube.Endpoints{
+		ReadyChecks: map[string]healthz.Checker{
+			"cache": objects.SyncedChecker(planKinds()),
+			"plan":  s.checkPlanned,
+			"peers": s.checkSynced,
+		},
+		Pages: telemetry.Pages(s.reporter.metrics.Registry, &page),
+	})
 	if err != nil {
 		return err
 	}
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.followControlPlane(ctx) })
-	g.Go(func() error { return s.run(ctx) })
-	return g.Wait()
+	return mgr.Start(ctx)
 }
 
-// watch creates the caches of the Kubernetes objects. A change in them triggers the plan loop or the report loop.
-func watch(cfg *rest.Config, o Options, notify signals, log *slog.Logger) (*kube.Cluster, error) {
+// newManager returns the Manager of a speaker, and its cache.
+func newManager(ctx context.Context, cfg *rest.Config, o Options, log *slog.Logger) (ctrl.Manager, *kube.Cache, error) {
 	speakers, err := labels.Parse(o.GossipLabels)
 	if err != nil {
-		return nil, fmt.Errorf("--ml-labels: %w", err)
+		return nil, nil, fmt.Errorf("--ml-labels: %w", err)
 	}
 	if o.GossipLabels == "" {
 		speakers = labels.Nothing()
 	}
-	kinds := kube.SpeakerKinds(o.NodeName, speakers)
-	if o.NetAdmin {
-		kinds = append(kinds, kube.NodePods(o.NodeName))
-	}
-	return kube.New(kube.Options{
-		Config: cfg, Namespace: o.Namespace, Kinds: kinds, UserAgent: "herald-speaker", Logger: log,
-		Changed: func(k kube.Kind) {
-			// A speaker writes thousands of status objects when it starts, and none of them changes the plan.
-			if k.Report {
-				notify.report.Notify()
-			} else {
-				notify.plan.Notify()
-			}
+	return kube.NewManager(ctx, cfg, kube.ManagerOptions{
+		UserAgent:      "herald-speaker",
+		BatchEndpoints: true,
+		Log:            log,
+		Options: ctrl.Options{
+			Cache:            cache.Options{ByObject: kube.SpeakerSelection(o.Namespace, o.NodeName, speakers)},
+			PprofBindAddress: o.Ports.Profiles,
+			// No timeout: the handover of VIPs and the withdrawal of routes may use the Pod's whole grace period.
+			GracefulShutdownTimeout: new(time.Duration(-1)),
 		},
 	})
 }
@@ -187,7 +194,7 @@ func withComponent(log *slog.Logger, component string) *slog.Logger {
 }
 
 // newDrivers creates the real drivers. It starts none of their tasks.
-func newDrivers(o Options, client *kube.Client, notify signals, log *slog.Logger) (drivers, error) {
+func newDrivers(o Options, apiReader client.Reader, notify signals, log *slog.Logger) (drivers, error) {
 	key, err := o.gossipKey()
 	if err != nil {
 		return drivers{}, err
@@ -225,7 +232,7 @@ func newDrivers(o Options, client *kube.Client, notify signals, log *slog.Logger
 		ConflictsFile:     o.stateFile("conflicts"),
 		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
 			var obj corev1.Secret
-			return &obj, client.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)
+			return &obj, apiReader.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)
 		},
 	})
 	d := drivers{
@@ -307,8 +314,15 @@ func forward(from <-chan struct{}, to ...latest.Signal) task {
 	}
 }
 
-// newSpeaker creates the engine, the metrics and the loops on top of the drivers.
-func newSpeaker(o Options, cluster *kube.Cluster, d drivers, notify signals, log *slog.Logger) (*speaker, error) {
+// newSpeaker creates the engine, the metrics and the reconcilers on top of the drivers.
+func newSpeaker(
+	o Options,
+	mgr ctrl.Manager,
+	objects *kube.Cache,
+	d drivers,
+	notify signals,
+	log *slog.Logger,
+) (*speaker, error) {
 	if !o.NetAdmin {
 		o.ConnectionDrainTimeout = 0
 	}
@@ -316,11 +330,12 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, notify signals, log
 	if err != nil {
 		return nil, err
 	}
-	metrics := newMetrics(cluster, d, engine)
-	p := &planner{
+	metrics := newMetrics(objects, d, engine)
+	p := &planReconciler{
+		client:   mgr.GetClient(),
+		cache:    objects,
 		opts:     o,
 		log:      log,
-		cluster:  cluster,
 		engine:   engine,
 		router:   d.router,
 		rules:    d.rules,
@@ -330,25 +345,19 @@ func newSpeaker(o Options, cluster *kube.Cluster, d drivers, notify signals, log
 		metrics:  metrics,
 		notify:   notify,
 	}
-	r := &reporter{
+	writerOptions := kube.WriterOptions{Metrics: metrics.Client, Log: withComponent(log, "report")}
+	r := &reportReconciler{
+		client:  mgr.GetClient(),
+		writer:  kube.NewWriter(mgr.GetClient(), objects, writerOptions),
 		opts:    o,
-		cluster: cluster,
-		writer:  cluster.NewWriter(nil, metrics.Client, withComponent(log, "report"), nil),
+		notify:  notify,
 		planned: &p.planned,
 		engine:  engine,
 		drivers: d,
 		metrics: metrics,
 		budget:  pace.TokenBucket{Rate: 1, Size: stateBurst * stateCost},
 	}
-	return &speaker{
-		opts:     o,
-		cluster:  cluster,
-		drivers:  d,
-		engine:   engine,
-		planner:  p,
-		reporter: r,
-		loops:    newLoops(p, r, notify, log),
-	}, nil
+	return &speaker{opts: o, drivers: d, engine: engine, planner: p, reporter: r}, nil
 }
 
 // newEngine creates the failover engine. It fails if the file with excluded interfaces cannot be loaded.
@@ -382,7 +391,7 @@ func newEngine(o Options, d failover.Drivers, notify signals, log *slog.Logger) 
 }
 
 // newMetrics creates the metrics, which read the state of the drivers and of the engine at each scrape.
-func newMetrics(cluster *kube.Cluster, d drivers, engine *failover.Engine) *telemetry.Metrics {
+func newMetrics(objects *kube.Cache, d drivers, engine *failover.Engine) *telemetry.Metrics {
 	sources := d.sources
 	sources.L2 = func() []l2.VIPState { return d.Responder.State().Addresses }
 	sources.Takeovers = func() []uint64 { return []uint64{engine.Takeovers()} }
@@ -391,43 +400,22 @@ func newMetrics(cluster *kube.Cluster, d drivers, engine *failover.Engine) *tele
 		engine.Query(func(m *election.Machine) { views = append(views, m.Liveness()) })
 		return views
 	}
-	sources.Stale = cluster.Behind
+	sources.Stale = objects.Stale
 	return telemetry.NewSpeakerMetrics(sources)
 }
 
-// newLoops creates the reconcile loops that the package comment shows.
-func newLoops(p *planner, r *reporter, notify signals, log *slog.Logger) []*kube.Loop {
-	loops := []*kube.Loop{
-		kube.NewLoop(kube.LoopOptions{
-			Signal: notify.plan,
-			Sync:   p.reconcile,
-			Rest:   planRest,
-			Logger: withComponent(log, "plan"),
-		}),
-		kube.NewLoop(kube.LoopOptions{
-			Signal:   notify.report,
-			Sync:     r.reconcile,
-			Interval: reportInterval,
-			Debounce: reportDebounce,
-			Logger:   withComponent(log, "report"),
-		}),
-		kube.NewLoop(kube.LoopOptions{
-			Signal:   notify.alarm,
-			Sync:     r.reconcile,
-			Debounce: alarmDebounce,
-			Logger:   withComponent(log, "alarm"),
-		}),
+// setupWithManager adds the reconcilers that the package comment shows, the engine and BGP to a Manager.
+func (s *speaker) setupWithManager(ctx context.Context, mgr ctrl.Manager) error {
+	err := errors.Join(
+		s.planner.SetupWithManager(ctx, mgr),
+		s.reporter.SetupWithManager(mgr),
+		mgr.Add(manager.RunnableFunc(s.runEngine)),
+	)
+	if err != nil || s.opts.SavedPlan == "" {
+		return err
 	}
-	if p.opts.SavedPlan == "" {
-		return loops
-	}
-	return append(loops, kube.NewLoop(kube.LoopOptions{
-		Signal:   notify.save,
-		Sync:     p.save,
-		Interval: saveInterval,
-		Rest:     planRest,
-		Logger:   withComponent(log, "save"),
-	}))
+	saver := &saveReconciler{path: s.opts.SavedPlan, planned: &s.planner.planned, trigger: s.planner.notify.save}
+	return saver.SetupWithManager(mgr)
 }
 
 // followControlPlane shares the BGP sessions with "speaker vip" on this node, and records the status that it returns.
@@ -447,9 +435,9 @@ func (s *speaker) followControlPlane(ctx context.Context) error {
 	})
 }
 
-// run starts all parts and waits for them. The drivers and the ports stop last, because the engine needs them for the
+// runEngine runs the failover engine, BGP and the drivers. The drivers stop last, because the engine needs them for the
 // handover at shutdown.
-func (s *speaker) run(ctx context.Context) error {
+func (s *speaker) runEngine(ctx context.Context) error {
 	driverCtx, stopDrivers := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopDrivers()
 	g, ctx := errgroup.WithContext(ctx)
@@ -461,24 +449,19 @@ func (s *speaker) run(ctx context.Context) error {
 		return s.engine.Run(ctx)
 	})
 	g.Go(func() error { return s.drivers.router.Run(ctx) })
-	g.Go(func() error { return s.cluster.RunCaches(ctx) })
-	g.Go(func() error { return s.reporter.watchSysctls(ctx, s.planner.notify.report.Notify) })
-	for _, l := range s.loops {
-		g.Go(func() error { return l.Run(ctx) })
-	}
-	var page telemetry.PlanPage
-	page.Set(s.view)
-	g.Go(func() error {
-		return s.cluster.Serve(driverCtx, s.opts.Ports, s.ready, telemetry.Pages(s.reporter.metrics.Registry, &page))
-	})
 	return g.Wait()
 }
 
-// ready implements /readyz: the speaker has a plan, and has synced with the other speakers.
-func (s *speaker) ready() error {
+// checkPlanned is a readiness check: the speaker has a plan.
+func (s *speaker) checkPlanned(*http.Request) error {
 	if s.planner.planned.Load() == nil {
 		return errors.New("there is no plan yet")
 	}
+	return nil
+}
+
+// checkSynced is a readiness check: the speaker has synced with the other speakers.
+func (s *speaker) checkSynced(*http.Request) error {
 	synced := false
 	s.engine.Query(func(m *election.Machine) { synced = m.Status().Synced })
 	if !synced {

@@ -5,9 +5,11 @@
 package speaker
 
 import (
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,9 +18,11 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
 
@@ -128,5 +132,22 @@ func TestGossipKeyNeverInError(t *testing.T) {
 	}
 	if _, err := o.gossipKey(); err == nil || !strings.Contains(err.Error(), "empty") {
 		t.Errorf("empty key: %v", err)
+	}
+}
+
+// TestCacheHasWhatIsRead: a kind that is not cached cannot be read, and one that nobody reads wastes memory.
+func TestCacheHasWhatIsRead(t *testing.T) {
+	t.Parallel()
+	var read, cached []string
+	for _, kind := range append(planKinds(), reportKinds()...) {
+		read = append(read, fmt.Sprintf("%T", kind))
+	}
+	for kind := range kube.SpeakerSelection("herald", "n1", labels.Nothing()) {
+		cached = append(cached, fmt.Sprintf("%T", kind))
+	}
+	slices.Sort(read)
+	slices.Sort(cached)
+	if diff := cmp.Diff(read, cached); diff != "" {
+		t.Errorf("kinds (-read +cached):\n%s", diff)
 	}
 }

@@ -44,8 +44,8 @@ import (
 	"github.com/heraldlb/herald/speaker/routes"
 )
 
-// world is a cluster of speakers that are whole but for their drivers: caches,
-// both loops, engine, reports, writer. There is one Service.
+// world is a cluster of speakers that are whole but for their drivers: Manager,
+// reconcilers, engine, reports, writer. There is one Service.
 type world struct {
 	t       *testing.T
 	api     *fakeAPI
@@ -276,14 +276,14 @@ func (w *world) start(name model.NodeName) {
 	}
 	notify := newSignals()
 	log := slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	cluster, err := watch(
+	mgr, objects, err := newManager(
+		w.t.Context(),
 		&rest.Config{
 			Host:          "http://api",
 			Transport:     n.client,
 			ContentConfig: rest.ContentConfig{ContentType: runtime.ContentTypeJSON},
 		},
 		o,
-		notify,
 		log,
 	)
 	if err != nil {
@@ -298,7 +298,8 @@ func (w *world) start(name model.NodeName) {
 	}
 	s, err := newSpeaker(
 		o,
-		cluster,
+		mgr,
+		objects,
 		drivers{Drivers: d, router: n.routers, controlPlane: &atomic.Pointer[controlplane.Status]{},
 			prefixes: &dynamicpools.Prefixes{}, leases: &dynamicpools.Leases{}, readSysctls: n.readSysctls},
 		notify,
@@ -307,10 +308,13 @@ func (w *world) start(name model.NodeName) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	if err := s.setupWithManager(w.t.Context(), mgr); err != nil {
+		w.t.Fatal(err)
+	}
 	ctx, stop := context.WithCancel(w.t.Context())
 	n.speaker = s
 	n.stop = stop
-	go func() { n.done <- s.run(ctx) }()
+	go func() { n.done <- mgr.Start(ctx) }()
 	w.alive[name] = n
 }
 

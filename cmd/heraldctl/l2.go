@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
@@ -119,7 +120,7 @@ func runMove(cmd *cobra.Command, s *source, service, to string) error {
 }
 
 // applyMove applies a move, and prints a line when it has completed. The namespace is Herald's.
-func applyMove(cmd *cobra.Command, api ctl.Patcher, namespace string, m ctl.Move) error {
+func applyMove(cmd *cobra.Command, api client.Client, namespace string, m ctl.Move) error {
 	if err := ctl.ApplyMove(cmd.Context(), api, namespace, m, time.Now()); err != nil {
 		return err
 	}
@@ -230,7 +231,7 @@ func runDrain(cmd *cobra.Command, s *source, node string, wait bool) error {
 }
 
 // drainOnce reads the cluster, and moves away the VIPs that the node owns now.
-func drainOnce(cmd *cobra.Command, s *source, api ctl.Patcher, node string, wait bool) (ctl.Drain, error) {
+func drainOnce(cmd *cobra.Command, s *source, api client.Client, node string, wait bool) (ctl.Drain, error) {
 	c, err := s.read(cmd, api, model.ServiceKey{})
 	if err != nil {
 		return ctl.Drain{}, err

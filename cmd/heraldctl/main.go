@@ -9,7 +9,9 @@ import (
 	"errors"
 	"os"
 
+	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/heraldlb/herald/cmd/internal/program"
 	"github.com/heraldlb/herald/internal/ctl"
@@ -40,6 +42,7 @@ It uses the permissions of your kubeconfig or, inside a Pod, of the ServiceAccou
 l2 drain and migrate change something in the cluster.`
 
 func main() {
+	ctrllog.SetLogger(logr.Discard()) // informers would log on the terminal
 	cmd := command()
 	adaptToPlugin(cmd, os.Args)
 	os.Exit(program.Run(context.Background(), cmd))

@@ -14,6 +14,7 @@ import (
 	_ "k8s.io/client-go/plugin/pkg/client/auth/oidc" // kubeconfigs may ask for it
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl"
@@ -79,7 +80,16 @@ func (s *source) load(cmd *cobra.Command, also model.ServiceKey) (*ctl.Cluster, 
 }
 
 // connect returns a client for the API server of the kubeconfig. It sends no request.
-func (s *source) connect() (*kube.Client, error) {
+func (s *source) connect() (client.Client, error) {
+	cfg, err := s.restConfig()
+	if err != nil {
+		return nil, err
+	}
+	return kube.NewViewClient(cfg)
+}
+
+// restConfig says how to reach the API server of the kubeconfig.
+func (s *source) restConfig() (*rest.Config, error) {
 	cfg, err := s.clientConfig().ClientConfig()
 	if clientcmd.IsEmptyConfig(err) {
 		return nil, errors.New("no cluster is known: give --kubeconfig, set KUBECONFIG, or read a dump with --from")
@@ -90,11 +100,16 @@ func (s *source) connect() (*kube.Client, error) {
 	cfg.QPS = -1 // no client-side rate limit
 	cfg.UserAgent = "heraldctl"
 	cfg.WarningHandler = rest.NoWarnings{}
-	return kube.NewClient(cfg)
+	return cfg, nil
 }
 
 // read takes a snapshot of the cluster, with the options of the flags.
-func (s *source) read(cmd *cobra.Command, from ctl.Source, also model.ServiceKey) (*ctl.Cluster, error) {
+func (s *source) read(cmd *cobra.Command, from client.Client, also model.ServiceKey) (*ctl.Cluster, error) {
+	return ctl.Read(cmd.Context(), from, s.readOptions(cmd, also))
+}
+
+// readOptions returns the options of the flags for a snapshot that is taken now.
+func (s *source) readOptions(cmd *cobra.Command, also model.ServiceKey) ctl.ReadOptions {
 	opt := ctl.ReadOptions{Namespace: s.heraldNamespace, Operations: s.operations, Also: also, Now: time.Now()}
 	if cmd.Flags().Changed("lb-class") {
 		opt.LBClass = &s.lbClass
@@ -102,7 +117,7 @@ func (s *source) read(cmd *cobra.Command, from ctl.Source, also model.ServiceKey
 	if cmd.Flags().Changed("ignore-exclude-lb") {
 		opt.IgnoreExcludeLB = &s.ignoreExcludeLB
 	}
-	return ctl.Read(cmd.Context(), from, opt)
+	return opt
 }
 
 // loadDump reads the dump that --from names.

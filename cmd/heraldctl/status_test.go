@@ -79,11 +79,7 @@ func serve(t *testing.T, items func(path string) string) string {
 
 // listOf is the answer to a request for a list. The client finds the kind itself only if it asks for one object.
 func listOf(path, items string) string {
-	scheme, err := kube.NewScheme()
-	if err != nil {
-		panic(err)
-	}
-	for gvk := range scheme.AllKnownTypes() {
+	for gvk := range kube.NewScheme().AllKnownTypes() {
 		if plural, _ := meta.UnsafeGuessKindToResource(gvk); strings.HasSuffix(path, "/"+plural.Resource) &&
 			strings.Contains(path, "/"+gvk.GroupVersion().String()+"/") {
 			const list = `{"apiVersion": %q, "kind": "%sList", "metadata": {"resourceVersion": "1"}, "items": [%s]}`

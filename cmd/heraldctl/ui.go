@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"github.com/heraldlb/herald/internal/ctl"
 	"github.com/heraldlb/herald/internal/ctl/ui"
 	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/latest"
 )
 
 const uiLong = `Shows the cluster as a diagram in your browser: which node answers for each VIP, which Pods get the
@@ -87,11 +89,16 @@ func startUpdates(cmd *cobra.Command, s *source, server *ui.Server) error {
 		}
 		return server.Show(ctl.NewView(c), "")
 	}
-	api, err := s.connect()
+	cfg, err := s.restConfig()
 	if err != nil {
 		return err
 	}
-	u := &updater{cmd: cmd, source: s, mirror: kube.NewMirror(cmd.Context(), api), server: server}
+	direct, err := kube.NewViewClient(cfg)
+	if err != nil {
+		return err
+	}
+	u := &updater{cmd: cmd, source: s, changed: latest.NewSignal(), server: server}
+	u.watcher = ctl.NewWatcher(cfg, direct, u.changed.Notify)
 	if err := u.read(); err != nil {
 		return err
 	}
@@ -101,10 +108,11 @@ func startUpdates(cmd *cobra.Command, s *source, server *ui.Server) error {
 
 // updater passes each new state of a cluster to the server of the page.
 type updater struct {
-	cmd    *cobra.Command
-	source *source
-	mirror *kube.Mirror
-	server *ui.Server
+	cmd     *cobra.Command
+	source  *source
+	watcher *ctl.Watcher
+	changed latest.Signal // the watcher notifies it
+	server  *ui.Server
 
 	view        *ctl.View // from the last read that has succeeded
 	readStarted time.Time // when the last read began
@@ -113,7 +121,10 @@ type updater struct {
 // read replaces the view. After an error, the old view stays.
 func (u *updater) read() error {
 	u.readStarted = time.Now()
-	c, err := u.source.read(u.cmd, u.mirror, model.ServiceKey{})
+	c, err := u.watcher.Read(u.cmd.Context(), u.source.readOptions(u.cmd, model.ServiceKey{}))
+	if errors.Is(err, ctl.ErrNotSynced) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -131,7 +142,7 @@ func (u *updater) run(ctx context.Context) {
 		if !sleep(ctx, redrawPauseFactor*time.Since(u.readStarted), nil) {
 			return
 		}
-		if !sleep(ctx, redrawInterval, u.mirror.Changed()) {
+		if !sleep(ctx, redrawInterval, u.changed) {
 			return
 		}
 		readError = ""

@@ -40,7 +40,7 @@ If the description of a flag names an environment variable in brackets, the vari
 func main() {
 	if os.Getenv("GOGC") == "" {
 		// The speaker is mostly idle and runs on every node: collecting garbage four times as often costs
-		// little, and saves a third of the heap (docs/decisions/0005).
+		// little, and saves a third of the heap (docs/decisions/0026).
 		debug.SetGCPercent(25)
 	}
 	os.Exit(program.Run(context.Background(), command()))

@@ -21,6 +21,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/rest"
+	ctrlclient "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/kube"
 )
@@ -28,7 +29,7 @@ import (
 // fakeServer is an API server that holds whole objects and answers lists in
 // pages of two, and gets of one object. Client talks to it.
 type fakeServer struct {
-	*kube.Client
+	ctrlclient.Client
 	objects []*unstructured.Unstructured
 	errors  map[string]error // by resource
 
@@ -76,9 +77,9 @@ func (s server) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), err
 }
 
-func clientOf(t *testing.T, s server) *kube.Client {
+func clientOf(t *testing.T, s server) ctrlclient.Client {
 	t.Helper()
-	c, err := kube.NewClient(&rest.Config{Host: "http://api", Transport: s, QPS: -1})
+	c, err := kube.NewViewClient(&rest.Config{Host: "http://api", Transport: s, QPS: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +134,7 @@ func (s *fakeServer) answer(r *http.Request) (any, error) {
 		}
 		return found[0], nil
 	}
-	for gvk := range s.Scheme.AllKnownTypes() {
+	for gvk := range s.Scheme().AllKnownTypes() {
 		if resourceOf(gvk.Kind) == resource {
 			return page(api, gvk.Kind, found, params)
 		}

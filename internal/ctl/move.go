@@ -14,21 +14,15 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/ctl/balance"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
-
-// Patcher is a Source that can also change objects.
-type Patcher interface {
-	Source
-	// Patch applies a JSON merge patch (RFC 7386) to the object with the kind, namespace and name of obj.
-	Patch(ctx context.Context, obj snapshot.Object, patch []byte) error
-}
 
 // Move is a requested handover of a Service's VIPs from one node to another.
 type Move struct {
@@ -137,16 +131,16 @@ const (
 
 // ApplyMove requests a move from the speakers with an annotation, waits until only the new owner reports the Service,
 // and removes the annotation. The namespace is Herald's. It returns an error if the move takes longer than moveTimeout.
-func ApplyMove(ctx context.Context, p Patcher, namespace string, m Move, now time.Time) error {
-	annotated, err := requestMove(ctx, p, m, now)
+func ApplyMove(ctx context.Context, c client.Client, namespace string, m Move, now time.Time) error {
+	annotated, err := requestMove(ctx, c, m, now)
 	if err == nil {
-		err = waitForMove(ctx, p, namespace, m)
+		err = waitForMove(ctx, c, namespace, m)
 	}
 	// Clean up after an interrupt too, although the speakers ignore an old annotation.
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), moveTimeout)
 	defer cancel()
 	for _, key := range annotated {
-		removeErr := setMoveAnnotation(cleanup, p, key, nil)
+		removeErr := setMoveAnnotation(cleanup, c, key, nil)
 		if err == nil && removeErr != nil && !apierrors.IsNotFound(removeErr) {
 			err = fmt.Errorf("remove the annotation %s from Service %s: %w", api.AnnotationL2MoveTo, key, removeErr)
 		}
@@ -155,10 +149,11 @@ func ApplyMove(ctx context.Context, p Patcher, namespace string, m Move, now tim
 }
 
 // requestMove annotates the Services of a move. It returns those that it has annotated, also with an error.
-func requestMove(ctx context.Context, p Patcher, m Move, now time.Time) (annotated []model.ServiceKey, err error) {
+func requestMove(ctx context.Context, c client.Client, m Move, now time.Time) ([]model.ServiceKey, error) {
+	var annotated []model.ServiceKey
 	request := m.To + " " + now.UTC().Format(time.RFC3339)
 	for _, key := range append([]model.ServiceKey{m.Service}, m.With...) {
-		err := setMoveAnnotation(ctx, p, key, &request)
+		err := setMoveAnnotation(ctx, c, key, &request)
 		if apierrors.IsForbidden(err) {
 			err = fmt.Errorf("%w (you need a role that allows patch for Services)", err)
 		}
@@ -171,24 +166,25 @@ func requestMove(ctx context.Context, p Patcher, m Move, now time.Time) (annotat
 }
 
 // setMoveAnnotation sets the annotation that requests a move or, if value is nil, removes it.
-func setMoveAnnotation(ctx context.Context, p Patcher, key model.ServiceKey, value *string) error {
+func setMoveAnnotation(ctx context.Context, c client.Client, key model.ServiceKey, value *string) error {
 	annotations := map[string]*string{api.AnnotationL2MoveTo: value}
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
 	if err != nil {
 		return err
 	}
-	return p.Patch(ctx, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}, patch)
+	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
+	return c.Patch(ctx, svc, client.RawPatch(types.MergePatchType, patch))
 }
 
 // waitForMove waits until the target of a move is the only node that reports the Service.
-func waitForMove(ctx context.Context, from Source, namespace string, m Move) error {
+func waitForMove(ctx context.Context, c client.Client, namespace string, m Move) error {
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
 	tick := time.NewTicker(movePollInterval)
 	defer tick.Stop()
 	var lastSeen []string
 	for {
-		owners, err := readOwners(ctx, from, namespace, m.Service)
+		owners, err := readOwners(ctx, c, namespace, m.Service)
 		if err != nil && ctx.Err() == nil {
 			return err
 		}
@@ -211,11 +207,11 @@ func waitForMove(ctx context.Context, from Source, namespace string, m Move) err
 }
 
 // readOwners returns the nodes whose ServiceL2Status in Herald's namespace reports that they answer for a Service.
-func readOwners(ctx context.Context, from Source, namespace string, key model.ServiceKey) ([]string, error) {
-	ofService := labels.Set{api.LabelServiceName: key.Name, api.LabelServiceNamespace: key.Namespace}
-	kind := kindOf("servicel2statuses").In(namespace).Labelled(labels.SelectorFromSet(ofService))
-	r := &reader{cluster: &Cluster{Namespace: namespace}}
-	r.handleListError(kind, from.List(ctx, kind, &r.objs))
+func readOwners(ctx context.Context, c client.Client, namespace string, key model.ServiceKey) ([]string, error) {
+	ofService := client.MatchingLabels{api.LabelServiceName: key.Name, api.LabelServiceNamespace: key.Namespace}
+	statuses := &v1beta1.ServiceL2StatusList{}
+	r := &reader{from: c, cluster: &Cluster{Namespace: namespace}}
+	r.store(statuses, c.List(ctx, statuses, client.InNamespace(namespace), ofService))
 	if r.err != nil {
 		return nil, r.err
 	}

@@ -6,7 +6,13 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heraldlb/herald/internal/kube/snapshot"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
 )
 
 // Kind is a kind of object that users name on the command line.
@@ -21,43 +27,37 @@ const (
 	Peers
 )
 
-// resource returns the kind's name in the paths of the API server.
-func (k Kind) resource() string {
-	return [...]string{
-		Services:   "services",
-		Namespaces: "namespaces",
-		Nodes:      "nodes",
-		Pools:      resourcePools,
-		Peers:      "bgppeers",
+// newList returns an empty list of the kind.
+func (k Kind) newList() client.ObjectList {
+	return [...]client.ObjectList{
+		Services:   &corev1.ServiceList{},
+		Namespaces: &corev1.NamespaceList{},
+		Nodes:      &corev1.NodeList{},
+		Pools:      &v1beta1.IPAddressPoolList{},
+		Peers:      &v1beta2.BGPPeerList{},
 	}[k]
 }
 
-// Names returns the sorted names of all objects of one kind, from a single list request. The namespace applies only to
+// Names returns the sorted names of all objects of one kind, from a single list. The namespace applies only to
 // Services. If it is empty, their names have the form NAMESPACE/NAME.
-func Names(ctx context.Context, from Source, kind Kind, namespace string) ([]string, error) {
-	k := kindOf(kind.resource())
-	if kind == Services {
-		k = k.In(namespace)
+func Names(ctx context.Context, from client.Reader, kind Kind, namespace string) ([]string, error) {
+	if kind != Services {
+		namespace = ""
 	}
-	var o snapshot.Objects
-	err := from.List(ctx, k, &o)
-
-	// List has filled only one of the fields.
-	out := slices.Concat(names(o.Namespaces), names(o.Nodes), names(o.Pools), names(o.Peers))
-	for _, s := range o.Services {
-		if namespace == "" {
-			out = append(out, keyOf(s).String())
+	list := kind.newList()
+	if err := from.List(ctx, list, client.InNamespace(namespace)); err != nil {
+		return nil, err
+	}
+	var names []string
+	err := meta.EachListItem(list, func(item runtime.Object) error {
+		key := client.ObjectKeyFromObject(item.(client.Object))
+		if kind == Services && namespace == "" {
+			names = append(names, key.String())
 		} else {
-			out = append(out, s.Name)
+			names = append(names, key.Name)
 		}
-	}
-	slices.Sort(out)
-	return out, err
-}
-
-func names[T snapshot.Object](objs []T) (out []string) {
-	for _, o := range objs {
-		out = append(out, o.GetName())
-	}
-	return out
+		return nil
+	})
+	slices.Sort(names)
+	return names, err
 }

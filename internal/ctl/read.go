@@ -17,23 +17,17 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1alpha1"
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/journal"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
 )
-
-// Source reads objects of an API server: it is a *kube.Client or a *kube.Mirror. It must be safe for concurrent use.
-// This package does not change the objects that it returns.
-type Source interface {
-	// List reads the objects of a kind into their field of o.
-	List(ctx context.Context, k kube.Kind, o *snapshot.Objects) error
-	// Get reads the object of that name into obj.
-	Get(ctx context.Context, name types.NamespacedName, obj snapshot.Object) error
-}
 
 // ReadOptions configure Read. Only Now is required.
 type ReadOptions struct {
@@ -53,14 +47,15 @@ type ReadOptions struct {
 const (
 	defaultNamespace = "metallb-system"
 	labelComponent   = kube.LabelComponent
-	resourcePools    = "ipaddresspools"
 	// redactedPassword replaces a password. It is not empty, because a password can make a BGPPeer invalid.
 	redactedPassword = "(removed)"
 )
 
 // Read takes a snapshot of the cluster. The snapshot is not atomic: each kind is listed separately. Optional data that
 // the user may not read gives a note in the Cluster. Any other failure gives an error.
-func Read(ctx context.Context, from Source, opt ReadOptions) (*Cluster, error) {
+//
+// The client's lists must have the selectors and transforms of kube.ViewSelection, as those of kube.NewViewClient do.
+func Read(ctx context.Context, from client.Client, opt ReadOptions) (*Cluster, error) {
 	c := &Cluster{Format: Format, Taken: metav1.NewTime(opt.Now.UTC().Truncate(time.Second)), Namespace: opt.Namespace}
 	r := &reader{ctx: ctx, from: from, cluster: c}
 	r.readPools()
@@ -88,7 +83,7 @@ func Read(ctx context.Context, from Source, opt ReadOptions) (*Cluster, error) {
 // reader fills a Cluster. After the first error it sends no more requests.
 type reader struct {
 	ctx     context.Context // a reader lives for one call of Read
-	from    Source
+	from    client.Client
 	objs    snapshot.Objects // the results of the list requests
 	cluster *Cluster
 	err     error    // the first error
@@ -102,8 +97,8 @@ func (r *reader) note(format string, args ...any) {
 // readPools reads the pools and, if the options do not name Herald's namespace, infers it from them.
 func (r *reader) readPools() {
 	c := r.cluster
-	pools := kindOf(resourcePools).In(c.Namespace)
-	r.handleListError(pools, r.from.List(r.ctx, pools, &r.objs))
+	pools := &v1beta1.IPAddressPoolList{}
+	r.store(pools, r.from.List(r.ctx, pools, client.InNamespace(c.Namespace)))
 	c.Pools = byName(r.objs.Pools)
 	if c.Namespace != "" || r.err != nil {
 		return
@@ -136,18 +131,35 @@ func (r *reader) readLists() {
 	if r.err != nil {
 		return
 	}
-	kinds := slices.DeleteFunc(kube.ViewKinds(), func(k kube.Kind) bool { return k.Resource() == resourcePools })
-	errs := make([]error, len(kinds))
+	own := client.InNamespace(r.cluster.Namespace)
+	requests := []struct {
+		list      client.ObjectList
+		namespace client.InNamespace
+	}{
+		{list: &corev1.ServiceList{}},
+		{list: &corev1.NodeList{}},
+		{list: &corev1.NamespaceList{}},
+		{list: &v1beta1.L2AdvertisementList{}, namespace: own},
+		{list: &v1beta1.BGPAdvertisementList{}, namespace: own},
+		{list: &v1beta2.BGPPeerList{}, namespace: own},
+		{list: &v1beta1.BFDProfileList{}, namespace: own},
+		{list: &v1beta1.CommunityList{}, namespace: own},
+		{list: &discoveryv1.EndpointSliceList{}},
+		{list: &corev1.ResourceQuotaList{}},
+		{list: &v1beta1.ServiceL2StatusList{}, namespace: own},
+		{list: &v1alpha1.BGPSessionList{}, namespace: own},
+		{list: &v1beta1.ConfigurationStateList{}, namespace: own},
+		{list: &v1alpha1.IPReservationList{}},
+		{list: &corev1.PodList{}, namespace: own},
+	}
+	errs := make([]error, len(requests))
 	var wg sync.WaitGroup
-	for i, k := range kinds {
-		if k.Own() {
-			k = k.In(r.cluster.Namespace)
-		}
-		wg.Go(func() { errs[i] = r.from.List(r.ctx, k, &r.objs) }) // each kind has a field of its own
+	for i, request := range requests {
+		wg.Go(func() { errs[i] = r.from.List(r.ctx, request.list, request.namespace, client.UnsafeDisableDeepCopy) })
 	}
 	wg.Wait()
-	for i, k := range kinds {
-		r.handleListError(k, errs[i])
+	for i, request := range requests {
+		r.store(request.list, errs[i])
 	}
 
 	c := r.cluster
@@ -313,12 +325,6 @@ func flagValue(args []string, name string) (value string, found bool) {
 	return "", false
 }
 
-// kindOf returns the element of kube.ViewKinds for a resource. It panics if there is none.
-func kindOf(resource string) kube.Kind {
-	kinds := kube.ViewKinds()
-	return kinds[slices.IndexFunc(kinds, func(k kube.Kind) bool { return k.Resource() == resource })]
-}
-
 // unknownWithout says what heraldctl does not know if it cannot list an optional resource. It returns "" for a required
 // resource.
 func unknownWithout(resource string) string {
@@ -335,25 +341,28 @@ func unknownWithout(resource string) string {
 	return ""
 }
 
-// handleListError records the result of a list request; err may be nil. A kind of Herald's that is not installed, or an
-// optional kind that the user may not list, counts as empty and gives a note.
-func (r *reader) handleListError(k kube.Kind, err error) {
-	unknown := unknownWithout(k.Resource())
-	isCustom := k.Group() == api.GroupMetalLB || k.Group() == api.GroupHerald
+// store records the result of a list request. A kind of Herald's that is not installed, or an optional kind that the
+// user may not list, counts as empty and gives a note.
+func (r *reader) store(list client.ObjectList, err error) {
+	kind := kube.ResourceOf(kube.KindOf(list, r.from.Scheme()))
+	unknown := unknownWithout(kind.Resource)
+	isCustom := kind.Group == api.GroupMetalLB || kind.Group == api.GroupHerald
 	switch {
+	case err == nil:
+		kube.Put(&r.objs, list)
 	case apierrors.IsNotFound(err) && isCustom:
-		r.note("The kind %s.%s is not installed: install Herald's CustomResourceDefinitions.", k.Resource(), k.Group())
+		r.note("The kind %s is not installed: install Herald's CustomResourceDefinitions.", kind)
 	case apierrors.IsForbidden(err) && unknown != "":
-		r.note("You may not list %s, so heraldctl does not know %s.", k.Resource(), unknown)
-		r.denied = append(r.denied, k.Resource())
+		r.note("You may not list %s, so heraldctl does not know %s.", kind.Resource, unknown)
+		r.denied = append(r.denied, kind.Resource)
 	default:
-		r.fail(k.Resource(), err)
+		r.fail(kind.Resource, err)
 	}
 }
 
 // getOptional reads one object, and reports whether that has succeeded. A missing object is no error. Neither is one
 // that the user may not read: then a note says what is unknown.
-func (r *reader) getOptional(kind, namespace, name string, into snapshot.Object, unknown string) bool {
+func (r *reader) getOptional(kind, namespace, name string, into client.Object, unknown string) bool {
 	if r.err != nil {
 		return false
 	}

@@ -15,6 +15,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 const (
@@ -47,34 +48,50 @@ func (a *apiServers) pick() (string, bool) {
 	return (*addresses)[rand.IntN(len(*addresses))], true
 }
 
-// follow keeps the addresses up to date until ctx ends. It keeps the last ones while it cannot read any.
-func (a *apiServers) follow(ctx context.Context, client *Client) {
+// apiServerFollower is the manager.Runnable that keeps the addresses of the API servers up to date.
+type apiServerFollower struct {
+	reader  client.Reader
+	servers *apiServers
+}
+
+// NeedLeaderElection implements manager.LeaderElectionRunnable.
+func (*apiServerFollower) NeedLeaderElection() bool { return false }
+
+// Start implements manager.Runnable. It keeps the last addresses while it cannot read any.
+func (f *apiServerFollower) Start(ctx context.Context) error {
 	for {
 		pause := apiServersInterval
-		addresses, err := listAPIServers(ctx, client)
+		addresses, err := listAPIServers(ctx, f.reader)
 		if err != nil {
-			pause = apiServersRetry // the caches report what is wrong with the API server
+			pause = apiServersRetry // the informers report what is wrong with the API server
 		} else if len(addresses) > 0 {
-			a.addresses.Store(&addresses)
+			f.servers.addresses.Store(&addresses)
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
+		if !sleep(ctx, pause) {
+			return nil
 		}
 	}
 }
 
-// listAPIServers returns host:port of each endpoint of the Service default/kubernetes.
-func listAPIServers(ctx context.Context, client *Client) (addresses []string, err error) {
-	discovery, err := client.to(discoveryv1.SchemeGroupVersion)
-	if err != nil {
-		return nil, err
-	}
+// APIServerEndpoints names the EndpointSlice with the addresses of the API servers.
+func APIServerEndpoints() client.ObjectKey {
+	return client.ObjectKey{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}
+}
+
+// IsAPIServerEndpoints reports whether an EndpointSlice is that of APIServerEndpoints.
+func IsAPIServerEndpoints(slice client.Object) bool {
+	return client.ObjectKeyFromObject(slice) == APIServerEndpoints()
+}
+
+// listAPIServers returns host:port of each endpoint of the Service default/kubernetes. It lists, because Herald has no
+// right to get an EndpointSlice.
+func listAPIServers(ctx context.Context, reader client.Reader) (addresses []string, err error) {
 	var list discoveryv1.EndpointSliceList
-	err = discovery.Get().Namespace(metav1.NamespaceDefault).Resource("endpointslices").
-		Param("fieldSelector", "metadata.name=kubernetes").Param("resourceVersion", "0").
-		Do(ctx).Into(&list)
+	err = reader.List(ctx, &list, &client.ListOptions{
+		Namespace:     APIServerEndpoints().Namespace,
+		FieldSelector: named(APIServerEndpoints().Name),
+		Raw:           &metav1.ListOptions{ResourceVersion: "0"},
+	})
 	for _, slice := range list.Items {
 		if len(slice.Ports) == 0 || slice.Ports[0].Port == nil {
 			continue

@@ -5,144 +5,167 @@ package kube
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"strconv"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/heraldlb/herald/internal/kube/snapshot"
+	toolscache "k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Settings of CatchUp.
 const (
-	catchUpPage  = 500
-	catchUpPoll  = 5 * time.Millisecond
-	catchUpLists = 3                // at once
-	catchUpLimit = 20 * time.Second // for one try
+	// catchUpPoll is the time between two looks at the version of a cache.
+	catchUpPoll = 5 * time.Millisecond
+	// catchUpLists is the number of kinds that CatchUp lists at a time.
+	catchUpLists = 3
+	// catchUpLimit bounds the wait for one kind.
+	catchUpLimit = 20 * time.Second
 	// writtenLimit is how long a cache may need to show what this component has written.
 	writtenLimit = 10 * time.Second
 )
 
-// present is one kind in the API server at one moment.
-type present struct {
-	version uint64 // of the list
-	newest  uint64 // of the objects
-	count   int
-}
-
-// presentLister lists a kind past every cache.
-type presentLister func(ctx context.Context, k Kind) (present, error)
-
-// CatchUp returns when the caches hold what the API server held when it was
-// called, or something newer, of all kinds that Read returns. A cache may lag behind by any time; a replica
-// that begins to lead must not plan before it has seen what the one before it
-// has written.
-//
-// The API server is asked for names and versions only, in a list that its
-// own caches do not answer on their own.
-func (c *Cluster) CatchUp(ctx context.Context) error {
-	return catchUp(ctx, c.needed(false), c.listPresent)
-}
-
-func catchUp(ctx context.Context, sources []*source, list presentLister) error {
-	ctx, cancel := context.WithTimeout(ctx, catchUpLimit)
-	defer cancel()
+// CatchUp returns when the cache holds what the API server held at the time of the call, or something newer, of the
+// given kinds. A cache may lag by any time, and a new leader must not plan before it has seen what the previous one has
+// written.
+func (c *Cache) CatchUp(ctx context.Context, kinds []client.Object) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(catchUpLists)
-	for _, s := range sources {
+	for _, obj := range kinds {
 		g.Go(func() error {
-			written := s.written.Load()
-			now, err := list(ctx, s.kind)
+			kind, err := c.kindOf(obj)
 			if err != nil {
-				return fmt.Errorf("list the versions of %s: %w", s.kind, err)
+				return err
 			}
-			for !s.reached(now) {
-				if !sleep(ctx, catchUpPoll) {
-					return fmt.Errorf("wait until the cache of %s is up to date: %w", s.kind, ctx.Err())
-				}
-			}
-			s.written.CompareAndSwap(written, 0)
-			return nil
+			return c.catchUp(ctx, kind)
 		})
 	}
 	return g.Wait()
 }
 
-// reached reports whether the cache is at least as new as what was present.
-//
-// Usually nothing tells a cache that all is well: it learns of events, and the last
-// event of this kind may be old, while versions count the events of all kinds. But
-// events come in order. If the cache has received the newest object, it lacks at most
-// the events of objects that are gone, and then it has too many.
-func (s *source) reached(now present) bool {
-	return s.version() >= now.version || (s.version() >= now.newest && len(s.store.ListKeys()) == now.count)
-}
-
-// version is that of the last event that the cache has received.
-func (s *source) version() uint64 { return versionOf(s.store.LastStoreSyncResourceVersion()) }
-
-// versionOf reads a resource version. Kubernetes promises that those of one kind are numbers that grow.
-func versionOf(text string) uint64 {
-	v, _ := strconv.ParseUint(text, 10, 64)
-	return v
-}
-
-// wrote notes an object that this component has just written, or read past the
-// caches. The next Read waits until the caches have it: else the next plan could
-// give an address twice, or repeat a write.
-func (c *Cluster) wrote(obj snapshot.Object) {
-	for _, s := range c.sources {
-		if reflect.TypeOf(s.kind.object) != reflect.TypeOf(obj) {
-			continue
-		}
-		version := versionOf(obj.GetResourceVersion())
-		last := s.written.Load()
-		for last < version && !s.written.CompareAndSwap(last, version) {
-			last = s.written.Load()
-		}
-		return
-	}
-}
-
-// showWritten returns when the caches have all that this component has written, or, after
-// a while, those that have not. The API server may have been down, or etcd may have been restored
-// from an older copy.
-func (c *Cluster) showWritten(ctx context.Context, reports bool) (late []*source) {
-	ctx, cancel := context.WithTimeout(ctx, writtenLimit)
+// catchUp is CatchUp for one kind.
+func (c *Cache) catchUp(ctx context.Context, kind *cachedKind) error {
+	ctx, cancel := context.WithTimeout(ctx, catchUpLimit)
 	defer cancel()
-	for _, s := range c.needed(reports) {
-		for written := s.written.Load(); s.version() < written; {
-			if !sleep(ctx, catchUpPoll) {
-				late = append(late, s)
-				break
-			}
+	written, _ := kind.written.get()
+	live, err := c.listVersions(ctx, kind)
+	if err != nil {
+		return fmt.Errorf("list the versions of %s: %w", kind, err)
+	}
+	for !live.reachedBy(kind.informer.GetStore()) {
+		if !sleep(ctx, catchUpPoll) {
+			return fmt.Errorf("wait until the cache of %s is up to date: %w", kind, ctx.Err())
 		}
 	}
-	return late
+	kind.written.forget(written)
+	return nil
 }
 
-// listPresent asks the API server, in pages, for metadata only.
-func (c *Cluster) listPresent(ctx context.Context, k Kind) (present, error) {
-	kind := c.client.metadata.Resource(k.gvk.GroupVersion().WithResource(resourceOf(k.gvk))).
-		Namespace(k.namespace(c.namespace))
-	var now present
-	opts := metav1.ListOptions{Limit: catchUpPage}
-	k.restrict(&opts)
+// liveVersions sums up one kind in the API server at one moment.
+type liveVersions struct {
+	list   uint64 // the resource version of the list
+	newest uint64 // the highest resource version of an object
+	count  int
+}
+
+// listVersions asks the API server for a consistent list of the kind's metadata.
+func (c *Cache) listVersions(ctx context.Context, kind *cachedKind) (liveVersions, error) {
+	options := selectors(kind.selection)
+	options.Limit = pageSize
+	var live liveVersions
 	for {
-		page, err := kind.List(ctx, opts)
-		if err != nil {
-			return present{}, err
+		page := &metav1.PartialObjectMetadataList{}
+		page.SetGroupVersionKind(listKind(kind.gvk))
+		if err := c.apiReader.List(ctx, page, options); err != nil {
+			return liveVersions{}, err
 		}
 		for i := range page.Items {
-			now.newest = max(now.newest, versionOf(page.Items[i].ResourceVersion))
+			live.newest = max(live.newest, parseVersion(page.Items[i].ResourceVersion))
 		}
-		now.version = versionOf(page.ResourceVersion)
-		now.count += len(page.Items)
-		opts.Continue = page.Continue
-		if opts.Continue == "" {
-			return now, nil
+		live.list = parseVersion(page.ResourceVersion)
+		live.count += len(page.Items)
+		options.Continue = page.Continue
+		if options.Continue == "" {
+			return live, nil
 		}
+	}
+}
+
+// reachedBy reports whether an informer's store is at least as new.
+//
+// The store's version is that of the last event of its kind, which may be old, while the list's version counts the
+// events of all kinds. But events come in order. If the store has received the newest object, it lacks at most the
+// events of objects that are gone, and then it has too many.
+func (live liveVersions) reachedBy(store toolscache.Store) bool {
+	version := storeVersion(store)
+	return version >= live.list || (version >= live.newest && len(store.ListKeys()) == live.count)
+}
+
+// storeVersion returns the resource version of the last event that a store has received.
+func storeVersion(store toolscache.Store) uint64 {
+	return parseVersion(store.LastStoreSyncResourceVersion())
+}
+
+// parseVersion reads a resource version. Kubernetes promises that those of one kind are numbers that grow.
+func parseVersion(text string) uint64 {
+	version, _ := strconv.ParseUint(text, 10, 64)
+	return version
+}
+
+// noteWrite records an object that this component has just written, or read from the API server. The next List of its
+// kind waits until the cache has it. Otherwise the next plan could assign an IP twice, or repeat a write.
+//
+// The library's read-your-writes option would wait for ever after an etcd restore, which takes resource versions back.
+func (c *Cache) noteWrite(obj client.Object) {
+	if kind, err := c.kindOf(obj); err == nil {
+		kind.written.raise(parseVersion(obj.GetResourceVersion()))
+	}
+}
+
+// awaitOwnWrites returns when the cache has all that noteWrite has recorded for a kind. If that takes too long, etcd
+// may have been restored from an older backup, so it compares the cache with the API server instead.
+func (c *Cache) awaitOwnWrites(ctx context.Context, kind *cachedKind) error {
+	version, at := kind.written.get()
+	for storeVersion(kind.informer.GetStore()) < version {
+		if time.Since(at) > writtenLimit {
+			return c.catchUp(ctx, kind)
+		}
+		if !sleep(ctx, catchUpPoll) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// lastWrite is the highest resource version of a kind that this component has written. It is safe for concurrent use.
+type lastWrite struct {
+	mu      sync.Mutex // guards the rest
+	version uint64     // 0: none
+	at      time.Time
+}
+
+func (w *lastWrite) get() (version uint64, at time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.version, w.at
+}
+
+// raise records a version, unless a higher one is known.
+func (w *lastWrite) raise(version uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if version > w.version {
+		w.version = version
+		w.at = time.Now()
+	}
+}
+
+// forget removes a version, unless a higher one has been recorded since.
+func (w *lastWrite) forget(version uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.version == version {
+		w.version = 0
 	}
 }

@@ -5,41 +5,44 @@ package kube
 import (
 	"context"
 	"errors"
-	"slices"
+	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 )
 
 func pooled(name, version string) *v1beta1.IPAddressPool {
-	return &v1beta1.IPAddressPool{
-		ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name), ResourceVersion: version},
-	}
+	pool := testPool(name)
+	pool.ResourceVersion = version
+	return pool
 }
 
-func cached(objs ...*v1beta1.IPAddressPool) *source {
+func cached(objs ...*v1beta1.IPAddressPool) cache.Store {
 	store := cache.NewStore(cache.MetaNamespaceKeyFunc)
 	for _, o := range objs {
 		if err := store.Add(o); err != nil {
 			panic(err)
 		}
 	}
-	return &source{store: store}
+	return store
 }
 
 func TestReached(t *testing.T) {
 	t.Parallel()
-	now := present{version: 100, newest: 9, count: 2} // a of version 7, and b of version 9
+	now := liveVersions{list: 100, newest: 9, count: 2} // a of version 7, and b of version 9
 	tests := []struct {
 		name string
-		s    *source
+		s    cache.Store
 		want bool
 	}{
 		{"nothing yet", cached(), false},
@@ -52,90 +55,118 @@ func TestReached(t *testing.T) {
 		{"all that happened since the list", cached(pooled("d", "102")), true}, // a and b are gone again
 	}
 	for _, tt := range tests {
-		if got := tt.s.reached(now); got != tt.want {
+		if got := now.reachedBy(tt.s); got != tt.want {
 			t.Errorf("%s: reached %v, want %v", tt.name, got, tt.want)
 		}
 	}
-	empty := present{version: 100}
-	if !cached().reached(empty) || cached(pooled("a", "7")).reached(empty) {
+	empty := liveVersions{list: 100}
+	if !empty.reachedBy(cached()) || empty.reachedBy(cached(pooled("a", "7"))) {
 		t.Error("of no object")
 	}
+}
+
+// livePool is an API server with one pool, for a cache that lags behind it.
+type livePool struct {
+	client.Reader
+	version string
+	err     error
+}
+
+func (p livePool) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
+	page := list.(*metav1.PartialObjectMetadataList)
+	page.ResourceVersion = "100"
+	page.Items = []metav1.PartialObjectMetadata{{ObjectMeta: metav1.ObjectMeta{ResourceVersion: p.version}}}
+	return p.err
+}
+
+// startWithPool starts a fixture whose cache has the pool "a" in version 1.
+func startWithPool(t *testing.T) *fixture {
+	t.Helper()
+	return start(t, controllerSelection(), func(s *server) { s.kinds[pools].Add(testPool("a")) })
+}
+
+// modifyPoolAfter makes the next version of the pool "a" reach the cache.
+func (f *fixture) modifyPoolAfter(d time.Duration) {
+	time.AfterFunc(d, func() { f.kinds[pools].Modify(testPool("a")) })
 }
 
 func TestCatchUpWaits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		pools := cached(pooled("a", "7"))
-		spaces := cached()
-		c := &Cluster{sources: []*source{pools, spaces}}
-		list := func(_ context.Context, _ Kind) (present, error) {
-			return present{version: 100, newest: 8, count: 1}, nil
+		f := startWithPool(t)
+		kinds := []client.Object{&v1beta1.IPAddressPool{}}
+		f.cache.apiReader = livePool{version: "2"}
+		f.modifyPoolAfter(5 * time.Second)
+		began := time.Now()
+		err := f.cache.CatchUp(t.Context(), kinds)
+		if took := time.Since(began).Round(time.Second); err != nil || took != 5*time.Second {
+			t.Errorf("returned %v after %v, want nil after 5s", err, took)
 		}
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- catchUp(ctx, c.sources, list) }()
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
-		select {
-		case err := <-done:
-			t.Fatalf("does not wait: %v", err)
-		default:
-		}
-		for _, s := range c.sources {
-			if err := s.store.Add(pooled("a", "8")); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-		cancel()
 
-		_ = pools.store.Replace([]any{pooled("a", "7")}, "7")
-		if err := catchUp(t.Context(), c.sources, list); !errors.Is(err, context.DeadlineExceeded) {
+		f.cache.apiReader = livePool{version: "3"}
+		if err := f.cache.CatchUp(t.Context(), kinds); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a cache that stays behind: %v", err)
 		}
-		gone := func(context.Context, Kind) (present, error) { return present{}, errors.New("no such kind") }
-		if err := catchUp(t.Context(), c.sources, gone); err == nil || !strings.Contains(err.Error(), "no such kind") {
+		f.cache.apiReader = livePool{err: errors.New("no such kind")}
+		if err := f.cache.CatchUp(t.Context(), kinds); err == nil || !strings.Contains(err.Error(), "no such kind") {
 			t.Errorf("a list that fails: %v", err)
 		}
 	})
 }
 
-// TestReadShowsWhatWasWritten: a snapshot waits until the cache has what this component has written.
-func TestReadShowsWhatWasWritten(t *testing.T) {
+// TestListShowsOwnWrites: a list waits until the cache has what this component has written.
+func TestListShowsOwnWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		pools := cached(pooled("a", "7"))
-		pools.kind.object = &v1beta1.IPAddressPool{}
-		c := &Cluster{sources: []*source{cached(), pools}}
-		c.sources[0].kind.object = &v1beta1.Community{}
-		if c.showWritten(t.Context(), false) != nil {
-			t.Error("waits although nothing was written")
+		f := startWithPool(t)
+		wantWait := func(why string, list client.ObjectList, want time.Duration) {
+			t.Helper()
+			began := time.Now()
+			err := f.client.List(t.Context(), list)
+			if took := time.Since(began).Round(time.Second); err != nil || took != want {
+				t.Errorf("%s: returned %v after %v, want nil after %v", why, err, took, want)
+			}
 		}
-		c.wrote(pooled("a", "9"))
-		c.wrote(pooled("a", "8")) // of another loop, and late
-		time.AfterFunc(time.Second, func() { _ = pools.store.Add(pooled("a", "8")) })
-		time.AfterFunc(2*time.Second, func() { _ = pools.store.Add(pooled("a", "9")) })
-		began := time.Now()
-		if late := c.showWritten(t.Context(), false); late != nil ||
-			time.Since(began).Round(time.Second) != 2*time.Second {
-			t.Errorf("%d caches are late after %v, want none after 2s", len(late), time.Since(began))
-		}
+		wantWait("nothing was written", &v1beta1.IPAddressPoolList{}, 0)
 
-		// etcd is restored from an older copy.
-		c.wrote(pooled("a", "100"))
-		list := func(context.Context, Kind) (present, error) { return present{version: 9}, nil }
-		late := c.showWritten(t.Context(), false)
-		if !slices.Equal(late, []*source{pools}) {
-			t.Errorf(
-				"%d caches lack a version that does not exist, want only that of its kind: "+
-					"the API server has to list these",
-				len(late),
-			)
-		}
-		if err := catchUp(t.Context(), late, list); err != nil || c.showWritten(t.Context(), false) != nil {
-			t.Errorf("after a look at the API server, it still waits: %v", err)
-		}
+		f.cache.noteWrite(pooled("a", "3"))
+		f.cache.noteWrite(pooled("a", "2")) // of another reconciler, and late
+		f.modifyPoolAfter(time.Second)
+		f.modifyPoolAfter(2 * time.Second)
+		wantWait("another kind", &v1beta1.CommunityList{}, 0)
+		wantWait("the cache lags", &v1beta1.IPAddressPoolList{}, 2*time.Second)
+
+		f.cache.noteWrite(pooled("a", "1000"))
+		f.cache.apiReader = livePool{version: "3"}
+		wantWait("etcd is restored from a backup", &v1beta1.IPAddressPoolList{}, writtenLimit)
+		f.cache.apiReader = livePool{err: errors.New("it asks again")}
+		wantWait("after a look at the API server", &v1beta1.IPAddressPoolList{}, 0)
 	})
+}
+
+// TestListVersions: the request is for metadata only, in the selected namespace, and not for a cached version.
+func TestListVersions(t *testing.T) {
+	t.Parallel()
+	const item = `{"metadata":{"resourceVersion":"%d"}}`
+	cfg, w := testServer(t, http.StatusOK, fmt.Sprintf(`{"kind":"PartialObjectMetadataList",`+
+		`"apiVersion":"meta.k8s.io/v1","metadata":{"resourceVersion":"8"},"items":[`+item+`,`+item+`]}`, 7, 3))
+	c, err := NewViewCache(t.Context(), cfg, controllerSelection())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, obj := range []client.Object{&corev1.Service{}, &v1beta1.IPAddressPool{}} {
+		kind := c.kinds[KindOf(obj, c.options.Scheme)]
+		got, err := c.listVersions(t.Context(), kind)
+		if want := (liveVersions{list: 8, newest: 7, count: 2}); err != nil || got != want {
+			t.Errorf("%s: got %+v, %v; want %+v", kind, got, err, want)
+		}
+	}
+	const as = " application/vnd.kubernetes.protobuf;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+	if diff := cmp.Diff([]string{
+		"GET /api/v1/services?limit=500" + as,
+		"GET /apis/metallb.io/v1beta1/namespaces/herald/ipaddresspools?" +
+			"fieldSelector=metadata.namespace%3Dherald&limit=500" + as,
+	}, w.requests); diff != "" {
+		t.Errorf("requests (-want +got):\n%s", diff)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 // ReinstallGrace is how long after the installation of a CustomResourceDefinition its
@@ -54,12 +55,15 @@ func MayComeBack(created time.Time, back time.Duration, now time.Time) bool {
 	return back > 0 && created.Before(now.Add(back-ReinstallGrace).Add(-time.Second/2))
 }
 
-// definition reads the metadata of a CustomResourceDefinition.
-func (c *Client) definition(ctx context.Context, name string) (*metav1.PartialObjectMetadata, error) {
-	kind := schema.GroupVersionResource{
-		Group:    "apiextensions.k8s.io",
-		Version:  "v1",
-		Resource: "customresourcedefinitions",
+// NewDefinitions reads CustomResourceDefinitions from the API server.
+func NewDefinitions(apiReader client.Reader) Definitions {
+	return func(ctx context.Context, name string) (*metav1.PartialObjectMetadata, error) {
+		crd := &metav1.PartialObjectMetadata{}
+		crd.SetGroupVersionKind(definitionKind())
+		return crd, apiReader.Get(ctx, client.ObjectKey{Name: name}, crd)
 	}
-	return c.metadata.Resource(kind).Get(ctx, name, metav1.GetOptions{})
+}
+
+func definitionKind() schema.GroupVersionKind {
+	return schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"}
 }

@@ -5,11 +5,16 @@ package kube
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"k8s.io/client-go/rest"
 )
 
 // silenceLimit is how long the host of an API server may leave a packet unanswered. Its kernel answers, so it does
@@ -26,8 +31,45 @@ type dialer struct {
 	silenced atomic.Pointer[time.Time] // when a connection ended for that reason last
 	// plain and batched count the open connections of dial and dialBatched.
 	plain, batched atomic.Int32
+	// dialsPlain and dialsBatched mean that a client uses dial, or dialBatched.
+	dialsPlain, dialsBatched bool
 	// apiServers are dialed when the configured address cannot be.
 	apiServers apiServers
+}
+
+// configure makes the clients of cfg use this dialer, unless cfg has its own way to connect. With batchEndpoints, the
+// list and the watch of all EndpointSlices get a connection of their own, from dialBatched.
+func (d *dialer) configure(cfg *rest.Config, batchEndpoints bool) error {
+	if cfg.Dial != nil || cfg.Transport != nil {
+		return nil
+	}
+	cfg.Dial = d.dial
+	d.dialsPlain = true
+	if !batchEndpoints {
+		return nil
+	}
+	batchedCfg := rest.CopyConfig(cfg)
+	batchedCfg.Dial = d.dialBatched
+	batched, err := rest.TransportFor(batchedCfg)
+	if err != nil {
+		return fmt.Errorf("make the transport for EndpointSlices: %w", err)
+	}
+	cfg.Wrap(func(plain http.RoundTripper) http.RoundTripper {
+		return splitTransport{plain: plain, batched: batched}
+	})
+	d.dialsBatched = true
+	return nil
+}
+
+// splitTransport sends the requests for the EndpointSlices of all namespaces through another transport than the rest.
+type splitTransport struct{ plain, batched http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (t splitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if strings.HasSuffix(r.URL.Path, "/apis/discovery.k8s.io/v1/endpointslices") {
+		return t.batched.RoundTrip(r)
+	}
+	return t.plain.RoundTrip(r)
 }
 
 func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
@@ -59,13 +101,12 @@ func (d *dialer) connect(ctx context.Context, network, address string, open *ato
 	return &watchedConn{Conn: conn, dialer: d, open: open}, nil
 }
 
-// unconnected reports whether the watch of a kind has no connection. client-go hides from informers that an API server
-// is silent.
-func (d *dialer) unconnected(k Kind) bool {
-	if k.busy {
-		return d.batched.Load() == 0
-	}
-	return d.plain.Load() == 0
+// unconnected reports whether some watch has no connection. client-go hides from informers that an API server is
+// silent.
+func (d *dialer) unconnected() bool {
+	lacksPlain := d.dialsPlain && d.plain.Load() == 0
+	lacksBatched := d.dialsBatched && d.batched.Load() == 0
+	return lacksPlain || lacksBatched
 }
 
 // silencedAt returns when a connection ended last because the other end was silent, or the zero time.

@@ -14,8 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
 )
 
 // TestBatchedConn: only a read that follows a short one closely has to wait.
@@ -65,21 +66,19 @@ func TestEndpointsHaveTheirOwnConnection(t *testing.T) {
 	server.EnableHTTP2 = true
 	server.StartTLS()
 	defer server.Close()
-	kinds := SpeakerKinds("node1", labels.Everything())
-	c, err := New(Options{
-		Config:    &rest.Config{Host: server.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}},
-		Namespace: "herald",
-		Kinds:     kinds,
-		UserAgent: "test",
-		Changed:   func(Kind) {},
-		Logger:    slog.New(slog.DiscardHandler),
+	kinds := speakerSelection()
+	cfg := &rest.Config{Host: server.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}
+	mgr, _, err := NewManager(t.Context(), cfg, ManagerOptions{
+		Options:        manager.Options{Cache: cache.Options{ByObject: kinds}},
+		BatchEndpoints: true,
+		Log:            slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- c.RunCaches(ctx) }()
+	go func() { ended <- mgr.Start(ctx) }()
 	from := map[string]string{}
 	for range kinds {
 		r := <-requests
@@ -99,26 +98,23 @@ func TestUnconnected(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(nil)
 	defer server.Close()
-	var d dialer
-	plain, err1 := d.dial(t.Context(), "tcp", server.Listener.Addr().String())
-	batched, err2 := d.dialBatched(t.Context(), "tcp", server.Listener.Addr().String())
-	if err := errors.Join(err1, err2); err != nil {
-		t.Fatal(err)
-	}
-	for i, conn := range []net.Conn{plain, batched} {
-		k := Kind{busy: i == 1}
-		if _, batches := conn.(*batchedConn); batches != k.busy {
-			t.Errorf("busy: %v; the connection is read in batches: %v", k.busy, batches)
+	for _, closeBatched := range []bool{false, true} {
+		d := dialer{dialsPlain: true, dialsBatched: true}
+		plain, err1 := d.dial(t.Context(), "tcp", server.Listener.Addr().String())
+		batched, err2 := d.dialBatched(t.Context(), "tcp", server.Listener.Addr().String())
+		if err := errors.Join(err1, err2); err != nil {
+			t.Fatal(err)
 		}
-		before := d.unconnected(k)
-		if err := conn.Close(); err != nil || before || !d.unconnected(k) {
-			t.Errorf(
-				"busy: %v; unconnected before Close: %v, afterwards: %v; %v",
-				k.busy,
-				before,
-				d.unconnected(k),
-				err,
-			)
+		if _, batches := batched.(*batchedConn); !batches {
+			t.Error("dialBatched returns a connection that is not read in batches")
 		}
+		before := d.unconnected()
+		lost := map[bool]net.Conn{false: plain, true: batched}[closeBatched]
+		if err := lost.Close(); err != nil || before || !d.unconnected() {
+			t.Errorf("batched: %v; unconnected before Close: %v, afterwards: %v; %v",
+				closeBatched, before, d.unconnected(), err)
+		}
+		_ = plain.Close()
+		_ = batched.Close()
 	}
 }

@@ -1,12 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package kube connects the controller and the speaker to the Kubernetes API: caches, one
-// queue key, events, and direct writes.
+// Package kube has what the controller, the speaker and heraldctl add to controller-runtime.
 //
-//	any event --> Loop.Notify --> sync: Cluster.Read --> plan --> Writer.Apply
+//	any event --> Enqueue (one key) --> Reconcile: Read --> plan --> Writer.Apply
 //
-// There are no per-object queues: whatever changed, the whole state is read
-// from the caches and planned again (see Loop). Reads come from caches that
-// hold only what planners look at (see kinds.go); writes go straight to the
-// API server.
+// A reconciler maps all its watches to one key, and plans the whole cluster in each reconcile (queue.go). Read takes a
+// snapshot from the Manager's cache, which keeps only the fields that planners use (selection.go, transform.go). Writer
+// sends the difference, and backs off for each object separately.
+//
+// NewManager plugs these into the library's extension points (docs/decisions/0026-controller-runtime.md):
+//
+//	cache.go       NewCache        nothing waits for the cache, and a half-read cluster is an error
+//	catchup.go     NewCache        a list shows the component's own writes
+//	tombstones.go  NewCache        deleting a CRD does not count as deleting its objects
+//	listwatch.go   NewInformer     a missing CRD is awaited, and an etcd restore is noticed
+//	scheme.go      MapperProvider  a Manager starts without an API server
+//	dial.go        Config.Dial     a silent API server is noticed within 2 s
 package kube

@@ -25,13 +25,6 @@ import (
 //	InFlight         the writes that may still take effect, which the plan has to allow for
 //	TakeOver         a new leader adopts the writes that the previous one has recorded
 
-var _ journal.Client = (*Client)(nil)
-
-// NewJournal returns the cluster's journal, not taken yet. holder must be unique to this process.
-func (c *Cluster) NewJournal(holder string) *journal.Journal {
-	return journal.New(c.client, c.namespace, holder, c.log)
-}
-
 // TakeOver makes this replica the only one that may change IPs. From then on, InFlight includes the writes that the
 // previous leader may have in flight. After an error it may be called again; after success it does nothing. The Writer
 // must have a journal.
@@ -99,8 +92,8 @@ func (w *Writer) InFlight() []status.InFlight {
 }
 
 // ResolveInFlight reads each Service with a write in flight directly from the API server, and makes the next
-// Cluster.Read at least as new as what it finds. The writes that are still InFlight afterwards have not taken effect so
-// far. After an error no plan may be made. The Writer must have a journal.
+// list of the cache at least as new as what it finds. The writes that are still InFlight afterwards have not taken
+// effect so far. After an error no plan may be made. The Writer must have a journal.
 func (w *Writer) ResolveInFlight(ctx context.Context) error {
 	open := w.journal.Open()
 	services := make([]corev1.Service, len(open))
@@ -108,7 +101,7 @@ func (w *Writer) ResolveInFlight(ctx context.Context) error {
 	started := w.inParallel(ctx, len(open), func(i int) {
 		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 		defer cancel()
-		errs[i] = w.client.Get(ctx, open[i].Key(), &services[i])
+		errs[i] = w.apiReader.Get(ctx, open[i].Key(), &services[i])
 	})
 	if started < len(open) {
 		return ctx.Err()

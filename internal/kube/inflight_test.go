@@ -21,22 +21,24 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/kube/journal"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
 
 // fakeMap is the API server's ConfigMap of the journal.
 type fakeMap struct {
+	client.Client // nil: a Journal needs only the methods below
+
 	mu       sync.Mutex // guards the rest
 	have     *corev1.ConfigMap
 	err      error // of the next updates
 	requests int
 }
 
-func (f *fakeMap) Get(_ context.Context, _ types.NamespacedName, obj snapshot.Object) error {
+func (f *fakeMap) Get(_ context.Context, _ client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.have == nil {
@@ -46,9 +48,11 @@ func (f *fakeMap) Get(_ context.Context, _ types.NamespacedName, obj snapshot.Ob
 	return nil
 }
 
-func (f *fakeMap) Create(ctx context.Context, obj snapshot.Object) error { return f.Update(ctx, obj) }
+func (f *fakeMap) Create(ctx context.Context, obj client.Object, _ ...client.CreateOption) error {
+	return f.Update(ctx, obj)
+}
 
-func (f *fakeMap) Update(_ context.Context, obj snapshot.Object) error {
+func (f *fakeMap) Update(_ context.Context, obj client.Object, _ ...client.UpdateOption) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.requests++
@@ -63,7 +67,9 @@ func (f *fakeMap) Update(_ context.Context, obj snapshot.Object) error {
 	return nil
 }
 
-func (f *fakeMap) Delete(context.Context, snapshot.Object) error { return errors.ErrUnsupported }
+func (f *fakeMap) Delete(context.Context, client.Object, ...client.DeleteOption) error {
+	return errors.ErrUnsupported
+}
 
 // leader is a Writer that has taken the journal over.
 func leader(t *testing.T, api *fakeAPI, m *fakeMap) *writerFixture {

@@ -25,14 +25,14 @@ const hiccup = 10 * time.Second
 
 // listWatch lists and watches one kind for an informer. It waits until the API server knows the kind, and lists again
 // after the API server was down. silenced is dialer.silencedAt, and answered is called after each request for a list.
-func listWatch(lw *cache.ListWatch, silenced func() time.Time, answered func(error)) *cache.ListWatch {
+func listWatch(lw cache.ListerWatcherWithContext, silenced func() time.Time, answered func(error)) *cache.ListWatch {
 	// timeout is when the last watch ends if nothing breaks it. It is zero after a list.
 	var timeout time.Time
 	return &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 			timeout = time.Time{}
 			return untilKnown(ctx, answered, func() (runtime.Object, error) {
-				return lw.ListWithContextFunc(ctx, current(o))
+				return lw.ListWithContext(ctx, current(o))
 			})
 		},
 		// A watch goes on from the version that the informer has seen last, but only if the one before ran until its
@@ -54,7 +54,7 @@ func listWatch(lw *cache.ListWatch, silenced func() time.Time, answered func(err
 				timeout = now.Add(time.Duration(*o.TimeoutSeconds) * time.Second)
 			}
 			if o.SendInitialEvents == nil {
-				w, err := lw.WatchFuncWithContext(ctx, o)
+				w, err := lw.WatchWithContext(ctx, o)
 				if err == nil && away() { // client-go has tried for long
 					w.Stop()
 					return nil, errUnavailable()
@@ -62,7 +62,7 @@ func listWatch(lw *cache.ListWatch, silenced func() time.Time, answered func(err
 				return w, err
 			}
 			return untilKnown(ctx, answered, func() (watch.Interface, error) {
-				return lw.WatchFuncWithContext(ctx, current(o))
+				return lw.WatchWithContext(ctx, current(o))
 			})
 		},
 	}

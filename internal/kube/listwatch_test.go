@@ -144,3 +144,6 @@ func TestWatchGoesOnAfterHiccup(t *testing.T) {
 		})
 	}
 }
+
+// never is dialer.silencedAt if no connection has fallen silent.
+func never() time.Time { return time.Time{} }

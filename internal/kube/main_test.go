@@ -6,11 +6,14 @@ import (
 	"os"
 	"testing"
 
+	"github.com/go-logr/logr"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 )
 
 // TestMain lets informers report no errors: the reports wait for each other, and their clock is not that of the tests.
 func TestMain(m *testing.M) {
 	utilruntime.ErrorHandlers = nil //nolint:reassign // there is no other way
+	ctrllog.SetLogger(logr.Discard())
 	os.Exit(m.Run())
 }

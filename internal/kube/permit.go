@@ -13,6 +13,7 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/cache"
+	"k8s.io/client-go/rest"
 )
 
 const (
@@ -20,15 +21,18 @@ const (
 	permitTimeout = 10 * time.Second
 )
 
-// Permitted returns a handler that answers only clients with the token of a user who may get this path, as the API
-// server itself does with its own paths: RBAC has nonResourceURLs for them.
-func (c *Client) Permitted(next http.Handler) http.Handler {
-	return &permitted{client: c, next: next, known: cache.NewExpiring()}
+// requirePermission returns a handler that answers only clients with the token of a user who may get this path, as the
+// API server itself does with its own paths: RBAC has nonResourceURLs for them.
+//
+// The library's filter for this would need the rights to create TokenReviews and SubjectAccessReviews.
+func requirePermission(cfg *rest.Config, next http.Handler) http.Handler {
+	return &permitted{anonymous: rest.AnonymousClientConfig(cfg), next: next, known: cache.NewExpiring()}
 }
 
 type permitted struct {
-	client *Client
-	next   http.Handler
+	// anonymous says how to reach the API server, and has no credentials.
+	anonymous *rest.Config
+	next      http.Handler
 
 	// mu guards the rest. It is held while the API server is asked: unauthenticated clients cannot make this component
 	// ask more than one question at a time.
@@ -64,7 +68,9 @@ func (p *permitted) check(ctx context.Context, token, path string) (int, error) 
 	if _, ok := p.known.Get(key); ok {
 		return http.StatusOK, nil
 	}
-	client, err := p.client.as(token)
+	cfg := rest.CopyConfig(p.anonymous)
+	cfg.BearerToken = token
+	client, err := NewClient(cfg)
 	if err != nil {
 		return 0, err
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
 )
 
@@ -76,11 +77,8 @@ func TestPermitted(t *testing.T) {
 		defer close(server.connections)
 		// The component's own credentials must not count.
 		own := &rest.Config{Host: "http://x", Dial: server.dial, QPS: -1, BearerToken: "prometheus"}
-		c, err := NewClient(own)
-		if err != nil {
-			t.Fatal(err)
-		}
-		h := c.Permitted(
+		own.ContentType = runtime.ContentTypeJSON
+		h := requirePermission(own,
 			http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "secret") }),
 		)
 		check := func(why, path, authorization string, status int, questions int32) {

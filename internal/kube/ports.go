@@ -4,11 +4,13 @@ package kube
 
 import (
 	"context"
-	"errors"
+	"crypto/tls"
 	"fmt"
 	"net/http"
 
-	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/healthz"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -23,35 +25,46 @@ type Ports struct {
 	CertPath string
 	// Health serves /healthz and /readyz; 0 turns it off.
 	Health uint16
-	// Profiles is the address of net/http/pprof; empty turns it off.
+	// Profiles is the address of net/http/pprof, for manager.Options.PprofBindAddress; empty turns it off.
 	Profiles string
 }
 
-// Serve answers on all ports until ctx is done. The component is ready when the
-// caches are complete, and ready returns nil.
-func (c *Cluster) Serve(ctx context.Context, p Ports, ready func() error, pages http.Handler) error {
-	g, ctx := errgroup.WithContext(ctx)
-	if p.Health != 0 {
-		health := telemetry.Health(func() error { return errors.Join(c.synced(false), ready()) })
-		g.Go(func() error { return telemetry.Serve(ctx, fmt.Sprintf(":%d", p.Health), nil, health) })
-	}
-	if p.Metrics != 0 {
-		g.Go(func() error { return c.serveMetrics(ctx, p, pages) })
-	}
-	if p.Profiles != "" {
-		g.Go(func() error { return telemetry.Serve(ctx, p.Profiles, nil, telemetry.Profiles()) })
-	}
-	return g.Wait()
+// Endpoints is what a component serves on its Ports.
+type Endpoints struct {
+	// ReadyChecks are the checks of /readyz, by name.
+	ReadyChecks map[string]healthz.Checker
+	// Pages is the handler of the metrics port.
+	Pages http.Handler
 }
 
-func (c *Cluster) serveMetrics(ctx context.Context, p Ports, pages http.Handler) error {
-	address := fmt.Sprintf(":%d", p.Metrics)
-	if !p.Secure {
-		return telemetry.Serve(ctx, address, nil, pages)
+// AddServers opens the health port and the metrics port, and adds their servers to a Manager. cfg is the configuration
+// that NewManager was given.
+//
+// The servers that the Manager would make by itself accept any number of connections, and a speaker's ports are open
+// to the node's network (TestLibraryServerHasNoLimit). These have the library's handlers and metrics, and limits.
+func AddServers(ctx context.Context, mgr manager.Manager, cfg *rest.Config, ports Ports, endpoints Endpoints) error {
+	add := func(name string, port uint16, secure *tls.Config, handler http.Handler) error {
+		server, err := telemetry.NewServer(ctx, fmt.Sprintf(":%d", port), secure, handler)
+		if err != nil {
+			return err
+		}
+		server.Name = name
+		return mgr.Add(server)
 	}
-	certificate, err := telemetry.Certificate(p.CertPath)
+	if ports.Health != 0 {
+		if err := add("health", ports.Health, nil, telemetry.Health(endpoints.ReadyChecks)); err != nil {
+			return err
+		}
+	}
+	if ports.Metrics == 0 {
+		return nil
+	}
+	if !ports.Secure {
+		return add("metrics", ports.Metrics, nil, endpoints.Pages)
+	}
+	certificate, err := telemetry.Certificate(ports.CertPath)
 	if err != nil {
 		return fmt.Errorf("--metrics-secure: %w", err)
 	}
-	return telemetry.Serve(ctx, address, certificate, c.client.Permitted(pages))
+	return add("metrics", ports.Metrics, certificate, requirePermission(cfg, endpoints.Pages))
 }

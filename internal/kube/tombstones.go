@@ -5,85 +5,187 @@ package kube
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"maps"
 	"sync"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/api/meta"
+	toolscache "k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
+	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/internal/telemetry"
 )
 
-// tombstones are the missing objects of one kind. They stay in every snapshot
-// until it is known that somebody deleted them; see Definitions. A new object of
-// the same name replaces a tombstone at once.
-type tombstones struct {
-	mu   sync.Mutex // guards objs
-	objs map[types.NamespacedName]snapshot.Object
-}
+const (
+	// definitionTimeout bounds the request for a CRD.
+	definitionTimeout = 10 * time.Second
+	// definitionRetry is the time until the next request after one has failed, or has shown that the CRD is gone.
+	definitionRetry = 5 * time.Second
+)
 
-func (t *tombstones) add(obj snapshot.Object) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.objs == nil {
-		t.objs = map[types.NamespacedName]snapshot.Object{}
+// keepTombstones turns tombstones on for the configuration objects. It must be called before the cache starts.
+//
+// Pools have none: speakers announce the IPs of a pool that is gone, and the controller judges missing pools by itself
+// (controller/guard.go).
+func (c *Cache) keepTombstones(definitions Definitions) error {
+	for _, obj := range []client.Object{
+		&v1beta1.L2Advertisement{},
+		&v1beta1.BGPAdvertisement{},
+		&v1beta2.BGPPeer{},
+		&v1beta1.BFDProfile{},
+		&v1beta1.Community{},
+		&v1alpha1.IPReservation{},
+	} {
+		kind, err := c.kindOf(obj)
+		if err != nil {
+			continue // this component does not cache it
+		}
+		kind.tombstones = &tombstones{
+			definition:  ResourceOf(kind.gvk).String(),
+			definitions: definitions,
+			notify:      c.notify,
+			log:         c.log,
+			trigger:     latest.NewSignal(),
+			known:       map[client.ObjectKey]client.Object{},
+			gone:        map[client.ObjectKey]client.Object{},
+		}
+		if _, err := kind.informer.AddEventHandler(kind.tombstones); err != nil {
+			return fmt.Errorf("watch %s: %w", kind, err)
+		}
 	}
-	t.objs[nameOf(obj)] = obj
+	return nil
 }
 
-// apply adds the tombstones to the items, and forgets those whose name is in use
-// again.
-func (t *tombstones) apply(items []any) []any {
+// tombstones keeps the objects of one kind in its lists after they have gone, until it is known that a user has deleted
+// them and not their CRD; see Definitions. A new object of the same name replaces its tombstone at once.
+type tombstones struct {
+	// definition is the name of the CRD.
+	definition  string
+	definitions Definitions
+	// notify is called when tombstones have expired.
+	notify func()
+	log    *slog.Logger
+	// trigger tells run that an object has gone.
+	trigger latest.Signal
+
+	mu sync.Mutex // guards the rest
+	// known are the objects that exist, and the tombstones. A reconciler may miss an object in the cache before
+	// OnDelete is called, so a list is completed from these.
+	known map[client.ObjectKey]client.Object
+	// gone are the tombstones.
+	gone map[client.ObjectKey]client.Object
+}
+
+// OnAdd implements toolscache.ResourceEventHandler.
+func (t *tombstones) OnAdd(added any, _ bool) {
+	obj := added.(client.Object)
+	key := client.ObjectKeyFromObject(obj)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.objs) == 0 {
-		return items
+	t.known[key] = obj
+	delete(t.gone, key)
+}
+
+// OnUpdate implements toolscache.ResourceEventHandler.
+func (t *tombstones) OnUpdate(_, updated any) { t.OnAdd(updated, false) }
+
+// OnDelete implements toolscache.ResourceEventHandler.
+func (t *tombstones) OnDelete(deleted any) {
+	if last, ok := deleted.(toolscache.DeletedFinalStateUnknown); ok {
+		deleted = last.Obj
+	}
+	obj := deleted.(client.Object)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.gone[client.ObjectKeyFromObject(obj)] = obj
+	t.trigger.Notify()
+}
+
+// list reads all objects of the kind from a cache, and adds the tombstones. It cannot select among them.
+func (t *tombstones) list(
+	ctx context.Context,
+	from client.Reader,
+	list client.ObjectList,
+	opts ...client.ListOption,
+) error {
+	options := (&client.ListOptions{}).ApplyOptions(opts)
+	hasSelector := options.LabelSelector != nil || options.FieldSelector != nil
+	if hasSelector || options.Namespace != "" {
+		return errors.New("a kind with tombstones can only be listed as a whole")
+	}
+	t.mu.Lock()
+	absent := maps.Clone(t.known)
+	t.mu.Unlock()
+	if err := from.List(ctx, list, opts...); err != nil {
+		return err
+	}
+	items, err := meta.ExtractList(list)
+	if err != nil {
+		return err
 	}
 	for _, item := range items {
-		delete(t.objs, nameOf(item.(snapshot.Object)))
+		delete(absent, client.ObjectKeyFromObject(item.(client.Object)))
 	}
-	for _, obj := range t.objs { // lists have no order
-		items = append(items, obj)
+	if len(absent) == 0 {
+		return nil
 	}
-	return items
+	for _, obj := range absent { // lists have no order
+		items = append(items, obj.DeepCopyObject())
+	}
+	return meta.SetList(list, items)
 }
 
-func (t *tombstones) empty() bool {
+// run expires the tombstones until ctx ends.
+func (t *tombstones) run(ctx context.Context) {
+	var recheck <-chan time.Time
+	failing := false
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.trigger:
+		case <-recheck:
+		}
+		wait, err := t.expire(ctx)
+		if err != nil && !failing && ctx.Err() == nil {
+			t.log.Warn("objects have gone, but still count", telemetry.KeyError, err)
+		}
+		failing = err != nil
+		recheck = nil
+		if wait > 0 {
+			recheck = time.After(wait)
+		}
+	}
+}
+
+// expire forgets the objects that a user has deleted. It returns when to look at the others again, or 0.
+func (t *tombstones) expire(ctx context.Context) (recheck time.Duration, err error) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.objs) == 0
-}
-
-// expire forgets the objects that will not come back. If back is not 0, their definition has just been
-// installed, and only the objects that are younger than the definition are forgotten.
-func (t *tombstones) expire(back time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	maps.DeleteFunc(t.objs, func(_ types.NamespacedName, obj snapshot.Object) bool {
-		return !MayComeBack(obj.GetCreationTimestamp().Time, back, time.Now())
-	})
-}
-
-func nameOf(obj snapshot.Object) types.NamespacedName {
-	return types.NamespacedName{Namespace: obj.GetNamespace(), Name: obj.GetName()}
-}
-
-// expireTombstones finds out why objects are missing. It is the Sync of a Loop.
-func (c *Cluster) expireTombstones(ctx context.Context) (again time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	candidates := maps.Clone(t.gone) // the state of the CRD says nothing about objects that go later
+	t.mu.Unlock()
+	if len(candidates) == 0 {
+		return 0, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, definitionTimeout)
 	defer cancel()
-	for _, s := range c.sources {
-		if s.tombstones.empty() {
-			continue
-		}
-		back, why := c.definitions.Missing(ctx, s.kind.definition)
-		if why != nil {
-			err = errors.Join(err, why)
-			continue
-		}
-		s.tombstones.expire(back)
-		again = Sooner(again, back)
-		c.changed(s.kind)
+	grace, err := t.definitions.Missing(ctx, t.definition)
+	if err != nil {
+		return definitionRetry, err
 	}
-	return again, err
+	defer t.notify()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for key, obj := range candidates {
+		if t.gone[key] == obj && !MayComeBack(obj.GetCreationTimestamp().Time, grace, time.Now()) {
+			delete(t.gone, key)
+			delete(t.known, key)
+		}
+	}
+	return grace, nil
 }

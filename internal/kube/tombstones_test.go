@@ -3,24 +3,18 @@
 package kube
 
 import (
-	"context"
 	"errors"
-	"net/http"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 )
-
-const l2Kind = "L2Advertisement.metallb.io"
 
 // crdState is what the API server says of a definition.
 type crdState struct {
@@ -32,6 +26,7 @@ type crdState struct {
 // metadata returns the API server's response to a request for the definition.
 func (s *crdState) metadata() (*metav1.PartialObjectMetadata, error) {
 	crd := &metav1.PartialObjectMetadata{}
+	crd.SetGroupVersionKind(metav1.SchemeGroupVersion.WithKind("PartialObjectMetadata"))
 	crd.CreationTimestamp = metav1.NewTime(time.Now().Add(-s.age))
 	if s.deleted {
 		crd.DeletionTimestamp = &metav1.Time{Time: time.Now()}
@@ -66,7 +61,7 @@ func TestTombstones(t *testing.T) {
 		{
 			"the definition goes and does not come back",
 			false,
-			[]tombstoneStep{{state: deleting, have: 1}, {state: gone, wait: time.Hour, have: 1}},
+			[]tombstoneStep{{state: deleting, have: 1}, {state: gone, wait: 15 * time.Minute, have: 1}},
 		},
 		{
 			"the definition comes back, the object does not",
@@ -83,7 +78,7 @@ func TestTombstones(t *testing.T) {
 			[]tombstoneStep{
 				{state: gone, have: 1},
 				{state: young, wait: 5 * time.Second, again: true, have: 1},
-				{state: old, wait: time.Hour, have: 1},
+				{state: old, wait: 15 * time.Minute, have: 1},
 			},
 		},
 		{
@@ -100,7 +95,7 @@ func TestTombstones(t *testing.T) {
 	}
 }
 
-// deleteAndCheck deletes an L2Advertisement, and checks after each step whether snapshots still have it.
+// deleteAndCheck deletes an L2Advertisement, and checks after each step whether the last reconcile has still read it.
 func deleteAndCheck(t *testing.T, fresh bool, steps []tombstoneStep) {
 	t.Helper()
 	var state atomic.Pointer[crdState]
@@ -108,27 +103,26 @@ func deleteAndCheck(t *testing.T, fresh bool, steps []tombstoneStep) {
 	if fresh {
 		all.CreationTimestamp = metav1.NewTime(time.Now())
 	}
-	definitions := func(_ context.Context, name string) (*metav1.PartialObjectMetadata, error) {
+	definitions := func(name string) (*metav1.PartialObjectMetadata, error) {
 		if name != "l2advertisements.metallb.io" {
 			t.Errorf("asks for %s", name)
 		}
 		return state.Load().metadata()
 	}
-	f := startWith(t, SpeakerKinds("node1", labels.Nothing()),
-		func(s *server) { s.sources[l2Kind].Add(all.DeepCopy()) },
-		func(c *Cluster) { c.definitions = definitions })
-	time.Sleep(time.Second)
-	synctest.Wait()
+	f := start(t, speakerSelection(), func(s *server) {
+		s.definition = definitions
+		s.kinds["l2advertisements"].Add(all.DeepCopy())
+	})
+	advertisements := f.kinds["l2advertisements"]
 	state.Store(steps[0].state)
-	f.server.sources[l2Kind].Delete(all.DeepCopy())
+	advertisements.Delete(all.DeepCopy())
 	for i, s := range steps {
 		state.Store(s.state)
 		if s.again {
-			f.server.sources[l2Kind].Add(all.DeepCopy())
+			advertisements.Add(all.DeepCopy())
 		}
-		time.Sleep(s.wait + time.Millisecond)
-		synctest.Wait()
-		o, err := f.takeSnapshot(false)
+		advance(s.wait + settleTime)
+		o, err := f.lastRead()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -138,17 +132,23 @@ func deleteAndCheck(t *testing.T, fresh bool, steps []tombstoneStep) {
 	}
 }
 
-func TestReadDefinition(t *testing.T) {
+// TestTombstonesOnStandby: a replica that has never read a kind has its tombstones when it becomes the leader.
+func TestTombstonesOnStandby(t *testing.T) {
 	t.Parallel()
-	c, w := testClient(t, http.StatusOK, `{"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/v1",`+
-		`"metadata":{"name":"x","creationTimestamp":"2026-01-01T00:00:00Z"}}`)
-	got, err := c.definition(t.Context(), "x")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), got.CreationTimestamp.UTC()); diff != "" {
-		t.Errorf("created (-want +got):\n%s", diff)
-	}
-	wantRequest(t, w, `GET /apis/apiextensions.k8s.io/v1/customresourcedefinitions/x type "" `+
-		`accept "application/vnd.kubernetes.protobuf;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"`)
+	synctest.Test(t, func(t *testing.T) {
+		all := &v1beta1.L2Advertisement{ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: "all"}}
+		f := start(t, controllerSelection(), func(s *server) {
+			s.definition = func(string) (*metav1.PartialObjectMetadata, error) {
+				return (&crdState{age: time.Hour, deleted: true}).metadata()
+			}
+		})
+		f.standby.Store(true)
+		f.kinds["l2advertisements"].Add(all.DeepCopy())
+		f.kinds["l2advertisements"].Delete(all.DeepCopy())
+		advance(settleTime)
+		var list v1beta1.L2AdvertisementList
+		if err := f.client.List(t.Context(), &list); err != nil || len(list.Items) != 1 {
+			t.Errorf("%d advertisements, error %v; want 1", len(list.Items), err)
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -33,6 +34,19 @@ func stripMeta(m *metav1.ObjectMeta) {
 	m.Annotations = nil
 	m.ManagedFields = nil
 	m.OwnerReferences = nil
+}
+
+// stripCustomResource leaves out only the history of field owners, and the copy that kubectl keeps.
+func stripCustomResource(obj client.Object) {
+	obj.SetManagedFields(nil)
+	obj.SetAnnotations(nil)
+}
+
+func stripNamespace(n *corev1.Namespace) { stripMeta(&n.ObjectMeta) }
+
+func stripQuota(q *corev1.ResourceQuota) {
+	stripMeta(&q.ObjectMeta)
+	q.Status = corev1.ResourceQuotaStatus{} // it changes with each Pod
 }
 
 // stripService keeps, of the conditions, only those of the given types. Of a Service
@@ -103,6 +117,18 @@ func stripEndpointSlice(s *discoveryv1.EndpointSlice, pods bool) {
 		}
 	}
 }
+
+// stripControllerEndpointSlice is stripEndpointSlice with Pods. It keeps all IPs and ports of the API servers, because
+// no pool may give them out.
+func stripControllerEndpointSlice(s *discoveryv1.EndpointSlice) {
+	if IsAPIServerEndpoints(s) {
+		stripMeta(&s.ObjectMeta)
+		return
+	}
+	stripEndpointSlice(s, true)
+}
+
+func stripSpeakerEndpointSlice(s *discoveryv1.EndpointSlice) { stripEndpointSlice(s, false) }
 
 func stripNode(n *corev1.Node) {
 	annotations := n.Annotations

@@ -3,7 +3,6 @@
 package kube
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -11,7 +10,6 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -226,15 +224,13 @@ func TestStripNodeAnnotations(t *testing.T) {
 // TestStripQuota: a quota changes with every Pod of its namespace. That may trigger nothing.
 func TestStripQuota(t *testing.T) {
 	t.Parallel()
-	kinds := ControllerKinds()
-	strip := kinds[slices.IndexFunc(kinds, func(k Kind) bool { return resourceOf(k.gvk) == "resourcequotas" })].strip
 	five := corev1.ResourceList{"pods": resource.MustParse("5")}
 	quota := &corev1.ResourceQuota{
 		ObjectMeta: noisy(nil),
 		Spec:       corev1.ResourceQuotaSpec{Hard: five},
 		Status:     corev1.ResourceQuotaStatus{Used: five},
 	}
-	strip(quota)
+	stripQuota(quota)
 	if diff := cmp.Diff(&corev1.ResourceQuota{
 		ObjectMeta: quiet(nil),
 		Spec:       corev1.ResourceQuotaSpec{Hard: five},
@@ -261,10 +257,14 @@ func TestStripKeepsOwner(t *testing.T) {
 // Some clusters make a namespace every few seconds, and none of these concerns a speaker.
 func TestSpeakerKnowsOneNamespace(t *testing.T) {
 	t.Parallel()
-	kinds := SpeakerKinds("n1", labels.Nothing())
-	var o metav1.ListOptions
-	kinds[slices.IndexFunc(kinds, func(k Kind) bool { return k.String() == "Namespace" })].restrict(&o)
-	if o.FieldSelector != "metadata.name=kube-system" {
-		t.Errorf("a speaker lists the namespaces with %q", o.FieldSelector)
+	for obj, kind := range speakerSelection() {
+		if _, isNamespace := obj.(*corev1.Namespace); !isNamespace {
+			continue
+		}
+		if got := kind.Field.String(); got != "metadata.name=kube-system" {
+			t.Errorf("a speaker lists the namespaces with %q", got)
+		}
+		return
 	}
+	t.Error("a speaker knows no namespace")
 }

@@ -12,11 +12,10 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/record"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/kube/journal"
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 	"github.com/heraldlb/herald/internal/telemetry"
 )
@@ -44,31 +43,15 @@ const (
 	resultError    = "error"
 )
 
-// statusClient is the part of a Client that a Writer needs.
-type statusClient interface {
-	// Get reads the named object into obj.
-	Get(ctx context.Context, name types.NamespacedName, obj snapshot.Object) error
-	// Create creates obj, and replaces it with the API server's response.
-	Create(ctx context.Context, obj snapshot.Object) error
-	// PatchStatus patches the status of obj, and replaces obj with the result.
-	PatchStatus(ctx context.Context, obj snapshot.Object, kind types.PatchType, patch []byte) error
-	// Delete deletes the object only if it still has the UID of obj.
-	Delete(ctx context.Context, obj snapshot.Object) error
-}
-
-// Events records core/v1 events. record.EventRecorder implements it. Speakers do without that, because its package has
-// many dependencies.
-type Events interface {
-	Event(about runtime.Object, kind, reason, message string)
-}
-
 // Writer sends status.Writes to the API server, and backs off for objects whose writes fail (backoff.go). It is not
 // safe for concurrent use.
 type Writer struct {
-	client statusClient
-	// wrote is called with each object that the Writer has written; see Cluster.wrote.
-	wrote   func(snapshot.Object)
-	events  Events
+	client client.Client
+	// apiReader reads from the API server directly.
+	apiReader client.Reader
+	// wrote is called with each object that the Writer has written; see Cache.noteWrite.
+	wrote   func(client.Object)
+	events  record.EventRecorder
 	metrics *telemetry.ClientMetrics
 	log     *slog.Logger
 	// concurrency is the largest number of requests at a time.
@@ -80,33 +63,32 @@ type Writer struct {
 	drifts   map[instance]driftBackoff
 }
 
-// NewWriter returns a Writer.
-//
-// The leader's Writer, which assigns IPs, needs the journal. A Writer with a nil journal is for reports. Nobody waits
-// for those, so it sends fewer requests at a time. events may be nil if no write has Events or Drift.
-func (c *Cluster) NewWriter(events Events, m *telemetry.ClientMetrics, log *slog.Logger, j *journal.Journal) *Writer {
-	w := newWriter(c.client, c.wrote, events, m, log)
-	w.journal = j
-	if j == nil {
-		w.concurrency = reportConcurrency
-	}
-	return w
+// WriterOptions configure a Writer. Only Metrics and Log are required.
+type WriterOptions struct {
+	// Events is required if some write has Events or Drift.
+	Events record.EventRecorder
+	// Journal is required for the leader's Writer, which assigns IPs. A Writer without one is for reports. Nobody waits
+	// for those, so it sends fewer requests at a time.
+	Journal *journal.Journal
+	Metrics *telemetry.ClientMetrics
+	Log     *slog.Logger
 }
 
-func newWriter(
-	client statusClient,
-	wrote func(snapshot.Object),
-	events Events,
-	metrics *telemetry.ClientMetrics,
-	log *slog.Logger,
-) *Writer {
+// NewWriter returns a Writer that sends its writes with c. The next List of the cache shows them.
+func NewWriter(c client.Client, cache *Cache, o WriterOptions) *Writer {
+	concurrency := reportConcurrency
+	if o.Journal != nil {
+		concurrency = leaderConcurrency
+	}
 	return &Writer{
-		client:      client,
-		wrote:       wrote,
-		events:      events,
-		metrics:     metrics,
-		log:         log,
-		concurrency: leaderConcurrency,
+		client:      c,
+		apiReader:   cache.apiReader,
+		wrote:       cache.noteWrite,
+		events:      o.Events,
+		metrics:     o.Metrics,
+		log:         o.Log,
+		concurrency: concurrency,
+		journal:     o.Journal,
 		backoffs:    map[objectID]backoff{},
 		drifts:      map[instance]driftBackoff{},
 	}
@@ -201,11 +183,10 @@ func (w *Writer) send(ctx context.Context, write *status.Write) error {
 	defer cancel()
 	obj := blank(write.Object)
 	if write.Delete {
-		obj.SetUID(write.Object.GetUID())
-		return w.client.Delete(ctx, obj)
+		return w.client.Delete(ctx, obj, client.Preconditions{UID: new(write.Object.GetUID())})
 	}
 	if write.Create {
-		created := write.Object.DeepCopyObject().(snapshot.Object)
+		created := write.Object.DeepCopyObject().(client.Object)
 		if err := w.client.Create(ctx, created); err != nil {
 			return err
 		}
@@ -230,11 +211,12 @@ func (w *Writer) send(ctx context.Context, write *status.Write) error {
 
 // patch sends the patch of a write, and replaces obj with the result. It sends an urgent patch again if the response
 // is late. That is safe, because the patch names a resource version, so only one attempt can take effect.
-func (w *Writer) patch(ctx context.Context, obj snapshot.Object, write *status.Write) error {
+func (w *Writer) patch(ctx context.Context, obj client.Object, write *status.Write) error {
+	patch := client.RawPatch(write.PatchType, write.Patch)
 	if write.Urgent {
 		for range urgentTries {
 			attemptCtx, cancel := context.WithTimeout(ctx, urgentTimeout)
-			err := w.client.PatchStatus(attemptCtx, obj, write.PatchType, write.Patch)
+			err := w.client.Status().Patch(attemptCtx, obj, patch)
 			cancel()
 			timedOut := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, syscall.ETIMEDOUT)
 			if !timedOut {
@@ -242,7 +224,7 @@ func (w *Writer) patch(ctx context.Context, obj snapshot.Object, write *status.W
 			}
 		}
 	}
-	return w.client.PatchStatus(ctx, obj, write.PatchType, write.Patch)
+	return w.client.Status().Patch(ctx, obj, patch)
 }
 
 // noteResults updates the backoffs and metrics with the result of each write, logs failures, and sums up.
@@ -285,8 +267,8 @@ func (w *Writer) count(kind, result string) {
 }
 
 // blank returns an empty object of the same type, name and namespace.
-func blank(obj snapshot.Object) snapshot.Object {
-	empty := reflect.New(reflect.TypeOf(obj).Elem()).Interface().(snapshot.Object)
+func blank(obj client.Object) client.Object {
+	empty := reflect.New(reflect.TypeOf(obj).Elem()).Interface().(client.Object)
 	empty.SetNamespace(obj.GetNamespace())
 	empty.SetName(obj.GetName())
 	return empty

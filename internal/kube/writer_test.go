@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/record"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -29,6 +30,8 @@ import (
 
 // fakeAPI answers each request after a while.
 type fakeAPI struct {
+	client.Client // nil: the Writer needs only the methods below
+
 	takes time.Duration
 	live  string // version of every object
 
@@ -39,7 +42,7 @@ type fakeAPI struct {
 	most    int
 }
 
-func (f *fakeAPI) Get(_ context.Context, name types.NamespacedName, obj snapshot.Object) error {
+func (f *fakeAPI) Get(_ context.Context, name client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
 	if err := f.request("get"); err != nil {
 		return err
 	}
@@ -51,11 +54,28 @@ func (f *fakeAPI) Get(_ context.Context, name types.NamespacedName, obj snapshot
 	return nil
 }
 
-func (f *fakeAPI) Create(_ context.Context, obj snapshot.Object) error {
+func (f *fakeAPI) Create(_ context.Context, obj client.Object, _ ...client.CreateOption) error {
 	return f.request("create " + obj.GetName())
 }
 
-func (f *fakeAPI) PatchStatus(ctx context.Context, obj snapshot.Object, _ types.PatchType, _ []byte) error {
+func (f *fakeAPI) Status() client.SubResourceWriter { return statusPatcher{patch: f.patchStatus} }
+
+// statusPatcher is a status subresource that can only be patched.
+type statusPatcher struct {
+	client.SubResourceWriter
+	patch func(context.Context, client.Object) error
+}
+
+func (s statusPatcher) Patch(
+	ctx context.Context,
+	obj client.Object,
+	_ client.Patch,
+	_ ...client.SubResourcePatchOption,
+) error {
+	return s.patch(ctx, obj)
+}
+
+func (f *fakeAPI) patchStatus(ctx context.Context, obj client.Object) error {
 	if err := f.request(obj.GetName()); err != nil {
 		return err
 	}
@@ -63,8 +83,9 @@ func (f *fakeAPI) PatchStatus(ctx context.Context, obj snapshot.Object, _ types.
 	return ctx.Err()
 }
 
-func (f *fakeAPI) Delete(_ context.Context, obj snapshot.Object) error {
-	return f.request("delete " + string(obj.GetUID()))
+func (f *fakeAPI) Delete(_ context.Context, _ client.Object, opts ...client.DeleteOption) error {
+	only := (&client.DeleteOptions{}).ApplyOptions(opts).Preconditions
+	return f.request("delete " + string(*only.UID))
 }
 
 func (f *fakeAPI) request(name string) error {
@@ -104,11 +125,17 @@ type writerFixture struct {
 func testWriter(api *fakeAPI) *writerFixture {
 	f := &writerFixture{api: api, events: record.NewFakeRecorder(1000)}
 	var mu sync.Mutex // guards written
-	f.Writer = newWriter(api, func(obj snapshot.Object) {
+	f.Writer = NewWriter(api, &Cache{apiReader: api}, WriterOptions{
+		Events:  f.events,
+		Metrics: telemetry.NewControllerMetrics(nil).Client,
+		Log:     slog.New(slog.DiscardHandler),
+	})
+	f.concurrency = leaderConcurrency
+	f.wrote = func(obj client.Object) {
 		mu.Lock()
 		defer mu.Unlock()
 		f.written = append(f.written, obj.GetName()+"@"+obj.GetResourceVersion())
-	}, f.events, telemetry.NewControllerMetrics(nil).Client, slog.New(slog.DiscardHandler))
+	}
 	return f
 }
 
@@ -429,7 +456,9 @@ type electing struct {
 	until time.Time
 }
 
-func (e *electing) PatchStatus(ctx context.Context, _ snapshot.Object, _ types.PatchType, _ []byte) error {
+func (e *electing) Status() client.SubResourceWriter { return statusPatcher{patch: e.patchStatus} }
+
+func (e *electing) patchStatus(ctx context.Context, _ client.Object) error {
 	if time.Now().Before(e.until) {
 		<-ctx.Done()
 	}

@@ -3,22 +3,19 @@
 package telemetry
 
 import (
-	"io"
 	"net/http"
+
+	"sigs.k8s.io/controller-runtime/pkg/healthz"
 )
 
 // Health returns the handler of the health port. /healthz succeeds as long as the process runs. /readyz returns 500
-// while ready returns an error, with the error in the body: it must contain no secrets. Each request calls ready from
-// its own goroutine.
-func Health(ready func() error) http.Handler {
+// while one of the checks fails, and names it. /readyz/NAME has the error of that check, which must contain no secrets.
+func Health(readyChecks map[string]healthz.Checker) http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if err := ready(); err != nil {
-			http.Error(w, err.Error(), http.StatusInternalServerError)
-			return
-		}
-		_, _ = io.WriteString(w, "ok")
-	})
+	for path, checks := range map[string]map[string]healthz.Checker{"/healthz": nil, "/readyz": readyChecks} {
+		handler := http.StripPrefix(path, &healthz.Handler{Checks: checks})
+		mux.Handle("GET "+path, handler)
+		mux.Handle("GET "+path+"/", handler)
+	}
 	return mux
 }

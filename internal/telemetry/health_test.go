@@ -4,16 +4,18 @@ package telemetry
 
 import (
 	"errors"
+	"net/http"
 	"net/http/httptest"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"sigs.k8s.io/controller-runtime/pkg/healthz"
 )
 
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	var ready error
-	h := Health(func() error { return ready })
+	h := Health(map[string]healthz.Checker{"plan": func(*http.Request) error { return ready }})
 	check := func(path string, status int, body string) {
 		t.Helper()
 		w := httptest.NewRecorder()
@@ -27,7 +29,8 @@ func TestHealth(t *testing.T) {
 	}
 	ready = errors.New("there is no plan yet")
 	check("/healthz", 200, "ok")
-	check("/readyz", 500, "there is no plan yet\n")
+	check("/readyz", 500, "[-]plan failed: reason withheld\nhealthz check failed\n")
+	check("/readyz/plan", 500, "internal server error: there is no plan yet\n")
 	ready = nil
 	check("/readyz", 200, "ok")
 	check("/", 404, "404 page not found\n")

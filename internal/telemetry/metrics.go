@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/bgp"
@@ -452,10 +451,6 @@ type ClientMetrics struct {
 
 func newMetrics(stale func() bool) *Metrics {
 	m := &Metrics{Registry: prometheus.NewRegistry()}
-	m.Registry.MustRegister(
-		collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-	)
 	m.Client = &ClientMetrics{
 		updates: m.counter("metallb_k8s_client_updates_total",
 			"Reconciles: the component reads the state of the cluster and applies it.").WithLabelValues(),

@@ -5,11 +5,9 @@ package telemetry
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	_ "net/http/pprof" // registers itself with http.DefaultServeMux, which only Profiles serves
 	"path/filepath"
 	"sync"
 	"time"
@@ -17,27 +15,32 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"k8s.io/client-go/util/cert"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/heraldlb/herald/internal/listener"
 )
 
 // Limits for clients, which may be untrusted.
 const (
-	maxConnections = 16 // on each port
-	maxHeader      = 16 << 10
-	headerTimeout  = 5 * time.Second
-	requestTimeout = 10 * time.Second
-	// responseTimeout must exceed the 30 seconds that a CPU profile takes by default.
+	maxConnections  = 16 // on each port
+	maxHeader       = 16 << 10
+	headerTimeout   = 5 * time.Second
+	requestTimeout  = 10 * time.Second
 	responseTimeout = time.Minute
 	idleTimeout     = 2 * time.Minute
 	// pageTimeout limits the time to render a page, including the wait for other requests.
 	pageTimeout = 20 * time.Second
+	// shutdownTimeout is how long requests may delay the end of the process.
+	shutdownTimeout = time.Second
 )
 
-// Pages returns the handler of the metrics port: /metrics and /debug/plan.
+// Pages returns the handler of the metrics port: /metrics and /debug/plan. The metrics are those of r, and those
+// of controller-runtime, which include the work queues, the API client, the Go runtime and the process.
 func Pages(r *prometheus.Registry, plan *PlanPage) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(r, promhttp.HandlerOpts{}))
+	all := prometheus.Gatherers{r, ctrlmetrics.Registry}
+	mux.Handle("GET /metrics", promhttp.HandlerFor(all, promhttp.HandlerOpts{}))
 	mux.Handle("GET /debug/plan", plan)
 	return oneAtATime(mux)
 }
@@ -65,10 +68,6 @@ func oneAtATime(h http.Handler) http.Handler {
 	}), pageTimeout, "busy: try again\n")
 }
 
-// Profiles returns the handler of net/http/pprof, for an address of its own:
-// profiles show more than everyone on the network should see.
-func Profiles() http.Handler { return http.DefaultServeMux }
-
 // Certificate returns the TLS configuration of a server. The directory has tls.crt and tls.key, as a mounted Secret of
 // type kubernetes.io/tls does. They are read for each connection, because they are replaced before they expire. Without
 // a directory, the server signs a certificate itself.
@@ -94,36 +93,27 @@ func Certificate(dir string) (*tls.Config, error) {
 	}, nil
 }
 
-// Serve answers HTTP on the address until ctx is done, or HTTPS if there is a TLS configuration.
-func Serve(ctx context.Context, address string, secure *tls.Config, h http.Handler) error {
+// NewServer listens on an address, and returns a server for a Manager that answers HTTP there, or HTTPS if there is a
+// TLS configuration. It limits the number, the size and the duration of requests.
+func NewServer(ctx context.Context, address string, secure *tls.Config, h http.Handler) (*manager.Server, error) {
 	var lc net.ListenConfig
 	l, err := lc.Listen(ctx, "tcp", address)
 	if err != nil {
-		return fmt.Errorf("listen on %s: %w", address, err)
+		return nil, fmt.Errorf("listen on %s: %w", address, err)
 	}
-	return serve(ctx, l, secure, h)
-}
-
-func serve(ctx context.Context, l net.Listener, secure *tls.Config, h http.Handler) error {
-	srv := &http.Server{
+	l = listener.Limit(l, maxConnections)
+	if secure != nil {
+		l = tls.NewListener(l, secure)
+	}
+	server := &http.Server{
 		Handler:           h,
 		MaxHeaderBytes:    maxHeader,
-		TLSConfig:         secure,
-		Protocols:         new(http.Protocols), // a connection of HTTP/2 could carry any number of requests
+		Protocols:         new(http.Protocols),
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       requestTimeout,
 		WriteTimeout:      responseTimeout,
 		IdleTimeout:       idleTimeout,
 	}
-	stopped := context.AfterFunc(ctx, func() { _ = srv.Close() })
-	defer stopped()
-	srv.Protocols.SetHTTP1(true)
-	run := srv.Serve
-	if secure != nil {
-		run = func(l net.Listener) error { return srv.ServeTLS(l, "", "") }
-	}
-	if err := run(listener.Limit(l, maxConnections)); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("serve on %s: %w", l.Addr(), err)
-	}
-	return nil
+	server.Protocols.SetHTTP1(true) // a connection of HTTP/2 could carry any number of requests
+	return &manager.Server{Server: server, Listener: l, ShutdownTimeout: new(shutdownTimeout)}, nil
 }

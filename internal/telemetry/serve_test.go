@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/client-go/util/cert"
+	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 )
 
 // series are as many metrics as a speaker has that announces 10,000 Services.
@@ -30,20 +32,20 @@ const series = 10_000
 // serveTest serves a handler on loopback.
 func serveTest(t *testing.T, secure *tls.Config, h http.Handler) (address string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	server, err := NewServer(t.Context(), "127.0.0.1:0", secure, h)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- serve(ctx, l, secure, h) }()
+	go func() { done <- server.Start(ctx) }()
 	t.Cleanup(func() {
 		cancel()
 		if err := <-done; err != nil {
 			t.Errorf("serve: %v", err)
 		}
 	})
-	return l.Addr().String()
+	return server.Listener.Addr().String()
 }
 
 // fetch is what the kubelet or Prometheus does, from an address of its own.
@@ -84,7 +86,7 @@ func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
 		announced.WithLabelValues(fmt.Sprintf("a-namespace/service-%d", i), fmt.Sprint(i)).Set(1)
 	}
 	metrics := serveTest(t, nil, Pages(registry, &PlanPage{}))
-	health := serveTest(t, nil, Health(func() error { return nil }))
+	health := serveTest(t, nil, Health(nil))
 
 	const connections, most = 2000, 20 // MB
 	before := heapMB()
@@ -118,6 +120,36 @@ func TestAttack(t *testing.T) { //nolint:paralleltest // it measures memory
 				t.Logf("the attack takes %d MB", more)
 			}
 		})
+	}
+}
+
+// TestLibraryServerHasNoLimit shows why NewServer exists: controller-runtime's own metrics server keeps every
+// connection that an attacker opens. Its health server is built in the same way. If this test fails, use them.
+func TestLibraryServerHasNoLimit(t *testing.T) {
+	t.Parallel()
+	server, err := metricsserver.NewServer(metricsserver.Options{BindAddress: "127.0.0.1:0"}, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() { _ = server.Start(t.Context()) }()
+	bound := server.(interface{ GetBindAddr() string })
+	for bound.GetBindAddr() == "" {
+		runtime.Gosched()
+	}
+	var connections []net.Conn
+	for range 10 * maxConnections {
+		c, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", bound.GetBindAddr())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = c.Close() }()
+		connections = append(connections, c)
+	}
+	for _, c := range slices.Backward(connections) { // when the last one is served, all have been accepted
+		_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
+		if _, err := c.Read(make([]byte, 1)); err != nil {
+			t.Fatalf("the server has closed a connection: %v", err)
+		}
 	}
 }
 
@@ -170,7 +202,7 @@ func TestCertificate(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		address := serveTest(t, config, Health(func() error { return nil }))
+		address := serveTest(t, config, Health(nil))
 		want := replace()
 		conn, err := tls.Dial("tcp", address,
 			&tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2", "http/1.1"}})

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -76,6 +77,7 @@ func Logging(cmd *cobra.Command, run func(context.Context, *slog.Logger) error) 
 		// Kubernetes' libraries keep their logger in a global variable. Their debug output would drown Herald's.
 		libraryLog := telemetry.NewLogger(os.Stdout, max(level, slog.LevelInfo))
 		klog.SetSlogLogger(libraryLog.With(telemetry.KeyComponent, "client-go"))
+		ctrllog.SetLogger(klog.Background())
 		log.Info("starting", telemetry.KeyVersion, cmd.Root().Version)
 		return run(cmd.Context(), log)
 	}

@@ -34,8 +34,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/heraldlb/herald/internal/kube/snapshot"
 	"github.com/heraldlb/herald/internal/kube/status"
 )
 
@@ -58,20 +58,9 @@ const maxAttempts = 5
 // ErrLost means that another replica has taken the journal, or that somebody has deleted it. The process must restart.
 var ErrLost = errors.New("the allocation journal has another holder: this replica is no longer the leader")
 
-// Client is the part of kube.Client that a Journal needs. Get, Create and Update replace obj with the API server's
-// response.
-type Client interface {
-	Get(ctx context.Context, name types.NamespacedName, obj snapshot.Object) error
-	Create(ctx context.Context, obj snapshot.Object) error
-	// Update fails with a conflict if the stored object no longer has the resource version of obj.
-	Update(ctx context.Context, obj snapshot.Object) error
-	// Delete deletes the object only if it still has the UID of obj.
-	Delete(ctx context.Context, obj snapshot.Object) error
-}
-
 // Journal is one replica's handle on the journal. It is not safe for concurrent use.
 type Journal struct {
-	client Client
+	client client.Client
 	name   types.NamespacedName // of the ConfigMap
 	holder string
 	log    *slog.Logger
@@ -88,8 +77,9 @@ type Journal struct {
 	rememberedDirty bool
 }
 
-// New returns a Journal that is not taken yet. holder must be unique to this process.
-func New(c Client, namespace, holder string, log *slog.Logger) *Journal {
+// New returns a Journal that is not taken yet. c must not read ConfigMaps from a cache. holder must be unique to this
+// process.
+func New(c client.Client, namespace, holder string, log *slog.Logger) *Journal {
 	return &Journal{client: c, name: types.NamespacedName{Namespace: namespace, Name: Name}, holder: holder, log: log}
 }
 
@@ -237,7 +227,7 @@ func (j *Journal) put(ctx context.Context, obj *corev1.ConfigMap) error {
 	if obj.Immutable != nil && *obj.Immutable {
 		j.log.Warn("the journal is immutable, so no address could be given; replacing it with a mutable copy",
 			"configMap", j.name.String())
-		if err := j.client.Delete(ctx, obj); err != nil {
+		if err := j.client.Delete(ctx, obj, client.Preconditions{UID: &obj.UID}); err != nil {
 			return err
 		}
 		obj.Immutable = nil

@@ -21,6 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -29,6 +30,8 @@ import (
 
 // fakeServer holds the ConfigMap.
 type fakeServer struct {
+	client.Client // nil: a Journal needs only the methods below
+
 	have     *corev1.ConfigMap
 	version  int
 	requests []string
@@ -49,7 +52,7 @@ func (f *fakeServer) request(what string) error {
 	return err
 }
 
-func (f *fakeServer) Get(_ context.Context, name types.NamespacedName, obj snapshot.Object) error {
+func (f *fakeServer) Get(_ context.Context, name client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
 	if err := f.request("get"); err != nil {
 		return err
 	}
@@ -60,7 +63,7 @@ func (f *fakeServer) Get(_ context.Context, name types.NamespacedName, obj snaps
 	return nil
 }
 
-func (f *fakeServer) Create(_ context.Context, obj snapshot.Object) error {
+func (f *fakeServer) Create(_ context.Context, obj client.Object, _ ...client.CreateOption) error {
 	if err := f.request("create"); err != nil {
 		return err
 	}
@@ -75,7 +78,7 @@ func (f *fakeServer) Create(_ context.Context, obj snapshot.Object) error {
 	return nil
 }
 
-func (f *fakeServer) Update(_ context.Context, obj snapshot.Object) error {
+func (f *fakeServer) Update(_ context.Context, obj client.Object, _ ...client.UpdateOption) error {
 	if do := f.before; do != nil {
 		f.before = nil
 		do()
@@ -96,14 +99,15 @@ func (f *fakeServer) Update(_ context.Context, obj snapshot.Object) error {
 	return err
 }
 
-func (f *fakeServer) Delete(_ context.Context, obj snapshot.Object) error {
+func (f *fakeServer) Delete(_ context.Context, obj client.Object, opts ...client.DeleteOption) error {
+	only := (&client.DeleteOptions{}).ApplyOptions(opts).Preconditions
 	if err := f.request("delete"); err != nil {
 		return err
 	}
 	switch {
 	case f.have == nil:
 		return apierrors.NewNotFound(resource, obj.GetName())
-	case f.have.UID != obj.GetUID():
+	case f.have.UID != *only.UID:
 		return apierrors.NewConflict(resource, obj.GetName(), errors.New("another one"))
 	}
 	f.have = nil

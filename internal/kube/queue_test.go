@@ -11,55 +11,83 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/latest"
 )
 
-// recorder is a Sync that writes down when it was called, from the start of
-// the test.
+// recorder is a reconciler that writes down when it was called, from the start of the test.
 type recorder struct {
 	start time.Time
 	calls []time.Duration
 	takes time.Duration
 	again time.Duration
 	err   error
+	// debounce is that of its events.
+	debounce time.Duration
 }
 
-func (r *recorder) sync(context.Context) (time.Duration, error) {
+// Reconcile implements reconcile.Reconciler.
+func (r *recorder) Reconcile(context.Context, reconcile.Request) (reconcile.Result, error) {
 	r.calls = append(r.calls, time.Since(r.start))
 	time.Sleep(r.takes)
-	return r.again, r.err
+	return kube.Result(r.again, r.err)
 }
 
-// run runs a Loop during the given time. It must be called in a bubble.
-func run(t *testing.T, r *recorder, o kube.LoopOptions, d time.Duration, script func(*kube.Loop)) []time.Duration {
+// startController runs a controller without a Manager, until stop is called. It must be called in a bubble.
+func startController(
+	t *testing.T,
+	r reconcile.Reconciler,
+	pace kube.Pace,
+	debounce time.Duration,
+) (events latest.Signal, stop func()) {
 	t.Helper()
-	r.start = time.Now()
-	o.Sync = r.sync
-	l := kube.NewLoop(o)
+	options := pace.Options()
+	options.Reconciler = r
+	options.SkipNameValidation = new(true)
+	c, err := controller.NewUnmanaged("test", options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	events = latest.NewSignal()
+	if err := c.Watch(kube.Notifications(events, debounce)); err != nil {
+		t.Fatal(err)
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
-	go func() { done <- l.Run(ctx) }()
-	go script(l)
-	time.Sleep(d)
-	cancel()
-	if err := <-done; err != nil {
-		t.Errorf("Run: %v", err)
+	go func() { done <- c.Start(ctx) }()
+	return events, func() {
+		cancel()
+		if err := <-done; err != nil {
+			t.Errorf("Start: %v", err)
+		}
 	}
+}
+
+// run runs a controller during the given time, and returns the times of its reconciles.
+func run(t *testing.T, r *recorder, pace kube.Pace, d time.Duration, script func(latest.Signal)) []time.Duration {
+	t.Helper()
+	r.start = time.Now()
+	events, stop := startController(t, r, pace, r.debounce)
+	go script(events)
+	time.Sleep(d)
+	stop()
 	return r.calls
 }
 
 const ms = time.Millisecond
 
-func TestLoopDebounces(t *testing.T) {
+func TestQueueDebounces(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		got := run(
 			t,
-			&recorder{},
-			kube.LoopOptions{Interval: 40 * ms, Debounce: 500 * ms},
+			&recorder{debounce: 500 * ms},
+			kube.Pace{Interval: 40 * ms},
 			3*time.Second,
-			func(l *kube.Loop) {
+			func(l latest.Signal) {
 				// at 1000, 1100, 1499 and 2000
 				for _, after := range []time.Duration{1000 * ms, 100 * ms, 399 * ms, 501 * ms} {
 					time.Sleep(after)
@@ -74,10 +102,10 @@ func TestLoopDebounces(t *testing.T) {
 	})
 }
 
-func TestLoopFirstEventAtOnceThenBounded(t *testing.T) {
+func TestQueueFirstEventAtOnceThenBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		got := run(t, &recorder{}, kube.LoopOptions{Interval: 40 * ms}, 1500*ms, func(l *kube.Loop) {
+		got := run(t, &recorder{}, kube.Pace{Interval: 40 * ms}, 1500*ms, func(l latest.Signal) {
 			time.Sleep(time.Second)
 			for range 100 { // one event every ms
 				l.Notify()
@@ -91,8 +119,8 @@ func TestLoopFirstEventAtOnceThenBounded(t *testing.T) {
 	})
 }
 
-// TestLoopRests: calls that take long leave time to others, and the first event after a rest waits for nothing.
-func TestLoopRests(t *testing.T) {
+// TestQueueRests: calls that take long leave time to others, and the first event after a rest waits for nothing.
+func TestQueueRests(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		takes time.Duration
@@ -104,8 +132,8 @@ func TestLoopRests(t *testing.T) {
 		{300 * ms, []time.Duration{0, 1000 * ms, 1800 * ms}}, // at most 500 ms
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			o := kube.LoopOptions{Interval: 40 * ms, Rest: 3}
-			got := run(t, &recorder{takes: tt.takes}, o, 2*time.Second, func(l *kube.Loop) {
+			o := kube.Pace{Interval: 40 * ms, Rest: 3}
+			got := run(t, &recorder{takes: tt.takes}, o, 2*time.Second, func(l latest.Signal) {
 				time.Sleep(time.Second)
 				for range 170 { // one event every ms
 					l.Notify()
@@ -121,10 +149,10 @@ func TestLoopRests(t *testing.T) {
 	}
 }
 
-func TestLoopEventDuringCallLeadsToOneMore(t *testing.T) {
+func TestQueueEventDuringCallLeadsToOneMore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		got := run(t, &recorder{takes: 200 * ms}, kube.LoopOptions{Interval: 40 * ms}, time.Second, func(l *kube.Loop) {
+		got := run(t, &recorder{takes: 200 * ms}, kube.Pace{Interval: 40 * ms}, time.Second, func(l latest.Signal) {
 			time.Sleep(50 * ms)
 			l.Notify()
 			l.Notify()
@@ -135,10 +163,10 @@ func TestLoopEventDuringCallLeadsToOneMore(t *testing.T) {
 	})
 }
 
-func TestLoopResyncs(t *testing.T) {
+func TestQueueResyncs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		got := run(t, &recorder{}, kube.LoopOptions{}, 35*time.Minute, func(*kube.Loop) {})
+		got := run(t, &recorder{}, kube.Pace{}, 35*time.Minute, func(latest.Signal) {})
 		if len(got) != 4 {
 			t.Fatalf("%d calls in 35 minutes, want 4: %v", len(got), got)
 		}
@@ -150,20 +178,20 @@ func TestLoopResyncs(t *testing.T) {
 	})
 }
 
-func TestLoopAgain(t *testing.T) {
+func TestQueueAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		got := run(t, &recorder{again: time.Second}, kube.LoopOptions{}, 2500*ms, func(*kube.Loop) {})
+		got := run(t, &recorder{again: time.Second}, kube.Pace{}, 2500*ms, func(latest.Signal) {})
 		if diff := cmp.Diff([]time.Duration{0, time.Second, 2 * time.Second}, got); diff != "" {
 			t.Errorf("calls (-want +got):\n%s", diff)
 		}
 	})
 }
 
-func TestLoopBacksOff(t *testing.T) {
+func TestQueueBacksOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		got := run(t, &recorder{err: errors.New("no")}, kube.LoopOptions{}, 100*time.Second, func(*kube.Loop) {})
+		got := run(t, &recorder{err: errors.New("no")}, kube.Pace{}, 100*time.Second, func(latest.Signal) {})
 		want := []time.Duration{
 			200 * ms,
 			400 * ms,
@@ -181,17 +209,17 @@ func TestLoopBacksOff(t *testing.T) {
 		}
 		for i, w := range want {
 			d := got[i+1] - got[i]
-			if d < w || d > w+w/10 {
-				t.Errorf("retry %d after %v, want %v and up to 10%% more", i+1, d, w)
+			if d != w {
+				t.Errorf("retry %d after %v, want %v", i+1, d, w)
 			}
 		}
 	})
 }
 
-func TestLoopEventDoesNotWaitForBackOff(t *testing.T) {
+func TestQueueEventDoesNotWaitForBackOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		got := run(t, &recorder{err: errors.New("no")}, kube.LoopOptions{}, 9*time.Second, func(l *kube.Loop) {
+		got := run(t, &recorder{err: errors.New("no")}, kube.Pace{}, 9*time.Second, func(l latest.Signal) {
 			time.Sleep(8 * time.Second) // the next retry comes after 12 seconds
 			l.Notify()
 		})
@@ -201,27 +229,27 @@ func TestLoopEventDoesNotWaitForBackOff(t *testing.T) {
 	})
 }
 
-func TestLoopLooksOftenWhileCachesAreNotSynced(t *testing.T) {
+func TestQueueLooksOftenWhileCachesAreNotSynced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := &recorder{err: &kube.NotSyncedError{Missing: []string{"IPAddressPool.metallb.io"}}}
-		got := run(t, r, kube.LoopOptions{}, time.Minute, func(*kube.Loop) {})
+		got := run(t, r, kube.Pace{}, time.Minute, func(latest.Signal) {})
 		if len(got) < 50 {
 			t.Errorf("%d calls in a minute, want about one a second", len(got))
 		}
 	})
 }
 
-// TestLoopServesSingleEvents: events that come one by one, 20 a second, wait for nothing but a call that is being made;
-// in between, some calls ask for another one, for counters.
-func TestLoopServesSingleEvents(t *testing.T) {
+// TestQueueServesSingleEvents: events that come one by one, 20 a second, wait for nothing but a call that is being
+// made; in between, some calls ask for another one, for counters.
+func TestQueueServesSingleEvents(t *testing.T) {
 	t.Parallel()
 	waits := func(interval time.Duration) (longest time.Duration) {
 		synctest.Test(t, func(t *testing.T) {
 			var mu sync.Mutex // guards asked
 			var asked []time.Time
 			calls := 0
-			o := kube.LoopOptions{Interval: interval, Sync: func(context.Context) (time.Duration, error) {
+			r := reconcile.Func(func(context.Context, reconcile.Request) (reconcile.Result, error) {
 				mu.Lock()
 				for _, at := range asked {
 					longest = max(longest, time.Since(at))
@@ -231,14 +259,11 @@ func TestLoopServesSingleEvents(t *testing.T) {
 				time.Sleep(15 * ms)
 				calls++
 				if calls%20 == 0 {
-					return 45 * ms, nil
+					return reconcile.Result{RequeueAfter: 30 * ms}, nil
 				}
-				return 0, nil
-			}}
-			l := kube.NewLoop(o)
-			ctx, cancel := context.WithCancel(t.Context())
-			done := make(chan error)
-			go func() { done <- l.Run(ctx) }()
+				return reconcile.Result{}, nil
+			})
+			l, stop := startController(t, r, kube.Pace{Interval: interval}, 0)
 			for range 600 {
 				time.Sleep(50 * ms)
 				mu.Lock()
@@ -247,10 +272,7 @@ func TestLoopServesSingleEvents(t *testing.T) {
 				l.Notify()
 			}
 			synctest.Wait()
-			cancel()
-			if err := <-done; err != nil {
-				t.Error(err)
-			}
+			stop()
 		})
 		return longest
 	}
@@ -259,4 +281,16 @@ func TestLoopServesSingleEvents(t *testing.T) {
 	if short > 15*ms || long <= 15*ms {
 		t.Errorf("the longest wait is %v, with an interval of 40ms %v; want at most 15ms, and more", short, long)
 	}
+}
+
+// TestQueueStopsDuringItsPause: a long interval does not delay the shutdown.
+func TestQueueStopsDuringItsPause(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		run(t, &recorder{}, kube.Pace{Interval: time.Minute}, time.Second, func(latest.Signal) {})
+		if took := time.Since(began); took != time.Second {
+			t.Errorf("stopped after %v, want 1s", took)
+		}
+	})
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
@@ -26,22 +27,10 @@ const ns = "herald"
 
 func discard() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-func scheme(t *testing.T) *runtime.Scheme {
-	t.Helper()
-	s, err := kube.NewScheme()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := metav1.AddMetaToScheme(s); err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
 // fakeCluster is the cluster of a test: what is read, and what was written.
 type fakeCluster struct {
 	objs     snapshot.Objects
-	err      error
+	err      error    // of each list
 	written  []string // kind and name
 	outcome  kube.Outcome
 	steps    []string // other requests
@@ -49,9 +38,10 @@ type fakeCluster struct {
 	fail     map[string]error
 }
 
-func (f *fakeCluster) Read(context.Context) (snapshot.Objects, error) { return f.objs, f.err }
+func (f *fakeCluster) CatchUp(context.Context, []client.Object) error { return f.step("catch up") }
 
-func (f *fakeCluster) CatchUp(context.Context) error         { return f.step("catch up") }
+func (*fakeCluster) StateChanges() source.Source { return nil }
+
 func (f *fakeCluster) TakeOver(context.Context) error        { return f.step("take over") }
 func (f *fakeCluster) ResolveInFlight(context.Context) error { return f.step("resolve") }
 func (f *fakeCluster) InFlight() []status.InFlight           { return f.inFlight }
@@ -76,12 +66,13 @@ func (f *fakeCluster) take() []string {
 	return out
 }
 
-func newController(f *fakeCluster) *Controller {
-	return &Controller{
+func newController(f *fakeCluster) *allocationReconciler {
+	return &allocationReconciler{
+		client:  &fakeCache{objs: &f.objs, listError: func(client.ObjectList) error { return f.err }},
 		opts:    Options{Options: snapshot.Options{Namespace: ns}},
 		log:     discard(),
 		metrics: telemetry.NewControllerMetrics(nil),
-		cluster: f,
+		cache:   f,
 		writer:  f,
 		guard:   &guard{definitions: &fakeDefinitions{}},
 		memory:  &memory{},
@@ -121,17 +112,17 @@ func TestReconcilePlansAndWrites(t *testing.T) {
 	}
 	c := newController(f)
 	c.leading.Store(true)
-	if c.ready() == nil {
+	if c.checkApplied(nil) == nil {
 		t.Error("a leader is ready before its first plan")
 	}
-	again, err := c.reconcile(t.Context())
+	again, err := reconcileOnce(t, c)
 	if again != 0 || err != nil {
 		t.Errorf("reconcile: again in %v, error %v", again, err)
 	}
 	if diff := cmp.Diff([]string{"web", "main", "controller"}, f.take()); diff != "" {
 		t.Errorf("written (-want +got):\n%s", diff)
 	}
-	if err := c.ready(); err != nil {
+	if err := c.checkApplied(nil); err != nil {
 		t.Errorf("not ready after the first plan: %v", err)
 	}
 	if pools := c.metrics.Pools.Get(); len(pools) != 1 || pools[0].Name != "main" || pools[0].IPv4.Assigned != 1 {
@@ -143,8 +134,8 @@ func TestReconcileChangesNothingWithoutACompleteSnapshot(t *testing.T) {
 	t.Parallel()
 	f := &fakeCluster{err: &kube.NotSyncedError{Waiting: []string{"Service"}}}
 	c := newController(f)
-	if _, err := c.reconcile(t.Context()); !errors.As(err, new(*kube.NotSyncedError)) {
-		t.Errorf("error %v, want NotSyncedError", err)
+	if again, err := reconcileOnce(t, c); err != nil || again == 0 {
+		t.Errorf("error %v, again after %v; want no error, and another reconcile", err, again)
 	}
 	if got := f.take(); got != nil {
 		t.Errorf("written: %v", got)
@@ -153,7 +144,7 @@ func TestReconcileChangesNothingWithoutACompleteSnapshot(t *testing.T) {
 	// A missing kind is worth saying so, once, in the ConfigurationState.
 	f.err = &kube.NotSyncedError{Missing: []string{"IPAddressPool.metallb.io"}}
 	for range 3 {
-		_, _ = c.reconcile(t.Context())
+		_, _ = reconcileOnce(t, c)
 	}
 	if diff := cmp.Diff([]string{"controller"}, f.take()); diff != "" {
 		t.Errorf("written (-want +got):\n%s", diff)
@@ -172,7 +163,7 @@ func TestReconcileSaysWhyItCannotTakeOver(t *testing.T) {
 	}
 	c := newController(f)
 	for range 3 {
-		if _, err := c.reconcile(t.Context()); err == nil {
+		if _, err := reconcileOnce(t, c); err == nil {
 			t.Error("no error, so it would not be tried again")
 		}
 	}
@@ -181,10 +172,10 @@ func TestReconcileSaysWhyItCannotTakeOver(t *testing.T) {
 	}
 	// A leader that cannot look after its writes tries again, and that is all.
 	f.fail = nil
-	_, _ = c.reconcile(t.Context())
+	_, _ = reconcileOnce(t, c)
 	f.take()
 	f.fail = map[string]error{"resolve": errors.New("timeout")}
-	if _, err := c.reconcile(t.Context()); err == nil || f.take() != nil {
+	if _, err := reconcileOnce(t, c); err == nil || f.take() != nil {
 		t.Errorf("error %v, want one, and no write", err)
 	}
 }
@@ -193,7 +184,7 @@ func TestReconcileGoesOnWhenAWriteFails(t *testing.T) {
 	t.Parallel()
 	f := &fakeCluster{outcome: kube.Outcome{Failed: 1, Err: errors.New("refused"), RequeueAfter: time.Second}}
 	c := newController(f)
-	again, err := c.reconcile(t.Context())
+	again, err := reconcileOnce(t, c)
 	if again != time.Second || err != nil {
 		t.Errorf("reconcile: again in %v, error %v; want 1s and no error: the writer paces it", again, err)
 	}
@@ -350,7 +341,7 @@ func TestReconcileKeepsAddressesWhileThePoolsComeBack(t *testing.T) {
 	}
 	c := newController(f)
 	c.guard.definitions = &fakeDefinitions{back: kube.ReinstallGrace}
-	again, err := c.reconcile(t.Context())
+	again, err := reconcileOnce(t, c)
 	if err != nil || again != kube.ReinstallGrace {
 		t.Errorf("again in %v, error %v; want a look when the definition is no longer new", again, err)
 	}

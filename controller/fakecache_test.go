@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// fakeCache is a client that lists the objects of a snapshot.
+type fakeCache struct {
+	// Client takes all other requests. It may be nil.
+	client.Client
+	objs *snapshot.Objects
+	// listError returns the error of a list. It may be nil.
+	listError func(client.ObjectList) error
+}
+
+func (*fakeCache) Scheme() *runtime.Scheme { return kube.NewScheme() }
+
+func (c *fakeCache) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+	if key == kube.APIServerEndpoints() {
+		return apierrors.NewNotFound(schema.GroupResource{}, key.Name)
+	}
+	return c.Client.Get(ctx, key, obj, opts...)
+}
+
+// List copies the first field of the snapshot that has objects of the list's type.
+func (c *fakeCache) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
+	if c.listError != nil && c.listError(list) != nil {
+		return c.listError(list)
+	}
+	items := reflect.ValueOf(list).Elem().FieldByName("Items")
+	wanted := reflect.SliceOf(reflect.PointerTo(items.Type().Elem()))
+	for _, field := range reflect.ValueOf(*c.objs).Fields() {
+		if field.Type() != wanted {
+			continue
+		}
+		for _, obj := range field.Seq2() {
+			items.Set(reflect.Append(items, obj.Elem()))
+		}
+		return nil
+	}
+	return errors.New("a snapshot has no such kind")
+}
+
+// reconcileOnce runs one reconcile.
+func reconcileOnce(t *testing.T, r reconcile.Reconciler) (requeueAfter time.Duration, err error) {
+	t.Helper()
+	result, err := r.Reconcile(t.Context(), ctrl.Request{})
+	return result.RequeueAfter, err
+}
+
+// TestCacheHasWhatIsRead: a kind that is not cached cannot be read, and one that nobody reads wastes memory.
+func TestCacheHasWhatIsRead(t *testing.T) {
+	t.Parallel()
+	names := func(objs []client.Object) (out []string) {
+		for _, obj := range objs {
+			out = append(out, reflect.TypeOf(obj).String())
+		}
+		slices.Sort(out)
+		return out
+	}
+	cached := slices.Collect(maps.Keys(kube.ControllerSelection(ns)))
+	if diff := cmp.Diff(names(allKinds()), names(cached)); diff != "" {
+		t.Errorf("kinds (-read +cached):\n%s", diff)
+	}
+}
+
+// TestAllocationNeedsNoReports: Services get IPs although the CRDs of the speakers' reports are missing.
+func TestAllocationNeedsNoReports(t *testing.T) {
+	t.Parallel()
+	f := &fakeCluster{objs: snapshot.Objects{
+		Pools:    []*v1beta1.IPAddressPool{pool("main")},
+		Services: []*corev1.Service{service("web", "")},
+	}}
+	r := newController(f)
+	r.client = &fakeCache{objs: &f.objs, listError: func(list client.ObjectList) error {
+		switch list.(type) {
+		case *v1beta1.ServiceL2StatusList, *v1alpha1.BGPSessionList:
+			return &kube.NotSyncedError{Missing: []string{"a report"}}
+		}
+		return nil
+	}}
+	if _, err := reconcileOnce(t, r); err != nil || !slices.Contains(f.written, "web") {
+		t.Errorf("wrote %v, error %v; want a write to the Service", f.written, err)
+	}
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
+	"github.com/heraldlb/herald/internal/kube"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// allocationKinds are the kinds that the assignment of IPs depends on. Each needs an entry in kube.ControllerSelection.
+func allocationKinds() []client.Object {
+	return []client.Object{
+		&corev1.Service{},
+		&corev1.Node{},
+		&corev1.Namespace{},
+		&corev1.ResourceQuota{},
+		&v1beta1.IPAddressPool{},
+		&v1beta1.L2Advertisement{},
+		&v1beta1.BGPAdvertisement{},
+		&v1beta2.BGPPeer{},
+		&v1beta1.BFDProfile{},
+		&v1beta1.Community{},
+		&v1beta1.ConfigurationState{},
+		&v1alpha1.IPReservation{},
+	}
+}
+
+// readinessKinds are the kinds that a replica must be able to read before it can assign IPs. Of the EndpointSlices, it
+// needs that of the API servers.
+func readinessKinds() []client.Object {
+	return append(allocationKinds(), &discoveryv1.EndpointSlice{})
+}
+
+// allKinds are allocationKinds, the endpoints, and what the speakers report.
+func allKinds() []client.Object {
+	return append(readinessKinds(), &v1beta1.ServiceL2Status{}, &v1alpha1.BGPSession{})
+}
+
+// readSnapshot reads the given kinds from the cache, and the endpoints of the API servers. After an error nothing may
+// be changed. The objects are shared, and must not be modified.
+func readSnapshot(
+	ctx context.Context,
+	c client.Client,
+	kinds []client.Object,
+	records *kube.RecordCache,
+) (snapshot.Objects, error) {
+	objs, err := kube.Read(ctx, c, kinds, records)
+	if err != nil {
+		return snapshot.Objects{}, err
+	}
+	apiServers := &discoveryv1.EndpointSlice{}
+	err = c.Get(ctx, kube.APIServerEndpoints(), apiServers)
+	if apierrors.IsNotFound(err) {
+		return objs, nil
+	}
+	if err != nil {
+		return snapshot.Objects{}, err
+	}
+	objs.APIServers = []*discoveryv1.EndpointSlice{apiServers}
+	return objs, nil
+}

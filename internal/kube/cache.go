@@ -1,0 +1,346 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/rest"
+	toolscache "k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/healthz"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/internal/telemetry"
+)
+
+// Cache is controller-runtime's cache, but nothing waits for it.
+//
+// The library starts no controller until all informers have synced, and exits if that takes two minutes. Herald must
+// work without an API server, and must say which CRD is missing. So with this cache, the Manager and its controllers
+// start at once, and Get and List return *NotSyncedError for a kind that cannot be read yet, or any more.
+//
+// It has the kinds of cache.Options.ByObject, and no others.
+type Cache struct {
+	cache.Cache
+
+	config  *rest.Config
+	options cache.Options
+	// apiReader reads from the API server directly.
+	apiReader client.Reader
+	dialer    *dialer
+	log       *slog.Logger
+	kinds     map[schema.GroupVersionKind]*cachedKind
+
+	mu sync.Mutex // guards subscribers
+	// subscribers are called when the result of a List changes without an event; see StateChanges.
+	subscribers []func()
+}
+
+// cachedKind is the state of one kind in a Cache.
+type cachedKind struct {
+	gvk       schema.GroupVersionKind
+	selection cache.ByObject
+	informer  toolscache.SharedIndexInformer
+	// listError holds the error of the last request for a list, or nil.
+	listError atomic.Pointer[error]
+	// missing means that the API server does not know the kind.
+	missing atomic.Bool
+	written lastWrite
+	// tombstones is nil if the kind has none.
+	tombstones *tombstones
+}
+
+// String returns the kind as users write it, such as BGPPeer.metallb.io.
+func (k *cachedKind) String() string { return k.gvk.GroupKind().String() }
+
+// newCache creates the library's cache and all its informers. options must have a scheme and a mapper.
+func newCache(
+	ctx context.Context,
+	cfg *rest.Config,
+	options cache.Options,
+	d *dialer,
+	log *slog.Logger,
+) (*Cache, error) {
+	c := &Cache{config: cfg, options: options, dialer: d, log: log, kinds: map[schema.GroupVersionKind]*cachedKind{}}
+	for obj, selection := range options.ByObject {
+		gvk := KindOf(obj, options.Scheme)
+		c.kinds[gvk] = &cachedKind{gvk: gvk, selection: selection}
+	}
+	var err error
+	c.apiReader, err = client.New(cfg, client.Options{
+		HTTPClient: options.HTTPClient,
+		Scheme:     options.Scheme,
+		Mapper:     options.Mapper,
+	})
+	if err != nil {
+		return nil, err
+	}
+	options.NewInformer = c.newInformer
+	if c.Cache, err = cache.New(cfg, options); err != nil {
+		return nil, err
+	}
+	for obj := range options.ByObject {
+		if err := c.addInformer(ctx, obj); err != nil {
+			return nil, fmt.Errorf("make the informer for %T: %w", obj, err)
+		}
+	}
+	return c, nil
+}
+
+// NewSibling returns another cache that uses the same connection. A cache has one selector for each kind, so a second
+// selection of the same kind needs a second cache. The caller adds it to the Manager.
+func (c *Cache) NewSibling(ctx context.Context, selection Selection) (*Cache, error) {
+	options := c.options
+	options.ByObject = selection
+	return newCache(ctx, c.config, options, c.dialer, c.log)
+}
+
+// addInformer creates the informer of a kind. It runs when the cache starts.
+func (c *Cache) addInformer(ctx context.Context, obj client.Object) error {
+	informer, err := c.Cache.GetInformer(ctx, obj)
+	if err != nil {
+		return err
+	}
+	if _, isCustom := obj.(interface{ GetDecodeErrors() api.DecodeErrors }); !isCustom {
+		return nil
+	}
+	_, err = informer.AddEventHandler(onContentChange(c.logDecodeErrors))
+	return err
+}
+
+// newInformer implements cache.Options.NewInformer.
+func (c *Cache) newInformer(
+	lw toolscache.ListerWatcher,
+	obj runtime.Object,
+	resync time.Duration,
+	indexers toolscache.Indexers,
+) toolscache.SharedIndexInformer {
+	kind := c.kinds[KindOf(obj, c.options.Scheme)]
+	answered := func(err error) { c.noteList(kind, err) }
+	watch := listWatch(toolscache.ToListerWatcherWithContext(lw), c.dialer.silencedAt, answered)
+	kind.informer = toolscache.NewSharedIndexInformer(watch, obj, resync, indexers)
+	return kind.informer
+}
+
+// noteList records the result of a request for a list. Unless the kind is missing, an error leaves the last good
+// content readable: the informer logs it, and tries again by itself.
+func (c *Cache) noteList(kind *cachedKind, err error) {
+	if err == nil {
+		kind.listError.Store(nil)
+		kind.missing.Store(false)
+		return
+	}
+	firstError := kind.listError.Swap(&err) == nil
+	newlyMissing := apierrors.IsNotFound(err) && !kind.missing.Swap(true)
+	if newlyMissing {
+		c.log.Error("the API server does not know this kind; "+
+			"nothing is changed until its CustomResourceDefinition is installed", telemetry.KeyKind, kind.String())
+	}
+	if newlyMissing || (firstError && !kind.informer.HasSynced()) {
+		c.notify() // the NotSyncedError of the kind has changed
+	}
+}
+
+func (c *Cache) logDecodeErrors(obj client.Object) {
+	errs := api.DecodeErrorsOf(obj)
+	for _, why := range errs.Descriptions() {
+		c.log.Warn("cannot decode a part of an object, and goes on without that part",
+			telemetry.KeyKind, KindOf(obj, c.options.Scheme).GroupKind().String(),
+			telemetry.KeyObject, client.ObjectKeyFromObject(obj).String(),
+			telemetry.KeyError, why)
+	}
+}
+
+// Start implements cache.Cache. It runs the informers until ctx ends.
+func (c *Cache) Start(ctx context.Context) error {
+	for _, kind := range c.kinds {
+		go func() {
+			if toolscache.WaitFor(ctx, "", kind.informer.HasSyncedChecker()) {
+				c.notify()
+			}
+		}()
+		if kind.tombstones != nil {
+			go kind.tombstones.run(ctx)
+		}
+	}
+	return c.Cache.Start(ctx)
+}
+
+// NeedLeaderElection implements manager.LeaderElectionRunnable, for a cache from NewSibling.
+func (*Cache) NeedLeaderElection() bool { return false }
+
+// WaitForCacheSync implements cache.Cache. It does not wait; see SyncedChecker.
+func (*Cache) WaitForCacheSync(context.Context) bool { return true }
+
+// GetInformer implements cache.Cache. Neither it nor a controller that watches the informer waits for the first list.
+func (c *Cache) GetInformer(
+	ctx context.Context,
+	obj client.Object,
+	opts ...cache.InformerGetOption,
+) (cache.Informer, error) {
+	if _, err := c.kindOf(obj); err != nil {
+		return nil, err
+	}
+	informer, err := c.Cache.GetInformer(ctx, obj, append(opts, cache.BlockUntilSynced(false))...)
+	if err != nil {
+		return nil, err
+	}
+	return nonBlockingInformer{informer}, nil
+}
+
+// nonBlockingInformer is an informer whose event handlers count as synced from the start.
+type nonBlockingInformer struct{ cache.Informer }
+
+// AddEventHandlerWithOptions implements cache.Informer. Controllers call it for each watch.
+func (i nonBlockingInformer) AddEventHandlerWithOptions(
+	handler toolscache.ResourceEventHandler,
+	options toolscache.HandlerOptions,
+) (toolscache.ResourceEventHandlerRegistration, error) {
+	registration, err := i.Informer.AddEventHandlerWithOptions(handler, options)
+	return syncedRegistration{registration}, err
+}
+
+type syncedRegistration struct {
+	toolscache.ResourceEventHandlerRegistration
+}
+
+// HasSynced implements toolscache.ResourceEventHandlerRegistration.
+func (syncedRegistration) HasSynced() bool { return true }
+
+// Get implements client.Reader. It returns *NotSyncedError if the kind cannot be read.
+func (c *Cache) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+	if _, err := c.readableKind(obj); err != nil {
+		return err
+	}
+	return c.Cache.Get(ctx, key, obj, opts...)
+}
+
+// List implements client.Reader. It returns *NotSyncedError if the kind cannot be read. It includes the kind's
+// tombstones. It waits until the cache has the writes of this component's Writers, usually for milliseconds.
+func (c *Cache) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	kind, err := c.readableKind(list)
+	if err != nil {
+		return err
+	}
+	if err := c.awaitOwnWrites(ctx, kind); err != nil {
+		return err
+	}
+	if kind.tombstones == nil {
+		return c.Cache.List(ctx, list, opts...)
+	}
+	return kind.tombstones.list(ctx, c.Cache, list, opts...)
+}
+
+// kindOf returns the state of the kind of an object or list.
+func (c *Cache) kindOf(obj runtime.Object) (*cachedKind, error) {
+	gvk := KindOf(obj, c.options.Scheme)
+	kind, ok := c.kinds[gvk]
+	if !ok {
+		return nil, &cache.ErrResourceNotCached{GVK: gvk}
+	}
+	return kind, nil
+}
+
+// readableKind is kindOf, but returns *NotSyncedError if the kind cannot be read.
+func (c *Cache) readableKind(obj runtime.Object) (*cachedKind, error) {
+	kind, err := c.kindOf(obj)
+	if err != nil {
+		return nil, err
+	}
+	notSynced := &NotSyncedError{}
+	switch {
+	case kind.missing.Load():
+		notSynced.Missing = []string{kind.String()}
+	case !kind.informer.HasSynced():
+		notSynced.Waiting = []string{kind.String()}
+	default:
+		return kind, nil
+	}
+	if cause := kind.listError.Load(); cause != nil {
+		notSynced.Cause = *cause
+	}
+	return nil, notSynced
+}
+
+// SyncedChecker returns a readiness check that fails with *NotSyncedError unless all of these kinds can be read.
+func (c *Cache) SyncedChecker(kinds []client.Object) healthz.Checker {
+	return func(*http.Request) error {
+		return forEachKind(kinds, func(kind client.Object) error {
+			_, err := c.readableKind(kind)
+			return err
+		})
+	}
+}
+
+// Stale reports whether the content may be old, because the API server is down or refuses a list.
+func (c *Cache) Stale() bool {
+	for _, kind := range c.kinds {
+		if kind.listError.Load() != nil {
+			return true
+		}
+	}
+	return c.dialer.unconnected()
+}
+
+// StateChanges is a source for changes that no watch shows: an informer has synced, a CRD has gone, or a tombstone has
+// expired.
+func (c *Cache) StateChanges() source.Source {
+	return source.Func(func(_ context.Context, q queue) error {
+		c.subscribe(func() { q.Add(wholeCluster()) })
+		return nil
+	})
+}
+
+// OnChange calls changed after each change of the content or the state, for users without a controller. changed must
+// not block.
+func (c *Cache) OnChange(changed func()) error {
+	c.subscribe(changed)
+	handler := onContentChange(func(client.Object) { changed() })
+	handler.DeleteFunc = func(any) { changed() }
+	for _, kind := range c.kinds {
+		if _, err := kind.informer.AddEventHandler(handler); err != nil {
+			return fmt.Errorf("watch %s: %w", kind, err)
+		}
+	}
+	return nil
+}
+
+func (c *Cache) subscribe(changed func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.subscribers = append(c.subscribers, changed)
+}
+
+func (c *Cache) notify() {
+	c.mu.Lock()
+	subscribers := slices.Clone(c.subscribers)
+	c.mu.Unlock()
+	for _, changed := range subscribers {
+		changed()
+	}
+}
+
+// onContentChange returns a handler that calls changed with each new object, and with each one whose content differs.
+func onContentChange(changed func(client.Object)) toolscache.ResourceEventHandlerFuncs {
+	return toolscache.ResourceEventHandlerFuncs{
+		AddFunc: func(obj any) { changed(obj.(client.Object)) },
+		UpdateFunc: func(before, after any) {
+			if !sameButVersion(before.(client.Object), after.(client.Object)) {
+				changed(after.(client.Object))
+			}
+		},
+	}
+}

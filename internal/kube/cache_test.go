@@ -1,0 +1,316 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+const (
+	pools    = "ipaddresspools"
+	poolKind = "IPAddressPool.metallb.io"
+)
+
+func controllerSelection() Selection { return ControllerSelection("herald") }
+
+func speakerSelection() Selection { return SpeakerSelection("herald", "n1", labels.Nothing()) }
+
+func testPool(name string) *v1beta1.IPAddressPool {
+	return &v1beta1.IPAddressPool{ObjectMeta: metav1.ObjectMeta{Namespace: "herald", Name: name}}
+}
+
+func wantPools(t *testing.T, f *fixture, want ...string) {
+	t.Helper()
+	objs, err := f.lastRead()
+	if err != nil {
+		t.Fatalf("read: %v", err)
+	}
+	var got []string
+	for _, p := range objs.Pools {
+		got = append(got, p.Name)
+	}
+	slices.Sort(got)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("pools (-want +got):\n%s", diff)
+	}
+}
+
+func wantMissing(t *testing.T, f *fixture, kinds ...string) {
+	t.Helper()
+	objs, err := f.lastRead()
+	notSynced, ok := errors.AsType[*NotSyncedError](err)
+	if !ok {
+		t.Fatalf("read: error %v, want NotSyncedError", err)
+	}
+	if diff := cmp.Diff(kinds, notSynced.Missing); diff != "" {
+		t.Errorf("missing kinds (-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff(snapshot.Objects{}, objs); diff != "" {
+		t.Errorf("a partial snapshot was returned (-want +got):\n%s", diff)
+	}
+	if f.cache.SyncedChecker(f.selected)(nil) == nil {
+		t.Error("the readiness check passes")
+	}
+}
+
+func TestReconcileReadsEverything(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, controllerSelection(), func(s *server) { s.kinds[pools].Add(testPool("a")) })
+		wantPools(t, f, "a")
+		if err := f.cache.SyncedChecker(f.selected)(nil); err != nil {
+			t.Errorf("the readiness check fails: %v", err)
+		}
+	})
+}
+
+// TestStartWithoutAPIServer: controllers run, and the Manager does not give up. The library's own cache would start no
+// controller, and would end the Manager after two minutes.
+func TestStartWithoutAPIServer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, speakerSelection(), func(s *server) { s.down.Store(true) })
+		if _, err := f.lastRead(); !errors.As(err, new(*NotSyncedError)) {
+			t.Errorf("the first reconcile has read with error %v, want NotSyncedError", err)
+		}
+		advance(5 * time.Minute)
+		f.kinds[pools].Add(testPool("a"))
+		f.down.Store(false)
+		advance(relistTime)
+		wantPools(t, f, "a")
+	})
+}
+
+func TestMissingKindAtStart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, controllerSelection(), func(s *server) { s.kinds[pools].missing.Store(true) })
+		advance(5 * time.Minute)
+		wantMissing(t, f, poolKind)
+		if _, err := Read(t.Context(), f.client, []client.Object{&corev1.Service{}}, nil); err != nil {
+			t.Errorf("another kind cannot be read: %v", err)
+		}
+
+		f.kinds[pools].Add(testPool("a"))
+		f.kinds[pools].missing.Store(false)
+		advance(missingPoll + settleTime)
+		wantPools(t, f, "a")
+	})
+}
+
+func TestKindDeletedLater(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, controllerSelection(), func(s *server) { s.kinds[pools].Add(testPool("a")) })
+		f.kinds[pools].missing.Store(true)
+		f.kinds[pools].ResetWatch()
+		advance(relistTime)
+		wantMissing(t, f, poolKind)
+
+		f.kinds[pools].Add(testPool("b"))
+		f.kinds[pools].missing.Store(false)
+		advance(relistTime)
+		wantPools(t, f, "a", "b")
+	})
+}
+
+func TestLostWatchKeepsTheContent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, controllerSelection(), func(s *server) { s.kinds[pools].Add(testPool("a")) })
+		f.down.Store(true)
+		f.kinds[pools].ResetWatch()
+		advance(resyncPeriod) // so a reconcile reads it again
+		wantPools(t, f, "a")
+		if !f.cache.Stale() {
+			t.Error("the cache counts as current without an API server")
+		}
+		f.down.Store(false)
+		advance(relistTime)
+		if f.cache.Stale() {
+			t.Error("the cache counts as stale, although the API server is back")
+		}
+	})
+}
+
+// TestUnselectedKind: a read must not start an informer, for which Herald may have no permission.
+func TestUnselectedKind(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, controllerSelection(), nil)
+		err := f.client.List(t.Context(), &corev1.SecretList{})
+		if !errors.As(err, new(*cache.ErrResourceNotCached)) {
+			t.Errorf("error %v, want ErrResourceNotCached", err)
+		}
+	})
+}
+
+// TestSameVersion: after the API server was down, a new list has all objects again. Nobody looks into those that are
+// not new.
+func TestSameVersion(t *testing.T) {
+	t.Parallel()
+	noCopy := &struct {
+		metav1.ObjectMeta
+		runtime.Object // nil, so DeepCopyObject panics
+	}{}
+	if !sameButVersion(noCopy, noCopy) {
+		t.Error("two snapshots of the same version differ")
+	}
+}
+
+func TestHeartbeatsCauseNoReconcile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+		node.Status.Conditions = []corev1.NodeCondition{{
+			Type:              corev1.NodeReady,
+			Status:            corev1.ConditionTrue,
+			LastHeartbeatTime: metav1.NewTime(time.Now().Add(-time.Minute)),
+		}}
+		f := start(t, controllerSelection(), func(s *server) { s.kinds["nodes"].Add(node.DeepCopy()) })
+		heartbeat := node.DeepCopy()
+		heartbeat.Status.Conditions[0].LastHeartbeatTime = metav1.Now()
+		heartbeat.Status.Conditions = append(heartbeat.Status.Conditions, corev1.NodeCondition{
+			Type:   corev1.NodeDiskPressure,
+			Status: corev1.ConditionTrue,
+		})
+		if n := f.reconcilesAfter(func() { f.kinds["nodes"].Modify(heartbeat) }); n != 0 {
+			t.Errorf("%d reconciles after a heartbeat that tells of a full disk, want 0", n)
+		}
+		labelled := node.DeepCopy()
+		labelled.Labels = map[string]string{"zone": "a"}
+		if n := f.reconcilesAfter(func() { f.kinds["nodes"].Modify(labelled) }); n != 1 {
+			t.Errorf("%d reconciles after a new label, want 1", n)
+		}
+	})
+}
+
+// TestConditionsCauseNoPlan: of what the controller says on a Service, only the last owner concerns a speaker.
+func TestConditionsCauseNoPlan(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		announced := func(announcement string) func(*corev1.Service) {
+			return func(s *corev1.Service) {
+				s.Status.Conditions = []metav1.Condition{
+					{Type: api.ConditionAnnounced, Message: announcement},
+					{Type: api.ConditionState, Message: `{"version":1,"announcer":` + announcement + `}`},
+				}
+			}
+		}
+		svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}}
+		f := start(t, speakerSelection(), func(s *server) { s.kinds["services"].Add(svc.DeepCopy()) })
+		for _, step := range []struct {
+			what   string
+			change func(*corev1.Service)
+			want   int32
+		}{
+			{"a condition", func(s *corev1.Service) {
+				s.Status.Conditions = []metav1.Condition{{Type: api.ConditionAllocated, Message: "n1"}}
+			}, 0},
+			{"nodes with BGP", announced(`{"protocol":"bgp","node":"n1"}`), 0},
+			{"an owner", announced(`{"protocol":"layer2","node":"n1","lastOwner":"n1"}`), 1},
+			{"the owner is silent", announced(`{"lastOwner":"n1"}`), 0},
+			{"another owner", announced(`{"protocol":"layer2","node":"n2","lastOwner":"n2"}`), 1},
+			{"an address", func(s *corev1.Service) {
+				s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
+			}, 1},
+		} {
+			step.change(svc)
+			if got := f.reconcilesAfter(func() { f.kinds["services"].Modify(svc.DeepCopy()) }); got != step.want {
+				t.Errorf("%s: %d reconciles, want %d", step.what, got, step.want)
+			}
+		}
+	})
+}
+
+// TestIrrelevantEndpointsCauseNoReconcile: a large cluster has hundreds of changes of endpoints in a second, and nearly
+// none alters a plan.
+func TestIrrelevantEndpointsCauseNoReconcile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, speakerSelection(), func(s *server) {
+			for name, spec := range map[string]corev1.ServiceSpec{
+				"inner":   {Type: corev1.ServiceTypeClusterIP},
+				"cluster": {Type: corev1.ServiceTypeLoadBalancer},
+				"local": {
+					Type:                  corev1.ServiceTypeLoadBalancer,
+					ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal,
+				},
+			} {
+				s.kinds["services"].Add(&corev1.Service{
+					ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
+					Spec:       spec,
+				})
+			}
+		})
+		source := f.kinds["endpointslices"]
+		for _, step := range []struct {
+			what, service string
+			change        func(runtime.Object)
+			node          string // of the one endpoint; empty: there is none
+			plans         int32
+		}{
+			{"a slice of an unknown Service", "unknown", source.Add, "n1", 0},
+			{"a slice of a Service that is no load balancer", "inner", source.Modify, "n1", 0},
+			{"its Pod goes", "inner", source.Modify, "", 0},
+			{"the slice is given to a load balancer", "cluster", source.Modify, "", 1},
+			{"its first Pod comes", "cluster", source.Modify, "n1", 1},
+			{"its Pod moves", "cluster", source.Modify, "n2", 0},
+			{"its last Pod goes", "cluster", source.Modify, "", 1},
+			{"the slice is taken from the load balancer", "inner", source.Modify, "n1", 1},
+			{"the slice is given to a Service with Local", "local", source.Modify, "n1", 1},
+			{"its Pod moves", "local", source.Modify, "n2", 1},
+			{"the slice is deleted", "local", source.Delete, "n2", 1},
+		} {
+			s := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{
+				Namespace: "shop", Name: "slice", Labels: map[string]string{discoveryv1.LabelServiceName: step.service},
+			}}
+			if step.node != "" {
+				s.Endpoints = []discoveryv1.Endpoint{{Addresses: []string{"10.1.0.1"}, NodeName: &step.node}}
+			}
+			if got := f.reconcilesAfter(func() { step.change(s) }); got != step.plans {
+				t.Errorf("%s: %d plans, want %d", step.what, got, step.plans)
+			}
+		}
+	})
+}
+
+// TestAPIServerEndpoints: the controller sees each change of them, with their ports, although they belong to no Service
+// of type LoadBalancer.
+func TestAPIServerEndpoints(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, controllerSelection(), nil)
+		servers := &discoveryv1.EndpointSlice{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "kubernetes"},
+			Ports:      []discoveryv1.EndpointPort{{Port: new(int32(6443))}},
+		}
+		if n := f.reconcilesAfter(func() { f.kinds["endpointslices"].Add(servers.DeepCopy()) }); n != 1 {
+			t.Errorf("%d reconciles, want 1", n)
+		}
+		var got discoveryv1.EndpointSlice
+		if err := f.client.Get(t.Context(), APIServerEndpoints(), &got); err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(servers.Ports, got.Ports); diff != "" {
+			t.Errorf("ports (-want +got):\n%s", diff)
+		}
+	})
+}

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+const (
+	// defaultInterval is that of Pace.
+	defaultInterval = 40 * time.Millisecond
+	// maxRest is the longest pause that Pace.Rest causes.
+	maxRest = 500 * time.Millisecond
+	// resyncPeriod is the longest time without a reconcile. Each wait is up to a tenth shorter, so that replicas and
+	// nodes spread out.
+	resyncPeriod = 10 * time.Minute
+	// errorDelayFirst and errorDelayMax bound the backoff after a reconcile has returned an error.
+	errorDelayFirst = 200 * time.Millisecond
+	errorDelayMax   = 20 * time.Second
+)
+
+// queue is the work queue of a controller.
+type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+
+// wholeCluster is the only key in each queue, because every reconcile plans the whole cluster.
+func wholeCluster() reconcile.Request {
+	return reconcile.Request{NamespacedName: types.NamespacedName{Name: "cluster"}}
+}
+
+// Enqueue maps every event to the one key. The reconcile starts after debounce, so that it also covers the events that
+// follow closely; 0 starts it at once.
+func Enqueue(debounce time.Duration) handler.EventHandler {
+	add := func(q queue) { q.AddAfter(wholeCluster(), debounce) }
+	return handler.Funcs{
+		CreateFunc: func(_ context.Context, _ event.CreateEvent, q queue) { add(q) },
+		UpdateFunc: func(_ context.Context, _ event.UpdateEvent, q queue) { add(q) },
+		DeleteFunc: func(_ context.Context, _ event.DeleteEvent, q queue) { add(q) },
+	}
+}
+
+// Notifications is a source for events from outside of Kubernetes. It enqueues the key, as Enqueue does, for each
+// receive from the channel.
+func Notifications(from <-chan struct{}, debounce time.Duration) source.Source {
+	return source.Func(func(ctx context.Context, q queue) error {
+		go func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-from:
+					q.AddAfter(wholeCluster(), debounce)
+				}
+			}
+		}()
+		return nil
+	})
+}
+
+// ContentChanged filters out the updates of fields that the cache does not keep, such as a node's heartbeats.
+func ContentChanged() predicate.Predicate {
+	return predicate.Funcs{
+		UpdateFunc: func(e event.UpdateEvent) bool { return !sameButVersion(e.ObjectOld, e.ObjectNew) },
+	}
+}
+
+// RelevantEndpoints filters out the changes of EndpointSlices that cannot alter a plan, which are nearly all. It lets
+// the events of other kinds pass. The cache must have Services.
+func (c *Cache) RelevantEndpoints() predicate.Predicate {
+	services := c.kinds[KindOf(&corev1.Service{}, c.options.Scheme)].informer.GetStore()
+	// If the cache lacks a Service yet, the Service's own event follows.
+	lookUp := func(key model.ServiceKey) *corev1.Service {
+		obj, _, _ := services.GetByKey(key.String()) // a store in memory has no errors
+		svc, _ := obj.(*corev1.Service)
+		return svc
+	}
+	matters := func(before, after client.Object) bool {
+		oldSlice, wasSlice := before.(*discoveryv1.EndpointSlice)
+		newSlice, isSlice := after.(*discoveryv1.EndpointSlice)
+		if !wasSlice && !isSlice {
+			return true
+		}
+		return IsAPIServerEndpoints(cmp.Or(oldSlice, newSlice)) || snapshot.EndpointsMatter(oldSlice, newSlice, lookUp)
+	}
+	return predicate.Funcs{
+		CreateFunc: func(e event.CreateEvent) bool { return matters(nil, e.Object) },
+		UpdateFunc: func(e event.UpdateEvent) bool { return matters(e.ObjectOld, e.ObjectNew) },
+		DeleteFunc: func(e event.DeleteEvent) bool { return matters(e.Object, nil) },
+	}
+}
+
+// sameButVersion reports whether two versions of a cached object differ in nothing but the resource version.
+func sameButVersion(before, after client.Object) bool {
+	if before.GetResourceVersion() == after.GetResourceVersion() {
+		return true // a new list has all objects again, perhaps 10,000
+	}
+	aligned := before.DeepCopyObject().(client.Object)
+	aligned.SetResourceVersion(after.GetResourceVersion())
+	return equality.Semantic.DeepEqual(aligned, after)
+}
+
+// Pace limits how often a controller reconciles, so that a burst of events becomes a few reconciles. The first event
+// after a quiet time is served at once.
+type Pace struct {
+	// Interval is the shortest time between the starts of two reconciles. The default is 40 ms.
+	Interval time.Duration
+	// Rest is the pause after a reconcile as a multiple of its duration, but 500 ms at most. It bounds the share of a
+	// core that the controller takes.
+	Rest int
+}
+
+// Options returns the options of a controller with this pace. The controller reconciles when it starts, and at least
+// every 10 minutes. After an error it backs off from 200 ms to 20 s, but an event does not wait for that.
+func (p Pace) Options() controller.Options {
+	if p.Interval == 0 {
+		p.Interval = defaultInterval
+	}
+	backoff := workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](errorDelayFirst, errorDelayMax)
+	return controller.Options{RateLimiter: backoff, NewQueue: p.newQueue}
+}
+
+// newQueue implements controller.Options.NewQueue.
+func (p Pace) newQueue(name string, backoff workqueue.TypedRateLimiter[reconcile.Request]) queue {
+	q := &pacedQueue{pace: p, stopped: make(chan struct{})}
+	q.PriorityQueue = priorityqueue.New(name, func(o *priorityqueue.Opts[reconcile.Request]) {
+		o.RateLimiter = backoff
+	})
+	q.resync = time.AfterFunc(resyncPeriod, func() { q.Add(wholeCluster()) })
+	q.Add(wholeCluster())
+	return q
+}
+
+// pacedQueue is the library's queue, but it makes its one worker pause between two reconciles.
+type pacedQueue struct {
+	priorityqueue.PriorityQueue[reconcile.Request]
+	pace Pace
+	// resync adds the key when there has been no reconcile for resyncPeriod.
+	resync *time.Timer
+	// stopped is closed by ShutDown.
+	stopped chan struct{}
+
+	// started is when the last reconcile began, and next when the next one may begin.
+	started, next time.Time
+}
+
+// GetWithPriority implements priorityqueue.PriorityQueue. The worker calls it before each reconcile.
+func (q *pacedQueue) GetWithPriority() (key reconcile.Request, priority int, shutdown bool) {
+	select {
+	case <-q.stopped:
+	case <-time.After(time.Until(q.next)):
+	}
+	key, priority, shutdown = q.PriorityQueue.GetWithPriority()
+	q.started = time.Now()
+	return key, priority, shutdown
+}
+
+// Done implements priorityqueue.PriorityQueue. The worker calls it after each reconcile.
+func (q *pacedQueue) Done(key reconcile.Request) {
+	took := time.Since(q.started)
+	rest := min(time.Duration(q.pace.Rest)*took, maxRest)
+	q.next = q.started.Add(max(q.pace.Interval, took+rest))
+	q.resync.Reset(resyncPeriod - rand.N(resyncPeriod/10))
+	q.PriorityQueue.Done(key)
+}
+
+// ShutDown implements priorityqueue.PriorityQueue.
+func (q *pacedQueue) ShutDown() {
+	q.PriorityQueue.ShutDown()
+	q.resync.Stop()
+	close(q.stopped)
+}
+
+// sleep waits for d, and reports whether ctx is still alive.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
+	"github.com/heraldlb/herald/internal/kube/snapshot"
+)
+
+// notSyncedRetry is the time between two reconciles while the cache cannot be read.
+const notSyncedRetry = time.Second
+
+// NotSyncedError says that the cache cannot be read completely. Nothing may be planned or changed then.
+type NotSyncedError struct {
+	// Waiting are the kinds whose first list has not arrived, sorted.
+	Waiting []string
+	// Missing are the kinds that the API server does not know, sorted.
+	Missing []string
+	// Cause is why the last list has failed, if the error is about one kind. It may be nil.
+	Cause error
+}
+
+// Error implements error.
+func (e *NotSyncedError) Error() string {
+	var parts []string
+	if len(e.Missing) > 0 {
+		parts = append(parts, fmt.Sprintf("the API server does not know %s: install the CustomResourceDefinitions; "+
+			"until then nothing is changed", strings.Join(e.Missing, ", ")))
+	}
+	if len(e.Waiting) > 0 {
+		parts = append(parts, "waiting for the first list of "+strings.Join(e.Waiting, ", "))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// Unwrap returns the Cause.
+func (e *NotSyncedError) Unwrap() error { return e.Cause }
+
+// Result returns what a Reconcile returns. An unsynced cache and a shutdown are no errors of the reconciler.
+func Result(requeueAfter time.Duration, err error) (reconcile.Result, error) {
+	switch {
+	case err == nil:
+		return reconcile.Result{RequeueAfter: requeueAfter}, nil
+	case errors.As(err, new(*NotSyncedError)), errors.Is(err, context.Canceled):
+		return reconcile.Result{RequeueAfter: notSyncedRetry}, nil
+	}
+	return reconcile.Result{}, err
+}
+
+// Read lists the given kinds into a snapshot. If some cannot be read, it returns one *NotSyncedError that names them
+// all. The objects share memory with the cache, and must not be changed. records may be nil.
+func Read(ctx context.Context, c client.Client, kinds []client.Object, records *RecordCache) (snapshot.Objects, error) {
+	var objs snapshot.Objects
+	err := forEachKind(kinds, func(kind client.Object) error {
+		empty, err := c.Scheme().New(listKind(KindOf(kind, c.Scheme())))
+		if err != nil {
+			return err
+		}
+		list := empty.(client.ObjectList)
+		if err := c.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+			return err
+		}
+		Put(&objs, list)
+		return nil
+	})
+	if err != nil {
+		return snapshot.Objects{}, err
+	}
+	if records != nil {
+		records.Trim(len(objs.Services))
+		objs.Records = records.Decode
+	}
+	return objs, nil
+}
+
+// forEachKind calls read for each kind. It merges their NotSyncedErrors into one, and stops at any other error.
+func forEachKind(kinds []client.Object, read func(client.Object) error) error {
+	var all NotSyncedError
+	for _, kind := range kinds {
+		err := read(kind)
+		if one, ok := errors.AsType[*NotSyncedError](err); ok {
+			all.Missing = append(all.Missing, one.Missing...)
+			all.Waiting = append(all.Waiting, one.Waiting...)
+		} else if err != nil {
+			return err
+		}
+	}
+	if len(all.Missing)+len(all.Waiting) == 0 {
+		return nil
+	}
+	slices.Sort(all.Missing)
+	slices.Sort(all.Waiting)
+	return &all
+}
+
+// Put stores the items of a list in their field of objs. It panics if there is no such field.
+func Put(objs *snapshot.Objects, list client.ObjectList) {
+	switch list := list.(type) {
+	case *corev1.NamespaceList:
+		objs.Namespaces = Pointers(list.Items)
+	case *corev1.NodeList:
+		objs.Nodes = Pointers(list.Items)
+	case *corev1.PodList:
+		objs.SpeakerPods = Pointers(list.Items)
+	case *corev1.ResourceQuotaList:
+		objs.ResourceQuotas = Pointers(list.Items)
+	case *corev1.ServiceList:
+		objs.Services = Pointers(list.Items)
+	case *discoveryv1.EndpointSliceList:
+		objs.EndpointSlices = Pointers(list.Items)
+	case *v1alpha1.BGPSessionList:
+		objs.BGPSessions = Pointers(list.Items)
+	case *v1alpha1.IPReservationList:
+		objs.Reservations = Pointers(list.Items)
+	case *v1beta1.BFDProfileList:
+		objs.BFDProfiles = Pointers(list.Items)
+	case *v1beta1.BGPAdvertisementList:
+		objs.BGPAdvertisements = Pointers(list.Items)
+	case *v1beta1.CommunityList:
+		objs.Communities = Pointers(list.Items)
+	case *v1beta1.ConfigurationStateList:
+		objs.ConfigurationStates = Pointers(list.Items)
+	case *v1beta1.IPAddressPoolList:
+		objs.Pools = Pointers(list.Items)
+	case *v1beta1.L2AdvertisementList:
+		objs.L2Advertisements = Pointers(list.Items)
+	case *v1beta1.ServiceBGPStatusList:
+		objs.BGPStatuses = Pointers(list.Items)
+	case *v1beta1.ServiceL2StatusList:
+		objs.L2Statuses = Pointers(list.Items)
+	case *v1beta2.BGPPeerList:
+		objs.Peers = Pointers(list.Items)
+	default:
+		panic(fmt.Sprintf("kube: snapshot.Objects has no field for %T", list))
+	}
+}
+
+// Pointers returns a pointer to each item.
+func Pointers[T any](items []T) []*T {
+	pointers := make([]*T, len(items))
+	for i := range items {
+		pointers[i] = &items[i]
+	}
+	return pointers
+}

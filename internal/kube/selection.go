@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/selection"
+	toolscache "k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/api/v1beta2"
+)
+
+// LabelComponent says on a Pod of the chart which component it runs.
+const LabelComponent = "app.kubernetes.io/component"
+
+const namespaceField = "metadata.namespace"
+
+// Selection says for each kind which objects a cache has, and which of their fields (transform.go). It is the type of
+// cache.Options.ByObject.
+type Selection = map[client.Object]cache.ByObject
+
+// ControllerSelection is what the controller caches. namespace is Herald's own.
+func ControllerSelection(namespace string) Selection {
+	own := cache.ByObject{Field: in(namespace), Transform: transform(stripCustomResource)}
+	return Selection{
+		// Services of all types: see stripService.
+		&corev1.Service{}:            {Transform: transform(stripControllerService)},
+		&corev1.Node{}:               {Transform: transform(stripNode)},
+		&corev1.Namespace{}:          {Transform: transform(stripNamespace)},
+		&corev1.ResourceQuota{}:      {Transform: transform(stripQuota)},
+		&discoveryv1.EndpointSlice{}: {Transform: transform(stripControllerEndpointSlice)},
+		&v1alpha1.IPReservation{}:    {Transform: transform(stripCustomResource)},
+
+		&v1beta1.IPAddressPool{}:    own,
+		&v1beta1.L2Advertisement{}:  own,
+		&v1beta1.BGPAdvertisement{}: own,
+		&v1beta2.BGPPeer{}:          own,
+		&v1beta1.BFDProfile{}:       own,
+		&v1beta1.Community{}:        own,
+
+		// There is one ServiceBGPStatus for each node and Service, so the controller does not cache them.
+		&v1beta1.ConfigurationState{}: own,
+		&v1beta1.ServiceL2Status{}:    own,
+		&v1alpha1.BGPSession{}:        own,
+	}
+}
+
+// SpeakerSelection is what the speaker of a node caches. namespace is Herald's own, and speakers selects the Pods of
+// all speakers.
+func SpeakerSelection(namespace, node string, speakers labels.Selector) Selection {
+	own := cache.ByObject{Field: in(namespace), Transform: transform(stripCustomResource)}
+	ownReports := own
+	ownReports.Label = labels.SelectorFromSet(labels.Set{api.LabelNode: node})
+	ownState := own
+	ownState.Field = fields.AndSelectors(in(namespace), named(api.ComponentSpeaker+"-"+node))
+	return Selection{
+		&corev1.Service{}:            {Field: loadBalancers(), Transform: transform(stripSpeakerService)},
+		&corev1.Node{}:               {Transform: transform(stripNode)},
+		&corev1.Pod{}:                {Field: in(namespace), Label: speakers, Transform: transform(stripPod)},
+		&discoveryv1.EndpointSlice{}: {Transform: transform(stripSpeakerEndpointSlice)},
+		// A speaker needs only the namespace whose UID names the cluster.
+		&corev1.Namespace{}: {Field: named(metav1.NamespaceSystem), Transform: transform(stripNamespace)},
+
+		&v1beta1.IPAddressPool{}:    own,
+		&v1beta1.L2Advertisement{}:  own,
+		&v1beta1.BGPAdvertisement{}: own,
+		&v1beta2.BGPPeer{}:          own,
+		&v1beta1.BFDProfile{}:       own,
+		&v1beta1.Community{}:        own,
+
+		&v1beta1.ConfigurationState{}: ownState,
+		&v1beta1.ServiceL2Status{}:    ownReports,
+		&v1beta1.ServiceBGPStatus{}:   ownReports,
+		&v1alpha1.BGPSession{}:        ownReports,
+	}
+}
+
+// NodePodSelection has the Pods of one node, in all namespaces. Only they may use the IP of their Service for egress.
+func NodePodSelection(node string) Selection {
+	return Selection{
+		&corev1.Pod{}: {Field: fields.OneTermEqualSelector("spec.nodeName", node), Transform: transform(stripNodePod)},
+	}
+}
+
+// ViewSelection is what heraldctl reads. namespace is Herald's own. poolNamespace is the same, or empty while heraldctl
+// infers the namespace from the pools.
+func ViewSelection(namespace, poolNamespace string) Selection {
+	own := cache.ByObject{Field: in(namespace), Transform: transform(stripCustomResource)}
+	pools := own
+	pools.Field = in(poolNamespace)
+	components := []string{api.ComponentController, api.ComponentSpeaker}
+	isComponent, _ := labels.NewRequirement(LabelComponent, selection.In, components) // constants are valid
+	return Selection{
+		&corev1.Service{}:            {Field: loadBalancers(), Transform: transform(stripControllerService)},
+		&corev1.Node{}:               {Transform: transform(stripNode)},
+		&corev1.Namespace{}:          {Transform: transform(stripNamespace)},
+		&corev1.ResourceQuota{}:      {Transform: transform(stripQuota)},
+		&discoveryv1.EndpointSlice{}: {Transform: transform(stripSpeakerEndpointSlice)},
+		&v1alpha1.IPReservation{}:    {Transform: transform(stripCustomResource)},
+		&corev1.Pod{}: {
+			Field:     in(namespace),
+			Label:     labels.NewSelector().Add(*isComponent),
+			Transform: transform(stripComponentPod),
+		},
+
+		&v1beta1.IPAddressPool{}:    pools,
+		&v1beta1.L2Advertisement{}:  own,
+		&v1beta1.BGPAdvertisement{}: own,
+		&v1beta2.BGPPeer{}:          own,
+		&v1beta1.BFDProfile{}:       own,
+		&v1beta1.Community{}:        own,
+
+		&v1beta1.ConfigurationState{}: own,
+		&v1beta1.ServiceL2Status{}:    own,
+		&v1alpha1.BGPSession{}:        own,
+	}
+}
+
+// in selects the objects of one namespace, unless that is empty. The cache then sends its requests to that namespace,
+// so a Role is enough. ByObject.Namespaces would do that too, but it copies each list a second time.
+func in(namespace string) fields.Selector {
+	if namespace == metav1.NamespaceAll {
+		return nil
+	}
+	return fields.OneTermEqualSelector(namespaceField, namespace)
+}
+
+func named(name string) fields.Selector {
+	return fields.OneTermEqualSelector(metav1.ObjectNameField, name)
+}
+
+func loadBalancers() fields.Selector {
+	return fields.OneTermEqualSelector("spec.type", string(corev1.ServiceTypeLoadBalancer))
+}
+
+// transform turns a function that strips an object in place into the transform of a cache.
+func transform[T client.Object](strip func(T)) toolscache.TransformFunc {
+	return func(obj any) (any, error) {
+		strip(obj.(T))
+		return obj, nil
+	}
+}
+
+// selectors returns the options for a list that has the objects of a kind's selection.
+func selectors(kind cache.ByObject) *client.ListOptions {
+	options := &client.ListOptions{LabelSelector: kind.Label, FieldSelector: kind.Field}
+	if kind.Field != nil {
+		options.Namespace, _ = kind.Field.RequiresExactMatch(namespaceField)
+	}
+	return options
+}

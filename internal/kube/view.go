@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/heraldlb/herald/api/v1alpha1"
+	"github.com/heraldlb/herald/api/v1beta1"
+)
+
+// pageSize is the number of objects in one response to a list request.
+const pageSize = 500
+
+// NewViewClient returns heraldctl's client. It has no cache, but its lists have the selectors and transforms of
+// ViewSelection. The caller chooses their namespace.
+func NewViewClient(cfg *rest.Config) (client.Client, error) {
+	direct, err := NewClient(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &viewClient{Client: direct, selection: ViewSelection(metav1.NamespaceAll, metav1.NamespaceAll)}, nil
+}
+
+type viewClient struct {
+	client.Client
+	selection Selection
+}
+
+// List implements client.Reader.
+func (c *viewClient) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	gvk := KindOf(list, c.Scheme())
+	for obj, kind := range c.selection {
+		if KindOf(obj, c.Scheme()) == gvk {
+			return ListInPages(ctx, c.Client, list, kind, opts...)
+		}
+	}
+	return fmt.Errorf("list %s: ViewSelection lacks this kind", gvk.Kind)
+}
+
+// NewViewCache returns a cache for heraldctl, without a Manager. It has no tombstones, and logs nothing.
+func NewViewCache(ctx context.Context, cfg *rest.Config, selection Selection) (*Cache, error) {
+	scheme := NewScheme()
+	options := cache.Options{Scheme: scheme, Mapper: newRESTMapper(scheme), ByObject: selection}
+	return newCache(ctx, cfg, options, &dialer{}, slog.New(slog.DiscardHandler))
+}
+
+// ListInPages lists a kind in several requests, with the selectors and the transform of kind. apiReader
+// must not be a cache.
+func ListInPages(
+	ctx context.Context,
+	apiReader client.Reader,
+	list client.ObjectList,
+	kind cache.ByObject,
+	opts ...client.ListOption,
+) error {
+	options := selectors(kind).ApplyOptions(opts)
+	options.Limit = pageSize
+	var items []runtime.Object
+	for {
+		if err := listPage(ctx, apiReader, list, options); err != nil {
+			return err
+		}
+		page, err := transformItems(list, kind)
+		if err != nil {
+			return err
+		}
+		items = append(items, page...)
+		options.Continue = list.GetContinue()
+		if options.Continue == "" {
+			return meta.SetList(list, items)
+		}
+	}
+}
+
+// listPage reads one page of a list.
+//
+// The speakers' reports are a moment old anyway, and the API server has thousands of them much sooner from its watch
+// cache than from etcd. So if they do not fit into the first page, it asks for that, and may then get them all at once.
+func listPage(ctx context.Context, apiReader client.Reader, list client.ObjectList, options *client.ListOptions) error {
+	if err := apiReader.List(ctx, list, options); err != nil {
+		return err
+	}
+	firstOfMany := options.Continue == "" && list.GetContinue() != ""
+	if !firstOfMany || !isReportList(list) {
+		return nil
+	}
+	fromWatchCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
+	return apiReader.List(ctx, list, options, fromWatchCache)
+}
+
+func isReportList(list client.ObjectList) bool {
+	switch list.(type) {
+	case *v1beta1.ServiceL2StatusList, *v1beta1.ServiceBGPStatusList, *v1alpha1.BGPSessionList:
+		return true
+	}
+	return false
+}
+
+// transformItems returns the items of a list after the transform of their kind, if that has one.
+func transformItems(list client.ObjectList, kind cache.ByObject) ([]runtime.Object, error) {
+	items, err := meta.ExtractList(list)
+	if err != nil || kind.Transform == nil {
+		return items, err
+	}
+	for _, item := range items {
+		if _, err := kind.Transform(item); err != nil { // it works in place
+			return nil, err
+		}
+	}
+	return items, nil
+}
