@@ -63,12 +63,25 @@ func groups() []group {
 			run:   plans,
 		},
 		{
+			title: "1,000 Services of MetalLB",
+			names: []string{
+				"controller_rss_mb_1000_metallb",
+				"speaker_rss_mb_1000_metallb",
+				"controller_rss_ratio_1000",
+				"speaker_rss_ratio_1000",
+			},
+			lab: &lab.Options{Subnet: large}, metallb: true,
+			run: thousandOfMetalLB,
+		},
+		{
 			title: "1,000 Services",
 			names: []string{
 				"alloc_burst_ratio_1000",
 				"api_writes_per_service_1000",
 				"controller_rss_mb_1000",
 				"speaker_rss_mb_1000",
+				"controller_rss_ratio_1000",
+				"speaker_rss_ratio_1000",
 				"idle_writes_per_minute",
 			},
 			lab: &lab.Options{Subnet: large},

@@ -38,10 +38,42 @@ func thousand(ctx context.Context, c *cluster) ([]Result, error) {
 	}
 	more, err := c.measureAll(ctx, []measurement{
 		{c.wantsAny("idle_writes_per_minute"), c.idle},
-		c.memory("controller_rss_mb_1000", "controller"),
-		c.memory("speaker_rss_mb_1000", "speaker"),
+		c.memoryBesideMetalLB("controller"),
+		c.memoryBesideMetalLB("speaker"),
 	})
 	return append(rs, more...), err
+}
+
+// thousandOfMetalLB measures the memory that MetalLB needs for the same Services.
+func thousandOfMetalLB(ctx context.Context, c *cluster) ([]Result, error) {
+	if err := c.serve(ctx, pool(thousandAddresses), byL2(onlyAt(ownerNode)), servers("", 2)); err != nil {
+		return nil, err
+	}
+	if _, _, err := c.burst(ctx, c.Services, "server"); err != nil {
+		return nil, err
+	}
+	var measurements []measurement
+	for _, part := range []string{"controller", "speaker"} {
+		m := c.memory(part+"_rss_mb_1000_metallb", part)
+		m.wanted = m.wanted || c.wantsAny(part+"_rss_ratio_1000")
+		measurements = append(measurements, m)
+	}
+	return c.measureAll(ctx, measurements)
+}
+
+// memoryBesideMetalLB measures the memory of the controller or the speaker. If thousandOfMetalLB has run, it also
+// divides that by MetalLB's.
+func (c *cluster) memoryBesideMetalLB(part string) measurement {
+	own := c.memory(part+"_rss_mb_1000", part)
+	ratio := part + "_rss_ratio_1000"
+	return measurement{own.wanted || c.wantsAny(ratio), func(ctx context.Context) ([]Result, error) {
+		rs, err := own.run(ctx)
+		i := slices.IndexFunc(c.earlier, func(r Result) bool { return r.Name == part+"_rss_mb_1000_metallb" })
+		if err != nil || i < 0 {
+			return rs, err
+		}
+		return append(rs, Result{ratio, rs[0].Value / c.earlier[i].Value, "ratio"}), nil
+	}}
 }
 
 // burst creates n Services with 16 clients, and waits until each of them has an address of its own. It returns the
