@@ -108,7 +108,7 @@ release: bin/images-tool bin/helm ## 8m | 1m | VERSION=v0.1.0 REGISTRY=...: push
 ##@ Single levels of tests, fast to slow (docs/testing.md says what each level is)
 
 .PHONY: test-unit
-test-unit: bin/gotestsum ## 4m | 1m | levels 1 to 3: planners, state machines, reconcile loops
+test-unit: bin/gotestsum ## 4m | 1m | levels 1 to 3: planners, state machines, reconcilers
 	@tools/test.sh unit
 
 .PHONY: test-drivers
