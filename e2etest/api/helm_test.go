@@ -23,7 +23,7 @@ import (
 const (
 	chartDir = root + "/charts/herald"
 	// poolColumn is the name of a printer column in the CRD of pools. olderChart renames it to olderPoolColumn.
-	poolColumn      = "DHCP Client"
+	poolColumn      = "DHCP Clients"
 	olderPoolColumn = "Older Column"
 )
 
