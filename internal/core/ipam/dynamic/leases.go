@@ -32,10 +32,12 @@ func nextLeases(
 	var deadline time.Time
 	for i := range next.Leases {
 		lease := &next.Leases[i]
-		vote := newLeaseVote(s, nextPool, lease, reports, now)
+		reported := leaseReports(s, nextPool, lease, reports, now)
+		vote := newLeaseVote(reported, now)
 		*lease = vote.apply(*lease)
-		lease.Unconfirmed = vote.unconfirmed(lease.Address)
-		lease.Problem = vote.problem(*lease)
+		live := liveReports(reported)
+		lease.Unconfirmed = unconfirmedIP(live, lease.Address)
+		lease.Problem = leaseProblem(live, *lease, now)
 		if vote.ended(*lease) {
 			lease.Address = netip.Addr{}
 			lease.Server = netip.Addr{}

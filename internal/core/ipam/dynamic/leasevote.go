@@ -3,8 +3,6 @@
 package dynamic
 
 import (
-	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -12,70 +10,33 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Problems of a lease that no speaker reports by itself.
-const (
-	problemOverdue = "no speaker has got an answer in time: see that the DHCP server and a speaker " +
-		"run in its subnet, and that the clocks of the nodes are right"
-	problemDisagree = "the nodes get different addresses: if they are in several subnets, set spec.dhcp.subnet"
-)
-
 // leaseVote is a vote of the nodes on one lease. Each node reports only what the DHCP server has told it.
-// A stolen token can forge the report of one node, so a change of the lease needs two.
+// A stolen token can forge the report of one node, so each change of the lease needs two.
 type leaseVote struct {
 	now time.Time
-	// ballots are the reports on the lease, sorted by node.
-	ballots []ballot
-	// voters is the number of nodes that can request the lease.
-	voters int
-	// toGrant is the number of nodes that must agree to grant or extend the lease. It is 1 only if no
-	// second node can reach the server.
+	// ballots has one element for each node that can request the lease, also if the node reports nothing about it.
+	ballots []leaseReport
+	// toGrant is how many ballots grant or extend the lease, or end it after its expiry. It is 1 only if no
+	// second node can request the lease.
 	toGrant int
-	// toRevoke is the number of nodes that must agree to change the IP of the lease, or to shorten it.
-	// It is 1 only in a cluster with one speaker.
+	// toRevoke is how many ballots change the IP of a lease, or shorten it. It is 1 only in a cluster with
+	// one speaker: a token can claim to be in a subnet that all nodes have left.
 	toRevoke int
 }
 
-// ballot is what one node reports about a lease. Its Address is zero unless that is valid and usable.
-type ballot struct {
-	model.Lease
-	dead    bool // see NodeReport.Dead
-	expired bool // the node reports a lease that has ended
+// newLeaseVote returns the vote on a lease. reports has one element for each speaker.
+func newLeaseVote(reports []leaseReport, now time.Time) *leaseVote {
+	ballots := filter(reports, func(r leaseReport) bool { return r.mayVote })
+	return &leaseVote{now: now, ballots: ballots, toGrant: quorum(len(ballots)), toRevoke: quorum(len(reports))}
 }
 
-// newLeaseVote collects the reports on a lease of the pool.
-func newLeaseVote(
-	s *model.Snapshot, p *model.Pool, lease *model.Lease, reports []NodeReport, now time.Time,
-) *leaseVote {
-	v := &leaseVote{now: now, toRevoke: quorum(len(reports))}
-	for _, r := range reports {
-		if r.Awaited || r.canRequest(p.DHCP, lease.Address) {
-			v.voters++
-		}
-		reported, ok := find(r.Leases[p.Name], func(l model.Lease) bool { return l.MAC == lease.MAC })
-		if !ok {
-			continue
-		}
-		b := ballot{Lease: reported, dead: r.Dead}
-		if !reported.Valid(now) {
-			b.Address = netip.Addr{}
-			b.expired = reported.Address.IsValid()
-		} else if why := RefusalReason(s, p, lease, reported.Address); why != "" {
-			b.Address = netip.Addr{}
-			b.Problem = fmt.Sprintf("a speaker reports %s, but %s", reported.Address, why)
-		}
-		v.ballots = append(v.ballots, b)
-	}
-	v.toGrant = quorum(v.voters)
-	return v
-}
+// quorum returns how many of that many nodes must agree: two, unless there is only one.
+func quorum(nodes int) int { return min(2, max(1, nodes)) }
 
-// quorum returns how many of that many voters must agree: two, unless there is only one.
-func quorum(voters int) int { return min(2, max(1, voters)) }
-
-// votesFor returns the ballots that have an IP, the one that expires last first.
-func (v *leaseVote) votesFor(ip netip.Addr) []ballot {
-	votes := filter(v.ballots, func(b ballot) bool { return ip.IsValid() && b.Address == ip })
-	slices.SortStableFunc(votes, func(a, b ballot) int { return b.Until.Compare(a.Until) })
+// votesFor returns the ballots that have an IP, the one that expires first at the front.
+func (v *leaseVote) votesFor(ip netip.Addr) []leaseReport {
+	votes := filter(v.ballots, func(b leaseReport) bool { return ip.IsValid() && b.Address == ip })
+	slices.SortStableFunc(votes, func(a, b leaseReport) int { return a.Until.Compare(b.Until) })
 	return votes
 }
 
@@ -94,87 +55,54 @@ func (v *leaseVote) winner(current netip.Addr) netip.Addr {
 	return best
 }
 
-// apply returns the lease with the IP and the times on which the nodes agree.
+// apply returns the lease with the IP, the times and the server on which the nodes agree.
 func (v *leaseVote) apply(lease model.Lease) model.Lease {
-	winner := v.winner(lease.Address)
-	votes := v.votesFor(winner)
-	toExtend := v.toExtend(lease)
-	var accepted ballot
-	switch {
-	case winner != lease.Address:
-		accepted = votes[quorum(len(votes))-1]
-	case len(votes) >= toExtend && votes[toExtend-1].Until.After(lease.Until):
-		accepted = votes[toExtend-1]
-	case len(votes) >= v.toRevoke && votes[0].Until.Before(lease.Until):
-		accepted = votes[0] // the server has shortened the lease, or a clock was ahead
-	default:
-		return lease
+	if winner := v.winner(lease.Address); winner != lease.Address {
+		lease = model.Lease{Service: lease.Service, MAC: lease.MAC, Problem: lease.Problem, Address: winner}
 	}
-	lease.Address = accepted.Address
-	lease.Server = accepted.Server
-	lease.Since = accepted.Since
-	lease.Until = accepted.Until
+	votes := v.votesFor(lease.Address)
+	if until := v.until(votes, lease.Until); !until.Equal(lease.Until) {
+		lease.Since = v.since(votes)
+		lease.Until = until
+	}
+	for _, vote := range votes {
+		sameServer := filter(votes, func(b leaseReport) bool { return b.Server == vote.Server })
+		if len(sameServer) >= v.toGrant {
+			lease.Server = vote.Server
+		}
+	}
 	return lease
 }
 
-// toExtend returns how many nodes must agree to extend a lease. One is enough for an overdue lease, unless
-// two report that they get no renewal. Otherwise a Service would lose its IP while one of two speakers is down.
-func (v *leaseVote) toExtend(lease model.Lease) int {
-	failures := filter(v.ballots, func(b ballot) bool { return b.Problem != "" })
-	if !v.now.Before(rebindingTime(lease)) && len(failures) < 2 {
-		return 1
+// until returns the end of a lease that is listed until the given time. The lease ends earlier if enough votes do,
+// because the server has shortened it or a clock was ahead. But it lasts as long as enough votes do.
+func (v *leaseVote) until(votes []leaseReport, listed time.Time) time.Time {
+	until := listed
+	if len(votes) >= v.toRevoke && votes[v.toRevoke-1].Until.Before(until) {
+		until = votes[v.toRevoke-1].Until
 	}
-	return v.toGrant
+	if i := len(votes) - v.toGrant; i >= 0 && votes[i].Until.After(until) {
+		until = votes[i].Until
+	}
+	return until
 }
 
-// ended reports whether a lease has expired, and no node can have renewed it.
+// since returns the time of the last renewal among the votes, but no time in the future.
+func (v *leaseVote) since(votes []leaseReport) time.Time {
+	last := slices.MaxFunc(votes, func(a, b leaseReport) int { return a.Since.Compare(b.Since) })
+	if last.Since.After(v.now) {
+		return v.now.Truncate(time.Second) // the Kubernetes API stores whole seconds
+	}
+	return last.Since
+}
+
+// ended reports whether a lease has expired, and enough nodes report a failure or another IP in its place.
 //
-// After an outage of the API server, the reports are outdated for a moment. So an expired lease stays until a node
-// reports a failure or another IP. Meanwhile only the nodes that have renewed it announce its IP.
+// The expiry alone is not enough: the nodes may have renewed the lease while the API server was down, or
+// one of two speakers may be down. Meanwhile only the nodes that have renewed the lease announce its IP.
 func (v *leaseVote) ended(lease model.Lease) bool {
-	denies := func(b ballot) bool { return b.Problem != "" || (b.Address.IsValid() && b.Address != lease.Address) }
-	return !lease.Valid(v.now) && (v.voters == 0 || slices.ContainsFunc(v.ballots, denies))
-}
-
-// live returns the ballots of the nodes that are not dead. Those of dead nodes are never corrected.
-func (v *leaseVote) live() []ballot {
-	return without(v.ballots, func(b ballot) bool { return b.dead })
-}
-
-// unconfirmed returns an IP that a node reports in place of the accepted one, or the zero Addr.
-func (v *leaseVote) unconfirmed(accepted netip.Addr) netip.Addr {
-	other, _ := find(v.live(), func(b ballot) bool { return b.Address.IsValid() && b.Address != accepted })
-	return other.Address
-}
-
-// problem says why a lease is not granted or not renewed, or returns "". lease is the result of the vote.
-func (v *leaseVote) problem(lease model.Lease) string {
-	live := v.live()
-	problem := ""
-	if len(live) == 0 {
-		problem = lease.Problem // new clients have not asked yet
-	}
-	renews := func(b ballot) bool { return b.Address.IsValid() && b.Address == lease.Address && b.Problem == "" }
-	if !slices.ContainsFunc(live, renews) {
-		problem = cmp.Or(problem, failure(live, lease))
-	}
-	if !lease.Since.IsZero() && !v.now.Before(rebindingTime(lease)) {
-		return cmp.Or(problem, problemOverdue)
-	}
-	return problem
-}
-
-// failure says why none of the ballots has the IP of the lease. It returns "" if they show no failure.
-func failure(ballots []ballot, lease model.Lease) string {
-	if failed, ok := find(ballots, func(b ballot) bool { return b.Problem != "" }); ok {
-		return failed.Problem
-	}
-	thirdIP := func(b ballot) bool { return b.Address.IsValid() && b.Address != lease.Unconfirmed }
-	switch {
-	case slices.ContainsFunc(ballots, func(b ballot) bool { return b.expired }):
-		return problemOverdue // a slow clock makes a new lease look expired
-	case slices.ContainsFunc(ballots, thirdIP):
-		return problemDisagree
-	}
-	return ""
+	denials := filter(v.ballots, func(b leaseReport) bool {
+		return b.Address != lease.Address && (b.Address.IsValid() || b.Problem != "")
+	})
+	return !lease.Valid(v.now) && (len(v.ballots) == 0 || len(denials) >= v.toGrant)
 }

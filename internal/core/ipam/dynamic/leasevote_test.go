@@ -3,6 +3,9 @@
 package dynamic_test
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -127,14 +130,21 @@ func TestOneNodeRenews(t *testing.T) {
 	t.Run("the other speakers are down", func(t *testing.T) {
 		t.Parallel()
 		w := leased(t)
-		w.now = w.now.Add(30 * time.Minute)
-		ends := w.report(0, "a", leasedIP, "").Until
-		w.converge()
-		w.now = w.again
-		w.leaseEnds(ends)
-		if w.decision("a").Reason.Code != reason.AddressAssigned {
-			t.Errorf("it says %s", w.decision("a").Reason)
+		ends := w.now.Add(time.Hour)
+		for range 4 {
+			w.now = w.now.Add(30 * time.Minute)
+			w.report(0, "a", leasedIP, "")
+			w.leaseEnds(ends)
+			s, _ := dynamic.WithoutExpiredLeases(&w.Snapshot, w.nodes[0].Leases, w.now)
+			if len(s.Services[0].Assigned) == 0 {
+				t.Fatal("the node does not announce the IP")
+			}
 		}
+		w.says("a", "only one node reports a renewal")
+
+		w.nodes = w.nodes[:1] // Kubernetes has lost the others
+		w.leaseEnds(w.now.Add(time.Hour))
+		w.happened("")
 	})
 	t.Run("two others get no renewal", func(t *testing.T) {
 		t.Parallel()
@@ -144,6 +154,139 @@ func TestOneNodeRenews(t *testing.T) {
 		w.report(0, "a", leasedIP, "")
 		w.has("a", string(reason.LeaseFailed))
 	})
+}
+
+// The token of n1 is stolen. It reports that n1 cannot reach the server, so that one report seems to be enough.
+func TestNodeOutsideTheSubnetHasNoVote(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		poolSubnet  netip.Prefix
+		claimed, ip string
+	}{
+		{claimed: "fd00::/64", ip: "8.8.8.8"},
+		{poolSubnet: netip.MustParsePrefix("192.168.2.0/24"), claimed: "10.0.0.0/24", ip: otherIP},
+	} {
+		w := newWorld(t, leasing())
+		w.Pools[0].DHCP.Subnet = c.poolSubnet
+		w.nodes = w.nodes[:2]
+		w.nodes[0].Subnets = prefixes(c.claimed)
+		w.add("a", model.IPv4)
+		w.converge()
+		w.report(0, "a", c.ip, "")
+		w.has("a", string(reason.LeasePending))
+		ends := w.report(1, "a", leasedIP, "").Until
+		w.has("a", leasedIP)
+		w.report(0, "a", leasedIP, "").Until = w.now.Add(1e5 * time.Hour)
+		w.leaseEnds(ends)
+	}
+}
+
+// The token of n1 is stolen, and its report is one of the two that extend a lease.
+func TestOneReportSetsNoDetailOfALease(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	ends := w.now.Add(time.Hour + time.Second)
+	w.now = w.now.Add(30 * time.Minute)
+	forged := w.report(0, "a", leasedIP, "")
+	forged.Since = time.Unix(0, 0)
+	forged.Until = ends
+	forged.Server = addr("8.8.8.8")
+	w.report(1, "a", leasedIP, "")
+	w.leaseEnds(ends)
+	if l := w.Pools[0].DHCP.Leases[0]; !l.Since.Equal(w.now) || l.Server == forged.Server {
+		t.Errorf("the pool lists %v", l)
+	}
+	forged.Until = w.now.Add(1e5 * time.Hour)
+	w.leaseEnds(w.now.Add(time.Hour))
+}
+
+func TestOneReportDoesNotPreventAnEarlierEnd(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	ends := w.now.Add(time.Minute)
+	w.report(0, "a", leasedIP, "").Until = w.now.Add(1e5 * time.Hour)
+	w.report(1, "a", leasedIP, "").Until = ends
+	w.report(2, "a", leasedIP, "").Until = ends
+	w.leaseEnds(ends)
+}
+
+// The API server was down until after the listed end. n2 and n3 have renewed the lease, but not yet reported that.
+func TestOneFailureEndsNoLease(t *testing.T) {
+	t.Parallel()
+	w := leased(t)
+	w.report(0, "a", "", "no server")
+	w.now = w.now.Add(5 * time.Hour)
+	w.has("a", leasedIP)
+	w.report(0, "a", otherIP, "")
+	w.has("a", leasedIP)
+
+	w.report(1, "a", leasedIP, "no server") // its lease is valid, although its last request has failed
+	w.has("a", leasedIP)
+	w.happened("")
+}
+
+// forge replaces the report of n1 with a random one.
+func (w *world) forge(random *rand.Rand) {
+	pick := func(texts ...string) string { return texts[random.IntN(len(texts))] }
+	listed := w.Pools[0].DHCP.Leases[0]
+	times := []time.Time{
+		{}, time.Unix(0, 0), w.now, w.now.Add(time.Second), w.now.Add(1e5 * time.Hour),
+		listed.Until.Add(-time.Second), listed.Until.Add(time.Second),
+	}
+	w.nodes[0].Subnets = prefixes(pick("192.168.2.0/24", "192.168.2.0/24", "0.0.0.0/0", "8.8.8.0/24", "fd00::/64"))
+	forged := w.report(0, "a", pick(leasedIP, leasedIP, otherIP, "8.8.8.8"), pick("", "", "forged"))
+	forged.Server = addr("8.8.8.8")
+	forged.Since = times[random.IntN(len(times))]
+	forged.Until = times[random.IntN(len(times))]
+	for i := range w.nodes {
+		w.nodes[i].Dead = random.IntN(4) == 0
+	}
+}
+
+// n1 lies at random, and the other nodes report their leases late and in any order. The Service gets the server's IP
+// and keeps it, and the pool lists nothing that only n1 reports.
+func TestOneNodeLies(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(60) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			oneNodeLies(t, seed)
+		})
+	}
+}
+
+func oneNodeLies(t *testing.T, seed uint64) {
+	t.Helper()
+	random := rand.New(rand.NewPCG(seed, 0))
+	w := newWorld(t, leasing())
+	w.grow(4)
+	w.nodes = w.nodes[:2+seed%3]
+	w.add("a", model.IPv4)
+	w.converge()
+	start := w.now
+	var end time.Time // of the last lease that the server has granted
+	for range 40 {
+		w.now = w.now.Add(time.Duration(random.IntN(20)) * time.Minute)
+		if node := random.IntN(len(w.nodes)); node > 0 {
+			end = w.report(node, "a", leasedIP, "").Until
+		}
+		w.forge(random)
+		w.converge()
+		l := w.Pools[0].DHCP.Leases[0]
+		hasWrongTimes := l.Since.Before(start) || l.Since.After(w.now) || l.Until.After(end)
+		if l.Address.IsValid() && (hasWrongTimes || l.Server.IsValid()) {
+			t.Fatalf("the pool lists %v, but the lease ends at %v", l, end)
+		}
+	}
+	if len(w.nodes) > 2 { // two honest nodes decide
+		for node := 1; node < len(w.nodes); node++ {
+			end = w.report(node, "a", leasedIP, "").Until
+		}
+		w.leaseEnds(end)
+	}
+	if len(w.nodes) > 2 || len(w.events) > 0 {
+		w.happened("+" + leasedIP)
+	}
 }
 
 func TestOneFailingClientIsNoProblem(t *testing.T) {

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dynamic
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// Problems of a lease that no speaker reports by itself.
+const (
+	problemOverdue = "no speaker has got an answer in time: see that the DHCP server and a speaker " +
+		"run in its subnet, and that the clocks of the nodes are right"
+	problemOneRenewal = "only one node reports a renewal: see that the speaker of a second node runs in its subnet"
+	problemDisagree   = "the nodes get different addresses: if they are in several subnets, set spec.dhcp.subnet"
+)
+
+// leaseReport is what one node reports about a lease.
+type leaseReport struct {
+	// Lease is zero if the node reports nothing. Its Address is zero unless that is valid and usable.
+	model.Lease
+	mayVote bool // the node can request the lease, or its report is awaited
+	dead    bool // see NodeReport.Dead
+	expired bool // the node reports a lease that has ended
+}
+
+// leaseReports returns what each of the nodes reports about a lease of the pool.
+func leaseReports(
+	s *model.Snapshot, p *model.Pool, lease *model.Lease, nodes []NodeReport, now time.Time,
+) []leaseReport {
+	var reports []leaseReport
+	for _, node := range nodes {
+		reported, _ := find(node.Leases[p.Name], func(l model.Lease) bool { return l.MAC == lease.MAC })
+		r := leaseReport{
+			Lease:   reported,
+			mayVote: node.Awaited || node.canRequest(p.DHCP, lease.Address),
+			dead:    node.Dead,
+		}
+		if !reported.Valid(now) {
+			r.Address = netip.Addr{}
+			r.expired = reported.Address.IsValid()
+		} else if why := RefusalReason(s, p, lease, reported.Address); why != "" {
+			r.Address = netip.Addr{}
+			r.Problem = fmt.Sprintf("a speaker reports %s, but %s", reported.Address, why)
+		}
+		reports = append(reports, r)
+	}
+	return reports
+}
+
+// liveReports returns the reports that have a lease, except those of dead nodes, which are never corrected.
+func liveReports(reports []leaseReport) []leaseReport {
+	return without(reports, func(r leaseReport) bool { return r.dead || r.MAC == "" })
+}
+
+// unconfirmedIP returns an IP that a node reports in place of the accepted one, or the zero Addr.
+func unconfirmedIP(live []leaseReport, accepted netip.Addr) netip.Addr {
+	other, _ := find(live, func(r leaseReport) bool { return r.Address.IsValid() && r.Address != accepted })
+	return other.Address
+}
+
+// leaseProblem says why a lease is not granted or not renewed, or returns "". lease is the result of the vote.
+func leaseProblem(live []leaseReport, lease model.Lease, now time.Time) string {
+	problem := ""
+	if len(live) == 0 {
+		problem = lease.Problem // new clients have not asked yet
+	}
+	holders := filter(live, func(r leaseReport) bool {
+		return r.Address.IsValid() && r.Address == lease.Address && r.Problem == ""
+	})
+	if len(holders) == 0 {
+		problem = cmp.Or(problem, failure(live, lease))
+	}
+	switch {
+	case lease.Since.IsZero() || now.Before(rebindingTime(lease)):
+		return problem
+	case slices.ContainsFunc(holders, func(r leaseReport) bool { return now.Before(rebindingTime(r.Lease)) }):
+		return problemOneRenewal
+	}
+	return cmp.Or(problem, problemOverdue)
+}
+
+// failure says why none of the reports has the IP of the lease. It returns "" if they show no failure.
+func failure(reports []leaseReport, lease model.Lease) string {
+	if failed, ok := find(reports, func(r leaseReport) bool { return r.Problem != "" }); ok {
+		return failed.Problem
+	}
+	thirdIP := func(r leaseReport) bool { return r.Address.IsValid() && r.Address != lease.Unconfirmed }
+	switch {
+	case slices.ContainsFunc(reports, func(r leaseReport) bool { return r.expired }):
+		return problemOverdue // a slow clock makes a new lease look expired
+	case slices.ContainsFunc(reports, thirdIP):
+		return problemDisagree
+	}
+	return ""
+}
