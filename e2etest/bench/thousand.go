@@ -46,7 +46,15 @@ func thousand(ctx context.Context, c *cluster) ([]Result, error) {
 
 // thousandOfMetalLB measures the memory that MetalLB needs for the same Services.
 func thousandOfMetalLB(ctx context.Context, c *cluster) ([]Result, error) {
-	if err := c.serve(ctx, pool(thousandAddresses), byL2(onlyAt(ownerNode)), servers("", 2)); err != nil {
+	// The API server reaches a webhook through kube-proxy of a node, and the webhook may be late.
+	node := c.status.Nodes[0].IPs[0].String()
+	if _, err := c.Exec(ctx, "cp", "ip", "route", "replace", "10.96.0.0/16", "via", node); err != nil {
+		return nil, err
+	}
+	err := await(ctx, func(ctx context.Context) error {
+		return c.apply(ctx, pool(thousandAddresses), byL2(onlyAt(ownerNode)))
+	})
+	if err := errors.Join(err, c.serve(ctx, servers("", 2))); err != nil {
 		return nil, err
 	}
 	if _, _, err := c.burst(ctx, c.Services, "server"); err != nil {
