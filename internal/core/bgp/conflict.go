@@ -37,6 +37,8 @@ type Socket struct {
 	Local, Remote netip.AddrPort
 	// Scope is as in Adjacency.
 	Scope string
+	// Connected means that the remote end has acknowledged something, so the TCP handshake was completed.
+	Connected bool
 	// Sent is the number of bytes sent, without retransmissions.
 	Sent uint64
 	// Herald means that a speaker or `speaker vip` has opened the socket, perhaps in an earlier process.
@@ -47,10 +49,10 @@ type Socket struct {
 // connected.
 //
 // A socket counts only if it has sent enough for an OPEN. That leaves out port checks, and the connections that a BGP
-// daemon on the node turns away because the router is none of its neighbors.
+// daemon on the node turns away because the router is none of its neighbors. It must also have connected: with TCP
+// Fast Open, any user can send data in a SYN, without the router's password.
 func (a Adjacency) UsedBy(s Socket) bool {
-	sameIPs := s.Local.Addr() == a.Local && s.Remote.Addr() == a.Router.Addr()
-	if !sameIPs || s.Scope != a.Scope || s.Sent < minOpenLength {
+	if !a.hasIPsOf(s) || !s.Connected || s.Sent < minOpenLength {
 		return false
 	}
 	if s.Remote.Port() == a.Router.Port() {
@@ -60,6 +62,18 @@ func (a Adjacency) UsedBy(s Socket) bool {
 		return false // the router runs on the node, so this may be its own end of a session
 	}
 	return s.Local.Port() == WellKnownPort || s.Local.Port() == a.Router.Port()
+}
+
+// dialedByOther reports whether another program has dialed the router with a socket, with or without success.
+//
+// Linux sets the remote port to 0 when connect(2) returns an error. That is how a failed attempt of BIRD looks.
+func (a Adjacency) dialedByOther(s Socket) bool {
+	toBGPPort := s.Remote.Port() == a.Router.Port() || s.Remote.Port() == 0
+	return a.hasIPsOf(s) && toBGPPort && !s.Herald
+}
+
+func (a Adjacency) hasIPsOf(s Socket) bool {
+	return s.Local.Addr() == a.Local && s.Remote.Addr() == a.Router.Addr() && s.Scope == a.Scope
 }
 
 // Conflict says why a session must not connect to its router.
@@ -77,13 +91,13 @@ func (c *Conflict) Error() string { return c.Text }
 // (docs/decisions/0021). With graceful restart, a router takes a second connection for a restart of its neighbor, and
 // drops the first session and its routes (RFC 4724, section 4.2). So Herald must not even try.
 type Conflicts struct {
-	// HoldDown is how long a session is left to another program after its last connection. That program may be
-	// restarting, or waiting to connect again.
+	// HoldDown is how long a session is left to another program after its last connection or attempt. That program
+	// may be restarting, or waiting to connect again.
 	//
 	// 0 means that Herald is replacing the other program: it connects as soon as the session is free, and keeps it.
 	HoldDown time.Duration
 
-	lastUsed map[Adjacency]time.Time // when another program last had a connection
+	lastUsed map[Adjacency]time.Time // when another program last had a connection, or tried to get one
 }
 
 // Hold starts the hold-down of an Adjacency, or starts it again.
@@ -92,6 +106,15 @@ func (c *Conflicts) Hold(a Adjacency, now time.Time) {
 		c.lastUsed = map[Adjacency]time.Time{}
 	}
 	c.lastUsed[a] = now
+}
+
+// extend starts a hold-down again if it is running. So it outlasts an outage of the router, during which the other
+// program dials in vain.
+func (c *Conflicts) extend(a Adjacency, now time.Time) {
+	c.expire(now)
+	if _, held := c.lastUsed[a]; held {
+		c.Hold(a, now)
+	}
 }
 
 // Held returns the Adjacencies whose hold-down is running, sorted.
@@ -106,9 +129,12 @@ func (c *Conflicts) expire(now time.Time) {
 	maps.DeleteFunc(c.lastUsed, func(_ Adjacency, last time.Time) bool { return now.Sub(last) >= c.HoldDown })
 }
 
-// Check returns why Herald must not connect now, or nil. established are the node's sockets in that TCP state.
-func (c *Conflicts) Check(a Adjacency, established []Socket, now time.Time) *Conflict {
-	byOther := slices.ContainsFunc(established, func(s Socket) bool { return a.UsedBy(s) && !s.Herald })
+// Check returns why Herald must not connect now, or nil. open are the node's established and connecting sockets.
+func (c *Conflicts) Check(a Adjacency, open []Socket, now time.Time) *Conflict {
+	if slices.ContainsFunc(open, a.dialedByOther) {
+		c.extend(a, now)
+	}
+	byOther := slices.ContainsFunc(open, func(s Socket) bool { return a.UsedBy(s) && !s.Herald })
 	if byOther {
 		c.Hold(a, now)
 	}
@@ -119,7 +145,7 @@ func (c *Conflicts) Check(a Adjacency, established []Socket, now time.Time) *Con
 		return c.heldDown(a)
 	case byOther:
 		return inUse(a, "another program on this node")
-	case slices.ContainsFunc(established, a.UsedBy):
+	case slices.ContainsFunc(open, a.UsedBy):
 		return inUse(a, "another BGPPeer or another process of Herald")
 	}
 	return nil
@@ -130,6 +156,9 @@ func (c *Conflicts) Check(a Adjacency, established []Socket, now time.Time) *Con
 // While Herald has the session, the router closes the connections of another program at once. So a closed socket is the
 // only sign that this program wants the session.
 func (c *Conflicts) SocketClosed(a Adjacency, s Socket, now time.Time) *Conflict {
+	if a.dialedByOther(s) {
+		c.extend(a, now)
+	}
 	if c.HoldDown == 0 || s.Herald || !a.UsedBy(s) {
 		return nil
 	}
@@ -139,7 +168,7 @@ func (c *Conflicts) SocketClosed(a Adjacency, s Socket, now time.Time) *Conflict
 
 func (c *Conflicts) heldDown(a Adjacency) *Conflict {
 	text := fmt.Sprintf("another program on this node, such as the CNI, peers with %s from %s, "+
-		"and a router accepts one session from each IP. Herald stays away until %s after its last connection. "+
+		"and a router accepts one session from each IP. Herald stays away until %s after its last attempt. "+
 		"Set another sourceAddress, peer with another router, or let the CNI announce the IPs (docs/how-to/bgp.md)",
 		a.Router.Addr(), a.Local, c.HoldDown)
 	return &Conflict{Outcome: HeldDown, Text: text}

@@ -16,7 +16,15 @@ func adjacency(local, router string) bgp.Adjacency {
 
 // socket returns a socket of another program that has sent an OPEN.
 func socket(local, remote string) bgp.Socket {
-	return bgp.Socket{Local: netip.MustParseAddrPort(local), Remote: netip.MustParseAddrPort(remote), Sent: 29}
+	s := attempt(local, remote)
+	s.Connected = true
+	s.Sent = 29
+	return s
+}
+
+// attempt returns a socket of another program that has not connected.
+func attempt(local, remote string) bgp.Socket {
+	return bgp.Socket{Local: netip.MustParseAddrPort(local), Remote: netip.MustParseAddrPort(remote)}
 }
 
 func TestUsedBy(t *testing.T) {
@@ -31,6 +39,8 @@ func TestUsedBy(t *testing.T) {
 	inRed.Scope = "red"
 	turnedAway := socket("192.0.2.11:179", "192.0.2.1:40000")
 	turnedAway.Sent = 21 // a NOTIFICATION
+	fastOpen := outgoing
+	fastOpen.Connected = false
 	for _, tt := range []struct {
 		name      string
 		adjacency bgp.Adjacency
@@ -50,6 +60,7 @@ func TestUsedBy(t *testing.T) {
 		{"a socket outside the VRF", red, outgoing, false},
 		{"SSH from the router", tor, socket("192.0.2.11:22", "192.0.2.1:40000"), false},
 		{"a daemon turns the router away", tor, turnedAway, false},
+		{"data in a SYN that the router ignores", tor, fastOpen, false},
 	} {
 		if got := tt.adjacency.UsedBy(tt.socket); got != tt.want {
 			t.Errorf("%s: %t, want %t", tt.name, got, tt.want)
@@ -63,12 +74,17 @@ func TestConflicts(t *testing.T) {
 	other := []bgp.Socket{socket("192.0.2.11:40000", "192.0.2.1:179")}
 	herald := []bgp.Socket{other[0]}
 	herald[0].Herald = true
+	failed := []bgp.Socket{attempt("192.0.2.11:40000", "192.0.2.1:179")}
+	portCleared := []bgp.Socket{attempt("192.0.2.11:40000", "192.0.2.1:0")}
+	unrelated := []bgp.Socket{
+		attempt("192.0.2.11:40000", "192.0.2.1:22"), attempt("192.0.2.13:40000", "192.0.2.1:179"), herald[0],
+	}
 	const free = bgp.Outcome(255)
 	type step struct {
-		second      int
-		established []bgp.Socket // for Check
-		closed      []bgp.Socket // if there is one, SocketClosed is called instead
-		want        bgp.Outcome
+		second int
+		open   []bgp.Socket // for Check
+		closed []bgp.Socket // if there is one, SocketClosed is called instead
+		want   bgp.Outcome
 	}
 	for _, tt := range []struct {
 		name     string
@@ -76,13 +92,13 @@ func TestConflicts(t *testing.T) {
 		steps    []step
 	}{
 		{"the CNI is first, and goes", time.Minute, []step{
-			{second: 0, established: other, want: bgp.HeldDown},
-			{second: 100, established: other, want: bgp.HeldDown},
+			{second: 0, open: other, want: bgp.HeldDown},
+			{second: 100, open: other, want: bgp.HeldDown},
 			{second: 159, want: bgp.HeldDown},
 			{second: 160, want: free},
 		}},
 		{"the hold-down counts from the end of its connection", time.Minute, []step{
-			{second: 0, established: other, want: bgp.HeldDown},
+			{second: 0, open: other, want: bgp.HeldDown},
 			{second: 50, closed: other, want: bgp.HeldDown},
 			{second: 109, want: bgp.HeldDown},
 			{second: 110, want: free},
@@ -92,13 +108,28 @@ func TestConflicts(t *testing.T) {
 			{second: 10, closed: other, want: bgp.HeldDown},
 			{second: 11, want: bgp.HeldDown},
 		}},
+		{"the router is down for longer than the hold-down", time.Minute, []step{
+			{second: 0, closed: other, want: bgp.HeldDown},
+			{second: 50, closed: failed, want: free}, // Herald has no session to give up
+			{second: 100, open: failed, want: bgp.HeldDown},
+			{second: 150, closed: portCleared, want: free},
+			{second: 209, open: unrelated, want: bgp.HeldDown},
+			{second: 210, want: free},
+		}},
+		{"a failed attempt starts no hold-down", time.Minute, []step{
+			{second: 0, closed: failed, want: free},
+			{second: 1, open: failed, want: free},
+			{second: 2, closed: other, want: bgp.HeldDown},
+			{second: 62, closed: failed, want: free},
+			{second: 63, want: free},
+		}},
 		{"another process of Herald", time.Minute, []step{
-			{second: 0, established: herald, want: bgp.InUse},
+			{second: 0, open: herald, want: bgp.InUse},
 			{second: 1, closed: herald, want: free},
 			{second: 1, want: free},
 		}},
 		{"Herald replaces the other program", 0, []step{
-			{second: 0, established: other, want: bgp.InUse},
+			{second: 0, open: other, want: bgp.InUse},
 			{second: 0, want: free},
 			{second: 1, closed: other, want: free},
 		}},
@@ -110,7 +141,7 @@ func TestConflicts(t *testing.T) {
 			if len(s.closed) > 0 {
 				conflict = c.SocketClosed(tor, s.closed[0], now)
 			} else {
-				conflict = c.Check(tor, s.established, now)
+				conflict = c.Check(tor, s.open, now)
 			}
 			got := free
 			if conflict != nil {
@@ -119,7 +150,7 @@ func TestConflicts(t *testing.T) {
 			if got != s.want {
 				t.Errorf("%s, step %d: outcome %d, want %d", tt.name, i, got, s.want)
 			}
-			if conflict := c.Check(adjacency("192.0.2.12", "192.0.2.1:179"), s.established, now); conflict != nil {
+			if conflict := c.Check(adjacency("192.0.2.12", "192.0.2.1:179"), s.open, now); conflict != nil {
 				t.Errorf("%s, step %d: from another source: %v", tt.name, i, conflict)
 			}
 		}

@@ -26,7 +26,7 @@ import (
 type conflicts struct {
 	file       string // empty: nothing is saved
 	log        *slog.Logger
-	listFailed sync.Once // logs the first error of establishedSockets
+	listFailed sync.Once // logs the first error of openSockets
 
 	mu    sync.Mutex // guards all below
 	state bgp.Conflicts
@@ -48,7 +48,7 @@ func newConflicts(cfg Config) *conflicts {
 
 // check returns why the node must not connect now, or nil. If the kernel does not list its sockets, the node connects.
 func (c *conflicts) check(a bgp.Adjacency) *bgp.Conflict {
-	sockets, err := establishedSockets(a.Router.Addr())
+	sockets, err := openSockets(a.Router.Addr())
 	if err != nil {
 		c.listFailed.Do(func() {
 			c.log.Warn("cannot see the BGP sessions of other programs: does the kernel have tcp_diag?", "error", err)

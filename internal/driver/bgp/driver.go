@@ -123,7 +123,8 @@ func (d *Driver) portsToWatch(desired bgp.Desired) []uint16 {
 	if d.cfg.HoldDown == 0 || len(desired.Sessions) == 0 {
 		return nil
 	}
-	ports := []uint16{bgp.WellKnownPort}
+	const afterFailedConnect = 0 // Linux clears the remote port when connect(2) returns an error
+	ports := []uint16{afterFailedConnect, bgp.WellKnownPort}
 	for i := range desired.Sessions {
 		ports = append(ports, desired.Sessions[i].Key.Port)
 	}

@@ -43,6 +43,7 @@ const (
 // Offsets in struct tcp_info.
 const (
 	offsetMaxPacingRate      = 112
+	offsetBytesAcked         = 120 // counts the SYN of an outgoing connection, too
 	offsetBytesSent          = 200 // since Linux 4.19
 	offsetBytesRetransmitted = 208
 )
@@ -57,8 +58,8 @@ func tagSocket(fd int) error {
 	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE, heraldTag)
 }
 
-// establishedSockets returns the established TCP sockets with this remote IP.
-func establishedSockets(remote netip.Addr) ([]bgp.Socket, error) {
+// openSockets returns the established and the connecting TCP sockets with this remote IP.
+func openSockets(remote netip.Addr) ([]bgp.Socket, error) {
 	families := []uint8{unix.AF_INET6} // IPv6 sockets can carry IPv4, too
 	if remote.Is4() {
 		families = append(families, unix.AF_INET)
@@ -78,11 +79,12 @@ func establishedSockets(remote netip.Addr) ([]bgp.Socket, error) {
 	return sockets, errors.Join(errs...)
 }
 
-// dumpRequest returns a struct inet_diag_req_v2 that asks for the established TCP sockets, with their tcp_info.
+// dumpRequest returns a struct inet_diag_req_v2 that asks for the established and the connecting TCP sockets, with
+// their tcp_info.
 func dumpRequest(family uint8) []byte {
 	const sizeofSocketID = 48
 	b := []byte{family, unix.IPPROTO_TCP, 1 << (netlink.INET_DIAG_INFO - 1), 0}
-	b = binary.NativeEndian.AppendUint32(b, 1<<netlink.TCP_ESTABLISHED)
+	b = binary.NativeEndian.AppendUint32(b, 1<<netlink.TCP_ESTABLISHED|1<<netlink.TCP_SYN_SENT)
 	return append(b, make([]byte, sizeofSocketID)...)
 }
 
@@ -117,10 +119,11 @@ func parseSocket(b []byte) bgp.Socket {
 	info := findTCPInfo(b[sizeofDiagMsg:])
 	field := func(offset int) uint64 { return binary.NativeEndian.Uint64(info[offset:]) }
 	s := bgp.Socket{
-		Local:  end(offsetLocalIP, offsetLocalPort),
-		Remote: end(offsetRemoteIP, offsetRemotePort),
-		Sent:   field(offsetBytesSent) - field(offsetBytesRetransmitted),
-		Herald: field(offsetMaxPacingRate) == heraldTag,
+		Local:     end(offsetLocalIP, offsetLocalPort),
+		Remote:    end(offsetRemoteIP, offsetRemotePort),
+		Connected: field(offsetBytesAcked) > 0,
+		Sent:      field(offsetBytesSent) - field(offsetBytesRetransmitted),
+		Herald:    field(offsetMaxPacingRate) == heraldTag,
 	}
 	s.Scope = scopeOf(int(binary.NativeEndian.Uint32(b[offsetInterface:])), s.Remote.Addr())
 	return s
