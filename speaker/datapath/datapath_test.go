@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/netlink"
@@ -121,4 +122,57 @@ func TestFight(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// TestHoldEndsWithoutNewInputs: it must end while the API server is down, too.
+func TestHoldEndsWithoutNewInputs(t *testing.T) {
+	t.Parallel()
+	ns := netns.New(t)
+	eth0 := netlink.Interface{Index: 1, Up: true, DefaultRoute: [2]bool{model.IPv4: true}}
+	l := &loop{
+		Reconciler: New(Config{
+			Lease:      time.Minute,
+			Interfaces: func() []netlink.Interface { return []netlink.Interface{eth0} },
+		}),
+		roles: ruleset.Roles{Version: 1},
+		inputs: &ruleset.Inputs{
+			StartingEgress: []ruleset.StartingPod{{UID: "stuck", VIP: netip.MustParseAddr("192.0.2.128")}},
+			PodCIDRs:       []netip.Prefix{netip.MustParsePrefix("10.244.1.0/24")},
+		},
+	}
+	holdsAfter := func(step func()) bool {
+		ns.Do(t, func() error {
+			step()
+			return l.writeErr
+		})
+		return strings.Contains(ns.NFT(t, "list ruleset"), "@exits")
+	}
+	if !holdsAfter(func() { l.reconcile(false) }) {
+		t.Fatal("a starting Pod causes no hold")
+	}
+	l.holds = ruleset.HoldTimer{}
+	l.holds.Limit(time.Now().Add(-ruleset.MaxHold), l.inputs)
+	if holdsAfter(l.rewriteIfDue) {
+		t.Error("the hold outlasts its time")
+	}
+}
+
+// TestCleanupHasItsOwnPause: stale flows do not wait for the long pause after a slow scan.
+func TestCleanupHasItsOwnPause(t *testing.T) {
+	t.Parallel()
+	const slow = time.Minute
+	census := ruleset.NewCensus("n1", &ruleset.Inputs{}, nil)
+	l := &loop{tracker: connreset.NewTracker("n1", ruleset.ReportRetention)}
+	l.finishScan(scan{census: census, duration: slow})
+	if l.scanIsDue(time.Now()) {
+		t.Error("there is no pause between two scans")
+	}
+	l.staleFlows = true
+	if !l.scanIsDue(time.Now()) {
+		t.Error("stale flows wait for the next scan")
+	}
+	l.finishScan(scan{census: census, duration: slow, cleanup: &egressCleanup{}})
+	if l.scanIsDue(time.Now()) || !l.scanIsDue(time.Now().Add(cleanupPauseFactor*slow)) {
+		t.Errorf("the next cleanup is in %v", time.Until(l.nextCleanup))
+	}
 }

@@ -28,6 +28,9 @@ const (
 	checkInterval = time.Second
 	// scanPauseFactor bounds the CPU that scans of conntrack take: the pause after one is so many times its duration.
 	scanPauseFactor = 20
+	// cleanupPauseFactor is the same between two scans that delete stale flows. It is small because the rules drop
+	// those flows until then.
+	cleanupPauseFactor = 2
 	// countInterval is the shortest time between two changes of the number of connections in the status, unless it
 	// changes from or to 0.
 	countInterval = 10 * time.Second
@@ -47,6 +50,7 @@ type loop struct {
 	tracker     *connreset.Tracker
 	resetPolicy ruleset.ResetPolicy
 
+	holds       ruleset.HoldTimer
 	desired     ruleset.Desired
 	planProblem string    // a rule that ruleset.Plan had to leave out
 	written     time.Time // of the last attempt to write the rules; zero before the first one
@@ -67,10 +71,11 @@ type loop struct {
 	// egress are the Services whose rules the kernel had when that was done.
 	egress []v1beta1.EgressStatus
 
-	scans    chan scan // receives the result of the running scan
-	scanning bool
-	nextScan time.Time // no scan begins before then
-	scanErr  error     // of the last scan
+	scans       chan scan // receives the result of the running scan
+	scanning    bool
+	nextScan    time.Time // no scan begins before then, except to delete stale flows
+	nextCleanup time.Time // the same for a scan that deletes stale flows
+	scanErr     error     // of the last scan
 
 	// draining is the number of connections in the status, as of drainingUpdated.
 	draining        int32
@@ -190,7 +195,8 @@ func (l *loop) restore() {
 // inFight reports whether another program has lately removed the rules faster than they are restored.
 func (l *loop) inFight() bool { return time.Since(l.lastThrottled) < fightReportTime }
 
-// rewriteIfDue writes unchanged rules again: after damage, after an error, or to renew their lease.
+// rewriteIfDue writes unchanged rules again: after damage, after an error, or to renew their lease. It also ends a
+// Hold whose time is over.
 func (l *loop) rewriteIfDue() {
 	switch {
 	case l.damaged:
@@ -201,6 +207,8 @@ func (l *loop) rewriteIfDue() {
 		// Each write clears the counters. Other writes do not read them first, because a handover may be waiting.
 		l.firewall.Observe(l.tables.Counts())
 		l.reconcile(true)
+	case len(l.desired.Hold.Exits) > 0:
+		l.reconcile(false)
 	}
 }
 
@@ -210,7 +218,7 @@ func (l *loop) reconcile(force bool) {
 		return
 	}
 	before := l.desired
-	l.desired, l.planProblem = ruleset.Plan(l.inputs, l.roles.List, l.upInterfaces())
+	l.desired, l.planProblem = ruleset.Plan(l.holds.Limit(time.Now(), l.inputs), l.roles.List, l.upInterfaces())
 	// While the kernel lacked the rules, flows may have begun with any source IP.
 	wasMissing := l.damaged || l.writeErr != nil
 	if force || l.written.IsZero() || !reflect.DeepEqual(before, l.desired) {
@@ -242,7 +250,7 @@ func (l *loop) upInterfaces() (up []ruleset.Interface) {
 				Name:         iface.Name,
 				Index:        iface.Index,
 				Addrs:        iface.Addrs,
-				DefaultRoute: iface.Gateway.IsValid(),
+				DefaultRoute: iface.DefaultRoute,
 			})
 		}
 	}
@@ -262,10 +270,18 @@ func (l *loop) write() {
 	}
 }
 
+// scanIsDue reports whether the pause after the last scan is over.
+func (l *loop) scanIsDue(now time.Time) bool {
+	if l.staleFlows && l.scanErr == nil {
+		return !now.Before(l.nextCleanup)
+	}
+	return !now.Before(l.nextScan)
+}
+
 // startScan starts a scan of conntrack, if one is due. It runs in a goroutine of its own: it takes long on a busy
 // node, and a handover must not wait for it.
 func (l *loop) startScan() {
-	if l.written.IsZero() || l.scanning || time.Now().Before(l.nextScan) {
+	if l.written.IsZero() || l.scanning || !l.scanIsDue(time.Now()) {
 		return
 	}
 	s := scan{census: ruleset.NewCensus(l.cfg.Node, l.inputs, l.roles.List), rolesVersion: l.roles.Version}
@@ -307,6 +323,7 @@ func (l *loop) finishScan(s scan) {
 	l.scanErr = s.err
 	l.nextScan = time.Now().Add(scanPauseFactor * s.duration)
 	if s.cleanup != nil {
+		l.nextCleanup = time.Now().Add(cleanupPauseFactor * s.duration)
 		l.finishCleanup(s.cleanup)
 	}
 	census := s.census

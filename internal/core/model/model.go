@@ -56,7 +56,7 @@ type Snapshot struct {
 	BFDProfiles       []BFDProfile       // by name; only valid ones
 
 	// LocalPodIPs are the IPs of all Pods on the speaker's own node, sorted. They are only set while some Service has
-	// Rules.LocalPodStarting.
+	// Rules.StartingPods.
 	LocalPodIPs []netip.Addr `json:",omitempty"`
 }
 

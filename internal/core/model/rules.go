@@ -22,8 +22,8 @@ type Rules struct {
 	// LocalPodIPs are the IPs of the Pods on the speaker's own node that match the Service's selector,
 	// sorted. A tenant may be able to forge endpoints, but not these.
 	LocalPodIPs []netip.Addr
-	// LocalPodStarting means that the kubelet has not reported the IP of one of those Pods yet.
-	LocalPodStarting bool `json:",omitempty"`
+	// StartingPods are the UIDs of those Pods whose IPs the kubelet has not reported yet, sorted.
+	StartingPods []string `json:",omitempty"`
 }
 
 // Placement is a Pod and its node.

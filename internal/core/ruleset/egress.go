@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -15,6 +16,8 @@ type EgressRequest struct {
 	Service model.ServiceKey
 	// VIP is invalid if the Service has no IP of this family.
 	VIP netip.Addr
+	// AwaitsIP means that the Service has no IP of any family yet.
+	AwaitsIP bool
 	// Pods are the IPs of the Pods. There is at least one.
 	Pods []netip.Addr
 }
@@ -26,19 +29,47 @@ type Egress struct {
 	// Interfaces are the indexes of the NICs on which this node announces the VIP. New connections that leave by one of
 	// them are translated. There are none unless this node is the owner.
 	Interfaces []int
-	// Exits are the indexes of the NICs by which the Pods may send with no other source IP: Interfaces, those with a
-	// default route, and those in the VIP's subnet. Any other NIC may belong to the CNI, and is left alone.
+	// Exits are the indexes of the NICs by which the Pods may send with no other source IP: Interfaces, those of the
+	// family's default route, and those in the VIP's subnet. Any other NIC may belong to the CNI, and is left alone.
 	Exits []int
 }
 
 // Hold drops the new outbound connections of all Pods whose IPs the kubelet has not reported yet. The kubelet does that
-// only after it has started the containers, and one of these Pods must use an egress IP.
+// only after it has started the containers, and one of these Pods must use an egress IP. HoldTimer limits it.
 type Hold struct {
 	// Exits are the indexes of the NICs on which packets are dropped. There are none while no such Pod starts.
 	Exits []int
 	// PodCIDRs cover the IPs that the Pods of this node may get, and Known are those that are reported.
 	PodCIDRs []netip.Prefix
 	Known    []netip.Addr
+}
+
+// MaxHold is how long one starting Pod can cause a Hold. A Pod may never start, such as one whose volume is missing,
+// and the Hold delays the Pods of all tenants.
+const MaxHold = 30 * time.Second
+
+// HoldTimer remembers since when each Pod is starting. The zero value is ready for use.
+type HoldTimer struct {
+	firstSeen map[string]time.Time // by UID
+}
+
+// Limit returns a copy of in without the Pods that it has seen starting for MaxHold.
+func (h *HoldTimer) Limit(now time.Time, in *Inputs) *Inputs {
+	limited := *in
+	limited.StartingEgress = nil
+	firstSeen := map[string]time.Time{}
+	for _, pod := range in.StartingEgress {
+		since, known := h.firstSeen[pod.UID]
+		if !known {
+			since = now
+		}
+		firstSeen[pod.UID] = since
+		if now.Sub(since) < MaxHold {
+			limited.StartingEgress = append(limited.StartingEgress, pod)
+		}
+	}
+	h.firstSeen = firstSeen
+	return &limited
 }
 
 // addEgress adds the rules for the egress IPs of the Pods on this node, whichever node owns these IPs.
@@ -51,11 +82,14 @@ func (d *Desired) addEgress(in *Inputs, roles []Role, interfaces []Interface) {
 	}
 	for _, request := range in.Egress {
 		announced := announcedOn(request.VIP)
-		exits := exitsFor(request.VIP, announced, interfaces)
+		exits := exitsFor(model.FamilyOf(request.Pods[0]), request.VIP, announced, interfaces)
 		d.Egress = append(d.Egress, Egress{EgressRequest: request, Interfaces: announced, Exits: exits})
 	}
-	for _, vip := range in.StartingEgress {
-		d.Hold.Exits = sortedSet(append(d.Hold.Exits, exitsFor(vip, announcedOn(vip), interfaces)...))
+	for _, pod := range in.StartingEgress {
+		for _, family := range []model.Family{model.IPv4, model.IPv6} { // the Pod may get an IP of each
+			exits := exitsFor(family, pod.VIP, announcedOn(pod.VIP), interfaces)
+			d.Hold.Exits = sortedSet(append(d.Hold.Exits, exits...))
+		}
 		d.Hold.PodCIDRs = in.PodCIDRs
 		d.Hold.Known = in.PodIPs
 	}
@@ -65,11 +99,11 @@ func (d *Desired) addEgress(in *Inputs, roles []Role, interfaces []Interface) {
 	}
 }
 
-// exitsFor returns Egress.Exits for a VIP that is announced on some NICs.
-func exitsFor(vip netip.Addr, announced []int, interfaces []Interface) []int {
+// exitsFor returns Egress.Exits for the packets of one family, and a VIP that is announced on some NICs.
+func exitsFor(family model.Family, vip netip.Addr, announced []int, interfaces []Interface) []int {
 	exits := slices.Clone(announced)
 	for i := range interfaces {
-		if iface := &interfaces[i]; iface.DefaultRoute || iface.onSubnet(vip) {
+		if iface := &interfaces[i]; iface.DefaultRoute[family] || iface.onSubnet(vip) {
 			exits = append(exits, iface.Index)
 		}
 	}
@@ -119,23 +153,18 @@ func (d *Desired) EgressServices(interfaces []Interface) (out []EgressService) {
 }
 
 // defaultRouteProblem says that the Pods cannot use the default route, because it leaves by a NIC on which their VIP
-// is not announced. It returns "" if they can, or if a gateway takes its place.
+// is not announced. With ECMP, one such NIC is enough. It returns "" if they can, or if a gateway takes its place.
 func (d *Desired) defaultRouteProblem(e *Egress, interfaces []Interface) string {
 	if slices.ContainsFunc(d.Gateways, func(g Gateway) bool { return slices.Contains(g.VIPs, e.VIP) }) {
 		return ""
 	}
-	problem := ""
 	for _, iface := range interfaces {
-		if !iface.DefaultRoute {
-			continue
+		if iface.DefaultRoute[model.FamilyOf(e.VIP)] && !slices.Contains(e.Interfaces, iface.Index) {
+			return fmt.Sprintf("the Pods cannot use the default route, because %s is not announced on its "+
+				"interface %s: name a router as the gateway in the L2Advertisement", e.VIP, iface.Name)
 		}
-		if slices.Contains(e.Interfaces, iface.Index) {
-			return ""
-		}
-		problem = fmt.Sprintf("the Pods cannot use the default route, because %s is not announced on its "+
-			"interface %s: name a router as the gateway in the L2Advertisement", e.VIP, iface.Name)
 	}
-	return problem
+	return ""
 }
 
 // Flow is a conntrack entry, as the host that began it sees it.
@@ -178,6 +207,7 @@ func NewStaleFlows(in *Inputs, egress []Egress, formerVIPs []netip.Addr) *StaleF
 }
 
 // Has reports whether a flow is stale. A TCP connection never is: it cannot change its source IP, so a rule resets it.
+// conntrack does not record the NIC of a flow, so one that leaves by none of Egress.Exits counts as stale, too.
 func (s *StaleFlows) Has(f Flow) bool {
 	allowed, mustUseVIP := s.allowed[f.Source]
 	if f.TCP || f.DNAT || slices.Contains(allowed, f.TranslatedSource) {

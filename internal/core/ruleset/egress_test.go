@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -18,7 +19,11 @@ var (
 	mail    = model.ServiceKey{Name: "mail"}
 	request = ruleset.EgressRequest{Service: mail, VIP: first, Pods: list(pod)}
 	// withDefaultRoute has the default route on eth0, and the VIP's subnet on pub0.
-	withDefaultRoute = []ruleset.Interface{{Name: "eth0", Index: 1, DefaultRoute: true}, interfaces[1], interfaces[2]}
+	withDefaultRoute = []ruleset.Interface{
+		{Name: "eth0", Index: 1, DefaultRoute: onlyIPv4}, interfaces[1], interfaces[2],
+	}
+	onlyIPv4 = [2]bool{model.IPv4: true}
+	starting = []ruleset.StartingPod{{UID: "u1", VIP: first}}
 )
 
 // TestWhoMustUseEgress: which Services restrict their Pods.
@@ -27,12 +32,12 @@ func TestWhoMustUseEgress(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change   func(*model.Snapshot)
 		egress   []ruleset.EgressRequest
-		starting []netip.Addr
+		starting []ruleset.StartingPod
 	}{
-		"allowed": {func(*model.Snapshot) {}, []ruleset.EgressRequest{request}, list(first)},
+		"allowed": {func(*model.Snapshot) {}, []ruleset.EgressRequest{request}, starting},
 		"no IP yet": {
 			change: func(s *model.Snapshot) { s.Services[0].Assigned = nil },
-			egress: []ruleset.EgressRequest{{Service: mail, Pods: list(pod)}},
+			egress: []ruleset.EgressRequest{{Service: mail, AwaitsIP: true, Pods: list(pod)}},
 		},
 		"no IP, and no pool allows it": {change: func(s *model.Snapshot) {
 			s.Services[0].Assigned = nil
@@ -47,7 +52,7 @@ func TestWhoMustUseEgress(t *testing.T) {
 			L2Advertisements: []model.L2Advertisement{{Scope: model.Scope{AllPools: true}}},
 			Services: []model.Service{{
 				Key: mail, Local: true, BackendKey: "app", Assigned: list(first),
-				Rules: &model.Rules{Egress: true, LocalPodIPs: list(pod), LocalPodStarting: true},
+				Rules: &model.Rules{Egress: true, LocalPodIPs: list(pod), StartingPods: []string{"u1"}},
 			}},
 		}
 		tc.change(s)
@@ -64,7 +69,7 @@ func TestOtherNodesBlock(t *testing.T) {
 	t.Parallel()
 	in := &ruleset.Inputs{
 		Egress:         []ruleset.EgressRequest{request},
-		StartingEgress: list(first),
+		StartingEgress: starting,
 		PodCIDRs:       []netip.Prefix{prefix("10.244.1.0/24")},
 		PodIPs:         list(pod),
 	}
@@ -75,6 +80,53 @@ func TestOtherNodesBlock(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got, equal); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+// TestHoldEnds: each Pod has its own time, and one that stays without an IP does not get it again.
+func TestHoldEnds(t *testing.T) {
+	t.Parallel()
+	stuck := starting[0]
+	later := ruleset.StartingPod{UID: "u2", VIP: first}
+	type pods = []ruleset.StartingPod
+	var timer ruleset.HoldTimer
+	for _, step := range []struct {
+		at             time.Duration
+		starting, want pods
+	}{
+		{0, pods{stuck}, pods{stuck}},
+		{ruleset.MaxHold - 1, pods{stuck, later}, pods{stuck, later}},
+		{ruleset.MaxHold, pods{stuck, later}, pods{later}},
+		{2 * ruleset.MaxHold, pods{stuck, later}, nil},
+		{time.Hour, pods{stuck}, nil},
+	} {
+		got := timer.Limit(time.Unix(0, 0).Add(step.at), &ruleset.Inputs{StartingEgress: step.starting})
+		if !cmp.Equal(step.want, got.StartingEgress, equal) {
+			t.Errorf("after %v: got %v, want %v", step.at, got.StartingEgress, step.want)
+		}
+	}
+}
+
+// TestSeveralDefaultRoutes: each NIC of the default route counts, but only for the family of that route.
+func TestSeveralDefaultRoutes(t *testing.T) {
+	t.Parallel()
+	onlyIPv6 := [2]bool{model.IPv6: true}
+	for name, tc := range map[string]struct {
+		announcing, other [2]bool
+		exits             []int
+		problem           bool
+	}{
+		"ECMP":                  {onlyIPv4, onlyIPv4, []int{1, 2}, true},
+		"IPv6 on the other NIC": {onlyIPv4, onlyIPv6, []int{1}, false},
+		"IPv4 on the other NIC": {onlyIPv6, onlyIPv4, []int{1, 2}, true},
+	} {
+		nics := []ruleset.Interface{{Index: 1, DefaultRoute: tc.announcing}, {Index: 2, DefaultRoute: tc.other}}
+		in := &ruleset.Inputs{Egress: []ruleset.EgressRequest{request}}
+		desired, _ := ruleset.Plan(in, []ruleset.Role{{VIP: first, Owner: true, Interfaces: []int{1}}}, nics)
+		problem := desired.EgressServices(nics)[0].Problem
+		if !cmp.Equal(tc.exits, desired.Egress[0].Exits) || (problem != "") != tc.problem {
+			t.Errorf("%s: got the exits %v, and the problem %q", name, desired.Egress[0].Exits, problem)
+		}
 	}
 }
 

@@ -16,8 +16,8 @@ type Inputs struct {
 	ResetConnections map[netip.Addr]bool
 	// Egress has the Pods on this node that must use a VIP as their source IP. The requests of a Service are adjacent.
 	Egress []EgressRequest
-	// StartingEgress has the VIPs that a Pod on this node must use, whose own IP is not known yet.
-	StartingEgress []netip.Addr
+	// StartingEgress has the Pods on this node that must use a VIP, and whose own IP is not known yet.
+	StartingEgress []StartingPod
 	// PodCIDRs cover the IPs that Pods on this node may get. It is sorted, and no prefix lies within another one.
 	PodCIDRs []netip.Prefix
 	// PodIPs are the known IPs of all Pods on this node, sorted.
@@ -28,6 +28,12 @@ type Inputs struct {
 	Nodes []netip.Addr
 	// Inside covers the IPs of all nodes and Pods. It is sorted, and no prefix lies within another one.
 	Inside []netip.Prefix
+}
+
+// StartingPod is a Pod without a known IP, and a VIP that it must use.
+type StartingPod struct {
+	UID string
+	VIP netip.Addr
 }
 
 // ReturnPath is a VIP with the advertisement that names its gateway.
@@ -78,7 +84,7 @@ func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Pr
 // addEgress adds what a Service with egress asks for its Pods on this node.
 func (in *Inputs) addEgress(svc *model.Service) {
 	for _, family := range []model.Family{model.IPv4, model.IPv6} {
-		request := EgressRequest{Service: svc.Key}
+		request := EgressRequest{Service: svc.Key, AwaitsIP: len(svc.Assigned) == 0}
 		isOfFamily := func(ip netip.Addr) bool { return model.FamilyOf(ip) == family }
 		if i := slices.IndexFunc(svc.Assigned, isOfFamily); i >= 0 {
 			request.VIP = svc.Assigned[i]
@@ -92,8 +98,10 @@ func (in *Inputs) addEgress(svc *model.Service) {
 			in.Egress = append(in.Egress, request)
 		}
 	}
-	if svc.Rules.LocalPodStarting {
-		in.StartingEgress = append(in.StartingEgress, svc.Assigned...)
+	for _, uid := range svc.Rules.StartingPods {
+		for _, vip := range svc.Assigned {
+			in.StartingEgress = append(in.StartingEgress, StartingPod{UID: uid, VIP: vip})
+		}
 	}
 }
 

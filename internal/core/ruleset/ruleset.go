@@ -40,8 +40,8 @@ type Interface struct {
 	Index int
 	// Addrs are the IPs of the node on it, with the lengths of their subnets.
 	Addrs []netip.Prefix
-	// DefaultRoute means that a default route leaves by it.
-	DefaultRoute bool
+	// DefaultRoute says, for each model.Family, whether the default route leaves by it.
+	DefaultRoute [2]bool
 }
 
 // onSubnet reports whether an IP is a global one in a subnet of the interface.

@@ -25,6 +25,9 @@ type Interface struct {
 	// Gateway is the next hop of a default route through the interface, preferably of IPv4. It is the zero Addr if
 	// there is no such route.
 	Gateway netip.Addr
+	// DefaultRoute says, for each model.Family, whether the default route in use leaves by the interface. Unlike
+	// Gateway, it covers each path of an ECMP route, and a route without a next hop of its own family.
+	DefaultRoute [2]bool
 	// NoARP means that the interface takes no part in ARP and NDP: it is a port of a bridge or a bond, or has the
 	// flag IFF_NOARP.
 	NoARP bool
@@ -36,6 +39,6 @@ func equalInterfaces(a, b Interface) bool {
 	sameDevice := a.Name == b.Name && a.Index == b.Index && a.MAC == b.MAC
 	sameFlags := a.Up == b.Up && a.NoARP == b.NoARP && a.Veth == b.Veth
 	sameAddrs := slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Deprecated, b.Deprecated)
-	sameIPConfig := sameAddrs && a.Gateway == b.Gateway
+	sameIPConfig := sameAddrs && a.Gateway == b.Gateway && a.DefaultRoute == b.DefaultRoute
 	return sameDevice && sameFlags && sameIPConfig
 }

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/latest"
 )
 
@@ -31,6 +32,10 @@ const (
 	minListInterval = 50 * time.Millisecond
 	// retryDelay is the time until the subscription is opened again after an error.
 	retryDelay = time.Second
+
+	// These documentation addresses (RFC 5737, RFC 3849) have no route but the default one.
+	unusedIPv4 = "192.0.2.255"
+	unusedIPv6 = "2001:db8:ffff:ffff::1"
 )
 
 // Watcher tracks the interfaces of this node and their IP addresses. Its methods are safe for concurrent use.
@@ -141,6 +146,7 @@ func (w *Watcher) refresh() error {
 	}
 	interfaces := toInterfaces(links, addrs)
 	addGateways(interfaces)
+	addDefaultRoutes(interfaces)
 	if old := w.snapshot.Load(); old != nil && slices.EqualFunc(*old, interfaces, equalInterfaces) {
 		return nil
 	}
@@ -199,17 +205,35 @@ func prefixesByIndex(addrs []rtnl.Addr) (all, deprecated map[int][]netip.Prefix)
 	return all, deprecated
 }
 
-// addGateways sets Interface.Gateway. For each family it looks up the route to a documentation address (RFC 5737,
-// RFC 3849), because listing all routes would take long on a node with a full table. A change of the route is only
-// noticed with the next change of an interface.
+// addGateways sets Interface.Gateway. For each family it looks up the route to an unused address, because listing
+// all routes would take long on a node with a full table. A change of the route is only noticed with the next change of
+// an interface.
 func addGateways(interfaces []Interface) {
-	for _, unused := range []string{"2001:db8:ffff:ffff::1", "192.0.2.255"} {
+	for _, unused := range []string{unusedIPv6, unusedIPv4} {
 		routes, _ := rtnl.RouteGet(net.ParseIP(unused)) // it fails if there is no route
 		for _, r := range routes {
 			i := slices.IndexFunc(interfaces, func(iface Interface) bool { return iface.Index == r.LinkIndex })
 			if ip, ok := netip.AddrFromSlice(r.Gw); ok && i >= 0 {
 				interfaces[i].Gateway = ip.Unmap()
 			}
+		}
+	}
+}
+
+// addDefaultRoutes sets Interface.DefaultRoute, with the same limits as addGateways.
+func addDefaultRoutes(interfaces []Interface) {
+	wholeRoute := &rtnl.RouteGetOptions{FIBMatch: true} // with all paths, not only the one that this address takes
+	for family, unused := range [2]string{model.IPv4: unusedIPv4, model.IPv6: unusedIPv6} {
+		routes, _ := rtnl.RouteGetWithOptions(net.ParseIP(unused), wholeRoute) // it fails if there is no route
+		var indexes []int
+		for _, r := range routes {
+			indexes = append(indexes, r.LinkIndex)
+			for _, hop := range r.MultiPath {
+				indexes = append(indexes, hop.LinkIndex)
+			}
+		}
+		for i := range interfaces {
+			interfaces[i].DefaultRoute[family] = slices.Contains(indexes, interfaces[i].Index)
 		}
 	}
 }

@@ -179,6 +179,42 @@ func TestBridgePortAndGateway(t *testing.T) { //nolint:paralleltest // there is 
 	)
 }
 
+func TestDefaultRouteInterfaces(t *testing.T) {
+	t.Parallel()
+	ipv4 := [2]bool{true, false}
+	ipv6 := [2]bool{false, true}
+	for route, want := range map[string][2][2]bool{
+		"-4 route add default nexthop via 10.1.1.1 nexthop via 10.1.2.1":               {ipv4, ipv4},
+		"-6 route add default nexthop via fe80::1 dev up1 nexthop via fe80::1 dev up2": {ipv6, ipv6},
+		"-4 route add default dev up1":                                                 {ipv4, {}},
+		"-4 route add default via inet6 fe80::1 dev up2":                               {{}, ipv4},
+		"-4 route add unreachable default":                                             {},
+	} {
+		ns := netns.New(t)
+		far := netns.New(t)
+		netns.Veth(t, ns, "up1", far, "eth1")
+		netns.Veth(t, ns, "up2", far, "eth2")
+		ns.AddAddr(t, "up1", netip.MustParsePrefix("10.1.1.2/24"))
+		ns.AddAddr(t, "up2", netip.MustParsePrefix("10.1.2.2/24"))
+		w := NewWatcher(slog.New(slog.DiscardHandler))
+		ns.Do(t, exec.CommandContext(t.Context(), "ip", strings.Fields(route)...).Run)
+		netns.Eventually(t, func() (err error) {
+			ns.Do(t, func() error {
+				err = w.refresh() // a change of an interface can interrupt it
+				return nil
+			})
+			return err
+		})
+		byName := map[string][2]bool{}
+		for _, iface := range w.Snapshot() {
+			byName[iface.Name] = iface.DefaultRoute
+		}
+		if got := [2][2]bool{byName["up1"], byName["up2"]}; got != want {
+			t.Errorf("%s: got %v, want %v", route, got, want)
+		}
+	}
+}
+
 func TestDefaultGateways(t *testing.T) { //nolint:paralleltest // the routes are those of the whole namespace
 	host := netns.Host(t)
 	far := netns.New(t)

@@ -52,6 +52,10 @@ func (t *speakerTable) addEgress(desired *ruleset.Desired) (leavesCluster exprs)
 
 	guard := t.addFilter("egress-only", nftables.ChainHookForward, beforeTracking)
 	guard.addRule(hasDirection(directionReply), accept())
+	// A packet without a conntrack entry may be a reply, too. It is never masqueraded, and only a SYN can open a
+	// connection. UDP has no such flag.
+	noEntry := hasState(expr.CtStateBitUNTRACKED | expr.CtStateBitINVALID)
+	guard.addRule(noEntry, matchTCP(), matchFlags(syn|ack, expr.CmpOpNeq, syn), accept())
 	guard.addRule(hasStatus(statusDNAT), accept())
 	guard.addRule(t.destinationIn(inside), accept())
 	guard.addRule(viaNode, accept())
@@ -88,10 +92,10 @@ func (t *speakerTable) acceptTranslated(guard chain, all []egressRules) {
 
 // refuseUntranslated adds the rules that stop the other packets of some Pods. The first packet of a connection is
 // dropped, so that a retransmission gets through when the VIP has come. A TCP connection that can never get it is
-// reset: one that has another source IP already, or one of an IP family without a VIP.
+// reset: one that has another source IP already, or one whose Service has an IP of the other family only.
 func refuseUntranslated(guard chain, e egressRules) {
 	hopeless := matchTCP()
-	if e.VIP.IsValid() {
+	if e.VIP.IsValid() || e.AwaitsIP {
 		hopeless = slices.Concat(matchTCP(), hasStatus(statusConfirmed))
 	}
 	for _, iface := range e.Exits {

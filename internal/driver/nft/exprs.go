@@ -45,6 +45,7 @@ const (
 	syn = 0x02
 	rst = 0x04
 	psh = 0x08
+	ack = 0x10
 )
 
 // exprs is a part of a rule: a match or an action. Functions named load... put a value into register 1, and the

@@ -177,6 +177,63 @@ func TestEgressResetsOldConnection(t *testing.T) {
 	})
 }
 
+// expectNoAnswer checks that the SYN of the first Pod is neither answered nor refused.
+func (n *network) expectNoAnswer() {
+	n.t.Helper()
+	dialer := net.Dialer{Timeout: 300 * time.Millisecond, LocalAddr: &net.TCPAddr{IP: n.pod.AsSlice()}}
+	n.pods.Do(n.t, func() error {
+		_, err := dialer.DialContext(n.t.Context(), "tcp", netip.AddrPortFrom(n.serverIP, 80).String())
+		if failure, ok := errors.AsType[net.Error](err); !ok || !failure.Timeout() {
+			n.t.Errorf("from %s: got %v, want a timeout", n.pod, err)
+		}
+		return nil
+	})
+}
+
+func TestEgressWaitsForFirstIP(t *testing.T) {
+	t.Parallel()
+	inBothFamilies(t, func(n *network) {
+		n.listenTCP()
+		desired := n.egress(false)
+		desired.Egress[0].VIP = netip.Addr{}
+		desired.Egress[0].AwaitsIP = true
+		write(t, n.node, desired, 1)
+		if _, err := n.dial("tcp", n.otherPod, 80); err != nil {
+			t.Fatal(err)
+		}
+		n.expectNoAnswer()
+	})
+}
+
+// TestEgressWithoutConntrack: a Pod can answer a connection that conntrack does not know, but cannot open one.
+func TestEgressWithoutConntrack(t *testing.T) {
+	t.Parallel()
+	// If only the client's packets are untracked, the SYN-ACK is invalid.
+	for _, untracked := range []string{"meta l4proto tcp", "tcp dport 8080"} {
+		inBothFamilies(t, func(n *network) {
+			n.listenTCP()
+			n.outside.AddRoute(t, "eth0", n.podCIDR, n.nodeIP)
+			n.node.NFT(t, "table inet raw { chain in { type filter hook prerouting priority raw; "+
+				untracked+" notrack; }; }")
+			write(t, n.node, n.egress(false), 1)
+			var listener net.Listener
+			n.pods.Do(t, func() (err error) {
+				listener, err = new(net.ListenConfig).Listen(t.Context(), "tcp", ":8080")
+				return err
+			})
+			n.outside.Do(t, func() error {
+				dialer := net.Dialer{Timeout: netns.Timeout}
+				conn, err := dialer.DialContext(t.Context(), "tcp", netip.AddrPortFrom(n.pod, 8080).String())
+				if err != nil {
+					return err
+				}
+				return errors.Join(conn.Close(), listener.Close())
+			})
+			n.expectNoAnswer()
+		})
+	}
+}
+
 func TestHold(t *testing.T) {
 	t.Parallel()
 	inBothFamilies(t, func(n *network) {

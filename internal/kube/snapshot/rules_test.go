@@ -45,7 +45,7 @@ func TestEgressIsForOwnPods(t *testing.T) {
 func TestStartingEgressPod(t *testing.T) {
 	t.Parallel()
 	const other = `{metadata: {namespace: bank}, status: {podIPs: [{ip: 10.0.0.2}]}}`
-	const selected = `namespace: shop, labels: {app: mail}`
+	const selected = `namespace: shop, uid: u1, labels: {app: mail}`
 	for pod, starting := range map[string]bool{
 		`{metadata: {` + selected + `}}`:                                            true,
 		`{metadata: {` + selected + `}, status: {podIPs: [{ip: 10.0.0.1}]}}`:        false,
@@ -61,7 +61,8 @@ func TestStartingEgressPod(t *testing.T) {
 			NodePods: spec[[]*corev1.Pod](t, "["+other+", "+pod+"]"),
 		})
 		knowsOthers := slices.Equal(got.LocalPodIPs, addrs("10.0.0.2"))
-		if got.Services[0].Rules.LocalPodStarting != starting || knowsOthers != starting {
+		listed := slices.Equal(got.Services[0].Rules.StartingPods, []string{"u1"})
+		if listed != starting || knowsOthers != starting {
 			t.Errorf("%s: got %+v, and the Pods %v", pod, got.Services[0].Rules, got.LocalPodIPs)
 		}
 	}
