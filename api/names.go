@@ -99,6 +99,10 @@ const (
 
 	// LabelPeer names the BGPPeer of a BGPSession.
 	LabelPeer = GroupHerald + "/peer"
+
+	// LabelChartValueHash is set on a pool that a chart value asks for. It is a hash of the value that the controller
+	// has last written into the pool.
+	LabelChartValueHash = GroupHerald + "/chart-value-hash"
 )
 
 // LeaseController is the Lease, in Herald's namespace, of the controller that leads.

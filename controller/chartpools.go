@@ -4,15 +4,18 @@ package controller
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -44,15 +47,38 @@ func (o *Options) chartPools() []chartPool {
 	return pools
 }
 
-func (p chartPool) spec() map[string]any {
-	if len(p.addresses) == 0 {
-		return map[string]any{"dhcp": map[string]any{}}
-	}
-	return map[string]any{"addresses": p.addresses}
+// hash returns the value of api.LabelChartValueHash. The addresses themselves would not be a valid label value.
+func (p chartPool) hash() string {
+	sum := sha256.Sum256([]byte(strings.Join(p.addresses, ",")))
+	return hex.EncodeToString(sum[:8])
 }
 
-// chartPoolReconciler creates the pools of the chart values "addresses" and "dhcp" and their advertisements, and keeps
-// the addresses as the values say. Other fields are the user's. It never deletes anything.
+func (p chartPool) pool() *unstructured.Unstructured {
+	spec := map[string]any{"addresses": p.addresses}
+	if len(p.addresses) == 0 {
+		spec = map[string]any{"dhcp": map[string]any{}}
+	}
+	pool := p.object("IPAddressPool", spec)
+	pool.SetLabels(map[string]string{labelManagedBy: chartPoolsManager, api.LabelChartValueHash: p.hash()})
+	return pool
+}
+
+func (p chartPool) advertisement() *unstructured.Unstructured {
+	advertisement := p.object("L2Advertisement", map[string]any{"ipAddressPools": []string{p.name}})
+	advertisement.SetLabels(map[string]string{labelManagedBy: chartPoolsManager})
+	return advertisement
+}
+
+func (p chartPool) object(kind string, spec map[string]any) *unstructured.Unstructured {
+	object := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
+	object.SetGroupVersionKind(v1beta1.GroupVersion.WithKind(kind))
+	object.SetName(p.name)
+	return object
+}
+
+// chartPoolReconciler creates the pools of the chart values "addresses" and "dhcp", each with an advertisement. It
+// writes a pool again only when its value has changed, so the user may edit both objects, and delete the advertisement.
+// It never deletes anything.
 //
 // The chart cannot contain these objects. Helm cannot create them together with their CRDs, except as hooks. It does
 // not roll back hooks, and Helm 3 does not update a custom resource that it adopts from a hook or an earlier release.
@@ -70,7 +96,6 @@ func (r *chartPoolReconciler) SetupWithManager(mgr ctrl.Manager) error {
 		Named("chartpools").
 		WithOptions(kube.Pace{}.Options()).
 		Watches(&v1beta1.IPAddressPool{}, kube.Enqueue(0)).
-		Watches(&v1beta1.L2Advertisement{}, kube.Enqueue(0)).
 		WatchesRawSource(r.cache.StateChanges()).
 		Complete(r)
 }
@@ -88,37 +113,34 @@ func (r *chartPoolReconciler) Reconcile(ctx context.Context, _ ctrl.Request) (ct
 	return kube.Result(0, errors.Join(errs...))
 }
 
-// ensure writes the pool and its advertisement, if they are not as wanted.
+// ensure creates a missing pool with its advertisement, and updates a pool that was written for another value.
 func (r *chartPoolReconciler) ensure(ctx context.Context, want chartPool, objs snapshot.Objects) error {
 	pool, exists := findByName(objs.Pools, want.name)
 	if exists && pool.Labels[labelManagedBy] != chartPoolsManager {
 		return fmt.Errorf("the chart values ask for the IPAddressPool %s, but somebody else has created it: "+
 			"remove the value, or give the pool the label %s=%s", want.name, labelManagedBy, chartPoolsManager)
 	}
-	if !exists || !slices.Equal(pool.Spec.Addresses, want.addresses) {
-		if err := r.apply(ctx, "IPAddressPool", want.name, want.spec()); err != nil {
+	if exists && pool.Labels[api.LabelChartValueHash] == want.hash() {
+		return nil
+	}
+	// The advertisement is first: once the pool exists, a missing advertisement counts as deleted by the user.
+	if _, advertised := findByName(objs.L2Advertisements, want.name); !exists && !advertised {
+		if err := r.apply(ctx, want.advertisement()); err != nil {
 			return err
 		}
 	}
-	if _, advertised := findByName(objs.L2Advertisements, want.name); advertised {
-		return nil
-	}
-	return r.apply(ctx, "L2Advertisement", want.name, map[string]any{"ipAddressPools": []string{want.name}})
+	return r.apply(ctx, want.pool())
 }
 
 // apply uses server-side apply, because RBAC can limit it to a name even when it creates the object.
-func (r *chartPoolReconciler) apply(ctx context.Context, kind, name string, spec map[string]any) error {
-	object := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
-	object.SetGroupVersionKind(v1beta1.GroupVersion.WithKind(kind))
+func (r *chartPoolReconciler) apply(ctx context.Context, object *unstructured.Unstructured) error {
 	object.SetNamespace(r.namespace)
-	object.SetName(name)
-	object.SetLabels(map[string]string{labelManagedBy: chartPoolsManager})
 	err := r.client.Apply(ctx, client.ApplyConfigurationFromUnstructured(object),
 		client.FieldOwner(chartPoolsManager), client.ForceOwnership)
 	if err != nil {
-		return fmt.Errorf("write the %s %s that the chart values ask for: %w", kind, name, err)
+		return fmt.Errorf("write the %s %s that the chart values ask for: %w", object.GetKind(), object.GetName(), err)
 	}
-	r.log.Info("wrote an object that the chart values ask for", "kind", kind, "name", name)
+	r.log.Info("wrote an object that the chart values ask for", "kind", object.GetKind(), "name", object.GetName())
 	return nil
 }
 

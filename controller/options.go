@@ -5,7 +5,10 @@ package controller
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	"go4.org/netipx"
 
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
@@ -42,10 +45,18 @@ func (o *Options) validate() error {
 	if o.Namespace == "" {
 		return errors.New("--namespace (or METALLB_NAMESPACE) is required: the namespace of Herald")
 	}
+	var earlier []netipx.IPRange
 	for _, text := range o.DefaultPool {
-		if _, err := snapshot.ParseRange(text); err != nil {
+		parsed, err := snapshot.ParseRange(text)
+		if err != nil {
 			return fmt.Errorf("--default-pool (the chart value addresses) has %q: %w", text, err)
 		}
+		ips := netipx.IPRangeFrom(parsed.From, parsed.To)
+		if i := slices.IndexFunc(earlier, ips.Overlaps); i >= 0 {
+			return fmt.Errorf("--default-pool (the chart value addresses) has %q and %q, which overlap: "+
+				"name each IP only once", o.DefaultPool[i], text)
+		}
+		earlier = append(earlier, ips)
 	}
 	return nil
 }
