@@ -22,6 +22,8 @@ type Found struct {
 	Version string
 	// Release is MetalLB's Helm release. It is empty if MetalLB was installed from manifests.
 	Release string
+	// Subchart is true if the release may contain more than MetalLB. Then Helm's records of it are not deleted.
+	Subchart bool
 	// BGP is MetalLB's BGP implementation: the value of METALLB_BGP_TYPE of its speakers, or "native".
 	BGP string
 	// Controller and Speaker are MetalLB's.
@@ -305,6 +307,9 @@ func (f *Found) findLeftovers(kubectl Kubectl) error {
 	if err != nil {
 		return err
 	}
+	f.Subchart = slices.ContainsFunc(namespaced, func(o object) bool {
+		return o.isHelmRecordOf(f.Release) && !o.recordsMetalLBChart()
+	})
 	for _, o := range namespaced {
 		if f.isLeftover(&o) {
 			f.Leftovers = append(f.Leftovers, quote(o.ref())) // the name of a role may contain any character
@@ -332,8 +337,10 @@ func (f *Found) isLeftover(o *object) bool {
 	if isPartOfFRR(o) {
 		return len(f.OtherFRR) == 0 && f.FRR.exists() && f.FRR.Namespace == f.Namespace
 	}
-	isReleaseRecord := f.Release != "" && labels["owner"] == "helm" && labels["name"] == f.Release
-	if isReleaseRecord || isUnlabelledMetalLBObject(o.Metadata.Name) {
+	if o.isHelmRecordOf(f.Release) {
+		return !f.Subchart
+	}
+	if isUnlabelledMetalLBObject(o.Metadata.Name) {
 		return true
 	}
 	// Other Secrets may hold the passwords of routers, even if somebody has given them MetalLB's labels.
@@ -369,6 +376,10 @@ func (f Found) String() string {
 	fmt.Fprintf(&b, "MetalLB %s in namespace %s, installed %s. BGP: %s.", f.Version, f.Namespace, how, f.BGP)
 	if len(f.Webhooks) > 0 {
 		b.WriteString(" A webhook checks its objects.")
+	}
+	if f.Subchart {
+		fmt.Fprintf(&b, "\nThe release %s stays, because MetalLB seems to be a subchart of it. Do not uninstall it: "+
+			"that deletes all pools. After --finish, remove MetalLB from its chart.", f.Release)
 	}
 	if len(f.OtherFRR) > 0 {
 		fmt.Fprintf(&b, "\nfrr-k8s stays, because it has FRRConfigurations that are not MetalLB's: %s.",

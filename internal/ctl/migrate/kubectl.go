@@ -41,7 +41,6 @@ type object struct {
 
 		// Fields of a workload.
 		Replicas *int
-		Selector struct{ MatchLabels map[string]string }
 		Template corev1.PodTemplateSpec
 
 		// HolderIdentity is that of a Lease.

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/heraldlb/herald/api"
 	"github.com/heraldlb/herald/api/v1beta1"
@@ -114,7 +113,8 @@ func (c *converter) excludeControlPlaneVIPs(x *kubeVIPContainer) {
 			c.note("The control-plane VIP of kube-vip, %q, is no IP. Check that no new pool contains its IP.", text)
 			continue
 		}
-		c.lost[ip] = "it is the control-plane VIP"
+		c.lost[ip] = "it is the control-plane VIP. " +
+			"Once Herald serves that VIP, a pool with spec.controlPlane can give it to the Service again"
 		c.excluded.Add(ip)
 	}
 }
@@ -160,8 +160,8 @@ func (c *converter) noteKubeVIPSettings(x *kubeVIPContainer) {
 	}
 }
 
-// switchKubeVIPOff tells the user how to stop kube-vip from announcing Services. The nodes that announce come last,
-// because kube-vip would move their VIPs to a node on which it still runs.
+// switchKubeVIPOff tells the user how to stop kube-vip from announcing Services. The static Pods of the nodes that
+// announce come last, because kube-vip would move their VIPs to a node on which it still runs.
 func (c *converter) switchKubeVIPOff(instances []*kubeVIPContainer) {
 	announcing := slices.Compact(slices.Sorted(maps.Values(c.announcers)))
 	var last []*kubeVIPContainer
@@ -171,16 +171,16 @@ func (c *converter) switchKubeVIPOff(instances []*kubeVIPContainer) {
 		case slices.Contains(announcing, model.NodeName(x.workload.Spec.NodeName)):
 			last = append(last, x)
 		default:
-			c.switchInstanceOff(x, announcing)
+			c.switchInstanceOff(x)
 		}
 	}
 	for _, x := range last {
-		c.switchInstanceOff(x, announcing)
+		c.switchInstanceOff(x)
 	}
 }
 
 // switchInstanceOff tells the user how to stop one workload or static Pod from announcing Services.
-func (c *converter) switchInstanceOff(x *kubeVIPContainer, announcing []model.NodeName) {
+func (c *converter) switchInstanceOff(x *kubeVIPContainer) {
 	o := &x.workload
 	switch {
 	case o.Kind == "Pod" && x.servesControlPlane():
@@ -189,31 +189,12 @@ func (c *converter) switchInstanceOff(x *kubeVIPContainer, announcing []model.No
 	case o.Kind == "Pod":
 		c.addSwitchOff(fmt.Sprintf("Delete the file of the static Pod %s, on its node.", o.Metadata.Name))
 	case x.servesControlPlane():
-		c.addSwitchOff("Let kube-vip serve only the control plane:", x.disableServices(announcing)...)
+		// The workload's own update strategy decides the order, so that the control-plane VIP always has a Pod.
+		c.addSwitchOff("Let kube-vip serve only the control plane. While its Pods restart, it may move VIPs, which "+
+			"breaks their connections. With the update strategy OnDelete, then delete its Pods one at a time:",
+			x.kubectl("set env %s svc_enable=false", o.ref()))
 	default:
 		c.addSwitchOff("Remove kube-vip:", x.kubectl("delete %s", o.ref()))
-	}
-}
-
-// disableServices returns the commands that restart the Pods of a workload without svc_enable. The Pods of a DaemonSet
-// on the announcing nodes restart last.
-func (x *kubeVIPContainer) disableServices(announcing []model.NodeName) []string {
-	o := &x.workload
-	setEnv := x.kubectl("set env %s svc_enable=false", o.ref())
-	selector := labels.FormatLabels(o.Spec.Selector.MatchLabels)
-	if o.Kind != "DaemonSet" || len(announcing) == 0 || len(o.Spec.Selector.MatchLabels) == 0 {
-		return []string{setEnv}
-	}
-	var otherNodes []string
-	for _, node := range announcing {
-		otherNodes = append(otherNodes, "spec.nodeName!="+string(node))
-	}
-	const setStrategy = `patch %s -p '{"spec":{"updateStrategy":{"type":"%s"}}}'`
-	return []string{
-		x.kubectl(setStrategy, o.ref(), "OnDelete"),
-		setEnv,
-		x.kubectl("delete pods -l %s --field-selector %s", quote(selector), quote(strings.Join(otherNodes, ","))),
-		x.kubectl(setStrategy, o.ref(), "RollingUpdate"),
 	}
 }
 
