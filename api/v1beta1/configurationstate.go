@@ -142,6 +142,11 @@ type ConfigurationStateStatus struct {
 	// +optional
 	Rules *RulesStatus `json:"rules,omitempty"`
 
+	// ipvs means that the node has the interface kube-ipvs0, which kube-proxy creates in IPVS mode.
+	// While any node has it, no further Service gets the control-plane VIP.
+	// +optional
+	IPVS bool `json:"ipvs,omitempty"`
+
 	// controlPlane is set if this node is a candidate for the control-plane VIP.
 	// +optional
 	ControlPlane *ControlPlaneStatus `json:"controlPlane,omitempty"`

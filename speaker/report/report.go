@@ -85,6 +85,9 @@ func Writes(
 		state.ChecksBlocked = append(state.ChecksBlocked, string(node))
 	}
 	state.Health = healthStatus(p, n)
+	state.IPVS = slices.ContainsFunc(n.Interfaces, func(l netlink.Interface) bool {
+		return l.Name == model.IPVSInterface
+	})
 	overLimit := exceedsBGPStatusLimit(p, objs.ConfigurationStates, n.BGPStatusLimit)
 	sessions := n.Sessions
 	sessions.Rough = overLimit

@@ -107,7 +107,7 @@ func (s *kernelSetup) present() bool {
 
 // reconcile writes the setup if something is missing or needs renewal.
 func (s *kernelSetup) reconcile() controlplane.KernelState {
-	var state controlplane.KernelState
+	state := controlplane.KernelState{Serving: len(s.routes) > 0}
 	if !s.complete || time.Since(s.written) >= renewInterval || !s.present() {
 		s.written = time.Now()
 		state.RulesErr = s.table.Write()

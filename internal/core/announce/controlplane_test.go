@@ -90,3 +90,24 @@ func TestControlPlaneOutcome(t *testing.T) {
 		}
 	}
 }
+
+// The speakers see a change of the pool before the controller takes the VIP away, if it ever does.
+func TestControlPlaneVIPOutlivesItsPool(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*model.Snapshot){
+		"deleted":           func(s *model.Snapshot) { s.Pools = nil },
+		"without the field": func(s *model.Snapshot) { s.Pools[0].ControlPlane = nil },
+	} {
+		var snapshot *model.Snapshot
+		outcomes(func(s *model.Snapshot) {
+			atControlPlane(s)
+			s.Services[0].AssignedPools = []string{s.Pools[0].Name}
+			s.Services[0].ControlPlaneVIPs = s.Services[0].Assigned
+			change(s)
+			snapshot = s
+		})
+		if plan := announce.Plan(snapshot, "a"); len(plan.Groups)+len(plan.BGP) > 0 {
+			t.Errorf("%s: the speakers announce %v and %v", name, plan.Groups, plan.BGP)
+		}
+	}
+}

@@ -180,15 +180,15 @@ func intersect(a, b []Candidate) []Candidate {
 // owner.
 func (s *selection) advertisablePools(ip netip.Addr, svc *model.Service) []string {
 	pools := s.poolsOf(ip, svc)
-	if slices.ContainsFunc(pools, s.isControlPlanePool) {
+	if slices.Contains(svc.ControlPlaneVIPs, ip) || slices.ContainsFunc(pools, s.isControlPlanePool) {
 		return nil
 	}
 	return pools
 }
 
-// isControlPlaneVIP reports whether a Service has an IP from a pool with spec.controlPlane.
+// isControlPlaneVIP reports whether a Service has an IP from a pool that has spec.controlPlane, or had it.
 func (s *selection) isControlPlaneVIP(ip netip.Addr, svc *model.Service) bool {
-	return slices.ContainsFunc(s.poolsOf(ip, svc), s.isControlPlanePool)
+	return slices.Contains(svc.ControlPlaneVIPs, ip) || slices.ContainsFunc(s.poolsOf(ip, svc), s.isControlPlanePool)
 }
 
 func (s *selection) isControlPlanePool(name string) bool {

@@ -79,6 +79,8 @@ type node struct {
 	checks []userSpaceCheck
 	// frozen means that its process is paused.
 	frozen bool
+	// routesErr is what its kernel answers to local routes.
+	routesErr error
 }
 
 type userSpaceCheck struct {
@@ -235,6 +237,11 @@ func (c *cluster) stepMachine(n *node, state l2.State) {
 		n.machine.SetL2(state)
 	} else if !c.ownSessions {
 		n.machine.SetSessions([]bgp.SessionState{{Peer: "192.0.2.1", State: cmp.Or(n.session, bgp.Established)}})
+	}
+	if n.routesErr != nil && n.served {
+		n.machine.SetKernel(KernelState{Serving: true, RoutesErr: n.routesErr})
+	} else if n.routesErr != nil {
+		n.machine.SetKernel(KernelState{})
 	}
 	n.work = n.machine.Step(c.now)
 	if n.work.Rules != nil {

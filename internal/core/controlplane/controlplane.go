@@ -16,7 +16,8 @@
 //  1. Nodes discover each other by hellos, which are authenticated with a shared key.
 //  2. Health is a preference. A node loses the VIP only to one whose API server was healthier for the whole last
 //     Window. An owner whose process is silent keeps it while its API server responds to the other nodes
-//     (the user space check of core/liveness).
+//     (the user space check of core/liveness). Among equally healthy nodes, one that cannot set the local routes of
+//     rule 3 comes last.
 //  3. The VIP is on no interface. While a node serves, it has a local route for the VIP, and translates the NodePorts
 //     to its own IP (DNAT). It translates the port of the API server, too: always for packets from the network, and
 //     for its own processes and Pods while it serves.

@@ -247,7 +247,7 @@ func (m *Machine) changedPlan(now time.Time, peers []*peer) *election.Plan {
 	return plan
 }
 
-// plan gives each node its health as its score (rule 2). The election moves a VIP only to a higher score.
+// plan gives each node a score for its health (rule 2). The election moves a VIP only to a higher score.
 func (m *Machine) plan(now time.Time, peers []*peer) *election.Plan {
 	// The VIPs stay tentative for ever: after a power cut, no state is left to prove that they are this cluster's.
 	group := announce.Group{Key: m.vips[0], Addresses: m.vips, Tentative: m.vips, IDs: []uint64{1}}
@@ -255,23 +255,23 @@ func (m *Machine) plan(now time.Time, peers []*peer) *election.Plan {
 	// if this node's API server is silent too.
 	group.NoHealthChecks = m.self.Best < Responding
 	plan := &election.Plan{Speakers: map[model.NodeName]netip.AddrPort{}}
-	add := func(n *Node, score Health) {
+	add := func(n *Node, health Health) {
 		name := Name(n.Addr)
 		plan.Nodes = append(plan.Nodes, name)
 		if n.Ineligible {
 			return
 		}
-		candidate := announce.Candidate{Node: name, Score: int(score), Interfaces: []string{n.Interface}}
+		candidate := announce.Candidate{Node: name, Score: n.score(health), Interfaces: []string{n.Interface}}
 		group.Candidates = append(group.Candidates, candidate)
 		if n.PreviousOwner {
 			group.Owner = max(group.Owner, name)
 		}
 	}
-	ownScore := m.bestCase(now)
+	ownHealth := m.bestCase(now)
 	if m.servedElsewhere {
-		ownScore = m.self.Worst // as the others rate this node, so that all agree on the backup
+		ownHealth = m.self.Worst // as the others rate this node, so that all agree on the backup
 	}
-	add(&m.self, ownScore)
+	add(&m.self, ownHealth)
 	for _, p := range peers {
 		add(&p.Node, p.Worst)
 		plan.Speakers[p.id] = netip.AddrPortFrom(p.Addr, m.cfg.Port)

@@ -425,8 +425,8 @@ func TestCandidates(t *testing.T) {
 	receive(1, Node{Worst: NotResponding}) // it was overtaken on its way
 	want := []announce.Candidate{
 		// its worst, as the other node sees it
-		{Node: "192.0.2.11", Score: int(NotResponding), Interfaces: []string{"eth0"}},
-		{Node: "192.0.2.12", Score: int(Ready), Interfaces: []string{"ens3"}},
+		{Node: "192.0.2.11", Score: 2*int(NotResponding) + 1, Interfaces: []string{"eth0"}},
+		{Node: "192.0.2.12", Score: 2*int(Ready) + 1, Interfaces: []string{"ens3"}},
 	}
 	if diff := cmp.Diff(want, m.Step(now).Plan.Groups[0].Candidates); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -535,14 +535,44 @@ func TestIPVS(t *testing.T) {
 	}
 }
 
-func TestNoLocalRoute(t *testing.T) {
+// TestNoLocalRoutes: the VIP leaves a node that serves only some of its ports, but never for a worse API server.
+func TestNoLocalRoutes(t *testing.T) {
+	t.Parallel()
+	for name, cfg := range map[string]Config{"L2": config(), "BGP": routed()} {
+		for _, health := range []Health{Ready, Responding} {
+			c := newCluster(t, cfg, health, health)
+			c.run(15 * time.Second)
+			faulty := c.servers()[0]
+			faulty.routesErr = errors.New("no bridge")
+			c.run(Window / 2)
+			if !faulty.serves {
+				t.Errorf("%s, %v: a short failure has moved the VIP", name, health)
+			}
+			c.run(2 * Window)
+			owner, _ := c.owner()
+			if s := faulty.machine.Status(); owner == faulty || !strings.Contains(s.Problem(), "no bridge") {
+				t.Errorf("%s, %v: want a backup that reports the problem: %+v", name, health, s)
+			}
+			owner.health = health - 1
+			c.run(2 * Window)
+			if next, _ := c.owner(); next != faulty {
+				t.Errorf("%s, %v: the VIP stays with the worse API server", name, health)
+			}
+		}
+	}
+}
+
+// TestNoLocalRoutesAnywhere: if all nodes have the fault, the VIP comes to rest.
+func TestNoLocalRoutesAnywhere(t *testing.T) {
 	t.Parallel()
 	c := converged(t, config())
+	for _, n := range c.nodes {
+		n.routesErr = errors.New("no bridge")
+	}
+	c.run(10 * Window)
 	owner, _ := c.owner()
-	owner.machine.SetKernel(KernelState{RoutesErr: errors.New("no bridge")})
-	c.run(2 * Window)
-	if s := owner.machine.Status(); !owner.serves || !strings.Contains(s.Problem(), "no bridge") {
-		t.Errorf("want an owner that reports the problem: %+v", s)
+	if s := owner.machine.Status(); c.takeovers != 2 || !strings.Contains(s.Problem(), "no bridge") {
+		t.Errorf("%d takeovers, want 2, and an owner that reports the problem: %+v", c.takeovers, s)
 	}
 }
 

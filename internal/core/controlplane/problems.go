@@ -18,9 +18,6 @@ const (
 	// blockedAfter is how long the failover engine must fail to reach a peer whose hellos arrive, until that is
 	// reported.
 	blockedAfter = 10 * time.Second
-	// ipvsInterface is where kube-proxy in IPVS mode puts the IPs of Services, on all nodes. A VIP there does not mean
-	// that another program serves it.
-	ipvsInterface = "kube-ipvs0"
 )
 
 // problems are the conditions that keep a node from serving. Each text is for people, and empty while all is well.
@@ -33,6 +30,11 @@ type problems struct {
 	rulesError string
 	// routesError is set while the local routes cannot be set. The node serves all the same: the API port needs none.
 	routesError string
+	// servingRoutesError is the routesError from when the node last served. Only a serving node has local routes, so
+	// without it the VIP would go round for ever among nodes that all have the fault.
+	servingRoutesError string
+	// routesLastGood is the last time at which servingRoutesError was empty.
+	routesLastGood time.Time
 	// credentials is the last ProbeResult.CredentialsProblem. The node serves all the same.
 	credentials string
 
@@ -71,7 +73,8 @@ func (m *Machine) SetInterfaces(interfaces []Interface) {
 			m.mac = iface.MAC
 		}
 		i := slices.IndexFunc(iface.Addrs, func(p netip.Prefix) bool { return m.isVIP(p.Addr()) })
-		if i >= 0 && !m.cfg.usesBGP() && iface.Name != ipvsInterface {
+		// A VIP that kube-proxy has put on its interface does not mean that another program serves it.
+		if i >= 0 && !m.cfg.usesBGP() && iface.Name != model.IPVSInterface {
 			m.problems.vipOnInterface = fmt.Sprintf(
 				"%s is on the interface %s of this node: stop kube-vip or keepalived, on this node last",
 				iface.Addrs[i].Addr(), iface.Name)
@@ -88,6 +91,8 @@ type KernelState struct {
 	Connections []connreset.Connection
 	// RulesErr says why the translations could not be written, and RoutesErr why the local routes could not.
 	RulesErr, RoutesErr error
+	// Serving means that the attempt was for the rules of a serving node, which include local routes.
+	Serving bool
 }
 
 // SetKernel gives the state of the kernel.
@@ -101,6 +106,9 @@ func (m *Machine) SetKernel(state KernelState) {
 	if state.RoutesErr != nil {
 		m.problems.routesError = "hostPorts and processes of the node are not reachable at the VIP: " +
 			state.RoutesErr.Error()
+	}
+	if state.Serving {
+		m.problems.servingRoutesError = m.problems.routesError
 	}
 }
 
@@ -138,10 +146,24 @@ func (m *Machine) applyProblems(now time.Time, reachable []*peer) {
 	m.self.Worst = min(m.self.Worst, maxHealth)
 
 	blocked := m.checkBlockedPeers(now)
+	routes := m.checkLocalRoutes(now)
 	m.self.Problem = cmp.Or(
-		p.rulesError, missing, p.vipOnInterface, foreign, p.conflict, blocked, p.routesError, p.credentials)
+		p.rulesError, missing, p.vipOnInterface, foreign, p.conflict, blocked, routes, p.credentials)
 	vipInUse := p.vipOnInterface != "" || foreign != ""
 	m.self.Ineligible = isolated || (vipInUse && !m.self.Serving)
+}
+
+// checkLocalRoutes sets NoLocalRoutes if they have failed for a whole Window, and describes any failure.
+func (m *Machine) checkLocalRoutes(now time.Time) (problem string) {
+	p := &m.problems
+	if p.servingRoutesError == "" {
+		p.routesLastGood = now
+	}
+	m.self.NoLocalRoutes = now.Sub(p.routesLastGood) >= Window
+	if m.self.NoLocalRoutes && !m.self.Serving {
+		return "other nodes are preferred until speaker vip restarts, because on this one " + p.servingRoutesError
+	}
+	return p.routesError
 }
 
 // checkForeignOwner describes the foreign node that has the VIP, if there is one that still counts.

@@ -138,11 +138,13 @@ func (m *Machine) SetSessions(states []bgp.SessionState) {
 // connections. So a node begins when it is surely as healthy as those that serve, and stops when another one is surely
 // healthier (rule 2).
 func (m *Machine) shouldAnnounce(now time.Time, reachable []*peer) bool {
-	surelyHealthier := func(p *peer) bool { return p.Routed && p.Worst > m.bestCase(now) }
+	best := m.self.score(m.bestCase(now))
+	worst := m.self.score(m.self.Worst)
+	surelyHealthier := func(p *peer) bool { return p.Routed && p.score(p.Worst) > best }
 	if m.self.Best == NotListening || slices.ContainsFunc(reachable, surelyHealthier) {
 		return false
 	}
-	perhapsHealthier := func(p *peer) bool { return p.Routed && p.Serving && p.Best > m.self.Worst }
+	perhapsHealthier := func(p *peer) bool { return p.Routed && p.Serving && p.score(p.Best) > worst }
 	return m.self.Serving || !slices.ContainsFunc(reachable, perhapsHealthier)
 }
 

@@ -27,6 +27,8 @@ type Node struct {
 	Ineligible bool `json:"ineligible,omitempty"`
 	// Routed means that the node has an established BGP session with a router.
 	Routed bool `json:"routed,omitempty"`
+	// NoLocalRoutes means that the node could not set the local routes when it last served.
+	NoLocalRoutes bool `json:"noLocalRoutes,omitempty"`
 	// Interface is the name of the interface on which the node serves.
 	Interface string `json:"interface,omitempty"`
 	// Problem tells people what is wrong, and how to fix it.
@@ -34,6 +36,14 @@ type Node struct {
 	// Unreachable means that the node's hellos have stopped, so the other fields are from its last one. The receiver
 	// sets it: it is not part of a hello.
 	Unreachable bool `json:"unreachable,omitempty"`
+}
+
+// score ranks the node, given its health (rule 2). Among equally healthy nodes, one that can serve all ports is better.
+func (n *Node) score(health Health) int {
+	if n.NoLocalRoutes {
+		return 2 * int(health)
+	}
+	return 2*int(health) + 1
 }
 
 // Status is one node's view of the control-plane VIP.

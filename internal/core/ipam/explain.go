@@ -3,7 +3,6 @@
 package ipam
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -290,7 +289,7 @@ func (p *pool) whyIneligible(svc *service) reason.Reason {
 	case !p.admits(svc):
 		return because(reason.PoolNotAllowed, p.whyNotAdmitted(svc.ns))
 	}
-	if why := cmp.Or(p.whyNotBesideControlPlane(svc), p.whyAnyNodePortTaken(svc)); why != "" {
+	if why := p.whyHarmsCluster(svc); why != "" {
 		return because(reason.AddressOccupied, why)
 	}
 	return reason.Reason{}

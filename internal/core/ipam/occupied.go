@@ -114,7 +114,49 @@ func (svc *service) yieldsTo(o *model.Occupied, ip netip.Addr) bool {
 // eligible reports whether svc may get an IP from the pool. A pool that lists a node's IP is not
 // eligible for a Service with a port on which that node serves the cluster.
 func (p *pool) eligible(svc *service) bool {
-	return p.admits(svc) && p.whyNotBesideControlPlane(svc) == "" && p.whyAnyNodePortTaken(svc) == ""
+	return p.admits(svc) && p.whyHarmsCluster(svc) == ""
+}
+
+// whyHarmsCluster says what would break in the cluster if svc got an IP from the pool. It returns "" if nothing would.
+func (p *pool) whyHarmsCluster(svc *service) string {
+	return cmp.Or(p.whyNotBesideControlPlane(svc), p.whyReportsForbid(svc), p.whyAnyNodePortTaken(svc))
+}
+
+// whyReportsForbid says why svc must not get the control-plane VIP according to the speakers, or returns "". Only new
+// allocations depend on it: a report must never take an IP away.
+func (p *pool) whyReportsForbid(svc *service) string {
+	if p.ControlPlane == nil {
+		return ""
+	}
+	if node := p.ControlPlane.IPVSNode; node != "" {
+		return fmt.Sprintf("pool %q has the control-plane VIP, and kube-proxy in IPVS mode would cut node %q off "+
+			"from the API server: use another pool, or switch kube-proxy to another mode and delete the interface %s",
+			p.Name, node, model.IPVSInterface)
+	}
+	for _, port := range svc.spec.Ports {
+		if port.Protocol == "TCP" && slices.Contains(p.ControlPlane.APIPorts, port.Number) {
+			return fmt.Sprintf("port %d/TCP of the VIP in pool %q leads to the API server: give the Service "+
+				"another port, and add this one to spec.controlPlane.reservedPorts", port.Number, p.Name)
+		}
+	}
+	return ""
+}
+
+// isControlPlaneVIP reports whether an IP that svc has from the pool is the control-plane VIP. The pool may be nil. An
+// IP that is recorded as such becomes an ordinary one only in a valid pool, and when no speaker reports it as the VIP.
+func (p *pool) isControlPlaneVIP(svc *service, ip netip.Addr) bool {
+	recorded := slices.Contains(svc.spec.ControlPlaneVIPs, ip)
+	if p.frozen() {
+		return recorded
+	}
+	if p.ControlPlane != nil {
+		return true
+	}
+	if !recorded {
+		return false
+	}
+	o := p.occupant(ip)
+	return o != nil && o.Kind == model.ControlPlaneAddress
 }
 
 // whyNotBesideControlPlane says why svc cannot use the control-plane VIP, if the pool has that. It returns "" if svc

@@ -130,7 +130,18 @@ func (p *Pool) Contains(a netip.Addr) bool {
 type ControlPlanePool struct {
 	// ReservedPorts are the TCP ports that no Service may use.
 	ReservedPorts []uint16
+
+	// The other fields are from the reports of speakers. So they keep Services from getting the VIP,
+	// but take it from none.
+
+	// APIPorts are the TCP ports of the VIP that lead to the API server, sorted.
+	APIPorts []uint16
+	// IPVSNode is the first node by name that has the IPVSInterface, or empty.
+	IPVSNode NodeName
 }
+
+// IPVSInterface is where kube-proxy in IPVS mode puts the IPs of Services, on all nodes.
+const IPVSInterface = "kube-ipvs0"
 
 // Pin is a pool's spec.serviceAllocation: which Services may get IPs from the pool,
 // and how early it is tried.
@@ -283,6 +294,9 @@ type Service struct {
 	// Tentative are the IPs in Assigned that were never announced for the Service. Only such an IP
 	// is replaced when another host turns out to use it.
 	Tentative []netip.Addr
+	// ControlPlaneVIPs are the IPs that the Service is recorded to have from a pool with Pool.ControlPlane.
+	// The speakers do not announce them, whatever has become of the pool.
+	ControlPlaneVIPs []netip.Addr `json:",omitempty"`
 	// Owner is the node that answers ARP and NDP for the VIPs according to the Service's status.
 	// It is empty if the status names none.
 	Owner NodeName

@@ -238,6 +238,7 @@ func (v *validator) hello(w *wireHello) *controlplane.Hello {
 			PreviousOwner: w.PreviousOwner,
 			Ineligible:    w.Ineligible,
 			Routed:        w.Routed,
+			NoLocalRoutes: w.NoLocalRoutes,
 			Interface:     v.name(w.Interface),
 			Problem:       w.Problem,
 		},

@@ -117,6 +117,7 @@ func encodeHello(hello *controlplane.Hello) []byte {
 		PreviousOwner: hello.PreviousOwner,
 		Ineligible:    hello.Ineligible,
 		Routed:        hello.Routed,
+		NoLocalRoutes: hello.NoLocalRoutes,
 		Interface:     hello.Interface,
 		Problem:       hello.Problem,
 		Page:          pageToWire(&hello.Page),

@@ -126,4 +126,5 @@ type wireHello struct {
 	Interface     string   `cbor:"12,keyasint,omitempty"`
 	Problem       string   `cbor:"13,keyasint,omitempty"`
 	Page          wirePage `cbor:"14,keyasint,omitempty"`
+	NoLocalRoutes bool     `cbor:"15,keyasint,omitempty"`
 }

@@ -34,6 +34,9 @@ type Record struct {
 	Confirmed bool `json:"confirmed,omitempty"`
 	// Tentative are the IPs that were never announced. Only they are replaced when another host uses them.
 	Tentative []netip.Addr `json:"tentative,omitempty"`
+	// ControlPlaneVIPs are the IPs from a pool with spec.controlPlane. The pool may be deleted or changed while the
+	// Service still has them, and the speakers must not announce them then either.
+	ControlPlaneVIPs []netip.Addr `json:"controlPlaneVIPs,omitempty"`
 	// Sharing are the sharing properties under which the Service got or kept the IPs. Zero: it had no sharing key.
 	Sharing RecordedSharing `json:"sharing,omitzero"`
 	// Announcer is who announced the Service last. It outlives a change of IP, as the speakers' reports do.
@@ -94,7 +97,8 @@ func DecodeRecord(text string) Record {
 // Condition returns the condition heraldlb.io/State that stores r, without a transition time. It returns false for
 // the zero Record, which is stored as no condition at all.
 func (r Record) Condition() (metav1.Condition, bool) {
-	empty := len(r.IPs)+len(r.Tentative) == 0 && r.Sharing.Digest == "" && r.Announcer == RecordedAnnouncer{}
+	ips := len(r.IPs) + len(r.Tentative) + len(r.ControlPlaneVIPs)
+	empty := ips == 0 && r.Sharing.Digest == "" && r.Announcer == RecordedAnnouncer{}
 	if empty {
 		return metav1.Condition{}, false
 	}
@@ -114,6 +118,7 @@ func (r Record) Condition() (metav1.Condition, bool) {
 // on many Services whenever a node comes or goes.
 func (r Record) ForSpeaker() Record {
 	out := Record{Tentative: r.Tentative, Announcer: RecordedAnnouncer{LastOwner: r.Announcer.LastOwner}}
+	out.ControlPlaneVIPs = r.ControlPlaneVIPs
 	if r.Sharing.Digest != "" {
 		out.IPs = r.IPs
 		out.Sharing.Digest = r.Sharing.Digest
@@ -139,6 +144,7 @@ func (r Record) Covers(ip netip.Addr) bool { return slices.Contains(r.IPs, ip) }
 func (r Record) applyTo(s *model.Service) {
 	s.Foreign = slices.ContainsFunc(s.Assigned, func(ip netip.Addr) bool { return !r.Confirmed || !r.Covers(ip) })
 	s.Tentative = r.TentativeOf(s.Assigned)
+	s.ControlPlaneVIPs = r.ControlPlaneVIPs
 	s.Owner = r.Announcer.LastOwner
 	if slices.ContainsFunc(s.Assigned, r.Covers) {
 		s.SharingProperties = r.Sharing.properties()

@@ -78,6 +78,29 @@ func controlPlaneReport(s *v1beta1.ControlPlaneStatus) announce.ControlPlane {
 	return out
 }
 
+// addControlPlaneReports fills in what the speakers report about a pool, if it has spec.controlPlane.
+func addControlPlaneReports(p *model.Pool, states []*v1beta1.ConfigurationState) {
+	if p.ControlPlane == nil {
+		return
+	}
+	var apiPorts []uint16
+	var ipvsNodes []model.NodeName
+	for _, s := range states {
+		report := controlPlaneReport(s.Status.ControlPlane)
+		if slices.ContainsFunc(report.VIPs, p.Contains) {
+			apiPorts = append(apiPorts, report.APIPort)
+		}
+		if s.Status.IPVS {
+			ipvsNodes = append(ipvsNodes, model.NodeName(s.Labels[api.LabelNodeName]))
+		}
+	}
+	slices.Sort(apiPorts)
+	p.ControlPlane.APIPorts = slices.Compact(apiPorts)
+	if len(ipvsNodes) > 0 {
+		p.ControlPlane.IPVSNode = slices.Min(ipvsNodes)
+	}
+}
+
 // egressReports converts the list of a speaker to announce.Speaker.Egress.
 func egressReports(list []v1beta1.EgressStatus) map[model.ServiceKey]string {
 	if len(list) == 0 {

@@ -33,7 +33,14 @@ func allocationRecord(svc *corev1.Service, d *ipam.Decision) snapshot.Record {
 			next.Tentative = append(next.Tentative, ip)
 		}
 	}
+	next.ControlPlaneVIPs = controlPlaneVIPs(d)
 	return next
+}
+
+// controlPlaneVIPs returns the control-plane VIPs of a decision, without those that it holds back.
+func controlPlaneVIPs(d *ipam.Decision) []netip.Addr {
+	heldBack := func(ip netip.Addr) bool { return !slices.Contains(d.Addresses, ip) }
+	return slices.DeleteFunc(slices.Clone(d.ControlPlaneVIPs), heldBack)
 }
 
 // confirms reports whether a decision vouches for the IPs of its Service: see snapshot.Record.Confirmed.
@@ -44,7 +51,8 @@ func confirms(d *ipam.Decision) bool {
 // recordsDecision reports whether the Record of a Service agrees with the decision.
 func recordsDecision(r snapshot.Record, d *ipam.Decision) bool {
 	sameSharing := r.Sharing.Digest == d.SharingProperties.Digest
-	return slices.Equal(r.IPs, d.Addresses) && r.Confirmed == confirms(d) && sameSharing
+	sameIPs := slices.Equal(r.IPs, d.Addresses) && slices.Equal(r.ControlPlaneVIPs, controlPlaneVIPs(d))
+	return sameIPs && r.Confirmed == confirms(d) && sameSharing
 }
 
 // setRecord stores a Record in the conditions of svc, and makes the condition heraldlb.io/Tentative show its

@@ -103,6 +103,7 @@ func SpeakerState(
 	desired.ControlPlane = observed.ControlPlane
 	desired.SecondarySubnets = observed.SecondarySubnets
 	desired.StrictRPFSubnets = observed.StrictRPFSubnets
+	desired.IPVS = observed.IPVS
 	desired.Rules = observed.Rules
 	desired.PreferredPrefixes = observed.PreferredPrefixes
 	desired.Leases = observed.Leases

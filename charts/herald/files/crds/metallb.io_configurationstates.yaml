@@ -286,6 +286,11 @@ spec:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
+              ipvs:
+                description: |-
+                  ipvs means that the node has the interface kube-ipvs0, which kube-proxy creates in IPVS mode.
+                  While any node has it, no further Service gets the control-plane VIP.
+                type: boolean
               leases:
                 additionalProperties:
                   items:
