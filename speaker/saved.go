@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"net/netip"
 	"os"
 	"slices"
@@ -122,6 +123,9 @@ type saveReconciler struct {
 	trigger latest.Signal
 	// saved is the plan that the file has. It is weak, so that an outdated plan can be collected.
 	saved weak.Pointer[planned]
+	// failed means that the last write has failed.
+	failed bool
+	log    *slog.Logger
 }
 
 // SetupWithManager registers the reconciler. It watches no Kubernetes object.
@@ -145,7 +149,12 @@ func (r *saveReconciler) Reconcile(context.Context, ctrl.Request) (ctrl.Result, 
 		return again, nil
 	}
 	if err := writeInput(r.path, p.input, now); err != nil {
+		r.failed = true
 		return ctrl.Result{}, fmt.Errorf("save the plan: %w", err)
+	}
+	if r.failed {
+		r.log.Info("the plan is saved again")
+		r.failed = false
 	}
 	r.saved = weak.Make(p)
 	return again, nil

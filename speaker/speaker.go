@@ -414,7 +414,12 @@ func (s *speaker) setupWithManager(ctx context.Context, mgr ctrl.Manager) error 
 	if err != nil || s.opts.SavedPlan == "" {
 		return err
 	}
-	saver := &saveReconciler{path: s.opts.SavedPlan, planned: &s.planner.planned, trigger: s.planner.notify.save}
+	saver := &saveReconciler{
+		path:    s.opts.SavedPlan,
+		planned: &s.planner.planned,
+		trigger: s.planner.notify.save,
+		log:     withComponent(s.planner.log, "save"),
+	}
 	return saver.SetupWithManager(mgr)
 }
 

@@ -77,7 +77,7 @@ func Logging(cmd *cobra.Command, run func(context.Context, *slog.Logger) error) 
 		// Kubernetes' libraries keep their logger in a global variable. Their debug output would drown Herald's.
 		libraryLog := telemetry.NewLogger(os.Stdout, max(level, slog.LevelInfo))
 		klog.SetSlogLogger(libraryLog.With(telemetry.KeyComponent, "client-go"))
-		ctrllog.SetLogger(klog.Background())
+		ctrllog.SetLogger(klog.Background().V(1)) // only errors: it would log each readiness probe that fails
 		log.Info("starting", telemetry.KeyVersion, cmd.Root().Version)
 		return run(cmd.Context(), log)
 	}
