@@ -251,7 +251,7 @@ controller:
     seccompProfile:
       type: RuntimeDefault
   # -- Requests and limits. The memory limit is enough for 10,000 Services (docs/reference/scale.md).
-  # With 1,000, the controller needs 60 MB.
+  # With 1,000, the controller needs 70 MB.
   resources:
     requests:
       memory: 64Mi
@@ -410,7 +410,7 @@ speaker:
     annotations: {}
   # -- Requests and limits. Without a CPU request, the speaker may not run in time on a busy node. Other speakers and routers
   # (BFD) then consider the node dead. The memory limit is enough for 10,000 Services (docs/reference/scale.md).
-  # With 1,000, the speaker needs 50 MB.
+  # With 1,000, the speaker needs 60 MB.
   resources:
     requests:
       cpu: 100m
