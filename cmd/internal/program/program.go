@@ -7,11 +7,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
 
+	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -73,15 +75,22 @@ func Logging(cmd *cobra.Command, run func(context.Context, *slog.Logger) error) 
 		if err != nil {
 			return fmt.Errorf("--log-level: %w", err)
 		}
-		log := telemetry.NewLogger(os.Stdout, level)
-		// Kubernetes' libraries keep their logger in a global variable. Their debug output would drown Herald's.
-		libraryLog := telemetry.NewLogger(os.Stdout, max(level, slog.LevelInfo))
-		klog.SetSlogLogger(libraryLog.With(telemetry.KeyComponent, "client-go"))
-		ctrllog.SetLogger(klog.Background().V(1)) // only errors: it would log each readiness probe that fails
+		log := telemetry.NewLogger(cmd.OutOrStdout(), level)
+		setLibraryLoggers(cmd.OutOrStdout(), level)
 		log.Info("starting", telemetry.KeyVersion, cmd.Root().Version)
 		return run(cmd.Context(), log)
 	}
 	return cmd
+}
+
+// setLibraryLoggers sets the global loggers of the Kubernetes libraries. The debug output of client-go would drown
+// Herald's. controller-runtime logs only errors: at the level info, it has a line for each readiness probe that fails.
+func setLibraryLoggers(w io.Writer, level slog.Level) {
+	clientLog := telemetry.NewLogger(w, max(level, slog.LevelInfo))
+	klog.SetSlogLogger(clientLog.With(telemetry.KeyComponent, "client-go"))
+
+	runtimeLog := telemetry.NewLogger(w, max(level, slog.LevelError)).With(telemetry.KeyComponent, "controller-runtime")
+	ctrllog.SetLogger(logr.FromSlogHandler(runtimeLog.Handler()))
 }
 
 // Version is the subcommand that prints the version.
