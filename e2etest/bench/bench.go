@@ -247,11 +247,13 @@ func groups() []group {
 }
 
 func (o Options) wants(g group) bool {
+	return o.canMeasure(g) && o.wantsAny(g.names...)
+}
+
+// canMeasure reports whether a group works with what is installed: Herald, or the Manifests of another load balancer.
+func (o Options) canMeasure(g group) bool {
 	supportsManifests := g.lab != nil && !g.metallb && !g.lab.Kubeadm
-	if len(o.Manifests) > 0 && !supportsManifests {
-		return false
-	}
-	return o.wantsAny(g.names...)
+	return len(o.Manifests) == 0 || supportsManifests
 }
 
 func (o Options) wantsAny(names ...string) bool {
@@ -269,7 +271,7 @@ func (o Options) Validate() error {
 		if o.wants(g) {
 			return nil
 		}
-		if g.lab != nil || len(o.Manifests) == 0 {
+		if o.canMeasure(g) {
 			names = append(names, g.names...)
 		}
 	}

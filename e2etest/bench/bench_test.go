@@ -80,7 +80,7 @@ func TestWants(t *testing.T) {
 		o    Options
 		want int
 	}{
-		"all":                      {Options{}, 18},
+		"all":                      {Options{}, 19},
 		"by name":                  {Options{Run: regexp.MustCompile("arp_reply")}, 1},
 		"by several names":         {Options{Run: regexp.MustCompile("arp_reply|cable_cut")}, 2},
 		"another's plans are ours": {Options{Manifests: []string{"x.yaml"}}, 14},
