@@ -8,17 +8,21 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/heraldlb/herald/e2etest/internal/need"
 )
 
+// labsPerCPU keeps the CPUs busy. With more, the API servers answer so slowly that requests time out.
+const labsPerCPU = 2
+
 var (
 	breakFlag     = flag.Bool("break", false, "stop at the end of every scenario until the operator goes on")
 	breakFailure  = flag.Bool("break-on-failure", false, "stop when a scenario fails until the operator goes on")
 	all           = flag.Bool("all", false, "also run the scenarios of make test-all, such as the migrations")
-	maxLabs       = flag.Int("labs", 6, "how many labs run at the same time")
+	maxLabs       = flag.Int("labs", min(labsPerCPU*runtime.NumCPU(), 6), "how many labs run at the same time")
 	printCommands = flag.Bool("commands", false,
 		"print the commands of the scenarios, and run none (go test shows what is printed only with -v)")
 )

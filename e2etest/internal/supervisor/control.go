@@ -43,7 +43,7 @@ func (s *Supervisor) listen(ctx context.Context, stop context.CancelCauseFunc) e
 				http.StatusBadRequest)
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), startTimeout)
+		ctx, cancel := context.WithTimeout(r.Context(), stepTimeout)
 		defer cancel()
 		if err := s.tearDown(ctx); err != nil {
 			http.Error(w, err.Error(), http.StatusGone)

@@ -35,8 +35,8 @@ import (
 // Role is the hidden first argument that makes the lab program a Main.
 const Role = "serve"
 
-// startTimeout bounds everything up to "ready". A cluster usually takes seconds.
-const startTimeout = 3 * time.Minute
+// stepTimeout bounds each step of a start, and a reset. A step takes up to 15 seconds of CPU time.
+const stepTimeout = 3 * time.Minute
 
 // Supervisor is one running lab.
 type Supervisor struct {
@@ -148,32 +148,25 @@ func (s *Supervisor) cleanUp() error {
 }
 
 func (s *Supervisor) start(ctx context.Context, stop context.CancelCauseFunc) error {
-	serving := ctx // the sockets outlive the start
-	limit := startTimeout
-	if s.opts.Kubeadm {
-		limit *= time.Duration(s.opts.Nodes)
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
 	s.progress("building the network: %d nodes, %d clients, %s", len(s.plan.nodes), len(s.plan.clients),
 		join(s.plan.lan))
 	if err := s.prepare(); err != nil {
 		return err
 	}
-	if err := s.listen(serving, stop); err != nil {
+	if err := s.listen(ctx, stop); err != nil {
 		return err
 	}
 	if err := s.serveImages(); err != nil {
 		return err
 	}
-	go s.keepPodLogs(serving)
+	go s.keepPodLogs(ctx)
 	steps := []func(context.Context) error{s.startControlPlane, s.startNodes}
 	if s.opts.Kubeadm {
 		steps = []func(context.Context) error{s.startNodes, s.kubeadm}
 	}
 	// In this order: otherwise both controllers may land on the node that is ready first.
 	for _, step := range append(steps, s.waitNodes, s.recordBaseline, s.populate) {
-		if err := step(ctx); err != nil {
+		if err := s.runStep(ctx, step); err != nil {
 			return err
 		}
 	}
@@ -187,6 +180,17 @@ func (s *Supervisor) start(ctx context.Context, stop context.CancelCauseFunc) er
 	s.mu.Unlock()
 	s.log.Info("ready")
 	return s.report.Encode(lab.Report{Ready: true})
+}
+
+// runStep runs one step of the start with a timeout.
+func (s *Supervisor) runStep(ctx context.Context, step func(context.Context) error) error {
+	limit := stepTimeout
+	if s.opts.Kubeadm {
+		limit *= time.Duration(s.opts.Nodes) // one step joins all nodes
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return step(ctx)
 }
 
 func (s *Supervisor) startNodes(ctx context.Context) error {
