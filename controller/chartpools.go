@@ -19,6 +19,7 @@ import (
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/kube"
 	"github.com/heraldlb/herald/internal/kube/snapshot"
+	"github.com/heraldlb/herald/internal/telemetry"
 )
 
 const (
@@ -140,7 +141,8 @@ func (r *chartPoolReconciler) apply(ctx context.Context, object *unstructured.Un
 	if err != nil {
 		return fmt.Errorf("write the %s %s that the chart values ask for: %w", object.GetKind(), object.GetName(), err)
 	}
-	r.log.Info("wrote an object that the chart values ask for", "kind", object.GetKind(), "name", object.GetName())
+	r.log.Info("wrote an object that the chart values ask for",
+		telemetry.KeyKind, object.GetKind(), telemetry.KeyObject, client.ObjectKeyFromObject(object).String())
 	return nil
 }
 

@@ -92,7 +92,7 @@ func (m *memory) addDeleted(services []*corev1.Service, now time.Time) (added bo
 		if t, exists := currentType[svc.uid]; exists && t == svc.serviceType {
 			continue
 		}
-		ips := snapshot.Assigned(&corev1.Service{Status: corev1.ServiceStatus{LoadBalancer: svc.status}})
+		ips := snapshot.IngressIPs(svc.status)
 		if len(ips) == 0 {
 			continue
 		}

@@ -125,11 +125,13 @@ func families(obj *corev1.Service) []model.Family {
 	return out
 }
 
-// Assigned returns the IPs in status.loadBalancer.ingress, without duplicates. It ignores host names, which Herald
-// does not write.
-func Assigned(obj *corev1.Service) []netip.Addr {
+// Assigned returns the IPs that a Service has in its status.
+func Assigned(obj *corev1.Service) []netip.Addr { return IngressIPs(obj.Status.LoadBalancer) }
+
+// IngressIPs returns the IPs of status.Ingress, without duplicates. It ignores host names, which Herald does not write.
+func IngressIPs(status corev1.LoadBalancerStatus) []netip.Addr {
 	var out []netip.Addr
-	for _, in := range obj.Status.LoadBalancer.Ingress {
+	for _, in := range status.Ingress {
 		if ip, err := netip.ParseAddr(in.IP); err == nil && !slices.Contains(out, ip.Unmap()) {
 			out = append(out, ip.Unmap())
 		}
