@@ -368,7 +368,8 @@ speaker:
   # (GRACEFUL_SHUTDOWN). Empty: 2s.
   bgpDrainWait: ""
   # -- How long the speaker leaves a BGP session to another program on the node, such as the CNI, after that program's
-  # last connection. "0s" is for replacing another load balancer: take the session as soon as it is free. Empty: 3m.
+  # last connection or attempt to connect. "0s" is for replacing another load balancer: take the session as soon as it
+  # is free. Empty: 3m.
   bgpConflictHoldDown: ""
   # -- Speakers write a ServiceBGPStatus for each node and Service only while their number is at most this limit (0:
   # never). Herald itself does not need them. Null: 2000.

@@ -147,8 +147,8 @@ func addBGPFlags(f *pflag.FlagSet, o *speaker.Options) {
 		"how long the speaker waits before it withdraws its routes when it stops, "+
 			"so that routers can prefer other nodes")
 	f.DurationVar(&o.BGPConflictHoldDown, "bgp-conflict-hold-down", bgp.DefaultHoldDown,
-		"how long a session is left to another program on the node, such as the CNI, after its last connection; "+
-			"0: take the session as soon as it is free, and keep it")
+		"how long a session is left to another program on the node, such as the CNI, "+
+			"after its last connection or attempt to connect; 0: take the session as soon as it is free, and keep it")
 	f.Int32Var(&o.BGPStatusLimit, "bgp-status-limit", 2000,
 		"write ServiceBGPStatus objects only while the number of nodes times BGP Services is at most this; 0: never")
 	f.BoolVar(&o.NoBFD, "no-bfd", false,
