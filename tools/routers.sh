@@ -8,14 +8,7 @@ target=$(realpath -m "$1")
 tools=$(dirname "$0")
 new=$target.new
 
-# Also the libraries that this machine has: the directory still works after "apt-get autoremove". The C library must
-# be the one of the machine's loader.
-needs() { apt-cache depends --important "$@" | awk '$1 ~ /Depends:$/ && $2 ~ /^lib/ && $2 != "libc6" {print $2}' | sort -u; }
-packages=(frr bird2 radvd dnsmasq-base kea-dhcp4-server kea-common)
-apt-cache show "${packages[@]}" 2>/dev/null | grep '^Filename:' >/dev/null || apt-get -qq update
-direct=$(needs "${packages[@]}")
-# shellcheck disable=SC2046,SC2086 # one word per package
-"$tools/unpack.sh" "$new" "${packages[@]}" $(printf '%s\n' $direct $(needs --recurse $direct) | sort -u)
+"$tools/unpack.sh" --libraries "$new" frr bird2 radvd dnsmasq-base kea-dhcp4-server kea-common
 
 # FRR sees this directory as /etc. It insists on its user and groups: here they are other names of root.
 printf '%s\n' root:x:0:0::/:/bin/sh frr:x:0:0::/:/bin/sh >"$new/etc/passwd"
