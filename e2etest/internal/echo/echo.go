@@ -66,18 +66,20 @@ func answer(who, client, port string) string {
 
 const chunk = 32 << 10
 
+// Handler answers HTTP requests. who returns the first lines of the answer.
+func Handler(who func() string, port string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		fmt.Fprint(w, answer(who(), r.RemoteAddr, port))
+		for n, _ := strconv.Atoi(r.URL.Query().Get("bytes")); n > 0 && r.Context().Err() == nil; n -= chunk {
+			_, _ = w.Write(make([]byte, min(n, chunk)))
+		}
+	})
+}
+
 func serveHTTP(ctx context.Context, who func() string, port string) error {
-	server := &http.Server{
-		ReadHeaderTimeout: 10 * time.Second,
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			_, _ = io.Copy(io.Discard, r.Body)
-			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-			fmt.Fprint(w, answer(who(), r.RemoteAddr, port))
-			for n, _ := strconv.Atoi(r.URL.Query().Get("bytes")); n > 0 && r.Context().Err() == nil; n -= chunk {
-				_, _ = w.Write(make([]byte, min(n, chunk)))
-			}
-		}),
-	}
+	server := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: Handler(who, port)}
 	// No keep-alive: a connection on which nobody asks is to be idle, as those of many servers are.
 	l, err := (&net.ListenConfig{KeepAlive: -1}).Listen(ctx, "tcp", ":"+port)
 	if err != nil {

@@ -120,7 +120,7 @@ func (s *Supervisor) runIn(ctx context.Context, name, where, program string, arg
 	cmd := exec.Command(program, args...)
 	home := filepath.Join(s.private, "home")
 	cmd.Env = append(os.Environ(), "HOME="+home, "XDG_CACHE_HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_DATA_HOME="+home,
-		"GOGC=400", "KUBECONFIG="+s.creds.kubeconfig("admin"))
+		"GOGC=400", "KUBECONFIG="+s.creds.Kubeconfig("admin"))
 	c, err := s.startCommand(name, wire.Path(where), cmd)
 	if err != nil {
 		return err

@@ -99,11 +99,11 @@ func (s *Supervisor) kubeadm(ctx context.Context) (err error) {
 func (s *Supervisor) kubeadmFiles(ctx context.Context, n host) error {
 	version, err1 := exec.CommandContext(ctx, s.program("kubeadm"), "version", "--output=short").Output()
 	etcd, err2 := exec.CommandContext(ctx, s.program("etcd"), "--version").Output() // etcd Version: 3.7.0 ...
-	tokens, err3 := os.ReadFile(s.creds.file("tokens.csv"))
+	tokens, err3 := os.ReadFile(s.creds.File("tokens.csv"))
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return fmt.Errorf("ask kubeadm and etcd for their versions: %w", err)
 	}
-	secret := s.creds.identities["admin"].token // 32 hexadecimal digits
+	secret := s.creds.Tokens["admin"] // 32 hexadecimal digits
 	config := strings.NewReplacer(
 		"$version", string(bytes.TrimSpace(version)),
 		"$etcd", string(bytes.Fields(etcd)[2])+"-0",
@@ -116,7 +116,7 @@ func (s *Supervisor) kubeadmFiles(ctx context.Context, n host) error {
 	var errs []error
 	for name, data := range map[string][]byte{
 		"kubeadm.yaml": []byte(config), "patches/etcd.yaml": []byte(etcdPatch), "manifests/.keep": nil,
-		"pki/tokens.csv": tokens, "pki/ca.crt": s.creds.authority.PEM, "pki/ca.key": s.creds.authority.KeyPEM,
+		"pki/tokens.csv": tokens, "pki/ca.crt": s.creds.Authority.PEM, "pki/ca.key": s.creds.Authority.KeyPEM,
 	} {
 		path := filepath.Join(s.disk(n.name), "kubernetes", name)
 		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, data, 0o600))

@@ -96,7 +96,7 @@ func ownCgroup(cmd *exec.Cmd, name string) (*os.File, error) {
 }
 
 func (s *Supervisor) nodeConfig(h host) (kubelet.Config, error) {
-	cert, key, err := s.creds.authority.Serving(h.name, []string{h.name}, addrs(h.ips), time.Now())
+	cert, key, err := s.creds.Authority.Serving(h.name, []string{h.name}, addrs(h.ips), time.Now())
 	if err != nil {
 		return kubelet.Config{}, err
 	}
@@ -107,11 +107,11 @@ func (s *Supervisor) nodeConfig(h host) (kubelet.Config, error) {
 		IPs:         addrs(h.ips),
 		PodCIDRs:    h.pods,
 		APIServer:   "https://" + s.plan.apiServer(),
-		CA:          s.creds.authority.PEM,
-		Token:       s.creds.identities[h.name].token,
+		CA:          s.creds.Authority.PEM,
+		Token:       s.creds.Tokens[h.name],
 		Programs:    s.program(""),
 		ProxyMode:   s.opts.ProxyMode,
-		ProxyToken:  s.creds.identities["kube-proxy"].token,
+		ProxyToken:  s.creds.Tokens["kube-proxy"],
 		ClusterCIDR: join(s.plan.pods),
 		Root:        s.opts.Root,
 		StateDir:    s.dir,

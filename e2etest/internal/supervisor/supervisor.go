@@ -28,6 +28,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/heraldlb/herald/e2etest/internal/boot"
+	"github.com/heraldlb/herald/e2etest/internal/controlplane"
 	"github.com/heraldlb/herald/e2etest/internal/registry"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -45,7 +46,7 @@ type Supervisor struct {
 	logs    string
 	private string // on a tmpfs, visible inside only
 	plan    plan
-	creds   *credentials
+	creds   *controlplane.Credentials
 	client  kubernetes.Interface
 	log     *slog.Logger
 	report  *json.Encoder // to whoever started us
@@ -240,7 +241,7 @@ func (s *Supervisor) prepare() error {
 		return fmt.Errorf("network: %w", err)
 	}
 	var err error
-	s.creds, err = makeCredentials(filepath.Join(s.private, "credentials"), s.plan, time.Now())
+	s.creds, err = makeCredentials(filepath.Join(s.private, "credentials"), s.plan)
 	if err != nil {
 		return err
 	}
@@ -249,7 +250,7 @@ func (s *Supervisor) prepare() error {
 
 // publish puts what people and tests need into the state directory.
 func (s *Supervisor) publish() error {
-	admin, err := os.ReadFile(s.creds.kubeconfig("admin"))
+	admin, err := os.ReadFile(s.creds.Kubeconfig("admin"))
 	if err != nil {
 		return fmt.Errorf("kubeconfig: %w", err)
 	}
