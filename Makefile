@@ -19,6 +19,8 @@ test-race test-all: DEBIAN_PACKAGES += gcc libc6-dev
 test-all bench: DEBIAN_PACKAGES += chromium
 # It makes the images of a kind cluster, and that of FRR for the migrations.
 test-all test-real example-alone $(if $(ALL),test-e2e): DEBIAN_PACKAGES += mmdebstrap
+# It decompresses the kernel for QEMU.
+test-all test-kernels: DEBIAN_PACKAGES += xz-utils
 
 # Which Kubernetes the lab and the tests use: a directory with its programs, a version such as 1.31.4 (needs micromamba), or "source".
 # Empty: ready-made programs if micromamba is installed, and "source" otherwise.
@@ -82,8 +84,8 @@ test-e2e: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous kubeadm-
 	@tools/test.sh $(if $(RUN),,lab) scenarios
 
 .PHONY: test-all
-test-all: root deps lab-programs api-programs real-programs ## 90m | 50m | all levels and the race detector, on Kubernetes from source; adds kind, containerlab, migrations, upgrade, release, browser (root)
-	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios page images real
+test-all: root deps lab-programs api-programs real-programs kernel-programs ## 105m | 60m | all levels and the race detector, on Kubernetes from source; adds kind, containerlab, migrations, upgrade, release, browser, QEMU (root)
+	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios page images real kernels
 
 ##@ Build
 
@@ -130,6 +132,10 @@ test-images: bin/gotestsum ## 5m | 30s | level 7: images are built, pushed to a 
 .PHONY: test-real
 test-real: root deps bin/gotestsum lab-programs real-programs ## 25m | 9m | level 8: Herald's images and a release in the lab, on kind and in containerlab (root)
 	@tools/test.sh real
+
+.PHONY: test-kernels
+test-kernels: root deps bin/gotestsum kernel-programs ## 16m | 10m | level 9: bonds, VLANs, VRFs and IPVS on Debian's kernel in QEMU (root); RUN=NAME picks scenarios, KERNEL=PACKAGE or FILE.deb another kernel
+	@tools/test.sh kernels
 
 # make test goes through the first 700.
 SEEDS ?= 600000
@@ -220,6 +226,18 @@ api-programs: $(if $(NO_LAB),,deps bin/prometheus) $(if $(LINUX),bin/kubernetes 
 
 .PHONY: real-programs
 real-programs: kind-programs bin/containerlab bin/previous
+
+# The guests of QEMU run the programs of this machine, so it must be one of their kind.
+.PHONY: kernel-programs
+kernel-programs: $(if $(filter x86_64,$(shell uname -m)),bin/kernel) bin/kubernetes bin/routers build
+
+bin/qemu: tools/qemu.sh tools/unpack.sh
+	@mkdir -p bin
+	tools/qemu.sh $@
+	@touch $@
+
+bin/kernel: bin/qemu FORCE
+	@tools/kernel.sh $(KERNEL)
 
 bin/kubernetes: FORCE
 	@MAKE='$(MAKE)' tools/kubernetes.sh $(KUBERNETES)

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Runs levels of tests one after the other, all of them even if one fails, and ends with one summary of all.
-# usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios page images real (docs/testing.md)
+# usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios page images real kernels (docs/testing.md)
 #   A+B           two levels at the same time: one of them mostly waits
 #   ALL=1         also the scenarios of make test-all
 #   RUN=REGEXP    only the scenarios with these names
+#   GUESTS=N      how many guests the level kernels runs at the same time
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -20,7 +21,7 @@ export GOGC=${GOGC:-400}
 run() {
 	local name=$1 dir=$2 format=pkgname
 	shift 2
-	case $name in scenarios | real) format=testname ;; esac
+	case $name in scenarios | real | kernels) format=testname ;; esac
 	(cd "$dir" && "$gotestsum" --format "$format" --format-hide-empty-pkg --hide-summary skipped --jsonfile "$logs/$name.json" -- \
 		-count 1 -vet off -timeout 60m "$@")
 }
@@ -29,6 +30,11 @@ run() {
 leave() {
 	echo "LEFT OUT: level $1: it needs $2" | tee -a "$logs/left-out"
 	[[ ${CI-} != true ]]
+}
+
+# has_scenario DIRECTORY fails unless RUN names one of its scenarios.
+has_scenario() {
+	ls "$1" | grep -Ex "(${RUN:-.*}).txtar" >/dev/null || { echo "RUN=$RUN: there is no such scenario in $1" >&2; return 2; }
 }
 
 # coarse_timers lets the timers of all programs that this shell starts be 2 ms late (proc_pid_timerslack_ns(5)). Each Go program has a
@@ -58,10 +64,15 @@ level() {
 			$(go list ./... | grep "$drivers" | sort -r) $(go list ./... | grep -v "$drivers\|$simulations") # speaker/routes takes longest
 		;;
 	api) run api e2etest ./api/... ./chart/... ;;
-	lab) run lab e2etest -skip '^TestScenarios$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|page\|real\)$') ;;
+	lab) run lab e2etest -skip '^TestScenarios$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|kernels\|page\|real\)$') ;;
 	scenarios)
-		ls e2etest/scenarios | grep -Ex "(${RUN:-.*}).txtar" >/dev/null || { echo "RUN=$RUN: there is no such scenario" >&2; return 2; }
+		has_scenario e2etest/scenarios || return
 		run scenarios e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario ${ALL:+-all}
+		;;
+	kernels)
+		[[ $(uname -m) == x86_64 ]] || { leave "$1" "an x86-64 host"; return; }
+		has_scenario e2etest/kernels/scenarios || return
+		run kernels e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./kernels -kernel "$PWD/bin/kernel" ${GUESTS:+-guests "$GUESTS"}
 		;;
 	page | real) run "$1" e2etest "./$1" ;;
 	images) run images tools/images ./... ;;

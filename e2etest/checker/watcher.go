@@ -43,6 +43,8 @@ type Config struct {
 	SourceIP netip.Addr
 	// Name translates a MAC into a host's name; may be nil.
 	Name func(wire.MAC) string
+	// HostMAC returns the same MAC for all NICs of a host. It may be nil if each host answers with one MAC.
+	HostMAC func(wire.MAC) wire.MAC
 }
 
 // Watcher listens on a bridge. Make it with Listen.
@@ -76,6 +78,9 @@ func (w *Watcher) Run(ctx context.Context) error {
 	g.Go(func() error { return w.probe(ctx) })
 	g.Go(func() error {
 		return w.sock.Listen(ctx, func(a wire.Answer, at time.Time) {
+			if w.cfg.HostMAC != nil {
+				a.MAC = w.cfg.HostMAC(a.MAC)
+			}
 			if w.cfg.Watch(a.Addr) {
 				w.record(Claim{At: at, Answer: a})
 			}

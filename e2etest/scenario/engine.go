@@ -20,6 +20,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/heraldlb/herald/e2etest/internal/rack"
 	"github.com/heraldlb/herald/e2etest/internal/stall"
 	"github.com/heraldlb/herald/e2etest/probe"
 )
@@ -36,6 +37,8 @@ type Options struct {
 	Break, BreakOnFailure bool
 	// Trace receives every command as it runs.
 	Trace io.Writer
+	// ControlPlane is for the command rack. It is nil except in a guest of make test-kernels.
+	ControlPlane rack.ControlPlane
 }
 
 const (
@@ -257,7 +260,7 @@ func commands() map[string]command {
 	all := map[string]command{}
 	for _, group := range []map[string]command{
 		labCommands(), kubeCommands(), queryCommands(), waitCommands(), hostCommands(), measureCommands(),
-		connectionCommands(),
+		connectionCommands(), rackCommands(),
 		serviceCommands(), eventCommands(), versionCommands(), pageCommands(),
 	} {
 		maps.Copy(all, group)

@@ -50,11 +50,12 @@ func words(line string) []string {
 // A scenario takes a minute to find out about a typo in its last line; this takes none.
 func TestScenarioFiles(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob("../scenarios/*.txtar")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no scenarios: %v", err)
+	inLab, _ := filepath.Glob("../scenarios/*.txtar")
+	inRack, _ := filepath.Glob("../kernels/scenarios/*.txtar")
+	if len(inLab) == 0 || len(inRack) == 0 {
+		t.Fatal("no scenarios")
 	}
-	for _, file := range files {
+	for _, file := range slices.Concat(inLab, inRack) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
 			a, err := txtar.ParseFile(file)
@@ -101,6 +102,10 @@ func checkLine(argv []string, a *txtar.Archive) string {
 		return checkLine(expected.argv, a)
 	case "lab":
 		if _, err := parseLab(args); err != nil {
+			return err.Error()
+		}
+	case "rack":
+		if _, err := parseRack(args); err != nil {
 			return err.Error()
 		}
 	case "apply":

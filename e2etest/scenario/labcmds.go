@@ -44,7 +44,8 @@ func labCommands() map[string]command {
 			help: "cut pulls the cable, and plug puts it back. block drops all frames while the link stays up. " +
 				"freeze pauses all processes, and thaw resumes them. kill cuts the power, and reboot also starts " +
 				"the node again. renumber is reboot with another MAC, and an IP that is 40 higher: node1 gets " +
-				".51.\nNODE-pub0 is the second NIC of a node. block switch blocks all ports.",
+				".51.\nNODE-pub0 is the second NIC of a node. block switch blocks all ports. In a rack, " +
+				"NODE-eth0 and NODE-eth1 are the cables of a bond.",
 			run: func(ctx context.Context, s *session, args []string) (string, error) {
 				if len(args) != 2 {
 					return "", fmt.Errorf("want a verb and a node, got %q", args)

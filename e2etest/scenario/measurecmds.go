@@ -25,7 +25,7 @@ func measureCommands() map[string]command {
 			run: measure,
 		},
 		"wait-accepted": {
-			usage: "[-for TIME] [N]",
+			usage: "[-from WHERE] [-for TIME] [N]",
 			help:  "Wait until N (20) further connections of measure are accepted. Fails after TIME (1m).",
 			run:   waitAccepted,
 		},
@@ -88,11 +88,12 @@ func (s *session) waitAnswers(ctx context.Context, from string, limit time.Durat
 }
 
 func waitAccepted(ctx context.Context, s *session, args []string) (string, error) {
-	f, rest, err := parseFlags(args, "for")
+	f, rest, err := parseFlags(args, "from", "for")
 	if err != nil {
 		return "", err
 	}
-	if s.measured[defaultClient] == nil {
+	from := cmp.Or(f["from"], defaultClient)
+	if s.measured[from] == nil {
 		return "", errors.New("measure is not running")
 	}
 	limit := defaultWait
@@ -107,7 +108,7 @@ func waitAccepted(ctx context.Context, s *session, args []string) (string, error
 			return "", fmt.Errorf("number of answers: %w", err)
 		}
 	}
-	return "", s.waitAnswers(ctx, defaultClient, limit, n)
+	return "", s.waitAnswers(ctx, from, limit, n)
 }
 
 func waitStable(ctx context.Context, s *session, args []string) (string, error) {

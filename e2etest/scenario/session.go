@@ -8,8 +8,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -20,9 +22,11 @@ import (
 	corev1apply "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 
 	"github.com/heraldlb/herald/e2etest/checker"
 	"github.com/heraldlb/herald/e2etest/internal/browser"
+	"github.com/heraldlb/herald/e2etest/internal/rack"
 	"github.com/heraldlb/herald/e2etest/internal/stall"
 	"github.com/heraldlb/herald/e2etest/lab"
 	"github.com/heraldlb/herald/e2etest/probe"
@@ -32,6 +36,20 @@ import (
 // relaxedOverlap is for how long two hosts may answer for one VIP, unless the scenario is strict. A busy node is slow
 // to learn that another one has taken over.
 const relaxedOverlap = 2 * time.Second
+
+// site is where a scenario runs: a lab, or a rack. The methods are those of lab.Lab.
+type site interface {
+	Name() string
+	LogDir() string
+	ProcDir() string
+	Status(ctx context.Context) (lab.Status, error)
+	RESTConfig() (*rest.Config, error)
+	Kubectl(ctx context.Context, stdin io.Reader, args ...string) (stdout, stderr []byte, err error)
+	Do(where string, fn func() error) error
+	Command(ctx context.Context, where string, argv ...string) (*exec.Cmd, error)
+	Exec(ctx context.Context, where string, argv ...string) ([]byte, error)
+	Act(ctx context.Context, action lab.Action, target string) error
+}
 
 // session is the state of one run of a scenario. It belongs to the scenario's goroutine.
 type session struct {
@@ -50,8 +68,9 @@ type session struct {
 	stopStallWatch func() (time.Duration, error)
 	longestStall   time.Duration
 
-	// The command lab sets these.
-	lab         *lab.Lab
+	// The commands lab and rack set these.
+	lab         site
+	rack        *rack.Rack // the same as lab, or nil
 	status      lab.Status
 	hosts       labHosts
 	kube        kubernetes.Interface
@@ -93,12 +112,33 @@ func (s *session) note(format string, args ...any) {
 }
 
 // enter gets a lab, makes the namespace of the scenario in it, and begins to watch its LAN.
-func (s *session) enter(ctx context.Context, w labSpec) (err error) {
+func (s *session) enter(ctx context.Context, w labSpec) error {
 	w.Root = s.opts.Root
 	w.Progress = s.opts.Trace
-	if s.lab, err = s.shared.acquire(ctx, w, s); err != nil {
+	acquired, err := s.shared.acquire(ctx, w, s)
+	if acquired != nil { // also after a reset that has failed, for its logs
+		s.lab = acquired
+	}
+	if err != nil {
 		return err
 	}
+	if err := s.connect(ctx); err != nil {
+		return err
+	}
+	if err := s.useNamespace(ctx); err != nil {
+		return err
+	}
+	if w.strict { // only now: a stall while the lab starts excuses nothing
+		s.stopStallWatch = stall.Watch(s.ctx, func(format string, args ...any) {
+			fmt.Fprintf(s.opts.Trace, format+"\n", args...)
+		})
+	}
+	s.startMonitor()
+	return s.watch(nil)
+}
+
+// connect learns the hosts of the site, and makes the clients of its API server.
+func (s *session) connect(ctx context.Context) (err error) {
 	if s.status, err = s.lab.Status(ctx); err != nil {
 		return err
 	}
@@ -109,31 +149,29 @@ func (s *session) enter(ctx context.Context, w labSpec) (err error) {
 	s.hosts = hostsOf(s.status)
 	s.kube = kubernetes.NewForConfigOrDie(cfg)
 	s.dynamic = dynamic.NewForConfigOrDie(cfg)
+	return nil
+}
+
+// useNamespace makes the namespace of the scenario, and makes it the default of kubectl.
+func (s *session) useNamespace(ctx context.Context) error {
 	namespace := corev1apply.Namespace(s.name)
-	_, err = s.kube.CoreV1().Namespaces().Apply(ctx, namespace, metav1.ApplyOptions{FieldManager: "scenario"})
+	_, err := s.kube.CoreV1().Namespaces().Apply(ctx, namespace, metav1.ApplyOptions{FieldManager: "scenario"})
 	if err != nil {
 		return err
 	}
-	if _, err := s.kubectl(ctx, "config", "set-context", "--current", "--namespace="+s.name); err != nil {
-		return err
-	}
-	if w.strict { // only now: a stall while the lab starts excuses nothing
-		s.stopStallWatch = stall.Watch(s.ctx, func(format string, args ...any) {
-			fmt.Fprintf(s.opts.Trace, format+"\n", args...)
-		})
-	}
-	s.startMonitor()
-	return s.watch()
+	_, err = s.kubectl(ctx, "config", "set-context", "--current", "--namespace="+s.name)
+	return err
 }
 
-// watch starts the split-brain checker and the capture.
-func (s *session) watch() error {
+// watch starts the split-brain checker and the capture. hostMAC is that of checker.Config.
+func (s *session) watch(hostMAC func(wire.MAC) wire.MAC) error {
 	cfg := checker.Config{
 		Interface: "lan",
 		// The hosts' own IPs are not Herald's business, nor are link-local ones.
 		Watch:    func(a netip.Addr) bool { return !s.hosts.own[a] && !a.IsLinkLocalUnicast() },
 		SourceIP: s.status.Others[1].IPs[0].Next(), // the lab gives .1 to the gateway, and nothing to .2
 		Name:     s.hosts.name,
+		HostMAC:  hostMAC,
 	}
 	err := s.lab.Do("lan", func() (err error) {
 		s.watcher, err = checker.Listen(cfg)
@@ -199,8 +237,11 @@ func (m labHosts) name(mac wire.MAC) string {
 }
 
 // finish ends the scenario: it stops what runs in the background, waits at a breakpoint if asked to, and keeps the
-// artefacts if the scenario has failed. It leaves the lab as it is.
+// artefacts if the scenario has failed. It leaves a lab as it is, and removes a rack.
 func (s *session) finish() {
+	if s.rack != nil {
+		defer s.closeRack()
+	}
 	s.timer.Stop()
 	if err := s.stopBackground(); err != nil {
 		s.result.Log(err)
@@ -222,6 +263,9 @@ func (s *session) finish() {
 		s.collect(ctx)
 	}
 	again := "make test-e2e RUN=" + s.name
+	if s.opts.ControlPlane != nil {
+		again = "make test-kernels RUN=" + s.name
+	}
 	if s.opts.All {
 		again += " ALL=1"
 	}

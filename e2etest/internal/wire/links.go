@@ -152,3 +152,32 @@ func AddRoute(path string, dst netip.Prefix, via netip.Addr) error {
 func ipNet(p netip.Prefix) *net.IPNet {
 	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
+
+// Mute makes an interface lose all frames that it sends, while it keeps its carrier. The kernel must have netem.
+func Mute(path, name string) error {
+	return in(path, func(h *netlink.Handle) error {
+		link, err := h.LinkByName(name)
+		if err != nil {
+			return fmt.Errorf("interface %s: %w", name, err)
+		}
+		root := netlink.QdiscAttrs{LinkIndex: link.Attrs().Index, Parent: netlink.HANDLE_ROOT}
+		return h.QdiscReplace(netlink.NewNetem(root, netlink.NetemQdiscAttrs{Loss: 100}))
+	})
+}
+
+// Unmute undoes Mute, if that was called.
+func Unmute(path, name string) error {
+	return in(path, func(h *netlink.Handle) error {
+		link, err := h.LinkByName(name)
+		if err != nil {
+			return fmt.Errorf("interface %s: %w", name, err)
+		}
+		qdiscs, err := h.QdiscList(link)
+		for _, qdisc := range qdiscs {
+			if qdisc.Type() == "netem" {
+				return h.QdiscDel(qdisc)
+			}
+		}
+		return err
+	})
+}
