@@ -153,7 +153,19 @@ func (s *socket) write(index int, frame []byte) error {
 		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PRIORITY, priorityInteractive)
 		s.senders[index] = fd
 	}
-	return unix.Sendto(fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: index, Protocol: networkOrder(s.protocol)})
+	return unix.Sendto(fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: index, Protocol: networkOrder(s.sendProtocol())})
+}
+
+// sendProtocol returns the protocol that the kernel is told for each frame. It does not change what is on the wire.
+//
+// ARP is declared as plain Ethernet, because a balance-alb bond would put the MAC address of one of its members into
+// each reply. It would also repeat the reply later, when the VIP may have moved. So a VIP always has the MAC address of
+// its interface, which is the one that the other speakers know.
+func (s *socket) sendProtocol() int {
+	if s.protocol == unix.ETH_P_ARP {
+		return unix.ETH_P_802_3
+	}
+	return s.protocol
 }
 
 // closeSendersExcept closes the sending sockets of all interfaces but these.
