@@ -271,6 +271,7 @@ func newDrivers(o Options, apiReader client.Reader, notify signals, log *slog.Lo
 			Interfaces:        watcher.Snapshot,
 			InterfacesChanged: notifyDatapath,
 			RulesChanged:      rulesChanged,
+			Probe:             datapath.ProbeKernel,
 			Send:              transport.SendReport,
 			Changed:           notify.report.Notify,
 			Logger:            withComponent(log, "rules"),

@@ -228,6 +228,12 @@ type RulesStatus struct {
 	// +optional
 	Problem string `json:"problem,omitempty"`
 
+	// unsupported lists the features that the node's kernel lacks, once for each IP family that the
+	// node uses. The speaker tries them when it starts, and leaves their rules out.
+	// +optional
+	// +listType=atomic
+	Unsupported []UnsupportedFeature `json:"unsupported,omitempty"`
+
 	// egress lists the Services whose Pods on this node use their egress IP, also in UDP flows that
 	// began earlier.
 	// +optional
@@ -239,6 +245,15 @@ type RulesStatus struct {
 	// +optional
 	// +listType=atomic
 	Firewall []string `json:"firewall,omitempty"`
+}
+
+// UnsupportedFeature is a feature that the kernel of a node lacks.
+type UnsupportedFeature struct {
+	// feature is ConnectionDraining, ConnectionReset, PolicyRouting or Egress.
+	Feature string `json:"feature"`
+
+	// problem names the IP family, and the kernel version or modules that the feature needs.
+	Problem string `json:"problem"`
 }
 
 // EgressStatus is a Service whose Pods on one node use its LoadBalancer IP as their source IP.

@@ -51,6 +51,7 @@ func (v *View) Drain(node string, wait bool) (Drain, error) {
 // checkDraining returns an error unless a node's speaker can drain connections, and report how many are left.
 func (v *View) checkDraining(node string) error {
 	state := v.states[node]
+	unsupported := v.unsupported(model.NodeName(node), model.ConnectionDraining)
 	switch {
 	case state == nil || v.dead[model.NodeName(node)]:
 		return fmt.Errorf("no speaker reports from node %q, so its connections are not known: see heraldctl status",
@@ -58,6 +59,8 @@ func (v *View) checkDraining(node string) error {
 	case state.Rules == nil:
 		return errors.New("--wait needs speaker.netAdmin: true in the values of the chart. " +
 			"Without it, a move breaks the connections of its addresses")
+	case unsupported != "":
+		return fmt.Errorf("node %q: %s", node, unsupported)
 	case state.Rules.Problem != "":
 		return fmt.Errorf("the rules of node %q do not work: %s", node, state.Rules.Problem)
 	}
@@ -114,7 +117,7 @@ func (v *View) drainTargets(o *Ownership, owner string, keepConnections bool) ([
 	}
 	forwarding := slices.DeleteFunc(slices.Clone(targets), func(n model.NodeName) bool {
 		rules := v.speakerState(string(n)).Rules
-		return rules == nil || rules.Problem != ""
+		return rules == nil || rules.Problem != "" || v.unsupported(n, model.ConnectionDraining) != ""
 	})
 	if len(forwarding) == 0 {
 		return nil, fmt.Errorf("the connections of Service %s would break: "+

@@ -50,6 +50,8 @@ func (v *View) returnPathProblem(key model.ServiceKey, vip netip.Addr, node mode
 	case ad != nil && state.Rules == nil:
 		problem = fmt.Sprintf("%s does not use the gateway of L2Advertisement %s", node, ad.Name)
 		fix = "Set speaker.netAdmin: true in the values of the chart."
+	case ad != nil && v.unsupported(node, model.PolicyRouting) != "":
+		problem = fmt.Sprintf("%s: %s", node, v.unsupported(node, model.PolicyRouting))
 	case ad != nil && state.Rules.Problem != "":
 		problem = fmt.Sprintf("%s: %s", node, state.Rules.Problem)
 	case ad == nil && anyContains(state.SecondarySubnets, vip):

@@ -136,6 +136,7 @@ func (v *View) Status() Status {
 	s.checkComponents(v)
 	s.checkHealth(v)
 	s.checkFirewalls(v)
+	s.checkKernels(v)
 	s.checkControlPlane(v)
 	s.checkKubeProxy(v)
 	s.checkObjects(v)

@@ -37,7 +37,7 @@ const (
 // A longer lease would do harm: once another node has a VIP, the replies to this node's egress connections go there.
 func LeaseFor(vipsStay time.Duration) time.Duration { return vipsStay + 2*renewInterval }
 
-// Config configures a Reconciler. All fields are required, and no function may block.
+// Config configures a Reconciler. All fields are required, and no function but Probe may block.
 type Config struct {
 	// Node is the name of this node.
 	Node model.NodeName
@@ -48,6 +48,8 @@ type Config struct {
 	InterfacesChanged <-chan struct{}
 	// RulesChanged signals that another program may have removed rules; see netlink.WatchRules.
 	RulesChanged <-chan struct{}
+	// Probe returns what the kernel does not support; see ProbeKernel. Run calls it once.
+	Probe func() []ruleset.Unsupported
 	// Send sends a page of this node's connections to another speaker.
 	Send func(to model.NodeName, report *connreset.Report)
 	// Changed is called when Status has changed.

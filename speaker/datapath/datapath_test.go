@@ -34,6 +34,14 @@ func TestMain(m *testing.M) {
 // withGateway runs a Reconciler in a new namespace, and returns when its table and routing rules are there.
 func withGateway(t *testing.T) (*netns.NS, *Reconciler) {
 	t.Helper()
+	return start(t, ProbeKernel, ruleset.Inputs{})
+}
+
+// start is withGateway with the result of a probe, and with further inputs and roles.
+func start(
+	t *testing.T, probe func() []ruleset.Unsupported, in ruleset.Inputs, roles ...ruleset.Role,
+) (*netns.NS, *Reconciler) {
+	t.Helper()
 	ns := netns.New(t)
 	netns.Veth(t, ns, "eth0", netns.New(t), "eth0")
 	subnet := netip.MustParsePrefix("192.0.2.11/24")
@@ -46,6 +54,7 @@ func withGateway(t *testing.T) (*netns.NS, *Reconciler) {
 		Lease:        time.Minute,
 		Interfaces:   func() []netlink.Interface { return []netlink.Interface{eth0} },
 		RulesChanged: changed,
+		Probe:        probe,
 		Changed:      func() {},
 		Logger:       log,
 	})
@@ -59,8 +68,9 @@ func withGateway(t *testing.T) (*netns.NS, *Reconciler) {
 	})
 	ad := &model.L2Advertisement{Gateways: [2]netip.Addr{netip.MustParseAddr("192.0.2.1")}}
 	path := ruleset.ReturnPath{VIP: netip.MustParseAddr("192.0.2.128"), Advertisement: ad}
-	r.SetInputs(&ruleset.Inputs{ReturnPaths: []ruleset.ReturnPath{path}})
-	r.SetRoles(ruleset.Roles{Version: 1})
+	in.ReturnPaths = []ruleset.ReturnPath{path}
+	r.SetInputs(&in)
+	r.SetRoles(ruleset.Roles{Version: 1, List: roles})
 	<-r.Applied()
 	return ns, r
 }
@@ -174,5 +184,48 @@ func TestCleanupHasItsOwnPause(t *testing.T) {
 	l.finishScan(scan{census: census, duration: slow, cleanup: &egressCleanup{}})
 	if l.scanIsDue(time.Now()) || !l.scanIsDue(time.Now().Add(cleanupPauseFactor*slow)) {
 		t.Errorf("the next cleanup is in %v", time.Until(l.nextCleanup))
+	}
+}
+
+// TestUnsupported: the status names the feature that the kernel lacks, and only its rules are left out.
+func TestUnsupported(t *testing.T) {
+	t.Parallel()
+	if users, _ := os.ReadFile("/proc/self/uid_map"); strings.HasSuffix(string(users), " 1\n") { // see netns.Enter
+		netns.Skip(t, "it needs root: in a user namespace, newer kernels refuse rules that change a packet")
+	}
+	vip := netip.MustParseAddr("192.0.2.128")
+	in := ruleset.Inputs{
+		ResetConnections: map[netip.Addr]bool{vip: true},
+		Egress:           []ruleset.EgressRequest{{VIP: vip, Pods: []netip.Addr{netip.MustParseAddr("10.244.1.5")}}},
+	}
+	role := ruleset.Role{VIP: vip, Owner: true, Interfaces: []int{1}}
+	role.Next = ruleset.Hop{Interface: 1, Addr: vip.Next()}
+	signs := map[model.Feature]string{
+		model.ConnectionDraining: "dup to",
+		model.ConnectionReset:    "notrack",
+		model.PolicyRouting:      "@gateway0",
+		model.Egress:             "snat to",
+	}
+	for missing := range signs {
+		probe := func() []ruleset.Unsupported {
+			unused := ruleset.Unsupported{Feature: model.PolicyRouting, Family: model.IPv6} // the node has no IPv6
+			return append(ProbeKernel(), unused, ruleset.Unsupported{Feature: missing, Cause: "it needs more"})
+		}
+		ns, r := start(t, probe, in, role)
+		netns.Eventually(t, func() error {
+			got := r.Status()
+			named := len(got.Unsupported) == 1 && got.Unsupported[0].Feature == string(missing)
+			translates := len(got.Egress) > 0
+			if !named || got.Problem != "" || translates == (missing == model.Egress) {
+				return fmt.Errorf("without %s, the status is %+v", missing, got)
+			}
+			return nil
+		})
+		rules := ns.NFT(t, "list ruleset")
+		for feature, sign := range signs {
+			if strings.Contains(rules, sign) == (feature == missing) {
+				t.Errorf("without %s, it is wrong whether there are rules for %s:\n%s", missing, feature, rules)
+			}
+		}
 	}
 }

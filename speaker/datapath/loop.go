@@ -47,6 +47,10 @@ type loop struct {
 	inputs *ruleset.Inputs // nil until SetInputs
 	roles  ruleset.Roles   // its Version is 0 until SetRoles
 
+	// unsupported is what the kernel lacks. reportedUnsupported is the part of it that mattered at the last reconcile.
+	unsupported         []ruleset.Unsupported
+	reportedUnsupported []v1beta1.UnsupportedFeature
+
 	tracker     *connreset.Tracker
 	resetPolicy ruleset.ResetPolicy
 
@@ -106,10 +110,11 @@ type egressCleanup struct {
 // It always returns nil.
 func (r *Reconciler) Run(ctx context.Context) error {
 	l := &loop{
-		Reconciler: r,
-		tracker:    connreset.NewTracker(r.cfg.Node, ruleset.ReportRetention),
-		scans:      make(chan scan, 1),
-		restores:   pace.TokenBucket{Rate: 1, Size: restoreBurst},
+		Reconciler:  r,
+		unsupported: r.cfg.Probe(),
+		tracker:     connreset.NewTracker(r.cfg.Node, ruleset.ReportRetention),
+		scans:       make(chan scan, 1),
+		restores:    pace.TokenBucket{Rate: 1, Size: restoreBurst},
 	}
 	checks := time.NewTicker(checkInterval)
 	defer checks.Stop()
@@ -124,8 +129,8 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			l.shutdown()
 			return nil
-		case l.inputs = <-r.newInputs:
-			l.reconcile(false)
+		case inputs := <-r.newInputs:
+			l.setInputs(*inputs)
 		case roles := <-r.newRoles:
 			l.setRoles(roles)
 		case <-r.cfg.InterfacesChanged:
@@ -147,6 +152,12 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		}
 		l.publish()
 	}
+}
+
+func (l *loop) setInputs(inputs ruleset.Inputs) {
+	inputs.Unsupported = l.unsupported
+	l.inputs = &inputs
+	l.reconcile(false)
 }
 
 func (l *loop) setRoles(roles ruleset.Roles) {
@@ -218,7 +229,9 @@ func (l *loop) reconcile(force bool) {
 		return
 	}
 	before := l.desired
-	l.desired, l.planProblem = ruleset.Plan(l.holds.Limit(time.Now(), l.inputs), l.roles.List, l.upInterfaces())
+	interfaces := l.upInterfaces()
+	l.desired, l.planProblem = ruleset.Plan(l.holds.Limit(time.Now(), l.inputs), l.roles.List, interfaces)
+	l.reportUnsupported(interfaces)
 	// While the kernel lacked the rules, flows may have begun with any source IP.
 	wasMissing := l.damaged || l.writeErr != nil
 	if force || l.written.IsZero() || !reflect.DeepEqual(before, l.desired) {
@@ -232,6 +245,22 @@ func (l *loop) reconcile(force bool) {
 	l.rememberEgressVIPs()
 	l.resetPolicy = ruleset.NewResetPolicy(l.cfg.Node, l.inputs, l.roles.List)
 	l.applied.Put(l.roles.Version)
+}
+
+// reportUnsupported updates reportedUnsupported, and logs what is new in it.
+func (l *loop) reportUnsupported(interfaces []ruleset.Interface) {
+	before := l.reportedUnsupported
+	l.reportedUnsupported = nil
+	for _, u := range l.unsupported {
+		if !u.Matters(interfaces) {
+			continue
+		}
+		report := v1beta1.UnsupportedFeature{Feature: string(u.Feature), Problem: u.Problem()}
+		l.reportedUnsupported = append(l.reportedUnsupported, report)
+		if !slices.Contains(before, report) {
+			l.cfg.Logger.Warn("the kernel lacks a feature", telemetry.KeyError, report.Problem)
+		}
+	}
 }
 
 // rememberEgressVIPs adds the VIPs of the desired rules to egressVIPs.
@@ -374,6 +403,7 @@ func (l *loop) resetConnections() {
 // publish updates Status and View, and logs a new problem.
 func (l *loop) publish() {
 	status := v1beta1.RulesStatus{Problem: l.planProblem, Connections: l.draining, Idle: l.idle, Egress: l.egress}
+	status.Unsupported = l.reportedUnsupported
 	status.Firewall = l.firewall.Problems()
 	if l.inFight() {
 		status.Problem = "another program keeps removing Herald's rules: let it spare the nftables table " +

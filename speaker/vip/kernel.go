@@ -5,6 +5,7 @@
 package vip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -28,6 +29,8 @@ const (
 
 // kernel keeps the nftables tables and the local routes of the VIPs as desired. Other goroutines use its channels.
 type kernel struct {
+	// unsupported is the result of probeKernel.
+	unsupported controlplane.Unsupported
 	// desired takes the whole desired state. Until the first value, the kernel stays as the previous process left it.
 	desired latest.Value[[]controlplane.Translation]
 	// disturbed is signalled when another program may have removed something.
@@ -36,11 +39,21 @@ type kernel struct {
 	reports latest.Value[controlplane.KernelState]
 }
 
-func newKernel() *kernel {
+// probeKernel tries the features that some VIPs, sorted, can be served without.
+func probeKernel(vips []netip.Addr) controlplane.Unsupported {
+	unsupported := nft.ProbeControlPlane(vips)
+	if vips[0].Is4() {
+		unsupported.LocalRoutes = cmp.Or(nft.ProbeARP(vips[0]), netlink.ProbeLocalRoutes())
+	}
+	return unsupported
+}
+
+func newKernel(unsupported controlplane.Unsupported) *kernel {
 	return &kernel{
-		desired:   latest.New[[]controlplane.Translation](),
-		disturbed: latest.NewSignal(),
-		reports:   latest.New[controlplane.KernelState](),
+		unsupported: unsupported,
+		desired:     latest.New[[]controlplane.Translation](),
+		disturbed:   latest.NewSignal(),
+		reports:     latest.New[controlplane.KernelState](),
 	}
 }
 
@@ -55,7 +68,7 @@ func (k *kernel) run(ctx context.Context) error {
 			return nil
 		case next := <-k.desired:
 			if setup == nil || !slices.Equal(next, setup.translations) {
-				setup = newKernelSetup(next)
+				setup = newKernelSetup(next, k.unsupported)
 				k.reports.Put(setup.reconcile())
 			}
 		case <-k.disturbed:
@@ -82,10 +95,10 @@ type kernelSetup struct {
 	complete bool      // that attempt has succeeded
 }
 
-func newKernelSetup(translations []controlplane.Translation) *kernelSetup {
+func newKernelSetup(translations []controlplane.Translation, unsupported controlplane.Unsupported) *kernelSetup {
 	s := &kernelSetup{
 		translations: translations,
-		table:        nft.NewControlPlaneTable(translations),
+		table:        nft.NewControlPlaneTable(translations, unsupported),
 		arp:          nft.NewARPTable(netip.Addr{}, netip.Addr{}),
 	}
 	for _, t := range translations {
@@ -118,7 +131,8 @@ func (s *kernelSetup) reconcile() controlplane.KernelState {
 	return state
 }
 
-// writeRoutes writes the local routes and the ARP table, in such an order that no route is ever without the table.
+// writeRoutes writes the local routes and the ARP table, in such an order that no IPv4 route is ever without the
+// table.
 func (s *kernelSetup) writeRoutes() error {
 	if len(s.routes) == 0 {
 		if err := netlink.SetLocalRoutes(nil, 0); err != nil {
@@ -127,7 +141,8 @@ func (s *kernelSetup) writeRoutes() error {
 		return s.arp.Write()
 	}
 	if err := s.arp.Write(); err != nil {
-		return errors.Join(err, netlink.SetLocalRoutes(nil, 0))
+		ipv6 := slices.DeleteFunc(slices.Clone(s.routes), func(r netlink.LocalRoute) bool { return r.IP.Is4() })
+		return errors.Join(err, netlink.SetLocalRoutes(ipv6, routeLifetime))
 	}
 	return netlink.SetLocalRoutes(s.routes, routeLifetime)
 }

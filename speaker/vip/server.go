@@ -106,11 +106,13 @@ func (d *daemon) newServer(inUse secrets) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
+	unsupported := probeKernel(d.cfg.Sorted())
 	machine := controlplane.New(time.Now(), d.cfg, controlplane.Host{
-		Name:       d.hostname,
-		Attachment: attachment,
-		Password:   string(inUse.password),
-		Served:     nft.Serves(d.cfg.Sorted()[0]),
+		Name:        d.hostname,
+		Attachment:  attachment,
+		Password:    string(inUse.password),
+		Served:      nft.Serves(d.cfg.Sorted()[0]),
+		Unsupported: unsupported,
 	})
 	machine.SetInterfaces(d.interfaces())
 	ownServer := netip.AddrPortFrom(attachment.Addr(), d.cfg.APIPort)
@@ -119,7 +121,7 @@ func (d *daemon) newServer(inUse secrets) (*server, error) {
 		attachment:    attachment,
 		machine:       machine,
 		apiServer:     healthcheck.NewAPIServer(ownServer, d.cfg.Credentials),
-		kernel:        newKernel(),
+		kernel:        newKernel(unsupported),
 		hellos:        hellos,
 		sessions:      bgpdriver.New(bgpdriver.Config{HoldDown: bgp.DefaultHoldDown, Logger: d.logger("bgp")}),
 		engineChanged: latest.NewSignal(),

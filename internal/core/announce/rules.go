@@ -78,7 +78,7 @@ func (r *Result) Rules(svc *model.Service, speakers map[model.NodeName]*Speaker)
 			"the Pods cannot use the address for egress: %s", r.snapshot.EgressRefusal(svc))
 	}
 	owner := rulesOwner(svc, group, speakers)
-	if why := rulesFailure(owner, speakers[owner]); why.Code != "" {
+	if why := rulesFailure(svc, owner, speakers[owner]); why.Code != "" {
 		return why
 	}
 	if why := podsOffOwner(svc, owner); why.Code != "" {
@@ -131,14 +131,19 @@ func egressFailure(svc *model.Service, owner model.NodeName, speaker *Speaker) r
 		"node %q does not report that its Pods use the egress IP %s", owner, list(svc.Assigned))
 }
 
-// rulesFailure says why the owner's speaker cannot set rules. It returns the zero Reason if it can, or is nil.
-func rulesFailure(owner model.NodeName, speaker *Speaker) reason.Reason {
+// rulesFailure says why the owner's speaker cannot set the rules of a Service. It returns the zero Reason if it can, or
+// is nil.
+func rulesFailure(svc *model.Service, owner model.NodeName, speaker *Speaker) reason.Reason {
 	switch {
 	case speaker == nil:
 		return reason.Reason{}
 	case !speaker.NetAdmin:
 		return reason.New(reason.NeedsNetAdmin,
 			"the speaker of node %q may not set rules: set speaker.netAdmin: true in the values of the chart", owner)
+	case svc.Rules.Egress && speaker.Unsupported[model.Egress] != "":
+		return reason.New(reason.RulesFailed, "node %q: %s", owner, speaker.Unsupported[model.Egress])
+	case svc.Rules.ResetConnections && speaker.Unsupported[model.ConnectionReset] != "":
+		return reason.New(reason.RulesFailed, "node %q: %s", owner, speaker.Unsupported[model.ConnectionReset])
 	case speaker.RulesProblem != "":
 		return reason.New(reason.RulesFailed, "node %q: %s", owner, speaker.RulesProblem)
 	}

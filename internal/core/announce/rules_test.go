@@ -15,6 +15,11 @@ func TestRules(t *testing.T) {
 	t.Parallel()
 	mail := model.ServiceKey{Namespace: "shop", Name: "mail"}
 	able := announce.Speaker{NetAdmin: true, Egress: map[model.ServiceKey]string{mail: ""}}
+	lacking := func(feature model.Feature) announce.Speaker {
+		speaker := able
+		speaker.Unsupported = map[model.Feature]string{feature: "it needs more"}
+		return speaker
+	}
 	here := model.Placement{Pod: "a", Node: "n2"}
 	for name, tc := range map[string]struct {
 		service, pool string
@@ -81,7 +86,31 @@ func TestRules(t *testing.T) {
 			reason.NeedsNetAdmin,
 			"speaker.netAdmin",
 		},
-		"an old kernel": {
+		"a kernel without egress": {
+			"local eps=n2",
+			"",
+			model.Rules{Egress: true, Pods: []model.Placement{here}},
+			lacking(model.Egress),
+			reason.RulesFailed,
+			`"n2": it needs more`,
+		},
+		"a kernel without resets": {
+			"local eps=n2",
+			"",
+			model.Rules{ResetConnections: true},
+			lacking(model.ConnectionReset),
+			reason.RulesFailed,
+			`"n2": it needs more`,
+		},
+		"a kernel without a feature that is not requested": {
+			"local eps=n2",
+			"",
+			model.Rules{Egress: true, Pods: []model.Placement{here}},
+			lacking(model.ConnectionReset),
+			reason.RulesApplied,
+			"use the egress IP",
+		},
+		"rules that fail": {
 			"local eps=n2",
 			"",
 			model.Rules{ResetConnections: true},

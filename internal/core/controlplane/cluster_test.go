@@ -56,6 +56,9 @@ type cluster struct {
 
 // node has a kernel while it is on, and a process while machine is not nil.
 type node struct {
+	// unsupported is what its kernel lacks at the next start.
+	unsupported Unsupported
+
 	attachment Attachment
 	off        bool
 	machine    *Machine
@@ -110,7 +113,8 @@ func (n *node) mac() l2.MAC { return l2.MAC{2, 0, 0, 0, 0, n.attachment.Addr().A
 func (c *cluster) start(n *node) {
 	n.off = false
 	n.checks = nil
-	n.machine = New(c.now, c.cfg, Host{Name: "host", Attachment: n.attachment, Served: n.served})
+	host := Host{Name: "host", Attachment: n.attachment, Served: n.served, Unsupported: n.unsupported}
+	n.machine = New(c.now, c.cfg, host)
 	n.engine = election.New(election.Config{
 		Self: Name(
 			n.attachment.Addr(),

@@ -33,8 +33,8 @@ type Translation struct {
 	// APIPort and NodePorts are the ports that are translated, as in Config.
 	APIPort   uint16
 	NodePorts model.PortRange
-	// Interface is where the packets of clients arrive. Those for APIPort are always translated if their destination is
-	// MAC: a bridge also shows the kernel frames that only pass through. The zero MAC matches all frames.
+	// Interface is where the packets of clients arrive. Those for APIPort are always translated. On a bridge, their
+	// destination must be MAC: it also shows the kernel frames that only pass through. The zero MAC matches all frames.
 	Interface string
 	MAC       l2.MAC
 	Local     LocalTraffic
@@ -79,6 +79,8 @@ type Host struct {
 	Password string
 	// Served means that the kernel still has the rules of a serving node, from the previous process.
 	Served bool
+	// Unsupported is what the kernel lacks.
+	Unsupported Unsupported
 }
 
 // Machine decides what this node does for the control-plane VIP. It is not safe for concurrent use.
@@ -118,10 +120,11 @@ func New(now time.Time, cfg Config, host Host) *Machine {
 			PreviousOwner: host.Served && !cfg.usesBGP(),
 			Serving:       host.Served && cfg.usesBGP(),
 		},
-		health: newHealthHistory(now),
-		peers:  map[netip.Addr]*peer{},
-		hellos: helloSender{replies: map[netip.Addr]int64{}},
-		resets: connectionResets{tracker: connreset.NewTracker(Name(host.Addr()), peerRetention)},
+		problems: host.Unsupported.problems(),
+		health:   newHealthHistory(now),
+		peers:    map[netip.Addr]*peer{},
+		hellos:   helloSender{replies: map[netip.Addr]int64{}},
+		resets:   connectionResets{tracker: connreset.NewTracker(Name(host.Addr()), peerRetention)},
 	}
 	for _, addr := range cfg.Routers {
 		m.routers = append(m.routers, routerSession{Router: Router{Addr: addr}})

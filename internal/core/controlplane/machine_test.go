@@ -576,6 +576,27 @@ func TestNoLocalRoutesAnywhere(t *testing.T) {
 	}
 }
 
+// TestUnsupported: a node names what its kernel lacks before it has ever served, and the VIP does not visit it.
+func TestUnsupported(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, config(), Ready, Ready, Ready)
+	c.nodes[0].unsupported.LocalRoutes = errors.New("no bridge")
+	c.nodes[1].unsupported.LocalReset = errors.New("no reject")
+	c.nodes[2].unsupported.LocalRoutes = errors.New("no bridge")
+	for _, n := range c.nodes {
+		c.start(n)
+	}
+	c.run(10 * Window)
+	if owner, _ := c.owner(); owner != c.nodes[1] {
+		t.Errorf("the owner is %v", owner.attachment)
+	}
+	for i, want := range []string{"no bridge", "no reject", "no bridge"} {
+		if s := c.nodes[i].machine.Status(); !strings.Contains(s.Problem(), want) {
+			t.Errorf("node %d: got %q, want %q", i, s.Problem(), want)
+		}
+	}
+}
+
 func TestRepliesAreLimited(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, config(), Ready)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/connreset"
@@ -30,13 +31,15 @@ type problems struct {
 	rulesError string
 	// routesError is set while the local routes cannot be set. The node serves all the same: the API port needs none.
 	routesError string
-	// servingRoutesError is the routesError from when the node last served. Only a serving node has local routes, so
-	// without it the VIP would go round for ever among nodes that all have the fault.
+	// servingRoutesError is the routesError from when the node last served, or else from its start. Only a serving node
+	// has local routes, so without it the VIP would go round for ever among nodes that all have the fault.
 	servingRoutesError string
 	// routesLastGood is the last time at which servingRoutesError was empty.
 	routesLastGood time.Time
 	// credentials is the last ProbeResult.CredentialsProblem. The node serves all the same.
 	credentials string
+	// noResets is set if the kernel cannot reset stale connections. The node serves all the same.
+	noResets string
 
 	// missingIPs are those of Attachment.Own that the interface has lost.
 	missingIPs []netip.Prefix
@@ -49,6 +52,36 @@ type problems struct {
 	foreignOwner     netip.Addr // a foreign node that has served
 	lastForeignHello time.Time  // from any foreign node
 	groupHasServed   bool       // this node or a peer has served since this process started
+}
+
+// Unsupported has, for each feature that a node can serve without, why its kernel does not support it, or nil.
+type Unsupported struct {
+	// LocalReset resets the connections of the node's own processes when the VIP comes or goes.
+	LocalReset error
+	// ClientReset records the clients of the API server, which get tickle ACKs after a failover (rule 4).
+	ClientReset error
+	// LocalRoutes make the VIP a local address (rule 3).
+	LocalRoutes error
+}
+
+// problems returns those with which a node starts.
+func (u Unsupported) problems() problems {
+	var noResets []string
+	if u.LocalReset != nil {
+		noResets = append(noResets, "local connections are not reset when the VIP moves: "+u.LocalReset.Error())
+	}
+	if u.ClientReset != nil {
+		noResets = append(noResets, "clients are not reset when this node fails: "+u.ClientReset.Error())
+	}
+	return problems{noResets: strings.Join(noResets, "; "), servingRoutesError: describeRoutesError(u.LocalRoutes)}
+}
+
+// describeRoutesError says what a failure of the local routes means. It returns "" for nil.
+func describeRoutesError(err error) string {
+	if err == nil {
+		return ""
+	}
+	return "hostPorts and processes of the node are not reachable at the VIP: " + err.Error()
 }
 
 // SetL2 gives the state of the ARP and NDP responder: whether it answers for the VIP, and any conflict.
@@ -102,11 +135,7 @@ func (m *Machine) SetKernel(state KernelState) {
 	if state.RulesErr != nil {
 		m.problems.rulesError = state.RulesErr.Error()
 	}
-	m.problems.routesError = ""
-	if state.RoutesErr != nil {
-		m.problems.routesError = "hostPorts and processes of the node are not reachable at the VIP: " +
-			state.RoutesErr.Error()
-	}
+	m.problems.routesError = describeRoutesError(state.RoutesErr)
 	if state.Serving {
 		m.problems.servingRoutesError = m.problems.routesError
 	}
@@ -148,7 +177,7 @@ func (m *Machine) applyProblems(now time.Time, reachable []*peer) {
 	blocked := m.checkBlockedPeers(now)
 	routes := m.checkLocalRoutes(now)
 	m.self.Problem = cmp.Or(
-		p.rulesError, missing, p.vipOnInterface, foreign, p.conflict, blocked, routes, p.credentials)
+		p.rulesError, missing, p.vipOnInterface, foreign, p.conflict, blocked, routes, p.credentials, p.noResets)
 	vipInUse := p.vipOnInterface != "" || foreign != ""
 	m.self.Ineligible = isolated || (vipInUse && !m.self.Serving)
 }

@@ -26,6 +26,22 @@ type Rules struct {
 	StartingPods []string `json:",omitempty"`
 }
 
+// Feature is something that a speaker with NET_ADMIN does with rules in the kernel. A kernel may support only some.
+type Feature string
+
+// The features, as a ConfigurationState names them.
+const (
+	ConnectionDraining Feature = "ConnectionDraining"
+	ConnectionReset    Feature = "ConnectionReset"
+	PolicyRouting      Feature = "PolicyRouting"
+	Egress             Feature = "Egress"
+)
+
+// Features returns all values of Feature.
+func Features() []Feature {
+	return []Feature{ConnectionDraining, ConnectionReset, PolicyRouting, Egress}
+}
+
 // Placement is a Pod and its node.
 type Placement struct {
 	Pod  string

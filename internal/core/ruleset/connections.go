@@ -36,7 +36,7 @@ type ResetPolicy struct {
 func NewResetPolicy(self model.NodeName, in *Inputs, roles []Role) ResetPolicy {
 	p := ResetPolicy{Backups: map[netip.Addr][]model.NodeName{}, self: self, roles: map[netip.Addr]Role{}}
 	for _, role := range roles {
-		if in.ResetConnections[role.VIP] {
+		if in.resets(role.VIP) {
 			p.roles[role.VIP] = role
 			p.Backups[role.VIP] = role.Backups
 		}
@@ -77,10 +77,10 @@ func NewCensus(self model.NodeName, in *Inputs, roles []Role) *Census {
 		if role.Owner {
 			c.Owner = true
 		}
-		if slices.Contains(role.PreviousOwners, self) {
+		if slices.Contains(role.PreviousOwners, self) && in.supports(model.ConnectionDraining, role.VIP) {
 			c.drainingVIPs[role.VIP] = true
 		}
-		if in.ResetConnections[role.VIP] {
+		if in.resets(role.VIP) {
 			c.quota[role.VIP] = 0
 		}
 	}

@@ -81,16 +81,23 @@ func (d *Desired) addEgress(in *Inputs, roles []Role, interfaces []Interface) {
 		return nil
 	}
 	for _, request := range in.Egress {
+		if !in.supports(model.Egress, request.Pods[0]) {
+			continue
+		}
 		announced := announcedOn(request.VIP)
 		exits := exitsFor(model.FamilyOf(request.Pods[0]), request.VIP, announced, interfaces)
 		d.Egress = append(d.Egress, Egress{EgressRequest: request, Interfaces: announced, Exits: exits})
 	}
+	cannotHold := func(p netip.Prefix) bool { return !in.supports(model.Egress, p.Addr()) }
 	for _, pod := range in.StartingEgress {
+		if !in.supports(model.Egress, pod.VIP) {
+			continue
+		}
 		for _, family := range []model.Family{model.IPv4, model.IPv6} { // the Pod may get an IP of each
 			exits := exitsFor(family, pod.VIP, announcedOn(pod.VIP), interfaces)
 			d.Hold.Exits = sortedSet(append(d.Hold.Exits, exits...))
 		}
-		d.Hold.PodCIDRs = in.PodCIDRs
+		d.Hold.PodCIDRs = slices.DeleteFunc(slices.Clone(in.PodCIDRs), cannotHold)
 		d.Hold.Known = in.PodIPs
 	}
 	if len(d.Egress) > 0 || len(d.Hold.Exits) > 0 {

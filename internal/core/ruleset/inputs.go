@@ -28,6 +28,8 @@ type Inputs struct {
 	Nodes []netip.Addr
 	// Inside covers the IPs of all nodes and Pods. It is sorted, and no prefix lies within another one.
 	Inside []netip.Prefix
+	// Unsupported is what the node's kernel cannot do of all that. NewInputs leaves it empty.
+	Unsupported []Unsupported
 }
 
 // StartingPod is a Pod without a known IP, and a VIP that it must use.

@@ -95,11 +95,14 @@ func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem 
 	owned := map[netip.Addr]bool{}
 	for _, role := range roles {
 		owned[role.VIP] = role.Owner
-		d.addRole(role, in.ResetConnections[role.VIP])
+		d.addRole(in, role)
 	}
 	d.addEgress(in, roles, interfaces)
 	// All nodes have the gateways, so that a failover need not wait for a rule. Only the owner reports a problem.
 	for _, path := range in.ReturnPaths {
+		if !in.supports(model.PolicyRouting, path.VIP) {
+			continue
+		}
 		err := d.addReturnPath(path, d.translatedPods(path.VIP), interfaces)
 		if err != nil && owned[path.VIP] {
 			problem = err.Error()
@@ -109,22 +112,26 @@ func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem 
 }
 
 // addRole adds the rules that drain and reset the connections of one VIP.
-func (d *Desired) addRole(role Role, resetConnections bool) {
-	if resetConnections {
+func (d *Desired) addRole(in *Inputs, role Role) {
+	drains := in.supports(model.ConnectionDraining, role.VIP)
+	if in.resets(role.VIP) {
 		d.Tickle = append(d.Tickle, role.VIP)
 	}
-	if role.Head.Addr.IsValid() {
+	if drains && role.Head.Addr.IsValid() {
 		d.ToOwner = addForward(d.ToOwner, role.Head, role.VIP)
 	}
-	if role.Next.Addr.IsValid() {
+	if drains && role.Next.Addr.IsValid() {
 		d.ToPreviousOwner = addForward(d.ToPreviousOwner, role.Next, role.VIP)
 		return
 	}
-	if resetConnections || !role.Owner {
-		d.Reset = append(d.Reset, role.VIP)
-	}
-	if !role.Owner {
+	endsChain := drains && !role.Owner
+	if endsChain {
 		d.ChainEnd = append(d.ChainEnd, role.VIP)
+	}
+	// Draining works without the reset at the end of the chain: kube-proxy gets those packets, and a Pod resets them.
+	resetsAtEnd := endsChain && in.supports(model.ConnectionReset, role.VIP)
+	if resetsAtEnd || in.resets(role.VIP) {
+		d.Reset = append(d.Reset, role.VIP)
 	}
 }
 

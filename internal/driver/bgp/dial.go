@@ -133,7 +133,11 @@ func setMD5(fd int, address netip.Addr, password string) error {
 		// struct sockaddr_in6: port, flow, then address. The kernel ignores the zone.
 		copy(sig.Addr.Data[6:], a[:])
 	}
-	return unix.SetsockoptTCPMD5Sig(fd, unix.IPPROTO_TCP, unix.TCP_MD5SIG, &sig)
+	err := unix.SetsockoptTCPMD5Sig(fd, unix.IPPROTO_TCP, unix.TCP_MD5SIG, &sig)
+	if errors.Is(err, unix.ENOPROTOOPT) {
+		return errors.New("the kernel needs CONFIG_TCP_MD5SIG")
+	}
+	return err
 }
 
 // describe turns an error of dialTCP into one that tells users what to check.

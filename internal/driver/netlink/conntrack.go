@@ -88,6 +88,18 @@ func DeleteFlows(isStale func(ruleset.Flow) bool) (complete bool, err error) {
 	return err == nil && deleted < maxDeletedFlows, err
 }
 
+// ProbeConntrack returns an error if the kernel cannot list its connections, as VisitConnections and DeleteFlows need.
+func ProbeConntrack() error {
+	const getStatistics = 5 // IPCTNL_MSG_CT_GET_STATS, which costs nothing however large the table is
+	request := conntrackRequest(getStatistics, unix.NLM_F_ACK, []byte{unix.AF_UNSPEC, nl.NFNETLINK_V0, 0, 0})
+	_, err := request.Execute(unix.NETLINK_NETFILTER, 0)
+	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPROTONOSUPPORT) {
+		return errors.New("the kernel does not list its connections, " +
+			"which needs the module nf_conntrack_netlink (CONFIG_NF_CT_NETLINK)")
+	}
+	return nil // any other failure may pass, and the listing reports it
+}
+
 // deleteFlowsFunc calls shouldDelete with each conntrack entry, and deletes up to maxDeletedFlows of those for which
 // it returns true. It returns how many these were.
 func deleteFlowsFunc(shouldDelete func(flow attributes) bool) (int, error) {

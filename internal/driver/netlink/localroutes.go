@@ -137,9 +137,9 @@ func replaceLocalRoute(r LocalRoute, seconds int) error {
 func renewExpiryDevice(seconds int) (int, error) {
 	device, err := rtnl.LinkByName(expiryDevice)
 	if err != nil {
-		device = &rtnl.Bridge{LinkAttrs: rtnl.LinkAttrs{Name: expiryDevice}}
-		if err := rtnl.LinkAdd(device); err != nil {
-			return 0, fmt.Errorf("create the device %s (it needs the module bridge): %w", expiryDevice, err)
+		device, err = addExpiryDevice()
+		if err != nil {
+			return 0, err
 		}
 	}
 	addr := &rtnl.Addr{IPNet: expiryAddress(), Scope: unix.RT_SCOPE_HOST, ValidLft: seconds, PreferedLft: seconds}
@@ -147,4 +147,25 @@ func renewExpiryDevice(seconds int) (int, error) {
 		return 0, fmt.Errorf("give the device %s an address: %w", expiryDevice, err)
 	}
 	return device.Attrs().Index, nil
+}
+
+func addExpiryDevice() (rtnl.Link, error) {
+	device := &rtnl.Bridge{LinkAttrs: rtnl.LinkAttrs{Name: expiryDevice}}
+	if err := rtnl.LinkAdd(device); err != nil {
+		return nil, fmt.Errorf("create the device %s (it needs the module bridge, CONFIG_BRIDGE): %w",
+			expiryDevice, err)
+	}
+	return device, nil
+}
+
+// ProbeLocalRoutes returns an error if the kernel lacks the kind of device that SetLocalRoutes needs for IPv4.
+func ProbeLocalRoutes() error {
+	device, err := addExpiryDevice()
+	if errors.Is(err, unix.EOPNOTSUPP) {
+		return err
+	}
+	if err == nil { // otherwise it usually exists, and may have routes
+		_ = rtnl.LinkDel(device)
+	}
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
@@ -55,6 +56,21 @@ func SetPolicyRoutes(gateways []ruleset.Gateway) error {
 		errs = append(errs, setRules(family, desired))
 	}
 	return errors.Join(errs...)
+}
+
+// ProbePolicyRoutes returns an error if the kernel has no routing rules for an IP family, as SetPolicyRoutes needs.
+func ProbePolicyRoutes(family model.Family) error {
+	addressFamily := unix.AF_INET
+	option := "CONFIG_IP_MULTIPLE_TABLES"
+	if family == model.IPv6 {
+		addressFamily = unix.AF_INET6
+		option = "CONFIG_IPV6_MULTIPLE_TABLES"
+	}
+	_, err := rtnl.RuleList(addressFamily)
+	if errors.Is(err, unix.EAFNOSUPPORT) || errors.Is(err, unix.EOPNOTSUPP) {
+		return fmt.Errorf("the kernel has no routing rules, which need %s", option)
+	}
+	return nil // any other failure may pass, and SetPolicyRoutes reports it
 }
 
 // HasPolicyRoutes reports whether the kernel routes marked packets through the gateways, as SetPolicyRoutes has set

@@ -17,7 +17,7 @@ import (
 
 const (
 	// arpNeeds is the version of Linux, with the options, that the table needs.
-	arpNeeds = "5.4 with CONFIG_NF_TABLES_ARP"
+	arpNeeds = "Linux 5.4 with CONFIG_NF_TABLES_ARP"
 	// arpOutput is NF_ARP_OUT. The hooks of ARP have other numbers than those of IP.
 	arpOutput nftables.ChainHook = 1
 )

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// controlPlaneNeeds is the version of Linux, with the modules, that the table needs.
-	controlPlaneNeeds = "5.4 with nft_nat, nft_ct and nft_reject_inet"
+	// controlPlaneNeeds is the version of Linux, with the modules, that the translation needs.
+	controlPlaneNeeds = "Linux 5.4 with the modules nft_nat and nft_ct, and CONFIG_NF_TABLES_INET"
 	// ControlPlaneLease is how long the tables work after a write. It is longer than other nodes proxy ARP and NDP for
 	// this one.
 	ControlPlaneLease = 3 * time.Minute
@@ -50,65 +50,97 @@ type controlPlaneVIP struct {
 	clients *nftables.Set
 }
 
-// NewControlPlaneTable builds the table for some translations: at most one of each IP family.
-func NewControlPlaneTable(desired []controlplane.Translation) *ControlPlaneTable {
+// NewControlPlaneTable builds the table for some translations: at most one of each IP family. It leaves out the rules
+// that the kernel does not support.
+func NewControlPlaneTable(desired []controlplane.Translation, unsupported controlplane.Unsupported) *ControlPlaneTable {
+	t := newControlPlaneTable(desired)
+	for i := range t.vips {
+		v := &t.vips[i]
+		t.addTranslation(v)
+		if unsupported.LocalReset == nil {
+			t.addLocalReset(v)
+		}
+		if unsupported.ClientReset == nil {
+			t.addClientReset(v)
+		}
+	}
+	return t
+}
+
+// newControlPlaneTable returns the table with the sets for some translations, and without chains.
+func newControlPlaneTable(desired []controlplane.Translation) *ControlPlaneTable {
 	t := &ControlPlaneTable{}
 	t.table = &nftables.Table{Family: nftables.TableFamilyINet, Name: "herald"}
+	for _, translation := range desired {
+		t.addVIP(translation)
+	}
+	return t
+}
+
+// addTranslation adds the rules that lead the API port and the NodePorts of a VIP to the node's own IP.
+func (t *ControlPlaneTable) addTranslation(v *controlPlaneVIP) {
 	translateIn := t.addChain("translate-in", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, beforeKubeProxy)
 	translateOut := t.addChain("translate-out", nftables.ChainTypeNAT, nftables.ChainHookOutput, beforeKubeProxy)
 	unclaimedIn := t.addChain("unclaimed-in", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, afterNAT)
 	unclaimedOut := t.addChain(unclaimedOutChain, nftables.ChainTypeNAT, nftables.ChainHookOutput, afterNAT)
-	recordIn := t.addFilter("record-in", nftables.ChainHookPrerouting, beforeNAT)
-	recordOut := t.addFilter("record-out", nftables.ChainHookOutput, beforeNAT)
-	resetOut := t.addFilter("reset-out", nftables.ChainHookOutput, afterNAT)
-	tickle := t.addFilter("tickle", nftables.ChainHookOutput, beforeTracking)
-
-	for _, translation := range desired {
-		v := t.addVIP(translation)
-		toAPI := v.matchAPI()
-		dnat := v.family.nat(expr.NATTypeDestNAT, v.To)
-		if v.MAC != (l2.MAC{}) {
-			translateIn.addRule(v.matchDestination(), arrivesOn(v.Interface), notSentTo(v.MAC), accept())
-		}
-		if v.Local == controlplane.ToOwner {
-			translateIn.addRule(toAPI, arrivesOn(v.Interface), dnat)
-			// Local connections that were translated while this node served.
-			recordOut.addRule(toAPI, hasStatus(statusDNAT), rejectWithReset())
-		} else {
-			translateIn.addRule(toAPI, dnat)
-			translateOut.addRule(toAPI, dnat)
-		}
-		if v.Local == controlplane.ToSelf {
-			v.translateNodePorts(translateIn, unclaimedIn)
-			v.translateNodePorts(translateOut, unclaimedOut)
-			// Local connections to the previous owner. An IPv6 socket keeps its route in spite of the new local one.
-			resetOut.addRule(v.matchDestination(), matchTCP(), leavesNode(), lacksStatus(statusDNAT), rejectWithReset())
-		}
-		v.recordClients(recordIn)
-		v.recordClients(recordOut)
-		tickle.addRule(v.family.matchFamily(), v.family.sourceIn(v.lease), untrackTickle())
+	toAPI := v.matchAPI()
+	dnat := v.family.nat(expr.NATTypeDestNAT, v.To)
+	if v.MAC != (l2.MAC{}) {
+		translateIn.addRule(v.matchDestination(), arrivesOn(v.Interface), passesBridge(v.MAC), accept())
 	}
-	return t
+	if v.Local == controlplane.ToOwner {
+		translateIn.addRule(toAPI, arrivesOn(v.Interface), dnat)
+	} else {
+		translateIn.addRule(toAPI, dnat)
+		translateOut.addRule(toAPI, dnat)
+	}
+	if v.Local == controlplane.ToSelf {
+		v.translateNodePorts(translateIn, unclaimedIn)
+		v.translateNodePorts(translateOut, unclaimedOut)
+	}
+}
+
+// addLocalReset adds the rule that resets the connections of the node's own processes when a VIP has come or gone.
+func (t *ControlPlaneTable) addLocalReset(v *controlPlaneVIP) {
+	switch v.Local {
+	case controlplane.ToOwner:
+		// Local connections that were translated while this node served.
+		recordOut := t.addFilter("record-out", nftables.ChainHookOutput, beforeNAT)
+		recordOut.addRule(v.matchAPI(), hasStatus(statusDNAT), rejectWithReset())
+	case controlplane.ToSelf:
+		// Local connections to the previous owner. An IPv6 socket keeps its route in spite of the new local one.
+		resetOut := t.addFilter("reset-out", nftables.ChainHookOutput, afterNAT)
+		resetOut.addRule(v.matchDestination(), matchTCP(), leavesNode(), lacksStatus(statusDNAT), rejectWithReset())
+	case controlplane.ToSelfTemporarily:
+	}
+}
+
+// addClientReset adds the rules that record the clients of a VIP, and let tickle ACKs for them pass.
+func (t *ControlPlaneTable) addClientReset(v *controlPlaneVIP) {
+	v.recordClients(t.addFilter("record-in", nftables.ChainHookPrerouting, beforeNAT))
+	v.recordClients(t.addFilter("record-out", nftables.ChainHookOutput, beforeNAT))
+	tickle := t.addFilter("tickle", nftables.ChainHookOutput, beforeTracking)
+	tickle.addRule(v.family.matchFamily(), v.family.sourceIn(v.lease), untrackTickle())
 }
 
 // CheckControlPlane returns an error if this process cannot create the table for the control-plane VIP.
 func CheckControlPlane() error {
 	var conn nftables.Conn
-	conn.AddTable(NewControlPlaneTable(nil).table)
+	conn.AddTable(newControlPlaneTable(nil).table)
 	return explain(conn.Flush(), controlPlaneNeeds)
 }
 
 // Serves reports whether the kernel has the table of a node that serves a VIP, with a lease that has not expired.
 func Serves(vip netip.Addr) bool {
 	var conn nftables.Conn
-	t := NewControlPlaneTable([]controlplane.Translation{{From: vip, To: vip}})
+	t := newControlPlaneTable([]controlplane.Translation{{From: vip, To: vip}})
 	rules, _ := conn.GetRules(t.table, &nftables.Chain{Name: unclaimedOutChain})
 	leases, _ := conn.GetSetElements(t.vips[0].lease)
 	return len(rules) > 0 && len(leases) > 0 && slices.Equal(leases[0].Key, vip.AsSlice())
 }
 
 // addVIP adds the sets for a translation.
-func (t *ControlPlaneTable) addVIP(translation controlplane.Translation) controlPlaneVIP {
+func (t *ControlPlaneTable) addVIP(translation controlplane.Translation) {
 	family := ipv4()
 	suffix := "4"
 	if translation.From.Is6() {
@@ -138,7 +170,6 @@ func (t *ControlPlaneTable) addVIP(translation controlplane.Translation) control
 		},
 	}
 	t.vips = append(t.vips, v)
-	return v
 }
 
 // matchDestination matches the packets to the VIP, while its lease lasts.

@@ -23,6 +23,7 @@ const registerSize = 4
 
 // Constants of Linux that the libraries lack.
 const (
+	metaInputKind   = 26     // NFT_META_IIFKIND
 	dynsetDelete    = 2      // NFT_DYNSET_OP_DELETE
 	statusConfirmed = 1 << 3 // IPS_CONFIRMED: all packets of a connection but the first have it
 	statusDNAT      = 1 << 5 // IPS_DST_NAT
@@ -274,11 +275,16 @@ func leavesNode() exprs {
 	return slices.Concat(loadMeta(expr.MetaKeyOIFTYPE), compare(expr.CmpOpNeq, loopback))
 }
 
-// notSentTo matches Ethernet frames for other hosts. "meta pkttype" would not: br_netfilter shows all frames as if
-// they were for this one.
-func notSentTo(mac l2.MAC) exprs {
+// passesBridge matches the frames for other hosts that arrive on a bridge with a MAC address. "meta pkttype" would not:
+// br_netfilter shows all frames as if they were for this host. No other kind of interface shows such frames, and some
+// have several MAC addresses, as a balance-alb bond does.
+func passesBridge(mac l2.MAC) exprs {
+	kind := make([]byte, unix.IFNAMSIZ)
+	copy(kind, "bridge")
 	return slices.Concat(
-		loadMeta(expr.MetaKeyIIFTYPE),
+		loadMeta(metaInputKind),
+		equal(kind),
+		loadMeta(expr.MetaKeyIIFTYPE), // "nft list" needs it to decode the Ethernet header
 		equal(binaryutil.NativeEndian.PutUint16(unix.ARPHRD_ETHER)),
 		loadPayload(expr.PayloadBaseLLHeader, 0, uint32(len(mac)), unix.NFT_REG_1),
 		compare(expr.CmpOpNeq, mac[:]),

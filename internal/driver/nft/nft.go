@@ -3,7 +3,8 @@
 //go:build linux
 
 // Package nft writes Herald's nftables tables: two named "herald" for the control-plane VIP (ControlPlaneTable and
-// ARPTable), and "herald-speaker" for the VIPs of Services (Write). It touches no other table.
+// ARPTable), and "herald-speaker" for the VIPs of Services (Write). It touches no other table, but for a moment
+// one named "herald-probe", in which it tries what the kernel supports.
 //
 // A table outlives its process, so that a restart breaks no connection. Its rules match only IPs in sets whose
 // elements expire (a lease), so they stop working by themselves after an uninstallation. The package needs
@@ -44,10 +45,14 @@ type chain struct {
 	chain *nftables.Chain
 }
 
-// addChain adds a chain. Without a hook it is a regular chain, which only other rules lead to.
+// addChain adds a chain, unless there is one of that name. Without a hook it is a regular chain, which only other rules
+// lead to.
 func (t *transaction) addChain(
 	name string, kind nftables.ChainType, hook *nftables.ChainHook, priority nftables.ChainPriority,
 ) chain {
+	if i := slices.IndexFunc(t.chains, func(c *nftables.Chain) bool { return c.Name == name }); i >= 0 {
+		return chain{tx: t, chain: t.chains[i]}
+	}
 	c := &nftables.Chain{Table: t.table, Name: name, Type: kind, Hooknum: hook, Priority: &priority}
 	t.chains = append(t.chains, c)
 	return chain{tx: t, chain: c}
@@ -82,6 +87,6 @@ func explain(err error, kernelNeeds string) error {
 	case errors.Is(err, os.ErrPermission):
 		return errors.New("this process may not change nftables: give it the capability NET_ADMIN")
 	default:
-		return fmt.Errorf("write the table of nftables (it needs Linux %s): %w", kernelNeeds, err)
+		return fmt.Errorf("write the table of nftables (it needs %s): %w", kernelNeeds, err)
 	}
 }

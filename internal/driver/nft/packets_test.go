@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/nft"
@@ -316,5 +318,35 @@ func TestCountsGateway(t *testing.T) {
 		n.node.NFT(t, "delete table inet wall")
 		_, _ = n.dial("tcp", n.pod, 80)
 		n.expectCount(written, ruleset.TrafficGateway, true)
+	})
+}
+
+// TestControlPlaneAtSecondMAC: a balance-alb bond also receives at the MAC addresses of its members, which a router
+// learns as the node's. A rule stands for the bond here.
+func TestControlPlaneAtSecondMAC(t *testing.T) {
+	t.Parallel()
+	inBothFamilies(t, func(n *network) {
+		member := l2.MAC{2, 0, 0, 0, 0, 0xaa}
+		n.node.NFT(t, "table netdev bond { chain in { type filter hook ingress device eth0 priority 0; "+
+			"ether daddr "+member.String()+" meta pkttype set host; }; }")
+		n.outside.AddRoute(t, "eth0", netip.PrefixFrom(n.vip, n.vip.BitLen()), n.nodeIP)
+		n.outside.SetNeighbor(t, "eth0", n.nodeIP, member)
+		translation := controlplane.Translation{From: n.vip, To: n.nodeIP, APIPort: 6443, Interface: "eth0"}
+		translation.MAC = l2.MAC(n.node.Link(t, "eth0").Attrs().HardwareAddr)
+		table := nft.NewControlPlaneTable([]controlplane.Translation{translation}, controlplane.Unsupported{})
+		n.node.Do(t, table.Write)
+		var listener net.Listener
+		n.node.Do(t, func() (err error) {
+			listener, err = new(net.ListenConfig).Listen(t.Context(), "tcp", ":6443")
+			return err
+		})
+		n.outside.Do(t, func() error {
+			dialer := net.Dialer{Timeout: netns.Timeout}
+			conn, err := dialer.DialContext(t.Context(), "tcp", netip.AddrPortFrom(n.vip, 6443).String())
+			if err != nil {
+				return err
+			}
+			return errors.Join(conn.Close(), listener.Close())
+		})
 	})
 }

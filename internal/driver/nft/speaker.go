@@ -22,8 +22,6 @@ import (
 )
 
 const (
-	// speakerNeeds is the version of Linux, with the modules, that the speaker's tables need.
-	speakerNeeds = "5.8 with nft_dup, nft_nat, nft_ct and nft_reject"
 	// speakerTableName is the name of a table in each IP family that has rules. A table of the family inet could not
 	// duplicate packets.
 	speakerTableName = "herald-speaker"
@@ -49,7 +47,7 @@ type setWithElements struct {
 	elements []nftables.SetElement
 }
 
-// newSpeakerTables returns an empty table for each IP family.
+// newSpeakerTables returns an empty table for each model.Family.
 func newSpeakerTables() (tables []*speakerTable) {
 	for _, family := range []ipFamily{ipv4(), ipv6()} {
 		t := &speakerTable{ipFamily: family, counters: map[string]counter{}}
@@ -59,16 +57,19 @@ func newSpeakerTables() (tables []*speakerTable) {
 	return tables
 }
 
-// Write replaces the tables of the speaker atomically. Their rules stop matching when the lease has passed. It needs
-// Linux 5.8.
+// Write replaces the tables of the speaker atomically. Their rules stop matching when the lease has passed. If the
+// kernel does not support one rule, none is written: see Probe.
 func Write(desired *ruleset.Desired, lease time.Duration) (written Written, err error) {
 	var conn nftables.Conn
 	var errs []error
 	strict := strictConntrack()
 	for _, t := range newSpeakerTables() {
-		conn.DelTable(conn.AddTable(t.table)) // deleting a table that does not exist would fail
 		t.lease = lease
 		t.build(desired, strict)
+		if len(t.rules) == 0 && isAbsent(t.table) {
+			continue // a kernel without this family would refuse the other one's table, too
+		}
+		conn.DelTable(conn.AddTable(t.table)) // deleting a table that does not exist would fail
 		if len(t.rules) == 0 {
 			continue
 		}
@@ -80,7 +81,7 @@ func Write(desired *ruleset.Desired, lease time.Duration) (written Written, err 
 		t.queue(&conn)
 	}
 	errs = append(errs, conn.Flush())
-	return written, explain(errors.Join(errs...), speakerNeeds)
+	return written, explain(errors.Join(errs...), "Linux 5.4 with nf_tables")
 }
 
 // written returns what is needed to check the table later.
@@ -124,15 +125,16 @@ func (t *speakerTable) build(desired *ruleset.Desired, strict bool) {
 // addDraining adds the rules that forward or reset the packets of connections that the kernel does not know.
 func (t *speakerTable) addDraining(desired *ruleset.Desired, strict bool) {
 	toPreviousOwner := t.filterForwards(desired.ToPreviousOwner)
+	toOwner := t.filterForwards(desired.ToOwner)
 	reset := t.filter(desired.Reset)
-	if len(toPreviousOwner) == 0 && len(reset) == 0 {
+	if len(toPreviousOwner)+len(toOwner)+len(reset) == 0 {
 		return
 	}
 	unknown := t.addChain("unknown", "", nil, 0)
 	t.addUnknownDetection(unknown, strict)
 
 	firstHop := slices.Concat(t.matchTTL(expr.CmpOpGt, forwardTTL), t.setTTL(forwardTTL))
-	for i, forward := range t.filterForwards(desired.ToOwner) {
+	for i, forward := range toOwner {
 		toVIPs := t.destinationIn(t.addLeasedSet(fmt.Sprint("owner", i), forward.VIPs))
 		unknown.addRule(toVIPs, firstHop, duplicateTo(forward.To), drop())
 		t.countSent(ruleset.TrafficDraining, toVIPs)

@@ -150,9 +150,6 @@ func (t *speakerTable) counting(hook *nftables.ChainHook) chain {
 		name = "count-output"
 		priority = beforeFirewalls
 	}
-	if i := slices.IndexFunc(t.chains, func(c *nftables.Chain) bool { return c.Name == name }); i >= 0 {
-		return chain{tx: &t.transaction, chain: t.chains[i]}
-	}
 	return t.addFilter(name, hook, priority)
 }
 

@@ -48,6 +48,7 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 		if s.Status.Rules != nil {
 			speaker.NetAdmin = true
 			speaker.RulesProblem = s.Status.Rules.Problem
+			speaker.Unsupported = unsupportedReports(s.Status.Rules.Unsupported)
 			speaker.Egress = egressReports(s.Status.Rules.Egress)
 		}
 		out[node] = speaker
@@ -58,6 +59,18 @@ func speakerReports(states []*v1beta1.ConfigurationState, nodes []*corev1.Node) 
 		}
 	}
 	return out
+}
+
+// unsupportedReports returns a problem for each feature that a kernel lacks in any IP family, or nil if there is none.
+func unsupportedReports(all []v1beta1.UnsupportedFeature) map[model.Feature]string {
+	if len(all) == 0 {
+		return nil
+	}
+	problems := map[model.Feature]string{}
+	for _, u := range slices.Backward(all) { // the first one stays
+		problems[model.Feature(u.Feature)] = u.Problem
+	}
+	return problems
 }
 
 // controlPlaneReport converts the state of the control-plane VIP on a node, which may be nil.

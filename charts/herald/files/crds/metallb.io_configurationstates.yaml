@@ -413,6 +413,28 @@ spec:
                     description: problem says which rules do not work, and how to
                       fix that.
                     type: string
+                  unsupported:
+                    description: |-
+                      unsupported lists the features that the node's kernel lacks, once for each IP family that the
+                      node uses. The speaker tries them when it starts, and leaves their rules out.
+                    items:
+                      description: UnsupportedFeature is a feature that the kernel
+                        of a node lacks.
+                      properties:
+                        feature:
+                          description: feature is ConnectionDraining, ConnectionReset,
+                            PolicyRouting or Egress.
+                          type: string
+                        problem:
+                          description: problem names the IP family, and the kernel
+                            version or modules that the feature needs.
+                          type: string
+                      required:
+                      - feature
+                      - problem
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
                 type: object
               secondarySubnets:
                 description: |-

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ruleset
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// Unsupported is a feature that the kernel of this node lacks for one IP family. Plan leaves its rules out: the kernel
+// takes all rules in one transaction, so it would refuse those of the other features with them.
+type Unsupported struct {
+	Feature model.Feature
+	Family  model.Family
+	// Cause says, for people, what has failed and what the kernel needs.
+	Cause string
+}
+
+// Problem says, for people, what does not work and how to fix that.
+func (u Unsupported) Problem() string {
+	return fmt.Sprintf("%s is off for %s: %s. Restart the speaker when the kernel has that",
+		u.Feature, u.Family, u.Cause)
+}
+
+// Matters reports whether a node with these interfaces uses the IP family at all.
+func (u Unsupported) Matters(interfaces []Interface) bool {
+	ofFamily := func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && model.FamilyOf(p.Addr()) == u.Family }
+	return slices.ContainsFunc(interfaces, func(i Interface) bool { return slices.ContainsFunc(i.Addrs, ofFamily) })
+}
+
+// supports reports whether the kernel has a feature for the family of an IP.
+func (in *Inputs) supports(feature model.Feature, ip netip.Addr) bool {
+	return !slices.ContainsFunc(in.Unsupported, func(u Unsupported) bool {
+		return u.Feature == feature && u.Family == model.FamilyOf(ip)
+	})
+}
+
+// resets reports whether the node resets the stale connections of a VIP.
+func (in *Inputs) resets(vip netip.Addr) bool {
+	return in.ResetConnections[vip] && in.supports(model.ConnectionReset, vip)
+}
+
+// Example returns each kind of rule that one feature has in one IP family, and no rule of another feature. A kernel
+// that accepts them supports the feature.
+func Example(feature model.Feature, family model.Family) Desired {
+	var others []Unsupported
+	for _, other := range model.Features() {
+		if other != feature {
+			others = append(others, Unsupported{Feature: other, Family: family})
+		}
+	}
+	return planExample(family, others)
+}
+
+// planExample returns the rules of a node that is asked for all features, with the documentation addresses of a family.
+func planExample(family model.Family, unsupported []Unsupported) Desired {
+	subnet := netip.MustParsePrefix("192.0.2.0/24")
+	if family == model.IPv6 {
+		subnet = netip.MustParsePrefix("2001:db8::/64")
+	}
+	neighbour := subnet.Addr().Next()
+	pod := neighbour.Next()
+	owned := pod.Next()
+	drained := owned.Next()
+	nic := Interface{Index: 1, Addrs: []netip.Prefix{subnet}}
+	hop := Hop{Interface: nic.Index, Addr: neighbour}
+	ad := &model.L2Advertisement{}
+	ad.Gateways[family] = neighbour
+	in := &Inputs{
+		ResetConnections: map[netip.Addr]bool{drained: true},
+		Egress:           []EgressRequest{{VIP: owned, Pods: []netip.Addr{pod}}},
+		StartingEgress:   []StartingPod{{VIP: owned}},
+		PodCIDRs:         nic.Addrs,
+		PodIPs:           []netip.Addr{pod},
+		ReturnPaths:      []ReturnPath{{VIP: owned, Advertisement: ad}},
+		Nodes:            []netip.Addr{neighbour},
+		Inside:           nic.Addrs,
+		Unsupported:      unsupported,
+	}
+	roles := []Role{{VIP: owned, Owner: true, Interfaces: []int{nic.Index}, Next: hop}, {VIP: drained, Head: hop}}
+	desired, _ := Plan(in, roles, []Interface{nic}) // the gateway is in the subnet, so there is no problem
+	return desired
+}

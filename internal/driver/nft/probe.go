@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package nft
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
+
+	"github.com/heraldlb/herald/internal/core/controlplane"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+)
+
+// probeTableName is the name of the tables in which rules are tried. The version of a kernel says little: distributions
+// backport features, and leave modules out.
+const probeTableName = "herald-probe"
+
+// Probe tries the speaker's rules for a feature in an IP family, without any effect on traffic. If the kernel does not
+// support them, the error says what it needs.
+func Probe(feature model.Feature, family model.Family) error {
+	t := newSpeakerTables()[family]
+	t.lease = time.Second
+	t.build(new(ruleset.Example(feature, family)), false)
+	var sets []*nftables.Set
+	for _, s := range t.sets {
+		sets = append(sets, s.set)
+	}
+	return t.probe(sets, speakerNeeds(feature, family))
+}
+
+// speakerNeeds names what a kernel needs for the rules of a feature.
+func speakerNeeds(feature model.Feature, family model.Family) string {
+	suffix := "_" + strings.ToLower(family.String())
+	return map[model.Feature]string{
+		model.ConnectionDraining: modules("nft_dup"+suffix, "nft_ct"),
+		model.ConnectionReset:    "Linux 5.9 and " + modules("nft_reject"+suffix, "nft_ct"),
+		model.PolicyRouting:      modules("nf_tables", "nft_ct"),
+		model.Egress:             modules("nft_nat", "nft_reject"+suffix, "nft_ct"),
+	}[feature]
+}
+
+// modules names some kernel modules, and the options that build them.
+func modules(names ...string) string {
+	options := strings.ToUpper("CONFIG_" + strings.Join(names, ", CONFIG_"))
+	return fmt.Sprintf("the modules %s (%s)", strings.Join(names, ", "), options)
+}
+
+// ProbeControlPlane tries the rules that the control-plane VIP can do without, with no effect on traffic.
+func ProbeControlPlane(vips []netip.Addr) controlplane.Unsupported {
+	var translations []controlplane.Translation
+	for _, vip := range vips {
+		translations = append(translations, controlplane.Translation{From: vip, To: vip, Local: controlplane.ToSelf})
+	}
+	probe := func(add func(*ControlPlaneTable, *controlPlaneVIP), needs string) error {
+		t := newControlPlaneTable(translations)
+		var sets []*nftables.Set
+		for i := range t.vips {
+			add(t, &t.vips[i])
+			sets = append(sets, t.vips[i].lease, t.vips[i].clients)
+		}
+		return t.probe(sets, needs)
+	}
+	return controlplane.Unsupported{
+		LocalReset:  probe((*ControlPlaneTable).addLocalReset, modules("nft_reject_inet", "nft_ct")),
+		ClientReset: probe((*ControlPlaneTable).addClientReset, "Linux 5.4 and "+modules("nf_tables", "nft_ct")),
+	}
+}
+
+// ProbeARP tries the ARPTable for an IPv4 VIP, without any effect on traffic. If the kernel does not support it, the
+// error says what it needs.
+func ProbeARP(vip netip.Addr) error {
+	t := NewARPTable(vip, vip)
+	return t.probe([]*nftables.Set{t.lease}, arpNeeds)
+}
+
+// probe commits the transaction to a table of its own, and deletes that. The sets stay empty, so no rule acts on a
+// packet. Both cannot be one batch: the kernel checks only at the commit whether a hook allows its rules.
+//
+// It returns an error only if the kernel does not support the rules. Any other failure may pass, or is no fault of the
+// kernel, so it must not turn a feature off. The write of the real table reports it.
+func (t *transaction) probe(sets []*nftables.Set, kernelNeeds string) error {
+	t.table.Name = probeTableName
+	var conn nftables.Conn
+	conn.DelTable(conn.AddTable(t.table)) // a process that was killed may have left it
+	conn.AddTable(t.table)
+	var errs []error
+	for _, set := range sets {
+		errs = append(errs, conn.AddSet(set, nil))
+	}
+	t.queue(&conn)
+	err := errors.Join(append(errs, conn.Flush())...)
+	if err == nil {
+		conn.DelTable(t.table)
+		_ = conn.Flush() // a table that stays does nothing
+		return nil
+	}
+	if !isMissing(err) {
+		return nil
+	}
+	return fmt.Errorf("the kernel refuses the rules, which need %s", kernelNeeds)
+}
+
+// isMissing reports whether an error means that the kernel lacks something: an object, a module, or support for a rule.
+func isMissing(err error) bool {
+	missing := []error{unix.ENOENT, unix.EOPNOTSUPP, unix.EINVAL, unix.EAFNOSUPPORT, unix.EPROTONOSUPPORT}
+	return slices.ContainsFunc(missing, func(errno error) bool { return errors.Is(err, errno) })
+}
+
+// isAbsent reports whether the kernel is known not to have a table, if only because it lacks the table's family.
+func isAbsent(table *nftables.Table) bool {
+	var conn nftables.Conn
+	_, err := conn.ListTableOfFamily(table.Name, table.Family)
+	return isMissing(err)
+}

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package datapath
+
+import (
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+	"github.com/heraldlb/herald/internal/driver/nft"
+)
+
+// ProbeKernel tries each feature in each IP family, and returns those that the kernel does not support.
+func ProbeKernel() (unsupported []ruleset.Unsupported) {
+	for _, feature := range model.Features() {
+		for _, family := range []model.Family{model.IPv4, model.IPv6} {
+			if err := probe(feature, family); err != nil {
+				u := ruleset.Unsupported{Feature: feature, Family: family, Cause: err.Error()}
+				unsupported = append(unsupported, u)
+			}
+		}
+	}
+	return unsupported
+}
+
+// probe returns the first thing that the kernel lacks for a feature.
+func probe(feature model.Feature, family model.Family) error {
+	if err := nft.Probe(feature, family); err != nil {
+		return err
+	}
+	if feature == model.PolicyRouting {
+		return netlink.ProbePolicyRoutes(family)
+	}
+	return netlink.ProbeConntrack()
+}
