@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/l2"
 )
 
@@ -33,6 +34,9 @@ type Interface struct {
 	NoARP bool
 	// Veth means that the interface is one end of a veth pair, as those of Pods are.
 	Veth bool
+	// Bond is the bond that carries the interface's packets: the interface itself, or one below it. It is zero if there
+	// is none.
+	Bond bond.Bond
 }
 
 func equalInterfaces(a, b Interface) bool {
@@ -40,5 +44,6 @@ func equalInterfaces(a, b Interface) bool {
 	sameFlags := a.Up == b.Up && a.NoARP == b.NoARP && a.Veth == b.Veth
 	sameAddrs := slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Deprecated, b.Deprecated)
 	sameIPConfig := sameAddrs && a.Gateway == b.Gateway && a.DefaultRoute == b.DefaultRoute
-	return sameDevice && sameFlags && sameIPConfig
+	sameLink := sameFlags && a.Bond == b.Bond
+	return sameDevice && sameLink && sameIPConfig
 }

@@ -161,6 +161,7 @@ func (w *Watcher) refresh() error {
 // toInterfaces joins the kernel's lists of links and addresses. The result is sorted by name.
 func toInterfaces(links []rtnl.Link, addrs []rtnl.Addr) []Interface {
 	prefixes, deprecated := prefixesByIndex(addrs)
+	bonds := bondsByIndex(links)
 	interfaces := make([]Interface, 0, len(links))
 	for _, link := range links {
 		attrs := link.Attrs()
@@ -172,6 +173,7 @@ func toInterfaces(links []rtnl.Link, addrs []rtnl.Addr) []Interface {
 			Deprecated: deprecated[attrs.Index],
 			NoARP:      isPort(attrs) || attrs.RawFlags&unix.IFF_NOARP != 0,
 			Veth:       link.Type() == "veth",
+			Bond:       bonds[attrs.Index],
 		}
 		if len(attrs.HardwareAddr) == len(iface.MAC) {
 			iface.MAC = l2.MAC(attrs.HardwareAddr)
