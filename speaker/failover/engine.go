@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
 	"github.com/heraldlb/herald/internal/core/l2"
@@ -33,6 +34,7 @@ type Engine struct {
 	takeovers    atomic.Uint64
 	longestStep  atomic.Int64 // a time.Duration
 	hasKubeProxy atomic.Bool
+	bonds        atomic.Pointer[[]bond.Bond]
 
 	// The rest belongs to the goroutine of Run.
 	machine *election.Machine
@@ -248,7 +250,9 @@ func (e *Engine) updateInterfaces() {
 		inUse:     e.machine.Interfaces(),
 		speakerIP: e.cfg.Election.Addr,
 	}
-	e.machine.SetInterfaces(selector.usable(all))
+	usable := selector.usable(all)
+	e.machine.SetInterfaces(usable)
+	e.setBonds(bondsBelow(usable, all))
 	e.cfg.Changed()
 }
 
@@ -352,6 +356,30 @@ func (e *Engine) logPeers(s *election.Status) {
 		e.loggedPeers = attrs
 		e.cfg.Logger.Info("speakers or interfaces have changed", attrs...)
 	}
+}
+
+// Bonds returns the bonds below the interfaces on which this node can answer, sorted by name. It is safe for concurrent
+// use. Callers must not change the result.
+func (e *Engine) Bonds() []bond.Bond {
+	if bonds := e.bonds.Load(); bonds != nil {
+		return *bonds
+	}
+	return nil
+}
+
+// setBonds sets the result of Bonds, and logs the bonds that are new, or whose settings have changed.
+func (e *Engine) setBonds(bonds []bond.Bond) {
+	for _, b := range bonds {
+		if slices.Contains(e.Bonds(), b) {
+			continue
+		}
+		log := e.cfg.Logger.With("bond", b.Name, "settings", b.Settings(), "members", b.Members)
+		log.Info("backups wait for the bond to recover", "recoveryTime", b.RecoveryTime().String())
+		if warning := b.Warning(); warning != "" {
+			log.Warn("the bond is too slow to wait for", "why", warning)
+		}
+	}
+	e.bonds.Store(&bonds)
 }
 
 // logHealth logs the report of the health checks, if it has changed.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
@@ -42,9 +43,16 @@ func (s *interfaceSelector) usable(all []netlink.Interface) []election.Interface
 			continue
 		}
 		out = append(out, election.Interface{
-			Interface: replication.Interface{Name: iface.Name, MAC: iface.MAC, Up: iface.Up, Addrs: addrs},
-			Index:     iface.Index,
-			Gateway:   iface.Gateway,
+			Interface: replication.Interface{
+				Name:         iface.Name,
+				MAC:          iface.MAC,
+				Up:           iface.Up,
+				Addrs:        addrs,
+				RecoveryTime: iface.Bond.RecoveryTime(),
+			},
+			Index:        iface.Index,
+			Gateway:      iface.Gateway,
+			BalancesLoad: iface.Bond.BalancesLoad(),
 		})
 		hasSpeakerIP := hasGlobalIP && addrs[0].Addr() == s.speakerIP
 		ranks[iface.Name] = rank(hasSpeakerIP, named, iface.Gateway.IsValid(), hasGlobalIP, inUse)
@@ -80,6 +88,18 @@ func (s *interfaceSelector) orderAddrs(addrs, inUse []netip.Prefix) (out []netip
 		}
 	}
 	return out
+}
+
+// bondsBelow returns the bonds below the usable interfaces, each once, sorted by name.
+func bondsBelow(usable []election.Interface, all []netlink.Interface) (bonds []bond.Bond) {
+	for _, iface := range all {
+		used := slices.ContainsFunc(usable, func(nic election.Interface) bool { return nic.Name == iface.Name })
+		if used && iface.Bond.Name != "" && !slices.Contains(bonds, iface.Bond) {
+			bonds = append(bonds, iface.Bond)
+		}
+	}
+	slices.SortFunc(bonds, func(a, b bond.Bond) int { return cmp.Compare(a.Name, b.Name) })
+	return bonds
 }
 
 // rank turns criteria into a number for sorting. Each one that is met outweighs all later ones.

@@ -90,6 +90,8 @@ type Interface struct {
 	Index int
 	// Gateway is a router on the NIC's segment. It is not valid if there is none.
 	Gateway netip.Addr
+	// BalancesLoad is that of liveness.Interface.
+	BalancesLoad bool
 }
 
 // Ready is the output of one step of a Machine. Carry it out in the order of the fields: a new claim in Send tells the

@@ -83,10 +83,11 @@ func (m *Machine) SetInterfaces(interfaces []Interface) {
 			nic = &localInterface{}
 		}
 		spec := liveness.Interface{
-			Interface: given.Interface,
-			Index:     given.Index,
-			Assigned:  given.Addrs,
-			Gateway:   given.Gateway,
+			Interface:    given.Interface,
+			Index:        given.Index,
+			Assigned:     given.Addrs,
+			Gateway:      given.Gateway,
+			BalancesLoad: given.BalancesLoad,
 		}
 		spec.Addrs = withRememberedAddrs(given.Addrs, nic.Addrs)
 		nic.Interface = spec
@@ -122,11 +123,12 @@ func (m *Machine) publishRecord() {
 	for _, nic := range m.local.interfaces {
 		m.updateIsolation(nic)
 		nics = append(nics, replication.Interface{
-			Name:     nic.Name,
-			MAC:      nic.MAC,
-			Up:       nic.usable(),
-			Isolated: nic.Up && nic.isolated,
-			Addrs:    nic.Addrs,
+			Name:         nic.Name,
+			MAC:          nic.MAC,
+			Up:           nic.usable(),
+			Isolated:     nic.Up && nic.isolated,
+			Addrs:        nic.Addrs,
+			RecoveryTime: nic.RecoveryTime,
 		})
 	}
 	m.local.scratch = nics

@@ -39,10 +39,11 @@ type localInterface struct {
 	lastRound time.Time
 	// silentRounds is the number of rounds of probes to the reference hosts since the last reply.
 	silentRounds int
+	// limitReachedAt is when silentRounds exceeded maxSilentRounds.
+	limitReachedAt time.Time
+	// silent means that the reference hosts have stopped answering, for longer than a bond needs to recover.
+	silent bool
 }
-
-// silent reports whether the reference hosts have stopped answering.
-func (nic *localInterface) silent() bool { return nic.silentRounds > maxSilentRounds }
 
 // everAnswered reports whether any host has ever answered on the interface.
 func (nic *localInterface) everAnswered() bool { return !nic.lastReply.IsZero() }
@@ -51,6 +52,7 @@ func (nic *localInterface) everAnswered() bool { return !nic.lastReply.IsZero() 
 func (nic *localInterface) onReply(now time.Time, sender target) {
 	nic.lastReply = now
 	nic.silentRounds = 0
+	nic.silent = false
 	if sender.addr == nic.gateway.addr {
 		nic.gateway = sender
 	}
@@ -65,7 +67,7 @@ func (nic *localInterface) onPeerReply() {
 // onRequest makes the sender of a request a reference host if the interface is silent. The request itself proves
 // nothing: packets may pass in one direction only.
 func (nic *localInterface) onRequest(sender target) {
-	if nic.silent() && !sender.addr.IsUnspecified() {
+	if nic.silent && !sender.addr.IsUnspecified() {
 		nic.client = sender
 	}
 }
@@ -96,6 +98,7 @@ func (d *Detector) SetInterfaces(interfaces []Interface) {
 // markSilent records that nothing answers on an interface. The probes that peers have missed there prove nothing.
 func (d *Detector) markSilent(nic *localInterface) {
 	nic.silentRounds = maxSilentRounds + 1
+	nic.silent = true
 	d.ready.Changed = true
 	for _, p := range d.activePeers {
 		for _, path := range p.paths {
@@ -142,6 +145,10 @@ func (d *Detector) probeReferenceHosts(nic *localInterface, hosts []target) {
 	nic.lastRound = d.now
 	nic.silentRounds++
 	if nic.silentRounds == maxSilentRounds+1 {
+		nic.limitReachedAt = d.now
+	}
+	tooLong := nic.silentRounds > maxSilentRounds && d.now.Sub(nic.limitReachedAt) >= nic.RecoveryTime
+	if tooLong && !nic.silent {
 		d.markSilent(nic)
 	}
 	for _, host := range hosts {
@@ -171,7 +178,7 @@ func (d *Detector) Isolated(name string) bool {
 	usedToAnswer := func(p *peer) bool {
 		return slices.ContainsFunc(p.paths, func(path *path) bool { return path.nic == name && path.up() })
 	}
-	return nic.silent() && slices.ContainsFunc(d.activePeers, usedToAnswer)
+	return nic.silent && slices.ContainsFunc(d.activePeers, usedToAnswer)
 }
 
 // Verified reports whether a local interface has a carrier, and some host has answered on it at some time.

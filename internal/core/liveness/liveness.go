@@ -41,7 +41,7 @@ import (
 // Config configures a Detector.
 type Config struct {
 	// DeadInterval is how long a peer may send no heartbeat and answer no probe. It counts as failed heartbeatJitter
-	// (75 ms) later. Optional: the default is DefaultDeadInterval.
+	// (75 ms) later, plus the recovery time of a bond. Optional: the default is DefaultDeadInterval.
 	DeadInterval time.Duration
 	// Clock is the first value of the clock in this process's heartbeats. Required: a random number from 1 to 2^62, so
 	// that heartbeats recorded during an earlier run are worthless.
@@ -68,6 +68,9 @@ type Interface struct {
 	Assigned []netip.Prefix
 	// Gateway is a router on the NIC's segment. It is not valid if there is none.
 	Gateway netip.Addr
+	// BalancesLoad means that the NIC is on a bond whose members all carry traffic. While one of them fails, some hosts
+	// answer and others do not.
+	BalancesLoad bool
 }
 
 // L2 returns the NIC as package l2 describes it.

@@ -29,7 +29,7 @@ type testNode struct {
 
 func newTestNode(cfg Config, hosts map[netip.Addr]l2.MAC) *testNode {
 	cfg.Clock = 1
-	n := &testNode{Detector: New(cfg, nil), clock: time.Unix(1_800_000_000, 0), hosts: hosts}
+	n := &testNode{Detector: New(cfg, emptyDirectory{}), clock: time.Unix(1_800_000_000, 0), hosts: hosts}
 	n.Tick(n.clock)
 	return n
 }
@@ -211,3 +211,9 @@ func TestBlockedUserSpaceChecks(t *testing.T) {
 		t.Error("a check has passed, and they still count as blocked")
 	}
 }
+
+// emptyDirectory knows no node. The tests give the Detector its probe paths themselves.
+type emptyDirectory struct{}
+
+func (emptyDirectory) Record(model.NodeName) replication.NodeRecord { return replication.NodeRecord{} }
+func (emptyDirectory) SpeakerAddr(model.NodeName) netip.Addr        { return netip.Addr{} }

@@ -29,6 +29,8 @@ type pathSpec struct {
 	remoteDown bool
 	// remoteIsolated means that the peer reports its interface as isolated, so the fault may also be at this end.
 	remoteIsolated bool
+	// remoteRecoveryTime is the RecoveryTime of the peer's interface.
+	remoteRecoveryTime time.Duration
 	// carriesHeartbeats means that the heartbeats of the peer take this path.
 	carriesHeartbeats bool
 }
@@ -64,6 +66,9 @@ type path struct {
 	unanswered int
 	// misses is the number of unanswered probes that count against the peer, because this end of the path worked.
 	misses int
+	// limitReachedAt is when the misses reached their limit, or zero. The path fails when no bond can be recovering
+	// any more.
+	limitReachedAt time.Time
 }
 
 func (p *path) up() bool { return p.state == pathUp }
@@ -81,7 +86,7 @@ func (p *path) onReply(mac l2.MAC) {
 	p.replyMAC = mac
 }
 
-// onTooManyMisses is the transition for the miss that reaches the limit.
+// onTooManyMisses is the transition for misses that have reached the limit, and have outlasted the recovery time.
 func (p *path) onTooManyMisses(now time.Time) {
 	if p.verified() {
 		p.state = pathFailed
@@ -100,6 +105,7 @@ func (p *path) reset() {
 	}
 	p.unanswered = 0
 	p.misses = 0
+	p.limitReachedAt = time.Time{}
 }
 
 // resetPath resets a path, and reports a change of its state in Ready.
@@ -156,10 +162,11 @@ func (d *Detector) pathsTo(node model.NodeName) (specs []pathSpec) {
 func newPathSpec(local *localInterface, remote *replication.Interface, speakerAddr netip.Addr) pathSpec {
 	addr := probeAddr(local, remote, speakerAddr)
 	return pathSpec{
-		target:            target{nic: local.Name, addr: addr, mac: remote.MAC},
-		remoteDown:        !remote.Up,
-		remoteIsolated:    remote.Isolated,
-		carriesHeartbeats: addr == speakerAddr && local.OnSubnet(addr),
+		target:             target{nic: local.Name, addr: addr, mac: remote.MAC},
+		remoteDown:         !remote.Up,
+		remoteIsolated:     remote.Isolated,
+		remoteRecoveryTime: remote.RecoveryTime,
+		carriesHeartbeats:  addr == speakerAddr && local.OnSubnet(addr),
 	}
 }
 

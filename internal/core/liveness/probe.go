@@ -54,12 +54,14 @@ func (d *Detector) nextProbe(p *peer, path *path) time.Time {
 		return d.now.Add(routineProbeInterval)
 	case path.failed():
 		return path.lastProbe.Add(routineProbeInterval)
-	case nic.silent() && (fast || path.verified()):
+	case nic.silent && (fast || path.verified()):
 		return path.lastProbe.Add(d.retryProbeInterval())
 	case fast && path.unanswered == 0: // the node answers, while its speaker does not
 		return path.lastProbe.Add(overdueAfter)
 	case fast:
 		return path.lastProbe.Add(d.fastProbeInterval())
+	case nic.silentRounds > maxSilentRounds && path.verified(): // only a reply ends the wait for the local bond
+		return path.lastProbe.Add(d.retryProbeInterval())
 	}
 	routine := path.lastProbe.Add(d.idleProbeInterval(path))
 	if overdueAt := p.lastHeartbeat.Add(overdueAfter); overdueAt.Before(routine) {
@@ -112,12 +114,22 @@ func (d *Detector) onUnansweredProbe(nic *localInterface, p *peer, path *path) {
 		limit = maxMisses
 	}
 	if path.misses >= limit {
-		path.onTooManyMisses(d.now)
-		d.ready.Changed = true
+		d.failAfter(path, path.recoveryTime(nic, len(references) > 0))
 	}
 	// If there is no reference host, a round without an answer still leads towards isolation.
 	if len(references) > 0 || (!trustLocalEnd && path.verified()) {
 		d.probeReferenceHosts(nic, references)
+	}
+}
+
+// failAfter makes a path fail once its misses have been at their limit for the recovery time.
+func (d *Detector) failAfter(path *path, recoveryTime time.Duration) {
+	if path.limitReachedAt.IsZero() {
+		path.limitReachedAt = d.now
+	}
+	if d.now.Sub(path.limitReachedAt) >= recoveryTime {
+		path.onTooManyMisses(d.now)
+		d.ready.Changed = true
 	}
 }
 
@@ -177,7 +189,7 @@ func (d *Detector) isProbed(host target) bool {
 
 // onReply takes a reply from any host. It does not matter whether this speaker or its kernel has sent the request.
 func (d *Detector) onReply(nic *localInterface, sender target) {
-	if nic.silent() {
+	if nic.silent {
 		d.ready.Changed = true
 	}
 	nic.onReply(d.now, sender)

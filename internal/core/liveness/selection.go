@@ -139,6 +139,7 @@ func (d *Detector) monitor(selected selection, pathsTo func(model.NodeName) []pa
 		}
 		p.lowPriority = selected[name] == lowPriority
 		p.setPaths(pathsTo(name))
+		p.recoveryTime = d.heartbeatRecoveryTime(name)
 	}
 	for _, p := range d.activePeers {
 		if _, stays := selected[p.name]; !stays {
@@ -181,7 +182,7 @@ func (d *Detector) CorrelatedFailure() bool {
 		if !path.carriesHeartbeats || nic == nil {
 			return false
 		}
-		return path.failed() || nic.silent()
+		return path.failed() || nic.silent
 	}
 	failed := 0
 	for _, p := range d.activePeers {

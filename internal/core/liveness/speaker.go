@@ -15,13 +15,14 @@ const maxLowPriorityHeartbeats = 2
 // SpeakerState is the state of another node's speaker (docs/protocol.md, section 4.2).
 //
 //	         no heartbeat for               no heartbeat for
-//	         DefaultDeadInterval            Config.DeadInterval
+//	         DefaultDeadInterval            the dead interval
 //	Up ----------------------------> Suspect ----------------------> Down
 //	 ^                                  |                              |
 //	 +----------------------------------+------------------------------+
 //	                            a heartbeat
 //
-// With the default dead interval, Suspect is skipped. A peer that is not monitored is Up while memberlist lists it.
+// The dead interval is Config.DeadInterval, plus the recovery time of a bond. If that is DefaultDeadInterval, Suspect
+// is skipped. A peer that is not monitored is Up while memberlist lists it.
 type SpeakerState uint8
 
 const (
@@ -51,12 +52,14 @@ type peer struct {
 	paths []*path
 	// userSpace has the results of its user space checks.
 	userSpace userSpace
+	// recoveryTime is added to the peer's dead interval; see heartbeatRecoveryTime.
+	recoveryTime time.Duration
 
 	// subscribedUntil is until when the peer gets heartbeats because it has asked for them.
 	subscribedUntil time.Time
 	// lastClock is the Clock in the peer's last heartbeat, which this node echoes.
 	lastClock uint64
-	// lastHeartbeat is when the last valid heartbeat arrived, or when the monitoring of a live peer began.
+	// lastHeartbeat is when the last valid heartbeat arrived, or when this node began to wait for one.
 	lastHeartbeat time.Time
 	// provenAliveAt is a time after which the peer sent its last valid heartbeat, on this node's clock.
 	provenAliveAt time.Time
@@ -71,7 +74,7 @@ func (d *Detector) updateSpeakerState(p *peer) {
 	switch {
 	case p.member && !p.monitored:
 		d.enter(p, Up)
-	case silence >= d.cfg.DeadInterval:
+	case silence >= d.deadInterval(p):
 		d.enter(p, Down)
 	case silence >= DefaultDeadInterval && p.monitored:
 		d.enter(p, Suspect)
@@ -103,6 +106,7 @@ func (d *Detector) SetMember(node model.NodeName, member bool) {
 		d.members++
 	case !member && p.member:
 		d.members--
+		d.awaitRecovery(p)
 	}
 	p.member = member
 	if p.monitored && !p.alive() {
@@ -216,7 +220,7 @@ func (d *Detector) Late(node model.NodeName) bool {
 	if p == nil || p.state == Up || p.userSpace.hung {
 		return false
 	}
-	recent := d.now.Sub(p.lastHeartbeat) < d.cfg.DeadInterval+lateTolerance
+	recent := d.now.Sub(p.lastHeartbeat) < d.deadInterval(p)+lateTolerance
 	return recent && slices.ContainsFunc(p.paths, func(path *path) bool { return path.carriesHeartbeats && path.up() })
 }
 

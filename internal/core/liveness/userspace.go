@@ -64,7 +64,7 @@ func (d *Detector) checkUserSpace(p *peer) {
 	}
 
 	silence := min(d.now.Sub(p.lastHeartbeat), d.now.Sub(p.userSpace.lastResponse))
-	silent := p.userSpace.lastResult == UserSpaceSilent && silence >= d.cfg.DeadInterval+UserSpaceTimeout
+	silent := p.userSpace.lastResult == UserSpaceSilent && silence >= d.deadInterval(p)+UserSpaceTimeout
 	d.setHung(p, silent && p.userSpaceVerified())
 }
 

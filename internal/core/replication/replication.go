@@ -21,6 +21,7 @@ import (
 	"iter"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -176,6 +177,9 @@ type Interface struct {
 	Isolated bool
 	// Addrs are the node's own IPs on the interface, with the prefix lengths of their subnets: at most MaxAddrs.
 	Addrs []netip.Prefix
+	// RecoveryTime is how long the interface may lose packets while a bond below it recovers from the failure of a
+	// member: at most bond.MaxRecoveryTime, and 0 on a plain NIC.
+	RecoveryTime time.Duration
 }
 
 // OnSubnet reports whether an IP lies in a subnet of the interface.
@@ -195,5 +199,6 @@ func equalInterfaces(a, b Interface) bool {
 		a.MAC == b.MAC &&
 		a.Up == b.Up &&
 		a.Isolated == b.Isolated &&
+		a.RecoveryTime == b.RecoveryTime &&
 		slices.Equal(a.Addrs, b.Addrs)
 }

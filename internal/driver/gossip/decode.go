@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"time"
 
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/health"
@@ -190,6 +192,7 @@ func (v *validator) bgpPeers(w []string) (names []string) {
 
 func (v *validator) networkInterface(w *wireInterface) replication.Interface {
 	iface := replication.Interface{Name: v.name(w.Name), Up: w.Up, Isolated: w.Isolated}
+	iface.RecoveryTime = min(time.Duration(w.RecoveryTime)*time.Millisecond, bond.MaxRecoveryTime)
 	if v.require(len(w.MAC) == len(l2.MAC{}), "not a MAC address") {
 		iface.MAC = l2.MAC(w.MAC)
 	}

@@ -158,6 +158,7 @@ func recordToWire(r *replication.NodeRecord) *wireRecord {
 
 func interfaceToWire(iface *replication.Interface) wireInterface {
 	w := wireInterface{Name: iface.Name, MAC: iface.MAC[:], Up: iface.Up, Isolated: iface.Isolated}
+	w.RecoveryTime = uint16(iface.RecoveryTime.Milliseconds())
 	for _, p := range iface.Addrs {
 		w.Addrs = append(w.Addrs, append(p.Addr().AsSlice(), byte(p.Bits())))
 	}

@@ -72,6 +72,8 @@ type wireInterface struct {
 	Isolated bool   `cbor:"4,keyasint,omitempty"`
 	// Addrs each have an IP, followed by one byte with the length of its prefix.
 	Addrs [][]byte `cbor:"5,keyasint,omitempty"`
+	// RecoveryTime is in milliseconds.
+	RecoveryTime uint16 `cbor:"6,keyasint,omitempty"`
 }
 
 // wireProbe is a health.Message with a Probe.

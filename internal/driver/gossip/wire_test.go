@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/google/go-cmp/cmp"
@@ -145,7 +146,9 @@ func TestRoundTrip(t *testing.T) {
 	notUTF8.Records[0].Interfaces[0].Name = "eth\xff"
 	withBGP := sampleMessage()
 	withBGP.Records[0].BGPPeers = model.EstablishedPeers{{"spine", "tor"}, {"tor"}}
-	for _, want := range append(samples(), notUTF8, withBGP) {
+	withBond := sampleMessage()
+	withBond.Records[0].Interfaces[0].RecoveryTime = 3300 * time.Millisecond
+	for _, want := range append(samples(), notUTF8, withBGP, withBond) {
 		expectDecoded(t, want, encodeAny(want)[0])
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -103,6 +104,14 @@ func (c *Cluster) SetPort(name model.NodeName, seg Segment, state Port) {
 		c.step(n, func(m *election.Machine) { m.SetInterfaces(c.interfaces(n)) })
 	})
 	c.distributePlans()
+}
+
+// SetBond tells a node's speaker that its ports are on a bond. The bond itself is not simulated: a test blocks a port,
+// or drops packets, for as long as it would take to recover.
+func (c *Cluster) SetBond(name model.NodeName, b bond.Bond) {
+	n := c.byName[name]
+	n.bond = b
+	c.step(n, func(m *election.Machine) { m.SetInterfaces(c.interfaces(n)) })
 }
 
 // SetSwitch sets whether the switch of LAN or Second forwards packets. Its ports keep their carriers.

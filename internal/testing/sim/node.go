@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
@@ -19,8 +20,9 @@ const maxClockSkew = 20 * time.Second
 // node is a host of the cluster. It outlives its speakers.
 type node struct {
 	name      model.NodeName
-	host      uint16  // the last 16 bits of its IPs and MAC addresses
-	ports     [2]Port // on LAN and Second
+	host      uint16    // the last 16 bits of its IPs and MAC addresses
+	ports     [2]Port   // on LAN and Second
+	bond      bond.Bond // below both ports
 	clockSkew time.Duration
 
 	kernelDown bool // it is powered off, or paused as a whole
@@ -217,6 +219,10 @@ func (c *Cluster) interfaces(n *node) []election.Interface {
 		nic := election.Interface{
 			Interface: replication.Interface{Name: id.Name, MAC: id.MAC, Up: carrier},
 			Index:     id.Index,
+		}
+		if seg != mesh {
+			nic.RecoveryTime = n.bond.RecoveryTime()
+			nic.BalancesLoad = n.bond.BalancesLoad()
 		}
 		switch {
 		case seg == mesh:
