@@ -149,6 +149,7 @@ func (r *reportReconciler) observe() (report.Node, bool) {
 		n.Status = m.Status()
 		n.State.Interfaces, n.State.Subnets = interfacesUp(m.Interfaces())
 	})
+	n.State.Failover = status.Failover(r.opts.FailoverAfter, r.engine.Bonds())
 	n.HealthChecks = r.opts.HealthChecks
 	n.HasKubeProxy = r.engine.HasKubeProxy()
 	n.Sysctls = r.drivers.readSysctls(n.State.Interfaces)

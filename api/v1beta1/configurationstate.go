@@ -96,6 +96,10 @@ type ConfigurationStateStatus struct {
 	// +listType=atomic
 	ProxyingFor []string `json:"proxyingFor,omitempty"`
 
+	// failover says how long the backups of this node wait before they take over its L2 VIPs.
+	// +optional
+	Failover *FailoverStatus `json:"failover,omitempty"`
+
 	// port is the memberlist port of this speaker.
 	// +optional
 	Port int32 `json:"port,omitempty"`
@@ -154,6 +158,42 @@ type ConfigurationStateStatus struct {
 
 // MaxFailedProbes is the most entries that HealthStatus.FailedProbes has.
 const MaxFailedProbes = 100
+
+// FailoverStatus has the parts of a node's failover time.
+type FailoverStatus struct {
+	// deadInterval is how long a node on a plain NIC may be silent (--failover-after).
+	// +required
+	DeadInterval metav1.Duration `json:"deadInterval"`
+
+	// bonds lists the bonds below the interfaces on which this speaker can answer, sorted by name.
+	// +optional
+	// +listType=atomic
+	Bonds []BondStatus `json:"bonds,omitempty"`
+}
+
+// BondStatus describes a bond of a node.
+type BondStatus struct {
+	// name is the name of the bond's interface.
+	// +required
+	Name string `json:"name"`
+
+	// settings is the bond's mode and timers, for people.
+	// +required
+	Settings string `json:"settings"`
+
+	// recoveryTime is added to the dead interval, so that the bond can replace a failed member.
+	// +required
+	RecoveryTime metav1.Duration `json:"recoveryTime"`
+
+	// balancesLoad is true if several members carry traffic at the same time. As a backup, this node
+	// then waits for recoveryTime before it takes over from any node.
+	// +optional
+	BalancesLoad bool `json:"balancesLoad,omitempty"`
+
+	// warning says for which failure the bond is too slow to wait for, and what to change.
+	// +optional
+	Warning string `json:"warning,omitempty"`
+}
 
 // HealthStatus is what the health checks have found wrong on one node.
 type HealthStatus struct {

@@ -328,7 +328,8 @@ speaker:
     # -- Directory where the key for these messages is mounted.
     mlSecretKeyPath: /etc/ml_secret_key
   # -- Dead interval: how long a node may miss heartbeats before its VIPs fail over, from 250ms to 10s. A failover
-  # breaks established connections, so use 1s to 3s for VMs that pause, or for slow bonds. Empty: 250ms.
+  # breaks established connections, so use 1s to 3s for VMs that pause. Herald adds the recovery time of a bond by
+  # itself. Empty: 250ms.
   failoverAfter: ""
   # -- At a cold start, delay from the start of the last speaker until VIPs are spread to the nodes that started late,
   # at least 1s. Empty: 5s.

@@ -151,6 +151,7 @@ func (e *explanation) explainServed() {
 	}
 	e.addSection("Reserved for it", e.reservationLines())
 	e.explainAnnouncement()
+	e.addSection("Failover time", e.failoverLines())
 	e.addSection("Rules in the kernel", e.ruleLines())
 	e.addSection("Replies", e.returnPathLines())
 	e.addSection("Dead nodes with its Pods", e.deadNodeLines())

@@ -32,6 +32,8 @@ type Status struct {
 	Pools    []PoolFill `json:"pools"`
 	// ControlPlane is nil unless Herald serves a control-plane VIP.
 	ControlPlane *ControlPlane `json:"controlPlane,omitempty"`
+	// Failover is empty without L2Advertisements.
+	Failover []FailoverTime `json:"failover,omitempty"`
 	// Problems keep clients from reaching a Service, or will do so at the next failure.
 	Problems []Finding `json:"problems"`
 	// Warnings are not urgent.
@@ -137,6 +139,7 @@ func (v *View) Status() Status {
 	s.checkHealth(v)
 	s.checkFirewalls(v)
 	s.checkKernels(v)
+	s.checkFailover(v)
 	s.checkControlPlane(v)
 	s.checkKubeProxy(v)
 	s.checkObjects(v)

@@ -15,6 +15,7 @@ func PrintStatus(w io.Writer, s *Status, format string) error {
 	}
 	text := fmt.Sprintf("Herald in namespace %s: %s\n\n", s.Namespace, s.headline())
 	text += aligned(s.summaryLines())
+	text += section("Failover time", failoverLines(s.Failover))
 	text += section("Problems", findingLines(s.Problems))
 	text += section("Warnings", findingLines(s.Warnings))
 	if s.Services.Good < s.Services.Total {

@@ -98,6 +98,7 @@ func SpeakerState(
 	desired.ChecksBlocked = observed.ChecksBlocked
 	desired.Health = observed.Health
 	desired.ProxyingFor = observed.ProxyingFor
+	desired.Failover = observed.Failover
 	desired.Port = observed.Port
 	desired.BGPStatusLimit = observed.BGPStatusLimit
 	desired.ControlPlane = observed.ControlPlane

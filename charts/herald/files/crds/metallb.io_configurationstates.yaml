@@ -199,6 +199,50 @@ spec:
                 description: errorSummary lists the invalid objects and their errors;
                   empty if Valid.
                 type: string
+              failover:
+                description: failover says how long the backups of this node wait
+                  before they take over its L2 VIPs.
+                properties:
+                  bonds:
+                    description: bonds lists the bonds below the interfaces on which
+                      this speaker can answer, sorted by name.
+                    items:
+                      description: BondStatus describes a bond of a node.
+                      properties:
+                        balancesLoad:
+                          description: |-
+                            balancesLoad is true if several members carry traffic at the same time. As a backup, this node
+                            then waits for recoveryTime before it takes over from any node.
+                          type: boolean
+                        name:
+                          description: name is the name of the bond's interface.
+                          type: string
+                        recoveryTime:
+                          description: recoveryTime is added to the dead interval,
+                            so that the bond can replace a failed member.
+                          type: string
+                        settings:
+                          description: settings is the bond's mode and timers, for
+                            people.
+                          type: string
+                        warning:
+                          description: warning says for which failure the bond is
+                            too slow to wait for, and what to change.
+                          type: string
+                      required:
+                      - name
+                      - recoveryTime
+                      - settings
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  deadInterval:
+                    description: deadInterval is how long a node on a plain NIC may
+                      be silent (--failover-after).
+                    type: string
+                required:
+                - deadInterval
+                type: object
               health:
                 description: |-
                   health is what the health checks have found wrong on this node. It is absent if they have

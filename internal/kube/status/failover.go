@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package status
+
+import (
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/bond"
+)
+
+// Failover returns the field "failover" of a speaker's ConfigurationState.
+func Failover(deadInterval time.Duration, bonds []bond.Bond) *v1beta1.FailoverStatus {
+	out := &v1beta1.FailoverStatus{DeadInterval: metav1.Duration{Duration: deadInterval}}
+	for _, b := range bonds {
+		out.Bonds = append(out.Bonds, v1beta1.BondStatus{
+			Name:         b.Name,
+			Settings:     b.Settings(),
+			RecoveryTime: metav1.Duration{Duration: b.RecoveryTime()},
+			BalancesLoad: b.BalancesLoad(),
+			Warning:      b.Warning(),
+		})
+	}
+	return out
+}
