@@ -46,6 +46,8 @@ make_initrd() {
 		busybox mount -t sysfs sysfs /host/sys
 		busybox mount -t devtmpfs devtmpfs /host/dev
 		busybox mount -t tmpfs tmpfs /host/run
+		# Timers may be 2 ms late. A busy Go program has one every 20 microseconds, and QEMU is slow to deliver each.
+		echo 2000000 >/host/proc/self/timerslack_ns
 		exec busybox switch_root /host "$@"
 	END
 	chmod 755 "$dir/init"

@@ -91,7 +91,8 @@ func (g *guest) Prepare(cfg Config, _ *struct{}) error {
 		return err
 	}
 	// The guest's clock runs while it waits for a file of the host. So load now what a fault or a failover needs.
-	_, err = rack.Output(exec.Command(modprobe, "--all", "sch_netem", "nft_reject_inet"))
+	// kube-proxy expects that conntrack is loaded.
+	_, err = rack.Output(exec.Command(modprobe, "--all", "sch_netem", "nft_reject_inet", "nf_conntrack"))
 	return errors.Join(err, preload("/proc/self/exe"), preload(filepath.Join(cfg.Root, "bin", "speaker")))
 }
 
