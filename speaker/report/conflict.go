@@ -16,8 +16,8 @@ import (
 // describeConflict returns a message that names the other hosts that use a VIP, this node, and the likely fix.
 // inCluster means that those hosts may be nodes of this cluster, so that another IP would have the same conflict.
 //
-// A VIP that is also configured on an interface of this node is most likely on every node: kube-proxy in IPVS mode puts
-// it there, and every kernel answers ARP for it.
+// If the kernel of this node answers for the VIP, those of all nodes most likely do, also of nodes that run no speaker
+// and whose MAC addresses are therefore unknown.
 func (n *Node) describeConflict(
 	self model.NodeName, a *l2.VIPState, others []l2.Conflict,
 ) (text string, inCluster bool) {
@@ -28,17 +28,17 @@ func (n *Node) describeConflict(
 		if node, ok := n.NodesByMAC[c.MAC]; ok {
 			inCluster = true
 			texts[i] = announce.NodeText(node) + ", " + texts[i]
-			remedy = "that node has the address on an interface " +
-				"(with kube-proxy in IPVS mode set strictARP: true, else remove it there), " +
-				"or another load balancer runs there, " +
+			remedy = "that node has the address on an interface, or another load balancer runs there, " +
 				"or its speaker cannot be reached on the memberlist port or has another key"
 		}
 	}
-	for _, l := range n.Interfaces {
-		if slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return p.Addr() == a.IP }) {
-			inCluster = true
-			remedy = fmt.Sprintf("the address is configured on interface %s of this node, so probably on every node: "+
-				"with kube-proxy in IPVS mode set strictARP: true, else remove it there", l.Name)
+	if holder := n.kernelAnswersFrom(a.IP, others); holder != "" {
+		inCluster = true
+		remedy = "the address is configured on interface " + holder + " of this node, so probably on every node: "
+		if holder == model.IPVSInterface {
+			remedy += "set strictARP: true in the configuration of kube-proxy"
+		} else {
+			remedy += "remove it there"
 		}
 	}
 	text = fmt.Sprintf("node %q does not announce %s, because somebody else has it", self, a.IP)
@@ -46,4 +46,20 @@ func (n *Node) describeConflict(
 		text = fmt.Sprintf("node %q announces %s, but somebody else answers for it too", self, a.IP)
 	}
 	return fmt.Sprintf("%s: %s; %s", text, strings.Join(texts, "; "), remedy), inCluster
+}
+
+// kernelAnswersFrom returns the name of an interface of this node that has a VIP, if that makes the kernel answer for
+// the VIP where one of the conflicts was seen. Otherwise it returns "". Linux answers ARP for the IPs of all its
+// interfaces, unless arp_ignore forbids that. It answers NDP only on the interface that has the IP.
+func (n *Node) kernelAnswersFrom(vip netip.Addr, conflicts []l2.Conflict) string {
+	for _, holder := range n.Interfaces {
+		hasVIP := slices.ContainsFunc(holder.Addrs, func(p netip.Prefix) bool { return p.Addr() == vip })
+		answers := func(c l2.Conflict) bool {
+			return c.Interface == holder.Name || (vip.Is4() && !n.Sysctls.Interfaces[c.Interface].StrictARP)
+		}
+		if hasVIP && slices.ContainsFunc(conflicts, answers) {
+			return holder.Name
+		}
+	}
+	return ""
 }

@@ -79,7 +79,7 @@ func TestAnswers(t *testing.T) {
 			[]string{`node "a" announces 192.0.2.1, but`, "02:00:00:00:00:09"},
 		},
 		{"a node of the cluster", l2.State{Addresses: contested, Conflicts: conflict(peer)}, nil, " AddressConflict",
-			[]string{`node "b" of this cluster, 02:00:00:00:00:02 (seen on eth0)`, "IPVS mode set strictARP: true"}},
+			[]string{`node "b" of this cluster, 02:00:00:00:00:02 (seen on eth0)`, "another load balancer runs there"}},
 		{"on an interface of this node", l2.State{Addresses: announced, Conflicts: conflict(otherHost)},
 			[]netlink.Interface{
 				{Name: "kube-ipvs0", Addrs: []netip.Prefix{netip.PrefixFrom(ip, 32)}},

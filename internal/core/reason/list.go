@@ -363,8 +363,8 @@ func announcementReasons() []Info {
 		{
 			Code: AddressConflict, Subject: Announced,
 			Meaning: "Another host on the L2 segment uses the IP. The message shows its MAC address.",
-			Fix: "Find the host with this MAC address, or remove the address from the pool. If kube-proxy runs " +
-				"in IPVS mode, set strictARP: true.",
+			Fix: "Find the host with this MAC address, or remove the address from the pool. If it is a node, " +
+				"the message says what to change.",
 		},
 		{
 			Code: ControlPlaneNotServing, Subject: Announced,

@@ -29,6 +29,9 @@ type InterfaceSysctls struct {
 	// RPFByAll and RPFByInterface mean that rp_filter is not 0 for "all", and for the interface itself. With either, an
 	// interface without an IPv4 address filters as with StrictRPF.
 	RPFByAll, RPFByInterface bool
+	// StrictARP means that the interface answers no ARP request for an IP of another interface (arp_ignore is 1, 2 or
+	// 8). kube-proxy's setting of that name has this effect.
+	StrictARP bool
 	// ForwardingOff has, for each model.Family, the name of the sysctl that must be set to 1 so that packets are
 	// forwarded. It is empty if they are.
 	ForwardingOff [2]string
@@ -54,12 +57,15 @@ func (t sysctlTree) read(interfaces []string) Sysctls {
 		ConntrackFull: limit > 0 && t.value("netfilter/nf_conntrack_count") >= limit-limit/100,
 	}
 	rpFilterOfAll := t.value("ipv4/conf/all/rp_filter")
+	arpIgnoreOfAll := t.value("ipv4/conf/all/arp_ignore")
 	for _, name := range interfaces {
+		arpIgnore := max(arpIgnoreOfAll, t.value("ipv4/conf/"+name+"/arp_ignore"))
 		rpFilter := t.value("ipv4/conf/" + name + "/rp_filter")
 		s.Interfaces[name] = InterfaceSysctls{
 			StrictRPF:      max(rpFilterOfAll, rpFilter) == 1, // the kernel applies the higher one
 			RPFByAll:       rpFilterOfAll > 0,
 			RPFByInterface: rpFilter > 0,
+			StrictARP:      arpIgnore == 1 || arpIgnore == 2 || arpIgnore == 8,
 			ForwardingOff:  [2]string{model.IPv4: t.ipv4ForwardingOff(name), model.IPv6: t.ipv6ForwardingOff(name)},
 		}
 	}

@@ -25,6 +25,8 @@ func TestReadSysctls(t *testing.T) {
 			want:  InterfaceSysctls{RPFByAll: true, RPFByInterface: true},
 		},
 		{files: "ipv4/conf/all/rp_filter=2 ipv4/conf/eth0.7/rp_filter=0", want: InterfaceSysctls{RPFByAll: true}},
+		{files: "ipv4/conf/all/arp_ignore=1 ipv4/conf/eth0.7/arp_ignore=0", want: InterfaceSysctls{StrictARP: true}},
+		{files: "ipv4/conf/all/arp_ignore=1 ipv4/conf/eth0.7/arp_ignore=3"},
 		{files: "ipv4/ip_forward=0 ipv4/conf/eth0.7/forwarding=1"},
 		{
 			files: "ipv4/ip_forward=0 ipv4/conf/eth0.7/forwarding=0 ipv6/conf/all/forwarding=0",
