@@ -85,6 +85,13 @@ type ConfigurationStateStatus struct {
 	// +listType=atomic
 	ChecksBlocked []string `json:"checksBlocked,omitempty"`
 
+	// unmonitoredInterfaces lists the interfaces on which this speaker announces VIPs, while no other
+	// node has ever answered its liveness probes there, sorted. The VIPs would stay if such an
+	// interface lost its VLAN, which may have happened already.
+	// +optional
+	// +listType=atomic
+	UnmonitoredInterfaces []string `json:"unmonitoredInterfaces,omitempty"`
+
 	// health is what the health checks have found wrong on this node. It is absent if they have
 	// found nothing, or are turned off.
 	// +optional

@@ -601,6 +601,11 @@ func (in *ConfigurationStateStatus) DeepCopyInto(out *ConfigurationStateStatus) 
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.UnmonitoredInterfaces != nil {
+		in, out := &in.UnmonitoredInterfaces, &out.UnmonitoredInterfaces
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Health != nil {
 		in, out := &in.Health, &out.Health
 		*out = new(HealthStatus)

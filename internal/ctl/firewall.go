@@ -9,7 +9,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// checkFirewalls warns of what speakers have found that the firewalls of the nodes defeat.
+// checkFirewalls warns of what speakers have found that the firewalls of the nodes, or switches, defeat.
 func (s *Status) checkFirewalls(v *View) {
 	blockedFrom := map[string][]model.NodeName{}
 	for _, node := range slices.Sorted(maps.Keys(v.speakers)) {
@@ -19,6 +19,11 @@ func (s *Status) checkFirewalls(v *View) {
 		state := v.speakerState(string(node))
 		for _, checked := range state.ChecksBlocked {
 			blockedFrom[checked] = append(blockedFrom[checked], node)
+		}
+		for _, name := range state.UnmonitoredInterfaces {
+			s.warning(named("Node", string(node)), "", "no other node answers its liveness probes on %s, so clients "+
+				"may not reach its VIPs there, and these would not move: check the VLAN of its switch port, and let "+
+				"ARP and NDP pass between the nodes", name)
 		}
 		if state.Rules == nil {
 			continue

@@ -84,6 +84,7 @@ func Writes(
 	for _, node := range n.ChecksBlocked {
 		state.ChecksBlocked = append(state.ChecksBlocked, string(node))
 	}
+	state.UnmonitoredInterfaces = n.unmonitoredInUse()
 	state.Health = healthStatus(p, n)
 	state.IPVS = slices.ContainsFunc(n.Interfaces, func(l netlink.Interface) bool {
 		return l.Name == model.IPVSInterface
@@ -108,6 +109,19 @@ func Writes(
 		out = append(out, status.BGPStatuses(self, objs.BGPStatuses, routes)...)
 	}
 	return out, append(series, bgpSeries(self.Node, n)...)
+}
+
+// unmonitoredInUse returns the unmonitored interfaces that matter, sorted: those of each VIP that the node announces on
+// no other interface. The rest are mostly interfaces of the CNI plugin, which lead to no other node.
+func (n *Node) unmonitoredInUse() (names []string) {
+	monitored := func(name string) bool { return !slices.Contains(n.UnmonitoredInterfaces, name) }
+	for i := range n.L2.Addresses {
+		if used := n.L2.Addresses[i].Interfaces; !slices.ContainsFunc(used, monitored) {
+			names = append(names, used...)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // SecondarySubnets returns the subnets of the interfaces named in used that lack the default route: replies to remote

@@ -102,7 +102,7 @@ type Ready struct {
 	Responder *l2.Desired
 	// Assignments is the input for the nftables rules, or nil if it is unchanged.
 	Assignments *Assignments
-	// Probes are the liveness probes to send.
+	// Probes are the liveness probes to send, and the replies to speaker probes.
 	Probes []l2.Packet
 	// Send are the messages for other speakers.
 	Send []replication.Envelope
@@ -162,6 +162,8 @@ type Status struct {
 	ProxyingFor []model.NodeName
 	// DownInterfaces are the names of this node's interfaces that have no carrier, or are isolated.
 	DownInterfaces []string
+	// UnmonitoredInterfaces are the names of this node's interfaces on which no other node has ever answered a probe.
+	UnmonitoredInterfaces []string
 	// Hung are the monitored nodes whose kernels run while none of their processes responds, sorted.
 	Hung []model.NodeName
 	// ChecksBlocked are the monitored nodes whose speakers run while all user space checks of them fail, sorted.

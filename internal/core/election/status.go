@@ -40,6 +40,7 @@ func (m *Machine) updateStatus() {
 		ChecksBlocked: m.peers.BlockedPeers(),
 		Health:        m.health.checker.Report(),
 	}
+	status.UnmonitoredInterfaces = m.peers.UnmonitoredInterfaces()
 	// A node that is isolated or was paused would blame all others. It keeps its last list.
 	if !m.peers.HeartbeatInterfaceIsolated() && m.sync.state != resyncing {
 		nearest := m.cluster.speakers.Nearest(m.cfg.Self, announce.ReportedPeers)
@@ -97,6 +98,7 @@ func (s *Status) equal(other *Status) bool {
 		slices.Equal(s.Unreachable, other.Unreachable) &&
 		slices.Equal(s.ProxyingFor, other.ProxyingFor) &&
 		slices.Equal(s.DownInterfaces, other.DownInterfaces) &&
+		slices.Equal(s.UnmonitoredInterfaces, other.UnmonitoredInterfaces) &&
 		slices.Equal(s.Hung, other.Hung) &&
 		slices.Equal(s.ChecksBlocked, other.ChecksBlocked) &&
 		s.Health.Equal(&other.Health)

@@ -17,10 +17,32 @@ func groupMAC(group netip.Addr) MAC {
 	return MAC{0x33, 0x33, a[12], a[13], a[14], a[15]}
 }
 
-// linkLocal returns the link-local address that is derived from a MAC (RFC 2464 section 5).
-func linkLocal(m MAC) netip.Addr {
+// LinkLocal returns the link-local address that is derived from a MAC (RFC 2464 section 5).
+func LinkLocal(m MAC) netip.Addr {
 	return netip.AddrFrom16([16]byte{
 		0: 0xfe, 1: 0x80,
 		8: m[0] ^ 0x02, 9: m[1], 10: m[2], 11: 0xff, 12: 0xfe, 13: m[3], 14: m[4], 15: m[5],
 	})
+}
+
+// IsSpeakerProbe reports whether the packet may be a liveness probe for a NIC without an IP: a neighbour solicitation
+// in a unicast frame, for the link-local address that is derived from the receiver's MAC.
+func (p *Packet) IsSpeakerProbe() bool {
+	toGroup := p.Kind == Solicitation && p.DestIP.IsMulticast() && !p.isAddressProbe()
+	return toGroup && p.Dst.IsUnicast() && p.TargetIP == LinkLocal(p.Dst)
+}
+
+// SpeakerReply returns the neighbour advertisement that answers a packet for which IsSpeakerProbe is true.
+func (p *Packet) SpeakerReply() Packet {
+	return Packet{
+		Kind:      Advertisement,
+		Interface: p.Interface,
+		Src:       p.Dst,
+		Dst:       p.Src,
+		SenderMAC: p.Dst,
+		SenderIP:  p.TargetIP,
+		TargetIP:  p.TargetIP,
+		DestIP:    p.SenderIP,
+		Solicited: true,
+	}
 }

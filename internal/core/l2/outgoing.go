@@ -22,7 +22,7 @@ func NewRequest(iface Interface, source, ip netip.Addr, dst MAC) Packet {
 	// Only a solicitation to the multicast group gets a reply that contains a MAC, even if the frame is unicast.
 	p.DestIP = SolicitedNode(ip)
 	p.Dst = cmp.Or(dst, groupMAC(p.DestIP))
-	p.SenderIP = cmp.Or(source, linkLocal(iface.MAC))
+	p.SenderIP = cmp.Or(source, LinkLocal(iface.MAC))
 	return p
 }
 

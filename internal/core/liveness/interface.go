@@ -17,6 +17,9 @@ const (
 	maxReferencePeers = 4
 	// gatewayRediscoveryRounds is after how many unanswered rounds the gateway is probed by broadcast again.
 	gatewayRediscoveryRounds = 10
+	// unmonitoredAfterProbes is the number of unanswered probes to a running peer after which an interface on which no
+	// node has ever answered is reported.
+	unmonitoredAfterProbes = 5
 )
 
 // localInterface is a NIC of this node, with what shows whether it works (docs/protocol.md, section 4.4).
@@ -35,6 +38,8 @@ type localInterface struct {
 	lastReply time.Time
 	// peerAnswered means that another node has answered at some time, so probes between nodes are not filtered.
 	peerAnswered bool
+	// unmonitored is whether Detector.UnmonitoredInterfaces has the interface.
+	unmonitored bool
 	// lastRound is when the reference hosts were last probed.
 	lastRound time.Time
 	// silentRounds is the number of rounds of probes to the reference hosts since the last reply.
@@ -47,6 +52,9 @@ type localInterface struct {
 
 // everAnswered reports whether any host has ever answered on the interface.
 func (nic *localInterface) everAnswered() bool { return !nic.lastReply.IsZero() }
+
+// forgetReplies makes the interface one on which no host has ever answered.
+func (nic *localInterface) forgetReplies() { nic.lastReply = time.Time{} }
 
 // onReply records that some host has answered.
 func (nic *localInterface) onReply(now time.Time, sender target) {
@@ -61,6 +69,7 @@ func (nic *localInterface) onReply(now time.Time, sender target) {
 // onPeerReply records that another node has answered, which is a better reference host than a client.
 func (nic *localInterface) onPeerReply() {
 	nic.peerAnswered = true
+	nic.unmonitored = false
 	nic.client = target{}
 }
 
@@ -125,7 +134,7 @@ func (d *Detector) referenceHosts(nic *localInterface, suspect *peer) (hosts []t
 		for _, path := range p.paths {
 			usable := p != suspect && path.nic == nic.Name && path.up()
 			if usable && len(hosts) < maxReferencePeers {
-				hosts = append(hosts, target{nic: path.nic, addr: path.addr, mac: path.replyMAC})
+				hosts = append(hosts, path.referenceTarget())
 			}
 		}
 	}
@@ -139,7 +148,7 @@ func (d *Detector) referenceHosts(nic *localInterface, suspect *peer) (hosts []t
 
 // probeReferenceHosts sends a round of probes to the reference hosts, unless another path has just caused one.
 func (d *Detector) probeReferenceHosts(nic *localInterface, hosts []target) {
-	if d.now.Sub(nic.lastRound) < d.fastProbeInterval()/2 {
+	if d.now.Sub(nic.lastRound) < d.fastProbeInterval()/2 || d.awaitsSpeakers(nic) {
 		return
 	}
 	nic.lastRound = d.now
@@ -175,10 +184,7 @@ func (d *Detector) Isolated(name string) bool {
 	if nic == nil {
 		return true
 	}
-	usedToAnswer := func(p *peer) bool {
-		return slices.ContainsFunc(p.paths, func(path *path) bool { return path.nic == name && path.up() })
-	}
-	return nic.silent && slices.ContainsFunc(d.activePeers, usedToAnswer)
+	return nic.silent && d.anyPathOn(name, (*path).up)
 }
 
 // Verified reports whether a local interface has a carrier, and some host has answered on it at some time.
@@ -191,4 +197,28 @@ func (d *Detector) Verified(name string) bool {
 func (d *Detector) HeartbeatInterfaceIsolated() bool {
 	isolated := func(path *path) bool { return path.carriesHeartbeats && d.Isolated(path.nic) }
 	return slices.ContainsFunc(d.activePeers, func(p *peer) bool { return slices.ContainsFunc(p.paths, isolated) })
+}
+
+// noteUnmonitored marks an interface on which no node has ever answered, although a running peer reports a working
+// interface on its segment. On the path of the heartbeats that does no harm: they show whether it works.
+func (d *Detector) noteUnmonitored(nic *localInterface, p *peer, path *path) {
+	if nic.peerAnswered || nic.unmonitored || path.carriesHeartbeats {
+		return
+	}
+	shouldAnswer := path.mac.IsUnicast() && !path.remoteDown && !d.overdue(p)
+	if shouldAnswer && path.unanswered >= unmonitoredAfterProbes {
+		nic.unmonitored = true
+		d.ready.Changed = true
+	}
+}
+
+// UnmonitoredInterfaces returns the names of the local interfaces on which no other node has ever answered a probe,
+// although some should. Such an interface may have lost its segment, and no VIP would move if it did.
+func (d *Detector) UnmonitoredInterfaces() (names []string) {
+	for _, nic := range d.interfaces {
+		if nic.unmonitored {
+			names = append(names, nic.Name)
+		}
+	}
+	return names
 }

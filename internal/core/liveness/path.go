@@ -33,6 +33,8 @@ type pathSpec struct {
 	remoteRecoveryTime time.Duration
 	// carriesHeartbeats means that the heartbeats of the peer take this path.
 	carriesHeartbeats bool
+	// remoteHasNoIP means that the peer's interface has no IP, not even a link-local one.
+	remoteHasNoIP bool
 }
 
 // pathState is the state of a probe path (docs/protocol.md, section 4.3).
@@ -43,6 +45,8 @@ type pathSpec struct {
 //	   |     | reset     |   +------- onReply, reset -----------+
 //	   v     |           |
 //	pathNeverAnswered ---+ onReply
+//
+// Detector.forgetStoppedSpeaker also leads from pathUp to pathUntested.
 type pathState uint8
 
 const (
@@ -60,6 +64,8 @@ type path struct {
 	failedAt time.Time
 	// replyMAC is the MAC address in the last reply. It is valid in pathUp and pathFailed.
 	replyMAC l2.MAC
+	// replyFromSpeaker means that the last reply was to a speaker probe.
+	replyFromSpeaker bool
 
 	lastProbe time.Time
 	// unanswered is the number of probes since the last reply.
@@ -80,10 +86,11 @@ func (p *path) failed() bool { return p.state == pathFailed || p.state == pathNe
 func (p *path) verified() bool { return p.state == pathUp || p.state == pathFailed }
 
 // onReply is the transition for a reply to a probe.
-func (p *path) onReply(mac l2.MAC) {
+func (p *path) onReply(sender target) {
 	p.reset()
 	p.state = pathUp
-	p.replyMAC = mac
+	p.replyMAC = sender.mac
+	p.replyFromSpeaker = sender.addr != p.addr
 }
 
 // onTooManyMisses is the transition for misses that have reached the limit, and have outlasted the recovery time.
@@ -167,11 +174,13 @@ func newPathSpec(local *localInterface, remote *replication.Interface, speakerAd
 		remoteIsolated:     remote.Isolated,
 		remoteRecoveryTime: remote.RecoveryTime,
 		carriesHeartbeats:  addr == speakerAddr && local.OnSubnet(addr),
+		remoteHasNoIP:      len(remote.Addrs) == 0,
 	}
 }
 
 // probeAddr returns the IP for which to probe a remote interface: the speaker's if the interface has that one or none
-// at all (Linux answers ARP for any of its IPs), else one in a subnet of the local interface, else its first.
+// at all (by default, Linux answers ARP for any of its IPs), else one in a subnet of the local interface, else its
+// first.
 func probeAddr(local *localInterface, remote *replication.Interface, speakerAddr netip.Addr) netip.Addr {
 	isSpeakerAddr := func(p netip.Prefix) bool { return p.Addr() == speakerAddr }
 	if len(remote.Addrs) == 0 || slices.ContainsFunc(remote.Addrs, isSpeakerAddr) {

@@ -86,12 +86,17 @@ func (d *Detector) idleProbeInterval(path *path) time.Duration {
 // probe evaluates the last probe on a path if that is still unanswered, and sends the next one.
 func (d *Detector) probe(p *peer, path *path) {
 	nic := d.upInterface(path.nic)
+	d.forgetStoppedSpeaker(nic, p, path)
+	d.noteUnmonitored(nic, p, path)
 	// On the path of the heartbeats, an unanswered probe means nothing for as long as they arrive.
 	meaningful := d.needsFastProbes(p, path) || (path.verified() && !path.carriesHeartbeats)
 	if path.unanswered > 0 && !path.failed() && meaningful {
 		d.onUnansweredProbe(nic, p, path)
 	}
 	d.discoverGateway(nic)
+	if path.needsSpeakerProbe() {
+		d.sendProbe(nic, path.speakerTarget())
+	}
 	path.lastProbe = d.now
 	path.unanswered++
 	to := path.target
@@ -176,6 +181,8 @@ func (d *Detector) ReceivePacket(packet l2.Packet) {
 	switch {
 	case packet.IsUnicastReply():
 		d.onReply(nic, sender)
+	case packet.IsSpeakerProbe():
+		d.answerSpeakerProbe(nic, &packet)
 	case !d.isProbed(sender): // a peer that receives nothing sends far more requests than any client
 		nic.onRequest(sender)
 	}
@@ -195,13 +202,14 @@ func (d *Detector) onReply(nic *localInterface, sender target) {
 	nic.onReply(d.now, sender)
 	for _, p := range d.activePeers {
 		for _, path := range p.paths {
-			if path.nic != sender.nic || path.addr != sender.addr {
+			fromKernel := path.nic == sender.nic && path.addr == sender.addr
+			if !fromKernel && !path.takesSpeakerReply(sender) {
 				continue
 			}
 			if !path.up() {
 				d.ready.Changed = true
 			}
-			path.onReply(sender.mac)
+			path.onReply(sender)
 			nic.onPeerReply()
 		}
 	}

@@ -5,6 +5,7 @@
 package arpndp
 
 import (
+	"errors"
 	"log/slog"
 	"math"
 	"net/netip"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/testing/netns"
 )
 
 // answering returns a driver without sockets that owns n addresses of each family, and the requests for the last ones.
@@ -117,4 +119,33 @@ func steps(t *testing.T, program []bpf.Instruction, value uint32) int {
 	}
 	t.Fatal("the program has no end")
 	return 0
+}
+
+// TestSpeakerProbe: a driver without VIPs receives a speaker probe, and the prober gets the reply, although the kernel
+// has no IPv6 on the interface.
+func TestSpeakerProbe(t *testing.T) {
+	t.Parallel()
+	host, far := vethPair(t, "noip0")
+	host.Sysctl(t, "net/ipv6/conf/noip0/disable_ipv6", "1")
+	nic := localInterface(t, "noip0")
+	d := running(t, silent())
+	d.Set(l2.Desired{ProbeInterfaces: []int{nic.Index}})
+	w := newWire(t, far, ip6)
+	target := l2.LinkLocal(nic.MAC)
+	probe := l2.NewRequest(l2.Interface{MAC: w.mac}, netip.Addr{}, target, nic.MAC)
+	var received l2.Packet
+	netns.Eventually(t, func() error {
+		w.send(t, probe)
+		select {
+		case received = <-d.Received():
+			return nil
+		default:
+			return errors.New("the driver has not received the probe")
+		}
+	})
+	d.SendProbe(received.SpeakerReply())
+	reply, _ := w.receive(t, l2.Advertisement)
+	if ip, mac := reply.Claim(); ip != target || mac != nic.MAC || !reply.IsUnicastReply() {
+		t.Errorf("the reply is %+v", reply)
+	}
 }

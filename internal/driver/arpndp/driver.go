@@ -117,8 +117,8 @@ func interfacesOf(desired l2.Desired) []int {
 	return indices
 }
 
-// SendProbe sends a liveness probe (see l2.NewRequest) at once, or drops it. It needs no lease. The interface must be
-// among l2.Desired.ProbeInterfaces.
+// SendProbe sends a liveness probe (see l2.NewRequest) or the reply to one at once, or drops it. It needs no lease. The
+// interface must be among l2.Desired.ProbeInterfaces.
 func (d *Driver) SendProbe(p l2.Packet) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -127,8 +127,8 @@ func (d *Driver) SendProbe(p l2.Packet) {
 	}
 }
 
-// Received delivers the unicast replies to this node and, while l2.Desired.ReceiveAll is set, all other packets. The
-// channel must have only one reader.
+// Received delivers the unicast replies and speaker probes to this node and, while l2.Desired.ReceiveAll is set, all
+// other packets. The channel must have only one reader.
 func (d *Driver) Received() <-chan l2.Packet { return d.received }
 
 // socketFor returns the socket for the protocol of a packet, or nil unless Run is running. The caller holds mu.
@@ -305,7 +305,7 @@ func (d *Driver) answer(index int, frame []byte) []byte {
 	now := time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if p.IsUnicastReply() || d.desired.ReceiveAll {
+	if p.IsUnicastReply() || p.IsSpeakerProbe() || d.desired.ReceiveAll {
 		select {
 		case d.received <- p:
 		default:

@@ -39,7 +39,9 @@ const (
 
 	offsetIPv6NextHeader = 20 // followed by the hop limit
 	offsetIPv6SourceTail = 34 // the last 32 bits of the source address
+	offsetIPv6Dest       = 38
 	offsetICMPv6Type     = 54
+	offsetNDPTarget      = 62
 	offsetNDPTargetTail  = 74 // the last 32 bits of the target address
 )
 
@@ -84,14 +86,14 @@ func spansOf(values []uint32) []span {
 }
 
 // assemble returns the BPF program for the socket of a protocol (an EtherType). Of the packets from the given
-// interfaces, it passes unicast replies to this host, and those about an IP in the spans.
+// interfaces, it passes unicast replies and speaker probes to this host, and those about an IP in the spans.
 func assemble(protocol int, interfaces []int, spans []span) ([]bpf.RawInstruction, error) {
 	program := onlyInterfaces(interfaces)
 	if protocol == unix.ETH_P_ARP {
 		program = slices.Concat(program, passReplies(offsetARPOperation, 2, arpOperationReply), filterARP(spans))
 	} else {
 		replies := passReplies(offsetICMPv6Type, 1, icmpAdvertisement)
-		program = slices.Concat(program, onlyICMP(), replies, filterNDP(spans))
+		program = slices.Concat(program, onlyICMP(), replies, passSpeakerProbes(), filterNDP(spans))
 	}
 	filter, err := bpf.Assemble(program)
 	if err != nil {
@@ -132,6 +134,26 @@ func passReplies(offset uint32, size int, replyType uint32) []bpf.Instruction {
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: replyType, SkipTrue: 3},
 		bpf.LoadExtension{Num: bpf.ExtType},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.PACKET_HOST, SkipTrue: 1},
+		bpf.RetConstant{Val: wholeFrame},
+	}
+}
+
+// passSpeakerProbes returns instructions that pass a solicitation for a link-local address that is sent to a multicast
+// group, but in a unicast frame to this host. Only speakers send those. Otherwise the program continues after them.
+func passSpeakerProbes() []bpf.Instruction {
+	const (
+		linkScopeMulticast = 0xff02
+		linkLocalUnicast   = 0xfe80
+	)
+	return []bpf.Instruction{
+		bpf.LoadExtension{Num: bpf.ExtType},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.PACKET_HOST, SkipTrue: 7},
+		bpf.LoadAbsolute{Off: offsetICMPv6Type, Size: 1},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: icmpSolicitation, SkipTrue: 5},
+		bpf.LoadAbsolute{Off: offsetIPv6Dest, Size: 2},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: linkScopeMulticast, SkipTrue: 3},
+		bpf.LoadAbsolute{Off: offsetNDPTarget, Size: 2},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: linkLocalUnicast, SkipTrue: 1},
 		bpf.RetConstant{Val: wholeFrame},
 	}
 }

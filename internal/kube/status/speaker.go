@@ -96,6 +96,7 @@ func SpeakerState(
 	desired.Unreachable = observed.Unreachable
 	desired.Hung = observed.Hung
 	desired.ChecksBlocked = observed.ChecksBlocked
+	desired.UnmonitoredInterfaces = observed.UnmonitoredInterfaces
 	desired.Health = observed.Health
 	desired.ProxyingFor = observed.ProxyingFor
 	desired.Failover = observed.Failover

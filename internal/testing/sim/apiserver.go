@@ -30,6 +30,13 @@ func (c *Cluster) NewGroup(seg Segment, host uint16) announce.Group {
 		Assigned: []netip.Addr{vip},
 		Ports:    []model.Port{{Protocol: "TCP", Number: 80}},
 	}
+	candidates := c.allCandidates
+	if seg == Second && c.cfg.NoIPOnSecond {
+		candidates = slices.Clone(candidates)
+		for i := range candidates {
+			candidates[i].Interfaces = []string{interfaceOn(Second, 0).Name}
+		}
+	}
 	return announce.Group{
 		Services:   []model.ServiceKey{service.Key},
 		Probed:     service,
@@ -37,7 +44,7 @@ func (c *Cluster) NewGroup(seg Segment, host uint16) announce.Group {
 		Addresses:  []netip.Addr{vip},
 		Tentative:  []netip.Addr{vip},
 		IDs:        []uint64{c.rng.next()},
-		Candidates: c.allCandidates,
+		Candidates: candidates,
 	}
 }
 

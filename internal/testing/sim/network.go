@@ -246,11 +246,23 @@ func (c *Cluster) deliverToOtherHosts(from *node, p l2.Packet) {
 	}
 }
 
+// kernelIP returns the IP for which the kernel of a host answers on a segment, if any. n is nil unless that is a node.
+func (c *Cluster) kernelIP(n *node, seg Segment, host uint16) netip.Addr {
+	hasIP := n == nil || seg != Second || !c.cfg.NoIPOnSecond
+	switch {
+	case hasIP:
+		return c.address(seg, host)
+	case c.StrictARP || c.cfg.IPv6:
+		return netip.Addr{}
+	}
+	return c.address(LAN, host)
+}
+
 // kernelReply models the kernel of a host: it answers a request for the host's own IP. n is nil unless that is a node.
 func (c *Cluster) kernelReply(n *node, host uint16, p l2.Packet) {
 	seg := segmentOf(p.Interface)
 	isRequest := p.Kind == l2.ARPRequest || p.Kind == l2.Solicitation
-	if !isRequest || p.TargetIP != c.address(seg, host) {
+	if !isRequest || p.TargetIP != c.kernelIP(n, seg, host) {
 		return
 	}
 	mac := interfaceOn(seg, host).MAC
@@ -271,7 +283,7 @@ func (c *Cluster) kernelReply(n *node, host uint16, p l2.Packet) {
 }
 
 // receive gives a packet to the kernel of a node, and to its speaker. As with driver/arpndp, the election sees only
-// unicast replies, unless it has asked for all packets.
+// unicast replies and speaker probes, unless it has asked for all packets.
 func (c *Cluster) receive(n *node, p l2.Packet) {
 	if n.kernelDown {
 		return
@@ -284,7 +296,7 @@ func (c *Cluster) receive(n *node, p l2.Packet) {
 		if ok && s.hasLease(now) {
 			c.transmit(n, reply)
 		}
-		if !p.IsUnicastReply() && !s.receiveAll {
+		if !p.IsUnicastReply() && !p.IsSpeakerProbe() && !s.receiveAll {
 			c.armTimer(n)
 			return
 		}

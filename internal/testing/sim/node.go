@@ -227,6 +227,7 @@ func (c *Cluster) interfaces(n *node) []election.Interface {
 		switch {
 		case seg == mesh:
 			nic.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen())}
+		case seg == Second && c.cfg.NoIPOnSecond:
 		case carrier: // as with systemd-networkd, an interface without a carrier has no IP
 			nic.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen()-hostBits)}
 		}

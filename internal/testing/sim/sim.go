@@ -56,6 +56,8 @@ type Config struct {
 	IPv6 bool
 	// PrivateVLAN keeps the nodes from exchanging ARP and NDP with each other, so no node answers a liveness probe.
 	PrivateVLAN bool
+	// NoIPOnSecond leaves the nodes without any IP on the second segment. Groups for it name the interface.
+	NoIPOnSecond bool
 	// Large makes a thousand nodes affordable. Clients send requests only in Cluster.Served, a broadcast reaches only
 	// the nodes that it concerns, no invariants are checked, and moves are never Provisional or Forgotten.
 	Large bool
@@ -81,6 +83,8 @@ type Cluster struct {
 	Moves []Move
 	// RulesHang means that no kernel applies new nftables rules.
 	RulesHang bool
+	// StrictARP means that a kernel answers ARP only for the IP of the interface that gets the request, as for NDP.
+	StrictARP bool
 
 	// DropPacket reports whether the LAN loses a packet of any kind from one node to another. For the client and the
 	// gateway, to is empty. memberlist does not notice these losses. Optional.

@@ -503,6 +503,15 @@ spec:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
+              unmonitoredInterfaces:
+                description: |-
+                  unmonitoredInterfaces lists the interfaces on which this speaker announces VIPs, while no other
+                  node has ever answered its liveness probes there, sorted. The VIPs would stay if such an
+                  interface lost its VLAN, which may have happened already.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
               unreachable:
                 description: |-
                   unreachable lists the nodes from whose speakers this speaker receives no heartbeats, sorted.

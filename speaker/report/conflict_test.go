@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package report
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/l2"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+)
+
+// TestConflictWithVIPOnInterface: a VIP on an interface of the node is blamed only if the kernel answers for it.
+// Otherwise the Service may get another IP.
+func TestConflictWithVIPOnInterface(t *testing.T) {
+	t.Parallel()
+	const (
+		ipv4 = "192.0.2.1"
+		ipv6 = "2001:db8::1"
+		ipvs = model.IPVSInterface
+	)
+	otherHost := l2.MAC{2, 0, 0, 0, 0, 9}
+	peer := l2.MAC{2, 0, 0, 0, 0, 2}
+	for _, tt := range []struct {
+		name, vip, holder string
+		strictARP         bool
+		rival             l2.MAC
+		wantRemedy        string
+		wantOtherIP       bool
+	}{
+		{"strictARP", ipv4, ipvs, true, otherHost, "find the host", true},
+		{"strictARP, and a node answers", ipv4, ipvs, true, peer, "another load balancer", false},
+		{"no strictARP", ipv4, ipvs, false, peer, "set strictARP: true", false},
+		{"no strictARP, and an unknown MAC", ipv4, ipvs, false, otherHost, "set strictARP: true", false},
+		{"IPv6 needs no strictARP", ipv6, ipvs, false, otherHost, "find the host", true},
+		{"on the loopback", ipv4, "lo", false, peer, "interface lo of this node", false},
+		{"on the NIC", ipv4, "eth0", true, otherHost, "remove it there", false},
+		{"IPv6 on the NIC", ipv6, "eth0", false, otherHost, "remove it there", false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			vip := netip.MustParseAddr(tt.vip)
+			n := &Node{
+				NodesByMAC: map[l2.MAC]model.NodeName{peer: "b"},
+				Interfaces: []netlink.Interface{
+					{Name: tt.holder, Addrs: []netip.Prefix{netip.PrefixFrom(vip, vip.BitLen())}},
+				},
+			}
+			n.Sysctls.Interfaces = map[string]netlink.InterfaceSysctls{"eth0": {StrictARP: tt.strictARP}}
+			var got v1beta1.ServiceL2StatusStatus
+			conflicts := []l2.Conflict{{Address: vip, Interface: "eth0", MAC: tt.rival}}
+			n.addVIP(&got, "a", &l2.VIPState{IP: vip, Contested: true}, conflicts)
+			if !strings.Contains(got.Message, tt.wantRemedy) {
+				t.Errorf("%q does not say %q", got.Message, tt.wantRemedy)
+			}
+			if strings.Contains(got.Message, "strictARP") && !strings.Contains(tt.wantRemedy, "strictARP") {
+				t.Errorf("%q blames strictARP", got.Message)
+			}
+			if (len(got.Conflicts) > 0) != tt.wantOtherIP {
+				t.Errorf("conflicts: %v; want one: %v", got.Conflicts, tt.wantOtherIP)
+			}
+		})
+	}
+}
+
+func TestUnmonitoredInUse(t *testing.T) {
+	t.Parallel()
+	n := &Node{}
+	n.UnmonitoredInterfaces = []string{"pub0", "mesh0", "pub1"}
+	n.L2.Addresses = []l2.VIPState{
+		{Interfaces: []string{"pub0"}},
+		{Interfaces: []string{"eth0", "mesh0"}},
+		{Interfaces: []string{"pub0"}},
+		{},
+	}
+	if diff := cmp.Diff([]string{"pub0"}, n.unmonitoredInUse()); diff != "" {
+		t.Errorf("interfaces (-want +got):\n%s", diff)
+	}
+}
