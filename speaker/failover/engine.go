@@ -374,7 +374,7 @@ func (e *Engine) setBonds(bonds []bond.Bond) {
 			continue
 		}
 		log := e.cfg.Logger.With("bond", b.Name, "settings", b.Settings(), "members", b.Members)
-		log.Info("backups wait for the bond to recover", "recoveryTime", b.RecoveryTime().String())
+		log.Info("found a bond", "recoveryTime", b.RecoveryTime().String())
 		if warning := b.Warning(); warning != "" {
 			log.Warn("the bond is too slow to wait for", "why", warning)
 		}

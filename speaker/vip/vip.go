@@ -120,10 +120,11 @@ func (d *daemon) interfaces() (out []controlplane.Interface) {
 	for _, iface := range d.watcher.Snapshot() {
 		if len(iface.Addrs) > 0 || iface.Name == d.cfg.Interface {
 			out = append(out, controlplane.Interface{
-				Name:    iface.Name,
-				MAC:     iface.MAC,
-				Addrs:   iface.Addrs,
-				Default: iface.Gateway.IsValid(),
+				Name:         iface.Name,
+				MAC:          iface.MAC,
+				Addrs:        iface.Addrs,
+				Default:      iface.Gateway.IsValid(),
+				RecoveryTime: iface.Bond.RecoveryTime(),
 			})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/heraldlb/herald/internal/core/l2"
 )
@@ -20,6 +21,8 @@ type Interface struct {
 	Addrs []netip.Prefix
 	// Default means that a default route goes through it.
 	Default bool
+	// RecoveryTime is how long the interface may lose packets while a bond below it recovers.
+	RecoveryTime time.Duration
 }
 
 // hasIP reports whether an IP is configured on the interface.

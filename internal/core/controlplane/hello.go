@@ -19,7 +19,7 @@ const (
 	discoveryInterval = time.Second
 	// replyInterval is the shortest time between two replies to a node. Anybody can replay a hello that asks for one.
 	replyInterval = 100 * time.Millisecond
-	// deadInterval is the time without a hello after which a peer is unreachable.
+	// deadInterval is the time without a hello after which a peer is unreachable, if there is no bond.
 	deadInterval = 2 * time.Second
 	// peerRetention is the time without a hello after which a peer is forgotten.
 	peerRetention = 10 * time.Minute

@@ -89,8 +89,10 @@ type Machine struct {
 	vips       []netip.Addr // Config.Sorted
 	attachment Attachment
 	mac        l2.MAC // of the attachment's interface
-	password   string // Host.Password
-	started    time.Time
+	// recoveryTime is that of the attachment's interface. The bonds of the other nodes are assumed to be alike.
+	recoveryTime time.Duration
+	password     string // Host.Password
+	started      time.Time
 
 	self   Node
 	health healthHistory // of this node's API server
@@ -161,7 +163,7 @@ func (m *Machine) updatePeers(now time.Time) (peers, reachable []*peer) {
 	maps.DeleteFunc(m.peers, func(_ netip.Addr, p *peer) bool { return now.Sub(p.lastHello) >= peerRetention })
 	peers = m.sortedPeers()
 	for _, p := range peers {
-		p.Unreachable = now.Sub(p.lastHello) >= deadInterval
+		p.Unreachable = now.Sub(p.lastHello) >= deadInterval+m.recoveryTime
 		if !p.Unreachable {
 			reachable = append(reachable, p)
 		}

@@ -482,6 +482,31 @@ func TestOwnAddressIsGone(t *testing.T) {
 	}
 }
 
+// TestHellosWaitForTheBond: while the owner counts as unreachable, a node sends its own connections to its own API
+// server, and it resets them when the owner is back.
+func TestHellosWaitForTheBond(t *testing.T) {
+	t.Parallel()
+	const recoveryTime = 4 * time.Second
+	c := converged(t, config())
+	owner, others := c.owner()
+	n := others[0]
+	n.machine.SetInterfaces([]Interface{
+		{Name: n.attachment.Interface, MAC: n.mac(), Addrs: n.attachment.Own, RecoveryTime: recoveryTime},
+	})
+	missesOwner := func() bool {
+		return slices.ContainsFunc(n.machine.Status().Nodes, func(peer Node) bool { return peer.Unreachable })
+	}
+	owner.kill()
+	c.run(recoveryTime)
+	if missesOwner() {
+		t.Error("the owner is unreachable while a bond may be recovering")
+	}
+	c.run(deadInterval + Interval)
+	if !missesOwner() {
+		t.Error("the owner is still reachable")
+	}
+}
+
 // TestSecondFamilyIsGone: when no node has IPv6 any more, IPv4 still follows the API servers.
 func TestSecondFamilyIsGone(t *testing.T) {
 	t.Parallel()

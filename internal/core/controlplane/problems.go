@@ -104,6 +104,7 @@ func (m *Machine) SetInterfaces(interfaces []Interface) {
 	for _, iface := range interfaces {
 		if iface.Name == m.attachment.Interface {
 			m.mac = iface.MAC
+			m.recoveryTime = iface.RecoveryTime
 		}
 		i := slices.IndexFunc(iface.Addrs, func(p netip.Prefix) bool { return m.isVIP(p.Addr()) })
 		// A VIP that kube-proxy has put on its interface does not mean that another program serves it.

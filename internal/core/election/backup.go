@@ -182,7 +182,8 @@ func (m *Machine) speakerDown(g *group, c replication.Claim) failover {
 	if !c.Announced { // there are no connections to protect
 		timeout = min(timeout, claimTimeout)
 	}
-	return failover{cause: CauseSpeakerDown, at: downSince.Add(max(timeout, m.grace)), probeFirst: true}
+	timeout = max(timeout, m.grace+m.peers.RecoveryTime(c.Owner))
+	return failover{cause: CauseSpeakerDown, at: downSince.Add(timeout), probeFirst: true}
 }
 
 // proxy answers for the announced VIPs of a group with the MAC addresses of its owner, as far as they are known.

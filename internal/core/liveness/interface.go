@@ -146,8 +146,9 @@ func (d *Detector) referenceHosts(nic *localInterface, suspect *peer) (hosts []t
 	return hosts
 }
 
-// probeReferenceHosts sends a round of probes to the reference hosts, unless another path has just caused one.
-func (d *Detector) probeReferenceHosts(nic *localInterface, hosts []target) {
+// probeReferenceHosts sends a round of probes to the reference hosts, unless another path has just caused one. The
+// interface becomes silent when too many rounds have been unanswered for the recovery time.
+func (d *Detector) probeReferenceHosts(nic *localInterface, hosts []target, recoveryTime time.Duration) {
 	if d.now.Sub(nic.lastRound) < d.fastProbeInterval()/2 || d.awaitsSpeakers(nic) {
 		return
 	}
@@ -156,7 +157,7 @@ func (d *Detector) probeReferenceHosts(nic *localInterface, hosts []target) {
 	if nic.silentRounds == maxSilentRounds+1 {
 		nic.limitReachedAt = d.now
 	}
-	tooLong := nic.silentRounds > maxSilentRounds && d.now.Sub(nic.limitReachedAt) >= nic.RecoveryTime
+	tooLong := nic.silentRounds > maxSilentRounds && d.now.Sub(nic.limitReachedAt) >= recoveryTime
 	if tooLong && !nic.silent {
 		d.markSilent(nic)
 	}

@@ -60,7 +60,7 @@ func (d *Detector) nextProbe(p *peer, path *path) time.Time {
 		return path.lastProbe.Add(overdueAfter)
 	case fast:
 		return path.lastProbe.Add(d.fastProbeInterval())
-	case nic.silentRounds > maxSilentRounds && path.verified(): // only a reply ends the wait for the local bond
+	case nic.silentRounds > maxSilentRounds && path.verified(): // a bond has recovered; a reply resets the rounds
 		return path.lastProbe.Add(d.retryProbeInterval())
 	}
 	routine := path.lastProbe.Add(d.idleProbeInterval(path))
@@ -110,7 +110,8 @@ func (d *Detector) probe(p *peer, path *path) {
 // reference hosts so that this is known for the next one.
 func (d *Detector) onUnansweredProbe(nic *localInterface, p *peer, path *path) {
 	references := d.referenceHosts(nic, p)
-	trustLocalEnd := len(references) == 0 && d.blamePeer(nic, p, path)
+	hasReferences := len(references) > 0
+	trustLocalEnd := !hasReferences && d.blamePeer(nic, p, path)
 	if nic.lastReply.After(path.lastProbe) || trustLocalEnd {
 		path.misses++
 	}
@@ -119,11 +120,11 @@ func (d *Detector) onUnansweredProbe(nic *localInterface, p *peer, path *path) {
 		limit = maxMisses
 	}
 	if path.misses >= limit {
-		d.failAfter(path, path.recoveryTime(nic, len(references) > 0))
+		d.failAfter(path, pathRecoveryTime(nic, p, path, hasReferences))
 	}
 	// If there is no reference host, a round without an answer still leads towards isolation.
-	if len(references) > 0 || (!trustLocalEnd && path.verified()) {
-		d.probeReferenceHosts(nic, references)
+	if hasReferences || (!trustLocalEnd && path.verified()) {
+		d.probeReferenceHosts(nic, references, interfaceRecoveryTime(nic, path, hasReferences))
 	}
 }
 

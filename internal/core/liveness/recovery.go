@@ -3,6 +3,7 @@
 package liveness
 
 import (
+	"slices"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
@@ -16,10 +17,26 @@ func FailoverTime(deadInterval, recoveryTime time.Duration) time.Duration {
 	return deadInterval + heartbeatJitter + recoveryTime
 }
 
-// deadInterval is how long a peer may send no heartbeat.
-func (d *Detector) deadInterval(p *peer) time.Duration { return d.cfg.DeadInterval + p.recoveryTime }
+// deadInterval is how long a peer may send no heartbeat. If the probes on their path have failed, the wait for the
+// bonds is over.
+func (d *Detector) deadInterval(p *peer) time.Duration {
+	heartbeatPathFailed := func(path *path) bool { return path.carriesHeartbeats && path.failed() }
+	if p.recoveryTime == 0 || slices.ContainsFunc(p.paths, heartbeatPathFailed) {
+		return d.cfg.DeadInterval
+	}
+	return d.cfg.DeadInterval + p.recoveryTime
+}
 
-// heartbeatRecoveryTime returns the longer recovery time of the two NICs that carry the heartbeats of a node.
+// RecoveryTime returns how long the heartbeats of a monitored node may be lost because a bond recovers.
+func (d *Detector) RecoveryTime(node model.NodeName) time.Duration {
+	if p := d.peers[node]; p != nil {
+		return p.recoveryTime
+	}
+	return 0
+}
+
+// heartbeatRecoveryTime returns the longest recovery time of the NICs, at both ends, that may carry the heartbeats of a
+// node.
 func (d *Detector) heartbeatRecoveryTime(node model.NodeName) (longest time.Duration) {
 	speakerAddr := d.directory.SpeakerAddr(node)
 	for _, remote := range d.directory.Record(node).Interfaces {
@@ -28,15 +45,15 @@ func (d *Detector) heartbeatRecoveryTime(node model.NodeName) (longest time.Dura
 		}
 	}
 	for _, local := range d.interfaces {
-		if local.OnSubnet(speakerAddr) {
+		if local.OnSubnet(speakerAddr) || local.Gateway.IsValid() {
 			longest = max(longest, local.RecoveryTime)
 		}
 	}
 	return longest
 }
 
-// awaitRecovery keeps a peer that is not monitored alive for its recovery time, after memberlist has declared it dead.
-// Memberlist needs about as long for that as a slow bond needs to recover.
+// awaitRecovery keeps a peer that is not monitored alive for one more dead interval, after memberlist has declared it
+// dead. Memberlist needs about as long for that as a slow bond needs to recover.
 func (d *Detector) awaitRecovery(p *peer) {
 	if p.monitored {
 		return
@@ -48,14 +65,25 @@ func (d *Detector) awaitRecovery(p *peer) {
 	}
 }
 
-// recoveryTime returns how long a path may go on missing probes after it has missed too many. localEndAnswered means
-// that the misses were counted while reference hosts answered on the local NIC.
-func (p *path) recoveryTime(nic *localInterface, localEndAnswered bool) time.Duration {
+// pathRecoveryTime returns how long a path may go on missing probes after it has missed too many. hasReferences means
+// that there are reference hosts on the local NIC, so misses count only while that NIC passes packets.
+func pathRecoveryTime(nic *localInterface, p *peer, path *path, hasReferences bool) time.Duration {
 	switch {
-	case p.remoteDown: // the peer knows that its bond has not recovered
+	case path.remoteDown: // the peer knows that its bond has not recovered
 		return 0
-	case localEndAnswered && !nic.BalancesLoad:
-		return p.remoteRecoveryTime
+	case !p.alive() && !path.verified(): // it has been waited for before its monitoring began
+		return 0
+	case hasReferences && !nic.BalancesLoad:
+		return path.remoteRecoveryTime
 	}
-	return max(p.remoteRecoveryTime, nic.RecoveryTime)
+	return max(path.remoteRecoveryTime, nic.RecoveryTime)
+}
+
+// interfaceRecoveryTime returns how long a local NIC may go on getting no answers before it counts as silent. Without
+// reference hosts, the bond at the far end of the path may be the cause, too.
+func interfaceRecoveryTime(nic *localInterface, path *path, hasReferences bool) time.Duration {
+	if hasReferences {
+		return nic.RecoveryTime
+	}
+	return max(path.remoteRecoveryTime, nic.RecoveryTime)
 }

@@ -74,6 +74,10 @@ func TestPlainNICBesideBonds(t *testing.T) {
 		w.setBonds(arpMonitorBond, w.allExcept(owner)...)
 		w.PowerOff(owner)
 		w.wantServedWithin(failoverTime, w.vip)
+		w.Run(200 * ms)
+		if monitor := w.Owner(w.vip); !slices.Contains(w.Status(monitor).Unreachable, owner) {
+			w.fail("%s has taken over, and does not report %s", monitor, owner)
+		}
 		return nodeList{owner}
 	})
 	runScenario(t, sim.Config{NoGateway: true}, usualSizes, func(w *world, owner model.NodeName) nodeList {
@@ -112,5 +116,47 @@ func TestBondWithoutCarrier(t *testing.T) {
 		w.SetPort(owner, sim.Second, sim.Unplugged)
 		w.wantServedWithin(failoverTime, w.secondVIP)
 		return nodeList{owner}
+	})
+}
+
+// Two nodes have no reference host on the second segment. So the one on a plain NIC cannot tell the recovery of the
+// other one's bond from a fault of its own.
+func TestBondIsTheOnlyOtherHost(t *testing.T) {
+	t.Parallel()
+	runScenario(t, sim.Config{}, []int{2}, func(w *world, _ model.NodeName) nodeList {
+		owner := w.Owner(w.secondVIP)
+		backup := w.other(owner)
+		w.setBonds(arpMonitorBond, backup)
+		w.SetPort(backup, sim.Second, sim.Blocked)
+		w.Run(arpMonitorBond.RecoveryTime())
+		if down := w.Status(owner).DownInterfaces; len(down) > 0 {
+			w.fail("the owner has isolated %v", down)
+		}
+		w.SetPort(backup, sim.Second, sim.Forwarding)
+		return nil
+	})
+}
+
+// Users who want a VIP to move with a speaker that stops still do not want it to move with a bond that recovers.
+func TestBondWithoutProxying(t *testing.T) {
+	t.Parallel()
+	runScenario(t, sim.Config{ProxyTimeout: ms}, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.setBonds(arpMonitorBond, w.Nodes()...)
+		w.SetPort(owner, sim.LAN, sim.Blocked)
+		w.Run(arpMonitorBond.RecoveryTime())
+		w.SetPort(owner, sim.LAN, sim.Forwarding)
+		return nil
+	})
+}
+
+// The survivor may not monitor the owner. It waits for the owner's bond once: after memberlist, and not for its probes.
+func TestRackWithBondsFails(t *testing.T) {
+	t.Parallel()
+	runScenario(t, sim.Config{}, []int{9}, func(w *world, owner model.NodeName) nodeList {
+		w.setBonds(lacpBond, w.Nodes()...)
+		failed := w.allExcept(w.other(w.neighbourhood(owner)...))
+		powerOff(w.Cluster, failed)
+		w.wantServedWithin(rackFailoverTime+lacpBond.RecoveryTime(), w.vip)
+		return failed
 	})
 }

@@ -56,7 +56,7 @@ func TestRackFails(t *testing.T) {
 	runScenario(t, sim.Config{}, []int{3, 9}, func(w *world, owner model.NodeName) nodeList {
 		failed := w.allExcept(w.other(owner))
 		powerOff(w.Cluster, failed)
-		w.wantServedWithin(7*time.Second, w.vip)
+		w.wantServedWithin(rackFailoverTime, w.vip)
 		return failed
 	})
 }

@@ -22,6 +22,8 @@ const (
 	ms = time.Millisecond
 	// failoverTime is the longest time until another node serves the VIP of a node that has failed.
 	failoverTime = 400 * ms
+	// rackFailoverTime is the same if all backups fail too.
+	rackFailoverTime = 7 * time.Second
 )
 
 // nodeList only shortens the signatures of scenarios.
