@@ -36,7 +36,7 @@ func rackCommands() map[string]command {
 				})
 			},
 		},
-		"stop": {
+		"kill-program": {
 			usage: "[-on HOST,...] PROGRAM",
 			help:  "Kill a program of the command start.",
 			run: func(_ context.Context, s *session, args []string) (string, error) {
