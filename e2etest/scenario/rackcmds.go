@@ -20,7 +20,7 @@ import (
 func rackCommands() map[string]command {
 	return map[string]command{
 		"rack": {
-			usage: "[cluster] [nodes=N] [clients=N] [bond='OPTIONS'] [vlan] [bridge] [subnets=2]",
+			usage: "[cluster] [nodes=N] [clients=N] [bond='OPTIONS'] [vlan] [bridge] [subnets=2] [without=MODULE,...]",
 			help: "In make test-kernels, this takes the place of lab. Get 3 nodes, on which nothing runs yet, 2 " +
 				"clients and a gateway. e2etest/kernels/README.md explains the options.",
 			beforeLab: true,
@@ -84,6 +84,8 @@ func parseRack(args []string) (spec rackSpec, err error) {
 		case "bridge":
 			spec.Bridge = true
 			spec.VLAN = true
+		case "without":
+			spec.Without = strings.Split(value, ",")
 		case "subnets":
 			spec.SecondSubnet = value == "2"
 		default:

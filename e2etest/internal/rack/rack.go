@@ -56,6 +56,8 @@ type Options struct {
 	VLAN bool
 	// SecondSubnet gives each host the interface pub0. On a node, that is a tagged VLAN on the same cables.
 	SecondSubnet bool
+	// Without names modules that the kernel has to do without. All hosts share the kernel.
+	Without []string
 	// ControlPlane makes the nodes a cluster. If it is nil, each has a stand-in for an API server, for "speaker vip".
 	ControlPlane ControlPlane
 }
@@ -76,6 +78,9 @@ type Rack struct {
 	opts           Options
 	nodes, clients []host
 	kubeconfig     string
+
+	// moduleLoader is the kernel's usual one, if Options.Without has replaced it.
+	moduleLoader string
 
 	namespaces []string
 	servers    []*http.Server
@@ -101,6 +106,9 @@ func (r *Rack) build(ctx context.Context) (err error) {
 		return err
 	}
 	if err := os.WriteFile(keyFile, []byte("the key of the speakers of one rack"), 0o600); err != nil {
+		return err
+	}
+	if err := r.removeModules(ctx); err != nil {
 		return err
 	}
 	if err := r.buildNetwork(ctx); err != nil {
@@ -129,7 +137,7 @@ func (r *Rack) Close() error {
 		// A namespace may linger. The next rack needs the IP of this link.
 		errs = append(errs, wire.Remove(wire.Path(name), apiLink), wire.Delete(name))
 	}
-	return errors.Join(append(errs, os.RemoveAll(dir))...)
+	return errors.Join(append(errs, r.restoreModules(), os.RemoveAll(dir))...)
 }
 
 // Name returns Options.Name.
