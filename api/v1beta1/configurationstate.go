@@ -184,6 +184,10 @@ type BondStatus struct {
 	// +required
 	Name string `json:"name"`
 
+	// mode is the mode of the bond, as the kernel names it, such as active-backup.
+	// +optional
+	Mode string `json:"mode,omitempty"`
+
 	// settings is the bond's mode and timers, for people.
 	// +required
 	Settings string `json:"settings"`

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/heraldlb/herald/api"
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/tcpip"
 	"github.com/heraldlb/herald/internal/ctl"
@@ -186,6 +187,23 @@ func TestCheckOfKnownFault(t *testing.T) {
 		checks, err := ctl.NewView(cluster).Check(t.Context(), near, "", model.ServiceKey{})
 		if err != nil || checks[0].Steps[0].Result != ctl.Failed || checks[0].Steps[2].Text != want {
 			t.Errorf("want %q, got %v, %v", want, checks, err)
+		}
+	}
+}
+
+// A balance-alb bond answers for the node's IP with the MAC address of a member, and for the VIP with its own.
+func TestCheckOnBalanceALB(t *testing.T) {
+	t.Parallel()
+	for mode, failed := range map[string]bool{"balance-alb": false, "802.3ad": true} {
+		cluster := healthy(t)
+		state := &v1beta1.ConfigurationState{}
+		state.Labels = map[string]string{api.LabelNodeName: "node2"}
+		state.Status.Failover = &v1beta1.FailoverStatus{Bonds: []v1beta1.BondStatus{{Mode: mode}}}
+		cluster.States = []*v1beta1.ConfigurationState{state}
+		near := &client{from: "192.168.2.101", iface: "eth0", macs: []string{"the bond's"}}
+		checks, err := ctl.NewView(cluster).Check(t.Context(), near, "", model.ServiceKey{})
+		if err != nil || checks[0].Failed != failed {
+			t.Errorf("%s: got %v, %v", mode, checks, err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/liveness"
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -125,4 +126,11 @@ func (e *explanation) failoverLines() []string {
 		nodes[i] = c.Node
 	}
 	return failoverLines(e.view.failoverTimes(nodes))
+}
+
+// hasBalanceALB reports whether a node has a bond that answers for its own IP with the MAC address of any member.
+func (v *View) hasBalanceALB(node model.NodeName) bool {
+	reported := v.speakerState(string(node)).Failover
+	isALB := func(b v1beta1.BondStatus) bool { return b.Mode == string(bond.BalanceALB) }
+	return reported != nil && slices.ContainsFunc(reported.Bonds, isALB)
 }

@@ -49,6 +49,7 @@ func (s *interfaceSelector) usable(all []netlink.Interface) []election.Interface
 				Up:           iface.Up,
 				Addrs:        addrs,
 				RecoveryTime: iface.Bond.RecoveryTime(),
+				MemberMACs:   iface.MemberMACs,
 			},
 			Index:        iface.Index,
 			Gateway:      iface.Gateway,

@@ -32,6 +32,7 @@ type Mode string
 // The modes that Herald treats differently from the others.
 const (
 	ActiveBackup Mode = "active-backup"
+	BalanceALB   Mode = "balance-alb"
 	Broadcast    Mode = "broadcast"
 	LACP         Mode = "802.3ad"
 )

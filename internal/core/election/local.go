@@ -129,6 +129,7 @@ func (m *Machine) publishRecord() {
 			Isolated:     nic.Up && nic.isolated,
 			Addrs:        nic.Addrs,
 			RecoveryTime: nic.RecoveryTime,
+			MemberMACs:   nic.MemberMACs[:min(len(nic.MemberMACs), replication.MaxMemberMACs)],
 		})
 	}
 	m.local.scratch = nics

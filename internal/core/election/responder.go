@@ -102,6 +102,9 @@ func (m *Machine) publishedMACs() map[l2.MAC]model.NodeName {
 		}
 		for _, nic := range record.Interfaces {
 			nodes[nic.MAC] = record.Node
+			for _, mac := range nic.MemberMACs {
+				nodes[mac] = record.Node
+			}
 		}
 	}
 	return nodes

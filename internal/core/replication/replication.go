@@ -133,6 +133,7 @@ type NodeRecord struct {
 const (
 	MaxInterfaces = 64
 	MaxAddrs      = 8
+	MaxMemberMACs = 7
 	MaxBGPPeers   = 8
 )
 
@@ -180,6 +181,9 @@ type Interface struct {
 	// RecoveryTime is how long the interface may lose packets while a bond below it recovers from the failure of a
 	// member: at most bond.MaxRecoveryTime, and 0 on a plain NIC.
 	RecoveryTime time.Duration
+	// MemberMACs are the further MAC addresses from which the node's packets may come: those of the members of a
+	// balance-tlb or balance-alb bond, at most MaxMemberMACs. VIPs have only MAC.
+	MemberMACs []l2.MAC
 }
 
 // OnSubnet reports whether an IP lies in a subnet of the interface.
@@ -200,5 +204,6 @@ func equalInterfaces(a, b Interface) bool {
 		a.Up == b.Up &&
 		a.Isolated == b.Isolated &&
 		a.RecoveryTime == b.RecoveryTime &&
+		slices.Equal(a.MemberMACs, b.MemberMACs) &&
 		slices.Equal(a.Addrs, b.Addrs)
 }

@@ -196,6 +196,12 @@ func (v *validator) networkInterface(w *wireInterface) replication.Interface {
 	if v.require(len(w.MAC) == len(l2.MAC{}), "not a MAC address") {
 		iface.MAC = l2.MAC(w.MAC)
 	}
+	v.require(len(w.MemberMACs) <= replication.MaxMemberMACs, "too many members of a bond")
+	for _, mac := range w.MemberMACs {
+		if v.require(len(mac) == len(l2.MAC{}), "not a MAC address") {
+			iface.MemberMACs = append(iface.MemberMACs, l2.MAC(mac))
+		}
+	}
 	v.require(len(w.Addrs) <= replication.MaxAddrs, "too many IPs on an interface")
 	for _, b := range w.Addrs {
 		iface.Addrs = append(iface.Addrs, v.prefix(b))

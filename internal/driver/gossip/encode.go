@@ -159,6 +159,9 @@ func recordToWire(r *replication.NodeRecord) *wireRecord {
 func interfaceToWire(iface *replication.Interface) wireInterface {
 	w := wireInterface{Name: iface.Name, MAC: iface.MAC[:], Up: iface.Up, Isolated: iface.Isolated}
 	w.RecoveryTime = uint16(iface.RecoveryTime.Milliseconds())
+	for _, mac := range iface.MemberMACs {
+		w.MemberMACs = append(w.MemberMACs, mac[:])
+	}
 	for _, p := range iface.Addrs {
 		w.Addrs = append(w.Addrs, append(p.Addr().AsSlice(), byte(p.Bits())))
 	}

@@ -73,7 +73,8 @@ type wireInterface struct {
 	// Addrs each have an IP, followed by one byte with the length of its prefix.
 	Addrs [][]byte `cbor:"5,keyasint,omitempty"`
 	// RecoveryTime is in milliseconds.
-	RecoveryTime uint16 `cbor:"6,keyasint,omitempty"`
+	RecoveryTime uint16   `cbor:"6,keyasint,omitempty"`
+	MemberMACs   [][]byte `cbor:"7,keyasint,omitempty"`
 }
 
 // wireProbe is a health.Message with a Probe.

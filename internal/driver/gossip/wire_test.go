@@ -148,6 +148,7 @@ func TestRoundTrip(t *testing.T) {
 	withBGP.Records[0].BGPPeers = model.EstablishedPeers{{"spine", "tor"}, {"tor"}}
 	withBond := sampleMessage()
 	withBond.Records[0].Interfaces[0].RecoveryTime = 3300 * time.Millisecond
+	withBond.Records[0].Interfaces[0].MemberMACs = []l2.MAC{{2, 0, 0, 0, 1, 1}}
 	for _, want := range append(samples(), notUTF8, withBGP, withBond) {
 		expectDecoded(t, want, encodeAny(want)[0])
 	}
@@ -263,6 +264,8 @@ func TestDecodeRefuses(t *testing.T) {
 			iface.Addrs = slices.Repeat(iface.Addrs[:1], replication.MaxAddrs+1)
 		}),
 		"a short MAC address":      rawInterface(map[int]any{2: mac[:5]}),
+		"a short MAC of a member":  rawInterface(map[int]any{2: mac, 7: [][]byte{mac[:5]}}),
+		"too many members":         rawInterface(map[int]any{2: mac, 7: slices.Repeat([][]byte{mac}, 8)}),
 		"an empty prefix":          rawInterface(map[int]any{2: mac, 5: [][]byte{{}}}),
 		"a long prefix":            rawInterface(map[int]any{2: mac, 5: [][]byte{{192, 0, 2, 1, 33}}}),
 		"too many previous owners": rawClaim(10, []string{"a", "b", "c", "d"}),

@@ -5,11 +5,14 @@
 package netlink
 
 import (
+	"bytes"
+	"slices"
 	"time"
 
 	rtnl "github.com/vishvananda/netlink"
 
 	"github.com/heraldlb/herald/internal/core/bond"
+	"github.com/heraldlb/herald/internal/core/l2"
 )
 
 // bondsByIndex returns, by ifindex, the bond that carries the packets of each interface that has one: the bond itself,
@@ -48,6 +51,24 @@ func toBond(b *rtnl.Bond, links []rtnl.Link) bond.Bond {
 		}
 	}
 	return out
+}
+
+// memberMACs returns the MAC addresses of the members of a load-balancing bond that differ from the bond's, sorted:
+// the members swap them when one fails.
+func memberMACs(b bond.Bond, links []rtnl.Link) (macs []l2.MAC) {
+	if !b.BalancesLoad() {
+		return nil
+	}
+	master := links[slices.IndexFunc(links, func(link rtnl.Link) bool { return link.Attrs().Name == b.Name })].Attrs()
+	for _, link := range links {
+		mac := link.Attrs().HardwareAddr
+		isMember := link.Attrs().MasterIndex == master.Index
+		if isMember && len(mac) == len(l2.MAC{}) && !bytes.Equal(mac, master.HardwareAddr) {
+			macs = append(macs, l2.MAC(mac))
+		}
+	}
+	slices.SortFunc(macs, func(x, y l2.MAC) int { return bytes.Compare(x[:], y[:]) })
+	return macs
 }
 
 // stackedOn returns the ifindex of a link, and those of all links that send their packets through it.

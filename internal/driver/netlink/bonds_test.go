@@ -12,6 +12,7 @@ import (
 	rtnl "github.com/vishvananda/netlink"
 
 	"github.com/heraldlb/herald/internal/core/bond"
+	"github.com/heraldlb/herald/internal/core/l2"
 )
 
 // The links are made up, because not every kernel has bonds. make test-kernels reads real ones.
@@ -47,6 +48,29 @@ func TestBondsByIndex(t *testing.T) {
 		FastLACP:  true,
 	}
 	if diff := cmp.Diff(map[int]bond.Bond{3: b, 4: b, 5: b, 6: b}, bondsByIndex(links)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestMemberMACs(t *testing.T) {
+	t.Parallel()
+	attrs := func(index, master int, mac byte) rtnl.LinkAttrs {
+		return rtnl.LinkAttrs{Index: index, MasterIndex: master, HardwareAddr: []byte{2, 0, 0, 0, 0, mac}}
+	}
+	kernelBond := rtnl.NewLinkBond(attrs(1, 0, 1))
+	kernelBond.Name = "bond0"
+	kernelBond.Mode = rtnl.BOND_MODE_BALANCE_ALB
+	links := []rtnl.Link{
+		kernelBond,
+		&rtnl.Device{LinkAttrs: attrs(2, 1, 1)},
+		&rtnl.Device{LinkAttrs: attrs(3, 1, 2)},
+		&rtnl.Device{LinkAttrs: attrs(4, 0, 3)},
+	}
+	var got []l2.MAC
+	for _, iface := range toInterfaces(links, nil) {
+		got = append(got, iface.MemberMACs...)
+	}
+	if diff := cmp.Diff([]l2.MAC{{2, 0, 0, 0, 0, 2}}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

@@ -37,6 +37,8 @@ type Interface struct {
 	// Bond is the bond that carries the interface's packets: the interface itself, or one below it. It is zero if there
 	// is none.
 	Bond bond.Bond
+	// MemberMACs are the further MAC addresses from which that bond sends, as balance-tlb and balance-alb do.
+	MemberMACs []l2.MAC
 }
 
 func equalInterfaces(a, b Interface) bool {
@@ -44,6 +46,6 @@ func equalInterfaces(a, b Interface) bool {
 	sameFlags := a.Up == b.Up && a.NoARP == b.NoARP && a.Veth == b.Veth
 	sameAddrs := slices.Equal(a.Addrs, b.Addrs) && slices.Equal(a.Deprecated, b.Deprecated)
 	sameIPConfig := sameAddrs && a.Gateway == b.Gateway && a.DefaultRoute == b.DefaultRoute
-	sameLink := sameFlags && a.Bond == b.Bond
+	sameLink := sameFlags && a.Bond == b.Bond && slices.Equal(a.MemberMACs, b.MemberMACs)
 	return sameDevice && sameLink && sameIPConfig
 }

@@ -174,6 +174,7 @@ func toInterfaces(links []rtnl.Link, addrs []rtnl.Addr) []Interface {
 			NoARP:      isPort(attrs) || attrs.RawFlags&unix.IFF_NOARP != 0,
 			Veth:       link.Type() == "veth",
 			Bond:       bonds[attrs.Index],
+			MemberMACs: memberMACs(bonds[attrs.Index], links),
 		}
 		if len(attrs.HardwareAddr) == len(iface.MAC) {
 			iface.MAC = l2.MAC(attrs.HardwareAddr)

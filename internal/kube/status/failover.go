@@ -17,6 +17,7 @@ func Failover(deadInterval time.Duration, bonds []bond.Bond) *v1beta1.FailoverSt
 	for _, b := range bonds {
 		out.Bonds = append(out.Bonds, v1beta1.BondStatus{
 			Name:         b.Name,
+			Mode:         string(b.Mode),
 			Settings:     b.Settings(),
 			RecoveryTime: metav1.Duration{Duration: b.RecoveryTime()},
 			BalancesLoad: b.BalancesLoad(),

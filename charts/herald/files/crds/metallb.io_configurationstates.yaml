@@ -214,6 +214,10 @@ spec:
                             balancesLoad is true if several members carry traffic at the same time. As a backup, this node
                             then waits for recoveryTime before it takes over from any node.
                           type: boolean
+                        mode:
+                          description: mode is the mode of the bond, as the kernel
+                            names it, such as active-backup.
+                          type: string
                         name:
                           description: name is the name of the bond's interface.
                           type: string
