@@ -23,8 +23,11 @@ func (p *path) dependsOnSpeaker() bool { return p.verified() && p.replyFromSpeak
 // needsSpeakerProbe reports whether the next probe on a path needs a speaker probe with it. It does not for as long as
 // the peer's kernel answers each probe.
 func (p *path) needsSpeakerProbe() bool {
-	return p.remoteHasNoIP && (p.replyFromSpeaker || p.unanswered > 0)
+	return p.remoteHasNoIP && !p.kernelAnswers()
 }
+
+// kernelAnswers reports whether the peer's kernel has answered the last probe on a path.
+func (p *path) kernelAnswers() bool { return p.verified() && !p.replyFromSpeaker && p.unanswered == 0 }
 
 // speakerTarget returns the target of the speaker probes on a path.
 func (p *path) speakerTarget() target {
@@ -41,7 +44,7 @@ func (p *path) referenceTarget() target {
 
 // takesSpeakerReply reports whether a reply answers a speaker probe on a path, and the kernel has not answered first.
 func (p *path) takesSpeakerReply(sender target) bool {
-	return p.remoteHasNoIP && p.unanswered > 0 && sender == p.speakerTarget()
+	return p.needsSpeakerProbe() && sender == p.speakerTarget()
 }
 
 // answerSpeakerProbe answers a speaker probe, unless the NIC has an IP: then peers probe its kernel. The answer takes

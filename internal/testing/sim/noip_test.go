@@ -59,6 +59,19 @@ func TestNoIPSegmentLost(t *testing.T) {
 	})
 }
 
+// An owner isolates an interface only if it has got answers there. So its first probes must be speaker probes already.
+func TestNoIPSegmentLostSoonAfterStart(t *testing.T) {
+	t.Parallel()
+	runWithoutIP(t, usualSizes, func(w *world, owner model.NodeName) nodeList {
+		w.Start(owner)
+		w.Run(500 * ms)
+		w.SetPort(owner, sim.Second, sim.Blocked)
+		w.wantServedWithin(3*time.Second, w.secondVIP)
+		w.SetPort(owner, sim.Second, sim.Forwarding)
+		return nodeList{owner}
+	})
+}
+
 func TestNoIPNodeFails(t *testing.T) {
 	t.Parallel()
 	runWithoutIP(t, usualSizes, func(w *world, owner model.NodeName) nodeList {
