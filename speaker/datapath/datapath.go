@@ -48,7 +48,7 @@ type Config struct {
 	InterfacesChanged <-chan struct{}
 	// RulesChanged signals that another program may have removed rules; see netlink.WatchRules.
 	RulesChanged <-chan struct{}
-	// Probe returns what the kernel does not support; see ProbeKernel. Run calls it once.
+	// Probe returns what the kernel does not support; see ProbeKernel.
 	Probe func() []ruleset.Unsupported
 	// Send sends a page of this node's connections to another speaker.
 	Send func(to model.NodeName, report *connreset.Report)

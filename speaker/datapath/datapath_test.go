@@ -190,9 +190,7 @@ func TestCleanupHasItsOwnPause(t *testing.T) {
 // TestUnsupported: the status names the feature that the kernel lacks, and only its rules are left out.
 func TestUnsupported(t *testing.T) {
 	t.Parallel()
-	if users, _ := os.ReadFile("/proc/self/uid_map"); strings.HasSuffix(string(users), " 1\n") { // see netns.Enter
-		netns.Skip(t, "it needs root: in a user namespace, newer kernels refuse rules that change a packet")
-	}
+	needRoot(t)
 	vip := netip.MustParseAddr("192.0.2.128")
 	in := ruleset.Inputs{
 		ResetConnections: map[netip.Addr]bool{vip: true},
@@ -227,5 +225,37 @@ func TestUnsupported(t *testing.T) {
 				t.Errorf("without %s, it is wrong whether there are rules for %s:\n%s", missing, feature, rules)
 			}
 		}
+	}
+}
+
+// TestModuleIsLoadedLater: after a reboot, the speaker may start before the program that loads a module.
+func TestModuleIsLoadedLater(t *testing.T) {
+	t.Parallel()
+	probes := 0
+	probe := func() []ruleset.Unsupported {
+		probes++
+		if probes > 1 {
+			return nil
+		}
+		return []ruleset.Unsupported{{Feature: model.Egress, Cause: "it needs a module"}}
+	}
+	vip := netip.MustParseAddr("192.0.2.128")
+	in := ruleset.Inputs{
+		Egress: []ruleset.EgressRequest{{VIP: vip, Pods: []netip.Addr{netip.MustParseAddr("10.244.1.5")}}},
+	}
+	needRoot(t)
+	_, r := start(t, probe, in, ruleset.Role{VIP: vip, Owner: true, Interfaces: []int{1}})
+	netns.Eventually(t, func() error {
+		if got := r.Status(); len(got.Unsupported) > 0 || len(got.Egress) == 0 {
+			return fmt.Errorf("the status is %+v", got)
+		}
+		return nil
+	})
+}
+
+func needRoot(t *testing.T) {
+	t.Helper()
+	if users, _ := os.ReadFile("/proc/self/uid_map"); strings.HasSuffix(string(users), " 1\n") { // see netns.Enter
+		netns.Skip(t, "it needs root: in a user namespace, newer kernels refuse rules that change a packet")
 	}
 }

@@ -41,6 +41,9 @@ const (
 	fightReportTime = time.Minute
 )
 
+// firstProbeDelay is how long after the start the missing features of the kernel are tried again. It doubles each time.
+const firstProbeDelay = 2 * time.Second
+
 // loop is the state of Run.
 type loop struct {
 	*Reconciler
@@ -120,6 +123,9 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	defer checks.Stop()
 	resets := time.NewTicker(ruleset.ResetInterval)
 	defer resets.Stop()
+	probeDelay := firstProbeDelay
+	probes := time.NewTimer(probeDelay)
+	defer probes.Stop()
 	for {
 		resetTicks := resets.C
 		if l.tracker.Idle() {
@@ -140,6 +146,10 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		case <-checks.C:
 			l.rewriteIfDue()
 			l.startScan()
+		case <-probes.C:
+			l.probeAgain()
+			probeDelay *= 2
+			probes.Reset(probeDelay)
 		case s := <-l.scans:
 			l.finishScan(s)
 		case report := <-r.reports:
@@ -151,6 +161,18 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			l.startScan() // Pods wait for it
 		}
 		l.publish()
+	}
+}
+
+// probeAgain tries the features again if the kernel has lacked some. Where containers cannot make it load modules,
+// another program may have loaded them since.
+func (l *loop) probeAgain() {
+	if len(l.unsupported) == 0 {
+		return
+	}
+	l.unsupported = l.cfg.Probe()
+	if l.inputs != nil {
+		l.setInputs(*l.inputs)
 	}
 }
 

@@ -29,8 +29,13 @@ func probe(feature model.Feature, family model.Family) error {
 	if err := nft.Probe(feature, family); err != nil {
 		return err
 	}
-	if feature == model.PolicyRouting {
+	switch feature {
+	case model.PolicyRouting:
 		return netlink.ProbePolicyRoutes(family)
+	case model.ConnectionReset:
+		return netlink.ProbeConntrack()
+	case model.ConnectionDraining, model.Egress:
+		// Their rules are useful without a list of connections. A scan that fails is reported by itself.
 	}
-	return netlink.ProbeConntrack()
+	return nil
 }
