@@ -276,8 +276,8 @@ func leavesNode() exprs {
 }
 
 // passesBridge matches the frames for other hosts that arrive on a bridge with a MAC address. "meta pkttype" would not:
-// br_netfilter shows all frames as if they were for this host. No other kind of interface shows such frames, and some
-// have several MAC addresses, as a balance-alb bond does.
+// br_netfilter shows all frames as if they were for this host. Other kinds of interfaces may have several MAC
+// addresses, as a balance-alb bond does. They show no such frames, except a VLAN with bridge-nf-pass-vlan-input-dev.
 func passesBridge(mac l2.MAC) exprs {
 	kind := make([]byte, unix.IFNAMSIZ)
 	copy(kind, "bridge")

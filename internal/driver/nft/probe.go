@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
 	"github.com/heraldlb/herald/internal/core/controlplane"
@@ -82,13 +83,17 @@ func ProbeARP(vip netip.Addr) error {
 	return t.probe([]*nftables.Set{t.lease}, arpNeeds)
 }
 
-// probe commits the transaction to a table of its own, and deletes that. The sets stay empty, so no rule acts on a
-// packet. Both cannot be one batch: the kernel checks only at the commit whether a hook allows its rules.
+// probe commits the transaction to a table of its own, and deletes that. Both cannot be one batch: the kernel checks
+// only at the commit whether a hook allows its rules. Meanwhile each rule matches only packets of length 0: none.
 //
 // It returns an error only if the kernel does not support the rules. Any other failure may pass, or is no fault of the
 // kernel, so it must not turn a feature off. The write of the real table reports it.
 func (t *transaction) probe(sets []*nftables.Set, kernelNeeds string) error {
 	t.table.Name = probeTableName
+	matchesNothing := slices.Concat(loadMeta(expr.MetaKeyLEN), equal(make([]byte, 4)))
+	for _, rule := range t.rules {
+		rule.Exprs = slices.Concat(matchesNothing, rule.Exprs)
+	}
 	var conn nftables.Conn
 	conn.DelTable(conn.AddTable(t.table)) // a process that was killed may have left it
 	conn.AddTable(t.table)
