@@ -38,7 +38,7 @@ type localInterface struct {
 	lastReply time.Time
 	// peerAnswered means that another node has answered at some time, so probes between nodes are not filtered.
 	peerAnswered bool
-	// unmonitored is whether Detector.UnmonitoredInterfaces has the interface.
+	// unmonitored means that no node has ever answered on the interface, although some should have.
 	unmonitored bool
 	// lastRound is when the reference hosts were last probed.
 	lastRound time.Time
@@ -207,7 +207,9 @@ func (d *Detector) noteUnmonitored(nic *localInterface, p *peer, path *path) {
 		return
 	}
 	shouldAnswer := path.mac.IsUnicast() && !path.remoteDown && !d.overdue(p)
-	if shouldAnswer && path.unanswered >= unmonitoredAfterProbes {
+	// Interfaces of the same name may be in different subnets, as in racks.
+	otherSubnet := path.addr.IsGlobalUnicast() && !path.remoteHasNoIP && !nic.OnSubnet(path.addr)
+	if shouldAnswer && !otherSubnet && path.unanswered >= unmonitoredAfterProbes {
 		nic.unmonitored = true
 		d.ready.Changed = true
 	}

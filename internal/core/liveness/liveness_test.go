@@ -212,6 +212,23 @@ func TestBlockedUserSpaceChecks(t *testing.T) {
 	}
 }
 
+// With a subnet for each rack, the eth0 of a node in another rack never answers.
+func TestOtherSubnetIsNotUnmonitored(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]bool{"192.0.2.12": true, "198.51.100.12": false} {
+		n := newTestNode(Config{}, nil)
+		nic := eth0(true)
+		nic.Addrs = []netip.Prefix{netip.MustParsePrefix("192.0.2.11/24")}
+		n.SetInterfaces([]Interface{nic})
+		spec := pathSpec{target: target{nic: "eth0", addr: netip.MustParseAddr(addr), mac: l2.MAC{2, 12}}}
+		silentPath := &path{pathSpec: spec, unanswered: unmonitoredAfterProbes}
+		n.noteUnmonitored(n.interfaces[0], &peer{lastHeartbeat: n.clock}, silentPath)
+		if got := len(n.UnmonitoredInterfaces()) > 0; got != want {
+			t.Errorf("no answer from %s: unmonitored is %v", addr, got)
+		}
+	}
+}
+
 // emptyDirectory knows no node. The tests give the Detector its probe paths themselves.
 type emptyDirectory struct{}
 

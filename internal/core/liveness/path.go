@@ -82,7 +82,8 @@ func (p *path) up() bool { return p.state == pathUp }
 // failed reports whether too many probes were missed.
 func (p *path) failed() bool { return p.state == pathFailed || p.state == pathNeverAnswered }
 
-// verified reports whether a probe has ever been answered. Only then does a miss prove anything.
+// verified reports whether a probe has been answered since the path was last untested. Only then
+// does a miss prove anything.
 func (p *path) verified() bool { return p.state == pathUp || p.state == pathFailed }
 
 // onReply is the transition for a reply to a probe.

@@ -67,7 +67,8 @@ func (d *Detector) forgetStoppedSpeaker(nic *localInterface, p *peer, probed *pa
 	probed.state = pathUntested
 	d.ready.Changed = true
 	if !d.anyPathOn(nic.Name, (*path).up) {
-		nic.forgetReplies() // this node may as well have lost all its links, and has no way to tell
+		// This node may have lost all its links instead. As an unverified NIC, it defends no VIP in a conflict.
+		nic.forgetReplies()
 	}
 }
 
