@@ -263,7 +263,7 @@ func (c *checker) checkNeighbor() (proceed bool) {
 	case len(ownerMACs) == 0:
 		c.pass(name, macs[0]+" answers; it is not known whose MAC address that is")
 	case !slices.Contains(ownerMACs, macs[0]) && c.view.hasBalanceALB(c.owner):
-		c.pass(name, fmt.Sprintf("%s answers; it is not known whether the balance-alb bond of %s has that MAC address",
+		c.skip(name, fmt.Sprintf("%s answers; it is not known whether the balance-alb bond of %s has that MAC address",
 			macs[0], c.owner))
 	case !slices.Contains(ownerMACs, macs[0]):
 		text := fmt.Sprintf("%s answers, but with another MAC address: %s, and the node has %s",

@@ -11,6 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/announce"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/driver/netlink"
 )
 
 // describeConflict returns a message that names the other hosts that use a VIP, this node, and the likely fix.
@@ -30,6 +31,9 @@ func (n *Node) describeConflict(
 			texts[i] = announce.NodeText(node) + ", " + texts[i]
 			remedy = "that node has the address on an interface, or another load balancer runs there, " +
 				"or its speaker cannot be reached on the memberlist port or has another key"
+			if a.IP.Is4() && n.hasIPVS() {
+				remedy += ", or its kube-proxy still lacks strictARP: true"
+			}
 		}
 	}
 	if holder := n.kernelAnswersFrom(a.IP, others); holder != "" {
@@ -46,6 +50,11 @@ func (n *Node) describeConflict(
 		text = fmt.Sprintf("node %q announces %s, but somebody else answers for it too", self, a.IP)
 	}
 	return fmt.Sprintf("%s: %s; %s", text, strings.Join(texts, "; "), remedy), inCluster
+}
+
+// hasIPVS reports whether kube-proxy runs in IPVS mode on this node, or has done so.
+func (n *Node) hasIPVS() bool {
+	return slices.ContainsFunc(n.Interfaces, func(l netlink.Interface) bool { return l.Name == model.IPVSInterface })
 }
 
 // kernelAnswersFrom returns the name of an interface of this node that has a VIP, if that makes the kernel answer for

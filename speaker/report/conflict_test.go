@@ -34,7 +34,7 @@ func TestConflictWithVIPOnInterface(t *testing.T) {
 		wantOtherIP       bool
 	}{
 		{"strictARP", ipv4, ipvs, true, otherHost, "find the host", true},
-		{"strictARP, and a node answers", ipv4, ipvs, true, peer, "another load balancer", false},
+		{"strictARP, and a node answers", ipv4, ipvs, true, peer, "its kube-proxy still lacks strictARP", false},
 		{"no strictARP", ipv4, ipvs, false, peer, "set strictARP: true", false},
 		{"no strictARP, and an unknown MAC", ipv4, ipvs, false, otherHost, "set strictARP: true", false},
 		{"IPv6 needs no strictARP", ipv6, ipvs, false, otherHost, "find the host", true},

@@ -86,9 +86,7 @@ func Writes(
 	}
 	state.UnmonitoredInterfaces = n.unmonitoredInUse()
 	state.Health = healthStatus(p, n)
-	state.IPVS = slices.ContainsFunc(n.Interfaces, func(l netlink.Interface) bool {
-		return l.Name == model.IPVSInterface
-	})
+	state.IPVS = n.hasIPVS()
 	overLimit := exceedsBGPStatusLimit(p, objs.ConfigurationStates, n.BGPStatusLimit)
 	sessions := n.Sessions
 	sessions.Rough = overLimit
