@@ -148,8 +148,9 @@ func isBuiltIn(o metav1.Object) bool {
 }
 
 // deleteSpeakerTables removes the tables that a speaker with NET_ADMIN leaves behind.
-const deleteSpeakerTables = "for f in ip ip6; do for t in herald-speaker herald-probe; do " +
-	"nft add table $f $t; nft delete table $f $t; done; done; "
+const deleteSpeakerTables = "for f in ip ip6; do " +
+	"nft add table $f herald-speaker; nft delete table $f herald-speaker; " +
+	"nft add table $f herald-probe; nft delete table $f herald-probe; done; "
 
 // disconnect removes clients and routers, and all that the nodes have learnt of them.
 func (s *Supervisor) disconnect(ctx context.Context) error {
