@@ -5,11 +5,11 @@
 // Package rack builds servers and their switch in network namespaces, for the scenarios of make test-kernels. Unlike
 // the nodes of a lab, these may have bonds, VLANs and bridges, and they run no kubelet, which is too slow in QEMU.
 //
-//	    node1           node2           node3        client1   gateway
-//	  bond0.10        bond0.10        bond0.10
-//	   bond0           bond0           bond0
-//	eth0   eth1     eth0   eth1     eth0   eth1       eth0      eth0
-//	  |      |        |      |        |      |          |         |
+//	node1, node2, node3
+//	     bond0.10
+//	      bond0             client1, client2, gateway
+//	   eth0   eth1                    eth0
+//	     |      |                       |
 //	======================= switch "lan" ===========================
 //	  VLAN 10: 192.168.2.0/24, fd00:2::/64    VLAN 20: 203.0.113.0/24, 2001:db8:113::/64
 //
