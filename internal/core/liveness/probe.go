@@ -120,7 +120,7 @@ func (d *Detector) onUnansweredProbe(nic *localInterface, p *peer, path *path) {
 		limit = maxMisses
 	}
 	if path.misses >= limit {
-		d.failAfter(path, pathRecoveryTime(nic, p, path, hasReferences))
+		d.failAfter(path, pathRecoveryTime(nic, path, hasReferences))
 	}
 	// If there is no reference host, a round without an answer still leads towards isolation.
 	if hasReferences || (!trustLocalEnd && path.verified()) {

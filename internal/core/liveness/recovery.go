@@ -67,11 +67,9 @@ func (d *Detector) awaitRecovery(p *peer) {
 
 // pathRecoveryTime returns how long a path may go on missing probes after it has missed too many. hasReferences means
 // that there are reference hosts on the local NIC, so misses count only while that NIC passes packets.
-func pathRecoveryTime(nic *localInterface, p *peer, path *path, hasReferences bool) time.Duration {
+func pathRecoveryTime(nic *localInterface, path *path, hasReferences bool) time.Duration {
 	switch {
 	case path.remoteDown: // the peer knows that its bond has not recovered
-		return 0
-	case !p.alive() && !path.verified(): // it has been waited for before its monitoring began
 		return 0
 	case hasReferences && !nic.BalancesLoad:
 		return path.remoteRecoveryTime

@@ -128,10 +128,7 @@ func TestBondIsTheOnlyOtherHost(t *testing.T) {
 		backup := w.other(owner)
 		w.setBonds(arpMonitorBond, backup)
 		w.SetPort(backup, sim.Second, sim.Blocked)
-		w.Run(arpMonitorBond.RecoveryTime())
-		if down := w.Status(owner).DownInterfaces; len(down) > 0 {
-			w.fail("the owner has isolated %v", down)
-		}
+		w.wantNoneIsolated(arpMonitorBond.RecoveryTime(), owner)
 		w.SetPort(backup, sim.Second, sim.Forwarding)
 		return nil
 	})
@@ -149,7 +146,7 @@ func TestBondWithoutProxying(t *testing.T) {
 	})
 }
 
-// The survivor may not monitor the owner. It waits for the owner's bond once: after memberlist, and not for its probes.
+// The owner fails together with all nodes but one, which did not monitor it.
 func TestRackWithBondsFails(t *testing.T) {
 	t.Parallel()
 	runScenario(t, sim.Config{}, []int{9}, func(w *world, owner model.NodeName) nodeList {
