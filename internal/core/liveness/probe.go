@@ -60,7 +60,9 @@ func (d *Detector) nextProbe(p *peer, path *path) time.Time {
 		return path.lastProbe.Add(overdueAfter)
 	case fast:
 		return path.lastProbe.Add(d.fastProbeInterval())
-	case nic.silentRounds > maxSilentRounds && path.verified(): // a bond has recovered; a reply resets the rounds
+	case nic.silentRounds > maxSilentRounds && path.verified():
+		// Heartbeats are back, so a bond has recovered. Only a reply resets silentRounds; without one, the next
+		// unanswered round would make the NIC silent at once.
 		return path.lastProbe.Add(d.retryProbeInterval())
 	}
 	routine := path.lastProbe.Add(d.idleProbeInterval(path))

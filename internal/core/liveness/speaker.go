@@ -22,7 +22,8 @@ const maxLowPriorityHeartbeats = 2
 //	                            a heartbeat
 //
 // The dead interval is Config.DeadInterval, plus the recovery time of a bond. If that is DefaultDeadInterval, Suspect
-// is skipped. A peer that is not monitored is Up while memberlist lists it.
+// is skipped. A peer that is not monitored is Up while memberlist lists it, and with a bond for one dead interval
+// longer.
 type SpeakerState uint8
 
 const (
