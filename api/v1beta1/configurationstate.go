@@ -266,14 +266,30 @@ type FailedProbe struct {
 
 // RulesStatus is the state of the nftables and routing rules of one node.
 type RulesStatus struct {
-	// connections is the number of TCP connections that this node still drains for VIPs that have
-	// moved to another node. It may be ten seconds old.
+	// connections is the number of TCP connections that this node still drains: to VIPs that have
+	// moved to another node, or that it no longer announces with BGP. It may be ten seconds old.
 	// +optional
 	Connections int32 `json:"connections"`
 
-	// idle means that this node owns no VIP and drains no connections.
+	// idle means that this node owns no VIP, announces none with BGP, and drains no connections.
 	// +optional
 	Idle bool `json:"idle,omitempty"`
+
+	// longestChain is the highest number of nodes, with this one, that pass the connections of one
+	// BGP VIP on to each other. It is absent if this node is in no such chain.
+	// +optional
+	LongestChain int32 `json:"longestChain,omitempty"`
+
+	// tunnel means that this node has a VXLAN tunnel for connection draining, because it shares no
+	// subnet with some node of its chains.
+	// +optional
+	Tunnel bool `json:"tunnel,omitempty"`
+
+	// limits lists the limits of connection draining that this node has met, now or within the last
+	// ten minutes.
+	// +optional
+	// +listType=atomic
+	Limits []DrainingLimit `json:"limits,omitempty"`
 
 	// problem says which rules do not work, and how to fix that.
 	// +optional
@@ -296,6 +312,16 @@ type RulesStatus struct {
 	// +optional
 	// +listType=atomic
 	Firewall []string `json:"firewall,omitempty"`
+}
+
+// DrainingLimit is a limit of connection draining that a node has met.
+type DrainingLimit struct {
+	// limit is ChainLength (too many nodes announce a VIP), Timeout (connections have outlasted the
+	// drain timeout) or Rate (too many packets were to be forwarded).
+	Limit string `json:"limit"`
+
+	// problem says what happens to the connections, and how to fix that.
+	Problem string `json:"problem"`
 }
 
 // UnsupportedFeature is a feature that the kernel of a node lacks.

@@ -421,8 +421,8 @@ spec:
                 properties:
                   connections:
                     description: |-
-                      connections is the number of TCP connections that this node still drains for VIPs that have
-                      moved to another node. It may be ten seconds old.
+                      connections is the number of TCP connections that this node still drains: to VIPs that have
+                      moved to another node, or that it no longer announces with BGP. It may be ten seconds old.
                     format: int32
                     type: integer
                   egress:
@@ -454,13 +454,47 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   idle:
-                    description: idle means that this node owns no VIP and drains
-                      no connections.
+                    description: idle means that this node owns no VIP, announces
+                      none with BGP, and drains no connections.
                     type: boolean
+                  limits:
+                    description: |-
+                      limits lists the limits of connection draining that this node has met, now or within the last
+                      ten minutes.
+                    items:
+                      description: DrainingLimit is a limit of connection draining
+                        that a node has met.
+                      properties:
+                        limit:
+                          description: |-
+                            limit is ChainLength (too many nodes announce a VIP), Timeout (connections have outlasted the
+                            drain timeout) or Rate (too many packets were to be forwarded).
+                          type: string
+                        problem:
+                          description: problem says what happens to the connections,
+                            and how to fix that.
+                          type: string
+                      required:
+                      - limit
+                      - problem
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  longestChain:
+                    description: |-
+                      longestChain is the highest number of nodes, with this one, that pass the connections of one
+                      BGP VIP on to each other. It is absent if this node is in no such chain.
+                    format: int32
+                    type: integer
                   problem:
                     description: problem says which rules do not work, and how to
                       fix that.
                     type: string
+                  tunnel:
+                    description: |-
+                      tunnel means that this node has a VXLAN tunnel for connection draining, because it shares no
+                      subnet with some node of its chains.
+                    type: boolean
                   unsupported:
                     description: |-
                       unsupported lists the features that the node's kernel lacks, once for each IP family that the
