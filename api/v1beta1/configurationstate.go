@@ -149,6 +149,11 @@ type ConfigurationStateStatus struct {
 	// +optional
 	Leases map[string][]Lease `json:"leases,omitempty"`
 
+	// drained means that this speaker has seen the annotation heraldlb.io/drain on its node, and has
+	// given up the VIPs and routes of all Services. The node may still serve connections.
+	// +optional
+	Drained bool `json:"drained,omitempty"`
+
 	// rules is set if this speaker may program nftables and routing rules (speaker.netAdmin).
 	// +optional
 	Rules *RulesStatus `json:"rules,omitempty"`

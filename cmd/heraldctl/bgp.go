@@ -110,7 +110,8 @@ func routesCommand(s *source) *cobra.Command {
 }
 
 const explainBGPLong = `Shows for each node and router whether the router has the routes of a Service.
-If not, it shows why, and what to do.`
+If not, it shows why, and what to do. It also says which events break the established connections of
+the Service, and how to keep them.`
 
 func explainBGPCommand(s *source) *cobra.Command {
 	var f ctl.BGPFilter
@@ -133,11 +134,11 @@ func explainBGPCommand(s *source) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list, err := v.ExplainBGP(f)
+			explanation, err := v.ExplainBGP(f)
 			if err != nil {
 				return err
 			}
-			return ctl.PrintPaths(cmd.OutOrStdout(), list, output)
+			return ctl.PrintBGPExplanation(cmd.OutOrStdout(), explanation, output)
 		},
 	}
 	addBGPFlags(s, cmd, &f, &output)

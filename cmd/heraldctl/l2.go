@@ -27,7 +27,7 @@ func l2Command(s *source) *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE:  showHelp,
 	}
-	cmd.AddCommand(ownersCommand(s), moveCommand(s), balanceCommand(s), drainCommand(s))
+	cmd.AddCommand(ownersCommand(s), moveCommand(s), balanceCommand(s))
 	return cmd
 }
 
@@ -176,74 +176,4 @@ func runBalance(cmd *cobra.Command, s *source, dryRun bool) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-const drainLong = `Moves all VIPs of a node to other nodes. With speaker.netAdmin, the node goes on serving its
-established connections. With --wait, the command returns when these have ended, or when
-speaker.connectionDrainTimeout has expired: then you can switch the node off.
-
-New VIPs may go to the node again, and it keeps its BGP routes and its Pods. To take it out of service, also give it
-the label node.kubernetes.io/exclude-from-external-load-balancers: it then gets no VIP, and withdraws its BGP routes.`
-
-// drainPollInterval is the time between two checks of a node that still serves connections.
-const drainPollInterval = 2 * time.Second
-
-func drainCommand(s *source) *cobra.Command {
-	var wait bool
-	cmd := &cobra.Command{
-		Use:               "drain NODE",
-		Short:             "Move all VIPs away from a node, and wait for its connections",
-		Long:              drainLong,
-		Example:           "  heraldctl l2 drain node2 --wait",
-		Args:              oneArgument("name one node: heraldctl l2 drain NODE"),
-		ValidArgsFunction: s.complete(ctl.Nodes),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return runDrain(cmd, s, args[0], wait)
-		},
-	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "return when the node serves no connection any more")
-	return cmd
-}
-
-// runDrain drains a node once or, with wait, until it is done. It prints the node's state whenever that changes.
-func runDrain(cmd *cobra.Command, s *source, node string, wait bool) error {
-	api, err := s.connect()
-	if err != nil {
-		return err
-	}
-	printed := ""
-	for {
-		d, err := drainOnce(cmd, s, api, node, wait)
-		if err != nil {
-			return err
-		}
-		if d.Text != printed {
-			fmt.Fprintln(cmd.OutOrStdout(), d.Text)
-			printed = d.Text
-		}
-		if d.Done || !wait {
-			return nil
-		}
-		if !sleep(cmd.Context(), drainPollInterval, nil) {
-			return cmd.Context().Err()
-		}
-	}
-}
-
-// drainOnce reads the cluster, and moves away the VIPs that the node owns now.
-func drainOnce(cmd *cobra.Command, s *source, api client.Client, node string, wait bool) (ctl.Drain, error) {
-	c, err := s.read(cmd, api, model.ServiceKey{})
-	if err != nil {
-		return ctl.Drain{}, err
-	}
-	d, err := ctl.NewView(c).Drain(node, wait)
-	if err != nil {
-		return ctl.Drain{}, err
-	}
-	for _, m := range d.Moves {
-		if err := applyMove(cmd, api, c.Namespace, m); err != nil {
-			return ctl.Drain{}, err
-		}
-	}
-	return d, nil
 }

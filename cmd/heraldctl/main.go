@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command heraldctl inspects Herald in a cluster: which Service has which LoadBalancer IP, and why a Service has none
-// or gets no traffic. It also moves VIPs between nodes, and migrates from other load balancers.
+// or gets no traffic. It also moves VIPs between nodes, drains nodes, and migrates from other load balancers.
 package main
 
 import (
@@ -30,6 +30,7 @@ const long = `heraldctl shows which Service has which LoadBalancer IP, and why.
   heraldctl l2 move shop/web --to node2   move the VIPs of a Service to another node
   heraldctl bgp sessions                  the BGP sessions and their errors
   heraldctl bgp explain shop/web          the routers that have the routes of a Service
+  heraldctl drain node2 --wait            take a node out of service, and wait for its connections
   heraldctl ui                            all of this as a live diagram in your browser
   heraldctl dump cluster.yaml             save the state, so that somebody else can look at it
   heraldctl explain service shop/web --from cluster.yaml
@@ -39,7 +40,7 @@ const long = `heraldctl shows which Service has which LoadBalancer IP, and why.
   heraldctl vip manifest --address IP     a VIP for the control plane, before there is a cluster
 
 It uses the permissions of your kubeconfig or, inside a Pod, of the ServiceAccount. Only l2 move, l2 balance,
-l2 drain and migrate change something in the cluster.`
+drain and migrate change something in the cluster.`
 
 func main() {
 	ctrllog.SetLogger(logr.Discard()) // informers would log on the terminal
@@ -66,6 +67,7 @@ func command() *cobra.Command {
 		checkCommand(s),
 		l2Command(s),
 		bgpCommand(s),
+		drainCommand(s),
 		uiCommand(s),
 		dumpCommand(s),
 		migrateCommand(s),

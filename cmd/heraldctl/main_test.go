@@ -101,6 +101,8 @@ func TestWrongUse(t *testing.T) {
 		"explain service shop/web -n bank --from -": "leave out one of the two",
 		"explain service web --from -":              "there is no Service default/web, but there is shop/web",
 		"explain pool main":                         `"pool" cannot be explained`,
+		"drain":                                     "name one node",
+		"drain node1 --wait --undo":                 "none of the others can be",
 		"dump a b":                                  "accepts at most 1 arg",
 	} {
 		t.Run(args, func(t *testing.T) {

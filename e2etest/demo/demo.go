@@ -189,13 +189,16 @@ func (d *demo) move(ctx context.Context) error {
 		return err
 	})
 	if err == nil {
-		err = d.exec(downloading, "cp", "heraldctl", "l2", "drain", d.owner, "--wait")
+		err = d.exec(downloading, "cp", "heraldctl", "drain", d.owner, "--wait")
 	}
 	if err := errors.Join(err, download.Wait()); err != nil {
 		return err
 	}
 	d.command(client, "curl --limit-rate 4M -o /dev/null "+curl[len(curl)-1], string(got))
 	d.highlight("the download went on through " + d.owner + ", and is complete")
+	if err := d.exec(ctx, "cp", "heraldctl", "drain", d.owner, "--undo"); err != nil {
+		return err
+	}
 	return d.findOwner(ctx, d.owner)
 }
 

@@ -50,9 +50,16 @@ func (p Path) configured() bool {
 	return p.Announced || slices.Contains(temporary, p.Reason)
 }
 
-// ExplainBGP returns a Path for each node and router that the filter selects. The filter must name a Service. It
-// returns an error if the filter names an unknown object.
-func (v *View) ExplainBGP(f BGPFilter) ([]Path, error) {
+// BGPExplanation says how a Service is announced with BGP.
+type BGPExplanation struct {
+	// Paths has an entry for each node and router that the filter selects.
+	Paths []Path `json:"paths"`
+	// Connections is about all nodes, whatever the filter. It is nil if no node announces the Service.
+	Connections *BGPConnections `json:"connections,omitempty"`
+}
+
+// ExplainBGP explains the Service that the filter names. It returns an error if the filter names an unknown object.
+func (v *View) ExplainBGP(f BGPFilter) (*BGPExplanation, error) {
 	if err := v.validateFilter(f); err != nil {
 		return nil, err
 	}
@@ -60,10 +67,10 @@ func (v *View) ExplainBGP(f BGPFilter) ([]Path, error) {
 	if !ok {
 		return nil, v.notServedError(f.Service)
 	}
-	return v.paths(svc, f), nil
+	return &BGPExplanation{Paths: v.paths(svc, f), Connections: v.bgpConnections(svc)}, nil
 }
 
-// paths is ExplainBGP for a valid filter.
+// paths returns a Path for each node and router that a valid filter selects.
 func (v *View) paths(svc *model.Service, f BGPFilter) []Path {
 	verdict := v.announce.Verdict(announce.ProtocolBGP, svc.Key)
 	if verdict.Code != "" && verdict.Code != reason.NoCandidate {
@@ -315,21 +322,30 @@ func (v *View) covers(ad *model.BGPAdvertisement, svc *model.Service) bool {
 	return false
 }
 
-// PrintPaths writes the list as table, wide, json or yaml. A table is followed by the distinct fixes.
-func PrintPaths(w io.Writer, list []Path, format string) error {
+// PrintBGPExplanation writes an explanation as table, wide, json or yaml. A table is followed by the distinct fixes,
+// and by what happens to established connections.
+func PrintBGPExplanation(w io.Writer, e *BGPExplanation, format string) error {
+	if !humanReadable(format) {
+		return encode(w, format, e)
+	}
 	err := table[Path]{
 		titles: []string{"NODE", "PEER", "REASON", "WHY"},
 		cells:  func(p *Path, _ int) []string { return []string{p.Node, p.Peer, string(p.Reason), p.Text} },
-	}.print(w, format, list, map[string]any{"paths": list})
-	if err != nil || !humanReadable(format) {
+	}.print(w, format, e.Paths, nil)
+	if err != nil {
 		return err
 	}
 	var fixes []string
-	for _, p := range list {
+	for _, p := range e.Paths {
 		if fix := fmt.Sprintf("%s: %s", p.Reason, p.Fix); p.Fix != "" && !slices.Contains(fixes, fix) {
 			fixes = append(fixes, fix)
 		}
 	}
-	_, err = io.WriteString(w, section("What to do", fixes))
+	text := section("What to do", fixes)
+	if e.Connections != nil {
+		text += section("Established connections", e.Connections.Notes)
+		text += section("To keep more of them", e.Connections.Remedies)
+	}
+	_, err = io.WriteString(w, text)
 	return err
 }

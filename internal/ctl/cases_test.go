@@ -176,6 +176,8 @@ func runCommand(t *testing.T, c *ctl.Cluster, args []string) string {
 		err = ctl.PrintStatus(&b, &s, output)
 	case "bgp":
 		err = runBGP(&b, ctl.NewView(c), args[1:])
+	case "drain":
+		err = runDrain(&b, ctl.NewView(c), args[1], len(args) > 2)
 	case "l2":
 		err = runL2(&b, ctl.NewView(c), args[1:])
 	default:
@@ -187,23 +189,30 @@ func runCommand(t *testing.T, c *ctl.Cluster, args []string) string {
 	return b.String()
 }
 
+// runDrain says whether heraldctl drain NODE [--wait] may begin or, if the node is drained already, how far it is.
+func runDrain(w io.Writer, v *ctl.View, node string, wait bool) error {
+	if err := v.CheckDrain(node, wait); err != nil {
+		return err
+	}
+	if !v.IsDrained(node) {
+		_, err := fmt.Fprintln(w, "may begin")
+		return err
+	}
+	progress, err := v.DrainProgress(node, wait)
+	if err == nil {
+		fmt.Fprintf(w, "%s Withdrawn: %v. Done: %v\n", progress.Text, progress.Withdrawn, progress.Done)
+	}
+	return err
+}
+
 // runL2 runs heraldctl l2 owners [--node N] [-n NS] [-o FORMAT], and says
-// what l2 move NS/NAME --to NODE, l2 drain NODE [--wait] and l2 balance would do.
+// what l2 move NS/NAME --to NODE and l2 balance would do.
 func runL2(w io.Writer, v *ctl.View, args []string) error {
 	switch args[0] {
 	case "move":
 		m, done, err := v.Move(key(args[1]), args[3])
 		if err == nil {
 			fmt.Fprintf(w, "%s from %s to %s, done: %v\n", m.Service, m.From, m.To, done)
-		}
-		return err
-	case "drain":
-		d, err := v.Drain(args[1], len(args) > 2)
-		if err == nil {
-			for _, m := range d.Moves {
-				fmt.Fprintf(w, "%s from %s to %s\n", m.Service, m.From, m.To)
-			}
-			fmt.Fprintf(w, "%s Done: %v\n", d.Text, d.Done)
 		}
 		return err
 	case "balance":
@@ -258,11 +267,11 @@ func runBGP(w io.Writer, v *ctl.View, args []string) error {
 		}
 		return ctl.PrintSessions(w, list, output)
 	case "explain":
-		list, err := v.ExplainBGP(f)
+		explanation, err := v.ExplainBGP(f)
 		if err != nil {
 			return err
 		}
-		return ctl.PrintPaths(w, list, output)
+		return ctl.PrintBGPExplanation(w, explanation, output)
 	}
 	list, err := v.Routes(f)
 	if err != nil {

@@ -6,20 +6,41 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// checkKernels warns of the features that the kernels of the nodes lack. Nodes usually have the same kernel, so each
-// problem gets one warning.
+// checkKernels warns of the features that the kernels of the nodes lack.
 func (s *Status) checkKernels(v *View) {
+	s.warnOfRules(v, func(rules *v1beta1.RulesStatus) (problems []string) {
+		for _, u := range rules.Unsupported {
+			problems = append(problems, u.Problem)
+		}
+		return problems
+	})
+}
+
+// checkDrainingLimits warns of the limits of connection draining that the nodes have met.
+func (s *Status) checkDrainingLimits(v *View) {
+	s.warnOfRules(v, func(rules *v1beta1.RulesStatus) (problems []string) {
+		for _, l := range rules.Limits {
+			problems = append(problems, l.Problem)
+		}
+		return problems
+	})
+}
+
+// warnOfRules warns of the problems that problemsOf finds in the current reports of the nodes' rules. Many nodes
+// usually have the same problem, so each problem gets one warning.
+func (s *Status) warnOfRules(v *View, problemsOf func(*v1beta1.RulesStatus) []string) {
 	nodesWith := map[string][]model.NodeName{}
 	for _, node := range slices.Sorted(maps.Keys(v.speakers)) {
 		rules := v.speakerState(string(node)).Rules
 		if rules == nil || v.whyStale(node) != "" {
 			continue
 		}
-		for _, u := range rules.Unsupported {
-			nodesWith[u.Problem] = append(nodesWith[u.Problem], node)
+		for _, problem := range problemsOf(rules) {
+			nodesWith[problem] = append(nodesWith[problem], node)
 		}
 	}
 	for _, problem := range slices.Sorted(maps.Keys(nodesWith)) {

@@ -167,13 +167,18 @@ func requestMove(ctx context.Context, c client.Client, m Move, now time.Time) ([
 
 // setMoveAnnotation sets the annotation that requests a move or, if value is nil, removes it.
 func setMoveAnnotation(ctx context.Context, c client.Client, key model.ServiceKey, value *string) error {
-	annotations := map[string]*string{api.AnnotationL2MoveTo: value}
+	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
+	return setAnnotation(ctx, c, svc, api.AnnotationL2MoveTo, value)
+}
+
+// setAnnotation sets an annotation of an object or, if value is nil, removes it.
+func setAnnotation(ctx context.Context, c client.Client, obj client.Object, name string, value *string) error {
+	annotations := map[string]*string{name: value}
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
 	if err != nil {
 		return err
 	}
-	svc := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
-	return c.Patch(ctx, svc, client.RawPatch(types.MergePatchType, patch))
+	return c.Patch(ctx, obj, client.RawPatch(types.MergePatchType, patch))
 }
 
 // waitForMove waits until the target of a move is the only node that reports the Service.
@@ -253,10 +258,15 @@ func (v *View) Balance() []Move {
 
 // preferred returns, of a VIP group's candidates that could serve it, those with the highest preference.
 func (v *View) preferred(g *announce.Group) []model.NodeName {
+	return mostPreferred(g, func(c announce.Candidate) bool { return v.canServe(g, c.Node) })
+}
+
+// mostPreferred returns, of a VIP group's candidates that pass a filter, those with the highest preference.
+func mostPreferred(g *announce.Group, admit func(announce.Candidate) bool) []model.NodeName {
 	var out []model.NodeName
 	best := 0
 	for _, c := range g.Candidates {
-		if !v.canServe(g, c.Node) {
+		if !admit(c) {
 			continue
 		}
 		switch {

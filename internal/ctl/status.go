@@ -139,6 +139,8 @@ func (v *View) Status() Status {
 	s.checkHealth(v)
 	s.checkFirewalls(v)
 	s.checkKernels(v)
+	s.checkDrainedNodes(v)
+	s.checkDrainingLimits(v)
 	s.checkFailover(v)
 	s.checkControlPlane(v)
 	s.checkKubeProxy(v)

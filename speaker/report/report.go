@@ -87,6 +87,7 @@ func Writes(
 	state.UnmonitoredInterfaces = n.unmonitoredInUse()
 	state.Health = healthStatus(p, n)
 	state.IPVS = n.hasIPVS()
+	state.Drained = isDrained(p.Snapshot, self.Node) && n.announcesNothing()
 	overLimit := exceedsBGPStatusLimit(p, objs.ConfigurationStates, n.BGPStatusLimit)
 	sessions := n.Sessions
 	sessions.Rough = overLimit
@@ -107,6 +108,25 @@ func Writes(
 		out = append(out, status.BGPStatuses(self, objs.BGPStatuses, routes)...)
 	}
 	return out, append(series, bgpSeries(self.Node, n)...)
+}
+
+// isDrained reports whether a snapshot says that a node is out of service.
+func isDrained(s *model.Snapshot, name model.NodeName) bool {
+	return slices.ContainsFunc(s.Nodes, func(n model.Node) bool { return n.Name == name && n.Drained })
+}
+
+// announcesNothing reports whether it is known that the node answers for no VIP, and that no router has its route to a
+// Service. The route of the control-plane VIP does not count.
+func (n *Node) announcesNothing() bool {
+	if !n.Synced || len(n.L2.Addresses) > 0 || len(n.Routes.Services) > 0 {
+		return false
+	}
+	desired := map[string]int{}
+	for i := range n.Routes.Sessions {
+		desired[n.Routes.Sessions[i].Peer] = len(n.Routes.Sessions[i].Routes)
+	}
+	withdrawing := func(s bgp.SessionState) bool { return s.State == bgp.Established && s.Prefixes > desired[s.Peer] }
+	return !slices.ContainsFunc(n.Sessions.States, withdrawing)
 }
 
 // unmonitoredInUse returns the unmonitored interfaces that matter, sorted: those of each VIP that the node announces on

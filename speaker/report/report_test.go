@@ -14,6 +14,7 @@ import (
 
 	"github.com/heraldlb/herald/api/v1beta1"
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/bgp"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
@@ -188,6 +189,35 @@ func TestReportsIPVS(t *testing.T) {
 		writes, _ := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf("a"), n, time.Now())
 		if patch := string(writes[0].Patch); strings.Contains(patch, `"ipvs":true`) != want {
 			t.Errorf("with the interface %s, the report is %s", name, patch)
+		}
+	}
+}
+
+// TestReportsDrained: a node reports that it is drained only when it has seen the annotation, and announces nothing.
+func TestReportsDrained(t *testing.T) {
+	t.Parallel()
+	synced := election.Status{Synced: true}
+	oneSent := status.Sessions{States: []bgp.SessionState{{Peer: "tor", State: bgp.Established, Prefixes: 1}}}
+	oneService := bgp.Desired{Services: make([]bgp.ServicePeers, 1)}
+	oneDesired := bgp.Desired{Sessions: []bgp.Session{{Peer: "tor", Routes: make([]bgp.Route, 1)}}}
+	for name, tc := range map[string]struct {
+		node      report.Node
+		inService bool
+		want      bool
+	}{
+		"announces nothing":   {node: report.Node{Status: synced}, want: true},
+		"no annotation":       {node: report.Node{Status: synced}, inService: true},
+		"not synced":          {},
+		"owns a VIP":          {node: report.Node{Status: synced, L2: l2.State{Addresses: []l2.VIPState{{IP: ip}}}}},
+		"old routes":          {node: report.Node{Status: synced, Routes: oneService}},
+		"withdrawal not sent": {node: report.Node{Status: synced, Sessions: oneSent}},
+		"control-plane VIP":   {node: report.Node{Status: synced, Sessions: oneSent, Routes: oneDesired}, want: true},
+	} {
+		p := planOf("a")
+		p.Snapshot.Nodes[0].Drained = !tc.inService
+		writes, _ := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, p, &tc.node, time.Now())
+		if patch := string(writes[0].Patch); strings.Contains(patch, `"drained":true`) != tc.want {
+			t.Errorf("%s: the report is %s", name, patch)
 		}
 	}
 }

@@ -131,6 +131,8 @@ func (r *Result) eligibleNode(name model.NodeName) (*model.Node, reason.Reason) 
 	case node.Excluded:
 		return nil, reason.New(reason.NodeExcluded,
 			"node %q has the label node.kubernetes.io/exclude-from-external-load-balancers", name)
+	case node.Drained:
+		return nil, reason.New(reason.NodeDrained, "node %q is drained (annotation heraldlb.io/drain)", name)
 	}
 	return node, reason.Reason{}
 }

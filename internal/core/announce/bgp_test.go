@@ -44,6 +44,7 @@ func TestExplainBGP(t *testing.T) {
 			web.Local = false
 		}, reason.NoEndpoints},
 		{func() { web.Everywhere = true }, ""},
+		{func() { s.Nodes[0].Drained = true }, reason.NodeDrained},
 		{func() { s.Nodes[0].Excluded = true }, reason.NodeExcluded},
 		{func() { s.Nodes[0].NetworkUnavailable = true }, reason.NodeNetworkUnavailable},
 	} {

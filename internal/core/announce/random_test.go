@@ -185,7 +185,8 @@ func dumbSelecting(s *model.Snapshot, node *model.Node, group []*model.Service) 
 }
 
 func dumbCandidate(s *model.Snapshot, node *model.Node, group []*model.Service) string {
-	if node.NetworkUnavailable || node.Excluded || !dumbServes(s, node, group) {
+	outOfService := node.NetworkUnavailable || node.Excluded || node.Drained
+	if outOfService || !dumbServes(s, node, group) {
 		return ""
 	}
 	ads, selected := dumbSelecting(s, node, group)
@@ -228,7 +229,7 @@ func randomCluster(rng *rand.Rand) *model.Snapshot {
 	for i := range 1 + rng.IntN(4) {
 		s.Nodes = append(s.Nodes, model.Node{
 			Name: model.NodeName(fmt.Sprint("n", i)), Labels: map[string]string{"k": randomLabel(rng)},
-			Excluded: chance(8), NetworkUnavailable: chance(8),
+			Excluded: chance(16), Drained: chance(16), NetworkUnavailable: chance(8),
 		})
 	}
 	for i, name := range []string{"p0", "p1"} {

@@ -90,7 +90,7 @@ func (s *selection) selectedByAny(ads []int) []Candidate {
 	var candidates []Candidate
 	for i := range s.snapshot.Nodes {
 		node := &s.snapshot.Nodes[i]
-		if node.NetworkUnavailable || node.Excluded {
+		if node.NetworkUnavailable || node.Excluded || node.Drained {
 			continue
 		}
 		if c, ok := s.candidate(ads, node); ok {

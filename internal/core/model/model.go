@@ -81,6 +81,8 @@ type Node struct {
 	// node.kubernetes.io/exclude-from-external-load-balancers and Herald was
 	// not told to ignore it.
 	Excluded bool
+	// Drained means that the node is out of service for maintenance (annotation heraldlb.io/drain).
+	Drained bool `json:",omitempty"`
 	// Addresses are the node's InternalIPs, in the order of its status.
 	Addresses []netip.Addr
 	// PodCIDRs is the node's spec.podCIDRs.

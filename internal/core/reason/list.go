@@ -83,6 +83,7 @@ const (
 	NodeNotElected         Code = "NotElected"
 	NodeNotSelected        Code = "NodeNotSelected"
 	NodeExcluded           Code = "NodeExcluded"
+	NodeDrained            Code = "NodeDrained"
 	NodeNetworkUnavailable Code = "NodeNetworkUnavailable"
 	NodeNoEndpoint         Code = "NoLocalEndpoint"
 	NodeNoInterface        Code = "NoInterface"
@@ -458,6 +459,11 @@ func nodeReasons() []Info {
 			Code: NodeExcluded, Subject: Node,
 			Meaning: "The node has the label node.kubernetes.io/exclude-from-external-load-balancers.",
 			Fix:     "Remove the label, or run Herald with --ignore-exclude-lb.",
+		},
+		{
+			Code: NodeDrained, Subject: Node,
+			Meaning: "heraldctl drain has taken the node out of service, with the annotation heraldlb.io/drain.",
+			Fix:     "When the maintenance is over, run heraldctl drain NODE --undo.",
 		},
 		{
 			Code: NodeNetworkUnavailable, Subject: Node,

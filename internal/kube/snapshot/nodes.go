@@ -25,6 +25,7 @@ func (b *builder) nodes(objs []*corev1.Node) []model.Node {
 			Labels:             obj.Labels,
 			Annotations:        obj.Annotations,
 			Excluded:           labelled && !b.opt.IgnoreExcludeLB,
+			Drained:            obj.Annotations[api.AnnotationDrain] == "true",
 			NetworkUnavailable: hasCondition(obj, corev1.NodeNetworkUnavailable, corev1.ConditionTrue),
 			Addresses:          internalIPs(obj),
 			PodCIDRs:           podCIDRs(obj),

@@ -375,6 +375,8 @@ func TestNodesAndNamespaces(t *testing.T) {
 	}
 	up := node("a", map[string]string{"node.kubernetes.io/exclude-from-external-load-balancers": ""})
 	up.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionFalse}}
+	up.Annotations = map[string]string{"heraldlb.io/drain": "false"}
+	down.Annotations = map[string]string{"heraldlb.io/drain": "true"}
 	objs := snapshot.Objects{
 		Nodes: []*corev1.Node{down, up},
 		Namespaces: []*corev1.Namespace{
@@ -384,8 +386,11 @@ func TestNodesAndNamespaces(t *testing.T) {
 	}
 	got := build(objs)
 	want := []model.Node{
-		{Name: "a", Labels: up.Labels, Excluded: true},
-		{Name: "b", Labels: down.Labels, NetworkUnavailable: true, Addresses: addrs("192.0.2.9")},
+		{Name: "a", Labels: up.Labels, Annotations: up.Annotations, Excluded: true},
+		{
+			Name: "b", Labels: down.Labels, Annotations: down.Annotations,
+			Drained: true, NetworkUnavailable: true, Addresses: addrs("192.0.2.9"),
+		},
 	}
 	if diff := cmp.Diff(want, got.Nodes, compareAddrs); diff != "" {
 		t.Errorf("nodes (-want +got):\n%s", diff)
@@ -398,5 +403,8 @@ func TestNodesAndNamespaces(t *testing.T) {
 	ignoring, _ := snapshot.Build(objs, snapshot.Options{Namespace: ns, IgnoreExcludeLB: true})
 	if ignoring.Nodes[0].Excluded {
 		t.Error("--ignore-exclude-lb: the node is still excluded")
+	}
+	if !ignoring.Nodes[1].Drained {
+		t.Error("--ignore-exclude-lb: the node is no longer drained")
 	}
 }

@@ -106,6 +106,7 @@ func SpeakerState(
 	desired.SecondarySubnets = observed.SecondarySubnets
 	desired.StrictRPFSubnets = observed.StrictRPFSubnets
 	desired.IPVS = observed.IPVS
+	desired.Drained = observed.Drained
 	desired.Rules = observed.Rules
 	desired.PreferredPrefixes = observed.PreferredPrefixes
 	desired.Leases = observed.Leases

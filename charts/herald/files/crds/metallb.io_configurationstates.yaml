@@ -195,6 +195,11 @@ spec:
                 required:
                 - addresses
                 type: object
+              drained:
+                description: |-
+                  drained means that this speaker has seen the annotation heraldlb.io/drain on its node, and has
+                  given up the VIPs and routes of all Services. The node may still serve connections.
+                type: boolean
               errorSummary:
                 description: errorSummary lists the invalid objects and their errors;
                   empty if Valid.

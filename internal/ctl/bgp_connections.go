@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ctl
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/model"
+)
+
+// BGPConnections says what happens to the established connections of a Service when a router hashes them anew.
+type BGPConnections struct {
+	// Draining means that the nodes forward TCP packets to the node that has their connection.
+	Draining bool `json:"draining"`
+	// Notes are sentences about the connections that survive, and those that break.
+	Notes []string `json:"notes"`
+	// Remedies say how to keep more connections.
+	Remedies []string `json:"remedies,omitempty"`
+}
+
+// Values of BGPConnections.Remedies.
+const (
+	netAdminRemedy = "Set speaker.netAdmin: true in the values of the chart. Connection draining then keeps TCP " +
+		"connections, except those through a node that dies."
+	hashingRemedy = "Turn on resilient hashing on the router. It keeps most connections through the other nodes."
+)
+
+// bgpConnections returns nil if no node announces the Service with BGP.
+func (v *View) bgpConnections(svc *model.Service) *BGPConnections {
+	paths := v.bgpPaths[svc.Key]
+	nodes := announcers(paths)
+	if len(nodes) == 0 {
+		return nil
+	}
+	why := "it covers only TCP"
+	if hasTCPPort(svc) {
+		why = v.whyNoChain(nodes)
+	}
+	if why == "" {
+		return v.drainedConnections(svc, nodes)
+	}
+
+	c := &BGPConnections{Notes: []string{
+		fmt.Sprintf("Connection draining does not keep them: %s.", why),
+		"They break, also on other nodes, when a node begins or stops to announce the Service:",
+		"- a node joins, is drained or dies, or loses its BGP session",
+	}}
+	if svc.Local {
+		c.Notes = append(c.Notes,
+			"- a node gets its first ready Pod or loses its last one, as in a rollout (externalTrafficPolicy Local)")
+	}
+	if peers := v.peersWithoutGracefulRestart(paths); len(peers) > 0 {
+		c.Notes = append(c.Notes, "- a speaker restarts, as in an upgrade of Herald")
+		c.Remedies = append(c.Remedies, fmt.Sprintf("Set enableGracefulRestart in BGPPeer %s, and turn on graceful "+
+			"restart on the router. It keeps connections when a speaker restarts.", enumerate(peers, 3)))
+	}
+	c.Remedies = append(c.Remedies, hashingRemedy)
+	lacksNetAdmin := func(node model.NodeName) bool { return v.speakers[node] != nil && !v.speakers[node].NetAdmin }
+	if hasTCPPort(svc) && slices.ContainsFunc(nodes, lacksNetAdmin) {
+		c.Remedies = append(c.Remedies, netAdminRemedy)
+	}
+	return c
+}
+
+// drainedConnections describes the connections of a Service whose announcing nodes all drain connections.
+func (v *View) drainedConnections(svc *model.Service, nodes []model.NodeName) *BGPConnections {
+	c := &BGPConnections{Draining: true}
+	text := fmt.Sprintf("Connection draining keeps TCP connections when routes change. The Service is on %s",
+		plural(len(nodes), "node"))
+	hasTunnel := func(node model.NodeName) bool { return v.speakerState(string(node)).Rules.Tunnel }
+	switch {
+	case len(nodes) == 1:
+		text += "."
+	case slices.ContainsFunc(nodes, hasTunnel):
+		text += ", which forward to other subnets through a VXLAN tunnel."
+	default:
+		text += ", which forward to each other without a tunnel."
+	}
+	c.Notes = append(c.Notes, text)
+
+	var others []string
+	for _, p := range svc.Ports {
+		if !isTCP(p) {
+			others = append(others, fmt.Sprintf("%d/%s", p.Number, p.Protocol))
+		}
+	}
+	if len(others) > 0 {
+		c.Notes = append(c.Notes, fmt.Sprintf("It does not cover %s: such a flow may go to another node, "+
+			"and then to another Pod.", enumerate(others, 5)))
+		c.Remedies = append(c.Remedies, hashingRemedy)
+	}
+	c.Notes = append(c.Notes, v.limitNotes(nodes)...)
+	return c
+}
+
+// limitNotes returns a sentence for each limit of connection draining that some of the nodes have met. The nodes must
+// report their rules.
+func (v *View) limitNotes(nodes []model.NodeName) (notes []string) {
+	seen := map[string]bool{}
+	for _, node := range nodes {
+		for _, l := range v.speakerState(string(node)).Rules.Limits {
+			if !seen[l.Limit] {
+				seen[l.Limit] = true
+				notes = append(notes, fmt.Sprintf("Node %s has met the limit %s: %s.", node, l.Limit, l.Problem))
+			}
+		}
+	}
+	return notes
+}
+
+// peersWithoutGracefulRestart returns the BGPPeers that have routes of these paths, and drop them when a speaker stops.
+func (v *View) peersWithoutGracefulRestart(paths []announce.Path) (names []string) {
+	for i := range v.snap.Peers {
+		peer := &v.snap.Peers[i]
+		hasRoute := func(p announce.Path) bool { return p.Announces() && slices.Contains(p.Up, peer.Name) }
+		if !peer.GracefulRestart && slices.ContainsFunc(paths, hasRoute) {
+			names = append(names, peer.Name)
+		}
+	}
+	return names
+}
+
+// whyNoChain says why the nodes that announce a VIP with BGP do not pass its connections on to each other. It returns
+// "" if they do.
+func (v *View) whyNoChain(nodes []model.NodeName) string {
+	if why := firstReason(nodes, v.whyNoDraining); why != "" {
+		return why
+	}
+	return firstReason(nodes, func(node model.NodeName) string {
+		rules := v.speakerState(string(node)).Rules
+		for _, l := range rules.Limits {
+			if l.Limit == "ChainLength" {
+				return fmt.Sprintf("node %q: %s", node, l.Problem)
+			}
+		}
+		if rules.LongestChain == 0 {
+			return fmt.Sprintf("node %q reports no chain, as with speaker.connectionDrainTimeout: 0s", node)
+		}
+		return ""
+	})
+}
+
+// whyNoDraining says why a node cannot forward packets to the node that has their connection, or returns "".
+func (v *View) whyNoDraining(node model.NodeName) string {
+	state := v.states[string(node)]
+	unsupported := v.unsupported(node, model.ConnectionDraining)
+	switch {
+	case state == nil:
+		return fmt.Sprintf("no speaker reports from node %q", node)
+	case state.Rules == nil:
+		return fmt.Sprintf("the speaker of node %q runs without speaker.netAdmin", node)
+	case unsupported != "":
+		return fmt.Sprintf("node %q: %s", node, unsupported)
+	case state.Rules.Problem != "":
+		return fmt.Sprintf("the rules of node %q do not work: %s", node, state.Rules.Problem)
+	}
+	return ""
+}
+
+// firstReason returns the first result of why for some nodes that is not empty, or "".
+func firstReason(nodes []model.NodeName, why func(model.NodeName) string) string {
+	for _, node := range nodes {
+		if text := why(node); text != "" {
+			return text
+		}
+	}
+	return ""
+}
+
+// announcers returns the nodes of the paths from which a router has a route.
+func announcers(paths []announce.Path) (nodes []model.NodeName) {
+	for i := range paths {
+		if paths[i].Announces() {
+			nodes = append(nodes, paths[i].Node)
+		}
+	}
+	return nodes
+}
+
+func hasTCPPort(svc *model.Service) bool { return slices.ContainsFunc(svc.Ports, isTCP) }
+
+func isTCP(p model.Port) bool { return p.Protocol == "TCP" }
