@@ -38,8 +38,9 @@ type connection struct {
 	conn   net.Conn
 	reader *bufio.Reader
 
-	mu  sync.Mutex // guards the use of the connection, and err
-	err error      // why it is over
+	mu      sync.Mutex    // guards the use of the connection, and what follows
+	timeout time.Duration // for one response
+	err     error         // why it is over
 }
 
 // Connect opens n connections and sends one request on each. If every is positive, it repeats the requests at that
@@ -61,7 +62,7 @@ func Connect(
 			if err != nil {
 				return fmt.Errorf("open connections: %w", err)
 			}
-			h.conns = append(h.conns, &connection{conn: conn, reader: bufio.NewReader(conn)})
+			h.conns = append(h.conns, &connection{conn: conn, reader: bufio.NewReader(conn), timeout: responseTimeout})
 		}
 		return nil
 	})
@@ -80,6 +81,15 @@ func Connect(
 		}
 	}
 	return h, nil
+}
+
+// SetTimeout sets how long each further response may take.
+func (h *Connections) SetTimeout(timeout time.Duration) {
+	for _, c := range h.conns {
+		c.mu.Lock()
+		c.timeout = timeout
+		c.mu.Unlock()
+	}
 }
 
 func (c *connection) keepBusy(ctx context.Context, every time.Duration) {
@@ -128,7 +138,7 @@ func (c *connection) check() error {
 
 // request sends a head and so many zeros, and reads the answer.
 func (c *connection) request(head string, size int) error {
-	if err := c.conn.SetDeadline(time.Now().Add(responseTimeout)); err != nil {
+	if err := c.conn.SetDeadline(time.Now().Add(c.timeout)); err != nil {
 		return err
 	}
 	_, err := io.WriteString(c.conn, head)
@@ -161,6 +171,8 @@ func (h *Connections) WaitReset() error {
 // Upload sends zeros on the first connection, and returns how many bytes a second arrive.
 func (h *Connections) Upload(size int) (float64, error) {
 	c := h.conns[0]
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	began := time.Now()
 	err := c.request(fmt.Sprintf("POST / HTTP/1.1\r\nHost: held\r\nContent-Length: %d\r\n\r\n", size), size)
 	return float64(size) / time.Since(began).Seconds(), err

@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"net/netip"
 	"strconv"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/heraldlb/herald/e2etest/probe"
@@ -32,16 +34,28 @@ func connectionCommands() map[string]command {
 			run: expectConnected,
 		},
 		"open-connections": {
-			usage: "[-from WHERE] [-every TIME] NAME N IP:PORT",
-			help: "Open N connections from client1, and keep them: idle, or with -every busy with one request " +
-				"each TIME. NAME is for check-connections. They end with the scenario, or when NAME is used again.",
+			usage: "[-from WHERE,...] [-every TIME] [-timeout TIME] NAME N IP:PORT...",
+			help: "Open N connections from client1, or from each of these hosts, to each target, and keep them: " +
+				"idle, or with -every busy with one request each TIME. A response may take -timeout (10s). NAME is " +
+				"for check-connections. They end with the scenario, or when NAME is used again.",
 			run: openConnections,
 		},
 		"check-connections": {
-			usage: "NAME",
+			usage: "NAME...",
 			help: "Send one more request on each of these connections, and print how many are alive, lost (reset " +
-				"or closed) and timed out (no response in 10s).",
+				"or closed) and timed out (no response in time).",
 			run: checkConnections,
+		},
+		"upload": {
+			usage: "NAME BYTES",
+			help:  "Send a request of this size to each target of open-connections, on one of its connections.",
+			run:   upload,
+		},
+		"stray-acks": {
+			usage: "N IP:PORT",
+			help: fmt.Sprintf("Send N TCP ACKs that belong to no connection from port %d of client1, and print how "+
+				"many resets have come a second later: resets: 1.", probe.StrayPort),
+			run: strayACKs,
 		},
 	}
 }
@@ -81,44 +95,159 @@ func expectConnected(ctx context.Context, s *session, args []string) (string, er
 	return "", errors.Join(s.monitor.brokenSoFar(), err)
 }
 
-func openConnections(_ context.Context, s *session, args []string) (string, error) {
-	f, rest, err := parseFlags(args, "from", "every")
-	if err != nil || len(rest) != 3 {
-		return "", errors.Join(err, fmt.Errorf("want NAME N IP:PORT, got %q", rest))
+// connectionGroup holds the connections of one command open-connections, by client and target.
+type connectionGroup []*probe.Connections
+
+func (g connectionGroup) close() {
+	for _, conns := range g {
+		conns.Close()
 	}
-	n, err := strconv.Atoi(rest[1])
-	if err != nil || n < 1 {
-		return "", fmt.Errorf("%q connections: want a number from 1", rest[1])
+}
+
+// check checks all connections at the same time, and returns the totals.
+func (g connectionGroup) check() probe.Health {
+	results := make([]probe.Health, len(g))
+	var checks sync.WaitGroup
+	for i, conns := range g {
+		checks.Go(func() { results[i] = conns.Check() })
 	}
-	target, err := netip.ParseAddrPort(rest[2])
-	if err != nil {
-		return "", fmt.Errorf("target: %w", err)
+	checks.Wait()
+	var total probe.Health
+	for _, result := range results {
+		total.Alive += result.Alive
+		total.Lost += result.Lost
+		total.TimedOut += result.TimedOut
 	}
-	var every time.Duration
-	if v, ok := f["every"]; ok {
-		if every, err = time.ParseDuration(v); err != nil || every <= 0 {
-			return "", fmt.Errorf("-every %q: want a time", v)
+	return total
+}
+
+// groupSpec holds the arguments of the command open-connections.
+type groupSpec struct {
+	name    string
+	clients []string
+	targets []netip.AddrPort
+	// count is the number of connections from each client to each target.
+	count int
+	// every and timeout are zero without their flags.
+	every, timeout time.Duration
+}
+
+func parseGroup(args []string) (groupSpec, error) {
+	f, rest, err := parseFlags(args, "from", "every", "timeout")
+	if err != nil || len(rest) < 3 {
+		return groupSpec{}, errors.Join(err, fmt.Errorf("want NAME N IP:PORT..., got %q", rest))
+	}
+	spec := groupSpec{name: rest[0], clients: strings.Split(cmp.Or(f["from"], defaultClient), ",")}
+	if spec.count, err = parseCount(rest[1]); err != nil {
+		return spec, err
+	}
+	for _, text := range rest[2:] {
+		target, err := netip.ParseAddrPort(text)
+		if err != nil {
+			return spec, fmt.Errorf("target: %w", err)
 		}
+		spec.targets = append(spec.targets, target)
 	}
-	if old := s.opened[rest[0]]; old != nil {
-		old.Close()
-		delete(s.opened, rest[0])
+	if spec.every, err = durationFlag(f, "every"); err != nil {
+		return spec, err
 	}
-	from := cmp.Or(f["from"], "client1")
-	h, err := probe.Connect(s.ctx, target, n, every, func(fn func() error) error { return s.lab.Do(from, fn) })
+	spec.timeout, err = durationFlag(f, "timeout")
+	return spec, err
+}
+
+func parseCount(text string) (int, error) {
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 1 {
+		return 0, fmt.Errorf("%q: want a number from 1", text)
+	}
+	return n, nil
+}
+
+// durationFlag returns the positive time that a flag has, or zero if the flag is absent.
+func durationFlag(flags map[string]string, name string) (time.Duration, error) {
+	text, ok := flags[name]
+	if !ok {
+		return 0, nil
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d <= 0 {
+		return 0, fmt.Errorf("-%s %q: want a time", name, text)
+	}
+	return d, nil
+}
+
+func openConnections(_ context.Context, s *session, args []string) (string, error) {
+	spec, err := parseGroup(args)
 	if err != nil {
 		return "", err
 	}
-	s.opened[rest[0]] = h
+	s.opened[spec.name].close()
+	delete(s.opened, spec.name)
+	var group connectionGroup
+	for _, client := range spec.clients {
+		inClient := func(fn func() error) error { return s.lab.Do(client, fn) }
+		for _, target := range spec.targets {
+			conns, err := probe.Connect(s.ctx, target, spec.count, spec.every, inClient)
+			if err != nil {
+				group.close()
+				return "", fmt.Errorf("from %s to %v: %w", client, target, err)
+			}
+			if spec.timeout > 0 {
+				conns.SetTimeout(spec.timeout)
+			}
+			group = append(group, conns)
+		}
+	}
+	s.opened[spec.name] = group
 	return "", nil
 }
 
-func checkConnections(_ context.Context, s *session, args []string) (string, error) {
-	if len(args) != 1 || s.opened[args[0]] == nil {
-		return "", fmt.Errorf("want the NAME of open-connections, got %q", args)
+func checkConnections(_ context.Context, s *session, names []string) (string, error) {
+	if len(names) == 0 {
+		return "", errors.New("want a NAME of open-connections")
 	}
-	got := s.opened[args[0]].Check()
+	var all connectionGroup
+	for _, name := range names {
+		if s.opened[name] == nil {
+			return "", fmt.Errorf("%q is no NAME of open-connections", name)
+		}
+		all = append(all, s.opened[name]...)
+	}
+	got := all.check()
 	out := fmt.Sprintf("%d alive, %d lost, %d timed out\n", got.Alive, got.Lost, got.TimedOut)
-	fmt.Fprintf(s.opts.Trace, "        %s: %s", args[0], out)
+	fmt.Fprintf(s.opts.Trace, "        %s: %s", strings.Join(names, " "), out)
 	return out, nil
+}
+
+func upload(_ context.Context, s *session, args []string) (string, error) {
+	if len(args) != 2 || s.opened[args[0]] == nil {
+		return "", fmt.Errorf("want a NAME of open-connections and BYTES, got %q", args)
+	}
+	size, err := parseCount(args[1])
+	if err != nil {
+		return "", err
+	}
+	for _, conns := range s.opened[args[0]] {
+		if _, err := conns.Upload(size); err != nil {
+			return "", err
+		}
+	}
+	return "", nil
+}
+
+func strayACKs(ctx context.Context, s *session, args []string) (string, error) {
+	if len(args) != 2 {
+		return "", fmt.Errorf("want N IP:PORT, got %q", args)
+	}
+	n, err := parseCount(args[0])
+	if err != nil {
+		return "", err
+	}
+	target, err := netip.ParseAddrPort(args[1])
+	if err != nil {
+		return "", fmt.Errorf("target: %w", err)
+	}
+	inClient := func(fn func() error) error { return s.lab.Do(defaultClient, fn) }
+	resets, err := probe.SendStrayACKs(ctx, target, n, inClient)
+	return fmt.Sprintf("resets: %d\n", resets), err
 }

@@ -102,7 +102,7 @@ func (o Options) runOnce(ctx context.Context, shared *SharedLab, sc Scenario, di
 		timer:    time.AfterFunc(scenarioTimeout, func() { cancel(timedOut) }),
 		dir:      dir,
 		begun:    time.Now(),
-		opened:   map[string]*probe.Connections{},
+		opened:   map[string]connectionGroup{},
 		measured: map[string]*probe.Session{},
 	}
 	cmds := map[string]func(*testscript.TestScript, bool, []string){}

@@ -82,11 +82,11 @@ type session struct {
 
 	portsUsed atomic.Uint32 // calls of sourcePort; the monitor calls it, too
 
-	measured   map[string]*probe.Session     // running measurements, by the host that they connect from
-	lastFault  time.Time                     // when the command node ran last
-	reconnects []reconnect                   // in order of time
-	opened     map[string]*probe.Connections // of open-connections, by name
-	page       *browser.Page                 // nil until the command browse
+	measured   map[string]*probe.Session  // running measurements, by the host that they connect from
+	lastFault  time.Time                  // when the command node ran last
+	reconnects []reconnect                // in order of time
+	opened     map[string]connectionGroup // of open-connections, by name
+	page       *browser.Page              // nil until the command browse
 
 	splitBrain splitBrainPolicy
 	// announced is true once the command owner has seen an owner. Then the checker must have received answers.
@@ -290,7 +290,7 @@ func (s *session) stopBackground() error {
 		_ = measurement.Stop()
 	}
 	for _, conns := range s.opened {
-		conns.Close()
+		conns.close()
 	}
 	if s.page != nil {
 		s.page.Close()
