@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package chain
+
+import (
+	"net/netip"
+	"time"
+)
+
+// phase tells whether this node may have connections to a VIP.
+//
+//	             it has no connections
+//	unchecked -------------------------------------------------> idle
+//	    |                                                        ^  |
+//	    | it has some       no connection is left, or a timeout  |  | the plan has a route
+//	    +--------------> draining -------------------------------+  |
+//	                       ^  |  the plan has a route               v
+//	                       |  +-----------------------------> announcing
+//	                       +-----------------------------------------+
+//	                                    the route has gone
+type phase uint8
+
+const (
+	idle phase = iota
+	// unchecked: the speaker has just started, and an earlier one may have announced the VIP.
+	unchecked
+	announcing
+	draining
+)
+
+// localVIP is the state of one VIP on this node.
+type localVIP struct {
+	addr  netip.Addr
+	phase phase
+	// drainingSince is when the phase draining began, and connections is their last count. They are valid in it only.
+	drainingSince time.Time
+	connections   int
+
+	// member means that the Membership has the VIP. That is so while the node announces or drains it, and also if the
+	// VIPSet is full.
+	member bool
+	// publishedAt is when the other speakers were told that. It is zero until then, and while member is false.
+	publishedAt time.Time
+	// forwardUntil is how long a node that is no member keeps its rules. The rules of a node without a speaker may
+	// still lead here.
+	forwardUntil time.Time
+
+	// nodes are those of the chain at the last step, and inDoubt means that they were uncertain then.
+	nodes   []Node
+	inDoubt bool
+	// unsettledUntil is SettleTime after the chain has last changed, or was last in doubt.
+	unsettledUntil time.Time
+}
+
+// setAnnounced makes the transitions that the plan causes.
+func (v *localVIP) setAnnounced(now time.Time, announced bool) {
+	switch {
+	case announced:
+		v.phase = announcing
+	case v.phase == announcing:
+		v.startDraining(now)
+	}
+}
+
+func (v *localVIP) startDraining(now time.Time) {
+	v.phase = draining
+	v.drainingSince = now
+	v.connections = 0
+}
+
+// setConnections makes the transitions that a count of the connections causes. The count began at a time.
+func (v *localVIP) setConnections(began time.Time, count int) {
+	if v.phase == unchecked {
+		v.phase = idle
+		if count > 0 {
+			v.startDraining(began)
+		}
+	}
+	if v.phase != draining {
+		return
+	}
+	v.connections = count
+	if count == 0 && began.Sub(v.drainingSince) >= MinStay {
+		v.phase = idle
+	}
+}
+
+// mayHaveConnections reports whether the node must be a member of the VIP's chain.
+func (v *localVIP) mayHaveConnections() bool { return v.phase == announcing || v.phase == draining }
+
+// SetVIPs sets all VIPs that BGP announces from any node. They must be sorted, and have no duplicates.
+func (t *Tracker) SetVIPs(now time.Time, vips []VIP) {
+	isFirstPlan := t.byAddr == nil
+	before := t.byAddr
+	t.vips = make([]*localVIP, len(vips))
+	t.byAddr = make(map[netip.Addr]*localVIP, len(vips))
+	for i, vip := range vips {
+		v := before[vip.Addr]
+		if v == nil {
+			v = &localVIP{addr: vip.Addr}
+		}
+		if isFirstPlan {
+			v.phase = unchecked
+		}
+		v.setAnnounced(now, vip.Announced)
+		t.vips[i] = v
+		t.byAddr[vip.Addr] = v
+	}
+}
+
+// SetConnections gives the number of this node's connections to each of Ready.Watched, from a listing of conntrack that
+// began at a time.
+func (t *Tracker) SetConnections(began time.Time, counts map[netip.Addr]int) {
+	for addr, count := range counts { // each by itself
+		if v := t.byAddr[addr]; v != nil {
+			v.setConnections(began, count)
+		}
+	}
+}
+
+// SetPublished tells that the Membership of the last step has been published. Call it also if the rules cannot be
+// written: routes must not wait for them.
+func (t *Tracker) SetPublished(now time.Time) {
+	for _, v := range t.vips {
+		if v.member && v.publishedAt.IsZero() {
+			v.publishedAt = now
+			t.wakeAt(now.Add(JoinDelay))
+		}
+	}
+}
+
+// watched returns the VIPs whose connections must be counted, and whether any of them is unchecked.
+func (t *Tracker) watched() (vips []netip.Addr, anyUnchecked bool) {
+	for _, v := range t.vips {
+		if v.phase == unchecked || v.phase == draining {
+			vips = append(vips, v.addr)
+		}
+		anyUnchecked = anyUnchecked || v.phase == unchecked
+	}
+	return vips, anyUnchecked
+}
+
+// expireDraining ends the draining that has reached the timeout, and returns the VIPs that still have connections.
+func (t *Tracker) expireDraining() (timedOut []netip.Addr) {
+	for _, v := range t.vips {
+		if v.phase != draining || !t.passed(v.drainingSince.Add(t.cfg.Timeout)) {
+			continue
+		}
+		v.phase = idle
+		if v.connections > 0 {
+			timedOut = append(timedOut, v.addr)
+		}
+	}
+	return timedOut
+}
+
+// updateMembership returns the VIPs of whose chains this node is a member, and records that in each of them.
+func (t *Tracker) updateMembership() (set VIPSet) {
+	for _, v := range t.vips {
+		set = set.extend(v.addr, v.mayHaveConnections())
+	}
+	for _, v := range t.vips {
+		t.setMember(v, set.Contains(v.addr))
+	}
+	return set
+}
+
+// setMember records whether the Membership has a VIP.
+func (t *Tracker) setMember(v *localVIP, member bool) {
+	if v.member && !member {
+		v.publishedAt = time.Time{}
+		v.forwardUntil = t.now.Add(t.cfg.Lease)
+	}
+	v.member = member
+}
+
+// announceable returns the VIPs of whose chains this node has been a published member for JoinDelay.
+func (t *Tracker) announceable() map[netip.Addr]bool {
+	vips := map[netip.Addr]bool{}
+	for _, v := range t.vips {
+		if !v.publishedAt.IsZero() && t.passed(v.publishedAt.Add(JoinDelay)) {
+			vips[v.addr] = true
+		}
+	}
+	return vips
+}

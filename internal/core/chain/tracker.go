@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package chain
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ring"
+)
+
+// Tracker keeps the chains of one node. Call Step after each input, and at Next. It is not safe for concurrent use.
+type Tracker struct {
+	cfg  Config
+	self ring.Position
+
+	started time.Time // of the first Step
+	now     time.Time // of the current one
+	next    time.Time // see Next
+
+	vips   []*localVIP // sorted
+	byAddr map[netip.Addr]*localVIP
+	peers  []*peer // in the order of the ring
+	byName map[model.NodeName]*peer
+}
+
+// NewTracker returns a Tracker that knows no VIP and no other speaker.
+func NewTracker(cfg Config) *Tracker { return &Tracker{cfg: cfg, self: ring.PositionOf(cfg.Self)} }
+
+// Step returns the chains as of a time, and the work that is due.
+func (t *Tracker) Step(now time.Time) Ready {
+	t.now = now
+	t.next = time.Time{}
+	if t.started.IsZero() {
+		t.started = now
+	}
+	for _, p := range t.peers {
+		t.updatePeer(p)
+	}
+	ready := Ready{Probes: t.probes(), TimedOut: t.expireDraining()}
+	watched, anyUnchecked := t.watched()
+	ready.Watched = watched
+	if anyUnchecked {
+		return ready
+	}
+	ready.Membership = Membership{Forwarding: true, VIPs: t.updateMembership()}
+	ready.Announceable = t.announceable()
+	ready.Active = slices.ContainsFunc(t.vips, (*localVIP).mayHaveConnections)
+	t.stepChains(&ready)
+	return ready
+}
+
+// Next returns when a step is due without any input. It is zero if none is.
+func (t *Tracker) Next() time.Time { return t.next }
+
+// passed reports whether a deadline has passed. If not, a step is due then.
+func (t *Tracker) passed(deadline time.Time) bool {
+	if t.now.Before(deadline) {
+		t.wakeAt(deadline)
+		return false
+	}
+	return true
+}
+
+// wakeAt makes Next return this time at the latest.
+func (t *Tracker) wakeAt(at time.Time) {
+	if t.next.IsZero() || at.Before(t.next) {
+		t.next = at
+	}
+}
+
+// members is the chain of all VIPs between two bounds of the peers' VIPSets.
+type members struct {
+	nodes []Node // with this node
+	// anyAbsent means that one of them is absent. Other nodes may have found that it has failed, or its rules may be
+	// out of date.
+	anyAbsent bool
+}
+
+// stepChains fills in the parts of Ready that depend on the members of the chains.
+func (t *Tracker) stepChains(ready *Ready) {
+	monitored := map[model.NodeName]bool{}
+	awaitsSpeakers := t.awaitsSpeakers()
+	bounds := t.peerBounds()
+	var current *members
+	for _, v := range t.vips {
+		for len(bounds) > 0 && !v.addr.Less(bounds[0]) {
+			bounds = bounds[1:]
+			current = nil
+		}
+		if !v.member && t.passed(v.forwardUntil) {
+			v.nodes = nil
+			continue
+		}
+		if current == nil {
+			current = t.membersOf(v.addr)
+			t.addMonitored(monitored, current.nodes)
+		}
+		t.addChain(ready, v, current.nodes, current.anyAbsent || awaitsSpeakers)
+	}
+	ready.Monitor = slices.Sorted(maps.Keys(monitored))
+}
+
+// addChain adds the chain of a VIP to Ready, unless it is too long. inDoubt keeps it from settling.
+func (t *Tracker) addChain(ready *Ready, v *localVIP, nodes []Node, inDoubt bool) {
+	// The SettleTime also begins again at the first step after the doubt has ended.
+	if v.inDoubt || !slices.Equal(v.nodes, nodes) {
+		v.unsettledUntil = t.now.Add(SettleTime)
+	}
+	v.nodes = nodes
+	v.inDoubt = inDoubt
+	if len(nodes) > MaxLength {
+		if v.mayHaveConnections() {
+			ready.TooLong = append(ready.TooLong, v.addr)
+		}
+		return
+	}
+	settled := v.member && !inDoubt && t.passed(v.unsettledUntil)
+	ready.Chains = append(ready.Chains, Chain{VIP: v.addr, Nodes: nodes, Settled: settled})
+	if v.mayHaveConnections() {
+		ready.Longest = max(ready.Longest, len(nodes))
+	}
+}
+
+// awaitsSpeakers reports whether this speaker has just started, and has not seen all others yet. If all of them restart
+// at once, the first one must not reset the connections of the others.
+func (t *Tracker) awaitsSpeakers() bool {
+	anyUnseen := slices.ContainsFunc(t.peers, func(p *peer) bool { return p.state == unseen })
+	return anyUnseen && !t.passed(t.started.Add(startSettleTime))
+}
+
+// peerBounds returns the IPs at which the members of the chains can change, sorted. Thousands of VIPs usually lie
+// between the same two.
+func (t *Tracker) peerBounds() (bounds []netip.Addr) {
+	for _, p := range t.peers {
+		bounds = append(bounds, p.vips...)
+	}
+	slices.SortFunc(bounds, netip.Addr.Compare)
+	return bounds
+}
+
+// membersOf returns the chain of a VIP.
+func (t *Tracker) membersOf(vip netip.Addr) *members {
+	m := &members{}
+	before := 0 // how many come before this node
+	for _, p := range t.peers {
+		if !p.inChains() || !p.vips.Contains(vip) {
+			continue
+		}
+		m.nodes = append(m.nodes, Node{Name: p.position.Node, Addr: p.addr.Addr()})
+		m.anyAbsent = m.anyAbsent || p.state == absent
+		if p.position.Hash < t.self.Hash {
+			before++
+		}
+	}
+	m.nodes = slices.Insert(m.nodes, before, Node{Name: t.cfg.Self})
+	return m
+}
+
+// addMonitored adds the nodes of a chain that this node forwards to: the first and the next one. The last node monitors
+// all of them, because it must stop resetting before any other node skips one that seems to have failed.
+func (t *Tracker) addMonitored(monitored map[model.NodeName]bool, nodes []Node) {
+	if len(nodes) > MaxLength {
+		return
+	}
+	self := slices.Index(nodes, Node{Name: t.cfg.Self})
+	isLast := self == len(nodes)-1
+	for i, node := range nodes {
+		isNextHop := i == 0 || i == self+1
+		if i != self && (isNextHop || isLast) {
+			monitored[node.Name] = true
+		}
+	}
+}

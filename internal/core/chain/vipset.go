@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package chain
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// MaxBounds is the most elements that a VIPSet has. So many IPv6 addresses fit into one datagram with a usual record.
+// It is odd, so that a set which is cut off there has no upper end.
+const MaxBounds = 47
+
+// VIPSet is a set of VIPs, stored as the sorted bounds of half-open ranges: the first element begins a range, the
+// second one is the first IP after it, and so on. With an odd number of elements, the last range has no end. IPv4 sorts
+// before IPv6.
+//
+// A range also covers the IPs between VIPs, up to the next VIP that is not in the set. So the set of a node that
+// announces everything has one element, and does not change when a Service is added.
+type VIPSet []netip.Addr
+
+// Contains reports whether a VIP is in the set.
+func (s VIPSet) Contains(vip netip.Addr) bool {
+	passed, isBound := slices.BinarySearchFunc(s, vip, netip.Addr.Compare)
+	if isBound {
+		passed++
+	}
+	return passed%2 == 1
+}
+
+// Valid reports whether the bounds ascend, and are not too many.
+func (s VIPSet) Valid() bool {
+	for i := 1; i < len(s); i++ {
+		if !s[i-1].Less(s[i]) {
+			return false
+		}
+	}
+	return len(s) <= MaxBounds
+}
+
+// extend returns the set with a VIP that is higher than all earlier ones, or without it. A set that is full has all
+// further VIPs: a needless member costs a hop, but a missing one breaks connections.
+func (s VIPSet) extend(vip netip.Addr, included bool) VIPSet {
+	inRange := len(s)%2 == 1
+	if included == inRange || len(s) == MaxBounds {
+		return s
+	}
+	return append(s, vip)
+}
