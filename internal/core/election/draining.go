@@ -219,15 +219,21 @@ func (m *Machine) emitAssignments() {
 	m.draining.topology = m.cluster.topology
 
 	a := &Assignments{Version: m.draining.version, Self: m.cfg.Self, Peers: map[model.NodeName]Peer{}}
-	for _, nic := range m.local.interfaces {
-		a.Interfaces = append(a.Interfaces, Interface{Interface: nic.Interface.Interface, Index: nic.Index})
-	}
+	a.Interfaces = m.indexedInterfaces()
 	for _, g := range m.plan.groups {
 		if g.draining.involvement != (involvement{}) {
 			m.addAssignments(a, g)
 		}
 	}
 	m.ready.Assignments = a
+}
+
+// indexedInterfaces returns this node's NICs with their subnets and indexes, in a new slice.
+func (m *Machine) indexedInterfaces() (nics []Interface) {
+	for _, nic := range m.local.interfaces {
+		nics = append(nics, Interface{Interface: nic.Interface.Interface, Index: nic.Index})
+	}
+	return nics
 }
 
 // addAssignments adds the VIPs of a group, and the peers that they name.

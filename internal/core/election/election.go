@@ -31,6 +31,7 @@
 //	health.go      handovers because clients do not get through this node       section 6.12
 //	incumbent.go   handovers to a node on which another load balancer answers   section 6.13
 //	ranking.go     the order of nodes, and so the reasons for a handover        section 6.3
+//	bgp.go         what BGP needs of the table and of liveness                  section 6.14
 //	sync.go        what a speaker may do after a start or a pause               section 5
 //	timers.go      all timers                                                   section 7
 package election
@@ -64,7 +65,7 @@ type Config struct {
 	// SetRulesApplied.
 	Rules bool
 	// DrainTimeout is how long after a move the previous owners keep serving their connections. 0 turns connection
-	// draining off. It needs Rules.
+	// draining off, also for BGP. It needs Rules.
 	DrainTimeout time.Duration
 	// HealthChecks turns on the data path probes, and lets them and the state of kube-proxy move announced VIPs
 	// (section 6.12). The checks of a peer's user space have their own switch in Liveness.
@@ -102,6 +103,8 @@ type Ready struct {
 	Responder *l2.Desired
 	// Assignments is the input for the nftables rules, or nil if it is unchanged.
 	Assignments *Assignments
+	// Network is the input for the connection draining of BGP, or nil if it is unchanged.
+	Network *Network
 	// Probes are the liveness probes to send, and the replies to speaker probes.
 	Probes []l2.Packet
 	// Send are the messages for other speakers.

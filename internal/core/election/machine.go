@@ -37,6 +37,7 @@ type Machine struct {
 	reselectPeers bool
 	responder     responderOutput
 	draining      drainingOutput
+	chains        chainSupport
 	reporter      statusReporter
 	ready         Ready // collects the output of the current step
 }
@@ -86,6 +87,7 @@ func (m *Machine) Ready() Ready {
 	m.housekeeping()
 	m.emitResponder()
 	m.emitAssignments()
+	m.emitNetwork()
 	m.emitMessages(heartbeats)
 	ready := m.ready
 	m.ready = Ready{}
@@ -106,6 +108,7 @@ func (m *Machine) converge() (heartbeats []liveness.Heartbeat) {
 		}
 		if detected.AnySpeakerChanged {
 			m.scheduler.requestLazySweep()
+			m.chains.stale = true
 		}
 		m.expireJoin()
 		m.publishRecord()
@@ -143,11 +146,16 @@ func (m *Machine) selectPeers() {
 	m.updateResponderSettings(monitored)
 }
 
-// wantedPeers yields the owner of each group that this node is a backup of, and each node that answers for a group of
-// this node.
+// wantedPeers yields the owner of each group that this node is a backup of, each node that answers for a group of this
+// node, and the nodes that its chains depend on.
 func (m *Machine) wantedPeers(yield func(model.NodeName) bool) {
 	for _, g := range m.plan.groups {
 		if node := cmp.Or(g.monitor.owner, m.replyingNode(g)); node != "" && !yield(node) {
+			return
+		}
+	}
+	for _, node := range m.chains.monitored {
+		if !yield(node) {
 			return
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 )
@@ -127,6 +128,8 @@ type NodeRecord struct {
 	Interfaces []Interface
 	// BGPPeers are the routers with which the node has a session: at most MaxBGPPeers for each family.
 	BGPPeers model.EstablishedPeers
+	// Chains tells for which BGP VIPs the node takes part in connection draining.
+	Chains chain.Membership
 }
 
 // Limits on the size of a NodeRecord.
@@ -165,6 +168,7 @@ func (r *NodeRecord) Equal(other *NodeRecord) bool {
 		r.Stage == other.Stage &&
 		r.Unhealthy == other.Unhealthy &&
 		r.BGPPeers.Equal(other.BGPPeers) &&
+		r.Chains.Equal(other.Chains) &&
 		slices.EqualFunc(r.Interfaces, other.Interfaces, equalInterfaces)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/heraldlb/herald/internal/core/bond"
+	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/controlplane"
 	"github.com/heraldlb/herald/internal/core/health"
@@ -173,6 +174,7 @@ func (v *validator) record(w *wireRecord) replication.NodeRecord {
 		Stage:     replication.Stage(w.Stage),
 		Unhealthy: w.Unhealthy,
 		BGPPeers:  model.EstablishedPeers{model.IPv4: v.bgpPeers(w.BGPPeers4), model.IPv6: v.bgpPeers(w.BGPPeers6)},
+		Chains:    chain.Membership{Forwarding: w.Forwarding, VIPs: v.vipSet(w.ChainVIPs)},
 	}
 	v.require(record.Stage <= replication.StageReady, "unknown stage")
 	v.require(len(w.Interfaces) <= replication.MaxInterfaces, "too many interfaces")
@@ -180,6 +182,14 @@ func (v *validator) record(w *wireRecord) replication.NodeRecord {
 		record.Interfaces = append(record.Interfaces, v.networkInterface(&w.Interfaces[i]))
 	}
 	return record
+}
+
+func (v *validator) vipSet(w [][]byte) (set chain.VIPSet) {
+	for _, bound := range w {
+		set = append(set, v.ip(bound))
+	}
+	v.require(set.Valid(), "bounds of VIPs not ascending, or too many")
+	return set
 }
 
 func (v *validator) bgpPeers(w []string) (names []string) {

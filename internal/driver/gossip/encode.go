@@ -150,6 +150,10 @@ func recordToWire(r *replication.NodeRecord) *wireRecord {
 	w := &wireRecord{Node: r.Node, Version: r.Version, Stage: uint8(r.Stage), Unhealthy: r.Unhealthy}
 	w.BGPPeers4 = r.BGPPeers[model.IPv4]
 	w.BGPPeers6 = r.BGPPeers[model.IPv6]
+	w.Forwarding = r.Chains.Forwarding
+	for _, bound := range r.Chains.VIPs {
+		w.ChainVIPs = append(w.ChainVIPs, bound.AsSlice())
+	}
 	for i := range r.Interfaces {
 		w.Interfaces = append(w.Interfaces, interfaceToWire(&r.Interfaces[i]))
 	}

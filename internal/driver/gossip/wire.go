@@ -62,6 +62,8 @@ type wireRecord struct {
 	Interfaces []wireInterface `cbor:"5,keyasint,omitempty"`
 	BGPPeers4  []string        `cbor:"6,keyasint,omitempty"`
 	BGPPeers6  []string        `cbor:"7,keyasint,omitempty"`
+	Forwarding bool            `cbor:"8,keyasint,omitempty"`
+	ChainVIPs  [][]byte        `cbor:"9,keyasint,omitempty"`
 }
 
 // wireInterface is a replication.Interface.
