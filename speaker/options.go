@@ -67,10 +67,15 @@ type Options struct {
 	L2AnswerPing bool
 
 	// NetAdmin means that the speaker has the capability NET_ADMIN, and programs nftables and routing rules. Without
-	// it, ConnectionDrainTimeout and ClusterNetworks are ignored.
+	// it, the options of connection draining and ClusterNetworks are ignored.
 	NetAdmin bool
-	// ConnectionDrainTimeout is how long the previous owner of a VIP keeps serving established connections; 0: off.
+	// ConnectionDrainTimeout is how long a node keeps serving established connections to a VIP that it no longer
+	// announces; 0: no connection draining.
 	ConnectionDrainTimeout time.Duration
+	// ConnectionDrainRate is the most packets per second that a node forwards to others for that.
+	ConnectionDrainRate uint32
+	// ConnectionDrainPort is the UDP port of the tunnel that carries them between subnets.
+	ConnectionDrainPort uint16
 	// ClusterNetworks are destinations that egress SNAT does not apply to, besides the IPs and podCIDRs of the Nodes.
 	ClusterNetworks []netip.Prefix
 
@@ -102,6 +107,8 @@ const (
 	minRate    = 50 // packets per second
 	minSpread  = time.Second
 
+	minDrainRate = 100 // packets per second
+
 	maxAnnounceDelay = time.Minute
 	maxDrainWait     = 20 * time.Second // within the grace period of the Pod
 )
@@ -117,6 +124,7 @@ func (o *Options) Validate() error {
 	o.validateGossip(&v)
 	o.validateL2(&v)
 	o.validateBGP(&v)
+	o.validateDraining(&v)
 	v.require(o.SavedPlanMaxAge >= 0, "--saved-plan-max-age %v is negative", o.SavedPlanMaxAge)
 	return errors.Join(v.errs...)
 }
@@ -163,8 +171,6 @@ func (o *Options) validateL2(v *validation) {
 		"--l2-proxy-timeout %v is negative (chart: speaker.l2ProxyTimeout)", o.L2ProxyTimeout)
 	v.require(o.L2DrainLimit >= 0,
 		"--l2-drain-limit %v is negative (chart: speaker.l2DrainLimit)", o.L2DrainLimit)
-	v.require(o.ConnectionDrainTimeout >= 0,
-		"--connection-drain-timeout %v is negative (chart: speaker.connectionDrainTimeout)", o.ConnectionDrainTimeout)
 	v.require(o.L2.Rate == 0 || o.L2.Rate >= minRate,
 		"--l2-announce-rate %d is neither 0 (no limit) nor at least %d (chart: speaker.l2AnnounceRate)",
 		o.L2.Rate, minRate)
@@ -179,6 +185,33 @@ func (o *Options) validateBGP(v *validation) {
 		"--bgp-conflict-hold-down %v is negative (chart: speaker.bgpConflictHoldDown)", o.BGPConflictHoldDown)
 	v.require(o.BGPStatusLimit >= 0,
 		"--bgp-status-limit %d is negative (chart: speaker.bgpStatusLimit)", o.BGPStatusLimit)
+}
+
+func (o *Options) validateDraining(v *validation) {
+	v.require(o.ConnectionDrainTimeout >= 0,
+		"--connection-drain-timeout %v is negative (chart: speaker.connectionDrainTimeout)", o.ConnectionDrainTimeout)
+	if o.drainTimeout() <= 0 {
+		return
+	}
+	v.require(o.ConnectionDrainRate >= minDrainRate,
+		"--connection-drain-rate %d is less than %d (chart: speaker.connectionDrainRate)",
+		o.ConnectionDrainRate, minDrainRate)
+	v.require(o.ConnectionDrainPort != 0 && int(o.ConnectionDrainPort) != o.GossipBindPort,
+		"--connection-drain-port %d is 0, or the port of --ml-bindport (chart: speaker.connectionDrainPort)",
+		o.ConnectionDrainPort)
+}
+
+// drainTimeout returns ConnectionDrainTimeout, or 0 if the speaker cannot drain connections.
+func (o *Options) drainTimeout() time.Duration {
+	if !o.NetAdmin {
+		return 0
+	}
+	return o.ConnectionDrainTimeout
+}
+
+// tunnelAddr returns this node's end of the tunnel for connection draining. The options must be valid.
+func (o *Options) tunnelAddr() netip.AddrPort {
+	return netip.AddrPortFrom(o.bind().Addr(), o.ConnectionDrainPort)
 }
 
 // stateFile returns the path of a file next to the saved plan, with this extension; empty if nothing is saved.

@@ -218,18 +218,19 @@ func newDrivers(o Options, apiReader client.Reader, notify signals, log *slog.Lo
 	responder := arpndp.New(o.L2, withComponent(log, "l2"))
 	proxy := healthcheck.NewKubeProxy(healthcheck.KubeProxyURL)
 	routers := routes.New(routes.Config{
-		Node:              self,
-		AnnounceDelay:     o.BGPAnnounceDelay,
-		DrainWait:         o.BGPDrainWait,
-		NoBFD:             o.NoBFD,
-		Interfaces:        watcher.Snapshot,
-		InterfacesChanged: notifyRoutes,
-		Changed:           notify.report.Notify,
-		Logger:            log,
-		Gateways:          netlink.DefaultGateways,
-		GatewaysFile:      o.stateFile("gateways"),
-		ConflictHoldDown:  o.BGPConflictHoldDown,
-		ConflictsFile:     o.stateFile("conflicts"),
+		Node:               self,
+		AnnounceDelay:      o.BGPAnnounceDelay,
+		DrainWait:          o.BGPDrainWait,
+		NoBFD:              o.NoBFD,
+		ConnectionDraining: o.drainTimeout() > 0,
+		Interfaces:         watcher.Snapshot,
+		InterfacesChanged:  notifyRoutes,
+		Changed:            notify.report.Notify,
+		Logger:             log,
+		Gateways:           netlink.DefaultGateways,
+		GatewaysFile:       o.stateFile("gateways"),
+		ConflictHoldDown:   o.BGPConflictHoldDown,
+		ConflictsFile:      o.stateFile("conflicts"),
 		ReadSecret: func(ctx context.Context, name string) (*corev1.Secret, error) {
 			var obj corev1.Secret
 			return &obj, apiReader.Get(ctx, types.NamespacedName{Namespace: o.Namespace, Name: name}, &obj)
@@ -268,6 +269,10 @@ func newDrivers(o Options, apiReader client.Reader, notify signals, log *slog.Lo
 		d.rules = datapath.New(datapath.Config{
 			Node:              self,
 			Lease:             o.rulesLease(),
+			DrainTimeout:      o.drainTimeout(),
+			ForwardRate:       o.ConnectionDrainRate,
+			Tunnel:            netlink.Tunnel{Local: o.tunnelAddr(), Secret: key},
+			Announceable:      routers.SetAnnounceable,
 			Interfaces:        watcher.Snapshot,
 			InterfacesChanged: notifyDatapath,
 			RulesChanged:      rulesChanged,
@@ -324,9 +329,6 @@ func newSpeaker(
 	notify signals,
 	log *slog.Logger,
 ) (*speaker, error) {
-	if !o.NetAdmin {
-		o.ConnectionDrainTimeout = 0
-	}
 	engine, err := newEngine(o, d.Drivers, notify, log)
 	if err != nil {
 		return nil, err
@@ -380,7 +382,7 @@ func newEngine(o Options, d failover.Drivers, notify signals, log *slog.Logger) 
 			ProxyTimeout: o.L2ProxyTimeout,
 			SpreadDelay:  o.L2SpreadAfter,
 			Rules:        o.NetAdmin,
-			DrainTimeout: o.ConnectionDrainTimeout,
+			DrainTimeout: o.drainTimeout(),
 			HealthChecks: o.HealthChecks,
 			Liveness: liveness.Config{
 				DeadInterval:   o.FailoverAfter,

@@ -353,8 +353,14 @@ speaker:
   # -- Give the speaker NET_ADMIN, and let it list Pods. This enables connection draining, policy routing (gateway),
   # egress IPs and the reset of stale connections.
   netAdmin: false
-  # -- With netAdmin, how long the previous owner of a VIP keeps serving established connections ("0s": off). Empty: 1h.
+  # -- With netAdmin, how long a node keeps serving established connections to a VIP that it no longer announces ("0s":
+  # no connection draining). Empty: 1h.
   connectionDrainTimeout: ""
+  # -- With netAdmin, the most packets per second that a node forwards to others for connection draining, at least 100.
+  # Null: 100000.
+  connectionDrainRate: null
+  # -- With netAdmin, the UDP port of the VXLAN tunnel for connection draining between subnets. Null: 7949.
+  connectionDrainPort: null
   # -- With netAdmin, the Pod CIDRs, if the CNI does not use the podCIDRs of the Nodes. Egress SNAT does not apply to
   # traffic to them.
   clusterNetworks: []

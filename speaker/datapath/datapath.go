@@ -3,25 +3,29 @@
 //go:build linux
 
 // Package datapath keeps the packet rules of a speaker that has NET_ADMIN, and resets stale connections.
-// core/ruleset and core/connreset decide.
+// core/ruleset, core/chain and core/connreset decide.
 //
-//	plan loop --SetInputs-->  +------------+ ---> nftables, policy routing
-//	engine -----SetRoles--->  | Reconciler | <--- conntrack
-//	engine <----Applied-----  |            | <--> other speakers: reports of connections
-//	                          +------------+ ---> clients: tickle ACKs
+//	plan loop --SetInputs-------------->  +------------+ ---> nftables, policy routing, tunnel
+//	engine -----SetRoles, SetNetwork--->  | Reconciler | <--- conntrack
+//	engine <----Applied, Chains---------  |            | <--> other nodes: reports of connections, probes
+//	BGP <-------Announceable------------  +------------+ ---> clients: tickle ACKs
 package datapath
 
 import (
 	"log/slog"
+	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/heraldlb/herald/api/v1beta1"
+	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/netlink"
 	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/speaker/failover"
 )
 
 const (
@@ -43,6 +47,15 @@ type Config struct {
 	Node model.NodeName
 	// Lease is how long the rules work after they were last written; see LeaseFor.
 	Lease time.Duration
+	// DrainTimeout is how long the node drains the connections of a VIP that it no longer announces. With 0, BGP has no
+	// connection draining, and Announceable is not called.
+	DrainTimeout time.Duration
+	// ForwardRate is the most packets per second that connection draining forwards.
+	ForwardRate uint32
+	// Tunnel keeps the device for connection draining between subnets.
+	Tunnel netlink.Tunnel
+	// Announceable is called when chain.Ready.Announceable has changed. It must not modify the map.
+	Announceable func(vips map[netip.Addr]bool)
 	// Interfaces returns the network interfaces of the node. InterfacesChanged signals that they have changed.
 	Interfaces        func() []netlink.Interface
 	InterfacesChanged <-chan struct{}
@@ -65,6 +78,9 @@ type Reconciler struct {
 	applied   latest.Value[uint64]
 	reports   chan connreset.Report
 
+	newNetwork   latest.Value[*election.Network]
+	chainUpdates latest.Value[failover.Chains]
+
 	mu     sync.Mutex // guards the rest
 	status v1beta1.RulesStatus
 	view   View
@@ -73,11 +89,14 @@ type Reconciler struct {
 // View is the state of a Reconciler that /debug/plan shows.
 type View struct {
 	Desired ruleset.Desired
+	// Chains are those of BGP.
+	Chains []chain.Chain
 	// Standby counts the connections of other nodes that this one could reset after a failover.
 	Standby int
 }
 
-// New returns a Reconciler. It leaves the kernel alone until both SetInputs and SetRoles have been called.
+// New returns a Reconciler. It leaves the kernel alone until it has inputs, roles and, with a
+// DrainTimeout, the network.
 func New(cfg Config) *Reconciler {
 	return &Reconciler{
 		cfg:       cfg,
@@ -85,6 +104,9 @@ func New(cfg Config) *Reconciler {
 		newRoles:  latest.New[ruleset.Roles](),
 		applied:   latest.New[uint64](),
 		reports:   make(chan connreset.Report, reportBacklog),
+
+		newNetwork:   latest.New[*election.Network](),
+		chainUpdates: latest.New[failover.Chains](),
 	}
 }
 
@@ -93,6 +115,12 @@ func (r *Reconciler) SetInputs(inputs *ruleset.Inputs) { r.newInputs.Put(inputs)
 
 // SetRoles implements failover.Rules.
 func (r *Reconciler) SetRoles(roles ruleset.Roles) { r.newRoles.Put(roles) }
+
+// SetNetwork implements failover.Rules.
+func (r *Reconciler) SetNetwork(network *election.Network) { r.newNetwork.Put(network) }
+
+// Chains implements failover.Rules.
+func (r *Reconciler) Chains() <-chan failover.Chains { return r.chainUpdates }
 
 // Applied implements failover.Rules.
 func (r *Reconciler) Applied() <-chan uint64 { return r.applied }

@@ -52,6 +52,7 @@ func start(
 	changed := latest.NewSignal()
 	r := New(Config{
 		Lease:        time.Minute,
+		ForwardRate:  ruleset.DefaultForwardRate,
 		Interfaces:   func() []netlink.Interface { return []netlink.Interface{eth0} },
 		RulesChanged: changed,
 		Probe:        probe,
@@ -144,7 +145,8 @@ func TestHoldEndsWithoutNewInputs(t *testing.T) {
 			Lease:      time.Minute,
 			Interfaces: func() []netlink.Interface { return []netlink.Interface{eth0} },
 		}),
-		roles: ruleset.Roles{Version: 1},
+		chains: &chains{},
+		roles:  ruleset.Roles{Version: 1},
 		inputs: &ruleset.Inputs{
 			StartingEgress: []ruleset.StartingPod{{UID: "stuck", VIP: netip.MustParseAddr("192.0.2.128")}},
 			PodCIDRs:       []netip.Prefix{netip.MustParsePrefix("10.244.1.0/24")},
@@ -172,7 +174,7 @@ func TestCleanupHasItsOwnPause(t *testing.T) {
 	t.Parallel()
 	const slow = time.Minute
 	census := ruleset.NewCensus("n1", &ruleset.Inputs{}, nil)
-	l := &loop{tracker: connreset.NewTracker("n1", ruleset.ReportRetention)}
+	l := &loop{chains: &chains{}, tracker: connreset.NewTracker("n1", ruleset.ReportRetention)}
 	l.finishScan(scan{census: census, duration: slow})
 	if l.scanIsDue(time.Now()) {
 		t.Error("there is no pause between two scans")

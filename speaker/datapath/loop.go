@@ -54,6 +54,9 @@ type loop struct {
 	unsupported         []ruleset.Unsupported
 	reportedUnsupported []v1beta1.UnsupportedFeature
 
+	chains *chains
+	limits ruleset.Limits
+
 	tracker     *connreset.Tracker
 	resetPolicy ruleset.ResetPolicy
 
@@ -63,6 +66,7 @@ type loop struct {
 	written     time.Time // of the last attempt to write the rules; zero before the first one
 	writeErr    error     // of that attempt
 	tables      nft.Written
+	tunnelIndex int // the kernel's index of the tunnel's device; 0 if there is none
 
 	// damaged means that another program has removed rules, and they are not restored yet.
 	damaged bool
@@ -87,7 +91,7 @@ type loop struct {
 	// draining is the number of connections in the status, as of drainingUpdated.
 	draining        int32
 	drainingUpdated time.Time
-	// idle means that the node owns no VIP, and has no connections to drain.
+	// idle means that the node owns no VIP, announces none with BGP, and has no connections to drain.
 	idle bool
 }
 
@@ -96,6 +100,7 @@ type scan struct {
 	census       *ruleset.Census
 	rolesVersion uint64         // of the roles for which the census was made
 	cleanup      *egressCleanup // nil if no flow can be stale
+	began        time.Time
 	duration     time.Duration
 	err          error
 }
@@ -115,6 +120,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	l := &loop{
 		Reconciler:  r,
 		unsupported: r.cfg.Probe(),
+		chains:      newChains(&r.cfg),
 		tracker:     connreset.NewTracker(r.cfg.Node, ruleset.ReportRetention),
 		scans:       make(chan scan, 1),
 		restores:    pace.TokenBucket{Rate: 1, Size: restoreBurst},
@@ -139,8 +145,15 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			l.setInputs(*inputs)
 		case roles := <-r.newRoles:
 			l.setRoles(roles)
+		case network := <-r.newNetwork:
+			l.setNetwork(network)
+		case <-l.chains.timer.C:
+			l.reconcile(false)
+		case result := <-l.chains.probeResults:
+			l.chains.tracker.ReceiveProbeResult(result.node, result.answered)
+			l.reconcile(false)
 		case <-r.cfg.InterfacesChanged:
-			l.reconcile(len(l.desired.Gateways) > 0) // an interface that was down has lost its routes
+			l.onInterfacesChanged()
 		case <-r.cfg.RulesChanged:
 			l.checkKernel()
 		case <-checks.C:
@@ -160,6 +173,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		if l.staleFlows && l.scanErr == nil {
 			l.startScan() // Pods wait for it
 		}
+		l.chains.startProbes(ctx)
 		l.publish()
 	}
 }
@@ -190,7 +204,15 @@ func (l *loop) setRoles(roles ruleset.Roles) {
 	l.reconcile(false)
 }
 
-// shutdown applies the roles of the last handover, and waits for a running scan.
+// onInterfacesChanged follows the interfaces. One that was down has lost its routes.
+func (l *loop) onInterfacesChanged() {
+	l.reconcile(len(l.desired.Gateways) > 0)
+	if l.desired.Tunnel.Needed() {
+		l.checkKernel()
+	}
+}
+
+// shutdown applies the roles of the last handover, and waits for a running scan and for probes.
 func (l *loop) shutdown() {
 	select {
 	case l.roles = <-l.newRoles:
@@ -200,6 +222,7 @@ func (l *loop) shutdown() {
 	if l.scanning {
 		<-l.scans
 	}
+	l.chains.probes.Wait()
 }
 
 // checkKernel restores the rules if another program has removed any.
@@ -207,7 +230,10 @@ func (l *loop) checkKernel() {
 	if l.writeErr != nil || l.damaged {
 		return // rewriteIfDue takes care
 	}
-	if !l.tables.Intact() || !netlink.HasPolicyRoutes(l.desired.Gateways) {
+	intact := l.tables.Intact() &&
+		netlink.HasPolicyRoutes(l.desired.Gateways) &&
+		l.cfg.Tunnel.Intact(&l.desired.Tunnel, l.tunnelIndex)
+	if !intact {
 		l.damaged = true
 		l.restore()
 	}
@@ -250,9 +276,14 @@ func (l *loop) reconcile(force bool) {
 	if l.inputs == nil || l.roles.Version == 0 {
 		return
 	}
+	if !l.stepChains() {
+		l.startScan() // the chains may wait for it
+		return
+	}
 	before := l.desired
 	interfaces := l.upInterfaces()
-	l.desired, l.planProblem = ruleset.Plan(l.holds.Limit(time.Now(), l.inputs), l.roles.List, interfaces)
+	roles := ruleset.WithChains(l.roles.List, l.chains.ready.Chains, l.chains.network)
+	l.desired, l.planProblem = ruleset.Plan(l.holds.Limit(time.Now(), l.inputs), roles, interfaces)
 	l.reportUnsupported(interfaces)
 	// While the kernel lacked the rules, flows may have begun with any source IP.
 	wasMissing := l.damaged || l.writeErr != nil
@@ -267,6 +298,7 @@ func (l *loop) reconcile(force bool) {
 	l.rememberEgressVIPs()
 	l.resetPolicy = ruleset.NewResetPolicy(l.cfg.Node, l.inputs, l.roles.List)
 	l.applied.Put(l.roles.Version)
+	l.publishChains()
 }
 
 // reportUnsupported updates reportedUnsupported, and logs what is new in it.
@@ -308,12 +340,20 @@ func (l *loop) upInterfaces() (up []ruleset.Interface) {
 	return up
 }
 
-// write gives the kernel the policy routes, and then the rules that mark packets for them.
+// write gives the kernel the policy routes and the tunnel, and then the rules that send packets there.
 func (l *loop) write() {
+	l.limits.ObserveDrops(time.Now(), l.tables.OverRate())
 	routesErr := netlink.SetPolicyRoutes(l.desired.Gateways)
-	tables, tablesErr := nft.Write(&l.desired, l.cfg.Lease)
+	tunnelIndex, tunnelErr := l.cfg.Tunnel.Set(&l.desired.Tunnel)
+	tables, tablesErr := nft.Write(&l.desired, nft.Settings{
+		Lease:       l.cfg.Lease,
+		ForwardRate: l.cfg.ForwardRate,
+		TunnelPort:  l.cfg.Tunnel.Local.Port(),
+		TunnelIndex: tunnelIndex,
+	})
 	l.tables = tables
-	l.writeErr = cmp.Or(tablesErr, routesErr)
+	l.tunnelIndex = tunnelIndex
+	l.writeErr = cmp.Or(tablesErr, routesErr, tunnelErr)
 	l.written = time.Now()
 	l.damaged = false
 	if tables.Tables() == 0 {
@@ -332,10 +372,14 @@ func (l *loop) scanIsDue(now time.Time) bool {
 // startScan starts a scan of conntrack, if one is due. It runs in a goroutine of its own: it takes long on a busy
 // node, and a handover must not wait for it.
 func (l *loop) startScan() {
-	if l.written.IsZero() || l.scanning || !l.scanIsDue(time.Now()) {
+	watched := l.chains.ready.Watched
+	tooEarly := l.written.IsZero() && len(watched) == 0
+	if tooEarly || l.scanning || !l.scanIsDue(time.Now()) {
 		return
 	}
 	s := scan{census: ruleset.NewCensus(l.cfg.Node, l.inputs, l.roles.List), rolesVersion: l.roles.Version}
+	s.began = time.Now()
+	s.census.Watch(watched)
 	if l.staleFlows {
 		l.staleFlows = false
 		s.cleanup = &egressCleanup{
@@ -356,7 +400,6 @@ func (l *loop) startScan() {
 
 // run deletes the stale flows from conntrack, and gives all connections to the census.
 func (s *scan) run() {
-	began := time.Now()
 	var deleteErr, listErr error
 	if s.cleanup != nil {
 		s.cleanup.complete, deleteErr = netlink.DeleteFlows(s.cleanup.stale.Has)
@@ -365,7 +408,7 @@ func (s *scan) run() {
 		listErr = netlink.VisitConnections(s.census.Add, s.census.IsDraining)
 	}
 	s.err = cmp.Or(listErr, deleteErr)
-	s.duration = time.Since(began)
+	s.duration = time.Since(s.began)
 }
 
 // finishScan takes the result of a scan.
@@ -381,6 +424,11 @@ func (l *loop) finishScan(s scan) {
 	if census.Reports() {
 		l.tracker.SetLocal(census.Reportable)
 	}
+	// If conntrack cannot be listed, the first count must still end the wait for it.
+	if len(census.Watched) > 0 && (s.err == nil || l.written.IsZero()) {
+		l.chains.tracker.SetConnections(s.began, census.Watched)
+		l.reconcile(false)
+	}
 	drained := census.Draining == 0
 	wasDrained := l.draining == 0
 	if drained != wasDrained || time.Since(l.drainingUpdated) >= countInterval {
@@ -388,7 +436,8 @@ func (l *loop) finishScan(s scan) {
 		l.drainingUpdated = time.Now()
 	}
 	// A scan for outdated roles can end the idle state, but not begin it.
-	if s.err != nil || !drained || census.Owner {
+	serves := census.Owner || l.chains.ready.Active
+	if s.err != nil || !drained || serves {
 		l.idle = false
 	} else if s.rolesVersion == l.roles.Version {
 		l.idle = true
@@ -422,14 +471,19 @@ func (l *loop) resetConnections() {
 	}
 }
 
-// publish updates Status and View, and logs a new problem.
+// publish updates Status and View.
 func (l *loop) publish() {
 	status := v1beta1.RulesStatus{Problem: l.planProblem, Connections: l.draining, Idle: l.idle, Egress: l.egress}
 	status.Unsupported = l.reportedUnsupported
 	status.Firewall = l.firewall.Problems()
+	status.LongestChain = int32(l.chains.ready.Longest)
+	status.Tunnel = l.tunnelIndex != 0
+	for _, met := range l.limits.Met(time.Now()) {
+		status.Limits = append(status.Limits, v1beta1.DrainingLimit{Limit: string(met.Limit), Problem: met.Problem})
+	}
 	if l.inFight() {
 		status.Problem = "another program keeps removing Herald's rules: let it spare the nftables table " +
-			"herald-speaker, and the routing rules with the priorities 32000 and 32001"
+			"herald-speaker, and the routing rules with the priorities 32000 to 32002"
 		status.Firewall = append(status.Firewall, status.Problem)
 	}
 	if err := errors.Join(l.writeErr, l.scanErr); err != nil {
@@ -438,8 +492,16 @@ func (l *loop) publish() {
 	l.mu.Lock()
 	before := l.status
 	l.status = status
-	l.view = View{Desired: l.desired, Standby: l.tracker.Standby()}
+	l.view = View{Desired: l.desired, Chains: l.chains.ready.Chains, Standby: l.tracker.Standby()}
 	l.mu.Unlock()
+	l.logProblems(&status, &before)
+	if !reflect.DeepEqual(status, before) {
+		l.cfg.Changed()
+	}
+}
+
+// logProblems logs the problems in a status that the one before it did not have.
+func (l *loop) logProblems(status, before *v1beta1.RulesStatus) {
 	if status.Problem != "" && status.Problem != before.Problem {
 		l.cfg.Logger.Error("not all rules work", telemetry.KeyError, status.Problem)
 	}
@@ -448,7 +510,9 @@ func (l *loop) publish() {
 			l.cfg.Logger.Warn("a firewall defeats the rules", telemetry.KeyError, problem)
 		}
 	}
-	if !reflect.DeepEqual(status, before) {
-		l.cfg.Changed()
+	for _, limit := range status.Limits {
+		if !slices.Contains(before.Limits, limit) {
+			l.cfg.Logger.Warn("connection draining has met a limit", telemetry.KeyError, limit.Problem)
+		}
 	}
 }

@@ -125,6 +125,8 @@ func (e *Engine) Run(ctx context.Context) error {
 			e.step(e.updateInterfaces)
 		case version := <-optional.rulesApplied:
 			e.step(func() { e.machine.SetRulesApplied(version) })
+		case chains := <-optional.chains:
+			e.step(func() { e.machine.SetChains(chains.Membership, chains.Monitor) })
 		case peers := <-optional.bgpPeers:
 			e.step(func() { e.machine.SetBGPPeers(peers) })
 		case query := <-e.queries:
@@ -140,6 +142,7 @@ func (e *Engine) Run(ctx context.Context) error {
 // optionalInputs are the channels of the drivers that an Engine may lack. Nothing arrives on a nil channel.
 type optionalInputs struct {
 	rulesApplied     <-chan uint64
+	chains           <-chan Chains
 	userSpaceResults <-chan healthcheck.UserSpaceResult
 	outcomes         <-chan health.Outcome
 	bgpPeers         <-chan model.EstablishedPeers
@@ -148,6 +151,7 @@ type optionalInputs struct {
 func (e *Engine) optionalInputs() (in optionalInputs) {
 	if e.cfg.Rules != nil {
 		in.rulesApplied = e.cfg.Rules.Applied()
+		in.chains = e.cfg.Rules.Chains()
 	}
 	if e.cfg.UserSpace != nil {
 		in.userSpaceResults = e.cfg.UserSpace.Results()
@@ -268,6 +272,9 @@ func (e *Engine) setKubeProxy(state health.KubeProxyState) {
 func (e *Engine) execute(r *election.Ready) {
 	if r.Responder != nil {
 		e.setResponder(*r.Responder)
+	}
+	if r.Network != nil {
+		e.cfg.Rules.SetNetwork(r.Network)
 	}
 	if r.Assignments != nil {
 		e.cfg.Rules.SetRoles(ruleset.NewRoles(r.Assignments))

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/bgp"
+	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/connreset"
 	"github.com/heraldlb/herald/internal/core/election"
 	"github.com/heraldlb/herald/internal/core/health"
@@ -95,6 +96,16 @@ type Rules interface {
 	Applied() <-chan uint64
 	// ReceiveReport takes a page of the connections of another node.
 	ReceiveReport(connreset.Report)
+	// SetNetwork gives what this node knows of the others, for the connection draining of BGP.
+	SetNetwork(*election.Network)
+	// Chains receives what that asks of the engine.
+	Chains() <-chan Chains
+}
+
+// Chains are the arguments of election.Machine.SetChains.
+type Chains struct {
+	Membership chain.Membership
+	Monitor    []model.NodeName
 }
 
 // Routes announces VIPs with BGP (speaker/routes). None of its methods blocks.

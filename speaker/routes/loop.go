@@ -43,6 +43,8 @@ func (r *Routes) loop(ctx context.Context) {
 			dirty = r.updateControlPlane(c)
 		case r.health = <-r.healthUpdates:
 			dirty = true
+		case r.announceable = <-r.announceables:
+			dirty = true
 		case <-r.ports.Changed():
 			dirty = true
 		case <-dueTimer.C:
@@ -114,7 +116,7 @@ func (r *Routes) pollBFD() {
 
 // pollGateways reads the default routes again, and reports whether that changes the peers.
 func (r *Routes) pollGateways() bool {
-	if r.plan.snapshot == nil {
+	if !r.started {
 		return false
 	}
 	return r.peers.refresh(r.plan.snapshot, r.sessions.State())
@@ -124,6 +126,11 @@ func (r *Routes) pollGateways() bool {
 // the next route is due to be announced or withdrawn, or 0 if none is.
 func (r *Routes) reconcile() time.Duration {
 	due, nextDue := r.announcements()
+	if !r.started && r.drainGate.Holds() {
+		// A router with graceful restart would drop the routes that it has kept, if a session came up without them.
+		return nextDue
+	}
+	r.started = true
 	r.logWithdrawal()
 	r.ports.Set(r.healthCheckHosts(r.plan.snapshot), r.gate.Ports())
 	r.peers.resolve(r.plan.snapshot, r.sessions.State())
@@ -140,11 +147,16 @@ func (r *Routes) reconcile() time.Duration {
 	return nextDue
 }
 
-// announcements returns those of the plan that the node makes now, and the time until that changes, or 0. The gate
-// comes first, so that a withdrawn route need not pass it again: no other node may be announcing it by then.
+// announcements returns those of the plan that the node makes now, and the time until that changes, or 0. The gates
+// come first, so that a withdrawn route need not pass them again: no other node may be announcing it by then.
 func (r *Routes) announcements() ([]announce.Announcement, time.Duration) {
 	now := time.Now()
 	due, nextDue := r.gate.Step(r.plan.announcements, now)
+	if r.cfg.ConnectionDraining {
+		var nextReady time.Duration
+		due, nextReady = r.drainGate.Step(due, r.announceable, now)
+		nextDue = bgp.Sooner(nextDue, nextReady)
+	}
 	kept, nextWithdrawal := r.withdrawal.Step(r.plan.snapshot, due, r.health, now)
 	return kept, bgp.Sooner(nextDue, nextWithdrawal)
 }
@@ -184,7 +196,7 @@ func (r *Routes) syncBFD() {
 //
 // Sessions with graceful restart (RFC 4724) are not drained: their routers keep the routes while the speaker restarts.
 func (r *Routes) drain() {
-	if r.plan.snapshot == nil {
+	if !r.started {
 		return
 	}
 	due, _ := r.announcements()

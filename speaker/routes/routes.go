@@ -8,13 +8,13 @@
 //	passwords --changed-----> | Routes | --Set--> driver/bgp: sessions with routers
 //	driver/healthcheck -----> |        | --Set--> driver/bfd: is each router alive?
 //	engine -----SetHealth---> |        | --EstablishedPeers--> engine, and so the other speakers
-//	                          +--------+
+//	datapath ---------------> +--------+
 //	                              | changed
 //	report loop <-----State-------+
 //
-// A new route waits until kube-proxy on this node is ready (core/bgp.ProxyGate). If kube-proxy fails, the routes are
-// left to healthy nodes (core/bgp.Withdrawal). Routes has a goroutine of its own, so it never waits for ARP, NDP or the
-// API server, and these never wait for it.
+// A new route waits until kube-proxy on this node is ready (core/bgp.ProxyGate), and for connection draining
+// (core/bgp.DrainGate). If kube-proxy fails, the routes are left to healthy nodes (core/bgp.Withdrawal). Routes has a
+// goroutine of its own, so it never waits for ARP, NDP or the API server, and these never wait for it.
 package routes
 
 import (
@@ -68,7 +68,7 @@ type healthPorts interface {
 	Changed() <-chan struct{}
 }
 
-// Config is the configuration of Routes. All fields but the durations, NoBFD and the files are required.
+// Config is the configuration of Routes. All fields but the durations, the booleans and the files are required.
 type Config struct {
 	// Node is the node this speaker runs on.
 	Node model.NodeName
@@ -80,6 +80,8 @@ type Config struct {
 	ConflictHoldDown time.Duration
 	// ConflictsFile is the path of the file that keeps such hold-downs across a restart of the speaker.
 	ConflictsFile string
+	// ConnectionDraining makes each new route wait for SetAnnounceable.
+	ConnectionDraining bool
 	// NoBFD disables BFD for all routers.
 	NoBFD bool
 	// ReadSecret reads a Secret of Herald's own namespace.
@@ -107,11 +109,15 @@ type Routes struct {
 	plans         latest.Value[plan]                   // from Set to loop
 	controlPlanes latest.Value[bgp.ControlPlane]       // from SetControlPlane to loop
 	healthUpdates latest.Value[bgp.NodeHealth]         // from SetHealth to loop
+	announceables latest.Value[map[netip.Addr]bool]    // from SetAnnounceable to loop
 	established   latest.Value[model.EstablishedPeers] // from loop to EstablishedPeers
 
 	// Only the goroutine of loop uses these.
 	peers        *peers
 	gate         bgp.ProxyGate
+	drainGate    bgp.DrainGate
+	announceable map[netip.Addr]bool // the VIPs for which connection draining is ready
+	started      bool                // the sessions have got a desired state
 	withdrawal   bgp.Withdrawal
 	health       bgp.NodeHealth        // the newest health of this node and the others
 	plan         plan                  // the newest plan; its snapshot is nil before the first
@@ -168,6 +174,7 @@ func assemble(cfg Config, sessions bgpSessions, bfdDriver bfdSessions, ports hea
 		plans:         latest.New[plan](),
 		controlPlanes: latest.New[bgp.ControlPlane](),
 		healthUpdates: latest.New[bgp.NodeHealth](),
+		announceables: latest.New[map[netip.Addr]bool](),
 		established:   latest.New[model.EstablishedPeers](),
 		withdrawal:    bgp.Withdrawal{Node: cfg.Node},
 		peers:         newPeers(cfg),
@@ -191,6 +198,9 @@ func (r *Routes) SetControlPlane(c bgp.ControlPlane) { r.controlPlanes.Put(c) }
 
 // SetHealth takes what the health checks say about this node and the others. It does not block.
 func (r *Routes) SetHealth(h bgp.NodeHealth) { r.healthUpdates.Put(h) }
+
+// SetAnnounceable takes the VIPs for which connection draining is ready on this node. It does not block.
+func (r *Routes) SetAnnounceable(vips map[netip.Addr]bool) { r.announceables.Put(vips) }
 
 // EstablishedPeers receives the routers with which this node has a session, whenever a session has changed. It has one
 // reader.

@@ -154,6 +154,20 @@ func (r *Result) CoveredByBGP(key model.ServiceKey) bool {
 	return len(r.bgpAdsOf(&r.snapshot.Services[i], nil)) > 0
 }
 
+// BGPVIPs returns all IPs that a BGPAdvertisement covers, whichever nodes it selects, sorted.
+func (r *Result) BGPVIPs() (vips []netip.Addr) {
+	if len(r.snapshot.BGPAdvertisements) == 0 {
+		return nil
+	}
+	for ip := range r.users { // sorted below
+		if len(r.bgpAdsFor(ip, nil)) > 0 {
+			vips = append(vips, ip)
+		}
+	}
+	slices.SortFunc(vips, netip.Addr.Compare)
+	return vips
+}
+
 // hasPeer reports whether the node has a BGPPeer that one of the advertisements is sent to.
 func (r *Result) hasPeer(ads []int, node *model.Node) bool {
 	for i := range r.snapshot.Peers {

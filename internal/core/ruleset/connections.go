@@ -58,8 +58,10 @@ func (p ResetPolicy) Action(node model.NodeName, vip netip.Addr) connreset.Actio
 
 // Census evaluates one listing of the connections that pass a node. Give it each of them with Add.
 type Census struct {
-	// Draining counts the connections to VIPs of which the node is a previous owner.
+	// Draining counts the connections to VIPs of which the node is a previous owner, and to the watched ones.
 	Draining int
+	// Watched counts the connections to each VIP that was given to Watch.
+	Watched map[netip.Addr]int
 	// Reportable are the connections to report to the backups: at most MaxReported.
 	Reportable []connreset.Connection
 	// Owner means that the node owns at least one VIP.
@@ -90,15 +92,24 @@ func NewCensus(self model.NodeName, in *Inputs, roles []Role) *Census {
 	return c
 }
 
+// Watch adds the VIPs of chain.Ready.Watched. Call it once, before Add.
+func (c *Census) Watch(vips []netip.Addr) {
+	c.Watched = make(map[netip.Addr]int, len(vips))
+	for _, vip := range vips {
+		c.Watched[vip] = 0
+		c.drainingVIPs[vip] = true
+	}
+}
+
 // Needed reports whether any connection could count. If not, the listing can be skipped.
 func (c *Census) Needed() bool { return len(c.drainingVIPs) > 0 || c.Reports() }
 
 // Reports tells whether the node has a VIP whose connections it reports to backups.
 func (c *Census) Reports() bool { return len(c.quota) > 0 }
 
-// IsDraining reports whether the node is a previous owner of the VIP of a connection. The kernel must forget such a
-// connection when it has ended, because its client may reuse the port with the next owner. If those packets came
-// here, conntrack would find them invalid, and they would be neither forwarded nor reset.
+// IsDraining reports whether the node drains the VIP of a connection. The kernel must forget such a connection when it
+// has ended, because its client may reuse the port with another node. If those packets came here, conntrack would find
+// them invalid, and they would be neither forwarded nor reset.
 func (c *Census) IsDraining(conn connreset.Connection) bool {
 	return c.drainingVIPs[conn.Server.Addr()]
 }
@@ -115,6 +126,9 @@ func (c *Census) Add(conn connreset.Connection) {
 	}
 	if draining {
 		c.Draining++
+	}
+	if _, watched := c.Watched[vip]; watched {
+		c.Watched[vip]++
 	}
 	if reportable {
 		c.Reportable = append(c.Reportable, conn)

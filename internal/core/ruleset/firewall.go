@@ -17,8 +17,10 @@ type Traffic string
 
 // The kinds of Traffic.
 const (
-	// TrafficDraining are the packets that are forwarded to another owner of their VIP. They pass the hook output.
+	// TrafficDraining are the packets that are forwarded to another node of their chain. They pass the hook output.
 	TrafficDraining Traffic = "draining"
+	// TrafficTunnel are those that other nodes send through the Tunnel. They pass the hook input.
+	TrafficTunnel Traffic = "tunnel"
 	// TrafficTickle are the tickle ACKs. They pass the hook output.
 	TrafficTickle Traffic = "tickle"
 	// TrafficEgress are the packets of Pods with an egress IP. They pass the hook forward.
@@ -70,8 +72,11 @@ func (f *Firewall) Problems() (problems []string) {
 func (t Traffic) problemFormat() string {
 	switch t {
 	case TrafficDraining:
-		return "connection draining fails, because a firewall drops the %s packets for the other owner of a VIP: " +
+		return "connection draining fails, because a firewall drops the %s packets for the other nodes of a VIP: " +
 			"accept untracked packets to the pools in OUTPUT"
+	case TrafficTunnel:
+		return "connection draining fails, because a firewall drops the %s packets of its tunnel: " +
+			"accept UDP from the other nodes to the port speaker.connectionDrainPort (7949) in INPUT"
 	case TrafficTickle:
 		return "stale connections are not reset, because a firewall drops the %s tickle ACKs: " +
 			"accept untracked packets from the pools in OUTPUT"

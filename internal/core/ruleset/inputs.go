@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
@@ -24,6 +25,8 @@ type Inputs struct {
 	PodIPs []netip.Addr
 	// ReturnPaths has the VIPs whose replies go to a gateway of their own.
 	ReturnPaths []ReturnPath
+	// BGP has the VIPs that BGP announces from any node, sorted. Announced is true for those of this node.
+	BGP []chain.VIP
 	// Nodes are the IPs of all nodes, sorted.
 	Nodes []netip.Addr
 	// Inside covers the IPs of all nodes and Pods. It is sorted, and no prefix lies within another one.
@@ -47,7 +50,7 @@ type ReturnPath struct {
 // NewInputs collects the Inputs for the node of a plan. clusterCIDRs are subnets inside the cluster that the Node
 // objects do not name.
 func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Prefix) *Inputs {
-	in := &Inputs{ResetConnections: map[netip.Addr]bool{}, PodIPs: s.LocalPodIPs}
+	in := &Inputs{ResetConnections: map[netip.Addr]bool{}, PodIPs: s.LocalPodIPs, BGP: bgpVIPs(plan)}
 	inside := slices.Clone(clusterCIDRs)
 	self := &model.Node{}
 	for i := range s.Nodes {
@@ -81,6 +84,18 @@ func NewInputs(s *model.Snapshot, plan *announce.Result, clusterCIDRs []netip.Pr
 		}
 	}
 	return in
+}
+
+// bgpVIPs returns Inputs.BGP.
+func bgpVIPs(plan *announce.Result) (vips []chain.VIP) {
+	announced := map[netip.Addr]bool{}
+	for _, a := range plan.BGP {
+		announced[a.Address] = true
+	}
+	for _, ip := range plan.BGPVIPs() {
+		vips = append(vips, chain.VIP{Addr: ip, Announced: announced[ip]})
+	}
+	return vips
 }
 
 // addEgress adds what a Service with egress asks for its Pods on this node.

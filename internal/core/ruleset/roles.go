@@ -11,12 +11,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// Roles are the roles of this node in connection draining (docs/protocol.md, section 6.10).
-//
-// The owner of a VIP and its previous owners form a chain. Each node serves the connections that it knows, and forwards
-// the packets of all others to the next node:
-//
-//	client --> owner --> most recent previous owner --> ... --> oldest previous owner --> TCP reset
+// Roles are the roles of this node for the VIPs of L2 mode (docs/protocol.md, section 6.10).
 type Roles struct {
 	// Version is that of the election.Assignments from which the roles were computed.
 	Version uint64
@@ -25,6 +20,14 @@ type Roles struct {
 }
 
 // Role is what this node does for one VIP.
+//
+// For connection draining, the nodes that may have connections to a VIP form a chain. Each node serves the connections
+// that it knows. A packet of any other one goes to the head of the chain, and from there from node to node:
+//
+//	client --> any node --> head --> next --> ... --> last node --> TCP reset
+//
+// In L2 mode, the chain is the owner, followed by the previous owners, the most recent one first. Clients send to its
+// head, unless they have a stale ARP entry. With BGP, package chain makes it, and routers send to all its nodes.
 type Role struct {
 	VIP netip.Addr
 	// Owner means that this node has the claim.
@@ -35,15 +38,19 @@ type Role struct {
 	PreviousOwners []model.NodeName
 	// Next gets the packets of the connections that this node does not know. It is zero at the end of the chain.
 	Next Hop
-	// Head is the owner, if this node is a previous owner. It gets such packets instead of Next if they come straight
-	// from a client with a stale ARP entry: the connection may belong to a node earlier in the chain.
+	// Head is the first node of the chain, unless that is this one. It gets such packets instead of Next if they come
+	// straight from a client: the connection may belong to a node earlier in the chain.
 	Head Hop
+	// BGP means that the chain is one of package chain. Unsettled is the opposite of its Settled.
+	BGP, Unsettled bool
+	// TunnelPeers has the speaker IPs of the nodes in that chain with which this one shares no subnet.
+	TunnelPeers []netip.Addr
 	// Backups are the nodes that need a list of this node's connections, to reset them if it fails. There are none
 	// unless a Service of the VIP asks for that.
 	Backups []model.NodeName
 }
 
-// Hop is a next hop: a neighbour's IP, and the index of the local NIC that leads to it.
+// Hop is a next hop: a neighbour's IP, and the index of the local NIC that leads to it, or TunnelInterface.
 type Hop struct {
 	Interface int
 	Addr      netip.Addr
@@ -66,37 +73,42 @@ func newRole(all *election.Assignments, a *election.Assignment) Role {
 		PreviousOwners: a.PreviousOwners,
 		Backups:        a.Backups,
 	}
+	head, next := headAndNext(append([]model.NodeName{a.Owner}, a.PreviousOwners...), all.Self)
 	// A node that is about to accept an offer already forwards as it will when it is the owner.
-	next := cmp.Or(a.HandoverFrom, nextInChain(a, all.Self))
-	role.Next = hopTo(all, next, a.VIP)
-	if !role.Owner && a.Owner != "" {
-		role.Head = hopTo(all, a.Owner, a.VIP)
-		if a.ResetConnections {
-			role.Backups = []model.NodeName{a.Owner} // it gets this node's clients if this node fails
-		}
+	next = cmp.Or(a.HandoverFrom, next)
+	role.Head = directHop(all.Interfaces, all.Peers[head], a.VIP)
+	role.Next = directHop(all.Interfaces, all.Peers[next], a.VIP)
+	if head != "" && a.ResetConnections {
+		role.Backups = []model.NodeName{a.Owner} // it gets this node's clients if this node fails
 	}
 	return role
 }
 
-// nextInChain returns the node after self among the owner and the previous owners, or the empty name.
-func nextInChain(a *election.Assignment, self model.NodeName) model.NodeName {
-	chain := append([]model.NodeName{a.Owner}, a.PreviousOwners...)
-	if i := slices.Index(chain, self); i >= 0 && i+1 < len(chain) {
-		return chain[i+1]
+// headAndNext returns the two nodes of a chain to which self forwards: the first one, unless that is self, and the one
+// after self. Where there is no such node, the name is empty.
+func headAndNext(nodes []model.NodeName, self model.NodeName) (head, next model.NodeName) {
+	if nodes[0] != self {
+		head = nodes[0]
 	}
-	return ""
+	if i := slices.Index(nodes, self); i >= 0 && i+1 < len(nodes) {
+		next = nodes[i+1]
+	}
+	return head, next
 }
 
-// hopTo returns the next hop to a node for the packets of a VIP: on the VIP's subnet, or else on that of the speakers.
-// It is zero if the two nodes share neither.
-func hopTo(all *election.Assignments, node model.NodeName, vip netip.Addr) Hop {
-	peer := all.Peers[node]
-	for _, via := range []netip.Addr{vip, peer.SpeakerAddr} {
-		for i := range all.Interfaces {
-			local := &all.Interfaces[i]
-			if addr, ok := peerAddrOn(local, peer, via, vip.Is4()); ok {
-				return Hop{Interface: local.Index, Addr: addr}
-			}
+// directHop returns the next hop to a peer for the packets of a VIP: on the VIP's subnet, or else on that of the
+// speakers. It is zero if none of the local NICs shares either with the peer.
+func directHop(nics []election.Interface, peer election.Peer, vip netip.Addr) Hop {
+	family := model.FamilyOf(vip)
+	return cmp.Or(hopOnSubnet(nics, peer, vip, family), hopOnSubnet(nics, peer, peer.SpeakerAddr, family))
+}
+
+// hopOnSubnet returns a next hop of a family to a peer, by the NICs that both nodes have on the subnet of via. It is
+// zero if there is none.
+func hopOnSubnet(nics []election.Interface, peer election.Peer, via netip.Addr, family model.Family) Hop {
+	for i := range nics {
+		if addr, ok := peerAddrOn(&nics[i], peer, via, family == model.IPv4); ok {
+			return Hop{Interface: nics[i].Index, Addr: addr}
 		}
 	}
 	return Hop{}

@@ -3,13 +3,13 @@
 // Package ruleset decides which packet rules a node needs beside those of kube-proxy. All of them need NET_ADMIN.
 //
 //	announce.Plan --NewInputs--> Inputs --+
-//	core/election -------------> Roles ---+--Plan--> Desired --> nftables, policy routing
+//	core/election, core/chain -> Roles ---+--Plan--> Desired --> nftables, policy routing, tunnel
 //	the node's interfaces ----------------+
 //
 // The rules serve four features:
 //
-//   - Connection draining: a node forwards the packets of connections that it does not know to the previous owner of
-//     their VIP.
+//   - Connection draining: a node forwards the packets of connections that it does not know to the other nodes that
+//     may have them: see Role.
 //   - Symmetric routing: replies from a VIP go to the gateway that its advertisement names.
 //   - Egress: connections of Pods leave the owner with the VIP of their Service as their source (SNAT). Other nodes
 //     drop them.
@@ -51,11 +51,13 @@ func (i *Interface) onSubnet(ip netip.Addr) bool {
 
 // Desired is all that the kernel of a node should do.
 type Desired struct {
-	// ToPreviousOwner forwards the packets of unknown connections along the chain of previous owners.
-	ToPreviousOwner []Forward
-	// ToOwner forwards such packets to the current owner instead, if they come straight from a client with a stale ARP
-	// entry. It takes precedence over ToPreviousOwner and Reset.
-	ToOwner  []Forward
+	// ToNext forwards the packets of unknown connections to the next node of their chain.
+	ToNext []Forward
+	// ToHead forwards such packets to the first node instead, if they come straight from a client. It takes precedence
+	// over ToNext, Drop and Reset.
+	ToHead []Forward
+	// Tunnel carries those of them whose Hop has the TunnelInterface. It is zero if the node needs none.
+	Tunnel   Tunnel
 	Gateways []Gateway
 	Egress   []Egress
 	Hold     Hold
@@ -64,8 +66,10 @@ type Desired struct {
 	// Reset are the VIPs for which this node resets unknown connections. kube-proxy might send their packets to a Pod
 	// that has died with its node, or drop them because this node has no Pod.
 	Reset []netip.Addr
-	// ChainEnd are the VIPs for which this node is the last in the chain of previous owners. It must not route a
-	// forwarded packet back if kube-proxy does not take it.
+	// Drop are the VIPs for which this node drops them instead, because another node may know them after all.
+	Drop []netip.Addr
+	// ChainEnd are the VIPs for which this node is the last of the chain. It must not route a forwarded packet back if
+	// kube-proxy does not take it.
 	ChainEnd []netip.Addr
 	// Nodes and Inside are those of Inputs. They are empty unless there is any Egress or Hold.
 	Nodes  []netip.Addr
@@ -97,6 +101,7 @@ func Plan(in *Inputs, roles []Role, interfaces []Interface) (d Desired, problem 
 		owned[role.VIP] = role.Owner
 		d.addRole(in, role)
 	}
+	d.Tunnel = newTunnel(in, roles)
 	d.addEgress(in, roles, interfaces)
 	// All nodes have the gateways, so that a failover need not wait for a rule. Only the owner reports a problem.
 	for _, path := range in.ReturnPaths {
@@ -118,13 +123,22 @@ func (d *Desired) addRole(in *Inputs, role Role) {
 		d.Tickle = append(d.Tickle, role.VIP)
 	}
 	if drains && role.Head.Addr.IsValid() {
-		d.ToOwner = addForward(d.ToOwner, role.Head, role.VIP)
+		d.ToHead = addForward(d.ToHead, role.Head, role.VIP)
 	}
 	if drains && role.Next.Addr.IsValid() {
-		d.ToPreviousOwner = addForward(d.ToPreviousOwner, role.Next, role.VIP)
+		d.ToNext = addForward(d.ToNext, role.Next, role.VIP)
 		return
 	}
-	endsChain := drains && !role.Owner
+	if drains && role.Unsettled {
+		d.Drop = append(d.Drop, role.VIP)
+		return
+	}
+	// A node that is alone leaves unknown packets to kube-proxy, as it does without connection draining.
+	hasOthers := role.Head.Addr.IsValid()
+	if !role.BGP {
+		hasOthers = !role.Owner
+	}
+	endsChain := drains && hasOthers
 	if endsChain {
 		d.ChainEnd = append(d.ChainEnd, role.VIP)
 	}

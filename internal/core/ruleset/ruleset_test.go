@@ -140,12 +140,12 @@ func TestPlan(t *testing.T) {
 		"an owner has no rules": {roles: owned},
 		"one Forward for each previous owner": {
 			roles: []ruleset.Role{{VIP: first, Next: previous}, {VIP: second, Next: previous}},
-			want:  ruleset.Desired{ToPreviousOwner: []ruleset.Forward{{To: previous, VIPs: list(first, second)}}},
+			want:  ruleset.Desired{ToNext: []ruleset.Forward{{To: previous, VIPs: list(first, second)}}},
 		},
 		"a previous owner also passes packets to the owner": {
 			roles: []ruleset.Role{{VIP: first, Head: previous}},
 			want: ruleset.Desired{
-				ToOwner:  []ruleset.Forward{{To: previous, VIPs: list(first)}},
+				ToHead:   []ruleset.Forward{{To: previous, VIPs: list(first)}},
 				Reset:    list(first),
 				ChainEnd: list(first),
 			},
@@ -154,10 +154,10 @@ func TestPlan(t *testing.T) {
 			inputs: ruleset.Inputs{ResetConnections: map[netip.Addr]bool{first: true, second: true}},
 			roles:  []ruleset.Role{{VIP: first, Next: previous}, {VIP: second}},
 			want: ruleset.Desired{
-				ToPreviousOwner: []ruleset.Forward{{To: previous, VIPs: list(first)}},
-				Tickle:          list(first, second),
-				Reset:           list(second),
-				ChainEnd:        list(second),
+				ToNext:   []ruleset.Forward{{To: previous, VIPs: list(first)}},
+				Tickle:   list(first, second),
+				Reset:    list(second),
+				ChainEnd: list(second),
 			},
 		},
 		"no egress with a VIP that is not announced": {

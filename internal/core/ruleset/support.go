@@ -33,8 +33,12 @@ func (u Unsupported) Matters(interfaces []Interface) bool {
 
 // supports reports whether the kernel has a feature for the family of an IP.
 func (in *Inputs) supports(feature model.Feature, ip netip.Addr) bool {
+	return in.supportsFamily(feature, model.FamilyOf(ip))
+}
+
+func (in *Inputs) supportsFamily(feature model.Feature, family model.Family) bool {
 	return !slices.ContainsFunc(in.Unsupported, func(u Unsupported) bool {
-		return u.Feature == feature && u.Family == model.FamilyOf(ip)
+		return u.Feature == feature && u.Family == family
 	})
 }
 
@@ -80,7 +84,11 @@ func planExample(family model.Family, unsupported []Unsupported) Desired {
 		Inside:           nic.Addrs,
 		Unsupported:      unsupported,
 	}
-	roles := []Role{{VIP: owned, Owner: true, Interfaces: []int{nic.Index}, Next: hop}, {VIP: drained, Head: hop}}
+	roles := []Role{
+		{VIP: owned, Owner: true, Interfaces: []int{nic.Index}, Next: hop},
+		{VIP: drained, Head: hop},
+		{VIP: drained.Next(), BGP: true, Unsettled: true, TunnelPeers: []netip.Addr{neighbour}},
+	}
 	desired, _ := Plan(in, roles, []Interface{nic}) // the gateway is in the subnet, so there is no problem
 	return desired
 }

@@ -28,7 +28,7 @@ func kinds(d ruleset.Desired) (names []string) {
 func TestExample(t *testing.T) {
 	t.Parallel()
 	want := map[model.Feature][]string{
-		model.ConnectionDraining: {"ToPreviousOwner", "ToOwner", "ChainEnd"},
+		model.ConnectionDraining: {"ToNext", "ToHead", "Tunnel", "Drop", "ChainEnd"},
 		model.ConnectionReset:    {"Tickle", "Reset"},
 		model.PolicyRouting:      {"Gateways"},
 		model.Egress:             {"Egress", "Hold", "Nodes", "Inside"},
@@ -59,7 +59,7 @@ func TestWithoutReset(t *testing.T) {
 	}
 	roles := []ruleset.Role{{VIP: first, Head: owner}, {VIP: second, Owner: true, Interfaces: []int{1}}, {VIP: vip6}}
 	want := ruleset.Desired{
-		ToOwner:  []ruleset.Forward{{To: owner, VIPs: []netip.Addr{first}}},
+		ToHead:   []ruleset.Forward{{To: owner, VIPs: []netip.Addr{first}}},
 		Reset:    []netip.Addr{vip6},
 		ChainEnd: []netip.Addr{first, vip6},
 	}

@@ -60,13 +60,11 @@ func SetPolicyRoutes(gateways []ruleset.Gateway) error {
 
 // ProbePolicyRoutes returns an error if the kernel has no routing rules for an IP family, as SetPolicyRoutes needs.
 func ProbePolicyRoutes(family model.Family) error {
-	addressFamily := unix.AF_INET
 	option := "CONFIG_IP_MULTIPLE_TABLES"
 	if family == model.IPv6 {
-		addressFamily = unix.AF_INET6
 		option = "CONFIG_IPV6_MULTIPLE_TABLES"
 	}
-	_, err := rtnl.RuleList(addressFamily)
+	_, err := rtnl.RuleList(addressFamily(family))
 	if errors.Is(err, unix.EAFNOSUPPORT) || errors.Is(err, unix.EOPNOTSUPP) {
 		return fmt.Errorf("the kernel has no routing rules, which need %s", option)
 	}
@@ -89,16 +87,21 @@ func HasPolicyRoutes(gateways []ruleset.Gateway) bool {
 
 // hasDefaultRoute reports whether a gateway's table has its route.
 func hasDefaultRoute(g ruleset.Gateway) bool {
+	want := defaultRoute(g)
+	routes := routesOfTable(nl.GetIPFamily(want.Gw), want.Table)
+	return len(routes) == 1 && routes[0].LinkIndex == want.LinkIndex && routes[0].Gw.Equal(want.Gw)
+}
+
+// routesOfTable returns the routes of one table in an address family, or nil after an error.
+func routesOfTable(family, table int) []rtnl.Route {
 	handle, err := rtnl.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
-		return false
+		return nil
 	}
 	defer handle.Close()
 	_ = handle.SetStrictCheck(true) // the kernel then lists only that table
-	want := defaultRoute(g)
-	family := nl.GetIPFamily(want.Gw)
-	routes, _ := handle.RouteListFiltered(family, &rtnl.Route{Table: want.Table}, rtnl.RT_FILTER_TABLE)
-	return len(routes) == 1 && routes[0].LinkIndex == want.LinkIndex && routes[0].Gw.Equal(want.Gw)
+	routes, _ := handle.RouteListFiltered(family, &rtnl.Route{Table: table}, rtnl.RT_FILTER_TABLE)
+	return routes
 }
 
 // tableOf returns the routing table of the gateway with the given mark.

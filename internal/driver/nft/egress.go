@@ -110,7 +110,7 @@ func (t *speakerTable) addHold(guard chain, hold *ruleset.Hold) {
 	for _, iface := range hold.Exits {
 		indexes = append(indexes, nftables.SetElement{Key: hostOrder(uint32(iface))})
 	}
-	exits := t.addSet(&nftables.Set{Name: "exits", HasTimeout: true, Timeout: t.lease}, indexes)
+	exits := t.addSet(&nftables.Set{Name: "exits", HasTimeout: true, Timeout: t.settings.Lease}, indexes)
 	exits.KeyType = nftables.TypeIFIndex
 	exits.KeyByteOrder = binaryutil.NativeEndian
 	known := t.addSet(&nftables.Set{Name: "known"}, elementsOf(t.filter(hold.Known)))

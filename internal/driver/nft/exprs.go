@@ -100,6 +100,13 @@ func ipv6() ipFamily {
 // has reports whether an IP is of this family.
 func (f ipFamily) has(ip netip.Addr) bool { return ip.Is4() == f.is4 }
 
+func (f ipFamily) family() model.Family {
+	if f.is4 {
+		return model.IPv4
+	}
+	return model.IPv6
+}
+
 // filter returns the IPs of this family.
 func (f ipFamily) filter(all []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(all), func(ip netip.Addr) bool { return !f.has(ip) })
@@ -123,6 +130,12 @@ func (f ipFamily) destinationIn(s *nftables.Set) exprs {
 // matchTTL compares the TTL, or the hop limit of IPv6, with a value.
 func (f ipFamily) matchTTL(op expr.CmpOp, ttl byte) exprs {
 	return slices.Concat(loadIPHeader(f.ttlOffset, 1), compare(op, []byte{ttl}))
+}
+
+// matchTTLRange matches a TTL, or hop limit of IPv6, from low to high. With expr.CmpOpNeq, it matches all others.
+func (f ipFamily) matchTTLRange(op expr.CmpOp, low, high byte) exprs {
+	inRange := &expr.Range{Op: op, Register: unix.NFT_REG_1, FromData: []byte{low}, ToData: []byte{high}}
+	return append(loadIPHeader(f.ttlOffset, 1), inRange)
 }
 
 // setTTL changes the TTL, or the hop limit of IPv6. It does not update the checksum of the IPv4 header.
@@ -306,6 +319,17 @@ func setMark(mark uint32) exprs {
 		bitwise(hostOrder(^uint32(ruleset.MarkMask)), hostOrder(mark)),
 		exprs{&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1, SourceRegister: true}},
 	)
+}
+
+// overRate matches the packets beyond so many per second. A tenth of them may come at once.
+func overRate(perSecond uint32) exprs {
+	return exprs{&expr.Limit{
+		Type:  expr.LimitTypePkts,
+		Rate:  uint64(perSecond),
+		Unit:  expr.LimitTimeSecond,
+		Burst: max(1, perSecond/10),
+		Over:  true,
+	}}
 }
 
 func accept() exprs { return exprs{&expr.Verdict{Kind: expr.VerdictAccept}} }

@@ -26,6 +26,7 @@ const (
 	beforeTracking   = -300
 	beforeFirewalls  = -290
 	beforeNAT        = -150
+	afterDraining    = -140
 	beforeKubeProxy  = -110
 	afterNAT         = -10
 	beforeMasquerade = 90

@@ -294,7 +294,7 @@ func TestCountsDraining(t *testing.T) {
 			t.Fatal(err)
 		}
 		forward := ruleset.Forward{To: ruleset.Hop{Interface: n.eth0, Addr: n.serverIP}, VIPs: []netip.Addr{n.serverIP}}
-		written := write(t, n.node, &ruleset.Desired{ToPreviousOwner: []ruleset.Forward{forward}}, 1)
+		written := write(t, n.node, &ruleset.Desired{ToNext: []ruleset.Forward{forward}}, 1)
 		n.node.NFT(t, "delete table inet raw; "+
 			"table inet wall { chain wall { type filter hook output priority 0; tcp dport 80 drop; }; }")
 		_, _ = conn.Write([]byte{0})

@@ -29,7 +29,7 @@ const probeTableName = "herald-probe"
 // support them, the error says what it needs.
 func Probe(feature model.Feature, family model.Family) error {
 	t := newSpeakerTables()[family]
-	t.lease = time.Second
+	t.settings = Settings{Lease: time.Second, ForwardRate: 1}
 	t.build(new(ruleset.Example(feature, family)), false)
 	var sets []*nftables.Set
 	for _, s := range t.sets {
@@ -42,7 +42,7 @@ func Probe(feature model.Feature, family model.Family) error {
 func speakerNeeds(feature model.Feature, family model.Family) string {
 	suffix := "_" + strings.ToLower(family.String())
 	return map[model.Feature]string{
-		model.ConnectionDraining: modules("nft_dup"+suffix, "nft_ct"),
+		model.ConnectionDraining: modules("nft_dup"+suffix, "nft_ct", "nft_limit"),
 		model.ConnectionReset:    "Linux 5.9 and " + modules("nft_reject"+suffix, "nft_ct"),
 		model.PolicyRouting:      modules("nf_tables", "nft_ct"),
 		model.Egress:             modules("nft_nat", "nft_reject"+suffix, "nft_ct"),

@@ -14,32 +14,37 @@ import (
 	"time"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 	"go4.org/netipx"
 
-	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
-const (
-	// speakerTableName is the name of a table in each IP family that has rules. A table of the family inet could not
-	// duplicate packets.
-	speakerTableName = "herald-speaker"
-	// forwardTTL is the TTL that a packet gets when it is first forwarded to another node. It bounds a loop while the
-	// nodes disagree, and it tells the two kinds of packets apart: one with a higher TTL comes straight from a client.
-	forwardTTL = 16
-)
+// speakerTableName is the name of a table in each IP family that has rules. A table of the family inet could not
+// duplicate packets.
+const speakerTableName = "herald-speaker"
+
+// Settings are what the speaker's rules need beside a ruleset.Desired.
+type Settings struct {
+	// Lease is how long the rules work after they were written.
+	Lease time.Duration
+	// ForwardRate is the most packets per second that connection draining forwards in each IP family: not 0.
+	ForwardRate uint32
+	// TunnelPort is the UDP port of the ruleset.Tunnel, and TunnelIndex is the kernel's index of its device. That is 0
+	// if there is no device: packets for the tunnel are dropped then.
+	TunnelPort  uint16
+	TunnelIndex int
+}
 
 // speakerTable is the content of the speaker's table for one IP family.
 type speakerTable struct {
 	transaction
 	ipFamily
-	sets []setWithElements
-	// lease is how long the rules work after they were written.
-	lease time.Duration
-	// counters and countingChains become those of the writtenTable.
+	sets     []setWithElements
+	settings Settings
+	// These become those of the writtenTable.
 	counters       map[string]counter
 	countingChains []*nftables.Chain
+	limitChain     *nftables.Chain
 }
 
 type setWithElements struct {
@@ -59,12 +64,12 @@ func newSpeakerTables() (tables []*speakerTable) {
 
 // Write replaces the tables of the speaker atomically. Their rules stop matching when the lease has passed. If the
 // kernel does not support one rule, none is written: see Probe.
-func Write(desired *ruleset.Desired, lease time.Duration) (written Written, err error) {
+func Write(desired *ruleset.Desired, settings Settings) (written Written, err error) {
 	var conn nftables.Conn
 	var errs []error
 	strict := strictConntrack()
 	for _, t := range newSpeakerTables() {
-		t.lease = lease
+		t.settings = settings
 		t.build(desired, strict)
 		if len(t.rules) == 0 && isAbsent(t.table) {
 			continue // a kernel without this family would refuse the other one's table, too
@@ -86,16 +91,13 @@ func Write(desired *ruleset.Desired, lease time.Duration) (written Written, err 
 
 // written returns what is needed to check the table later.
 func (t *speakerTable) written() writtenTable {
-	family := model.IPv6
-	if t.is4 {
-		family = model.IPv4
-	}
 	return writtenTable{
 		table:          t.table,
-		family:         family,
+		family:         t.family(),
 		rules:          len(t.rules),
 		counters:       t.counters,
 		countingChains: t.countingChains,
+		limitChain:     t.limitChain,
 	}
 }
 
@@ -108,10 +110,7 @@ func strictConntrack() bool {
 // build adds all rules of this IP family. strict is the result of strictConntrack.
 func (t *speakerTable) build(desired *ruleset.Desired, strict bool) {
 	t.addDraining(desired, strict)
-	if vips := t.filter(desired.ChainEnd); len(vips) > 0 {
-		end := t.addFilter("end", nftables.ChainHookForward, afterNAT)
-		end.addRule(t.matchTTL(expr.CmpOpLte, forwardTTL), t.destinationIn(t.addLeasedSet("last", vips)), drop())
-	}
+	t.addTunnelGuard(&desired.Tunnel)
 	if vips := t.filter(desired.Tickle); len(vips) > 0 {
 		tickle := t.addFilter("tickle", nftables.ChainHookOutput, beforeTracking)
 		fromVIPs := t.sourceIn(t.addLeasedSet("tickle", vips))
@@ -120,57 +119,6 @@ func (t *speakerTable) build(desired *ruleset.Desired, strict bool) {
 	}
 	leavesCluster := t.addEgress(desired)
 	t.addGateways(desired.Gateways, leavesCluster)
-}
-
-// addDraining adds the rules that forward or reset the packets of connections that the kernel does not know.
-func (t *speakerTable) addDraining(desired *ruleset.Desired, strict bool) {
-	toPreviousOwner := t.filterForwards(desired.ToPreviousOwner)
-	toOwner := t.filterForwards(desired.ToOwner)
-	reset := t.filter(desired.Reset)
-	if len(toPreviousOwner)+len(toOwner)+len(reset) == 0 {
-		return
-	}
-	unknown := t.addChain("unknown", "", nil, 0)
-	t.addUnknownDetection(unknown, strict)
-
-	firstHop := slices.Concat(t.matchTTL(expr.CmpOpGt, forwardTTL), t.setTTL(forwardTTL))
-	for i, forward := range toOwner {
-		toVIPs := t.destinationIn(t.addLeasedSet(fmt.Sprint("owner", i), forward.VIPs))
-		unknown.addRule(toVIPs, firstHop, duplicateTo(forward.To), drop())
-		t.countSent(ruleset.TrafficDraining, toVIPs)
-	}
-	for i, forward := range toPreviousOwner {
-		toVIPs := t.destinationIn(t.addLeasedSet(fmt.Sprint("previous", i), forward.VIPs))
-		unknown.addRule(toVIPs, firstHop)
-		unknown.addRule(toVIPs, t.matchTTL(expr.CmpOpGt, 1), duplicateTo(forward.To))
-		unknown.addRule(toVIPs, drop())
-		t.countSent(ruleset.TrafficDraining, toVIPs)
-	}
-	if len(reset) > 0 {
-		// Only the state NEW: with strict tracking, an invalid packet may belong to a connection that works.
-		toVIPs := t.destinationIn(t.addLeasedSet("reset", reset))
-		unknown.addRule(hasState(expr.CtStateBitNEW), toVIPs, matchTCP(), noFlag(fin|rst), rejectWithReset())
-	}
-}
-
-// addUnknownDetection adds the chain that sends the packets of unknown connections to the chain unknown. It leaves
-// other invalid packets alone, such as those outside the TCP window: the last node would reset their connection.
-func (t *speakerTable) addUnknownDetection(unknown chain, strict bool) {
-	invalid := hasState(expr.CtStateBitINVALID)
-	drain := t.addFilter("drain", nftables.ChainHookPrerouting, beforeNAT)
-	drain.addRule(hasState(expr.CtStateBitESTABLISHED), accept())
-	drain.addRule(hasState(expr.CtStateBitNEW), matchTCP(), noFlag(syn), goTo(unknown))
-	drain.addRule(invalid, matchProtocol(t.icmp), goTo(unknown))
-	if strict {
-		drain.addRule(invalid, matchTCP(), goTo(unknown))
-	} else {
-		drain.addRule(invalid, matchTCP(), anyFlag(fin|rst), goTo(unknown))
-	}
-}
-
-// filterForwards returns the forwards of this IP family.
-func (t *speakerTable) filterForwards(all []ruleset.Forward) []ruleset.Forward {
-	return slices.DeleteFunc(slices.Clone(all), func(f ruleset.Forward) bool { return !t.has(f.To.Addr) })
 }
 
 // addGateways adds the rules that mark packets for policy routing (driver/netlink).
@@ -211,7 +159,7 @@ func (t *speakerTable) leavesFrom(vips *nftables.Set, direction uint32) exprs {
 
 // addLeasedSet adds a set of IPs that is empty after the lease. Each rule that changes a packet must depend on one.
 func (t *speakerTable) addLeasedSet(name string, ips []netip.Addr) *nftables.Set {
-	return t.addSet(&nftables.Set{Name: name, HasTimeout: true, Timeout: t.lease}, elementsOf(ips))
+	return t.addSet(&nftables.Set{Name: name, HasTimeout: true, Timeout: t.settings.Lease}, elementsOf(ips))
 }
 
 func elementsOf(ips []netip.Addr) (elements []nftables.SetElement) {

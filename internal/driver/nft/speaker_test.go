@@ -27,7 +27,7 @@ func everything(n int) *ruleset.Desired {
 			all = append(all, all[len(all)-1].Next())
 		}
 		to := ruleset.Hop{Interface: 1, Addr: all[0]}
-		w.ToPreviousOwner = append(w.ToPreviousOwner, ruleset.Forward{To: to, VIPs: all})
+		w.ToNext = append(w.ToNext, ruleset.Forward{To: to, VIPs: all})
 		w.Gateways = append(
 			w.Gateways,
 			ruleset.Gateway{To: to, Mark: ruleset.FirstMark + uint32(i), VIPs: all, Pods: all[:1]},
@@ -41,7 +41,8 @@ func everything(n int) *ruleset.Desired {
 	w.Hold = ruleset.Hold{Exits: []int{1}, PodCIDRs: w.Inside, Known: w.Nodes}
 	w.Reset = w.Tickle
 	w.ChainEnd = w.Tickle
-	w.ToOwner = w.ToPreviousOwner
+	w.Drop = w.Tickle
+	w.ToHead = w.ToNext
 	return w
 }
 
@@ -52,7 +53,7 @@ func write(t *testing.T, ns *netns.NS, w *ruleset.Desired, tables int) (written 
 	}
 	intact := false
 	ns.Do(t, func() (err error) {
-		written, err = nft.Write(w, 150*time.Second)
+		written, err = nft.Write(w, nft.Settings{Lease: 150 * time.Second, ForwardRate: 1000})
 		intact = written.Intact()
 		return err
 	})

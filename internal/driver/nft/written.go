@@ -30,6 +30,8 @@ type writtenTable struct {
 	counters map[string]counter // by comment
 	// countingChains are those that have a rule with one of the counters.
 	countingChains []*nftables.Chain
+	// limitChain begins with the rule that counts the packets over Settings.ForwardRate. It is nil if there is none.
+	limitChain *nftables.Chain
 }
 
 // Tables returns how many tables were written.
@@ -84,6 +86,21 @@ func (w Written) Counts() map[ruleset.Path]ruleset.Count {
 		}
 	}
 	return counts
+}
+
+// OverRate returns how many packets were dropped since the tables were written, because they exceeded
+// Settings.ForwardRate. It leaves out a table that it cannot read.
+func (w Written) OverRate() (packets uint64) {
+	var conn nftables.Conn
+	for _, t := range w.tables {
+		if t.limitChain == nil {
+			continue
+		}
+		if rules, _ := conn.GetRules(t.table, t.limitChain); len(rules) > 0 {
+			packets += packetsOf(rules[0])
+		}
+	}
+	return packets
 }
 
 // readCountingChains returns the rules of all countingChains, or nil after an error.

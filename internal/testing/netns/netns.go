@@ -195,7 +195,7 @@ func (n *NS) AddLocal(tb testing.TB, name string, prefix netip.Prefix) {
 		Scope:     unix.RT_SCOPE_HOST,
 		Dst:       &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(prefix.Bits(), ip.BitLen())},
 	}
-	if err := n.Handle.RouteAdd(route); err != nil {
+	if err := n.Handle.RouteReplace(route); err != nil {
 		tb.Fatalf("make %v local: %v", prefix, err)
 	}
 }
@@ -231,14 +231,14 @@ func (n *NS) DelAddr(tb testing.TB, name string, prefix netip.Prefix) {
 	}
 }
 
-// AddRoute adds a route to a subnet through an interface and a gateway.
+// AddRoute adds or replaces the route to a subnet, through an interface and a gateway.
 func (n *NS) AddRoute(tb testing.TB, name string, to netip.Prefix, gateway netip.Addr) {
 	tb.Helper()
 	route := &netlink.Route{
 		LinkIndex: n.Link(tb, name).Attrs().Index, Gw: gateway.AsSlice(),
 		Dst: &net.IPNet{IP: to.Addr().AsSlice(), Mask: net.CIDRMask(to.Bits(), to.Addr().BitLen())},
 	}
-	if err := n.Handle.RouteAdd(route); err != nil {
+	if err := n.Handle.RouteReplace(route); err != nil {
 		tb.Fatalf("add a route to %v via %v: %v", to, gateway, err)
 	}
 }

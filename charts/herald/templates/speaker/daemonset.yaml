@@ -113,6 +113,12 @@ spec:
             {{- with $s.connectionDrainTimeout }}
             - --connection-drain-timeout={{ . }}
             {{- end }}
+            {{- with $s.connectionDrainRate }}
+            - --connection-drain-rate={{ int . }}
+            {{- end }}
+            {{- with $s.connectionDrainPort }}
+            - --connection-drain-port={{ int . }}
+            {{- end }}
             {{- range $s.clusterNetworks }}
             - --cluster-network={{ . }}
             {{- end }}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ruleset
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/chain"
+)
+
+// DefaultForwardRate is the default for the most packets per second that a node forwards for connection draining:
+// 1.2 Gbit/s in packets of 1,500 bytes, and more where the NIC merges them (GRO).
+const DefaultForwardRate = 100_000
+
+// limitReportTime is how long a limit is reported after it was last met.
+const limitReportTime = 10 * time.Minute
+
+// Limit is a limit of connection draining.
+type Limit string
+
+// The limits, as a ConfigurationState names them.
+const (
+	LimitChainLength Limit = "ChainLength"
+	LimitTimeout     Limit = "Timeout"
+	LimitRate        Limit = "Rate"
+)
+
+// MetLimit is a limit that a node has met.
+type MetLimit struct {
+	Limit Limit
+	// Problem says, for people, what happens to the connections, and how to fix that.
+	Problem string
+}
+
+// Limits remembers which limits a node has met. The zero value has met none.
+type Limits struct {
+	tooLong []netip.Addr
+	// timedOut are the VIPs of the last timeout.
+	timedOut    []netip.Addr
+	lastTimeout time.Time
+	lastDrop    time.Time
+}
+
+// ObserveChains takes the output of a step of the chains.
+func (l *Limits) ObserveChains(now time.Time, ready *chain.Ready) {
+	l.tooLong = ready.TooLong
+	if len(ready.TimedOut) > 0 {
+		l.timedOut = ready.TimedOut
+		l.lastTimeout = now
+	}
+}
+
+// ObserveDrops takes the number of packets that have exceeded the rate since the last call.
+func (l *Limits) ObserveDrops(now time.Time, packets uint64) {
+	if packets > 0 {
+		l.lastDrop = now
+	}
+}
+
+// Met returns the limits that are met now, or were met lately.
+func (l *Limits) Met(now time.Time) (met []MetLimit) {
+	if len(l.tooLong) > 0 {
+		problem := fmt.Sprintf("connections to %s break when a route changes, because more than %d nodes announce "+
+			"or drain it: select fewer nodes in the BGPAdvertisement", someOf(l.tooLong), chain.MaxLength)
+		met = append(met, MetLimit{Limit: LimitChainLength, Problem: problem})
+	}
+	if now.Sub(l.lastTimeout) < limitReportTime {
+		problem := fmt.Sprintf("connections to %s were given up, because they outlasted the node's route "+
+			"for too long: raise speaker.connectionDrainTimeout", someOf(l.timedOut))
+		met = append(met, MetLimit{Limit: LimitTimeout, Problem: problem})
+	}
+	if now.Sub(l.lastDrop) < limitReportTime {
+		const problem = "packets of draining connections were dropped, because too many were to be forwarded: " +
+			"look for a flood of stray TCP packets, or raise speaker.connectionDrainRate"
+		met = append(met, MetLimit{Limit: LimitRate, Problem: problem})
+	}
+	return met
+}
+
+// someOf names the first VIP, and says if there are more. It gives no number: each change of the text is a write to the
+// API server.
+func someOf(vips []netip.Addr) string {
+	if len(vips) == 1 {
+		return vips[0].String()
+	}
+	return vips[0].String() + " and other VIPs"
+}

@@ -1,0 +1,397 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package datapath
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/driver/netlink"
+	"github.com/heraldlb/herald/internal/driver/nft"
+	"github.com/heraldlb/herald/internal/testing/netns"
+)
+
+// racks is a router with a client and three nodes, each in a subnet of its own, with an MTU of 1500. The nodes form a
+// chain in this order. Each has the VIP, and a server on it that counts the bytes of a connection.
+type racks struct {
+	t              *testing.T
+	router, client *netns.NS
+	nodes          []*netns.NS
+	underlay       model.Family // of the speakers' IPs
+	vip            netip.Addr
+	settings       nft.Settings
+	written        []nft.Written // by node
+}
+
+// hostIn returns an IP in the subnet with a number. The router is host 1.
+func hostIn(family model.Family, subnet, host int) netip.Addr {
+	if family == model.IPv4 {
+		return netip.MustParseAddr(fmt.Sprintf("10.0.%d.%d", subnet, host))
+	}
+	return netip.MustParseAddr(fmt.Sprintf("fd00:%d::%d", subnet, host))
+}
+
+// clientSubnet is the number of the client's subnet. That of a node is its index.
+const clientSubnet = 9
+
+// inAllFamilies runs a test with each family of the VIP in a tunnel of each family.
+func inAllFamilies(t *testing.T, test func(*racks)) {
+	t.Helper()
+	needRoot(t)
+	for _, underlay := range []model.Family{model.IPv4, model.IPv6} {
+		for _, vip := range []string{"198.51.100.1", "2001:db8::1"} {
+			t.Run(fmt.Sprint(vip, " over ", underlay), func(t *testing.T) {
+				t.Parallel()
+				test(newRacks(t, underlay, netip.MustParseAddr(vip)))
+			})
+		}
+	}
+}
+
+func newRacks(t *testing.T, underlay model.Family, vip netip.Addr) *racks {
+	t.Helper()
+	r := &racks{t: t, router: netns.New(t), underlay: underlay, vip: vip, written: make([]nft.Written, 3)}
+	r.settings = nft.Settings{Lease: time.Hour, ForwardRate: 1e6, TunnelPort: ruleset.DefaultTunnelPort}
+	r.router.Sysctl(t, "net/ipv4/ip_forward", "1")
+	r.router.Sysctl(t, "net/ipv6/conf/all/forwarding", "1")
+	r.client = r.addHost(clientSubnet)
+	for i := range r.written {
+		node := r.addHost(i)
+		node.Sysctl(t, "net/ipv4/conf/all/rp_filter", "1")
+		node.AddAddr(t, "lo", netip.PrefixFrom(vip, vip.BitLen()))
+		r.serve(node)
+		r.nodes = append(r.nodes, node)
+	}
+	for i := range r.nodes {
+		r.write(i, true)
+	}
+	return r
+}
+
+func (r *racks) addHost(subnet int) *netns.NS {
+	t := r.t
+	host := netns.New(t)
+	port := fmt.Sprint("port", subnet)
+	netns.Veth(t, host, "eth0", r.router, port)
+	for _, family := range []model.Family{model.IPv4, model.IPv6} {
+		gateway := hostIn(family, subnet, 1)
+		bits := gateway.BitLen() - 8
+		r.router.AddAddr(t, port, netip.PrefixFrom(gateway, bits))
+		host.AddAddr(t, "eth0", netip.PrefixFrom(hostIn(family, subnet, 2), bits))
+		host.AddRoute(t, "eth0", netip.PrefixFrom(gateway, 0).Masked(), gateway)
+	}
+	return host
+}
+
+func (r *racks) serve(node *netns.NS) {
+	var listener net.Listener
+	node.Do(r.t, func() (err error) {
+		listener, err = new(net.ListenConfig).Listen(r.t.Context(), "tcp", ":80")
+		return err
+	})
+	r.t.Cleanup(func() { _ = listener.Close() })
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			go func() {
+				size, _ := io.Copy(io.Discard, conn)
+				_, _ = fmt.Fprint(conn, size)
+				_ = conn.Close()
+			}()
+		}
+	}()
+}
+
+// tunnel returns the driver of a node's tunnel.
+func (r *racks) tunnel(node int) *netlink.Tunnel {
+	local := netip.AddrPortFrom(hostIn(r.underlay, node, 2), ruleset.DefaultTunnelPort)
+	return &netlink.Tunnel{Local: local, Secret: []byte("secret")}
+}
+
+// desired returns the rules of a node.
+func (r *racks) desired(node int, settled bool) ruleset.Desired {
+	c := chain.Chain{VIP: r.vip, Settled: settled}
+	for i := range r.written {
+		c.Nodes = append(c.Nodes, chain.Node{Name: model.NodeName(strconv.Itoa(i)), Addr: hostIn(r.underlay, i, 2)})
+	}
+	roles := ruleset.WithChains(nil, []chain.Chain{c}, &election.Network{Self: c.Nodes[node].Name})
+	desired, _ := ruleset.Plan(&ruleset.Inputs{}, roles, nil)
+	return desired
+}
+
+// write gives a node its tunnel and its rules.
+func (r *racks) write(node int, settled bool) {
+	desired := r.desired(node, settled)
+	r.nodes[node].Do(r.t, func() (err error) {
+		settings := r.settings
+		if settings.TunnelIndex, err = r.tunnel(node).Set(&desired.Tunnel); err != nil {
+			return err
+		}
+		r.written[node], err = nft.Write(&desired, settings)
+		return err
+	})
+}
+
+// routeTo makes the router send all packets for the VIP to a node.
+func (r *racks) routeTo(node int) {
+	to := netip.PrefixFrom(r.vip, r.vip.BitLen())
+	r.router.AddRoute(r.t, fmt.Sprint("port", node), to, hostIn(model.FamilyOf(r.vip), node, 2))
+}
+
+// connect opens a connection to a node.
+func (r *racks) connect(node int) *net.TCPConn {
+	r.routeTo(node)
+	var conn net.Conn
+	r.client.Do(r.t, func() (err error) {
+		dialer := net.Dialer{Timeout: netns.Timeout}
+		conn, err = dialer.DialContext(r.t.Context(), "tcp", netip.AddrPortFrom(r.vip, 80).String())
+		return err
+	})
+	r.t.Cleanup(func() { _ = conn.Close() })
+	_ = conn.SetDeadline(time.Now().Add(netns.Timeout))
+	tcp, _ := conn.(*net.TCPConn)
+	return tcp
+}
+
+// upload sends a megabyte, and returns an error unless the server has got it.
+func upload(conn *net.TCPConn) error {
+	const size = 1 << 20
+	_, writeErr := conn.Write(make([]byte, size))
+	closeErr := conn.CloseWrite()
+	answer, readErr := io.ReadAll(conn)
+	if string(answer) == strconv.Itoa(size) {
+		return nil
+	}
+	return errors.Join(fmt.Errorf("the server has got %q bytes", answer), writeErr, closeErr, readErr)
+}
+
+// sendStrays sends TCP ACKs that belong to no connection.
+func (r *racks) sendStrays(count int) {
+	network := "ip4:tcp"
+	if r.vip.Is6() {
+		network = "ip6:tcp"
+	}
+	var conn net.Conn
+	r.client.Do(r.t, func() (err error) {
+		conn, err = new(net.Dialer).DialContext(r.t.Context(), network, r.vip.String())
+		return err
+	})
+	defer func() { _ = conn.Close() }()
+	segment := []byte{0x30, 0x39, 0, 80, 0, 0, 0, 1, 0, 0, 0, 1, 5 << 4, 0x10, 1, 0, 0, 0, 0, 0}
+	setChecksum(segment, hostIn(model.FamilyOf(r.vip), clientSubnet, 2), r.vip)
+	for range count {
+		_, _ = conn.Write(segment) // the callers count what arrives
+	}
+}
+
+// setChecksum completes a TCP segment of an even length (RFC 9293 section 3.1).
+func setChecksum(segment []byte, from, to netip.Addr) {
+	sum := syscall.IPPROTO_TCP + len(segment)
+	for _, part := range [][]byte{from.AsSlice(), to.AsSlice(), segment} {
+		for i := 0; i < len(part); i += 2 {
+			sum += int(part[i])<<8 | int(part[i+1])
+		}
+	}
+	for sum > 0xffff {
+		sum = sum&0xffff + sum>>16
+	}
+	segment[16] = ^byte(sum >> 8)
+	segment[17] = ^byte(sum)
+}
+
+// count adds a counter for the packets that match at a hook, and returns a function that reads it.
+func (r *racks) count(ns *netns.NS, hook, match string) func() int {
+	table := "table inet " + strings.Fields(hook)[0] + "-count"
+	ns.NFT(r.t, table+" { chain c { type filter hook "+hook+"; "+match+" counter; }; }")
+	return func() int {
+		packets := regexp.MustCompile(`packets (\d+)`).FindStringSubmatch(ns.NFT(r.t, "list "+table))
+		n, _ := strconv.Atoi(packets[1])
+		return n
+	}
+}
+
+// expect waits until a counter has a value.
+func (r *racks) expect(what string, counter func() int, want int) {
+	r.t.Helper()
+	netns.Eventually(r.t, func() error {
+		if got := counter(); got != want {
+			return fmt.Errorf("%s: got %d, want %d", what, got, want)
+		}
+		return nil
+	})
+}
+
+// TestConnectionsSurviveRehash: full-size packets reach the node that knows them from any other one, with strict
+// reverse path filtering.
+func TestConnectionsSurviveRehash(t *testing.T) {
+	t.Parallel()
+	inAllFamilies(t, func(r *racks) {
+		for server := range r.nodes {
+			for entry := range r.nodes {
+				conn := r.connect(server)
+				r.routeTo(entry)
+				if err := upload(conn); err != nil {
+					r.t.Errorf("to node %d through node %d: %v", server, entry, err)
+				}
+			}
+		}
+	})
+}
+
+// TestStrayIsResetOnce: it passes the chain once, and only the last node of a settled chain answers it.
+func TestStrayIsResetOnce(t *testing.T) {
+	t.Parallel()
+	inAllFamilies(t, func(r *racks) {
+		resets := r.count(r.client, "input priority 0", "tcp flags rst")
+		hops := r.count(r.router, "forward priority 0", "udp dport 7949")
+		r.routeTo(1)
+		r.write(2, false)
+		r.sendStrays(5)
+		r.expect("hops of five packets, each to the nodes 0, 1 and 2", hops, 15)
+		r.write(2, true)
+		r.sendStrays(1)
+		r.expect("hops of six packets", hops, 18)
+		r.expect("resets", resets, 1)
+	})
+}
+
+func TestFloodIsLimited(t *testing.T) {
+	t.Parallel()
+	inAllFamilies(t, func(r *racks) {
+		const sent = 5000
+		hops := r.count(r.router, "forward priority 0", "udp dport 7949")
+		r.routeTo(1)
+		r.settings.ForwardRate = 100
+		began := time.Now()
+		for node := range r.nodes {
+			r.write(node, true)
+		}
+		r.sendStrays(sent)
+		forwarded := hops()
+		allowed := len(r.nodes) * (10 + int(100*time.Since(began).Seconds()))
+		var dropped uint64
+		r.nodes[1].Do(r.t, func() error {
+			dropped = r.written[1].OverRate()
+			return nil
+		})
+		if forwarded == 0 || forwarded > allowed || dropped == 0 {
+			r.t.Errorf("of %d packets, %d are dropped; %d hops, want 1 to %d", sent, dropped, forwarded, allowed)
+		}
+	})
+}
+
+// TestRewriteLetsNothingPass: a single unknown packet that gets past the rules is reset, and with it its connection.
+func TestRewriteLetsNothingPass(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	r := newRacks(t, model.IPv4, netip.MustParseAddr("198.51.100.1"))
+	r.routeTo(2)
+	r.nodes[2].NFT(t, "table ip sink { chain c { type filter hook output priority 0; drop; }; }")
+	passed := r.count(r.nodes[2], "prerouting priority -100", "tcp dport 80")
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		r.sendStrays(500_000)
+	}()
+	for rewrites := 0; ; rewrites++ {
+		select {
+		case <-done:
+			if got := passed(); got > 0 {
+				t.Errorf("%d packets have passed in %d rewrites", got, rewrites)
+			}
+			t.Log(rewrites, "rewrites")
+			return
+		default:
+			r.write(2, true)
+		}
+	}
+}
+
+// TestTunnelIsGuarded: only nodes can send into it, and they cannot open a connection through it.
+func TestTunnelIsGuarded(t *testing.T) {
+	t.Parallel()
+	inAllFamilies(t, func(r *racks) {
+		t := r.t
+		// The client knows the secret, and is no node. Node 0 sends all packets for the VIP through the tunnel.
+		arrived := r.count(r.nodes[1], "prerouting priority -300", "iifname herald-drain tcp dport 80")
+		accepted := r.count(r.nodes[1], "input priority 0", "tcp dport 80")
+		atPort := r.count(r.router, "forward priority 0", "udp dport 7949")
+		sendSYN := func(from *netns.NS, subnet int) {
+			peer := hostIn(r.underlay, 1, 2)
+			from.Do(t, func() error {
+				_, err := r.tunnel(subnet).Set(&ruleset.Tunnel{Peers: []netip.Addr{peer}, VIPs: []netip.Addr{r.vip}})
+				return err
+			})
+			family := map[bool]string{true: "ip", false: "ip6"}[r.vip.Is4()]
+			from.NFT(t, fmt.Sprintf("table %s attack { chain c { type filter hook output priority 0; "+
+				"tcp dport 80 ct state new dup to %s device herald-drain drop; }; }",
+				family, ruleset.TunnelNextHop(peer, model.FamilyOf(r.vip))))
+			from.Do(t, func() error {
+				dialer := net.Dialer{Timeout: 100 * time.Millisecond} // less than one retransmission
+				_, _ = dialer.DialContext(t.Context(), "tcp", netip.AddrPortFrom(r.vip, 80).String())
+				return nil
+			})
+		}
+		r.client.NFT(t, "table inet track { chain c { type filter hook output priority 1; ct state new; }; }")
+		sendSYN(r.client, clientSubnet)
+		r.expect("packets to the port", atPort, 1)
+		sendSYN(r.nodes[0], 0)
+		r.expect("packets to the port", atPort, 2)
+		r.expect("packets out of the tunnel", arrived, 1)
+		r.expect("packets that pass the rules", accepted, 0)
+	})
+}
+
+// TestTunnelIsRestored: Intact notices damage, Set repairs it, and nothing is left of a tunnel that is not needed.
+func TestTunnelIsRestored(t *testing.T) {
+	t.Parallel()
+	inAllFamilies(t, func(r *racks) {
+		t := r.t
+		node := r.nodes[0]
+		desired := r.desired(0, true).Tunnel
+		intact := func() (is bool) {
+			index := node.Link(t, ruleset.TunnelName).Attrs().Index
+			node.Do(t, func() error {
+				is = r.tunnel(0).Intact(&desired, index)
+				return nil
+			})
+			return is
+		}
+		for name, damage := range map[string]func(){
+			"strict rp_filter": func() { node.Sysctl(t, "net/ipv4/conf/herald-drain/rp_filter", "1") },
+			"link down":        func() { node.Down(t, ruleset.TunnelName) },
+		} {
+			damage()
+			noticed := !intact()
+			r.write(0, true)
+			conn := r.connect(2)
+			r.routeTo(1)
+			if err := upload(conn); err != nil || !noticed || !intact() {
+				t.Errorf("%s: noticed: %v, repaired: %v, %v", name, noticed, intact(), err)
+			}
+		}
+		node.Do(t, func() error {
+			_, err := r.tunnel(0).Set(&ruleset.Tunnel{})
+			return err
+		})
+		links, linksErr := node.Handle.LinkList()
+		rules, rulesErr := node.Handle.RuleList(0)
+		if left := fmt.Sprint(rules); len(links) != 2 || strings.Contains(left, "32002") {
+			t.Errorf("%d devices and the rules %s are left: %v", len(links), left, errors.Join(linksErr, rulesErr))
+		}
+	})
+}
