@@ -3,11 +3,14 @@
 package ctl
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/announce"
+	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ruleset"
 )
 
 // BGPConnections says what happens to the established connections of a Service when a router hashes them anew.
@@ -74,7 +77,7 @@ func (v *View) drainedConnections(svc *model.Service, nodes []model.NodeName) *B
 	case len(nodes) == 1:
 		text += "."
 	case slices.ContainsFunc(nodes, hasTunnel):
-		text += ", which forward to other subnets through a VXLAN tunnel."
+		text += ", which reach other subnets through a VXLAN tunnel."
 	default:
 		text += ", which forward to each other without a tunnel."
 	}
@@ -91,19 +94,20 @@ func (v *View) drainedConnections(svc *model.Service, nodes []model.NodeName) *B
 			"and then to another Pod.", enumerate(others, 5)))
 		c.Remedies = append(c.Remedies, hashingRemedy)
 	}
-	c.Notes = append(c.Notes, v.limitNotes(nodes)...)
+	c.Notes = append(c.Notes, v.ruleWarnings(nodes)...)
 	return c
 }
 
-// limitNotes returns a sentence for each limit of connection draining that some of the nodes have met. The nodes must
-// report their rules.
-func (v *View) limitNotes(nodes []model.NodeName) (notes []string) {
+// ruleWarnings returns a sentence for each limit of connection draining that some of the nodes have met, and for each
+// problem with their firewalls. These may concern other VIPs. The nodes must report their rules.
+func (v *View) ruleWarnings(nodes []model.NodeName) (notes []string) {
 	seen := map[string]bool{}
 	for _, node := range nodes {
-		for _, l := range v.speakerState(string(node)).Rules.Limits {
-			if !seen[l.Limit] {
-				seen[l.Limit] = true
-				notes = append(notes, fmt.Sprintf("Node %s has met the limit %s: %s.", node, l.Limit, l.Problem))
+		rules := v.speakerState(string(node)).Rules
+		for _, problem := range slices.Concat(limitProblems(rules), rules.Firewall) {
+			if !seen[problem] {
+				seen[problem] = true
+				notes = append(notes, fmt.Sprintf("Node %s reports: %s.", node, problem))
 			}
 		}
 	}
@@ -128,18 +132,28 @@ func (v *View) whyNoChain(nodes []model.NodeName) string {
 	if why := firstReason(nodes, v.whyNoDraining); why != "" {
 		return why
 	}
+	if len(nodes) > chain.MaxLength {
+		return fmt.Sprintf("more than %d nodes announce the Service: select fewer in the BGPAdvertisement",
+			chain.MaxLength)
+	}
 	return firstReason(nodes, func(node model.NodeName) string {
-		rules := v.speakerState(string(node)).Rules
-		for _, l := range rules.Limits {
-			if l.Limit == "ChainLength" {
-				return fmt.Sprintf("node %q: %s", node, l.Problem)
-			}
+		if v.speakerState(string(node)).Rules.LongestChain > 0 {
+			return ""
 		}
-		if rules.LongestChain == 0 {
-			return fmt.Sprintf("node %q reports no chain, as with speaker.connectionDrainTimeout: 0s", node)
-		}
-		return ""
+		off := fmt.Sprintf("node %q reports no chain, as with speaker.connectionDrainTimeout: 0s", node)
+		return cmp.Or(v.whyChainTooLong(node), off)
 	})
+}
+
+// whyChainTooLong says which VIPs of a node have too many nodes for connection draining, or returns "". The node must
+// report its rules.
+func (v *View) whyChainTooLong(node model.NodeName) string {
+	for _, l := range v.speakerState(string(node)).Rules.Limits {
+		if l.Limit == string(ruleset.LimitChainLength) {
+			return fmt.Sprintf("node %q: %s", node, l.Problem)
+		}
+	}
+	return ""
 }
 
 // whyNoDraining says why a node cannot forward packets to the node that has their connection, or returns "".

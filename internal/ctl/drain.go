@@ -63,6 +63,9 @@ func (v *View) CheckDrain(node string, wait bool) error {
 	if err := checkSuccessors(name, handovers); err != nil || !wait {
 		return err
 	}
+	if why := v.whyChainTooLong(name); why != "" {
+		return fmt.Errorf("%s. To accept that, leave out --wait", why)
+	}
 	for _, h := range handovers {
 		if h.whyBreaks != "" {
 			return fmt.Errorf("the connections of Service %s would break: %s. To accept that, leave out --wait",

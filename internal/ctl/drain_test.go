@@ -3,6 +3,7 @@
 package ctl_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/heraldlb/herald/internal/core/chain"
 	"github.com/heraldlb/herald/internal/ctl"
 )
 
@@ -55,5 +57,51 @@ func TestDrainUndone(t *testing.T) {
 	_, err := v.DrainProgress("node1", false)
 	if err == nil || !strings.Contains(err.Error(), "has lost the annotation heraldlb.io/drain") {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+const routedService = `
+{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: main, namespace: metallb-system},
+ spec: {addresses: [192.0.2.0/28]}}
+---
+{apiVersion: metallb.io/v1beta1, kind: BGPAdvertisement, metadata: {name: all, namespace: metallb-system}}
+---
+{apiVersion: metallb.io/v1beta2, kind: BGPPeer, metadata: {name: tor, namespace: metallb-system},
+ spec: {myASN: 64512, peerASN: 64513, peerAddress: 192.168.2.254}}
+---
+{apiVersion: v1, kind: Service,
+ metadata: {name: web, namespace: shop, annotations: {heraldlb.io/announce-without-endpoints: "true"}},
+ spec: {type: LoadBalancer, clusterIP: 10.96.0.1, clusterIPs: [10.96.0.1], ports: [{port: 80}]},
+ status: {loadBalancer: {ingress: [{ip: 192.0.2.0}]}}}
+`
+
+// announcingNode is a format for the objects of a node that is in the chain of some VIP. Its argument is a number.
+const announcingNode = `---
+{apiVersion: v1, kind: Node, metadata: {name: n%[1]d}}
+---
+{apiVersion: heraldlb.io/v1alpha1, kind: BGPSession, metadata: {name: n%[1]d-tor, namespace: metallb-system},
+ status: {node: n%[1]d, peer: tor, state: Established, prefixesSent: 1}}
+---
+{apiVersion: metallb.io/v1beta1, kind: ConfigurationState, status: {rules: {longestChain: 2}},
+ metadata: {name: speaker-n%[1]d, namespace: metallb-system,
+  labels: {metallb.io/component-type: speaker, metallb.io/node-name: n%[1]d}}}
+`
+
+// A Service with too many nodes has no connection draining, even if other VIPs of these nodes have it.
+func TestChainLength(t *testing.T) {
+	t.Parallel()
+	for nodes, want := range map[int]bool{chain.MaxLength: true, chain.MaxLength + 1: false} {
+		objects := []string{routedService}
+		for i := range nodes {
+			objects = append(objects, fmt.Sprintf(announcingNode, i))
+		}
+		v := ctl.NewView(read(t, strings.Join(objects, ""), []string{"bgp"}))
+		e, err := v.ExplainBGP(ctl.BGPFilter{Service: key("shop/web")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if e.Connections.Draining != want {
+			t.Errorf("%d nodes: %+v", nodes, e.Connections)
+		}
 	}
 }

@@ -21,13 +21,14 @@ func (s *Status) checkKernels(v *View) {
 }
 
 // checkDrainingLimits warns of the limits of connection draining that the nodes have met.
-func (s *Status) checkDrainingLimits(v *View) {
-	s.warnOfRules(v, func(rules *v1beta1.RulesStatus) (problems []string) {
-		for _, l := range rules.Limits {
-			problems = append(problems, l.Problem)
-		}
-		return problems
-	})
+func (s *Status) checkDrainingLimits(v *View) { s.warnOfRules(v, limitProblems) }
+
+// limitProblems describes the limits of connection draining that a node has met.
+func limitProblems(rules *v1beta1.RulesStatus) (problems []string) {
+	for _, l := range rules.Limits {
+		problems = append(problems, l.Problem)
+	}
+	return problems
 }
 
 // warnOfRules warns of the problems that problemsOf finds in the current reports of the nodes' rules. Many nodes
