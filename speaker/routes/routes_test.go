@@ -254,6 +254,42 @@ func TestRouter(t *testing.T) {
 	})
 }
 
+// TestRoutesWaitForConnectionDraining: no session starts without its routes, and a later route waits by itself.
+func TestRoutesWaitForConnectionDraining(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		held := &fakeSessions{begun: time.Now(), changed: make(chan struct{}, 1)}
+		cfg := testConfig()
+		cfg.AnnounceDelay = 0
+		cfg.ConnectionDraining = true
+		r := assemble(cfg, held, &fakeBFD{events: make(chan bfd.Event)}, newFakePorts())
+		go func() { _ = r.Run(t.Context()) }()
+		plan := func(more ...model.Service) {
+			s := bgpSnapshot()
+			s.Peers = s.Peers[:1]
+			s.Services = append(s.Services, more...)
+			r.Set(s, announce.Plan(s, "n1").BGP)
+		}
+		plan()
+		time.Sleep(time.Second)
+		r.SetAnnounceable(map[netip.Addr]bool{netip.MustParseAddr("198.51.100.1"): true})
+		time.Sleep(time.Second)
+		plan(bgpService("b", "198.51.100.2"))
+		time.Sleep(2 * bgp.DrainGateLimit)
+		synctest.Wait()
+		want := []string{
+			"1s keeps 198.51.100.1/32[]",
+			"2s keeps 198.51.100.1/32[]",
+			"7s keeps 198.51.100.1/32[] 198.51.100.2/32[]", // its rules never come
+		}
+		held.mu.Lock()
+		defer held.mu.Unlock()
+		if diff := cmp.Diff(want, held.sets); diff != "" {
+			t.Errorf("desired, over time (-want +got):\n%s", diff)
+		}
+	})
+}
+
 // TestHosts: kube-proxy may listen at addresses of the node, or only at the loopback.
 func TestHosts(t *testing.T) {
 	t.Parallel()

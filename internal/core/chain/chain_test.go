@@ -1,0 +1,369 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package chain_test
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ring"
+)
+
+const (
+	tick    = 10 * time.Millisecond
+	timeout = time.Minute
+	lease   = 150 * time.Second
+)
+
+func vip(i int) netip.Addr { return netip.AddrFrom4([4]byte{198, 51, byte(i >> 8), byte(i)}) }
+
+// node is a node with its speaker. The fields from announces on are set by tests.
+type node struct {
+	name    model.NodeName
+	tracker *chain.Tracker
+	// ready is the last output with chains: what the kernel has. last is the last output of all.
+	ready, last chain.Ready
+	published   chain.Membership
+	timedOut    []netip.Addr
+
+	announces   func(vip int) bool
+	connections int // to each VIP
+	// speakerDown and dead are seen by the others at once. The kernel of a dead node answers no probe.
+	speakerDown, dead bool
+}
+
+// cluster has nodes in the order of the ring. It steps a tracker only when an input has changed, or at its Next.
+type cluster struct {
+	t      *testing.T
+	now    time.Time
+	vips   int
+	nodes  []*node
+	inputs map[model.NodeName]string // what each tracker has got last
+	// unanswered are the probes of dead nodes.
+	unanswered []timeoutOfProbe
+}
+
+type timeoutOfProbe struct {
+	from *node
+	to   model.NodeName
+	at   time.Time
+}
+
+func all(int) bool  { return true }
+func none(int) bool { return false }
+
+// newCluster returns nodes that announce one VIP, and have settled.
+func newCluster(t *testing.T, size int) *cluster {
+	t.Helper()
+	c := &cluster{t: t, now: time.Unix(1e9, 0), vips: 1, inputs: map[model.NodeName]string{}}
+	var names []model.NodeName
+	for i := range size {
+		names = append(names, model.NodeName(fmt.Sprint("node", i)))
+	}
+	for _, position := range ring.New(names...) {
+		n := &node{name: position.Node, announces: all}
+		c.start(n)
+		c.nodes = append(c.nodes, n)
+	}
+	c.run(chain.SettleTime + time.Second)
+	return c
+}
+
+// start gives a node a new speaker.
+func (c *cluster) start(n *node) {
+	n.tracker = chain.NewTracker(chain.Config{Self: n.name, Timeout: timeout, Lease: lease})
+	n.published = chain.Membership{}
+	n.speakerDown = false
+	n.dead = false
+	delete(c.inputs, n.name)
+}
+
+func (c *cluster) run(d time.Duration) {
+	for end := c.now.Add(d); c.now.Before(end); c.now = c.now.Add(tick) {
+		c.unanswered = slices.DeleteFunc(c.unanswered, func(p timeoutOfProbe) bool {
+			if c.now.Before(p.at) {
+				return false
+			}
+			p.from.tracker.ReceiveProbeResult(p.to, false)
+			delete(c.inputs, p.from.name)
+			return true
+		})
+		for _, n := range c.nodes {
+			if !n.speakerDown && !n.dead {
+				c.step(n)
+			}
+		}
+	}
+}
+
+// inputsOf returns what the plan and gossip tell a node.
+func (c *cluster) inputsOf(n *node) (vips []chain.VIP, speakers []chain.Speaker) {
+	for i := range c.vips {
+		vips = append(vips, chain.VIP{Addr: vip(i), Announced: n.announces(i)})
+	}
+	for i, other := range c.nodes {
+		if other != n {
+			speakers = append(speakers, chain.Speaker{
+				Node:       other.name,
+				Addr:       netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 7946),
+				Alive:      !other.speakerDown && !other.dead,
+				Membership: other.published,
+			})
+		}
+	}
+	return vips, speakers
+}
+
+func (c *cluster) step(n *node) {
+	vips, speakers := c.inputsOf(n)
+	inputs := fmt.Sprint(vips, speakers)
+	scans := len(n.last.Watched) > 0 && c.now.Nanosecond() == 0
+	timerFires := !n.tracker.Next().IsZero() && !c.now.Before(n.tracker.Next())
+	if inputs == c.inputs[n.name] && !scans && !timerFires {
+		return
+	}
+	c.inputs[n.name] = inputs
+	n.tracker.SetVIPs(c.now, vips)
+	n.tracker.SetSpeakers(c.now, speakers)
+	if scans {
+		counts := map[netip.Addr]int{}
+		for _, watched := range n.last.Watched {
+			counts[watched] = n.connections
+		}
+		n.tracker.SetConnections(c.now, counts)
+	}
+	n.last = n.tracker.Step(c.now)
+	n.timedOut = append(n.timedOut, n.last.TimedOut...)
+	if n.last.Membership.Forwarding {
+		n.ready = n.last
+		n.published = n.last.Membership
+		n.tracker.SetPublished(c.now)
+	}
+	for _, probe := range n.last.Probes {
+		c.probe(n, probe)
+	}
+}
+
+func (c *cluster) probe(from *node, probe chain.Probe) {
+	if c.nodes[c.indexOf(probe.Node)].dead {
+		c.unanswered = append(c.unanswered, timeoutOfProbe{from, probe.Node, c.now.Add(chain.ProbeInterval)})
+		return
+	}
+	from.tracker.ReceiveProbeResult(probe.Node, true)
+	delete(c.inputs, from.name)
+}
+
+func (c *cluster) indexOf(name model.NodeName) int {
+	return slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == name })
+}
+
+// chainOf describes the chain of a VIP on a node by the indexes of its nodes, as in "[0 1 2] settled".
+func (c *cluster) chainOf(on, vipIndex int) string {
+	for _, got := range c.nodes[on].ready.Chains {
+		if got.VIP != vip(vipIndex) {
+			continue
+		}
+		var indexes []int
+		for _, n := range got.Nodes {
+			indexes = append(indexes, c.indexOf(n.Name))
+		}
+		if got.Settled {
+			return fmt.Sprint(indexes, " settled")
+		}
+		return fmt.Sprint(indexes)
+	}
+	return "none"
+}
+
+// expect checks the chain of the first VIP on a node, after some time.
+func (c *cluster) expect(after time.Duration, on int, want string) {
+	c.t.Helper()
+	c.run(after)
+	if got := c.chainOf(on, 0); got != want {
+		c.t.Fatalf("node %d has the chain %s, want %s", on, got, want)
+	}
+}
+
+func TestAllNodesAgree(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 4)
+	monitors := [][]int{{1}, {0, 2}, {0, 3}, {0, 1, 2}} // the first and the next node; the last one monitors all
+	for i, n := range c.nodes {
+		c.expect(0, i, "[0 1 2 3] settled")
+		var got []int
+		for _, name := range n.ready.Monitor {
+			got = append(got, c.indexOf(name))
+		}
+		slices.Sort(got)
+		if !slices.Equal(got, monitors[i]) || n.ready.Longest != 4 || !n.tracker.Next().IsZero() {
+			t.Errorf("node %d monitors %v, wakes up at %v, and has %+v", i, got, n.tracker.Next(), n.ready)
+		}
+	}
+}
+
+func TestJoinComesBeforeRoute(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	joiner := c.nodes[1]
+	joiner.announces = none
+	c.expect(lease+2*chain.MinStay, 1, "none")
+	joiner.announces = all
+	c.expect(chain.JoinDelay, 2, "[0 1 2]")
+	c.expect(0, 1, "[0 1 2]")
+	if joiner.ready.Announceable[vip(0)] {
+		t.Error("the route may be announced before JoinDelay")
+	}
+	c.run(tick)
+	if !joiner.ready.Announceable[vip(0)] {
+		t.Error("the route may not be announced after JoinDelay")
+	}
+	c.expect(chain.SettleTime, 2, "[0 1 2] settled")
+}
+
+func TestStaysUntilLastConnection(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	leaver := c.nodes[2]
+	leaver.announces = none
+	c.expect(chain.MinStay-time.Second, 0, "[0 1 2] settled") // it has no connection yet, but routers may send some
+	leaver.connections = 1
+	c.expect(timeout/2, 0, "[0 1 2] settled")
+	leaver.connections = 0
+	c.expect(time.Second+tick, 0, "[0 1]")
+	if leaver.ready.Active || len(leaver.timedOut) > 0 {
+		t.Errorf("without connections: %+v, timed out: %v", leaver.ready, leaver.timedOut)
+	}
+	// The rules of a node without a speaker may still lead to it. It forwards such packets, and resets none.
+	c.expect(lease-2*time.Second, 2, "[0 1 2]")
+	c.expect(2*time.Second, 2, "none")
+}
+
+func TestTimeout(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	leaver := c.nodes[0]
+	leaver.connections = 1
+	leaver.announces = none
+	c.expect(timeout, 1, "[0 1] settled")
+	c.expect(2*tick, 1, "[1]")
+	if !slices.Equal(leaver.timedOut, []netip.Addr{vip(0)}) {
+		t.Errorf("the timeout is reported for %v", leaver.timedOut)
+	}
+}
+
+// TestRestartWhileDraining: conntrack tells the new speaker what the last one has announced.
+func TestRestartWhileDraining(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	leaver := c.nodes[1]
+	leaver.connections = 1
+	leaver.announces = none
+	c.run(time.Second + tick)
+	c.start(leaver)
+	c.expect(2*tick, 2, "[0 1 2]")
+	if leaver.last.Membership.Forwarding {
+		t.Error("the rules are replaced before the connections are counted")
+	}
+	c.expect(2*chain.MinStay, 2, "[0 1 2] settled")
+	c.expect(0, 1, "[0 1 2] settled")
+}
+
+func TestNodeWithoutSpeakerStays(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.nodes[1].speakerDown = true
+	c.expect(time.Minute, 2, "[0 1 2]") // its rules may be out of date, so nothing is reset
+	c.start(c.nodes[1])
+	c.expect(chain.SettleTime-time.Second, 2, "[0 1 2]")
+	c.expect(2*time.Second, 2, "[0 1 2] settled")
+
+	c.nodes[1].speakerDown = true
+	c.expect(lease-30*time.Second, 0, "[0 1 2]")
+	c.expect(15*time.Second, 0, "[0 2]") // before its rules can have expired
+}
+
+func TestDeadNodeLeaves(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.nodes[1].dead = true
+	c.expect(tick, 2, "[0 1 2]") // the last node stops resetting long before any other one skips it
+	c.expect(time.Second, 0, "[0 1 2]")
+	c.expect(600*time.Millisecond, 0, "[0 2]")
+	c.expect(chain.SettleTime, 2, "[0 2] settled")
+
+	// After a reboot, its kernel answers, and has no rules. Its speaker is alive before its old record is replaced.
+	c.nodes[1].dead = false
+	c.nodes[1].speakerDown = true
+	c.expect(time.Minute, 0, "[0 2] settled")
+	c.nodes[1].speakerDown = false
+	c.expect(500*time.Millisecond, 0, "[0 2] settled")
+	c.expect(time.Second, 0, "[0 1 2]")
+}
+
+// TestOneLostProbeIsNoFailure: only misses in a row count.
+func TestOneLostProbeIsNoFailure(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.nodes[1].speakerDown = true
+	for range 10 {
+		c.nodes[1].dead = !c.nodes[1].dead
+		c.expect(2*chain.ProbeInterval, 0, "[0 1]")
+	}
+}
+
+// TestAllSpeakersRestart: the first one to return does not take the connections of the others for lost.
+func TestAllSpeakersRestart(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.nodes[0].speakerDown = true
+	c.start(c.nodes[1])
+	c.expect(20*time.Second, 1, "[1]")
+	c.expect(20*time.Second, 1, "[1] settled")
+	c.start(c.nodes[0])
+	c.expect(time.Second, 1, "[0 1]")
+}
+
+func TestTooLong(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, chain.MaxLength+1)
+	first := c.nodes[0]
+	c.expect(0, 0, "none")
+	if len(first.ready.TooLong) != 1 || len(first.ready.Monitor) > 0 || !first.ready.Announceable[vip(0)] {
+		t.Errorf("with too many nodes: %+v", first.ready)
+	}
+	c.nodes[1].dead = true
+	c.run(2 * time.Second)
+	if len(first.ready.TooLong) > 0 || first.ready.Longest != chain.MaxLength {
+		t.Errorf("with the most nodes: %+v", first.ready)
+	}
+}
+
+func TestEachVIPHasItsOwnChain(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.vips = 2 * chain.MaxBounds
+	c.nodes[1].announces = func(i int) bool { return i == 0 || i == 5 }
+	c.nodes[2].announces = func(i int) bool { return i%2 == 0 } // more ranges than a record can have
+	c.run(chain.SettleTime + time.Second)
+	for i, want := range map[int]string{
+		0: "[0 1 2] settled", 1: "[0] settled", 2: "[0 2] settled", 5: "[0 1] settled",
+		chain.MaxBounds: "[0 2] settled", chain.MaxBounds + 1: "[0 2] settled",
+	} {
+		if got := c.chainOf(0, i); got != want {
+			t.Errorf("VIP %d has the chain %s, want %s", i, got, want)
+		}
+	}
+	if got := c.chainOf(2, chain.MaxBounds); got != "[0 2] settled" {
+		t.Errorf("a node that has published a VIP without announcing it has the chain %s", got)
+	}
+	for i, want := range []int{1, 4, chain.MaxBounds} {
+		if set := c.nodes[i].published.VIPs; len(set) != want || !set.Valid() {
+			t.Errorf("node %d has published %v, want %d bounds", i, set, want)
+		}
+	}
+}

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ruleset_test
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/replication"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+)
+
+func nicWith(addrs ...string) (nic replication.Interface) {
+	for _, a := range addrs {
+		nic.Addrs = append(nic.Addrs, prefix(a))
+	}
+	return nic
+}
+
+func TestChainsOfBGP(t *testing.T) {
+	t.Parallel()
+	self := chain.Node{Name: "self"}
+	near := chain.Node{Name: "near", Addr: addr("192.0.2.12")}
+	far := chain.Node{Name: "far", Addr: addr("192.0.3.11")}
+	network := &election.Network{
+		Self:       "self",
+		Interfaces: []election.Interface{{Index: 1, Interface: nicWith("192.0.2.11/24", "fe80::1/64")}},
+		PeerInterfaces: map[model.NodeName][]replication.Interface{
+			"near": {nicWith("192.0.2.12/24", "fe80::2/64")},
+			"far":  {nicWith("192.0.3.11/24", "fe80::3/64")}, // every link has this IPv6 subnet
+		},
+	}
+	six := addr("2001:db8::80")
+	settled := func(vip netip.Addr, nodes ...chain.Node) chain.Chain {
+		return chain.Chain{VIP: vip, Nodes: nodes, Settled: true}
+	}
+	direct := func(to string, vips ...netip.Addr) []ruleset.Forward {
+		return []ruleset.Forward{{To: ruleset.Hop{Interface: 1, Addr: addr(to)}, VIPs: vips}}
+	}
+	tunnelHop := ruleset.Hop{Interface: ruleset.TunnelInterface, Addr: ruleset.TunnelNextHop(far.Addr, model.IPv6)}
+	tunnel := ruleset.Tunnel{Peers: list(far.Addr), Senders: list(far.Addr), VIPs: list(six)}
+	tunnel.Filtered = [2]bool{model.IPv4: true, model.IPv6: true}
+	for name, tc := range map[string]struct {
+		l2     []ruleset.Role
+		chains []chain.Chain
+		want   ruleset.Desired
+	}{
+		"a node that is alone has no rules": {chains: []chain.Chain{settled(first, self)}},
+		"the first node": {
+			chains: []chain.Chain{settled(first, self, near), settled(second, self, near), settled(six, self, near)},
+			want:   ruleset.Desired{ToNext: append(direct("192.0.2.12", first, second), direct("fe80::2", six)...)},
+		},
+		"the last node resets": {
+			chains: []chain.Chain{settled(first, near, self)},
+			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Reset: list(first), ChainEnd: list(first)},
+		},
+		"but not while the chain is unsettled": {
+			chains: []chain.Chain{{VIP: first, Nodes: []chain.Node{near, self}}},
+			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Drop: list(first)},
+		},
+		"another subnet": {
+			chains: []chain.Chain{settled(six, near, self, far)},
+			want: ruleset.Desired{
+				ToHead: direct("fe80::2", six),
+				ToNext: []ruleset.Forward{{To: tunnelHop, VIPs: list(six)}},
+				Tunnel: tunnel,
+			},
+		},
+		"the tunnel is there before a failure makes it necessary": {
+			chains: []chain.Chain{settled(six, self, near, far)},
+			want:   ruleset.Desired{ToNext: direct("fe80::2", six), Tunnel: tunnel},
+		},
+		"a VIP of both protocols has one chain": {
+			l2:     []ruleset.Role{{VIP: first, Owner: true, Next: ruleset.Hop{Interface: 1, Addr: addr("192.0.2.9")}}},
+			chains: []chain.Chain{settled(first, near, self)},
+			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Reset: list(first), ChainEnd: list(first)},
+		},
+	} {
+		got, _ := ruleset.Plan(&ruleset.Inputs{}, ruleset.WithChains(tc.l2, tc.chains, network), nil)
+		if diff := cmp.Diff(tc.want, got, equal); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestChainVIPs(t *testing.T) {
+	t.Parallel()
+	six := addr("2001:db8::80")
+	in := &ruleset.Inputs{
+		BGP:         []chain.VIP{{Addr: first}, {Addr: second}, {Addr: six, Announced: true}},
+		Unsupported: []ruleset.Unsupported{{Feature: model.ConnectionDraining, Family: model.IPv6}},
+	}
+	got := ruleset.ChainVIPs(in, []ruleset.Role{{VIP: first, Owner: true}, {VIP: second}})
+	want := []chain.VIP{{Addr: first, Announced: true}, {Addr: second}, {Addr: six}}
+	if diff := cmp.Diff(want, got, equal); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestCensusWatches(t *testing.T) {
+	t.Parallel()
+	census := ruleset.NewCensus("n1", &ruleset.Inputs{}, nil)
+	census.Watch(list(first, second))
+	for _, server := range list(first, second.Next()) {
+		for _, conn := range connections(server, addr("198.51.100.7"), 2) {
+			census.Add(conn)
+		}
+	}
+	if diff := cmp.Diff(map[netip.Addr]int{first: 2, second: 0}, census.Watched); diff != "" || census.Draining != 2 {
+		t.Errorf("%d are draining (-want +got):\n%s", census.Draining, diff)
+	}
+}
+
+func TestLimits(t *testing.T) {
+	t.Parallel()
+	var limits ruleset.Limits
+	now := time.Unix(1e9, 0)
+	expect := func(after time.Duration, want ...string) {
+		t.Helper()
+		now = now.Add(after)
+		met := limits.Met(now)
+		if len(met) != len(want) {
+			t.Fatalf("got %v, want %v", met, want)
+		}
+		for i := range met {
+			if !strings.Contains(met[i].Problem, want[i]) {
+				t.Errorf("got %v, want %q", met[i], want[i])
+			}
+		}
+	}
+	limits.ObserveDrops(now, 0)
+	expect(0)
+	limits.ObserveChains(now, &chain.Ready{TooLong: list(first, second), TimedOut: list(second)})
+	limits.ObserveDrops(now, 1)
+	expect(0, "203.0.113.128 and other VIPs break", "203.0.113.129 were given up", "connectionDrainRate")
+	limits.ObserveChains(now, &chain.Ready{})
+	expect(9*time.Minute, "connectionDrainTimeout", "connectionDrainRate")
+	expect(time.Minute)
+}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package failover
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/heraldlb/herald/internal/core/chain"
+	"github.com/heraldlb/herald/internal/core/connreset"
+	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/liveness"
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/ring"
+	"github.com/heraldlb/herald/internal/core/ruleset"
+	"github.com/heraldlb/herald/internal/latest"
+	"github.com/heraldlb/herald/speaker/failover/fake"
+)
+
+// chainNode is a speaker with NET_ADMIN. It is the Rules of its own Engine.
+type chainNode struct {
+	engine   *Engine
+	networks latest.Value[*election.Network]
+	chains   latest.Value[Chains]
+}
+
+func (n *chainNode) SetNetwork(network *election.Network) { n.networks.Put(network) }
+func (n *chainNode) Chains() <-chan Chains                { return n.chains }
+func (*chainNode) SetRoles(ruleset.Roles)                 {}
+func (*chainNode) Applied() <-chan uint64                 { return nil }
+func (*chainNode) ReceiveReport(connreset.Report)         {}
+
+func startChainNode(ctx context.Context, network *fake.Network, nodes []model.NodeName, index int) *chainNode {
+	name := nodes[index]
+	n := &chainNode{networks: latest.New[*election.Network](), chains: latest.New[Chains]()}
+	n.engine = New(Config{
+		Drivers: Drivers{
+			Responder:  &fake.Responder{},
+			Gossip:     network.Join(name),
+			Interfaces: fake.NewInterfaces(fake.Ethernet("eth0", true, fmt.Sprintf("192.0.2.%d/24", 11+index))),
+			Proxy:      make(fake.Proxy),
+			Rules:      n,
+		},
+		Election: election.Config{
+			Self: name, Rules: true, DrainTimeout: time.Hour, Liveness: liveness.Config{Clock: uint64(1+index) << 50},
+		},
+		Changed: func() {},
+		Alarm:   func() {},
+		Logger:  slog.New(slog.DiscardHandler),
+	})
+	speakers := map[model.NodeName]netip.AddrPort{}
+	for _, other := range slices.Delete(slices.Clone(nodes), index, index+1) {
+		speakers[other] = netip.AddrPort{}
+	}
+	n.engine.SetPlan(Plan{Plan: election.Plan{Nodes: nodes, Speakers: speakers}})
+	go func() { _ = n.engine.Run(ctx) }()
+	return n
+}
+
+// A node learns the membership of a node that is no neighbour in the ring, and monitors it on request.
+func TestChains(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var network fake.Network
+		names := []model.NodeName{"a", "b", "c", "d", "e", "f"}
+		nodes := map[model.NodeName]*chainNode{}
+		for i, name := range names {
+			nodes[name] = startChainNode(ctx, &network, names, i)
+		}
+		a := nodes["a"]
+		far := ring.New(names...).Nearest("a", len(names))[liveness.RingNeighbours]
+		seen := func() chain.Speaker {
+			time.Sleep(5 * time.Second)
+			synctest.Wait()
+			speakers := (<-a.networks).Speakers
+			return speakers[slices.IndexFunc(speakers, func(s chain.Speaker) bool { return s.Node == far })]
+		}
+		monitors := func() (monitored bool) {
+			a.engine.Query(func(m *election.Machine) {
+				isMonitored := func(p liveness.PeerView) bool { return p.Node == far && p.Monitored }
+				monitored = slices.ContainsFunc(m.Liveness().Nodes, isMonitored)
+			})
+			return monitored
+		}
+		if got := seen(); !got.Alive || got.Membership.Forwarding || monitors() {
+			t.Fatalf("at first, %s is %+v; monitored: %v", far, got, monitors())
+		}
+		membership := chain.Membership{Forwarding: true, VIPs: chain.VIPSet{netip.MustParseAddr("198.51.100.1")}}
+		nodes[far].chains.Put(Chains{Membership: membership})
+		a.chains.Put(Chains{Monitor: []model.NodeName{far}})
+		if got := seen(); !got.Membership.Equal(membership) || !monitors() {
+			t.Fatalf("as a member, %s is %+v; monitored: %v", far, got, monitors())
+		}
+		network.Cut(far)
+		if got := seen(); got.Alive {
+			t.Errorf("after its failure, %s is %+v", far, got)
+		}
+	})
+}
