@@ -62,7 +62,7 @@ type Config struct {
 	// RulesChanged signals that another program may have removed rules; see netlink.WatchRules.
 	RulesChanged <-chan struct{}
 	// Probe returns what the kernel does not support; see ProbeKernel.
-	Probe func() []ruleset.Unsupported
+	Probe func(before []ruleset.Unsupported) []ruleset.Unsupported
 	// Send sends a page of this node's connections to another speaker.
 	Send func(to model.NodeName, report *connreset.Report)
 	// Changed is called when Status has changed.

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -20,6 +21,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/ruleset"
 	"github.com/heraldlb/herald/internal/driver/netlink"
+	"github.com/heraldlb/herald/internal/driver/nft"
 	"github.com/heraldlb/herald/internal/latest"
 	"github.com/heraldlb/herald/internal/testing/netns"
 )
@@ -39,7 +41,7 @@ func withGateway(t *testing.T) (*netns.NS, *Reconciler) {
 
 // start is withGateway with the result of a probe, and with further inputs and roles.
 func start(
-	t *testing.T, probe func() []ruleset.Unsupported, in ruleset.Inputs, roles ...ruleset.Role,
+	t *testing.T, probe func([]ruleset.Unsupported) []ruleset.Unsupported, in ruleset.Inputs, roles ...ruleset.Role,
 ) (*netns.NS, *Reconciler) {
 	t.Helper()
 	ns := netns.New(t)
@@ -207,9 +209,9 @@ func TestUnsupported(t *testing.T) {
 		model.Egress:             "snat to",
 	}
 	for missing := range signs {
-		probe := func() []ruleset.Unsupported {
+		probe := func([]ruleset.Unsupported) []ruleset.Unsupported {
 			unused := ruleset.Unsupported{Feature: model.PolicyRouting, Family: model.IPv6} // the node has no IPv6
-			return append(ProbeKernel(), unused, ruleset.Unsupported{Feature: missing, Cause: "it needs more"})
+			return append(ProbeKernel(nil), unused, ruleset.Unsupported{Feature: missing, Cause: "it needs more"})
 		}
 		ns, r := start(t, probe, in, role)
 		netns.Eventually(t, func() error {
@@ -234,7 +236,7 @@ func TestUnsupported(t *testing.T) {
 func TestModuleIsLoadedLater(t *testing.T) {
 	t.Parallel()
 	probes := 0
-	probe := func() []ruleset.Unsupported {
+	probe := func([]ruleset.Unsupported) []ruleset.Unsupported {
 		probes++
 		if probes > 1 {
 			return nil
@@ -253,6 +255,17 @@ func TestModuleIsLoadedLater(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// TestInconclusiveProbe: it turns no feature off, and none on: a rule that the kernel refuses makes all others fail.
+func TestInconclusiveProbe(t *testing.T) {
+	t.Parallel()
+	inconclusive := func(model.Feature, model.Family) error { return nft.ErrInconclusive }
+	for _, before := range [][]ruleset.Unsupported{nil, {{Feature: model.Egress, Family: model.IPv6, Cause: "old"}}} {
+		if got := probeAll(before, inconclusive); !slices.Equal(got, before) {
+			t.Errorf("got %v, want %v", got, before)
+		}
+	}
 }
 
 func needRoot(t *testing.T) {

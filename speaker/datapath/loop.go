@@ -119,7 +119,7 @@ type egressCleanup struct {
 func (r *Reconciler) Run(ctx context.Context) error {
 	l := &loop{
 		Reconciler:  r,
-		unsupported: r.cfg.Probe(),
+		unsupported: r.cfg.Probe(nil),
 		chains:      newChains(&r.cfg),
 		tracker:     connreset.NewTracker(r.cfg.Node, ruleset.ReportRetention),
 		scans:       make(chan scan, 1),
@@ -184,7 +184,7 @@ func (l *loop) probeAgain() {
 	if len(l.unsupported) == 0 {
 		return
 	}
-	l.unsupported = l.cfg.Probe()
+	l.unsupported = l.cfg.Probe(l.unsupported)
 	if l.inputs != nil {
 		l.setInputs(*l.inputs)
 	}

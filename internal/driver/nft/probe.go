@@ -25,8 +25,11 @@ import (
 // backport features, and leave modules out.
 const probeTableName = "herald-probe"
 
+// ErrInconclusive means that a probe has failed for a reason that may pass, or that is no fault of the kernel.
+var ErrInconclusive = errors.New("the probe is inconclusive")
+
 // Probe tries the speaker's rules for a feature in an IP family, without any effect on traffic. If the kernel does not
-// support them, the error says what it needs.
+// support them, the error says what it needs. After any other failure it is ErrInconclusive.
 func Probe(feature model.Feature, family model.Family) error {
 	t := newSpeakerTables()[family]
 	t.settings = Settings{Lease: time.Second, ForwardRate: 1}
@@ -68,7 +71,7 @@ func ProbeControlPlane(vips []netip.Addr) controlplane.Unsupported {
 			add(t, &t.vips[i])
 			sets = append(sets, t.vips[i].lease, t.vips[i].clients)
 		}
-		return t.probe(sets, needs)
+		return onlyRefusal(t.probe(sets, needs))
 	}
 	return controlplane.Unsupported{
 		LocalReset:  probe((*ControlPlaneTable).addLocalReset, modules("nft_reject_inet", "nft_ct")),
@@ -80,14 +83,22 @@ func ProbeControlPlane(vips []netip.Addr) controlplane.Unsupported {
 // error says what it needs.
 func ProbeARP(vip netip.Addr) error {
 	t := NewARPTable(vip, vip)
-	return t.probe([]*nftables.Set{t.lease}, arpNeeds)
+	return onlyRefusal(t.probe([]*nftables.Set{t.lease}, arpNeeds))
+}
+
+// onlyRefusal turns ErrInconclusive into nil: it must not turn a feature off. The write of the real table reports the
+// failure.
+func onlyRefusal(err error) error {
+	if errors.Is(err, ErrInconclusive) {
+		return nil
+	}
+	return err
 }
 
 // probe commits the transaction to a table of its own, and deletes that. Both cannot be one batch: the kernel checks
 // only at the commit whether a hook allows its rules. Meanwhile each rule matches only packets of length 0: none.
 //
-// It returns an error only if the kernel does not support the rules. Any other failure may pass, or is no fault of the
-// kernel, so it must not turn a feature off. The write of the real table reports it.
+// Its errors are those of Probe.
 func (t *transaction) probe(sets []*nftables.Set, kernelNeeds string) error {
 	t.table.Name = probeTableName
 	matchesNothing := slices.Concat(loadMeta(expr.MetaKeyLEN), equal(make([]byte, 4)))
@@ -109,7 +120,7 @@ func (t *transaction) probe(sets []*nftables.Set, kernelNeeds string) error {
 		return nil
 	}
 	if !isMissing(err) {
-		return nil
+		return ErrInconclusive
 	}
 	return fmt.Errorf("the kernel refuses the rules, which need %s", kernelNeeds)
 }
