@@ -77,19 +77,20 @@ func (l *loop) stepChains() (known bool) {
 		l.idle = false
 	}
 	c.resetTimer()
-	return c.ready.Membership.Forwarding
+	return c.ready.Known
 }
 
 // publishChains tells the other speakers of which chains this node is a member, and BGP what it may announce. Call it
-// when the rules have been written.
+// after each reconcile: a node whose rules could not be written is no member, but its routes do not wait for them.
 func (l *loop) publishChains() {
 	c := l.chains
 	if l.cfg.DrainTimeout == 0 {
 		return
 	}
-	update := failover.Chains{Monitor: c.ready.Monitor}
-	if l.writeErr == nil {
+	update := failover.ChainUpdate{Monitor: c.ready.Monitor}
+	if l.tablesErr == nil {
 		update.Membership = c.ready.Membership
+		update.Membership.TunnelFailed = l.tunnelFailed()
 	}
 	l.chainUpdates.Put(update)
 	c.tracker.SetPublished(time.Now())

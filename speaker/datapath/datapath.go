@@ -7,7 +7,7 @@
 //
 //	plan loop --SetInputs-------------->  +------------+ ---> nftables, policy routing, tunnel
 //	engine -----SetRoles, SetNetwork--->  | Reconciler | <--- conntrack
-//	engine <----Applied, Chains---------  |            | <--> other nodes: reports of connections, probes
+//	engine <----Applied, ChainUpdates---  |            | <--> other nodes: reports of connections, probes
 //	BGP <-------Announceable------------  +------------+ ---> clients: tickle ACKs
 package datapath
 
@@ -79,7 +79,7 @@ type Reconciler struct {
 	reports   chan connreset.Report
 
 	newNetwork   latest.Value[*election.Network]
-	chainUpdates latest.Value[failover.Chains]
+	chainUpdates latest.Value[failover.ChainUpdate]
 
 	mu     sync.Mutex // guards the rest
 	status v1beta1.RulesStatus
@@ -106,7 +106,7 @@ func New(cfg Config) *Reconciler {
 		reports:   make(chan connreset.Report, reportBacklog),
 
 		newNetwork:   latest.New[*election.Network](),
-		chainUpdates: latest.New[failover.Chains](),
+		chainUpdates: latest.New[failover.ChainUpdate](),
 	}
 }
 
@@ -119,8 +119,8 @@ func (r *Reconciler) SetRoles(roles ruleset.Roles) { r.newRoles.Put(roles) }
 // SetNetwork implements failover.Rules.
 func (r *Reconciler) SetNetwork(network *election.Network) { r.newNetwork.Put(network) }
 
-// Chains implements failover.Rules.
-func (r *Reconciler) Chains() <-chan failover.Chains { return r.chainUpdates }
+// ChainUpdates implements failover.Rules.
+func (r *Reconciler) ChainUpdates() <-chan failover.ChainUpdate { return r.chainUpdates }
 
 // Applied implements failover.Rules.
 func (r *Reconciler) Applied() <-chan uint64 { return r.applied }

@@ -176,7 +176,7 @@ func TestCleanupHasItsOwnPause(t *testing.T) {
 	t.Parallel()
 	const slow = time.Minute
 	census := ruleset.NewCensus("n1", &ruleset.Inputs{}, nil)
-	l := &loop{chains: &chains{}, tracker: connreset.NewTracker("n1", ruleset.ReportRetention)}
+	l := &loop{chains: &chains{}, resets: connreset.NewTracker("n1", ruleset.ReportRetention)}
 	l.finishScan(scan{census: census, duration: slow})
 	if l.scanIsDue(time.Now()) {
 		t.Error("there is no pause between two scans")

@@ -57,16 +57,21 @@ type loop struct {
 	chains *chains
 	limits ruleset.Limits
 
-	tracker     *connreset.Tracker
+	resets      *connreset.Tracker
 	resetPolicy ruleset.ResetPolicy
 
 	holds       ruleset.HoldTimer
 	desired     ruleset.Desired
 	planProblem string    // a rule that ruleset.Plan had to leave out
 	written     time.Time // of the last attempt to write the rules; zero before the first one
-	writeErr    error     // of that attempt
+	writeErr    error     // of that attempt: tablesErr, or that of the policy routes
+	tablesErr   error
 	tables      nft.Written
-	tunnelIndex int // the kernel's index of the tunnel's device; 0 if there is none
+
+	// tunnelIndex is the kernel's index of the tunnel's device, or 0 if there is none. tunnelErr is the error of the
+	// last attempt to set it up. The other rules work without it, so only the next write tries again.
+	tunnelIndex int
+	tunnelErr   error
 
 	// damaged means that another program has removed rules, and they are not restored yet.
 	damaged bool
@@ -121,20 +126,20 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		Reconciler:  r,
 		unsupported: r.cfg.Probe(nil),
 		chains:      newChains(&r.cfg),
-		tracker:     connreset.NewTracker(r.cfg.Node, ruleset.ReportRetention),
+		resets:      connreset.NewTracker(r.cfg.Node, ruleset.ReportRetention),
 		scans:       make(chan scan, 1),
 		restores:    pace.TokenBucket{Rate: 1, Size: restoreBurst},
 	}
 	checks := time.NewTicker(checkInterval)
 	defer checks.Stop()
-	resets := time.NewTicker(ruleset.ResetInterval)
-	defer resets.Stop()
+	resetTicker := time.NewTicker(ruleset.ResetInterval)
+	defer resetTicker.Stop()
 	probeDelay := firstProbeDelay
 	probes := time.NewTimer(probeDelay)
 	defer probes.Stop()
 	for {
-		resetTicks := resets.C
-		if l.tracker.Idle() {
+		resetTicks := resetTicker.C
+		if l.resets.Idle() {
 			resetTicks = nil
 		}
 		select {
@@ -166,7 +171,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		case s := <-l.scans:
 			l.finishScan(s)
 		case report := <-r.reports:
-			l.tracker.Receive(time.Now(), report)
+			l.resets.Receive(time.Now(), report)
 		case <-resetTicks:
 			l.resetConnections()
 		}
@@ -230,10 +235,8 @@ func (l *loop) checkKernel() {
 	if l.writeErr != nil || l.damaged {
 		return // rewriteIfDue takes care
 	}
-	intact := l.tables.Intact() &&
-		netlink.HasPolicyRoutes(l.desired.Gateways) &&
-		l.cfg.Tunnel.Intact(&l.desired.Tunnel, l.tunnelIndex)
-	if !intact {
+	tunnelDamaged := l.tunnelErr == nil && !l.cfg.Tunnel.Intact(&l.desired.Tunnel, l.tunnelIndex)
+	if tunnelDamaged || !l.tables.Intact() || !netlink.HasPolicyRoutes(l.desired.Gateways) {
 		l.damaged = true
 		l.restore()
 	}
@@ -282,7 +285,8 @@ func (l *loop) reconcile(force bool) {
 	}
 	before := l.desired
 	interfaces := l.upInterfaces()
-	roles := ruleset.WithChains(l.roles.List, l.chains.ready.Chains, l.chains.network)
+	tunnelHadFailed := l.tunnelFailed()
+	roles := ruleset.WithChains(l.roles.List, l.chains.ready.Chains, l.chains.network, tunnelHadFailed)
 	l.desired, l.planProblem = ruleset.Plan(l.holds.Limit(time.Now(), l.inputs), roles, interfaces)
 	l.reportUnsupported(interfaces)
 	// While the kernel lacked the rules, flows may have begun with any source IP.
@@ -299,7 +303,13 @@ func (l *loop) reconcile(force bool) {
 	l.resetPolicy = ruleset.NewResetPolicy(l.cfg.Node, l.inputs, l.roles.List)
 	l.applied.Put(l.roles.Version)
 	l.publishChains()
+	if l.tunnelFailed() != tunnelHadFailed {
+		l.chains.timer.Reset(0) // the hops depend on it
+	}
 }
+
+// tunnelFailed reports whether the node needs the tunnel, and has none.
+func (l *loop) tunnelFailed() bool { return l.tunnelErr != nil && l.tunnelIndex == 0 }
 
 // reportUnsupported updates reportedUnsupported, and logs what is new in it.
 func (l *loop) reportUnsupported(interfaces []ruleset.Interface) {
@@ -353,7 +363,9 @@ func (l *loop) write() {
 	})
 	l.tables = tables
 	l.tunnelIndex = tunnelIndex
-	l.writeErr = cmp.Or(tablesErr, routesErr, tunnelErr)
+	l.tunnelErr = tunnelErr
+	l.tablesErr = tablesErr
+	l.writeErr = cmp.Or(tablesErr, routesErr)
 	l.written = time.Now()
 	l.damaged = false
 	if tables.Tables() == 0 {
@@ -422,7 +434,7 @@ func (l *loop) finishScan(s scan) {
 	}
 	census := s.census
 	if census.Reports() {
-		l.tracker.SetLocal(census.Reportable)
+		l.resets.SetLocal(census.Reportable)
 	}
 	// If conntrack cannot be listed, the first count must still end the wait for it.
 	if len(census.Watched) > 0 && (s.err == nil || l.written.IsZero()) {
@@ -462,10 +474,10 @@ func (l *loop) finishCleanup(c *egressCleanup) {
 
 // resetConnections sends the reports and the tickle ACKs that are due.
 func (l *loop) resetConnections() {
-	for _, envelope := range l.tracker.NextReports(l.resetPolicy.Backups, ruleset.ReportsPerStep) {
+	for _, envelope := range l.resets.NextReports(l.resetPolicy.Backups, ruleset.ReportsPerStep) {
 		l.cfg.Send(envelope.To, &envelope.Report)
 	}
-	stale := l.tracker.Step(time.Now(), l.resetPolicy.Action)
+	stale := l.resets.Step(time.Now(), l.resetPolicy.Action)
 	if err := tickle.Send(stale); err != nil {
 		l.cfg.Logger.Warn("clients may wait for a node that is gone", telemetry.KeyError, err)
 	}
@@ -486,13 +498,13 @@ func (l *loop) publish() {
 			"herald-speaker, and the routing rules with the priorities 32000 to 32002"
 		status.Firewall = append(status.Firewall, status.Problem)
 	}
-	if err := errors.Join(l.writeErr, l.scanErr); err != nil {
+	if err := errors.Join(l.writeErr, l.tunnelErr, l.scanErr); err != nil {
 		status.Problem = err.Error()
 	}
 	l.mu.Lock()
 	before := l.status
 	l.status = status
-	l.view = View{Desired: l.desired, Chains: l.chains.ready.Chains, Standby: l.tracker.Standby()}
+	l.view = View{Desired: l.desired, Chains: l.chains.ready.Chains, Standby: l.resets.Standby()}
 	l.mu.Unlock()
 	l.logProblems(&status, &before)
 	if !reflect.DeepEqual(status, before) {

@@ -128,7 +128,7 @@ func (r *racks) desired(node int, settled bool) ruleset.Desired {
 	for i := range r.written {
 		c.Nodes = append(c.Nodes, chain.Node{Name: model.NodeName(strconv.Itoa(i)), Addr: hostIn(r.underlay, i, 2)})
 	}
-	roles := ruleset.WithChains(nil, []chain.Chain{c}, &election.Network{Self: c.Nodes[node].Name})
+	roles := ruleset.WithChains(nil, []chain.Chain{c}, &election.Network{Self: c.Nodes[node].Name}, false)
 	desired, _ := ruleset.Plan(&ruleset.Inputs{}, roles, nil)
 	return desired
 }

@@ -27,18 +27,18 @@ import (
 type chainNode struct {
 	engine   *Engine
 	networks latest.Value[*election.Network]
-	chains   latest.Value[Chains]
+	chains   latest.Value[ChainUpdate]
 }
 
 func (n *chainNode) SetNetwork(network *election.Network) { n.networks.Put(network) }
-func (n *chainNode) Chains() <-chan Chains                { return n.chains }
+func (n *chainNode) ChainUpdates() <-chan ChainUpdate     { return n.chains }
 func (*chainNode) SetRoles(ruleset.Roles)                 {}
 func (*chainNode) Applied() <-chan uint64                 { return nil }
 func (*chainNode) ReceiveReport(connreset.Report)         {}
 
 func startChainNode(ctx context.Context, network *fake.Network, nodes []model.NodeName, index int) *chainNode {
 	name := nodes[index]
-	n := &chainNode{networks: latest.New[*election.Network](), chains: latest.New[Chains]()}
+	n := &chainNode{networks: latest.New[*election.Network](), chains: latest.New[ChainUpdate]()}
 	n.engine = New(Config{
 		Drivers: Drivers{
 			Responder:  &fake.Responder{},
@@ -94,8 +94,8 @@ func TestChains(t *testing.T) {
 			t.Fatalf("at first, %s is %+v; monitored: %v", far, got, monitors())
 		}
 		membership := chain.Membership{Forwarding: true, VIPs: chain.VIPSet{netip.MustParseAddr("198.51.100.1")}}
-		nodes[far].chains.Put(Chains{Membership: membership})
-		a.chains.Put(Chains{Monitor: []model.NodeName{far}})
+		nodes[far].chains.Put(ChainUpdate{Membership: membership})
+		a.chains.Put(ChainUpdate{Monitor: []model.NodeName{far}})
 		if got := seen(); !got.Membership.Equal(membership) || !monitors() {
 			t.Fatalf("as a member, %s is %+v; monitored: %v", far, got, monitors())
 		}

@@ -142,7 +142,7 @@ func (e *Engine) Run(ctx context.Context) error {
 // optionalInputs are the channels of the drivers that an Engine may lack. Nothing arrives on a nil channel.
 type optionalInputs struct {
 	rulesApplied     <-chan uint64
-	chains           <-chan Chains
+	chains           <-chan ChainUpdate
 	userSpaceResults <-chan healthcheck.UserSpaceResult
 	outcomes         <-chan health.Outcome
 	bgpPeers         <-chan model.EstablishedPeers
@@ -151,7 +151,7 @@ type optionalInputs struct {
 func (e *Engine) optionalInputs() (in optionalInputs) {
 	if e.cfg.Rules != nil {
 		in.rulesApplied = e.cfg.Rules.Applied()
-		in.chains = e.cfg.Rules.Chains()
+		in.chains = e.cfg.Rules.ChainUpdates()
 	}
 	if e.cfg.UserSpace != nil {
 		in.userSpaceResults = e.cfg.UserSpace.Results()

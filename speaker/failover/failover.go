@@ -98,12 +98,12 @@ type Rules interface {
 	ReceiveReport(connreset.Report)
 	// SetNetwork gives what this node knows of the others, for the connection draining of BGP.
 	SetNetwork(*election.Network)
-	// Chains receives what that asks of the engine.
-	Chains() <-chan Chains
+	// ChainUpdates receives what that asks of the engine.
+	ChainUpdates() <-chan ChainUpdate
 }
 
-// Chains are the arguments of election.Machine.SetChains.
-type Chains struct {
+// ChainUpdate has the arguments of election.Machine.SetChains.
+type ChainUpdate struct {
 	Membership chain.Membership
 	Monitor    []model.NodeName
 }

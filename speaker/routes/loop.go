@@ -126,8 +126,7 @@ func (r *Routes) pollGateways() bool {
 // the next route is due to be announced or withdrawn, or 0 if none is.
 func (r *Routes) reconcile() time.Duration {
 	due, nextDue := r.announcements()
-	if !r.started && r.drainGate.Holds() {
-		// A router with graceful restart would drop the routes that it has kept, if a session came up without them.
+	if r.drainGate.Starting() {
 		return nextDue
 	}
 	r.started = true

@@ -20,6 +20,7 @@ const DrainGateLimit = 5 * time.Second
 type DrainGate struct {
 	// waitingSince has each VIP of the last Step, with the time since when it waits, or the zero time if it has passed.
 	waitingSince map[netip.Addr]time.Time
+	firstStep    time.Time
 }
 
 // Step returns those of the desired announcements that are due, and the time until the next one is at the latest. That
@@ -28,6 +29,9 @@ func (g *DrainGate) Step(
 	desired []announce.Announcement, ready map[netip.Addr]bool, now time.Time,
 ) (due []announce.Announcement, next time.Duration) {
 	before := g.waitingSince
+	if before == nil {
+		g.firstStep = now
+	}
 	g.waitingSince = make(map[netip.Addr]time.Time, len(desired))
 	for _, a := range desired {
 		since, known := before[a.Address]
@@ -46,10 +50,11 @@ func (g *DrainGate) Step(
 	return due, next
 }
 
-// Holds reports whether the last Step has held back any announcement.
-func (g *DrainGate) Holds() bool {
+// Starting reports whether a route of the first Step still waits. No session should start until then: a router with
+// graceful restart would drop the routes that it has kept from the last speaker.
+func (g *DrainGate) Starting() bool {
 	for _, since := range g.waitingSince { // in any order
-		if !since.IsZero() {
+		if since.Equal(g.firstStep) {
 			return true
 		}
 	}

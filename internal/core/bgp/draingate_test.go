@@ -19,14 +19,15 @@ func TestDrainGate(t *testing.T) {
 	var gate bgp.DrainGate
 	now := time.Unix(1e9, 0)
 	for _, step := range []struct {
-		name    string
-		after   time.Duration
-		desired []announce.Announcement
-		ready   map[netip.Addr]bool
-		due     int
-		next    time.Duration
+		name     string
+		after    time.Duration
+		desired  []announce.Announcement
+		ready    map[netip.Addr]bool
+		due      int
+		next     time.Duration
+		starting bool
 	}{
-		{name: "a new route waits", desired: route, next: bgp.DrainGateLimit},
+		{name: "a new route waits", desired: route, next: bgp.DrainGateLimit, starting: true},
 		{name: "until the node is ready", after: time.Second, desired: route, ready: ready, due: 1},
 		{name: "and then stays", desired: route, due: 1},
 		{name: "it is withdrawn"},
@@ -36,8 +37,8 @@ func TestDrainGate(t *testing.T) {
 	} {
 		now = now.Add(step.after)
 		due, next := gate.Step(step.desired, step.ready, now)
-		if len(due) != step.due || next != step.next || gate.Holds() != (next > 0) {
-			t.Errorf("%s: %d are due, the next one in %v; holds: %v", step.name, len(due), next, gate.Holds())
+		if len(due) != step.due || next != step.next || gate.Starting() != step.starting {
+			t.Errorf("%s: %d are due, the next one in %v; starting: %v", step.name, len(due), next, gate.Starting())
 		}
 	}
 }

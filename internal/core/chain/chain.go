@@ -10,8 +10,8 @@
 //	router --> any node --> first node --> second node --> ... --> last node --> TCP reset
 //
 // Each node decides alone of which chains it is a member, and publishes that in its record. All nodes sort the members
-// in the order of package ring. A packet only ever goes forwards in that order, so it cannot loop, even while the nodes
-// disagree about the members.
+// in the order of package ring. A packet goes to the first node once, which its TTL records, and then only forwards in
+// that order. So it cannot loop, even while the nodes disagree about the members.
 //
 //	plan, conntrack ----> local.go: of which chains this node is a member ----> Membership, to the other speakers
 //	                                        |
@@ -49,7 +49,7 @@ type Config struct {
 // VIP is an IP that a BGPAdvertisement covers.
 type VIP struct {
 	Addr netip.Addr
-	// Announced means that this node attracts its traffic, or is about to.
+	// Announced means that this node may get its traffic: by a route of the plan, or as the owner in L2 mode.
 	Announced bool
 }
 
@@ -60,11 +60,13 @@ type Membership struct {
 	Forwarding bool
 	// VIPs are those in whose chains the node is a member.
 	VIPs VIPSet
+	// TunnelFailed means that the node needs a tunnel to other subnets, and cannot have one. The Tracker never sets it.
+	TunnelFailed bool
 }
 
 // Equal reports whether two values say the same.
 func (m Membership) Equal(other Membership) bool {
-	return m.Forwarding == other.Forwarding && slices.Equal(m.VIPs, other.VIPs)
+	return m.Forwarding == other.Forwarding && m.TunnelFailed == other.TunnelFailed && slices.Equal(m.VIPs, other.VIPs)
 }
 
 // Speaker is what gossip says about the speaker of another node.
@@ -82,13 +84,15 @@ type Node struct {
 	Name model.NodeName
 	// Addr is the IP of its speaker. It is not valid for this node.
 	Addr netip.Addr
+	// TunnelFailed is that of its Membership. It is false for this node.
+	TunnelFailed bool
 }
 
 // Chain is the way of the unknown packets of one VIP, as this node sees it.
 type Chain struct {
 	VIP netip.Addr
-	// Nodes are the members in the order of the ring. They always include this node, which goes on forwarding for a
-	// while after it has left. Chains may share this slice: do not change it.
+	// Nodes are the members and this node, in the order of the ring. This node is no member while it only goes on
+	// forwarding after it has left. Chains may share this slice: do not change it.
 	Nodes []Node
 	// Settled means that all members are likely to see the same chain, so that a packet which has reached its end is
 	// unknown to all of them. Otherwise the packet is dropped instead of reset, and its sender retransmits it.
@@ -97,10 +101,12 @@ type Chain struct {
 
 // Ready is the output of one step of a Tracker.
 type Ready struct {
+	// Known is false until the connections from before the start of this speaker have been counted. Until then only
+	// Probes and Watched are set, and the rules must stay as they are.
+	Known bool
 	// Chains are those for which this node needs rules, sorted by VIP.
 	Chains []Chain
-	// Membership is to be published when the kernel has these rules. It is zero, and there are no Chains, until the
-	// connections from before the start of this speaker have been counted. The rules must stay as they are until then.
+	// Membership is to be published when the kernel has these rules.
 	Membership Membership
 	// Announceable has the VIPs whose routes this node may announce.
 	Announceable map[netip.Addr]bool

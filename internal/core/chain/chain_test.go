@@ -43,9 +43,20 @@ type cluster struct {
 	now    time.Time
 	vips   int
 	nodes  []*node
-	inputs map[model.NodeName]string // what each tracker has got last
+	inputs map[model.NodeName]inputs // what each tracker has got last
 	// unanswered are the probes of dead nodes.
 	unanswered []timeoutOfProbe
+}
+
+// inputs are what the plan and gossip tell a node.
+type inputs struct {
+	vips     []chain.VIP
+	speakers []chain.Speaker
+}
+
+func (in inputs) equal(other inputs) bool {
+	sameSpeaker := func(a, b chain.Speaker) bool { return a.Alive == b.Alive && a.Membership.Equal(b.Membership) }
+	return slices.Equal(in.vips, other.vips) && slices.EqualFunc(in.speakers, other.speakers, sameSpeaker)
 }
 
 type timeoutOfProbe struct {
@@ -60,7 +71,7 @@ func none(int) bool { return false }
 // newCluster returns nodes that announce one VIP, and have settled.
 func newCluster(t *testing.T, size int) *cluster {
 	t.Helper()
-	c := &cluster{t: t, now: time.Unix(1e9, 0), vips: 1, inputs: map[model.NodeName]string{}}
+	c := &cluster{t: t, now: time.Unix(1e9, 0), vips: 1, inputs: map[model.NodeName]inputs{}}
 	var names []model.NodeName
 	for i := range size {
 		names = append(names, model.NodeName(fmt.Sprint("node", i)))
@@ -101,14 +112,13 @@ func (c *cluster) run(d time.Duration) {
 	}
 }
 
-// inputsOf returns what the plan and gossip tell a node.
-func (c *cluster) inputsOf(n *node) (vips []chain.VIP, speakers []chain.Speaker) {
+func (c *cluster) inputsOf(n *node) (in inputs) {
 	for i := range c.vips {
-		vips = append(vips, chain.VIP{Addr: vip(i), Announced: n.announces(i)})
+		in.vips = append(in.vips, chain.VIP{Addr: vip(i), Announced: n.announces(i)})
 	}
 	for i, other := range c.nodes {
 		if other != n {
-			speakers = append(speakers, chain.Speaker{
+			in.speakers = append(in.speakers, chain.Speaker{
 				Node:       other.name,
 				Addr:       netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 7946),
 				Alive:      !other.speakerDown && !other.dead,
@@ -116,20 +126,19 @@ func (c *cluster) inputsOf(n *node) (vips []chain.VIP, speakers []chain.Speaker)
 			})
 		}
 	}
-	return vips, speakers
+	return in
 }
 
 func (c *cluster) step(n *node) {
-	vips, speakers := c.inputsOf(n)
-	inputs := fmt.Sprint(vips, speakers)
+	in := c.inputsOf(n)
 	scans := len(n.last.Watched) > 0 && c.now.Nanosecond() == 0
 	timerFires := !n.tracker.Next().IsZero() && !c.now.Before(n.tracker.Next())
-	if inputs == c.inputs[n.name] && !scans && !timerFires {
+	if in.equal(c.inputs[n.name]) && !scans && !timerFires {
 		return
 	}
-	c.inputs[n.name] = inputs
-	n.tracker.SetVIPs(c.now, vips)
-	n.tracker.SetSpeakers(c.now, speakers)
+	c.inputs[n.name] = in
+	n.tracker.SetVIPs(c.now, in.vips)
+	n.tracker.SetSpeakers(c.now, in.speakers)
 	if scans {
 		counts := map[netip.Addr]int{}
 		for _, watched := range n.last.Watched {
@@ -139,7 +148,7 @@ func (c *cluster) step(n *node) {
 	}
 	n.last = n.tracker.Step(c.now)
 	n.timedOut = append(n.timedOut, n.last.TimedOut...)
-	if n.last.Membership.Forwarding {
+	if n.last.Known {
 		n.ready = n.last
 		n.published = n.last.Membership
 		n.tracker.SetPublished(c.now)
@@ -266,7 +275,7 @@ func TestRestartWhileDraining(t *testing.T) {
 	c.run(time.Second + tick)
 	c.start(leaver)
 	c.expect(2*tick, 2, "[0 1 2]")
-	if leaver.last.Membership.Forwarding {
+	if leaver.last.Known {
 		t.Error("the rules are replaced before the connections are counted")
 	}
 	c.expect(2*chain.MinStay, 2, "[0 1 2] settled")
@@ -295,6 +304,9 @@ func TestDeadNodeLeaves(t *testing.T) {
 	c.expect(time.Second, 0, "[0 1 2]")
 	c.expect(600*time.Millisecond, 0, "[0 2]")
 	c.expect(chain.SettleTime, 2, "[0 2] settled")
+	if !slices.Contains(c.nodes[0].ready.Monitor, c.nodes[1].name) {
+		t.Error("the dead node is not monitored any more, so memberlist may take it for alive")
+	}
 
 	// After a reboot, its kernel answers, and has no rules. Its speaker is alive before its old record is replaced.
 	c.nodes[1].dead = false

@@ -35,10 +35,10 @@ const (
 // peer is another node.
 type peer struct {
 	position ring.Position
-	// addr and vips are the last ones that were known.
-	addr  netip.AddrPort
-	vips  VIPSet
-	state peerState
+	// addr is the last one that was known, and membership is the last one that was Forwarding.
+	addr       netip.AddrPort
+	membership Membership
+	state      peerState
 
 	// alive is that of the Speaker. forwardingSince is since when it is also forwarding, and zero while it is not.
 	alive           bool
@@ -51,7 +51,7 @@ type peer struct {
 	nextProbe   time.Time
 }
 
-// inChains reports whether the node counts as a member of the chains of its vips.
+// inChains reports whether the node counts as a member of the chains that it has named.
 func (p *peer) inChains() bool { return p.state == present || p.state == absent }
 
 // SetSpeakers sets all other speakers. A node that is missing among them has left the cluster.
@@ -86,7 +86,7 @@ func (p *peer) observe(now time.Time, s *Speaker) {
 		p.forwardingSince = time.Time{}
 		return
 	}
-	p.vips = s.Membership.VIPs
+	p.membership = s.Membership
 	if p.forwardingSince.IsZero() {
 		p.forwardingSince = now
 	}
@@ -131,7 +131,7 @@ func (t *Tracker) updatePeer(p *peer) {
 // probes returns the probes that are due: of the absent nodes whose speakers are down.
 func (t *Tracker) probes() (probes []Probe) {
 	for _, p := range t.peers {
-		needed := p.state == absent && !p.alive && len(p.vips) > 0
+		needed := p.state == absent && !p.alive && len(p.membership.VIPs) > 0
 		if needed && !p.probing && t.passed(p.nextProbe) {
 			p.probing = true
 			p.nextProbe = t.now.Add(ProbeInterval)

@@ -25,6 +25,8 @@ type Tracker struct {
 	byAddr map[netip.Addr]*localVIP
 	peers  []*peer // in the order of the ring
 	byName map[model.NodeName]*peer
+	// monitored is Ready.Monitor of the last step.
+	monitored []model.NodeName
 }
 
 // NewTracker returns a Tracker that knows no VIP and no other speaker.
@@ -46,6 +48,7 @@ func (t *Tracker) Step(now time.Time) Ready {
 	if anyUnchecked {
 		return ready
 	}
+	ready.Known = true
 	ready.Membership = Membership{Forwarding: true, VIPs: t.updateMembership()}
 	ready.Announceable = t.announceable()
 	ready.Active = slices.ContainsFunc(t.vips, (*localVIP).mayHaveConnections)
@@ -82,7 +85,7 @@ type members struct {
 
 // stepChains fills in the parts of Ready that depend on the members of the chains.
 func (t *Tracker) stepChains(ready *Ready) {
-	monitored := map[model.NodeName]bool{}
+	monitored := t.failedMonitored()
 	awaitsSpeakers := t.awaitsSpeakers()
 	bounds := t.peerBounds()
 	var current *members
@@ -101,7 +104,20 @@ func (t *Tracker) stepChains(ready *Ready) {
 		}
 		t.addChain(ready, v, current.nodes, current.anyAbsent || awaitsSpeakers)
 	}
-	ready.Monitor = slices.Sorted(maps.Keys(monitored))
+	t.monitored = slices.Sorted(maps.Keys(monitored))
+	ready.Monitor = t.monitored
+}
+
+// failedMonitored returns the monitored nodes that have failed. They stay monitored: the speaker of any other node is
+// alive for as long as memberlist says so, which takes many seconds in a large cluster to notice a failure.
+func (t *Tracker) failedMonitored() map[model.NodeName]bool {
+	nodes := map[model.NodeName]bool{}
+	for _, name := range t.monitored {
+		if p := t.byName[name]; p != nil && p.state == failed {
+			nodes[name] = true
+		}
+	}
+	return nodes
 }
 
 // addChain adds the chain of a VIP to Ready, unless it is too long. inDoubt keeps it from settling.
@@ -136,7 +152,7 @@ func (t *Tracker) awaitsSpeakers() bool {
 // between the same two.
 func (t *Tracker) peerBounds() (bounds []netip.Addr) {
 	for _, p := range t.peers {
-		bounds = append(bounds, p.vips...)
+		bounds = append(bounds, p.membership.VIPs...)
 	}
 	slices.SortFunc(bounds, netip.Addr.Compare)
 	return bounds
@@ -147,10 +163,11 @@ func (t *Tracker) membersOf(vip netip.Addr) *members {
 	m := &members{}
 	before := 0 // how many come before this node
 	for _, p := range t.peers {
-		if !p.inChains() || !p.vips.Contains(vip) {
+		if !p.inChains() || !p.membership.VIPs.Contains(vip) {
 			continue
 		}
-		m.nodes = append(m.nodes, Node{Name: p.position.Node, Addr: p.addr.Addr()})
+		node := Node{Name: p.position.Node, Addr: p.addr.Addr(), TunnelFailed: p.membership.TunnelFailed}
+		m.nodes = append(m.nodes, node)
 		m.anyAbsent = m.anyAbsent || p.state == absent
 		if p.position.Hash < t.self.Hash {
 			before++
@@ -161,7 +178,7 @@ func (t *Tracker) membersOf(vip netip.Addr) *members {
 }
 
 // addMonitored adds the nodes of a chain that this node forwards to: the first and the next one. The last node monitors
-// all of them, because it must stop resetting before any other node skips one that seems to have failed.
+// all of them, so that it notices a failure, and stops resetting, before any other node skips the failed one.
 func (t *Tracker) addMonitored(monitored map[model.NodeName]bool, nodes []Node) {
 	if len(nodes) > MaxLength {
 		return

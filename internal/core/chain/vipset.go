@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// MaxBounds is the most elements that a VIPSet has. So many IPv6 addresses fit into one datagram with a usual record.
-// It is odd, so that a set which is cut off there has no upper end.
-const MaxBounds = 47
+// MaxBounds is the most elements that a VIPSet has: enough for a node with 110 Pods, each of another dual-stack Service
+// with externalTrafficPolicy Local. It is odd, so that a set which is cut off there has no upper end.
+const MaxBounds = 511
 
 // VIPSet is a set of VIPs, stored as the sorted bounds of half-open ranges: the first element begins a range, the
 // second one is the first IP after it, and so on. With an odd number of elements, the last range has no end. IPv4 sorts
@@ -39,7 +39,7 @@ func (s VIPSet) Valid() bool {
 }
 
 // extend returns the set with a VIP that is higher than all earlier ones, or without it. A set that is full has all
-// further VIPs: a needless member costs a hop, but a missing one breaks connections.
+// further VIPs: a needless member makes a chain longer, but a missing one breaks connections.
 func (s VIPSet) extend(vip netip.Addr, included bool) VIPSet {
 	inRange := len(s)%2 == 1
 	if included == inRange || len(s) == MaxBounds {

@@ -3,6 +3,7 @@
 package election
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/heraldlb/herald/internal/core/chain"
@@ -16,8 +17,9 @@ import (
 
 // Network is what this node knows of all other nodes.
 type Network struct {
-	// Self is this node, and Interfaces are its NICs.
+	// Self is this node, Addr is the IP of its speaker, and Interfaces are its NICs.
 	Self       model.NodeName
+	Addr       netip.Addr
 	Interfaces []Interface
 	// Speakers are those that have published a record, or are in the plan.
 	Speakers []chain.Speaker
@@ -50,6 +52,7 @@ func (m *Machine) emitNetwork() {
 	m.chains.stale = false
 	n := &Network{
 		Self:           m.cfg.Self,
+		Addr:           m.cfg.Addr,
 		Interfaces:     m.indexedInterfaces(),
 		PeerInterfaces: map[model.NodeName][]replication.Interface{},
 	}
@@ -63,7 +66,7 @@ func (m *Machine) emitNetwork() {
 			Node:       node,
 			Addr:       m.cluster.speakerAddrs[node],
 			Alive:      m.peers.Alive(node),
-			Membership: record.Chains,
+			Membership: record.Membership,
 		})
 		n.PeerInterfaces[node] = record.Interfaces
 	}

@@ -139,7 +139,7 @@ func (m *Machine) publishRecord() {
 	m.local.scratch = nics
 	record := replication.NodeRecord{Stage: m.stage(), Unhealthy: !m.health.checker.Healthy(), Interfaces: nics}
 	record.BGPPeers = m.local.bgpPeers
-	record.Chains = m.local.chains
+	record.Membership = m.local.chains
 	if change, changed := m.replicator.Publish(record); changed {
 		m.cluster.onRecordChanged(change)
 		m.scheduler.requestSweep()

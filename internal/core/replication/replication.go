@@ -128,8 +128,8 @@ type NodeRecord struct {
 	Interfaces []Interface
 	// BGPPeers are the routers with which the node has a session: at most MaxBGPPeers for each family.
 	BGPPeers model.EstablishedPeers
-	// Chains tells for which BGP VIPs the node takes part in connection draining.
-	Chains chain.Membership
+	// Membership tells for which BGP VIPs the node takes part in connection draining.
+	Membership chain.Membership
 }
 
 // Limits on the size of a NodeRecord.
@@ -168,7 +168,7 @@ func (r *NodeRecord) Equal(other *NodeRecord) bool {
 		r.Stage == other.Stage &&
 		r.Unhealthy == other.Unhealthy &&
 		r.BGPPeers.Equal(other.BGPPeers) &&
-		r.Chains.Equal(other.Chains) &&
+		r.Membership.Equal(other.Membership) &&
 		slices.EqualFunc(r.Interfaces, other.Interfaces, equalInterfaces)
 }
 

@@ -16,7 +16,7 @@ import (
 func ChainVIPs(in *Inputs, l2 []Role) (vips []chain.VIP) {
 	owned := map[netip.Addr]bool{}
 	for _, role := range l2 {
-		owned[role.VIP] = role.Owner
+		owned[role.VIP] = role.Owner || role.Accepting
 	}
 	for _, vip := range in.BGP {
 		vip.Announced = (vip.Announced || owned[vip.Addr]) && in.supports(model.ConnectionDraining, vip.Addr)
@@ -26,8 +26,8 @@ func ChainVIPs(in *Inputs, l2 []Role) (vips []chain.VIP) {
 }
 
 // WithChains returns the roles of L2 mode, and those that follow from the chains of BGP, in a new slice. If a VIP has
-// both, the chain of BGP replaces the other one.
-func WithChains(l2 []Role, chains []chain.Chain, network *election.Network) []Role {
+// both, the chain of BGP replaces the other one. tunnelFailed is that of this node's chain.Membership.
+func WithChains(l2 []Role, chains []chain.Chain, network *election.Network, tunnelFailed bool) []Role {
 	roles := slices.Clone(l2)
 	indexOf := make(map[netip.Addr]int, len(l2))
 	for i, role := range l2 {
@@ -36,7 +36,7 @@ func WithChains(l2 []Role, chains []chain.Chain, network *election.Network) []Ro
 	var hops chainHops
 	for _, c := range chains {
 		if !hops.isFor(c) {
-			hops = newChainHops(c, network)
+			hops = newChainHops(c, network, tunnelFailed)
 		}
 		i, hasRole := indexOf[c.VIP]
 		if !hasRole {
@@ -67,24 +67,34 @@ func (h *chainHops) isFor(c chain.Chain) bool {
 	return h.family == model.FamilyOf(c.VIP) && slices.Equal(h.nodes, c.Nodes)
 }
 
-func newChainHops(c chain.Chain, network *election.Network) chainHops {
+// newChainHops returns the hops of a chain. They skip the nodes that this one cannot reach for want of a tunnel: the
+// connections of those break, but do not hang, and those of the others survive.
+func newChainHops(c chain.Chain, network *election.Network, tunnelFailed bool) chainHops {
 	h := chainHops{nodes: c.Nodes, family: model.FamilyOf(c.VIP)}
-	var names []model.NodeName
+	// Only the subnet of both speakers counts, so that two nodes agree on whether they need the tunnel.
+	nics := slices.DeleteFunc(slices.Clone(network.Interfaces), func(nic election.Interface) bool {
+		return !nic.OnSubnet(network.Addr)
+	})
+	var reachable []model.NodeName
 	hopTo := map[model.NodeName]Hop{}
 	for _, node := range c.Nodes {
-		names = append(names, node.Name)
 		if node.Name == network.Self {
+			reachable = append(reachable, node.Name)
 			continue
 		}
 		peer := election.Peer{SpeakerAddr: node.Addr, Interfaces: network.PeerInterfaces[node.Name]}
-		hop := hopOnSubnet(network.Interfaces, peer, node.Addr, h.family)
+		hop := hopOnSubnet(nics, peer, node.Addr, h.family)
 		if hop == (Hop{}) {
-			hop = Hop{Interface: TunnelInterface, Addr: TunnelNextHop(node.Addr, h.family)}
 			h.tunnelPeers = append(h.tunnelPeers, node.Addr)
+			if tunnelFailed || node.TunnelFailed {
+				continue
+			}
+			hop = Hop{Interface: TunnelInterface, Addr: TunnelNextHop(node.Addr, h.family)}
 		}
+		reachable = append(reachable, node.Name)
 		hopTo[node.Name] = hop
 	}
-	head, next := headAndNext(names, network.Self)
+	head, next := headAndNext(reachable, network.Self)
 	h.head = hopTo[head]
 	h.next = hopTo[next]
 	return h

@@ -29,12 +29,17 @@ func TestChainsOfBGP(t *testing.T) {
 	self := chain.Node{Name: "self"}
 	near := chain.Node{Name: "near", Addr: addr("192.0.2.12")}
 	far := chain.Node{Name: "far", Addr: addr("192.0.3.11")}
+	cutOff := chain.Node{Name: far.Name, Addr: far.Addr, TunnelFailed: true}
 	network := &election.Network{
-		Self:       "self",
-		Interfaces: []election.Interface{{Index: 1, Interface: nicWith("192.0.2.11/24", "fe80::1/64")}},
+		Self: "self",
+		Addr: addr("192.0.2.11"),
+		Interfaces: []election.Interface{
+			{Index: 1, Interface: nicWith("192.0.2.11/24", "fe80::1/64")},
+			{Index: 2, Interface: nicWith("192.0.3.9/24", "fe80::1/64")}, // "far" does not take this for a direct way
+		},
 		PeerInterfaces: map[model.NodeName][]replication.Interface{
 			"near": {nicWith("192.0.2.12/24", "fe80::2/64")},
-			"far":  {nicWith("192.0.3.11/24", "fe80::3/64")}, // every link has this IPv6 subnet
+			"far":  {nicWith("192.0.3.11/24", "fe80::3/64")},
 		},
 	}
 	six := addr("2001:db8::80")
@@ -48,9 +53,10 @@ func TestChainsOfBGP(t *testing.T) {
 	tunnel := ruleset.Tunnel{Peers: list(far.Addr), Senders: list(far.Addr), VIPs: list(six)}
 	tunnel.Filtered = [2]bool{model.IPv4: true, model.IPv6: true}
 	for name, tc := range map[string]struct {
-		l2     []ruleset.Role
-		chains []chain.Chain
-		want   ruleset.Desired
+		l2           []ruleset.Role
+		chains       []chain.Chain
+		tunnelFailed bool
+		want         ruleset.Desired
 	}{
 		"a node that is alone has no rules": {chains: []chain.Chain{settled(first, self)}},
 		"the first node": {
@@ -77,13 +83,22 @@ func TestChainsOfBGP(t *testing.T) {
 			chains: []chain.Chain{settled(six, self, near, far)},
 			want:   ruleset.Desired{ToNext: direct("fe80::2", six), Tunnel: tunnel},
 		},
+		"without its tunnel, a node skips other subnets, and keeps trying": {
+			chains:       []chain.Chain{settled(six, self, far, near)},
+			tunnelFailed: true,
+			want:         ruleset.Desired{ToNext: direct("fe80::2", six), Tunnel: tunnel},
+		},
+		"and is skipped from there": {
+			chains: []chain.Chain{settled(six, self, cutOff, near)},
+			want:   ruleset.Desired{ToNext: direct("fe80::2", six), Tunnel: tunnel},
+		},
 		"a VIP of both protocols has one chain": {
 			l2:     []ruleset.Role{{VIP: first, Owner: true, Next: ruleset.Hop{Interface: 1, Addr: addr("192.0.2.9")}}},
 			chains: []chain.Chain{settled(first, near, self)},
 			want:   ruleset.Desired{ToHead: direct("192.0.2.12", first), Reset: list(first), ChainEnd: list(first)},
 		},
 	} {
-		got, _ := ruleset.Plan(&ruleset.Inputs{}, ruleset.WithChains(tc.l2, tc.chains, network), nil)
+		got, _ := ruleset.Plan(&ruleset.Inputs{}, ruleset.WithChains(tc.l2, tc.chains, network, tc.tunnelFailed), nil)
 		if diff := cmp.Diff(tc.want, got, equal); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}

@@ -32,6 +32,8 @@ type Role struct {
 	VIP netip.Addr
 	// Owner means that this node has the claim.
 	Owner bool
+	// Accepting means that it is about to take the VIP in a handover.
+	Accepting bool
 	// Interfaces has the indexes of the NICs on which this node has announced the VIP as its owner.
 	Interfaces []int
 	// PreviousOwners are the nodes that owned the VIP before its owner, and still serve their connections.
@@ -41,8 +43,10 @@ type Role struct {
 	// Head is the first node of the chain, unless that is this one. It gets such packets instead of Next if they come
 	// straight from a client: the connection may belong to a node earlier in the chain.
 	Head Hop
-	// BGP means that the chain is one of package chain. Unsettled is the opposite of its Settled.
-	BGP, Unsettled bool
+	// BGP means that the chain is that of the nodes which announce the VIP with BGP.
+	BGP bool
+	// Unsettled means that the nodes may disagree about that chain, so its end drops packets instead of resetting them.
+	Unsettled bool
 	// TunnelPeers has the speaker IPs of the nodes in that chain with which this one shares no subnet.
 	TunnelPeers []netip.Addr
 	// Backups are the nodes that need a list of this node's connections, to reset them if it fails. There are none
@@ -69,6 +73,7 @@ func newRole(all *election.Assignments, a *election.Assignment) Role {
 	role := Role{
 		VIP:            a.VIP,
 		Owner:          a.Owner == all.Self,
+		Accepting:      a.HandoverFrom != "",
 		Interfaces:     a.AnnouncedOn,
 		PreviousOwners: a.PreviousOwners,
 		Backups:        a.Backups,

@@ -143,6 +143,7 @@ func (d *Desired) addRole(in *Inputs, role Role) {
 		d.ChainEnd = append(d.ChainEnd, role.VIP)
 	}
 	// Draining works without the reset at the end of the chain: kube-proxy gets those packets, and a Pod resets them.
+	// Those from the tunnel are dropped then.
 	resetsAtEnd := endsChain && in.supports(model.ConnectionReset, role.VIP)
 	if resetsAtEnd || in.resets(role.VIP) {
 		d.Reset = append(d.Reset, role.VIP)

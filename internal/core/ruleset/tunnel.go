@@ -29,7 +29,8 @@ type Tunnel struct {
 	Senders []netip.Addr
 	// VIPs are the only destinations of the packets that may come out of it.
 	VIPs []netip.Addr
-	// Filtered says for each model.Family whether the kernel can have the rules that enforce that.
+	// Filtered says for each model.Family whether the node gets the rules that enforce Senders and VIPs. A kernel that
+	// lacks connection draining in a family might refuse them, and all others with them.
 	Filtered [2]bool
 }
 

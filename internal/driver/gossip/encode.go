@@ -17,7 +17,7 @@ import (
 
 const (
 	// MaxPayload is the most bytes that EncodeMessage puts into a datagram. Authentication and the headers of UDP and
-	// IPv6 then still fit into the minimum MTU of IPv6. Only a single record with very many interfaces is larger.
+	// IPv6 then still fit into the minimum MTU of IPv6. Only one record with very many interfaces or VIPs is larger.
 	MaxPayload = 1200
 	// listOverhead is the most that a list of entries takes beside the entries: its key and the head of the array.
 	listOverhead = 1 + 3
@@ -150,8 +150,9 @@ func recordToWire(r *replication.NodeRecord) *wireRecord {
 	w := &wireRecord{Node: r.Node, Version: r.Version, Stage: uint8(r.Stage), Unhealthy: r.Unhealthy}
 	w.BGPPeers4 = r.BGPPeers[model.IPv4]
 	w.BGPPeers6 = r.BGPPeers[model.IPv6]
-	w.Forwarding = r.Chains.Forwarding
-	for _, bound := range r.Chains.VIPs {
+	w.Forwarding = r.Membership.Forwarding
+	w.TunnelFailed = r.Membership.TunnelFailed
+	for _, bound := range r.Membership.VIPs {
 		w.ChainVIPs = append(w.ChainVIPs, bound.AsSlice())
 	}
 	for i := range r.Interfaces {

@@ -147,7 +147,8 @@ func TestRoundTrip(t *testing.T) {
 	notUTF8.Records[0].Interfaces[0].Name = "eth\xff"
 	withBGP := sampleMessage()
 	withBGP.Records[0].BGPPeers = model.EstablishedPeers{{"spine", "tor"}, {"tor"}}
-	withBGP.Records[0].Chains = chain.Membership{Forwarding: true, VIPs: chain.VIPSet{ip("192.0.2.1"), ip("fd00::1")}}
+	withBGP.Records[0].Membership = chain.Membership{Forwarding: true, TunnelFailed: true}
+	withBGP.Records[0].Membership.VIPs = chain.VIPSet{ip("192.0.2.1"), ip("fd00::1")}
 	withBond := sampleMessage()
 	withBond.Records[0].Interfaces[0].RecoveryTime = 3300 * time.Millisecond
 	withBond.Records[0].Interfaces[0].MemberMACs = []l2.MAC{{2, 0, 0, 0, 1, 1}}
@@ -262,7 +263,7 @@ func TestDecodeRefuses(t *testing.T) {
 			m.Records[0].BGPPeers[model.IPv6] = make([]string, replication.MaxBGPPeers+1)
 		}),
 		"bounds of VIPs that descend": with(func(m *message) {
-			m.Records[0].Chains.VIPs = chain.VIPSet{ip("192.0.2.2"), ip("192.0.2.1")}
+			m.Records[0].Membership.VIPs = chain.VIPSet{ip("192.0.2.2"), ip("192.0.2.1")}
 		}),
 		"too many IPs": with(func(m *message) {
 			iface := &m.Records[0].Interfaces[0]

@@ -71,7 +71,7 @@ type Tunnel struct {
 }
 
 // Set makes the device as desired, or removes it if it is not needed. It returns the index of the device, or 0 if there
-// is none. It is idempotent.
+// is none that works. With both an index and an error, a part of it works. Set is idempotent.
 func (t *Tunnel) Set(desired *ruleset.Tunnel) (index int, err error) {
 	link, _ := rtnl.LinkByName(ruleset.TunnelName) // nil if there is none
 	if link != nil && (!desired.Needed() || !t.matches(link)) {
@@ -90,11 +90,18 @@ func (t *Tunnel) Set(desired *ruleset.Tunnel) (index int, err error) {
 				"(it needs the module vxlan, CONFIG_VXLAN): %w", ruleset.TunnelName, err)
 		}
 	}
-	if err := t.configure(link, desired); err != nil {
-		return 0, fmt.Errorf("set up the device %s for connection draining between subnets: %w",
-			ruleset.TunnelName, err)
+	err = bringUp(link)
+	if errors.Is(err, unix.EADDRINUSE) {
+		err = fmt.Errorf("another program has the UDP port %d: change speaker.connectionDrainPort", t.Local.Port())
 	}
-	return link.Attrs().Index, nil
+	if err == nil {
+		index = link.Attrs().Index
+		err = t.addRoutes(index, desired)
+	}
+	if err != nil {
+		err = fmt.Errorf("set up the device %s for connection draining between subnets: %w", ruleset.TunnelName, err)
+	}
+	return index, err
 }
 
 // Intact reports whether the kernel still has what Set has made, with the device at that index. It does not check the
@@ -155,15 +162,8 @@ func (t *Tunnel) matches(link rtnl.Link) bool {
 		bytes.Equal(have.HardwareAddr, want.HardwareAddr) // it follows from the local IP
 }
 
-// configure brings the device up, with its routes and neighbours.
-func (t *Tunnel) configure(link rtnl.Link, desired *ruleset.Tunnel) error {
-	if err := bringUp(link); err != nil {
-		if errors.Is(err, unix.EADDRINUSE) {
-			return fmt.Errorf("another program has the UDP port %d: change speaker.connectionDrainPort", t.Local.Port())
-		}
-		return err
-	}
-	index := link.Attrs().Index
+// addRoutes gives the device its routes and neighbours.
+func (t *Tunnel) addRoutes(index int, desired *ruleset.Tunnel) error {
 	families := familiesOf(desired.VIPs)
 	mtu := routeMTU(desired.Peers)
 	var errs []error

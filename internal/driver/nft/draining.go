@@ -144,8 +144,8 @@ func (t *speakerTable) addTunnelGuard(tunnel *ruleset.Tunnel) {
 	}
 	inner.addRule(fromTunnel, drop())
 
-	if !t.has(tunnel.Peers[0]) {
-		return // the device has no socket in this family
+	if t.settings.TunnelIndex == 0 || !t.has(tunnel.Peers[0]) {
+		return // the device has no socket in this family, so the port may be another program's
 	}
 	port := model.PortRange{First: t.settings.TunnelPort, Last: t.settings.TunnelPort}
 	toTunnel := slices.Concat(matchProtocol(unix.IPPROTO_UDP), toPorts(port))

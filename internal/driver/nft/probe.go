@@ -32,7 +32,7 @@ var ErrInconclusive = errors.New("the probe is inconclusive")
 // support them, the error says what it needs. After any other failure it is ErrInconclusive.
 func Probe(feature model.Feature, family model.Family) error {
 	t := newSpeakerTables()[family]
-	t.settings = Settings{Lease: time.Second, ForwardRate: 1}
+	t.settings = Settings{Lease: time.Second, ForwardRate: 1, TunnelIndex: 1}
 	t.build(new(ruleset.Example(feature, family)), false)
 	var sets []*nftables.Set
 	for _, s := range t.sets {
