@@ -21,6 +21,11 @@ func buildExternalHosts(p plan) error {
 		if err := build(h); err != nil {
 			return err
 		}
+		// A veth pair passes the hash of the sender's socket on, and a router uses that for ECMP. By default it changes
+		// with each retransmission timeout, so a connection would try one path after the other.
+		if err := wire.Sysctl(wire.Path(h.name), "-core.txrehash=0"); err != nil {
+			return err
+		}
 	}
 	for _, r := range p.routers {
 		if err := routesBehind(r, p); err != nil {
