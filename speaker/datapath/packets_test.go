@@ -356,6 +356,29 @@ func TestTunnelIsGuarded(t *testing.T) {
 	})
 }
 
+// TestPeerReturns: a peer leaves the tunnel a moment before it leaves the rules. For a packet in between, the kernel
+// makes a neighbour entry that leads nowhere. It must be replaced when the peer returns.
+func TestPeerReturns(t *testing.T) {
+	t.Parallel()
+	inAllFamilies(t, func(r *racks) {
+		conn := r.connect(2)
+		r.routeTo(1)
+		withoutFirst := r.desired(1, true).Tunnel
+		withoutFirst.Peers = withoutFirst.Peers[1:]
+		r.nodes[1].Do(r.t, func() error {
+			_, err := r.tunnel(1).Set(&withoutFirst)
+			return err
+		})
+		forwarded := r.count(r.nodes[1], "postrouting priority 0", "oifname "+ruleset.TunnelName+" tcp dport 80")
+		r.sendStrays(1)
+		r.expect("forwarded packets", forwarded, 1)
+		r.write(1, true)
+		if err := upload(conn); err != nil {
+			r.t.Error(err)
+		}
+	})
+}
+
 // TestTunnelIsRestored: Intact notices damage, Set repairs it, and nothing is left of a tunnel that is not needed.
 func TestTunnelIsRestored(t *testing.T) {
 	t.Parallel()

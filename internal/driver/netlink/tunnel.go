@@ -296,10 +296,13 @@ func (t *Tunnel) setPeers(index int, peers []netip.Addr, families []model.Family
 	for _, family := range []int{unix.AF_INET, unix.AF_INET6, unix.AF_BRIDGE} {
 		existing, _ := rtnl.NeighList(index, family) // what it misses is set again
 		for _, have := range existing {
+			if have.State&rtnl.NUD_PERMANENT == 0 {
+				continue // the kernel has made it for a packet to a missing neighbour, and it leads nowhere
+			}
 			same := func(want rtnl.Neigh) bool { return want.IP.Equal(have.IP) && want.Family == have.Family }
 			if slices.ContainsFunc(desired, same) {
 				desired = slices.DeleteFunc(desired, same)
-			} else if have.State&rtnl.NUD_PERMANENT != 0 {
+			} else {
 				_ = rtnl.NeighDel(&have) // a leftover entry does nothing
 			}
 		}
