@@ -51,7 +51,8 @@ func (t *speakerTable) addDraining(desired *ruleset.Desired, strict bool) {
 // other invalid packets alone, such as those outside the TCP window: the last node would reset their connection.
 func (t *speakerTable) addUnknownDetection(unknown chain, strict bool) {
 	invalid := hasState(expr.CtStateBitINVALID)
-	drain := t.addFilter("drain", nftables.ChainHookPrerouting, beforeNAT)
+	// Firewalls like to drop just these packets in the table mangle.
+	drain := t.addFilter("drain", nftables.ChainHookPrerouting, beforeMangle)
 	drain.addRule(hasState(expr.CtStateBitESTABLISHED), accept())
 	drain.addRule(hasState(expr.CtStateBitNEW), matchTCP(), noFlag(syn), goTo(unknown))
 	drain.addRule(invalid, matchProtocol(t.icmp), goTo(unknown))

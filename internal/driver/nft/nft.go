@@ -20,13 +20,14 @@ import (
 	"github.com/google/nftables"
 )
 
-// Priorities of chains. Connection tracking has -200. kube-proxy does its DNAT at -100, and kube-proxy and CNIs
-// masquerade at 100.
+// Priorities of chains. Connection tracking has -200, and the table mangle of iptables -150. kube-proxy does its DNAT
+// at -100, and kube-proxy and CNIs masquerade at 100.
 const (
 	beforeTracking   = -300
 	beforeFirewalls  = -290
+	beforeMangle     = -160
+	afterDraining    = -155
 	beforeNAT        = -150
-	afterDraining    = -140
 	beforeKubeProxy  = -110
 	afterNAT         = -10
 	beforeMasquerade = 90
