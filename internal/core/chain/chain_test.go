@@ -282,6 +282,21 @@ func TestRestartWhileDraining(t *testing.T) {
 	c.expect(0, 1, "[0 1 2] settled")
 }
 
+func TestAdvertisementIsCreatedAgain(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.nodes[0].connections = 1
+	c.nodes[0].announces = none
+	c.run(time.Second)
+	c.vips = 0
+	c.expect(time.Second, 1, "none")
+	c.vips = 1
+	c.expect(chain.JoinDelay/2, 1, "[0 1]")
+	if c.nodes[1].ready.Announceable[vip(0)] {
+		t.Error("the route does not wait again")
+	}
+}
+
 func TestNodeWithoutSpeakerStays(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

@@ -32,6 +32,8 @@ const (
 type localVIP struct {
 	addr  netip.Addr
 	phase phase
+	// goneSince is since when the plan lacks the VIP. It is zero while the plan has it.
+	goneSince time.Time
 	// drainingSince is when the phase draining began, and connections is their last count. They are valid in it only.
 	drainingSince time.Time
 	connections   int
@@ -91,20 +93,42 @@ func (v *localVIP) mayHaveConnections() bool { return v.phase == announcing || v
 // SetVIPs sets all VIPs that BGP announces from any node. They must be sorted, and have no duplicates.
 func (t *Tracker) SetVIPs(now time.Time, vips []VIP) {
 	isFirstPlan := t.byAddr == nil
-	before := t.byAddr
+	if isFirstPlan {
+		t.byAddr = make(map[netip.Addr]*localVIP, len(vips))
+	}
+	for _, v := range t.vips {
+		v.goneSince = now // unless the next loop finds it
+	}
 	t.vips = make([]*localVIP, len(vips))
-	t.byAddr = make(map[netip.Addr]*localVIP, len(vips))
 	for i, vip := range vips {
-		v := before[vip.Addr]
+		v := t.byAddr[vip.Addr]
 		if v == nil {
 			v = &localVIP{addr: vip.Addr}
 		}
 		if isFirstPlan {
 			v.phase = unchecked
 		}
+		v.goneSince = time.Time{}
 		v.setAnnounced(now, vip.Announced)
 		t.vips[i] = v
 		t.byAddr[vip.Addr] = v
+	}
+	t.forgetGoneVIPs(now)
+}
+
+// forgetGoneVIPs keeps only the phase of the VIPs that the plan lacks, and only for a while: a BGPAdvertisement may be
+// deleted and created again, and the connections are still there then.
+func (t *Tracker) forgetGoneVIPs(now time.Time) {
+	for addr, v := range t.byAddr { // each by itself
+		switch {
+		case v.goneSince.IsZero():
+		case now.Sub(v.goneSince) >= t.cfg.Lease:
+			delete(t.byAddr, addr)
+		default:
+			v.member = false
+			v.publishedAt = time.Time{}
+			v.nodes = nil
+		}
 	}
 }
 

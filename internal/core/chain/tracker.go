@@ -21,9 +21,9 @@ type Tracker struct {
 	now     time.Time // of the current one
 	next    time.Time // see Next
 
-	vips   []*localVIP // sorted
-	byAddr map[netip.Addr]*localVIP
-	peers  []*peer // in the order of the ring
+	vips   []*localVIP              // sorted
+	byAddr map[netip.Addr]*localVIP // also has those that were in the plan lately
+	peers  []*peer                  // in the order of the ring
 	byName map[model.NodeName]*peer
 	// monitored is Ready.Monitor of the last step.
 	monitored []model.NodeName
