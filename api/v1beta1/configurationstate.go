@@ -317,6 +317,11 @@ type RulesStatus struct {
 	// +optional
 	// +listType=atomic
 	Firewall []string `json:"firewall,omitempty"`
+
+	// drainingBlocked means that a firewall on this node drops the packets of connection draining.
+	// firewall says how to fix that.
+	// +optional
+	DrainingBlocked bool `json:"drainingBlocked,omitempty"`
 }
 
 // DrainingLimit is a limit of connection draining that a node has met.

@@ -109,7 +109,7 @@ func followDrain(cmd *cobra.Command, s *source, api client.Client, node string, 
 				"see heraldctl status, and the log of its speaker", node, withdrawalTimeout)
 		}
 		if !sleep(cmd.Context(), drainPollInterval, nil) {
-			return cmd.Context().Err()
+			return fmt.Errorf("stopped waiting: node %q stays drained", node)
 		}
 	}
 }

@@ -169,6 +169,8 @@ func (v *View) whyNoDraining(node model.NodeName) string {
 		return fmt.Sprintf("node %q: %s", node, unsupported)
 	case state.Rules.Problem != "":
 		return fmt.Sprintf("the rules of node %q do not work: %s", node, state.Rules.Problem)
+	case state.Rules.DrainingBlocked:
+		return fmt.Sprintf("a firewall on node %q drops the forwarded packets: see heraldctl status", node)
 	}
 	return ""
 }

@@ -488,6 +488,7 @@ func (l *loop) publish() {
 	status := v1beta1.RulesStatus{Problem: l.planProblem, Connections: l.draining, Idle: l.idle, Egress: l.egress}
 	status.Unsupported = l.reportedUnsupported
 	status.Firewall = l.firewall.Problems()
+	status.DrainingBlocked = l.firewall.BlocksDraining()
 	status.LongestChain = int32(l.chains.ready.Longest)
 	status.Tunnel = l.tunnelIndex != 0
 	for _, met := range l.limits.Met(time.Now()) {

@@ -68,6 +68,17 @@ func (f *Firewall) Problems() (problems []string) {
 	return problems
 }
 
+// BlocksDraining reports whether one of the Problems concerns connection draining.
+func (f *Firewall) BlocksDraining() bool {
+	for path, lost := range f.lost { // in any order
+		isDraining := path.Traffic == TrafficDraining || path.Traffic == TrafficTunnel
+		if isDraining && lost >= minLostPackets {
+			return true
+		}
+	}
+	return false
+}
+
 // problemFormat is the format of a problem. Its argument is the IP family.
 func (t Traffic) problemFormat() string {
 	switch t {

@@ -34,3 +34,18 @@ func TestFirewall(t *testing.T) {
 		}
 	}
 }
+
+func TestFirewallBlocksDraining(t *testing.T) {
+	t.Parallel()
+	for traffic, want := range map[ruleset.Traffic]bool{
+		ruleset.TrafficDraining: true,
+		ruleset.TrafficTunnel:   true,
+		ruleset.TrafficEgress:   false,
+	} {
+		var firewall ruleset.Firewall
+		firewall.Observe(map[ruleset.Path]ruleset.Count{{Traffic: traffic}: {Entered: 10}})
+		if firewall.BlocksDraining() != want {
+			t.Errorf("with %q: want %v", firewall.Problems(), want)
+		}
+	}
+}

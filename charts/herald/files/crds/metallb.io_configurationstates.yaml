@@ -430,6 +430,11 @@ spec:
                       moved to another node, or that it no longer announces with BGP. It may be ten seconds old.
                     format: int32
                     type: integer
+                  drainingBlocked:
+                    description: |-
+                      drainingBlocked means that a firewall on this node drops the packets of connection draining.
+                      firewall says how to fix that.
+                    type: boolean
                   egress:
                     description: |-
                       egress lists the Services whose Pods on this node use their egress IP, also in UDP flows that
