@@ -28,13 +28,16 @@ again() {
 	return 1
 }
 
-# install_herald loads the images into the nodes of the kind cluster "herald", and installs from the files of this clone.
+# install_herald [DIRECTORY] loads the images into the nodes of the kind cluster "herald", and installs from the files of this
+# clone: config/default, or the kustomization in a directory of the example.
 install_herald() {
+	local kustomization=${1:-config/default}
 	say "Herald"
 	run kind load image-archive "../../bin/images-$(docker version --format '{{.Server.Arch}}').tar" --name herald
 	run docker cp ../../charts herald-control-plane:/
 	run docker cp ../../config herald-control-plane:/
-	run kubectl apply --server-side --kustomize /config/default
+	[[ ! ${1-} ]] || run docker cp "$1" herald-control-plane:/
+	run kubectl apply --server-side --kustomize "/$kustomization"
 	run kubectl rollout status --namespace metallb-system --timeout 3m daemonset/herald-speaker deployment/herald-controller
 }
 

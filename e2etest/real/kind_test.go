@@ -53,8 +53,12 @@ func TestContainerlab(t *testing.T) {
 	for _, name := range []string{"containerlab", "containerlab-multihop", "containerlab-racks"} {
 		t.Run(name, func(t *testing.T) {
 			// In the end, when a node is dead, the client connects 20 times.
-			if out := example(t, name); !bytes.Contains(out, bytes.Repeat([]byte("200 "), 20)) {
+			out := example(t, name)
+			if !bytes.Contains(out, bytes.Repeat([]byte("200 "), 20)) {
 				t.Errorf("want 20 answers in the end, got:\n%s", out)
+			}
+			if name == "containerlab-racks" && !bytes.Contains(out, []byte("\n40 connections have survived\n")) {
+				t.Errorf("want 40 connections to survive the change of racks, got:\n%s", out)
 			}
 		})
 	}

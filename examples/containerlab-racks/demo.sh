@@ -8,7 +8,7 @@ source ../steps.sh
 say "A kind cluster with three nodes in two racks, two FRR routers in each rack, a spine, and a client behind it"
 deploy_lab
 
-install_herald
+install_herald net-admin
 
 say "One BGPPeer: each node has a session with both of its default gateways"
 run kubectl apply --filename - <herald.yaml
@@ -17,11 +17,22 @@ run kubectl rollout status --timeout 3m daemonset/web
 
 say "ECMP: the spine spreads connections over the four routers"
 again 4 nexthop docker exec clab-herald-racks-spine ip route show 198.51.100.0
+again 2 nexthop docker exec clab-herald-racks-tor1a ip route show 198.51.100.0
+again 2 nexthop docker exec clab-herald-racks-tor1b ip route show 198.51.100.0
 again docker exec clab-herald-racks-client curl --silent --show-error --max-time 1 http://198.51.100.0/
+
+say "The client opens connections to both racks, and keeps them busy"
+run docker cp connections.sh clab-herald-racks-client:/
+run docker exec --detach clab-herald-racks-client sh -c 'bash /connections.sh >/connections.log'
+again 1 '^40 connections are open' docker exec clab-herald-racks-client cat /connections.log
 
 say "Rack 2 becomes a standby: its AS path is longer, so the spine uses only rack 1"
 run kubectl label node herald-control-plane example.com/site=standby
 again 2 nexthop docker exec clab-herald-racks-spine ip route show 198.51.100.0
+
+say "No connection has broken: rack 1 forwards those of rack 2"
+run docker exec clab-herald-racks-client touch /stop
+again 1 '^40 connections have survived' docker exec clab-herald-racks-client cat /connections.log
 
 say "Rack 1 dies: the spine uses rack 2"
 run docker kill herald-worker herald-worker2
