@@ -145,7 +145,7 @@ sim: ## 130m | 125m | simulate histories of clusters: SEEDS short ones and a ten
 	go test ./internal/testing/sim -run '^Test(Long)?Histories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
 
 .PHONY: bench
-bench: root deps bin/bench kubeadm-programs bin/keepalived ## 120m | 110m | measure; JSON lines to BENCH_OUT, options in BENCH_ARGS (root)
+bench: root deps bin/bench kubeadm-programs bin/keepalived ## 130m | 120m | measure; JSON lines to BENCH_OUT, options in BENCH_ARGS (root)
 	BENCH_OUT=$(or $(BENCH_OUT),bin/bench.jsonl) bin/bench $(BENCH_ARGS)
 
 ##@ The lab by hand (root)

@@ -202,6 +202,30 @@ func groups() []group {
 			run: bgp,
 		},
 		{
+			title: "an ECMP group of MetalLB changes",
+			names: []string{"bgp_ecmp_broken_connections_metallb"},
+			lab:   ecmpLab(5), metallb: true,
+			run: ecmpBroken("bgp_ecmp_broken_connections_metallb"),
+		},
+		{
+			title: "an ECMP group changes",
+			names: []string{"bgp_ecmp_broken_connections"},
+			lab:   ecmpLab(5),
+			run:   ecmpBroken("bgp_ecmp_broken_connections"),
+		},
+		{
+			title: "chains in one subnet",
+			names: append(chainNames(directPrefix), costName, noiseName),
+			lab:   ecmpLab(1),
+			run:   chains(directPrefix),
+		},
+		{
+			title: "chains through the tunnel",
+			names: chainNames(tunnelPrefix),
+			lab:   ecmpLab(1),
+			run:   chains(tunnelPrefix),
+		},
+		{
 			title: "50 speakers of MetalLB",
 			names: []string{"fleet_metallb_cold_start_s", "fleet_cold_start_ratio"},
 			lab:   fleetLab, metallb: true,

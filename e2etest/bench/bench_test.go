@@ -80,10 +80,10 @@ func TestWants(t *testing.T) {
 		o    Options
 		want int
 	}{
-		"all":                      {Options{}, 19},
+		"all":                      {Options{}, 23},
 		"by name":                  {Options{Run: regexp.MustCompile("arp_reply")}, 1},
 		"by several names":         {Options{Run: regexp.MustCompile("arp_reply|cable_cut")}, 2},
-		"another's plans are ours": {Options{Manifests: []string{"x.yaml"}}, 14},
+		"another's plans are ours": {Options{Manifests: []string{"x.yaml"}}, 17},
 	} {
 		if got := count(tc.o); got != tc.want {
 			t.Errorf("%s: %d groups, want %d", name, got, tc.want)
@@ -142,6 +142,37 @@ func TestProcess(t *testing.T) {
 	}
 	if got := process(dir).host(); got != "node1" {
 		t.Errorf("host %q, want node1", got)
+	}
+}
+
+// The changes of the ECMP group are as the README says.
+func TestECMPChanges(t *testing.T) {
+	t.Parallel()
+	changes := (&routed{}).ecmpChanges()
+	if len(changes) != 20 {
+		t.Errorf("%d changes, want 20", len(changes))
+	}
+	group := []string{"node1", "node2", "node3"}
+	for i, change := range changes {
+		group = toggled(group, change.node)
+		if len(group) < 2 {
+			t.Errorf("after change %d, the group is %s: want ECMP", i+1, group)
+		}
+	}
+	slices.Sort(group)
+	if diff := cmp.Diff([]string{"node3", "node4", "node5"}, group); diff != "" {
+		t.Errorf("the last group (-want +got):\n%s", diff)
+	}
+}
+
+func TestMedianError(t *testing.T) {
+	t.Parallel()
+	var values []float64
+	for i := range 100 {
+		values = append(values, float64(i+1))
+	}
+	if got := medianError(values); got != 9.5 { // from the 41st to the 60th
+		t.Errorf("got %v, want 9.5", got)
 	}
 }
 

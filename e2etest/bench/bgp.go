@@ -94,15 +94,20 @@ func (c *cluster) viaRouter(ctx context.Context) error {
 	return err
 }
 
-func (r *routed) prepare(ctx context.Context) error {
+// watchRoutes follows the routes in the router's kernel.
+func (c *cluster) watchRoutes(ctx context.Context) (*probe.Routes, error) {
+	cmd, err := c.Command(ctx, bgpRouter, "ip", "-o", "monitor", "route")
+	if err != nil {
+		return nil, err
+	}
+	return probe.WatchRoutes(cmd)
+}
+
+func (r *routed) prepare(ctx context.Context) (err error) {
 	if err := r.viaRouter(ctx); err != nil {
 		return err
 	}
-	cmd, err := r.Command(ctx, bgpRouter, "ip", "-o", "monitor", "route")
-	if err != nil {
-		return err
-	}
-	if r.routes, err = probe.WatchRoutes(cmd); err != nil {
+	if r.routes, err = r.watchRoutes(ctx); err != nil {
 		return err
 	}
 	// The Pods are on node1, so that they outlive node2, which is isolated and drained.

@@ -143,10 +143,9 @@ func (f *fleet) coldStart(ctx context.Context) (time.Duration, error) {
 	for i, n := range f.nodes {
 		if err := errors.Join(wait.Sleep(ctx,
 			time.Until(begun.Add(startTime*time.Duration(i)/time.Duration(len(f.nodes))))),
-			n.speaker.Start()); err != nil {
+			n.start()); err != nil {
 			return 0, err
 		}
-		go func() { _ = n.speaker.Wait() }() // it ends with ctx
 	}
 	_, since, err := f.steady(ctx, steadyTime)
 	return since.Sub(begun), err

@@ -37,9 +37,29 @@ type fleet struct {
 }
 
 type fleetNode struct {
-	name, ip string
-	mac      wire.MAC
-	speaker  *exec.Cmd
+	name, ip     string
+	prefixLength int
+	mac          wire.MAC
+	speaker      *exec.Cmd
+}
+
+// newFleetNode describes the node with the index i.
+func newFleetNode(i int, ip string, prefixLength int) fleetNode {
+	return fleetNode{
+		name:         fmt.Sprint("n", i),
+		ip:           ip,
+		prefixLength: prefixLength,
+		mac:          wire.MAC{2, 0, 0, 1, byte(i >> 8), byte(i)},
+	}
+}
+
+// start starts the speaker. It ends with the context of addNodes.
+func (n fleetNode) start() error {
+	if err := n.speaker.Start(); err != nil {
+		return err
+	}
+	go func() { _ = n.speaker.Wait() }()
+	return nil
 }
 
 // newFleet makes the nodes and the Services. The speakers do not run yet.
@@ -68,40 +88,43 @@ func (c *cluster) newFleet(ctx context.Context, nodes int) (*fleet, error) {
 	if err := errors.Join(c.onlyControllers(ctx), c.withEndpoints(ctx, fleetServices)); err != nil {
 		return nil, err
 	}
-	var script strings.Builder
 	for i := range nodes {
-		n := fleetNode{
-			name: fmt.Sprint("n", i),
-			ip:   fmt.Sprintf("10.60.%d.%d", 1+i/250, 1+i%250),
-			mac:  wire.MAC{2, 0, 0, 1, byte(i >> 8), byte(i)},
-		}
-		f.nodes = append(f.nodes, n)
-		fmt.Fprintf(
-			&script,
-			`ip netns add %[1]s; ip link add %[1]s up master lan type veth peer name eth0 address %[3]s netns %[1]s
-			nsenter --net=/run/netns/%[1]s sh -ec 'echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6
-				ip link set lo up; ip link set eth0 up; ip address add %[2]s/16 dev eth0'
-`,
-			n.name,
-			n.ip,
-			n.mac,
-		)
+		f.nodes = append(f.nodes, newFleetNode(i, fmt.Sprintf("10.60.%d.%d", 1+i/250, 1+i%250), 16))
 	}
-	if _, err := c.Exec(ctx, "lan", "sh", "-ec", script.String()); err != nil {
-		return nil, err
-	}
-	err := burst.Each(ctx, nodes, func(ctx context.Context, i int) error {
-		// see allowSpeakers
-		return c.node(ctx, f.nodes[i].name, f.nodes[i].ip,
-			map[string]string{"kubernetes.io/os": "linux", "bench": "no"})
-	})
-	if err := errors.Join(err, f.prepareSpeakers(ctx)); err != nil {
+	if err := f.addNodes(ctx); err != nil {
 		return nil, err
 	}
 	return f, c.Do("client1", func() (err error) {
 		f.socket, err = wire.Open("eth0", false)
 		return err
 	})
+}
+
+// addNodes creates the hosts and the objects of f.nodes. Their speakers get these flags, and do not run yet.
+func (f *fleet) addNodes(ctx context.Context, speakerFlags ...string) error {
+	var script strings.Builder
+	for _, n := range f.nodes {
+		fmt.Fprintf(
+			&script,
+			`ip netns add %[1]s; ip link add %[1]s up master lan type veth peer name eth0 address %[3]s netns %[1]s
+			nsenter --net=/run/netns/%[1]s sh -ec 'echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6
+				ip link set lo up; ip link set eth0 up; ip address add %[2]s/%[4]d dev eth0'
+`,
+			n.name,
+			n.ip,
+			n.mac,
+			n.prefixLength,
+		)
+	}
+	if _, err := f.Exec(ctx, "lan", "sh", "-ec", script.String()); err != nil {
+		return err
+	}
+	err := burst.Each(ctx, len(f.nodes), func(ctx context.Context, i int) error {
+		// see allowSpeakers
+		return f.node(ctx, f.nodes[i].name, f.nodes[i].ip,
+			map[string]string{"kubernetes.io/os": "linux", "bench": "no"})
+	})
+	return errors.Join(err, f.prepareSpeakers(ctx, speakerFlags))
 }
 
 // node creates a Node that is ready, and has no kubelet.
@@ -119,7 +142,7 @@ func (c *cluster) node(ctx context.Context, name, ip string, labels map[string]s
 }
 
 // prepareSpeakers does what kubelets would do with the Pods of the DaemonSet, but for starting them.
-func (f *fleet) prepareSpeakers(ctx context.Context) error {
+func (f *fleet) prepareSpeakers(ctx context.Context, flags []string) error {
 	pods := map[string]corev1.Pod{}
 	err := await(ctx, func(ctx context.Context) error {
 		list, err := f.kube.CoreV1().
@@ -152,8 +175,9 @@ func (f *fleet) prepareSpeakers(ctx context.Context) error {
 			metav1.PatchOptions{}, "status"); err != nil {
 			return err
 		}
-		n.speaker, err = f.Command(ctx, n.name, "sh", "-c", `exec "$0" >"$1" 2>&1`, f.programPath("speaker"),
-			filepath.Join(f.LogDir(), "speaker-"+n.name+".log"))
+		log := filepath.Join(f.LogDir(), "speaker-"+n.name+".log")
+		argv := []string{"sh", "-c", `exec "$@" >"$0" 2>&1`, log, f.programPath("speaker")}
+		n.speaker, err = f.Command(ctx, n.name, slices.Concat(argv, flags)...)
 		if err != nil {
 			return err
 		}
