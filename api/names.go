@@ -72,7 +72,7 @@ const (
 	AnnotationCiliumSharingKeyAlias = "io.cilium/lb-ipam-sharing-key"
 )
 
-// AnnotationDrain, if "true" on a Node, takes the node out of service: it announces no VIP of a Service. heraldctl
+// AnnotationDrain takes a Node out of service if it is "true": it announces no VIP of a Service. heraldctl
 // drain sets it. Unlike LabelExcludeNode, it also applies with --ignore-exclude-lb, and only Herald reads it.
 const AnnotationDrain = GroupHerald + "/drain"
 
