@@ -191,6 +191,9 @@ func (r *routed) brokenByChanges(ctx context.Context) (int, error) {
 	if err := r.awaitNextHops(ctx, r.nodeIPs(group)); err != nil {
 		return 0, err
 	}
+	if err := await(ctx, r.checkKubeProxies); err != nil {
+		return 0, err
+	}
 	idle, err := r.hold(ctx, ecmpConnections/2, 0)
 	if err != nil {
 		return 0, err
@@ -214,6 +217,21 @@ func (r *routed) brokenByChanges(ctx context.Context) (int, error) {
 	busyHealth := busy.Check()
 	r.say("idle connections: %+v; busy connections: %+v", idleHealth, busyHealth)
 	return ecmpConnections - idleHealth.Alive - busyHealth.Alive, nil
+}
+
+// checkKubeProxies fails unless kube-proxy has the Service's IP on each node. A route can be up to a second earlier. A
+// SYN that meets no rule gets a conntrack entry without DNAT, and so do its retransmissions.
+func (r *routed) checkKubeProxies(ctx context.Context) error {
+	for _, node := range r.status.Nodes {
+		services, err := r.Exec(ctx, node.Name, "nft", "list", "map", "ip", "kube-proxy", "service-ips")
+		if err != nil {
+			return err
+		}
+		if !bytes.Contains(services, []byte(r.address.String()+" ")) {
+			return fmt.Errorf("kube-proxy on %s has no rule for %s", node.Name, r.address)
+		}
+	}
+	return nil
 }
 
 // checkSpread fails unless each of the nodes has some of the connections. So the router hashes by ports.
