@@ -81,7 +81,7 @@ func (l *loop) stepChains() (known bool) {
 }
 
 // publishChains tells the other speakers of which chains this node is a member, and BGP what it may announce. Call it
-// after each reconcile: a node whose rules could not be written is no member, but its routes do not wait for them.
+// after each reconcile: a node whose rules could not be written is not Forwarding, but its routes do not wait.
 func (l *loop) publishChains() {
 	c := l.chains
 	if l.cfg.DrainTimeout == 0 {

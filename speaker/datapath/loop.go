@@ -260,12 +260,13 @@ func (l *loop) inFight() bool { return time.Since(l.lastThrottled) < fightReport
 // rewriteIfDue writes unchanged rules again: after damage, after an error, or to renew their lease. It also ends a
 // Hold whose time is over.
 func (l *loop) rewriteIfDue() {
+	needsRenewal := l.tables.Tables() > 0 || l.tunnelErr != nil
 	switch {
 	case l.damaged:
 		l.restore()
 	case l.writeErr != nil:
 		l.reconcile(true)
-	case l.tables.Tables() > 0 && time.Since(l.written) >= renewInterval:
+	case needsRenewal && time.Since(l.written) >= renewInterval:
 		// Each write clears the counters. Other writes do not read them first, because a handover may be waiting.
 		l.firewall.Observe(l.tables.Counts())
 		l.reconcile(true)

@@ -191,7 +191,7 @@ func (r *Routes) syncBFD() {
 }
 
 // drain asks routers to prefer other nodes (graceful shutdown, RFC 8326), and gives them time to do so before the
-// sessions close. So no connection breaks.
+// sessions close. So no new connection fails.
 //
 // Sessions with graceful restart (RFC 4724) are not drained: their routers keep the routes while the speaker restarts.
 func (r *Routes) drain() {

@@ -67,35 +67,47 @@ func (h *chainHops) isFor(c chain.Chain) bool {
 	return h.family == model.FamilyOf(c.VIP) && slices.Equal(h.nodes, c.Nodes)
 }
 
-// newChainHops returns the hops of a chain. They skip the nodes that this one cannot reach for want of a tunnel: the
-// connections of those break, but do not hang, and those of the others survive.
+// newChainHops returns the hops of a chain. Without a tunnel, the nodes of each subnet keep to themselves. If only some
+// nodes lack theirs, the others skip these, because such a node could not pass a packet on. Connections of skipped
+// nodes break, but do not hang.
 func newChainHops(c chain.Chain, network *election.Network, tunnelFailed bool) chainHops {
 	h := chainHops{nodes: c.Nodes, family: model.FamilyOf(c.VIP)}
-	// Only the subnet of both speakers counts, so that two nodes agree on whether they need the tunnel.
-	nics := slices.DeleteFunc(slices.Clone(network.Interfaces), func(nic election.Interface) bool {
-		return !nic.OnSubnet(network.Addr)
-	})
-	var reachable []model.NodeName
 	hopTo := map[model.NodeName]Hop{}
 	for _, node := range c.Nodes {
 		if node.Name == network.Self {
-			reachable = append(reachable, node.Name)
 			continue
 		}
-		peer := election.Peer{SpeakerAddr: node.Addr, Interfaces: network.PeerInterfaces[node.Name]}
-		hop := hopOnSubnet(nics, peer, node.Addr, h.family)
-		if hop == (Hop{}) {
-			h.tunnelPeers = append(h.tunnelPeers, node.Addr)
-			if tunnelFailed || node.TunnelFailed {
-				continue
-			}
-			hop = Hop{Interface: TunnelInterface, Addr: TunnelNextHop(node.Addr, h.family)}
-		}
-		reachable = append(reachable, node.Name)
+		hop := hopBetweenSpeakers(network, node, h.family)
 		hopTo[node.Name] = hop
+		if hop.Interface == TunnelInterface {
+			h.tunnelPeers = append(h.tunnelPeers, node.Addr)
+		}
+	}
+	var reachable []model.NodeName
+	for _, node := range c.Nodes {
+		skipped := node.TunnelFailed && len(h.tunnelPeers) > 0
+		if tunnelFailed {
+			skipped = hopTo[node.Name].Interface == TunnelInterface
+		}
+		if !skipped {
+			reachable = append(reachable, node.Name)
+		}
 	}
 	head, next := headAndNext(reachable, network.Self)
 	h.head = hopTo[head]
 	h.next = hopTo[next]
 	return h
+}
+
+// hopBetweenSpeakers returns the hop to another node: on the subnet of both speakers, or else through the tunnel. No
+// other subnet counts, so that two nodes agree on whether they need the tunnel.
+func hopBetweenSpeakers(network *election.Network, to chain.Node, family model.Family) Hop {
+	nics := slices.DeleteFunc(slices.Clone(network.Interfaces), func(nic election.Interface) bool {
+		return !nic.OnSubnet(network.Addr)
+	})
+	peer := election.Peer{SpeakerAddr: to.Addr, Interfaces: network.PeerInterfaces[to.Name]}
+	if hop := hopOnSubnet(nics, peer, to.Addr, family); hop != (Hop{}) {
+		return hop
+	}
+	return Hop{Interface: TunnelInterface, Addr: TunnelNextHop(to.Addr, family)}
 }

@@ -30,6 +30,7 @@ func TestChainsOfBGP(t *testing.T) {
 	near := chain.Node{Name: "near", Addr: addr("192.0.2.12")}
 	far := chain.Node{Name: "far", Addr: addr("192.0.3.11")}
 	cutOff := chain.Node{Name: far.Name, Addr: far.Addr, TunnelFailed: true}
+	nearCutOff := chain.Node{Name: near.Name, Addr: near.Addr, TunnelFailed: true}
 	network := &election.Network{
 		Self: "self",
 		Addr: addr("192.0.2.11"),
@@ -91,6 +92,10 @@ func TestChainsOfBGP(t *testing.T) {
 		"and is skipped from there": {
 			chains: []chain.Chain{settled(six, self, cutOff, near)},
 			want:   ruleset.Desired{ToNext: direct("fe80::2", six), Tunnel: tunnel},
+		},
+		"also in its own subnet, where it would end the chain": {
+			chains: []chain.Chain{settled(six, self, nearCutOff, far)},
+			want:   ruleset.Desired{ToNext: []ruleset.Forward{{To: tunnelHop, VIPs: list(six)}}, Tunnel: tunnel},
 		},
 		"a VIP of both protocols has one chain": {
 			l2:     []ruleset.Role{{VIP: first, Owner: true, Next: ruleset.Hop{Interface: 1, Addr: addr("192.0.2.9")}}},

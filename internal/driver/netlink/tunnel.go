@@ -71,7 +71,7 @@ type Tunnel struct {
 }
 
 // Set makes the device as desired, or removes it if it is not needed. It returns the index of the device, or 0 if there
-// is none that works. With both an index and an error, a part of it works. Set is idempotent.
+// is none that is up. With both an index and an error, a part of it works. Set is idempotent.
 func (t *Tunnel) Set(desired *ruleset.Tunnel) (index int, err error) {
 	link, _ := rtnl.LinkByName(ruleset.TunnelName) // nil if there is none
 	if link != nil && (!desired.Needed() || !t.matches(link)) {
@@ -96,7 +96,7 @@ func (t *Tunnel) Set(desired *ruleset.Tunnel) (index int, err error) {
 	}
 	if err == nil {
 		index = link.Attrs().Index
-		err = t.addRoutes(index, desired)
+		err = errors.Join(acceptAnySource(link), t.addRoutes(index, desired))
 	}
 	if err != nil {
 		err = fmt.Errorf("set up the device %s for connection draining between subnets: %w", ruleset.TunnelName, err)
@@ -173,13 +173,21 @@ func (t *Tunnel) addRoutes(index int, desired *ruleset.Tunnel) error {
 	return errors.Join(append(errs, t.setPeers(index, desired.Peers, families))...)
 }
 
-// bringUp makes the device accept packets from any source IP. It takes no part in ARP and NDP.
+// bringUp sets the device up, which opens its port. It takes no part in ARP and NDP.
 func bringUp(link rtnl.Link) error {
 	const wantedFlags = unix.IFF_UP | unix.IFF_NOARP
-	var errs []error
-	if link.Attrs().RawFlags&wantedFlags != wantedFlags {
-		errs = append(errs, rtnl.LinkSetARPOff(link), rtnl.LinkSetUp(link))
+	if link.Attrs().RawFlags&wantedFlags == wantedFlags {
+		return nil
 	}
+	if err := rtnl.LinkSetARPOff(link); err != nil {
+		return err
+	}
+	return rtnl.LinkSetUp(link)
+}
+
+// acceptAnySource lets the packets of all clients pass the reverse path filter of the device.
+func acceptAnySource(link rtnl.Link) error {
+	var errs []error
 	addr := &rtnl.Addr{IPNet: netipx.PrefixIPNet(netip.MustParsePrefix(tunnelIP)), Scope: unix.RT_SCOPE_HOST}
 	if err := rtnl.AddrAdd(link, addr); !errors.Is(err, unix.EEXIST) {
 		errs = append(errs, err)
