@@ -58,7 +58,7 @@ func TestContainerlab(t *testing.T) {
 				t.Errorf("want 20 answers in the end, got:\n%s", out)
 			}
 			if name == "containerlab-racks" && !bytes.Contains(out, []byte("\n40 connections have survived\n")) {
-				t.Errorf("want 40 connections to survive the change of racks, got:\n%s", out)
+				t.Errorf("want 40 connections to survive all changes of routes, got:\n%s", out)
 			}
 		})
 	}

@@ -26,11 +26,26 @@ run docker cp connections.sh clab-herald-racks-client:/
 run docker exec --detach clab-herald-racks-client sh -c 'bash /connections.sh >/connections.log'
 again 1 '^40 connections are open' docker exec clab-herald-racks-client cat /connections.log
 
+say "A node is drained, and put back: its routers hash anew each time"
+run kubectl annotate node herald-worker heraldlb.io/drain=true
+again 1 via docker exec clab-herald-racks-tor1a ip route show 198.51.100.0
+run kubectl annotate node herald-worker heraldlb.io/drain-
+again 2 via docker exec clab-herald-racks-tor1a ip route show 198.51.100.0
+
+say "All speakers are replaced, as in an upgrade. Then one is killed"
+run kubectl rollout restart --namespace metallb-system daemonset/herald-speaker
+run kubectl rollout status --namespace metallb-system --timeout 3m daemonset/herald-speaker
+again 6 'Established.*Up' kubectl get --namespace metallb-system bgpsessions.heraldlb.io --output wide
+# shellcheck disable=SC2016 # the node's shell expands it
+run docker exec herald-worker sh -c 'kill -9 $(grep -lsx speaker /proc/[0-9]*/comm | cut -d/ -f3)'
+again 1 'speaker.* 1/1 .*Running  *1 ' kubectl get --namespace metallb-system pods
+again 2 via docker exec clab-herald-racks-tor1a ip route show 198.51.100.0
+
 say "Rack 2 becomes a standby: its AS path is longer, so the spine uses only rack 1"
 run kubectl label node herald-control-plane example.com/site=standby
 again 2 nexthop docker exec clab-herald-racks-spine ip route show 198.51.100.0
 
-say "No connection has broken: rack 1 forwards those of rack 2"
+say "No connection has broken in any of that. Rack 1 now forwards those of rack 2"
 run docker exec clab-herald-racks-client touch /stop
 again 1 '^40 connections have survived' docker exec clab-herald-racks-client cat /connections.log
 
