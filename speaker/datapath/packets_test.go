@@ -275,13 +275,15 @@ func TestFloodIsLimited(t *testing.T) {
 		const sent = 5000
 		hops := r.count(r.router, "forward priority 0", "udp dport 7949")
 		r.routeTo(1)
+		r.sendStrays(1)
+		r.expect("hops of a packet that resolves all neighbours", hops, 3)
 		r.settings.ForwardRate = 100
 		began := time.Now()
 		for node := range r.nodes {
 			r.write(node, true)
 		}
 		r.sendStrays(sent)
-		forwarded := hops()
+		forwarded := hops() - 3
 		allowed := len(r.nodes) * (10 + int(100*time.Since(began).Seconds()))
 		var dropped uint64
 		r.nodes[1].Do(r.t, func() error {
