@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/pace"
 	"github.com/heraldlb/herald/internal/core/ring"
 )
 
@@ -69,11 +70,7 @@ func (t *Tracker) passed(deadline time.Time) bool {
 }
 
 // wakeAt makes Next return this time at the latest.
-func (t *Tracker) wakeAt(at time.Time) {
-	if t.next.IsZero() || at.Before(t.next) {
-		t.next = at
-	}
-}
+func (t *Tracker) wakeAt(at time.Time) { t.next = pace.Earlier(t.next, at) }
 
 // members is the chain of all VIPs between two bounds of the peers' VIPSets.
 type members struct {
