@@ -19,7 +19,8 @@ func ChainVIPs(in *Inputs, l2 []Role) (vips []chain.VIP) {
 		owned[role.VIP] = role.Owner || role.Accepting
 	}
 	for _, vip := range in.BGP {
-		vip.Announced = (vip.Announced || owned[vip.Addr]) && in.supports(model.ConnectionDraining, vip.Addr)
+		getsTraffic := vip.Announced || owned[vip.Addr]
+		vip.Announced = getsTraffic && in.supports(model.ConnectionDraining, vip.Addr)
 		vips = append(vips, vip)
 	}
 	return vips

@@ -54,6 +54,14 @@ type Role struct {
 	Backups []model.NodeName
 }
 
+// hasPredecessor reports whether another node comes before this one in the chain of the VIP.
+func (r *Role) hasPredecessor() bool {
+	if r.BGP {
+		return r.Head.Addr.IsValid()
+	}
+	return !r.Owner
+}
+
 // Hop is a next hop: a neighbour's IP, and the index of the local NIC that leads to it, or TunnelInterface.
 type Hop struct {
 	Interface int

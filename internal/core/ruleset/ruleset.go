@@ -66,7 +66,8 @@ type Desired struct {
 	// Reset are the VIPs for which this node resets unknown connections. kube-proxy might send their packets to a Pod
 	// that has died with its node, or drop them because this node has no Pod.
 	Reset []netip.Addr
-	// Drop are the VIPs for which this node drops them instead, because another node may know them after all.
+	// Drop are the VIPs for which this node drops the packets of unknown connections instead of resetting them,
+	// because another node may know them after all.
 	Drop []netip.Addr
 	// ChainEnd are the VIPs for which this node is the last of the chain. It must not route a forwarded packet back if
 	// kube-proxy does not take it.
@@ -134,11 +135,7 @@ func (d *Desired) addRole(in *Inputs, role Role) {
 		return
 	}
 	// A node that is alone leaves unknown packets to kube-proxy, as it does without connection draining.
-	hasOthers := role.Head.Addr.IsValid()
-	if !role.BGP {
-		hasOthers = !role.Owner
-	}
-	endsChain := drains && hasOthers
+	endsChain := drains && role.hasPredecessor()
 	if endsChain {
 		d.ChainEnd = append(d.ChainEnd, role.VIP)
 	}
