@@ -54,9 +54,6 @@ type Options struct {
 
 	// L2 holds the timers and the rate limit of ARP and NDP. Start from l2.DefaultConfig.
 	L2 l2.Config
-	// L2SpreadAfter is the delay, at a cold start, from the start of the last speaker until VIPs are spread to the
-	// nodes that started late. Required: at least a second.
-	L2SpreadAfter time.Duration
 	// L2ProxyTimeout is how long a backup does proxy ARP/NDP for a healthy owner whose speaker is down, before it takes
 	// over.
 	L2ProxyTimeout time.Duration
@@ -105,7 +102,6 @@ const (
 	maxProbe   = 10 * time.Second // RFC 5227 takes 5 to 7 seconds
 	minRefresh = 5 * time.Second
 	minRate    = 50 // packets per second
-	minSpread  = time.Second
 
 	minDrainRate = 100 // packets per second
 
@@ -158,9 +154,6 @@ func (o *Options) validateGossip(v *validation) {
 }
 
 func (o *Options) validateL2(v *validation) {
-	v.require(o.L2SpreadAfter >= minSpread,
-		"--l2-spread-after %v is less than %v (chart: speaker.spreadAfter; take a longer time, or leave it out)",
-		o.L2SpreadAfter, minSpread)
 	v.require(o.L2.Probe >= 0 && o.L2.Probe <= maxProbe,
 		"--l2-probe %v is not between 0 (off) and %v", o.L2.Probe, maxProbe)
 	v.require(o.L2.MaxProbeBackoff >= 0,

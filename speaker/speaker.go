@@ -380,7 +380,6 @@ func newEngine(o Options, d failover.Drivers, notify signals, log *slog.Logger) 
 			Self:         model.NodeName(o.NodeName),
 			Addr:         o.bind().Addr(),
 			ProxyTimeout: o.L2ProxyTimeout,
-			SpreadDelay:  o.L2SpreadAfter,
 			Rules:        o.NetAdmin,
 			DrainTimeout: o.drainTimeout(),
 			HealthChecks: o.HealthChecks,

@@ -99,7 +99,7 @@ func TestOptionsValidate(t *testing.T) {
 	for _, want := range []string{"--namespace", "--node-name", "--ml-bindaddr", "--ml-bindport 70000",
 		"--ml-secret-key-path", "--ml-labels",
 		"--l2-probe 1m0s", "--l2-probe-max-backoff -1ns", "--l2-refresh 1s",
-		"--failover-after 0s is not between 250ms and 10s", "--l2-spread-after 0s is less than 1s"} {
+		"--failover-after 0s is not between 250ms and 10s"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error does not name %s: %v", want, err)
 		}
@@ -112,7 +112,6 @@ func TestOptionsValidate(t *testing.T) {
 		GossipSecretPath: "/x",
 		GossipLabels:     "app=herald",
 		FailoverAfter:    3 * time.Second,
-		L2SpreadAfter:    time.Second,
 		L2:               l2.Config{Probe: 300 * time.Millisecond, Refresh: time.Minute},
 	}
 	if err := good.Validate(); err != nil {

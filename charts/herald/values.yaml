@@ -331,9 +331,6 @@ speaker:
   # breaks established connections, so use 1s to 3s for VMs that pause. Herald adds the recovery time of a bond by
   # itself. Empty: 250ms.
   failoverAfter: ""
-  # -- At a cold start, delay from the start of the last speaker until VIPs are spread to the nodes that started late,
-  # at least 1s. Empty: 5s.
-  spreadAfter: ""
   # -- Duration of address conflict detection (RFC 5227, DAD) before the first announcement of a new VIP ("0s": off).
   # Empty: 1.2s.
   l2Probe: ""

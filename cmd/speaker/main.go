@@ -116,9 +116,6 @@ func addL2Flags(f *pflag.FlagSet, o *speaker.Options) {
 	f.DurationVar(&o.L2DrainLimit, "l2-drain-limit", election.DefaultEndpointDrain,
 		"how long a VIP with externalTrafficPolicy Local stays on a node "+
 			"whose Pods are terminating but still serving")
-	f.DurationVar(&o.L2SpreadAfter, "l2-spread-after", election.DefaultSpreadDelay,
-		"at a cold start, delay from the start of the last speaker "+
-			"until VIPs are spread to the nodes that started late")
 	f.StringVar(&o.ExclusionsFile, "excludel2-config", "",
 		"file with patterns of interfaces to ignore (default: interfaces of container networks)")
 }

@@ -42,7 +42,7 @@ func TestSchemaRejects(t *testing.T) {
 		{"speaker.failoverAfter=3", "/speaker/failoverAfter"},
 		{"speaker.failoverAfter=100ms", "from 250ms to 10s"},
 		{"speaker.failoverAfter=30s", "from 250ms to 10s"},
-		{"speaker.spreadAfter=never", "/speaker/spreadAfter"},
+		{"speaker.l2Probe=never", "/speaker/l2Probe"},
 		{"speaker.l2Probe=300", "/speaker/l2Probe"},
 		{"speaker.l2Refresh=soon", "/speaker/l2Refresh"},
 		{"speaker.bgpAnnounceDelay=5", "/speaker/bgpAnnounceDelay"},
@@ -222,9 +222,9 @@ func TestOwnValues(t *testing.T) {
 			c, s := pods(t, o)
 			return hasArg(c, "--lb-class=herald.io/lb") && hasArg(s, "--lb-class=herald.io/lb")
 		}},
-		{"times", "speaker.failoverAfter=3s,speaker.spreadAfter=5s", func(t *testing.T, o objects) bool {
+		{"times", "speaker.failoverAfter=3s,speaker.l2Probe=2s", func(t *testing.T, o objects) bool {
 			_, s := pods(t, o)
-			return hasArg(s, "--failover-after=3s") && hasArg(s, "--l2-spread-after=5s")
+			return hasArg(s, "--failover-after=3s") && hasArg(s, "--l2-probe=2s")
 		}},
 		{"no RBAC", "rbac.create=false", func(_ *testing.T, o objects) bool {
 			return len(find[*rbacv1.ClusterRole](o))+len(find[*rbacv1.Role](o))+len(find[*rbacv1.RoleBinding](o))+

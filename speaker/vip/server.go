@@ -39,9 +39,6 @@ const (
 	// conflictProbeTime without a reply. So the outage after keepalived ends is below a second.
 	conflictProbeTime     = 500 * time.Millisecond
 	conflictProbeInterval = 250 * time.Millisecond
-	// neverSpread is a delay that turns rebalancing off. A single VIP cannot be spread, and each move breaks
-	// connections.
-	neverSpread = 100 * 365 * 24 * time.Hour
 )
 
 // server is one attempt to serve, with one attachment and one set of secrets. Only the goroutine of loop uses the
@@ -162,7 +159,6 @@ func (s *server) startEngine(ctx context.Context, g *errgroup.Group, key []byte)
 			Self:         controlplane.Name(ownIP),
 			Addr:         ownIP,
 			ProxyTimeout: election.DefaultProxyTimeout,
-			SpreadDelay:  neverSpread,
 			Liveness: liveness.Config{
 				DeadInterval:   s.cfg.FailoverAfter,
 				Clock:          1 + rand.Uint64()>>2,

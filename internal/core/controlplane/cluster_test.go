@@ -118,7 +118,7 @@ func (c *cluster) start(n *node) {
 	n.engine = election.New(election.Config{
 		Self: Name(
 			n.attachment.Addr(),
-		), Addr: n.attachment.Addr(), ProxyTimeout: election.DefaultProxyTimeout, SpreadDelay: 1000 * time.Hour,
+		), Addr: n.attachment.Addr(), ProxyTimeout: election.DefaultProxyTimeout,
 		Liveness: liveness.Config{Clock: uint64(c.now.UnixNano()) + uint64(n.mac()[5])<<52, CheckUserSpace: true},
 	})
 	n.engine.Tick(c.now)

@@ -53,7 +53,7 @@ func newCrowd() *crowd {
 		candidates = append(candidates, announce.Candidate{Node: node})
 		if i == 0 {
 			c.Machine = New(
-				Config{Self: node, Addr: ip, ProxyTimeout: DefaultProxyTimeout, SpreadDelay: DefaultSpreadDelay},
+				Config{Self: node, Addr: ip, ProxyTimeout: DefaultProxyTimeout},
 			)
 			c.step(func() { c.SetInterfaces([]Interface{{Interface: eth0, Index: 1, Gateway: gateway}}) })
 			continue

@@ -59,8 +59,6 @@ type Config struct {
 	// ProxyTimeout is how long a VIP stays on a node that answers probes while its speaker is down. With 0, the VIP
 	// fails over as soon as the speaker is down.
 	ProxyTimeout time.Duration
-	// SpreadDelay is how long no new speaker must appear during a cold start before provisional claims are rebalanced.
-	SpreadDelay time.Duration
 	// Rules means that this speaker maintains nftables rules: it gets Ready.Assignments, and must confirm them with
 	// SetRulesApplied.
 	Rules bool

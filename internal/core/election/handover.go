@@ -20,8 +20,6 @@ type handover struct {
 	to model.NodeName
 	// since is when the current series of offers began.
 	since time.Time
-	// provisional means that the claim still waits to be rebalanced at the end of a cold start.
-	provisional bool
 }
 
 // offerPacing limits how often this node offers a group.
@@ -54,13 +52,13 @@ func (p *offerPacing) resetBackoff() {
 // planHandover decides to whom this node offers a group that it owns, and retransmits the offer. canKeep is false if
 // the node is no longer eligible, or is leaving the cluster.
 func (m *Machine) planHandover(g *group, c replication.Claim, canKeep bool) handover {
-	targets, provisional := m.handoverTargets(g, c, canKeep)
+	targets := m.handoverTargets(g, c, canKeep)
 	healthTarget := m.healthTarget(g, c)
 	g.health.offered = canKeep && healthTarget != ""
 	if g.health.offered {
 		targets = []model.NodeName{healthTarget}
 	}
-	h := handover{since: m.now, provisional: provisional}
+	h := handover{since: m.now}
 	if g.state == Offering {
 		h.since = g.since
 	}
@@ -98,55 +96,28 @@ func (m *Machine) retransmitOffer(g *group, c replication.Claim, to model.NodeNa
 	m.scheduler.schedule(g, g.offers.lastSent.Add(offerRetransmitInterval))
 }
 
-// handoverTargets returns the nodes to offer a group to, best first, and whether the claim stays provisional. An owner
-// that can keep the group offers it to the best node only.
-func (m *Machine) handoverTargets(
-	g *group, c replication.Claim, canKeep bool,
-) (targets []model.NodeName, provisional bool) {
-	targets = m.backups(g, m.cfg.Self)
+// handoverTargets returns the nodes to offer a group to, best first. An owner that can keep the group offers it to the
+// best node only. The owner wins a tie, so no group moves for the sake of balance.
+func (m *Machine) handoverTargets(g *group, c replication.Claim, canKeep bool) []model.NodeName {
+	targets := m.backups(g, m.cfg.Self)
 	for _, node := range []model.NodeName{g.Move.To, g.incumbency.replies.node} {
 		if node != m.cfg.Self && !slices.Contains(targets, node) && m.canOwn(g, node) {
 			targets = append(targets, node)
 		}
 	}
-	rebalance := c.Provisional && canKeep && m.rebalanceDue(g)
-	if rebalance {
-		targets = m.otherPossibleOwners(g)
-	}
 
 	own := m.rankAsOwner(g, c, canKeep)
-	targets = slices.DeleteFunc(
-		targets,
-		func(node model.NodeName) bool { return !m.displaces(g, node, own, rebalance) },
-	)
-	inFinalPlace := rebalance && len(targets) == 0 && !m.inColdStart()
-	provisional = c.Provisional && !inFinalPlace
+	targets = slices.DeleteFunc(targets, func(node model.NodeName) bool { return m.rank(g, node).compare(own) <= 0 })
 
 	if !canKeep || len(targets) == 0 {
 		m.sortByRank(g, targets)
-		return targets, provisional
+		return targets
 	}
 	best := slices.MinFunc(targets, func(a, b model.NodeName) int { return m.compareNodes(g, a, b) })
 	if !m.mayPreempt(g, best) {
-		return nil, provisional
+		return nil
 	}
-	return []model.NodeName{best}, provisional && !m.isIncumbent(g, best)
-}
-
-// rebalanceDue reports whether no new speaker has appeared for Config.SpreadDelay (section 5.3). If one has, it
-// schedules the group for the end of that time.
-func (m *Machine) rebalanceDue(g *group) bool {
-	return m.elapsed(g, m.coldStart.lastArrival, m.cfg.SpreadDelay)
-}
-
-// otherPossibleOwners returns all other nodes that can own a group now.
-func (m *Machine) otherPossibleOwners(g *group) (nodes []model.NodeName) {
-	for node := range g.ringNodes {
-		if node != m.cfg.Self && m.canOwn(g, node) {
-			nodes = append(nodes, node)
-		}
-	}
-	return nodes
+	return []model.NodeName{best}
 }
 
 // rankAsOwner returns the rank of this node for a group that it owns. An owner has the connections, so it does not lose
@@ -162,15 +133,6 @@ func (m *Machine) rankAsOwner(g *group, c replication.Claim, canKeep bool) rank 
 		own.score = math.MaxInt
 	}
 	return own
-}
-
-// displaces reports whether a node should get a group from this one, which has the rank own. The owner wins a tie,
-// except when the group is rebalanced.
-func (m *Machine) displaces(g *group, node model.NodeName, own rank, rebalance bool) bool {
-	if order := m.rank(g, node).compare(own); order != 0 {
-		return order > 0
-	}
-	return rebalance && m.compareNodes(g, node, m.cfg.Self) <= 0
 }
 
 // mayPreempt reports whether a node may get a group from an owner that could keep it: at once if a user has asked for

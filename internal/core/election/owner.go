@@ -15,12 +15,9 @@ import (
 // takeOver replaces the claim on a group by one of this node, and begins to answer. With probeFirst, the node probes
 // even the VIPs that were announced before (section 6.9).
 func (m *Machine) takeOver(g *group, old replication.Claim, cause Cause, probeFirst bool) {
-	// This node may be the incumbent of an inherited VIP without knowing it, so such a VIP is not rebalanced.
-	mayRebalance := m.inColdStart() && !slices.ContainsFunc(g.Addresses, g.isInherited)
 	c := replication.Claim{
 		Owner:          m.cfg.Self,
 		ServiceID:      g.IDs[0],
-		Provisional:    mayRebalance && (old.Epoch == 0 || old.Provisional),
 		PreviousOwners: m.previousOwnersAfterTakeover(g, old, cause),
 	}
 	if g.invalidClaim.holds {
@@ -85,7 +82,6 @@ func (m *Machine) actAsOwner(g *group, current replication.Claim) {
 func (m *Machine) updatedClaim(g *group, current replication.Claim, h handover) replication.Claim {
 	c := current
 	c.OfferedTo = h.to
-	c.Provisional = h.provisional
 	c.NoCandidates = len(g.Candidates) == 0
 	if !g.hasService(c.ServiceID) {
 		c.ServiceID = g.IDs[0]

@@ -131,13 +131,14 @@ func (m *Machine) expireJoin() {
 }
 
 // joinTimedOut reports whether the speaker has waited long enough for the table. It waits longer while speakers keep
-// appearing and some are still missing: the VIPs that it took now would have to move to them later.
+// appearing, because they would get none of the VIPs that it took now. That includes the last one: its record may
+// arrive before it counts as alive.
 func (m *Machine) joinTimedOut() bool {
 	waited := m.now.Sub(m.plan.firstAt)
 	if waited < joinTimeout+m.grace {
 		return false
 	}
-	speakersArriving := m.now.Sub(m.coldStart.lastArrival) < joinTimeout && m.cluster.missesSpeaker()
+	speakersArriving := m.now.Sub(m.coldStart.lastArrival) < joinTimeout
 	return !speakersArriving || waited >= maxJoinTime
 }
 

@@ -8,8 +8,6 @@ import "time"
 const (
 	// DefaultProxyTimeout is the default of Config.ProxyTimeout: enough to pull an image and start a speaker.
 	DefaultProxyTimeout = 2 * time.Minute
-	// DefaultSpreadDelay is the default of Config.SpreadDelay.
-	DefaultSpreadDelay = 5 * time.Second
 	// DefaultDrainTimeout is the default of Config.DrainTimeout.
 	DefaultDrainTimeout = time.Hour
 	// DefaultEndpointDrain is the default of Warmup.Drain: the default termination grace period of a Pod.

@@ -43,8 +43,6 @@ type Claim struct {
 	// Announced means that the owner has announced the VIP, so clients may be using it. Until then, the owner probes
 	// whether another host has the IP.
 	Announced bool
-	// Provisional means that the owner got the VIP during a cold start, while other speakers were still missing.
-	Provisional bool
 	// NoCandidates means that in the owner's plan no node may announce the VIP, as when the Service has no endpoints.
 	NoCandidates bool
 	// PartitionSize is the number of speakers on the owner's side of a partition, if the owner wrote this claim to
@@ -96,10 +94,11 @@ func Compare(a, b *Claim) int {
 
 // flags packs the booleans of a claim into bits, for Compare and for the checksum.
 func (c *Claim) flags() (bits byte) {
-	for i, set := range [...]bool{c.Provisional, c.Announced, c.NoCandidates} {
-		if set {
-			bits |= 1 << i
-		}
+	if c.Announced {
+		bits |= 1 << 1
+	}
+	if c.NoCandidates {
+		bits |= 1 << 2
 	}
 	return bits
 }

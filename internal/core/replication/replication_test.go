@@ -26,7 +26,7 @@ func randomClaims(rng *rand.Rand, n int) []replication.Claim {
 		out[i] = replication.Claim{
 			VIP: netip.AddrFrom4([4]byte{192, 0, 2, byte(rng.IntN(5))}), Epoch: 1 + rng.Uint64N(4),
 			Owner: names[rng.IntN(4)], OfferedTo: names[rng.IntN(4)],
-			Announced: rng.IntN(4) == 0, Provisional: rng.IntN(4) == 0,
+			Announced: rng.IntN(4) == 0, NoCandidates: rng.IntN(4) == 0,
 			PartitionSize: rng.Uint64N(2), ServiceID: rng.Uint64N(2),
 			PreviousOwners: replication.NewPreviousOwners(names[rng.IntN(2)]),
 		}

@@ -160,7 +160,6 @@ func (v *validator) claim(w *wireClaim, sender model.NodeName) replication.Claim
 		OfferedTo:      v.node(w.OfferedTo),
 		ServiceID:      w.ServiceID,
 		Announced:      w.Announced,
-		Provisional:    w.Provisional,
 		NoCandidates:   w.NoCandidates,
 		PartitionSize:  w.PartitionSize,
 		PreviousOwners: replication.NewPreviousOwners(w.PreviousOwners...),

@@ -135,7 +135,6 @@ func claimToWire(c *replication.Claim, sender model.NodeName) *wireClaim {
 		OfferedTo:      c.OfferedTo,
 		ServiceID:      c.ServiceID,
 		Announced:      c.Announced,
-		Provisional:    c.Provisional,
 		NoCandidates:   c.NoCandidates,
 		PartitionSize:  c.PartitionSize,
 		PreviousOwners: c.PreviousOwners.List(),

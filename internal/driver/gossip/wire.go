@@ -38,7 +38,7 @@ type wireMessage[Record, Claim any] struct {
 	Checksums  []uint64       `cbor:"10,keyasint,omitempty"`
 }
 
-// wireClaim is a replication.Claim.
+// wireClaim is a replication.Claim. Key 7 is retired.
 type wireClaim struct {
 	VIP   []byte `cbor:"1,keyasint"`
 	Epoch uint64 `cbor:"2,keyasint"`
@@ -47,7 +47,6 @@ type wireClaim struct {
 	OfferedTo      model.NodeName   `cbor:"4,keyasint,omitempty"`
 	ServiceID      uint64           `cbor:"5,keyasint,omitempty"`
 	Announced      bool             `cbor:"6,keyasint,omitempty"`
-	Provisional    bool             `cbor:"7,keyasint,omitempty"`
 	NoCandidates   bool             `cbor:"8,keyasint,omitempty"`
 	PartitionSize  uint64           `cbor:"9,keyasint,omitempty"`
 	PreviousOwners []model.NodeName `cbor:"10,keyasint,omitempty"`

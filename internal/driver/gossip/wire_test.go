@@ -60,7 +60,7 @@ func sampleMessage() *replication.Message {
 			},
 			{
 				VIP: ip("2001:db8::1"), Epoch: 300, Owner: "n3", OfferedTo: "n2",
-				Provisional: true, NoCandidates: true, PartitionSize: 3,
+				NoCandidates: true, PartitionSize: 3,
 			},
 			{VIP: ip("192.0.2.3"), Epoch: 2},
 		},

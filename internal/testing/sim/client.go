@@ -20,8 +20,6 @@ type Move struct {
 	At       time.Duration
 	VIP      netip.Addr
 	From, To model.NodeName
-	// Provisional means that From had a provisional claim: it had taken the VIP in what it took for a cold start.
-	Provisional bool
 	// Forgotten means that, at some time before, the last speaker that knew the VIP's owner had ended, while the status
 	// of the Service or the table of another speaker named a different one.
 	Forgotten bool
@@ -86,9 +84,6 @@ func (c *Cluster) updateClientCache(seg Segment, p l2.Packet) {
 		return
 	}
 	move := Move{At: c.now, VIP: ip, From: c.nodeWithMAC(old), To: c.nodeWithMAC(mac), Forgotten: c.forgotten[ip]}
-	if !c.cfg.Large {
-		move.Provisional = c.byName[move.From].speaker.claim(ip).Provisional
-	}
 	c.recordMove(move)
 	c.trace("%v moves from %s to %s", ip, move.From, move.To)
 }

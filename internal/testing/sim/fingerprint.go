@@ -150,7 +150,7 @@ func (f *fingerprint) envelope(e *replication.Envelope) {
 		f.nodes(c.Owner, c.OfferedTo)
 		f.nodes(c.PreviousOwners[:]...)
 		f.numbers(c.Epoch, c.ServiceID, c.PartitionSize)
-		f.flags(c.Announced, c.Provisional, c.NoCandidates)
+		f.flags(c.Announced, c.NoCandidates)
 	}
 }
 

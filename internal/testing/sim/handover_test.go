@@ -15,43 +15,38 @@ import (
 
 // The tests in this file are about where VIPs are placed, and about owners that hand them over.
 
-// Speakers that start seconds apart end with the same placement as speakers that start together.
-func TestColdStart(t *testing.T) {
+// Speakers that start too late for the first election take no VIP from those that were in time.
+func TestLateSpeakersGetNothing(t *testing.T) {
 	t.Parallel()
-	together := newWorld(sim.Config{Nodes: 6}, t.Fatalf)
-	together.start()
-	together.wantNoMoves()
-
-	staggered := newWorld(sim.Config{Nodes: 6}, t.Fatalf)
-	for _, node := range staggered.Nodes() {
-		staggered.Start(node)
-		staggered.Run(4 * time.Second)
+	w := newWorld(sim.Config{Nodes: 6}, t.Fatalf)
+	for _, node := range w.Nodes() {
+		w.Start(node)
+		w.Run(4 * time.Second)
 	}
-	staggered.Run(2 * time.Second)
-	moves := len(staggered.Moves)
-	staggered.Run(time.Minute)
-	for _, g := range staggered.Groups() {
-		staggered.wantOwner(g.Key, together.Owner(g.Key))
-	}
-	if moves == 0 || len(staggered.Moves) != moves {
-		t.Errorf("%d moves within 6 s of the last start, want all and at least one: %v", moves, staggered.Moves)
-	}
+	w.Run(time.Minute)
+	w.wantConverged()
+	w.wantNoMoves()
 }
 
 // While speakers keep appearing in a cold start, none takes the VIPs of those that are still to come.
 func TestSlowColdStart(t *testing.T) {
 	t.Parallel()
+	together := newWorld(sim.Config{Nodes: 7}, t.Fatalf)
+	together.start()
+
 	w := newWorld(sim.Config{Nodes: 7}, t.Fatalf)
 	for _, node := range w.Nodes() {
 		w.Start(node)
 		w.Run(time.Second)
 	}
 	w.Run(15 * time.Second)
-	w.wantConverged()
+	for _, g := range w.Groups() {
+		w.wantOwner(g.Key, together.Owner(g.Key))
+	}
 	w.wantNoMoves()
 }
 
-// Nodes that join a running cluster are not a cold start, so no VIP is rebalanced to them.
+// No VIP moves to nodes that join a running cluster.
 func TestNewNodeGetsNothing(t *testing.T) {
 	t.Parallel()
 	w := newWorld(sim.Config{Nodes: 4}, t.Fatalf)

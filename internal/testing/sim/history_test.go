@@ -187,9 +187,6 @@ func newHistory(seed uint64, sizes ...int) *history {
 // settle waits for the end of all faults, and checks that the cluster converges.
 func (h *history) settle() {
 	h.Run(max(0, h.lastFaultEnd-h.Now()) + aftermath + 2500*ms)
-	if h.RebalancePending() {
-		h.Run(election.DefaultSpreadDelay)
-	}
 	h.wantConverged()
 }
 

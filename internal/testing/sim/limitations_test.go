@@ -17,7 +17,6 @@ type limitation string
 
 const (
 	ownerForgotten     limitation = "the last speaker that knew of a move has ended"
-	falseColdStart     limitation = "a speaker took its start for a cold start"
 	noReferenceHost    limitation = "all other nodes have lost a segment without a gateway"
 	missedUpdate       limitation = "a speaker could not receive the claim of a move"
 	quickReturn        limitation = "the previous owner was back just after a takeover"
@@ -35,8 +34,6 @@ func (h *history) excuse(move sim.Move, earlierMoves []sim.Move) limitation {
 	switch {
 	case move.Forgotten:
 		return ownerForgotten
-	case move.Provisional && h.hasRestarted(move.From):
-		return falseColdStart
 	case move.VIP == h.secondVIP && h.noOtherNodeCouldCarry(move):
 		return noReferenceHost
 	case h.followsMissedUpdate(move, earlierMoves):
@@ -72,12 +69,6 @@ func (h *history) failedDuringPartition(node model.NodeName) bool {
 		}
 	}
 	return false
-}
-
-func (h *history) hasRestarted(node model.NodeName) bool {
-	return slices.ContainsFunc(h.incidents, func(i incident) bool {
-		return i.node == node && i.effects.has(losesTable)
-	})
 }
 
 // noOtherNodeCouldCarry reports whether all nodes but the one that has lost a VIP were unable to carry it.

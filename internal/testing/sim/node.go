@@ -164,14 +164,6 @@ func (c *Cluster) OwnerInTable(name model.NodeName, vip netip.Addr) model.NodeNa
 	return c.byName[name].speaker.claim(vip).Owner
 }
 
-// RebalancePending reports whether any speaker has a provisional claim, which may move at the end of a cold start.
-func (c *Cluster) RebalancePending() bool {
-	provisional := func(claim replication.Claim) bool { return claim.Provisional }
-	return slices.ContainsFunc(c.nodes, func(n *node) bool {
-		return n.speaker != nil && slices.ContainsFunc(n.speaker.election.Claims(), provisional)
-	})
-}
-
 // Status returns what a speaker reports to the API server. The speaker must run.
 func (c *Cluster) Status(name model.NodeName) election.Status {
 	return c.byName[name].speaker.election.Status()

@@ -64,7 +64,7 @@ func TestIncumbentKeepsVIP(t *testing.T) {
 	})
 }
 
-// Herald is installed beside the other load balancer, and some speakers start late. No VIP is rebalanced.
+// Herald is installed beside the other load balancer, and some speakers start late. No VIP moves.
 func TestIncumbentInColdStart(t *testing.T) {
 	t.Parallel()
 	const incumbent = "n1"

@@ -90,10 +90,8 @@ func (c *largeCluster) runAllPhases() []traffic {
 	rack := c.nodes[:max(1, len(c.nodes)/20)]
 	smallerHalf := c.nodes[:len(c.nodes)/2-1]
 
-	coldStart := c.runPhase("cold start", nil, c.startInBatches)
-	c.awaitRebalance()
 	return []traffic{
-		coldStart,
+		c.runPhase("cold start", nil, c.startInBatches),
 		c.runPhase("rollout", nil, c.restartFiveSpeakers),
 		c.runPhase("a rack is lost", rack, func() { c.failPorts(rack, sim.Unplugged, 15*time.Second) }),
 		c.runPhase("partition", smallerHalf, func() { c.failPorts(smallerHalf, sim.Partitioned, 18*time.Second) }),
@@ -166,22 +164,6 @@ func (c *largeCluster) misplacedVIPs(before, after map[netip.Addr]nodeList, mayL
 		}
 	}
 	return vips
-}
-
-// awaitRebalance waits for the end of a cold start. Until all speakers know of each other, a VIP may move once more.
-func (c *largeCluster) awaitRebalance() {
-	c.t.Helper()
-	before := c.AllAnswering()
-	for c.RebalancePending() {
-		if c.Now() > 2*phaseTime {
-			c.t.Fatalf("%d nodes: the cold start is not over after %v", len(c.nodes), c.Now())
-		}
-		c.Run(2 * time.Second)
-	}
-	moved := c.AllAnswering()
-	maps.DeleteFunc(moved, func(vip netip.Addr, nodes nodeList) bool { return slices.Equal(nodes, before[vip]) })
-	c.t.Logf("%d nodes: the cold start is over within %v; %d VIPs have moved after %v",
-		len(c.nodes), c.Now(), len(moved), phaseTime)
 }
 
 // busiestRate lets some seconds pass, and returns the datagrams per second of the node that has sent the most.

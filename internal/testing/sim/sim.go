@@ -59,7 +59,7 @@ type Config struct {
 	// NoIPOnSecond leaves the nodes without any IP on the second segment. Groups for it name the interface.
 	NoIPOnSecond bool
 	// Large makes a thousand nodes affordable. Clients send requests only in Cluster.Served, a broadcast reaches only
-	// the nodes that it concerns, no invariants are checked, and moves are never Provisional or Forgotten.
+	// the nodes that it concerns, no invariants are checked, and moves are never Forgotten.
 	Large bool
 	// Loss is the fraction of the packets between nodes that is lost, from 0 to 1.
 	Loss float64

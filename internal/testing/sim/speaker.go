@@ -54,7 +54,6 @@ func (c *Cluster) newSpeaker(n *node) *speaker {
 			},
 			HealthChecks: !c.cfg.NoHealthChecks,
 			ProxyTimeout: c.cfg.ProxyTimeout,
-			SpreadDelay:  election.DefaultSpreadDelay,
 			Rules:        c.cfg.DrainTimeout > 0,
 			DrainTimeout: c.cfg.DrainTimeout,
 		}),

@@ -87,9 +87,6 @@ spec:
             {{- end }}
             - --failover-after={{ . }}
             {{- end }}
-            {{- with $s.spreadAfter }}
-            - --l2-spread-after={{ . }}
-            {{- end }}
             {{- with $s.l2Probe }}
             - --l2-probe={{ . }}
             {{- end }}
