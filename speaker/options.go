@@ -101,7 +101,6 @@ type Options struct {
 const (
 	maxProbe   = 10 * time.Second // RFC 5227 takes 5 to 7 seconds
 	minRefresh = 5 * time.Second
-	minRate    = 50 // packets per second
 
 	minDrainRate = 100 // packets per second
 
@@ -164,9 +163,8 @@ func (o *Options) validateL2(v *validation) {
 		"--l2-proxy-timeout %v is negative (chart: speaker.l2ProxyTimeout)", o.L2ProxyTimeout)
 	v.require(o.L2DrainLimit >= 0,
 		"--l2-drain-limit %v is negative (chart: speaker.l2DrainLimit)", o.L2DrainLimit)
-	v.require(o.L2.Rate == 0 || o.L2.Rate >= minRate,
-		"--l2-announce-rate %d is neither 0 (no limit) nor at least %d (chart: speaker.l2AnnounceRate)",
-		o.L2.Rate, minRate)
+	v.require(o.L2.Limit == 0 || o.L2.Limit >= l2.MinLimit,
+		"--l2-rate-limit %d is neither 0 (off) nor at least %d (chart: speaker.l2RateLimit)", o.L2.Limit, l2.MinLimit)
 }
 
 func (o *Options) validateBGP(v *validation) {

@@ -361,8 +361,9 @@ speaker:
   # -- With netAdmin, the Pod CIDRs, if the CNI does not use the podCIDRs of the Nodes. Egress SNAT does not apply to
   # traffic to them.
   clusterNetworks: []
-  # -- Rate limit for announcements and probes, in packets per second and node, at least 50 (0: no limit). Null: 500.
-  l2AnnounceRate: null
+  # -- Maximum number of ARP packets that a speaker sends in any second, including replies, at least 15. Set it
+  # if your switches limit ARP and a node can have more than five VIPs. It slows down their failover. Null: off.
+  l2RateLimit: null
   # -- Answer ping for all VIPs in L2 mode, not only for those from DHCP.
   l2AnswerPing: false
   # -- How long a new BGP route waits for kube-proxy ("0s": it does not wait). With externalTrafficPolicy Local, it also waits for the

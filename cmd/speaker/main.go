@@ -106,9 +106,9 @@ func addL2Flags(f *pflag.FlagSet, o *speaker.Options) {
 		"maximum backoff between probes for a VIP that another host uses")
 	f.DurationVar(&o.L2.Refresh, "l2-refresh", o.L2.Refresh,
 		"interval of periodic gratuitous ARP and unsolicited neighbour advertisements; 0: off")
-	f.IntVar(&o.L2.Rate, "l2-announce-rate", o.L2.Rate,
-		"rate limit for announcements and probes in packets per second, with a burst of two seconds' worth; "+
-			"0: no limit")
+	f.IntVar(&o.L2.Limit, "l2-rate-limit", o.L2.Limit,
+		"maximum number of ARP packets, including replies, that the speaker sends in any second; "+
+			"also paces NDP announcements; 0: off")
 	f.BoolVar(&o.L2AnswerPing, "l2-answer-ping", false,
 		"answer ping (ICMP echo) for all VIPs in L2 mode, not only for those from DHCP")
 	f.DurationVar(&o.L2ProxyTimeout, "l2-proxy-timeout", election.DefaultProxyTimeout,

@@ -205,7 +205,7 @@ func TestFlagsAreKnown(t *testing.T) {
 			t,
 			"--set",
 			"loadBalancerClass=a.b/c,speaker.ignoreExcludeLB=true,speaker.failoverAfter=3s,"+
-				"speaker.l2Probe=1s,speaker.l2ProbeMaxBackoff=1m,speaker.l2Refresh=0s,speaker.l2AnnounceRate=0,"+
+				"speaker.l2Probe=1s,speaker.l2ProbeMaxBackoff=1m,speaker.l2Refresh=0s,speaker.l2RateLimit=0,"+
 				"speaker.l2DrainLimit=3s,speaker.l2ProxyTimeout=10m,speaker.bgpAnnounceDelay=1s,"+
 				"speaker.bgpDrainWait=0s,speaker.noBFD=true,prometheus.secure=true,tls.controllerMetricsTLSSecret=a,"+
 				"tls.speakerMetricsTLSSecret=b,speaker.savedPlanMaxAge=1h,speaker.netAdmin=true,"+

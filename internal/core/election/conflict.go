@@ -93,10 +93,11 @@ func (m *Machine) wasPartitionedFrom(g *group, theirs replication.Claim) bool {
 	return m.takenByUnmonitoredNode(g, theirs) && !defendedLately && !tookOverLately
 }
 
-// takenByUnmonitoredNode reports whether a node that this one does not monitor has taken a group from it unasked. It is
-// false if both have taken over at the same time, which gives their claims the same epoch.
+// takenByUnmonitoredNode reports whether a node that this one does not monitor, or has only just begun to, has taken a
+// group from it unasked. It is false if both have taken over at the same time, which gives their claims the same epoch.
 func (m *Machine) takenByUnmonitoredNode(g *group, theirs replication.Claim) bool {
-	return !m.peers.Monitors(theirs.Owner) && g.serving.OfferedTo == "" && theirs.Epoch > g.serving.Epoch
+	unmonitored := !m.peers.WouldNoticeOutage(theirs.Owner)
+	return unmonitored && g.serving.OfferedTo == "" && theirs.Epoch > g.serving.Epoch
 }
 
 // partitionSize returns the size of this node's side of the last partition. It is 0 if this node itself was paused, or

@@ -103,7 +103,7 @@ type Ready struct {
 	Assignments *Assignments
 	// Network is the input for the connection draining of BGP, or nil if it is unchanged.
 	Network *Network
-	// Probes are the liveness probes to send, and the replies to speaker probes.
+	// Probes are the liveness probes to send, and the replies to link probes.
 	Probes []l2.Packet
 	// Send are the messages for other speakers.
 	Send []replication.Envelope

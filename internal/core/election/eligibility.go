@@ -134,6 +134,36 @@ func (m *Machine) localClientInterfaces(g *group) (names []string) {
 	return names
 }
 
+// vipInterfaces returns the names of this node's interfaces on whose segments there is a VIP.
+func (m *Machine) vipInterfaces() (names []string) {
+	hasSpeakerIP := func(nic *localInterface) bool { return nic.OnSubnet(m.cfg.Addr) }
+	speakerIPOnNoNIC := !slices.ContainsFunc(m.local.interfaces, hasSpeakerIP)
+	for _, nic := range m.local.interfaces {
+		// The clients of a VIP that is in no subnet of this node are expected here; see clientInterfaces.
+		isDefault := speakerIPOnNoNIC || hasSpeakerIP(nic)
+		if slices.ContainsFunc(m.plan.groups, func(g *group) bool { return m.hasVIPOn(g, nic, isDefault) }) {
+			names = append(names, nic.Name)
+		}
+	}
+	return names
+}
+
+// hasVIPOn reports whether a VIP of a group is in the subnet of a local interface, is advertised on it by name, or is
+// in no node's subnet while the interface is the default for such VIPs.
+func (m *Machine) hasVIPOn(g *group, nic *localInterface, isDefault bool) bool {
+	for i, vip := range g.Addresses {
+		candidate, _ := g.CandidateFor(i, m.cfg.Self)
+		offSubnet := i >= len(g.onSubnet) || !g.onSubnet[i]
+		if nic.OnSubnet(vip) || slices.Contains(candidate.Interfaces, nic.Name) {
+			return true
+		}
+		if offSubnet && isDefault {
+			return true
+		}
+	}
+	return false
+}
+
 // answeringInterfaces returns the interfaces on which this node answers for the i-th VIP of a group: the allowed ones
 // that are up. If the L2Advertisement names none, and some are on the VIP's subnet and known to work, it is only the
 // oldest of those. Clients must not learn the MAC address of an interface that comes and goes, such as a macvlan.

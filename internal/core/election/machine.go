@@ -136,10 +136,11 @@ func (m *Machine) housekeeping() {
 // selectPeers tells the failure detector which peers this node depends on, and updates what follows from its choice.
 func (m *Machine) selectPeers() {
 	monitored := m.peers.SelectPeers(liveness.Demand{
-		Self:     m.cfg.Self,
-		Speakers: m.cluster.speakers,
-		Wanted:   m.wantedPeers,
-		Required: m.previousOwnersToMonitor(),
+		Self:          m.cfg.Self,
+		Speakers:      m.cluster.speakers,
+		Wanted:        m.wantedPeers,
+		Required:      m.previousOwnersToMonitor(),
+		VIPInterfaces: m.vipInterfaces(),
 	})
 	m.reselectPeers = false
 	m.updateStatus()

@@ -27,7 +27,7 @@ func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
 		return Packet{}, false
 	}
 	if in.Kind == ARPRequest {
-		return t.answerARP(&in)
+		return m.answerARP(now, t, &in)
 	}
 	return t.answerSolicitation(&in)
 }
@@ -52,13 +52,17 @@ func (t *target) proxiedMAC() MAC {
 	return MAC{}
 }
 
-// answerARP returns the reply to an ARP request (RFC 826), unless the request is gratuitous or for another host.
-func (t *target) answerARP(in *Packet) (Packet, bool) {
+// answerARP returns the reply to an ARP request (RFC 826), unless the request is gratuitous or for another host,
+// or the reply would exceed Config.Limit.
+func (m *Machine) answerARP(now time.Time, t *target, in *Packet) (Packet, bool) {
 	forThisNode := in.Dst == broadcastMAC() || in.Dst == t.Interface.MAC
 	if !forThisNode || in.isGratuitous() {
 		return Packet{}, false
 	}
 	t.requests++
+	if !m.admitARPReply(now) {
+		return Packet{}, false
+	}
 	t.responses++
 	return Packet{
 		Kind:      ARPReply,

@@ -2,69 +2,145 @@
 
 package l2
 
-import "time"
+import (
+	"math"
+	"net/netip"
+	"time"
+)
+
+// Switches police ARP: with Dynamic ARP Inspection, many disable a port that sends more than 15 packets in a second. So
+// packets are counted as a switch counts them, in a sliding second, for all interfaces together. ARP and NDP are
+// counted separately.
 
 const (
-	// burstSeconds is the size of the token bucket, in seconds' worth of Config.Rate.
-	burstSeconds = 2
-	// budgetRetry is how long a target waits after it has found too few tokens.
+	// MinLimit is the lowest useful Config.Limit. A third of it is what detecting one failed node takes.
+	MinLimit = 15
+
+	// quietRate is the number of packets in a second beyond which only urgent ones are sent, while few VIPs
+	// are new. It leaves room below MinLimit for what the kernel sends, and for replies to clients.
+	quietRate = 8
+	// packetsPerNewVIP raises quietRate for a node with more than five new VIPs.
+	packetsPerNewVIP = 1.5
+	// quietRefreshRate is quietRate for periodic refreshes. It leaves room for a failover right after them.
+	quietRefreshRate = 4
+	// packetsPerRefresh is an announcement and a conflict check.
+	packetsPerRefresh = 2
+
+	// budgetRetry is how long a target waits after it has found the budget exhausted.
 	budgetRetry = 100 * time.Millisecond
 )
 
-// The fraction of the token bucket that each kind of packet may use. The rest is reserved for more urgent kinds.
+// priority ranks the packets that the Machine sends by itself.
+type priority uint8
+
 const (
-	urgentShare  = 1.0 // probes, first announcements, and announcements that defend a VIP
-	repeatShare  = 0.5 // the rest of a burst, and the checks of a rival claim
-	refreshShare = 0.1 // periodic refreshes
+	urgentPriority  priority = iota // VIP probes, the first packet of a burst, and defending announcements
+	repeatPriority                  // the rest of a burst, and the checks of a rival claim
+	refreshPriority                 // periodic refreshes
 )
 
-// budget is the token bucket that enforces Config.Rate. A token is one packet.
-type budget struct {
-	rate int // packets per second; 0 means no limit
+// window has the times of the packets that were sent in the last second, oldest first.
+type window []time.Time
 
-	spent      float64   // tokens that are missing from the bucket
-	refilledAt time.Time // when spent was last reduced
-
-	refreshesSpent    float64   // tokens that refreshes have used of their own allowance
-	refreshesRefillAt time.Time // when refreshes get their next allowance
+// count returns the number of packets in the second up to now, and forgets older ones.
+func (w *window) count(now time.Time) int {
+	for len(*w) > 0 && now.Sub((*w)[0]) > time.Second {
+		*w = (*w)[1:]
+	}
+	return len(*w)
 }
 
-// refill adds the tokens that have accrued since the last call.
-func (b *budget) refill(now time.Time) {
-	b.spent = max(0, b.spent-now.Sub(b.refilledAt).Seconds()*float64(b.rate))
-	b.refilledAt = now
-}
-
-// allows reports whether less than this share of the bucket is spent.
-func (b *budget) allows(share float64) bool {
-	return b.rate <= 0 || b.spent < share*burstSeconds*float64(b.rate)
-}
-
-// spend takes the tokens for packets of the kind that has this share.
-func (b *budget) spend(packets int, share float64) {
-	b.spent += float64(packets)
-	if share == refreshShare {
-		b.refreshesSpent += float64(packets)
+// add records packets that are sent now.
+func (w *window) add(now time.Time, packets int) {
+	for range packets {
+		*w = append(*w, now)
 	}
 }
 
-// refillRefreshes gives refreshes their share of the rate, if that is due. They never end, so their sustained rate
-// needs a limit of its own. They get the allowance once per refreshGrid, so a node with thousands of VIPs need not scan
-// them more often.
-func (b *budget) refillRefreshes(now time.Time) {
-	if now.Before(b.refreshesRefillAt) {
+// admit records one packet, unless the last second has limit packets already.
+func (w *window) admit(now time.Time, limit int) bool {
+	if w.count(now) >= limit {
+		return false
+	}
+	w.add(now, 1)
+	return true
+}
+
+// budget counts the packets of one protocol.
+type budget struct {
+	announcements  window // with VIP probes and conflict checks
+	livenessProbes window
+	replies        window // only with Config.Limit
+
+	// vips is the number of targets, and newVIPs that of those which are probed or in their burst.
+	vips, newVIPs int
+}
+
+// budgetFor returns the budget of the protocol that resolves an IP.
+func (m *Machine) budgetFor(ip netip.Addr) *budget {
+	if ip.Is4() {
+		return &m.arp
+	}
+	return &m.ndp
+}
+
+// countVIPs updates the numbers of VIPs in the budgets, unless it has just done so: there may be thousands.
+func (m *Machine) countVIPs(now time.Time) {
+	if now.Sub(m.countedAt) < budgetRetry {
 		return
 	}
-	b.refreshesSpent = max(0, b.refreshesSpent-b.refreshAllowance())
-	b.refreshesRefillAt = now.Add(refreshGrid - time.Duration(now.UnixNano())%refreshGrid)
+	m.countedAt = now
+	for _, b := range []*budget{&m.arp, &m.ndp} {
+		b.vips = 0
+		b.newVIPs = 0
+	}
+	for _, t := range m.order {
+		b := m.budgetFor(t.IP)
+		b.vips++
+		if !t.isProxy() && m.priority(t) != refreshPriority {
+			b.newVIPs++
+		}
+	}
 }
 
-// allowsRefresh reports whether refreshes have some of their allowance left.
-func (b *budget) allowsRefresh() bool {
-	return b.rate <= 0 || b.refreshesSpent < b.refreshAllowance()
+// share returns the part of Config.Limit for each of announcements, liveness probes and replies. With fixed shares, no
+// kind of packet can starve another.
+func (cfg *Config) share() int {
+	if cfg.Limit == 0 {
+		return math.MaxInt
+	}
+	return cfg.Limit / 3
 }
 
-// refreshAllowance returns how many packets refreshes may send per refreshGrid.
-func (b *budget) refreshAllowance() float64 {
-	return refreshShare * refreshGrid.Seconds() * float64(b.rate)
+// allows reports whether the budget has room for some packets about an IP.
+func (m *Machine) allows(now time.Time, ip netip.Addr, packets int, p priority) bool {
+	b := m.budgetFor(ip)
+	announcements := b.announcements.count(now) + packets
+	if m.cfg.Rate == 0 || packets == 0 {
+		return true
+	}
+	rate := min(m.cfg.Rate, m.cfg.share())
+	quiet := max(quietRate, int(packetsPerNewVIP*float64(b.newVIPs)))
+	switch p {
+	case urgentPriority:
+		return announcements <= rate
+	case repeatPriority:
+		rate /= 2
+	case refreshPriority:
+		rate = max(rate/20, packetsPerRefresh)
+		// Refreshes are not spread evenly, so they get twice their average.
+		quiet = max(quietRefreshRate, int(2*packetsPerRefresh*time.Duration(b.vips)*time.Second/m.cfg.Refresh))
+	}
+	return announcements <= rate && announcements+b.livenessProbes.count(now) <= quiet
+}
+
+// AdmitProbe reports whether a liveness probe may be sent now, and counts it. Only Config.Limit refuses one, and only
+// if it is ARP.
+func (m *Machine) AdmitProbe(now time.Time, p *Packet) bool {
+	return p.TargetIP.Is6() || m.arp.livenessProbes.admit(now, m.cfg.share())
+}
+
+// admitARPReply reports whether an ARP request may be answered now. Only Config.Limit refuses that.
+func (m *Machine) admitARPReply(now time.Time) bool {
+	return m.cfg.Limit == 0 || m.arp.replies.admit(now, m.cfg.share())
 }

@@ -184,8 +184,8 @@ func (m *Machine) recheck(now time.Time, t *target, out []Packet) []Packet {
 		return out
 	}
 	if !now.Before(c.nextCheck) {
-		if m.budget.allows(repeatShare) {
-			m.budget.spend(1, repeatShare)
+		if m.allows(now, t.IP, 1, repeatPriority) {
+			m.budgetFor(t.IP).announcements.add(now, 1)
 			c.nextCheck = now.Add(m.checkInterval(c))
 			out = append(out, t.conflictCheck())
 		} else {

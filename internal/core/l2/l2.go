@@ -134,7 +134,7 @@ type Conflict struct {
 	LastSeen  time.Time
 }
 
-// Config holds the timers and the rate limit of a Machine. Start from DefaultConfig.
+// Config holds the timers and the rate limits of a Machine. Start from DefaultConfig.
 type Config struct {
 	// Repeats are the times of the announcements after a takeover (the burst), in ascending order. The first is
 	// normally 0. If it is empty, there is no burst.
@@ -158,10 +158,13 @@ type Config struct {
 	// the conflict is confirmed. A claim expires after three checks without a reply. With 0, no such checks are sent,
 	// and a claim lasts as long as the VIP is desired.
 	Recheck time.Duration
-	// Rate limits announcements and probes, in packets per second on all interfaces together. Its token bucket holds
-	// two seconds' worth. Probes and first announcements can use all of it, repeats half, and refreshes a tenth. 0
-	// means no limit.
+	// Rate limits announcements, VIP probes and conflict checks, in packets in any second, for ARP and for NDP. First
+	// announcements and probes can use all of it, repeats half, and refreshes a twentieth. While few VIPs are new, only
+	// the former two exceed eight packets in a second. 0 turns all of that off.
 	Rate int
+	// Limit caps all ARP packets in any second. Announcements, liveness probes and replies get a third each. NDP
+	// announcements get the same share. It is 0, which never drops a reply or a liveness probe, or at least MinLimit.
+	Limit int
 }
 
 // DefaultConfig returns timers for ordinary networks.
@@ -178,6 +181,6 @@ func DefaultConfig() Config {
 		MaxProbeBackoff: 20 * time.Second, // the end of a conflict is reported within 30 seconds
 		Defend:          10 * time.Second, // DEFEND_INTERVAL of RFC 5227
 
-		Rate: 500, // 1,000 VIPs move at once
+		Rate: 1000, // 1,000 VIPs move at once
 	}
 }

@@ -23,7 +23,8 @@ type Machine struct {
 	probeBatchAt   time.Time // when the newest batch of VIPs starts probing
 	probeBatchSize int       // number of VIPs in that batch
 
-	budget budget
+	arp, ndp  budget
+	countedAt time.Time // when countVIPs last counted
 
 	next     time.Time // no later than the next time that something is due; zero if nothing is
 	revision uint64    // see Revision
@@ -64,7 +65,7 @@ type targetKey struct {
 
 // New returns a Machine without VIPs.
 func New(cfg Config) *Machine {
-	return &Machine{cfg: cfg, targets: map[targetKey]*target{}, budget: budget{rate: cfg.Rate}}
+	return &Machine{cfg: cfg, targets: map[targetKey]*target{}}
 }
 
 // Set takes the whole desired state. It starts to announce or probe VIPs that are new on an interface, or whose

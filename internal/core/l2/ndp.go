@@ -25,15 +25,15 @@ func LinkLocal(m MAC) netip.Addr {
 	})
 }
 
-// IsSpeakerProbe reports whether the packet may be a liveness probe for a NIC without an IP: a neighbour solicitation
-// in a unicast frame, for the link-local address that is derived from the receiver's MAC.
-func (p *Packet) IsSpeakerProbe() bool {
+// IsLinkProbe reports whether the packet may be a link probe of another speaker: a neighbour solicitation for a
+// link-local address that is sent to a multicast group, but in a unicast frame.
+func (p *Packet) IsLinkProbe() bool {
 	toGroup := p.Kind == Solicitation && p.DestIP.IsMulticast() && !p.isAddressProbe()
-	return toGroup && p.Dst.IsUnicast() && p.TargetIP == LinkLocal(p.Dst)
+	return toGroup && p.Dst.IsUnicast() && p.TargetIP.IsLinkLocalUnicast()
 }
 
-// SpeakerReply returns the neighbour advertisement that answers a packet for which IsSpeakerProbe is true.
-func (p *Packet) SpeakerReply() Packet {
+// LinkProbeReply returns the neighbour advertisement that answers a packet for which IsLinkProbe is true.
+func (p *Packet) LinkProbeReply() Packet {
 	return Packet{
 		Kind:      Advertisement,
 		Interface: p.Interface,

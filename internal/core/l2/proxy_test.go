@@ -99,7 +99,7 @@ func TestProbeNodes(t *testing.T) {
 // First announcements go first, and all packets together stay within the budget.
 func TestBudget(t *testing.T) {
 	t.Parallel()
-	for n, within := range map[int]time.Duration{1000: 0, 10_000: 18200 * time.Millisecond} {
+	for n, within := range map[int]time.Duration{1000: 0, 10_000: 10 * time.Second} {
 		if testing.Short() && n > 1000 {
 			continue
 		}
@@ -107,12 +107,13 @@ func TestBudget(t *testing.T) {
 	}
 }
 
-// checkBudget takes over manyVIPs(n), and checks the rate, and that n VIPs are announced within the given time.
+// checkBudget takes over manyVIPs(n), and checks the rate, and that all are announced within the given time.
 func checkBudget(t *testing.T, n int, within time.Duration) {
 	t.Helper()
 	cfg := DefaultConfig()
 	m := New(cfg)
 	m.Set(start, manyVIPs(n))
+	const families = 2 // each has its own budget
 	announced := map[netip.Addr]bool{}
 	var packets, late int
 	for d := time.Duration(0); d < 4*time.Minute; d += 100 * time.Millisecond {
@@ -124,13 +125,13 @@ func checkBudget(t *testing.T, n int, within time.Duration) {
 		for _, p := range due {
 			announced[p.TargetIP] = true
 		}
-		limit := float64(cfg.Rate)*(burstSeconds+d.Seconds()) + 2
-		tooSlow := d >= within && len(announced) < n
+		limit := families * float64(cfg.Rate) * (1 + d.Seconds())
+		tooSlow := d >= within && len(announced) < families*n
 		if float64(packets) > limit || tooSlow {
 			t.Fatalf("%d VIPs, after %v: %d packets, %d VIPs announced", n, d, packets, len(announced))
 		}
 	}
-	if late == 0 || late > 61*cfg.Rate/10 {
+	if late == 0 || late > families*61*cfg.Rate/20 {
 		t.Errorf("%d VIPs: %d packets in a minute at rest", n, late)
 	}
 }

@@ -101,7 +101,7 @@ func (m *Machine) Tick(now time.Time, out []Packet) []Packet {
 		return out
 	}
 	m.next = time.Time{}
-	m.budget.refill(now)
+	m.countVIPs(now)
 	served := 0
 	skipped := 0 // targets in a row that could send nothing
 	for ; skipped < len(m.order); m.cursor++ {
@@ -129,41 +129,64 @@ func (m *Machine) mustWait(now time.Time, t *target) (wait bool, until time.Time
 	if t.due.IsZero() || t.due.After(now) {
 		return true, t.due
 	}
-	share := m.budgetShare(t)
-	if share == refreshShare {
-		m.budget.refillRefreshes(now)
-		if !m.budget.allowsRefresh() {
-			return true, m.budget.refreshesRefillAt
-		}
+	p := m.priority(t)
+	switch {
+	case m.allows(now, t.IP, m.packetsDue(now, t), p):
+		return false, time.Time{}
+	case p == refreshPriority: // a node with thousands of VIPs must not scan them all the time
+		return true, now.Add(refreshGrid / 2)
 	}
-	if !m.budget.allows(share) {
-		return true, now.Add(budgetRetry)
+	return true, now.Add(budgetRetry)
+}
+
+// packetsDue returns how many packets serve would append for a target.
+func (m *Machine) packetsDue(now time.Time, t *target) int {
+	sendsProbe := t.state == probing && t.step < probeCount
+	announces := t.state == announcing && !t.AnswerOnly
+	switch {
+	case sendsProbe && t.SolicitFrom.IsValid(), announces && m.checkFollows(now, t):
+		return 2
+	case sendsProbe, announces:
+		return 1
 	}
-	return false, time.Time{}
+	return 0
 }
 
 // serve appends the announcement or probe that is due for a target, and charges it to the budget.
 func (m *Machine) serve(now time.Time, t *target, out []Packet) []Packet {
-	share := m.budgetShare(t)
 	before := len(out)
 	if t.state == announcing {
 		out = m.announce(now, t, out)
 	} else {
 		out = m.continueProbing(now, t, out)
 	}
-	m.budget.spend(len(out)-before, share)
+	m.budgetFor(t.IP).announcements.add(now, len(out)-before)
 	return out
 }
 
-// budgetShare returns the share of the token bucket that the next packet of a target may use.
-func (m *Machine) budgetShare(t *target) float64 {
+// priority returns the priority of the next packet of a target.
+func (m *Machine) priority(t *target) priority {
+	startsBurst := t.step == 0 && m.inBurst(t) && !t.replyDue
 	switch {
-	case t.state != announcing || t.gratuitous == 0 || t.defending:
-		return urgentShare
+	case t.state != announcing || startsBurst || t.defending:
+		return urgentPriority
 	case m.inBurst(t):
-		return repeatShare
+		return repeatPriority
 	}
-	return refreshShare
+	return refreshPriority
+}
+
+// checkFollows reports whether a conflict check follows the next announcement of a target.
+func (m *Machine) checkFollows(now time.Time, t *target) bool {
+	switch {
+	case t.defending:
+		return false
+	case !m.inBurst(t):
+		return true
+	}
+	completesRepeat := t.gratuitous > 0 && (t.IP.Is6() || t.replyDue)
+	previousOwnerStopped := !now.Before(t.burstStart.Add(m.cfg.Check))
+	return completesRepeat && previousOwnerStopped
 }
 
 // announce appends the next announcement of a target, and schedules the one after it.
@@ -173,6 +196,7 @@ func (m *Machine) announce(now time.Time, t *target, out []Packet) []Packet {
 		return out
 	}
 	isRefresh := !m.inBurst(t) && !t.defending
+	checkFollows := m.checkFollows(now, t)
 	t.gratuitous++
 	switch {
 	case t.IP.Is6():
@@ -186,9 +210,7 @@ func (m *Machine) announce(now time.Time, t *target, out []Packet) []Packet {
 		t.replyDue = true
 		return append(out, t.gratuitousARP(ARPRequest))
 	}
-	isRepeat := !t.defending && t.gratuitous > 1
-	previousOwnerStopped := !now.Before(t.burstStart.Add(m.cfg.Check))
-	if isRefresh || (isRepeat && previousOwnerStopped) {
+	if checkFollows {
 		out = append(out, t.conflictCheck())
 	}
 	m.advance(now, t)

@@ -36,6 +36,8 @@ type Detector struct {
 	rotation int
 
 	interfaces []*localInterface
+	// vipInterfaces is Demand.VIPInterfaces.
+	vipInterfaces []string
 
 	// partitionSize is the result of PartitionSize, and partitionSeen is when that size was last observed.
 	partitionSize int

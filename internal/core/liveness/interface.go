@@ -129,26 +129,39 @@ func (d *Detector) upInterface(name string) *localInterface {
 }
 
 // referenceHosts lists the hosts whose answers show that an interface works, while the suspect does not answer on it.
-func (d *Detector) referenceHosts(nic *localInterface, suspect *peer) (hosts []target) {
+// They come in tiers, of which none is empty: peers that answer link probes, the gateway and a client, and the kernels
+// of peers. Each unanswered round adds a tier, so ARP is sent only if nothing else gets a reply.
+func (d *Detector) referenceHosts(nic *localInterface, suspect *peer) (tiers [][]target) {
+	var links, others, kernels []target
 	for _, p := range d.activePeers {
 		for _, path := range p.paths {
-			usable := p != suspect && path.nic == nic.Name && path.up()
-			if usable && len(hosts) < maxReferencePeers {
-				hosts = append(hosts, path.referenceTarget())
+			if p == suspect || path.nic != nic.Name || !path.up() {
+				continue
 			}
+			if path.linkProbeAnswered {
+				links = append(links, path.linkTarget())
+			}
+			kernels = append(kernels, path.kernelTarget())
 		}
 	}
 	for _, host := range []target{nic.gateway, nic.client} {
 		if host.mac != (l2.MAC{}) {
-			hosts = append(hosts, host)
+			others = append(others, host)
 		}
 	}
-	return hosts
+	for _, tier := range [][]target{links, others, kernels} {
+		if len(tier) > 0 {
+			tiers = append(tiers, tier[:min(len(tier), maxReferencePeers)])
+		}
+	}
+	return tiers
 }
 
-// probeReferenceHosts sends a round of probes to the reference hosts, unless another path has just caused one. The
-// interface becomes silent when too many rounds have been unanswered for the recovery time.
-func (d *Detector) probeReferenceHosts(nic *localInterface, hosts []target, recoveryTime time.Duration) {
+// probeReferenceHosts sends a round of probes to the reference hosts because a path is unanswered, unless another path
+// has just caused one. The interface becomes silent when too many rounds have been unanswered for the recovery time.
+func (d *Detector) probeReferenceHosts(
+	nic *localInterface, tiers [][]target, unanswered *path, recoveryTime time.Duration,
+) {
 	if d.now.Sub(nic.lastRound) < d.fastProbeInterval()/2 || d.awaitsSpeakers(nic) {
 		return
 	}
@@ -161,12 +174,25 @@ func (d *Detector) probeReferenceHosts(nic *localInterface, hosts []target, reco
 	if tooLong && !nic.silent {
 		d.markSilent(nic)
 	}
-	for _, host := range hosts {
-		d.sendProbe(nic, host)
+	for _, tier := range tiers[:min(len(tiers), nic.silentRounds)] {
+		for _, host := range tier {
+			d.sendReferenceProbe(nic, host)
+		}
+	}
+	if nic.silentRounds >= maxSilentRounds-1 {
+		d.sendReferenceProbe(nic, unanswered.kernelTarget())
 	}
 	// The gateway may have another MAC address by now: broadcast after the first unanswered round, and then rarely.
 	if nic.silentRounds == 2 || nic.silentRounds%gatewayRediscoveryRounds == 0 {
 		d.sendProbe(nic, target{nic: nic.Name, addr: nic.Gateway})
+	}
+}
+
+// sendReferenceProbe probes a reference host. A silent interface probes all its paths often anyway, so it sends no
+// kernel probes for peers here: they would all reach the switch when the port forwards again.
+func (d *Detector) sendReferenceProbe(nic *localInterface, host target) {
+	if !nic.silent || host == nic.gateway || host == nic.client {
+		d.sendProbe(nic, host)
 	}
 }
 

@@ -6,8 +6,8 @@
 //
 //   - Is its speaker running? Heartbeats decide that for a monitored peer, and memberlist for all others. The answer is
 //     a SpeakerState.
-//   - Is the node reachable? ARP or NDP probes for its own IP decide that, which its kernel answers. The answer is
-//     Detector.FailedSince. On a NIC without any IP, the kernel may not answer; see speakerprobe.go.
+//   - Is the node reachable? Probes decide that: NDP first, and ARP if that gets no reply (see linkprobe.go). The
+//     answer is Detector.FailedSince.
 //
 // If the speaker is silent on a reachable node, HTTP requests to other daemons tell whether all of its user space
 // hangs. The answer is Detector.Hung.
@@ -95,7 +95,7 @@ type Heartbeat struct {
 type Ready struct {
 	// Heartbeats are to be sent to other speakers.
 	Heartbeats []Heartbeat
-	// Probes are ARP requests and neighbour solicitations to send, and the replies to speaker probes.
+	// Probes are ARP requests and neighbour solicitations to send, and the replies to link probes.
 	Probes []l2.Packet
 	// UserSpaceChecks are the nodes to check; see UserSpaceResult.
 	UserSpaceChecks []model.NodeName

@@ -30,6 +30,7 @@ type testNode struct {
 func newTestNode(cfg Config, hosts map[netip.Addr]l2.MAC) *testNode {
 	cfg.Clock = 1
 	n := &testNode{Detector: New(cfg, emptyDirectory{}), clock: time.Unix(1_800_000_000, 0), hosts: hosts}
+	n.vipInterfaces = []string{"eth0"}
 	n.Tick(n.clock)
 	return n
 }

@@ -33,6 +33,8 @@ type pathSpec struct {
 	remoteRecoveryTime time.Duration
 	// carriesHeartbeats means that the heartbeats of the peer take this path.
 	carriesHeartbeats bool
+	// linkLocal is the target of link probes. It is not valid if the MAC address of the peer's interface is unknown.
+	linkLocal netip.Addr
 	// remoteHasNoIP means that the peer's interface has no IP, not even a link-local one.
 	remoteHasNoIP bool
 }
@@ -64,10 +66,13 @@ type path struct {
 	failedAt time.Time
 	// replyMAC is the MAC address in the last reply. It is valid in pathUp and pathFailed.
 	replyMAC l2.MAC
-	// replyFromSpeaker means that the last reply was to a speaker probe.
-	replyFromSpeaker bool
+	// byLinkProbe means that the last answered probe was a link probe, so the answer may have been the speaker's.
+	byLinkProbe bool
+	// linkProbeAnswered means that the latest link probe was answered.
+	linkProbeAnswered bool
 
-	lastProbe time.Time
+	lastProbe       time.Time
+	lastKernelProbe time.Time
 	// unanswered is the number of probes since the last reply.
 	unanswered int
 	// misses is the number of unanswered probes that count against the peer, because this end of the path worked.
@@ -91,7 +96,10 @@ func (p *path) onReply(sender target) {
 	p.reset()
 	p.state = pathUp
 	p.replyMAC = sender.mac
-	p.replyFromSpeaker = sender.addr != p.addr
+	if sender == p.linkTarget() {
+		p.linkProbeAnswered = true
+	}
+	p.byLinkProbe = p.linkProbeAnswered
 }
 
 // onTooManyMisses is the transition for misses that have reached the limit, and have outlasted the recovery time.
@@ -143,7 +151,17 @@ func (p *peer) setPaths(specs []pathSpec) {
 	p.paths = paths
 }
 
-// pathsTo returns the probe paths to a node: at least one for each local interface.
+// probedPathsTo returns the paths to a node that are probed: those on the interfaces with a VIP, and the one that its
+// heartbeats take.
+func (d *Detector) probedPathsTo(node model.NodeName) []pathSpec {
+	speakerAddr := d.directory.SpeakerAddr(node)
+	return slices.DeleteFunc(d.pathsTo(node), func(p pathSpec) bool {
+		isGuessedHeartbeatPath := p.mac == l2.MAC{} && p.addr == speakerAddr
+		return !p.carriesHeartbeats && !isGuessedHeartbeatPath && !slices.Contains(d.vipInterfaces, p.nic)
+	})
+}
+
+// pathsTo returns all paths to a node: at least one for each local interface.
 func (d *Detector) pathsTo(node model.NodeName) (specs []pathSpec) {
 	speakerAddr := d.directory.SpeakerAddr(node)
 	remotes := d.directory.Record(node).Interfaces
@@ -175,6 +193,7 @@ func newPathSpec(local *localInterface, remote *replication.Interface, speakerAd
 		remoteIsolated:     remote.Isolated,
 		remoteRecoveryTime: remote.RecoveryTime,
 		carriesHeartbeats:  addr == speakerAddr && local.OnSubnet(addr),
+		linkLocal:          linkLocalOf(remote),
 		remoteHasNoIP:      len(remote.Addrs) == 0,
 	}
 }

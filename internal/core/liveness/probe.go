@@ -57,7 +57,7 @@ func (d *Detector) nextProbe(p *peer, path *path) time.Time {
 	case nic.silent && (fast || path.verified()):
 		return path.lastProbe.Add(d.retryProbeInterval())
 	case fast && path.unanswered == 0: // the node answers, while its speaker does not
-		return path.lastProbe.Add(overdueAfter)
+		return path.lastProbe.Add(answeredProbeInterval(p, path))
 	case fast:
 		return path.lastProbe.Add(d.fastProbeInterval())
 	case nic.silentRounds > maxSilentRounds && path.verified():
@@ -70,6 +70,15 @@ func (d *Detector) nextProbe(p *peer, path *path) time.Time {
 		return overdueAt
 	}
 	return routine
+}
+
+// answeredProbeInterval returns the time between two probes on a path that needsFastProbes, while they are answered.
+func answeredProbeInterval(p *peer, path *path) time.Duration {
+	probedWhileOverdue := path.lastProbe.Sub(p.lastHeartbeat) >= overdueAfter
+	if probedWhileOverdue && !path.linkProbeAnswered {
+		return routineProbeInterval // the peer's port carries an ARP reply for each node that monitors it
+	}
+	return overdueAfter
 }
 
 // idleProbeInterval returns the time between two probes on a path that does not need fast probes.
@@ -92,20 +101,30 @@ func (d *Detector) probe(p *peer, path *path) {
 	d.noteUnmonitored(nic, p, path)
 	// On the path of the heartbeats, an unanswered probe means nothing for as long as they arrive.
 	meaningful := d.needsFastProbes(p, path) || (path.verified() && !path.carriesHeartbeats)
+	missesBefore := path.misses
 	if path.unanswered > 0 && !path.failed() && meaningful {
 		d.onUnansweredProbe(nic, p, path)
 	}
-	d.discoverGateway(nic)
-	if path.needsSpeakerProbe() {
-		d.sendProbe(nic, path.speakerTarget())
-	}
 	path.lastProbe = d.now
-	path.unanswered++
-	to := path.target
-	if to.mac == (l2.MAC{}) {
-		to.mac = path.replyMAC
+	if path.misses < missesBefore { // the path was reset, and starts over with its next probe
+		return
 	}
-	d.sendProbe(nic, to)
+	d.discoverGateway(nic)
+	d.sendProbe(nic, path.linkTarget())
+	if d.needsKernelProbe(p, path, path.misses > missesBefore) {
+		path.lastKernelProbe = d.now
+		d.sendProbe(nic, path.kernelTarget())
+	}
+	path.linkProbeAnswered = false
+	path.unanswered++
+}
+
+// missLimit returns the number of missed probes at which a path has failed.
+func (d *Detector) missLimit(p *peer, path *path) int {
+	if d.needsFastProbes(p, path) {
+		return maxMisses
+	}
+	return 2 * maxMisses
 }
 
 // onUnansweredProbe counts an unanswered probe as a miss if this end of the path is known to work, and probes the
@@ -117,16 +136,12 @@ func (d *Detector) onUnansweredProbe(nic *localInterface, p *peer, path *path) {
 	if nic.lastReply.After(path.lastProbe) || trustLocalEnd {
 		path.misses++
 	}
-	limit := 2 * maxMisses
-	if d.needsFastProbes(p, path) {
-		limit = maxMisses
-	}
-	if path.misses >= limit {
+	if path.misses >= d.missLimit(p, path) && !d.awaitsPrimaryPath(p, path) {
 		d.failAfter(path, pathRecoveryTime(nic, path, hasReferences))
 	}
 	// If there is no reference host, a round without an answer still leads towards isolation.
 	if hasReferences || (!trustLocalEnd && path.verified()) {
-		d.probeReferenceHosts(nic, references, interfaceRecoveryTime(nic, path, hasReferences))
+		d.probeReferenceHosts(nic, references, path, interfaceRecoveryTime(nic, path, hasReferences))
 	}
 }
 
@@ -156,9 +171,10 @@ func (d *Detector) blamePeer(nic *localInterface, p *peer, missed *path) bool {
 	return d.overdue(p) && mayWork && !answersElsewhere
 }
 
-// sendProbe sends an ARP request or a neighbour solicitation for the IP of a host, if that is known.
+// sendProbe sends an ARP request or a neighbour solicitation for the IP of a host, if that is known. Without a VIP,
+// no verdict is worth an ARP request.
 func (d *Detector) sendProbe(nic *localInterface, to target) {
-	if !to.addr.IsValid() {
+	if !to.addr.IsValid() || (to.addr.Is4() && len(d.vipInterfaces) == 0) {
 		return
 	}
 	// With a source IP, both kernels learn the other one's MAC address as soon as a partition ends.
@@ -184,8 +200,8 @@ func (d *Detector) ReceivePacket(packet l2.Packet) {
 	switch {
 	case packet.IsUnicastReply():
 		d.onReply(nic, sender)
-	case packet.IsSpeakerProbe():
-		d.answerSpeakerProbe(nic, &packet)
+	case packet.IsLinkProbe():
+		d.answerLinkProbe(nic, &packet)
 	case !d.isProbed(sender): // a peer that receives nothing sends far more requests than any client
 		nic.onRequest(sender)
 	}
@@ -206,7 +222,7 @@ func (d *Detector) onReply(nic *localInterface, sender target) {
 	for _, p := range d.activePeers {
 		for _, path := range p.paths {
 			fromKernel := path.nic == sender.nic && path.addr == sender.addr
-			if !fromKernel && !path.takesSpeakerReply(sender) {
+			if !fromKernel && sender != path.linkTarget() {
 				continue
 			}
 			if !path.up() {

@@ -30,6 +30,8 @@ type Demand struct {
 	Wanted iter.Seq[model.NodeName]
 	// Required are peers to monitor in any case. The caller keeps them few.
 	Required []model.NodeName
+	// VIPInterfaces are the names of the local interfaces on whose segments there is a VIP.
+	VIPInterfaces []string
 }
 
 // selection is a set of peers to monitor, with the priority of each.
@@ -46,6 +48,7 @@ const (
 // SelectPeers chooses the peers to monitor (docs/protocol.md, section 4.1), and returns them sorted. It also updates
 // the probe paths, so call it when the demand, the Directory or the interfaces have changed.
 func (d *Detector) SelectPeers(demand Demand) []model.NodeName {
+	d.vipInterfaces = demand.VIPInterfaces
 	selected := selection{}
 	d.selectSegmentNeighbours(selected, demand)
 	ringNeighbours := RingNeighbours
@@ -59,7 +62,7 @@ func (d *Detector) SelectPeers(demand Demand) []model.NodeName {
 	for _, node := range demand.Required {
 		selected[node] = normalPriority
 	}
-	return d.monitor(selected, d.pathsTo)
+	return d.monitor(selected, d.probedPathsTo)
 }
 
 // selectSegmentNeighbours selects the nearest nodes on the segment of each local interface. So every node is monitored
@@ -154,6 +157,7 @@ func (d *Detector) monitor(selected selection, pathsTo func(model.NodeName) []pa
 
 func (d *Detector) startMonitoring(p *peer) {
 	p.monitored = true
+	p.monitoredSince = d.now
 	if p.alive() {
 		p.lastHeartbeat = d.now // it has a whole dead interval to send its first heartbeat
 	}
@@ -171,6 +175,12 @@ func (p *peer) stopMonitoring() {
 func (d *Detector) Monitors(node model.NodeName) bool {
 	p := d.peers[node]
 	return p != nil && p.monitored
+}
+
+// WouldNoticeOutage reports whether this node has monitored another one for long enough to find it unreachable.
+func (d *Detector) WouldNoticeOutage(node model.NodeName) bool {
+	p := d.peers[node]
+	return d.Monitors(node) && d.now.Sub(p.monitoredSince) >= d.deadInterval(p)+heartbeatJitter
 }
 
 // CorrelatedFailure reports whether several monitored nodes have failed, and memberlist has not noticed that yet. Other

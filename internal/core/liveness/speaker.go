@@ -47,6 +47,8 @@ type peer struct {
 
 	// monitored means that this node asks for the peer's heartbeats, and probes it.
 	monitored bool
+	// monitoredSince is when that began. It is valid while monitored is set.
+	monitoredSince time.Time
 	// lowPriority means that the peer is monitored only to find out whether it has failed together with others.
 	lowPriority bool
 	// paths are the probe paths to the peer. Only a monitored peer has any.

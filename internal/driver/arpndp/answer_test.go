@@ -121,9 +121,9 @@ func steps(t *testing.T, program []bpf.Instruction, value uint32) int {
 	return 0
 }
 
-// TestSpeakerProbe: a driver without VIPs receives a speaker probe, and the prober gets the reply, although the kernel
+// TestLinkProbe: a driver without VIPs receives a link probe, and the prober gets the reply, although the kernel
 // has no IPv6 on the interface.
-func TestSpeakerProbe(t *testing.T) {
+func TestLinkProbe(t *testing.T) {
 	t.Parallel()
 	host, far := vethPair(t, "noip0")
 	host.Sysctl(t, "net/ipv6/conf/noip0/disable_ipv6", "1")
@@ -143,7 +143,7 @@ func TestSpeakerProbe(t *testing.T) {
 			return errors.New("the driver has not received the probe")
 		}
 	})
-	d.SendProbe(received.SpeakerReply())
+	d.SendProbe(received.LinkProbeReply())
 	reply, _ := w.receive(t, l2.Advertisement)
 	if ip, mac := reply.Claim(); ip != target || mac != nic.MAC || !reply.IsUnicastReply() {
 		t.Errorf("the reply is %+v", reply)

@@ -122,12 +122,12 @@ func interfacesOf(desired l2.Desired) []int {
 func (d *Driver) SendProbe(p l2.Packet) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if sock := d.socketFor(&p); sock != nil {
+	if sock := d.socketFor(&p); sock != nil && d.machine.AdmitProbe(time.Now(), &p) {
 		_ = sock.write(p.Interface, frameOf(&p)) // the caller repeats a probe that gets no reply
 	}
 }
 
-// Received delivers the unicast replies and speaker probes to this node and, while l2.Desired.ReceiveAll is set, all
+// Received delivers the unicast replies and link probes to this node and, while l2.Desired.ReceiveAll is set, all
 // other packets. The channel must have only one reader.
 func (d *Driver) Received() <-chan l2.Packet { return d.received }
 
@@ -305,7 +305,7 @@ func (d *Driver) answer(index int, frame []byte) []byte {
 	now := time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if p.IsUnicastReply() || p.IsSpeakerProbe() || d.desired.ReceiveAll {
+	if p.IsUnicastReply() || p.IsLinkProbe() || d.desired.ReceiveAll {
 		select {
 		case d.received <- p:
 		default:

@@ -86,14 +86,14 @@ func spansOf(values []uint32) []span {
 }
 
 // assemble returns the BPF program for the socket of a protocol (an EtherType). Of the packets from the given
-// interfaces, it passes unicast replies and speaker probes to this host, and those about an IP in the spans.
+// interfaces, it passes unicast replies and link probes to this host, and those about an IP in the spans.
 func assemble(protocol int, interfaces []int, spans []span) ([]bpf.RawInstruction, error) {
 	program := onlyInterfaces(interfaces)
 	if protocol == unix.ETH_P_ARP {
 		program = slices.Concat(program, passReplies(offsetARPOperation, 2, arpOperationReply), filterARP(spans))
 	} else {
 		replies := passReplies(offsetICMPv6Type, 1, icmpAdvertisement)
-		program = slices.Concat(program, onlyICMP(), replies, passSpeakerProbes(), filterNDP(spans))
+		program = slices.Concat(program, onlyICMP(), replies, passLinkProbes(), filterNDP(spans))
 	}
 	filter, err := bpf.Assemble(program)
 	if err != nil {
@@ -138,9 +138,9 @@ func passReplies(offset uint32, size int, replyType uint32) []bpf.Instruction {
 	}
 }
 
-// passSpeakerProbes returns instructions that pass a solicitation for a link-local address that is sent to a multicast
+// passLinkProbes returns instructions that pass a solicitation for a link-local address that is sent to a multicast
 // group, but in a unicast frame to this host. Only speakers send those. Otherwise the program continues after them.
-func passSpeakerProbes() []bpf.Instruction {
+func passLinkProbes() []bpf.Instruction {
 	const (
 		linkScopeMulticast = 0xff02
 		linkLocalUnicast   = 0xfe80

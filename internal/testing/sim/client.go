@@ -44,8 +44,10 @@ func (c *Cluster) Served(vip netip.Addr) bool {
 
 // clientSegment returns the segment on which the client of a VIP is.
 func (c *Cluster) clientSegment(vip netip.Addr) Segment {
-	if vip == c.address(Second, hostOfIP(vip)) {
-		return Second
+	for seg := Second; seg < VLAN(c.cfg.VLANs); seg++ {
+		if seg != OffSubnet && vip == c.address(seg, hostOfIP(vip)) {
+			return seg
+		}
 	}
 	return LAN
 }

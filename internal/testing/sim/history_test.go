@@ -174,6 +174,7 @@ func newHistory(seed uint64, sizes ...int) *history {
 		IPv6:  pick(rng, true, false),
 		Loss:  pick(rng, 0, 0, 0.01),
 	}
+	cfg.IPv6Disabled = !cfg.IPv6 && seed%2 == 0
 	if seed%5 == 0 {
 		cfg.DrainTimeout = election.DefaultDrainTimeout
 	}

@@ -52,5 +52,5 @@ func (c *Cluster) updateIdleClients(from *node, p *l2.Packet) {
 
 // partitioned reports whether any port of a segment is Partitioned.
 func (c *Cluster) partitioned(seg Segment) bool {
-	return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.ports[seg] == Partitioned })
+	return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.ports[seg.physical()] == Partitioned })
 }

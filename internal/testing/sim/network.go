@@ -5,6 +5,7 @@ package sim
 import (
 	"encoding/binary"
 	"net/netip"
+	"strconv"
 	"time"
 
 	"github.com/heraldlb/herald/internal/core/bond"
@@ -26,6 +27,25 @@ const (
 	// OffSubnet is a subnet in which no node has an IP. The clients of its VIPs are on the LAN.
 	OffSubnet
 )
+
+// VLAN returns one of the segments of Config.VLANs, counted from 0. It has all nodes and a client, but no gateway.
+func VLAN(i int) Segment { return OffSubnet + 1 + Segment(i) }
+
+// physical returns the segment whose ports and switch carry the packets of this one.
+func (seg Segment) physical() Segment {
+	if seg >= VLAN(0) {
+		return LAN
+	}
+	return seg
+}
+
+// interfaceName returns the name of the NIC on a segment.
+func (seg Segment) interfaceName() string {
+	if seg >= VLAN(0) {
+		return "eth0." + strconv.Itoa(int(seg))
+	}
+	return [...]string{LAN: "eth0", Second: "pub0", mesh: "mesh0"}[seg]
+}
 
 // Port is the state of a node's port on a switch.
 type Port int
@@ -80,7 +100,7 @@ func (c *Cluster) address(seg Segment, host uint16) netip.Addr {
 // interfaceOn returns the NIC of a host on a segment.
 func interfaceOn(seg Segment, host uint16) l2.Interface {
 	return l2.Interface{
-		Name:  [...]string{LAN: "eth0", Second: "pub0", mesh: "mesh0"}[seg],
+		Name:  seg.interfaceName(),
 		Index: int(seg) + 1,
 		MAC:   l2.MAC{2, 0, 0, byte(seg), byte(host >> 8), byte(host)},
 	}
@@ -124,6 +144,7 @@ func (c *Cluster) SetSwitch(seg Segment, forwards bool) {
 // side returns which ports of a segment a node reaches in one direction: the Forwarding ones, the Partitioned ones, or
 // none (Blocked). direction is SendOnly or ReceiveOnly. n is nil for the client and the gateway.
 func (c *Cluster) side(n *node, seg Segment, direction Port) Port {
+	seg = seg.physical()
 	switch {
 	case c.segments[seg].switchStopped:
 		return Blocked
@@ -172,6 +193,9 @@ func (c *Cluster) randomLoss() bool {
 func (c *Cluster) transmit(from *node, p l2.Packet) {
 	seg := segmentOf(p.Interface)
 	if seg == mesh || c.segments[seg].switchStopped {
+		return
+	}
+	if from != nil && c.FilterNeighbourPacket != nil && c.FilterNeighbourPacket(from.name, new(p)) {
 		return
 	}
 	// A packet of a client or the gateway reaches all nodes at once. One of a node has a latency for each receiver.
@@ -237,7 +261,8 @@ func (c *Cluster) deliverToOtherHosts(from *node, p l2.Packet) {
 	if !c.passes(from, nil, seg) {
 		return
 	}
-	if seg == LAN && !c.cfg.NoGateway && isAddressedTo(&p, gatewayHost) {
+	hasGateway := seg == LAN && !c.cfg.NoGateway && !c.GatewayDown
+	if hasGateway && isAddressedTo(&p, gatewayHost) {
 		c.kernelReply(nil, gatewayHost, p)
 	}
 	if isAddressedTo(&p, clientHost) {
@@ -246,23 +271,25 @@ func (c *Cluster) deliverToOtherHosts(from *node, p l2.Packet) {
 	}
 }
 
-// kernelIP returns the IP for which the kernel of a host answers on a segment, if any. n is nil unless that is a node.
-func (c *Cluster) kernelIP(n *node, seg Segment, host uint16) netip.Addr {
-	hasIP := n == nil || seg != Second || !c.cfg.NoIPOnSecond
+// hasIPs reports whether the nodes have any IP on a segment.
+func (c *Cluster) hasIPs(seg Segment) bool { return seg != Second || !c.cfg.NoIPOnSecond }
+
+// kernelAnswers reports whether the kernel of a host answers for an IP on a segment. n is nil unless that is a node.
+func (c *Cluster) kernelAnswers(n *node, seg Segment, host uint16, ip netip.Addr) bool {
 	switch {
-	case hasIP:
-		return c.address(seg, host)
-	case c.StrictARP || c.cfg.IPv6:
-		return netip.Addr{}
+	case n != nil && !c.hasIPs(seg):
+		return !c.StrictARP && ip.Is4() && ip == c.address(LAN, host)
+	case ip.IsLinkLocalUnicast():
+		return !c.cfg.IPv6Disabled && ip == l2.LinkLocal(interfaceOn(seg, host).MAC)
 	}
-	return c.address(LAN, host)
+	return ip == c.address(seg, host)
 }
 
 // kernelReply models the kernel of a host: it answers a request for the host's own IP. n is nil unless that is a node.
 func (c *Cluster) kernelReply(n *node, host uint16, p l2.Packet) {
 	seg := segmentOf(p.Interface)
 	isRequest := p.Kind == l2.ARPRequest || p.Kind == l2.Solicitation
-	if !isRequest || p.TargetIP != c.kernelIP(n, seg, host) {
+	if !isRequest || !c.kernelAnswers(n, seg, host, p.TargetIP) {
 		return
 	}
 	mac := interfaceOn(seg, host).MAC
@@ -283,7 +310,7 @@ func (c *Cluster) kernelReply(n *node, host uint16, p l2.Packet) {
 }
 
 // receive gives a packet to the kernel of a node, and to its speaker. As with driver/arpndp, the election sees only
-// unicast replies and speaker probes, unless it has asked for all packets.
+// unicast replies and link probes, unless it has asked for all packets.
 func (c *Cluster) receive(n *node, p l2.Packet) {
 	if n.kernelDown {
 		return
@@ -296,7 +323,7 @@ func (c *Cluster) receive(n *node, p l2.Packet) {
 		if ok && s.hasLease(now) {
 			c.transmit(n, reply)
 		}
-		if !p.IsUnicastReply() && !p.IsSpeakerProbe() && !s.receiveAll {
+		if !p.IsUnicastReply() && !p.IsLinkProbe() && !s.receiveAll {
 			c.armTimer(n)
 			return
 		}

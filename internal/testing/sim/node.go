@@ -9,6 +9,7 @@ import (
 
 	"github.com/heraldlb/herald/internal/core/bond"
 	"github.com/heraldlb/herald/internal/core/election"
+	"github.com/heraldlb/herald/internal/core/l2"
 	"github.com/heraldlb/herald/internal/core/model"
 	"github.com/heraldlb/herald/internal/core/replication"
 	"github.com/heraldlb/herald/internal/core/ruleset"
@@ -204,10 +205,13 @@ func (c *Cluster) AllAnswering() map[netip.Addr][]model.NodeName {
 // interfaces returns the NICs of a node as its speaker sees them now.
 func (c *Cluster) interfaces(n *node) []election.Interface {
 	var nics []election.Interface
-	for seg := range mesh + 1 {
+	for seg := range VLAN(c.cfg.VLANs) {
+		if seg == OffSubnet {
+			continue
+		}
 		id := interfaceOn(seg, n.host)
 		ip := c.address(seg, n.host)
-		carrier := seg == mesh || n.ports[seg] != Unplugged
+		carrier := seg == mesh || n.ports[seg.physical()] != Unplugged
 		nic := election.Interface{
 			Interface: replication.Interface{Name: id.Name, MAC: id.MAC, Up: carrier},
 			Index:     id.Index,
@@ -219,9 +223,12 @@ func (c *Cluster) interfaces(n *node) []election.Interface {
 		switch {
 		case seg == mesh:
 			nic.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen())}
-		case seg == Second && c.cfg.NoIPOnSecond:
+		case !c.hasIPs(seg):
 		case carrier: // as with systemd-networkd, an interface without a carrier has no IP
 			nic.Addrs = []netip.Prefix{netip.PrefixFrom(ip, ip.BitLen()-hostBits)}
+			if !c.cfg.IPv6Disabled {
+				nic.Addrs = append(nic.Addrs, netip.PrefixFrom(l2.LinkLocal(id.MAC), 64))
+			}
 		}
 		if seg == LAN && carrier && !c.cfg.NoGateway {
 			nic.Gateway = c.address(LAN, gatewayHost)

@@ -59,7 +59,7 @@ func TestNoIPSegmentLost(t *testing.T) {
 	})
 }
 
-// An owner isolates an interface only if it has got answers there. So its first probes must be speaker probes already.
+// An owner isolates an interface only if it has got answers there. So its first probes must be link probes already.
 func TestNoIPSegmentLostSoonAfterStart(t *testing.T) {
 	t.Parallel()
 	runWithoutIP(t, usualSizes, func(w *world, owner model.NodeName) nodeList {

@@ -54,6 +54,10 @@ type Config struct {
 	NoGateway bool
 	// IPv6 gives all hosts IPv6 addresses only.
 	IPv6 bool
+	// IPv6Disabled leaves the nodes without link-local addresses, so their kernels answer no NDP. It excludes IPv6.
+	IPv6Disabled bool
+	// VLANs is the number of additional segments that share each node's port on the LAN; see VLAN.
+	VLANs int
 	// PrivateVLAN keeps the nodes from exchanging ARP and NDP with each other, so no node answers a liveness probe.
 	PrivateVLAN bool
 	// NoIPOnSecond leaves the nodes without any IP on the second segment. Groups for it name the interface.
@@ -69,6 +73,8 @@ type Config struct {
 	ProxyTimeout, DrainTimeout time.Duration
 	// NoProbe turns off the probing of VIPs before they are announced: it sets l2.Config.Probe to 0.
 	NoProbe bool
+	// RateLimit is l2.Config.Limit.
+	RateLimit int
 	// NoHealthChecks turns off the checks of user space and of the data path.
 	NoHealthChecks bool
 	// Fingerprint enables Cluster.Fingerprint.
@@ -83,6 +89,8 @@ type Cluster struct {
 	Moves []Move
 	// RulesHang means that no kernel applies new nftables rules.
 	RulesHang bool
+	// GatewayDown means that the gateway answers nothing.
+	GatewayDown bool
 	// StrictARP means that a kernel answers ARP only for the IP of the interface that gets the request, as for NDP.
 	StrictARP bool
 
@@ -96,6 +104,9 @@ type Cluster struct {
 	DropConnection func(through model.NodeName, vip netip.Addr) bool
 	// OnSYN is called for each data path probe that a node sends. Optional.
 	OnSYN func(from model.NodeName)
+	// FilterNeighbourPacket is called for each ARP or NDP packet that a node or its kernel sends, and reports whether
+	// the switch drops it. Optional.
+	FilterNeighbourPacket func(from model.NodeName, p *l2.Packet) bool
 	// OnSend is called with the number of datagrams whenever a speaker sends a message. Optional.
 	OnSend func(from model.NodeName, datagrams int)
 	// WrapStep is called for each step of a speaker, and must call step once. It can measure the step, or look at its
@@ -111,7 +122,7 @@ type Cluster struct {
 	nodes       []*node // n1 first
 	byName      map[model.NodeName]*node
 	sortedNames []model.NodeName
-	segments    [2]segment // LAN and Second
+	segments    []segment // indexed by Segment
 
 	groups        []announce.Group     // in the API server, sorted by key
 	allCandidates []announce.Candidate // one for each node; groups share the slice
@@ -126,6 +137,7 @@ func New(cfg Config) *Cluster {
 		cfg:          cfg,
 		rng:          random(cfg.Seed),
 		byName:       map[model.NodeName]*node{},
+		segments:     make([]segment, VLAN(cfg.VLANs)),
 		everAnswered: map[netip.Addr][]*node{},
 		forgotten:    map[netip.Addr]bool{},
 	}

@@ -40,6 +40,7 @@ func noInput(*election.Machine) {}
 
 func (c *Cluster) newSpeaker(n *node) *speaker {
 	responderConfig := l2.DefaultConfig()
+	responderConfig.Limit = c.cfg.RateLimit
 	if c.cfg.NoProbe {
 		responderConfig.Probe = 0
 	}
@@ -145,7 +146,9 @@ func (c *Cluster) carryOut(n *node, ready *election.Ready) {
 		n.alarms++
 	}
 	for _, probe := range ready.Probes {
-		c.transmit(n, probe)
+		if n.speaker.responder.AdmitProbe(c.clock(n), &probe) {
+			c.transmit(n, probe)
+		}
 	}
 	for i := range ready.Send {
 		c.send(n, &ready.Send[i])

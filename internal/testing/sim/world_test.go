@@ -46,7 +46,7 @@ func runScenario(t *testing.T, cfg sim.Config, sizes []int, play scenario) {
 	runWithSeeds(t, cfg, sizes, 4, play)
 }
 
-// runWithSeeds is runScenario with a number of seeds. The odd ones have IPv6.
+// runWithSeeds is runScenario with a number of seeds. The odd ones have IPv6, and every fourth has it disabled.
 func runWithSeeds(t *testing.T, cfg sim.Config, sizes []int, seeds uint64, play scenario) {
 	t.Helper()
 	if testing.Short() {
@@ -58,6 +58,7 @@ func runWithSeeds(t *testing.T, cfg sim.Config, sizes []int, seeds uint64, play 
 			cfg.Nodes = size
 			cfg.Seed = seed
 			cfg.IPv6 = seed%2 == 1
+			cfg.IPv6Disabled = seed%4 == 2
 			t.Run(fmt.Sprintf("%d nodes, seed %d", size, seed), func(t *testing.T) {
 				w := newWorld(cfg, t.Fatalf)
 				w.start()

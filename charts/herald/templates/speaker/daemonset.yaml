@@ -120,8 +120,8 @@ spec:
             - --cluster-network={{ . }}
             {{- end }}
             {{- end }}
-            {{- if not (kindIs "invalid" $s.l2AnnounceRate) }}
-            - --l2-announce-rate={{ int $s.l2AnnounceRate }}
+            {{- if not (kindIs "invalid" $s.l2RateLimit) }}
+            - --l2-rate-limit={{ int $s.l2RateLimit }}
             {{- end }}
             {{- if $s.l2AnswerPing }}
             - --l2-answer-ping
