@@ -141,7 +141,7 @@ const (
 	// ports with which the Service got its IPs.
 	ConditionShareable = GroupHerald + "/Shareable"
 	// ConditionTentative is on a Service from the allocation of an IP until its first announcement. Its message lists
-	// such IPs. Only they are replaced if another host uses them.
+	// such IPs. No node announces one of them while another host uses it.
 	ConditionTentative = GroupHerald + "/Tentative"
 	// ConditionAnnounced is set on a Service by the controller, from what the
 	// speakers report.

@@ -46,7 +46,7 @@ type reportWriter interface {
 }
 
 // announcementReconciler writes on each Service which node announces it, or why none does. It also deletes the reports
-// of dead nodes, records IP conflicts in the pools, and sends events about the health of nodes:
+// of dead nodes, and sends events about the health of nodes:
 //
 //	cache -> snapshot.Build, snapshot.Reports -> announce.Plan, Outcome -> status.Announced -> kube.Writer
 type announcementReconciler struct {
@@ -144,9 +144,7 @@ func (r *announcementReconciler) decide(objs snapshot.Objects, now time.Time) ([
 	r.observations = debounce.current
 	r.health.observeNodes(objs.Nodes, &reports)
 	r.health.observeServices(snap.Services, services, &plan, now)
-
-	poolWrites, conflictExpiry := planConflicts(objs, snap.Pools, r.opts.AvoidConflicts, now)
-	return append(writes, poolWrites...), kube.Sooner(debounce.requeueAfter, conflictExpiry)
+	return writes, debounce.requeueAfter
 }
 
 // conditionPlanner decides on the conditions heraldlb.io/Announced and heraldlb.io/Rules during one reconcile.
@@ -250,6 +248,23 @@ func reporter(obj snapshot.Object) model.NodeName {
 // reportedService returns the Service that a report is about.
 func reportedService(s *v1beta1.ServiceL2Status) model.ServiceKey {
 	return model.ServiceKey{Namespace: s.Status.ServiceNamespace, Name: s.Status.ServiceName}
+}
+
+// partialConflicts returns the IPs that foreign hosts use, for the Services whose owners announce their other IPs.
+func partialConflicts(statuses []*v1beta1.ServiceL2Status) map[model.ServiceKey][]netip.Addr {
+	out := map[model.ServiceKey][]netip.Addr{}
+	for _, s := range statuses {
+		if len(s.Status.Interfaces) == 0 {
+			continue // the node answers for none of the IPs
+		}
+		key := reportedService(s)
+		for _, c := range s.Status.Conflicts {
+			if ip, err := netip.ParseAddr(c.Address); err == nil {
+				out[key] = append(out[key], ip)
+			}
+		}
+	}
+	return out
 }
 
 // deleteSupersededReports returns the writes that delete the reports of nodes without a speaker, where a node with a

@@ -26,9 +26,6 @@ type Options struct {
 	// RememberAddresses is how long a deleted Service gets the same IPs back if it is created again, unless another
 	// Service needs them. 0 turns this off.
 	RememberAddresses time.Duration
-	// AvoidConflicts is how long pools do not assign an IP that a foreign host on the L2 segment uses. A Service that
-	// has such an IP gets another one. With 0, it keeps the IP.
-	AvoidConflicts time.Duration
 	// DeadNodes turns on marking the Pods of dead nodes not ready, if they back a Service that Herald serves.
 	DeadNodes bool
 	// DefaultPool has the ranges of the pool "default", which the controller creates. If it is empty, it creates none.

@@ -146,9 +146,11 @@ func (c *recordCluster) announceFrom(node string) {
 	c.reconcile()
 }
 
-// otherHostUsesIP has the pool report that another host uses the IP of the Services.
-func (c *recordCluster) otherHostUsesIP() {
-	c.objs.Pools[0].Status.Conflicts = []v1beta1.AddressConflict{{Address: "192.0.2.0"}}
+// controlPlaneUsesIP has a speaker report that the IP of the Services is the control-plane VIP.
+func (c *recordCluster) controlPlaneUsesIP() {
+	state := &v1beta1.ConfigurationState{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "control-plane"}}
+	state.Status.ControlPlane = &v1beta1.ControlPlaneStatus{Addresses: []string{"192.0.2.0"}}
+	c.objs.ConfigurationStates = append(c.objs.ConfigurationStates, state)
 }
 
 // replaceMessages replaces every message that is meant for people.
@@ -230,13 +232,21 @@ func stateCases() map[string]stateCase {
 		"an IP that was never announced is replaced": {
 			want: "[192.0.2.1@ 192.0.2.1@]",
 			arrange: func(c *recordCluster) {
-				c.otherHostUsesIP()
+				c.controlPlaneUsesIP()
 			},
 		},
 		"an IP that was announced stays": {want: "[192.0.2.0@a 192.0.2.0@a]", arrange: func(c *recordCluster) {
 			c.announceFrom("a")
-			c.otherHostUsesIP()
+			c.controlPlaneUsesIP()
 		}},
+		"an IP stays although another host uses it": {
+			want: "[192.0.2.0@ 192.0.2.0@]",
+			arrange: func(c *recordCluster) {
+				report := conflictAt("a")
+				report.Conflicts = []v1beta1.AddressConflict{{Address: "192.0.2.0", MAC: "02:00:00:00:00:99"}}
+				c.report(report)
+			},
+		},
 		"the owner is remembered while no speaker runs": {
 			want: "[192.0.2.0@b 192.0.2.0@b]",
 			arrange: func(c *recordCluster) {
@@ -291,8 +301,8 @@ func TestMessagesDecideNothing(t *testing.T) {
 	}
 }
 
-// TestUnusableRecordTakesNoIP: without a usable record, Services keep their IP even if another host uses it, nobody is
-// blamed for it, and the controller writes a new record.
+// TestUnusableRecordTakesNoIP: without a usable record, Services keep their IP even if the control plane uses it,
+// nobody is blamed for it, and the controller writes a new record.
 func TestUnusableRecordTakesNoIP(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
@@ -303,7 +313,7 @@ func TestUnusableRecordTakesNoIP(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newRecordCluster(t)
-			c.otherHostUsesIP()
+			c.controlPlaneUsesIP()
 			for _, svc := range c.objs.Services {
 				replaceRecord(svc, text)
 				if blame := status.Overwritten(svc); blame != "" {

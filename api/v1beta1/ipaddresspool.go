@@ -253,13 +253,6 @@ type IPAddressPoolStatus struct {
 	// +optional
 	DHCP *DHCPStatus `json:"dhcp,omitempty"`
 
-	// conflicts lists IPs that another host on the L2 segment uses. The pool does not allocate them
-	// for some time, except to a Service that requests one explicitly.
-	// +optional
-	// +listType=map
-	// +listMapKey=address
-	Conflicts []AddressConflict `json:"conflicts,omitempty"`
-
 	// conditions holds the condition Valid, which says what is wrong with the
 	// pool. If a pool becomes invalid, Services keep their addresses, and the
 	// pool allocates no new ones.
@@ -267,22 +260,6 @@ type IPAddressPoolStatus struct {
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
-}
-
-// AddressConflict is an IP that another host on the L2 segment uses.
-type AddressConflict struct {
-	// address is the conflicting IP.
-	// +required
-	// +kubebuilder:validation:MaxLength=45
-	Address string `json:"address"`
-
-	// mac is the MAC address of the other host.
-	// +optional
-	MAC string `json:"mac,omitempty"`
-
-	// until is the time from which the pool may allocate the IP again.
-	// +optional
-	Until *metav1.Time `json:"until,omitempty"`
 }
 
 // IPAddressPoolList is a list of IPAddressPool.

@@ -80,6 +80,18 @@ type ServiceL2StatusStatus struct {
 	Conflicts []AddressConflict `json:"conflicts,omitempty"`
 }
 
+// AddressConflict is an IP that another host on the L2 segment uses.
+type AddressConflict struct {
+	// address is the conflicting IP.
+	// +required
+	// +kubebuilder:validation:MaxLength=45
+	Address string `json:"address"`
+
+	// mac is the MAC address of the other host.
+	// +optional
+	MAC string `json:"mac,omitempty"`
+}
+
 // InterfaceInfo is a network interface of a node.
 type InterfaceInfo struct {
 	// name is the name of the interface.

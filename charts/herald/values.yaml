@@ -216,9 +216,6 @@ controller:
   # -- How long a deleted Service gets the same IPs when you create it again, unless others need them. 0s turns this
   # off.
   rememberAddresses: 10m
-  # -- How long pools do not allocate an IP that another host on the L2 segment uses. Its Service gets another IP,
-  # unless it requests this one. 0s turns this off: the Service keeps the IP, but no node announces it.
-  avoidConflicts: 10m
   # -- When a node dies, mark its Pods behind load balancer Services not ready at once, so that new connections go to other Pods
   # (docs/reference/dead-nodes.md). The controller may then patch the status of Pods. A ValidatingAdmissionPolicy limits it to
   # the condition Ready.

@@ -54,9 +54,6 @@ func command() *cobra.Command {
 			"(default: no Role)")
 	f.DurationVar(&o.RememberAddresses, "remember-addresses", 10*time.Minute,
 		"how long a deleted Service gets the same IPs when you create it again; 0 turns this off")
-	f.DurationVar(&o.AvoidConflicts, "avoid-conflicts", 10*time.Minute,
-		"how long pools do not allocate an IP that another host on the L2 segment uses; "+
-			"its Service gets another IP; 0 turns this off")
 	f.BoolVar(&o.DeadNodes, "dead-nodes", false,
 		"when a node dies, mark its Pods behind load balancer Services not ready at once, "+
 			"so that new connections go to other Pods; this needs the right to patch pods/status")

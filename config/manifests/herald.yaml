@@ -596,7 +596,6 @@ spec:
             - --health-probe-port=17472
             - --speaker-secrets-role=herald-speaker-passwords
             - --remember-addresses=10m
-            - --avoid-conflicts=10m
             - --dead-nodes
           env:
             - name: METALLB_NAMESPACE

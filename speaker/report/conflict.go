@@ -15,19 +15,15 @@ import (
 )
 
 // describeConflict returns a message that names the other hosts that use a VIP, this node, and the likely fix.
-// inCluster means that those hosts may be nodes of this cluster, so that another IP would have the same conflict.
 //
 // If the kernel of this node answers for the VIP, those of all nodes most likely do, also of nodes that run no speaker
 // and whose MAC addresses are therefore unknown.
-func (n *Node) describeConflict(
-	self model.NodeName, a *l2.VIPState, others []l2.Conflict,
-) (text string, inCluster bool) {
+func (n *Node) describeConflict(self model.NodeName, a *l2.VIPState, others []l2.Conflict) string {
 	texts := make([]string, len(others))
 	remedy := "find the host with that MAC address, or take the address out of the pool"
 	for i, c := range others {
 		texts[i] = fmt.Sprintf("%s (seen on %s)", c.MAC, c.Interface)
 		if node, ok := n.NodesByMAC[c.MAC]; ok {
-			inCluster = true
 			texts[i] = announce.NodeText(node) + ", " + texts[i]
 			remedy = "that node has the address on an interface, or another load balancer runs there, " +
 				"or its speaker cannot be reached on the memberlist port or has another key"
@@ -37,7 +33,6 @@ func (n *Node) describeConflict(
 		}
 	}
 	if holder := n.kernelAnswersFrom(a.IP, others); holder != "" {
-		inCluster = true
 		remedy = "the address is configured on interface " + holder + " of this node, so probably on every node: "
 		if holder == model.IPVSInterface {
 			remedy += "set strictARP: true in the configuration of kube-proxy"
@@ -45,11 +40,11 @@ func (n *Node) describeConflict(
 			remedy += "remove it there"
 		}
 	}
-	text = fmt.Sprintf("node %q does not announce %s, because somebody else has it", self, a.IP)
+	text := fmt.Sprintf("node %q does not announce %s, because somebody else has it", self, a.IP)
 	if len(a.Interfaces) > 0 {
 		text = fmt.Sprintf("node %q announces %s, but somebody else answers for it too", self, a.IP)
 	}
-	return fmt.Sprintf("%s: %s; %s", text, strings.Join(texts, "; "), remedy), inCluster
+	return fmt.Sprintf("%s: %s; %s", text, strings.Join(texts, "; "), remedy)
 }
 
 // hasIPVS reports whether kube-proxy runs in IPVS mode on this node, or has done so.

@@ -16,7 +16,6 @@ import (
 )
 
 // TestConflictWithVIPOnInterface: a VIP on an interface of the node is blamed only if the kernel answers for it.
-// Otherwise the Service may get another IP.
 func TestConflictWithVIPOnInterface(t *testing.T) {
 	t.Parallel()
 	const (
@@ -31,16 +30,15 @@ func TestConflictWithVIPOnInterface(t *testing.T) {
 		strictARP         bool
 		rival             l2.MAC
 		wantRemedy        string
-		wantOtherIP       bool
 	}{
-		{"strictARP", ipv4, ipvs, true, otherHost, "find the host", true},
-		{"strictARP, and a node answers", ipv4, ipvs, true, peer, "its kube-proxy still lacks strictARP", false},
-		{"no strictARP", ipv4, ipvs, false, peer, "set strictARP: true", false},
-		{"no strictARP, and an unknown MAC", ipv4, ipvs, false, otherHost, "set strictARP: true", false},
-		{"IPv6 needs no strictARP", ipv6, ipvs, false, otherHost, "find the host", true},
-		{"on the loopback", ipv4, "lo", false, peer, "interface lo of this node", false},
-		{"on the NIC", ipv4, "eth0", true, otherHost, "remove it there", false},
-		{"IPv6 on the NIC", ipv6, "eth0", false, otherHost, "remove it there", false},
+		{"strictARP", ipv4, ipvs, true, otherHost, "find the host"},
+		{"strictARP, and a node answers", ipv4, ipvs, true, peer, "its kube-proxy still lacks strictARP"},
+		{"no strictARP", ipv4, ipvs, false, peer, "set strictARP: true"},
+		{"no strictARP, and an unknown MAC", ipv4, ipvs, false, otherHost, "set strictARP: true"},
+		{"IPv6 needs no strictARP", ipv6, ipvs, false, otherHost, "find the host"},
+		{"on the loopback", ipv4, "lo", false, peer, "interface lo of this node"},
+		{"on the NIC", ipv4, "eth0", true, otherHost, "remove it there"},
+		{"IPv6 on the NIC", ipv6, "eth0", false, otherHost, "remove it there"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -60,9 +58,6 @@ func TestConflictWithVIPOnInterface(t *testing.T) {
 			}
 			if strings.Contains(got.Message, "strictARP") && !strings.Contains(tt.wantRemedy, "strictARP") {
 				t.Errorf("%q blames strictARP", got.Message)
-			}
-			if (len(got.Conflicts) > 0) != tt.wantOtherIP {
-				t.Errorf("conflicts: %v; want one: %v", got.Conflicts, tt.wantOtherIP)
 			}
 		})
 	}

@@ -260,19 +260,15 @@ func (n *Node) addVIP(r *v1beta1.ServiceL2StatusStatus, self model.NodeName, s *
 	if len(conflicts) == 0 {
 		return
 	}
-	message, inCluster := n.describeConflict(self, s, conflicts)
 	r.Reason = string(reason.AddressConflict)
-	r.Message = message
+	r.Message = n.describeConflict(self, s, conflicts)
 	r.ConflictingNodes = nil
 	for _, c := range conflicts {
 		if node, ok := n.NodesByMAC[c.MAC]; ok {
 			r.ConflictingNodes = append(r.ConflictingNodes, string(node))
 		}
 	}
-	// An entry in Conflicts can make the controller allocate another IP. That does not help if the other host is a
-	// node, and during a cold start the MAC addresses of some nodes are still unknown.
-	announced := len(s.Interfaces) > 0
-	if !announced && !inCluster && !n.ColdStart {
+	if len(s.Interfaces) == 0 {
 		conflict := v1beta1.AddressConflict{Address: s.IP.String(), MAC: conflicts[0].MAC.String()}
 		r.Conflicts = append(r.Conflicts, conflict)
 	}

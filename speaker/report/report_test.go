@@ -97,8 +97,8 @@ func TestAnswers(t *testing.T) {
 				NodesByMAC: map[l2.MAC]model.NodeName{peer: "b"},
 			}
 			writes, series := report.Writes(status.Speaker{Node: "a"}, snapshot.Objects{}, planOf("a"), n, time.Now())
-			// Another IP helps only against a host outside the cluster.
-			got, text := summariseL2Status(t, writes, tt.name == "somebody else's", tt.name == "a node of the cluster")
+			withheld := tt.want == " AddressConflict"
+			got, text := summariseL2Status(t, writes, withheld, tt.name == "a node of the cluster")
 			if got != tt.want {
 				t.Errorf("reported %q, want %q", got, tt.want)
 			}

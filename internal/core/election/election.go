@@ -155,8 +155,6 @@ const (
 type Status struct {
 	// Synced means that this speaker has got the table, or has stopped waiting for it, since it started.
 	Synced bool
-	// ColdStart means that some speakers have not appeared since this one started. It may not know their MAC addresses.
-	ColdStart bool
 	// Unreachable are those of the announce.ReportedPeers nearest speakers in the ring that are down, sorted.
 	Unreachable []model.NodeName
 	// ProxyingFor are the nodes on whose behalf this one answers ARP and NDP, sorted.

@@ -126,7 +126,8 @@ func (m *Machine) housekeeping() {
 		return
 	}
 	m.scheduler.lastHousekeeping = m.now
-	if m.statusMayBeStale() || m.peers.CorrelatedFailure() {
+	m.expireColdStart()
+	if m.reporter.omitsLatePeer || m.peers.CorrelatedFailure() {
 		m.selectPeers()
 	}
 	m.replicator.Expire()
@@ -143,6 +144,7 @@ func (m *Machine) selectPeers() {
 		VIPInterfaces: m.vipInterfaces(),
 	})
 	m.reselectPeers = false
+	m.expireColdStart()
 	m.updateStatus()
 	m.updateResponderSettings(monitored)
 }

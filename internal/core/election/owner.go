@@ -168,7 +168,7 @@ func (m *Machine) probeMode(g *group, vip netip.Addr) l2.ProbeMode {
 	if slices.Contains(g.Tentative, vip) {
 		return l2.ProbeAll
 	}
-	ownerMayBeUnknown := m.inColdStart()
+	ownerMayBeUnknown := m.coldStart.active
 	if g.Owner != "" {
 		record := m.table.Record(g.Owner)
 		ownerMayBeUnknown = !record.Known()

@@ -22,18 +22,12 @@ type statusReporter struct {
 // Status returns what this speaker reports. Callers must not change its slices.
 func (m *Machine) Status() Status { return m.reporter.status }
 
-// statusMayBeStale reports whether the status may have changed without any event.
-func (m *Machine) statusMayBeStale() bool {
-	return m.reporter.omitsLatePeer || m.reporter.status.ColdStart != m.inColdStart()
-}
-
 // updateStatus recomputes the status, and sets Ready.Changed and Ready.Alarm.
 func (m *Machine) updateStatus() {
 	old := m.reporter
 	m.reporter.omitsLatePeer = false
 	status := Status{
 		Synced:        m.sync.state != joining,
-		ColdStart:     m.inColdStart(),
 		Unreachable:   old.status.Unreachable,
 		ProxyingFor:   m.withoutLatePeers(m.proxiedOwners()),
 		Hung:          m.peers.HungPeers(),
@@ -94,7 +88,6 @@ func (m *Machine) withoutLatePeers(nodes []model.NodeName) []model.NodeName {
 
 func (s *Status) equal(other *Status) bool {
 	return s.Synced == other.Synced &&
-		s.ColdStart == other.ColdStart &&
 		slices.Equal(s.Unreachable, other.Unreachable) &&
 		slices.Equal(s.ProxyingFor, other.ProxyingFor) &&
 		slices.Equal(s.DownInterfaces, other.DownInterfaces) &&

@@ -188,16 +188,15 @@ func (m *Machine) reprobe(affected func(clientInterfaces []string) bool) {
 
 // coldStart tracks the time after the start of a speaker in which other speakers are still missing (section 5.3).
 type coldStart struct {
-	// active is true from the start until inColdStart finds that the cold start is over.
+	// active is true from the start until expireColdStart ends it.
 	active bool
 	// lastArrival is when the first record of some speaker arrived last.
 	lastArrival time.Time
 }
 
-// inColdStart reports whether some speaker has been missing ever since this one started, for up to maxColdStart.
-func (m *Machine) inColdStart() bool {
+// expireColdStart ends the cold start when no speaker is missing any more, or after maxColdStart.
+func (m *Machine) expireColdStart() {
 	if m.coldStart.active {
 		m.coldStart.active = m.cluster.missesSpeaker() && m.now.Sub(m.plan.firstAt) < maxColdStart
 	}
-	return m.coldStart.active
 }

@@ -49,7 +49,7 @@ func (d *dumb) grants(a netip.Addr) *model.Pool {
 	if p == nil || !slices.Contains(addresses(p, model.FamilyOf(a)), a) {
 		return nil
 	}
-	if o, found := d.occupant(p, a); found && o.Kind != model.ForeignAddress {
+	if _, found := d.occupant(p, a); found {
 		return nil
 	}
 	return p
@@ -58,9 +58,6 @@ func (d *dumb) grants(a netip.Addr) *model.Pool {
 // loses: s has an address of the pool, and cannot keep it because of who uses it.
 func (d *dumb) loses(p *model.Pool, s *dumbService, a netip.Addr) bool {
 	o, found := d.occupant(p, a)
-	if found && o.Kind == model.ForeignAddress {
-		return !slices.Contains(s.Request.Addresses, a)
-	}
 	return (found && o.Kind == model.APIAddress) || slices.ContainsFunc(d.snap.Occupied, func(o model.Occupied) bool {
 		listedNode := o.Node && slices.Contains(p.Ranges, o.Range)
 		return o.Contains(a) && listedNode && common(o.Ports, s.Ports)
@@ -101,6 +98,6 @@ func (w *world) editOccupied() {
 		must(w.cluster.edit("free " + a + "/32"))
 		return
 	}
-	options := w.maybe(1, "", "api", "api node ports=80,82", "node ports=81", "foreign", "foreign")
+	options := w.maybe(1, "", "api", "api node ports=80,82", "node ports=81")
 	must(w.cluster.edit("occupied " + a + "/32 it" + options))
 }

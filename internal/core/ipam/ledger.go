@@ -19,7 +19,7 @@ type ledger struct {
 	holds map[netip.Addr]*hold // the reserved IPs
 	// deletedUsers are the recently deleted Services that had an IP, and may be created again.
 	deletedUsers map[netip.Addr][]model.ServiceKey
-	// lastChoice has more IPs to allocate last: see model.Service.RestoredIPs and planner.lastResort.
+	// lastChoice has more IPs to allocate last: see model.Service.RestoredIPs.
 	lastChoice map[netip.Addr]bool
 }
 

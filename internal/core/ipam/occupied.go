@@ -58,15 +58,8 @@ func (p *pool) occupant(ip netip.Addr) *model.Occupied {
 // avoids reports whether avoidBuggyIPs rules out ip.
 func (p *pool) avoids(ip netip.Addr) bool { return p.AvoidBuggyIPs && buggy(ip) }
 
-// excludes reports whether the pool does not allocate ip automatically, although its ranges contain it.
+// excludes reports whether the pool does not allocate ip, although its ranges contain it.
 func (p *pool) excludes(ip netip.Addr) bool { return p.avoids(ip) || p.occupant(ip) != nil }
-
-// withholds reports whether the pool does not allocate ip even on request. A Service may request
-// the IP of a host outside the cluster, because the IP may be about to move to the cluster.
-func (p *pool) withholds(ip netip.Addr) bool {
-	o := p.occupant(ip)
-	return p.avoids(ip) || (o != nil && o.Kind != model.ForeignAddress)
-}
 
 // whyExcluded returns the message for an IP that the pool excludes.
 func (p *pool) whyExcluded(ip netip.Addr) string {
@@ -98,14 +91,11 @@ func (p *pool) whyRevoked(svc *service, ip netip.Addr) string {
 
 // yieldsTo reports whether svc must give up an assigned IP to its occupant. See model.OccupiedKind.
 func (svc *service) yieldsTo(o *model.Occupied, ip netip.Addr) bool {
-	tentative := slices.Contains(svc.spec.Tentative, ip)
 	switch o.Kind {
 	case model.ClusterAddress:
 		return false
 	case model.ControlPlaneAddress:
-		return tentative
-	case model.ForeignAddress:
-		return tentative && !slices.Contains(svc.spec.Request.Addresses, ip)
+		return slices.Contains(svc.spec.Tentative, ip)
 	default:
 		return true
 	}

@@ -37,7 +37,7 @@ import (
 //	    addresses=ADDRESS,ADDRESS  pool=NAME  4=N  6=N  services=a,b  with=LABELS
 //	    invalid=TEXT_WITH_UNDERSCORES
 //	occupied RANGE BY_WITH_UNDERSCORES OPTION... | free RANGE
-//	    api  foreign  control-plane  node  ports=80,udp/53
+//	    api  control-plane  node  ports=80,udp/53
 //	remember NS/NAME ADDRESS,ADDRESS | forget NS/NAME
 //	delete advertisement NAME | delete pool NAME | delete service NS/NAME | delete pools | delete reservation NS/NAME
 //
@@ -281,8 +281,6 @@ func (c *cluster) occupy(add bool, addresses string, options []string) error {
 		switch key {
 		case "api":
 			o.Kind = model.APIAddress
-		case "foreign":
-			o.Kind = model.ForeignAddress
 		case "control-plane":
 			o.Kind = model.ControlPlaneAddress
 		case "node":

@@ -4,7 +4,6 @@ package ipam
 
 import (
 	"cmp"
-	"maps"
 	"net/netip"
 	"slices"
 
@@ -14,19 +13,7 @@ import (
 // Plan decides the allocation of every Service in the snapshot. It never fails, it depends
 // on nothing but s, and it does not modify s.
 func Plan(s model.Snapshot) Result {
-	p := plan(s, nil)
-	if lastResort := p.lastResort(); len(lastResort) > 0 {
-		isLastResort := func(o model.Occupied) bool { return lastResort[o.From] }
-		s.Occupied = slices.DeleteFunc(slices.Clone(s.Occupied), isLastResort)
-		p = plan(s, lastResort)
-	}
-	return p.result()
-}
-
-// plan runs both passes. A Service gets an IP in lastResort only if its pool has no other.
-func plan(s model.Snapshot, lastResort map[netip.Addr]bool) *planner {
 	p := newPlanner(s)
-	maps.Copy(p.ledger.lastChoice, lastResort)
 	p.rememberDeleted(s.Remembered)
 	p.rememberRestored()
 	p.keepAll()
@@ -34,10 +21,10 @@ func plan(s model.Snapshot, lastResort map[netip.Addr]bool) *planner {
 	for i := range p.services {
 		p.choose(&p.services[i])
 	}
-	return p
+	return p.result()
 }
 
-// planner is the state of one run of plan.
+// planner is the state of one run of Plan.
 type planner struct {
 	pools        *poolIndex
 	ledger       *ledger

@@ -47,7 +47,7 @@ func TestRandom(t *testing.T) {
 		for step := range 12 {
 			w.edit()
 			snap := w.snapshot()
-			r := ipam.FirstPlan(snap)
+			r := ipam.Plan(snap)
 			check(t, w, snap, r)
 			if t.Failed() {
 				t.Fatalf("step %d; repeat with: go test -run TestRandom -seed %d\n%s", step, s, format(r))
@@ -60,26 +60,12 @@ func TestRandom(t *testing.T) {
 func check(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) {
 	t.Helper()
 	checkDumb(t, snap, r)
-	checkConverged(t, ipam.FirstPlan, snap, r)
-	checkLastResort(t, snap)
+	checkConverged(t, ipam.Plan, snap, r)
 	checkShuffled(t, w, snap, r)
 	checkAddresses(t, snap, r)
 	checkShared(t, snap, r)
 	checkOldestFirst(t, snap, r)
 	checkUnrelated(t, w, after(snap, r), r)
-}
-
-// checkLastResort fails if a Service gets an address that the next plan takes away again.
-func checkLastResort(t *testing.T, snap model.Snapshot) {
-	t.Helper()
-	if len(snap.Occupied) == 0 {
-		return
-	}
-	for _, d := range ipam.Plan(after(snap, ipam.Plan(snap))).Services {
-		if len(d.Cleared) > 0 {
-			t.Errorf("%v loses %v in the second plan", d.Key, d.Cleared)
-		}
-	}
 }
 
 // outcome is what both implementations must agree on.
@@ -159,7 +145,7 @@ func checkShuffled(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) {
 	w.Shuffle(len(snap.Namespaces), func(i, j int) {
 		snap.Namespaces[i], snap.Namespaces[j] = snap.Namespaces[j], snap.Namespaces[i]
 	})
-	if diff := cmp.Diff(r, ipam.FirstPlan(snap), exact...); diff != "" {
+	if diff := cmp.Diff(r, ipam.Plan(snap), exact...); diff != "" {
 		t.Errorf("the order of the snapshot matters (-sorted +shuffled):\n%s", diff)
 	}
 }
@@ -331,7 +317,7 @@ func checkUnrelated(t *testing.T, w *world, snap model.Snapshot, r ipam.Result) 
 	if gone < len(snap.Services) {
 		snap.Services = slices.Delete(snap.Services, gone, gone+1)
 	}
-	for _, d := range ipam.FirstPlan(snap).Services {
+	for _, d := range ipam.Plan(snap).Services {
 		for _, c := range d.Cleared {
 			if others[d.Key] {
 				continue

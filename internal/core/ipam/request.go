@@ -109,9 +109,9 @@ func (x *poolIndex) checkRequestedIP(svc *service, ip netip.Addr, requested *poo
 	case p == nil:
 		return becausef(reason.AddressNotInPool,
 			"%s is in no pool (kubectl get ipaddresspools.metallb.io -A shows their addresses)", ip)
-	case p.withholds(ip) && p.occupant(ip) != nil:
+	case p.occupant(ip) != nil:
 		return because(reason.AddressOccupied, p.whyExcluded(ip))
-	case p.withholds(ip):
+	case p.avoids(ip):
 		return because(reason.AddressNotInPool, p.whyExcluded(ip))
 	case !p.eligible(svc):
 		refusal := p.whyIneligible(svc)

@@ -134,7 +134,7 @@ func (p *planner) mayKeepHold(r *reservation, ip netip.Addr) bool {
 // mayUse reports whether the pool offers ip to the reservation's namespace. A namespace that is
 // not in the cache yet may have any labels.
 func (r *reservation) mayUse(from *pool, ip netip.Addr) bool {
-	return !from.withholds(ip) && (from.admitsNamespace(r.ns) || !r.ns.known)
+	return !from.excludes(ip) && (from.admitsNamespace(r.ns) || !r.ns.known)
 }
 
 // hold records that the reservation holds ip.

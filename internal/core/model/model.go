@@ -293,8 +293,8 @@ type Service struct {
 	// RestoredIPs are the IPs that the Service had before it was restored from a backup. They are
 	// set only while Assigned is empty.
 	RestoredIPs []netip.Addr
-	// Tentative are the IPs in Assigned that were never announced for the Service. Only such an IP
-	// is replaced when another host turns out to use it.
+	// Tentative are the IPs in Assigned that were never announced for the Service. No node announces
+	// such an IP while another host uses it.
 	Tentative []netip.Addr
 	// ControlPlaneVIPs are the IPs that the Service is recorded to have from a pool with Pool.ControlPlane.
 	// The speakers do not announce them, whatever has become of the pool.

@@ -24,9 +24,6 @@ const (
 	// APIAddress is an IP of the API server. The Service loses it, because otherwise the nodes
 	// could not reach the API server.
 	APIAddress
-	// ForeignAddress is in use by a host outside the cluster. The Service loses it only if the IP
-	// is tentative, the Service does not request it, and another IP is available.
-	ForeignAddress
 	// ControlPlaneAddress is the control-plane VIP. Only the speakers' reports say so, and so the
 	// Service loses it only if the IP is tentative. A pool with Pool.ControlPlane does allocate it.
 	ControlPlaneAddress

@@ -296,9 +296,9 @@ func allocationReasons() []Info {
 		},
 		{
 			Code: NeverAnnounced, Subject: Tentative, Good: true,
-			Meaning: "No node has announced the IPs in the message yet. If another host uses one of them, the " +
-				"Service gets another IP. The condition is removed at the first announcement: from then on the " +
-				"Service keeps its IP. A control-plane VIP stays tentative: it never becomes the Service's own.",
+			Meaning: "No node has announced the IPs in the message yet, and none does while another host uses " +
+				"them. The condition is removed at the first announcement. " +
+				"A control-plane VIP stays tentative: it never becomes the Service's own.",
 		},
 		{
 			Code: SharingEnabled, Subject: Shareable, Good: true,

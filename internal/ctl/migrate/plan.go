@@ -62,12 +62,11 @@ const (
 )
 
 // sideBySideValues returns the helm arguments with which Herald can run on the same nodes as MetalLB. It uses other
-// ports, and replaces no IP because of a conflict, since MetalLB answers for the same VIPs. It takes the BGP sessions
-// as soon as MetalLB has closed them. It probes often, so that it knows which node answers for a VIP when the speaker
-// of that node starts, however late.
+// ports, and takes the BGP sessions as soon as MetalLB has closed them. It probes often, so that it knows which node
+// answers for a VIP when the speaker of that node starts, however late.
 func sideBySideValues() string {
 	return fmt.Sprintf("--set prometheus.metricsPort=9130,speaker.healthProbePort=17482,"+
-		"speaker.memberlist.mlBindPort=%d,controller.avoidConflicts=0s,speaker.bgpConflictHoldDown=0s,"+
+		"speaker.memberlist.mlBindPort=%d,speaker.bgpConflictHoldDown=0s,"+
 		"speaker.l2ProbeMaxBackoff=2s", sideBySidePort)
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/heraldlb/herald/internal/core/model"
 )
 
-// occupied returns the IPs in pools that the cluster itself or another host uses, sorted. There are none, unless a
+// occupied returns the IPs in pools that the cluster itself uses, sorted. There are none, unless a
 // pool is misconfigured, or the cluster has one node and no other IP.
 func occupied(o Objects, pools []model.Pool) []model.Occupied {
 	var ranges netipx.IPSetBuilder
@@ -33,7 +33,6 @@ func occupied(o Objects, pools []model.Pool) []model.Occupied {
 	x.addAPIServers(o.APIServers)
 	x.addClusterIPs(o.Services)
 	x.addControlPlaneVIPs(o.ConfigurationStates)
-	x.addOtherHosts(o.Pools)
 
 	out := x.podRanges(o.Nodes)
 	for _, one := range x.byIP { // sorted below
@@ -144,16 +143,6 @@ func (x *occupants) addControlPlaneVIPs(states []*v1beta1.ConfigurationState) {
 		}
 		for _, ip := range s.Status.ControlPlane.Addresses {
 			x.add(ip, model.Occupied{By: "the control plane", Kind: model.ControlPlaneAddress})
-		}
-	}
-}
-
-// addOtherHosts records the IPs for which speakers have found a host outside the cluster.
-func (x *occupants) addOtherHosts(pools []*v1beta1.IPAddressPool) {
-	for _, p := range pools {
-		for _, c := range p.Status.Conflicts {
-			by := "another host on the network (" + c.MAC + ")"
-			x.add(c.Address, model.Occupied{By: by, Kind: model.ForeignAddress})
 		}
 	}
 }

@@ -32,7 +32,7 @@ type Record struct {
 	IPs []netip.Addr `json:"ips,omitempty"`
 	// Confirmed is true if the allocator has assigned or accepted the IPs, and did not refuse the Service's request.
 	Confirmed bool `json:"confirmed,omitempty"`
-	// Tentative are the IPs that were never announced. Only they are replaced when another host uses them.
+	// Tentative are the IPs that were never announced. No node announces one while another host uses it.
 	Tentative []netip.Addr `json:"tentative,omitempty"`
 	// ControlPlaneVIPs are the IPs from a pool with spec.controlPlane. The pool may be deleted or changed while the
 	// Service still has them, and the speakers must not announce them then either.

@@ -219,13 +219,6 @@ func joinProblems(problems []snapshot.Problem) string {
 	return truncate(strings.Join(parts, "; "))
 }
 
-// PoolConflicts returns the write that lists the IPs of a pool that other hosts use, and whether it is needed.
-func PoolConflicts(pool *v1beta1.IPAddressPool, conflicts []v1beta1.AddressConflict) (Write, bool) {
-	desired := pool.Status
-	desired.Conflicts = conflicts
-	return statusPatch(pool, pool.Status, desired)
-}
-
 // setCounters puts the numbers of assigned, available and reserved IPs into the status of a pool.
 func setCounters(status *v1beta1.IPAddressPoolStatus, usage ipam.Usage) {
 	status.AssignedIPv4 = usage.IPv4.Assigned

@@ -104,7 +104,7 @@ func (f *fingerprint) step(now time.Duration, node model.NodeName, m *election.M
 }
 
 func (f *fingerprint) status(s election.Status) {
-	f.flags(s.Synced, s.ColdStart)
+	f.flags(s.Synced)
 	f.nodes(s.Unreachable...)
 	f.nodes(s.ProxyingFor...)
 	f.nodes(s.Hung...)

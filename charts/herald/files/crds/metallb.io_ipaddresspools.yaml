@@ -605,33 +605,6 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
-              conflicts:
-                description: |-
-                  conflicts lists IPs that another host on the L2 segment uses. The pool does not allocate them
-                  for some time, except to a Service that requests one explicitly.
-                items:
-                  description: AddressConflict is an IP that another host on the L2
-                    segment uses.
-                  properties:
-                    address:
-                      description: address is the conflicting IP.
-                      maxLength: 45
-                      type: string
-                    mac:
-                      description: mac is the MAC address of the other host.
-                      type: string
-                    until:
-                      description: until is the time from which the pool may allocate
-                        the IP again.
-                      format: date-time
-                      type: string
-                  required:
-                  - address
-                  type: object
-                type: array
-                x-kubernetes-list-map-keys:
-                - address
-                x-kubernetes-list-type: map
               dhcp:
                 description: dhcp lists the leases of the pool.
                 properties:

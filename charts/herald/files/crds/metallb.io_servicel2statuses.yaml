@@ -84,11 +84,6 @@ spec:
                     mac:
                       description: mac is the MAC address of the other host.
                       type: string
-                    until:
-                      description: until is the time from which the pool may allocate
-                        the IP again.
-                      format: date-time
-                      type: string
                   required:
                   - address
                   type: object

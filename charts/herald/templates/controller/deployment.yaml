@@ -84,9 +84,6 @@ spec:
             {{- with $c.rememberAddresses }}
             - --remember-addresses={{ . }}
             {{- end }}
-            {{- with $c.avoidConflicts }}
-            - --avoid-conflicts={{ . }}
-            {{- end }}
             {{- if include "herald.deadNodes" . }}
             - --dead-nodes
             {{- end }}

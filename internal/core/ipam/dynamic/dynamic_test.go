@@ -469,22 +469,16 @@ func (w *world) says(name, want string) {
 
 func TestOccupiedLease(t *testing.T) {
 	t.Parallel()
-	for by, kind := range map[string]model.OccupiedKind{
-		"a printer":         model.ForeignAddress,
-		"the control plane": model.ControlPlaneAddress,
-	} {
-		t.Run(by, func(t *testing.T) {
-			t.Parallel()
-			w := leased(t)
-			a := addr("192.168.2.50")
-			w.Occupied = []model.Occupied{{Range: model.Range{From: a, To: a}, By: by, Kind: kind}}
-			w.has("a", string(reason.LeaseFailed))
-			w.says("a", "belongs to "+by)
-			w.Occupied = nil
-			w.has("a", "192.168.2.50")
-			w.happened("-192.168.2.50 +192.168.2.50")
-		})
+	w := leased(t)
+	a := addr("192.168.2.50")
+	w.Occupied = []model.Occupied{
+		{Range: model.Range{From: a, To: a}, By: "the control plane", Kind: model.ControlPlaneAddress},
 	}
+	w.has("a", string(reason.LeaseFailed))
+	w.says("a", "belongs to the control plane")
+	w.Occupied = nil
+	w.has("a", "192.168.2.50")
+	w.happened("-192.168.2.50 +192.168.2.50")
 }
 
 func TestWrongReports(t *testing.T) {

@@ -43,14 +43,9 @@ func (n renumbering) apply(s *model.Snapshot) {
 }
 
 func (n renumbering) applyToService(svc *model.Service) {
-	assigned := n.currentAll(svc.Assigned, svc)
-	if len(assigned) < len(svc.Assigned) {
-		// It has the same suffix in two prefixes. It keeps that suffix, even if another host uses it in the new one.
-		svc.Tentative = nil
-	}
 	svc.RestoredIPs = n.currentAll(svc.RestoredIPs, svc)
 	svc.Request.Addresses = n.currentAll(svc.Request.Addresses, svc)
-	svc.Assigned = assigned // last, because current reads it
+	svc.Assigned = n.currentAll(svc.Assigned, svc) // last, because current reads it
 }
 
 // currentAll applies current to a list of IPs, and removes duplicates.
