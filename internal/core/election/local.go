@@ -74,6 +74,17 @@ func (nic *localInterface) onPause(now time.Time) {
 	nic.isolatedAt = now
 }
 
+// gateways returns the gateways of the interfaces that have one, by the index of the interface.
+func (n *localNode) gateways() map[int]netip.Addr {
+	gateways := map[int]netip.Addr{}
+	for _, nic := range n.interfaces {
+		if nic.Gateway.IsValid() {
+			gateways[nic.Index] = nic.Gateway
+		}
+	}
+	return gateways
+}
+
 // SetInterfaces sets the NICs on which this node may answer, also those without a carrier. It uses the first
 // replication.MaxInterfaces of them.
 func (m *Machine) SetInterfaces(interfaces []Interface) {

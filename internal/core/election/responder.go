@@ -41,6 +41,7 @@ func (m *Machine) emitResponder() {
 		count += len(g.answers)
 	}
 	desired := m.responder.settings
+	desired.Gateways = m.local.gateways()
 	desired.VIPs = slices.Grow(desired.VIPs, count) // or garbage collection would take most of the time
 	for _, g := range m.plan.groups {
 		desired.VIPs = append(desired.VIPs, g.answers...)

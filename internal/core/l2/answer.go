@@ -7,11 +7,15 @@ import (
 	"time"
 )
 
-// Step handles a received packet. It returns the reply to send, if there is one. It may make Next earlier.
+// Step handles a received packet. It returns the packet to send in response, if any. It may make Next earlier.
 func (m *Machine) Step(now time.Time, in Packet) (Packet, bool) {
 	claimedIP, senderMAC := in.Claim()
-	if t := m.target(claimedIP, in.Interface); t != nil {
+	m.learnRouter(now, &in)
+	if t := m.target(claimedIP, in.Interface); t != nil && !m.isProxyReply(&in) {
 		m.handleClaim(now, t, senderMAC, &in)
+		if request, ok := m.askForRouter(now, t, &in); ok {
+			return request, true
+		}
 	}
 	if in.Kind != ARPRequest && in.Kind != Solicitation {
 		return Packet{}, false

@@ -102,6 +102,9 @@ type Desired struct {
 	LocalMACs []MAC
 	// PeerMACs are the MACs of the other nodes of the cluster. They may claim a VIP of this node while it moves.
 	PeerMACs []MAC
+	// Gateways has the IP of a router for the indices of the interfaces that have one. That router's replies for VIPs
+	// are taken for proxy ARP or NDP, and are no conflict.
+	Gateways map[int]netip.Addr
 	// ProbeInterfaces are the indices of the interfaces on which this node sends liveness probes (see NewRequest). The
 	// driver must receive replies there, even if they have no VIP.
 	ProbeInterfaces []int

@@ -20,6 +20,8 @@ type Machine struct {
 	cursor     int       // index in order at which Tick continues
 	setCount   uint64    // number of calls of Set
 
+	routers map[int]*router // by the index of the interface
+
 	probeBatchAt   time.Time // when the newest batch of VIPs starts probing
 	probeBatchSize int       // number of VIPs in that batch
 
@@ -75,6 +77,7 @@ func New(cfg Config) *Machine {
 func (m *Machine) Set(now time.Time, desired Desired) (changed bool) {
 	m.localMACs = append(m.localMACs[:0], desired.LocalMACs...)
 	m.peerMACs = append(m.peerMACs[:0], desired.PeerMACs...)
+	m.setRouters(desired.Gateways)
 	m.setCount++
 	m.order = m.order[:0]
 	m.interfaces = m.interfaces[:0]
