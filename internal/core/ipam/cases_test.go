@@ -155,7 +155,12 @@ func after(snap model.Snapshot, r ipam.Result) model.Snapshot {
 			panic("no decision for " + svc.Key.String())
 		}
 		svc.Assigned = r.Services[j].Addresses
-		svc.AssignedPools = r.Services[j].Pools
+		if len(svc.Assigned) > 0 {
+			svc.RestoredIPs = nil
+		}
+		if svc.RestoredIPs == nil { // a restored Service keeps its annotations while it waits
+			svc.AssignedPools = r.Services[j].Pools
+		}
 		svc.SharingProperties = r.Services[j].SharingProperties
 		if svc.Tentative == nil || len(svc.Tentative) > 0 {
 			svc.Tentative = svc.Assigned

@@ -18,7 +18,10 @@ func (svc *service) finders(families ...model.Family) []finder {
 	if slices.ContainsFunc(families, svc.requestsIP) {
 		return []finder{(*planner).findRequested}
 	}
-	return []finder{(*planner).findReserved, (*planner).findPrevious, (*planner).findShared, (*planner).findFree}
+	return []finder{
+		(*planner).findRestored, (*planner).findReserved, (*planner).findPrevious,
+		(*planner).findShared, (*planner).findFree,
+	}
 }
 
 // choose is the second pass for one Service: it allocates the IPs that svc lacks.
@@ -159,7 +162,7 @@ func (p *planner) rankHold(svc *service, h *hold) holdRank {
 	return lastUsedByOther
 }
 
-// findPrevious finds an IP that svc had before it was deleted, or restored from a backup.
+// findPrevious finds an IP that svc had before it was deleted.
 func (p *planner) findPrevious(svc *service, f model.Family) allocation {
 	for _, ip := range p.previousIPs[svc.spec.Key] {
 		if model.FamilyOf(ip) != f || p.ledger.holds[ip] != nil {

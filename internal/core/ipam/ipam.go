@@ -9,7 +9,8 @@
 //	keep:   which assigned IPs does the configuration still allow?
 //	choose: which Service lacks an IP, and what is the lowest eligible one?
 //
-// Between the two passes, IPReservations get their IPs (reserve.go).
+// Between the two passes, IPReservations get their IPs (reserve.go), and
+// then the Services that were restored from a backup (restore.go).
 //
 // Only the first pass takes IPs away. So a freed IP can go to the Service that
 // has waited longest, and a second Plan on the result of the first one changes

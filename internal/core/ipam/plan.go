@@ -18,6 +18,7 @@ func Plan(s model.Snapshot) Result {
 	p.rememberRestored()
 	p.keepAll()
 	p.reserve(s.Reservations)
+	p.restoreAll()
 	for i := range p.services {
 		p.choose(&p.services[i])
 	}
@@ -32,7 +33,7 @@ type planner struct {
 	services     []service      // oldest first
 	reservations []*reservation // oldest first
 
-	// previousIPs are the IPs that a Service had before it was deleted, or restored from a backup.
+	// previousIPs are the IPs that a Service had before it was deleted.
 	previousIPs map[model.ServiceKey][]netip.Addr
 	// previousPorts has the edited Service that used a port before its edit, and still does.
 	previousPorts map[ipPort]*service
@@ -113,6 +114,9 @@ func (p *planner) prepare(svc *service, s *model.Snapshot) {
 	}
 	svc.families = desiredFamilies(svc.spec)
 	svc.request = p.pools.checkRequest(svc)
+	if !svc.request.refused() && len(s.Pools) > 0 {
+		svc.request.refusal = p.pools.awaitedRestore(svc)
+	}
 	svc.untouched = len(s.Pools) == 0 || p.servedByOtherLB(svc)
 	if svc.untouched {
 		for _, ip := range svc.spec.Assigned {
@@ -151,20 +155,6 @@ func (p *planner) rememberDeleted(deleted []model.Remembered) {
 			if p.pools.allocatable(ip) {
 				p.previousIPs[r.Key] = append(p.previousIPs[r.Key], ip)
 				p.ledger.deletedUsers[ip] = append(p.ledger.deletedUsers[ip], r.Key)
-			}
-		}
-	}
-}
-
-// rememberRestored records the IPs that Services had before they were restored from a backup.
-// Any user can claim that, so unlike the IPs of deleted Services, other namespaces may reserve these.
-func (p *planner) rememberRestored() {
-	for i := range p.services {
-		spec := p.services[i].spec
-		for _, ip := range spec.RestoredIPs {
-			if p.pools.allocatable(ip) {
-				p.previousIPs[spec.Key] = append(p.previousIPs[spec.Key], ip)
-				p.ledger.lastChoice[ip] = true
 			}
 		}
 	}

@@ -13,6 +13,7 @@ const (
 	NoEligiblePool       Code = "NoEligiblePool"
 	PoolsExhausted       Code = "PoolsExhausted"
 	UnknownPool          Code = "UnknownPool"
+	PoolNotRestored      Code = "PoolNotRestored"
 	PoolNotAllowed       Code = "PoolNotAllowed"
 	PoolInvalid          Code = "PoolInvalid"
 	AddressNotInPool     Code = "AddressNotInPool"
@@ -189,6 +190,12 @@ func allocationReasons() []Info {
 			Code: UnknownPool, Subject: Allocated,
 			Meaning: "The Service requests a pool that does not exist.",
 			Fix:     "Correct the annotation metallb.io/address-pool, or create the pool.",
+		},
+		{
+			Code: PoolNotRestored, Subject: Allocated,
+			Meaning: "The Service was restored from a backup or copied, and the pool of its former IP is missing, " +
+				"invalid or empty.",
+			Fix: "Restore the pool. To get another IP, remove the heraldlb.io/assigned-at annotation from the Service.",
 		},
 		{
 			Code: PoolNotAllowed, Subject: Allocated,

@@ -76,7 +76,8 @@ func TestNoGapBetweenAddresses(t *testing.T) {
 	}
 }
 
-// A restored Service gets the IP that its annotation names, also if the pool is restored after it.
+// A restored Service gets the IP that its annotation names, also if its pool is restored after it and after another
+// pool.
 func TestRestored(t *testing.T) {
 	t.Parallel()
 	o := cluster(service("a", func(s *corev1.Service) {
@@ -84,9 +85,17 @@ func TestRestored(t *testing.T) {
 		s.Annotations = map[string]string{api.AnnotationAssignedAt: "192.0.2.2=2020-01-01T00:00:00Z"}
 	}))
 	pools := o.Pools
+	o.Services[0].Annotations[api.AnnotationAllocatedFromPool] = pools[0].Name
+	other := pools[0].DeepCopy()
+	other.Name = "other"
+	other.Spec.Addresses = []string{"203.0.113.0/24"}
 	o.Pools = nil
 	o = apply(t, o, reconcile(o, opt))
-	o.Pools = pools
+	o.Pools = append(o.Pools, other)
+	for range 2 {
+		o = apply(t, o, reconcile(o, opt))
+	}
+	o.Pools = append(o.Pools, pools...)
 	o = apply(t, o, reconcile(o, opt))
 	if got := snapshot.Assigned(o.Services[0]); len(got) != 1 || got[0].String() != "192.0.2.2" {
 		t.Errorf("addresses: %v", got)

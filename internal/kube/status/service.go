@@ -79,7 +79,8 @@ func upToDate(svc *corev1.Service, record snapshot.Record, d *ipam.Decision) boo
 		return false
 	}
 	sameReason := c.Reason == string(d.Reason.Code) && c.Message == allocatedMessage(svc, d)
-	samePools := svc.Annotations[api.AnnotationAllocatedFromPool] == strings.Join(d.Pools, ",")
+	pools := svc.Annotations[api.AnnotationAllocatedFromPool]
+	samePools := pools == strings.Join(d.Pools, ",") || awaitsRestore(svc, d)
 	sameIngress := slices.Equal(snapshot.Assigned(svc), d.Addresses) && !needsVIPMode(svc, d)
 	if !sameReason || !samePools || !sameIngress {
 		return false
@@ -128,8 +129,10 @@ func serviceWrite(svc *corev1.Service, d *ipam.Decision, now time.Time, force bo
 // withDecision returns a copy of a Service whose annotations, ingress list and conditions show the decision.
 func withDecision(svc *corev1.Service, d *ipam.Decision, now time.Time) *corev1.Service {
 	next := editableCopy(svc)
-	setPools(next.Annotations, d.Pools)
-	setAssignedAt(next, svc, d.Addresses, now)
+	if !awaitsRestore(svc, d) {
+		setPools(next.Annotations, d.Pools)
+		setAssignedAt(next, svc, d.Addresses, now)
+	}
 	if !slices.Equal(snapshot.Assigned(svc), d.Addresses) || needsVIPMode(svc, d) {
 		next.Status.LoadBalancer.Ingress = ingress(svc.Status.LoadBalancer.Ingress, d.Addresses)
 	}
@@ -138,6 +141,12 @@ func withDecision(svc *corev1.Service, d *ipam.Decision, now time.Time) *corev1.
 	setRecord(next, allocationRecord(svc, d), now)
 	showSharing(next, d.SharingProperties, now)
 	return next
+}
+
+// awaitsRestore reports whether a restored Service has no IP yet. Its annotations must keep naming its former IPs and
+// their pools.
+func awaitsRestore(svc *corev1.Service, d *ipam.Decision) bool {
+	return len(d.Addresses) == 0 && snapshot.RestoredIPs(svc) != nil
 }
 
 // showSharing makes the condition heraldlb.io/Shareable describe the sharing properties. Those that the allocator has
@@ -239,11 +248,8 @@ func setPools(annotations map[string]string, pools []string) {
 }
 
 // setAssignedAt makes the annotation assigned-at of next give the time of each IP that is new for svc. The times of
-// the other IPs stay. So does the whole annotation while a restored Service waits for the IPs that it names.
+// the other IPs stay.
 func setAssignedAt(next, svc *corev1.Service, desired []netip.Addr, now time.Time) {
-	if len(desired) == 0 && snapshot.RestoredIPs(svc) != nil {
-		return
-	}
 	times := snapshot.AssignedAt(svc)
 	var parts []string
 	for _, ip := range desired {

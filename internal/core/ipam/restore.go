@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ipam
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/heraldlb/herald/internal/core/model"
+	"github.com/heraldlb/herald/internal/core/reason"
+)
+
+// A restore creates Services, pools and IPReservations in any order. A restored Service names its former IPs and
+// their pools. It waits for these pools, and then chooses before all other Services.
+
+// awaitedRestore says which pool a restored Service waits for. It returns the zero Reason if there is none.
+func (x *poolIndex) awaitedRestore(svc *service) reason.Reason {
+	outsidePools := func(ip netip.Addr) bool {
+		f := model.FamilyOf(ip)
+		return slices.Contains(svc.families, f) && !svc.requestsIP(f) && x.poolOf(ip) == nil
+	}
+	i := slices.IndexFunc(svc.spec.RestoredIPs, outsidePools)
+	if i < 0 || svc.request.pool != nil {
+		return reason.Reason{}
+	}
+	for _, name := range svc.spec.AssignedPools {
+		if p := x.byName[name]; p.frozen() || p.empty() {
+			return becausef(reason.PoolNotRestored,
+				"had %s before it was restored, and waits for pool %q, which is missing, invalid or empty; "+
+					"to get another IP, remove the heraldlb.io/assigned-at annotation", svc.spec.RestoredIPs[i], name)
+		}
+	}
+	return reason.Reason{}
+}
+
+// rememberRestored makes the former IPs of restored Services the last choice of all others.
+// Any user can claim such an IP, so unlike the IPs of deleted Services, other namespaces may reserve it.
+func (p *planner) rememberRestored() {
+	for i := range p.services {
+		for _, ip := range p.services[i].spec.RestoredIPs {
+			p.ledger.lastChoice[ip] = true
+		}
+	}
+}
+
+// restoreAll runs choose for the restored Services that can get a former IP.
+func (p *planner) restoreAll() {
+	for i := range p.services {
+		svc := &p.services[i]
+		restorable := func(f model.Family) bool { return p.findRestored(svc, f).valid() }
+		if slices.ContainsFunc(svc.families, restorable) {
+			p.choose(svc)
+		}
+	}
+}
+
+// findRestored finds an IP that svc had before it was restored. As for a requested IP, the pool need not have
+// autoAssign: the IPReservation through which svc got the IP may be restored later.
+func (p *planner) findRestored(svc *service, f model.Family) allocation {
+	for _, ip := range svc.spec.RestoredIPs {
+		if model.FamilyOf(ip) != f || !p.pools.allocatable(ip) || p.ledger.reservedForOthers(ip, svc) {
+			continue
+		}
+		from := p.pools.poolOf(ip)
+		requestsOtherPool := svc.request.pool != nil && svc.request.pool != from
+		if !requestsOtherPool && from.eligible(svc) && p.available(svc, resource{ip: ip}) {
+			return newAllocation(ip, from)
+		}
+	}
+	return allocation{}
+}
