@@ -17,6 +17,8 @@ DEBIAN_PACKAGES := ca-certificates conntrack curl git iproute2 iptables iputils-
 test-race test-all: DEBIAN_PACKAGES += gcc libc6-dev
 # Chromium looks at the page of heraldctl ui.
 test-all bench: DEBIAN_PACKAGES += chromium
+# ufw and firewalld are written in Python.
+test-all test-everyday bench: DEBIAN_PACKAGES += python3
 # It makes the images of a kind cluster, and that of FRR for the migrations.
 test-all test-real example-alone $(if $(ALL),test-e2e): DEBIAN_PACKAGES += mmdebstrap
 # It decompresses the kernel for QEMU.
@@ -83,9 +85,13 @@ test: driver-programs api-programs ## 15m | 5m | levels 1 to 5: unit, driver, AP
 test-e2e: root deps bin/gotestsum lab-programs $(if $(ALL),bin/previous kubeadm-programs) ## 25m | 20m | level 6: the lab's own tests and the scenarios (root); RUN=NAME picks scenarios, ALL=1 adds those of test-all
 	@tools/test.sh $(if $(RUN),,lab) scenarios
 
+.PHONY: test-everyday
+test-everyday: root deps bin/gotestsum lab-programs bin/firewalls ## 16m | 12m | level 6: everyday events must cost clients nothing, with default values (root); RUN=NAME picks events
+	@tools/test.sh everyday
+
 .PHONY: test-all
-test-all: root deps lab-programs api-programs real-programs kernel-programs ## 105m | 60m | all levels and the race detector, on Kubernetes from source; adds kind, containerlab, migrations, upgrade, release, browser, QEMU (root)
-	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios page images real kernels
+test-all: root deps lab-programs bin/firewalls api-programs real-programs kernel-programs ## 117m | 72m | all levels and the race detector, on Kubernetes from source; adds everyday events, kind, containerlab, migrations, upgrade, release, browser, QEMU (root)
+	@ALL=1 tools/test.sh unit+drivers race api+lab scenarios everyday page images real kernels
 
 ##@ Build
 
@@ -145,7 +151,7 @@ sim: ## 130m | 125m | simulate histories of clusters: SEEDS short ones and a ten
 	go test ./internal/testing/sim -run '^Test(Long)?Histories$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -first-seed $(FIRST_SEED)
 
 .PHONY: bench
-bench: root deps bin/bench kubeadm-programs bin/keepalived ## 130m | 120m | measure; JSON lines to BENCH_OUT, options in BENCH_ARGS (root)
+bench: root deps bin/bench kubeadm-programs bin/keepalived bin/firewalls ## 155m | 145m | measure; JSON lines to BENCH_OUT, options in BENCH_ARGS (root)
 	BENCH_OUT=$(or $(BENCH_OUT),bin/bench.jsonl) bin/bench $(BENCH_ARGS)
 
 ##@ The lab by hand (root)
@@ -251,6 +257,11 @@ bin/containerd: tools/unpack.sh
 bin/routers: tools/routers.sh tools/unpack.sh
 	@mkdir -p bin
 	tools/routers.sh $@
+	@touch $@
+
+bin/firewalls: tools/firewalls.sh tools/unpack.sh
+	@mkdir -p bin
+	tools/firewalls.sh $@
 	@touch $@
 
 # make bench compares the control-plane VIP with it. It gets the libraries that a small Debian lacks.

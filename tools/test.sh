@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Runs levels of tests one after the other, all of them even if one fails, and ends with one summary of all.
-# usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios page images real kernels (docs/testing.md)
+# usage: tools/test.sh LEVEL...    levels: unit drivers race api lab scenarios everyday page images real kernels (docs/testing.md)
 #   A+B           two levels at the same time: one of them mostly waits
 #   ALL=1         also the scenarios of make test-all
-#   RUN=REGEXP    only the scenarios with these names
+#   RUN=REGEXP    only the scenarios or everyday events with these names
 #   GUESTS=N      how many guests the level kernels runs at the same time
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -21,7 +21,7 @@ export GOGC=${GOGC:-400}
 run() {
 	local name=$1 dir=$2 format=pkgname
 	shift 2
-	case $name in scenarios | real | kernels) format=testname ;; esac
+	case $name in scenarios | everyday | real | kernels) format=testname ;; esac
 	(cd "$dir" && "$gotestsum" --format "$format" --format-hide-empty-pkg --hide-summary skipped --jsonfile "$logs/$name.json" -- \
 		-count 1 -vet off -timeout 60m "$@")
 }
@@ -64,11 +64,12 @@ level() {
 			$(go list ./... | grep "$drivers" | sort -r) $(go list ./... | grep -v "$drivers\|$simulations") # speaker/routes takes longest
 		;;
 	api) run api e2etest ./api/... ./chart/... ;;
-	lab) run lab e2etest -skip '^TestScenarios$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|kernels\|page\|real\)$') ;;
+	lab) run lab e2etest -skip '^Test(Scenarios|Events)$' $(go -C e2etest list ./... | grep -v '/e2etest/\(api\|chart\|kernels\|page\|real\)$') ;;
 	scenarios)
 		has_scenario e2etest/scenarios || return
 		run scenarios e2etest -run "^TestScenarios\$/^(${RUN:-.*})\$" ./scenario ${ALL:+-all}
 		;;
+	everyday) run everyday e2etest -run "^TestEvents\$/^(${RUN:-.*})\$" ./everyday -lab ;;
 	kernels)
 		[[ $(uname -m) == x86_64 ]] || { leave "$1" "an x86-64 host"; return; }
 		has_scenario e2etest/kernels/scenarios || return

@@ -15,13 +15,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heraldlb/herald/e2etest/everyday"
 	"github.com/heraldlb/herald/e2etest/lab"
 )
 
-// Options say what to measure. Only Run, Manifests and Images may be left out.
+// Options say what to measure. Only Run, Events, NoLabs, Manifests and Images may be left out.
 type Options struct {
 	// Run selects measurements by name; nil is all.
 	Run *regexp.Regexp
+	// Events selects everyday events by name; nil is all.
+	Events *regexp.Regexp
+	// NoLabs leaves out the groups that need a lab.
+	NoLabs bool
 	// Nodes of the labs that do not need a certain number.
 	Nodes int
 	// Services to create in the burst; the names of the measurements say 1000.
@@ -50,7 +55,9 @@ type group struct {
 	lab *lab.Options
 	// metallb measures MetalLB, to compare a later group with.
 	metallb bool
-	run     func(context.Context, *cluster) ([]Result, error)
+	// heraldOnly marks a group whose results are recorded as Herald's.
+	heraldOnly bool
+	run        func(context.Context, *cluster) ([]Result, error)
 }
 
 func groups() []group {
@@ -176,6 +183,23 @@ func groups() []group {
 			run:   unhealthyNodes,
 		},
 		{
+			title: "everyday events with MetalLB",
+			names: []string{"events_with_cost_metallb", worseEvents},
+			lab:   everyday.LabOptions(), metallb: true,
+			run: everydayEvents("events_with_cost_metallb", everyday.MetalLBRecord),
+		},
+		{
+			title: "everyday events",
+			names: []string{"events_with_cost", worseEvents},
+			lab:   everyday.LabOptions(), heraldOnly: true,
+			run: everydayEvents("events_with_cost", everyday.HeraldRecord),
+		},
+		{
+			title: "everyday events, compared",
+			names: []string{worseEvents},
+			run:   compareEvents,
+		},
+		{
 			title: "the address of the control plane",
 			names: append(vipDeathNames(), "vip_apiserver_killed_ms_p50", "vip_apiserver_hung_ms_p50",
 				"vip_hung_node_s", "vip_false_moves", "vip_rss_mb",
@@ -271,12 +295,16 @@ func groups() []group {
 }
 
 func (o Options) wants(g group) bool {
+	if o.NoLabs && g.lab != nil {
+		return false
+	}
 	return o.canMeasure(g) && o.wantsAny(g.names...)
 }
 
 // canMeasure reports whether a group works with what is installed: Herald, or the Manifests of another load balancer.
 func (o Options) canMeasure(g group) bool {
-	supportsManifests := g.lab != nil && !g.metallb && !g.lab.Kubeadm
+	ownInstallation := g.metallb || g.heraldOnly
+	supportsManifests := g.lab != nil && !ownInstallation && !g.lab.Kubeadm
 	return len(o.Manifests) == 0 || supportsManifests
 }
 

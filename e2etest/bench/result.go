@@ -66,6 +66,8 @@ func Targets() []Target {
 		{"l2_broken_connections_hiccups", 0},
 		{"l2_broken_connections_upgrade", 0},
 		{"bgp_broken_connections_upgrade", 0},
+		{"events_with_cost", 0},
+		{worseEvents, 0},
 		{"l2_two_owner_ms_max", 100},
 		{"l2_two_owner_healing_ms_max", 1000},
 		{"l2_handover_failed_connections", 0},

@@ -7,6 +7,7 @@ package wire
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -21,7 +22,7 @@ import (
 )
 
 // Socket sends ARP and NDP requests, and receives replies and announcements, on one interface. One goroutine at a time
-// may call Next or Listen.
+// may call Next, NextARP or Listen.
 type Socket struct {
 	file       *os.File
 	conn       syscall.RawConn
@@ -111,6 +112,29 @@ func (s *Socket) Next(deadline time.Time) (Answer, time.Time, error) {
 		return Answer{}, time.Time{}, err
 	}
 	for {
+		frame, at, err := s.receive()
+		if err != nil {
+			return Answer{}, time.Time{}, err
+		}
+		if a, ok := Decode(frame); ok {
+			return a, at, nil
+		}
+	}
+}
+
+// NextARP waits for the next incoming ARP packet of any kind, and returns the time at which the kernel got it.
+func (s *Socket) NextARP() (time.Time, error) {
+	for {
+		frame, at, err := s.receive()
+		if err != nil || binary.BigEndian.Uint16(frame[12:]) == etherARP {
+			return at, err
+		}
+	}
+}
+
+// receive waits for the next incoming frame. The frame is valid until the next call.
+func (s *Socket) receive() ([]byte, time.Time, error) {
+	for {
 		var n, oobn int
 		var from unix.Sockaddr
 		var recvErr error
@@ -119,13 +143,10 @@ func (s *Socket) Next(deadline time.Time) (Answer, time.Time, error) {
 			return !errors.Is(recvErr, unix.EAGAIN)
 		})
 		if err != nil || recvErr != nil {
-			return Answer{}, time.Time{}, fmt.Errorf("listen on %s: %w", s.file.Name(), cmp.Or(err, recvErr))
+			return nil, time.Time{}, fmt.Errorf("listen on %s: %w", s.file.Name(), cmp.Or(err, recvErr))
 		}
-		if ll, ok := from.(*unix.SockaddrLinklayer); ok && ll.Pkttype == unix.PACKET_OUTGOING {
-			continue
-		}
-		if a, ok := Decode(s.frame[:n]); ok {
-			return a, timestamp(s.oob[:oobn]), nil
+		if ll, ok := from.(*unix.SockaddrLinklayer); !ok || ll.Pkttype != unix.PACKET_OUTGOING {
+			return s.frame[:n], timestamp(s.oob[:oobn]), nil
 		}
 	}
 }

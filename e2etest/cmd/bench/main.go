@@ -34,7 +34,7 @@ func main() {
 
 func command() *cobra.Command {
 	o := bench.Options{Progress: os.Stderr}
-	var run, out string
+	var run, events, out string
 	var images []string
 	var check bool
 	cmd := &cobra.Command{
@@ -49,6 +49,9 @@ func command() *cobra.Command {
 			}
 			if o.Run, err = regexp.Compile(run); err != nil {
 				return fmt.Errorf("--run: %w", err)
+			}
+			if o.Events, err = regexp.Compile("^(" + events + ")$"); err != nil {
+				return fmt.Errorf("--events: %w", err)
 			}
 			if err := o.Validate(); err != nil { // before the file of results is written
 				return fmt.Errorf("--run: %w", err)
@@ -71,6 +74,8 @@ func command() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&run, "run", ".", "measure only what matches this regular expression")
+	f.StringVar(&events, "events", ".*", "run only the everyday events whose whole name matches this regular expression")
+	f.BoolVar(&o.NoLabs, "no-labs", false, "start no lab; everyday events are compared by their recorded costs")
 	f.IntVar(&o.Nodes, "nodes", 3, "nodes of the labs")
 	f.IntVar(&o.Services, "services", 1000, "Services of the burst; the names of the values go on saying 1000")
 	f.IntVar(&o.Many, "many", 10_000, "Services to measure the scale with; the names of the values go on saying 10k")

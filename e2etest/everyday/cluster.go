@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package everyday
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/heraldlb/herald/e2etest/lab"
+)
+
+// poolEdit: an administrator adds a range to each pool.
+func poolEdit(t *trial) {
+	t.serve()
+	for pool, addresses := range map[string]string{"lan": "192.168.2.130/31", "routed": "198.18.1.0/28"} {
+		patch := "kubectl patch -n " + namespace + " ipaddresspools.metallb.io " + pool + " --type=json -p "
+		t.change("cp", patch+`'[{"op": "add", "path": "/spec/addresses/0", "value": "`+addresses+`"}]'`,
+			patch+`'[{"op": "remove", "path": "/spec/addresses/0"}]'`)
+	}
+}
+
+// serviceEdit: a team adds a port to its Services, and another team creates a Service.
+func serviceEdit(t *trial) {
+	const added vip = "192.168.2.144"
+	t.serve()
+	const patch = "kubectl patch service l2-cluster l2-local bgp-cluster bgp-local --type=json -p "
+	t.change("cp", patch+`'[{"op": "add", "path": "/spec/ports/1", "value": {"name": "https", "port": 443}}]'`,
+		patch+`'[{"op": "remove", "path": "/spec/ports/1"}]'`)
+	t.addService("added", port80, added)
+	t.expectResponse(added)
+}
+
+// restore: a backup is restored with the status of its Services, and their pool comes last.
+func restore(t *trial) {
+	const poolDelay = 3 * time.Second
+	backup := map[string]string{"first": "192.168.2.162", "second": "192.168.2.164", "third": "192.168.2.161"}
+	t.serve()
+	for name, ip := range backup {
+		t.change("cp", "kubectl create service loadbalancer --tcp=80 "+name, "kubectl delete service "+name)
+		t.step(func() error {
+			status := fmt.Appendf(nil, `{"status": {"loadBalancer": {"ingress": [{"ip": %q}]}}}`, ip)
+			_, err := t.kube.CoreV1().Services(metav1.NamespaceDefault).
+				Patch(t.ctx, name, types.MergePatchType, status, metav1.PatchOptions{}, "status")
+			return err
+		})
+	}
+	t.sleep(poolDelay)
+	t.apply(`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: restored, namespace: ` + namespace +
+		`}, spec: {addresses: [192.168.2.160/29]}}`)
+	t.cleanups = slices.Insert(t.cleanups, 0, func() {
+		t.kubectl("delete --ignore-not-found -n " + namespace + " ipaddresspools.metallb.io restored")
+	})
+	t.cleanup(func() { t.chargeRenumbered(backup) })
+}
+
+// chargeRenumbered counts the Services that do not have the wanted IP.
+func (t *trial) chargeRenumbered(want map[string]string) {
+	t.step(func() error {
+		current, err := t.serviceIPs()
+		for name, ip := range want {
+			if !slices.Equal(current[name], []string{ip}) {
+				t.charge(changedIP, 1)
+			}
+		}
+		return err
+	})
+}
+
+// cordon: an administrator cordons the owner, and evicts nothing.
+func cordon(t *trial) {
+	t.serve()
+	t.change("cp", "kubectl cordon "+t.owner(), "kubectl uncordon "+t.owner())
+}
+
+// kubeletRestart: the owner's kubelet restarts.
+func kubeletRestart(t *trial) {
+	t.serve()
+	t.signal(t.owner(), "kubelet", "TERM")
+}
+
+// proxyRestart: kube-proxy restarts on one node after the other.
+func proxyRestart(t *trial) {
+	t.serve()
+	for _, node := range nodes() {
+		t.signal(node, "kube-proxy", "TERM")
+		t.sleep(time.Second)
+	}
+}
+
+// proxyStall: the owner's kube-proxy stalls. No endpoint changes, so its rules stay correct.
+func proxyStall(t *trial) {
+	t.serve()
+	t.signal(t.owner(), "kube-proxy", "STOP")
+	t.cleanup(func() { t.signal(t.owner(), "kube-proxy", "CONT") })
+	t.sleep(reactionTime)
+}
+
+// proxyGone: kube-proxy has stopped on all nodes, and its rules still work. Then a speaker restarts.
+func proxyGone(t *trial) {
+	const kubeconfig = "/run/lab-node/kube-proxy.kubeconfig" // kube-proxy cannot start without it
+	t.resetBackoff()
+	t.serve()
+	for _, node := range nodes() {
+		t.change(node, "mv "+kubeconfig+" /run/hidden", "mv /run/hidden "+kubeconfig)
+		t.signal(node, "kube-proxy", "TERM")
+	}
+	t.sleep(reactionTime)
+	t.signal(t.bystander(), "speaker", "KILL")
+	t.sleep(learningTime)
+}
+
+// controllerRestart: the load balancer's controller is rolled out.
+func controllerRestart(t *trial) {
+	t.serve()
+	t.kubectl("rollout restart deployment -n " + namespace)
+	t.kubectl("rollout status deployment --timeout=2m -n " + namespace)
+}
+
+// apiOutage: the API server is unreachable for the nodes, as during its upgrade.
+func apiOutage(t *trial) {
+	t.serve()
+	t.sh("cp", `nft 'table inet event { chain input {
+		type filter hook input priority 0; iifname != lo tcp dport 6443 reject with tcp reset; }; }'`)
+	t.sleep(reactionTime)
+	t.sh("cp", "nft delete table inet event")
+}
+
+// speakerStall: the owner's speaker gets no CPU time for 3 s.
+func speakerStall(t *trial) {
+	t.serve()
+	t.stall(t.owner(), "speaker", 3*time.Second)
+}
+
+// speakerKill: the owner's speaker is killed, and the kubelet restarts it.
+func speakerKill(t *trial) {
+	t.resetBackoff()
+	t.serve()
+	t.signal(t.owner(), "speaker", "KILL")
+}
+
+// speakerRollout: all speakers are replaced, as in an upgrade.
+func speakerRollout(t *trial) {
+	t.serve()
+	t.kubectl("rollout restart daemonset -n " + namespace)
+	t.kubectl("rollout status daemonset --timeout=3m -n " + namespace)
+}
+
+// lateSpeaker: after a cold start, one speaker starts when the others already serve clients. The router rehashes its
+// connections when it gets another path, so only L2 counts.
+func lateSpeaker(t *trial) {
+	late := t.owner()
+	t.signal(late, "kubelet", "STOP")
+	t.cleanup(func() { t.signal(late, "kubelet", "CONT") })
+	t.signal(late, "speaker", "KILL")
+	old := t.speakers()
+	for _, pod := range old {
+		t.deletePod(pod)
+	}
+	t.await(func() error {
+		for node, pod := range t.speakers() {
+			replaced := pod.UID != old[node].UID && ready(pod)
+			if node != late && !replaced {
+				return fmt.Errorf("the speaker of %s has not been replaced", node)
+			}
+		}
+		return t.ownersStable()
+	})
+	t.awaitResponse(l2VIPs()...)
+	t.serveOnly(l2VIPs()...)
+	t.signal(late, "kubelet", "CONT")
+	t.await(func() error { return t.podsReady(namespace) })
+}
+
+// reboot: a node reboots, and its speaker starts before kube-proxy has written any rules. The observation begins when
+// the node's Pods run again, because the connections to the old ones are lost anyway.
+func reboot(t *trial) {
+	node := t.bystander()
+	status, _ := t.status.Node(node)
+	t.act(lab.Reboot, node)
+	t.sh(node, "until pid=$(pgrep -x kube-proxy); do sleep 0.01; done; kill -STOP $pid; nft flush ruleset")
+	t.cleanup(func() { t.signal(node, "kube-proxy", "KILL") })
+	// An orderly shutdown would have closed the session.
+	t.sh(router, fmt.Sprintf("vtysh -N %s -c 'clear bgp %s'", router, status.IPs[0]))
+	t.await(func() error {
+		_, err := t.lab.Exec(t.ctx, node, "pgrep", "-x", "speaker")
+		return err
+	})
+	t.await(func() error {
+		pod := t.daemonPods(metav1.NamespaceDefault)[node]
+		_, err := t.lab.Exec(t.ctx, "cp", "curl", "--max-time", "1", pod.Status.PodIP)
+		return err
+	})
+	t.sleep(stableFor) // for the new endpoint to reach the other nodes
+	t.watch()
+	t.dial(allVIPs()...)
+	t.sleep(learningTime)
+}

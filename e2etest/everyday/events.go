@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package everyday
+
+// Event is something that happens in production without any fault of the load balancer.
+type Event struct {
+	// Name identifies the event on the command line and in reports.
+	Name string
+	// run prepares the lab, starts the observers, and causes the event. The observation continues for reactionTime.
+	run func(*trial)
+	// inherent is the most that the event may cost with any load balancer.
+	inherent Cost
+	// exception marks the one case in which Herald may be worse than MetalLB: the price of its fast failover.
+	exception bool
+}
+
+// Events returns all events, in the order in which they run.
+func Events() []Event {
+	// Without graceful restart, the router drops a speaker's paths with its session, and rehashes the connections.
+	sessionsEnd := func(speakers int) Cost {
+		return Cost{lostPaths: speakers * len(bgpVIPs()), brokenBGP: unbounded, failedBGP: unbounded}
+	}
+	return []Event{
+		{Name: "quiet", run: quiet},
+		{Name: "pod-rate-limit", run: podRateLimit},
+		{Name: "network-policy", run: networkPolicy},
+		{Name: "full-server", run: fullServer},
+		{Name: "ftp-passive-ports", run: ftpPassivePorts},
+		{Name: "pod-rollout", run: podRollout},
+
+		{Name: "forged-syns", run: forgedSYNs},
+		{Name: "forged-syns-ttl", run: expiringSYNs},
+		{Name: "forged-syns-closed-port", run: closedPortSYNs},
+		{Name: "port-scan", run: portScan},
+		{Name: "syn-flood", run: synFlood},
+
+		{Name: "firewall", run: clientsOnlyFirewall},
+		{Name: "ufw", run: ufwEnableAndReload},
+		{Name: "ufw-limit", run: ufwLimit},
+		{Name: "firewalld", run: firewalldStartAndReload},
+		{Name: "conntrack-flush", run: conntrackFlush},
+
+		{Name: "pool-edit", run: poolEdit},
+		{Name: "service-edit", run: serviceEdit},
+		{Name: "restore", run: restore},
+		{Name: "cordon", run: cordon},
+		{Name: "kubelet-restart", run: kubeletRestart},
+		{Name: "proxy-restart", run: proxyRestart},
+		{Name: "proxy-stall", run: proxyStall},
+		{Name: "controller-restart", run: controllerRestart},
+		{Name: "api-outage", run: apiOutage},
+
+		{Name: "switch-pause", run: switchPause},
+		{Name: "node-pause", run: nodePause},
+		{Name: "bystander-cable", run: bystanderCable},
+		{Name: "gateway-down", run: gatewayDown},
+		{Name: "gateway-and-bystander", run: gatewayAndBystanderDown},
+		{Name: "proxy-arp", run: proxyARP},
+		{Name: "owner-cable", run: ownerCable},
+		{Name: "owner-pause", run: ownerPause, inherent: Cost{brokenL2: unbounded, failedL2: unbounded}, exception: true},
+
+		{Name: "speaker-stall", run: speakerStall},
+		{Name: "speaker-kill", run: speakerKill, inherent: sessionsEnd(1)},
+		{Name: "speaker-rollout", run: speakerRollout, inherent: sessionsEnd(len(nodes()))},
+		{Name: "arp-inspection", run: arpInspection, inherent: sessionsEnd(1)},
+		{Name: "late-speaker", run: lateSpeaker},
+		{Name: "proxy-gone", run: proxyGone, inherent: sessionsEnd(1)},
+		{Name: "reboot", run: reboot},
+		{Name: "port-check", run: portCheck},
+	}
+}

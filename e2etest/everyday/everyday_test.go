@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package everyday
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/heraldlb/herald/e2etest/lab"
+)
+
+var inLab = flag.Bool("lab", false, "run the events against Herald, in a lab")
+
+//nolint:paralleltest // the events share a lab, and Herald's default timers need an idle host
+func TestEvents(t *testing.T) {
+	if !*inLab {
+		t.Skip("make test-everyday runs this")
+	}
+	suite := startSuite(t)
+	ran := false
+	for _, e := range Events() {
+		t.Run(e.Name, func(t *testing.T) {
+			ran = true
+			cost, err := suite.Measure(t.Context(), e)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Logf("cost: %s", cost)
+			if avoidable := e.Avoidable(cost); len(avoidable) > 0 {
+				t.Errorf("avoidable cost: %s", avoidable)
+			}
+		})
+	}
+	if !ran {
+		t.Error("no event has such a name")
+	}
+}
+
+func startSuite(t *testing.T) *Suite {
+	t.Helper()
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	options := LabOptions()
+	options.Name = fmt.Sprintf("everyday-%d", os.Getpid())
+	options.Root = root
+	l, err := lab.Up(t.Context(), *options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			keepLogs(t, l, filepath.Join(root, "bin", "everyday", "logs"))
+		}
+		if err := l.Down(context.WithoutCancel(t.Context())); err != nil {
+			t.Error(err)
+		}
+	})
+	suite, err := NewSuite(t.Context(), l, root, HeraldRecord(root))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return suite
+}
+
+func keepLogs(t *testing.T, l *lab.Lab, dir string) {
+	t.Helper()
+	if err := os.RemoveAll(dir); err != nil {
+		t.Error(err)
+	}
+	if err := os.CopyFS(dir, os.DirFS(l.LogDir())); err != nil {
+		t.Errorf("keep the logs: %v", err)
+	}
+	t.Logf("the logs are in %s", dir)
+}
+
+func TestAvoidable(t *testing.T) {
+	t.Parallel()
+	e := Event{inherent: Cost{lostPaths: 2, brokenBGP: unbounded}}
+	got := e.Avoidable(Cost{lostPaths: 6, brokenBGP: 30, brokenL2: 1, excessARP: 0})
+	if diff := cmp.Diff(Cost{lostPaths: 4, brokenL2: 1}, got); diff != "" {
+		t.Errorf("avoidable cost (-want +got):\n%s", diff)
+	}
+}
+
+func TestCompare(t *testing.T) {
+	t.Parallel()
+	herald, metallb := Record(t.TempDir()), Record(t.TempDir())
+	chance := Cost{brokenBGP: unbounded}
+	var events []Event
+	for _, row := range []struct {
+		event           Event
+		metallb, herald Cost
+	}{
+		{Event{Name: "better"}, Cost{brokenL2: 20}, Cost{brokenL2: 0}},
+		{Event{Name: "other-kind"}, Cost{brokenL2: 20}, Cost{excessARP: 1}},
+		{Event{Name: "chance", inherent: chance}, Cost{brokenBGP: 10}, Cost{brokenBGP: 20}},
+		{Event{Name: "no-chance", inherent: chance}, Cost{brokenBGP: 10}, Cost{brokenBGP: 21}},
+		{Event{Name: "exception", exception: true}, Cost{}, Cost{brokenL2: 20}},
+	} {
+		events = append(events, row.event)
+		if err := herald.save(row.event, row.herald); err != nil {
+			t.Fatal(err)
+		}
+		if err := metallb.save(row.event, row.metallb); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var table strings.Builder
+	if worse, err := Compare(&table, events, herald, metallb); worse != 2 || err != nil {
+		t.Errorf("%d events are worse, error %v; want 2", worse, err)
+	}
+	want := `EVENT       METALLB        HERALD         VERDICT
+better      broken-l2=20   none           ok
+other-kind  broken-l2=20   excess-arp=1   WORSE
+chance      broken-bgp=10  broken-bgp=20  ok
+no-chance   broken-bgp=10  broken-bgp=21  WORSE
+exception   none           broken-l2=20   worse, accepted
+`
+	if diff := cmp.Diff(want, table.String()); diff != "" {
+		t.Errorf("table (-want +got):\n%s", diff)
+	}
+	if _, err := Compare(&table, []Event{{Name: "unmeasured"}}, herald, metallb); err == nil {
+		t.Error("an event that was never measured is no error")
+	}
+}
+
+func TestBusiestSecond(t *testing.T) {
+	t.Parallel()
+	var times []time.Time
+	for _, ms := range []int64{0, 800, 900, 1100, 1700, 1800, 5000} {
+		times = append(times, time.UnixMilli(ms))
+	}
+	if got := busiestSecond(times); got != 4 {
+		t.Errorf("got %d, want 4", got)
+	}
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package everyday
+
+import (
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/heraldlb/herald/e2etest/lab"
+)
+
+// beforeReload is the time between the start of a firewall and its reload.
+const beforeReload = 3 * time.Second
+
+// clientsOnlyFirewall: configuration management installs a firewall that admits only clients, on the owner first.
+func clientsOnlyFirewall(t *trial) {
+	t.serve()
+	t.change(t.owner(), fmt.Sprintf(`nft 'table inet event { chain prerouting {
+		type filter hook prerouting priority -150; iifname eth0 ip daddr %s ip saddr != { %s } drop; }; }'`,
+		l2Cluster, clientRanges), "nft delete table inet event")
+	t.sleep(learningTime)
+}
+
+// conntrackFlush: the conntrack tables of all nodes are flushed. Only connections to a Local Service can survive that,
+// because they get the same Pod and source IP again.
+func conntrackFlush(t *trial) {
+	t.watch()
+	t.hold(heldPerVIP, requestEvery, l2Local, bgpLocal)
+	for _, node := range nodes() {
+		t.sh(node, "conntrack -F")
+	}
+	t.dial(allVIPs()...)
+}
+
+// withFirewalls runs a script on a node, in a mount namespace where Debian's ufw and firewalld appear to be installed.
+// Their configuration is in the node's /var.
+func (t *trial) withFirewalls(node, script string) {
+	const mounts = `
+		mkdir -p /var/firewalls/ufw /var/firewalls/firewalld
+		mount -t overlay -o "lowerdir=$0/usr:/usr" overlay /usr
+		mount -t overlay -o "lowerdir=$0/etc:/etc" overlay /etc
+		for name in ufw firewalld; do
+			cp -an /etc/$name /var/firewalls
+			mount --bind /var/firewalls/$name /etc/$name
+		done
+	`
+	t.step(func() error {
+		packages := filepath.Join(t.root, "bin", "firewalls")
+		_, err := t.lab.Exec(t.ctx, node, "unshare", "--mount", "sh", "-ec", mounts+script, packages)
+		return err
+	})
+}
+
+// configureUFW opens the ports of the kubelet and of memberlist, as for MetalLB, and forwards the traffic of Pods.
+// firstRules take precedence.
+func (t *trial) configureUFW(node, firstRules string) {
+	t.cleanup(func() { t.withFirewalls(node, "ufw disable; rm -r /var/firewalls/ufw/*") })
+	t.withFirewalls(node, firstRules+`
+		ufw allow 7946
+		ufw allow 10250/tcp
+		for pods in `+lab.PodRange4+" "+lab.PodRange6+`; do
+			ufw route allow from $pods
+			ufw route allow to $pods
+		done`)
+}
+
+// ufwEnableAndReload: an administrator enables ufw on the owner, and reloads it.
+func ufwEnableAndReload(t *trial) {
+	t.configureUFW(t.owner(), "")
+	t.serve()
+	t.withFirewalls(t.owner(), "ufw --force enable")
+	t.sleep(beforeReload)
+	t.withFirewalls(t.owner(), "ufw reload")
+}
+
+// ufwLimit: ufw on the owner limits new connections per source IP, and a client stays below the limit.
+func ufwLimit(t *trial) {
+	owner := t.owners[l2Local]
+	t.configureUFW(owner, "ufw route limit to any port 80 proto tcp")
+	t.watch()
+	t.hold(heldPerVIP, requestEvery, allVIPs()...)
+	t.withFirewalls(owner, "ufw --force enable")
+	t.sleep(learningTime)
+	for range fewDials {
+		t.dialOnce(l2Local)
+	}
+}
+
+// firewalldConfig opens the same as configureUFW.
+const firewalldConfig = `
+cat >/etc/firewalld/zones/public.xml <<END
+<zone>
+  <port port="7946" protocol="tcp"/><port port="7946" protocol="udp"/><port port="10250" protocol="tcp"/>
+</zone>
+END
+cat >/etc/firewalld/zones/trusted.xml <<END
+<zone target="ACCEPT"><source address="` + lab.PodRange4 + `"/><source address="` + lab.PodRange6 + `"/></zone>
+END
+cat >/etc/firewalld/policies/pods.xml <<END
+<policy target="ACCEPT"><ingress-zone name="ANY"/><egress-zone name="trusted"/></policy>
+END
+`
+
+// firewalldStartAndReload: an administrator starts firewalld on the owner, and reloads it.
+func firewalldStartAndReload(t *trial) {
+	owner := t.owner()
+	t.withFirewalls(owner, firewalldConfig+`
+		mkdir -p /run/dbus
+		dbus-daemon --session --address=unix:path=/run/dbus/system_bus_socket --fork --print-pid >/run/dbus/pid`)
+	t.cleanup(func() { t.sh(owner, "kill $(cat /run/dbus/pid)") })
+	t.serve()
+	t.withFirewalls(owner, "firewalld --nofork --nopid >/var/log/firewalld.out 2>&1 & echo $! >/run/firewalld.pid")
+	t.cleanup(func() {
+		t.sh(owner, "pid=$(cat /run/firewalld.pid); kill $pid; timeout 30 tail -s 0.1 --pid=$pid -f /dev/null")
+	})
+	t.withFirewalls(owner, "timeout 60 sh -c 'until firewall-cmd --state; do sleep 0.5; done'")
+	t.sleep(beforeReload)
+	t.withFirewalls(owner, "firewall-cmd --reload; nft list table inet firewalld")
+}

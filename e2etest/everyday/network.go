@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package everyday
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/heraldlb/herald/e2etest/lab"
+)
+
+const (
+	// pauseTime is how long a VM stands still in a snapshot or a live migration.
+	pauseTime = 1500 * time.Millisecond
+	// replugTime is short enough for TCP to recover within dialTimeout.
+	replugTime = 2 * time.Second
+)
+
+// switchPause: the switch forwards nothing for 1.2 s, as when a stack elects a new master.
+func switchPause(t *trial) {
+	t.serve()
+	t.interrupt(lab.Block, lab.Switch, 1200*time.Millisecond)
+}
+
+// nodePause: a node that owns no L2 VIP is silent for a moment. It has Pods, and is a next hop of the router.
+func nodePause(t *trial) {
+	t.serve()
+	t.interrupt(lab.Block, t.bystander(), pauseTime)
+}
+
+// ownerPause: the same happens to the owner. Nobody can tell that from its death, so a fast failover moves its VIPs.
+func ownerPause(t *trial) {
+	t.serve()
+	t.interrupt(lab.Block, t.owner(), pauseTime)
+}
+
+// bystanderCable: somebody replugs the cable of a node that owns no L2 VIP.
+func bystanderCable(t *trial) {
+	t.serve()
+	t.interrupt(lab.Cut, t.bystander(), replugTime)
+}
+
+// ownerCable: the owner loses its cable, and gets it back. That is a real fault for its clients, so none connects.
+// The other nodes must not send so many ARP packets that the switch disables their ports.
+func ownerCable(t *trial) {
+	t.watch()
+	t.interrupt(lab.Cut, t.owner(), reactionTime)
+}
+
+// gatewayDown: the nodes' default gateway is down. No client depends on it.
+func gatewayDown(t *trial) {
+	t.serve()
+	t.change("lan", "ip link set gateway down", "ip link set gateway up")
+}
+
+// gatewayAndBystanderDown: the gateway and a node that owns no L2 VIP lose their cables together.
+func gatewayAndBystanderDown(t *trial) {
+	gatewayDown(t)
+	t.interrupt(lab.Cut, t.bystander(), replugTime)
+}
+
+// proxyARP: a Service gets an IP for which the gateway does proxy ARP, because it has a route to it elsewhere.
+func proxyARP(t *trial) {
+	const added vip = "192.168.2.145"
+	t.change("gateway", `
+		ip link add uplink up type veth peer name provider
+		ip link set provider up
+		ip route add `+string(added)+` dev uplink
+		sysctl -w net.ipv4.conf.eth0.proxy_arp=1`,
+		"sysctl -w net.ipv4.conf.eth0.proxy_arp=0; ip link delete uplink")
+	t.serve()
+	t.addService("added", port80, added)
+	t.expectResponse(added)
+}
+
+// arpInspection: the switch drops ARP packets whose sender MAC address differs from the source of the frame. The
+// owner's speaker is replaced, and meanwhile the client's ARP cache expires.
+func arpInspection(t *trial) {
+	rules := ""
+	for _, node := range t.status.Nodes {
+		rules += fmt.Sprintf("ether saddr %[1]s arp saddr ether != %[1]s drop; ", node.MAC)
+	}
+	t.change("lan", "nft 'table bridge event { chain forward { type filter hook forward priority 0; "+rules+"}; }'",
+		"nft delete table bridge event")
+	t.serve()
+	t.deletePod(t.speakers()[t.owner()])
+	t.sleep(time.Second)
+	t.sh("client1", "ip -4 neighbour flush dev eth0")
+}
+
+// portCheck: a user without privileges checks on each node that the router's BGP port is open.
+func portCheck(t *trial) {
+	t.serve()
+	for _, node := range nodes() {
+		// curl fails, because the router does not speak HTTP.
+		t.sh(node, "setpriv --reuid 65534 --clear-groups sh -c 'curl --max-time 2 192.168.2.200:179 || true'")
+	}
+}
