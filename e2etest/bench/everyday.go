@@ -58,7 +58,8 @@ func compareEvents(_ context.Context, c *cluster) ([]Result, error) {
 	if len(c.events()) == 0 {
 		return nil, fmt.Errorf("%q matches no event", c.Events)
 	}
-	worse, err := everyday.Compare(c.Progress, c.events(), everyday.HeraldRecord(c.Root), everyday.MetalLBRecord(c.Root))
+	worse, err := everyday.Compare(c.Progress, c.events(),
+		everyday.HeraldRecord(c.Root), everyday.MetalLBRecord(c.Root))
 	if err != nil {
 		return nil, err
 	}

@@ -114,7 +114,8 @@ func (s syn) packet(to vip) []byte {
 	source := [4]byte{203, 0, 113, byte(1 + s.flow%250)}
 	destination := to.addr().As4()
 	packet := make([]byte, 2*headerSize)
-	ip, tcp := packet[:headerSize], packet[headerSize:]
+	ip := packet[:headerSize]
+	tcp := packet[headerSize:]
 
 	ip[0] = 4<<4 | headerSize/4
 	ip[8] = s.ttl

@@ -22,6 +22,7 @@ func Events() []Event {
 	sessionsEnd := func(speakers int) Cost {
 		return Cost{lostPaths: speakers * len(bgpVIPs()), brokenBGP: unbounded, failedBGP: unbounded}
 	}
+	vipsMove := Cost{brokenL2: unbounded, failedL2: unbounded}
 	return []Event{
 		{Name: "quiet", run: quiet},
 		{Name: "pod-rate-limit", run: podRateLimit},
@@ -59,7 +60,7 @@ func Events() []Event {
 		{Name: "gateway-and-bystander", run: gatewayAndBystanderDown},
 		{Name: "proxy-arp", run: proxyARP},
 		{Name: "owner-cable", run: ownerCable},
-		{Name: "owner-pause", run: ownerPause, inherent: Cost{brokenL2: unbounded, failedL2: unbounded}, exception: true},
+		{Name: "owner-pause", run: ownerPause, inherent: vipsMove, exception: true},
 
 		{Name: "speaker-stall", run: speakerStall},
 		{Name: "speaker-kill", run: speakerKill, inherent: sessionsEnd(1)},

@@ -96,7 +96,8 @@ func TestAvoidable(t *testing.T) {
 
 func TestCompare(t *testing.T) {
 	t.Parallel()
-	herald, metallb := Record(t.TempDir()), Record(t.TempDir())
+	herald := Record(t.TempDir())
+	metallb := Record(t.TempDir())
 	chance := Cost{brokenBGP: unbounded}
 	var events []Event
 	for _, row := range []struct {

@@ -311,7 +311,7 @@ func busiestSecond(times []time.Time) (most int) {
 	return most
 }
 
-// resolveOwners sends an ARP or NDP request for each L2 VIP. It fails unless the replies name exactly one node for each.
+// resolveOwners sends an ARP or NDP request for each L2 VIP. The replies must name exactly one node for each.
 func (t *trial) resolveOwners() (map[vip]string, error) {
 	socket, err := t.openSocket("client2", "eth0")
 	if err != nil {

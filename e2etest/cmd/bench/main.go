@@ -74,7 +74,7 @@ func command() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&run, "run", ".", "measure only what matches this regular expression")
-	f.StringVar(&events, "events", ".*", "run only the everyday events whose whole name matches this regular expression")
+	f.StringVar(&events, "events", ".*", "regular expression for the whole names of the everyday events to run")
 	f.BoolVar(&o.NoLabs, "no-labs", false, "start no lab; everyday events are compared by their recorded costs")
 	f.IntVar(&o.Nodes, "nodes", 3, "nodes of the labs")
 	f.IntVar(&o.Services, "services", 1000, "Services of the burst; the names of the values go on saying 1000")
