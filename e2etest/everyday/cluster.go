@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/heraldlb/herald/e2etest/lab"
 )
@@ -36,35 +36,66 @@ func serviceEdit(t *trial) {
 	t.expectResponse(added)
 }
 
-// restore: a backup is restored with the status of its Services, and their pool comes last.
+// restore: a backup is restored. It has the Services' annotations but not their status, and their pool comes last.
 func restore(t *trial) {
-	const poolDelay = 3 * time.Second
-	backup := map[string]string{"first": "192.168.2.162", "second": "192.168.2.164", "third": "192.168.2.161"}
+	const poolDelay = 2 * time.Second
+	const deleteAll = "delete --ignore-not-found service first second third; " +
+		"kubectl delete --ignore-not-found -n " + namespace + " ipaddresspools.metallb.io original other"
+	original := pool("original", "192.168.2.160/29")
+	t.cleanup(func() { t.kubectl(deleteAll) })
+	t.apply(original)
+	var backup []*corev1.Service
+	for _, name := range []string{"first", "second", "third"} {
+		t.kubectl("create service loadbalancer --tcp=80 " + name)
+		backup = append(backup, t.backUp(name))
+	}
+	t.kubectl(deleteAll)
+
+	t.apply(pool("other", "192.168.2.168/29"))
 	t.serve()
-	for name, ip := range backup {
-		t.change("cp", "kubectl create service loadbalancer --tcp=80 "+name, "kubectl delete service "+name)
+	for _, s := range slices.Backward(backup) {
 		t.step(func() error {
-			status := fmt.Appendf(nil, `{"status": {"loadBalancer": {"ingress": [{"ip": %q}]}}}`, ip)
-			_, err := t.kube.CoreV1().Services(metav1.NamespaceDefault).
-				Patch(t.ctx, name, types.MergePatchType, status, metav1.PatchOptions{}, "status")
+			restored := &corev1.Service{
+				ObjectMeta: metav1.ObjectMeta{Name: s.Name, Annotations: s.Annotations},
+				Spec:       s.Spec,
+			}
+			_, err := t.kube.CoreV1().Services(s.Namespace).Create(t.ctx, restored, metav1.CreateOptions{})
 			return err
 		})
 	}
 	t.sleep(poolDelay)
-	t.apply(`{apiVersion: metallb.io/v1beta1, kind: IPAddressPool, metadata: {name: restored, namespace: ` + namespace +
-		`}, spec: {addresses: [192.168.2.160/29]}}`)
-	t.cleanups = slices.Insert(t.cleanups, 0, func() {
-		t.kubectl("delete --ignore-not-found -n " + namespace + " ipaddresspools.metallb.io restored")
-	})
+	t.apply(original)
 	t.cleanup(func() { t.chargeRenumbered(backup) })
 }
 
-// chargeRenumbered counts the Services that do not have the wanted IP.
-func (t *trial) chargeRenumbered(want map[string]string) {
+// pool returns the manifest of a pool that assigns its IPs automatically.
+func pool(name, addresses string) string {
+	return fmt.Sprintf(`
+apiVersion: metallb.io/v1beta1
+kind: IPAddressPool
+metadata: {name: %s, namespace: %s}
+spec: {addresses: [%s]}
+`, name, namespace, addresses)
+}
+
+// backUp returns a Service as soon as it has an IP.
+func (t *trial) backUp(name string) (s *corev1.Service) {
+	t.await(func() (err error) {
+		s, err = t.kube.CoreV1().Services(metav1.NamespaceDefault).Get(t.ctx, name, metav1.GetOptions{})
+		if err == nil && len(s.Status.LoadBalancer.Ingress) == 0 {
+			return fmt.Errorf("the %s Service has no IP", name)
+		}
+		return err
+	})
+	return s
+}
+
+// chargeRenumbered counts the Services that do not have the IP that they have in a backup.
+func (t *trial) chargeRenumbered(backup []*corev1.Service) {
 	t.step(func() error {
 		current, err := t.serviceIPs()
-		for name, ip := range want {
-			if !slices.Equal(current[name], []string{ip}) {
+		for _, s := range backup {
+			if !slices.Contains(current[s.Name], s.Status.LoadBalancer.Ingress[0].IP) {
 				t.charge(changedIP, 1)
 			}
 		}

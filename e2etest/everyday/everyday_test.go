@@ -21,7 +21,7 @@ import (
 
 var inLab = flag.Bool("lab", false, "run the events against Herald, in a lab")
 
-//nolint:paralleltest // the events share a lab, and Herald's default timers need an idle host
+// The events run one at a time: they share a lab, and Herald's default timers need an idle host.
 func TestEvents(t *testing.T) {
 	if !*inLab {
 		t.Skip("make test-everyday runs this")

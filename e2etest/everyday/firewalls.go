@@ -28,7 +28,7 @@ func clientsOnlyFirewall(t *trial) {
 // because they get the same Pod and source IP again.
 func conntrackFlush(t *trial) {
 	t.watch()
-	t.hold(heldPerVIP, requestEvery, l2Local, bgpLocal)
+	t.hold(requestEvery, l2Local, bgpLocal)
 	for _, node := range nodes() {
 		t.sh(node, "conntrack -F")
 	}
@@ -81,7 +81,7 @@ func ufwLimit(t *trial) {
 	owner := t.owners[l2Local]
 	t.configureUFW(owner, "ufw route limit to any port 80 proto tcp")
 	t.watch()
-	t.hold(heldPerVIP, requestEvery, allVIPs()...)
+	t.hold(requestEvery, allVIPs()...)
 	t.withFirewalls(owner, "ufw --force enable")
 	t.sleep(learningTime)
 	for range fewDials {

@@ -47,7 +47,7 @@ func (t *trial) serve() { t.serveOnly(allVIPs()...) }
 // serveOnly is serve for events that inherently harm the clients of the other VIPs.
 func (t *trial) serveOnly(vips ...vip) {
 	t.watch()
-	t.hold(heldPerVIP, requestEvery, vips...)
+	t.hold(requestEvery, vips...)
 	t.dial(vips...)
 }
 
@@ -83,11 +83,11 @@ func (t *trial) repeat(every time.Duration, do func() error) {
 	})
 }
 
-// hold establishes n connections to each VIP. They send a request at the interval, or stay idle if it is zero.
-func (t *trial) hold(n int, every time.Duration, vips ...vip) {
+// hold establishes connections to each VIP. They send a request at the interval, or stay idle if it is zero.
+func (t *trial) hold(every time.Duration, vips ...vip) {
 	for _, v := range vips {
 		t.step(func() error {
-			connections, err := probe.Connect(t.ctx, v.http(), n, every,
+			connections, err := probe.Connect(t.ctx, v.http(), heldPerVIP, every,
 				func(connect func() error) error { return t.lab.Do(v.client(), connect) })
 			if err != nil {
 				return fmt.Errorf("connect to %s: %w", v, err)
@@ -288,7 +288,7 @@ func (t *trial) watchARP() {
 				switch {
 				case t.observing.Err() != nil:
 					t.charge(excessARP, max(0, busiestSecond(arrivals)-arpLimit))
-					return nil
+					return nil //nolint:nilerr // the socket was closed on purpose
 				case err == nil:
 					arrivals = append(arrivals, at)
 				case !errors.Is(err, syscall.ENETDOWN): // an event may cut the cable

@@ -96,7 +96,7 @@ func fullServer(t *trial) {
 	t.awaitResponse(full)
 	t.sleep(learningTime)
 	t.serve()
-	t.hold(heldPerVIP, requestEvery, full)
+	t.hold(requestEvery, full)
 	t.repeat(dialEvery, func() error {
 		// These clients fail with any load balancer.
 		t.observers.Go(func() { _ = t.request(full.client(), full.http()) })
