@@ -254,8 +254,10 @@ func (o Options) withMetalLB(ctx context.Context) (Options, error) {
 	const module = "go.universe.tf/metallb"
 	bin := filepath.Join(o.Root, "bin", "metallb")
 	dir := filepath.Join(o.Root, "e2etest", "metallb")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-C", dir, "-ldflags=-s -w", "-o", bin+"/",
-		module+"/controller", module+"/speaker").CombinedOutput(); err != nil {
+	build := exec.CommandContext(ctx, "go", "build", "-C", dir, "-ldflags=-s -w", "-o", bin+"/",
+		module+"/controller", module+"/speaker")
+	build.Env = append(build.Environ(), "CGO_ENABLED=0") // the images have no C library
+	if out, err := build.CombinedOutput(); err != nil {
 		return o, fmt.Errorf("build MetalLB: %w: %s", err, out)
 	}
 	source, err := exec.CommandContext(ctx, "go", "list", "-C", dir, "-m", "-f", "{{.Dir}}", module).Output()

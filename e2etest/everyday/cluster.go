@@ -185,7 +185,7 @@ func speakerRollout(t *trial) {
 // lateSpeaker: after a cold start, one speaker starts when the others already serve clients. The router rehashes its
 // connections when it gets another path, so only L2 counts.
 func lateSpeaker(t *trial) {
-	late := t.owner()
+	late := t.firstOwner
 	t.signal(late, "kubelet", "STOP")
 	t.cleanup(func() { t.signal(late, "kubelet", "CONT") })
 	t.signal(late, "speaker", "KILL")

@@ -61,18 +61,22 @@ func gatewayAndBystanderDown(t *trial) {
 	t.interrupt(lab.Cut, t.bystander(), replugTime)
 }
 
-// proxyARP: a Service gets an IP for which the gateway does proxy ARP, because it has a route to it elsewhere.
+// proxyARP: a Service gets an IP for which the gateway does proxy ARP. Unlike Linux, some routers also answer ARP
+// probes, so a local route imitates them. The switch lets the node win the race for the client's ARP cache.
 func proxyARP(t *trial) {
 	const added vip = "192.168.2.145"
-	t.change("gateway", `
-		ip link add uplink up type veth peer name provider
-		ip link set provider up
-		ip route add `+string(added)+` dev uplink
-		sysctl -w net.ipv4.conf.eth0.proxy_arp=1`,
-		"sysctl -w net.ipv4.conf.eth0.proxy_arp=0; ip link delete uplink")
+	const route = "local 192.168.2.145 dev lo"
+	t.change("gateway", "ip route add "+route, "ip route delete "+route)
+	t.filterSwitch("iifname gateway oifname client1 ether type arp drop; ")
 	t.serve()
 	t.addService("added", port80, added)
 	t.expectResponse(added)
+}
+
+// filterSwitch adds rules for the frames that the switch forwards, for the duration of the event.
+func (t *trial) filterSwitch(rules string) {
+	t.change("lan", "nft 'table bridge event { chain forward { type filter hook forward priority 0; "+rules+"}; }'",
+		"nft delete table bridge event")
 }
 
 // arpInspection: the switch drops ARP packets whose sender MAC address differs from the source of the frame. The
@@ -82,8 +86,7 @@ func arpInspection(t *trial) {
 	for _, node := range t.status.Nodes {
 		rules += fmt.Sprintf("ether saddr %[1]s arp saddr ether != %[1]s drop; ", node.MAC)
 	}
-	t.change("lan", "nft 'table bridge event { chain forward { type filter hook forward priority 0; "+rules+"}; }'",
-		"nft delete table bridge event")
+	t.filterSwitch(rules)
 	t.serve()
 	t.deletePod(t.speakers()[t.owner()])
 	t.sleep(time.Second)

@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -170,6 +171,8 @@ type Suite struct {
 	kube   kubernetes.Interface
 	root   string
 	record Record
+	// firstOwner is the node that the load balancer chose for the l2Cluster VIP when it could choose freely.
+	firstOwner string
 }
 
 // NewSuite creates the Services in a lab that has the LabOptions. root is the absolute path of the source tree.
@@ -191,6 +194,7 @@ func NewSuite(ctx context.Context, l *lab.Lab, root string, record Record) (*Sui
 		service("bgp-cluster", port80, bgpCluster),
 		service("bgp-local", localOnly+port80, bgpLocal))
 	t.settle()
+	s.firstOwner = t.owner()
 	return s, t.err
 }
 
@@ -200,6 +204,7 @@ func (s *Suite) Measure(ctx context.Context, e Event) (Cost, error) {
 		return nil, err
 	}
 	t := s.newTrial(ctx)
+	t.forgetConnections()
 	t.settle()
 	if t.err != nil {
 		return nil, fmt.Errorf("the lab is not healthy before the event: %w", t.err)
@@ -210,6 +215,28 @@ func (s *Suite) Measure(ctx context.Context, e Event) (Cost, error) {
 		return nil, err
 	}
 	return t.cost, s.record.save(e, t.cost)
+}
+
+// forgetConnections deletes the conntrack entries that earlier events have left behind. Such an entry could send a new
+// connection with the same source port to a Pod that no longer exists.
+func (t *trial) forgetConnections() {
+	for _, node := range nodes() {
+		t.step(func() error {
+			return t.lab.Do(node, func() error {
+				_, err4 := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, netlink.FAMILY_V4, toVIPs{})
+				_, err6 := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, netlink.FAMILY_V6, toVIPs{})
+				return errors.Join(err4, err6)
+			})
+		})
+	}
+}
+
+// toVIPs is a filter for the conntrack entries of connections to the permanent VIPs.
+type toVIPs struct{}
+
+// MatchConntrackFlow implements netlink.CustomConntrackFilter.
+func (toVIPs) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
+	return slices.Contains(allVIPs(), vip(flow.Forward.DstIP.String()))
 }
 
 // settle waits until all Pods are ready, all nodes advertise their routes, and each VIP works and has a stable owner.
