@@ -48,6 +48,14 @@ func exchange(m *Machine, now time.Time, p Packet, hosts []neighbor) {
 	}
 }
 
+// conflictingMAC returns the MAC of the first conflict, or zero if there is none.
+func conflictingMAC(s State) MAC {
+	if len(s.Conflicts) == 0 {
+		return MAC{}
+	}
+	return s.Conflicts[0].MAC
+}
+
 func TestRouterWithProxy(t *testing.T) {
 	t.Parallel()
 	gateway4 := netip.MustParseAddr("192.0.2.254")
@@ -85,12 +93,8 @@ func TestRouterWithProxy(t *testing.T) {
 					continue
 				}
 				s := m.State()
-				var conflict MAC
-				if len(s.Conflicts) > 0 {
-					conflict = s.Conflicts[0].MAC
-				}
 				announced := phaseOf(s.Addresses[0]) == phaseAnnouncing
-				if conflict != tt.conflict || announced != tt.conflict.isZero() {
+				if conflictingMAC(s) != tt.conflict || announced != tt.conflict.isZero() {
 					t.Fatalf("after %v: %+v, want a conflict with %v", now.Sub(start), s, tt.conflict)
 				}
 			}
